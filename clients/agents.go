@@ -98,7 +98,7 @@ func (r *Registry) PutAgent(ctx context.Context, v *state.View, tenant string, o
 		}
 	}
 	if len(c.GetScopes()) == 0 && len(old.GetScopes()) > 0 {
-		return nil, &FieldError{"scope", l10n.New("an agent without scopes may ask for all those of OpenID Connect; keep one scope, or stop the agent")}
+		return nil, metadataError("scope", l10n.New("an agent without scopes may ask for all those of OpenID Connect; keep one scope, or stop the agent"))
 	}
 	return r.store(ctx, &command.PutAgent{Client: c, Expect: old.GetGeneration()}, secret)
 }
@@ -127,7 +127,7 @@ func (r *Registry) buildAgentClient(v *state.View, m generator, tenant string, o
 	return r.buildClient(v, tenant, nil, reg)
 }
 
-// checkAgentChange returns a *FieldError if the change from old to next would resume an agent, or would give a
+// checkAgentChange returns a *validation.FieldError if the change from old to next would resume an agent, or would give a
 // child agent more rights than its parent. The state machine enforces the same rules.
 func checkAgentChange(v *state.View, old, next *state.Client) error {
 	if old.GetAgent() == nil {

@@ -14,7 +14,7 @@ import (
 const tokenSettingsLevel = 2
 
 // CheckDefaultAudience validates the default_audience of a client, an application or a tenant, which may be
-// empty. The error is a *FieldError.
+// empty. The error is a *validation.FieldError.
 func CheckDefaultAudience(audience string) error {
 	if audience != "" && !oauth.ValidAudience(audience) {
 		return fieldErrorf("default_audience", "one name or URI without fragment is needed, in printable ASCII without spaces or quotes")
@@ -23,7 +23,7 @@ func CheckDefaultAudience(audience string) error {
 }
 
 // CheckTyp validates the access_token_typ of a client or an API, which may be empty. The error is a
-// *FieldError.
+// *validation.FieldError.
 func CheckTyp(typ string) error {
 	if typ != "" && typ != oauth.TypAccessToken && typ != oauth.TypJWT {
 		return fieldErrorf("access_token_typ", "must be at+jwt or JWT")

@@ -67,7 +67,7 @@ func BoundClaimsOf(all []*state.BoundClaim) BoundClaims {
 	return out
 }
 
-// CheckBoundClaims validates rules that restrict a token's claim values. The error is a *FieldError.
+// CheckBoundClaims validates rules that restrict a token's claim values. The error is a *validation.FieldError.
 func CheckBoundClaims(field string, all []*state.BoundClaim) error {
 	if len(all) > maxBoundClaims {
 		return fieldErrorf(field, "at most %d claims", maxBoundClaims)

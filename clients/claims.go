@@ -39,7 +39,7 @@ func ValidClaimName(name string) bool {
 	return name != "" && len(name) <= maxClaimName && !strings.ContainsFunc(name, func(c rune) bool { return c <= ' ' || c >= 0x7f || c == '"' || c == '\\' })
 }
 
-// CheckClaims validates all claim rules of a client or tenant. The error is a *FieldError.
+// CheckClaims validates all claim rules of a client or tenant. The error is a *validation.FieldError.
 func CheckClaims(rules []ClaimRule) error {
 	const field = "access_token_claims"
 	if len(rules) > maxClaimRules {

@@ -11,7 +11,7 @@
 //
 // Units: lifetimes are seconds; timestamps in records are Unix milliseconds.
 //
-// Errors: *FieldError names an invalid registration field. Failed authentication returns an *oauth.Error with
+// Errors: *validation.FieldError names an invalid registration field. Failed authentication returns an *oauth.Error with
 // the same text for all causes. command.Reject and proposal errors are wrapped. No error contains a secret or
 // an assertion.
 //
@@ -27,7 +27,6 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
@@ -45,18 +44,6 @@ type Keys struct {
 }
 
 func (k Keys) isConfigured() bool { return k.Newest != nil && k.Version != nil }
-
-// FieldError names an invalid field of a registration and explains how to fix it.
-type FieldError struct {
-	Field  string    `json:"field"`
-	Detail l10n.Text `json:"detail"`
-}
-
-// Error returns the field name and the detail.
-func (e *FieldError) Error() string { return e.Message().String() }
-
-// Message returns the error text in translatable form.
-func (e *FieldError) Message() l10n.Text { return l10n.Format("%s: %s", e.Field, e.Detail) }
 
 // WrapViewError converts a failure to read up-to-date state into the OAuth error temporarily_unavailable. If
 // err is nil or already an *oauth.Error, it is returned unchanged.

@@ -19,6 +19,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/validation"
 )
 
 const (
@@ -31,7 +32,7 @@ const (
 // IsURLID reports whether a client ID is written as an https URL. It does not validate the URL.
 func IsURLID(id string) bool { return strings.HasPrefix(id, "https://") }
 
-// checkURLID validates a client ID that is a URL (Client ID Metadata Document §3). The error is a *FieldError.
+// checkURLID validates a client ID that is a URL (Client ID Metadata Document §3). The error is a *validation.FieldError.
 func checkURLID(id string) error {
 	const field = "client_id"
 	u, ok := parseAbsoluteURI(id)
@@ -51,7 +52,7 @@ func checkURLID(id string) error {
 }
 
 // ParseDocumentPolicy validates the tenant setting client_id_metadata_documents and returns the hosts to store.
-// raw is "off", "all", a list of hosts, or nil for the default. The error is a *FieldError.
+// raw is "off", "all", a list of hosts, or nil for the default. The error is a *validation.FieldError.
 func ParseDocumentPolicy(v *state.View, raw json.RawMessage) ([]string, error) {
 	const field = "client_id_metadata_documents"
 	var listed, hosts []string
@@ -92,8 +93,8 @@ func DescribeDocumentPolicy(hosts []string) any {
 
 // The errors for a document that is not about the requested client. They quote nothing from it.
 var (
-	errNoDocument  = &FieldError{"client_id", l10n.New("the URL does not lead to a JSON object with the member client_id")}
-	errOtherClient = &FieldError{"client_id", l10n.New("the value in the document must equal the document's URL exactly")}
+	errNoDocument  = metadataError("client_id", l10n.New("the URL does not lead to a JSON object with the member client_id"))
+	errOtherClient = metadataError("client_id", l10n.New("the value in the document must equal the document's URL exactly"))
 )
 
 // document holds the members of a Client ID Metadata Document, in the form of a dynamic registration request.
@@ -119,7 +120,7 @@ func strictDocumentMembers() []string {
 }
 
 // parseDocument checks the document that was fetched from the URL id, and returns the members that this server
-// uses (Client ID Metadata Document §4 to §6). The error is a *FieldError.
+// uses (Client ID Metadata Document §4 to §6). The error is a *validation.FieldError.
 func parseDocument(id string, body []byte) (document, error) {
 	var d document
 	if json.Unmarshal(body, &d) != nil {
@@ -283,7 +284,7 @@ func (r *Registry) buildDocumentClient(ctx context.Context, v *state.View, tenan
 			completeDocumentClient(c, old)
 			return c, nil
 		}
-		var invalid *FieldError
+		var invalid *validation.FieldError
 		if !errors.As(err, &invalid) {
 			return nil, err
 		}
@@ -321,7 +322,7 @@ func digestForConsent(c *state.Client) []byte {
 }
 
 // checkURLClient validates an administrator's change from old (nil for a new client) to c, if the client's ID
-// is a URL. The error is a *FieldError.
+// is a URL. The error is a *validation.FieldError.
 func checkURLClient(c, old *state.Client) error {
 	switch {
 	case !IsURLID(c.GetId()):

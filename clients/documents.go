@@ -16,6 +16,7 @@ import (
 	"github.com/keyraft/keyraft/internal/limit/window"
 	"github.com/keyraft/keyraft/internal/net/fetchcache"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/validation"
 )
 
 // Limits on the writes that clients by document can cause at one node.
@@ -149,7 +150,7 @@ func (d *Documents) admitClient(v *state.View, tenant, id string) (Found, error)
 
 // explainDocumentError converts a failure to fetch or to validate a document into the error for the client.
 func explainDocumentError(err error) error {
-	var invalid *FieldError
+	var invalid *validation.FieldError
 	switch {
 	case errors.As(err, &invalid):
 		return oauth.InvalidClient.Withf("the client's metadata document is not valid: %v", invalid)

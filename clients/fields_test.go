@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/docs"
+	"github.com/keyraft/keyraft/internal/validation"
 )
 
 // TestFieldTags checks that every field of Registration is stored and documented, and that its
@@ -33,7 +34,7 @@ func TestFieldTags(t *testing.T) {
 		r := &Registration{ClientID: "app", GrantTypes: []string{}}
 		reflect.ValueOf(r).Elem().Field(i).SetString("\x00")
 		_, err := r.toClient("default", nil, nil)
-		invalid := new(FieldError)
+		invalid := new(validation.FieldError)
 		require.ErrorAs(t, err, &invalid, "%s: %q", f.name, f.rule)
 		assert.Equal(t, f.name, invalid.Field, "%s: %q", f.name, f.rule)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/validation"
 )
 
 // A secret in WSO2's format, and its SHA-256 digest computed with OpenSSL.
@@ -57,7 +58,7 @@ func TestImport(t *testing.T) {
 		},
 	} {
 		_, err := k.registry.ImportClient(t.Context(), k.view(), "default", &bad.reg, bad.has)
-		var field *clients.FieldError
+		var field *validation.FieldError
 		require.ErrorAs(t, err, &field, name)
 		assert.Equal(t, bad.field, field.Field, name)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
@@ -58,7 +59,7 @@ func (r *Registration) jwkSet() jwkSet {
 }
 
 // warnOfSkippedKeys returns a warning for each key of the client's JWKS that cannot be used.
-func (r *Registration) warnOfSkippedKeys() (warnings []*FieldError) {
+func (r *Registration) warnOfSkippedKeys() (warnings []*validation.FieldError) {
 	if !r.hasJWKS() || len(r.JWKS) > maxJWKS {
 		return nil
 	}
@@ -67,7 +68,7 @@ func (r *Registration) warnOfSkippedKeys() (warnings []*FieldError) {
 		return nil // normalizeJWKS decides whether the client needs a signature key
 	}
 	for _, key := range set.Skipped {
-		warnings = append(warnings, &FieldError{"jwks", l10n.Format("jwks: %s", key.Message())})
+		warnings = append(warnings, metadataError("jwks", l10n.Format("jwks: %s", key.Message())))
 	}
 	return warnings
 }

@@ -9,6 +9,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/internal/validation"
 )
 
 const encJWKS = `{"keys":[{"kty":"EC","crv":"P-256","use":"enc","kid":"e1","x":"f83OJ3D2xF1Bg8vub9tLe1gHMzV76e8Tus9uPHvRVEU","y":"x_FEzRu9m36HLN_tue659LNpXW6pCyStikYjKIWI5a0"}]}`
@@ -69,7 +71,7 @@ func TestOpenIDRegistrationRules(t *testing.T) {
 			var r Registration
 			require.NoError(t, json.Unmarshal([]byte(`{`+tt.json+`,"client_id":"a"}`), &r))
 			_, err := r.toClient("default", nil, served)
-			var field *FieldError
+			var field *validation.FieldError
 			if errors.As(err, &field) != (tt.field != "") || field != nil && field.Field != tt.field {
 				t.Errorf("error %v, want one of member %q", err, tt.field)
 			}

@@ -15,7 +15,7 @@ import (
 const originsLevel = 2
 
 // CheckOrigins validates the field allowed_origins. Each item must be a web origin exactly as a browser sends
-// it (RFC 6454 §6.2). The error is a *FieldError.
+// it (RFC 6454 §6.2). The error is a *validation.FieldError.
 func CheckOrigins(v *state.View, origins []string) error {
 	const field = "allowed_origins"
 	if len(origins) > maxItems {

@@ -9,12 +9,13 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/validation"
 )
 
 // Preview is the result of validating a registration without storing it.
 type Preview struct {
-	Problems []*FieldError `json:"problems"` // one per broken rule; empty if the registration is valid
-	Warnings []*FieldError `json:"warnings"` // settings that are allowed but risky
+	Problems []*validation.FieldError `json:"problems"` // one per broken rule; empty if the registration is valid
+	Warnings []*validation.FieldError `json:"warnings"` // settings that are allowed but risky
 }
 
 // placeholderID replaces the client ID in a preview when the ID is yet to be generated.
@@ -26,12 +27,12 @@ func (r *Registry) PreviewRegistration(v *state.View, tenant string, old *state.
 	named := *reg
 	named.ClientID = cmp.Or(reg.ClientID, old.GetId(), placeholderID)
 	whole := named.withDefaults()
-	p := &Preview{Problems: []*FieldError{}, Warnings: whole.collectWarnings()}
+	p := &Preview{Problems: []*validation.FieldError{}, Warnings: whole.collectWarnings()}
 	switch _, taken := v.Client(tenant, named.ClientID); {
 	case old != nil && named.ClientID != old.GetId():
-		p.Problems = append(p.Problems, &FieldError{"client_id", l10n.New("an id never changes; register a new client")})
+		p.Problems = append(p.Problems, metadataError("client_id", l10n.New("an id never changes; register a new client")))
 	case old == nil && taken && reg.ClientID != "":
-		p.Problems = append(p.Problems, &FieldError{"client_id", l10n.New("a client with this id is already registered; choose another id")})
+		p.Problems = append(p.Problems, metadataError("client_id", l10n.New("a client with this id is already registered; choose another id")))
 	}
 	rules := append(whole.rulesFor(old, r.cfg.Grants), func() error { return named.checkCopy(old) }, func() error { return checkImported(v, whole.AuthMethod, has) }, func() error {
 		_, err := r.buildClient(v, tenant, old, &named) // repeats the first problem, or finds a remaining one
@@ -39,8 +40,8 @@ func (r *Registry) PreviewRegistration(v *state.View, tenant string, old *state.
 	})
 	for _, rule := range rules {
 		err := rule()
-		if broken := new(FieldError); errors.As(err, &broken) {
-			if !slices.ContainsFunc(p.Problems, func(known *FieldError) bool { return known.Error() == broken.Error() }) {
+		if broken := new(validation.FieldError); errors.As(err, &broken) {
+			if !slices.ContainsFunc(p.Problems, func(known *validation.FieldError) bool { return known.Error() == broken.Error() }) {
 				p.Problems = append(p.Problems, broken)
 			}
 		} else if err != nil {
@@ -51,31 +52,31 @@ func (r *Registry) PreviewRegistration(v *state.View, tenant string, old *state.
 }
 
 // collectWarnings returns a warning for each setting that is allowed but risky.
-func (r *Registration) collectWarnings() []*FieldError {
-	w := []*FieldError{}
+func (r *Registration) collectWarnings() []*validation.FieldError {
+	w := []*validation.FieldError{}
 	for _, risk := range oauth.GrantRisks(r.GrantTypes) {
-		w = append(w, &FieldError{"grant_types", l10n.New(risk)})
+		w = append(w, metadataError("grant_types", l10n.New(risk)))
 	}
 	for i, uri := range r.RedirectURIs[:min(len(r.RedirectURIs), maxItems)] {
 		if risk := oauth.RedirectRisk(uri); risk != "" {
-			w = append(w, &FieldError{indexedField("redirect_uris", i), l10n.New(risk)})
+			w = append(w, metadataError(indexedField("redirect_uris", i), l10n.New(risk)))
 		}
 	}
 	w = append(w, r.warnOfSkippedKeys()...)
 	if r.ExchangeImpersonation {
-		w = append(w, &FieldError{"token_exchange_impersonation", l10n.New("token_exchange_impersonation: exchanged tokens don't identify the actor; turn this off if an act claim is acceptable (RFC 8693 §1.1)")})
+		w = append(w, metadataError("token_exchange_impersonation", l10n.New("token_exchange_impersonation: exchanged tokens don't identify the actor; turn this off if an act claim is acceptable (RFC 8693 §1.1)")))
 	}
 	if r.AccessTokenTyp == oauth.TypJWT {
-		w = append(w, &FieldError{"access_token_typ", PlainTypWarning()})
+		w = append(w, metadataError("access_token_typ", PlainTypWarning()))
 	}
 	if r.AudienceIsEndpoint {
-		w = append(w, &FieldError{"assertion_audience_token_endpoint", l10n.New("assertion_audience_token_endpoint: assertions with the token endpoint as audience are accepted and audited; have the client use the issuer as aud, then turn this off (RFC 7523 as revised)")})
+		w = append(w, metadataError("assertion_audience_token_endpoint", l10n.New("assertion_audience_token_endpoint: assertions with the token endpoint as audience are accepted and audited; have the client use the issuer as aud, then turn this off (RFC 7523 as revised)")))
 	}
 	if r.PlainPKCE {
-		w = append(w, &FieldError{"pkce_plain_allowed", l10n.New("pkce_plain_allowed: anyone who sees the authorization request can redeem its code; have the client send code_challenge_method=S256, then turn this off (RFC 7636 §7.2)")})
+		w = append(w, metadataError("pkce_plain_allowed", l10n.New("pkce_plain_allowed: anyone who sees the authorization request can redeem its code; have the client send code_challenge_method=S256, then turn this off (RFC 7636 §7.2)")))
 	}
 	if names := r.privilegedFields(); len(names) > 0 && r.Vetted != nil && !*r.Vetted {
-		w = append(w, &FieldError{"vetted", unvettedWarning(strings.Join(names, ", "))})
+		w = append(w, metadataError("vetted", unvettedWarning(strings.Join(names, ", "))))
 	}
 	return w
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/validation"
 )
 
 // TestPreviewTellsAllThatIsWrong checks that a preview reports every violation with its field and line, and
@@ -103,10 +104,10 @@ func TestPreviewAgrees(t *testing.T) {
 		} else {
 			_, err = k.registry.ImportClient(t.Context(), k.view(), "default", reg, has)
 		}
-		var first *clients.FieldError
+		var first *validation.FieldError
 		switch {
 		case errors.Is(err, command.Exists):
-			first = &clients.FieldError{Field: "client_id"}
+			first = &validation.FieldError{Field: "client_id"}
 		case err != nil && !errors.As(err, &first):
 			t.Fatal(err)
 		}
@@ -116,7 +117,7 @@ func TestPreviewAgrees(t *testing.T) {
 	}
 }
 
-func fieldNames(of []*clients.FieldError) (names []string) {
+func fieldNames(of []*validation.FieldError) (names []string) {
 	for _, f := range of {
 		names = append(names, f.Field)
 	}

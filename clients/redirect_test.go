@@ -7,6 +7,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/internal/validation"
 )
 
 func TestARedirectURIMatchesByteForByte(t *testing.T) {
@@ -98,7 +100,7 @@ func TestRedirectURIsAtRegistration(t *testing.T) {
 		"https://app.example/a b", "https://app.example/\ncb",
 		"myapp:/cb", "HTTPS://app.example/cb", "Com.Example.App:/cb", "https://[fe80::1%25eth0]/cb", "https://" + strings.Repeat("a", maxURI),
 	} {
-		var field *FieldError
+		var field *validation.FieldError
 		assert.ErrorAs(t, checkRedirectTarget("redirect_uris", s), &field, "%q is taken", s)
 	}
 }

@@ -284,7 +284,7 @@ func (r *Registration) toClient(tenant string, old *state.Client, served []oauth
 	}
 	scopes, err := oauth.SplitScope(d.Scope)
 	if err != nil {
-		return nil, &FieldError{"scope", l10n.New("names of printable ASCII without quotes and backslashes, separated by single spaces, at most 256")}
+		return nil, metadataError("scope", l10n.New("names of printable ASCII without quotes and backslashes, separated by single spaces, at most 256"))
 	}
 	jwks, err := d.normalizeJWKS()
 	if err != nil {

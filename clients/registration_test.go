@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/validation"
 )
 
 var served = []oauth.GrantType{oauth.GrantClientCredentials, oauth.GrantAuthorizationCode, oauth.GrantCIBA}
@@ -88,7 +89,7 @@ func TestRegistrationRules(t *testing.T) {
 			var r Registration
 			require.NoError(t, json.Unmarshal([]byte(tt.json), &r))
 			_, err := r.toClient("default", nil, served)
-			var field *FieldError
+			var field *validation.FieldError
 			if errors.As(err, &field) != (tt.field != "") || field != nil && field.Field != tt.field {
 				t.Errorf("error %v, want one of member %q", err, tt.field)
 			}
@@ -144,7 +145,7 @@ func FuzzRegistration(f *testing.F) {
 		}
 		c, err := r.toClient("default", nil, served)
 		if err != nil {
-			var field *FieldError
+			var field *validation.FieldError
 			require.ErrorAs(t, err, &field)
 			return
 		}

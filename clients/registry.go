@@ -38,7 +38,7 @@ type RegistryConfig struct {
 	Stored func(ctx context.Context, c *state.Client)
 }
 
-// Registry creates, updates and deletes clients. Its errors wrap a *FieldError or a command.Reject: Exists,
+// Registry creates, updates and deletes clients. Its errors wrap a *validation.FieldError or a command.Reject: Exists,
 // NotFound, Stale (the record version changed) or KeyReused (an Idempotency-Key was reused).
 type Registry struct {
 	cfg           RegistryConfig

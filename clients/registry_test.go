@@ -20,6 +20,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/sdk/verify"
 	"github.com/keyraft/keyraft/tokens"
 )
@@ -179,7 +180,7 @@ func TestUpdate(t *testing.T) {
 	assert.ErrorIs(t, err, command.Stale, "an old generation")
 	_, err = k.registry.Update(ctx, k.view(), "default", "nobody", &next, 0)
 	assert.ErrorIs(t, err, command.NotFound, "an unknown client")
-	var field *clients.FieldError
+	var field *validation.FieldError
 	renamed := next
 	renamed.ClientID = "other"
 	_, err = k.registry.Update(ctx, k.view(), "default", "orders", &renamed, 0)

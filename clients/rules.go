@@ -11,6 +11,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
@@ -77,17 +78,17 @@ func (r *Registration) rulesFor(old *state.Client, served []oauth.GrantType) []f
 	if old.GetSharedBy() == "" && !old.HasDocument() {
 		return rules
 	}
-	var known []FieldError
+	var known []validation.FieldError
 	before := FromClient(old).withDefaults()
 	for _, rule := range before.allRules(served) {
-		if broken := new(FieldError); errors.As(rule(), &broken) {
+		if broken := new(validation.FieldError); errors.As(rule(), &broken) {
 			known = append(known, *broken)
 		}
 	}
 	for i, rule := range rules {
 		rules[i] = func() error {
 			err := rule()
-			if broken := new(FieldError); errors.As(err, &broken) && slices.ContainsFunc(known, func(e FieldError) bool { return e.Error() == broken.Error() }) {
+			if broken := new(validation.FieldError); errors.As(err, &broken) && slices.ContainsFunc(known, func(e validation.FieldError) bool { return e.Error() == broken.Error() }) {
 				return nil
 			}
 			return err
@@ -107,7 +108,7 @@ func (r *Registration) allRules(served []oauth.GrantType) []func() error {
 }
 
 func fieldErrorf(field, format string, args ...any) error {
-	return &FieldError{field, l10n.Format(format, args...)}
+	return metadataError(field, l10n.Format(format, args...))
 }
 
 // checkID restricts client IDs to characters that are safe in paths, logs and Basic headers. The admin API
@@ -298,4 +299,11 @@ func AuthMethods() []string {
 // AssertionAlgs are the algorithms that client assertions may be signed with.
 func AssertionAlgs() []string {
 	return verify.SupportedAlgs()
+}
+
+// RuleMetadata marks the field errors of a registration, which have their own error code (RFC 7591 §3.2.2).
+const RuleMetadata validation.Rule = "client_metadata"
+
+func metadataError(field string, detail l10n.Text) *validation.FieldError {
+	return &validation.FieldError{Field: field, Detail: detail, Rule: RuleMetadata}
 }

@@ -121,7 +121,7 @@ func (r *Registry) DeleteInitialToken(ctx context.Context, tenant, id string) er
 }
 
 // Register performs dynamic client registration with an initial access token and JSON metadata fields. v must
-// be up to date. Errors: *FieldError, invalid_token, ErrFull, software statement and Raft errors.
+// be up to date. Errors: *validation.FieldError, invalid_token, ErrFull, software statement and Raft errors.
 func (r *Registry) Register(ctx context.Context, v *state.View, tenant, initial string, members map[string]json.RawMessage) (*SelfRegistered, error) {
 	row, err := r.authorizeRegistration(v, tenant, initial)
 	if err != nil {
@@ -437,7 +437,7 @@ func (r *Registry) buildSelfClient(ctx context.Context, v *state.View, t *state.
 	return c, r.verifySector(ctx, c, old)
 }
 
-// RegistrationOf decodes a registration field by field, so that its *FieldError can name the invalid field.
+// RegistrationOf decodes a registration field by field, so that its *validation.FieldError can name the invalid field.
 func RegistrationOf(members map[string]json.RawMessage) (*Registration, error) {
 	reg := new(Registration)
 	for name, raw := range members {
@@ -461,7 +461,7 @@ func openIDScopes() []string {
 // applyRegistrationPolicy removes the grant types and scopes that the tenant's policy does not allow, and the
 // response types that depend on them. Values that the client already has (old) stay allowed. The response
 // tells the client what was registered (RFC 7591 §2, §3.2.1). If nothing usable is left, the error is a
-// *FieldError.
+// *validation.FieldError.
 func (r *Registration) applyRegistrationPolicy(old *state.Client, policy *state.RegistrationPolicy, scopes []string) error {
 	grants := policy.GetGrantTypes()
 	if len(grants) == 0 {

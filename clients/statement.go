@@ -47,7 +47,7 @@ func StatementIssuersOf(p *state.RegistrationPolicy) []StatementIssuer {
 }
 
 // StatementIssuers validates software statement issuers and converts them to records. The error is a
-// *FieldError.
+// *validation.FieldError.
 func (r *Registry) StatementIssuers(list []StatementIssuer) ([]*state.StatementIssuer, error) {
 	const field = "statement_issuers"
 	if len(list) > maxStatementIssuers {

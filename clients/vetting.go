@@ -208,7 +208,7 @@ func copyMembers() []string {
 }
 
 // checkCopy validates r as an update of the client old. If another tenant owns old and shares it, and r
-// changes a field that only the owner may change, it returns a *FieldError.
+// changes a field that only the owner may change, it returns a *validation.FieldError.
 func (r *Registration) checkCopy(old *state.Client) error {
 	if old.GetSharedBy() == "" {
 		return nil

@@ -11,6 +11,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity/saml"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
@@ -91,16 +92,16 @@ func (c *certificates) fetchKeys(ctx context.Context, tenant, url string, again 
 }
 
 // ParseMetadata returns the signing certificates from SAML metadata, which must describe issuer. now is in
-// Unix seconds. The error is a *clients.FieldError.
+// Unix seconds. The error is a *validation.FieldError.
 func ParseMetadata(metadata, issuer string, now int64) ([][]byte, error) {
 	entity, err := saml.ReadMetadata([]byte(metadata), issuer, now)
 	switch {
 	case err != nil:
-		return nil, badIssuer("metadata", "%v", err)
+		return nil, validation.Errorf("metadata", "%v", err)
 	case entity.IDP == nil:
-		return nil, badIssuer("metadata", "it describes no identity provider (IDPSSODescriptor)")
+		return nil, validation.Errorf("metadata", "it describes no identity provider (IDPSSODescriptor)")
 	case len(entity.IDP.Signing) == 0:
-		return nil, badIssuer("metadata", "it names no certificate for signing")
+		return nil, validation.Errorf("metadata", "it names no certificate for signing")
 	}
 	return entity.IDP.Signing, nil
 }
@@ -110,18 +111,18 @@ func ParseMetadata(metadata, issuer string, now int64) ([][]byte, error) {
 func checkCertificates(i *state.TrustedIssuer, url func(string) error) error {
 	switch {
 	case i.GetJwksUri() != "" || len(i.GetJwks()) > 0:
-		return badIssuer("jwks", "a SAML issuer uses certificates or metadata instead")
+		return validation.Errorf("jwks", "a SAML issuer uses certificates or metadata instead")
 	case (i.GetMetadataUri() != "") == (len(i.GetCertificates()) > 0):
-		return badIssuer("certificates", "give the issuer's certificates, or its metadata: the document, or its https address")
+		return validation.Errorf("certificates", "give the issuer's certificates, or its metadata: the document, or its https address")
 	case i.GetMetadataUri() != "":
 		if err := url(i.GetMetadataUri()); err != nil {
-			return badIssuer("metadata", "%v", err)
+			return validation.Errorf("metadata", "%v", err)
 		}
 		return nil
 	}
 	for _, der := range i.GetCertificates() {
 		if _, err := x509.ParseCertificate(der); err != nil {
-			return badIssuer("certificates", "a PEM block is not a certificate")
+			return validation.Errorf("certificates", "a PEM block is not a certificate")
 		}
 	}
 	return checkPEM(i.GetCertificates())

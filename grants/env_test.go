@@ -22,11 +22,11 @@ import (
 	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/server"
 	"github.com/keyraft/keyraft/test/testutil/testkey"
 	"github.com/keyraft/keyraft/test/testutil/testnode"
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
+	"github.com/keyraft/keyraft/test/testutil/testserver"
 	"github.com/keyraft/keyraft/tokens"
 )
 
@@ -57,7 +57,7 @@ var phraseHash = sync.OnceValues(func() (string, error) {
 type testEnv struct {
 	*testnode.Node
 	t          testing.TB
-	svc        *server.Services
+	svc        *testserver.Services
 	secrets    map[string]string
 	userID     string // the user that putUser changes; initially alice
 	proof      string // DPoP header of the requests; "" for none
@@ -87,7 +87,7 @@ func newTestEnvAtLevel(t testing.TB, level uint32, before func(command.Command))
 		w.writes = append(w.writes, c)
 		return nil
 	}})
-	w.svc = must(server.Assemble(w.Node, server.Config{
+	w.svc = must(testserver.Assemble(w.Node, testserver.Config{
 		RSAKeys: testkey.GenerateRSA, PasswordCost: testkey.PasswordCost,
 		Now:        w.Now,
 		Fetch:      func(_ context.Context, url string, _ int64) ([]byte, error) { return w.fetched(url) },

@@ -8,6 +8,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/tokens"
 )
 
@@ -168,14 +169,14 @@ func audienceClientID(r *state.CrossAppRule) string {
 
 // findSSOClient returns the client with which the other server signs users in. An ID-JAG has the sub of that
 // client's ID tokens (draft §5). The result is nil if the rule names none; sub is then the user's ID. client is
-// the rule's own client. The error is a *clients.FieldError.
+// the rule's own client. The error is a *validation.FieldError.
 func findSSOClient(v *state.View, client *state.Client, r *state.CrossAppRule) (*state.Client, error) {
 	const field = "sso_client_id"
 	switch {
 	case r.GetSsoClientId() != "":
 		return findRuleClient(v, r.GetTenant(), field, r.GetSsoClientId())
 	case client.GetSubjectType() == tokens.SubjectPairwise:
-		return nil, badIssuer(field, "the client has pairwise subjects and must not see the user's ID; name the client with which the other server signs users in")
+		return nil, validation.Errorf(field, "the client has pairwise subjects and must not see the user's ID; name the client with which the other server signs users in")
 	}
 	return nil, nil
 }
@@ -184,33 +185,33 @@ func findRuleClient(v *state.View, tenant, field, id string) (*state.Client, err
 	client, ok := v.Client(tenant, id)
 	switch {
 	case !ok || id == oauth.PortalClient:
-		return nil, badIssuer(field, "there is no client %.120q; create the client first", id)
+		return nil, validation.Errorf(field, "there is no client %.120q; create the client first", id)
 	case !client.IsVetted():
-		return nil, badIssuer(field, "no administrator has approved the client %.120q; set vetted on the client first", id)
+		return nil, validation.Errorf(field, "no administrator has approved the client %.120q; set vetted on the client first", id)
 	}
 	return client, nil
 }
 
 // CheckCrossAppRule validates a rule, except for its name and description. The clients, roles and groups of a
-// disabled rule need not exist, so that a rule can always be turned off. The error is a *clients.FieldError.
+// disabled rule need not exist, so that a rule can always be turned off. The error is a *validation.FieldError.
 func CheckCrossAppRule(v *state.View, r *state.CrossAppRule) error {
 	switch {
 	case r.GetClientId() == "" || len(r.GetClientId()) > maxRuleClientID:
-		return badIssuer("client_id", "name the client that may ask for ID-JAGs")
+		return validation.Errorf("client_id", "name the client that may ask for ID-JAGs")
 	case !isIssuerURL(r.GetAudience()):
-		return badIssuer("audience", "give the issuer identifier of the other authorization server: an https URL without query and fragment")
+		return validation.Errorf("audience", "give the issuer identifier of the other authorization server: an https URL without query and fragment")
 	case isOwnAudience(v, r):
-		return badIssuer("audience", "it is this tenant's own issuer; an ID-JAG is always for another server or tenant")
+		return validation.Errorf("audience", "it is this tenant's own issuer; an ID-JAG is always for another server or tenant")
 	case len(r.GetAudienceClientId()) > maxRuleClientID || strings.ContainsFunc(r.GetAudienceClientId(), func(c rune) bool { return c < ' ' || c > '~' }):
-		return badIssuer("audience_client_id", "at most %d bytes of printable ASCII", maxRuleClientID)
+		return validation.Errorf("audience_client_id", "at most %d bytes of printable ASCII", maxRuleClientID)
 	case r.GetAllUsers() == (len(r.GetRoles())+len(r.GetGroups()) > 0):
-		return badIssuer("all_users", "say whom the rule covers: either set all_users, or name roles or groups")
+		return validation.Errorf("all_users", "say whom the rule covers: either set all_users, or name roles or groups")
 	case len(r.GetResources()) > maxTargets || slices.ContainsFunc(r.GetResources(), func(s string) bool { return !isValidResource(s) }):
-		return badIssuer("resources", "at most %d absolute URIs without a fragment", maxTargets)
+		return validation.Errorf("resources", "at most %d absolute URIs without a fragment", maxTargets)
 	}
 	for _, s := range r.GetScopes() {
 		if !oauth.ValidScope(s) {
-			return badIssuer("scopes", "%.64q is not a valid scope", s)
+			return validation.Errorf("scopes", "%.64q is not a valid scope", s)
 		}
 	}
 	if err := cmp.Or(checkNames("scopes", r.GetScopes()), checkNames("authorization_details_types", r.GetDetailsTypes())); err != nil || r.GetDisabled() {

@@ -8,8 +8,8 @@ import (
 
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
@@ -30,29 +30,25 @@ const (
 	KindSAML = "saml"
 )
 
-func badIssuer(field, format string, args ...any) error {
-	return &clients.FieldError{Field: field, Detail: l10n.Format(format, args...)}
-}
-
 // CheckIssuer validates a trusted issuer's record. own is the tenant's own issuer identifier, and url
-// validates the URLs to fetch keys from. The error is a *clients.FieldError.
+// validates the URLs to fetch keys from. The error is a *validation.FieldError.
 func CheckIssuer(i *state.TrustedIssuer, own string, url func(string) error) error {
 	iss := i.GetIssuer()
 	switch {
 	case !isValidIssuer(iss):
-		return badIssuer("issuer", "must exactly match the iss of its tokens: 1 to %d bytes of printable ASCII without spaces", maxIssuer)
+		return validation.Errorf("issuer", "must exactly match the iss of its tokens: 1 to %d bytes of printable ASCII without spaces", maxIssuer)
 	case iss == own:
-		return badIssuer("issuer", "it is this server; its own tokens need no trust")
+		return validation.Errorf("issuer", "it is this server; its own tokens need no trust")
 	case i.GetKind() != KindJWT && i.GetKind() != KindSAML:
-		return badIssuer("kind", "%s or %s", KindJWT, KindSAML)
+		return validation.Errorf("kind", "%s or %s", KindJWT, KindSAML)
 	case i.GetMaxLife() < 0 || i.GetMaxLife() > maxAssertionLife:
-		return badIssuer("max_lifetime", "0 to %d seconds; 0 is %d", maxAssertionLife, defaultAssertionLife)
+		return validation.Errorf("max_lifetime", "0 to %d seconds; 0 is %d", maxAssertionLife, defaultAssertionLife)
 	case i.GetSubjectClaim() != "" && !isValidClaimName(i, i.GetSubjectClaim()):
-		return badIssuer("subject_claim", "the name of a claim or attribute, of at most 100 bytes")
+		return validation.Errorf("subject_claim", "the name of a claim or attribute, of at most 100 bytes")
 	case i.GetSharesSubjectsWith() != "" && (!isValidIssuer(i.GetSharesSubjectsWith()) || i.GetSharesSubjectsWith() == own):
-		return badIssuer("shares_subjects_with", "the identifier of another issuer, but not of this server")
+		return validation.Errorf("shares_subjects_with", "the identifier of another issuer, but not of this server")
 	case i.GetKind() == KindSAML && i.GetTokenExchange():
-		return badIssuer("token_exchange", "SAML assertions cannot be exchanged; use the grant %s", oauth.GrantSAML2Bearer)
+		return validation.Errorf("token_exchange", "SAML assertions cannot be exchanged; use the grant %s", oauth.GrantSAML2Bearer)
 	}
 	if err := checkIssuerRoles(i); err != nil {
 		return err
@@ -74,7 +70,7 @@ func CheckIssuer(i *state.TrustedIssuer, own string, url func(string) error) err
 	}
 	for _, s := range i.GetScopes() {
 		if !oauth.ValidScope(s) {
-			return badIssuer("scopes", "%.64q is not a valid scope", s)
+			return validation.Errorf("scopes", "%.64q is not a valid scope", s)
 		}
 	}
 	if err := checkMapping(i); err != nil {
@@ -94,11 +90,11 @@ func isValidIssuer(iss string) bool {
 func checkClientMapping(i *state.TrustedIssuer) error {
 	const field = "client_mapping"
 	if len(i.GetClientMapping()) > maxIssuerItems {
-		return badIssuer(field, "at most %d", maxIssuerItems)
+		return validation.Errorf(field, "at most %d", maxIssuerItems)
 	}
 	for _, rule := range i.GetClientMapping() {
 		if rule.GetClientId() == "" || len(rule.GetBoundClaims()) == 0 {
-			return badIssuer(field, "each rule needs a client_id and bound_claims; use the issuer's client_id for all other tokens")
+			return validation.Errorf(field, "each rule needs a client_id and bound_claims; use the issuer's client_id for all other tokens")
 		}
 		if err := clients.CheckBoundClaims(field, rule.GetBoundClaims()); err != nil {
 			return err
@@ -109,7 +105,7 @@ func checkClientMapping(i *state.TrustedIssuer) error {
 
 // CheckIssuerClients validates the clients that trusted issuer i names in client_id and client_mapping. Each
 // client must exist and be approved by an administrator, unless the stored issuer already names it. The error
-// is a *clients.FieldError.
+// is a *validation.FieldError.
 func CheckIssuerClients(v *state.View, i *state.TrustedIssuer) error {
 	old, _ := v.TrustedIssuer(i.GetTenant(), i.GetIssuer())
 	check := func(field, id string) error {
@@ -119,9 +115,9 @@ func CheckIssuerClients(v *state.View, i *state.TrustedIssuer) error {
 		client, ok := v.Client(i.GetTenant(), id)
 		switch {
 		case !ok || id == oauth.PortalClient:
-			return badIssuer(field, "there is no client %.120q; create the client first", id)
+			return validation.Errorf(field, "there is no client %.120q; create the client first", id)
 		case !client.IsVetted():
-			return badIssuer(field, "no administrator has approved the client %.120q; set vetted on the client first", id)
+			return validation.Errorf(field, "no administrator has approved the client %.120q; set vetted on the client first", id)
 		}
 		return nil
 	}
@@ -143,7 +139,7 @@ func checkBound(i *state.TrustedIssuer) error {
 	}
 	if shared := OpenIssuer(i); shared != nil && !i.GetDisabled() {
 		first := shared.Owners[0]
-		return badIssuer(field, `%s signs tokens for all of its customers; specify which you accept, for example {%q: [%q]}. A condition on one of these claims also works: %s`,
+		return validation.Errorf(field, `%s signs tokens for all of its customers; specify which you accept, for example {%q: [%q]}. A condition on one of these claims also works: %s`,
 			shared.Name, first.Name, first.Example, shared.OtherOwners())
 	}
 	return nil
@@ -173,19 +169,19 @@ func isValidClaimName(i *state.TrustedIssuer, name string) bool {
 func checkIssuerRoles(i *state.TrustedIssuer) error {
 	switch {
 	case i.GetRolesClaim() == "" && len(i.GetRoleMapping()) > 0:
-		return badIssuer("roles_claim", "role_mapping needs the name of the claim with the roles")
+		return validation.Errorf("roles_claim", "role_mapping needs the name of the claim with the roles")
 	case i.GetRolesClaim() == "":
 		return nil
 	case !isValidClaimName(i, i.GetRolesClaim()):
-		return badIssuer("roles_claim", "the name of a claim or attribute")
+		return validation.Errorf("roles_claim", "the name of a claim or attribute")
 	case i.GetMapToUser():
-		return badIssuer("roles_claim", "with map_to_user the user's own roles count; leave one of them out")
+		return validation.Errorf("roles_claim", "with map_to_user the user's own roles count; leave one of them out")
 	case len(i.GetRoleMapping()) > maxIssuerItems:
-		return badIssuer("role_mapping", "at most %d", maxIssuerItems)
+		return validation.Errorf("role_mapping", "at most %d", maxIssuerItems)
 	}
 	for _, m := range i.GetRoleMapping() {
 		if m.GetRemote() == "" || m.GetLocal() == "" || len(m.GetRemote()) > maxIssuer || len(m.GetLocal()) > maxIssuer {
-			return badIssuer("role_mapping", "each names a remote and a local role")
+			return validation.Errorf("role_mapping", "each names a remote and a local role")
 		}
 	}
 	return nil
@@ -193,11 +189,11 @@ func checkIssuerRoles(i *state.TrustedIssuer) error {
 
 func checkNames(field string, list []string) error {
 	if len(list) > maxIssuerItems {
-		return badIssuer(field, "at most %d", maxIssuerItems)
+		return validation.Errorf(field, "at most %d", maxIssuerItems)
 	}
 	for n, s := range list {
 		if s == "" || len(s) > maxIssuer || strings.ContainsFunc(s, func(c rune) bool { return c <= ' ' || c == 0x7f }) || slices.Contains(list[:n], s) {
-			return badIssuer(field, "each entry must be unique and have 1 to %d bytes without spaces", maxIssuer)
+			return validation.Errorf(field, "each entry must be unique and have 1 to %d bytes without spaces", maxIssuer)
 		}
 	}
 	return nil
@@ -214,14 +210,14 @@ func checkIssuerKeys(i *state.TrustedIssuer, url func(string) error) error {
 	}
 	switch {
 	case ways != 1:
-		return badIssuer("jwks_uri", "give the issuer's keys in exactly one of jwks, jwks_uri and pem")
+		return validation.Errorf("jwks_uri", "give the issuer's keys in exactly one of jwks, jwks_uri and pem")
 	case i.GetJwksUri() != "":
 		if err := url(i.GetJwksUri()); err != nil {
-			return badIssuer("jwks_uri", "%v", err)
+			return validation.Errorf("jwks_uri", "%v", err)
 		}
 	case len(i.GetJwks()) > 0:
 		if _, err := verify.ImportJWKS(i.GetJwks()); err != nil {
-			return badIssuer("jwks", "%v", err)
+			return validation.Errorf("jwks", "%v", err)
 		}
 	default:
 		return checkPEM(i.GetCertificates())
@@ -231,7 +227,7 @@ func checkIssuerKeys(i *state.TrustedIssuer, url func(string) error) error {
 
 func checkPEM(keys [][]byte) error {
 	if len(keys) > maxIssuerPEM {
-		return badIssuer("pem", "at most %d keys", maxIssuerPEM)
+		return validation.Errorf("pem", "at most %d keys", maxIssuerPEM)
 	}
 	for _, der := range keys {
 		key, err := verify.KeyOf(der)
@@ -239,17 +235,17 @@ func checkPEM(keys [][]byte) error {
 			err = key.Check()
 		}
 		if err != nil {
-			return badIssuer("pem", "%v", err)
+			return validation.Errorf("pem", "%v", err)
 		}
 	}
 	return nil
 }
 
-// ParsePEM reads certificates and public keys; the error is a *clients.FieldError.
+// ParsePEM reads certificates and public keys; the error is a *validation.FieldError.
 func ParsePEM(text string) ([][]byte, error) {
 	out, err := verify.ParsePEM(text)
 	if err != nil {
-		return nil, badIssuer("pem", "%v", err)
+		return nil, validation.Errorf("pem", "%v", err)
 	}
 	return out, nil
 }
@@ -272,16 +268,16 @@ func checkMapping(i *state.TrustedIssuer) error {
 	const field = "claim_mapping"
 	all := i.GetClaimMapping()
 	if len(all) > maxMappings {
-		return badIssuer(field, "at most %d claims", maxMappings)
+		return validation.Errorf(field, "at most %d claims", maxMappings)
 	}
 	for n, m := range all {
 		switch {
 		case !isValidClaimName(i, m.GetRemote()) || !clients.ValidClaimName(m.GetLocal()):
-			return badIssuer(field, "each names a remote and a local claim, of at most 100 bytes")
+			return validation.Errorf(field, "each names a remote and a local claim, of at most 100 bytes")
 		case oauth.ReservedClaim(strings.ToLower(m.GetLocal())):
-			return badIssuer(field, "%.64q is a reserved claim, so no mapping may set it", m.GetLocal())
+			return validation.Errorf(field, "%.64q is a reserved claim, so no mapping may set it", m.GetLocal())
 		case slices.ContainsFunc(all[:n], func(o *state.ClaimMapping) bool { return o.GetLocal() == m.GetLocal() }):
-			return badIssuer(field, "%.64q is set twice", m.GetLocal())
+			return validation.Errorf(field, "%.64q is set twice", m.GetLocal())
 		}
 	}
 	return nil

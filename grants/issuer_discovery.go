@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"net/url"
 	"strings"
+
+	"github.com/keyraft/keyraft/internal/validation"
 )
 
 // maxDiscovery is the maximum size of an issuer's discovery document, in bytes.
@@ -12,11 +14,11 @@ const maxDiscovery = 256 << 10
 
 // DiscoverKeys returns the jwks_uri that an issuer publishes in its discovery document. It tries the location
 // of OpenID Connect Discovery §4, then the location of RFC 8414 §3.1. The document must name exactly this
-// issuer (RFC 8414 §3.3). The error is a *clients.FieldError.
+// issuer (RFC 8414 §3.3). The error is a *validation.FieldError.
 func DiscoverKeys(ctx context.Context, fetch Fetch, issuer string) (string, error) {
 	u, err := url.Parse(issuer)
 	if err != nil {
-		return "", badIssuer("jwks_uri", "give the issuer's keys in exactly one of jwks, jwks_uri and pem")
+		return "", validation.Errorf("jwks_uri", "give the issuer's keys in exactly one of jwks, jwks_uri and pem")
 	}
 	at := strings.TrimSuffix(issuer, "/") + "/.well-known/openid-configuration"
 	data, err := fetch(ctx, at, maxDiscovery)
@@ -24,7 +26,7 @@ func DiscoverKeys(ctx context.Context, fetch Fetch, issuer string) (string, erro
 		other := u.Scheme + "://" + u.Host + "/.well-known/oauth-authorization-server" + strings.TrimSuffix(u.EscapedPath(), "/")
 		var otherErr error
 		if data, otherErr = fetch(ctx, other, maxDiscovery); otherErr != nil {
-			return "", badIssuer("jwks_uri", "the issuer's keys are not given, and %s cannot be read: %v; give jwks_uri, jwks or pem", at, err)
+			return "", validation.Errorf("jwks_uri", "the issuer's keys are not given, and %s cannot be read: %v; give jwks_uri, jwks or pem", at, err)
 		}
 		at = other
 	}
@@ -34,9 +36,9 @@ func DiscoverKeys(ctx context.Context, fetch Fetch, issuer string) (string, erro
 	}
 	switch {
 	case json.Unmarshal(data, &document) != nil || document.JWKSURI == "":
-		return "", badIssuer("jwks_uri", "%s is no discovery document with a jwks_uri; give jwks_uri, jwks or pem", at)
+		return "", validation.Errorf("jwks_uri", "%s is no discovery document with a jwks_uri; give jwks_uri, jwks or pem", at)
 	case document.Issuer != issuer:
-		return "", badIssuer("issuer", "%s names the issuer %.200q; use exactly the iss of its tokens", at, document.Issuer)
+		return "", validation.Errorf("issuer", "%s names the issuer %.200q; use exactly the iss of its tokens", at, document.Issuer)
 	}
 	return document.JWKSURI, nil
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/test/testutil/testnode"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
 )
@@ -375,7 +376,7 @@ func TestCheckIssuer(t *testing.T) {
 	} {
 		i := good()
 		change(i)
-		var refusal *clients.FieldError
+		var refusal *validation.FieldError
 		err := grants.CheckIssuer(i, testnode.Issuer, url)
 		require.ErrorAs(t, err, &refusal, field)
 		assert.Equal(t, field, refusal.Field, field)

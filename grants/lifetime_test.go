@@ -10,6 +10,7 @@ import (
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
 	"github.com/keyraft/keyraft/tokens"
 )
@@ -84,7 +85,7 @@ func TestNeverExpires(t *testing.T) {
 		r := &clients.Registration{ClientID: "refused"}
 		set(r)
 		_, err := w.svc.Clients.Create(t.Context(), w.FSM.View(), "default", r)
-		var refused *clients.FieldError
+		var refused *validation.FieldError
 		require.ErrorAs(t, err, &refused, "%s without permission", field)
 		assert.Equal(t, field, refused.Field, "%s without permission", field)
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/server"
 	"github.com/keyraft/keyraft/test/testutil/testkey"
+	"github.com/keyraft/keyraft/test/testutil/testserver"
 )
 
 // TestACodeStaysUsedWhenTheNodeFails lets a node fail right after it has committed the use of a code. The
@@ -23,8 +23,8 @@ func TestACodeStaysUsedWhenTheNodeFails(t *testing.T) {
 	redemption := []string{"code", w.newCode("app", "openid"), "redirect_uri", "https://app.example/cb"}
 	healthy := w.svc
 	committed := false
-	w.svc = must(server.Assemble(w.Node,
-		server.Config{Now: w.Now, PasswordCost: testkey.PasswordCost, ConfigureGrants: func(c *grants.Config) {
+	w.svc = must(testserver.Assemble(w.Node,
+		testserver.Config{Now: w.Now, PasswordCost: testkey.PasswordCost, ConfigureGrants: func(c *grants.Config) {
 			propose := c.Propose
 			c.Propose = func(ctx context.Context, cmd command.Command) (command.Result, error) {
 				result, err := propose(ctx, cmd)

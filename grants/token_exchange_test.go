@@ -16,6 +16,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/sdk/verify"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
 	"github.com/keyraft/keyraft/tokens"
@@ -597,7 +598,7 @@ func TestWhoMayExchange(t *testing.T) {
 		"token_exchange_audiences":     {ClientID: "x", GrantTypes: []string{exchange}, ExchangeAudiences: []string{api}},
 		"token_exchange_impersonation": {ClientID: "x", ExchangeImpersonation: true},
 	} {
-		var refusal *clients.FieldError
+		var refusal *validation.FieldError
 		_, err := w.svc.Clients.Create(t.Context(), w.FSM.View(), "default", r)
 		require.ErrorAs(t, err, &refusal, field)
 		assert.Equal(t, field, refusal.Field, field)

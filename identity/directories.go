@@ -14,6 +14,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity/directory"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/validation"
 )
 
 // Directories caches the connections to the LDAP directories of all tenants. All exported fields are
@@ -85,7 +86,7 @@ func (d *Directories) buildConfig(v *state.View, s *state.UserStore) (*directory
 		for _, der := range s.GetAuthorities() {
 			cert, err := x509.ParseCertificate(der)
 			if err != nil {
-				return nil, fieldErrorf("certificates", "a certificate can't be parsed")
+				return nil, validation.Errorf("certificates", "a certificate can't be parsed")
 			}
 			cfg.Authorities.AddCert(cert)
 		}

@@ -7,30 +7,9 @@
 //
 // Every rejected login has the same message and cost, whichever user it names.
 //
-// Units: timestamps in records are milliseconds or seconds, as documented on each field. Errors: *FieldError
+// Units: timestamps in records are milliseconds or seconds, as documented on each field. Errors: *validation.FieldError
 // names an invalid field; rejections are *oauth.Error; command.Reject and proposal errors are wrapped.
 // Everything is safe for concurrent use.
 //
 // Sources: RFC 8265, 9106; NIST SP 800-63B; OpenID Connect Core §5.1.
 package identity
-
-import (
-	"github.com/keyraft/keyraft/internal/l10n"
-)
-
-// FieldError names an invalid field and explains how to fix it.
-type FieldError struct {
-	Field  string
-	Detail l10n.Text
-	Rule   Rule // the broken password rule; "" for other fields
-}
-
-// Error returns the field name and the detail.
-func (e *FieldError) Error() string { return e.Message().String() }
-
-// Message returns the error text in translatable form.
-func (e *FieldError) Message() l10n.Text { return l10n.Format("%s: %s", e.Field, e.Detail) }
-
-func fieldErrorf(field, format string, args ...any) error {
-	return &FieldError{Field: field, Detail: l10n.Format(format, args...)}
-}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/validation"
 )
 
 // Limits for an imported TOTP secret, in bytes. RFC 4226 §4 asks for 16, but many servers issue 10.
@@ -24,11 +25,11 @@ var importedID = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$
 // IsImportableID reports whether a user from another server can keep id, which must be a UUID in lower case.
 func IsImportableID(id string) bool { return importedID.MatchString(id) }
 
-// ParseTOTPSecret decodes the base32 secret of an imported authenticator. The error is a *FieldError.
+// ParseTOTPSecret decodes the base32 secret of an imported authenticator. The error is a *validation.FieldError.
 func ParseTOTPSecret(text string) ([]byte, error) {
 	secret, err := base32.StdEncoding.WithPadding(base32.NoPadding).DecodeString(strings.ToUpper(strings.TrimRight(text, "=")))
 	if err != nil || len(secret) < minImportedTOTP || len(secret) > maxImportedTOTP {
-		return nil, fieldErrorf("imported.totp_secret", "must be %d to %d bytes in base32", minImportedTOTP, maxImportedTOTP)
+		return nil, validation.Errorf("imported.totp_secret", "must be %d to %d bytes in base32", minImportedTOTP, maxImportedTOTP)
 	}
 	return secret, nil
 }
@@ -52,7 +53,7 @@ func (f *Factors) ImportUser(ctx context.Context, v *state.View, tenant string, 
 		}
 	}
 	if id != "" && !IsImportableID(id) {
-		return nil, fieldErrorf("imported.id", "must be a UUID in lower case; omit it to give the user a new id")
+		return nil, validation.Errorf("imported.id", "must be a UUID in lower case; omit it to give the user a new id")
 	}
 	if _, err := u.applyPassword(ctx, v, tenant, whole, p); err != nil {
 		return nil, err
@@ -139,7 +140,7 @@ func (u *Users) verifyAsTyped(ctx context.Context, tenant, stored, typed, folded
 	return err == nil, fresh, err
 }
 
-// Check returns the *FieldError that creating a user with this profile would give. It ignores the password.
+// Check returns the *validation.FieldError that creating a user with this profile would give. It ignores the password.
 func (p *Profile) Check() error {
 	_, err := p.toRecord(nil)
 	return err

@@ -7,6 +7,8 @@ import (
 	"unicode/utf8"
 
 	"golang.org/x/text/secure/precis"
+
+	"github.com/keyraft/keyraft/internal/validation"
 )
 
 const (
@@ -15,10 +17,10 @@ const (
 )
 
 // FoldName returns the canonical form of a user name (RFC 8265 UsernameCaseMapped). Variants in width, case
-// or composition map to one account. The error is a *FieldError.
+// or composition map to one account. The error is a *validation.FieldError.
 func FoldName(name string) (string, error) {
 	if name == "" || len(name) > maxUsername || !utf8.ValidString(name) {
-		return "", fieldErrorf("username", "1 to %d bytes of UTF-8 are needed", maxUsername)
+		return "", validation.Errorf("username", "1 to %d bytes of UTF-8 are needed", maxUsername)
 	}
 	folded, err := precis.UsernameCaseMapped.String(name)
 	if err == nil {
@@ -31,14 +33,14 @@ func FoldName(name string) (string, error) {
 	if err != nil || folded == "" || len(folded) > maxUsername || strings.ContainsFunc(folded, func(r rune) bool {
 		return unicode.In(r, unicode.Cc, unicode.Cf, unicode.Zl, unicode.Zp, unicode.Bidi_Control)
 	}) {
-		return "", fieldErrorf("username", "only letters, digits and symbols are allowed, without spaces, control or invisible characters (RFC 8265)")
+		return "", validation.Errorf("username", "only letters, digits and symbols are allowed, without spaces, control or invisible characters (RFC 8265)")
 	}
 	if strings.HasPrefix(folded, ".") || strings.HasSuffix(folded, ".") {
-		return "", fieldErrorf("username", "a name must not begin or end with a dot, which is easy to overlook")
+		return "", validation.Errorf("username", "a name must not begin or end with a dot, which is easy to overlook")
 	}
 	// The part before a slash is a directory's domain, which may use another script.
 	if slices.ContainsFunc(strings.Split(folded, "/"), func(part string) bool { return !oneScript(part) }) {
-		return "", fieldErrorf("username", "the letters of a name must be of one script, to prevent look-alike names (Unicode UTS 39)")
+		return "", validation.Errorf("username", "the letters of a name must be of one script, to prevent look-alike names (Unicode UTS 39)")
 	}
 	return folded, nil
 }

@@ -7,6 +7,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/internal/validation"
 )
 
 func TestFoldName(t *testing.T) {
@@ -48,7 +50,7 @@ func TestFoldName(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			got, err := FoldName(tt.in)
-			var field *FieldError
+			var field *validation.FieldError
 			if tt.want == "" && (!errors.As(err, &field) || field.Field != "username") {
 				t.Fatalf("folded to %q with error %v, want a refusal that names username", got, err)
 			}
@@ -87,7 +89,7 @@ func TestFoldPassword(t *testing.T) {
 	for name, in := range map[string]string{
 		"more than 1024 bytes": strings.Repeat("x", 1025), "nothing": "", "a NUL": "abcdefghijk\x00", "no UTF-8": "abcdefghijk\xff",
 	} {
-		var field *FieldError
+		var field *validation.FieldError
 		_, err := foldPassword(in)
 		require.ErrorAs(t, err, &field, "%s is taken", name)
 		assert.Equal(t, "password", field.Field, "%s is taken", name)

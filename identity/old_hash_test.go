@@ -11,6 +11,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
+	"github.com/keyraft/keyraft/internal/validation"
 )
 
 // Hashes of "wso2carbon" (see package seal).
@@ -95,7 +96,7 @@ func TestPasswordHashRules(t *testing.T) {
 	} {
 		p.Username = "eve"
 		_, err := w.users.Create(t.Context(), tenant, &p)
-		var field *identity.FieldError
+		var field *validation.FieldError
 		require.ErrorAs(t, err, &field, name)
 		assert.Equal(t, "password_hash", field.Field, name)
 	}

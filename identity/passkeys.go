@@ -14,6 +14,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/validation"
 )
 
 // Limits for registering a passkey or signing in with one (WebAuthn).
@@ -150,10 +151,10 @@ func (f *Factors) BeginRegistration(v *state.View, user *state.User, browser str
 // single-use encrypted state from BeginRegistration, and browser must be the same as in that call. If `first`
 // is true, the passkey must be the user's first second factor, or the error is command.Stale. Other
 // errors: oauth.InvalidGrant for an invalid response or another user's passkey, oauth.InvalidRequest for a
-// different browser, *FieldError for an invalid name.
+// different browser, *validation.FieldError for an invalid name.
 func (f *Factors) Register(ctx context.Context, v *state.View, user *state.User, browser, value, answer, name string, first bool) error {
 	if len(name) > maxPasskeyName || !isPlainText(name) {
-		return fieldErrorf("name", "at most %d bytes without control characters", maxPasskeyName)
+		return validation.Errorf("name", "at most %d bytes without control characters", maxPasskeyName)
 	}
 	c, err := f.openCeremony(v, registrationLabel(user), browser, value)
 	if err != nil {

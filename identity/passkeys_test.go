@@ -14,6 +14,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/test/testutil/testfactor"
 )
 
@@ -197,7 +198,7 @@ func TestForgedRegistrations(t *testing.T) {
 	assert.ErrorIs(t, err, oauth.InvalidRequest, "for another user")
 	err = f.Register(t.Context(), f.view(), f.user, "another", c.Value, answer, "", false)
 	assert.ErrorIs(t, err, oauth.InvalidRequest, "another browser")
-	var field *identity.FieldError
+	var field *validation.FieldError
 	err = f.Register(t.Context(), f.view(), f.user, testBrowser, c.Value, answer, "a\u202ename", false)
 	assert.ErrorAs(t, err, &field, "a name that turns round")
 	require.NoError(t, f.Register(t.Context(), f.view(), f.user, testBrowser, c.Value, answer, "mine", false))

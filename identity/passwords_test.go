@@ -13,6 +13,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/identity"
+	"github.com/keyraft/keyraft/internal/validation"
 )
 
 func TestPolicy(t *testing.T) {
@@ -30,7 +31,7 @@ func TestPolicy(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			_, err := w.users.Create(context.Background(), tenant, &identity.Profile{Username: tt.user, Password: tt.password})
-			var field *identity.FieldError
+			var field *validation.FieldError
 			switch {
 			case tt.rule == "" && err != nil:
 				t.Errorf("refused: %v", err)

@@ -14,6 +14,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/l10n"
+	"github.com/keyraft/keyraft/internal/validation"
 )
 
 // Policy holds the password rules and lockout settings. Zero values select the defaults.
@@ -80,7 +81,7 @@ const (
 )
 
 // FoldPolicy validates a tenant's password policy and normalizes its list of forbidden passwords in place.
-// The error is a *FieldError.
+// The error is a *validation.FieldError.
 func FoldPolicy(p *state.PasswordPolicy) error {
 	for _, m := range [...]struct {
 		field              string
@@ -91,20 +92,20 @@ func FoldPolicy(p *state.PasswordPolicy) error {
 		{"lockout_window", p.GetWindow(), leastSpan, mostSpan}, {"lockout_time", p.GetLock(), leastSpan, mostSpan},
 	} {
 		if m.value != 0 && (m.value < m.least || m.value > m.most) {
-			return fieldErrorf(m.field, "%d to %d are allowed; null is the default", m.least, m.most)
+			return validation.Errorf(m.field, "%d to %d are allowed; null is the default", m.least, m.most)
 		}
 	}
 	if least, most := p.GetMinLength(), p.GetMaxLength(); most != 0 && most < least {
-		return fieldErrorf("password_max_length", "it is less than password_min_length")
+		return validation.Errorf("password_max_length", "it is less than password_min_length")
 	}
 	if len(p.GetRefused()) > maxRefused {
-		return fieldErrorf("password_refused", "at most %d words", maxRefused)
+		return validation.Errorf("password_refused", "at most %d words", maxRefused)
 	}
 	words := make([]string, 0, len(p.GetRefused()))
 	for _, word := range p.GetRefused() {
 		folded, err := foldPassword(word)
 		if err != nil || len(folded) > maxWord {
-			return fieldErrorf("password_refused", "each is a password of at most %d bytes", maxWord)
+			return validation.Errorf("password_refused", "each is a password of at most %d bytes", maxWord)
 		}
 		words = append(words, strings.ToLower(folded))
 	}
@@ -113,21 +114,18 @@ func FoldPolicy(p *state.PasswordPolicy) error {
 	return nil
 }
 
-// Rule identifies a password rule that a new password violates.
-type Rule string
-
 // The password rules.
 const (
-	RuleShort  Rule = "short"
-	RuleLong   Rule = "long"
-	RuleName   Rule = "name"   // it is the user name
-	RuleCommon Rule = "common" // it is a common or refused password
-	RuleSame   Rule = "same"   // it is the current password
-	RuleTyped  Rule = "typed"  // it has characters that RFC 8265 disallows
+	RuleShort  validation.Rule = "short"
+	RuleLong   validation.Rule = "long"
+	RuleName   validation.Rule = "name"   // it is the user name
+	RuleCommon validation.Rule = "common" // it is a common or refused password
+	RuleSame   validation.Rule = "same"   // it is the current password
+	RuleTyped  validation.Rule = "typed"  // it has characters that RFC 8265 disallows
 )
 
-func passwordRuleError(rule Rule, format string, args ...any) error {
-	return &FieldError{Field: "password", Detail: l10n.Format(format, args...), Rule: rule}
+func passwordRuleError(rule validation.Rule, format string, args ...any) error {
+	return &validation.FieldError{Field: "password", Detail: l10n.Format(format, args...), Rule: rule}
 }
 
 // common lists the most common passwords, one per line, in lower case.
@@ -171,26 +169,26 @@ func (u *Users) applyPassword(ctx context.Context, v *state.View, tenant string,
 	case p.PasswordHash == "":
 		return true, u.setPassword(ctx, v, tenant, row, p.Password)
 	case p.Password != "":
-		return false, fieldErrorf("password_hash", "the password is given too; keep one of them")
+		return false, validation.Errorf("password_hash", "the password is given too; keep one of them")
 	case row.GetStore() != "":
 		return false, errDirectoryManaged("password_hash")
 	}
 	err = seal.CheckPasswordHash(p.PasswordHash)
 	if errors.Is(err, seal.ErrPasswordCost) {
-		return false, fieldErrorf("password_hash", "the hash is too expensive to verify; the limits are 1500000 iterations for PBKDF2, and 65536 KiB of memory, 10 passes and 4 lanes for argon2id; give the user a new password")
+		return false, validation.Errorf("password_hash", "the hash is too expensive to verify; the limits are 1500000 iterations for PBKDF2, and 65536 KiB of memory, 10 passes and 4 lanes for argon2id; give the user a new password")
 	}
 	if err != nil {
-		return false, fieldErrorf("password_hash", "must be a PHC string of argon2id, pbkdf2-sha1, pbkdf2-sha256, pbkdf2-sha512, sha256 or sha512 with a salt of 8 to 64 bytes; for other hashes, give the user a new password")
+		return false, validation.Errorf("password_hash", "must be a PHC string of argon2id, pbkdf2-sha1, pbkdf2-sha256, pbkdf2-sha512, sha256 or sha512 with a salt of 8 to 64 bytes; for other hashes, give the user a new password")
 	}
 	if strings.HasPrefix(p.PasswordHash, "$pbkdf2-sha1$") && v.Counters().Level < pbkdf2SHA1Level {
-		return false, fieldErrorf("password_hash", "some nodes cannot verify pbkdf2-sha1 yet; upgrade all nodes first")
+		return false, validation.Errorf("password_hash", "some nodes cannot verify pbkdf2-sha1 yet; upgrade all nodes first")
 	}
 	u.setHash(row, p.PasswordHash)
 	return true, nil
 }
 
 func errDirectoryManaged(field string) error {
-	return fieldErrorf(field, "it is managed by the user's directory; change it there")
+	return validation.Errorf(field, "it is managed by the user's directory; change it there")
 }
 
 // setPassword validates a new password and stores its hash in row. This invalidates any password reset link.
@@ -217,7 +215,7 @@ func (u *Users) setHash(row *state.User, hash string) {
 }
 
 // ChangePassword sets a password chosen by the user, which must differ from the current password. The same
-// write ends all their sessions and tokens and clears must_change_password. It returns a *FieldError naming
+// write ends all their sessions and tokens and clears must_change_password. It returns a *validation.FieldError naming
 // the broken password rule, command.Stale after a concurrent change, or seal.ErrBusy if hashing is
 // overloaded.
 func (u *Users) ChangePassword(ctx context.Context, v *state.View, user *state.User, password string) (*state.User, error) {

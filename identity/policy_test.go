@@ -13,6 +13,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
+	"github.com/keyraft/keyraft/internal/validation"
 )
 
 // setPasswordPolicy sets the tenant's password policy.
@@ -37,7 +38,7 @@ func TestTenantPolicyOfPasswords(t *testing.T) {
 	w.setPasswordPolicy(&state.PasswordPolicy{MinLength: 14, MaxLength: 64, Refused: []string{"Correct Horse Battery", "ｋｅｙｒａｆｔ is ours"}})
 	tests := []struct {
 		name, password string
-		rule           identity.Rule
+		rule           validation.Rule
 	}{
 		{name: "what the default would take", password: "thirteen char", rule: identity.RuleShort},
 		{name: "none", password: "", rule: identity.RuleShort},
@@ -59,7 +60,7 @@ func TestTenantPolicyOfPasswords(t *testing.T) {
 		if tt.password == "" { // unusable for login, and not a new password
 			_, err = w.users.ChangePassword(t.Context(), w.view(), w.mustCreateUser("empty"), "")
 		}
-		var field *identity.FieldError
+		var field *validation.FieldError
 		errors.As(err, &field)
 		if (err == nil) != (tt.rule == "") || field != nil && field.Rule != tt.rule {
 			t.Errorf("%s: %v, want the rule %q", tt.name, err, tt.rule)
@@ -125,7 +126,7 @@ func TestPolicyBounds(t *testing.T) {
 			p = &state.PasswordPolicy{}
 		}
 		err := identity.FoldPolicy(p)
-		var field *identity.FieldError
+		var field *validation.FieldError
 		errors.As(err, &field)
 		if (err == nil) != (tt.field == "") || field != nil && field.Field != tt.field {
 			t.Errorf("%s: %v, want an error of %q", tt.name, err, tt.field)
@@ -147,7 +148,7 @@ func TestChangePasswordIsOneWrite(t *testing.T) {
 	require.NoError(t, err)
 	user, err := w.view().User(tenant, made.GetId())
 	require.NoError(t, err)
-	var field *identity.FieldError
+	var field *validation.FieldError
 	_, err = w.users.ChangePassword(t.Context(), w.view(), user, testPassword)
 	require.ErrorAs(t, err, &field, "the password of before")
 	assert.Equal(t, identity.RuleSame, field.Rule, "the password of before")

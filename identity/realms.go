@@ -16,6 +16,7 @@ import (
 	"github.com/keyraft/keyraft/identity/kerberos"
 	"github.com/keyraft/keyraft/internal/limit/bounded"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/tenants/destination"
 )
 
@@ -145,7 +146,7 @@ func (r *Realms) keysOf(v *state.View, row *state.KerberosRealm) ([]kerberos.Key
 	}
 	plain, err := r.boundSecrets().Open(v, keytabLabel, realmDestination(row), row.GetKeytab())
 	if errors.Is(err, destination.ErrKeys) || errors.Is(err, destination.ErrMoved) {
-		return nil, fieldErrorf("keytab", "it was sealed under a key that this cluster no longer has, or for another realm; upload it again")
+		return nil, validation.Errorf("keytab", "it was sealed under a key that this cluster no longer has, or for another realm; upload it again")
 	}
 	if err != nil {
 		return nil, err
@@ -236,36 +237,36 @@ func SPNEGOEnabled(v *state.View, tenant string) bool {
 }
 
 // PrepareRealm validates a realm's settings and completes row for storage. A nil keytab keeps the keytab of
-// old, which is nil for a new realm. The error is a *FieldError.
+// old, which is nil for a new realm. The error is a *validation.FieldError.
 func (r *Realms) PrepareRealm(v *state.View, old, row *state.KerberosRealm, keytab []byte) error {
 	switch {
 	case row.GetName() == "" || len(row.GetName()) > 200 || strings.ContainsAny(row.GetName(), "/\\@ \x00"):
-		return fieldErrorf("name", "the realm's name is needed, such as EXAMPLE.COM")
+		return validation.Errorf("name", "the realm's name is needed, such as EXAMPLE.COM")
 	case row.GetClockSkew() < 0 || row.GetClockSkew() > 600:
-		return fieldErrorf("clock_skew", "at most 10 minutes")
+		return validation.Errorf("clock_skew", "at most 10 minutes")
 	case slices.Contains(row.GetServices(), ""):
-		return fieldErrorf("services", "name the services that tickets may be for, such as HTTP/login.example.com")
+		return validation.Errorf("services", "name the services that tickets may be for, such as HTTP/login.example.com")
 	case row.GetDomainSid() != "" && !strings.HasPrefix(row.GetDomainSid(), "S-1-"):
-		return fieldErrorf("domain_sid", "a security identifier such as S-1-5-21-1004336348-1177238915-682003330")
+		return validation.Errorf("domain_sid", "a security identifier such as S-1-5-21-1004336348-1177238915-682003330")
 	case len(row.GetRoleMapping()) > 10*maxSettings:
-		return fieldErrorf("role_mapping", "at most %d", 10*maxSettings)
+		return validation.Errorf("role_mapping", "at most %d", 10*maxSettings)
 	}
 	for _, m := range row.GetRoleMapping() {
 		if !strings.HasPrefix(m.GetRemote(), "S-1-") || m.GetLocal() == "" {
-			return fieldErrorf("role_mapping", "each entry needs remote (the SID of a group) and local (a role)")
+			return validation.Errorf("role_mapping", "each entry needs remote (the SID of a group) and local (a role)")
 		}
 	}
 	for _, name := range row.GetTrustedRealms() {
 		if _, ok := v.KerberosRealm(row.GetTenant(), name); !ok || name == row.GetName() {
-			return fieldErrorf("trusted_realms", "there is no other realm %.100q; create it first: it defines its users and needs no keytab", name)
+			return validation.Errorf("trusted_realms", "there is no other realm %.100q; create it first: it defines its users and needs no keytab", name)
 		}
 	}
 	if row.GetUserStore() != "" {
 		if _, ok := v.UserStore(row.GetTenant(), row.GetUserStore()); !ok {
-			return fieldErrorf("user_store", "there is no such user store")
+			return validation.Errorf("user_store", "there is no such user store")
 		}
 		if len(row.GetRoleMapping()) > 0 {
-			return fieldErrorf("role_mapping", "with user_store, roles come from that store; set them there")
+			return validation.Errorf("role_mapping", "with user_store, roles come from that store; set them there")
 		}
 	}
 	row.Id = randomID()
@@ -283,10 +284,10 @@ func (r *Realms) PrepareRealm(v *state.View, old, row *state.KerberosRealm, keyt
 	if keytab != nil {
 		keys, err := kerberos.ReadKeytab(keytab)
 		if err != nil {
-			return fieldErrorf("keytab", "%v", err)
+			return validation.Errorf("keytab", "%v", err)
 		}
 		if !slices.ContainsFunc(keys, func(k kerberos.Key) bool { return k.Realm == row.GetName() }) {
-			return fieldErrorf("keytab", "it has no key for the realm %s, only for %s", row.GetName(), keys[0].Realm)
+			return validation.Errorf("keytab", "it has no key for the realm %s, only for %s", row.GetName(), keys[0].Realm)
 		}
 		if row.Keytab, err = r.boundSecrets().Seal(v, keytabLabel, realmDestination(row), keytab); err != nil {
 			return err
@@ -298,11 +299,11 @@ func (r *Realms) PrepareRealm(v *state.View, old, row *state.KerberosRealm, keyt
 	}
 	switch {
 	case row.GetKeytab() == "" && len(row.GetServices()) > 0:
-		return fieldErrorf("keytab", "it is needed for services, in base64: export one with ktpass, kadmin ktadd or ktutil")
+		return validation.Errorf("keytab", "it is needed for services, in base64: export one with ktpass, kadmin ktadd or ktutil")
 	case row.GetKeytab() != "" && len(row.GetServices()) == 0:
-		return fieldErrorf("services", "name the services that tickets may be for, such as HTTP/login.example.com")
+		return validation.Errorf("services", "name the services that tickets may be for, such as HTTP/login.example.com")
 	case row.GetKeytab() == "" && (row.GetSpnego() || len(row.GetTrustedRealms()) > 0):
-		return fieldErrorf("keytab", "spnego and trusted_realms are for a realm with services and their keytab")
+		return validation.Errorf("keytab", "spnego and trusted_realms are for a realm with services and their keytab")
 	}
 	return nil
 }

@@ -137,7 +137,7 @@ func (s *Resets) UserForToken(v *state.View, tenant, token string) (*state.User,
 
 // ResetPassword sets a new password for the user that a reset token belongs to. The same write consumes the
 // token and ends all earlier logins, so only one concurrent call succeeds. It returns invalid_grant for an
-// invalid token, a *FieldError naming the broken password rule, or seal.ErrBusy if hashing is overloaded.
+// invalid token, a *validation.FieldError naming the broken password rule, or seal.ErrBusy if hashing is overloaded.
 func (s *Resets) ResetPassword(ctx context.Context, v *state.View, tenant, token, password string) (*state.User, error) {
 	for range maxRaces {
 		user, err := s.UserForToken(v, tenant, token)

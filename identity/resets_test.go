@@ -15,6 +15,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
 	"github.com/keyraft/keyraft/tokens"
 )
@@ -67,7 +68,7 @@ func TestResetLinks(t *testing.T) {
 	} else if row, _ := w.view().User(tenant, alice.GetId()); string(row.GetResetHash()) == string(plain[0][:]) {
 		t.Error("the hash is that of any secret of ours: a token of another type would pass")
 	}
-	var field *identity.FieldError
+	var field *validation.FieldError
 	_, err = r.ResetPassword(t.Context(), w.view(), tenant, token, "short")
 	assert.ErrorAs(t, err, &field, "a weak password")
 	w.proposed = nil

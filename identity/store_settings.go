@@ -13,6 +13,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity/directory"
 	"github.com/keyraft/keyraft/internal/l10n"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/tenants/destination"
 )
 
@@ -21,40 +22,40 @@ const maxSettings = 100
 
 // PrepareStore validates the LDAP settings in s and completes s for storage. If password is empty, it reuses
 // the bind password of the previous record, old (nil for a new store). Adding a server requires giving the
-// password again. The error is a *FieldError.
+// password again. The error is a *validation.FieldError.
 func (d *Directories) PrepareStore(v *state.View, old, s *state.UserStore, password string) error {
 	switch {
 	case !slices.Contains(directory.Types(), s.GetType()):
-		return fieldErrorf("type", "must be one of %s", strings.Join(directory.Types(), ", "))
+		return validation.Errorf("type", "must be one of %s", strings.Join(directory.Types(), ", "))
 	case s.GetPasswordChangeUrl() != "" && !isPageURL(s.GetPasswordChangeUrl()):
-		return fieldErrorf("password_change_url", "must be an https URL of at most %d bytes", maxText)
+		return validation.Errorf("password_change_url", "must be an https URL of at most %d bytes", maxText)
 	case s.GetTimeout() < 0 || s.GetTimeout() > 30_000:
-		return fieldErrorf("timeout", "at most 30 seconds")
+		return validation.Errorf("timeout", "at most 30 seconds")
 	case s.GetConnections() < 0 || s.GetConnections() > 256:
-		return fieldErrorf("connections", "1 to 256")
+		return validation.Errorf("connections", "1 to 256")
 	case len(s.GetClaimMapping()) > maxSettings:
-		return fieldErrorf("claim_mapping", "at most %d", maxSettings)
+		return validation.Errorf("claim_mapping", "at most %d", maxSettings)
 	case len(s.GetRoleMapping()) > 10*maxSettings:
-		return fieldErrorf("role_mapping", "at most %d", 10*maxSettings)
+		return validation.Errorf("role_mapping", "at most %d", 10*maxSettings)
 	case password != "" && s.GetBindDn() == "":
-		return fieldErrorf("bind_dn", "it is needed with bind_password")
+		return validation.Errorf("bind_dn", "it is needed with bind_password")
 	}
 	for _, m := range s.GetClaimMapping() {
 		if m.GetRemote() == "" || !CanMapClaim(m.GetLocal()) {
-			return fieldErrorf("claim_mapping", "%.64q can't be set by a directory; name one of email, name, given_name, family_name, phone_number, locale, or a claim of your own", m.GetLocal())
+			return validation.Errorf("claim_mapping", "%.64q can't be set by a directory; name one of email, name, given_name, family_name, phone_number, locale, or a claim of your own", m.GetLocal())
 		}
 		if directory.IsSecretAttribute(m.GetRemote()) {
-			return fieldErrorf("claim_mapping", "%.64q holds a password or a key, which must not become a claim", m.GetRemote())
+			return validation.Errorf("claim_mapping", "%.64q holds a password or a key, which must not become a claim", m.GetRemote())
 		}
 	}
 	for _, m := range s.GetRoleMapping() {
 		if m.GetRemote() == "" || m.GetLocal() == "" {
-			return fieldErrorf("role_mapping", "each entry needs remote (a group's name or DN) and local (a role)")
+			return validation.Errorf("role_mapping", "each entry needs remote (a group's name or DN) and local (a role)")
 		}
 	}
 	for _, der := range s.GetAuthorities() {
 		if _, err := x509.ParseCertificate(der); err != nil {
-			return fieldErrorf("certificates", "a certificate can't be parsed")
+			return validation.Errorf("certificates", "a certificate can't be parsed")
 		}
 	}
 	s.Id = randomID()
@@ -72,7 +73,7 @@ func (d *Directories) PrepareStore(v *state.View, old, s *state.UserStore, passw
 		return passwordError(err)
 	}
 	if s.GetBindDn() != "" && s.GetBindPassword() == "" {
-		return fieldErrorf("bind_password", "required with bind_dn: a directory treats a bind without a password as anonymous")
+		return validation.Errorf("bind_password", "required with bind_dn: a directory treats a bind without a password as anonymous")
 	}
 	_, err = d.newDirectory(v, s)
 	return err
@@ -109,29 +110,24 @@ func storeDestination(s *state.UserStore) destination.Set {
 	return to
 }
 
-// passwordError converts a failure to decrypt bind_password to a *FieldError that asks for it again.
+// passwordError converts a failure to decrypt bind_password to a *validation.FieldError that asks for it again.
 func passwordError(err error) error {
 	switch {
 	case errors.Is(err, destination.ErrMoved):
-		return fieldErrorf("bind_password", "the store's server, protocol or certificate authority has changed: send bind_password again, because the stored one is only for the old server")
+		return validation.Errorf("bind_password", "the store's server, protocol or certificate authority has changed: send bind_password again, because the stored one is only for the old server")
 	case errors.Is(err, destination.ErrKeys):
-		return fieldErrorf("bind_password", "it was sealed under a key that this cluster no longer has; set it again")
+		return validation.Errorf("bind_password", "it was sealed under a key that this cluster no longer has; set it again")
 	}
 	return err
 }
 
-// newDirectory creates an uncached directory client for s. The error is a *FieldError.
+// newDirectory creates an uncached directory client for s. The error is a *validation.FieldError.
 func (d *Directories) newDirectory(v *state.View, s *state.UserStore) (*directory.Directory, error) {
 	cfg, err := d.buildConfig(v, s)
 	if err != nil {
 		return nil, err
 	}
-	made, err := directory.New(*cfg)
-	var field *directory.FieldError
-	if errors.As(err, &field) {
-		return nil, &FieldError{Field: field.Field, Detail: field.Detail}
-	}
-	return made, err
+	return directory.New(*cfg)
 }
 
 // CheckStore tests a directory's configuration and returns a report. username is an optional user to look up.

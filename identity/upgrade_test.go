@@ -8,6 +8,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/identity"
+	"github.com/keyraft/keyraft/internal/validation"
 )
 
 // TestUserChangesBeforeMailLevel checks that ordinary changes set no field that an older node lacks (ADR 100).
@@ -61,7 +62,7 @@ func TestPBKDF2WithSHA1NeedsItsLevel(t *testing.T) {
 	const hash = "$pbkdf2-sha1$i=1000$MDEyMzQ1Njc4OWFiY2RlZg$MDEyMzQ1Njc4OWFiY2RlZg"
 	w := newTestEnvAtLevel(t, 2)
 	_, err := w.users.Create(t.Context(), tenant, &identity.Profile{Username: "kim", PasswordHash: hash})
-	var field *identity.FieldError
+	var field *validation.FieldError
 	require.ErrorAs(t, err, &field, "during the upgrade")
 	assert.Equal(t, "password_hash", field.Field, "during the upgrade")
 	w.mustCreateWithHash("bob", oldSlow)

@@ -24,6 +24,7 @@ import (
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/limit/bounded"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/validation"
 )
 
 // UsersConfig configures user management and login. The fields Ended, Policy, Directories and Log are
@@ -162,11 +163,11 @@ func (p *Profile) toRecord(old *state.User) (*state.User, error) {
 		{"email", p.Email}, {"name", p.Name}, {"given_name", p.GivenName}, {"family_name", p.FamilyName}, {"phone_number", p.PhoneNumber}, {"locale", p.Locale},
 	} {
 		if !isPlainText(m.value) {
-			return nil, fieldErrorf(m.field, "at most %d bytes of UTF-8 without control characters", maxText)
+			return nil, validation.Errorf(m.field, "at most %d bytes of UTF-8 without control characters", maxText)
 		}
 	}
 	if badEmail(p.Email) {
-		return nil, fieldErrorf("email", "an address such as alice@example.com is needed")
+		return nil, validation.Errorf("email", "an address such as alice@example.com is needed")
 	}
 	for _, m := range [...]struct {
 		field string
@@ -174,7 +175,7 @@ func (p *Profile) toRecord(old *state.User) (*state.User, error) {
 		given []string // names from an external store, which have their own limit
 	}{{"roles", p.Roles, old.GetStoreRoles()}, {"groups", p.Groups, old.GetStoreGroups()}, {"entitlements", p.Entitlements, nil}} {
 		if len(m.list) > maxItems+len(m.given) || slices.ContainsFunc(m.list, func(s string) bool { return s == "" || !isPlainText(s) }) {
-			return nil, fieldErrorf(m.field, "at most %d names, none empty, without control characters", maxItems)
+			return nil, validation.Errorf(m.field, "at most %d names, none empty, without control characters", maxItems)
 		}
 	}
 	u := &state.User{}
@@ -226,12 +227,12 @@ func (p *Profile) toAttributes() ([]*state.Attribute, error) {
 	names, size := make([]string, 0, len(p.Claims)), 0
 	for name, value := range p.Claims {
 		if !IsCustomClaim(name) {
-			return nil, fieldErrorf("claims", "%.64q is not a claim that a user's record can set here", name)
+			return nil, validation.Errorf("claims", "%.64q is not a claim that a user's record can set here", name)
 		}
 		names, size = append(names, name), size+len(name)+len(value)
 	}
 	if len(names) > maxItems || size > maxClaims {
-		return nil, fieldErrorf("claims", "at most %d claims of %d bytes in all", maxItems, maxClaims)
+		return nil, validation.Errorf("claims", "at most %d claims of %d bytes in all", maxItems, maxClaims)
 	}
 	slices.Sort(names)
 	var out []*state.Attribute
@@ -288,7 +289,7 @@ func (u *Users) Update(ctx context.Context, v *state.View, tenant, id string, p 
 		return nil, err
 	}
 	if old.GetStore() != "" && row.GetKey() != old.GetKey() {
-		return nil, fieldErrorf("username", "it is managed by the user's directory; change it there")
+		return nil, validation.Errorf("username", "it is managed by the user's directory; change it there")
 	}
 	given, err := u.applyPassword(ctx, v, tenant, row, p)
 	if err != nil {

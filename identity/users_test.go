@@ -14,6 +14,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
+	"github.com/keyraft/keyraft/internal/validation"
 )
 
 func TestCreate(t *testing.T) {
@@ -88,7 +89,7 @@ func TestProfileRules(t *testing.T) {
 			tt.p.Username = "alice"
 		}
 		_, err := w.users.Create(context.Background(), tenant, &tt.p)
-		var field *identity.FieldError
+		var field *validation.FieldError
 		require.ErrorAs(t, err, &field, tt.name)
 		assert.Equal(t, tt.field, field.Field, tt.name)
 	}

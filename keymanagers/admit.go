@@ -11,6 +11,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/sdk/match"
 	"github.com/keyraft/keyraft/sdk/verify"
 )
@@ -66,13 +67,9 @@ func (e *TargetError) Error() string { return e.Message().String() }
 // Message returns the error text in translatable form.
 func (e *TargetError) Message() l10n.Text { return l10n.Format("%s: %s", e.Field, e.Detail) }
 
-func fieldErrorf(field, format string, args ...any) error {
-	return &FieldError{Field: field, Detail: l10n.Format(format, args...)}
-}
-
 // PrepareRecord validates the key manager m, including its vendor-specific settings, and encrypts its secrets
 // for storage. Omitted secrets are copied from old, which is nil for a new key manager. An invalid field
-// gives a *FieldError, *TakenError or *TargetError.
+// gives a *validation.FieldError, *TakenError or *TargetError.
 func (r *Registry) PrepareRecord(v *state.View, old, m *state.KeyManager) error {
 	checks := []func(v *state.View, old, m *state.KeyManager) error{
 		r.checkNames, r.checkIssuers, r.checkEndpoints, r.checkKeys, r.checkClaims, r.checkHandling, r.admitConnection,
@@ -100,14 +97,14 @@ func checkResident(_ *state.View, old, m *state.KeyManager) error {
 	own.ConsumerKeyClaim, own.ScopesClaim = "", ""
 	switch {
 	case m.GetType() != match.Resident:
-		return fieldErrorf("type", "the type of the built-in key manager can't be changed")
+		return validation.Errorf("type", "the type of the built-in key manager can't be changed")
 	case m.GetGlobal():
-		return fieldErrorf("global", "every tenant has its own built-in key manager")
+		return validation.Errorf("global", "every tenant has its own built-in key manager")
 	case m.GetIssuer() != "" && m.GetIssuer() != old.GetIssuer():
-		return fieldErrorf("issuer", "the built-in key manager always uses the tenant's issuer")
+		return validation.Errorf("issuer", "the built-in key manager always uses the tenant's issuer")
 	case len(m.GetTokenHandling()) > 0 || len(m.GetClaimMappings()) > 0 || len(m.GetConnection()) > 0 || len(m.GetFurtherIssuers()) > 0 ||
 		m.GetIntrospect() || m.GetAlias() != "" || m.GetTokenType() != TokensDirect:
-		return fieldErrorf("", "the built-in key manager allows changes only to display_name, description, enabled, grant_types, permissions, constraints, registration, token_generation and out_of_band")
+		return validation.Errorf("", "the built-in key manager allows changes only to display_name, description, enabled, grant_types, permissions, constraints, registration, token_generation and out_of_band")
 	}
 	proto.Reset(m)
 	proto.Merge(m, own)
@@ -119,21 +116,21 @@ func (r *Registry) checkNames(_ *state.View, old, m *state.KeyManager) error {
 		strings.ContainsFunc(name, func(c rune) bool {
 			return !(c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || strings.ContainsRune("._-@:", c))
 		}) {
-		return fieldErrorf("name", "1 to %d letters, digits and . _ - @ :, without spaces; use display_name for a readable name", maxName)
+		return validation.Errorf("name", "1 to %d letters, digits and . _ - @ :, without spaces; use display_name for a readable name", maxName)
 	}
 	if len(m.GetDisplayName()) > maxDisplayName || !isPlainText(m.GetDisplayName()) {
-		return fieldErrorf("display_name", "at most %d bytes without control characters", maxDisplayName)
+		return validation.Errorf("display_name", "at most %d bytes without control characters", maxDisplayName)
 	}
 	if len(m.GetDescription()) > maxDescription || !utf8.ValidString(m.GetDescription()) {
-		return fieldErrorf("description", "at most %d bytes", maxDescription)
+		return validation.Errorf("description", "at most %d bytes", maxDescription)
 	}
 	if m.GetName() != match.Resident {
 		if _, ok := r.Vendor(m.GetType()); !ok || m.GetType() == match.Resident {
-			return fieldErrorf("type", "%s", r.typeHint(m.GetType()))
+			return validation.Errorf("type", "%s", r.typeHint(m.GetType()))
 		}
 	}
 	if old != nil && old.GetType() != m.GetType() {
-		return fieldErrorf("type", "the type %s can't be changed, because clients were created there; create another key manager", old.GetType())
+		return validation.Errorf("type", "the type %s can't be changed, because clients were created there; create another key manager", old.GetType())
 	}
 	return checkNameList("grant_types", m.GetGrantTypes(), maxURL)
 }
@@ -157,11 +154,11 @@ func isPlainText(s string) bool {
 
 func checkNameList(field string, names []string, longest int) error {
 	if len(names) > maxList {
-		return fieldErrorf(field, "at most %d", maxList)
+		return validation.Errorf(field, "at most %d", maxList)
 	}
 	for i, name := range names {
 		if name == "" || len(name) > longest || !isPlainText(name) || slices.Contains(names[:i], name) {
-			return fieldErrorf(field, "each value must be unique and have 1 to %d bytes without control characters", longest)
+			return validation.Errorf(field, "each value must be unique and have 1 to %d bytes without control characters", longest)
 		}
 	}
 	return nil
@@ -173,10 +170,10 @@ func (r *Registry) checkIssuers(v *state.View, _, m *state.KeyManager) error {
 		if m.GetIntrospect() && len(m.GetTokenHandling()) > 0 && m.GetTokenType() == TokensDirect {
 			return nil // it introspects tokens that have no iss
 		}
-		return fieldErrorf("issuer", "the exact iss of its tokens is required; POST …/key-managers/discover finds it")
+		return validation.Errorf("issuer", "the exact iss of its tokens is required; POST …/key-managers/discover finds it")
 	}
 	if len(m.GetFurtherIssuers()) > maxIssuers {
-		return fieldErrorf("further_issuers", "at most %d", maxIssuers)
+		return validation.Errorf("further_issuers", "at most %d", maxIssuers)
 	}
 	own, err := r.cfg.Issuer(v, m.GetTenant())
 	if err != nil {
@@ -189,14 +186,14 @@ func (r *Registry) checkIssuers(v *state.View, _, m *state.KeyManager) error {
 		}
 		switch {
 		case issuer == "" || len(issuer) > maxIssuer || strings.ContainsFunc(issuer, func(c rune) bool { return c <= ' ' || c >= 0x7f }):
-			return fieldErrorf(field, "1 to %d bytes of printable ASCII without spaces", maxIssuer)
+			return validation.Errorf(field, "1 to %d bytes of printable ASCII without spaces", maxIssuer)
 		case slices.Contains(m.AllIssuers()[:i], issuer):
-			return fieldErrorf(field, "an issuer is listed twice")
+			return validation.Errorf(field, "an issuer is listed twice")
 		case issuer == own || strings.HasPrefix(issuer, oauth.EndpointURL(own, "/t/")) || r.ownHost(v, m, issuer):
 			return &TakenError{field, l10n.Format("it is this server's own; its tokens belong to the key manager %s", match.Resident)}
 		}
 		if shared, ok := oauth.SharedIssuerOf(issuer); ok && (!m.GetIntrospect() || m.GetTokenType() != TokensDirect) && !m.GetDisabled() {
-			return fieldErrorf(field, "%s signs tokens for all of its customers, so a key manager would accept other customers' tokens; add it as a trusted issuer with bound_claims", shared.Name)
+			return validation.Errorf(field, "%s signs tokens for all of its customers, so a key manager would accept other customers' tokens; add it as a trusted issuer with bound_claims", shared.Name)
 		}
 		if name, ok := issuerOwner(v, m, issuer); ok {
 			return &TakenError{field, l10n.Format("%s has it; a token must belong to one key manager", name)}
@@ -270,7 +267,7 @@ func (r *Registry) checkURL(field, text string, called bool) error {
 	}
 	u, err := url.Parse(text)
 	if err != nil || u.Host == "" || u.Scheme != "https" && u.Scheme != "http" || len(text) > maxURL || !isPlainText(text) || strings.Contains(text, " ") {
-		return fieldErrorf(field, "an absolute URL is needed, such as https://idp.example/token")
+		return validation.Errorf(field, "an absolute URL is needed, such as https://idp.example/token")
 	}
 	if called {
 		if err := r.cfg.Outbound.Check(text); err != nil {
@@ -287,7 +284,7 @@ func (r *Registry) checkKeys(_ *state.View, _, m *state.KeyManager) error {
 		return checkPEM(m.GetCertificates())
 	case CertificatesJWKS:
 		if m.GetCertificates() == "" {
-			return fieldErrorf("certificates.value", "the URL of its key set is needed")
+			return validation.Errorf("certificates.value", "the URL of its key set is needed")
 		}
 		return r.checkURL("certificates.value", m.GetCertificates(), true)
 	case "":
@@ -297,9 +294,9 @@ func (r *Registry) checkKeys(_ *state.View, _, m *state.KeyManager) error {
 		if m.GetIntrospect() && m.GetTokenType() == TokensDirect {
 			return nil
 		}
-		return fieldErrorf("certificates", "its JWTs are checked with its keys: give the URL of its key set (kind jwks) or certificates (kind pem), or set self_validate_jwt to false to introspect each token")
+		return validation.Errorf("certificates", "its JWTs are checked with its keys: give the URL of its key set (kind jwks) or certificates (kind pem), or set self_validate_jwt to false to introspect each token")
 	}
-	return fieldErrorf("certificates.kind", "%s or %s", CertificatesPEM, CertificatesJWKS)
+	return validation.Errorf("certificates.kind", "%s or %s", CertificatesPEM, CertificatesJWKS)
 }
 
 // checkPEM requires PEM text with exactly one usable key. Several keys would need key IDs, which only a JWKS
@@ -307,17 +304,17 @@ func (r *Registry) checkKeys(_ *state.View, _, m *state.KeyManager) error {
 func checkPEM(text string) error {
 	keys, err := verify.ParsePEM(text)
 	if err != nil {
-		return fieldErrorf("certificates.value", "%v", err)
+		return validation.Errorf("certificates.value", "%v", err)
 	}
 	if len(keys) > 1 {
-		return fieldErrorf("certificates.value", "give the signing certificate alone, without its chain; several keys need a key set (kind %s)", CertificatesJWKS)
+		return validation.Errorf("certificates.value", "give the signing certificate alone, without its chain; several keys need a key set (kind %s)", CertificatesJWKS)
 	}
 	key, err := verify.KeyOf(keys[0])
 	if err == nil {
 		err = key.Check()
 	}
 	if err != nil {
-		return fieldErrorf("certificates.value", "%v", err)
+		return validation.Errorf("certificates.value", "%v", err)
 	}
 	return nil
 }
@@ -329,28 +326,28 @@ func claimName(name string) bool {
 func (r *Registry) checkClaims(_ *state.View, _, m *state.KeyManager) error {
 	for field, name := range map[string]string{"consumer_key_claim": m.GetConsumerKeyClaim(), "scopes_claim": m.GetScopesClaim()} {
 		if name != "" && !claimName(name) {
-			return fieldErrorf(field, "the name of a claim, of at most %d bytes", maxClaim)
+			return validation.Errorf(field, "the name of a claim, of at most %d bytes", maxClaim)
 		}
 	}
 	if len(m.GetAlias()) > maxIssuer || !isPlainText(m.GetAlias()) {
-		return fieldErrorf("alias", "the aud of its tokens that are exchanged, of at most %d bytes", maxIssuer)
+		return validation.Errorf("alias", "the aud of its tokens that are exchanged, of at most %d bytes", maxIssuer)
 	}
 	if !slices.Contains([]string{TokensDirect, TokensExchanged, TokensBoth}, m.GetTokenType()) {
-		return fieldErrorf("token_type", "%s, %s or %s", TokensDirect, TokensExchanged, TokensBoth)
+		return validation.Errorf("token_type", "%s, %s or %s", TokensDirect, TokensExchanged, TokensBoth)
 	}
 	const field = "claim_mappings"
 	all := m.GetClaimMappings()
 	if len(all) > maxList {
-		return fieldErrorf(field, "at most %d claims", maxList)
+		return validation.Errorf(field, "at most %d claims", maxList)
 	}
 	for n, c := range all {
 		switch {
 		case !claimName(c.GetRemote()) || !claimName(c.GetLocal()):
-			return fieldErrorf(field, "each names a remote and a local claim, of at most %d bytes", maxClaim)
+			return validation.Errorf(field, "each names a remote and a local claim, of at most %d bytes", maxClaim)
 		case oauth.ReservedClaim(strings.ToLower(c.GetLocal())):
-			return fieldErrorf(field, "%.64q is a reserved claim, so no mapping may set it", c.GetLocal())
+			return validation.Errorf(field, "%.64q is a reserved claim, so no mapping may set it", c.GetLocal())
 		case slices.ContainsFunc(all[:n], func(o *state.ClaimMapping) bool { return o.GetLocal() == c.GetLocal() }):
-			return fieldErrorf(field, "%.64q is set twice", c.GetLocal())
+			return validation.Errorf(field, "%.64q is set twice", c.GetLocal())
 		}
 	}
 	return nil

@@ -8,6 +8,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/sdk/match"
 )
 
@@ -78,13 +79,13 @@ func (p *KeyApplicant) CheckAPI(api *state.API) error {
 	return nil
 }
 
-// checkScope returns a *FieldError unless a client credentials token of the application could have the scope.
+// checkScope returns a *validation.FieldError unless a client credentials token of the application could have the scope.
 func (p *KeyApplicant) checkScope(scope string) error {
 	if strings.HasPrefix(scope, oauth.OwnScopes) || scope == "openid" || scope == "offline_access" {
-		return fieldErrorf("scopes", "an API key cannot have the scope %s", scope)
+		return validation.Errorf("scopes", "an API key cannot have the scope %s", scope)
 	}
 	if tenant, _ := p.v.Tenant(p.who.Tenant); !p.v.KnowsScope(tenant, scope) {
-		return fieldErrorf("scopes", "the tenant has no scope %.100s; an administrator can register it with 'keyraft scope create'", scope)
+		return validation.Errorf("scopes", "the tenant has no scope %.100s; an administrator can register it with 'keyraft scope create'", scope)
 	}
 	if record, _ := p.v.Scope(p.who.Tenant, scope); record.GetAssignedOnly() && (p.app.GetOwner() != "" || !p.who.Admin) {
 		return errAssignedOnly(scope)
@@ -99,7 +100,7 @@ func (p *KeyApplicant) OfferedScopes(api *state.API) ([]string, error) {
 		err := p.checkScope(scope)
 		if err == nil {
 			offered = append(offered, scope)
-		} else if _, refused := errors.AsType[*FieldError](err); !refused {
+		} else if _, refused := errors.AsType[*validation.FieldError](err); !refused {
 			return nil, err
 		}
 	}
@@ -116,7 +117,7 @@ func (p *KeyApplicant) chooseScopes(api *state.API, in *APIKeyInput) (scopes []s
 	slices.Sort(scopes)
 	scopes = slices.DeleteFunc(slices.Compact(scopes), func(scope string) bool { return slices.Contains(in.withheld, scope) })
 	if len(scopes) > maxKeyScopes || len(strings.Join(scopes, " ")) > maxKeyScopeBytes {
-		return nil, fieldErrorf("scopes", "an API key has at most %d scopes of %d bytes in all; name the scopes that it needs", maxKeyScopes, maxKeyScopeBytes)
+		return nil, validation.Errorf("scopes", "an API key has at most %d scopes of %d bytes in all; name the scopes that it needs", maxKeyScopes, maxKeyScopeBytes)
 	}
 	if err := checkTokens("scopes", scopes); err != nil {
 		return nil, err
@@ -137,11 +138,11 @@ func (s *APIKeys) buildRecord(v *state.View, who *Developer, application string,
 	}
 	switch {
 	case in.API == "" || len(in.API) > maxAPIName:
-		return nil, fieldErrorf("api", "name the API that the key is for")
+		return nil, validation.Errorf("api", "name the API that the key is for")
 	case len([]rune(in.Name)) > maxApplicationName || !isDisplaySafe(in.Name):
-		return nil, fieldErrorf("name", "at most %d characters without control characters", maxApplicationName)
+		return nil, validation.Errorf("name", "at most %d characters without control characters", maxApplicationName)
 	case in.Lifetime < 0 || in.Lifetime > state.Never:
-		return nil, fieldErrorf("expires_in", "give up to a hundred years in seconds, or leave it out for a key that never expires")
+		return nil, validation.Errorf("expires_in", "give up to a hundred years in seconds, or leave it out for a key that never expires")
 	}
 	networks, err := parseNetworks(in.Networks)
 	if err != nil {
@@ -149,7 +150,7 @@ func (s *APIKeys) buildRecord(v *state.View, who *Developer, application string,
 	}
 	api, err := v.API(who.Tenant, in.API)
 	if errors.Is(err, state.ErrNotFound) {
-		return nil, fieldErrorf("api", "there is no such API; GET …/apis lists those that you may use")
+		return nil, validation.Errorf("api", "there is no such API; GET …/apis lists those that you may use")
 	}
 	if err == nil {
 		err = applicant.CheckAPI(api)
@@ -164,12 +165,12 @@ func (s *APIKeys) buildRecord(v *state.View, who *Developer, application string,
 // parseNetworks returns the networks in CIDR notation, without duplicates.
 func parseNetworks(given []string) (networks []string, err error) {
 	if len(given) > maxKeyNetworks {
-		return nil, fieldErrorf("networks", "at most %d", maxKeyNetworks)
+		return nil, validation.Errorf("networks", "at most %d", maxKeyNetworks)
 	}
 	for _, text := range given {
 		network, err := match.ParseNetwork(text)
 		if err != nil {
-			return nil, fieldErrorf("networks", "%s", err)
+			return nil, validation.Errorf("networks", "%s", err)
 		}
 		if !slices.Contains(networks, network.String()) {
 			networks = append(networks, network.String())

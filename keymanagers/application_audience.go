@@ -5,6 +5,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/sdk/match"
 )
 
@@ -56,7 +57,7 @@ func askAPIs(v *state.View, who *Developer, app *state.Application, audience str
 }
 
 func errNotAdmitted(field, audience string) error {
-	return fieldErrorf(field, "%.200q is not the audience of an API that admits you or this application; ask an administrator", audience)
+	return validation.Errorf(field, "%.200q is not the audience of an API that admits you or this application; ask an administrator", audience)
 }
 
 // checkMappedClients returns an error if a developer may not change app's default audience to audience. The
@@ -70,7 +71,7 @@ func checkMappedClients(v *state.View, who *Developer, app *state.Application, a
 	if slices.ContainsFunc(keys, func(k *state.ApplicationKey) bool {
 		return k.GetKeyManager() == match.Resident && k.GetMapped() && !k.GetManaged()
 	}) {
-		return fieldErrorf(fieldDefaultAudience, "the application has a mapped client whose tokens would change; ask an administrator")
+		return validation.Errorf(fieldDefaultAudience, "the application has a mapped client whose tokens would change; ask an administrator")
 	}
 	return err
 }
@@ -83,9 +84,9 @@ func checkDefaultAudience(v *state.View, who *Developer, app *state.Application,
 	case audience == "" || audience == app.GetDefaultAudience():
 		return nil
 	case !oauth.ValidAudience(audience):
-		return fieldErrorf(fieldDefaultAudience, "one name or URI without fragment is needed, in printable ASCII without spaces or quotes")
+		return validation.Errorf(fieldDefaultAudience, "one name or URI without fragment is needed, in printable ASCII without spaces or quotes")
 	case v.Counters().Level < defaultAudienceLevel:
-		return fieldErrorf(fieldDefaultAudience, "a member of this cluster still runs an older version; finish the upgrade, then set this field")
+		return validation.Errorf(fieldDefaultAudience, "a member of this cluster still runs an older version; finish the upgrade, then set this field")
 	}
 	if ruled, refused := askAPIs(v, who, app, audience); !who.Admin && (!ruled || refused) {
 		return errNotAdmitted(fieldDefaultAudience, audience)

@@ -12,6 +12,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/l10n"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/tenants/authz"
 )
 
@@ -192,7 +193,7 @@ const maxSecretLifetime = 10 * 365 * 24 * time.Hour
 // life is the new secret's lifetime; 0 means that it never expires.
 func (a *Applications) AddSecret(ctx context.Context, v *state.View, who *Developer, application, id string, life time.Duration) (*Key, error) {
 	if life < 0 || life > maxSecretLifetime {
-		return nil, fieldErrorf("expires_in", "seconds, at most ten years; 0: it doesn't expire")
+		return nil, validation.Errorf("expires_in", "seconds, at most ten years; 0: it doesn't expire")
 	}
 	r, err := a.loadKeyToChange(v, who, application, id)
 	if err != nil {
@@ -357,10 +358,10 @@ func (a *Applications) MapKey(ctx context.Context, v *state.View, who *Developer
 		return nil, &Refused{CodeConflict, l10n.Format("the key manager %q does not allow mapping existing clients", m.GetName())}
 	}
 	if in.KeyType != Production && in.KeyType != Sandbox {
-		return nil, fieldErrorf("key_type", "%s or %s", Production, Sandbox)
+		return nil, validation.Errorf("key_type", "%s or %s", Production, Sandbox)
 	}
 	if consumerKey == "" || len(consumerKey) > maxAttribute || !isDisplaySafe(consumerKey) {
-		return nil, fieldErrorf("consumer_key", "the client_id at the key manager is needed")
+		return nil, validation.Errorf("consumer_key", "the client_id at the key manager is needed")
 	}
 	connector, err := a.cfg.Registry.ConnectorFor(v, m)
 	if err != nil {
@@ -390,7 +391,7 @@ func (a *Applications) MapKey(ctx context.Context, v *state.View, who *Developer
 		k.Managed = v.Counters().Level >= vettingLevel
 	}
 	if secret == "" && !isAdminOf(who, m) {
-		return nil, fieldErrorf("consumer_secret", "the client's own secret is needed; an administrator of the key manager may leave it out")
+		return nil, validation.Errorf("consumer_secret", "the client's own secret is needed; an administrator of the key manager may leave it out")
 	}
 	found, err := confirmClient(ctx, connector, client, isAdminOf(who, m))
 	if err != nil {
@@ -456,7 +457,7 @@ func confirmClient(ctx context.Context, connector Connector, c Client, allowUnve
 		return Client{}, l10n.Errorf("%w: the client's secret can't be verified; ask an administrator to map the client", ErrRefused)
 	}
 	found, err := connector.Read(ctx, c)
-	if missing, ok := errors.AsType[*FieldError](err); ok && missing.Field == "endpoints.register" && c.Secret == "" {
+	if missing, ok := errors.AsType[*validation.FieldError](err); ok && missing.Field == "endpoints.register" && c.Secret == "" {
 		return c, nil // the server shows no clients, and a public one could otherwise never subscribe to an API
 	}
 	return found, err
@@ -466,7 +467,7 @@ func confirmClient(ctx context.Context, connector Connector, c Client, allowUnve
 // those credentials.
 func asSecretFieldError(err error) error {
 	if errors.Is(err, ErrCredentials) {
-		return fieldErrorf("consumer_secret", "the secret and the client ID don't belong together")
+		return validation.Errorf("consumer_secret", "the secret and the client ID don't belong together")
 	}
 	return err
 }

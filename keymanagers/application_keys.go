@@ -18,6 +18,7 @@ import (
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/sdk/match"
 	"github.com/keyraft/keyraft/tenants/authz"
 	"github.com/keyraft/keyraft/tenants/destination"
@@ -107,7 +108,7 @@ func (a *Applications) usableManager(v *state.View, who *Developer, name string)
 	m, ok := a.cfg.Registry.Get(v, who.Tenant, cmp.Or(name, match.Resident))
 	switch {
 	case !ok:
-		return nil, fieldErrorf("key_manager", "there is no such key manager; GET …/key-managers lists those that you may use")
+		return nil, validation.Errorf("key_manager", "there is no such key manager; GET …/key-managers lists those that you may use")
 	case !a.canUse(who, m):
 		return nil, &Refused{CodeForbidden, l10n.Format("your roles don't allow keys of the key manager %q; ask an administrator", m.GetName())}
 	case m.GetDisabled():

@@ -13,6 +13,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/sdk/match"
 )
 
@@ -21,27 +22,27 @@ import (
 func (a *Applications) check(v *state.View, who *Developer, app *state.Application, m *state.KeyManager, in *KeyInput) (Settings, error) {
 	wrong := []error{cmp.Or(checkNameList("grant_types", in.GrantTypes, maxApplicationName), checkTokens("grant_types", in.GrantTypes))}
 	if in.KeyType != Production && in.KeyType != Sandbox {
-		wrong = append(wrong, fieldErrorf("key_type", "%s or %s", Production, Sandbox))
+		wrong = append(wrong, validation.Errorf("key_type", "%s or %s", Production, Sandbox))
 	}
 	for _, g := range in.GrantTypes {
 		if allowed := m.GetGrantTypes(); len(allowed) > 0 && !slices.Contains(allowed, g) {
-			wrong = append(wrong, fieldErrorf("grant_types", "%.64q is not offered by the key manager %q; it has %s", g, m.GetName(), strings.Join(allowed, ", ")))
+			wrong = append(wrong, validation.Errorf("grant_types", "%.64q is not offered by the key manager %q; it has %s", g, m.GetName(), strings.Join(allowed, ", ")))
 			break // one error is enough
 		}
 	}
 	redirects := slices.Contains(in.GrantTypes, "authorization_code") || slices.Contains(in.GrantTypes, "implicit")
 	if redirects && len(in.RedirectURIs) == 0 {
-		wrong = append(wrong, fieldErrorf("redirect_uris", "browser-based grants need at least one redirect URI"))
+		wrong = append(wrong, validation.Errorf("redirect_uris", "browser-based grants need at least one redirect URI"))
 	}
 	if len(in.RedirectURIs) > maxList {
-		wrong = append(wrong, fieldErrorf("redirect_uris", "at most %d", maxList))
+		wrong = append(wrong, validation.Errorf("redirect_uris", "at most %d", maxList))
 	}
 	for i, text := range in.RedirectURIs[:min(len(in.RedirectURIs), maxList)] {
 		if slices.Contains(in.existing, text) {
 			continue // some servers allow wildcards, and an administrator mapped the client with them
 		}
 		if u, err := url.Parse(text); err != nil || u.Scheme == "" || u.Fragment != "" || u.User != nil || len(text) > maxSetting || strings.ContainsAny(text, noURI) {
-			wrong = append(wrong, fieldErrorf(fmt.Sprintf("redirect_uris[%d]", i), "write the whole address, such as https://app.example/callback, without fragment (#), user (@) and wildcard"))
+			wrong = append(wrong, validation.Errorf(fmt.Sprintf("redirect_uris[%d]", i), "write the whole address, such as https://app.example/callback, without fragment (#), user (@) and wildcard"))
 		}
 	}
 	if format := app.GetAccessTokenFormat(); format != "" && m.GetName() == match.Resident && in.Settings.Get(fieldFormat) == "" {
@@ -86,8 +87,8 @@ func checkShareConflict(v *state.View, app *state.Application, m *state.KeyManag
 
 // Preview is the result of a dry run of creating or updating an application's OAuth client.
 type Preview struct {
-	Problems []*FieldError `json:"problems"` // empty if the request would be sent to the key manager
-	Warnings []*FieldError `json:"warnings"` // settings that are allowed but risky
+	Problems []*validation.FieldError `json:"problems"` // empty if the request would be sent to the key manager
+	Warnings []*validation.FieldError `json:"warnings"` // settings that are allowed but risky
 }
 
 // PreviewKey validates a request to create or update an application's OAuth client, and changes nothing. It
@@ -101,7 +102,7 @@ func (a *Applications) PreviewKey(ctx context.Context, v *state.View, who *Devel
 	if err != nil {
 		return nil, err
 	}
-	p := &Preview{Problems: []*FieldError{}, Warnings: []*FieldError{}}
+	p := &Preview{Problems: []*validation.FieldError{}, Warnings: []*validation.FieldError{}}
 	settings, wrong := a.check(v, who, app, m, in)
 	if knows, ok := connector.(Previewer); ok { // the connector's messages are more specific, so they come first
 		keys, err := v.ApplicationKeys(app.GetTenant(), app.GetId())
@@ -120,11 +121,11 @@ func (a *Applications) PreviewKey(ctx context.Context, v *state.View, who *Devel
 		return nil, err
 	}
 	for _, risk := range oauth.GrantRisks(in.GrantTypes) {
-		p.Warnings = append(p.Warnings, &FieldError{"grant_types", l10n.New(risk)})
+		p.Warnings = append(p.Warnings, &validation.FieldError{Field: "grant_types", Detail: l10n.New(risk)})
 	}
 	for i, uri := range in.RedirectURIs[:min(len(in.RedirectURIs), maxList)] {
 		if risk := oauth.RedirectRisk(uri); risk != "" {
-			p.Warnings = append(p.Warnings, &FieldError{fmt.Sprintf("redirect_uris[%d]", i), l10n.New(risk)})
+			p.Warnings = append(p.Warnings, &validation.FieldError{Field: fmt.Sprintf("redirect_uris[%d]", i), Detail: l10n.New(risk)})
 		}
 	}
 	return p, nil
@@ -137,11 +138,11 @@ func (p *Preview) add(err error) error {
 		return err
 	}
 	for _, err := range all.Unwrap() {
-		var field *FieldError
+		var field *validation.FieldError
 		if !errors.As(err, &field) {
 			return err
 		}
-		if !slices.ContainsFunc(p.Problems, func(known *FieldError) bool { return known.Field == field.Field }) {
+		if !slices.ContainsFunc(p.Problems, func(known *validation.FieldError) bool { return known.Field == field.Field }) {
 			p.Problems = append(p.Problems, field)
 		}
 	}

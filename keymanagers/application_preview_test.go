@@ -9,6 +9,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
 )
 
@@ -29,7 +30,7 @@ func TestPreviewOfThirdPartyKeys(t *testing.T) {
 		GrantTypes: []string{"refresh_token", "password"}, RedirectURIs: []string{"https://a.example/cb", "a.example/cb", "http://a.example/cb"}}
 	p, err := s.apps.PreviewKey(t.Context(), s.view(), who, app, in)
 	require.NoError(t, err)
-	names := func(of []*keymanagers.FieldError) (out []string) {
+	names := func(of []*validation.FieldError) (out []string) {
 		for _, f := range of {
 			out = append(out, f.Field)
 		}
@@ -38,7 +39,7 @@ func TestPreviewOfThirdPartyKeys(t *testing.T) {
 	assert.Equal(t, []string{"grant_types", "redirect_uris[1]"}, names(p.Problems))
 	assert.Equal(t, []string{"grant_types", "redirect_uris[2]"}, names(p.Warnings))
 	_, err = s.apps.GenerateKey(t.Context(), s.view(), who, app, in)
-	var first *keymanagers.FieldError
+	var first *validation.FieldError
 	require.ErrorAs(t, err, &first)
 	assert.Equal(t, p.Problems[0].Error(), first.Error())
 

@@ -10,6 +10,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/tenants/audit"
 	"github.com/keyraft/keyraft/tenants/authz"
 )
@@ -76,7 +77,7 @@ func mayAdopt(ctx context.Context, v *state.View, who *Developer, app *state.App
 		return &Refused{CodeForbidden, l10n.New("the application's default_audience would change the client's tokens; ask an administrator to map it")}
 	}
 	err := checkScopes(v, who, app, &KeyInput{GrantTypes: c.GrantTypes, Scopes: c.Scopes})
-	if field := new(FieldError); errors.As(err, &field) {
+	if field := new(validation.FieldError); errors.As(err, &field) {
 		return &Refused{CodeForbidden, l10n.New("the client has scopes that you or the application's owner may not have, and would lose them; ask an administrator to map it")}
 	}
 	return err
@@ -86,10 +87,10 @@ func mayAdopt(ctx context.Context, v *state.View, who *Developer, app *state.App
 // spaces.
 func checkTokens(field string, items []string) error {
 	if len(items) > maxScopeItems {
-		return fieldErrorf(field, "at most %d", maxScopeItems)
+		return validation.Errorf(field, "at most %d", maxScopeItems)
 	}
 	if slices.ContainsFunc(items, func(item string) bool { return !oauth.ValidScope(item) }) {
-		return fieldErrorf(field, "names of printable ASCII without spaces, quotes and backslashes")
+		return validation.Errorf(field, "names of printable ASCII without spaces, quotes and backslashes")
 	}
 	return nil
 }
@@ -111,7 +112,7 @@ func checkScopes(v *state.View, who *Developer, app *state.Application, in *KeyI
 		}
 		seen = append(seen, name)
 		if strings.HasPrefix(name, "keyraft:") && !who.Admin {
-			return fieldErrorf("scopes", "%s is for clients that an administrator registers", name)
+			return validation.Errorf("scopes", "%s is for clients that an administrator registers", name)
 		}
 		s, ok := v.Scope(who.Tenant, name)
 		if !ok {
@@ -123,7 +124,7 @@ func checkScopes(v *state.View, who *Developer, app *state.Application, in *KeyI
 				return err
 			}
 			if !may || !who.Admin && !slices.ContainsFunc(s.GetRoles(), func(role string) bool { return slices.Contains(who.Roles, role) }) {
-				return fieldErrorf("scopes", "%s requires that you and the application's owner have one of its roles, because the client would get it by client_credentials without a user; remove the scope or that grant, or ask an administrator for the role", name)
+				return validation.Errorf("scopes", "%s requires that you and the application's owner have one of its roles, because the client would get it by client_credentials without a user; remove the scope or that grant, or ask an administrator for the role", name)
 			}
 		}
 		next = append(next, s.GetIncludes()...)
@@ -143,7 +144,7 @@ func scopesOf(vendor *Vendor, own []string, settings Settings) []string {
 	return all
 }
 
-// checkPrivileges returns a *FieldError if the developer requests scopes or client settings that are reserved
+// checkPrivileges returns a *validation.FieldError if the developer requests scopes or client settings that are reserved
 // for administrators of key manager m, and is not one of them. The key manager cannot check this itself,
 // because every request reaches it with Keyraft's credentials.
 func checkPrivileges(who *Developer, m *state.KeyManager, vendor *Vendor, scopes []string, settings Settings) error {
@@ -156,14 +157,14 @@ func checkPrivileges(who *Developer, m *state.KeyManager, vendor *Vendor, scopes
 	}
 	for _, scope := range scopes {
 		if vendor.IsPrivilegedScope != nil && vendor.IsPrivilegedScope(connection, scope) {
-			return fieldErrorf("scopes", "%s is for clients that an administrator registers", scope)
+			return validation.Errorf("scopes", "%s is for clients that an administrator registers", scope)
 		}
 	}
 	if vendor.PrivilegedField == nil {
 		return nil
 	}
 	if name := vendor.PrivilegedField(connection, settings); name != "" {
-		return fieldErrorf("additional_properties."+name, "only an administrator of the key manager may choose this value")
+		return validation.Errorf("additional_properties."+name, "only an administrator of the key manager may choose this value")
 	}
 	return nil
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/limit/fairshare"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/tenants/audit"
 	"github.com/keyraft/keyraft/tenants/authz"
 )
@@ -40,7 +41,7 @@ type ApplicationsConfig struct {
 // Applications manages developers' applications and their keys, which are OAuth clients at key managers
 // (authorization servers). Its Run method does the background work. It is safe for concurrent use.
 //
-// Errors: *FieldError for invalid input, *Refused for a disallowed operation, *KeyError for a key manager
+// Errors: *validation.FieldError for invalid input, *Refused for a disallowed operation, *KeyError for a key manager
 // failure, and command.Reject or another error from a failed Raft write.
 type Applications struct {
 	cfg      ApplicationsConfig
@@ -181,17 +182,17 @@ const (
 func (in *ApplicationInput) check() error {
 	switch {
 	case strings.TrimSpace(in.Name) == "" || len([]rune(in.Name)) > maxApplicationName || !isDisplaySafe(in.Name):
-		return fieldErrorf("name", "1 to %d characters without control characters are needed", maxApplicationName)
+		return validation.Errorf("name", "1 to %d characters without control characters are needed", maxApplicationName)
 	case len([]rune(in.Description)) > maxAbout:
-		return fieldErrorf("description", "at most %d characters", maxAbout)
+		return validation.Errorf("description", "at most %d characters", maxAbout)
 	case in.AccessTokenFormat != "" && in.AccessTokenFormat != "jwt" && in.AccessTokenFormat != "opaque":
-		return fieldErrorf(fieldFormat, "must be jwt or opaque")
+		return validation.Errorf(fieldFormat, "must be jwt or opaque")
 	case len(in.Attributes) > maxAttributes:
-		return fieldErrorf("attributes", "at most %d", maxAttributes)
+		return validation.Errorf("attributes", "at most %d", maxAttributes)
 	}
 	for name, value := range in.Attributes {
 		if name == "" || len(name) > maxApplicationName || len(value) > maxAttribute || !isDisplaySafe(name) {
-			return fieldErrorf("attributes", "names have 1 to %d bytes, values at most %d", maxApplicationName, maxAttribute)
+			return validation.Errorf("attributes", "names have 1 to %d bytes, values at most %d", maxApplicationName, maxAttribute)
 		}
 	}
 	return checkNameList("groups", in.Groups, maxApplicationName)
@@ -337,7 +338,7 @@ func (a *Applications) put(ctx context.Context, c *command.PutApplication) error
 	}
 	switch {
 	case errors.Is(err, command.Invalid):
-		return fieldErrorf("tenants", "one of the tenants does not exist or is suspended")
+		return validation.Errorf("tenants", "one of the tenants does not exist or is suspended")
 	case errors.Is(err, command.Conflict):
 		return &Refused{CodeConflict, l10n.New("one of the tenants has a client or a user of its own under a client ID of this application; regenerate that key first")}
 	case err != nil:
@@ -354,7 +355,7 @@ func (a *Applications) applyInput(v *state.View, who *Developer, old, app *state
 	}
 	for _, g := range in.Groups {
 		if !slices.Contains(old.GetGroups(), g) && !who.Admin && !slices.Contains(who.Groups, g) {
-			return fieldErrorf("groups", "you can share it with groups that you are in; ask an administrator for others")
+			return validation.Errorf("groups", "you can share it with groups that you are in; ask an administrator for others")
 		}
 	}
 	if in.Owner != "" && in.Owner != app.GetOwner() {
@@ -363,7 +364,7 @@ func (a *Applications) applyInput(v *state.View, who *Developer, old, app *state
 		}
 		if _, err := v.User(who.Tenant, in.Owner); err != nil {
 			if errors.Is(err, state.ErrNotFound) {
-				err = fieldErrorf("owner", "must be the id of a user of this tenant")
+				err = validation.Errorf("owner", "must be the id of a user of this tenant")
 			}
 			return err
 		}
@@ -407,7 +408,7 @@ func setShares(v *state.View, who *Developer, old, app *state.Application, tenan
 			return &Refused{CodeForbidden, l10n.New("only an administrator of the tenant can share an application with other tenants")}
 		}
 		if _, ok := v.Tenant(tenant); !ok || tenant == who.Tenant {
-			return fieldErrorf("tenants", "each must be another tenant of this cluster")
+			return validation.Errorf("tenants", "each must be another tenant of this cluster")
 		}
 		one := &state.ApplicationShare{Tenant: tenant, State: state.ShareOffered}
 		if who.Cluster && !ended {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/sdk/match"
 )
 
@@ -140,7 +141,7 @@ func (c *Catalogue) Describe(api *state.API) (CatalogueEntry, error) {
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
 		err := checkScopes(c.v, c.who, nil, &KeyInput{Scopes: []string{name}})
-		_, restricted := errors.AsType[*FieldError](err)
+		_, restricted := errors.AsType[*validation.FieldError](err)
 		if err != nil && !restricted {
 			return CatalogueEntry{}, err
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/l10n"
+	"github.com/keyraft/keyraft/internal/validation"
 )
 
 // Input types of the settings that a key manager connector declares.
@@ -34,7 +35,7 @@ func (r *Registry) admitConnection(v *state.View, old, m *state.KeyManager) erro
 	vendor, _ := r.Vendor(m.GetType())
 	for _, s := range m.GetConnection() {
 		if !slices.ContainsFunc(vendor.Connection, func(f Field) bool { return f.Name == s.GetName() }) {
-			return fieldErrorf("connection."+s.GetName(), "%s has no such field; GET …/connectors lists them", vendor.DisplayName)
+			return validation.Errorf("connection."+s.GetName(), "%s has no such field; GET …/connectors lists them", vendor.DisplayName)
 		}
 	}
 	settings, admitted := Settings{}, []*state.ConnectorSetting(nil)
@@ -89,12 +90,12 @@ func (r *Registry) admitSetting(v *state.View, old, m *state.KeyManager, f Field
 	values = slices.DeleteFunc(slices.Clone(values), func(s string) bool { return s == "" })
 	if len(values) == 0 {
 		if f.Required && needsConnector(m) {
-			return nil, fieldErrorf(at, "%s is needed: %s", f.displayLabel(), f.requiredHint())
+			return nil, validation.Errorf(at, "%s is needed: %s", f.displayLabel(), f.requiredHint())
 		}
 		return nil, nil
 	}
 	if f.Fixed && before != nil && !f.Secret && !slices.Equal(before.GetValues(), values) {
-		return nil, fieldErrorf(at, "it can't be changed after creation; create another key manager")
+		return nil, validation.Errorf(at, "it can't be changed after creation; create another key manager")
 	}
 	return values, r.checkField(at, f, values)
 }
@@ -117,23 +118,23 @@ func (f Field) requiredHint() l10n.Text {
 // never quote a value, because it may be secret.
 func (r *Registry) checkField(at string, f Field, values []string) error {
 	if len(values) > maxList || len(values) > 1 && !f.Multiple && f.Kind != KindMultiple {
-		return fieldErrorf(at, "one value is expected")
+		return validation.Errorf(at, "one value is expected")
 	}
 	for _, value := range values {
 		if len(value) > maxSetting {
-			return fieldErrorf(at, "at most %d bytes", maxSetting)
+			return validation.Errorf(at, "at most %d bytes", maxSetting)
 		}
 		switch {
 		case len(f.Values) > 0 && !slices.Contains(f.Values, value):
-			return fieldErrorf(at, "one of %s", strings.Join(f.Values, ", "))
+			return validation.Errorf(at, "one of %s", strings.Join(f.Values, ", "))
 		case f.Kind == KindURL:
 			if err := r.checkURL(at, value, true); err != nil {
 				return err
 			}
 		case f.Kind == KindFlag && value != "true" && value != "false":
-			return fieldErrorf(at, "true or false")
+			return validation.Errorf(at, "true or false")
 		case f.Kind == KindNumber && !isInteger(value):
-			return fieldErrorf(at, "a whole number is expected")
+			return validation.Errorf(at, "a whole number is expected")
 		}
 	}
 	return nil
@@ -160,10 +161,10 @@ func (r *Registry) checkConstraints(_ *state.View, _, m *state.KeyManager) error
 	for i, c := range m.GetConstraints() {
 		at := "constraints." + c.GetField()
 		if known && !slices.ContainsFunc(vendor.Application, func(f Field) bool { return f.Name == c.GetField() }) {
-			return fieldErrorf(at, "%s has no such application field; GET …/connectors lists them", vendor.DisplayName)
+			return validation.Errorf(at, "%s has no such application field; GET …/connectors lists them", vendor.DisplayName)
 		}
 		if slices.ContainsFunc(m.GetConstraints()[:i], func(o *state.FieldConstraint) bool { return o.GetField() == c.GetField() }) {
-			return fieldErrorf(at, "the field is listed twice")
+			return validation.Errorf(at, "the field is listed twice")
 		}
 		if err := checkConstraint(at, c); err != nil {
 			return err
@@ -179,26 +180,26 @@ func checkConstraint(at string, c *state.FieldConstraint) error {
 	switch {
 	case c.GetKind() == ConstraintEnum:
 		if len(values) == 0 {
-			return fieldErrorf(at, "name the values that are allowed")
+			return validation.Errorf(at, "name the values that are allowed")
 		}
 		return checkNameList(at, values, maxSetting)
 	case !known:
-		return fieldErrorf(at, "the kind is %s, %s, %s, %s or %s", ConstraintMax, ConstraintMin, ConstraintRange, ConstraintRegex, ConstraintEnum)
+		return validation.Errorf(at, "the kind is %s, %s, %s, %s or %s", ConstraintMax, ConstraintMin, ConstraintRange, ConstraintRegex, ConstraintEnum)
 	case len(values) != want:
-		return fieldErrorf(at, "%s needs %d value(s)", c.GetKind(), want)
+		return validation.Errorf(at, "%s needs %d value(s)", c.GetKind(), want)
 	case c.GetKind() == ConstraintRegex:
 		if _, err := regexp.Compile(anchorPattern(values[0])); err != nil || len(values[0]) > maxPattern {
-			return fieldErrorf(at, "an RE2 pattern of the whole value is needed, of at most %d bytes", maxPattern)
+			return validation.Errorf(at, "an RE2 pattern of the whole value is needed, of at most %d bytes", maxPattern)
 		}
 		return nil
 	}
 	for _, value := range values {
 		if !isInteger(value) {
-			return fieldErrorf(at, "a whole number is expected")
+			return validation.Errorf(at, "a whole number is expected")
 		}
 	}
 	if want == 2 && compare(values[0], values[1]) > 0 {
-		return fieldErrorf(at, "the smallest value comes first")
+		return validation.Errorf(at, "the smallest value comes first")
 	}
 	return nil
 }
@@ -217,12 +218,12 @@ func compare(a, b string) int {
 
 // ResolveSettings validates a developer's settings against the connector's declaration and the
 // administrator's constraints, and returns the effective settings. Omitted fields get their defaults, clamped
-// to the constraints. The error is a *FieldError for a field of additional_properties.
+// to the constraints. The error is a *validation.FieldError for a field of additional_properties.
 func (r *Registry) ResolveSettings(v *state.View, m *state.KeyManager, given Settings) (Settings, error) {
 	const at = "additional_properties."
 	vendor, ok := r.Vendor(m.GetType())
 	if !ok {
-		return nil, fieldErrorf("key_manager", "this node has no connector %s", m.GetType())
+		return nil, validation.Errorf("key_manager", "this node has no connector %s", m.GetType())
 	}
 	given = maps.Clone(given)
 	for _, f := range vendor.Application {
@@ -233,7 +234,7 @@ func (r *Registry) ResolveSettings(v *state.View, m *state.KeyManager, given Set
 	}
 	for name := range given {
 		if !slices.ContainsFunc(vendor.Application, func(f Field) bool { return f.Name == name }) {
-			return nil, fieldErrorf(at+name, "%s has no such field", vendor.DisplayName)
+			return nil, validation.Errorf(at+name, "%s has no such field", vendor.DisplayName)
 		}
 	}
 	out := Settings{}
@@ -244,7 +245,7 @@ func (r *Registry) ResolveSettings(v *state.View, m *state.KeyManager, given Set
 		}
 		if len(values) == 0 {
 			if f.Required {
-				return nil, fieldErrorf(at+f.Name, "%s is needed: %s", f.displayLabel(), f.requiredHint())
+				return nil, validation.Errorf(at+f.Name, "%s is needed: %s", f.displayLabel(), f.requiredHint())
 			}
 			if vendor.Unset != nil && len(m.GetConstraints()) > 0 {
 				values = constrainDefault(m.GetConstraints(), f, vendor.Unset(v, m.GetTenant(), out)[f.Name])
@@ -299,19 +300,19 @@ func enforceConstraint(at string, all []*state.FieldConstraint, field string, va
 	for _, value := range values {
 		kind := all[i].GetKind()
 		if kind != ConstraintEnum && kind != ConstraintRegex && !isInteger(value) {
-			return fieldErrorf(at, "a whole number is expected")
+			return validation.Errorf(at, "a whole number is expected")
 		}
 		switch {
 		case kind == ConstraintMax && exceedsLimit(value, limits[0]):
-			return fieldErrorf(at, "your administrator allows at most %s", limits[0])
+			return validation.Errorf(at, "your administrator allows at most %s", limits[0])
 		case kind == ConstraintMin && value != neverExpires && compare(value, limits[0]) < 0:
-			return fieldErrorf(at, "your administrator allows no less than %s", limits[0])
+			return validation.Errorf(at, "your administrator allows no less than %s", limits[0])
 		case kind == ConstraintRange && (compare(value, limits[0]) < 0 || compare(value, limits[1]) > 0):
-			return fieldErrorf(at, "your administrator allows %s to %s", limits[0], limits[1])
+			return validation.Errorf(at, "your administrator allows %s to %s", limits[0], limits[1])
 		case kind == ConstraintEnum && !slices.Contains(limits, value):
-			return fieldErrorf(at, "your administrator allows one of %s", strings.Join(limits, ", "))
+			return validation.Errorf(at, "your administrator allows one of %s", strings.Join(limits, ", "))
 		case kind == ConstraintRegex && !regexp.MustCompile(anchorPattern(limits[0])).MatchString(value):
-			return fieldErrorf(at, "your administrator allows only values that match %s", limits[0])
+			return validation.Errorf(at, "your administrator allows only values that match %s", limits[0])
 		}
 	}
 	return nil

@@ -41,7 +41,7 @@ type Vendor struct {
 	Recognises func(url string) bool
 	// Prototype is never called. Its type shows which optional interfaces the connector implements.
 	Prototype Connector
-	// New creates a connector. An invalid setting gives a *FieldError.
+	// New creates a connector. An invalid setting gives a *validation.FieldError.
 	New func(c Config) (Connector, error)
 }
 
@@ -175,7 +175,7 @@ type (
 	Adopter interface {
 		AdoptClient(ctx context.Context, c Client) error
 	}
-	// Previewer validates a client before Create or Update. Its error joins one *FieldError per problem.
+	// Previewer validates a client before Create or Update. Its error joins one *validation.FieldError per problem.
 	Previewer interface {
 		PreviewClient(ctx context.Context, c Client) error
 	}
@@ -224,15 +224,3 @@ var (
 	ErrNoClient    = l10n.NewError("the key manager has no such client, or nothing at this address")
 	ErrBadResponse = l10n.NewError("the key manager's response can't be understood")
 )
-
-// FieldError names an invalid field and explains how to fix it.
-type FieldError struct {
-	Field  string    `json:"field"`
-	Detail l10n.Text `json:"detail"`
-}
-
-// Error returns the English message that says which field is invalid and why.
-func (e *FieldError) Error() string { return e.Message().String() }
-
-// Message returns the error text in translatable form.
-func (e *FieldError) Message() l10n.Text { return l10n.Format("%s: %s", e.Field, e.Detail) }

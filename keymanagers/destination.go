@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/sdk/match"
 	"github.com/keyraft/keyraft/tenants/destination"
 )
@@ -84,9 +85,9 @@ func settingValues(name string, plain []byte, err error) (values []string, _ err
 	}
 	switch {
 	case errors.Is(err, destination.ErrMoved):
-		return nil, fieldErrorf("connection."+name, "the key manager has another address now: send this secret again, because the stored one is only for the old address")
+		return nil, validation.Errorf("connection."+name, "the key manager has another address now: send this secret again, because the stored one is only for the old address")
 	case err != nil:
-		return nil, fieldErrorf("connection."+name, "it can't be opened with the keys of this cluster; give it again")
+		return nil, validation.Errorf("connection."+name, "it can't be opened with the keys of this cluster; give it again")
 	}
 	return values, nil
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/net/outbound"
+	"github.com/keyraft/keyraft/internal/validation"
 )
 
 const (
@@ -40,11 +41,11 @@ type Discovered struct {
 }
 
 // Discover builds a draft key manager from a discovery document. location is the document's URL or the
-// issuer. kind is the vendor type, or "" to detect it. Errors are *FieldError, or *TargetError if the fetch
+// issuer. kind is the vendor type, or "" to detect it. Errors are *validation.FieldError, or *TargetError if the fetch
 // fails.
 func (r *Registry) Discover(ctx context.Context, location, kind string) (*Discovered, error) {
 	if location == "" {
-		return nil, fieldErrorf("url", "the issuer, or the URL of the discovery document, is needed")
+		return nil, validation.Errorf("url", "the issuer, or the URL of the discovery document, is needed")
 	}
 	if err := r.checkURL("url", location, true); err != nil {
 		return nil, err
@@ -52,7 +53,7 @@ func (r *Registry) Discover(ctx context.Context, location, kind string) (*Discov
 	d := &Discovered{Recognised: r.detectVendor(location)}
 	vendor, ok := r.Vendor(cmp.Or(kind, d.Recognised, genericType))
 	if !ok {
-		return nil, fieldErrorf("type", "%s", r.typeHint(kind))
+		return nil, validation.Errorf("type", "%s", r.typeHint(kind))
 	}
 	at, m, err := r.fetchMetadata(ctx, location)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/l10n"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/sdk/match"
 )
 
@@ -38,13 +39,13 @@ func (r *Registry) checkHandling(v *state.View, _, m *state.KeyManager) error {
 	const at = "token_handling"
 	all := m.GetTokenHandling()
 	if len(all) > maxHandling {
-		return fieldErrorf(at, "at most %d", maxHandling)
+		return validation.Errorf(at, "at most %d", maxHandling)
 	}
 	slices.SortStableFunc(all, func(a, b *state.TokenHandling) int { return int(a.GetOrder()) - int(b.GetOrder()) })
 	options := make([]option, len(all))
 	for i, h := range all {
 		if i > 0 && all[i-1].GetOrder() == h.GetOrder() {
-			return fieldErrorf(at, "two have the order %d; the first that matches wins, so each needs its own", h.GetOrder())
+			return validation.Errorf(at, "two have the order %d; the first that matches wins, so each needs its own", h.GetOrder())
 		}
 		var err error
 		if options[i], err = newOption(h); err != nil {
@@ -52,7 +53,7 @@ func (r *Registry) checkHandling(v *state.View, _, m *state.KeyManager) error {
 		}
 	}
 	if m.GetIntrospect() && len(all) == 0 && m.GetIssuer() == "" {
-		return fieldErrorf(at, "specify how to recognise its tokens: by a prefix, claims or a pattern")
+		return validation.Errorf(at, "specify how to recognise its tokens: by a prefix, claims or a pattern")
 	}
 	return r.checkOverlap(v, m, options)
 }
@@ -69,31 +70,31 @@ func newOption(h *state.TokenHandling) (option, error) {
 	switch h.GetKind() {
 	case HandlingReference:
 		if p := h.GetValue(); len(p) < minPrefix || len(p) > maxPrefix || strings.Trim(p, tokenCharacters) != "" {
-			return option{}, fieldErrorf(at, "a reference rule needs a prefix of %d to %d token characters, such as acme_", minPrefix, maxPrefix)
+			return option{}, validation.Errorf(at, "a reference rule needs a prefix of %d to %d token characters, such as acme_", minPrefix, maxPrefix)
 		}
 		p, err := compilePattern(regexp.QuoteMeta(h.GetValue()) + `[A-Za-z0-9._~+/=-]+`)
 		return option{program: p}, err
 	case HandlingCustom:
 		p, err := parsePattern(h.GetValue())
 		if err != nil {
-			return option{}, fieldErrorf(at, "%v", err)
+			return option{}, validation.Errorf(at, "%v", err)
 		}
 		return option{program: p}, nil
 	case HandlingJWT:
 		claims := map[string]any{}
 		if err := json.Unmarshal([]byte(h.GetValue()), &claims); err != nil || len(claims) == 0 || len(claims) > maxValues {
-			return option{}, fieldErrorf(at, "a jwt rule needs an object of 1 to %d claims and their values", maxValues)
+			return option{}, validation.Errorf(at, "a jwt rule needs an object of 1 to %d claims and their values", maxValues)
 		}
 		for name, value := range claims {
 			switch value.(type) {
 			case string, bool, float64:
 			default:
-				return option{}, fieldErrorf(at, "the value of the claim %.64q must be a text, a number, true or false", name)
+				return option{}, validation.Errorf(at, "the value of the claim %.64q must be a text, a number, true or false", name)
 			}
 		}
 		return option{claims: claims}, nil
 	}
-	return option{}, fieldErrorf(at, "the kind is %s, %s or %s", HandlingReference, HandlingJWT, HandlingCustom)
+	return option{}, validation.Errorf(at, "the kind is %s, %s or %s", HandlingReference, HandlingJWT, HandlingCustom)
 }
 
 // findOverlap checks whether some token matches both token-matching rules, o and `with`. It returns an
@@ -137,7 +138,7 @@ func (r *Registry) checkOverlap(v *state.View, m *state.KeyManager, options []op
 		for _, o := range options {
 			example, err := o.findOverlap(other, &budget)
 			if err != nil {
-				return fieldErrorf(at, "%v", err)
+				return validation.Errorf(at, "%v", err)
 			}
 			if !example.IsZero() {
 				return &TakenError{at, l10n.Format("%s matches such tokens too, for example %s; make one of the rules narrower", name, example)}

@@ -5,9 +5,10 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/validation"
 )
 
-// checkOffered returns a *FieldError unless some record offers each registered scope to the developer (ADR 115).
+// checkOffered returns a *validation.FieldError unless some record offers each registered scope to the developer (ADR 115).
 // Scopes with roles are left to checkScopes and the token endpoint. Administrators may give any scope.
 func checkOffered(v *state.View, who *Developer, app *state.Application, scopes []string) error {
 	if who.Admin {
@@ -31,7 +32,7 @@ func checkOffered(v *state.View, who *Developer, app *state.Application, scopes 
 			return err
 		}
 		if len(apis) == 0 {
-			return fieldErrorf("scopes", "no API that admits this application uses the scope %s; ask an administrator", missing[0])
+			return validation.Errorf("scopes", "no API that admits this application uses the scope %s; ask an administrator", missing[0])
 		}
 		for _, api := range apis {
 			if after = api.GetName(); !api.GetDisabled() && admitsDeveloper(api.GetAudienceAccess(), who, app) {
@@ -44,7 +45,7 @@ func checkOffered(v *state.View, who *Developer, app *state.Application, scopes 
 }
 
 func errAssignedOnly(scope string) error {
-	return fieldErrorf("scopes", "%s is for clients that an administrator registers", scope)
+	return validation.Errorf("scopes", "%s is for clients that an administrator registers", scope)
 }
 
 // isAboutUser reports whether a scope releases a user's data, about which that user decides.
@@ -89,7 +90,7 @@ func checkAddedScopes(v *state.View, who *Developer, app *state.Application, m *
 	tenant, _ := v.Tenant(who.Tenant)
 	for _, name := range added {
 		if !who.Admin && managerID(m) == 0 && !v.KnowsScope(tenant, name) { // the key would get it once it is registered
-			return fieldErrorf("scopes", "no API that admits this application uses the scope %s; ask an administrator", name)
+			return validation.Errorf("scopes", "no API that admits this application uses the scope %s; ask an administrator", name)
 		}
 	}
 	return checkOffered(v, who, app, added)

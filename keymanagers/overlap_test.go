@@ -18,6 +18,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/net/outbound"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/sdk/match"
 	"github.com/keyraft/keyraft/sdk/verify"
 )
@@ -116,7 +117,7 @@ func FuzzDiscovery(f *testing.F) {
 		}
 		for _, check := range []func(*state.View, *state.KeyManager, *state.KeyManager) error{r.checkNames,
 			r.checkEndpoints, r.checkKeys, r.checkClaims} {
-			var field *FieldError
+			var field *validation.FieldError
 			if err := check(nil, nil, m); err != nil && !errors.As(err, &field) && !errors.As(err, &target) {
 				t.Fatalf("%T: %v", err, err)
 			}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/validation"
 )
 
 // AllowsRoles reports whether a user with these roles may create OAuth clients at the key manager m. Existing
@@ -19,19 +20,19 @@ func (*Registry) AllowsRoles(m *state.KeyManager, roles []string) bool {
 	return true
 }
 
-// CheckPermission validates the rule for which user roles may use m. The error is a *FieldError.
+// CheckPermission validates the rule for which user roles may use m. The error is a *validation.FieldError.
 func (*Registry) CheckPermission(m *state.KeyManager) error {
 	switch m.GetPermission() {
 	case "", PermissionPublic:
 		if len(m.GetRoles()) > 0 {
-			return fieldErrorf("permissions.roles", "%s is for everybody; choose %s or %s to name roles", PermissionPublic, PermissionAllow, PermissionDeny)
+			return validation.Errorf("permissions.roles", "%s is for everybody; choose %s or %s to name roles", PermissionPublic, PermissionAllow, PermissionDeny)
 		}
 	case PermissionAllow, PermissionDeny:
 		if len(m.GetRoles()) == 0 {
-			return fieldErrorf("permissions.roles", "name at least one role")
+			return validation.Errorf("permissions.roles", "name at least one role")
 		}
 	default:
-		return fieldErrorf("permissions.kind", "%s, %s or %s", PermissionPublic, PermissionAllow, PermissionDeny)
+		return validation.Errorf("permissions.kind", "%s, %s or %s", PermissionPublic, PermissionAllow, PermissionDeny)
 	}
 	return checkNameList("permissions.roles", m.GetRoles(), 255)
 }

@@ -10,9 +10,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/net/outbound"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/sdk/match"
 )
 
@@ -144,7 +144,7 @@ func residentEndpoints(issuer string) *state.KeyManagerEndpoints {
 }
 
 // ConnectorFor returns a key manager's connector, which is cached until the key manager changes. An invalid
-// setting gives a *FieldError.
+// setting gives a *validation.FieldError.
 func (r *Registry) ConnectorFor(v *state.View, m *state.KeyManager) (Connector, error) {
 	key := connectorKey{m.GetTenant(), m.GetName()}
 	r.mu.Lock()
@@ -195,7 +195,7 @@ func (m *cachedConnector) close() {
 func (r *Registry) newConnector(v *state.View, m *state.KeyManager) (Connector, error) {
 	vendor, ok := r.Vendor(m.GetType())
 	if !ok {
-		return nil, &FieldError{"type", l10n.Format("this node knows no connector %q; the node runs another version, or the plug-in is missing", m.GetType())}
+		return nil, validation.Errorf("type", "this node knows no connector %q; the node runs another version, or the plug-in is missing", m.GetType())
 	}
 	settings := Settings{}
 	for _, s := range m.GetConnection() {

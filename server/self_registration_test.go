@@ -8,10 +8,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/tenants/authz"
 	"github.com/keyraft/keyraft/test/testutil/testnode"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
@@ -34,7 +34,7 @@ func TestSelfRegistrationWaitsForTheUpgrade(t *testing.T) {
 		})
 		return err
 	}
-	refused, ok := errors.AsType[*clients.FieldError](register())
+	refused, ok := errors.AsType[*validation.FieldError](register())
 	require.True(t, ok)
 	assert.Equal(t, field, refused.Field)
 	n.MustPropose(t, &command.SetFeatureLevel{Level: 2})

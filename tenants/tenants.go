@@ -4,7 +4,7 @@
 // A tenant's ID is part of its paths (/t/{id}/…) and its issuer, so it is a lower-case ASCII label. Users see
 // the display name. A host name belongs to one tenant, which is served at that host's root.
 //
-// Validation errors are of type *FieldError. Functions are safe for concurrent use, but only one goroutine
+// Validation errors are of type *validation.FieldError. Functions are safe for concurrent use, but only one goroutine
 // may run an Eraser.
 package tenants
 
@@ -17,19 +17,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/l10n"
+	"github.com/keyraft/keyraft/internal/validation"
 )
-
-// FieldError describes an invalid field.
-type FieldError struct {
-	Field  string
-	Detail l10n.Text
-}
-
-func (e *FieldError) Error() string { return e.Message().String() }
-
-// Message returns the error text in translatable form.
-func (e *FieldError) Message() l10n.Text { return l10n.Format("%s: %s", e.Field, e.Detail) }
 
 const (
 	// maxName is the maximum length of a display name, in characters.
@@ -43,7 +32,7 @@ const (
 func CheckName(field, text string) error {
 	if !utf8.ValidString(text) || utf8.RuneCountInString(text) > maxName || strings.TrimSpace(text) != text ||
 		strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) }) {
-		return &FieldError{field, l10n.New("a name of printable characters is needed, without spaces at its ends, and not too long")}
+		return validation.Errorf(field, "a name of printable characters is needed, without spaces at its ends, and not too long")
 	}
 	return nil
 }
@@ -52,7 +41,7 @@ func CheckName(field, text string) error {
 // whose host is reserved for the default tenant.
 func FoldHosts(hosts []string, base string) ([]string, error) {
 	if len(hosts) > MaxHosts {
-		return nil, &FieldError{"hosts", l10n.New("at most 16 names")}
+		return nil, validation.Errorf("hosts", "at most 16 names")
 	}
 	own, _ := url.Parse(base)
 	out := make([]string, 0, len(hosts))
@@ -60,11 +49,11 @@ func FoldHosts(hosts []string, base string) ([]string, error) {
 		name = strings.ToLower(name)
 		switch {
 		case !isHostName(name):
-			return nil, &FieldError{"hosts", l10n.New("each must be a full DNS name such as login.acme.example, without scheme, port and path; write non-ASCII names in their xn-- form")}
+			return nil, validation.Errorf("hosts", "each must be a full DNS name such as login.acme.example, without scheme, port and path; write non-ASCII names in their xn-- form")
 		case own != nil && name == strings.ToLower(own.Hostname()):
-			return nil, &FieldError{"hosts", l10n.Format("%s is the host of this cluster's own issuer; choose another", name)}
+			return nil, validation.Errorf("hosts", "%s is the host of this cluster's own issuer; choose another", name)
 		case slices.Contains(out, name):
-			return nil, &FieldError{"hosts", l10n.New("a host name is listed twice")}
+			return nil, validation.Errorf("hosts", "a host name is listed twice")
 		}
 		out = append(out, name)
 	}
@@ -95,7 +84,7 @@ func CheckBranding(b *state.Branding) error {
 		return err
 	}
 	if b.GetLogoUri() != "" && logoOrigin(b.GetLogoUri()) == "" {
-		return &FieldError{"branding.logo_uri", l10n.New("an https URL of an image is needed, of at most 1024 ASCII characters, without name, password and fragment")}
+		return validation.Errorf("branding.logo_uri", "an https URL of an image is needed, of at most 1024 ASCII characters, without name, password and fragment")
 	}
 	for _, c := range []struct {
 		field string
@@ -103,7 +92,7 @@ func CheckBranding(b *state.Branding) error {
 	}{{"branding.accent", &b.Accent}, {"branding.background", &b.Background}} {
 		*c.value = strings.ToLower(*c.value)
 		if *c.value != "" && !isHexColour(*c.value) {
-			return &FieldError{c.field, l10n.New("a colour is # and six hexadecimal digits, such as #0a7d32")}
+			return validation.Errorf(c.field, "a colour is # and six hexadecimal digits, such as #0a7d32")
 		}
 	}
 	return nil

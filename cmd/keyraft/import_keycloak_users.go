@@ -16,6 +16,7 @@ import (
 	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/identity/federation"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
+	"github.com/keyraft/keyraft/internal/validation"
 )
 
 // fixPassword is the advice for a user who has no password after the import.
@@ -82,7 +83,7 @@ func (k *keycloak) convertUser(u *keycloakUser) *importRow {
 func (k *keycloak) fitProfile(r *importRow, p *identity.Profile) {
 	texts := map[string]*string{"email": &p.Email, "name": &p.Name, "given_name": &p.GivenName, "family_name": &p.FamilyName, "phone_number": &p.PhoneNumber, "locale": &p.Locale}
 	for err := p.Check(); err != nil; err = p.Check() {
-		broken := new(identity.FieldError)
+		broken := new(validation.FieldError)
 		isField := errors.As(err, &broken)
 		var spare []string
 		if isField && broken.Field == "claims" {

@@ -20,8 +20,8 @@ import (
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/grants/authorize"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/server"
 	"github.com/keyraft/keyraft/test/testutil/testnode"
+	"github.com/keyraft/keyraft/test/testutil/testserver"
 	"github.com/keyraft/keyraft/tokens"
 )
 
@@ -40,7 +40,7 @@ func pkceChallenge() string {
 type testEnv struct {
 	*testnode.Node
 	t       testing.TB
-	svc     *server.Services
+	svc     *testserver.Services
 	who     authorize.CurrentLogin
 	fetched string // content of a client's request_uri; empty makes the fetch fail
 }
@@ -49,7 +49,7 @@ func newTestEnv(t testing.TB) *testEnv {
 	t.Helper()
 	n := testnode.New(t, testnode.Options{})
 	w := &testEnv{Node: n, t: t}
-	w.svc = must(server.Assemble(n, server.Config{Now: n.Now, Fetch: w.fetch}))(t)
+	w.svc = must(testserver.Assemble(n, testserver.Config{Now: n.Now, Fetch: w.fetch}))(t)
 	for _, alg := range []string{"ES256", "RS256"} {
 		row, err := tokens.NewSigningKey(n.Ring, "default", alg)
 		require.NoError(t, err)

@@ -6,11 +6,11 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
 )
 
@@ -25,20 +25,13 @@ func applicationProblem(r *keymanagers.Refused) error {
 // key manager's name and message, and how far the operation on the OAuth client got.
 func keyManagerProblem(e *keymanagers.KeyError) error {
 	status, code := fasthttp.StatusBadGateway, "key_manager_failed"
-	var field *clients.FieldError
-	var ofField *keymanagers.FieldError
+	var field *validation.FieldError
 	var reject command.Reject
 	var answer *oauth.Error
 	name := ""
 	switch {
-	case errors.As(e.Err, &field): // from the built-in key manager
-		status = fasthttp.StatusBadRequest
-		code = string(oauth.InvalidClientMetadata)
-		name = field.Field
-	case errors.As(e.Err, &ofField):
-		status = fasthttp.StatusBadRequest
-		code = string(oauth.InvalidRequest)
-		name = ofField.Field
+	case errors.As(e.Err, &field):
+		status, code, name = fasthttp.StatusBadRequest, fieldErrorCode(field), field.Field
 	case errors.As(e.Err, &answer):
 		status, code = fasthttp.StatusConflict, string(answer.Code())
 	case errors.Is(e.Err, command.ErrUnavailable), errors.Is(e.Err, command.ErrOutcomeUnknown):

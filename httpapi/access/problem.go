@@ -9,11 +9,10 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
-	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/internal/net/member"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
-	"github.com/keyraft/keyraft/tenants"
 )
 
 // InvalidField returns a 400 error for an invalid field or parameter.
@@ -50,10 +49,7 @@ func MapError(err error) error {
 // ResponseError returns the HTTP error response for a known service error, or nil for any other error.
 func ResponseError(err error) error {
 	var refused *member.RefusedError
-	var field *clients.FieldError
-	var ofUser *identity.FieldError
-	var ofManager *keymanagers.FieldError
-	var ofTenant *tenants.FieldError
+	var field *validation.FieldError
 	var taken *keymanagers.TakenError
 	var target *keymanagers.TargetError
 	var undone *keymanagers.KeyError
@@ -82,13 +78,7 @@ func ResponseError(err error) error {
 		}
 		return httpapi.NewProblem(refused.Status, refused.Code, field, "%s", refused.Reason)
 	case errors.As(err, &field):
-		return httpapi.NewProblem(fasthttp.StatusBadRequest, string(oauth.InvalidClientMetadata), field.Field, "%s", field.Detail)
-	case errors.As(err, &ofUser):
-		return InvalidField(ofUser.Field, "%s", ofUser.Detail)
-	case errors.As(err, &ofManager):
-		return InvalidField(ofManager.Field, "%s", ofManager.Detail)
-	case errors.As(err, &ofTenant):
-		return InvalidField(ofTenant.Field, "%s", ofTenant.Detail)
+		return httpapi.NewProblem(fasthttp.StatusBadRequest, fieldErrorCode(field), field.Field, "%s", field.Detail)
 	case errors.As(err, &taken):
 		return ConflictError("taken", taken.Field, "%s", taken.Detail)
 	case errors.As(err, &target):
@@ -105,6 +95,13 @@ func ResponseError(err error) error {
 		return rejectProblem(reject)
 	}
 	return nil
+}
+
+func fieldErrorCode(e *validation.FieldError) string {
+	if e.Rule == clients.RuleMetadata {
+		return string(oauth.InvalidClientMetadata)
+	}
+	return string(oauth.InvalidRequest)
 }
 
 // KeyReused is the error code for an Idempotency-Key that was already used for a different request.

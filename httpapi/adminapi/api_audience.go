@@ -9,6 +9,7 @@ import (
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/tokens"
 )
 
@@ -58,7 +59,7 @@ func (a *audienceAccess) UnmarshalJSON(data []byte) error {
 
 // checkAudienceRule validates audience_access and access_token_typ, and sets the default of audience_access.
 func (r *request) checkAudienceRule(in *apiBody) error {
-	if wrong := new(clients.FieldError); errors.As(clients.CheckTyp(in.Typ), &wrong) {
+	if wrong := new(validation.FieldError); errors.As(clients.CheckTyp(in.Typ), &wrong) {
 		return invalidField(wrong.Field, "%s", wrong.Detail)
 	}
 	if r.view.Counters().Level < audienceRuleLevel {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 
-	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants"
@@ -77,12 +76,7 @@ func checkCrossAppRule(r *request, name string, in *crossAppBody) error {
 	if err := cmp.Or(checkTexts(name, "", in.Description), checkList("roles", in.Roles), checkList("groups", in.Groups)); err != nil {
 		return err
 	}
-	err := grants.CheckCrossAppRule(r.view, in.toRecord(r.tenant, name))
-	var refused *clients.FieldError
-	if errors.As(err, &refused) {
-		return invalidField(refused.Field, "%s", refused.Detail) // invalid_request, not invalid_client_metadata
-	}
-	return err
+	return grants.CheckCrossAppRule(r.view, in.toRecord(r.tenant, name))
 }
 
 func (b *crossAppBody) toRecord(tenant, name string) *state.CrossAppRule {

@@ -22,9 +22,9 @@ import (
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/net/member"
 	"github.com/keyraft/keyraft/keymanagers"
-	"github.com/keyraft/keyraft/server"
 	"github.com/keyraft/keyraft/test/testutil/testkey"
 	"github.com/keyraft/keyraft/test/testutil/testnode"
+	"github.com/keyraft/keyraft/test/testutil/testserver"
 	"github.com/keyraft/keyraft/tokens"
 )
 
@@ -39,7 +39,7 @@ const (
 
 // testEnv serves the admin API of one node.
 type testEnv struct {
-	svc        *server.Services
+	svc        *testserver.Services
 	loopback   bool   // allows key managers on loopback after the next call to serve
 	mailServer string // smtp.addr
 	*testnode.Node
@@ -182,12 +182,12 @@ func (w *testEnv) fakeCluster() adminapi.Cluster {
 
 func (w *testEnv) serve() {
 	w.t.Helper()
-	cfg := server.Config{Vendors: []keymanagers.Vendor{vendor}, RSAKeys: testkey.GenerateRSA, PasswordCost: testkey.PasswordCost}
+	cfg := testserver.Config{Vendors: []keymanagers.Vendor{vendor}, RSAKeys: testkey.GenerateRSA, PasswordCost: testkey.PasswordCost}
 	cfg.Dev = w.loopback
 	cfg.SMTP.Addr = w.mailServer
 	cfg.SMTP.From = "login@example.com"
 	var err error
-	w.svc, err = server.Assemble(w.Node, cfg)
+	w.svc, err = testserver.Assemble(w.Node, cfg)
 	require.NoError(w.t, err)
 	deps := w.svc.AdminDeps(w.fakeCluster(), func(*state.View) []string { return []string{"http://node2:9763"} })
 	deps.Now = func() time.Time { return time.Now().Add(time.Duration(w.clockOffset.Load())) }

@@ -1,7 +1,6 @@
 package adminapi
 
 import (
-	"errors"
 	"strings"
 
 	"github.com/valyala/fasthttp"
@@ -147,7 +146,7 @@ func (a *api) checkProvider(r *request, name string, in *providerBody) error {
 	case strings.HasPrefix(text, "<"):
 		e, err := federation.ReadProvider(text, in.Issuer, a.Now().Unix())
 		if err != nil {
-			return mapFieldError(err)
+			return err
 		}
 		if e.IDP == nil {
 			return invalidField("metadata", "it describes no identity provider (IDPSSODescriptor)")
@@ -162,18 +161,9 @@ func (a *api) checkProvider(r *request, name string, in *providerBody) error {
 	old, _ := r.view.IdentityProvider(r.tenant, name)
 	in.record = p
 	if err := a.Federation.CheckProvider(p, own); err != nil || p.Kind != federation.KindOIDC {
-		return mapFieldError(err)
+		return err
 	}
-	return mapFieldError(a.Federation.SetClientSecret(r.ctx, r.view, old, p, in.ClientSecret))
-}
-
-// mapFieldError converts a *federation.FieldError to a 400 error. It returns other errors unchanged.
-func mapFieldError(err error) error {
-	var refused *federation.FieldError
-	if errors.As(err, &refused) {
-		return invalidField(refused.Field, "%s", refused.Detail)
-	}
-	return err
+	return a.Federation.SetClientSecret(r.ctx, r.view, old, p, in.ClientSecret)
 }
 
 func providerBodyOf(p *state.IdentityProvider) providerBody {

@@ -15,6 +15,7 @@ import (
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/identity/saml"
 	"github.com/keyraft/keyraft/internal/l10n"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/tokens"
 )
 
@@ -141,15 +142,14 @@ func (a *api) checkIssuer(r *request, issuer string, in *issuerBody) error {
 		err = a.checkIssuerRecord(r, i, own)
 		in.JWKSURI = i.GetJwksUri()
 	}
-	var refused *clients.FieldError
-	if errors.As(err, &refused) {
-		return invalidField(refused.Field, "%s", refused.Detail) // invalid_request, not invalid_client_metadata
+	if invalid, ok := errors.AsType[*validation.FieldError](err); ok { // some rules are shared with clients, but their error code is not
+		return invalidField(invalid.Field, "%s", invalid.Detail)
 	}
 	return err
 }
 
 // checkIssuerRecord validates a trusted issuer's record. own is the tenant's own issuer. If a JWT issuer has no
-// keys, it sets the jwks_uri from the issuer's discovery document. The error is a *clients.FieldError.
+// keys, it sets the jwks_uri from the issuer's discovery document. The error is a *validation.FieldError.
 func (a *api) checkIssuerRecord(r *request, i *state.TrustedIssuer, own string) error {
 	hasKeys := i.GetJwksUri() != "" || len(i.GetJwks()) > 0 || len(i.GetCertificates()) > 0
 	discover := !hasKeys && i.GetKind() == grants.KindJWT && a.Fetch != nil && strings.HasPrefix(i.GetIssuer(), "http")
@@ -179,7 +179,7 @@ func (r *request) checkBoundClaimsLevel(given bool) error {
 }
 
 // toRecord converts the body to a stored record. now (Unix seconds) is used to reject expired SAML metadata.
-// The error is a *clients.FieldError.
+// The error is a *validation.FieldError.
 func (b *issuerBody) toRecord(tenant, issuer string, now int64) (*state.TrustedIssuer, error) {
 	i := &state.TrustedIssuer{
 		Tenant: tenant, Issuer: issuer, Kind: cmp.Or(b.Kind, grants.KindJWT), Disabled: b.Enabled != nil && !*b.Enabled, JwksUri: b.JWKSURI, Audiences: b.Audiences,
@@ -195,7 +195,7 @@ func (b *issuerBody) toRecord(tenant, issuer string, now int64) (*state.TrustedI
 	case i.GetKind() != grants.KindSAML:
 		i.OneTime = *b.OneTime
 	case !*b.OneTime:
-		return i, &clients.FieldError{Field: "one_time", Detail: l10n.New("a SAML assertion is always accepted only once; leave this field out")}
+		return i, validation.Errorf("one_time", "a SAML assertion is always accepted only once; leave this field out")
 	}
 	if len(b.JWKS) > 0 && string(b.JWKS) != "null" {
 		i.Jwks = b.JWKS
@@ -203,7 +203,7 @@ func (b *issuerBody) toRecord(tenant, issuer string, now int64) (*state.TrustedI
 	text := b.PEM
 	if len(b.Certificates) > 0 {
 		if text != "" {
-			return i, &clients.FieldError{Field: "certificates", Detail: l10n.New("set either pem or certificates, not both")}
+			return i, validation.Errorf("certificates", "set either pem or certificates, not both")
 		}
 		text = strings.Join(b.Certificates, "\n")
 	}
@@ -216,7 +216,7 @@ func (b *issuerBody) toRecord(tenant, issuer string, now int64) (*state.TrustedI
 	switch {
 	case b.Metadata == "":
 	case len(i.Certificates) > 0 || i.GetKind() != grants.KindSAML:
-		err = &clients.FieldError{Field: "metadata", Detail: l10n.New("only an issuer of the kind saml can have metadata, and not together with certificates")}
+		err = &validation.FieldError{Field: "metadata", Detail: l10n.New("only an issuer of the kind saml can have metadata, and not together with certificates")}
 	case strings.HasPrefix(saml.MetadataText([]byte(b.Metadata)), "<"):
 		i.Certificates, err = grants.ParseMetadata(b.Metadata, issuer, now)
 	default:

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/internal/l10n"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
 )
 
@@ -28,7 +28,7 @@ var vendor = keymanagers.Vendor{
 	},
 	New: func(c keymanagers.Config) (keymanagers.Connector, error) {
 		if c.Endpoints.Token == "" {
-			return nil, &keymanagers.FieldError{Field: "endpoints.token", Detail: l10n.New("it is needed to get tokens")}
+			return nil, validation.Errorf("endpoints.token", "it is needed to get tokens")
 		}
 		return nil, nil
 	},

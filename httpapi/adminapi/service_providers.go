@@ -80,7 +80,7 @@ func (a *api) checkApplication(r *request, entity string, in *applicationBody) e
 	}
 	e, err := federation.ReadProvider(text, entity, a.Now().Unix())
 	if err != nil {
-		return mapFieldError(err)
+		return err
 	}
 	p := &state.ServiceProvider{
 		Tenant: r.tenant, EntityId: entity, DisplayName: in.DisplayName, Disabled: in.Enabled != nil && !*in.Enabled, Metadata: []byte(text), ClaimMapping: mappingRecords(in.ClaimMapping),
@@ -95,7 +95,7 @@ func (a *api) checkApplication(r *request, entity string, in *applicationBody) e
 	case e.SP == nil:
 		return invalidField("metadata", "it describes no service provider (SPSSODescriptor)")
 	}
-	return mapFieldError(a.Federation.CheckApplication(p, e.SP))
+	return a.Federation.CheckApplication(p, e.SP)
 }
 
 func applicationBodyOf(p *state.ServiceProvider) applicationBody {

@@ -44,7 +44,7 @@ func (a *api) storeNewUser(r *request, in *newUser) (*state.User, error) {
 	providers := make([]*state.IdentityProvider, len(from.Links))
 	for i, link := range from.Links {
 		if providers[i], err = a.Federation.CheckImportedLink(r.view, r.tenant, key, link); err != nil {
-			return nil, mapFieldError(err)
+			return nil, err
 		}
 	}
 	made, err := a.Factors.ImportUser(r.ctx, r.view, r.tenant, &in.Profile, from.ID, from.TOTPSecret)

@@ -19,6 +19,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi/oauthapi"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
@@ -163,7 +164,7 @@ func TestEncryptionIsForWhoHasAKey(t *testing.T) {
 			clients.Registration{AccessTokenEncryptedAlg: "ECDH-ES", AccessTokenEncryptedFor: "api", AccessTokenFormat: "opaque"}},
 	} {
 		_, err := n.svc.Clients.Create(t.Context(), n.view(), "default", &tt.r)
-		var refused *clients.FieldError
+		var refused *validation.FieldError
 		if errors.As(err, &refused); tt.field == "" && err != nil || tt.field != "" && (refused == nil || refused.Field != tt.field) {
 			t.Errorf("%s: %v, want a refusal of %q", tt.name, err, tt.field)
 		}

@@ -26,8 +26,8 @@ import (
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/oauthapi"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/server"
 	"github.com/keyraft/keyraft/test/testutil/testnode"
+	"github.com/keyraft/keyraft/test/testutil/testserver"
 	"github.com/keyraft/keyraft/tokens"
 )
 
@@ -41,7 +41,7 @@ const (
 // node serves a testEnv through the real HTTP server on an in-memory listener.
 type node struct {
 	*testEnv
-	svc     *server.Services
+	svc     *testserver.Services
 	id      string
 	routes  []httpapi.Route
 	http    *http.Client
@@ -64,7 +64,7 @@ func newNode(t testing.TB, w *testEnv) *node {
 	t.Helper()
 	n := &node{testEnv: w, log: new(strings.Builder), id: w.nextID()}
 	var err error
-	n.svc, err = server.Assemble(n, server.Config{Now: w.Now, Fetch: w.fetchPublished, ConfigureGrants: func(c *grants.Config) {
+	n.svc, err = testserver.Assemble(n, testserver.Config{Now: w.Now, Fetch: w.fetchPublished, ConfigureGrants: func(c *grants.Config) {
 		c.Observe = func(g oauth.GrantType, result string) {
 			if g == oauth.GrantClientCredentials && result == "ok" {
 				n.granted.Add(1)

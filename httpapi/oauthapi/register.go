@@ -13,6 +13,7 @@ import (
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/tokens"
 )
 
@@ -191,7 +192,7 @@ func (h *register) decodeMetadata(c *fasthttp.RequestCtx, id string) (map[string
 
 // registrationError converts a client registry error to an RFC 7591 §3.2.2 error response.
 func registrationError(err error) error {
-	var field *clients.FieldError
+	var field *validation.FieldError
 	switch {
 	case errors.As(err, &field):
 		code := oauth.InvalidClientMetadata

@@ -23,7 +23,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/oauthapi"
-	"github.com/keyraft/keyraft/server"
+	"github.com/keyraft/keyraft/test/testutil/testserver"
 	"github.com/keyraft/keyraft/tokens"
 )
 
@@ -233,7 +233,7 @@ func TestTenantsAreApart(t *testing.T) {
 func startWithRemoteRegistry(t *testing.T) *node {
 	t.Helper()
 	n := start(t)
-	other, err := server.Assemble(n.Node, server.Config{Now: n.Now})
+	other, err := testserver.Assemble(n.Node, testserver.Config{Now: n.Now})
 	require.NoError(t, err)
 	n.svc.Clients = other.Clients
 	return n

@@ -13,6 +13,7 @@ import (
 	"github.com/keyraft/keyraft/grants/authorize"
 	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/validation"
 )
 
 // Template data for the pages that change a user's sign-in methods.
@@ -120,7 +121,7 @@ func (x *pageRequest) offerPasskey(who authorize.CurrentLogin, errKey string) er
 // addPasskey handles POST /account/passkey, which registers the passkey that the browser created.
 func (p *pages) addPasskey(x *pageRequest, who authorize.CurrentLogin) error {
 	err := p.Factors.Register(x.ctx, x.view, who.User, x.browserID(), x.form.Get("ceremony"), x.form.Get("answer"), x.form.Get("name"), false)
-	var field *identity.FieldError
+	var field *validation.FieldError
 	switch {
 	case errors.As(err, &field):
 		return x.offerPasskey(who, "add_passkey.name_wrong")

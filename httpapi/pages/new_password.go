@@ -11,6 +11,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/validation"
 )
 
 // newPasswordPage is the template data for a forced password change or a password reset. Its fields Why (the
@@ -40,11 +41,11 @@ func (x *pageRequest) formatText(key string, pairs ...string) string {
 
 // passwordErrorKey returns the message key for a password policy violation, or "" for any other error.
 func passwordErrorKey(err error) string {
-	var field *identity.FieldError
+	var field *validation.FieldError
 	if !errors.As(err, &field) {
 		return ""
 	}
-	if text, ok := map[identity.Rule]string{
+	if text, ok := map[validation.Rule]string{
 		identity.RuleShort: "password.short", identity.RuleLong: "password.long", identity.RuleName: "password.name",
 		identity.RuleCommon: "password.common", identity.RuleSame: "password.same",
 	}[field.Rule]; ok {

@@ -30,7 +30,7 @@ import (
 
 	"github.com/go-ldap/ldap/v3"
 
-	"github.com/keyraft/keyraft/internal/l10n"
+	"github.com/keyraft/keyraft/internal/validation"
 )
 
 // Errors returned by directory queries.
@@ -92,22 +92,6 @@ type Entry struct {
 // Group is a group of the directory.
 type Group struct{ DN, Name string }
 
-// FieldError reports an invalid setting by its API field name.
-type FieldError struct {
-	Field  string
-	Detail l10n.Text
-}
-
-// Error returns the setting's name and the detail.
-func (e *FieldError) Error() string { return e.Message().String() }
-
-// Message returns the error text in translatable form.
-func (e *FieldError) Message() l10n.Text { return l10n.Format("%s: %s", e.Field, e.Detail) }
-
-func fieldErrorf(field, format string, args ...any) error {
-	return &FieldError{field, l10n.Format(format, args...)}
-}
-
 // Directory is a client for the LDAP servers of one user store.
 type Directory struct {
 	cfg     Config
@@ -128,7 +112,7 @@ const (
 	waitersPerSlot = 16
 )
 
-// New validates cfg and returns a Directory without connecting. An invalid setting gives a *FieldError.
+// New validates cfg and returns a Directory without connecting. An invalid setting gives a *validation.FieldError.
 func New(cfg Config) (*Directory, error) {
 	if cfg.Dial == nil {
 		return nil, errors.New("directory: Config needs Dial")
@@ -138,16 +122,16 @@ func New(cfg Config) (*Directory, error) {
 	d := &Directory{cfg: cfg, ids: p.ids, members: p.members, slots: make(chan struct{}, cfg.Connections), waiting: make(chan struct{}, cfg.Connections*waitersPerSlot)}
 	var err error
 	if d.base, err = ldap.ParseDN(cfg.UserBase); err != nil || len(d.base.RDNs) == 0 {
-		return nil, fieldErrorf("user_base", "a distinguished name such as ou=people,dc=example,dc=com is needed")
+		return nil, validation.Errorf("user_base", "a distinguished name such as ou=people,dc=example,dc=com is needed")
 	}
 	for _, dn := range [...]struct{ field, value string }{{"group_base", cfg.GroupBase}} {
 		if _, err := ldap.ParseDN(dn.value); err != nil {
-			return nil, fieldErrorf(dn.field, "it is not a distinguished name")
+			return nil, validation.Errorf(dn.field, "it is not a distinguished name")
 		}
 	}
 	for _, f := range [...]struct{ field, value string }{{"user_filter", cfg.UserFilter}, {"group_filter", cfg.GroupFilter}} {
 		if _, err := ldap.CompileFilter(f.value); err != nil {
-			return nil, fieldErrorf(f.field, "must be a filter such as (objectClass=person) (RFC 4515)")
+			return nil, validation.Errorf(f.field, "must be a filter such as (objectClass=person) (RFC 4515)")
 		}
 	}
 	for _, a := range [...]struct {
@@ -155,11 +139,11 @@ func New(cfg Config) (*Directory, error) {
 		names []string
 	}{{"login_attributes", cfg.Login}, {"id_attribute", d.ids}, {"group_name_attribute", []string{cfg.GroupName}}, {"member_attribute", d.members}, {"claim_mapping", cfg.Attributes}} {
 		if slices.ContainsFunc(a.names, func(name string) bool { return !validAttribute(name) }) {
-			return nil, fieldErrorf(a.field, "an attribute name must consist of letters, digits and hyphens")
+			return nil, validation.Errorf(a.field, "an attribute name must consist of letters, digits and hyphens")
 		}
 	}
 	if len(cfg.URLs) == 0 || len(cfg.URLs) > maxServers {
-		return nil, fieldErrorf("urls", "1 to %d URLs such as ldaps://dc1.example.com are needed", maxServers)
+		return nil, validation.Errorf("urls", "1 to %d URLs such as ldaps://dc1.example.com are needed", maxServers)
 	}
 	for _, raw := range cfg.URLs {
 		s, err := d.parseServer(raw)
@@ -204,7 +188,7 @@ func validAttribute(name string) bool {
 func (d *Directory) parseServer(raw string) (*server, error) {
 	u, err := url.Parse(raw)
 	if err != nil || u.Hostname() == "" || u.Scheme != "ldap" && u.Scheme != "ldaps" || u.User != nil || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.Fragment != "" {
-		return nil, fieldErrorf("urls", "%.100q is not a URL such as ldaps://dc1.example.com:636", raw)
+		return nil, validation.Errorf("urls", "%.100q is not a URL such as ldaps://dc1.example.com:636", raw)
 	}
 	s := &server{url: raw, name: d.cfg.ServerName, tls: u.Scheme == "ldaps"}
 	if s.name == "" {
@@ -217,7 +201,7 @@ func (d *Directory) parseServer(raw string) (*server, error) {
 	s.address = net.JoinHostPort(u.Hostname(), port)
 	s.startTLS = !s.tls && d.cfg.StartTLS
 	if !s.tls && !s.startTLS && !isLoopback(u.Hostname()) {
-		return nil, fieldErrorf("start_tls", "%.100q would send passwords in clear text: use ldaps://, or set start_tls", raw)
+		return nil, validation.Errorf("start_tls", "%.100q would send passwords in clear text: use ldaps://, or set start_tls", raw)
 	}
 	return s, nil
 }

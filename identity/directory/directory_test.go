@@ -18,6 +18,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/keyraft/keyraft/identity/directory"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
@@ -170,7 +171,7 @@ func TestCertificates(t *testing.T) {
 		assert.ErrorIs(t, err, directory.ErrUnavailable, name)
 	}
 	_, err := directory.New(directory.Config{URLs: []string{"ldap://ldap.example.com"}, UserBase: testpeer.BaseDN, Dial: dial})
-	var field *directory.FieldError
+	var field *validation.FieldError
 	require.ErrorAs(t, err, &field, "plain LDAP over the network")
 	assert.Equal(t, "start_tls", field.Field, "plain LDAP over the network")
 }

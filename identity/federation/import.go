@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/validation"
 )
 
 // ImportedLink names an account at an identity provider that an imported user has signed in with.
@@ -12,17 +13,17 @@ type ImportedLink struct {
 	Subject  string `json:"subject"`
 }
 
-// CheckImportedLink returns the link's provider, or a *FieldError. It refuses an account that is linked to a user
+// CheckImportedLink returns the link's provider, or a *validation.FieldError. It refuses an account that is linked to a user
 // whose name differs from key, the normalized name of the imported user.
 func (l *Broker) CheckImportedLink(v *state.View, tenant, key string, link ImportedLink) (*state.IdentityProvider, error) {
 	const field = "imported.links"
 	p, ok := v.IdentityProvider(tenant, link.Provider)
 	if !ok || link.Subject == "" || len(link.Subject) > maxSubject {
-		return nil, fieldErrorf(field, "each link needs the name of an identity provider of this tenant, and a subject of 1 to %d bytes", maxSubject)
+		return nil, validation.Errorf(field, "each link needs the name of an identity provider of this tenant, and a subject of 1 to %d bytes", maxSubject)
 	}
 	owner, err := l.linkedUser(v, p, link.Subject)
 	if err == nil && owner != nil && owner.GetKey() != key {
-		err = fieldErrorf(field, "that account is connected to another account here; remove it there first")
+		err = validation.Errorf(field, "that account is connected to another account here; remove it there first")
 	}
 	return p, err
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/net/outbound"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/tenants/destination"
 )
 
@@ -27,7 +28,7 @@ func secretDestination(p *state.IdentityProvider, tokenEndpoint string) destinat
 
 // SetClientSecret encrypts the client secret and stores it in the identity provider p. The secret can then be
 // sent only to this provider's server. old is the previous record, or nil. An empty secret keeps
-// the secret of old, but gives a *FieldError if the issuer has changed.
+// the secret of old, but gives a *validation.FieldError if the issuer has changed.
 func (l *Broker) SetClientSecret(ctx context.Context, v *state.View, old, p *state.IdentityProvider, secret string) error {
 	kept := old.GetClientSecret()
 	if secret == "" {
@@ -35,7 +36,7 @@ func (l *Broker) SetClientSecret(ctx context.Context, v *state.View, old, p *sta
 			return nil
 		}
 		if old.GetIssuer() != p.GetIssuer() {
-			return fieldErrorf("client_secret", "the provider's issuer has changed: send client_secret again, because the stored one is only for the old issuer")
+			return validation.Errorf("client_secret", "the provider's issuer has changed: send client_secret again, because the stored one is only for the old issuer")
 		}
 		p.ClientSecret = kept
 		if isBound, err := l.boundSecrets().IsBound(v, secretLabel(p), kept); err != nil || isBound {

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/internal/crypto/seal"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/connectors/auth0"
 	"github.com/keyraft/keyraft/keymanagers/contract"
@@ -202,7 +203,7 @@ func TestAuth0NeedsAnAPI(t *testing.T) {
 	cfg.HTTP = contract.NewHTTP(t)
 	c, err := auth0.New(cfg)
 	require.NoError(t, err)
-	field := new(keymanagers.FieldError)
+	field := new(validation.FieldError)
 	_, err = c.(keymanagers.TokenIssuer).Token(t.Context(), keymanagers.Client{ID: "x"}, nil)
 	require.ErrorAs(t, err, &field, "a token without an API")
 	assert.True(t, strings.HasSuffix(field.Field, "audience_of_api"), "a token without an API")

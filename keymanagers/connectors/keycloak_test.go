@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/connectors/keycloak"
 	"github.com/keyraft/keyraft/keymanagers/contract"
@@ -218,5 +219,5 @@ func TestKeycloakUpdatesRepeatNoSecret(t *testing.T) {
 		t.Errorf("the update that makes the secret tells %q, %v", made.Secret.Reveal(), err)
 	}
 	_, err = c.Create(context.Background(), keymanagers.Client{Name: "new", Scopes: []string{"nowhere"}})
-	assert.ErrorAs(t, err, new(*keymanagers.FieldError), "a client with a scope that the realm lacks")
+	assert.ErrorAs(t, err, new(*validation.FieldError), "a client with a scope that the realm lacks")
 }

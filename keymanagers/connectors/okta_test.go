@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/connectors/okta"
 	"github.com/keyraft/keyraft/keymanagers/contract"
@@ -55,7 +56,7 @@ func TestOktaRateLimit(t *testing.T) {
 	o.ThrottleNext()
 	assert.NoError(t, c.(keymanagers.Prober).ProbeConnection(t.Context()), "a call after the limit")
 	err = c.(keymanagers.ScopeRegistrar).PutScope(t.Context(), "orders", "", []string{"buyer"})
-	assert.ErrorAs(t, err, new(*keymanagers.FieldError), "a scope for a role")
+	assert.ErrorAs(t, err, new(*validation.FieldError), "a scope for a role")
 	assert.True(t, okta.Vendor().Recognises("https://dev-1.okta.com/oauth2/default/.well-known/openid-configuration"), "Okta's URLs aren't told from others")
 	assert.False(t, okta.Vendor().Recognises("https://okta.com.evil.example/"), "Okta's URLs aren't told from others")
 }

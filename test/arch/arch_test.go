@@ -25,9 +25,11 @@ const module = "github.com/keyraft/keyraft/"
 // allowedImports lists the packages that each package may import. A name ending in "/..." covers its
 // subpackages, and the longest match wins. Tests may import more.
 var allowedImports = map[string][]string{
-	"tools/...": {"*"},
-	"cmd/...":   {"*"},
-	"server":    {"*"},
+	"internal/validation":      {},
+	"test/testutil/testserver": {"server"},
+	"tools/...":                {"*"},
+	"cmd/...":                  {"*"},
+	"server":                   {"*"},
 	// for tests only
 	"test/api": {"server", "cluster", "fsm/command", "fsm/state", "httpapi", "test/testutil/testwait", "test/testutil/testkey"},
 	"cluster": {"fsm", "fsm/state", "fsm/command", "storage", "internal/crypto/seal",
@@ -155,6 +157,9 @@ var allowedImports = map[string][]string{
 	// A separate baseline server. It shares only secret hashing with Keyraft.
 	"loadtest/ceiling": {"internal/crypto/seal"},
 }
+
+// forEveryPackage lists the helpers for messages, errors and caches, which need no rule.
+var forEveryPackage = []string{"internal/l10n", "internal/validation", "internal/limit/bounded"}
 
 // libraryOwners maps each restricted library to the packages that may import it.
 var libraryOwners = map[string][]string{
@@ -297,7 +302,7 @@ func checkImports(t *testing.T, f file) {
 }
 
 func mayImport(f file, imported string, allowed []string) error {
-	if imported == "internal/l10n" || imported == "internal/limit/bounded" { // every package may create messages and caches
+	if slices.Contains(forEveryPackage, imported) {
 		return nil
 	}
 	if imported == f.pkg || slices.Contains(allowed, "*") || slices.Contains(allowed, imported) {

@@ -14,7 +14,7 @@ import (
 	"strings"
 
 	"github.com/keyraft/keyraft/internal/crypto/seal"
-	"github.com/keyraft/keyraft/internal/l10n"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/connectors/oidc"
 )
@@ -77,7 +77,7 @@ func New(cfg keymanagers.Config) (keymanagers.Connector, error) {
 	audience := cfg.Settings.Get("audience")
 	c := &Connector{server: oidc.Server{HTTP: cfg.HTTP, Endpoints: cfg.Endpoints}, api: strings.TrimSuffix(audience, "/")}
 	if c.server.Endpoints.Token == "" {
-		return nil, &keymanagers.FieldError{Field: "endpoints.token", Detail: l10n.New("it is missing; import https://TENANT.REGION.auth0.com/.well-known/openid-configuration")}
+		return nil, validation.Errorf("endpoints.token", "it is missing; import https://TENANT.REGION.auth0.com/.well-known/openid-configuration")
 	}
 	login := oidc.Login{ID: cfg.Settings.Get("client_id"), Secret: seal.Secret(cfg.Settings.Get("client_secret")), Method: "client_secret_post"}
 	c.access = c.server.TokenAuth(login, nil, url.Values{"audience": {audience}})
@@ -238,7 +238,7 @@ func (c *Connector) RotateSecret(ctx context.Context, of keymanagers.Client) (ke
 func (c *Connector) Token(ctx context.Context, of keymanagers.Client, scopes []string) (keymanagers.Token, error) {
 	audience := of.Settings.Get("audience_of_api")
 	if audience == "" {
-		return keymanagers.Token{}, &keymanagers.FieldError{Field: "additional_properties.audience_of_api", Detail: l10n.New("Auth0 issues tokens only for an API; set its identifier")}
+		return keymanagers.Token{}, validation.Errorf("additional_properties.audience_of_api", "Auth0 issues tokens only for an API; set its identifier")
 	}
 	return c.server.Token(ctx, oidc.LoginOf(of), scopes, url.Values{"audience": {audience}})
 }

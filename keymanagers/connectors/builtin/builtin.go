@@ -19,6 +19,7 @@ import (
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/sdk/match"
 )
@@ -176,7 +177,7 @@ func (c *Connector) PreviewClient(ctx context.Context, want keymanagers.Client) 
 	}
 	var wrong []error
 	for _, p := range found.Problems {
-		wrong = append(wrong, &keymanagers.FieldError{Field: fieldOf(p.Field), Detail: p.Detail})
+		wrong = append(wrong, &validation.FieldError{Field: fieldOf(p.Field), Detail: p.Detail})
 	}
 	return errors.Join(wrong...)
 }

@@ -8,8 +8,8 @@ import (
 
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
 )
 
@@ -107,7 +107,7 @@ func describe(reg *clients.Registration, c keymanagers.Client) error {
 	reg.AuthMethod = s.Get(method)
 	if s.Get(public) == "true" {
 		if reg.AuthMethod != "" && reg.AuthMethod != string(oauth.AuthNone) {
-			return &keymanagers.FieldError{Field: "additional_properties." + public, Detail: l10n.Format("a public client does not authenticate; leave %s out", method)}
+			return validation.Errorf("additional_properties."+public, "a public client does not authenticate; leave %s out", method)
 		}
 		reg.AuthMethod = string(oauth.AuthNone)
 	}
@@ -116,7 +116,7 @@ func describe(reg *clients.Registration, c keymanagers.Client) error {
 	reg.AccessTokenFormat = s.Get(format)
 	if text := s.Get(jwks); text != "" {
 		if !json.Valid([]byte(text)) {
-			return &keymanagers.FieldError{Field: "additional_properties." + jwks, Detail: l10n.New("a JWK set is expected (RFC 7517 §5)")}
+			return validation.Errorf("additional_properties."+jwks, "a JWK set is expected (RFC 7517 §5)")
 		}
 		reg.JWKS = json.RawMessage(text)
 	}
@@ -127,8 +127,8 @@ func describe(reg *clients.Registration, c keymanagers.Client) error {
 
 // renameErrorField changes the field in a registration error to the name that the developer used.
 func renameErrorField(err error) error {
-	if wrong := new(clients.FieldError); errors.As(err, &wrong) {
-		return &clients.FieldError{Field: fieldOf(wrong.Field), Detail: wrong.Detail}
+	if wrong := new(validation.FieldError); errors.As(err, &wrong) {
+		return &validation.FieldError{Field: fieldOf(wrong.Field), Detail: wrong.Detail, Rule: wrong.Rule}
 	}
 	return err
 }

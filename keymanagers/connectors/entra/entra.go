@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/internal/crypto/seal"
-	"github.com/keyraft/keyraft/internal/l10n"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/connectors/oidc"
 )
@@ -69,7 +69,7 @@ var (
 func New(cfg keymanagers.Config) (keymanagers.Connector, error) {
 	s := cfg.Settings
 	if cfg.Endpoints.Token == "" {
-		return nil, &keymanagers.FieldError{Field: "endpoints.token", Detail: l10n.New("it is missing; import https://login.microsoftonline.com/TENANT/v2.0/.well-known/openid-configuration")}
+		return nil, validation.Errorf("endpoints.token", "it is missing; import https://login.microsoftonline.com/TENANT/v2.0/.well-known/openid-configuration")
 	}
 	at := strings.TrimSuffix(cmp.Or(s.Get("microsoft_graph_api_endpoint"), "https://graph.microsoft.com"), "/")
 	c := &Connector{

@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"github.com/keyraft/keyraft/internal/crypto/seal"
-	"github.com/keyraft/keyraft/internal/l10n"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/connectors/oidc"
 )
@@ -71,7 +71,7 @@ func New(cfg keymanagers.Config) (keymanagers.Connector, error) {
 	e := cfg.Endpoints
 	at := realm.FindStringSubmatch(cmp.Or(cfg.Issuer, e.Token, e.Register))
 	if at == nil {
-		return nil, &keymanagers.FieldError{Field: "issuer", Detail: l10n.New("it must be a realm, such as https://host/realms/REALM; import the realm's well-known URL")}
+		return nil, validation.Errorf("issuer", "it must be a realm, such as https://host/realms/REALM; import the realm's well-known URL")
 	}
 	e.Token = cmp.Or(e.Token, at[0]+"/protocol/openid-connect/token")
 	c := &Connector{

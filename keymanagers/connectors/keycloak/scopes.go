@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/keyraft/keyraft/internal/l10n"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
 )
 
@@ -95,11 +95,11 @@ func (c *Connector) checkScopesExist(ctx context.Context, names []string) error 
 	return requireScopes(all, names)
 }
 
-// requireScopes returns a *keymanagers.FieldError for the first name that no scope has.
+// requireScopes returns a *validation.FieldError for the first name that no scope has.
 func requireScopes(all []scope, names []string) error {
 	for _, name := range names {
 		if !slices.ContainsFunc(all, func(s scope) bool { return s.Name == name }) {
-			return &keymanagers.FieldError{Field: "scopes", Detail: l10n.Format("the realm has no client scope %s; create it there, or register the scope at this key manager", name)}
+			return validation.Errorf("scopes", "the realm has no client scope %s; create it there, or register the scope at this key manager", name)
 		}
 	}
 	return nil
@@ -216,7 +216,7 @@ func rolesAt(s scope) string {
 }
 
 // planRoles computes which realm roles to add to and remove from the Keycloak client scope s so that it has
-// the roles in want. It changes nothing. It returns a *keymanagers.FieldError if a role does not exist or the
+// the roles in want. It changes nothing. It returns a *validation.FieldError if a role does not exist or the
 // connector's Keycloak account may not assign it.
 func (c *Connector) planRoles(ctx context.Context, s scope, want []string) (binding, error) {
 	var b binding
@@ -237,7 +237,7 @@ func (c *Connector) planRoles(ctx context.Context, s scope, want []string) (bind
 	for _, name := range missing {
 		i := slices.IndexFunc(free, func(r role) bool { return r.Name == name })
 		if i < 0 {
-			return b, &keymanagers.FieldError{Field: "roles", Detail: l10n.Format("the realm has no role %s that this connection may bind; make the role there first, or let the connection's client manage it", name)}
+			return b, validation.Errorf("roles", "the realm has no role %s that this connection may bind; make the role there first, or let the connection's client manage it", name)
 		}
 		b.add = append(b.add, free[i])
 	}

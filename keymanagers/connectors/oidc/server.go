@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/internal/crypto/seal"
-	"github.com/keyraft/keyraft/internal/l10n"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
 )
 
@@ -51,7 +51,7 @@ func (l Login) call(at string, form url.Values) keymanagers.Call {
 
 // missingEndpoint returns the error for a required endpoint that is not configured.
 func missingEndpoint(endpoint string) error {
-	return &keymanagers.FieldError{Field: "endpoints." + endpoint, Detail: l10n.New("this endpoint is required, but the server's discovery document didn't name it; find it in the server's manual")}
+	return validation.Errorf("endpoints."+endpoint, "this endpoint is required, but the server's discovery document didn't name it; find it in the server's manual")
 }
 
 // Token obtains an access token with the client credentials grant (RFC 6749 §4.4). more holds additional form
@@ -88,7 +88,7 @@ func (s *Server) IntrospectToken(ctx context.Context, l Login, token string) (ke
 		return keymanagers.Introspection{}, missingEndpoint("introspect")
 	}
 	if l.ID == "" {
-		return keymanagers.Introspection{}, &keymanagers.FieldError{Field: "connection.client_id", Detail: l10n.New("a client of the server is needed to introspect tokens")}
+		return keymanagers.Introspection{}, validation.Errorf("connection.client_id", "a client of the server is needed to introspect tokens")
 	}
 	var claims map[string]any
 	form := url.Values{"token": {token}, "token_type_hint": {"access_token"}}

@@ -13,7 +13,7 @@ import (
 	"slices"
 
 	"github.com/keyraft/keyraft/internal/crypto/seal"
-	"github.com/keyraft/keyraft/internal/l10n"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/connectors/oidc"
 )
@@ -72,7 +72,7 @@ var (
 func New(cfg keymanagers.Config) (keymanagers.Connector, error) {
 	at := server.FindStringSubmatch(cfg.Issuer)
 	if at == nil {
-		return nil, &keymanagers.FieldError{Field: "issuer", Detail: l10n.New("it must be https://ORGANISATION.okta.com/oauth2/SERVER; import the authorization server's metadata URL")}
+		return nil, validation.Errorf("issuer", "it must be https://ORGANISATION.okta.com/oauth2/SERVER; import the authorization server's metadata URL")
 	}
 	c := &Connector{Standard: oidc.Standard{
 		Server: oidc.Server{HTTP: cfg.HTTP, Endpoints: cfg.Endpoints},

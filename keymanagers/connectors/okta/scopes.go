@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"net/url"
 
-	"github.com/keyraft/keyraft/internal/l10n"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
 )
 
@@ -24,7 +24,7 @@ func (c *Connector) call(method, path string, body any) keymanagers.Call {
 
 func (c *Connector) fetchScopes(ctx context.Context) (all []scope, err error) {
 	if c.scopes == "" {
-		return nil, &keymanagers.FieldError{Field: "issuer", Detail: l10n.New("the organisation's own authorization server has fixed scopes; use a custom one, such as /oauth2/default")}
+		return nil, validation.Errorf("issuer", "the organisation's own authorization server has fixed scopes; use a custom one, such as /oauth2/default")
 	}
 	err = c.Server.HTTP.ReadPages(ctx, c.call(http.MethodGet, "", nil), func(body []byte) (string, error) {
 		var page []scope
@@ -60,7 +60,7 @@ func (c *Connector) ListScopes(ctx context.Context) ([]string, error) {
 // scopes only through access policies.
 func (c *Connector) PutScope(ctx context.Context, name, description string, roles []string) error {
 	if len(roles) > 0 {
-		return &keymanagers.FieldError{Field: "roles", Detail: l10n.New("Okta grants scopes by the access policies of its authorization server; set one there and leave the roles out")}
+		return validation.Errorf("roles", "Okta grants scopes by the access policies of its authorization server; set one there and leave the roles out")
 	}
 	s, err := c.findScope(ctx, name)
 	switch {

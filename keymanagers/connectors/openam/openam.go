@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/internal/crypto/seal"
-	"github.com/keyraft/keyraft/internal/l10n"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/connectors/oidc"
 )
@@ -68,7 +68,7 @@ func New(cfg keymanagers.Config) (keymanagers.Connector, error) {
 	provider, found := strings.CutSuffix(cfg.Endpoints.Token, "/access_token")
 	server, realm, inside := strings.Cut(provider, "/oauth2")
 	if !found || !inside {
-		return nil, &keymanagers.FieldError{Field: "endpoints.token", Detail: l10n.New("it must be https://HOST/openam/oauth2/access_token, or with /realms/root/realms/REALM before /access_token")}
+		return nil, validation.Errorf("endpoints.token", "it must be https://HOST/openam/oauth2/access_token, or with /realms/root/realms/REALM before /access_token")
 	}
 	cfg.Endpoints.Revoke = cmp.Or(cfg.Endpoints.Revoke, provider+"/token/revoke")
 	return &Connector{

@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"github.com/keyraft/keyraft/internal/crypto/seal"
-	"github.com/keyraft/keyraft/internal/l10n"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/connectors/oidc"
 )
@@ -63,7 +63,7 @@ var (
 func New(cfg keymanagers.Config) (keymanagers.Connector, error) {
 	at, err := url.Parse(cmp.Or(cfg.Endpoints.Register, cfg.Endpoints.Token, cfg.Issuer))
 	if err != nil || at.Host == "" {
-		return nil, &keymanagers.FieldError{Field: "endpoints.register", Detail: l10n.New("it must be https://HOST:9031/pf-ws/rest/oauth/clients")}
+		return nil, validation.Errorf("endpoints.register", "it must be https://HOST:9031/pf-ws/rest/oauth/clients")
 	}
 	if !strings.Contains(at.Path, "/pf-ws/") { // discovery names the dynamic registration endpoint, which cannot manage clients
 		at.Path = "/pf-ws/rest/oauth/clients"

@@ -11,6 +11,7 @@ import (
 
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/l10n"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
 	sdk "github.com/keyraft/keyraft/sdk/plugin"
 )
@@ -136,7 +137,7 @@ func (h *Host) newConnector(cfg keymanagers.Config) (keymanagers.Connector, erro
 	name := cfg.Settings.Get(pluginField)
 	i := slices.IndexFunc(h.all, func(l *loaded) bool { return l.Name == name })
 	if i < 0 {
-		return nil, &keymanagers.FieldError{Field: "connection." + pluginField, Detail: l10n.Format("this node has no working plug-in %s; its operator lists plug-ins in connector_plugins", name)}
+		return nil, validation.Errorf("connection."+pluginField, "this node has no working plug-in %s; its operator lists plug-ins in connector_plugins", name)
 	}
 	e := cfg.Endpoints
 	c := connector{at: h.all[i].processFor(cfg.Tenant), connection: &sdk.Connection{Name: cfg.Name, Issuer: cfg.Issuer, Settings: toSDKSettings(cfg.Settings)}}

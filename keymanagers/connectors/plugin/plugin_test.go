@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
 	sdk "github.com/keyraft/keyraft/sdk/plugin"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
@@ -154,7 +155,7 @@ func TestParsePrograms(t *testing.T) {
 func TestNoPlugins(t *testing.T) {
 	t.Parallel()
 	h := load(t)
-	field := new(keymanagers.FieldError)
+	field := new(validation.FieldError)
 	_, err := h.Vendor().New(keymanagers.Config{Settings: keymanagers.Settings{pluginField: {"acme"}}})
 	require.ErrorAs(t, err, &field, "a plug-in that isn't there")
 	assert.Contains(t, field.Detail.String(), "connector_plugins", "a plug-in that isn't there")

@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/keyraft/keyraft/internal/l10n"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
 	sdk "github.com/keyraft/keyraft/sdk/plugin"
 )
@@ -177,7 +178,7 @@ func callPlugin[In, Out any](ctx context.Context, p *process, manager string, se
 	switch s.Code() {
 	case codes.InvalidArgument:
 		if field, detail, ok := strings.Cut(failure.Detail.String(), ": "); ok {
-			return nil, &keymanagers.FieldError{Field: field, Detail: l10n.New(detail)}
+			return nil, &validation.FieldError{Field: field, Detail: l10n.New(detail)}
 		}
 		failure.Kind = keymanagers.ErrRefused
 	case codes.NotFound:

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/keyraft/keyraft/internal/crypto/seal"
-	"github.com/keyraft/keyraft/internal/l10n"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/connectors/oidc"
 )
@@ -63,7 +63,7 @@ var (
 func New(cfg keymanagers.Config) (keymanagers.Connector, error) {
 	base, _, ok := strings.Cut(cfg.Endpoints.Register, "/keymanager-operations/")
 	if !ok {
-		return nil, &keymanagers.FieldError{Field: "endpoints.register", Detail: l10n.New("it must be https://HOST:9443/keymanager-operations/dcr/register, with /t/TENANT after the host for another tenant than carbon.super")}
+		return nil, validation.Errorf("endpoints.register", "it must be https://HOST:9443/keymanager-operations/dcr/register, with /t/TENANT after the host for another tenant than carbon.super")
 	}
 	user := oidc.Login{ID: cfg.Settings.Get("Username"), Secret: seal.Secret(cfg.Settings.Get("Password")), Method: oidc.User}
 	api := strings.TrimSuffix(cfg.Endpoints.Register, "/")

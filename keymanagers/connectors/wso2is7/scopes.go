@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/keyraft/keyraft/internal/l10n"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
 )
 
@@ -166,7 +166,7 @@ func (c *Connector) planRoles(ctx context.Context, scope string, want []string) 
 	}
 	for _, name := range missing {
 		if !c.makeRoles {
-			return nil, &keymanagers.FieldError{Field: "roles", Detail: l10n.Format("the server has no role %s; create it there, or set connection.enable_roles_creation", name)}
+			return nil, validation.Errorf("roles", "the server has no role %s; create it there, or set connection.enable_roles_creation", name)
 		}
 		gain = append(gain, role{DisplayName: name, Permissions: []permission{{scope}}})
 	}

@@ -13,7 +13,7 @@ import (
 	"sync"
 
 	"github.com/keyraft/keyraft/internal/crypto/seal"
-	"github.com/keyraft/keyraft/internal/l10n"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/connectors/oidc"
 	"github.com/keyraft/keyraft/keymanagers/connectors/wso2is"
@@ -75,7 +75,7 @@ var (
 func New(cfg keymanagers.Config) (keymanagers.Connector, error) {
 	base, _, ok := strings.Cut(cfg.Endpoints.Register, "/api/identity/")
 	if !ok {
-		return nil, &keymanagers.FieldError{Field: "endpoints.register", Detail: l10n.New("it must be https://HOST:9443/api/identity/oauth2/dcr/v1.1/register, with /t/TENANT after the host for another tenant than carbon.super")}
+		return nil, validation.Errorf("endpoints.register", "it must be https://HOST:9443/api/identity/oauth2/dcr/v1.1/register, with /t/TENANT after the host for another tenant than carbon.super")
 	}
 	user := oidc.Login{ID: cfg.Settings.Get("Username"), Secret: seal.Secret(cfg.Settings.Get("Password")), Method: oidc.User}
 	api := strings.TrimSuffix(cfg.Endpoints.Register, "/")
