@@ -17,7 +17,7 @@ import (
 	"github.com/keyraft/keyraft/internal/limit/bounded"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/validation"
-	"github.com/keyraft/keyraft/tenants/destination"
+	"github.com/keyraft/keyraft/tokens/destination"
 )
 
 // Realms verifies tickets from a tenant's Kerberos realms. All exported fields are required.

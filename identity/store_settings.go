@@ -14,7 +14,7 @@ import (
 	"github.com/keyraft/keyraft/identity/directory"
 	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/validation"
-	"github.com/keyraft/keyraft/tenants/destination"
+	"github.com/keyraft/keyraft/tokens/destination"
 )
 
 // maxSettings is the maximum length of a list in a user store's settings.

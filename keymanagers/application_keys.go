@@ -21,7 +21,7 @@ import (
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/sdk/match"
 	"github.com/keyraft/keyraft/tenants/authz"
-	"github.com/keyraft/keyraft/tenants/destination"
+	"github.com/keyraft/keyraft/tokens/destination"
 )
 
 // The environments for which a developer's application can have an OAuth client (an application key).

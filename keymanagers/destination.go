@@ -9,7 +9,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/sdk/match"
-	"github.com/keyraft/keyraft/tenants/destination"
+	"github.com/keyraft/keyraft/tokens/destination"
 )
 
 func (r *Registry) boundSecrets() destination.Secrets {

@@ -10,7 +10,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/tenants/authz"
-	"github.com/keyraft/keyraft/tenants/destination"
+	"github.com/keyraft/keyraft/tokens/destination"
 )
 
 func (a *Applications) boundSecrets() destination.Secrets {

@@ -8,9 +8,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/command"
-	"github.com/keyraft/keyraft/tenants/destination"
 	"github.com/keyraft/keyraft/test/testutil/testnode"
 	"github.com/keyraft/keyraft/tokens"
+	"github.com/keyraft/keyraft/tokens/destination"
 )
 
 // TestSecretsStayWithTheirDestination checks that a sealed secret cannot be opened for a new address, however
