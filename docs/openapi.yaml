@@ -11568,6 +11568,7 @@ components:
         epoch: {type: integer, format: int64}
         head: {type: integer, format: int64}
         tenant: {type: string, description: The tenant of the credential. Omitted if the credential covers several or all tenants}
+        covers: {type: string, description: 'The tenants of the credential, separated by spaces, or * for all'}
         issuers:
           type: array
           items:

@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/valyala/fasthttp"
@@ -85,6 +86,9 @@ func (a *api) admitPoll(ctx context.Context, who *caller, q *pollRequest, addr s
 	}
 	record := q.describe(who, addr)
 	stored, err := v.GatewayInstance(record.GetId())
+	if stored.MayAccept() { // it may still hold the keys that an earlier credential gave it
+		record.Tenants = uniteTenants(stored.GetTenants(), record.GetTenants())
+	}
 	switch {
 	case err != nil:
 		return nil, a.outdatedError(ctx) // a restore has replaced the store
@@ -110,6 +114,17 @@ func (a *api) admitPoll(ctx context.Context, who *caller, q *pollRequest, addr s
 		record.Generation = result.Generation
 	}
 	return a.Pollers.beginPoll(record, q.wait > 0, addr), nil
+}
+
+// uniteTenants returns the tenants that are in a or b. An empty list stands for all tenants.
+func uniteTenants(a, b []string) []string {
+	switch {
+	case len(a) == 0 || len(b) == 0:
+		return nil
+	case slices.Equal(a, b):
+		return a
+	}
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
 }
 
 // proposeForPoll returns without an error only after this node has applied the command.

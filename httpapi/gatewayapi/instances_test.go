@@ -203,3 +203,20 @@ func TestAHashCountsOnlyWhereItWasGiven(t *testing.T) {
 	cluster, _ := n.fsm.View().Cluster()
 	assert.Nil(t, cluster.GetLostHistory(), "a gateway has invented a lost history")
 }
+
+func TestReceiptsWaitForAProcessThatOnceServedTheTenant(t *testing.T) {
+	t.Parallel()
+	faketime.Run(t, func(t *testing.T) {
+		n := startServer(newTestEnv(t), options{})
+		n.mustCreateTenant("acme")
+		process := []string{wire.HeaderProcess, "0123456789abcdefghij", wire.HeaderStart, "1"}
+		before, after := n.mustCreateGateway("g1", "default"), n.mustCreateGateway("g2", "acme")
+		n.pollHead(before, "instance=one", process...)
+		n.pollHead(after, "instance=one", process...)
+		seq := n.mustRevokeClient("default", "c1")
+		n.assertMissing(seq, "one unconfirmed")
+		n.pollHead(after, "instance=one", process...)
+		n.assertMissing(seq)
+		assert.Contains(t, string(n.get(after, "/gateway/v1/jwks").body), `"covers":"acme"`)
+	})
+}

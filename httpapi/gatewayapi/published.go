@@ -1,8 +1,10 @@
 package gatewayapi
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
+	"strings"
 
 	"github.com/valyala/fasthttp"
 
@@ -31,8 +33,10 @@ func (a *api) handleJWKS(c *fasthttp.RequestCtx, v *state.View, who *caller) err
 		Epoch   uint64   `json:"epoch"`
 		Head    uint64   `json:"head"`
 		Tenant  string   `json:"tenant,omitempty"` // set if the credential is limited to one tenant
+		Covers  string   `json:"covers"`
 		Issuers []issuer `json:"issuers"`
 	}{Cluster: cluster.GetId(), Epoch: v.Epoch(), Head: v.Head(), Issuers: []issuer{}}
+	answer.Covers = cmp.Or(strings.Join(who.tenants, " "), wire.AllTenants)
 	if len(who.tenants) == 1 {
 		answer.Tenant = who.tenants[0]
 	}

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"maps"
 	"net/url"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -221,7 +223,15 @@ func (g *Gateway) setKeys(doc *wire.Keys) error {
 		g.counts.badAnswers.Add(1)
 		return fmt.Errorf("keys: %w", err)
 	}
-	if keys.only != next.keys.only || !maps.Equal(keys.verifiers, next.keys.verifiers) {
+	if coversMore(keys.covers, next.keys.covers) {
+		// The gateway lacks the revocations of the new tenants, and their receipts do not wait for it yet.
+		g.setAdmission(unrecorded)
+		g.recordedAs.Store(nil)
+		if err := g.process.suspend(); err != nil {
+			return fmt.Errorf("write the process file: %w", err)
+		}
+	}
+	if keys.only != next.keys.only || keys.covers != next.keys.covers || !maps.Equal(keys.verifiers, next.keys.verifiers) {
 		g.unsaved = unsaved{whole: true}
 	}
 	next.keys = keys
@@ -229,10 +239,24 @@ func (g *Gateway) setKeys(doc *wire.Keys) error {
 	return nil
 }
 
+// coversMore reports whether next names a tenant that old lacks. Both are values of wire.Keys.Covers.
+func coversMore(next, old string) bool {
+	if old == "" || old == wire.AllTenants {
+		return false
+	}
+	known := strings.Fields(old)
+	return slices.ContainsFunc(strings.Fields(next), func(tenant string) bool { return !slices.Contains(known, tenant) })
+}
+
 // markFresh records an instant at which the gateway's data was up to date. A node answers a poll only after the
-// cluster has recorded its sender, so this also admits the gateway.
-func (g *Gateway) markFresh(sent instant) {
-	g.recordedAs.Store(g.process.current.Load())
+// cluster has recorded its sender, so this also admits the gateway, unless it was suspended since it sent the poll.
+func (g *Gateway) markFresh(sender *processID, sent instant) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if sender != g.process.current.Load() {
+		return
+	}
+	g.recordedAs.Store(sender)
 	g.setAdmission(admitted)
 	if old := g.freshAt.Load(); old == nil || sent.boot > old.boot {
 		g.freshAt.Store(&sent)

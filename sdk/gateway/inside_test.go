@@ -43,7 +43,7 @@ func newSyncedGateway(t testing.TB, change func(*Config)) (*Gateway, *ecdsa.Priv
 	doc := &wire.Keys{Cluster: id, Epoch: 1, Head: 1, Issuers: []wire.Issuer{{Tenant: "default", Issuer: "https://sts.example",
 		JWKS: verify.AppendJWKS(nil, []verify.Key{{ID: "k1", Alg: verify.ES256, Public: &private.PublicKey}})}}}
 	require.NoError(t, g.setKeys(doc))
-	g.markFresh(g.cfg.Clock.readInstant())
+	g.markFresh(g.process.current.Load(), g.cfg.Clock.readInstant())
 	return g, private
 }
 

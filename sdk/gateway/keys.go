@@ -21,6 +21,7 @@ type keyring struct {
 	verifiers map[*match.Manager]*verifier
 	off       map[string]bool // tenants whose built-in key manager is disabled
 	apis      []match.API     // from Config.APIs
+	covers    string          // see wire.Keys
 	only      string          // the credential's tenant; empty if it covers several or all
 	at        uint64
 	apiKeys   apiKeySet
@@ -114,6 +115,7 @@ func (k *keyring) findVerifier(key [2]string) *verifier {
 func (k *keyring) withDocument(doc *wire.Keys) (*keyring, error) {
 	c := k.beginChange()
 	c.next.at, c.next.only = doc.Head, doc.Tenant
+	c.next.covers = cmp.Or(doc.Covers, k.covers)
 	names := formerNames(doc)
 	here := make(map[*verifier]bool, len(doc.Issuers))
 	for i := range doc.Issuers {
@@ -309,7 +311,7 @@ func (k *keyring) withoutPosition() *keyring {
 
 // keyDocument exports the keys for the cache file, with the cluster ID, restore count and event number.
 func (k *keyring) keyDocument(cluster string, epoch, head uint64) *wire.Keys {
-	doc := &wire.Keys{Cluster: cluster, Tenant: k.only, Epoch: epoch, Head: head}
+	doc := &wire.Keys{Cluster: cluster, Tenant: k.only, Covers: k.covers, Epoch: epoch, Head: head}
 	for _, p := range k.verifiers {
 		if p.listed {
 			doc.Issuers = append(doc.Issuers, wire.Issuer{

@@ -49,6 +49,7 @@ type fakeCluster struct {
 	former      []string      // former issuer URLs
 	others      []wire.Issuer // issuers of other tenants
 	only        string        // tenant that the credential is for
+	covers      string
 	wake        chan struct{} // closed and renewed at each event
 }
 
@@ -234,7 +235,7 @@ func (n *fakeNode) serve(w http.ResponseWriter, r *http.Request) {
 		n.jwks.Add(1)
 		n.c.mu.Lock()
 		k := wire.Keys{
-			Cluster: n.c.id, Tenant: n.c.only, Epoch: n.c.epoch, Head: n.headLocked(),
+			Cluster: n.c.id, Tenant: n.c.only, Covers: n.c.covers, Epoch: n.c.epoch, Head: n.headLocked(),
 			Issuers: append([]wire.Issuer{{Tenant: "default", Issuer: issuer, FormerIssuers: n.c.former, JWKS: n.c.jwks()}}, n.c.others...),
 		}
 		n.c.mu.Unlock()

@@ -152,6 +152,20 @@ func (p *process) allowResume(id *processID, head uint64) error {
 	return p.write(*id, true, head)
 }
 
+// suspend forbids resuming until a later poll has been answered. The start keeps its number, but gets a new pointer,
+// by which markFresh and allowResume know the polls and saves that are already under way.
+func (p *process) suspend() error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if id := p.current.Load(); id != nil {
+		p.current.Store(new(*id))
+	}
+	if !p.stored.Resumable {
+		return nil
+	}
+	return p.write(p.stored.processID, false, p.stored.Head)
+}
+
 func (p *process) isResumable() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

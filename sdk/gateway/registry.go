@@ -56,7 +56,7 @@ func (k *keyring) replaceRegistry(events []*wire.Event, log *slog.Logger) (*keyr
 	if err != nil {
 		return nil, err
 	}
-	fresh.at, fresh.only = k.at, k.only
+	fresh.at, fresh.only, fresh.covers = k.at, k.only, k.covers
 	c := fresh.beginChange()
 	for _, p := range k.verifiers {
 		if !p.listed {

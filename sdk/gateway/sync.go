@@ -140,6 +140,7 @@ type pollResult struct {
 	probe    bool
 	scouted  string // the other node that was asked; see startScout
 	position        // as requested
+	sender   *processID
 	response *nodeResponse
 	err      error
 }
@@ -180,6 +181,7 @@ func (p *polls) send(ctx context.Context, r pollResult, node string, wait time.D
 	s := p.s
 	p.running++
 	r.position = position{s.known, s.epoch, s.since, s.g.view.Load().hash}
+	r.sender = s.g.process.current.Load()
 	s.mayHaveRecord = true
 	confirmed := s.confirmer.head()
 	s.g.counts.polls.Add(1)
@@ -392,7 +394,7 @@ func (s *syncer) applyPoll(ctx context.Context, node string, r pollResult) (more
 		return false, err
 	}
 	if !d.Truncated {
-		s.g.markFresh(r.response.sent.minus(r.response.age))
+		s.g.markFresh(r.sender, r.response.sent.minus(r.response.age))
 		s.g.nodes.markHealthy(node)
 		s.g.problem.Store(nil)
 	}

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -581,4 +582,46 @@ func TestEventsArriveAtOnce(t *testing.T) {
 			assert.LessOrEqual(t, time.Since(start), 100*time.Millisecond)
 		}
 	})
+}
+
+func TestGatewayClosesUntilItsNewTenantsAreRecorded(t *testing.T) {
+	t.Parallel()
+	for covers, closes := range map[string]bool{"acme default": false, "default": false, "default shop": true, wire.AllTenants: true} {
+		faketime.RunInProcess(t, func(t *testing.T) {
+			c := newFakeCluster(t, "c1")
+			c.covers = "acme default"
+			n := c.start()
+			cfg := c.config(n)
+			cfg.FailMode, cfg.CacheFile = gateway.FailOpen, filepath.Join(t.TempDir(), "cache")
+			g, stop := startGateway(t, cfg)
+			waitForSync(t, g, c)
+			time.Sleep(time.Second)
+			refuses := func() bool {
+				_, err := g.Validate(t.Context(), gateway.Request{Token: c.mint(nil)})
+				return err != nil
+			}
+
+			c.mu.Lock()
+			c.covers = covers
+			c.mu.Unlock()
+			n.intercept(func(w http.ResponseWriter, r *http.Request) bool {
+				if r.URL.Path == "/gateway/v1/jwks" {
+					return false
+				}
+				w.WriteHeader(http.StatusBadGateway)
+				return true
+			})
+			time.Sleep(time.Minute)
+			assert.Equal(t, closes, refuses(), "with only the keys of %s", covers)
+
+			stop()
+			g, _ = startGateway(t, cfg)
+			time.Sleep(time.Minute)
+			assert.Equal(t, closes, refuses(), "after a restart with the keys of %s", covers)
+
+			n.interceptor.Store(nil)
+			time.Sleep(time.Minute)
+			assert.False(t, refuses(), "after a poll for %s", covers)
+		})
+	}
 }

@@ -7,9 +7,13 @@ import "strconv"
 type Keys struct {
 	Cluster     string
 	Tenant      string // the credential's tenant; empty if it covers several or all
+	Covers      string // the credential's tenants, separated by spaces, or AllTenants; older nodes send none
 	Epoch, Head uint64
 	Issuers     []Issuer
 }
+
+// AllTenants is the value of Keys.Covers for a credential that is not limited.
+const AllTenants = "*"
 
 // Issuer holds a token issuer and its public keys as a JWK Set (RFC 7517 §5). KeyManager is empty for the
 // built-in key manager. FormerIssuers lists earlier issuer URLs, which use the same keys.
@@ -34,6 +38,9 @@ func (k *Keys) AppendJSON(dst []byte) []byte {
 	dst = appendField(dst, "cluster", k.Cluster)
 	if k.Tenant != "" {
 		dst = appendField(dst, "tenant", k.Tenant)
+	}
+	if k.Covers != "" {
+		dst = appendField(dst, "covers", k.Covers)
 	}
 	dst = append(dst, `,"issuers":[`...)
 	for i, s := range k.Issuers {
@@ -82,6 +89,8 @@ func ParseKeys(data []byte) (*Keys, error) {
 			return r.readString(&k.Cluster, MaxName)
 		case "tenant":
 			return r.readString(&k.Tenant, MaxName)
+		case "covers":
+			return r.readString(&k.Covers, MaxKeysBytes)
 		case "issuers":
 			return r.readArray(MaxIssuers, func() error {
 				s, err := r.readIssuer()
