@@ -2,10 +2,8 @@ package arch
 
 import (
 	"os"
-	"path"
 	"path/filepath"
 	"regexp"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -19,32 +17,12 @@ func readPage(t *testing.T, name string) string {
 	return string(text)
 }
 
-// TestArchitecturePage checks that the package table lists every package, and only existing ones.
-func TestArchitecturePage(t *testing.T) {
-	_, section, _ := strings.Cut(readPage(t, "docs/internals/architecture.md"), "\n## Packages\n")
-	section, _, _ = strings.Cut(section, "\n## ")
-	used := map[string]bool{}
-	for _, row := range regexp.MustCompile("(?m)^\\| `([^|]+)` \\|").FindAllStringSubmatch(section, -1) {
-		for name := range strings.SplitSeq(row[1], "`, `") {
-			used[name] = false
-		}
+func TestArchitecturePageListsTheLayersInOrder(t *testing.T) {
+	var listed []string
+	for _, row := range regexp.MustCompile("(?m)^\\| `(\\w+)` \\|").FindAllStringSubmatch(readPage(t, "docs/internals/architecture.md"), -1) {
+		listed = append(listed, row[1])
 	}
-	for _, f := range parse(t) {
-		dir := path.Dir(f.path)
-		listed := false
-		for name := range used {
-			if prefix, ok := strings.CutSuffix(name, "..."); name == dir || ok && strings.HasPrefix(dir+"/", prefix) {
-				used[name], listed = true, true
-			}
-		}
-		if !listed {
-			t.Errorf("add package %s to the table in docs/internals/architecture.md", dir)
-			used[dir] = true
-		}
-	}
-	for name, exists := range used {
-		assert.True(t, exists, "docs/internals/architecture.md lists %s, which is not a package", name)
-	}
+	assert.Equal(t, layers, listed)
 }
 
 // TestNamedFilesExist checks that the pages for contributors name only files that exist.

@@ -29,6 +29,8 @@ func TestFindTimeLimits(t *testing.T) {
 		`if err != nil || time.Since(a) > limit { t.Fatal() }`:                          1,
 		`took := time.Since(a); if took >= limit { t.Errorf("") }`:                      1,
 		`best = min(best, time.Since(a)); if best > limit { t.Error() }`:                1,
+		`assert.LessOrEqual(t, time.Since(a), limit)`:                                   1,
+		`assert.Greater(t, time.Since(a), least)`:                                       0,
 		`if time.Since(a) < least { t.Fatal() }`:                                        0,
 		`if time.Since(a) > enough { return }`:                                          0,
 		`faketime.RunInProcess(t, func(t T) { if time.Since(a) > limit { t.Fatal() }})`: 0,
@@ -40,9 +42,10 @@ func TestFindTimeLimits(t *testing.T) {
 }
 
 var (
-	fakeClockCall = regexp.MustCompile(`^faketime\.Run(InProcess)?$`)
-	sinceCall     = regexp.MustCompile(`^time\.Since$`)
-	failingCall   = regexp.MustCompile(`\bt\.(Error|Fatal)f?$`)
+	fakeClockCall  = regexp.MustCompile(`^faketime\.Run(InProcess)?$`)
+	sinceCall      = regexp.MustCompile(`^time\.Since$`)
+	upperBoundCall = regexp.MustCompile(`^(assert|require)\.Less(OrEqual)?$`)
+	failingCall    = regexp.MustCompile(`\bt\.(Error|Fatal)f?$`)
 )
 
 // findTimeLimits returns each comparison "elapsed > limit" that fails a test on the real clock. It follows a
@@ -55,6 +58,9 @@ func findTimeLimits(f *ast.File) (limits []string) {
 		case *ast.FuncDecl:
 			clear(elapsed)
 		case *ast.CallExpr:
+			if upperBoundCall.MatchString(types.ExprString(n.Fun)) && isElapsed(n.Args[1]) {
+				limits = append(limits, types.ExprString(n))
+			}
 			return !fakeClockCall.MatchString(types.ExprString(n.Fun))
 		case *ast.AssignStmt:
 			for i, value := range n.Rhs {
