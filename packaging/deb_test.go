@@ -89,7 +89,7 @@ func (m *machine) installDeb(d dist) string {
 	return m.run("dpkg --refuse-downgrade --install /root/keyraft.deb")
 }
 
-// configure enables the commented settings of the packaged file, as docs/start/install.md says.
+// configure enables the commented settings of the packaged file, as docs/operate/packages.md says.
 func (m *machine) configure(number int, secrets string) {
 	m.t.Helper()
 	run(m.t, "cp", "-r", secrets, m.root+"/root/secrets")
@@ -104,7 +104,7 @@ func (m *machine) configure(number int, secrets string) {
 		sed -i -E '/^#%s/d; s/^#([a-z]|  )/\1/; /^join/!s/node1/node%d/' keyraft.yaml`, unwanted, number))
 }
 
-// testDeb follows docs/start/install.md on three machines: install, join, add a gateway, upgrade, remove.
+// testDeb follows docs/operate/packages.md on three machines: install, join, add a gateway, upgrade, remove.
 func testDeb(t *testing.T, older, newer dist) {
 	need(t, os.Geteuid() == 0, "root")
 	needPrograms(t, "mmdebstrap", "systemd-nspawn", "ip", "openssl", "curl")

@@ -94,7 +94,7 @@ func copyRepository(t *testing.T) string {
 	return repo
 }
 
-// testSignature runs the commands of docs/start/install.md, and checks that they notice a change.
+// testSignature runs the commands of docs/operate/packages.md, and checks that they notice a change.
 func testSignature(t *testing.T, d dist, publicKey string) {
 	verify := func(list string) error {
 		_, err := try("cosign", "verify-blob", "--key", publicKey, "--bundle", d.dir+"/checksums.txt.sigstore.json",

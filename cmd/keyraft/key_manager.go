@@ -29,7 +29,7 @@ func keyManagers() resourceKind {
 		flags: func(cmd *cobra.Command) {
 			cmd.Flags().Bool("enabled", true, "set to false to reject the key manager's tokens (enabled)")
 			cmd.Flags().StringArray("connection", nil, connectionHelp)
-			cmd.Flags().StringArray("set", nil, "any other field, as FIELD=JSON; see docs/concepts/key-managers.md")
+			cmd.Flags().StringArray("set", nil, "any other field, as FIELD=JSON; see docs/guides/apis/add-a-key-manager.md")
 		},
 		more: setKeyManagerFields,
 	}
@@ -71,7 +71,7 @@ the tenant accepts and where developers get keys. The built-in key manager is ca
 resident.
 
 Start with 'keyraft key-manager add NAME URL', which reads the server's discovery document.
-Then test it with 'keyraft key-manager check NAME'. See docs/concepts/key-managers.md.`
+Then test it with 'keyraft key-manager check NAME'. See docs/guides/apis/add-a-key-manager.md.`
 	return cmd
 }
 

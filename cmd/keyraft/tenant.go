@@ -24,7 +24,7 @@ func newTenantCommand(c console, dial dialer) *cobra.Command {
 		newTenantSwitchCommand(c, dial, "suspend"), newTenantSwitchCommand(c, dial, "resume"), newTenantDeleteCommand(c, dial), newTenantTokenCommand(c, dial))
 	cmd.Long = `Manage tenants. A tenant is served under /t/ID or at the root of its own host, and signs
 tokens with its own keys. Use --tenant to select a tenant in other commands. See
-docs/concepts/tenants.md.`
+docs/operate/tenants.md.`
 	addClientFlags(cmd)
 	return cmd
 }
@@ -140,7 +140,7 @@ func newTenantSetCommand(dial dialer) *cobra.Command {
 	return &cobra.Command{
 		Use: "set ID FIELD=JSON...", Short: "Change settings of a tenant; null resets a setting to its default",
 		Long: `Change settings of a tenant. A single word needs no quotes; null resets a setting to its
-default. The settings are described in docs/concepts/tenants.md and docs/openapi.yaml.`,
+default. The settings are described in docs/reference/tenant-settings.md and docs/openapi.yaml.`,
 		Example: "  keyraft tenant set default refresh_token_lifetime=24h narrow_scopes=true\n" +
 			"  keyraft tenant set default client_id_metadata_documents=all\n" +
 			"  keyraft tenant set default 'client_id_metadata_documents=[\"app.example\"]'\n" +

@@ -31,8 +31,8 @@ func TestPages(t *testing.T) {
 	}{
 		{"guides/applications/clients", 10, []string{`"scope": "openid orders"`, `"Shop"`, "true"}},
 		{"guides/applications/applications", 15, []string{"3600", "corp", "/t/acme", "no pending changes"}},
-		{"concepts/tenants", 15, []string{"/t/acme", "suspended acme", "deleted acme", "login.acme.example", "https://acme.example/logo.svg"}},
-		{"concepts/key-managers", 15, []string{
+		{"operate/tenants", 15, []string{"/t/acme", "suspended acme", "deleted acme", "login.acme.example", "https://acme.example/logo.svg"}},
+		{"guides/apis/add-a-key-manager", 15, []string{
 			"create a key for an application to test it", "Our partner", "prt_", "Nobody loses access", "disabled partner", "deleted partner",
 		}},
 		{"guides/apis/apis", 8, []string{

@@ -1,4 +1,4 @@
-# The guide is docs/start/install.md in Keyraft's repository.
+# The guide is docs/operate/packages.md in Keyraft's repository.
 
 # Required. The URL at which clients reach Keyraft, such as https://login.example.com.
 issuer: ""
