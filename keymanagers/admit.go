@@ -37,7 +37,6 @@ const (
 	maxDescription = 1000
 	maxIssuer      = 512
 	maxIssuers     = 10 // additional issuers
-	maxList        = 100
 	maxClaim       = 100
 	maxURL         = 2048
 )
@@ -132,7 +131,7 @@ func (r *Registry) checkNames(_ *state.View, old, m *state.KeyManager) error {
 	if old != nil && old.GetType() != m.GetType() {
 		return validation.Errorf("type", "the type %s can't be changed, because clients were created there; create another key manager", old.GetType())
 	}
-	return checkNameList("grant_types", m.GetGrantTypes(), maxURL)
+	return CheckNameList("grant_types", m.GetGrantTypes(), maxURL)
 }
 
 func (r *Registry) typeHint(given string) l10n.Text {
@@ -152,9 +151,14 @@ func isPlainText(s string) bool {
 	return utf8.ValidString(s) && !strings.ContainsFunc(s, func(c rune) bool { return c < ' ' || c == 0x7f })
 }
 
-func checkNameList(field string, names []string, longest int) error {
-	if len(names) > maxList {
-		return validation.Errorf(field, "at most %d", maxList)
+// MaxList limits the length of a list in a key manager, an application or a key.
+const MaxList = 100
+
+// CheckNameList validates a list of at most MaxList names, each of at most longest bytes. The error is a
+// *validation.FieldError for field.
+func CheckNameList(field string, names []string, longest int) error {
+	if len(names) > MaxList {
+		return validation.Errorf(field, "at most %d", MaxList)
 	}
 	for i, name := range names {
 		if name == "" || len(name) > longest || !isPlainText(name) || slices.Contains(names[:i], name) {
@@ -337,8 +341,8 @@ func (r *Registry) checkClaims(_ *state.View, _, m *state.KeyManager) error {
 	}
 	const field = "claim_mappings"
 	all := m.GetClaimMappings()
-	if len(all) > maxList {
-		return validation.Errorf(field, "at most %d claims", maxList)
+	if len(all) > MaxList {
+		return validation.Errorf(field, "at most %d claims", MaxList)
 	}
 	for n, c := range all {
 		switch {

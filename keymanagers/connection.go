@@ -22,7 +22,8 @@ const (
 	KindNumber   = "number"
 )
 
-const maxSetting = 16 << 10 // bytes per value; fits a private key
+// MaxSetting limits one value of a setting, in bytes. A private key fits.
+const MaxSetting = 16 << 10
 
 // needsConnector reports whether m enables a feature for which Keyraft must call that key manager's API.
 func needsConnector(m *state.KeyManager) bool {
@@ -117,12 +118,12 @@ func (f Field) requiredHint() l10n.Text {
 // checkField validates values against the field definition f. `at` is the field's name in errors. Errors
 // never quote a value, because it may be secret.
 func (r *Registry) checkField(at string, f Field, values []string) error {
-	if len(values) > maxList || len(values) > 1 && !f.Multiple && f.Kind != KindMultiple {
+	if len(values) > MaxList || len(values) > 1 && !f.Multiple && f.Kind != KindMultiple {
 		return validation.Errorf(at, "one value is expected")
 	}
 	for _, value := range values {
-		if len(value) > maxSetting {
-			return validation.Errorf(at, "at most %d bytes", maxSetting)
+		if len(value) > MaxSetting {
+			return validation.Errorf(at, "at most %d bytes", MaxSetting)
 		}
 		switch {
 		case len(f.Values) > 0 && !slices.Contains(f.Values, value):
@@ -182,7 +183,7 @@ func checkConstraint(at string, c *state.FieldConstraint) error {
 		if len(values) == 0 {
 			return validation.Errorf(at, "name the values that are allowed")
 		}
-		return checkNameList(at, values, maxSetting)
+		return CheckNameList(at, values, MaxSetting)
 	case !known:
 		return validation.Errorf(at, "the kind is %s, %s, %s, %s or %s", ConstraintMax, ConstraintMin, ConstraintRange, ConstraintRegex, ConstraintEnum)
 	case len(values) != want:

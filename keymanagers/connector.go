@@ -1,5 +1,5 @@
-// Package keymanagers manages a tenant's authorization servers (key managers), access to them, applications
-// and their keys. It also defines the connectors to third-party servers.
+// Package keymanagers manages a tenant's authorization servers (key managers) and access to them. It also
+// defines the connectors to third-party servers.
 //
 // Each vendor has a folder below connectors and a line in that package's list. A vendor declares the fields
 // that administrators and developers fill in. It implements only the optional interfaces that it supports, so

@@ -16,9 +16,9 @@ func (r *Registry) boundSecrets() destination.Secrets {
 	return destination.Secrets{Sealer: r.cfg.Seal, Opener: r.cfg.Open}
 }
 
-// originsOf returns the origins of m's URLs. Stored client secrets may be sent only to these origins. Paths
+// OriginsOf returns the origins of m's URLs. Stored client secrets may be sent only to these origins. Paths
 // are left out, so that changing a URL's path does not make the secrets unusable.
-func (r *Registry) originsOf(m *state.KeyManager) destination.Set {
+func (r *Registry) OriginsOf(m *state.KeyManager) destination.Set {
 	to := r.destinationOf(m)
 	for i, at := range to {
 		to[i] = destination.OriginOf(at)

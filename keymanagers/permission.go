@@ -34,7 +34,7 @@ func (*Registry) CheckPermission(m *state.KeyManager) error {
 	default:
 		return validation.Errorf("permissions.kind", "%s, %s or %s", PermissionPublic, PermissionAllow, PermissionDeny)
 	}
-	return checkNameList("permissions.roles", m.GetRoles(), 255)
+	return CheckNameList("permissions.roles", m.GetRoles(), 255)
 }
 
 // RolesOf returns the roles that a user has directly or through a group.

@@ -28,6 +28,7 @@ import (
 	"github.com/keyraft/keyraft/internal/net/member"
 	"github.com/keyraft/keyraft/internal/net/outbound"
 	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/keymanagers/applications"
 	"github.com/keyraft/keyraft/sdk/verify"
 	"github.com/keyraft/keyraft/tenants/audit"
 	"github.com/keyraft/keyraft/tenants/authz"
@@ -104,8 +105,8 @@ type Services struct {
 	// Set by buildKeyManagers and buildPollers.
 	managers     *keymanagers.Registry
 	managerKeys  *keymanagers.Keys
-	apps         *keymanagers.Applications
-	apiKeys      *keymanagers.APIKeys
+	apps         *applications.Service
+	apiKeys      *applications.APIKeys
 	pollers      *gatewayapi.Pollers
 	gatewayDelay prometheus.Histogram
 }

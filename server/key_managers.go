@@ -9,6 +9,7 @@ import (
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/keymanagers/applications"
 	"github.com/keyraft/keyraft/keymanagers/connectors/builtin"
 	"github.com/keyraft/keyraft/tokens"
 )
@@ -32,10 +33,10 @@ func (s *Services) buildKeyManagers() (err error) {
 	if err != nil {
 		return err
 	}
-	s.apps, err = keymanagers.NewApplications(keymanagers.ApplicationsConfig{
+	s.apps, err = applications.New(applications.Config{
 		Registry: s.managers, View: s.View, Propose: s.Propose, Now: s.cfg.Now, Seal: s.storageSealer.Seal, Open: s.storageSealer.Open, Log: s.log,
 	})
-	s.apiKeys = &keymanagers.APIKeys{Applications: s.apps, EachSecret: func(v *state.View, fn func(*seal.Key) bool) error {
+	s.apiKeys = &applications.APIKeys{Applications: s.apps, EachSecret: func(v *state.View, fn func(*seal.Key) bool) error {
 		return s.ClusterKeys.ForEachVersion(v, tokens.KeyHash, func(_ uint32, key *seal.Key) bool { return fn(key) })
 	}}
 	return err

@@ -10,7 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/keymanagers/applications"
 	"github.com/keyraft/keyraft/tokens"
 )
 
@@ -96,7 +96,7 @@ type nodeMetrics struct {
 	view        func() *state.View
 	keys        *tokens.KeyJob
 	proofs      *tokens.DPoPVerifier
-	apps        *keymanagers.Applications
+	apps        *applications.Service
 }
 
 var (

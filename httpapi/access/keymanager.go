@@ -12,10 +12,11 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/keymanagers/applications"
 )
 
-func applicationProblem(r *keymanagers.Refused) error {
-	if r.Code == keymanagers.CodeForbidden {
+func applicationProblem(r *applications.Refused) error {
+	if r.Code == applications.CodeForbidden {
 		return httpapi.NewProblem(fasthttp.StatusForbidden, r.Code, "", "%s", r.Detail)
 	}
 	return ConflictError(r.Code, "", "%s", r.Detail)
@@ -23,7 +24,7 @@ func applicationProblem(r *keymanagers.Refused) error {
 
 // keyManagerProblem converts a failed key manager operation to an error response. The response includes the
 // key manager's name and message, and how far the operation on the OAuth client got.
-func keyManagerProblem(e *keymanagers.KeyError) error {
+func keyManagerProblem(e *applications.KeyError) error {
 	status, code := fasthttp.StatusBadGateway, "key_manager_failed"
 	var field *validation.FieldError
 	var reject command.Reject

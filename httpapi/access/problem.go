@@ -13,6 +13,7 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/keymanagers/applications"
 )
 
 // InvalidField returns a 400 error for an invalid field or parameter.
@@ -52,8 +53,8 @@ func ResponseError(err error) error {
 	var field *validation.FieldError
 	var taken *keymanagers.TakenError
 	var target *keymanagers.TargetError
-	var undone *keymanagers.KeyError
-	var cannot *keymanagers.Refused
+	var undone *applications.KeyError
+	var cannot *applications.Refused
 	var missing *state.MissingError
 	var used *state.InUseError
 	var reject command.Reject

@@ -35,6 +35,7 @@ import (
 	"github.com/keyraft/keyraft/identity/federation"
 	"github.com/keyraft/keyraft/internal/net/member"
 	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/keymanagers/applications"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/tenants/authz"
 	"github.com/keyraft/keyraft/tokens"
@@ -49,7 +50,7 @@ type Deps struct {
 	// RefreshKeys, if set, fetches an external key manager's keys again when a token has an unknown kid.
 	RefreshKeys func(ctx context.Context, tenant, name string) error
 	// Applications manages developer applications and their pending changes at key managers.
-	Applications *keymanagers.Applications
+	Applications *applications.Service
 	Users        *identity.Users
 	// Directories queries the user directories whose users may sign in.
 	Directories *identity.Directories

@@ -12,7 +12,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
-	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/keymanagers/applications"
 	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/sdk/match"
 	"github.com/keyraft/keyraft/sdk/verify"
@@ -40,7 +40,7 @@ func (a *api) listAPIKeys(r *request) error {
 			return (api == "" || k.GetApi() == api) && (application == "" || k.GetApplication() == application)
 		}
 	}
-	return writeListPage(a, r, "api-keys", list, func(k *state.APIKey) keymanagers.APIKeyInfo { return keymanagers.DescribeAPIKey(r.view, k, a.Now()) })
+	return writeListPage(a, r, "api-keys", list, func(k *state.APIKey) applications.APIKeyInfo { return applications.DescribeAPIKey(r.view, k, a.Now()) })
 }
 
 // apiKeySettings holds the fields of an API that concern API keys.
@@ -66,7 +66,7 @@ func (b *apiKeySettings) checkKeySettings(v *state.View) error {
 	switch {
 	case b.KeyHeader != "" && (!keyHeaderName.MatchString(b.KeyHeader) || reservedHeader.MatchString(b.KeyHeader)):
 		return invalidField("api_key_header", "name a header without another meaning, in up to 64 letters, digits and hyphens, such as X-Shop-Key")
-	case (b.KeyHeader != "" || b.keysOff()) && v.Counters().Level < keymanagers.APIKeyLevel:
+	case (b.KeyHeader != "" || b.keysOff()) && v.Counters().Level < applications.APIKeyLevel:
 		return conflictError("not_ready", "api_keys", "a member of this cluster still runs an older version; finish the upgrade, then set api_keys or api_key_header")
 	}
 	return nil
@@ -145,7 +145,7 @@ func (a *api) explainAPIKey(r *request, q *explainQuery) (explanation, error) {
 	if err != nil && !errors.Is(err, state.ErrNotFound) {
 		return explanation{}, err
 	}
-	k := keymanagers.PublishedAPIKey(row)
+	k := applications.PublishedAPIKey(row)
 	if !k.Matches(r.tenant, hash) {
 		return explain(gateway.UnknownAPIKey), nil
 	}

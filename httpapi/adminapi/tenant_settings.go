@@ -13,7 +13,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/keymanagers/applications"
 	"github.com/keyraft/keyraft/tokens"
 )
 
@@ -46,8 +46,8 @@ func settingSetters() map[string]setter {
 		"narrow_scopes":         valueSetter(func(s *state.TenantSettings, on bool) error { s.NarrowScopes = on; return nil }),
 		"max_applications":      valueSetter(func(s *state.TenantSettings, n uint32) error { s.MaxApplications = n; return nil }),
 		"max_application_keys": valueSetter(func(s *state.TenantSettings, n uint32) error {
-			if s.MaxApplicationKeys = n; n > keymanagers.MaxKeysLimit {
-				return invalidField("max_application_keys", "at most %s", strconv.Itoa(keymanagers.MaxKeysLimit))
+			if s.MaxApplicationKeys = n; n > applications.MaxKeysLimit {
+				return invalidField("max_application_keys", "at most %s", strconv.Itoa(applications.MaxKeysLimit))
 			}
 			return nil
 		}),

@@ -15,6 +15,7 @@ import (
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/keymanagers/applications"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/sdk/match"
 )
@@ -85,9 +86,9 @@ func (a *api) listAPIKeys(r *request) error {
 	if err != nil {
 		return err
 	}
-	p := access.Page[keymanagers.APIKeyInfo]{Items: []keymanagers.APIKeyInfo{}}
+	p := access.Page[applications.APIKeyInfo]{Items: []applications.APIKeyInfo{}}
 	for _, k := range keys {
-		p.Items = append(p.Items, keymanagers.DescribeAPIKey(r.view, k, a.Callers.Now()))
+		p.Items = append(p.Items, applications.DescribeAPIKey(r.view, k, a.Callers.Now()))
 	}
 	return r.writeJSON(fasthttp.StatusOK, p)
 }
@@ -97,7 +98,7 @@ func (a *api) getAPIKey(r *request) error {
 	if err != nil {
 		return err
 	}
-	return r.writeJSON(fasthttp.StatusOK, keymanagers.DescribeAPIKey(r.view, k, a.Callers.Now()))
+	return r.writeJSON(fasthttp.StatusOK, applications.DescribeAPIKey(r.view, k, a.Callers.Now()))
 }
 
 func (a *api) createAPIKey(r *request) error {
@@ -111,7 +112,7 @@ func (a *api) createAPIKey(r *request) error {
 	if err := httpapi.DecodeJSON(r.RequestCtx, &body); err != nil {
 		return err
 	}
-	in := &keymanagers.APIKeyInput{API: body.API, Name: body.Name, Scopes: body.Scopes, Networks: body.Networks}
+	in := &applications.APIKeyInput{API: body.API, Name: body.Name, Scopes: body.Scopes, Networks: body.Networks}
 	if text := string(body.ExpiresIn); text != "" && text != "null" {
 		_ = json.Unmarshal(body.ExpiresIn, &text) // a number stays as it is
 		lifetime, err := parseDuration("expires_in", text)
@@ -120,20 +121,20 @@ func (a *api) createAPIKey(r *request) error {
 		}
 		in.Lifetime = int64((lifetime + time.Second - 1) / time.Second) // rounded up, because 0 means for ever
 	}
-	return a.issueAPIKey(r, fasthttp.StatusCreated, func(ctx context.Context) (*keymanagers.NewAPIKey, error) {
+	return a.issueAPIKey(r, fasthttp.StatusCreated, func(ctx context.Context) (*applications.NewAPIKey, error) {
 		return a.APIKeys.Create(ctx, r.view, r.developer, r.applicationID(), in)
 	})
 }
 
 func (a *api) regenerateAPIKey(r *request) error {
-	return a.issueAPIKey(r, fasthttp.StatusOK, func(ctx context.Context) (*keymanagers.NewAPIKey, error) {
+	return a.issueAPIKey(r, fasthttp.StatusOK, func(ctx context.Context) (*applications.NewAPIKey, error) {
 		return a.APIKeys.Regenerate(ctx, r.view, r.developer, r.applicationID(), r.keyID())
 	})
 }
 
 // newAPIKey is the response that shows an API key, once.
 type newAPIKey struct {
-	keymanagers.APIKeyInfo
+	applications.APIKeyInfo
 	Key    string `json:"key"`
 	Header string `json:"header"`
 	*receipt
@@ -143,7 +144,7 @@ const defaultNewAPIKeys = 1000
 
 // countNewKey counts one attempt to create an API key, and returns a 429 error above the developer's limit. The
 // limit on live keys is not enough, because gateways hold the revocation of each replaced key for a week.
-func (a *api) countNewKey(who *keymanagers.Developer) error {
+func (a *api) countNewKey(who *applications.Developer) error {
 	now, limit := a.Callers.Now(), cmp.Or(a.NewAPIKeys, defaultNewAPIKeys)
 	if who.Admin || a.newKeys.Add(now, who.Tenant+"\x00"+who.Owner, "") <= limit {
 		return nil
@@ -153,7 +154,7 @@ func (a *api) countNewKey(who *keymanagers.Developer) error {
 }
 
 // issueAPIKey creates a key, waits until the gateways have it, and sends it.
-func (a *api) issueAPIKey(r *request, status int, create func(context.Context) (*keymanagers.NewAPIKey, error)) error {
+func (a *api) issueAPIKey(r *request, status int, create func(context.Context) (*applications.NewAPIKey, error)) error {
 	timeout, err := r.receiptTimeout()
 	if err != nil {
 		return err
@@ -170,7 +171,7 @@ func (a *api) issueAPIKey(r *request, status int, create func(context.Context) (
 	}
 	api, _ := r.view.API(made.GetTenant(), made.GetApi())
 	out := newAPIKey{
-		APIKeyInfo: keymanagers.DescribeAPIKey(r.view, made.APIKey, a.Callers.Now()),
+		APIKeyInfo: applications.DescribeAPIKey(r.view, made.APIKey, a.Callers.Now()),
 		Key:        made.Text.Reveal(), Header: cmp.Or(api.GetKeyHeader(), match.HeaderAPIKey),
 	}
 	if confirmed := a.awaitReceipt(r, made.Result, began, cmp.Or(timeout, deliveryTimeout)); timeout != 0 {

@@ -17,6 +17,7 @@ import (
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/keymanagers/applications"
 )
 
 func (a *api) applicationEndpoints() []endpoint {
@@ -44,8 +45,8 @@ type application struct {
 	Audience    string            `json:"default_audience,omitempty"`
 }
 
-func (b *application) toInput() *keymanagers.ApplicationInput {
-	return &keymanagers.ApplicationInput{Name: b.Name, Description: b.Description, Attributes: b.Attributes, Groups: b.Groups, Tenants: b.Tenants, Owner: b.Owner, AccessTokenFormat: b.Format, DefaultAudience: b.Audience}
+func (b *application) toInput() *applications.Input {
+	return &applications.Input{Name: b.Name, Description: b.Description, Attributes: b.Attributes, Groups: b.Groups, Tenants: b.Tenants, Owner: b.Owner, AccessTokenFormat: b.Format, DefaultAudience: b.Audience}
 }
 
 type shareLine struct {
@@ -332,7 +333,7 @@ func (a *api) changeApplication(r *request, onto func(*state.Application) (*appl
 // runIfMatch calls change to modify the application named in the path. The last two arguments of change are
 // the application ID and the version that the If-Match header requires, or 0 for any version. runIfMatch
 // returns a 412 error if the application has a different version.
-func (a *api) runIfMatch(r *request, change func(context.Context, *state.View, *keymanagers.Developer, string, uint64) error) error {
+func (a *api) runIfMatch(r *request, change func(context.Context, *state.View, *applications.Developer, string, uint64) error) error {
 	var expect uint64
 	if now, err := a.Applications.Get(r.view, r.developer, r.applicationID()); err == nil {
 		if expect, err = r.ifMatch(r.applicationLineOf(now).Generation); err != nil {

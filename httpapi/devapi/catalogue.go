@@ -7,7 +7,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi/access"
-	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/keymanagers/applications"
 )
 
 // maxSearchedName limits the text that is looked up as a key of the store, in bytes. No API has a longer name.
@@ -45,7 +45,7 @@ func (a *api) listCatalogue(r *request) error {
 	if err != nil {
 		return err
 	}
-	p := access.Page[keymanagers.CatalogueEntry]{Items: []keymanagers.CatalogueEntry{}, Next: found.Next}
+	p := access.Page[applications.CatalogueEntry]{Items: []applications.CatalogueEntry{}, Next: found.Next}
 	for _, row := range found.Items {
 		entry, err := catalogue.Describe(row)
 		if err != nil {

@@ -25,6 +25,7 @@ import (
 	"github.com/keyraft/keyraft/internal/limit/window"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/keymanagers/applications"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/sdk/verify"
 	"github.com/keyraft/keyraft/tenants/authz"
@@ -33,11 +34,11 @@ import (
 // Deps holds the services that the developer API calls. A field is required unless it documents a default.
 type Deps struct {
 	View         state.ViewFunc
-	Applications *keymanagers.Applications
+	Applications *applications.Service
 	Registry     *keymanagers.Registry
 	Callers      access.Authenticator
 	Cursors      access.Cursors
-	APIKeys      *keymanagers.APIKeys
+	APIKeys      *applications.APIKeys
 	// Receipt waits until the tenant's gateways have confirmed an event, as in the admin API.
 	Receipt func(ctx context.Context, r wire.Revocation, timeout time.Duration, tell func([]wire.Confirmation)) ([]wire.Confirmation, bool)
 	// WriteTimeout limits requests that call no key manager. The default is 5 s.
@@ -107,7 +108,7 @@ type request struct {
 	*fasthttp.RequestCtx
 	ctx       context.Context
 	view      *state.View
-	developer *keymanagers.Developer
+	developer *applications.Developer
 	query     httpapi.Values
 }
 
@@ -169,8 +170,8 @@ func (a *api) serve(e *endpoint, c *fasthttp.RequestCtx) error {
 }
 
 // developerOf converts an authenticated caller to a Developer, with owner ID, groups and roles.
-func (a *api) developerOf(v *state.View, tenant string, c *access.Caller) (*keymanagers.Developer, error) {
-	d := &keymanagers.Developer{Tenant: tenant, Cluster: c.Tenant == "", Admin: c.Operator || c.HasScope(oauth.ScopeAdmin) || c.HasScope(oauth.ScopeCluster)}
+func (a *api) developerOf(v *state.View, tenant string, c *access.Caller) (*applications.Developer, error) {
+	d := &applications.Developer{Tenant: tenant, Cluster: c.Tenant == "", Admin: c.Operator || c.HasScope(oauth.ScopeAdmin) || c.HasScope(oauth.ScopeCluster)}
 	if c.Token == nil || c.Token.Tenant != tenant { // an operator of the cluster owns nothing in another tenant
 		return d, nil
 	}

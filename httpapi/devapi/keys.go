@@ -14,6 +14,7 @@ import (
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/keymanagers/applications"
 )
 
 func (a *api) keyEndpoints() []endpoint {
@@ -47,8 +48,8 @@ type keyBody struct {
 // inherit is the value that WSO2 clients send to select the server's default lifetime.
 const inherit = "N/A"
 
-func (b *keyBody) toInput() (*keymanagers.KeyInput, error) {
-	in := &keymanagers.KeyInput{KeyManager: b.KeyManager, KeyType: b.KeyType, GrantTypes: b.GrantTypes, RedirectURIs: b.RedirectURIs, Scopes: b.Scopes}
+func (b *keyBody) toInput() (*applications.KeyInput, error) {
+	in := &applications.KeyInput{KeyManager: b.KeyManager, KeyType: b.KeyType, GrantTypes: b.GrantTypes, RedirectURIs: b.RedirectURIs, Scopes: b.Scopes}
 	if b.Properties != nil { // nil Settings keep the settings of a mapped client
 		in.Settings = keymanagers.Settings{}
 	}
@@ -113,7 +114,7 @@ func nonNilList(of []string) []string {
 // writeKey responds with an application key (an OAuth client), including its secret if this request created
 // one. It uses status 202 instead if the authorization server has not finished creating or changing the
 // client.
-func (r *request) writeKey(status int, k *keymanagers.Key) error {
+func (r *request) writeKey(status int, k *applications.Key) error {
 	l := lineOf(k.ApplicationKey)
 	l.ConsumerSecret = k.Secret.Reveal()
 	if l.State == state.KeyPending {
@@ -135,7 +136,7 @@ func (a *api) listKeys(r *request) error {
 	return r.writeTranslated(fasthttp.StatusOK, p, "error")
 }
 
-func (r *request) decodeKeyInput() (*keymanagers.KeyInput, error) {
+func (r *request) decodeKeyInput() (*applications.KeyInput, error) {
 	body := new(keyBody)
 	if err := httpapi.DecodeJSON(r.RequestCtx, body); err != nil {
 		return nil, err
@@ -182,7 +183,7 @@ func (a *api) mapKeys(r *request) error {
 		return err
 	}
 	mapped, err := a.Applications.MapKey(r.ctx, r.view, r.developer, r.applicationID(),
-		&keymanagers.KeyInput{KeyManager: in.KeyManager, KeyType: in.KeyType, Managed: in.Managed}, in.ConsumerKey, seal.Secret(in.ConsumerSecret))
+		&applications.KeyInput{KeyManager: in.KeyManager, KeyType: in.KeyType, Managed: in.Managed}, in.ConsumerKey, seal.Secret(in.ConsumerSecret))
 	if err != nil {
 		return err
 	}

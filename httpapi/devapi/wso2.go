@@ -17,7 +17,7 @@ import (
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
-	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/keymanagers/applications"
 )
 
 // Paths and values of WSO2 API Manager's developer portal API (v3), which is served for tenants with
@@ -65,7 +65,7 @@ func (a *api) wso2Endpoints() []endpoint {
 
 // wso2Codes maps our error codes to WSO2's numeric codes. Other errors use the HTTP status as their code.
 var wso2Codes = map[string]int{
-	keymanagers.CodeForbidden: 902013, keymanagers.CodeExists: 901408, keymanagers.CodeNotSupported: 901405,
+	applications.CodeForbidden: 902013, applications.CodeExists: 901408, applications.CodeNotSupported: 901405,
 	"key_manager_refuses": 902003, "no_such_client": 902003, "key_manager_unreachable": 902004, "key_manager_failed": 902004, "key_manager_busy": 902004,
 }
 
@@ -181,12 +181,12 @@ func (a *api) wso2Create(r *request) error {
 
 // toInput converts an application from WSO2's API format to an ApplicationInput. That format cannot list the
 // tenants that the application is shared with, so the caller passes them in shared.
-func (in *wso2Application) toInput(shared []string) (*keymanagers.ApplicationInput, error) {
+func (in *wso2Application) toInput(shared []string) (*applications.Input, error) {
 	format, ok := map[string]string{"": "", "JWT": "", "OAUTH": "opaque", "DEFAULT": ""}[in.TokenType]
 	if !ok {
 		return nil, access.InvalidField("tokenType", "JWT, or OAUTH for opaque tokens")
 	}
-	return &keymanagers.ApplicationInput{Name: in.Name, Description: in.Description, Groups: in.Groups, Attributes: in.Attributes, Tenants: shared, Owner: in.Owner, AccessTokenFormat: format}, nil
+	return &applications.Input{Name: in.Name, Description: in.Description, Groups: in.Groups, Attributes: in.Attributes, Tenants: shared, Owner: in.Owner, AccessTokenFormat: format}, nil
 }
 
 func (a *api) wso2Replace(r *request) error {
@@ -243,7 +243,7 @@ func wso2Line(k *state.ApplicationKey) wso2KeyLine {
 	return out
 }
 
-func (r *request) writeWSO2Key(k *keymanagers.Key, err error) error {
+func (r *request) writeWSO2Key(k *applications.Key, err error) error {
 	if err != nil {
 		return err
 	}
@@ -269,7 +269,7 @@ type wso2KeyBody struct {
 	Secret      string                     `json:"consumerSecret"`
 }
 
-func (b *wso2KeyBody) toInput() (*keymanagers.KeyInput, error) {
+func (b *wso2KeyBody) toInput() (*applications.KeyInput, error) {
 	if b.KeyManager == wso2Resident {
 		b.KeyManager = state.ResidentKeyManager
 	}
@@ -321,7 +321,7 @@ func (a *api) wso2Keys(r *request) error {
 
 func (a *api) wso2GetKey(r *request) error {
 	k, err := a.Applications.Key(r.view, r.developer, r.applicationID(), r.keyID())
-	return r.writeWSO2Key(&keymanagers.Key{ApplicationKey: k}, err)
+	return r.writeWSO2Key(&applications.Key{ApplicationKey: k}, err)
 }
 
 func (a *api) wso2PutKey(r *request) error {

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/keymanagers/applications"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 )
 
@@ -36,7 +36,7 @@ func fillAPIKey(l *state.Log, item *wire.Event) error {
 	if row == nil || err != nil {
 		return err
 	}
-	if data, ok := wire.EncodeData(keymanagers.PublishedAPIKey(row)); ok {
+	if data, ok := wire.EncodeData(applications.PublishedAPIKey(row)); ok {
 		item.Data = data
 	}
 	return nil

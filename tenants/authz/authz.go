@@ -35,7 +35,7 @@ const (
 	// Protocol belongs to participants in OAuth 2.0, OpenID Connect or SAML, and to users of the login and
 	// account pages. The endpoint is responsible for authenticating them.
 	Protocol
-	// Applications lets developers manage their applications. keymanagers.Applications checks ownership.
+	// Applications lets developers manage their applications. applications.Service checks ownership.
 	Applications
 	// APIs allows managing the APIs that gateways protect, and nothing else.
 	APIs

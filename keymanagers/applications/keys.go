@@ -1,4 +1,4 @@
-package keymanagers
+package applications
 
 import (
 	"bytes"
@@ -19,6 +19,7 @@ import (
 	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/validation"
+	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/sdk/match"
 	"github.com/keyraft/keyraft/tenants/authz"
 	"github.com/keyraft/keyraft/tokens/destination"
@@ -56,8 +57,8 @@ type KeyInput struct {
 	GrantTypes   []string
 	RedirectURIs []string
 	Scopes       []string
-	Settings     Settings // fields of the connector
-	Managed      bool     // for MapKey: developers may change the client
+	Settings     keymanagers.Settings // fields of the connector
+	Managed      bool                 // for MapKey: developers may change the client
 
 	existing []string // a mapped client's current redirect URIs, which stay allowed
 }
@@ -93,18 +94,18 @@ func (e *KeyError) Message() l10n.Text {
 func (e *KeyError) Unwrap() error { return e.Err }
 
 // OfferedManagers returns the key managers at which the developer may create OAuth clients.
-func (a *Applications) OfferedManagers(v *state.View, who *Developer) []*state.KeyManager {
+func (a *Service) OfferedManagers(v *state.View, who *Developer) []*state.KeyManager {
 	return slices.DeleteFunc(a.cfg.Registry.List(v, who.Tenant), func(m *state.KeyManager) bool {
 		return m.GetDisabled() || !m.GetRegistration() && !m.GetOutOfBand() || !a.canUse(who, m)
 	})
 }
 
-func (a *Applications) canUse(who *Developer, m *state.KeyManager) bool {
+func (a *Service) canUse(who *Developer, m *state.KeyManager) bool {
 	return who.Admin || a.cfg.Registry.AllowsRoles(m, who.Roles)
 }
 
 // usableManager returns the named key manager if it is enabled and the developer may use it.
-func (a *Applications) usableManager(v *state.View, who *Developer, name string) (*state.KeyManager, error) {
+func (a *Service) usableManager(v *state.View, who *Developer, name string) (*state.KeyManager, error) {
 	m, ok := a.cfg.Registry.Get(v, who.Tenant, cmp.Or(name, match.Resident))
 	switch {
 	case !ok:
@@ -119,7 +120,7 @@ func (a *Applications) usableManager(v *state.View, who *Developer, name string)
 
 // loadAppAndManager returns the given application and key manager. It returns an error unless the developer
 // may change the application and use the key manager.
-func (a *Applications) loadAppAndManager(v *state.View, who *Developer, application, manager string) (*state.Application, *state.KeyManager, error) {
+func (a *Service) loadAppAndManager(v *state.View, who *Developer, application, manager string) (*state.Application, *state.KeyManager, error) {
 	app, err := a.getForUpdate(v, who, application)
 	if err != nil {
 		return nil, nil, err
@@ -145,7 +146,7 @@ func keyOf(keys []*state.ApplicationKey, m *state.KeyManager, kind string) int {
 }
 
 // ListKeys lists an application's keys, which are its OAuth clients at authorization servers.
-func (a *Applications) ListKeys(v *state.View, who *Developer, application string) ([]*state.ApplicationKey, error) {
+func (a *Service) ListKeys(v *state.View, who *Developer, application string) ([]*state.ApplicationKey, error) {
 	app, err := a.getForUpdate(v, who, application)
 	if err != nil {
 		return nil, err
@@ -159,7 +160,7 @@ func (a *Applications) ListKeys(v *state.View, who *Developer, application strin
 
 // markInterrupted returns a copy of k marked as failed if its creation timed out, for example because the
 // node stopped. Otherwise it returns k.
-func (a *Applications) markInterrupted(k *state.ApplicationKey) *state.ApplicationKey {
+func (a *Service) markInterrupted(k *state.ApplicationKey) *state.ApplicationKey {
 	if k.GetState() == state.KeyPending && k.GetStep() == stepRegister && a.cfg.Now().UnixMilli() >= k.GetUntil() {
 		k = proto.CloneOf(k)
 		k.State, k.Error = state.KeyFailed, "creation was interrupted; repeat the request, or clean the key up"
@@ -168,7 +169,7 @@ func (a *Applications) markInterrupted(k *state.ApplicationKey) *state.Applicati
 }
 
 // Key returns the application's key (the record of one of its OAuth clients) with the given id.
-func (a *Applications) Key(v *state.View, who *Developer, application, id string) (*state.ApplicationKey, error) {
+func (a *Service) Key(v *state.View, who *Developer, application, id string) (*state.ApplicationKey, error) {
 	app, err := a.getForUpdate(v, who, application)
 	if err != nil {
 		return nil, err
@@ -176,7 +177,7 @@ func (a *Applications) Key(v *state.View, who *Developer, application, id string
 	return a.findKey(v, app, id)
 }
 
-func (a *Applications) findKey(v *state.View, app *state.Application, id string) (*state.ApplicationKey, error) {
+func (a *Service) findKey(v *state.View, app *state.Application, id string) (*state.ApplicationKey, error) {
 	k, err := v.ApplicationKey(app.GetTenant(), app.GetId(), id)
 	if errors.Is(err, state.ErrNotFound) {
 		return nil, command.NotFound
@@ -190,7 +191,7 @@ func (a *Applications) findKey(v *state.View, app *state.Application, id string)
 // GenerateKey creates an OAuth client for the application at a key manager (authorization server), and
 // returns the client's record and secret. If the call times out, the returned record is marked as pending and
 // has no secret. A retry on any node resumes the creation of the same client and returns its secret.
-func (a *Applications) GenerateKey(ctx context.Context, v *state.View, who *Developer, application string, in *KeyInput) (*Key, error) {
+func (a *Service) GenerateKey(ctx context.Context, v *state.View, who *Developer, application string, in *KeyInput) (*Key, error) {
 	app, m, err := a.loadAppAndManager(v, who, application, in.KeyManager)
 	if err != nil {
 		return nil, err
@@ -235,7 +236,7 @@ func (a *Applications) GenerateKey(ctx context.Context, v *state.View, who *Deve
 
 // resolveExistingKey handles a request to generate an application key that already has a record, as in a
 // retry. It returns the key to respond with, or nil, nil if the OAuth client must still be created.
-func (a *Applications) resolveExistingKey(ctx context.Context, v *state.View, connector Connector, k *state.ApplicationKey) (*Key, error) {
+func (a *Service) resolveExistingKey(ctx context.Context, v *state.View, connector keymanagers.Connector, k *state.ApplicationKey) (*Key, error) {
 	switch {
 	case a.markInterrupted(k).GetState() == state.KeyPending && !hasClient(k):
 		return &Key{ApplicationKey: k}, nil
@@ -253,10 +254,10 @@ func (a *Applications) resolveExistingKey(ctx context.Context, v *state.View, co
 	if repeats && !bytes.HasPrefix(append(idem.Key[:], idem.Body[:]...), k.GetRequest()) { // old records store only the idempotency key
 		return nil, command.KeyReused
 	}
-	if derives, ok := connector.(Repeater); ok && repeats {
+	if derives, ok := connector.(keymanagers.Repeater); ok && repeats {
 		secret, same, err := derives.RederiveSecret(ctx, clientOf("", k, kept))
 		switch {
-		case errors.Is(err, ErrNoClient):
+		case errors.Is(err, keymanagers.ErrNoClient):
 			return nil, nil
 		case err != nil:
 			return nil, err
@@ -275,7 +276,7 @@ func (a *Applications) resolveExistingKey(ctx context.Context, v *state.View, co
 // markSecretShown records that the developer has seen the new secret of the OAuth client k. It erases the
 // copy of the secret that was stored for display, unless the request has an Idempotency-Key and may be
 // retried.
-func (a *Applications) markSecretShown(ctx context.Context, v *state.View, k *Key) (*Key, error) {
+func (a *Service) markSecretShown(ctx context.Context, v *state.View, k *Key) (*Key, error) {
 	kept, err := a.open(v, k.ApplicationKey)
 	if err != nil || kept.New == "" || kept.Shown {
 		return k, err
@@ -298,7 +299,7 @@ func (a *Applications) markSecretShown(ctx context.Context, v *state.View, k *Ke
 
 // storePendingKey stores an application key (an application's OAuth client at key manager m) in the pending
 // state. Call it before asking m to create the client. old is the record of an earlier attempt, or nil.
-func (a *Applications) storePendingKey(ctx context.Context, v *state.View, who *Developer, app *state.Application, m *state.KeyManager, old *state.ApplicationKey, in *KeyInput, settings Settings) (*state.ApplicationKey, error) {
+func (a *Service) storePendingKey(ctx context.Context, v *state.View, who *Developer, app *state.Application, m *state.KeyManager, old *state.ApplicationKey, in *KeyInput, settings keymanagers.Settings) (*state.ApplicationKey, error) {
 	k := &state.ApplicationKey{Tenant: app.GetTenant(), Application: app.GetId(), Id: newID(ctx, "k", "application key"),
 		KeyManager: m.GetName(), KeyManagerId: managerID(m), KeyType: in.KeyType}
 	if old != nil {
@@ -321,7 +322,7 @@ func (a *Applications) storePendingKey(ctx context.Context, v *state.View, who *
 	return a.storeKey(ctx, k, old.GetGeneration(), false)
 }
 
-func (in *KeyInput) applyTo(k *state.ApplicationKey, settings Settings) {
+func (in *KeyInput) applyTo(k *state.ApplicationKey, settings keymanagers.Settings) {
 	k.GrantTypes = in.GrantTypes
 	k.RedirectUris = in.RedirectURIs
 	k.Scopes = in.Scopes
@@ -334,7 +335,7 @@ func (in *KeyInput) applyTo(k *state.ApplicationKey, settings Settings) {
 
 // runStep runs work, which sets up the OAuth client k at key manager m, and returns its result. If work takes
 // longer than requestTimeout, runStep returns k unchanged and work continues in the background.
-func (a *Applications) runStep(ctx context.Context, v *state.View, m *state.KeyManager, k *state.ApplicationKey, work func(context.Context) (*Key, error)) (*Key, error) {
+func (a *Service) runStep(ctx context.Context, v *state.View, m *state.KeyManager, k *state.ApplicationKey, work func(context.Context) (*Key, error)) (*Key, error) {
 	type outcome struct {
 		key *Key
 		err error
@@ -359,7 +360,7 @@ func (a *Applications) runStep(ctx context.Context, v *state.View, m *state.KeyM
 
 // register creates an OAuth client for app at key manager m. It saves the new client's ID and credentials, or
 // the failure, in k, the local record of that client.
-func (a *Applications) register(ctx context.Context, v *state.View, app *state.Application, m *state.KeyManager, connector Connector, k *state.ApplicationKey) (*Key, error) {
+func (a *Service) register(ctx context.Context, v *state.View, app *state.Application, m *state.KeyManager, connector keymanagers.Connector, k *state.ApplicationKey) (*Key, error) {
 	kept, err := a.open(v, k)
 	if err != nil {
 		return nil, err
@@ -393,7 +394,7 @@ func (a *Applications) register(ctx context.Context, v *state.View, app *state.A
 	}
 	stored, err := a.storeKey(ctx, next, k.GetGeneration(), false)
 	if errors.Is(err, command.NotFound) { // the application was deleted meanwhile, so delete the client too
-		if err := connector.Delete(ctx, made); err != nil && !errors.Is(err, ErrNoClient) {
+		if err := connector.Delete(ctx, made); err != nil && !errors.Is(err, keymanagers.ErrNoClient) {
 			return nil, &KeyError{m.GetName(), k, l10n.Errorf("the application was deleted meanwhile, and its client %q could not be deleted: %w", made.ID, err)}
 		}
 	}
@@ -405,13 +406,13 @@ func (a *Applications) register(ctx context.Context, v *state.View, app *state.A
 
 // findClientID looks up, by name, a client that an earlier attempt may have created. It returns "" if there
 // is none or the connector cannot list clients.
-func findClientID(ctx context.Context, connector Connector, name string) (id string, err error) {
-	lister, ok := connector.(Lister)
+func findClientID(ctx context.Context, connector keymanagers.Connector, name string) (id string, err error) {
+	lister, ok := connector.(keymanagers.Lister)
 	if !ok {
 		return "", nil
 	}
 	errFound := errors.New("found")
-	err = lister.List(ctx, func(c Client) error {
+	err = lister.List(ctx, func(c keymanagers.Client) error {
 		if c.Name != name {
 			return nil
 		}
@@ -425,7 +426,7 @@ func findClientID(ctx context.Context, connector Connector, name string) (id str
 }
 
 // recordFailure marks the application key k as failed, stores the cause and returns a *KeyError.
-func (a *Applications) recordFailure(ctx context.Context, m *state.KeyManager, k *state.ApplicationKey, cause error) error {
+func (a *Service) recordFailure(ctx context.Context, m *state.KeyManager, k *state.ApplicationKey, cause error) error {
 	next := proto.CloneOf(k)
 	next.State = state.KeyFailed
 	next.Until = 0
@@ -451,7 +452,7 @@ func truncateError(text string) string {
 
 // storeKey writes an application key if the stored version equals expect. It retries until ctx ends, to
 // survive a leader election. If pending is true, the change is also queued for sending to the key manager.
-func (a *Applications) storeKey(ctx context.Context, k *state.ApplicationKey, expect uint64, pending bool) (*state.ApplicationKey, error) {
+func (a *Service) storeKey(ctx context.Context, k *state.ApplicationKey, expect uint64, pending bool) (*state.ApplicationKey, error) {
 	who, _ := authz.PrincipalFrom(ctx)
 	c := &command.PutApplicationKey{Key: k, Expect: expect, Owed: pending, Accepted: who.Power&authz.Cluster != 0}
 	result, err := a.proposeWithNewKey(ctx, c)
@@ -477,12 +478,12 @@ func (a *Applications) storeKey(ctx context.Context, k *state.ApplicationKey, ex
 
 // proposeWithNewKey submits c to Raft under a new idempotency key, because one request may need to submit
 // several commands.
-func (a *Applications) proposeWithNewKey(ctx context.Context, c command.Command) (command.Result, error) {
+func (a *Service) proposeWithNewKey(ctx context.Context, c command.Command) (command.Result, error) {
 	raw := seal.GenerateKey()
 	return a.persist(command.WithKey(ctx, command.Key(raw[:16]), [8]byte(raw[16:24])), c)
 }
 
-func (a *Applications) persist(ctx context.Context, c command.Command) (command.Result, error) {
+func (a *Service) persist(ctx context.Context, c command.Command) (command.Result, error) {
 	for wait := 50 * time.Millisecond; ; wait = min(2*wait, time.Second) {
 		result, err := a.cfg.Propose(ctx, c)
 		if !errors.Is(err, command.ErrUnavailable) && !errors.Is(err, command.ErrOutcomeUnknown) {
@@ -512,11 +513,11 @@ type keySecrets struct {
 
 // copyFrom copies to k the credentials needed to manage OAuth client c later, such as its RFC 7592 access
 // token. It also copies the client secret if connector can request tokens for c (implements TokenIssuer).
-func (k *keySecrets) copyFrom(connector Connector, c *Client) {
+func (k *keySecrets) copyFrom(connector keymanagers.Connector, c *keymanagers.Client) {
 	if c.Management != nil {
 		k.Management = c.Management
 	}
-	if _, asks := connector.(TokenIssuer); asks && c.Secret != "" {
+	if _, asks := connector.(keymanagers.TokenIssuer); asks && c.Secret != "" {
 		k.Secret = c.Secret.Reveal()
 	}
 }
@@ -525,12 +526,12 @@ func keyLabel(k *state.ApplicationKey) string { return "application key/" + k.Fu
 
 // open decrypts an application key's secrets. It returns none if the key manager's URLs now point to other
 // servers, which must not receive the secrets.
-func (a *Applications) open(v *state.View, k *state.ApplicationKey) (*keySecrets, error) {
+func (a *Service) open(v *state.View, k *state.ApplicationKey) (*keySecrets, error) {
 	out := &keySecrets{}
 	if k.GetSealed() == "" {
 		return out, nil
 	}
-	plain, err := a.boundSecrets().Open(v, keyLabel(k), a.cfg.Registry.originsOf(a.keyManagerOf(v, k)), k.GetSealed())
+	plain, err := a.boundSecrets().Open(v, keyLabel(k), a.cfg.Registry.OriginsOf(a.keyManagerOf(v, k)), k.GetSealed())
 	if errors.Is(err, destination.ErrMoved) {
 		return &keySecrets{moved: true}, nil
 	}
@@ -543,14 +544,14 @@ func (a *Applications) open(v *state.View, k *state.ApplicationKey) (*keySecrets
 	return out, nil
 }
 
-func (a *Applications) sealSecrets(v *state.View, k *state.ApplicationKey, what *keySecrets) error {
+func (a *Service) sealSecrets(v *state.View, k *state.ApplicationKey, what *keySecrets) error {
 	k.Sealed = ""
 	if what.Management == nil && what.Secret == "" && what.New == "" {
 		return nil
 	}
 	plain, err := json.Marshal(what)
 	if err == nil {
-		k.Sealed, err = a.boundSecrets().Seal(v, keyLabel(k), a.cfg.Registry.originsOf(a.keyManagerOf(v, k)), plain)
+		k.Sealed, err = a.boundSecrets().Seal(v, keyLabel(k), a.cfg.Registry.OriginsOf(a.keyManagerOf(v, k)), plain)
 	}
 	return err
 }
@@ -558,13 +559,13 @@ func (a *Applications) sealSecrets(v *state.View, k *state.ApplicationKey, what 
 // clientOf builds the Client to pass to a key manager connector from k, the stored record of an OAuth client.
 // kept holds k's decrypted secrets. title becomes the display name, unless the client was imported rather
 // than created by Keyraft.
-func clientOf(title string, k *state.ApplicationKey, kept *keySecrets) Client {
+func clientOf(title string, k *state.ApplicationKey, kept *keySecrets) keymanagers.Client {
 	if k.GetMapped() {
 		title = ""
 	}
-	c := Client{
+	c := keymanagers.Client{
 		ID: k.GetConsumerKey(), Secret: seal.Secret(kept.Secret), Name: k.GetClientName(), Title: title, Application: k.GetApplication(),
-		GrantTypes: k.GetGrantTypes(), RedirectURIs: k.GetRedirectUris(), Scopes: k.GetScopes(), Settings: Settings{}, Management: kept.Management,
+		GrantTypes: k.GetGrantTypes(), RedirectURIs: k.GetRedirectUris(), Scopes: k.GetScopes(), Settings: keymanagers.Settings{}, Management: kept.Management,
 		VettedBy: k.GetVettedBy(), Mapped: k.GetMapped(),
 	}
 	for _, s := range k.GetSettings() {

@@ -1,4 +1,4 @@
-package keymanagers_test
+package applications_test
 
 import (
 	"slices"
@@ -10,7 +10,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/validation"
-	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/keymanagers/applications"
 )
 
 // TestPreviewOfThirdPartyKeys checks that a preview reports a key manager's options and each line's errors
@@ -23,10 +23,10 @@ func TestPreviewOfThirdPartyKeys(t *testing.T) {
 		Tenant: "default", Name: "strict", Type: "shelf", Issuer: "https://strict.example", Registration: true,
 		GrantTypes: []string{"client_credentials", "refresh_token", "authorization_code"},
 	}})
-	who := &keymanagers.Developer{Tenant: "default", Owner: "ann"}
-	app, err := s.apps.Create(t.Context(), s.view(), who, &keymanagers.ApplicationInput{Name: "Shop"})
+	who := &applications.Developer{Tenant: "default", Owner: "ann"}
+	app, err := s.apps.Create(t.Context(), s.view(), who, &applications.Input{Name: "Shop"})
 	require.NoError(t, err)
-	in := &keymanagers.KeyInput{KeyManager: "strict", KeyType: keymanagers.Production,
+	in := &applications.KeyInput{KeyManager: "strict", KeyType: applications.Production,
 		GrantTypes: []string{"refresh_token", "password"}, RedirectURIs: []string{"https://a.example/cb", "a.example/cb", "http://a.example/cb"}}
 	p, err := s.apps.PreviewKey(t.Context(), s.view(), who, app, in)
 	require.NoError(t, err)

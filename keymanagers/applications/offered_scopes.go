@@ -1,4 +1,4 @@
-package keymanagers
+package applications
 
 import (
 	"slices"

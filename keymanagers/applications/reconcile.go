@@ -1,4 +1,4 @@
-package keymanagers
+package applications
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/l10n"
+	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/tenants/authz"
 )
 
@@ -38,7 +39,7 @@ const maxCompared = 100_000
 // a key manager. If repair is true, it makes two repairs. It deletes clients that this cluster created but
 // has no record of, and it marks records without a client as failed. complete is false if the key manager
 // cannot list clients.
-func (a *Applications) ReconcileKeys(ctx context.Context, v *state.View, tenant, manager string, repair bool) (found []Difference, complete bool, err error) {
+func (a *Service) ReconcileKeys(ctx context.Context, v *state.View, tenant, manager string, repair bool) (found []Difference, complete bool, err error) {
 	m, ok := a.cfg.Registry.Get(v, tenant, manager)
 	if !ok {
 		return nil, false, command.NotFound
@@ -93,14 +94,14 @@ func (a *Applications) ReconcileKeys(ctx context.Context, v *state.View, tenant,
 }
 
 func (d *Difference) recordRepair(err error) {
-	d.Repaired = err == nil || errors.Is(err, ErrNoClient)
+	d.Repaired = err == nil || errors.Is(err, keymanagers.ErrNoClient)
 	if !d.Repaired {
 		d.Detail = l10n.FromError(err).Filter(truncateError)
 	}
 }
 
 // keysAt returns the records of a tenant's OAuth clients (application keys) at a key manager, by key ID.
-func (a *Applications) keysAt(v *state.View, tenant string, manager uint64) (map[string]*state.ApplicationKey, error) {
+func (a *Service) keysAt(v *state.View, tenant string, manager uint64) (map[string]*state.ApplicationKey, error) {
 	owners, err := v.KeysAt(manager, tenant, maxCompared)
 	if err != nil {
 		return nil, err
@@ -119,14 +120,14 @@ func (a *Applications) keysAt(v *state.View, tenant string, manager uint64) (map
 
 // clientExists asks the key manager whether the OAuth client of k exists. It reads the client directly,
 // because the key manager's client list may be out of date.
-func (a *Applications) clientExists(ctx context.Context, v *state.View, connector Connector, k *state.ApplicationKey) (bool, error) {
+func (a *Service) clientExists(ctx context.Context, v *state.View, connector keymanagers.Connector, k *state.ApplicationKey) (bool, error) {
 	kept, err := a.open(v, k)
 	if err != nil {
 		return false, err
 	}
 	found, err := connector.Read(ctx, clientOf("", k, kept))
 	a.storeManagement(ctx, v, k, kept, found.Management)
-	if errors.Is(err, ErrNoClient) {
+	if errors.Is(err, keymanagers.ErrNoClient) {
 		return false, nil
 	}
 	return err == nil, err
@@ -135,16 +136,16 @@ func (a *Applications) clientExists(ctx context.Context, v *state.View, connecto
 // listClients returns the IDs of all OAuth clients at a key manager. complete is false if the connector
 // cannot list clients. strays are the clients that this cluster created but that have no record in keys.
 // `ours` is the tag that this cluster puts into the name of each client it creates.
-func listClients(ctx context.Context, connector Connector, ours string, keys map[string]*state.ApplicationKey) (ids map[string]bool, strays []Client, complete bool, err error) {
-	lister, ok := connector.(Lister)
+func listClients(ctx context.Context, connector keymanagers.Connector, ours string, keys map[string]*state.ApplicationKey) (ids map[string]bool, strays []keymanagers.Client, complete bool, err error) {
+	lister, ok := connector.(keymanagers.Lister)
 	if !ok {
 		return nil, nil, false, nil
 	}
 	ids = map[string]bool{}
-	err = lister.List(ctx, func(c Client) error {
+	err = lister.List(ctx, func(c keymanagers.Client) error {
 		ids[c.ID] = true
 		if len(ids) > maxCompared*10 {
-			return l10n.Errorf("%w: it has more than a million clients", ErrBadResponse)
+			return l10n.Errorf("%w: it has more than a million clients", keymanagers.ErrBadResponse)
 		}
 		if key, made := keyIn(c.Name, ours); made && keys[key] == nil {
 			strays = append(strays, c)
@@ -157,7 +158,7 @@ func listClients(ctx context.Context, connector Connector, ours string, keys map
 // filterOrphans returns those OAuth clients in strays, found at key manager m, that no application has a
 // record of. It uses a linearizable read. It never returns a client that is being created, because the
 // application's record is stored before the client is created.
-func (a *Applications) filterOrphans(ctx context.Context, m *state.KeyManager, strays []Client) ([]Client, error) {
+func (a *Service) filterOrphans(ctx context.Context, m *state.KeyManager, strays []keymanagers.Client) ([]keymanagers.Client, error) {
 	if len(strays) == 0 {
 		return nil, nil
 	}
@@ -177,7 +178,7 @@ func (a *Applications) filterOrphans(ctx context.Context, m *state.KeyManager, s
 	for _, k := range all {
 		has[k.Key] = true
 	}
-	return slices.DeleteFunc(strays, func(c Client) bool {
+	return slices.DeleteFunc(strays, func(c keymanagers.Client) bool {
 		key, _ := keyIn(c.Name, clusterMarker(v, managerID(m)))
 		return has[key]
 	}), nil
@@ -195,7 +196,7 @@ func keyIn(name, mark string) (key string, ok bool) {
 }
 
 // markClientLost marks an application key as failed because the key manager no longer has its OAuth client.
-func (a *Applications) markClientLost(ctx context.Context, k *state.ApplicationKey) error {
+func (a *Service) markClientLost(ctx context.Context, k *state.ApplicationKey) error {
 	next := proto.CloneOf(k)
 	next.State = state.KeyFailed
 	next.Step = stepRegister

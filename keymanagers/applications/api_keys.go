@@ -1,4 +1,4 @@
-package keymanagers
+package applications
 
 import (
 	"context"
@@ -23,7 +23,7 @@ import (
 // APIKeys manages the API keys of applications (ADR 95). It is safe for concurrent use. Its methods return the
 // same kinds of error as those of Applications.
 type APIKeys struct {
-	Applications *Applications
+	Applications *Service
 	// EachSecret calls fn with each version of a secret cluster key, until fn returns false.
 	EachSecret func(v *state.View, fn func(*seal.Key) bool) error
 }

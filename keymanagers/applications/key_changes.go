@@ -1,4 +1,4 @@
-package keymanagers
+package applications
 
 import (
 	"context"
@@ -13,6 +13,7 @@ import (
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/validation"
+	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/tenants/authz"
 )
 
@@ -22,12 +23,12 @@ type readyKey struct {
 	app       *state.Application
 	key       *state.ApplicationKey
 	manager   *state.KeyManager
-	connector Connector
+	connector keymanagers.Connector
 }
 
 // connectorFor returns the key manager (authorization server) that hosts the OAuth client k, and a connector
 // for calling it. The error is errNoManager if the key manager was deleted or replaced.
-func (a *Applications) connectorFor(v *state.View, k *state.ApplicationKey) (*state.KeyManager, Connector, error) {
+func (a *Service) connectorFor(v *state.View, k *state.ApplicationKey) (*state.KeyManager, keymanagers.Connector, error) {
 	m, ok := a.cfg.Registry.Get(v, k.GetTenant(), k.GetKeyManager())
 	if !ok || managerID(m) != k.GetKeyManagerId() {
 		return nil, nil, errNoManager
@@ -41,7 +42,7 @@ var errNoManager = &Refused{CodeConflict, l10n.New("the key manager of this key 
 // loadReadyKey loads the record of an application's OAuth client (an application key), with its key manager
 // and connector. It fails if the client is not created yet or is being changed. It does not check the
 // developer's roles, which matter only for creating clients.
-func (a *Applications) loadReadyKey(v *state.View, who *Developer, application, id string) (readyKey, error) {
+func (a *Service) loadReadyKey(v *state.View, who *Developer, application, id string) (readyKey, error) {
 	app, err := a.getForUpdate(v, who, application)
 	if err != nil {
 		return readyKey{}, err
@@ -63,7 +64,7 @@ func (a *Applications) loadReadyKey(v *state.View, who *Developer, application, 
 
 // loadKeyToChange loads an application key whose OAuth client the developer wants to change. It fails if the
 // developer lacks permission, or if the client is still being created or changed.
-func (a *Applications) loadKeyToChange(v *state.View, who *Developer, application, id string) (readyKey, error) {
+func (a *Service) loadKeyToChange(v *state.View, who *Developer, application, id string) (readyKey, error) {
 	r, err := a.loadReadyKey(v, who, application, id)
 	if err != nil {
 		return r, err
@@ -77,7 +78,7 @@ func hasClient(k *state.ApplicationKey) bool {
 	return k.GetState() == state.KeyCreated || k.GetStep() == stepUpdate
 }
 
-func (a *Applications) unsupportedError(m *state.KeyManager, what string) error {
+func (a *Service) unsupportedError(m *state.KeyManager, what string) error {
 	vendor, _ := a.cfg.Registry.Vendor(m.GetType())
 	return &Refused{CodeNotSupported, l10n.Format("%s (key manager %q) can't %s", vendor.DisplayName, m.GetName(), l10n.New(what))}
 }
@@ -85,7 +86,7 @@ func (a *Applications) unsupportedError(m *state.KeyManager, what string) error 
 // UpdateKey updates an application key (an OAuth client) in Keyraft and at its key manager. It first stores
 // the update as pending, so it survives a node failure. An update that the key manager rejects is rolled
 // back. If the key manager is unreachable, the update is retried later.
-func (a *Applications) UpdateKey(ctx context.Context, v *state.View, who *Developer, application, id string, in *KeyInput) (*Key, error) {
+func (a *Service) UpdateKey(ctx context.Context, v *state.View, who *Developer, application, id string, in *KeyInput) (*Key, error) {
 	r, err := a.loadKeyToChange(v, who, application, id)
 	if err != nil {
 		return nil, err
@@ -116,7 +117,7 @@ func (a *Applications) UpdateKey(ctx context.Context, v *state.View, who *Develo
 	return a.runStep(ctx, v, r.manager, next, func(ctx context.Context) (*Key, error) { return a.update(ctx, v, r, next) })
 }
 
-func (a *Applications) update(ctx context.Context, v *state.View, r readyKey, next *state.ApplicationKey) (*Key, error) {
+func (a *Service) update(ctx context.Context, v *state.View, r readyKey, next *state.ApplicationKey) (*Key, error) {
 	kept, err := a.open(v, next)
 	if err != nil {
 		return nil, err
@@ -154,13 +155,13 @@ func (a *Applications) update(ctx context.Context, v *state.View, r readyKey, ne
 // isOutcomeUnknown reports whether err leaves open whether the key manager applied the request, as opposed to
 // a definite rejection.
 func isOutcomeUnknown(ctx context.Context, err error) bool {
-	return err != nil && (ctx.Err() != nil || errors.Is(err, ErrUnreachable) || errors.Is(err, ErrBusy) ||
+	return err != nil && (ctx.Err() != nil || errors.Is(err, keymanagers.ErrUnreachable) || errors.Is(err, keymanagers.ErrBusy) ||
 		errors.Is(err, command.ErrUnavailable) || errors.Is(err, command.ErrOutcomeUnknown)) // from the built-in key manager
 }
 
 // requeueUpdate queues another update of k's OAuth client if err reports a concurrent change to k. In that
 // case the key manager may have received outdated settings. It always returns err unchanged.
-func (a *Applications) requeueUpdate(ctx context.Context, k *state.ApplicationKey, err error) error {
+func (a *Service) requeueUpdate(ctx context.Context, k *state.ApplicationKey, err error) error {
 	if refused := new(Refused); !errors.As(err, &refused) || refused.Code != CodeInProgress {
 		return err
 	}
@@ -174,12 +175,12 @@ func (a *Applications) requeueUpdate(ctx context.Context, k *state.ApplicationKe
 
 // RegenerateSecret replaces the secret of one of an application's OAuth clients. id is the ID of the
 // application's record of that client (state.ApplicationKey). The result contains the new secret.
-func (a *Applications) RegenerateSecret(ctx context.Context, v *state.View, who *Developer, application, id string) (*Key, error) {
+func (a *Service) RegenerateSecret(ctx context.Context, v *state.View, who *Developer, application, id string) (*Key, error) {
 	r, err := a.loadKeyToChange(v, who, application, id)
 	if err != nil {
 		return nil, err
 	}
-	rotator, ok := r.connector.(SecretRotator)
+	rotator, ok := r.connector.(keymanagers.SecretRotator)
 	if !ok {
 		return nil, a.unsupportedError(r.manager, "give a client a new secret")
 	}
@@ -191,7 +192,7 @@ const maxSecretLifetime = 10 * 365 * 24 * time.Hour
 
 // AddSecret adds a client secret to an application key, so that the secret can be rotated without downtime.
 // life is the new secret's lifetime; 0 means that it never expires.
-func (a *Applications) AddSecret(ctx context.Context, v *state.View, who *Developer, application, id string, life time.Duration) (*Key, error) {
+func (a *Service) AddSecret(ctx context.Context, v *state.View, who *Developer, application, id string, life time.Duration) (*Key, error) {
 	if life < 0 || life > maxSecretLifetime {
 		return nil, validation.Errorf("expires_in", "seconds, at most ten years; 0: it doesn't expire")
 	}
@@ -199,11 +200,11 @@ func (a *Applications) AddSecret(ctx context.Context, v *state.View, who *Develo
 	if err != nil {
 		return nil, err
 	}
-	keeper, ok := r.connector.(SecretKeeper)
+	keeper, ok := r.connector.(keymanagers.SecretKeeper)
 	if !ok {
 		return nil, a.unsupportedError(r.manager, "store several secrets for a client")
 	}
-	return a.issueSecret(ctx, v, who, r, func(ctx context.Context, c Client) (Client, error) {
+	return a.issueSecret(ctx, v, who, r, func(ctx context.Context, c keymanagers.Client) (keymanagers.Client, error) {
 		if life > 0 {
 			c.ExpiresAt = a.cfg.Now().Add(life)
 		}
@@ -211,7 +212,7 @@ func (a *Applications) AddSecret(ctx context.Context, v *state.View, who *Develo
 	})
 }
 
-func (a *Applications) issueSecret(ctx context.Context, v *state.View, who *Developer, r readyKey, generate func(context.Context, Client) (Client, error)) (*Key, error) {
+func (a *Service) issueSecret(ctx context.Context, v *state.View, who *Developer, r readyKey, generate func(context.Context, keymanagers.Client) (keymanagers.Client, error)) (*Key, error) {
 	if err := mayObtainCredentials(ctx, v, who, r.key); err != nil {
 		return nil, err
 	}
@@ -258,7 +259,7 @@ func (a *Applications) issueSecret(ctx context.Context, v *state.View, who *Deve
 
 // ListSecrets lists the client secrets of an application's OAuth client, without their values. The client's
 // key manager must support multiple secrets.
-func (a *Applications) ListSecrets(ctx context.Context, v *state.View, who *Developer, application, id string) ([]SecretInfo, error) {
+func (a *Service) ListSecrets(ctx context.Context, v *state.View, who *Developer, application, id string) ([]keymanagers.SecretInfo, error) {
 	r, err := a.secretKeeperFor(v, who, application, id)
 	if err != nil {
 		return nil, err
@@ -272,7 +273,7 @@ func (a *Applications) ListSecrets(ctx context.Context, v *state.View, who *Deve
 
 // DropSecret revokes one client secret of an application's OAuth client. id is the ID of the application key
 // that represents the client. secret is the secret's ID, not its value.
-func (a *Applications) DropSecret(ctx context.Context, v *state.View, who *Developer, application, id, secret string) error {
+func (a *Service) DropSecret(ctx context.Context, v *state.View, who *Developer, application, id, secret string) error {
 	r, err := a.secretKeeperFor(v, who, application, id)
 	if err != nil {
 		return err
@@ -292,16 +293,16 @@ func (a *Applications) DropSecret(ctx context.Context, v *state.View, who *Devel
 // multiSecretKey is an application key whose OAuth client can have several secrets at once.
 type multiSecretKey struct {
 	readyKey
-	keeper SecretKeeper
-	client Client
+	keeper keymanagers.SecretKeeper
+	client keymanagers.Client
 }
 
-func (a *Applications) secretKeeperFor(v *state.View, who *Developer, application, id string) (*multiSecretKey, error) {
+func (a *Service) secretKeeperFor(v *state.View, who *Developer, application, id string) (*multiSecretKey, error) {
 	r, err := a.loadReadyKey(v, who, application, id)
 	if err != nil {
 		return nil, err
 	}
-	keeper, ok := r.connector.(SecretKeeper)
+	keeper, ok := r.connector.(keymanagers.SecretKeeper)
 	if !ok {
 		return nil, a.unsupportedError(r.manager, "store several secrets for a client")
 	}
@@ -314,34 +315,34 @@ func (a *Applications) secretKeeperFor(v *state.View, who *Developer, applicatio
 
 // Token obtains an access token that a developer can use to test an application. id is the ID of an
 // application key, the record of one of the application's OAuth clients.
-func (a *Applications) Token(ctx context.Context, v *state.View, who *Developer, application, id string, scopes []string) (Token, error) {
+func (a *Service) Token(ctx context.Context, v *state.View, who *Developer, application, id string, scopes []string) (keymanagers.Token, error) {
 	if err := checkTokens("scopes", scopes); err != nil {
-		return Token{}, err
+		return keymanagers.Token{}, err
 	}
 	r, err := a.loadReadyKey(v, who, application, id)
 	if err != nil {
-		return Token{}, err
+		return keymanagers.Token{}, err
 	}
 	if err := mayObtainCredentials(ctx, v, who, r.key); err != nil {
-		return Token{}, err
+		return keymanagers.Token{}, err
 	}
 	if !r.manager.GetTokenGeneration() {
-		return Token{}, &Refused{CodeNotSupported, l10n.Format("an administrator has disabled test tokens for the key manager %q; use its token endpoint %s", r.manager.GetName(), r.manager.GetEndpoints().GetToken())}
+		return keymanagers.Token{}, &Refused{CodeNotSupported, l10n.Format("an administrator has disabled test tokens for the key manager %q; use its token endpoint %s", r.manager.GetName(), r.manager.GetEndpoints().GetToken())}
 	}
-	issuer, ok := r.connector.(TokenIssuer)
+	issuer, ok := r.connector.(keymanagers.TokenIssuer)
 	if !ok {
-		return Token{}, a.unsupportedError(r.manager, "issue tokens to anyone but the client itself")
+		return keymanagers.Token{}, a.unsupportedError(r.manager, "issue tokens to anyone but the client itself")
 	}
 	kept, err := a.open(v, r.key)
 	if err != nil {
-		return Token{}, err
+		return keymanagers.Token{}, err
 	}
 	if r.key.GetKeyManagerId() != 0 && kept.Secret == "" {
-		return Token{}, &Refused{CodeNotSupported, l10n.Format("the secret of this client is not known here, so no test token is available; use the token endpoint %s", r.manager.GetEndpoints().GetToken())}
+		return keymanagers.Token{}, &Refused{CodeNotSupported, l10n.Format("the secret of this client is not known here, so no test token is available; use the token endpoint %s", r.manager.GetEndpoints().GetToken())}
 	}
 	token, err := issuer.Token(ctx, clientOf(r.app.GetName(), r.key, kept), scopes)
 	if err != nil {
-		return Token{}, &KeyError{r.manager.GetName(), nil, err}
+		return keymanagers.Token{}, &KeyError{r.manager.GetName(), nil, err}
 	}
 	return token, nil
 }
@@ -349,7 +350,7 @@ func (a *Applications) Token(ctx context.Context, v *state.View, who *Developer,
 // MapKey links an OAuth client that already exists at a key manager to an application, and returns the link
 // (an application key). consumerKey is the client ID. secret must be the client's secret; only an
 // administrator may omit it. Deleting the link later does not delete the client.
-func (a *Applications) MapKey(ctx context.Context, v *state.View, who *Developer, application string, in *KeyInput, consumerKey string, secret seal.Secret) (*Key, error) {
+func (a *Service) MapKey(ctx context.Context, v *state.View, who *Developer, application string, in *KeyInput, consumerKey string, secret seal.Secret) (*Key, error) {
 	app, m, err := a.loadAppAndManager(v, who, application, in.KeyManager)
 	if err != nil {
 		return nil, err
@@ -368,7 +369,7 @@ func (a *Applications) MapKey(ctx context.Context, v *state.View, who *Developer
 		return nil, err
 	}
 	name := newID(ctx, "k", "mapped key")
-	client := Client{ID: consumerKey, Secret: secret, Application: app.GetId()}
+	client := keymanagers.Client{ID: consumerKey, Secret: secret, Application: app.GetId()}
 	if k, err := v.ApplicationKey(app.GetTenant(), app.GetId(), name); err == nil { // a retry
 		if k.GetConsumerKey() != consumerKey || k.GetKeyManagerId() != managerID(m) || k.GetKeyType() != in.KeyType {
 			return nil, command.KeyReused
@@ -404,7 +405,7 @@ func (a *Applications) MapKey(ctx context.Context, v *state.View, who *Developer
 	k.RedirectUris = found.RedirectURIs
 	k.Scopes = found.Scopes
 	kept := &keySecrets{}
-	kept.copyFrom(connector, &Client{Secret: secret, Management: found.Management})
+	kept.copyFrom(connector, &keymanagers.Client{Secret: secret, Management: found.Management})
 	if err := a.sealSecrets(v, k, kept); err != nil {
 		return nil, err
 	}
@@ -424,8 +425,8 @@ func (a *Applications) MapKey(ctx context.Context, v *state.View, who *Developer
 
 // adoptClient assigns the existing OAuth client c to the application c.Application at the key manager. The
 // client's tokens then name that application. It does nothing if the connector does not support this.
-func adoptClient(ctx context.Context, connector Connector, c Client) error {
-	if adopter, ok := connector.(Adopter); ok {
+func adoptClient(ctx context.Context, connector keymanagers.Connector, c keymanagers.Client) error {
+	if adopter, ok := connector.(keymanagers.Adopter); ok {
 		return adopter.AdoptClient(ctx, c)
 	}
 	return nil
@@ -433,14 +434,14 @@ func adoptClient(ctx context.Context, connector Connector, c Client) error {
 
 // confirmClient checks that a client exists and that its secret is correct, if necessary by requesting a
 // token. With allowUnverified, it also accepts a client whose secret the server cannot check.
-func confirmClient(ctx context.Context, connector Connector, c Client, allowUnverified bool) (Client, error) {
-	if verifier, ok := connector.(Verifier); ok {
+func confirmClient(ctx context.Context, connector keymanagers.Connector, c keymanagers.Client, allowUnverified bool) (keymanagers.Client, error) {
+	if verifier, ok := connector.(keymanagers.Verifier); ok {
 		if err := verifier.Verify(ctx, c); err != nil {
-			return Client{}, asSecretFieldError(err)
+			return keymanagers.Client{}, asSecretFieldError(err)
 		}
 		return connector.Read(ctx, c)
 	}
-	issuer, asks := connector.(TokenIssuer)
+	issuer, asks := connector.(keymanagers.TokenIssuer)
 	if c.Secret != "" && asks {
 		_, err := issuer.Token(ctx, c, nil)
 		if err == nil {
@@ -449,12 +450,12 @@ func confirmClient(ctx context.Context, connector Connector, c Client, allowUnve
 			}
 			return c, nil
 		}
-		if !errors.Is(err, ErrRefused) || !allowUnverified {
-			return Client{}, asSecretFieldError(err)
+		if !errors.Is(err, keymanagers.ErrRefused) || !allowUnverified {
+			return keymanagers.Client{}, asSecretFieldError(err)
 		}
 	}
 	if !allowUnverified {
-		return Client{}, l10n.Errorf("%w: the client's secret can't be verified; ask an administrator to map the client", ErrRefused)
+		return keymanagers.Client{}, l10n.Errorf("%w: the client's secret can't be verified; ask an administrator to map the client", keymanagers.ErrRefused)
 	}
 	found, err := connector.Read(ctx, c)
 	if missing, ok := errors.AsType[*validation.FieldError](err); ok && missing.Field == "endpoints.register" && c.Secret == "" {
@@ -466,7 +467,7 @@ func confirmClient(ctx context.Context, connector Connector, c Client, allowUnve
 // asSecretFieldError converts ErrCredentials to an error on consumer_secret, because the developer supplied
 // those credentials.
 func asSecretFieldError(err error) error {
-	if errors.Is(err, ErrCredentials) {
+	if errors.Is(err, keymanagers.ErrCredentials) {
 		return validation.Errorf("consumer_secret", "the secret and the client ID don't belong together")
 	}
 	return err
@@ -474,7 +475,7 @@ func asSecretFieldError(err error) error {
 
 // DeleteKey deletes an application key and its OAuth client, unless the client was imported. The key's tokens
 // are rejected at once. pending is set if the key manager has not deleted the client yet.
-func (a *Applications) DeleteKey(ctx context.Context, v *state.View, who *Developer, application, id string) (pending *state.PendingChange, err error) {
+func (a *Service) DeleteKey(ctx context.Context, v *state.View, who *Developer, application, id string) (pending *state.PendingChange, err error) {
 	if _, err := a.getForUpdate(v, who, application); err != nil {
 		return nil, err
 	}
@@ -508,7 +509,7 @@ func (a *Applications) DeleteKey(ctx context.Context, v *state.View, who *Develo
 
 // CleanUp removes an application key (OAuth client) whose creation did not finish. It is safe to repeat. If
 // the deletion at the key manager is still queued, CleanUp returns that queue entry.
-func (a *Applications) CleanUp(ctx context.Context, v *state.View, who *Developer, application, id string) (pending *state.PendingChange, err error) {
+func (a *Service) CleanUp(ctx context.Context, v *state.View, who *Developer, application, id string) (pending *state.PendingChange, err error) {
 	k, err := a.Key(v, who, application, id)
 	if err != nil {
 		if e, there := v.PendingChange(who.Tenant, application, id); there && errors.Is(err, command.NotFound) {
@@ -526,7 +527,7 @@ func (a *Applications) CleanUp(ctx context.Context, v *state.View, who *Develope
 
 // tryPendingNow immediately tries to send an application key's queued change to its key manager. It returns
 // the change if it is still queued, and nil otherwise.
-func (a *Applications) tryPendingNow(ctx context.Context, tenant, application, key string) (*state.PendingChange, error) {
+func (a *Service) tryPendingNow(ctx context.Context, tenant, application, key string) (*state.PendingChange, error) {
 	v, err := a.cfg.View(ctx, state.Local)
 	if err != nil {
 		return nil, err

@@ -1,4 +1,4 @@
-package keymanagers
+package applications
 
 import (
 	"context"
@@ -33,7 +33,7 @@ type comparison struct {
 
 // CollectMetrics counts the changes queued for key managers. It also reports how many OAuth clients existed
 // only in Keyraft or only at a key manager at the last comparison.
-func (a *Applications) CollectMetrics(v *state.View) (f Metrics) {
+func (a *Service) CollectMetrics(v *state.View) (f Metrics) {
 	for _, e := range v.PendingChanges("") {
 		if e.GetGivenUp() {
 			f.GivenUp++
@@ -49,7 +49,7 @@ func (a *Applications) CollectMetrics(v *state.View) (f Metrics) {
 
 // RunCompare checks once a day that Keyraft and each external key manager list the same OAuth clients for
 // applications. It logs the differences and repairs nothing. The Raft leader calls it periodically.
-func (a *Applications) RunCompare(ctx context.Context) error {
+func (a *Service) RunCompare(ctx context.Context) error {
 	now := a.cfg.Now()
 	last := a.compared.Load()
 	if last == nil {

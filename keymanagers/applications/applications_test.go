@@ -1,4 +1,4 @@
-package keymanagers_test
+package applications_test
 
 import (
 	"context"
@@ -22,6 +22,7 @@ import (
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/net/outbound"
 	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/keymanagers/applications"
 	"github.com/keyraft/keyraft/test/testutil/testnode"
 	"github.com/keyraft/keyraft/tokens"
 )
@@ -33,7 +34,7 @@ var errDead = errors.New("this node is dead")
 type testEnv struct {
 	t    testing.TB
 	node *testnode.Node
-	apps *keymanagers.Applications
+	apps *applications.Service
 	stop func()
 	dead bool
 
@@ -80,7 +81,7 @@ func (s *testEnv) start() {
 		Issuer: func(*state.View, string) (string, error) { return testnode.Issuer, nil }, TenantOf: tokens.TenantOf,
 	})
 	require.NoError(s.t, err)
-	s.apps, err = keymanagers.NewApplications(keymanagers.ApplicationsConfig{
+	s.apps, err = applications.New(applications.Config{
 		Registry: registry, View: s.node.View, Propose: s.node.Propose, Now: s.node.Now, Seal: seals, Open: opens,
 		Log: slog.New(slog.DiscardHandler),
 	})
@@ -219,13 +220,13 @@ func (s *fakeConnector) List(_ context.Context, fn func(keymanagers.Client) erro
 type simulation struct {
 	*testEnv
 	rng         *rand.Rand
-	who         *keymanagers.Developer
+	who         *applications.Developer
 	apps        []string
 	secrets     map[string]string // by consumer key
 	seenSecrets map[string]bool   // secrets returned in any response
 }
 
-func (d *simulation) recordSecret(k *keymanagers.Key, err error) error {
+func (d *simulation) recordSecret(k *applications.Key, err error) error {
 	if err != nil || k.Secret == "" {
 		return err
 	}
@@ -237,9 +238,9 @@ func (d *simulation) recordSecret(k *keymanagers.Key, err error) error {
 	return nil
 }
 
-func (d *simulation) randomKeyInput(kind string) *keymanagers.KeyInput {
+func (d *simulation) randomKeyInput(kind string) *applications.KeyInput {
 	grants := [][]string{{"client_credentials"}, {"password"}, {"client_credentials", "password"}}
-	return &keymanagers.KeyInput{KeyManager: "corp", KeyType: kind, GrantTypes: grants[d.rng.IntN(len(grants))]}
+	return &applications.KeyInput{KeyManager: "corp", KeyType: kind, GrantTypes: grants[d.rng.IntN(len(grants))]}
 }
 
 // doRandomAction performs one action. The invariants must hold whatever its outcome.
@@ -247,7 +248,7 @@ func (d *simulation) doRandomAction() string {
 	ctx, v := d.t.Context(), d.view()
 	at := d.rng.IntN(len(d.apps))
 	app := d.apps[at]
-	kind := []string{keymanagers.Production, keymanagers.Sandbox}[d.rng.IntN(2)]
+	kind := []string{applications.Production, applications.Sandbox}[d.rng.IntN(2)]
 	keys, err := d.testEnv.apps.ListKeys(v, d.who, app)
 	require.NoError(d.t, err)
 	if d.rng.IntN(10) < 4 || len(keys) == 0 {
@@ -278,7 +279,7 @@ func (d *simulation) doRandomAction() string {
 func traceLine(what string, of ...any) string { return what + " " + fmt.Sprintln(of...) }
 
 func (d *simulation) createApplication() string {
-	id, err := d.testEnv.apps.Create(d.t.Context(), d.view(), d.who, &keymanagers.ApplicationInput{Name: "Orders"})
+	id, err := d.testEnv.apps.Create(d.t.Context(), d.view(), d.who, &applications.Input{Name: "Orders"})
 	require.NoError(d.t, err)
 	return id
 }
@@ -325,7 +326,7 @@ func (d *simulation) recoverAndCompare() {
 			if c := d.clients[k.GetConsumerKey()]; k.GetState() == state.KeyCreated && !slices.Equal(c.GrantTypes, k.GetGrantTypes()) {
 				d.t.Errorf("key %s has %v, its client %v", k.GetId(), k.GetGrantTypes(), c.GrantTypes)
 			}
-			ask := &keymanagers.KeyInput{KeyManager: "corp", KeyType: k.GetKeyType(), GrantTypes: []string{"password"}}
+			ask := &applications.KeyInput{KeyManager: "corp", KeyType: k.GetKeyType(), GrantTypes: []string{"password"}}
 			if k.GetState() == state.KeyFailed && k.GetStep() == "register" {
 				err = d.recordSecret(d.testEnv.apps.GenerateKey(ctx, d.view(), d.who, app, ask))
 			} else {
@@ -366,7 +367,7 @@ func TestKeysWhateverHappens(t *testing.T) {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
 			t.Parallel()
 			s := newTestEnv(t)
-			d := &simulation{testEnv: s, rng: rand.New(rand.NewPCG(seed, 6)), who: &keymanagers.Developer{Tenant: "default", Admin: true},
+			d := &simulation{testEnv: s, rng: rand.New(rand.NewPCG(seed, 6)), who: &applications.Developer{Tenant: "default", Admin: true},
 				secrets: map[string]string{}, seenSecrets: map[string]bool{}}
 			d.apps = []string{d.createApplication(), d.createApplication()}
 			s.nextFault = func() string {
@@ -398,12 +399,12 @@ func TestKeysWhateverHappens(t *testing.T) {
 func TestReconcile(t *testing.T) {
 	t.Parallel()
 	s, ctx := newTestEnv(t), t.Context()
-	who := &keymanagers.Developer{Tenant: "default", Admin: true}
-	app, err := s.apps.Create(ctx, s.view(), who, &keymanagers.ApplicationInput{Name: "Orders"})
+	who := &applications.Developer{Tenant: "default", Admin: true}
+	app, err := s.apps.Create(ctx, s.view(), who, &applications.Input{Name: "Orders"})
 	require.NoError(t, err)
 	s.onList = func() {
 		s.onList = nil
-		_, err := s.apps.GenerateKey(ctx, s.view(), who, app, &keymanagers.KeyInput{KeyManager: "corp", KeyType: keymanagers.Production})
+		_, err := s.apps.GenerateKey(ctx, s.view(), who, app, &applications.KeyInput{KeyManager: "corp", KeyType: applications.Production})
 		assert.NoError(t, err)
 	}
 	found, _, err := s.apps.ReconcileKeys(ctx, s.view(), "default", "corp", true)
@@ -439,7 +440,7 @@ func BenchmarkList(b *testing.B) {
 		}})
 	}
 	v := s.view()
-	for name, who := range map[string]*keymanagers.Developer{
+	for name, who := range map[string]*applications.Developer{
 		"administrator": {Tenant: "default", Admin: true}, "developer": {Tenant: "default", Owner: "u1", Groups: []string{"staff"}},
 	} {
 		for _, after := range []string{"", "a050000", "a099899"} {

@@ -1,4 +1,4 @@
-package keymanagers_test
+package applications_test
 
 import (
 	"testing"
@@ -8,15 +8,15 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/keymanagers/applications"
 )
 
 // assertLimitError checks that err is a limit error that names the setting to raise.
 func assertLimitError(t *testing.T, err error, setting string) {
 	t.Helper()
-	var r *keymanagers.Refused
+	var r *applications.Refused
 	require.ErrorAs(t, err, &r, "one more")
-	assert.Equal(t, keymanagers.CodeLimit, r.Code, "one more")
+	assert.Equal(t, applications.CodeLimit, r.Code, "one more")
 	assert.Contains(t, r.Detail.String(), setting, "one more")
 }
 
@@ -31,14 +31,14 @@ func TestLimitsOfApplications(t *testing.T) {
 			Id: "default", Settings: &state.TenantSettings{MaxApplications: 3, MaxApplicationKeys: 1},
 		},
 	})
-	alice, robot, operator := &keymanagers.Developer{Tenant: "default",
-		Owner: "u1"}, &keymanagers.Developer{Tenant: "default", Owner: "client robot"}, &keymanagers.Developer{Tenant: "default", Admin: true}
-	make := func(who *keymanagers.Developer) (string, error) {
-		return s.apps.Create(t.Context(), s.view(), who, &keymanagers.ApplicationInput{Name: "Shop"})
+	alice, robot, operator := &applications.Developer{Tenant: "default",
+		Owner: "u1"}, &applications.Developer{Tenant: "default", Owner: "client robot"}, &applications.Developer{Tenant: "default", Admin: true}
+	make := func(who *applications.Developer) (string, error) {
+		return s.apps.Create(t.Context(), s.view(), who, &applications.Input{Name: "Shop"})
 	}
 	app := ""
 	for range 3 {
-		for _, who := range []*keymanagers.Developer{alice, robot, operator} {
+		for _, who := range []*applications.Developer{alice, robot, operator} {
 			id, err := make(who)
 			require.NoError(t, err)
 			if who == alice {
@@ -48,16 +48,16 @@ func TestLimitsOfApplications(t *testing.T) {
 	}
 	_, err := make(alice)
 	assertLimitError(t, err, "max_applications")
-	for _, who := range []*keymanagers.Developer{robot, operator} {
+	for _, who := range []*applications.Developer{robot, operator} {
 		if _, err := make(who); err != nil {
 			t.Errorf("%q: %v", who.Owner, err)
 		}
 	}
-	err = s.apps.Update(t.Context(), s.view(), alice, app, &keymanagers.ApplicationInput{Name: "Other"}, 0)
+	err = s.apps.Update(t.Context(), s.view(), alice, app, &applications.Input{Name: "Other"}, 0)
 	assert.NoError(t, err, "a change of one of them")
 
-	ask := func(kind string) *keymanagers.KeyInput {
-		return &keymanagers.KeyInput{KeyManager: "corp", KeyType: kind, GrantTypes: []string{"client_credentials"}}
+	ask := func(kind string) *applications.KeyInput {
+		return &applications.KeyInput{KeyManager: "corp", KeyType: kind, GrantTypes: []string{"client_credentials"}}
 	}
 	_, err = s.apps.GenerateKey(t.Context(), s.view(), alice, app, ask("PRODUCTION"))
 	require.NoError(t, err)

@@ -1,4 +1,4 @@
-package keymanagers
+package applications
 
 import (
 	"errors"
@@ -11,7 +11,7 @@ import (
 // List returns up to limit applications visible to the developer. Administrators see the tenant's
 // applications, then applications shared with the tenant. Other users see their own and their groups'
 // applications. `next` is the cursor to pass as `after` for the following page, or "" on the last page.
-func (a *Applications) List(v *state.View, who *Developer, after string, limit int) (page []*state.Application, next string, err error) {
+func (a *Service) List(v *state.View, who *Developer, after string, limit int) (page []*state.Application, next string, err error) {
 	if !who.Admin {
 		return a.listAccessible(v, who, after, limit)
 	}
@@ -52,7 +52,7 @@ func (who *Developer) CursorOf(app *state.Application) string {
 }
 
 // listAccessible returns a page of the applications that the developer owns or shares through a group.
-func (a *Applications) listAccessible(v *state.View, who *Developer, after string, limit int) (page []*state.Application, next string, err error) {
+func (a *Service) listAccessible(v *state.View, who *Developer, after string, limit int) (page []*state.Application, next string, err error) {
 	var holders []string
 	if who.Owner != "" {
 		holders = append(holders, state.HeldByOwner(who.Owner))

@@ -1,4 +1,4 @@
-package keymanagers
+package applications
 
 import (
 	"context"
@@ -9,17 +9,18 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
+	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/tenants/authz"
 	"github.com/keyraft/keyraft/tokens/destination"
 )
 
-func (a *Applications) boundSecrets() destination.Secrets {
+func (a *Service) boundSecrets() destination.Secrets {
 	return destination.Secrets{Sealer: a.cfg.Seal, Opener: a.cfg.Open}
 }
 
 // keyManagerOf returns the key manager (authorization server) where the OAuth client of application key k is
 // registered. It returns nil if that key manager was deleted or replaced.
-func (a *Applications) keyManagerOf(v *state.View, k *state.ApplicationKey) *state.KeyManager {
+func (a *Service) keyManagerOf(v *state.View, k *state.ApplicationKey) *state.KeyManager {
 	m, ok := a.cfg.Registry.Get(v, k.GetTenant(), k.GetKeyManager())
 	if !ok || managerID(m) != k.GetKeyManagerId() {
 		return nil
@@ -30,7 +31,7 @@ func (a *Applications) keyManagerOf(v *state.View, k *state.ApplicationKey) *sta
 // copyFromUpdate saves in k the credentials of c, the OAuth client that a key manager returned from an
 // update. It skips the secret if the developer imported the client from an external key manager, because the
 // developer may have no right to see it.
-func (k *keySecrets) copyFromUpdate(connector Connector, key *state.ApplicationKey, c *Client) {
+func (k *keySecrets) copyFromUpdate(connector keymanagers.Connector, key *state.ApplicationKey, c *keymanagers.Client) {
 	known := *c
 	if key.GetMapped() && key.GetKeyManagerId() != 0 {
 		known.Secret = ""
@@ -43,7 +44,7 @@ func (k *keySecrets) copyFromUpdate(connector Connector, key *state.ApplicationK
 // Keyraft out, so the write ignores the caller's deadline and permissions. storeManagement returns the
 // updated record for the caller's next write. After a concurrent update or a failure, which it logs, it
 // returns k.
-func (a *Applications) storeManagement(ctx context.Context, v *state.View, k *state.ApplicationKey, sent *keySecrets, returned map[string]string) *state.ApplicationKey {
+func (a *Service) storeManagement(ctx context.Context, v *state.View, k *state.ApplicationKey, sent *keySecrets, returned map[string]string) *state.ApplicationKey {
 	if sent.moved || len(returned) == 0 || maps.Equal(sent.Management, returned) {
 		return k
 	}
@@ -68,7 +69,7 @@ func (a *Applications) storeManagement(ctx context.Context, v *state.View, k *st
 // replaceManagement replaces the credentials that Keyraft uses to manage k's OAuth client at its key manager,
 // such as an RFC 7592 token. It stores `rotated` only if the current credentials still equal `old`. It
 // returns the updated record, or k if nothing changed.
-func (a *Applications) replaceManagement(ctx context.Context, v *state.View, k *state.ApplicationKey, old, rotated map[string]string) (*state.ApplicationKey, error) {
+func (a *Service) replaceManagement(ctx context.Context, v *state.View, k *state.ApplicationKey, old, rotated map[string]string) (*state.ApplicationKey, error) {
 	secrets, err := a.open(v, k)
 	if err != nil || secrets.moved || !maps.Equal(secrets.Management, old) {
 		return k, err
@@ -82,7 +83,7 @@ func (a *Applications) replaceManagement(ctx context.Context, v *state.View, k *
 }
 
 // reloadKey returns the latest committed version of k, the record of an application's OAuth client.
-func (a *Applications) reloadKey(ctx context.Context, k *state.ApplicationKey) (*state.ApplicationKey, error) {
+func (a *Service) reloadKey(ctx context.Context, k *state.ApplicationKey) (*state.ApplicationKey, error) {
 	v, err := a.cfg.View(ctx, state.Linearizable)
 	if err != nil {
 		return nil, err
@@ -93,7 +94,7 @@ func (a *Applications) reloadKey(ctx context.Context, k *state.ApplicationKey) (
 // fillUnsent completes `in`, an update of the application key k, with the current values of omitted fields:
 // grant types, redirect URIs and scopes. For an OAuth client that was created elsewhere and linked to k, it
 // also fills in Settings. Reading those may update k's record, so use the returned record in place of k.
-func (a *Applications) fillUnsent(ctx context.Context, v *state.View, connector Connector, k *state.ApplicationKey, in *KeyInput) (*state.ApplicationKey, error) {
+func (a *Service) fillUnsent(ctx context.Context, v *state.View, connector keymanagers.Connector, k *state.ApplicationKey, in *KeyInput) (*state.ApplicationKey, error) {
 	if k.GetMapped() {
 		in.existing = k.GetRedirectUris()
 	}
@@ -127,11 +128,11 @@ func (a *Applications) fillUnsent(ctx context.Context, v *state.View, connector 
 // secretFromUpdate returns the client secret from made, a key manager's response to a client update. It
 // returns "" unless the secret is known to be new. Key managers also return existing secrets,
 // which a developer who only imported the client must not see.
-func secretFromUpdate(connector Connector, k *state.ApplicationKey, before *keySecrets, made *Client) seal.Secret {
+func secretFromUpdate(connector keymanagers.Connector, k *state.ApplicationKey, before *keySecrets, made *keymanagers.Client) seal.Secret {
 	if k.GetKeyManagerId() == 0 { // the built-in key manager returns only new secrets
 		return made.Secret
 	}
-	_, keeps := connector.(TokenIssuer) // see copyFrom
+	_, keeps := connector.(keymanagers.TokenIssuer) // see copyFrom
 	if !keeps || k.GetMapped() || before.moved || before.Secret == made.Secret.Reveal() {
 		return ""
 	}

@@ -1,4 +1,4 @@
-package keymanagers
+package applications
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/l10n"
+	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/tenants/authz"
 )
 
@@ -21,7 +22,7 @@ type ScopeStatus struct {
 // SyncScopes reports which of a tenant's scopes exist at a key manager. If put is true, it also writes each
 // scope there, with its roles where supported. Other scopes at the server are not changed. An unreachable
 // server aborts the call; other failures are reported per scope.
-func (a *Applications) SyncScopes(ctx context.Context, v *state.View, tenant, manager string, put bool) ([]ScopeStatus, error) {
+func (a *Service) SyncScopes(ctx context.Context, v *state.View, tenant, manager string, put bool) ([]ScopeStatus, error) {
 	m, ok := a.cfg.Registry.Get(v, tenant, manager)
 	if !ok {
 		return nil, command.NotFound
@@ -30,7 +31,7 @@ func (a *Applications) SyncScopes(ctx context.Context, v *state.View, tenant, ma
 	if err != nil {
 		return nil, err
 	}
-	registrar, ok := connector.(ScopeRegistrar)
+	registrar, ok := connector.(keymanagers.ScopeRegistrar)
 	if !ok {
 		return nil, a.unsupportedError(m, "register scopes; create them there by hand")
 	}
@@ -48,7 +49,7 @@ func (a *Applications) SyncScopes(ctx context.Context, v *state.View, tenant, ma
 		one := ScopeStatus{Name: s.GetName(), There: slices.Contains(there, s.GetName())}
 		if put {
 			err := registrar.PutScope(ctx, s.GetName(), s.GetDescription(), s.GetRoles())
-			if ctx.Err() != nil || errors.Is(err, ErrUnreachable) || errors.Is(err, ErrBusy) {
+			if ctx.Err() != nil || errors.Is(err, keymanagers.ErrUnreachable) || errors.Is(err, keymanagers.ErrBusy) {
 				return nil, &KeyError{m.GetName(), nil, err}
 			}
 			if err != nil {

@@ -1,4 +1,4 @@
-package keymanagers
+package applications
 
 import (
 	"cmp"
@@ -14,13 +14,14 @@ import (
 	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/validation"
+	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/sdk/match"
 )
 
 // check validates a request to create or update an application's OAuth client before key manager m is called,
 // so bad input leaves no partial client there. It returns the effective settings and all errors, joined.
-func (a *Applications) check(v *state.View, who *Developer, app *state.Application, m *state.KeyManager, in *KeyInput) (Settings, error) {
-	wrong := []error{cmp.Or(checkNameList("grant_types", in.GrantTypes, maxApplicationName), checkTokens("grant_types", in.GrantTypes))}
+func (a *Service) check(v *state.View, who *Developer, app *state.Application, m *state.KeyManager, in *KeyInput) (keymanagers.Settings, error) {
+	wrong := []error{cmp.Or(keymanagers.CheckNameList("grant_types", in.GrantTypes, maxApplicationName), checkTokens("grant_types", in.GrantTypes))}
 	if in.KeyType != Production && in.KeyType != Sandbox {
 		wrong = append(wrong, validation.Errorf("key_type", "%s or %s", Production, Sandbox))
 	}
@@ -34,19 +35,19 @@ func (a *Applications) check(v *state.View, who *Developer, app *state.Applicati
 	if redirects && len(in.RedirectURIs) == 0 {
 		wrong = append(wrong, validation.Errorf("redirect_uris", "browser-based grants need at least one redirect URI"))
 	}
-	if len(in.RedirectURIs) > maxList {
-		wrong = append(wrong, validation.Errorf("redirect_uris", "at most %d", maxList))
+	if len(in.RedirectURIs) > keymanagers.MaxList {
+		wrong = append(wrong, validation.Errorf("redirect_uris", "at most %d", keymanagers.MaxList))
 	}
-	for i, text := range in.RedirectURIs[:min(len(in.RedirectURIs), maxList)] {
+	for i, text := range in.RedirectURIs[:min(len(in.RedirectURIs), keymanagers.MaxList)] {
 		if slices.Contains(in.existing, text) {
 			continue // some servers allow wildcards, and an administrator mapped the client with them
 		}
-		if u, err := url.Parse(text); err != nil || u.Scheme == "" || u.Fragment != "" || u.User != nil || len(text) > maxSetting || strings.ContainsAny(text, noURI) {
+		if u, err := url.Parse(text); err != nil || u.Scheme == "" || u.Fragment != "" || u.User != nil || len(text) > keymanagers.MaxSetting || strings.ContainsAny(text, noURI) {
 			wrong = append(wrong, validation.Errorf(fmt.Sprintf("redirect_uris[%d]", i), "write the whole address, such as https://app.example/callback, without fragment (#), user (@) and wildcard"))
 		}
 	}
 	if format := app.GetAccessTokenFormat(); format != "" && m.GetName() == match.Resident && in.Settings.Get(fieldFormat) == "" {
-		settings := Settings{fieldFormat: {format}}
+		settings := keymanagers.Settings{fieldFormat: {format}}
 		maps.Copy(settings, in.Settings)
 		in.Settings = settings
 	}
@@ -93,7 +94,7 @@ type Preview struct {
 
 // PreviewKey validates a request to create or update an application's OAuth client, and changes nothing. It
 // does not call an external key manager, so the real request may still be rejected there.
-func (a *Applications) PreviewKey(ctx context.Context, v *state.View, who *Developer, application string, in *KeyInput) (*Preview, error) {
+func (a *Service) PreviewKey(ctx context.Context, v *state.View, who *Developer, application string, in *KeyInput) (*Preview, error) {
 	app, m, err := a.loadAppAndManager(v, who, application, in.KeyManager)
 	if err != nil {
 		return nil, err
@@ -104,12 +105,12 @@ func (a *Applications) PreviewKey(ctx context.Context, v *state.View, who *Devel
 	}
 	p := &Preview{Problems: []*validation.FieldError{}, Warnings: []*validation.FieldError{}}
 	settings, wrong := a.check(v, who, app, m, in)
-	if knows, ok := connector.(Previewer); ok { // the connector's messages are more specific, so they come first
+	if knows, ok := connector.(keymanagers.Previewer); ok { // the connector's messages are more specific, so they come first
 		keys, err := v.ApplicationKeys(app.GetTenant(), app.GetId())
 		if err != nil {
 			return nil, err
 		}
-		want := Client{Title: app.GetName(), Application: app.GetId(), GrantTypes: in.GrantTypes, RedirectURIs: in.RedirectURIs, Scopes: in.Scopes, Settings: settings}
+		want := keymanagers.Client{Title: app.GetName(), Application: app.GetId(), GrantTypes: in.GrantTypes, RedirectURIs: in.RedirectURIs, Scopes: in.Scopes, Settings: settings}
 		if i := keyOf(keys, m, in.KeyType); i >= 0 {
 			want.ID = keys[i].GetConsumerKey()
 		}
@@ -123,7 +124,7 @@ func (a *Applications) PreviewKey(ctx context.Context, v *state.View, who *Devel
 	for _, risk := range oauth.GrantRisks(in.GrantTypes) {
 		p.Warnings = append(p.Warnings, &validation.FieldError{Field: "grant_types", Detail: l10n.New(risk)})
 	}
-	for i, uri := range in.RedirectURIs[:min(len(in.RedirectURIs), maxList)] {
+	for i, uri := range in.RedirectURIs[:min(len(in.RedirectURIs), keymanagers.MaxList)] {
 		if risk := oauth.RedirectRisk(uri); risk != "" {
 			p.Warnings = append(p.Warnings, &validation.FieldError{Field: fmt.Sprintf("redirect_uris[%d]", i), Detail: l10n.New(risk)})
 		}

@@ -1,4 +1,4 @@
-package keymanagers_test
+package applications_test
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/keymanagers/applications"
 )
 
 // rotatingConnector replaces the registration access token on every read and update (RFC 7592 §2).
@@ -56,10 +57,10 @@ func TestRotatedRegistrationTokenIsStored(t *testing.T) {
 			s, ctx := newTestEnv(t), t.Context()
 			server := &rotatingConnector{updateErr: tt.updateErr}
 			s.connector = server
-			admin := &keymanagers.Developer{Tenant: "default", Admin: true}
-			app, err := s.apps.Create(ctx, s.view(), admin, &keymanagers.ApplicationInput{Name: "Orders"})
+			admin := &applications.Developer{Tenant: "default", Admin: true}
+			app, err := s.apps.Create(ctx, s.view(), admin, &applications.Input{Name: "Orders"})
 			require.NoError(t, err)
-			in := &keymanagers.KeyInput{KeyManager: "corp", KeyType: keymanagers.Production, Settings: tt.settings}
+			in := &applications.KeyInput{KeyManager: "corp", KeyType: applications.Production, Settings: tt.settings}
 			key, err := s.apps.MapKey(ctx, s.view(), admin, app, in, "orders", "")
 			require.NoError(t, err)
 			server.onUpdate = func() {

@@ -1,4 +1,4 @@
-package keymanagers_test
+package applications_test
 
 import (
 	"testing"
@@ -10,6 +10,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/keymanagers/applications"
 )
 
 // TestUpdatesTellNoSecret tests a client that an administrator mapped without its secret. Updating the key
@@ -18,33 +19,33 @@ func TestUpdatesTellNoSecret(t *testing.T) {
 	t.Parallel()
 	s, ctx := newTestEnv(t), t.Context()
 	s.issuesTokens = true
-	admin, dev := &keymanagers.Developer{Tenant: "default", Admin: true}, &keymanagers.Developer{Tenant: "default", Owner: "client dev"}
-	app, err := s.apps.Create(ctx, s.view(), dev, &keymanagers.ApplicationInput{Name: "Orders"})
+	admin, dev := &applications.Developer{Tenant: "default", Admin: true}, &applications.Developer{Tenant: "default", Owner: "client dev"}
+	app, err := s.apps.Create(ctx, s.view(), dev, &applications.Input{Name: "Orders"})
 	require.NoError(t, err)
 	s.clients["payroll"] = keymanagers.Client{
 		ID: "payroll", Name: "Payroll", Secret: "of-payroll", GrantTypes: []string{"client_credentials"},
 		RedirectURIs: []string{"https://payroll.example"},
 	}
 	mapped, err := s.apps.MapKey(ctx, s.view(), admin, app,
-		&keymanagers.KeyInput{KeyManager: "corp", KeyType: keymanagers.Production}, "payroll", "")
+		&applications.KeyInput{KeyManager: "corp", KeyType: applications.Production}, "payroll", "")
 	require.NoError(t, err, "mapped")
 	require.Empty(t, mapped.Secret, "mapped")
-	for _, who := range []*keymanagers.Developer{dev, admin} {
+	for _, who := range []*applications.Developer{dev, admin} {
 		// Whether a developer may change it at all is decided elsewhere.
 		if k, err := s.apps.UpdateKey(ctx, s.view(), who, app, mapped.GetId(),
-			&keymanagers.KeyInput{GrantTypes: []string{"client_credentials"}}); err == nil && (k.Secret != "" || len(k.GetRedirectUris()) != 1) {
+			&applications.KeyInput{GrantTypes: []string{"client_credentials"}}); err == nil && (k.Secret != "" || len(k.GetRedirectUris()) != 1) {
 			t.Errorf("the change tells %q, and leaves %q", k.Secret.Reveal(), k.GetRedirectUris())
 		}
 		_, err := s.apps.Token(ctx, s.view(), who, app, mapped.GetId(), nil)
 		assert.Error(t, err, "a token was got with a secret that nobody has shown")
 	}
 
-	made, err := s.apps.GenerateKey(ctx, s.view(), dev, app, &keymanagers.KeyInput{KeyManager: "corp", KeyType: keymanagers.Sandbox})
+	made, err := s.apps.GenerateKey(ctx, s.view(), dev, app, &applications.KeyInput{KeyManager: "corp", KeyType: applications.Sandbox})
 	require.NoError(t, err, "made")
 	require.NotEmpty(t, made.Secret, "made")
 	change := func() seal.Secret {
 		t.Helper()
-		k, err := s.apps.UpdateKey(ctx, s.view(), dev, app, made.GetId(), &keymanagers.KeyInput{GrantTypes: []string{"password"}})
+		k, err := s.apps.UpdateKey(ctx, s.view(), dev, app, made.GetId(), &applications.KeyInput{GrantTypes: []string{"password"}})
 		require.NoError(t, err)
 		return k.Secret
 	}
@@ -65,10 +66,10 @@ func TestClientSecretsStayWithTheirServer(t *testing.T) {
 	t.Parallel()
 	s, ctx := newTestEnv(t), t.Context()
 	s.issuesTokens = true
-	who := &keymanagers.Developer{Tenant: "default", Admin: true}
-	app, err := s.apps.Create(ctx, s.view(), who, &keymanagers.ApplicationInput{Name: "Orders"})
+	who := &applications.Developer{Tenant: "default", Admin: true}
+	app, err := s.apps.Create(ctx, s.view(), who, &applications.Input{Name: "Orders"})
 	require.NoError(t, err)
-	made, err := s.apps.GenerateKey(ctx, s.view(), who, app, &keymanagers.KeyInput{KeyManager: "corp", KeyType: keymanagers.Production})
+	made, err := s.apps.GenerateKey(ctx, s.view(), who, app, &applications.KeyInput{KeyManager: "corp", KeyType: applications.Production})
 	require.NoError(t, err)
 	_, err = s.apps.Token(ctx, s.view(), who, app, made.GetId(), nil)
 	require.NoError(t, err, "a token")

@@ -1,4 +1,6 @@
-package keymanagers
+// Package applications manages developers' applications and their credentials: keys, which are OAuth clients
+// at key managers, and API keys. It also decides which APIs a developer finds in the catalogue.
+package applications
 
 import (
 	"cmp"
@@ -22,13 +24,14 @@ import (
 	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/limit/fairshare"
 	"github.com/keyraft/keyraft/internal/validation"
+	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/tenants/audit"
 	"github.com/keyraft/keyraft/tenants/authz"
 )
 
-// ApplicationsConfig configures the management of developer applications. All fields are required.
-type ApplicationsConfig struct {
-	Registry *Registry
+// Config configures the management of developer applications. All fields are required.
+type Config struct {
+	Registry *keymanagers.Registry
 	View     state.ViewFunc
 	Propose  command.Propose
 	Now      func() time.Time
@@ -38,24 +41,24 @@ type ApplicationsConfig struct {
 	Log  *slog.Logger
 }
 
-// Applications manages developers' applications and their keys, which are OAuth clients at key managers
+// Service manages developers' applications and their keys, which are OAuth clients at key managers
 // (authorization servers). Its Run method does the background work. It is safe for concurrent use.
 //
 // Errors: *validation.FieldError for invalid input, *Refused for a disallowed operation, *KeyError for a key manager
 // failure, and command.Reject or another error from a failed Raft write.
-type Applications struct {
-	cfg      ApplicationsConfig
+type Service struct {
+	cfg      Config
 	jobs     chan func(context.Context)
 	queue    *fairshare.Queue
 	compared atomic.Pointer[comparison]
 }
 
-// NewApplications returns an Applications, or an error if cfg lacks a required field.
-func NewApplications(cfg ApplicationsConfig) (*Applications, error) {
+// New returns a Service, or an error if cfg lacks a required field.
+func New(cfg Config) (*Service, error) {
 	if cfg.Registry == nil || cfg.View == nil || cfg.Propose == nil || cfg.Now == nil || cfg.Seal == nil || cfg.Open == nil || cfg.Log == nil {
-		return nil, errors.New("keymanagers: all fields of ApplicationsConfig are required")
+		return nil, errors.New("applications: all fields of Config are required")
 	}
-	return &Applications{cfg: cfg, jobs: make(chan func(context.Context)), queue: fairshare.New(maxConcurrentChanges, waitingCalls)}, nil
+	return &Service{cfg: cfg, jobs: make(chan func(context.Context)), queue: fairshare.New(maxConcurrentChanges, waitingCalls)}, nil
 }
 
 const (
@@ -67,7 +70,7 @@ const (
 
 // Run executes the background jobs that API requests queue, until ctx ends. It then waits for the running
 // jobs to finish.
-func (a *Applications) Run(ctx context.Context) {
+func (a *Service) Run(ctx context.Context) {
 	var under sync.WaitGroup
 	defer under.Wait()
 	for {
@@ -82,7 +85,7 @@ func (a *Applications) Run(ctx context.Context) {
 
 // runInBackground runs work in the background, within the tenant's concurrency quota. `limit` is the timeout
 // of the work, and `wait` is how long the call blocks. ended is false if the work is still running.
-func (a *Applications) runInBackground(ctx context.Context, tenant string, wait, limit time.Duration, work func(context.Context)) (ended bool, err error) {
+func (a *Service) runInBackground(ctx context.Context, tenant string, wait, limit time.Duration, work func(context.Context)) (ended bool, err error) {
 	patient, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	leave, err := a.queue.AcquireSlot(patient, tenant, 1)
@@ -90,7 +93,7 @@ func (a *Applications) runInBackground(ctx context.Context, tenant string, wait,
 		return false, ctx.Err()
 	}
 	if err != nil {
-		return false, ErrBusy
+		return false, keymanagers.ErrBusy
 	}
 	done := make(chan struct{})
 	do := func(life context.Context) {
@@ -111,7 +114,7 @@ func (a *Applications) runInBackground(ctx context.Context, tenant string, wait,
 		if ctx.Err() != nil {
 			return false, ctx.Err()
 		}
-		return false, ErrBusy
+		return false, keymanagers.ErrBusy
 	}
 	select {
 	case <-done:
@@ -159,8 +162,8 @@ func (r *Refused) Error() string { return r.Detail.String() }
 // Message returns the error text in translatable form.
 func (r *Refused) Message() l10n.Text { return r.Detail }
 
-// ApplicationInput holds the application fields that a developer can set.
-type ApplicationInput struct {
+// Input holds the application fields that a developer can set.
+type Input struct {
 	Name, Description string
 	Attributes        map[string]string
 	Groups            []string // groups whose members share it
@@ -179,7 +182,7 @@ const (
 	fieldFormat = "access_token_format" // used by applications and by keys at the built-in key manager
 )
 
-func (in *ApplicationInput) check() error {
+func (in *Input) check() error {
 	switch {
 	case strings.TrimSpace(in.Name) == "" || len([]rune(in.Name)) > maxApplicationName || !isDisplaySafe(in.Name):
 		return validation.Errorf("name", "1 to %d characters without control characters are needed", maxApplicationName)
@@ -195,7 +198,7 @@ func (in *ApplicationInput) check() error {
 			return validation.Errorf("attributes", "names have 1 to %d bytes, values at most %d", maxApplicationName, maxAttribute)
 		}
 	}
-	return checkNameList("groups", in.Groups, maxApplicationName)
+	return keymanagers.CheckNameList("groups", in.Groups, maxApplicationName)
 }
 
 // isDisplaySafe reports whether s is free of control and bidirectional characters, which could mislead
@@ -222,7 +225,7 @@ func shortBase32(raw [32]byte, size int) string {
 
 // Get returns an application visible to the developer. Administrators also see applications that other
 // tenants share with theirs.
-func (a *Applications) Get(v *state.View, who *Developer, id string) (*state.Application, error) {
+func (a *Service) Get(v *state.View, who *Developer, id string) (*state.Application, error) {
 	app, err := v.Application(who.Tenant, id)
 	if err == nil && who.canAccess(app) {
 		return app, nil
@@ -239,7 +242,7 @@ func (a *Applications) Get(v *state.View, who *Developer, id string) (*state.App
 // maxSharedWith limits how many applications shared by other tenants are scanned in a lookup by ID.
 const maxSharedWith = 10_000
 
-func (a *Applications) findShared(v *state.View, tenant, id string) (*state.Application, error) {
+func (a *Service) findShared(v *state.View, tenant, id string) (*state.Application, error) {
 	all, err := v.SharedWith(tenant, "", maxSharedWith)
 	if err != nil {
 		return nil, err
@@ -258,7 +261,7 @@ func (a *Applications) findShared(v *state.View, tenant, id string) (*state.Appl
 
 // getForUpdate returns the application with this id if the developer may change it. It returns an error for
 // an application that another tenant owns and only shares with the developer's tenant.
-func (a *Applications) getForUpdate(v *state.View, who *Developer, id string) (*state.Application, error) {
+func (a *Service) getForUpdate(v *state.View, who *Developer, id string) (*state.Application, error) {
 	app, err := a.Get(v, who, id)
 	if err == nil && app.GetTenant() != who.Tenant {
 		return nil, &Refused{CodeForbidden, l10n.Format("the application belongs to the tenant %s, and only that tenant can change it; you may end its share here", app.GetTenant())}
@@ -267,14 +270,14 @@ func (a *Applications) getForUpdate(v *state.View, who *Developer, id string) (*
 }
 
 // Create creates an application for the developer and returns its ID.
-func (a *Applications) Create(ctx context.Context, v *state.View, who *Developer, in *ApplicationInput) (string, error) {
+func (a *Service) Create(ctx context.Context, v *state.View, who *Developer, in *Input) (string, error) {
 	app := &state.Application{Tenant: who.Tenant, Id: newID(ctx, "a", "application"), Owner: who.Owner}
 	if err := a.applyInput(v, who, nil, app, in); err != nil {
 		return "", err
 	}
 	limit := uint32(0) // no limit for programs, which may need one per user
 	if _, err := v.User(who.Tenant, app.GetOwner()); err == nil {
-		limit = MaxApplications(v, who.Tenant)
+		limit = MaxPerOwner(v, who.Tenant)
 	}
 	err := a.put(ctx, &command.PutApplication{Application: app, Limit: limit})
 	if errors.Is(err, command.NotReady) {
@@ -293,8 +296,8 @@ const (
 	MaxKeysLimit = 200
 )
 
-// MaxApplications returns how many applications a user of the tenant may own.
-func MaxApplications(v *state.View, tenant string) uint32 {
+// MaxPerOwner returns how many applications a user of the tenant may own.
+func MaxPerOwner(v *state.View, tenant string) uint32 {
 	t, _ := v.Tenant(tenant)
 	return cmp.Or(t.GetSettings().GetMaxApplications(), defaultMaxApplications)
 }
@@ -316,7 +319,7 @@ func checkKeyLimit(v *state.View, tenant string, keys []*state.ApplicationKey) e
 
 // Update replaces an application's editable fields. It fails unless the stored record has the version expect.
 // If expect is 0, it uses the version read from v.
-func (a *Applications) Update(ctx context.Context, v *state.View, who *Developer, id string, in *ApplicationInput, expect uint64) error {
+func (a *Service) Update(ctx context.Context, v *state.View, who *Developer, id string, in *Input, expect uint64) error {
 	old, err := a.getForUpdate(v, who, id)
 	if err != nil {
 		return err
@@ -331,7 +334,7 @@ func (a *Applications) Update(ctx context.Context, v *state.View, who *Developer
 	return a.put(ctx, &command.PutApplication{Application: app, Expect: expect})
 }
 
-func (a *Applications) put(ctx context.Context, c *command.PutApplication) error {
+func (a *Service) put(ctx context.Context, c *command.PutApplication) error {
 	result, err := a.cfg.Propose(ctx, c)
 	if err == nil {
 		err = result.Err()
@@ -349,7 +352,7 @@ func (a *Applications) put(ctx context.Context, c *command.PutApplication) error
 
 // applyInput validates a developer's request to create or update an application, and copies its fields into
 // app. old is the application before the change. Only an administrator may change the owner.
-func (a *Applications) applyInput(v *state.View, who *Developer, old, app *state.Application, in *ApplicationInput) error {
+func (a *Service) applyInput(v *state.View, who *Developer, old, app *state.Application, in *Input) error {
 	if err := in.check(); err != nil {
 		return err
 	}
@@ -393,7 +396,7 @@ func (a *Applications) applyInput(v *state.View, who *Developer, old, app *state
 // when the receiving tenant accepts it. If the caller is a cluster operator, it takes effect at once, unless
 // that tenant ended an earlier share of app.
 func setShares(v *state.View, who *Developer, old, app *state.Application, tenants []string) error {
-	if err := checkNameList("tenants", tenants, maxApplicationName); err != nil {
+	if err := keymanagers.CheckNameList("tenants", tenants, maxApplicationName); err != nil {
 		return err
 	}
 	app.Shares = nil
@@ -418,7 +421,7 @@ func setShares(v *state.View, who *Developer, old, app *state.Application, tenan
 	}
 	for _, s := range old.GetShares() { // keep ended shares visible to the owner
 		_, there := v.Tenant(s.GetTenant())
-		if s.GetState() == state.ShareEnded && there && !slices.Contains(tenants, s.GetTenant()) && len(app.Shares) < maxList {
+		if s.GetState() == state.ShareEnded && there && !slices.Contains(tenants, s.GetTenant()) && len(app.Shares) < keymanagers.MaxList {
 			app.Shares = append(app.Shares, s)
 		}
 	}
@@ -428,11 +431,11 @@ func setShares(v *state.View, who *Developer, old, app *state.Application, tenan
 
 // AcceptShare accepts an application that another tenant offers to the administrator's tenant. expect is the
 // version that the offer must still have, or 0 for any version.
-func (a *Applications) AcceptShare(ctx context.Context, v *state.View, who *Developer, id string, expect uint64) error {
+func (a *Service) AcceptShare(ctx context.Context, v *state.View, who *Developer, id string, expect uint64) error {
 	return a.decideShare(ctx, v, who, id, state.ShareActive, expect)
 }
 
-func (a *Applications) decideShare(ctx context.Context, v *state.View, who *Developer, id, say string, expect uint64) error {
+func (a *Service) decideShare(ctx context.Context, v *state.View, who *Developer, id, say string, expect uint64) error {
 	if v.Counters().Level < vettingLevel {
 		expect = 0 // older nodes do not know the field
 	}
@@ -459,7 +462,7 @@ func (a *Applications) decideShare(ctx context.Context, v *state.View, who *Deve
 // Delete removes an application and its OAuth clients. Keyraft's own clients and tokens are revoked at once;
 // external deletions are queued. For another tenant's application, it only ends the sharing. expect is the
 // record's required version.
-func (a *Applications) Delete(ctx context.Context, v *state.View, who *Developer, id string, expect uint64) error {
+func (a *Service) Delete(ctx context.Context, v *state.View, who *Developer, id string, expect uint64) error {
 	app, err := a.Get(v, who, id)
 	switch {
 	case err != nil && !a.isRetriedDelete(ctx, v, who, id):
@@ -480,7 +483,7 @@ func (a *Applications) Delete(ctx context.Context, v *state.View, who *Developer
 
 // isRetriedDelete reports whether a request may be the retry of a successful deletion. That is so if it has
 // an Idempotency-Key and the application does not exist.
-func (a *Applications) isRetriedDelete(ctx context.Context, v *state.View, who *Developer, id string) bool {
+func (a *Service) isRetriedDelete(ctx context.Context, v *state.View, who *Developer, id string) bool {
 	_, err := v.Application(who.Tenant, id)
 	return command.HasKey(ctx) && errors.Is(err, state.ErrNotFound)
 }

@@ -1,4 +1,4 @@
-package keymanagers
+package applications
 
 import (
 	"cmp"
@@ -11,6 +11,7 @@ import (
 	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/validation"
+	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/tenants/audit"
 	"github.com/keyraft/keyraft/tenants/authz"
 )
@@ -63,8 +64,8 @@ func mayObtainCredentials(ctx context.Context, v *state.View, who *Developer, k 
 
 // mayAdopt returns an error if the developer may not attach the existing OAuth client c to app. If c has a
 // scope that is not allowed for the developer or for app's owner, only an administrator may attach it.
-func mayAdopt(ctx context.Context, v *state.View, who *Developer, app *state.Application, connector Connector, c *Client) error {
-	if _, adopts := connector.(Adopter); !adopts {
+func mayAdopt(ctx context.Context, v *state.View, who *Developer, app *state.Application, connector keymanagers.Connector, c *keymanagers.Client) error {
+	if _, adopts := connector.(keymanagers.Adopter); !adopts {
 		return nil
 	}
 	if err := authz.CheckEffectsIn(ctx, who.Tenant, authz.Register); err != nil {
@@ -134,7 +135,7 @@ func checkScopes(v *state.View, who *Developer, app *state.Application, in *KeyI
 
 // scopesOf returns all scopes of an application's OAuth client: those in `own`, plus the values of each
 // setting that the vendor declares as a list of scopes.
-func scopesOf(vendor *Vendor, own []string, settings Settings) []string {
+func scopesOf(vendor *keymanagers.Vendor, own []string, settings keymanagers.Settings) []string {
 	all := slices.Clone(own)
 	for _, f := range vendor.Application {
 		if f.Scopes {
@@ -147,11 +148,11 @@ func scopesOf(vendor *Vendor, own []string, settings Settings) []string {
 // checkPrivileges returns a *validation.FieldError if the developer requests scopes or client settings that are reserved
 // for administrators of key manager m, and is not one of them. The key manager cannot check this itself,
 // because every request reaches it with Keyraft's credentials.
-func checkPrivileges(who *Developer, m *state.KeyManager, vendor *Vendor, scopes []string, settings Settings) error {
+func checkPrivileges(who *Developer, m *state.KeyManager, vendor *keymanagers.Vendor, scopes []string, settings keymanagers.Settings) error {
 	if isAdminOf(who, m) {
 		return nil
 	}
-	connection := Settings{}
+	connection := keymanagers.Settings{}
 	for _, s := range m.GetConnection() {
 		connection[s.GetName()] = s.GetValues()
 	}

@@ -1,4 +1,4 @@
-package keymanagers
+package applications
 
 import (
 	"context"
@@ -16,6 +16,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/limit/fairshare"
+	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/tenants/authz"
 )
 
@@ -33,7 +34,7 @@ const (
 
 // RunPendingChanges runs on the leader and sends the queued client changes that are due to their key
 // managers. Each key manager has its own sequence, so an unresponsive server does not block the others.
-func (a *Applications) RunPendingChanges(ctx context.Context) error {
+func (a *Service) RunPendingChanges(ctx context.Context) error {
 	v, err := a.cfg.View(ctx, state.Linearizable)
 	if err != nil {
 		return err
@@ -69,7 +70,7 @@ func (a *Applications) RunPendingChanges(ctx context.Context) error {
 }
 
 // managerOf returns the key manager to which the queued client change e must be sent, as "tenant/name".
-func (a *Applications) managerOf(v *state.View, e *state.PendingChange) string {
+func (a *Service) managerOf(v *state.View, e *state.PendingChange) string {
 	k := e.GetKey()
 	if k == nil {
 		k, _ = v.ApplicationKey(e.GetTenant(), e.GetApplication(), e.GetKeyId())
@@ -78,14 +79,14 @@ func (a *Applications) managerOf(v *state.View, e *state.PendingChange) string {
 }
 
 // ManagerName returns the name of the key manager that a pending change targets.
-func (a *Applications) ManagerName(v *state.View, e *state.PendingChange) string {
+func (a *Service) ManagerName(v *state.View, e *state.PendingChange) string {
 	_, name, _ := strings.Cut(a.managerOf(v, e), "/")
 	return name
 }
 
 // tryPending tries to send one queued client change to its key manager and stores the outcome. It returns
 // false if the key manager is unreachable or busy, so that its other changes can wait.
-func (a *Applications) tryPending(ctx context.Context, v *state.View, e *state.PendingChange) (answered bool) {
+func (a *Service) tryPending(ctx context.Context, v *state.View, e *state.PendingChange) (answered bool) {
 	err := a.do(ctx, v, e)
 	if err == nil {
 		_, _ = a.proposeWithNewKey(ctx, &command.DeletePendingChange{Tenant: e.GetTenant(), Application: e.GetApplication(), KeyId: e.GetKeyId(), Expect: e.GetGeneration()}) // on failure the change is harmlessly repeated
@@ -100,7 +101,7 @@ func (a *Applications) tryPending(ctx context.Context, v *state.View, e *state.P
 	next.NextAt = a.cfg.Now().Add(pauseAfter(next.GetAttempts())).UnixMilli()
 	next.GivenUp = a.cfg.Now().UnixMilli()-e.GetCreatedAt() > giveUpAfter.Milliseconds()
 	_, _ = a.proposeWithNewKey(ctx, &command.PutPendingChange{Errand: next, Expect: e.GetGeneration()}) // on failure it is just retried sooner
-	return !errors.Is(err, ErrUnreachable) && !errors.Is(err, ErrBusy)
+	return !errors.Is(err, keymanagers.ErrUnreachable) && !errors.Is(err, keymanagers.ErrBusy)
 }
 
 // pauseAfter returns the exponential backoff, with jitter, after the given number of attempts.
@@ -109,7 +110,7 @@ func pauseAfter(attempts uint32) time.Duration {
 	return wait/2 + rand.N(wait)
 }
 
-func (a *Applications) do(ctx context.Context, v *state.View, e *state.PendingChange) error {
+func (a *Service) do(ctx context.Context, v *state.View, e *state.PendingChange) error {
 	if e.GetAction() == state.PendingChangeUpdate {
 		return a.sendUpdate(ctx, v, e)
 	}
@@ -131,7 +132,7 @@ func (a *Applications) do(ctx context.Context, v *state.View, e *state.PendingCh
 			return err
 		}
 	}
-	if err := connector.Delete(ctx, c); err != nil && !errors.Is(err, ErrNoClient) {
+	if err := connector.Delete(ctx, c); err != nil && !errors.Is(err, keymanagers.ErrNoClient) {
 		return err
 	}
 	return nil
@@ -139,7 +140,7 @@ func (a *Applications) do(ctx context.Context, v *state.View, e *state.PendingCh
 
 // sendUpdate runs the queued update e. It sends the current settings of an application's OAuth client to the
 // key manager (authorization server) where the client is registered, and stores the outcome.
-func (a *Applications) sendUpdate(ctx context.Context, v *state.View, e *state.PendingChange) error {
+func (a *Service) sendUpdate(ctx context.Context, v *state.View, e *state.PendingChange) error {
 	k, err := v.ApplicationKey(e.GetTenant(), e.GetApplication(), e.GetKeyId())
 	if err != nil {
 		if errors.Is(err, state.ErrNotFound) {
@@ -186,7 +187,7 @@ func (a *Applications) sendUpdate(ctx context.Context, v *state.View, e *state.P
 }
 
 // PendingChanges lists a tenant's client changes that have not yet reached a key manager, oldest first.
-func (a *Applications) PendingChanges(v *state.View, tenant string) []*state.PendingChange {
+func (a *Service) PendingChanges(v *state.View, tenant string) []*state.PendingChange {
 	all := slices.Clone(v.PendingChanges(tenant))
 	slices.SortFunc(all, func(x, y *state.PendingChange) int { return int(x.GetCreatedAt() - y.GetCreatedAt()) })
 	return all
@@ -194,7 +195,7 @@ func (a *Applications) PendingChanges(v *state.View, tenant string) []*state.Pen
 
 // RetryPending immediately sends an application key's queued change to its key manager, even if automatic
 // retries have stopped. It returns the change if it is still queued.
-func (a *Applications) RetryPending(ctx context.Context, v *state.View, tenant, application, key string) (*state.PendingChange, error) {
+func (a *Service) RetryPending(ctx context.Context, v *state.View, tenant, application, key string) (*state.PendingChange, error) {
 	if _, ok := v.PendingChange(tenant, application, key); !ok {
 		return nil, command.NotFound
 	}
@@ -205,7 +206,7 @@ func (a *Applications) RetryPending(ctx context.Context, v *state.View, tenant, 
 }
 
 // DropPending discards a pending change without applying it at the key manager.
-func (a *Applications) DropPending(ctx context.Context, tenant, application, key string) error {
+func (a *Service) DropPending(ctx context.Context, tenant, application, key string) error {
 	_, err := a.proposeWithNewKey(ctx, &command.DeletePendingChange{Tenant: tenant, Application: application, KeyId: key})
 	return err
 }

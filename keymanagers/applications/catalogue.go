@@ -1,4 +1,4 @@
-package keymanagers
+package applications
 
 import (
 	"cmp"
@@ -8,6 +8,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/validation"
+	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/sdk/match"
 )
 
@@ -25,7 +26,7 @@ type Catalogue struct {
 }
 
 // OpenCatalogue returns the developer's catalogue. It fails only if the store cannot be read.
-func (a *Applications) OpenCatalogue(v *state.View, who *Developer) (*Catalogue, error) {
+func (a *Service) OpenCatalogue(v *state.View, who *Developer) (*Catalogue, error) {
 	c := &Catalogue{v: v, who: who, managers: a.OfferedManagers(v, who)}
 	if who.Admin {
 		return c, nil
@@ -118,7 +119,7 @@ type CatalogueOperation struct {
 
 // Describe returns the entry for an API that Shows has accepted. It fails only if the store cannot be read.
 func (c *Catalogue) Describe(api *state.API) (CatalogueEntry, error) {
-	published := PublishedAPI(api)
+	published := keymanagers.PublishedAPI(api)
 	e := CatalogueEntry{
 		Name: api.GetName(), Kind: api.GetKind(), Version: api.GetVersion(), Context: published.Context, Audience: api.GetAudience(),
 		KeyManagers: c.acceptedManagers(api), SelfService: c.admitsNewApplication(api), Scopes: []CatalogueScope{}, Operations: []CatalogueOperation{},
