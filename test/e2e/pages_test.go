@@ -29,7 +29,9 @@ func TestPages(t *testing.T) {
 		commands int      // at least
 		prints   []string // somewhere
 	}{
-		{"guides/applications/clients", 10, []string{`"scope": "openid orders"`, `"Shop"`, "true"}},
+		{"guides/applications/clients", 10, []string{"https://shop.example/cb2"}},
+		{"guides/applications/client-authentication", 6, []string{`"Bearer"`}},
+		{"guides/applications/dynamic-registration", 4, []string{`"scope": "openid orders"`, `"Shop"`, "true"}},
 		{"guides/applications/applications", 15, []string{"3600", "corp", "/t/acme", "no pending changes"}},
 		{"operate/tenants", 15, []string{"/t/acme", "suspended acme", "deleted acme", "login.acme.example", "https://acme.example/logo.svg"}},
 		{"guides/apis/add-a-key-manager", 15, []string{
