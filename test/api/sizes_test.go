@@ -34,7 +34,7 @@ func fillEveryLargeTable(t *testing.T, s *fixture) {
 	}
 }
 
-// TestRowSizes prints the bytes of each kind of row, and compares them with "What grows" in docs/operate/deploy.md.
+// TestRowSizes prints the bytes of each kind of row, and compares them with "What grows" in docs/reference/limits.md.
 // That section must also give a bound for every table of the store.
 func TestRowSizes(t *testing.T) {
 	t.Parallel()
@@ -46,7 +46,7 @@ func TestRowSizes(t *testing.T) {
 	for _, table := range state.Tables() {
 		undocumented[table.Label()] = &table
 	}
-	page, err := os.ReadFile("../../docs/operate/deploy.md")
+	page, err := os.ReadFile("../../docs/reference/limits.md")
 	require.NoError(t, err)
 	_, section, _ := strings.Cut(string(page), "\n### Tables\n")
 	section, _, _ = strings.Cut(section, "\n#")
@@ -79,6 +79,6 @@ func TestRowSizes(t *testing.T) {
 		}
 	}
 	for name := range undocumented {
-		t.Errorf("give the table %s a bound in docs/operate/deploy.md", name)
+		t.Errorf("give the table %s a bound in docs/reference/limits.md", name)
 	}
 }
