@@ -14,7 +14,6 @@ import (
 	"github.com/keyraft/keyraft/keymanagers/connectors/pingfederate"
 	"github.com/keyraft/keyraft/keymanagers/connectors/plugin"
 	"github.com/keyraft/keyraft/keymanagers/connectors/wso2is"
-	"github.com/keyraft/keyraft/keymanagers/connectors/wso2is7"
 )
 
 // List returns all vendors in display order. All plug-ins share one entry.
@@ -22,8 +21,8 @@ func List(plugins *plugin.Host) []keymanagers.Vendor {
 	return []keymanagers.Vendor{
 		oidc.Vendor(),
 		keycloak.Vendor(),
-		wso2is7.Vendor(),
-		wso2is.Vendor(),
+		wso2is.Vendor7(),
+		wso2is.Vendor5(),
 		okta.Vendor(),
 		entra.Vendor(),
 		forgerock.Vendor(),

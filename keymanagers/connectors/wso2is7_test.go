@@ -13,7 +13,7 @@ import (
 
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/keymanagers"
-	"github.com/keyraft/keyraft/keymanagers/connectors/wso2is7"
+	"github.com/keyraft/keyraft/keymanagers/connectors/wso2is"
 	"github.com/keyraft/keyraft/keymanagers/contract"
 )
 
@@ -195,7 +195,7 @@ func TestWSO2IS7Contract(t *testing.T) {
 	t.Parallel()
 	s, url := startWSO2IS7(t)
 	contract.Run(t, contract.Subject{
-		Vendor: wso2is7.Vendor(), Server: url, Wrong: keymanagers.Settings{"Password": {"wrong-password"}},
+		Vendor: wso2is.Vendor7(), Server: url, Wrong: keymanagers.Settings{"Password": {"wrong-password"}},
 		Scopes: []string{"orders"}, Roles: []string{"Internal/buyer"}, NoRole: "clerk",
 		Config: func(base string) keymanagers.Config {
 			return keymanagers.Config{

@@ -178,7 +178,7 @@ func TestWSO2ISContract(t *testing.T) {
 	t.Parallel()
 	s, url := startWSO2IS(t)
 	contract.Run(t, contract.Subject{
-		Vendor: wso2is.Vendor(), Server: url, Wrong: keymanagers.Settings{"Password": {"wrong-password"}},
+		Vendor: wso2is.Vendor5(), Server: url, Wrong: keymanagers.Settings{"Password": {"wrong-password"}},
 		Scopes: []string{"orders"}, Roles: []string{"Internal/buyer"},
 		Config: func(base string) keymanagers.Config {
 			return keymanagers.Config{

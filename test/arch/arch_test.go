@@ -149,9 +149,8 @@ var allowedImports = map[string][]string{
 	"sdk/plugin":     {},
 	"examples/hydra": {"sdk/plugin"},
 	// The vendor list, and one package per vendor. Shared code is in oidc.
-	"keymanagers/connectors": {"*"},
-	"keymanagers/connectors/...": {"keymanagers", "keymanagers/connectors/oidc", "keymanagers/connectors/wso2is",
-		"sdk/plugin", "internal/crypto/seal"},
+	"keymanagers/connectors":     {"*"},
+	"keymanagers/connectors/...": {"keymanagers", "keymanagers/connectors/oidc", "sdk/plugin", "internal/crypto/seal"},
 	// The built-in key manager calls package clients instead of a server.
 	"keymanagers/connectors/builtin": {"keymanagers", "sdk/match", "clients", "fsm/state", "fsm/command",
 		"internal/oauth", "internal/crypto/seal"},

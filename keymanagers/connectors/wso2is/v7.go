@@ -1,11 +1,8 @@
-// Package wso2is7 manages clients of a WSO2 Identity Server 7 through its dynamic client
-// registration, and scopes through its API resources and SCIM roles.
-package wso2is7
+package wso2is
 
 import (
 	"cmp"
 	"context"
-	"errors"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -16,11 +13,10 @@ import (
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/connectors/oidc"
-	"github.com/keyraft/keyraft/keymanagers/connectors/wso2is"
 )
 
-// Vendor returns the name, settings and constructor of the WSO2 Identity Server 7 connector.
-func Vendor() keymanagers.Vendor {
+// Vendor7 returns the name, settings and constructor of the WSO2 Identity Server 7 connector.
+func Vendor7() keymanagers.Vendor {
 	return keymanagers.Vendor{
 		Type:        "wso2is7",
 		DisplayName: "WSO2 Identity Server 7",
@@ -31,28 +27,15 @@ func Vendor() keymanagers.Vendor {
 			{Name: "is7_roles_endpoint", Label: "Roles", Kind: "url", Help: "Left empty: /scim2/v2/Roles of the same server"},
 			{Name: "enable_roles_creation", Label: "Create missing roles", Kind: "flag", Default: []string{"false"}},
 		},
-		Application: applicationFields(),
-		Prototype:   (*Connector)(nil),
-		New:         New,
+		Application: applicationFields("ext_pkce_mandatory", "ext_pkce_support_plain", "ext_public_client"),
+		Prototype:   (*connector7)(nil),
+		New:         newConnector7,
 	}
 }
 
-func applicationFields() []keymanagers.Field {
-	return []keymanagers.Field{
-		{Name: "ext_application_token_lifetime", Label: "Access tokens without a user, seconds", Kind: "number"},
-		{Name: "ext_user_token_lifetime", Label: "Access tokens of users, seconds", Kind: "number"},
-		{Name: "ext_refresh_token_lifetime", Label: "Refresh tokens, seconds", Kind: "number"},
-		{Name: "ext_id_token_lifetime", Label: "ID tokens, seconds", Kind: "number"},
-		{Name: "ext_pkce_mandatory", Label: "Require PKCE", Kind: "flag", Default: []string{"false"}},
-		{Name: "ext_pkce_support_plain", Label: "Allow plain PKCE", Kind: "flag", Default: []string{"false"}},
-		{Name: "ext_public_client", Label: "Public client, without a secret", Kind: "flag", Default: []string{"false"}},
-	}
-}
-
-// Connector manages clients and scopes of WSO2 Identity Server 7. It is safe for concurrent use.
-type Connector struct {
-	oidc.Standard
-	oidc.Registration
+// connector7 manages clients and scopes of WSO2 Identity Server 7. It is safe for concurrent use.
+type connector7 struct {
+	connector
 	apps      string // .../api/server/v1/applications
 	resources string // .../api/server/v1/api-resources
 	roles     string // .../scim2/v2/Roles
@@ -63,28 +46,26 @@ type Connector struct {
 	binding sync.Mutex
 }
 
-// The optional interfaces that Connector implements in addition to oidc.Standard.
+// The optional interfaces that connector7 implements in addition to oidc.Standard.
 var (
-	_ keymanagers.SecretRotator  = (*Connector)(nil)
-	_ keymanagers.ScopeRegistrar = (*Connector)(nil)
-	_ keymanagers.Lister         = (*Connector)(nil)
-	_ keymanagers.Prober         = (*Connector)(nil)
+	_ keymanagers.SecretRotator  = (*connector7)(nil)
+	_ keymanagers.ScopeRegistrar = (*connector7)(nil)
+	_ keymanagers.Lister         = (*connector7)(nil)
+	_ keymanagers.Prober         = (*connector7)(nil)
 )
 
-// New returns a WSO2 connector. It derives the server's base URL from cfg.Endpoints.Register.
-func New(cfg keymanagers.Config) (keymanagers.Connector, error) {
+// newConnector7 returns a WSO2 connector. It derives the server's base URL from cfg.Endpoints.Register.
+func newConnector7(cfg keymanagers.Config) (keymanagers.Connector, error) {
 	base, _, ok := strings.Cut(cfg.Endpoints.Register, "/api/identity/")
 	if !ok {
 		return nil, validation.Errorf("endpoints.register", "it must be https://HOST:9443/api/identity/oauth2/dcr/v1.1/register, with /t/TENANT after the host for another tenant than carbon.super")
 	}
-	user := oidc.Login{ID: cfg.Settings.Get("Username"), Secret: seal.Secret(cfg.Settings.Get("Password")), Method: oidc.User}
-	api := strings.TrimSuffix(cfg.Endpoints.Register, "/")
-	return &Connector{
-		Standard: oidc.Standard{Server: oidc.Server{HTTP: cfg.HTTP, Endpoints: cfg.Endpoints}, Login: user},
-		Registration: oidc.Registration{
-			HTTP: cfg.HTTP, URL: api, ClientURL: func(id string) string { return api + "/" + url.PathEscape(id) },
-			Auth: keymanagers.BasicAuth(user.ID, user.Secret.Reveal()), Fields: applicationFields(), In: wso2is.AdaptResponse, Out: adaptRequest,
-		},
+	adapt := func(m oidc.Metadata) {
+		adaptRequest(m)
+		delete(m, "scope") // an application has the scopes of its API resources there
+	}
+	return &connector7{
+		connector: newConnector(cfg, Vendor7().Application, adapt),
 		apps:      base + "/api/server/v1/applications",
 		resources: cmp.Or(cfg.Settings.Get("api_resource_management_endpoint"), base+"/api/server/v1/api-resources"),
 		roles:     cmp.Or(cfg.Settings.Get("is7_roles_endpoint"), base+"/scim2/v2/Roles"),
@@ -92,22 +73,9 @@ func New(cfg keymanagers.Config) (keymanagers.Connector, error) {
 	}, nil
 }
 
-func adaptRequest(m oidc.Metadata) {
-	wso2is.AdaptRequest(m)
-	delete(m, "scope") // an application has the scopes of its API resources there
-}
-
-func (c *Connector) do(ctx context.Context, method, at string, body, out any) error {
-	return c.Server.HTTP.Do(ctx, keymanagers.Call{Method: method, URL: at, Auth: c.Auth, JSON: body}, out)
-}
-
 // Create registers the client with an ID derived from its name.
-func (c *Connector) Create(ctx context.Context, want keymanagers.Client) (keymanagers.Client, error) {
-	made, err := c.EnsureClient(ctx, want, "ext_param_client_id")
-	if err == nil && made.Secret == "" && want.Secret == "" { // an existing client at a server that stores only hashed secrets
-		return c.RotateSecret(ctx, made)
-	}
-	return made, err
+func (c *connector7) Create(ctx context.Context, want keymanagers.Client) (keymanagers.Client, error) {
+	return c.create(ctx, want, c)
 }
 
 // app is an application (OAuth client) as listed by the management API of WSO2 Identity Server 7.
@@ -117,7 +85,7 @@ type app struct {
 	ClientID string `json:"clientId"`
 }
 
-func (c *Connector) list(ctx context.Context, query string) (page struct {
+func (c *connector7) list(ctx context.Context, query string) (page struct {
 	Total int   `json:"totalResults"`
 	Apps  []app `json:"applications"`
 }, err error,
@@ -127,7 +95,7 @@ func (c *Connector) list(ctx context.Context, query string) (page struct {
 }
 
 // RotateSecret has the server generate a new secret. The old secret becomes invalid immediately.
-func (c *Connector) RotateSecret(ctx context.Context, of keymanagers.Client) (keymanagers.Client, error) {
+func (c *connector7) RotateSecret(ctx context.Context, of keymanagers.Client) (keymanagers.Client, error) {
 	found, err := c.list(ctx, "limit=2&filter="+url.QueryEscape("clientId eq "+of.ID))
 	if err != nil {
 		return keymanagers.Client{}, err
@@ -150,7 +118,7 @@ func (c *Connector) RotateSecret(ctx context.Context, of keymanagers.Client) (ke
 }
 
 // List calls fn for each of the organisation's applications that is an OAuth client.
-func (c *Connector) List(ctx context.Context, fn func(keymanagers.Client) error) error {
+func (c *connector7) List(ctx context.Context, fn func(keymanagers.Client) error) error {
 	const size = 30 // the server's default maximum
 	for first := 0; ; first += size {
 		page, err := c.list(ctx, "limit="+strconv.Itoa(size)+"&offset="+strconv.Itoa(first))
@@ -169,13 +137,4 @@ func (c *Connector) List(ctx context.Context, fn func(keymanagers.Client) error)
 			return nil
 		}
 	}
-}
-
-// ProbeConnection checks that the connection's user can read clients.
-func (c *Connector) ProbeConnection(ctx context.Context) error {
-	err := c.do(ctx, http.MethodGet, c.ClientURL("keyraft_asks_whether"), nil, nil)
-	if errors.Is(err, keymanagers.ErrNoClient) {
-		return nil
-	}
-	return err
 }

@@ -1,4 +1,4 @@
-package wso2is7
+package wso2is
 
 import (
 	"context"
@@ -26,7 +26,7 @@ type scope struct {
 
 // resourceURL returns the URL of the API resource that holds the scopes. If the resource is missing, it
 // creates it when create is true, and otherwise returns "".
-func (c *Connector) resourceURL(ctx context.Context, create bool) (string, error) {
+func (c *connector7) resourceURL(ctx context.Context, create bool) (string, error) {
 	var found struct {
 		Resources []struct{ ID, Identifier string } `json:"apiResources"`
 	}
@@ -50,7 +50,7 @@ func (c *Connector) resourceURL(ctx context.Context, create bool) (string, error
 }
 
 // ListScopes returns the scope names in the API resource that Keyraft manages.
-func (c *Connector) ListScopes(ctx context.Context) ([]string, error) {
+func (c *connector7) ListScopes(ctx context.Context) ([]string, error) {
 	at, err := c.resourceURL(ctx, false)
 	if err != nil || at == "" {
 		return nil, err
@@ -69,7 +69,7 @@ const undoTime = 10 * time.Second
 
 // PutScope creates or updates a scope and grants it to exactly the given roles. It looks up the roles first,
 // and removes a new scope if granting fails.
-func (c *Connector) PutScope(ctx context.Context, name, description string, roles []string) error {
+func (c *connector7) PutScope(ctx context.Context, name, description string, roles []string) error {
 	c.binding.Lock()
 	defer c.binding.Unlock()
 	plan, err := c.planRoles(ctx, name, roles)
@@ -103,7 +103,7 @@ func (c *Connector) PutScope(ctx context.Context, name, description string, role
 }
 
 // DeleteScope deletes a scope, which also removes it from every role that has it.
-func (c *Connector) DeleteScope(ctx context.Context, name string) error {
+func (c *connector7) DeleteScope(ctx context.Context, name string) error {
 	at, err := c.resourceURL(ctx, false)
 	if err != nil || at == "" {
 		return err
@@ -137,7 +137,7 @@ type permission struct {
 // planRoles returns the role updates needed so that only the roles in want have the scope. Roles that gain
 // the scope come first. A returned role without an ID must be created. The caller must hold the lock
 // c.binding until the updates are applied.
-func (c *Connector) planRoles(ctx context.Context, scope string, want []string) ([]role, error) {
+func (c *connector7) planRoles(ctx context.Context, scope string, want []string) ([]role, error) {
 	missing := make([]string, 0, len(want))
 	for _, name := range want {
 		missing = append(missing, strings.TrimPrefix(name, "Internal/"))
@@ -174,7 +174,7 @@ func (c *Connector) planRoles(ctx context.Context, scope string, want []string) 
 }
 
 // applyRoles creates each role in plan at the server, or replaces its permissions if it already exists.
-func (c *Connector) applyRoles(ctx context.Context, plan []role) error {
+func (c *connector7) applyRoles(ctx context.Context, plan []role) error {
 	for _, next := range plan {
 		var err error
 		if next.ID == "" {
@@ -192,7 +192,7 @@ func (c *Connector) applyRoles(ctx context.Context, plan []role) error {
 	return nil
 }
 
-func (c *Connector) allRoles(ctx context.Context) ([]role, error) {
+func (c *connector7) allRoles(ctx context.Context) ([]role, error) {
 	const size = 100
 	var all []role
 	for {
