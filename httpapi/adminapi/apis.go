@@ -184,7 +184,7 @@ func (r *request) checkKeyManagers(in *apiBody) error {
 	for _, name := range in.KeyManagers {
 		m, ok := r.view.KeyManager(r.tenant, name)
 		if !ok && name != match.Resident {
-			return invalidField("key_managers", "there is no key manager %q; there are: %s", sanitizeName(name), r.keyManagerNames())
+			return invalidField("key_managers", "there is no key manager %q; there are: %s", access.SanitizeName(name), r.keyManagerNames())
 		}
 		ref := &state.KeyManagerRef{Name: name, Id: m.GetId()}
 		if name == match.Resident {

@@ -137,7 +137,7 @@ func (r *request) parseQuery(e *endpoint) error {
 			if len(known) > 0 {
 				detail = l10n.Format("this call accepts only the query parameters %s", strings.Join(known, ", "))
 			}
-			return invalidField(sanitizeName(string(name)), "%s", detail)
+			return invalidField(access.SanitizeName(string(name)), "%s", detail)
 		}
 	}
 	switch r.query.Get("consistency") {
@@ -145,17 +145,6 @@ func (r *request) parseQuery(e *endpoint) error {
 		return nil
 	}
 	return invalidField("consistency", "must be stale, or omitted for a linearizable read")
-}
-
-// sanitizeName prepares caller input for an error message: it keeps 40 bytes and replaces all but printable
-// ASCII.
-func sanitizeName(s string) string {
-	return strings.Map(func(r rune) rune {
-		if r < ' ' || r > '~' {
-			return '?'
-		}
-		return r
-	}, s[:min(len(s), 40)])
 }
 
 // checkTenantAccess verifies that the caller may access the endpoint's tenant or the cluster. Another

@@ -143,7 +143,7 @@ func (h *tokenHandling) toRecord(i int) (*state.TokenHandling, error) {
 		t.Order = *h.Order
 	}
 	var ok bool
-	if t.Value, ok = decodeString(h.Value); !ok && h.Kind != keymanagers.HandlingJWT {
+	if t.Value, ok = access.DecodeString(h.Value); !ok && h.Kind != keymanagers.HandlingJWT {
 		return nil, invalidField("token_handling", "the value must be a string for %s and %s", keymanagers.HandlingReference, keymanagers.HandlingCustom)
 	}
 	if h.Kind == keymanagers.HandlingJWT && !ok {
@@ -199,7 +199,7 @@ func (a *api) keyManagerBodyOf(m *state.KeyManager) keyManagerBody {
 	for _, h := range m.GetTokenHandling() {
 		value := json.RawMessage(h.GetValue())
 		if h.GetKind() != keymanagers.HandlingJWT {
-			value = quoteJSON(h.GetValue())
+			value = access.QuoteJSON(h.GetValue())
 		}
 		b.TokenHandling = append(b.TokenHandling, tokenHandling{ptrTo(h.GetOrder()), h.GetKind(), value})
 	}
@@ -215,7 +215,7 @@ func (a *api) keyManagerBodyOf(m *state.KeyManager) keyManagerBody {
 		}
 		values := []json.RawMessage{}
 		for _, v := range c.GetValues() {
-			values = append(values, quoteJSON(v))
+			values = append(values, access.QuoteJSON(v))
 		}
 		b.Constraints[c.GetField()] = constraint{c.GetKind(), values}
 	}
@@ -223,11 +223,6 @@ func (a *api) keyManagerBodyOf(m *state.KeyManager) keyManagerBody {
 }
 
 func ptrTo[T any](v T) *T { return &v }
-
-func quoteJSON(s string) json.RawMessage {
-	out, _ := json.Marshal(s) // cannot fail for a string
-	return out
-}
 
 // settingJSON encodes a key manager's setting with the JSON type declared in fields. A secret is replaced by
 // a placeholder.
@@ -245,7 +240,7 @@ func settingJSON(fields []keymanagers.Field, s *state.ConnectorSetting) json.Raw
 	}
 	values := make([]json.RawMessage, len(s.GetValues()))
 	for i, v := range s.GetValues() {
-		if values[i] = quoteJSON(v); plain {
+		if values[i] = access.QuoteJSON(v); plain {
 			values[i] = json.RawMessage(v)
 		}
 	}

@@ -10,6 +10,8 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/httpapi/access"
+	"github.com/keyraft/keyraft/httpapi/wso2"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/sdk/match"
 )
@@ -35,7 +37,7 @@ func (a *api) keyManagers(path string) *collection[keyManagerBody] {
 	}
 	return &collection[keyManagerBody]{
 		path: path, list: "key managers", noun: "key manager", apiScope: path == keyManagersPath, title: func(in *keyManagerBody) string { return in.DisplayName },
-		deleteQuery: []string{"force"}, updateQuery: []string{confirmLockout}, renameFields: renameKeyManager,
+		deleteQuery: []string{"force"}, updateQuery: []string{confirmLockout}, renameFields: wso2.RenameKeyManager,
 		rows: func(v *state.View, tenant string) []row[keyManagerBody] {
 			return rowsOf(a.KeyManagers.List(v, tenant), line)
 		},
@@ -128,22 +130,9 @@ func (a *api) listConnectors(r *request) error {
 	lines := []connectorLine{}
 	for _, v := range a.KeyManagers.Vendors() {
 		client, scopes := v.ClaimNames()
-		lines = append(lines, connectorLine{v.Type, v.DisplayName, listOf(v.Connection), listOf(v.Application), v.Abilities(), client, scopes})
+		lines = append(lines, connectorLine{v.Type, v.DisplayName, access.NonNil(v.Connection), access.NonNil(v.Application), v.Abilities(), client, scopes})
 	}
 	return r.writeTranslated(fasthttp.StatusOK, lines, "display_name", "label", "help")
-}
-
-// listOf replaces a nil slice with an empty one, so that it encodes as [] in JSON.
-func listOf[T any](all []T) []T {
-	if all == nil {
-		return []T{}
-	}
-	return all
-}
-
-// decodeString decodes raw as a JSON string.
-func decodeString(raw json.RawMessage) (s string, ok bool) {
-	return s, json.Unmarshal(raw, &s) == nil
 }
 
 // discoverKeyManager handles POST /admin/v1/key-managers/discover. It builds a key manager from a server's
@@ -154,12 +143,12 @@ func (a *api) discoverKeyManager(r *request) error {
 	if err := httpapi.DecodeJSON(r.RequestCtx, &typed); err != nil {
 		return err
 	}
-	url, _ := decodeString(typed["url"])
+	url, _ := access.DecodeString(typed["url"])
 	delete(typed, "url")
-	if err := renameKeyManager(typed); err != nil {
+	if err := wso2.RenameKeyManager(typed); err != nil {
 		return err
 	}
-	kind, _ := decodeString(typed["type"])
+	kind, _ := access.DecodeString(typed["type"])
 	found, err := a.KeyManagers.Discover(r.ctx, url, kind)
 	if err != nil {
 		return err
@@ -175,8 +164,8 @@ func (a *api) discoverKeyManager(r *request) error {
 	if err := json.Unmarshal(body, &out); err != nil {
 		return err
 	}
-	out["recognised"] = quoteJSON(found.Recognised)
-	if out["warnings"], err = json.Marshal(listOf(found.Warnings)); err != nil {
+	out["recognised"] = access.QuoteJSON(found.Recognised)
+	if out["warnings"], err = json.Marshal(access.NonNil(found.Warnings)); err != nil {
 		return err
 	}
 	return r.writeTranslated(fasthttp.StatusOK, out, "warnings")

@@ -84,7 +84,7 @@ func mergeSettings(sent, now access.Document, isCurrent bool) error {
 			sent[name] = inner[name]
 		case access.SameValue(outer, inner[name]), isCurrent && access.SameValue(inner[name], now[name]):
 		default:
-			return invalidField(sanitizeName(name), "the field has one value at the top level and another in settings; send it once")
+			return invalidField(access.SanitizeName(name), "the field has one value at the top level and another in settings; send it once")
 		}
 	}
 	return nil

@@ -12,6 +12,7 @@ import (
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants"
+	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/keymanagers/applications"
 	"github.com/keyraft/keyraft/tokens"
@@ -171,7 +172,7 @@ func checkPatterns(patterns []string) error {
 	}
 	for _, p := range patterns {
 		if _, err := oauth.ScopePattern(p); err != nil {
-			return invalidField("scope_patterns", "a pattern is invalid: %s", sanitizeName(err.Error()))
+			return invalidField("scope_patterns", "a pattern is invalid: %s", access.SanitizeName(err.Error()))
 		}
 	}
 	return nil
@@ -224,7 +225,7 @@ func (r *request) applySettings(tenant string, s *state.TenantSettings, patch ma
 		case !ok && (name == "allow_never_expires" || name == "operates_cluster"):
 			return oauth.InsufficientScope.Withf("%s is for the cluster's operators; use the cluster's admin token", name)
 		case !ok:
-			return invalidField(sanitizeName(name), "a tenant has no such setting, or it can't be changed")
+			return invalidField(access.SanitizeName(name), "a tenant has no such setting, or it can't be changed")
 		}
 		raw := patch[name]
 		if string(raw) == "null" {

@@ -130,10 +130,8 @@ func (r *request) applicationLineOf(a *state.Application) applicationLine {
 	}
 	for _, s := range a.GetShares() {
 		l.Shares = append(l.Shares, shareLine{s.GetTenant(), s.GetState()})
-		if s.GetState() != state.ShareEnded {
-			l.Tenants = append(l.Tenants, s.GetTenant())
-		}
 	}
+	l.Tenants = r.developer.SharedWith(a)
 	return l
 }
 

@@ -2,8 +2,6 @@ package devapi
 
 import (
 	"encoding/json"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/valyala/fasthttp"
@@ -13,7 +11,6 @@ import (
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/l10n"
-	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/applications"
 )
 
@@ -45,24 +42,12 @@ type keyBody struct {
 	Properties   map[string]json.RawMessage `json:"additional_properties"`
 }
 
-// inherit is the value that WSO2 clients send to select the server's default lifetime.
-const inherit = "N/A"
-
 func (b *keyBody) toInput() (*applications.KeyInput, error) {
-	in := &applications.KeyInput{KeyManager: b.KeyManager, KeyType: b.KeyType, GrantTypes: b.GrantTypes, RedirectURIs: b.RedirectURIs, Scopes: b.Scopes}
-	if b.Properties != nil { // nil Settings keep the settings of a mapped client
-		in.Settings = keymanagers.Settings{}
-	}
-	for _, name := range slices.Sorted(maps.Keys(b.Properties)) {
-		values, ok := access.ParseFieldValues(b.Properties[name])
-		if !ok {
-			return nil, access.InvalidField("additional_properties."+name, "must be a string, a number, a boolean or a list of them")
-		}
-		if values = slices.DeleteFunc(values, func(s string) bool { return s == "" || s == inherit }); len(values) > 0 {
-			in.Settings[name] = values
-		}
-	}
-	return in, nil
+	settings, err := access.ParseProperties(b.Properties)
+	return &applications.KeyInput{
+		KeyManager: b.KeyManager, KeyType: b.KeyType, GrantTypes: b.GrantTypes, Scopes: b.Scopes, Settings: settings,
+		RedirectURIs: b.RedirectURIs,
+	}, err
 }
 
 // keyLine is the JSON form of an application key in responses.
@@ -87,28 +72,12 @@ type keyLine struct {
 }
 
 func lineOf(k *state.ApplicationKey) keyLine {
-	l := keyLine{
+	return keyLine{
 		ID: k.GetId(), KeyManager: k.GetKeyManager(), KeyType: k.GetKeyType(), State: k.GetState(), Step: k.GetStep(), Error: l10n.Stored(k.GetError()),
-		Mapped: k.GetMapped(), Managed: k.GetManaged(), SecretExpiresAt: k.GetSecretExpiresAt(), GrantTypes: nonNilList(k.GetGrantTypes()), RedirectURIs: nonNilList(k.GetRedirectUris()),
-		Scopes: nonNilList(k.GetScopes()), Properties: map[string]any{}, CreatedAt: k.GetCreatedAt() / 1000, UpdatedAt: k.GetUpdatedAt() / 1000,
+		Mapped: k.GetMapped(), Managed: k.GetManaged(), SecretExpiresAt: k.GetSecretExpiresAt(), GrantTypes: access.NonNil(k.GetGrantTypes()), RedirectURIs: access.NonNil(k.GetRedirectUris()),
+		Scopes: access.NonNil(k.GetScopes()), Properties: access.PropertiesOf(k), ConsumerKey: access.ConsumerKeyOf(k),
+		CreatedAt: k.GetCreatedAt() / 1000, UpdatedAt: k.GetUpdatedAt() / 1000,
 	}
-	if k.GetState() == state.KeyCreated || k.GetStep() == "update" {
-		l.ConsumerKey = k.GetConsumerKey()
-	}
-	for _, s := range k.GetSettings() {
-		l.Properties[s.GetName()] = s.GetValues()
-		if len(s.GetValues()) == 1 {
-			l.Properties[s.GetName()] = s.GetValues()[0]
-		}
-	}
-	return l
-}
-
-func nonNilList(of []string) []string {
-	if of == nil {
-		return []string{}
-	}
-	return of
 }
 
 // writeKey responds with an application key (an OAuth client), including its secret if this request created

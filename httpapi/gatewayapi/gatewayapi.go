@@ -30,6 +30,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/httpapi/wso2"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/sdk/verify"
@@ -108,6 +109,7 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 		return nil, errors.New("gatewayapi: Deps needs Propose and TokensEnd")
 	}
 	a := &api{Deps: d, auth: &authenticator{d.View, d.Shared, d.Now, d.Operators, d.ClientCAs}, deltas: newDeltaCache()}
+	wso2Data := wso2.GatewayData{Claims: a.Claims}
 	return httpapi.SetDefaultPower(authz.Read, []httpapi.Route{
 		{Method: "GET", Path: "/gateway/v1/revocations", Class: httpapi.Gateway, NoView: true, Poll: true, Timeout: maxWait + 5*time.Second, Serve: a.handleRevocations},
 		{Method: "GET", Path: "/gateway/v1/events", Class: httpapi.Gateway, NoView: true, Poll: true, Timeout: maxWait + 5*time.Second, Serve: a.handleEvents},
@@ -119,10 +121,10 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 		{Method: "GET", Path: "/gateway/v1/apis", Class: httpapi.Gateway, NoView: true, Serve: a.withCaller(a.handleAPIs)},
 		{Method: "POST", Path: "/gateway/v1/introspect", Class: httpapi.Gateway, NoView: true, Timeout: upstreamTimeout, Serve: a.withKeyManager(a.handleIntrospect)},
 		{Method: "POST", Path: "/gateway/v1/key-managers/refresh", Class: httpapi.Gateway, NoView: true, Timeout: upstreamTimeout, Serve: a.withKeyManager(a.handleRefresh)},
-		{Method: "GET", Path: wso2Path + "keymanagers", Class: httpapi.Gateway, NoView: true, Serve: a.withWSO2Caller(a.wso2KeyManagers)},
+		{Method: "GET", Path: wso2Path + "keymanagers", Class: httpapi.Gateway, NoView: true, Serve: a.withWSO2Caller(wso2Data.KeyManagers)},
 		{Method: "GET", Path: wso2Path + "revokedjwt", Class: httpapi.Gateway, NoView: true, Stream: true, Timeout: snapshotTimeout, Serve: a.withWSO2Caller(a.wso2RevokedJWT)},
-		{Method: "GET", Path: wso2Path + "apis", Class: httpapi.Gateway, NoView: true, Serve: a.withWSO2Caller(a.wso2APIs)},
-		{Method: "GET", Path: wso2Path + "scopes", Class: httpapi.Gateway, NoView: true, Serve: a.withWSO2Caller(a.wso2Scopes)},
+		{Method: "GET", Path: wso2Path + "apis", Class: httpapi.Gateway, NoView: true, Serve: a.withWSO2Caller(wso2Data.APIs)},
+		{Method: "GET", Path: wso2Path + "scopes", Class: httpapi.Gateway, NoView: true, Serve: a.withWSO2Caller(wso2Data.Scopes)},
 		{Method: "POST", Path: wso2Path + "notify", Class: httpapi.Gateway, NoView: true, Revokes: true, Serve: a.withNotifier(a.handleNotify)},
 	}), nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
+	"github.com/keyraft/keyraft/httpapi/wso2"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/keymanagers"
@@ -144,7 +145,7 @@ func checkNotifierScope(c *fasthttp.RequestCtx, v *state.View, m *state.KeyManag
 		}
 	}
 	name := string(c.Request.Header.Peek(headerKeyManager))
-	if name == "" || name == m.GetName() || name == m.GetType() || strings.EqualFold(name, wso2Type(m.GetType())) {
+	if name == "" || name == m.GetName() || name == m.GetType() || strings.EqualFold(name, wso2.TypeName(m.GetType())) {
 		return nil
 	}
 	return httpapi.NewProblem(fasthttp.StatusForbidden, "forbidden", headerKeyManager, "the credential belongs to another key manager")
@@ -202,4 +203,16 @@ func parseTimestamp(n json.Number) (int64, bool) {
 		return ms, true
 	}
 	return ms / 1000, true
+}
+
+// notice is a revocation event sent by a WSO2 notifier. Other fields of the event are ignored.
+type notice struct {
+	Type         string      `json:"type"`
+	TenantDomain string      `json:"tenantDomain"`
+	AccessToken  string      `json:"accessToken"` // jti of a JWT, or the opaque token
+	TokenType    string      `json:"tokenType"`
+	ExpiryTime   json.Number `json:"expiryTime"` // Unix milliseconds, like Revoked
+	ConsumerKey  string      `json:"consumerKey"`
+	EntityID     string      `json:"entityId"`
+	Revoked      json.Number `json:"revocationTime"`
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/httpapi/wso2"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/match"
 	"github.com/keyraft/keyraft/tenants/audit"
@@ -46,7 +47,7 @@ func (h *revoke) serve(c *fasthttp.RequestCtx, v *state.View) error {
 	}
 	ctx := audit.WithOrigin(httpapi.Context(c), audit.Origin{Tenant: auth.Client.GetTenant(), Actor: "client " + auth.Client.GetId(), Counted: true})
 	var headers map[string]string
-	if isWSO2Compatible(auth.View, auth.Client.GetTenant()) {
+	if wso2.Enabled(auth.View, auth.Client.GetTenant()) {
 		if headers, err = h.wso2Headers(&auth, token); err != nil {
 			return err
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/httpapi/wso2"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/tokens"
 )
@@ -48,7 +49,7 @@ func (t *token) serve(c *fasthttp.RequestCtx, v *state.View) error {
 		Form:        &w.form,
 		Proof:       httpapi.DPoP(c),
 	}
-	if w.req.GrantType == wso2DeviceCode && isWSO2Compatible(v, httpapi.TenantID(c)) {
+	if w.req.GrantType == wso2.DeviceCode && wso2.Enabled(v, httpapi.TenantID(c)) {
 		w.req.GrantType = string(oauth.GrantDeviceCode)
 	}
 	if w.req.Proof != "" {
@@ -77,7 +78,7 @@ func keepPolling(c *fasthttp.RequestCtx) *oauth.Error {
 		return nil
 	}
 	switch form.Get("grant_type") {
-	case string(oauth.GrantDeviceCode), string(oauth.GrantCIBA), wso2DeviceCode:
+	case string(oauth.GrantDeviceCode), string(oauth.GrantCIBA), wso2.DeviceCode:
 		return oauth.AuthorizationPending.With("the server cannot look up the request at the moment; poll again after the interval")
 	}
 	return nil

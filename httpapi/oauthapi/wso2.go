@@ -1,10 +1,7 @@
 package oauthapi
 
 import (
-	"encoding/json"
 	"errors"
-	"slices"
-	"strings"
 
 	"github.com/valyala/fasthttp"
 
@@ -12,6 +9,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/httpapi/wso2"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/tenants/audit"
 	"github.com/keyraft/keyraft/tokens"
@@ -29,18 +27,12 @@ const (
 	wso2OpenIDPath       = "/oauth2/oidcdiscovery" + OpenIDPath
 )
 
-// isWSO2Compatible reports whether the tenant has wso2_compatibility enabled.
-func isWSO2Compatible(v *state.View, tenant string) bool {
-	t, _ := v.Tenant(tenant)
-	return t.GetSettings().GetWso2Compatibility()
-}
-
 var errNotCompatible = oauth.InvalidRequest.With("this path is disabled for the tenant; ask its administrator to enable wso2_compatibility, or use the endpoints from discovery").WithStatus(fasthttp.StatusNotFound)
 
 // requireWSO2 wraps serve so that it returns 404 for tenants without wso2_compatibility.
 func requireWSO2(serve func(*fasthttp.RequestCtx, *state.View) error) func(*fasthttp.RequestCtx, *state.View) error {
 	return func(c *fasthttp.RequestCtx, v *state.View) error {
-		if !isWSO2Compatible(v, httpapi.TenantID(c)) {
+		if !wso2.Enabled(v, httpapi.TenantID(c)) {
 			return errNotCompatible
 		}
 		return serve(c, v)
@@ -64,25 +56,14 @@ func (h *revoke) wso2Headers(auth *clients.Authenticated, token string) (map[str
 	return headers, nil
 }
 
-// wso2DeviceCode is WSO2's short name for the device code grant type (RFC 8628).
-const wso2DeviceCode = "device_code"
-
-// grantTypeOf expands WSO2's short name for the device code grant. It returns other names unchanged.
-func grantTypeOf(name string) string {
-	if name == wso2DeviceCode {
-		return string(oauth.GrantDeviceCode)
-	}
-	return name
-}
-
 // wso2DCR returns the request and response format of WSO2 Identity Server's dynamic client registration API
 // v1.1, which extends RFC 7591.
-func wso2DCR() dialect { return dialect{wso2DCRPath, basicOrBearer, fromDCR, toDCR} }
+func wso2DCR() dialect { return dialect{wso2DCRPath, basicOrBearer, wso2.FromDCR, wso2.ToDCR} }
 
 // wso2Registration returns the format of WSO2's client registration API v0.17. That API cannot update
 // clients, so its response has no registration access token.
 func wso2Registration() dialect {
-	return dialect{wso2RegistrationPath, basicOrBearer, fromRegistration, toRegistration}
+	return dialect{wso2RegistrationPath, basicOrBearer, wso2.FromRegistration, wso2.ToRegistration}
 }
 
 // createByAdmin returns a handler that registers a client for a tenant administrator who sends a username and
@@ -134,160 +115,4 @@ func basicOrBearer(c *fasthttp.RequestCtx) (string, error) {
 		}
 	}
 	return bearerOf(c)
-}
-
-// fromDCR converts WSO2's DCR fields to RFC 7591 in place. It fills in a missing client_id from id and drops
-// empty redirect URIs.
-func fromDCR(members map[string]json.RawMessage, id string) error {
-	for _, name := range []string{"ext_param_client_id", "ext_param_client_secret"} {
-		if _, ok := members[name]; ok {
-			return oauth.InvalidClientMetadata.With(name + ": a client can't choose its id and secret; omit the field and read both from the response")
-		}
-	}
-	if _, ok := members["client_id"]; !ok && id != "" {
-		members["client_id"] = quoteJSON(id)
-	}
-	for theirs, ours := range map[string]string{"ext_application_display_name": "client_name", "ext_pkce_mandatory": "require_pkce", "url": "client_uri"} {
-		if _, ok := members[ours]; !ok && members[theirs] != nil {
-			members[ours] = members[theirs]
-		}
-	}
-	if string(members["ext_public_client"]) == "true" {
-		members["token_endpoint_auth_method"] = quoteJSON(string(oauth.AuthNone))
-	}
-	var list []string
-	if json.Unmarshal(members["redirect_uris"], &list) == nil {
-		setList(members, "redirect_uris", slices.DeleteFunc(list, func(s string) bool { return s == "" }))
-	}
-	if list = nil; json.Unmarshal(members["grant_types"], &list) == nil {
-		setGrants(members, list)
-	}
-	return nil
-}
-
-// toDCR encodes an RFC 7591 registration response with WSO2's additional fields. uri is the
-// registration_client_uri.
-func toDCR(r *clients.SelfRegistered, uri string) ([]byte, error) {
-	body, err := r.Marshal(uri)
-	if err != nil {
-		return nil, err
-	}
-	more, err := json.Marshal(struct {
-		Name      string           `json:"ext_application_display_name,omitempty"`
-		TokenType string           `json:"ext_token_type"`
-		Token     *clients.Seconds `json:"ext_application_token_lifetime,omitempty"`
-		UserToken *clients.Seconds `json:"ext_user_token_lifetime,omitempty"`
-		Refresh   *clients.Seconds `json:"ext_refresh_token_lifetime,omitempty"`
-		IDToken   *clients.Seconds `json:"ext_id_token_lifetime,omitempty"`
-		PKCE      bool             `json:"ext_pkce_mandatory"`
-		Plain     bool             `json:"ext_pkce_support_plain"`
-		Public    bool             `json:"ext_public_client"`
-	}{
-		r.ClientName, tokenTypeOf(r, "Default"), r.AccessTokenLifetime, r.UserTokenLifetime, r.RefreshLifetime, r.IDTokenLifetime,
-		r.RequirePKCE, r.PlainPKCE, r.AuthMethod == string(oauth.AuthNone),
-	})
-	if err != nil {
-		return nil, err
-	}
-	return append(append(body[:len(body)-1], ','), more[1:]...), nil // neither object is empty
-}
-
-// tokenTypeOf returns WSO2's name for the client's access token format: "JWT", or the parameter `opaque` for
-// opaque tokens. The caller passes that name because it differs between WSO2's APIs.
-func tokenTypeOf(r *clients.SelfRegistered, opaque string) string {
-	if r.AccessTokenFormat == "opaque" {
-		return opaque
-	}
-	return "JWT"
-}
-
-// fromRegistration converts the JSON fields of a WSO2 client registration request (API v0.17) to RFC 7591
-// metadata, in place. It keeps only the client name, grant types and callback URLs.
-func fromRegistration(members map[string]json.RawMessage, _ string) error {
-	var in struct {
-		Callback   string `json:"callbackUrl"`
-		Name       string `json:"clientName"`
-		GrantTypes string `json:"grantType"`
-	}
-	for name, to := range map[string]*string{"callbackUrl": &in.Callback, "clientName": &in.Name, "grantType": &in.GrantTypes} {
-		if raw, ok := members[name]; ok && (json.Unmarshal(raw, to) != nil || string(raw) == "null") {
-			return oauth.InvalidClientMetadata.With(name + ": must be a string")
-		}
-	}
-	clear(members)
-	if in.Name != "" {
-		members["client_name"] = quoteJSON(in.Name)
-	}
-	types := strings.Fields(in.GrantTypes)
-	if len(types) == 0 || slices.Contains(types, string(oauth.GrantAuthorizationCode)) || slices.Contains(types, string(oauth.GrantImplicit)) {
-		setList(members, "redirect_uris", splitCallbacks(in.Callback)) // other grants send junk, such as "www.google.lk" in WSO2's examples
-	}
-	setGrants(members, types)
-	return nil
-}
-
-// splitCallbacks splits WSO2's callbackUrl, a single URI or regexp=(a|b), into redirect URIs. Other regular
-// expression syntax is not supported and fails the later URI validation.
-func splitCallbacks(s string) []string {
-	rest, several := strings.CutPrefix(s, "regexp=")
-	if !several {
-		if s == "" {
-			return nil
-		}
-		return []string{s}
-	}
-	rest = strings.TrimSuffix(strings.TrimPrefix(rest, "("), ")")
-	return strings.Split(rest, "|")
-}
-
-// toRegistration encodes a registered client as the JSON response of WSO2's client registration API v0.17.
-func toRegistration(r *clients.SelfRegistered, _ string) ([]byte, error) {
-	callback := strings.Join(r.RedirectURIs, "|")
-	if len(r.RedirectURIs) > 1 {
-		callback = "regexp=(" + callback + ")"
-	}
-	text, err := json.Marshal(map[string]string{"grant_types": strings.Join(r.GrantTypes, " "), "redirect_uris": callback, "client_name": r.ClientName})
-	if err != nil {
-		return nil, err
-	}
-	return json.Marshal(struct {
-		ID         string `json:"clientId"`
-		Secret     string `json:"clientSecret,omitempty"`
-		Name       string `json:"clientName"`
-		Callback   string `json:"callBackURL"` // as WSO2 writes it
-		SaaS       bool   `json:"isSaasApplication"`
-		Owner      string `json:"appOwner"`
-		Text       string `json:"jsonString"`
-		Attributes string `json:"jsonAppAttribute"`
-		TokenType  string `json:"tokenType"`
-	}{r.ClientID, r.Secret(), r.ClientName, callback, false, "", string(text), "{}", tokenTypeOf(r, "OAUTH")})
-}
-
-// setGrants stores names as grant_types in the client metadata `members`. It first replaces WSO2's short
-// grant type names with the standard ones, modifying names in place.
-func setGrants(members map[string]json.RawMessage, names []string) {
-	for i := range names {
-		names[i] = grantTypeOf(names[i])
-	}
-	setList(members, "grant_types", names)
-}
-
-// setList stores list as the JSON field name, or removes the field if list is empty.
-func setList(members map[string]json.RawMessage, name string, list []string) {
-	if len(list) == 0 {
-		delete(members, name)
-		return
-	}
-	text, err := json.Marshal(list)
-	if err == nil { // cannot fail for strings
-		members[name] = text
-	}
-}
-
-func quoteJSON(s string) json.RawMessage {
-	text, err := json.Marshal(s)
-	if err != nil { // cannot fail for a string
-		return nil
-	}
-	return text
 }

@@ -139,6 +139,17 @@ func (d *Developer) canAccess(a *state.Application) bool {
 		slices.ContainsFunc(a.GetGroups(), func(g string) bool { return slices.Contains(d.Groups, g) })
 }
 
+// SharedWith returns the tenants to which app is offered or with which it is shared. Only developers of the
+// owning tenant get to see them.
+func (d *Developer) SharedWith(app *state.Application) (tenants []string) {
+	for _, s := range app.GetShares() {
+		if app.GetTenant() == d.Tenant && s.GetState() != state.ShareEnded {
+			tenants = append(tenants, s.GetTenant())
+		}
+	}
+	return tenants
+}
+
 // Refused is the error for an operation that is not allowed or not possible. Code is machine-readable.
 type Refused struct {
 	Code   string

@@ -1,4 +1,4 @@
-package adminapi
+package wso2
 
 import (
 	"bytes"
@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/keymanagers"
 )
 
@@ -42,14 +43,14 @@ var ignoredFields = []string{"id", "enableTokenEncryption", "enableTokenHashing"
 
 type jsonObject = map[string]json.RawMessage
 
-// renameKeyManager converts the WSO2 field names and values in a key manager document to ours, in place.
-func renameKeyManager(m jsonObject) error {
+// RenameKeyManager converts the WSO2 field names and values in a key manager document to ours, in place.
+func RenameKeyManager(m jsonObject) error {
 	for _, name := range ignoredFields {
 		delete(m, name)
 	}
 	if raw, ok := m["allowedOrganizations"]; ok { // tenants have no organizations
 		if string(bytes.Join(bytes.Fields(raw), nil)) != `["ALL"]` {
-			return invalidField("allowedOrganizations", "only ALL is supported; use permissions to choose the roles that may get keys")
+			return access.InvalidField("allowedOrganizations", "only ALL is supported; use permissions to choose the roles that may get keys")
 		}
 		delete(m, "allowedOrganizations")
 	}
@@ -60,13 +61,13 @@ func renameKeyManager(m jsonObject) error {
 			}
 		}
 	}
-	if kind, ok := decodeString(m["type"]); ok && typeNames[kind] != "" {
-		m["type"] = quoteJSON(typeNames[kind])
+	if kind, ok := access.DecodeString(m["type"]); ok && typeNames[kind] != "" {
+		m["type"] = access.QuoteJSON(typeNames[kind])
 	} else if kind == "tokenExchange" {
-		m["type"], m["token_type"] = quoteJSON("oidc"), quoteJSON(keymanagers.TokensExchanged)
+		m["type"], m["token_type"] = access.QuoteJSON("oidc"), access.QuoteJSON(keymanagers.TokensExchanged)
 	}
-	if mode, ok := decodeString(m["token_type"]); ok {
-		m["token_type"] = quoteJSON(strings.ToLower(mode))
+	if mode, ok := access.DecodeString(m["token_type"]); ok {
+		m["token_type"] = access.QuoteJSON(strings.ToLower(mode))
 	}
 	for _, step := range []func(jsonObject) error{renameEndpoints, renameCertificates, renamePermissions, renameMappings, renameHandling, renameProperties} {
 		if err := step(m); err != nil {
@@ -78,7 +79,7 @@ func renameKeyManager(m jsonObject) error {
 
 func renameField(m jsonObject, from, to string, value json.RawMessage) error {
 	if _, twice := m[to]; twice {
-		return invalidField(from, "this field is an alias of %s; send only one of them", to)
+		return access.InvalidField(from, "this field is an alias of %s; send only one of them", to)
 	}
 	delete(m, from)
 	m[to] = value
@@ -95,9 +96,9 @@ func renameEndpoints(m jsonObject) error {
 		for _, e := range list {
 			ours, ok := endpointNames[e.Name]
 			if !ok {
-				return invalidField("endpoints", "%s is not a known endpoint", sanitizeName(e.Name))
+				return access.InvalidField("endpoints", "%s is not a known endpoint", access.SanitizeName(e.Name))
 			}
-			given[ours] = quoteJSON(e.Value)
+			given[ours] = access.QuoteJSON(e.Value)
 		}
 	case json.Unmarshal(raw, &given) != nil || given == nil:
 		return nil // the decoder reports the error later
@@ -134,16 +135,16 @@ func nestedObject(m jsonObject, name string) (object jsonObject, back func() err
 
 func renameCertificates(m jsonObject) error {
 	object, back := nestedObject(m, "certificates")
-	kind, ok := decodeString(object["type"])
+	kind, ok := access.DecodeString(object["type"])
 	if !ok {
 		return nil
 	}
-	if err := renameField(object, "type", "kind", quoteJSON(strings.ToLower(kind))); err != nil {
+	if err := renameField(object, "type", "kind", access.QuoteJSON(strings.ToLower(kind))); err != nil {
 		return err
 	}
-	if value, ok := decodeString(object["value"]); ok && strings.EqualFold(kind, keymanagers.CertificatesPEM) {
+	if value, ok := access.DecodeString(object["value"]); ok && strings.EqualFold(kind, keymanagers.CertificatesPEM) {
 		if pem, err := base64.StdEncoding.DecodeString(value); err == nil { // WSO2 stores PEM in base64
-			object["value"] = quoteJSON(string(pem))
+			object["value"] = access.QuoteJSON(string(pem))
 		}
 	}
 	return back()
@@ -151,15 +152,15 @@ func renameCertificates(m jsonObject) error {
 
 func renamePermissions(m jsonObject) error {
 	object, back := nestedObject(m, "permissions")
-	if kind, ok := decodeString(object["permissionType"]); ok {
-		if err := renameField(object, "permissionType", "kind", quoteJSON(strings.ToLower(kind))); err != nil {
+	if kind, ok := access.DecodeString(object["permissionType"]); ok {
+		if err := renameField(object, "permissionType", "kind", access.QuoteJSON(strings.ToLower(kind))); err != nil {
 			return err
 		}
 	}
 	if object == nil {
 		return nil
 	}
-	kind, _ := decodeString(object["kind"])
+	kind, _ := access.DecodeString(object["kind"])
 	if _, named := object["roles"]; kind == keymanagers.PermissionPublic && !named {
 		object["roles"] = json.RawMessage("null") // a patch to public access clears the old roles
 	}
@@ -200,7 +201,7 @@ func renameHandling(m jsonObject) (err error) {
 	list := objectList(m, name)
 	kept := []jsonObject{}
 	for _, h := range list {
-		kind, theirs := decodeString(h["type"])
+		kind, theirs := access.DecodeString(h["type"])
 		if theirs {
 			if string(h["enable"]) == "false" {
 				continue
@@ -210,7 +211,7 @@ func renameHandling(m jsonObject) (err error) {
 			if kind = strings.ToLower(kind); kind == keymanagers.HandlingReference {
 				kind = keymanagers.HandlingCustom
 			}
-			if err := renameField(h, "type", "kind", quoteJSON(kind)); err != nil {
+			if err := renameField(h, "type", "kind", access.QuoteJSON(kind)); err != nil {
 				return err
 			}
 		}
@@ -234,7 +235,7 @@ func renameProperties(m jsonObject) error {
 	delete(m, name)
 	if raw, ok := object["self_validate_jwt"]; ok {
 		delete(object, "self_validate_jwt")
-		if value, quoted := decodeString(raw); quoted {
+		if value, quoted := access.DecodeString(raw); quoted {
 			raw = json.RawMessage(value)
 		}
 		if _, there := m["self_validate_jwt"]; !there && json.Valid(raw) {
@@ -273,9 +274,9 @@ func limitsOf(raw json.RawMessage) (json.RawMessage, error) {
 		} `json:"value"`
 	}{}
 	if err := json.Unmarshal(raw, &theirs); err != nil {
-		return nil, invalidField("additionalProperties.constraints", "an object of fields with their type and value is expected")
+		return nil, access.InvalidField("additionalProperties.constraints", "an object of fields with their type and value is expected")
 	}
-	ours := map[string]constraint{}
+	ours := map[string]any{}
 	for field, c := range theirs {
 		values := c.Value.Allowed
 		for _, one := range []json.RawMessage{c.Value.Min, c.Value.Max, c.Value.Pattern} {
@@ -283,7 +284,7 @@ func limitsOf(raw json.RawMessage) (json.RawMessage, error) {
 				values = append(values, one)
 			}
 		}
-		ours[field] = constraint{strings.ToLower(c.Type), listOf(values)}
+		ours[field] = map[string]any{"kind": strings.ToLower(c.Type), "values": access.NonNil(values)}
 	}
 	return json.Marshal(ours)
 }

@@ -1,4 +1,4 @@
-package gatewayapi
+package wso2
 
 import (
 	"encoding/json"
@@ -68,12 +68,12 @@ func TestRevokedTokensOfWSO2AreWrittenAsTheyAreFound(t *testing.T) {
 	out, in := io.Pipe()
 	portions := &measuringWriter{to: in}
 	go func() {
-		_ = in.CloseWithError(writeWSO2Revoked(portions, n.FSM.View(), map[string]bool{"default": true}, 7000))
+		_ = in.CloseWithError(WriteRevoked(portions, n.FSM.View(), map[string]bool{"default": true}, 7000))
 	}()
 	var answer struct {
-		Tokens   []wso2JWT     `json:"revokedJWTList"`
-		Subjects []wso2Subject `json:"revokedJWTSubjectEntityList"`
-		Clients  []wso2Client  `json:"revokedJWTConsumerKeyList"`
+		Tokens   []revokedJWT     `json:"revokedJWTList"`
+		Subjects []revokedSubject `json:"revokedJWTSubjectEntityList"`
+		Clients  []revokedClient  `json:"revokedJWTConsumerKeyList"`
 	}
 	d := json.NewDecoder(out)
 	d.DisallowUnknownFields()
@@ -81,10 +81,10 @@ func TestRevokedTokensOfWSO2AreWrittenAsTheyAreFound(t *testing.T) {
 	require.Len(t, answer.Tokens, many)
 	require.Len(t, answer.Subjects, 1)
 	require.Len(t, answer.Clients, 1)
-	assert.Equal(t, wso2Client{"shop", 7000, "consumerKey", "carbon.super"}, answer.Clients[0])
+	assert.Equal(t, revokedClient{"shop", 7000, "consumerKey", "carbon.super"}, answer.Clients[0])
 	assert.LessOrEqual(t, portions.longest, 64<<10)
 	assert.GreaterOrEqual(t, portions.all, many*50)
-	assert.Error(t, writeWSO2Revoked(portions, n.FSM.View(), nil, 7000), "a reader that went away is no error")
+	assert.Error(t, WriteRevoked(portions, n.FSM.View(), nil, 7000), "a reader that went away is no error")
 }
 
 // BenchmarkRevokedTokensOfWSO2 measures a response with a million revoked tokens. The heap metric covers the
@@ -97,7 +97,7 @@ func BenchmarkRevokedTokensOfWSO2(b *testing.B) {
 	p := &measuringWriter{to: io.Discard}
 	b.ReportAllocs()
 	for b.Loop() {
-		if err := writeWSO2Revoked(p, n.FSM.View(), map[string]bool{"default": true}, 7000); err != nil {
+		if err := WriteRevoked(p, n.FSM.View(), map[string]bool{"default": true}, 7000); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -1,4 +1,4 @@
-package adminapi
+package wso2
 
 import (
 	"cmp"
@@ -14,31 +14,31 @@ import (
 	"github.com/keyraft/keyraft/keymanagers"
 )
 
-// wso2ClaimNames pairs WSO2's names of user claims with the OpenID Connect names.
-var wso2ClaimNames = []struct{ theirs, openid string }{
+// claimNames pairs WSO2's names of user claims with the OpenID Connect names.
+var claimNames = []struct{ wso2, openid string }{
 	{"username", "preferred_username"}, {"userid", "sub"}, {"emailaddress", "email"}, {"fullname", "name"}, {"givenname", "given_name"}, {"lastname", "family_name"},
 	{"telephone", "phone_number"}, {"local", "locale"}, {"role", "roles"}, {"groups", "groups"},
 }
 
 const (
-	wso2Dialect       = "http://wso2.org/claims"
-	wso2OpenIDDialect = "http://wso2.org/oidc/claim"
+	defaultDialect = "http://wso2.org/claims"
+	openIDDialect  = "http://wso2.org/oidc/claim"
 )
 
-type wso2Claim struct {
+type claim struct {
 	URI   string `json:"uri"`
 	Value string `json:"value"`
 }
 
-// wso2Claims returns a user's claims. WSO2's gateway puts them into the token that it sends to a backend.
-func (a *api) wso2Claims(r *request) error {
-	in := struct{ Username, Domain, Dialect string }{r.query.Get("username"), r.query.Get("domain"), r.query.Get("dialect")}
+// UserClaims returns a user's claims. WSO2's gateway puts them into the token that it sends to a backend.
+func UserClaims(r *AdminRequest) error {
+	in := struct{ Username, Domain, Dialect string }{r.Query.Get("username"), r.Query.Get("domain"), r.Query.Get("dialect")}
 	if string(r.Method()) == fasthttp.MethodPost {
-		if err := access.DecodeKnown(r.RequestCtx, &in); err != nil {
+		if err := decodeKnown(r.RequestCtx, &in); err != nil {
 			return err
 		}
 	}
-	name, err := identity.TrimWSO2Name(r.view, r.tenant, in.Username)
+	name, err := identity.TrimWSO2Name(r.View, r.Tenant, in.Username)
 	if err != nil {
 		return err
 	}
@@ -46,39 +46,35 @@ func (a *api) wso2Claims(r *request) error {
 		name = in.Domain + "/" + name
 	}
 	if name == "" {
-		return invalidField("username", "the name of the user is needed")
+		return access.InvalidField("username", "the name of the user is needed")
 	}
-	u, err := a.userByName(r, name)
+	u, err := r.UserByName(name)
 	if err != nil {
 		return err
 	}
 	if u == nil {
-		return notFound("there is no such user")
+		return access.NotFound("there is no such user")
 	}
-	list := claimsOf(r.view, u, in.Dialect)
-	return r.writeJSON(fasthttp.StatusOK, struct {
-		Count int         `json:"count"`
-		List  []wso2Claim `json:"list"`
-	}{len(list), list})
+	return r.writeJSON(fasthttp.StatusOK, ListOf(claimsOf(r.View, u, in.Dialect)))
 }
 
-func claimsOf(v *state.View, u *state.User, dialect string) []wso2Claim {
+func claimsOf(v *state.View, u *state.User, dialect string) []claim {
 	known := map[string]string{
 		"preferred_username": u.GetUsername(), "sub": u.GetId(), "email": identity.VerifiedEmail(u), "name": u.GetName(), "given_name": u.GetGivenName(), "family_name": u.GetFamilyName(),
 		"phone_number": u.GetPhoneNumber(), "locale": u.GetLocale(), "roles": joinNames(keymanagers.RolesOf(v, u)), "groups": joinNames(u.GetGroups()),
 	}
-	list := []wso2Claim{}
-	add := func(theirs, openid, value string) {
-		uri := cmp.Or(dialect, wso2Dialect) + "/" + theirs
-		if dialect == wso2OpenIDDialect {
+	list := []claim{}
+	add := func(wso2, openid, value string) {
+		uri := cmp.Or(dialect, defaultDialect) + "/" + wso2
+		if dialect == openIDDialect {
 			uri = openid
 		}
 		if value != "" {
-			list = append(list, wso2Claim{uri, value})
+			list = append(list, claim{uri, value})
 		}
 	}
-	for _, n := range wso2ClaimNames {
-		add(n.theirs, n.openid, known[n.openid])
+	for _, n := range claimNames {
+		add(n.wso2, n.openid, known[n.openid])
 	}
 	for _, at := range u.GetAttributes() {
 		value := string(at.GetJson())
