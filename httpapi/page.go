@@ -1,8 +1,9 @@
 package httpapi
 
 import (
+	"cmp"
+	"fmt"
 	"html"
-	"strconv"
 	"strings"
 
 	"github.com/valyala/fasthttp"
@@ -70,20 +71,27 @@ func AllowImages(h *fasthttp.ResponseHeader, origin string) {
 	}
 }
 
-// german holds the German title and advice of the error page for each HTTP status.
-var german = map[int][2]string{
-	fasthttp.StatusBadRequest:                  {"Anfrage nicht lesbar", "Der Browser hat etwas geschickt, das hier nicht gelesen wird. Beginnen Sie bei der Anwendung noch einmal."},
-	fasthttp.StatusForbidden:                   {"Nicht erlaubt", "Das ist hier nicht erlaubt."},
-	fasthttp.StatusNotFound:                    {"Seite nicht gefunden", "Unter dieser Adresse gibt es nichts. Prüfen Sie den Link, oder beginnen Sie bei der Anwendung noch einmal."},
-	fasthttp.StatusMethodNotAllowed:            {"So nicht erreichbar", "Diese Adresse lässt sich nicht direkt öffnen. Beginnen Sie bei der Anwendung noch einmal."},
-	fasthttp.StatusRequestTimeout:              {"Zeit abgelaufen", "Die Anfrage kam nicht rechtzeitig an. Versuchen Sie es noch einmal."},
-	fasthttp.StatusRequestEntityTooLarge:       {"Anfrage zu groß", "Der Browser hat mehr geschickt, als hier angenommen wird."},
-	fasthttp.StatusRequestURITooLong:           {"Adresse zu lang", "Die Adresse ist länger, als hier angenommen wird."},
-	fasthttp.StatusTooManyRequests:             {"Zu viele Anfragen", "Warten Sie eine Minute und versuchen Sie es noch einmal."},
-	fasthttp.StatusRequestHeaderFieldsTooLarge: {"Anfrage zu groß", "Der Browser hat zu viele Kopfzeilen geschickt. Löschen Sie die Cookies dieses Servers und versuchen Sie es noch einmal."},
-	fasthttp.StatusInternalServerError:         {"Fehler des Servers", "Der Server hat einen Fehler gemacht. Nennen Sie der Verwaltung die Nummer der Anfrage."},
-	fasthttp.StatusServiceUnavailable:          {"Gerade nicht erreichbar", "Der Server kann gerade nicht antworten. Versuchen Sie es gleich noch einmal."},
+// errorPages holds the title and advice of the error page for each HTTP status. Only translated pages show the
+// advice, because their detail may have no translation.
+var errorPages = map[int]struct {
+	title, advice string `l10n:"text"`
+}{
+	fasthttp.StatusBadRequest:                  {"Bad Request", "The browser sent something that cannot be read. Start again at the application."},
+	fasthttp.StatusForbidden:                   {"Forbidden", "That is not allowed here."},
+	fasthttp.StatusNotFound:                    {"Not Found", "There is nothing at this address. Check the link, or start again at the application."},
+	fasthttp.StatusMethodNotAllowed:            {"Method Not Allowed", "This address cannot be opened directly. Start again at the application."},
+	fasthttp.StatusRequestTimeout:              {"Request Timeout", "The request did not arrive in time. Try again."},
+	fasthttp.StatusRequestEntityTooLarge:       {"Request Entity Too Large", "The browser sent more than is accepted here."},
+	fasthttp.StatusRequestURITooLong:           {"Request URI Too Long", "The address is longer than is accepted here."},
+	fasthttp.StatusTooManyRequests:             {"Too Many Requests", "Wait a minute and try again."},
+	fasthttp.StatusRequestHeaderFieldsTooLarge: {"Request Header Fields Too Large", "The browser sent too many headers. Delete this server's cookies and try again."},
+	fasthttp.StatusInternalServerError:         {"Internal Server Error", "The server made a mistake. Give the request's number to the administrator."},
+	fasthttp.StatusServiceUnavailable:          {"Service Unavailable", "The server cannot answer right now. Try again shortly."},
 }
+
+const errorPageHTML = `<!doctype html><html lang="%s"><head><meta charset="utf-8">` +
+	`<meta name="viewport" content="width=device-width, initial-scale=1"><title>%d %s</title></head>` +
+	`<body><main><h1>%[2]d %[3]s</h1>%[4]s<p lang="%[5]s">%[6]s</p><p>%[7]s %[8]s</p></main></body></html>`
 
 // writePage sends a generic HTML error page. Page handlers render their own specific errors.
 func writePage(c *fasthttp.RequestCtx, r *request, status int, detail l10n.Text) {
@@ -91,18 +99,15 @@ func writePage(c *fasthttp.RequestCtx, r *request, status int, detail l10n.Text)
 	c.SetStatusCode(status)
 	c.SetContentType("text/html; charset=utf-8")
 	lang := i18n.Language(string(c.QueryArgs().Peek("ui_locales")), string(c.Request.Header.Peek(fasthttp.HeaderAcceptLanguage)))
-	title := fasthttp.StatusMessage(status)
-	advice := ""
-	number := "Request"
-	if own, ok := german[status]; ok && lang == "de" {
-		title = own[0]
-		advice = "<p>" + own[1] + "</p>"
-		number = "Anfrage"
-	} else {
-		lang = i18n.English
+	page := errorPages[status]
+	title, lang := i18n.Translate(lang, l10n.New(cmp.Or(page.title, fasthttp.StatusMessage(status))))
+	var advice string
+	if lang != i18n.English {
+		advice, _ = i18n.Translate(lang, l10n.New(page.advice))
+		advice = "<p>" + advice + "</p>"
 	}
-	text, of := i18n.Translate(lang, detail)
-	title = strconv.Itoa(status) + " " + title
-	c.SetBodyString(`<!doctype html><html lang="` + lang + `"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width, initial-scale=1"><title>` +
-		title + `</title></head><body><main><h1>` + title + `</h1>` + advice + `<p lang="` + of + `">` + html.EscapeString(text) + `</p><p>` + number + ` ` + html.EscapeString(string(r.id[:r.idLen])) + `</p></main></body></html>`)
+	text, textLang := i18n.Translate(lang, detail)
+	label, _ := i18n.Translate(lang, l10n.New("Request"))
+	id := html.EscapeString(string(r.id[:r.idLen]))
+	c.SetBodyString(fmt.Sprintf(errorPageHTML, lang, status, title, advice, textLang, html.EscapeString(text), label, id))
 }

@@ -49,7 +49,7 @@ func extractMessages(p *program) map[string]usage {
 		}
 		switch t := object.Type().Underlying().(type) {
 		case *types.Signature:
-			if object.Pkg().Path() == module+"l10n" && object.Exported() && t.Params().Len() > 0 {
+			if object.Pkg().Path() == module+"internal/l10n" && object.Exported() && t.Params().Len() > 0 {
 				e.traceVariable(t.Params().At(0))
 			}
 		case *types.Struct:
