@@ -4,11 +4,18 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
+	"io"
 	"maps"
+	"math"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 
+	"github.com/go-json-experiment/json/jsontext"
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/internal/l10n"
@@ -33,8 +40,7 @@ func decodeJSON(body []byte, into any) error {
 	if len(bytes.TrimLeft(body, " \t\r\n")) == 0 {
 		return badJSON("", "the body is empty; send a JSON document")
 	}
-	w := &jsonValidator{in: body}
-	if err := w.checkDocument(reflect.TypeOf(into)); err != nil {
+	if err := checkJSON(body, reflect.TypeOf(into)); err != nil {
 		return err
 	}
 	if string(bytes.Trim(body, " \t\r\n")) == "null" {
@@ -55,6 +61,145 @@ func decodeJSON(body []byte, into any) error {
 		}
 		return badJSON("", "a value has the wrong format for its field")
 	}
+}
+
+// Limits on a JSON document.
+const (
+	maxJSONDepth   = 32
+	maxJSONMembers = 4096      // fields in all objects together
+	maxJSONName    = 128       // bytes in a field name
+	maxJSONInteger = 1<<53 - 1 // RFC 7493 §2.2
+)
+
+// checkJSON checks body before it is decoded into the type t. Package jsontext checks the syntax; the limits
+// and the rules for field names are ours.
+func checkJSON(body []byte, t reflect.Type) error {
+	if !utf8.Valid(body) {
+		return badJSON("", "the body is not valid UTF-8")
+	}
+	if bytes.HasPrefix(body, []byte("\xef\xbb\xbf")) {
+		return badJSON("", "the body starts with a byte order mark; leave it out")
+	}
+	// checkMembers finds duplicates itself, because it also refuses those in another letter case.
+	c := jsonChecker{Decoder: jsontext.NewDecoder(bytes.NewBuffer(body), jsontext.AllowDuplicateNames(true)), body: body}
+	if err := c.checkValue(make([]byte, 0, maxJSONDepth*(maxJSONName+1)), t); err != nil {
+		return err
+	}
+	if _, err := c.ReadToken(); !errors.Is(err, io.EOF) {
+		return badJSON("", "something follows the JSON document")
+	}
+	return nil
+}
+
+// jsonChecker reads the tokens of a document. Its methods take the path of the current value, for errors. All
+// paths share one buffer, so that a long path is not copied for each element below it.
+type jsonChecker struct {
+	*jsontext.Decoder
+	body    []byte
+	members int
+}
+
+// next returns the next token. It rewords the decoder's errors, which quote the body.
+func (c *jsonChecker) next(path []byte) (jsontext.Token, error) {
+	token, err := c.ReadToken()
+	if err == nil {
+		if token.Kind() == '"' && strings.ContainsRune(token.String(), 0) {
+			return token, badJSON(string(path), "a string holds a NUL")
+		}
+		return token, nil
+	}
+	if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
+		switch reason := syntax.Err.Error(); { // jsontext exports no values for these
+		case strings.Contains(reason, "surrogate pair"):
+			return token, badJSON(string(path), "a string holds half of a surrogate pair")
+		case strings.Contains(reason, "control character"):
+			return token, badJSON(string(path), "a control character in a string must be escaped")
+		}
+	}
+	return token, badJSON(string(path), malformedJSON)
+}
+
+const malformedJSON = "the body is not well-formed JSON"
+
+func (c *jsonChecker) checkValue(path []byte, t reflect.Type) error {
+	token, err := c.next(path)
+	if err != nil {
+		return err
+	}
+	if c.StackDepth() > maxJSONDepth {
+		return badJSON(string(path), "the body is nested too deeply")
+	}
+	switch token.Kind() {
+	case '{':
+		return c.checkMembers(path, t)
+	case '[':
+		return c.checkElements(path, elementOf(t, reflect.Slice, reflect.Array))
+	case '0':
+		return c.checkNumber(path, token.String())
+	default:
+		return nil
+	}
+}
+
+// checkMembers reads the rest of an object. It refuses repeated names, and names that the type t lacks.
+func (c *jsonChecker) checkMembers(path []byte, t reflect.Type) error {
+	fields, seen := fieldsOf(t), map[string]bool{}
+	for {
+		token, err := c.next(path)
+		if err != nil || token.Kind() == '}' {
+			return err
+		}
+		name := token.String()
+		field, folded := path, strings.ToLower(name)
+		if len(path) > 0 {
+			field = append(field, '.')
+		}
+		field = append(field, name...)
+		fieldType, ok := fields[name]
+		if fields == nil {
+			fieldType, ok = elementOf(t, reflect.Map), true
+		}
+		c.members++
+		switch {
+		case c.members > maxJSONMembers:
+			return badJSON(string(field), "the body has too many fields")
+		case len(name) > maxJSONName:
+			return badJSON(string(path), "a field name is too long") // do not echo the long name in the response
+		case seen[folded]:
+			return badJSON(string(field), "the field appears twice")
+		case !ok:
+			return badJSON(string(field), "unknown field; field names are case-sensitive")
+		}
+		seen[folded] = true
+		if err := c.checkValue(field, fieldType); err != nil {
+			return err
+		}
+	}
+}
+
+// checkElements reads the rest of an array whose elements have the type t.
+func (c *jsonChecker) checkElements(path []byte, t reflect.Type) error {
+	for i := 0; c.PeekKind() != ']'; i++ {
+		if err := c.checkValue(fmt.Appendf(path, "[%d]", i), t); err != nil {
+			return err
+		}
+	}
+	_, err := c.next(path)
+	return err
+}
+
+func (c *jsonChecker) checkNumber(path []byte, text string) error {
+	if rest := c.body[c.InputOffset():]; len(rest) > 0 && unicode.IsDigit(rune(rest[0])) {
+		return badJSON(string(path), malformedJSON) // a leading zero, which the decoder would blame on the next field
+	}
+	n, err := strconv.ParseFloat(text, 64)
+	if !strings.ContainsAny(text, ".eE") && math.Abs(n) > maxJSONInteger {
+		return badJSON(string(path), "the number is too large to be exact; send it as a string or a smaller one")
+	}
+	if err != nil {
+		return badJSON(string(path), "the number is too large")
+	}
+	return nil
 }
 
 // jsonFieldPath removes the names of embedded Go structs from the dotted field path in an encoding/json
@@ -129,13 +274,8 @@ func derefType(t reflect.Type) reflect.Type {
 // elementOf returns the element type of t if t has one of the given kinds, or nil otherwise. JSON validation
 // accepts any value for a nil type.
 func elementOf(t reflect.Type, kinds ...reflect.Kind) reflect.Type {
-	if t = derefType(t); t == nil {
+	if t = derefType(t); t == nil || !slices.Contains(kinds, t.Kind()) {
 		return nil
 	}
-	for _, k := range kinds {
-		if t.Kind() == k {
-			return t.Elem()
-		}
-	}
-	return nil
+	return t.Elem()
 }
