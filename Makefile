@@ -10,7 +10,7 @@ LDFLAGS  := -s -w -X main.buildVersion=$(VERSION)
 GOTEST   = KEYRAFT_BIN="$(CURDIR)/bin/keyraft" $(GO) test -vet=off
 
 .DEFAULT_GOAL := help
-.PHONY: help build run cluster bench targets targets-page scale scale-page test cluster-test race fuzz lint loadtest integrations proxy-latency conformance portal proto translations release-check clean
+.PHONY: help build run cluster bench targets targets-page scale scale-page test cluster-test race fuzz lint loadtest integrations proxy-latency conformance portal proto admin-client translations release-check clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*##/\t/' | expand -t 15
@@ -146,6 +146,9 @@ proto: ## regenerate the protobuf code (needs protoc, Debian: protobuf-compiler 
 	PATH=$(CURDIR)/bin:$$PATH protoc -I . --kinds_out=. --go_out=. --go_opt=module=github.com/keyraft/keyraft \
 		--go-grpc_out=. --go-grpc_opt=module=github.com/keyraft/keyraft \
 		fsm/state/*.proto fsm/command/*.proto cluster/peer/peer.proto sdk/plugin/plugin.proto
+
+admin-client: ## regenerate sdk/admin from docs/openapi.yaml
+	cd tools/oapi-codegen && $(GO) tool oapi-codegen -config config.yaml ../../docs/openapi.yaml
 
 translations: ## list missing and stale translations
 	@$(GO) run ./tools/translations
