@@ -5,4 +5,4 @@ package main
 import "github.com/keyraft/keyraft/server"
 
 // injectFaults does nothing. Only the program that "make chaos" builds can inject faults.
-func injectFaults(*server.Config, console) error { return nil }
+func injectFaults(*server.Config) error { return nil }

@@ -1,29 +1,23 @@
 // Command keyraft runs a cluster node (server), the reference gateway (gateway) and the command line for
 // operators.
-//
-// Commands that talk to a cluster are ordinary clients of its HTTP API. They print tables, or the server's
-// response with --output json. Results go to standard output; progress, prompts and errors go to standard
-// error. An error is one line that says what to do next. The exit code is 0 for success, 1 for failure and 2
-// for a usage or configuration error.
-//
-// Each command is built by a function that takes its dependencies and returns a *cobra.Command. There is no
-// global state.
 package main
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"io"
 	"os"
 	"os/signal"
 	"syscall"
 	"time"
 
-	"golang.org/x/term"
-
-	"github.com/keyraft/keyraft/server/config"
+	"github.com/keyraft/keyraft/cmd/keyraft/internal/cli"
+	"github.com/keyraft/keyraft/server"
 )
+
+// buildVersion is set by the linker (Makefile) and never changed.
+var buildVersion string
+
+// fatalGrace is how long a node may take to stop after a fatal error, before the process exits anyway.
+const fatalGrace = 5 * time.Second
 
 func main() { os.Exit(start()) }
 
@@ -33,104 +27,16 @@ func start() int {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, stop) // restore default signal handling
-	return run(ctx, os.Args[1:], console{
-		In:           os.Stdin,
-		Out:          os.Stdout,
-		Err:          os.Stderr,
-		Env:          os.LookupEnv,
-		Environ:      os.Environ(),
-		Interactive:  term.IsTerminal(int(os.Stdin.Fd())),
-		Terminal:     term.IsTerminal(int(os.Stdout.Fd())),
-		Redraw:       term.IsTerminal(int(os.Stderr.Fd())),
-		Progress:     defaultPace(),
-		RetryTimeout: 10 * time.Second,
-	}, defaultDeps())
+	return cli.Main(ctx, buildVersion, prepareNode)
 }
 
-// console gives commands access to the standard streams and the environment of the process.
-type console struct {
-	In           io.Reader
-	Out          io.Writer
-	Err          io.Writer
-	Env          func(name string) (string, bool)
-	Environ      []string      // "NAME=value", for config check
-	Interactive  bool          // In is a terminal, so commands may prompt
-	Terminal     bool          // Out is a terminal, so a server prints lines for people instead of JSON
-	Redraw       bool          // Err is a terminal, so the progress line may be redrawn
-	Progress     pace          // when the progress line is printed; the zero value means never
-	RetryTimeout time.Duration // how long to retry while the cluster returns 503
-}
-
-// deps holds the functions that implement the server, gateway and snapshot commands. If a function is nil,
-// its command fails with a message that this build does not support it.
-type deps struct {
-	// RunServer runs a node until ctx is done and returns after the node has stopped. settings records the
-	// source of each value, which settings.Locate adds to configuration errors. A *config.Error causes exit
-	// code 2.
-	RunServer func(ctx context.Context, cfg config.Config, settings config.Settings, io console) error
-	// RunGateway is like RunServer for the reference gateway.
-	RunGateway func(ctx context.Context, cfg config.Gateway, settings config.Settings, io console) error
-	// InspectSnapshot reads a whole snapshot stream, checks it and returns its
-	// header, which must encode as a JSON object.
-	InspectSnapshot func(r io.Reader) (any, error)
-	// RescueSnapshot writes a snapshot of a stopped node's data folder and returns a summary, which must
-	// encode as a JSON object. scratch is an empty folder for a working copy.
-	RescueSnapshot func(dir, scratch string, to io.Writer) (any, error)
-	// RepairFolder sets the damaged files of a stopped node aside and returns a summary, which must encode as
-	// a JSON object.
-	RepairFolder func(dir string) (any, error)
-}
-
-// run executes the command given by args, prints any error and returns the exit code.
-func run(ctx context.Context, args []string, io console, d deps) int {
-	root := newRootCommand(io, d)
-	root.SetArgs(args)
-	cmd, err := root.ExecuteContextC(ctx)
-	if err == nil {
-		return 0
+// prepareNode lets a node take over the process: the garbage collector, the global metrics sink, and the exit
+// after a fatal error.
+func prepareNode(node *server.Config) (err error) {
+	if node.LibraryMetrics, err = collectLibraryMetrics(); err != nil {
+		return err
 	}
-	var quiet silentError
-	switch {
-	case errors.As(err, &quiet):
-		return int(quiet)
-	case ctx.Err() != nil && errors.Is(err, context.Canceled):
-		_, _ = fmt.Fprintln(io.Err, "keyraft: interrupted") // nowhere left to report a failing standard error
-		return 1
-	}
-	code := exitCode(err)
-	line := err.Error()
-	if code == 2 && !isConfigError(err) {
-		line += " (see '" + cmd.CommandPath() + " --help')"
-	}
-	_, _ = fmt.Fprintln(io.Err, "keyraft: "+oneLine(line))
-	return code
-}
-
-// silentError sets the exit code for a failure that has already been printed.
-type silentError int
-
-func (e silentError) Error() string { return fmt.Sprintf("exit code %d", int(e)) }
-
-// usageError reports invalid arguments or flags. It causes exit code 2.
-type usageError struct{ text string }
-
-func (e *usageError) Error() string { return e.text }
-
-func usageErrorf(format string, args ...any) error {
-	return &usageError{fmt.Sprintf(format, args...)}
-}
-
-// exitCode returns 2 for usage and configuration errors, and 1 for all other errors.
-func exitCode(err error) int {
-	var usage *usageError
-	if errors.As(err, &usage) || isConfigError(err) {
-		return 2
-	}
-	return 1
-}
-
-func isConfigError(err error) bool {
-	var one *config.Error
-	var many config.Errors
-	return errors.As(err, &one) || errors.As(err, &many)
+	node.OnStart = tuneGC
+	node.OnFatal = func() { time.AfterFunc(fatalGrace, func() { os.Exit(1) }) }
+	return injectFaults(node)
 }

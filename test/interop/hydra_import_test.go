@@ -289,7 +289,7 @@ func (h *hydraMove) record() {
 	for _, name := range []string{"clients.json", "secrets.csv", "api.json"} {
 		text, err := os.ReadFile(filepath.Join(h.dir, name))
 		must(h.t, err)
-		must(h.t, os.WriteFile(filepath.Join("../../cmd/keyraft/testdata/hydra", name), text, 0o600))
+		must(h.t, os.WriteFile(filepath.Join("../../cmd/keyraft/internal/importer/hydra/testdata", name), text, 0o600))
 	}
 }
 

@@ -165,7 +165,7 @@ func (s *shop) export(args ...string) {
 	must(s.t, peers.ExportKeycloak(s.t.Context(), s.folders, args...))
 }
 
-// TestWriteKeycloakExport renews the test data in cmd/keyraft/testdata/keycloak.
+// TestWriteKeycloakExport renews the test data in cmd/keyraft/internal/importer/keycloak/testdata.
 func TestWriteKeycloakExport(t *testing.T) {
 	testsuite.Join(t, "keycloak-import")
 	if os.Getenv("KEYRAFT_KEYCLOAK") != "write" {
@@ -180,7 +180,7 @@ func TestWriteKeycloakExport(t *testing.T) {
 	})
 	var partial map[string]any
 	s.call(http.MethodPost, "/partial-export?exportClients=true&exportGroupsAndRoles=true", nil, &partial)
-	made, to := t.TempDir(), "../../cmd/keyraft/testdata/keycloak"
+	made, to := t.TempDir(), "../../cmd/keyraft/internal/importer/keycloak/testdata"
 	s.export("--realm", "shop", "--dir", made, "--users-per-file", "10")
 	must(t, os.RemoveAll(to))
 	must(t, os.MkdirAll(filepath.Join(to, "export"), 0o750))

@@ -1,0 +1,128 @@
+package cli
+
+import (
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+)
+
+// newAPICommand builds "keyraft api", which manages the APIs that gateways protect.
+func newAPICommand(c console, dial dialer) *cobra.Command {
+	return resourceKind{
+		noun: "API", use: "api", path: "/admin/v1/apis",
+		example: "orders --context /orders --key-manager resident --key-manager okta --resource \"GET /{id}=orders:read\"",
+		fields: []resourceFlag{
+			{"kind", "kind", "http (the default), or mcp for an MCP server, whose --audience is its address", false},
+			{"scope", "scopes", "scopes that every request to an MCP server requires", true},
+			{"version", "version", "API version; replaces {version} in the context", false},
+			{"context", "context", "base path of the API", false},
+			{"audience", "audience", "accepted token audiences; if empty, the gateway's audience setting decides", true},
+			{"api-key-header", "api_key_header", "header that holds an API key; by default, the gateway reads ApiKey and X-API-Key", false},
+			{"token-typ", "access_token_typ", "typ header of tokens for the audience: at+jwt, or JWT if the API accepts nothing else; such an API must check aud", false},
+		},
+		columns: []column{{"NAME", "name", nil}, {"KIND", "kind", nil}, {"VERSION", "version", nil}, {"CONTEXT", "context", nil}, {"KEY MANAGERS", "key_managers", nil}, {"ENABLED", "enabled", nil}},
+		warning: "Gateways will refuse every token for this API.",
+		flags:   addAPIFlags, more: setAPIFields,
+	}.buildCommand(c, dial)
+}
+
+func addAPIFlags(cmd *cobra.Command) {
+	addMCPFlags(cmd)
+	f := cmd.Flags()
+	f.StringSlice("key-manager", nil, "key managers whose tokens the API accepts; the default is all (key_managers)")
+	f.StringArray("resource", nil, `"METHOD PATH=SCOPE,SCOPE": a resource that requires one of the scopes; PATH is relative to the context; * matches any method; may be repeated (resources)`)
+	f.StringArray("public", nil, `"METHOD PATH": a resource that needs no token; may be repeated; --public and --resource together replace all resources (resources)`)
+	f.StringSlice("audience-access", nil, "who may get tokens for the audience: all (the default), listed, or a list of role:NAME and application:ID (audience_access)")
+	f.Bool("api-keys", true, "set to false to refuse API keys for this API (api_keys)")
+	f.Bool("enabled", true, "set to false to refuse every token for this API (enabled)")
+}
+
+// setAPIFields copies the flags of addAPIFlags into the request body, if they were given.
+func setAPIFields(cmd *cobra.Command, members map[string]any) error {
+	f := cmd.Flags()
+	if f.Changed("enabled") {
+		on, err := f.GetBool("enabled")
+		if err != nil {
+			return err
+		}
+		members["enabled"] = on
+	}
+	if f.Changed("api-keys") {
+		on, err := f.GetBool("api-keys")
+		if err != nil {
+			return err
+		}
+		members["api_keys"] = on
+	}
+	if f.Changed("key-manager") {
+		names, err := f.GetStringSlice("key-manager")
+		if err != nil {
+			return err
+		}
+		if members["key_managers"] = names; len(names) == 1 && names[0] == "all" {
+			members["key_managers"] = "all"
+		}
+	}
+	if f.Changed("audience-access") {
+		given, err := f.GetStringSlice("audience-access")
+		if err != nil {
+			return err
+		}
+		if members["audience_access"], err = parseAudienceAccess(given); err != nil {
+			return err
+		}
+	}
+	if !f.Changed("resource") && !f.Changed("public") && !f.Changed("tool") && !f.Changed("mcp-rule") {
+		return nil
+	}
+	given, err := f.GetStringArray("resource")
+	if err != nil {
+		return err
+	}
+	resources := []map[string]any{}
+	for _, text := range given {
+		at, scopes, _ := strings.Cut(text, "=")
+		method, path, ok := strings.Cut(strings.TrimSpace(at), " ")
+		if !ok || !strings.HasPrefix(path, "/") {
+			return usage.Errorf("--resource %q is not \"METHOD PATH=SCOPE,SCOPE\", such as \"GET /{id}=orders:read\"", text)
+		}
+		needs := []string{}
+		if scopes != "" {
+			needs = strings.Split(scopes, ",")
+		}
+		resources = append(resources, map[string]any{"method": method, "path": path, "scopes": needs})
+	}
+	public, err := f.GetStringArray("public")
+	if err != nil {
+		return err
+	}
+	for _, text := range public {
+		method, path, ok := strings.Cut(strings.TrimSpace(text), " ")
+		if !ok || !strings.HasPrefix(path, "/") || strings.Contains(path, "=") {
+			return usage.Errorf("--public %q is not \"METHOD PATH\", such as \"GET /health\"", text)
+		}
+		resources = append(resources, map[string]any{"method": method, "path": path, "scopes": []string{}, "public": true})
+	}
+	members["resources"], err = appendMCPRules(cmd, resources)
+	return err
+}
+
+// parseAudienceAccess converts the values of --audience-access to the JSON field audience_access. The result
+// is "all", "listed", or an object with the lists "roles" and "applications". The object includes empty
+// lists, because a merge patch would leave an omitted list unchanged.
+func parseAudienceAccess(given []string) (any, error) {
+	if len(given) == 1 && (given[0] == "all" || given[0] == "listed") {
+		return given[0], nil
+	}
+	lists := map[string][]string{"roles": {}, "applications": {}}
+	for _, item := range given {
+		kind, name, _ := strings.Cut(item, ":")
+		if lists[kind+"s"] == nil || name == "" {
+			return nil, usage.Errorf("--audience-access %q is not all, listed, role:NAME or application:ID", item)
+		}
+		lists[kind+"s"] = append(lists[kind+"s"], name)
+	}
+	return lists, nil
+}

@@ -1,0 +1,172 @@
+package cli
+
+import (
+	"encoding/json"
+	"errors"
+	"net/url"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/sdk/match"
+)
+
+// newAPIKeyCommand builds "keyraft api-key", which manages the API keys of applications.
+func newAPIKeyCommand(c console, dial dialer) *cobra.Command {
+	cmd := newParentCommand("api-key", "Manage the keys with which applications call one API", "  keyraft api-key create APPLICATION --api orders",
+		newAPIKeyCreateCommand(dial), newAPIKeyListCommand(dial), newAPIKeyRegenerateCommand(c, dial), newAPIKeyRevokeCommand(c, dial))
+	cmd.Long = `Manage the keys with which applications call one API.
+
+--token accepts a developer's access token with the scope keyraft:applications, or an admin
+token. An administrator revokes a leaked key with 'keyraft token revoke KEY'. See
+docs/guides/apis/api-keys.md.`
+	addClientFlags(cmd)
+	return cmd
+}
+
+// printNewAPIKey makes cmd send a request whose response contains an API key.
+func printNewAPIKey(cmd *cobra.Command, dial dialer, ask func(cmd *cobra.Command, args []string) (request, error)) {
+	var out secretFile
+	out.add(cmd, "key-out", "API key")
+	cmd.RunE = runRequest(dial, ask, func(api *api, answer json.RawMessage) error { return out.printWithoutSecret(api, answer, "key") })
+}
+
+func newAPIKeyCreateCommand(dial dialer) *cobra.Command {
+	var api, name string
+	var scopes, networks []string
+	var lifetime time.Duration
+	cmd := &cobra.Command{
+		Use:   "create APPLICATION",
+		Short: "Create an API key; it is shown only once",
+		Example: "  keyraft api-key create APPLICATION --api orders --key-out orders.key\n" +
+			"  keyraft api-key create APPLICATION --api orders --scope read --ttl 2160h --network 192.0.2.0/24",
+		Args: requireArgs("APPLICATION"),
+	}
+	printNewAPIKey(cmd, dial, func(cmd *cobra.Command, args []string) (request, error) {
+		if api == "" {
+			return request{}, usage.Errorf("--api is missing; name the API that the key is for")
+		}
+		body := map[string]any{"api": api}
+		for flag, field := range map[string]struct {
+			name  string
+			value any
+		}{"name": {"name", name}, "scope": {"scopes", scopes}, "network": {"networks", networks}, "ttl": {"expires_in", lifetime.String()}} {
+			if cmd.Flags().Changed(flag) {
+				body[field.name] = field.value
+			}
+		}
+		return request{method: "POST", path: applicationPath(args[0], "api-keys"), body: body}, nil
+	})
+	f := cmd.Flags()
+	f.StringVar(&api, "api", "", "name of the API that the key is for (api)")
+	f.StringVar(&name, "name", "", "where the key is used, for your own records (name)")
+	f.StringSliceVar(&scopes, "scope", nil, "scopes of the key; by default, all scopes of the API that the application may have (scopes)")
+	f.StringSliceVar(&networks, "network", nil, "addresses or CIDR networks from which the key may be used; by default, all (networks)")
+	f.DurationVar(&lifetime, "ttl", 0, "lifetime of the key; by default, it never expires (expires_in)")
+	return cmd
+}
+
+func newAPIKeyListCommand(dial dialer) *cobra.Command {
+	var api string
+	cmd := &cobra.Command{
+		Use:     "list [APPLICATION]",
+		Short:   "List the API keys of an application, or as an administrator of the whole tenant",
+		Example: "  keyraft api-key list APPLICATION\n  keyraft api-key list --api orders",
+		Args:    requireArgs("[APPLICATION]"),
+		RunE: runList(dial, func(args []string) string {
+			query := url.Values{}
+			switch {
+			case api == "" && len(args) == 1:
+				return applicationPath(args[0], "api-keys")
+			case api == "":
+				return "/admin/v1/api-keys"
+			case len(args) == 1:
+				query.Set("application", args[0])
+			}
+			query.Set("api", api)
+			return "/admin/v1/api-keys?" + query.Encode()
+		}, []column{
+			{"ID", "id", nil}, {"NAME", "name", nil}, {"APPLICATION", "application", nil}, {"API", "api", nil}, {"STATE", "state", nil}, {"NETWORKS", "networks", nil}, {"EXPIRES", "expires_at", formatUnixTime},
+		}, "no API keys; create one with 'keyraft api-key create'"),
+	}
+	cmd.Flags().StringVar(&api, "api", "", "show only the keys of this API; administrators only")
+	return cmd
+}
+
+func newAPIKeyRegenerateCommand(c console, dial dialer) *cobra.Command {
+	var ask confirmation
+	cmd := &cobra.Command{
+		Use:     "regenerate APPLICATION ID",
+		Short:   "Revoke an API key and create another with the same settings",
+		Example: "  keyraft api-key regenerate APPLICATION ID --key-out orders.key",
+		Args:    requireArgs("APPLICATION", "ID"),
+	}
+	printNewAPIKey(cmd, dial, func(_ *cobra.Command, args []string) (request, error) {
+		id, err := parseAPIKeyID(args[1])
+		if err == nil {
+			err = ask.promptUser(c, fixedText("The old key stops working at once."))
+		}
+		return request{method: "POST", path: applicationPath(args[0], "api-keys", id, "regenerate")}, err
+	})
+	ask.add(cmd)
+	return cmd
+}
+
+func newAPIKeyRevokeCommand(c console, dial dialer) *cobra.Command {
+	var ask confirmation
+	var wait, timeout string
+	cmd := &cobra.Command{
+		Use:     "revoke APPLICATION ID",
+		Short:   "Revoke an API key",
+		Example: "  keyraft api-key revoke APPLICATION ID --wait gateways",
+		Args:    requireArgs("APPLICATION", "ID"),
+		RunE: runRequest(dial, func(_ *cobra.Command, args []string) (request, error) {
+			id, err := parseAPIKeyID(args[1])
+			if err != nil {
+				return request{}, err
+			}
+			query, err := waitQuery(wait, timeout)
+			if err == nil {
+				err = ask.promptUser(c, fixedText("The key stops working at once. This cannot be undone."))
+			}
+			return request{method: "DELETE", path: applicationPath(args[0], "api-keys", id) + query}, err
+		}, func(api *api, answer json.RawMessage) error {
+			if wait == "" {
+				return api.printResult(answer, "revoked")
+			}
+			return printReceipt(api.out, answer, true, "")
+		}),
+	}
+	cmd.Flags().StringVar(&wait, "wait", "", "set to gateways to wait for their confirmation and show the receipt")
+	cmd.Flags().StringVar(&timeout, "timeout", "5s", "how long to wait for the gateways")
+	ask.add(cmd)
+	return cmd
+}
+
+var errDamagedAPIKey = errors.New("this looks like an API key, but its length or checksum is wrong; copy the whole key")
+
+// parseAPIKeyID returns the ID of an API key, given the ID or the key. A key must not be sent in a URL.
+func parseAPIKeyID(text string) (string, error) {
+	if !match.LooksLikeAPIKey(text) {
+		return text, nil
+	}
+	hash, ok := match.HashAPIKey(text)
+	if !ok {
+		return "", errDamagedAPIKey
+	}
+	return hash.ID(), nil
+}
+
+// inspectAPIKey prints what can be said about an API key without asking a node.
+func inspectAPIKey(out printer, key string) error {
+	id, err := parseAPIKeyID(key)
+	if err != nil {
+		return err
+	}
+	const verdict = "a Keyraft API key with a correct checksum; to learn whether it is active, use 'keyraft token explain'"
+	if out.json {
+		return out.value(map[string]any{"type": "api_key", "id": id, "verdict": verdict})
+	}
+	return out.write(verdict + "\nid: " + id + "\n")
+}

@@ -1,0 +1,168 @@
+package cli
+
+import (
+	"encoding/json"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+)
+
+// newApplicationKeyCommand builds "keyraft application key". A key is an application's OAuth client at a key
+// manager.
+func newApplicationKeyCommand(c console, dial dialer) *cobra.Command {
+	one := []string{"APPLICATION", "KEY"}
+	to := func(method string, rest ...string) func(*cobra.Command, []string) (request, error) {
+		return func(_ *cobra.Command, args []string) (request, error) {
+			return request{method: method, path: applicationPath(args[0], append([]string{"keys", args[1]}, rest...)...)}, nil
+		}
+	}
+	return newParentCommand("key", "Get and manage the keys of an application", "  keyraft application key list APPLICATION",
+		newApplicationKeyListCommand(dial), newKeyCreateCommand(dial), newKeyMapCommand(dial),
+		newCallCommand(dial, "get", "Show one key", "key get APPLICATION KEY", one, "", to("GET")),
+		newKeyUpdateCommand(dial), newKeySecretCommand(dial), newKeyTokenCommand(dial),
+		withConfirmation(c, newCallCommand(dial, "delete", "Delete a key and its client", "key delete APPLICATION KEY", one, "deleted, here and at the key manager", to("DELETE")),
+			"Deleting the key immediately invalidates its client and its tokens."),
+		newCallCommand(dial, "clean-up", "Remove the leftovers of a key whose creation did not finish", "key clean-up APPLICATION KEY", one, "nothing is left", to("POST", "clean-up")))
+}
+
+func newApplicationKeyListCommand(dial dialer) *cobra.Command {
+	return &cobra.Command{
+		Use: "list APPLICATION", Short: "List the keys of an application", Example: "  keyraft application key list APPLICATION", Args: requireArgs("APPLICATION"),
+		RunE: runList(dial, func(args []string) string { return applicationPath(args[0], "keys") }, []column{{"ID", "id", nil}, {"KEY MANAGER", "key_manager", nil}, {"TYPE", "key_type", nil}, {"STATE", "state", nil}, {"CLIENT ID", "consumer_key", nil}, {"ERROR", "error", nil}}, "no keys; get one with 'keyraft application key create'"),
+	}
+}
+
+// keyFlags holds the flags that set the fields of an application key.
+type keyFlags struct {
+	manager, kind                  string
+	grants, redirects, scopes, set []string
+}
+
+func (f *keyFlags) add(cmd *cobra.Command) {
+	fl := cmd.Flags()
+	fl.StringSliceVar(&f.grants, "grant", nil, "grant types, such as client_credentials (grant_types)")
+	fl.StringSliceVar(&f.redirects, "redirect-uri", nil, "redirect URIs (redirect_uris)")
+	fl.StringSliceVar(&f.scopes, "scope", nil, "scopes that the client may request (scopes)")
+	fl.StringArrayVar(&f.set, "set", nil, "a field of the key manager, as name=value; 'keyraft application key-managers' lists them with --output json (additional_properties)")
+}
+
+func (f *keyFlags) addTargetFlags(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&f.manager, "key-manager", "", "name of the key manager; defaults to the built-in key manager (key_manager)")
+	cmd.Flags().StringVar(&f.kind, "type", "PRODUCTION", "PRODUCTION or SANDBOX (key_type)")
+}
+
+func (f *keyFlags) requestFields() (map[string]any, error) {
+	fields := map[string]any{}
+	if err := setFields(fields, f.set, "pkceMandatory=true"); err != nil {
+		return nil, err
+	}
+	m := map[string]any{"grant_types": f.grants, "redirect_uris": f.redirects, "scopes": f.scopes, "additional_properties": fields}
+	if f.kind != "" {
+		m["key_type"] = f.kind
+	}
+	if f.manager != "" {
+		m["key_manager"] = f.manager
+	}
+	return m, nil
+}
+
+// newSecretCallCommand builds a command that sends one request whose response contains a client secret. Its
+// --secret-out flag writes the secret to a file instead of printing it.
+func newSecretCallCommand(dial dialer, use, short, example string, args []string, ask func(args []string) (request, error)) *cobra.Command {
+	var out secretFile
+	cmd := newCallCommand(dial, use, short, example, args, "", nil)
+	cmd.RunE = runRequest(dial, func(_ *cobra.Command, args []string) (request, error) { return ask(args) }, func(api *api, answer json.RawMessage) error {
+		return out.printWithoutSecret(api, answer, "consumer_secret")
+	})
+	out.add(cmd, "secret-out", "client secret")
+	return cmd
+}
+
+func newKeyCreateCommand(dial dialer) *cobra.Command {
+	var f keyFlags
+	cmd := newSecretCallCommand(dial, "create", "Create a key (an OAuth client) at a key manager", "key create APPLICATION --grant client_credentials --scope read", []string{"APPLICATION"}, func(args []string) (request, error) {
+		m, err := f.requestFields()
+		return request{method: "POST", path: applicationPath(args[0], "keys"), body: m}, err
+	})
+	cmd.Long = `Create a key (an OAuth client) at a key manager. An application can have one key per key
+manager and key type. The secret is shown only once. If the command fails or is interrupted,
+run it again to resume.`
+	f.addTargetFlags(cmd)
+	f.add(cmd)
+	return withPreview(cmd, dial, func(_ *cobra.Command, args []string) (string, map[string]any, error) {
+		m, err := f.requestFields()
+		return applicationPath(args[0], "keys", "preview"), m, err
+	})
+}
+
+func newKeyUpdateCommand(dial dialer) *cobra.Command {
+	var f keyFlags
+	cmd := newCallCommand(dial, "update", "Update a key, here and at its key manager", "key update APPLICATION KEY --grant client_credentials --scope read", []string{"APPLICATION", "KEY"}, "", func(_ *cobra.Command, args []string) (request, error) {
+		m, err := f.requestFields()
+		if len(f.set) == 0 {
+			delete(m, "additional_properties") // keep the properties of a mapped client
+		}
+		return request{method: "PUT", path: applicationPath(args[0], "keys", args[1]), body: m}, err
+	})
+	f.add(cmd)
+	return cmd
+}
+
+func newKeyMapCommand(dial dialer) *cobra.Command {
+	var f keyFlags
+	var file string
+	managed := false
+	cmd := newCallCommand(dial, "map", "Use an existing client at a key manager as a key", "key map APPLICATION CLIENT-ID --key-manager keycloak --secret-file secret.txt", []string{"APPLICATION", "CLIENT-ID"}, "", func(_ *cobra.Command, args []string) (request, error) {
+		m := map[string]any{"key_type": f.kind, "consumer_key": args[1]}
+		if f.manager != "" {
+			m["key_manager"] = f.manager
+		}
+		if file != "" {
+			secret, err := readSecretFile(file)
+			if err != nil {
+				return request{}, err
+			}
+			m["consumer_secret"] = secret
+		}
+		if managed {
+			m["managed"] = true
+		}
+		return request{method: "POST", path: applicationPath(args[0], "map-keys"), body: m}, nil
+	})
+	f.addTargetFlags(cmd)
+	cmd.Flags().StringVar(&file, "secret-file", "", "file with the client's secret, to prove that you own the client (consumer_secret)")
+	cmd.Flags().BoolVar(&managed, "managed", false, "allow the application's developers to change the client; administrators only (managed)")
+	return cmd
+}
+
+func newKeySecretCommand(dial dialer) *cobra.Command {
+	var keep bool
+	var life time.Duration
+	cmd := newSecretCallCommand(dial, "new-secret", "Give a key a new secret", "key new-secret APPLICATION KEY --keep", []string{"APPLICATION", "KEY"}, func(args []string) (request, error) {
+		r := request{method: "POST", path: applicationPath(args[0], "keys", args[1], "regenerate-secret")}
+		switch {
+		case keep:
+			r.path = applicationPath(args[0], "keys", args[1], "secrets")
+			if life != 0 {
+				r.body = map[string]any{"expires_in": int64(life.Seconds())}
+			}
+		case life != 0:
+			return r, usage.Errorf("--ttl applies only to an additional secret; add --keep")
+		}
+		return r, nil
+	})
+	cmd.Flags().BoolVar(&keep, "keep", false, "keep the previous secret valid until the next rotation, if the key manager supports two secrets")
+	cmd.Flags().DurationVar(&life, "ttl", 0, "with --keep: lifetime of the new secret; by default it never expires (expires_in)")
+	return cmd
+}
+
+func newKeyTokenCommand(dial dialer) *cobra.Command {
+	var scopes []string
+	cmd := newCallCommand(dial, "token", "Get an access token to test a key", "key token APPLICATION KEY --scope read", []string{"APPLICATION", "KEY"}, "", func(_ *cobra.Command, args []string) (request, error) {
+		return request{method: "POST", path: applicationPath(args[0], "keys", args[1], "token"), body: map[string]any{"scopes": scopes}}, nil
+	})
+	cmd.Flags().StringSliceVar(&scopes, "scope", nil, "scopes to request")
+	return cmd
+}

@@ -1,0 +1,156 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keyraft/keyraft/cmd/keyraft/internal/apply"
+	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+)
+
+// exitDrift is the exit code of "keyraft apply --dry-run" if the cluster differs from the files.
+const exitDrift = 3
+
+// applyFlags holds the flags of "keyraft apply".
+type applyFlags struct {
+	apply.Options
+	confirmation
+	paths  []string
+	dryRun bool
+}
+
+// newApplyCommand builds "keyraft apply", which makes the cluster's configuration equal to YAML files.
+func newApplyCommand(c console, dial dialer) *cobra.Command {
+	var flags applyFlags
+	cmd := &cobra.Command{
+		Use:   "apply -f PATH",
+		Short: "Make the configuration match a folder of YAML files",
+		Long: `Make the configuration match a folder of YAML files. The command checks all files, shows
+what it will change, and then makes the changes. Members that a file does not name stay as
+they are, and null clears a member. 'keyraft export' writes such files from a cluster.
+
+Kinds: ` + strings.Join(apply.Kinds(), ", ") + `.
+
+Exit codes: 0 for success, 1 for a failure, 2 for a mistake in the files, and 3 if --dry-run
+finds differences. docs/operate/apply.md explains owners and secrets.`,
+		Example: "  keyraft apply -f config/ --dry-run\n  keyraft apply -f config/ --prune",
+		Args:    requireArgs(),
+		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, _ []string) error {
+			return printProblems(c, flags.run(cmd, c, api))
+		}),
+	}
+	addClientFlags(cmd)
+	flags.add(cmd)
+	f := cmd.Flags()
+	f.StringArrayVarP(&flags.paths, "file", "f", nil, "a folder, a file, or - for standard input; may be repeated")
+	f.BoolVar(&flags.dryRun, "dry-run", false, "only show the plan; the exit code is 3 if it has changes")
+	f.BoolVar(&flags.Prune, "prune", false, "delete the objects that this folder owns and no longer describes")
+	f.BoolVar(&flags.TakeOver, "take-over", false, "become the owner of described objects that another folder owns")
+	f.BoolVar(&flags.UpdateSecrets, "update-secrets", false, "send all secrets, even those whose reference has not changed")
+	return cmd
+}
+
+func (flags *applyFlags) run(cmd *cobra.Command, c console, api *api) error {
+	if len(flags.paths) == 0 {
+		return usage.Errorf("-f is missing; name a folder of YAML files")
+	}
+	folder, err := apply.Load(flags.paths, c.In, fromFlag(cmd, c, "tenant", "KEYRAFT_TENANT", ""))
+	if err != nil {
+		return err
+	}
+	token := api.token.plainText()
+	flags.HasAccessToken = strings.Count(token, ".") >= 2 || strings.HasPrefix(token, "kr1_") // a JWT or an opaque token
+	plan, err := apply.NewPlan(cmd.Context(), api.asCaller(), folder, flags.Options)
+	if err == nil && !flags.dryRun {
+		err = plan.ReadSecrets(c.Env)
+	}
+	if err == nil && !api.out.json {
+		err = api.out.write(plan.Describe())
+	}
+	if err != nil {
+		return err
+	}
+	if !flags.dryRun {
+		err = flags.runPlan(cmd.Context(), c, api.out, plan)
+	} else if plan.CountChanges() > 0 {
+		err = silentError(exitDrift)
+	}
+	if api.out.json {
+		if err := api.out.value(plan); err != nil {
+			return err
+		}
+	}
+	return err
+}
+
+// runPlan asks for confirmation, makes the changes and prints each one. After an error, it lists what is left.
+func (flags *applyFlags) runPlan(ctx context.Context, c console, out printer, plan *apply.Plan) error {
+	total := plan.CountChanges()
+	if total > 0 {
+		if err := flags.promptUser(c, fixedText(fmt.Sprintf("This changes %d of the cluster's objects.", total))); err != nil {
+			return err
+		}
+	}
+	say := func(format string, args ...any) {
+		if !out.json {
+			_ = out.write(fmt.Sprintf(format, args...)) // a closed pipe must not stop the run halfway
+		}
+	}
+	shownNotes := map[*apply.Step]int{}
+	for _, s := range plan.Steps {
+		shownNotes[s] = len(s.Notes)
+	}
+	failure := plan.Run(ctx, func(s *apply.Step) {
+		if s.IsChange() {
+			say("done: %s\n", s.Title())
+		}
+		for _, note := range s.Notes[shownNotes[s]:] {
+			say("    note: %s\n", note)
+		}
+	})
+	done := total
+	for _, s := range plan.Steps {
+		if s.IsChange() && !s.Done {
+			done--
+			say("not done: %s\n", s.Title())
+		}
+	}
+	switch {
+	case failure != nil:
+		say("Stopped after %d of %d changes. Remove the cause and run the command again; it will do the rest.\n", done, total)
+	case total > 0:
+		say("Applied %d of %d changes.\n", done, total)
+	}
+	return failure
+}
+
+// printProblems prints each mistake in the files on its own line, and then returns the exit code 2. It returns
+// other errors unchanged.
+func printProblems(c console, err error) error {
+	var problems apply.Problems
+	if !errors.As(err, &problems) {
+		return err
+	}
+	for _, problem := range problems {
+		_, _ = fmt.Fprintln(c.Err, "keyraft: "+problem) // nowhere left to report a failing standard error
+	}
+	return silentError(2)
+}
+
+// asCaller lets package apply send requests. Its paths name their tenant, so a stops adding one.
+func (a *api) asCaller() apply.Caller {
+	a.base = a.node
+	return func(ctx context.Context, r apply.Request) (apply.Response, error) {
+		var answer apply.Response
+		var err error
+		answer.Body, err = a.call(ctx, request{method: r.Method, path: r.Path, body: r.Body, ifMatch: r.IfMatch, etag: &answer.ETag})
+		if refused := new(apiError); errors.As(err, &refused) {
+			err = &apply.Refusal{Status: refused.status, Code: refused.code, Field: refused.field, Text: refused.text}
+		}
+		return answer, err
+	}
+}

@@ -1,0 +1,140 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/tenants/audit"
+)
+
+const auditPath = "/admin/v1/audit"
+
+// newAuditCommand builds "keyraft audit", which lists, exports and verifies the audit log.
+func newAuditCommand(c console, dial dialer) *cobra.Command {
+	cmd := newParentCommand("audit", "Read, export and verify the audit log", "  keyraft audit list --kind client --since 2026-12-01T00:00:00Z",
+		newAuditListCommand(dial), newAuditExportCommand(c, dial), newAuditVerifyCommand(c, dial))
+	addClientFlags(cmd)
+	return cmd
+}
+
+// auditFilters lists the filter flags. Each is sent as the query parameter of the same name.
+var auditFilters = []struct{ name, help string }{
+	{"since", "earliest time, as Unix seconds or as 2026-12-19T08:00:00Z"}, {"until", "latest time, in the same format as --since"},
+	{"actor", "any part of the actor's name, or a user's ID, or the client that a user has used"}, {"action", "create, update, delete, refuse, lock …"}, {"kind", "kind of target: client, user, key manager …"}, {"target", "name or id of the target"},
+}
+
+func addAuditFilters(cmd *cobra.Command) {
+	for _, f := range auditFilters {
+		cmd.Flags().String(f.name, "", f.help)
+	}
+	cmd.Flags().Bool("hide-logins", false, "leave out accepted and refused sign-ins")
+}
+
+// withAuditFilters returns path with the given filter flags as query parameters.
+func withAuditFilters(cmd *cobra.Command, path string) string {
+	query := url.Values{}
+	for _, f := range auditFilters {
+		if value, err := cmd.Flags().GetString(f.name); err == nil && value != "" {
+			query.Set(f.name, value)
+		}
+	}
+	if hide, err := cmd.Flags().GetBool("hide-logins"); err == nil && hide {
+		query.Set("hide_logins", "true")
+	}
+	if len(query) > 0 {
+		path += "?" + query.Encode()
+	}
+	return path
+}
+
+func newAuditListCommand(dial dialer) *cobra.Command {
+	var limit int
+	cmd := &cobra.Command{
+		Use: "list", Short: "List audit log entries, newest first", Example: "  keyraft audit list --limit 20\n  keyraft audit list --kind client --target orders", Args: requireArgs(),
+		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, _ []string) error {
+			items, err := api.list(cmd.Context(), withAuditFilters(cmd, auditPath), limit)
+			if err != nil {
+				return err
+			}
+			return api.out.printTable(items, []column{{"SEQ", "seq", nil}, {"TIME", "time", formatUnixTime}, {"ACTOR", "actor", nil}, {"ACTION", "action", nil}, {"KIND", "kind", nil}, {"TARGET", "target", nil}, {"FROM", "address", nil}, {"USER", "user", nil}, {"COUNT", "count", nil}}, "no matching entries")
+		}),
+	}
+	addAuditFilters(cmd)
+	cmd.Flags().IntVar(&limit, "limit", 100, "maximum number of entries to show (0: all)")
+	return cmd
+}
+
+func newAuditExportCommand(c console, dial dialer) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "export [FILE]", Short: "Export the audit log, one entry per line, oldest first",
+		Example: "  keyraft audit export audit-$(date +%F).ndjson\n  keyraft audit export --kind client --since 2026-12-01T00:00:00Z", Args: cobra.MaximumNArgs(1),
+		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
+			fill := func(to io.Writer) error { return api.exportAuditLog(cmd, to) }
+			if len(args) == 0 {
+				return fill(c.Out)
+			}
+			return writeFileAtomic(args[0], func(f *os.File) error { return fill(f) })
+		}),
+	}
+	addAuditFilters(cmd)
+	return cmd
+}
+
+func (a *api) exportAuditLog(cmd *cobra.Command, to io.Writer) error {
+	resp, err := a.openStream(cmd.Context(), request{method: http.MethodGet, path: withAuditFilters(cmd, auditPath+"/export")}, nil, -1)
+	if err != nil {
+		return err
+	}
+	defer resp.release()
+	if _, err := io.Copy(to, resp.Body); err != nil {
+		return fmt.Errorf("the download of the audit log was interrupted (%w); try again", err)
+	}
+	return nil
+}
+
+func newAuditVerifyCommand(c console, dial dialer) *cobra.Command {
+	return &cobra.Command{
+		Use: "verify [FILE]", Short: "Verify that no audit log row was changed, removed or inserted",
+		Long: `Verify the cluster's audit log or an exported file. If a row was tampered with, the command
+reports the first such row and exits with code 1. Store the last hash in another system: as
+long as that row has the same hash, the log is unchanged up to that row.`,
+		Example: "  keyraft audit verify\n  keyraft audit verify audit-2026-12-19.ndjson", Args: cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 1 {
+				f, err := os.Open(args[0])
+				if err != nil {
+					return usage.Errorf("%v", err)
+				}
+				defer func() { _ = f.Close() }() // only read
+				return verifyAuditLog(c.Out, f)
+			}
+			api, err := dial(cmd)
+			if err != nil {
+				return err
+			}
+			from, to := io.Pipe()
+			go func() { _ = to.CloseWithError(api.exportAuditLog(cmd, to)) }() // ends with the reader
+			defer func() { _ = from.Close() }()
+			return verifyAuditLog(c.Out, from)
+		},
+	}
+}
+
+func verifyAuditLog(out io.Writer, in io.Reader) error {
+	v, err := audit.Verify(in)
+	if err != nil {
+		return err
+	}
+	if v.Rows == 0 {
+		_, err = fmt.Fprintln(out, "the log is empty")
+		return err
+	}
+	_, err = fmt.Fprintf(out, "%d rows verified, %d to %d\nlast hash: %s\n", v.Rows, v.First, v.Last, v.Hash)
+	return err
+}

@@ -1,0 +1,413 @@
+package cli
+
+import (
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keyraft/keyraft/cmd/keyraft/internal/progress"
+	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/server/config"
+)
+
+const clientsPath = "/admin/v1/clients"
+
+// newClientCommand builds "keyraft client", which manages OAuth clients (RFC 7591).
+func newClientCommand(c console, dial dialer) *cobra.Command {
+	cmd := newParentCommand("client", "Register and manage OAuth clients", "  keyraft client list",
+		newClientCreateCommand(c, dial), newClientListCommand(dial), newClientGetCommand(dial), newClientUpdateCommand(c, dial),
+		newClientVetCommand(dial), newClientDeleteCommand(c, dial), newClientRotateSecretCommand(dial),
+		newRegistrationTokenCommand(c, dial), newRegistrationPolicyCommand(c, dial))
+	addClientFlags(cmd)
+	return cmd
+}
+
+// clientFlags holds the flags that set the fields of a client. Other fields are set with --set or --file.
+type clientFlags struct {
+	file, name, scope, authMethod, jwksFile  string
+	tokenFormat, tokenLifetime, tokenAlg     string
+	introspection, tokenTyp, defaultAudience string
+	grants, redirects, resources, set        []string
+	claims, idTokenClaims, onlyRoles         []string
+	enabled                                  bool
+}
+
+func (f *clientFlags) add(cmd *cobra.Command) {
+	fl := cmd.Flags()
+	fl.StringVar(&f.file, "file", "", "JSON file with the client's fields (- for standard input); flags override the file")
+	fl.StringVar(&f.name, "name", "", "display name (client_name)")
+	fl.StringVar(&f.scope, "scope", "", "scopes that the client may request, separated by spaces")
+	fl.StringVar(&f.authMethod, "auth-method", "", "client_secret_basic, client_secret_post, client_secret_jwt, private_key_jwt, tls_client_auth, self_signed_tls_client_auth, workload_jwt or none (token_endpoint_auth_method)")
+	fl.StringVar(&f.jwksFile, "jwks-file", "", "file with its public keys, for private_key_jwt (jwks)")
+	fl.StringVar(&f.tokenFormat, "token-format", "", "jwt or opaque (access_token_format)")
+	fl.StringVar(&f.tokenLifetime, "token-lifetime", "", "lifetime of its access tokens, as 10m or in seconds (access_token_lifetime)")
+	fl.StringVar(&f.tokenAlg, "token-alg", "", "signing algorithm of its JWTs: ES256, EdDSA, PS256 or RS256 (access_token_signed_response_alg)")
+	fl.StringVar(&f.tokenTyp, "token-typ", "", "typ header of its JWTs: at+jwt, or JWT for an API that accepts nothing else; such an API must check aud (access_token_typ)")
+	fl.StringSliceVar(&f.onlyRoles, "only-role", nil, "users need one of these roles; if empty, all users are allowed (only_roles)")
+	fl.StringVar(&f.defaultAudience, "default-audience", "", "aud of its access tokens if a request names none (default_audience)")
+	fl.StringSliceVar(&f.idTokenClaims, "id-token-claim", nil, "user claims to add to ID tokens, such as email or groups (id_token_claims)")
+	fl.StringVar(&f.introspection, "introspection", "", "tokens that it may introspect: own, audience (also those for its resources) or any (introspection)")
+	fl.StringSliceVar(&f.grants, "grant", nil, "grant types, such as client_credentials (grant_types)")
+	fl.StringSliceVar(&f.redirects, "redirect-uri", nil, "redirect URIs (redirect_uris)")
+	fl.StringSliceVar(&f.resources, "resource", nil, "APIs for which the client may request tokens, RFC 8707 (resources)")
+	fl.StringArrayVar(&f.claims, "token-claim", nil, "user claim to add to access tokens, as claim=source (roles=roles, office=attribute:office); replaces the whole existing list (access_token_claims)")
+	fl.StringArrayVar(&f.set, "set", nil, "any other field, as field=JSON")
+	fl.BoolVar(&f.enabled, "enabled", true, "whether the client is enabled")
+}
+
+// requestFields builds the JSON request body from --file and the flags that were given.
+func (f *clientFlags) requestFields(cmd *cobra.Command, c console) (map[string]any, error) {
+	m := map[string]any{}
+	if f.file != "" {
+		text, err := f.read(c, f.file)
+		if err != nil {
+			return nil, err
+		}
+		if err := json.Unmarshal(text, &m); err != nil || m == nil {
+			return nil, usage.Errorf(`%s is not a JSON object; write {"field": value}`, f.file)
+		}
+	}
+	for _, t := range []struct {
+		flag, member string
+		value        any
+	}{
+		{"name", "client_name", f.name}, {"scope", "scope", f.scope}, {"auth-method", "token_endpoint_auth_method", f.authMethod},
+		{"token-format", "access_token_format", f.tokenFormat}, {"introspection", "introspection", f.introspection},
+		{"token-alg", "access_token_signed_response_alg", f.tokenAlg}, {"grant", "grant_types", f.grants},
+		{"token-typ", "access_token_typ", f.tokenTyp}, {"default-audience", "default_audience", f.defaultAudience}, {"id-token-claim", "id_token_claims", f.idTokenClaims},
+		{"only-role", "only_roles", f.onlyRoles},
+		{"redirect-uri", "redirect_uris", f.redirects}, {"resource", "resources", f.resources}, {"enabled", "enabled", f.enabled},
+	} {
+		if cmd.Flags().Changed(t.flag) {
+			m[t.member] = t.value
+		}
+	}
+	if f.tokenLifetime != "" {
+		d, err := config.ParseDuration(f.tokenLifetime)
+		if err != nil {
+			return nil, usage.Errorf("--token-lifetime %q %v", f.tokenLifetime, err)
+		}
+		if d%time.Second != 0 {
+			return nil, usage.Errorf("--token-lifetime %q is not a whole number of seconds", f.tokenLifetime)
+		}
+		m["access_token_lifetime"] = int64(d / time.Second)
+	}
+	if f.jwksFile != "" {
+		text, err := f.read(c, f.jwksFile)
+		if err != nil {
+			return nil, err
+		}
+		if !json.Valid(text) {
+			return nil, usage.Errorf("%s is not JSON; write {\"keys\": [...]}", f.jwksFile)
+		}
+		m["jwks"] = json.RawMessage(text)
+	}
+	if err := setClaims(m, f.claims); err != nil {
+		return nil, err
+	}
+	return m, setFields(m, f.set, "software_version=10")
+}
+
+// setClaims parses claim=source pairs and stores them in m as access_token_claims.
+func setClaims(m map[string]any, pairs []string) error {
+	var rules []map[string]string
+	for _, pair := range pairs {
+		claim, source, ok := strings.Cut(pair, "=")
+		if !ok {
+			return usage.Errorf("--token-claim %q is not claim=source; write roles=roles or office=attribute:office", pair)
+		}
+		rules = append(rules, map[string]string{"claim": claim, "source": source})
+	}
+	if rules != nil {
+		m["access_token_claims"] = rules
+	}
+	return nil
+}
+
+// setFields parses field=JSON pairs into m. Error messages show `like` as an example of a valid pair.
+func setFields(m map[string]any, pairs []string, like string) error {
+	for _, pair := range pairs {
+		name, value, ok := strings.Cut(pair, "=")
+		if !ok || name == "" {
+			return usage.Errorf("%q is not field=JSON; write %s", pair, like)
+		}
+		if json.Valid([]byte(value)) {
+			m[name] = json.RawMessage(value)
+		} else {
+			m[name] = value // a bare word needs no quotes
+		}
+	}
+	return nil
+}
+
+func (f *clientFlags) read(c console, path string) ([]byte, error) {
+	const most = 1 << 20
+	if path != "-" {
+		return usage.ReadFile(path, most)
+	}
+	text, err := io.ReadAll(io.LimitReader(c.In, most+1))
+	if err != nil {
+		return nil, fmt.Errorf("read standard input: %w", err)
+	}
+	if len(text) > most {
+		return nil, usage.Errorf("standard input holds more than %s", progress.FormatBytes(most))
+	}
+	return text, nil
+}
+
+func newClientCreateCommand(c console, dial dialer) *cobra.Command {
+	var f clientFlags
+	var id string
+	var out secretFile
+	registration := func(cmd *cobra.Command, _ []string) (string, map[string]any, error) {
+		members, err := f.requestFields(cmd, c)
+		if err == nil && id != "" {
+			members["client_id"] = id
+		}
+		return "/admin/v1/registrations/preview", members, err
+	}
+	cmd := &cobra.Command{
+		Use:   "create",
+		Short: "Register a client; its secret is shown only once",
+		Example: "  keyraft client create --name orders --grant client_credentials --scope \"read write\"\n" +
+			"  keyraft client create --file client.json --secret-out orders.secret\n" +
+			"  keyraft client create --grant authorization_code --redirect-uri https://shop.example/cb --preview",
+		Args: requireArgs(),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			_, members, err := registration(cmd, args)
+			if err != nil {
+				return err
+			}
+			api, err := dial(cmd)
+			if err != nil {
+				return err
+			}
+			answer, err := api.post(cmd.Context(), clientsPath, members)
+			if err != nil {
+				return err
+			}
+			return out.printWithoutSecret(api, answer, "client_secret")
+		},
+	}
+	f.add(cmd)
+	cmd.Flags().StringVar(&id, "id", "", "client_id (default: generated by the server)")
+	out.add(cmd, "secret-out", "client secret")
+	return withPreview(cmd, dial, registration)
+}
+
+func newClientListCommand(dial dialer) *cobra.Command {
+	return newListCommand(dial, "client", clientsPath, []column{
+		{"ID", "client_id", nil}, {"NAME", "client_name", nil}, {"AUTH", "token_endpoint_auth_method", nil},
+		{"GRANTS", "grant_types", nil}, {"SCOPE", "scope", nil}, {"ENABLED", "enabled", nil},
+	})
+}
+
+func newClientGetCommand(dial dialer) *cobra.Command {
+	return &cobra.Command{
+		Use:     "get ID",
+		Short:   "Show one client",
+		Example: "  keyraft client get orders",
+		Args:    requireArgs("ID"),
+		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
+			return api.showObject(cmd.Context(), clientPath(args[0]))
+		}),
+	}
+}
+
+func clientPath(id string) string { return clientsPath + "/" + escapePathID(id) }
+
+// escapePathID returns an ID as a path segment. A client ID that is a URL becomes "~" and its base64url.
+func escapePathID(id string) string {
+	if strings.HasPrefix(id, "https://") {
+		return "~" + base64.RawURLEncoding.EncodeToString([]byte(id))
+	}
+	return url.PathEscape(id)
+}
+
+func newClientUpdateCommand(c console, dial dialer) *cobra.Command {
+	var f clientFlags
+	var replace bool
+	cmd := &cobra.Command{
+		Use:   "update ID",
+		Short: "Update the given fields of a client",
+		Example: "  keyraft client update orders --scope \"read\"\n  keyraft client update orders --enabled=false\n" +
+			"  keyraft client update orders --replace --file client.json",
+		Args: requireArgs("ID"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			members, err := f.requestFields(cmd, c)
+			if err != nil {
+				return err
+			}
+			if len(members) == 0 {
+				return usage.Errorf("nothing to change; set a field such as --scope, or use --file")
+			}
+			method := "PATCH"
+			if replace {
+				method = "PUT"
+			}
+			api, err := dial(cmd)
+			if err != nil {
+				return err
+			}
+			answer, err := api.call(cmd.Context(), request{method: method, path: clientPath(args[0]), body: members})
+			if err != nil {
+				return err
+			}
+			return api.printResult(answer, "updated "+args[0])
+		},
+	}
+	f.add(cmd)
+	cmd.Flags().BoolVar(&replace, "replace", false, "replace the whole client: omitted fields are reset to their defaults")
+	return withPreview(cmd, dial, func(cmd *cobra.Command, args []string) (string, map[string]any, error) {
+		if replace {
+			return "", nil, usage.Errorf("--preview works only for partial updates; leave --replace out")
+		}
+		members, err := f.requestFields(cmd, c)
+		return clientPath(args[0]) + "/preview", members, err
+	})
+}
+
+func newClientVetCommand(dial dialer) *cobra.Command {
+	takeBack := false
+	var generation uint64
+	cmd := &cobra.Command{
+		Use:   "vet ID",
+		Short: "Approve a client that was not created by an administrator",
+		Long: `Approve a client that a developer created, that registered itself, or that another tenant
+shares with this one. Review its redirect URIs and scopes first. After approval, users see
+no warning, and skip_consent, introspection, token_exchange_* and access_token_claims take
+effect. The approval is withdrawn if the developer extends the client's access, or changes
+its name, logo or links. With --generation, you approve only the version that you reviewed.`,
+		Example: "  keyraft client vet orders\n  keyraft client vet orders --undo",
+		Args:    requireArgs("ID"),
+		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
+			approval := request{method: "PATCH", path: clientPath(args[0]), body: map[string]any{"vetted": !takeBack}}
+			if cmd.Flags().Changed("generation") {
+				approval.ifMatch = fmt.Sprintf(`"%d"`, generation)
+			}
+			answer, err := api.call(cmd.Context(), approval)
+			if err != nil {
+				return err
+			}
+			if takeBack {
+				return api.printResult(answer, args[0]+" is no longer approved")
+			}
+			return api.printResult(answer, "approved "+args[0])
+		}),
+	}
+	cmd.Flags().Uint64Var(&generation, "generation", 0, "fail if the client has changed since 'client get' showed this generation")
+	cmd.Flags().BoolVar(&takeBack, "undo", false, "withdraw the approval")
+	return cmd
+}
+
+func newClientDeleteCommand(c console, dial dialer) *cobra.Command {
+	var ask confirmation
+	cmd := &cobra.Command{
+		Use:     "delete ID",
+		Short:   "Delete a client",
+		Example: "  keyraft client delete orders\n  keyraft client delete orders --yes",
+		Args:    requireArgs("ID"),
+		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
+			if err := ask.promptUser(c, fixedText("Deleting "+oneLine(args[0])+" revokes its secrets and all its tokens. This cannot be undone.")); err != nil {
+				return err
+			}
+			answer, err := api.call(cmd.Context(), request{method: "DELETE", path: clientPath(args[0])})
+			if err != nil {
+				return err
+			}
+			return api.printResult(answer, "deleted "+args[0])
+		}),
+	}
+	ask.add(cmd)
+	return cmd
+}
+
+func newClientRotateSecretCommand(dial dialer) *cobra.Command {
+	var out secretFile
+	var keep string
+	cmd := &cobra.Command{
+		Use:   "rotate-secret ID",
+		Short: "Give a client a new secret; the previous secret stays valid",
+		Long: `Give a client a new secret. Both the new and the previous secret are then valid. Roll out
+the new secret, then rotate again to revoke the old one, or limit its lifetime with --keep.
+Use --keep 0 to revoke a leaked secret immediately.`,
+		Example: "  keyraft client rotate-secret orders\n  keyraft client rotate-secret orders --secret-out orders.secret --keep 1h",
+		Args:    requireArgs("ID"),
+		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
+			var body any
+			if cmd.Flags().Changed("keep") {
+				body = map[string]any{"keep": keep}
+			}
+			answer, err := api.post(cmd.Context(), clientPath(args[0])+"/secret", body)
+			if err != nil {
+				return err
+			}
+			return out.printWithoutSecret(api, answer, "client_secret")
+		}),
+	}
+	cmd.Flags().StringVar(&keep, "keep", "", "how long the previous secret stays valid, as 10m or in seconds; 0 revokes it now (default: until the next rotation)")
+	out.add(cmd, "secret-out", "new secret")
+	return cmd
+}
+
+// secretFile is a flag that writes a secret to a file instead of printing it.
+type secretFile struct{ path string }
+
+func (s *secretFile) add(cmd *cobra.Command, flag, what string) {
+	cmd.Flags().StringVar(&s.path, flag, "", "write the "+what+" to this file (mode 0600) and do not print it")
+}
+
+// extractSecret moves the named field from a JSON response to the secret file and returns the remaining JSON.
+// If no file is configured, it returns the response unchanged.
+func (s *secretFile) extractSecret(answer json.RawMessage, name string) (json.RawMessage, error) {
+	if s.path == "" {
+		return answer, nil
+	}
+	members, err := parseFields(answer)
+	if err != nil {
+		return nil, err
+	}
+	var rest strings.Builder
+	rest.WriteByte('{')
+	found := false
+	for _, m := range members {
+		if m.name == name {
+			var text string
+			if err := json.Unmarshal(m.value, &text); err != nil {
+				return nil, fmt.Errorf("the field %s in the response is not a string", name)
+			}
+			if err := writeSecretFile(s.path, text); err != nil {
+				return nil, err
+			}
+			found = true
+			continue
+		}
+		if rest.Len() > 1 {
+			rest.WriteByte(',')
+		}
+		key, _ := json.Marshal(m.name) // encoding a string cannot fail
+		rest.Write(key)
+		rest.WriteByte(':')
+		rest.Write(m.value)
+	}
+	rest.WriteByte('}')
+	if !found {
+		return nil, errors.New("the response has no " + name + ", so nothing was written to " + s.path)
+	}
+	return json.RawMessage(rest.String()), nil
+}
+
+func (s *secretFile) printWithoutSecret(a *api, answer json.RawMessage, name string) error {
+	rest, err := s.extractSecret(answer, name)
+	if err != nil {
+		return err
+	}
+	return a.out.printObject(rest)
+}

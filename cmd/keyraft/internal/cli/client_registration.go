@@ -1,0 +1,183 @@
+package cli
+
+import (
+	"encoding/json"
+	"net/url"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+)
+
+const (
+	initialTokensPath      = "/admin/v1/initial-access-tokens"
+	registrationPolicyPath = "/admin/v1/registration-policy"
+)
+
+// newRegistrationTokenCommand builds "keyraft client registration-token", which manages initial access tokens
+// (RFC 7591).
+func newRegistrationTokenCommand(c console, dial dialer) *cobra.Command {
+	return newParentCommand("registration-token", "Manage initial access tokens for dynamic client registration",
+		"  keyraft client registration-token create --uses 5",
+		newRegistrationTokenCreateCommand(dial), newRegistrationTokenListCommand(dial), newRegistrationTokenRevokeCommand(c, dial))
+}
+
+func newRegistrationTokenCreateCommand(dial dialer) *cobra.Command {
+	var ttl string
+	var uses int
+	var out secretFile
+	cmd := &cobra.Command{
+		Use:   "create",
+		Short: "Create an initial access token; it is shown only once",
+		Long: `Create an initial access token (RFC 7591). Give it to someone you trust to register clients.
+Each use registers one client, within the limits of the registration policy. The client then
+manages its registration with the registration_access_token from the response.
+
+    curl ISSUER/oauth2/register -H "Authorization: Bearer TOKEN" \
+        -H "Content-Type: application/json" -d '{"redirect_uris": ["https://app.example/cb"]}'`,
+		Example: "  keyraft client registration-token create\n  keyraft client registration-token create --ttl 1h --uses 20 --token-out initial.token",
+		Args:    requireArgs(),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			body := map[string]any{}
+			if cmd.Flags().Changed("ttl") {
+				body["ttl"] = ttl
+			}
+			if cmd.Flags().Changed("uses") {
+				body["uses"] = uses
+			}
+			api, err := dial(cmd)
+			if err != nil {
+				return err
+			}
+			answer, err := api.post(cmd.Context(), initialTokensPath, body)
+			if err != nil {
+				return err
+			}
+			return out.printWithoutSecret(api, answer, "token")
+		},
+	}
+	cmd.Flags().StringVar(&ttl, "ttl", "", "lifetime of the token, as 10m or in seconds (default: 24h)")
+	cmd.Flags().IntVar(&uses, "uses", 1, "number of clients that may register with the token (0: unlimited)")
+	out.add(cmd, "token-out", "token")
+	return cmd
+}
+
+func newRegistrationTokenListCommand(dial dialer) *cobra.Command {
+	return newListCommand(dial, "client registration-token", initialTokensPath, []column{
+		{"ID", "id", nil}, {"USES LEFT", "uses_left", formatUsesLeft}, {"CREATED", "created_at", formatUnixTime}, {"EXPIRES", "expires_at", formatUnixTime},
+	})
+}
+
+// formatUsesLeft formats the remaining uses of a token. A missing value means unlimited and is shown as
+// "any".
+func formatUsesLeft(value json.RawMessage) string {
+	if len(value) == 0 {
+		return "any"
+	}
+	return formatCell(value)
+}
+
+func newRegistrationTokenRevokeCommand(c console, dial dialer) *cobra.Command {
+	var ask confirmation
+	cmd := &cobra.Command{
+		Use:     "revoke ID",
+		Short:   "Revoke an initial access token; clients registered with it are kept",
+		Example: "  keyraft client registration-token revoke V1StGXR8_Z5jdHi6\n  keyraft client registration-token revoke V1StGXR8_Z5jdHi6 --yes",
+		Args:    requireArgs("ID"),
+		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
+			if err := ask.promptUser(c, fixedText("No more clients can register with "+oneLine(args[0])+". Create a new token for anyone who still needs one.")); err != nil {
+				return err
+			}
+			answer, err := api.call(cmd.Context(), request{method: "DELETE", path: initialTokensPath + "/" + url.PathEscape(args[0])})
+			if err != nil {
+				return err
+			}
+			return api.printResult(answer, "revoked "+args[0])
+		}),
+	}
+	ask.add(cmd)
+	return cmd
+}
+
+// newRegistrationPolicyCommand builds "keyraft client registration-policy", which manages the limits of
+// dynamic client registration.
+func newRegistrationPolicyCommand(c console, dial dialer) *cobra.Command {
+	return newParentCommand("registration-policy", "Show and change the policy for dynamic client registration",
+		"  keyraft client registration-policy get", newRegistrationPolicyGetCommand(dial), newRegistrationPolicySetCommand(c, dial))
+}
+
+func newRegistrationPolicyGetCommand(dial dialer) *cobra.Command {
+	return &cobra.Command{
+		Use: "get", Short: "Show the tenant's policy", Example: "  keyraft client registration-policy get", Args: requireArgs(),
+		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, _ []string) error {
+			return api.showObject(cmd.Context(), registrationPolicyPath)
+		}),
+	}
+}
+
+func newRegistrationPolicySetCommand(c console, dial dialer) *cobra.Command {
+	var file string
+	cmd := &cobra.Command{
+		Use:   "set [FIELD=JSON...]",
+		Short: "Update the given fields of the policy",
+		Long: `Update fields of the policy. A single word needs no quotes; null resets a field to its
+default. Registered clients are not changed, but the new policy applies when they update
+their own registration.
+
+    open                        allow registration without a registration token
+    grant_types                 allowed grants; [] means ["authorization_code", "refresh_token"]
+    scopes                      allowed besides openid, profile, email, address, phone, offline_access
+    allowed_origins             web origins whose pages may register clients (CORS)
+    max_clients                 limit of self-registered clients in the tenant; 0 means 1000
+    max_per_address             limit of registrations per address, hour and node; 0 means 100
+    unused_lifetime             time after which a client from open registration is deleted
+                                if it has obtained no token; 0 means 30 days
+    statement_issuers           trusted issuers of software statements:
+                                [{"issuer": "...", "jwks_uri": "https://...", "alg": "PS256"}]
+    require_software_statement  reject registrations without a software statement
+    assertion_audience_token_endpoint
+                                accept the token endpoint as the audience of assertions`,
+		Example: "  keyraft client registration-policy set open=true max_clients=50\n" +
+			"  keyraft client registration-policy set 'scopes=[\"orders\"]' grant_types=null\n" +
+			"  keyraft client registration-policy set --file policy.json",
+		Args: cobra.ArbitraryArgs,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			members, err := (&clientFlags{file: file}).requestFields(cmd, c)
+			if err != nil {
+				return err
+			}
+			if err := setFields(members, args, "open=true"); err != nil {
+				return err
+			}
+			if len(members) == 0 {
+				return usage.Errorf("nothing to change; set a field such as open=true, or use --file")
+			}
+			api, err := dial(cmd)
+			if err != nil {
+				return err
+			}
+			now, err := api.get(cmd.Context(), registrationPolicyPath)
+			if err != nil {
+				return err
+			}
+			whole := map[string]any{}
+			if err := json.Unmarshal(now, &whole); err != nil {
+				return usage.Errorf("the response from %s is not a policy; is that a Keyraft node?", registrationPolicyPath)
+			}
+			for name, value := range members {
+				whole[name] = value
+				if raw, ok := value.(json.RawMessage); value == nil || ok && strings.TrimSpace(string(raw)) == "null" {
+					delete(whole, name)
+				}
+			}
+			answer, err := api.call(cmd.Context(), request{method: "PUT", path: registrationPolicyPath, body: whole})
+			if err != nil {
+				return err
+			}
+			return api.out.printObject(answer)
+		},
+	}
+	cmd.Flags().StringVar(&file, "file", "", "JSON file with policy fields (- for standard input); arguments override the file")
+	return cmd
+}

@@ -1,0 +1,41 @@
+package cli
+
+import (
+	"net/url"
+
+	"github.com/spf13/cobra"
+)
+
+func newClusterKeyListCommand(dial dialer) *cobra.Command {
+	return &cobra.Command{
+		Use:     "list",
+		Short:   "List the keys that all nodes share, by version",
+		Example: "  keyraft operator cluster-key list",
+		Args:    requireArgs(),
+		RunE:    runList(dial, func([]string) string { return clusterPath + "/keys" }, []column{{"NAME", "name", nil}, {"VERSION", "version", nil}, {"STATE", "state", nil}, {"CREATED", "created_at", formatUnixTime}}, "no keys"),
+	}
+}
+
+func newClusterKeyRotateCommand(io console, dial dialer) *cobra.Command {
+	return rotation{
+		at:        func(args []string) string { return clusterPath + "/keys/" + url.PathEscape(args[0]) + "/rotate" },
+		emergency: "the key has leaked: reject values created with it", done: "the key was rotated",
+		warning: "All users who are signed in or signing in will have to sign in again.",
+	}.buildCommand(io, dial, &cobra.Command{
+		Use:   "rotate hash|tag|code|nonce",
+		Short: "Rotate a key that all nodes share",
+		Long: `Rotate a key that all nodes share. New values use the new key version. Values created with
+earlier versions stay valid until they expire.
+
+  hash   stored hashes of secrets and tokens
+  tag    the tag in opaque tokens and refresh tokens
+  code   codes, cookies, pushed requests and stored sealed secrets
+  nonce  DPoP nonces
+
+Use --emergency if a key has leaked. Existing codes, cookies, pushed requests and logins in
+progress (or nonces) are rejected immediately. Users sign in again; refresh tokens stay
+valid.`,
+		Example: "  keyraft operator cluster-key rotate hash\n  keyraft operator cluster-key rotate code --emergency",
+		Args:    requireArgs("hash|tag|code|nonce"),
+	})
+}

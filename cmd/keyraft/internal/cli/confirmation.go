@@ -1,0 +1,48 @@
+package cli
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+)
+
+// confirmation prompts before an irreversible command, unless --yes is given or there is no terminal. It is
+// only a convenience: the server itself rejects requests that would break the cluster.
+type confirmation struct{ yes bool }
+
+func (q *confirmation) add(cmd *cobra.Command) {
+	cmd.Flags().BoolVarP(&q.yes, "yes", "y", false, "skip the confirmation prompt (there is no prompt without a terminal)")
+}
+
+// promptUser prints the warning that consequenceOf returns, and fails unless the user confirms. It does
+// nothing with --yes or without a terminal.
+func (q *confirmation) promptUser(c console, consequenceOf func() (string, error)) error {
+	if q.yes || !c.Interactive {
+		return nil
+	}
+	consequence, err := consequenceOf()
+	if err != nil {
+		return err
+	}
+	if _, err := fmt.Fprintf(c.Err, "%s\nGo on? [y/N] ", consequence); err != nil {
+		return fmt.Errorf("ask for confirmation: %w", err)
+	}
+	line, err := bufio.NewReader(io.LimitReader(c.In, 100)).ReadString('\n')
+	if err != nil && !errors.Is(err, io.EOF) {
+		return fmt.Errorf("read the confirmation: %w", err)
+	}
+	switch strings.ToLower(strings.TrimSpace(line)) {
+	case "y", "yes":
+		return nil
+	}
+	return errors.New("not confirmed; nothing was changed")
+}
+
+// fixedText returns a function that always returns text, for use as a confirmation prompt's warning.
+func fixedText(text string) func() (string, error) {
+	return func() (string, error) { return text, nil }
+}

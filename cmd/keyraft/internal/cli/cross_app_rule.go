@@ -1,0 +1,46 @@
+package cli
+
+import "github.com/spf13/cobra"
+
+// newCrossAppRuleCommand builds "keyraft cross-app-rule", which manages the list of who may get an ID-JAG for
+// which other authorization server.
+func newCrossAppRuleCommand(c console, dial dialer) *cobra.Command {
+	return resourceKind{
+		noun: "cross-app rule", use: "cross-app-rule", path: "/admin/v1/cross-app-rules",
+		example: "chat --client-id editor --audience https://auth.chat.example --resource https://mcp.chat.example --scope chat.read --group engineering",
+		fields: []resourceFlag{
+			{"client-id", "client_id", "client that may ask for ID-JAGs", false},
+			{"audience", "audience", "issuer identifier of the other authorization server", false},
+			{"audience-client-id", "audience_client_id", "the client's ID at the other server; defaults to --client-id", false},
+			{"resource", "resources", "resources that the client may ask for, such as the address of an MCP server", true},
+			{"scope", "scopes", "scopes of the other server that the client may ask for", true},
+			{"details-type", "authorization_details_types", "types of authorization_details that the client may ask for", true},
+			{"role", "roles", "the rule covers users with one of these roles", true},
+			{"group", "groups", "the rule covers members of these groups", true},
+			{"sso-client-id", "sso_client_id", "client with which the other server signs users in here; it decides the sub claim", false},
+			{"description", "description", "description of the rule", false},
+		},
+		columns: []column{{"NAME", "name", nil}, {"ENABLED", "enabled", nil}, {"CLIENT", "client_id", nil}, {"AUDIENCE", "audience", nil}, {"RESOURCES", "resources", nil}, {"SCOPES", "scopes", nil}},
+		warning: "The client gets no more ID-JAGs by this rule. ID-JAGs that it already has stay valid for up to five minutes.",
+		flags: func(cmd *cobra.Command) {
+			f := cmd.Flags()
+			f.Bool("all-users", false, "cover all users, instead of --role and --group (all_users)")
+			f.Bool("include-email", false, "put the user's verified e-mail address into the ID-JAG (include_email)")
+			f.Bool("enabled", true, "set to false to turn the rule off (enabled)")
+		},
+		more: setCrossAppSwitches,
+	}.buildCommand(c, dial)
+}
+
+// setCrossAppSwitches copies the boolean flags of a cross-app rule into the request body.
+func setCrossAppSwitches(cmd *cobra.Command, members map[string]any) (err error) {
+	for flag, member := range map[string]string{"all-users": "all_users", "include-email": "include_email", "enabled": "enabled"} {
+		if !cmd.Flags().Changed(flag) {
+			continue
+		}
+		if members[member], err = cmd.Flags().GetBool(flag); err != nil {
+			return err
+		}
+	}
+	return nil
+}

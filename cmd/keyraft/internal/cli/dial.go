@@ -1,0 +1,438 @@
+package cli
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keyraft/keyraft/cmd/keyraft/internal/importer"
+	"github.com/keyraft/keyraft/cmd/keyraft/internal/progress"
+	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/sdk/admin"
+)
+
+const (
+	defaultAddr = "http://127.0.0.1:9763"
+	// callTimeout is the timeout of one request, including any wait for gateways.
+	callTimeout = 90 * time.Second
+	// idleTimeout is how long a stream, such as a snapshot, may stall before it is aborted.
+	idleTimeout = time.Minute
+	// maxResponseBytes limits the size of a JSON response.
+	maxResponseBytes = 32 << 20
+)
+
+// dialer creates an API client from a command's flags and the environment. It sends no request.
+type dialer func(cmd *cobra.Command) (*api, error)
+
+// withAPI returns a RunE function that creates the API client and passes it to run.
+func (dial dialer) withAPI(run func(cmd *cobra.Command, api *api, args []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		api, err := dial(cmd)
+		if err != nil {
+			return err
+		}
+		return run(cmd, api, args)
+	}
+}
+
+// api is an HTTP client for one node. Only one command may use it at a time.
+type api struct {
+	base   string // "https://node1:9443", optionally with "/t/acme"; no trailing slash
+	node   string // base without the tenant
+	token  secret
+	http   *http.Client
+	out    printer
+	io     console
+	random io.Reader
+
+	createMissing *bool // the value of --create-missing; nil if the command has no such flag
+}
+
+// secret holds a credential and keeps it out of formatted output. The text is behind a pointer, so printing
+// an enclosing struct shows only an address.
+type secret struct{ text *string }
+
+func newSecret(text string) secret { return secret{&text} }
+
+func (s secret) isEmpty() bool { return s.text == nil || *s.text == "" }
+
+// plainText returns the credential. Use it only to send the credential.
+func (s secret) plainText() string {
+	if s.text == nil {
+		return ""
+	}
+	return *s.text
+}
+
+func (s secret) String() string { return "(hidden)" }
+
+// GoString hides the credential from %#v.
+func (s secret) GoString() string { return "(hidden)" }
+
+// addClientFlags adds the connection flags (--addr, --token and so on) to a command and its subcommands.
+func addClientFlags(cmd *cobra.Command) {
+	f := cmd.PersistentFlags()
+	f.String("addr", "", "URL of any node (KEYRAFT_ADDR; default "+defaultAddr+")")
+	f.String("token", "", "admin token (KEYRAFT_TOKEN is safer: flags show in the process list)")
+	f.String("token-file", "", "file with the admin token on one line")
+	f.String("cacert", "", "PEM file with the CAs that verify the node's certificate (KEYRAFT_CACERT)")
+	f.String("tenant", "", "tenant, when it is not the default one (KEYRAFT_TENANT)")
+	addOutput(cmd)
+}
+
+// newDialer returns a dialer that connects to the node at --addr with the admin token.
+func newDialer(io console) dialer {
+	return func(cmd *cobra.Command) (*api, error) {
+		a, err := newAPI(cmd, io, fromFlag(cmd, io, "addr", "KEYRAFT_ADDR", defaultAddr))
+		if err != nil {
+			return nil, err
+		}
+		a.token, err = adminToken(cmd, io)
+		return a, err
+	}
+}
+
+// newAPI creates a client for the node at addr, without an admin token.
+func newAPI(cmd *cobra.Command, io console, addr string) (*api, error) {
+	out, err := newPrinter(cmd, io.Out)
+	if err != nil {
+		return nil, err
+	}
+	a := &api{out: out, io: io, random: rand.Reader}
+	if a.node, err = nodeURL(addr); err != nil {
+		return nil, err
+	}
+	if on, err := cmd.Flags().GetBool(createMissingFlag); err == nil {
+		a.createMissing = &on
+	}
+	a.base = a.node
+	if tenant := fromFlag(cmd, io, "tenant", "KEYRAFT_TENANT", ""); tenant != "" && tenant != "default" {
+		a.base += "/t/" + url.PathEscape(tenant)
+	}
+	transport, err := newTransport(fromFlag(cmd, io, "cacert", "KEYRAFT_CACERT", ""))
+	if err != nil {
+		return nil, err
+	}
+	a.http = &http.Client{
+		Transport: transport,
+		// Following a redirect would send the token elsewhere. The error reports the location instead.
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+	return a, nil
+}
+
+// fromFlag returns the first value that is set: the flag, the environment variable or fallback.
+func fromFlag(cmd *cobra.Command, io console, flag, env, fallback string) string {
+	if f := cmd.Flags().Lookup(flag); f != nil && f.Changed {
+		return f.Value.String()
+	}
+	if io.Env != nil {
+		if value, ok := io.Env(env); ok && value != "" {
+			return value
+		}
+	}
+	return fallback
+}
+
+func adminToken(cmd *cobra.Command, io console) (secret, error) {
+	path, err := cmd.Flags().GetString("token-file")
+	if err != nil {
+		return secret{}, fmt.Errorf("read --token-file: %w", err)
+	}
+	if path == "" {
+		return newSecret(strings.TrimSpace(fromFlag(cmd, io, "token", "KEYRAFT_TOKEN", ""))), nil
+	}
+	if cmd.Flags().Changed("token") {
+		return secret{}, usage.Errorf("--token and --token-file are both given; keep one")
+	}
+	text, err := readSecretFile(path)
+	return newSecret(text), err
+}
+
+// readSecretFile reads a file that holds one line.
+func readSecretFile(path string) (string, error) {
+	text, err := usage.ReadFile(path, 64<<10)
+	if err != nil {
+		return "", err
+	}
+	line := strings.TrimSpace(string(text))
+	if line == "" || strings.ContainsAny(line, "\r\n") {
+		return "", usage.Errorf("%s must hold the secret on one line and nothing else", path)
+	}
+	return line, nil
+}
+
+// nodeURL validates --addr and returns it as a URL. The scheme defaults to http for loopback hosts and to
+// https otherwise.
+func nodeURL(text string) (string, error) {
+	const fix = "give the URL of a node with --addr or KEYRAFT_ADDR, such as http://127.0.0.1:9763 or https://node1:9443"
+	full := text
+	if !strings.Contains(text, "://") {
+		host, _, err := net.SplitHostPort(text)
+		if err != nil {
+			return "", usage.Errorf("%q is neither a URL nor host:port; %s", text, fix)
+		}
+		scheme := "https://"
+		if ip := net.ParseIP(host); host == "localhost" || ip != nil && ip.IsLoopback() {
+			scheme = "http://"
+		}
+		full = scheme + text
+	}
+	u, err := url.Parse(full)
+	switch {
+	case err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https":
+		return "", usage.Errorf("%q is not a URL with http or https; %s", text, fix)
+	case u.User != nil || u.RawQuery != "" || u.Fragment != "":
+		return "", usage.Errorf("the address of the node has a user, a query or a fragment; %s", fix)
+	}
+	return strings.TrimRight(full, "/"), nil
+}
+
+func newTransport(cacert string) (*http.Transport, error) {
+	t := &http.Transport{
+		Proxy:                 http.ProxyFromEnvironment,
+		DialContext:           (&net.Dialer{Timeout: 10 * time.Second}).DialContext,
+		TLSHandshakeTimeout:   10 * time.Second,
+		ResponseHeaderTimeout: callTimeout,
+		DisableCompression:    true,
+		MaxIdleConnsPerHost:   importer.Workers,
+		TLSClientConfig:       &tls.Config{MinVersion: tls.VersionTLS12},
+	}
+	if cacert == "" {
+		return t, nil
+	}
+	pem, err := usage.ReadFile(cacert, 4<<20)
+	if err != nil {
+		return nil, err
+	}
+	pool := x509.NewCertPool()
+	if !pool.AppendCertsFromPEM(pem) {
+		return nil, usage.Errorf("%s holds no PEM certificate; pass the cluster's CA file with --cacert or KEYRAFT_CACERT", cacert)
+	}
+	t.TLSClientConfig.RootCAs = pool
+	return t, nil
+}
+
+// request describes one API call. body is sent as JSON unless form is set. If both are nil, no body is sent.
+type request struct {
+	method, path string // path below the tenant's root, with its query
+	body         any
+	form         url.Values
+	authorize    func(*http.Request) // if nil, the admin token is sent as a bearer token
+	basic        bool                // the Authorization header holds a client's credentials, not the admin token
+	ifMatch      string              // the If-Match header, if any
+	etag         *string             // if set, it receives the ETag of the response
+}
+
+// requestOf converts an operation of the admin API.
+func requestOf(op admin.Operation) request {
+	req := op.Untyped()
+	return request{method: req.Method, path: req.Target(), body: req.Body, ifMatch: req.IfMatch}
+}
+
+// send is like call for an operation of the admin API. It does not decode the response, because --output json
+// prints it as it came, with the fields that only a newer node knows.
+func (a *api) send(ctx context.Context, op admin.Operation) (json.RawMessage, error) {
+	return a.call(ctx, requestOf(op))
+}
+
+func (a *api) get(ctx context.Context, path string) (json.RawMessage, error) {
+	return a.call(ctx, request{method: http.MethodGet, path: path})
+}
+
+// showObject fetches the object at path and prints it.
+func (a *api) showObject(ctx context.Context, path string) error {
+	answer, err := a.get(ctx, path)
+	if err != nil {
+		return err
+	}
+	return a.out.printObject(answer)
+}
+
+func (a *api) post(ctx context.Context, path string, body any) (json.RawMessage, error) {
+	return a.call(ctx, request{method: http.MethodPost, path: path, body: body})
+}
+
+// callPatiently retries a 503 with Retry-After for a limited time, to outlast a leader election. Retries use the
+// same Idempotency-Key.
+func (a *api) callPatiently(ctx context.Context, r request) (json.RawMessage, error) {
+	pr := a.io.startProgress("waiting for "+a.node, 0)
+	defer pr.Stop()
+	key, err := a.idempotencyKey()
+	if err != nil {
+		return nil, err
+	}
+	deadline := time.Now().Add(a.io.RetryTimeout)
+	for {
+		answer, err := a.callOnce(ctx, r, key)
+		var refused *apiError
+		if !errors.As(err, &refused) || refused.status != http.StatusServiceUnavailable || refused.retryAfter < 0 {
+			return answer, err
+		}
+		wait := max(refused.retryAfter, 100*time.Millisecond)
+		if time.Now().Add(wait).After(deadline) {
+			return nil, err
+		}
+		select {
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		case <-time.After(wait):
+		}
+	}
+}
+
+func (a *api) callOnce(ctx context.Context, r request, key string) (json.RawMessage, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	var body io.Reader
+	kind := ""
+	switch {
+	case r.form != nil:
+		body, kind = strings.NewReader(r.form.Encode()), "application/x-www-form-urlencoded"
+	case r.body != nil:
+		text, err := json.Marshal(r.body)
+		if err != nil {
+			return nil, fmt.Errorf("encode the request: %w", err)
+		}
+		body, kind = bytes.NewReader(text), "application/json"
+		if r.method == http.MethodPatch {
+			kind = "application/merge-patch+json"
+		}
+	}
+	req, err := a.newRequest(ctx, r, body)
+	if err != nil {
+		return nil, err
+	}
+	if kind != "" {
+		req.Header.Set("Content-Type", kind)
+	}
+	if r.method == http.MethodPost && r.form == nil {
+		req.Header.Set("Idempotency-Key", key)
+	}
+	if r.ifMatch != "" {
+		req.Header.Set("If-Match", r.ifMatch)
+	}
+	resp, err := a.http.Do(req)
+	if err != nil {
+		return nil, a.explainConnError(err)
+	}
+	if r.etag != nil {
+		*r.etag = resp.Header.Get("ETag")
+	}
+	defer func() { _ = resp.Body.Close() }() // only read
+	answer, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes+1))
+	if err != nil {
+		return nil, fmt.Errorf("read the response from %s: %w", a.node, err)
+	}
+	if len(answer) > maxResponseBytes {
+		return nil, fmt.Errorf("the response from %s is larger than %s; is it a Keyraft node?", a.node, progress.FormatBytes(maxResponseBytes))
+	}
+	if resp.StatusCode/100 != 2 {
+		return nil, a.parseError(r, resp, answer)
+	}
+	answer = bytes.TrimSpace(answer)
+	if len(answer) == 0 {
+		return nil, nil
+	}
+	if !json.Valid(answer) {
+		return nil, fmt.Errorf("%s answered with something that is not JSON; is it a Keyraft node? Set --addr or KEYRAFT_ADDR", a.node)
+	}
+	return answer, nil
+}
+
+func (a *api) newRequest(ctx context.Context, r request, body io.Reader) (*http.Request, error) {
+	req, err := http.NewRequestWithContext(ctx, r.method, a.base+r.path, body)
+	if err != nil {
+		return nil, usage.Errorf("cannot build a request for the address %s: %v", a.base, err)
+	}
+	req.Header.Set("Accept", "application/json, application/problem+json")
+	req.Header.Set("User-Agent", "keyraft/"+a.io.readVersion().Version)
+	switch {
+	case r.authorize != nil:
+		r.authorize(req)
+	case !a.token.isEmpty() && !r.basic:
+		req.Header.Set("Authorization", "Bearer "+a.token.plainText())
+	}
+	return req, nil
+}
+
+func (a *api) idempotencyKey() (string, error) {
+	var b [16]byte
+	if _, err := io.ReadFull(a.random, b[:]); err != nil {
+		return "", fmt.Errorf("read random bytes: %w", err)
+	}
+	return hex.EncodeToString(b[:]), nil
+}
+
+// list fetches all pages of a list, up to limit items. path may include a query. A bare JSON array counts as
+// a single page.
+func (a *api) list(ctx context.Context, path string, limit int) ([]json.RawMessage, error) {
+	var items []json.RawMessage
+	cursor, seen := "", map[string]bool{}
+	path, more, _ := strings.Cut(path, "?")
+	for {
+		query, err := url.ParseQuery(more)
+		if err != nil {
+			return nil, err
+		}
+		if limit > 0 {
+			query.Set("limit", strconv.Itoa(min(limit-len(items), 1000)))
+		}
+		if cursor != "" {
+			query.Set("cursor", cursor)
+		}
+		at := path
+		if len(query) > 0 {
+			at += "?" + query.Encode()
+		}
+		answer, err := a.get(ctx, at)
+		if err != nil {
+			return nil, err
+		}
+		page, next, err := readPage(answer)
+		if err != nil {
+			return nil, err
+		}
+		items = append(items, page...)
+		if limit > 0 && len(items) >= limit {
+			return items[:limit], nil
+		}
+		if next == "" {
+			return items, nil
+		}
+		if seen[next] {
+			return nil, fmt.Errorf("%s gave the same page twice; try again", a.node)
+		}
+		cursor, seen[next] = next, true
+	}
+}
+
+func readPage(answer json.RawMessage) (items []json.RawMessage, next string, err error) {
+	if len(answer) > 0 && answer[0] == '[' {
+		err = json.Unmarshal(answer, &items)
+		return items, "", err
+	}
+	var page struct {
+		Items []json.RawMessage `json:"items"`
+		Next  string            `json:"next_cursor"`
+	}
+	if err := json.Unmarshal(answer, &page); err != nil {
+		return nil, "", fmt.Errorf("the response is not a list: %w", err)
+	}
+	return page.Items, page.Next, nil
+}

@@ -1,0 +1,156 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"net/url"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keyraft/keyraft/server/config"
+)
+
+const gatewaysPath = "/admin/v1/gateways"
+
+// newGatewayCommand builds "keyraft gateway", which runs the server that checks tokens for reverse proxies.
+// Its subcommands register, list and delete gateways in the cluster.
+func newGatewayCommand(io console, dial dialer, runGateway func(context.Context, config.Gateway, config.Settings, console) error) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "gateway",
+		Short: "Run the reference gateway, or register gateways",
+		Long: `Run the reference gateway. GET /validate checks the token of a request and returns 204, 401,
+403 or 503, for nginx, Traefik, Caddy, HAProxy and APISIX. Envoy and Istio use the listeners
+--ext-authz-listen and --ext-authz-grpc-listen. With --proxy-listen and --upstream, the gateway
+is itself the reverse proxy of an API or an MCP server. It receives revocations automatically.
+
+Every setting is available as a flag, a KEYRAFT_GATEWAY_... variable and a key in the YAML
+file.`,
+		Example: `  keyraft gateway register edge1 --credential-out edge1.credential
+  keyraft gateway --nodes http://127.0.0.1:9763 --credential-file edge1.credential --listen 127.0.0.1:9768
+  keyraft gateway --nodes http://127.0.0.1:9763 --credential-file edge1.credential --proxy-listen 127.0.0.1:8080 --upstream orders=http://127.0.0.1:3000`,
+		SuggestionsMinimumDistance: 2,
+	}
+	settings := addSettings(cmd, config.GatewayFields(), "KEYRAFT_GATEWAY_CONFIG")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if len(args) > 0 {
+			return runParent(cmd, args)
+		}
+		cfg, decided, err := config.LoadGateway(settings.configSources(io))
+		if err != nil {
+			return err
+		}
+		if runGateway == nil {
+			return errors.New("this build has no gateway; use a released binary")
+		}
+		return decided.Locate(runGateway(cmd.Context(), cfg, decided, io))
+	}
+	for _, child := range []*cobra.Command{newGatewayRegisterCommand(dial), newGatewayListCommand(dial), newGatewayDeleteCommand(io, dial), newGatewayWriteOffCommand(io, dial)} {
+		addClientFlags(child)
+		cmd.AddCommand(child)
+	}
+	return cmd
+}
+
+func newGatewayRegisterCommand(dial dialer) *cobra.Command {
+	var body struct {
+		Name     string   `json:"name"`
+		Tenants  []string `json:"tenants,omitempty"`
+		CertName string   `json:"certificate_name,omitempty"`
+	}
+	var credential, gossipKey secretFile
+	cmd := &cobra.Command{
+		Use:   "register NAME",
+		Short: "Register a gateway; its credential is shown only once",
+		Example: "  keyraft gateway register edge1 --credential-out edge1.credential --gossip-key-out gossip.key\n" +
+			"  keyraft gateway register edge2 --tenants default,acme --output json\n" +
+			"  keyraft gateway register edge3 --certificate-name edge3.example.com --gossip-key-out gossip.key",
+		Args: requireArgs("NAME"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			body.Name = args[0]
+			api, err := dial(cmd)
+			if err != nil {
+				return err
+			}
+			answer, err := api.post(cmd.Context(), gatewaysPath, body)
+			if err != nil {
+				return err
+			}
+			rest, err := credential.extractSecret(answer, "credential")
+			if err != nil {
+				return err
+			}
+			return gossipKey.printWithoutSecret(api, rest, "gossip_key")
+		},
+	}
+	cmd.Flags().StringSliceVar(&body.Tenants, "tenants", nil, "tenants whose tokens the gateway may validate (default: all)")
+	cmd.Flags().StringVar(&body.CertName, "certificate-name", "", "host name or URI in the client certificate that the gateway uses instead of a credential; requires tls.client_ca_file on the nodes")
+	credential.add(cmd, "credential-out", "credential")
+	gossipKey.add(cmd, "gossip-key-out", "gossip key")
+	return cmd
+}
+
+func newGatewayListCommand(dial dialer) *cobra.Command {
+	return &cobra.Command{
+		Use:     "list",
+		Short:   "List the gateways and their synchronization status",
+		Example: "  keyraft gateway list\n  keyraft gateway list --output json",
+		Args:    requireArgs(),
+		RunE: runList(dial, func([]string) string { return gatewaysPath }, []column{
+			{"ID", "id", nil}, {"INSTANCE", "instance", nil}, {"ADDR", "addr", nil}, {"FAILS", "fail_mode", nil},
+			{"EPOCH", "epoch", nil}, {"HEAD", "head", nil},
+			{"HEAD AGE", "head_age_ms", formatMillis}, {"LAST SEEN", "last_seen_ms", formatMillis},
+		}, "no gateways; register one with 'keyraft gateway register NAME'"),
+	}
+}
+
+func newGatewayDeleteCommand(io console, dial dialer) *cobra.Command {
+	var ask confirmation
+	cmd := &cobra.Command{
+		Use:     "delete ID",
+		Short:   "Delete a gateway and revoke its credential",
+		Example: "  keyraft gateway delete edge1\n  keyraft gateway delete edge1 --yes",
+		Args:    requireArgs("ID"),
+		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
+			if err := ask.promptUser(io, fixedText("Deleting "+oneLine(args[0])+" revokes its credential. Its instances refuse all tokens as soon as they reach a node. Receipts still wait for those that are cut off.")); err != nil {
+				return err
+			}
+			answer, err := api.call(cmd.Context(), request{method: "DELETE", path: gatewaysPath + "/" + url.PathEscape(args[0])})
+			if err != nil {
+				return err
+			}
+			return api.printResult(answer, "deleted "+args[0])
+		}),
+	}
+	ask.add(cmd)
+	return cmd
+}
+
+func newGatewayWriteOffCommand(io console, dial dialer) *cobra.Command {
+	var ask confirmation
+	cmd := &cobra.Command{
+		Use:   "write-off GATEWAY INSTANCE",
+		Short: "Declare a gateway process dead, so that receipts no longer wait for it",
+		Long: `Declare a gateway process dead, so that receipts no longer wait for it. You need this for a
+fail-open process that has crashed for good. The audit log records who said so, and a process
+that polls again is recorded again. If its disk still exists, delete its cache file.
+
+Of several processes with one name, the one that polled last is spared. The instance '*'
+writes off all processes of the gateway.`,
+		Example: "  keyraft gateway list\n  keyraft gateway write-off edge1 web-3 --yes",
+		Args:    requireArgs("GATEWAY", "INSTANCE"),
+		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
+			warning := "If " + oneLine(args[1]) + " is only cut off, or starts again from its cache file, it accepts revoked tokens although their receipts are complete."
+			if err := ask.promptUser(io, fixedText(warning)); err != nil {
+				return err
+			}
+			path := gatewaysPath + "/" + url.PathEscape(args[0]) + "/instances/" + url.PathEscape(args[1])
+			answer, err := api.call(cmd.Context(), request{method: "DELETE", path: path})
+			if err != nil {
+				return err
+			}
+			return api.printResult(answer, "wrote off "+args[1])
+		}),
+	}
+	ask.add(cmd)
+	return cmd
+}

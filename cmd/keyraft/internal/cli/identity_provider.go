@@ -1,0 +1,113 @@
+package cli
+
+import (
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/identity/saml"
+)
+
+// newIdentityProviderCommand builds "keyraft identity-provider", which manages external login providers.
+func newIdentityProviderCommand(c console, dial dialer) *cobra.Command {
+	g := resourceKind{
+		noun: "identity provider", use: "identity-provider", path: "/admin/v1/identity-providers",
+		example: "corp --issuer https://login.corp.example --client-id keyraft --client-secret-file corp.secret --provision",
+		fields: []resourceFlag{
+			{"kind", "kind", "oidc or saml; defaults to oidc", false},
+			{"display-name", "display_name", "label of the provider's button on the login page", false},
+			{"issuer", "issuer", "issuer of the provider's ID tokens, or its SAML entity id", false},
+			{"client-id", "client_id", "client id of this server at the provider", false},
+			{"scopes", "scope", `scopes to request; defaults to "openid profile email"`, false},
+			{"only-client", "clients", "clients whose login page offers the provider; defaults to all", true},
+			{"subject-claim", "subject_claim", "claim that permanently identifies a user; defaults to sub or the NameID", false},
+			{"username-claim", "username_claim", "claim that provides the local user name", false},
+			{"roles-claim", "roles_claim", "claim or attribute with the roles of its users", false},
+		},
+		columns: []column{{"NAME", "name", nil}, {"KIND", "kind", nil}, {"ENABLED", "enabled", nil}, {"ISSUER", "issuer", nil}, {"PROVISION", "provision", nil}},
+		warning: "Its users can no longer sign in, and lose their sessions, tokens, agents and API keys. If you recreate the provider with the same name, its users get new ids.",
+		flags: func(cmd *cobra.Command) {
+			f := cmd.Flags()
+			f.Int("order", 0, "position on the login page (order)")
+			f.Bool("provision", false, "create an account at a user's first login (provision)")
+			f.Bool("link-email", false, "link to the account named after the email address, if both sides have verified it (link_email)")
+			f.Bool("trust-email", false, "treat the provider's email addresses as verified (trust_email)")
+			f.Bool("trust-auth-time", false, "treat a login as fresh if the provider sends no authentication time (trust_auth_time)")
+			f.Bool("keep-accounts", false, "keep existing accounts when the issuer or subject claim changes (keep_accounts)")
+			f.Bool("enabled", true, "set to false to disable logins through the provider (enabled)")
+			f.String("client-secret-file", "", "file with this server's client secret at the provider (client_secret)")
+			f.String("metadata", "", "SAML metadata: its https address, or a file (metadata)")
+			f.StringArray("claim", nil, "REMOTE=LOCAL (claim_mapping)")
+			f.StringArray("role", nil, "REMOTE=ROLE (role_mapping)")
+		},
+		more: func(cmd *cobra.Command, members map[string]any) error {
+			if err := setMetadataField(cmd, members); err != nil {
+				return err
+			}
+			return setTypedFields(cmd, members, map[string]string{
+				"order": "order", "provision": "provision", "link-email": "link_email", "trust-email": "trust_email", "trust-auth-time": "trust_auth_time", "keep-accounts": "keep_accounts", "enabled": "enabled",
+				"client-secret-file": "client_secret", "claim": "claim_mapping", "role": "role_mapping",
+			})
+		},
+	}
+	cmd := g.buildCommand(c, dial)
+	cmd.AddCommand(newCheckCommand(dial, g, "corp"))
+	return cmd
+}
+
+// newServiceProviderCommand builds "keyraft service-provider", which manages applications that use Keyraft as
+// their SAML identity provider.
+func newServiceProviderCommand(c console, dial dialer) *cobra.Command {
+	g := resourceKind{
+		noun: "service provider", use: "service-provider", key: "entity_id", path: "/admin/v1/service-providers",
+		example: "https://wiki.example/saml --metadata https://wiki.example/saml/metadata --name-format email",
+		fields: []resourceFlag{
+			{"display-name", "display_name", "name shown on the login page", false},
+			{"name-format", "name_format", "NameID format if the application asks for none: persistent, transient, email or username", false},
+			{"only-role", "roles", "users need one of these roles; if empty, all users are allowed", true},
+		},
+		columns: []column{{"ENTITY ID", "entity_id", nil}, {"ENABLED", "enabled", nil}, {"NAME", "display_name", nil}, {"ROLES", "roles", nil}},
+		warning: "Users can no longer sign in to it through this server.",
+		flags: func(cmd *cobra.Command) {
+			f := cmd.Flags()
+			f.Bool("encrypt-assertions", false, "encrypt assertions with the certificate from the metadata (encrypt_assertions)")
+			f.Bool("signed-requests", false, "reject unsigned requests (signed_requests)")
+			f.Bool("enabled", true, "set to false to disable logins to the service provider (enabled)")
+			f.String("metadata", "", "SAML metadata: an https URL, which is fetched once, or a file (metadata)")
+			f.StringArray("claim", nil, "ATTRIBUTE=CLAIM: user attribute to send (claim_mapping)")
+		},
+		more: func(cmd *cobra.Command, members map[string]any) error {
+			if err := setMetadataField(cmd, members); err != nil {
+				return err
+			}
+			return setTypedFields(cmd, members, map[string]string{
+				"encrypt-assertions": "encrypt_assertions", "signed-requests": "signed_requests", "enabled": "enabled", "claim": "claim_mapping",
+			})
+		},
+	}
+	cmd := g.buildCommand(c, dial)
+	cmd.AddCommand(newCheckCommand(dial, g, "https://wiki.example/saml"))
+	return cmd
+}
+
+// setMetadataField copies --metadata into the request body: a URL as it is, or the contents of a file.
+func setMetadataField(cmd *cobra.Command, members map[string]any) error {
+	if !cmd.Flags().Changed("metadata") {
+		return nil
+	}
+	value, err := cmd.Flags().GetString("metadata")
+	if err != nil {
+		return err
+	}
+	if !strings.HasPrefix(value, "https://") && !strings.HasPrefix(value, "http://") {
+		text, err := os.ReadFile(value)
+		if err != nil {
+			return usage.Errorf("--metadata: %v", err)
+		}
+		value = saml.MetadataText(text)
+	}
+	members["metadata"] = value
+	return nil
+}

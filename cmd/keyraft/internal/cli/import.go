@@ -1,0 +1,159 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keyraft/keyraft/cmd/keyraft/internal/importer"
+	"github.com/keyraft/keyraft/cmd/keyraft/internal/importer/hydra"
+	"github.com/keyraft/keyraft/cmd/keyraft/internal/importer/keycloak"
+	"github.com/keyraft/keyraft/cmd/keyraft/internal/importer/wso2"
+	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+)
+
+// newImportCommand builds "keyraft import", which imports clients and users from other servers.
+func newImportCommand(dial dialer) *cobra.Command {
+	cmd := newParentCommand("import", "Import clients and users from another server", "  keyraft import keycloak export/ --dry-run\n  keyraft import hydra clients.json --secrets secrets.csv\n  keyraft import wso2 --clients apps.csv --users users.csv",
+		newImportKeycloakCommand(dial), newImportHydraCommand(dial), newImportWSO2Command(dial))
+	addClientFlags(cmd)
+	return cmd
+}
+
+func newImportWSO2Command(dial dialer) *cobra.Command {
+	var from wso2.Converter
+	var clients, users string
+	var dry bool
+	cmd := &cobra.Command{
+		Use:   "wso2",
+		Short: "Import clients and users from a WSO2 database, with their secrets and passwords",
+		Long: `Import clients and users from the database of WSO2 API Manager or Identity Server.
+Applications keep their ids and secrets, and users keep their passwords. See
+docs/guides/migrate/from-wso2.md for the SQL statements that export the files.
+
+You can repeat the import at any time; existing records are not changed. The report lists
+each row that was adjusted, differs from the existing record, or was refused. The exit code
+is 1 if a row differs or was refused.`,
+		Example: "  keyraft import wso2 --clients apps.csv --scope \"openid orders:read\" --dry-run\n" +
+			"  keyraft import wso2 --clients apps.csv --users users.csv --tenant acme\n" +
+			"  keyraft import wso2 --users users.csv --password-hash pbkdf2-sha256,i=10000 --output json > report.json",
+		Args: requireArgs(),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if clients == "" && users == "" {
+				return usage.Errorf("nothing to import; name a file with --clients or --users")
+			}
+			if err := from.Check(); err != nil {
+				return err
+			}
+			api, err := dial(cmd)
+			if err != nil {
+				return err
+			}
+			run := newImporter(api, dry)
+			if clients != "" {
+				err = run.ImportFile(cmd.Context(), clients, importer.KindClient, from.ReadClients)
+			}
+			if users != "" && err == nil {
+				err = run.ImportFile(cmd.Context(), users, importer.KindUser, from.ReadUsers)
+			}
+			return cmp.Or(err, printReport(api.out, run.Report(), printDetails))
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&clients, "clients", "", "CSV file with the rows of IDN_OAUTH_CONSUMER_APPS")
+	f.StringVar(&users, "users", "", "CSV file with the rows of UM_USER")
+	f.StringVar(&from.Scope, "scope", "", "scopes that the clients may request, separated by spaces (default: the OpenID Connect scopes)")
+	f.StringVar(&from.Hash, "password-hash", "sha256", "hash format of UM_USER_PASSWORD: sha256, sha512, or pbkdf2-sha256,i=ITERATIONS (or pbkdf2-sha512)")
+	f.BoolVar(&from.SkipConsent, "skip-consent", false, "treat the clients as first-party: do not ask users for consent")
+	f.BoolVar(&dry, "dry-run", false, "report the adjustments without importing anything")
+	return cmd
+}
+
+func newImportKeycloakCommand(dial dialer) *cobra.Command {
+	var flags migrationFlags
+	var name string
+	cmd := &cobra.Command{
+		Use:   "keycloak PATH",
+		Short: "Import a Keycloak realm: roles, groups, scopes, identity providers, clients and users",
+		Long: `Import a realm from the file or folder that "kc.sh export" has written. Clients keep their
+ids and secrets. Users keep their ids (sub), passwords and authenticator apps. Nobody becomes
+an administrator of Keyraft. See docs/guides/migrate/from-keycloak.md.
+
+You can repeat the import at any time; existing records are not changed. The report lists
+what cannot come along and what to do about it; --output json names every record. The exit
+code is 1 if a record differs from the existing one or was refused.`,
+		Example: "  keyraft import keycloak export/ --dry-run\n" +
+			"  keyraft import keycloak realms.json --realm shop --tenant shop --output json > report.json",
+		Args: requireArgs("PATH"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			realm, err := keycloak.ReadExport(args[0], name)
+			if err != nil {
+				return err
+			}
+			return flags.run(cmd, dial, realm.Migrate)
+		},
+	}
+	flags.add(cmd)
+	cmd.Flags().StringVar(&name, "realm", "", "realm to import, if the export has several")
+	return cmd
+}
+
+func newImportHydraCommand(dial dialer) *cobra.Command {
+	var flags migrationFlags
+	var secrets string
+	cmd := &cobra.Command{
+		Use:   "hydra FILE",
+		Short: "Import the clients of Ory Hydra, with their secrets",
+		Long: `Import the clients of Ory Hydra. FILE holds the output of "hydra list clients --format json"
+or of GET /admin/clients; several pages may follow each other. Hydra shows no secrets there,
+so --secrets names a file with their hashes from its database. See docs/guides/migrate/from-hydra.md.
+
+You can repeat the import at any time; existing clients are not changed. The report lists
+what cannot come along and what to do about it. The exit code is 1 if a client differs from
+the existing one or was refused.`,
+		Example: "  keyraft import hydra clients.json --secrets secrets.csv --dry-run\n" +
+			"  keyraft import hydra clients.json --new-secrets --tenant acme",
+		Args: requireArgs("FILE"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			export, err := hydra.ReadExport(args[0], secrets)
+			if err != nil {
+				return err
+			}
+			return flags.run(cmd, dial, export.Migrate)
+		},
+	}
+	flags.add(cmd)
+	cmd.Flags().StringVar(&secrets, "secrets", "", "CSV file with the columns id and client_secret of the table hydra_client")
+	return cmd
+}
+
+// migrationFlags holds the flags that all migrations have.
+type migrationFlags struct{ dry, newSecrets bool }
+
+func (f *migrationFlags) add(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&f.dry, "dry-run", false, "report what would happen and what cannot come along; change nothing")
+	cmd.Flags().BoolVar(&f.newSecrets, "new-secrets", false, "also import clients whose secret cannot come along; each needs 'keyraft client rotate-secret' afterwards")
+}
+
+// run connects to the cluster, calls work and prints the report.
+func (f *migrationFlags) run(cmd *cobra.Command, dial dialer, work func(context.Context, *importer.Migration) error) error {
+	api, err := dial(cmd)
+	if err != nil {
+		return err
+	}
+	m := importer.NewMigration(newImporter(api, f.dry), f.newSecrets)
+	err = work(cmd.Context(), m)
+	report := m.Report()
+	if err != nil && report.Count == nil {
+		return err
+	}
+	return cmp.Or(err, printReport(api.out, report, printGaps))
+}
+
+func newImporter(a *api, dryRun bool) *importer.Importer {
+	quietAPI := *a
+	quietAPI.io.Err = io.Discard // one line of progress is enough
+	return &importer.Importer{Send: quietAPI.send, StartProgress: a.io.startProgress, DryRun: dryRun}
+}

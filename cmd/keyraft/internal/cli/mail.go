@@ -1,0 +1,90 @@
+package cli
+
+import (
+	"encoding/json"
+	"fmt"
+
+	"github.com/spf13/cobra"
+)
+
+func newUserInviteCommand(dial dialer) *cobra.Command {
+	return withToFlag(&cobra.Command{
+		Use:   "invite ID|@NAME",
+		Short: "Send an invitation to a user who has no password yet",
+		Long: `Send a mail with a link that lets the user choose a first password. The link also verifies the
+address. It works once, for three days. A new invitation ends the earlier one.`,
+		Example: "  keyraft user create alice --email alice@example.com --no-password\n  keyraft user invite @alice",
+		Args:    requireArgs("ID|@NAME"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return sendUserMail(cmd, dial, args[0], "invitation", "an invitation")
+		},
+	})
+}
+
+func newUserVerifyEmailCommand(dial dialer) *cobra.Command {
+	return withToFlag(&cobra.Command{
+		Use:     "verify-email ID|@NAME",
+		Short:   "Send a link that verifies a user's email address",
+		Long:    "Send a link that verifies a user's email address. The user must open it within a day, and sign in.",
+		Example: "  keyraft user verify-email @alice",
+		Args:    requireArgs("ID|@NAME"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return sendUserMail(cmd, dial, args[0], "verification", "a verification link")
+		},
+	})
+}
+
+// withToFlag adds the flag that sendUserMail reads.
+func withToFlag(cmd *cobra.Command) *cobra.Command {
+	cmd.Flags().String("to", "", "send the mail only if this is still the user's address (to)")
+	return cmd
+}
+
+// sendUserMail lets the server send a mail of this kind to the user who. what names the mail in the output.
+func sendUserMail(cmd *cobra.Command, dial dialer, who, kind, what string) error {
+	api, err := dial(cmd)
+	if err != nil {
+		return err
+	}
+	path, err := userPath(cmd, api, who)
+	if err != nil {
+		return err
+	}
+	body := map[string]any{"kind": kind}
+	if to, _ := cmd.Flags().GetString("to"); to != "" {
+		body["to"] = to
+	}
+	answer, err := api.post(cmd.Context(), path+"/mail", body)
+	if err != nil {
+		return err
+	}
+	var sent struct {
+		To string `json:"to"`
+	}
+	if err := json.Unmarshal(answer, &sent); err != nil {
+		return fmt.Errorf("read the server's answer: %w", err)
+	}
+	return api.printSummary(answer, what+" was sent to "+oneLine(sent.To))
+}
+
+func newTestMailCommand(dial dialer) *cobra.Command {
+	return &cobra.Command{
+		Use:   "test-mail ADDRESS",
+		Short: "Send a test mail to check a node's smtp settings",
+		Long: `Send a test mail from the node that this command calls. If the mail is not accepted, the command
+prints the mail server's answer. Each node has its own smtp settings, so test every node.`,
+		Example: "  keyraft operator test-mail you@example.com",
+		Args:    requireArgs("ADDRESS"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			api, err := dial(cmd)
+			if err != nil {
+				return err
+			}
+			answer, err := api.post(cmd.Context(), clusterPath+"/test-mail", map[string]any{"to": args[0]})
+			if err != nil {
+				return err
+			}
+			return api.printResult(answer, "the mail server accepted a test mail for "+oneLine(args[0]))
+		},
+	}
+}

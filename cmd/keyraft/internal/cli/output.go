@@ -1,0 +1,259 @@
+package cli
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+)
+
+// addOutput adds the --output flag to a command and its subcommands.
+func addOutput(cmd *cobra.Command) {
+	cmd.PersistentFlags().StringP("output", "o", "table", "output format: table or json")
+	_ = cmd.RegisterFlagCompletionFunc("output", cobra.FixedCompletions([]string{"table", "json"}, cobra.ShellCompDirectiveNoFileComp)) // fails only for a flag that is not there
+}
+
+// printer writes results in the format selected by --output.
+type printer struct {
+	w    io.Writer
+	json bool
+}
+
+func newPrinter(cmd *cobra.Command, w io.Writer) (printer, error) {
+	form, err := cmd.Flags().GetString("output")
+	if err != nil {
+		return printer{}, fmt.Errorf("read --output: %w", err)
+	}
+	if form != "table" && form != "json" {
+		return printer{}, usage.Errorf("--output %q is not known; use table or json", form)
+	}
+	return printer{w: w, json: form == "json"}, nil
+}
+
+// printJSON prints already encoded JSON with indentation.
+func (p printer) printJSON(answer json.RawMessage) error {
+	var b bytes.Buffer
+	if err := json.Indent(&b, answer, "", "  "); err != nil {
+		return fmt.Errorf("the response is not JSON: %w", err)
+	}
+	b.WriteByte('\n')
+	return p.write(b.String())
+}
+
+// value prints v as indented JSON.
+func (p printer) value(v any) error {
+	text, err := json.Marshal(v)
+	if err != nil {
+		return fmt.Errorf("encode the result: %w", err)
+	}
+	return p.printJSON(text)
+}
+
+func (p printer) write(text string) error {
+	if _, err := io.WriteString(p.w, text); err != nil {
+		return fmt.Errorf("write the result: %w", err)
+	}
+	return nil
+}
+
+// printObject prints a JSON object, either as JSON or with one field per line in the server's order.
+func (p printer) printObject(answer json.RawMessage) error {
+	if p.json {
+		return p.printJSON(answer)
+	}
+	members, err := parseFields(answer)
+	if err != nil {
+		return err
+	}
+	var b strings.Builder
+	t := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+	for _, m := range members {
+		var warnings []json.RawMessage
+		if m.name == "warnings" && json.Unmarshal(m.value, &warnings) == nil && len(warnings) > 0 {
+			for _, w := range warnings { // sentences need a line each
+				_, _ = fmt.Fprintf(t, "warnings\t%s\n", formatCell(w))
+			}
+			continue
+		}
+		show := formatCell
+		if (strings.HasSuffix(m.name, "_at") || m.name == "signs_from") && !strings.HasPrefix(string(m.value), `"`) {
+			show = formatUnixTime // show timestamps in readable form
+		}
+		_, _ = fmt.Fprintf(t, "%s\t%s\n", oneLine(m.name), show(m.value)) // writes to memory cannot fail
+	}
+	_ = t.Flush()
+	return p.write(b.String())
+}
+
+// column is one column of a table.
+type column struct {
+	title string
+	field string                       // name of the JSON field
+	show  func(json.RawMessage) string // defaults to formatCell
+}
+
+// printTable prints items as JSON or as a table with one row per item. Instead of an empty table, it prints
+// the message in "none".
+func (p printer) printTable(items []json.RawMessage, columns []column, none string) error {
+	if p.json {
+		if items == nil {
+			items = []json.RawMessage{}
+		}
+		return p.value(map[string]any{"items": items})
+	}
+	if len(items) == 0 {
+		return p.write(none + "\n")
+	}
+	var b strings.Builder
+	t := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+	for i, c := range columns {
+		writeCell(t, c.title, i == len(columns)-1)
+	}
+	for _, item := range items {
+		var members map[string]json.RawMessage
+		if err := json.Unmarshal(item, &members); err != nil {
+			return fmt.Errorf("the response contains an item that is not an object: %w", err)
+		}
+		for i, c := range columns {
+			show := c.show
+			if show == nil {
+				show = formatCell
+			}
+			writeCell(t, show(members[c.field]), i == len(columns)-1)
+		}
+	}
+	_ = t.Flush()
+	return p.write(b.String())
+}
+
+func writeCell(t *tabwriter.Writer, text string, last bool) {
+	end := "\t"
+	if last {
+		end = "\n"
+	}
+	_, _ = io.WriteString(t, text+end) // writes to memory cannot fail
+}
+
+type jsonField struct {
+	name  string
+	value json.RawMessage
+}
+
+// parseFields returns the fields of a JSON object in their original order.
+func parseFields(object json.RawMessage) ([]jsonField, error) {
+	d := json.NewDecoder(bytes.NewReader(object))
+	if t, err := d.Token(); err != nil || t != json.Delim('{') {
+		return nil, fmt.Errorf("the response is not a JSON object; see it with --output json")
+	}
+	var out []jsonField
+	for d.More() {
+		name, err := d.Token()
+		if err != nil {
+			return nil, fmt.Errorf("the response is not JSON: %w", err)
+		}
+		var m jsonField
+		m.name, _ = name.(string) // object keys are always strings
+		if err := d.Decode(&m.value); err != nil {
+			return nil, fmt.Errorf("the response is not JSON: %w", err)
+		}
+		out = append(out, m)
+	}
+	return out, nil
+}
+
+// formatCell formats a JSON value for a table. It replaces control characters, because values are untrusted
+// and go to a terminal.
+func formatCell(value json.RawMessage) string {
+	var v any
+	d := json.NewDecoder(bytes.NewReader(value))
+	d.UseNumber()
+	if err := d.Decode(&v); err != nil || v == nil {
+		return "-"
+	}
+	switch x := v.(type) {
+	case string:
+		if x == "" {
+			return "-"
+		}
+		return oneLine(x)
+	case []any:
+		if len(x) == 0 {
+			return "-"
+		}
+		words := make([]string, len(x))
+		for i, item := range x {
+			one, _ := json.Marshal(item) // was decoded from JSON
+			words[i] = formatCell(one)
+		}
+		return strings.Join(words, " ")
+	case map[string]any:
+		return oneLine(string(value))
+	default:
+		return fmt.Sprint(x)
+	}
+}
+
+// formatMillis formats a number of milliseconds as a duration.
+func formatMillis(value json.RawMessage) string {
+	var ms float64
+	if err := json.Unmarshal(value, &ms); err != nil || ms < 0 || string(value) == "null" || ms > 1e14 {
+		return "-"
+	}
+	d := time.Duration(ms * float64(time.Millisecond))
+	if d >= time.Second {
+		d = d.Round(100 * time.Millisecond)
+	}
+	return d.String()
+}
+
+// formatGiB formats a number of bytes in GiB.
+func formatGiB(value json.RawMessage) string {
+	var bytes float64
+	if err := json.Unmarshal(value, &bytes); err != nil || bytes <= 0 {
+		return "-"
+	}
+	return strconv.FormatFloat(bytes/(1<<30), 'f', 1, 64) + " GiB"
+}
+
+// oneLine makes text safe to print on one line by replacing line breaks and other control characters.
+func oneLine(text string) string {
+	return strings.Map(func(r rune) rune {
+		if r < ' ' || (r >= 0x7f && r < 0xa0) || (r >= 0x202a && r <= 0x202e) || (r >= 0x2066 && r <= 0x2069) {
+			return ' '
+		}
+		return r
+	}, strings.ToValidUTF8(text, "\uFFFD"))
+}
+
+// writeSecretFile atomically writes a secret as one line to a file with mode 0600.
+func writeSecretFile(path, secret string) error {
+	f, err := os.CreateTemp(filepath.Dir(path), ".keyraft-*") // mode 0600
+	if err != nil {
+		return fmt.Errorf("write %s: %w", path, err)
+	}
+	defer func() { _ = os.Remove(f.Name()) }() // already renamed on success
+	_, err = f.WriteString(secret + "\n")
+	if err == nil {
+		err = f.Sync()
+	}
+	if closeErr := f.Close(); err == nil {
+		err = closeErr
+	}
+	if err == nil {
+		err = os.Rename(f.Name(), path)
+	}
+	if err != nil {
+		return fmt.Errorf("write %s: %w", path, err)
+	}
+	return nil
+}

@@ -1,0 +1,230 @@
+package cli
+
+import (
+	"cmp"
+	"encoding/base64"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+)
+
+// resourceKind describes a kind of admin API resource, such as scopes or roles, from which its create, list,
+// get, update and delete commands are built.
+type resourceKind struct {
+	noun, path, example string
+	fields              []resourceFlag
+	columns             []column
+	hasUsage            bool   // add the usage command
+	forceHelp           string // help text of delete --force; "" omits the flag
+	warning             string // shown before deletion
+
+	use, key string                                                 // command name (default: noun) and identifying field (default: "name")
+	flags    func(*cobra.Command)                                   // adds extra flags
+	more     func(cmd *cobra.Command, members map[string]any) error // copies the extra flags into the request body
+}
+
+// commandName returns the name of the resource's command.
+func (g resourceKind) commandName() string { return cmp.Or(g.use, g.noun) }
+
+// resourceFlag is a flag that sets one field of a resource to a string or a list of strings.
+type resourceFlag struct {
+	flag, field, help string
+	list              bool
+}
+
+// newScopeCommand builds "keyraft scope", which manages a tenant's OAuth scopes.
+func newScopeCommand(c console, dial dialer) *cobra.Command {
+	return resourceKind{
+		noun: "scope", path: "/admin/v1/scopes", example: "orders:read --role clerk --display-name \"Read orders\"",
+		fields: []resourceFlag{
+			{"display-name", "display_name", "name shown on the consent page", false},
+			{"description", "description", "description shown on the consent page", false},
+			{"role", "roles", "users need one of these roles; if empty, all users are allowed", true},
+			{"include", "includes", "scopes that it implies", true},
+			{"claim", "claims", "claims that the scope releases", true},
+		},
+		flags: func(cmd *cobra.Command) {
+			cmd.Flags().Bool("assigned-only", false, "only for clients to which an administrator gives it (assigned_only)")
+		},
+		more: func(cmd *cobra.Command, members map[string]any) (err error) {
+			if cmd.Flags().Changed("assigned-only") {
+				members["assigned_only"], err = cmd.Flags().GetBool("assigned-only")
+			}
+			return err
+		},
+		columns:  []column{{"NAME", "name", nil}, {"ROLES", "roles", nil}, {"INCLUDES", "includes", nil}, {"DESCRIPTION", "description", nil}},
+		hasUsage: true,
+		warning:  "New tokens and API keys no longer get this scope, unless the tenant allows it without registration.",
+	}.buildCommand(c, dial)
+}
+
+// newRoleCommand builds "keyraft role", which manages the roles that grant scopes to users.
+func newRoleCommand(c console, dial dialer) *cobra.Command {
+	return resourceKind{
+		noun: "role", path: "/admin/v1/roles", example: "clerk --description \"Takes orders\"",
+		fields:    []resourceFlag{{"description", "description", "description of the role", false}},
+		columns:   []column{{"NAME", "name", nil}, {"DESCRIPTION", "description", nil}},
+		forceHelp: "delete the role even if it is in use; a scope that requires it stays restricted",
+		warning:   "Users get no new tokens with the scopes that require this role. Access tokens that they already have stay valid until they expire.",
+	}.buildCommand(c, dial)
+}
+
+// newGroupCommand builds "keyraft group", which manages user groups and their roles.
+func newGroupCommand(c console, dial dialer) *cobra.Command {
+	return resourceKind{
+		noun: "group", path: "/admin/v1/groups", example: "staff --role clerk",
+		fields:  []resourceFlag{{"description", "description", "description of the group", false}, {"role", "roles", "roles of its members", true}},
+		columns: []column{{"NAME", "name", nil}, {"ROLES", "roles", nil}, {"DESCRIPTION", "description", nil}},
+		warning: "Its members lose the roles that this group grants. Access tokens that they already have stay valid until they expire.",
+	}.buildCommand(c, dial)
+}
+
+func (g resourceKind) buildCommand(c console, dial dialer) *cobra.Command {
+	cmd := newParentCommand(g.commandName(), "Register and manage the "+g.noun+"s of a tenant", "  keyraft "+g.commandName()+" list",
+		g.newWriteCommand(dial, "create"), g.newListCommand(dial), g.newGetCommand(dial), g.newWriteCommand(dial, "update"), g.newDeleteCommand(c, dial))
+	if g.hasUsage {
+		cmd.AddCommand(g.newUsageCommand(dial))
+	}
+	addClientFlags(cmd)
+	return cmd
+}
+
+// nounWithArticle returns the resource's noun preceded by "a" or "an".
+func (g resourceKind) nounWithArticle() string {
+	if strings.Contains("AEIOaeio", g.noun[:1]) { // not u: "a user store"
+		return "an " + g.noun
+	}
+	return "a " + g.noun
+}
+
+// itemPath returns the API path of the named resource. The name is base64url-encoded, so it may contain any
+// character.
+func (g resourceKind) itemPath(name string) string {
+	return g.path + "/~" + base64.RawURLEncoding.EncodeToString([]byte(name))
+}
+
+// newWriteCommand builds the "create" or "update" subcommand for this kind of resource, as selected by verb.
+// Both subcommands have the same flags.
+func (g resourceKind) newWriteCommand(dial dialer, verb string) *cobra.Command {
+	create := verb == "create"
+	short := "Register " + g.nounWithArticle()
+	example := "  keyraft " + g.commandName() + " create " + g.example
+	if !create {
+		short = "Update the given fields of " + g.nounWithArticle()
+		example = "  keyraft " + g.commandName() + " update " + g.example
+	}
+	cmd := &cobra.Command{Use: verb + " NAME", Short: short, Example: example, Args: requireArgs("NAME")}
+	for _, m := range g.fields {
+		if m.list {
+			cmd.Flags().StringSlice(m.flag, nil, m.help+" ("+m.field+")")
+		} else {
+			cmd.Flags().String(m.flag, "", m.help+" ("+m.field+")")
+		}
+	}
+	if g.flags != nil {
+		g.flags(cmd)
+	}
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		members, err := g.requestFields(cmd)
+		if err == nil && g.more != nil {
+			err = g.more(cmd, members)
+		}
+		if err != nil {
+			return err
+		}
+		if !create && len(members) == 0 {
+			return usage.Errorf("nothing to change; set at least one field; see --help")
+		}
+		api, err := dial(cmd)
+		if err != nil {
+			return err
+		}
+		r := request{method: "PATCH", path: g.itemPath(args[0]), body: members}
+		if create {
+			members[cmp.Or(g.key, "name")] = args[0]
+			r = request{method: "POST", path: g.path, body: members}
+		}
+		answer, err := api.call(cmd.Context(), r)
+		if err != nil {
+			return err
+		}
+		return api.printResult(answer, verb+"d "+args[0])
+	}
+	return cmd
+}
+
+// requestFields builds the request body from the flags that were given.
+func (g resourceKind) requestFields(cmd *cobra.Command) (map[string]any, error) {
+	out := map[string]any{}
+	for _, m := range g.fields {
+		if !cmd.Flags().Changed(m.flag) {
+			continue
+		}
+		var err error
+		if m.list {
+			out[m.field], err = cmd.Flags().GetStringSlice(m.flag)
+		} else {
+			out[m.field], err = cmd.Flags().GetString(m.flag)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return out, nil
+}
+
+func (g resourceKind) newListCommand(dial dialer) *cobra.Command {
+	cmd := newListCommand(dial, g.commandName(), g.path, g.columns)
+	cmd.Short = "List the " + g.noun + "s of a tenant"
+	return cmd
+}
+
+func (g resourceKind) newGetCommand(dial dialer) *cobra.Command {
+	name, _, _ := strings.Cut(g.example, " ")
+	return &cobra.Command{
+		Use: "get NAME", Short: "Show one " + g.noun, Example: "  keyraft " + g.commandName() + " get " + name, Args: requireArgs("NAME"),
+		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
+			return api.showObject(cmd.Context(), g.itemPath(args[0]))
+		}),
+	}
+}
+
+func (g resourceKind) newUsageCommand(dial dialer) *cobra.Command {
+	name, _, _ := strings.Cut(g.example, " ")
+	return &cobra.Command{
+		Use: "usage NAME", Short: "Show what uses " + g.nounWithArticle() + ", before it is deleted", Example: "  keyraft " + g.commandName() + " usage " + name, Args: requireArgs("NAME"),
+		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
+			return api.showObject(cmd.Context(), g.itemPath(args[0])+"/usage")
+		}),
+	}
+}
+
+func (g resourceKind) newDeleteCommand(c console, dial dialer) *cobra.Command {
+	var ask confirmation
+	var force bool
+	name, _, _ := strings.Cut(g.example, " ")
+	cmd := &cobra.Command{
+		Use: "delete NAME", Short: "Delete " + g.nounWithArticle(), Example: "  keyraft " + g.commandName() + " delete " + name + " --yes", Args: requireArgs("NAME"),
+		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
+			if err := ask.promptUser(c, fixedText("Deleting "+oneLine(args[0])+": "+g.warning)); err != nil {
+				return err
+			}
+			path := g.itemPath(args[0])
+			if force {
+				path += "?force=true"
+			}
+			answer, err := api.call(cmd.Context(), request{method: "DELETE", path: path})
+			if err != nil {
+				return err
+			}
+			return api.printResult(answer, "deleted "+args[0])
+		}),
+	}
+	ask.add(cmd)
+	if g.forceHelp != "" {
+		cmd.Flags().BoolVar(&force, "force", false, g.forceHelp)
+	}
+	return cmd
+}

@@ -1,0 +1,29 @@
+package cli
+
+import "github.com/spf13/cobra"
+
+func newResetClockCommand(io console, dial dialer) *cobra.Command {
+	var ask confirmation
+	cmd := &cobra.Command{
+		Use:   "reset-clock",
+		Short: "Set the cluster time back to the clocks of the voters",
+		Long: `Set the cluster time back to the time on which a majority of the voters agrees. Use this
+command when the nodes report that the cluster time is ahead. Correct the clocks of the
+machines first. All tokens and sessions end, because revocations may have expired too early.
+If the cluster time is not ahead, nothing changes.`,
+		Example: "  keyraft operator reset-clock\n  keyraft operator reset-clock --yes",
+		Args:    requireArgs(),
+		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, _ []string) error {
+			if err := ask.promptUser(io, fixedText("Resetting the cluster time at "+api.node+" ends all tokens and sessions of every tenant.")); err != nil {
+				return err
+			}
+			answer, err := api.post(cmd.Context(), clusterPath+"/reset-clock", struct{}{})
+			if err != nil {
+				return err
+			}
+			return api.printResult(answer, "the cluster time was set back; all tokens and sessions have ended")
+		}),
+	}
+	ask.add(cmd)
+	return cmd
+}

@@ -1,0 +1,143 @@
+package cli
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// snapshotText is a stream that readSnapshot accepts as complete.
+const snapshotText = "KRSNAP 42 rows rows rows END"
+
+// readSnapshot is a fake snapshot reader that checks only the header and trailer.
+func readSnapshot(r io.Reader) (any, error) {
+	text, err := io.ReadAll(r)
+	if err != nil {
+		return nil, err
+	}
+	if !bytes.HasPrefix(text, []byte("KRSNAP ")) || !bytes.HasSuffix(text, []byte(" END")) {
+		return nil, errors.New("the trailer is missing")
+	}
+	return map[string]any{"applied_index": 42, "cluster": "c1"}, nil
+}
+
+func snapshotCall(args ...string) cliCall {
+	return cliCall{args: append([]string{"operator", "snapshot"}, args...), deps: deps{InspectSnapshot: readSnapshot}}
+}
+
+func TestSnapshotSave(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	path := filepath.Join(dir, "a.snap")
+	n := newFakeNode(t, map[string][]fakeResponse{"GET /admin/v1/cluster/snapshot": {{200, snapshotText, nil}, {200, snapshotText[:10], nil}}})
+	got := n.runCLI(t, snapshotCall("save", path))
+	require.Zero(t, got.code, got.err)
+	require.Contains(t, got.out, "saved "+path+" (28 B)")
+	require.Contains(t, got.out, "needs the cluster's sealing key")
+	text, err := os.ReadFile(path)
+	require.NoError(t, err, "%q", text)
+	require.Equal(t, snapshotText, string(text))
+	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o600 {
+		t.Errorf("mode %v, %v: a snapshot is for its owner", info.Mode(), err)
+	}
+	// A damaged stream keeps the existing file and leaves no temporary file.
+	got = n.runCLI(t, snapshotCall("save", path))
+	assert.Equal(t, 1, got.code, got.err)
+	assert.Contains(t, got.err, "an incomplete or invalid snapshot (the trailer is missing); nothing was kept, try again")
+	text, err = os.ReadFile(path)
+	require.NoError(t, err, "%q", text)
+	assert.Equal(t, snapshotText, string(text))
+	left, err := os.ReadDir(dir)
+	require.NoError(t, err, "files left")
+	assert.Len(t, left, 1, "files left")
+}
+
+// TestSnapshotSaveBreaksOff: a node that dies in the middle leaves no file.
+func TestSnapshotSaveBreaksOff(t *testing.T) {
+	t.Parallel()
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Length", "1000")
+		_, _ = io.WriteString(w, "KRSNAP ")
+		_ = http.NewResponseController(w).Flush()
+		panic(http.ErrAbortHandler)
+	}))
+	t.Cleanup(s.Close)
+	path := filepath.Join(t.TempDir(), "a.snap")
+	c := snapshotCall("save", path, "--addr", s.URL)
+	got := c.run(t)
+	assert.Equal(t, 1, got.code, got.err)
+	assert.Contains(t, got.err, "the stream was interrupted after 7 B")
+	_, err := os.Stat(path)
+	assert.ErrorIs(t, err, os.ErrNotExist, "a file was left")
+}
+
+func TestSnapshotRestore(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	good, bad := filepath.Join(dir, "good.snap"), filepath.Join(dir, "bad.snap")
+	for path, text := range map[string]string{good: snapshotText, bad: snapshotText[:12]} {
+		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
+	}
+	done := fakeResponse{200, `{"epoch":2}`, nil}
+	for _, tt := range []struct {
+		name   string
+		call   cliCall
+		answer fakeResponse
+		sent   bool
+		code   int
+		want   string
+	}{
+		{"--yes restores", snapshotCall("restore", good, "--yes"), done, true, 0, "epoch  2"},
+		{"without a terminal nobody is asked", snapshotCall("restore", good), done, true, 0, "epoch  2"},
+		{"a damaged file is not sent", snapshotCall("restore", bad, "--yes"), done, false, 1, "bad.snap can't be restored: the trailer is missing; nothing was sent"},
+		{"a file that is not there", snapshotCall("restore", filepath.Join(dir, "none"), "--yes"), done, false, 2, "name a snapshot file"},
+		{"a refusal is shown", snapshotCall("restore", good, "--yes"),
+			fakeResponse{409, `{"detail":"another cluster's snapshot","field":"cluster"}`, nil}, true, 1, "cluster: another cluster's snapshot"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			n := newFakeNode(t, map[string][]fakeResponse{"POST /admin/v1/cluster/snapshot": {tt.answer}})
+			got := n.runCLI(t, tt.call)
+			assert.Equal(t, tt.code, got.code, "%s %s", got.out, got.err)
+			assert.Contains(t, got.out+got.err, tt.want)
+			all := n.requests()
+			if (len(all) == 1) != tt.sent {
+				t.Fatalf("%d requests", len(all))
+			}
+			if tt.sent && (all[0].Body != snapshotText || all[0].Header.Get("Content-Type") != "application/octet-stream" ||
+				all[0].Header.Get("Content-Length") != "28") {
+				t.Errorf("sent %+v", all[0])
+			}
+		})
+	}
+	n := newFakeNode(t, map[string][]fakeResponse{"POST /admin/v1/cluster/snapshot": {done}})
+	c := snapshotCall("restore", good)
+	c.terminal, c.stdin = true, "y\n"
+	got := n.runCLI(t, c)
+	assert.Zero(t, got.code, "a yes does not restore: %s", got.err)
+	assert.Contains(t, got.err, "Go on? [y/N]", "a yes does not restore")
+	assert.Len(t, n.requests(), 1, "a yes does not restore")
+}
+
+func TestSnapshotInspect(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "a.snap")
+	require.NoError(t, os.WriteFile(path, []byte(snapshotText), 0o600))
+	got := snapshotCall("inspect", path).run(t)
+	assert.Zero(t, got.code, "%q", got.err)
+	assert.Equal(t, "applied_index  42\ncluster        c1\n", got.out)
+	got = snapshotCall("inspect", path, "-o", "json").run(t)
+	assert.Zero(t, got.code, "%q %q", got.out, got.err)
+	assert.True(t, sameJSON(got.out, `{"applied_index":42,"cluster":"c1"}`), "%q", got.out)
+	require.NoError(t, os.WriteFile(path, []byte("KRSNAP"), 0o600))
+	got = snapshotCall("inspect", path).run(t)
+	assert.Equal(t, 1, got.code, "%q", got.err)
+	assert.Contains(t, got.err, "a.snap: the trailer is missing")
+}

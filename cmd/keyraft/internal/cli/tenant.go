@@ -1,0 +1,402 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+)
+
+const tenantsPath = "/admin/v1/tenants"
+
+// newTenantCommand builds "keyraft tenant", which creates, changes, suspends and deletes tenants.
+func newTenantCommand(c console, dial dialer) *cobra.Command {
+	cmd := newParentCommand("tenant", "Manage tenants, each with its own issuer, keys, users and settings", "  keyraft tenant list",
+		newTenantCreateCommand(dial), newTenantListCommand(dial), newTenantGetCommand(dial), newTenantUpdateCommand(dial), newTenantSetCommand(dial),
+		newTenantSwitchCommand(c, dial, "suspend"), newTenantSwitchCommand(c, dial, "resume"), newTenantDeleteCommand(c, dial), newTenantTokenCommand(c, dial))
+	cmd.Long = `Manage tenants. A tenant is served under /t/ID or at the root of its own host, and signs
+tokens with its own keys. Use --tenant to select a tenant in other commands. See
+docs/operate/tenants.md.`
+	addClientFlags(cmd)
+	return cmd
+}
+
+func tenantPath(id string, rest ...string) string {
+	path := tenantsPath + "/" + url.PathEscape(id)
+	for _, r := range rest {
+		path += "/" + url.PathEscape(r)
+	}
+	return path
+}
+
+// tenantFlags holds the flags for a tenant's hosts and branding.
+type tenantFlags struct {
+	hosts    []string
+	branding map[string]*string // by field name
+}
+
+func (f *tenantFlags) add(cmd *cobra.Command) {
+	fl := cmd.Flags()
+	fl.String("display-name", "", "display name (display_name)")
+	fl.StringSliceVar(&f.hosts, "host", nil, "complete list of the tenant's host names; --host '' removes all (hosts)")
+	f.branding = map[string]*string{
+		"name":       fl.String("brand", "", "name on its pages (branding.name)"),
+		"logo_uri":   fl.String("logo", "", "https URL of the logo on its pages (branding.logo_uri)"),
+		"accent":     fl.String("accent", "", "colour of buttons, such as #0a7d32 (branding.accent)"),
+		"background": fl.String("background", "", "background colour (branding.background)"),
+	}
+}
+
+func (f *tenantFlags) requestFields(cmd *cobra.Command) map[string]any {
+	out, looks := map[string]any{}, map[string]any{}
+	for flag, member := range map[string]string{"brand": "name", "logo": "logo_uri", "accent": "accent", "background": "background"} {
+		if cmd.Flags().Changed(flag) {
+			looks[member] = *f.branding[member]
+		}
+	}
+	if len(looks) > 0 {
+		out["branding"] = looks
+	}
+	if cmd.Flags().Changed("host") {
+		out["hosts"] = slices.DeleteFunc(append([]string{}, f.hosts...), func(h string) bool { return h == "" })
+	}
+	if name := cmd.Flag("display-name"); name.Changed {
+		out["display_name"] = name.Value.String()
+	}
+	return out
+}
+
+func newTenantCreateCommand(dial dialer) *cobra.Command {
+	var flags tenantFlags
+	cmd := &cobra.Command{
+		Use: "create ID [FIELD=JSON...]", Short: "Create a tenant",
+		Long: `Create a tenant. The ID is part of its paths and its issuer and cannot be changed. You can
+add settings in the same form as for 'keyraft tenant set'.`,
+		Example: "  keyraft tenant create acme --display-name \"Acme Ltd\"\n  keyraft tenant create acme --host login.acme.example --accent '#0a7d32' access_token_lifetime=10m",
+		Args:    cobra.MinimumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			members := flags.requestFields(cmd)
+			if err := setFields(members, args[1:], "access_token_lifetime=10m"); err != nil {
+				return err
+			}
+			members["id"] = args[0]
+			api, err := dial(cmd)
+			if err != nil {
+				return err
+			}
+			answer, err := api.post(cmd.Context(), tenantsPath, members)
+			if err != nil {
+				return err
+			}
+			return api.printResult(answer, "created "+args[0])
+		},
+	}
+	flags.add(cmd)
+	return cmd
+}
+
+func newTenantListCommand(dial dialer) *cobra.Command {
+	cmd := newListCommand(dial, "tenant", tenantsPath, []column{{"ID", "id", nil}, {"NAME", "display_name", nil}, {"STATE", "state", nil}, {"ISSUER", "issuer", nil}, {"HOSTS", "hosts", nil}})
+	cmd.Short = "List the tenants"
+	return cmd
+}
+
+func newTenantGetCommand(dial dialer) *cobra.Command {
+	return &cobra.Command{
+		Use: "get ID", Aliases: []string{"show"}, Short: "Show one tenant and its settings", Example: "  keyraft tenant get default", Args: requireArgs("ID"),
+		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
+			return api.showObject(cmd.Context(), tenantPath(args[0]))
+		}),
+	}
+}
+
+func newTenantUpdateCommand(dial dialer) *cobra.Command {
+	var flags tenantFlags
+	cmd := &cobra.Command{
+		Use: "update ID", Short: "Update a tenant's display name, hosts or branding",
+		Example: "  keyraft tenant update acme --host login.acme.example --host id.acme.example\n  keyraft tenant update acme --logo https://acme.example/logo.svg --accent '#0a7d32'",
+		Args:    requireArgs("ID"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			members := flags.requestFields(cmd)
+			if len(members) == 0 {
+				return usage.Errorf("nothing to change; set at least one field; see --help. To change settings, use 'keyraft tenant set'")
+			}
+			return changeTenant(cmd, dial, args[0], members)
+		},
+	}
+	flags.add(cmd)
+	return cmd
+}
+
+func newTenantSetCommand(dial dialer) *cobra.Command {
+	return &cobra.Command{
+		Use: "set ID FIELD=JSON...", Short: "Change settings of a tenant; null resets a setting to its default",
+		Long: `Change settings of a tenant. A single word needs no quotes; null resets a setting to its
+default. The settings are described in docs/reference/tenant-settings.md and docs/openapi.yaml.`,
+		Example: "  keyraft tenant set default refresh_token_lifetime=24h narrow_scopes=true\n" +
+			"  keyraft tenant set default client_id_metadata_documents=all\n" +
+			"  keyraft tenant set default 'client_id_metadata_documents=[\"app.example\"]'\n" +
+			"  keyraft tenant set default 'scope_patterns=[\"device_.*\"]' refresh_grace=null",
+		Args: cobra.MinimumNArgs(2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			members := map[string]any{}
+			if err := setFields(members, args[1:], "narrow_scopes=true"); err != nil {
+				return err
+			}
+			return changeTenant(cmd, dial, args[0], members)
+		},
+	}
+}
+
+func changeTenant(cmd *cobra.Command, dial dialer, id string, members map[string]any) error {
+	api, err := dial(cmd)
+	if err != nil {
+		return err
+	}
+	answer, err := api.call(cmd.Context(), request{method: http.MethodPatch, path: tenantPath(id), body: members})
+	if err != nil {
+		return err
+	}
+	return api.printResult(answer, "updated "+id)
+}
+
+// newTenantSwitchCommand builds "keyraft tenant suspend" or "resume", depending on verb.
+func newTenantSwitchCommand(c console, dial dialer, verb string) *cobra.Command {
+	var ask confirmation
+	short := "Refuse all tokens and logins of a tenant until it is resumed"
+	if verb == "resume" {
+		short = "Resume a suspended tenant; its existing tokens become valid again"
+	}
+	cmd := &cobra.Command{
+		Use: verb + " ID", Short: short, Example: "  keyraft tenant " + verb + " acme", Args: requireArgs("ID"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if verb == "suspend" {
+				if err := ask.promptUser(c, fixedText("Suspending "+oneLine(args[0])+": it stops issuing tokens, and gateways refuse its existing tokens.")); err != nil {
+					return err
+				}
+			}
+			api, err := dial(cmd)
+			if err != nil {
+				return err
+			}
+			answer, err := api.post(cmd.Context(), tenantPath(args[0], verb), nil)
+			if err != nil {
+				return err
+			}
+			return api.printSummary(answer, strings.TrimSuffix(verb, "e")+"ed "+args[0])
+		},
+	}
+	if verb == "suspend" {
+		ask.add(cmd)
+	}
+	return cmd
+}
+
+// deletionPollInterval is how often the CLI polls the progress of a tenant deletion.
+const deletionPollInterval = 500 * time.Millisecond
+
+func newTenantDeleteCommand(c console, dial dialer) *cobra.Command {
+	var ask confirmation
+	var force, abandon, noWait bool
+	cmd := &cobra.Command{
+		Use: "delete ID", Short: "Delete a tenant and all its data",
+		Long: `Delete a tenant and all its data: users, clients, keys, applications and audit log. Its
+tokens are refused immediately. The data is removed in the background, and this command
+shows the progress. Interrupting the command does not stop the deletion.
+
+The clients of its applications at third-party key managers are deleted first. An
+unreachable key manager is retried for seven days. --abandon leaves those clients in place
+and records each in the audit log; you can also pass it later.`,
+		Example: "  keyraft tenant delete acme --force\n  keyraft tenant delete acme --abandon\n  keyraft tenant delete acme --force --yes --no-wait", Args: requireArgs("ID"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := ask.promptUser(c, fixedText("Deleting "+oneLine(args[0])+" and all its data. This cannot be undone; 'keyraft tenant suspend' is reversible.")); err != nil {
+				return err
+			}
+			api, err := dial(cmd)
+			if err != nil {
+				return err
+			}
+			query := url.Values{}
+			if force {
+				query.Set("force", "true")
+			}
+			if abandon {
+				query.Set("abandon", "true")
+			}
+			path := tenantPath(args[0])
+			if len(query) > 0 {
+				path += "?" + query.Encode()
+			}
+			answer, err := api.call(cmd.Context(), request{method: http.MethodDelete, path: path})
+			if err != nil || noWait {
+				if err == nil {
+					err = api.printSummary(answer, args[0]+" is being deleted; 'keyraft tenant get "+args[0]+"' shows the progress")
+				}
+				return err
+			}
+			if err := api.awaitDeletion(cmd.Context(), args[0]); err != nil {
+				return err
+			}
+			return api.printResult(nil, "deleted "+args[0])
+		},
+	}
+	ask.add(cmd)
+	cmd.Flags().BoolVar(&force, "force", false, "delete the tenant even if it has users, clients or other data")
+	cmd.Flags().BoolVar(&abandon, "abandon", false, "leave clients in place at unreachable key managers")
+	cmd.Flags().BoolVar(&noWait, "no-wait", false, "do not wait for the deletion to finish")
+	return cmd
+}
+
+// awaitDeletion waits until the tenant is deleted and shows the progress.
+func (a *api) awaitDeletion(ctx context.Context, id string) error {
+	pr := a.io.startProgress("deleting "+oneLine(id), 0)
+	defer pr.Stop()
+	for {
+		answer, err := a.get(ctx, tenantPath(id))
+		var refused *apiError
+		if errors.As(err, &refused) && refused.status == http.StatusNotFound {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		var t struct {
+			Deletion struct {
+				Removed        uint64         `json:"removed"`
+				Remaining      map[string]int `json:"remaining"`
+				Owed           int            `json:"pending_deletions"`
+				PendingChanges []struct {
+					KeyManager string `json:"key_manager"`
+					Error      string `json:"error"`
+				} `json:"pending_changes"`
+			} `json:"deletion"`
+		}
+		if err := json.Unmarshal(answer, &t); err != nil {
+			return err
+		}
+		left := []string{}
+		for _, kind := range slices.Sorted(maps.Keys(t.Deletion.Remaining)) {
+			left = append(left, fmt.Sprintf("%d %s", t.Deletion.Remaining[kind], oneLine(kind)))
+		}
+		said := fmt.Sprintf("%d rows removed, left: %s", t.Deletion.Removed, strings.Join(left, ", "))
+		if t.Deletion.Owed > 0 {
+			said += fmt.Sprintf("; clients to be deleted at key managers: %d", t.Deletion.Owed)
+		}
+		for _, one := range t.Deletion.PendingChanges {
+			if one.Error != "" {
+				said += fmt.Sprintf(" (%s: %s; --abandon leaves them there)", oneLine(one.KeyManager), oneLine(one.Error))
+				break
+			}
+		}
+		pr.SetStatus(said)
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(deletionPollInterval):
+		}
+	}
+}
+
+// newTenantTokenCommand builds "keyraft tenant token", which manages admin tokens limited to one tenant.
+func newTenantTokenCommand(c console, dial dialer) *cobra.Command {
+	return adminTokens{
+		use: "token", path: "tenant token", of: []string{"ID"}, example: " acme", short: "Manage admin tokens that are limited to one tenant",
+		at: func(args []string, rest ...string) string {
+			return tenantPath(args[0], append([]string{"admin-tokens"}, rest...)...)
+		},
+	}.buildCommand(c, dial)
+}
+
+// newOperatorTokenCommand builds "keyraft operator admin-token", which manages cluster-wide admin tokens.
+func newOperatorTokenCommand(c console, dial dialer) *cobra.Command {
+	return adminTokens{
+		use: "admin-token", path: "operator admin-token", short: "Manage admin tokens with full access to the cluster",
+		at: func(_ []string, rest ...string) string {
+			path := "/admin/v1/admin-tokens"
+			for _, r := range rest {
+				path += "/" + url.PathEscape(r)
+			}
+			return path
+		},
+	}.buildCommand(c, dial)
+}
+
+// adminTokens builds the create, list and delete commands for tenant or cluster admin tokens.
+type adminTokens struct {
+	use, path, short, example string
+	of                        []string // names of the arguments that identify the tenant
+	at                        func(args []string, rest ...string) string
+}
+
+func (t adminTokens) buildCommand(c console, dial dialer) *cobra.Command {
+	example := "  keyraft " + t.path
+	return newParentCommand(t.use, t.short, example+" list"+t.example, t.create(dial, example), t.list(dial, example), t.delete(c, dial, example))
+}
+
+func (t adminTokens) create(dial dialer, example string) *cobra.Command {
+	var name, ttl string
+	cmd := &cobra.Command{
+		Use: strings.Join(append([]string{"create"}, t.of...), " "), Short: "Create an admin token; it is shown only once",
+		Example: example + " create" + t.example + " --name CI --ttl 720h", Args: requireArgs(t.of...),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			members := map[string]any{"name": name}
+			if ttl != "" {
+				members["ttl"] = ttl
+			}
+			api, err := dial(cmd)
+			if err != nil {
+				return err
+			}
+			answer, err := api.post(cmd.Context(), t.at(args), members)
+			if err != nil {
+				return err
+			}
+			return api.out.printObject(answer)
+		},
+	}
+	cmd.Flags().StringVar(&name, "name", "", "name that describes the token's purpose (name)")
+	cmd.Flags().StringVar(&ttl, "ttl", "", "lifetime, such as 720h; by default the token never expires (ttl)")
+	return cmd
+}
+
+func (t adminTokens) list(dial dialer, example string) *cobra.Command {
+	return &cobra.Command{
+		Use: strings.Join(append([]string{"list"}, t.of...), " "), Short: "List admin tokens, without the tokens themselves", Example: example + " list" + t.example, Args: requireArgs(t.of...),
+		RunE: runList(dial, func(args []string) string { return t.at(args) }, []column{{"ID", "id", nil}, {"NAME", "name", nil}, {"CREATED", "created_at", formatUnixTime}, {"EXPIRES", "expires_at", formatUnixTime}}, "no admin tokens"),
+	}
+}
+
+func (t adminTokens) delete(c console, dial dialer, example string) *cobra.Command {
+	var ask confirmation
+	names := append(append([]string{}, t.of...), "TOKEN-ID")
+	cmd := &cobra.Command{
+		Use: strings.Join(append([]string{"delete"}, names...), " "), Short: "Revoke an admin token", Example: example + " delete" + t.example + " 3f0a9c1d2e4b", Args: requireArgs(names...),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := ask.promptUser(c, fixedText("Every node will refuse this token from now on.")); err != nil {
+				return err
+			}
+			api, err := dial(cmd)
+			if err != nil {
+				return err
+			}
+			id := args[len(args)-1]
+			answer, err := api.call(cmd.Context(), request{method: http.MethodDelete, path: t.at(args, id)})
+			if err != nil {
+				return err
+			}
+			return api.printResult(answer, "deleted "+id)
+		},
+	}
+	ask.add(cmd)
+	return cmd
+}

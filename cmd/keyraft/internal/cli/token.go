@@ -1,0 +1,408 @@
+package cli
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keyraft/keyraft/cmd/keyraft/internal/progress"
+	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/sdk/gateway/wire"
+	"github.com/keyraft/keyraft/server/config"
+)
+
+// newTokenCommand builds "keyraft token", which issues, inspects and revokes tokens.
+func newTokenCommand(c console, dial dialer) *cobra.Command {
+	cmd := newParentCommand("token", "Issue, inspect and revoke tokens", "  keyraft token inspect \"$TOKEN\"",
+		newTokenIssueCommand(c, dial), newTokenIntrospectCommand(c, dial), newTokenRevokeCommand(c, dial), newTokenInspectCommand(c, dial), newTokenExplainCommand(c, dial))
+	addClientFlags(cmd)
+	return cmd
+}
+
+func newTokenIssueCommand(c console, dial dialer) *cobra.Command {
+	var auth clientAuth
+	var scope, audience string
+	var resources []string
+	cmd := &cobra.Command{
+		Use:   "issue",
+		Short: "Get an access token with the client credentials grant",
+		Long: `Get an access token with the client credentials grant (RFC 6749 §4.4). The token goes to
+standard output. Its type, lifetime and scope go to standard error.`,
+		Example: "  TOKEN=$(keyraft token issue --client-id orders --client-secret-file orders.secret --scope read)\n" +
+			"  keyraft token issue --client-id orders --private-key orders.pem --key-id k1 --output json",
+		Args: requireArgs(),
+		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, _ []string) error {
+			form := url.Values{"grant_type": {"client_credentials"}}
+			if scope != "" {
+				form.Set("scope", scope)
+			}
+			if audience != "" {
+				form.Set("audience", audience)
+			}
+			for _, r := range resources {
+				form.Add("resource", r)
+			}
+			r := request{method: "POST", path: "/oauth2/token", form: form}
+			if err := auth.apply(cmd, c, api, &r); err != nil {
+				return err
+			}
+			answer, err := api.call(cmd.Context(), r)
+			if err != nil {
+				return err
+			}
+			return printToken(c, api.out, answer)
+		}),
+	}
+	auth.add(cmd)
+	cmd.Flags().StringVar(&scope, "scope", "", "scopes, separated by spaces (default: all of the client's scopes)")
+	cmd.Flags().StringVar(&audience, "audience", "", "API that the token is for, by name")
+	cmd.Flags().StringArrayVar(&resources, "resource", nil, "API that the token is for, by URI (RFC 8707); may be repeated")
+	return cmd
+}
+
+func printToken(c console, out printer, answer json.RawMessage) error {
+	var token struct {
+		AccessToken string `json:"access_token"`
+		Type        string `json:"token_type"`
+		ExpiresIn   int64  `json:"expires_in"`
+		Scope       string `json:"scope"`
+	}
+	if err := json.Unmarshal(answer, &token); err != nil || token.AccessToken == "" {
+		return errors.New("the response contains no access token; see it with --output json, and check --addr")
+	}
+	if out.json {
+		return out.printJSON(answer)
+	}
+	about := token.Type
+	if token.ExpiresIn > 0 {
+		about += ", expires in " + (time.Duration(min(token.ExpiresIn, 1e9)) * time.Second).String()
+	}
+	if token.Scope != "" {
+		about += ", scope " + token.Scope
+	}
+	_, _ = fmt.Fprintln(c.Err, oneLine(about)) // informational only
+	return out.write(oneLine(token.AccessToken) + "\n")
+}
+
+// tokenArgument returns the token argument. It reads standard input if the argument is "-" or missing.
+func tokenArgument(c console, args []string) (string, error) {
+	var token string
+	switch {
+	case len(args) == 1 && args[0] != "-":
+		token = args[0]
+	case len(args) == 0 && c.Interactive:
+		return "", usage.Errorf("TOKEN is missing; give it, or - to read it from standard input")
+	default:
+		const most = 64 << 10
+		text, err := io.ReadAll(io.LimitReader(c.In, most+1))
+		if err != nil {
+			return "", fmt.Errorf("read the token from standard input: %w", err)
+		}
+		if len(text) > most {
+			return "", usage.Errorf("standard input holds more than %s, which is too large for a token", progress.FormatBytes(most))
+		}
+		token = string(text)
+	}
+	if token = strings.TrimSpace(token); token == "" {
+		return "", usage.Errorf("the token is empty; give it, or - to read it from standard input")
+	}
+	return token, nil
+}
+
+func newTokenIntrospectCommand(c console, dial dialer) *cobra.Command {
+	var auth clientAuth
+	cmd := &cobra.Command{
+		Use:   "introspect [TOKEN]",
+		Short: "Introspect a token at a node; exit code 1 if it is not active",
+		Long: `Introspect a token (RFC 7662). The request authenticates as the client if --client-id is
+given, and with the admin token otherwise. A client sees its own tokens and tokens intended
+for it.`,
+		Example: "  keyraft token introspect \"$TOKEN\"\n  keyraft token introspect --client-id orders --client-secret-file orders.secret - < token",
+		Args:    requireArgs("[TOKEN]"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			token, err := tokenArgument(c, args)
+			if err != nil {
+				return err
+			}
+			api, err := dial(cmd)
+			if err != nil {
+				return err
+			}
+			r := request{method: "POST", path: "/oauth2/introspect", form: url.Values{"token": {token}}}
+			if auth.hasClientID(cmd, c) {
+				if err := auth.apply(cmd, c, api, &r); err != nil {
+					return err
+				}
+			} else if api.token.isEmpty() {
+				return usage.Errorf("credentials are missing; give --client-id and a secret, or an admin token")
+			}
+			answer, err := api.call(cmd.Context(), r)
+			if err != nil {
+				return err
+			}
+			if err := api.out.printObject(answer); err != nil {
+				return err
+			}
+			var state struct {
+				Active bool `json:"active"`
+			}
+			if err := json.Unmarshal(answer, &state); err != nil {
+				return fmt.Errorf("the response does not say whether the token is active: %w", err)
+			}
+			if !state.Active {
+				return silentError(1) // the response was already printed
+			}
+			return nil
+		},
+	}
+	auth.add(cmd)
+	return cmd
+}
+
+// revocation is the body of POST /admin/v1/revocations.
+type revocation struct {
+	Token        string `json:"token,omitempty"`
+	ClientID     string `json:"client_id,omitempty"`
+	Subject      string `json:"subject,omitempty"`
+	Application  string `json:"application,omitempty"`
+	APIKey       string `json:"api_key,omitempty"`
+	KeyID        string `json:"key_id,omitempty"`
+	Session      string `json:"session,omitempty"`
+	Root         string `json:"root,omitempty"`
+	All          bool   `json:"all,omitempty"`
+	IssuedBefore int64  `json:"issued_before,omitempty"`
+	KeyManager   string `json:"key_manager,omitempty"`
+}
+
+// countTargets returns the number of revocation targets that are set. A valid request has exactly one.
+func (r revocation) countTargets() int {
+	n := 0
+	for _, t := range []string{r.Token, r.ClientID, r.Subject, r.Session, r.Application, r.APIKey, r.KeyID, r.Root} {
+		if t != "" {
+			n++
+		}
+	}
+	if r.All {
+		n++
+	}
+	return n
+}
+
+// newTokenRevokeCommand builds "keyraft token revoke", which revokes one token or a whole set of tokens.
+func newTokenRevokeCommand(c console, dial dialer) *cobra.Command {
+	var target revocation
+	var before, wait, timeout string
+	var force bool
+	var ask confirmation
+	cmd := &cobra.Command{
+		Use:   "revoke [TOKEN]",
+		Short: "Revoke one token, or all tokens of a user, client, application or tenant",
+		Long: `Revoke one token, or all tokens of a user, client, application, signing key, delegation tree
+or tenant. This covers access tokens, tokens exchanged for them, refresh tokens, sessions,
+codes and pending requests. The command prints what it found. If the user, client or
+application does not exist, nothing is revoked and the exit code is 1.
+
+With --wait gateways, the command prints a receipt that lists the gateways that now refuse
+the tokens. If a gateway does not confirm in time, the exit code is 1, but the revocation
+still applies.`,
+		Example: "  keyraft token revoke --client-id orders\n  keyraft token revoke \"$TOKEN\" --wait gateways\n" +
+			"  keyraft token revoke --subject alice --issued-before 2026-11-24T12:00:00Z",
+		Args: requireArgs("[TOKEN]"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			var err error
+			if len(args) == 1 {
+				if target.Token, err = tokenArgument(c, args); err != nil {
+					return err
+				}
+			}
+			if n := target.countTargets(); n != 1 {
+				return usage.Errorf("name one of TOKEN, --client-id, --subject, --session, --application, --api-key, --key-id, --root and --all, not %d", n)
+			}
+			if target.All {
+				if err := ask.promptUser(c, fixedText("This signs out every user of the tenant and revokes every token, including yours. It cannot be undone.")); err != nil {
+					return err
+				}
+			}
+			if target.IssuedBefore, err = parseTimestamp(before); err != nil {
+				return err
+			}
+			query, err := waitQuery(wait, timeout)
+			if err != nil {
+				return err
+			}
+			if force {
+				query = "?" + strings.TrimPrefix(strings.TrimPrefix(query, "?")+"&force=true", "&")
+			}
+			api, err := dial(cmd)
+			if err != nil {
+				return err
+			}
+			answer, err := api.post(cmd.Context(), "/admin/v1/revocations"+query, target)
+			if err != nil {
+				return err
+			}
+			note := ""
+			if target.KeyManager != "" && target.KeyManager != "resident" {
+				note = "your gateways now refuse matching tokens; Keyraft does not know whether " + oneLine(target.KeyManager) + " issued any\n"
+			}
+			return printReceipt(api.out, answer, wait != "", note)
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&target.ClientID, "client-id", "", "revoke all tokens of this client")
+	f.StringVar(&target.Subject, "subject", "", "revoke all tokens of this user, given by id, name or the subject of any of their tokens")
+	f.StringVar(&target.Application, "application", "", "revoke all tokens of this application's clients")
+	f.StringVar(&target.APIKey, "api-key", "", "revoke the API key with this ID; a leaked key can also be given as TOKEN")
+	f.StringVar(&target.KeyID, "key-id", "", "revoke every token that this signing key signed")
+	f.StringVar(&target.Session, "session", "", "end a login session by its sid, and revoke the tokens that came from it")
+	f.StringVar(&target.Root, "root", "", "revoke a delegation tree, by its root")
+	f.BoolVar(&target.All, "all", false, "revoke all tokens of the tenant")
+	f.BoolVar(&force, "force", false, "revoke a --subject even if it matches no known user")
+	f.StringVar(&target.KeyManager, "key-manager", "", "key manager of the token, client or user (default: Keyraft itself)")
+	f.StringVar(&before, "issued-before", "", "revoke only tokens issued up to this time (RFC 3339 or Unix seconds)")
+	f.StringVar(&wait, "wait", "", "set to gateways to wait for their confirmation and show the receipt")
+	f.StringVar(&timeout, "timeout", "5s", "how long to wait for the gateways")
+	ask.add(cmd)
+	return cmd
+}
+
+// parseTimestamp parses an RFC 3339 time or Unix seconds and returns Unix seconds. It returns 0 for "".
+func parseTimestamp(text string) (int64, error) {
+	if text == "" {
+		return 0, nil
+	}
+	if n, err := strconv.ParseInt(text, 10, 64); err == nil && n > 0 {
+		return n, nil
+	}
+	t, err := time.Parse(time.RFC3339, text)
+	if err != nil || t.Unix() <= 0 {
+		return 0, usage.Errorf("--issued-before %q is not a valid time; write 2026-11-24T12:00:00Z or seconds since 1970", text)
+	}
+	return t.Unix(), nil
+}
+
+func waitQuery(wait, timeout string) (string, error) {
+	switch wait {
+	case "":
+		return "", nil
+	case "gateways":
+	default:
+		return "", usage.Errorf("--wait %q is not known; use gateways", wait)
+	}
+	d, err := config.ParseDuration(timeout)
+	if err != nil {
+		return "", usage.Errorf("--timeout %q %v", timeout, err)
+	}
+	if d < time.Millisecond || d > time.Minute {
+		return "", usage.Errorf("--timeout %s is out of range; use 1ms to 1m", timeout)
+	}
+	return "?" + url.Values{"wait": {"gateways"}, "timeout": {d.String()}}.Encode(), nil
+}
+
+// printReceipt prints the result of a revocation, followed by note. If waited is true, it also lists which
+// gateways have confirmed the revocation, and returns an error unless all have.
+func printReceipt(out printer, answer json.RawMessage, waited bool, note string) error {
+	var done struct {
+		Seq      json.Number       `json:"seq"`
+		Head     json.Number       `json:"head"`
+		Found    *revocationFound  `json:"found"`
+		Receipt  []json.RawMessage `json:"receipt"`
+		Complete bool              `json:"complete"`
+	}
+	if err := json.Unmarshal(answer, &done); err != nil {
+		return fmt.Errorf("the response is not a receipt (%w); see it with --output json", err)
+	}
+	if out.json {
+		if err := out.printJSON(answer); err != nil {
+			return err
+		}
+	} else {
+		if err := out.write(fmt.Sprintf("revoked: seq %s, head %s\n", done.Seq, done.Head) + done.Found.formatSummary() + note); err != nil {
+			return err
+		}
+		if waited {
+			if err := out.printTable(done.Receipt, []column{
+				{"GATEWAY", "gateway", nil}, {"INSTANCE", "instance", nil}, {"CONFIRMED", "ok", nil}, {"HEAD", "head", nil}, {"AFTER", "ms", formatMillis},
+			}, "no gateway can accept tokens"); err != nil {
+				return err
+			}
+			if err := out.write(explainMissing(done.Receipt)); err != nil {
+				return err
+			}
+		}
+	}
+	if waited && !done.Complete {
+		return errors.New("revoked, but not every gateway has confirmed in time; 'keyraft gateway list' shows their status")
+	}
+	return nil
+}
+
+// explainMissing returns a line for each gateway that a receipt misses, which says what will happen or what to do.
+func explainMissing(receipt []json.RawMessage) string {
+	var text strings.Builder
+	for _, raw := range receipt {
+		var line struct {
+			Gateway, Instance, Reason string
+			OK                        bool
+			ClosesAt                  int64 `json:"closes_at"`
+		}
+		if json.Unmarshal(raw, &line) != nil || line.OK {
+			continue
+		}
+		name := oneLine(line.Gateway + " " + line.Instance)
+		switch {
+		case line.ClosesAt != 0:
+			fmt.Fprintf(&text, "%s closes at %s, unless it reaches a node\n", name, time.Unix(line.ClosesAt, 0).UTC().Format(time.RFC3339))
+		case line.Reason == wire.UnsupportedKind:
+			fmt.Fprintf(&text, "%s does not understand this kind of revocation; upgrade it, or revoke the user or the client\n", name)
+		case line.Reason == wire.UnknownProcesses:
+			fmt.Fprintf(&text, "%s may have processes without a record; if none runs: keyraft gateway write-off %s\n", oneLine(line.Gateway), name)
+		default:
+			fmt.Fprintf(&text, "%s fails open and never closes; if it is dead: keyraft gateway write-off %s\n", name, name)
+		}
+	}
+	return text.String()
+}
+
+// revocationFound counts the users, clients, sessions and grants that a revocation matched.
+type revocationFound struct {
+	Users    int  `json:"users"`
+	Clients  int  `json:"clients"`
+	Sessions int  `json:"sessions"`
+	Grants   int  `json:"grants"`
+	Complete bool `json:"complete"`
+}
+
+// formatSummary returns one line that says how many users, clients, sessions and refresh tokens a revocation
+// matched. It returns "" if f is nil.
+func (f *revocationFound) formatSummary() string {
+	if f == nil {
+		return ""
+	}
+	var parts []string
+	for _, p := range []struct {
+		n    int
+		name string
+	}{{f.Users, "user"}, {f.Clients, "client"}, {f.Sessions, "session"}, {f.Grants, "refresh token"}} {
+		switch {
+		case p.n == 1:
+			parts = append(parts, "1 "+p.name)
+		case p.n > 1:
+			parts = append(parts, strconv.Itoa(p.n)+" "+p.name+"s")
+		}
+	}
+	switch {
+	case len(parts) > 0 && f.Complete:
+		return "found: " + strings.Join(parts, ", ") + "\n"
+	case len(parts) > 0:
+		return "found: " + strings.Join(parts, ", ") + ", perhaps more\n"
+	}
+	return "found: no user or client; access tokens are not stored, but matching tokens are refused from now on\n"
+}

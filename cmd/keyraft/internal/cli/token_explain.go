@@ -1,0 +1,112 @@
+package cli
+
+import (
+	"encoding/json"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+)
+
+// newTokenExplainCommand builds "keyraft token explain", which shows why a token is accepted or rejected.
+func newTokenExplainCommand(c console, dial dialer) *cobra.Command {
+	var api, method, url, address string
+	var tool, mcpMethod, mcpName string
+	var contextRemoved bool
+	var audience []string
+	cmd := &cobra.Command{
+		Use:   "explain [TOKEN]",
+		Short: "Explain why a gateway accepts or refuses a token",
+		Long: `Explain why a gateway would accept or refuse a token now. The command checks which key
+manager issued the token, whether the API allows that key manager, and whether the token has
+the required scopes. TOKEN may also be an API key.`,
+		Example: "  keyraft token explain \"$TOKEN\" --api orders\n  keyraft token explain \"$TOKEN\" --api orders --method DELETE --url /orders/5\n" +
+			"  keyraft token explain \"$TOKEN\" --api orders-mcp --tool delete_order",
+		Args: cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			token, err := tokenArgument(c, args)
+			if err != nil {
+				return err
+			}
+			if api == "" && (method != "" || url != "") {
+				return usage.Errorf("--method and --url belong to an API; name it with --api")
+			}
+			if api == "" && tool+mcpMethod+mcpName != "" {
+				return usage.Errorf("--tool, --mcp-method and --mcp-name belong to an MCP server; name it with --api")
+			}
+			server, err := dial(cmd)
+			if err != nil {
+				return err
+			}
+			body := map[string]any{"token": token, "api": api, "method": method, "url": url}
+			for member, value := range map[string]string{"tool": tool, "mcp_method": mcpMethod, "mcp_name": mcpName} {
+				if value != "" {
+					body[member] = value
+				}
+			}
+			if contextRemoved {
+				body["context_removed"] = true
+			}
+			if address != "" {
+				body["address"] = address
+			}
+			if len(audience) > 0 {
+				body["audience"] = audience
+			}
+			answer, err := server.post(cmd.Context(), "/admin/v1/explain", body)
+			if err != nil {
+				return err
+			}
+			return printExplanation(server.out, answer)
+		},
+	}
+	cmd.Flags().StringVar(&api, "api", "", "name of the API that receives the token")
+	cmd.Flags().StringVar(&method, "method", "", "HTTP method of the API request")
+	cmd.Flags().StringVar(&url, "url", "", "URL or path of the API request; if omitted, the token must be valid for every resource")
+	cmd.Flags().StringVar(&tool, "tool", "", "tool that the request calls at an MCP server")
+	cmd.Flags().StringVar(&mcpMethod, "mcp-method", "", "MCP method of the request, such as resources/read; if omitted, only the server-wide scopes apply")
+	cmd.Flags().StringVar(&mcpName, "mcp-name", "", "name of the tool or prompt, or URI of the resource, for --mcp-method")
+	cmd.Flags().StringVar(&address, "address", "", "IP address of the client, for an API key that is limited to networks")
+	cmd.Flags().StringSliceVar(&audience, "audience", nil, "the audience setting of the gateway")
+	cmd.Flags().BoolVar(&contextRemoved, "context-removed", false, "the URL omits the API's context, as at a gateway with context_removed")
+	return cmd
+}
+
+type explanation struct {
+	Accepted   bool   `json:"accepted"`
+	Rule       string `json:"rule"`
+	KeyManager string `json:"key_manager"`
+	Reason     string `json:"reason"`
+	Detail     string `json:"detail"`
+}
+
+// printExplanation prints the result of "token explain". A refused token causes exit code 1.
+func printExplanation(out printer, answer json.RawMessage) error {
+	var e explanation
+	if err := json.Unmarshal(answer, &e); err != nil {
+		return fmt.Errorf("the response is not an explanation; check --addr: %w", err)
+	}
+	show := func() error { return out.write(formatExplanation(&e)) }
+	if out.json {
+		show = func() error { return out.printJSON(answer) }
+	}
+	if err := show(); err != nil || e.Accepted {
+		return err
+	}
+	return silentError(1) // the explanation says why
+}
+
+// formatExplanation returns readable text that says whether a token is accepted or refused, and by which
+// rule.
+func formatExplanation(e *explanation) string {
+	verdict := "accepted"
+	if !e.Accepted {
+		verdict = "refused: " + e.Reason
+	}
+	text := verdict + "\nrule:        " + e.Rule + "\n"
+	if e.KeyManager != "" {
+		text += "key manager: " + oneLine(e.KeyManager) + "\n"
+	}
+	return text + oneLine(e.Detail) + "\n"
+}

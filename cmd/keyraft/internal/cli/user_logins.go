@@ -1,0 +1,80 @@
+package cli
+
+import (
+	"github.com/spf13/cobra"
+)
+
+// userPart describes the list and remove commands for a user's sessions, consents or second factors.
+type userPart struct {
+	use, short, path, what, none string
+	columns                      []column
+	removeVerb, removedText      string // name of the remove command, and its success message
+	arg, about                   string
+}
+
+// userParts returns the definitions of the "keyraft user" subcommands sessions, consents and factors.
+func userParts() []userPart {
+	return []userPart{
+		{
+			use: "sessions", short: "List and end the sessions of a user", path: "/sessions", what: "sessions", none: "no active sessions",
+			columns:    []column{{"ID", "id", nil}, {"SIGNED IN", "auth_time", formatUnixTime}, {"HOW", "amr", nil}, {"ADDRESS", "address", nil}, {"BROWSER", "user_agent", nil}},
+			removeVerb: "end", removedText: "has ended", arg: "SESSION", about: "End a session and revoke the tokens that depend on it",
+		},
+		{
+			use: "consents", short: "List and revoke the consents of a user", path: "/consents", what: "consents", none: "the user has given no consents",
+			columns:    []column{{"CLIENT", "client_id", nil}, {"SCOPES", "scopes", nil}, {"SINCE", "granted_at", formatUnixTime}},
+			removeVerb: "forget", removedText: "no longer has the user's consent", arg: "CLIENT", about: "Revoke a consent and the client's tokens for the user",
+		},
+		{
+			use: "factors", short: "List and remove the second factors of a user", path: "/credentials", what: "second factors", none: "the user has no second factor",
+			columns:    []column{{"ID", "id", nil}, {"KIND", "kind", nil}, {"NAME", "name", nil}, {"ADDED", "created_at", formatUnixTime}, {"USED", "used_at", formatUnixTime}},
+			removeVerb: "remove", removedText: "is removed", arg: "FACTOR", about: "Remove a lost second factor; removing the last one also deletes the recovery codes",
+		},
+	}
+}
+
+// newUserParts builds "keyraft user sessions", "consents" and "factors".
+func newUserParts(c console, dial dialer) []*cobra.Command {
+	var out []*cobra.Command
+	for _, p := range userParts() {
+		out = append(out, newParentCommand(p.use, p.short, "  keyraft user "+p.use+" list @alice", newUserPartListCommand(p, dial), newUserPartRemoveCommand(p, c, dial)))
+	}
+	return out
+}
+
+func newUserPartListCommand(p userPart, dial dialer) *cobra.Command {
+	return &cobra.Command{
+		Use: "list ID|@NAME", Short: "List the " + p.what + " of a user", Example: "  keyraft user " + p.use + " list @alice",
+		Args: requireArgs("ID|@NAME"),
+		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
+			path, err := userPath(cmd, api, args[0])
+			if err != nil {
+				return err
+			}
+			items, err := api.list(cmd.Context(), path+p.path, 0)
+			if err != nil {
+				return err
+			}
+			return api.out.printTable(items, p.columns, p.none)
+		}),
+	}
+}
+
+func newUserPartRemoveCommand(p userPart, c console, dial dialer) *cobra.Command {
+	var ask confirmation
+	cmd := &cobra.Command{
+		Use: p.removeVerb + " ID|@NAME " + p.arg, Short: p.about, Example: "  keyraft user " + p.use + " " + p.removeVerb + " @alice " + p.arg,
+		Args: requireArgs("ID|@NAME", p.arg),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := ask.promptUser(c, fixedText(p.about+": "+oneLine(args[1])+" of "+oneLine(args[0])+". This cannot be undone.")); err != nil {
+				return err
+			}
+			return changeUser(cmd, dial, args[0], oneLine(args[1])+" "+p.removedText,
+				func(path string) request {
+					return request{method: "DELETE", path: path + p.path + "/" + escapePathID(args[1])}
+				})
+		},
+	}
+	ask.add(cmd)
+	return cmd
+}

@@ -1,0 +1,49 @@
+package cli
+
+import (
+	"github.com/spf13/cobra"
+)
+
+func newUserResetPasswordCommand(dial dialer) *cobra.Command {
+	var link, mail, withdraw bool
+	cmd := &cobra.Command{
+		Use:   "reset-password ID|@NAME --link|--mail|--withdraw",
+		Short: "Create a single-use password reset link",
+		Long: `Create a single-use password reset link that is valid for one hour. It replaces any earlier
+link. Anyone with the link can take over the account unless it has a second factor, so send
+the link over a private channel. Setting the password ends all existing logins.
+Revoking or disabling the user ends the link, so create the link afterwards.
+With --mail, the server sends a link to the user's verified address instead.`,
+		Example: "  keyraft user reset-password @alice --link\n  keyraft user reset-password @alice --mail\n  keyraft user reset-password @alice --withdraw",
+		Args:    requireArgs("ID|@NAME"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if mail {
+				return sendUserMail(cmd, dial, args[0], "password_reset", "a password reset link")
+			}
+			if withdraw {
+				return changeUser(cmd, dial, args[0], "the password reset link of "+oneLine(args[0])+" was revoked",
+					func(path string) request { return request{method: "DELETE", path: path + "/reset-link"} })
+			}
+			api, err := dial(cmd)
+			if err != nil {
+				return err
+			}
+			path, err := userPath(cmd, api, args[0])
+			if err != nil {
+				return err
+			}
+			answer, err := api.call(cmd.Context(), request{method: "POST", path: path + "/reset-link"})
+			if err != nil {
+				return err
+			}
+			return api.out.printObject(answer)
+		},
+	}
+	cmd.Flags().BoolVar(&link, "link", false, "create the link; it is shown only once")
+	cmd.Flags().BoolVar(&mail, "mail", false, "send a link to the user's verified address")
+	cmd.Flags().BoolVar(&withdraw, "withdraw", false, "revoke the current link, and the links in all mails to the user")
+	cmd.MarkFlagsMutuallyExclusive("link", "mail", "withdraw")
+	withToFlag(cmd).MarkFlagsMutuallyExclusive("link", "to", "withdraw")
+	cmd.MarkFlagsOneRequired("link", "mail", "withdraw")
+	return cmd
+}

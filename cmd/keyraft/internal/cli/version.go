@@ -1,0 +1,67 @@
+package cli
+
+import (
+	"runtime"
+	"runtime/debug"
+
+	"github.com/spf13/cobra"
+)
+
+// newVersionCommand builds "keyraft version".
+func newVersionCommand(io console) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "version",
+		Short:   "Print the version of this binary",
+		Example: "  keyraft version\n  keyraft version --output json",
+		Args:    requireArgs(),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			out, err := newPrinter(cmd, io.Out)
+			if err != nil {
+				return err
+			}
+			v := io.readVersion()
+			if out.json {
+				return out.value(v)
+			}
+			line := "keyraft " + v.Version
+			if v.Commit != "" {
+				line += " (" + v.Commit + ")"
+			}
+			return out.write(line + ", " + v.Go + " " + v.Platform + "\n")
+		},
+	}
+	addOutput(cmd)
+	return cmd
+}
+
+// version holds the build information of the binary.
+type version struct {
+	Version  string `json:"version"`
+	Commit   string `json:"commit,omitempty"`
+	Modified bool   `json:"modified,omitempty"`
+	Go       string `json:"go"`
+	Platform string `json:"platform"`
+}
+
+func (c console) readVersion() version {
+	v := version{Version: "unknown", Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
+	info, ok := debug.ReadBuildInfo()
+	if !ok {
+		return v
+	}
+	if info.Main.Version != "" {
+		v.Version = info.Main.Version
+	}
+	if c.Version != "" {
+		v.Version = c.Version
+	}
+	for _, s := range info.Settings {
+		switch s.Key {
+		case "vcs.revision":
+			v.Commit = s.Value
+		case "vcs.modified":
+			v.Modified = s.Value == "true"
+		}
+	}
+	return v
+}

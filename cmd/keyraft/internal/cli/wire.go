@@ -1,0 +1,70 @@
+package cli
+
+import (
+	"context"
+	"io"
+	"log/slog"
+	"path/filepath"
+
+	"github.com/keyraft/keyraft/cluster"
+	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/fsm"
+	"github.com/keyraft/keyraft/server"
+	"github.com/keyraft/keyraft/server/config"
+	"github.com/keyraft/keyraft/storage"
+)
+
+// defaultDeps returns the real functions that the CLI commands call to run a server or gateway and to inspect
+// or rescue a snapshot.
+func defaultDeps(prepareNode func(*server.Config) error) deps {
+	runServer := func(ctx context.Context, cfg config.Config, settings config.Settings, io console) error {
+		node := server.Config{Config: cfg, Origins: settings, Process: newProcess(io)}
+		if err := prepareNode(&node); err != nil {
+			return err
+		}
+		return server.RunNode(ctx, node)
+	}
+	return deps{
+		RunServer: runServer, RunGateway: runGateway,
+		InspectSnapshot: inspectSnapshot, RescueSnapshot: rescueSnapshot, RepairFolder: repairFolder,
+	}
+}
+
+// runGateway runs the reference gateway until ctx is canceled.
+func runGateway(ctx context.Context, cfg config.Gateway, _ config.Settings, io console) error {
+	return server.RunGateway(ctx, cfg, newProcess(io))
+}
+
+func newProcess(io console) server.Process {
+	return server.Process{Version: io.readVersion().Version, Stdout: io.Out, Stderr: io.Err, Environ: io.Environ, Terminal: io.Terminal}
+}
+
+// inspectSnapshot verifies a snapshot stream and returns its header and row count.
+func inspectSnapshot(r io.Reader) (any, error) {
+	h, rows, err := fsm.InspectSnapshot(r)
+	if err != nil {
+		return nil, err
+	}
+	return struct {
+		fsm.Header
+		Rows int64 `json:"rows"`
+	}{h, rows}, nil
+}
+
+// rescueSnapshot writes a backup of dir, the data folder of a stopped node, and returns a
+// cluster.RescueResult. scratch is an empty folder for a working copy. It fails if dir is in use.
+func rescueSnapshot(dir, scratch string, to io.Writer) (any, error) {
+	if pid := storage.LockHolder(filepath.Join(dir, "raft.db")); pid != 0 {
+		return nil, usage.Errorf("%s is in use by process %d; stop that node first, and don't start it again", dir, pid)
+	}
+	return cluster.RescueData(dir, scratch, to, slog.New(slog.DiscardHandler))
+}
+
+// repairFolder sets the damaged files in the data folder of a stopped node aside, and returns a
+// cluster.RepairResult. It fails if dir is in use.
+func repairFolder(dir string) (any, error) {
+	if pid := storage.LockHolder(filepath.Join(dir, "raft.db")); pid != 0 {
+		return nil, usage.Errorf("%s is in use by process %d; stop that node first", dir, pid)
+	}
+	return cluster.RepairFolder(dir)
+}

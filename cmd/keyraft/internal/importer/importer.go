@@ -1,0 +1,363 @@
+// Package importer stores the records of another server through the admin API, and collects a report. Its
+// subpackages convert the exports of Keycloak, Ory Hydra and WSO2.
+package importer
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"iter"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/keyraft/keyraft/cmd/keyraft/internal/progress"
+	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/sdk/admin"
+)
+
+// Workers is the number of rows sent concurrently, so that the cluster can batch the writes.
+const Workers = 64
+
+// Row is a record, such as a client or user, converted from another server's export, with the result of its import.
+type Row struct {
+	Line    int      `json:"line,omitempty"`
+	Kind    string   `json:"kind"` // one of Kinds, or kindServer
+	Name    string   `json:"name"`
+	Result  string   `json:"result,omitempty"`
+	Details []string `json:"details,omitempty"` // adjustments made, or the reason for refusal
+	Gaps    []Gap    `json:"gaps,omitempty"`    // used by a migration in place of Details
+
+	Body  map[string]any `json:"-"` // for the admin API; it may hold secrets
+	Roles []string       `json:"-"` // users only
+}
+
+// Possible results of importing a row.
+const (
+	ResultCreated = "created"
+	ResultExists  = "exists"  // exists and matches the file
+	ResultDiffers = "differs" // exists but differs from the file
+	ResultRefused = "refused"
+)
+
+// NoteChange adds an adjustment to the details, once.
+func (r *Row) NoteChange(format string, args ...any) {
+	if detail := fmt.Sprintf(format, args...); !slices.Contains(r.Details, detail) {
+		r.Details = append(r.Details, detail)
+	}
+}
+
+// MarkRefused marks the row as refused and replaces its details with the reason.
+func (r *Row) MarkRefused(format string, args ...any) {
+	r.Result, r.Details = ResultRefused, []string{fmt.Sprintf(format, args...)}
+}
+
+// Importer sends exported clients and users to the admin API concurrently and collects the results.
+type Importer struct {
+	// Send returns the body of a 2xx response. For any other status, its error wraps an *admin.Error.
+	Send          func(context.Context, admin.Operation) (json.RawMessage, error)
+	StartProgress func(what string, totalBytes int64) *progress.Line
+	DryRun        bool
+
+	migration       *Migration // if set, it stores the rows
+	done            atomic.Int64
+	mu              sync.Mutex
+	count           map[string]map[string]int // by kind and result
+	rows            []*Row                    // rows with details to report
+	knownRoles      sync.Map                  // names of the roles known to exist
+	privilegedRoles map[string]string         // role to the administrative scope that it grants; nil until loaded
+}
+
+// ImportFile imports a file of clients or users; kind says which. read converts the file to import rows. The
+// import stops if the cluster is unreachable or rejects the caller. Running it again resumes it.
+func (m *Importer) ImportFile(ctx context.Context, path, kind string, read func(*Table, func(*Row))) error {
+	f, err := os.Open(path)
+	if err != nil {
+		return usage.Errorf("%v; name a readable file", err)
+	}
+	defer func() { _ = f.Close() }() // only read
+	info, err := f.Stat()
+	if err != nil {
+		return fmt.Errorf("read %s: %w", path, err)
+	}
+	pr := m.StartProgress("importing "+kind+"s", info.Size())
+	defer pr.Stop()
+	t, err := ReadTable(pr.WrapReader(f, func() {}))
+	if err != nil {
+		return usage.Errorf("%s: %v", path, err)
+	}
+	err = m.sendRows(ctx, pr, func(emit func(*Row) bool) {
+		read(t, func(r *Row) {
+			r.Kind = kind
+			if !emit(r) {
+				t.stop()
+			}
+		})
+	}, func(r *Row) string { return fmt.Sprintf("line %d of %s", r.Line, path) })
+	if err == nil && t.Err != nil {
+		return fmt.Errorf("%s: %w", path, t.Err)
+	}
+	return err
+}
+
+// Report is the result of an import.
+type Report struct {
+	Count  map[string]map[string]int `json:"count"` // by kind and result
+	DryRun bool                      `json:"dry_run"`
+	Rows   []*Row                    `json:"rows"` // those with details or gaps
+}
+
+// Report returns the results. No import may be running.
+func (m *Importer) Report() Report {
+	// The rows about the server have one name, so only a stable sort keeps their order.
+	slices.SortStableFunc(m.rows, func(x, y *Row) int {
+		if x.Kind != y.Kind {
+			return strings.Compare(x.Kind, y.Kind)
+		}
+		return cmp.Or(x.Line-y.Line, strings.Compare(x.Name, y.Name))
+	})
+	return Report{Count: m.count, DryRun: m.DryRun, Rows: append([]*Row{}, m.rows...)}
+}
+
+// sendRows imports rows concurrently. It stops at the first error that would affect the following rows too.
+// locate names a row in that error.
+func (m *Importer) sendRows(ctx context.Context, pr *progress.Line, all iter.Seq[*Row], locate func(*Row) string) error {
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	rows := make(chan *Row)
+	var workers sync.WaitGroup
+	for range Workers {
+		workers.Go(func() {
+			for r := range rows {
+				if err := m.send(ctx, r); err != nil {
+					stop(fmt.Errorf("stopped at %s: %w; run it again to resume", locate(r), err))
+				}
+				pr.SetStatus(fmt.Sprintf("%d rows", m.done.Add(1)))
+			}
+		})
+	}
+	all(func(r *Row) bool {
+		select {
+		case rows <- r:
+			return true
+		case <-ctx.Done():
+			return false
+		}
+	})
+	close(rows)
+	workers.Wait()
+	return context.Cause(ctx)
+}
+
+// send imports one row and records the result. It returns only errors that would affect the following rows
+// too.
+func (m *Importer) send(ctx context.Context, r *Row) error {
+	var err error
+	switch {
+	case r.Result != "":
+	case m.migration != nil:
+		err = m.migration.storeRow(ctx, r)
+	case !m.DryRun:
+		err = m.createRecord(ctx, r)
+	}
+	if err != nil {
+		return err
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	r.Result = cmp.Or(r.Result, ResultCreated)
+	if m.count == nil {
+		m.count = map[string]map[string]int{}
+	}
+	if m.count[r.Kind] == nil {
+		m.count[r.Kind] = map[string]int{}
+	}
+	m.count[r.Kind][r.Result]++
+	if len(r.Details)+len(r.Gaps) > 0 && r.Result != ResultExists {
+		r.Body = nil // it may hold a secret, and is no longer needed
+		m.rows = append(m.rows, r)
+	}
+	return nil
+}
+
+func (m *Importer) createRecord(ctx context.Context, r *Row) error {
+	if r.Kind == KindUser {
+		kept := []string{}
+		for _, role := range r.Roles {
+			scope, err := m.AdminScopeOfRole(ctx, role)
+			if err != nil {
+				return err
+			}
+			if scope != "" {
+				r.NoteChange("the role %s was left out: here it gives the scope %s; assign it manually where intended", role, scope)
+				continue
+			}
+			switch err := m.ensureRole(ctx, role); {
+			case err == nil:
+				kept = append(kept, role)
+			case isRowError(err):
+				r.NoteChange("the role %s was left out: %v", role, err)
+			default:
+				return err
+			}
+		}
+		r.Body["roles"] = kept
+	}
+	answer, err := m.Send(ctx, NewCreation(r.Kind, r.Body))
+	var client admin.ClientWithSecret
+	_ = json.Unmarshal(answer, &client) // other responses report no scopes
+	for _, name := range client.UnknownScopes {
+		r.NoteChange("no token gets the scope %s until you register it with 'keyraft scope create'", name)
+	}
+	switch {
+	case admin.StatusOf(err) == http.StatusConflict:
+		return m.compare(ctx, r, err)
+	case isRowError(err):
+		r.MarkRefused("%v", err)
+		return nil
+	}
+	return err
+}
+
+// isRowError reports whether err affects only one row, so that the import can continue.
+func isRowError(err error) bool {
+	return slices.Contains([]int{http.StatusBadRequest, http.StatusConflict, http.StatusRequestEntityTooLarge}, admin.StatusOf(err))
+}
+
+// AdminScopeOfRole returns an administrative scope that the role grants, or "" if there is none. The import
+// skips such roles so that it never creates administrators.
+func (m *Importer) AdminScopeOfRole(ctx context.Context, role string) (string, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.privilegedRoles == nil {
+		answer, err := m.Send(ctx, admin.ListScopes(&admin.ListScopesParams{Limit: 1000, Search: oauth.OwnScopes}))
+		if err != nil {
+			return "", err
+		}
+		var found admin.ScopeList
+		if err := json.Unmarshal(answer, &found); err != nil {
+			return "", fmt.Errorf("read the scopes: %w", err)
+		}
+		m.privilegedRoles = map[string]string{"admin": oauth.ScopeAdmin, oauth.RoleDeveloper: oauth.ScopeApplications}
+		for _, scope := range found.Items {
+			for _, name := range scope.Roles {
+				if strings.HasPrefix(scope.Name, oauth.OwnScopes) {
+					m.privilegedRoles[name] = scope.Name
+				}
+			}
+		}
+	}
+	return m.privilegedRoles[role], nil
+}
+
+// ensureRole creates the role unless it already exists.
+func (m *Importer) ensureRole(ctx context.Context, name string) error {
+	if _, ok := m.knownRoles.Load(name); ok {
+		return nil
+	}
+	_, err := m.Send(ctx, admin.CreateRole(admin.RoleMembers{Name: name, Description: "came with users of another server"}))
+	if admin.StatusOf(err) == http.StatusConflict {
+		err = nil // the role already exists
+	}
+	if err == nil {
+		m.knownRoles.Store(name, true)
+	}
+	return err
+}
+
+// compare handles a row whose import failed with a conflict. If no record has the row's name, the row is
+// rejected.
+func (m *Importer) compare(ctx context.Context, r *Row, conflict error) error {
+	there, err := m.findRecord(ctx, r)
+	switch {
+	case err != nil:
+		return err
+	case there == nil:
+		r.MarkRefused("%v", conflict) // the conflict is not about the name
+		return nil
+	}
+	differs, err := r.listDifferences(there)
+	if r.Result = ResultExists; len(differs) > 0 {
+		r.Result, r.Details = ResultDiffers, []string{describeDifferences(differs)}
+	}
+	return err
+}
+
+func describeDifferences(fields []string) string {
+	return "it already exists with a different " + strings.Join(fields, ", ") + " and was not changed"
+}
+
+// findRecord returns the existing record with the row's kind and name, or nil.
+func (m *Importer) findRecord(ctx context.Context, r *Row) (map[string]any, error) {
+	var lookup admin.Operation
+	switch r.Kind {
+	case KindClient:
+		lookup = admin.GetClient(r.Name)
+	case KindUser:
+		lookup = admin.ListUsers(&admin.ListUsersParams{Username: &r.Name})
+	default:
+		lookup = admin.Request{Method: http.MethodGet, Path: collectionOf(r.Kind) + "/" + admin.EscapeName(r.Name)}
+	}
+	answer, err := m.Send(ctx, lookup)
+	if r.Kind == KindUser && err == nil {
+		var page struct{ Items []json.RawMessage }
+		if err := json.Unmarshal(answer, &page); err != nil {
+			return nil, fmt.Errorf("the response is not a list: %w", err)
+		}
+		if len(page.Items) == 0 {
+			return nil, nil
+		}
+		answer = page.Items[0]
+	}
+	if admin.StatusOf(err) == http.StatusNotFound {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	there := map[string]any{}
+	if err := json.Unmarshal(answer, &there); err != nil {
+		return nil, fmt.Errorf("decode the response for %s: %w", r.Name, err)
+	}
+	return there, nil
+}
+
+// listDifferences returns the sorted names of the row's fields that differ in an existing record. It ignores
+// secrets, passwords and descriptions.
+func (r *Row) listDifferences(there map[string]any) (differs []string, err error) {
+	wanted := map[string]any{}
+	text, err := json.Marshal(r.Body)
+	if err = errors.Join(err, json.Unmarshal(text, &wanted)); err != nil {
+		return nil, fmt.Errorf("encode %s: %w", r.Name, err)
+	}
+	if imported, ok := wanted["imported"].(map[string]any); ok && imported["id"] != nil {
+		wanted["id"] = imported["id"]
+		if wanted["password_hash"] != nil { // an interrupted import leaves a user without a password
+			wanted["has_password"] = true
+		}
+	}
+	unseen := []string{"client_secret", "client_secret_sha256", "client_secret_hash", "password_hash", "must_change_password", "imported", "description"}
+	for name, value := range wanted {
+		if !slices.Contains(unseen, name) && !SameValue(value, there[name]) {
+			differs = append(differs, name)
+		}
+	}
+	slices.Sort(differs)
+	return differs, nil
+}
+
+// SameValue reports whether two JSON values are equal. A missing value equals an empty one.
+func SameValue(x, y any) bool {
+	a, _ := json.Marshal(x) // were decoded from JSON
+	b, _ := json.Marshal(y)
+	empty := func(text []byte) bool {
+		return slices.Contains([]string{"null", `""`, "[]", "false"}, string(text))
+	}
+	return string(a) == string(b) || empty(a) && empty(b)
+}

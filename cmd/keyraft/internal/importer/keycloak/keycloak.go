@@ -1,0 +1,457 @@
+// Package keycloak imports a realm export of Keycloak.
+package keycloak
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/keyraft/keyraft/cmd/keyraft/internal/importer"
+	"github.com/keyraft/keyraft/identity"
+	"github.com/keyraft/keyraft/internal/oauth"
+)
+
+// roleRef names a Keycloak role. client is empty for a realm role.
+type roleRef struct{ client, name string }
+
+// offlineAccess is both the scope for offline tokens and the realm role that Keycloak requires for it.
+const offlineAccess = "offline_access"
+
+// Limits of the admin API for roles, groups and scopes.
+const (
+	maxRecordName  = 255  // bytes
+	maxRecordRoles = 100  // of a group or scope
+	maxRecordText  = 1500 // bytes of an imported description
+)
+
+// converter converts a realm. Each step uses the rows of the earlier steps to refer only to usable records.
+type converter struct {
+	*importer.Migration
+	realm       *Realm
+	definitions map[roleRef]*realmRole
+	groupRoles  map[string][]roleRef // by path, with the roles of parent groups
+	accounts    map[string]*realmUser
+	needsFactor bool // the login flow requires a second factor from everybody
+	// limitsOffline is true if some user lacks the role offline_access. Only then must the scope require it.
+	limitsOffline bool
+
+	roles                     map[roleRef]*importer.Row
+	groups, scopes, providers map[string]*importer.Row // by path, name and alias
+}
+
+func newConverter(m *importer.Migration, realm *Realm) *converter {
+	k := &converter{
+		Migration: m, realm: realm, definitions: map[roleRef]*realmRole{}, groupRoles: map[string][]roleRef{}, accounts: map[string]*realmUser{},
+		roles: map[roleRef]*importer.Row{}, groups: map[string]*importer.Row{}, scopes: map[string]*importer.Row{}, providers: map[string]*importer.Row{},
+	}
+	for i, role := range realm.Roles.Realm {
+		k.definitions[roleRef{"", role.Name}] = &realm.Roles.Realm[i]
+	}
+	for client, roles := range realm.Roles.Client {
+		for i, role := range roles {
+			k.definitions[roleRef{client, role.Name}] = &roles[i]
+		}
+	}
+	k.collectGroups("", nil, realm.Groups)
+	k.defineUsedRoles()
+	for i := range realm.Users {
+		if u := &realm.Users[i]; u.ServiceAccountClientID != "" {
+			k.accounts[u.ServiceAccountClientID] = u
+		} else if !k.limitsOffline {
+			k.limitsOffline = !slices.Contains(k.allRolesOf(u), roleRef{"", offlineAccess})
+		}
+	}
+	return k
+}
+
+// Migrate imports the realm. It returns only errors that stop the import; the rest is in the report of m.
+func (r *Realm) Migrate(ctx context.Context, m *importer.Migration) error {
+	k := newConverter(m, r)
+	k.checkRealm()
+	roles, err := k.convertRoles(ctx)
+	if err != nil {
+		return err
+	}
+	steps := map[string]func() []*importer.Row{
+		importer.KindRole: func() []*importer.Row { return roles }, importer.KindGroup: k.convertGroups, importer.KindScope: k.convertScopes,
+		importer.KindProvider: k.convertProviders, importer.KindClient: k.convertClients, importer.KindUser: k.convertUsers,
+	}
+	for _, kind := range importer.Kinds() {
+		if err := k.ImportRows(ctx, kind, steps[kind]()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkRealm reports the realm's settings that stay behind.
+func (k *converter) checkRealm() {
+	realm := k.realm
+	for _, gap := range []struct {
+		applies   bool
+		what, fix string
+	}{
+		{!realm.Enabled, "the realm is disabled, so its clients, users and identity providers are disabled", "enable the realm and export it again"},
+		{len(realm.Users) == len(k.accounts), "the export has no users", "if the realm has users, export it with 'kc.sh export'; the admin console leaves them out"},
+		{true, "sessions, refresh tokens, consents and signing keys", "users sign in again; let gateways accept both servers meanwhile"},
+		{true, "the claims realm_access and resource_access", "let APIs read the claim roles, where a client role is CLIENT/ROLE"},
+		{true, "the aud that Keycloak takes from a user's client roles: without an audience mapper, a token gets the tenant's default audience, or else the issuer", importer.FixAudience},
+		{true, "what Keycloak's own scopes add to access tokens, except the user name, email address, realm roles and audiences", "add the claims that APIs read to access_token_claims"},
+		{true, "themes", "set the tenant's branding"},
+		{realm.PasswordPolicy != "", "the password policy", "set password_min_length and password_refused with 'keyraft tenant set'"},
+		{realm.RegistrationAllowed, "users cannot register themselves", "create users through the admin API"},
+		{k.hasDefaultRights(), "the default roles and groups for new users; imported users keep theirs", "name the roles and groups when you create a user"},
+		{hasGroupAttributes(realm.Groups), "the attributes of groups", "set them as claims of the members, if tokens need them"},
+		{realm.SMTPServer.Host != "", "the mail server", "configure it in the settings of the nodes"},
+		{len(realm.ClientPolicies.Policies) > 0, "client policies", "set the same rules, such as require_pkce, with 'keyraft tenant set'"},
+		{len(realm.Organizations) > 0, "organizations", "use groups or tenants"},
+		{len(realm.FederatedUsers) > 0, "the data that Keycloak keeps about users of other stores", "assign their roles here, or map them from the directory"},
+	} {
+		if gap.applies {
+			k.NoteServerGap(realm.Realm, gap.what, gap.fix)
+		}
+	}
+	for _, store := range realm.Components["org.keycloak.storage.UserStorageProvider"] {
+		k.NoteServerGap(realm.Realm, fmt.Sprintf("the user federation %.64q (%.32s)", store.Name, store.ProviderID), "connect the directory with 'keyraft user-store create'")
+	}
+	k.checkFlow(realm.BrowserFlow, true, map[string]bool{})
+}
+
+// hasDefaultRights reports whether Keycloak gives each new user a group, or a role that is not built in.
+func (k *converter) hasDefaultRights() bool {
+	roles := k.expandRoles([]roleRef{{"", k.realm.DefaultRole.Name}})
+	return len(k.realm.DefaultGroups) > 0 || slices.ContainsFunc(roles, func(ref roleRef) bool { return !k.isBuiltinRole(ref) && ref.name != offlineAccess })
+}
+
+func hasGroupAttributes(groups []realmGroup) bool {
+	return slices.ContainsFunc(groups, func(g realmGroup) bool { return len(g.Attributes) > 0 || hasGroupAttributes(g.SubGroups) })
+}
+
+// checkFlow looks for steps of the login flow that this server does not take by itself. always is false inside a
+// conditional flow. seen holds the flows that were checked.
+func (k *converter) checkFlow(alias string, always bool, seen map[string]bool) {
+	i := slices.IndexFunc(k.realm.AuthenticationFlows, func(f realmFlow) bool { return f.Alias == alias })
+	if i < 0 || seen[alias] {
+		return
+	}
+	seen[alias] = true
+	for _, step := range k.realm.AuthenticationFlows[i].AuthenticationExecutions {
+		if step.Requirement == "DISABLED" {
+			continue
+		}
+		switch step.Authenticator {
+		case "":
+			k.checkFlow(step.FlowAlias, always && step.Requirement != "CONDITIONAL", seen)
+		case "auth-otp-form", "webauthn-authenticator":
+			k.needsFactor = k.needsFactor || always
+		case "auth-cookie", "identity-provider-redirector", "organization", "auth-username-password-form", "auth-username-form", "auth-password-form",
+			"conditional-user-configured", "conditional-credential", "auth-recovery-authn-code-form":
+		default:
+			k.NoteServerGap(k.realm.Realm, fmt.Sprintf("the step %.64s of the login flow", step.Authenticator), "check whom it stops; set second_factor or enabled for those users before they sign in")
+		}
+	}
+}
+
+func refsOf(realm []string, clients map[string][]string) (refs []roleRef) {
+	for _, name := range realm {
+		refs = append(refs, roleRef{"", name})
+	}
+	for client, names := range clients {
+		for _, name := range names {
+			refs = append(refs, roleRef{client, name})
+		}
+	}
+	return refs
+}
+
+// expandRoles returns the roles with all roles that their composites contain, each once.
+func (k *converter) expandRoles(refs []roleRef) (all []roleRef) {
+	seen := map[roleRef]bool{}
+	for next := slices.Clone(refs); len(next) > 0; next = next[1:] {
+		if ref := next[0]; !seen[ref] {
+			seen[ref] = true
+			all = append(all, ref)
+			if role := k.definitions[ref]; role != nil {
+				next = append(next, refsOf(role.Composites.Realm, role.Composites.Client)...)
+			}
+		}
+	}
+	return all
+}
+
+// allRolesOf returns every role that a user has in Keycloak.
+func (k *converter) allRolesOf(u *realmUser) []roleRef {
+	refs := refsOf(u.RealmRoles, u.ClientRoles)
+	for _, path := range u.Groups {
+		refs = append(refs, k.groupRoles[path]...)
+	}
+	return k.expandRoles(refs)
+}
+
+// nameRoles returns the names that the roles and their composites have in the tenant.
+func (k *converter) nameRoles(refs []roleRef) []string {
+	var names []string
+	for _, ref := range k.expandRoles(refs) {
+		if r := k.roles[ref]; r.IsUsable() {
+			names = append(names, r.Name)
+		}
+	}
+	return importer.SortedSet(names)
+}
+
+// isAdminClient reports whether the roles of a client administer Keycloak.
+func (k *converter) isAdminClient(id string) bool {
+	return id == "realm-management" || k.realm.Realm == "master" && strings.HasSuffix(id, "-realm")
+}
+
+// isBuiltinClient reports whether a client is a part of Keycloak itself.
+func (k *converter) isBuiltinClient(id string) bool {
+	return k.isAdminClient(id) || slices.Contains([]string{"account", "account-console", "admin-cli", "admin-permissions", "broker", "security-admin-console"}, id)
+}
+
+// isBuiltinRole reports whether a role has a meaning only inside Keycloak.
+func (k *converter) isBuiltinRole(ref roleRef) bool {
+	if ref.client != "" {
+		return k.isBuiltinClient(ref.client) || ref.name == "uma_protection"
+	}
+	return ref.name == "uma_authorization" || ref.name == k.realm.DefaultRole.Name || ref.name == offlineAccess && !k.limitsOffline
+}
+
+// convertRoles names the realm's roles. A role gets the realm's name as a prefix if its own name already gives
+// rights in the tenant. A mark in the description tells the roles of an earlier run from the tenant's own.
+func (k *converter) convertRoles(ctx context.Context) (rows []*importer.Row, err error) {
+	existing, err := k.ListRecords(ctx, importer.KindRole)
+	if err != nil {
+		return nil, err
+	}
+	mark := "(from the Keycloak realm " + k.realm.Realm + ")"
+	isTaken := func(name string) (bool, error) {
+		there, exists := existing[name]
+		scope, err := k.AdminScopeOfRole(ctx, name)
+		return scope != "" || exists && !strings.HasSuffix(there.Description, mark), err
+	}
+	for _, ref := range slices.SortedFunc(maps.Keys(k.definitions), func(x, y roleRef) int {
+		return cmp.Or(strings.Compare(x.client, y.client), strings.Compare(x.name, y.name))
+	}) {
+		if k.isBuiltinRole(ref) {
+			continue
+		}
+		r := &importer.Row{Name: ref.name}
+		if ref.client != "" {
+			r.Name = ref.client + "/" + ref.name
+		}
+		taken, err := isTaken(r.Name)
+		if err == nil && taken {
+			r.NoteGap(fmt.Sprintf("the name %.100s, because a role of this name has its own rights here", r.Name), "let APIs accept the new name")
+			r.Name = k.realm.Realm + "/" + r.Name
+			taken, err = isTaken(r.Name)
+		}
+		if err != nil {
+			return nil, err
+		}
+		if taken {
+			r.Refuse("a role of this name has its own rights here", "assign it by hand where you intend that")
+		}
+		r.Body = map[string]any{"name": r.Name, "description": strings.TrimSpace(cleanDescription(k.definitions[ref].Description) + " " + mark)}
+		checkNameAndRoles(r, nil)
+		k.roles[ref] = r
+		rows = append(rows, r)
+	}
+	return rows, nil
+}
+
+// cleanDescription shortens a description, and drops one that is a key for Keycloak's translations.
+func cleanDescription(text string) string {
+	if strings.HasPrefix(text, "${") {
+		return ""
+	}
+	return strings.ToValidUTF8(text[:min(len(text), maxRecordText)], "")
+}
+
+// checkNameAndRoles refuses a role, group or scope that the server would refuse, so that a dry run shows it.
+func checkNameAndRoles(r *importer.Row, roles []string) {
+	if len(r.Name) > maxRecordName || strings.ContainsFunc(r.Name, unicode.IsControl) {
+		r.Refuse("its name is longer than 255 bytes or has control characters", importer.FixSource)
+	}
+	if len(roles) > maxRecordRoles {
+		r.Refuse("it has more than 100 roles, with those of composite roles", importer.FixSource)
+	}
+}
+
+// collectGroups records the roles of groups and of their subgroups. inherited holds the parent's roles.
+func (k *converter) collectGroups(parent string, inherited []roleRef, groups []realmGroup) {
+	for _, g := range groups {
+		path := absoluteGroupPath(cmp.Or(g.Path, parent+"/"+g.Name))
+		refs := slices.Concat(inherited, refsOf(g.RealmRoles, g.ClientRoles))
+		if _, twice := k.groupRoles[path]; twice { // a slash in a name can give two groups one path
+			k.groupRoles[path] = nil
+			k.NoteServerGap(k.realm.Realm, fmt.Sprintf("the roles of the groups that share the path %.200q", path), "rename one of the groups in Keycloak")
+		} else {
+			k.groupRoles[path] = refs
+		}
+		k.collectGroups(path, refs, g.SubGroups)
+	}
+}
+
+func (k *converter) convertGroups() (rows []*importer.Row) {
+	for _, path := range slices.Sorted(maps.Keys(k.groupRoles)) {
+		r := &importer.Row{Name: strings.TrimPrefix(path, "/")}
+		roles := k.nameRoles(k.groupRoles[path])
+		r.Body = map[string]any{"name": r.Name, "roles": roles}
+		checkNameAndRoles(r, roles)
+		k.groups[path] = r
+		rows = append(rows, r)
+	}
+	return rows
+}
+
+// isStandardScope reports whether OpenID Connect defines the scope, so that the tenant need not.
+func isStandardScope(name string) bool {
+	return slices.Contains([]string{"openid", "profile", "email", "phone", "address", offlineAccess}, name)
+}
+
+// isTechnicalScope reports whether a client scope only switches a feature of Keycloak on.
+func isTechnicalScope(name string) bool {
+	return slices.Contains([]string{"roles", "web-origins", "acr", "basic", "service_account", "microprofile-jwt", "organization"}, name)
+}
+
+// requiredRolesOf returns the roles of which a user needs one to get a scope. None means that everybody gets it.
+func (k *converter) requiredRolesOf(scope string) (refs []roleRef) {
+	if scope == offlineAccess && !k.limitsOffline {
+		return nil
+	}
+	add := func(client string, mappings []realmScopeMapping) {
+		for _, m := range mappings {
+			if m.ClientScope != scope {
+				continue
+			}
+			for _, name := range m.Roles {
+				refs = append(refs, roleRef{client, name})
+			}
+		}
+	}
+	add("", k.realm.ScopeMappings)
+	for client, mappings := range k.realm.ClientScopeMappings {
+		add(client, mappings)
+	}
+	return refs
+}
+
+func (k *converter) convertScopes() (rows []*importer.Row) {
+	for _, s := range k.realm.ClientScopes {
+		required := k.requiredRolesOf(s.Name)
+		if s.Protocol != "openid-connect" || isTechnicalScope(s.Name) || isStandardScope(s.Name) && len(required) == 0 {
+			continue
+		}
+		r := &importer.Row{Name: s.Name}
+		roles := k.nameRoles(required)
+		r.Body = map[string]any{"name": s.Name, "description": cleanDescription(s.Description), "roles": roles, "includes": []string{}, "claims": claimsOfScope(s)}
+		r.Body["assigned_only"] = !isStandardScope(s.Name) // in Keycloak, a client has only the scopes that were assigned to it
+		switch {
+		case strings.HasPrefix(s.Name, oauth.OwnScopes):
+			r.Refuse("scopes that begin with keyraft: give access to this server's own APIs", "rename it in Keycloak")
+		case !oauth.ValidScope(s.Name):
+			r.Refuse("its name is not printable ASCII without spaces, quotes and backslashes", "rename it in Keycloak")
+		case len(required) > 0 && len(roles) == 0:
+			r.Refuse("none of the roles that it requires comes along", "create it by hand with other roles, and add it to its clients")
+		case s.Attributes["is.dynamic.scope"] == "true":
+			r.Refuse("it is a dynamic scope", "define each value as a scope, or use authorization_details")
+		case s.Name == offlineAccess:
+			r.NoteGap("some users lack the role offline_access, so the scope requires this role in the whole tenant", "give the role to the tenant's other users, or delete the scope's definition")
+		}
+		checkNameAndRoles(r, roles)
+		k.scopes[s.Name] = r
+		rows = append(rows, r)
+	}
+	return rows
+}
+
+// claimsOfScope returns the user attributes that a scope releases under their own names.
+func claimsOfScope(s realmScope) []string {
+	var claims []string
+	for _, m := range s.ProtocolMappers {
+		name := m.Config["claim.name"]
+		if m.ProtocolMapper == attributeMapper && name == m.Config["user.attribute"] && m.Config["userinfo.token.claim"] == "true" && identity.IsCustomClaim(name) {
+			claims = append(claims, name)
+		}
+	}
+	return importer.SortedSet(claims)
+}
+
+func (k *converter) convertProviders() (rows []*importer.Row) {
+	for _, p := range k.realm.IdentityProviders {
+		r := k.convertProvider(p)
+		k.providers[p.Alias] = r
+		rows = append(rows, r)
+	}
+	return rows
+}
+
+func (k *converter) convertProvider(p realmProvider) *importer.Row {
+	const byHand = "add it with 'keyraft identity-provider create'; its users then link their accounts again"
+	r := &importer.Row{Name: p.Alias}
+	r.Body = map[string]any{
+		"name": p.Alias, "display_name": p.DisplayName, "enabled": p.Enabled && k.realm.Enabled, "trust_email": p.TrustEmail, "subject_claim": "",
+		"provision": cmp.Or(p.FirstBrokerLoginFlowAlias, "first broker login") == "first broker login",
+	}
+	switch p.ProviderID {
+	case "oidc", "keycloak-oidc", "google":
+		issuer := p.Config["issuer"]
+		if p.ProviderID == "google" {
+			issuer = "https://accounts.google.com"
+		}
+		scope := importer.SortedSet(append(strings.Fields(cmp.Or(p.Config["defaultScope"], "profile email")), "openid"))
+		r.SetTexts(map[string]string{"kind": "oidc", "issuer": issuer, "client_id": p.Config["clientId"], "client_secret": p.Config["clientSecret"], "scope": strings.Join(scope, " ")})
+		switch {
+		case issuer == "":
+			r.Refuse("it has no issuer", "enter the issuer in Keycloak and export again")
+		case importer.IsMasked(p.Config["clientSecret"]):
+			r.Refuse("the export contains a mask or a placeholder in place of its secret", "make an export that has the secrets")
+		case strings.HasSuffix(p.Config["clientAuthMethod"], "_jwt"):
+			r.Refuse("Keycloak authenticates there with a JWT", byHand)
+		}
+		r.NoteGap("the provider knows only Keycloak's redirect URI", "register ISSUER/login/callback/NAME there")
+	case "saml":
+		r.SetTexts(map[string]string{"kind": "saml", "issuer": p.Config["idpEntityId"], "metadata": p.Config["metadataDescriptorUrl"]})
+		if p.Config["idpEntityId"] == "" || p.Config["metadataDescriptorUrl"] == "" || cmp.Or(p.Config["principalType"], "SUBJECT") != "SUBJECT" {
+			r.Refuse("a SAML provider needs its entity ID, a metadata URL and the principal type Subject NameID", byHand)
+		}
+		r.NoteGap("the provider knows only Keycloak's metadata", "register ISSUER/saml/metadata there, with the same NameID for each user")
+	default:
+		r.Refuse(fmt.Sprintf("the type %.32s is not OpenID Connect or SAML", p.ProviderID), "use the provider's OpenID Connect endpoint, if it has one")
+	}
+	checkProviderNames(r)
+	if p.LinkOnly || p.PostBrokerLoginFlowAlias != "" || p.Config["hostedDomain"] != "" || p.Config["filteredByClaim"] == "true" {
+		r.Body["enabled"] = false
+		r.NoteGap("its limits on who may sign in, so it is disabled", "enable it if everybody at the provider may sign in")
+	}
+	if r.Body["provision"] == false {
+		r.NoteGap("its first login flow, so only users with linked accounts can sign in", "set provision to let new users in")
+	}
+	if slices.ContainsFunc(k.realm.IdentityProviderMappers, func(m struct{ IdentityProviderAlias string }) bool { return m.IdentityProviderAlias == p.Alias }) {
+		r.NoteGap("its mappers; imported users keep the roles that they have now", "set roles_claim, role_mapping and claim_mapping for new users")
+	}
+	return r
+}
+
+// providerName matches the names that the server accepts for an identity provider.
+var providerName = regexp.MustCompile(`^[\w.-]{1,64}$`)
+
+// checkProviderNames refuses a provider whose name or address the server would refuse, so that a dry run shows it.
+func checkProviderNames(r *importer.Row) {
+	if !providerName.MatchString(r.Name) {
+		r.Refuse("its alias is not 1 to 64 letters, digits, dots, hyphens and underscores", "change the alias everywhere in the export, also in the users' links")
+	}
+	field := "issuer"
+	if r.Body["kind"] == "saml" {
+		field = "metadata"
+	}
+	if address, _ := r.Body[field].(string); !importer.IsSafeCallback(address) {
+		r.Refuse("its "+field+" is not an https URL", importer.FixSource)
+	}
+}

@@ -1,0 +1,180 @@
+package importer
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/keyraft/keyraft/cmd/keyraft/internal/apply"
+	"github.com/keyraft/keyraft/sdk/admin"
+)
+
+// MaxExportFile limits the size of one JSON file of an export, in bytes.
+const MaxExportFile = 1 << 30
+
+// Kinds of imported records.
+const (
+	KindRole     = "role"
+	KindGroup    = "group"
+	KindScope    = "scope"
+	KindProvider = "identity provider"
+	KindClient   = "client"
+	KindUser     = "user"
+	kindServer   = "server" // a row about the whole export; it stores nothing
+)
+
+// Kinds returns the kinds of records in the order of their import. A record refers only to earlier kinds.
+func Kinds() []string {
+	return []string{KindRole, KindGroup, KindScope, KindProvider, KindClient, KindUser}
+}
+
+// collectionOf returns the admin API's path for a kind of records.
+func collectionOf(kind string) string {
+	return "/admin/v1/" + strings.ReplaceAll(kind, " ", "-") + "s"
+}
+
+// NewCreation returns the request that creates a record of this kind.
+func NewCreation(kind string, fields map[string]any) admin.Request {
+	return admin.Request{Method: http.MethodPost, Path: collectionOf(kind), Body: fields}
+}
+
+// Gap is something that cannot come along from the other server, and what the operator can do about it.
+type Gap struct {
+	What string `json:"what"`
+	Fix  string `json:"fix"`
+}
+
+// newGap returns a gap without the passwords of URLs. Both texts may quote a URL of the export.
+func newGap(what, fix string) Gap {
+	return Gap{apply.HideURLPasswords(what), apply.HideURLPasswords(fix)}
+}
+
+// NoteGap records what the import leaves out or changes in this row.
+func (r *Row) NoteGap(what, fix string) {
+	if gap := newGap(what, fix); r.Result != ResultRefused && !slices.Contains(r.Gaps, gap) {
+		r.Gaps = append(r.Gaps, gap)
+	}
+}
+
+// Refuse marks the row as refused. The first reason replaces all other gaps.
+func (r *Row) Refuse(what, fix string) {
+	if r.Result != ResultRefused {
+		r.Result = ResultRefused
+		r.Gaps = []Gap{newGap(what, fix)}
+	}
+}
+
+// IsUsable reports whether the tenant has the record as the export describes it, or would have it after a dry
+// run. Other records may refer only to such a record, because a different one could give them more rights.
+func (r *Row) IsUsable() bool {
+	return r != nil && (r.Result == ResultCreated || r.Result == ResultExists)
+}
+
+// FixSource is the advice for a record that the server refuses.
+const FixSource = "correct it in the export and import again, or create it by hand"
+
+// Migration imports the JSON export of Keycloak or Hydra. Its dry run reads the tenant, and so predicts the
+// real run.
+type Migration struct {
+	*Importer
+	newSecrets bool // a client whose secret cannot come along gets a new one
+}
+
+// NewMigration returns a migration that takes over base. With newSecrets, it also imports the clients whose secret
+// cannot come along.
+func NewMigration(base *Importer, newSecrets bool) *Migration {
+	base.migration = &Migration{Importer: base, newSecrets: newSecrets}
+	return base.migration
+}
+
+// NoteServerGap reports something about the whole export. name is the realm or the file.
+func (m *Migration) NoteServerGap(name, what, fix string) {
+	m.rows = append(m.rows, &Row{Kind: kindServer, Name: name, Gaps: []Gap{{what, fix}}})
+}
+
+// ImportRows imports rows of one kind and sets their results. It refuses a row whose name an earlier row has.
+func (m *Migration) ImportRows(ctx context.Context, kind string, rows []*Row) error {
+	seen := map[string]bool{}
+	for _, r := range rows {
+		r.Kind = kind
+		switch {
+		case r.Name == "":
+			r.Refuse("it has no name", FixSource)
+		case seen[r.Name]:
+			r.Refuse("an earlier "+kind+" of the export has the same name", "rename one of them in the export")
+		}
+		seen[r.Name] = true
+	}
+	pr := m.StartProgress("importing "+kind+"s", 0)
+	defer pr.Stop()
+	return m.sendRows(ctx, pr, slices.Values(rows), func(r *Row) string { return fmt.Sprintf("the %s %q", kind, r.Name) })
+}
+
+// storeRow creates the row's record, unless it exists or this is a dry run. It returns only errors that would
+// affect the following rows too.
+func (m *Migration) storeRow(ctx context.Context, r *Row) error {
+	there, err := m.findRecord(ctx, r)
+	if r.Kind == KindClient && (err == nil || isRowError(err)) { // the preview explains an ID that no path can hold
+		err = m.fitClient(ctx, r, there != nil)
+	}
+	switch {
+	case err != nil || r.Result != "":
+	case there != nil:
+		var differs []string
+		differs, err = r.listDifferences(there)
+		if r.Result = ResultExists; len(differs) > 0 {
+			r.Result = ResultDiffers
+			r.Gaps = []Gap{{describeDifferences(differs), "change it here by hand, or delete it here and import again"}}
+		}
+	case !m.DryRun:
+		_, err = m.Send(ctx, NewCreation(r.Kind, r.Body))
+	}
+	if isRowError(err) {
+		r.Refuse(err.Error(), FixSource)
+		return nil
+	}
+	return err
+}
+
+// NamedRecord holds the fields of a tenant's role or scope that a migration looks at.
+type NamedRecord struct {
+	Name, Description string
+	Includes          []string
+}
+
+// ListRecords returns the tenant's roles or scopes by name.
+func (m *Migration) ListRecords(ctx context.Context, kind string) (map[string]NamedRecord, error) {
+	all := map[string]NamedRecord{}
+	req := admin.Request{Method: http.MethodGet, Path: collectionOf(kind), Query: url.Values{"limit": {"1000"}}}
+	for {
+		answer, err := m.Send(ctx, req)
+		if err != nil {
+			return nil, err
+		}
+		var page struct {
+			Items []NamedRecord `json:"items"`
+			Next  string        `json:"next_cursor"`
+		}
+		if err := json.Unmarshal(answer, &page); err != nil {
+			return nil, fmt.Errorf("read the %ss: %w", kind, err)
+		}
+		for _, record := range page.Items {
+			all[record.Name] = record
+		}
+		if page.Next == "" {
+			return all, nil
+		}
+		req.Query.Set("cursor", page.Next)
+	}
+}
+
+// SortedSet returns the distinct items in order. The result is never nil, so its JSON is a list.
+func SortedSet(items []string) []string {
+	out := append([]string{}, items...)
+	slices.Sort(out)
+	return slices.Compact(out)
+}

@@ -1,0 +1,307 @@
+// Package wso2 imports clients and users from the database of a WSO2 product.
+package wso2
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"crypto/sha512"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/keyraft/keyraft/cmd/keyraft/internal/importer"
+	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/grants"
+	"github.com/keyraft/keyraft/internal/crypto/seal"
+	"github.com/keyraft/keyraft/internal/oauth"
+)
+
+// Converter converts rows of WSO2 database tables to Keyraft clients and users. It reads secrets and password
+// hashes in the formats of these WSO2 Java classes: HashingPersistenceProcessor
+// (identity-inbound-auth-oauth), PasswordHashProcessor (carbon-kernel) and PBKDF2HashProvider.
+type Converter struct {
+	Scope       string // the scopes that the clients may request
+	Hash        string // password hash format: the part of a PHC string before the salt
+	SkipConsent bool   // no client needs consent
+}
+
+// Check verifies that the server supports the format given by --password-hash.
+func (w *Converter) Check() error {
+	w.Hash = strings.ReplaceAll(w.Hash, ",", "$")
+	size := sha256.Size
+	if strings.Contains(w.Hash, "sha512") {
+		size = sha512.Size
+	}
+	if seal.CheckPasswordHash(importer.FormatPHC(w.Hash, make([]byte, 24), make([]byte, size))) != nil {
+		return usage.Errorf("--password-hash must be sha256, sha512, pbkdf2-sha256,i=ITERATIONS or pbkdf2-sha512,i=ITERATIONS, with 1000 to 1500000 iterations; users with other hashes need new passwords")
+	}
+	return nil
+}
+
+// convertRows calls `one` to convert each row of the import table t, and passes the result to emit. A row is
+// marked as rejected if it is unreadable or its tenantColumn differs from that of the first readable row.
+func convertRows(t *importer.Table, tenantColumn string, one func() *importer.Row, emit func(*importer.Row)) {
+	tenant, first := "", true
+	for t.Next() {
+		if t.RowErr != nil {
+			r := &importer.Row{Line: t.Line}
+			r.MarkRefused("the row can't be read: %v", t.RowErr)
+			emit(r)
+			continue
+		}
+		r, of := one(), t.Get(tenantColumn)
+		if first {
+			tenant, first = of, false
+		}
+		if of != tenant {
+			r.MarkRefused("it belongs to the tenant %.32q, but the first row belongs to %.32q: use one file for each tenant", of, tenant)
+		}
+		r.Line = t.Line
+		emit(r)
+	}
+}
+
+// ReadClients converts the WSO2 applications in t to clients and passes them to emit.
+func (w *Converter) ReadClients(t *importer.Table, emit func(*importer.Row)) {
+	if t.Err = t.RequireColumns("CONSUMER_KEY", "CONSUMER_SECRET", "GRANT_TYPES", "CALLBACK_URL"); t.Err == nil {
+		convertRows(t, "TENANT_ID", func() *importer.Row { return w.convertClient(t) }, emit)
+	}
+}
+
+func (w *Converter) convertClient(t *importer.Table) *importer.Row {
+	r := &importer.Row{Name: t.Get("CONSUMER_KEY")}
+	r.Body = map[string]any{
+		"client_id": r.Name, "client_name": cmp.Or(t.Get("APP_NAME"), r.Name), "enabled": true,
+		"token_endpoint_auth_method": string(oauth.AuthSecretBasic), "require_pkce": t.GetBool("PKCE_MANDATORY"), "skip_consent": w.SkipConsent,
+	}
+	if w.Scope != "" {
+		r.Body["scope"] = w.Scope
+	}
+	if state := t.Get("APP_STATE"); state != "" && state != "ACTIVE" {
+		r.Body["enabled"] = false
+		r.NoteChange("it is disabled because its state is %.32s", state)
+	}
+	if t.GetBool("PKCE_SUPPORT_PLAIN") {
+		r.Body["pkce_plain_allowed"] = true
+		r.NoteChange("a plain code_challenge is accepted only while the tenant's wso2_compatibility is on")
+	}
+	switch strings.ToUpper(t.Get("TOKEN_TYPE")) {
+	case "":
+	case "JWT":
+		r.Body["access_token_format"] = "jwt"
+	default:
+		r.Body["access_token_format"] = "opaque"
+	}
+	w.convertLifetime(r, t.Get("APP_ACCESS_TOKEN_EXPIRE_TIME"), "access_token_lifetime", importer.MaxAccessLifetime)
+	w.convertLifetime(r, t.Get("USER_ACCESS_TOKEN_EXPIRE_TIME"), "user_access_token_lifetime", importer.MaxAccessLifetime)
+	w.convertLifetime(r, t.Get("REFRESH_TOKEN_EXPIRE_TIME"), "refresh_token_lifetime", importer.MaxRefreshLifetime)
+	w.convertLifetime(r, t.Get("ID_TOKEN_EXPIRE_TIME"), "id_token_lifetime", importer.MaxAccessLifetime)
+	w.convertAuthMethod(r, t)
+	if r.Result == "" {
+		w.convertGrants(r, strings.Fields(t.Get("GRANT_TYPES")), w.convertCallbacks(r, t.Get("CALLBACK_URL")))
+	}
+	if strings.Contains(t.Get("OAUTH_VERSION"), "1.0") {
+		r.MarkRefused("it is an application of OAuth 1.0a")
+	}
+	return r
+}
+
+// convertLifetime parses text as a lifetime in seconds, caps it at `most`, and stores it in the field of r
+// that member names. Zero, negative and non-numeric values such as "N/A" leave the field unset, so the
+// tenant's default applies.
+func (w *Converter) convertLifetime(r *importer.Row, text, member string, most int64) {
+	n, err := strconv.ParseInt(text, 10, 64)
+	switch {
+	case err != nil || n == 0:
+	case n < 0:
+		r.NoteChange("%s: an unlimited lifetime is not supported; the tenant's default applies", member)
+	case n > most:
+		r.NoteChange("%s: %d seconds in place of %d", member, most, n)
+		r.Body[member] = most
+	default:
+		r.Body[member] = n
+	}
+}
+
+// convertAuthMethod sets an imported client's authentication method and secret from the current WSO2 row.
+// WSO2's default accepts the secret both in the Basic header and in the form body.
+func (w *Converter) convertAuthMethod(r *importer.Row, t *importer.Table) {
+	method, secret := t.Get("TOKEN_ENDPOINT_AUTH_METHOD"), t.Get("CONSUMER_SECRET")
+	if t.GetBool("BYPASS_CLIENT_CREDENTIALS") {
+		r.Body["token_endpoint_auth_method"] = string(oauth.AuthNone)
+		return
+	}
+	switch oauth.AuthMethod(method) {
+	case "":
+		r.Body["client_secret_post_allowed"] = true
+	case oauth.AuthSecretBasic, oauth.AuthSecretPost, oauth.AuthSecretJWT:
+		r.Body["token_endpoint_auth_method"] = method
+	default:
+		r.MarkRefused("it authenticates with %.64s, which requires its keys or certificates: register it by hand", method)
+		return
+	}
+	var hashed struct{ Algorithm, Hash string }
+	switch {
+	case secret == "":
+		r.MarkRefused("it has no secret")
+	case json.Unmarshal([]byte(secret), &hashed) == nil && hashed.Hash != "":
+		if hashed.Algorithm != "SHA-256" {
+			r.MarkRefused("its secret is hashed with %.32s, but only SHA-256 can be imported: give it a new secret", hashed.Algorithm)
+		}
+		r.Body["client_secret_sha256"] = hashed.Hash
+	case len(secret) > 128:
+		r.MarkRefused("its secret is encrypted with a key of WSO2's: export it in clear text or as a hash, or give it a new one")
+	default:
+		r.Body["client_secret"] = secret
+	}
+}
+
+// convertCallbacks converts a WSO2 callback to exact redirect URIs. It accepts a single URL or a list written
+// as regexp=(one|other), and skips other patterns.
+func (w *Converter) convertCallbacks(r *importer.Row, text string) []string {
+	inner, pattern := strings.CutPrefix(text, "regexp=")
+	if text == "" {
+		return nil
+	}
+	list := []string{text}
+	if pattern {
+		list = strings.Split(strings.TrimSuffix(strings.TrimPrefix(strings.TrimSuffix(strings.TrimPrefix(inner, "^"), "$"), "("), ")"), "|")
+	}
+	kept := []string{}
+	for _, address := range list {
+		if pattern {
+			address = strings.NewReplacer(`\.`, ".", `\/`, "/", `\?`, "?", `\-`, "-").Replace(address)
+		}
+		switch {
+		case pattern && strings.ContainsAny(address, `*+[](){}^$\`):
+			r.NoteChange("the callback %.200q is a pattern, and was left out: only exact URLs are supported", address)
+		case !importer.IsSafeCallback(address):
+			r.NoteChange("the callback %.200q was left out: it must use https, http on a loopback host, or a scheme with a dot", address)
+		case !slices.Contains(kept, address):
+			kept = append(kept, address)
+		}
+	}
+	if pattern && len(kept) > 0 {
+		r.NoteChange("the callback pattern was replaced by %d exact URLs", len(kept))
+	}
+	return kept
+}
+
+func (w *Converter) convertGrants(r *importer.Row, names, callbacks []string) {
+	kept := []string{}
+	for _, name := range names {
+		if name == "device_code" {
+			name = string(oauth.GrantDeviceCode)
+			r.NoteChange("the grant device_code is called %s", name)
+		}
+		switch public := r.Body["token_endpoint_auth_method"] == string(oauth.AuthNone); {
+		case name == string(oauth.GrantImplicit):
+			r.NoteChange("the grant implicit was left out: use authorization_code with PKCE (RFC 9700)")
+		case !slices.Contains(grants.SupportedTypes(), oauth.GrantType(name)):
+			r.NoteChange("the grant %.64s was left out: it is not supported", name)
+		case name == string(oauth.GrantAuthorizationCode) && len(callbacks) == 0:
+			r.NoteChange("the grant authorization_code was left out because there is no callback")
+		case public && (name == string(oauth.GrantClientCredentials) || name == string(oauth.GrantCIBA)):
+			r.NoteChange("the grant %s was left out because the client has no secret", name)
+		case !slices.Contains(kept, name):
+			kept = append(kept, name)
+			if name == string(oauth.GrantPassword) && !w.SkipConsent {
+				r.NoteChange("the grant password gives scopes only to users who have consented to the client at a login page, unless it is imported with --skip-consent")
+			}
+		}
+	}
+	if len(kept) == 0 {
+		r.MarkRefused("no grant type is left: %s", cmp.Or(strings.Join(r.Details, "; "), "it has none"))
+	}
+	r.Body["grant_types"], r.Body["redirect_uris"] = kept, callbacks
+}
+
+// ReadUsers converts the users in t and passes them to emit. It merges consecutive rows of a user, which hold
+// one role each.
+func (w *Converter) ReadUsers(t *importer.Table, emit func(*importer.Row)) {
+	if t.Err = t.RequireColumns("UM_USER_NAME", "UM_USER_PASSWORD", "UM_SALT_VALUE"); t.Err != nil {
+		return
+	}
+	var last *importer.Row
+	convertRows(t, "UM_TENANT_ID", func() *importer.Row { return w.convertUser(t) }, func(r *importer.Row) {
+		if last != nil && r.Result == "" && last.Result == "" && r.Name == last.Name {
+			for _, role := range r.Roles {
+				if !slices.Contains(last.Roles, role) {
+					last.Roles = append(last.Roles, role)
+				}
+			}
+			for _, detail := range r.Details {
+				last.NoteChange("%s", detail)
+			}
+			return
+		}
+		if last != nil {
+			emit(last)
+		}
+		last = r
+	})
+	if last != nil {
+		emit(last)
+	}
+}
+
+func (w *Converter) convertUser(t *importer.Table) *importer.Row {
+	r := &importer.Row{Name: t.Get("UM_USER_NAME")}
+	r.Body = map[string]any{"username": r.Name, "enabled": true, "must_change_password": t.GetBool("UM_REQUIRE_CHANGE")}
+	if t.GetBool("ACCOUNT_LOCKED") || t.GetBool("ACCOUNT_DISABLED") {
+		r.Body["enabled"] = false
+		r.NoteChange("the account is disabled, as it was locked or disabled")
+	}
+	for column, member := range map[string]string{
+		"EMAIL": "email", "GIVEN_NAME": "given_name", "FAMILY_NAME": "family_name", "NAME": "name", "PHONE_NUMBER": "phone_number", "LOCALE": "locale",
+	} {
+		if value := t.Get(column); value != "" {
+			r.Body[member] = value
+		}
+	}
+	if hash, err := w.convertPassword(t.Get("UM_USER_PASSWORD"), t.Get("UM_SALT_VALUE")); err == nil {
+		r.Body["password_hash"] = hash
+	} else {
+		r.NoteChange("the user has no password because %v: let them set one with 'keyraft user reset-password'", err)
+	}
+	switch role := t.Get("UM_ROLE_NAME"); role {
+	case "", "Internal/everyone":
+	case "admin":
+		r.NoteChange("the role admin was left out: here it would make an administrator of this tenant")
+	default:
+		r.Roles = []string{role}
+	}
+	return r
+}
+
+// convertPassword converts a WSO2 password hash to the PHC string format. text is the base64 hash or, in
+// newer WSO2 versions, a JSON object with the hash and its algorithm. salt is used as is, without decoding.
+func (w *Converter) convertPassword(text, salt string) (string, error) {
+	kind := w.Hash
+	var told struct {
+		Algorithm, Hash string
+		Properties      map[string]string
+	}
+	if strings.HasPrefix(text, "{") && json.Unmarshal([]byte(text), &told) == nil {
+		text, kind = told.Hash, strings.ToLower(strings.Replace(told.Algorithm, "-", "", 1))
+		if kind == "pbkdf2" {
+			prf := cmp.Or(told.Properties["pbkdf2.prf"], "PBKDF2WithHmacSHA256")
+			kind = fmt.Sprintf("pbkdf2-%s$i=%s", strings.ToLower(strings.TrimPrefix(prf, "PBKDF2WithHmac")), cmp.Or(told.Properties["pbkdf2.iteration.count"], "10000"))
+		}
+	}
+	hash, err := base64.StdEncoding.DecodeString(text)
+	if err != nil || len(hash) == 0 {
+		return "", fmt.Errorf("the stored value is not a base64 hash")
+	}
+	out := importer.FormatPHC(kind, []byte(salt), hash)
+	if salt == "" {
+		return "", fmt.Errorf("its hash has no salt, which is insecure")
+	}
+	if seal.CheckPasswordHash(out) != nil {
+		return "", fmt.Errorf("its hash is not one of %s", strings.ReplaceAll(kind, "$", " "))
+	}
+	return out, nil
+}
