@@ -265,12 +265,9 @@ func checkDocumented(t *testing.T, all map[string]string) {
 		if !strings.HasPrefix(name, "keyraft_") {
 			continue
 		}
-		if !named[name] {
-			t.Errorf("%s is not in metrics.md", name)
-		}
-		if total := strings.HasSuffix(name, "_total"); total != (kind == "counter") {
-			t.Errorf("%s is a %s: counters are named _total, and nothing else is", name, kind)
-		}
+		assert.True(t, named[name], "%s is not in metrics.md", name)
+		total := strings.HasSuffix(name, "_total")
+		assert.Equal(t, kind == "counter", total, "%s is a %s: counters are named _total, and nothing else is", name, kind)
 	}
 }
 
@@ -378,18 +375,13 @@ func TestAlertsSayWhatToDo(t *testing.T) {
 			t.Errorf("%s: severity %q", r.Alert, s)
 		}
 		summary, description := r.Annotations["summary"], r.Annotations["description"]
-		if !strings.Contains(summary, "{{ $labels.") || description == "" {
-			t.Errorf("%s: the summary %q must say where, the description %q what", r.Alert, summary, description)
-		}
-		if want := "https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/" + r.Alert + ".md"; r.Annotations["runbook_url"] != want {
-			t.Errorf("%s: runbook_url %q, want %q", r.Alert, r.Annotations["runbook_url"], want)
-		}
-		if _, ok := pages[r.Alert]; !ok {
-			t.Errorf("%s has no runbook", r.Alert)
-		}
-		if !strings.Contains(overview, fmt.Sprintf("[%s](runbooks/%s.md)", r.Alert, r.Alert)) {
-			t.Errorf("%s is not in the table of monitor.md", r.Alert)
-		}
+		assert.Contains(t, summary, "{{ $labels.", r.Alert)
+		assert.NotEmpty(t, description, r.Alert)
+		want := "https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/" + r.Alert + ".md"
+		assert.Equal(t, want, r.Annotations["runbook_url"], r.Alert)
+		_, ok := pages[r.Alert]
+		assert.True(t, ok, "%s has no runbook", r.Alert)
+		assert.Contains(t, overview, fmt.Sprintf("[%s](runbooks/%s.md)", r.Alert, r.Alert), "%s is not in the table of monitor.md", r.Alert)
 	}
 	for name := range pages {
 		assert.True(t, named[name], "the runbook %s has no alert", name)
