@@ -14,7 +14,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/limit/window"
-	"github.com/keyraft/keyraft/internal/net/fetchcache"
+	"github.com/keyraft/keyraft/internal/net/httpcache"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/validation"
 )
@@ -39,7 +39,7 @@ const (
 // later attempt may succeed. Documents is safe for concurrent use.
 type Documents struct {
 	registry *Registry
-	cache    *fetchcache.Cache
+	cache    *httpcache.Cache
 	address  func(context.Context) string
 
 	created, changed, assertions window.Window
@@ -47,13 +47,13 @@ type Documents struct {
 
 // NewDocuments returns a Documents that downloads with fetch. address returns the IP address of the caller of
 // a request.
-func NewDocuments(registry *Registry, fetch fetchcache.Fetch, address func(context.Context) string) *Documents {
+func NewDocuments(registry *Registry, fetch httpcache.Fetch, address func(context.Context) string) *Documents {
 	validate := func(id string, body []byte) error {
 		_, err := parseDocument(id, body)
 		return err
 	}
 	return &Documents{
-		registry: registry, cache: fetchcache.New(fetch, validate, registry.cfg.Now), address: address,
+		registry: registry, cache: httpcache.New(fetch, validate, registry.cfg.Now), address: address,
 		created: window.Window{Duration: time.Hour}, changed: window.Window{Duration: time.Minute}, assertions: window.Window{Duration: time.Minute},
 	}
 }
@@ -74,11 +74,11 @@ var (
 // Find returns the client whose ID is the URL id, for an authorization request. If an administrator has
 // registered that ID, Find returns that client and fetches nothing.
 func (d *Documents) Find(ctx context.Context, v *state.View, tenant, id string) (Found, error) {
-	return d.find(ctx, v, fetchcache.Request{Tenant: tenant, URL: id})
+	return d.find(ctx, v, httpcache.Request{Tenant: tenant, URL: id})
 }
 
 // find fetches a client's document, or takes it from the cache, and updates the client's row if it has one.
-func (d *Documents) find(ctx context.Context, v *state.View, ask fetchcache.Request) (Found, error) {
+func (d *Documents) find(ctx context.Context, v *state.View, ask httpcache.Request) (Found, error) {
 	stored, err := d.admitClient(v, ask.Tenant, ask.URL)
 	if err != nil || stored.Client == nil { // v may be outdated
 		stored, err = d.admitLatest(ctx, ask.Tenant, ask.URL)
@@ -154,19 +154,19 @@ func explainDocumentError(err error) error {
 	switch {
 	case errors.As(err, &invalid):
 		return oauth.InvalidClient.Withf("the client's metadata document is not valid: %v", invalid)
-	case errors.Is(err, fetchcache.ErrBusy):
+	case errors.Is(err, httpcache.ErrBusy):
 		return errDocumentBusy
-	case errors.Is(err, fetchcache.ErrUnavailable):
+	case errors.Is(err, httpcache.ErrUnavailable):
 		return oauth.TemporarilyUnavailable.With("the client's metadata document can't be fetched now; its server must answer within 5 seconds, with a certificate of a known authority").WithRetryAfter(5)
-	case errors.Is(err, fetchcache.ErrRefused):
-		return oauth.InvalidClient.Withf("client_id must be a public address that answers 200 with a JSON document of at most %d bytes; redirects are not followed", fetchcache.MaxSize)
+	case errors.Is(err, httpcache.ErrRefused):
+		return oauth.InvalidClient.Withf("client_id must be a public address that answers 200 with a JSON document of at most %d bytes; redirects are not followed", httpcache.MaxSize)
 	}
 	return err
 }
 
 // applyDocument returns the client that a fetched document describes, and updates its row if that differs. The
 // error wraps command.Stale if another request has changed the row.
-func (d *Documents) applyDocument(ctx context.Context, stored Found, ask fetchcache.Request, fetched fetchcache.Document) (Found, error) {
+func (d *Documents) applyDocument(ctx context.Context, stored Found, ask httpcache.Request, fetched httpcache.Document) (Found, error) {
 	old, v := stored.Client, stored.View
 	members, err := parseDocument(ask.URL, fetched.Body)
 	if err != nil {
@@ -236,7 +236,7 @@ func (d *Documents) putClient(ctx context.Context, c *command.PutDocumentClient)
 // CopyUnstored that the user saw. If the document has changed since, StoreClient returns invalid_request. It
 // returns access_denied if the tenant has too many such clients.
 func (d *Documents) StoreClient(ctx context.Context, v *state.View, shown *state.Client, user string) error {
-	ask := fetchcache.Request{Tenant: shown.GetTenant(), URL: shown.GetId(), NotBefore: time.UnixMilli(shown.GetDocument().GetFetchedAt())}
+	ask := httpcache.Request{Tenant: shown.GetTenant(), URL: shown.GetId(), NotBefore: time.UnixMilli(shown.GetDocument().GetFetchedAt())}
 	for range maxDocumentRaces {
 		found, err := d.find(ctx, v, ask)
 		now := d.registry.cfg.Now()
@@ -294,7 +294,7 @@ func (a *Authenticator) mayHaveDocument(c *credentials) bool {
 // authenticateByURL verifies the credentials of a client whose ID is a URL against its current document.
 func (a *Authenticator) authenticateByURL(ctx context.Context, v *state.View, r *Request, c *credentials) (Authenticated, error) {
 	d := a.documents
-	found, err := d.find(ctx, v, fetchcache.Request{Tenant: r.Tenant, URL: c.id, AllowStale: true})
+	found, err := d.find(ctx, v, httpcache.Request{Tenant: r.Tenant, URL: c.id, AllowStale: true})
 	if row, stored := v.Client(r.Tenant, c.id); err != nil && stored && r.EndsAccess {
 		found, err = Found{row, v}, nil
 	}

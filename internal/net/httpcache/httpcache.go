@@ -1,4 +1,4 @@
-// Package fetchcache fetches and caches small JSON documents whose URLs come from unauthenticated requests.
+// Package httpcache fetches and caches small JSON documents whose URLs come from unauthenticated requests.
 //
 // The cache follows HTTP's rules (RFC 9111), and keeps a document for at most an hour without asking its
 // server again. It never keeps an error or an invalid document. Concurrent callers share one fetch.
@@ -6,7 +6,7 @@
 // Rate limits keep a stranger from flooding another server through this one. Tenants share neither entries
 // nor limits, and documents that are already in use have their own limits. All state is local to one
 // node. A Cache is safe for concurrent use.
-package fetchcache
+package httpcache
 
 import (
 	"context"

@@ -1,4 +1,4 @@
-package fetchcache
+package httpcache
 
 import (
 	"net/http"
