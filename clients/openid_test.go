@@ -136,6 +136,7 @@ func TestDistinguishedNames(t *testing.T) {
 	}
 	for _, s := range []string{
 		"", "a", "CN=", "CN=a,", "=a", "CN=#0401", `CN=a\`, `CN=a\2`, `CN="a"`, "CN=a;O=b", "X=a", "01.2=a", "CN=a\x00", "CN=\xff",
+		"=CN=a", `C\4e=a`, "CN=#0c0161", "CN= #0c0161", "CN= ,O=b", `CN=\ff`, " ", // ldap.ParseDN accepts these
 	} {
 		assert.False(t, validDN(s), "%q is taken", s)
 	}
