@@ -41,23 +41,15 @@ func (r *Requests) StartBackchannel(ctx context.Context, v *state.View, b *state
 // FindBackchannel returns the CIBA request with the given auth_req_id and its storage hash, or nil if there
 // is none.
 func (r *Requests) FindBackchannel(v *state.View, tenant, id string) (b *state.BackchannelRequest, hash []byte, err error) {
-	found, err := r.findBySecret(v, authReqPrefix, id, func(h []byte) (err error) {
-		b, err = v.BackchannelRequest(tenant, h)
-		hash = h
-		return err
-	})
-	if err != nil || !found {
-		return nil, nil, err
-	}
-	return b, hash, nil
+	return findBySecret(r, v, tenant, authReqPrefix, id, v.BackchannelRequest)
 }
 
 // PollBackchannel handles a poll of the pending CIBA request b. hash is the hash of its auth_req_id. It
 // returns authorization_pending, or slow_down if the poll is too early (CIBA §11).
 func (r *Requests) PollBackchannel(ctx context.Context, b *state.BackchannelRequest, hash []byte) error {
-	return r.handlePoll(ctx, string(hash), b.GetPolledBy(), b.GetInterval(), b.GetExpiresAt(), &command.PollBackchannel{
-		Tenant: b.GetTenant(), Hash: hash, Node: r.cfg.Node,
-	}, &command.PollBackchannel{Tenant: b.GetTenant(), Hash: hash, Node: r.cfg.Node, Quick: true})
+	return r.handlePoll(ctx, b, hash, func(quick bool) command.Command {
+		return &command.PollBackchannel{Tenant: b.GetTenant(), Hash: hash, Node: r.cfg.Node, Quick: quick}
+	})
 }
 
 // ListPending returns the CIBA requests that await the user's decision.
@@ -95,6 +87,5 @@ func (r *Requests) BackchannelOf(v *state.View, tenant, user, id string) (*state
 // DecideBackchannel stores the user's decision on a CIBA request. A non-nil authorization approves it; nil
 // denies it.
 func (r *Requests) DecideBackchannel(ctx context.Context, tenant, user string, hash []byte, a *state.Authorization) error {
-	result, err := r.cfg.Propose(ctx, &command.DecideBackchannel{Tenant: tenant, User: user, Hash: hash, Authorization: a})
-	return decisionError("CIBA", result, err)
+	return r.decide(ctx, "CIBA", &command.DecideBackchannel{Tenant: tenant, User: user, Hash: hash, Authorization: a})
 }

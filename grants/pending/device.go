@@ -43,27 +43,20 @@ func (r *Requests) StartDevice(ctx context.Context, v *state.View, d *state.Devi
 
 // FindDevice returns the request with the given device code and its storage hash, or nil if there is none.
 func (r *Requests) FindDevice(v *state.View, tenant, code string) (d *state.DeviceRequest, hash []byte, err error) {
-	found, err := r.findBySecret(v, deviceCodePrefix, code, func(h []byte) (err error) {
-		d, err = v.DeviceRequest(tenant, h)
-		hash = h
-		return err
-	})
-	if err != nil || !found {
-		return nil, nil, err
-	}
-	return d, hash, nil
+	return findBySecret(r, v, tenant, deviceCodePrefix, code, v.DeviceRequest)
 }
 
 // PollDevice handles a poll of a pending device request. It returns authorization_pending, or slow_down if
 // the poll is too early (RFC 8628 §3.5).
 func (r *Requests) PollDevice(ctx context.Context, d *state.DeviceRequest, hash []byte) error {
-	return r.handlePoll(ctx, string(hash), d.GetPolledBy(), d.GetInterval(), d.GetExpiresAt(), &command.PollDevice{
-		Tenant: d.GetTenant(), Hash: hash, Node: r.cfg.Node,
-	}, &command.PollDevice{Tenant: d.GetTenant(), Hash: hash, Node: r.cfg.Node, Quick: true})
+	return r.handlePoll(ctx, d, hash, func(quick bool) command.Command {
+		return &command.PollDevice{Tenant: d.GetTenant(), Hash: hash, Node: r.cfg.Node, Quick: quick}
+	})
 }
 
 // DeviceByUserCode returns the pending device request for a normalized user code and the hash under which it
-// is stored, or ErrUnknown. To stop guessing, it returns ErrTooMany after too many tries in ten minutes. Tries are counted per user and tenant across the cluster, and per address on each node.
+// is stored, or ErrUnknown. To stop guessing, it returns ErrTooMany after too many tries in ten minutes.
+// Tries are counted per user and tenant across the cluster, and per address on each node.
 func (r *Requests) DeviceByUserCode(ctx context.Context, tenant, code, user, address string) (*state.DeviceRequest, []byte, error) {
 	if r.wrong.Count(r.cfg.Now(), "", address) >= maxWrong {
 		return nil, nil, ErrTooMany
@@ -109,8 +102,7 @@ func (r *Requests) DeviceOf(v *state.View, tenant string, hash []byte) (*state.D
 // DecideDevice stores the user's decision on a device request. A non-nil authorization approves it; nil
 // denies it.
 func (r *Requests) DecideDevice(ctx context.Context, tenant string, hash []byte, a *state.Authorization) error {
-	result, err := r.cfg.Propose(ctx, &command.DecideDevice{Tenant: tenant, Hash: hash, Authorization: a})
-	return decisionError("device", result, err)
+	return r.decide(ctx, "device", &command.DecideDevice{Tenant: tenant, Hash: hash, Authorization: a})
 }
 
 func tooManyStarts() error {

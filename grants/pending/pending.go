@@ -15,8 +15,10 @@
 package pending
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -97,23 +99,28 @@ func (r *Requests) newSecret(v *state.View, prefix string) (string, []byte, erro
 const maxSecret = 128
 
 // findBySecret looks up a request by its secret: a device code or CIBA auth_req_id, which must start with
-// prefix. It hashes the secret with each version of the hash key and passes the hash to get. It stops when
-// get returns anything other than state.ErrNotFound.
-func (r *Requests) findBySecret(v *state.View, prefix, secret string, get func(hash []byte) error) (found bool, err error) {
-	if len(secret) > maxSecret || len(secret) < len(prefix) || secret[:len(prefix)] != prefix {
-		return false, nil
+// prefix. It tries get with the secret's hash under each version of the hash key, and returns the request and
+// that hash, or nil if there is none.
+func findBySecret[R any](r *Requests, v *state.View, tenant, prefix, secret string,
+	get func(tenant string, hash []byte) (*R, error),
+) (req *R, hash []byte, err error) {
+	if len(secret) > maxSecret || !strings.HasPrefix(secret, prefix) {
+		return nil, nil, nil
 	}
-	var failed error
+	var getErr error
 	err = r.cfg.Shared.ForEachVersion(v, tokens.KeyHash, func(_ uint32, key *seal.Key) bool {
-		hash := seal.Hash(key, []byte(secret))
-		failed = get(hash[:])
-		found = failed == nil
-		return errors.Is(failed, state.ErrNotFound)
+		sum := seal.Hash(key, []byte(secret))
+		hash = sum[:]
+		req, getErr = get(tenant, hash)
+		return errors.Is(getErr, state.ErrNotFound)
 	})
-	if err == nil && failed != nil && !errors.Is(failed, state.ErrNotFound) {
-		err = failed
+	if err != nil || errors.Is(getErr, state.ErrNotFound) {
+		return nil, nil, err
 	}
-	return found, err
+	if getErr != nil {
+		return nil, nil, getErr
+	}
+	return req, hash, nil
 }
 
 // Request holds the getters that device and CIBA requests have in common.
@@ -124,6 +131,8 @@ type Request interface {
 	GetExpiresAt() int64 // seconds
 	GetEpoch() uint64
 	GetHead() uint64
+	GetPolledBy() string
+	GetInterval() int64 // seconds
 }
 
 // IsExpired reports whether a device or CIBA request has timed out, or its client was revoked since. A
@@ -137,8 +146,8 @@ func (r *Requests) IsExpired(v *state.View, w Request) bool {
 }
 
 // startError converts the result of storing a device or CIBA request to an error for the client, or nil on
-// success. `what` names the kind of request in the error message.
-func startError(what string, verdict command.Reject) error {
+// success. kind names the kind of request in the error message.
+func startError(kind string, verdict command.Reject) error {
 	switch verdict {
 	case command.Accepted:
 		return nil
@@ -147,13 +156,14 @@ func startError(what string, verdict command.Reject) error {
 	case command.Stale:
 		return oauth.TemporarilyUnavailable.With("the client is being changed at the same time; try again").WithRetryAfter(1)
 	}
-	return fmt.Errorf("create a %s request: %w", what, verdict)
+	return fmt.Errorf("create a %s request: %w", kind, verdict)
 }
 
-// decisionError converts the result of storing a user's approval or denial to an error, or nil.
-func decisionError(what string, result command.Result, err error) error {
+// decide stores a user's approval or denial.
+func (r *Requests) decide(ctx context.Context, kind string, decision command.Command) error {
+	result, err := r.cfg.Propose(ctx, decision)
 	if err != nil {
-		return fmt.Errorf("decide a %s request: %w", what, err)
+		return fmt.Errorf("decide a %s request: %w", kind, err)
 	}
 	switch result.Reject {
 	case command.Accepted:
@@ -163,5 +173,5 @@ func decisionError(what string, result command.Result, err error) error {
 	case command.Stale:
 		return oauth.AccessDenied.With("your login has ended meanwhile; start again")
 	}
-	return fmt.Errorf("decide a %s request: %w", what, result.Reject)
+	return fmt.Errorf("decide a %s request: %w", kind, result.Reject)
 }

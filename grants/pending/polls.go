@@ -52,23 +52,19 @@ func (p *polls) recordPoll(key string, now, ends time.Time) (since time.Duration
 }
 
 // handlePoll answers a client's poll of a pending device or CIBA request with authorization_pending,
-// slow_down or expired_token. Only one node measures the time between a request's polls; `by` is its ID. If
-// this node is not measuring them yet, it proposes the Raft command `take` to become that node. If the poll
-// came too early, it proposes the command `quick`, which records the early poll.
-func (r *Requests) handlePoll(ctx context.Context, key, by string, interval, expiresAt int64, take, quick command.Command) error {
-	since, known := r.polls.recordPoll(key, r.cfg.Now(), time.Unix(expiresAt, 0))
-	known = known && by == r.cfg.Node
-	soon := known && since < time.Duration(interval)*time.Second-pollSlack
-	c := take
+// slow_down or expired_token. Only one node measures the time between a request's polls. The command from
+// newPoll makes this node that one or, if quick is set, records that the poll came too early.
+func (r *Requests) handlePoll(ctx context.Context, req Request, hash []byte, newPoll func(quick bool) command.Command) error {
+	since, known := r.polls.recordPoll(string(hash), r.cfg.Now(), time.Unix(req.GetExpiresAt(), 0))
+	known = known && req.GetPolledBy() == r.cfg.Node
+	isEarly := known && since < time.Duration(req.GetInterval())*time.Second-pollSlack
 	switch {
-	case known && !soon:
+	case known && !isEarly:
 		return errPending()
-	case soon && interval >= maxInterval:
+	case isEarly && req.GetInterval() >= maxInterval:
 		return slowDown()
-	case soon:
-		c = quick
 	}
-	result, err := r.cfg.Propose(ctx, c)
+	result, err := r.cfg.Propose(ctx, newPoll(isEarly))
 	if err != nil {
 		return fmt.Errorf("note a poll: %w", err)
 	}
