@@ -33,9 +33,8 @@ func (p *Pipeline) AuthenticateAdmin(ctx context.Context, v *state.View, tenant,
 		return nil, err
 	}
 	rule := policy{v: v, tenant: t, user: user}
-	may, err := rule.userMayHave(oauth.ScopeAdmin)
-	if err == nil && !may {
-		err = oauth.InsufficientScope.With("the user may not administer this tenant; ask for the role admin, or send an initial access token as the password")
+	if !rule.userMayHave(oauth.ScopeAdmin) {
+		return user, oauth.InsufficientScope.With("the user may not administer this tenant; ask for the role admin, or send an initial access token as the password")
 	}
-	return user, err
+	return user, nil
 }

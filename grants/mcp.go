@@ -37,11 +37,7 @@ func NarrowScopeFor(v *state.View, tenant *state.Tenant, client *state.Client, u
 		if !wanted || slices.Contains(granted, item) || len(granted) >= maxScopes {
 			continue
 		}
-		may, err := p.userMayHave(item)
-		if err != nil {
-			return "", err
-		}
-		if may {
+		if p.userMayHave(item) {
 			granted = append(granted, item)
 		}
 	}

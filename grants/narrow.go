@@ -60,7 +60,7 @@ func IsOperator(v *state.View, client, subject string) bool {
 
 func (p policy) narrowScope(asked string) (string, error) {
 	if asked == "" {
-		return p.defaultScope()
+		return p.defaultScope(), nil
 	}
 	if strings.Count(asked, " ") >= maxScopes {
 		return "", oauth.InvalidScope.Withf("scope has more than %d items; ask for fewer", maxScopes)
@@ -79,11 +79,7 @@ func (p policy) narrowScope(asked string) (string, error) {
 			}
 			continue
 		}
-		may, err := p.userMayHave(item)
-		if err != nil {
-			return "", err
-		}
-		if may {
+		if p.userMayHave(item) {
 			kept = append(kept, item)
 		} else if !p.drop {
 			return "", oauth.InvalidScope.Withf("the user may not have the scope %.100s; ask for less, or ask the tenant's administrator for a role that it needs", item)
@@ -125,21 +121,17 @@ type policy struct {
 }
 
 // defaultScope returns the scope that is granted when the request has none.
-func (p *policy) defaultScope() (string, error) {
+func (p *policy) defaultScope() string {
 	var kept []string
 	for _, item := range p.client.GetScopes() {
 		if isUserOnlyScope(item) || slices.Contains(kept, item) || p.isOutOfReach(item) {
 			continue
 		}
-		may, err := p.userMayHave(item)
-		if err != nil {
-			return "", err
-		}
-		if may {
+		if p.userMayHave(item) {
 			kept = append(kept, item)
 		}
 	}
-	return strings.Join(kept, " "), nil
+	return strings.Join(kept, " ")
 }
 
 // lacksAssignment reports whether only an administrator can give the scope to a client, and none has approved this
@@ -199,38 +191,35 @@ func unregisteredScopeFilter(in *Input) func(item string) bool {
 	return (&policy{v: in.View, tenant: in.Tenant, client: in.Client}).allowsUnregistered
 }
 
-func (p *policy) userMayHave(item string) (bool, error) {
+func (p *policy) userMayHave(item string) bool {
 	if p.user == nil {
-		return true, nil
+		return true
 	}
 	scope, registered := p.v.Scope(p.tenant.GetId(), item)
 	if item == oauth.ScopeAdmin { // a client with the admin scope must not make every user an administrator
 		if roles := scope.GetRoles(); len(roles) > 0 {
-			return p.hasRequiredRole(item, roles), nil
+			return p.hasRequiredRole(item, roles)
 		}
 		// This role exists in every tenant, even if it is not registered.
-		return p.v.IsRoleGranted(p.user, roleAdmin) || p.hasRequiredRole(item, []string{roleAdmin}), nil
+		return p.v.IsRoleGranted(p.user, roleAdmin) || p.hasRequiredRole(item, []string{roleAdmin})
 	}
 	if item == oauth.ScopeCluster {
-		if !OperatesCluster(p.tenant) {
-			return false, nil
-		}
-		return p.userMayHave(oauth.ScopeAdmin)
+		return OperatesCluster(p.tenant) && p.userMayHave(oauth.ScopeAdmin)
 	}
 	if item == oauth.ScopeApplications {
 		return p.isDeveloper(scope)
 	}
 	if item == oauth.ScopeAPIs { // likewise, the API developer scope always needs a role
-		return len(scope.GetRoles()) > 0 && p.hasRequiredRole(item, scope.GetRoles()), nil
+		return len(scope.GetRoles()) > 0 && p.hasRequiredRole(item, scope.GetRoles())
 	}
 	if registered && p.hasRequiredRole(item, scope.GetRoles()) {
-		return true, nil
+		return true
 	}
 	if !registered && p.tenant.GetSettings().GetKnownScopesOnly() {
-		return p.v.AllowsUnregistered(p.tenant, item), nil
+		return p.v.AllowsUnregistered(p.tenant, item)
 	}
 	if !registered && (oauth.IsStandardScope(item) || !p.tenant.GetSettings().GetRefuseUnknownScopes()) {
-		return true, nil
+		return true
 	}
 	// Both the client and the user must have the including scope.
 	wider := func(wide string) bool {
@@ -238,12 +227,12 @@ func (p *policy) userMayHave(item string) (bool, error) {
 		return ok && wide != item && p.hasRequiredRole(item, s.GetRoles()) && p.v.ScopeImplies(p.tenant.GetId(), wide, item)
 	}
 	if registered && (slices.ContainsFunc(p.client.GetScopes(), wider) || p.offer != nil && slices.ContainsFunc(p.offer.all, wider)) {
-		return true, nil
+		return true
 	}
 	if p.tenant.GetSettings().GetKnownScopesOnly() { // a pattern must not void the scope's roles
-		return false, nil
+		return false
 	}
-	return p.v.MatchesScopePattern(p.tenant, item), nil
+	return p.v.MatchesScopePattern(p.tenant, item)
 }
 
 // roleAdmin is the default role that a user needs to get the admin scope. It does not apply if the tenant has
@@ -251,14 +240,14 @@ func (p *policy) userMayHave(item string) (bool, error) {
 const roleAdmin = "admin"
 
 // isDeveloper reports whether the user may have the scope for applications. scope is its record, or nil.
-func (p *policy) isDeveloper(scope *state.Scope) (bool, error) {
+func (p *policy) isDeveloper(scope *state.Scope) bool {
 	switch {
 	case len(scope.GetRoles()) > 0:
-		return p.hasRequiredRole(oauth.ScopeApplications, scope.GetRoles()), nil
+		return p.hasRequiredRole(oauth.ScopeApplications, scope.GetRoles())
 	case p.client.IsVetted() && p.client.GetId() != oauth.PortalClient:
-		return true, nil // an administrator has given the scope to this client, and its only_roles says for whom
+		return true // an administrator has given the scope to this client, and its only_roles says for whom
 	case p.hasRequiredRole(oauth.ScopeApplications, []string{oauth.RoleDeveloper}):
-		return true, nil
+		return true
 	}
 	return p.userMayHave(oauth.ScopeAdmin)
 }
