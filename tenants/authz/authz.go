@@ -16,7 +16,6 @@ package authz
 
 import (
 	"context"
-	"math/bits"
 	"net/http"
 	"strconv"
 
@@ -147,7 +146,7 @@ func (p Principal) checkEffects(effects Effect, tenant string) error {
 	login, denied := false, error(nil)
 	for left := effects; left != 0; left &= left - 1 {
 		effect := left & -left // lowest set bit
-		rule := rules[bits.TrailingZeros32(uint32(effect))]
+		rule := rules[effect]
 		switch {
 		case rule.power&p.Power != 0:
 		case rule.power == Cluster:

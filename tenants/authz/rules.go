@@ -69,33 +69,29 @@ const (
 	everybody      = Read | Protocol | Notify | Keys | APIs | developers
 )
 
-// rules says which privileges a caller needs for each kind of change (Effect). It is indexed by the Effect's
-// bit position.
-var rules = [...]rule{
-	{power: everybody},                              // Upkeep
-	{power: Protocol | developers},                  // Step
-	{power: Protocol | Notify | developers},         // Withdraw
-	{power: Protocol | administrators},              // Describe
-	{power: APIs | administrators},                  // GuardedAPIs
-	{power: developers},                             // OwnApplications
-	{power: Protocol | developers, login: true},     // Register
-	{power: Protocol | developers, login: true},     // Secrets
-	{power: Protocol | developers, login: true},     // RedirectURIs
-	{power: Protocol | administrators, login: true}, // Accounts
-	{power: Protocol | administrators, login: true}, // Passwords
-	{power: Protocol | administrators, login: true}, // Factors
-	{power: Protocol | administrators, login: true}, // Roles
-	{power: administrators, login: true},            // Trust
-	{power: administrators, login: true},            // Settings
-	{power: Keys, login: true},                      // SigningKeys
-	{power: administrators, login: true},            // SAMLKeys
-	{power: Cluster, login: true},                   // Tenants
-	{power: Cluster, login: true},                   // AdminTokens
-	{power: Cluster, login: true},                   // Gateways
-	{power: Cluster, login: true},                   // ClusterKeys
-	{power: Cluster, login: true},                   // Members
-	{power: Cluster, login: true},                   // Snapshots
+// rules says which privileges a caller needs for each kind of change. Nobody may make one that has no rule.
+var rules = map[Effect]rule{
+	Upkeep:          {power: everybody},
+	Step:            {power: Protocol | developers},
+	Withdraw:        {power: Protocol | Notify | developers},
+	Describe:        {power: Protocol | administrators},
+	GuardedAPIs:     {power: APIs | administrators},
+	OwnApplications: {power: developers},
+	Register:        {power: Protocol | developers, login: true},
+	Secrets:         {power: Protocol | developers, login: true},
+	RedirectURIs:    {power: Protocol | developers, login: true},
+	Accounts:        {power: Protocol | administrators, login: true},
+	Passwords:       {power: Protocol | administrators, login: true},
+	Factors:         {power: Protocol | administrators, login: true},
+	Roles:           {power: Protocol | administrators, login: true},
+	Trust:           {power: administrators, login: true},
+	Settings:        {power: administrators, login: true},
+	SigningKeys:     {power: Keys, login: true},
+	SAMLKeys:        {power: administrators, login: true},
+	Tenants:         {power: Cluster, login: true},
+	AdminTokens:     {power: Cluster, login: true},
+	Gateways:        {power: Cluster, login: true},
+	ClusterKeys:     {power: Cluster, login: true},
+	Members:         {power: Cluster, login: true},
+	Snapshots:       {power: Cluster, login: true},
 }
-
-// This compile-time assertion checks that the rules table has one entry for each Effect constant.
-var _ = [1]struct{}{}[1<<len(rules)-int(afterLast)]
