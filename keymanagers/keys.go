@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"log/slog"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -17,6 +18,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/limit/fairshare"
+	"github.com/keyraft/keyraft/internal/net/fetchcache"
 	"github.com/keyraft/keyraft/internal/net/outbound"
 	"github.com/keyraft/keyraft/sdk/match"
 	"github.com/keyraft/keyraft/sdk/verify"
@@ -59,26 +61,24 @@ type KeysConfig struct {
 type Keys struct {
 	cfg   KeysConfig
 	queue *fairshare.Queue
+	sets  fetchcache.Cache[keySet] // shared by all tenants
 
-	mu   sync.Mutex
-	sets map[string]*keySet // by URL
+	mu    sync.Mutex
+	dueAt map[string]time.Time // the next scheduled fetch, by URL
 }
 
-// keySet is the fetch state of one JWKS URL. Keys.mu guards all fields except busy.
+// keySet is the fetch state of one JWKS URL.
 type keySet struct {
-	busy   sync.Mutex // held while fetching, so that waiters share the result
-	tried  time.Time
-	asked  time.Time // last fetch for an unknown kid
-	next   time.Time
-	failed int    // consecutive failures
-	latest []byte // last result, reused until the cool-down ends
-
-	skips verify.SkipReporter // guarded by busy
+	triedAt  time.Time
+	askedAt  time.Time // last fetch for an unknown kid
+	failures int       // in a row
+	latest   []byte    // last result, reused until the cool-down ends
+	skips    *verify.SkipReporter
 }
 
 // NewKeys returns the job that refreshes third-party key sets.
 func NewKeys(cfg KeysConfig) *Keys {
-	return &Keys{cfg: cfg, queue: fairshare.New(fetches, waitingFetches), sets: map[string]*keySet{}}
+	return &Keys{cfg: cfg, queue: fairshare.New(fetches, waitingFetches), dueAt: map[string]time.Time{}}
 }
 
 // keysURL returns a key manager's JWKS URL, or "" if it uses a PEM certificate or has no keys.
@@ -101,21 +101,20 @@ func (k *Keys) Run(ctx context.Context) error {
 	v.EachKeyManager(func(m *state.KeyManager) bool {
 		url := keysURL(m)
 		used[url] = true
-		had, _ := v.KeyManagerKeys(m.GetTenant(), m.GetName())
-		if m.GetName() != match.Resident && (had.GetId() != m.GetId() || k.isDue(url, now)) {
+		stored, _ := v.KeyManagerKeys(m.GetTenant(), m.GetName())
+		if m.GetName() != match.Resident && (stored.GetId() != m.GetId() || k.isDue(url, now)) {
 			due[url] = append(due[url], m)
 		}
 		return true
 	})
-	for url, s := range k.sets {
-		if now.Sub(s.tried) >= coolDown {
+	maps.DeleteFunc(k.dueAt, func(url string, _ time.Time) bool { return !used[url] })
+	k.mu.Unlock()
+	k.sets.Sweep(func(key fetchcache.Key, s *keySet) bool {
+		if now.Sub(s.triedAt) >= coolDown {
 			s.latest = nil
 		}
-		if !used[url] {
-			delete(k.sets, url)
-		}
-	}
-	k.mu.Unlock()
+		return used[key.URL]
+	})
 	run, cancel := context.WithTimeout(ctx, runLimit)
 	defer cancel()
 	var all sync.WaitGroup
@@ -154,12 +153,11 @@ func (k *Keys) isDue(url string, now time.Time) bool {
 	if url == "" {
 		return false
 	}
-	s := k.sets[url]
-	if s == nil {
-		k.sets[url] = &keySet{next: now.Add(rand.N(refreshKeys))}
-		return false
+	dueAt, ok := k.dueAt[url]
+	if !ok {
+		k.dueAt[url] = now.Add(rand.N(refreshKeys))
 	}
-	return !now.Before(s.next)
+	return ok && !now.Before(dueAt)
 }
 
 // syncKeySet fetches the JWKS at url, unless it was just fetched, and stores it for each key manager whose
@@ -181,11 +179,12 @@ func (k *Keys) syncKeySet(ctx context.Context, v *state.View, url string, manage
 				return err
 			}
 		}
-		had, there := v.KeyManagerKeys(m.GetTenant(), m.GetName())
-		if there && had.GetId() == m.GetId() && bytes.Equal(had.GetJwks(), keys) {
+		stored, ok := v.KeyManagerKeys(m.GetTenant(), m.GetName())
+		if ok && stored.GetId() == m.GetId() && bytes.Equal(stored.GetJwks(), keys) {
 			continue
 		}
-		result, err := k.cfg.Propose(ctx, &command.PutKeyManagerKeys{Keys: &state.KeyManagerKeys{Tenant: m.GetTenant(), Name: m.GetName(), Id: m.GetId(), Jwks: keys}})
+		record := &state.KeyManagerKeys{Tenant: m.GetTenant(), Name: m.GetName(), Id: m.GetId(), Jwks: keys}
+		result, err := k.cfg.Propose(ctx, &command.PutKeyManagerKeys{Keys: record})
 		if err == nil {
 			err = result.Err()
 		}
@@ -200,58 +199,54 @@ func (k *Keys) syncKeySet(ctx context.Context, v *state.View, url string, manage
 // cached set, or nil. asked is true if a token with an unknown kid triggered the fetch. Such fetches have
 // their own rate limit.
 func (k *Keys) fetchKeySet(ctx context.Context, url string, asked bool) ([]byte, error) {
-	k.mu.Lock()
-	s := k.sets[url]
-	if s == nil {
-		s = &keySet{}
-		k.sets[url] = s
-	}
-	k.mu.Unlock()
-	s.busy.Lock()
-	defer s.busy.Unlock()
-	now := k.cfg.Now()
-	k.mu.Lock()
-	latest, last := s.latest, s.tried
-	if asked {
-		last = s.asked
-	}
-	recent := !last.IsZero() && now.Sub(last) < coolDown
-	if !recent {
-		if asked && !s.tried.IsZero() { // the very first fetch does not start the unknown-kid timer
-			s.asked = now
+	var fetchErr error
+	// Even during a cool-down, wait for a running fetch. Otherwise the caller might store older keys after newer ones.
+	never := func(keySet) bool { return false }
+	s, err := k.sets.Get(ctx, fetchcache.Key{URL: url}, never, func(s keySet) (keySet, error) {
+		now, last := k.cfg.Now(), s.triedAt
+		if asked {
+			last = s.askedAt
 		}
-		s.tried = now
-	}
-	k.mu.Unlock()
-	if recent {
-		return latest, nil
-	}
+		if !last.IsZero() && now.Sub(last) < coolDown {
+			return s, nil
+		}
+		if asked && !s.triedAt.IsZero() { // the very first fetch does not start the unknown-kid timer
+			s.askedAt = now
+		}
+		s.triedAt = now
+		fetchErr = k.download(ctx, url, &s)
+		return s, nil // a failure starts the cool-down too
+	})
+	return s.latest, cmp.Or(err, fetchErr)
+}
+
+// download fetches the JWKS at url into s, and schedules the next fetch.
+func (k *Keys) download(ctx context.Context, url string, s *keySet) error {
 	body, err := k.cfg.Fetch(ctx, url, maxKeySet)
 	if err == nil {
 		body, err = k.reduceKeySet(url, s, body)
 	}
-	err = outbound.Explain(url, err)
+	wait := refreshKeys
+	if err == nil {
+		s.failures, s.latest = 0, body
+	} else { // exponential backoff
+		wait = min(refreshKeys, coolDown<<min(s.failures, 4))
+		s.failures++
+	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if s.failed++; err == nil {
-		s.failed, s.latest = 0, body
-	}
-	wait := refreshKeys
-	if err != nil { // exponential backoff
-		wait = min(refreshKeys, coolDown<<min(s.failed-1, 4))
-	}
-	s.next = now.Add(wait - wait/10 + rand.N(wait/5))
-	return body, err
+	k.dueAt[url] = s.triedAt.Add(wait - wait/10 + rand.N(wait/5))
+	return outbound.Explain(url, err)
 }
 
 // reduceKeySet returns a JWKS with only the usable signing keys of document, sorted by key ID. Callers can
 // compare two results without seeing changes in order or in unused fields. It logs each unusable key once.
-// The caller must hold the lock s.busy.
 func (k *Keys) reduceKeySet(url string, s *keySet, document []byte) ([]byte, error) {
 	set, err := verify.ReadJWKS(document)
 	if err != nil {
 		return nil, err
 	}
+	s.skips = cmp.Or(s.skips, new(verify.SkipReporter))
 	for _, key := range s.skips.FindNew(set.Skipped) {
 		k.cfg.Log.Warn("a key of a key manager is skipped; tokens signed with that key are refused", "url", url, "kid", key.ID, "position", key.Position, "reason", key.Reason)
 	}

@@ -2,8 +2,9 @@ package federation
 
 import (
 	"context"
-	"sync"
 	"time"
+
+	"github.com/keyraft/keyraft/internal/net/fetchcache"
 )
 
 // Cache timing for provider metadata: how long it is fresh, how long it may be used while fetching fails, and
@@ -19,45 +20,33 @@ const (
 // documentCache caches provider metadata and discovery documents by URL. It is safe for concurrent use.
 type documentCache struct {
 	now   func() time.Time
-	mu    sync.Mutex
-	byURL map[string]*document
+	byURL fetchcache.Cache[document]
 }
 
 type document struct {
-	mu          sync.Mutex // held while fetching
-	data        []byte
-	good, tried time.Time
-	err         error // of the last try
+	data               []byte
+	fetchedAt, triedAt time.Time
+	err                error // of the last try
 }
 
-// get returns the cached document for url, and calls fetch if it is missing or older than the given duration.
-// Concurrent callers share one fetch.
-func (d *documentCache) get(ctx context.Context, url string, fresh time.Duration, fetch func(ctx context.Context) ([]byte, error)) ([]byte, error) {
-	d.mu.Lock()
-	one := d.byURL[url]
-	if one == nil {
-		if d.byURL == nil || len(d.byURL) >= maxDocuments {
-			d.byURL = map[string]*document{} // far more than any cluster has providers
-		}
-		one = new(document)
-		d.byURL[url] = one
-	}
-	d.mu.Unlock()
-	one.mu.Lock()
-	defer one.mu.Unlock()
-	now := d.now()
-	if one.data != nil && now.Sub(one.good) < fresh {
-		return one.data, nil
-	}
-	if now.Sub(one.tried) >= retryDocument {
+// get returns the cached document for url, and calls fetch if it is missing or older than maxAge. Concurrent
+// callers share one fetch.
+func (c *documentCache) get(ctx context.Context, url string, maxAge time.Duration, fetch func() ([]byte, error)) ([]byte, error) {
+	isYounger := func(d document, age time.Duration) bool { return d.data != nil && c.now().Sub(d.fetchedAt) < age }
+	isCurrent := func(d document) bool { return isYounger(d, maxAge) || c.now().Sub(d.triedAt) < retryDocument }
+	d, err := c.byURL.Get(ctx, fetchcache.Key{URL: url}, isCurrent, func(d document) (document, error) {
 		var data []byte
-		one.tried = now
-		if data, one.err = fetch(ctx); one.err == nil {
-			one.data, one.good = data, now
+		d.triedAt = c.now()
+		if data, d.err = fetch(); d.err == nil {
+			d.data, d.fetchedAt = data, d.triedAt
 		}
+		return d, nil // a failure is cached too
+	})
+	if err != nil {
+		return nil, err
 	}
-	if one.err != nil && (one.data == nil || now.Sub(one.good) >= staleDocument) {
-		return nil, one.err
+	if d.err != nil && !isYounger(d, staleDocument) {
+		return nil, d.err
 	}
-	return one.data, nil
+	return d.data, nil
 }

@@ -1,7 +1,6 @@
 package federation
 
 import (
-	"context"
 	"errors"
 	"testing"
 	"time"
@@ -18,7 +17,7 @@ func TestDocuments(t *testing.T) {
 	get := func(after, fresh time.Duration, wantReads int, wantGood bool) {
 		t.Helper()
 		now = now.Add(after)
-		_, err := d.get(t.Context(), "https://idp.example", fresh, func(context.Context) ([]byte, error) {
+		_, err := d.get(t.Context(), "https://idp.example", fresh, func() ([]byte, error) {
 			if reads++; down {
 				return nil, errors.New("down")
 			}

@@ -47,7 +47,7 @@ type discovery struct {
 // registered issuer, to prevent impersonation (OpenID Connect Discovery §4.3).
 func (l *Broker) loadDiscovery(ctx context.Context, p *state.IdentityProvider) (*discovery, error) {
 	at := configurationOf(p)
-	data, err := l.documents.get(ctx, at, freshDocument, func(ctx context.Context) ([]byte, error) { return l.cfg.Outbound.Get(ctx, at, maxResponse) })
+	data, err := l.documents.get(ctx, at, freshDocument, func() ([]byte, error) { return l.cfg.Outbound.Get(ctx, at, maxResponse) })
 	if err != nil {
 		return nil, outbound.Explain(at, err)
 	}

@@ -19,7 +19,8 @@ func (l *Broker) loadMetadata(ctx context.Context, p *state.IdentityProvider, fr
 	data, now := p.GetMetadata(), l.cfg.Now().Unix()
 	if at := p.GetMetadataUri(); at != "" {
 		var err error
-		if data, err = l.documents.get(ctx, at, fresh, func(ctx context.Context) ([]byte, error) { return l.cfg.Outbound.GetXML(ctx, at, saml.MaxMetadata) }); err != nil {
+		fetch := func() ([]byte, error) { return l.cfg.Outbound.GetXML(ctx, at, saml.MaxMetadata) }
+		if data, err = l.documents.get(ctx, at, fresh, fetch); err != nil {
 			return nil, outbound.Explain(at, err)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/limit/fairshare"
+	"github.com/keyraft/keyraft/internal/net/fetchcache"
 )
 
 const (
@@ -43,27 +44,23 @@ type RemoteSets struct {
 	// Skipped, if set, is told once about each key of a fetched set that cannot be used, for logging.
 	Skipped func(url string, key SkippedKey)
 
-	mu      sync.Mutex
-	fetched map[setKey]*fetchedSet
-	queue   *fairshare.Queue
+	setup sync.Once
+	sets  fetchcache.Cache[fetchedSet]
+	queue *fairshare.Queue
 }
 
-// setKey identifies a cache entry. Tenants share no entries, so they never wait for each other's fetches.
-type setKey struct{ tenant, url string }
-
-// fetchedSet is the cache entry for one URL. RemoteSets.mu guards its fields.
+// fetchedSet is the cache entry for one URL.
 type fetchedSet struct {
-	document         []byte  // raw JWKS; nil until a fetch succeeds
-	set              *KeySet // nil if the set has no signature key
-	fetchedAt, tried time.Time
-	busy             chan struct{} // closed when the fetch that is under way has ended
-	skips            *SkipReporter // used only by the fetch that is under way
+	document           []byte  // raw JWKS; nil until a fetch succeeds
+	set                *KeySet // nil if the set has no signature key
+	fetchedAt, triedAt time.Time
+	skips              *SkipReporter // used only by the fetch that is under way
 }
 
 // GetKeySet returns the key set at url. It refetches the set if it is old or lacks kid, at most once per
 // cool-down period. It returns ErrNoSet or the context's error on failure.
 func (r *RemoteSets) GetKeySet(ctx context.Context, tenant, url, kid string) (*KeySet, error) {
-	s, err := r.findOrFetch(ctx, tenant, url, true, func(s *fetchedSet) bool {
+	s, err := r.findOrFetch(ctx, tenant, url, true, func(s fetchedSet) bool {
 		return s.set != nil && len(s.set.findCandidates(kid)) > 0
 	})
 	if err != nil || s.set == nil {
@@ -76,7 +73,7 @@ func (r *RemoteSets) GetKeySet(ctx context.Context, tenant, url, kid string) (*K
 // cached copy has the key that the caller needs. If it does not, or the copy is old, GetDocument fetches the
 // JWKS again, subject to a rate limit.
 func (r *RemoteSets) GetDocument(ctx context.Context, tenant, url string, holds func(document []byte) bool) ([]byte, error) {
-	s, err := r.findOrFetch(ctx, tenant, url, false, func(s *fetchedSet) bool { return holds(s.document) })
+	s, err := r.findOrFetch(ctx, tenant, url, false, func(s fetchedSet) bool { return holds(s.document) })
 	if err != nil {
 		return nil, err
 	}
@@ -84,104 +81,50 @@ func (r *RemoteSets) GetDocument(ctx context.Context, tenant, url string, holds 
 }
 
 // findOrFetch returns the cached JWKS for url. It fetches the set again, within a rate limit, if the set is
-// old or the callback `satisfies` rejects it. `verifies` is true if the caller needs the set to verify
+// old or the callback `fits` rejects it. `verifies` is true if the caller needs the set to verify
 // signatures. A fetched set without a signature key is then reported to the r.Failed callback.
-func (r *RemoteSets) findOrFetch(ctx context.Context, tenant, url string, verifies bool, satisfies func(*fetchedSet) bool) (fetchedSet, error) {
+func (r *RemoteSets) findOrFetch(ctx context.Context, tenant, url string, verifies bool, fits func(fetchedSet) bool) (fetchedSet, error) {
 	if r.Fetch == nil {
 		return fetchedSet{}, ErrNoSet
 	}
-	for {
-		r.mu.Lock()
-		s := r.entryFor(setKey{tenant, url})
-		if usable, decided := s.checkCache(satisfies, r.Now()); decided {
-			found := *s
-			r.mu.Unlock()
-			if !usable {
-				return fetchedSet{}, ErrNoSet
-			}
-			return found, nil
-		}
-		if busy := s.busy; busy != nil {
-			r.mu.Unlock()
-			select {
-			case <-busy:
-				continue
-			case <-ctx.Done():
-				return fetchedSet{}, l10n.Errorf("wait for a key set: %w", ctx.Err())
-			}
-		}
-		s.busy = make(chan struct{})
-		r.mu.Unlock()
-		wait, cancel := context.WithTimeout(ctx, maxFetchWait)
-		release, err := r.queue.AcquireSlot(wait, tenant, 1)
-		cancel()
-		if err != nil {
-			return r.abandonFetch(s)
-		}
-		r.fetchSet(context.WithoutCancel(ctx), url, s, verifies) // other callers wait for this fetch; Fetch has its own timeout
-		release()
-	}
-}
-
-// checkCache reports whether the cached JWKS is recent enough to use (usable) and whether to skip fetching it
-// (decided). The fetch is skipped if one was just tried, or if the JWKS is fresh and satisfies(s) is true.
-func (s *fetchedSet) checkCache(satisfies func(*fetchedSet) bool, now time.Time) (usable, decided bool) {
-	age := now.Sub(s.fetchedAt)
-	usable = s.document != nil && age < staleKeys
-	if usable && age < freshKeys && satisfies(s) {
-		return true, true
-	}
-	return usable, s.busy == nil && !s.tried.IsZero() && now.Sub(s.tried) < coolDown
-}
-
-// entryFor returns the cache entry for key, creating it if needed. The caller must hold r.mu.
-func (r *RemoteSets) entryFor(key setKey) *fetchedSet {
-	if s := r.fetched[key]; s != nil {
-		return s
-	}
-	if r.fetched == nil {
-		r.fetched = make(map[setKey]*fetchedSet)
+	r.setup.Do(func() {
+		r.sets.MaxEntries = maxFetched
 		r.queue = fairshare.New(maxTenantFetches, maxWaitingFetches)
+	})
+	var now time.Time
+	isCurrent := func(s fetchedSet) bool {
+		now = r.Now()
+		isCoolingDown := !s.triedAt.IsZero() && now.Sub(s.triedAt) < coolDown
+		return s.isYounger(freshKeys, now) && fits(s) || isCoolingDown
 	}
-	if len(r.fetched) >= maxFetched {
-		r.evictEntry()
-	}
-	s := &fetchedSet{skips: new(SkipReporter)}
-	r.fetched[key] = s
-	return s
-}
-
-// evictEntry removes an idle entry of the tenant that has the most idle entries.
-func (r *RemoteSets) evictEntry() {
-	counts := make(map[string]int)
-	var victim setKey
-	for key, s := range r.fetched {
-		if s.busy != nil {
-			continue
+	s, err := r.sets.Get(ctx, fetchcache.Key{Tenant: tenant, URL: url}, isCurrent, func(s fetchedSet) (fetchedSet, error) {
+		defer func() { now = r.Now() }() // the old set has aged meanwhile
+		wait, cancel := context.WithTimeout(ctx, maxFetchWait)
+		defer cancel()
+		release, err := r.queue.AcquireSlot(wait, tenant, 1)
+		if err != nil {
+			return s, ErrNoSet // no cool-down begins, so the next caller may try at once
 		}
-		counts[key.tenant]++
-		if counts[key.tenant] >= counts[victim.tenant] {
-			victim = key
-		}
+		defer release()
+		return r.fetchSet(context.WithoutCancel(ctx), url, s, verifies), nil // others wait for it; Fetch has its own timeout
+	})
+	if err != nil && !errors.Is(err, ErrNoSet) {
+		return fetchedSet{}, l10n.Errorf("wait for a key set: %w", err)
 	}
-	delete(r.fetched, victim)
-}
-
-// abandonFetch cancels a JWKS download that could not start because too many were running. The next caller
-// may try again at once. It returns the cached JWKS if that is still usable.
-func (r *RemoteSets) abandonFetch(s *fetchedSet) (fetchedSet, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	close(s.busy)
-	s.busy = nil
-	if s.document == nil || r.Now().Sub(s.fetchedAt) >= staleKeys {
+	if !s.isYounger(staleKeys, now) {
 		return fetchedSet{}, ErrNoSet
 	}
-	return *s, nil
+	return s, nil
 }
 
-func (r *RemoteSets) fetchSet(ctx context.Context, url string, s *fetchedSet, verifies bool) {
-	started := r.Now()
+func (s fetchedSet) isYounger(age time.Duration, now time.Time) bool {
+	return s.document != nil && now.Sub(s.fetchedAt) < age
+}
+
+// fetchSet returns the entry that follows s. It keeps the keys of s if the fetch fails.
+func (r *RemoteSets) fetchSet(ctx context.Context, url string, s fetchedSet, verifies bool) fetchedSet {
+	s.triedAt = r.Now()
+	s.skips = cmp.Or(s.skips, new(SkipReporter))
 	body, err := r.Fetch(ctx, url, maxSet)
 	var parsed JWKS
 	if err == nil {
@@ -191,23 +134,19 @@ func (r *RemoteSets) fetchSet(ctx context.Context, url string, s *fetchedSet, ve
 	if err == nil {
 		set, err = NewKeySet(parsed.Keys)
 	}
-	sound := err == nil || errors.Is(err, ErrNoKey)
-	if err != nil && (verifies || !sound) && r.Failed != nil {
+	isValid := err == nil || errors.Is(err, ErrNoKey)
+	hasFailed := !isValid || err != nil && verifies
+	if hasFailed && r.Failed != nil {
 		r.Failed(url, err)
 	}
-	if sound && r.Skipped != nil {
+	if !isValid {
+		return s
+	}
+	if r.Skipped != nil {
 		for _, key := range s.skips.FindNew(parsed.Skipped) {
 			r.Skipped(url, key)
 		}
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	s.tried = started
-	if sound {
-		s.document = body
-		s.set = set
-		s.fetchedAt = r.Now()
-	}
-	close(s.busy)
-	s.busy = nil
+	s.document, s.set, s.fetchedAt = body, set, r.Now()
+	return s
 }

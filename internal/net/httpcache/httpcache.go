@@ -14,11 +14,11 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/keyraft/keyraft/internal/limit/fairshare"
 	"github.com/keyraft/keyraft/internal/limit/window"
+	"github.com/keyraft/keyraft/internal/net/fetchcache"
 	"github.com/keyraft/keyraft/internal/net/outbound"
 )
 
@@ -86,17 +86,13 @@ type Cache struct {
 	known, unknown        limits
 	perAddress, perTenant window.Window
 
-	mu      sync.Mutex
-	entries map[key]*entry
-	flights map[key]*flight
+	entries fetchcache.Cache[*entry]
 }
 
 type limits struct {
 	queue           *fairshare.Queue
 	perURL, perHost window.Window
 }
-
-type key struct{ tenant, url string }
 
 // entry is an immutable copy of a document.
 type entry struct {
@@ -105,16 +101,10 @@ type entry struct {
 	header http.Header // the response's ETag and its headers about caching
 }
 
-// flight is a running fetch. Its result is set before done is closed.
-type flight struct {
-	done  chan struct{}
-	entry *entry
-	err   error
-}
-
 // New returns an empty Cache. validate decides whether a fetched body may be used and cached.
 func New(fetch Fetch, validate func(url string, body []byte) error, now func() time.Time) *Cache {
-	c := &Cache{fetch: fetch, validate: validate, now: now, entries: map[key]*entry{}, flights: map[key]*flight{}}
+	c := &Cache{fetch: fetch, validate: validate, now: now}
+	c.entries.MaxEntries = maxEntries
 	c.perAddress.Duration = rateWindow
 	c.perTenant.Duration = rateWindow
 	for _, l := range []*limits{&c.known, &c.unknown} {
@@ -128,34 +118,31 @@ func New(fetch Fetch, validate func(url string, body []byte) error, now func() t
 // Get returns the document from the cache, or fetches it. The error is ErrUnavailable, ErrBusy, ErrRefused or
 // the error of the validate function.
 func (c *Cache) Get(ctx context.Context, r Request) (Document, error) {
-	k, now := key{r.Tenant, r.URL}, c.now()
-	c.mu.Lock()
-	old := c.entries[k]
-	usable := old != nil && !old.FetchedAt.Before(r.NotBefore)
-	if usable && now.Sub(old.FetchedAt) < old.lifetime {
-		c.mu.Unlock()
+	key, now := fetchcache.Key{Tenant: r.Tenant, URL: r.URL}, c.now()
+	var isUsable, isFresh bool
+	old, flight, isOwner := c.entries.Begin(key, func(old *entry, isRunning bool) bool {
+		isUsable = old != nil && !old.FetchedAt.Before(r.NotBefore)
+		isFresh = isUsable && now.Sub(old.FetchedAt) < old.lifetime
+		return !isFresh && (isRunning || c.countFetch(r, now))
+	})
+	if isFresh {
 		return old.Document, nil
 	}
-	f, running := c.flights[k]
-	if !running {
-		f = &flight{done: make(chan struct{}), err: ErrBusy}
-		if c.countFetch(r, now) {
-			c.flights[k] = f
-			go c.run(k, r, old, f) // not in this request, because other callers may wait for the result
-		} else {
-			close(f.done)
+	if isOwner {
+		go c.run(key, r, old) // not in this request, because other callers may wait for the result
+	}
+	err := ErrBusy
+	if flight != nil {
+		select {
+		case <-flight.Done:
+			if err = flight.Err; err == nil {
+				return flight.Value.Document, nil
+			}
+		case <-ctx.Done():
+			err = ErrUnavailable
 		}
 	}
-	c.mu.Unlock()
-	err := ErrUnavailable
-	select {
-	case <-f.done:
-		if err = f.err; err == nil {
-			return f.entry.Document, nil
-		}
-	case <-ctx.Done():
-	}
-	if usable && old.mayReplaceFetch(r, now, err) {
+	if isUsable && old.mayReplaceFetch(r, now, err) {
 		return old.Document, nil
 	}
 	return Document{}, err
@@ -164,11 +151,12 @@ func (c *Cache) Get(ctx context.Context, r Request) (Document, error) {
 // mayReplaceFetch reports whether the expired copy e may be used after a fetch failed with err. At a rate
 // limit, a recent copy is always used. Otherwise anybody could lock out a client that forbids caching.
 func (e *entry) mayReplaceFetch(r Request, now time.Time, err error) bool {
-	age, busy := now.Sub(e.FetchedAt), errors.Is(err, ErrBusy)
-	if busy && age < rateWindow {
+	age := now.Sub(e.FetchedAt)
+	if errors.Is(err, ErrBusy) && age < rateWindow {
 		return true
 	}
-	return (busy || errors.Is(err, ErrUnavailable)) && r.AllowStale && !e.noStale && age < e.lifetime+maxStale
+	allowsStale := r.AllowStale && !e.noStale
+	return isTemporary(err) && allowsStale && age < e.lifetime+maxStale
 }
 
 // countFetch counts one fetch and reports whether the rate limits allow it. A caller that is over its own
@@ -181,27 +169,22 @@ func (c *Cache) countFetch(r Request, now time.Time) bool {
 	if r.Known {
 		return c.known.perURL.Add(now, r.Tenant, r.URL) <= maxPerURL && c.known.perHost.Add(now, r.Tenant, host) <= maxKnownPerHost
 	}
-	return c.perAddress.Add(now, "", r.Address) <= maxPerAddress && c.perTenant.Add(now, r.Tenant, "") <= maxPerTenant &&
-		c.unknown.perURL.Add(now, r.Tenant, r.URL) <= maxPerURL && c.unknown.perHost.Add(now, r.Tenant, host) <= maxPerHost
+	if c.perAddress.Add(now, "", r.Address) > maxPerAddress || c.perTenant.Add(now, r.Tenant, "") > maxPerTenant {
+		return false
+	}
+	return c.unknown.perURL.Add(now, r.Tenant, r.URL) <= maxPerURL && c.unknown.perHost.Add(now, r.Tenant, host) <= maxPerHost
 }
 
-// run fetches a document, updates the cache and completes f. It ends within maxWait and the timeout of Fetch.
-func (c *Cache) run(k key, r Request, old *entry, f *flight) {
-	f.entry, f.err = c.download(r, old)
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	switch {
-	case f.err == nil:
-		if c.entries[k] == nil && len(c.entries) >= maxEntries {
-			c.evictEntry()
-		}
-		c.entries[k] = f.entry
-	case !errors.Is(f.err, ErrUnavailable) && !errors.Is(f.err, ErrBusy):
-		delete(c.entries, k) // the server has withdrawn the document
+// run fetches a document and updates the cache. It ends within maxWait and the timeout of Fetch.
+func (c *Cache) run(key fetchcache.Key, r Request, old *entry) {
+	next, err := c.download(r, old)
+	if err != nil && !isTemporary(err) {
+		c.entries.Delete(key) // the server has withdrawn the document
 	}
-	delete(c.flights, k)
-	close(f.done)
+	c.entries.Finish(key, next, err)
 }
+
+func isTemporary(err error) bool { return errors.Is(err, ErrUnavailable) || errors.Is(err, ErrBusy) }
 
 // download fetches and validates a document. If there is an old copy, it asks whether that is still current.
 func (c *Cache) download(r Request, old *entry) (*entry, error) {
@@ -221,32 +204,32 @@ func (c *Cache) download(r Request, old *entry) (*entry, error) {
 		etag = old.header.Get("Etag")
 	}
 	next := &entry{Document: Document{FetchedAt: c.now()}, header: http.Header{}}
-	answer, err := c.fetch(context.Background(), r.URL, etag, MaxSize)
+	resp, err := c.fetch(context.Background(), r.URL, etag, MaxSize)
 	switch {
 	case errors.Is(err, outbound.ErrUnreachable), errors.Is(err, context.DeadlineExceeded):
 		return nil, ErrUnavailable
 	case err != nil:
 		return nil, ErrRefused
-	case answer.Status == http.StatusNotModified && etag != "":
+	case resp.Status == http.StatusNotModified && etag != "":
 		next.Body = old.Body
 		for name, values := range old.header { // a 304 replaces only the headers that it has (RFC 9111 §3.2)
-			if len(answer.Header[name]) == 0 {
-				answer.Header[name] = values
+			if len(resp.Header[name]) == 0 {
+				resp.Header[name] = values
 			}
 		}
-	case answer.Status == http.StatusOK:
-		if err := c.validate(r.URL, answer.Body); err != nil {
+	case resp.Status == http.StatusOK:
+		if err := c.validate(r.URL, resp.Body); err != nil {
 			return nil, err
 		}
-		next.Body = answer.Body
-	case answer.Status >= http.StatusInternalServerError, answer.Status == http.StatusTooManyRequests, answer.Status == http.StatusRequestTimeout:
+		next.Body = resp.Body
+	case resp.Status >= http.StatusInternalServerError, resp.Status == http.StatusTooManyRequests, resp.Status == http.StatusRequestTimeout:
 		return nil, ErrUnavailable
 	default:
 		return nil, ErrRefused
 	}
-	next.freshness = readFreshness(answer.Header, next.FetchedAt)
+	next.freshness = readFreshness(resp.Header, next.FetchedAt)
 	for _, name := range []string{"Etag", "Cache-Control", "Expires"} {
-		if value := strings.Join(answer.Header[name], ","); len(value) > maxHeader {
+		if value := strings.Join(resp.Header[name], ","); len(value) > maxHeader {
 			clear(next.header) // without an ETag, the next request is not conditional
 			break
 		} else if value != "" {
@@ -254,22 +237,4 @@ func (c *Cache) download(r Request, old *entry) (*entry, error) {
 		}
 	}
 	return next, nil
-}
-
-// evictEntry removes the oldest entry of the tenant that has the most entries. The caller must hold c.mu.
-func (c *Cache) evictEntry() {
-	counts, largest := map[string]int{}, ""
-	for k := range c.entries {
-		if counts[k.tenant]++; counts[k.tenant] > counts[largest] {
-			largest = k.tenant
-		}
-	}
-	var victim key
-	var oldest *entry
-	for k, e := range c.entries {
-		if k.tenant == largest && (oldest == nil || e.FetchedAt.Before(oldest.FetchedAt)) {
-			victim, oldest = k, e
-		}
-	}
-	delete(c.entries, victim)
 }

@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/internal/net/fetchcache"
 	"github.com/keyraft/keyraft/internal/net/outbound"
 	"github.com/keyraft/keyraft/test/testutil/faketime"
 )
@@ -201,8 +201,9 @@ func TestMemoryIsBounded(t *testing.T) {
 		o.expect(t, Request{Tenant: "loud", URL: fmt.Sprintf("https://h%d.example/c", i), Known: true}, "one", i+2)
 	}
 	o.expect(t, quiet, "one", maxEntries+11)
-	require.Len(t, o.entries, maxEntries)
-	assert.Empty(t, o.flights)
+	entries := 0
+	o.entries.Sweep(func(fetchcache.Key, **entry) bool { entries++; return true })
+	assert.Equal(t, maxEntries, entries)
 }
 
 func TestSlowDocumentsShareAFetchAndDelayNoOtherTenant(t *testing.T) {
