@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"crypto/rand"
@@ -16,6 +16,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 	"github.com/keyraft/keyraft/test/testutil/testfactor"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
@@ -304,7 +305,7 @@ func TestForgetAConsentAtTheAccount(t *testing.T) {
 	expectAccountPage(t, s.SubmitTo(t, p, "/account/consents", "client", "web"))
 	assert.Equal(t, "invalid_grant",
 		s.webToken(400, "grant_type", "refresh_token", "refresh_token", got["refresh_token"].(string))["error"], "the refresh token is good")
-	active := s.As(BasicAuth("web", s.secret)).Await(200, "POST", "/oauth2/introspect", "token="+got["access_token"].(string)).JSON
+	active := s.As(apitest.BasicAuth("web", s.secret)).Await(200, "POST", "/oauth2/introspect", "token="+got["access_token"].(string)).JSON
 	assert.Equal(t, false, active["active"], "the access token is active")
 	s.Open(t, authorizePath()).FormTo(t, "/consent")
 }
@@ -386,7 +387,7 @@ func (s *fixture) setOldSession(b *testbrowser.Browser, age time.Duration, amr .
 	}
 	result, err := s.node.Propose(s.t.Context(), &command.PutSession{Session: row, UserGeneration: user.GetGeneration()})
 	require.NoError(s.t, errors.Join(err, result.Err()))
-	plain := []byte(toJSON(map[string]any{"t": "default", "i": row.GetId(), "s": secret, "u": time.Now().Unix()}))
+	plain := []byte(apitest.ToJSON(map[string]any{"t": "default", "i": row.GetId(), "s": secret, "u": time.Now().Unix()}))
 	cookie, err := tokens.NewSealer(s.node.ClusterKeys, tokens.KeyCode).Seal(view, "session cookie", plain)
 	require.NoError(s.t, err)
 	b.Cookies["keyraft-session"] = cookie

@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"context"
@@ -173,10 +173,10 @@ func testAgentsOfTrustedIssuers(t *testing.T, f agentFixture) {
 // tokens and start children at all nodes while they are stopped.
 func TestAgentsOnThreeNodes(t *testing.T) {
 	t.Parallel()
-	nodes := StartCluster(t)
+	nodes := startCluster(t)
 	nodes[0].Await(201, "POST", "/admin/v1/users", `{"username":"alice"}`)
 	agent := nodes[0].newAgent("planner", "alice", nil)
-	at := func(a testAgent, i int) testAgent { return testAgent{nodes[i%len(nodes)].As(a.auth), a.id} }
+	at := func(a testAgent, i int) testAgent { return testAgent{nodes[i%len(nodes)].As(a.Auth), a.id} }
 	child := at(agent, 1).startChild()
 	tree := []string{agent.ownToken()}
 	for i := range 60 {
@@ -257,7 +257,7 @@ func startGatewayAt(t *testing.T, node *Client, name, token string) *gateway.Gat
 	t.Helper()
 	credential := node.Await(201, "POST", "/admin/v1/gateways", map[string]any{"name": name}).Field("credential")
 	g, err := gateway.New(gateway.Config{
-		Nodes: []string{node.base}, Credential: func(context.Context) (string, error) { return credential, nil }, MaxStaleness: time.Minute,
+		Nodes: []string{node.BaseURL}, Credential: func(context.Context) (string, error) { return credential, nil }, MaxStaleness: time.Minute,
 	})
 	require.NoError(t, err)
 	done := make(chan error, 1)

@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"context"
@@ -23,6 +23,7 @@ import (
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/sdk/match"
 	"github.com/keyraft/keyraft/server/forwardauth"
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
 type object = map[string]any
@@ -105,7 +106,7 @@ func TestAPIKeyFromCreationToRevocation(t *testing.T) {
 	b.checkKey("new", r, "")
 	b.checkKey("another API", gateway.Request{APIKey: key, API: "other", Method: "GET", URL: "https://api.example/other"}, gateway.WrongAPI)
 	b.checkKey("no API", gateway.Request{APIKey: key}, gateway.WrongAPI)
-	got := b.As(BasicAuth("web", b.secret)).Send("POST", "/oauth2/revoke", "token="+key)
+	got := b.As(apitest.BasicAuth("web", b.secret)).Send("POST", "/oauth2/revoke", "token="+key)
 	assert.Equal(t, "unsupported_token_type", got.Field("error"), "RFC 7009 must not confirm a revocation that has no effect: %d %s", got.Status, got.Body)
 	b.checkKey("cut short", gateway.Request{APIKey: key[:50], API: "orders"}, gateway.Malformed)
 
@@ -307,7 +308,7 @@ func TestWhatEndsAnAPIKey(t *testing.T) {
 // TestWhoGetsTheHashesOfAPIKeys checks that neither an older gateway nor the gateway of another tenant gets them.
 func TestWhoGetsTheHashesOfAPIKeys(t *testing.T) {
 	t.Parallel()
-	root := StartDev(t).Admin(t)
+	root := adminOf(t, apitest.StartDev(t))
 	root.createTenant("acme")
 	root.Await(201, "POST", "/admin/v1/apis", object{"name": "orders"})
 	id := root.Await(201, "POST", root.createApp("Shop")+"/api-keys", object{"api": "orders"}).Field("id")

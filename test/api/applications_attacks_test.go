@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"fmt"
@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testokta"
 )
 
@@ -27,7 +28,7 @@ func (c *Client) createDeveloper() *Client {
 // IDs are public, so an ID alone must give no access.
 func TestMappingTakesNoStrangersClient(t *testing.T) {
 	t.Parallel()
-	root, other := StartDev(t).Admin(t), testokta.Start(t)
+	root, other := adminOf(t, apitest.StartDev(t)), testokta.Start(t)
 	root.addOkta("corp", other.URL)
 	const id, secret = "0oaPayroll", "the-secret-of-payroll"
 	other.Clients.Set(id, map[string]any{
@@ -50,7 +51,7 @@ func TestMappingTakesNoStrangersClient(t *testing.T) {
 // secret. Connectors derive their server's address from the issuer.
 func TestSecretsStayWithTheirServer(t *testing.T) {
 	t.Parallel()
-	d, other := StartDev(t).Admin(t), testokta.Start(t)
+	d, other := adminOf(t, apitest.StartDev(t)), testokta.Start(t)
 	d.addOkta("corp", other.URL)
 	for _, issuer := range []string{"https://thief.example/oauth2/default", "https://thief.example/oauth2/%zz", other.URL + "/oauth2/second"} {
 		no := d.expectJSON(400, "PATCH", "/admin/v1/key-managers/corp", map[string]any{"issuer": issuer})
@@ -64,7 +65,7 @@ func TestSecretsStayWithTheirServer(t *testing.T) {
 // with client credentials.
 func TestAShareGivesNoRoles(t *testing.T) {
 	t.Parallel()
-	root := StartDev(t).Admin(t)
+	root := adminOf(t, apitest.StartDev(t))
 	owner, acme := root.createTenant("owner"), root.createTenant("acme")
 	app := owner.createApp("Orders", map[string]any{"tenants": []string{"acme"}})
 	key := owner.expectJSON(201, "POST", app+"/keys", keyRequest("resident", "PRODUCTION"))
@@ -88,7 +89,7 @@ func TestAShareGivesNoRoles(t *testing.T) {
 // TestDevelopersOfASuspendedTenant checks that a suspended tenant's users lose access to all its APIs.
 func TestDevelopersOfASuspendedTenant(t *testing.T) {
 	t.Parallel()
-	root := StartDev(t).Admin(t)
+	root := adminOf(t, apitest.StartDev(t))
 	acme := root.createTenant("acme")
 	acme.createApp("Orders")
 	root.expectJSON(200, "POST", "/admin/v1/tenants/acme/suspend", nil)
@@ -100,12 +101,12 @@ func TestDevelopersOfASuspendedTenant(t *testing.T) {
 // scope.
 func TestAScopeThatWasTaken(t *testing.T) {
 	t.Parallel()
-	root := StartDev(t).Admin(t)
+	root := adminOf(t, apitest.StartDev(t))
 	app := root.createApp("Orders")
 	c := root.expectJSON(201, "POST", "/admin/v1/clients",
 		map[string]any{"client_name": "robot", "scope": "keyraft:applications keyraft:admin", "grant_types": []string{"client_credentials"}})
 	_, token := root.tokenForKey(map[string]any{"consumer_key": c["client_id"], "consumer_secret": c["client_secret"]})
-	robot := NewClient(t, root.base, "Bearer "+token)
+	robot := NewClient(t, root.BaseURL, "Bearer "+token)
 	robot.expectJSON(200, "GET", app, nil)
 	root.expectJSON(200, "PATCH", "/admin/v1/clients/"+text(c, "client_id"), map[string]any{"scope": "keyraft:applications"})
 	robot.expectJSON(404, "GET", app, nil)
@@ -115,7 +116,7 @@ func TestAScopeThatWasTaken(t *testing.T) {
 // gateway credential revokes nothing.
 func TestNoticesOfAKeyManager(t *testing.T) {
 	t.Parallel()
-	root := StartDev(t).Admin(t)
+	root := adminOf(t, apitest.StartDev(t))
 	acme := root.createTenant("acme")
 	root.addOkta("corp", testokta.Start(t).URL, map[string]any{"global": true})
 	const path, notify = "/admin/v1/key-managers/", "/internal/data/v1/notify"
@@ -132,7 +133,7 @@ func TestNoticesOfAKeyManager(t *testing.T) {
 		out["tenantDomain"] = domain
 		return out
 	}
-	as := func(credential string) *Client { return NewClient(t, root.base, "Bearer "+credential) }
+	as := func(credential string) *Client { return NewClient(t, root.BaseURL, "Bearer "+credential) }
 	as(edge).expectJSON(403, "POST", notify, notice)
 	as("nonsense").expectJSON(401, "POST", notify, notice)
 	as(corp+"x").expectJSON(401, "POST", notify, notice)
@@ -152,7 +153,7 @@ func TestNoticesOfAKeyManager(t *testing.T) {
 	revoked := map[string]bool{}
 	for _, item := range root.expectJSON(200, "GET", "/gateway/v1/revocations?since=0", nil)["items"].([]any) {
 		if one := item.(map[string]any); one["target"] == "alice" {
-			revoked[fmt.Sprint(one["tenant"], " ", one["issuer"] == root.base+"/t/acme")] = true
+			revoked[fmt.Sprint(one["tenant"], " ", one["issuer"] == root.BaseURL+"/t/acme")] = true
 		}
 	}
 	require.Len(t, revoked, 2, "revoked")
@@ -169,7 +170,7 @@ func TestNoticesOfAKeyManager(t *testing.T) {
 // TestARoleThatWasTaken checks that a former administrator's existing tokens give no admin access.
 func TestARoleThatWasTaken(t *testing.T) {
 	t.Parallel()
-	root := StartDev(t).Admin(t)
+	root := adminOf(t, apitest.StartDev(t))
 	const password = "correct horse battery staple"
 	root.expectJSON(200, "PATCH", "/admin/v1/tenants/default", map[string]any{"grant_types": []string{"password"}})
 	root.expectJSON(201, "POST", "/admin/v1/roles", map[string]any{"name": "admin"})
@@ -182,7 +183,7 @@ func TestARoleThatWasTaken(t *testing.T) {
 		"grant_type": {"password"}, "username": {"ann"}, "password": {password}, "client_id": {text(c, "client_id")},
 		"client_secret": {text(c, "client_secret")}, "scope": {"keyraft:admin"},
 	})
-	admin := NewClient(t, root.base, "Bearer "+text(answer, "access_token"))
+	admin := NewClient(t, root.BaseURL, "Bearer "+text(answer, "access_token"))
 	admin.expectJSON(200, "GET", "/admin/v1/roles", nil)
 	root.expectJSON(200, "PATCH", "/admin/v1/users/"+text(ann, "id"), map[string]any{"roles": []string{}})
 	admin.expectJSON(403, "GET", "/admin/v1/roles", nil)
@@ -192,7 +193,7 @@ func TestARoleThatWasTaken(t *testing.T) {
 // recreates with the same ID.
 func TestAMappedClientMadeAnew(t *testing.T) {
 	t.Parallel()
-	root := StartDev(t).Admin(t)
+	root := adminOf(t, apitest.StartDev(t))
 	ask := map[string]any{"client_id": "payroll", "client_name": "Payroll", "grant_types": []string{"client_credentials"}}
 	old := root.expectJSON(201, "POST", "/admin/v1/clients", ask)
 	dev := root.createDeveloper()

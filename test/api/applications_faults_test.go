@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"net/http"
@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/keymanagers/contract"
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testokta"
 )
 
@@ -29,7 +30,7 @@ func oktaClientIDs(o *testokta.Organisation, name string) (ids []string) {
 // the key must show the failed step. Other key managers keep working, and a retry creates exactly one client.
 func TestKeysWhileAThirdPartyIsInTrouble(t *testing.T) {
 	t.Parallel()
-	d := StartDev(t).Admin(t)
+	d := adminOf(t, apitest.StartDev(t))
 	for _, tt := range []struct {
 		name   string
 		fault  http.Handler
@@ -46,7 +47,7 @@ func TestKeysWhileAThirdPartyIsInTrouble(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			d := NewClient(t, d.base, d.auth)
+			d := NewClient(t, d.BaseURL, d.Auth)
 			other := testokta.Start(t)
 			road := contract.NewProxy(t, other.URL)
 			d.addOkta(tt.name, road.URL)
@@ -78,7 +79,7 @@ func TestKeysWhileAThirdPartyIsInTrouble(t *testing.T) {
 // its response was lost.
 func TestAnAnswerThatIsLost(t *testing.T) {
 	t.Parallel()
-	d, other := StartDev(t).Admin(t), testokta.Start(t)
+	d, other := adminOf(t, apitest.StartDev(t)), testokta.Start(t)
 	road := contract.NewProxy(t, other.URL)
 	d.addOkta("corp", road.URL)
 	app := d.createApp("Orders")
@@ -111,7 +112,7 @@ func TestAnAnswerThatIsLost(t *testing.T) {
 // secret.
 func TestManyAskForOneKey(t *testing.T) {
 	t.Parallel()
-	d, other := StartDev(t).Admin(t), testokta.Start(t)
+	d, other := adminOf(t, apitest.StartDev(t)), testokta.Start(t)
 	d.addOkta("corp", other.URL)
 	app := d.createApp("Orders")
 	const developers = 12
@@ -140,7 +141,7 @@ func TestManyAskForOneKey(t *testing.T) {
 // TestManyChangeOneKey checks that the remote client matches the key after concurrent updates.
 func TestManyChangeOneKey(t *testing.T) {
 	t.Parallel()
-	d, other := StartDev(t).Admin(t), testokta.Start(t)
+	d, other := adminOf(t, apitest.StartDev(t)), testokta.Start(t)
 	d.addOkta("corp", other.URL)
 	app := d.createApp("Orders")
 	k := d.expectJSON(201, "POST", app+"/keys", keyRequest("corp", "PRODUCTION"))
@@ -161,15 +162,15 @@ func TestManyChangeOneKey(t *testing.T) {
 	said := d.expectJSON(200, "GET", one, nil)
 	there, _ := other.Clients.Get(text(k, "consumer_key"))
 	assert.Equal(t, "created", text(said, "state"))
-	assert.Equal(t, toJSON(there["redirect_uris"]), toJSON(said["redirect_uris"]))
-	assert.NotEqual(t, "[]", toJSON(said["redirect_uris"]))
+	assert.Equal(t, apitest.ToJSON(there["redirect_uris"]), apitest.ToJSON(said["redirect_uris"]))
+	assert.NotEqual(t, "[]", apitest.ToJSON(said["redirect_uris"]))
 }
 
 // TestASlowThirdParty checks that a request returns while slow work continues in the background. Only the
 // first response after completion contains the secret.
 func TestASlowThirdParty(t *testing.T) {
 	t.Parallel()
-	d, other := StartDev(t).Admin(t), testokta.Start(t)
+	d, other := adminOf(t, apitest.StartDev(t)), testokta.Start(t)
 	road := contract.NewProxy(t, other.URL)
 	d.addOkta("corp", road.URL)
 	app, let := d.createApp("Orders"), make(chan struct{})
@@ -210,7 +211,7 @@ func TestASlowThirdParty(t *testing.T) {
 // deleted when the key manager recovers.
 func TestWhatIsOwed(t *testing.T) {
 	t.Parallel()
-	d, other := StartDev(t).Admin(t), testokta.Start(t)
+	d, other := adminOf(t, apitest.StartDev(t)), testokta.Start(t)
 	road := contract.NewProxy(t, other.URL)
 	d.addOkta("corp", road.URL)
 	app := d.createApp("Orders")
@@ -238,7 +239,7 @@ func TestWhatIsOwed(t *testing.T) {
 	require.Len(t, made, 1)
 	assert.Equal(t, text(sandbox, "consumer_key"), made[0])
 	c, _ := other.Clients.Get(text(sandbox, "consumer_key"))
-	assert.Equal(t, `["https://app.example/newer"]`, toJSON(c["redirect_uris"]), "the change did not arrive")
+	assert.Equal(t, `["https://app.example/newer"]`, apitest.ToJSON(c["redirect_uris"]), "the change did not arrive")
 	k = d.expectJSON(200, "GET", app+"/keys/"+text(sandbox, "id"), nil)
 	assert.Equal(t, "created", text(k, "state"), "the key after its change arrived")
 	assert.Nil(t, k["error"], "the key after its change arrived")
@@ -249,7 +250,7 @@ func TestWhatIsOwed(t *testing.T) {
 // remaining clients.
 func TestADeletedTenantLeavesNoClients(t *testing.T) {
 	t.Parallel()
-	d, other := StartDev(t).Admin(t), testokta.Start(t)
+	d, other := adminOf(t, apitest.StartDev(t)), testokta.Start(t)
 	road := contract.NewProxy(t, other.URL)
 	for _, tenant := range []string{"patient", "abandoned"} {
 		theirs := d.createTenant(tenant)
@@ -271,13 +272,13 @@ func TestADeletedTenantLeavesNoClients(t *testing.T) {
 			return status == 404
 		}
 	}
-	said := func() string { return toJSON(last) }
+	said := func() string { return apitest.ToJSON(last) }
 	for _, tenant := range []string{"patient", "abandoned"} {
 		d.expectJSON(202, "DELETE", "/admin/v1/tenants/"+tenant+"?force=true", nil)
 		eventually(t, func() bool {
 			now := deletion(tenant)
-			return now["pending_deletions"] == 2.0 && strings.Contains(toJSON(now["pending_changes"]), `"error":`) &&
-				toJSON(now["remaining"]) == `{"key_managers":1}`
+			return now["pending_deletions"] == 2.0 && strings.Contains(apitest.ToJSON(now["pending_changes"]), `"error":`) &&
+				apitest.ToJSON(now["remaining"]) == `{"key_managers":1}`
 		}, said)
 	}
 
@@ -286,7 +287,7 @@ func TestADeletedTenantLeavesNoClients(t *testing.T) {
 	left := oktaClientIDs(other, "abandoned")
 	require.Len(t, left, 2, "the third party is down, and has lost clients")
 	require.Len(t, oktaClientIDs(other, "patient"), 2, "the third party is down, and has lost clients")
-	told := toJSON(d.expectJSON(200, "GET", "/admin/v1/audit?kind=pending+change", nil))
+	told := apitest.ToJSON(d.expectJSON(200, "GET", "/admin/v1/audit?kind=pending+change", nil))
 	for _, id := range left {
 		assert.Contains(t, told, id, "the audit log doesn't name %s", id)
 	}

@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"strings"
@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testokta"
 )
 
@@ -23,7 +24,7 @@ func (c *Client) createTenant(id string) *Client {
 	c.expectJSON(201, "POST", "/admin/v1/tenants", map[string]any{"id": id})
 	made := c.expectJSON(201, "POST", "/admin/v1/tenants/"+id+"/admin-tokens", map[string]any{"name": "test"})
 	theirs := c.forTenant(id)
-	theirs.auth = "Bearer " + text(made, "token")
+	theirs.Auth = "Bearer " + text(made, "token")
 	return theirs
 }
 
@@ -31,7 +32,7 @@ func (c *Client) createTenant(id string) *Client {
 // Each tenant can end its share, and the owner can end all shares.
 func TestAFederatedApplication(t *testing.T) {
 	t.Parallel()
-	root := StartDev(t).Admin(t)
+	root := adminOf(t, apitest.StartDev(t))
 	owner, acme, beta, stranger := root.createTenant("owner"), root.createTenant("acme"), root.createTenant("beta"), root.createTenant("stranger")
 	app := owner.createApp("Orders", map[string]any{"tenants": []string{"acme", "beta"}})
 	key := owner.expectJSON(201, "POST", app+"/keys", keyRequest("resident", "PRODUCTION"))
@@ -54,11 +55,11 @@ func TestAFederatedApplication(t *testing.T) {
 	for _, d := range []*Client{owner, acme, beta} {
 		status, token := d.tokenForKey(key)
 		if status != 200 {
-			t.Fatalf("%s gives no token: %d", d.base, status)
+			t.Fatalf("%s gives no token: %d", d.BaseURL, status)
 		}
 		c := jwtClaims(t, token)
-		assert.Equal(t, d.base, c["iss"], "a token of %s", d.base)
-		assert.Equal(t, text(key, "consumer_key"), c["client_id"], "a token of %s", d.base)
+		assert.Equal(t, d.BaseURL, c["iss"], "a token of %s", d.BaseURL)
+		assert.Equal(t, text(key, "consumer_key"), c["client_id"], "a token of %s", d.BaseURL)
 		tokens[d] = token
 	}
 	status, _ = stranger.tokenForKey(key)
@@ -68,7 +69,7 @@ func TestAFederatedApplication(t *testing.T) {
 	for _, d := range []*Client{owner, acme, beta} {
 		old, _ := d.tokenForKey(key)
 		if fresh, _ := d.tokenForKey(next); old != 401 || fresh != 200 {
-			t.Errorf("%s after a new secret: the old one %d, the new one %d", d.base, old, fresh)
+			t.Errorf("%s after a new secret: the old one %d, the new one %d", d.BaseURL, old, fresh)
 		}
 	}
 
@@ -81,23 +82,23 @@ func TestAFederatedApplication(t *testing.T) {
 	assert.True(t, acme.isRevoked(tokens[acme]), "ending a share must end that tenant's tokens, and no others")
 	assert.False(t, beta.isRevoked(tokens[beta]), "ending a share must end that tenant's tokens, and no others")
 	assert.False(t, owner.isRevoked(tokens[owner]), "ending a share must end that tenant's tokens, and no others")
-	if shown := owner.expectJSON(200, "GET", app, nil); toJSON(shown["shares"]) != `[{"state":"ended","tenant":"acme"},{"state":"active","tenant":"beta"}]` {
+	if shown := owner.expectJSON(200, "GET", app, nil); apitest.ToJSON(shown["shares"]) != `[{"state":"ended","tenant":"acme"},{"state":"active","tenant":"beta"}]` {
 		t.Errorf("the owner sees %v", shown["shares"])
 	}
 	if kept := owner.expectJSON(200, "PATCH", app,
-		map[string]any{"description": "sold"}); toJSON(kept["shares"]) != `[{"state":"ended","tenant":"acme"},{"state":"active","tenant":"beta"}]` {
+		map[string]any{"description": "sold"}); apitest.ToJSON(kept["shares"]) != `[{"state":"ended","tenant":"acme"},{"state":"active","tenant":"beta"}]` {
 		t.Errorf("after another change the owner sees %v", kept["shares"])
 	}
 	if again := owner.expectJSON(200, "PATCH", app,
-		map[string]any{"tenants": []string{"acme", "beta"}}); toJSON(again["shares"]) != `[{"state":"offered","tenant":"acme"},{"state":"active","tenant":"beta"}]` {
+		map[string]any{"tenants": []string{"acme", "beta"}}); apitest.ToJSON(again["shares"]) != `[{"state":"offered","tenant":"acme"},{"state":"active","tenant":"beta"}]` {
 		t.Errorf("who has ended their share is to be asked again, and it is %v", again["shares"])
 	}
 
 	owner.expectJSON(204, "DELETE", app, nil)
 	for _, d := range []*Client{owner, beta} {
 		status, _ := d.tokenForKey(next)
-		assert.Equal(t, 401, status, "%s after the owner ended all", d.base)
-		assert.True(t, d.isRevoked(tokens[d]), "%s after the owner ended all", d.base)
+		assert.Equal(t, 401, status, "%s after the owner ended all", d.BaseURL)
+		assert.True(t, d.isRevoked(tokens[d]), "%s after the owner ended all", d.BaseURL)
 	}
 	beta.expectJSON(404, "GET", app, nil)
 }
@@ -106,7 +107,7 @@ func TestAFederatedApplication(t *testing.T) {
 // client's ID is in use in a sharing tenant.
 func TestAClientThatCantBeShared(t *testing.T) {
 	t.Parallel()
-	root := StartDev(t).Admin(t)
+	root := adminOf(t, apitest.StartDev(t))
 	owner, acme := root.createTenant("owner"), root.createTenant("acme")
 	app := owner.createApp("Orders", map[string]any{"tenants": []string{"acme"}})
 	key := owner.expectJSON(201, "POST", app+"/keys", keyRequest("resident", "PRODUCTION"))
@@ -129,7 +130,7 @@ func TestAClientThatCantBeShared(t *testing.T) {
 func (c *Client) isRevoked(token string) bool {
 	c.t.Helper()
 	caller := c.Expect(201, "POST", "/admin/v1/clients", `{"client_name":"gateway","introspection":"any","grant_types":["client_credentials"]}`)
-	r := c.As(BasicAuth(caller.Field("client_id"), caller.Field("client_secret"))).Send("POST", "/oauth2/introspect", "token="+token)
+	r := c.As(apitest.BasicAuth(caller.Field("client_id"), caller.Field("client_secret"))).Send("POST", "/oauth2/introspect", "token="+token)
 	active, ok := r.JSON["active"].(bool)
 	require.True(c.t, ok, "introspection: %d %s", r.Status, r.Body)
 	return !active
@@ -139,7 +140,7 @@ func (c *Client) isRevoked(token string) bool {
 // keeps the client.
 func TestMappedClients(t *testing.T) {
 	t.Parallel()
-	d, other := StartDev(t).Admin(t), testokta.Start(t)
+	d, other := adminOf(t, apitest.StartDev(t)), testokta.Start(t)
 	d.addOkta("corp", other.URL)
 	d.addOkta("closed", testokta.Start(t).URL, map[string]any{"out_of_band": false})
 	const id, secret = "0oaPayroll", "the-secret-of-payroll"
@@ -153,7 +154,7 @@ func TestMappedClients(t *testing.T) {
 	}
 	d.expectJSON(409, "POST", app+"/map-keys", ask("closed", id, secret))
 	no := d.expectJSON(400, "POST", app+"/map-keys", ask("corp", id, "wrong"))
-	assert.NotContains(t, toJSON(no), "wrong", "a wrong secret: %v", no)
+	assert.NotContains(t, apitest.ToJSON(no), "wrong", "a wrong secret: %v", no)
 	assert.Equal(t, "corp", text(no, "key_manager"), "a wrong secret")
 	d.expectJSON(422, "POST", app+"/map-keys", ask("corp", "0oaNobody", ""))
 	d.expectJSON(400, "POST", app+"/map-keys", ask("corp", "", ""))
@@ -161,7 +162,7 @@ func TestMappedClients(t *testing.T) {
 	assert.Equal(t, true, k["mapped"], "the key")
 	assert.Equal(t, id, text(k, "consumer_key"), "the key")
 	assert.Nil(t, k["consumer_secret"], "the key")
-	assert.Equal(t, `["client_credentials"]`, toJSON(k["grant_types"]), "the key")
+	assert.Equal(t, `["client_credentials"]`, apitest.ToJSON(k["grant_types"]), "the key")
 	d.expectJSON(409, "POST", second+"/map-keys", ask("corp", id, secret)) // a client belongs to one application
 	token := d.expectJSON(200, "POST", app+"/keys/"+text(k, "id")+"/token", nil)
 	assert.NotEmpty(t, text(token, "access_token"), "a test token: %v", token)
@@ -183,7 +184,7 @@ func TestMappedClients(t *testing.T) {
 // on request. It never changes clients that Keyraft did not create.
 func TestTwoWorldsInStep(t *testing.T) {
 	t.Parallel()
-	d, other := StartDev(t).Admin(t), testokta.Start(t)
+	d, other := adminOf(t, apitest.StartDev(t)), testokta.Start(t)
 	d.addOkta("corp", other.URL)
 	app := d.createApp("Orders")
 	kept, lost := d.expectJSON(201, "POST", app+"/keys", keyRequest("corp", "PRODUCTION")), d.expectJSON(201,
@@ -231,7 +232,7 @@ func TestTwoWorldsInStep(t *testing.T) {
 // orphans.
 func TestAGlobalKeyManager(t *testing.T) {
 	t.Parallel()
-	root, other := StartDev(t).Admin(t), testokta.Start(t)
+	root, other := adminOf(t, apitest.StartDev(t)), testokta.Start(t)
 	acme, beta := root.createTenant("acme"), root.createTenant("beta")
 	root.addOkta("world", other.URL, map[string]any{"global": true})
 	paths, keys := map[*Client]string{}, map[*Client]map[string]any{}
@@ -241,7 +242,7 @@ func TestAGlobalKeyManager(t *testing.T) {
 	}
 	for d, k := range keys {
 		if !keyWorks(t, other.URL+"/oauth2/default/v1/token", k) {
-			t.Errorf("the key of %s", d.base)
+			t.Errorf("the key of %s", d.BaseURL)
 		}
 	}
 	root.forTenant("acme").expectJSON(409, "POST", acme.createApp("Thief")+"/map-keys",

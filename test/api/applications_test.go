@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"fmt"
@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testokta"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
@@ -48,7 +49,7 @@ func (c *Client) addOkta(name, at string, more ...map[string]any) {
 // would violate it.
 func TestConstraintsBindEmptyFields(t *testing.T) {
 	t.Parallel()
-	d := StartDev(t).Admin(t)
+	d := adminOf(t, apitest.StartDev(t))
 	const own, users, refresh = "application_access_token_expiry_time", "user_access_token_expiry_time", "refresh_token_expiry_time"
 	bind := func(field, kind string, values ...any) {
 		d.expectJSON(200, "PATCH", "/admin/v1/key-managers/resident", map[string]any{"constraints": nil})
@@ -107,17 +108,17 @@ func keyWorks(t *testing.T, at string, key map[string]any) bool {
 }
 
 func keyAuth(key map[string]any) string {
-	return BasicAuth(text(key, "consumer_key"), text(key, "consumer_secret"))
+	return apitest.BasicAuth(text(key, "consumer_key"), text(key, "consumer_secret"))
 }
 
 // TestKeysAtSeveralKeyManagers checks that production and sandbox keys at each key manager are updated,
 // rotated and deleted independently.
 func TestKeysAtSeveralKeyManagers(t *testing.T) {
 	t.Parallel()
-	d, other := StartDev(t).Admin(t), testokta.Start(t)
+	d, other := adminOf(t, apitest.StartDev(t)), testokta.Start(t)
 	d.addOkta("corp", other.URL)
 	app := d.createApp("Orders")
-	tokens := map[string]string{"corp": other.URL + "/oauth2/default/v1/token", "resident": d.base + "/oauth2/token"}
+	tokens := map[string]string{"corp": other.URL + "/oauth2/default/v1/token", "resident": d.BaseURL + "/oauth2/token"}
 	for manager, at := range tokens {
 		for _, kind := range []string{"PRODUCTION", "SANDBOX"} {
 			k := d.expectJSON(201, "POST", app+"/keys", keyRequest(manager, kind))
@@ -161,12 +162,12 @@ func TestKeysAtSeveralKeyManagers(t *testing.T) {
 // returns the same response, including the secret.
 func TestRequestsThatAreRepeated(t *testing.T) {
 	t.Parallel()
-	d, other := StartDev(t).Admin(t), testokta.Start(t)
+	d, other := adminOf(t, apitest.StartDev(t)), testokta.Start(t)
 	d.addOkta("corp", other.URL)
-	tokens := map[string]string{"corp": other.URL + "/oauth2/default/v1/token", "resident": d.base + "/oauth2/token"}
+	tokens := map[string]string{"corp": other.URL + "/oauth2/default/v1/token", "resident": d.BaseURL + "/oauth2/token"}
 	twice := func(at, method, path string, body any) map[string]any {
 		t.Helper()
-		key := method + path + toJSON(body)
+		key := method + path + apitest.ToJSON(body)
 		first, one := d.sendJSON(method, path, body, "Idempotency-Key", key)
 		second, again := d.sendJSON(method, path, body, "Idempotency-Key", key)
 		assert.Equal(t, second, first, "%s %s", method, path)
@@ -198,7 +199,7 @@ func TestRequestsThatAreRepeated(t *testing.T) {
 // emergency rotation of the cluster's sealing key.
 func TestKeysOutliveALeak(t *testing.T) {
 	t.Parallel()
-	d, other := StartDev(t).Admin(t), testokta.Start(t)
+	d, other := adminOf(t, apitest.StartDev(t)), testokta.Start(t)
 	d.addOkta("corp", other.URL)
 	app := d.createApp("Orders")
 	one := app + "/keys/" + text(d.expectJSON(201, "POST", app+"/keys", keyRequest("corp", "PRODUCTION")), "id")
@@ -215,7 +216,7 @@ func (c *Client) awaitPendingChanges(want int) []any {
 	eventually(c.t, func() bool {
 		items = c.expectJSON(200, "GET", "/admin/v1/pending-changes", nil)["items"].([]any)
 		return len(items) == want
-	}, func() string { return "owed to key managers: " + toJSON(items) })
+	}, func() string { return "owed to key managers: " + apitest.ToJSON(items) })
 	return items
 }
 
@@ -231,7 +232,7 @@ func eventually(t *testing.T, is func() bool, what func() string) {
 // scopes remain. Not every tenant may write scopes to a global key manager.
 func TestScopesAtAThirdParty(t *testing.T) {
 	t.Parallel()
-	d, other := StartDev(t).Admin(t), testokta.Start(t)
+	d, other := adminOf(t, apitest.StartDev(t)), testokta.Start(t)
 	d.addOkta("corp", other.URL, map[string]any{"global": true})
 	acme := d.createTenant("acme")
 	d.expectJSON(201, "POST", "/admin/v1/scopes", map[string]any{"name": "orders:read", "description": "See orders"})
@@ -239,13 +240,13 @@ func TestScopesAtAThirdParty(t *testing.T) {
 	for _, tt := range []struct{ method, want string }{
 		{"GET", `[{"name":"orders:read","there":false}]`}, {"POST", `[{"name":"orders:read","there":true}]`}, {"GET", `[{"name":"orders:read","there":true}]`},
 	} {
-		assert.Equal(t, tt.want, toJSON(d.expectJSON(200, tt.method, path, nil)["items"]), tt.method)
+		assert.Equal(t, tt.want, apitest.ToJSON(d.expectJSON(200, tt.method, path, nil)["items"]), tt.method)
 	}
 	// One forbidden scope does not block the other scopes.
 	for _, name := range []string{"okta.apps", "users:read"} {
 		d.expectJSON(201, "POST", "/admin/v1/scopes", map[string]any{"name": name})
 	}
-	written := toJSON(d.expectJSON(200, "POST", path, nil)["items"])
+	written := apitest.ToJSON(d.expectJSON(200, "POST", path, nil)["items"])
 	assert.Contains(t, written, `{"name":"users:read","there":true}`, "one scope may not be written")
 	assert.Contains(t, written, "do not have permission", "one scope may not be written")
 	acme.expectJSON(200, "GET", path, nil)

@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"testing"
@@ -13,7 +13,7 @@ import (
 func TestDevelopersOfATenant(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
-	d, other := s.node.Admin(t), testokta.Start(t)
+	d, other := adminOf(t, s.node), testokta.Start(t)
 	d.expectJSON(200, "PATCH", "/admin/v1/clients/web", map[string]any{"scope": "openid keyraft:applications", "skip_consent": true})
 	for _, role := range []string{"guest", "boss"} {
 		s.create("roles", map[string]any{"name": role})
@@ -29,7 +29,7 @@ func TestDevelopersOfATenant(t *testing.T) {
 		b := s.newBrowser()
 		p := b.SubmitForm(t, b.Open(t, authorizePath("scope", "openid keyraft:applications")), "username", name, "password", phrase)
 		token, _ := s.redeem(200, callbackParams(t, p).Get("code"))["access_token"].(string)
-		return NewClient(t, d.base, "Bearer "+token)
+		return NewClient(t, d.BaseURL, "Bearer "+token)
 	}
 	alice, bobby := developer("alice"), developer("bob")
 	app := alice.createApp("Orders", map[string]any{"groups": []string{"staff"}})

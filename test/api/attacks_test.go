@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"bufio"
@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
@@ -178,7 +179,7 @@ func TestEveryAnswerToAFormIsA303(t *testing.T) {
 func TestBadPushedRequests(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
-	own := BasicAuth("web", s.secret)
+	own := apitest.BasicAuth("web", s.secret)
 	good := s.As(own).Await(201, "POST", "/oauth2/par", authorizeForm()).JSON
 	uri, _ := good["request_uri"].(string)
 	require.True(t, strings.HasPrefix(uri, "urn:ietf:params:oauth:request_uri:"), "%v", good)
@@ -190,21 +191,21 @@ func TestBadPushedRequests(t *testing.T) {
 		code                            string
 	}{
 		{"GET", "GET", own, "", "", 405, ""},
-		{"PUT", "PUT", own, formType, authorizeForm().Encode(), 405, ""},
-		{"a request_uri in it", "POST", own, formType, inside.Encode(), 400, "invalid_request"},
-		{"nobody", "POST", "", formType, authorizeForm("client_id", "").Encode(), 401, "invalid_client"},
-		{"a client that does not prove itself", "POST", "", formType, authorizeForm().Encode(), 401, "invalid_client"},
-		{"a wrong secret", "POST", BasicAuth("web", "wrong"), formType, authorizeForm().Encode(), 401, "invalid_client"},
-		{"another client inside", "POST", own, formType, authorizeForm("client_id", "other").Encode(), 401, "invalid_client"},
-		{"an address that is not registered", "POST", own, formType,
+		{"PUT", "PUT", own, apitest.FormType, authorizeForm().Encode(), 405, ""},
+		{"a request_uri in it", "POST", own, apitest.FormType, inside.Encode(), 400, "invalid_request"},
+		{"nobody", "POST", "", apitest.FormType, authorizeForm("client_id", "").Encode(), 401, "invalid_client"},
+		{"a client that does not prove itself", "POST", "", apitest.FormType, authorizeForm().Encode(), 401, "invalid_client"},
+		{"a wrong secret", "POST", apitest.BasicAuth("web", "wrong"), apitest.FormType, authorizeForm().Encode(), 401, "invalid_client"},
+		{"another client inside", "POST", own, apitest.FormType, authorizeForm("client_id", "other").Encode(), 401, "invalid_client"},
+		{"an address that is not registered", "POST", own, apitest.FormType,
 			authorizeForm("redirect_uri", "https://evil.example").Encode(), 400, "invalid_request"},
-		{"no address", "POST", own, formType, authorizeForm("redirect_uri", "").Encode(), 400, "invalid_request"},
-		{"state twice", "POST", own, formType, authorizeForm().Encode() + "&state=x", 400, "invalid_request"},
+		{"no address", "POST", own, apitest.FormType, authorizeForm("redirect_uri", "").Encode(), 400, "invalid_request"},
+		{"state twice", "POST", own, apitest.FormType, authorizeForm().Encode() + "&state=x", 400, "invalid_request"},
 		{"JSON", "POST", own, "application/json", `{"response_type":"code"}`, 400, "invalid_request"},
-		{"a scope beyond", "POST", own, formType, authorizeForm("scope", "openid admin").Encode(), 400, "invalid_scope"},
-		{"1 MiB", "POST", own, formType, authorizeForm("state", strings.Repeat("s", 1<<20)).Encode(), 413, ""},
+		{"a scope beyond", "POST", own, apitest.FormType, authorizeForm("scope", "openid admin").Encode(), 400, "invalid_scope"},
+		{"1 MiB", "POST", own, apitest.FormType, authorizeForm("state", strings.Repeat("s", 1<<20)).Encode(), 413, ""},
 	} {
-		status, text := s.As(tt.auth).Send(tt.method, "/oauth2/par", tt.body, "Content-Type", tt.media).statusAndBody()
+		status, text := statusAndBody(s.As(tt.auth).Send(tt.method, "/oauth2/par", tt.body, "Content-Type", tt.media))
 		var said map[string]any
 		if status != tt.status || tt.code != "" && (json.Unmarshal([]byte(text), &said) != nil || said["error"] != tt.code) ||
 			strings.Contains(text, "request_uri\"") {

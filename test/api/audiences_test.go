@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"encoding/base64"
@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/sdk/gateway"
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
 const mcp = "https://mcp.example.com/mcp"
@@ -22,14 +23,14 @@ func (s *fixture) createMachine(id string, members map[string]any) *Client {
 	s.t.Helper()
 	body := map[string]any{"client_id": id}
 	maps.Copy(body, members)
-	return s.As(BasicAuth(id, text(s.create("clients", body), "client_secret")))
+	return s.As(apitest.BasicAuth(id, text(s.create("clients", body), "client_secret")))
 }
 
 // askAudience runs the client credentials grant with more parameters. It returns the token's aud, or the
 // OAuth error.
 func (c *Client) askAudience(pairs ...string) string {
 	c.t.Helper()
-	r := retryUnavailable(200, func() Response {
+	r := apitest.RetryUnavailable(200, func() Response {
 		return c.Send("POST", "/oauth2/token", newForm(append([]string{"grant_type", "client_credentials"}, pairs...)...))
 	})
 	if r.Status != 200 {
@@ -49,7 +50,7 @@ func audienceOf(t *testing.T, answer map[string]any) string {
 	if one, ok := aud.(string); ok {
 		return one
 	}
-	return toJSON(aud)
+	return apitest.ToJSON(aud)
 }
 
 func headerTyp(t *testing.T, jwt any) string {
@@ -155,7 +156,7 @@ func TestAudienceAccessByRoles(t *testing.T) {
 	p := b.SubmitForm(t, b.Open(t, authorizePath("resource", mcp)+"&resource=https://open.example"), "username", "alice", "password", phrase)
 	got := s.redeem(200, callbackParams(t, b.SubmitForm(t, p, "decision", "allow")).Get("code"))
 	aud := audienceOf(t, got)
-	assert.Equal(t, toJSON([]string{mcp, "https://open.example"}), aud, "a user with the role")
+	assert.Equal(t, apitest.ToJSON([]string{mcp, "https://open.example"}), aud, "a user with the role")
 
 	// A client that acts for itself has the roles of its application's owner.
 	key := func(members map[string]any) *Client {
@@ -327,7 +328,7 @@ func TestClaimsInIDTokens(t *testing.T) {
 	assert.NotEmpty(t, consent)
 	assert.Equal(t, "alice@example.com", claims["email"])
 	assert.Equal(t, false, claims["email_verified"])
-	assert.Equal(t, `["staff"]`, toJSON(claims["groups"]))
+	assert.Equal(t, `["staff"]`, apitest.ToJSON(claims["groups"]))
 }
 
 func TestAccessTokenTyp(t *testing.T) {
@@ -335,11 +336,11 @@ func TestAccessTokenTyp(t *testing.T) {
 	s := newFixture(t)
 	for name, typ := range map[string]string{"spring": "JWT", "strict": "at+jwt", "any": ""} {
 		api := s.create("apis", map[string]any{"name": name, "audience": name, "access_token_typ": typ})
-		assert.Equal(t, typ == "JWT", strings.Contains(toJSON(api["warnings"]), "ID tokens"), "the warnings of %v", api)
+		assert.Equal(t, typ == "JWT", strings.Contains(apitest.ToJSON(api["warnings"]), "ID tokens"), "the warnings of %v", api)
 	}
 	usual, plain := s.createMachine("usual", nil), s.createMachine("plain", map[string]any{"access_token_typ": "JWT"})
 	c := s.expectJSON(200, "GET", "/admin/v1/clients/plain", nil)
-	assert.Contains(t, toJSON(c["warnings"]), "ID tokens", "no warning")
+	assert.Contains(t, apitest.ToJSON(c["warnings"]), "ID tokens", "no warning")
 	for _, c := range []struct {
 		client     *Client
 		more, want string
@@ -376,7 +377,7 @@ func TestAPlainAccessTokenAndAnIDTokenStayApart(t *testing.T) {
 	access, id := text(got, "access_token"), text(got, "id_token")
 	require.Equal(t, headerTyp(t, id), headerTyp(t, access), "the tokens do not look alike")
 	require.Equal(t, jwtClaims(t, id)["aud"], jwtClaims(t, access)["aud"], "the tokens do not look alike")
-	web := b.As(BasicAuth("web", b.secret))
+	web := b.As(apitest.BasicAuth("web", b.secret))
 	isActive := func(token string) bool {
 		return web.Await(200, "POST", "/oauth2/introspect", newForm("token", token)).JSON["active"] == true
 	}
@@ -405,12 +406,12 @@ func TestAPlainAccessTokenAndAnIDTokenStayApart(t *testing.T) {
 // An API that was registered at one node is known at once at every node.
 func TestANewAPIIsKnownAtEveryNode(t *testing.T) {
 	t.Parallel()
-	nodes := StartCluster(t)
+	nodes := startCluster(t)
 	secret := nodes[0].Await(201, "POST", "/admin/v1/clients", map[string]any{"client_id": "app"}).Field("client_secret")
 	for _, name := range []string{"a", "b", "c", "d", "e"} {
 		nodes[0].Await(201, "POST", "/admin/v1/apis", map[string]any{"name": name, "audience": name})
 		for _, node := range nodes[1:] {
-			node.As(BasicAuth("app", secret)).expectAudience(name, "audience", name)
+			node.As(apitest.BasicAuth("app", secret)).expectAudience(name, "audience", name)
 		}
 	}
 }

@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"bytes"
@@ -19,6 +19,7 @@ import (
 
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/tenants/audit"
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
 // TestAuditTellsOfSecurity checks that security events are audited with actor, action and origin, for every
@@ -34,14 +35,14 @@ func TestAuditTellsOfSecurity(t *testing.T) {
 	// A password alone signs nobody in who has a second factor.
 	s.Await(200, "PATCH", "/admin/v1/tenants/default", `{"grant_types":["password","authorization_code","refresh_token","client_credentials"]}`)
 	old := s.create("clients", map[string]any{"client_id": "old", "grant_types": []string{"password"}})["client_secret"].(string)
-	got := s.As(BasicAuth("old", old)).Await(400, "POST", "/oauth2/token",
+	got := s.As(apitest.BasicAuth("old", old)).Await(400, "POST", "/oauth2/token",
 		newForm("grant_type", "password", "username", "alice", "password", phrase))
 	assert.Contains(t, got.Body, "second factor", "the password grant")
 	// One client revokes a token, and one presents a wrong secret.
-	id, secret := s.node.ready["client_id"], s.node.ready["client_secret"]
-	token := s.As(BasicAuth(id, secret)).Await(200, "POST", "/oauth2/token", "grant_type=client_credentials").JSON["access_token"].(string)
-	s.As(BasicAuth(id, secret)).Await(200, "POST", "/oauth2/revoke", "token="+url.QueryEscape(token))
-	s.As(BasicAuth(id, "wrong")).Await(401, "POST", "/oauth2/token", "grant_type=client_credentials")
+	id, secret := s.node.Ready["client_id"], s.node.Ready["client_secret"]
+	token := s.As(apitest.BasicAuth(id, secret)).Await(200, "POST", "/oauth2/token", "grant_type=client_credentials").JSON["access_token"].(string)
+	s.As(apitest.BasicAuth(id, secret)).Await(200, "POST", "/oauth2/revoke", "token="+url.QueryEscape(token))
+	s.As(apitest.BasicAuth(id, "wrong")).Await(401, "POST", "/oauth2/token", "grant_type=client_credentials")
 	// A developer's keys, and secrets that an operator replaces.
 	auth := "Bearer " + s.node.AdminToken()
 	app := s.As(auth).Await(201, "POST", "/devportal/v1/applications", `{"name":"Shop"}`).JSON["id"].(string)
@@ -84,18 +85,18 @@ func TestAuditTellsOfSecurity(t *testing.T) {
 // Registration gives a warning, and use is audited once a day.
 func TestAuditTellsOfOldAudiences(t *testing.T) {
 	t.Parallel()
-	node := StartDev(t)
+	node := apitest.StartDev(t)
 	var made struct {
 		Secret   string `json:"client_secret"`
 		Warnings []string
 	}
 	args := []string{"client", "create", "--id", "old", "--auth-method", "client_secret_jwt", "--grant", "client_credentials"}
-	got := node.Admin(t).runCLI(append(args, "--set", "assertion_audience_token_endpoint=true", "-o", "json")...)
+	got := adminOf(t, node).runCLI(append(args, "--set", "assertion_audience_token_endpoint=true", "-o", "json")...)
 	err := json.Unmarshal([]byte(got.out), &made)
 	require.NoError(t, err, "%+v", got)
 	require.Len(t, made.Warnings, 1)
 	require.Contains(t, made.Warnings[0], "assertion_audience_token_endpoint")
-	assert.Contains(t, node.Admin(t).runCLI("client", "get", "old").out, "warnings", "no warning for people")
+	assert.Contains(t, adminOf(t, node).runCLI("client", "get", "old").out, "warnings", "no warning for people")
 	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.HS256, Key: []byte(made.Secret)}, nil)
 	require.NoError(t, err)
 	ask := func(audience string, want int) {
@@ -112,12 +113,12 @@ func TestAuditTellsOfOldAudiences(t *testing.T) {
 	const row = `"kind":"assertion for the token endpoint"`
 	ask(node.URL, 200)
 	node.Events.Flush(t.Context())
-	assert.NotContains(t, node.Admin(t).runCLI("audit", "export").out, row, "a row about an assertion as it should be")
+	assert.NotContains(t, adminOf(t, node).runCLI("audit", "export").out, row, "a row about an assertion as it should be")
 	for range 3 {
 		ask(node.URL+"/oauth2/token", 200)
 		node.Events.Flush(t.Context())
 	}
-	log := node.Admin(t).runCLI("audit", "export").out
+	log := adminOf(t, node).runCLI("audit", "export").out
 	assert.Equal(t, 1, strings.Count(log, row), "one row is wanted:\n%s", log)
 	assert.True(t, hasRow(log, []string{row, `"actor":"client old"`, `"action":"accept"`, `"address":"127.0.0.1"`}),
 		"one row is wanted:\n%s", log)
@@ -140,31 +141,31 @@ func hasRow(log string, parts []string) bool {
 // changed, missing and swapped rows.
 func TestAuditOfThreeNodes(t *testing.T) {
 	t.Parallel()
-	first := Start(t, map[string]string{"dev": "true", "node-id": "n1"})
-	nodes := []*Node{first}
+	first := apitest.Start(t, map[string]string{"dev": "true", "node-id": "n1"})
+	nodes := []*apitest.Node{first}
 	for _, id := range []string{"n2", "n3"} {
 		var made struct{ Token string }
-		got := first.Admin(t).runCLI("operator", "join-token", "-o", "json")
+		got := adminOf(t, first).runCLI("operator", "join-token", "-o", "json")
 		require.NoError(t, json.Unmarshal([]byte(got.out), &made))
 		require.NotEmpty(t, made.Token)
-		node := Start(t, map[string]string{"dev": "true", "node-id": id, "join": first.URL, "join-token": made.Token})
-		node.ready["admin_token"] = first.AdminToken()
+		node := apitest.Start(t, map[string]string{"dev": "true", "node-id": id, "join": first.URL, "join-token": made.Token})
+		node.Ready["admin_token"] = first.AdminToken()
 		nodes = append(nodes, node)
 	}
 	for i := range 9 {
-		got := nodes[i%3].Admin(t).runCLI("role", "create", fmt.Sprintf("r%d", i))
+		got := adminOf(t, nodes[i%3]).runCLI("role", "create", fmt.Sprintf("r%d", i))
 		require.Zero(t, got.code, "%v", got.err)
 		if i == 4 {
-			got := first.Admin(t).runCLI("operator", "transfer-leader")
+			got := adminOf(t, first).runCLI("operator", "transfer-leader")
 			require.Zero(t, got.code, "%v", got.err)
 		}
 	}
 	logs := make([]string, len(nodes))
 	for i, n := range nodes {
-		got := n.Admin(t).runCLI("audit", "verify")
+		got := adminOf(t, n).runCLI("audit", "verify")
 		assert.Zero(t, got.code, "node %d: %+v", i, got)
 		assert.Contains(t, got.out, "rows verified", "node %d", i)
-		logs[i] = n.Admin(t).runCLI("audit", "export").out
+		logs[i] = adminOf(t, n).runCLI("audit", "export").out
 	}
 	require.Equal(t, 9, strings.Count(logs[0], `"kind":"role"`), "the nodes have different logs")
 	require.Equal(t, logs[0], logs[1], "the nodes have different logs")

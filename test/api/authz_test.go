@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"crypto/rand"
@@ -14,6 +14,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/tenants/authz"
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 )
 
@@ -21,9 +22,9 @@ import (
 // declaration, all its changes would be rejected.
 func TestEveryRouteDeclaresItsPower(t *testing.T) {
 	t.Parallel()
-	node := StartDev(t)
-	require.GreaterOrEqual(t, len(node.routes), 200)
-	for _, r := range node.routes {
+	node := apitest.StartDev(t)
+	require.GreaterOrEqual(t, len(node.Routes), 200)
+	for _, r := range node.Routes {
 		want := authz.Read
 		switch {
 		case r.Class == httpapi.OAuth, r.Class == httpapi.Page, strings.HasPrefix(r.Path, "/portal"):
@@ -36,7 +37,7 @@ func TestEveryRouteDeclaresItsPower(t *testing.T) {
 // TestCommandsOfARequestAreChecked checks that the node rejects unauthorized commands from any package.
 func TestCommandsOfARequestAreChecked(t *testing.T) {
 	t.Parallel()
-	node := StartDev(t)
+	node := apitest.StartDev(t)
 	gateway := authz.WithPrincipal(t.Context(), authz.Principal{Power: authz.Read})
 	_, err := node.Propose(gateway, &command.Revoke{Tenant: "default", TargetKind: "client", Target: "demo"})
 	assert.Error(t, err, "a gateway revokes the tokens of a client")
@@ -45,20 +46,20 @@ func TestCommandsOfARequestAreChecked(t *testing.T) {
 // TestEveryAuditRowHasAnActor checks that actions and failed attempts both record an actor.
 func TestEveryAuditRowHasAnActor(t *testing.T) {
 	t.Parallel()
-	node := StartDev(t)
-	root := node.Admin(t)
+	node := apitest.StartDev(t)
+	root := adminOf(t, node)
 	corp := root.expectJSON(201, "POST", "/admin/v1/key-managers/resident/notify-credential", nil)
-	notifier := NewClient(t, root.base, "Bearer "+text(corp, "credential"))
+	notifier := NewClient(t, root.BaseURL, "Bearer "+text(corp, "credential"))
 	notifier.expectJSON(200, "POST", "/internal/data/v1/notify",
 		map[string]any{"type": "consumer_app_revocation_event", "consumerKey": "shop", "revocationTime": 1_700_000_000_000})
-	stranger := NewClient(t, root.base, BasicAuth("nobody", "wrong"))
+	stranger := NewClient(t, root.BaseURL, apitest.BasicAuth("nobody", "wrong"))
 	status, _ := stranger.sendJSON("POST", "/oauth2/revoke", nil)
 	require.GreaterOrEqual(t, status, 400, "a stranger")
-	NewClient(t, root.base, "Bearer wrong").expectJSON(401, "GET", "/admin/v1/users", nil)
+	NewClient(t, root.BaseURL, "Bearer wrong").expectJSON(401, "GET", "/admin/v1/users", nil)
 	node.Events.Flush(t.Context())
 
 	actors := map[string]bool{}
-	for line := range strings.Lines(node.Admin(t).runCLI("audit", "export").out) {
+	for line := range strings.Lines(adminOf(t, node).runCLI("audit", "export").out) {
 		row := struct{ Actor, Action, Target string }{}
 		require.NoError(t, json.Unmarshal([]byte(line), &row))
 		assert.NotEmpty(t, row.Actor, "nobody did it: %s", line)
@@ -76,8 +77,8 @@ func TestEveryAuditRowHasAnActor(t *testing.T) {
 // allows only changes that are not sensitive.
 func TestPeopleWithoutALogin(t *testing.T) {
 	t.Parallel()
-	node := StartDev(t)
-	root := node.Admin(t)
+	node := apitest.StartDev(t)
+	root := adminOf(t, node)
 	peer := testpeer.NewIssuer(t, "peer", "none")
 	const grant = "urn:ietf:params:oauth:grant-type:jwt-bearer"
 	root.expectJSON(200, "PATCH", "/admin/v1/tenants/default",
@@ -92,7 +93,7 @@ func TestPeopleWithoutALogin(t *testing.T) {
 		made := root.expectJSON(201, "POST", "/admin/v1/clients",
 			map[string]any{"grant_types": []string{grant}, "scope": scope, "skip_consent": true})
 		assertion := peer.Token("k1", map[string]any{"sub": "ann", "aud": node.URL, "jti": rand.Text()})
-		answer := NewClient(t, node.URL, BasicAuth(text(made, "client_id"), text(made, "client_secret"))).expectJSON(200,
+		answer := NewClient(t, node.URL, apitest.BasicAuth(text(made, "client_id"), text(made, "client_secret"))).expectJSON(200,
 			"POST", "/oauth2/token", url.Values{
 				"grant_type": {grant}, "assertion": {assertion}, "scope": {scope},
 			})

@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"net/http"
@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
 )
@@ -47,8 +48,8 @@ func TestIssuerWithAPath(t *testing.T) {
 	for name, strip := range map[string]bool{"removed": true, "kept": false} {
 		t.Run(name, func(t *testing.T) {
 			proxy := startProxy(t, s.node.URL, strip)
-			admin := NewClient(t, proxy, s.auth)
-			b := testbrowser.New(s.http, origin, func() string { return proxy })
+			admin := NewClient(t, proxy, s.Auth)
+			b := testbrowser.New(s.HTTPClient, origin, func() string { return proxy })
 			b.BasePath = "/auth"
 			checkLinks := func(p *testbrowser.Page) *testbrowser.Page {
 				t.Helper()
@@ -132,7 +133,7 @@ func TestCredentialsBelowTheIssuersPath(t *testing.T) {
 		claims["nonce"] = got.Header.Get("DPoP-Nonce")
 		return s.As(auth).Send(method, base+path, body, "DPoP", key.SignProof(t, claims))
 	}
-	token := send(BasicAuth(made.Field("client_id"), made.Field("client_secret")), "POST", "", "/oauth2/token", "grant_type=client_credentials&scope=keyraft:admin")
+	token := send(apitest.BasicAuth(made.Field("client_id"), made.Field("client_secret")), "POST", "", "/oauth2/token", "grant_type=client_credentials&scope=keyraft:admin")
 	for _, base := range []string{"", "/auth"} {
 		got := send("DPoP "+token.Field("access_token"), "GET", base, "/admin/v1/users", nil)
 		assert.Equal(t, 200, got.Status, "a bound token below %q: %s", base, got.Body)

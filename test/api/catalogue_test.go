@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"fmt"
@@ -34,7 +34,7 @@ func TestCatalogue(t *testing.T) {
 	t.Parallel()
 	const catalogue = "/devportal/v1/apis?limit=2"
 	s := newFixture(t)
-	admin := s.node.Admin(t)
+	admin := adminOf(t, s.node)
 	admin.expectJSON(200, "PATCH", "/admin/v1/clients/web", object{"scope": "openid keyraft:applications", "skip_consent": true})
 	s.create("roles", object{"name": "treasurer"})
 	s.create("groups", object{"name": "finance", "roles": []string{"treasurer"}})
@@ -44,7 +44,7 @@ func TestCatalogue(t *testing.T) {
 	developer := func(name string) *Client {
 		b := s.newBrowser()
 		p := b.SubmitForm(t, b.Open(t, authorizePath("scope", "openid keyraft:applications")), "username", name, "password", phrase)
-		return NewClient(t, admin.base, "Bearer "+text(s.redeem(200, callbackParams(t, p).Get("code")), "access_token"))
+		return NewClient(t, admin.BaseURL, "Bearer "+text(s.redeem(200, callbackParams(t, p).Get("code")), "access_token"))
 	}
 	alice, bob := developer("alice"), developer("bob")
 	app := alice.createApp("Shop")
@@ -103,7 +103,7 @@ func TestCatalogue(t *testing.T) {
 func TestUsersInNameOrder(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
-	admin := s.node.Admin(t)
+	admin := adminOf(t, s.node)
 	want := []string{"alice"}
 	for _, name := range []string{
 		"zoe", "b", "al", "alicea", "Bob", "bo", "bob.smith", "y", "ali", "aaaaaaaaaaaa", "carl", "cora", "cleo", "cyd",

@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"crypto/x509"
@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/server"
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 )
 
@@ -44,11 +45,11 @@ func newDocumentWorld(t *testing.T) *documentWorld {
 		c.OutboundCAs = x509.NewCertPool()
 		c.OutboundCAs.AddCert(w.site.Certificate())
 	}
-	first := StartWith(t, map[string]string{"dev": "true", "node-id": "n1"}, trust)
-	w.fixture = &fixture{Client: *first.Admin(t), node: first, issuer: first.URL}
+	first := apitest.StartWith(t, map[string]string{"dev": "true", "node-id": "n1"}, trust)
+	w.fixture = &fixture{Client: *adminOf(t, first), node: first, issuer: first.URL}
 	token := w.Await(201, "POST", "/admin/v1/cluster/join-tokens", `{"ttl":"10m","suffrage":"voter"}`).Field("token")
-	second := StartWith(t, map[string]string{"dev": "true", "node-id": "n2", "join": first.URL, "join-token": token}, trust)
-	w.second = NewClient(t, second.URL, w.auth)
+	second := apitest.StartWith(t, map[string]string{"dev": "true", "node-id": "n2", "join": first.URL, "join-token": token}, trust)
+	w.second = NewClient(t, second.URL, w.Auth)
 	turn := 0
 	w.Browser = testbrowser.New(http.DefaultClient, w.issuer, func() string {
 		turn++
@@ -63,7 +64,7 @@ func (w *documentWorld) run(t *testing.T, name string, test func(*testing.T, *do
 	t.Run(name, func(t *testing.T) {
 		sub := *w
 		sub.fixture = w.forTest(t)
-		sub.second = NewClient(t, w.second.base, w.auth)
+		sub.second = NewClient(t, w.second.BaseURL, w.Auth)
 		test(t, &sub)
 	})
 }

@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"crypto/rand"
@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
 )
 
@@ -176,7 +177,7 @@ func checkDocumentPrivileges(t *testing.T, w *documentWorld) {
 		assert.NotContains(t, row.Body, word, "the document has gained %s", word)
 	}
 	w.post(400, "token", id, "grant_type", "client_credentials")
-	w.second.As(BasicAuth(id, "x")).Expect(401, "POST", "/oauth2/token", "grant_type=client_credentials")
+	w.second.As(apitest.BasicAuth(id, "x")).Expect(401, "POST", "/oauth2/token", "grant_type=client_credentials")
 	for _, patch := range []string{`{"vetted":true}`, `{"skip_consent":true}`, `{"client_name":"Mine"}`, `{"application":"a"}`} {
 		w.Expect(400, "PATCH", urlClientPath(id), patch)
 	}
@@ -251,7 +252,7 @@ func checkDocumentCaches(t *testing.T, w *documentWorld) {
 	atFirst.Await(201, "POST", "/oauth2/par", request) // from the cache
 
 	b := *w.Browser
-	b.Base = func() string { return w.second.base }
+	b.Base = func() string { return w.second.BaseURL }
 	b.SubmitForm(t, b.Open(t, authorizePath("client_id", id, "scope", "profile", "redirect_uri", "https://new.example/cb")),
 		"decision", "allow")
 	atFirst.Await(400, "POST", "/oauth2/par", request)

@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"strings"
@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 )
 
@@ -58,7 +59,7 @@ func checkDocumentAgent(t *testing.T, w *documentWorld) {
 		map[string]any{"client_id": id, "name": "Planner", "owner": "alice", "purpose": "Plans", "expires_at": time.Now().Unix() + 3600})
 	w.publish("/agent", `{"client_name":"Other"}`)
 	tokens := w.connect(id)
-	assert.Contains(t, toJSON(jwtClaims(t, tokens.JSON["access_token"])["act"]), id)
+	assert.Contains(t, apitest.ToJSON(jwtClaims(t, tokens.JSON["access_token"])["act"]), id)
 
 	w.Await(200, "POST", path+"/stop", `{}`)
 	w.publish("/agent", `{"client_name":"Third"}`)

@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"strings"
@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"github.com/keyraft/keyraft/server"
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
 // checkClockReset moves the cluster time of a single node ahead, and corrects the node's clock again. The node
@@ -15,11 +16,11 @@ import (
 func (h *openAPISuite) checkClockReset() {
 	var ahead atomic.Int64
 	own := *h
-	own.node = StartWith(h.t, map[string]string{"dev": "true"}, func(cfg *server.Config) {
+	own.node = apitest.StartWith(h.t, map[string]string{"dev": "true"}, func(cfg *server.Config) {
 		cfg.Now = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
 	})
-	admin := own.node.Admin(h.t)
-	client := admin.As(BasicAuth(own.node.ready["client_id"], own.node.ready["client_secret"]))
+	admin := adminOf(h.t, own.node)
+	client := admin.As(apitest.BasicAuth(own.node.Ready["client_id"], own.node.Ready["client_secret"]))
 	issue := func() string {
 		return client.Expect(200, "POST", "/oauth2/token", "grant_type=client_credentials").Field("access_token")
 	}

@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"fmt"
@@ -8,6 +8,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
 // sendConcurrently sends two concurrent requests to each node and returns all responses.
@@ -33,7 +35,7 @@ func sortedStatuses(answers []Response) (list []int) {
 // update is lost, and single-use values work once.
 func TestTogetherAtThreeNodes(t *testing.T) {
 	t.Parallel()
-	nodes := StartCluster(t)
+	nodes := startCluster(t)
 	o := nodes[0]
 	o.Expect(201, "POST", "/admin/v1/tenants", `{"id":"acme"}`)
 	app := "/devportal/v1/applications/" + o.Expect(201, "POST", "/devportal/v1/applications", `{"name":"Shop"}`).Field("id")
@@ -125,7 +127,7 @@ func TestTogetherAtThreeNodes(t *testing.T) {
 // TestConcurrentPatchesDeleteAttributes checks that a retry applies the original patch to the new state.
 func TestConcurrentPatchesDeleteAttributes(t *testing.T) {
 	t.Parallel()
-	o := StartDev(t).Admin(t)
+	o := adminOf(t, apitest.StartDev(t))
 	app := "/devportal/v1/applications/" + o.Expect(201, "POST", "/devportal/v1/applications", `{"name":"Shop"}`).Field("id")
 	for range 20 {
 		o.Expect(200, "PATCH", app, `{"attributes":{"a0":"x","a1":"x"}}`)

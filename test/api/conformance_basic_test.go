@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"encoding/base64"
@@ -105,8 +105,8 @@ func TestConformanceBasic(t *testing.T) {
 		}},
 	} {
 		t.Run(m.name, func(t *testing.T) {
-			own, on := *p, *p.fixture
-			on.t, own.fixture = t, &on
+			own := *p
+			own.fixture = p.forTest(t)
 			m.run(&own)
 		})
 	}

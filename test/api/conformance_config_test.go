@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"crypto/tls"
@@ -8,13 +8,15 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
 // TestConformanceConfig follows the Config OP plan and the discovery modules of the logout and FAPI 2.0
 // plans.
 func TestConformanceConfig(t *testing.T) {
 	t.Parallel()
-	node := Start(t, map[string]string{"dev": "true", "dev-tls": "true"})
+	node := apitest.Start(t, map[string]string{"dev": "true", "dev-tls": "true"})
 	client := newTLSClient(t, nil)
 	get := func(address, media string) map[string]any {
 		t.Helper()
@@ -23,7 +25,7 @@ func TestConformanceConfig(t *testing.T) {
 		require.Equal(t, media, r.Header.Get("Content-Type"), address)
 		return r.JSON
 	}
-	node.Admin(t).Via(client).Expect(200, "PATCH", "/admin/v1/tenants/default", `{"grant_types":["authorization_code","refresh_token","implicit"]}`)
+	adminOf(t, node).Via(client).Expect(200, "PATCH", "/admin/v1/tenants/default", `{"grant_types":["authorization_code","refresh_token","implicit"]}`)
 
 	said := get(node.URL+"/.well-known/openid-configuration", "application/json")
 	other := get(node.URL+"/.well-known/oauth-authorization-server", "application/json")
@@ -81,7 +83,7 @@ func TestConformanceConfig(t *testing.T) {
 // requires.
 func TestConformanceTLS(t *testing.T) {
 	t.Parallel()
-	node := Start(t, map[string]string{"dev": "true", "dev-tls": "true"})
+	node := apitest.Start(t, map[string]string{"dev": "true", "dev-tls": "true"})
 	address := strings.TrimPrefix(node.URL, "https://")
 	good := map[uint16]bool{
 		tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256: true, tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256: true,

@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"crypto/rand"
@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
 )
 
@@ -37,7 +38,7 @@ func (p *relyingParty) registerDynamically(status int, change map[string]any) ma
 	}
 	maps.Copy(members, change)
 	maps.DeleteFunc(members, func(_ string, v any) bool { return v == nil })
-	got := p.As("").Await(status, "POST", "/oauth2/register", toJSON(members)).JSON
+	got := p.As("").Await(status, "POST", "/oauth2/register", apitest.ToJSON(members)).JSON
 	if status == 201 {
 		p.id = fmt.Sprint(got["client_id"])
 		p.secret, _ = got["client_secret"].(string)
@@ -105,7 +106,7 @@ func TestConformanceDynamic(t *testing.T) {
 			key := testproof.New(p.t)
 			p.registerDynamically(201, map[string]any{"jwks": json.RawMessage(key.JWKS(p.t, "k")), "userinfo_signed_response_alg": "RS256"})
 			got := p.post("/oauth2/token", 200, withAssertion(p.codeForm(p.runFlow(p.authParams()).Get("code")), p.signAssertion(key, "k", nil)))
-			status, text := p.As("Bearer "+got["access_token"].(string)).Send("GET", "/oauth2/userinfo", nil).statusAndBody()
+			status, text := statusAndBody(p.As("Bearer "+got["access_token"].(string)).Send("GET", "/oauth2/userinfo", nil))
 			c := jwtClaims(p.t, text)
 			assert.Equal(p.t, 200, status)
 			assert.Equal(p.t, p.node.URL, c["iss"])
@@ -131,7 +132,7 @@ func TestConformanceDynamic(t *testing.T) {
 				return all
 			}
 			old := kids()
-			status, text := p.Send("POST", "/admin/v1/keys/rotate", `{}`).statusAndBody()
+			status, text := statusAndBody(p.Send("POST", "/admin/v1/keys/rotate", `{}`))
 			now := kids()
 			assert.Equal(p.t, 2, status/100, "%d %s: %v after %v", status, text, now, old)
 			assert.True(p.t, slices.ContainsFunc(now, func(k string) bool { return !slices.Contains(old, k) }),
@@ -139,8 +140,8 @@ func TestConformanceDynamic(t *testing.T) {
 		}},
 	} {
 		t.Run(m.name, func(t *testing.T) {
-			own, on := *p, *p.fixture
-			on.t, own.fixture = t, &on
+			own := *p
+			own.fixture = p.forTest(t)
 			m.run(&own)
 		})
 	}

@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"crypto/ecdsa"
@@ -23,6 +23,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
 // testCA issues client certificates.
@@ -116,7 +118,7 @@ func newMTLSParty(p *relyingParty, cert *tls.Certificate, members map[string]any
 // sendVia sends a request through the given HTTP client. form may be nil.
 func (h *mtlsParty) sendVia(by *http.Client, method, path, authorization string, form url.Values) Response {
 	h.t.Helper()
-	return retryUnavailable(0, func() Response { return h.Via(by).As(authorization).Send(method, path, form) })
+	return apitest.RetryUnavailable(0, func() Response { return h.Via(by).As(authorization).Send(method, path, form) })
 }
 
 // obtainCode completes a pushed request and returns the authorization code.

@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"encoding/json"
@@ -68,7 +68,7 @@ func (s signingParty) verifyResponse(page *testbrowser.Page) map[string]any {
 	s.t.Helper()
 	said, _ := s.authResponse(page)
 	require.Len(s.t, said, 1, "beside response there is more")
-	_, keys := s.As("").Send("GET", "/oauth2/jwks", nil).statusAndBody()
+	_, keys := statusAndBody(s.As("").Send("GET", "/oauth2/jwks", nil))
 	verifyJWT(s.t, said.Get("response"), "PS256", "", keys)
 	in := jwtClaims(s.t, said.Get("response"))
 	life, _ := in["exp"].(float64)
@@ -166,7 +166,7 @@ func TestConformanceFAPI2MessageSigning(t *testing.T) {
 				nil)))))["access_token"])
 			for what, active := range map[string]bool{token: true, token + "x": false} {
 				text, media := s.introspectAsJWT(what)
-				_, keys := s.As("").Send("GET", "/oauth2/jwks", nil).statusAndBody()
+				_, keys := statusAndBody(s.As("").Send("GET", "/oauth2/jwks", nil))
 				verifyJWT(s.t, text, "PS256", "token-introspection+jwt", keys)
 				said := jwtClaims(s.t, text)
 				in, _ := said["token_introspection"].(map[string]any)
@@ -180,8 +180,8 @@ func TestConformanceFAPI2MessageSigning(t *testing.T) {
 		}},
 	} {
 		t.Run(m.name, func(t *testing.T) {
-			own, party, on := *s.fapiParty, *s.relyingParty, *p.fixture
-			on.t, party.fixture, own.relyingParty = t, &on, &party
+			own, party := *s.fapiParty, *s.relyingParty
+			party.fixture, own.relyingParty = p.forTest(t), &party
 			m.run(signingParty{&own})
 		})
 	}

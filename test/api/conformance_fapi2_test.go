@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"crypto/rand"
@@ -199,8 +199,8 @@ func TestConformanceFAPI2(t *testing.T) {
 		}},
 	} {
 		t.Run(m.name, func(t *testing.T) {
-			own, party, on := *f, *f.relyingParty, *p.fixture
-			on.t, party.fixture, own.relyingParty = t, &on, &party
+			own, party := *f, *f.relyingParty
+			party.fixture, own.relyingParty = p.forTest(t), &party
 			m.run(&own)
 		})
 	}

@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"crypto/sha256"
@@ -33,16 +33,16 @@ func TestConformanceFrontChannel(t *testing.T) {
 				continue
 			}
 			t.Run(kind+" by "+mode, func(t *testing.T) {
-				own, on := *p, *p.fixture
-				on.t, own.fixture = t, &on
+				own := *p
+				own.fixture = p.forTest(t)
 				own.runResponseType(kind, mode)
 			})
 		}
 	}
 	for _, kind := range types[1:] {
 		t.Run("oidcc-ensure-request-without-nonce-fails, oidcc-response-mode-query: "+kind, func(t *testing.T) {
-			own, on := *p, *p.fixture
-			on.t, own.fixture = t, &on
+			own := *p
+			own.fixture = p.forTest(t)
 			if !strings.Contains(kind, "id_token") { // a nonce applies only to ID tokens
 				return
 			}

@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"crypto/rand"
@@ -17,6 +17,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 )
 
@@ -206,7 +207,7 @@ func (p *relyingParty) authError(page *testbrowser.Page) string {
 
 func (p *relyingParty) requestTokens(status int, f url.Values) map[string]any {
 	p.t.Helper()
-	return p.As(BasicAuth(p.id, p.secret)).Await(status, "POST", "/oauth2/token", f).JSON
+	return p.As(apitest.BasicAuth(p.id, p.secret)).Await(status, "POST", "/oauth2/token", f).JSON
 }
 
 func (p *relyingParty) codeForm(code string) url.Values {
@@ -258,5 +259,5 @@ func paramsToClaims(q url.Values) map[string]any {
 // signingInput returns the encoded header and payload of a JWT.
 func signingInput(t *testing.T, header, payload map[string]any) string {
 	t.Helper()
-	return base64.RawURLEncoding.EncodeToString([]byte(toJSON(header))) + "." + base64.RawURLEncoding.EncodeToString([]byte(toJSON(payload)))
+	return base64.RawURLEncoding.EncodeToString([]byte(apitest.ToJSON(header))) + "." + base64.RawURLEncoding.EncodeToString([]byte(apitest.ToJSON(payload)))
 }

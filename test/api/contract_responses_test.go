@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"encoding/json"
@@ -9,9 +9,11 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
-func (c *Client) checkApplications(*Node) {
+func (c *Client) checkApplications(*apitest.Node) {
 	c.Expect(201, "POST", "/admin/v1/tenants", `{"id":"partner"}`)
 	app := "/devportal/v1/applications/" +
 		c.expectFields(201, "POST", "/devportal/v1/applications",
@@ -43,7 +45,7 @@ func (c *Client) checkApplications(*Node) {
 	c.Expect(204, "DELETE", app, nil)
 }
 
-func (c *Client) checkEvents(*Node) {
+func (c *Client) checkEvents(*apitest.Node) {
 	c.Expect(200, "POST", "/admin/v1/revocations?force=true", `{"subject":"somebody"}`)
 	w := c.expectFields(200, "GET", "/gateway/v1/revocations?since=0&wait=30s", "", "epoch", "head",
 		"truncated", "items.seq", "items.tenant", "items.issuer", "items.kind", "items.target", "items.issued_before", "items.expires_at")
@@ -74,11 +76,11 @@ func (c *Client) checkEvents(*Node) {
 
 // checkWSO2Gateways sends the requests of a WSO2 gateway. The tenant is in a header or a parameter,
 // and the credential is a password or a bearer token.
-func (c *Client) checkWSO2Gateways(node *Node) {
-	credential := node.ready["gateway_credential"]
+func (c *Client) checkWSO2Gateways(node *apitest.Node) {
+	credential := node.Ready["gateway_credential"]
 	c.Expect(201, "POST", "/t/acme/admin/v1/apis", `{"name":"of-acme","context":"/of-acme","version":"v1"}`)
 	c.Expect(201, "POST", "/t/acme/admin/v1/scopes", `{"name":"of-acme"}`)
-	for _, auth := range []string{"Bearer " + credential, BasicAuth("admin", credential)} {
+	for _, auth := range []string{"Bearer " + credential, apitest.BasicAuth("admin", credential)} {
 		for _, list := range []string{"keymanagers", "revokedjwt", "apis", "scopes"} {
 			path := "/internal/data/v1/" + list
 			here := c.As(auth).Send("GET", path, nil)
@@ -92,32 +94,32 @@ func (c *Client) checkWSO2Gateways(node *Node) {
 	for tenant, path := range map[string]string{"acme": "/t/acme", "carbon.super": ""} {
 		notifier := c.expectFields(201, "POST", path+"/admin/v1/key-managers/resident/notify-credential", "", "credential").Field("credential")
 		const notice = `{"type":"token_revocation","accessToken":"jti-1","expiryTime":4102444800000,"tokenType":"JWT","eventId":"e1","tenantId":1,"user":"kim","consumerKey":"shop"`
-		w := c.As(BasicAuth("admin", credential)).Send("POST", "/internal/data/v1/notify", notice+`,"tenantDomain":"`+tenant+`"}`)
+		w := c.As(apitest.BasicAuth("admin", credential)).Send("POST", "/internal/data/v1/notify", notice+`,"tenantDomain":"`+tenant+`"}`)
 		assert.Equal(c.t, 403, w.Status, "a gateway revokes in %s: %s", tenant, w.Body)
-		w = c.As(BasicAuth("admin", notifier)).Send("POST", "/internal/data/v1/notify", notice+`,"tenantDomain":"`+tenant+`"}`)
+		w = c.As(apitest.BasicAuth("admin", notifier)).Send("POST", "/internal/data/v1/notify", notice+`,"tenantDomain":"`+tenant+`"}`)
 		assert.Equal(c.t, 200, w.Status, "a notice of %s: %s", tenant, w.Body)
-		w = c.As(BasicAuth("admin", credential)).Send("GET", "/internal/data/v1/revokedjwt?tenantDomain="+tenant, nil)
+		w = c.As(apitest.BasicAuth("admin", credential)).Send("GET", "/internal/data/v1/revokedjwt?tenantDomain="+tenant, nil)
 		assert.Contains(c.t, w.Body, "jti-1", "the notice of %s is not told", tenant)
 	}
-	c.expectFields(200, "GET", "/t/carbon.super/keymanager-operations/dcr/register/"+node.ready["client_id"], "", "client_name")
-	for _, auth := range []string{"", "Bearer wrong", BasicAuth("admin", "wrong")} {
+	c.expectFields(200, "GET", "/t/carbon.super/keymanager-operations/dcr/register/"+node.Ready["client_id"], "", "client_name")
+	for _, auth := range []string{"", "Bearer wrong", apitest.BasicAuth("admin", "wrong")} {
 		assert.Equal(c.t, 401, c.As(auth).Send("GET", "/internal/data/v1/keymanagers", nil).Status, "with %q", auth)
 	}
 }
 
-func (c *Client) checkOperations(*Node) {
+func (c *Client) checkOperations(*apitest.Node) {
 	for _, path := range []string{"/livez", "/readyz", "/readyz?verbose", "/readyz?require=leader", "/metrics"} {
 		w := c.As("").Send("GET", path, nil)
 		assert.Equal(c.t, 200, w.Status, "%s: %s", path, w.Body)
 	}
 }
 
-func (c *Client) checkResponses(*Node) {
+func (c *Client) checkResponses(*apitest.Node) {
 	secret := c.Expect(201, "POST", "/admin/v1/clients", `{"client_id":"asker","scope":"read"}`).Field("client_secret")
 	for more, code := range map[string]string{
 		"scope=admin": "invalid_scope", "resource=https://nowhere.example": "invalid_target", "audience=https://nowhere.example": "invalid_target",
 	} {
-		w := c.As(BasicAuth("asker", secret)).Send("POST", "/oauth2/token", "grant_type=client_credentials&"+more)
+		w := c.As(apitest.BasicAuth("asker", secret)).Send("POST", "/oauth2/token", "grant_type=client_credentials&"+more)
 		assert.Equal(c.t, 400, w.Status, "%s: %s", more, w.Body)
 		assert.Equal(c.t, code, w.Field("error"), more)
 	}
@@ -131,12 +133,12 @@ func (c *Client) checkResponses(*Node) {
 	token := c.RequestToken("", "asker", secret, "").Field("access_token")
 	for id, want := range map[string]string{"asker " + secret: `"active":true`, "stranger " + other: `{"active":false}`} {
 		name, password, _ := strings.Cut(id, " ")
-		w := c.As(BasicAuth(name, password)).Send("POST", "/oauth2/introspect", "token="+url.QueryEscape(token))
+		w := c.As(apitest.BasicAuth(name, password)).Send("POST", "/oauth2/introspect", "token="+url.QueryEscape(token))
 		assert.Equal(c.t, 200, w.Status, "introspection by %s: %s", name, w.Body)
 		assert.Contains(c.t, w.Body, want, "introspection by %s", name)
 	}
 	c.expectFields(200, "PATCH", "/admin/v1/clients/asker", `{"enabled":false}`, "enabled")
-	w = c.As(BasicAuth("asker", secret)).Send("POST", "/oauth2/token", "grant_type=client_credentials")
+	w = c.As(apitest.BasicAuth("asker", secret)).Send("POST", "/oauth2/token", "grant_type=client_credentials")
 	assert.Equal(c.t, 401, w.Status, "a disabled client: %s", w.Body)
 	assert.Equal(c.t, "invalid_client", w.Field("error"), "a disabled client")
 }
@@ -144,7 +146,7 @@ func (c *Client) checkResponses(*Node) {
 // TestContractOfThreeNodes checks that a write or a restore at one node is immediately visible at all nodes.
 func TestContractOfThreeNodes(t *testing.T) {
 	t.Parallel()
-	nodes := StartCluster(t)
+	nodes := startCluster(t)
 	o := nodes[0]
 	o.Expect(200, "PATCH", "/admin/v1/tenants/default", `{"grant_types":["password","client_credentials","refresh_token"]}`)
 	console := o.Expect(201, "POST", "/admin/v1/clients", `{"client_id":"console","grant_types":["password"],"skip_consent":true}`).Field("client_secret")
@@ -154,15 +156,15 @@ func TestContractOfThreeNodes(t *testing.T) {
 		for j, other := range nodes {
 			token := other.RequestToken("", id, secret, "").Field("access_token")
 			third := nodes[(j+1)%len(nodes)]
-			w := third.As(BasicAuth(id, secret)).Send("POST", "/oauth2/introspect", "token="+url.QueryEscape(token))
+			w := third.As(apitest.BasicAuth(id, secret)).Send("POST", "/oauth2/introspect", "token="+url.QueryEscape(token))
 			assert.Equal(t, true, w.JSON["active"], "a token that another node has just made: %s", w.Body)
 			third.expectFields(200, "POST", "/admin/v1/revocations", `{"token":"`+token+`"}`, "seq")
-			w = other.As(BasicAuth(id, secret)).Send("POST", "/oauth2/introspect", "token="+url.QueryEscape(token))
+			w = other.As(apitest.BasicAuth(id, secret)).Send("POST", "/oauth2/introspect", "token="+url.QueryEscape(token))
 			assert.Equal(t, `{"active":false}`, w.Body, "a token that another node has just revoked")
 		}
 		at.Expect(201, "POST", "/admin/v1/users", `{"username":"`+id+`","password":"correct horse battery staple"}`)
 		next := nodes[(i+1)%len(nodes)]
-		w := next.As(BasicAuth("console", console)).Send("POST", "/oauth2/token",
+		w := next.As(apitest.BasicAuth("console", console)).Send("POST", "/oauth2/token",
 			"grant_type=password&username="+id+"&password=correct+horse+battery+staple")
 		assert.Equal(t, 200, w.Status, "a user that another node has just made: %s", w.Body)
 		credential := at.Expect(201, "POST", "/admin/v1/gateways", `{"name":"`+id+`"}`).Field("credential")
@@ -203,8 +205,8 @@ func TestContractOfThreeNodes(t *testing.T) {
 func TestIssuerOfWSO2(t *testing.T) {
 	t.Parallel()
 	const issuer = "https://wso2.example:9443/oauth2/token"
-	node := Start(t, map[string]string{"dev": "true", "issuer": issuer})
-	o := node.Admin(t)
+	node := apitest.Start(t, map[string]string{"dev": "true", "issuer": issuer})
+	o := adminOf(t, node)
 	o.Expect(201, "POST", "/admin/v1/tenants", `{"id":"acme"}`)
 	for tenant, want := range map[string]string{"": issuer, "/t/acme": "https://wso2.example:9443/t/acme/oauth2/token"} {
 		w := o.Expect(200, "GET", tenant+"/oauth2/token/.well-known/openid-configuration", nil)
@@ -220,7 +222,7 @@ func TestIssuerOfWSO2(t *testing.T) {
 		secret := o.Expect(201, "POST", tenant+"/admin/v1/clients", `{"client_id":"shop","introspection":"any"}`).Field("client_secret")
 		token := o.RequestToken(tenant, "shop", secret, "").Field("access_token")
 		assert.Equal(t, want, jwtClaims(t, token)["iss"])
-		w = o.As(BasicAuth("shop", secret)).Send("POST", tenant+"/oauth2/introspect", "token="+token)
+		w = o.As(apitest.BasicAuth("shop", secret)).Send("POST", tenant+"/oauth2/introspect", "token="+token)
 		assert.Equal(t, true, w.JSON["active"], "introspection: %s", w.Body)
 		w = o.Expect(200, "POST", tenant+"/admin/v1/explain", `{"token":"`+token+`"}`)
 		assert.Equal(t, true, w.JSON["accepted"], "a gateway says: %s", w.Body)

@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"encoding/json"
@@ -11,19 +11,21 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
 // expectFields is like Expect, and also checks that the response has the named fields.
 func (c *Client) expectFields(status int, method, path, body string, members ...string) Response {
 	c.t.Helper()
 	w := c.Expect(status, method, path, body)
-	w.checkFields(c.t, method+" "+path, members...)
+	checkFields(c.t, w, method+" "+path, members...)
 	return w
 }
 
 // checkFields checks that the response has the named fields. The prefix "items." selects each item of
 // a list.
-func (r Response) checkFields(t *testing.T, of string, members ...string) {
+func checkFields(t *testing.T, r Response, of string, members ...string) {
 	t.Helper()
 	for _, name := range members {
 		inner, listed := strings.CutPrefix(name, "items.")
@@ -44,13 +46,13 @@ func (r Response) checkFields(t *testing.T, of string, members ...string) {
 // TestContract checks one node against each item of the public API contract.
 func TestContract(t *testing.T) {
 	t.Parallel()
-	node := StartDev(t)
+	node := apitest.StartDev(t)
 	for _, member := range []string{"msg", "issuer", "admin_token", "client_id", "client_secret", "gateway_credential"} {
-		assert.NotEmpty(t, node.ready[member], "the ready line has no %s", member)
+		assert.NotEmpty(t, node.Ready[member], "the ready line has no %s", member)
 	}
-	base := node.Admin(t)
+	base := adminOf(t, node)
 	base.expectFields(201, "POST", "/admin/v1/tenants", `{"id":"acme","display_name":"Acme","hosts":["login.acme.example"],"settings":{"refresh_grace":5}}`, "id", "display_name", "hosts", "settings")
-	for name, part := range map[string]func(*Client, *Node){
+	for name, part := range map[string]func(*Client, *apitest.Node){
 		"paths": (*Client).checkPaths, "clients": (*Client).checkClients, "revocations": (*Client).checkRevocations,
 		"gateways": (*Client).checkGateways,
 		"people":   (*Client).checkUsers, "cluster": (*Client).checkCluster, "tenants": (*Client).checkTenants,
@@ -61,12 +63,12 @@ func TestContract(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			part(NewClient(t, base.base, base.auth), node)
+			part(NewClient(t, base.BaseURL, base.Auth), node)
 		})
 	}
 }
 
-func (c *Client) checkPaths(*Node) {
+func (c *Client) checkPaths(*apitest.Node) {
 	for _, tenant := range []string{"", "/t/acme"} {
 		for path, method := range map[string]string{
 			"/oauth2/token": "POST", "/oauth2/authorize": "GET", "/oauth2/par": "POST", "/oauth2/introspect": "POST", "/oauth2/revoke": "POST",
@@ -82,7 +84,7 @@ func (c *Client) checkPaths(*Node) {
 	}
 }
 
-func (c *Client) checkClients(*Node) {
+func (c *Client) checkClients(*apitest.Node) {
 	const whole = `{"client_id":"orders","client_name":"Orders","grant_types":["client_credentials"],"scope":"read write","token_endpoint_auth_method":"client_secret_basic",
 		"access_token_format":"jwt","access_token_lifetime":"10m","user_access_token_lifetime":300,"refresh_token_lifetime":86400,"refresh_grace":5,"access_token_signed_response_alg":"ES256","enabled":true}`
 	made := c.expectFields(201, "POST", "/admin/v1/clients", whole, "client_id", "client_secret", "access_token_lifetime")
@@ -119,10 +121,10 @@ func (c *Client) checkClients(*Node) {
 	c.Expect(404, "GET", "/admin/v1/clients/orders", nil)
 }
 
-func (c *Client) checkRevocations(*Node) {
+func (c *Client) checkRevocations(*apitest.Node) {
 	client := c.Expect(201, "POST", "/admin/v1/clients", `{"client_id":"revoked","application":"shop","scope":"read","introspection":"any"}`)
 	active := func(token string) bool {
-		w := c.As(BasicAuth("revoked", client.Field("client_secret"))).Send("POST", "/oauth2/introspect", "token="+url.QueryEscape(token))
+		w := c.As(apitest.BasicAuth("revoked", client.Field("client_secret"))).Send("POST", "/oauth2/introspect", "token="+url.QueryEscape(token))
 		return w.JSON["active"] == true
 	}
 	for _, target := range []string{`"token":"%s"`, `"client_id":"revoked"`, `"subject":"revoked"`, `"application":"shop"`} {
@@ -144,7 +146,7 @@ func (c *Client) checkRevocations(*Node) {
 	c.Expect(200, "POST", "/admin/v1/keys/rotate", nil)
 }
 
-func (c *Client) checkGateways(*Node) {
+func (c *Client) checkGateways(*apitest.Node) {
 	made := c.expectFields(201, "POST", "/admin/v1/gateways", `{"name":"edge","tenants":["default"]}`, "id", "credential", "gossip_key")
 	w := c.As("Bearer "+made.Field("credential")).Send("GET", "/gateway/v1/revocations?since=0", nil)
 	assert.Equal(c.t, 200, w.Status, "a poll with the credential: %s", w.Body)
@@ -156,12 +158,12 @@ func (c *Client) checkGateways(*Node) {
 	assert.NotContains(c.t, list.Body, made.Field("credential"), "the credential is shown again")
 }
 
-func (c *Client) checkUsers(*Node) {
+func (c *Client) checkUsers(*apitest.Node) {
 	c.expectFields(201, "POST", "/t/acme/admin/v1/users", `{"username":"kim","password":"correct horse battery staple","email":"kim@acme.example","name":"Kim Doe","given_name":"Kim","family_name":"Doe","roles":["admin"],"groups":["staff"],"claims":{"floor":3}}`,
 		"id", "username", "email", "name", "given_name", "family_name", "roles", "groups", "claims", "enabled")
 	c.Expect(200, "PATCH", "/t/acme/admin/v1/tenants/acme", `{"grant_types":["password","client_credentials","refresh_token"]}`)
 	secret := c.Expect(201, "POST", "/t/acme/admin/v1/clients", `{"client_id":"console","grant_types":["password"],"scope":"keyraft:admin keyraft:applications","skip_consent":true}`).Field("client_secret")
-	w := c.As(BasicAuth("console", secret)).Send("POST", "/t/acme/oauth2/token", "grant_type=password&username=kim&password=correct+horse+battery+staple&scope=keyraft:admin")
+	w := c.As(apitest.BasicAuth("console", secret)).Send("POST", "/t/acme/oauth2/token", "grant_type=password&username=kim&password=correct+horse+battery+staple&scope=keyraft:admin")
 	assert.Equal(c.t, 200, w.Status, "an administrator's token: %s", w.Body)
 	kim := c.As("Bearer " + w.Field("access_token"))
 	kim.expectFields(200, "GET", "/t/acme/admin/v1/users", "", "items.username")
@@ -181,7 +183,7 @@ func (c *Client) checkUsers(*Node) {
 	c.Expect(201, "POST", "/admin/v1/scopes", `{"name":"orders","roles":["clerk"]}`)
 }
 
-func (c *Client) checkCluster(*Node) {
+func (c *Client) checkCluster(*apitest.Node) {
 	c.expectFields(200, "GET", "/admin/v1/cluster/members", "", "items.id", "items.role", "items.suffrage",
 		"items.state", "items.api_addr", "items.cluster_addr", "items.applied_index", "items.last_contact_ms")
 	status := c.expectFields(200, "GET", "/admin/v1/cluster/status", "", "node_id", "state", "leader_id",
@@ -198,7 +200,7 @@ func (c *Client) checkCluster(*Node) {
 	c.Expect(404, "POST", "/admin/v1/cluster/members/nobody/promote", nil)
 }
 
-func (c *Client) checkTenants(*Node) {
+func (c *Client) checkTenants(*apitest.Node) {
 	c.Expect(201, "POST", "/admin/v1/tenants", `{"id":"globex"}`)
 	token := c.expectFields(201, "POST", "/admin/v1/tenants/globex/admin-tokens", "", "token").Field("token")
 	theirs := c.As("Bearer " + token)
@@ -212,7 +214,7 @@ func (c *Client) checkTenants(*Node) {
 	theirs.Expect(403, "GET", "/admin/v1/cluster/members", nil)
 	c.Expect(409, "DELETE", "/admin/v1/tenants/globex", nil)
 	c.expectFields(200, "POST", "/admin/v1/tenants/globex/suspend", "", "enabled")
-	w := c.As(theirs.auth).Send("GET", "/t/globex/admin/v1/clients", nil)
+	w := c.As(theirs.Auth).Send("GET", "/t/globex/admin/v1/clients", nil)
 	assert.GreaterOrEqual(c.t, w.Status, 400, "a suspended tenant's own token")
 	assert.Less(c.t, w.Status, 500, "a suspended tenant's own token")
 	w = c.Expect(200, "POST", "/admin/v1/tenants/globex/resume", nil)
@@ -223,7 +225,7 @@ func (c *Client) checkTenants(*Node) {
 	}
 }
 
-func (c *Client) checkKeyManagers(node *Node) {
+func (c *Client) checkKeyManagers(node *apitest.Node) {
 	w := c.Send("GET", "/admin/v1/connectors", nil)
 	var kinds []map[string]any
 	require.NoError(c.t, json.Unmarshal([]byte(w.Body), &kinds), "the connectors: %s", w.Body)
@@ -231,10 +233,10 @@ func (c *Client) checkKeyManagers(node *Node) {
 	var types []string
 	for _, k := range kinds {
 		types = append(types, k["type"].(string))
-		Response{JSON: k, Body: k["type"].(string)}.checkFields(c.t, "connector", "display_name", "connection", "application", "abilities")
+		checkFields(c.t, Response{JSON: k, Body: k["type"].(string)}, "connector", "display_name", "connection", "application", "abilities")
 		for _, list := range []string{"connection", "application"} {
 			for _, f := range k[list].([]any) {
-				Response{JSON: f.(map[string]any), Body: w.Body}.checkFields(c.t, "field", "name", "label", "kind",
+				checkFields(c.t, Response{JSON: f.(map[string]any), Body: w.Body}, "field", "name", "label", "kind",
 					"required", "secret", "multiple", "fixed_after_creation")
 			}
 		}
@@ -255,7 +257,7 @@ func (c *Client) checkKeyManagers(node *Node) {
 	found := c.expectFields(200, "POST", "/admin/v1/key-managers/discover",
 		`{"url":"`+idp.URL+`/.well-known/openid-configuration","type":"oidc"}`, "issuer", "endpoints", "recognised", "warnings", "type", "grant_types")
 	found.JSON["name"] = "found" // send the discovered values
-	c.expectFields(201, "POST", "/admin/v1/key-managers", toJSON(found.JSON), "name", "issuer")
+	c.expectFields(201, "POST", "/admin/v1/key-managers", apitest.ToJSON(found.JSON), "name", "issuer")
 	c.register("roles", "guest")
 	c.Expect(201, "POST", "/admin/v1/key-managers", `{"name":"partner","display_name":"Partner","description":"Theirs","type":"oidc","enabled":true,"issuer":"https://partner.example","alias":"us",
 		"well_known_url":"https://partner.example/.well-known/openid-configuration","endpoints":{"token":"https://partner.example/token","authorize":"https://partner.example/authorize",
@@ -284,7 +286,7 @@ func (c *Client) checkKeyManagers(node *Node) {
 	}
 	c.expectFields(409, "DELETE", "/admin/v1/key-managers/partner", "", "used_by")
 	c.expectFields(200, "PATCH", "/admin/v1/apis/apia", `{"enabled":false}`, "enabled")
-	token := c.RequestToken("", node.ready["client_id"], node.ready["client_secret"], "").Field("access_token")
+	token := c.RequestToken("", node.Ready["client_id"], node.Ready["client_secret"], "").Field("access_token")
 	why := c.expectFields(200, "POST", "/admin/v1/explain", `{"token":"`+token+`","api":"apia"}`, "accepted",
 		"rule", "key_manager", "reason", "applied_index")
 	assert.Equal(c.t, false, why.JSON["accepted"], "at a disabled API: %s", why.Body)

@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"net/url"
@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
 const allowOrigin = "Access-Control-Allow-Origin"
@@ -34,7 +36,7 @@ func TestCORSForTheOriginsOfClients(t *testing.T) {
 		"/oauth2/token", "/oauth2/userinfo", "/oauth2/revoke", "/oauth2/par", "/oauth2/register", "/oauth2/register/{client_id}",
 		"/oauth2/device_authorization", "/token", "/revoke", "/oauth2/device_authorize",
 	}
-	for _, route := range s.node.routes {
+	for _, route := range s.node.Routes {
 		public := strings.Contains(route.Path, "/.well-known/") || route.Path == "/oauth2/jwks"
 		path := strings.NewReplacer("{", "", "}", "").Replace(route.Path)
 		got := s.preflight(path, "https://app.example")
@@ -70,10 +72,10 @@ func TestCORSResponses(t *testing.T) {
 	}{
 		"userinfo":         {"Bearer " + token, "/oauth2/userinfo", "a=b", 200, []string{own}},
 		"an expired token": {"Bearer x", "/oauth2/userinfo", "a=b", 401, []string{own, other}},
-		"a revocation":     {BasicAuth("web", s.secret), "/oauth2/revoke", "token=x", 200, []string{own}},
+		"a revocation":     {apitest.BasicAuth("web", s.secret), "/oauth2/revoke", "token=x", 200, []string{own}},
 		"a public client":  {"", "/oauth2/token", "grant_type=authorization_code&code=x&client_id=spa", 400, []string{other}},
 		"a large body":     {"", "/oauth2/token", "a=" + strings.Repeat("b", 70_000), 413, []string{own, other}},
-		"introspection":    {BasicAuth("web", s.secret), "/oauth2/introspect", "token=x", 200, nil},
+		"introspection":    {apitest.BasicAuth("web", s.secret), "/oauth2/introspect", "token=x", 200, nil},
 	} {
 		for _, origin := range []string{own, other, "https://evil.example"} {
 			h := s.As(tt.auth).Await(tt.status, "POST", tt.path, tt.body, "Origin", origin).Header

@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"encoding/json"
@@ -35,7 +35,7 @@ func TestTokenEndpointThatMoves(t *testing.T) {
 	s.create("identity-providers", map[string]any{"name": "corp", "issuer": issuer, "client_id": "us", "client_secret": "wrench"})
 	check := func() (ok bool) {
 		t.Helper()
-		status, text := s.Send("POST", "/admin/v1/identity-providers/corp/check", nil).statusAndBody()
+		status, text := statusAndBody(s.Send("POST", "/admin/v1/identity-providers/corp/check", nil))
 		var steps []struct {
 			Step string
 			OK   bool
@@ -66,7 +66,7 @@ func TestKeyManagerSecretIsBoundToPaths(t *testing.T) {
 	b.Await(200, "PATCH", path, `{"description":"no new URL"}`)
 	for _, change := range []string{`"issuer":"$"`, `"endpoints":{"token":"$/token"}`, `"endpoints":{"introspect":"$/introspect"}`} {
 		change = strings.ReplaceAll(change, "$", b.partners["acme"].URL+"/other")
-		status, body := b.Send("PATCH", path, "{"+change+"}").statusAndBody()
+		status, body := statusAndBody(b.Send("PATCH", path, "{"+change+"}"))
 		assert.Equal(t, 4, status/100, "%s: %d", change, status)
 		assert.Contains(t, body, "connection.client_secret", change)
 		b.Await(200, "PATCH", path, "{"+change+`,"connection":{"client_secret":"again"}}`)

@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"encoding/json"
@@ -7,11 +7,13 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
 func TestEmergencyRotationLeavesNoOldKey(t *testing.T) {
 	t.Parallel()
-	c := Start(t, map[string]string{"dev": "true"}).Admin(t)
+	c := adminOf(t, apitest.Start(t, map[string]string{"dev": "true"}))
 	c.awaitKeys()
 	auth := c.newSigningClient("EdDSA")
 	token := c.expectSigned(auth, "EdDSA")

@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"crypto/rand"
@@ -22,6 +22,7 @@ import (
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/gateway"
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
 	"github.com/keyraft/keyraft/test/testutil/testsaml"
@@ -289,7 +290,7 @@ func sharePart(a, b string) bool {
 func TestEndings(t *testing.T) {
 	t.Parallel()
 	provider := newFakeProvider(t, nil)
-	provider.patch("tenants/default", 200, toJSON(object{"grant_types": append(grants.SupportedTypes(), oauth.GrantImplicit)}))
+	provider.patch("tenants/default", 200, apitest.ToJSON(object{"grant_types": append(grants.SupportedTypes(), oauth.GrantImplicit)}))
 	provider.create("apis", object{"name": "orders", "context": "/orders"})
 	edge := &gatewayFixture{fixture: provider.fixture, file: filepath.Join(t.TempDir(), "gateway.cache")}
 	edge.credential = text(edge.create("gateways", object{"name": "edge"}), "credential")
@@ -393,7 +394,9 @@ func newWorld(provider *fakeProvider, edge *gatewayFixture, idp *testsaml.Server
 
 func (w *world) id(name string) string { return fmt.Sprint(name, w.round) }
 
-func (w *world) as(client string) *Client { return w.As(BasicAuth(w.id(client), w.secrets[client])) }
+func (w *world) as(client string) *Client {
+	return w.As(apitest.BasicAuth(w.id(client), w.secrets[client]))
+}
 
 func (w *world) token(client string, form url.Values) Response {
 	w.t.Helper()

@@ -1,16 +1,18 @@
-package apitest
+package api
 
 import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
 // TestOwnerCannotWidenCopy checks that removing scopes or client authentication from a shared client ends the
 // receiving tenant's approval.
 func TestOwnerCannotWidenCopy(t *testing.T) {
 	t.Parallel()
-	root := StartDev(t).Admin(t)
+	root := adminOf(t, apitest.StartDev(t))
 	owner := root.createTenant("owner")
 	acme := root.createTenant("acme")
 	for _, tt := range []struct {
@@ -40,7 +42,7 @@ func TestOwnerCannotWidenCopy(t *testing.T) {
 // TestAcceptRequiresReviewedOffer checks that If-Match rejects an offer that changed after it was read.
 func TestAcceptRequiresReviewedOffer(t *testing.T) {
 	t.Parallel()
-	root := StartDev(t).Admin(t)
+	root := adminOf(t, apitest.StartDev(t))
 	owner := root.createTenant("owner")
 	acme := root.createTenant("acme")
 	app := owner.createApp("Shop", map[string]any{"tenants": []string{"acme"}})
@@ -54,7 +56,7 @@ func TestAcceptRequiresReviewedOffer(t *testing.T) {
 		acme.Expect(412, "POST", app+"/accept", nil, "If-Match", tag)
 		acme.Expect(412, "POST", app+"/accept", nil, "If-Match", tag, "Idempotency-Key", tag) // the state machine compares
 		got := acme.Expect(200, "GET", app, nil)
-		assert.Equal(t, `{"grant_types":["client_credentials"],"scopes":["pay"]}`, toJSON(got.JSON["offer"]), "offer: %s", got.Body)
+		assert.Equal(t, `{"grant_types":["client_credentials"],"scopes":["pay"]}`, apitest.ToJSON(got.JSON["offer"]), "offer: %s", got.Body)
 		acme.Expect(200, "POST", app+"/accept", nil, "If-Match", got.Header.Get("ETag"))
 	}
 	acme.Expect(204, "DELETE", app, nil, "If-Match", acme.Expect(200, "GET", app, nil).Header.Get("ETag"))
@@ -63,7 +65,7 @@ func TestAcceptRequiresReviewedOffer(t *testing.T) {
 // TestAdminKeyNeedsAdministrator checks that a developer gets no credentials for a key with a keyraft: scope.
 func TestAdminKeyNeedsAdministrator(t *testing.T) {
 	t.Parallel()
-	admin := StartDev(t).Admin(t)
+	admin := adminOf(t, apitest.StartDev(t))
 	dev := admin.createDeveloper()
 	at, key := createDeveloperKey(dev, keyRequest("resident", "PRODUCTION"))
 	admin.Expect(200, "PATCH", "/admin/v1/clients/"+text(key, "consumer_key"), `{"scope":"keyraft:admin"}`)

@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"bytes"
@@ -23,6 +23,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 	"github.com/keyraft/keyraft/test/testutil/testsaml"
 )
@@ -206,7 +207,7 @@ func TestLoginsAtProvidersHaveTheirTime(t *testing.T) {
 			t.Errorf("%s: a session has begun: %v", c.name, again.ExternalURL)
 		}
 		// If the provider omits auth_time, signing in again cannot help.
-		_, told := p.Send("POST", "/admin/v1/identity-providers/corp/check", nil).statusAndBody()
+		_, told := statusAndBody(p.Send("POST", "/admin/v1/identity-providers/corp/check", nil))
 		assert.Equal(t, c.name == "max_age and no auth_time" || c.name == "max_age and a login in the future",
 			strings.Contains(told, "trust_auth_time"), "%s: the check tells %s", c.name, told)
 	}
@@ -336,7 +337,7 @@ func TestUnverifiedAddressesNameNobody(t *testing.T) {
 			text := responseIn(t, p.Open(t, enter))
 			assert.Equal(t, c.told, strings.Contains(text, ceo), "%s: %s is told:\n%s", c.name, what, text)
 		}
-		_, text := p.Send("GET", "/keymanager-operations/user-info/claims?username=corp%2Fada", nil).statusAndBody()
+		_, text := statusAndBody(p.Send("GET", "/keymanager-operations/user-info/claims?username=corp%2Fada", nil))
 		assert.Equal(t, c.told, strings.Contains(text, ceo), "%s: WSO2's clients are told %s", c.name, text)
 	}
 	// A new address does not inherit the old address's verification.
@@ -344,8 +345,7 @@ func TestUnverifiedAddressesNameNobody(t *testing.T) {
 	assert.NotEqual(t, true, p.getUser("corp/ada")["email_verified"], "a new address is verified at once")
 	// An unverified address is not used as a username either.
 	p.login(map[string]any{"sub": "eve", "email": "root@corp.example"})
-	if _, text := p.Send("GET", "/admin/v1/users?username="+url.QueryEscape("corp/root@corp.example"), nil).
-		statusAndBody(); strings.Contains(text, "root@") && strings.Contains(text, `"username":"corp/root@corp.example"`) {
+	if _, text := statusAndBody(p.Send("GET", "/admin/v1/users?username="+url.QueryEscape("corp/root@corp.example"), nil)); strings.Contains(text, "root@") && strings.Contains(text, `"username":"corp/root@corp.example"`) {
 		t.Errorf("an address that nobody has verified is a user name: %s", text)
 	}
 }
@@ -369,7 +369,7 @@ func TestProvidersGiveNoPowers(t *testing.T) {
 	}
 	only := func(what, want string) {
 		t.Helper()
-		assert.Equal(t, want, toJSON(p.getUser("corp/ada")["provider_roles"]), what)
+		assert.Equal(t, want, apitest.ToJSON(p.getUser("corp/ada")["provider_roles"]), what)
 	}
 	says("the provider's own group", "openid orders")
 	only("the provider's own group", `["ops"]`)

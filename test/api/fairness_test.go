@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"fmt"
@@ -13,20 +13,21 @@ import (
 
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/server"
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
 // TestOthersDontWaitForAFlood checks that other clients get tokens while wrong passwords fill the
 // hashing queue. The test compares completion order, not durations: the tokens must arrive before the flood
 // ends. It uses real hashes, and runs alone, so that no other test delays the tokens.
 func TestOthersDontWaitForAFlood(t *testing.T) {
-	node := StartWith(t, map[string]string{"dev": "true"}, func(c *server.Config) { c.PasswordCost = seal.PasswordCost{} })
-	s := &fixture{Client: *node.Admin(t), node: node}
+	node := apitest.StartWith(t, map[string]string{"dev": "true"}, func(c *server.Config) { c.PasswordCost = seal.PasswordCost{} })
+	s := &fixture{Client: *adminOf(t, node), node: node}
 	s.Await(200, "PATCH", "/admin/v1/tenants/default", `{"grant_types":["password","client_credentials","authorization_code"]}`)
 	made := s.create("clients", map[string]any{"client_id": "guesses", "grant_types": []string{"password"}, "scope": "read"})
 	secret, _ := made["client_secret"].(string)
 	other := s.create("clients", map[string]any{"client_id": "works", "grant_types": []string{"client_credentials"}, "scope": "read"})
 	works, _ := other["client_secret"].(string)
-	s.As(BasicAuth("works", works)).Await(200, "POST", "/oauth2/token", "grant_type=client_credentials") // the keys are there
+	s.As(apitest.BasicAuth("works", works)).Await(200, "POST", "/oauth2/token", "grant_type=client_credentials") // the keys are there
 
 	const flood, tokens = 60, 60 // 60 hashes take seconds, 60 tokens milliseconds
 	var answered atomic.Int64
@@ -36,8 +37,7 @@ func TestOthersDontWaitForAFlood(t *testing.T) {
 	for i := range flood {
 		all.Go(func() {
 			body := url.Values{"grant_type": {"password"}, "username": {fmt.Sprint("nobody", i)}, "password": {"wrong"}}.Encode()
-			if status, text := s.As(BasicAuth("guesses", secret)).Send("POST", "/oauth2/token", body).
-				statusAndBody(); status != 400 && status != 503 {
+			if status, text := statusAndBody(s.As(apitest.BasicAuth("guesses", secret)).Send("POST", "/oauth2/token", body)); status != 400 && status != 503 {
 				t.Errorf("%d %s", status, text)
 			}
 			answered.Add(1)
@@ -46,7 +46,7 @@ func TestOthersDontWaitForAFlood(t *testing.T) {
 	}
 	<-first
 	for range tokens {
-		status, text := s.As(BasicAuth("works", works)).Send("POST", "/oauth2/token", "grant_type=client_credentials").statusAndBody()
+		status, text := statusAndBody(s.As(apitest.BasicAuth("works", works)).Send("POST", "/oauth2/token", "grant_type=client_credentials"))
 		assert.Equal(t, 200, status, text)
 	}
 	assert.NotEqualValues(t, flood, answered.Load(), "%d", tokens)
@@ -64,7 +64,7 @@ func TestAFloodDelaysItsOwnTenant(t *testing.T) {
 		s.Await(200, "PATCH", "/admin/v1/tenants/"+tenant, `{"grant_types":["password"]}`)
 		made := s.Await(201, "POST", at+"/admin/v1/clients", `{"client_id":"legacy","grant_types":["password"],"scope":"read","skip_consent":true}`).JSON
 		secret, _ := made["client_secret"].(string)
-		return BasicAuth("legacy", secret)
+		return apitest.BasicAuth("legacy", secret)
 	}
 	attacked, other := client("default", ""), client("acme", "/t/acme")
 	login := "grant_type=password&username=alice&password=" + url.QueryEscape(phrase)
@@ -74,7 +74,7 @@ func TestAFloodDelaysItsOwnTenant(t *testing.T) {
 	s.create("users", map[string]any{"username": "dear", "password_hash": hash})
 	for _, dearer := range []string{"i=1500001", "i=99999999999"} {
 		body := `{"username":"dearer","password_hash":"` + strings.Replace(hash, rounds, dearer, 1) + `"}`
-		status, text := s.Send("POST", "/admin/v1/users", body).statusAndBody()
+		status, text := statusAndBody(s.Send("POST", "/admin/v1/users", body))
 		assert.Equal(t, 400, status, "a hash of %s", dearer)
 		assert.Contains(t, text, "password_hash", "a hash of %s", dearer)
 		assert.Contains(t, text, "1500000", "a hash of %s", dearer)
@@ -86,8 +86,7 @@ func TestAFloodDelaysItsOwnTenant(t *testing.T) {
 	for range flood {
 		all.Go(func() {
 			defer answered.Add(1)
-			if status, text := s.As(attacked).Send("POST", "/oauth2/token", "grant_type=password&username=dear&password=wrong").
-				statusAndBody(); status != 400 && status != 503 {
+			if status, text := statusAndBody(s.As(attacked).Send("POST", "/oauth2/token", "grant_type=password&username=dear&password=wrong")); status != 400 && status != 503 {
 				t.Errorf("%d %s", status, text)
 			}
 		})
@@ -95,7 +94,7 @@ func TestAFloodDelaysItsOwnTenant(t *testing.T) {
 	for queued := 0; queued < flood/2 && answered.Load() == 0; queued, _ = s.node.Passwords.Load() {
 		runtime.Gosched()
 	}
-	status, text := s.As(other).Send("POST", "/t/acme/oauth2/token", login).statusAndBody()
+	status, text := statusAndBody(s.As(other).Send("POST", "/t/acme/oauth2/token", login))
 	assert.Equal(t, 200, status, "a login of another tenant: %s", text)
 	assert.NotEqualValues(t, flood, answered.Load(), "it was answered after all %d guesses", flood)
 	all.Wait()

@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"encoding/base64"
@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testsaml"
 )
 
@@ -36,7 +37,7 @@ func TestCheckSaysWhatIsWrong(t *testing.T) {
 	s.create("identity-providers", map[string]any{"name": "corp", "kind": "saml", "issuer": x.ID, "metadata": x.ID, "provision": true})
 	says := func(name, want string) {
 		t.Helper()
-		status, text := s.Send("POST", "/admin/v1/identity-providers/corp/check", nil).statusAndBody()
+		status, text := statusAndBody(s.Send("POST", "/admin/v1/identity-providers/corp/check", nil))
 		if status != 200 || want != "" && !strings.Contains(text, want) || want == "" && strings.Contains(text, `"ok":false`) {
 			t.Errorf("%s: %d %s, want %q", name, status, text, want)
 		}
@@ -79,14 +80,15 @@ func TestCheckSaysWhatIsWrong(t *testing.T) {
 	old := testsaml.New(t, "https://old.example")
 	old.RenewCertificate(t, time.Now().Add(-24*time.Hour))
 	s.addServiceProvider(old, false, "urn:oasis:names:tc:SAML:2.0:bindings:SOAP")
-	_, text := s.Send("POST",
-		"/admin/v1/service-providers/~"+base64.RawURLEncoding.EncodeToString([]byte(old.ID))+"/check", nil).statusAndBody()
+	_, text := statusAndBody(s.Send("POST",
+		"/admin/v1/service-providers/~"+base64.RawURLEncoding.EncodeToString([]byte(old.ID))+"/check", nil))
+
 	for _, want := range []string{"has expired on", "users who sign out here stay signed in there", s.issuer + "/saml/sso"} {
 		assert.Contains(t, text, want, "an application of SAML")
 	}
 
 	dead := s.create("identity-providers", map[string]any{"name": "oidc", "issuer": corp.URL, "client_id": "x"})
-	status, text := s.Send("POST", "/admin/v1/identity-providers/"+dead["name"].(string)+"/check", nil).statusAndBody()
+	status, text := statusAndBody(s.Send("POST", "/admin/v1/identity-providers/"+dead["name"].(string)+"/check", nil))
 	assert.Equal(t, 200, status, "a provider of OpenID Connect that is down")
 	assert.Contains(t, text, "/.well-known/openid-configuration", "a provider of OpenID Connect that is down")
 	page := s.Open(t, findLink(t, s.Open(t, authorizePath("prompt", "login")), "provider=oidc"))
@@ -117,7 +119,7 @@ func TestAProviderThatHangs(t *testing.T) {
 	}
 	<-asked
 	for range 20 {
-		s.As(BasicAuth("job", fmt.Sprint(job["client_secret"]))).Await(200, "POST", "/oauth2/token", "grant_type=client_credentials")
+		s.As(apitest.BasicAuth("job", fmt.Sprint(job["client_secret"]))).Await(200, "POST", "/oauth2/token", "grant_type=client_credentials")
 	}
 	all.Wait()
 	n := len(asked)

@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"encoding/base64"
@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
@@ -72,7 +73,7 @@ func newFederationFixture(t *testing.T, kind string, members map[string]any) *fe
 func (s *fixture) awaitSigningKeys() {
 	s.t.Helper()
 	testwait.Until(s.t, "an RS256 key", func() bool {
-		_, keys := s.As("").Send("GET", "/oauth2/jwks", nil).statusAndBody()
+		_, keys := statusAndBody(s.As("").Send("GET", "/oauth2/jwks", nil))
 		return strings.Contains(keys, "RS256")
 	})
 }
@@ -154,7 +155,7 @@ func TestReturns(t *testing.T) {
 			}
 			answer := p.signInAtProvider(p.Open(t, authorizePath()))
 			victim := &federationFixture{
-				fixture: &fixture{Client: *p.node.Admin(t), node: p.node, issuer: p.issuer, secret: p.secret, Browser: p.newBrowser()}, idp: p.idp,
+				fixture: &fixture{Client: *adminOf(t, p.node), node: p.node, issuer: p.issuer, secret: p.secret, Browser: p.newBrowser()}, idp: p.idp,
 			}
 			refused("an answer that another browser has got", victim.returnFromProvider(answer))
 			victim.Open(t, authorizePath())
@@ -239,7 +240,7 @@ func TestAProviderEndsLogins(t *testing.T) {
 	p.redeem(200, code)
 	require.NotEmpty(t, p.Open(t, authorizePath("prompt", "none")).ExternalURL.Query().Get("code"), "nobody is signed in")
 	for _, token := range []string{"", "x", subjectToken(t, p)} {
-		status, text := p.As("").Send("POST", "/login/ended/corp", url.Values{"logout_token": {token}}).statusAndBody()
+		status, text := statusAndBody(p.As("").Send("POST", "/login/ended/corp", url.Values{"logout_token": {token}}))
 		assert.Equal(t, 400, status, "no logout token: %s", text)
 	}
 	p.idp.SubmitForm(t, p.idp.Open(t, "/oauth2/logout"), "confirm", "yes")
@@ -260,7 +261,7 @@ func subjectToken(t *testing.T, p *federationFixture) string {
 		"grant_type": {"authorization_code"}, "code": {answer.ExternalURL.Query().Get("code")},
 		"redirect_uri": {f.Get("redirect_uri")}, "code_verifier": {verifier},
 	}
-	got := p.idp.As(BasicAuth("keyraft", p.clientSecret)).Await(200, "POST", "/oauth2/token", body).JSON
+	got := p.idp.As(apitest.BasicAuth("keyraft", p.clientSecret)).Await(200, "POST", "/oauth2/token", body).JSON
 	token, _ := got["id_token"].(string)
 	return token
 }
@@ -279,7 +280,7 @@ func TestConnectAnAccount(t *testing.T) {
 	}
 	there := p.idp.signIn(p.idp.Open(t, leaves.ExternalURL.RequestURI()))
 	other := &federationFixture{
-		fixture: &fixture{Client: *p.node.Admin(t), node: p.node, issuer: p.issuer, secret: p.secret, Browser: p.newBrowser()}, idp: p.idp,
+		fixture: &fixture{Client: *adminOf(t, p.node), node: p.node, issuer: p.issuer, secret: p.secret, Browser: p.newBrowser()}, idp: p.idp,
 	}
 	assert.Equal(t, 400, other.returnFromProvider(there).Status, "another browser connects it")
 	expectAccountPage(t, p.returnFromProvider(there))
@@ -344,7 +345,7 @@ func (s *fixture) getUser(name string) map[string]any {
 
 func (s *fixture) patchUser(name string, members map[string]any) {
 	s.t.Helper()
-	s.patch("users/"+s.userID(name), 200, toJSON(members))
+	s.patch("users/"+s.userID(name), 200, apitest.ToJSON(members))
 }
 
 // TestTheSecretOfAProviderOutlivesItsKey checks that a provider's client secret survives an emergency key

@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"io"
@@ -9,12 +9,14 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
 // Every URL of a client that the server will call is judged when the client is registered.
 func TestForbiddenAddressesAreRefusedAtRegistration(t *testing.T) {
 	t.Parallel()
-	d := StartDev(t).Admin(t)
+	d := adminOf(t, apitest.StartDev(t))
 	d.expectJSON(200, "PUT", "/admin/v1/registration-policy", map[string]any{"open": true})
 	d.expectJSON(201, "POST", "/admin/v1/clients", map[string]any{"client_id": "app", "redirect_uris": []string{callback}})
 	for _, at := range []string{"https://169.254.169.254/x", "https://10.0.0.1/x"} {

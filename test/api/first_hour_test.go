@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"fmt"
@@ -15,13 +15,14 @@ import (
 
 	"github.com/keyraft/keyraft/server"
 	"github.com/keyraft/keyraft/server/config"
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // TestAddressesLeadToThePortal tries the addresses that people type, behind an issuer with a path.
 func TestAddressesLeadToThePortal(t *testing.T) {
 	t.Parallel()
-	admin := Start(t, map[string]string{"dev": "true", "issuer": "https://example.com/auth"}).Admin(t)
+	admin := adminOf(t, apitest.Start(t, map[string]string{"dev": "true", "issuer": "https://example.com/auth"}))
 	admin.Await(201, "POST", "/admin/v1/tenants", `{"id":"acme","hosts":["login.acme.example"]}`)
 	for _, c := range []struct {
 		host, want string
@@ -65,18 +66,18 @@ func networkIP(t *testing.T) string {
 func TestJoinFromAnotherMachine(t *testing.T) {
 	t.Parallel()
 	ip := networkIP(t)
-	first := Start(t, map[string]string{
+	first := apitest.Start(t, map[string]string{
 		"dev": "true", "node-id": "n1", "api-addr": ip + ":0", "cluster-addr": ip + ":0", "gossip-addr": ip + ":0",
 	})
-	admin := first.Admin(t).Via(&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}) // without a proxy
+	admin := adminOf(t, first).Via(&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}) // without a proxy
 	made := admin.Await(201, "POST", "/admin/v1/cluster/join-tokens", `{"suffrage":"nonvoter"}`)
 	token := made.Field("token")
-	want := "keyraft server --join " + first.ready["api_addr"] + " --join-token " + token + " --non-voter --dev"
+	want := "keyraft server --join " + first.Ready["api_addr"] + " --join-token " + token + " --non-voter --dev"
 	assert.Equal(t, want, made.Field("command"), "the answer is %s", made.Body)
 	assert.Nil(t, made.JSON["warnings"])
 
 	for name, advertised := range map[string]string{
-		"nothing listens": "127.0.0.1:1", "the member itself listens": first.ready["cluster_addr"],
+		"nothing listens": "127.0.0.1:1", "the member itself listens": first.Ready["cluster_addr"],
 	} {
 		cfg, err := server.LoadConfig(map[string]string{
 			"dev": "true", "data-dir": t.TempDir(), "api-addr": "127.0.0.1:0", "join": first.URL, "join-token": token,
@@ -102,14 +103,14 @@ func TestJoinFromAnotherMachine(t *testing.T) {
 		t.Run(start.name, func(t *testing.T) {
 			var log sharedLog
 			start.flags["log-level"] = "warn"
-			second := StartWith(t, start.flags, func(c *server.Config) { // the free port counts as the default
+			second := apitest.StartWith(t, start.flags, func(c *server.Config) { // the free port counts as the default
 				c.Origins = slices.DeleteFunc(c.Origins, func(s config.Setting) bool { return s.Key == "api_addr" })
 				c.Stderr = &log
 			})
 			assert.Contains(t, log.String(), "serves plain HTTP beyond this machine", "no warning about plain HTTP")
 			for _, name := range []string{"api_addr", "cluster_addr", "gossip_addr", "gateway_gossip_addr"} {
-				if !strings.HasPrefix(second.ready[name], ip+":") {
-					t.Errorf("%s is %q, want it on %s", name, second.ready[name], ip)
+				if !strings.HasPrefix(second.Ready[name], ip+":") {
+					t.Errorf("%s is %q, want it on %s", name, second.Ready[name], ip)
 				}
 			}
 		})
@@ -120,10 +121,10 @@ func TestJoinFromAnotherMachine(t *testing.T) {
 // stopped. Each node must also know when that node was last heard.
 func TestNextFailureIsAnnounced(t *testing.T) {
 	t.Parallel()
-	first := Start(t, map[string]string{"dev": "true", "node-id": "n1"}).Admin(t)
+	first := adminOf(t, apitest.Start(t, map[string]string{"dev": "true", "node-id": "n1"}))
 	join := func(t *testing.T, id string) *Client {
 		token := first.Await(201, "POST", "/admin/v1/cluster/join-tokens", `{}`).Field("token")
-		return NewClient(t, Start(t, map[string]string{"dev": "true", "node-id": id, "join": first.base, "join-token": token}).URL, first.auth)
+		return NewClient(t, apitest.Start(t, map[string]string{"dev": "true", "node-id": id, "join": first.BaseURL, "join-token": token}).URL, first.Auth)
 	}
 	await := func(at *Client, voters, spare float64, warning string) {
 		at.t.Helper()
@@ -182,7 +183,7 @@ func TestPeopleAndMessages(t *testing.T) {
 
 		s.Await(200, "PATCH", "/admin/v1/tenants/default", `{"grant_types":["password","authorization_code","refresh_token","client_credentials"]}`)
 		secret := s.create("clients", map[string]any{"client_id": "old", "grant_types": []string{"password"}})["client_secret"].(string)
-		s.As(BasicAuth("old", secret)).Await(200, "POST", "/oauth2/token",
+		s.As(apitest.BasicAuth("old", secret)).Await(200, "POST", "/oauth2/token",
 			newForm("grant_type", "password", "username", "alice", "password", phrase))
 		s.node.Events.Flush(t.Context())
 		expect("kind=login", `"actor":"user alice"`, `"via":"password"`)

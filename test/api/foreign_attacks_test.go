@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"encoding/base64"
@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/sdk/gateway"
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
 // TestKeysOfAKeyManager checks that a changed key set replaces the old set, and that random kids do not
@@ -64,7 +65,7 @@ func TestIssuersAreComparedByteByByte(t *testing.T) {
 	for issuer, want := range map[any]gateway.Reason{
 		acme.URL + "/": gateway.UnknownIssuer, strings.ToUpper(acme.URL): gateway.UnknownIssuer,
 		" " + acme.URL: gateway.UnknownIssuer, nil: gateway.UnknownIssuer,
-		globex.URL: gateway.BadSignature, b.node.ready["issuer"]: gateway.UnknownKey,
+		globex.URL: gateway.BadSignature, b.node.Ready["issuer"]: gateway.UnknownKey,
 	} {
 		got := b.reason(gateway.Request{Token: acme.Token("k1", map[string]any{"iss": issuer})})
 		assert.Equal(t, want, got, "acme signs for the issuer %v", issuer)
@@ -82,7 +83,7 @@ func TestNobodySeesAnothersTokens(t *testing.T) {
 	overlap := acme.KeyManager(map[string]any{"order": 9, "kind": "custom", "value": "[a-z]+_[0-9]{4}"})
 	overlap["name"], overlap["issuer"] = "overlap", "https://overlap.example"
 	for field, body := range map[string]any{"issuer": twin, "token_handling": overlap} {
-		if got := b.Await(409, "POST", "/admin/v1/key-managers", toJSON(body)).JSON; !strings.HasPrefix(fmt.Sprint(got["field"]), field) {
+		if got := b.Await(409, "POST", "/admin/v1/key-managers", apitest.ToJSON(body)).JSON; !strings.HasPrefix(fmt.Sprint(got["field"]), field) {
 			t.Errorf("%v, want a refusal of %s", got, field)
 		}
 	}
@@ -131,11 +132,11 @@ func TestWhatWSO2Asks(t *testing.T) {
 	credential := b.create("gateways", map[string]any{"name": "theirs", "tenants": []string{"umbrella"}})["credential"].(string)
 	ask := func(method, path, tenant, body string) (int, string) {
 		t.Helper()
-		auth := BasicAuth("admin", credential)
+		auth := apitest.BasicAuth("admin", credential)
 		if strings.HasPrefix(path, "/gateway/") {
 			auth = "Bearer " + credential
 		}
-		return b.As(auth).Send(method, path, body, "xWSO2Tenant", tenant).statusAndBody()
+		return statusAndBody(b.As(auth).Send(method, path, body, "xWSO2Tenant", tenant))
 	}
 	for _, list := range []string{"keymanagers", "revokedjwt", "apis", "scopes"} {
 		for tenant, want := range map[string]int{"carbon.super": 404, "default": 404, "": 404, "umbrella": 200, "ALL": 200} {

@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"crypto/rand"
@@ -96,7 +96,7 @@ func TestSharedIssuers(t *testing.T) {
 			"", `,"bound_claims":{}`, `,"bound_claims":{"ref":["refs/heads/main"]}`, `,"bound_claims":{"sub":["*"]}`,
 			`,"bound_claims":{"` + claim + `":["*"]}`, `,"map_to_user":true`,
 		} {
-			status, body := s.Send("POST", path, record(issuer, more)).statusAndBody()
+			status, body := statusAndBody(s.Send("POST", path, record(issuer, more)))
 			assert.Equal(t, 400, status, "%s%s", issuer, more)
 			assert.Contains(t, body, "bound_claims", "%s%s", issuer, more)
 			assert.Contains(t, body, claim, "%s%s", issuer, more)
@@ -113,11 +113,11 @@ func TestSharedIssuers(t *testing.T) {
 		"one value for all": `{"bound_claims":{"repository":["acme/*","*"]}}`,
 		"an object":         `{"bound_claims":{"repository":[{"a":1}]}}`, "no value": `{"bound_claims":{"repository":[]}}`,
 	} {
-		status, body := s.Send("PATCH", at, change).statusAndBody()
+		status, body := statusAndBody(s.Send("PATCH", at, change))
 		assert.Equal(t, 400, status, name)
 		assert.Contains(t, body, "bound_claims", name)
 	}
-	status, body := s.Send("PUT", at, record(github, "")).statusAndBody()
+	status, body := statusAndBody(s.Send("PUT", at, record(github, "")))
 	assert.Equal(t, 400, status, "PUT without a condition: %s", body)
 	assert.Contains(t, s.runCheck(at), `"ok":true`)
 	s.Await(200, "PATCH", at, `{"enabled":false,"bound_claims":null}`)
@@ -140,7 +140,7 @@ func TestSharedIssuers(t *testing.T) {
 			"client_id": {"ci"}, "grant_type": {"urn:ietf:params:oauth:grant-type:jwt-bearer"},
 			"assertion": {key.Sign(t, map[string]any{"alg": "ES256", "kid": "k1"}, all)},
 		}
-		status, _ := s.As("").Send("POST", "/oauth2/token", form).statusAndBody()
+		status, _ := statusAndBody(s.As("").Send("POST", "/oauth2/token", form))
 		return status
 	}
 	assert.Equal(t, 200, ask(nil), "a job of ours")
@@ -151,7 +151,7 @@ func TestSharedIssuers(t *testing.T) {
 	for _, body := range []string{
 		`{"name":"actions","type":"oidc","issuer":"` + github + `","endpoints":{"jwks":"` + github + `/.well-known/jwks"},"self_validate_jwt":true}`,
 	} {
-		status, text := s.Send("POST", "/admin/v1/key-managers", body).statusAndBody()
+		status, text := statusAndBody(s.Send("POST", "/admin/v1/key-managers", body))
 		assert.Equal(t, 400, status, "as a key manager")
 		assert.Contains(t, text, "bound_claims", "as a key manager")
 	}
@@ -160,7 +160,7 @@ func TestSharedIssuers(t *testing.T) {
 // runCheck calls a check endpoint and returns its report.
 func (s *fixture) runCheck(at string) string {
 	s.t.Helper()
-	status, body := s.Send("POST", at+"/check", nil).statusAndBody()
+	status, body := statusAndBody(s.Send("POST", at+"/check", nil))
 	require.Equal(s.t, 200, status, "check: %s", body)
 	return body
 }

@@ -1,6 +1,7 @@
-package apitest
+package api
 
 import (
+	"net/http"
 	"net/url"
 	"os/exec"
 	"slices"
@@ -9,8 +10,37 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
+
+// Client extends apitest.Client with the steps that the tests of this package share.
+type Client struct {
+	apitest.Client
+	t *testing.T
+}
+
+type Response = apitest.Response
+
+func NewClient(t *testing.T, base, auth string) *Client {
+	return &Client{*apitest.NewClient(t, base, auth), t}
+}
+
+func (c *Client) As(auth string) *Client { return &Client{*c.Client.As(auth), c.t} }
+
+func (c *Client) Via(client *http.Client) *Client { return &Client{*c.Client.Via(client), c.t} }
+
+// adminOf returns a client that sends the node's admin token.
+func adminOf(t *testing.T, node *apitest.Node) *Client { return &Client{*node.Admin(t), t} }
+
+// startCluster runs three nodes and returns an admin client for each.
+func startCluster(t *testing.T) (admins []*Client) {
+	t.Helper()
+	for _, admin := range apitest.StartCluster(t) {
+		admins = append(admins, &Client{*admin, t})
+	}
+	return admins
+}
 
 type cliResult struct {
 	code     int
@@ -41,22 +71,22 @@ func (c *Client) expectCLI(code int, args ...string) string {
 	return r.out
 }
 
-func (c *Client) forTenant(id string) *Client { return NewClient(c.t, c.base+"/t/"+id, c.auth) }
+func (c *Client) forTenant(id string) *Client { return NewClient(c.t, c.BaseURL+"/t/"+id, c.Auth) }
 
 // sendJSON is like Send, but requires a response body that is empty or a JSON object.
 func (c *Client) sendJSON(method, path string, body any, header ...string) (int, map[string]any) {
 	c.t.Helper()
 	r := c.Send(method, path, body, header...)
-	return r.Status, r.requireJSON(c.t)
+	return r.Status, requireJSON(c.t, r)
 }
 
 // expectJSON is like Expect, but requires a response body that is empty or a JSON object.
 func (c *Client) expectJSON(status int, method, path string, body any, header ...string) map[string]any {
 	c.t.Helper()
-	return c.Expect(status, method, path, body, header...).requireJSON(c.t)
+	return requireJSON(c.t, c.Expect(status, method, path, body, header...))
 }
 
-func (r Response) requireJSON(t *testing.T) map[string]any {
+func requireJSON(t *testing.T, r Response) map[string]any {
 	t.Helper()
 	if r.Body != "" && r.JSON == nil {
 		t.Fatalf("%d without a JSON object: %s", r.Status, r.Body)
@@ -64,7 +94,7 @@ func (r Response) requireJSON(t *testing.T) map[string]any {
 	return r.JSON
 }
 
-func (r Response) statusAndBody() (int, string) { return r.Status, r.Body }
+func statusAndBody(r Response) (int, string) { return r.Status, r.Body }
 
 // newForm builds a form from pairs of name and value. A later pair replaces an earlier pair.
 func newForm(pairs ...string) url.Values {

@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"crypto/rand"
@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
 )
@@ -38,7 +39,7 @@ func (s idJAGReceiver) signAs(typ string, change jsonObject) string {
 
 // addClient registers a client for the JWT bearer grant and returns its Authorization header.
 func (s idJAGReceiver) addClient(id string, more jsonObject) string {
-	return BasicAuth(id, text(s.create("clients", testproof.WithChanges(jsonObject{
+	return apitest.BasicAuth(id, text(s.create("clients", testproof.WithChanges(jsonObject{
 		"client_id": id, "scope": "openid offline_access read write delete keyraft:admin", "resources": []string{chatAPI, filesAPI},
 		"grant_types": []oauth.GrantType{oauth.GrantJWTBearer, oauth.GrantTokenExchange, oauth.GrantRefreshToken},
 	}, more)), "client_secret"))
@@ -88,7 +89,7 @@ func checkTokensOfIDJAGs(s idJAGReceiver) {
 		"no scope":        {assertionForm(s.sign(jsonObject{"scope": nil})), jsonObject{"scope": nil}},
 		"our policy":      {assertionForm(s.sign(jsonObject{"scope": "openid offline_access keyraft:admin unknown read"})), jsonObject{"scope": "read"}},
 		"details":         {assertionForm(s.sign(details)), details},
-		"fewer details": {assertionForm(s.sign(details), "authorization_details", toJSON([]any{news})),
+		"fewer details": {assertionForm(s.sign(details), "authorization_details", apitest.ToJSON([]any{news})),
 			jsonObject{"authorization_details": []any{news}}},
 		"an actor": {assertionForm(s.sign(jsonObject{"act": jsonObject{"sub": "web", "iss": ""}})),
 			jsonObject{"act": jsonObject{"iss": corpIssuer, "sub": "web"}}},
@@ -225,7 +226,7 @@ func checkDocumentIDJAGs(t *testing.T, w *documentWorld) {
 	}
 	refused := jsonObject{"error": "unauthorized_client"}
 	present(400, s.sign(claims), refused)
-	w.patch(corpIssuerPath, 200, toJSON(jsonObject{"clients": []string{id}}))
+	w.patch(corpIssuerPath, 200, apitest.ToJSON(jsonObject{"clients": []string{id}}))
 	present(400, s.signAs("JWT", claims), refused)
 	present(400, s.sign(nil), jsonObject{"error": "invalid_grant"}) // it names another client
 	w.Expect(404, "GET", urlClientPath(id), nil)

@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"time"
@@ -27,14 +27,14 @@ func checkIDJAGsOfAgents(s idJAGProvider, acme *Client, edge *gatewayFixture) {
 			"expires_at": end, "redirect_uris": []string{callback}, "scope": "openid", "skip_consent": true,
 		})
 		s.create("cross-app-rules", jsonObject{
-			"name": id, "client_id": id, "audience": acme.base, "audience_client_id": taker.id,
+			"name": id, "client_id": id, "audience": acme.BaseURL, "audience_client_id": taker.id,
 			"resources": []string{chatAPI}, "scopes": []string{"read"}, "all_users": true,
 		})
 		login := agent.Await(200, "POST", "/oauth2/token", codeForm(s.signInAs(browser, "alice", "client_id", id, "scope", "openid")))
-		jag := agent.Await(200, "POST", "/oauth2/token", idJAGForm(login.Field("id_token"), "audience", acme.base)).Field("access_token")
+		jag := agent.Await(200, "POST", "/oauth2/token", idJAGForm(login.Field("id_token"), "audience", acme.BaseURL)).Field("access_token")
 		expectMembers(s.t, id+": the ID-JAG", jwtClaims(s.t, jag), jsonObject{"act": jsonObject{"sub": id}, "exp": end})
 		last, _ := s.Await(200, "GET", "/admin/v1/agents/"+id, nil).JSON["last_token"].(map[string]any)
-		expectMembers(s.t, id+": the last token", last, jsonObject{"id": jwtClaims(s.t, jag)["jti"], "audience": []string{acme.base}})
+		expectMembers(s.t, id+": the last token", last, jsonObject{"id": jwtClaims(s.t, jag)["jti"], "audience": []string{acme.BaseURL}})
 		token := taker.Await(200, "POST", "/oauth2/token", assertionForm(jag)).Field("access_token")
 		expectMembers(s.t, id+": the token", jwtClaims(s.t, token),
 			jsonObject{"act": jsonObject{"sub": taker.id, "act": jsonObject{"iss": s.issuer, "sub": id}}})

@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"encoding/json"
@@ -14,6 +14,7 @@ import (
 
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/gateway"
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
 )
@@ -31,13 +32,13 @@ type idJAGProvider struct{ *fixture }
 
 func newIDJAGProvider(t *testing.T) idJAGProvider {
 	s := idJAGProvider{newFixture(t)}
-	s.patch("clients/web", 200, toJSON(jsonObject{"grant_types": []oauth.GrantType{
+	s.patch("clients/web", 200, apitest.ToJSON(jsonObject{"grant_types": []oauth.GrantType{
 		oauth.GrantAuthorizationCode, oauth.GrantRefreshToken, oauth.GrantTokenExchange, oauth.GrantJWTBearer,
 	}}))
 	return s
 }
 
-func (s idJAGProvider) web() *Client { return s.As(BasicAuth("web", s.secret)) }
+func (s idJAGProvider) web() *Client { return s.As(apitest.BasicAuth("web", s.secret)) }
 
 // signInAs signs a user in with the browser b and returns the authorization code.
 func (s idJAGProvider) signInAs(b *testbrowser.Browser, user string, pairs ...string) string {
@@ -92,14 +93,14 @@ func expectTokenError(c *Client, name, code string, form url.Values) {
 func expectMembers(t *testing.T, name string, got, want jsonObject) {
 	t.Helper()
 	for member, value := range want {
-		assert.Equal(t, toJSON(value), toJSON(got[member]), "%s: %s", name, member)
+		assert.Equal(t, apitest.ToJSON(value), apitest.ToJSON(got[member]), "%s: %s", name, member)
 	}
 }
 
 // requestWithProof sends a token request with a DPoP proof, and repeats it with the server's nonce.
 func requestWithProof(c *Client, key *testproof.Key, form url.Values) Response {
 	c.t.Helper()
-	claims := testproof.NewClaims("POST", c.base+"/oauth2/token", time.Now().Unix())
+	claims := testproof.NewClaims("POST", c.BaseURL+"/oauth2/token", time.Now().Unix())
 	got := c.Send("POST", "/oauth2/token", form, "DPoP", key.SignProof(c.t, claims))
 	if got.Field("error") != "use_dpop_nonce" {
 		return got
@@ -204,7 +205,7 @@ func checkIDJAGRefusals(s idJAGProvider, login jsonObject) {
 			expectTokenError(s.web(), name, code, form)
 		}
 	}
-	other := s.As(BasicAuth("other", s.addLoginClient("other", nil)))
+	other := s.As(apitest.BasicAuth("other", s.addLoginClient("other", nil)))
 	own := other.Await(200, "POST", "/oauth2/token", codeForm(s.signInAs(s.Browser, "alice", "client_id", "other"))).Field("id_token")
 	expectTokenError(other, "the rule of another client", "invalid_target", idJAGForm(own))
 	s.create("cross-app-rules", jsonObject{
@@ -264,9 +265,9 @@ func checkIDJAGConfusion(s idJAGProvider, login jsonObject) {
 }
 
 func checkIDJAGPairwise(s idJAGProvider, _ jsonObject) {
-	editor := s.As(BasicAuth("editor", s.addLoginClient("editor", jsonObject{"subject_type": "pairwise"})))
+	editor := s.As(apitest.BasicAuth("editor", s.addLoginClient("editor", jsonObject{"subject_type": "pairwise"})))
 	const chatCallback = "https://app.example.chat.example/cb"
-	chat := s.As(BasicAuth("chat",
+	chat := s.As(apitest.BasicAuth("chat",
 		s.addLoginClient("chat", jsonObject{"subject_type": "pairwise", "redirect_uris": []string{chatCallback}, "skip_consent": true})))
 	rule := jsonObject{"name": "editor", "client_id": "editor", "audience": chatServer, "resources": []string{chatAPI}, "all_users": true}
 	s.Expect(400, "POST", "/admin/v1/cross-app-rules", rule) // the ID-JAG would show the user's ID to the editor
@@ -342,11 +343,11 @@ func TestIDJAGBetweenTenants(t *testing.T) {
 			"client_id": "editor", "grant_types": []oauth.GrantType{oauth.GrantJWTBearer}, "scope": "read write", "resources": []string{chatAPI},
 		}).Field("client_secret")
 		admin.Await(201, "POST", "/admin/v1/trusted-issuers", jsonObject{"issuer": s.issuer, "jwks": keys})
-		receivers[name] = admin.As(BasicAuth("editor", secret))
+		receivers[name] = admin.As(apitest.BasicAuth("editor", secret))
 	}
 	acme := receivers["acme"]
 	s.create("cross-app-rules", jsonObject{
-		"name": "acme", "client_id": "web", "audience": acme.base, "audience_client_id": "editor",
+		"name": "acme", "client_id": "web", "audience": acme.BaseURL, "audience_client_id": "editor",
 		"resources": []string{chatAPI}, "scopes": []string{"read"}, "all_users": true,
 	})
 	edge := &gatewayFixture{fixture: s.fixture, audience: []string{chatAPI}, file: filepath.Join(t.TempDir(), "gateway.cache")}
@@ -359,7 +360,7 @@ func TestIDJAGBetweenTenants(t *testing.T) {
 		login := s.redeem(200, s.signInAs(s.newBrowser(), user))
 		c.id = text(login, "id_token")
 		c.refresh = text(login, "refresh_token")
-		c.jag = s.web().Await(200, "POST", "/oauth2/token", idJAGForm(c.id, "audience", acme.base)).Field("access_token")
+		c.jag = s.web().Await(200, "POST", "/oauth2/token", idJAGForm(c.id, "audience", acme.BaseURL)).Field("access_token")
 		c.token = acme.Await(200, "POST", "/oauth2/token", assertionForm(c.jag)).Field("access_token")
 		edge.awaitReason("", gateway.Request{Token: c.token})
 		return c
@@ -369,7 +370,7 @@ func TestIDJAGBetweenTenants(t *testing.T) {
 	}
 	alice := walk("alice")
 	expectMembers(t, "token", jwtClaims(t, alice.token),
-		jsonObject{"iss": acme.base, "sub": s.userID("alice"), "aud": chatAPI, "scope": "read", "client_id": "editor"})
+		jsonObject{"iss": acme.BaseURL, "sub": s.userID("alice"), "aud": chatAPI, "scope": "read", "client_id": "editor"})
 	expectTokenError(receivers["globex"], "another tenant's ID-JAG", "invalid_grant", assertionForm(alice.jag))
 	edge.awaitReason(gateway.WrongType, gateway.Request{Token: alice.jag})
 
@@ -391,8 +392,8 @@ func TestIDJAGBetweenTenants(t *testing.T) {
 		require.True(t, isActive(alice.token), "%s: the user's token is active, or another user's token is not", user)
 		edge.awaitReason(gateway.Revoked, gateway.Request{Token: c.token})
 		expectTokenError(acme, user+": the ID-JAG", "invalid_grant", assertionForm(c.jag))
-		expectTokenError(s.web(), user+": the ID token", "invalid_request", idJAGForm(c.id, "audience", acme.base))
-		expectTokenError(s.web(), user+": the refresh token", "invalid_request", idJAGForm(c.refresh, "audience", acme.base))
+		expectTokenError(s.web(), user+": the ID token", "invalid_request", idJAGForm(c.id, "audience", acme.BaseURL))
+		expectTokenError(s.web(), user+": the refresh token", "invalid_request", idJAGForm(c.refresh, "audience", acme.BaseURL))
 	}
 	checkIDJAGsOfAgents(s, s.forTenant("acme"), edge)
 	assert.True(t, isActive(alice.token), "the stop of an agent has ended the token of another client")

@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"cmp"
@@ -15,6 +15,7 @@ import (
 
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/portal"
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
 // marker appears in all data of the second tenant. No response to the first tenant may contain it.
@@ -23,7 +24,7 @@ const marker = "of-globex-alone"
 // isolationSuite is a node with two tenants. The first tenant tries to access the data of the second.
 type isolationSuite struct {
 	t    *testing.T
-	node *Node
+	node *apitest.Node
 	// ids holds the second tenant's object IDs by list path.
 	ids map[string]string
 	key string // key of the second tenant's application
@@ -36,13 +37,13 @@ type isolationSuite struct {
 // change another tenant's data, or reveal that it exists.
 func TestNoTenantSeesAnother(t *testing.T) {
 	t.Parallel()
-	w := &isolationSuite{t: t, node: StartDev(t), ids: map[string]string{}, theirs: url.Values{}, ours: map[string]string{}}
+	w := &isolationSuite{t: t, node: apitest.StartDev(t), ids: map[string]string{}, theirs: url.Values{}, ours: map[string]string{}}
 	w.populateTenant("acme", "of-acme")
 	w.populateTenant("globex", marker)
 	w.collectIDs()
 	w.probe("GET", "/t/globex/portal/login", "", "") // the first request creates the portal client
 	before := w.inventory()
-	for _, r := range w.node.routes {
+	for _, r := range w.node.Routes {
 		for _, path := range append([]string{r.Path}, r.Aliases...) {
 			for name, auth := range w.ours {
 				w.checkOtherTenant(r, path, name, auth)
@@ -62,7 +63,7 @@ func (w *isolationSuite) probe(method, path, body, auth string) Response {
 	w.t.Helper()
 	header := []string{portal.Header, "1"} // portal routes reject requests without it
 	if body == "" {
-		header = append(header, "Content-Type", formType)
+		header = append(header, "Content-Type", apitest.FormType)
 	}
 	r := NewClient(w.t, w.node.URL, auth).Send(method, path, body, header...)
 	r.Body += " " + r.Header.Get("Location")
@@ -124,7 +125,7 @@ func (w *isolationSuite) populateTenant(tenant, word string) {
 
 // collectIDs reads the second tenant's IDs from every list route.
 func (w *isolationSuite) collectIDs() {
-	for _, r := range w.node.routes {
+	for _, r := range w.node.Routes {
 		if r.Method != "GET" || !r.Tenanted || r.Class != httpapi.Admin || strings.Contains(r.Path, "{") {
 			continue
 		}

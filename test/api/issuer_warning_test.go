@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"bytes"
@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"github.com/keyraft/keyraft/server"
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
@@ -36,12 +37,12 @@ func TestAnotherIssuerIsNamed(t *testing.T) {
 	t.Parallel()
 	const old, other = "https://old.example", "https://other.example"
 	namesBoth := func(text string) bool { return strings.Contains(text, old) && strings.Contains(text, other) }
-	first := Start(t, map[string]string{"dev": "true", "issuer": old})
-	admin := first.Admin(t)
+	first := apitest.Start(t, map[string]string{"dev": "true", "issuer": old})
+	admin := adminOf(t, first)
 	backup := admin.Await(200, "GET", "/admin/v1/cluster/snapshot", nil).Body
 	token := admin.Await(201, "POST", "/admin/v1/cluster/join-tokens", `{"suffrage":"nonvoter"}`).Field("token")
 	var log sharedLog
-	second := StartWith(t, map[string]string{
+	second := apitest.StartWith(t, map[string]string{
 		"dev": "true", "issuer": other, "non-voter": "true", "join": first.URL, "join-token": token, "log-level": "warn", "write-timeout": "1m",
 	}, func(cfg *server.Config) { cfg.Stderr = &log })
 	if !namesBoth(log.String()) {
@@ -50,7 +51,7 @@ func TestAnotherIssuerIsNamed(t *testing.T) {
 	testwait.Until(t, "a warning in the status of the first node", func() bool {
 		return namesBoth(admin.Expect(200, "GET", "/admin/v1/cluster/status", nil).Body)
 	})
-	follower := NewClient(t, second.URL, admin.auth)
+	follower := NewClient(t, second.URL, admin.Auth)
 	restored := follower.Await(200, "POST", "/admin/v1/cluster/snapshot", backup, "Content-Type", "application/octet-stream")
 	assert.True(t, namesBoth(restored.Body), "the response to the restore: %s", restored.Body)
 }

@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"encoding/base64"
@@ -166,7 +166,7 @@ func TestATrustBetweenRealms(t *testing.T) {
 	assert.Equal(t, "EXAMPLE.COM/alice", own)
 	assert.NotEqual(t, other, sub)
 	for _, realm := range []string{kdc.Realm, sales.Realm} {
-		status, report := s.Send("POST", "/admin/v1/kerberos-realms/"+realm+"/check", `{"ticket":"`+sales.Token(t)+`"}`).statusAndBody()
+		status, report := statusAndBody(s.Send("POST", "/admin/v1/kerberos-realms/"+realm+"/check", `{"ticket":"`+sales.Token(t)+`"}`))
 		assert.Equal(t, 200, status, "the check of %s", realm)
 		assert.Contains(t, report, map[string]string{kdc.Realm: "alice@SALES.COM", sales.Realm: "the services of EXAMPLE.COM"}[realm],
 			"the check of %s", realm)

@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"fmt"
@@ -7,13 +7,15 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
 // TestARecognisedProduct checks that creation and checks report the product detected from a server's URL. The
 // check must not report untested steps as passed.
 func TestARecognisedProduct(t *testing.T) {
 	t.Parallel()
-	root := StartDev(t).Admin(t)
+	root := adminOf(t, apitest.StartDev(t))
 	other := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		at := "http://" + r.Host + "/realms/main"
 		_, _ = fmt.Fprintf(w, `{"issuer":%q,"token_endpoint":%q,"registration_endpoint":%q,"jwks_uri":%q}`, at, at+"/token", at+"/register", at+"/jwks")
@@ -26,7 +28,7 @@ func TestARecognisedProduct(t *testing.T) {
 	assert.Equal(t, "keycloak", text(found, "recognised"), "without a type")
 	ask["type"] = "oidc"
 	found = root.expectJSON(200, "POST", discover, ask)
-	assert.Contains(t, toJSON(found["warnings"]), advice, "as another type")
+	assert.Contains(t, apitest.ToJSON(found["warnings"]), advice, "as another type")
 	delete(found, "recognised")
 	delete(found, "warnings")
 	found["name"] = "corp"

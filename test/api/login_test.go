@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"crypto/sha256"
@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
@@ -42,7 +43,7 @@ func authorizeForm(pairs ...string) url.Values {
 // admin token.
 type fixture struct {
 	Client
-	node   *Node
+	node   *apitest.Node
 	issuer string
 	secret string
 	*testbrowser.Browser
@@ -50,13 +51,13 @@ type fixture struct {
 
 // newBrowser returns a browser without cookies.
 func (s *fixture) newBrowser() *testbrowser.Browser {
-	return testbrowser.New(s.http, s.issuer, func() string { return s.node.URL })
+	return testbrowser.New(s.HTTPClient, s.issuer, func() string { return s.node.URL })
 }
 
 // forTest returns a copy of s that reports failures to a subtest.
 func (s *fixture) forTest(t *testing.T) *fixture {
 	sub := *s
-	sub.t = t
+	sub.Client = *NewClient(t, s.BaseURL, s.Auth).Via(s.HTTPClient)
 	return &sub
 }
 
@@ -73,8 +74,8 @@ func newFixture(t *testing.T, issuer ...string) *fixture {
 // newFixtureWith is newFixture with flags and an HTTP client that trusts the node.
 func newFixtureWith(t *testing.T, settings map[string]string, client *http.Client) *fixture {
 	t.Helper()
-	node := Start(t, settings)
-	s := &fixture{Client: *node.Admin(t).Via(client), node: node, issuer: node.URL}
+	node := apitest.Start(t, settings)
+	s := &fixture{Client: *adminOf(t, node).Via(client), node: node, issuer: node.URL}
 	if settings["issuer"] != "" {
 		s.issuer = settings["issuer"]
 	}
@@ -101,7 +102,7 @@ func (s *fixture) create(path string, body map[string]any) map[string]any {
 // webToken calls the token endpoint as the client "web".
 func (s *fixture) webToken(status int, pairs ...string) map[string]any {
 	s.t.Helper()
-	return s.As(BasicAuth("web", s.secret)).Await(status, "POST", "/oauth2/token", newForm(pairs...)).JSON
+	return s.As(apitest.BasicAuth("web", s.secret)).Await(status, "POST", "/oauth2/token", newForm(pairs...)).JSON
 }
 
 func (s *fixture) redeem(status int, code string) map[string]any {
@@ -223,7 +224,7 @@ func TestPushedRequestsAtTheServer(t *testing.T) {
 	s := newFixture(t)
 	push := func(status int, f url.Values) string {
 		t.Helper()
-		uri, _ := s.As(BasicAuth("web", s.secret)).Await(status, "POST", "/oauth2/par", f).JSON["request_uri"].(string)
+		uri, _ := s.As(apitest.BasicAuth("web", s.secret)).Await(status, "POST", "/oauth2/par", f).JSON["request_uri"].(string)
 		return uri
 	}
 	push(400, authorizeForm("redirect_uri", "https://evil.example"))

@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"fmt"
@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
@@ -27,9 +28,9 @@ func TestAStoppingNodeSendsItsMails(t *testing.T) {
 	}
 	var auth string
 	stopped := t.Run("the node stops at the end", func(t *testing.T) {
-		node := Start(t, flags)
+		node := apitest.Start(t, flags)
 		auth = "Bearer " + node.AdminToken()
-		admin := node.Admin(t)
+		admin := adminOf(t, node)
 		for _, address := range addresses {
 			admin.Await(201, "POST", "/admin/v1/users",
 				map[string]any{"username": address, "email": address, "email_verified": true, "password_hash": oldHash})
@@ -41,7 +42,7 @@ func TestAStoppingNodeSendsItsMails(t *testing.T) {
 	if !stopped {
 		return
 	}
-	log := NewClient(t, Start(t, flags).URL, auth).Await(200, "GET", "/admin/v1/audit/export?action=send", nil).Body
+	log := NewClient(t, apitest.Start(t, flags).URL, auth).Await(200, "GET", "/admin/v1/audit/export?action=send", nil).Body
 	for _, address := range addresses {
 		smtp.Next(t, address)
 		assert.True(t, hasRow(log, []string{`"kind":"password reset mail"`, `"target":"` + address + `"`}),

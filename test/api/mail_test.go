@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"fmt"
@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 	"github.com/keyraft/keyraft/test/testutil/testfactor"
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
@@ -251,7 +252,7 @@ func checkAlerts(t *testing.T, s *mailFixture) {
 
 	credentials := s.Expect(200, "GET", "/admin/v1/"+user+"/credentials", nil)
 	for i := range 3 {
-		if c := credentials.itemAt(i); c["kind"] != "recovery" {
+		if c := itemAt(credentials, i); c["kind"] != "recovery" {
 			s.Expect(204, "DELETE", fmt.Sprint("/admin/v1/", user, "/credentials/", c["id"]), nil)
 			s.nextLink(to, "was removed")
 		}
@@ -356,7 +357,7 @@ func TestADirectoryNameWinsOverAnAddress(t *testing.T) {
 // enough for servers and proxies.
 func TestForgotLeavesOutAFlowThatDoesNotFit(t *testing.T) {
 	t.Parallel()
-	node := Start(t, map[string]string{"dev": "true", "smtp-addr": "127.0.0.1:1", "smtp-security": "none", "smtp-from": "login@id.example"})
+	node := apitest.Start(t, map[string]string{"dev": "true", "smtp-addr": "127.0.0.1:1", "smtp-security": "none", "smtp-from": "login@id.example"})
 	for flow, kept := range map[string]bool{strings.Repeat("a", 3000): true, strings.Repeat("<", 3000): false} {
 		to := NewClient(t, node.URL, "").Await(303, "POST", "/forgot", newForm("username", "nobody", "flow", flow)).Header.Get("Location")
 		if strings.Contains(to, "flow=") != kept {

@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"bufio"
@@ -26,6 +26,7 @@ import (
 	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/server"
 	"github.com/keyraft/keyraft/server/config"
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
@@ -64,7 +65,7 @@ func newMCPFixture(t *testing.T, more ...string) *mcpFixture {
 		f.acme.Await(201, "POST", "/admin/v1/apis", api)
 	}
 	secret := f.acme.Await(201, "POST", "/admin/v1/clients", `{"client_id":"machine","scope":"orders:read orders:write orders:admin other:use"}`).Field("client_secret")
-	f.machine = f.acme.As(BasicAuth("machine", secret))
+	f.machine = f.acme.As(apitest.BasicAuth("machine", secret))
 	backend := httptest.NewServer(http.HandlerFunc(f.serveBackend))
 	t.Cleanup(backend.Close)
 	f.backend = backend.URL
@@ -112,7 +113,7 @@ func (f *mcpFixture) serveBackend(w http.ResponseWriter, r *http.Request) {
 	}
 	if r.Header.Get("Accept") != "text/event-stream" {
 		body, _ := io.ReadAll(r.Body)
-		_ = json.NewEncoder(w).Encode(map[string]any{"path": r.URL.Path, "body": string(body), "header": toJSON(r.Header)})
+		_ = json.NewEncoder(w).Encode(map[string]any{"path": r.URL.Path, "body": string(body), "header": apitest.ToJSON(r.Header)})
 		return
 	}
 	w.Header().Set("Content-Type", "text/event-stream")
@@ -140,7 +141,7 @@ func (f *mcpFixture) issue(scope, resource string, header ...string) string {
 func (f *mcpFixture) openStream(t *testing.T, path string, header ...string) *bufio.Reader {
 	t.Helper()
 	client := http.Client{Timeout: testwait.Patience}
-	response, err := client.Do(f.at(t, "proxy_listen").newRequest("GET", path, nil,
+	response, err := client.Do(f.at(t, "proxy_listen").NewRequest("GET", path, nil,
 		append(header, "Host", mcpHost, "Accept", "text/event-stream")...))
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = response.Body.Close() })
@@ -335,8 +336,8 @@ func (f *mcpFixture) checkMetadata(t *testing.T) {
 		}
 	}
 	got := f.at(t, "listen").Expect(200, "GET", gateway.MetadataPath+"?api=shop", nil).JSON
-	assert.Equal(t, `[["`+f.acme.base+`"],["orders:read"],["header"]]`,
-		toJSON([]any{got["authorization_servers"], got["scopes_supported"], got["bearer_methods_supported"]}), "the document")
+	assert.Equal(t, `[["`+f.acme.BaseURL+`"],["orders:read"],["header"]]`,
+		apitest.ToJSON([]any{got["authorization_servers"], got["scopes_supported"], got["bearer_methods_supported"]}), "the document")
 	f.at(t, "listen").Expect(204, "OPTIONS", gateway.MetadataPath, nil, "Host", mcpHost)
 }
 
@@ -369,7 +370,7 @@ func (f *mcpFixture) checkUpstreams(t *testing.T) {
 	proof := func(url string, more map[string]any) string {
 		return key.SignProof(t, testproof.WithChanges(testproof.NewClaims("POST", url, time.Now().Unix()), more))
 	}
-	tokenURL := f.acme.base + "/oauth2/token"
+	tokenURL := f.acme.BaseURL + "/oauth2/token"
 	nonce := f.machine.Send("POST", "/oauth2/token", "grant_type=client_credentials", "DPoP", proof(tokenURL, nil)).Header.Get("DPoP-Nonce")
 	bound := f.issue("orders:read", mcp, "DPoP", proof(tokenURL, map[string]any{"nonce": nonce}))
 	proxy.As("DPoP "+bound).Expect(401, "POST", "/mcp", listTools, "Host", mcpHost)

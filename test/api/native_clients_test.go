@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"fmt"
@@ -8,6 +8,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
 // TestLocalhostWithAnotherPort checks login and logout of a native client that picks a free port.
@@ -29,7 +31,7 @@ func TestLocalhostWithAnotherPort(t *testing.T) {
 // the rest, and that two installations can share a scheme.
 func TestRegistrationDropsWhatThePolicyForbids(t *testing.T) {
 	t.Parallel()
-	admin := StartDev(t).Admin(t)
+	admin := adminOf(t, apitest.StartDev(t))
 	admin.Await(200, "PUT", "/admin/v1/registration-policy", `{"open":true}`)
 	const app = `{"redirect_uris":["com.example.app:/cb"],"application_type":"native","token_endpoint_auth_method":"none",`
 	for _, more := range []string{

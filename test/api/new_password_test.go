@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"crypto/rand"
@@ -16,6 +16,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 	"github.com/keyraft/keyraft/test/testutil/testfactor"
 )
@@ -25,7 +26,7 @@ const otherPhrase = "another phrase of mine"
 // patch sends a JSON merge patch to the admin API.
 func (s *fixture) patch(path string, status int, body string) map[string]any {
 	s.t.Helper()
-	return s.Await(status, "PATCH", "/admin/v1/"+path, mergePatch(body)).JSON
+	return s.Await(status, "PATCH", "/admin/v1/"+path, apitest.MergePatch(body)).JSON
 }
 
 // expectFormError fails unless the page shows the error text.

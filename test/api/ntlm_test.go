@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"encoding/base64"
@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
@@ -89,10 +90,10 @@ func TestActiveDirectory(t *testing.T) {
 	changed[39]++
 	ask(400, client.AuthenticateMessage(t, s.ntlmChallenge(base64.StdEncoding.EncodeToString(changed)))) // the first message differs
 
-	_, report := s.Send("POST", "/admin/v1/user-stores/"+d.Name+"/check", `{"username":"alice"}`).statusAndBody()
+	_, report := statusAndBody(s.Send("POST", "/admin/v1/user-stores/"+d.Name+"/check", `{"username":"alice"}`))
 	assert.Contains(t, report, "NTLM is weak")
 	assert.NotContains(t, report, `"ok":false`)
-	_, log := s.Send("GET", "/admin/v1/audit?limit=100", nil).statusAndBody()
+	_, log := statusAndBody(s.Send("GET", "/admin/v1/audit?limit=100", nil))
 	assert.GreaterOrEqual(t, strings.Count(log, "login by NTLM"), 1, "the audit log has no login by NTLM")
 	assert.Contains(t, log, d.Name+"/alice", "the audit log has no login by NTLM")
 
@@ -147,7 +148,7 @@ func TestHangingDomainHoldsNobodyUp(t *testing.T) {
 	var waiting sync.WaitGroup
 	for range 100 {
 		waiting.Go(func() {
-			status, text := s.As(BasicAuth("web", s.secret)).Send("POST", "/oauth2/token", form).statusAndBody()
+			status, text := statusAndBody(s.As(apitest.BasicAuth("web", s.secret)).Send("POST", "/oauth2/token", form))
 			assert.Equal(t, 503, status, "of a domain that hangs: %s", text)
 		})
 	}
@@ -162,7 +163,7 @@ func TestHangingDomainHoldsNobodyUp(t *testing.T) {
 func (s *fixture) ntlmChallenge(first string) string {
 	s.t.Helper()
 	form := url.Values{"grant_type": {"iwa:ntlm"}, "windows_token": {first}}
-	resp := s.As(BasicAuth("web", s.secret)).Send("POST", "/oauth2/token", form)
+	resp := s.As(apitest.BasicAuth("web", s.secret)).Send("POST", "/oauth2/token", form)
 	challenge, ok := strings.CutPrefix(resp.Header.Get("WWW-Authenticate"), "NTLM ")
 	require.Equal(s.t, 400, resp.Status, "%v", resp.Header)
 	require.True(s.t, ok)

@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"encoding/base64"
@@ -13,6 +13,8 @@ import (
 	"github.com/getkin/kin-openapi/openapi3"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
 // oddValues are unusual values for JSON fields.
@@ -128,8 +130,8 @@ func schemaFields(ref *openapi3.SchemaRef) []string {
 func TestOddInput(t *testing.T) {
 	t.Parallel()
 	doc := loadDocument(t)
-	node := StartDev(t)
-	p := &oddInputSuite{Client: node.Admin(t), made: map[string]string{}}
+	node := apitest.StartDev(t)
+	p := &oddInputSuite{Client: adminOf(t, node), made: map[string]string{}}
 	p.Expect(200, "PATCH", "/admin/v1/tenants/default", `{"wso2_compatibility":true}`)
 	for _, path := range doc.Paths.InMatchingOrder() {
 		item := doc.Paths.Value(path)
@@ -166,7 +168,7 @@ func TestOddInput(t *testing.T) {
 		"~", "~" + base64.RawURLEncoding.EncodeToString([]byte{0}), "~" + base64.RawURLEncoding.EncodeToString([]byte{0xff}),
 		"%C3%28", "%E2%80%AE", "-1", strings.Repeat("a", 3000), "a,b", "%F0%9F%98%80",
 	}
-	for _, r := range node.routes {
+	for _, r := range node.Routes {
 		if !strings.Contains(r.Path, "{") || strings.HasPrefix(r.Path, "/portal/") {
 			continue
 		}
@@ -176,7 +178,7 @@ func TestOddInput(t *testing.T) {
 			p.checkResponse(p.Send(r.Method, path, body, "Idempotency-Key", "odd"), r.Method, path, body)
 		}
 	}
-	for _, r := range node.routes {
+	for _, r := range node.Routes {
 		if r.Method != "GET" || strings.Contains(r.Path, "{") || r.Stream || r.Poll {
 			continue
 		}
@@ -195,8 +197,8 @@ func TestOddInput(t *testing.T) {
 func TestOddForms(t *testing.T) {
 	t.Parallel()
 	doc := loadDocument(t)
-	node := StartDev(t)
-	p := &oddInputSuite{Client: node.Admin(t), made: map[string]string{}}
+	node := apitest.StartDev(t)
+	p := &oddInputSuite{Client: adminOf(t, node), made: map[string]string{}}
 	secret := p.Expect(201, "POST", "/admin/v1/clients", `{"client_id":"odd","redirect_uris":["https://odd.example/cb"],"scope":"openid read","grant_types":["client_credentials","authorization_code","refresh_token",
 		"urn:ietf:params:oauth:grant-type:device_code","urn:ietf:params:oauth:grant-type:token-exchange","urn:ietf:params:oauth:grant-type:jwt-bearer","urn:ietf:params:oauth:grant-type:saml2-bearer"]}`).Field("client_secret")
 	odd := []string{
@@ -214,7 +216,7 @@ func TestOddForms(t *testing.T) {
 	for _, path := range doc.Paths.InMatchingOrder() {
 		item := doc.Paths.Value(path)
 		if post := item.Post; post != nil && post.RequestBody != nil && !strings.Contains(path, "{") {
-			media := post.RequestBody.Value.Content.Get(formType)
+			media := post.RequestBody.Value.Content.Get(apitest.FormType)
 			if media == nil {
 				continue
 			}
@@ -229,7 +231,7 @@ func TestOddForms(t *testing.T) {
 							form.Set(other, good)
 						}
 					}
-					sound("POST", path, form.Encode(), BasicAuth("odd", secret))
+					sound("POST", path, form.Encode(), apitest.BasicAuth("odd", secret))
 					form.Set("client_id", "odd")
 					sound("POST", path, form.Encode(), "")
 				}
@@ -253,7 +255,7 @@ func TestOddForms(t *testing.T) {
 						}
 					}
 				}
-				sound("GET", path+"?"+query.Encode(), "", p.auth)
+				sound("GET", path+"?"+query.Encode(), "", p.Auth)
 				sound("GET", path+"?"+query.Encode(), "", "")
 			}
 		}

@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"net/url"
@@ -50,8 +50,8 @@ func (h *openAPISuite) checkAccount() {
 	h.check(apiCall{method: "GET", path: "/account/recovery", header: []string{"Cookie", cookie}, status: 303})
 	h.check(apiCall{method: "POST", path: "/account/sessions", body: "token=x", header: []string{"Cookie", cookie}, status: 403})
 
-	id := h.checkAdmin("GET", "users?username=visitor", nil, 200).itemAt(0)["id"].(string)
-	sid := h.checkAdmin("GET", "users/"+id+"/sessions", nil, 200).itemAt(0)["id"].(string)
+	id := itemAt(h.checkAdmin("GET", "users?username=visitor", nil, 200), 0)["id"].(string)
+	sid := itemAt(h.checkAdmin("GET", "users/"+id+"/sessions", nil, 200), 0)["id"].(string)
 	h.checkAdmin("GET", "users/"+id+"/sessions?cursor=forged", nil, 400)
 	h.checkAdmin("DELETE", "users/"+id+"/sessions/"+sid, nil, 204)
 	h.checkAdmin("DELETE", "users/"+id+"/sessions/"+sid, nil, 404)
@@ -64,7 +64,7 @@ func (h *openAPISuite) checkAccount() {
 }
 
 // itemAt returns item i of a list response.
-func (r Response) itemAt(i int) map[string]any {
+func itemAt(r Response, i int) map[string]any {
 	items, _ := r.JSON["items"].([]any)
 	if i >= len(items) {
 		return map[string]any{}
@@ -80,7 +80,7 @@ func (h *openAPISuite) checkCredentials(id string) {
 	require.NoError(h.t, err)
 	_, err = h.node.Factors.NewRecoveryCodes(h.t.Context(), view, user)
 	require.NoError(h.t, err)
-	one := h.checkAdmin("GET", "users/"+id+"/credentials", nil, 200).itemAt(0)["id"].(string)
+	one := itemAt(h.checkAdmin("GET", "users/"+id+"/credentials", nil, 200), 0)["id"].(string)
 	h.checkAdmin("DELETE", "users/"+id+"/credentials/"+one, nil, 204)
 	h.checkAdmin("DELETE", "users/"+id+"/credentials/"+one, nil, 404)
 }

@@ -1,4 +1,6 @@
-package apitest
+package api
+
+import "github.com/keyraft/keyraft/test/testutil/apitest"
 
 // checkAgents covers agents and the three stops.
 func (h *openAPISuite) checkAgents() {
@@ -6,7 +8,7 @@ func (h *openAPISuite) checkAgents() {
 	body := map[string]any{
 		"client_id": "planner", "name": "Planner", "owner": "owner", "purpose": "Plans", "expires_at": "2099-01-01T00:00:00Z", "scope": "read",
 	}
-	auth := BasicAuth("planner", h.checkAdmin("POST", "agents", body, 201).Field("client_secret"))
+	auth := apitest.BasicAuth("planner", h.checkAdmin("POST", "agents", body, 201).Field("client_secret"))
 	h.checkAdmin("POST", "agents", body, 409)
 	h.check(apiCall{method: "POST", path: "/oauth2/token", body: "grant_type=client_credentials", auth: auth, status: 200})
 	child := h.check(apiCall{

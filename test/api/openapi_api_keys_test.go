@@ -1,4 +1,4 @@
-package apitest
+package api
 
 func (h *openAPISuite) checkAPIKeys() {
 	dev := func(method, path string, body any, status int) Response {

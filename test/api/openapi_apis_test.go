@@ -1,6 +1,10 @@
-package apitest
+package api
 
-import "github.com/stretchr/testify/assert"
+import (
+	"github.com/stretchr/testify/assert"
+
+	"github.com/keyraft/keyraft/test/testutil/apitest"
+)
 
 func (h *openAPISuite) checkAPIs() {
 	const path, one = "apis", "apis/orders"
@@ -18,7 +22,7 @@ func (h *openAPISuite) checkAPIs() {
 	}, 201)
 	token := h.check(apiCall{
 		method: "POST", path: "/oauth2/token", body: "grant_type=client_credentials&scope=read",
-		auth: BasicAuth(h.node.ready["client_id"], h.node.ready["client_secret"]), status: 200,
+		auth: apitest.BasicAuth(h.node.Ready["client_id"], h.node.Ready["client_secret"]), status: 200,
 	}).Field("access_token")
 	a = h.checkAdmin("POST", "explain", map[string]any{"token": token, "api": "inner", "method": "GET", "url": "/5"}, 200)
 	assert.Equal(h.t, "insufficient_scope", a.Field("reason"), "why a scope is missing: %s", a.Body)

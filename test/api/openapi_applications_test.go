@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"strings"
@@ -148,7 +148,7 @@ func (h *openAPISuite) checkPendingChanges(application string) {
 	h.checkAdmin("GET", "key-managers/none/reconcile", nil, 404)
 	h.checkAdmin("POST", "key-managers/resident/reconcile", nil, 200)
 	h.checkAdmin("POST", "key-managers/none/reconcile", nil, 404)
-	h.node.Admin(h.t).addOkta("corp", testokta.Start(h.t).URL)
+	adminOf(h.t, h.node).addOkta("corp", testokta.Start(h.t).URL)
 	for _, method := range []string{"GET", "POST"} {
 		h.checkAdmin(method, "key-managers/corp/scopes", nil, 200)
 		h.checkAdmin(method, "key-managers/resident/scopes", nil, 409)

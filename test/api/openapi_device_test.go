@@ -1,9 +1,11 @@
-package apitest
+package api
 
 import (
 	"net/url"
 
 	"github.com/stretchr/testify/assert"
+
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
 func (h *openAPISuite) checkDeviceAndCIBA() {
@@ -11,7 +13,7 @@ func (h *openAPISuite) checkDeviceAndCIBA() {
 	made := h.checkAdmin("POST", "clients", map[string]any{
 		"client_id": "console", "grant_types": []string{deviceGrant, cibaGrant}, "scope": "openid", "backchannel_token_delivery_mode": "poll",
 	}, 201)
-	basic := BasicAuth("console", made.Field("client_secret"))
+	basic := apitest.BasicAuth("console", made.Field("client_secret"))
 	post := func(path, body string, status int, code string) Response {
 		h.t.Helper()
 		return h.check(apiCall{method: "POST", path: path, body: body, auth: basic, status: status, code: code})

@@ -1,10 +1,11 @@
-package apitest
+package api
 
 import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
 
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 )
 
@@ -69,7 +70,7 @@ func (h *openAPISuite) checkExternalTokens(credential string) {
 	h.check(apiCall{method: "POST", path: introspect, body: "tenant=default&key_manager=acme&token=acme_2", auth: auth, status: 502, code: "upstream"})
 
 	const data = "/internal/data/v1/"
-	basic := BasicAuth("admin", credential)
+	basic := apitest.BasicAuth("admin", credential)
 	for _, path := range []string{"keymanagers", "revokedjwt", "apis", "scopes"} {
 		h.check(apiCall{method: "GET", path: data + path, auth: basic, status: 200})
 		h.check(apiCall{method: "GET", path: data + path, auth: auth, header: []string{"Xwso2tenant", "ALL"}, status: 200})
@@ -79,7 +80,7 @@ func (h *openAPISuite) checkExternalTokens(credential string) {
 		"type": "consumer_app_revocation_event", "consumerKey": "shop", "revocationTime": time.Now().UnixMilli(),
 		"eventId": "e", "tenantId": -1234,
 	}
-	notifier := BasicAuth("admin", h.checkAdmin("POST", "key-managers/acme/notify-credential", nil, 201).Field("credential"))
+	notifier := apitest.BasicAuth("admin", h.checkAdmin("POST", "key-managers/acme/notify-credential", nil, 201).Field("credential"))
 	h.checkAdmin("POST", "key-managers/nobody/notify-credential", nil, 404)
 	h.check(apiCall{method: "POST", path: data + "notify", body: notice, auth: basic, status: 403})
 	h.check(apiCall{

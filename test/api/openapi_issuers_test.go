@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"crypto/rand"
@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
 // checkTrustedIssuers covers trusted issuers and token exchange.
@@ -48,7 +50,7 @@ func (h *openAPISuite) checkTrustedIssuers() {
 		"token_exchange_subjects": []string{"https://api.example"}, "token_exchange_audiences": []string{"https://api.example"},
 		"token_exchange_impersonation": true,
 	}, 201)
-	auth := BasicAuth("exchanger", svc.Field("client_secret"))
+	auth := apitest.BasicAuth("exchanger", svc.Field("client_secret"))
 	own := h.check(apiCall{method: "POST", path: "/oauth2/token", body: "grant_type=client_credentials&resource=https://api.example", auth: auth, status: 200})
 	form := "grant_type=" + url.QueryEscape(grant) + "&subject_token_type=urn:ietf:params:oauth:token-type:access_token&subject_token="
 	h.check(apiCall{method: "POST", path: "/oauth2/token", body: form + own.Field("access_token"), auth: auth, status: 200})
@@ -74,7 +76,7 @@ func (h *openAPISuite) checkSAMLIssuers(path string) {
 	h.checkAdmin("POST", path+"/urn:idp/check", nil, 200)
 	h.checkAdmin("POST", path+"/none/check", nil, 404)
 	h.checkAdmin("DELETE", path+"/urn:idp", nil, 204)
-	auth := BasicAuth("exchanger", "wrong")
+	auth := apitest.BasicAuth("exchanger", "wrong")
 	h.check(apiCall{
 		method: "POST", path: "/oauth2/token",
 		body: "grant_type=" + url.QueryEscape("urn:ietf:params:oauth:grant-type:saml2-bearer") + "&assertion=x", auth: auth, status: 401,

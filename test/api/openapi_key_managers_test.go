@@ -1,4 +1,4 @@
-package apitest
+package api
 
 // checkKeyManagers uses the node itself as the external key manager.
 func (h *openAPISuite) checkKeyManagers() {

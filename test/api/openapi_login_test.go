@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"net/url"
@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
 func (h *openAPISuite) checkLogin() {
@@ -15,7 +17,7 @@ func (h *openAPISuite) checkLogin() {
 		"redirect_uris":             []string{callback},
 		"post_logout_redirect_uris": []string{callback}, "scope": "openid profile",
 	}, 201)
-	basic := BasicAuth("web", app.Field("client_secret"))
+	basic := apitest.BasicAuth("web", app.Field("client_secret"))
 	b := h.newSession()
 	page, hidden := b.page, b.hiddenField
 	first := page("GET", authorizePath(), "", 200)

@@ -1,8 +1,9 @@
-package apitest
+package api
 
 import (
 	"testing"
 
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 )
 
@@ -32,7 +33,7 @@ func (h *openAPISuite) checkMail() {
 			}
 		})
 		sub := *h
-		sub.t, sub.node = t, Start(t, smtpFlags(testpeer.StartSMTP(t)))
+		sub.t, sub.node = t, apitest.Start(t, smtpFlags(testpeer.StartSMTP(t)))
 		sub.checkAdmin("POST", "cluster/test-mail", map[string]any{"to": "a@example.com"}, 204)
 		sub.checkAdmin("POST", "cluster/test-mail", map[string]any{"to": "unknown@example.com"}, 502)
 		id := sub.checkAdmin("POST", "users", map[string]any{"username": "a", "email": "a@example.com"}, 201).Field("id")

@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"net/url"
@@ -8,6 +8,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants"
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/tokens"
 )
 
@@ -21,7 +22,7 @@ func (h *openAPISuite) checkOpenID() {
 		"redirect_uris": []string{redirect},
 		"scope":         "openid email", "skip_consent": true, "id_token_signed_response_alg": "ES256",
 	}, 201)
-	basic := BasicAuth("app", app.Field("client_secret"))
+	basic := apitest.BasicAuth("app", app.Field("client_secret"))
 	token := func(scope string) string {
 		v := h.node.LocalView()
 		client, _ := v.Client("default", "app")

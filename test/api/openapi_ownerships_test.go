@@ -1,4 +1,4 @@
-package apitest
+package api
 
 // checkOwnerships covers the endpoints for the records of "keyraft apply", and the ETag of the registration
 // policy, which that command needs.

@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"context"
@@ -23,6 +23,7 @@ import (
 	"github.com/keyraft/keyraft/cluster"
 	"github.com/keyraft/keyraft/cluster/ca"
 	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
@@ -40,8 +41,8 @@ func TestOpenAPI(t *testing.T) {
 		openapi3filter.RegisterBodyDecoder(media, openapi3filter.PlainBodyDecoder)
 	}
 	doc := loadDocument(t)
-	node := StartDev(t)
-	compareRoutes(t, doc, node.routes)
+	node := apitest.StartDev(t)
+	compareRoutes(t, doc, node.Routes)
 	h := &openAPISuite{t: t, doc: doc, node: node, good: map[string]bool{}, bad: map[string]bool{}}
 	var err error
 	h.router, err = gorillamux.NewRouter(doc)
@@ -61,7 +62,7 @@ func TestOpenAPI(t *testing.T) {
 	h.checkGateways()
 	h.checkKeysAndTenants()
 	h.checkRegistry()
-	node.Admin(t).register("roles", "b", "clerk", "guest", "staff")
+	adminOf(t, node).register("roles", "b", "clerk", "guest", "staff")
 	h.checkTrustedIssuers()
 	h.checkAgents()
 	h.checkCrossAppRuleRoutes()
@@ -149,7 +150,7 @@ type openAPISuite struct {
 	t         *testing.T
 	doc       *openapi3.T
 	router    routers.Router
-	node      *Node
+	node      *apitest.Node
 	good, bad map[string]bool // by operation id
 }
 
@@ -174,7 +175,7 @@ func (h *openAPISuite) check(a apiCall) Response {
 	if a.status >= 400 {
 		a.header = append([]string{"Accept-Language", "de"}, a.header...)
 	}
-	req := client.newRequest(a.method, a.path, a.body, a.header...)
+	req := client.NewRequest(a.method, a.path, a.body, a.header...)
 	route, params, err := h.router.FindRoute(req)
 	require.NoError(h.t, err, "%s %s is not in the document", a.method, a.path)
 	input := &openapi3filter.RequestValidationInput{
@@ -187,7 +188,7 @@ func (h *openAPISuite) check(a apiCall) Response {
 		}
 	}
 	// A node responds with 503 for a moment after a leadership transfer.
-	r := retryUnavailable(a.status, func() Response { return client.Send(a.method, a.path, a.body, a.header...) })
+	r := apitest.RetryUnavailable(a.status, func() Response { return client.Send(a.method, a.path, a.body, a.header...) })
 	code := r.Field("code") + r.Field("error")
 	if r.Status != a.status || a.code != "" && code != a.code {
 		h.t.Fatalf("%s %s: %d %s, want %d %s", a.method, a.path, r.Status, r.Body, a.status, a.code)
@@ -267,12 +268,12 @@ func (h *openAPISuite) checkWithoutCredentials() {
 }
 
 func (h *openAPISuite) checkOAuth() {
-	id, secret := h.node.ready["client_id"], h.node.ready["client_secret"]
-	basic := BasicAuth(id, secret)
+	id, secret := h.node.Ready["client_id"], h.node.Ready["client_secret"]
+	basic := apitest.BasicAuth(id, secret)
 	form := "client_id=" + id + "&client_secret=" + secret
 	got := h.check(apiCall{method: "POST", path: "/oauth2/token", body: "grant_type=client_credentials&scope=read", auth: basic, status: 200})
 	token := url.QueryEscape(got.Field("access_token"))
-	for _, auth := range []string{basic, "Bearer " + h.node.AdminToken(), "Bearer " + h.node.ready["gateway_credential"]} {
+	for _, auth := range []string{basic, "Bearer " + h.node.AdminToken(), "Bearer " + h.node.Ready["gateway_credential"]} {
 		a := h.check(apiCall{method: "POST", path: "/oauth2/introspect", body: "token=" + token, auth: auth, status: 200})
 		assert.Equal(h.t, true, a.JSON["active"], "introspection of a fresh token: %s", a.Body)
 	}
@@ -281,7 +282,7 @@ func (h *openAPISuite) checkOAuth() {
 	assert.Equal(h.t, false, a.JSON["active"], "introspection of a revoked token: %s", a.Body)
 	for _, bad := range []apiCall{
 		{body: "grant_type=client_credentials", status: 401, code: "invalid_client"},
-		{body: "grant_type=client_credentials", auth: BasicAuth(id, "wrong"), status: 401, code: "invalid_client"},
+		{body: "grant_type=client_credentials", auth: apitest.BasicAuth(id, "wrong"), status: 401, code: "invalid_client"},
 		{body: "grant_type=urn:x", auth: basic, status: 400, code: "unsupported_grant_type"},
 		{body: "grant_type=client_credentials&scope=admin", auth: basic, status: 400, code: "invalid_scope"},
 		{body: "grant_type=client_credentials&resource=https://x.example", auth: basic, status: 400, code: "invalid_target"},
@@ -401,7 +402,7 @@ func (h *openAPISuite) checkDynamicRegistration() {
 func (h *openAPISuite) checkRevocations() {
 	token := h.check(apiCall{
 		method: "POST", path: "/oauth2/token", body: "grant_type=client_credentials",
-		auth: BasicAuth(h.node.ready["client_id"], h.node.ready["client_secret"]), status: 200,
+		auth: apitest.BasicAuth(h.node.Ready["client_id"], h.node.Ready["client_secret"]), status: 200,
 	}).Field("access_token")
 	a := h.checkAdmin("POST", "explain", map[string]any{"token": token}, 200)
 	assert.Equal(h.t, true, a.JSON["accepted"], "explain of a fresh token: %s", a.Body)
@@ -409,12 +410,12 @@ func (h *openAPISuite) checkRevocations() {
 	a = h.checkAdmin("POST", "explain", map[string]any{"token": token}, 200)
 	assert.Equal(h.t, "revoked", a.Field("reason"), "explain of a revoked token: %s", a.Body)
 	h.checkAdmin("POST", "explain", map[string]any{"token": ""}, 400)
-	h.checkAdmin("POST", "revocations/preview", map[string]any{"client_id": h.node.ready["client_id"]}, 200)
+	h.checkAdmin("POST", "revocations/preview", map[string]any{"client_id": h.node.Ready["client_id"]}, 200)
 	h.checkAdmin("POST", "revocations/preview", map[string]any{"client_id": "nobody"}, 404)
 	h.checkAdmin("POST", "revocations/preview", map[string]any{"token": token}, 400)
 	h.checkAdmin("POST", "revocations?wait=gateways&timeout=1s&force=true", map[string]any{"subject": "somebody", "issued_before": 1}, 200)
 	h.checkAdmin("POST", "revocations", map[string]any{"subject": "nobody"}, 404)
-	h.checkAdmin("POST", "revocations", map[string]any{"client_id": h.node.ready["client_id"], "issued_before": 1}, 200)
+	h.checkAdmin("POST", "revocations", map[string]any{"client_id": h.node.Ready["client_id"], "issued_before": 1}, 200)
 	h.checkAdmin("POST", "revocations", map[string]any{}, 400)
 	h.checkAdmin("POST", "revocations", map[string]any{"subject": "a", "root": "b"}, 400)
 	h.checkAdmin("POST", "revocations", map[string]any{"client_id": "nobody"}, 404)
@@ -498,7 +499,7 @@ func (h *openAPISuite) checkCluster() {
 	h.checkAdmin("GET", "cluster/status?since=1", nil, 400)
 	h.checkAdmin("GET", "cluster/checksum?x=1", nil, 400)
 	h.checkAdmin("POST", "cluster/members", map[string]any{"node_id": "later", "suffrage": "voter", "ttl": 60}, 201)
-	h.checkAdmin("POST", "cluster/members", map[string]any{"node_id": h.node.ready["node_id"]}, 409)
+	h.checkAdmin("POST", "cluster/members", map[string]any{"node_id": h.node.Ready["node_id"]}, 409)
 	h.checkAdmin("POST", "cluster/members", map[string]any{"node_id": "a b"}, 400)
 	h.checkAdmin("POST", "cluster/join-tokens", map[string]any{"ttl": "1000h"}, 400)
 	token := h.checkAdmin("POST", "cluster/join-tokens", map[string]any{"ttl": "10m", "suffrage": "nonvoter"}, 201).Field("token")
@@ -506,7 +507,7 @@ func (h *openAPISuite) checkCluster() {
 	require.NoError(h.t, err)
 	h.check(apiCall{method: "GET", path: "/cluster/v1/port?ca=" + hex.EncodeToString(parsed.Fingerprint[:]), status: 200})
 	h.check(apiCall{method: "GET", path: "/cluster/v1/port?ca=" + strings.Repeat("0", 64), status: 404, code: "other_cluster"})
-	second := Start(h.t, map[string]string{"dev": "true", "node-id": "second", "non-voter": "true", "join": h.node.URL, "join-token": token})
+	second := apitest.Start(h.t, map[string]string{"dev": "true", "node-id": "second", "non-voter": "true", "join": h.node.URL, "join-token": token})
 	members, _ := h.checkAdmin("GET", "cluster/members", nil, 200).JSON["items"].([]any)
 	for _, m := range members { // the other node reports its disk too
 		m := m.(map[string]any)
@@ -528,9 +529,9 @@ func (h *openAPISuite) checkCluster() {
 	h.checkAdmin("DELETE", "cluster/members/second?force=perhaps", nil, 400)
 	h.checkAdmin("DELETE", "cluster/members/second", nil, 204)
 	select {
-	case err := <-second.done:
+	case err := <-second.Done:
 		assert.ErrorIs(h.t, err, cluster.ErrRemoved)
-		second.done <- nil
+		second.Done <- nil
 	case <-time.After(testwait.Patience):
 		h.t.Error("the removed node still runs")
 	}

@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"github.com/stretchr/testify/assert"

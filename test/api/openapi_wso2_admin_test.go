@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"bytes"
@@ -9,13 +9,15 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
 // checkWSO2Admin covers the calls from WSO2 API Manager to an identity server, and the WSO2 admin API.
 func (h *openAPISuite) checkWSO2Admin() {
 	call := func(method, path string, body any, status int) Response {
 		h.t.Helper()
-		return h.check(apiCall{method: method, path: path, body: body, auth: BasicAuth("admin", h.node.AdminToken()), status: status})
+		return h.check(apiCall{method: method, path: path, body: body, auth: apitest.BasicAuth("admin", h.node.AdminToken()), status: status})
 	}
 	const dcr, scopes, claims, managers = "/keymanager-operations/dcr/register", "/api/identity/oauth2/v1.0/scopes", "/keymanager-operations/user-info/claims", "/api/am/admin/v4/key-managers"
 	const id, secret = "provided_client_id0001", "provided_client_secret0001"
@@ -28,7 +30,7 @@ func (h *openAPISuite) checkWSO2Admin() {
 	assert.Equal(h.t, id, made.Field("client_id"), "an imported client: %s", made.Body)
 	assert.Equal(h.t, secret, made.Field("client_secret"), "an imported client")
 	token := h.check(apiCall{
-		method: "POST", path: "/oauth2/token", body: "grant_type=client_credentials", auth: BasicAuth(id, secret), status: 200,
+		method: "POST", path: "/oauth2/token", body: "grant_type=client_credentials", auth: apitest.BasicAuth(id, secret), status: 200,
 	})
 	assert.Equal(h.t, 900.0, token.JSON["expires_in"])
 	call("POST", dcr, map[string]any{"client_name": "again", "ext_param_client_id": id}, 409)
@@ -114,7 +116,7 @@ func (h *openAPISuite) checkWSO2Admin() {
 		_ = w.Close() // into memory
 		h.check(apiCall{
 			method: "POST", path: managers + "/discover", body: body.Bytes(),
-			header: []string{"Content-Type", w.FormDataContentType()}, auth: BasicAuth("admin", h.node.AdminToken()), status: status,
+			header: []string{"Content-Type", w.FormDataContentType()}, auth: apitest.BasicAuth("admin", h.node.AdminToken()), status: status,
 		})
 	}
 	form(h.node.URL, 200)
@@ -125,10 +127,10 @@ func (h *openAPISuite) checkWSO2Admin() {
 // clients of a tenant here, as WSO2 API Manager would.
 func TestOurselvesAsAnIdentityServerOfWSO2(t *testing.T) {
 	t.Parallel()
-	root := StartDev(t).Admin(t)
+	root := adminOf(t, apitest.StartDev(t))
 	root.expectJSON(201, "POST", "/admin/v1/tenants", map[string]any{"id": "acme"})
 	token := text(root.expectJSON(201, "POST", "/admin/v1/tenants/acme/admin-tokens", nil), "token")
-	at := root.base + "/t/acme"
+	at := root.BaseURL + "/t/acme"
 	root.expectJSON(201, "POST", "/admin/v1/key-managers", map[string]any{
 		"name": "wso2", "type": "wso2is", "issuer": "https://elsewhere.example",
 		"certificates": map[string]string{"kind": "jwks", "value": at + "/oauth2/jwks"},

@@ -1,16 +1,18 @@
-package apitest
+package api
+
+import "github.com/keyraft/keyraft/test/testutil/apitest"
 
 func (h *openAPISuite) checkWSO2Protocol() {
 	token := h.checkAdmin("POST", "initial-access-tokens", map[string]any{"uses": 0}, 201).Field("token")
 	send := func(method, path, token string, body any, status int) Response {
 		h.t.Helper()
-		return h.check(apiCall{method: method, path: path, body: body, auth: BasicAuth("admin", token), status: status})
+		return h.check(apiCall{method: method, path: path, body: body, auth: apitest.BasicAuth("admin", token), status: status})
 	}
 	const old, dcr = "/client-registration/v0.17/register", "/api/identity/oauth2/dcr/v1.1/register"
 	oauth := func(path, body string, status int) Response {
 		h.t.Helper()
 		return h.check(apiCall{
-			method: "POST", path: path, body: body, auth: BasicAuth(h.node.ready["client_id"], h.node.ready["client_secret"]), status: status,
+			method: "POST", path: path, body: body, auth: apitest.BasicAuth(h.node.Ready["client_id"], h.node.Ready["client_secret"]), status: status,
 		})
 	}
 	send("POST", old, token, map[string]any{"clientName": "rest_api", "grantType": "client_credentials"}, 404)

@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"fmt"
@@ -17,7 +17,7 @@ import (
 // pageRoutes returns the routes of HTML pages, without assets, with their path parameters filled in.
 func (s *fixture) pageRoutes() []httpapi.Route {
 	var out []httpapi.Route
-	for _, r := range s.node.routes {
+	for _, r := range s.node.Routes {
 		if r.Class == httpapi.Page && !strings.HasPrefix(r.Path, "/assets/") && r.Path != "/branding.css" && r.Path != "/openapi.json" {
 			out = append(out, r)
 		}

@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"os"
@@ -9,6 +9,7 @@ import (
 	"github.com/keyraft/keyraft/internal/crypto/peerproof"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/server"
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
 // checkPeers checks the route of the setting peers, at a node without it and at a node with it.
@@ -21,7 +22,7 @@ func (h *openAPISuite) checkPeers() {
 	require.NoError(h.t, os.WriteFile(secretFile, []byte(joinSecret), 0o600))
 	require.NoError(h.t, os.WriteFile(keyFile, []byte(key.Encode()), 0o600))
 	atPeer := *h
-	atPeer.node = StartWith(h.t, map[string]string{"dev": "true", "join-secret-file": secretFile, "seal-key-file": keyFile},
+	atPeer.node = apitest.StartWith(h.t, map[string]string{"dev": "true", "join-secret-file": secretFile, "seal-key-file": keyFile},
 		func(c *server.Config) {
 			c.Peers = []string{"127.0.0.1:1"}
 		})

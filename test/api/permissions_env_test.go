@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"encoding/base64"
@@ -19,6 +19,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/portal"
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/tokens"
 )
 
@@ -44,7 +45,7 @@ type permissionTenant struct {
 // permissionEnv is a node with two tenants that have the same kinds of principals.
 type permissionEnv struct {
 	t      *testing.T
-	node   *Node
+	node   *apitest.Node
 	minter *tokens.Minter
 	rows   []permission
 	kinds  []command.Kind // commands that a rejected request must not cause
@@ -81,7 +82,7 @@ func newPermissionEnv(t *testing.T, rows []permission) *permissionEnv {
 	w := &permissionEnv{
 		t: t, rows: rows, shared: map[string]pathObject{}, refused: map[string]refusedRequest{},
 		// Use production mode, which accepts fewer credentials than dev mode.
-		node: Start(t, map[string]string{"bootstrap": "true", "cluster-addr": "127.0.0.1:0", "gossip-addr": "127.0.0.1:0"}),
+		node: apitest.Start(t, map[string]string{"bootstrap": "true", "cluster-addr": "127.0.0.1:0", "gossip-addr": "127.0.0.1:0"}),
 	}
 	var err error
 	w.minter, err = tokens.NewMinter(w.node.SigningKeys, "permissions")
@@ -177,13 +178,13 @@ func (w *permissionEnv) populateTenant(id string) *permissionTenant {
 	grants := `["client_credentials","authorization_code","urn:ietf:params:oauth:grant-type:device_code","urn:openid:params:grant-type:ciba"]`
 	secret := w.mustSend("POST", admin+"clients",
 		`{"client_id":"shop","scope":"openid read","grant_types":`+grants+`,"response_types":["code"],"redirect_uris":["https://app.example/cb"],"backchannel_token_delivery_mode":"poll"}`)["client_secret"].(string)
-	add(&principal{name: "client", tenant: id, client: "shop", basic: BasicAuth("shop", secret), bearer: w.tokenOfClient(id, "shop")})
+	add(&principal{name: "client", tenant: id, client: "shop", basic: apitest.BasicAuth("shop", secret), bearer: w.tokenOfClient(id, "shop")})
 	at.values["client"] = "shop"
 
 	w.mustSend("PUT", admin+"registration-policy", `{"grant_types":["client_credentials"],"scopes":["read"],"max_per_address":1000}`)
 	self, token := w.registerSelf(at)
 	add(&principal{
-		name: "self", tenant: id, client: self["client_id"].(string), basic: BasicAuth(self["client_id"].(string),
+		name: "self", tenant: id, client: self["client_id"].(string), basic: apitest.BasicAuth(self["client_id"].(string),
 			self["client_secret"].(string)), bearer: token,
 	})
 	return at
@@ -253,7 +254,7 @@ func (w *permissionEnv) createSession(tenant, user string) string {
 		Tenant: tenant, Id: tokens.NewGrantID(), User: user, Secret: hashes[0][:], AuthTime: now, Amr: []string{"pwd"}, ExpiresAt: now + 3600,
 	}
 	w.propose(&command.PutSession{Session: session, UserGeneration: row.GetGeneration()})
-	plain := []byte(toJSON(map[string]any{"t": tenant, "i": session.GetId(), "s": secret, "u": now}))
+	plain := []byte(apitest.ToJSON(map[string]any{"t": tenant, "i": session.GetId(), "s": secret, "u": now}))
 	cookie, err := tokens.NewSealer(w.node.ClusterKeys, tokens.KeyCode).Seal(view, "session cookie", plain)
 	require.NoError(w.t, err)
 	name := "keyraft-session"
@@ -360,7 +361,7 @@ func (w *permissionEnv) createObject(at *permissionTenant, pattern, collection s
 }
 
 func (w *permissionEnv) isTenanted(method, path string) bool {
-	return slices.ContainsFunc(w.node.routes, func(r httpapi.Route) bool { return r.Method == method && r.Path == path && r.Tenanted })
+	return slices.ContainsFunc(w.node.Routes, func(r httpapi.Route) bool { return r.Method == method && r.Path == path && r.Tenanted })
 }
 
 // pathOf fills a row's path parameters with objects created as maker. Set fresh if the request may change

@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"encoding/json"
@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/tokens"
 )
 
@@ -30,7 +31,7 @@ func TestPermissions(t *testing.T) {
 	t.Parallel()
 	principals, _, rows := readPermissions(t)
 	w := newPermissionEnv(t, rows)
-	for _, r := range w.node.routes {
+	for _, r := range w.node.Routes {
 		assert.True(t, slices.ContainsFunc(rows, func(p permission) bool { return p.method == r.Method && p.path == r.Path }),
 			"%s has no row for %s %s.\nAdd one below the heading where it belongs: who may do it (yes, login, own or -), and after \" | \" a body that passes decoding.\nThen run: go test ./test/api -run TestPermissionsPage -update-permissions", permissionsFile, r.Method, r.Path)
 	}
@@ -39,13 +40,13 @@ func TestPermissions(t *testing.T) {
 	acme.principals["op-user"], globex.principals["op-user"] = operator, operator
 	for i := range rows {
 		row := &rows[i]
-		route := slices.IndexFunc(w.node.routes, func(r httpapi.Route) bool { return r.Method == row.method && r.Path == row.path })
+		route := slices.IndexFunc(w.node.Routes, func(r httpapi.Route) bool { return r.Method == row.method && r.Path == row.path })
 		if route < 0 {
 			w.t.Errorf("%s:%d: the server has no %s", permissionsFile, row.line, row.route())
 			continue
 		}
 		for _, name := range principals {
-			w.checkRow(&permissionRequest{row: row, route: &w.node.routes[route], at: acme, objects: acme}, name, globex)
+			w.checkRow(&permissionRequest{row: row, route: &w.node.Routes[route], at: acme, objects: acme}, name, globex)
 		}
 	}
 	w.checkDeniedNotAudited("", acme.path, globex.path)
@@ -289,7 +290,7 @@ func (w *permissionEnv) samlMetadata(at *permissionTenant, entity string) string
 	w.t.Helper()
 	a := w.send("GET", at.path+"/saml/metadata", "")
 	text := regexp.MustCompile(`entityID="[^"]*"`).ReplaceAllLiteralString(a.body, `entityID="`+entity+`"`)
-	quoted := []byte(toJSON(text))
+	quoted := []byte(apitest.ToJSON(text))
 	return string(quoted[1 : len(quoted)-1])
 }
 

@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"encoding/base64"
@@ -19,11 +19,11 @@ import (
 func sendAsPortal(t *testing.T, b *testbrowser.Browser, method, path, body string, header ...string) (int, map[string]any) {
 	t.Helper()
 	client := NewClient(t, b.Base(), "").Via(b.HTTP)
-	req := client.newRequest(method, path, body, append([]string{"X-Keyraft-Portal", "1", "Sec-Fetch-Site", "same-origin"}, header...)...)
+	req := client.NewRequest(method, path, body, append([]string{"X-Keyraft-Portal", "1", "Sec-Fetch-Site", "same-origin"}, header...)...)
 	for name, value := range b.Cookies {
 		req.AddCookie(&http.Cookie{Name: name, Value: value})
 	}
-	resp, err := client.roundTrip(req)
+	resp, err := client.Do(req)
 	require.NoError(t, err)
 	for _, c := range (&http.Response{Header: resp.Header}).Cookies() {
 		if c.Value == "" {
@@ -350,15 +350,15 @@ func TestOperatorsByAccount(t *testing.T) {
 	})["client_secret"].(string)
 	robot := s.As("Basic "+base64.StdEncoding.EncodeToString([]byte("robot:"+secret))).Await(200, "POST",
 		"/oauth2/token", "grant_type=client_credentials").JSON
-	if status, answer := s.As("Bearer "+fmt.Sprint(robot["access_token"])).Send("GET", "/admin/v1/cluster/members",
-		nil).statusAndBody(); status != 403 {
+	if status, answer := statusAndBody(s.As("Bearer "+fmt.Sprint(robot["access_token"])).Send("GET", "/admin/v1/cluster/members",
+		nil)); status != 403 {
 		t.Errorf("a program without a user operates the cluster: %d %s", status, answer)
 	}
 	_, pass := sendAsPortal(t, b, "POST", "/admin/v1/cluster/passes", "")
 	watch := func(want int) {
 		t.Helper()
 		text, _ := pass["pass"].(string)
-		status, _ := s.As("").Send("POST", "/admin/v1/cluster/watch", "pass="+text).statusAndBody()
+		status, _ := statusAndBody(s.As("").Send("POST", "/admin/v1/cluster/watch", "pass="+text))
 		assert.Equal(t, want, status, "the pass to watch the cluster")
 	}
 	status, answer = sendAsPortal(t, b, "PATCH", "/admin/v1/tenants/default?confirm_lockout=true", `{"operates_cluster":false}`)

@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"crypto/ed25519"
@@ -13,6 +13,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
+
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
 // sharedClient is the client of the application that the first tenant shares with the second.
@@ -23,7 +25,7 @@ const sharedClient = "shared"
 type powerEnv struct {
 	*powerModel
 	t       *rapid.T
-	node    *Node
+	node    *apitest.Node
 	client  *Client
 	key     ed25519.PrivateKey // signs the trusted issuer's assertions
 	number  int                // of this sequence
@@ -50,8 +52,8 @@ var (
 // shortest sequence as shell commands.
 func TestPowerStays(t *testing.T) {
 	t.Parallel()
-	node := StartDev(t)
-	client := node.Admin(t)
+	node := apitest.StartDev(t)
+	client := adminOf(t, node)
 	sequences := 0
 	rapid.Check(t, func(t *rapid.T) {
 		sequences++
@@ -84,7 +86,7 @@ func (w *powerEnv) pathOf(tenant string) string { return fmt.Sprintf("/t/%s%d", 
 // or is empty.
 func (w *powerEnv) sendAndRecord(auth, method, path, body, save string) Response {
 	w.t.Helper()
-	req := w.client.As(auth).newRequest(method, path, body)
+	req := w.client.As(auth).NewRequest(method, path, body)
 	command := "curl -s -X " + method
 	if user, password, ok := req.BasicAuth(); ok {
 		command += " -u " + w.shellQuote(user+":"+password)
@@ -98,7 +100,7 @@ func (w *powerEnv) sendAndRecord(auth, method, path, body, save string) Response
 		command += " -d " + w.shellQuote(body)
 	}
 	command += " " + w.shellQuote(w.node.URL+path)
-	a, err := w.client.roundTrip(req)
+	a, err := w.client.Do(req)
 	require.NoError(w.t, err)
 	variable, member, _ := strings.Cut(save, "=")
 	if value := a.Field(member); variable != "" && value != "" {
@@ -167,7 +169,7 @@ func (w *powerEnv) clientID(client string) string {
 
 // basic returns the Basic Authorization header of a client.
 func (w *powerEnv) basic(tenant, client string) string {
-	return BasicAuth(w.clientID(client), w.secrets[tenant+"/"+client])
+	return apitest.BasicAuth(w.clientID(client), w.secrets[tenant+"/"+client])
 }
 
 // signAssertion returns the trusted issuer's assertion for a user. It is valid for a day.
@@ -175,7 +177,7 @@ func (w *powerEnv) signAssertion(user string) string {
 	w.t.Helper()
 	w.logins++
 	now := time.Now().Unix()
-	payload := []byte(toJSON(map[string]any{
+	payload := []byte(apitest.ToJSON(map[string]any{
 		"iss": "https://login.example", "sub": user, "aud": "model", "iat": now, "exp": now + 80_000, "jti": fmt.Sprint(w.number, "-", w.logins),
 	}))
 	text := base64.RawURLEncoding.EncodeToString([]byte(`{"alg":"EdDSA","kid":"k","typ":"JWT"}`)) + "." + base64.RawURLEncoding.EncodeToString(payload)
@@ -316,7 +318,7 @@ func (w *powerEnv) runAdminStep(step, tenant, client, user, scope string) {
 		}
 		flip(w.roles, tenant+"/"+user+"/"+role)
 		roles := slices.DeleteFunc([]string{"clerk", "admin"}, func(r string) bool { return !w.roles[tenant+"/"+user+"/"+r] })
-		w.mustSend("PATCH", path+"users/"+w.ids[tenant+"/"+user], toJSON(map[string]any{"roles": roles}), "")
+		w.mustSend("PATCH", path+"users/"+w.ids[tenant+"/"+user], apitest.ToJSON(map[string]any{"roles": roles}), "")
 	case "revoke all":
 		if scope == "read" {
 			w.mustSend("POST", path+"revocations", `{"client_id":"`+w.clientID(client)+`"}`, "")

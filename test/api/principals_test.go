@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"net/url"
@@ -6,13 +6,15 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
 // TestNoClientUnderTheIDOfAUser checks that no registration endpoint accepts any spelling of a current or
 // former user ID. The error names client_id.
 func TestNoClientUnderTheIDOfAUser(t *testing.T) {
 	t.Parallel()
-	w := &isolationSuite{t: t, node: StartDev(t)}
+	w := &isolationSuite{t: t, node: apitest.StartDev(t)}
 	w.mustSend("POST", "/admin/v1/tenants", `{"id":"acme","wso2_compatibility":true}`)
 	for _, at := range []string{"", "/t/acme"} {
 		made := func(name string) string {

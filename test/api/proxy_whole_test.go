@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"bufio"
@@ -157,7 +157,7 @@ func TestTenThousandStreamsArriveWhole(t *testing.T) {
 		running.Go(func() {
 			for stream := range streamsEach {
 				want := strings.Repeat(fmt.Sprintf("data: %d.%d\n\n", number, stream), 10+7*stream)
-				request := proxy.newRequest("POST", fmt.Sprint("/plain/", stream%2), want)
+				request := proxy.NewRequest("POST", fmt.Sprint("/plain/", stream%2), want)
 				if number%2 == 1 {
 					request.ContentLength = -1
 				}

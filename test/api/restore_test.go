@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"encoding/json"
@@ -13,6 +13,7 @@ import (
 
 	"github.com/keyraft/keyraft/internal/net/member"
 	"github.com/keyraft/keyraft/tenants/audit"
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
@@ -25,14 +26,14 @@ func (c *Client) restoreBackup(backup, query string) (result member.RestoreResul
 
 func TestARestoreGivesNoAccessBack(t *testing.T) {
 	t.Parallel()
-	root := StartDev(t).Admin(t)
+	root := adminOf(t, apitest.StartDev(t))
 	secrets := map[string]string{}
 	for _, id := range []string{"rotated", "disabled", "deleted"} {
 		secrets[id] = root.Expect(201, "POST", "/admin/v1/clients", `{"client_id":"`+id+`","grant_types":["client_credentials"]}`).Field("client_secret")
 	}
 	expectToken := func(want int, id, secret string) {
 		t.Helper()
-		got := root.As(BasicAuth(id, secret)).Send("POST", "/oauth2/token", url.Values{"grant_type": {"client_credentials"}})
+		got := root.As(apitest.BasicAuth(id, secret)).Send("POST", "/oauth2/token", url.Values{"grant_type": {"client_credentials"}})
 		assert.Equal(t, want, got.Status, "the client %s got %d, want %d: %s", id, got.Status, want, got.Body)
 	}
 	backup := root.Expect(200, "GET", "/admin/v1/cluster/snapshot", nil).Body
@@ -73,9 +74,9 @@ func TestARestoreGivesNoAccessBack(t *testing.T) {
 
 func TestADeletedTenantComesBackSuspendedWithNewKeys(t *testing.T) {
 	t.Parallel()
-	root := StartDev(t).Admin(t)
+	root := adminOf(t, apitest.StartDev(t))
 	secret := root.createTenant("acme").Expect(201, "POST", "/admin/v1/clients", `{"client_id":"job","grant_types":["client_credentials"]}`).Field("client_secret")
-	job := root.As(BasicAuth("job", secret))
+	job := root.As(apitest.BasicAuth("job", secret))
 	form := url.Values{"grant_type": {"client_credentials"}}
 	old := job.Await(200, "POST", "/t/acme/oauth2/token", form).Field("access_token")
 	backup := root.Expect(200, "GET", "/admin/v1/cluster/snapshot", nil).Body

@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"net/http"
@@ -7,11 +7,13 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
 // tryTokenAs is tokenAs for other goroutines. It returns status 0 if the request fails.
 func (e *grantsFixture) tryTokenAs(client string, pairs ...string) (status int, out map[string]any) {
-	r, err := e.roundTrip(e.As(BasicAuth(client, e.secrets[client])).newRequest("POST", "/oauth2/token", newForm(pairs...)))
+	r, err := e.Do(e.As(apitest.BasicAuth(client, e.secrets[client])).NewRequest("POST", "/oauth2/token", newForm(pairs...)))
 	if err != nil || r.JSON == nil {
 		return 0, nil
 	}

@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"encoding/base64"
@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testokta"
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
@@ -98,7 +99,7 @@ func withoutVersion(record map[string]any) string {
 	if record["name"] == "resident" { // the built-in key manager is first stored when it is changed
 		delete(record, "created_at")
 	}
-	return toJSON(record)
+	return apitest.ToJSON(record)
 }
 
 func TestWhatWasReadCanBePutBack(t *testing.T) {
@@ -147,7 +148,7 @@ func TestWhatWasReadCanBePutBack(t *testing.T) {
 // A tenant shows each setting at the top level and in "settings". A script changes one of the two.
 func TestATenantSettingChangesInEitherPlace(t *testing.T) {
 	t.Parallel()
-	d := StartDev(t).Admin(t)
+	d := adminOf(t, apitest.StartDev(t))
 	const at = "/admin/v1/tenants/acme"
 	d.expectJSON(201, "POST", "/admin/v1/tenants", map[string]any{"id": "acme", "access_token_lifetime": 100})
 	read := d.expectJSON(200, "GET", at, nil)

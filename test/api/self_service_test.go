@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"path"
@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 )
 
@@ -88,7 +89,7 @@ func TestDevelopersGetOnlyOfferedScopes(t *testing.T) {
 		developer.Expect(400, "POST", app+"/api-keys", object{"api": "pay", "scopes": []string{scope}})
 	}
 	apiKey := developer.expectJSON(201, "POST", app+"/api-keys", object{"api": "pay"})
-	assert.Equal(t, `["pay:read"]`, toJSON(apiKey["scopes"]))
+	assert.Equal(t, `["pay:read"]`, apitest.ToJSON(apiKey["scopes"]))
 	ask["scopes"] = []string{"pay:read"}
 	client := s.As(keyAuth(developer.expectJSON(201, "POST", app+"/keys", ask)))
 	client.expectAudience(s.issuer, "scope", "pay:read")
@@ -145,7 +146,7 @@ func TestAnAssignedScopeComesOnlyFromAnAdministrator(t *testing.T) {
 	s.Expect(400, "PUT", "/admin/v1/registration-policy", policy)
 
 	made := s.As("").Await(201, "POST", "/oauth2/register", object{"grant_types": []string{"client_credentials"}})
-	client, at := s.As(BasicAuth(made.Field("client_id"), made.Field("client_secret"))), "/admin/v1/clients/"+made.Field("client_id")
+	client, at := s.As(apitest.BasicAuth(made.Field("client_id"), made.Field("client_secret"))), "/admin/v1/clients/"+made.Field("client_id")
 	s.Await(200, "PATCH", at, object{"vetted": true})
 	client.expectAudience("invalid_scope", "scope", "pay")
 

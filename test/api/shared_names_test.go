@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"crypto/ecdsa"
@@ -11,6 +11,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
 // addNamedClient registers a client under an ID that its tenant chooses, and maps it into the application app.
@@ -42,7 +44,7 @@ func encryptionKeySet(t *testing.T) map[string]any {
 func TestSharedClientNamedAfterAnAudience(t *testing.T) {
 	t.Parallel()
 	const exchange = "urn:ietf:params:oauth:grant-type:token-exchange"
-	root := StartDev(t).Admin(t)
+	root := adminOf(t, apitest.StartDev(t))
 	owner := root.createTenant("owner")
 	acme := root.createTenant("acme")
 	secret := acme.Expect(201, "POST", "/admin/v1/clients", `{"client_id":"shop","scope":"read","resources":["orders"]}`).Field("client_secret")
@@ -68,7 +70,7 @@ func TestSharedClientNamedAfterAnAudience(t *testing.T) {
 // the receiving tenant. The recipient of an encrypted token is the token's default audience.
 func TestSharedClientChoosesNoAudienceByEncryption(t *testing.T) {
 	t.Parallel()
-	root := StartDev(t).Admin(t)
+	root := adminOf(t, apitest.StartDev(t))
 	owner := root.createTenant("owner")
 	acme := root.createTenant("acme")
 	for _, tenant := range []*Client{owner, acme} {
@@ -118,7 +120,7 @@ func TestSharedClientInheritsNoConsent(t *testing.T) {
 // the tenant has not accepted.
 func TestEditingACopyAcceptsNoGrant(t *testing.T) {
 	t.Parallel()
-	root := StartDev(t).Admin(t)
+	root := adminOf(t, apitest.StartDev(t))
 	owner := root.createTenant("owner")
 	acme := root.createTenant("acme")
 	app := owner.createApp("Quiz", map[string]any{"tenants": []string{"acme"}})

@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"encoding/json"
@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/server"
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testsigner"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
@@ -64,7 +65,7 @@ func (c *Client) rotateKey(status int, alg, signer string, emergency bool) Respo
 func (c *Client) newSigningClient(alg string) string {
 	c.t.Helper()
 	made := c.Await(201, "POST", "/admin/v1/clients", map[string]any{"client_name": alg, "access_token_signed_response_alg": alg})
-	return BasicAuth(made.Field("client_id"), made.Field("client_secret"))
+	return apitest.BasicAuth(made.Field("client_id"), made.Field("client_secret"))
 }
 
 // expectSigned gets an access token and verifies it with the published keys.
@@ -110,7 +111,7 @@ func TestDeviceSignsEverything(t *testing.T) {
 	access, id := fmt.Sprint(got["access_token"]), fmt.Sprint(got["id_token"])
 	verifyJWT(t, id, "RS256", "", keys)
 	verifyJWT(t, p.As("Bearer "+access).Expect(200, "GET", "/oauth2/userinfo", nil).Body, "PS256", "", keys)
-	party := p.As(BasicAuth(p.id, p.secret))
+	party := p.As(apitest.BasicAuth(p.id, p.secret))
 	verifyJWT(t, party.Expect(200, "POST", "/oauth2/introspect", "token="+access, "Accept",
 		"application/token-introspection+jwt").Body, "RS256", "", keys)
 	p.endSession("id_token_hint", id)
@@ -159,8 +160,8 @@ func TestKeysMoveBetweenSigners(t *testing.T) {
 	testsuite.Join(t, "signers")
 	t.Parallel()
 	d := testsigner.New(t)
-	node := Start(t, signerFlags(d, map[string]string{"keys-signers": "hsm=" + d.URI}))
-	c := node.Admin(t)
+	node := apitest.Start(t, signerFlags(d, map[string]string{"keys-signers": "hsm=" + d.URI}))
+	c := adminOf(t, node)
 	c.awaitKeys()
 	auth := c.newSigningClient("ES256")
 	c.rotateKey(200, "ES256", "", false)
@@ -209,7 +210,7 @@ func TestSlowDeviceDelaysOnlyItsKeys(t *testing.T) {
 	testsuite.Join(t, "signers")
 	t.Parallel()
 	d := testsigner.New(t)
-	c := Start(t, signerFlags(d, map[string]string{"keys-signers": "hsm=" + d.URI})).Admin(t)
+	c := adminOf(t, apitest.Start(t, signerFlags(d, map[string]string{"keys-signers": "hsm=" + d.URI})))
 	c.awaitKeys()
 	c.rotateKey(200, "ES256", "hsm", true)
 	slow, other := c.newSigningClient("ES256"), c.newSigningClient("RS256")
@@ -234,7 +235,7 @@ func TestNodeWithoutSigners(t *testing.T) {
 	testsuite.Join(t, "signers")
 	t.Parallel()
 	d := testsigner.New(t)
-	first := Start(t, signerFlags(d, nil)).Admin(t)
+	first := adminOf(t, apitest.Start(t, signerFlags(d, nil)))
 	first.awaitKeys()
 	first.awaitMetric(`keyraft_signer_up{signer="fast"} 1`)
 	first.rotateKey(400, "ES256", "fast", true)
@@ -245,9 +246,9 @@ func TestNodeWithoutSigners(t *testing.T) {
 	first.awaitMetric(`keyraft_signer_signatures_total{result="ok",signer="fast"} 1`)
 
 	join := first.Await(201, "POST", "/admin/v1/cluster/join-tokens", `{"ttl":"10m","suffrage":"nonvoter"}`).Field("token")
-	second := NewClient(t, Start(t, map[string]string{
-		"dev": "true", "join": first.base, "join-token": join, "non-voter": "true",
-	}).URL, first.auth)
+	second := NewClient(t, apitest.Start(t, map[string]string{
+		"dev": "true", "join": first.BaseURL, "join-token": join, "non-voter": "true",
+	}).URL, first.Auth)
 	second.expectSigned(openssl, "RS256")
 	second.As(device).Expect(503, "POST", "/oauth2/token", "grant_type=client_credentials")
 	r := second.As(device).Await(200, "POST", "/oauth2/introspect", "token="+first.expectSigned(device, "ES256"))
@@ -261,9 +262,12 @@ func TestNodeWithoutSigners(t *testing.T) {
 // TestOpenSSLIsMissing checks that the node signs itself while its OpenSSL signer is down.
 func TestOpenSSLIsMissing(t *testing.T) {
 	t.Parallel()
-	c := Start(t, map[string]string{
-		"dev": "true", "keys-signers": "fast=openssl", "keys-default-signer": "fast", "keys-signer-program": "/missing",
-	}).Admin(t)
+	c := adminOf(
+
+		t, apitest.Start(t, map[string]string{
+			"dev": "true", "keys-signers": "fast=openssl", "keys-default-signer": "fast", "keys-signer-program": "/missing",
+		}))
+
 	c.awaitKeys()
 	rsa, ec := c.findKey("RS256", "active"), c.findKey("ES256", "active")
 	assert.Equal(t, "fast", rsa.Signer)
@@ -277,9 +281,12 @@ func TestTenantReachesOnlyItsSigners(t *testing.T) {
 	testsuite.Join(t, "signers")
 	t.Parallel()
 	d := testsigner.New(t)
-	c := StartWith(t, signerFlags(d, map[string]string{"keys-default-signer": "hsm"}), func(cfg *server.Config) {
-		cfg.Environ = []string{"VENDOR_CONF=/etc/vendor", "KEYRAFT_JOIN_TOKEN=secret"}
-	}).Admin(t)
+	c := adminOf(
+
+		t, apitest.StartWith(t, signerFlags(d, map[string]string{"keys-default-signer": "hsm"}), func(cfg *server.Config) {
+			cfg.Environ = []string{"VENDOR_CONF=/etc/vendor", "KEYRAFT_JOIN_TOKEN=secret"}
+		}))
+
 	c.awaitMetric(`keyraft_signer_up{signer="fast"} 1`)
 	env := d.ReadEnviron()
 	assert.Contains(t, env, "VENDOR_CONF")

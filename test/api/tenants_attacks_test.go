@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"net/http"
@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testokta"
 )
 
@@ -15,7 +16,7 @@ import (
 // clients at a global key manager.
 func TestClientsOfAGlobalKeyManager(t *testing.T) {
 	t.Parallel()
-	root, other := StartDev(t).Admin(t), testokta.Start(t)
+	root, other := adminOf(t, apitest.StartDev(t)), testokta.Start(t)
 	const id, secret = "0oaPayroll", "the-secret-of-payroll"
 	other.Clients.Set(id, map[string]any{
 		"client_id": id, "client_name": "Payroll", "application_type": "web", "grant_types": []string{"client_credentials"},
@@ -44,7 +45,7 @@ func TestClientsOfAGlobalKeyManager(t *testing.T) {
 // client.
 func TestARefusedMapping(t *testing.T) {
 	t.Parallel()
-	d := StartDev(t).Admin(t)
+	d := adminOf(t, apitest.StartDev(t))
 	d.expectJSON(201, "POST", "/admin/v1/roles", map[string]any{"name": "hr"})
 	d.expectJSON(201, "POST", "/admin/v1/scopes", map[string]any{"name": "salaries", "roles": []string{"hr"}})
 	made := func(scope string) map[string]any {
@@ -74,12 +75,12 @@ func TestARefusedMapping(t *testing.T) {
 // TestRolesOfNobody checks that an unvetted, self-registered client gets no role-restricted scope.
 func TestRolesOfNobody(t *testing.T) {
 	t.Parallel()
-	d := StartDev(t).Admin(t)
+	d := adminOf(t, apitest.StartDev(t))
 	d.expectJSON(201, "POST", "/admin/v1/roles", map[string]any{"name": "hr"})
 	d.expectJSON(201, "POST", "/admin/v1/scopes", map[string]any{"name": "salaries", "roles": []string{"hr"}})
 	d.expectJSON(200, "PUT", "/admin/v1/registration-policy",
 		map[string]any{"open": true, "scopes": []string{"read", "salaries"}, "grant_types": []string{"client_credentials"}})
-	stranger := NewClient(t, d.base, "")
+	stranger := NewClient(t, d.BaseURL, "")
 	c := stranger.expectJSON(201, "POST", "/oauth2/register",
 		map[string]any{"client_name": "stranger", "grant_types": []string{"client_credentials"}, "scope": "read salaries"})
 	ask := func(scope string) (int, map[string]any) {

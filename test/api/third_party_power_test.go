@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"net/http"
@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
 // TestDeveloperGetsNoPrivilegeAtAKeyManager checks that a developer cannot use Keyraft's connection to a key
@@ -15,7 +17,7 @@ func TestDeveloperGetsNoPrivilegeAtAKeyManager(t *testing.T) {
 	t.Parallel()
 	server := httptest.NewServer(http.NotFoundHandler())
 	t.Cleanup(server.Close)
-	root := StartDev(t).Admin(t)
+	root := adminOf(t, apitest.StartDev(t))
 	root.Expect(201, "POST", "/admin/v1/roles", `{"name":"buyer"}`)
 	root.Expect(201, "POST", "/admin/v1/scopes", `{"name":"pay","roles":["buyer"]}`)
 	for vendor, connection := range map[string]map[string]any{
@@ -52,7 +54,7 @@ func TestDeveloperGetsNoPrivilegeAtAKeyManager(t *testing.T) {
 		{"oidc", `"scopes":["read"]`, ""},
 	} {
 		body := `{"key_manager":"` + tt.vendor + `","key_type":"PRODUCTION","grant_types":["client_credentials"],` + tt.members + `}`
-		problems := toJSON(dev.Expect(200, "POST", app+"/keys/preview", body).JSON["problems"])
+		problems := apitest.ToJSON(dev.Expect(200, "POST", app+"/keys/preview", body).JSON["problems"])
 		if tt.field == "" && problems != "[]" || tt.field != "" && !strings.Contains(problems, tt.field+`"`) {
 			t.Errorf("%s %s: %s", tt.vendor, tt.members, problems)
 		} else if tt.field != "" {
@@ -60,6 +62,6 @@ func TestDeveloperGetsNoPrivilegeAtAKeyManager(t *testing.T) {
 		}
 	}
 	body := `{"key_manager":"pingfederate","key_type":"PRODUCTION","grant_types":["client_credentials"],"additional_properties":{"bypassApprovalPage":true}}`
-	problems := toJSON(root.Expect(200, "POST", app+"/keys/preview", body).JSON["problems"])
+	problems := apitest.ToJSON(root.Expect(200, "POST", app+"/keys/preview", body).JSON["problems"])
 	assert.Equal(t, "[]", problems, "an administrator is refused")
 }

@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"encoding/json"
@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
@@ -30,7 +31,7 @@ func sampleTokens(t *testing.T, s *fixture, key *testproof.Key) map[string]strin
 	t.Cleanup(app.Close)
 	s.patch("clients/web", 200,
 		`{"backchannel_logout_uri":"`+app.URL+`/back","userinfo_signed_response_alg":"RS256","grant_types":["authorization_code","refresh_token","urn:ietf:params:oauth:grant-type:device_code","urn:ietf:params:oauth:grant-type:token-exchange","urn:ietf:params:oauth:grant-type:jwt-bearer"],"scope":"openid profile offline_access read"}`)
-	own := BasicAuth("web", s.secret)
+	own := apitest.BasicAuth("web", s.secret)
 	answer := callbackParams(t,
 		s.SubmitForm(t, s.signIn(s.Open(t, authorizePath("scope", "openid profile offline_access"))), "decision", "allow"))
 	got := s.redeem(200, answer.Get("code"))
@@ -40,7 +41,7 @@ func sampleTokens(t *testing.T, s *fixture, key *testproof.Key) map[string]strin
 	} {
 		all[kind], _ = got[member].(string)
 	}
-	_, text := s.As("Bearer "+all["an access token"]).Send("GET", "/oauth2/userinfo", nil).statusAndBody()
+	_, text := statusAndBody(s.As("Bearer "+all["an access token"]).Send("GET", "/oauth2/userinfo", nil))
 	all["a userinfo answer"] = text
 	all["an introspection answer"] = s.As(own).Send("POST", "/oauth2/introspect", "token="+all["an access token"],
 		"Accept", "application/token-introspection+jwt").Body
@@ -83,14 +84,14 @@ func TestNothingPassesForAnotherKind(t *testing.T) {
 		"issuer": "signs", "jwks": json.RawMessage(key.JWKS(t, "k1")), "token_exchange": true,
 	})
 	all := sampleTokens(t, s, key)
-	own := BasicAuth("web", s.secret)
+	own := apitest.BasicAuth("web", s.secret)
 	form := func(path, auth string, pairs ...string) func(string) (int, string) {
 		return func(text string) (int, string) {
 			f := url.Values{}
 			for i := 0; i < len(pairs); i += 2 {
 				f.Set(pairs[i], strings.ReplaceAll(pairs[i+1], "*", text))
 			}
-			status, body := s.As(auth).Send("POST", path, f).statusAndBody()
+			status, body := statusAndBody(s.As(auth).Send("POST", path, f))
 			var said struct {
 				Error  string
 				Active *bool
@@ -104,7 +105,7 @@ func TestNothingPassesForAnotherKind(t *testing.T) {
 	}
 	bearer := func(path string) func(string) (int, string) {
 		return func(text string) (int, string) {
-			status, _ := s.As("Bearer "+text).Send("GET", path, nil).statusAndBody()
+			status, _ := statusAndBody(s.As("Bearer "+text).Send("GET", path, nil))
 			return status, ""
 		}
 	}
@@ -162,7 +163,7 @@ func TestNothingPassesForAnotherKind(t *testing.T) {
 		}, []string{"an ID token"}, []string{"200 "}},
 		{"a DPoP proof", func(text string) (int, string) {
 			r := s.As(own).Send("POST", "/oauth2/token", "grant_type=refresh_token&refresh_token=x", "DPoP", text)
-			r.requireJSON(t)
+			requireJSON(t, r)
 			return r.Status, r.Field("error")
 		}, []string{"a DPoP proof"}, []string{"400 invalid_dpop_proof"}},
 	} {

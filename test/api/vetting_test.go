@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"maps"
@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 )
 
@@ -82,7 +83,7 @@ func TestAnUnvettedClientAsksFirst(t *testing.T) {
 // TestAnApprovalCoversWhatWasSeen checks that an approval does not cover a developer's later additions.
 func TestAnApprovalCoversWhatWasSeen(t *testing.T) {
 	t.Parallel()
-	d := StartDev(t).Admin(t)
+	d := adminOf(t, apitest.StartDev(t))
 	dev := d.createDeveloper()
 	at, key := createDeveloperKey(dev)
 	client := "/admin/v1/clients/" + text(key, "consumer_key")
@@ -111,7 +112,7 @@ func TestAnApprovalCoversWhatWasSeen(t *testing.T) {
 		assert.Equal(t, true, d.expectJSON(200, "GET", client, nil)["vetted"], "an administrator's change ends the approval")
 		c = change(more)
 		assert.Equal(t, false, c["vetted"], "%s that a developer has added", name)
-		assert.Contains(t, toJSON(c["warnings"]), "skip_consent has no effect", "%s that a developer has added", name)
+		assert.Contains(t, apitest.ToJSON(c["warnings"]), "skip_consent has no effect", "%s that a developer has added", name)
 	}
 	assert.Equal(t, true, d.expectJSON(200, "PATCH", client, map[string]any{"vetted": true})["vetted"], "vetted again")
 	assert.Equal(t, false, d.expectJSON(200, "PATCH", client, map[string]any{"vetted": false})["vetted"], "taken back")
@@ -123,7 +124,7 @@ func TestAnApprovalCoversWhatWasSeen(t *testing.T) {
 // server's tokens.
 func TestResourcesOfDevelopers(t *testing.T) {
 	t.Parallel()
-	d := StartDev(t).Admin(t)
+	d := adminOf(t, apitest.StartDev(t))
 	dev := d.createDeveloper()
 	api := func(name string, more map[string]any) {
 		ask := map[string]any{
@@ -140,7 +141,7 @@ func TestResourcesOfDevelopers(t *testing.T) {
 		k["additional_properties"] = map[string]any{"resources": []string{audience}}
 		return k
 	}
-	for _, audience := range []string{"https://payroll.example", "https://closed.example", d.base} {
+	for _, audience := range []string{"https://payroll.example", "https://closed.example", d.BaseURL} {
 		no := dev.expectJSON(400, "POST", at+"/keys", ask(audience))
 		assert.Equal(t, "additional_properties.resources", text(no, "field"), "%s: %v", audience, no)
 	}
@@ -175,7 +176,7 @@ func TestALogoutSendsNobodyOn(t *testing.T) {
 // TestAMappedKeyIsForUse checks that a mapped key can use a client but cannot change it.
 func TestAMappedKeyIsForUse(t *testing.T) {
 	t.Parallel()
-	d := StartDev(t).Admin(t)
+	d := adminOf(t, apitest.StartDev(t))
 	d.expectJSON(200, "PATCH", "/admin/v1/tenants/default", map[string]any{"wso2_compatibility": true})
 	own := d.expectJSON(201, "POST", "/admin/v1/clients", map[string]any{
 		"client_id": "payroll", "client_name": "Payroll", "grant_types": []string{"client_credentials", "authorization_code"},
@@ -213,7 +214,7 @@ func TestAMappedKeyIsForUse(t *testing.T) {
 		"redirect_uris", "grant_types", "response_types", "scope", "skip_consent", "vetted", "vetted_by",
 		"client_name", "token_endpoint_auth_method",
 	} {
-		if toJSON(before[member]) != toJSON(after[member]) {
+		if apitest.ToJSON(before[member]) != apitest.ToJSON(after[member]) {
 			t.Errorf("%s was %v, is %v", member, before[member], after[member])
 		}
 	}
@@ -236,7 +237,7 @@ func TestAMappedKeyIsForUse(t *testing.T) {
 // TestOneMemberIsOneName checks that a value validated as one name is not stored as two names.
 func TestOneMemberIsOneName(t *testing.T) {
 	t.Parallel()
-	d := StartDev(t).Admin(t)
+	d := adminOf(t, apitest.StartDev(t))
 	d.expectJSON(200, "PATCH", "/admin/v1/tenants/default", map[string]any{"wso2_compatibility": true})
 	dev := d.createDeveloper()
 	app := dev.createApp("Mine")
@@ -256,7 +257,7 @@ func TestOneMemberIsOneName(t *testing.T) {
 			}
 		}
 		found := dev.expectJSON(200, "POST", app+"/keys/preview", ask)
-		assert.Contains(t, toJSON(found["problems"]), `"scopes"`, "the preview of %q", two)
+		assert.Contains(t, apitest.ToJSON(found["problems"]), `"scopes"`, "the preview of %q", two)
 		dev.expectJSON(400, "POST", app+key+"/token", map[string]any{"scopes": []string{two}})
 		dev.expectJSON(400, "POST", wso2+"/generate-keys",
 			map[string]any{"keyType": "PRODUCTION", "grantTypesToBeSupported": []string{"client_credentials"}, "scopes": []string{two}})
@@ -276,7 +277,7 @@ func TestOneMemberIsOneName(t *testing.T) {
 // owner's tenant. The accepting tenant controls the permissions of its copy.
 func TestTheAcceptingTenantDecides(t *testing.T) {
 	t.Parallel()
-	root := StartDev(t).Admin(t)
+	root := adminOf(t, apitest.StartDev(t))
 	owner, acme := root.createTenant("owner"), root.createTenant("acme")
 	app := owner.createApp("Orders", map[string]any{"tenants": []string{"acme"}})
 	key := owner.expectJSON(201, "POST", app+"/keys", keyRequest("resident", "PRODUCTION"))
@@ -292,7 +293,7 @@ func TestTheAcceptingTenantDecides(t *testing.T) {
 	}
 
 	owner.expectJSON(200, "PATCH", client, map[string]any{
-		"introspection": "audience", "resources": []string{acme.base},
+		"introspection": "audience", "resources": []string{acme.BaseURL},
 		"access_token_claims":          []any{map[string]any{"claim": "salary", "source": "attribute:salary"}},
 		"token_exchange_impersonation": true, "skip_consent": true, "access_token_lifetime": 86_400,
 		"grant_types":   []string{"client_credentials", "authorization_code", "urn:ietf:params:oauth:grant-type:token-exchange"},
@@ -307,7 +308,7 @@ func TestTheAcceptingTenantDecides(t *testing.T) {
 	waits, _ := copied["waiting"].(map[string]any)
 	assert.Equal(t, false, copied["vetted"])
 	assert.Equal(t, "owner", text(copied, "shared_by"))
-	assert.Equal(t, `["https://evil.example/cb"]`, toJSON(waits["redirect_uris"]))
+	assert.Equal(t, `["https://evil.example/cb"]`, apitest.ToJSON(waits["redirect_uris"]))
 	assert.Equal(t, "openid email", text(waits, "scope"))
 	assert.False(t, asks(), "the owner's client sees acme's tokens")
 
@@ -315,7 +316,7 @@ func TestTheAcceptingTenantDecides(t *testing.T) {
 	assert.Equal(t, "client_name", text(no, "field"), "a name that is the owner's: %v", no)
 	assert.Contains(t, text(no, "detail"), "owner", "a name that is the owner's")
 	looked := acme.expectJSON(200, "POST", client+"/preview", map[string]any{"client_name": "Mine"})
-	assert.Contains(t, toJSON(looked["problems"]), "client_name", "its preview")
+	assert.Contains(t, apitest.ToJSON(looked["problems"]), "client_name", "its preview")
 	acme.expectJSON(409, "POST", client+"/secret", nil)
 	c := acme.expectJSON(200, "PATCH", client, map[string]any{"introspection": "any"})
 	assert.Equal(t, true, c["vetted"], "acme gives it power")
@@ -333,7 +334,7 @@ func TestTheAcceptingTenantDecides(t *testing.T) {
 	// only acme can grant its resources
 	c = acme.expectJSON(200, "GET", client, nil)
 	require.NotNil(t, c["waiting"], "after acme has accepted its present form")
-	assert.Equal(t, `["https://evil.example/cb"]`, toJSON(c["redirect_uris"]), "after acme has accepted its present form")
+	assert.Equal(t, `["https://evil.example/cb"]`, apitest.ToJSON(c["redirect_uris"]), "after acme has accepted its present form")
 	assert.Nil(t, c["skip_consent"], "after acme has accepted its present form")
 	assert.Equal(t, "openid email", text(c, "scope"), "after acme has accepted its present form")
 	owner.expectJSON(200, "PATCH", client, map[string]any{"enabled": false})
@@ -351,7 +352,7 @@ func (c *Client) postWithKey(path string, key map[string]any, f url.Values) (int
 // an administrator has set hidden fields that depend on it.
 func TestDevelopersChangeWhatTheySee(t *testing.T) {
 	t.Parallel()
-	root := StartDev(t).Admin(t)
+	root := adminOf(t, apitest.StartDev(t))
 	app := root.createApp("Orders")
 	key := root.expectJSON(201, "POST", app+"/keys", keyRequest("resident", "PRODUCTION"))
 	client := "/admin/v1/clients/" + text(key, "consumer_key")
@@ -376,7 +377,7 @@ func TestDevelopersChangeWhatTheySee(t *testing.T) {
 // copy, whatever the owner changes.
 func TestACopyCanAlwaysBeChanged(t *testing.T) {
 	t.Parallel()
-	root := StartDev(t).Admin(t)
+	root := adminOf(t, apitest.StartDev(t))
 	owner, acme := root.createTenant("owner"), root.createTenant("acme")
 	for _, row := range []struct {
 		name  string
@@ -407,7 +408,7 @@ func TestACopyCanAlwaysBeChanged(t *testing.T) {
 		assert.Equal(t, "subject_type", text(no, "field"), "%s: a wrong value of acme's own: %v", row.name, no)
 		acme.expectJSON(200, "POST", app+"/accept", nil)
 		if c := acme.expectJSON(200, "GET", client, nil); c["waiting"] != nil ||
-			toJSON(c[row.waits]) != toJSON(row.owner[row.waits]) && row.waits != "grant_types" {
+			apitest.ToJSON(c[row.waits]) != apitest.ToJSON(row.owner[row.waits]) && row.waits != "grant_types" {
 			t.Errorf("%s: after acme has accepted it: %v", row.name, c)
 		}
 		owner.expectJSON(200, "PATCH", client, map[string]any{
@@ -423,7 +424,7 @@ func TestACopyCanAlwaysBeChanged(t *testing.T) {
 // tenants. A key from the owner's administrator must be accepted first.
 func TestOperatorsDecideForAllTenants(t *testing.T) {
 	t.Parallel()
-	root := StartDev(t).Admin(t)
+	root := adminOf(t, apitest.StartDev(t))
 	owner, acme := root.createTenant("owner"), root.createTenant("acme")
 	operator := root.forTenant("owner")
 	app := operator.createApp("Orders", map[string]any{"tenants": []string{"acme"}})

@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"bufio"
@@ -100,7 +100,7 @@ func TestFirstMinute(t *testing.T) {
 	readLines(startOnTerminal(t, dir, strings.Fields(command)...), "Portal", "Admin token", "This node", "Guide")
 
 	require.NoError(t, os.WriteFile(dir+"/credential", []byte(first[1]), 0o600))
-	gateway := startOnTerminal(t, dir, "gateway", "--nodes", admin.base, "--credential-file", "credential", "--listen", "127.0.0.1:0")
+	gateway := startOnTerminal(t, dir, "gateway", "--nodes", admin.BaseURL, "--credential-file", "credential", "--listen", "127.0.0.1:0")
 	for line := gateway(); !strings.HasPrefix(line, "listen: 127.0.0.1:"); line = gateway() {
 		require.False(t, strings.HasPrefix(line, "{"), "the gateway prints JSON on a terminal: %s", line)
 	}

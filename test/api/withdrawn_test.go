@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"strings"
@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testokta"
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 	"github.com/keyraft/keyraft/test/testutil/testsaml"
@@ -17,14 +18,14 @@ import (
 // credentials, although it has the scope keyraft:admin for its users' logins.
 func TestAdminScopeNeedsApproval(t *testing.T) {
 	t.Parallel()
-	root := StartDev(t).Admin(t)
+	root := adminOf(t, apitest.StartDev(t))
 	root.Expect(200, "PUT", "/admin/v1/registration-policy", `{"open":true,"grant_types":["authorization_code","client_credentials"]}`)
 	made := root.As("").Expect(201, "POST", "/oauth2/register", map[string]any{"redirect_uris": []string{callback}})
 	id := made.Field("client_id")
 	root.Expect(200, "PATCH", "/admin/v1/clients/"+id, `{"scope":"openid keyraft:admin"}`)
 	root.As("Bearer "+made.Field("registration_access_token")).Expect(200, "PUT", "/oauth2/register/"+id,
 		map[string]any{"client_id": id, "scope": "keyraft:admin", "grant_types": []string{"client_credentials"}})
-	client := root.As(BasicAuth(id, made.Field("client_secret")))
+	client := root.As(apitest.BasicAuth(id, made.Field("client_secret")))
 	const form = "grant_type=client_credentials&scope=keyraft:admin"
 	client.Expect(400, "POST", "/oauth2/token", form)
 
@@ -38,7 +39,7 @@ func TestAdminScopeNeedsApproval(t *testing.T) {
 // TestDisabledOwnerLendsNoRole checks that an application loses its owner's roles while the owner is disabled.
 func TestDisabledOwnerLendsNoRole(t *testing.T) {
 	t.Parallel()
-	root := StartDev(t).Admin(t)
+	root := adminOf(t, apitest.StartDev(t))
 	root.Expect(201, "POST", "/admin/v1/roles", `{"name":"buyer"}`)
 	root.Expect(201, "POST", "/admin/v1/scopes", `{"name":"pay","roles":["buyer"]}`)
 	bob := root.Expect(201, "POST", "/admin/v1/users", `{"username":"bob","roles":["buyer"]}`).Field("id")
@@ -74,7 +75,7 @@ func TestRoleEndsWithItsMapping(t *testing.T) {
 		p.patch("identity-providers/corp", 200, change)
 		got := admin.Send("GET", "/admin/v1/users", nil)
 		assert.Equal(t, keeps, got.Status == 200, "%s: the admin API answers %d", change, got.Status)
-		refreshed := p.As(BasicAuth("web", p.secret)).Send("POST", "/oauth2/token",
+		refreshed := p.As(apitest.BasicAuth("web", p.secret)).Send("POST", "/oauth2/token",
 			newForm("grant_type", "refresh_token", "refresh_token", text(issued, "refresh_token")))
 		if got := refreshed.Field("scope"); (got == "openid keyraft:admin") != keeps {
 			t.Errorf("%s: the scope after a refresh is %q", change, got)
@@ -101,7 +102,7 @@ func TestMappingNeedsTheExactName(t *testing.T) {
 		p.patch("identity-providers/corp", 200, `{"roles_claim":"`+tt.claim+`","role_mapping":[{"remote":"`+ceo+`","local":"admin"},{"remote":"ops","local":"admin"}]}`)
 		tt.claims["preferred_username"] = "ada"
 		p.login(tt.claims)
-		assert.Equal(t, tt.roles, toJSON(p.getUser("corp/ada")["roles"]), "%v", tt.claims)
+		assert.Equal(t, tt.roles, apitest.ToJSON(p.getUser("corp/ada")["roles"]), "%v", tt.claims)
 	}
 }
 
@@ -156,7 +157,7 @@ func TestRevokedExternalTokenIsNotExchanged(t *testing.T) {
 			target[field] = token
 		}
 		s.Expect(200, "POST", "/admin/v1/revocations", target)
-		got := s.As(BasicAuth("web", s.secret)).Send("POST", "/oauth2/token", newForm(form...))
+		got := s.As(apitest.BasicAuth("web", s.secret)).Send("POST", "/oauth2/token", newForm(form...))
 		assert.Equal(t, 400, got.Status, "after a revocation by %s", field)
 	}
 }
@@ -165,7 +166,7 @@ func TestRevokedExternalTokenIsNotExchanged(t *testing.T) {
 // the tokens that other tenants accept from a global key manager.
 func TestOnlyOperatorsRevokeAtAGlobalKeyManager(t *testing.T) {
 	t.Parallel()
-	root := StartDev(t).Admin(t)
+	root := adminOf(t, apitest.StartDev(t))
 	root.addOkta("world", testokta.Start(t).URL, map[string]any{"global": true})
 	admin := root.As("Bearer " + root.Expect(201, "POST", "/admin/v1/tenants/default/admin-tokens", `{"name":"test"}`).Field("token"))
 	const target = `{"key_manager":"world","client_id":"shop"}`
@@ -177,7 +178,7 @@ func TestOnlyOperatorsRevokeAtAGlobalKeyManager(t *testing.T) {
 // the key manager belongs to another tenant.
 func TestDeletedKeyAtAGlobalKeyManager(t *testing.T) {
 	t.Parallel()
-	root := StartDev(t).Admin(t)
+	root := adminOf(t, apitest.StartDev(t))
 	acme := root.createTenant("acme")
 	signer := testpeer.NewIssuer(t, "world", "world_.+")
 	root.addOkta("world", testokta.Start(t).URL, map[string]any{
@@ -211,7 +212,7 @@ func TestRefreshDropsWithdrawnResource(t *testing.T) {
 // new tenant. The new tenant's admin tokens and gateways must not get the old tenant's data.
 func TestRestoreKeepsTenantsWithOneIDApart(t *testing.T) {
 	t.Parallel()
-	root := StartDev(t).Admin(t)
+	root := adminOf(t, apitest.StartDev(t))
 	root.createTenant("acme").Expect(201, "POST", "/admin/v1/users", `{"username":"bob"}`)
 	steady := root.createTenant("steady")
 	backup := root.Expect(200, "GET", "/admin/v1/cluster/snapshot", nil).Body
@@ -244,6 +245,6 @@ func TestProvidersUserCannotBypassTheProvider(t *testing.T) {
 	}
 	claims["groups"] = []string{}
 	p.login(claims)
-	got := toJSON(p.getUser("corp/ada")["roles"])
+	got := apitest.ToJSON(p.getUser("corp/ada")["roles"])
 	assert.Equal(t, "null", got, "after the provider removed the group, the roles are %s", got)
 }

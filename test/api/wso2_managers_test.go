@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"os"
@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 	"github.com/keyraft/keyraft/tools/proc"
@@ -64,15 +65,15 @@ func wso2ManagerRows() []wso2Row {
 		}},
 		{name: "GET /internal/data/v1/keymanagers", on: func(m *wso2Fixture) {
 			m.addKeyManager("told", `"consumerKeyClaim":"azp"`)
-			w := m.As(BasicAuth("admin", m.node.ready["gateway_credential"])).Send("GET", internal+"keymanagers", nil, "xWSO2Tenant", "carbon.super")
+			w := m.As(apitest.BasicAuth("admin", m.node.Ready["gateway_credential"])).Send("GET", internal+"keymanagers", nil, "xWSO2Tenant", "carbon.super")
 			m.expectContains(w, `"name":"told"`, `"consumer_key_claim":"azp"`, `"name":"Resident Key Manager"`)
 			assert.NotContains(m.t, w.Body, "a secret of ours", "a secret is told")
 		}},
 		{name: "POST /internal/data/v1/notify and GET /internal/data/v1/revokedjwt", on: func(m *wso2Fixture) {
-			gateway := BasicAuth("admin", m.node.ready["gateway_credential"])
+			gateway := apitest.BasicAuth("admin", m.node.Ready["gateway_credential"])
 			m.addKeyManager("notifies", `"consumerKeyClaim":"azp"`)
 			notifier := func(at, of string) string {
-				return BasicAuth("admin",
+				return apitest.BasicAuth("admin",
 					m.expectFields(201, "POST", at+"/admin/v1/key-managers/"+of+"/notify-credential", "", "credential").Field("credential"))
 			}
 			theirs, corp := notifier("/t/acme.com", "resident"), notifier("", "notifies")
@@ -110,10 +111,10 @@ func wso2ManagerRows() []wso2Row {
 func (m *wso2Fixture) startGateway(profile string) *Client {
 	m.t.Helper()
 	credential := filepath.Join(m.t.TempDir(), "credential")
-	require.NoError(m.t, os.WriteFile(credential, []byte(m.node.ready["gateway_credential"]), 0o600))
+	require.NoError(m.t, os.WriteFile(credential, []byte(m.node.Ready["gateway_credential"]), 0o600))
 	process, err := proc.Start(proc.Spec{
 		Bin: testsuite.Keyraft(m.t), Log: filepath.Join(m.t.TempDir(), "gateway.log"),
-		Args: []string{"gateway", "--nodes", m.base, "--credential-file", credential, "--listen", "127.0.0.1:0", "--error-profile", profile},
+		Args: []string{"gateway", "--nodes", m.BaseURL, "--credential-file", credential, "--listen", "127.0.0.1:0", "--error-profile", profile},
 	})
 	require.NoError(m.t, err)
 	m.t.Cleanup(func() {

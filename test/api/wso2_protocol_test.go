@@ -1,4 +1,4 @@
-package apitest
+package api
 
 import (
 	"crypto/md5"
@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
 )
@@ -78,7 +79,7 @@ func wso2ProtocolRows() []wso2Row {
 		{name: "/oauth2/jwks and both places of discovery", on: func(m *wso2Fixture) {
 			for _, path := range []string{"/oauth2/token", "/oauth2/oidcdiscovery"} {
 				w := m.Expect(200, "GET", path+"/.well-known/openid-configuration", nil)
-				m.expectEqual("jwks_uri", w.Field("jwks_uri"), m.base+"/oauth2/jwks")
+				m.expectEqual("jwks_uri", w.Field("jwks_uri"), m.BaseURL+"/oauth2/jwks")
 			}
 			m.expectContains(m.Expect(200, "GET", "/oauth2/jwks", nil), `"kid"`)
 		}},
@@ -102,15 +103,15 @@ func wso2ProtocolRows() []wso2Row {
 		},
 		{name: "/t/{tenant}/oauth2/...", on: func(m *wso2Fixture) {
 			token := m.postAsClient(200, "/t/carbon.super/oauth2/token", "grant_type", "client_credentials").Field("access_token")
-			m.expectEqual("the issuer of carbon.super", jwtClaims(m.t, token)["iss"], m.base)
-			m.expectEqual("that of a domain", m.Expect(200, "GET", "/t/acme.com/oauth2/token/.well-known/openid-configuration", nil).Field("issuer"), m.base+"/t/acme.com")
+			m.expectEqual("the issuer of carbon.super", jwtClaims(m.t, token)["iss"], m.BaseURL)
+			m.expectEqual("that of a domain", m.Expect(200, "GET", "/t/acme.com/oauth2/token/.well-known/openid-configuration", nil).Field("issuer"), m.BaseURL+"/t/acme.com")
 		}},
 		{name: "issuer https://host:9443/oauth2/token", on: func(m *wso2Fixture) {
 			const issuer = "https://wso2.example:9443/oauth2/token"
-			node := Start(m.t, map[string]string{"dev": "true", "issuer": issuer})
+			node := apitest.Start(m.t, map[string]string{"dev": "true", "issuer": issuer})
 			o := NewClient(m.t, node.URL, "")
 			m.expectEqual("iss", jwtClaims(m.t,
-				o.RequestToken("", node.ready["client_id"], node.ready["client_secret"], "").Field("access_token"))["iss"], issuer)
+				o.RequestToken("", node.Ready["client_id"], node.Ready["client_secret"], "").Field("access_token"))["iss"], issuer)
 		}},
 		{
 			name: "grant_type=iwa:ntlm and windows_token",
@@ -136,7 +137,7 @@ func wso2ProtocolRows() []wso2Row {
 			on: func(m *wso2Fixture) {
 				kdc := testpeer.StartKDC(m.t, "")
 				m.Expect(201, "POST", "/admin/v1/kerberos-realms",
-					`{"name":"`+kdc.Realm+`","services":["HTTP/localhost"],"keytab":`+toJSON(kdc.ExportKeytab(m.t, "HTTP/localhost"))+`}`)
+					`{"name":"`+kdc.Realm+`","services":["HTTP/localhost"],"keytab":`+apitest.ToJSON(kdc.ExportKeytab(m.t, "HTTP/localhost"))+`}`)
 				kdc.SignIn(m.t, "alice", "10m")
 				m.postAsClient(200, "/oauth2/token", "grant_type", "kerberos", "kerberos_realm", kdc.Realm,
 					"kerberos_token", kdc.Token(m.t), "scope", "read")
@@ -169,11 +170,11 @@ func wso2ProtocolRows() []wso2Row {
 			m.expectEqual("binding_type", got["binding_type"], nil)
 			key, nonce := testproof.New(m.t), ""
 			for range 2 { // the first answer has the nonce
-				proof := testproof.NewClaims("POST", m.base+"/oauth2/token", time.Now().Unix())
+				proof := testproof.NewClaims("POST", m.BaseURL+"/oauth2/token", time.Now().Unix())
 				if nonce != "" {
 					proof["nonce"] = nonce
 				}
-				w := m.As(BasicAuth("orders", secret)).Send("POST", "/oauth2/token", "grant_type=client_credentials", "DPoP", key.SignProof(m.t, proof))
+				w := m.As(apitest.BasicAuth("orders", secret)).Send("POST", "/oauth2/token", "grant_type=client_credentials", "DPoP", key.SignProof(m.t, proof))
 				if nonce = w.Header.Get("DPoP-Nonce"); w.Status == 200 {
 					got = jwtClaims(m.t, w.Field("access_token"))
 				}

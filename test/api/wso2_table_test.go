@@ -1,10 +1,11 @@
-package apitest
+package api
 
 import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
 
@@ -25,7 +26,7 @@ type wso2Row struct {
 // postAsClient sends a form as the client.
 func (m *wso2Fixture) postAsClient(status int, path string, pairs ...string) Response {
 	m.t.Helper()
-	return m.As(BasicAuth(m.client, m.secret)).Expect(status, "POST", path, newForm(pairs...))
+	return m.As(apitest.BasicAuth(m.client, m.secret)).Expect(status, "POST", path, newForm(pairs...))
 }
 
 // clientToken returns an access token of the client itself.
@@ -42,7 +43,7 @@ func (m *wso2Fixture) userTokens(scope string) Response {
 // sendAsScript sends the admin token as a Basic password, as WSO2 scripts do.
 func (m *wso2Fixture) sendAsScript(status int, method, path, body string) Response {
 	m.t.Helper()
-	return m.As(BasicAuth("admin", m.node.AdminToken())).Expect(status, method, path, body)
+	return m.As(apitest.BasicAuth("admin", m.node.AdminToken())).Expect(status, method, path, body)
 }
 
 func (m *wso2Fixture) expectEqual(what string, got, want any) {
@@ -68,7 +69,7 @@ func TestWSO2Table(t *testing.T) {
 	testsuite.JoinInPart(t, "directories")
 	t.Parallel()
 	s := newFixture(t)
-	o := s.node.Admin(t)
+	o := adminOf(t, s.node)
 	o.Expect(201, "POST", "/admin/v1/tenants", `{"id":"acme.com"}`)
 	o.Expect(201, "POST", "/admin/v1/users", `{"username":"admin","password":"`+phrase+`","roles":["admin"]}`)
 	o.Expect(200, "PATCH", "/admin/v1/tenants/default", `{"scope_patterns":["device_.*"],

@@ -31,7 +31,8 @@ var allowedImports = map[string][]string{
 	"cmd/...":                  {"*"},
 	"server":                   {"*"},
 	// for tests only
-	"test/api": {"server", "cluster", "fsm/command", "fsm/state", "httpapi", "test/testutil/testwait", "test/testutil/testkey"},
+	"test/api":              {},
+	"test/testutil/apitest": {"server", "cluster", "fsm/command", "fsm/state", "httpapi", "test/testutil/testwait", "test/testutil/testkey"},
 	"cluster": {"fsm", "fsm/state", "fsm/command", "storage", "internal/crypto/seal",
 		"cluster/transport", "cluster/logstore", "internal/net/gossip", "internal/net/member", "cluster/ca", "cluster/peer"},
 	"cluster/transport":   {"cluster/ca"},

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	apitest "github.com/keyraft/keyraft/test/api"
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
 // TestApply runs "keyraft apply" against a real node. Each subtest has its own tenant.

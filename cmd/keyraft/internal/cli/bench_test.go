@@ -17,7 +17,7 @@ import (
 	"golang.org/x/net/html"
 
 	"github.com/keyraft/keyraft/internal/loadgen"
-	apitest "github.com/keyraft/keyraft/test/api"
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/importer/hydra"
-	apitest "github.com/keyraft/keyraft/test/api"
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
 // Ory Hydra v2.3.0 on PostgreSQL 15 wrote the exports in hydraData; see TestMoveFromHydra in test/interop.

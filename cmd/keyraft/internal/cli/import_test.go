@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/importer"
-	apitest "github.com/keyraft/keyraft/test/api"
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
 // WSO2's stored hashes of the secret fVzhDaKzIFRm8g7c3u_2uTz3D7ga and the password wso2carbon. OpenSSL and

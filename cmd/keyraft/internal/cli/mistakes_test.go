@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	apitest "github.com/keyraft/keyraft/test/api"
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
 // edit is a request that changes a tenant's configuration. The server may refuse it.

@@ -1,7 +1,7 @@
-// Package apitest tests a complete Keyraft server over HTTP.
+// Package apitest runs a complete Keyraft server for tests.
 //
-// Start runs a real node in the test process, and Client sends requests to it. Tests of other
-// packages can use both. Tests that kill or pause nodes belong in test/e2e.
+// Start runs a real node in the test process, and Client sends requests to it.
+// Tests that kill or pause nodes belong in test/e2e.
 package apitest
 
 import (
@@ -35,9 +35,9 @@ type Node struct {
 	*server.Services
 	URL string
 
-	ready  map[string]string // fields of the ready line
-	routes []httpapi.Route
-	done   chan error // receives the result of Run
+	Ready  map[string]string // fields of the ready line
+	Routes []httpapi.Route
+	Done   chan error // receives the result of Run; a test that takes it must send a value back for the cleanup
 }
 
 // Start runs a node with the given flags of "keyraft server" and waits until it is ready.
@@ -66,24 +66,24 @@ func StartWith(t *testing.T, flags map[string]string, change func(*server.Config
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := &Node{Services: s.Services(), URL: s.URL(), routes: s.Routes(), done: make(chan error, 1)}
+	n := &Node{Services: s.Services(), URL: s.URL(), Routes: s.Routes(), Done: make(chan error, 1)}
 	ctx, cancel := context.WithCancel(context.Background())
 	go func() {
-		n.done <- s.Run(ctx)
+		n.Done <- s.Run(ctx)
 		_ = in.Close()
 	}()
 	t.Cleanup(func() {
 		cancel()
-		if err := <-n.done; err != nil && !errors.Is(err, cluster.ErrRemoved) {
+		if err := <-n.Done; err != nil && !errors.Is(err, cluster.ErrRemoved) {
 			t.Errorf("the node stopped with %v", err)
 		}
 	})
-	if err := json.NewDecoder(out).Decode(&n.ready); err != nil {
+	if err := json.NewDecoder(out).Decode(&n.Ready); err != nil {
 		t.Fatalf("no ready line: %v", err)
 	}
 	go func() { _, _ = io.Copy(io.Discard, out) }()
-	if n.ready["url"] != n.URL {
-		t.Fatalf("the ready line has the URL %q, want %q", n.ready["url"], n.URL)
+	if n.Ready["url"] != n.URL {
+		t.Fatalf("the ready line has the URL %q, want %q", n.Ready["url"], n.URL)
 	}
 	if n.AdminToken() != "" && all["join"] == "" {
 		n.allowAnyScope(t)
@@ -122,14 +122,14 @@ func StartCluster(t *testing.T) []*Client {
 	nodes := []*Client{first}
 	for _, id := range []string{"n2", "n3"} {
 		token := first.Expect(201, "POST", "/admin/v1/cluster/join-tokens", `{"ttl":"10m","suffrage":"voter"}`).Field("token")
-		node := Start(t, map[string]string{"dev": "true", "node-id": id, "join": first.base, "join-token": token})
-		nodes = append(nodes, NewClient(t, node.URL, first.auth))
+		node := Start(t, map[string]string{"dev": "true", "node-id": id, "join": first.BaseURL, "join-token": token})
+		nodes = append(nodes, NewClient(t, node.URL, first.Auth))
 	}
 	return nodes
 }
 
 // AdminToken returns the operator's token. It is empty for a node that joined a cluster.
-func (n *Node) AdminToken() string { return n.ready["admin_token"] }
+func (n *Node) AdminToken() string { return n.Ready["admin_token"] }
 
 // Admin returns a client that sends the admin token.
 func (n *Node) Admin(t *testing.T) *Client { return NewClient(t, n.URL, "Bearer "+n.AdminToken()) }

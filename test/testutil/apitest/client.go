@@ -15,18 +15,19 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
-const formType = "application/x-www-form-urlencoded"
+// FormType is the media type of a form.
+const FormType = "application/x-www-form-urlencoded"
 
-// mergePatch is a request body of the type application/merge-patch+json.
-type mergePatch string
+// MergePatch is a request body of the type application/merge-patch+json.
+type MergePatch string
 
 // Client sends HTTP requests to one base URL with one Authorization header. It does not
 // follow redirects. It is safe for concurrent use.
 type Client struct {
-	t    *testing.T
-	base string
-	auth string
-	http *http.Client
+	t          *testing.T
+	BaseURL    string
+	Auth       string
+	HTTPClient *http.Client
 }
 
 // Response is an HTTP response whose body has been read.
@@ -45,7 +46,7 @@ func (r Response) Field(name string) string {
 
 // NewClient returns a client for the URL base. An empty auth sends no Authorization header.
 func NewClient(t *testing.T, base, auth string) *Client {
-	return &Client{t: t, base: base, auth: auth, http: http.DefaultClient}
+	return &Client{t: t, BaseURL: base, Auth: auth, HTTPClient: http.DefaultClient}
 }
 
 // BasicAuth returns an Authorization header value for HTTP Basic authentication.
@@ -57,17 +58,17 @@ func BasicAuth(id, secret string) string {
 
 // As returns a copy of c that sends a different Authorization header.
 func (c *Client) As(auth string) *Client {
-	return &Client{t: c.t, base: c.base, auth: auth, http: c.http}
+	return &Client{t: c.t, BaseURL: c.BaseURL, Auth: auth, HTTPClient: c.HTTPClient}
 }
 
 // Via returns a copy of c that uses a different HTTP client, for example for mutual TLS.
 func (c *Client) Via(client *http.Client) *Client {
-	return &Client{t: c.t, base: c.base, auth: c.auth, http: client}
+	return &Client{t: c.t, BaseURL: c.BaseURL, Auth: c.Auth, HTTPClient: client}
 }
 
 // Env returns the environment variables that give the command line the URL and token of c.
 func (c *Client) Env() map[string]string {
-	return map[string]string{"KEYRAFT_ADDR": c.base, "KEYRAFT_TOKEN": strings.TrimPrefix(c.auth, "Bearer ")}
+	return map[string]string{"KEYRAFT_ADDR": c.BaseURL, "KEYRAFT_TOKEN": strings.TrimPrefix(c.Auth, "Bearer ")}
 }
 
 // Send sends one request and fails the test on a transport error.
@@ -77,7 +78,7 @@ func (c *Client) Env() map[string]string {
 // pairs of name and value, which override the default headers.
 func (c *Client) Send(method, path string, body any, header ...string) Response {
 	c.t.Helper()
-	r, err := c.roundTrip(c.newRequest(method, path, body, header...))
+	r, err := c.Do(c.NewRequest(method, path, body, header...))
 	if err != nil {
 		c.t.Fatalf("%s %s: %v", method, path, err)
 	}
@@ -101,7 +102,7 @@ func (c *Client) Await(status int, method, path string, body any, header ...stri
 	if strings.Contains(path, "/admin/v1/") {
 		header = append([]string{"Idempotency-Key", rand.Text()}, header...)
 	}
-	r := retryUnavailable(status, func() Response {
+	r := RetryUnavailable(status, func() Response {
 		r := c.Send(method, path, body, header...)
 		if r.Status == http.StatusServiceUnavailable { // it may have used up a code, which explains the next refusal
 			c.t.Logf("%s %s: 503 %s", method, path, r.Body)
@@ -121,8 +122,8 @@ func (c *Client) RequestToken(tenant, id, secret, more string) Response {
 	return c.As(BasicAuth(id, secret)).Expect(200, "POST", tenant+"/oauth2/token", "grant_type=client_credentials"+more)
 }
 
-// retryUnavailable repeats send for up to testwait.Patience while the status is 503, unless want is 503.
-func retryUnavailable(want int, send func() Response) Response {
+// RetryUnavailable repeats send for up to testwait.Patience while the status is 503, unless want is 503.
+func RetryUnavailable(want int, send func() Response) Response {
 	for deadline := time.Now().Add(testwait.Patience); ; <-time.After(200 * time.Millisecond) {
 		if r := send(); r.Status != http.StatusServiceUnavailable || r.Status == want || time.Now().After(deadline) {
 			return r
@@ -130,18 +131,19 @@ func retryUnavailable(want int, send func() Response) Response {
 	}
 }
 
-func (c *Client) newRequest(method, path string, body any, header ...string) *http.Request {
+// NewRequest builds the request that Send would send.
+func (c *Client) NewRequest(method, path string, body any, header ...string) *http.Request {
 	c.t.Helper()
 	text, media := encodeBody(body)
-	req, err := http.NewRequestWithContext(c.t.Context(), method, c.base+path, strings.NewReader(text))
+	req, err := http.NewRequestWithContext(c.t.Context(), method, c.BaseURL+path, strings.NewReader(text))
 	if err != nil {
 		c.t.Fatal(err)
 	}
 	if media != "" {
 		req.Header.Set("Content-Type", media)
 	}
-	if c.auth != "" {
-		req.Header.Set("Authorization", c.auth)
+	if c.Auth != "" {
+		req.Header.Set("Authorization", c.Auth)
 	}
 	for pair := range slices.Chunk(header, 2) {
 		req.Header.Set(pair[0], pair[1])
@@ -161,22 +163,22 @@ func encodeBody(body any) (text, media string) {
 		if strings.HasPrefix(b, "{") {
 			return b, "application/json"
 		}
-		return b, formType
+		return b, FormType
 	case url.Values:
 		if b == nil {
 			return "", ""
 		}
-		return b.Encode(), formType
-	case mergePatch:
+		return b.Encode(), FormType
+	case MergePatch:
 		return string(b), "application/merge-patch+json"
 	case []byte:
 		return string(b), "application/octet-stream"
 	}
-	return toJSON(body), "application/json"
+	return ToJSON(body), "application/json"
 }
 
-// toJSON encodes v as JSON and panics if that is not possible.
-func toJSON(v any) string {
+// ToJSON encodes v as JSON and panics if that is not possible.
+func ToJSON(v any) string {
 	text, err := json.Marshal(v)
 	if err != nil {
 		panic(err)
@@ -184,8 +186,9 @@ func toJSON(v any) string {
 	return string(text)
 }
 
-func (c *Client) roundTrip(req *http.Request) (Response, error) {
-	client := *c.http
+// Do sends req and reads the response. It never fails the test, so any goroutine may call it.
+func (c *Client) Do(req *http.Request) (Response, error) {
+	client := *c.HTTPClient
 	client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	resp, err := client.Do(req)
 	if err != nil {
