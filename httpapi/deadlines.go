@@ -6,8 +6,6 @@ import (
 	"os"
 	"sync"
 	"time"
-
-	"github.com/keyraft/keyraft/internal/net/listen"
 )
 
 // fasthttp sets three deadlines per request. Each one updates a runtime timer, and the next request usually
@@ -24,7 +22,7 @@ func (l lazyListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	conn := &lazyConn{Conn: listen.Direct(c)}
+	conn := &lazyConn{Conn: c}
 	conn.read.arm, conn.write.arm = c.SetReadDeadline, c.SetWriteDeadline
 	return conn, nil
 }

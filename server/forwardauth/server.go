@@ -174,7 +174,7 @@ func (s *Server) newHTTPServer(handle fasthttp.RequestHandler) *fasthttp.Server 
 
 // Serve handles /validate and the status endpoints on ln until Shutdown is called.
 func (s *Server) Serve(ln net.Listener) error {
-	if err := s.http.Serve(directListener{listen.Until(s.running, ln)}); err != nil {
+	if err := s.http.Serve(listen.Until(s.running, ln)); err != nil {
 		return fmt.Errorf("forward-auth server on %s: %w", ln.Addr(), err)
 	}
 	return nil
@@ -182,18 +182,10 @@ func (s *Server) Serve(ln net.Listener) error {
 
 // ServeExtAuthz handles the requests of Envoy's HTTP ext_authz filter on ln until Shutdown is called.
 func (s *Server) ServeExtAuthz(ln net.Listener) error {
-	if err := s.extAuthz.Serve(directListener{listen.Until(s.running, ln)}); err != nil {
+	if err := s.extAuthz.Serve(listen.Until(s.running, ln)); err != nil {
 		return fmt.Errorf("ext_authz server on %s: %w", ln.Addr(), err)
 	}
 	return nil
-}
-
-// directListener makes the system calls of each accepted connection cheaper, where the platform allows it.
-type directListener struct{ net.Listener }
-
-func (l directListener) Accept() (net.Conn, error) {
-	conn, err := l.Listener.Accept()
-	return listen.Direct(conn), err
 }
 
 // ServeGRPC handles the requests of Envoy's gRPC ext_authz filter on ln until Shutdown is called.

@@ -1,5 +1,4 @@
-// Package listen keeps a server running when it gets more connections than it has file descriptors. It also
-// makes reads and writes of accepted connections cheaper.
+// Package listen keeps a server running when it gets more connections than it has file descriptors.
 package listen
 
 import (
