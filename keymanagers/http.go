@@ -20,6 +20,7 @@ import (
 	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/limit/fairshare"
 	"github.com/keyraft/keyraft/internal/net/outbound"
+	"github.com/keyraft/keyraft/internal/net/retryafter"
 	"github.com/keyraft/keyraft/tenants/authz"
 )
 
@@ -105,18 +106,14 @@ func retryAfter(a *outbound.Response) time.Duration {
 	if a == nil {
 		return 0
 	}
-	value := a.Header.Get("Retry-After")
-	if value == "" && isThrottled(a) {
+	if wait, ok := retryafter.Parse(a.Header); ok {
+		return wait
+	}
+	if isThrottled(a) {
 		reset := cmp.Or(a.Header.Get("X-Rate-Limit-Reset"), a.Header.Get("X-RateLimit-Reset"))
 		if at, err := strconv.ParseInt(reset, 10, 64); err == nil {
 			return max(0, time.Until(time.Unix(at, 0)))
 		}
-	}
-	if seconds, err := strconv.ParseUint(value, 10, 31); err == nil {
-		return time.Duration(seconds) * time.Second
-	}
-	if at, err := http.ParseTime(value); err == nil {
-		return max(0, time.Until(at))
 	}
 	return 0
 }

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/keyraft/keyraft/internal/net/retryafter"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 )
 
@@ -21,8 +22,8 @@ func statusError(resp *http.Response) error {
 	if resp.StatusCode != http.StatusTooManyRequests {
 		return fmt.Errorf("the node answered %d", resp.StatusCode)
 	}
-	seconds, _ := strconv.ParseUint(resp.Header.Get("Retry-After"), 10, 16) // 0 if the header is missing or a date
-	return &busyError{min(time.Duration(max(seconds, 1))*time.Second, maxPause)}
+	wait, _ := retryafter.Parse(resp.Header)
+	return &busyError{min(max(wait, time.Second), maxPause)}
 }
 
 // busyPause returns how long to leave a node alone after err. The result is 0 unless the node answered 429. It

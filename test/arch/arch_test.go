@@ -102,6 +102,7 @@ var allowedImports = map[string][]string{
 	"internal/net/outbound":      {},
 	"internal/net/httpcache":     {"internal/net/fetchcache", "internal/net/outbound", "internal/limit/fairshare", "internal/limit/window"},
 	"internal/net/fetchcache":    {},
+	"internal/net/retryafter":    {},
 	"internal/net/listen":        {},
 	"internal/crypto/peerproof":  {"internal/crypto/seal"},
 	"internal/crypto/tickets":    {},
@@ -163,7 +164,7 @@ var allowedImports = map[string][]string{
 }
 
 // forEveryPackage lists the helpers for messages, errors and caches, which need no rule.
-var forEveryPackage = []string{"internal/l10n", "internal/validation", "internal/limit/bounded"}
+var forEveryPackage = []string{"internal/l10n", "internal/validation", "internal/limit/bounded", "internal/net/retryafter"}
 
 // libraryOwners maps each restricted library to the packages that may import it.
 var libraryOwners = map[string][]string{

@@ -11,11 +11,11 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"strconv"
 	"strings"
 	"syscall"
 	"time"
 
+	"github.com/keyraft/keyraft/internal/net/retryafter"
 	"github.com/keyraft/keyraft/sdk/admin"
 )
 
@@ -95,11 +95,11 @@ func (a *api) describeUnexpected(resp *http.Response) string {
 }
 
 func retryAfter(resp *http.Response) time.Duration {
-	n, err := strconv.Atoi(resp.Header.Get("Retry-After"))
-	if err != nil || n < 0 || n > 3600 {
+	wait, ok := retryafter.Parse(resp.Header)
+	if !ok || wait > time.Hour {
 		return -1
 	}
-	return time.Duration(n) * time.Second
+	return wait
 }
 
 // errRefusedOnWindows is WSAECONNREFUSED. On Windows, a refused connection does not match syscall.ECONNREFUSED.
