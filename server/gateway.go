@@ -19,6 +19,7 @@ import (
 
 	"github.com/keyraft/keyraft/internal/net/listen"
 	"github.com/keyraft/keyraft/sdk/gateway"
+	"github.com/keyraft/keyraft/sdk/gateway/gossip"
 	"github.com/keyraft/keyraft/server/config"
 	"github.com/keyraft/keyraft/server/forwardauth"
 )
@@ -196,7 +197,10 @@ func NewGateway(cfg config.Gateway, log *slog.Logger) (*gateway.Gateway, error) 
 		if err != nil {
 			return nil, err
 		}
-		c.Gossip = &gateway.Gossip{BindAddr: cfg.GossipAddr, AdvertiseAddr: cfg.GossipAdvertise, Key: key}
+		c.Gossip, err = gossip.New(gossip.Config{BindAddr: cfg.GossipAddr, AdvertiseAddr: cfg.GossipAdvertise, Key: key})
+		if err != nil {
+			return nil, err
+		}
 	}
 	return gateway.New(c)
 }

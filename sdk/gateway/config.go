@@ -93,8 +93,8 @@ type Config struct {
 	TLS *tls.Config
 	// Dial, if set, opens the connections to nodes instead of TCP. Dial must limit its own duration.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
-	// Gossip, if set, speeds up the delivery of changes and discovers more nodes.
-	Gossip *Gossip
+	// Gossip, if set, speeds up the delivery of changes and discovers more nodes. See the subpackage gossip.
+	Gossip Gossip
 
 	// Logger may be nil, which disables logging.
 	Logger *slog.Logger
@@ -109,14 +109,6 @@ type Config struct {
 // probeTiming holds the interval and timeout of the poll that checks whether a node is alive. Their sum
 // limits the time to detect an unresponsive node.
 type probeTiming struct{ probe, limit time.Duration }
-
-// Gossip configures the gateway's membership in the gateway gossip pool.
-type Gossip struct {
-	BindAddr      string   // host:port; port 0 picks one
-	AdvertiseAddr string   // address that other members dial; default BindAddr
-	Key           []byte   // 32 bytes, handed out with the credential
-	Join          []string // host:port of members; if empty, obtained from the nodes
-}
 
 func (c *Config) applyDefaults() error {
 	if len(c.Nodes) == 0 {
@@ -145,9 +137,6 @@ func (c *Config) applyDefaults() error {
 	c.MaxRevocations = cmp.Or(c.MaxRevocations, 20_000_000)
 	if c.CacheBytes < 1<<20 || c.MaxRevocations < 0 || c.MaxProofs < 0 {
 		return errors.New("gateway: the decision cache needs at least 1 MiB, and the limits for revocations and proofs can't be negative")
-	}
-	if c.Gossip != nil && len(c.Gossip.Key) != 32 {
-		return fmt.Errorf("gateway: the gossip key has %d bytes; it must have 32", len(c.Gossip.Key))
 	}
 	if c.Instance == "" {
 		var b [8]byte

@@ -53,7 +53,8 @@
 // Integer timestamps are Unix seconds, and sizes are bytes. Validate returns errors of type *Refusal. Errors
 // and logs never contain tokens or credentials.
 //
-// A Gateway is safe for concurrent use. The package does not link Pebble, raft or fasthttp.
+// A Gateway is safe for concurrent use. The package does not link Pebble, raft or fasthttp, and only
+// its subpackage gossip links memberlist.
 //
 // Sources: RFC 6750, 7519, 7662, 8725, 9068, 9449.
 package gateway

@@ -10,9 +10,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/internal/net/gossip"
+	netgossip "github.com/keyraft/keyraft/internal/net/gossip"
 	"github.com/keyraft/keyraft/internal/net/member"
 	"github.com/keyraft/keyraft/sdk/gateway"
+	"github.com/keyraft/keyraft/sdk/gateway/gossip"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
@@ -25,7 +26,7 @@ func TestForgedHead(t *testing.T) {
 	key := bytes.Repeat([]byte{7}, 32)
 	var head atomic.Uint64
 	head.Store(1)
-	forger, err := gossip.Start(gossip.Config{
+	forger, err := netgossip.Start(netgossip.Config{
 		Label: "c1", Name: "n1", BindAddr: "127.0.0.1:0", Keys: [][]byte{key},
 		Info: func() member.Info {
 			return member.Info{
@@ -36,7 +37,8 @@ func TestForgedHead(t *testing.T) {
 	require.NoError(t, err)
 	defer func() { _ = forger.Close() }()
 	cfg := c.config(n)
-	cfg.Gossip = &gateway.Gossip{BindAddr: "127.0.0.1:0", Key: key, Join: []string{forger.Addr()}}
+	cfg.Gossip, err = gossip.New(gossip.Config{BindAddr: "127.0.0.1:0", Key: key, Join: []string{forger.Addr()}})
+	require.NoError(t, err)
 	g, stop := startGateway(t, cfg)
 	waitForSync(t, g, c)
 	testwait.Until(t, "the pool to see both", func() bool { return len(forger.Members()) == 2 })

@@ -19,7 +19,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/internal/net/member"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/sdk/verify"
 	"github.com/keyraft/keyraft/test/testutil/gobench"
@@ -333,12 +332,7 @@ func TestRevocationOutlivesTheToken(t *testing.T) {
 // and no polls, even with a publicly trusted certificate.
 func TestGossipNamesNoStranger(t *testing.T) {
 	t.Parallel()
-	members := []member.Info{
-		{ID: "x1", Kind: member.KindNode, APIAddr: "stranger.example:443"},
-		{ID: "x2", Kind: member.KindNode, APIAddr: "127.0.0.1:9"},
-		{ID: "x3", Kind: member.KindGateway, APIAddr: "127.0.0.1:10"},
-		{ID: "x4", Kind: member.KindNode},
-	}
+	addrs := []string{"stranger.example:443", "127.0.0.1:9", ""}
 	own := &tls.Config{RootCAs: x509.NewCertPool()}
 	for _, tt := range []struct {
 		node string
@@ -353,7 +347,7 @@ func TestGossipNamesNoStranger(t *testing.T) {
 		{"https://127.0.0.1:1", nil, "https://127.0.0.1:9"},
 	} {
 		g, _ := newSyncedGateway(t, func(c *Config) { c.Nodes, c.TLS = []string{tt.node}, tt.tls })
-		if got := strings.Join(g.trustedNodeURLs(members), " "); got != tt.want {
+		if got := strings.Join(g.trustedNodeURLs(addrs), " "); got != tt.want {
 			t.Errorf("with %s and TLS %v: %q, want %q", tt.node, tt.tls != nil, got, tt.want)
 		}
 	}

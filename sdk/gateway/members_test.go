@@ -10,9 +10,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/internal/net/gossip"
+	netgossip "github.com/keyraft/keyraft/internal/net/gossip"
 	"github.com/keyraft/keyraft/internal/net/member"
 	"github.com/keyraft/keyraft/sdk/gateway"
+	"github.com/keyraft/keyraft/sdk/gateway/gossip"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/test/testutil/faketime"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
@@ -76,7 +77,7 @@ func TestGossipSeedsAreLearned(t *testing.T) {
 	t.Parallel()
 	c := newFakeCluster(t, "c1")
 	key := bytes.Repeat([]byte{7}, 32)
-	pool, err := gossip.Start(gossip.Config{
+	pool, err := netgossip.Start(netgossip.Config{
 		Label: "c1", Name: "n1", BindAddr: "127.0.0.1:0", Keys: [][]byte{key},
 		Info: func() member.Info { return member.Info{ID: "n1", Kind: member.KindNode, Level: 1, Instance: 1} },
 	})
@@ -84,7 +85,8 @@ func TestGossipSeedsAreLearned(t *testing.T) {
 	defer func() { _ = pool.Close() }()
 	c.members = wire.Members{Cluster: "c1", Items: []wire.Member{{ID: "n1", GossipAddr: pool.Addr()}, {ID: "n2", GossipAddr: "no address"}}}
 	cfg := c.config(c.start())
-	cfg.Gossip = &gateway.Gossip{BindAddr: "127.0.0.1:0", Key: key}
+	cfg.Gossip, err = gossip.New(gossip.Config{BindAddr: "127.0.0.1:0", Key: key})
+	require.NoError(t, err)
 	_, stop := startGateway(t, cfg)
 	testwait.Until(t, "the gateway to join the pool", func() bool { return len(pool.Members()) == 2 })
 	stop()

@@ -360,7 +360,6 @@ func TestNewRefuses(t *testing.T) {
 		{"a credential file that is not there", func(c *gateway.Config) { c.CredentialFile += "x" }},
 		{"an unknown fail mode", func(c *gateway.Config) { c.FailMode = "ajar" }},
 		{"a bound that is too short", func(c *gateway.Config) { c.MaxStaleness = time.Millisecond }},
-		{"a short gossip key", func(c *gateway.Config) { c.Gossip = &gateway.Gossip{Key: make([]byte, 16)} }},
 		{"an instance that would need escapes", func(c *gateway.Config) { c.Instance = "a&b" }},
 		{"an API twice", func(c *gateway.Config) { c.APIs = []match.API{{Name: "a"}, {Name: "a"}} }},
 	}

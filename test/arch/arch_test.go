@@ -82,8 +82,10 @@ var allowedImports = map[string][]string{
 	"web/portal":     {},
 	"docs":           {},
 	"sdk/gateway": {"internal/crypto/clientcert", "internal/oauth", "sdk/gateway/wire",
-		"sdk/verify", "sdk/match", "internal/net/gossip", "internal/net/member"},
-	"sdk/gateway/wire": {"sdk/match", "sdk/verify"},
+		"sdk/verify", "sdk/match"},
+	"sdk":                {},
+	"sdk/gateway/gossip": {"sdk/gateway", "internal/net/gossip", "internal/net/member"},
+	"sdk/gateway/wire":   {"sdk/match", "sdk/verify"},
 	"server/forwardauth": {"internal/crypto/clientcert", "internal/net/listen", "sdk/gateway",
 		"sdk/gateway/wire", "sdk/verify", "sdk/match"},
 	"keymanagers": {"internal/net/fetchcache", "tenants/authz", "sdk/verify", "fsm/state", "fsm/command", "sdk/gateway/wire",
@@ -383,8 +385,8 @@ func usesOnlyDurations(f file) bool {
 	return only
 }
 
-// TestGatewayLinksLittle checks that the gateway SDK does not depend on the storage engine, raft or the
-// server.
+// TestGatewayLinksLittle checks that the gateway SDK does not depend on the storage engine, raft, the
+// server or gossip.
 func TestGatewayLinksLittle(t *testing.T) {
 	for _, pkg := range []string{"sdk/gateway", "sdk/gateway/wire", "sdk/verify", "sdk/match"} {
 		out, err := exec.Command("go", "list", "-deps", module+pkg).Output()
@@ -393,6 +395,7 @@ func TestGatewayLinksLittle(t *testing.T) {
 			for _, heavy := range []string{
 				"github.com/cockroachdb/pebble", "github.com/hashicorp/raft", "go.etcd.io/bbolt",
 				"github.com/valyala/fasthttp", "google.golang.org/grpc", "github.com/envoyproxy",
+				"github.com/hashicorp/memberlist", "github.com/hashicorp/go-metrics", "github.com/miekg/dns",
 			} {
 				assert.False(t, strings.HasPrefix(dep, heavy), "%s links %s", pkg, dep)
 			}
