@@ -1,6 +1,10 @@
 package wire
 
-import "strconv"
+import (
+	"strconv"
+
+	"github.com/go-json-experiment/json/jsontext"
+)
 
 // Keys is the key document, the response of GET /gateway/v1/jwks. It contains the cluster ID and the public
 // keys of all issuers visible to the gateway.
@@ -73,48 +77,27 @@ func (k *Keys) AppendJSON(dst []byte) []byte {
 // ParseKeys parses the response of GET /gateway/v1/jwks, which lists the issuers and their public keys. It
 // rejects missing required fields and duplicate issuers, but does not validate the JWK Sets.
 func ParseKeys(data []byte) (*Keys, error) {
-	r, err := newReader(data, MaxKeysBytes)
-	if err != nil {
-		return nil, err
-	}
 	k := &Keys{}
-	known := make(map[string]struct{})
-	err = r.readObject([]string{"cluster", "epoch", "head", "issuers"}, func(name string) error {
-		switch name {
-		case "epoch":
-			return r.readUint(&k.Epoch)
-		case "head":
-			return r.readUint(&k.Head)
-		case "cluster":
-			return r.readString(&k.Cluster, MaxName)
-		case "tenant":
-			return r.readString(&k.Tenant, MaxName)
-		case "covers":
-			return r.readString(&k.Covers, MaxKeysBytes)
-		case "issuers":
-			return r.readArray(MaxIssuers, func() error {
-				s, err := r.readIssuer()
-				if err != nil {
-					return err
-				}
-				if _, twice := known[s.Issuer]; twice {
-					return invalidError("an issuer comes twice")
-				}
-				known[s.Issuer] = struct{}{}
-				k.Issuers = append(k.Issuers, s)
-				return nil
-			})
-		}
-		return r.skipValue()
-	})
-	if err == nil {
-		err = r.expectEOF()
-	}
-	if err == nil && k.Cluster == "" {
-		err = invalidError("cluster is empty")
-	}
-	if err != nil {
+	document := object(fields{
+		"epoch":   scalar(&k.Epoch),
+		"head":    scalar(&k.Head),
+		"cluster": text(&k.Cluster, MaxName),
+		"tenant":  text(&k.Tenant, MaxName),
+		"covers":  text(&k.Covers, MaxKeysBytes),
+		"issuers": list(&k.Issuers, MaxIssuers, issuerDecoder),
+	}, "cluster", "epoch", "head", "issuers")
+	if err := decode(data, MaxKeysBytes, document); err != nil {
 		return nil, err
+	}
+	if k.Cluster == "" {
+		return nil, invalidError("cluster is empty")
+	}
+	seen := make(map[string]bool)
+	for _, s := range k.Issuers {
+		if seen[s.Issuer] {
+			return nil, invalidError("an issuer comes twice")
+		}
+		seen[s.Issuer] = true
 	}
 	return k, nil
 }
@@ -124,45 +107,27 @@ func ParseIssuer(data []byte) (*Issuer, error) {
 	if string(data) == "null" {
 		return nil, nil
 	}
-	r, err := newReader(data, MaxKeysBytes)
-	if err != nil {
+	s := &Issuer{}
+	if err := decode(data, MaxKeysBytes, issuerDecoder(s)); err != nil {
 		return nil, err
 	}
-	s, err := r.readIssuer()
-	if err == nil {
-		err = r.expectEOF()
-	}
-	if err != nil {
-		return nil, err
-	}
-	return &s, nil
+	return s, nil
 }
 
-func (r *reader) readIssuer() (s Issuer, err error) {
-	err = r.readObject([]string{"tenant", "issuer", "jwks"}, func(name string) error {
-		switch name {
-		case "tenant":
-			return r.readString(&s.Tenant, MaxName)
-		case "key_manager":
-			return r.readString(&s.KeyManager, MaxName)
-		case "issuer":
-			return r.readString(&s.Issuer, MaxText)
-		case "default_audience":
-			return r.readString(&s.DefaultAudience, MaxData)
-		case "former_issuers":
-			return r.readArray(maxFormer, func() error {
-				var name string
-				err := r.readString(&name, MaxText)
-				s.FormerIssuers = append(s.FormerIssuers, name)
-				return err
-			})
-		case "jwks":
-			return r.readRaw(&s.JWKS, MaxData)
+func issuerDecoder(s *Issuer) decoder {
+	decodeFields := object(fields{
+		"tenant":           text(&s.Tenant, MaxName),
+		"key_manager":      text(&s.KeyManager, MaxName),
+		"issuer":           text(&s.Issuer, MaxText),
+		"default_audience": text(&s.DefaultAudience, MaxData),
+		"former_issuers":   list(&s.FormerIssuers, maxFormer, func(url *string) decoder { return text(url, MaxText) }),
+		"jwks":             raw(&s.JWKS, MaxData),
+	}, "tenant", "issuer", "jwks")
+	return func(dec *jsontext.Decoder) error {
+		err := decodeFields(dec)
+		if err == nil && (s.Tenant == "" || s.Issuer == "") {
+			return invalidError("tenant or issuer is empty")
 		}
-		return r.skipValue()
-	})
-	if err == nil && (s.Tenant == "" || s.Issuer == "") {
-		err = invalidError("tenant or issuer is empty")
+		return err
 	}
-	return s, err
 }

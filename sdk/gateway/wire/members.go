@@ -1,6 +1,10 @@
 package wire
 
-import "bytes"
+import (
+	"cmp"
+
+	"github.com/go-json-experiment/json/jsontext"
+)
 
 // Members is the response of GET /gateway/v1/members. It lists the nodes that a gateway can poll.
 type Members struct {
@@ -37,60 +41,28 @@ func (m *Members) AppendJSON(dst []byte) []byte {
 // ParseMembers parses {"cluster", "items": […]} or a bare array. Each item must have an id. The caller must
 // validate the addresses.
 func ParseMembers(data []byte) (*Members, error) {
-	r, err := newReader(data, MaxMembersDoc)
-	if err != nil {
-		return nil, err
-	}
 	m := &Members{}
-	if bytes.HasPrefix(bytes.TrimLeft(data, " \t\r\n"), []byte("[")) {
-		err = r.readMembers(m)
-	} else {
-		err = r.readObject([]string{"items"}, func(name string) error {
-			switch name {
-			case "cluster":
-				return r.readString(&m.Cluster, MaxName)
-			case "items":
-				return r.readMembers(m)
-			}
-			return r.skipValue()
-		})
+	document := list(&m.Items, MaxMembers, memberDecoder)
+	if jsontext.Value(data).Kind() != '[' {
+		document = object(fields{"cluster": text(&m.Cluster, MaxName), "items": document}, "items")
 	}
-	if err == nil {
-		err = r.expectEOF()
-	}
-	if err != nil {
+	if err := decode(data, MaxMembersDoc, document); err != nil {
 		return nil, err
 	}
 	return m, nil
 }
 
-func (r *reader) readMembers(m *Members) error {
-	return r.readArray(MaxMembers, func() error {
-		n, err := r.readMember()
-		m.Items = append(m.Items, n)
+// memberDecoder prefers the field gateway_gossip_addr, which the admin API sends, to gossip_addr.
+func memberDecoder(m *Member) decoder {
+	return func(dec *jsontext.Decoder) error {
+		var poolAddr string
+		err := object(fields{
+			"id":                  text(&m.ID, MaxName),
+			"api_addr":            text(&m.APIAddr, MaxText),
+			"gossip_addr":         text(&m.GossipAddr, MaxText),
+			"gateway_gossip_addr": text(&poolAddr, MaxText),
+		}, "id")(dec)
+		m.GossipAddr = cmp.Or(poolAddr, m.GossipAddr)
 		return err
-	})
-}
-
-// readMember parses one node of a JSON member list. For the gossip address it prefers the field
-// gateway_gossip_addr, which the admin API sends, to gossip_addr.
-func (r *reader) readMember() (n Member, err error) {
-	var pool string
-	err = r.readObject([]string{"id"}, func(name string) error {
-		switch name {
-		case "id":
-			return r.readString(&n.ID, MaxName)
-		case "api_addr":
-			return r.readString(&n.APIAddr, MaxText)
-		case "gossip_addr":
-			return r.readString(&n.GossipAddr, MaxText)
-		case "gateway_gossip_addr":
-			return r.readString(&pool, MaxText)
-		}
-		return r.skipValue()
-	})
-	if pool != "" {
-		n.GossipAddr = pool
 	}
-	return n, err
 }

@@ -38,28 +38,14 @@ func (f *Refusal) AppendJSON(dst []byte) []byte {
 // ParseRefusal parses a problem document. Only code is required. Status is not read, because the HTTP
 // response carries it.
 func ParseRefusal(data []byte) (*Refusal, error) {
-	r, err := newReader(data, MaxRefusal)
-	if err != nil {
-		return nil, err
-	}
 	f := &Refusal{}
-	err = r.readObject([]string{"code"}, func(name string) error {
-		switch name {
-		case "code":
-			return r.readString(&f.Code, MaxName)
-		case "detail":
-			return r.readString(&f.Detail, MaxText)
-		case "epoch":
-			return r.readUint(&f.Epoch)
-		case "head":
-			return r.readUint(&f.Head)
-		}
-		return r.skipValue()
-	})
-	if err == nil {
-		err = r.expectEOF()
-	}
-	if err != nil {
+	document := object(fields{
+		"code":   text(&f.Code, MaxName),
+		"detail": text(&f.Detail, MaxText),
+		"epoch":  scalar(&f.Epoch),
+		"head":   scalar(&f.Head),
+	}, "code")
+	if err := decode(data, MaxRefusal, document); err != nil {
 		return nil, err
 	}
 	return f, nil

@@ -2,6 +2,7 @@ package wire_test
 
 import (
 	"errors"
+	"fmt"
 	"math"
 	"strings"
 	"testing"
@@ -111,6 +112,38 @@ func TestHostileJSON(t *testing.T) {
 			d, err := wire.ParseJSON([]byte(tt.in))
 			assert.ErrorIs(t, err, wire.ErrInvalid, "%+v", d)
 		})
+	}
+}
+
+func TestEventDataIsLeftToItsOwnParser(t *testing.T) {
+	t.Parallel()
+	want := &wire.Delta{Head: 2, Items: []wire.Event{
+		{Seq: 1, Kind: wire.KindAPI, Data: []byte(`{"a":1, "a":"\ud800"}`)},
+		{Seq: 2, Kind: wire.KindAPI, Data: []byte(`null`)},
+	}}
+	got, err := wire.ParseJSON(want.AppendJSON(nil))
+	require.NoError(t, err)
+	assert.Equal(t, want, got)
+}
+
+func TestJSONErrorsNameTheFaultWithoutQuotingInput(t *testing.T) {
+	t.Parallel()
+	var manyFields strings.Builder
+	for i := range 64 {
+		fmt.Fprintf(&manyFields, `"f%d":0,`, i)
+	}
+	for input, want := range map[string]string{
+		`{"code":"a","secret":{},"code":"b"}`:     "a field appears twice",
+		`{"code":"a","secret":1,"secret":2}`:      "a field appears twice",
+		`{"code":"a","head":"secret"}`:            "expected a value of type uint64",
+		`{"code":null}`:                           "expected a value of type string",
+		`{"CODE":"secret"}`:                       "field code is missing",
+		`{"secret":1,"code":"\ud800"}`:            "incomplete or malformed JSON",
+		`{"code":"a",}`:                           "incomplete or malformed JSON",
+		`{` + manyFields.String() + `"code":"a"}`: "more than 64 items",
+	} {
+		_, err := wire.ParseRefusal([]byte(input))
+		assert.EqualError(t, err, "invalid response: "+want, input)
 	}
 }
 
