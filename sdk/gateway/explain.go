@@ -18,12 +18,12 @@ import (
 // Explanation describes which rule accepted or rejected a token. Nodes also use it for the response of POST
 // /admin/v1/explain.
 type Explanation struct {
-	Accepted   bool      `json:"accepted"`
-	Rule       string    `json:"rule"`        // the check that decided
-	KeyManager string    `json:"key_manager"` // the token's key manager, if known
-	Reason     Reason    `json:"reason"`      // empty when accepted
-	Detail     l10n.Text `json:"detail"`
-	Scope      string    `json:"scope,omitempty"` // the required scopes, if the token lacks them
+	Accepted   bool        `json:"accepted"`
+	Rule       string      `json:"rule"`        // the check that decided
+	KeyManager string      `json:"key_manager"` // the token's key manager, if known
+	Reason     Reason      `json:"reason"`      // empty when accepted
+	Detail     verify.Text `json:"detail"`
+	Scope      string      `json:"scope,omitempty"` // the required scopes, if the token lacks them
 }
 
 // Explain runs the same checks as Validate and returns why the token is accepted or rejected. The result is

@@ -66,6 +66,20 @@ func newFakeCluster(t testing.TB, id string) *fakeCluster {
 	return c
 }
 
+// exampleTB lets an example, which has no testing.T, use the fake cluster.
+type exampleTB struct{ testing.TB }
+
+func (exampleTB) Helper()        {}
+func (exampleTB) Cleanup(func()) {}
+
+// startExampleCluster starts a fake cluster with one node on a real port.
+func startExampleCluster() (c *fakeCluster, nodeURL string, stop func()) {
+	n := &fakeNode{c: newFakeCluster(exampleTB{}, "c1")}
+	n.limit.Store(1 << 63)
+	n.srv = httptest.NewServer(http.HandlerFunc(n.serve))
+	return n.c, n.srv.URL, n.stop
+}
+
 func (c *fakeCluster) addKey(id string) {
 	k, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	require.NoError(c.t, err)

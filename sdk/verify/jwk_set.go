@@ -24,6 +24,9 @@ type JWKS struct {
 	Skipped []SkippedKey // the keys that cannot be used; sound keys for other uses are in neither list
 }
 
+// Text is a message for people. Its method String returns it in English, and in JSON it is a string.
+type Text = l10n.Text
+
 // SkippedKey describes a key of a JWK set that cannot be used.
 type SkippedKey struct {
 	Position int    // in the set, counted from 1
@@ -32,7 +35,7 @@ type SkippedKey struct {
 }
 
 // Message says in one line which key was skipped and why.
-func (k SkippedKey) Message() l10n.Text {
+func (k SkippedKey) Message() Text {
 	return l10n.Format("key %d of the set (kid %.64q) is skipped: %v", k.Position, k.ID, k.Reason)
 }
 
