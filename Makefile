@@ -138,6 +138,16 @@ conformance: build ## run the OpenID Foundation's certification plans; SUITE=fol
 portal: ## rebuild the web portal from its sources (needs npm)
 	cd web/portal && npm ci --engine-strict --ignore-scripts --no-audit --no-fund && npm run build
 
+.PHONY: docs
+docs: build/docs-tools/installed ## build the manual as a searchable site in build/site, and check its links (needs Python with venv)
+	build/docs-tools/bin/zensical build --clean --strict
+	@echo "To read it: python3 -m http.server --bind 127.0.0.1 --directory build/site"
+
+build/docs-tools/installed: tools/docs/requirements.txt
+	python3 -m venv --clear $(@D)
+	$(@D)/bin/pip install --quiet --disable-pip-version-check --requirement $<
+	touch $@
+
 proto: ## regenerate the protobuf code (needs protoc, Debian: protobuf-compiler libprotobuf-dev)
 	@mkdir -p bin
 	$(GO) build -o bin/protoc-gen-go google.golang.org/protobuf/cmd/protoc-gen-go

@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -235,16 +236,24 @@ func TestArchitecture(t *testing.T) {
 	}
 }
 
-func parse(t *testing.T) (out []file) {
+// parse returns all Go files of the repository. The tests share them, so they must not be changed.
+func parse(t *testing.T) []file {
 	t.Helper()
+	files, err := parseOnce()
+	require.NoError(t, err)
+	return files
+}
+
+var parseOnce = sync.OnceValues(parseAll)
+
+func parseAll() (out []file, err error) {
 	root := "../.."
 	set := token.NewFileSet()
-	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
+	err = filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
-		if d.IsDir() && (strings.HasPrefix(d.Name(), ".") && d.Name() != ".." ||
-			slices.Contains([]string{"testdata", "build", "bin", "node_modules"}, d.Name())) {
+		if path != root && holdsNoSource(d) {
 			return filepath.SkipDir
 		}
 		if !strings.HasSuffix(path, ".go") {
@@ -269,8 +278,11 @@ func parse(t *testing.T) (out []file) {
 		})
 		return nil
 	})
-	require.NoError(t, err)
-	return out
+	return out, err
+}
+
+func holdsNoSource(d fs.DirEntry) bool {
+	return d.IsDir() && (d.Name()[0] == '.' || slices.Contains([]string{"testdata", "build", "bin", "node_modules"}, d.Name()))
 }
 
 // importRule returns the imports allowed for a package.
@@ -301,7 +313,7 @@ func checkImports(t *testing.T, f file) {
 			continue
 		}
 		for library, owners := range libraryOwners {
-			if (path == library || strings.HasPrefix(path, library+"/")) && !f.test && !slices.Contains(owners, f.pkg) {
+			if strings.HasPrefix(path+"/", library+"/") && !f.test && !slices.Contains(owners, f.pkg) {
 				t.Errorf("%s imports %s, which only %v may", f.path, path, owners)
 			}
 		}
@@ -319,10 +331,9 @@ func mayImport(f file, imported string, allowed []string) error {
 		return fmt.Errorf("%s: %s must not import %s", f.path, f.pkg, imported)
 	}
 	// Tests may import more, but the SDK's tests must not pull cluster into its users' go mod tidy.
-	if strings.HasPrefix(f.pkg, "sdk/gateway") &&
-		(strings.HasPrefix(imported, "server") || imported == "cluster" || imported == "test/testutil/testcluster" ||
-			imported == "test/testutil/testnode" || imported == "cluster/logstore") {
-		return fmt.Errorf("%s: a test of the gateway SDK must not import %s; put it into test/cluster", f.path, imported)
+	wholeNodes := []string{"apitest", "testcluster", "testnode", "testserver"}
+	if strings.HasPrefix(f.pkg, "sdk/") && slices.Contains(wholeNodes, filepath.Base(imported)) {
+		return fmt.Errorf("%s: a test of the SDK must not import %s; put it into test/cluster", f.path, imported)
 	}
 	return nil
 }

@@ -1,9 +1,12 @@
 package arch
 
 import (
+	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -34,4 +37,41 @@ func TestNamedFilesExist(t *testing.T) {
 			assert.NoError(t, err, page)
 		}
 	}
+}
+
+func TestEveryPageIsInTheNavigation(t *testing.T) {
+	navigation, records := readPage(t, "mkdocs.yml"), readPage(t, "docs/internals/adr/README.md")
+	require.NoError(t, fs.WalkDir(os.DirFS("../../docs"), ".", func(name string, _ fs.DirEntry, err error) error {
+		listed := strings.Contains(navigation, " "+name+"\n") || strings.Contains(records, "("+path.Base(name)+")")
+		if path.Ext(name) == ".md" && !listed {
+			t.Errorf("add %s to mkdocs.yml, or to the index of the decision records", name)
+		}
+		return err
+	}))
+}
+
+// "make docs" checks the links within the manual, but not those that lead into it or out of it.
+func TestLinksToAndFromTheManualResolve(t *testing.T) {
+	pageName := regexp.MustCompile(`\b(docs/[\w/-]+\.md)\b`)
+	sourceLink := regexp.MustCompile(`github\.com/keyraft/keyraft/(?:blob|tree)/main/([\w/.-]*\w)`)
+	check := func(name, text string, pattern *regexp.Regexp) {
+		for _, match := range pattern.FindAllStringSubmatch(text, -1) {
+			_, err := os.Stat("../../" + match[1])
+			assert.NoError(t, err, name)
+		}
+	}
+	for _, f := range parse(t) {
+		if !f.test {
+			check(f.path, string(f.text), pageName)
+		}
+	}
+	for _, name := range []string{"README.md", "CONTRIBUTING.md", "SECURITY.md", "loadtest/README.md", "docs/openapi.yaml"} {
+		check(name, readPage(t, name), pageName)
+	}
+	require.NoError(t, fs.WalkDir(os.DirFS("../.."), "docs", func(name string, _ fs.DirEntry, err error) error {
+		if path.Ext(name) == ".md" {
+			check(name, readPage(t, name), sourceLink)
+		}
+		return err
+	}))
 }

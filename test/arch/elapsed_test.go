@@ -67,7 +67,8 @@ func findTimeLimits(f *ast.File) (limits []string) {
 				elapsed[types.ExprString(n.Lhs[i])] = isElapsed(value)
 			}
 		case *ast.BinaryExpr:
-			if (n.Op == token.GTR || n.Op == token.GEQ) && isElapsed(n.X) && decidesFailure(f, n) {
+			exceeds := n.Op == token.GTR || n.Op == token.GEQ
+			if exceeds && isElapsed(n.X) && decidesFailure(f, n) {
 				limits = append(limits, types.ExprString(n))
 			}
 		}

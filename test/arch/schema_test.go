@@ -115,7 +115,7 @@ func protoFiles(t *testing.T) (out []protoreflect.FileDescriptor) {
 		if err != nil {
 			return err
 		}
-		if d.IsDir() && (d.Name() == "node_modules" || d.Name() == "build" || strings.HasPrefix(d.Name(), ".") && path != root) {
+		if path != root && holdsNoSource(d) {
 			return fs.SkipDir
 		}
 		if !strings.HasSuffix(d.Name(), ".proto") {
