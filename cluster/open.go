@@ -108,12 +108,13 @@ func (n *Node) initIdentity(ctx context.Context) error {
 	}
 }
 
-func (n *Node) openStores() error {
+func (n *Node) openStores(salvage bool) error {
 	n.latch = storage.NewLatch(n.haltForStore)
 	logs := logstore.Options{
 		Latch: n.latch, Stall: n.cfg.Storage.Stall, Logger: raftLogger(n.log),
 		Observe: n.observeDisk,
 		Fault:   n.cfg.LogFault,
+		Salvage: salvage,
 	}
 	var err error
 	if n.store, err = logstore.Open(filepath.Join(n.cfg.DataDir, logFile), logs); err != nil {

@@ -102,7 +102,7 @@ func (n *Node) openCheckedStores() error {
 	if err := n.resumeRejoin(); err != nil {
 		return err
 	}
-	err := n.openStores()
+	err := n.openStores(false)
 	if err == nil {
 		err = n.store.Verify()
 	}

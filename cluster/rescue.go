@@ -60,7 +60,7 @@ func RescueData(dir, scratch string, w io.Writer, log *slog.Logger) (RescueResul
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	defer n.cancel()
 	n.latch = storage.NewLatch(n.cfg.Fatal)
-	err = n.openStores()
+	err = n.openStores(true)
 	if err == nil {
 		err = n.reconcileStores(raft.DefaultConfig())
 	}

@@ -7,9 +7,14 @@ import (
 	"fmt"
 	"hash/crc32"
 	"os"
+	"reflect"
 	"runtime/debug"
 	"slices"
+	"time"
 
+	metrics "github.com/hashicorp/go-metrics"
+	"github.com/hashicorp/go-msgpack/v2/codec"
+	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
@@ -17,21 +22,93 @@ import (
 	"github.com/keyraft/keyraft/storage"
 )
 
-// boltEngine is raft-boltdb with checksums for the term and the vote, and a safer write of the vote.
-type boltEngine struct{ *raftboltdb.BoltStore }
+// The buckets of raft-boltdb.
+const (
+	bucketLogs = "logs"
+	bucketConf = "conf"
+)
 
-// Set stores a value twice. Raft's last write of a vote is such a value. bbolt silently falls back to the
-// previous transaction if its newest meta page is damaged, and that transaction must hold the vote too.
-func (e boltEngine) Set(key, value []byte) error {
-	value = withChecksum(key, value)
-	if err := e.BoltStore.Set(key, value); err != nil {
-		return err
+// boltEngine is raft-boltdb with writes that also store a stamp. bbolt's data pages have no checksums, so
+// without the stamp, a damaged count or pointer could pass for a shorter log or a missing vote.
+type boltEngine struct {
+	*raftboltdb.BoltStore
+	db *bbolt.DB
+}
+
+// stampOf returns the low half of a transaction's ID, followed by a checksum of the vote and of the log's ends.
+func stampOf(tx *bbolt.Tx, id int) uint64 {
+	const trailer = 20 // an encoded entry ends with its term and type
+	entries := tx.Bucket([]byte(bucketLogs)).Cursor()
+	var covered []byte
+	if first, _ := entries.First(); first != nil {
+		last, entry := entries.Last()
+		covered = slices.Concat(first, last, entry[len(entry)-trailer:])
 	}
-	return e.BoltStore.Set(key, value)
+	sum := crc32.ChecksumIEEE(covered)
+	for _, key := range []string{keyTerm, keyVoteTerm, keyCandidate} {
+		sum = crc32.Update(sum, crc32.IEEETable, tx.Bucket([]byte(bucketConf)).Get([]byte(key)))
+	}
+	return uint64(id)<<32 | uint64(sum)
+}
+
+// checkStamp compares the content with the stamp of transaction id. That of an older release has left none.
+func checkStamp(tx *bbolt.Tx, id int) error {
+	logs := tx.Bucket([]byte(bucketLogs))
+	if logs == nil || tx.Bucket([]byte(bucketConf)) == nil {
+		return fmt.Errorf("%w: a bucket is missing", errDamaged)
+	}
+	if stamp := logs.Sequence(); uint32(stamp>>32) == uint32(id) && stamp != stampOf(tx, id) {
+		return fmt.Errorf("%w: it has lost entries or the vote", errDamaged)
+	}
+	return nil
+}
+
+// update changes a bucket and the stamp in one transaction. The stamp is a bucket's sequence number, which lies
+// in a page that every commit writes anyway.
+func (e boltEngine) update(bucket string, change func(*bbolt.Bucket) error) error {
+	return e.db.Update(func(tx *bbolt.Tx) error {
+		if err := checkStamp(tx, tx.ID()-1); err != nil { // the new stamp would hide the damage
+			return err
+		}
+		if err := change(tx.Bucket([]byte(bucket))); err != nil {
+			return err
+		}
+		return tx.Bucket([]byte(bucketLogs)).SetSequence(stampOf(tx, tx.ID()))
+	})
+}
+
+func (e boltEngine) StoreLogs(entries []*raft.Log) error {
+	defer metrics.MeasureSince([]string{"raft", "boltdb", "storeLogs"}, time.Now())
+	return e.update(bucketLogs, func(b *bbolt.Bucket) error {
+		var format codec.MsgpackHandle
+		for _, entry := range entries {
+			var value []byte
+			if err := codec.NewEncoderBytes(&value, &format).Encode(entry); err != nil {
+				return err
+			}
+			if err := b.Put(binary.BigEndian.AppendUint64(nil, entry.Index), value); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+func (e boltEngine) DeleteRange(low, high uint64) error {
+	return e.update(bucketLogs, func(b *bbolt.Bucket) (err error) {
+		for index := low; index <= high && err == nil; index++ {
+			err = b.Delete(binary.BigEndian.AppendUint64(nil, index))
+		}
+		return err
+	})
+}
+
+func (e boltEngine) Set(key, value []byte) error {
+	return e.update(bucketConf, func(b *bbolt.Bucket) error { return b.Put(key, withChecksum(key, value)) })
 }
 
 func (e boltEngine) SetUint64(key []byte, value uint64) error {
-	return e.BoltStore.Set(key, withChecksum(key, binary.BigEndian.AppendUint64(nil, value)))
+	return e.Set(key, binary.BigEndian.AppendUint64(nil, value))
 }
 
 // Get verifies and removes the checksum. A value from an older release has none.
@@ -75,14 +152,12 @@ func withChecksum(key, value []byte) []byte {
 }
 
 // openBolt opens the bbolt file. If the file is damaged, it returns an error instead of panicking.
-func openBolt(path string) (*raftboltdb.BoltStore, error) {
-	err := verifyPages(path)
-	if err != nil {
-		return nil, openError(path, err)
+func openBolt(path string, salvage bool) (e boltEngine, err error) {
+	if err := verifyPages(path, salvage); err != nil {
+		return e, openError(path, err)
 	}
-	var bolt *raftboltdb.BoltStore
 	err = withFile(func(open openFile) (err error) {
-		bolt, err = raftboltdb.New(raftboltdb.Options{
+		e.BoltStore, err = raftboltdb.New(raftboltdb.Options{
 			Path:                    path,
 			MsgpackUseNewTimeFormat: true,
 			BoltOptions: &bbolt.Options{
@@ -92,17 +167,25 @@ func openBolt(path string) (*raftboltdb.BoltStore, error) {
 				OpenFile:       open,
 			},
 		})
-		return err
+		if err != nil {
+			return err
+		}
+		// raft-boltdb offers neither its database nor a way to add to a transaction.
+		e.db = (*bbolt.DB)(reflect.ValueOf(e.BoltStore).Elem().FieldByName("conn").UnsafePointer())
+		if err := e.update(bucketLogs, func(*bbolt.Bucket) error { return nil }); err != nil { // New commits without a stamp
+			return errors.Join(err, e.Close())
+		}
+		return nil
 	})
 	if err != nil {
-		return nil, openError(path, err)
+		return e, openError(path, err)
 	}
-	return bolt, nil
+	return e, nil
 }
 
-// verifyPages reads every used page of an existing bbolt file to detect damage. bbolt does the same when it
-// opens the file, but on its own goroutine, where a panic cannot be recovered.
-func verifyPages(path string) error {
+// verifyPages reads every used page of an existing bbolt file to detect damage. It writes nothing, so the next
+// start finds the same damage.
+func verifyPages(path string, salvage bool) error {
 	info, err := os.Stat(path)
 	if errors.Is(err, os.ErrNotExist) || err == nil && info.Size() == 0 {
 		return nil
@@ -110,32 +193,30 @@ func verifyPages(path string) error {
 	if err != nil {
 		return err
 	}
+	file, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = file.Close() }() // only read
 	return withFile(func(open openFile) error {
 		db, err := bbolt.Open(path, 0o600, &bbolt.Options{ReadOnly: true, Timeout: lockWait, OpenFile: open})
 		if err != nil {
 			return err
 		}
-		err = db.View(func(tx *bbolt.Tx) error {
+		defer func() { _ = db.Close() }() // only read
+		return db.View(func(tx *bbolt.Tx) error {
 			if now, err := os.Stat(path); err == nil && now.Size() < tx.Size() { // the cut-off part would read as zeros
 				return fmt.Errorf("%w: it is cut short", errDamaged)
 			}
-			return tx.ForEach(func(_ []byte, b *bbolt.Bucket) error { return walkBucket(b) })
+			size := uint64(db.Info().PageSize)
+			pages := pageReader{file: file, size: size, seen: make([]bool, uint64(tx.Size())/size)}
+			_, err := pages.checkTree(uint64(tx.Cursor().Bucket().Root()), nil, true)
+			if isNew := tx.ID() <= 1; err != nil || salvage || isNew {
+				return err
+			}
+			return errors.Join(pages.checkMetas(), checkStamp(tx, tx.ID()))
 		})
-		return errors.Join(err, db.Close())
 	})
-}
-
-// walkBucket checks that a bucket's keys ascend and that it has no nested buckets.
-func walkBucket(b *bbolt.Bucket) error {
-	var last []byte
-	cursor := b.Cursor()
-	for key, value := cursor.First(); key != nil; key, value = cursor.Next() {
-		if value == nil || last != nil && bytes.Compare(key, last) <= 0 {
-			return errDamaged
-		}
-		last = append(last[:0], key...)
-	}
-	return nil
 }
 
 // IsLocked reports whether Open failed because another process has the file open.

@@ -2,11 +2,13 @@ package logstore
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"reflect"
 	"sync"
 	"testing"
 
@@ -38,10 +40,16 @@ func readFile(t *testing.T, path string) []byte {
 	return raw
 }
 
-// damageEntry flips a bit in the data of an entry. It writes in place, because a store may have mapped the file.
+// damageEntry flips a bit in the data of an entry.
 func damageEntry(t *testing.T, path string, index uint64) {
 	t.Helper()
 	changed := bytes.ReplaceAll(readFile(t, path), fmt.Appendf(nil, "command %d of", index), fmt.Appendf(nil, "commanD %d of", index))
+	overwrite(t, path, changed)
+}
+
+// overwrite writes in place, because a store may have mapped the file.
+func overwrite(t *testing.T, path string, changed []byte) {
+	t.Helper()
 	file, err := os.OpenFile(path, os.O_WRONLY, 0)
 	require.NoError(t, err)
 	_, err = file.Write(changed)
@@ -91,6 +99,11 @@ func TestACrashInsideAnAppend(t *testing.T) {
 	}{
 		"nothing is lost":       {func([]byte) {}, 100},
 		"the meta page is lost": {func(file []byte) { copy(file, oldMeta) }, 5},
+		"the meta page is torn after a sector": {func(file []byte) {
+			for _, at := range []int{0, len(oldMeta) / 2} {
+				copy(file[at+512:], bytes.Repeat([]byte{0xFF}, 512))
+			}
+		}, 100},
 		"some data is lost too": {func(file []byte) {
 			copy(file, oldMeta)
 			clear(file[bytes.Index(file, []byte("command 6 ")):][:80])
@@ -208,23 +221,108 @@ func readUntil(t *testing.T, s *Store, stop <-chan struct{}) {
 	}
 }
 
-func TestAVoteSurvivesOneDamagedMetaPage(t *testing.T) {
-	t.Parallel()
-	for page := range 2 {
-		path := logPath(t)
-		s := openStore(t, path, Options{})
-		key := []byte("LastVoteCand")
-		require.NoError(t, s.StableStore().Set(key, []byte("n1")))
-		require.NoError(t, s.StableStore().Set(key, []byte("n2")))
-		require.NoError(t, s.Close())
-		file, err := os.ReadFile(path)
-		require.NoError(t, err)
-		file[page*os.Getpagesize()+64] ^= 1 // the transaction ID, which the page's checksum covers
-		require.NoError(t, os.WriteFile(path, file, 0o600))
-		vote, err := openStore(t, path, Options{}).StableStore().Get(key)
-		require.NoError(t, err, "meta page %d: %q", page, vote)
-		assert.Equal(t, "n2", string(vote), "meta page %d", page)
+// readAll returns the vote and the entries with which a node would start.
+func readAll(path string, o Options) (vote Vote, entries []string, err error) {
+	s, err := Open(path, o)
+	if err != nil {
+		return vote, nil, err
 	}
+	defer func() { _ = s.Close() }()
+	if err := s.Verify(); err != nil {
+		return vote, nil, err
+	}
+	span, err := s.Stats()
+	for index := max(span.FirstIndex, 1); err == nil && index <= span.LastIndex; index++ {
+		var entry raft.Log
+		err = s.log.GetLog(index, &entry)
+		entries = append(entries, string(entry.Data))
+	}
+	vote, voteErr := s.ReadVote()
+	return vote, entries, errors.Join(err, voteErr)
+}
+
+// TestNoFlippedBitLosesAnEntryOrAVote damages the headers, elements and pointers of every page that is in use.
+func TestNoFlippedBitLosesAnEntryOrAVote(t *testing.T) {
+	t.Parallel()
+	path := logPath(t)
+	s := openStore(t, path, Options{})
+	appendEach(t, s, 1, 50, 1)
+	require.NoError(t, s.WriteVote(Vote{Term: 2, VoteTerm: 2, Candidate: []byte("n2")}))
+	appendEach(t, s, 51, 52, 2)
+	good, damaged := readFile(t, path), copyStore(t, path)
+	wantVote, wantEntries, err := readAll(damaged, Options{})
+	require.NoError(t, err)
+	for _, at := range structureOffsets(t, s, good) {
+		masks := []byte{1 << (at % 7)}
+		if at%8 == 0 && good[at] != 0 { // perhaps a pointer, which then reaches an earlier version of its page
+			masks = []byte{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15}
+		}
+		for _, mask := range masks {
+			file := bytes.Clone(good)
+			file[at] ^= mask
+			overwrite(t, damaged, file)
+			vote, entries, err := readAll(damaged, Options{})
+			if IsLocked(err) || err == nil && !reflect.DeepEqual([]any{vote, entries}, []any{wantVote, wantEntries}) {
+				t.Errorf("byte %d ^ %d: got %d entries and the vote %v (%v), want a refusal or all 52 and %v", at, mask, len(entries), vote, err, wantVote)
+			}
+		}
+	}
+}
+
+// structureOffsets returns the offsets of the first bytes of each used page, and of all that the root page holds.
+func structureOffsets(t *testing.T, s *Store, file []byte) (offsets []int) {
+	t.Helper()
+	tx, err := s.engine.(boltEngine).db.Begin(false)
+	require.NoError(t, err)
+	defer func() { _ = tx.Rollback() }()
+	size := os.Getpagesize()
+	for id := range int(tx.Size()) / size {
+		page, err := tx.Page(id)
+		require.NoError(t, err)
+		length := map[string]int{"meta": 80, "branch": 80, "leaf": 32}[page.Type]
+		if id == int(tx.Cursor().Bucket().Root()) {
+			length = len(bytes.TrimRight(file[id*size:][:size], "\x00"))
+		}
+		for at := range length {
+			offsets = append(offsets, id*size+at)
+		}
+	}
+	return offsets
+}
+
+// TestAWriteDoesNotHideALostEntry lowers the count of the last page under a running log. Only a rescue opens the file.
+func TestAWriteDoesNotHideALostEntry(t *testing.T) {
+	t.Parallel()
+	path := logPath(t)
+	s := openStore(t, path, Options{})
+	require.NoError(t, s.LogStore().StoreLogs(newLogEntries(1, 200, 1)))
+	file := readFile(t, path)
+	count := file[bytes.Index(file, []byte("command 200 "))/os.Getpagesize()*os.Getpagesize()+10:]
+	binary.NativeEndian.PutUint16(count, binary.NativeEndian.Uint16(count)-1)
+	overwrite(t, path, file)
+	if err := s.WriteApplied(1, 1); !IsDamaged(err) {
+		t.Errorf("a write gives %v, want %v", err, errDamaged)
+	}
+	path = copyStore(t, path)
+	for range 2 {
+		if _, _, err := readAll(path, Options{}); !IsDamaged(err) {
+			t.Errorf("a start gives %v, want %v", err, errDamaged)
+		}
+	}
+	if _, entries, err := readAll(path, Options{Salvage: true}); err != nil || len(entries) != 199 {
+		t.Errorf("a rescue finds %d entries (%v), want 199", len(entries), err)
+	}
+}
+
+// TestAnOlderReleaseMayWriteInBetween appends through raft-boltdb itself, which leaves no stamp.
+func TestAnOlderReleaseMayWriteInBetween(t *testing.T) {
+	t.Parallel()
+	path := logPath(t)
+	s := openStore(t, path, Options{})
+	appendEach(t, s, 1, 2, 1)
+	entry := newLogEntries(3, 3, 1)[0]
+	require.NoError(t, errors.Join(seal(entry), s.engine.(boltEngine).BoltStore.StoreLogs([]*raft.Log{entry})))
+	require.NoError(t, openAndVerify(t, copyStore(t, path), 1, 3))
 }
 
 func TestAStartFindsADamagedTermOrVote(t *testing.T) {
@@ -248,10 +346,10 @@ func TestAStartFindsADamagedTermOrVote(t *testing.T) {
 
 func TestOlderReleasesShareTheTerm(t *testing.T) {
 	t.Parallel()
-	older, err := openBolt(filepath.Join(t.TempDir(), "raft.db"))
+	older, err := openBolt(filepath.Join(t.TempDir(), "raft.db"), false)
 	require.NoError(t, err)
 	defer func() { _ = older.Close() }()
-	stores := []raft.StableStore{older, boltEngine{older}}
+	stores := []raft.StableStore{older.BoltStore, older}
 	for i, writer := range stores {
 		want := uint64(7 + i)
 		require.NoError(t, writer.SetUint64([]byte(keyTerm), want))

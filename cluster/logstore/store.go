@@ -58,6 +58,7 @@ type Options struct {
 	Fault        func(op string) error            // optional test hook, called before each write
 	CacheEntries int                              // recent entries kept in memory; 0: 1,024
 	Logger       hclog.Logger                     // for the file snapshot store; nil discards logs
+	Salvage      bool                             // opens a log that may have lost its last writes; no node may vote with it
 }
 
 func (o Options) withDefaults() (Options, error) {
@@ -116,11 +117,11 @@ func Open(path string, o Options) (*Store, error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return nil, fmt.Errorf("create the directory of the raft log: %w", err)
 	}
-	bolt, err := openBolt(path)
+	bolt, err := openBolt(path, o.Salvage)
 	if err != nil {
 		return nil, err
 	}
-	s := &Store{engine: boltEngine{bolt}, path: path, opts: o, halt: haltWait, end: make(chan struct{})}
+	s := &Store{engine: bolt, path: path, opts: o, halt: haltWait, end: make(chan struct{})}
 	s.log = &log{s: s}
 	s.file, _ = os.Stat(path)
 	return s, nil

@@ -60,6 +60,7 @@ func TestDamagedFilesNameTheRepair(t *testing.T) {
 			next          string
 		}{
 			{"a bit near the end of the log", "raft.db", flipBitIn("not-the-last"), "from the leader"},
+			{"a meta page of the log", "raft.db", flipAt(""), "from the leader"},
 			{"the log is cut short", "raft.db", cutTo(9000), "from the leader"},
 			{"the log is empty", "raft.db", cutTo(0), "from the leader"},
 			{"the log is missing", "raft.db", os.Remove, "from the leader"},

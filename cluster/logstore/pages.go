@@ -1,0 +1,98 @@
+package logstore
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"hash/fnv"
+	"io"
+)
+
+// The layout of version 2 of bbolt's file format. Sizes and offsets are in bytes.
+const (
+	headerSize = 16 // of a page, of each of its elements, and of a bucket
+	metaSumAt  = 72 // the checksum, with which a meta page's content ends
+	branchPage = 1
+	leafPage   = 2
+)
+
+// pageReader checks the structure of a bbolt file. bbolt trusts it, and so can loop for ever on a damaged page, or
+// panic on a goroutine of its own. The methods panic on an offset outside its page, so call them inside withFile.
+type pageReader struct {
+	file io.ReaderAt
+	size uint64 // of a page
+	seen []bool // by page ID
+}
+
+// checkMetas verifies both meta pages, because bbolt silently drops the last transaction if the newer one is bad.
+// Their content fits into one sector, so a power cut cannot tear it.
+func (r pageReader) checkMetas() error {
+	for id := range uint64(2) {
+		page, err := r.readPage(id)
+		if err != nil {
+			return err
+		}
+		sum := fnv.New64a()
+		_, _ = sum.Write(page[headerSize:metaSumAt])
+		if sum.Sum64() != binary.NativeEndian.Uint64(page[metaSumAt:]) {
+			return fmt.Errorf("%w: the checksum of meta page %d is wrong", errDamaged, id)
+		}
+	}
+	return nil
+}
+
+// readPage returns a page with its overflow pages. Each may be read only once.
+func (r pageReader) readPage(id uint64) ([]byte, error) {
+	var page []byte
+	for next, last := id, id; next <= last; next++ {
+		if last >= uint64(len(r.seen)) || r.seen[next] {
+			return nil, fmt.Errorf("%w: page %d is used twice or lies outside the file", errDamaged, next)
+		}
+		r.seen[next] = true
+		page = append(page, make([]byte, r.size)...)
+		if _, err := r.file.ReadAt(page[(next-id)*r.size:], int64(next*r.size)); err != nil {
+			return nil, err
+		}
+		if binary.NativeEndian.Uint64(page) != id {
+			return nil, fmt.Errorf("%w: page %d has another ID", errDamaged, id)
+		}
+		last = id + uint64(binary.NativeEndian.Uint32(page[12:]))
+	}
+	return page[:len(page):len(page)], nil
+}
+
+// checkTree checks the pages under id, whose keys must ascend from floor. It returns the lowest key that may follow.
+// Only the file's top tree holds buckets.
+func (r pageReader) checkTree(id uint64, floor []byte, top bool) ([]byte, error) {
+	page, err := r.readPage(id)
+	if err != nil {
+		return nil, err
+	}
+	order := binary.NativeEndian
+	kind, count := order.Uint16(page[8:]), int(order.Uint16(page[10:]))
+	if kind != leafPage && (kind != branchPage || count == 0) {
+		return nil, fmt.Errorf("%w: page %d has a bad header", errDamaged, id)
+	}
+	for i := 1; i <= count && err == nil; i++ {
+		element := page[i*headerSize:]
+		fields, isBucket := element, top
+		if kind == leafPage { // its elements begin with flags
+			fields, isBucket = element[4:], order.Uint32(element)&1 != 0
+		}
+		data := element[order.Uint32(fields):]
+		key := data[:order.Uint32(fields[4:])]
+		if isBucket != top || bytes.Compare(key, floor) < 0 {
+			return nil, fmt.Errorf("%w: page %d has a bad key", errDamaged, id)
+		}
+		if kind == branchPage {
+			floor, err = r.checkTree(order.Uint64(fields[8:]), key, top)
+			continue
+		}
+		floor = append(bytes.Clone(key), 0)
+		value := data[len(key):][:order.Uint32(fields[8:])]
+		if top && order.Uint64(value) != 0 { // otherwise the bucket has no page of its own
+			_, err = r.checkTree(order.Uint64(value), nil, false)
+		}
+	}
+	return floor, err
+}
