@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
-	"crypto/subtle"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/hex"
@@ -12,6 +11,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/hashicorp/raft"
 	"google.golang.org/protobuf/proto"
@@ -156,7 +156,7 @@ func (n *Node) finishBootstrap(ctx context.Context) error {
 
 func (n *Node) tlsCertificate() (*tls.Certificate, error) { return n.id.cert.Load(), nil }
 
-func (n *Node) caPool() *x509.CertPool { return n.id.pool }
+func (n *Node) caPool() *x509.CertPool { return n.id.pool.Load() }
 
 func (n *Node) certSerial() string {
 	got, err := ca.IdentityOf(n.id.cert.Load().Leaf)
@@ -166,9 +166,8 @@ func (n *Node) certSerial() string {
 	return got.Serial
 }
 
-// MatchesCA reports whether fingerprint is the SHA-256 hash of this cluster's CA certificate. Callers learn
+// MatchesCA reports whether fingerprint is the SHA-256 hash of a CA that this node trusts. Callers learn
 // the fingerprint from a join token.
 func (n *Node) MatchesCA(fingerprint [32]byte) bool {
-	mine := sha256.Sum256(n.id.CA)
-	return subtle.ConstantTimeCompare(mine[:], fingerprint[:]) == 1
+	return slices.ContainsFunc(n.id.trust.Load().Trusted, func(der []byte) bool { return sha256.Sum256(der) == fingerprint })
 }

@@ -28,9 +28,13 @@ type identity struct {
 	// The member that admitted this node. It relays this node's first request to the leader.
 	IntroducerID   string `json:"introducer_id,omitempty"`
 	IntroducerAddr string `json:"introducer_addr,omitempty"`
+	// The CAs whose certificates this node accepts (DER). Empty means CA alone.
+	Trusted [][]byte `json:"trusted,omitempty"`
 
-	cert atomic.Pointer[tls.Certificate] // renewed while the node runs
-	pool *x509.CertPool
+	// While the node runs, renewLoop owns CA, Cert and Trusted. Others read these fields.
+	cert  atomic.Pointer[tls.Certificate]
+	pool  atomic.Pointer[x509.CertPool]
+	trust atomic.Pointer[authorities]
 }
 
 const identityFile = "node.json"
@@ -79,11 +83,18 @@ func (id *identity) open(keys *seal.Keyring) error {
 	if named, err := ca.IdentityOf(cert.Leaf); err != nil || named.Generation != id.Generation {
 		return errors.Join(err, fmt.Errorf("the generation %d differs from the one in this node's certificate", id.Generation))
 	}
-	id.cert.Store(cert)
-	if id.pool == nil { // on renewal the CA is unchanged and the pool is in use
-		id.pool, err = ca.NewPool(id.CA)
+	trusted := id.Trusted
+	if len(trusted) == 0 {
+		trusted = [][]byte{id.CA}
 	}
-	return err
+	pool, err := ca.NewPool(trusted...)
+	if err != nil {
+		return err
+	}
+	id.pool.Store(pool)
+	id.cert.Store(cert)
+	id.trust.Store(&authorities{Issuer: id.CA, Trusted: trusted})
+	return nil
 }
 
 // save writes node.json atomically.

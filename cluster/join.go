@@ -361,13 +361,12 @@ func joinRefusal(r command.Reject, node string) error {
 	}
 }
 
-// loadCA decrypts the newest CA private key and returns the cluster's CA.
+// loadCA decrypts the active CA private key and returns the cluster's CA.
 func (n *Node) loadCA(v *state.View) (*ca.Authority, error) {
-	keys := v.ClusterKeys(keyCA)
-	if len(keys) == 0 {
+	k := newestActiveKey(v.ClusterKeys(keyCA))
+	if k == nil {
 		return nil, errors.New("this node's state holds no cluster authority yet: try another member")
 	}
-	k := keys[len(keys)-1]
 	plain, err := n.keys.Open(keyLabel(k.GetName(), k.GetVersion()), k.GetSealed())
 	if err != nil {
 		return nil, err
@@ -387,11 +386,16 @@ func (n *Node) deriveSecret(v *state.View, purpose string, key []byte) (ca.Secre
 	return ca.Secret(mac.Sum(nil)), nil
 }
 
-// hashSecret hashes a generated secret for storage, using the newest hash key.
+// hashSecret hashes a join token's secret for storage, using the newest hash key. A new CA changes the hash, and so
+// ends all tokens.
 func (n *Node) hashSecret(v *state.View, secret []byte) ([32]byte, error) {
 	key, err := n.hashKey(v)
 	if err != nil {
 		return [32]byte{}, err
+	}
+	if rows := v.ClusterKeys(keyCA); len(rows) > 1 {
+		bound := seal.Key(seal.Hash(key, rows[len(rows)-1].GetPublicPart()))
+		key = &bound
 	}
 	return seal.Hash(key, secret), nil
 }
@@ -418,6 +422,9 @@ func (n *Node) hashKey(v *state.View) (*seal.Key, error) {
 // that node joins as a Raft non-voter.
 func (n *Node) JoinToken(ctx context.Context, ttl time.Duration, nonVoter bool) (token string, expires time.Time, err error) {
 	v := n.fsm.View()
+	if err := checkCASettled(v.ClusterKeys(keyCA)); err != nil { // the new node would trust only one of the CAs
+		return "", time.Time{}, err
+	}
 	authority, err := n.loadCA(v)
 	if err != nil {
 		return "", time.Time{}, err

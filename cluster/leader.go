@@ -211,6 +211,7 @@ func (n *Node) leaderJobs() []Job {
 		{Name: "settle", Every: 2 * time.Second, Run: n.finishRemovalsJob},
 		{Name: "feature-level", Every: time.Second, Run: n.raiseFeatureLevel},
 		{Name: "gossip-keys", Every: time.Second, Run: n.gossipKeyJob},
+		{Name: "rotate-ca", Every: 2 * followCAEvery, Run: n.rotateCAJob},
 		{Name: "renew-snapshot", Every: time.Second, Run: n.renewSnapshotJob},
 		{Name: "disk-space", Every: time.Second, Run: n.diskSpaceJob},
 		{Name: "hand-over", Every: time.Second, Run: n.handOverJob},

@@ -71,7 +71,7 @@ func (n *Node) peerReportsRemoved(ctx context.Context, addr string) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, askRemovedTime)
 	defer cancel()
-	conn, err := n.cfg.dialJoin(ctx, addr, sha256.Sum256(n.id.CA))
+	conn, err := n.cfg.dialJoin(ctx, addr, sha256.Sum256(n.id.trust.Load().Issuer))
 	if err != nil {
 		return false
 	}

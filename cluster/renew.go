@@ -14,23 +14,32 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 )
 
-// renewEvery is how often a node checks whether its certificate needs renewal. After a failure, the pause
-// starts at renewRetry and doubles up to renewEvery.
+// A node checks the age of its certificate every renewEvery, and the cluster's CA every followCAEvery. After a
+// failure, the pause starts at renewRetry and doubles up to renewRetryMax.
 const (
-	renewEvery = time.Hour
-	renewRetry = 500 * time.Millisecond
+	renewEvery    = time.Hour
+	followCAEvery = time.Second
+	renewRetry    = 500 * time.Millisecond
+	renewRetryMax = time.Minute
 )
 
-// renewLoop renews this node's certificate when a third of its lifetime is left.
+// renewLoop renews this node's certificate when a third of its lifetime is left, or the CA changes (Y5).
 func (n *Node) renewLoop(ctx context.Context) {
 	retry := renewRetry
+	var checked time.Time
 	for {
-		pause := renewEvery
-		if err := n.renewDue(ctx); err == nil {
+		pause := followCAEvery
+		err := n.followCA(ctx)
+		if err == nil && time.Since(checked) >= renewEvery {
+			if err = n.renewDue(ctx); err == nil {
+				checked = time.Now()
+			}
+		}
+		if err == nil {
 			retry = renewRetry
 		} else if ctx.Err() == nil {
 			pause = retry
-			retry = min(2*retry, renewEvery)
+			retry = min(2*retry, renewRetryMax)
 			n.log.Warn("this node's certificate could not be renewed; trying again", "until", n.id.cert.Load().Leaf.NotAfter.Format(time.RFC3339), "error", err)
 		}
 		select {
@@ -86,13 +95,19 @@ func (n *Node) renewCertificate(ctx context.Context) error {
 	if err := errors.Join(err, r.Err()); err != nil {
 		return err
 	}
-	n.id.Cert = cert.Raw
-	if err := n.id.open(n.keys); err != nil {
+	n.id.Cert, n.id.CA = cert.Raw, authority.CertDER()
+	if err := n.applyIdentity(); err != nil {
 		return err
-	}
-	if err := n.id.save(n.cfg.DataDir); err != nil {
-		return fmt.Errorf("store the new certificate: %w", err)
 	}
 	n.log.Info("this node's certificate was renewed", "until", n.id.cert.Load().Leaf.NotAfter.Format(time.RFC3339))
 	return nil
+}
+
+// applyIdentity puts a changed identity to use. It stores it first, because a rotation relies on what a node uses.
+func (n *Node) applyIdentity() error {
+	if err := n.id.save(n.cfg.DataDir); err != nil {
+		return fmt.Errorf("store %s: %w", identityFile, err)
+	}
+	defer n.mux.RecheckPeers()
+	return n.id.open(n.keys)
 }

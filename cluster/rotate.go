@@ -183,7 +183,7 @@ func (n *Node) gossipKeyJob(ctx context.Context) error {
 	return nil
 }
 
-// newestActiveKey returns the last active key in rows, which is the key that encrypts gossip, or nil. During
+// newestActiveKey returns the last active key in rows, which is the one in use, or nil. During
 // a key rotation, two keys are briefly active.
 func newestActiveKey(rows []*state.ClusterKey) *state.ClusterKey {
 	for _, k := range slices.Backward(rows) {
@@ -236,6 +236,9 @@ func (n *Node) checkKeyInstalled(ctx context.Context, name string, k *state.Clus
 func (n *Node) topicHandler(name string) Topic {
 	if name == topicGossipKeys {
 		return func(context.Context, string, []byte) ([]byte, error) { return json.Marshal(n.installedKeys()) }
+	}
+	if name == topicAuthorities {
+		return func(context.Context, string, []byte) ([]byte, error) { return json.Marshal(n.id.trust.Load()) }
 	}
 	if own := n.ownTopic(name); own != nil {
 		return own

@@ -176,7 +176,7 @@ func (n *Node) addrsToSearch(ctx context.Context, servers []raft.Server, hints [
 	if n.cfg.FindMember != nil {
 		ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 		defer cancel()
-		if addr, err := n.cfg.FindMember(ctx, sha256.Sum256(n.id.CA)); err == nil {
+		if addr, err := n.cfg.FindMember(ctx, sha256.Sum256(n.id.trust.Load().Issuer)); err == nil {
 			all = append(all, addr)
 		}
 	}

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -78,9 +79,9 @@ func (n *Node) NodeIDs() []string {
 }
 
 // checkPeer checks that a peer with a verified certificate is a current cluster member. The certificate
-// must be that member's current one, and must not predate a cluster recovery. A node whose state is empty or
-// outdated accepts unknown peers, because it may need their data to catch up. It checks those peers again
-// later.
+// must not predate a cluster recovery. It must have that member's key, because a former member knows the CA's
+// key and can copy everything else. A node whose state is empty or outdated accepts unknown peers, because it
+// may need their data to catch up. It checks those peers again later.
 func (n *Node) checkPeer(id ca.Identity) error {
 	if id.Generation != n.id.Generation {
 		return fmt.Errorf("it has recovery generation %d, but this cluster is at %d: it must join again", id.Generation, n.id.Generation)
@@ -90,13 +91,14 @@ func (n *Node) checkPeer(id ca.Identity) error {
 		return nil
 	}
 	row, ok := v.Node(id.NodeID)
-	if (!ok || !hasSerial(row, id.Serial)) && (v.Index() < n.joinedAt.Load() || n.checkConfirmed() != nil) {
+	known := bytes.Equal(row.GetPublicKey(), id.KeyHash[:])
+	if !known && (v.Index() < n.joinedAt.Load() || n.checkConfirmed() != nil) {
 		return nil // the peer may have joined recently, and may be the leader
 	}
 	switch {
 	case !ok:
 		return errors.New("it is not a member of this cluster")
-	case !hasSerial(row, id.Serial):
+	case !known:
 		return errors.New("its certificate is not this member's current certificate")
 	case row.GetRemoved():
 		return errors.New("it was removed from this cluster; it needs a new join token and an empty data folder")

@@ -8990,9 +8990,12 @@ paths:
         Values created with earlier versions stay valid until they expire. Use `emergency` if the key has leaked; only
         `code` and `nonce` support it. For `code`, it invalidates existing codes, cookies, pushed requests and logins in
         progress. For `nonce`, it invalidates existing nonces.
+
+        A rotation of `ca` ends all join tokens and goes on in the background. Once the old version is listed as `retired`,
+        every node refuses its certificates. The answer is 409 while a rotation is running or a member does not answer.
       security: [{adminToken: []}]
       parameters:
-        - {name: name, in: path, required: true, schema: {type: string}, description: '`hash`, `tag`, `code` or `nonce`'}
+        - {name: name, in: path, required: true, schema: {type: string}, description: '`hash`, `tag`, `code`, `nonce` or `ca`'}
         - $ref: '#/components/parameters/IdempotencyKey'
       requestBody:
         required: false
@@ -14410,9 +14413,9 @@ components:
       type: object
       required: [name, version, state, created_at]
       properties:
-        name: {type: string, enum: [hash, tag, code, nonce, pairwise, gossip, gateway-gossip]}
+        name: {type: string, enum: [hash, tag, code, nonce, pairwise, ca, gossip, gateway-gossip]}
         version: {type: integer}
-        state: {type: string, enum: [next, active, accepted, retired], description: '`active` is the current version, used for all new values. `next` is a gossip key that is still being distributed to the nodes. Values created with an `accepted` version stay valid until they expire. A `retired` version is valid only for values stored in the cluster state'}
+        state: {type: string, enum: [next, active, accepted, retired], description: '`active` is the current version, used for all new values. `next` is a gossip key or CA that is still being distributed to the nodes. Values created with an `accepted` version stay valid until they expire. A `retired` version is valid only for values stored in the cluster state'}
         created_at: {type: integer, format: int64}
     ClusterKeyList:
       type: object

@@ -84,7 +84,7 @@ func joinHost(api string) string {
 }
 
 // errOtherCluster means that the member at --join belongs to a different cluster than the join token.
-var errOtherCluster = errors.New("the join token was made by another cluster than the one that --join names")
+var errOtherCluster = errors.New("the join token was made by another cluster than the one that --join names, or before its CA was rotated")
 
 // checkJoin rejects a join token that is malformed or is not for the cluster of the node at --join. It
 // returns that node's addresses. If that node is unreachable, it returns the address in the token.

@@ -187,6 +187,7 @@ func (s *Server) clusterOperations() adminapi.Cluster {
 		Setup:      s.describeSetup(),
 		Metrics:    s.collectCounters,
 		ResetClock: s.resetClock,
+		RotateCA:   n.RotateCA,
 		RotateGossipKey: func(ctx context.Context, pool string) error {
 			_, err := n.RotateGossipKey(ctx, pool)
 			return err

@@ -19,7 +19,7 @@ func (j *KeyJob) RotateShared(ctx context.Context, name string, emergency bool) 
 	case name == KeyPairwise:
 		return nil, oauth.InvalidRequest.With("pairwise never rotates: every user would get another subject at every client").WithField("name")
 	case !slices.Contains(SharedKeys(), name):
-		return nil, oauth.InvalidRequest.With("name must be hash, tag, code or nonce").WithField("name")
+		return nil, oauth.InvalidRequest.With("name must be hash, tag, code, nonce or ca").WithField("name")
 	case emergency && name != KeyCode && name != KeyNonce:
 		return nil, oauth.InvalidRequest.Withf("emergency applies only to code and nonce: the key %s cannot be used to forge anything; rotate it without emergency", name).WithField("emergency")
 	}

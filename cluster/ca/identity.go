@@ -1,6 +1,7 @@
 package ca
 
 import (
+	"crypto/sha256"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -27,6 +28,8 @@ type Identity struct {
 	// Serial is the certificate's serial number in lower-case hex. It distinguishes a removed node from a
 	// later node with the same ID. IdentityOf sets it, and IssueCertificate ignores it.
 	Serial string
+	// KeyHash is the SHA-256 hash of the certificate's public key. Like Serial, only IdentityOf sets it.
+	KeyHash [32]byte
 }
 
 // String returns the identity in its URI form.
@@ -79,6 +82,7 @@ func IdentityOf(cert *x509.Certificate) (Identity, error) {
 	if err != nil {
 		return Identity{}, err
 	}
+	id.KeyHash = sha256.Sum256(cert.RawSubjectPublicKeyInfo)
 	if cert.SerialNumber != nil {
 		id.Serial = cert.SerialNumber.Text(16)
 	}

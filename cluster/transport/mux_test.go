@@ -255,6 +255,22 @@ func TestRecheckClosesDialled(t *testing.T) {
 	assert.Error(t, checkEcho(c), "a dialled connection outlived its peer's removal")
 }
 
+func TestRecheckClosesConnectionsOfARetiredCA(t *testing.T) {
+	t.Parallel()
+	old := newCluster(t, "c1")
+	var trusted atomic.Pointer[x509.CertPool]
+	trusted.Store(old.pool(t))
+	cfg := old.config(t, "n1")
+	cfg.Authorities = trusted.Load
+	m := newEchoMux(t, cfg)
+	c, err := listen(t, old.config(t, "n2")).RaftLayer().Dial(raft.ServerAddress(m.Addr().String()), wait)
+	require.NoError(t, err)
+	require.NoError(t, checkEcho(c))
+	trusted.Store(newCluster(t, "c1").pool(t))
+	m.RecheckPeers()
+	assert.Error(t, checkEcho(c), "a connection outlived its CA")
+}
+
 // TestRemovedDuringHandshake removes a member between the handshake check and the connection's registration.
 // The check after registration must detect this.
 func TestRemovedDuringHandshake(t *testing.T) {

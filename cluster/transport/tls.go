@@ -68,7 +68,9 @@ func (m *Mux) verify(cs tls.ConnectionState, usage x509.ExtKeyUsage, node string
 		Roots:       m.cfg.Authorities(),
 		CurrentTime: m.cfg.Now(),
 		KeyUsages:   []x509.ExtKeyUsage{usage},
-	}); err != nil {
+	}); errors.As(err, &x509.UnknownAuthorityError{}) {
+		return fmt.Errorf("the peer's certificate is not valid for this cluster: %w; a node that has missed a rotation of the CA must join again, with an empty data folder and a new join token", err)
+	} else if err != nil {
 		return fmt.Errorf("the peer's certificate is not valid for this cluster: %w", err)
 	}
 	id, err := ca.IdentityOf(leaf)

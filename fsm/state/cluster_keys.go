@@ -6,4 +6,7 @@ package state
 const (
 	ClusterKeyActive  = "active"
 	ClusterKeyRetired = "retired"
+
+	ClusterKeyNext     = "next"     // a gossip key or CA that has not reached every node yet
+	ClusterKeyRetiring = "retiring" // a CA that some node may still trust
 )

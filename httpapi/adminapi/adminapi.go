@@ -117,6 +117,8 @@ type Cluster struct {
 	// RotateGossipKey gives a pool ("nodes" or "gateways") a new key.
 	RotateGossipKey  func(ctx context.Context, pool string) error
 	GatewayGossipKey func() ([]byte, error)
+	// RotateCA starts to replace the cluster's CA, and returns the new version.
+	RotateCA func(ctx context.Context) (*state.ClusterKey, error)
 	// ResetClock sets the cluster time back to the time on which the voters agree.
 	ResetClock func(ctx context.Context) error
 }
@@ -156,7 +158,7 @@ func (d *Deps) check() error {
 	c := &d.Cluster
 	if c.Status == nil || c.Members == nil || c.Remove == nil || c.Promote == nil || c.Transfer == nil || c.JoinToken == nil ||
 		c.Checksum == nil || c.Backup == nil || c.Restore == nil || c.RotateGossipKey == nil || c.Metrics == nil || c.GatewayGossipKey == nil ||
-		c.ResetClock == nil {
+		c.ResetClock == nil || c.RotateCA == nil {
 		return errors.New("adminapi: every field of Deps.Cluster is required")
 	}
 	if d.WriteTimeout == 0 {

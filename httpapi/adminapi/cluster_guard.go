@@ -6,12 +6,13 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/net/member"
 	"github.com/keyraft/keyraft/tenants/audit"
 	"github.com/keyraft/keyraft/tenants/authz"
 )
 
-// GuardCluster wraps the membership, gossip key, backup and restore operations of c. Each then first
+// GuardCluster wraps the membership, key rotation, backup and restore operations of c. Each then first
 // authorizes the caller and writes an audit row. Ordinary writes get both from propose, but these operations
 // bypass it.
 func GuardCluster(c Cluster, propose command.Propose) Cluster {
@@ -57,6 +58,12 @@ func GuardCluster(c Cluster, propose command.Propose) Cluster {
 			return err
 		}
 		return c.RotateGossipKey(ctx, pool)
+	}
+	out.RotateCA = func(ctx context.Context) (*state.ClusterKey, error) {
+		if err := begin(ctx, authz.ClusterKeys); err != nil {
+			return nil, err
+		}
+		return c.RotateCA(ctx)
 	}
 	out.Backup = func(ctx context.Context, w io.Writer) error {
 		if err := begin(ctx, authz.Snapshots); err != nil {

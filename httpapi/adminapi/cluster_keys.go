@@ -36,7 +36,8 @@ func clusterKeysOf(v *state.View, name string) (lines []clusterKey) {
 		switch k.GetStatus() {
 		case state.ClusterKeyActive:
 			current = i
-		case "next": // a gossip key that has not reached every node yet
+		case state.ClusterKeyRetiring: // still accepted
+		case state.ClusterKeyNext:
 			line.State = "next"
 		default:
 			line.State = "retired"
@@ -51,7 +52,7 @@ func clusterKeysOf(v *state.View, name string) (lines []clusterKey) {
 
 func (a *api) listClusterKeys(r *request) error {
 	var lines []clusterKey
-	for _, name := range append(tokens.SharedKeys(), "gossip", "gateway-gossip") {
+	for _, name := range append(tokens.SharedKeys(), "ca", "gossip", "gateway-gossip") {
 		lines = append(lines, clusterKeysOf(r.view, name)...)
 	}
 	p, err := pageOf(a, r, "cluster keys", lines, func(l *clusterKey) string { return fmt.Sprintf("%s %010d", l.Name, l.Version) })
@@ -69,9 +70,20 @@ func (a *api) rotateClusterKey(r *request) error {
 	if err := r.decodeOptional(&in); err != nil {
 		return err
 	}
-	k, err := a.keys.RotateShared(r.ctx, httpapi.PathParam(r.RequestCtx, "name"), in.Emergency)
+	var k *state.ClusterKey
+	var err error
+	switch name := httpapi.PathParam(r.RequestCtx, "name"); {
+	case name != "ca":
+		k, err = a.keys.RotateShared(r.ctx, name, in.Emergency)
+	case in.Emergency:
+		err = invalidField("emergency", "every rotation of the CA ends the old one as soon as possible; rotate it without emergency")
+	default:
+		k, err = a.Cluster.RotateCA(r.ctx)
+	}
 	if err != nil {
 		return err
 	}
-	return r.writeJSON(fasthttp.StatusOK, &clusterKey{Name: k.GetName(), Version: k.GetVersion(), State: "active", CreatedAt: toSeconds(k.GetCreatedAt())})
+	return r.writeJSON(fasthttp.StatusOK, &clusterKey{
+		Name: k.GetName(), Version: k.GetVersion(), State: k.GetStatus(), CreatedAt: toSeconds(k.GetCreatedAt()),
+	})
 }

@@ -175,6 +175,7 @@ func (w *testEnv) fakeCluster() adminapi.Cluster {
 				Token: adminapi.Histogram{Bounds: []float64{0.001, 0.01}, Counts: []uint64{uint64(n) / 2, uint64(n)}, All: uint64(n)},
 			}}
 		},
+		RotateCA:         func(context.Context) (*state.ClusterKey, error) { return nil, w.recordClusterCall("ca") },
 		RotateGossipKey:  func(_ context.Context, pool string) error { return w.recordClusterCall("gossip " + pool) },
 		GatewayGossipKey: func() ([]byte, error) { return bytes.Repeat([]byte{7}, 32), nil },
 	}

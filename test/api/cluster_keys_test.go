@@ -76,8 +76,12 @@ func TestClusterKeysRotate(t *testing.T) {
 	}
 	assert.Equal(t, "retired retired active", strings.Join(states, " "), "the versions of code are %v", states)
 	assert.Equal(t, "active active", strings.Join(gossip, " "), "the keys of gossip are %v", gossip)
-	for _, bad := range []string{"pairwise", "ca", "gossip", "x"} {
+	for _, bad := range []string{"pairwise", "gossip", "x"} {
 		s.Await(400, "POST", "/admin/v1/cluster/keys/"+bad+"/rotate", "{}")
 	}
 	s.Await(400, "POST", "/admin/v1/cluster/keys/hash/rotate", `{"emergency":true}`)
+	s.Await(400, "POST", "/admin/v1/cluster/keys/ca/rotate", `{"emergency":true}`)
+	if got := rotate("ca", ""); got["version"] != 2.0 {
+		t.Errorf("the new CA is %v, want version 2", got)
+	}
 }

@@ -19,10 +19,10 @@ func newClusterKeyListCommand(dial dialer) *cobra.Command {
 func newClusterKeyRotateCommand(io console, dial dialer) *cobra.Command {
 	return rotation{
 		at:        func(args []string) string { return clusterPath + "/keys/" + url.PathEscape(args[0]) + "/rotate" },
-		emergency: "the key has leaked: reject values created with it", done: "the key was rotated",
+		emergency: "the key has leaked: reject values created with it", done: "the key has a new version",
 		warning: "All users who are signed in or signing in will have to sign in again.",
 	}.buildCommand(io, dial, &cobra.Command{
-		Use:   "rotate hash|tag|code|nonce",
+		Use:   "rotate hash|tag|code|nonce|ca",
 		Short: "Rotate a key that all nodes share",
 		Long: `Rotate a key that all nodes share. New values use the new key version. Values created with
 earlier versions stay valid until they expire.
@@ -31,11 +31,15 @@ earlier versions stay valid until they expire.
   tag    the tag in opaque tokens and refresh tokens
   code   codes, cookies, pushed requests and stored sealed secrets
   nonce  DPoP nonces
+  ca     the certificates with which nodes authenticate each other
 
-Use --emergency if a key has leaked. Existing codes, cookies, pushed requests and logins in
+A rotation of ca ends all join tokens, needs every member and goes on in the background. It has
+ended when 'cluster-key list' shows the old version as retired. Nodes then refuse the old CA.
+
+Use --emergency if code or nonce has leaked. Existing codes, cookies, pushed requests and logins in
 progress (or nonces) are rejected immediately. Users sign in again; refresh tokens stay
 valid.`,
 		Example: "  keyraft operator cluster-key rotate hash\n  keyraft operator cluster-key rotate code --emergency",
-		Args:    requireArgs("hash|tag|code|nonce"),
+		Args:    requireArgs("hash|tag|code|nonce|ca"),
 	})
 }
