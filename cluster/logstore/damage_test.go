@@ -253,8 +253,8 @@ func TestNoFlippedBitLosesAnEntryOrAVote(t *testing.T) {
 	wantVote, wantEntries, err := readAll(damaged, Options{})
 	require.NoError(t, err)
 	for _, at := range structureOffsets(t, s, good) {
-		masks := []byte{1 << (at % 7)}
-		if at%8 == 0 && good[at] != 0 { // perhaps a pointer, which then reaches an earlier version of its page
+		masks := []byte{1 << (at % os.Getpagesize() % 7)}
+		if good[at] > 0 && good[at] < 16 { // a count, a size, or a pointer that then reaches an earlier version of its page
 			masks = []byte{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15}
 		}
 		for _, mask := range masks {
@@ -263,7 +263,7 @@ func TestNoFlippedBitLosesAnEntryOrAVote(t *testing.T) {
 			overwrite(t, damaged, file)
 			vote, entries, err := readAll(damaged, Options{})
 			if IsLocked(err) || err == nil && !reflect.DeepEqual([]any{vote, entries}, []any{wantVote, wantEntries}) {
-				t.Errorf("byte %d ^ %d: got %d entries and the vote %v (%v), want a refusal or all 52 and %v", at, mask, len(entries), vote, err, wantVote)
+				t.Fatalf("byte %d ^ %d: got %d entries and the vote %v (%v), want a refusal or all 52 and %v", at, mask, len(entries), vote, err, wantVote)
 			}
 		}
 	}

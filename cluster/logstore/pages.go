@@ -61,16 +61,17 @@ func (r pageReader) readPage(id uint64) ([]byte, error) {
 	return page[:len(page):len(page)], nil
 }
 
-// checkTree checks the pages under id, whose keys must ascend from floor. It returns the lowest key that may follow.
-// Only the file's top tree holds buckets.
-func (r pageReader) checkTree(id uint64, floor []byte, top bool) ([]byte, error) {
+// checkTree checks the pages under id and returns their last key. The keys must ascend, and begin with first unless
+// that is nil. Only the file's top tree holds buckets.
+func (r pageReader) checkTree(id uint64, first []byte, top bool) (last []byte, err error) {
 	page, err := r.readPage(id)
 	if err != nil {
 		return nil, err
 	}
 	order := binary.NativeEndian
 	kind, count := order.Uint16(page[8:]), int(order.Uint16(page[10:]))
-	if kind != leafPage && (kind != branchPage || count == 0) {
+	mayBeEmpty := kind == leafPage && first == nil
+	if known := kind == leafPage || kind == branchPage; !known || count == 0 && !mayBeEmpty {
 		return nil, fmt.Errorf("%w: page %d has a bad header", errDamaged, id)
 	}
 	for i := 1; i <= count && err == nil; i++ {
@@ -81,18 +82,19 @@ func (r pageReader) checkTree(id uint64, floor []byte, top bool) ([]byte, error)
 		}
 		data := element[order.Uint32(fields):]
 		key := data[:order.Uint32(fields[4:])]
-		if isBucket != top || bytes.Compare(key, floor) < 0 {
+		misplaced := i == 1 && first != nil && !bytes.Equal(key, first)
+		if misplaced || isBucket != top || bytes.Compare(key, last) <= 0 {
 			return nil, fmt.Errorf("%w: page %d has a bad key", errDamaged, id)
 		}
 		if kind == branchPage {
-			floor, err = r.checkTree(order.Uint64(fields[8:]), key, top)
+			last, err = r.checkTree(order.Uint64(fields[8:]), key, top)
 			continue
 		}
-		floor = append(bytes.Clone(key), 0)
+		last = key
 		value := data[len(key):][:order.Uint32(fields[8:])]
 		if top && order.Uint64(value) != 0 { // otherwise the bucket has no page of its own
 			_, err = r.checkTree(order.Uint64(value), nil, false)
 		}
 	}
-	return floor, err
+	return last, err
 }
