@@ -23,7 +23,7 @@ const (
 	renewRetryMax = time.Minute
 )
 
-// renewLoop renews this node's certificate when a third of its lifetime is left, or the CA changes (Y5).
+// renewLoop renews this node's certificate when a third of its lifetime is left, or the CA changes.
 func (n *Node) renewLoop(ctx context.Context) {
 	retry := renewRetry
 	var checked time.Time

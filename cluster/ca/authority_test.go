@@ -6,6 +6,7 @@ import (
 	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/rsa"
+	"crypto/sha256"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/json"
@@ -58,6 +59,7 @@ func TestIssueMakesACertificateThatVerifiesBothWays(t *testing.T) {
 		id, err := ca.IdentityOf(cert)
 		require.NoError(t, err)
 		want := ca.Identity{ClusterID: "c1", NodeID: node, Generation: 7, Serial: cert.SerialNumber.Text(16)}
+		want.KeyHash = sha256.Sum256(cert.RawSubjectPublicKeyInfo)
 		assert.Equal(t, want, id)
 		require.Len(t, cert.DNSNames, 1)
 		assert.Equal(t, ca.DNSName(node), cert.DNSNames[0])

@@ -118,7 +118,7 @@ func TestARotationEndsTheOldCA(t *testing.T) {
 			time.Sleep(200 * time.Millisecond)
 			return caStates(leader) == "retired active"
 		})
-		t.Log("TERMS", term, leader.LocalView().Applied().Term)
+		require.Equal(t, term, leader.LocalView().Applied().Term, "the term after the rotation")
 
 		authorities := leader.LocalView().ClusterKeys("ca")
 		token.Fingerprint = sha256.Sum256(authorities[1].GetPublicPart()) // it is no secret
