@@ -172,7 +172,8 @@ func openBolt(path string, salvage bool) (e boltEngine, err error) {
 		}
 		// raft-boltdb offers neither its database nor a way to add to a transaction.
 		e.db = (*bbolt.DB)(reflect.ValueOf(e.BoltStore).Elem().FieldByName("conn").UnsafePointer())
-		if err := e.update(bucketLogs, func(*bbolt.Bucket) error { return nil }); err != nil { // New commits without a stamp
+		stamp := func() error { return e.update(bucketLogs, func(*bbolt.Bucket) error { return nil }) }
+		if err := catchPanics(stamp); err != nil { // New commits without a stamp
 			return errors.Join(err, e.Close())
 		}
 		return nil
