@@ -10,7 +10,7 @@ LDFLAGS  := -s -w -X main.buildVersion=$(VERSION)
 GOTEST   = KEYRAFT_BIN="$(CURDIR)/bin/keyraft" $(GO) test -vet=off
 
 .DEFAULT_GOAL := help
-.PHONY: help build run cluster bench targets targets-page scale scale-page test cluster-test race fuzz lint loadtest integrations proxy-latency conformance portal proto admin-client translations release-check clean
+.PHONY: help build run cluster bench performance scale test cluster-test race fuzz lint loadtest integrations proxy-latency conformance portal proto admin-client translations release-check clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*##/\t/' | expand -t 15
@@ -51,28 +51,19 @@ bin/bench: build
 	$(GO) build -o bin/ceiling ./loadtest/ceiling
 	$(GO) test -c -o bin/ ./tokens ./cluster/logstore ./sdk/gateway ./fsm ./server
 
-# The page is generated from the JSON files. After a short or filtered run, it is written to build/.
-bench: bin/bench ## run the benchmarks and write build/bench.json and docs/internals/performance.md; BASE=binary compares two builds instead
+bench: bin/bench ## run all benchmarks and write build/bench.json; BASE=binary compares two builds instead
 ifdef BASE
 	$(RUNBENCH) -base $(BASE) -out build/compare.json $(BENCH)
 else
 	$(RUNBENCH) $(BENCH)
-	$(RUNBENCH) -doc docs/internals/performance.md -scale build/scale.json
 endif
 
-targets: bin/bench ## measure only the table of targets and put it into docs/internals/performance.md; BASE=the binary of commit 18cc050
-	@test -n "$(BASE)" || { echo "set BASE to the binary of commit 18cc050"; exit 2; }
-	$(RUNBENCH) -base $(BASE) -out build/compare.json -only targets $(BENCH)
-	$(MAKE) targets-page
-
-targets-page: ## write the table of targets again, from build/compare.json or else from the published results
-	$(RUNBENCH) -doc docs/internals/performance.md -targets $(firstword $(wildcard build/compare.json) docs/internals/performance/targets.json)
+performance: build ## measure what the performance page and the README show, and write both; needs Node.js and OpenSSL 3
+	$(GO) test -c -o bin/ ./sdk/gateway
+	KEYRAFT_REQUIRE=all $(RUNBENCH) -page -for 1500ms $(BENCH)
 
 scale: bin/bench ## measure rate, latency and memory with growing numbers of clients, tokens, revocations, gateways, connections
 	$(RUNBENCH) -scale build/scale.json $(BENCH)
-
-scale-page: ## put only the curves of build/scale.json into docs/internals/performance.md, such as after BENCH="-only 'connections|gateways'"
-	$(RUNBENCH) -doc docs/internals/performance.md -curves build/scale.json
 
 # The tests of these packages start whole clusters, so they run with no other package beside them.
 CLUSTER_PACKAGES = ./test/cluster ./test/e2e ./test/e2e/upgrade ./test/sim

@@ -10,9 +10,6 @@ type Bars struct {
 	X      string               // axis label
 	Format func(float64) string // formats values and ticks; nil: plain numbers
 	Bars   []Bar
-	// Mark, if positive, draws a reference line across all bars.
-	Mark     float64
-	MarkName string
 }
 
 // Bar is one entry of a bar chart. NaN and negative values are not drawn.
@@ -23,7 +20,7 @@ type Bar struct {
 }
 
 const (
-	barsLeft, barsRight, barsTop, barsBottom, barHeight = 284, 84, 46, 40, 24
+	barsLeft, barsRight, barsTop, barsBottom, barHeight = 180, 40, 30, 40, 24
 )
 
 // SVG renders the chart as a standalone SVG image.
@@ -34,7 +31,6 @@ func (c Bars) SVG() string {
 			x.add(bar.Value)
 		}
 	}
-	x.add(max(0, c.Mark))
 	x.fitRange(true)
 	bottom := barsTop + barHeight*len(c.Bars)
 	right := plotWidth - barsRight
@@ -54,11 +50,6 @@ func (c Bars) SVG() string {
 		end := x.positionOf(bar.Value, barsLeft, right)
 		b.printf(`<rect x="%d" y="%d" width="%.1f" height="%d" fill="%s"/><text x="%.1f" y="%d">%s</text>`+"\n",
 			barsLeft, at+4, end-barsLeft, barHeight-8, colour, end+6, at+16, html.EscapeString(formatValue(c.Format, bar.Value)))
-	}
-	if c.Mark > 0 {
-		at := x.positionOf(c.Mark, barsLeft, right)
-		b.printf(`<line class="f" x1="%.1f" y1="%d" x2="%.1f" y2="%d" stroke-dasharray="4 3"/><text x="%.1f" y="%d" text-anchor="middle">%s</text>`+"\n",
-			at, barsTop-4, at, bottom, at, barsTop-7, html.EscapeString(c.MarkName))
 	}
 	b.printf(`<line class="f" x1="%d" y1="%d" x2="%d" y2="%d"/><text x="%d" y="%d" text-anchor="end">%s</text>`+"\n</svg>\n",
 		barsLeft, barsTop, barsLeft, bottom, right, bottom+31, html.EscapeString(c.X))

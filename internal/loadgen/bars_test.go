@@ -14,7 +14,7 @@ func TestBars(t *testing.T) {
 	for name, c := range map[string]Bars{
 		"nothing": {Title: "nothing"},
 		"all of it": {
-			Title: `a <b> & "c"`, X: "µs", Mark: 1, MarkName: "floor",
+			Title: `a <b> & "c"`, X: "µs",
 			Bars: []Bar{
 				{Name: "<one>", Value: 10}, {Name: "two", Value: 20, Highlight: true}, {Name: "none", Value: math.NaN()}, {Name: "less", Value: -1},
 			},

@@ -51,7 +51,7 @@ func TestEachFigureIsMadeOfRows(t *testing.T) {
 	}
 }
 
-// TestDocument checks the medians of per-round ratios, the floors and the rows, including those of a partial
+// TestDocument checks the medians, their ratio, the floors and the rows, including those of a partial
 // run.
 func TestDocument(t *testing.T) {
 	t.Parallel()

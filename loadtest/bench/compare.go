@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,7 +10,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"text/tabwriter"
 	"time"
 
@@ -43,8 +43,7 @@ func allComparisons() []comparison {
 	return append(out, comparison{"delta_100_gateways", "delta_100_gateways", "delivery_us", "µs CPU/delivery"})
 }
 
-// comparisonResult holds the medians of one metric for two builds. Ratio is new divided by base, computed per
-// round.
+// comparisonResult holds one metric of two builds, from the round with the median ratio. Ratio is new divided by base.
 type comparisonResult struct {
 	Name  string        `json:"name"`
 	Unit  string        `json:"unit"`
@@ -61,25 +60,20 @@ type comparisonDocument struct {
 	Rounds  int                `json:"rounds"`
 	Small   bool               `json:"small,omitempty"`
 	Results []comparisonResult `json:"results"`
-	Targets []targetResult     `json:"targets"`
-	// LeftOut maps the benchmarks that failed, or that this machine cannot run, to the reason.
+	// LeftOut maps the benchmarks that failed to the reason.
 	LeftOut map[string]string `json:"left_out,omitempty"`
 }
 
 // compareBuilds benchmarks the -bin build against the -base build. If a benchmark fails, it measures the
-// others and then returns the error. It saves the results after each group of benchmarks.
+// others and then returns the error. It saves the results after each benchmark.
 func compareBuilds(ctx context.Context, o options) (err error) {
-	targets := slices.DeleteFunc(allTargets(), func(t target) bool { return !o.only.MatchString(targetPrefix + t.name) })
-	var related [][]string
-	for _, t := range targets {
-		related = append(related, t.listRows())
-	}
+	var rows []string
 	for _, c := range allComparisons() {
-		if o.only.MatchString(c.name) {
-			related = append(related, []string{c.row})
+		if o.only.MatchString(c.name) && !slices.Contains(rows, c.row) {
+			rows = append(rows, c.row)
 		}
 	}
-	if len(related) == 0 {
+	if len(rows) == 0 {
 		return fmt.Errorf("-only %q matches no metric that builds are compared by", o.only)
 	}
 	table := &loadgen.Table{}
@@ -89,59 +83,26 @@ func compareBuilds(ctx context.Context, o options) (err error) {
 	d := comparisonDocument{
 		Machine: loadgen.Machine(), Commit: buildCommit(), Base: filepath.Base(o.base), Rounds: o.rounds, Small: o.small, LeftOut: map[string]string{},
 	}
-	for _, rows := range groupRows(related) {
+	for _, row := range rows {
 		if ctx.Err() != nil {
 			break
 		}
 		begun := time.Now()
-		err = errors.Join(err, compareGroup(ctx, o, rows, table, d.LeftOut))
-		fmt.Fprintf(os.Stderr, "%s took %s\n", strings.Join(rows, ", "), time.Since(begun).Round(time.Second))
+		err = errors.Join(err, compareRow(ctx, o, row, table, d.LeftOut))
+		fmt.Fprintf(os.Stderr, "%s took %s\n", row, time.Since(begun).Round(time.Second))
 		d.Results = compareRounds(table, allComparisons())
-		d.Targets = nil
-		for _, t := range targets {
-			d.Targets = append(d.Targets, t.evaluate(table))
-		}
 		err = errors.Join(err, save(o.out, d))
-	}
-	if o.strict {
-		err = errors.Join(err, d.checkFloors())
 	}
 	return errors.Join(err, ctx.Err(), d.printTable(os.Stdout))
 }
 
-// groupRows merges the lists of benchmarks that have one in common. The benchmarks of a group are divided by
-// each other, so they must be measured at the same time.
-func groupRows(related [][]string) (groups [][]string) {
-	for _, rows := range related {
-		merged := slices.Clone(rows)
-		groups = slices.DeleteFunc(groups, func(group []string) bool {
-			shares := slices.ContainsFunc(group, func(row string) bool { return slices.Contains(rows, row) })
-			if shares {
-				merged = append(merged, group...)
-			}
-			return shares
-		})
-		slices.Sort(merged)
-		groups = append(groups, slices.Compact(merged))
-	}
-	return groups
-}
-
-// maxStartRounds limits the rounds of the benchmarks that restart a node. They are slow, and vary little.
-const maxStartRounds = 3
-
-// cutIntoTurns returns the options for one turn of a group of benchmarks, and the number of turns in a round.
-// The speed of a shared machine changes within seconds, so the benchmarks alternate in short turns.
-func cutIntoTurns(o options, rows []string) (each options, turns int) {
-	switch {
-	case slices.Contains(rows, "node_crowded"):
-		o.rounds = min(o.rounds, maxStartRounds)
+// cutIntoTurns returns the options for one turn of a benchmark, and the number of turns in a round.
+// The speed of a shared machine changes within seconds, so the builds alternate in short turns.
+func cutIntoTurns(o options, row string) (each options, turns int) {
+	switch row {
+	case "delta_100_gateways": // a turn would hold only four revocations
 		return o, 1
-	case slices.Contains(rows, "delta_100_gateways"): // a turn would hold only four revocations
-		return o, 1
-	case slices.Contains(rows, "jwt_two_cores"): // it alternates by itself
-		return o, 1
-	case slices.Contains(rows, "jwt_client_credentials_rs256"), slices.Contains(rows, "introspect_linearizable"), slices.Contains(rows, "introspect_leader"):
+	case "jwt_client_credentials_rs256", "introspect_linearizable", "introspect_leader":
 		// One RS256 token for each connection can take a whole turn. Each turn of introspections first issues
 		// its tokens, and the node needs a moment to finish those writes.
 		o.turn *= 5
@@ -154,10 +115,10 @@ func cutIntoTurns(o options, rows []string) (each options, turns int) {
 	return o, turns
 }
 
-// compareGroup runs all rounds of a group of benchmarks and adds the results to table. Only the group's
+// compareRow runs all rounds of a benchmark and adds the results to table. Only its
 // servers run meanwhile. It records in leftOut why a benchmark has no results.
-func compareGroup(ctx context.Context, o options, rows []string, table *loadgen.Table, leftOut map[string]string) (err error) {
-	o, turns := cutIntoTurns(o, rows)
+func compareRow(ctx context.Context, o options, row string, table *loadgen.Table, leftOut map[string]string) (err error) {
+	o, turns := cutIntoTurns(o, row)
 	old := o
 	old.bin = o.base
 	var prepared []loadgen.Row
@@ -167,40 +128,24 @@ func compareGroup(ctx context.Context, o options, rows []string, table *loadgen.
 			return errors.Join(err, failed)
 		}
 		defer func() { err = errors.Join(err, s.stop()) }()
-		setups := s.rowSetups()
-		for _, row := range rows {
-			name := row
-			if i == 1 {
-				if !runsWithOldBuild(row) {
-					continue
-				}
-				name = baseRowName(row)
-			}
-			run, failed := prepareRow(ctx, setups, row)
-			if failed == nil {
-				prepared = append(prepared, loadgen.Row{Name: name, Run: run})
-				continue
-			}
-			leftOut[name] = failed.Error()
-			if !errors.Is(failed, errSkipped) {
-				err = errors.Join(err, fmt.Errorf("%s: %w", name, failed))
-			}
+		name := row
+		if i == 1 {
+			name = baseRowName(row)
 		}
+		setups := s.rowSetups()
+		setup := setups[slices.IndexFunc(setups, func(m rowSetup) bool { return m.row == row })]
+		run, failed := setup.prepare(ctx)
+		if failed != nil {
+			leftOut[name] = failed.Error()
+			return fmt.Errorf("%s: %w", name, failed)
+		}
+		prepared = append(prepared, loadgen.Row{Name: name, Run: run})
 	}
 	for n := 0; n < o.rounds && ctx.Err() == nil; n++ {
-		fmt.Fprintf(os.Stderr, "round %d of %d: %s\n", n+1, o.rounds, strings.Join(rows, ", "))
+		fmt.Fprintf(os.Stderr, "round %d of %d: %s\n", n+1, o.rounds, row)
 		err = errors.Join(err, runInTurns(ctx, prepared, n, turns, table.Rounds[n]))
 	}
 	return err
-}
-
-// prepareRow starts the servers of the named benchmark. It returns errSkipped if there is no such benchmark.
-func prepareRow(ctx context.Context, setups []rowSetup, row string) (runner, error) {
-	i := slices.IndexFunc(setups, func(m rowSetup) bool { return m.row == row })
-	if i < 0 {
-		return nil, fmt.Errorf("%w: this run has no such benchmark", errSkipped)
-	}
-	return setups[i].prepare(ctx)
 }
 
 // runInTurns runs each benchmark `turns` times, alternating the order: A B C, C B A, A B C. rows[0] starts if
@@ -236,19 +181,22 @@ func runInTurns(ctx context.Context, rows []loadgen.Row, number, turns int, resu
 // baseRowName returns the name under which a benchmark of the base build is recorded.
 func baseRowName(row string) string { return "base/" + row }
 
-// compareRounds compares two builds of Keyraft, the new one and a baseline. For each measured metric, it
-// returns each build's median over the benchmark rounds in t, and the ratio between the builds.
-func compareRounds(t *loadgen.Table, chosen []comparison) []comparisonResult {
+// compareRounds reports, for each measured metric, the round in which the ratio between the builds was the median.
+// Values of different rounds are never divided, because the machine's speed changes between them.
+func compareRounds(t *loadgen.Table, comparisons []comparison) []comparisonResult {
 	out := []comparisonResult{}
-	for _, c := range chosen {
-		ratio := t.RatioOf(c.row, c.metric, baseRowName(c.row), c.metric)
-		if ratio.N == 0 {
+	for _, c := range comparisons {
+		value, base := rowMetric(c.row, c.metric), rowMetric(baseRowName(c.row), c.metric)
+		ratio := func(r round) float64 { return value(r) / base(r) }
+		rounds := slices.DeleteFunc(slices.Clone(t.Rounds), func(r round) bool { return value(r) == 0 || base(r) == 0 })
+		if len(rounds) == 0 {
 			continue
 		}
-		out = append(out, comparisonResult{
-			Name: c.name, Unit: c.unit, Ratio: ratio,
-			Value: t.StatsOf(c.row, c.metric).Median, Base: t.StatsOf(baseRowName(c.row), c.metric).Median,
-		})
+		slices.SortStableFunc(rounds, func(a, b round) int { return cmp.Compare(ratio(a), ratio(b)) })
+		median := rounds[len(rounds)/2]
+		stats := t.RatioOf(c.row, c.metric, baseRowName(c.row), c.metric)
+		stats.Median = ratio(median) // differs for an even number of rounds
+		out = append(out, comparisonResult{Name: c.name, Unit: c.unit, Value: value(median), Base: base(median), Ratio: stats})
 	}
 	return out
 }
@@ -260,9 +208,9 @@ func (d comparisonDocument) printTable(w io.Writer) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	_, _ = fmt.Fprintln(t, "FIGURE\tNEW\tBASE\tUNIT\tNEW ÷ BASE\tMIN–MAX") // Flush reports write errors
 	for _, r := range d.Results {
-		_, _ = fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%.3f\t%.3f–%.3f\n", r.Name, formatShort(r.Value), formatShort(r.Base), r.Unit, r.Ratio.Median, r.Ratio.Min, r.Ratio.Max)
+		_, _ = fmt.Fprintf(t, "%s\t%.2f\t%.2f\t%s\t%.3f\t%.3f–%.3f\n", r.Name, r.Value, r.Base, r.Unit, r.Ratio.Median, r.Ratio.Min, r.Ratio.Max)
 	}
-	if err := errors.Join(t.Flush(), d.printTargets(w)); err != nil {
+	if err := t.Flush(); err != nil {
 		return err
 	}
 	for _, name := range slices.Sorted(maps.Keys(d.LeftOut)) {

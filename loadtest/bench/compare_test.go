@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"os"
 	"runtime"
 	"strings"
@@ -39,8 +40,8 @@ func TestCompareRounds(t *testing.T) {
 	r := d.Results[0]
 	assert.Equal(t, 1.1, r.Ratio.Median)
 	assert.Equal(t, 1.2, r.Ratio.Max)
-	assert.EqualValues(t, 120, r.Value)
-	assert.EqualValues(t, 100, r.Base)
+	assert.EqualValues(t, 330, r.Value)
+	assert.EqualValues(t, 300, r.Base)
 	var out strings.Builder
 	err := d.printTable(&out)
 	require.NoError(t, err)
@@ -48,7 +49,7 @@ func TestCompareRounds(t *testing.T) {
 }
 
 // TestBothBuildsRunOnTheSameCore checks that the second testbed of a comparison gets the cores of the first.
-// The base build once ran on the load generator's core, where a request costs less CPU time.
+// On the load generator's core, a request costs less CPU time.
 func TestBothBuildsRunOnTheSameCore(t *testing.T) {
 	cores, err := loadgen.Cores()
 	require.NoError(t, err)
@@ -78,4 +79,23 @@ func TestRunInTurnsCancelsDrift(t *testing.T) {
 	require.NoError(t, runInTurns(t.Context(), []loadgen.Row{{Name: "new", Run: run}, {Name: "base", Run: run}}, 0, 4, results))
 	assert.Equal(t, 4.5, results["new"]["cpu_us"])
 	assert.Equal(t, 4.5, results["base"]["cpu_us"])
+}
+
+// TestFailedBenchmarkSparesOthers checks that a benchmark that fails in its second turn leaves no half result.
+func TestFailedBenchmarkSparesOthers(t *testing.T) {
+	t.Parallel()
+	broken, calls := errors.New("broken"), 0
+	rows := []loadgen.Row{
+		{Name: "good", Run: func(context.Context) (loadgen.Metrics, error) { return loadgen.Metrics{"rate": 8}, nil }},
+		{Name: "bad", Run: func(context.Context) (loadgen.Metrics, error) {
+			if calls++; calls == 2 {
+				return nil, broken
+			}
+			return loadgen.Metrics{"rate": 8}, nil
+		}},
+	}
+	results := round{}
+	err := runInTurns(t.Context(), rows, 0, 4, results)
+	assert.ErrorIs(t, err, broken)
+	assert.Equal(t, round{"good": {"rate": 8}}, results)
 }

@@ -1,13 +1,13 @@
-// Command suite is the benchmark suite behind `make bench`. It measures the cost of Keyraft's
+// Command bench is the benchmark suite behind `make bench`. It measures the cost of Keyraft's
 // requests and compares it with limits measured in the same run on the same core.
 //
 // The servers run as separate processes on one core, and the load generator runs on another.
 // All rows run in turn for several rounds, so a temporary disturbance affects them all. Each
-// result is the median of the rounds, and its ratio to the limit is the median of the per-round
-// ratios. CPU time is the server process's user and system time per request.
+// result is the median of the rounds, and its ratio is the quotient of that median and the
+// limit's. CPU time is the server process's user and system time per request.
 //
 // The command prints a table and writes build/bench.json. It exits with 0 if it could measure,
-// with 1 if it could not (or, with -strict, if a floor is missed), and with 2 on a usage error.
+// with 1 if it could not (or, with -strict, if a result is below its floor), and with 2 on a usage error.
 package main
 
 import (
@@ -19,6 +19,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"syscall"
 	"time"
 )
@@ -27,20 +28,20 @@ func main() { os.Exit(run()) }
 
 // options holds the command-line flags.
 type options struct {
-	bin, ceiling      string // programs
-	base              string // another build of keyraft, to compare bin with
-	tests             string // folder of test programs
-	data, out         string
-	rounds            int
-	long, warmup      time.Duration
-	turn              time.Duration // with base: how long one build is measured before the other
-	connections       int
-	only              *regexp.Regexp
-	strict, small     bool
-	peers             string // none, some, all
-	scale             string // file for the scale curves
-	targets, curves   string // results that replace only their part of the page
-	doc, from, readme string // the page to write, its input file, and the README to update
+	bin, ceiling  string // programs
+	base          string // another build of keyraft, to compare bin with
+	tests         string // folder of test programs
+	data, out     string
+	rounds        int
+	long, warmup  time.Duration
+	turn          time.Duration // with base: how long one build is measured before the other
+	connections   int
+	only          *regexp.Regexp
+	strict, small bool
+	peers         string // none, some, all
+	scale         string // file for the scale curves
+	page          bool   // measure and write the performance page
+	from          string // results to write the page from
 }
 
 func run() int {
@@ -57,33 +58,26 @@ func run() int {
 	flag.DurationVar(&o.turn, "turn", 200*time.Millisecond, "with -base: how long one build is measured before the other takes over")
 	flag.DurationVar(&o.warmup, "warmup", 300*time.Millisecond, "duration of the unmeasured warm-up before each benchmark")
 	flag.IntVar(&o.connections, "connections", 64, "default number of connections")
-	flag.StringVar(&only, "only", "", "regular expression: run only the matching benchmarks and their reference limits; with -base, 'targets' selects the table of targets and 'targets/NAME' one row")
+	flag.StringVar(&only, "only", "", "regular expression: run only the matching benchmarks and their reference limits")
 	flag.BoolVar(&o.small, "small", false, "smoke test with short warm-ups and small data sets; the results are not meaningful")
-	flag.StringVar(&o.peers, "peers", "some", "other servers to measure (docs/internals/peers.md): none, some (all but Keycloak, which takes minutes) or all")
-	flag.StringVar(&o.scale, "scale", "", "measure the scale curves (about ten minutes) into this file instead of the table; with -doc, read them from it")
-	flag.StringVar(&o.doc, "doc", "", "write this page and its plots from earlier results, without measuring")
-	flag.StringVar(&o.from, "from", filepath.Join("build", "bench.json"), "with -doc: the results file")
-	flag.StringVar(&o.targets, "targets", "", "with -doc: update only the table of targets, from these results of a run with -base")
-	flag.StringVar(&o.curves, "curves", "", "with -doc: update only the curves in these results of a run with -scale")
-	flag.StringVar(&o.readme, "readme", "README.md", "with -doc: the file that gets the summary table between its markers; empty for none")
+	flag.StringVar(&o.peers, "peers", "some", "other servers to measure (docs/internals/benchmarks.md): none, some (all but Keycloak, which takes minutes) or all")
+	flag.StringVar(&o.scale, "scale", "", "measure the scale curves (about ten minutes) into this file instead of the table")
+	flag.BoolVar(&o.page, "page", false, "measure only what the performance page and the README show, and write both")
+	flag.StringVar(&o.from, "from", "", "write the page and the README from this file, such as "+resultsFile+", without measuring")
 	flag.BoolVar(&o.strict, "strict", false, "exit with 1 if a result is below its floor")
 	flag.Parse()
 	var err error
-	if o.only, err = regexp.Compile(only); err != nil || flag.NArg() > 0 || o.rounds < 1 || o.long < 50*time.Millisecond || o.turn < 50*time.Millisecond || o.warmup < 0 || o.connections < 1 ||
-		o.peers != "none" && o.peers != "some" && o.peers != "all" {
+	if o.only, err = regexp.Compile(only); err != nil || flag.NArg() > 0 || !o.isValid() {
 		fmt.Fprintf(os.Stderr, "bench: %v; see -help\n", errors.Join(err, errors.New("invalid flags")))
 		return 2
 	}
-	if o.doc != "" && o.targets != "" {
-		return exitCode(publishTargets(o))
+	if o.from != "" {
+		return exitCode(publishPage(o.from, "."))
 	}
-	if o.doc != "" && o.curves != "" {
-		return exitCode(publishCurves(o))
+	programs := []string{o.bin, o.testBinary("gateway")}
+	if !o.page {
+		programs = append(programs, o.ceiling, o.testBinary("tokens"), o.testBinary("logstore"), o.testBinary("fsm"), o.testBinary("server"))
 	}
-	if o.doc != "" {
-		return exitCode(publishPage(o))
-	}
-	programs := []string{o.bin, o.ceiling, o.testBinary("tokens"), o.testBinary("logstore"), o.testBinary("gateway"), o.testBinary("fsm"), o.testBinary("server")}
 	if o.base != "" {
 		programs = append(programs, o.base)
 	}
@@ -95,6 +89,9 @@ func run() int {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
+	if o.page {
+		return exitCode(measurePage(ctx, o))
+	}
 	if o.scale != "" {
 		return exitCode(measureScale(ctx, o))
 	}
@@ -102,14 +99,16 @@ func run() int {
 		return exitCode(compareBuilds(ctx, o))
 	}
 	below, err := runBenchmarks(ctx, o)
-	if err != nil {
-		fmt.Fprintf(os.Stderr, "bench: %v\n", err)
+	if err == nil && below > 0 && o.strict {
 		return 1
 	}
-	if below > 0 && o.strict {
-		return 1
-	}
-	return 0
+	return exitCode(err)
+}
+
+func (o options) isValid() bool {
+	validTimes := min(o.long, o.turn) >= 50*time.Millisecond && o.warmup >= 0
+	validCounts := o.rounds >= 1 && o.connections >= 1
+	return validTimes && validCounts && slices.Contains([]string{"none", "some", "all"}, o.peers)
 }
 
 // exitCode returns 0 if err is nil. Otherwise it prints err and returns 1.
@@ -124,8 +123,8 @@ func exitCode(err error) int {
 // testBinary returns the path of a package's compiled test binary.
 func (o options) testBinary(pkg string) string { return filepath.Join(o.tests, pkg+".test") }
 
-// runBenchmarks runs the selected benchmarks, and prints and saves the results. It returns how many missed
-// their target.
+// runBenchmarks runs the selected benchmarks, and prints and saves the results. It returns how many are
+// below their floor.
 func runBenchmarks(ctx context.Context, o options) (below int, err error) {
 	s, err := newTestbed(o)
 	if err != nil {

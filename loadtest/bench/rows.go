@@ -13,8 +13,8 @@ import (
 // round holds the results of one round, by benchmark name.
 type round = map[string]loadgen.Metrics
 
-// metricSpec defines one line of the published benchmark table, which compares a measurement with a baseline.
-// The field floor is the lowest acceptable ratio between them, or 0 for no target.
+// metricSpec defines one line of the benchmark table, which compares a measurement with a baseline.
+// The field floor is the lowest acceptable ratio between them, or 0 for none.
 type metricSpec struct {
 	name  string
 	unit  string
@@ -27,9 +27,8 @@ type metricSpec struct {
 	worst bool // use the worst round instead of the median
 }
 
-// ratioIn compares the measurement in round r with its baseline: 1 means equal, and higher is better.
-func (f metricSpec) ratioIn(r round) float64 {
-	value, bound := f.value(r), f.bound(r)
+// ratio compares a measurement with its baseline: 1 means equal, and higher is better.
+func (f metricSpec) ratio(value, bound float64) float64 {
 	switch {
 	case !f.less:
 		return value / bound
@@ -51,10 +50,10 @@ func addMetrics(a, b func(round) float64) func(round) float64 {
 	return func(r round) float64 { return a(r) + b(r) }
 }
 
-// allMetrics returns the definitions of all published metrics. Readers of bench.json rely on their names.
+// allMetrics returns the definitions of all metrics. Readers of bench.json rely on their names.
 func allMetrics(o options) []metricSpec {
 	us := func(name, limit string, floor float64, bound func(round) float64, needs ...string) metricSpec {
-		return metricSpec{name: name, unit: "µs CPU", limit: limit, floor: floor, needs: append(needs, name), value: cpuMetric(name), bound: bound, less: true}
+		return costMetric(name, "µs CPU", limit, floor, cpuMetric(name), bound, append(needs, name)...)
 	}
 	es256 := us("jwt_client_credentials_es256", "bare + sig", 0.60, addMetrics(cpuMetric("bare"), cpuMetric("sig_es256")), "bare", "sig_es256")
 	ofCeiling := es256
@@ -104,22 +103,25 @@ func (o options) selectedMetrics() (out []metricSpec) {
 }
 
 // writeConnections is the number of concurrent clients in the benchmarks that measure the throughput of Raft
-// writes (performance goal F4).
+// writes.
 const writeConnections = 256
 
 // runRounds starts the servers that the selected metrics need and runs their benchmarks for all rounds.
 func (s *testbed) runRounds(ctx context.Context) (*loadgen.Table, error) {
-	needed := map[string]bool{}
+	var needed []string
 	for _, f := range s.o.selectedMetrics() {
-		for _, row := range f.needs {
-			needed[row] = true
-		}
+		needed = append(needed, f.needs...)
 	}
 	if len(needed) == 0 {
 		return nil, fmt.Errorf("-only %q names no row", s.o.only)
 	}
+	return s.runRows(ctx, needed)
+}
+
+// runRows starts the servers of the named benchmarks and runs them for all rounds.
+func (s *testbed) runRows(ctx context.Context, names []string) (*loadgen.Table, error) {
 	for _, m := range s.rowSetups() {
-		if !needed[m.row] {
+		if !slices.Contains(names, m.row) {
 			continue
 		}
 		run, err := m.prepare(ctx)

@@ -77,12 +77,10 @@ func memoryMetrics(o options) []metricSpec {
 		costMetric("snapshot_rows", "ns CPU/row", "bare iteration", 1.0/3, ns("snapshot_stream"), ns("bare_iteration"), "bare_iteration", "snapshot_stream"),
 		costMetric("restore_rows", "ns CPU/row", "bare SST + ingest", 1.0/2, ns("restore_stream"), ns("bare_build"), "bare_build", "restore_stream"),
 		costMetric("snapshot_apply_p99", "µs", "without a snapshot", 1.0/3, rowMetric("apply_beside_snapshot", "p99_us"), rowMetric("apply_alone", "p99_us"), "apply_alone", "apply_beside_snapshot"),
-		// F13
 		costMetric("rss_idle", "MiB", "80 MiB", 1, rowMetric("node_idle", "rss_mib"), constantMetric(80), "node_idle"),
 		costMetric("rss_1m_clients", "MiB more", formatShort(more)+" MiB", 1,
 			func(r round) float64 { return r["node_crowded"]["rss_mib"] - r["node_idle"]["rss_mib"] }, constantMetric(more), "node_idle", "node_crowded"),
 		costMetric("rss_es256_load", "MiB", "2.5 x idle", 1, rowMetric("node_loaded", "peak_mib"), scaleMetric(2.5, rowMetric("node_loaded", "idle_mib")), "node_loaded"),
-		// F14
 		costMetric("start_ready", "ms", "1 s", 1, rowMetric("node_idle", "ready_ms"), constantMetric(1000), "node_idle"),
 		costMetric("start_ready_1m_rows", "ms", "1.5 s", 1, rowMetric("node_crowded", "ready_ms"), constantMetric(1500), "node_crowded"),
 	}

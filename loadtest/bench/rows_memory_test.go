@@ -37,7 +37,7 @@ func TestSmallScalesWhatMemoryMayBe(t *testing.T) {
 			assert.Equal(t, tt.bound, f.bound(r), "small %v", tt.small)
 			assert.Equal(t, tt.limit, f.limit, "small %v", tt.small)
 			assert.EqualValues(t, 10, f.value(r), "small %v", tt.small)
-			assert.Equal(t, tt.bound/10, f.ratioIn(r), "small %v", tt.small)
+			assert.Equal(t, tt.bound/10, f.ratio(f.value(r), f.bound(r)), "small %v", tt.small)
 		}
 	}
 }
@@ -45,9 +45,9 @@ func TestSmallScalesWhatMemoryMayBe(t *testing.T) {
 // TestRatioOfNothing checks that a value of zero meets every limit, including a limit of zero.
 func TestRatioOfNothing(t *testing.T) {
 	t.Parallel()
-	f := metricSpec{value: rowMetric("x", "allocs"), bound: constantMetric(0), less: true}
+	f := metricSpec{less: true}
 	for allocs, want := range map[float64]float64{0: 1, 2: 0} {
-		assert.Equal(t, want, f.ratioIn(round{"x": {"allocs": allocs}}), "%v allocations", allocs)
+		assert.Equal(t, want, f.ratio(allocs, 0), "%v allocations", allocs)
 	}
 }
 

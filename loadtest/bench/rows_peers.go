@@ -39,9 +39,8 @@ func peerRow(p *peers.Peer, c peerWorkload) string {
 	return "peer_" + name + "_" + c.suffix
 }
 
-// peerFloors returns, by metric name, the minimum ratio of another OAuth server's CPU time to Keyraft's
-// (performance goal F15). RS256 has no minimum, because Node.js signs with OpenSSL, which is faster than Go
-// (docs/internals/peers.md).
+// peerFloors returns, by metric name, the minimum ratio of another OAuth server's CPU time to Keyraft's.
+// RS256 has no minimum, because Node.js signs with OpenSSL, which is faster than Go.
 func peerFloors() map[string]float64 {
 	return map[string]float64{
 		"peer_oidc_provider_es256": 4, "peer_zitadel_es256": 1.6,

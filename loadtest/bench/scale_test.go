@@ -108,10 +108,3 @@ func FuzzHeadOf(f *testing.F) {
 		}
 	})
 }
-
-func TestAbout(t *testing.T) {
-	t.Parallel()
-	for v, want := range map[float64]string{0: "?", 0.123: "0.12", 7: "7", 1234: "1200", 16_646_400: "17,000,000"} {
-		assert.Equal(t, want, formatApprox(v), "%v", v)
-	}
-}

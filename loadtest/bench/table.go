@@ -20,7 +20,7 @@ type document struct {
 	Commit  string `json:"commit"`
 	Rounds  int    `json:"rounds"`
 	Partial string `json:"partial,omitempty"` // why the run ended early
-	// The settings of the run. Runs with -only or -small are not published.
+	// The settings of the run.
 	Connections int    `json:"connections"`
 	Long        string `json:"for"`
 	Only        string `json:"only,omitempty"`
@@ -32,7 +32,7 @@ type document struct {
 	LeftOut map[string]string `json:"left_out,omitempty"`
 }
 
-// result is the measured value of one metric, its ratio to a baseline, and whether it met its target.
+// result is the measured value of one metric, its ratio to a baseline, and whether that reaches its floor.
 type result struct {
 	Name       string  `json:"name"`
 	Value      float64 `json:"value"`
@@ -58,32 +58,32 @@ func (s *testbed) buildDocument(t *loadgen.Table, partial string) document {
 		Connections: s.o.connections, Long: s.o.long.String(), Only: s.o.only.String(), Small: s.o.small,
 	}
 	for _, f := range s.o.selectedMetrics() {
-		whole := func(of func(round) float64) loadgen.Stats {
+		statsOf := func(metric func(round) float64) loadgen.Stats {
 			return t.StatsFunc(func(r round) (float64, bool) {
 				for _, need := range f.needs {
 					if r[need] == nil {
 						return 0, false
 					}
 				}
-				v := of(r)
-				return v, !math.IsNaN(v) && !math.IsInf(v, 0)
+				v := metric(r)
+				return v, isFinite(v)
 			})
 		}
-		value, bound := whole(f.value), whole(f.bound)
-		ratio := whole(f.ratioIn)
-		if ratio.N == 0 {
+		value, bound := statsOf(f.value), statsOf(f.bound)
+		reported := value.Median
+		switch {
+		case f.worst && f.less:
+			reported = value.Max
+		case f.worst:
+			reported = value.Min
+		}
+		ratio := f.ratio(reported, bound.Median)
+		if value.N == 0 || bound.N == 0 || !isFinite(ratio) {
 			continue
 		}
-		shown, held := value.Median, ratio.Median
-		if f.worst {
-			held = ratio.Min
-			if shown = value.Min; f.less {
-				shown = value.Max
-			}
-		}
 		d.Results = append(d.Results, result{
-			Name: f.name, Value: shown, Min: value.Min, Max: value.Max, Unit: f.unit,
-			Limit: f.limit, LimitValue: bound.Median, Ratio: held, Floor: f.floor, OK: held >= f.floor,
+			Name: f.name, Value: reported, Min: value.Min, Max: value.Max, Unit: f.unit,
+			Limit: f.limit, LimitValue: bound.Median, Ratio: ratio, Floor: f.floor, OK: ratio >= f.floor,
 		})
 	}
 	for _, name := range t.Rows {
@@ -97,6 +97,8 @@ func (s *testbed) buildDocument(t *loadgen.Table, partial string) document {
 	}
 	return d
 }
+
+func isFinite(v float64) bool { return !math.IsNaN(v) && !math.IsInf(v, 0) }
 
 // buildCommit returns the Git commit that the program was built from, or "unknown".
 func buildCommit() string {
@@ -113,7 +115,7 @@ func buildCommit() string {
 	return "unknown"
 }
 
-// countBelowFloor returns the number of results that missed their target.
+// countBelowFloor returns the number of results that are below their floor.
 func (d document) countBelowFloor() (n int) {
 	for _, r := range d.Results {
 		if !r.OK {
@@ -153,7 +155,7 @@ func (d document) printTable(w io.Writer) error {
 
 // formatShort formats v with three significant digits, or as an integer from 1000 on.
 func formatShort(v float64) string {
-	if v >= 1000 {
+	if v >= 999.5 {
 		return strconv.FormatFloat(v, 'f', 0, 64)
 	}
 	return strconv.FormatFloat(v, 'g', 3, 64)

@@ -1,5 +1,5 @@
 // Package peers starts the token servers that "make bench" compares with Keyraft: node oidc-provider, the
-// zitadel/oidc example server and Keycloak. docs/internals/peers.md describes their setup and the limits of the
+// zitadel/oidc example server and Keycloak. docs/internals/benchmarks.md describes their setup and the limits of the
 // comparison.
 //
 // Prepare installs a Peer into a cache folder, and Start runs it, pinned to one core. A Running peer provides

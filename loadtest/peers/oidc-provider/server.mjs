@@ -1,5 +1,5 @@
-// oidc-provider as make bench measures it (docs/internals/peers.md says why each setting is
-// as it is). One confidential client; the secret comes by the environment, the
+// oidc-provider as make bench measures it (see docs/internals/benchmarks.md).
+// One confidential client; the secret comes by the environment, the
 // signing keys are made at the start. It prints one JSON line when it is ready.
 import * as crypto from 'node:crypto';
 import * as http from 'node:http';

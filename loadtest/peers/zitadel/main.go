@@ -1,6 +1,6 @@
 // Command zitadel runs the zitadel/oidc example server for "make bench". It keeps the example's router,
 // provider and in-memory store, but signs with ES256 and discards logs. It has two client credentials
-// clients, for JWTs and for opaque tokens. See docs/internals/peers.md.
+// clients, for JWTs and for opaque tokens. See docs/internals/benchmarks.md.
 //
 // It is a separate module, to keep its dependencies out of Keyraft's go.mod.
 package main

@@ -1,0 +1,91 @@
+package main
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/keyraft/keyraft/internal/loadgen"
+)
+
+// pageFigures formats results for the page's template and plots.
+type pageFigures struct {
+	*page
+	err error // set once a figure is missing
+}
+
+func (f *pageFigures) median(row, metric string) float64 {
+	v := f.Medians[row][metric]
+	if v <= 0 {
+		f.err = fmt.Errorf("the results have no %s for %s; measure again: make performance", metric, row)
+	}
+	return v
+}
+
+// perCore returns the requests per second of CPU time, rounded as they are printed.
+func (f *pageFigures) perCore(row string) float64 {
+	return roundFigure(1e6 / f.median(row, "cpu_us"))
+}
+
+// PerCore formats the requests of a benchmark per second of CPU time.
+func (f *pageFigures) PerCore(row string) string { return formatGrouped(f.perCore(row)) }
+
+// Ratio formats the quotient of what PerCore prints for row and for peer.
+func (f *pageFigures) Ratio(row, peer string) string {
+	return fmt.Sprintf("%.1f", f.perCore(row)/f.perCore(peer))
+}
+
+// Value formats a metric without its unit.
+func (f *pageFigures) Value(row, metric string) string {
+	return formatGrouped(roundFigure(f.median(row, metric)))
+}
+
+// Time formats a metric whose name ends in _us or _ms.
+func (f *pageFigures) Time(row, metric string) string {
+	v := f.median(row, metric)
+	if strings.HasSuffix(metric, "_ms") {
+		v *= 1000
+	}
+	return loadgen.FormatMicroseconds(v)
+}
+
+func (f *pageFigures) requestsChart() loadgen.Bars {
+	return loadgen.Bars{Title: "What one core serves", X: "requests per second of CPU time", Format: formatGrouped, Bars: []loadgen.Bar{
+		{Name: "Introspection", Value: f.perCore("introspect_linearizable")},
+		{Name: "Opaque token", Value: f.perCore("opaque_issue_1voter")},
+		{Name: "ES256 JWT (the default)", Value: f.perCore("jwt_client_credentials_es256"), Highlight: true},
+		{Name: "Refresh, with an ID token", Value: f.perCore("refresh_rotate")},
+		{Name: "RS256 JWT, with OpenSSL", Value: f.perCore(opensslRow)},
+		{Name: "RS256 JWT", Value: f.perCore("jwt_client_credentials_rs256")},
+	}}
+}
+
+func (f *pageFigures) gatewaysPlot() loadgen.Plot {
+	line := func(name, metric string) loadgen.Line {
+		l := loadgen.Line{Name: name}
+		for _, p := range f.Gateways {
+			l.X = append(l.X, float64(p.N))
+			l.Y = append(l.Y, p.Figures[metric]/1000)
+		}
+		return l
+	}
+	return loadgen.Plot{
+		Title: "Time until a gateway has a revocation", X: "gateways polling one node", Y: "milliseconds", LogX: true,
+		Lines: []loadgen.Line{line("median", "told_p50_us"), line("99th percentile", "told_p99_us")},
+	}
+}
+
+// roundFigure rounds v to three significant digits.
+func roundFigure(v float64) float64 {
+	v, _ = strconv.ParseFloat(strconv.FormatFloat(v, 'g', 3, 64), 64) // it parses whatever FormatFloat writes
+	return v
+}
+
+// formatGrouped is like formatShort, with thousands separators.
+func formatGrouped(v float64) string {
+	text := formatShort(v)
+	for i := len(text) - 3; v >= 1000 && i > 0; i -= 3 {
+		text = text[:i] + "," + text[i:]
+	}
+	return text
+}
