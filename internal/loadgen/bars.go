@@ -20,7 +20,7 @@ type Bar struct {
 }
 
 const (
-	barsLeft, barsRight, barsTop, barsBottom, barHeight = 180, 40, 30, 40, 24
+	barsLeft, barsRight, barsTop, barsBottom, barHeight = 180, 56, 30, 40, 24
 )
 
 // SVG renders the chart as a standalone SVG image.

@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
-// TestBars checks that the chart is well-formed for any input, and that missing values get no bar.
-func TestBars(t *testing.T) {
+// TestBarsSkipMissingValues checks that the chart is well-formed for any input, and that missing values get no bar.
+func TestBarsSkipMissingValues(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]Bars{
 		"nothing": {Title: "nothing"},

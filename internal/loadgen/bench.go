@@ -135,7 +135,9 @@ func Run(ctx context.Context, l Load) (*Result, error) {
 		l.every = max(time.Second, (l.Duration / maxPoints).Round(time.Second))
 	}
 	r := &runner{Load: l, end: l.Warmup + l.Duration, rec: newRecorder(len(l.Ops), len(l.Workers))}
-	r.pacer = &pacer{clock: l.clock, rate: l.Rate, end: r.end, quit: r.end + min(drainTimeout, l.Duration/10), first: l.Warmup, late: NewHistogram()}
+	r.pacer = &pacer{
+		clock: l.clock, rate: l.Rate, end: r.end, quit: r.end + min(drainTimeout, l.Duration/10), first: l.Warmup, late: NewHistogram(),
+	}
 	return r.run(ctx)
 }
 
@@ -217,19 +219,19 @@ var errLost = errors.New("the server was lost")
 
 // watchProgress periodically samples the run's metrics and cancels it if the server stops responding.
 func (r *runner) watchProgress(ctx context.Context, done <-chan struct{}, stop context.CancelCauseFunc) {
-	look := min(r.every, time.Second) // a long run has points farther apart than that
-	tick := time.NewTicker(look)
+	checkInterval := min(r.every, time.Second) // a long run has points farther apart than that
+	tick := time.NewTicker(checkInterval)
 	defer tick.Stop()
 	scratch := NewHistogram()
 	var last time.Duration // of the last point
 	point := func(final bool) {
 		now := r.clock.now() - r.Warmup
-		if now <= 0 || now-last < r.every-look/2 && !final {
+		if now <= 0 || now-last < r.every-checkInterval/2 && !final {
 			return // too short to have a rate
 		}
 		p := r.rec.takePoint(scratch)
 		p.At, p.Length = now, now-last
-		if last = now; p.Length < look/4 && len(r.points) > 0 {
+		if last = now; p.Length < checkInterval/4 && len(r.points) > 0 {
 			return // the final interval is too short as well
 		}
 		r.points = append(r.points, p)
@@ -328,22 +330,22 @@ const maxUnsent = 1_000_000
 // countUnsent records as failures the operations numbered [from, to), which were due but never started. Their
 // latency runs from their due time until quit, the time when the run stopped sending.
 func (r *runner) countUnsent(tallies []tally, from, to uint64, quit time.Duration, res *Result) {
-	most := &tallies[0]
+	busiest := &tallies[0]
 	for i := range tallies {
-		if tallies[i].latency.Count() > most.latency.Count() {
-			most = &tallies[i]
+		if tallies[i].latency.Count() > busiest.latency.Count() {
+			busiest = &tallies[i]
 		}
 	}
 	step := max(1, (to-from)/maxUnsent) // a million samples are enough
 	for n := from; n < to; n += step {
 		if due := r.pacer.dueAt(n); due >= r.Warmup {
 			count := min(step, to-n)
-			most.latency.RecordN(max(0, quit-due), int64(count))
+			busiest.latency.RecordN(max(0, quit-due), int64(count))
 			res.Unsent += count
 		}
 	}
 	if res.Unsent > 0 {
-		most.addFailures(KindUnsent, res.Unsent)
+		busiest.addFailures(KindUnsent, res.Unsent)
 		res.Queued += res.Unsent
 	}
 }

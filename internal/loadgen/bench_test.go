@@ -56,10 +56,10 @@ func newFakeWorker(do func(n uint64) Outcome) *fakeWorker {
 func (w *fakeWorker) Do(n uint64) Outcome { return w.do(n) }
 func (w *fakeWorker) Close()              { w.once.Do(func() { close(w.closed) }) }
 
-// newSlowWorker returns a worker whose operation n advances the clock by takes(n).
-func newSlowWorker(c *fakeClock, takes func(n uint64) time.Duration) *fakeWorker {
+// newSlowWorker returns a worker whose operation n advances the clock by latencyOf(n).
+func newSlowWorker(c *fakeClock, latencyOf func(n uint64) time.Duration) *fakeWorker {
 	return newFakeWorker(func(n uint64) Outcome {
-		c.advance(takes(n))
+		c.advance(latencyOf(n))
 		return Outcome{}
 	})
 }
@@ -75,50 +75,50 @@ func mustRun(t *testing.T, l Load) *Result {
 
 func equal(a, b *Histogram) bool { return a.hdr.Equals(b.hdr) }
 
-// TestAStallIsSeenByAllWhoWouldHaveCome checks for coordinated omission. A 500 ms stall must show in the
+// TestStallDelaysEveryOperationDueDuringIt checks for coordinated omission. A 500 ms stall must show in the
 // latency of all fifty operations due during it, not just one.
-func TestAStallIsSeenByAllWhoWouldHaveCome(t *testing.T) {
+func TestStallDelaysEveryOperationDueDuringIt(t *testing.T) {
 	t.Parallel()
 	const stalled, stall, usual = 20, 500 * time.Millisecond, time.Millisecond
-	takes := func(n uint64) time.Duration {
+	latencyOf := func(n uint64) time.Duration {
 		if n == stalled {
 			return stall
 		}
 		return usual
 	}
-	want, free, behind := NewHistogram(), time.Duration(0), uint64(0)
+	want, free, backlog := NewHistogram(), time.Duration(0), uint64(0)
 	for n := range uint64(100) {
 		due := time.Duration(n) * 10 * time.Millisecond
 		if due < free {
-			behind++
+			backlog++
 		}
-		free = max(due, free) + takes(n)
+		free = max(due, free) + latencyOf(n)
 		want.Record(free - due)
 	}
 	c := new(fakeClock)
-	open := mustRun(t, Load{Ops: []string{"x"}, Workers: []Worker{newSlowWorker(c, takes)}, Rate: 100, Duration: time.Second, clock: c})
+	open := mustRun(t, Load{Ops: []string{"x"}, Workers: []Worker{newSlowWorker(c, latencyOf)}, Rate: 100, Duration: time.Second, clock: c})
 	if !equal(open.Ops[0].Latency, want) {
 		t.Errorf("latencies: %d with p50 %s, p90 %s, max %s; want %d with %s, %s, %s", open.All.Count(), open.All.At(50), open.All.At(90), open.All.Max(),
 			want.Count(), want.At(50), want.At(90), want.Max())
 	}
 	assert.GreaterOrEqual(t, open.All.At(90), 300*time.Millisecond)
-	assert.Equal(t, behind, open.Queued)
-	assert.GreaterOrEqual(t, behind, uint64(50))
+	assert.Equal(t, backlog, open.Queued)
+	assert.GreaterOrEqual(t, backlog, uint64(50))
 	assert.Zero(t, open.Unsent)
 	assert.EqualValues(t, 100, open.OK())
 	assert.EqualValues(t, 100, open.Rate)
 	assert.Empty(t, open.Partial)
 	// The same server under a closed-loop load gives misleading latencies.
 	c = new(fakeClock)
-	closed := mustRun(t, Load{Ops: []string{"x"}, Workers: []Worker{newSlowWorker(c, takes)}, Duration: time.Second, clock: c})
+	closed := mustRun(t, Load{Ops: []string{"x"}, Workers: []Worker{newSlowWorker(c, latencyOf)}, Duration: time.Second, clock: c})
 	assert.LessOrEqual(t, closed.All.At(99), 2*usual, "closed")
 	assert.GreaterOrEqual(t, closed.All.Max(), stall, "closed")
 	assert.Zero(t, closed.Queued, "closed")
 }
 
-// TestWhatWasNeverSentCounts uses a server with a fifth of the target rate. The unsent operations must be
+// TestUnsentOperationsCountWithTheirWait uses a server with a fifth of the target rate. The unsent operations must be
 // counted with their waiting time.
-func TestWhatWasNeverSentCounts(t *testing.T) {
+func TestUnsentOperationsCountWithTheirWait(t *testing.T) {
 	t.Parallel()
 	c := new(fakeClock)
 	r := mustRun(t, Load{Ops: []string{"x"}, Rate: 100, Duration: time.Second, clock: c,
@@ -178,9 +178,9 @@ func TestErrorsByKind(t *testing.T) {
 	assert.EqualValues(t, 40, r.Rate)
 }
 
-// TestAServerChoosesNoEndlessKinds checks that the number of error kinds is limited, because the server
+// TestErrorKindsAreBounded checks that the number of error kinds is limited, because the server
 // controls the codes.
-func TestAServerChoosesNoEndlessKinds(t *testing.T) {
+func TestErrorKindsAreBounded(t *testing.T) {
 	t.Parallel()
 	var a tally
 	for n := range uint64(1000) {
@@ -209,9 +209,8 @@ func TestAllWorkersShareOneSchedule(t *testing.T) {
 	progress := 0
 	r := mustRun(t, Load{Ops: []string{"x"}, Workers: workers, Rate: 2000, Warmup: 50 * time.Millisecond, Duration: 250 * time.Millisecond,
 		every: 10 * time.Millisecond, Progress: func(Point) { progress++ }})
-	if len(seen)+int(r.Unsent) != 600 && len(seen) != 600 || r.OK()+r.Unsent != 500 {
-		t.Errorf("%d were handed out, %d measured, %d unsent", len(seen), r.OK(), r.Unsent)
-	}
+	assert.Contains(t, []int{600, 600 - int(r.Unsent)}, len(seen), "operations handed out")
+	assert.EqualValues(t, 500, r.OK()+r.Unsent, "operations due after the warm-up")
 	for n, times := range seen {
 		assert.Equal(t, 1, times, "%d", n)
 	}
@@ -219,12 +218,10 @@ func TestAllWorkersShareOneSchedule(t *testing.T) {
 	for _, p := range r.Points {
 		ok += p.OK
 	}
-	if progress != len(r.Points) || ok == 0 || ok > uint64(len(seen)) {
-		t.Errorf("%d points, told of %d; they have %d of %d", len(r.Points), progress, ok, r.OK())
-	}
-	if r.Late.Count()+int64(r.Queued) < int64(r.OK()) {
-		t.Errorf("%d measured; of %d the lateness is known, %d were queued", r.OK(), r.Late.Count(), r.Queued)
-	}
+	assert.Len(t, r.Points, progress)
+	assert.NotZero(t, ok)
+	assert.LessOrEqual(t, ok, uint64(len(seen)))
+	assert.GreaterOrEqual(t, r.Late.Count()+int64(r.Queued), int64(r.OK()), "each operation is either timed or queued")
 	for _, w := range workers {
 		<-w.(*fakeWorker).closed
 	}
@@ -281,7 +278,7 @@ func TestALostServerEndsTheRun(t *testing.T) {
 	assert.EqualValues(t, 4, r.Ops[0].Errors[KindConnect])
 }
 
-func TestALoadThatCanNotBeRun(t *testing.T) {
+func TestRunRefusesInvalidLoad(t *testing.T) {
 	t.Parallel()
 	w := newFakeWorker(func(uint64) Outcome { return Outcome{} })
 	for name, l := range map[string]Load{
@@ -300,10 +297,10 @@ func TestALoadThatCanNotBeRun(t *testing.T) {
 // TestHistogramMerge checks that merging two halves equals the whole histogram.
 func TestHistogramMerge(t *testing.T) {
 	t.Parallel()
-	whole, odd, even := NewHistogram(), NewHistogram(), NewHistogram()
+	total, odd, even := NewHistogram(), NewHistogram(), NewHistogram()
 	for i := range 10_000 {
 		d := time.Duration(i*i) * time.Microsecond
-		whole.Record(d)
+		total.Record(d)
 		if i%2 == 0 {
 			even.Record(d)
 		} else {
@@ -311,20 +308,17 @@ func TestHistogramMerge(t *testing.T) {
 		}
 	}
 	odd.Merge(even)
-	if !equal(odd, whole) || odd.Count() != 10_000 {
-		t.Errorf("merged: %d with p50 %s, p99.9 %s; whole %d with %s, %s", odd.Count(), odd.At(50), odd.At(99.9), whole.Count(), whole.At(50), whole.At(99.9))
-	}
+	assert.True(t, equal(odd, total), "the merged histogram differs: p50 %s, want %s", odd.At(50), total.At(50))
+	assert.EqualValues(t, 10_000, odd.Count())
 	for _, percent := range []float64{50, 90, 99, 99.9} {
 		i := math.Ceil(percent/100*10_000) - 1
-		if want := i * i * 1000; math.Abs(float64(whole.At(percent))-want) > want/500 {
-			t.Errorf("p%v is %s, want %s", percent, whole.At(percent), time.Duration(want))
-		}
+		assert.InEpsilon(t, i*i*1000, float64(total.At(percent)), 1.0/500, "p%v", percent)
 	}
-	whole.Record(-time.Second)
-	whole.Record(100 * time.Hour)
-	assert.EqualValues(t, 10_002, whole.Count(), "what lies outside is not counted at the ends")
-	assert.GreaterOrEqual(t, whole.Max(), longest, "what lies outside is not counted at the ends")
-	assert.LessOrEqual(t, whole.Max(), longest+longest/500, "what lies outside is not counted at the ends")
+	total.Record(-time.Second)
+	total.Record(100 * time.Hour)
+	assert.EqualValues(t, 10_002, total.Count(), "what lies outside is not counted at the ends")
+	assert.GreaterOrEqual(t, total.Max(), longest, "what lies outside is not counted at the ends")
+	assert.LessOrEqual(t, total.Max(), longest+longest/500, "what lies outside is not counted at the ends")
 	empty := NewHistogram()
 	assert.Zero(t, empty.At(50), "an empty histogram has figures")
 	assert.Zero(t, empty.Max(), "an empty histogram has figures")
@@ -339,8 +333,8 @@ func TestPatternKeepsTheShares(t *testing.T) {
 	assert.Equal(t, []int{0, 1, 0, 1}, interleaveOps(2, 2), "two equal ones take turns")
 }
 
-// TestRounds checks that rows run in turn and that results are compared per round.
-func TestRounds(t *testing.T) {
+// TestRoundsRunRowsInTurn checks that rows run in turn and that results are compared per round.
+func TestRoundsRunRowsInTurn(t *testing.T) {
 	t.Parallel()
 	var order string
 	row := func(name string, values ...float64) Row {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -34,7 +35,7 @@ type server struct {
 
 func parseServer(text string, conf *tls.Config) (server, error) {
 	u, err := url.Parse(text)
-	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
+	if err != nil || u.Host == "" || !slices.Contains([]string{"http", "https"}, u.Scheme) {
 		return server{}, fmt.Errorf("bench: %q is not a URL with http or https", text)
 	}
 	s := server{addr: u.Host, host: u.Host, path: u.EscapedPath()}

@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestFixed checks that the forms are sent in turn, and that an incomplete response is a failure.
-func TestFixed(t *testing.T) {
+// TestFixedSendsFormsInTurn checks that the forms are sent in turn, and that an incomplete response is a failure.
+func TestFixedSendsFormsInTurn(t *testing.T) {
 	t.Parallel()
 	var mu sync.Mutex
 	var seen []string

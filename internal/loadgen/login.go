@@ -60,8 +60,13 @@ func (l Login) NewWorkers(ctx context.Context, connections int) ([]Worker, error
 	servers := []server{s}
 	basic := base64.StdEncoding.EncodeToString([]byte(url.QueryEscape(l.Client.ID) + ":" + url.QueryEscape(l.Client.Secret)))
 	shared := &loginLoad{
-		authorize: newPage(servers, l.authorizePath(), cookies), exchange: newEndpoint(servers, "/oauth2/token", "Basic "+basic), redirect: l.Redirect + "?", refresh: l.Refresh,
-		redeem: []byte(url.Values{"grant_type": {"authorization_code"}, "redirect_uri": {l.Redirect}, "code_verifier": {benchVerifier}}.Encode() + "&code="),
+		authorize: newPage(servers, l.authorizePath(), cookies),
+		exchange:  newEndpoint(servers, "/oauth2/token", "Basic "+basic),
+		redirect:  l.Redirect + "?",
+		refresh:   l.Refresh,
+		redeem: []byte(url.Values{
+			"grant_type": {"authorization_code"}, "redirect_uri": {l.Redirect}, "code_verifier": {benchVerifier},
+		}.Encode() + "&code="),
 	}
 	workers := make([]Worker, connections)
 	for i := range workers {

@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"strconv"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -45,7 +45,7 @@ func (d *fakeLoginServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 const flowPage = `<form><input type="hidden" name="flow" value="f&amp;1"></form>`
 
-func TestALoginGoesRoundUntilSomethingIsMissing(t *testing.T) {
+func TestLoginReportsTheStepThatFailed(t *testing.T) {
 	t.Parallel()
 	back := "https://app.example/cb?state=bench&code=c%2Fd"
 	for _, tt := range []struct {
@@ -78,12 +78,10 @@ func TestALoginGoesRoundUntilSomethingIsMissing(t *testing.T) {
 			require.NoError(t, err)
 			defer closeAll(workers)
 			for n := range uint64(4) {
-				if out := workers[n%2].Do(n); out != (Outcome{0, tt.kind}) {
-					t.Errorf("operation %s gave %+v, want %q", strconv.FormatUint(n, 10), out, tt.kind)
-				}
+				assert.Equal(t, Outcome{0, tt.kind}, workers[n%2].Do(n), "operation %d", n)
 			}
-			if got := d.redeemed.Load(); tt.rotates && got != 6 {
-				t.Errorf("%d token requests, want 2 for codes and 4 to rotate", got)
+			if tt.rotates {
+				assert.EqualValues(t, 6, d.redeemed.Load(), "token requests: 2 for codes and 4 to rotate")
 			}
 		})
 	}

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"sync"
 	"time"
+	"unicode"
 )
 
 // Error kinds for invalid or incomplete responses.
@@ -115,7 +116,7 @@ type oauthLoad struct {
 }
 
 func (t Target) buildLoad(m Mix) (*oauthLoad, error) {
-	if m.Issue < 0 || m.Introspect < 0 || m.Revoke < 0 || m.totalShares() == 0 || m.totalShares() > 1000 {
+	if min(m.Issue, m.Introspect, m.Revoke) < 0 || m.totalShares() == 0 || m.totalShares() > 1000 {
 		return nil, fmt.Errorf("bench: the shares %+v are invalid; they must sum to between 1 and 1000", m)
 	}
 	o := &oauthLoad{timeout: t.Timeout, pattern: interleaveOps(m.Issue, m.Introspect, m.Revoke), keep: m.Introspect+m.Revoke > 0}
@@ -163,19 +164,19 @@ func (t Target) buildLoad(m Mix) (*oauthLoad, error) {
 
 // interleaveOps returns a sequence that spreads operations evenly by weight (smooth weighted round robin).
 func interleaveOps(shares ...int) (out []int) {
-	total, owed := 0, make([]int, len(shares))
+	total, credit := 0, make([]int, len(shares))
 	for _, s := range shares {
 		total += s
 	}
 	for range total {
 		best := 0
 		for i, s := range shares {
-			owed[i] += s
-			if owed[i] > owed[best] {
+			credit[i] += s
+			if credit[i] > credit[best] {
 				best = i
 			}
 		}
-		owed[best] -= total
+		credit[best] -= total
 		out = append(out, best)
 	}
 	return out
@@ -325,7 +326,8 @@ func (r response) errorKind() string {
 // sanitizeCode removes unexpected characters from a server's error code and truncates it.
 func sanitizeCode(code string) string {
 	code = strings.Map(func(r rune) rune {
-		if r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("_-. ", r) {
+		isAlphanumeric := r <= unicode.MaxASCII && (unicode.IsLetter(r) || unicode.IsDigit(r))
+		if isAlphanumeric || strings.ContainsRune("_-. ", r) {
 			return r
 		}
 		return -1
@@ -335,7 +337,7 @@ func sanitizeCode(code string) string {
 
 // isActive reports whether a response contains "active":true, without decoding all of it.
 func isActive(answer []byte) bool {
-	_, rest, found := bytes.Cut(answer, []byte(`"active"`))
+	_, rest, _ := bytes.Cut(answer, []byte(`"active"`))
 	rest = bytes.TrimLeft(rest, " \t\r\n")
-	return found && len(rest) > 0 && rest[0] == ':' && bytes.HasPrefix(bytes.TrimLeft(rest[1:], " \t\r\n"), []byte("true"))
+	return len(rest) > 0 && rest[0] == ':' && bytes.HasPrefix(bytes.TrimLeft(rest[1:], " \t\r\n"), []byte("true"))
 }

@@ -89,9 +89,9 @@ func rawResponse(status, body string) string {
 	return fmt.Sprintf("HTTP/1.1 %s\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s", status, len(body), body)
 }
 
-// TestKindsOfAnswers checks how each server behavior is classified. Each request is sent twice, to test
+// TestResponsesAreClassified checks how each server behavior is classified. Each request is sent twice, to test
 // connection reuse.
-func TestKindsOfAnswers(t *testing.T) {
+func TestResponsesAreClassified(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name, url, want string
@@ -150,9 +150,9 @@ func TestSilenceIsATimeout(t *testing.T) {
 	assert.Equal(t, KindTimeout, w.Do(0).Kind)
 }
 
-// TestADeadServerIsLeft checks that a request to a dead server fails and that the next request uses the next
+// TestWorkerSwitchesFromDeadServer checks that a request to a dead server fails and that the next request uses the next
 // server.
-func TestADeadServerIsLeft(t *testing.T) {
+func TestWorkerSwitchesFromDeadServer(t *testing.T) {
 	t.Parallel()
 	w := newTestWorker(t, Target{
 		Servers: []string{unreachableURL, startRawServer(t, respondWith(rawResponse("200 OK", goodToken)))},
@@ -219,9 +219,9 @@ func (b *fakeOAuthServer) tokens() int {
 	return b.issued
 }
 
-// TestWorkloads runs a mix over TLS. Each token must be revoked once, only active tokens introspected, and
+// TestWorkloadsSendConfiguredRequests runs a mix over TLS. Each token must be revoked once, only active tokens introspected, and
 // credentials sent as configured.
-func TestWorkloads(t *testing.T) {
+func TestWorkloadsSendConfiguredRequests(t *testing.T) {
 	t.Parallel()
 	b := &fakeOAuthServer{lifetime: 3600, revoked: map[string]int{}}
 	web := httptest.NewTLSServer(b)
@@ -254,8 +254,8 @@ func TestWorkloads(t *testing.T) {
 	for _, r := range b.requests {
 		assert.Equal(t, "Basic YStiOnAlM0Fzcw==", r.authorization, "asked %+v", r)
 		assert.True(t, strings.HasPrefix(r.path, "/t/acme/oauth2/"), "asked %+v", r)
-		if r.path == "/t/acme/oauth2/token" && r.form != "grant_type=client_credentials&scope=read" {
-			t.Errorf("asked %+v", r)
+		if r.path == "/t/acme/oauth2/token" {
+			assert.Equal(t, "grant_type=client_credentials&scope=read", r.form)
 		}
 	}
 	b.mu.Unlock()
@@ -305,7 +305,7 @@ func TestInactiveIsAnError(t *testing.T) {
 	assert.Equal(t, Outcome{opIntrospect, KindInactive}, w.Do(0))
 }
 
-func TestWorkersRefuse(t *testing.T) {
+func TestNewWorkersRefusesInvalidTarget(t *testing.T) {
 	t.Parallel()
 	good := startRawServer(t, respondWith(rawResponse("200 OK", goodToken)))
 	for name, tt := range map[string]struct {
@@ -326,13 +326,12 @@ func TestWorkersRefuse(t *testing.T) {
 			Servers: []string{startRawServer(t, respondWith(rawResponse("401 No", `{"error":"invalid_client"}`)))},
 		}, 2, Mix{Revoke: 1}, 4},
 	} {
-		if workers, err := tt.target.NewWorkers(t.Context(), tt.n, tt.mix, tt.tokens); err == nil {
-			t.Errorf("%s: %d workers", name, len(workers))
-		}
+		_, err := tt.target.NewWorkers(t.Context(), tt.n, tt.mix, tt.tokens)
+		assert.Error(t, err, name)
 	}
 }
 
-func TestCredentialsHide(t *testing.T) {
+func TestCredentialsDoNotPrintTheSecret(t *testing.T) {
 	t.Parallel()
 	c := Credentials{ID: "orders", Secret: "hunter2"}
 	text, err := json.Marshal(c)
@@ -352,8 +351,8 @@ func FuzzRefusal(f *testing.F) {
 		kind := response{status: status, body: answer}.errorKind()
 		require.LessOrEqual(t, len(kind), 70, "kind %q", kind)
 		assert.False(t, strings.ContainsAny(kind, "<>&\"'\x1b\n\r\t"), "kind %q", kind)
-		if status/100 != 2 && kind == "" {
-			t.Error("a refusal has no kind")
+		if status/100 != 2 {
+			assert.NotEmpty(t, kind, "error kind of status %d", status)
 		}
 	})
 }
@@ -368,8 +367,8 @@ func FuzzActive(f *testing.F) {
 		if json.Unmarshal(answer, &doc) != nil || len(doc) != 1 {
 			return // the response is deliberately not fully decoded
 		}
-		if v, ok := doc["active"].(bool); ok && strings.Count(string(answer), `"active"`) == 1 && isActive(answer) != v {
-			t.Errorf("%s: %v", answer, isActive(answer))
+		if v, ok := doc["active"].(bool); ok && strings.Count(string(answer), `"active"`) == 1 {
+			assert.Equal(t, v, isActive(answer), "%s", answer)
 		}
 	})
 }

@@ -43,7 +43,8 @@ func (p *pacer) nextSlot(ctx context.Context) (slot, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := p.clock.now()
-	if ctx.Err() != nil || now >= p.quit || p.rate == 0 && now >= p.end {
+	timeIsUp := now >= p.quit || p.rate == 0 && now >= p.end
+	if ctx.Err() != nil || timeIsUp {
 		return slot{}, false
 	}
 	s := slot{n: p.next, due: now}

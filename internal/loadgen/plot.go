@@ -57,7 +57,8 @@ func (p Plot) SVG() string {
 	for i, l := range p.Lines {
 		colour := colours[i%len(colours)]
 		if d := svgPath(l, x, y); d != "" && len(l.X) == 1 {
-			b.printf(`<circle cx="%.1f" cy="%.1f" r="3" fill="%s"/>`+"\n", x.positionOf(l.X[0], plotLeft, plotWidth-plotRight), y.positionOf(l.Y[0], plotHeight-plotBottom, plotTop), colour)
+			cx, cy := x.positionOf(l.X[0], plotLeft, plotWidth-plotRight), y.positionOf(l.Y[0], plotHeight-plotBottom, plotTop)
+			b.printf(`<circle cx="%.1f" cy="%.1f" r="3" fill="%s"/>`+"\n", cx, cy, colour)
 		} else if d != "" {
 			b.printf(`<path class="l" stroke="%s" d="%s"/>`+"\n", colour, d)
 		}
@@ -127,7 +128,8 @@ func svgPath(l Line, x, y *axis) string {
 			command = 'M'
 			continue
 		}
-		_, _ = fmt.Fprintf(&b, "%c%.1f %.1f", command, x.positionOf(l.X[i], plotLeft, plotWidth-plotRight), y.positionOf(l.Y[i], plotHeight-plotBottom, plotTop)) // into memory
+		px, py := x.positionOf(l.X[i], plotLeft, plotWidth-plotRight), y.positionOf(l.Y[i], plotHeight-plotBottom, plotTop)
+		_, _ = fmt.Fprintf(&b, "%c%.1f %.1f", command, px, py) // into memory
 		command = 'L'
 	}
 	return b.String()
@@ -187,11 +189,11 @@ func (a *axis) tickValues() (out []float64) {
 		return out
 	}
 	step := math.Pow(10, math.Floor(math.Log10((a.max-a.min)/5)))
-	for _, more := range []float64{2, 2.5, 2} {
+	for _, factor := range []float64{2, 2.5, 2} {
 		if (a.max-a.min)/step <= 8 {
 			break
 		}
-		step *= more
+		step *= factor
 	}
 	for i := math.Ceil(a.min/step-1e-9) + 0; i*step <= a.max*(1+1e-9); i++ {
 		out = append(out, i*step)

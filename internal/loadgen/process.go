@@ -31,7 +31,9 @@ type sample struct {
 }
 
 func (s sample) addSample(o sample) sample {
-	return sample{own: s.own, cpu: s.cpu + o.cpu, user: s.user + o.user, system: s.system + o.system, rss: s.rss + o.rss, peak: s.peak + o.peak}
+	return sample{
+		own: s.own, cpu: s.cpu + o.cpu, user: s.user + o.user, system: s.system + o.system, rss: s.rss + o.rss, peak: s.peak + o.peak,
+	}
 }
 
 // Usage is the CPU time and memory that a process used during a run.
@@ -66,5 +68,8 @@ func (u *Usage) PerOp() time.Duration {
 }
 
 func (s sample) usageSince(begun sample, ops uint64) *Usage {
-	return &Usage{CPU: s.cpu - begun.cpu, Own: s.own - begun.own, User: s.user - begun.user, System: s.system - begun.system, RSS: s.rss, Peak: s.peak, Ops: ops}
+	return &Usage{
+		CPU: s.cpu - begun.cpu, Own: s.own - begun.own, User: s.user - begun.user, System: s.system - begun.system,
+		RSS: s.rss, Peak: s.peak, Ops: ops,
+	}
 }

@@ -63,9 +63,9 @@ func TestUsageOfAProcess(t *testing.T) {
 	u = (sample{cpu: 9, own: 5}).usageSince(sample{cpu: 2, own: 1}, 1)
 	assert.EqualValues(t, 7, u.CPU)
 	assert.EqualValues(t, 4, u.Own)
-	for _, gone := range []*Process{{PID: os.Getpid(), With: []int{1 << 22, os.Getpid()}}, {PID: 1 << 22, With: []int{os.Getpid()}}} {
-		_, err := gone.readAll()
-		assert.Error(t, err, "%+v was read, and one of them is not there", gone)
+	for _, deadProcess := range []*Process{{PID: os.Getpid(), With: []int{1 << 22, os.Getpid()}}, {PID: 1 << 22, With: []int{os.Getpid()}}} {
+		_, err := deadProcess.readAll()
+		assert.Error(t, err, "%+v was read, and one of them is not there", deadProcess)
 	}
 }
 
@@ -80,7 +80,7 @@ func TestFiguresWithoutAProcess(t *testing.T) {
 	assert.Empty(t, (Report{Result: r}).Sizes(), "a figure of nothing")
 }
 
-func TestKibibytes(t *testing.T) {
+func TestKibibytesAreParsed(t *testing.T) {
 	t.Parallel()
 	status := []byte("Name:\tx\nVmHWM:\t    2048 kB\nVmRSS:\t    1024 kB\nBad:\n")
 	for name, want := range map[string]int64{"VmRSS:": 1 << 20, "VmHWM:": 2 << 20, "VmSwap:": 0, "Bad:": 0} {
@@ -88,8 +88,8 @@ func TestKibibytes(t *testing.T) {
 	}
 }
 
-// TestSync checks that the fsync benchmark gives results and leaves no files.
-func TestSync(t *testing.T) {
+// TestSyncMeasuresAndLeavesNoFiles checks that the fsync benchmark gives results and leaves no files.
+func TestSyncMeasuresAndLeavesNoFiles(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	f, err := Sync(dir, 10*time.Millisecond)
@@ -103,8 +103,8 @@ func TestSync(t *testing.T) {
 	assert.Error(t, err, "a folder that is not there")
 }
 
-// TestPin checks that a process is pinned to exactly one core.
-func TestPin(t *testing.T) {
+// TestPinLeavesOneCore checks that a process is pinned to exactly one core.
+func TestPinLeavesOneCore(t *testing.T) {
 	t.Parallel()
 	cores, err := Cores()
 	require.NoError(t, err)

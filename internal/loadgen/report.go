@@ -53,7 +53,9 @@ type TextTable struct {
 
 // Tables returns a table of the operations and, if any failed, a table of the errors.
 func (r *Result) Tables() []TextTable {
-	ops := TextTable{Title: "Operations", Header: []string{"Operation", "Succeeded", "Per second", "p50", "p90", "p99", "p99.9", "Max", "Failed"}}
+	ops := TextTable{
+		Title: "Operations", Header: []string{"Operation", "Succeeded", "Per second", "p50", "p90", "p99", "p99.9", "Max", "Failed"},
+	}
 	addRow := func(name string, ok, failed uint64, rate float64, h *Histogram) {
 		row := []string{name, fmt.Sprint(ok), FormatRate(rate)}
 		for _, percent := range []float64{50, 90, 99, 99.9} {

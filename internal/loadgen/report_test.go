@@ -7,7 +7,6 @@ import (
 	"errors"
 	"io"
 	"math"
-	"strings"
 	"testing"
 	"time"
 
@@ -57,9 +56,9 @@ func assertWellFormed(t *testing.T, page []byte) {
 	}
 }
 
-// TestReport checks that the report is a self-contained HTML page with the results, and that external input
+// TestReportIsSelfContainedAndEscaped checks that the report is a self-contained HTML page with the results, and that external input
 // is escaped.
-func TestReport(t *testing.T) {
+func TestReportIsSelfContainedAndEscaped(t *testing.T) {
 	t.Parallel()
 	var page bytes.Buffer
 	r := Report{
@@ -78,9 +77,7 @@ func TestReport(t *testing.T) {
 		}
 		seen[n.Data]++
 		for _, a := range n.Attr {
-			if a.Key == "src" || a.Key == "href" || strings.HasPrefix(a.Key, "on") {
-				t.Errorf("<%s %s=%q>", n.Data, a.Key, a.Val)
-			}
+			assert.NotRegexp(t, `^(src$|href$|on)`, a.Key, "attribute of <%s>", n.Data)
 		}
 	}
 	assert.Equal(t, 3, seen["svg"])
@@ -97,8 +94,8 @@ func TestReport(t *testing.T) {
 	}
 }
 
-// TestReportOfNothing checks that an empty run also gives a report.
-func TestReportOfNothing(t *testing.T) {
+// TestEmptyRunHasReport checks that an empty run also gives a report.
+func TestEmptyRunHasReport(t *testing.T) {
 	t.Parallel()
 	var page bytes.Buffer
 	require.NoError(t, (Report{Title: "x", Result: &Result{All: NewHistogram(), Late: NewHistogram()}}).Write(&page))
@@ -138,7 +135,7 @@ func TestTicksAreFewAndRound(t *testing.T) {
 	}
 }
 
-func TestFormats(t *testing.T) {
+func TestFiguresAreFormattedForReading(t *testing.T) {
 	t.Parallel()
 	for d, want := range map[time.Duration]string{
 		0: "0 µs", 1500: "1.5 µs", 250 * time.Microsecond: "250 µs", 1530 * time.Microsecond: "1.53 ms",

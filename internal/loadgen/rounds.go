@@ -82,17 +82,17 @@ func (t *Table) StatsOf(row, figure string) Stats {
 func (t *Table) RatioOf(row, figure, limit, limitFigure string) Stats {
 	return t.StatsFunc(func(round map[string]Metrics) (float64, bool) {
 		v, ok := round[row][figure]
-		by, okBy := round[limit][limitFigure]
-		return v / by, ok && okBy && by != 0
+		divisor, hasDivisor := round[limit][limitFigure]
+		return v / divisor, ok && hasDivisor && divisor != 0
 	})
 }
 
 // StatsFunc returns the statistics of a value computed from each round. It skips rounds for which the
 // function returns false.
-func (t *Table) StatsFunc(of func(round map[string]Metrics) (float64, bool)) Stats {
+func (t *Table) StatsFunc(valueOf func(round map[string]Metrics) (float64, bool)) Stats {
 	var values []float64
 	for _, round := range t.Rounds {
-		if v, ok := of(round); ok {
+		if v, ok := valueOf(round); ok {
 			values = append(values, v)
 		}
 	}

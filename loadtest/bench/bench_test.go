@@ -20,11 +20,11 @@ import (
 // be omitted.
 func TestEachFigureIsMadeOfRows(t *testing.T) {
 	t.Parallel()
-	made, used, names := map[string]bool{}, map[string]bool{}, map[string]bool{}
+	rows, used, names := map[string]bool{}, map[string]bool{}, map[string]bool{}
 	s := &testbed{o: options{peers: "all"}}
 	for _, m := range s.rowSetups() {
-		assert.False(t, made[m.row], "two rows are called %s", m.row)
-		made[m.row] = true
+		assert.False(t, rows[m.row], "two rows are called %s", m.row)
+		rows[m.row] = true
 	}
 	for _, f := range allMetrics(s.o) {
 		assert.False(t, names[f.name], "two figures are called %s", f.name)
@@ -32,7 +32,7 @@ func TestEachFigureIsMadeOfRows(t *testing.T) {
 		seen := round{}
 		for i, row := range f.needs {
 			used[row] = true
-			assert.True(t, made[row], "%s needs %s, which nobody makes", f.name, row)
+			assert.True(t, rows[row], "%s needs %s, which does not exist", f.name, row)
 			seen[row] = maps.Clone(sampleClusterResults)
 			for _, name := range []string{
 				"cpu_us", "rate", "allocs", "each_bytes", "p99_us", "rss_mib", "idle_mib", "peak_mib", "ready_ms",
@@ -42,26 +42,27 @@ func TestEachFigureIsMadeOfRows(t *testing.T) {
 			}
 		}
 		// Each result must declare the rows it uses.
-		if f.value(seen) <= 0 || f.bound(seen) <= 0 && f.limit != "0" {
-			t.Errorf("%s computes %v and %v from the rows that it names", f.name, f.value(seen), f.bound(seen))
+		assert.Positive(t, f.value(seen), "value of %s", f.name)
+		if f.limit != "0" {
+			assert.Positive(t, f.bound(seen), "limit of %s", f.name)
 		}
 	}
-	for row := range made {
+	for row := range rows {
 		assert.True(t, used[row], "no figure needs %s", row)
 	}
 }
 
-// TestDocument checks the medians, their ratio, the floors and the rows, including those of a partial
+// TestDocumentHoldsMediansAndRatios checks the medians, their ratio, the floors and the rows, including those of a partial
 // run.
-func TestDocument(t *testing.T) {
+func TestDocumentHoldsMediansAndRatios(t *testing.T) {
 	t.Parallel()
-	of := func(cpu, bare, sig float64) round {
+	newRound := func(cpu, bare, sig float64) round {
 		return round{"jwt_client_credentials_es256": {"cpu_us": cpu}, "bare": {"cpu_us": bare}, "sig_es256": {"cpu_us": sig}}
 	}
 	table := &loadgen.Table{
 		Rows: []string{"bare", "sig_es256", "jwt_client_credentials_es256", "ceiling_es256"},
 		// The second round ran on a busy machine, and the fourth was aborted.
-		Rounds: []map[string]loadgen.Metrics{of(60, 10, 32), of(120, 20, 64), of(50, 9, 31), {"bare": {"cpu_us": 10}}},
+		Rounds: []map[string]loadgen.Metrics{newRound(60, 10, 32), newRound(120, 20, 64), newRound(50, 9, 31), {"bare": {"cpu_us": 10}}},
 	}
 	s := &testbed{o: options{only: regexp.MustCompile("es256"), peers: "none"}}
 	d := s.buildDocument(table, "interrupted")
@@ -97,13 +98,13 @@ func TestDocument(t *testing.T) {
 	assert.Contains(t, out.String(), "PARTIAL: interrupted")
 	assert.Contains(t, out.String(), "jwt_client_credentials_es256  60     50–120   µs CPU  bare + sig  42  0.7    0.6    yes")
 
-	slow := s.buildDocument(&loadgen.Table{Rounds: []map[string]loadgen.Metrics{of(100, 10, 32)}}, "")
+	slow := s.buildDocument(&loadgen.Table{Rounds: []map[string]loadgen.Metrics{newRound(100, 10, 32)}}, "")
 	assert.Equal(t, 1, slow.countBelowFloor())
 	assert.False(t, slow.Results[0].OK)
 }
 
-// TestNothingToMeasure checks that a pattern that matches no result is an error.
-func TestNothingToMeasure(t *testing.T) {
+// TestPatternWithoutMatchIsAnError checks that a pattern that matches no result is an error.
+func TestPatternWithoutMatchIsAnError(t *testing.T) {
 	t.Parallel()
 	s := &testbed{o: options{only: regexp.MustCompile("^nothing$"), rounds: 1, peers: "none"}}
 	_, err := s.runRounds(context.Background())
@@ -113,13 +114,13 @@ func TestNothingToMeasure(t *testing.T) {
 func TestReadBenchmark(t *testing.T) {
 	t.Parallel()
 	out := []byte("goos: linux\nBenchmarkMintFast-2 \t 9 \t 1 ns/op\nBenchmarkMint-2 \t 1234\t 987.5 ns/op\t 6064 B/op\t 59 allocs/op\nPASS\n")
-	said, n, err := readBenchmark(out, "BenchmarkMint")
+	values, n, err := readBenchmark(out, "BenchmarkMint")
 	assert.EqualValues(t, 1234, n)
-	assert.EqualValues(t, 59, said["allocs/op"])
-	assert.Equal(t, 987.5, said["ns/op"])
+	assert.EqualValues(t, 59, values["allocs/op"])
+	assert.Equal(t, 987.5, values["ns/op"])
 	assert.NoError(t, err)
 	_, _, err = readBenchmark(out, "BenchmarkOther")
-	assert.Error(t, err, "a figure of nothing")
+	assert.Error(t, err, "a benchmark that printed no line")
 }
 
 // FuzzReadBenchmark checks that parsed results cannot cause a division by zero.
@@ -128,8 +129,8 @@ func FuzzReadBenchmark(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, out []byte) {
-		if _, n, err := readBenchmark(out, "BenchmarkX"); err == nil && n < 1 {
-			t.Errorf("%v times", n)
+		if _, n, err := readBenchmark(out, "BenchmarkX"); err == nil {
+			assert.GreaterOrEqual(t, n, 1.0)
 		}
 	})
 }

@@ -81,7 +81,8 @@ func compareBuilds(ctx context.Context, o options) (err error) {
 		table.Rounds = append(table.Rounds, round{})
 	}
 	d := comparisonDocument{
-		Machine: loadgen.Machine(), Commit: buildCommit(), Base: filepath.Base(o.base), Rounds: o.rounds, Small: o.small, LeftOut: map[string]string{},
+		Machine: loadgen.Machine(), Commit: buildCommit(), Base: filepath.Base(o.base), Rounds: o.rounds,
+		Small: o.small, LeftOut: map[string]string{},
 	}
 	for _, row := range rows {
 		if ctx.Err() != nil {
@@ -123,9 +124,9 @@ func compareRow(ctx context.Context, o options, row string, table *loadgen.Table
 	old.bin = o.base
 	var prepared []loadgen.Row
 	for i, build := range []options{o, old} {
-		s, failed := newTestbed(build)
-		if failed != nil {
-			return errors.Join(err, failed)
+		s, setupErr := newTestbed(build)
+		if setupErr != nil {
+			return errors.Join(err, setupErr)
 		}
 		defer func() { err = errors.Join(err, s.stop()) }()
 		name := row
@@ -134,10 +135,10 @@ func compareRow(ctx context.Context, o options, row string, table *loadgen.Table
 		}
 		setups := s.rowSetups()
 		setup := setups[slices.IndexFunc(setups, func(m rowSetup) bool { return m.row == row })]
-		run, failed := setup.prepare(ctx)
-		if failed != nil {
-			leftOut[name] = failed.Error()
-			return fmt.Errorf("%s: %w", name, failed)
+		run, setupErr := setup.prepare(ctx)
+		if setupErr != nil {
+			leftOut[name] = setupErr.Error()
+			return fmt.Errorf("%s: %w", name, setupErr)
 		}
 		prepared = append(prepared, loadgen.Row{Name: name, Run: run})
 	}
@@ -164,9 +165,9 @@ func runInTurns(ctx context.Context, rows []loadgen.Row, number, turns int, resu
 			if results[row.Name] == nil {
 				continue
 			}
-			metrics, failed := row.Run(ctx)
-			if failed != nil {
-				err = errors.Join(err, fmt.Errorf("%s, round %d: %w", row.Name, number+1, failed))
+			metrics, runErr := row.Run(ctx)
+			if runErr != nil {
+				err = errors.Join(err, fmt.Errorf("%s, round %d: %w", row.Name, number+1, runErr))
 				delete(results, row.Name)
 				continue
 			}

@@ -64,7 +64,7 @@ func TestBothBuildsRunOnTheSameCore(t *testing.T) {
 	})
 	second, err := newTestbed(options{data: t.TempDir()})
 	require.NoError(t, err)
-	assert.Equal(t, second.coreLayout, first.coreLayout, "the new build runs with %+v, the base build with %+v", first.coreLayout, second.coreLayout)
+	assert.Equal(t, second.coreLayout, first.coreLayout)
 }
 
 // TestRunInTurnsCancelsDrift checks that two equal builds get equal results on a machine that keeps slowing down.

@@ -34,9 +34,10 @@ func (v *runningServer) addClients(ctx context.Context, dir string, clients int)
 	if err := growSnapshot(ctx, dir, saved, grown, clients); err != nil {
 		return err
 	}
-	made := time.Now()
+	builtAt := time.Now()
 	defer func() {
-		fmt.Fprintf(os.Stderr, "a snapshot with %d clients: made in %s, restored in %s\n", clients, made.Sub(begun).Round(time.Millisecond), time.Since(made).Round(time.Millisecond))
+		fmt.Fprintf(os.Stderr, "a snapshot with %d clients: made in %s, restored in %s\n", clients,
+			builtAt.Sub(begun).Round(time.Millisecond), time.Since(builtAt).Round(time.Millisecond))
 	}()
 	if err := v.restore(ctx, grown); err != nil {
 		return fmt.Errorf("restore the snapshot: %w", err)
@@ -64,7 +65,7 @@ func (v *runningServer) restore(ctx context.Context, path string) error {
 }
 
 func (v *runningServer) snapshot(ctx context.Context, method string, body io.Reader, into io.Writer) error {
-	req, err := http.NewRequestWithContext(ctx, method, v.snapshotURL(ctx, method), body)
+	req, err := http.NewRequestWithContext(ctx, method, v.snapshotURL(method), body)
 	if err != nil {
 		return err
 	}
@@ -87,7 +88,9 @@ func (v *runningServer) snapshot(ctx context.Context, method string, body io.Rea
 // temporary data.
 func growSnapshot(ctx context.Context, dir, from, to string, clients int) (err error) {
 	var halted error
-	f, err := fsm.Open(fsm.Config{Dir: filepath.Join(dir, "state"), Halt: func(err error) { halted = err }, Logger: slog.New(slog.DiscardHandler)})
+	f, err := fsm.Open(fsm.Config{
+		Dir: filepath.Join(dir, "state"), Halt: func(err error) { halted = err }, Logger: slog.New(slog.DiscardHandler),
+	})
 	if err != nil {
 		return err
 	}

@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"os"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/keyraft/keyraft/internal/loadgen"
+	"github.com/keyraft/keyraft/sdk/admin"
 	"github.com/keyraft/keyraft/tools/proc"
 )
 
@@ -61,8 +61,8 @@ func (w *writers) run(ctx context.Context, api proc.API) {
 		}
 		a := ack{begun: time.Now()}
 		var c proc.Client
-		body := map[string]any{"client_name": "failover", "grant_types": []string{"client_credentials"}}
-		if err := api.Call(ctx, http.MethodPost, "/admin/v1/clients", body, &c); err != nil {
+		registration := admin.ClientRegistration{ClientName: "failover", GrantTypes: []string{"client_credentials"}}
+		if err := api.CallAdmin(ctx, admin.CreateClient(registration), &c); err != nil {
 			continue
 		}
 		a.id, a.done = c.ID, time.Now()
@@ -89,9 +89,9 @@ func (w *writers) awaitAcks(ctx context.Context, what string, ok func([]ack) boo
 	defer cancel()
 	for {
 		w.mu.Lock()
-		good, news := ok(w.acks), w.news
+		done, news := ok(w.acks), w.news
 		w.mu.Unlock()
-		if good {
+		if done {
 			return nil
 		}
 		select {
@@ -151,7 +151,9 @@ func (t *threeNodes) startJWTLoad(ctx context.Context, nodes ...*proc.Node) (*jw
 	i := &jwtLoad{stop: stop, done: make(chan struct{})}
 	go func() {
 		defer close(i.done)
-		i.r, i.err = loadgen.Run(ctx, loadgen.Load{Ops: loadgen.OpNames("jwt"), Workers: workers, Rate: jwtRate, Duration: jwtLongest, GiveUp: jwtLongest})
+		i.r, i.err = loadgen.Run(ctx, loadgen.Load{
+			Ops: loadgen.OpNames("jwt"), Workers: workers, Rate: jwtRate, Duration: jwtLongest, GiveUp: jwtLongest,
+		})
 	}()
 	return i, nil
 }
@@ -191,7 +193,7 @@ func (t *threeNodes) measureHandover(ctx context.Context) (f loadgen.Metrics, er
 		return nil, err
 	}
 	begun := time.Now()
-	if err := leader.Call(ctx, http.MethodPost, "/admin/v1/cluster/transfer-leader", nil, nil); err != nil {
+	if err := leader.CallAdmin(ctx, admin.TransferLeader(admin.TransferRequest{}), nil); err != nil {
 		return nil, fmt.Errorf("hand over: %w", err)
 	}
 	took := time.Since(begun)
@@ -211,7 +213,9 @@ func (t *threeNodes) measureHandover(ctx context.Context) (f loadgen.Metrics, er
 	if next == leader {
 		return nil, fmt.Errorf("%s leads again after it handed over", leader.Name)
 	}
-	return loadgen.Metrics{"gap_ms": toMillis(longestGap(acks, begun, until)), "transfer_ms": toMillis(took), "writes": float64(len(acks)), "served": served}, nil
+	return loadgen.Metrics{
+		"gap_ms": toMillis(longestGap(acks, begun, until)), "transfer_ms": toMillis(took), "writes": float64(len(acks)), "served": served,
+	}, nil
 }
 
 // sleepContext waits for the given duration or until ctx is done.
@@ -247,10 +251,10 @@ func (t *threeNodes) measureFailover(ctx context.Context) (f loadgen.Metrics, er
 	begun := time.Now()
 	t.c.ExpectExit(leader.Proc)
 	leader.Proc.Kill()
-	gone := time.Now()
+	exitedAt := time.Now()
 	var first time.Time
 	err = w.awaitAcks(ctx, "writes after the leader was gone", func(acks []ack) (ok bool) {
-		first, ok = firstAckAfter(acks, gone)
+		first, ok = firstAckAfter(acks, exitedAt)
 		return ok
 	})
 	if err != nil {
@@ -296,18 +300,18 @@ func durableFraction(ctx context.Context, acks []ack, nodes []*proc.Node) (float
 	if _, err := proc.EqualChecksums(ctx, apis...); err != nil {
 		return 0, err
 	}
-	there := 0
+	keptWrites := 0
 	ids, err := nodes[0].ClientIDs(ctx)
 	if err != nil {
 		return 0, err
 	}
 	for _, a := range acks {
 		if ids[a.id] {
-			there++
+			keptWrites++
 		}
 	}
 	if len(acks) == 0 {
 		return 0, errors.New("no write was acknowledged")
 	}
-	return float64(there) / float64(len(acks)), nil
+	return float64(keptWrites) / float64(len(acks)), nil
 }

@@ -24,15 +24,15 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
+	"github.com/keyraft/keyraft/sdk/admin"
 	"github.com/keyraft/keyraft/storage"
 	"github.com/keyraft/keyraft/tokens"
 	"github.com/keyraft/keyraft/tools/proc"
 )
 
 const (
-	snapshotPath = "/admin/v1/cluster/snapshot"
-	octets       = "application/octet-stream"
-	fillTenant   = "default"
+	octets     = "application/octet-stream"
+	fillTenant = "default"
 	// entryBytes keeps an entry below command.MaxEntry, whatever its last command is.
 	entryBytes = command.MaxEntry - command.MaxCommand
 )
@@ -46,7 +46,9 @@ func (f filledClient) String() string { return f.id }
 // fillState adds many rows to a node, much faster than its API. It applies the commands from generate to a
 // snapshot in this process and restores the result. It then restarts the node, so that the restore does not
 // distort its memory use.
-func (s *testbed) fillState(ctx context.Context, v *runningServer, generate func(*state.View) (iter.Seq[command.Command], error)) (err error) {
+func (s *testbed) fillState(
+	ctx context.Context, v *runningServer, generate func(*state.View) (iter.Seq[command.Command], error),
+) (err error) {
 	scratch, err := os.MkdirTemp(s.dir, "fill-")
 	if err != nil {
 		return err
@@ -161,7 +163,7 @@ func write(f *fsm.FSM, file *os.File) error {
 
 // requestSnapshot calls the node's snapshot endpoint. A large snapshot takes minutes.
 func (v *runningServer) requestSnapshot(ctx context.Context, method string, body io.Reader) (*http.Response, error) {
-	req, err := http.NewRequestWithContext(ctx, method, v.snapshotURL(ctx, method), body)
+	req, err := http.NewRequestWithContext(ctx, method, v.snapshotURL(method), body)
 	if err != nil {
 		return nil, err
 	}
@@ -204,7 +206,8 @@ func (v *runningServer) uploadSnapshot(ctx context.Context, file io.Reader) erro
 
 // startNode starts a single-node cluster in its own data folder, with args as extra flags.
 func (s *testbed) startNode(ctx context.Context, name string, args ...string) (*runningServer, error) {
-	return s.start(ctx, name, s.o.bin, append([]string{"server", "--dev", "--api-addr", "127.0.0.1:0", "--data-dir", filepath.Join(s.dir, name), "--log-level", "warn"}, args...)...)
+	common := []string{"server", "--dev", "--api-addr", "127.0.0.1:0", "--data-dir", filepath.Join(s.dir, name), "--log-level", "warn"}
+	return s.start(ctx, name, s.o.bin, append(common, args...)...)
 }
 
 // restartNode stops a node and starts it again on its data.
@@ -265,7 +268,10 @@ func randomRevocations(n int, now time.Time) iter.Seq[command.Command] {
 		for range n {
 			var id [16]byte
 			_, _ = rand.Read(id[:]) // never fails (crypto/rand)
-			if !yield(&command.Revoke{Tenant: fillTenant, TargetKind: "token", Target: base64.RawURLEncoding.EncodeToString(id[:]), ExpiresAt: now.Add(24 * time.Hour).Unix()}) {
+			revocation := &command.Revoke{
+				Tenant: fillTenant, TargetKind: "token", Target: base64.RawURLEncoding.EncodeToString(id[:]), ExpiresAt: now.Add(24 * time.Hour).Unix(),
+			}
+			if !yield(revocation) {
 				return
 			}
 		}
@@ -282,18 +288,10 @@ func (v *runningServer) readKeyring() (*seal.Keyring, error) {
 }
 
 // snapshotURL returns where to save or restore a snapshot. A restore must be exact, or the rows that we have added
-// count as deleted since the backup. A build below feature level 5 refuses that parameter, and needs none.
-func (v *runningServer) snapshotURL(ctx context.Context, method string) string {
-	address := v.ready.URL + snapshotPath
-	if method != http.MethodPost {
-		return address
+// count as deleted since the backup.
+func (v *runningServer) snapshotURL(method string) string {
+	if method == http.MethodPost {
+		return v.ready.URL + admin.RestoreSnapshot(&admin.RestoreSnapshotParams{Exact: true}).Target()
 	}
-	var status struct {
-		Level int `json:"feature_level"`
-	}
-	admin := proc.API{Base: v.ready.URL, Token: v.ready.AdminToken, HTTP: http.DefaultClient}
-	if admin.Call(ctx, http.MethodGet, "/admin/v1/cluster/status", nil, &status) == nil && status.Level < 5 {
-		return address
-	}
-	return address + "?exact=true"
+	return v.ready.URL + admin.SaveSnapshot().Target()
 }

@@ -62,11 +62,11 @@ func (t *threeNodes) register(ctx context.Context, gateways int) (out []proc.Gat
 
 // startFleet starts one simulated gateway per credential. Each gateway receives all events that occur after
 // startFleet returns.
-func (t *threeNodes) startFleet(ctx context.Context, who []proc.GatewayCredential) (*fleet, error) {
+func (t *threeNodes) startFleet(ctx context.Context, credentials []proc.GatewayCredential) (*fleet, error) {
 	ctx, stop := context.WithCancel(ctx)
 	f := &fleet{stop: stop}
-	web := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: len(who), DisableCompression: true}, Timeout: pollTimeout}
-	for i, g := range who {
+	web := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: len(credentials), DisableCompression: true}, Timeout: pollTimeout}
+	for i, g := range credentials {
 		p := &poller{id: g.ID, credential: g.Credential, at: i, http: web, received: map[uint64]time.Time{}}
 		for _, n := range t.c.Nodes {
 			p.nodes = append(p.nodes, n.Base)
@@ -243,8 +243,8 @@ func (f *fleet) deliveryTimes(r *revocations) ([]time.Duration, error) {
 	var took []time.Duration
 	for _, p := range f.pollers {
 		for seq, sent := range r.sent {
-			at, heard := p.received[seq]
-			if !heard {
+			at, ok := p.received[seq]
+			if !ok {
 				return nil, fmt.Errorf("gateway %s never received revocation %d", p.id, seq)
 			}
 			took = append(took, at.Sub(sent))
@@ -257,21 +257,24 @@ func (f *fleet) deliveryTimes(r *revocations) ([]time.Duration, error) {
 // streamRevocations sends perSecond revocations a second to a follower while gateways poll for them. It
 // reports the three nodes' total CPU time per revocation, including commit and background work. The result
 // "delivery_us" is that time divided by the number of gateways.
-func (t *threeNodes) streamRevocations(ctx context.Context, who []proc.GatewayCredential, perSecond float64) (loadgen.Metrics, error) {
+func (t *threeNodes) streamRevocations(
+	ctx context.Context, credentials []proc.GatewayCredential, perSecond float64,
+) (loadgen.Metrics, error) {
 	return t.retryOnElection(ctx, atFollower, func(nodes []*proc.Node) (loadgen.Metrics, error) {
-		return t.streamAt(ctx, nodes, who, perSecond)
+		return t.streamAt(ctx, nodes, credentials, perSecond)
 	})
 }
 
 // streamAt measures how fast revocations reach polling gateways. It sends perSecond revocations a second to
-// nodes[0]. `who` holds the gateways' credentials. nodes[2] must be the leader, whose commit latency is also
-// reported.
-func (t *threeNodes) streamAt(ctx context.Context, nodes []*proc.Node, who []proc.GatewayCredential, perSecond float64) (f loadgen.Metrics, err error) {
+// nodes[0], and also reports the commit latency of nodes[2], which must be the leader.
+func (t *threeNodes) streamAt(
+	ctx context.Context, nodes []*proc.Node, credentials []proc.GatewayCredential, perSecond float64,
+) (f loadgen.Metrics, err error) {
 	before, err := scrapeMetrics(ctx, nodes[2]) // the leader
 	if err != nil {
 		return nil, err
 	}
-	fl, err := t.startFleet(ctx, who)
+	fl, err := t.startFleet(ctx, credentials)
 	if err != nil {
 		return nil, err
 	}
@@ -303,7 +306,7 @@ func (t *threeNodes) streamAt(ctx context.Context, nodes []*proc.Node, who []pro
 	if err != nil || len(took) == 0 {
 		return f, err
 	}
-	f["delivery_us"] = f["cpu_us"] / float64(len(who))
+	f["delivery_us"] = f["cpu_us"] / float64(len(credentials))
 	f["reach_p50_ms"], f["reach_p99_ms"] = toMillis(took[len(took)/2]), toMillis(took[len(took)*99/100])
 	f["commit_p99_ms"] = 1000 * quantile(after.bucketsSince(before, "keyraft_raft_commit_seconds"), 0.99)
 	return f, nil
@@ -320,15 +323,17 @@ func (t *threeNodes) prepareStream(ctx context.Context, gateways, small int, per
 	if err := t.start(ctx); err != nil {
 		return nil, nil, err
 	}
-	who, err := t.register(ctx, gateways)
-	return who, func(ctx context.Context) (loadgen.Metrics, error) { return t.streamRevocations(ctx, who, perSecond) }, err
+	credentials, err := t.register(ctx, gateways)
+	return credentials, func(ctx context.Context) (loadgen.Metrics, error) {
+		return t.streamRevocations(ctx, credentials, perSecond)
+	}, err
 }
 
 // prepareDelta prepares the benchmark for the CPU cost of notifying many gateways. "added_us" is the extra
 // cost per delivery, compared with the same revocations without gateways.
 func (t *threeNodes) prepareDelta(ctx context.Context) (runner, error) {
 	const perSecond = 20
-	who, stream, err := t.prepareStream(ctx, 100, 10, perSecond)
+	credentials, stream, err := t.prepareStream(ctx, 100, 10, perSecond)
 	return func(ctx context.Context) (loadgen.Metrics, error) {
 		alone, err := t.streamRevocations(ctx, nil, perSecond)
 		if err != nil {
@@ -338,7 +343,7 @@ func (t *threeNodes) prepareDelta(ctx context.Context) (runner, error) {
 		if err != nil {
 			return nil, err
 		}
-		f["added_us"] = (f["cpu_us"] - alone["cpu_us"]) / float64(len(who))
+		f["added_us"] = (f["cpu_us"] - alone["cpu_us"]) / float64(len(credentials))
 		return f, nil
 	}, err
 }

@@ -93,11 +93,12 @@ func (p *page) measureRows(ctx context.Context, o options, rows []string) error 
 }
 
 func (p *page) measureGateways(ctx context.Context, o options) error {
+	o.long *= 2 // revocations are few, and a percentile needs samples
 	s, err := newTestbed(o)
 	if err != nil {
 		return err
 	}
-	gateways := sweep{name: "gateways", sizes: []int{1, 10, 100, 300, 1000}, begin: s.sweepGateways}
+	gateways := sweep{name: "gateways", sizes: []int{10, 30, 100, 300, 1000}, begin: s.sweepGateways}
 	c, err := gateways.run(ctx, o, time.Minute)
 	p.Gateways = c.Points
 	return errors.Join(err, s.stop())

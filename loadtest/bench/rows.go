@@ -193,10 +193,7 @@ func (s *testbed) rowSetups() []rowSetup {
 			return func(ctx context.Context) (loadgen.Metrics, error) { return s.sign(ctx, alg) }, nil
 		}
 	}
-	jwt := func(alg string) map[string]any {
-		return map[string]any{"client_name": alg, "access_token_signed_response_alg": alg, "access_token_lifetime": 3600}
-	}
-	opaque := map[string]any{"client_name": "opaque", "access_token_format": "opaque", "access_token_lifetime": 3600}
+	opaque := opaqueClient("opaque")
 	return slices.Concat([]rowSetup{
 		{"bare", ceiling("ES256", "jwt", load{token: "/bare", mix: issue})},
 		{"sig_es256", signature("ES256")},
@@ -206,11 +203,11 @@ func (s *testbed) rowSetups() []rowSetup {
 			return func(context.Context) (loadgen.Metrics, error) { return loadgen.Sync(s.dir, s.o.long/4) }, nil
 		}},
 		{"ceiling_es256", ceiling("ES256", "jwt", load{mix: issue})},
-		{"jwt_client_credentials_es256", node(jwt("ES256"), load{mix: issue})},
+		{"jwt_client_credentials_es256", node(jwtClient("ES256", "ES256"), load{mix: issue})},
 		{"ceiling_eddsa", ceiling("EdDSA", "jwt", load{mix: issue})},
-		{"jwt_client_credentials_eddsa", node(jwt("EdDSA"), load{mix: issue})},
+		{"jwt_client_credentials_eddsa", node(jwtClient("EdDSA", "EdDSA"), load{mix: issue})},
 		{"ceiling_rs256", ceiling("RS256", "jwt", load{mix: issue})},
-		{"jwt_client_credentials_rs256", node(jwt("RS256"), load{mix: issue})},
+		{"jwt_client_credentials_rs256", node(jwtClient("RS256", "RS256"), load{mix: issue})},
 		{opensslRow, s.prepareOpenSSL},
 		{"sig_alone", s.prepareGoBenchmark("tokens", "BenchmarkSignatureAlone")},
 		{"jwt_mint", s.prepareGoBenchmark("tokens", "BenchmarkMintWithoutSignature")},

@@ -104,7 +104,8 @@ func clusterMetrics() []metricSpec {
 			bound: func(r round) float64 { return 3*r["propagation_p99"]["commit_p99_ms"] + 50 },
 		},
 		{
-			name: "propagation_tree_p99", unit: "ms", limit: "1.5 x propagation_p99", floor: 1, needs: []string{"propagation_tree_p99", "propagation_p99"},
+			name: "propagation_tree_p99", unit: "ms", limit: "1.5 x propagation_p99", floor: 1,
+			needs: []string{"propagation_tree_p99", "propagation_p99"},
 			value: rowMetric("propagation_tree_p99", "reach_p99_ms"), less: true,
 			bound: func(r round) float64 { return 1.5 * r["propagation_p99"]["reach_p99_ms"] },
 		},
@@ -194,6 +195,10 @@ func (s *testbed) prepareSingle(ctx context.Context) (runner, error) {
 	}, err
 }
 
+func jwtClient(name, alg string) map[string]any {
+	return map[string]any{"client_name": name, "access_token_signed_response_alg": alg, "access_token_lifetime": 3600}
+}
+
 func opaqueClient(name string) map[string]any {
 	return map[string]any{"client_name": name, "access_token_format": "opaque", "access_token_lifetime": 3600}
 }
@@ -205,7 +210,7 @@ func (s *testbed) prepareRevoke(ctx context.Context) (runner, error) {
 	if err != nil {
 		return nil, err
 	}
-	c, err := v.register(ctx, map[string]any{"client_name": "revoke", "access_token_signed_response_alg": "ES256", "access_token_lifetime": 3600})
+	c, err := v.register(ctx, jwtClient("revoke", "ES256"))
 	const guess = 2500 // revocations a second
 	tokens := int(guess * (s.o.warmup + s.o.long).Seconds())
 	return func(ctx context.Context) (loadgen.Metrics, error) {
@@ -241,7 +246,8 @@ func (s *testbed) measureRevoke(ctx context.Context, v *runningServer, c proc.Cl
 // given number of Raft nodes run in one process, with one thread each.
 func (s *testbed) bareApply(ctx context.Context, voters int) (loadgen.Metrics, error) {
 	name := fmt.Sprintf("voters=%d", voters)
-	out, err := s.runProgram(ctx, s.o.testBinary("logstore"), "-test.cpu", strconv.Itoa(voters), "-test.run", "^$", "-test.bench", "^BenchmarkBareApply$/^"+name+"$", "-test.benchtime", (s.o.long / 2).String())
+	out, err := s.runProgram(ctx, s.o.testBinary("logstore"), "-test.cpu", strconv.Itoa(voters),
+		"-test.run", "^$", "-test.bench", "^BenchmarkBareApply$/^"+name+"$", "-test.benchtime", (s.o.long / 2).String())
 	if err != nil {
 		return nil, err
 	}

@@ -25,11 +25,11 @@ var sampleClusterResults = loadgen.Metrics{
 // TestWorstOfTheRounds checks that limits that apply to every round use the worst round, not the median.
 func TestWorstOfTheRounds(t *testing.T) {
 	t.Parallel()
-	of := func(resume, kept float64) round {
+	newRound := func(resume, kept float64) round {
 		return round{"failover_writes": {"resume_ms": resume, "kept": kept, "served": 1}}
 	}
 	s := &testbed{o: options{only: regexp.MustCompile("^failover")}}
-	d := s.buildDocument(&loadgen.Table{Rounds: []map[string]loadgen.Metrics{of(1500, 1), of(1800, 0.99), of(4500, 1)}}, "")
+	d := s.buildDocument(&loadgen.Table{Rounds: []map[string]loadgen.Metrics{newRound(1500, 1), newRound(1800, 0.99), newRound(4500, 1)}}, "")
 	got := map[string]result{}
 	for _, r := range d.Results {
 		got[r.Name] = r
@@ -49,19 +49,19 @@ func TestWorstOfTheRounds(t *testing.T) {
 	assert.Equal(t, 2, d.countBelowFloor())
 }
 
-// TestHeartbeatIsTheUsualOne checks that the failover limits are based on the default heartbeat timeout.
-func TestHeartbeatIsTheUsualOne(t *testing.T) {
+// TestHeartbeatMatchesTheDefault checks that the failover limits are based on the default heartbeat timeout.
+func TestHeartbeatMatchesTheDefault(t *testing.T) {
 	t.Parallel()
 	f, ok := reflect.TypeFor[config.Raft]().FieldByName("HeartbeatTimeout")
-	usual, err := time.ParseDuration(f.Tag.Get("default"))
+	defaultTimeout, err := time.ParseDuration(f.Tag.Get("default"))
 	require.True(t, ok)
 	require.NoError(t, err)
-	assert.Equal(t, heartbeat, usual)
+	assert.Equal(t, heartbeat, defaultTimeout)
 }
 
-// TestResumed checks that an in-flight response from the dead leader does not count as evidence of a new
+// TestOnlyWritesBegunAfterFailureCountAsResumed checks that an in-flight response from the dead leader does not count as evidence of a new
 // leader.
-func TestResumed(t *testing.T) {
+func TestOnlyWritesBegunAfterFailureCountAsResumed(t *testing.T) {
 	t.Parallel()
 	at := func(ms int) time.Time { return time.UnixMilli(int64(ms)) }
 	acks := []ack{{"a", at(0), at(4)}, {"b", at(9), at(14)}, {"d", at(12), at(90)}, {"c", at(11), at(80)}}
@@ -83,9 +83,9 @@ func TestLongestGap(t *testing.T) {
 	}
 }
 
-// TestReach checks that each revocation is timed from its request, once per gateway. A revocation that never
+// TestDeliveryTimesNeedEveryGateway checks that each revocation is timed from its request, once per gateway. A revocation that never
 // reaches a gateway is an error.
-func TestReach(t *testing.T) {
+func TestDeliveryTimesNeedEveryGateway(t *testing.T) {
 	t.Parallel()
 	at := func(ms int) time.Time { return time.UnixMilli(int64(ms)) }
 	r := &revocations{sent: map[uint64]time.Time{7: at(100), 9: at(200)}}
@@ -118,8 +118,8 @@ func TestBenchmarkMetric(t *testing.T) {
 	}
 }
 
-// TestQuantileOfWhatCameSince computes quantiles from the difference between two scrapes of a histogram.
-func TestQuantileOfWhatCameSince(t *testing.T) {
+// TestQuantileBetweenTwoScrapes computes quantiles from the difference between two scrapes of a histogram.
+func TestQuantileBetweenTwoScrapes(t *testing.T) {
 	t.Parallel()
 	before := parseSeries([]byte("# TYPE x_seconds histogram\nx_seconds_bucket{le=\"0.1\"} 50\nx_seconds_bucket{le=\"1\"} 50\nx_seconds_bucket{le=\"+Inf\"} 50\n"))
 	after := parseSeries([]byte("x_seconds_bucket{le=\"1\"} 148\nx_seconds_bucket{le=\"0.1\"} 140\nx_seconds_bucket{le=\"+Inf\"} 150\nx_seconds_sum 4\ny{a=\"b c\"} 7\nbroken\n"))

@@ -2,9 +2,9 @@ package main
 
 import (
 	"context"
-	"net/http"
 
 	"github.com/keyraft/keyraft/internal/loadgen"
+	"github.com/keyraft/keyraft/sdk/admin"
 	"github.com/keyraft/keyraft/tools/proc"
 )
 
@@ -50,8 +50,8 @@ func (s *testbed) prepareLogin(client string, refresh bool) func(context.Context
 		bound, cancel := context.WithTimeout(ctx, readyTimeout)
 		defer cancel()
 		if !known {
-			user := map[string]any{"username": benchUser, "password": benchPassword}
-			if err := api.Write(bound, http.MethodPost, "/admin/v1/users", user, nil); err != nil {
+			user := admin.UserProfile{Username: benchUser, Password: benchPassword}
+			if err := api.WriteAdmin(bound, admin.CreateUser(user), nil); err != nil {
 				return nil, err
 			}
 		}

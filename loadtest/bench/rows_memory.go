@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/internal/loadgen"
-	"github.com/keyraft/keyraft/tools/proc"
 )
 
 // Data set sizes for a normal run and for -small.
@@ -59,28 +58,40 @@ func costMetric(name, unit, limit string, floor float64, value, bound func(round
 // memoryMetrics returns the metrics for allocations, gateway validation, node memory, snapshots and startup.
 func memoryMetrics(o options) []metricSpec {
 	// Scale the memory limit for a million clients to the actual number.
-	more := 400 * float64(o.clientCount()) / manyClients
+	limitMiB := 400 * float64(o.clientCount()) / manyClients
 	ns := func(row string) func(round) float64 { return scaleMetric(1000, cpuMetric(row)) }
 	return []metricSpec{
-		costMetric("allocations_jwt_es256", "allocations", "sig + 5", 1, rowMetric("allocs_jwt_es256", "allocs"),
-			func(r round) float64 { return r["sig_served"]["allocs"] + 5 }, "sig_served", "allocs_jwt_es256"),
-		costMetric("allocations_jwt_eddsa", "allocations", "5", 1, rowMetric("allocs_jwt_eddsa", "allocs"), constantMetric(5), "allocs_jwt_eddsa"),
+		costMetric("allocations_jwt_es256", "allocations", "sig + 5", 1,
+			rowMetric("allocs_jwt_es256", "allocs"), func(r round) float64 { return r["sig_served"]["allocs"] + 5 },
+			"sig_served", "allocs_jwt_es256"),
+		costMetric("allocations_jwt_eddsa", "allocations", "5", 1,
+			rowMetric("allocs_jwt_eddsa", "allocs"), constantMetric(5), "allocs_jwt_eddsa"),
 		// At most 1.25 x and 7 x the reference, with a million revocations.
-		costMetric("gateway_validate_uncached", "µs CPU", "raw verification", 1/1.25, cpuMetric("validate_uncached"), cpuMetric("raw_verify"), "raw_verify", "validate_uncached"),
-		costMetric("gateway_validate_uncached_allocations", "allocations", "20", 1, rowMetric("validate_uncached", "allocs"), constantMetric(20), "validate_uncached"),
-		costMetric("gateway_validate_cached", "ns CPU", "hash of the token", 1.0/7, ns("validate_cached"), ns("token_hash"), "token_hash", "validate_cached"),
-		costMetric("gateway_validate_cached_allocations", "allocations", "0", 1, rowMetric("validate_cached", "allocs"), constantMetric(0), "validate_cached"),
+		costMetric("gateway_validate_uncached", "µs CPU", "raw verification", 1/1.25,
+			cpuMetric("validate_uncached"), cpuMetric("raw_verify"), "raw_verify", "validate_uncached"),
+		costMetric("gateway_validate_uncached_allocations", "allocations", "20", 1,
+			rowMetric("validate_uncached", "allocs"), constantMetric(20), "validate_uncached"),
+		costMetric("gateway_validate_cached", "ns CPU", "hash of the token", 1.0/7,
+			ns("validate_cached"), ns("token_hash"), "token_hash", "validate_cached"),
+		costMetric("gateway_validate_cached_allocations", "allocations", "0", 1,
+			rowMetric("validate_cached", "allocs"), constantMetric(0), "validate_cached"),
 		// For one of 100,000 APIs, including a resource's scope check.
-		costMetric("gateway_validate_100_key_managers", "ns CPU", "with one", 0.8, ns("validate_100_key_managers"), ns("validate_key_manager"), "validate_key_manager", "validate_100_key_managers"),
+		costMetric("gateway_validate_100_key_managers", "ns CPU", "with one", 0.8,
+			ns("validate_100_key_managers"), ns("validate_key_manager"), "validate_key_manager", "validate_100_key_managers"),
 		costMetric("revocation_bytes_each", "B", "64 B", 1, rowMetric("revocation_bytes", "each_bytes"), constantMetric(64), "revocation_bytes"),
 		// At most 3 x, 2 x and 3 x the reference.
-		costMetric("snapshot_rows", "ns CPU/row", "bare iteration", 1.0/3, ns("snapshot_stream"), ns("bare_iteration"), "bare_iteration", "snapshot_stream"),
-		costMetric("restore_rows", "ns CPU/row", "bare SST + ingest", 1.0/2, ns("restore_stream"), ns("bare_build"), "bare_build", "restore_stream"),
-		costMetric("snapshot_apply_p99", "µs", "without a snapshot", 1.0/3, rowMetric("apply_beside_snapshot", "p99_us"), rowMetric("apply_alone", "p99_us"), "apply_alone", "apply_beside_snapshot"),
+		costMetric("snapshot_rows", "ns CPU/row", "bare iteration", 1.0/3,
+			ns("snapshot_stream"), ns("bare_iteration"), "bare_iteration", "snapshot_stream"),
+		costMetric("restore_rows", "ns CPU/row", "bare SST + ingest", 1.0/2,
+			ns("restore_stream"), ns("bare_build"), "bare_build", "restore_stream"),
+		costMetric("snapshot_apply_p99", "µs", "without a snapshot", 1.0/3,
+			rowMetric("apply_beside_snapshot", "p99_us"), rowMetric("apply_alone", "p99_us"), "apply_alone", "apply_beside_snapshot"),
 		costMetric("rss_idle", "MiB", "80 MiB", 1, rowMetric("node_idle", "rss_mib"), constantMetric(80), "node_idle"),
-		costMetric("rss_1m_clients", "MiB more", formatShort(more)+" MiB", 1,
-			func(r round) float64 { return r["node_crowded"]["rss_mib"] - r["node_idle"]["rss_mib"] }, constantMetric(more), "node_idle", "node_crowded"),
-		costMetric("rss_es256_load", "MiB", "2.5 x idle", 1, rowMetric("node_loaded", "peak_mib"), scaleMetric(2.5, rowMetric("node_loaded", "idle_mib")), "node_loaded"),
+		costMetric("rss_1m_clients", "MiB more", formatShort(limitMiB)+" MiB", 1,
+			func(r round) float64 { return r["node_crowded"]["rss_mib"] - r["node_idle"]["rss_mib"] },
+			constantMetric(limitMiB), "node_idle", "node_crowded"),
+		costMetric("rss_es256_load", "MiB", "2.5 x idle", 1,
+			rowMetric("node_loaded", "peak_mib"), scaleMetric(2.5, rowMetric("node_loaded", "idle_mib")), "node_loaded"),
 		costMetric("start_ready", "ms", "1 s", 1, rowMetric("node_idle", "ready_ms"), constantMetric(1000), "node_idle"),
 		costMetric("start_ready_1m_rows", "ms", "1.5 s", 1, rowMetric("node_crowded", "ready_ms"), constantMetric(1500), "node_crowded"),
 	}
@@ -130,7 +141,7 @@ func (s *testbed) prepareAllocations(alg string) func(context.Context) (runner, 
 		if err != nil {
 			return nil, err
 		}
-		c, err := v.register(ctx, map[string]any{"client_name": "allocations " + alg, "access_token_signed_response_alg": alg, "access_token_lifetime": 3600})
+		c, err := v.register(ctx, jwtClient("allocations "+alg, alg))
 		if err != nil {
 			return nil, err
 		}
@@ -241,7 +252,9 @@ func (s *testbed) measureStarts(ctx context.Context, name, dir string, before fu
 		}
 		idle, err := s.idleMemory(ctx, v)
 		v.proc.Terminate(stopTimeout)
-		return loadgen.Metrics{"ready_ms": medianMillis(took), "ready_cpu_ms": medianMillis(used), "rss_mib": idle["rss_mib"], "peak_mib": idle["peak_mib"]}, err
+		return loadgen.Metrics{
+			"ready_ms": medianMillis(took), "ready_cpu_ms": medianMillis(used), "rss_mib": idle["rss_mib"], "peak_mib": idle["peak_mib"],
+		}, err
 	}
 }
 
@@ -262,8 +275,8 @@ func (s *testbed) idleMemory(ctx context.Context, v *runningServer) (loadgen.Met
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	held, most, err := (&loadgen.Process{PID: v.proc.PID()}).ReadMemory()
-	return loadgen.Metrics{"rss_mib": float64(held) / (1 << 20), "peak_mib": float64(most) / (1 << 20)}, err
+	rss, peak, err := (&loadgen.Process{PID: v.proc.PID()}).ReadMemory()
+	return loadgen.Metrics{"rss_mib": float64(rss) / (1 << 20), "peak_mib": float64(peak) / (1 << 20)}, err
 }
 
 // prepareEmptyStart prepares the benchmark that starts a node on an empty data folder.
@@ -309,7 +322,7 @@ func (s *testbed) prepareLoadedMemory(context.Context) (runner, error) {
 		if err != nil {
 			return nil, err
 		}
-		f, err := s.measureLoad(ctx, load{server: v, client: proc.Client{ID: v.ready.ClientID, Secret: v.ready.ClientSecret}, mix: loadgen.Mix{Issue: 1}})
+		f, err := s.measureLoad(ctx, load{server: v, client: v.client, mix: loadgen.Mix{Issue: 1}})
 		if err != nil {
 			return nil, err
 		}

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"log/slog"
 	"math"
@@ -21,8 +20,8 @@ import (
 	"github.com/keyraft/keyraft/tools/proc"
 )
 
-// TestSmallScalesWhatMemoryMayBe checks that the memory limit scales down with the number of clients.
-func TestSmallScalesWhatMemoryMayBe(t *testing.T) {
+// TestMemoryLimitScalesWithClients checks that the memory limit scales down with the number of clients.
+func TestMemoryLimitScalesWithClients(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		small bool
@@ -42,8 +41,8 @@ func TestSmallScalesWhatMemoryMayBe(t *testing.T) {
 	}
 }
 
-// TestRatioOfNothing checks that a value of zero meets every limit, including a limit of zero.
-func TestRatioOfNothing(t *testing.T) {
+// TestZeroCostMeetsEveryLimit checks that a value of zero meets every limit, including a limit of zero.
+func TestZeroCostMeetsEveryLimit(t *testing.T) {
 	t.Parallel()
 	f := metricSpec{less: true}
 	for allocs, want := range map[float64]float64{0: 1, 2: 0} {
@@ -70,14 +69,14 @@ func FuzzReadCounts(f *testing.F) {
 	f.Add([]byte("go_memstats_mallocs_total 1\nkeyraft_token_requests_total{} 2"))
 	f.Add([]byte("go_memstats_mallocs_total NaN x"))
 	f.Fuzz(func(t *testing.T, page []byte) {
-		if _, err := readCounts(page); err == nil && !bytes.Contains(page, []byte("go_memstats_mallocs_total")) {
-			t.Error("counts of nothing")
+		if _, err := readCounts(page); err == nil {
+			assert.Contains(t, string(page), "go_memstats_mallocs_total")
 		}
 	})
 }
 
-// TestMiddle checks that the median of an even number of samples is the slower of the middle two.
-func TestMiddle(t *testing.T) {
+// TestMedianOfEvenCountIsTheSlowerSample checks that the median of an even number of samples is the slower of the middle two.
+func TestMedianOfEvenCountIsTheSlowerSample(t *testing.T) {
 	t.Parallel()
 	got := medianMillis([]time.Duration{3 * time.Millisecond, 1500 * time.Microsecond, 9 * time.Millisecond})
 	assert.EqualValues(t, 3, got)
@@ -117,22 +116,22 @@ func mustInspectSnapshot(t *testing.T, path string) (fsm.Header, int64) {
 	return h, rows
 }
 
-// TestGrow checks that the generated snapshot is the node's snapshot plus the added clients.
-func TestGrow(t *testing.T) {
+// TestGrownSnapshotHoldsAddedClients checks that the generated snapshot is the node's snapshot plus the added clients.
+func TestGrownSnapshotHoldsAddedClients(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	from, to := filepath.Join(dir, "from"), filepath.Join(dir, "to")
 	writeInitialSnapshot(t, from)
 	require.NoError(t, growSnapshot(context.Background(), dir, from, to, 600))
-	before, had := mustInspectSnapshot(t, from)
-	after, has := mustInspectSnapshot(t, to)
-	assert.GreaterOrEqual(t, has-had, int64(600), "%d rows before, %d after", had, has)
-	assert.Equal(t, before.Cluster, after.Cluster, "%d rows before, %d after", had, has)
-	assert.Equal(t, before.Index+3, after.Index, "%d rows before, %d after", had, has)
-	assert.Equal(t, before.Epoch, after.Epoch, "%d rows before, %d after", had, has)
-	gone, cancel := context.WithCancel(context.Background())
+	before, contentsBefore := mustInspectSnapshot(t, from)
+	after, contentsAfter := mustInspectSnapshot(t, to)
+	assert.GreaterOrEqual(t, contentsAfter-contentsBefore, int64(600), "%d rows before, %d after", contentsBefore, contentsAfter)
+	assert.Equal(t, before.Cluster, after.Cluster, "%d rows before, %d after", contentsBefore, contentsAfter)
+	assert.Equal(t, before.Index+3, after.Index, "%d rows before, %d after", contentsBefore, contentsAfter)
+	assert.Equal(t, before.Epoch, after.Epoch, "%d rows before, %d after", contentsBefore, contentsAfter)
+	canceledCtx, cancel := context.WithCancel(context.Background())
 	cancel()
-	assert.Error(t, growSnapshot(gone, t.TempDir(), from, to, 600), "it went on")
+	assert.Error(t, growSnapshot(canceledCtx, t.TempDir(), from, to, 600), "it went on")
 }
 
 // TestSnapshotRefused checks that the error contains the node's message but not the token.

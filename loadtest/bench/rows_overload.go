@@ -48,7 +48,8 @@ func overloadMetrics() (out []metricSpec) {
 				name: row + "_neighbour", unit: "of JWTs", limit: "all of them", floor: 1, needs: needs,
 				value: rowMetric(row, "served"), bound: constantMetric(1), worst: true,
 			},
-			costMetric(row+"_neighbour_p99", "µs", "2 x p99 at the peak", 0, rowMetric(row, "p99_us"), scaleMetric(2, rowMetric(row, "peak_p99_us")), row),
+			costMetric(row+"_neighbour_p99", "µs", "2 x p99 at the peak", 0, rowMetric(row, "p99_us"),
+				scaleMetric(2, rowMetric(row, "peak_p99_us")), row),
 		)
 	}
 	return out
@@ -121,18 +122,18 @@ func (f floodRun) flood(ctx context.Context, peak loadgen.Metrics) (loadgen.Metr
 		return nil, err
 	}
 	flood.Rate = floodFactor * peak["rate"]
-	usual, err := f.newLoad(ctx, f.neighbour, 16)
+	neighbourLoad, err := f.newLoad(ctx, f.neighbour, 16)
 	if err != nil {
 		return nil, err
 	}
-	usual.Rate = neighbourRate
+	neighbourLoad.Rate = neighbourRate
 
 	var beside *loadgen.Result
 	var errFlood, errBeside error
 	var wg sync.WaitGroup
 	begun := time.Now()
 	wg.Go(func() { _, errFlood = loadgen.Run(ctx, flood) })
-	wg.Go(func() { beside, errBeside = loadgen.Run(ctx, usual) })
+	wg.Go(func() { beside, errBeside = loadgen.Run(ctx, neighbourLoad) })
 	from, errFrom := f.readCounters(ctx, begun.Add(floodWarmup))
 	end := begun.Add(floodWarmup + f.s.o.long)
 	to, errTo := f.readCounters(ctx, end)
@@ -196,7 +197,8 @@ func (f floodRun) awaitRecovery(ctx context.Context, end time.Time, peakRate flo
 		if err != nil {
 			return 0, err
 		}
-		if r.Failed() == 0 && r.Rate >= goodputFloor*peakRate || since > recoveryLimit || f.s.o.small {
+		hasRecovered := r.Failed() == 0 && r.Rate >= goodputFloor*peakRate
+		if hasRecovered || since > recoveryLimit || f.s.o.small {
 			return since + recoverySlice, nil
 		}
 	}

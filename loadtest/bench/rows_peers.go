@@ -186,10 +186,13 @@ func (p *peerServer) runLoad(ctx context.Context, c peerWorkload, warmup, long t
 		connections = writeConnections
 	}
 	workers, err := loadgen.Fixed{
-		URL: request.URL, Authorization: request.Header.Get("Authorization"), Forms: [][]byte{request.Body}, Active: c.workload == peers.Introspect,
+		URL: request.URL, Authorization: request.Header.Get("Authorization"), Forms: [][]byte{request.Body},
+		Active: c.workload == peers.Introspect,
 	}.NewWorkers(ctx, connections)
 	if err != nil {
 		return nil, err
 	}
-	return resultsOf(loadgen.Run(ctx, loadgen.Load{Ops: loadgen.OpNames("issue"), Workers: workers, Warmup: warmup, Duration: long, Server: &loadgen.Process{PID: p.running.PID()}}))
+	return resultsOf(loadgen.Run(ctx, loadgen.Load{
+		Ops: loadgen.OpNames("issue"), Workers: workers, Warmup: warmup, Duration: long, Server: &loadgen.Process{PID: p.running.PID()},
+	}))
 }

@@ -37,16 +37,16 @@ func TestPeersThatCantRunAreLeftOut(t *testing.T) {
 	assert.NotEmpty(t, d.LeftOut["peer_zitadel_es256"])
 }
 
-// TestPeersThatAreAskedFor checks that Keycloak, which takes minutes, runs only on request, and that every
+// TestPeersFlagSelectsPeers checks that Keycloak, which takes minutes, runs only on request, and that every
 // floor refers to an existing result.
-func TestPeersThatAreAskedFor(t *testing.T) {
+func TestPeersFlagSelectsPeers(t *testing.T) {
 	t.Parallel()
 	names := map[string]bool{}
 	for _, f := range peerMetrics(options{peers: "some"}) {
 		names[f.name] = true
 		assert.False(t, strings.HasPrefix(f.name, "peer_keycloak"), "%s was not asked for", f.name)
-		if strings.HasSuffix(f.name, "_rs256") && f.floor != 0 {
-			t.Errorf("%s has a floor, and Keyraft loses there", f.name)
+		if strings.HasSuffix(f.name, "_rs256") {
+			assert.Zero(t, f.floor, "floor of %s", f.name)
 		}
 	}
 	for name := range peerFloors() {

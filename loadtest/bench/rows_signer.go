@@ -34,8 +34,7 @@ func signerMetrics(o options) []metricSpec {
 // skipped, unless KEYRAFT_REQUIRE is "all".
 func (s *testbed) prepareOpenSSL(ctx context.Context) (runner, error) {
 	const name = "keyraft-openssl"
-	v, err := s.start(ctx, name, s.o.bin, "server", "--dev", "--api-addr", "127.0.0.1:0", "--data-dir", filepath.Join(s.dir, name), "--log-level", "warn",
-		"--keys-signers", "fast=openssl", "--keys-default-signer", "fast")
+	v, err := s.startNode(ctx, name, "--keys-signers", "fast=openssl", "--keys-default-signer", "fast")
 	if err != nil {
 		return nil, err
 	}
@@ -45,7 +44,7 @@ func (s *testbed) prepareOpenSSL(ctx context.Context) (runner, error) {
 		}
 		return nil, err
 	}
-	client, err := v.register(ctx, map[string]any{"client_name": "RS256", "access_token_signed_response_alg": "RS256", "access_token_lifetime": 3600})
+	client, err := v.register(ctx, jwtClient("RS256", "RS256"))
 	if err != nil {
 		return nil, err
 	}

@@ -21,18 +21,19 @@ func (o options) tenantCount() int {
 // tenantMetrics returns the benchmark metrics for a server with many tenants. They compare its costs with
 // those of a server with one tenant, and its time per list page with a fixed limit.
 func tenantMetrics() []metricSpec {
-	beside := func(name, unit, what string, floor float64) metricSpec {
-		return costMetric(name, unit, "one tenant alone", floor, rowMetric("many_tenants", what), rowMetric("one_tenant", what), "one_tenant", "many_tenants")
+	tenantCost := func(name, unit, metric string, floor float64) metricSpec {
+		return costMetric(name, unit, "one tenant alone", floor, rowMetric("many_tenants", metric),
+			rowMetric("one_tenant", metric), "one_tenant", "many_tenants")
 	}
-	page := func(name, what string) metricSpec {
-		return costMetric(name, "ms", "10 ms", 1, scaleMetric(0.001, rowMetric("many_tenants", what)), constantMetric(10), "many_tenants")
+	page := func(name, metric string) metricSpec {
+		return costMetric(name, "ms", "10 ms", 1, scaleMetric(0.001, rowMetric("many_tenants", metric)), constantMetric(10), "many_tenants")
 	}
 	return []metricSpec{
-		beside("jwt_10000_tenants", "µs CPU", "cpu_us", 0.8),
+		tenantCost("jwt_10000_tenants", "µs CPU", "cpu_us", 0.8),
 		page("list_10000_tenants", "list_tenants_us"),
 		page("list_1m_clients", "list_clients_us"),
-		beside("start_ready_10000_tenants", "ms", "ready_ms", 0),
-		beside("snapshot_10000_tenants", "ms", "snapshot_ms", 0),
+		tenantCost("start_ready_10000_tenants", "ms", "ready_ms", 0),
+		tenantCost("snapshot_10000_tenants", "ms", "snapshot_ms", 0),
 	}
 }
 
@@ -48,7 +49,7 @@ func (s *testbed) prepareTenants(name string, n int) func(context.Context) (runn
 		if err != nil {
 			return nil, err
 		}
-		asking, err := s.addTenants(ctx, v, 0, n)
+		callers, err := s.addTenants(ctx, v, 0, n)
 		if err != nil {
 			return nil, fmt.Errorf("create %d tenants: %w", n, err)
 		}
@@ -62,7 +63,7 @@ func (s *testbed) prepareTenants(name string, n int) func(context.Context) (runn
 				return nil, err
 			}
 			defer v.proc.Terminate(stopTimeout)
-			f, err := s.measureTenants(ctx, v, asking, n)
+			f, err := s.measureTenants(ctx, v, callers, n)
 			if err != nil {
 				return nil, err
 			}

@@ -148,7 +148,9 @@ func (t *tlsServers) prepareKept(ctx context.Context) (runner, error) {
 		if err != nil {
 			return nil, err
 		}
-		return t.s.measureLoad(ctx, load{server: t.nodes.serversOf(nodes[0])[0], client: t.nodes.jwt, mix: loadgen.Mix{Issue: 1}, trust: t.nodes.trust})
+		return t.s.measureLoad(ctx, load{
+			server: t.nodes.serversOf(nodes[0])[0], client: t.nodes.jwt, mix: loadgen.Mix{Issue: 1}, trust: t.nodes.trust,
+		})
 	}, t.startNodes(ctx)
 }
 

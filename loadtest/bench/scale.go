@@ -98,17 +98,17 @@ func measureScale(ctx context.Context, o options) (err error) {
 	}
 	for _, w := range sweeps {
 		allowed, begun := saved+time.Duration(w.share/shares*float64(budget)), time.Now()
-		c, failed := w.run(ctx, o, allowed)
+		c, runErr := w.run(ctx, o, allowed)
 		saved = max(0, allowed-time.Since(begun))
 		if len(c.Points) > 0 {
 			d.Curves = append(d.Curves, c)
 		}
-		if failed != nil {
-			d.Partial = w.name + ": " + failed.Error()
+		if runErr != nil {
+			d.Partial = w.name + ": " + runErr.Error()
 			if ctx.Err() != nil {
 				d.Partial = "interrupted in " + w.name
 			}
-			return errors.Join(fmt.Errorf("%s: %w", w.name, failed), save(o.scale, d))
+			return errors.Join(fmt.Errorf("%s: %w", w.name, runErr), save(o.scale, d))
 		}
 	}
 	if len(d.Curves) == 0 {
@@ -137,7 +137,8 @@ func (w sweep) run(ctx context.Context, o options, allowed time.Duration) (curve
 		if i > 0 {
 			next := last * time.Duration(n) / time.Duration(w.sizes[i-1])
 			if left := allowed - time.Since(begun); next > 2*left {
-				c.Skipped = fmt.Sprintf("%s would have taken about %s, and %s was left", formatGrouped(float64(n)), next.Round(time.Second), max(0, left).Round(time.Second))
+				c.Skipped = fmt.Sprintf("%s would have taken about %s, and %s was left", formatGrouped(float64(n)),
+					next.Round(time.Second), max(0, left).Round(time.Second))
 				break
 			}
 		}
@@ -145,9 +146,9 @@ func (w sweep) run(ctx context.Context, o options, allowed time.Duration) (curve
 		started := time.Now()
 		// Give up after twice the remaining time.
 		limit := max(30*time.Second, 2*(allowed-time.Since(begun)))
-		within, cancel := context.WithTimeout(ctx, limit)
-		f, err := o.repeatIfNothingDone(within, func(ctx context.Context) (loadgen.Metrics, error) { return at(ctx, n) })
-		late := within.Err() != nil && ctx.Err() == nil
+		sizeCtx, cancel := context.WithTimeout(ctx, limit)
+		f, err := o.repeatIfNothingDone(sizeCtx, func(ctx context.Context) (loadgen.Metrics, error) { return at(ctx, n) })
+		late := sizeCtx.Err() != nil && ctx.Err() == nil
 		cancel()
 		if errors.Is(err, errFewFiles) {
 			c.Skipped = fmt.Sprintf("for %s, %s", formatGrouped(float64(n)), err)
@@ -238,11 +239,13 @@ func (s *testbed) sweepClients(ctx context.Context) (func(context.Context, int) 
 	if err != nil {
 		return nil, err
 	}
-	template, err := v.register(ctx, map[string]any{"access_token_signed_response_alg": "ES256", "token_endpoint_auth_method": "client_secret_post"})
+	template, err := v.register(ctx, map[string]any{
+		"access_token_signed_response_alg": "ES256", "token_endpoint_auth_method": "client_secret_post",
+	})
 	if err != nil {
 		return nil, err
 	}
-	have := 0
+	count := 0
 	var asking []filledClient
 	return func(ctx context.Context, n int) (loadgen.Metrics, error) {
 		ring, err := v.readKeyring()
@@ -250,14 +253,14 @@ func (s *testbed) sweepClients(ctx context.Context) (func(context.Context, int) 
 			return nil, err
 		}
 		err = s.fillState(ctx, v, func(view *state.View) (iter.Seq[command.Command], error) {
-			commands, kept, err := clientsLike(view, ring, template.ID, have, n-have, min(n-have, activeClients))
+			commands, kept, err := clientsLike(view, ring, template.ID, count, n-count, min(n-count, activeClients))
 			asking = append(asking, kept...)
 			return commands, err
 		})
 		if err != nil {
 			return nil, err
 		}
-		have = n
+		count = n
 		f := loadgen.Fixed{URL: v.ready.URL + "/oauth2/token"}
 		for _, c := range asking[max(0, len(asking)-activeClients):] {
 			form := url.Values{"grant_type": {"client_credentials"}, "client_id": {c.id}, "client_secret": {c.secret}}
@@ -297,19 +300,19 @@ func (s *testbed) sweepTokens(ctx context.Context) (func(context.Context, int) (
 	if err != nil {
 		return nil, err
 	}
-	have := 0 // tokens from smaller sizes stay valid but are not introspected
+	count := 0 // tokens from smaller sizes stay valid but are not introspected
 	return func(ctx context.Context, n int) (loadgen.Metrics, error) {
 		target := loadgen.Target{Servers: []string{v.ready.URL}, Client: loadgen.Credentials{ID: client.ID, Secret: client.Secret}}
 		begun := time.Now()
-		workers, err := target.NewWorkers(ctx, writeConnections, loadgen.Mix{Introspect: 1}, n-have)
+		workers, err := target.NewWorkers(ctx, writeConnections, loadgen.Mix{Introspect: 1}, n-count)
 		if err != nil {
 			return nil, err
 		}
 		took := time.Since(begun)
 		f, err := s.runWorkers(ctx, v, workers)
 		if err == nil {
-			f["issued_per_second"] = float64(n-have) / took.Seconds()
-			have = n
+			f["issued_per_second"] = float64(n-count) / took.Seconds()
+			count = n
 		}
 		return f, err
 	}, nil
@@ -326,19 +329,21 @@ func (s *testbed) sweepRevocations(ctx context.Context) (func(context.Context, i
 	if err != nil {
 		return nil, err
 	}
-	jwt, err := v.register(ctx, map[string]any{"access_token_signed_response_alg": "ES256", "access_token_lifetime": 3600, "token_endpoint_auth_method": "client_secret_post"})
+	jwt, err := v.register(ctx, map[string]any{
+		"access_token_signed_response_alg": "ES256", "access_token_lifetime": 3600, "token_endpoint_auth_method": "client_secret_post",
+	})
 	if err != nil {
 		return nil, err
 	}
-	have := 0
+	count := 0
 	return func(ctx context.Context, n int) (loadgen.Metrics, error) {
 		err := s.fillState(ctx, v, func(*state.View) (iter.Seq[command.Command], error) {
-			return randomRevocations(n-have, time.Now()), nil
+			return randomRevocations(n-count, time.Now()), nil
 		})
 		if err != nil {
 			return nil, err
 		}
-		have = n
+		count = n
 		f, err := s.measureLoad(ctx, load{server: v, client: opaque, mix: loadgen.Mix{Introspect: 1}, tokens: 1000})
 		if err != nil {
 			return nil, err

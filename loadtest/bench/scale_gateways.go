@@ -228,7 +228,9 @@ func (s *testbed) sweepGateways(ctx context.Context) (func(context.Context, int)
 			credentials = append(credentials, g.Credential)
 		}
 		ctx, stop := context.WithCancel(ctx)
-		c := &simulatedGateways{url: v.ready.URL, credentials: credentials, http: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: n}}}
+		c := &simulatedGateways{
+			url: v.ready.URL, credentials: credentials, http: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: n}},
+		}
 		defer c.http.CloseIdleConnections()
 		var polling sync.WaitGroup
 		defer polling.Wait()

@@ -35,22 +35,22 @@ func (s *testbed) sweepTenants(ctx context.Context) (func(context.Context, int) 
 	if err != nil {
 		return nil, err
 	}
-	have := 0
-	var asking []filledClient // of the first tenant
+	count := 0
+	var callers []filledClient // of the first tenant
 	return func(ctx context.Context, n int) (loadgen.Metrics, error) {
-		kept, err := s.addTenants(ctx, v, have, n)
+		kept, err := s.addTenants(ctx, v, count, n)
 		if err != nil {
 			return nil, err
 		}
-		if have == 0 {
-			asking = kept
+		if count == 0 {
+			callers = kept
 		}
-		have = n
+		count = n
 		ready, cpu, err := s.timedRestart(ctx, v)
 		if err != nil {
 			return nil, err
 		}
-		f, err := s.measureTenants(ctx, v, asking, n)
+		f, err := s.measureTenants(ctx, v, callers, n)
 		if err != nil {
 			return nil, err
 		}
@@ -61,8 +61,10 @@ func (s *testbed) sweepTenants(ctx context.Context) (func(context.Context, int) 
 
 // addTenants adds tenants with clients to a node, raising the tenant count from `have` to n. It returns the
 // client credentials, which are the same in all the new tenants.
-func (s *testbed) addTenants(ctx context.Context, v *runningServer, have, n int) (kept []filledClient, err error) {
-	template, err := v.register(ctx, map[string]any{"access_token_signed_response_alg": "ES256", "token_endpoint_auth_method": "client_secret_post"})
+func (s *testbed) addTenants(ctx context.Context, v *runningServer, count, n int) (kept []filledClient, err error) {
+	template, err := v.register(ctx, map[string]any{
+		"access_token_signed_response_alg": "ES256", "token_endpoint_auth_method": "client_secret_post",
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -76,7 +78,7 @@ func (s *testbed) addTenants(ctx context.Context, v *runningServer, have, n int)
 			return nil, err
 		}
 		var keys []*state.SigningKey
-		for i := have; i < n; i++ {
+		for i := count; i < n; i++ {
 			k, err := tokens.NewSigningKey(ring, tenantID(i), "ES256")
 			if err != nil {
 				return nil, err
@@ -89,14 +91,15 @@ func (s *testbed) addTenants(ctx context.Context, v *runningServer, have, n int)
 
 // measureTenants benchmarks a node with n tenants. It times a snapshot, token requests by the clients in
 // `asking`, and the admin API's tenant and client lists.
-func (s *testbed) measureTenants(ctx context.Context, v *runningServer, asking []filledClient, n int) (loadgen.Metrics, error) {
+func (s *testbed) measureTenants(ctx context.Context, v *runningServer, callers []filledClient, n int) (loadgen.Metrics, error) {
 	saved, size, err := v.timeSnapshot(ctx)
 	if err != nil {
 		return nil, err
 	}
 	f := loadgen.Fixed{URL: v.ready.URL + "/t/" + tenantID(0) + "/oauth2/token"}
-	for _, c := range asking {
-		f.Forms = append(f.Forms, []byte(url.Values{"grant_type": {"client_credentials"}, "client_id": {c.id}, "client_secret": {c.secret}}.Encode()))
+	for _, c := range callers {
+		form := url.Values{"grant_type": {"client_credentials"}, "client_id": {c.id}, "client_secret": {c.secret}}
+		f.Forms = append(f.Forms, []byte(form.Encode()))
 	}
 	workers, err := f.NewWorkers(ctx, s.o.connections)
 	if err != nil {
@@ -107,7 +110,8 @@ func (s *testbed) measureTenants(ctx context.Context, v *runningServer, asking [
 		return nil, err
 	}
 	figures["snapshot_ms"], figures["snapshot_bytes"] = saved, size
-	for name, path := range map[string]string{"list_tenants_us": "/admin/v1/tenants", "list_clients_us": "/t/" + tenantID(n-1) + "/admin/v1/clients"} {
+	lists := map[string]string{"list_tenants_us": "/admin/v1/tenants", "list_clients_us": "/t/" + tenantID(n-1) + "/admin/v1/clients"}
+	for name, path := range lists {
 		if figures[name], err = v.timeListPages(ctx, path); err != nil {
 			return nil, err
 		}

@@ -20,9 +20,9 @@ import (
 	"github.com/keyraft/keyraft/tokens"
 )
 
-// TestSweep checks that sizes that are too slow, or not needed in a smoke run, are skipped and reported.
+// TestSweepKeepsResultsWhenItStopsEarly checks that sizes that are too slow, or not needed in a smoke run, are skipped and reported.
 // Results measured before an error are kept.
-func TestSweep(t *testing.T) {
+func TestSweepKeepsResultsWhenItStopsEarly(t *testing.T) {
 	t.Parallel()
 	broken := errors.New("broken")
 	var asked []int
@@ -48,7 +48,7 @@ func TestSweep(t *testing.T) {
 	c, err = w.run(t.Context(), options{}, -time.Hour)
 	require.NoError(t, err, "no time")
 	require.Len(t, c.Points, 1, "no time")
-	assert.Contains(t, c.Skipped, "1000 would have taken", "no time")
+	assert.Contains(t, c.Skipped, "1,000 would have taken", "no time")
 	err = measureScale(t.Context(), options{data: t.TempDir(), only: regexp.MustCompile("^nothing$")})
 	assert.ErrorContains(t, err, "names no curve")
 }
@@ -91,9 +91,8 @@ func TestFilledClientsCanAuthenticate(t *testing.T) {
 	assert.Error(t, apply(t.Context(), n.FSM, again), "a refused command was not noticed")
 
 	before := v.Head()
-	if err := apply(t.Context(), n.FSM, randomRevocations(1500, n.Now())); err != nil || n.FSM.View().Head() != before+1500 {
-		t.Errorf("1500 revocations moved the head by %d (%v)", n.FSM.View().Head()-before, err)
-	}
+	require.NoError(t, apply(t.Context(), n.FSM, randomRevocations(1500, n.Now())))
+	assert.Equal(t, before+1500, n.FSM.View().Head())
 }
 
 // FuzzHeadOf checks that the parsed head is a number that appears in the input.
@@ -103,8 +102,8 @@ func FuzzHeadOf(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
 		head, err := headOf(body)
-		if err == nil && !regexp.MustCompile(`"head":0*`+strconv.FormatUint(head, 10)).Match(body) {
-			t.Errorf("%d of %q", head, body)
+		if err == nil {
+			assert.Regexp(t, `"head":0*`+strconv.FormatUint(head, 10), string(body))
 		}
 	})
 }

@@ -62,9 +62,9 @@ func (s series) bucketsSince(before series, name string) (out []bucket) {
 		if !found {
 			continue
 		}
-		most, err := strconv.ParseFloat(strings.TrimSuffix(label, `"}`), 64)
-		if err == nil && !math.IsNaN(most) {
-			out = append(out, bucket{most, count - before[key]})
+		upperBound, err := strconv.ParseFloat(strings.TrimSuffix(label, `"}`), 64)
+		if err == nil && !math.IsNaN(upperBound) {
+			out = append(out, bucket{upperBound, count - before[key]})
 		}
 	}
 	slices.SortFunc(out, func(a, b bucket) int {

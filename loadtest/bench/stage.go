@@ -137,7 +137,7 @@ func (s *testbed) namedNode(ctx context.Context, name string) (*runningServer, e
 	if v := s.servers[name]; v != nil {
 		return v, nil
 	}
-	return s.start(ctx, name, s.o.bin, "server", "--dev", "--api-addr", "127.0.0.1:0", "--data-dir", filepath.Join(s.dir, name), "--log-level", "warn")
+	return s.startNode(ctx, name)
 }
 
 // startCeiling returns a minimal token server for the signing algorithm and token format, and starts it on
@@ -305,7 +305,9 @@ func benchmarkLine(out []byte, name string) [][]byte {
 // goBenchmark runs one Go benchmark for the given duration. It reports CPU time, which is more stable than
 // ns/op on a busy machine. It uses the benchmark's cpu-ns/op if present, and otherwise the CPU time of the
 // process.
-func (s *testbed) goBenchmark(ctx context.Context, cores []int, long time.Duration, pkg, name string, args ...string) (loadgen.Metrics, error) {
+func (s *testbed) goBenchmark(
+	ctx context.Context, cores []int, long time.Duration, pkg, name string, args ...string,
+) (loadgen.Metrics, error) {
 	args = append([]string{"-test.run", "^$", "-test.bench", "^" + name + "$", "-test.benchtime", long.String()}, args...)
 	out, used, err := s.runProgramOn(ctx, cores, s.o.testBinary(pkg), args...)
 	if err != nil {
@@ -319,7 +321,11 @@ func (s *testbed) goBenchmark(ctx context.Context, cores []int, long time.Durati
 	if ns, ok := reported["cpu-ns/op"]; ok {
 		f["cpu_us"] = ns / 1000
 	}
-	for unit, figure := range map[string]string{"allocs/op": "allocs", "ns/row": "wall_ns_row", "B/row": "row_bytes", "B/revocation": "each_bytes", "p50-us": "p50_us", "p99-us": "p99_us", "rss-bytes": "rss_bytes"} {
+	figureByUnit := map[string]string{
+		"allocs/op": "allocs", "ns/row": "wall_ns_row", "B/row": "row_bytes", "B/revocation": "each_bytes",
+		"p50-us": "p50_us", "p99-us": "p99_us", "rss-bytes": "rss_bytes",
+	}
+	for unit, figure := range figureByUnit {
 		if v, ok := reported[unit]; ok {
 			f[figure] = v
 		}

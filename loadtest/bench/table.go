@@ -54,7 +54,8 @@ type row struct {
 
 func (s *testbed) buildDocument(t *loadgen.Table, partial string) document {
 	d := document{
-		Machine: loadgen.Machine(), Commit: buildCommit(), Rounds: len(t.Rounds), Partial: partial, Results: []result{}, Rows: []row{}, LeftOut: s.leftOut,
+		Machine: loadgen.Machine(), Commit: buildCommit(), Rounds: len(t.Rounds), Partial: partial,
+		Results: []result{}, Rows: []row{}, LeftOut: s.leftOut,
 		Connections: s.o.connections, Long: s.o.long.String(), Only: s.o.only.String(), Small: s.o.small,
 	}
 	for _, f := range s.o.selectedMetrics() {
@@ -136,7 +137,8 @@ func (d document) printTable(w io.Writer) error {
 		if r.Floor > 0 {
 			floor, holds = formatShort(r.Floor), map[bool]string{true: "yes", false: "NO"}[r.OK]
 		}
-		_, _ = fmt.Fprintf(t, "%s\t%s\t%s–%s\t%s\t%s\t%s\t%s\t%s\t%s\n", r.Name, formatShort(r.Value), formatShort(r.Min), formatShort(r.Max), r.Unit, r.Limit, formatShort(r.LimitValue), formatShort(r.Ratio), floor, holds)
+		_, _ = fmt.Fprintf(t, "%s\t%s\t%s–%s\t%s\t%s\t%s\t%s\t%s\t%s\n", r.Name, formatShort(r.Value),
+			formatShort(r.Min), formatShort(r.Max), r.Unit, r.Limit, formatShort(r.LimitValue), formatShort(r.Ratio), floor, holds)
 	}
 	if err := t.Flush(); err != nil {
 		return err

@@ -5,13 +5,13 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"net/http"
 	"net/url"
 	"sync"
 	"time"
 
 	"github.com/keyraft/keyraft/internal/loadgen"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/sdk/admin"
 	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/tools/proc"
 )
@@ -52,14 +52,14 @@ func (t *threeNodes) prepareTreeStops(ctx context.Context) (runner, error) {
 	b.witness = all[0]
 	b.gateways = all[1:]
 	api, owner := t.c.Nodes[0].API, "owner-"+rand.Text()
-	if err := api.Write(ctx, http.MethodPost, "/admin/v1/users", map[string]any{"username": owner}, nil); err != nil {
+	if err := api.WriteAdmin(ctx, admin.CreateUser(admin.UserProfile{Username: owner}), nil); err != nil {
 		return nil, fmt.Errorf("create the owner of the agents: %w", err)
 	}
 	for i := range b.agents {
-		err := api.Write(ctx, http.MethodPost, "/admin/v1/agents", map[string]any{
-			"name": fmt.Sprint("level ", i), "owner": owner, "purpose": "benchmark", "expires_at": time.Now().AddDate(0, 0, 7).Unix(),
-			"default_audience": treeAudience, "token_exchange_subjects": []string{treeAudience},
-		}, &b.agents[i])
+		err := api.WriteAdmin(ctx, admin.CreateAgent(admin.AgentRequest{
+			Name: fmt.Sprint("level ", i), Owner: owner, Purpose: "benchmark", ExpiresAt: time.Now().AddDate(0, 0, 7).Unix(),
+			DefaultAudience: treeAudience, TokenExchangeSubjects: []string{treeAudience},
+		}), &b.agents[i])
 		if err != nil {
 			return nil, fmt.Errorf("create an agent: %w", err)
 		}
@@ -99,7 +99,7 @@ func (b *treeStops) measure(ctx context.Context, nodes []*proc.Node) (m loadgen.
 		}
 		var receipt proc.Receipt
 		sent := time.Now()
-		if err := nodes[0].Write(ctx, http.MethodPost, "/admin/v1/stops", map[string]any{"token": tree[0]}, &receipt); err != nil {
+		if err := nodes[0].WriteAdmin(ctx, admin.CreateStop(nil, admin.StopRequest{Token: tree[0]}), &receipt); err != nil {
 			return nil, fmt.Errorf("stop a tree: %w", err)
 		}
 		log.sent[receipt.Seq] = sent

@@ -51,7 +51,7 @@ func (t *threeNodes) start(ctx context.Context) error {
 	if t.opaque, err = t.c.Nodes[0].CreateClient(ctx, opaqueClient("three")); err != nil {
 		return err
 	}
-	t.jwt, err = t.c.Nodes[0].CreateClient(ctx, map[string]any{"client_name": "three-jwt", "access_token_signed_response_alg": "ES256", "access_token_lifetime": 3600})
+	t.jwt, err = t.c.Nodes[0].CreateClient(ctx, jwtClient("three-jwt", "ES256"))
 	return err
 }
 
@@ -125,7 +125,9 @@ const maxElections = 3
 // retryOnElection runs a benchmark and repeats it if a Raft election happened meanwhile, until maxElections is
 // reached. run receives all nodes; first selects whether nodes[0] is the leader or a follower. The number of
 // elections is added to the returned metrics as "elections".
-func (t *threeNodes) retryOnElection(ctx context.Context, first targetRole, run func(nodes []*proc.Node) (loadgen.Metrics, error)) (loadgen.Metrics, error) {
+func (t *threeNodes) retryOnElection(
+	ctx context.Context, first targetRole, run func(nodes []*proc.Node) (loadgen.Metrics, error),
+) (loadgen.Metrics, error) {
 	for elections := uint64(0); ; {
 		nodes, err := t.orderNodes(ctx, first)
 		if err != nil {
@@ -135,23 +137,23 @@ func (t *threeNodes) retryOnElection(ctx context.Context, first targetRole, run 
 		if err != nil {
 			return nil, err
 		}
-		f, failed := run(nodes)
+		f, runErr := run(nodes)
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
 		if _, err := t.orderNodes(ctx, first); err != nil { // wait until they agree on a leader
-			return nil, errors.Join(failed, err)
+			return nil, errors.Join(runErr, err)
 		}
 		after, err := nodes[0].GetStatus(ctx)
 		if err != nil {
-			return nil, errors.Join(failed, err)
+			return nil, errors.Join(runErr, err)
 		}
 		elections += after.Term - before.Term
 		if after.Term == before.Term || elections >= maxElections {
-			if failed == nil {
+			if runErr == nil {
 				f["elections"] = float64(elections)
 			}
-			return f, failed
+			return f, runErr
 		}
 		fmt.Fprintf(os.Stderr, "bench: %d elections during the benchmark; repeating it\n", after.Term-before.Term)
 	}
@@ -171,19 +173,19 @@ func (t *threeNodes) measureLoad(ctx context.Context, l load, first targetRole) 
 // check is a request to the leader.
 func (t *threeNodes) measureIntrospect(ctx context.Context, first targetRole) (loadgen.Metrics, error) {
 	return t.retryOnElection(ctx, first, func(nodes []*proc.Node) (loadgen.Metrics, error) {
-		asked := nodes[0]
-		before, err := scrapeMetrics(ctx, asked)
+		node := nodes[0]
+		before, err := scrapeMetrics(ctx, node)
 		if err != nil {
 			return nil, err
 		}
 		f, err := t.s.measureLoad(ctx, load{
-			server: t.serversOf(asked)[0], others: t.serversOf(nodes[1:]...),
+			server: t.serversOf(node)[0], others: t.serversOf(nodes[1:]...),
 			client: t.opaque, mix: loadgen.Mix{Introspect: 1}, tokens: 1000,
 		})
 		if err != nil {
 			return nil, err
 		}
-		after, err := scrapeMetrics(ctx, asked)
+		after, err := scrapeMetrics(ctx, node)
 		if err != nil {
 			return nil, err
 		}
@@ -191,7 +193,7 @@ func (t *threeNodes) measureIntrospect(ctx context.Context, first targetRole) (l
 		answers := `keyraft_http_requests_total{method="POST",route="/oauth2/introspect",status="200"}`
 		n := after[answers] - before[answers]
 		if n <= 0 || after[rounds] <= before[rounds] {
-			return nil, fmt.Errorf("%s counted %v introspections and %v rounds", asked.Name, n, after[rounds]-before[rounds])
+			return nil, fmt.Errorf("%s counted %v introspections and %v rounds", node.Name, n, after[rounds]-before[rounds])
 		}
 		f["rounds"] = (after[rounds] - before[rounds]) / n
 		return f, nil

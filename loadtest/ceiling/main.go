@@ -107,7 +107,8 @@ func measureSigning(s signer, long time.Duration) error {
 	}
 	used := func(r *syscall.Rusage) int64 { return r.Utime.Nano() + r.Stime.Nano() }
 	out := bufio.NewWriter(os.Stdout)
-	if err := json.NewEncoder(out).Encode(map[string]any{"ops": n, "cpu_us": float64(used(&ended)-used(&begun)) / float64(n) / 1e3}); err != nil {
+	cpuMicros := float64(used(&ended)-used(&begun)) / float64(n) / 1e3
+	if err := json.NewEncoder(out).Encode(map[string]any{"ops": n, "cpu_us": cpuMicros}); err != nil {
 		return err
 	}
 	return out.Flush()

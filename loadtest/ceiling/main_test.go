@@ -34,8 +34,8 @@ func serve(t *testing.T, alg string, opaque bool) (*server, string) {
 	return s, "http://" + ln.Addr().String()
 }
 
-// TestTheLoadRunsAgainstIt issues both token formats and introspects the opaque tokens.
-func TestTheLoadRunsAgainstIt(t *testing.T) {
+// TestCeilingServesTheLoadGenerator issues both token formats and introspects the opaque tokens.
+func TestCeilingServesTheLoadGenerator(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name   string
@@ -63,8 +63,8 @@ func TestTheLoadRunsAgainstIt(t *testing.T) {
 	}
 }
 
-// TestTokens checks that each kind of token verifies, so the benchmark measures real work.
-func TestTokens(t *testing.T) {
+// TestIssuedTokensVerify checks that each kind of token verifies, so the benchmark measures real work.
+func TestIssuedTokensVerify(t *testing.T) {
 	t.Parallel()
 	for _, alg := range []string{"ES256", "ES256-deterministic", "EdDSA", "RS256"} {
 		s, err := newSigner(alg)

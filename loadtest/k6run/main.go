@@ -94,9 +94,9 @@ func (o *options) check(args []string) ([]script, error) {
 	if o.addr == "" {
 		programs[o.bin] = "make build"
 	}
-	for path, how := range programs {
+	for path, command := range programs {
 		if _, err := os.Stat(path); err != nil {
-			return nil, fmt.Errorf("%w; build it with '%s'", err, how)
+			return nil, fmt.Errorf("%w; build it with '%s'", err, command)
 		}
 	}
 	for _, s := range chosen {
@@ -124,11 +124,11 @@ func (o *options) runAndReport(ctx context.Context, chosen []script, out io.Writ
 	}
 	r := newReport(o)
 	defer func() {
-		wrong := r.write(o)
-		if wrong == nil {
+		writeErr := r.write(o)
+		if writeErr == nil {
 			_, _ = fmt.Fprintf(out, "\nThe report is %s; the results are in %s.\n", o.html, o.json)
 		}
-		if err = errors.Join(err, wrong); err != nil && code == exitOK {
+		if err = errors.Join(err, writeErr); err != nil && code == exitOK {
 			code = exitBroken
 		}
 	}()

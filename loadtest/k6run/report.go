@@ -18,16 +18,16 @@ import (
 
 // report holds the results of all scripts, for the HTML and JSON files.
 type report struct {
-	Begun    time.Time `json:"begun"`
-	Machine  string    `json:"machine"`
-	Keyraft  string    `json:"keyraft"`
-	K6       string    `json:"k6"`
-	Target   string    `json:"target"`
-	Partial  bool      `json:"partial"`
-	Reason   string    `json:"reason,omitempty"` // why it is partial
-	Checksum string    `json:"checksum,omitempty"`
-	Index    uint64    `json:"applied_index,omitempty"`
-	Scripts  []*result `json:"scripts"`
+	Begun     time.Time `json:"begun"`
+	Machine   string    `json:"machine"`
+	Keyraft   string    `json:"keyraft"`
+	Generator string    `json:"k6"`
+	Target    string    `json:"target"`
+	Partial   bool      `json:"partial"`
+	Reason    string    `json:"reason,omitempty"` // why it is partial
+	Checksum  string    `json:"checksum,omitempty"`
+	Index     uint64    `json:"applied_index,omitempty"`
+	Scripts   []*result `json:"scripts"`
 }
 
 //go:embed report.html
@@ -36,7 +36,8 @@ var page string
 func newReport(o *options) *report {
 	r := &report{
 		Begun: time.Now().UTC().Truncate(time.Second), Machine: loadgen.Machine(),
-		Keyraft: programVersion(o.bin), K6: programVersion(o.k6), Target: "three nodes on this machine, one disk, started with --dev", Scripts: []*result{},
+		Keyraft: programVersion(o.bin), Generator: programVersion(o.k6),
+		Target: "three nodes on this machine, one disk, started with --dev", Scripts: []*result{},
 	}
 	if o.addr != "" {
 		r.Keyraft, r.Target = "", o.addr
@@ -153,7 +154,8 @@ func formatPercent(v float64) string {
 // formatMetric formats a custom metric: a gauge, a count or latency percentiles.
 func formatMetric(f customMetric) string {
 	if v, ok := f.Values["p99"]; ok {
-		return fmt.Sprintf("p50 %s · p95 %s · p99 %s · max %s", formatMillis(f.Values["p50"]), formatMillis(f.Values["p95"]), formatMillis(v), formatMillis(f.Values["max"]))
+		return fmt.Sprintf("p50 %s · p95 %s · p99 %s · max %s", formatMillis(f.Values["p50"]),
+			formatMillis(f.Values["p95"]), formatMillis(v), formatMillis(f.Values["max"]))
 	}
 	if v, ok := f.Values["count"]; ok {
 		return fmt.Sprintf("%.0f", v)
@@ -177,7 +179,9 @@ func plotPercentiles(rows []row) template.HTML {
 		FormatX: func(i float64) string { return shortName(percentileNames()[int(i)]) },
 	}
 	for _, r := range rows {
-		if r.Phase || r.Name == "poll" || r.Name == "events" || r.Name == "receipt" || r.Percentiles["max"] <= 0 || len(plot.Lines) == 6 {
+		isLongPoll := r.Name == "poll" || r.Name == "events" || r.Name == "receipt"
+		hasLatency := !r.Phase && !isLongPoll && r.Percentiles["max"] > 0
+		if !hasLatency || len(plot.Lines) == 6 {
 			continue
 		}
 		line := loadgen.Line{Name: r.Name}

@@ -148,7 +148,10 @@ func (r *result) addRow(s *summary, tag string, m metric) {
 	if share := s.Phases[name] / s.PlannedS; kind == "phase" && share > 0 {
 		seconds *= share
 	}
-	out := row{Name: name, Phase: kind == "phase", Count: uint64(count), FailedRate: s.Metrics["http_req_failed{"+tag+"}"].Values["rate"], Percentiles: map[string]float64{}}
+	out := row{
+		Name: name, Phase: kind == "phase", Count: uint64(count), Percentiles: map[string]float64{},
+		FailedRate: s.Metrics["http_req_failed{"+tag+"}"].Values["rate"],
+	}
 	if seconds > 0 {
 		out.PerSecond = count / seconds
 	}

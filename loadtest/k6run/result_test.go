@@ -160,16 +160,16 @@ func write(t *testing.T, path, text string) {
 // externalResource matches HTML that could load an external resource.
 var externalResource = regexp.MustCompile(`(?i)<[^>]*\s(src|href)\s*=|@import|url\(|<script|<link|<iframe`)
 
-func TestPageStandsAloneAndTrustsNobody(t *testing.T) {
+func TestPageIsSelfContainedAndEscaped(t *testing.T) {
 	r := collect("spike", 0, files)
 	r.Warnings = []string{`<script src="//evil.example">`}
 	r.Rows[0].Name = `"/><script>x</script>`
 	r.Reason = "<img onerror=x>"
 	r.Errors = map[string]uint64{"timeout": 3, "unavailable": 12}
-	whole := &report{
+	rep := &report{
 		Target: "<b>", Partial: true, Reason: "no node answers", Scripts: []*result{r, {Name: "soak", Title: "Soak", Outcome: broken}},
 	}
-	page, err := whole.renderHTML()
+	page, err := rep.renderHTML()
 	require.NoError(t, err)
 	text := string(page)
 	found := externalResource.FindString(strings.ReplaceAll(text, `href="#`, ""))
@@ -187,7 +187,7 @@ func TestPageStandsAloneAndTrustsNobody(t *testing.T) {
 	assert.NotContains(t, text, "Inf")
 }
 
-func TestPlotsOfLittle(t *testing.T) {
+func TestPlotsHandleSparseResults(t *testing.T) {
 	assert.Empty(t, plotSeries("x", nil, nil, formatRate), "a plot of nothing")
 	got := plotPercentiles([]row{{Name: "poll", Percentiles: map[string]float64{"p50": 1, "max": 1}}})
 	assert.Empty(t, got, "what waits on purpose has a plot")
@@ -207,10 +207,10 @@ func FuzzParseSummary(f *testing.F) {
 		if r.parse(raw) != nil {
 			return
 		}
-		whole := &report{Scripts: []*result{r}}
-		_, err := whole.renderHTML()
+		rep := &report{Scripts: []*result{r}}
+		_, err := rep.renderHTML()
 		assert.NoError(t, err, "what was parsed can't be shown")
-		_, err = json.Marshal(whole)
+		_, err = json.Marshal(rep)
 		assert.NoError(t, err, "what was parsed can't be written")
 	})
 }
@@ -238,9 +238,9 @@ func FuzzReadLog(f *testing.F) {
 }
 
 func TestUsageErrorsExitWithTwo(t *testing.T) {
-	here := t.TempDir()
-	write(t, filepath.Join(here, "program"), "")
-	program := filepath.Join(here, "program")
+	dir := t.TempDir()
+	write(t, filepath.Join(dir, "program"), "")
+	program := filepath.Join(dir, "program")
 	scripts := ".."
 	tests := []struct {
 		name string
@@ -250,10 +250,10 @@ func TestUsageErrorsExitWithTwo(t *testing.T) {
 		{"an argument", []string{"now"}, "takes no argument"},
 		{"a flag that is none", []string{"-fast"}, "-fast"},
 		{"a script that is none", []string{"-only", "jwt"}, "choose from client-credentials-jwt"},
-		{"k6 was not built", []string{"-bin", program, "-k6", filepath.Join(here, "k6")}, "make bin/k6"},
-		{"keyraft was not built", []string{"-bin", filepath.Join(here, "keyraft"), "-k6", program}, "make build"},
-		{"a folder that holds other things", []string{"-bin", program, "-k6", program, "-scripts", scripts, "-data", here}, "-data"},
-		{"the scripts are elsewhere", []string{"-bin", program, "-k6", program, "-scripts", here}, "-scripts"},
+		{"k6 was not built", []string{"-bin", program, "-k6", filepath.Join(dir, "k6")}, "make bin/k6"},
+		{"keyraft was not built", []string{"-bin", filepath.Join(dir, "keyraft"), "-k6", program}, "make build"},
+		{"a folder that holds other things", []string{"-bin", program, "-k6", program, "-scripts", scripts, "-data", dir}, "-data"},
+		{"the scripts are elsewhere", []string{"-bin", program, "-k6", program, "-scripts", dir}, "-scripts"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {

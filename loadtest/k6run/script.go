@@ -128,8 +128,8 @@ func collect(name string, code int, files string) *result {
 	text, _ := os.ReadFile(files + ".log.out") // missing if k6 printed nothing
 	r.text = string(text)
 	log, _ := os.ReadFile(files + ".log")
-	said := readLog(log)
-	r.Warnings = said.warnings
+	messages := readLog(log)
+	r.Warnings = messages.warnings
 	raw, err := os.ReadFile(files + ".json")
 	if err == nil {
 		err = r.parse(raw)
@@ -138,19 +138,20 @@ func collect(name string, code int, files string) *result {
 		r.Partial = true
 		if r.Outcome == held || r.Outcome == crossed {
 			r.Outcome = broken
-			said.reason = fmt.Sprintf("k6 left no summary: %v", err)
+			messages.reason = fmt.Sprintf("k6 left no summary: %v", err)
 		}
 	}
 	if record, err := os.ReadFile(files + ".ndjson"); err == nil {
 		r.Series = readSeries(record)
 	}
-	r.Partial = r.Partial || r.Outcome == refused || r.Outcome == interrupted || r.Outcome == broken
+	endedEarly := r.Outcome == refused || r.Outcome == interrupted || r.Outcome == broken
+	r.Partial = r.Partial || endedEarly
 	switch r.Outcome {
 	case held:
 	case crossed:
 		r.Reason = "does not hold: " + strings.Join(r.listFailures(), "; ")
 	default:
-		r.Reason = said.reason
+		r.Reason = messages.reason
 		if r.Reason == "" {
 			r.Reason = fmt.Sprintf("k6 ended with exit code %d and did not say why; its log is %s", code, files+".log")
 		}
@@ -180,8 +181,8 @@ func readLog(log []byte) (s k6Log) {
 			continue
 		}
 		msg := strings.TrimSpace(line.Msg)
-		if _, ours, ok := strings.Cut(msg, "test aborted: keyraft: "); ok {
-			s.reason = position.ReplaceAllString(strings.SplitN(ours, "\n", 2)[0], "")
+		if _, reason, ok := strings.Cut(msg, "test aborted: keyraft: "); ok {
+			s.reason = position.ReplaceAllString(strings.SplitN(reason, "\n", 2)[0], "")
 			continue
 		}
 		switch {

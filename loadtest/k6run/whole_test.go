@@ -83,18 +83,14 @@ func timeoutContext(t *testing.T) context.Context {
 }
 
 // run runs the runner and reads what it wrote.
-func (w *testEnv) run(ctx context.Context, t *testing.T, only string, more ...string) (code int, said string, got report) {
+func (w *testEnv) run(ctx context.Context, t *testing.T, only string, more ...string) (code int, output string, got report) {
 	t.Helper()
 	var out, errs bytes.Buffer
 	code = run(ctx, append(append(w.args, "-only", only), more...), &out, &errs)
 	raw, err := os.ReadFile(w.json)
-	if err != nil {
-		t.Fatalf("%v; it said %s%s", err, out.String(), errs.String())
-	}
+	require.NoError(t, err, "output: %s%s", out.String(), errs.String())
 	require.NoError(t, json.Unmarshal(raw, &got))
-	if len(got.Scripts) != 1 {
-		t.Fatalf("%d scripts were reported, want 1; it said %s%s", len(got.Scripts), out.String(), errs.String())
-	}
+	require.Len(t, got.Scripts, 1, "output: %s%s", out.String(), errs.String())
 	t.Logf("exit code %d: %s", code, errs.String())
 	return code, errs.String(), got
 }
@@ -120,13 +116,10 @@ func (w *testEnv) assertNoSecrets(t *testing.T, secrets ...string) {
 		raw, err := os.ReadFile(path)
 		require.NoError(t, err)
 		for _, secret := range secrets {
-			if strings.Contains(string(raw), secret) {
-				t.Errorf("%s holds a credential", filepath.Base(path))
-			}
+			assert.NotContains(t, string(raw), secret, path)
 		}
-		if strings.Contains(string(raw), "client_secret") || strings.Contains(string(raw), "setup_data") {
-			t.Errorf("%s holds what setup made", filepath.Base(path))
-		}
+		assert.NotContains(t, string(raw), "client_secret", path)
+		assert.NotContains(t, string(raw), "setup_data", path)
 	}
 }
 
@@ -135,8 +128,8 @@ func (w *testEnv) testFullRun(t *testing.T) {
 	t.Setenv("GATEWAYS", "3")
 	t.Setenv("RATE", "2")
 	t.Setenv("WAIT", "1s")
-	code, said, got := w.run(timeoutContext(t), t, "gateways")
-	assert.Equal(t, exitOK, code, said)
+	code, output, got := w.run(timeoutContext(t), t, "gateways")
+	assert.Equal(t, exitOK, code, output)
 	assert.False(t, got.Partial)
 	assert.Equal(t, held, got.Scripts[0].Outcome)
 	for _, kind := range []string{"poll", "snapshot", "keys", "fill", "revoke", "events", "receipt"} {
@@ -182,12 +175,12 @@ func (w *testEnv) testSetupErrors(t *testing.T) {
 			if tt.addr != "" {
 				more = []string{"-addr", tt.addr}
 			}
-			code, said, got := w.run(timeoutContext(t), t, "client-credentials-jwt", more...)
+			code, output, got := w.run(timeoutContext(t), t, "client-credentials-jwt", more...)
 			assert.Equal(t, exitUsage, code)
-			assert.Contains(t, said, tt.says)
-			assert.Equal(t, 1, strings.Count(said, "\n"))
+			assert.Contains(t, output, tt.says)
+			assert.Equal(t, 1, strings.Count(output, "\n"))
 			assert.True(t, got.Partial, "the report does not say that it is partial")
-			assert.NotContains(t, said, "not-this-one", "the line holds the credential")
+			assert.NotContains(t, output, "not-this-one", "the line holds the credential")
 		})
 	}
 }
@@ -255,10 +248,10 @@ func (w *testEnv) testAbortedRun(t *testing.T) {
 		w.runUnderLoad(ctx, t, func() {
 			assert.NoError(t, w.node().Write(ctx, http.MethodDelete, "/admin/v1/clients/"+client.ID, nil, nil))
 		})
-		code, said, got := w.run(ctx, t, "client-credentials-jwt")
+		code, output, got := w.run(ctx, t, "client-credentials-jwt")
 		assert.Equal(t, exitUsage, code)
-		assert.Contains(t, said, "does not accept the client "+client.ID)
-		assert.Equal(t, 1, strings.Count(said, "\n"))
+		assert.Contains(t, output, "does not accept the client "+client.ID)
+		assert.Equal(t, 1, strings.Count(output, "\n"))
 		partial(t, got)
 		w.assertNoSecrets(t, client.Secret)
 	})
@@ -267,18 +260,18 @@ func (w *testEnv) testAbortedRun(t *testing.T) {
 		ctx, interrupt := context.WithCancel(timeoutContext(t))
 		defer interrupt()
 		w.runUnderLoad(ctx, t, interrupt)
-		code, said, got := w.run(ctx, t, "client-credentials-jwt")
+		code, output, got := w.run(ctx, t, "client-credentials-jwt")
 		assert.Equal(t, exitBroken, code)
-		assert.Contains(t, said, "interrupted")
+		assert.Contains(t, output, "interrupted")
 		partial(t, got)
 	})
 	t.Run("a server that dies", func(t *testing.T) {
 		ctx := timeoutContext(t)
 		w.runUnderLoad(ctx, t, w.node().Proc.Kill)
-		code, said, got := w.run(ctx, t, "client-credentials-jwt")
+		code, output, got := w.run(ctx, t, "client-credentials-jwt")
 		assert.Equal(t, exitUsage, code)
-		assert.Contains(t, said, "no node answers any more")
-		assert.Equal(t, 1, strings.Count(said, "\n"))
+		assert.Contains(t, output, "no node answers any more")
+		assert.Equal(t, 1, strings.Count(output, "\n"))
 		partial(t, got)
 	})
 }

@@ -64,9 +64,7 @@ func TestUnzipDropsTheTopFolderAndKeepsWhatMayRun(t *testing.T) {
 	require.NoError(t, extractZip(archive(t, map[string]string{"keycloak-1/": "", "keycloak-1/bin/kc.sh": "#!/bin/sh\n"}), to, true))
 	info, err := os.Stat(filepath.Join(to, "bin", "kc.sh"))
 	require.NoError(t, err)
-	if info.Mode().Perm()&0o100 == 0 {
-		t.Errorf("mode %v: it may not run", info.Mode())
-	}
+	assert.NotZero(t, info.Mode().Perm()&0o100, "mode %v is not executable", info.Mode())
 }
 
 func TestUnzipRefusesANameThatLeavesItsFolder(t *testing.T) {

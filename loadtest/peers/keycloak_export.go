@@ -13,7 +13,8 @@ import (
 func NewKeycloakOnDisk() *Peer {
 	p := NewKeycloak()
 	p.command = func(f Folders, _ bool) (proc.Spec, error) {
-		spec, err := keycloakOnDisk(f, "start", "--cache=local", "--http-enabled=true", "--http-host=127.0.0.1", "--http-port=0", "--hostname-strict=false")
+		spec, err := keycloakOnDisk(f, "start", "--cache=local", "--http-enabled=true", "--http-host=127.0.0.1",
+			"--http-port=0", "--hostname-strict=false")
 		spec.Args = slices.Insert(spec.Args, 0, "-Dkeycloak.migration.dir="+filepath.Join(f.Data, "import"))
 		return spec, err
 	}

@@ -41,7 +41,8 @@ func prepareOpenAM(ctx context.Context, f Folders) error {
 			{"org.apache.tomcat:tomcat:" + tomcatVersion + ":zip", "tomcat-" + tomcatVersion + ".zip", "tomcat"},
 			{"org.openidentityplatform.openam:openam-server:" + openamVersion + ":war", "openam-server-" + openamVersion + ".war", "openam"},
 		} {
-			if err := run(ctx, folder, nil, "mvn", "--batch-mode", "--quiet", mavenCopy, "-Dartifact="+a.artifact, "-DoutputDirectory="+folder); err != nil {
+			err := run(ctx, folder, nil, "mvn", "--batch-mode", "--quiet", mavenCopy, "-Dartifact="+a.artifact, "-DoutputDirectory="+folder)
+			if err != nil {
 				return err
 			}
 			archive, to := filepath.Join(folder, a.file), filepath.Join(folder, a.to)
@@ -94,18 +95,24 @@ func openamCommand(f Folders, _ bool) (proc.Spec, error) {
 	}
 	args := []string{
 		"-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", // tuned for a run of about a minute
-		"-Duser.home=" + f.Data, "-Djava.io.tmpdir=" + filepath.Join(f.Data, "temp"), "-Dcom.sun.identity.configuration.directory=" + filepath.Join(f.Data, "openam"),
+		"-Duser.home=" + f.Data, "-Djava.io.tmpdir=" + filepath.Join(f.Data, "temp"),
+		"-Dcom.sun.identity.configuration.directory=" + filepath.Join(f.Data, "openam"),
 		"-Dcatalina.home=" + tomcat, "-Dcatalina.base=" + f.Data,
 	}
 	// The same exports as in OpenAM's container image.
-	for _, inside := range []string{"java.base/sun.security.util", "java.base/sun.security.x509", "java.base/sun.security.tools.keytool", "java.xml/com.sun.org.apache.xerces.internal.dom", "java.security.jgss/sun.security.krb5"} {
-		args = append(args, "--add-exports", inside+"=ALL-UNNAMED")
+	internalPackages := []string{
+		"java.base/sun.security.util", "java.base/sun.security.x509", "java.base/sun.security.tools.keytool",
+		"java.xml/com.sun.org.apache.xerces.internal.dom", "java.security.jgss/sun.security.krb5",
+	}
+	for _, pkg := range internalPackages {
+		args = append(args, "--add-exports", pkg+"=ALL-UNNAMED")
 	}
 	return proc.Spec{
-		Bin:  filepath.Join(java, "bin", "java"),
-		Args: append(args, "-cp", filepath.Join(tomcat, "bin", "bootstrap.jar")+":"+filepath.Join(tomcat, "bin", "tomcat-juli.jar"), "org.apache.catalina.startup.Bootstrap", "start"),
-		Dir:  f.Data,
-		Env:  []string{"JAVA_TOOL_OPTIONS=", "JDK_JAVA_OPTIONS="},
+		Bin: filepath.Join(java, "bin", "java"),
+		Args: append(args, "-cp", filepath.Join(tomcat, "bin", "bootstrap.jar")+":"+filepath.Join(tomcat, "bin", "tomcat-juli.jar"),
+			"org.apache.catalina.startup.Bootstrap", "start"),
+		Dir: f.Data,
+		Env: []string{"JAVA_TOOL_OPTIONS=", "JDK_JAVA_OPTIONS="},
 	}, nil
 }
 

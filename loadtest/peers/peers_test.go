@@ -10,7 +10,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -61,14 +60,9 @@ func TestAPeerWhoseProgramIsMissingSaysWhich(t *testing.T) {
 	t.Setenv("PATH", t.TempDir())
 	for _, p := range peers.All() {
 		missing := p.MissingProgram()
-		if missing == "" {
-			t.Errorf("%s misses nothing in an empty PATH", p.Name)
-			continue
-		}
+		require.NotEmpty(t, missing, "program that %s needs", p.Name)
 		err := p.Prepare(t.Context(), peers.Folders{Source: ".", Cache: t.TempDir()})
-		if err == nil || !strings.Contains(err.Error(), "no "+missing+" in PATH") {
-			t.Errorf("prepare %s: %v", p.Name, err)
-		}
+		assert.ErrorContains(t, err, "no "+missing+" in PATH", p.Name)
 	}
 }
 
@@ -117,14 +111,10 @@ func checkProcess(t *testing.T, r *peers.Running, core int) {
 	t.Helper()
 	status, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(r.PID()), "status"))
 	require.NoError(t, err)
-	if want := fmt.Sprintf("Cpus_allowed_list:\t%d\n", core); !strings.Contains(string(status), want) {
-		t.Errorf("process %d is not pinned to core %d:\n%s", r.PID(), core, status)
-	}
+	assert.Contains(t, string(status), fmt.Sprintf("Cpus_allowed_list:\t%d\n", core))
 	bin, err := os.Readlink(filepath.Join("/proc", strconv.Itoa(r.PID()), "exe"))
 	require.NoError(t, err)
-	if name := filepath.Base(bin); !slices.Contains([]string{"node", "server", "java"}, name) {
-		t.Errorf("process %d is %s, not the server itself", r.PID(), bin)
-	}
+	assert.Contains(t, []string{"node", "server", "java"}, filepath.Base(bin), "the measured process must be the server itself")
 }
 
 func checkWorkload(ctx context.Context, t *testing.T, r *peers.Running, w peers.Workload) {
@@ -200,9 +190,7 @@ func checkWrongSecret(ctx context.Context, t *testing.T, r *peers.Running) {
 		}
 		resp := do(ctx, t, request)
 		_ = resp.Body.Close()
-		if resp.StatusCode != http.StatusUnauthorized && resp.StatusCode != http.StatusBadRequest {
-			t.Errorf("%s with a wrong secret: status %d", w, resp.StatusCode)
-		}
+		assert.Contains(t, []int{http.StatusUnauthorized, http.StatusBadRequest}, resp.StatusCode, "%s with a wrong secret", w)
 	}
 }
 

@@ -129,7 +129,7 @@ var allowedImports = map[string][]string{
 	"test/testutil/testkey":      {"internal/crypto/seal"},
 	"test/testutil/testokta":     {"keymanagers/contract", "internal/crypto/seal"},
 	"test/e2e":                   {"*"},
-	"tools/proc":                 {},
+	"tools/proc":                 {"sdk/admin"},
 	"test/chaos":                 {"tools/proc"},
 	"test/e2e/upgrade":           {}, // for test files only
 	"internal/loadgen":           {"*"},

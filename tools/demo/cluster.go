@@ -36,11 +36,11 @@ func (c *cluster) startGateway(ctx context.Context) error {
 	begun := time.Now()
 	file := filepath.Join(c.Dir, "edge.credential")
 	if _, err := os.Stat(file); err != nil { // reuse the credential of an earlier run
-		made, err := c.Nodes[0].RegisterGateway(ctx, "edge")
+		gateway, err := c.Nodes[0].RegisterGateway(ctx, "edge")
 		if err != nil {
 			return fmt.Errorf("register the gateway: %w", err)
 		}
-		if err := os.WriteFile(file, []byte(made.Credential+"\n"), 0o600); err != nil {
+		if err := os.WriteFile(file, []byte(gateway.Credential+"\n"), 0o600); err != nil {
 			return err
 		}
 	}

@@ -60,7 +60,7 @@ func (c *cluster) showRevocation(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("revoke it at %s: %w", at.Name, err)
 	}
-	whole := time.Since(begun)
+	elapsed := time.Since(begun)
 	if err := c.expectVerdict(ctx, token, http.StatusUnauthorized, "revoked"); err != nil {
 		return fmt.Errorf("after its receipt %w", err)
 	}
@@ -76,7 +76,7 @@ func (c *cluster) showRevocation(ctx context.Context) error {
 	for _, g := range r.Receipt {
 		c.s.printStep("the gateway has confirmed: "+g.Gateway, formatDuration(time.Duration(g.MS*float64(time.Millisecond))))
 	}
-	c.s.printStep("the caller has its receipt", formatDuration(whole))
+	c.s.printStep("the caller has its receipt", formatDuration(elapsed))
 	for _, n := range c.Nodes {
 		if active, err := n.IsActive(ctx, c.Client, token); err != nil || active {
 			return fmt.Errorf("%s reports it as active: %v, %v", n.Name, active, err)
@@ -159,7 +159,7 @@ func (c *cluster) showFailover(ctx context.Context) error {
 		return err
 	}
 	elected := time.Since(begun)
-	made, err := next.CreateClient(ctx, map[string]any{"client_name": "made after the kill"})
+	client, err := next.CreateClient(ctx, map[string]any{"client_name": "made after the kill"})
 	written := time.Since(begun)
 	issued, failed := load.stopAndCount()
 	if err != nil {
@@ -170,7 +170,7 @@ func (c *cluster) showFailover(ctx context.Context) error {
 	}
 	c.s.printStep(fmt.Sprintf("%s and %s issued %d tokens meanwhile, none failed", rest[0].Name, rest[1].Name, issued), "")
 	c.s.printStep(next.Name+" leads now", formatDuration(elected))
-	c.s.printStep("writes are accepted again: client "+truncateID(made.ID), formatDuration(written))
+	c.s.printStep("writes are accepted again: client "+truncateID(client.ID), formatDuration(written))
 	if err := c.expectVerdict(ctx, revoked, http.StatusUnauthorized, "revoked"); err != nil {
 		return err
 	}

@@ -8,12 +8,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/keyraft/keyraft/sdk/admin"
 )
 
 // callTimeout limits one HTTP request. It exceeds any long poll or wait for gateway confirmations.
@@ -50,8 +53,7 @@ func (r *StatusError) Error() string { return fmt.Sprintf("status %d: %s", r.Sta
 
 // StatusOf returns the HTTP status of a *StatusError, or 0 for any other error.
 func StatusOf(err error) int {
-	var r *StatusError
-	if errors.As(err, &r) {
+	if r, ok := errors.AsType[*StatusError](err); ok {
 		return r.Status
 	}
 	return 0
@@ -78,6 +80,18 @@ func (a API) Write(ctx context.Context, method, path string, body, into any) err
 		case <-time.After(50 * time.Millisecond):
 		}
 	}
+}
+
+// CallAdmin is like Call for an operation of the admin API.
+func (a API) CallAdmin(ctx context.Context, op admin.Operation, into any) error {
+	req := op.Untyped()
+	return a.Call(ctx, req.Method, req.Target(), req.Body, into)
+}
+
+// WriteAdmin is like Write for an operation of the admin API.
+func (a API) WriteAdmin(ctx context.Context, op admin.Operation, into any) error {
+	req := op.Untyped()
+	return a.Write(ctx, req.Method, req.Target(), req.Body, into)
 }
 
 // CallWithKey is like Call, but sends key as the Idempotency-Key unless key is empty.
@@ -214,12 +228,12 @@ type Receipt struct {
 // RevokeTarget revokes a target, such as {"token": …}, through the admin API. If wait is positive, it waits
 // that long at most for the gateways to confirm.
 func (a API) RevokeTarget(ctx context.Context, target map[string]any, wait time.Duration) (Receipt, error) {
-	path := "/admin/v1/revocations"
+	var params admin.CreateRevocationParams
 	if wait > 0 {
-		path += "?wait=gateways&timeout=" + strconv.Itoa(int(wait.Seconds())) + "s"
+		params.Wait, params.Timeout = "gateways", strconv.Itoa(int(wait.Seconds()))+"s"
 	}
 	var r Receipt
-	err := a.Write(ctx, http.MethodPost, path, target, &r)
+	err := a.WriteAdmin(ctx, admin.CreateRevocation(&params, admin.RevocationRequest{}).WithBody(target), &r)
 	return r, err
 }
 
@@ -236,7 +250,7 @@ type Status struct {
 
 // GetStatus returns the node's health, Raft role and replication progress.
 func (a API) GetStatus(ctx context.Context) (s Status, err error) {
-	err = a.Call(ctx, http.MethodGet, "/admin/v1/cluster/status", nil, &s)
+	err = a.CallAdmin(ctx, admin.ClusterStatus(), &s)
 	return s, err
 }
 
@@ -253,12 +267,12 @@ type Member struct {
 
 // ListMembers lists the nodes of the cluster.
 func (a API) ListMembers(ctx context.Context) ([]Member, error) {
-	return list[Member](ctx, a, "/admin/v1/cluster/members")
+	return list[Member](ctx, a, admin.ListMembers(nil).Path)
 }
 
 // ListGateways lists the gateways that the cluster knows.
 func (a API) ListGateways(ctx context.Context) ([]GatewayState, error) {
-	return list[GatewayState](ctx, a, "/admin/v1/gateways")
+	return list[GatewayState](ctx, a, admin.ListGateways(nil).Path)
 }
 
 // GatewayState holds the number of the latest event that a gateway has received, and when it was last seen.
@@ -302,7 +316,7 @@ func list[T any](ctx context.Context, a API, path string) ([]T, error) {
 
 // ClientIDs lists the ids of all clients.
 func (a API) ClientIDs(ctx context.Context) (map[string]bool, error) {
-	all, err := list[Client](ctx, a, "/admin/v1/clients")
+	all, err := list[Client](ctx, a, admin.ListClients(nil).Path)
 	ids := map[string]bool{}
 	for _, c := range all {
 		ids[c.ID] = true
@@ -313,19 +327,15 @@ func (a API) ClientIDs(ctx context.Context) (map[string]bool, error) {
 // CreateClient registers a client credentials client. fields adds to or overrides the default metadata.
 func (a API) CreateClient(ctx context.Context, fields map[string]any) (c Client, err error) {
 	body := map[string]any{"client_name": "e2e", "grant_types": []string{"client_credentials"}, "scope": "read write"}
-	for name, value := range fields {
-		body[name] = value
-	}
-	err = a.Write(ctx, http.MethodPost, "/admin/v1/clients", body, &c)
+	maps.Copy(body, fields)
+	err = a.WriteAdmin(ctx, admin.CreateClient(admin.ClientRegistration{}).WithBody(body), &c)
 	return c, err
 }
 
 // JoinToken creates a join token. suffrage is "voter" or "nonvoter".
 func (a API) JoinToken(ctx context.Context, suffrage, ttl string) (string, error) {
-	var answer struct {
-		Token string `json:"token"`
-	}
-	err := a.Write(ctx, http.MethodPost, "/admin/v1/cluster/join-tokens", map[string]any{"ttl": ttl, "suffrage": suffrage}, &answer)
+	var answer admin.JoinToken
+	err := a.WriteAdmin(ctx, admin.CreateJoinToken(admin.JoinTokenRequest{TTL: ttl, Suffrage: suffrage}), &answer)
 	return answer.Token, err
 }
 
@@ -337,7 +347,7 @@ type Checksum struct {
 
 // GetChecksum returns the hash of the node's database, for comparison with other nodes.
 func (a API) GetChecksum(ctx context.Context) (c Checksum, err error) {
-	err = a.Call(ctx, http.MethodGet, "/admin/v1/cluster/checksum", nil, &c)
+	err = a.CallAdmin(ctx, admin.GetChecksum(), &c)
 	return c, err
 }
 
@@ -353,7 +363,7 @@ func (g GatewayCredential) String() string { return g.ID }
 
 // RegisterGateway registers a gateway through the admin API and returns its ID and credentials.
 func (a API) RegisterGateway(ctx context.Context, name string) (g GatewayCredential, err error) {
-	err = a.Write(ctx, http.MethodPost, "/admin/v1/gateways", map[string]any{"name": name}, &g)
+	err = a.WriteAdmin(ctx, admin.CreateGateway(admin.GatewayRequest{Name: name}), &g)
 	return g, err
 }
 

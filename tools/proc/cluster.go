@@ -124,7 +124,8 @@ func (c *Cluster) ExpectExit(p *Process) {
 
 // LaunchNode starts a node's process with the extra flags. It does not wait until the node is ready.
 func (c *Cluster) LaunchNode(n *Node, extra ...string) error {
-	args := append([]string{"server", "--dev", "--node-id", n.Name, "--data-dir", filepath.Join(c.Dir, n.Name), "--api-addr", LoopbackAddr(n.Port)}, slices.Concat(c.Flags, extra)...)
+	common := []string{"server", "--dev", "--node-id", n.Name, "--data-dir", filepath.Join(c.Dir, n.Name), "--api-addr", LoopbackAddr(n.Port)}
+	args := slices.Concat(common, c.Flags, extra)
 	var err error
 	n.Proc, err = c.Start(n.Name, args...)
 	return err

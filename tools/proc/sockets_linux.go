@@ -33,7 +33,9 @@ func SocketInode(local, remote int) (string, error) {
 	netlink := os.NewFile(uintptr(fd), "netlink")
 	defer func() { _ = netlink.Close() }()
 	loopback := [16]byte{127, 0, 0, 1}
-	query := socketQuery{Family: unix.AF_INET, Protocol: unix.IPPROTO_TCP, States: ^uint32(0), LocalIP: loopback, RemoteIP: loopback, Cookie: ^uint64(0)}
+	query := socketQuery{
+		Family: unix.AF_INET, Protocol: unix.IPPROTO_TCP, States: ^uint32(0), LocalIP: loopback, RemoteIP: loopback, Cookie: ^uint64(0),
+	}
 	query.Header = unix.NlMsghdr{Len: uint32(binary.Size(query)), Type: unix.SOCK_DIAG_BY_FAMILY, Flags: unix.NLM_F_REQUEST}
 	binary.BigEndian.PutUint16(query.LocalPort[:], uint16(local))
 	binary.BigEndian.PutUint16(query.RemotePort[:], uint16(remote))
