@@ -161,6 +161,7 @@ nav:
       - internals/architecture.md
       - internals/reliability.md
       - internals/performance.md
+      - internals/benchmarks.md
       - internals/threats.md
       - internals/portal.md
       - internals/releasing.md

@@ -7,13 +7,10 @@ import (
 	"fmt"
 	"hash/crc32"
 	"os"
-	"reflect"
 	"runtime/debug"
 	"slices"
-	"time"
+	"sync"
 
-	metrics "github.com/hashicorp/go-metrics"
-	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
@@ -22,97 +19,59 @@ import (
 	"github.com/keyraft/keyraft/storage"
 )
 
-// The buckets of raft-boltdb.
-const (
-	bucketLogs = "logs"
-	bucketConf = "conf"
-)
-
-// boltEngine is raft-boltdb with writes that also store a stamp. bbolt's data pages have no checksums, so
-// without the stamp, a damaged count or pointer could pass for a shorter log or a missing vote.
+// boltEngine is raft-boltdb with checksums for the term and the vote, and a stamp after each write.
 type boltEngine struct {
 	*raftboltdb.BoltStore
-	db *bbolt.DB
+	stampFile *os.File // nil if it could not be created, as on a full disk
+
+	mu    sync.Mutex
+	stamp stamp
 }
 
-// stampOf returns the low half of a transaction's ID, followed by a checksum of the vote and of the log's ends.
-func stampOf(tx *bbolt.Tx, id int) uint64 {
-	const trailer = 20 // an encoded entry ends with its term and type
-	entries := tx.Bucket([]byte(bucketLogs)).Cursor()
-	var covered []byte
-	if first, _ := entries.First(); first != nil {
-		last, entry := entries.Last()
-		covered = slices.Concat(first, last, entry[len(entry)-trailer:])
+// update calls write, which must commit one transaction.
+func (e *boltEngine) update(write func() error) error {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if err := e.stamp.check(e.BoltStore); err != nil { // the new stamp would hide the damage
+		return err
 	}
-	sum := crc32.ChecksumIEEE(covered)
-	for _, key := range []string{keyTerm, keyVoteTerm, keyCandidate} {
-		sum = crc32.Update(sum, crc32.IEEETable, tx.Bucket([]byte(bucketConf)).Get([]byte(key)))
+	if err := write(); err != nil {
+		return err
 	}
-	return uint64(id)<<32 | uint64(sum)
-}
-
-// checkStamp compares the content with the stamp of transaction id. That of an older release has left none.
-func checkStamp(tx *bbolt.Tx, id int) error {
-	logs := tx.Bucket([]byte(bucketLogs))
-	if logs == nil || tx.Bucket([]byte(bucketConf)) == nil {
-		return fmt.Errorf("%w: a bucket is missing", errDamaged)
-	}
-	if stamp := logs.Sequence(); uint32(stamp>>32) == uint32(id) && stamp != stampOf(tx, id) {
-		return fmt.Errorf("%w: it has lost entries or the vote", errDamaged)
-	}
+	e.advanceStamp()
 	return nil
 }
 
-// update changes a bucket and the stamp in one transaction. The stamp is a bucket's sequence number, which lies
-// in a page that every commit writes anyway.
-func (e boltEngine) update(bucket string, change func(*bbolt.Bucket) error) error {
-	return e.db.Update(func(tx *bbolt.Tx) error {
-		if err := checkStamp(tx, tx.ID()-1); err != nil { // the new stamp would hide the damage
-			return err
-		}
-		if err := change(tx.Bucket([]byte(bucket))); err != nil {
-			return err
-		}
-		return tx.Bucket([]byte(bucketLogs)).SetSequence(stampOf(tx, tx.ID()))
-	})
+func (e *boltEngine) advanceStamp() {
+	e.stamp = stamp{e.stamp.transaction + 1, sumEnds(e.BoltStore)}
+	_, _ = e.stampFile.WriteAt(e.stamp.encode(), 0) // the write itself is safe without it
 }
 
-func (e boltEngine) StoreLogs(entries []*raft.Log) error {
-	defer metrics.MeasureSince([]string{"raft", "boltdb", "storeLogs"}, time.Now())
-	return e.update(bucketLogs, func(b *bbolt.Bucket) error {
-		var format codec.MsgpackHandle
-		for _, entry := range entries {
-			var value []byte
-			if err := codec.NewEncoderBytes(&value, &format).Encode(entry); err != nil {
-				return err
-			}
-			if err := b.Put(binary.BigEndian.AppendUint64(nil, entry.Index), value); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
+func (e *boltEngine) Close() error {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	_ = e.stampFile.Close()
+	return e.BoltStore.Close()
 }
 
-func (e boltEngine) DeleteRange(low, high uint64) error {
-	return e.update(bucketLogs, func(b *bbolt.Bucket) (err error) {
-		for index := low; index <= high && err == nil; index++ {
-			err = b.Delete(binary.BigEndian.AppendUint64(nil, index))
-		}
-		return err
-	})
+func (e *boltEngine) StoreLogs(entries []*raft.Log) error {
+	return e.update(func() error { return e.BoltStore.StoreLogs(entries) })
 }
 
-func (e boltEngine) Set(key, value []byte) error {
-	return e.update(bucketConf, func(b *bbolt.Bucket) error { return b.Put(key, withChecksum(key, value)) })
+func (e *boltEngine) DeleteRange(low, high uint64) error {
+	return e.update(func() error { return e.BoltStore.DeleteRange(low, high) })
 }
 
-func (e boltEngine) SetUint64(key []byte, value uint64) error {
+func (e *boltEngine) Set(key, value []byte) error {
+	return e.update(func() error { return e.BoltStore.Set(key, withChecksum(key, value)) })
+}
+
+func (e *boltEngine) SetUint64(key []byte, value uint64) error {
 	return e.Set(key, binary.BigEndian.AppendUint64(nil, value))
 }
 
 // Get verifies and removes the checksum. A value from an older release has none.
-func (e boltEngine) Get(key []byte) ([]byte, error) {
+func (e *boltEngine) Get(key []byte) ([]byte, error) {
 	stored, err := e.BoltStore.Get(key)
 	end := len(stored) - len(checksumMark) - crc32.Size
 	if !isVoteKey(key) || end < 0 || !bytes.HasPrefix(stored[end:], []byte(checksumMark)) {
@@ -124,7 +83,7 @@ func (e boltEngine) Get(key []byte) ([]byte, error) {
 	return stored[:end], nil
 }
 
-func (e boltEngine) GetUint64(key []byte) (uint64, error) {
+func (e *boltEngine) GetUint64(key []byte) (uint64, error) {
 	value, err := e.Get(key)
 	if err != nil {
 		return 0, err
@@ -152,10 +111,15 @@ func withChecksum(key, value []byte) []byte {
 }
 
 // openBolt opens the bbolt file. If the file is damaged, it returns an error instead of panicking.
-func openBolt(path string, salvage bool) (e boltEngine, err error) {
-	if err := verifyPages(path, salvage); err != nil {
-		return e, openError(path, err)
+func openBolt(path string, salvage bool) (*boltEngine, error) {
+	transaction, err := verifyPages(path, salvage)
+	if last, ok := readStamp(path); err == nil && ok && !salvage {
+		err = verifyStamp(path, last, transaction)
 	}
+	if err != nil {
+		return nil, openError(path, err)
+	}
+	e := &boltEngine{stamp: stamp{transaction: transaction}}
 	err = withFile(func(open openFile) (err error) {
 		e.BoltStore, err = raftboltdb.New(raftboltdb.Options{
 			Path:                    path,
@@ -170,36 +134,48 @@ func openBolt(path string, salvage bool) (e boltEngine, err error) {
 		if err != nil {
 			return err
 		}
-		// raft-boltdb offers neither its database nor a way to add to a transaction.
-		e.db = (*bbolt.DB)(reflect.ValueOf(e.BoltStore).Elem().FieldByName("conn").UnsafePointer())
-		stamp := func() error { return e.update(bucketLogs, func(*bbolt.Bucket) error { return nil }) }
-		if err := catchPanics(stamp); err != nil { // New commits without a stamp
+		e.stampFile, _ = os.OpenFile(path+stampSuffix, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+		if err := catchPanics(func() error { e.advanceStamp(); return nil }); err != nil { // New has committed once
 			return errors.Join(err, e.Close())
 		}
 		return nil
 	})
 	if err != nil {
-		return e, openError(path, err)
+		return nil, openError(path, err)
 	}
 	return e, nil
 }
 
-// verifyPages reads every used page of an existing bbolt file to detect damage. It writes nothing, so the next
-// start finds the same damage.
-func verifyPages(path string, salvage bool) error {
-	info, err := os.Stat(path)
-	if errors.Is(err, os.ErrNotExist) || err == nil && info.Size() == 0 {
+// verifyStamp compares the log with its stamp, if that is of the log's last transaction.
+func verifyStamp(path string, s stamp, transaction uint64) error {
+	if s.transaction != transaction {
 		return nil
 	}
-	if err != nil {
-		return err
+	return withFile(func(open openFile) error {
+		options := &bbolt.Options{ReadOnly: true, Timeout: lockWait, OpenFile: open}
+		store, err := raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: options})
+		if err != nil {
+			return err
+		}
+		defer func() { _ = store.Close() }() // only read
+		return s.check(store)
+	})
+}
+
+// verifyPages reads every used page of a bbolt file to detect damage, and returns the ID of its last transaction. It
+// writes nothing, so the next start finds the same damage.
+func verifyPages(path string, salvage bool) (transaction uint64, err error) {
+	const ofNewFile = 1
+	info, err := os.Stat(path)
+	if errors.Is(err, os.ErrNotExist) || err == nil && info.Size() == 0 {
+		return ofNewFile, nil
 	}
 	file, err := os.Open(path)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	defer func() { _ = file.Close() }() // only read
-	return withFile(func(open openFile) error {
+	err = withFile(func(open openFile) error {
 		db, err := bbolt.Open(path, 0o600, &bbolt.Options{ReadOnly: true, Timeout: lockWait, OpenFile: open})
 		if err != nil {
 			return err
@@ -210,14 +186,19 @@ func verifyPages(path string, salvage bool) error {
 				return fmt.Errorf("%w: it is cut short", errDamaged)
 			}
 			size := uint64(db.Info().PageSize)
-			pages := pageReader{file: file, size: size, seen: make([]bool, uint64(tx.Size())/size)}
+			pages := pageReader{file: file, salvage: salvage, size: size, seen: make([]bool, uint64(tx.Size())/size)}
 			_, err := pages.checkTree(uint64(tx.Cursor().Bucket().Root()), nil, true)
-			if isNew := tx.ID() <= 1; err != nil || salvage || isNew {
+			transaction = uint64(tx.ID())
+			if err != nil || salvage || transaction <= ofNewFile {
 				return err
 			}
-			return errors.Join(pages.checkMetas(), checkStamp(tx, tx.ID()))
+			if tx.Bucket([]byte("logs")) == nil || tx.Bucket([]byte("conf")) == nil { // raft-boltdb would create it anew
+				return fmt.Errorf("%w: a bucket is missing", errDamaged)
+			}
+			return pages.checkMetas()
 		})
 	})
+	return transaction, err
 }
 
 // IsLocked reports whether Open failed because another process has the file open.

@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"go.etcd.io/bbolt"
 )
 
 // appendEach stores each entry with its own sync.
@@ -261,6 +262,7 @@ func TestNoFlippedBitLosesAnEntryOrAVote(t *testing.T) {
 			file := bytes.Clone(good)
 			file[at] ^= mask
 			overwrite(t, damaged, file)
+			overwrite(t, damaged+stampSuffix, readFile(t, path+stampSuffix))
 			vote, entries, err := readAll(damaged, Options{})
 			if IsLocked(err) || err == nil && !reflect.DeepEqual([]any{vote, entries}, []any{wantVote, wantEntries}) {
 				t.Fatalf("byte %d ^ %d: got %d entries and the vote %v (%v), want a refusal or all 52 and %v", at, mask, len(entries), vote, err, wantVote)
@@ -272,7 +274,10 @@ func TestNoFlippedBitLosesAnEntryOrAVote(t *testing.T) {
 // structureOffsets returns the offsets of the first bytes of each used page, and of all that the root page holds.
 func structureOffsets(t *testing.T, s *Store, file []byte) (offsets []int) {
 	t.Helper()
-	tx, err := s.engine.(boltEngine).db.Begin(false)
+	db, err := bbolt.Open(copyStore(t, s.path), 0o600, &bbolt.Options{ReadOnly: true, PreLoadFreelist: true})
+	require.NoError(t, err)
+	defer func() { _ = db.Close() }()
+	tx, err := db.Begin(false)
 	require.NoError(t, err)
 	defer func() { _ = tx.Rollback() }()
 	size := os.Getpagesize()
@@ -304,6 +309,7 @@ func TestAWriteDoesNotHideALostEntry(t *testing.T) {
 		t.Errorf("a write gives %v, want %v", err, errDamaged)
 	}
 	path = copyStore(t, path)
+	require.NoError(t, os.Remove(path+stampSuffix)) // as if the power had failed, too
 	for range 2 {
 		if _, _, err := readAll(path, Options{}); !IsDamaged(err) {
 			t.Errorf("a start gives %v, want %v", err, errDamaged)
@@ -321,7 +327,7 @@ func TestAnOlderReleaseMayWriteInBetween(t *testing.T) {
 	s := openStore(t, path, Options{})
 	appendEach(t, s, 1, 2, 1)
 	entry := newLogEntries(3, 3, 1)[0]
-	require.NoError(t, errors.Join(seal(entry), s.engine.(boltEngine).BoltStore.StoreLogs([]*raft.Log{entry})))
+	require.NoError(t, errors.Join(seal(entry), s.engine.(*boltEngine).BoltStore.StoreLogs([]*raft.Log{entry})))
 	require.NoError(t, openAndVerify(t, copyStore(t, path), 1, 3))
 }
 
@@ -353,6 +359,7 @@ func TestOlderReleasesShareTheTerm(t *testing.T) {
 	for i, writer := range stores {
 		want := uint64(7 + i)
 		require.NoError(t, writer.SetUint64([]byte(keyTerm), want))
+		older.advanceStamp() // as the next start does
 		got, err := stores[1-i].GetUint64([]byte(keyTerm))
 		assert.Equal(t, want, got, "%T", writer)
 		assert.NoError(t, err, "%T", writer)

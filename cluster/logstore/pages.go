@@ -19,9 +19,10 @@ const (
 // pageReader checks the structure of a bbolt file. bbolt trusts it, and so can loop for ever on a damaged page, or
 // panic on a goroutine of its own. The methods panic on an offset outside its page, so call them inside withFile.
 type pageReader struct {
-	file io.ReaderAt
-	size uint64 // of a page
-	seen []bool // by page ID
+	file    io.ReaderAt
+	size    uint64 // of a page
+	salvage bool   // see Options
+	seen    []bool // by page ID
 }
 
 // checkMetas verifies both meta pages, because bbolt silently drops the last transaction if the newer one is bad.
@@ -73,6 +74,13 @@ func (r pageReader) checkTree(id uint64, first []byte, top bool) (last []byte, e
 	mayBeEmpty := kind == leafPage && first == nil
 	if known := kind == leafPage || kind == branchPage; !known || count == 0 && !mayBeEmpty {
 		return nil, fmt.Errorf("%w: page %d has a bad header", errDamaged, id)
+	}
+	firstKeyAt := order.Uint32(page[headerSize:])
+	if kind == leafPage {
+		firstKeyAt = order.Uint32(page[headerSize+4:])
+	}
+	if int(firstKeyAt) != count*headerSize && !r.salvage { // the keys begin right after the elements
+		return nil, fmt.Errorf("%w: page %d has lost elements", errDamaged, id)
 	}
 	for i := 1; i <= count && err == nil; i++ {
 		element := page[i*headerSize:]
