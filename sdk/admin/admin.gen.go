@@ -2628,7 +2628,7 @@ type Revocation struct {
 
 	// Found The objects that were active for the target when it was revoked. Omitted for a token, signing key, delegation
 	// tree or third-party tokens, because Keyraft does not know their holders
-	Found   Found          `json:"found,omitzero"`
+	Found   *Found         `json:"found,omitzero"`
 	Head    int64          `json:"head"`
 	Receipt []Confirmation `json:"receipt,omitzero"`
 

@@ -24,6 +24,9 @@ actions:
   - description: False and 0 must differ from a field that is left out.
     target: $.components.schemas..properties[?@.type == 'boolean' || @.type == 'integer']
     update: {x-go-type-skip-optional-pointer: false}
+  - description: A revocation that found nothing differs from one that did not look.
+    target: $.components.schemas.Found
+    update: {x-go-type-skip-optional-pointer: false}
   - description: An empty user name must not select all users.
     target: $.paths['/admin/v1/users'].get.parameters[?@.name == 'username']
     update: {x-go-type-skip-optional-pointer: false}

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/sdk/admin"
 	"github.com/keyraft/keyraft/server/config"
 )
 
@@ -107,15 +108,7 @@ func newAgentCreateCommand(c console, dial dialer) *cobra.Command {
 			if id != "" {
 				members["client_id"] = id
 			}
-			api, err := dial(cmd)
-			if err != nil {
-				return err
-			}
-			answer, err := api.post(cmd.Context(), agentKind().path, members)
-			if err != nil {
-				return err
-			}
-			return out.printWithoutSecret(api, answer, "client_secret")
+			return dial.run(cmd, admin.CreateAgent(admin.AgentRequest{}).WithBody(members), out.hiding("client_secret"))
 		},
 	}
 	f.add(cmd)
@@ -139,15 +132,7 @@ func newAgentUpdateCommand(c console, dial dialer) *cobra.Command {
 			if len(members) == 0 {
 				return usage.Errorf("nothing to change; set at least one field; see --help")
 			}
-			api, err := dial(cmd)
-			if err != nil {
-				return err
-			}
-			answer, err := api.call(cmd.Context(), request{method: "PATCH", path: agentKind().itemPath(args[0]), body: members})
-			if err != nil {
-				return err
-			}
-			return api.out.printObject(answer)
+			return dial.run(cmd, admin.PatchAgent(args[0], members), asObject)
 		},
 	}
 	f.add(cmd)
@@ -180,35 +165,22 @@ time, the exit code is 1, but the stop still applies.`,
 					return err
 				}
 			}
-			body := map[string]string{}
-			for member, value := range map[string]string{"user": user, "root": root, "token": token} {
-				if value != "" {
-					body[member] = value
-				}
-			}
-			if n := len(args) + len(body); n != 1 {
+			if n := len(args) + countNonEmpty(user, root, token); n != 1 {
 				return usage.Errorf("name one of ID, --user, --tree and --tree-of, not %d", n)
 			}
 			if wait == "none" {
 				wait = ""
 			}
-			query, err := waitQuery(wait, timeout)
+			timeout, err := parseWaitFlags(wait, timeout)
 			if err != nil {
 				return err
 			}
-			path := "/admin/v1/stops"
+			body := admin.StopRequest{User: user, Root: root, Token: token}
+			call := admin.CreateStop(&admin.CreateStopParams{Wait: wait, Timeout: timeout}, body)
 			if len(args) == 1 {
-				path = agentKind().itemPath(args[0]) + "/stop"
+				call = admin.StopAgent(args[0], &admin.StopAgentParams{Wait: wait, Timeout: timeout}).WithBody(admin.Empty{})
 			}
-			api, err := dial(cmd)
-			if err != nil {
-				return err
-			}
-			answer, err := api.post(cmd.Context(), path+query, body)
-			if err != nil {
-				return err
-			}
-			return printReceipt(api.out, answer, wait != "", "")
+			return dial.run(cmd, call, asReceipt(wait != "", ""))
 		},
 	}
 	f := cmd.Flags()
@@ -227,11 +199,7 @@ func newAgentResumeCommand(dial dialer) *cobra.Command {
 		Example: "  keyraft agent resume planner",
 		Args:    requireArgs("ID"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
-			answer, err := api.post(cmd.Context(), agentKind().itemPath(args[0])+"/resume", struct{}{})
-			if err != nil {
-				return err
-			}
-			return api.printSummary(answer, "resumed "+args[0])
+			return api.run(cmd.Context(), admin.ResumeAgent(args[0]).WithBody(admin.Empty{}), asSummary("resumed "+args[0]))
 		}),
 	}
 }
@@ -247,7 +215,7 @@ the latest ones until it restarts. A stop also covers the tokens that are not sh
 		Example: "  keyraft agent tree planner",
 		Args:    requireArgs("ID"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
-			answer, err := api.get(cmd.Context(), agentKind().itemPath(args[0])+"/tree")
+			answer, err := api.send(cmd.Context(), admin.GetAgentTree(args[0]))
 			if err != nil {
 				return err
 			}
@@ -325,9 +293,7 @@ func indentByParent(rows []map[string]json.RawMessage) (sorted []json.RawMessage
 
 // formatLastToken shows when an agent got its latest token.
 func formatLastToken(value json.RawMessage) string {
-	var token struct {
-		IssuedAt int64 `json:"issued_at"`
-	}
+	var token admin.AgentToken
 	if json.Unmarshal(value, &token) != nil || token.IssuedAt == 0 {
 		return "-"
 	}

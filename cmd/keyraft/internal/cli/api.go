@@ -42,19 +42,8 @@ func addAPIFlags(cmd *cobra.Command) {
 // setAPIFields copies the flags of addAPIFlags into the request body, if they were given.
 func setAPIFields(cmd *cobra.Command, members map[string]any) error {
 	f := cmd.Flags()
-	if f.Changed("enabled") {
-		on, err := f.GetBool("enabled")
-		if err != nil {
-			return err
-		}
-		members["enabled"] = on
-	}
-	if f.Changed("api-keys") {
-		on, err := f.GetBool("api-keys")
-		if err != nil {
-			return err
-		}
-		members["api_keys"] = on
+	if err := setTypedFields(cmd, members, map[string]string{"enabled": "enabled", "api-keys": "api_keys"}); err != nil {
+		return err
 	}
 	if f.Changed("key-manager") {
 		names, err := f.GetStringSlice("key-manager")

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/sdk/admin"
 	"github.com/keyraft/keyraft/sdk/match"
 )
 
@@ -26,10 +27,10 @@ docs/guides/apis/api-keys.md.`
 }
 
 // printNewAPIKey makes cmd send a request whose response contains an API key.
-func printNewAPIKey(cmd *cobra.Command, dial dialer, ask func(cmd *cobra.Command, args []string) (request, error)) {
+func printNewAPIKey(cmd *cobra.Command, dial dialer, build requestBuilder) {
 	var out secretFile
 	out.add(cmd, "key-out", "API key")
-	cmd.RunE = runRequest(dial, ask, func(api *api, answer json.RawMessage) error { return out.printWithoutSecret(api, answer, "key") })
+	cmd.RunE = runRequest(dial, build, out.hiding("key"))
 }
 
 func newAPIKeyCreateCommand(dial dialer) *cobra.Command {
@@ -43,20 +44,15 @@ func newAPIKeyCreateCommand(dial dialer) *cobra.Command {
 			"  keyraft api-key create APPLICATION --api orders --scope read --ttl 2160h --network 192.0.2.0/24",
 		Args: requireArgs("APPLICATION"),
 	}
-	printNewAPIKey(cmd, dial, func(cmd *cobra.Command, args []string) (request, error) {
+	printNewAPIKey(cmd, dial, func(cmd *cobra.Command, args []string) (admin.Operation, error) {
 		if api == "" {
-			return request{}, usage.Errorf("--api is missing; name the API that the key is for")
+			return nil, usage.Errorf("--api is missing; name the API that the key is for")
 		}
 		body := map[string]any{"api": api}
-		for flag, field := range map[string]struct {
-			name  string
-			value any
-		}{"name": {"name", name}, "scope": {"scopes", scopes}, "network": {"networks", networks}, "ttl": {"expires_in", lifetime.String()}} {
-			if cmd.Flags().Changed(flag) {
-				body[field.name] = field.value
-			}
-		}
-		return request{method: "POST", path: applicationPath(args[0], "api-keys"), body: body}, nil
+		setChangedFields(cmd, body, []flagField{
+			{"name", "name", name}, {"scope", "scopes", scopes}, {"network", "networks", networks}, {"ttl", "expires_in", lifetime.String()},
+		})
+		return applicationRequest("POST", body, args[0], "api-keys"), nil
 	})
 	f := cmd.Flags()
 	f.StringVar(&api, "api", "", "name of the API that the key is for (api)")
@@ -74,18 +70,14 @@ func newAPIKeyListCommand(dial dialer) *cobra.Command {
 		Short:   "List the API keys of an application, or as an administrator of the whole tenant",
 		Example: "  keyraft api-key list APPLICATION\n  keyraft api-key list --api orders",
 		Args:    requireArgs("[APPLICATION]"),
-		RunE: runList(dial, func(args []string) string {
-			query := url.Values{}
+		RunE: runListFor(dial, func(args []string) admin.Operation {
 			switch {
-			case api == "" && len(args) == 1:
-				return applicationPath(args[0], "api-keys")
+			case len(args) == 0:
+				return admin.ListAPIKeys(&admin.ListAPIKeysParams{API: api})
 			case api == "":
-				return "/admin/v1/api-keys"
-			case len(args) == 1:
-				query.Set("application", args[0])
+				return applicationRequest("GET", nil, args[0], "api-keys")
 			}
-			query.Set("api", api)
-			return "/admin/v1/api-keys?" + query.Encode()
+			return admin.ListAPIKeys(&admin.ListAPIKeysParams{API: api, Application: args[0]})
 		}, []column{
 			{"ID", "id", nil}, {"NAME", "name", nil}, {"APPLICATION", "application", nil}, {"API", "api", nil}, {"STATE", "state", nil}, {"NETWORKS", "networks", nil}, {"EXPIRES", "expires_at", formatUnixTime},
 		}, "no API keys; create one with 'keyraft api-key create'"),
@@ -95,42 +87,46 @@ func newAPIKeyListCommand(dial dialer) *cobra.Command {
 }
 
 func newAPIKeyRegenerateCommand(c console, dial dialer) *cobra.Command {
-	var ask confirmation
+	var prompt confirmation
 	cmd := &cobra.Command{
 		Use:     "regenerate APPLICATION ID",
 		Short:   "Revoke an API key and create another with the same settings",
 		Example: "  keyraft api-key regenerate APPLICATION ID --key-out orders.key",
 		Args:    requireArgs("APPLICATION", "ID"),
 	}
-	printNewAPIKey(cmd, dial, func(_ *cobra.Command, args []string) (request, error) {
+	printNewAPIKey(cmd, dial, func(_ *cobra.Command, args []string) (admin.Operation, error) {
 		id, err := parseAPIKeyID(args[1])
 		if err == nil {
-			err = ask.promptUser(c, fixedText("The old key stops working at once."))
+			err = prompt.confirm(c, "The old key stops working at once.")
 		}
-		return request{method: "POST", path: applicationPath(args[0], "api-keys", id, "regenerate")}, err
+		return applicationRequest("POST", nil, args[0], "api-keys", id, "regenerate"), err
 	})
-	ask.add(cmd)
+	prompt.add(cmd)
 	return cmd
 }
 
 func newAPIKeyRevokeCommand(c console, dial dialer) *cobra.Command {
-	var ask confirmation
+	var prompt confirmation
 	var wait, timeout string
 	cmd := &cobra.Command{
 		Use:     "revoke APPLICATION ID",
 		Short:   "Revoke an API key",
 		Example: "  keyraft api-key revoke APPLICATION ID --wait gateways",
 		Args:    requireArgs("APPLICATION", "ID"),
-		RunE: runRequest(dial, func(_ *cobra.Command, args []string) (request, error) {
+		RunE: runRequest(dial, func(_ *cobra.Command, args []string) (admin.Operation, error) {
 			id, err := parseAPIKeyID(args[1])
 			if err != nil {
-				return request{}, err
+				return nil, err
 			}
-			query, err := waitQuery(wait, timeout)
+			timeout, err := parseWaitFlags(wait, timeout)
 			if err == nil {
-				err = ask.promptUser(c, fixedText("The key stops working at once. This cannot be undone."))
+				err = prompt.confirm(c, "The key stops working at once. This cannot be undone.")
 			}
-			return request{method: "DELETE", path: applicationPath(args[0], "api-keys", id) + query}, err
+			req := applicationRequest("DELETE", nil, args[0], "api-keys", id)
+			if wait != "" {
+				req.Query = url.Values{"wait": {wait}, "timeout": {timeout}}
+			}
+			return req, err
 		}, func(api *api, answer json.RawMessage) error {
 			if wait == "" {
 				return api.printResult(answer, "revoked")
@@ -140,7 +136,7 @@ func newAPIKeyRevokeCommand(c console, dial dialer) *cobra.Command {
 	}
 	cmd.Flags().StringVar(&wait, "wait", "", "set to gateways to wait for their confirmation and show the receipt")
 	cmd.Flags().StringVar(&timeout, "timeout", "5s", "how long to wait for the gateways")
-	ask.add(cmd)
+	prompt.add(cmd)
 	return cmd
 }
 

@@ -3,13 +3,13 @@ package cli
 import (
 	"encoding/json"
 	"net/url"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/sdk/admin"
 )
-
-const applicationsPath = "/devportal/v1/applications"
 
 // newApplicationCommand builds "keyraft application", which manages developers' applications and their keys.
 func newApplicationCommand(c console, dial dialer) *cobra.Command {
@@ -25,44 +25,35 @@ docs/guides/applications/applications.md.`
 	return cmd
 }
 
-func applicationPath(id string, rest ...string) string {
-	path := applicationsPath + "/" + url.PathEscape(id)
-	for _, r := range rest {
-		path += "/" + url.PathEscape(r)
+// applicationRequest returns a request to the developers' API, which package admin does not cover.
+func applicationRequest(method string, body any, segments ...string) admin.Request {
+	path := "/devportal/v1/applications"
+	for _, segment := range segments {
+		path += "/" + url.PathEscape(segment)
 	}
-	return path
+	return admin.Request{Method: method, Path: path, Body: body}
 }
 
-// newCallCommand builds a "keyraft application" subcommand that sends the API request returned by ask. args
-// names the positional arguments. The subcommand prints the response, or sentence if the response is empty.
-func newCallCommand(dial dialer, use, short, example string, args []string, sentence string, ask func(cmd *cobra.Command, args []string) (request, error)) *cobra.Command {
-	text := use
-	for _, a := range args {
-		text += " " + a
-	}
+// requestBuilder returns the request that a command's flags and arguments describe.
+type requestBuilder func(cmd *cobra.Command, args []string) (admin.Operation, error)
+
+// newCallCommand builds a "keyraft application" subcommand that sends one request. use is its name, followed by the
+// names of its arguments.
+func newCallCommand(dial dialer, use, short, example string, show view, build requestBuilder) *cobra.Command {
 	return &cobra.Command{
-		Use: text, Short: short, Example: "  keyraft application " + example, Args: requireArgs(args...),
-		RunE: runRequest(dial, ask, func(api *api, answer json.RawMessage) error { return api.printResult(answer, sentence) }),
+		Use: use, Short: short, Example: "  keyraft application " + example, Args: requireArgs(strings.Fields(use)[1:]...),
+		RunE: runRequest(dial, build, show),
 	}
 }
 
-// runRequest returns a cobra RunE function that makes one API call. It builds the request with ask and prints
-// the response with show.
-func runRequest(dial dialer, ask func(cmd *cobra.Command, args []string) (request, error), show func(api *api, answer json.RawMessage) error) func(*cobra.Command, []string) error {
+// runRequest returns a function that builds one request, sends it and prints the response.
+func runRequest(dial dialer, build requestBuilder, show view) runFunc {
 	return func(cmd *cobra.Command, args []string) error {
-		r, err := ask(cmd, args)
+		op, err := build(cmd, args)
 		if err != nil {
 			return err
 		}
-		api, err := dial(cmd)
-		if err != nil {
-			return err
-		}
-		answer, err := api.call(cmd.Context(), r)
-		if err != nil {
-			return err
-		}
-		return show(api, answer)
+		return dial.run(cmd, op, show)
 	}
 }
 
@@ -83,14 +74,9 @@ func (f *applicationFlags) add(cmd *cobra.Command) {
 
 func (f *applicationFlags) requestFields(cmd *cobra.Command) (map[string]any, error) {
 	m := map[string]any{}
-	for _, t := range []struct {
-		flag, member string
-		value        any
-	}{{"name", "name", f.name}, {"description", "description", f.description}, {"owner", "owner", f.owner}, {"group", "groups", f.groups}, {"share-with", "tenants", f.tenants}} {
-		if cmd.Flags().Changed(t.flag) {
-			m[t.member] = t.value
-		}
-	}
+	setChangedFields(cmd, m, []flagField{
+		{"name", "name", f.name}, {"description", "description", f.description}, {"owner", "owner", f.owner}, {"group", "groups", f.groups}, {"share-with", "tenants", f.tenants},
+	})
 	if cmd.Flags().Changed("attribute") {
 		labels := map[string]any{}
 		if err := setFields(labels, f.labels, "cost-centre=42"); err != nil {
@@ -108,102 +94,104 @@ func (f *applicationFlags) requestFields(cmd *cobra.Command) (map[string]any, er
 
 func newApplicationCreateCommand(dial dialer) *cobra.Command {
 	var f applicationFlags
-	cmd := newCallCommand(dial, "create", "Create an application", "create Orders --description \"Sells things\"", []string{"NAME"}, "", func(cmd *cobra.Command, args []string) (request, error) {
-		m, err := f.requestFields(cmd)
-		if err != nil {
-			return request{}, err
-		}
-		m["name"] = args[0]
-		return request{method: "POST", path: applicationsPath, body: m}, nil
-	})
+	cmd := newCallCommand(dial, "create NAME", "Create an application", "create Orders --description \"Sells things\"", asResult(""),
+		func(cmd *cobra.Command, args []string) (admin.Operation, error) {
+			m, err := f.requestFields(cmd)
+			if err != nil {
+				return nil, err
+			}
+			m["name"] = args[0]
+			return applicationRequest("POST", m), nil
+		})
 	f.add(cmd)
 	return cmd
 }
 
 func newApplicationListCommand(dial dialer) *cobra.Command {
-	return newListCommand(dial, "application", applicationsPath, []column{
+	return newListCommand(dial, "application", applicationRequest("GET", nil), []column{
 		{"ID", "id", nil}, {"NAME", "name", nil}, {"OWNER", "owner", nil}, {"SHARED WITH", "tenants", nil}, {"OWNER TENANT", "owner_tenant", nil}, {"CREATED", "created_at", formatUnixTime},
 	})
 }
 
 func newApplicationGetCommand(dial dialer) *cobra.Command {
-	return newCallCommand(dial, "get", "Show one application", "get ID", []string{"ID"}, "", func(_ *cobra.Command, args []string) (request, error) {
-		return request{method: "GET", path: applicationPath(args[0])}, nil
-	})
+	return newCallCommand(dial, "get ID", "Show one application", "get ID", asResult(""),
+		func(_ *cobra.Command, args []string) (admin.Operation, error) {
+			return applicationRequest("GET", nil, args[0]), nil
+		})
 }
 
 func newApplicationUpdateCommand(dial dialer) *cobra.Command {
 	var f applicationFlags
-	cmd := newCallCommand(dial, "update", "Update the given fields of an application", "update ID --description \"Sells more\"", []string{"ID"}, "", func(cmd *cobra.Command, args []string) (request, error) {
-		m, err := f.requestFields(cmd)
-		if err == nil && len(m) == 0 {
-			err = usage.Errorf("nothing to change; set at least one field; see --help")
-		}
-		return request{method: "PATCH", path: applicationPath(args[0]), body: m}, err
-	})
+	cmd := newCallCommand(dial, "update ID", "Update the given fields of an application", "update ID --description \"Sells more\"", asResult(""),
+		func(cmd *cobra.Command, args []string) (admin.Operation, error) {
+			m, err := f.requestFields(cmd)
+			if err == nil && len(m) == 0 {
+				err = usage.Errorf("nothing to change; set at least one field; see --help")
+			}
+			return applicationRequest("PATCH", m, args[0]), err
+		})
 	f.add(cmd)
 	cmd.Flags().StringVar(&f.name, "name", "", "name of the application (name)")
 	return cmd
 }
 
 func newApplicationAcceptCommand(dial dialer) *cobra.Command {
-	return newCallCommand(dial, "accept", "Accept an application that another tenant shares with this one", "accept ID --tenant acme", []string{"ID"}, "", func(_ *cobra.Command, args []string) (request, error) {
-		return request{method: "POST", path: applicationPath(args[0], "accept")}, nil
-	})
+	return newCallCommand(dial, "accept ID", "Accept an application that another tenant shares with this one", "accept ID --tenant acme", asResult(""),
+		func(_ *cobra.Command, args []string) (admin.Operation, error) {
+			return applicationRequest("POST", nil, args[0], "accept"), nil
+		})
 }
 
 // withConfirmation makes cmd ask for confirmation before it runs. "what" is the warning to print first.
 func withConfirmation(c console, cmd *cobra.Command, what string) *cobra.Command {
-	ask := new(confirmation)
+	prompt := new(confirmation)
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if err := ask.promptUser(c, fixedText(what)); err != nil {
+		if err := prompt.confirm(c, what); err != nil {
 			return err
 		}
 		return run(cmd, args)
 	}
 	cmd.Example += " --yes"
-	ask.add(cmd)
+	prompt.add(cmd)
 	return cmd
 }
 
 func newApplicationDeleteCommand(c console, dial dialer) *cobra.Command {
-	return withConfirmation(c, newCallCommand(dial, "delete", "Delete an application and its keys, or stop sharing it with this tenant", "delete ID", []string{"ID"}, "deleted", func(_ *cobra.Command, args []string) (request, error) {
-		return request{method: "DELETE", path: applicationPath(args[0])}, nil
-	}), "Deleting the application immediately invalidates its clients and their tokens, here and at every key manager.")
+	return withConfirmation(c, newCallCommand(dial, "delete ID", "Delete an application and its keys, or stop sharing it with this tenant", "delete ID", asResult("deleted"),
+		func(_ *cobra.Command, args []string) (admin.Operation, error) {
+			return applicationRequest("DELETE", nil, args[0]), nil
+		}), "Deleting the application immediately invalidates its clients and their tokens, here and at every key manager.")
 }
 
 func newApplicationManagersCommand(dial dialer) *cobra.Command {
 	return &cobra.Command{
 		Use: "key-managers ID", Short: "List the key managers where you may get keys", Example: "  keyraft application key-managers ID", Args: requireArgs("ID"),
-		RunE: runList(dial, func(args []string) string { return applicationPath(args[0], "key-managers") }, []column{{"NAME", "name", nil}, {"TYPE", "type", nil}, {"ISSUER", "issuer", nil}, {"GRANTS", "grant_types", nil}, {"CAN", "abilities", nil}}, "your roles do not allow any key manager"),
+		RunE: runListFor(dial, func(args []string) admin.Operation { return applicationRequest("GET", nil, args[0], "key-managers") }, []column{{"NAME", "name", nil}, {"TYPE", "type", nil}, {"ISSUER", "issuer", nil}, {"GRANTS", "grant_types", nil}, {"CAN", "abilities", nil}}, "your roles do not allow any key manager"),
 	}
 }
 
 func newPendingChangesCommand(c console, dial dialer) *cobra.Command {
-	const path = "/admin/v1/pending-changes"
-	at := func(args []string, rest string) string {
-		return path + "/" + url.PathEscape(args[0]) + "/" + url.PathEscape(args[1]) + rest
-	}
 	list := &cobra.Command{
 		Use: "list", Short: "List the changes that have not reached their key manager yet", Example: "  keyraft application pending-changes list", Args: requireArgs(),
-		RunE: runList(dial, func([]string) string { return path }, []column{{"APPLICATION", "application", nil}, {"KEY", "key", nil}, {"KEY MANAGER", "key_manager", nil}, {"ACTION", "action", nil}, {"TRIED", "attempts", nil}, {"NEXT", "next_at", formatUnixTime}, {"ERROR", "error", nil}}, "no pending changes"),
+		RunE: runList(dial, admin.ListPendingChanges(nil), []column{{"APPLICATION", "application", nil}, {"KEY", "key", nil}, {"KEY MANAGER", "key_manager", nil}, {"ACTION", "action", nil}, {"TRIED", "attempts", nil}, {"NEXT", "next_at", formatUnixTime}, {"ERROR", "error", nil}}, "no pending changes"),
 	}
-	names := []string{"APPLICATION", "KEY"}
 	return newParentCommand("pending-changes", "List, retry and drop changes that have not reached their key manager", "  keyraft application pending-changes list", list,
-		newCallCommand(dial, "retry", "Retry a pending change now", "pending-changes retry APPLICATION KEY", names, "done", func(_ *cobra.Command, args []string) (request, error) {
-			return request{method: "POST", path: at(args, "/retry")}, nil
-		}),
-		withConfirmation(c, newCallCommand(dial, "drop", "Discard a pending change", "pending-changes drop APPLICATION KEY", names, "forgotten", func(_ *cobra.Command, args []string) (request, error) {
-			return request{method: "DELETE", path: at(args, "")}, nil
-		}), "The change will never be sent. Anything left at the key manager stays there."))
+		newCallCommand(dial, "retry APPLICATION KEY", "Retry a pending change now", "pending-changes retry APPLICATION KEY", asResult("done"),
+			func(_ *cobra.Command, args []string) (admin.Operation, error) {
+				return admin.RetryPendingChange(args[0], args[1]), nil
+			}),
+		withConfirmation(c, newCallCommand(dial, "drop APPLICATION KEY", "Discard a pending change", "pending-changes drop APPLICATION KEY", asResult("forgotten"),
+			func(_ *cobra.Command, args []string) (admin.Operation, error) {
+				return admin.DropPendingChange(args[0], args[1]), nil
+			}), "The change will never be sent. Anything left at the key manager stays there."))
 }
 
 const notRepaired = "differences could not be repaired"
 
 func newReconcileCommand(c console, dial dialer) *cobra.Command {
 	var repair bool
-	ask := new(confirmation)
+	prompt := new(confirmation)
 	cmd := &cobra.Command{
 		Use: "reconcile KEY-MANAGER", Short: "Find clients that exist only in Keyraft or only at the key manager",
 		Long: `Find keys whose client no longer exists at the key manager, and orphaned clients: clients
@@ -212,18 +200,18 @@ developers can create them again, and deletes orphaned clients. Other clients ar
 changed.`,
 		Example: "  keyraft application reconcile keycloak\n  keyraft application reconcile keycloak --repair --yes", Args: requireArgs("KEY-MANAGER"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			r := request{method: "GET", path: "/admin/v1/key-managers/" + url.PathEscape(args[0]) + "/reconcile"}
+			call := admin.CompareKeyManager(args[0])
 			if repair {
-				if err := ask.promptUser(c, fixedText("Repairing deletes the orphaned clients that Keyraft created at "+oneLine(args[0])+".")); err != nil {
+				if err := prompt.confirm(c, "Repairing deletes the orphaned clients that Keyraft created at "+oneLine(args[0])+"."); err != nil {
 					return err
 				}
-				r.method = "POST"
+				call = admin.RepairKeyManager(args[0])
 			}
 			api, err := dial(cmd)
 			if err != nil {
 				return err
 			}
-			answer, err := api.call(cmd.Context(), r)
+			answer, err := api.send(cmd.Context(), call)
 			if err != nil {
 				return err
 			}
@@ -253,6 +241,6 @@ changed.`,
 		},
 	}
 	cmd.Flags().BoolVar(&repair, "repair", false, "repair the differences")
-	ask.add(cmd)
+	prompt.add(cmd)
 	return cmd
 }

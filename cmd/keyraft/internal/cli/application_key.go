@@ -1,36 +1,35 @@
 package cli
 
 import (
-	"encoding/json"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/sdk/admin"
 )
 
 // newApplicationKeyCommand builds "keyraft application key". A key is an application's OAuth client at a key
 // manager.
 func newApplicationKeyCommand(c console, dial dialer) *cobra.Command {
-	one := []string{"APPLICATION", "KEY"}
-	to := func(method string, rest ...string) func(*cobra.Command, []string) (request, error) {
-		return func(_ *cobra.Command, args []string) (request, error) {
-			return request{method: method, path: applicationPath(args[0], append([]string{"keys", args[1]}, rest...)...)}, nil
+	onKey := func(method string, rest ...string) requestBuilder {
+		return func(_ *cobra.Command, args []string) (admin.Operation, error) {
+			return applicationRequest(method, nil, append([]string{args[0], "keys", args[1]}, rest...)...), nil
 		}
 	}
 	return newParentCommand("key", "Get and manage the keys of an application", "  keyraft application key list APPLICATION",
 		newApplicationKeyListCommand(dial), newKeyCreateCommand(dial), newKeyMapCommand(dial),
-		newCallCommand(dial, "get", "Show one key", "key get APPLICATION KEY", one, "", to("GET")),
+		newCallCommand(dial, "get APPLICATION KEY", "Show one key", "key get APPLICATION KEY", asResult(""), onKey("GET")),
 		newKeyUpdateCommand(dial), newKeySecretCommand(dial), newKeyTokenCommand(dial),
-		withConfirmation(c, newCallCommand(dial, "delete", "Delete a key and its client", "key delete APPLICATION KEY", one, "deleted, here and at the key manager", to("DELETE")),
+		withConfirmation(c, newCallCommand(dial, "delete APPLICATION KEY", "Delete a key and its client", "key delete APPLICATION KEY", asResult("deleted, here and at the key manager"), onKey("DELETE")),
 			"Deleting the key immediately invalidates its client and its tokens."),
-		newCallCommand(dial, "clean-up", "Remove the leftovers of a key whose creation did not finish", "key clean-up APPLICATION KEY", one, "nothing is left", to("POST", "clean-up")))
+		newCallCommand(dial, "clean-up APPLICATION KEY", "Remove the leftovers of a key whose creation did not finish", "key clean-up APPLICATION KEY", asResult("nothing is left"), onKey("POST", "clean-up")))
 }
 
 func newApplicationKeyListCommand(dial dialer) *cobra.Command {
 	return &cobra.Command{
 		Use: "list APPLICATION", Short: "List the keys of an application", Example: "  keyraft application key list APPLICATION", Args: requireArgs("APPLICATION"),
-		RunE: runList(dial, func(args []string) string { return applicationPath(args[0], "keys") }, []column{{"ID", "id", nil}, {"KEY MANAGER", "key_manager", nil}, {"TYPE", "key_type", nil}, {"STATE", "state", nil}, {"CLIENT ID", "consumer_key", nil}, {"ERROR", "error", nil}}, "no keys; get one with 'keyraft application key create'"),
+		RunE: runListFor(dial, func(args []string) admin.Operation { return applicationRequest("GET", nil, args[0], "keys") }, []column{{"ID", "id", nil}, {"KEY MANAGER", "key_manager", nil}, {"TYPE", "key_type", nil}, {"STATE", "state", nil}, {"CLIENT ID", "consumer_key", nil}, {"ERROR", "error", nil}}, "no keys; get one with 'keyraft application key create'"),
 	}
 }
 
@@ -70,42 +69,41 @@ func (f *keyFlags) requestFields() (map[string]any, error) {
 
 // newSecretCallCommand builds a command that sends one request whose response contains a client secret. Its
 // --secret-out flag writes the secret to a file instead of printing it.
-func newSecretCallCommand(dial dialer, use, short, example string, args []string, ask func(args []string) (request, error)) *cobra.Command {
+func newSecretCallCommand(dial dialer, use, short, example string, build requestBuilder) *cobra.Command {
 	var out secretFile
-	cmd := newCallCommand(dial, use, short, example, args, "", nil)
-	cmd.RunE = runRequest(dial, func(_ *cobra.Command, args []string) (request, error) { return ask(args) }, func(api *api, answer json.RawMessage) error {
-		return out.printWithoutSecret(api, answer, "consumer_secret")
-	})
+	cmd := newCallCommand(dial, use, short, example, out.hiding("consumer_secret"), build)
 	out.add(cmd, "secret-out", "client secret")
 	return cmd
 }
 
 func newKeyCreateCommand(dial dialer) *cobra.Command {
 	var f keyFlags
-	cmd := newSecretCallCommand(dial, "create", "Create a key (an OAuth client) at a key manager", "key create APPLICATION --grant client_credentials --scope read", []string{"APPLICATION"}, func(args []string) (request, error) {
-		m, err := f.requestFields()
-		return request{method: "POST", path: applicationPath(args[0], "keys"), body: m}, err
-	})
+	cmd := newSecretCallCommand(dial, "create APPLICATION", "Create a key (an OAuth client) at a key manager", "key create APPLICATION --grant client_credentials --scope read",
+		func(_ *cobra.Command, args []string) (admin.Operation, error) {
+			m, err := f.requestFields()
+			return applicationRequest("POST", m, args[0], "keys"), err
+		})
 	cmd.Long = `Create a key (an OAuth client) at a key manager. An application can have one key per key
 manager and key type. The secret is shown only once. If the command fails or is interrupted,
 run it again to resume.`
 	f.addTargetFlags(cmd)
 	f.add(cmd)
-	return withPreview(cmd, dial, func(_ *cobra.Command, args []string) (string, map[string]any, error) {
+	return withPreview(cmd, dial, func(_ *cobra.Command, args []string) (admin.Operation, error) {
 		m, err := f.requestFields()
-		return applicationPath(args[0], "keys", "preview"), m, err
+		return applicationRequest("POST", m, args[0], "keys", "preview"), err
 	})
 }
 
 func newKeyUpdateCommand(dial dialer) *cobra.Command {
 	var f keyFlags
-	cmd := newCallCommand(dial, "update", "Update a key, here and at its key manager", "key update APPLICATION KEY --grant client_credentials --scope read", []string{"APPLICATION", "KEY"}, "", func(_ *cobra.Command, args []string) (request, error) {
-		m, err := f.requestFields()
-		if len(f.set) == 0 {
-			delete(m, "additional_properties") // keep the properties of a mapped client
-		}
-		return request{method: "PUT", path: applicationPath(args[0], "keys", args[1]), body: m}, err
-	})
+	cmd := newCallCommand(dial, "update APPLICATION KEY", "Update a key, here and at its key manager", "key update APPLICATION KEY --grant client_credentials --scope read", asResult(""),
+		func(_ *cobra.Command, args []string) (admin.Operation, error) {
+			m, err := f.requestFields()
+			if len(f.set) == 0 {
+				delete(m, "additional_properties") // keep the properties of a mapped client
+			}
+			return applicationRequest("PUT", m, args[0], "keys", args[1]), err
+		})
 	f.add(cmd)
 	return cmd
 }
@@ -114,23 +112,24 @@ func newKeyMapCommand(dial dialer) *cobra.Command {
 	var f keyFlags
 	var file string
 	managed := false
-	cmd := newCallCommand(dial, "map", "Use an existing client at a key manager as a key", "key map APPLICATION CLIENT-ID --key-manager keycloak --secret-file secret.txt", []string{"APPLICATION", "CLIENT-ID"}, "", func(_ *cobra.Command, args []string) (request, error) {
-		m := map[string]any{"key_type": f.kind, "consumer_key": args[1]}
-		if f.manager != "" {
-			m["key_manager"] = f.manager
-		}
-		if file != "" {
-			secret, err := readSecretFile(file)
-			if err != nil {
-				return request{}, err
+	cmd := newCallCommand(dial, "map APPLICATION CLIENT-ID", "Use an existing client at a key manager as a key", "key map APPLICATION CLIENT-ID --key-manager keycloak --secret-file secret.txt", asResult(""),
+		func(_ *cobra.Command, args []string) (admin.Operation, error) {
+			m := map[string]any{"key_type": f.kind, "consumer_key": args[1]}
+			if f.manager != "" {
+				m["key_manager"] = f.manager
 			}
-			m["consumer_secret"] = secret
-		}
-		if managed {
-			m["managed"] = true
-		}
-		return request{method: "POST", path: applicationPath(args[0], "map-keys"), body: m}, nil
-	})
+			if file != "" {
+				secret, err := readSecretFile(file)
+				if err != nil {
+					return nil, err
+				}
+				m["consumer_secret"] = secret
+			}
+			if managed {
+				m["managed"] = true
+			}
+			return applicationRequest("POST", m, args[0], "map-keys"), nil
+		})
 	f.addTargetFlags(cmd)
 	cmd.Flags().StringVar(&file, "secret-file", "", "file with the client's secret, to prove that you own the client (consumer_secret)")
 	cmd.Flags().BoolVar(&managed, "managed", false, "allow the application's developers to change the client; administrators only (managed)")
@@ -140,19 +139,20 @@ func newKeyMapCommand(dial dialer) *cobra.Command {
 func newKeySecretCommand(dial dialer) *cobra.Command {
 	var keep bool
 	var life time.Duration
-	cmd := newSecretCallCommand(dial, "new-secret", "Give a key a new secret", "key new-secret APPLICATION KEY --keep", []string{"APPLICATION", "KEY"}, func(args []string) (request, error) {
-		r := request{method: "POST", path: applicationPath(args[0], "keys", args[1], "regenerate-secret")}
-		switch {
-		case keep:
-			r.path = applicationPath(args[0], "keys", args[1], "secrets")
-			if life != 0 {
-				r.body = map[string]any{"expires_in": int64(life.Seconds())}
+	cmd := newSecretCallCommand(dial, "new-secret APPLICATION KEY", "Give a key a new secret", "key new-secret APPLICATION KEY --keep",
+		func(_ *cobra.Command, args []string) (admin.Operation, error) {
+			r := applicationRequest("POST", nil, args[0], "keys", args[1], "regenerate-secret")
+			switch {
+			case keep:
+				r = applicationRequest("POST", nil, args[0], "keys", args[1], "secrets")
+				if life != 0 {
+					r.Body = map[string]any{"expires_in": int64(life.Seconds())}
+				}
+			case life != 0:
+				return r, usage.Errorf("--ttl applies only to an additional secret; add --keep")
 			}
-		case life != 0:
-			return r, usage.Errorf("--ttl applies only to an additional secret; add --keep")
-		}
-		return r, nil
-	})
+			return r, nil
+		})
 	cmd.Flags().BoolVar(&keep, "keep", false, "keep the previous secret valid until the next rotation, if the key manager supports two secrets")
 	cmd.Flags().DurationVar(&life, "ttl", 0, "with --keep: lifetime of the new secret; by default it never expires (expires_in)")
 	return cmd
@@ -160,9 +160,10 @@ func newKeySecretCommand(dial dialer) *cobra.Command {
 
 func newKeyTokenCommand(dial dialer) *cobra.Command {
 	var scopes []string
-	cmd := newCallCommand(dial, "token", "Get an access token to test a key", "key token APPLICATION KEY --scope read", []string{"APPLICATION", "KEY"}, "", func(_ *cobra.Command, args []string) (request, error) {
-		return request{method: "POST", path: applicationPath(args[0], "keys", args[1], "token"), body: map[string]any{"scopes": scopes}}, nil
-	})
+	cmd := newCallCommand(dial, "token APPLICATION KEY", "Get an access token to test a key", "key token APPLICATION KEY --scope read", asResult(""),
+		func(_ *cobra.Command, args []string) (admin.Operation, error) {
+			return applicationRequest("POST", map[string]any{"scopes": scopes}, args[0], "keys", args[1], "token"), nil
+		})
 	cmd.Flags().StringSliceVar(&scopes, "scope", nil, "scopes to request")
 	return cmd
 }

@@ -91,7 +91,7 @@ func (flags *applyFlags) run(cmd *cobra.Command, c console, api *api) error {
 func (flags *applyFlags) runPlan(ctx context.Context, c console, out printer, plan *apply.Plan) error {
 	total := plan.CountChanges()
 	if total > 0 {
-		if err := flags.promptUser(c, fixedText(fmt.Sprintf("This changes %d of the cluster's objects.", total))); err != nil {
+		if err := flags.confirm(c, fmt.Sprintf("This changes %d of the cluster's objects.", total)); err != nil {
 			return err
 		}
 	}

@@ -3,17 +3,15 @@ package cli
 import (
 	"fmt"
 	"io"
-	"net/http"
 	"net/url"
 	"os"
 
 	"github.com/spf13/cobra"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/sdk/admin"
 	"github.com/keyraft/keyraft/tenants/audit"
 )
-
-const auditPath = "/admin/v1/audit"
 
 // newAuditCommand builds "keyraft audit", which lists, exports and verifies the audit log.
 func newAuditCommand(c console, dial dialer) *cobra.Command {
@@ -36,21 +34,18 @@ func addAuditFilters(cmd *cobra.Command) {
 	cmd.Flags().Bool("hide-logins", false, "leave out accepted and refused sign-ins")
 }
 
-// withAuditFilters returns path with the given filter flags as query parameters.
-func withAuditFilters(cmd *cobra.Command, path string) string {
-	query := url.Values{}
+// withAuditFilters returns req with the given filter flags as query parameters.
+func withAuditFilters(cmd *cobra.Command, req admin.Request) admin.Request {
+	req.Query = url.Values{}
 	for _, f := range auditFilters {
 		if value, err := cmd.Flags().GetString(f.name); err == nil && value != "" {
-			query.Set(f.name, value)
+			req.Query.Set(f.name, value)
 		}
 	}
 	if hide, err := cmd.Flags().GetBool("hide-logins"); err == nil && hide {
-		query.Set("hide_logins", "true")
+		req.Query.Set("hide_logins", "true")
 	}
-	if len(query) > 0 {
-		path += "?" + query.Encode()
-	}
-	return path
+	return req
 }
 
 func newAuditListCommand(dial dialer) *cobra.Command {
@@ -58,11 +53,7 @@ func newAuditListCommand(dial dialer) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "list", Short: "List audit log entries, newest first", Example: "  keyraft audit list --limit 20\n  keyraft audit list --kind client --target orders", Args: requireArgs(),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, _ []string) error {
-			items, err := api.list(cmd.Context(), withAuditFilters(cmd, auditPath), limit)
-			if err != nil {
-				return err
-			}
-			return api.out.printTable(items, []column{{"SEQ", "seq", nil}, {"TIME", "time", formatUnixTime}, {"ACTOR", "actor", nil}, {"ACTION", "action", nil}, {"KIND", "kind", nil}, {"TARGET", "target", nil}, {"FROM", "address", nil}, {"USER", "user", nil}, {"COUNT", "count", nil}}, "no matching entries")
+			return api.printList(cmd.Context(), withAuditFilters(cmd, admin.ListAudit(nil).Request), limit, []column{{"SEQ", "seq", nil}, {"TIME", "time", formatUnixTime}, {"ACTOR", "actor", nil}, {"ACTION", "action", nil}, {"KIND", "kind", nil}, {"TARGET", "target", nil}, {"FROM", "address", nil}, {"USER", "user", nil}, {"COUNT", "count", nil}}, "no matching entries")
 		}),
 	}
 	addAuditFilters(cmd)
@@ -87,7 +78,7 @@ func newAuditExportCommand(c console, dial dialer) *cobra.Command {
 }
 
 func (a *api) exportAuditLog(cmd *cobra.Command, to io.Writer) error {
-	resp, err := a.openStream(cmd.Context(), request{method: http.MethodGet, path: withAuditFilters(cmd, auditPath+"/export")}, nil, -1)
+	resp, err := a.openStream(cmd.Context(), withAuditFilters(cmd, admin.ExportAudit(nil).Request), nil, -1)
 	if err != nil {
 		return err
 	}

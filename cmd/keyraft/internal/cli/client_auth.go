@@ -124,13 +124,9 @@ func (a *clientAuth) signAssertion(cmd *cobra.Command, api *api, id string) (str
 	if err != nil {
 		return "", usage.Errorf("%s can't sign: %v", a.key, err)
 	}
-	jti, err := api.idempotencyKey()
-	if err != nil {
-		return "", err
-	}
 	now := time.Now()
 	claims, err := json.Marshal(map[string]any{
-		"iss": id, "sub": id, "aud": metadata.Issuer, "jti": jti,
+		"iss": id, "sub": id, "aud": metadata.Issuer, "jti": newRandomID(),
 		"iat": now.Unix(), "exp": now.Add(assertionLifetime).Unix(),
 	})
 	if err != nil {

@@ -2,17 +2,12 @@ package cli
 
 import (
 	"encoding/json"
-	"net/url"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
-)
-
-const (
-	initialTokensPath      = "/admin/v1/initial-access-tokens"
-	registrationPolicyPath = "/admin/v1/registration-policy"
+	"github.com/keyraft/keyraft/sdk/admin"
 )
 
 // newRegistrationTokenCommand builds "keyraft client registration-token", which manages initial access tokens
@@ -39,22 +34,14 @@ manages its registration with the registration_access_token from the response.
 		Example: "  keyraft client registration-token create\n  keyraft client registration-token create --ttl 1h --uses 20 --token-out initial.token",
 		Args:    requireArgs(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			body := map[string]any{}
+			var body admin.InitialAccessTokenRequest
 			if cmd.Flags().Changed("ttl") {
-				body["ttl"] = ttl
+				body.TTL = ttl
 			}
 			if cmd.Flags().Changed("uses") {
-				body["uses"] = uses
+				body.Uses = &uses
 			}
-			api, err := dial(cmd)
-			if err != nil {
-				return err
-			}
-			answer, err := api.post(cmd.Context(), initialTokensPath, body)
-			if err != nil {
-				return err
-			}
-			return out.printWithoutSecret(api, answer, "token")
+			return dial.run(cmd, admin.CreateInitialAccessToken(body), out.hiding("token"))
 		},
 	}
 	cmd.Flags().StringVar(&ttl, "ttl", "", "lifetime of the token, as 10m or in seconds (default: 24h)")
@@ -64,7 +51,7 @@ manages its registration with the registration_access_token from the response.
 }
 
 func newRegistrationTokenListCommand(dial dialer) *cobra.Command {
-	return newListCommand(dial, "client registration-token", initialTokensPath, []column{
+	return newListCommand(dial, "client registration-token", admin.ListInitialAccessTokens(nil), []column{
 		{"ID", "id", nil}, {"USES LEFT", "uses_left", formatUsesLeft}, {"CREATED", "created_at", formatUnixTime}, {"EXPIRES", "expires_at", formatUnixTime},
 	})
 }
@@ -79,24 +66,20 @@ func formatUsesLeft(value json.RawMessage) string {
 }
 
 func newRegistrationTokenRevokeCommand(c console, dial dialer) *cobra.Command {
-	var ask confirmation
+	var prompt confirmation
 	cmd := &cobra.Command{
 		Use:     "revoke ID",
 		Short:   "Revoke an initial access token; clients registered with it are kept",
 		Example: "  keyraft client registration-token revoke V1StGXR8_Z5jdHi6\n  keyraft client registration-token revoke V1StGXR8_Z5jdHi6 --yes",
 		Args:    requireArgs("ID"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
-			if err := ask.promptUser(c, fixedText("No more clients can register with "+oneLine(args[0])+". Create a new token for anyone who still needs one.")); err != nil {
+			if err := prompt.confirm(c, "No more clients can register with "+oneLine(args[0])+". Create a new token for anyone who still needs one."); err != nil {
 				return err
 			}
-			answer, err := api.call(cmd.Context(), request{method: "DELETE", path: initialTokensPath + "/" + url.PathEscape(args[0])})
-			if err != nil {
-				return err
-			}
-			return api.printResult(answer, "revoked "+args[0])
+			return api.run(cmd.Context(), admin.DeleteInitialAccessToken(args[0]), asResult("revoked "+args[0]))
 		}),
 	}
-	ask.add(cmd)
+	prompt.add(cmd)
 	return cmd
 }
 
@@ -111,7 +94,7 @@ func newRegistrationPolicyGetCommand(dial dialer) *cobra.Command {
 	return &cobra.Command{
 		Use: "get", Short: "Show the tenant's policy", Example: "  keyraft client registration-policy get", Args: requireArgs(),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, _ []string) error {
-			return api.showObject(cmd.Context(), registrationPolicyPath)
+			return api.run(cmd.Context(), admin.GetRegistrationPolicy(), asObject)
 		}),
 	}
 }
@@ -157,13 +140,13 @@ their own registration.
 			if err != nil {
 				return err
 			}
-			now, err := api.get(cmd.Context(), registrationPolicyPath)
+			now, err := api.send(cmd.Context(), admin.GetRegistrationPolicy())
 			if err != nil {
 				return err
 			}
 			whole := map[string]any{}
 			if err := json.Unmarshal(now, &whole); err != nil {
-				return usage.Errorf("the response from %s is not a policy; is that a Keyraft node?", registrationPolicyPath)
+				return usage.Errorf("the response from %s is not a policy; is that a Keyraft node?", admin.GetRegistrationPolicy().Path)
 			}
 			for name, value := range members {
 				whole[name] = value
@@ -171,11 +154,7 @@ their own registration.
 					delete(whole, name)
 				}
 			}
-			answer, err := api.call(cmd.Context(), request{method: "PUT", path: registrationPolicyPath, body: whole})
-			if err != nil {
-				return err
-			}
-			return api.out.printObject(answer)
+			return api.run(cmd.Context(), admin.PutRegistrationPolicy(admin.RegistrationPolicyRequest{}).WithBody(whole), asObject)
 		},
 	}
 	cmd.Flags().StringVar(&file, "file", "", "JSON file with policy fields (- for standard input); arguments override the file")

@@ -1,9 +1,9 @@
 package cli
 
 import (
-	"net/url"
-
 	"github.com/spf13/cobra"
+
+	"github.com/keyraft/keyraft/sdk/admin"
 )
 
 func newClusterKeyListCommand(dial dialer) *cobra.Command {
@@ -12,13 +12,15 @@ func newClusterKeyListCommand(dial dialer) *cobra.Command {
 		Short:   "List the keys that all nodes share, by version",
 		Example: "  keyraft operator cluster-key list",
 		Args:    requireArgs(),
-		RunE:    runList(dial, func([]string) string { return clusterPath + "/keys" }, []column{{"NAME", "name", nil}, {"VERSION", "version", nil}, {"STATE", "state", nil}, {"CREATED", "created_at", formatUnixTime}}, "no keys"),
+		RunE:    runList(dial, admin.ListClusterKeys(nil), []column{{"NAME", "name", nil}, {"VERSION", "version", nil}, {"STATE", "state", nil}, {"CREATED", "created_at", formatUnixTime}}, "no keys"),
 	}
 }
 
 func newClusterKeyRotateCommand(io console, dial dialer) *cobra.Command {
 	return rotation{
-		at:        func(args []string) string { return clusterPath + "/keys/" + url.PathEscape(args[0]) + "/rotate" },
+		operation: func(args []string, emergency bool, _ *admin.RotateKeyParams) admin.Operation {
+			return admin.RotateClusterKey(args[0], admin.RotateClusterKeyJSONBody{Emergency: emergency})
+		},
 		emergency: "the key has leaked: reject values created with it", done: "the key has a new version",
 		warning: "All users who are signed in or signing in will have to sign in again.",
 	}.buildCommand(io, dial, &cobra.Command{

@@ -400,7 +400,7 @@ func TestCommands(t *testing.T) {
 		},
 		{
 			name: "token explain for a tool", args: "token explain abc --api shop --tool delete", method: "POST",
-			target: "/admin/v1/explain", sends: `{"api":"shop","method":"","token":"abc","tool":"delete","url":""}`, answer: `{"accepted":true,"rule":"issuer"}`, shows: []string{"accepted"},
+			target: "/admin/v1/explain", sends: `{"api":"shop","token":"abc","tool":"delete"}`, answer: `{"accepted":true,"rule":"issuer"}`, shows: []string{"accepted"},
 		},
 		{
 			name: "api with a rule", args: "api update orders --audience-access role:staff,application:a1 --token-typ JWT",
@@ -469,16 +469,16 @@ func TestCommands(t *testing.T) {
 		},
 		{
 			name: "token explain for a gateway with an audience", args: "token explain t --audience a",
-			method: "POST", target: "/admin/v1/explain", sends: `{"token":"t","api":"","method":"","url":"","audience":["a"]}`,
+			method: "POST", target: "/admin/v1/explain", sends: `{"token":"t","audience":["a"]}`,
 			answer: `{"accepted":true,"rule":"scope"}`, shows: []string{"accepted"},
 		},
 		{
 			name: "token explain", args: "token explain t --api orders", method: "POST", target: "/admin/v1/explain",
-			sends: `{"token":"t","api":"orders","method":"","url":""}`, answer: `{"accepted":true,"rule":"scope"}`, shows: []string{"accepted"},
+			sends: `{"token":"t","api":"orders"}`, answer: `{"accepted":true,"rule":"scope"}`, shows: []string{"accepted"},
 		},
 		{
 			name: "token explain of a refused one", args: "token explain t --api orders", method: "POST",
-			target: "/admin/v1/explain", sends: `{"token":"t","api":"orders","method":"","url":""}`,
+			target: "/admin/v1/explain", sends: `{"token":"t","api":"orders"}`,
 			answer: `{"accepted":false,"rule":"scope","reason":"insufficient_scope"}`, shows: []string{"refused: insufficient_scope"}, code: 1,
 		},
 		{

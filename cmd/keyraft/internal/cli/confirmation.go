@@ -18,15 +18,13 @@ func (q *confirmation) add(cmd *cobra.Command) {
 	cmd.Flags().BoolVarP(&q.yes, "yes", "y", false, "skip the confirmation prompt (there is no prompt without a terminal)")
 }
 
-// promptUser prints the warning that consequenceOf returns, and fails unless the user confirms. It does
-// nothing with --yes or without a terminal.
-func (q *confirmation) promptUser(c console, consequenceOf func() (string, error)) error {
-	if q.yes || !c.Interactive {
+// isNeeded is false with --yes or without a terminal.
+func (q *confirmation) isNeeded(c console) bool { return !q.yes && c.Interactive }
+
+// confirm prints the consequence of a command, and fails unless the user agrees.
+func (q *confirmation) confirm(c console, consequence string) error {
+	if !q.isNeeded(c) {
 		return nil
-	}
-	consequence, err := consequenceOf()
-	if err != nil {
-		return err
 	}
 	if _, err := fmt.Fprintf(c.Err, "%s\nGo on? [y/N] ", consequence); err != nil {
 		return fmt.Errorf("ask for confirmation: %w", err)
@@ -40,9 +38,4 @@ func (q *confirmation) promptUser(c console, consequenceOf func() (string, error
 		return nil
 	}
 	return errors.New("not confirmed; nothing was changed")
-}
-
-// fixedText returns a function that always returns text, for use as a confirmation prompt's warning.
-func fixedText(text string) func() (string, error) {
-	return func() (string, error) { return text, nil }
 }

@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"net/url"
@@ -40,7 +41,7 @@ const (
 type dialer func(cmd *cobra.Command) (*api, error)
 
 // withAPI returns a RunE function that creates the API client and passes it to run.
-func (dial dialer) withAPI(run func(cmd *cobra.Command, api *api, args []string) error) func(*cobra.Command, []string) error {
+func (dial dialer) withAPI(run func(cmd *cobra.Command, api *api, args []string) error) runFunc {
 	return func(cmd *cobra.Command, args []string) error {
 		api, err := dial(cmd)
 		if err != nil {
@@ -52,13 +53,12 @@ func (dial dialer) withAPI(run func(cmd *cobra.Command, api *api, args []string)
 
 // api is an HTTP client for one node. Only one command may use it at a time.
 type api struct {
-	base   string // "https://node1:9443", optionally with "/t/acme"; no trailing slash
-	node   string // base without the tenant
-	token  secret
-	http   *http.Client
-	out    printer
-	io     console
-	random io.Reader
+	base  string // "https://node1:9443", optionally with "/t/acme"; no trailing slash
+	node  string // base without the tenant
+	token secret
+	http  *http.Client
+	out   printer
+	io    console
 
 	createMissing *bool // the value of --create-missing; nil if the command has no such flag
 }
@@ -113,7 +113,7 @@ func newAPI(cmd *cobra.Command, io console, addr string) (*api, error) {
 	if err != nil {
 		return nil, err
 	}
-	a := &api{out: out, io: io, random: rand.Reader}
+	a := &api{out: out, io: io}
 	if a.node, err = nodeURL(addr); err != nil {
 		return nil, err
 	}
@@ -239,6 +239,15 @@ type request struct {
 	etag         *string             // if set, it receives the ETag of the response
 }
 
+// optional returns nil for the zero value, so that a request leaves the field out.
+func optional[T comparable](value T) *T {
+	var zero T
+	if value == zero {
+		return nil
+	}
+	return &value
+}
+
 // requestOf converts an operation of the admin API.
 func requestOf(op admin.Operation) request {
 	req := op.Untyped()
@@ -251,32 +260,12 @@ func (a *api) send(ctx context.Context, op admin.Operation) (json.RawMessage, er
 	return a.call(ctx, requestOf(op))
 }
 
-func (a *api) get(ctx context.Context, path string) (json.RawMessage, error) {
-	return a.call(ctx, request{method: http.MethodGet, path: path})
-}
-
-// showObject fetches the object at path and prints it.
-func (a *api) showObject(ctx context.Context, path string) error {
-	answer, err := a.get(ctx, path)
-	if err != nil {
-		return err
-	}
-	return a.out.printObject(answer)
-}
-
-func (a *api) post(ctx context.Context, path string, body any) (json.RawMessage, error) {
-	return a.call(ctx, request{method: http.MethodPost, path: path, body: body})
-}
-
 // callPatiently retries a 503 with Retry-After for a limited time, to outlast a leader election. Retries use the
 // same Idempotency-Key.
 func (a *api) callPatiently(ctx context.Context, r request) (json.RawMessage, error) {
 	pr := a.io.startProgress("waiting for "+a.node, 0)
 	defer pr.Stop()
-	key, err := a.idempotencyKey()
-	if err != nil {
-		return nil, err
-	}
+	key := newRandomID()
 	deadline := time.Now().Add(a.io.RetryTimeout)
 	for {
 		answer, err := a.callOnce(ctx, r, key)
@@ -371,36 +360,28 @@ func (a *api) newRequest(ctx context.Context, r request, body io.Reader) (*http.
 	return req, nil
 }
 
-func (a *api) idempotencyKey() (string, error) {
-	var b [16]byte
-	if _, err := io.ReadFull(a.random, b[:]); err != nil {
-		return "", fmt.Errorf("read random bytes: %w", err)
-	}
-	return hex.EncodeToString(b[:]), nil
+func newRandomID() string {
+	var id [16]byte
+	_, _ = rand.Read(id[:]) // never fails
+	return hex.EncodeToString(id[:])
 }
 
-// list fetches all pages of a list, up to limit items. path may include a query. A bare JSON array counts as
-// a single page.
-func (a *api) list(ctx context.Context, path string, limit int) ([]json.RawMessage, error) {
+// list fetches all pages of a list, up to limit items. A bare JSON array counts as a single page.
+func (a *api) list(ctx context.Context, op admin.Operation, limit int) ([]json.RawMessage, error) {
 	var items []json.RawMessage
 	cursor, seen := "", map[string]bool{}
-	path, more, _ := strings.Cut(path, "?")
+	req := op.Untyped()
+	query := url.Values{}
+	maps.Copy(query, req.Query)
+	req.Query = query
 	for {
-		query, err := url.ParseQuery(more)
-		if err != nil {
-			return nil, err
-		}
 		if limit > 0 {
 			query.Set("limit", strconv.Itoa(min(limit-len(items), 1000)))
 		}
 		if cursor != "" {
 			query.Set("cursor", cursor)
 		}
-		at := path
-		if len(query) > 0 {
-			at += "?" + query.Encode()
-		}
-		answer, err := a.get(ctx, at)
+		answer, err := a.send(ctx, req)
 		if err != nil {
 			return nil, err
 		}

@@ -2,15 +2,14 @@ package cli
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
-	"net/url"
 
 	"github.com/spf13/cobra"
 
+	"github.com/keyraft/keyraft/sdk/admin"
 	"github.com/keyraft/keyraft/server/config"
 )
-
-const gatewaysPath = "/admin/v1/gateways"
 
 // newGatewayCommand builds "keyraft gateway", which runs the server that checks tokens for reverse proxies.
 // Its subcommands register, list and delete gateways in the cluster.
@@ -52,11 +51,7 @@ file.`,
 }
 
 func newGatewayRegisterCommand(dial dialer) *cobra.Command {
-	var body struct {
-		Name     string   `json:"name"`
-		Tenants  []string `json:"tenants,omitempty"`
-		CertName string   `json:"certificate_name,omitempty"`
-	}
+	var body admin.GatewayRequest
 	var credential, gossipKey secretFile
 	cmd := &cobra.Command{
 		Use:   "register NAME",
@@ -67,23 +62,17 @@ func newGatewayRegisterCommand(dial dialer) *cobra.Command {
 		Args: requireArgs("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			body.Name = args[0]
-			api, err := dial(cmd)
-			if err != nil {
-				return err
-			}
-			answer, err := api.post(cmd.Context(), gatewaysPath, body)
-			if err != nil {
-				return err
-			}
-			rest, err := credential.extractSecret(answer, "credential")
-			if err != nil {
-				return err
-			}
-			return gossipKey.printWithoutSecret(api, rest, "gossip_key")
+			return dial.run(cmd, admin.CreateGateway(body), func(api *api, answer json.RawMessage) error {
+				rest, err := credential.extractSecret(answer, "credential")
+				if err != nil {
+					return err
+				}
+				return gossipKey.hiding("gossip_key")(api, rest)
+			})
 		},
 	}
 	cmd.Flags().StringSliceVar(&body.Tenants, "tenants", nil, "tenants whose tokens the gateway may validate (default: all)")
-	cmd.Flags().StringVar(&body.CertName, "certificate-name", "", "host name or URI in the client certificate that the gateway uses instead of a credential; requires tls.client_ca_file on the nodes")
+	cmd.Flags().StringVar(&body.CertificateName, "certificate-name", "", "host name or URI in the client certificate that the gateway uses instead of a credential; requires tls.client_ca_file on the nodes")
 	credential.add(cmd, "credential-out", "credential")
 	gossipKey.add(cmd, "gossip-key-out", "gossip key")
 	return cmd
@@ -95,7 +84,7 @@ func newGatewayListCommand(dial dialer) *cobra.Command {
 		Short:   "List the gateways and their synchronization status",
 		Example: "  keyraft gateway list\n  keyraft gateway list --output json",
 		Args:    requireArgs(),
-		RunE: runList(dial, func([]string) string { return gatewaysPath }, []column{
+		RunE: runList(dial, admin.ListGateways(nil), []column{
 			{"ID", "id", nil}, {"INSTANCE", "instance", nil}, {"ADDR", "addr", nil}, {"FAILS", "fail_mode", nil},
 			{"EPOCH", "epoch", nil}, {"HEAD", "head", nil},
 			{"HEAD AGE", "head_age_ms", formatMillis}, {"LAST SEEN", "last_seen_ms", formatMillis},
@@ -104,29 +93,25 @@ func newGatewayListCommand(dial dialer) *cobra.Command {
 }
 
 func newGatewayDeleteCommand(io console, dial dialer) *cobra.Command {
-	var ask confirmation
+	var prompt confirmation
 	cmd := &cobra.Command{
 		Use:     "delete ID",
 		Short:   "Delete a gateway and revoke its credential",
 		Example: "  keyraft gateway delete edge1\n  keyraft gateway delete edge1 --yes",
 		Args:    requireArgs("ID"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
-			if err := ask.promptUser(io, fixedText("Deleting "+oneLine(args[0])+" revokes its credential. Its instances refuse all tokens as soon as they reach a node. Receipts still wait for those that are cut off.")); err != nil {
+			if err := prompt.confirm(io, "Deleting "+oneLine(args[0])+" revokes its credential. Its instances refuse all tokens as soon as they reach a node. Receipts still wait for those that are cut off."); err != nil {
 				return err
 			}
-			answer, err := api.call(cmd.Context(), request{method: "DELETE", path: gatewaysPath + "/" + url.PathEscape(args[0])})
-			if err != nil {
-				return err
-			}
-			return api.printResult(answer, "deleted "+args[0])
+			return api.run(cmd.Context(), admin.DeleteGateway(args[0]), asResult("deleted "+args[0]))
 		}),
 	}
-	ask.add(cmd)
+	prompt.add(cmd)
 	return cmd
 }
 
 func newGatewayWriteOffCommand(io console, dial dialer) *cobra.Command {
-	var ask confirmation
+	var prompt confirmation
 	cmd := &cobra.Command{
 		Use:   "write-off GATEWAY INSTANCE",
 		Short: "Declare a gateway process dead, so that receipts no longer wait for it",
@@ -140,17 +125,12 @@ writes off all processes of the gateway.`,
 		Args:    requireArgs("GATEWAY", "INSTANCE"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
 			warning := "If " + oneLine(args[1]) + " is only cut off, or starts again from its cache file, it accepts revoked tokens although their receipts are complete."
-			if err := ask.promptUser(io, fixedText(warning)); err != nil {
+			if err := prompt.confirm(io, warning); err != nil {
 				return err
 			}
-			path := gatewaysPath + "/" + url.PathEscape(args[0]) + "/instances/" + url.PathEscape(args[1])
-			answer, err := api.call(cmd.Context(), request{method: "DELETE", path: path})
-			if err != nil {
-				return err
-			}
-			return api.printResult(answer, "wrote off "+args[1])
+			return api.run(cmd.Context(), admin.WriteOffGatewayInstance(args[0], args[1]), asResult("wrote off "+args[1]))
 		}),
 	}
-	ask.add(cmd)
+	prompt.add(cmd)
 	return cmd
 }

@@ -3,18 +3,17 @@ package cli
 import (
 	"encoding/json"
 	"fmt"
-	"maps"
 
 	"github.com/spf13/cobra"
-)
 
-const keyManagersPath = "/admin/v1/key-managers"
+	"github.com/keyraft/keyraft/sdk/admin"
+)
 
 // keyManagers returns the API path, flags and table columns from which the "keyraft key-manager" subcommands
 // are built.
 func keyManagers() resourceKind {
 	return resourceKind{
-		noun: "key manager", use: "key-manager", path: keyManagersPath,
+		noun: "key manager", use: "key-manager", path: "/admin/v1/key-managers",
 		example: "partner --type oidc --issuer https://idp.example --set 'endpoints={\"jwks\":\"https://idp.example/jwks\"}' --set registration=false",
 		fields: []resourceFlag{
 			{"type", "type", "kind of server; 'keyraft key-manager types' lists them", false},
@@ -37,12 +36,8 @@ func keyManagers() resourceKind {
 
 // setKeyManagerFields copies --enabled, --set and --connection into the request body.
 func setKeyManagerFields(cmd *cobra.Command, members map[string]any) error {
-	if cmd.Flags().Changed("enabled") {
-		on, err := cmd.Flags().GetBool("enabled")
-		if err != nil {
-			return err
-		}
-		members["enabled"] = on
+	if err := setTypedFields(cmd, members, map[string]string{"enabled": "enabled"}); err != nil {
+		return err
 	}
 	pairs, err := cmd.Flags().GetStringArray("set")
 	if err != nil {
@@ -85,18 +80,18 @@ filled in from that document, and any warnings are printed.`,
 		Example: "  keyraft key-manager add partner https://idp.example/realms/main --type keycloak \\\n    --connection client_id=keyraft --connection client_secret=\"$SECRET\"",
 		Args:    requireArgs("NAME", "URL"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
-			ask := map[string]any{"url": args[1]}
+			discovery := map[string]any{"url": args[1]}
 			if kind != "" {
-				ask["type"] = kind
+				discovery["type"] = kind
 			}
-			if err := setFields(ask, more, "registration=false"); err != nil {
+			if err := setFields(discovery, more, "registration=false"); err != nil {
 				return err
 			}
 			fields := map[string]any{}
 			if err := setFields(fields, connection, "client_id=keyraft"); err != nil {
 				return err
 			}
-			answer, err := api.post(cmd.Context(), keyManagersPath+"/discover", ask)
+			answer, err := api.send(cmd.Context(), admin.DiscoverKeyManager(discovery))
 			if err != nil {
 				return err
 			}
@@ -111,13 +106,13 @@ filled in from that document, and any warnings are printed.`,
 			delete(found, "warnings")
 			delete(found, "recognised")
 			body := map[string]any{"name": args[0]}
-			for name, value := range maps.All(found) {
+			for name, value := range found {
 				body[name] = value
 			}
 			if len(fields) > 0 {
 				body["connection"] = fields
 			}
-			if answer, err = api.post(cmd.Context(), keyManagersPath, body); err != nil {
+			if answer, err = api.send(cmd.Context(), admin.CreateKeyManager(admin.KeyManagerMembers{}).WithBody(body)); err != nil {
 				return err
 			}
 			for _, w := range warnings {
@@ -137,7 +132,7 @@ func newKeyManagerCheckCommand(dial dialer) *cobra.Command {
 		Use: "check NAME", Short: "Test the endpoints of a key manager that its tokens and clients need",
 		Example: "  keyraft key-manager check partner", Args: requireArgs("NAME"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
-			answer, err := api.post(cmd.Context(), keyManagers().itemPath(args[0])+"/check", nil)
+			answer, err := api.send(cmd.Context(), admin.CheckKeyManager(args[0]))
 			if err != nil {
 				return err
 			}
@@ -187,12 +182,11 @@ key manager, with their roles if it supports binding roles to scopes. Other scop
 key manager are not changed.`,
 		Example: "  keyraft key-manager scopes partner\n  keyraft key-manager scopes partner --push", Args: requireArgs("NAME"),
 	}
-	cmd.RunE = runRequest(dial, func(_ *cobra.Command, args []string) (request, error) {
-		r := request{method: "GET", path: keyManagers().itemPath(args[0]) + "/scopes"}
+	cmd.RunE = runRequest(dial, func(_ *cobra.Command, args []string) (admin.Operation, error) {
 		if push {
-			r.method = "POST"
+			return admin.PutScopesAtKeyManager(args[0]), nil
 		}
-		return r, nil
+		return admin.ScopesAtKeyManager(args[0]), nil
 	}, func(api *api, answer json.RawMessage) error {
 		var found struct {
 			Items []json.RawMessage `json:"items"`
@@ -218,16 +212,6 @@ key manager are not changed.`,
 func newKeyManagerTypesCommand(dial dialer) *cobra.Command {
 	return &cobra.Command{
 		Use: "types", Short: "List the key manager types and their capabilities", Example: "  keyraft key-manager types\n  keyraft key-manager types --output json", Args: requireArgs(),
-		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, _ []string) error {
-			answer, err := api.get(cmd.Context(), "/admin/v1/connectors")
-			if err != nil {
-				return err
-			}
-			kinds := []json.RawMessage{}
-			if err := json.Unmarshal(answer, &kinds); err != nil {
-				return err
-			}
-			return api.out.printTable(kinds, []column{{"TYPE", "type", nil}, {"NAME", "display_name", nil}, {"ABILITIES", "abilities", nil}}, "no connectors")
-		}),
+		RunE: runList(dial, admin.ListConnectors(), []column{{"TYPE", "type", nil}, {"NAME", "display_name", nil}, {"ABILITIES", "abilities", nil}}, "no connectors"),
 	}
 }

@@ -3,18 +3,18 @@ package cli
 import (
 	"encoding/json"
 	"fmt"
-	"net/http"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/sdk/admin"
 )
 
 // newKeyManagerPermitCommand builds "keyraft key-manager permit", which sets the roles that may obtain OAuth
 // client credentials from a key manager.
 func newKeyManagerPermitCommand(c console, dial dialer) *cobra.Command {
-	var ask confirmation
+	var prompt confirmation
 	var allow, deny []string
 	var public, preview bool
 	cmd := &cobra.Command{
@@ -25,12 +25,12 @@ Existing keys stay valid.`,
 		Example: "  keyraft key-manager permit partner --allow developer,lead --preview\n  keyraft key-manager permit partner --deny contractor --yes\n  keyraft key-manager permit partner --public",
 		Args:    requireArgs("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			permissions := map[string]any{"kind": "public"}
+			permissions := admin.Permissions{Kind: "public"}
 			switch f := cmd.Flags(); {
 			case f.Changed("allow") && !f.Changed("deny") && !public:
-				permissions = map[string]any{"kind": "allow", "roles": allow}
+				permissions = admin.Permissions{Kind: "allow", Roles: allow}
 			case f.Changed("deny") && !f.Changed("allow") && !public:
-				permissions = map[string]any{"kind": "deny", "roles": deny}
+				permissions = admin.Permissions{Kind: "deny", Roles: deny}
 			case !public || f.Changed("allow") || f.Changed("deny"):
 				return usage.Errorf("give one of --allow, --deny and --public")
 			}
@@ -38,34 +38,30 @@ Existing keys stay valid.`,
 			if err != nil {
 				return err
 			}
-			at := keyManagers().itemPath(args[0])
-			answer, err := api.post(cmd.Context(), at+"/permissions/preview", permissions)
+			answer, err := api.send(cmd.Context(), admin.PreviewPermissions(args[0], permissions))
 			if err != nil {
 				return err
 			}
 			if preview {
 				return api.out.printObject(answer)
 			}
-			effect := permissionsPreview{}
+			var effect admin.PermissionPreview
 			if err := json.Unmarshal(answer, &effect); err != nil {
 				return err
 			}
-			if err := ask.promptUser(c, fixedText(effect.String())); err != nil {
+			if err := prompt.confirm(c, describeLostAccess(effect)); err != nil {
 				return err
 			}
 			// The confirmation above also covers a lockout.
-			answer, err = api.call(cmd.Context(), request{method: http.MethodPatch, path: at + "?confirm_lockout=true", body: map[string]any{"permissions": permissions}})
-			if err != nil {
-				return err
-			}
-			return api.printSummary(answer, "changed "+args[0]+". "+effect.String())
+			call := admin.PatchKeyManager(args[0], &admin.PatchKeyManagerParams{ConfirmLockout: true}, admin.RegistryPatch{"permissions": permissions})
+			return api.run(cmd.Context(), call, asSummary("changed "+args[0]+". "+describeLostAccess(effect)))
 		},
 	}
 	cmd.Flags().StringSliceVar(&allow, "allow", nil, "allow only these roles (permissions)")
 	cmd.Flags().StringSliceVar(&deny, "deny", nil, "allow all except these roles (permissions)")
 	cmd.Flags().BoolVar(&public, "public", false, "allow everyone")
 	cmd.Flags().BoolVar(&preview, "preview", false, "only show who would lose access")
-	ask.add(cmd)
+	prompt.add(cmd)
 	return cmd
 }
 
@@ -80,32 +76,21 @@ only revoke tokens of this key manager.`,
 		Example: "  keyraft key-manager notify-credential partner",
 		Args:    requireArgs("NAME"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
-			answer, err := api.post(cmd.Context(), keyManagers().itemPath(args[0])+"/notify-credential", nil)
-			if err != nil {
-				return err
-			}
-			return api.out.printObject(answer)
+			return api.run(cmd.Context(), admin.CreateNotifyCredential(args[0]), asObject)
 		}),
 	}
 }
 
-// permissionsPreview lists the users who would lose access through a change of permissions.
-type permissionsPreview struct {
-	LosesAccess    []string `json:"loses_access"`
-	Count          int      `json:"count"`
-	AdminLockedOut bool     `json:"admin_locked_out"`
-}
-
-func (l permissionsPreview) String() string {
-	if l.Count == 0 {
+func describeLostAccess(effect admin.PermissionPreview) string {
+	if effect.Count == 0 {
 		return "Nobody loses access."
 	}
 	const most = 10
-	text := fmt.Sprintf("%d lose access: %s", l.Count, oneLine(strings.Join(l.LosesAccess[:min(len(l.LosesAccess), most)], ", ")))
-	if l.Count > most {
+	text := fmt.Sprintf("%d lose access: %s", effect.Count, oneLine(strings.Join(effect.LosesAccess[:min(len(effect.LosesAccess), most)], ", ")))
+	if effect.Count > most {
 		text += " …"
 	}
-	if l.AdminLockedOut {
+	if effect.AdminLockedOut {
 		text += ". An administrator is among them"
 	}
 	return text + "."
@@ -113,7 +98,7 @@ func (l permissionsPreview) String() string {
 
 // newKeyManagerSwitchCommand builds "keyraft key-manager enable" or "disable", depending on verb.
 func newKeyManagerSwitchCommand(c console, dial dialer, verb string) *cobra.Command {
-	var ask confirmation
+	var prompt confirmation
 	enable := verb == "enable"
 	short := "Refuse a key manager's tokens everywhere and stop creating keys there"
 	if enable {
@@ -123,23 +108,15 @@ func newKeyManagerSwitchCommand(c console, dial dialer, verb string) *cobra.Comm
 		Use: verb + " NAME", Short: short, Example: "  keyraft key-manager " + verb + " partner", Args: requireArgs("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if !enable {
-				if err := ask.promptUser(c, fixedText("Disabling "+oneLine(args[0])+": gateways refuse its tokens a moment later.")); err != nil {
+				if err := prompt.confirm(c, "Disabling "+oneLine(args[0])+": gateways refuse its tokens a moment later."); err != nil {
 					return err
 				}
 			}
-			api, err := dial(cmd)
-			if err != nil {
-				return err
-			}
-			answer, err := api.call(cmd.Context(), request{method: http.MethodPatch, path: keyManagers().itemPath(args[0]), body: map[string]any{"enabled": enable}})
-			if err != nil {
-				return err
-			}
-			return api.printSummary(answer, verb+"d "+args[0])
+			return dial.run(cmd, admin.PatchKeyManager(args[0], nil, admin.RegistryPatch{"enabled": enable}), asSummary(verb+"d "+args[0]))
 		},
 	}
 	if !enable {
-		ask.add(cmd)
+		prompt.add(cmd)
 	}
 	return cmd
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/sdk/admin"
 )
 
 func newKeyListCommand(dial dialer) *cobra.Command {
@@ -15,7 +16,7 @@ func newKeyListCommand(dial dialer) *cobra.Command {
 		Short:   "List the signing keys, public parts only",
 		Example: "  keyraft operator key list\n  keyraft operator key list --output json",
 		Args:    requireArgs(),
-		RunE: runList(dial, func([]string) string { return "/admin/v1/keys" }, []column{
+		RunE: runList(dial, admin.ListKeys(nil), []column{
 			{"KID", "kid", nil}, {"ALG", "alg", nil}, {"STATE", "state", nil}, {"SIGNER", "signer", nil},
 			{"CREATED", "created_at", formatUnixTime}, {"SIGNS FROM", "active_at", formatUnixTime}, {"RETIRES", "retires_at", formatUnixTime},
 		}, "no keys"),
@@ -28,7 +29,7 @@ func newKeySignersCommand(dial dialer) *cobra.Command {
 		Short:   "List the signers that a new key can have, as one node sees them",
 		Example: "  keyraft operator key signers",
 		Args:    requireArgs(),
-		RunE: runList(dial, func([]string) string { return "/admin/v1/signers" }, []column{
+		RunE: runList(dial, admin.ListSigners(nil), []column{
 			{"NAME", "name", nil}, {"KIND", "kind", nil}, {"ALGS", "algs", nil}, {"AVAILABLE", "available", nil},
 		}, "no signers"),
 	}
@@ -46,44 +47,33 @@ func formatUnixTime(value json.RawMessage) string {
 // rotation describes a CLI command that rotates a key. With --emergency, the command asks for confirmation,
 // because it then invalidates everything issued under the old key.
 type rotation struct {
-	at                 func(args []string) string
+	operation          func(args []string, emergency bool, wait *admin.RotateKeyParams) admin.Operation
 	emergency, warning string // help text of --emergency, and its confirmation prompt
 	done               string
-	members            map[string]*string // extra request fields by name; empty values are omitted
-	hasReceipt         bool               // the command offers --wait
+	hasReceipt         bool // the command offers --wait
 }
 
 func (k rotation) buildCommand(io console, dial dialer, cmd *cobra.Command) *cobra.Command {
-	var ask confirmation
+	var prompt confirmation
 	var emergency bool
 	var wait, timeout string
 	cmd.RunE = dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
-		query, err := waitQuery(wait, timeout)
+		timeout, err := parseWaitFlags(wait, timeout)
 		if err != nil {
 			return err
-		}
-		body := map[string]any{}
-		for name, value := range k.members {
-			if *value != "" {
-				body[name] = *value
-			}
 		}
 		if emergency {
-			if err := ask.promptUser(io, fixedText(k.warning)); err != nil {
+			if err := prompt.confirm(io, k.warning); err != nil {
 				return err
 			}
-			body["emergency"] = true
 		}
-		answer, err := api.post(cmd.Context(), k.at(args)+query, body)
-		if err != nil {
-			return err
-		}
+		show := asResult(k.done)
 		if wait != "" {
-			return printReceipt(api.out, answer, true, k.done+"\n")
+			show = asReceipt(true, k.done+"\n")
 		}
-		return api.printResult(answer, k.done)
+		return api.run(cmd.Context(), k.operation(args, emergency, &admin.RotateKeyParams{Wait: wait, Timeout: timeout}), show)
 	})
-	ask.add(cmd)
+	prompt.add(cmd)
 	cmd.Flags().BoolVar(&emergency, "emergency", false, k.emergency)
 	if k.hasReceipt {
 		cmd.Flags().StringVar(&wait, "wait", "", "with --emergency: set to gateways to wait for their confirmation and show the receipt")
@@ -95,7 +85,9 @@ func (k rotation) buildCommand(io console, dial dialer, cmd *cobra.Command) *cob
 func newKeyRotateCommand(io console, dial dialer) *cobra.Command {
 	var alg, signer string
 	cmd := rotation{
-		at: func([]string) string { return "/admin/v1/keys/rotate" }, members: map[string]*string{"alg": &alg, "signer": &signer},
+		operation: func(_ []string, emergency bool, wait *admin.RotateKeyParams) admin.Operation {
+			return admin.RotateKey(wait, admin.RotateKeyRequest{Alg: alg, Signer: signer, Emergency: optional(emergency)})
+		},
 		emergency: "a key is compromised: replace all keys of the tenant and revoke their tokens", hasReceipt: true, done: "the signing key was rotated",
 		warning: "Nodes and gateways will refuse every token that any key of the tenant signed. Clients need new tokens, and SAML partners the new metadata.",
 	}.buildCommand(io, dial, &cobra.Command{
@@ -116,9 +108,7 @@ its SAML keys too. Nodes and gateways then refuse every token that an old key si
 }
 
 func newGossipKeyRotateCommand(dial dialer) *cobra.Command {
-	var body struct {
-		Pool string `json:"pool,omitempty"`
-	}
+	var body admin.RotateGossipRequest
 	cmd := &cobra.Command{
 		Use:   "rotate",
 		Short: "Give a gossip pool a new key",
@@ -130,15 +120,7 @@ the old key is removed. Gateways receive their key through the API.`,
 			if body.Pool != "" && body.Pool != "nodes" && body.Pool != "gateways" {
 				return usage.Errorf("--pool %q is not known; use nodes or gateways", body.Pool)
 			}
-			api, err := dial(cmd)
-			if err != nil {
-				return err
-			}
-			answer, err := api.post(cmd.Context(), clusterPath+"/gossip-keys/rotate", body)
-			if err != nil {
-				return err
-			}
-			return api.printResult(answer, "the gossip key was rotated")
+			return dial.run(cmd, admin.RotateGossipKeys(body), asResult("the gossip key was rotated"))
 		},
 	}
 	cmd.Flags().StringVar(&body.Pool, "pool", "", "nodes or gateways (default: both)")

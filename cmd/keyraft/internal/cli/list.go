@@ -1,31 +1,44 @@
 package cli
 
 import (
+	"context"
 	"net/url"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/sdk/admin"
 )
 
-// runList returns a cobra RunE function that fetches a list and prints it as a table. at(args) gives the API
-// path. The parameter "none" is the message for an empty list.
-func runList(dial dialer, at func(args []string) string, columns []column, none string) func(*cobra.Command, []string) error {
+// runFunc is the type of cobra's RunE.
+type runFunc = func(cmd *cobra.Command, args []string) error
+
+// runList returns a function that fetches a list and prints it as a table.
+func runList(dial dialer, op admin.Operation, columns []column, emptyText string) runFunc {
+	return runListFor(dial, func([]string) admin.Operation { return op }, columns, emptyText)
+}
+
+// runListFor is like runList for a list that depends on the command's arguments.
+func runListFor(dial dialer, operation func(args []string) admin.Operation, columns []column, emptyText string) runFunc {
 	return dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
-		items, err := api.list(cmd.Context(), at(args), 0)
-		if err != nil {
-			return err
-		}
-		return api.out.printTable(items, columns, none)
+		return api.printList(cmd.Context(), operation(args), 0, columns, emptyText)
 	})
+}
+
+func (a *api) printList(ctx context.Context, op admin.Operation, limit int, columns []column, emptyText string) error {
+	items, err := a.list(ctx, op, limit)
+	if err != nil {
+		return err
+	}
+	return a.out.printTable(items, columns, emptyText)
 }
 
 // listFilter is a boolean flag that filters a list. Its query parameter has the same name with underscores.
 type listFilter struct{ flag, help string }
 
 // newListCommand builds "keyraft NOUN list", which prints a tenant's resources of one kind.
-func newListCommand(dial dialer, noun, path string, columns []column, filters ...listFilter) *cobra.Command {
+func newListCommand(dial dialer, noun string, op admin.Operation, columns []column, filters ...listFilter) *cobra.Command {
 	var limit int
 	cmd := &cobra.Command{
 		Use:     "list",
@@ -40,7 +53,7 @@ func newListCommand(dial dialer, noun, path string, columns []column, filters ..
 			if err != nil {
 				return err
 			}
-			at := path
+			req := op.Untyped()
 			none := "no " + noun + "s; create one with 'keyraft " + noun + " create'"
 			query := url.Values{}
 			for _, f := range append([]listFilter{{flag: "search"}}, filters...) {
@@ -49,13 +62,9 @@ func newListCommand(dial dialer, noun, path string, columns []column, filters ..
 				}
 			}
 			if len(query) > 0 {
-				at, none = path+"?"+query.Encode(), "no such "+noun+"s"
+				req.Query, none = query, "no such "+noun+"s"
 			}
-			items, err := api.list(cmd.Context(), at, limit)
-			if err != nil {
-				return err
-			}
-			return api.out.printTable(items, columns, none)
+			return api.printList(cmd.Context(), req, limit, columns, none)
 		},
 	}
 	cmd.Flags().IntVar(&limit, "limit", 0, "maximum number of entries to show (0: all)")

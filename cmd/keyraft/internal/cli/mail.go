@@ -5,6 +5,8 @@ import (
 	"fmt"
 
 	"github.com/spf13/cobra"
+
+	"github.com/keyraft/keyraft/sdk/admin"
 )
 
 func newUserInviteCommand(dial dialer) *cobra.Command {
@@ -42,29 +44,17 @@ func withToFlag(cmd *cobra.Command) *cobra.Command {
 
 // sendUserMail lets the server send a mail of this kind to the user who. what names the mail in the output.
 func sendUserMail(cmd *cobra.Command, dial dialer, who, kind, what string) error {
-	api, err := dial(cmd)
-	if err != nil {
-		return err
+	address, _ := cmd.Flags().GetString("to")
+	mail := func(id string) admin.Operation {
+		return admin.SendUserMail(id, admin.UserMailRequest{Kind: kind, To: address})
 	}
-	path, err := userPath(cmd, api, who)
-	if err != nil {
-		return err
-	}
-	body := map[string]any{"kind": kind}
-	if to, _ := cmd.Flags().GetString("to"); to != "" {
-		body["to"] = to
-	}
-	answer, err := api.post(cmd.Context(), path+"/mail", body)
-	if err != nil {
-		return err
-	}
-	var sent struct {
-		To string `json:"to"`
-	}
-	if err := json.Unmarshal(answer, &sent); err != nil {
-		return fmt.Errorf("read the server's answer: %w", err)
-	}
-	return api.printSummary(answer, what+" was sent to "+oneLine(sent.To))
+	return dial.runForUser(cmd, who, mail, func(api *api, answer json.RawMessage) error {
+		var sent admin.SentMail
+		if err := json.Unmarshal(answer, &sent); err != nil {
+			return fmt.Errorf("read the server's answer: %w", err)
+		}
+		return api.printSummary(answer, what+" was sent to "+oneLine(sent.To))
+	})
 }
 
 func newTestMailCommand(dial dialer) *cobra.Command {
@@ -76,15 +66,7 @@ prints the mail server's answer. Each node has its own smtp settings, so test ev
 		Example: "  keyraft operator test-mail you@example.com",
 		Args:    requireArgs("ADDRESS"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			api, err := dial(cmd)
-			if err != nil {
-				return err
-			}
-			answer, err := api.post(cmd.Context(), clusterPath+"/test-mail", map[string]any{"to": args[0]})
-			if err != nil {
-				return err
-			}
-			return api.printResult(answer, "the mail server accepted a test mail for "+oneLine(args[0]))
+			return dial.run(cmd, admin.SendTestMail(admin.TestMailRequest{To: args[0]}), asResult("the mail server accepted a test mail for "+oneLine(args[0])))
 		},
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/importer"
+	"github.com/keyraft/keyraft/sdk/admin"
 )
 
 const createMissingFlag = "create-missing"
@@ -59,11 +60,9 @@ func (a *api) call(ctx context.Context, r request) (json.RawMessage, error) {
 
 // unknownScopesOf returns the scopes that a response about a client reports as not registered.
 func unknownScopesOf(answer json.RawMessage) []string {
-	var client struct {
-		Scopes []string `json:"unknown_scopes"`
-	}
+	var client admin.ClientWithSecret
 	_ = json.Unmarshal(answer, &client) // other responses report none
-	return client.Scopes
+	return client.UnknownScopes
 }
 
 // completeClient offers to register the unknown scopes of a client that has been stored, and returns the response
@@ -105,7 +104,7 @@ func (a *api) mayCreate(missing []missingRecord) bool {
 			question += " (it will require no role)"
 		}
 	}
-	return new(confirmation).promptUser(a.io, fixedText(question)) == nil
+	return new(confirmation).confirm(a.io, question) == nil
 }
 
 func (a *api) createRecords(ctx context.Context, missing []missingRecord) error {

@@ -5,14 +5,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/url"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
-)
 
-const clusterPath = "/admin/v1/cluster"
+	"github.com/keyraft/keyraft/sdk/admin"
+)
 
 // newOperatorCommand builds "keyraft operator", which groups the cluster administration commands.
 func newOperatorCommand(io console, dial dialer, d deps) *cobra.Command {
@@ -46,7 +45,7 @@ func newMembersCommand(dial dialer) *cobra.Command {
 		Short:   "List the nodes of the cluster",
 		Example: "  keyraft operator members\n  keyraft operator members --output json | jq '.items[] | select(.role==\"leader\") | .id'",
 		Args:    requireArgs(),
-		RunE: runList(dial, func([]string) string { return clusterPath + "/members" }, []column{
+		RunE: runList(dial, admin.ListMembers(nil), []column{
 			{"ID", "id", nil}, {"ROLE", "role", nil}, {"SUFFRAGE", "suffrage", nil}, {"STATE", "state", nil},
 			{"API", "api_addr", nil}, {"CLUSTER", "cluster_addr", nil}, {"APPLIED", "applied_index", nil},
 			{"LAST CONTACT", "last_contact_ms", formatMillis}, {"DISK FREE", "disk_free_bytes", formatGiB},
@@ -62,17 +61,16 @@ func newStatusCommand(dial dialer) *cobra.Command {
 		Example: "  keyraft operator status\n  keyraft operator status --addr https://node2:9443 --output json",
 		Args:    requireArgs(),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, _ []string) error {
-			answer, err := api.get(cmd.Context(), clusterPath+"/status")
+			answer, err := api.send(cmd.Context(), admin.ClusterStatus())
 			if err != nil {
 				return err
 			}
 			if err := api.out.printObject(answer); err != nil {
 				return err
 			}
-			var status struct {
-				Healthy *bool `json:"healthy"`
-			}
-			if json.Unmarshal(answer, &status) == nil && status.Healthy != nil && !*status.Healthy {
+			status := admin.Status{Healthy: true}
+			_ = json.Unmarshal(answer, &status) // a field that cannot be read does not hide the others
+			if !status.Healthy {
 				return errors.New("the cluster is not healthy; 'keyraft operator members' shows which node is missing")
 			}
 			return nil
@@ -87,16 +85,13 @@ func newChecksumCommand(dial dialer) *cobra.Command {
 		Example: "  keyraft operator checksum --addr https://node2:9443",
 		Args:    requireArgs(),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, _ []string) error {
-			return api.showObject(cmd.Context(), clusterPath+"/checksum")
+			return api.run(cmd.Context(), admin.GetChecksum(), asObject)
 		}),
 	}
 }
 
 func newJoinTokenCommand(dial dialer) *cobra.Command {
-	var body struct {
-		TTL      string `json:"ttl"`
-		Suffrage string `json:"suffrage"`
-	}
+	var ttl string
 	var nonVoter bool
 	cmd := &cobra.Command{
 		Use:     "join-token",
@@ -104,29 +99,21 @@ func newJoinTokenCommand(dial dialer) *cobra.Command {
 		Example: "  keyraft operator join-token\n  keyraft operator join-token --non-voter --ttl 1h",
 		Args:    requireArgs(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			body.Suffrage = "voter"
+			body := admin.JoinTokenRequest{TTL: ttl, Suffrage: "voter"}
 			if nonVoter {
 				body.Suffrage = "nonvoter"
 			}
-			api, err := dial(cmd)
-			if err != nil {
-				return err
-			}
-			answer, err := api.post(cmd.Context(), clusterPath+"/join-tokens", body)
-			if err != nil {
-				return err
-			}
-			return api.out.printObject(answer)
+			return dial.run(cmd, admin.CreateJoinToken(body), asObject)
 		},
 	}
-	cmd.Flags().StringVar(&body.TTL, "ttl", "10m", "how long the token may be used, as 10m or in seconds")
+	cmd.Flags().StringVar(&ttl, "ttl", "10m", "how long the token may be used, as 10m or in seconds")
 	cmd.Flags().BoolVar(&nonVoter, "non-voter", false, "join as a non-voter, which issues tokens but does not count towards quorum")
 	return cmd
 }
 
 func newRemoveCommand(io console, dial dialer) *cobra.Command {
-	var ask confirmation
-	var force bool
+	var prompt confirmation
+	var params admin.RemoveMemberParams
 	cmd := &cobra.Command{
 		Use:   "remove ID",
 		Short: "Remove a node from the cluster",
@@ -140,40 +127,37 @@ and the admin tokens. See docs/security/model.md.`,
 		Example: "  keyraft operator remove node3\n  keyraft operator remove node3 --yes",
 		Args:    requireArgs("ID"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
-			if err := ask.promptUser(io, func() (string, error) { return removalConsequence(cmd.Context(), api, args[0]) }); err != nil {
-				return err
+			if prompt.isNeeded(io) {
+				consequence, err := removalConsequence(cmd.Context(), api, args[0])
+				if err != nil {
+					return err
+				}
+				if err := prompt.confirm(io, consequence); err != nil {
+					return err
+				}
 			}
-			path := clusterPath + "/members/" + url.PathEscape(args[0])
-			if force {
-				path += "?force=true"
-			}
-			answer, err := api.call(cmd.Context(), request{method: "DELETE", path: path})
-			if err != nil {
-				return err
-			}
-			return api.printResult(answer, "removed "+args[0]+"; its data folder cannot rejoin, and may be deleted. "+
-				"If you no longer trust the machine, replace the join secret and the keys: see 'keyraft operator remove --help'")
+			return api.run(cmd.Context(), admin.RemoveMember(args[0], &params), asResult("removed "+args[0]+"; its data folder cannot rejoin, and may be deleted. "+
+				"If you no longer trust the machine, replace the join secret and the keys: see 'keyraft operator remove --help'"))
 		}),
 	}
-	ask.add(cmd)
-	cmd.Flags().BoolVar(&force, "force", false, "remove the node even if the cluster loses quorum; writes then stop until other nodes return")
+	prompt.add(cmd)
+	cmd.Flags().BoolVar(&params.Force, "force", false, "remove the node even if the cluster loses quorum; writes then stop until other nodes return")
 	return cmd
 }
 
 // removalConsequence describes how removing a node would affect the quorum. It returns an error if id is not
 // a member.
 func removalConsequence(ctx context.Context, a *api, id string) (string, error) {
-	items, err := a.list(ctx, clusterPath+"/members", 0)
+	items, err := a.list(ctx, admin.ListMembers(nil), 0)
 	if err != nil {
 		return "", err
 	}
-	type node struct{ ID, Role, Suffrage, State string }
 	var ids []string
-	var target *node
+	var target *admin.Member
 	voters := 0
 	down := 0 // among the voters that remain
 	for _, item := range items {
-		var n node
+		var n admin.Member
 		if err := json.Unmarshal(item, &n); err != nil {
 			return "", fmt.Errorf("the list of members can't be read: %w", err)
 		}
@@ -222,51 +206,22 @@ func newPromoteCommand(dial dialer) *cobra.Command {
 		Example: "  keyraft operator promote issuer2",
 		Args:    requireArgs("ID"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
-			answer, err := api.post(cmd.Context(), clusterPath+"/members/"+url.PathEscape(args[0])+"/promote", nil)
-			if err != nil {
-				return err
-			}
-			return api.printResult(answer, args[0]+" votes now")
+			return api.run(cmd.Context(), admin.PromoteMember(args[0]), asResult(args[0]+" votes now"))
 		}),
 	}
 }
 
 func newTransferLeaderCommand(dial dialer) *cobra.Command {
-	var body struct {
-		ID string `json:"id,omitempty"`
-	}
+	var body admin.TransferRequest
 	cmd := &cobra.Command{
 		Use:     "transfer-leader",
 		Short:   "Hand leadership to another voter",
 		Example: "  keyraft operator transfer-leader\n  keyraft operator transfer-leader --to node2",
 		Args:    requireArgs(),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, _ []string) error {
-			answer, err := api.post(cmd.Context(), clusterPath+"/transfer-leader", body)
-			if err != nil {
-				return err
-			}
-			return api.printResult(answer, "leadership was handed over")
+			return api.run(cmd.Context(), admin.TransferLeader(body), asResult("leadership was handed over"))
 		}),
 	}
 	cmd.Flags().StringVar(&body.ID, "to", "", "id of the new leader (default: the most up-to-date voter)")
 	return cmd
-}
-
-// printResult prints the JSON response, or the given sentence if the response is empty.
-func (a *api) printResult(answer json.RawMessage, sentence string) error {
-	switch {
-	case len(answer) > 0 && string(answer) != "{}" && string(answer) != "null":
-		return a.out.printObject(answer)
-	case a.out.json:
-		return a.out.value(map[string]bool{"ok": true})
-	}
-	return a.out.write(oneLine(sentence) + "\n")
-}
-
-// printSummary prints the given sentence. With JSON output selected, it prints the response instead.
-func (a *api) printSummary(answer json.RawMessage, sentence string) error {
-	if a.out.json {
-		return a.printResult(answer, sentence)
-	}
-	return a.out.write(oneLine(sentence) + "\n")
 }

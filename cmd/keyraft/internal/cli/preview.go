@@ -5,38 +5,27 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/keyraft/keyraft/sdk/admin"
 )
 
 // withPreview adds --preview to cmd. With that flag, the server validates the request without applying it.
-// The callback returns the path and JSON body of the preview request.
-func withPreview(cmd *cobra.Command, dial dialer, ask func(cmd *cobra.Command, args []string) (path string, members map[string]any, err error)) *cobra.Command {
+// build returns the preview request.
+func withPreview(cmd *cobra.Command, dial dialer, build requestBuilder) *cobra.Command {
 	only := cmd.Flags().Bool("preview", false, "only report problems and warnings; change nothing")
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if !*only {
 			return run(cmd, args)
 		}
-		path, members, err := ask(cmd, args)
-		if err != nil {
-			return err
-		}
-		api, err := dial(cmd)
-		if err != nil {
-			return err
-		}
-		answer, err := api.post(cmd.Context(), path, members)
-		if err != nil {
-			return err
-		}
-		return api.printPreview(answer)
+		return runRequest(dial, build, (*api).printPreview)(cmd, args)
 	}
 	return cmd
 }
 
 // printPreview prints the problems and warnings of a preview, one per line. Any problem causes exit code 1.
 func (a *api) printPreview(answer json.RawMessage) error {
-	type remark struct{ Field, Detail string }
-	var found struct{ Problems, Warnings []remark }
+	var found admin.RegistrationPreview
 	if err := json.Unmarshal(answer, &found); err != nil {
 		return err
 	}

@@ -2,12 +2,13 @@ package cli
 
 import (
 	"cmp"
-	"encoding/base64"
+	"net/url"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/sdk/admin"
 )
 
 // resourceKind describes a kind of admin API resource, such as scopes or roles, from which its create, list,
@@ -102,7 +103,7 @@ func (g resourceKind) nounWithArticle() string {
 // itemPath returns the API path of the named resource. The name is base64url-encoded, so it may contain any
 // character.
 func (g resourceKind) itemPath(name string) string {
-	return g.path + "/~" + base64.RawURLEncoding.EncodeToString([]byte(name))
+	return g.path + "/" + admin.EscapeName(name)
 }
 
 // newWriteCommand builds the "create" or "update" subcommand for this kind of resource, as selected by verb.
@@ -137,20 +138,12 @@ func (g resourceKind) newWriteCommand(dial dialer, verb string) *cobra.Command {
 		if !create && len(members) == 0 {
 			return usage.Errorf("nothing to change; set at least one field; see --help")
 		}
-		api, err := dial(cmd)
-		if err != nil {
-			return err
-		}
-		r := request{method: "PATCH", path: g.itemPath(args[0]), body: members}
+		r := admin.Request{Method: "PATCH", Path: g.itemPath(args[0]), Body: members}
 		if create {
 			members[cmp.Or(g.key, "name")] = args[0]
-			r = request{method: "POST", path: g.path, body: members}
+			r = admin.Request{Method: "POST", Path: g.path, Body: members}
 		}
-		answer, err := api.call(cmd.Context(), r)
-		if err != nil {
-			return err
-		}
-		return api.printResult(answer, verb+"d "+args[0])
+		return dial.run(cmd, r, asResult(verb+"d "+args[0]))
 	}
 	return cmd
 }
@@ -176,7 +169,7 @@ func (g resourceKind) requestFields(cmd *cobra.Command) (map[string]any, error) 
 }
 
 func (g resourceKind) newListCommand(dial dialer) *cobra.Command {
-	cmd := newListCommand(dial, g.commandName(), g.path, g.columns)
+	cmd := newListCommand(dial, g.commandName(), admin.Request{Method: "GET", Path: g.path}, g.columns)
 	cmd.Short = "List the " + g.noun + "s of a tenant"
 	return cmd
 }
@@ -186,7 +179,7 @@ func (g resourceKind) newGetCommand(dial dialer) *cobra.Command {
 	return &cobra.Command{
 		Use: "get NAME", Short: "Show one " + g.noun, Example: "  keyraft " + g.commandName() + " get " + name, Args: requireArgs("NAME"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
-			return api.showObject(cmd.Context(), g.itemPath(args[0]))
+			return api.run(cmd.Context(), admin.Request{Method: "GET", Path: g.itemPath(args[0])}, asObject)
 		}),
 	}
 }
@@ -196,33 +189,29 @@ func (g resourceKind) newUsageCommand(dial dialer) *cobra.Command {
 	return &cobra.Command{
 		Use: "usage NAME", Short: "Show what uses " + g.nounWithArticle() + ", before it is deleted", Example: "  keyraft " + g.commandName() + " usage " + name, Args: requireArgs("NAME"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
-			return api.showObject(cmd.Context(), g.itemPath(args[0])+"/usage")
+			return api.run(cmd.Context(), admin.Request{Method: "GET", Path: g.itemPath(args[0]) + "/usage"}, asObject)
 		}),
 	}
 }
 
 func (g resourceKind) newDeleteCommand(c console, dial dialer) *cobra.Command {
-	var ask confirmation
+	var prompt confirmation
 	var force bool
 	name, _, _ := strings.Cut(g.example, " ")
 	cmd := &cobra.Command{
 		Use: "delete NAME", Short: "Delete " + g.nounWithArticle(), Example: "  keyraft " + g.commandName() + " delete " + name + " --yes", Args: requireArgs("NAME"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
-			if err := ask.promptUser(c, fixedText("Deleting "+oneLine(args[0])+": "+g.warning)); err != nil {
+			if err := prompt.confirm(c, "Deleting "+oneLine(args[0])+": "+g.warning); err != nil {
 				return err
 			}
-			path := g.itemPath(args[0])
+			req := admin.Request{Method: "DELETE", Path: g.itemPath(args[0])}
 			if force {
-				path += "?force=true"
+				req.Query = url.Values{"force": {"true"}}
 			}
-			answer, err := api.call(cmd.Context(), request{method: "DELETE", path: path})
-			if err != nil {
-				return err
-			}
-			return api.printResult(answer, "deleted "+args[0])
+			return api.run(cmd.Context(), req, asResult("deleted "+args[0]))
 		}),
 	}
-	ask.add(cmd)
+	prompt.add(cmd)
 	if g.forceHelp != "" {
 		cmd.Flags().BoolVar(&force, "force", false, g.forceHelp)
 	}

@@ -1,9 +1,13 @@
 package cli
 
-import "github.com/spf13/cobra"
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/keyraft/keyraft/sdk/admin"
+)
 
 func newResetClockCommand(io console, dial dialer) *cobra.Command {
-	var ask confirmation
+	var prompt confirmation
 	cmd := &cobra.Command{
 		Use:   "reset-clock",
 		Short: "Set the cluster time back to the clocks of the voters",
@@ -14,16 +18,12 @@ If the cluster time is not ahead, nothing changes.`,
 		Example: "  keyraft operator reset-clock\n  keyraft operator reset-clock --yes",
 		Args:    requireArgs(),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, _ []string) error {
-			if err := ask.promptUser(io, fixedText("Resetting the cluster time at "+api.node+" ends all tokens and sessions of every tenant.")); err != nil {
+			if err := prompt.confirm(io, "Resetting the cluster time at "+api.node+" ends all tokens and sessions of every tenant."); err != nil {
 				return err
 			}
-			answer, err := api.post(cmd.Context(), clusterPath+"/reset-clock", struct{}{})
-			if err != nil {
-				return err
-			}
-			return api.printResult(answer, "the cluster time was set back; all tokens and sessions have ended")
+			return api.run(cmd.Context(), admin.ResetClock(admin.Empty{}), asResult("the cluster time was set back; all tokens and sessions have ended"))
 		}),
 	}
-	ask.add(cmd)
+	prompt.add(cmd)
 	return cmd
 }

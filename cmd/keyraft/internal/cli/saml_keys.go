@@ -1,6 +1,10 @@
 package cli
 
-import "github.com/spf13/cobra"
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/keyraft/keyraft/sdk/admin"
+)
 
 func newSAMLKeyListCommand(dial dialer) *cobra.Command {
 	return &cobra.Command{
@@ -8,13 +12,15 @@ func newSAMLKeyListCommand(dial dialer) *cobra.Command {
 		Short:   "List a tenant's SAML signing keys",
 		Example: "  keyraft operator saml-key list\n  keyraft operator saml-key list --output json",
 		Args:    requireArgs(),
-		RunE:    runList(dial, func([]string) string { return "/admin/v1/saml-keys" }, []column{{"STATE", "state", nil}, {"CREATED", "created_at", formatUnixTime}, {"SIGNS FROM", "signs_from", formatUnixTime}}, "no keys; the first key is created when the SAML metadata is read"),
+		RunE:    runList(dial, admin.ListSAMLKeys(nil), []column{{"STATE", "state", nil}, {"CREATED", "created_at", formatUnixTime}, {"SIGNS FROM", "signs_from", formatUnixTime}}, "no keys; the first key is created when the SAML metadata is read"),
 	}
 }
 
 func newSAMLKeyRotateCommand(io console, dial dialer) *cobra.Command {
 	return rotation{
-		at:        func([]string) string { return "/admin/v1/saml-keys/rotate" },
+		operation: func(_ []string, emergency bool, _ *admin.RotateKeyParams) admin.Operation {
+			return admin.RotateSAMLKey(admin.RotateSAMLKeyJSONBody{Emergency: emergency})
+		},
 		emergency: "sign with the new key immediately, and revoke all other SAML keys", done: "the next key was created; its certificate is published in the metadata",
 		warning: "SAML applications and providers will reject this tenant until they have its new metadata.",
 	}.buildCommand(io, dial, &cobra.Command{

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"os"
 	"path/filepath"
 	"time"
@@ -18,15 +17,17 @@ import (
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/progress"
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
 	"github.com/keyraft/keyraft/internal/net/member"
+	"github.com/keyraft/keyraft/sdk/admin"
 	"github.com/keyraft/keyraft/storage"
 )
 
-const snapshotPath = clusterPath + "/snapshot"
+// snapshotInspector is the type of deps.InspectSnapshot.
+type snapshotInspector = func(io.Reader) (any, error)
 
 // errNoInspect is returned if this build cannot read snapshots.
 var errNoInspect = errors.New("this build can't read snapshots; use a released binary")
 
-func newSnapshotSaveCommand(dial dialer, inspect func(io.Reader) (any, error)) *cobra.Command {
+func newSnapshotSaveCommand(dial dialer, inspect snapshotInspector) *cobra.Command {
 	return &cobra.Command{
 		Use:   "save FILE",
 		Short: "Save a verified snapshot of the cluster to a file",
@@ -49,11 +50,11 @@ need the cluster's sealing key to restore it.`,
 }
 
 // saveSnapshot downloads a snapshot to a temporary file, verifies it with inspect, and renames it to path.
-func (a *api) saveSnapshot(ctx context.Context, path string, inspect func(io.Reader) (any, error)) (size int64, err error) {
+func (a *api) saveSnapshot(ctx context.Context, path string, inspect snapshotInspector) (size int64, err error) {
 	if inspect == nil {
 		return 0, errNoInspect
 	}
-	resp, err := a.openStream(ctx, request{method: http.MethodGet, path: snapshotPath}, nil, -1)
+	resp, err := a.openStream(ctx, admin.SaveSnapshot(), nil, -1)
 	if err != nil {
 		return 0, err
 	}
@@ -104,16 +105,16 @@ func writeFileAtomic(path string, fill func(f *os.File) error) error {
 
 // verifySnapshot validates the snapshot in r by passing it to inspect, and shows a progress indicator. path
 // and size are the file name and byte count for that indicator.
-func verifySnapshot(c console, r io.Reader, path string, size int64, inspect func(io.Reader) (any, error)) error {
+func verifySnapshot(c console, r io.Reader, path string, size int64, inspect snapshotInspector) error {
 	pr := c.startProgress("checking "+path, size)
 	defer pr.Stop()
 	_, err := inspect(pr.WrapReader(r, func() {}))
 	return err
 }
 
-func newSnapshotRestoreCommand(io console, dial dialer, inspect func(io.Reader) (any, error)) *cobra.Command {
-	var ask confirmation
-	var how restoreOptions
+func newSnapshotRestoreCommand(io console, dial dialer, inspect snapshotInspector) *cobra.Command {
+	var prompt confirmation
+	var params admin.RestoreSnapshotParams
 	cmd := &cobra.Command{
 		Use:   "restore FILE",
 		Short: "Restore the cluster from a snapshot",
@@ -128,42 +129,18 @@ restores the snapshot as it is.`,
 		Example: "  keyraft operator snapshot restore cluster.snap --dry-run\n  keyraft operator snapshot restore cluster.snap --yes --keep-refresh",
 		Args:    requireArgs("FILE"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
-			return api.restoreSnapshot(cmd.Context(), io, args[0], ask, how, inspect)
+			return api.restoreSnapshot(cmd.Context(), io, args[0], prompt, params, inspect)
 		}),
 	}
-	cmd.Flags().BoolVar(&how.foreign, "foreign", false, "accept a snapshot of another cluster; this cluster must have its sealing key")
-	cmd.Flags().BoolVar(&how.keepRefresh, "keep-refresh", false, "keep the snapshot's offline_access refresh tokens valid; with --exact or in a new cluster, also those that were used since")
-	cmd.Flags().BoolVar(&how.exact, "exact", false, "restore users, clients and rules as they are in the snapshot, even if that gives withdrawn access back")
-	cmd.Flags().BoolVar(&how.dryRun, "dry-run", false, "list what the restore would do, and change nothing")
-	ask.add(cmd)
+	cmd.Flags().BoolVar(&params.Foreign, "foreign", false, "accept a snapshot of another cluster; this cluster must have its sealing key")
+	cmd.Flags().BoolVar(&params.KeepRefresh, "keep-refresh", false, "keep the snapshot's offline_access refresh tokens valid; with --exact or in a new cluster, also those that were used since")
+	cmd.Flags().BoolVar(&params.Exact, "exact", false, "restore users, clients and rules as they are in the snapshot, even if that gives withdrawn access back")
+	cmd.Flags().BoolVar(&params.DryRun, "dry-run", false, "list what the restore would do, and change nothing")
+	prompt.add(cmd)
 	return cmd
 }
 
-// restoreOptions holds the flags of "snapshot restore".
-type restoreOptions struct{ foreign, keepRefresh, exact, dryRun bool }
-
-// queryString returns the enabled options as a URL query with a leading "?", or "".
-func (r restoreOptions) queryString() string {
-	q := url.Values{}
-	if r.foreign {
-		q.Set("foreign", "true")
-	}
-	if r.keepRefresh {
-		q.Set("keep_refresh", "true")
-	}
-	if r.exact {
-		q.Set("exact", "true")
-	}
-	if r.dryRun {
-		q.Set("dry_run", "true")
-	}
-	if len(q) == 0 {
-		return ""
-	}
-	return "?" + q.Encode()
-}
-
-func (a *api) restoreSnapshot(ctx context.Context, c console, path string, ask confirmation, how restoreOptions, inspect func(io.Reader) (any, error)) error {
+func (a *api) restoreSnapshot(ctx context.Context, c console, path string, prompt confirmation, params admin.RestoreSnapshotParams, inspect snapshotInspector) error {
 	if inspect == nil {
 		return errNoInspect
 	}
@@ -184,15 +161,15 @@ func (a *api) restoreSnapshot(ctx context.Context, c console, path string, ask c
 		return fmt.Errorf("read %s again: %w", path, err)
 	}
 	loss := "Later changes are lost unless they withdrew access"
-	if how.exact || how.foreign {
+	if params.Exact || params.Foreign {
 		loss = "All later changes are lost, withdrawn access comes back"
 	}
-	ask.yes = ask.yes || how.dryRun
-	if err := ask.promptUser(c, fixedText("Restoring "+path+" resets the whole cluster at "+a.node+" to that state. "+loss+", and every node and gateway reloads its data.")); err != nil {
+	prompt.yes = prompt.yes || params.DryRun
+	if err := prompt.confirm(c, "Restoring "+path+" resets the whole cluster at "+a.node+" to that state. "+loss+", and every node and gateway reloads its data."); err != nil {
 		return err
 	}
 	pr := a.io.startProgress("sending "+path, size)
-	resp, err := a.openStream(ctx, request{method: http.MethodPost, path: snapshotPath + how.queryString()}, func(alive func()) io.Reader { return pr.WrapReader(f, alive) }, size)
+	resp, err := a.openStream(ctx, admin.RestoreSnapshot(&params), func(alive func()) io.Reader { return pr.WrapReader(f, alive) }, size)
 	pr.Stop()
 	if err != nil {
 		return err
@@ -272,7 +249,7 @@ func (s *streamResponse) release() {
 // openStream sends a request with a streamed body or response. body may be nil; otherwise it returns a reader
 // of size bytes, which must call alive after each read to reset the idle timeout. A status other than 2xx is
 // an error. The caller must release the response.
-func (a *api) openStream(ctx context.Context, r request, body func(alive func()) io.Reader, size int64) (*streamResponse, error) {
+func (a *api) openStream(ctx context.Context, op admin.Operation, body func(alive func()) io.Reader, size int64) (*streamResponse, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	timer := time.AfterFunc(idleTimeout, func() {
 		cancel(fmt.Errorf("no data was transferred for %s", idleTimeout))
@@ -284,6 +261,7 @@ func (a *api) openStream(ctx context.Context, r request, body func(alive func())
 		// After the last byte, the node needs time to verify and commit the snapshot.
 		reader = body(func() { timer.Reset(callTimeout) })
 	}
+	r := requestOf(op)
 	req, err := a.newRequest(ctx, r, reader)
 	if err != nil {
 		stop()
@@ -312,7 +290,7 @@ func (a *api) openStream(ctx context.Context, r request, body func(alive func())
 	return &streamResponse{resp, alive, stop}, nil
 }
 
-func newSnapshotInspectCommand(c console, inspect func(io.Reader) (any, error)) *cobra.Command {
+func newSnapshotInspectCommand(c console, inspect snapshotInspector) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "inspect FILE",
 		Short:   "Verify a snapshot file and show its header, offline",

@@ -3,11 +3,9 @@ package cli
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -15,9 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/sdk/admin"
 )
-
-const tenantsPath = "/admin/v1/tenants"
 
 // newTenantCommand builds "keyraft tenant", which creates, changes, suspends and deletes tenants.
 func newTenantCommand(c console, dial dialer) *cobra.Command {
@@ -29,14 +26,6 @@ tokens with its own keys. Use --tenant to select a tenant in other commands. See
 docs/operate/tenants.md.`
 	addClientFlags(cmd)
 	return cmd
-}
-
-func tenantPath(id string, rest ...string) string {
-	path := tenantsPath + "/" + url.PathEscape(id)
-	for _, r := range rest {
-		path += "/" + url.PathEscape(r)
-	}
-	return path
 }
 
 // tenantFlags holds the flags for a tenant's hosts and branding.
@@ -90,15 +79,7 @@ add settings in the same form as for 'keyraft tenant set'.`,
 				return err
 			}
 			members["id"] = args[0]
-			api, err := dial(cmd)
-			if err != nil {
-				return err
-			}
-			answer, err := api.post(cmd.Context(), tenantsPath, members)
-			if err != nil {
-				return err
-			}
-			return api.printResult(answer, "created "+args[0])
+			return dial.run(cmd, admin.CreateTenant(admin.TenantCreation{}).WithBody(members), asResult("created "+args[0]))
 		},
 	}
 	flags.add(cmd)
@@ -106,7 +87,7 @@ add settings in the same form as for 'keyraft tenant set'.`,
 }
 
 func newTenantListCommand(dial dialer) *cobra.Command {
-	cmd := newListCommand(dial, "tenant", tenantsPath, []column{{"ID", "id", nil}, {"NAME", "display_name", nil}, {"STATE", "state", nil}, {"ISSUER", "issuer", nil}, {"HOSTS", "hosts", nil}})
+	cmd := newListCommand(dial, "tenant", admin.ListTenants(nil), []column{{"ID", "id", nil}, {"NAME", "display_name", nil}, {"STATE", "state", nil}, {"ISSUER", "issuer", nil}, {"HOSTS", "hosts", nil}})
 	cmd.Short = "List the tenants"
 	return cmd
 }
@@ -115,7 +96,7 @@ func newTenantGetCommand(dial dialer) *cobra.Command {
 	return &cobra.Command{
 		Use: "get ID", Aliases: []string{"show"}, Short: "Show one tenant and its settings", Example: "  keyraft tenant get default", Args: requireArgs("ID"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
-			return api.showObject(cmd.Context(), tenantPath(args[0]))
+			return api.run(cmd.Context(), admin.GetTenant(args[0]), asObject)
 		}),
 	}
 }
@@ -131,7 +112,7 @@ func newTenantUpdateCommand(dial dialer) *cobra.Command {
 			if len(members) == 0 {
 				return usage.Errorf("nothing to change; set at least one field; see --help. To change settings, use 'keyraft tenant set'")
 			}
-			return changeTenant(cmd, dial, args[0], members)
+			return dial.run(cmd, admin.PatchTenant(args[0], nil, admin.TenantChange{}).WithBody(members), asResult("updated "+args[0]))
 		},
 	}
 	flags.add(cmd)
@@ -153,26 +134,14 @@ default. The settings are described in docs/reference/tenant-settings.md and doc
 			if err := setFields(members, args[1:], "narrow_scopes=true"); err != nil {
 				return err
 			}
-			return changeTenant(cmd, dial, args[0], members)
+			return dial.run(cmd, admin.PatchTenant(args[0], nil, admin.TenantChange{}).WithBody(members), asResult("updated "+args[0]))
 		},
 	}
 }
 
-func changeTenant(cmd *cobra.Command, dial dialer, id string, members map[string]any) error {
-	api, err := dial(cmd)
-	if err != nil {
-		return err
-	}
-	answer, err := api.call(cmd.Context(), request{method: http.MethodPatch, path: tenantPath(id), body: members})
-	if err != nil {
-		return err
-	}
-	return api.printResult(answer, "updated "+id)
-}
-
 // newTenantSwitchCommand builds "keyraft tenant suspend" or "resume", depending on verb.
 func newTenantSwitchCommand(c console, dial dialer, verb string) *cobra.Command {
-	var ask confirmation
+	var prompt confirmation
 	short := "Refuse all tokens and logins of a tenant until it is resumed"
 	if verb == "resume" {
 		short = "Resume a suspended tenant; its existing tokens become valid again"
@@ -180,24 +149,18 @@ func newTenantSwitchCommand(c console, dial dialer, verb string) *cobra.Command 
 	cmd := &cobra.Command{
 		Use: verb + " ID", Short: short, Example: "  keyraft tenant " + verb + " acme", Args: requireArgs("ID"),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			call := admin.ResumeTenant(args[0])
 			if verb == "suspend" {
-				if err := ask.promptUser(c, fixedText("Suspending "+oneLine(args[0])+": it stops issuing tokens, and gateways refuse its existing tokens.")); err != nil {
+				call = admin.SuspendTenant(args[0], nil)
+				if err := prompt.confirm(c, "Suspending "+oneLine(args[0])+": it stops issuing tokens, and gateways refuse its existing tokens."); err != nil {
 					return err
 				}
 			}
-			api, err := dial(cmd)
-			if err != nil {
-				return err
-			}
-			answer, err := api.post(cmd.Context(), tenantPath(args[0], verb), nil)
-			if err != nil {
-				return err
-			}
-			return api.printSummary(answer, strings.TrimSuffix(verb, "e")+"ed "+args[0])
+			return dial.run(cmd, call, asSummary(strings.TrimSuffix(verb, "e")+"ed "+args[0]))
 		},
 	}
 	if verb == "suspend" {
-		ask.add(cmd)
+		prompt.add(cmd)
 	}
 	return cmd
 }
@@ -206,8 +169,9 @@ func newTenantSwitchCommand(c console, dial dialer, verb string) *cobra.Command 
 const deletionPollInterval = 500 * time.Millisecond
 
 func newTenantDeleteCommand(c console, dial dialer) *cobra.Command {
-	var ask confirmation
-	var force, abandon, noWait bool
+	var prompt confirmation
+	var params admin.DeleteTenantParams
+	var noWait bool
 	cmd := &cobra.Command{
 		Use: "delete ID", Short: "Delete a tenant and all its data",
 		Long: `Delete a tenant and all its data: users, clients, keys, applications and audit log. Its
@@ -219,30 +183,19 @@ unreachable key manager is retried for seven days. --abandon leaves those client
 and records each in the audit log; you can also pass it later.`,
 		Example: "  keyraft tenant delete acme --force\n  keyraft tenant delete acme --abandon\n  keyraft tenant delete acme --force --yes --no-wait", Args: requireArgs("ID"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := ask.promptUser(c, fixedText("Deleting "+oneLine(args[0])+" and all its data. This cannot be undone; 'keyraft tenant suspend' is reversible.")); err != nil {
+			if err := prompt.confirm(c, "Deleting "+oneLine(args[0])+" and all its data. This cannot be undone; 'keyraft tenant suspend' is reversible."); err != nil {
 				return err
 			}
 			api, err := dial(cmd)
 			if err != nil {
 				return err
 			}
-			query := url.Values{}
-			if force {
-				query.Set("force", "true")
-			}
-			if abandon {
-				query.Set("abandon", "true")
-			}
-			path := tenantPath(args[0])
-			if len(query) > 0 {
-				path += "?" + query.Encode()
-			}
-			answer, err := api.call(cmd.Context(), request{method: http.MethodDelete, path: path})
-			if err != nil || noWait {
-				if err == nil {
-					err = api.printSummary(answer, args[0]+" is being deleted; 'keyraft tenant get "+args[0]+"' shows the progress")
-				}
+			answer, err := api.send(cmd.Context(), admin.DeleteTenant(args[0], &params))
+			if err != nil {
 				return err
+			}
+			if noWait {
+				return api.printSummary(answer, args[0]+" is being deleted; 'keyraft tenant get "+args[0]+"' shows the progress")
 			}
 			if err := api.awaitDeletion(cmd.Context(), args[0]); err != nil {
 				return err
@@ -250,9 +203,9 @@ and records each in the audit log; you can also pass it later.`,
 			return api.printResult(nil, "deleted "+args[0])
 		},
 	}
-	ask.add(cmd)
-	cmd.Flags().BoolVar(&force, "force", false, "delete the tenant even if it has users, clients or other data")
-	cmd.Flags().BoolVar(&abandon, "abandon", false, "leave clients in place at unreachable key managers")
+	prompt.add(cmd)
+	cmd.Flags().BoolVar(&params.Force, "force", false, "delete the tenant even if it has users, clients or other data")
+	cmd.Flags().BoolVar(&params.Abandon, "abandon", false, "leave clients in place at unreachable key managers")
 	cmd.Flags().BoolVar(&noWait, "no-wait", false, "do not wait for the deletion to finish")
 	return cmd
 }
@@ -262,25 +215,14 @@ func (a *api) awaitDeletion(ctx context.Context, id string) error {
 	pr := a.io.startProgress("deleting "+oneLine(id), 0)
 	defer pr.Stop()
 	for {
-		answer, err := a.get(ctx, tenantPath(id))
-		var refused *apiError
-		if errors.As(err, &refused) && refused.status == http.StatusNotFound {
+		answer, err := a.send(ctx, admin.GetTenant(id))
+		if admin.StatusOf(err) == http.StatusNotFound {
 			return nil
 		}
 		if err != nil {
 			return err
 		}
-		var t struct {
-			Deletion struct {
-				Removed        uint64         `json:"removed"`
-				Remaining      map[string]int `json:"remaining"`
-				Owed           int            `json:"pending_deletions"`
-				PendingChanges []struct {
-					KeyManager string `json:"key_manager"`
-					Error      string `json:"error"`
-				} `json:"pending_changes"`
-			} `json:"deletion"`
-		}
+		var t admin.Tenant
 		if err := json.Unmarshal(answer, &t); err != nil {
 			return err
 		}
@@ -289,8 +231,8 @@ func (a *api) awaitDeletion(ctx context.Context, id string) error {
 			left = append(left, fmt.Sprintf("%d %s", t.Deletion.Remaining[kind], oneLine(kind)))
 		}
 		said := fmt.Sprintf("%d rows removed, left: %s", t.Deletion.Removed, strings.Join(left, ", "))
-		if t.Deletion.Owed > 0 {
-			said += fmt.Sprintf("; clients to be deleted at key managers: %d", t.Deletion.Owed)
+		if t.Deletion.PendingDeletions > 0 {
+			said += fmt.Sprintf("; clients to be deleted at key managers: %d", t.Deletion.PendingDeletions)
 		}
 		for _, one := range t.Deletion.PendingChanges {
 			if one.Error != "" {
@@ -310,10 +252,7 @@ func (a *api) awaitDeletion(ctx context.Context, id string) error {
 // newTenantTokenCommand builds "keyraft tenant token", which manages admin tokens limited to one tenant.
 func newTenantTokenCommand(c console, dial dialer) *cobra.Command {
 	return adminTokens{
-		use: "token", path: "tenant token", of: []string{"ID"}, example: " acme", short: "Manage admin tokens that are limited to one tenant",
-		at: func(args []string, rest ...string) string {
-			return tenantPath(args[0], append([]string{"admin-tokens"}, rest...)...)
-		},
+		use: "token", path: "tenant token", tenantArg: []string{"ID"}, example: " acme", short: "Manage admin tokens that are limited to one tenant",
 	}.buildCommand(c, dial)
 }
 
@@ -321,21 +260,13 @@ func newTenantTokenCommand(c console, dial dialer) *cobra.Command {
 func newOperatorTokenCommand(c console, dial dialer) *cobra.Command {
 	return adminTokens{
 		use: "admin-token", path: "operator admin-token", short: "Manage admin tokens with full access to the cluster",
-		at: func(_ []string, rest ...string) string {
-			path := "/admin/v1/admin-tokens"
-			for _, r := range rest {
-				path += "/" + url.PathEscape(r)
-			}
-			return path
-		},
 	}.buildCommand(c, dial)
 }
 
 // adminTokens builds the create, list and delete commands for tenant or cluster admin tokens.
 type adminTokens struct {
 	use, path, short, example string
-	of                        []string // names of the arguments that identify the tenant
-	at                        func(args []string, rest ...string) string
+	tenantArg                 []string // name of the argument that identifies the tenant; nil for the tokens of the cluster
 }
 
 func (t adminTokens) buildCommand(c console, dial dialer) *cobra.Command {
@@ -346,22 +277,18 @@ func (t adminTokens) buildCommand(c console, dial dialer) *cobra.Command {
 func (t adminTokens) create(dial dialer, example string) *cobra.Command {
 	var name, ttl string
 	cmd := &cobra.Command{
-		Use: strings.Join(append([]string{"create"}, t.of...), " "), Short: "Create an admin token; it is shown only once",
-		Example: example + " create" + t.example + " --name CI --ttl 720h", Args: requireArgs(t.of...),
+		Use: strings.Join(append([]string{"create"}, t.tenantArg...), " "), Short: "Create an admin token; it is shown only once",
+		Example: example + " create" + t.example + " --name CI --ttl 720h", Args: requireArgs(t.tenantArg...),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			members := map[string]any{"name": name}
+			body := admin.TenantTokenRequest{Name: name}
 			if ttl != "" {
-				members["ttl"] = ttl
+				body.TTL = ttl
 			}
-			api, err := dial(cmd)
-			if err != nil {
-				return err
+			call := admin.CreateOperatorToken(body)
+			if t.tenantArg != nil {
+				call = admin.CreateTenantToken(args[0], body)
 			}
-			answer, err := api.post(cmd.Context(), t.at(args), members)
-			if err != nil {
-				return err
-			}
-			return api.out.printObject(answer)
+			return dial.run(cmd, call, asObject)
 		},
 	}
 	cmd.Flags().StringVar(&name, "name", "", "name that describes the token's purpose (name)")
@@ -371,32 +298,33 @@ func (t adminTokens) create(dial dialer, example string) *cobra.Command {
 
 func (t adminTokens) list(dial dialer, example string) *cobra.Command {
 	return &cobra.Command{
-		Use: strings.Join(append([]string{"list"}, t.of...), " "), Short: "List admin tokens, without the tokens themselves", Example: example + " list" + t.example, Args: requireArgs(t.of...),
-		RunE: runList(dial, func(args []string) string { return t.at(args) }, []column{{"ID", "id", nil}, {"NAME", "name", nil}, {"CREATED", "created_at", formatUnixTime}, {"EXPIRES", "expires_at", formatUnixTime}}, "no admin tokens"),
+		Use: strings.Join(append([]string{"list"}, t.tenantArg...), " "), Short: "List admin tokens, without the tokens themselves", Example: example + " list" + t.example, Args: requireArgs(t.tenantArg...),
+		RunE: runListFor(dial, func(args []string) admin.Operation {
+			if t.tenantArg != nil {
+				return admin.ListTenantTokens(args[0], nil)
+			}
+			return admin.ListOperatorTokens(nil)
+		}, []column{{"ID", "id", nil}, {"NAME", "name", nil}, {"CREATED", "created_at", formatUnixTime}, {"EXPIRES", "expires_at", formatUnixTime}}, "no admin tokens"),
 	}
 }
 
 func (t adminTokens) delete(c console, dial dialer, example string) *cobra.Command {
-	var ask confirmation
-	names := append(append([]string{}, t.of...), "TOKEN-ID")
+	var prompt confirmation
+	names := append(append([]string{}, t.tenantArg...), "TOKEN-ID")
 	cmd := &cobra.Command{
 		Use: strings.Join(append([]string{"delete"}, names...), " "), Short: "Revoke an admin token", Example: example + " delete" + t.example + " 3f0a9c1d2e4b", Args: requireArgs(names...),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := ask.promptUser(c, fixedText("Every node will refuse this token from now on.")); err != nil {
-				return err
-			}
-			api, err := dial(cmd)
-			if err != nil {
+			if err := prompt.confirm(c, "Every node will refuse this token from now on."); err != nil {
 				return err
 			}
 			id := args[len(args)-1]
-			answer, err := api.call(cmd.Context(), request{method: http.MethodDelete, path: t.at(args, id)})
-			if err != nil {
-				return err
+			call := admin.DeleteOperatorToken(id)
+			if t.tenantArg != nil {
+				call = admin.DeleteTenantToken(args[0], id)
 			}
-			return api.printResult(answer, "deleted "+id)
+			return dial.run(cmd, call, asResult("deleted "+id))
 		},
 	}
-	ask.add(cmd)
+	prompt.add(cmd)
 	return cmd
 }

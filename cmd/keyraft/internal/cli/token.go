@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/progress"
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/sdk/admin"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/server/config"
 )
@@ -166,41 +168,25 @@ for it.`,
 	return cmd
 }
 
-// revocation is the body of POST /admin/v1/revocations.
-type revocation struct {
-	Token        string `json:"token,omitempty"`
-	ClientID     string `json:"client_id,omitempty"`
-	Subject      string `json:"subject,omitempty"`
-	Application  string `json:"application,omitempty"`
-	APIKey       string `json:"api_key,omitempty"`
-	KeyID        string `json:"key_id,omitempty"`
-	Session      string `json:"session,omitempty"`
-	Root         string `json:"root,omitempty"`
-	All          bool   `json:"all,omitempty"`
-	IssuedBefore int64  `json:"issued_before,omitempty"`
-	KeyManager   string `json:"key_manager,omitempty"`
-}
-
 // countTargets returns the number of revocation targets that are set. A valid request has exactly one.
-func (r revocation) countTargets() int {
-	n := 0
-	for _, t := range []string{r.Token, r.ClientID, r.Subject, r.Session, r.Application, r.APIKey, r.KeyID, r.Root} {
-		if t != "" {
-			n++
-		}
-	}
-	if r.All {
+func countTargets(r admin.RevocationRequest) int {
+	n := countNonEmpty(r.Token, r.ClientID, r.Subject, r.Session, r.Application, r.APIKey, r.KeyID, r.Root)
+	if r.All != nil {
 		n++
 	}
 	return n
 }
 
+func countNonEmpty(texts ...string) int {
+	return len(slices.DeleteFunc(texts, func(text string) bool { return text == "" }))
+}
+
 // newTokenRevokeCommand builds "keyraft token revoke", which revokes one token or a whole set of tokens.
 func newTokenRevokeCommand(c console, dial dialer) *cobra.Command {
-	var target revocation
+	var target admin.RevocationRequest
 	var before, wait, timeout string
-	var force bool
-	var ask confirmation
+	var all, force bool
+	var prompt confirmation
 	cmd := &cobra.Command{
 		Use:   "revoke [TOKEN]",
 		Short: "Revoke one token, or all tokens of a user, client, application or tenant",
@@ -222,29 +208,21 @@ still applies.`,
 					return err
 				}
 			}
-			if n := target.countTargets(); n != 1 {
+			target.All = optional(all)
+			if n := countTargets(target); n != 1 {
 				return usage.Errorf("name one of TOKEN, --client-id, --subject, --session, --application, --api-key, --key-id, --root and --all, not %d", n)
 			}
-			if target.All {
-				if err := ask.promptUser(c, fixedText("This signs out every user of the tenant and revokes every token, including yours. It cannot be undone.")); err != nil {
+			if all {
+				if err := prompt.confirm(c, "This signs out every user of the tenant and revokes every token, including yours. It cannot be undone."); err != nil {
 					return err
 				}
 			}
-			if target.IssuedBefore, err = parseTimestamp(before); err != nil {
-				return err
-			}
-			query, err := waitQuery(wait, timeout)
+			issuedBefore, err := parseTimestamp(before)
 			if err != nil {
 				return err
 			}
-			if force {
-				query = "?" + strings.TrimPrefix(strings.TrimPrefix(query, "?")+"&force=true", "&")
-			}
-			api, err := dial(cmd)
-			if err != nil {
-				return err
-			}
-			answer, err := api.post(cmd.Context(), "/admin/v1/revocations"+query, target)
+			target.IssuedBefore = optional(issuedBefore)
+			timeout, err := parseWaitFlags(wait, timeout)
 			if err != nil {
 				return err
 			}
@@ -252,7 +230,8 @@ still applies.`,
 			if target.KeyManager != "" && target.KeyManager != "resident" {
 				note = "your gateways now refuse matching tokens; Keyraft does not know whether " + oneLine(target.KeyManager) + " issued any\n"
 			}
-			return printReceipt(api.out, answer, wait != "", note)
+			call := admin.CreateRevocation(&admin.CreateRevocationParams{Wait: wait, Timeout: timeout, Force: force}, target)
+			return dial.run(cmd, call, asReceipt(wait != "", note))
 		},
 	}
 	f := cmd.Flags()
@@ -263,13 +242,13 @@ still applies.`,
 	f.StringVar(&target.KeyID, "key-id", "", "revoke every token that this signing key signed")
 	f.StringVar(&target.Session, "session", "", "end a login session by its sid, and revoke the tokens that came from it")
 	f.StringVar(&target.Root, "root", "", "revoke a delegation tree, by its root")
-	f.BoolVar(&target.All, "all", false, "revoke all tokens of the tenant")
+	f.BoolVar(&all, "all", false, "revoke all tokens of the tenant")
 	f.BoolVar(&force, "force", false, "revoke a --subject even if it matches no known user")
 	f.StringVar(&target.KeyManager, "key-manager", "", "key manager of the token, client or user (default: Keyraft itself)")
 	f.StringVar(&before, "issued-before", "", "revoke only tokens issued up to this time (RFC 3339 or Unix seconds)")
 	f.StringVar(&wait, "wait", "", "set to gateways to wait for their confirmation and show the receipt")
 	f.StringVar(&timeout, "timeout", "5s", "how long to wait for the gateways")
-	ask.add(cmd)
+	prompt.add(cmd)
 	return cmd
 }
 
@@ -288,7 +267,8 @@ func parseTimestamp(text string) (int64, error) {
 	return t.Unix(), nil
 }
 
-func waitQuery(wait, timeout string) (string, error) {
+// parseWaitFlags checks --wait and --timeout, and returns the timeout to send. Without --wait, it is empty.
+func parseWaitFlags(wait, timeout string) (string, error) {
 	switch wait {
 	case "":
 		return "", nil
@@ -303,18 +283,15 @@ func waitQuery(wait, timeout string) (string, error) {
 	if d < time.Millisecond || d > time.Minute {
 		return "", usage.Errorf("--timeout %s is out of range; use 1ms to 1m", timeout)
 	}
-	return "?" + url.Values{"wait": {"gateways"}, "timeout": {d.String()}}.Encode(), nil
+	return d.String(), nil
 }
 
 // printReceipt prints the result of a revocation, followed by note. If waited is true, it also lists which
 // gateways have confirmed the revocation, and returns an error unless all have.
 func printReceipt(out printer, answer json.RawMessage, waited bool, note string) error {
 	var done struct {
-		Seq      json.Number       `json:"seq"`
-		Head     json.Number       `json:"head"`
-		Found    *revocationFound  `json:"found"`
-		Receipt  []json.RawMessage `json:"receipt"`
-		Complete bool              `json:"complete"`
+		admin.Revocation
+		Receipt []json.RawMessage `json:"receipt"` // as it came, for the table
 	}
 	if err := json.Unmarshal(answer, &done); err != nil {
 		return fmt.Errorf("the response is not a receipt (%w); see it with --output json", err)
@@ -324,7 +301,7 @@ func printReceipt(out printer, answer json.RawMessage, waited bool, note string)
 			return err
 		}
 	} else {
-		if err := out.write(fmt.Sprintf("revoked: seq %s, head %s\n", done.Seq, done.Head) + done.Found.formatSummary() + note); err != nil {
+		if err := out.write(fmt.Sprintf("revoked: seq %d, head %d\n", done.Seq, done.Head) + formatFound(done.Found) + note); err != nil {
 			return err
 		}
 		if waited {
@@ -338,7 +315,7 @@ func printReceipt(out printer, answer json.RawMessage, waited bool, note string)
 			}
 		}
 	}
-	if waited && !done.Complete {
+	if waited && (done.Complete == nil || !*done.Complete) {
 		return errors.New("revoked, but not every gateway has confirmed in time; 'keyraft gateway list' shows their status")
 	}
 	return nil
@@ -348,18 +325,14 @@ func printReceipt(out printer, answer json.RawMessage, waited bool, note string)
 func explainMissing(receipt []json.RawMessage) string {
 	var text strings.Builder
 	for _, raw := range receipt {
-		var line struct {
-			Gateway, Instance, Reason string
-			OK                        bool
-			ClosesAt                  int64 `json:"closes_at"`
-		}
+		var line admin.Confirmation
 		if json.Unmarshal(raw, &line) != nil || line.OK {
 			continue
 		}
 		name := oneLine(line.Gateway + " " + line.Instance)
 		switch {
-		case line.ClosesAt != 0:
-			fmt.Fprintf(&text, "%s closes at %s, unless it reaches a node\n", name, time.Unix(line.ClosesAt, 0).UTC().Format(time.RFC3339))
+		case line.ClosesAt != nil && *line.ClosesAt != 0:
+			fmt.Fprintf(&text, "%s closes at %s, unless it reaches a node\n", name, time.Unix(*line.ClosesAt, 0).UTC().Format(time.RFC3339))
 		case line.Reason == wire.UnsupportedKind:
 			fmt.Fprintf(&text, "%s does not understand this kind of revocation; upgrade it, or revoke the user or the client\n", name)
 		case line.Reason == wire.UnknownProcesses:
@@ -371,18 +344,9 @@ func explainMissing(receipt []json.RawMessage) string {
 	return text.String()
 }
 
-// revocationFound counts the users, clients, sessions and grants that a revocation matched.
-type revocationFound struct {
-	Users    int  `json:"users"`
-	Clients  int  `json:"clients"`
-	Sessions int  `json:"sessions"`
-	Grants   int  `json:"grants"`
-	Complete bool `json:"complete"`
-}
-
-// formatSummary returns one line that says how many users, clients, sessions and refresh tokens a revocation
+// formatFound returns one line that says how many users, clients, sessions and refresh tokens a revocation
 // matched. It returns "" if f is nil.
-func (f *revocationFound) formatSummary() string {
+func formatFound(f *admin.Found) string {
 	if f == nil {
 		return ""
 	}

@@ -7,12 +7,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/sdk/admin"
 )
 
 // newTokenExplainCommand builds "keyraft token explain", which shows why a token is accepted or rejected.
 func newTokenExplainCommand(c console, dial dialer) *cobra.Command {
-	var api, method, url, address string
-	var tool, mcpMethod, mcpName string
+	var body admin.ExplainRequest
 	var contextRemoved bool
 	var audience []string
 	cmd := &cobra.Command{
@@ -29,67 +29,41 @@ the required scopes. TOKEN may also be an API key.`,
 			if err != nil {
 				return err
 			}
-			if api == "" && (method != "" || url != "") {
+			if body.API == "" && (body.Method != "" || body.URL != "") {
 				return usage.Errorf("--method and --url belong to an API; name it with --api")
 			}
-			if api == "" && tool+mcpMethod+mcpName != "" {
+			if body.API == "" && body.Tool+body.MCPMethod+body.MCPName != "" {
 				return usage.Errorf("--tool, --mcp-method and --mcp-name belong to an MCP server; name it with --api")
 			}
-			server, err := dial(cmd)
-			if err != nil {
-				return err
-			}
-			body := map[string]any{"token": token, "api": api, "method": method, "url": url}
-			for member, value := range map[string]string{"tool": tool, "mcp_method": mcpMethod, "mcp_name": mcpName} {
-				if value != "" {
-					body[member] = value
-				}
-			}
-			if contextRemoved {
-				body["context_removed"] = true
-			}
-			if address != "" {
-				body["address"] = address
-			}
+			body.Token = token
+			body.ContextRemoved = optional(contextRemoved)
 			if len(audience) > 0 {
-				body["audience"] = audience
+				body.Audience = audience
 			}
-			answer, err := server.post(cmd.Context(), "/admin/v1/explain", body)
-			if err != nil {
-				return err
-			}
-			return printExplanation(server.out, answer)
+			return dial.run(cmd, admin.Explain(body), printExplanation)
 		},
 	}
-	cmd.Flags().StringVar(&api, "api", "", "name of the API that receives the token")
-	cmd.Flags().StringVar(&method, "method", "", "HTTP method of the API request")
-	cmd.Flags().StringVar(&url, "url", "", "URL or path of the API request; if omitted, the token must be valid for every resource")
-	cmd.Flags().StringVar(&tool, "tool", "", "tool that the request calls at an MCP server")
-	cmd.Flags().StringVar(&mcpMethod, "mcp-method", "", "MCP method of the request, such as resources/read; if omitted, only the server-wide scopes apply")
-	cmd.Flags().StringVar(&mcpName, "mcp-name", "", "name of the tool or prompt, or URI of the resource, for --mcp-method")
-	cmd.Flags().StringVar(&address, "address", "", "IP address of the client, for an API key that is limited to networks")
+	cmd.Flags().StringVar(&body.API, "api", "", "name of the API that receives the token")
+	cmd.Flags().StringVar(&body.Method, "method", "", "HTTP method of the API request")
+	cmd.Flags().StringVar(&body.URL, "url", "", "URL or path of the API request; if omitted, the token must be valid for every resource")
+	cmd.Flags().StringVar(&body.Tool, "tool", "", "tool that the request calls at an MCP server")
+	cmd.Flags().StringVar(&body.MCPMethod, "mcp-method", "", "MCP method of the request, such as resources/read; if omitted, only the server-wide scopes apply")
+	cmd.Flags().StringVar(&body.MCPName, "mcp-name", "", "name of the tool or prompt, or URI of the resource, for --mcp-method")
+	cmd.Flags().StringVar(&body.Address, "address", "", "IP address of the client, for an API key that is limited to networks")
 	cmd.Flags().StringSliceVar(&audience, "audience", nil, "the audience setting of the gateway")
 	cmd.Flags().BoolVar(&contextRemoved, "context-removed", false, "the URL omits the API's context, as at a gateway with context_removed")
 	return cmd
 }
 
-type explanation struct {
-	Accepted   bool   `json:"accepted"`
-	Rule       string `json:"rule"`
-	KeyManager string `json:"key_manager"`
-	Reason     string `json:"reason"`
-	Detail     string `json:"detail"`
-}
-
 // printExplanation prints the result of "token explain". A refused token causes exit code 1.
-func printExplanation(out printer, answer json.RawMessage) error {
-	var e explanation
+func printExplanation(a *api, answer json.RawMessage) error {
+	var e admin.Explanation
 	if err := json.Unmarshal(answer, &e); err != nil {
 		return fmt.Errorf("the response is not an explanation; check --addr: %w", err)
 	}
-	show := func() error { return out.write(formatExplanation(&e)) }
-	if out.json {
-		show = func() error { return out.printJSON(answer) }
+	show := func() error { return a.out.write(formatExplanation(&e)) }
+	if a.out.json {
+		show = func() error { return a.out.printJSON(answer) }
 	}
 	if err := show(); err != nil || e.Accepted {
 		return err
@@ -99,7 +73,7 @@ func printExplanation(out printer, answer json.RawMessage) error {
 
 // formatExplanation returns readable text that says whether a token is accepted or refused, and by which
 // rule.
-func formatExplanation(e *explanation) string {
+func formatExplanation(e *admin.Explanation) string {
 	verdict := "accepted"
 	if !e.Accepted {
 		verdict = "refused: " + e.Reason

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"encoding/base64"
 	"encoding/json"
 	"os"
 	"strings"
@@ -9,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/sdk/admin"
 )
 
 // newTrustedIssuerCommand builds "keyraft trusted-issuer", which manages the external issuers whose
@@ -34,21 +34,17 @@ func newTrustedIssuerCommand(c console, dial dialer) *cobra.Command {
 		flags:   addIssuerFlags, more: setIssuerFields,
 	}
 	cmd := g.buildCommand(c, dial)
-	cmd.AddCommand(newCheckCommand(dial, g, "https://adfs.example"), newAssignSubjectCommand(dial, g))
+	cmd.AddCommand(newCheckCommand(dial, g, "https://adfs.example"), newAssignSubjectCommand(dial))
 	return cmd
 }
 
-func newAssignSubjectCommand(dial dialer, g resourceKind) *cobra.Command {
+func newAssignSubjectCommand(dial dialer) *cobra.Command {
 	return &cobra.Command{
 		Use: "assign ISSUER SUBJECT", Short: "Give a subject to this issuer, and revoke its earlier tokens", Args: requireArgs("ISSUER", "SUBJECT"),
 		Example: "  keyraft trusted-issuer assign https://kubernetes.example system:serviceaccount:default:app",
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
-			path := g.path + "/~" + base64.RawURLEncoding.EncodeToString([]byte(args[0])) + "/subjects"
-			answer, err := api.post(cmd.Context(), path, map[string]string{"subject": args[1]})
-			if err != nil {
-				return err
-			}
-			return api.printResult(answer, "The subject now belongs to this issuer.")
+			call := admin.AssignSubject(args[0], nil, admin.AssignSubjectJSONBody{Subject: args[1]})
+			return api.run(cmd.Context(), call, asResult("The subject now belongs to this issuer."))
 		}),
 	}
 }
@@ -84,14 +80,9 @@ func setIssuerFields(cmd *cobra.Command, members map[string]any) error {
 	if ways > 1 {
 		return usage.Errorf("give its keys by one of --jwks-uri, --jwks-file, --pem-file and --metadata")
 	}
-	for flag, member := range map[string]string{"map-to-user": "map_to_user", "token-exchange": "token_exchange", "one-time": "one_time", "enabled": "enabled"} {
-		if !cmd.Flags().Changed(flag) {
-			continue
-		}
-		var err error
-		if members[member], err = cmd.Flags().GetBool(flag); err != nil {
-			return err
-		}
+	switches := map[string]string{"map-to-user": "map_to_user", "token-exchange": "token_exchange", "one-time": "one_time", "enabled": "enabled"}
+	if err := setTypedFields(cmd, members, switches); err != nil {
+		return err
 	}
 	if err := boundClaims(cmd, members); err != nil {
 		return err

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"net/url"
 	"os"
 	"strings"
 
@@ -13,9 +12,8 @@ import (
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/progress"
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/sdk/admin"
 )
-
-const usersPath = "/admin/v1/users"
 
 // newUserCommand builds "keyraft user", which manages the users in a tenant's built-in store.
 func newUserCommand(c console, dial dialer) *cobra.Command {
@@ -64,18 +62,11 @@ func (f *userFlags) requestFields(cmd *cobra.Command, c console) (map[string]any
 			return nil, usage.Errorf("%s is not a JSON object; write {\"email\": \"alice@example.com\"}", f.file)
 		}
 	}
-	for _, t := range []struct {
-		flag, member string
-		value        any
-	}{
+	setChangedFields(cmd, m, []flagField{
 		{"email", "email", f.email}, {"name", "name", f.name}, {"given-name", "given_name", f.givenName}, {"family-name", "family_name", f.familyName},
 		{"role", "roles", f.roles}, {"group", "groups", f.groups}, {"enabled", "enabled", f.enabled}, {"second-factor", "second_factor", f.secondFactor},
 		{"must-change-password", "must_change_password", f.mustChange},
-	} {
-		if cmd.Flags().Changed(t.flag) {
-			m[t.member] = t.value
-		}
-	}
+	})
 	for _, pair := range f.set {
 		name, value, ok := strings.Cut(pair, "=")
 		switch {
@@ -174,15 +165,7 @@ file (mode 0600) or on standard input.`,
 					return err
 				}
 			}
-			api, err := dial(cmd)
-			if err != nil {
-				return err
-			}
-			answer, err := api.post(cmd.Context(), usersPath, members)
-			if err != nil {
-				return err
-			}
-			return api.out.printObject(answer)
+			return dial.run(cmd, admin.CreateUser(admin.UserProfile{}).WithBody(members), asObject)
 		},
 	}
 	f.add(cmd)
@@ -193,34 +176,30 @@ file (mode 0600) or on standard input.`,
 }
 
 func newUserListCommand(dial dialer) *cobra.Command {
-	return newListCommand(dial, "user", usersPath, []column{
+	return newListCommand(dial, "user", admin.ListUsers(nil), []column{
 		{"ID", "id", nil}, {"USERNAME", "username", nil}, {"EMAIL", "email", nil}, {"ROLES", "roles", nil}, {"ENABLED", "enabled", nil}, {"LOCKED UNTIL", "locked_until", formatUnixTime},
 	}, listFilter{"locked", "show only users who are locked out after wrong passwords"},
 		listFilter{"old-password-hash", "show only users with an imported password hash who have not signed in since the import"})
 }
 
-// userPath returns the API path of a user given by id or as @NAME. It looks up a name at the server.
-func userPath(cmd *cobra.Command, api *api, who string) (string, error) {
+// findUserID returns the ID of a user given by id or as @NAME. It looks up a name at the server.
+func findUserID(cmd *cobra.Command, api *api, who string) (string, error) {
 	name, named := strings.CutPrefix(who, "@")
 	if !named {
-		return usersPath + "/" + url.PathEscape(who), nil
+		return who, nil
 	}
-	answer, err := api.get(cmd.Context(), usersPath+"?username="+url.QueryEscape(name))
+	answer, err := api.send(cmd.Context(), admin.ListUsers(&admin.ListUsersParams{Username: &name}))
 	if err != nil {
 		return "", err
 	}
-	var found struct {
-		Items []struct {
-			ID string `json:"id"`
-		} `json:"items"`
-	}
+	var found admin.UserList
 	if err := json.Unmarshal(answer, &found); err != nil {
 		return "", fmt.Errorf("the list of users: %w", err)
 	}
 	if len(found.Items) != 1 {
 		return "", fmt.Errorf("there is no user named %q; see 'keyraft user list'", oneLine(name))
 	}
-	return usersPath + "/" + url.PathEscape(found.Items[0].ID), nil
+	return found.Items[0].ID, nil
 }
 
 func newUserGetCommand(dial dialer) *cobra.Command {
@@ -229,12 +208,8 @@ func newUserGetCommand(dial dialer) *cobra.Command {
 		Short:   "Show one user",
 		Example: "  keyraft user get @alice",
 		Args:    requireArgs("ID|@NAME"),
-		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
-			path, err := userPath(cmd, api, args[0])
-			if err != nil {
-				return err
-			}
-			return api.showObject(cmd.Context(), path)
-		}),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return dial.runForUser(cmd, args[0], func(id string) admin.Operation { return admin.GetUser(id) }, asObject)
+		},
 	}
 }

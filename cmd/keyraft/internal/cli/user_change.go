@@ -1,13 +1,12 @@
 package cli
 
 import (
-	"encoding/base64"
-	"net/url"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/sdk/admin"
 )
 
 func newUserUpdateCommand(c console, dial dialer) *cobra.Command {
@@ -30,19 +29,8 @@ func newUserUpdateCommand(c console, dial dialer) *cobra.Command {
 			if len(members) == 0 {
 				return usage.Errorf("nothing to change; set a field such as --email, or use --file")
 			}
-			api, err := dial(cmd)
-			if err != nil {
-				return err
-			}
-			path, err := userPath(cmd, api, args[0])
-			if err != nil {
-				return err
-			}
-			answer, err := api.call(cmd.Context(), request{method: "PATCH", path: path, body: members})
-			if err != nil {
-				return err
-			}
-			return api.out.printObject(answer)
+			operation := func(id string) admin.Operation { return admin.PatchUser(id, nil, members) }
+			return dial.runForUser(cmd, args[0], operation, asObject)
 		},
 	}
 	f.add(cmd)
@@ -65,14 +53,9 @@ prompts for the password. A script passes it in a file (mode 0600) or on standar
 			if err != nil {
 				return err
 			}
-			return changeUser(cmd, dial, args[0], "the password was changed; existing logins have ended",
-				func(path string) request {
-					body := map[string]any{"password": password}
-					if must {
-						body["must_change_password"] = true
-					}
-					return request{method: "POST", path: path + "/password", body: body}
-				})
+			body := admin.SetPasswordRequest{Password: password, MustChangePassword: optional(must)}
+			operation := func(id string) admin.Operation { return admin.SetUserPassword(id, body) }
+			return dial.runForUser(cmd, args[0], operation, asResult("the password was changed; existing logins have ended"))
 		},
 	}
 	cmd.Flags().StringVar(&file, "password-file", "", "file that holds the password (- for standard input)")
@@ -80,22 +63,17 @@ prompts for the password. A script passes it in a file (mode 0600) or on standar
 	return cmd
 }
 
-// changeUser sends an API request that changes a user, and prints the response. who is a user ID or @NAME.
-// call builds the request. done is the message to print if the response is empty.
-func changeUser(cmd *cobra.Command, dial dialer, who, done string, call func(path string) request) error {
+// runForUser is like run for an operation on a user, who is given by ID or as @NAME.
+func (dial dialer) runForUser(cmd *cobra.Command, user string, operation func(id string) admin.Operation, show view) error {
 	api, err := dial(cmd)
 	if err != nil {
 		return err
 	}
-	path, err := userPath(cmd, api, who)
+	id, err := findUserID(cmd, api, user)
 	if err != nil {
 		return err
 	}
-	answer, err := api.call(cmd.Context(), call(path))
-	if err != nil {
-		return err
-	}
-	return api.printResult(answer, done)
+	return api.run(cmd.Context(), operation(id), show)
 }
 
 func newUserUnlockCommand(dial dialer) *cobra.Command {
@@ -108,53 +86,49 @@ a lockout in the directory itself.`,
 		Example: "  keyraft user unlock @alice\n  keyraft user unlock @alice@corp.example.com",
 		Args:    requireArgs("ID|@NAME"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
-			path := usersPath + "/" + url.PathEscape(args[0]) + "/lockout"
+			call := admin.UnlockUser(args[0])
 			if name, named := strings.CutPrefix(args[0], "@"); named {
-				path = "/admin/v1/lockouts/~" + base64.RawURLEncoding.EncodeToString([]byte(name))
+				call = admin.UnlockName(admin.EscapeName(name))
 			}
-			answer, err := api.call(cmd.Context(), request{method: "DELETE", path: path})
-			if err != nil {
-				return err
-			}
-			return api.printResult(answer, oneLine(args[0])+" may try again")
+			return api.run(cmd.Context(), call, asResult(oneLine(args[0])+" may try again"))
 		}),
 	}
 }
 
 func newUserEndLoginsCommand(c console, dial dialer) *cobra.Command {
-	var ask confirmation
+	var prompt confirmation
 	cmd := &cobra.Command{
 		Use:     "end-logins ID|@NAME",
 		Short:   "Revoke all sessions and tokens of a user",
 		Example: "  keyraft user end-logins @alice",
 		Args:    requireArgs("ID|@NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := ask.promptUser(c, fixedText("This signs "+oneLine(args[0])+" out everywhere and revokes all their tokens. It cannot be undone.")); err != nil {
+			if err := prompt.confirm(c, "This signs "+oneLine(args[0])+" out everywhere and revokes all their tokens. It cannot be undone."); err != nil {
 				return err
 			}
-			return changeUser(cmd, dial, args[0], "the logins of "+oneLine(args[0])+" have ended",
-				func(path string) request { return request{method: "DELETE", path: path + "/logins"} })
+			operation := func(id string) admin.Operation { return admin.EndUserLogins(id) }
+			return dial.runForUser(cmd, args[0], operation, asResult("the logins of "+oneLine(args[0])+" have ended"))
 		},
 	}
-	ask.add(cmd)
+	prompt.add(cmd)
 	return cmd
 }
 
 func newUserDeleteCommand(c console, dial dialer) *cobra.Command {
-	var ask confirmation
+	var prompt confirmation
 	cmd := &cobra.Command{
 		Use:     "delete ID|@NAME",
 		Short:   "Delete a user and revoke their tokens",
 		Example: "  keyraft user delete @alice\n  keyraft user delete @alice --yes",
 		Args:    requireArgs("ID|@NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := ask.promptUser(c, fixedText("Deleting "+oneLine(args[0])+" revokes all their sessions and tokens. This cannot be undone.")); err != nil {
+			if err := prompt.confirm(c, "Deleting "+oneLine(args[0])+" revokes all their sessions and tokens. This cannot be undone."); err != nil {
 				return err
 			}
-			return changeUser(cmd, dial, args[0], "deleted "+oneLine(args[0]),
-				func(path string) request { return request{method: "DELETE", path: path} })
+			operation := func(id string) admin.Operation { return admin.DeleteUser(id, nil) }
+			return dial.runForUser(cmd, args[0], operation, asResult("deleted "+oneLine(args[0])))
 		},
 	}
-	ask.add(cmd)
+	prompt.add(cmd)
 	return cmd
 }

@@ -2,31 +2,41 @@ package cli
 
 import (
 	"github.com/spf13/cobra"
+
+	"github.com/keyraft/keyraft/sdk/admin"
 )
 
 // userPart describes the list and remove commands for a user's sessions, consents or second factors.
 type userPart struct {
-	use, short, path, what, none string
-	columns                      []column
-	removeVerb, removedText      string // name of the remove command, and its success message
-	arg, about                   string
+	use, short, what, none  string
+	list                    func(userID string) admin.Operation
+	remove                  func(userID, id string) admin.Call[struct{}]
+	columns                 []column
+	removeVerb, removedText string // name of the remove command, and its success message
+	arg, about              string
 }
 
 // userParts returns the definitions of the "keyraft user" subcommands sessions, consents and factors.
 func userParts() []userPart {
 	return []userPart{
 		{
-			use: "sessions", short: "List and end the sessions of a user", path: "/sessions", what: "sessions", none: "no active sessions",
+			use: "sessions", short: "List and end the sessions of a user", what: "sessions", none: "no active sessions",
+			list:       func(id string) admin.Operation { return admin.ListUserSessions(id, nil) },
+			remove:     admin.EndUserSession,
 			columns:    []column{{"ID", "id", nil}, {"SIGNED IN", "auth_time", formatUnixTime}, {"HOW", "amr", nil}, {"ADDRESS", "address", nil}, {"BROWSER", "user_agent", nil}},
 			removeVerb: "end", removedText: "has ended", arg: "SESSION", about: "End a session and revoke the tokens that depend on it",
 		},
 		{
-			use: "consents", short: "List and revoke the consents of a user", path: "/consents", what: "consents", none: "the user has given no consents",
+			use: "consents", short: "List and revoke the consents of a user", what: "consents", none: "the user has given no consents",
+			list:       func(id string) admin.Operation { return admin.ListUserConsents(id, nil) },
+			remove:     admin.ForgetUserConsent,
 			columns:    []column{{"CLIENT", "client_id", nil}, {"SCOPES", "scopes", nil}, {"SINCE", "granted_at", formatUnixTime}},
 			removeVerb: "forget", removedText: "no longer has the user's consent", arg: "CLIENT", about: "Revoke a consent and the client's tokens for the user",
 		},
 		{
-			use: "factors", short: "List and remove the second factors of a user", path: "/credentials", what: "second factors", none: "the user has no second factor",
+			use: "factors", short: "List and remove the second factors of a user", what: "second factors", none: "the user has no second factor",
+			list:       func(id string) admin.Operation { return admin.ListUserCredentials(id, nil) },
+			remove:     admin.DeleteUserCredential,
 			columns:    []column{{"ID", "id", nil}, {"KIND", "kind", nil}, {"NAME", "name", nil}, {"ADDED", "created_at", formatUnixTime}, {"USED", "used_at", formatUnixTime}},
 			removeVerb: "remove", removedText: "is removed", arg: "FACTOR", about: "Remove a lost second factor; removing the last one also deletes the recovery codes",
 		},
@@ -47,34 +57,28 @@ func newUserPartListCommand(p userPart, dial dialer) *cobra.Command {
 		Use: "list ID|@NAME", Short: "List the " + p.what + " of a user", Example: "  keyraft user " + p.use + " list @alice",
 		Args: requireArgs("ID|@NAME"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
-			path, err := userPath(cmd, api, args[0])
+			id, err := findUserID(cmd, api, args[0])
 			if err != nil {
 				return err
 			}
-			items, err := api.list(cmd.Context(), path+p.path, 0)
-			if err != nil {
-				return err
-			}
-			return api.out.printTable(items, p.columns, p.none)
+			return api.printList(cmd.Context(), p.list(id), 0, p.columns, p.none)
 		}),
 	}
 }
 
 func newUserPartRemoveCommand(p userPart, c console, dial dialer) *cobra.Command {
-	var ask confirmation
+	var prompt confirmation
 	cmd := &cobra.Command{
 		Use: p.removeVerb + " ID|@NAME " + p.arg, Short: p.about, Example: "  keyraft user " + p.use + " " + p.removeVerb + " @alice " + p.arg,
 		Args: requireArgs("ID|@NAME", p.arg),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := ask.promptUser(c, fixedText(p.about+": "+oneLine(args[1])+" of "+oneLine(args[0])+". This cannot be undone.")); err != nil {
+			if err := prompt.confirm(c, p.about+": "+oneLine(args[1])+" of "+oneLine(args[0])+". This cannot be undone."); err != nil {
 				return err
 			}
-			return changeUser(cmd, dial, args[0], oneLine(args[1])+" "+p.removedText,
-				func(path string) request {
-					return request{method: "DELETE", path: path + p.path + "/" + escapePathID(args[1])}
-				})
+			operation := func(id string) admin.Operation { return p.remove(id, args[1]) }
+			return dial.runForUser(cmd, args[0], operation, asResult(oneLine(args[1])+" "+p.removedText))
 		},
 	}
-	ask.add(cmd)
+	prompt.add(cmd)
 	return cmd
 }

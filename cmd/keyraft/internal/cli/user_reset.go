@@ -2,6 +2,8 @@ package cli
 
 import (
 	"github.com/spf13/cobra"
+
+	"github.com/keyraft/keyraft/sdk/admin"
 )
 
 func newUserResetPasswordCommand(dial dialer) *cobra.Command {
@@ -21,22 +23,11 @@ With --mail, the server sends a link to the user's verified address instead.`,
 				return sendUserMail(cmd, dial, args[0], "password_reset", "a password reset link")
 			}
 			if withdraw {
-				return changeUser(cmd, dial, args[0], "the password reset link of "+oneLine(args[0])+" was revoked",
-					func(path string) request { return request{method: "DELETE", path: path + "/reset-link"} })
+				operation := func(id string) admin.Operation { return admin.WithdrawResetLink(id) }
+				return dial.runForUser(cmd, args[0], operation, asResult("the password reset link of "+oneLine(args[0])+" was revoked"))
 			}
-			api, err := dial(cmd)
-			if err != nil {
-				return err
-			}
-			path, err := userPath(cmd, api, args[0])
-			if err != nil {
-				return err
-			}
-			answer, err := api.call(cmd.Context(), request{method: "POST", path: path + "/reset-link"})
-			if err != nil {
-				return err
-			}
-			return api.out.printObject(answer)
+			operation := func(id string) admin.Operation { return admin.CreateResetLink(id) }
+			return dial.runForUser(cmd, args[0], operation, asObject)
 		},
 	}
 	cmd.Flags().BoolVar(&link, "link", false, "create the link; it is shown only once")

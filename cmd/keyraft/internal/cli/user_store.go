@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -10,15 +9,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/sdk/admin"
 )
-
-const userStoresPath = "/admin/v1/user-stores"
 
 // newUserStoreCommand builds "keyraft user-store", which manages the LDAP directories whose users may sign
 // in.
 func newUserStoreCommand(c console, dial dialer) *cobra.Command {
 	g := resourceKind{
-		noun: "user store", use: "user-store", path: userStoresPath,
+		noun: "user store", use: "user-store", path: "/admin/v1/user-stores",
 		example: "CORP --type active_directory --url ldaps://dc1.example.com --bind-dn cn=keyraft,cn=users,dc=example,dc=com --bind-password-file corp.password --user-base dc=example,dc=com",
 		fields: []resourceFlag{
 			{"display-name", "display_name", "display name", false},
@@ -112,11 +110,7 @@ func newCheckCommand(dial dialer, g resourceKind, example string) *cobra.Command
 					body[name] = f.Value.String()
 				}
 			}
-			answer, err := api.call(cmd.Context(), request{method: "POST", path: g.path + "/~" + base64.RawURLEncoding.EncodeToString([]byte(args[0])) + "/check", body: body})
-			if err != nil {
-				return err
-			}
-			return printCheckReport(api, answer)
+			return api.run(cmd.Context(), admin.Request{Method: "POST", Path: g.itemPath(args[0]) + "/check", Body: body}, printCheckReport)
 		}),
 	}
 	return cmd
@@ -124,10 +118,7 @@ func newCheckCommand(dial dialer, g resourceKind, example string) *cobra.Command
 
 // printCheckReport prints the steps of a check and returns an error if any step failed.
 func printCheckReport(a *api, answer json.RawMessage) error {
-	var steps []struct {
-		Step, Detail, Fix string
-		OK                bool
-	}
+	var steps []admin.CheckStep
 	if err := json.Unmarshal(answer, &steps); err != nil {
 		return fmt.Errorf("the response is not a report: %w", err)
 	}

@@ -167,11 +167,8 @@ func (m *Migration) fitClient(ctx context.Context, r *Row, exists bool) error {
 // fixClientID is the advice for a client whose ID cannot come along.
 const fixClientID = "give it another ID in the export and in the application"
 
-// clientProblem is a reason why the server would refuse a client.
-type clientProblem struct{ Field, Detail string }
-
 // previewClient asks the server for the problems of the row's client.
-func (m *Migration) previewClient(ctx context.Context, r *Row, exists bool) ([]clientProblem, error) {
+func (m *Migration) previewClient(ctx context.Context, r *Row, exists bool) ([]admin.FieldRemark, error) {
 	body := maps.Clone(r.Body)
 	if exists {
 		delete(body, "client_id") // its only problem would be that it exists
@@ -180,7 +177,7 @@ func (m *Migration) previewClient(ctx context.Context, r *Row, exists bool) ([]c
 	if err != nil {
 		return nil, err
 	}
-	var preview struct{ Problems []clientProblem }
+	var preview admin.RegistrationPreview
 	if err := json.Unmarshal(answer, &preview); err != nil {
 		return nil, fmt.Errorf("read the preview: %w", err)
 	}
@@ -194,7 +191,7 @@ func isOptionalList(field string) bool {
 
 // dropRefusedItems removes the items of a list that the server refuses. The problem names only the list, so the
 // items are added one at a time.
-func (m *Migration) dropRefusedItems(ctx context.Context, r *Row, exists bool, problem clientProblem) error {
+func (m *Migration) dropRefusedItems(ctx context.Context, r *Row, exists bool, problem admin.FieldRemark) error {
 	field := problem.Field
 	list, _ := r.Body[field].([]string)
 	kept := []string{}
@@ -204,7 +201,7 @@ func (m *Migration) dropRefusedItems(ctx context.Context, r *Row, exists bool, p
 		if err != nil {
 			return err
 		}
-		if i := slices.IndexFunc(problems, func(p clientProblem) bool { return p.Field == field }); i >= 0 {
+		if i := slices.IndexFunc(problems, func(p admin.FieldRemark) bool { return p.Field == field }); i >= 0 {
 			r.NoteGap(fmt.Sprintf("%.200q in %s is left out", item, field), problems[i].Detail)
 		} else {
 			kept = append(kept, item)
