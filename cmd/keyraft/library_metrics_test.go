@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestSeriesOfLibrariesAreShown(t *testing.T) {
+func TestLibraryMetricsAreExported(t *testing.T) {
 	t.Parallel()
 	sink := &librarySink{series: map[string]*librarySeries{}}
 	for range 3 {

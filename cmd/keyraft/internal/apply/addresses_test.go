@@ -1,7 +1,6 @@
 package apply
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -33,8 +32,9 @@ func TestPluginSecretGoesOnlyToNamedTexts(t *testing.T) {
 		if c.refused == "" {
 			require.NoError(t, err, c.name)
 			assert.Len(t, plan.Steps[0].send, 1, c.name)
-		} else if err == nil || !strings.Contains(err.Error(), c.refused) || !strings.Contains(err.Error(), "the secret could go there") {
-			t.Errorf("%s: got %v, want a refusal because of %s", c.name, err, c.refused)
+		} else {
+			assert.ErrorContains(t, err, c.refused, c.name)
+			assert.ErrorContains(t, err, "the secret could go there", c.name)
 		}
 	}
 }

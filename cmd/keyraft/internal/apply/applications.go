@@ -64,7 +64,8 @@ func (c *cluster) locateApplication(ctx context.Context, tenant string, entry an
 	at := target{findKind(kindApplication), tenant, fmt.Sprint(entry)}
 	all, err := c.listApplications(ctx, tenant)
 	other, name, isShared := strings.Cut(at.name, "/")
-	if err != nil || !isShared || other == tenant || !tenantID.MatchString(other) || len(selectApplications(all, at.name)) > 0 {
+	namesOtherTenant := isShared && other != tenant && tenantID.MatchString(other)
+	if err != nil || !namesOtherTenant || len(selectApplications(all, at.name)) > 0 {
 		return at, all, err
 	}
 	all, err = c.listApplications(ctx, other)
@@ -125,17 +126,21 @@ func (p *Plan) checkApplications(ctx context.Context, s *Step, deleted map[ident
 		own := target{at.kind, s.tenant, fmt.Sprint(entry)}
 		isName := p.described[own.identify()] != nil || p.described[at.identify()] != nil || len(selectApplications(all, at.name)) == 1
 		isID := slices.ContainsFunc(slices.Concat(all, p.cluster.applications[s.tenant]), func(app object) bool { return app["id"] == at.name })
-		isShared := slices.ContainsFunc(p.cluster.applications[s.tenant], func(app object) bool { return app["owner_tenant"] == at.tenant && app["name"] == at.name })
+		isShared := slices.ContainsFunc(p.cluster.applications[s.tenant],
+			func(app object) bool { return app["owner_tenant"] == at.tenant && app["name"] == at.name })
+		isStoredAsWritten := s.live != nil && slices.Contains(s.live.admitted, entry)
+		isUnknown := !isName && !isID
+		willBeSent := isChanged || s.live == nil
 		switch {
 		case deleted[at.identify()]:
 			p.problems.add(s.doc.locate(member), "%s: --prune would delete %s, which this API still admits; remove it here too", member, formatValue(entry))
-		case isName && !isChanged && s.live != nil && slices.Contains(s.live.admitted, entry):
+		case isName && !isChanged && isStoredAsWritten:
 			// The API was applied before the application existed. So the server has the name, which admits nobody.
 			s.Action = Update
 			s.Changes = append(s.Changes, Change{Member: member, From: entry, To: fmt.Sprint("the ID of ", entry), top: "audience_access"})
-		case !isName && !isID && isShared && (isChanged || s.live == nil): // the name would lock the application out
+		case isUnknown && isShared && willBeSent: // the name would lock the application out
 			p.problems.add(s.doc.locate(member), "%s: only an operator can name %s, and only if it has no owner; write %s/ and its ID instead", member, formatValue(entry), at.tenant)
-		case !isName && !isID && s.IsChange():
+		case isUnknown && s.IsChange():
 			s.addNote("%s: %s admits nobody, because it is no application's ID, and no name of an application without an owner", member, formatValue(entry))
 		}
 	}

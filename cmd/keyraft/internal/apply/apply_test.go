@@ -55,8 +55,9 @@ func TestEveryResourceIsAKind(t *testing.T) {
 	require.NoError(t, err)
 	for path, methods := range api.Paths {
 		isReplaced := methods["put"] != nil || methods["patch"] != nil
-		if !strings.HasPrefix(path, "/admin/") && !strings.HasPrefix(path, "/devportal/") ||
-			!isReplaced && (methods["post"] == nil || methods["get"] == nil) {
+		isManagement := strings.HasPrefix(path, "/admin/") || strings.HasPrefix(path, "/devportal/")
+		isCollection := methods["post"] != nil && methods["get"] != nil
+		if !isManagement || !isReplaced && !isCollection {
 			continue
 		}
 		isKind := slices.ContainsFunc(kinds, func(k *kind) bool { return path == k.path || path == k.path+"/{id}" })
@@ -99,7 +100,7 @@ func TestEveryResourceIsAKind(t *testing.T) {
 
 func loadText(text string) (*Folder, error) { return Load([]string{"-"}, strings.NewReader(text), "") }
 
-func TestFileMistakes(t *testing.T) {
+func TestMistakesInFilesAreReported(t *testing.T) {
 	t.Parallel()
 	const bomb = "kind: Role\nname: a\nspec:\n  a: &a [1,1,1,1,1,1,1,1,1,1,1,1,1,1,1,1,1,1,1,1]\n  b: &b [*a,*a,*a,*a,*a,*a,*a,*a,*a,*a,*a,*a,*a,*a,*a,*a,*a,*a,*a,*a]\n" +
 		"  c: &c [*b,*b,*b,*b,*b,*b,*b,*b,*b,*b,*b,*b,*b,*b,*b,*b,*b,*b,*b,*b]\n  d: [*c,*c,*c,*c,*c,*c,*c,*c,*c,*c,*c,*c,*c,*c,*c,*c,*c,*c,*c,*c]"
@@ -221,8 +222,9 @@ func TestNumbersAreNotRounded(t *testing.T) {
 		spec, err = check("{kind: KeyManager, name: a, spec: {token_handling: [{kind: jwt, value: {id: " + c.written + "}}]}}")
 		if c.number == "" {
 			assert.ErrorContains(t, err, "stdin:1: token_handling[0].value.id: the number is too large", "%s as a number", c.written)
-		} else if got := formatValue(spec); err != nil || !strings.Contains(got, `{"id":`+c.number+"}") {
-			t.Errorf("%s as a number: %s, %v", c.written, got, err)
+		} else {
+			require.NoError(t, err, "%s as a number", c.written)
+			assert.Contains(t, formatValue(spec), `{"id":`+c.number+"}", "%s as a number", c.written)
 		}
 	}
 	_, err := check("{kind: TrustedIssuer, name: a, spec: {bound_claims: {id: +123456789012345678901234567890}}}")

@@ -41,8 +41,8 @@ func (r *Refusal) Error() string { return r.Text }
 type Caller func(ctx context.Context, r Request) (Response, error)
 
 func hasStatus(err error, status ...int) bool {
-	var refused *Refusal
-	return errors.As(err, &refused) && slices.Contains(status, refused.Status)
+	var refusal *Refusal
+	return errors.As(err, &refusal) && slices.Contains(status, refusal.Status)
 }
 
 // ignoreStatus returns nil if err is a refusal with one of the statuses, and err otherwise.

@@ -133,8 +133,10 @@ func isEmpty(v any) bool {
 		return len(v) == 0
 	case []any:
 		return len(v) == 0
+	case nil:
+		return true
 	}
-	return v == nil || v == false || v == "" || v == json.Number("0")
+	return v == false || v == "" || v == json.Number("0")
 }
 
 // parseSeconds reads a whole number, or a Go duration of whole seconds.

@@ -200,7 +200,9 @@ func (e *Export) addDocument(t target, members object) {
 			delete(members, name)
 		}
 	}
-	doc := Exported{Kind: t.kind.name, Name: HideURLPasswords(t.name), Tenant: t.tenant, file: path.Join(t.tenant, path.Base(t.kind.path)+".yaml")}
+	doc := Exported{
+		Kind: t.kind.name, Name: HideURLPasswords(t.name), Tenant: t.tenant, file: path.Join(t.tenant, path.Base(t.kind.path)+".yaml"),
+	}
 	doc.Spec, _ = e.convertValue(members, []string{"secret", t.tenant, t.kind.noun, t.name}).(object)
 	if t.kind.name == kindTenant {
 		doc.Tenant = ""

@@ -110,7 +110,9 @@ var kinds = []*kind{
 	{
 		name: kindAPI, noun: "API", path: "/admin/v1/apis", schema: "APIMembers", key: "name",
 		zeroCounts: []string{"api_keys"},
-		references: []reference{{"audience_access.roles", kindRole}, {"key_managers", kindKeyManager}, {"scopes", kindScope}, {"resources.scopes", kindScope}},
+		references: []reference{
+			{"audience_access.roles", kindRole}, {"key_managers", kindKeyManager}, {"scopes", kindScope}, {"resources.scopes", kindScope},
+		},
 	},
 	{
 		name: kindClient, noun: "client", path: "/admin/v1/clients", schema: "ClientRegistration", key: "client_id",
@@ -144,7 +146,8 @@ var kinds = []*kind{
 		addresses:    []string{"issuer"},
 	},
 	{
-		name: "ServiceProvider", noun: "service provider", path: "/admin/v1/service-providers", schema: "ServiceProviderMembers", key: "entity_id",
+		name: "ServiceProvider", noun: "service provider", path: "/admin/v1/service-providers",
+		schema: "ServiceProviderMembers", key: "entity_id",
 		references: []reference{{"roles", kindRole}},
 	},
 	{
@@ -215,7 +218,8 @@ func (t target) isBuiltIn() bool {
 // isPermanent reports whether --prune must leave the object. Deleting a tenant would delete its users too, and
 // the server refuses to delete the role admin.
 func (t target) isPermanent() bool {
-	return t.isBuiltIn() || t.kind.name == kindTenant || t.kind.name == kindRole && t.name == adminRole
+	isAdminRole := t.kind.name == kindRole && t.name == adminRole
+	return t.isBuiltIn() || t.kind.name == kindTenant || isAdminRole
 }
 
 // String names the object in a message.

@@ -23,7 +23,9 @@ func readNumber(n *yaml.Node) (number json.Number, ok bool) {
 		return json.Number(strconv.FormatInt(signed, 10)), true
 	case isWhole && n.Decode(&unsigned) == nil:
 		return json.Number(strconv.FormatUint(unsigned, 10)), true
-	case isWhole || n.Decode(&fraction) != nil || math.IsInf(fraction, 0) || math.IsNaN(fraction):
+	case isWhole || n.Decode(&fraction) != nil:
+		return "", false
+	case math.IsInf(fraction, 0) || math.IsNaN(fraction):
 		return "", false
 	case json.Unmarshal([]byte(n.Value), &number) == nil: // YAML also calls an integer of more than 64 bits a float
 		return number, true
@@ -69,5 +71,8 @@ func formatNumber(n float64) string { return strconv.FormatFloat(n, 'f', -1, 64)
 func isSameNumber(a, b json.Number) bool {
 	x, errA := a.Float64()
 	y, errB := b.Float64()
-	return a == b || errA == nil && errB == nil && x == y && math.Abs(x) <= maxExactNumber
+	if errA != nil || errB != nil {
+		return a == b
+	}
+	return a == b || x == y && math.Abs(x) <= maxExactNumber
 }

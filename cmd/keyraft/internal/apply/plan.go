@@ -98,7 +98,8 @@ func NewPlan(ctx context.Context, call Caller, f *Folder, o Options) (*Plan, err
 		Owner: f.owner, Steps: []*Step{}, cluster: c, options: o,
 		records: map[identity]*ownership{}, newTenants: map[string]bool{}, described: map[identity]*Step{},
 	}
-	for _, stage := range []func(context.Context, *Folder) error{p.checkDocuments, p.readTenants, p.planDocuments, p.planLeftovers, p.checkSteps} {
+	stages := []func(context.Context, *Folder) error{p.checkDocuments, p.readTenants, p.planDocuments, p.planLeftovers, p.checkSteps}
+	for _, stage := range stages {
 		if err := cmp.Or(stage(ctx, f), p.problems.orNil()); err != nil {
 			return nil, err
 		}
@@ -262,7 +263,8 @@ func (p *Plan) planLeftovers(ctx context.Context, f *Folder) error {
 	for id, record := range p.records {
 		kindName, name, _ := strings.Cut(record.Name, "/")
 		t := target{findKind(kindName), id.tenant, name}
-		if record.Owner != p.Owner || p.described[id] != nil || t.kind == nil || t.identify() != id {
+		isLeftover := record.Owner == p.Owner && p.described[id] == nil
+		if !isLeftover || t.kind == nil || t.identify() != id {
 			continue
 		}
 		s := newStep(Keep, t)

@@ -52,7 +52,8 @@ func (r reference) identify(tenant, name string) identity {
 // is a problem.
 func (p *Plan) sortSteps(steps []*Step) []*Step {
 	slices.SortFunc(steps, func(a, b *Step) int {
-		return cmp.Or(cmp.Compare(slices.Index(kinds, a.kind), slices.Index(kinds, b.kind)), strings.Compare(a.tenant, b.tenant), strings.Compare(a.name, b.name))
+		return cmp.Or(cmp.Compare(slices.Index(kinds, a.kind), slices.Index(kinds, b.kind)),
+			strings.Compare(a.tenant, b.tenant), strings.Compare(a.name, b.name))
 	})
 	byIdentity := map[identity]*Step{}
 	for _, s := range steps {
@@ -75,9 +76,10 @@ func (p *Plan) sortSteps(steps []*Step) []*Step {
 				}
 				visit(other)
 				mayBeMutual := r.kind == kindClient || r.kind == kindRealm && other != s
+				isCreatedLater := other != s && other.live == nil
 				switch {
 				case isSorted[other] || s.doc == nil:
-				case mayBeMutual && other != s && other.live == nil && s.postponed == "" && s.doc.spec[r.path] != nil:
+				case mayBeMutual && isCreatedLater && s.canPostpone(r.path):
 					later = append(later, s.postpone(r.path))
 				case !mayBeMutual:
 					p.problems.add(s.doc.locate(r.path), "%s: %s and %s depend on each other in a circle; remove one of the references", r.path, s.target, other.target)
@@ -293,3 +295,6 @@ func (p *Plan) dependsOnEarlierStep(s *Step, member string) bool {
 	other := p.described[identity{s.tenant, needed}]
 	return other != nil && other.IsChange()
 }
+
+// canPostpone reports whether the document sets the member, and no other member is postponed yet.
+func (s *Step) canPostpone(member string) bool { return s.postponed == "" && s.doc.spec[member] != nil }

@@ -39,8 +39,8 @@ func (p *Plan) previewAPI(ctx context.Context, s *Step) error {
 		tenant = defaultTenant
 	}
 	found, err := p.previewRule(ctx, tenant, object{"api": members})
-	if refused, ok := errors.AsType[*Refusal](err); ok && refused.Status == http.StatusBadRequest {
-		p.problems.add(s.doc.locate(refused.Field), "%s", refused.Text)
+	if refusal, ok := errors.AsType[*Refusal](err); ok && refusal.Status == http.StatusBadRequest {
+		p.problems.add(s.doc.locate(refusal.Field), "%s", refusal.Text)
 		return nil
 	}
 	for _, warning := range found.Warnings {

@@ -74,25 +74,26 @@ func (p *Plan) writeObject(ctx context.Context, s *Step) (*stored, object, error
 	r := Request{Method: http.MethodPost, Path: s.kind.collectionPath(s.tenant)}
 	sent := s.buildCreation(s.send)
 	if s.live != nil || s.first != nil || s.isBuiltIn() {
-		now, err := p.cluster.read(ctx, s.target)
+		current, err := p.cluster.read(ctx, s.target)
 		if err != nil {
 			return nil, nil, err
 		}
-		if now == nil || s.live != nil && !s.isUnchanged(now) || len(p.listUnnamedMembers(s, now)) > 0 {
+		hasChanged := current == nil || s.live != nil && !s.isUnchanged(current)
+		if hasChanged || len(p.listUnnamedMembers(s, current)) > 0 {
 			return nil, nil, errChanged
 		}
 		changes := s.Changes
 		if s.live == nil && s.first == nil { // its tenant has just been created
-			changes = s.compareWith(now)
+			changes = s.compareWith(current)
 		}
 		if len(changes) == 0 {
-			return now, nil, nil
+			return current, nil, nil
 		}
 		sent = s.buildPatch(changes, s.send)
-		r = Request{Method: http.MethodPatch, Path: now.path, IfMatch: now.etag}
+		r = Request{Method: http.MethodPatch, Path: current.path, IfMatch: current.etag}
 		if s.kind.name == kindPolicy { // it has no PATCH
 			r.Method = http.MethodPut
-			r.Body = mergePatch(now.members, sent)
+			r.Body = mergePatch(current.members, sent)
 		}
 	}
 	if r.Body == nil {
@@ -114,8 +115,8 @@ func (p *Plan) writeObject(ctx context.Context, s *Step) (*stored, object, error
 
 // isUnchanged reports whether the object is still the planned one, with the same values in the members that the
 // file names. Other members may have changed, because the request leaves them alone.
-func (s *Step) isUnchanged(now *stored) bool {
-	return now.createdAt == s.live.createdAt && reflect.DeepEqual(s.doc.compare(now.members), s.doc.compare(s.live.members))
+func (s *Step) isUnchanged(current *stored) bool {
+	return current.createdAt == s.live.createdAt && reflect.DeepEqual(s.doc.compare(current.members), s.doc.compare(s.live.members))
 }
 
 // buildCreation returns the body that creates the object.
@@ -139,16 +140,17 @@ func (s *Step) buildPatch(changes []Change, send []*secretRef) object {
 
 // saveRecord writes the ownership record of an object, unless it is up to date or the folder has no owner. sent
 // holds the members that the server has just received.
-func (p *Plan) saveRecord(ctx context.Context, s *Step, now *stored, sent object) error {
-	next := &ownership{Name: s.identify().record, Owner: p.Owner, CreatedAt: now.createdAt, Marks: []string{}}
+func (p *Plan) saveRecord(ctx context.Context, s *Step, current *stored, sent object) error {
+	next := &ownership{Name: s.identify().record, Owner: p.Owner, CreatedAt: current.createdAt, Marks: []string{}}
 	for _, secret := range s.doc.secrets {
 		if sent != nil || !slices.Contains(s.send, secret) { // a failed update must send its secrets again
 			next.Marks = append(next.Marks, secret.mark())
 		}
 	}
-	for _, c := range s.doc.compare(now.members) {
+	for _, c := range s.doc.compare(current.members) {
 		_, isSent := sent[c.top]
-		if isSent || s.hasMark(c.mark()) || s.live == nil && c.To == nil { // a new object has the default that null asks for
+		hasDefault := s.live == nil && c.To == nil // a new object has the default that null asks for
+		if isSent || s.hasMark(c.mark()) || hasDefault {
 			next.Marks = append(next.Marks, c.mark())
 		}
 		if isSent && (c.To != nil || p.Owner == "") {
@@ -183,17 +185,17 @@ func (p *Plan) deleteObject(ctx context.Context, s *Step) error {
 	if err := p.cluster.get(ctx, ownershipPath(s.identify()), &record); err != nil && !hasStatus(err, http.StatusNotFound) {
 		return err
 	}
-	now, err := p.cluster.read(ctx, s.target)
+	current, err := p.cluster.read(ctx, s.target)
 	switch {
 	case err != nil:
 		return err
 	case record.Generation != s.record.Generation:
 		return errChanged
-	case now == nil:
-	case now.createdAt != s.live.createdAt || !reflect.DeepEqual(now.members, s.live.members):
+	case current == nil:
+	case current.createdAt != s.live.createdAt || !reflect.DeepEqual(current.members, s.live.members):
 		return errChanged
 	default:
-		if _, err := p.cluster.call(ctx, Request{Method: http.MethodDelete, Path: now.path, IfMatch: now.etag}); err != nil {
+		if _, err := p.cluster.call(ctx, Request{Method: http.MethodDelete, Path: current.path, IfMatch: current.etag}); err != nil {
 			return err
 		}
 	}
@@ -211,8 +213,8 @@ func (s *Step) explain(err error) error {
 	if errors.Is(err, context.Canceled) {
 		return err
 	}
-	refused := &Refusal{}
-	if errors.As(err, &refused) && (refused.Status == http.StatusPreconditionFailed || refused.Code == "exists") {
+	refusal := &Refusal{}
+	if errors.As(err, &refusal) && (refusal.Status == http.StatusPreconditionFailed || refusal.Code == "exists") {
 		err = errChanged
 	}
 	text := fmt.Sprintf("cannot %s: %v", s.Title(), err)
@@ -223,9 +225,9 @@ func (s *Step) explain(err error) error {
 		return errors.New(text)
 	}
 	for _, secret := range s.doc.secrets {
-		if strings.Contains(refused.Text, secret.path[len(secret.path)-1]) && !slices.Contains(s.send, secret) {
+		if strings.Contains(refusal.Text, secret.path[len(secret.path)-1]) && !slices.Contains(s.send, secret) {
 			text += "; to send " + secret.member() + " again, raise its version or use --update-secrets"
 		}
 	}
-	return errors.New(s.doc.locate(refused.Field) + ": " + hideSecrets(text, s.send))
+	return errors.New(s.doc.locate(refusal.Field) + ": " + hideSecrets(text, s.send))
 }

@@ -81,7 +81,8 @@ func (all schemas) resolve(s *schema) *schema {
 func (all schemas) choose(s *schema, v any) (*schema, []string) {
 	s = all.resolve(s)
 	if len(s.OneOf) == 0 {
-		if has := typeOf(v); s.Type == "" || s.Type == has || s.Type == "number" && has == "integer" {
+		hasType := s.Type == typeOf(v) || s.Type == "number" && typeOf(v) == "integer"
+		if s.Type == "" || hasType {
 			return s, nil
 		}
 		return nil, []string{s.Type}

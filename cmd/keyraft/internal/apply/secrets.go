@@ -49,7 +49,8 @@ var privatePEM = regexp.MustCompile(`-----BEGIN [A-Z ]*PRIVATE KEY-----`)
 func isPrivateKey(v any) bool {
 	text, _ := v.(string)
 	key, _ := v.(object)
-	return privatePEM.MatchString(text) || key["kty"] != nil && (key["d"] != nil || key["k"] != nil)
+	isSecretJWK := key["kty"] != nil && (key["d"] != nil || key["k"] != nil)
+	return privatePEM.MatchString(text) || isSecretJWK
 }
 
 // urlPassword matches the user name and password of a URL (RFC 3986 §3.2.1).
@@ -85,8 +86,10 @@ func (c checker) readSecretRef(v any, names []string, path string) any {
 		}
 		ok = ok && isValid
 	}
+	hasOneSource := (r.env == "") != (r.file == "")
+	isBase64WithoutFile := r.isBase64 && r.file == ""
 	switch {
-	case !ok || (r.env == "") == (r.file == "") || r.isBase64 && r.file == "":
+	case !ok || !hasOneSource || isBase64WithoutFile:
 		c.addProblem(path, "a secret must not be in a file of the folder; write {env: NAME} or {file: PATH}, optionally with version, and with base64: true for a binary file")
 	case strings.HasPrefix(strings.ToUpper(r.env), "KEYRAFT_"): // a changed file could send the admin token to any server
 		c.addProblem(path, "variables that start with KEYRAFT_ hold this program's own settings; use another name")

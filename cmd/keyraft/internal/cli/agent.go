@@ -19,8 +19,9 @@ func agentKind() resourceKind {
 	return resourceKind{
 		noun: "agent", path: "/admin/v1/agents", example: "planner",
 		columns: []column{
-			{"ID", "id", nil}, {"NAME", "name", nil}, {"OWNER", "owner_name", nil}, {"STATUS", "status", nil}, {"ENDS", "expires_at", formatUnixTime},
-			{"PARENT", "parent", nil}, {"LAST TOKEN", "last_token", formatLastToken}, {"PURPOSE", "purpose", nil},
+			{"ID", "id", nil}, {"NAME", "name", nil}, {"OWNER", "owner_name", nil}, {"STATUS", "status", nil},
+			{"ENDS", "expires_at", formatUnixTime}, {"PARENT", "parent", nil}, {"LAST TOKEN", "last_token", formatLastToken},
+			{"PURPOSE", "purpose", nil},
 		},
 		warning: "The agents that it started are deleted too, and all their tokens are revoked.",
 	}
@@ -243,7 +244,8 @@ func printAgentTree(out printer, answer json.RawMessage) error {
 		}
 	}
 	err := out.printTable(indentByParent(tree.Agents), []column{
-		{"AGENT", "id", nil}, {"NAME", "name", nil}, {"STATUS", "status", nil}, {"ENDS", "expires_at", formatUnixTime}, {"SCOPE", "scope", nil},
+		{"AGENT", "id", nil}, {"NAME", "name", nil}, {"STATUS", "status", nil}, {"ENDS", "expires_at", formatUnixTime},
+		{"SCOPE", "scope", nil},
 	}, "no agents")
 	if err == nil {
 		err = out.write("\n")

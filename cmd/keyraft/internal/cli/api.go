@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -22,7 +23,10 @@ func newAPICommand(c console, dial dialer) *cobra.Command {
 			{"api-key-header", "api_key_header", "header that holds an API key; by default, the gateway reads ApiKey and X-API-Key", false},
 			{"token-typ", "access_token_typ", "typ header of tokens for the audience: at+jwt, or JWT if the API accepts nothing else; such an API must check aud", false},
 		},
-		columns: []column{{"NAME", "name", nil}, {"KIND", "kind", nil}, {"VERSION", "version", nil}, {"CONTEXT", "context", nil}, {"KEY MANAGERS", "key_managers", nil}, {"ENABLED", "enabled", nil}},
+		columns: []column{
+			{"NAME", "name", nil}, {"KIND", "kind", nil}, {"VERSION", "version", nil}, {"CONTEXT", "context", nil},
+			{"KEY MANAGERS", "key_managers", nil}, {"ENABLED", "enabled", nil},
+		},
 		warning: "Gateways will refuse every token for this API.",
 		flags:   addAPIFlags, more: setAPIFields,
 	}.buildCommand(c, dial)
@@ -55,23 +59,23 @@ func setAPIFields(cmd *cobra.Command, members map[string]any) error {
 		}
 	}
 	if f.Changed("audience-access") {
-		given, err := f.GetStringSlice("audience-access")
+		values, err := f.GetStringSlice("audience-access")
 		if err != nil {
 			return err
 		}
-		if members["audience_access"], err = parseAudienceAccess(given); err != nil {
+		if members["audience_access"], err = parseAudienceAccess(values); err != nil {
 			return err
 		}
 	}
-	if !f.Changed("resource") && !f.Changed("public") && !f.Changed("tool") && !f.Changed("mcp-rule") {
+	if !slices.ContainsFunc([]string{"resource", "public", "tool", "mcp-rule"}, f.Changed) {
 		return nil
 	}
-	given, err := f.GetStringArray("resource")
+	values, err := f.GetStringArray("resource")
 	if err != nil {
 		return err
 	}
 	resources := []map[string]any{}
-	for _, text := range given {
+	for _, text := range values {
 		at, scopes, _ := strings.Cut(text, "=")
 		method, path, ok := strings.Cut(strings.TrimSpace(at), " ")
 		if !ok || !strings.HasPrefix(path, "/") {
@@ -101,12 +105,12 @@ func setAPIFields(cmd *cobra.Command, members map[string]any) error {
 // parseAudienceAccess converts the values of --audience-access to the JSON field audience_access. The result
 // is "all", "listed", or an object with the lists "roles" and "applications". The object includes empty
 // lists, because a merge patch would leave an omitted list unchanged.
-func parseAudienceAccess(given []string) (any, error) {
-	if len(given) == 1 && (given[0] == "all" || given[0] == "listed") {
-		return given[0], nil
+func parseAudienceAccess(values []string) (any, error) {
+	if len(values) == 1 && (values[0] == "all" || values[0] == "listed") {
+		return values[0], nil
 	}
 	lists := map[string][]string{"roles": {}, "applications": {}}
-	for _, item := range given {
+	for _, item := range values {
 		kind, name, _ := strings.Cut(item, ":")
 		if lists[kind+"s"] == nil || name == "" {
 			return nil, usage.Errorf("--audience-access %q is not all, listed, role:NAME or application:ID", item)

@@ -18,8 +18,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestRefusals checks that every server error becomes one line that says what to do.
-func TestRefusals(t *testing.T) {
+// TestErrorResponsesAreExplained checks that every server error becomes one line that says what to do.
+func TestErrorResponsesAreExplained(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
 		name   string
@@ -58,9 +58,8 @@ func TestRefusals(t *testing.T) {
 				env["KEYRAFT_TOKEN"] = ""
 			}
 			got := n.runCLI(t, cliCall{args: []string{"client", "get", "x"}, env: env})
-			if got.code != 1 || !strings.HasSuffix(got.err, tt.want) && !strings.Contains(got.err, tt.want) {
-				t.Errorf("exit code %d, %q, want %q", got.code, got.err, tt.want)
-			}
+			assert.Equal(t, 1, got.code)
+			assert.Contains(t, got.err, tt.want)
 			assert.Equal(t, 1, strings.Count(got.err, "\n"), "not one line on standard error alone")
 			assert.Empty(t, got.out, "not one line on standard error alone")
 			assert.NotContains(t, got.err, adminSecret, "not one line on standard error alone")
@@ -68,9 +67,9 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
-// TestRetry checks that a 503 with Retry-After is retried with the same idempotency key. An election
+// TestUnavailableNodeIsRetried checks that a 503 with Retry-After is retried with the same idempotency key. An election
 // therefore neither fails a command nor applies it twice.
-func TestRetry(t *testing.T) {
+func TestUnavailableNodeIsRetried(t *testing.T) {
 	t.Parallel()
 	busy := fakeResponse{503, `{"error":"temporarily_unavailable","error_description":"no leader"}`, map[string]string{"Retry-After": "0"}}
 	n := newFakeNode(t, map[string][]fakeResponse{"POST /admin/v1/clients": {busy, busy, {201, clientResponse, nil}}})
@@ -85,7 +84,7 @@ func TestRetry(t *testing.T) {
 	}
 }
 
-func TestUnreachable(t *testing.T) {
+func TestConnectionErrorsAreExplained(t *testing.T) {
 	t.Parallel()
 	closed, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)

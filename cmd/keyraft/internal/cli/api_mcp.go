@@ -17,11 +17,11 @@ func addMCPFlags(cmd *cobra.Command) {
 // appendMCPRules appends the resources that --tool and --mcp-rule describe.
 func appendMCPRules(cmd *cobra.Command, resources []map[string]any) ([]map[string]any, error) {
 	for _, flag := range []string{"tool", "mcp-rule"} {
-		given, err := cmd.Flags().GetStringArray(flag)
+		values, err := cmd.Flags().GetStringArray(flag)
 		if err != nil {
 			return nil, err
 		}
-		for _, text := range given {
+		for _, text := range values {
 			i := strings.LastIndexByte(text, '=') // the URI of a resource may contain one too
 			if i < 1 {
 				return nil, usage.Errorf("--%s %q has no name or no scopes; write it like --tool delete_order=orders:admin or --mcp-rule resources/read=orders:read", flag, text)

@@ -14,8 +14,10 @@ import (
 // newApplicationCommand builds "keyraft application", which manages developers' applications and their keys.
 func newApplicationCommand(c console, dial dialer) *cobra.Command {
 	cmd := newParentCommand("application", "Manage applications and their keys at any key manager", "  keyraft application list",
-		newApplicationCreateCommand(dial), newApplicationListCommand(dial), newApplicationGetCommand(dial), newApplicationUpdateCommand(dial), newApplicationDeleteCommand(c, dial),
-		newApplicationAcceptCommand(dial), newApplicationManagersCommand(dial), newApplicationKeyCommand(c, dial), newPendingChangesCommand(c, dial), newReconcileCommand(c, dial))
+		newApplicationCreateCommand(dial), newApplicationListCommand(dial), newApplicationGetCommand(dial),
+		newApplicationUpdateCommand(dial), newApplicationDeleteCommand(c, dial), newApplicationAcceptCommand(dial),
+		newApplicationManagersCommand(dial), newApplicationKeyCommand(c, dial), newPendingChangesCommand(c, dial),
+		newReconcileCommand(c, dial))
 	cmd.Long = `Manage applications and their keys at any key manager.
 
 --token accepts a developer's access token with the scope keyraft:applications, or an admin
@@ -75,7 +77,8 @@ func (f *applicationFlags) add(cmd *cobra.Command) {
 func (f *applicationFlags) requestFields(cmd *cobra.Command) (map[string]any, error) {
 	m := map[string]any{}
 	setChangedFields(cmd, m, []flagField{
-		{"name", "name", f.name}, {"description", "description", f.description}, {"owner", "owner", f.owner}, {"group", "groups", f.groups}, {"share-with", "tenants", f.tenants},
+		{"name", "name", f.name}, {"description", "description", f.description}, {"owner", "owner", f.owner},
+		{"group", "groups", f.groups}, {"share-with", "tenants", f.tenants},
 	})
 	if cmd.Flags().Changed("attribute") {
 		labels := map[string]any{}
@@ -109,7 +112,8 @@ func newApplicationCreateCommand(dial dialer) *cobra.Command {
 
 func newApplicationListCommand(dial dialer) *cobra.Command {
 	return newListCommand(dial, "application", applicationRequest("GET", nil), []column{
-		{"ID", "id", nil}, {"NAME", "name", nil}, {"OWNER", "owner", nil}, {"SHARED WITH", "tenants", nil}, {"OWNER TENANT", "owner_tenant", nil}, {"CREATED", "created_at", formatUnixTime},
+		{"ID", "id", nil}, {"NAME", "name", nil}, {"OWNER", "owner", nil}, {"SHARED WITH", "tenants", nil},
+		{"OWNER TENANT", "owner_tenant", nil}, {"CREATED", "created_at", formatUnixTime},
 	})
 }
 
@@ -166,25 +170,38 @@ func newApplicationDeleteCommand(c console, dial dialer) *cobra.Command {
 
 func newApplicationManagersCommand(dial dialer) *cobra.Command {
 	return &cobra.Command{
-		Use: "key-managers ID", Short: "List the key managers where you may get keys", Example: "  keyraft application key-managers ID", Args: requireArgs("ID"),
-		RunE: runListFor(dial, func(args []string) admin.Operation { return applicationRequest("GET", nil, args[0], "key-managers") }, []column{{"NAME", "name", nil}, {"TYPE", "type", nil}, {"ISSUER", "issuer", nil}, {"GRANTS", "grant_types", nil}, {"CAN", "abilities", nil}}, "your roles do not allow any key manager"),
+		Use:     "key-managers ID",
+		Short:   "List the key managers where you may get keys",
+		Example: "  keyraft application key-managers ID",
+		Args:    requireArgs("ID"),
+		RunE: runListFor(dial, func(args []string) admin.Operation { return applicationRequest("GET", nil, args[0], "key-managers") }, []column{
+			{"NAME", "name", nil}, {"TYPE", "type", nil}, {"ISSUER", "issuer", nil}, {"GRANTS", "grant_types", nil},
+			{"CAN", "abilities", nil},
+		}, "your roles do not allow any key manager"),
 	}
 }
 
 func newPendingChangesCommand(c console, dial dialer) *cobra.Command {
 	list := &cobra.Command{
-		Use: "list", Short: "List the changes that have not reached their key manager yet", Example: "  keyraft application pending-changes list", Args: requireArgs(),
-		RunE: runList(dial, admin.ListPendingChanges(nil), []column{{"APPLICATION", "application", nil}, {"KEY", "key", nil}, {"KEY MANAGER", "key_manager", nil}, {"ACTION", "action", nil}, {"TRIED", "attempts", nil}, {"NEXT", "next_at", formatUnixTime}, {"ERROR", "error", nil}}, "no pending changes"),
+		Use:     "list",
+		Short:   "List the changes that have not reached their key manager yet",
+		Example: "  keyraft application pending-changes list",
+		Args:    requireArgs(),
+		RunE: runList(dial, admin.ListPendingChanges(nil), []column{
+			{"APPLICATION", "application", nil}, {"KEY", "key", nil}, {"KEY MANAGER", "key_manager", nil}, {"ACTION", "action", nil},
+			{"TRIED", "attempts", nil}, {"NEXT", "next_at", formatUnixTime}, {"ERROR", "error", nil},
+		}, "no pending changes"),
 	}
-	return newParentCommand("pending-changes", "List, retry and drop changes that have not reached their key manager", "  keyraft application pending-changes list", list,
-		newCallCommand(dial, "retry APPLICATION KEY", "Retry a pending change now", "pending-changes retry APPLICATION KEY", asResult("done"),
-			func(_ *cobra.Command, args []string) (admin.Operation, error) {
-				return admin.RetryPendingChange(args[0], args[1]), nil
-			}),
-		withConfirmation(c, newCallCommand(dial, "drop APPLICATION KEY", "Discard a pending change", "pending-changes drop APPLICATION KEY", asResult("forgotten"),
-			func(_ *cobra.Command, args []string) (admin.Operation, error) {
-				return admin.DropPendingChange(args[0], args[1]), nil
-			}), "The change will never be sent. Anything left at the key manager stays there."))
+	retry := newCallCommand(dial, "retry APPLICATION KEY", "Retry a pending change now", "pending-changes retry APPLICATION KEY",
+		asResult("done"), func(_ *cobra.Command, args []string) (admin.Operation, error) {
+			return admin.RetryPendingChange(args[0], args[1]), nil
+		})
+	drop := newCallCommand(dial, "drop APPLICATION KEY", "Discard a pending change", "pending-changes drop APPLICATION KEY",
+		asResult("forgotten"), func(_ *cobra.Command, args []string) (admin.Operation, error) {
+			return admin.DropPendingChange(args[0], args[1]), nil
+		})
+	return newParentCommand("pending-changes", "List, retry and drop changes that have not reached their key manager", "  keyraft application pending-changes list",
+		list, retry, withConfirmation(c, drop, "The change will never be sent. Anything left at the key manager stays there."))
 }
 
 const notRepaired = "differences could not be repaired"
@@ -198,7 +215,8 @@ func newReconcileCommand(c console, dial dialer) *cobra.Command {
 that Keyraft created there but that belong to no key. --repair marks such keys as failed, so
 developers can create them again, and deletes orphaned clients. Other clients are not
 changed.`,
-		Example: "  keyraft application reconcile keycloak\n  keyraft application reconcile keycloak --repair --yes", Args: requireArgs("KEY-MANAGER"),
+		Example: "  keyraft application reconcile keycloak\n  keyraft application reconcile keycloak --repair --yes",
+		Args:    requireArgs("KEY-MANAGER"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			call := admin.CompareKeyManager(args[0])
 			if repair {
@@ -234,7 +252,11 @@ changed.`,
 				same = "every key has its client at the key manager"
 				cmd.PrintErrln("note: this key manager cannot list its clients, so orphaned clients are not detected")
 			}
-			if err := api.out.printTable(found.Items, []column{{"ONLY", "only", nil}, {"CLIENT ID", "consumer_key", nil}, {"CLIENT", "client_name", nil}, {"APPLICATION", "application", nil}, {"KEY", "key", nil}, {"REPAIRED", "repaired", nil}, {"ERROR", "error", nil}}, same); err != nil {
+			columns := []column{
+				{"ONLY", "only", nil}, {"CLIENT ID", "consumer_key", nil}, {"CLIENT", "client_name", nil}, {"APPLICATION", "application", nil},
+				{"KEY", "key", nil}, {"REPAIRED", "repaired", nil}, {"ERROR", "error", nil},
+			}
+			if err := api.out.printTable(found.Items, columns, same); err != nil {
 				return err
 			}
 			return failedLines(found.Items, notRepaired, failed)

@@ -17,19 +17,28 @@ func newApplicationKeyCommand(c console, dial dialer) *cobra.Command {
 			return applicationRequest(method, nil, append([]string{args[0], "keys", args[1]}, rest...)...), nil
 		}
 	}
+	remove := newCallCommand(dial, "delete APPLICATION KEY", "Delete a key and its client",
+		"key delete APPLICATION KEY", asResult("deleted, here and at the key manager"), onKey("DELETE"))
 	return newParentCommand("key", "Get and manage the keys of an application", "  keyraft application key list APPLICATION",
 		newApplicationKeyListCommand(dial), newKeyCreateCommand(dial), newKeyMapCommand(dial),
 		newCallCommand(dial, "get APPLICATION KEY", "Show one key", "key get APPLICATION KEY", asResult(""), onKey("GET")),
 		newKeyUpdateCommand(dial), newKeySecretCommand(dial), newKeyTokenCommand(dial),
-		withConfirmation(c, newCallCommand(dial, "delete APPLICATION KEY", "Delete a key and its client", "key delete APPLICATION KEY", asResult("deleted, here and at the key manager"), onKey("DELETE")),
+		withConfirmation(c, remove,
 			"Deleting the key immediately invalidates its client and its tokens."),
-		newCallCommand(dial, "clean-up APPLICATION KEY", "Remove the leftovers of a key whose creation did not finish", "key clean-up APPLICATION KEY", asResult("nothing is left"), onKey("POST", "clean-up")))
+		newCallCommand(dial, "clean-up APPLICATION KEY", "Remove the leftovers of a key whose creation did not finish",
+			"key clean-up APPLICATION KEY", asResult("nothing is left"), onKey("POST", "clean-up")))
 }
 
 func newApplicationKeyListCommand(dial dialer) *cobra.Command {
 	return &cobra.Command{
-		Use: "list APPLICATION", Short: "List the keys of an application", Example: "  keyraft application key list APPLICATION", Args: requireArgs("APPLICATION"),
-		RunE: runListFor(dial, func(args []string) admin.Operation { return applicationRequest("GET", nil, args[0], "keys") }, []column{{"ID", "id", nil}, {"KEY MANAGER", "key_manager", nil}, {"TYPE", "key_type", nil}, {"STATE", "state", nil}, {"CLIENT ID", "consumer_key", nil}, {"ERROR", "error", nil}}, "no keys; get one with 'keyraft application key create'"),
+		Use:     "list APPLICATION",
+		Short:   "List the keys of an application",
+		Example: "  keyraft application key list APPLICATION",
+		Args:    requireArgs("APPLICATION"),
+		RunE: runListFor(dial, func(args []string) admin.Operation { return applicationRequest("GET", nil, args[0], "keys") }, []column{
+			{"ID", "id", nil}, {"KEY MANAGER", "key_manager", nil}, {"TYPE", "key_type", nil}, {"STATE", "state", nil},
+			{"CLIENT ID", "consumer_key", nil}, {"ERROR", "error", nil},
+		}, "no keys; get one with 'keyraft application key create'"),
 	}
 }
 

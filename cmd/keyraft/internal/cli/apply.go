@@ -148,8 +148,8 @@ func (a *api) asCaller() apply.Caller {
 		var answer apply.Response
 		var err error
 		answer.Body, err = a.call(ctx, request{method: r.Method, path: r.Path, body: r.Body, ifMatch: r.IfMatch, etag: &answer.ETag})
-		if refused := new(apiError); errors.As(err, &refused) {
-			err = &apply.Refusal{Status: refused.status, Code: refused.code, Field: refused.field, Text: refused.text}
+		if refusal := new(apiError); errors.As(err, &refusal) {
+			err = &apply.Refusal{Status: refusal.status, Code: refusal.code, Field: refusal.field, Text: refusal.text}
 		}
 		return answer, err
 	}

@@ -141,9 +141,8 @@ func (e *applyEnv) run(code int, args ...string) applyResult {
 	defer e.mu.Unlock()
 	r := applyResult{e.t, got.out, got.out + got.err, e.writes}
 	e.writes = nil
-	if got.code != code || strings.Contains(r.text, secretMark) {
-		e.t.Fatalf("keyraft %s: exit code %d, want %d and no secret:\n%s", strings.Join(args, " "), got.code, code, r.text)
-	}
+	require.Equal(e.t, code, got.code, "exit code of keyraft %s:\n%s", args, r.text)
+	require.NotContains(e.t, r.text, secretMark, "keyraft %s shows a secret", args)
 	return r
 }
 

@@ -24,7 +24,7 @@ func checkApplyAddresses(e *applyEnv) {
 		}
 	}
 	e.apply(0, manager)
-	refused := 0
+	refusal := 0
 	for _, patch := range patches {
 		send := func(address, more string) int {
 			return e.Send("PATCH", "key-managers/kc", "{"+fmt.Sprintf(patch, address, more)+"}").Status
@@ -32,13 +32,13 @@ func checkApplyAddresses(e *applyEnv) {
 		if send(thief, `"client_id":"a"`) == 200 {
 			continue
 		}
-		refused++
+		refusal++
 		send(thief, `"client_secret":""`) // the next run finds the secret missing
 		e.apply(2, manager).says(thief, "the secret could go there").wroteNothing()
 		send("null", `"client_id":"a"`)
 		e.apply(0, manager)
 	}
-	assert.GreaterOrEqual(e.t, refused, 7, "the server takes only %d members for addresses", refused)
+	assert.GreaterOrEqual(e.t, refusal, 7, "the server takes only %d members for addresses", refusal)
 
 	// The address appears after the plan was made.
 	e.interfere("POST /t/for-addresses/admin/v1/ownerships", func() bool {

@@ -23,8 +23,12 @@ func newAuditCommand(c console, dial dialer) *cobra.Command {
 
 // auditFilters lists the filter flags. Each is sent as the query parameter of the same name.
 var auditFilters = []struct{ name, help string }{
-	{"since", "earliest time, as Unix seconds or as 2026-12-19T08:00:00Z"}, {"until", "latest time, in the same format as --since"},
-	{"actor", "any part of the actor's name, or a user's ID, or the client that a user has used"}, {"action", "create, update, delete, refuse, lock …"}, {"kind", "kind of target: client, user, key manager …"}, {"target", "name or id of the target"},
+	{"since", "earliest time, as Unix seconds or as 2026-12-19T08:00:00Z"},
+	{"until", "latest time, in the same format as --since"},
+	{"actor", "any part of the actor's name, or a user's ID, or the client that a user has used"},
+	{"action", "create, update, delete, refuse, lock …"},
+	{"kind", "kind of target: client, user, key manager …"},
+	{"target", "name or id of the target"},
 }
 
 func addAuditFilters(cmd *cobra.Command) {
@@ -51,9 +55,15 @@ func withAuditFilters(cmd *cobra.Command, req admin.Request) admin.Request {
 func newAuditListCommand(dial dialer) *cobra.Command {
 	var limit int
 	cmd := &cobra.Command{
-		Use: "list", Short: "List audit log entries, newest first", Example: "  keyraft audit list --limit 20\n  keyraft audit list --kind client --target orders", Args: requireArgs(),
+		Use:     "list",
+		Short:   "List audit log entries, newest first",
+		Example: "  keyraft audit list --limit 20\n  keyraft audit list --kind client --target orders",
+		Args:    requireArgs(),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, _ []string) error {
-			return api.printList(cmd.Context(), withAuditFilters(cmd, admin.ListAudit(nil).Request), limit, []column{{"SEQ", "seq", nil}, {"TIME", "time", formatUnixTime}, {"ACTOR", "actor", nil}, {"ACTION", "action", nil}, {"KIND", "kind", nil}, {"TARGET", "target", nil}, {"FROM", "address", nil}, {"USER", "user", nil}, {"COUNT", "count", nil}}, "no matching entries")
+			return api.printList(cmd.Context(), withAuditFilters(cmd, admin.ListAudit(nil).Request), limit, []column{
+				{"SEQ", "seq", nil}, {"TIME", "time", formatUnixTime}, {"ACTOR", "actor", nil}, {"ACTION", "action", nil}, {"KIND", "kind", nil},
+				{"TARGET", "target", nil}, {"FROM", "address", nil}, {"USER", "user", nil}, {"COUNT", "count", nil},
+			}, "no matching entries")
 		}),
 	}
 	addAuditFilters(cmd)
@@ -64,7 +74,8 @@ func newAuditListCommand(dial dialer) *cobra.Command {
 func newAuditExportCommand(c console, dial dialer) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "export [FILE]", Short: "Export the audit log, one entry per line, oldest first",
-		Example: "  keyraft audit export audit-$(date +%F).ndjson\n  keyraft audit export --kind client --since 2026-12-01T00:00:00Z", Args: cobra.MaximumNArgs(1),
+		Example: "  keyraft audit export audit-$(date +%F).ndjson\n  keyraft audit export --kind client --since 2026-12-01T00:00:00Z",
+		Args:    cobra.MaximumNArgs(1),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
 			fill := func(to io.Writer) error { return api.exportAuditLog(cmd, to) }
 			if len(args) == 0 {

@@ -118,7 +118,7 @@ func TestBenchAgainstANode(t *testing.T) {
 	}
 }
 
-func TestBenchUsage(t *testing.T) {
+func TestBenchRejectsInvalidFlags(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	for _, tt := range []struct{ args, want string }{
@@ -198,9 +198,9 @@ func runWithContext(ctx context.Context, t *testing.T, args []string, env map[st
 	return cliResult{code, out.String(), errs.String()}
 }
 
-// TestBenchInterrupted checks that Ctrl-C ends the run, prints the partial results and writes a complete
+// TestBenchReportsWhenInterrupted checks that Ctrl-C ends the run, prints the partial results and writes a complete
 // report.
-func TestBenchInterrupted(t *testing.T) {
+func TestBenchReportsWhenInterrupted(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), testwait.Patience)
 	defer cancel()
@@ -259,14 +259,12 @@ func TestBenchLosesItsServer(t *testing.T) {
 	assert.NotEmpty(t, doc.Reason)
 	assert.GreaterOrEqual(t, doc.OK, uint64(40))
 	assert.NotZero(t, doc.Failed)
-	if n := doc.Operations[0].Errors[loadgen.KindConnect]; n == 0 {
-		t.Errorf("errors %v", doc.Operations[0].Errors)
-	}
+	assert.NotZero(t, doc.Operations[0].Errors[loadgen.KindConnect], "connection errors among %v", doc.Operations[0].Errors)
 }
 
-// TestBenchRefused checks that an error before the run, such as an expired secret, gives one line and exit
+// TestBenchFailsWhenRefused checks that an error before the run, such as an expired secret, gives one line and exit
 // code 2.
-func TestBenchRefused(t *testing.T) {
+func TestBenchFailsWhenRefused(t *testing.T) {
 	t.Parallel()
 	const denied = `{"error":"invalid_client","error_description":"the client's secret has expired"}`
 	for _, tt := range []struct {
@@ -314,8 +312,12 @@ func FuzzMix(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		m, err := parseMix(text)
 		sum := m.Issue + m.Introspect + m.Revoke
-		if err == nil && (sum < 1 || sum > 1000 || min(m.Issue, m.Introspect, m.Revoke) < 0) || err != nil && sum != 0 {
-			t.Errorf("%q: %+v, %v", text, m, err)
+		if err != nil {
+			assert.Zero(t, sum, "sum of the refused mix %q", text)
+			return
 		}
+		assert.Positive(t, sum, text)
+		assert.LessOrEqual(t, sum, 1000, text)
+		assert.GreaterOrEqual(t, min(m.Issue, m.Introspect, m.Revoke), 0, text)
 	})
 }

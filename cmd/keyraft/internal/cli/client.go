@@ -75,8 +75,8 @@ func (f *clientFlags) requestFields(cmd *cobra.Command, c console) (map[string]a
 		{"name", "client_name", f.name}, {"scope", "scope", f.scope}, {"auth-method", "token_endpoint_auth_method", f.authMethod},
 		{"token-format", "access_token_format", f.tokenFormat}, {"introspection", "introspection", f.introspection},
 		{"token-alg", "access_token_signed_response_alg", f.tokenAlg}, {"grant", "grant_types", f.grants},
-		{"token-typ", "access_token_typ", f.tokenTyp}, {"default-audience", "default_audience", f.defaultAudience}, {"id-token-claim", "id_token_claims", f.idTokenClaims},
-		{"only-role", "only_roles", f.onlyRoles},
+		{"token-typ", "access_token_typ", f.tokenTyp}, {"default-audience", "default_audience", f.defaultAudience},
+		{"id-token-claim", "id_token_claims", f.idTokenClaims}, {"only-role", "only_roles", f.onlyRoles},
 		{"redirect-uri", "redirect_uris", f.redirects}, {"resource", "resources", f.resources}, {"enabled", "enabled", f.enabled},
 	})
 	if f.tokenLifetime != "" {
@@ -136,12 +136,12 @@ func setClaims(m map[string]any, pairs []string) error {
 	return nil
 }
 
-// setFields parses field=JSON pairs into m. Error messages show `like` as an example of a valid pair.
-func setFields(m map[string]any, pairs []string, like string) error {
+// setFields parses field=JSON pairs into m. Error messages show example as a valid pair.
+func setFields(m map[string]any, pairs []string, example string) error {
 	for _, pair := range pairs {
 		name, value, ok := strings.Cut(pair, "=")
 		if !ok || name == "" {
-			return usage.Errorf("%q is not field=JSON; write %s", pair, like)
+			return usage.Errorf("%q is not field=JSON; write %s", pair, example)
 		}
 		if json.Valid([]byte(value)) {
 			m[name] = json.RawMessage(value)
@@ -153,16 +153,16 @@ func setFields(m map[string]any, pairs []string, like string) error {
 }
 
 func (f *clientFlags) read(c console, path string) ([]byte, error) {
-	const most = 1 << 20
+	const limit = 1 << 20
 	if path != "-" {
-		return usage.ReadFile(path, most)
+		return usage.ReadFile(path, limit)
 	}
-	text, err := io.ReadAll(io.LimitReader(c.In, most+1))
+	text, err := io.ReadAll(io.LimitReader(c.In, limit+1))
 	if err != nil {
 		return nil, fmt.Errorf("read standard input: %w", err)
 	}
-	if len(text) > most {
-		return nil, usage.Errorf("standard input holds more than %s", progress.FormatBytes(most))
+	if len(text) > limit {
+		return nil, usage.Errorf("standard input holds more than %s", progress.FormatBytes(limit))
 	}
 	return text, nil
 }
@@ -257,7 +257,7 @@ func newClientUpdateCommand(c console, dial dialer) *cobra.Command {
 }
 
 func newClientVetCommand(dial dialer) *cobra.Command {
-	takeBack := false
+	undo := false
 	var generation uint64
 	cmd := &cobra.Command{
 		Use:   "vet ID",
@@ -270,19 +270,19 @@ its name, logo or links. With --generation, you approve only the version that yo
 		Example: "  keyraft client vet orders\n  keyraft client vet orders --undo",
 		Args:    requireArgs("ID"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
-			approval := admin.PatchClient(args[0], admin.ClientPatch{"vetted": !takeBack})
+			approval := admin.PatchClient(args[0], admin.ClientPatch{"vetted": !undo})
 			if cmd.Flags().Changed("generation") {
 				approval.IfMatch = fmt.Sprintf(`"%d"`, generation)
 			}
 			sentence := "approved " + args[0]
-			if takeBack {
+			if undo {
 				sentence = args[0] + " is no longer approved"
 			}
 			return api.run(cmd.Context(), approval, asResult(sentence))
 		}),
 	}
 	cmd.Flags().Uint64Var(&generation, "generation", 0, "fail if the client has changed since 'client get' showed this generation")
-	cmd.Flags().BoolVar(&takeBack, "undo", false, "withdraw the approval")
+	cmd.Flags().BoolVar(&undo, "undo", false, "withdraw the approval")
 	return cmd
 }
 

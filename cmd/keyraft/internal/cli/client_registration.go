@@ -52,7 +52,8 @@ manages its registration with the registration_access_token from the response.
 
 func newRegistrationTokenListCommand(dial dialer) *cobra.Command {
 	return newListCommand(dial, "client registration-token", admin.ListInitialAccessTokens(nil), []column{
-		{"ID", "id", nil}, {"USES LEFT", "uses_left", formatUsesLeft}, {"CREATED", "created_at", formatUnixTime}, {"EXPIRES", "expires_at", formatUnixTime},
+		{"ID", "id", nil}, {"USES LEFT", "uses_left", formatUsesLeft}, {"CREATED", "created_at", formatUnixTime},
+		{"EXPIRES", "expires_at", formatUnixTime},
 	})
 }
 
@@ -140,21 +141,21 @@ their own registration.
 			if err != nil {
 				return err
 			}
-			now, err := api.send(cmd.Context(), admin.GetRegistrationPolicy())
+			current, err := api.send(cmd.Context(), admin.GetRegistrationPolicy())
 			if err != nil {
 				return err
 			}
-			whole := map[string]any{}
-			if err := json.Unmarshal(now, &whole); err != nil {
+			policy := map[string]any{}
+			if err := json.Unmarshal(current, &policy); err != nil {
 				return usage.Errorf("the response from %s is not a policy; is that a Keyraft node?", admin.GetRegistrationPolicy().Path)
 			}
 			for name, value := range members {
-				whole[name] = value
+				policy[name] = value
 				if raw, ok := value.(json.RawMessage); value == nil || ok && strings.TrimSpace(string(raw)) == "null" {
-					delete(whole, name)
+					delete(policy, name)
 				}
 			}
-			return api.run(cmd.Context(), admin.PutRegistrationPolicy(admin.RegistrationPolicyRequest{}).WithBody(whole), asObject)
+			return api.run(cmd.Context(), admin.PutRegistrationPolicy(admin.RegistrationPolicyRequest{}).WithBody(policy), asObject)
 		},
 	}
 	cmd.Flags().StringVar(&file, "file", "", "JSON file with policy fields (- for standard input); arguments override the file")

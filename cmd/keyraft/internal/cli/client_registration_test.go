@@ -1,10 +1,8 @@
 package cli
 
 import (
-	"encoding/json"
 	"os"
 	"path/filepath"
-	"reflect"
 	"strings"
 	"testing"
 
@@ -62,15 +60,13 @@ func TestRegistrationCommands(t *testing.T) {
 			require.Equal(t, tt.code, got.code, "exit code %d, want %d with %q:\n%s%s", got.code, tt.code, tt.says, got.out, got.err)
 			require.Contains(t, got.out+got.err, tt.says, "exit code %d, want %d with %q", got.code, tt.code, tt.says)
 			requests := n.requests()
-			var asked []string
+			var targets []string
 			for _, r := range requests {
-				asked = append(asked, r.Method+" "+r.Target)
+				targets = append(targets, r.Method+" "+r.Target)
 			}
-			require.Equal(t, tt.asked, asked)
-			var sent, want any
-			if tt.sends != "" && (json.Unmarshal([]byte(requests[len(requests)-1].Body), &sent) != nil ||
-				json.Unmarshal([]byte(tt.sends), &want) != nil || !reflect.DeepEqual(sent, want)) {
-				t.Errorf("it sent %s, want %s", requests[len(requests)-1].Body, tt.sends)
+			require.Equal(t, tt.asked, targets)
+			if tt.sends != "" {
+				assert.JSONEq(t, tt.sends, requests[len(requests)-1].Body)
 			}
 			if strings.Contains(tt.args, secret) {
 				text, err := os.ReadFile(secret)

@@ -12,7 +12,9 @@ func newClusterKeyListCommand(dial dialer) *cobra.Command {
 		Short:   "List the keys that all nodes share, by version",
 		Example: "  keyraft operator cluster-key list",
 		Args:    requireArgs(),
-		RunE:    runList(dial, admin.ListClusterKeys(nil), []column{{"NAME", "name", nil}, {"VERSION", "version", nil}, {"STATE", "state", nil}, {"CREATED", "created_at", formatUnixTime}}, "no keys"),
+		RunE: runList(dial, admin.ListClusterKeys(nil), []column{
+			{"NAME", "name", nil}, {"VERSION", "version", nil}, {"STATE", "state", nil}, {"CREATED", "created_at", formatUnixTime},
+		}, "no keys"),
 	}
 }
 

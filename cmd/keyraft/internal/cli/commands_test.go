@@ -17,8 +17,8 @@ const (
 	clientResponse = `{"client_id":"orders","client_name":"Orders","client_secret":"s3cr3t","grant_types":["client_credentials"],"scope":"read write","enabled":true}`
 )
 
-// TestCommands runs every API command against a fake node and checks its request and output.
-func TestCommands(t *testing.T) {
+// TestCommandsSendRequestsAndPrintResponses runs every API command against a fake node and checks its request and output.
+func TestCommandsSendRequestsAndPrintResponses(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
 		name, args, stdin, method, target, sends string
@@ -637,14 +637,16 @@ func checkRequest(t *testing.T, n *fakeNode, method, target, sends string) {
 	if method == "POST" && !strings.HasPrefix(target, "/oauth2/") && len(r.Header.Get("Idempotency-Key")) < 16 {
 		t.Errorf("Idempotency-Key %q is shorter than 16 characters", r.Header.Get("Idempotency-Key"))
 	}
-	if kind := r.Header.Get("Content-Type"); sends != "" &&
-		kind != map[bool]string{true: "application/x-www-form-urlencoded", false: "application/json"}[strings.HasPrefix(target,
-			"/oauth2/")] && method != "PATCH" {
-		t.Errorf("Content-Type %q", kind)
+	if sends != "" && method != "PATCH" {
+		wantType := "application/json"
+		if strings.HasPrefix(target, "/oauth2/") {
+			wantType = "application/x-www-form-urlencoded"
+		}
+		assert.Equal(t, wantType, r.Header.Get("Content-Type"))
 	}
 }
 
-func TestListPages(t *testing.T) {
+func TestListFetchesAllPages(t *testing.T) {
 	t.Parallel()
 	n := newFakeNode(t, map[string][]fakeResponse{
 		"GET /admin/v1/clients":                 {{200, `{"items":[{"client_id":"a"}],"next_cursor":"c 1"}`, nil}},
@@ -725,7 +727,7 @@ func TestDestructiveCommandsAsk(t *testing.T) {
 	}
 }
 
-// TestRemoveAsks checks E7: the consequence is shown, and a typing error is
+// TestRemoveAsks checks that the consequence is shown, and a typing error is
 // refused before the question.
 func TestRemoveAsks(t *testing.T) {
 	t.Parallel()
@@ -766,9 +768,9 @@ func TestRemoveAsks(t *testing.T) {
 func TestTenantDeleteWaits(t *testing.T) {
 	t.Parallel()
 	deleting := fakeResponse{200, `{"id":"acme","deletion":{"removed":7,"remaining":{"users":3,"clients":1}}}`, nil}
-	gone := fakeResponse{404, `{"status":404,"code":"not_found","detail":"there is no such tenant"}`, map[string]string{"Content-Type": "application/problem+json"}}
+	notFound := fakeResponse{404, `{"status":404,"code":"not_found","detail":"there is no such tenant"}`, map[string]string{"Content-Type": "application/problem+json"}}
 	n := newFakeNode(t, map[string][]fakeResponse{
-		"DELETE /admin/v1/tenants/acme": {{202, `{"id":"acme"}`, nil}}, "GET /admin/v1/tenants/acme": {deleting, gone},
+		"DELETE /admin/v1/tenants/acme": {{202, `{"id":"acme"}`, nil}}, "GET /admin/v1/tenants/acme": {deleting, notFound},
 	})
 	got := n.runCLI(t, cliCall{args: []string{"tenant", "delete", "acme"}})
 	assert.Zero(t, got.code, "%+v", got)

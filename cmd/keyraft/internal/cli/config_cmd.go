@@ -184,11 +184,11 @@ func newConfigShowCommand(io console) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		decided, _, err := loadSettings(gateway, sources)
+		origins, _, err := loadSettings(gateway, sources)
 		if err != nil {
 			return err
 		}
-		return showSettings(out, decided, origin)
+		return showSettings(out, origins, origin)
 	}
 	return cmd
 }

@@ -14,16 +14,16 @@ import (
 // only a convenience: the server itself rejects requests that would break the cluster.
 type confirmation struct{ yes bool }
 
-func (q *confirmation) add(cmd *cobra.Command) {
-	cmd.Flags().BoolVarP(&q.yes, "yes", "y", false, "skip the confirmation prompt (there is no prompt without a terminal)")
+func (prompt *confirmation) add(cmd *cobra.Command) {
+	cmd.Flags().BoolVarP(&prompt.yes, "yes", "y", false, "skip the confirmation prompt (there is no prompt without a terminal)")
 }
 
 // isNeeded is false with --yes or without a terminal.
-func (q *confirmation) isNeeded(c console) bool { return !q.yes && c.Interactive }
+func (prompt *confirmation) isNeeded(c console) bool { return !prompt.yes && c.Interactive }
 
 // confirm prints the consequence of a command, and fails unless the user agrees.
-func (q *confirmation) confirm(c console, consequence string) error {
-	if !q.isNeeded(c) {
+func (prompt *confirmation) confirm(c console, consequence string) error {
+	if !prompt.isNeeded(c) {
 		return nil
 	}
 	if _, err := fmt.Fprintf(c.Err, "%s\nGo on? [y/N] ", consequence); err != nil {

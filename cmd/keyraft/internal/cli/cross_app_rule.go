@@ -20,7 +20,10 @@ func newCrossAppRuleCommand(c console, dial dialer) *cobra.Command {
 			{"sso-client-id", "sso_client_id", "client with which the other server signs users in here; it decides the sub claim", false},
 			{"description", "description", "description of the rule", false},
 		},
-		columns: []column{{"NAME", "name", nil}, {"ENABLED", "enabled", nil}, {"CLIENT", "client_id", nil}, {"AUDIENCE", "audience", nil}, {"RESOURCES", "resources", nil}, {"SCOPES", "scopes", nil}},
+		columns: []column{
+			{"NAME", "name", nil}, {"ENABLED", "enabled", nil}, {"CLIENT", "client_id", nil}, {"AUDIENCE", "audience", nil},
+			{"RESOURCES", "resources", nil}, {"SCOPES", "scopes", nil},
+		},
 		warning: "The client gets no more ID-JAGs by this rule. ID-JAGs that it already has stay valid for up to five minutes.",
 		flags: func(cmd *cobra.Command) {
 			f := cmd.Flags()

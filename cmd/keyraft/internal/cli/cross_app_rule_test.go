@@ -17,9 +17,9 @@ func TestCrossAppRuleCommand(t *testing.T) {
 	} {
 		n := newFakeNode(t, map[string][]fakeResponse{tt.route: {{200, `{"name":"chat"}`, nil}}})
 		got := n.runCLI(t, cliCall{args: strings.Fields("cross-app-rule " + tt.args)})
-		asked := n.requests()
+		requests := n.requests()
 		assert.Zero(t, got.code, "%s: %s", tt.args, got.err)
-		require.Len(t, asked, 1, tt.args)
-		assert.Equal(t, tt.sends, strings.TrimSpace(asked[0].Body), tt.args)
+		require.Len(t, requests, 1, tt.args)
+		assert.Equal(t, tt.sends, strings.TrimSpace(requests[0].Body), tt.args)
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -195,7 +196,7 @@ func nodeURL(text string) (string, error) {
 	}
 	u, err := url.Parse(full)
 	switch {
-	case err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https":
+	case err != nil || u.Host == "" || !slices.Contains([]string{"http", "https"}, u.Scheme):
 		return "", usage.Errorf("%q is not a URL with http or https; %s", text, fix)
 	case u.User != nil || u.RawQuery != "" || u.Fragment != "":
 		return "", usage.Errorf("the address of the node has a user, a query or a fragment; %s", fix)
@@ -269,11 +270,11 @@ func (a *api) callPatiently(ctx context.Context, r request) (json.RawMessage, er
 	deadline := time.Now().Add(a.io.RetryTimeout)
 	for {
 		answer, err := a.callOnce(ctx, r, key)
-		var refused *apiError
-		if !errors.As(err, &refused) || refused.status != http.StatusServiceUnavailable || refused.retryAfter < 0 {
+		var refusal *apiError
+		if !errors.As(err, &refusal) || refusal.status != http.StatusServiceUnavailable || refusal.retryAfter < 0 {
 			return answer, err
 		}
-		wait := max(refused.retryAfter, 100*time.Millisecond)
+		wait := max(refusal.retryAfter, 100*time.Millisecond)
 		if time.Now().Add(wait).After(deadline) {
 			return nil, err
 		}

@@ -87,7 +87,7 @@ func compareClusters(a, b *applyEnv) {
 		for i, e := range []*applyEnv{a, b} {
 			require.NoError(a.t, json.Unmarshal([]byte(strings.ReplaceAll(e.Expect(200, "GET", path, nil).Body, e.node.URL, "")), &both[i]))
 			maps.DeleteFunc(both[i], func(name string, _ any) bool {
-				return strings.HasSuffix(name, "_at") || name == "generation" || name == "owner" || name == "vetted_by"
+				return strings.HasSuffix(name, "_at") || slices.Contains([]string{"generation", "owner", "vetted_by"}, name)
 			})
 		}
 		assert.Equal(a.t, both[1], both[0], "%s differs", path)

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 
@@ -13,7 +12,7 @@ import (
 
 // newGatewayCommand builds "keyraft gateway", which runs the server that checks tokens for reverse proxies.
 // Its subcommands register, list and delete gateways in the cluster.
-func newGatewayCommand(io console, dial dialer, runGateway func(context.Context, config.Gateway, config.Settings, console) error) *cobra.Command {
+func newGatewayCommand(io console, dial dialer, d deps) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "gateway",
 		Short: "Run the reference gateway, or register gateways",
@@ -34,16 +33,20 @@ file.`,
 		if len(args) > 0 {
 			return runParent(cmd, args)
 		}
-		cfg, decided, err := config.LoadGateway(settings.configSources(io))
+		cfg, origins, err := config.LoadGateway(settings.configSources(io))
 		if err != nil {
 			return err
 		}
-		if runGateway == nil {
+		if d.RunGateway == nil {
 			return errors.New("this build has no gateway; use a released binary")
 		}
-		return decided.Locate(runGateway(cmd.Context(), cfg, decided, io))
+		return origins.Locate(d.RunGateway(cmd.Context(), cfg, origins, io))
 	}
-	for _, child := range []*cobra.Command{newGatewayRegisterCommand(dial), newGatewayListCommand(dial), newGatewayDeleteCommand(io, dial), newGatewayWriteOffCommand(io, dial)} {
+	children := []*cobra.Command{
+		newGatewayRegisterCommand(dial), newGatewayListCommand(dial), newGatewayDeleteCommand(io, dial),
+		newGatewayWriteOffCommand(io, dial),
+	}
+	for _, child := range children {
 		addClientFlags(child)
 		cmd.AddCommand(child)
 	}
@@ -85,9 +88,8 @@ func newGatewayListCommand(dial dialer) *cobra.Command {
 		Example: "  keyraft gateway list\n  keyraft gateway list --output json",
 		Args:    requireArgs(),
 		RunE: runList(dial, admin.ListGateways(nil), []column{
-			{"ID", "id", nil}, {"INSTANCE", "instance", nil}, {"ADDR", "addr", nil}, {"FAILS", "fail_mode", nil},
-			{"EPOCH", "epoch", nil}, {"HEAD", "head", nil},
-			{"HEAD AGE", "head_age_ms", formatMillis}, {"LAST SEEN", "last_seen_ms", formatMillis},
+			{"ID", "id", nil}, {"INSTANCE", "instance", nil}, {"ADDR", "addr", nil}, {"FAILS", "fail_mode", nil}, {"EPOCH", "epoch", nil},
+			{"HEAD", "head", nil}, {"HEAD AGE", "head_age_ms", formatMillis}, {"LAST SEEN", "last_seen_ms", formatMillis},
 		}, "no gateways; register one with 'keyraft gateway register NAME'"),
 	}
 }

@@ -26,7 +26,10 @@ func newIdentityProviderCommand(c console, dial dialer) *cobra.Command {
 			{"username-claim", "username_claim", "claim that provides the local user name", false},
 			{"roles-claim", "roles_claim", "claim or attribute with the roles of its users", false},
 		},
-		columns: []column{{"NAME", "name", nil}, {"KIND", "kind", nil}, {"ENABLED", "enabled", nil}, {"ISSUER", "issuer", nil}, {"PROVISION", "provision", nil}},
+		columns: []column{
+			{"NAME", "name", nil}, {"KIND", "kind", nil}, {"ENABLED", "enabled", nil}, {"ISSUER", "issuer", nil},
+			{"PROVISION", "provision", nil},
+		},
 		warning: "Its users can no longer sign in, and lose their sessions, tokens, agents and API keys. If you recreate the provider with the same name, its users get new ids.",
 		flags: func(cmd *cobra.Command) {
 			f := cmd.Flags()
@@ -47,7 +50,8 @@ func newIdentityProviderCommand(c console, dial dialer) *cobra.Command {
 				return err
 			}
 			return setTypedFields(cmd, members, map[string]string{
-				"order": "order", "provision": "provision", "link-email": "link_email", "trust-email": "trust_email", "trust-auth-time": "trust_auth_time", "keep-accounts": "keep_accounts", "enabled": "enabled",
+				"order": "order", "provision": "provision", "link-email": "link_email", "trust-email": "trust_email",
+				"trust-auth-time": "trust_auth_time", "keep-accounts": "keep_accounts", "enabled": "enabled",
 				"client-secret-file": "client_secret", "claim": "claim_mapping", "role": "role_mapping",
 			})
 		},

@@ -23,9 +23,9 @@ func newImportCommand(dial dialer) *cobra.Command {
 }
 
 func newImportWSO2Command(dial dialer) *cobra.Command {
-	var from wso2.Converter
+	var converter wso2.Converter
 	var clients, users string
-	var dry bool
+	var dryRun bool
 	cmd := &cobra.Command{
 		Use:   "wso2",
 		Short: "Import clients and users from a WSO2 database, with their secrets and passwords",
@@ -44,19 +44,19 @@ is 1 if a row differs or was refused.`,
 			if clients == "" && users == "" {
 				return usage.Errorf("nothing to import; name a file with --clients or --users")
 			}
-			if err := from.Check(); err != nil {
+			if err := converter.Check(); err != nil {
 				return err
 			}
 			api, err := dial(cmd)
 			if err != nil {
 				return err
 			}
-			run := newImporter(api, dry)
+			run := newImporter(api, dryRun)
 			if clients != "" {
-				err = run.ImportFile(cmd.Context(), clients, importer.KindClient, from.ReadClients)
+				err = run.ImportFile(cmd.Context(), clients, importer.KindClient, converter.ReadClients)
 			}
 			if users != "" && err == nil {
-				err = run.ImportFile(cmd.Context(), users, importer.KindUser, from.ReadUsers)
+				err = run.ImportFile(cmd.Context(), users, importer.KindUser, converter.ReadUsers)
 			}
 			return cmp.Or(err, printReport(api.out, run.Report(), printDetails))
 		},
@@ -64,10 +64,10 @@ is 1 if a row differs or was refused.`,
 	f := cmd.Flags()
 	f.StringVar(&clients, "clients", "", "CSV file with the rows of IDN_OAUTH_CONSUMER_APPS")
 	f.StringVar(&users, "users", "", "CSV file with the rows of UM_USER")
-	f.StringVar(&from.Scope, "scope", "", "scopes that the clients may request, separated by spaces (default: the OpenID Connect scopes)")
-	f.StringVar(&from.Hash, "password-hash", "sha256", "hash format of UM_USER_PASSWORD: sha256, sha512, or pbkdf2-sha256,i=ITERATIONS (or pbkdf2-sha512)")
-	f.BoolVar(&from.SkipConsent, "skip-consent", false, "treat the clients as first-party: do not ask users for consent")
-	f.BoolVar(&dry, "dry-run", false, "report the adjustments without importing anything")
+	f.StringVar(&converter.Scope, "scope", "", "scopes that the clients may request, separated by spaces (default: the OpenID Connect scopes)")
+	f.StringVar(&converter.Hash, "password-hash", "sha256", "hash format of UM_USER_PASSWORD: sha256, sha512, or pbkdf2-sha256,i=ITERATIONS (or pbkdf2-sha512)")
+	f.BoolVar(&converter.SkipConsent, "skip-consent", false, "treat the clients as first-party: do not ask users for consent")
+	f.BoolVar(&dryRun, "dry-run", false, "report the adjustments without importing anything")
 	return cmd
 }
 

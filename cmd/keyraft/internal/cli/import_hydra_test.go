@@ -35,11 +35,11 @@ func TestImportHydra(t *testing.T) {
 	dear := strings.Replace(hashes["dear"], "$04$", "$31$", 1) // Hydra would need days for this cost
 	secrets := writeTempCSV(t, strings.NewReplacer(hashes["dear"], dear, hashes["unknown"], "").Replace(string(table)))
 	args := []string{"hydra", hydraData + "clients.json", "--secrets", secrets}
-	dry := runMigration(t, o, 1, append(args, "--dry-run")...)
+	dryRun := runMigration(t, o, 1, append(args, "--dry-run")...)
 	o.Expect(404, "GET", "/admin/v1/clients/old", nil)
 	first := runMigration(t, o, 1, args...)
-	assert.Equal(t, "map[client:map[created:15 refused:4] scope:map[created:1]]", fmt.Sprint(first.Count), "%v", dry)
-	assert.Equal(t, fmt.Sprint(first), fmt.Sprint(dry))
+	assert.Equal(t, "map[client:map[created:15 refused:4] scope:map[created:1]]", fmt.Sprint(first.Count), "%v", dryRun)
+	assert.Equal(t, fmt.Sprint(first), fmt.Sprint(dryRun))
 	expectGaps(t, first, map[string][]string{
 		"dear": {"too long"}, "unknown": {"--secrets"}, "Hydra": {"consent application"}, billing: {"keyraft:admin", "wide", "files.*", "owner"},
 		"native":  {"implicit", "myapp://cb", "*.app.example", "App.example:443", "frontchannel_logout_uri", "offline_access"},

@@ -44,11 +44,11 @@ func testOddKeycloakRealm(t *testing.T, o *apitest.Client) {
 	realm := fmt.Appendf(nil, oddRealm, strings.Join(uris, ","), strings.Repeat("A", 20_000))
 	require.NoError(t, os.WriteFile(filepath.Join(folder, "realm-export.json"), realm, 0o600))
 
-	dry := runMigration(t, o, 1, "keycloak", folder, "--tenant", "odd", "--dry-run")
+	dryRun := runMigration(t, o, 1, "keycloak", folder, "--tenant", "odd", "--dry-run")
 	first := runMigration(t, o, 1, "keycloak", folder, "--tenant", "odd")
 	const want = "map[client:map[created:3 refused:4] group:map[created:2] identity provider:map[refused:2] user:map[created:2 refused:2]]"
-	assert.Equal(t, want, fmt.Sprint(first.Count), "%v", dry)
-	assert.Equal(t, fmt.Sprint(first), fmt.Sprint(dry))
+	assert.Equal(t, want, fmt.Sprint(first.Count), "%v", dryRun)
+	assert.Equal(t, fmt.Sprint(first), fmt.Sprint(dryRun))
 	expectGaps(t, first, map[string][]string{
 		"odd": {"default roles and groups", "attributes of groups"}, "a/b": {"another ID"},
 		"keyraft-portal": {"portal"}, "many": {"h64.example", "plain"},

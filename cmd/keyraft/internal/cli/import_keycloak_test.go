@@ -105,12 +105,12 @@ func TestImportKeycloakExport(t *testing.T) {
 	assert.Equal(t, 1, table.code, "a dry run: %s", table.err)
 	assert.Contains(t, table.out, "WHAT TO DO", "a dry run")
 	assert.Contains(t, table.out, "users: 11 would be created", "a dry run")
-	dry := runMigration(t, o, 1, "keycloak", folder, "--dry-run")
+	dryRun := runMigration(t, o, 1, "keycloak", folder, "--dry-run")
 	expectFields(t, o, "roles", "!clerk")
 	first := runMigration(t, o, 1, "keycloak", folder)
 	const want = "map[client:map[created:10 refused:2] group:map[created:3] identity provider:map[created:1 refused:1] role:map[created:7] scope:map[created:4 refused:1] user:map[created:11]]"
-	assert.Equal(t, want, fmt.Sprint(first.Count), "%v", dry.Count)
-	assert.Equal(t, want, fmt.Sprint(dry.Count))
+	assert.Equal(t, want, fmt.Sprint(first.Count), "%v", dryRun.Count)
+	assert.Equal(t, want, fmt.Sprint(dryRun.Count))
 	expectGaps(t, first, map[string][]string{
 		"shop/admin": {"own rights"}, "root": {"administer Keycloak"}, "odd": {"lost second factor"},
 		"weak": {"--new-secrets"}, "github": {"github"},
@@ -245,7 +245,7 @@ func TestImportKeycloakExport(t *testing.T) {
 			assert.Equal(t, status, w.Status, "%s: %s", imported, w.Body)
 		}
 		const body = `{"username":"mallory","name":"M","imported":{"totp_secret":"MFRGGZDFMZTWQ2LK"}}`
-		made := o.Expect(201, "POST", "/admin/v1/users", body, "Idempotency-Key", "once")
-		assert.Equal(t, made.Body, o.Expect(201, "POST", "/admin/v1/users", body, "Idempotency-Key", "once").Body)
+		creation := o.Expect(201, "POST", "/admin/v1/users", body, "Idempotency-Key", "once")
+		assert.Equal(t, creation.Body, o.Expect(201, "POST", "/admin/v1/users", body, "Idempotency-Key", "once").Body)
 	})
 }

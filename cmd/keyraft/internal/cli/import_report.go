@@ -11,14 +11,14 @@ import (
 // printReport prints the import results. It returns an error if any row was refused or differs from the
 // existing record.
 func printReport(out printer, report importer.Report, printRows func(printer, []*importer.Row) error) error {
-	bad := 0
+	failures := 0
 	for _, results := range report.Count {
-		bad += results[importer.ResultRefused] + results[importer.ResultDiffers]
+		failures += results[importer.ResultRefused] + results[importer.ResultDiffers]
 	}
-	if err := printResults(out, report, printRows); err != nil || bad == 0 {
+	if err := printResults(out, report, printRows); err != nil || failures == 0 {
 		return err
 	}
-	return fmt.Errorf("rows that differ or were refused: %d; see the report", bad)
+	return fmt.Errorf("rows that differ or were refused: %d; see the report", failures)
 }
 
 func printResults(out printer, report importer.Report, printRows func(printer, []*importer.Row) error) error {
@@ -34,7 +34,9 @@ func printResults(out printer, report importer.Report, printRows func(printer, [
 	}
 	for _, kind := range importer.Kinds() {
 		if n := report.Count[kind]; n != nil {
-			if err := out.write(fmt.Sprintf("%ss: %d %screated, %d already exist, %d differ, %d refused\n", kind, n[importer.ResultCreated], verb, n[importer.ResultExists], n[importer.ResultDiffers], n[importer.ResultRefused])); err != nil {
+			summary := fmt.Sprintf("%ss: %d %screated, %d already exist, %d differ, %d refused\n", kind,
+				n[importer.ResultCreated], verb, n[importer.ResultExists], n[importer.ResultDiffers], n[importer.ResultRefused])
+			if err := out.write(summary); err != nil {
 				return err
 			}
 		}
@@ -55,7 +57,10 @@ func printDetails(out printer, rows []*importer.Row) error {
 		}
 		lines = append(lines, text)
 	}
-	columns := []column{{"LINE", "line", nil}, {"KIND", "kind", nil}, {"NAME", "name", nil}, {"RESULT", "result", nil}, {"DETAILS", "details", formatDetails}}
+	columns := []column{
+		{"LINE", "line", nil}, {"KIND", "kind", nil}, {"NAME", "name", nil}, {"RESULT", "result", nil},
+		{"DETAILS", "details", formatDetails},
+	}
 	return out.printTable(lines, columns, "")
 }
 
@@ -90,16 +95,19 @@ func printGaps(out printer, rows []*importer.Row) error {
 	}
 	var items []json.RawMessage
 	for _, l := range order {
-		who := strings.Join(names[l][:min(len(names[l]), gapNames)], ", ")
+		nameList := strings.Join(names[l][:min(len(names[l]), gapNames)], ", ")
 		if more := len(names[l]) - gapNames; more > 0 {
-			who += fmt.Sprintf(" and %d more", more)
+			nameList += fmt.Sprintf(" and %d more", more)
 		}
-		item, err := json.Marshal(map[string]string{"kind": l.kind, "name": who, "result": l.result, "what": l.What, "fix": l.Fix})
+		item, err := json.Marshal(map[string]string{"kind": l.kind, "name": nameList, "result": l.result, "what": l.What, "fix": l.Fix})
 		if err != nil {
 			return fmt.Errorf("encode the report: %w", err)
 		}
 		items = append(items, item)
 	}
-	columns := []column{{"KIND", "kind", nil}, {"NAME", "name", nil}, {"RESULT", "result", nil}, {"WHAT CANNOT COME ALONG", "what", nil}, {"WHAT TO DO", "fix", nil}}
+	columns := []column{
+		{"KIND", "kind", nil}, {"NAME", "name", nil}, {"RESULT", "result", nil}, {"WHAT CANNOT COME ALONG", "what", nil},
+		{"WHAT TO DO", "fix", nil},
+	}
 	return out.printTable(items, columns, "Nothing more is left out.")
 }

@@ -68,11 +68,11 @@ func TestImportWSO2(t *testing.T) {
 		"gone,"+wso2Secret+",Old,,client_credentials,0,0,REVOKED,"+commonTimes+",,\n"+
 		"secretless,,Odd,,client_credentials,0,0,ACTIVE,"+commonTimes+",,\n"+
 		"torn,row\n")
-	dry := runImport(t, o, 1, "--clients", apps, "--dry-run")
+	dryRun := runImport(t, o, 1, "--clients", apps, "--dry-run")
 	o.Expect(404, "GET", "/admin/v1/clients/hashed", nil)
 	first := runImport(t, o, 1, "--clients", apps, "--scope", "openid orders:read", "--skip-consent")
-	assert.Equal(t, "map[client:map[created:3 refused:2]]", fmt.Sprint(first.Count), "imported %v; a dry run said %v", first.Count, dry.Count)
-	assert.Equal(t, fmt.Sprint(first.Count), fmt.Sprint(dry.Count))
+	assert.Equal(t, "map[client:map[created:3 refused:2]]", fmt.Sprint(first.Count), "imported %v; a dry run said %v", first.Count, dryRun.Count)
+	assert.Equal(t, fmt.Sprint(first.Count), fmt.Sprint(dryRun.Count))
 	for _, id := range []string{"hashed", "plain"} {
 		for i, at := range nodes {
 			w := at.RequestToken("", id, wso2Secret, "")
@@ -120,8 +120,7 @@ func TestImportWSO2(t *testing.T) {
 			assert.Equal(t, 200, login(at, name, "wso2carbon"), "login %d of %s", i+1, name)
 		}
 	}
-	who := fmt.Sprint(old())
-	assert.Equal(t, "[admin]", who, "after the others' logins %s have old hashes", who)
+	assert.Equal(t, []string{"admin"}, old(), "users with an old hash after the logins")
 	got := (cliCall{args: []string{"user", "list", "--old-password-hash"}, env: o.Env()}).run(t)
 	assert.Contains(t, got.out, "admin", got.err)
 	assert.NotContains(t, got.out, "ann")
@@ -140,7 +139,6 @@ func TestImportWSO2(t *testing.T) {
 	for attempt := range 11 { // the last attempt hits the usual lockout
 		assert.Equal(t, 400, login(nodes[attempt%3], "admin", "wrong"), "guess %d", attempt)
 	}
-	if status := login(o, "admin", "wso2carbon"); status != 400 || fmt.Sprint(old()) != "[admin]" {
-		t.Errorf("who is locked out gets in with an old hash: %d, %v", status, old())
-	}
+	assert.Equal(t, 400, login(o, "admin", "wso2carbon"), "login of a user who is locked out")
+	assert.Equal(t, []string{"admin"}, old(), "users with an old hash")
 }

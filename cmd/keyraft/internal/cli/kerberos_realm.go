@@ -22,7 +22,10 @@ func newKerberosRealmCommand(c console, dial dialer) *cobra.Command {
 			{"domain-sid", "domain_sid", "SID of the domain whose groups are used; defaults to the user's domain", false},
 			{"clock-skew", "clock_skew", "maximum clock skew; defaults to 5m", false},
 		},
-		columns: []column{{"NAME", "name", nil}, {"ENABLED", "enabled", nil}, {"SERVICES", "services", nil}, {"USER STORE", "user_store", nil}, {"SPNEGO", "spnego", nil}},
+		columns: []column{
+			{"NAME", "name", nil}, {"ENABLED", "enabled", nil}, {"SERVICES", "services", nil}, {"USER STORE", "user_store", nil},
+			{"SPNEGO", "spnego", nil},
+		},
 		warning: "Its tickets are no longer accepted, and the sessions and tokens from them end. Users who exist only in this realm also lose their agents and API keys.",
 		flags: func(cmd *cobra.Command) {
 			f := cmd.Flags()

@@ -22,7 +22,9 @@ func keyManagers() resourceKind {
 			{"issuer", "issuer", "the iss of its tokens", false},
 			{"grant-type", "grant_types", "grant types that developers may choose; defaults to all", true},
 		},
-		columns:  []column{{"NAME", "name", nil}, {"TYPE", "type", nil}, {"ENABLED", "enabled", nil}, {"GLOBAL", "global", nil}, {"ISSUER", "issuer", nil}},
+		columns: []column{
+			{"NAME", "name", nil}, {"TYPE", "type", nil}, {"ENABLED", "enabled", nil}, {"GLOBAL", "global", nil}, {"ISSUER", "issuer", nil},
+		},
 		hasUsage: true, forceHelp: "delete the key manager even if APIs or application keys use it",
 		warning: "Its tokens are no longer accepted, and application keys at this key manager stop working.",
 		flags: func(cmd *cobra.Command) {
@@ -59,8 +61,9 @@ const connectionHelp = "connector setting as FIELD=VALUE (connection)"
 // newKeyManagerCommand builds "keyraft key-manager", which manages the token issuers that a tenant uses.
 func newKeyManagerCommand(c console, dial dialer) *cobra.Command {
 	cmd := keyManagers().buildCommand(c, dial)
-	cmd.AddCommand(newKeyManagerAddCommand(dial), newKeyManagerCheckCommand(dial), newKeyManagerScopesCommand(dial), newKeyManagerTypesCommand(dial),
-		newKeyManagerPermitCommand(c, dial), newKeyManagerSwitchCommand(c, dial, "enable"), newKeyManagerSwitchCommand(c, dial, "disable"), newNotifyCredentialCommand(dial))
+	cmd.AddCommand(newKeyManagerAddCommand(dial), newKeyManagerCheckCommand(dial), newKeyManagerScopesCommand(dial),
+		newKeyManagerTypesCommand(dial), newKeyManagerPermitCommand(c, dial), newKeyManagerSwitchCommand(c, dial, "enable"),
+		newKeyManagerSwitchCommand(c, dial, "disable"), newNotifyCredentialCommand(dial))
 	cmd.Long = `Manage the key managers of a tenant. A key manager is an authorization server whose tokens
 the tenant accepts and where developers get keys. The built-in key manager is called
 resident.
@@ -140,7 +143,8 @@ func newKeyManagerCheckCommand(dial dialer) *cobra.Command {
 			if err := json.Unmarshal(answer, &steps); err != nil {
 				return err
 			}
-			if err := api.out.printTable(steps, []column{{"STEP", "step", nil}, {"OK", "ok", nil}, {"FOUND", "detail", nil}, {"WHAT TO DO", "fix", nil}}, "nothing to check"); err != nil {
+			columns := []column{{"STEP", "step", nil}, {"OK", "ok", nil}, {"FOUND", "detail", nil}, {"WHAT TO DO", "fix", nil}}
+			if err := api.out.printTable(steps, columns, "nothing to check"); err != nil {
 				return err
 			}
 			return failedLines(steps, "steps went wrong", func(line reportStatus) bool { return line.OK != nil && !*line.OK })
@@ -195,7 +199,9 @@ key manager are not changed.`,
 			return err
 		}
 		show := func() error {
-			return api.out.printTable(found.Items, []column{{"SCOPE", "name", nil}, {"THERE", "there", nil}, {"ERROR", "error", nil}}, "the tenant has no scopes")
+			return api.out.printTable(found.Items, []column{
+				{"SCOPE", "name", nil}, {"THERE", "there", nil}, {"ERROR", "error", nil},
+			}, "the tenant has no scopes")
 		}
 		if api.out.json {
 			show = func() error { return api.out.printObject(answer) }
@@ -211,7 +217,12 @@ key manager are not changed.`,
 
 func newKeyManagerTypesCommand(dial dialer) *cobra.Command {
 	return &cobra.Command{
-		Use: "types", Short: "List the key manager types and their capabilities", Example: "  keyraft key-manager types\n  keyraft key-manager types --output json", Args: requireArgs(),
-		RunE: runList(dial, admin.ListConnectors(), []column{{"TYPE", "type", nil}, {"NAME", "display_name", nil}, {"ABILITIES", "abilities", nil}}, "no connectors"),
+		Use:     "types",
+		Short:   "List the key manager types and their capabilities",
+		Example: "  keyraft key-manager types\n  keyraft key-manager types --output json",
+		Args:    requireArgs(),
+		RunE: runList(dial, admin.ListConnectors(), []column{
+			{"TYPE", "type", nil}, {"NAME", "display_name", nil}, {"ABILITIES", "abilities", nil},
+		}, "no connectors"),
 	}
 }

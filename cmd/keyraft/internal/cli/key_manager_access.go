@@ -53,7 +53,8 @@ Existing keys stay valid.`,
 				return err
 			}
 			// The confirmation above also covers a lockout.
-			call := admin.PatchKeyManager(args[0], &admin.PatchKeyManagerParams{ConfirmLockout: true}, admin.RegistryPatch{"permissions": permissions})
+			params := &admin.PatchKeyManagerParams{ConfirmLockout: true}
+			call := admin.PatchKeyManager(args[0], params, admin.RegistryPatch{"permissions": permissions})
 			return api.run(cmd.Context(), call, asSummary("changed "+args[0]+". "+describeLostAccess(effect)))
 		},
 	}
@@ -85,9 +86,10 @@ func describeLostAccess(effect admin.PermissionPreview) string {
 	if effect.Count == 0 {
 		return "Nobody loses access."
 	}
-	const most = 10
-	text := fmt.Sprintf("%d lose access: %s", effect.Count, oneLine(strings.Join(effect.LosesAccess[:min(len(effect.LosesAccess), most)], ", ")))
-	if effect.Count > most {
+	const limit = 10
+	names := effect.LosesAccess[:min(len(effect.LosesAccess), limit)]
+	text := fmt.Sprintf("%d lose access: %s", effect.Count, oneLine(strings.Join(names, ", ")))
+	if effect.Count > limit {
 		text += " …"
 	}
 	if effect.AdminLockedOut {

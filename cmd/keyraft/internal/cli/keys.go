@@ -18,7 +18,8 @@ func newKeyListCommand(dial dialer) *cobra.Command {
 		Args:    requireArgs(),
 		RunE: runList(dial, admin.ListKeys(nil), []column{
 			{"KID", "kid", nil}, {"ALG", "alg", nil}, {"STATE", "state", nil}, {"SIGNER", "signer", nil},
-			{"CREATED", "created_at", formatUnixTime}, {"SIGNS FROM", "active_at", formatUnixTime}, {"RETIRES", "retires_at", formatUnixTime},
+			{"CREATED", "created_at", formatUnixTime}, {"SIGNS FROM", "active_at", formatUnixTime},
+			{"RETIRES", "retires_at", formatUnixTime},
 		}, "no keys"),
 	}
 }

@@ -54,7 +54,7 @@ func newListCommand(dial dialer, noun string, op admin.Operation, columns []colu
 				return err
 			}
 			req := op.Untyped()
-			none := "no " + noun + "s; create one with 'keyraft " + noun + " create'"
+			emptyText := "no " + noun + "s; create one with 'keyraft " + noun + " create'"
 			query := url.Values{}
 			for _, f := range append([]listFilter{{flag: "search"}}, filters...) {
 				if cmd.Flags().Changed(f.flag) {
@@ -62,9 +62,9 @@ func newListCommand(dial dialer, noun string, op admin.Operation, columns []colu
 				}
 			}
 			if len(query) > 0 {
-				req.Query, none = query, "no such "+noun+"s"
+				req.Query, emptyText = query, "no such "+noun+"s"
 			}
-			return api.printList(cmd.Context(), req, limit, columns, none)
+			return api.printList(cmd.Context(), req, limit, columns, emptyText)
 		},
 	}
 	cmd.Flags().IntVar(&limit, "limit", 0, "maximum number of entries to show (0: all)")

@@ -42,13 +42,13 @@ func withToFlag(cmd *cobra.Command) *cobra.Command {
 	return cmd
 }
 
-// sendUserMail lets the server send a mail of this kind to the user who. what names the mail in the output.
-func sendUserMail(cmd *cobra.Command, dial dialer, who, kind, what string) error {
+// sendUserMail lets the server send a mail of this kind to the user. what names the mail in the output.
+func sendUserMail(cmd *cobra.Command, dial dialer, user, kind, what string) error {
 	address, _ := cmd.Flags().GetString("to")
 	mail := func(id string) admin.Operation {
 		return admin.SendUserMail(id, admin.UserMailRequest{Kind: kind, To: address})
 	}
-	return dial.runForUser(cmd, who, mail, func(api *api, answer json.RawMessage) error {
+	return dial.runForUser(cmd, user, mail, func(api *api, answer json.RawMessage) error {
 		var sent admin.SentMail
 		if err := json.Unmarshal(answer, &sent); err != nil {
 			return fmt.Errorf("read the server's answer: %w", err)

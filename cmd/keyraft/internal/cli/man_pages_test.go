@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestManPages checks that each command has a page, and that the page has every word of the command's help.
-func TestManPages(t *testing.T) {
+// TestManPagesContainTheHelp checks that each command has a page, and that the page has every word of the command's help.
+func TestManPagesContainTheHelp(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	got := (cliCall{args: []string{"man-pages", dir}}).run(t)

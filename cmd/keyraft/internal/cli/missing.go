@@ -45,14 +45,14 @@ func (a *api) call(ctx context.Context, r request) (json.RawMessage, error) {
 	if err == nil {
 		return a.completeClient(ctx, answer), nil
 	}
-	refused, ok := errors.AsType[*apiError](err)
-	if !ok || len(refused.missing) == 0 {
+	refusal, ok := errors.AsType[*apiError](err)
+	if !ok || len(refusal.missing) == 0 {
 		return nil, err
 	}
-	if !a.mayCreate(refused.missing) {
+	if !a.mayCreate(refusal.missing) {
 		return nil, fmt.Errorf("%w; --%s creates it", err, createMissingFlag)
 	}
-	if err := a.createRecords(ctx, refused.missing); err != nil {
+	if err := a.createRecords(ctx, refusal.missing); err != nil {
 		return nil, err
 	}
 	return a.callPatiently(ctx, r)

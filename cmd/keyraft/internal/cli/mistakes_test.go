@@ -90,17 +90,17 @@ func (r *randomTenant) configure(pick func(...string) string) {
 		{"clients", `"client_id":"job"`},
 		{"agents", `"client_id":"bot","owner":"ann","purpose":"Buys","expires_at":4102444800`},
 	} {
-		made := r.Expect(201, "POST", client[0], `{`+client[1]+`,"scope":"see buy pay email pya","resources":`+pick(`[]`, `["shop"]`, `["shop","bank"]`)+`}`)
-		r.secrets[made.Field("client_id")] = made.Field("client_secret")
+		creation := r.Expect(201, "POST", client[0], `{`+client[1]+`,"scope":"see buy pay email pya","resources":`+pick(`[]`, `["shop"]`, `["shop","bank"]`)+`}`)
+		r.secrets[creation.Field("client_id")] = creation.Field("client_secret")
 	}
 }
 
 // listAccess returns a line for each audience, scope and operation that somebody gets.
 func (r *randomTenant) listAccess() (access []string) {
-	for _, who := range []string{"ann", "bob", "job", "bot"} {
-		client, form := who, url.Values{"grant_type": {"client_credentials"}}
-		if who == "ann" || who == "bob" {
-			client, form = "app", url.Values{"grant_type": {"password"}, "username": {who}, "password": {shopperPassword}}
+	for _, user := range []string{"ann", "bob", "job", "bot"} {
+		client, form := user, url.Values{"grant_type": {"client_credentials"}}
+		if user == "ann" || user == "bob" {
+			client, form = "app", url.Values{"grant_type": {"password"}, "username": {user}, "password": {shopperPassword}}
 		}
 		if r.secrets[client] == "" {
 			continue
@@ -116,12 +116,12 @@ func (r *randomTenant) listAccess() (access []string) {
 				continue
 			}
 			for _, item := range append(strings.Fields(token.Field("scope")), "a token") {
-				access = append(access, fmt.Sprintf("%s gets %s for %s", who, item, audience))
+				access = append(access, fmt.Sprintf("%s gets %s for %s", user, item, audience))
 			}
 			for _, api := range []string{"shop", "bank"} {
 				if r.Send("POST", "explain", map[string]string{"token": token.Field("access_token"), "api": api, "method": "DELETE", "url": "/v1/7"}).
 					JSON["accepted"] == true {
-					access = append(access, who+" deletes at "+api)
+					access = append(access, user+" deletes at "+api)
 				}
 			}
 		}

@@ -27,12 +27,15 @@ func newOperatorCommand(io console, dial dialer, d deps) *cobra.Command {
 		newResetClockCommand(io, dial),
 		newTestMailCommand(dial),
 		newParentCommand("snapshot", "Save, restore and inspect snapshots", "  keyraft operator snapshot save cluster.snap",
-			newSnapshotSaveCommand(dial, d.InspectSnapshot), newSnapshotRestoreCommand(io, dial, d.InspectSnapshot),
+			newSnapshotSaveCommand(dial, d.InspectSnapshot), newSnapshotRestoreCommand(dial, d.InspectSnapshot),
 			newSnapshotInspectCommand(io, d.InspectSnapshot), newSnapshotRescueCommand(io, d)),
-		newParentCommand("key", "Manage token signing keys", "  keyraft operator key list", newKeyListCommand(dial), newKeySignersCommand(dial), newKeyRotateCommand(io, dial)),
-		newParentCommand("saml-key", "Manage a tenant's SAML signing keys", "  keyraft operator saml-key rotate", newSAMLKeyListCommand(dial), newSAMLKeyRotateCommand(io, dial)),
+		newParentCommand("key", "Manage token signing keys", "  keyraft operator key list",
+			newKeyListCommand(dial), newKeySignersCommand(dial), newKeyRotateCommand(io, dial)),
+		newParentCommand("saml-key", "Manage a tenant's SAML signing keys", "  keyraft operator saml-key rotate",
+			newSAMLKeyListCommand(dial), newSAMLKeyRotateCommand(io, dial)),
 		newParentCommand("gossip-key", "Manage the keys of the gossip pools", "  keyraft operator gossip-key rotate", newGossipKeyRotateCommand(dial)),
-		newParentCommand("cluster-key", "Manage the keys that all nodes share", "  keyraft operator cluster-key rotate hash", newClusterKeyListCommand(dial), newClusterKeyRotateCommand(io, dial)),
+		newParentCommand("cluster-key", "Manage the keys that all nodes share", "  keyraft operator cluster-key rotate hash",
+			newClusterKeyListCommand(dial), newClusterKeyRotateCommand(io, dial)),
 		newOperatorTokenCommand(io, dial),
 	)
 	addClientFlags(cmd)
@@ -46,10 +49,9 @@ func newMembersCommand(dial dialer) *cobra.Command {
 		Example: "  keyraft operator members\n  keyraft operator members --output json | jq '.items[] | select(.role==\"leader\") | .id'",
 		Args:    requireArgs(),
 		RunE: runList(dial, admin.ListMembers(nil), []column{
-			{"ID", "id", nil}, {"ROLE", "role", nil}, {"SUFFRAGE", "suffrage", nil}, {"STATE", "state", nil},
-			{"API", "api_addr", nil}, {"CLUSTER", "cluster_addr", nil}, {"APPLIED", "applied_index", nil},
-			{"LAST CONTACT", "last_contact_ms", formatMillis}, {"DISK FREE", "disk_free_bytes", formatGiB},
-			{"LEVEL", "feature_level", nil}, {"CLOCK OFFSET (MS)", "clock_offset_ms", nil},
+			{"ID", "id", nil}, {"ROLE", "role", nil}, {"SUFFRAGE", "suffrage", nil}, {"STATE", "state", nil}, {"API", "api_addr", nil},
+			{"CLUSTER", "cluster_addr", nil}, {"APPLIED", "applied_index", nil}, {"LAST CONTACT", "last_contact_ms", formatMillis},
+			{"DISK FREE", "disk_free_bytes", formatGiB}, {"LEVEL", "feature_level", nil}, {"CLOCK OFFSET (MS)", "clock_offset_ms", nil},
 		}, "no members"),
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
+	"unicode"
 
 	"github.com/spf13/cobra"
 
@@ -20,7 +21,8 @@ import (
 // addOutput adds the --output flag to a command and its subcommands.
 func addOutput(cmd *cobra.Command) {
 	cmd.PersistentFlags().StringP("output", "o", "table", "output format: table or json")
-	_ = cmd.RegisterFlagCompletionFunc("output", cobra.FixedCompletions([]string{"table", "json"}, cobra.ShellCompDirectiveNoFileComp)) // fails only for a flag that is not there
+	formats := cobra.FixedCompletions([]string{"table", "json"}, cobra.ShellCompDirectiveNoFileComp)
+	_ = cmd.RegisterFlagCompletionFunc("output", formats) // fails only for a flag that is not there
 }
 
 // printer writes results in the format selected by --output.
@@ -103,8 +105,8 @@ type column struct {
 }
 
 // printTable prints items as JSON or as a table with one row per item. Instead of an empty table, it prints
-// the message in "none".
-func (p printer) printTable(items []json.RawMessage, columns []column, none string) error {
+// emptyText.
+func (p printer) printTable(items []json.RawMessage, columns []column, emptyText string) error {
 	if p.json {
 		if items == nil {
 			items = []json.RawMessage{}
@@ -112,7 +114,7 @@ func (p printer) printTable(items []json.RawMessage, columns []column, none stri
 		return p.value(map[string]any{"items": items})
 	}
 	if len(items) == 0 {
-		return p.write(none + "\n")
+		return p.write(emptyText + "\n")
 	}
 	var b strings.Builder
 	t := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
@@ -192,8 +194,8 @@ func formatCell(value json.RawMessage) string {
 		}
 		words := make([]string, len(x))
 		for i, item := range x {
-			one, _ := json.Marshal(item) // was decoded from JSON
-			words[i] = formatCell(one)
+			text, _ := json.Marshal(item) // was decoded from JSON
+			words[i] = formatCell(text)
 		}
 		return strings.Join(words, " ")
 	case map[string]any:
@@ -205,8 +207,8 @@ func formatCell(value json.RawMessage) string {
 
 // formatMillis formats a number of milliseconds as a duration.
 func formatMillis(value json.RawMessage) string {
-	var ms float64
-	if err := json.Unmarshal(value, &ms); err != nil || ms < 0 || string(value) == "null" || ms > 1e14 {
+	ms := -1.0 // null leaves it unchanged
+	if err := json.Unmarshal(value, &ms); err != nil || ms < 0 || ms > 1e14 {
 		return "-"
 	}
 	d := time.Duration(ms * float64(time.Millisecond))
@@ -228,7 +230,9 @@ func formatGiB(value json.RawMessage) string {
 // oneLine makes text safe to print on one line by replacing line breaks and other control characters.
 func oneLine(text string) string {
 	return strings.Map(func(r rune) rune {
-		if r < ' ' || (r >= 0x7f && r < 0xa0) || (r >= 0x202a && r <= 0x202e) || (r >= 0x2066 && r <= 0x2069) {
+		isBidiEmbedding := r >= 0x202a && r <= 0x202e
+		isBidiIsolate := r >= 0x2066 && r <= 0x2069
+		if unicode.IsControl(r) || isBidiEmbedding || isBidiIsolate {
 			return ' '
 		}
 		return r

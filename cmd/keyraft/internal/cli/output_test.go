@@ -53,13 +53,13 @@ func TestSecretsGoToFiles(t *testing.T) {
 	assert.Contains(t, got.err, "has no client_secret")
 }
 
-func TestSecretHides(t *testing.T) {
+func TestSecretIsHiddenWhenFormatted(t *testing.T) {
 	t.Parallel()
 	a := api{token: newSecret("hunter2")}
 	assert.NotContains(t, fmt.Sprintf("%v %+v %#v %s", a.token, a, a, a.token), "hunter2", "the token shows")
 }
 
-func TestCell(t *testing.T) {
+func TestFormatCellMakesValuesPrintable(t *testing.T) {
 	t.Parallel()
 	for in, want := range map[string]string{
 		``: "-", `null`: "-", `""`: "-", `[]`: "-", `"a\nb"`: "a b", `["a","b c"]`: "a b c", `12345678901234567890`: "12345678901234567890",
@@ -72,17 +72,16 @@ func TestCell(t *testing.T) {
 	}
 }
 
-// TestInstantsAreForPeople checks that Unix times appear as dates in tables and unchanged in JSON.
-func TestInstantsAreForPeople(t *testing.T) {
+// TestTimestampsArePrintedAsDates checks that Unix times appear as dates in tables and unchanged in JSON.
+func TestTimestampsArePrintedAsDates(t *testing.T) {
 	t.Parallel()
 	const answer = `{"created_at":1795566317,"client_secret_expires_at":0,"seen_at":"noon","index":1795566317}`
 	var table, raw strings.Builder
 	require.NoError(t, (printer{w: &table}).printObject(json.RawMessage(answer)))
 	want := "created_at                2026-11-25T00:25:17Z\nclient_secret_expires_at  -\nseen_at                   noon\nindex                     1795566317\n"
 	assert.Equal(t, want, table.String(), "table")
-	if err := (printer{w: &raw, json: true}).printObject(json.RawMessage(answer)); err != nil || !sameJSON(raw.String(), answer) {
-		t.Errorf("JSON: %v %s", err, raw.String())
-	}
+	require.NoError(t, printer{w: &raw, json: true}.printObject(json.RawMessage(answer)))
+	assert.JSONEq(t, answer, raw.String())
 }
 
 // FuzzMembers checks that no response makes the table panic or print a control character.
@@ -101,16 +100,18 @@ func FuzzMembers(f *testing.F) {
 	})
 }
 
-// TestProgress checks that the progress line appears only after a delay.
-func TestProgress(t *testing.T) {
+// TestProgressAppearsAfterDelay checks that the progress line appears only after a delay.
+func TestProgressAppearsAfterDelay(t *testing.T) {
 	t.Parallel()
 	faketime.RunInProcess(t, func(t *testing.T) {
 		var quiet syncBuffer
-		console{Err: &quiet, Redraw: true, Progress: progress.Pace{Delay: time.Hour, Redraw: time.Hour, Repeat: time.Hour}}.startProgress("saving", 0).Stop()
+		slowPace := progress.Pace{Delay: time.Hour, Redraw: time.Hour, Repeat: time.Hour}
+		console{Err: &quiet, Redraw: true, Progress: slowPace}.startProgress("saving", 0).Stop()
 		assert.Empty(t, quiet.String())
 		for _, redraw := range []bool{true, false} {
 			var shown syncBuffer
-			c := console{Err: &shown, Redraw: redraw, Progress: progress.Pace{Delay: time.Millisecond, Redraw: time.Millisecond, Repeat: time.Millisecond}}
+			fastPace := progress.Pace{Delay: time.Millisecond, Redraw: time.Millisecond, Repeat: time.Millisecond}
+			c := console{Err: &shown, Redraw: redraw, Progress: fastPace}
 			pr := c.startProgress("saving a.snap", 4096)
 			moved := 0
 			r := pr.WrapReader(strings.NewReader(strings.Repeat("x", 2048)), func() { moved++ })
@@ -122,7 +123,7 @@ func TestProgress(t *testing.T) {
 			testwait.Until(t, want, func() bool { return strings.Contains(shown.String(), want) })
 			pr.Stop()
 			if end := map[bool]string{true: "\r\x1b[K", false: "\n"}[redraw]; !strings.HasSuffix(shown.String(), end) {
-				t.Errorf("ends with %q", shown.String()[max(0, len(shown.String())-10):])
+				t.Errorf("got %q, want it to end with %q", shown.String(), end)
 			}
 		}
 		for n, want := range map[int64]string{0: "0 B", 1023: "1023 B", 1536: "1.5 KiB", 5 << 30: "5.0 GiB"} {

@@ -76,7 +76,9 @@ func newRoleCommand(c console, dial dialer) *cobra.Command {
 func newGroupCommand(c console, dial dialer) *cobra.Command {
 	return resourceKind{
 		noun: "group", path: "/admin/v1/groups", example: "staff --role clerk",
-		fields:  []resourceFlag{{"description", "description", "description of the group", false}, {"role", "roles", "roles of its members", true}},
+		fields: []resourceFlag{
+			{"description", "description", "description of the group", false}, {"role", "roles", "roles of its members", true},
+		},
 		columns: []column{{"NAME", "name", nil}, {"ROLES", "roles", nil}, {"DESCRIPTION", "description", nil}},
 		warning: "Its members lose the roles that this group grants. Access tokens that they already have stay valid until they expire.",
 	}.buildCommand(c, dial)
@@ -84,7 +86,8 @@ func newGroupCommand(c console, dial dialer) *cobra.Command {
 
 func (g resourceKind) buildCommand(c console, dial dialer) *cobra.Command {
 	cmd := newParentCommand(g.commandName(), "Register and manage the "+g.noun+"s of a tenant", "  keyraft "+g.commandName()+" list",
-		g.newWriteCommand(dial, "create"), g.newListCommand(dial), g.newGetCommand(dial), g.newWriteCommand(dial, "update"), g.newDeleteCommand(c, dial))
+		g.newWriteCommand(dial, "create"), g.newListCommand(dial), g.newGetCommand(dial),
+		g.newWriteCommand(dial, "update"), g.newDeleteCommand(c, dial))
 	if g.hasUsage {
 		cmd.AddCommand(g.newUsageCommand(dial))
 	}
@@ -187,7 +190,10 @@ func (g resourceKind) newGetCommand(dial dialer) *cobra.Command {
 func (g resourceKind) newUsageCommand(dial dialer) *cobra.Command {
 	name, _, _ := strings.Cut(g.example, " ")
 	return &cobra.Command{
-		Use: "usage NAME", Short: "Show what uses " + g.nounWithArticle() + ", before it is deleted", Example: "  keyraft " + g.commandName() + " usage " + name, Args: requireArgs("NAME"),
+		Use:     "usage NAME",
+		Short:   "Show what uses " + g.nounWithArticle() + ", before it is deleted",
+		Example: "  keyraft " + g.commandName() + " usage " + name,
+		Args:    requireArgs("NAME"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
 			return api.run(cmd.Context(), admin.Request{Method: "GET", Path: g.itemPath(args[0]) + "/usage"}, asObject)
 		}),
@@ -199,7 +205,10 @@ func (g resourceKind) newDeleteCommand(c console, dial dialer) *cobra.Command {
 	var force bool
 	name, _, _ := strings.Cut(g.example, " ")
 	cmd := &cobra.Command{
-		Use: "delete NAME", Short: "Delete " + g.nounWithArticle(), Example: "  keyraft " + g.commandName() + " delete " + name + " --yes", Args: requireArgs("NAME"),
+		Use:     "delete NAME",
+		Short:   "Delete " + g.nounWithArticle(),
+		Example: "  keyraft " + g.commandName() + " delete " + name + " --yes",
+		Args:    requireArgs("NAME"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
 			if err := prompt.confirm(c, "Deleting "+oneLine(args[0])+": "+g.warning); err != nil {
 				return err

@@ -36,11 +36,11 @@ without it. The node keeps its ID and needs no join token. Repair one node at a 
 			if _, err := os.Stat(args[0]); err != nil {
 				return usage.Errorf("%v; name the data folder of a stopped node", err)
 			}
-			done, err := d.RepairFolder(args[0])
+			summary, err := d.RepairFolder(args[0])
 			if err != nil {
 				return err
 			}
-			text, err := json.Marshal(done)
+			text, err := json.Marshal(summary)
 			if err != nil {
 				return fmt.Errorf("encode the result: %w", err)
 			}

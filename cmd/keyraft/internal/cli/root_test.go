@@ -102,9 +102,9 @@ func TestExitCodes(t *testing.T) {
 	}
 }
 
-// TestServer checks that flags override variables, which override the file. The server's error determines the
+// TestServerCommandLoadsSettings checks that flags override variables, which override the file. The server's error determines the
 // exit code.
-func TestServer(t *testing.T) {
+func TestServerCommandLoadsSettings(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "keyraft.yaml")
 	require.NoError(t, os.WriteFile(file, []byte("log_level: warn\nnode_id: n1\nraft:\n  trailing_logs: 7\n"), 0o600))
@@ -243,8 +243,8 @@ func TestConfigCommands(t *testing.T) {
 	}
 }
 
-// TestInterrupt: a command that is interrupted says so and fails.
-func TestInterrupt(t *testing.T) {
+// TestInterruptStopsCommand: a command that is interrupted says so and fails.
+func TestInterruptStopsCommand(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
 	var errs syncBuffer

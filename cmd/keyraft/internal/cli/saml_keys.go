@@ -12,7 +12,9 @@ func newSAMLKeyListCommand(dial dialer) *cobra.Command {
 		Short:   "List a tenant's SAML signing keys",
 		Example: "  keyraft operator saml-key list\n  keyraft operator saml-key list --output json",
 		Args:    requireArgs(),
-		RunE:    runList(dial, admin.ListSAMLKeys(nil), []column{{"STATE", "state", nil}, {"CREATED", "created_at", formatUnixTime}, {"SIGNS FROM", "signs_from", formatUnixTime}}, "no keys; the first key is created when the SAML metadata is read"),
+		RunE: runList(dial, admin.ListSAMLKeys(nil), []column{
+			{"STATE", "state", nil}, {"CREATED", "created_at", formatUnixTime}, {"SIGNS FROM", "signs_from", formatUnixTime},
+		}, "no keys; the first key is created when the SAML metadata is read"),
 	}
 }
 

@@ -99,14 +99,14 @@ listed here: see 'keyraft config example' or docs/reference/configuration.md.`,
 	}
 	settings := addSettings(cmd, config.ServerFields(), "KEYRAFT_CONFIG")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		cfg, decided, err := config.Load(settings.configSources(io))
+		cfg, origins, err := config.Load(settings.configSources(io))
 		if err != nil {
 			return err
 		}
 		if runServer == nil {
 			return errors.New("this build has no server; use a released binary")
 		}
-		return decided.Locate(runServer(cmd.Context(), cfg, decided, io))
+		return origins.Locate(runServer(cmd.Context(), cfg, origins, io))
 	}
 	return cmd
 }

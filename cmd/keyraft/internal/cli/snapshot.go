@@ -112,7 +112,7 @@ func verifySnapshot(c console, r io.Reader, path string, size int64, inspect sna
 	return err
 }
 
-func newSnapshotRestoreCommand(io console, dial dialer, inspect snapshotInspector) *cobra.Command {
+func newSnapshotRestoreCommand(dial dialer, inspect snapshotInspector) *cobra.Command {
 	var prompt confirmation
 	var params admin.RestoreSnapshotParams
 	cmd := &cobra.Command{
@@ -129,7 +129,7 @@ restores the snapshot as it is.`,
 		Example: "  keyraft operator snapshot restore cluster.snap --dry-run\n  keyraft operator snapshot restore cluster.snap --yes --keep-refresh",
 		Args:    requireArgs("FILE"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
-			return api.restoreSnapshot(cmd.Context(), io, args[0], prompt, params, inspect)
+			return api.restoreSnapshot(cmd.Context(), args[0], prompt, params, inspect)
 		}),
 	}
 	cmd.Flags().BoolVar(&params.Foreign, "foreign", false, "accept a snapshot of another cluster; this cluster must have its sealing key")
@@ -140,7 +140,9 @@ restores the snapshot as it is.`,
 	return cmd
 }
 
-func (a *api) restoreSnapshot(ctx context.Context, c console, path string, prompt confirmation, params admin.RestoreSnapshotParams, inspect snapshotInspector) error {
+func (a *api) restoreSnapshot(
+	ctx context.Context, path string, prompt confirmation, params admin.RestoreSnapshotParams, inspect snapshotInspector,
+) error {
 	if inspect == nil {
 		return errNoInspect
 	}
@@ -165,7 +167,8 @@ func (a *api) restoreSnapshot(ctx context.Context, c console, path string, promp
 		loss = "All later changes are lost, withdrawn access comes back"
 	}
 	prompt.yes = prompt.yes || params.DryRun
-	if err := prompt.confirm(c, "Restoring "+path+" resets the whole cluster at "+a.node+" to that state. "+loss+", and every node and gateway reloads its data."); err != nil {
+	warning := "Restoring " + path + " resets the whole cluster at " + a.node + " to that state. " + loss + ", and every node and gateway reloads its data."
+	if err := prompt.confirm(a.io, warning); err != nil {
 		return err
 	}
 	pr := a.io.startProgress("sending "+path, size)
@@ -202,7 +205,10 @@ func (a *api) printRestore(answer json.RawMessage, path string) error {
 	}
 	text := ""
 	if len(result.Changes) > 0 {
-		columns := []column{{"TENANT", "tenant", nil}, {"KIND", "kind", nil}, {"ID", "id", nil}, {"NAME", "name", nil}, {"OUTCOME", "outcome", nil}, {"FIELDS", "fields", nil}}
+		columns := []column{
+			{"TENANT", "tenant", nil}, {"KIND", "kind", nil}, {"ID", "id", nil}, {"NAME", "name", nil}, {"OUTCOME", "outcome", nil},
+			{"FIELDS", "fields", nil},
+		}
 		if err := a.out.printTable(result.Changes, columns, ""); err != nil {
 			return err
 		}

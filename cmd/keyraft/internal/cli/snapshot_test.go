@@ -45,9 +45,9 @@ func TestSnapshotSave(t *testing.T) {
 	text, err := os.ReadFile(path)
 	require.NoError(t, err, "%q", text)
 	require.Equal(t, snapshotText, string(text))
-	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("mode %v, %v: a snapshot is for its owner", info.Mode(), err)
-	}
+	info, err := os.Stat(path)
+	require.NoError(t, err)
+	assert.Equal(t, os.FileMode(0o600), info.Mode().Perm())
 	// A damaged stream keeps the existing file and leaves no temporary file.
 	got = n.runCLI(t, snapshotCall("save", path))
 	assert.Equal(t, 1, got.code, got.err)
@@ -108,12 +108,11 @@ func TestSnapshotRestore(t *testing.T) {
 			assert.Equal(t, tt.code, got.code, "%s %s", got.out, got.err)
 			assert.Contains(t, got.out+got.err, tt.want)
 			all := n.requests()
-			if (len(all) == 1) != tt.sent {
-				t.Fatalf("%d requests", len(all))
-			}
-			if tt.sent && (all[0].Body != snapshotText || all[0].Header.Get("Content-Type") != "application/octet-stream" ||
-				all[0].Header.Get("Content-Length") != "28") {
-				t.Errorf("sent %+v", all[0])
+			require.Equal(t, tt.sent, len(all) == 1, "%d requests", len(all))
+			if tt.sent {
+				assert.Equal(t, snapshotText, all[0].Body)
+				assert.Equal(t, "application/octet-stream", all[0].Header.Get("Content-Type"))
+				assert.Equal(t, "28", all[0].Header.Get("Content-Length"))
 			}
 		})
 	}

@@ -19,8 +19,9 @@ import (
 // newTenantCommand builds "keyraft tenant", which creates, changes, suspends and deletes tenants.
 func newTenantCommand(c console, dial dialer) *cobra.Command {
 	cmd := newParentCommand("tenant", "Manage tenants, each with its own issuer, keys, users and settings", "  keyraft tenant list",
-		newTenantCreateCommand(dial), newTenantListCommand(dial), newTenantGetCommand(dial), newTenantUpdateCommand(dial), newTenantSetCommand(dial),
-		newTenantSwitchCommand(c, dial, "suspend"), newTenantSwitchCommand(c, dial, "resume"), newTenantDeleteCommand(c, dial), newTenantTokenCommand(c, dial))
+		newTenantCreateCommand(dial), newTenantListCommand(dial), newTenantGetCommand(dial), newTenantUpdateCommand(dial),
+		newTenantSetCommand(dial), newTenantSwitchCommand(c, dial, "suspend"), newTenantSwitchCommand(c, dial, "resume"),
+		newTenantDeleteCommand(c, dial), newTenantTokenCommand(c, dial))
 	cmd.Long = `Manage tenants. A tenant is served under /t/ID or at the root of its own host, and signs
 tokens with its own keys. Use --tenant to select a tenant in other commands. See
 docs/operate/tenants.md.`
@@ -47,14 +48,14 @@ func (f *tenantFlags) add(cmd *cobra.Command) {
 }
 
 func (f *tenantFlags) requestFields(cmd *cobra.Command) map[string]any {
-	out, looks := map[string]any{}, map[string]any{}
+	out, branding := map[string]any{}, map[string]any{}
 	for flag, member := range map[string]string{"brand": "name", "logo": "logo_uri", "accent": "accent", "background": "background"} {
 		if cmd.Flags().Changed(flag) {
-			looks[member] = *f.branding[member]
+			branding[member] = *f.branding[member]
 		}
 	}
-	if len(looks) > 0 {
-		out["branding"] = looks
+	if len(branding) > 0 {
+		out["branding"] = branding
 	}
 	if cmd.Flags().Changed("host") {
 		out["hosts"] = slices.DeleteFunc(append([]string{}, f.hosts...), func(h string) bool { return h == "" })
@@ -87,14 +88,19 @@ add settings in the same form as for 'keyraft tenant set'.`,
 }
 
 func newTenantListCommand(dial dialer) *cobra.Command {
-	cmd := newListCommand(dial, "tenant", admin.ListTenants(nil), []column{{"ID", "id", nil}, {"NAME", "display_name", nil}, {"STATE", "state", nil}, {"ISSUER", "issuer", nil}, {"HOSTS", "hosts", nil}})
+	cmd := newListCommand(dial, "tenant", admin.ListTenants(nil), []column{
+		{"ID", "id", nil}, {"NAME", "display_name", nil}, {"STATE", "state", nil}, {"ISSUER", "issuer", nil}, {"HOSTS", "hosts", nil},
+	})
 	cmd.Short = "List the tenants"
 	return cmd
 }
 
 func newTenantGetCommand(dial dialer) *cobra.Command {
 	return &cobra.Command{
-		Use: "get ID", Aliases: []string{"show"}, Short: "Show one tenant and its settings", Example: "  keyraft tenant get default", Args: requireArgs("ID"),
+		Use: "get ID", Aliases: []string{"show"},
+		Short:   "Show one tenant and its settings",
+		Example: "  keyraft tenant get default",
+		Args:    requireArgs("ID"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
 			return api.run(cmd.Context(), admin.GetTenant(args[0]), asObject)
 		}),
@@ -181,7 +187,8 @@ shows the progress. Interrupting the command does not stop the deletion.
 The clients of its applications at third-party key managers are deleted first. An
 unreachable key manager is retried for seven days. --abandon leaves those clients in place
 and records each in the audit log; you can also pass it later.`,
-		Example: "  keyraft tenant delete acme --force\n  keyraft tenant delete acme --abandon\n  keyraft tenant delete acme --force --yes --no-wait", Args: requireArgs("ID"),
+		Example: "  keyraft tenant delete acme --force\n  keyraft tenant delete acme --abandon\n  keyraft tenant delete acme --force --yes --no-wait",
+		Args:    requireArgs("ID"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := prompt.confirm(c, "Deleting "+oneLine(args[0])+" and all its data. This cannot be undone; 'keyraft tenant suspend' is reversible."); err != nil {
 				return err
@@ -226,21 +233,21 @@ func (a *api) awaitDeletion(ctx context.Context, id string) error {
 		if err := json.Unmarshal(answer, &t); err != nil {
 			return err
 		}
-		left := []string{}
+		remainders := []string{}
 		for _, kind := range slices.Sorted(maps.Keys(t.Deletion.Remaining)) {
-			left = append(left, fmt.Sprintf("%d %s", t.Deletion.Remaining[kind], oneLine(kind)))
+			remainders = append(remainders, fmt.Sprintf("%d %s", t.Deletion.Remaining[kind], oneLine(kind)))
 		}
-		said := fmt.Sprintf("%d rows removed, left: %s", t.Deletion.Removed, strings.Join(left, ", "))
+		status := fmt.Sprintf("%d rows removed, left: %s", t.Deletion.Removed, strings.Join(remainders, ", "))
 		if t.Deletion.PendingDeletions > 0 {
-			said += fmt.Sprintf("; clients to be deleted at key managers: %d", t.Deletion.PendingDeletions)
+			status += fmt.Sprintf("; clients to be deleted at key managers: %d", t.Deletion.PendingDeletions)
 		}
-		for _, one := range t.Deletion.PendingChanges {
-			if one.Error != "" {
-				said += fmt.Sprintf(" (%s: %s; --abandon leaves them there)", oneLine(one.KeyManager), oneLine(one.Error))
+		for _, change := range t.Deletion.PendingChanges {
+			if change.Error != "" {
+				status += fmt.Sprintf(" (%s: %s; --abandon leaves them there)", oneLine(change.KeyManager), oneLine(change.Error))
 				break
 			}
 		}
-		pr.SetStatus(said)
+		pr.SetStatus(status)
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
@@ -271,7 +278,8 @@ type adminTokens struct {
 
 func (t adminTokens) buildCommand(c console, dial dialer) *cobra.Command {
 	example := "  keyraft " + t.path
-	return newParentCommand(t.use, t.short, example+" list"+t.example, t.create(dial, example), t.list(dial, example), t.delete(c, dial, example))
+	return newParentCommand(t.use, t.short, example+" list"+t.example, t.create(dial, example),
+		t.list(dial, example), t.delete(c, dial, example))
 }
 
 func (t adminTokens) create(dial dialer, example string) *cobra.Command {
@@ -298,13 +306,18 @@ func (t adminTokens) create(dial dialer, example string) *cobra.Command {
 
 func (t adminTokens) list(dial dialer, example string) *cobra.Command {
 	return &cobra.Command{
-		Use: strings.Join(append([]string{"list"}, t.tenantArg...), " "), Short: "List admin tokens, without the tokens themselves", Example: example + " list" + t.example, Args: requireArgs(t.tenantArg...),
+		Use:     strings.Join(append([]string{"list"}, t.tenantArg...), " "),
+		Short:   "List admin tokens, without the tokens themselves",
+		Example: example + " list" + t.example,
+		Args:    requireArgs(t.tenantArg...),
 		RunE: runListFor(dial, func(args []string) admin.Operation {
 			if t.tenantArg != nil {
 				return admin.ListTenantTokens(args[0], nil)
 			}
 			return admin.ListOperatorTokens(nil)
-		}, []column{{"ID", "id", nil}, {"NAME", "name", nil}, {"CREATED", "created_at", formatUnixTime}, {"EXPIRES", "expires_at", formatUnixTime}}, "no admin tokens"),
+		}, []column{
+			{"ID", "id", nil}, {"NAME", "name", nil}, {"CREATED", "created_at", formatUnixTime}, {"EXPIRES", "expires_at", formatUnixTime},
+		}, "no admin tokens"),
 	}
 }
 
@@ -312,7 +325,10 @@ func (t adminTokens) delete(c console, dial dialer, example string) *cobra.Comma
 	var prompt confirmation
 	names := append(append([]string{}, t.tenantArg...), "TOKEN-ID")
 	cmd := &cobra.Command{
-		Use: strings.Join(append([]string{"delete"}, names...), " "), Short: "Revoke an admin token", Example: example + " delete" + t.example + " 3f0a9c1d2e4b", Args: requireArgs(names...),
+		Use:     strings.Join(append([]string{"delete"}, names...), " "),
+		Short:   "Revoke an admin token",
+		Example: example + " delete" + t.example + " 3f0a9c1d2e4b",
+		Args:    requireArgs(names...),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := prompt.confirm(c, "Every node will refuse this token from now on."); err != nil {
 				return err

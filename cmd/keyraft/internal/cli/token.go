@@ -23,7 +23,8 @@ import (
 // newTokenCommand builds "keyraft token", which issues, inspects and revokes tokens.
 func newTokenCommand(c console, dial dialer) *cobra.Command {
 	cmd := newParentCommand("token", "Issue, inspect and revoke tokens", "  keyraft token inspect \"$TOKEN\"",
-		newTokenIssueCommand(c, dial), newTokenIntrospectCommand(c, dial), newTokenRevokeCommand(c, dial), newTokenInspectCommand(c, dial), newTokenExplainCommand(c, dial))
+		newTokenIssueCommand(c, dial), newTokenIntrospectCommand(c, dial), newTokenRevokeCommand(c, dial),
+		newTokenInspectCommand(c, dial), newTokenExplainCommand(c, dial))
 	addClientFlags(cmd)
 	return cmd
 }
@@ -102,13 +103,13 @@ func tokenArgument(c console, args []string) (string, error) {
 	case len(args) == 0 && c.Interactive:
 		return "", usage.Errorf("TOKEN is missing; give it, or - to read it from standard input")
 	default:
-		const most = 64 << 10
-		text, err := io.ReadAll(io.LimitReader(c.In, most+1))
+		const limit = 64 << 10
+		text, err := io.ReadAll(io.LimitReader(c.In, limit+1))
 		if err != nil {
 			return "", fmt.Errorf("read the token from standard input: %w", err)
 		}
-		if len(text) > most {
-			return "", usage.Errorf("standard input holds more than %s, which is too large for a token", progress.FormatBytes(most))
+		if len(text) > limit {
+			return "", usage.Errorf("standard input holds more than %s, which is too large for a token", progress.FormatBytes(limit))
 		}
 		token = string(text)
 	}
@@ -289,11 +290,11 @@ func parseWaitFlags(wait, timeout string) (string, error) {
 // printReceipt prints the result of a revocation, followed by note. If waited is true, it also lists which
 // gateways have confirmed the revocation, and returns an error unless all have.
 func printReceipt(out printer, answer json.RawMessage, waited bool, note string) error {
-	var done struct {
+	var revocation struct {
 		admin.Revocation
 		Receipt []json.RawMessage `json:"receipt"` // as it came, for the table
 	}
-	if err := json.Unmarshal(answer, &done); err != nil {
+	if err := json.Unmarshal(answer, &revocation); err != nil {
 		return fmt.Errorf("the response is not a receipt (%w); see it with --output json", err)
 	}
 	if out.json {
@@ -301,21 +302,23 @@ func printReceipt(out printer, answer json.RawMessage, waited bool, note string)
 			return err
 		}
 	} else {
-		if err := out.write(fmt.Sprintf("revoked: seq %d, head %d\n", done.Seq, done.Head) + formatFound(done.Found) + note); err != nil {
+		position := fmt.Sprintf("revoked: seq %d, head %d\n", revocation.Seq, revocation.Head)
+		if err := out.write(position + formatFound(revocation.Found) + note); err != nil {
 			return err
 		}
 		if waited {
-			if err := out.printTable(done.Receipt, []column{
-				{"GATEWAY", "gateway", nil}, {"INSTANCE", "instance", nil}, {"CONFIRMED", "ok", nil}, {"HEAD", "head", nil}, {"AFTER", "ms", formatMillis},
+			if err := out.printTable(revocation.Receipt, []column{
+				{"GATEWAY", "gateway", nil}, {"INSTANCE", "instance", nil}, {"CONFIRMED", "ok", nil}, {"HEAD", "head", nil},
+				{"AFTER", "ms", formatMillis},
 			}, "no gateway can accept tokens"); err != nil {
 				return err
 			}
-			if err := out.write(explainMissing(done.Receipt)); err != nil {
+			if err := out.write(explainMissing(revocation.Receipt)); err != nil {
 				return err
 			}
 		}
 	}
-	if waited && (done.Complete == nil || !*done.Complete) {
+	if waited && (revocation.Complete == nil || !*revocation.Complete) {
 		return errors.New("revoked, but not every gateway has confirmed in time; 'keyraft gateway list' shows their status")
 	}
 	return nil

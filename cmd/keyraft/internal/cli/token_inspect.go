@@ -55,22 +55,22 @@ For an API key, the command checks the checksum and prints the key's ID.`,
 			if match.LooksLikeAPIKey(token) {
 				return inspectAPIKey(api.out, token)
 			}
-			seen, parsed, err := decodeToken(token, time.Now())
+			result, parsed, err := decodeToken(token, time.Now())
 			if err != nil {
 				return err
 			}
-			asked := jwks != "" || cmd.Flags().Changed("addr")
-			if asked {
+			shouldVerify := jwks != "" || cmd.Flags().Changed("addr")
+			if shouldVerify {
 				keys, err := readKeys(cmd.Context(), api, jwks)
 				if err != nil {
 					return err
 				}
-				seen.check(parsed, keys)
+				result.check(parsed, keys)
 			}
-			if err := seen.printResult(api.out); err != nil {
+			if err := result.printResult(api.out); err != nil {
 				return err
 			}
-			if asked && (!seen.Verified || seen.expired) {
+			if shouldVerify && (!result.Verified || result.expired) {
 				return silentError(1) // the verdict says why
 			}
 			return nil
@@ -92,8 +92,8 @@ func decodeToken(token string, now time.Time) (*inspection, *verify.Token, error
 	case len(parts) != 3:
 		return nil, nil, fmt.Errorf("this is not a JWT: it has %d parts instead of 3; copy the whole token", len(parts))
 	}
-	var seen inspection
-	for i, part := range []*json.RawMessage{&seen.Header, &seen.Payload} {
+	var result inspection
+	for i, part := range []*json.RawMessage{&result.Header, &result.Payload} {
 		text, err := base64.RawURLEncoding.DecodeString(strings.TrimRight(parts[i], "="))
 		if err != nil || !json.Valid(text) {
 			return nil, nil, fmt.Errorf("this is not a JWT: its %s is not JSON in base64url; copy the whole token", [2]string{"header", "payload"}[i])
@@ -101,12 +101,12 @@ func decodeToken(token string, now time.Time) (*inspection, *verify.Token, error
 		*part = text
 	}
 	parsed, err := verify.Parse(token)
-	seen.Verdict = "NOT verified: anybody could have written this; give --jwks or --addr to check the signature"
+	result.Verdict = "NOT verified: anybody could have written this; give --jwks or --addr to check the signature"
 	if err != nil {
-		seen.Verdict = "NOT verified, and Keyraft refuses it: " + err.Error()
+		result.Verdict = "NOT verified, and Keyraft refuses it: " + err.Error()
 	}
-	seen.checkTimes(now)
-	return &seen, parsed, nil
+	result.checkTimes(now)
+	return &result, parsed, nil
 }
 
 // checkTimes records whether the token's nbf and exp claims make it valid at now.

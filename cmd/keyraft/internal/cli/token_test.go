@@ -73,9 +73,9 @@ func TestTokenIssue(t *testing.T) {
 	assert.Equal(t, 2, got.code, "an unknown method: %q", got.err)
 }
 
-// TestPrivateKeyJWT checks that the single-use assertion is signed by the client's key and addressed to the
+// TestTokenIssueSignsClientAssertion checks that the single-use assertion is signed by the client's key and addressed to the
 // issuer.
-func TestPrivateKeyJWT(t *testing.T) {
+func TestTokenIssueSignsClientAssertion(t *testing.T) {
 	t.Parallel()
 	ec, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	require.NoError(t, err)
@@ -214,9 +214,9 @@ func TestTokenInspect(t *testing.T) {
 				assert.Contains(t, got.out+got.err, text, "%q is not shown:\n%s%s", text, got.out, got.err)
 			}
 			assert.False(t, strings.ContainsRune(got.out+got.err, '\x1b'), "an escape sequence of the token reached the terminal")
-			asked := n.requests()[before:]
-			assert.Equal(t, tt.asks, len(asked) > 0, "asked %+v", asked)
-			for _, r := range asked {
+			requests := n.requests()[before:]
+			assert.Equal(t, tt.asks, len(requests) > 0, "asked %+v", requests)
+			for _, r := range requests {
 				assert.Empty(t, r.Header.Get("Authorization"), "a secret went along: %+v", r)
 				assert.NotContains(t, fmt.Sprint(r), token, "a secret went along: %+v", r)
 			}
@@ -252,8 +252,9 @@ func FuzzInspect(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, token string) {
 		seen, _, err := decodeToken(token, time.Unix(1700000000, 0))
-		if err == nil && (seen.Verified || !strings.HasPrefix(seen.Verdict, "NOT verified")) {
-			t.Errorf("%q counts as verified", token)
+		if err == nil {
+			assert.False(t, seen.Verified, token)
+			assert.Regexp(t, "^NOT verified", seen.Verdict, token)
 		}
 	})
 }

@@ -29,7 +29,10 @@ func newTrustedIssuerCommand(c console, dial dialer) *cobra.Command {
 			{"shares-subjects-with", "shares_subjects_with", "another issuer at which each of this issuer's subjects means the same", false},
 			{"max-lifetime", "max_lifetime", "maximum lifetime of the issuer's tokens, such as 10m", false},
 		},
-		columns: []column{{"ISSUER", "issuer", nil}, {"ENABLED", "enabled", nil}, {"JWKS URI", "jwks_uri", nil}, {"CLIENTS", "clients", nil}, {"EXCHANGE", "token_exchange", nil}},
+		columns: []column{
+			{"ISSUER", "issuer", nil}, {"ENABLED", "enabled", nil}, {"JWKS URI", "jwks_uri", nil}, {"CLIENTS", "clients", nil},
+			{"EXCHANGE", "token_exchange", nil},
+		},
 		warning: "Its tokens will be refused, and the access tokens that were issued for them will be revoked.",
 		flags:   addIssuerFlags, more: setIssuerFields,
 	}
@@ -40,7 +43,9 @@ func newTrustedIssuerCommand(c console, dial dialer) *cobra.Command {
 
 func newAssignSubjectCommand(dial dialer) *cobra.Command {
 	return &cobra.Command{
-		Use: "assign ISSUER SUBJECT", Short: "Give a subject to this issuer, and revoke its earlier tokens", Args: requireArgs("ISSUER", "SUBJECT"),
+		Use:     "assign ISSUER SUBJECT",
+		Short:   "Give a subject to this issuer, and revoke its earlier tokens",
+		Args:    requireArgs("ISSUER", "SUBJECT"),
 		Example: "  keyraft trusted-issuer assign https://kubernetes.example system:serviceaccount:default:app",
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
 			call := admin.AssignSubject(args[0], nil, admin.AssignSubjectJSONBody{Subject: args[1]})
@@ -80,7 +85,9 @@ func setIssuerFields(cmd *cobra.Command, members map[string]any) error {
 	if ways > 1 {
 		return usage.Errorf("give its keys by one of --jwks-uri, --jwks-file, --pem-file and --metadata")
 	}
-	switches := map[string]string{"map-to-user": "map_to_user", "token-exchange": "token_exchange", "one-time": "one_time", "enabled": "enabled"}
+	switches := map[string]string{
+		"map-to-user": "map_to_user", "token-exchange": "token_exchange", "one-time": "one_time", "enabled": "enabled",
+	}
 	if err := setTypedFields(cmd, members, switches); err != nil {
 		return err
 	}
@@ -131,13 +138,13 @@ func setClientMapping(cmd *cobra.Command, members map[string]any) error {
 	if !cmd.Flags().Changed("client-rule") {
 		return nil
 	}
-	given, err := cmd.Flags().GetStringArray("client-rule")
+	values, err := cmd.Flags().GetStringArray("client-rule")
 	if err != nil {
 		return err
 	}
 	rules := []map[string]any{}
 	conditions := map[string]map[string][]string{} // by client
-	for _, text := range given {
+	for _, text := range values {
 		if text == "" {
 			continue
 		}

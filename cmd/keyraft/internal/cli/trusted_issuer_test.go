@@ -1,18 +1,16 @@
 package cli
 
 import (
-	"encoding/json"
 	"os"
 	"path/filepath"
-	"reflect"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
-// TestTrustedIssuer checks the request of each command. A new key source replaces the previous source.
-func TestTrustedIssuer(t *testing.T) {
+// TestTrustedIssuerFlagsSetFields checks the request of each command. A new key source replaces the previous source.
+func TestTrustedIssuerFlagsSetFields(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	jwks, pem, junk := filepath.Join(dir, "jwks"), filepath.Join(dir, "pem"), filepath.Join(dir, "junk")
@@ -77,21 +75,17 @@ func TestTrustedIssuer(t *testing.T) {
 			got := n.runCLI(t, cliCall{args: append([]string{"trusted-issuer"}, tt.args...)})
 			require.Equal(t, tt.code, got.code, "exit code %d, want %d with %q:\n%s", got.code, tt.code, tt.says, got.err)
 			require.Contains(t, got.err, tt.says, "exit code %d, want %d with %q", got.code, tt.code, tt.says)
-			asked := n.requests()
+			requests := n.requests()
 			if tt.asked == "" {
-				assert.Empty(t, asked)
+				assert.Empty(t, requests)
 				return
 			}
-			require.Len(t, asked, 1)
-			require.Equal(t, tt.asked, asked[0].Method+" "+asked[0].Target)
+			require.Len(t, requests, 1)
+			require.Equal(t, tt.asked, requests[0].Method+" "+requests[0].Target)
 			if tt.sends == "" {
 				return
 			}
-			var sent, want any
-			if json.Unmarshal([]byte(asked[0].Body), &sent) != nil || json.Unmarshal([]byte(tt.sends), &want) != nil ||
-				!reflect.DeepEqual(sent, want) {
-				t.Errorf("it sent %s, want %s", asked[0].Body, tt.sends)
-			}
+			assert.JSONEq(t, tt.sends, requests[0].Body)
 		})
 	}
 }

@@ -18,8 +18,9 @@ import (
 // newUserCommand builds "keyraft user", which manages the users in a tenant's built-in store.
 func newUserCommand(c console, dial dialer) *cobra.Command {
 	cmd := newParentCommand("user", "Create and manage users", "  keyraft user list",
-		newUserCreateCommand(c, dial), newUserListCommand(dial), newUserGetCommand(dial), newUserUpdateCommand(c, dial), newUserSetPasswordCommand(c, dial), newUserResetPasswordCommand(dial),
-		newUserUnlockCommand(dial), newUserEndLoginsCommand(c, dial), newUserDeleteCommand(c, dial))
+		newUserCreateCommand(c, dial), newUserListCommand(dial), newUserGetCommand(dial), newUserUpdateCommand(c, dial),
+		newUserSetPasswordCommand(c, dial), newUserResetPasswordCommand(dial), newUserUnlockCommand(dial),
+		newUserEndLoginsCommand(c, dial), newUserDeleteCommand(c, dial))
 	cmd.AddCommand(newUserParts(c, dial)...)
 	cmd.AddCommand(newUserInviteCommand(dial), newUserVerifyEmailCommand(dial))
 	addClientFlags(cmd)
@@ -63,8 +64,9 @@ func (f *userFlags) requestFields(cmd *cobra.Command, c console) (map[string]any
 		}
 	}
 	setChangedFields(cmd, m, []flagField{
-		{"email", "email", f.email}, {"name", "name", f.name}, {"given-name", "given_name", f.givenName}, {"family-name", "family_name", f.familyName},
-		{"role", "roles", f.roles}, {"group", "groups", f.groups}, {"enabled", "enabled", f.enabled}, {"second-factor", "second_factor", f.secondFactor},
+		{"email", "email", f.email}, {"name", "name", f.name}, {"given-name", "given_name", f.givenName},
+		{"family-name", "family_name", f.familyName}, {"role", "roles", f.roles}, {"group", "groups", f.groups},
+		{"enabled", "enabled", f.enabled}, {"second-factor", "second_factor", f.secondFactor},
 		{"must-change-password", "must_change_password", f.mustChange},
 	})
 	for _, pair := range f.set {
@@ -86,7 +88,7 @@ func (f *userFlags) requestFields(cmd *cobra.Command, c console) (map[string]any
 // readPassword reads a password from the file at path, or from standard input for "-", and strips one
 // trailing newline. If path is empty, it prompts twice on the terminal.
 func readPassword(c console, path string) (string, error) {
-	const most = 4 << 10
+	const limit = 4 << 10
 	var text []byte
 	var err error
 	switch {
@@ -95,12 +97,12 @@ func readPassword(c console, path string) (string, error) {
 	case path == "":
 		return "", usage.Errorf("the password is missing; use --password-file FILE, or - to read it from standard input")
 	case path == "-":
-		text, err = io.ReadAll(io.LimitReader(c.In, most+1))
-		if err == nil && len(text) > most {
-			err = usage.Errorf("standard input holds more than %s, which is too large for a password", progress.FormatBytes(most))
+		text, err = io.ReadAll(io.LimitReader(c.In, limit+1))
+		if err == nil && len(text) > limit {
+			err = usage.Errorf("standard input holds more than %s, which is too large for a password", progress.FormatBytes(limit))
 		}
 	default:
-		text, err = usage.ReadFile(path, most)
+		text, err = usage.ReadFile(path, limit)
 	}
 	if err != nil {
 		return "", err
@@ -142,7 +144,7 @@ func askPassword(c console) (string, error) {
 func newUserCreateCommand(c console, dial dialer) *cobra.Command {
 	var f userFlags
 	var file string
-	var none bool
+	var noPassword bool
 	cmd := &cobra.Command{
 		Use:   "create USERNAME",
 		Short: "Create a user",
@@ -160,7 +162,7 @@ file (mode 0600) or on standard input.`,
 				return err
 			}
 			members["username"] = args[0]
-			if _, given := members["password"]; !none && (!given || file != "") {
+			if _, given := members["password"]; !noPassword && (!given || file != "") {
 				if members["password"], err = readPassword(c, file); err != nil {
 					return err
 				}
@@ -170,23 +172,24 @@ file (mode 0600) or on standard input.`,
 	}
 	f.add(cmd)
 	cmd.Flags().StringVar(&file, "password-file", "", "file that holds the password (- for standard input)")
-	cmd.Flags().BoolVar(&none, "no-password", false, "create a user who cannot sign in with a password")
+	cmd.Flags().BoolVar(&noPassword, "no-password", false, "create a user who cannot sign in with a password")
 	cmd.MarkFlagsMutuallyExclusive("password-file", "no-password")
 	return cmd
 }
 
 func newUserListCommand(dial dialer) *cobra.Command {
 	return newListCommand(dial, "user", admin.ListUsers(nil), []column{
-		{"ID", "id", nil}, {"USERNAME", "username", nil}, {"EMAIL", "email", nil}, {"ROLES", "roles", nil}, {"ENABLED", "enabled", nil}, {"LOCKED UNTIL", "locked_until", formatUnixTime},
+		{"ID", "id", nil}, {"USERNAME", "username", nil}, {"EMAIL", "email", nil}, {"ROLES", "roles", nil}, {"ENABLED", "enabled", nil},
+		{"LOCKED UNTIL", "locked_until", formatUnixTime},
 	}, listFilter{"locked", "show only users who are locked out after wrong passwords"},
 		listFilter{"old-password-hash", "show only users with an imported password hash who have not signed in since the import"})
 }
 
 // findUserID returns the ID of a user given by id or as @NAME. It looks up a name at the server.
-func findUserID(cmd *cobra.Command, api *api, who string) (string, error) {
-	name, named := strings.CutPrefix(who, "@")
+func findUserID(cmd *cobra.Command, api *api, user string) (string, error) {
+	name, named := strings.CutPrefix(user, "@")
 	if !named {
-		return who, nil
+		return user, nil
 	}
 	answer, err := api.send(cmd.Context(), admin.ListUsers(&admin.ListUsersParams{Username: &name}))
 	if err != nil {

@@ -40,7 +40,7 @@ func newUserUpdateCommand(c console, dial dialer) *cobra.Command {
 
 func newUserSetPasswordCommand(c console, dial dialer) *cobra.Command {
 	var file string
-	var must bool
+	var mustChange bool
 	cmd := &cobra.Command{
 		Use:   "set-password ID|@NAME",
 		Short: "Set a user's password and end their existing logins",
@@ -53,13 +53,13 @@ prompts for the password. A script passes it in a file (mode 0600) or on standar
 			if err != nil {
 				return err
 			}
-			body := admin.SetPasswordRequest{Password: password, MustChangePassword: optional(must)}
+			body := admin.SetPasswordRequest{Password: password, MustChangePassword: optional(mustChange)}
 			operation := func(id string) admin.Operation { return admin.SetUserPassword(id, body) }
 			return dial.runForUser(cmd, args[0], operation, asResult("the password was changed; existing logins have ended"))
 		},
 	}
 	cmd.Flags().StringVar(&file, "password-file", "", "file that holds the password (- for standard input)")
-	cmd.Flags().BoolVar(&must, "must-change", false, "require the user to change the password at the next login")
+	cmd.Flags().BoolVar(&mustChange, "must-change", false, "require the user to change the password at the next login")
 	return cmd
 }
 

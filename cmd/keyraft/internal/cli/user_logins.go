@@ -21,9 +21,12 @@ func userParts() []userPart {
 	return []userPart{
 		{
 			use: "sessions", short: "List and end the sessions of a user", what: "sessions", none: "no active sessions",
-			list:       func(id string) admin.Operation { return admin.ListUserSessions(id, nil) },
-			remove:     admin.EndUserSession,
-			columns:    []column{{"ID", "id", nil}, {"SIGNED IN", "auth_time", formatUnixTime}, {"HOW", "amr", nil}, {"ADDRESS", "address", nil}, {"BROWSER", "user_agent", nil}},
+			list:   func(id string) admin.Operation { return admin.ListUserSessions(id, nil) },
+			remove: admin.EndUserSession,
+			columns: []column{
+				{"ID", "id", nil}, {"SIGNED IN", "auth_time", formatUnixTime}, {"HOW", "amr", nil}, {"ADDRESS", "address", nil},
+				{"BROWSER", "user_agent", nil},
+			},
 			removeVerb: "end", removedText: "has ended", arg: "SESSION", about: "End a session and revoke the tokens that depend on it",
 		},
 		{
@@ -35,9 +38,12 @@ func userParts() []userPart {
 		},
 		{
 			use: "factors", short: "List and remove the second factors of a user", what: "second factors", none: "the user has no second factor",
-			list:       func(id string) admin.Operation { return admin.ListUserCredentials(id, nil) },
-			remove:     admin.DeleteUserCredential,
-			columns:    []column{{"ID", "id", nil}, {"KIND", "kind", nil}, {"NAME", "name", nil}, {"ADDED", "created_at", formatUnixTime}, {"USED", "used_at", formatUnixTime}},
+			list:   func(id string) admin.Operation { return admin.ListUserCredentials(id, nil) },
+			remove: admin.DeleteUserCredential,
+			columns: []column{
+				{"ID", "id", nil}, {"KIND", "kind", nil}, {"NAME", "name", nil}, {"ADDED", "created_at", formatUnixTime},
+				{"USED", "used_at", formatUnixTime},
+			},
 			removeVerb: "remove", removedText: "is removed", arg: "FACTOR", about: "Remove a lost second factor; removing the last one also deletes the recovery codes",
 		},
 	}
@@ -47,7 +53,8 @@ func userParts() []userPart {
 func newUserParts(c console, dial dialer) []*cobra.Command {
 	var out []*cobra.Command
 	for _, p := range userParts() {
-		out = append(out, newParentCommand(p.use, p.short, "  keyraft user "+p.use+" list @alice", newUserPartListCommand(p, dial), newUserPartRemoveCommand(p, c, dial)))
+		out = append(out, newParentCommand(p.use, p.short, "  keyraft user "+p.use+" list @alice",
+			newUserPartListCommand(p, dial), newUserPartRemoveCommand(p, c, dial)))
 	}
 	return out
 }

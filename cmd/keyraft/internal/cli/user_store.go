@@ -34,7 +34,10 @@ func newUserStoreCommand(c console, dial dialer) *cobra.Command {
 			{"password-change-url", "password_change_url", "https page where users change their directory password; the login page links to it", false},
 			{"timeout", "timeout", "timeout of one request, such as 3s", false},
 		},
-		columns: []column{{"NAME", "name", nil}, {"TYPE", "type", nil}, {"ENABLED", "enabled", nil}, {"ORDER", "order", nil}, {"SERVERS", "urls", nil}, {"PEOPLE", "user_base", nil}},
+		columns: []column{
+			{"NAME", "name", nil}, {"TYPE", "type", nil}, {"ENABLED", "enabled", nil}, {"ORDER", "order", nil}, {"SERVERS", "urls", nil},
+			{"PEOPLE", "user_base", nil},
+		},
 		warning: "Its users can no longer sign in, and lose their sessions, tokens, agents and API keys. If you recreate the store with the same name, its users get new ids.",
 		flags: func(cmd *cobra.Command) {
 			f := cmd.Flags()
@@ -102,7 +105,10 @@ func setTypedFields(cmd *cobra.Command, members map[string]any, flags map[string
 // fails if any step fails.
 func newCheckCommand(dial dialer, g resourceKind, example string) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "check NAME", Short: "Test " + g.nounWithArticle() + " and report any problems", Example: "  keyraft " + g.commandName() + " check " + example, Args: requireArgs("NAME"),
+		Use:     "check NAME",
+		Short:   "Test " + g.nounWithArticle() + " and report any problems",
+		Example: "  keyraft " + g.commandName() + " check " + example,
+		Args:    requireArgs("NAME"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
 			body := map[string]any{}
 			for _, name := range []string{"username", "ticket"} { // not every resource has these flags

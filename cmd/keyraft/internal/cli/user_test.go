@@ -12,8 +12,8 @@ import (
 
 const userResponse = `{"id":"u1","username":"alice","enabled":true}`
 
-// TestUserByName checks that @NAME is looked up, and that an unknown name fails without changes.
-func TestUserByName(t *testing.T) {
+// TestUserIsFoundByName checks that @NAME is looked up, and that an unknown name fails without changes.
+func TestUserIsFoundByName(t *testing.T) {
 	t.Parallel()
 	n := newFakeNode(t, map[string][]fakeResponse{
 		"GET /admin/v1/users?username=a+b":     {{200, `{"items":[` + userResponse + `]}`, nil}},

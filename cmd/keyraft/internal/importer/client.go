@@ -103,13 +103,13 @@ func (m *Migration) DropSecret(r *Row, why, fix string) {
 	r.Refuse(why, fix+", or import with --new-secrets")
 }
 
-// SetLifetime stores a lifetime in seconds, cut to most. For zero or less, the tenant's default applies.
-func (r *Row) SetLifetime(field string, seconds, most int64) {
-	if seconds > most {
-		r.NoteGap(fmt.Sprintf("%s is cut to %d seconds", field, most), "make sure that the application renews its tokens")
+// SetLifetime stores a lifetime in seconds, cut to limit. For zero or less, the tenant's default applies.
+func (r *Row) SetLifetime(field string, seconds, limit int64) {
+	if seconds > limit {
+		r.NoteGap(fmt.Sprintf("%s is cut to %d seconds", field, limit), "make sure that the application renews its tokens")
 	}
 	if seconds > 0 {
-		r.Body[field] = min(seconds, most)
+		r.Body[field] = min(seconds, limit)
 	}
 }
 
@@ -186,7 +186,8 @@ func (m *Migration) previewClient(ctx context.Context, r *Row, exists bool) ([]a
 
 // isOptionalList reports whether a client gains no rights when this list loses an item.
 func isOptionalList(field string) bool {
-	return slices.Contains([]string{"redirect_uris", "post_logout_redirect_uris", "request_uris", "allowed_origins", "resources", "contacts"}, field)
+	optionalLists := []string{"redirect_uris", "post_logout_redirect_uris", "request_uris", "allowed_origins", "resources", "contacts"}
+	return slices.Contains(optionalLists, field)
 }
 
 // dropRefusedItems removes the items of a list that the server refuses. The problem names only the list, so the
@@ -299,5 +300,8 @@ func IsSafeCallback(address string) bool {
 		return false
 	}
 	ip, err := netip.ParseAddr(u.Hostname())
-	return u.Scheme == "https" || u.Scheme == "http" && (u.Hostname() == "localhost" || err == nil && ip.IsLoopback()) || strings.Contains(u.Scheme, ".")
+	if u.Scheme == "http" {
+		return u.Hostname() == "localhost" || err == nil && ip.IsLoopback()
+	}
+	return u.Scheme == "https" || strings.Contains(u.Scheme, ".")
 }

@@ -274,15 +274,15 @@ func (m *Importer) ensureRole(ctx context.Context, name string) error {
 // compare handles a row whose import failed with a conflict. If no record has the row's name, the row is
 // rejected.
 func (m *Importer) compare(ctx context.Context, r *Row, conflict error) error {
-	there, err := m.findRecord(ctx, r)
+	existing, err := m.findRecord(ctx, r)
 	switch {
 	case err != nil:
 		return err
-	case there == nil:
+	case existing == nil:
 		r.MarkRefused("%v", conflict) // the conflict is not about the name
 		return nil
 	}
-	differs, err := r.listDifferences(there)
+	differs, err := r.listDifferences(existing)
 	if r.Result = ResultExists; len(differs) > 0 {
 		r.Result, r.Details = ResultDiffers, []string{describeDifferences(differs)}
 	}
@@ -321,16 +321,16 @@ func (m *Importer) findRecord(ctx context.Context, r *Row) (map[string]any, erro
 	if err != nil {
 		return nil, err
 	}
-	there := map[string]any{}
-	if err := json.Unmarshal(answer, &there); err != nil {
+	existing := map[string]any{}
+	if err := json.Unmarshal(answer, &existing); err != nil {
 		return nil, fmt.Errorf("decode the response for %s: %w", r.Name, err)
 	}
-	return there, nil
+	return existing, nil
 }
 
 // listDifferences returns the sorted names of the row's fields that differ in an existing record. It ignores
 // secrets, passwords and descriptions.
-func (r *Row) listDifferences(there map[string]any) (differs []string, err error) {
+func (r *Row) listDifferences(existing map[string]any) (differs []string, err error) {
 	wanted := map[string]any{}
 	text, err := json.Marshal(r.Body)
 	if err = errors.Join(err, json.Unmarshal(text, &wanted)); err != nil {
@@ -342,9 +342,11 @@ func (r *Row) listDifferences(there map[string]any) (differs []string, err error
 			wanted["has_password"] = true
 		}
 	}
-	unseen := []string{"client_secret", "client_secret_sha256", "client_secret_hash", "password_hash", "must_change_password", "imported", "description"}
+	unseen := []string{
+		"client_secret", "client_secret_sha256", "client_secret_hash", "password_hash", "must_change_password", "imported", "description",
+	}
 	for name, value := range wanted {
-		if !slices.Contains(unseen, name) && !SameValue(value, there[name]) {
+		if !slices.Contains(unseen, name) && !SameValue(value, existing[name]) {
 			differs = append(differs, name)
 		}
 	}

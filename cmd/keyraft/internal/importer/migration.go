@@ -117,15 +117,15 @@ func (m *Migration) ImportRows(ctx context.Context, kind string, rows []*Row) er
 // storeRow creates the row's record, unless it exists or this is a dry run. It returns only errors that would
 // affect the following rows too.
 func (m *Migration) storeRow(ctx context.Context, r *Row) error {
-	there, err := m.findRecord(ctx, r)
+	existing, err := m.findRecord(ctx, r)
 	if r.Kind == KindClient && (err == nil || isRowError(err)) { // the preview explains an ID that no path can hold
-		err = m.fitClient(ctx, r, there != nil)
+		err = m.fitClient(ctx, r, existing != nil)
 	}
 	switch {
 	case err != nil || r.Result != "":
-	case there != nil:
+	case existing != nil:
 		var differs []string
-		differs, err = r.listDifferences(there)
+		differs, err = r.listDifferences(existing)
 		if r.Result = ResultExists; len(differs) > 0 {
 			r.Result = ResultDiffers
 			r.Gaps = []Gap{{describeDifferences(differs), "change it here by hand, or delete it here and import again"}}

@@ -80,7 +80,7 @@ func (t *Table) Next() bool {
 		return false
 	}
 	t.source.left = MaxRowBytes
-	var broken *csv.ParseError
+	var parseErr *csv.ParseError
 	if t.RowErr = nil; t.tabs != nil {
 		t.row, t.Err = t.readTabRow()
 	} else {
@@ -90,9 +90,9 @@ func (t *Table) Next() bool {
 	case errors.Is(t.Err, io.EOF):
 		t.Err = nil
 		return false
-	case errors.As(t.Err, &broken):
-		t.Line = broken.StartLine
-		t.RowErr = broken.Err
+	case errors.As(t.Err, &parseErr):
+		t.Line = parseErr.StartLine
+		t.RowErr = parseErr.Err
 		t.Err = nil
 		return true
 	case t.Err != nil:

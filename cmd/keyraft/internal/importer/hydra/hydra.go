@@ -70,7 +70,10 @@ func (c hydraClient) getList(field string) []string {
 func (c hydraClient) getLifespan(token string, grants ...string) (seconds int64) {
 	for _, grant := range grants {
 		d, err := time.ParseDuration(c.getText(grant + "_grant_" + token + "_token_lifespan"))
-		if n := max(1, int64(d/time.Second)); err == nil && d > 0 && (seconds == 0 || n < seconds) {
+		if err != nil || d <= 0 {
+			continue
+		}
+		if n := max(1, int64(d/time.Second)); seconds == 0 || n < seconds {
 			seconds = n
 		}
 	}
@@ -157,7 +160,8 @@ func (h *Export) Migrate(ctx context.Context, m *importer.Migration) error {
 	for _, c := range h.clients {
 		r := h.convertClient(m, c, scopes)
 		grants, _ := r.Body["grant_types"].([]string)
-		forUsers = forUsers || slices.Contains(grants, string(oauth.GrantAuthorizationCode)) || slices.Contains(grants, string(oauth.GrantDeviceCode))
+		forUsers = forUsers || slices.Contains(grants, string(oauth.GrantAuthorizationCode)) ||
+			slices.Contains(grants, string(oauth.GrantDeviceCode))
 		rows = append(rows, r)
 	}
 	if forUsers {
@@ -200,8 +204,14 @@ func (h *Export) listMissing() []string {
 func (h *Export) convertClient(m *importer.Migration, c hydraClient, scopes map[string]importer.NamedRecord) *importer.Row {
 	method := cmp.Or(c.getText("token_endpoint_auth_method"), string(oauth.AuthSecretBasic))
 	r := &importer.Row{Name: c.getText("client_id")}
-	r.Body = map[string]any{"client_id": r.Name, "enabled": true, "token_endpoint_auth_method": method, "skip_consent": c["skip_consent"] == true}
-	for _, field := range []string{"client_name", "client_uri", "logo_uri", "policy_uri", "tos_uri", "jwks_uri", "sector_identifier_uri", "frontchannel_logout_uri", "backchannel_logout_uri"} {
+	r.Body = map[string]any{
+		"client_id": r.Name, "enabled": true, "token_endpoint_auth_method": method, "skip_consent": c["skip_consent"] == true,
+	}
+	textFields := []string{
+		"client_name", "client_uri", "logo_uri", "policy_uri", "tos_uri", "jwks_uri", "sector_identifier_uri",
+		"frontchannel_logout_uri", "backchannel_logout_uri",
+	}
+	for _, field := range textFields {
 		r.SetTexts(map[string]string{field: c.getText(field)})
 	}
 	for _, field := range []string{"redirect_uris", "post_logout_redirect_uris", "request_uris", "contacts"} {
@@ -285,19 +295,20 @@ var userGrants = []string{"authorization_code", "refresh_token", "device_authori
 // keyLength matches the key length that Hydra adds to the iterations of a PBKDF2 hash.
 var keyLength = regexp.MustCompile(`^(\$pbkdf2-\w+\$i=\d+),l=\d+\$`)
 
-// convertSecret sets a client's secret. given is the field client_secret, which only the response to a client's
+// convertSecret sets a client's secret. secret is the field client_secret, which only the response to a client's
 // creation has. The database's hash wins, because the secret may have changed since.
-func (h *Export) convertSecret(m *importer.Migration, r *importer.Row, given string) {
+func (h *Export) convertSecret(m *importer.Migration, r *importer.Row, secret string) {
 	hash := h.hashes[r.Name]
-	if hash == "" && (strings.HasPrefix(given, "$2") || strings.HasPrefix(given, "$pbkdf2-") || strings.HasPrefix(given, "$argon2")) {
-		hash = given // whoever has seen a hash must not get a secret from it
+	isHash := strings.HasPrefix(secret, "$2") || strings.HasPrefix(secret, "$pbkdf2-") || strings.HasPrefix(secret, "$argon2")
+	if hash == "" && isHash {
+		hash = secret // whoever has seen a hash must not get a secret from it
 	}
 	hash = keyLength.ReplaceAllString(hash, "${1}$$")
 	switch err := seal.CheckSecretHash(hash); {
-	case hash == "" && given == "":
+	case hash == "" && secret == "":
 		m.DropSecret(r, "the export does not contain its secret", "pass the hashes from Hydra's database with --secrets")
 	case hash == "":
-		m.SetSecret(r, given)
+		m.SetSecret(r, secret)
 	case errors.Is(err, seal.ErrPasswordCost):
 		m.DropSecret(r, "the hash of its secret takes too long to check", "lower the cost in Hydra and set the secret again")
 	case err != nil:

@@ -95,7 +95,8 @@ func (k *converter) convertClient(c *realmClient) *importer.Row {
 	scopes := k.convertClientScopes(r, c, slices.Contains(grants, string(oauth.GrantClientCredentials)), forUsers)
 	k.convertMappers(r, c, forUsers)
 	k.convertLifetimes(r, c, forUsers, slices.Contains(scopes, offlineAccess))
-	r.Body["allowed_origins"] = r.KeepOrigins(slices.DeleteFunc(slices.Clone(c.WebOrigins), func(o string) bool { return o == "+" || o == "" }))
+	origins := slices.DeleteFunc(slices.Clone(c.WebOrigins), func(o string) bool { return o == "+" || o == "" })
+	r.Body["allowed_origins"] = r.KeepOrigins(origins)
 	r.Body["grant_types"] = grants
 	r.Body["scope"] = strings.Join(scopes, " ")
 	return r
@@ -190,8 +191,10 @@ func (k *converter) convertAlgorithms(r *importer.Row, c *realmClient) {
 		}
 	}
 	r.SetTexts(map[string]string{
-		"id_token_encrypted_response_alg": c.Attributes["id.token.encrypted.response.alg"], "id_token_encrypted_response_enc": c.Attributes["id.token.encrypted.response.enc"],
-		"userinfo_encrypted_response_alg": c.Attributes["user.info.encrypted.response.alg"], "userinfo_encrypted_response_enc": c.Attributes["user.info.encrypted.response.enc"],
+		"id_token_encrypted_response_alg": c.Attributes["id.token.encrypted.response.alg"],
+		"id_token_encrypted_response_enc": c.Attributes["id.token.encrypted.response.enc"],
+		"userinfo_encrypted_response_alg": c.Attributes["user.info.encrypted.response.alg"],
+		"userinfo_encrypted_response_enc": c.Attributes["user.info.encrypted.response.enc"],
 	})
 }
 
@@ -261,7 +264,8 @@ func convertAddresses(r *importer.Row, c *realmClient) {
 	if slices.Contains(afterLogout, "+") {
 		afterLogout = append(afterLogout, redirects...)
 	}
-	r.Body["post_logout_redirect_uris"] = convertRedirects(r, c, slices.DeleteFunc(afterLogout, func(s string) bool { return s == "+" || s == "-" }))
+	afterLogout = slices.DeleteFunc(afterLogout, func(s string) bool { return s == "+" || s == "-" })
+	r.Body["post_logout_redirect_uris"] = convertRedirects(r, c, afterLogout)
 	channel := "backchannel"
 	if c.FrontchannelLogout { // Keycloak uses only one of the two
 		channel = "frontchannel"
@@ -305,6 +309,7 @@ func (k *converter) convertClientScopes(r *importer.Row, c *realmClient, forItse
 	scopes := []string{"openid"}
 	for _, name := range slices.Concat(c.DefaultClientScopes, c.OptionalClientScopes) {
 		required := k.requiredRolesOf(name)
+		needsRole := name != offlineAccess && len(required) > 0
 		switch row := k.scopes[name]; {
 		case row == nil && (!isStandardScope(name) || len(required) > 0):
 			if !isTechnicalScope(name) && !slices.ContainsFunc(k.realm.ClientScopes, func(s realmScope) bool { return s.Name == name }) {
@@ -312,7 +317,7 @@ func (k *converter) convertClientScopes(r *importer.Row, c *realmClient, forItse
 			}
 		case row != nil && !row.IsUsable():
 			r.NoteGap(fmt.Sprintf("the scope %.100s, which was refused or differs here", name), "see the line of that scope")
-		case forItself && name != offlineAccess && len(required) > 0 && !k.hasAnyRole(k.serviceAccountOf(c), required):
+		case forItself && needsRole && !k.hasAnyRole(k.serviceAccountOf(c), required):
 			if forUsers {
 				r.NoteGap(fmt.Sprintf("the scope %.100s, because its service account lacks the role", name), "use one client for users and one for the service")
 			}
@@ -327,8 +332,8 @@ func (k *converter) convertClientScopes(r *importer.Row, c *realmClient, forItse
 }
 
 func (k *converter) hasAnyRole(u *realmUser, required []roleRef) bool {
-	has := k.allRolesOf(u)
-	return slices.ContainsFunc(k.expandRoles(required), func(ref roleRef) bool { return slices.Contains(has, ref) })
+	roles := k.allRolesOf(u)
+	return slices.ContainsFunc(k.expandRoles(required), func(ref roleRef) bool { return slices.Contains(roles, ref) })
 }
 
 // convertMappers sets a client's audiences and the claims of its access tokens. It takes them from the client's
@@ -337,12 +342,13 @@ func (k *converter) convertMappers(r *importer.Row, c *realmClient, forUsers boo
 	mappers := slices.Clone(c.ProtocolMappers)
 	for _, s := range k.realm.ClientScopes {
 		always := slices.Contains(c.DefaultClientScopes, s.Name) && len(k.requiredRolesOf(s.Name)) == 0
+		isAssigned := slices.Contains(slices.Concat(c.DefaultClientScopes, c.OptionalClientScopes), s.Name)
 		switch {
 		case always && (isStandardScope(s.Name) || isTechnicalScope(s.Name)):
 			mappers = append(mappers, builtinMappersOf(s)...)
 		case always:
 			mappers = append(mappers, s.ProtocolMappers...)
-		case k.scopes[s.Name] != nil && len(s.ProtocolMappers) > 0 && slices.Contains(slices.Concat(c.DefaultClientScopes, c.OptionalClientScopes), s.Name):
+		case k.scopes[s.Name] != nil && len(s.ProtocolMappers) > 0 && isAssigned:
 			r.NoteGap(fmt.Sprintf("what the mappers of the scope %.100s add to access tokens", s.Name), "set access_token_claims or resources if all its tokens may have that")
 		}
 	}
@@ -351,13 +357,14 @@ func (k *converter) convertMappers(r *importer.Row, c *realmClient, forUsers boo
 	for _, m := range mappers {
 		rule := clients.ClaimRule{Claim: m.Config["claim.name"], Source: claimSourceOf(m)}
 		inToken := m.Config["access.token.claim"] == "true"
+		namesClient := slices.Contains([]string{"client_id", "clientId", "clientHost", "clientAddress"}, rule.Claim)
 		switch {
 		case m.ProtocolMapper == "oidc-sha256-pairwise-sub-mapper":
 			r.NotePairwise()
 			r.SetTexts(map[string]string{"sector_identifier_uri": m.Config["sectorIdentifierUri"]})
 		case m.ProtocolMapper == "oidc-audience-mapper" && inToken:
 			audiences = append(audiences, cmp.Or(m.Config["included.client.audience"], m.Config["included.custom.audience"]))
-		case m.ProtocolMapper == "oidc-usersessionmodel-note-mapper" && slices.Contains([]string{"client_id", "clientId", "clientHost", "clientAddress"}, rule.Claim):
+		case m.ProtocolMapper == "oidc-usersessionmodel-note-mapper" && namesClient:
 		case rule.Source != "" && !forUsers, slices.Contains(rules, rule):
 		case rule.Source == "roles" && !c.FullScopeAllowed:
 			r.NoteGap("the claim with roles, because the client may see only some roles", "add the claim roles to access_token_claims if it may see all")
@@ -406,7 +413,10 @@ func claimSourceOf(m realmMapper) string {
 		return "roles"
 	case attributeMapper, "oidc-usermodel-property-mapper":
 		name := m.Config["user.attribute"]
-		own := map[string]string{"username": "username", "email": "email", "firstName": "given_name", "lastName": "family_name", "locale": "locale", "phoneNumber": "phone_number"}
+		own := map[string]string{
+			"username": "username", "email": "email", "firstName": "given_name", "lastName": "family_name",
+			"locale": "locale", "phoneNumber": "phone_number",
+		}
 		if own[name] == "" && m.ProtocolMapper == attributeMapper && identity.IsCustomClaim(name) {
 			return clients.AttributeSource + name
 		}
@@ -427,14 +437,14 @@ func (k *converter) convertLifetimes(r *importer.Row, c *realmClient, forUsers, 
 	r.SetLifetime("user_access_token_lifetime", access, importer.MaxAccessLifetime)
 	r.SetLifetime("id_token_lifetime", access, importer.MaxAccessLifetime)
 	idle := cmp.Or(c.getSeconds("client.session.idle.timeout"), realm.SSOSessionIdleTimeout)
-	most := cmp.Or(c.getSeconds("client.session.max.lifespan"), realm.SSOSessionMaxLifespan)
+	maxLifetime := cmp.Or(c.getSeconds("client.session.max.lifespan"), realm.SSOSessionMaxLifespan)
 	if offline {
 		idle = cmp.Or(c.getSeconds("client.offline.session.idle.timeout"), realm.OfflineSessionIdleTimeout)
-		most = 0 // no limit at Keycloak; the tenant's default applies
+		maxLifetime = 0 // no limit at Keycloak; the tenant's default applies
 		if realm.OfflineSessionMaxLifespanEnabled {
-			most = cmp.Or(c.getSeconds("client.offline.session.max.lifespan"), realm.OfflineSessionMaxLifespan)
+			maxLifetime = cmp.Or(c.getSeconds("client.offline.session.max.lifespan"), realm.OfflineSessionMaxLifespan)
 		}
 	}
 	r.SetLifetime("refresh_token_idle_lifetime", idle, importer.MaxRefreshLifetime)
-	r.SetLifetime("refresh_token_lifetime", most, importer.MaxRefreshLifetime)
+	r.SetLifetime("refresh_token_lifetime", maxLifetime, importer.MaxRefreshLifetime)
 }

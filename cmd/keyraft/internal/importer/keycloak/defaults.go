@@ -12,7 +12,10 @@ import (
 // UnmarshalJSON reads a realm and fills in its defaults.
 func (r *Realm) UnmarshalJSON(text []byte) error {
 	type plain Realm
-	*r = Realm{Enabled: true, LoginWithEmailAllowed: true, DefaultDefaultClientScopes: []string{"profile", "email"}, DefaultOptionalClientScopes: []string{"address", "phone"}}
+	*r = Realm{
+		Enabled: true, LoginWithEmailAllowed: true, DefaultDefaultClientScopes: []string{"profile", "email"},
+		DefaultOptionalClientScopes: []string{"address", "phone"},
+	}
 	if err := json.Unmarshal(text, (*plain)(r)); err != nil {
 		return err
 	}

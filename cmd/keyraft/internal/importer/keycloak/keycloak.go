@@ -47,7 +47,8 @@ type converter struct {
 func newConverter(m *importer.Migration, realm *Realm) *converter {
 	k := &converter{
 		Migration: m, realm: realm, definitions: map[roleRef]*realmRole{}, groupRoles: map[string][]roleRef{}, accounts: map[string]*realmUser{},
-		roles: map[roleRef]*importer.Row{}, groups: map[string]*importer.Row{}, scopes: map[string]*importer.Row{}, providers: map[string]*importer.Row{},
+		roles: map[roleRef]*importer.Row{}, groups: map[string]*importer.Row{}, scopes: map[string]*importer.Row{},
+		providers: map[string]*importer.Row{},
 	}
 	for i, role := range realm.Roles.Realm {
 		k.definitions[roleRef{"", role.Name}] = &realm.Roles.Realm[i]
@@ -125,7 +126,8 @@ func (k *converter) checkRealm() {
 // hasDefaultRights reports whether Keycloak gives each new user a group, or a role that is not built in.
 func (k *converter) hasDefaultRights() bool {
 	roles := k.expandRoles([]roleRef{{"", k.realm.DefaultRole.Name}})
-	return len(k.realm.DefaultGroups) > 0 || slices.ContainsFunc(roles, func(ref roleRef) bool { return !k.isBuiltinRole(ref) && ref.name != offlineAccess })
+	isCustom := func(ref roleRef) bool { return !k.isBuiltinRole(ref) && ref.name != offlineAccess }
+	return len(k.realm.DefaultGroups) > 0 || slices.ContainsFunc(roles, isCustom)
 }
 
 func hasGroupAttributes(groups []realmGroup) bool {
@@ -149,8 +151,9 @@ func (k *converter) checkFlow(alias string, always bool, seen map[string]bool) {
 			k.checkFlow(step.FlowAlias, always && step.Requirement != "CONDITIONAL", seen)
 		case "auth-otp-form", "webauthn-authenticator":
 			k.needsFactor = k.needsFactor || always
-		case "auth-cookie", "identity-provider-redirector", "organization", "auth-username-password-form", "auth-username-form", "auth-password-form",
-			"conditional-user-configured", "conditional-credential", "auth-recovery-authn-code-form":
+		case "auth-cookie", "identity-provider-redirector", "organization", "auth-username-password-form",
+			"auth-username-form", "auth-password-form", "conditional-user-configured", "conditional-credential",
+			"auth-recovery-authn-code-form":
 		default:
 			k.NoteServerGap(k.realm.Realm, fmt.Sprintf("the step %.64s of the login flow", step.Authenticator), "check whom it stops; set second_factor or enabled for those users before they sign in")
 		}
@@ -211,7 +214,8 @@ func (k *converter) isAdminClient(id string) bool {
 
 // isBuiltinClient reports whether a client is a part of Keycloak itself.
 func (k *converter) isBuiltinClient(id string) bool {
-	return k.isAdminClient(id) || slices.Contains([]string{"account", "account-console", "admin-cli", "admin-permissions", "broker", "security-admin-console"}, id)
+	builtins := []string{"account", "account-console", "admin-cli", "admin-permissions", "broker", "security-admin-console"}
+	return k.isAdminClient(id) || slices.Contains(builtins, id)
 }
 
 // isBuiltinRole reports whether a role has a meaning only inside Keycloak.
@@ -219,7 +223,8 @@ func (k *converter) isBuiltinRole(ref roleRef) bool {
 	if ref.client != "" {
 		return k.isBuiltinClient(ref.client) || ref.name == "uma_protection"
 	}
-	return ref.name == "uma_authorization" || ref.name == k.realm.DefaultRole.Name || ref.name == offlineAccess && !k.limitsOffline
+	isHeldByAll := ref.name == offlineAccess && !k.limitsOffline
+	return ref.name == "uma_authorization" || ref.name == k.realm.DefaultRole.Name || isHeldByAll
 }
 
 // convertRoles names the realm's roles. A role gets the realm's name as a prefix if its own name already gives
@@ -231,9 +236,9 @@ func (k *converter) convertRoles(ctx context.Context) (rows []*importer.Row, err
 	}
 	mark := "(from the Keycloak realm " + k.realm.Realm + ")"
 	isTaken := func(name string) (bool, error) {
-		there, exists := existing[name]
+		role, exists := existing[name]
 		scope, err := k.AdminScopeOfRole(ctx, name)
-		return scope != "" || exists && !strings.HasSuffix(there.Description, mark), err
+		return scope != "" || exists && !strings.HasSuffix(role.Description, mark), err
 	}
 	for _, ref := range slices.SortedFunc(maps.Keys(k.definitions), func(x, y roleRef) int {
 		return cmp.Or(strings.Compare(x.client, y.client), strings.Compare(x.name, y.name))
@@ -345,12 +350,15 @@ func (k *converter) requiredRolesOf(scope string) (refs []roleRef) {
 func (k *converter) convertScopes() (rows []*importer.Row) {
 	for _, s := range k.realm.ClientScopes {
 		required := k.requiredRolesOf(s.Name)
-		if s.Protocol != "openid-connect" || isTechnicalScope(s.Name) || isStandardScope(s.Name) && len(required) == 0 {
+		needsNoRecord := isTechnicalScope(s.Name) || isStandardScope(s.Name) && len(required) == 0
+		if s.Protocol != "openid-connect" || needsNoRecord {
 			continue
 		}
 		r := &importer.Row{Name: s.Name}
 		roles := k.nameRoles(required)
-		r.Body = map[string]any{"name": s.Name, "description": cleanDescription(s.Description), "roles": roles, "includes": []string{}, "claims": claimsOfScope(s)}
+		r.Body = map[string]any{
+			"name": s.Name, "description": cleanDescription(s.Description), "roles": roles, "includes": []string{}, "claims": claimsOfScope(s),
+		}
 		r.Body["assigned_only"] = !isStandardScope(s.Name) // in Keycloak, a client has only the scopes that were assigned to it
 		switch {
 		case strings.HasPrefix(s.Name, oauth.OwnScopes):
@@ -376,7 +384,9 @@ func claimsOfScope(s realmScope) []string {
 	var claims []string
 	for _, m := range s.ProtocolMappers {
 		name := m.Config["claim.name"]
-		if m.ProtocolMapper == attributeMapper && name == m.Config["user.attribute"] && m.Config["userinfo.token.claim"] == "true" && identity.IsCustomClaim(name) {
+		releasesAttribute := m.ProtocolMapper == attributeMapper && name == m.Config["user.attribute"] &&
+			m.Config["userinfo.token.claim"] == "true"
+		if releasesAttribute && identity.IsCustomClaim(name) {
 			claims = append(claims, name)
 		}
 	}
@@ -406,7 +416,10 @@ func (k *converter) convertProvider(p realmProvider) *importer.Row {
 			issuer = "https://accounts.google.com"
 		}
 		scope := importer.SortedSet(append(strings.Fields(cmp.Or(p.Config["defaultScope"], "profile email")), "openid"))
-		r.SetTexts(map[string]string{"kind": "oidc", "issuer": issuer, "client_id": p.Config["clientId"], "client_secret": p.Config["clientSecret"], "scope": strings.Join(scope, " ")})
+		r.SetTexts(map[string]string{
+			"kind": "oidc", "issuer": issuer, "client_id": p.Config["clientId"], "client_secret": p.Config["clientSecret"],
+			"scope": strings.Join(scope, " "),
+		})
 		switch {
 		case issuer == "":
 			r.Refuse("it has no issuer", "enter the issuer in Keycloak and export again")
@@ -426,14 +439,16 @@ func (k *converter) convertProvider(p realmProvider) *importer.Row {
 		r.Refuse(fmt.Sprintf("the type %.32s is not OpenID Connect or SAML", p.ProviderID), "use the provider's OpenID Connect endpoint, if it has one")
 	}
 	checkProviderNames(r)
-	if p.LinkOnly || p.PostBrokerLoginFlowAlias != "" || p.Config["hostedDomain"] != "" || p.Config["filteredByClaim"] == "true" {
+	filtersUsers := p.Config["hostedDomain"] != "" || p.Config["filteredByClaim"] == "true"
+	if p.LinkOnly || p.PostBrokerLoginFlowAlias != "" || filtersUsers {
 		r.Body["enabled"] = false
 		r.NoteGap("its limits on who may sign in, so it is disabled", "enable it if everybody at the provider may sign in")
 	}
 	if r.Body["provision"] == false {
 		r.NoteGap("its first login flow, so only users with linked accounts can sign in", "set provision to let new users in")
 	}
-	if slices.ContainsFunc(k.realm.IdentityProviderMappers, func(m struct{ IdentityProviderAlias string }) bool { return m.IdentityProviderAlias == p.Alias }) {
+	isOwnMapper := func(m struct{ IdentityProviderAlias string }) bool { return m.IdentityProviderAlias == p.Alias }
+	if slices.ContainsFunc(k.realm.IdentityProviderMappers, isOwnMapper) {
 		r.NoteGap("its mappers; imported users keep the roles that they have now", "set roles_claim, role_mapping and claim_mapping for new users")
 	}
 	return r

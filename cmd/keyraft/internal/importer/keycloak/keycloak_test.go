@@ -92,10 +92,10 @@ func FuzzKeycloakRealm(f *testing.F) {
 		k := newConverter(importer.NewMigration(&importer.Importer{}, false), realm)
 		k.checkRealm()
 		for _, r := range slices.Concat(k.convertGroups(), k.convertScopes(), k.convertProviders(), k.convertClients(), k.convertUsers()) {
-			if hash, ok := r.Body["password_hash"].(string); ok && seal.CheckPasswordHash(hash) != nil ||
-				strings.Contains(fmt.Sprint(r.Body["redirect_uris"]), "*") {
-				t.Fatalf("%s gets %v", r.Name, r.Body)
+			if hash, ok := r.Body["password_hash"].(string); ok {
+				require.NoError(t, seal.CheckPasswordHash(hash), r.Name)
 			}
+			require.NotContains(t, fmt.Sprint(r.Body["redirect_uris"]), "*", r.Name)
 		}
 	})
 }

@@ -68,7 +68,8 @@ func (k *converter) convertUser(u *realmUser) *importer.Row {
 		imported["links"] = links
 	}
 	k.fitProfile(r, p)
-	if k.realm.LoginWithEmailAllowed && p.PasswordHash != "" && p.Email != "" && !p.EmailVerified && !strings.EqualFold(p.Email, p.Username) {
+	hasUnverifiedAlias := p.Email != "" && !p.EmailVerified && !strings.EqualFold(p.Email, p.Username)
+	if k.realm.LoginWithEmailAllowed && p.PasswordHash != "" && hasUnverifiedAlias {
 		r.NoteGap("signing in with the email address, because it is not verified", "the user signs in with the user name; or set email_verified if you trust the address")
 	}
 	// Empty fields are listed too, so that a repeated run reports rights that were taken away in Keycloak.
@@ -82,18 +83,21 @@ func (k *converter) convertUser(u *realmUser) *importer.Row {
 
 // fitProfile leaves out the descriptive fields that the server would refuse. Any other problem refuses the user.
 func (k *converter) fitProfile(r *importer.Row, p *identity.Profile) {
-	texts := map[string]*string{"email": &p.Email, "name": &p.Name, "given_name": &p.GivenName, "family_name": &p.FamilyName, "phone_number": &p.PhoneNumber, "locale": &p.Locale}
+	texts := map[string]*string{
+		"email": &p.Email, "name": &p.Name, "given_name": &p.GivenName, "family_name": &p.FamilyName,
+		"phone_number": &p.PhoneNumber, "locale": &p.Locale,
+	}
 	for err := p.Check(); err != nil; err = p.Check() {
-		broken := new(validation.FieldError)
-		isField := errors.As(err, &broken)
+		fieldErr := new(validation.FieldError)
+		isField := errors.As(err, &fieldErr)
 		var spare []string
-		if isField && broken.Field == "claims" {
+		if isField && fieldErr.Field == "claims" {
 			spare = slices.DeleteFunc(slices.Sorted(maps.Keys(p.Claims)), k.mayRestrict)
 		}
 		switch {
-		case isField && texts[broken.Field] != nil && *texts[broken.Field] != "":
-			*texts[broken.Field] = ""
-			r.NoteGap("the field "+broken.Field, err.Error())
+		case isField && texts[fieldErr.Field] != nil && *texts[fieldErr.Field] != "":
+			*texts[fieldErr.Field] = ""
+			r.NoteGap("the field "+fieldErr.Field, err.Error())
 		case len(spare) > 0:
 			largest := slices.MaxFunc(spare, func(x, y string) int { return len(p.Claims[x]) - len(p.Claims[y]) })
 			delete(p.Claims, largest)
@@ -264,8 +268,11 @@ func convertOTP(c realmCredential) string {
 		SubType, Algorithm, SecretEncoding string
 		Digits, Period                     int
 	}
-	if json.Unmarshal([]byte(c.SecretData), &secret) != nil || json.Unmarshal([]byte(c.CredentialData), &data) != nil ||
-		data.SubType != "totp" || data.Algorithm != "HmacSHA1" || data.Digits != 6 || data.Period != 30 || importer.IsMasked(secret.Value) {
+	if json.Unmarshal([]byte(c.SecretData), &secret) != nil || json.Unmarshal([]byte(c.CredentialData), &data) != nil {
+		return ""
+	}
+	hasUsualParameters := data.Algorithm == "HmacSHA1" && data.Digits == 6 && data.Period == 30
+	if data.SubType != "totp" || !hasUsualParameters || importer.IsMasked(secret.Value) {
 		return ""
 	}
 	text := secret.Value

@@ -41,9 +41,9 @@ func (w *Converter) Check() error {
 	return nil
 }
 
-// convertRows calls `one` to convert each row of the import table t, and passes the result to emit. A row is
+// convertRows calls convert to convert each row of the import table t, and passes the result to emit. A row is
 // marked as rejected if it is unreadable or its tenantColumn differs from that of the first readable row.
-func convertRows(t *importer.Table, tenantColumn string, one func() *importer.Row, emit func(*importer.Row)) {
+func convertRows(t *importer.Table, tenantColumn string, convert func() *importer.Row, emit func(*importer.Row)) {
 	tenant, first := "", true
 	for t.Next() {
 		if t.RowErr != nil {
@@ -52,12 +52,12 @@ func convertRows(t *importer.Table, tenantColumn string, one func() *importer.Ro
 			emit(r)
 			continue
 		}
-		r, of := one(), t.Get(tenantColumn)
+		r, rowTenant := convert(), t.Get(tenantColumn)
 		if first {
-			tenant, first = of, false
+			tenant, first = rowTenant, false
 		}
-		if of != tenant {
-			r.MarkRefused("it belongs to the tenant %.32q, but the first row belongs to %.32q: use one file for each tenant", of, tenant)
+		if rowTenant != tenant {
+			r.MarkRefused("it belongs to the tenant %.32q, but the first row belongs to %.32q: use one file for each tenant", rowTenant, tenant)
 		}
 		r.Line = t.Line
 		emit(r)
@@ -109,18 +109,18 @@ func (w *Converter) convertClient(t *importer.Table) *importer.Row {
 	return r
 }
 
-// convertLifetime parses text as a lifetime in seconds, caps it at `most`, and stores it in the field of r
+// convertLifetime parses text as a lifetime in seconds, caps it at limit, and stores it in the field of r
 // that member names. Zero, negative and non-numeric values such as "N/A" leave the field unset, so the
 // tenant's default applies.
-func (w *Converter) convertLifetime(r *importer.Row, text, member string, most int64) {
+func (w *Converter) convertLifetime(r *importer.Row, text, member string, limit int64) {
 	n, err := strconv.ParseInt(text, 10, 64)
 	switch {
 	case err != nil || n == 0:
 	case n < 0:
 		r.NoteChange("%s: an unlimited lifetime is not supported; the tenant's default applies", member)
-	case n > most:
-		r.NoteChange("%s: %d seconds in place of %d", member, most, n)
-		r.Body[member] = most
+	case n > limit:
+		r.NoteChange("%s: %d seconds in place of %d", member, limit, n)
+		r.Body[member] = limit
 	default:
 		r.Body[member] = n
 	}
@@ -227,7 +227,8 @@ func (w *Converter) ReadUsers(t *importer.Table, emit func(*importer.Row)) {
 	}
 	var last *importer.Row
 	convertRows(t, "UM_TENANT_ID", func() *importer.Row { return w.convertUser(t) }, func(r *importer.Row) {
-		if last != nil && r.Result == "" && last.Result == "" && r.Name == last.Name {
+		isSameUser := last != nil && r.Name == last.Name
+		if isSameUser && r.Result == "" && last.Result == "" {
 			for _, role := range r.Roles {
 				if !slices.Contains(last.Roles, role) {
 					last.Roles = append(last.Roles, role)
@@ -256,7 +257,8 @@ func (w *Converter) convertUser(t *importer.Table) *importer.Row {
 		r.NoteChange("the account is disabled, as it was locked or disabled")
 	}
 	for column, member := range map[string]string{
-		"EMAIL": "email", "GIVEN_NAME": "given_name", "FAMILY_NAME": "family_name", "NAME": "name", "PHONE_NUMBER": "phone_number", "LOCALE": "locale",
+		"EMAIL": "email", "GIVEN_NAME": "given_name", "FAMILY_NAME": "family_name", "NAME": "name",
+		"PHONE_NUMBER": "phone_number", "LOCALE": "locale",
 	} {
 		if value := t.Get(column); value != "" {
 			r.Body[member] = value
@@ -281,15 +283,16 @@ func (w *Converter) convertUser(t *importer.Table) *importer.Row {
 // newer WSO2 versions, a JSON object with the hash and its algorithm. salt is used as is, without decoding.
 func (w *Converter) convertPassword(text, salt string) (string, error) {
 	kind := w.Hash
-	var told struct {
+	var storedHash struct {
 		Algorithm, Hash string
 		Properties      map[string]string
 	}
-	if strings.HasPrefix(text, "{") && json.Unmarshal([]byte(text), &told) == nil {
-		text, kind = told.Hash, strings.ToLower(strings.Replace(told.Algorithm, "-", "", 1))
+	if strings.HasPrefix(text, "{") && json.Unmarshal([]byte(text), &storedHash) == nil {
+		text, kind = storedHash.Hash, strings.ToLower(strings.Replace(storedHash.Algorithm, "-", "", 1))
 		if kind == "pbkdf2" {
-			prf := cmp.Or(told.Properties["pbkdf2.prf"], "PBKDF2WithHmacSHA256")
-			kind = fmt.Sprintf("pbkdf2-%s$i=%s", strings.ToLower(strings.TrimPrefix(prf, "PBKDF2WithHmac")), cmp.Or(told.Properties["pbkdf2.iteration.count"], "10000"))
+			prf := cmp.Or(storedHash.Properties["pbkdf2.prf"], "PBKDF2WithHmacSHA256")
+			iterations := cmp.Or(storedHash.Properties["pbkdf2.iteration.count"], "10000")
+			kind = fmt.Sprintf("pbkdf2-%s$i=%s", strings.ToLower(strings.TrimPrefix(prf, "PBKDF2WithHmac")), iterations)
 		}
 	}
 	hash, err := base64.StdEncoding.DecodeString(text)

@@ -31,8 +31,8 @@ func readImportRows(t testing.TB, text string, read func(*importer.Table, func(*
 	return rows, tab.Err
 }
 
-// TestClientOfWSO2 checks the request or the rejection reason for each kind of row.
-func TestClientOfWSO2(t *testing.T) {
+// TestClientRowsAreConvertedOrRefused checks the request or the rejection reason for each kind of row.
+func TestClientRowsAreConvertedOrRefused(t *testing.T) {
 	t.Parallel()
 	const head = "CONSUMER_KEY,CONSUMER_SECRET,GRANT_TYPES,CALLBACK_URL,"
 	for name, tt := range map[string]struct {
@@ -67,29 +67,25 @@ func TestClientOfWSO2(t *testing.T) {
 		"a row that is too short": {"X,Y", "s,client_credentials", "", "wrong number of fields", true},
 	} {
 		rows, err := readImportRows(t, head+tt.columns+"\nshop,"+tt.row+"\n", new(Converter).ReadClients)
-		if err != nil || len(rows) != 1 {
-			t.Errorf("%s: %d rows, %v", name, len(rows), err)
-			continue
-		}
+		require.NoError(t, err, name)
+		require.Len(t, rows, 1, name)
 		sent, _ := json.Marshal(rows[0].Body)
-		if (rows[0].Result == importer.ResultRefused) != tt.refused {
-			t.Errorf("%s: %q %q", name, rows[0].Result, rows[0].Details)
-		}
-		told := strings.Join(rows[0].Details, " ")
+		assert.Equal(t, tt.refused, rows[0].Result == importer.ResultRefused, "%s: %q", name, rows[0].Details)
+		details := strings.Join(rows[0].Details, " ")
 		for _, part := range strings.Fields(tt.sent) {
 			assert.Contains(t, string(sent), part, name)
 		}
-		if tt.details == "" && told != "" {
-			t.Errorf("%s: it tells %q", name, told)
+		if tt.details == "" {
+			assert.Empty(t, details, name)
 		}
 		for _, word := range strings.Fields(tt.details) {
-			assert.Contains(t, told, word, name)
+			assert.Contains(t, details, word, name)
 		}
 	}
 }
 
-// TestPasswordOfWSO2 checks the conversion of UM_USER_PASSWORD and UM_SALT_VALUE.
-func TestPasswordOfWSO2(t *testing.T) {
+// TestPasswordHashesBecomePHCStrings checks the conversion of UM_USER_PASSWORD and UM_SALT_VALUE.
+func TestPasswordHashesBecomePHCStrings(t *testing.T) {
 	t.Parallel()
 	const salt = "$cTh2SjBzVHpLcDJnTjV5WHcxYUJjQT09$"
 	for name, tt := range map[string]struct{ flag, text, salt, want string }{
@@ -116,7 +112,7 @@ func TestPasswordOfWSO2(t *testing.T) {
 	}
 }
 
-func TestUsersOfWSO2(t *testing.T) {
+func TestRowsOfOneUserAreMerged(t *testing.T) {
 	t.Parallel()
 	const head = "UM_USER_NAME\tUM_USER_PASSWORD\tUM_SALT_VALUE\tUM_TENANT_ID\tUM_ROLE_NAME\tACCOUNT_LOCKED\tGIVEN_NAME\n" // as mysql --batch writes it
 	row := func(name, tenant, role, locked string) string {
@@ -135,8 +131,8 @@ func TestUsersOfWSO2(t *testing.T) {
 	assert.Equal(t, want, fmt.Sprint(got), "%v", got)
 }
 
-// TestQuotesOfMySQL checks that a quote in one user's name does not affect other rows.
-func TestQuotesOfMySQL(t *testing.T) {
+// TestQuoteInTabSeparatedRowIsLiteral checks that a quote in one user's name does not affect other rows.
+func TestQuoteInTabSeparatedRowIsLiteral(t *testing.T) {
 	t.Parallel()
 	rows, err := readImportRows(t, "UM_USER_NAME\tUM_USER_PASSWORD\tUM_SALT_VALUE\tGIVEN_NAME\nann\tx\ty\t\"Ann\r\n\nbob\tx\ty\t\"Bob\" B\ntorn\nkim\tx\ty\tKim\"", new(Converter).ReadUsers)
 	var got []string
@@ -148,7 +144,7 @@ func TestQuotesOfMySQL(t *testing.T) {
 	assert.Equal(t, want, fmt.Sprint(got))
 }
 
-func TestTableBounds(t *testing.T) {
+func TestMalformedTablesAreRefused(t *testing.T) {
 	t.Parallel()
 	w := new(Converter)
 	const head = "CONSUMER_KEY,CONSUMER_SECRET,GRANT_TYPES,CALLBACK_URL\n"
@@ -182,15 +178,18 @@ func FuzzImportWSO2(f *testing.F) {
 		for _, read := range []func(*importer.Table, func(*importer.Row)){w.ReadClients, w.ReadUsers} {
 			rows, _ := readImportRows(t, text, read)
 			for _, r := range rows {
-				if r.Result == importer.ResultRefused && len(r.Details) == 0 || r.Result == "" && r.Body == nil {
-					t.Fatalf("a row is neither sent nor refused: %+v", r)
+				switch r.Result {
+				case importer.ResultRefused:
+					require.NotEmpty(t, r.Details, "reason of a refused row")
+				case "":
+					require.NotNil(t, r.Body, "body of a row to send")
 				}
 				_, err := json.Marshal(r.Body)
 				require.NoError(t, err)
 				secret, _ := r.Body["client_secret"].(string)
 				if len(secret) > 20 && strings.Contains(strings.Join(r.Details, " "), secret) &&
 					!strings.Contains(strings.Replace(text, secret, "", 1), secret) {
-					t.Fatalf("a secret is told: %q", r.Details)
+					t.Fatalf("the details show a secret: %q", r.Details)
 				}
 			}
 		}
