@@ -546,7 +546,7 @@ func TestCommandsSendRequestsAndPrintResponses(t *testing.T) {
 			target: "/admin/v1/revocations", sends: `{"subject":"alice"}`,
 			answer: `{"seq":7,"head":7,"found":{"users":1,"clients":1,"subjects":2,"sessions":2,"grants":3,"complete":true}}`, shows: []string{"revoked: seq 7, head 7", "found: 1 user, 1 client, 2 sessions, 3 refresh tokens"}},
 		{name: "revoke a subject by force", args: "token revoke --subject ext-1 --force --wait gateways",
-			method: "POST", target: "/admin/v1/revocations?timeout=5s&wait=gateways&force=true", sends: `{"subject":"ext-1"}`,
+			method: "POST", target: "/admin/v1/revocations?force=true&timeout=5s&wait=gateways", sends: `{"subject":"ext-1"}`,
 			answer: `{"seq":7,"head":7,"found":{"users":0,"clients":0,"subjects":0,"sessions":0,"grants":0,"complete":false},"receipt":[],"complete":true}`, shows: []string{"found: no user or client"}},
 		{
 			name: "revoke everything of a tenant", args: "token revoke --all --tenant acme", method: "POST",
