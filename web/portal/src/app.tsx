@@ -1,17 +1,18 @@
-import { AppShell, Box, Burger, Group, MantineThemeProvider, NavLink, NativeSelect, ScrollArea, Text, useMantineColorScheme, useComputedColorScheme } from '@mantine/core'
+import { AppShell, Box, Burger, Group, MantineThemeProvider, NavLink, ScrollArea, Text } from '@mantine/core'
 import { useDisclosure } from '@mantine/hooks'
 import { useQuery, useQueryClient } from '@tanstack/react-query'
 import { lazy, Suspense, useEffect, useRef, useState, type ComponentType, type LazyExoticComponent } from 'react'
 import { Link, Route, Router, Switch, useLocation } from 'wouter'
 import { base, onEnd, send } from './api/client'
-import { Door, Person, Sun } from './parts/icons'
+import { Door, Person } from './parts/icons'
 import { Notice } from './parts/notice'
 import { Failure, IconButton, Loading, Page } from './parts/parts'
+import { LanguageChoice, Theme } from './parts/preferences'
 import { session, SessionContext, useRights, type Session } from './parts/session'
 import { NoAccess } from './pages/no-access'
 import { SignIn } from './pages/sign-in'
 import type { Key } from './text/en'
-import { languages, load, preferred, textOf, TextContext, useText, type Language, type Text as Texts } from './text/text'
+import { load, preferred, textOf, TextContext, useText, type Language, type Text as Texts } from './text/text'
 
 type Rights = ReturnType<typeof useRights>
 type Entry = { path: string; label: Key; may: (r: Rights) => boolean; page: LazyExoticComponent<ComponentType> }
@@ -116,7 +117,6 @@ export const App = () => {
   )
 }
 
-
 const Shell = ({ who, language }: { who: Session; language: (l: Language) => void }) => {
   const t = useText()
   const rights = useRights()
@@ -199,16 +199,4 @@ const Shell = ({ who, language }: { who: Session; language: (l: Language) => voi
       <Notice />
     </AppShell>
   )
-}
-
-export const LanguageChoice = ({ choose }: { choose: (l: Language) => void }) => {
-  const t = useText()
-  return <NativeSelect size="xs" aria-label={t('app.language')} value={t.language} onChange={(e) => choose(e.currentTarget.value as Language)} data={Object.entries(languages).map(([value, label]) => ({ value, label }))} />
-}
-
-export const Theme = () => {
-  const t = useText()
-  const { setColorScheme } = useMantineColorScheme()
-  const now = useComputedColorScheme('light')
-  return <IconButton label={t('app.theme')} onClick={() => setColorScheme(now === 'dark' ? 'light' : 'dark')}><Sun /></IconButton>
 }

@@ -8,9 +8,9 @@ import { useForm } from '../parts/form'
 import { UserSelect } from '../parts/names'
 import { MissingScopes } from '../parts/missing'
 import { Danger, Dialog, Failure, Listing, Loading, Once, Page, Rows, Section, State, Submit, useAct, Warnings } from '../parts/parts'
+import { Receipt } from '../parts/receipt'
 import { useWork } from '../parts/work'
 import { moment, useText, type Text as Texts } from '../text/text'
-import { Receipt } from './revoke'
 
 type Agent = components['schemas']['Agent']
 type Token = components['schemas']['AgentToken']

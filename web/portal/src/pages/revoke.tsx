@@ -7,9 +7,10 @@ import { call, stream } from '../api/client'
 import type { components } from '../api/schema'
 import { useExplain, useForm } from '../parts/form'
 import { NamesInput } from '../parts/names'
-import { Page, Rows, Section, State, Submit } from '../parts/parts'
+import { Page, Section, Submit } from '../parts/parts'
+import { Receipt } from '../parts/receipt'
 import { useWork } from '../parts/work'
-import { count, span, useText } from '../text/text'
+import { count, useText } from '../text/text'
 
 const kinds = ['token', 'client_id', 'subject', 'application', 'root'] as const
 type Kind = (typeof kinds)[number]
@@ -69,35 +70,5 @@ const Affected = ({ target }: { target: Record<string, string> }) => {
       {x.sessions > 0 && <Text size="sm">{t('revoke.sessions')}: {count(t, x.sessions)}</Text>}
       <Text size="sm">{t('revoke.refresh_tokens')}: {count(t, x.refresh_tokens)}{!x.complete && ` ${t('revoke.perhaps_more')}`}</Text>
     </Alert>
-  )
-}
-
-/** Receipt shows each gateway as it confirms the revocation. */
-export const Receipt = ({ of, waiting }: { of: Revocation; waiting: boolean }) => {
-  const t = useText()
-  const gateways = of.receipt ?? []
-  const confirmed = gateways.filter((g) => g.ok).length
-  const outlook = (g: (typeof gateways)[number]) => {
-    if (g.closes_at) return t('revoke.closes', { time: new Date(g.closes_at * 1000).toLocaleString(document.documentElement.lang) })
-    return g.reason ? t(`revoke.reason.${g.reason}`) : ''
-  }
-  const [colour, text] = of.complete
-    ? ['green', t(gateways.length ? 'revoke.complete' : 'revoke.no_gateway')]
-    : waiting ? ['blue', t('revoke.so_far', { confirmed, all: gateways.length })] : ['yellow', t('revoke.incomplete')]
-  return (
-    <Section title={t('revoke.done', { seq: of.seq })}>
-      <Stack>
-        <Alert role="status" color={colour} variant="light">{text}</Alert>
-        {of.found && <Text size="sm">{t('revoke.found', { users: of.found.users, clients: of.found.clients, sessions: of.found.sessions, grants: of.found.grants })}{!of.found.complete && ` ${t('revoke.perhaps_more')}`}</Text>}
-        {gateways.length > 0 && (
-          <Rows rows={gateways} rowKey={(g) => `${g.gateway} ${g.instance}`} columns={[
-            { head: t('revoke.gateway'), cell: (g) => g.instance || g.gateway },
-            { head: t('revoke.after'), cell: (g) => (g.ms === null ? '–' : span(t, g.ms)) },
-            { head: t('common.status'), cell: (g) => <State on={g.ok} yes={t('revoke.confirmed')} no={t('revoke.waiting')} /> },
-            ...(waiting || of.complete ? [] : [{ head: t('revoke.outlook'), cell: outlook }]),
-          ]} />
-        )}
-      </Stack>
-    </Section>
   )
 }

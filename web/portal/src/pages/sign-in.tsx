@@ -2,9 +2,9 @@ import { Alert, Button, Center, Divider, Group, Paper, PasswordInput, Stack, Tex
 import { useEffect, useState, type FormEvent } from 'react'
 import { useLocation } from 'wouter'
 import { base, send } from '../api/client'
-import { LanguageChoice, Theme } from '../app'
 import { useForm } from '../parts/form'
 import { Failure } from '../parts/parts'
+import { LanguageChoice, Theme } from '../parts/preferences'
 import { en, type Key } from '../text/en'
 import { useText, type Language } from '../text/text'
 

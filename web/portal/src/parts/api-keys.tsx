@@ -4,10 +4,10 @@ import { keepPreviousData, useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
 import { call } from '../api/client'
 import type { components } from '../api/schema'
-import { Receipt } from '../pages/revoke'
 import { moment, useText } from '../text/text'
 import { useForm } from './form'
 import { Danger, Dialog, Empty, Failure, Once, Rows, Section, State, Submit, useAct } from './parts'
+import { Receipt } from './receipt'
 
 type NewKey = components['schemas']['NewAPIKey']
 type Revocation = components['schemas']['Revocation']

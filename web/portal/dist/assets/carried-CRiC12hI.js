@@ -1,1 +1,0 @@
-import{A as e,An as t,Jt as n,k as r,n as i,rt as a,wn as o}from"./index-DDFEZoGS.js";var s=t(o(),1),c=n(),l=``,u=()=>{let[e]=s.useState(l);return s.useEffect(()=>{l=``},[]),e},d=({token:t})=>{let n=r();return i().apis&&c.jsx(a,{component:e,href:`/explain`,variant:`light`,onClick:()=>l=t,children:n(`explain.title`)})};export{u as n,d as t};

@@ -1,0 +1,36 @@
+import { Alert, Stack, Text } from '@mantine/core'
+import type { components } from '../api/schema'
+import { span, useText } from '../text/text'
+import { Rows, Section, State } from './parts'
+
+type Revocation = components['schemas']['Revocation']
+
+/** Receipt shows each gateway as it confirms the revocation. */
+export const Receipt = ({ of, waiting }: { of: Revocation; waiting: boolean }) => {
+  const t = useText()
+  const gateways = of.receipt ?? []
+  const confirmed = gateways.filter((g) => g.ok).length
+  const outlook = (g: (typeof gateways)[number]) => {
+    if (g.closes_at) return t('revoke.closes', { time: new Date(g.closes_at * 1000).toLocaleString(document.documentElement.lang) })
+    return g.reason ? t(`revoke.reason.${g.reason}`) : ''
+  }
+  const [colour, text] = of.complete
+    ? ['green', t(gateways.length ? 'revoke.complete' : 'revoke.no_gateway')]
+    : waiting ? ['blue', t('revoke.so_far', { confirmed, all: gateways.length })] : ['yellow', t('revoke.incomplete')]
+  return (
+    <Section title={t('revoke.done', { seq: of.seq })}>
+      <Stack>
+        <Alert role="status" color={colour} variant="light">{text}</Alert>
+        {of.found && <Text size="sm">{t('revoke.found', { users: of.found.users, clients: of.found.clients, sessions: of.found.sessions, grants: of.found.grants })}{!of.found.complete && ` ${t('revoke.perhaps_more')}`}</Text>}
+        {gateways.length > 0 && (
+          <Rows rows={gateways} rowKey={(g) => `${g.gateway} ${g.instance}`} columns={[
+            { head: t('revoke.gateway'), cell: (g) => g.instance || g.gateway },
+            { head: t('revoke.after'), cell: (g) => (g.ms === null ? '–' : span(t, g.ms)) },
+            { head: t('common.status'), cell: (g) => <State on={g.ok} yes={t('revoke.confirmed')} no={t('revoke.waiting')} /> },
+            ...(waiting || of.complete ? [] : [{ head: t('revoke.outlook'), cell: outlook }]),
+          ]} />
+        )}
+      </Stack>
+    </Section>
+  )
+}
