@@ -305,7 +305,7 @@ func TestForgetAConsentAtTheAccount(t *testing.T) {
 	expectAccountPage(t, s.SubmitTo(t, p, "/account/consents", "client", "web"))
 	assert.Equal(t, "invalid_grant",
 		s.webToken(400, "grant_type", "refresh_token", "refresh_token", got["refresh_token"].(string))["error"], "the refresh token is good")
-	active := s.As(apitest.BasicAuth("web", s.secret)).Await(200, "POST", "/oauth2/introspect", "token="+got["access_token"].(string)).JSON
+	active := s.AsClient("web", s.secret).Await(200, "POST", "/oauth2/introspect", "token="+got["access_token"].(string)).JSON
 	assert.Equal(t, false, active["active"], "the access token is active")
 	s.Open(t, authorizePath()).FormTo(t, "/consent")
 }

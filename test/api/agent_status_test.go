@@ -15,7 +15,6 @@ import (
 
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/gateway"
-	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
 )
 
@@ -49,7 +48,7 @@ func testAgentsAreTold(t *testing.T, f agentFixture) {
 	} {
 		for _, path := range []string{"/oauth2/token", "/oauth2/agents"} {
 			expectTold(t, a.Client, path, own, want)
-			expectTold(t, f.As(apitest.BasicAuth(a.id, "wrong")), path, own, toldNothing)
+			expectTold(t, f.AsClient(a.id, "wrong"), path, own, toldNothing)
 		}
 	}
 	plain := f.asAgent(f.create("clients", jsonObject{"grant_types": []string{"client_credentials"}, "enabled": false}))
@@ -60,8 +59,8 @@ func testAgentsAreTold(t *testing.T, f agentFixture) {
 	f.create("clients", jsonObject{"client_id": "imported", "grant_types": []string{"client_credentials"}, "client_secret_hash": string(hash)})
 	f.newAgent("imported", "alice", nil)
 	f.Expect(200, "POST", "/admin/v1/agents/imported/stop", nil)
-	expectTold(t, f.As(apitest.BasicAuth("imported", secret)), "/oauth2/token", own, toldStopped)
-	expectTold(t, f.As(apitest.BasicAuth("imported", "wrong")), "/oauth2/token", own, toldNothing)
+	expectTold(t, f.AsClient("imported", secret), "/oauth2/token", own, toldStopped)
+	expectTold(t, f.AsClient("imported", "wrong"), "/oauth2/token", own, toldNothing)
 
 	f.newAgent("public", "alice", jsonObject{"token_endpoint_auth_method": "none", "redirect_uris": []string{callback}})
 	refresh := newForm("client_id", "public", "grant_type", "refresh_token", "refresh_token", "x")

@@ -13,7 +13,6 @@ import (
 
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/gateway"
-	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
 	"github.com/keyraft/keyraft/tokens"
 )
@@ -32,7 +31,7 @@ type testAgent struct {
 
 func (c *Client) asAgent(made map[string]any) testAgent {
 	id := text(made, "client_id")
-	return testAgent{c.As(apitest.BasicAuth(id, text(made, "client_secret"))), id}
+	return testAgent{c.AsClient(id, text(made, "client_secret")), id}
 }
 
 // newAgent creates an agent with the scopes read and write, and the fields in more.

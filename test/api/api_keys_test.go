@@ -106,7 +106,7 @@ func TestAPIKeyFromCreationToRevocation(t *testing.T) {
 	b.checkKey("new", r, "")
 	b.checkKey("another API", gateway.Request{APIKey: key, API: "other", Method: "GET", URL: "https://api.example/other"}, gateway.WrongAPI)
 	b.checkKey("no API", gateway.Request{APIKey: key}, gateway.WrongAPI)
-	got := b.As(apitest.BasicAuth("web", b.secret)).Send("POST", "/oauth2/revoke", "token="+key)
+	got := b.AsClient("web", b.secret).Send("POST", "/oauth2/revoke", "token="+key)
 	assert.Equal(t, "unsupported_token_type", got.Field("error"), "RFC 7009 must not confirm a revocation that has no effect: %d %s", got.Status, got.Body)
 	b.checkKey("cut short", gateway.Request{APIKey: key[:50], API: "orders"}, gateway.Malformed)
 

@@ -130,7 +130,7 @@ func TestAClientThatCantBeShared(t *testing.T) {
 func (c *Client) isRevoked(token string) bool {
 	c.t.Helper()
 	caller := c.Expect(201, "POST", "/admin/v1/clients", `{"client_name":"gateway","introspection":"any","grant_types":["client_credentials"]}`)
-	r := c.As(apitest.BasicAuth(caller.Field("client_id"), caller.Field("client_secret"))).Send("POST", "/oauth2/introspect", "token="+token)
+	r := c.AsClient(caller.Field("client_id"), caller.Field("client_secret")).Send("POST", "/oauth2/introspect", "token="+token)
 	active, ok := r.JSON["active"].(bool)
 	require.True(c.t, ok, "introspection: %d %s", r.Status, r.Body)
 	return !active

@@ -23,7 +23,7 @@ func (s *fixture) createMachine(id string, members map[string]any) *Client {
 	s.t.Helper()
 	body := map[string]any{"client_id": id}
 	maps.Copy(body, members)
-	return s.As(apitest.BasicAuth(id, text(s.create("clients", body), "client_secret")))
+	return s.AsClient(id, text(s.create("clients", body), "client_secret"))
 }
 
 // askAudience runs the client credentials grant with more parameters. It returns the token's aud, or the
@@ -377,7 +377,7 @@ func TestAPlainAccessTokenAndAnIDTokenStayApart(t *testing.T) {
 	access, id := text(got, "access_token"), text(got, "id_token")
 	require.Equal(t, headerTyp(t, id), headerTyp(t, access), "the tokens do not look alike")
 	require.Equal(t, jwtClaims(t, id)["aud"], jwtClaims(t, access)["aud"], "the tokens do not look alike")
-	web := b.As(apitest.BasicAuth("web", b.secret))
+	web := b.AsClient("web", b.secret)
 	isActive := func(token string) bool {
 		return web.Await(200, "POST", "/oauth2/introspect", newForm("token", token)).JSON["active"] == true
 	}
@@ -411,7 +411,7 @@ func TestANewAPIIsKnownAtEveryNode(t *testing.T) {
 	for _, name := range []string{"a", "b", "c", "d", "e"} {
 		nodes[0].Await(201, "POST", "/admin/v1/apis", map[string]any{"name": name, "audience": name})
 		for _, node := range nodes[1:] {
-			node.As(apitest.BasicAuth("app", secret)).expectAudience(name, "audience", name)
+			node.AsClient("app", secret).expectAudience(name, "audience", name)
 		}
 	}
 }

@@ -35,14 +35,14 @@ func TestAuditTellsOfSecurity(t *testing.T) {
 	// A password alone signs nobody in who has a second factor.
 	s.Await(200, "PATCH", "/admin/v1/tenants/default", `{"grant_types":["password","authorization_code","refresh_token","client_credentials"]}`)
 	old := s.create("clients", map[string]any{"client_id": "old", "grant_types": []string{"password"}})["client_secret"].(string)
-	got := s.As(apitest.BasicAuth("old", old)).Await(400, "POST", "/oauth2/token",
+	got := s.AsClient("old", old).Await(400, "POST", "/oauth2/token",
 		newForm("grant_type", "password", "username", "alice", "password", phrase))
 	assert.Contains(t, got.Body, "second factor", "the password grant")
 	// One client revokes a token, and one presents a wrong secret.
 	id, secret := s.node.Ready["client_id"], s.node.Ready["client_secret"]
-	token := s.As(apitest.BasicAuth(id, secret)).Await(200, "POST", "/oauth2/token", "grant_type=client_credentials").JSON["access_token"].(string)
-	s.As(apitest.BasicAuth(id, secret)).Await(200, "POST", "/oauth2/revoke", "token="+url.QueryEscape(token))
-	s.As(apitest.BasicAuth(id, "wrong")).Await(401, "POST", "/oauth2/token", "grant_type=client_credentials")
+	token := s.AsClient(id, secret).Await(200, "POST", "/oauth2/token", "grant_type=client_credentials").JSON["access_token"].(string)
+	s.AsClient(id, secret).Await(200, "POST", "/oauth2/revoke", "token="+url.QueryEscape(token))
+	s.AsClient(id, "wrong").Await(401, "POST", "/oauth2/token", "grant_type=client_credentials")
 	// A developer's keys, and secrets that an operator replaces.
 	auth := "Bearer " + s.node.AdminToken()
 	app := s.As(auth).Await(201, "POST", "/devportal/v1/applications", `{"name":"Shop"}`).JSON["id"].(string)

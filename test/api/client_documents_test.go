@@ -14,7 +14,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
 )
 
@@ -177,7 +176,7 @@ func checkDocumentPrivileges(t *testing.T, w *documentWorld) {
 		assert.NotContains(t, row.Body, word, "the document has gained %s", word)
 	}
 	w.post(400, "token", id, "grant_type", "client_credentials")
-	w.second.As(apitest.BasicAuth(id, "x")).Expect(401, "POST", "/oauth2/token", "grant_type=client_credentials")
+	w.second.AsClient(id, "x").Expect(401, "POST", "/oauth2/token", "grant_type=client_credentials")
 	for _, patch := range []string{`{"vetted":true}`, `{"skip_consent":true}`, `{"client_name":"Mine"}`, `{"application":"a"}`} {
 		w.Expect(400, "PATCH", urlClientPath(id), patch)
 	}

@@ -20,7 +20,7 @@ func (h *openAPISuite) checkClockReset() {
 		cfg.Now = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
 	})
 	admin := adminOf(h.t, own.node)
-	client := admin.As(apitest.BasicAuth(own.node.Ready["client_id"], own.node.Ready["client_secret"]))
+	client := admin.AsClient(own.node.Ready["client_id"], own.node.Ready["client_secret"])
 	issue := func() string {
 		return client.Expect(200, "POST", "/oauth2/token", "grant_type=client_credentials").Field("access_token")
 	}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 	"github.com/keyraft/keyraft/test/testutil/testfactor"
 )
@@ -23,13 +22,13 @@ func TestClusterKeysRotate(t *testing.T) {
 	})
 	rows, _ := opaque["client_secret"].(string)
 	row := func() string {
-		token, _ := s.As(apitest.BasicAuth("rows", rows)).Await(200, "POST", "/oauth2/token", "grant_type=client_credentials").
+		token, _ := s.AsClient("rows", rows).Await(200, "POST", "/oauth2/token", "grant_type=client_credentials").
 			JSON["access_token"].(string)
 		return token
 	}
 	active := func(token string) {
 		t.Helper()
-		got := s.As(apitest.BasicAuth("rows", rows)).Await(200, "POST", "/oauth2/introspect", "token="+token).JSON
+		got := s.AsClient("rows", rows).Await(200, "POST", "/oauth2/introspect", "token="+token).JSON
 		assert.Equal(t, true, got["active"], "a token of before")
 	}
 	code := func(b *testbrowser.Browser) string {

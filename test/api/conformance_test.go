@@ -207,7 +207,7 @@ func (p *relyingParty) authError(page *testbrowser.Page) string {
 
 func (p *relyingParty) requestTokens(status int, f url.Values) map[string]any {
 	p.t.Helper()
-	return p.As(apitest.BasicAuth(p.id, p.secret)).Await(status, "POST", "/oauth2/token", f).JSON
+	return p.AsClient(p.id, p.secret).Await(status, "POST", "/oauth2/token", f).JSON
 }
 
 func (p *relyingParty) codeForm(code string) url.Values {

@@ -94,11 +94,11 @@ func (c *Client) checkWSO2Gateways(node *apitest.Node) {
 	for tenant, path := range map[string]string{"acme": "/t/acme", "carbon.super": ""} {
 		notifier := c.expectFields(201, "POST", path+"/admin/v1/key-managers/resident/notify-credential", "", "credential").Field("credential")
 		const notice = `{"type":"token_revocation","accessToken":"jti-1","expiryTime":4102444800000,"tokenType":"JWT","eventId":"e1","tenantId":1,"user":"kim","consumerKey":"shop"`
-		w := c.As(apitest.BasicAuth("admin", credential)).Send("POST", "/internal/data/v1/notify", notice+`,"tenantDomain":"`+tenant+`"}`)
+		w := c.AsClient("admin", credential).Send("POST", "/internal/data/v1/notify", notice+`,"tenantDomain":"`+tenant+`"}`)
 		assert.Equal(c.t, 403, w.Status, "a gateway revokes in %s: %s", tenant, w.Body)
-		w = c.As(apitest.BasicAuth("admin", notifier)).Send("POST", "/internal/data/v1/notify", notice+`,"tenantDomain":"`+tenant+`"}`)
+		w = c.AsClient("admin", notifier).Send("POST", "/internal/data/v1/notify", notice+`,"tenantDomain":"`+tenant+`"}`)
 		assert.Equal(c.t, 200, w.Status, "a notice of %s: %s", tenant, w.Body)
-		w = c.As(apitest.BasicAuth("admin", credential)).Send("GET", "/internal/data/v1/revokedjwt?tenantDomain="+tenant, nil)
+		w = c.AsClient("admin", credential).Send("GET", "/internal/data/v1/revokedjwt?tenantDomain="+tenant, nil)
 		assert.Contains(c.t, w.Body, "jti-1", "the notice of %s is not told", tenant)
 	}
 	c.expectFields(200, "GET", "/t/carbon.super/keymanager-operations/dcr/register/"+node.Ready["client_id"], "", "client_name")
@@ -119,7 +119,7 @@ func (c *Client) checkResponses(*apitest.Node) {
 	for more, code := range map[string]string{
 		"scope=admin": "invalid_scope", "resource=https://nowhere.example": "invalid_target", "audience=https://nowhere.example": "invalid_target",
 	} {
-		w := c.As(apitest.BasicAuth("asker", secret)).Send("POST", "/oauth2/token", "grant_type=client_credentials&"+more)
+		w := c.AsClient("asker", secret).Send("POST", "/oauth2/token", "grant_type=client_credentials&"+more)
 		assert.Equal(c.t, 400, w.Status, "%s: %s", more, w.Body)
 		assert.Equal(c.t, code, w.Field("error"), more)
 	}
@@ -133,12 +133,12 @@ func (c *Client) checkResponses(*apitest.Node) {
 	token := c.RequestToken("", "asker", secret, "").Field("access_token")
 	for id, want := range map[string]string{"asker " + secret: `"active":true`, "stranger " + other: `{"active":false}`} {
 		name, password, _ := strings.Cut(id, " ")
-		w := c.As(apitest.BasicAuth(name, password)).Send("POST", "/oauth2/introspect", "token="+url.QueryEscape(token))
+		w := c.AsClient(name, password).Send("POST", "/oauth2/introspect", "token="+url.QueryEscape(token))
 		assert.Equal(c.t, 200, w.Status, "introspection by %s: %s", name, w.Body)
 		assert.Contains(c.t, w.Body, want, "introspection by %s", name)
 	}
 	c.expectFields(200, "PATCH", "/admin/v1/clients/asker", `{"enabled":false}`, "enabled")
-	w = c.As(apitest.BasicAuth("asker", secret)).Send("POST", "/oauth2/token", "grant_type=client_credentials")
+	w = c.AsClient("asker", secret).Send("POST", "/oauth2/token", "grant_type=client_credentials")
 	assert.Equal(c.t, 401, w.Status, "a disabled client: %s", w.Body)
 	assert.Equal(c.t, "invalid_client", w.Field("error"), "a disabled client")
 }
@@ -156,15 +156,15 @@ func TestContractOfThreeNodes(t *testing.T) {
 		for j, other := range nodes {
 			token := other.RequestToken("", id, secret, "").Field("access_token")
 			third := nodes[(j+1)%len(nodes)]
-			w := third.As(apitest.BasicAuth(id, secret)).Send("POST", "/oauth2/introspect", "token="+url.QueryEscape(token))
+			w := third.AsClient(id, secret).Send("POST", "/oauth2/introspect", "token="+url.QueryEscape(token))
 			assert.Equal(t, true, w.JSON["active"], "a token that another node has just made: %s", w.Body)
 			third.expectFields(200, "POST", "/admin/v1/revocations", `{"token":"`+token+`"}`, "seq")
-			w = other.As(apitest.BasicAuth(id, secret)).Send("POST", "/oauth2/introspect", "token="+url.QueryEscape(token))
+			w = other.AsClient(id, secret).Send("POST", "/oauth2/introspect", "token="+url.QueryEscape(token))
 			assert.Equal(t, `{"active":false}`, w.Body, "a token that another node has just revoked")
 		}
 		at.Expect(201, "POST", "/admin/v1/users", `{"username":"`+id+`","password":"correct horse battery staple"}`)
 		next := nodes[(i+1)%len(nodes)]
-		w := next.As(apitest.BasicAuth("console", console)).Send("POST", "/oauth2/token",
+		w := next.AsClient("console", console).Send("POST", "/oauth2/token",
 			"grant_type=password&username="+id+"&password=correct+horse+battery+staple")
 		assert.Equal(t, 200, w.Status, "a user that another node has just made: %s", w.Body)
 		credential := at.Expect(201, "POST", "/admin/v1/gateways", `{"name":"`+id+`"}`).Field("credential")
@@ -222,7 +222,7 @@ func TestIssuerOfWSO2(t *testing.T) {
 		secret := o.Expect(201, "POST", tenant+"/admin/v1/clients", `{"client_id":"shop","introspection":"any"}`).Field("client_secret")
 		token := o.RequestToken(tenant, "shop", secret, "").Field("access_token")
 		assert.Equal(t, want, jwtClaims(t, token)["iss"])
-		w = o.As(apitest.BasicAuth("shop", secret)).Send("POST", tenant+"/oauth2/introspect", "token="+token)
+		w = o.AsClient("shop", secret).Send("POST", tenant+"/oauth2/introspect", "token="+token)
 		assert.Equal(t, true, w.JSON["active"], "introspection: %s", w.Body)
 		w = o.Expect(200, "POST", tenant+"/admin/v1/explain", `{"token":"`+token+`"}`)
 		assert.Equal(t, true, w.JSON["accepted"], "a gateway says: %s", w.Body)

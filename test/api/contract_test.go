@@ -124,7 +124,7 @@ func (c *Client) checkClients(*apitest.Node) {
 func (c *Client) checkRevocations(*apitest.Node) {
 	client := c.Expect(201, "POST", "/admin/v1/clients", `{"client_id":"revoked","application":"shop","scope":"read","introspection":"any"}`)
 	active := func(token string) bool {
-		w := c.As(apitest.BasicAuth("revoked", client.Field("client_secret"))).Send("POST", "/oauth2/introspect", "token="+url.QueryEscape(token))
+		w := c.AsClient("revoked", client.Field("client_secret")).Send("POST", "/oauth2/introspect", "token="+url.QueryEscape(token))
 		return w.JSON["active"] == true
 	}
 	for _, target := range []string{`"token":"%s"`, `"client_id":"revoked"`, `"subject":"revoked"`, `"application":"shop"`} {
@@ -163,7 +163,7 @@ func (c *Client) checkUsers(*apitest.Node) {
 		"id", "username", "email", "name", "given_name", "family_name", "roles", "groups", "claims", "enabled")
 	c.Expect(200, "PATCH", "/t/acme/admin/v1/tenants/acme", `{"grant_types":["password","client_credentials","refresh_token"]}`)
 	secret := c.Expect(201, "POST", "/t/acme/admin/v1/clients", `{"client_id":"console","grant_types":["password"],"scope":"keyraft:admin keyraft:applications","skip_consent":true}`).Field("client_secret")
-	w := c.As(apitest.BasicAuth("console", secret)).Send("POST", "/t/acme/oauth2/token", "grant_type=password&username=kim&password=correct+horse+battery+staple&scope=keyraft:admin")
+	w := c.AsClient("console", secret).Send("POST", "/t/acme/oauth2/token", "grant_type=password&username=kim&password=correct+horse+battery+staple&scope=keyraft:admin")
 	assert.Equal(c.t, 200, w.Status, "an administrator's token: %s", w.Body)
 	kim := c.As("Bearer " + w.Field("access_token"))
 	kim.expectFields(200, "GET", "/t/acme/admin/v1/users", "", "items.username")

@@ -5,8 +5,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
-
-	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
 // TestExchangeNeedsConsentToTheDefaultAudience checks that a developer cannot turn a user's ID token into a token
@@ -40,7 +38,7 @@ func TestDefaultAudienceLeavesMappedClientsAlone(t *testing.T) {
 	s := newFixture(t)
 	s.create("apis", map[string]any{"name": "mcp", "audience": mcp})
 	made := s.create("clients", map[string]any{"client_id": "payroll"})
-	payroll := s.As(apitest.BasicAuth("payroll", text(made, "client_secret")))
+	payroll := s.AsClient("payroll", text(made, "client_secret"))
 	mapping := map[string]any{"key_type": "PRODUCTION", "consumer_key": "payroll", "consumer_secret": made["client_secret"]}
 	dev := s.createDeveloper()
 	app := dev.createApp("Mine", map[string]any{"default_audience": mcp})

@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 )
 
@@ -207,13 +206,13 @@ func TestRequestsPage(t *testing.T) {
 	t.Parallel()
 	p := newDeviceFixture(t)
 	ask := func(message string) string {
-		a := p.As(apitest.BasicAuth("bank", p.bank)).Await(200, "POST", "/oauth2/bc-authorize",
+		a := p.AsClient("bank", p.bank).Await(200, "POST", "/oauth2/bc-authorize",
 			url.Values{"scope": {"openid profile"}, "login_hint": {"Alice"}, "binding_message": {message}}).JSON
 		id, _ := a["auth_req_id"].(string)
 		return id
 	}
 	poll := func(id string, status int) map[string]any {
-		return p.As(apitest.BasicAuth("bank", p.bank)).Await(status, "POST", "/oauth2/token",
+		return p.AsClient("bank", p.bank).Await(status, "POST", "/oauth2/token",
 			url.Values{"grant_type": {"urn:openid:params:grant-type:ciba"}, "auth_req_id": {id}}).JSON
 	}
 	first, second := ask("till <i>"), ask("till 7")

@@ -395,7 +395,7 @@ func newWorld(provider *fakeProvider, edge *gatewayFixture, idp *testsaml.Server
 func (w *world) id(name string) string { return fmt.Sprint(name, w.round) }
 
 func (w *world) as(client string) *Client {
-	return w.As(apitest.BasicAuth(w.id(client), w.secrets[client]))
+	return w.AsClient(w.id(client), w.secrets[client])
 }
 
 func (w *world) token(client string, form url.Values) Response {

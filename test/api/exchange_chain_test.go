@@ -8,7 +8,6 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"github.com/keyraft/keyraft/sdk/gateway"
-	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
 // TestRevocationFollowsExchangeChain revokes a part of the chain a, b, c, d, in which b presents an actor
@@ -40,7 +39,7 @@ func TestRevocationFollowsExchangeChain(t *testing.T) {
 					"client_id": id, "application": id, "scope": "read", "access_token_format": format,
 					"grant_types": []string{"client_credentials", exchange}, "token_exchange_subjects": []string{b.issuer},
 				})["client_secret"].(string)
-				token := b.As(apitest.BasicAuth(id, secret)).Await(200, "POST", "/oauth2/token", newForm(form...)).Field("access_token")
+				token := b.AsClient(id, secret).Await(200, "POST", "/oauth2/token", newForm(form...)).Field("access_token")
 				b.awaitReason("", gateway.Request{Token: token})
 				return token
 			}

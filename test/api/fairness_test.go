@@ -27,7 +27,7 @@ func TestOthersDontWaitForAFlood(t *testing.T) {
 	secret, _ := made["client_secret"].(string)
 	other := s.create("clients", map[string]any{"client_id": "works", "grant_types": []string{"client_credentials"}, "scope": "read"})
 	works, _ := other["client_secret"].(string)
-	s.As(apitest.BasicAuth("works", works)).Await(200, "POST", "/oauth2/token", "grant_type=client_credentials") // the keys are there
+	s.AsClient("works", works).Await(200, "POST", "/oauth2/token", "grant_type=client_credentials") // the keys are there
 
 	const flood, tokens = 60, 60 // 60 hashes take seconds, 60 tokens milliseconds
 	var answered atomic.Int64
@@ -37,7 +37,7 @@ func TestOthersDontWaitForAFlood(t *testing.T) {
 	for i := range flood {
 		all.Go(func() {
 			body := url.Values{"grant_type": {"password"}, "username": {fmt.Sprint("nobody", i)}, "password": {"wrong"}}.Encode()
-			if status, text := statusAndBody(s.As(apitest.BasicAuth("guesses", secret)).Send("POST", "/oauth2/token", body)); status != 400 && status != 503 {
+			if status, text := statusAndBody(s.AsClient("guesses", secret).Send("POST", "/oauth2/token", body)); status != 400 && status != 503 {
 				t.Errorf("%d %s", status, text)
 			}
 			answered.Add(1)
@@ -46,7 +46,7 @@ func TestOthersDontWaitForAFlood(t *testing.T) {
 	}
 	<-first
 	for range tokens {
-		status, text := statusAndBody(s.As(apitest.BasicAuth("works", works)).Send("POST", "/oauth2/token", "grant_type=client_credentials"))
+		status, text := statusAndBody(s.AsClient("works", works).Send("POST", "/oauth2/token", "grant_type=client_credentials"))
 		assert.Equal(t, 200, status, text)
 	}
 	assert.NotEqualValues(t, flood, answered.Load(), "%d", tokens)

@@ -13,7 +13,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testsaml"
 )
 
@@ -119,7 +118,7 @@ func TestAProviderThatHangs(t *testing.T) {
 	}
 	<-asked
 	for range 20 {
-		s.As(apitest.BasicAuth("job", fmt.Sprint(job["client_secret"]))).Await(200, "POST", "/oauth2/token", "grant_type=client_credentials")
+		s.AsClient("job", fmt.Sprint(job["client_secret"])).Await(200, "POST", "/oauth2/token", "grant_type=client_credentials")
 	}
 	all.Wait()
 	n := len(asked)

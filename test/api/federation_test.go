@@ -261,7 +261,7 @@ func subjectToken(t *testing.T, p *federationFixture) string {
 		"grant_type": {"authorization_code"}, "code": {answer.ExternalURL.Query().Get("code")},
 		"redirect_uri": {f.Get("redirect_uri")}, "code_verifier": {verifier},
 	}
-	got := p.idp.As(apitest.BasicAuth("keyraft", p.clientSecret)).Await(200, "POST", "/oauth2/token", body).JSON
+	got := p.idp.AsClient("keyraft", p.clientSecret).Await(200, "POST", "/oauth2/token", body).JSON
 	token, _ := got["id_token"].(string)
 	return token
 }

@@ -183,7 +183,7 @@ func TestPeopleAndMessages(t *testing.T) {
 
 		s.Await(200, "PATCH", "/admin/v1/tenants/default", `{"grant_types":["password","authorization_code","refresh_token","client_credentials"]}`)
 		secret := s.create("clients", map[string]any{"client_id": "old", "grant_types": []string{"password"}})["client_secret"].(string)
-		s.As(apitest.BasicAuth("old", secret)).Await(200, "POST", "/oauth2/token",
+		s.AsClient("old", secret).Await(200, "POST", "/oauth2/token",
 			newForm("grant_type", "password", "username", "alice", "password", phrase))
 		s.node.Events.Flush(t.Context())
 		expect("kind=login", `"actor":"user alice"`, `"via":"password"`)

@@ -98,7 +98,7 @@ func TestOwnTokensAreExplainedAlike(t *testing.T) {
 	issue := func(client string, members map[string]any) string {
 		members["client_id"], members["scope"] = client, "read write"
 		secret := b.create("clients", members)["client_secret"].(string)
-		return b.As(apitest.BasicAuth(client, secret)).Await(200, "POST", "/oauth2/token", "grant_type=client_credentials&scope=read").JSON["access_token"].(string)
+		return b.AsClient(client, secret).Await(200, "POST", "/oauth2/token", "grant_type=client_credentials&scope=read").JSON["access_token"].(string)
 	}
 	jwt, opaque := issue("jwt", map[string]any{}), issue("opaque", map[string]any{"access_token_format": "opaque"})
 	foreign := b.partners["acme"].Token("k1", nil)
@@ -187,7 +187,7 @@ func TestForeignTokens(t *testing.T) {
 	notifier := text(adminOf(t, b.node).expectJSON(201, "POST", "/admin/v1/key-managers/acme/notify-credential", nil), "credential")
 	notify := func(body string) {
 		t.Helper()
-		b.As(apitest.BasicAuth("admin", notifier)).Expect(200, "POST", "/internal/data/v1/notify", body, "X-WSO2-KEY-MANAGER", "acme", "Content-Type", "")
+		b.AsClient("admin", notifier).Expect(200, "POST", "/internal/data/v1/notify", body, "X-WSO2-KEY-MANAGER", "acme", "Content-Type", "")
 	}
 	one, other := get(acme.Token("k1", map[string]any{"jti": "one"})), get(acme.Token("k1", map[string]any{"jti": "two"}))
 	end := time.Now().UnixMilli() + 600_000
@@ -339,7 +339,7 @@ func TestACredentialForOneTenant(t *testing.T) {
 	issue := func(below, format string) string {
 		t.Helper()
 		made := post(below+"/admin/v1/clients", map[string]any{"client_name": format, "scope": "read", "access_token_format": format})
-		return b.As(apitest.BasicAuth(made["client_id"].(string), made["client_secret"].(string))).Await(200, "POST",
+		return b.AsClient(made["client_id"].(string), made["client_secret"].(string)).Await(200, "POST",
 			below+"/oauth2/token", "grant_type=client_credentials").JSON["access_token"].(string)
 	}
 	partner := testpeer.NewIssuer(t, "partner", "partner_.+")

@@ -17,7 +17,6 @@ import (
 	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/server"
 	"github.com/keyraft/keyraft/server/config"
-	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
@@ -71,7 +70,7 @@ func TestAGatewayWithACertificate(t *testing.T) {
 			"client_id": format, "grant_types": []string{"client_credentials"}, "access_token_format": format,
 		})
 		secret, _ := made["client_secret"].(string)
-		token, _ := s.As(apitest.BasicAuth(format, secret)).Await(200, "POST", "/oauth2/token", "grant_type=client_credentials").
+		token, _ := s.AsClient(format, secret).Await(200, "POST", "/oauth2/token", "grant_type=client_credentials").
 			JSON["access_token"].(string)
 		accepts := func() bool {
 			_, err = g.Validate(ctx, gateway.Request{Token: token})

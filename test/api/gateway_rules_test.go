@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/sdk/gateway"
-	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
 // TestTokensForOthersAreRefused checks the audience rule of a gateway without settings, of a gateway
@@ -29,7 +28,7 @@ func TestTokensForOthersAreRefused(t *testing.T) {
 			if resource != "" {
 				form.Set("resource", resource)
 			}
-			return b.As(apitest.BasicAuth(format, secret)).Await(200, "POST", "/oauth2/token", form.Encode()).JSON["access_token"].(string)
+			return b.AsClient(format, secret).Await(200, "POST", "/oauth2/token", form.Encode()).JSON["access_token"].(string)
 		}
 		b.awaitReason("", gateway.Request{Token: issue(orders), API: "orders"})
 		for _, tt := range []struct {

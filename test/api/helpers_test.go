@@ -28,6 +28,8 @@ func NewClient(t *testing.T, base, auth string) *Client {
 
 func (c *Client) As(auth string) *Client { return &Client{*c.Client.As(auth), c.t} }
 
+func (c *Client) AsClient(id, secret string) *Client { return c.As(apitest.BasicAuth(id, secret)) }
+
 func (c *Client) Via(client *http.Client) *Client { return &Client{*c.Client.Via(client), c.t} }
 
 // adminOf returns a client that sends the node's admin token.

@@ -38,7 +38,7 @@ func newIDJAGProvider(t *testing.T) idJAGProvider {
 	return s
 }
 
-func (s idJAGProvider) web() *Client { return s.As(apitest.BasicAuth("web", s.secret)) }
+func (s idJAGProvider) web() *Client { return s.AsClient("web", s.secret) }
 
 // signInAs signs a user in with the browser b and returns the authorization code.
 func (s idJAGProvider) signInAs(b *testbrowser.Browser, user string, pairs ...string) string {
@@ -205,7 +205,7 @@ func checkIDJAGRefusals(s idJAGProvider, login jsonObject) {
 			expectTokenError(s.web(), name, code, form)
 		}
 	}
-	other := s.As(apitest.BasicAuth("other", s.addLoginClient("other", nil)))
+	other := s.AsClient("other", s.addLoginClient("other", nil))
 	own := other.Await(200, "POST", "/oauth2/token", codeForm(s.signInAs(s.Browser, "alice", "client_id", "other"))).Field("id_token")
 	expectTokenError(other, "the rule of another client", "invalid_target", idJAGForm(own))
 	s.create("cross-app-rules", jsonObject{
@@ -265,10 +265,11 @@ func checkIDJAGConfusion(s idJAGProvider, login jsonObject) {
 }
 
 func checkIDJAGPairwise(s idJAGProvider, _ jsonObject) {
-	editor := s.As(apitest.BasicAuth("editor", s.addLoginClient("editor", jsonObject{"subject_type": "pairwise"})))
+	editor := s.AsClient("editor", s.addLoginClient("editor", jsonObject{"subject_type": "pairwise"}))
 	const chatCallback = "https://app.example.chat.example/cb"
-	chat := s.As(apitest.BasicAuth("chat",
-		s.addLoginClient("chat", jsonObject{"subject_type": "pairwise", "redirect_uris": []string{chatCallback}, "skip_consent": true})))
+	chat := s.AsClient("chat",
+		s.addLoginClient("chat", jsonObject{"subject_type": "pairwise", "redirect_uris": []string{chatCallback}, "skip_consent": true}))
+
 	rule := jsonObject{"name": "editor", "client_id": "editor", "audience": chatServer, "resources": []string{chatAPI}, "all_users": true}
 	s.Expect(400, "POST", "/admin/v1/cross-app-rules", rule) // the ID-JAG would show the user's ID to the editor
 	rule["sso_client_id"] = "chat"
@@ -343,7 +344,7 @@ func TestIDJAGBetweenTenants(t *testing.T) {
 			"client_id": "editor", "grant_types": []oauth.GrantType{oauth.GrantJWTBearer}, "scope": "read write", "resources": []string{chatAPI},
 		}).Field("client_secret")
 		admin.Await(201, "POST", "/admin/v1/trusted-issuers", jsonObject{"issuer": s.issuer, "jwks": keys})
-		receivers[name] = admin.As(apitest.BasicAuth("editor", secret))
+		receivers[name] = admin.AsClient("editor", secret)
 	}
 	acme := receivers["acme"]
 	s.create("cross-app-rules", jsonObject{

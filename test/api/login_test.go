@@ -102,7 +102,7 @@ func (s *fixture) create(path string, body map[string]any) map[string]any {
 // webToken calls the token endpoint as the client "web".
 func (s *fixture) webToken(status int, pairs ...string) map[string]any {
 	s.t.Helper()
-	return s.As(apitest.BasicAuth("web", s.secret)).Await(status, "POST", "/oauth2/token", newForm(pairs...)).JSON
+	return s.AsClient("web", s.secret).Await(status, "POST", "/oauth2/token", newForm(pairs...)).JSON
 }
 
 func (s *fixture) redeem(status int, code string) map[string]any {
@@ -224,7 +224,7 @@ func TestPushedRequestsAtTheServer(t *testing.T) {
 	s := newFixture(t)
 	push := func(status int, f url.Values) string {
 		t.Helper()
-		uri, _ := s.As(apitest.BasicAuth("web", s.secret)).Await(status, "POST", "/oauth2/par", f).JSON["request_uri"].(string)
+		uri, _ := s.AsClient("web", s.secret).Await(status, "POST", "/oauth2/par", f).JSON["request_uri"].(string)
 		return uri
 	}
 	push(400, authorizeForm("redirect_uri", "https://evil.example"))

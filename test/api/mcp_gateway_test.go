@@ -65,7 +65,7 @@ func newMCPFixture(t *testing.T, more ...string) *mcpFixture {
 		f.acme.Await(201, "POST", "/admin/v1/apis", api)
 	}
 	secret := f.acme.Await(201, "POST", "/admin/v1/clients", `{"client_id":"machine","scope":"orders:read orders:write orders:admin other:use"}`).Field("client_secret")
-	f.machine = f.acme.As(apitest.BasicAuth("machine", secret))
+	f.machine = f.acme.AsClient("machine", secret)
 	backend := httptest.NewServer(http.HandlerFunc(f.serveBackend))
 	t.Cleanup(backend.Close)
 	f.backend = backend.URL

@@ -12,7 +12,6 @@ import (
 	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/sdk/match"
-	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
 const (
@@ -133,7 +132,7 @@ func TestMCPScopesOfSelfRegisteredClients(t *testing.T) {
 		made := register(201, scope)
 		assert.NotContains(t, made.Field("scope"), "orders", "the client has a server's scope for every audience: %s", made.Body)
 		id = made.Field("client_id")
-		client = s.As(apitest.BasicAuth(id, made.Field("client_secret")))
+		client = s.AsClient(id, made.Field("client_secret"))
 		for _, step := range []struct{ asked, want, shown string }{
 			{"", "orders:read", mcp},
 			{"orders:read orders:admin offline_access", "orders:read orders:admin offline_access orders:write", "orders:write"},

@@ -12,7 +12,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
@@ -148,7 +147,7 @@ func TestHangingDomainHoldsNobodyUp(t *testing.T) {
 	var waiting sync.WaitGroup
 	for range 100 {
 		waiting.Go(func() {
-			status, text := statusAndBody(s.As(apitest.BasicAuth("web", s.secret)).Send("POST", "/oauth2/token", form))
+			status, text := statusAndBody(s.AsClient("web", s.secret).Send("POST", "/oauth2/token", form))
 			assert.Equal(t, 503, status, "of a domain that hangs: %s", text)
 		})
 	}
@@ -163,7 +162,7 @@ func TestHangingDomainHoldsNobodyUp(t *testing.T) {
 func (s *fixture) ntlmChallenge(first string) string {
 	s.t.Helper()
 	form := url.Values{"grant_type": {"iwa:ntlm"}, "windows_token": {first}}
-	resp := s.As(apitest.BasicAuth("web", s.secret)).Send("POST", "/oauth2/token", form)
+	resp := s.AsClient("web", s.secret).Send("POST", "/oauth2/token", form)
 	challenge, ok := strings.CutPrefix(resp.Header.Get("WWW-Authenticate"), "NTLM ")
 	require.Equal(s.t, 400, resp.Status, "%v", resp.Header)
 	require.True(s.t, ok)

@@ -199,7 +199,7 @@ func (h *openAPISuite) check(a apiCall) Response {
 		if os.Getenv("KEYRAFT_RELEASE") != "" { // a missing translation fails only "make release-check"
 			report = h.t.Errorf
 		}
-		report("%s %s: internal/i18n has nothing for %q", a.method, a.path, r.Field("detail"))
+		report("%s %s: httpapi/i18n has nothing for %q", a.method, a.path, r.Field("detail"))
 	}
 	err = openapi3filter.ValidateResponse(h.t.Context(), &openapi3filter.ResponseValidationInput{
 		RequestValidationInput: input, Status: r.Status, Header: r.Header,

@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 )
 
@@ -98,7 +97,7 @@ func TestTwoTenantsInOneBrowser(t *testing.T) {
 		t.Errorf("signed out of the first tenant by a login at the second: %v", p.ExternalURL)
 	}
 	s.Open(t, "/oauth2/logout?"+url.Values{"id_token_hint": {first["id_token"].(string)}}.Encode())
-	code, text := statusAndBody(s.As(apitest.BasicAuth("web", s.secret)).Send("POST", "/oauth2/token",
+	code, text := statusAndBody(s.AsClient("web", s.secret).Send("POST", "/oauth2/token",
 		"grant_type=refresh_token&refresh_token="+first["refresh_token"].(string)))
 
 	assert.NotEqual(t, 200, code, "told that they are signed out, but the login lives on: %.60s", text)

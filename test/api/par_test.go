@@ -7,8 +7,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
 // TestTheLargestRequest checks that login works with the largest allowed pushed request. A request with
@@ -24,7 +22,7 @@ func TestTheLargestRequest(t *testing.T) {
 	push := func(state int) (int, string) {
 		t.Helper()
 		form := authorizeForm("nonce", "", "state", strings.Repeat("s", state), "scope", strings.Join(scopes, " "))
-		return statusAndBody(s.As(apitest.BasicAuth("web", s.secret)).Send("POST", "/oauth2/par", form))
+		return statusAndBody(s.AsClient("web", s.secret).Send("POST", "/oauth2/par", form))
 	}
 	fits, over := 1, 2048 // maximum length of state in bytes
 	for over-fits > 1 {
@@ -41,7 +39,7 @@ func TestTheLargestRequest(t *testing.T) {
 	require.Contains(t, text, "8192", "with %d bytes of state", over)
 	require.NotContains(t, text, "urn:", "with %d bytes of state", over)
 	form := authorizeForm("nonce", "", "state", strings.Repeat("s", fits), "scope", strings.Join(scopes, " "))
-	uri, _ := s.As(apitest.BasicAuth("web", s.secret)).Await(201, "POST", "/oauth2/par", form).JSON["request_uri"].(string)
+	uri, _ := s.AsClient("web", s.secret).Await(201, "POST", "/oauth2/par", form).JSON["request_uri"].(string)
 	p := s.Open(t, "/oauth2/authorize?"+url.Values{"client_id": {"web"}, "request_uri": {uri}}.Encode())
 	if p.Status != 200 {
 		t.Fatalf("%d, the request_uri has %d bytes: %.300s", p.Status, len(uri), p.Text)

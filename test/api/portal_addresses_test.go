@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 )
 
@@ -76,7 +75,7 @@ func TestDeveloperPortalAtEveryAddress(t *testing.T) {
 			}
 			app := create(at.base+"/devportal/v1/applications", `{"name":"`+at.name+`"}`)
 			key := create(app.Header.Get("Location")+"/keys", `{"key_manager":"resident","key_type":"PRODUCTION","grant_types":["client_credentials"]}`)
-			client.As(apitest.BasicAuth(key.Field("consumer_key"), key.Field("consumer_secret"))).Await(200, "POST",
+			client.AsClient(key.Field("consumer_key"), key.Field("consumer_secret")).Await(200, "POST",
 				at.base+"/oauth2/token", "grant_type=client_credentials")
 			status, who := sendAsPortal(t, b, "POST", at.base+"/portal/session", "")
 			assert.Equal(t, 200, status)

@@ -33,7 +33,7 @@ func TestARestoreGivesNoAccessBack(t *testing.T) {
 	}
 	expectToken := func(want int, id, secret string) {
 		t.Helper()
-		got := root.As(apitest.BasicAuth(id, secret)).Send("POST", "/oauth2/token", url.Values{"grant_type": {"client_credentials"}})
+		got := root.AsClient(id, secret).Send("POST", "/oauth2/token", url.Values{"grant_type": {"client_credentials"}})
 		assert.Equal(t, want, got.Status, "the client %s got %d, want %d: %s", id, got.Status, want, got.Body)
 	}
 	backup := root.Expect(200, "GET", "/admin/v1/cluster/snapshot", nil).Body
@@ -76,7 +76,7 @@ func TestADeletedTenantComesBackSuspendedWithNewKeys(t *testing.T) {
 	t.Parallel()
 	root := adminOf(t, apitest.StartDev(t))
 	secret := root.createTenant("acme").Expect(201, "POST", "/admin/v1/clients", `{"client_id":"job","grant_types":["client_credentials"]}`).Field("client_secret")
-	job := root.As(apitest.BasicAuth("job", secret))
+	job := root.AsClient("job", secret)
 	form := url.Values{"grant_type": {"client_credentials"}}
 	old := job.Await(200, "POST", "/t/acme/oauth2/token", form).Field("access_token")
 	backup := root.Expect(200, "GET", "/admin/v1/cluster/snapshot", nil).Body

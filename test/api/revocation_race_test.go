@@ -7,13 +7,11 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
 // tryTokenAs is tokenAs for other goroutines. It returns status 0 if the request fails.
 func (e *grantsFixture) tryTokenAs(client string, pairs ...string) (status int, out map[string]any) {
-	r, err := e.Do(e.As(apitest.BasicAuth(client, e.secrets[client])).NewRequest("POST", "/oauth2/token", newForm(pairs...)))
+	r, err := e.Do(e.AsClient(client, e.secrets[client]).NewRequest("POST", "/oauth2/token", newForm(pairs...)))
 	if err != nil || r.JSON == nil {
 		return 0, nil
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 )
 
@@ -47,7 +46,7 @@ func newGrantsFixture(t *testing.T) *grantsFixture {
 // tokenAs calls the token endpoint as one of the clients.
 func (e *grantsFixture) tokenAs(client string, pairs ...string) (int, map[string]any) {
 	e.t.Helper()
-	return e.As(apitest.BasicAuth(client, e.secrets[client])).sendJSON("POST", "/oauth2/token", newForm(pairs...))
+	return e.AsClient(client, e.secrets[client]).sendJSON("POST", "/oauth2/token", newForm(pairs...))
 }
 
 // isActive introspects an access token as the operator.
@@ -111,18 +110,18 @@ func (e *grantsFixture) createRevocables(b *testbrowser.Browser) map[string]revo
 		return callbackParams(t, b.Open(t, authorizePath("client_id", "web", "prompt", "none"))).Get("error") != "login_required"
 	}}
 
-	pushed := e.As(apitest.BasicAuth("every", e.secrets["every"])).Await(201, "POST", "/oauth2/par",
+	pushed := e.AsClient("every", e.secrets["every"]).Await(201, "POST", "/oauth2/par",
 		authorizeForm("client_id", "every", "scope", "openid")).JSON["request_uri"].(string)
 	good["pushed request"] = revocable{of: "client", isValid: func() bool { // no user is involved yet
 		return e.newBrowser().Open(t, "/oauth2/authorize?"+url.Values{"client_id": {"every"}, "request_uri": {pushed}}.Encode()).Status == 200
 	}}
 
-	device := e.As(apitest.BasicAuth("every", e.secrets["every"])).Await(200, "POST", "/oauth2/device_authorization", "scope=openid+read").JSON
+	device := e.AsClient("every", e.secrets["every"]).Await(200, "POST", "/oauth2/device_authorization", "scope=openid+read").JSON
 	link := strings.TrimPrefix(device["verification_uri_complete"].(string), e.node.URL)
 	expectTexts(t, b.SubmitForm(t, b.SubmitForm(t, b.Open(t, link)), "decision", "allow"), "Access allowed")
 	good["device request"] = redeem("grant_type", "urn:ietf:params:oauth:grant-type:device_code", "device_code", device["device_code"].(string))
 
-	asked := e.As(apitest.BasicAuth("every", e.secrets["every"])).Await(200, "POST", "/oauth2/bc-authorize", "scope=openid+read&login_hint=alice").JSON
+	asked := e.AsClient("every", e.secrets["every"]).Await(200, "POST", "/oauth2/bc-authorize", "scope=openid+read&login_hint=alice").JSON
 	expectTexts(t, b.SubmitForm(t, b.Open(t, "/requests"), "decision", "allow"), "Access allowed")
 	good["CIBA request"] = redeem("grant_type", "urn:openid:params:grant-type:ciba", "auth_req_id", asked["auth_req_id"].(string))
 

@@ -146,7 +146,7 @@ func TestAnAssignedScopeComesOnlyFromAnAdministrator(t *testing.T) {
 	s.Expect(400, "PUT", "/admin/v1/registration-policy", policy)
 
 	made := s.As("").Await(201, "POST", "/oauth2/register", object{"grant_types": []string{"client_credentials"}})
-	client, at := s.As(apitest.BasicAuth(made.Field("client_id"), made.Field("client_secret"))), "/admin/v1/clients/"+made.Field("client_id")
+	client, at := s.AsClient(made.Field("client_id"), made.Field("client_secret")), "/admin/v1/clients/"+made.Field("client_id")
 	s.Await(200, "PATCH", at, object{"vetted": true})
 	client.expectAudience("invalid_scope", "scope", "pay")
 

@@ -111,7 +111,7 @@ func TestDeviceSignsEverything(t *testing.T) {
 	access, id := fmt.Sprint(got["access_token"]), fmt.Sprint(got["id_token"])
 	verifyJWT(t, id, "RS256", "", keys)
 	verifyJWT(t, p.As("Bearer "+access).Expect(200, "GET", "/oauth2/userinfo", nil).Body, "PS256", "", keys)
-	party := p.As(apitest.BasicAuth(p.id, p.secret))
+	party := p.AsClient(p.id, p.secret)
 	verifyJWT(t, party.Expect(200, "POST", "/oauth2/introspect", "token="+access, "Accept",
 		"application/token-introspection+jwt").Body, "RS256", "", keys)
 	p.endSession("id_token_hint", id)

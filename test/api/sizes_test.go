@@ -11,7 +11,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
 // fillEveryLargeTable stores what a few typical users cause.
@@ -20,7 +19,7 @@ func fillEveryLargeTable(t *testing.T, s *fixture) {
 	made := s.create("clients", map[string]any{
 		"client_id": "orders-service", "client_name": "Orders", "access_token_format": "opaque", "scope": "read write",
 	})
-	service := s.As(apitest.BasicAuth("orders-service", made["client_secret"].(string)))
+	service := s.AsClient("orders-service", made["client_secret"].(string))
 	for i := range 3 {
 		name := fmt.Sprintf("maria.schmidt%d", i)
 		s.create("users", map[string]any{"username": name, "password": phrase, "name": "Maria Schmidt", "email": name + "@example.com"})
@@ -28,7 +27,7 @@ func fillEveryLargeTable(t *testing.T, s *fixture) {
 		consent := b.SubmitForm(t, b.Open(t, authorizePath()), "username", name, "password", phrase)
 		tokens := s.redeem(200, callbackParams(t, b.SubmitForm(t, consent, "decision", "allow")).Get("code"))
 		s.webToken(200, "grant_type", "refresh_token", "refresh_token", tokens["refresh_token"].(string))
-		s.As(apitest.BasicAuth("web", s.secret)).Await(200, "POST", "/oauth2/revoke", newForm("token", tokens["access_token"].(string)))
+		s.AsClient("web", s.secret).Await(200, "POST", "/oauth2/revoke", newForm("token", tokens["access_token"].(string)))
 		service.Await(200, "POST", "/oauth2/token", "grant_type=client_credentials")
 		b = s.newBrowser()
 		b.SubmitForm(t, b.Open(t, authorizePath()), "username", name, "password", "a wrong password")

@@ -13,7 +13,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
@@ -136,7 +135,7 @@ func TestHangingDirectoryHoldsNobodyUp(t *testing.T) {
 	for range 100 {
 		waiting.Go(func() {
 			form := url.Values{"grant_type": {"password"}, "username": {"CORP/bob"}, "password": {phrase}}
-			if status, _ := statusAndBody(s.As(apitest.BasicAuth("web", s.secret)).Send("POST", "/oauth2/token", form)); status != 503 && status != 200 {
+			if status, _ := statusAndBody(s.AsClient("web", s.secret).Send("POST", "/oauth2/token", form)); status != 503 && status != 200 {
 				t.Errorf("of a directory that hangs: %d", status)
 			}
 			answered.Add(1)

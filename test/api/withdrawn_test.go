@@ -25,7 +25,7 @@ func TestAdminScopeNeedsApproval(t *testing.T) {
 	root.Expect(200, "PATCH", "/admin/v1/clients/"+id, `{"scope":"openid keyraft:admin"}`)
 	root.As("Bearer "+made.Field("registration_access_token")).Expect(200, "PUT", "/oauth2/register/"+id,
 		map[string]any{"client_id": id, "scope": "keyraft:admin", "grant_types": []string{"client_credentials"}})
-	client := root.As(apitest.BasicAuth(id, made.Field("client_secret")))
+	client := root.AsClient(id, made.Field("client_secret"))
 	const form = "grant_type=client_credentials&scope=keyraft:admin"
 	client.Expect(400, "POST", "/oauth2/token", form)
 
@@ -75,7 +75,7 @@ func TestRoleEndsWithItsMapping(t *testing.T) {
 		p.patch("identity-providers/corp", 200, change)
 		got := admin.Send("GET", "/admin/v1/users", nil)
 		assert.Equal(t, keeps, got.Status == 200, "%s: the admin API answers %d", change, got.Status)
-		refreshed := p.As(apitest.BasicAuth("web", p.secret)).Send("POST", "/oauth2/token",
+		refreshed := p.AsClient("web", p.secret).Send("POST", "/oauth2/token",
 			newForm("grant_type", "refresh_token", "refresh_token", text(issued, "refresh_token")))
 		if got := refreshed.Field("scope"); (got == "openid keyraft:admin") != keeps {
 			t.Errorf("%s: the scope after a refresh is %q", change, got)
@@ -157,7 +157,7 @@ func TestRevokedExternalTokenIsNotExchanged(t *testing.T) {
 			target[field] = token
 		}
 		s.Expect(200, "POST", "/admin/v1/revocations", target)
-		got := s.As(apitest.BasicAuth("web", s.secret)).Send("POST", "/oauth2/token", newForm(form...))
+		got := s.AsClient("web", s.secret).Send("POST", "/oauth2/token", newForm(form...))
 		assert.Equal(t, 400, got.Status, "after a revocation by %s", field)
 	}
 }

@@ -25,7 +25,7 @@ func (m *wso2Fixture) createKey(tokenType, properties string) (path string, key 
 // tokenLifetime returns expires_in of a token for the key.
 func (m *wso2Fixture) tokenLifetime(key Response, form string) any {
 	m.t.Helper()
-	w := m.As(apitest.BasicAuth(key.Field("consumerKey"), key.Field("consumerSecret"))).Send("POST", "/oauth2/token", form)
+	w := m.AsClient(key.Field("consumerKey"), key.Field("consumerSecret")).Send("POST", "/oauth2/token", form)
 	require.Equal(m.t, 200, w.Status, "%s: %s", form, w.Body)
 	return w.JSON["expires_in"]
 }
@@ -51,11 +51,11 @@ func wso2ClientRows() []wso2Row {
 		{
 			name: "POST /client-registration/v0.17/register",
 			off: func(m *wso2Fixture) {
-				m.expectEqual("the status", m.As(apitest.BasicAuth("admin", phrase)).Send("POST", old, ofREST).Status, 404)
+				m.expectEqual("the status", m.AsClient("admin", phrase).Send("POST", old, ofREST).Status, 404)
 			},
 			on: func(m *wso2Fixture) {
-				made := m.As(apitest.BasicAuth("admin@carbon.super", phrase)).Send("POST", old, ofREST)
-				token := m.As(apitest.BasicAuth(made.Field("clientId"), made.Field("clientSecret"))).Send("POST", "/token",
+				made := m.AsClient("admin@carbon.super", phrase).Send("POST", old, ofREST)
+				token := m.AsClient(made.Field("clientId"), made.Field("clientSecret")).Send("POST", "/token",
 					"grant_type=password&scope=keyraft:applications&username=admin@carbon.super&password="+url.QueryEscape(phrase))
 				w := m.As("Bearer "+token.Field("access_token")).Send("GET", wso2Applications, nil)
 				assert.Equal(m.t, 201, made.Status, "%s %s %s", made.Body, token.Body, w.Body)
@@ -74,13 +74,13 @@ func wso2ClientRows() []wso2Row {
 				}{{`{"wso2_compatibility":true}`, 201}, {`{"enabled":false}`, 403}, {`{"enabled":true,"wso2_compatibility":false}`, 404}} {
 					m.Expect(200, "PATCH", "/admin/v1/tenants/acme.com", now.settings)
 					m.expectEqual("the status after "+now.settings,
-						m.As(apitest.BasicAuth("boss@acme.com", phrase)).Send("POST", other+old, ofREST).Status, now.status)
+						m.AsClient("boss@acme.com", phrase).Send("POST", other+old, ofREST).Status, now.status)
 				}
 			},
 		},
 		{name: "/api/identity/oauth2/dcr/v1.1/register", on: func(m *wso2Fixture) {
 			token := m.Expect(201, "POST", "/admin/v1/initial-access-tokens", `{}`).Field("token")
-			made := m.As(apitest.BasicAuth("admin", token)).Send("POST", dcr, `{"client_name":"app","redirect_uris":["https://app.example/cb"],"ext_pkce_mandatory":true}`)
+			made := m.AsClient("admin", token).Send("POST", dcr, `{"client_name":"app","redirect_uris":["https://app.example/cb"],"ext_pkce_mandatory":true}`)
 			own := apitest.BasicAuth("admin", made.Field("registration_access_token"))
 			w := m.As(own).Send("GET", dcr+"/"+made.Field("client_id"), nil)
 			assert.Equal(m.t, 201, made.Status, "%s %s", made.Body, w.Body)

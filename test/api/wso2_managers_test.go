@@ -65,7 +65,7 @@ func wso2ManagerRows() []wso2Row {
 		}},
 		{name: "GET /internal/data/v1/keymanagers", on: func(m *wso2Fixture) {
 			m.addKeyManager("told", `"consumerKeyClaim":"azp"`)
-			w := m.As(apitest.BasicAuth("admin", m.node.Ready["gateway_credential"])).Send("GET", internal+"keymanagers", nil, "xWSO2Tenant", "carbon.super")
+			w := m.AsClient("admin", m.node.Ready["gateway_credential"]).Send("GET", internal+"keymanagers", nil, "xWSO2Tenant", "carbon.super")
 			m.expectContains(w, `"name":"told"`, `"consumer_key_claim":"azp"`, `"name":"Resident Key Manager"`)
 			assert.NotContains(m.t, w.Body, "a secret of ours", "a secret is told")
 		}},

@@ -174,7 +174,7 @@ func wso2ProtocolRows() []wso2Row {
 				if nonce != "" {
 					proof["nonce"] = nonce
 				}
-				w := m.As(apitest.BasicAuth("orders", secret)).Send("POST", "/oauth2/token", "grant_type=client_credentials", "DPoP", key.SignProof(m.t, proof))
+				w := m.AsClient("orders", secret).Send("POST", "/oauth2/token", "grant_type=client_credentials", "DPoP", key.SignProof(m.t, proof))
 				if nonce = w.Header.Get("DPoP-Nonce"); w.Status == 200 {
 					got = jwtClaims(m.t, w.Field("access_token"))
 				}

@@ -5,7 +5,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
 
@@ -26,7 +25,7 @@ type wso2Row struct {
 // postAsClient sends a form as the client.
 func (m *wso2Fixture) postAsClient(status int, path string, pairs ...string) Response {
 	m.t.Helper()
-	return m.As(apitest.BasicAuth(m.client, m.secret)).Expect(status, "POST", path, newForm(pairs...))
+	return m.AsClient(m.client, m.secret).Expect(status, "POST", path, newForm(pairs...))
 }
 
 // clientToken returns an access token of the client itself.
@@ -43,7 +42,7 @@ func (m *wso2Fixture) userTokens(scope string) Response {
 // sendAsScript sends the admin token as a Basic password, as WSO2 scripts do.
 func (m *wso2Fixture) sendAsScript(status int, method, path, body string) Response {
 	m.t.Helper()
-	return m.As(apitest.BasicAuth("admin", m.node.AdminToken())).Expect(status, method, path, body)
+	return m.AsClient("admin", m.node.AdminToken()).Expect(status, method, path, body)
 }
 
 func (m *wso2Fixture) expectEqual(what string, got, want any) {

@@ -4,7 +4,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -49,7 +48,7 @@ func parseBlocks(page string) []block {
 func TestParseBlocks(t *testing.T) {
 	got := parseBlocks("# Page\n## Set up\n```sh\n# a comment\nls\n```\n## Files\n```yaml title=\"a/b.yaml\"\nx: 1\n```\n")
 	want := []block{{"Set up", "sh", "", "# a comment\nls\n"}, {"Files", "yaml", "a/b.yaml", "x: 1\n"}}
-	assert.True(t, slices.Equal(got, want), "got %q", got)
+	assert.Equal(t, want, got)
 }
 
 // TestEveryPageIsTestedAndListed checks that each guide page has a test and a link in docs/integrations/README.md.
@@ -67,10 +66,13 @@ func TestEveryPageIsTestedAndListed(t *testing.T) {
 	pages, err := os.ReadDir(pagesFolder)
 	require.NoError(t, err)
 	for _, page := range pages {
+		if page.Name() == filepath.Base(indexPage) {
+			continue
+		}
 		if !strings.Contains(sources.String(), `openGuide(t, "`+strings.TrimSuffix(page.Name(), ".md")+`"`) {
 			t.Errorf("no test opens docs/integrations/%s", page.Name())
 		}
-		if !strings.Contains(string(index), "(neighbours/"+page.Name()+")") {
+		if !strings.Contains(string(index), "("+page.Name()+")") {
 			t.Errorf("docs/integrations/README.md has no row for %s; make integrations adds it", page.Name())
 		}
 	}

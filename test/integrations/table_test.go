@@ -43,7 +43,7 @@ func recordResult(t *testing.T, page, title string) *result {
 	return r
 }
 
-func (r *result) link() string { return "(neighbours/" + r.page + ".md)" }
+func (r *result) link() string { return "(" + r.page + ".md)" }
 
 func (r *result) formatRow() string {
 	outcome := "passed"
@@ -71,13 +71,13 @@ func updateTable(index string, results []*result) string {
 }
 
 func TestUpdateTable(t *testing.T) {
-	kept := "| [B](neighbours/b.md) | 1 | passed | x |\n"
-	got := updateTable("Text\n"+tableHead+"| [A](neighbours/a.md) | 1 | passed | x |\n"+kept, []*result{
+	kept := "| [B](b.md) | 1 | passed | x |\n"
+	got := updateTable("Text\n"+tableHead+"| [A](a.md) | 1 | passed | x |\n"+kept, []*result{
 		{page: "a", title: "A", version: "2", checks: []string{"x", "y"}},
 		{page: "b", title: "B", skipped: "install b"},
 	})
-	want := "Text\n" + tableHead + "| [A](neighbours/a.md) | 2 | passed | x, y |\n" + kept
-	assert.Equal(t, want, got, "got")
+	want := "Text\n" + tableHead + "| [A](a.md) | 2 | passed | x, y |\n" + kept
+	assert.Equal(t, want, got)
 }
 
 func TestMain(m *testing.M) {

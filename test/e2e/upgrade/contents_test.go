@@ -72,7 +72,7 @@ func (s *site) create(path string, body object) apitest.Response {
 }
 
 func (s *site) asClient(c proc.Client) *apitest.Client {
-	return s.As(apitest.BasicAuth(c.ID, c.Secret))
+	return s.AsClient(c.ID, c.Secret)
 }
 
 func (s *site) issueToken(tenant string, c proc.Client) string {

@@ -61,6 +61,9 @@ func (c *Client) As(auth string) *Client {
 	return &Client{t: c.t, BaseURL: c.BaseURL, Auth: auth, HTTPClient: c.HTTPClient}
 }
 
+// AsClient returns a copy of c that authenticates as an OAuth client, by HTTP Basic.
+func (c *Client) AsClient(id, secret string) *Client { return c.As(BasicAuth(id, secret)) }
+
 // Via returns a copy of c that uses a different HTTP client, for example for mutual TLS.
 func (c *Client) Via(client *http.Client) *Client {
 	return &Client{t: c.t, BaseURL: c.BaseURL, Auth: c.Auth, HTTPClient: client}
@@ -119,7 +122,7 @@ func (c *Client) Await(status int, method, path string, body any, header ...stri
 // prefix such as "/t/acme", and more is appended to the form.
 func (c *Client) RequestToken(tenant, id, secret, more string) Response {
 	c.t.Helper()
-	return c.As(BasicAuth(id, secret)).Expect(200, "POST", tenant+"/oauth2/token", "grant_type=client_credentials"+more)
+	return c.AsClient(id, secret).Expect(200, "POST", tenant+"/oauth2/token", "grant_type=client_credentials"+more)
 }
 
 // RetryUnavailable repeats send for up to testwait.Patience while the status is 503, unless want is 503.
