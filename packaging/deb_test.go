@@ -149,8 +149,8 @@ func testDeb(t *testing.T, older, newer dist) {
 		eventually(t, func() error {
 			token, err := first.try("keyraft token issue --addr https://node3.example.com:9443 --client-id orders --client-secret-file /root/orders.secret")
 			if err == nil {
-				_, err = try("ip", "netns", "exec", networks[0], "curl", "-fsS", "--noproxy", "*", "-H",
-					"Authorization: Bearer "+strings.TrimSpace(token), "http://127.0.0.1:9768/validate")
+				_, err = try("ip", "netns", "exec", networks[0], "curl", "-fsS", "--noproxy", "*",
+					"-H", "Authorization: Bearer "+strings.TrimSpace(token), "http://127.0.0.1:9768/validate")
 			}
 			return err
 		})

@@ -40,7 +40,8 @@ func (r *release) buildImage() error {
 		if err != nil {
 			return err
 		}
-		images = append(images, mutate.IndexAddendum{Add: image, Descriptor: v1.Descriptor{Platform: &v1.Platform{OS: b.Goos, Architecture: b.Goarch}}})
+		descriptor := v1.Descriptor{Platform: &v1.Platform{OS: b.Goos, Architecture: b.Goarch}}
+		images = append(images, mutate.IndexAddendum{Add: image, Descriptor: descriptor})
 	}
 	if len(images) == 0 {
 		return nil
@@ -141,7 +142,9 @@ func (r *release) packTar(entries []tarEntry) ([]byte, error) {
 	var out bytes.Buffer
 	w := tar.NewWriter(&out)
 	for _, e := range entries {
-		header := &tar.Header{Typeflag: tar.TypeReg, Name: e.name, Mode: e.mode, Uid: e.owner, Gid: e.owner, Size: int64(len(e.data)), ModTime: r.date}
+		header := &tar.Header{
+			Typeflag: tar.TypeReg, Name: e.name, Mode: e.mode, Uid: e.owner, Gid: e.owner, Size: int64(len(e.data)), ModTime: r.date,
+		}
 		if strings.HasSuffix(e.name, "/") {
 			header.Typeflag = tar.TypeDir
 		}

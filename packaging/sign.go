@@ -28,7 +28,8 @@ func (r *release) writeSBOMs() error {
 		if err := r.copyFile("web/portal/package-lock.json", filepath.Join(dir, "portal/package-lock.json")); err != nil {
 			return err
 		}
-		text, err := r.run("syft", "scan", "dir:"+dir, "--base-path", dir, "--source-name", "keyraft", "--source-version", r.version, "--output", "spdx-json")
+		text, err := r.run("syft", "scan", "dir:"+dir, "--base-path", dir,
+			"--source-name", "keyraft", "--source-version", r.version, "--output", "spdx-json")
 		if err != nil {
 			return err
 		}
@@ -100,6 +101,7 @@ func (r *release) signChecksums() error {
 	if err := r.writeFile(list, sums); err != nil {
 		return err
 	}
-	_, err = r.run("cosign", "sign-blob", "--yes", "--key", r.key, "--use-signing-config=false", "--tlog-upload=false", "--bundle", list+".sigstore.json", list)
+	_, err = r.run("cosign", "sign-blob", "--yes", "--key", r.key, "--use-signing-config=false", "--tlog-upload=false",
+		"--bundle", list+".sigstore.json", list)
 	return errors.Join(err, os.Chmod(list+".sigstore.json", 0o644))
 }

@@ -49,9 +49,8 @@ func expectAccountPage(t *testing.T, p *testbrowser.Page) *testbrowser.Page {
 func totpSecret(t *testing.T, p *testbrowser.Page) string {
 	t.Helper()
 	m := regexp.MustCompile(`<code>([A-Z2-7]{32})</code>`).FindStringSubmatch(p.Text)
-	if m == nil || !strings.Contains(p.Text, "<svg") {
-		t.Fatalf("%d at %s shows no secret or no picture:\n%s", p.Status, p.URL, p.Text)
-	}
+	require.NotNil(t, m, "%d at %s shows no secret:\n%s", p.Status, p.URL, p.Text)
+	require.Contains(t, p.Text, "<svg", "the QR code")
 	return m[1]
 }
 
@@ -123,9 +122,8 @@ func TestTwoFactors(t *testing.T) {
 	p = b.SubmitTo(t, p, "/factor", "code", next[:3]+" "+next[3:])
 	answer := s.giveConsent(b, p)
 	claims := idTokenClaims(t, s.redeem(200, answer.Get("code")))
-	if fmt.Sprint(claims["amr"]) != "[pwd otp mfa]" || claims["acr"] != "urn:keyraft:acr:2fa" {
-		t.Errorf("amr %v, acr %v", claims["amr"], claims["acr"])
-	}
+	assert.Equal(t, []any{"pwd", "otp", "mfa"}, claims["amr"])
+	assert.Equal(t, "urn:keyraft:acr:2fa", claims["acr"])
 	expectAccountPage(t, b.Open(t, "/account"))
 
 	other := s.newBrowser() // a recovery code stands in for the app, once
@@ -169,9 +167,8 @@ func TestStepUp(t *testing.T) {
 	s := newFixture(t)
 	const two = "urn:keyraft:acr:2fa"
 	first := idTokenClaims(t, s.redeem(200, s.giveConsent(s.Browser, s.signIn(s.Open(t, authorizePath()))).Get("code")))
-	if fmt.Sprint(first["amr"]) != "[pwd]" || first["acr"] != "urn:keyraft:acr:1fa" {
-		t.Errorf("amr %v, acr %v", first["amr"], first["acr"])
-	}
+	assert.Equal(t, []any{"pwd"}, first["amr"])
+	assert.Equal(t, "urn:keyraft:acr:1fa", first["acr"])
 	old := s.Cookies["keyraft-session"]
 	got := callbackParams(t, s.Open(t, authorizePath("acr_values", two, "prompt", "none")))
 	assert.Equal(t, "interaction_required", got.Get("error"), "prompt=none")
@@ -182,12 +179,12 @@ func TestStepUp(t *testing.T) {
 	theirSecret := totpSecret(t, theirs)
 	p = s.SubmitTo(t, p, "/factor/setup", "code", "x")
 	assert.Equal(t, secret, totpSecret(t, p), "a wrong first code makes another secret")
-	up := idTokenClaims(t, s.redeem(200,
-		callbackParams(t, passRecoveryCodes(t, s.Browser,
-			s.SubmitTo(t, p, "/factor/setup", "code", testfactor.CodeAt(t, secret, time.Now())))).Get("code")))
-	if fmt.Sprint(up["amr"]) != "[pwd otp mfa]" || up["acr"] != two || up["sid"] != first["sid"] {
-		t.Errorf("amr %v, acr %v, the session is the same: %v", up["amr"], up["acr"], up["sid"] == first["sid"])
-	}
+	codesPage := s.SubmitTo(t, p, "/factor/setup", "code", testfactor.CodeAt(t, secret, time.Now()))
+	params := callbackParams(t, passRecoveryCodes(t, s.Browser, codesPage))
+	up := idTokenClaims(t, s.redeem(200, params.Get("code")))
+	assert.Equal(t, []any{"pwd", "otp", "mfa"}, up["amr"])
+	assert.Equal(t, two, up["acr"])
+	assert.Equal(t, first["sid"], up["sid"])
 	late := other.SubmitTo(t, theirs, "/factor/setup", "code", testfactor.CodeAt(t, theirSecret, time.Now()))
 	late.FormTo(t, "/factor")
 	assert.Empty(t, other.Cookies["keyraft-session"], "a second factor was replaced with a password alone")
@@ -209,10 +206,8 @@ func TestPasskeys(t *testing.T) {
 	p := s.Open(t, "/account/passkey")
 	form := p.FormTo(t, "/account/passkey")
 	evil := &testfactor.Authenticator{Origin: "https://evil.example"}
-	if p := s.SubmitTo(t, p, "/account/passkey", "answer", evil.Create(t, form.Data["options"])); !strings.Contains(p.Text,
-		`role="alert" id="wrong"`) {
-		t.Errorf("a passkey of another origin: %s", p.Text)
-	}
+	refusal := s.SubmitTo(t, p, "/account/passkey", "answer", evil.Create(t, form.Data["options"]))
+	assert.Contains(t, refusal.Text, `role="alert" id="wrong"`, "a passkey of another origin")
 	p = expectAccountPage(t, s.SubmitTo(t, p, "/account/passkey", "answer", key.Create(t, form.Data["options"]), "name", "my <b>phone"))
 	assert.Contains(t, p.Text, "my &lt;b&gt;phone", "the account lacks it")
 
@@ -225,9 +220,8 @@ func TestPasskeys(t *testing.T) {
 	assert.Nil(t, got.ExternalURL, "another browser shows it")
 	assert.Equal(t, 400, got.Status, "another browser shows it")
 	claims := idTokenClaims(t, s.redeem(200, s.giveConsent(b, b.SubmitTo(t, p, "/passkey", "answer", answer)).Get("code")))
-	if fmt.Sprint(claims["amr"]) != "[pop mfa]" || claims["acr"] != "urn:keyraft:acr:2fa" {
-		t.Errorf("amr %v, acr %v", claims["amr"], claims["acr"])
-	}
+	assert.Equal(t, []any{"pop", "mfa"}, claims["amr"])
+	assert.Equal(t, "urn:keyraft:acr:2fa", claims["acr"])
 	b.SubmitTo(t, b.Open(t, "/account"), "/account/sessions", "others", "yes")
 	delete(b.Cookies, "__Host-keyraft-session")
 	again := b.SubmitTo(t, p, "/passkey", "answer", answer)
@@ -247,8 +241,8 @@ func TestPasskeys(t *testing.T) {
 		t.Fatalf("no passkey is asked for: %s", p.Text)
 	}
 	touch := func(a *testfactor.Response) { a.Verified = false }
-	p = b.SubmitTo(t, &testbrowser.Page{URL: p.URL, Forms: []testbrowser.Form{*asked}}, "/factor", "answer",
-		key.Get(t, asked.Data["options"], touch))
+	passkeyPage := &testbrowser.Page{URL: p.URL, Forms: []testbrowser.Form{*asked}}
+	p = b.SubmitTo(t, passkeyPage, "/factor", "answer", key.Get(t, asked.Data["options"], touch))
 	claims = idTokenClaims(t, s.redeem(200, callbackParams(t, p).Get("code")))
 	if fmt.Sprint(claims["amr"]) != "[pwd pop mfa]" {
 		t.Errorf("amr %v", claims["amr"])
@@ -405,8 +399,8 @@ func TestTheAccountWantsARecentProof(t *testing.T) {
 		for _, path := range changes {
 			b.Open(t, path).FormTo(t, form)
 			sent := &testbrowser.Page{URL: &url.URL{}, Forms: []testbrowser.Form{{Action: path, Method: "post", Values: token}}}
-			b.SubmitTo(t, sent, path, "new", "another phrase of mine", "again",
-				"another phrase of mine", "current", phrase, "id", "x").FormTo(t, form)
+			password := "another phrase of mine"
+			b.SubmitTo(t, sent, path, "new", password, "again", password, "current", phrase, "id", "x").FormTo(t, form)
 		}
 	}
 	b := s.newBrowser()

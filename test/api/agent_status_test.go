@@ -82,8 +82,8 @@ func testAgentsWithKeysAreTold(t *testing.T, f agentFixture) {
 		sign := func(k *testproof.Key, age int64) url.Values {
 			at := time.Now().Unix() - age
 			claims := jsonObject{"iss": issuer, "sub": id, "aud": f.issuer, "jti": rand.Text(), "iat": at, "exp": at + 120}
-			return newForm("token", "x", "client_assertion_type", oauth.ClientAssertionJWT, "client_assertion",
-				k.Sign(t, jsonObject{"alg": "ES256", "kid": "k1"}, claims))
+			assertion := k.Sign(t, jsonObject{"alg": "ES256", "kid": "k1"}, claims)
+			return newForm("token", "x", "client_assertion_type", oauth.ClientAssertionJWT, "client_assertion", assertion)
 		}
 		const path = "/oauth2/introspect" // only the authentication refuses an agent here
 		f.As("").Await(200, "POST", path, sign(key, 0))

@@ -190,9 +190,12 @@ func TestAgentsOnThreeNodes(t *testing.T) {
 		t.Helper()
 		for n, g := range gateways {
 			for i, token := range all {
-				if _, err := g.Validate(t.Context(), gateway.Request{Token: token}); (err == nil) != (want == "") ||
-					err != nil && gateway.ReasonOf(err) != want {
-					t.Fatalf("gateway %d, token %d: %v, want %q", n, i, err, want)
+				_, err := g.Validate(t.Context(), gateway.Request{Token: token})
+				if want == "" {
+					require.NoError(t, err, "gateway %d, token %d", n, i)
+				} else {
+					require.Error(t, err, "gateway %d, token %d", n, i)
+					require.Equal(t, want, gateway.ReasonOf(err), "gateway %d, token %d", n, i)
 				}
 			}
 		}

@@ -209,9 +209,7 @@ func testAgentCreation(t *testing.T, f agentFixture) {
 	for field, bad := range map[string]any{"owner": "nobody", "purpose": " ", "name": "a\nb", "expires_at": time.Now().UnixMilli()} {
 		good := body[field]
 		for _, body[field] = range []any{bad, nil} {
-			if got := f.Send("POST", "/admin/v1/agents", body); got.Status != 400 || got.Field("field") != field {
-				t.Errorf("%s %v: %d %s", field, body[field], got.Status, got.Body)
-			}
+			assert.Equal(t, field, f.Expect(400, "POST", "/admin/v1/agents", body).Field("field"))
 		}
 		body[field] = good
 	}

@@ -33,7 +33,8 @@ func (c *Client) createTenant(id string) *Client {
 func TestAFederatedApplication(t *testing.T) {
 	t.Parallel()
 	root := adminOf(t, apitest.StartDev(t))
-	owner, acme, beta, stranger := root.createTenant("owner"), root.createTenant("acme"), root.createTenant("beta"), root.createTenant("stranger")
+	owner, stranger := root.createTenant("owner"), root.createTenant("stranger")
+	acme, beta := root.createTenant("acme"), root.createTenant("beta")
 	app := owner.createApp("Orders", map[string]any{"tenants": []string{"acme", "beta"}})
 	key := owner.expectJSON(201, "POST", app+"/keys", keyRequest("resident", "PRODUCTION"))
 	status, _ := acme.tokenForKey(key)
@@ -68,9 +69,9 @@ func TestAFederatedApplication(t *testing.T) {
 	next := owner.expectJSON(200, "POST", app+"/keys/"+text(key, "id")+"/regenerate-secret", nil)
 	for _, d := range []*Client{owner, acme, beta} {
 		old, _ := d.tokenForKey(key)
-		if fresh, _ := d.tokenForKey(next); old != 401 || fresh != 200 {
-			t.Errorf("%s after a new secret: the old one %d, the new one %d", d.BaseURL, old, fresh)
-		}
+		status, _ := d.tokenForKey(next)
+		assert.Equal(t, 401, old, "the old secret at %s", d.BaseURL)
+		assert.Equal(t, 200, status, "the new secret at %s", d.BaseURL)
 	}
 
 	acme.expectJSON(204, "DELETE", app, nil)         // ends its own share
@@ -85,14 +86,11 @@ func TestAFederatedApplication(t *testing.T) {
 	if shown := owner.expectJSON(200, "GET", app, nil); apitest.ToJSON(shown["shares"]) != `[{"state":"ended","tenant":"acme"},{"state":"active","tenant":"beta"}]` {
 		t.Errorf("the owner sees %v", shown["shares"])
 	}
-	if kept := owner.expectJSON(200, "PATCH", app,
-		map[string]any{"description": "sold"}); apitest.ToJSON(kept["shares"]) != `[{"state":"ended","tenant":"acme"},{"state":"active","tenant":"beta"}]` {
-		t.Errorf("after another change the owner sees %v", kept["shares"])
-	}
-	if again := owner.expectJSON(200, "PATCH", app,
-		map[string]any{"tenants": []string{"acme", "beta"}}); apitest.ToJSON(again["shares"]) != `[{"state":"offered","tenant":"acme"},{"state":"active","tenant":"beta"}]` {
-		t.Errorf("who has ended their share is to be asked again, and it is %v", again["shares"])
-	}
+	shares := owner.expectJSON(200, "PATCH", app, object{"description": "sold"})["shares"]
+	assert.JSONEq(t, `[{"state":"ended","tenant":"acme"},{"state":"active","tenant":"beta"}]`, apitest.ToJSON(shares))
+	// A tenant that has ended its share is asked again.
+	shares = owner.expectJSON(200, "PATCH", app, object{"tenants": []string{"acme", "beta"}})["shares"]
+	assert.JSONEq(t, `[{"state":"offered","tenant":"acme"},{"state":"active","tenant":"beta"}]`, apitest.ToJSON(shares))
 
 	owner.expectJSON(204, "DELETE", app, nil)
 	for _, d := range []*Client{owner, beta} {

@@ -88,10 +88,10 @@ func TestAStateComesBackAsItWas(t *testing.T) {
 			default:
 				got = p.ExternalURL.Query()
 			}
-			if got.Get("state") != state || len(got["code"]) != 1 || got.Has("error") ||
-				p.Header.Get("Set-Cookie") != "" && strings.Contains(p.Header.Get("Set-Cookie"), "a=b") {
-				t.Errorf("%q, %s: %v", state, mode, got)
-			}
+			assert.Equal(t, state, got.Get("state"), mode)
+			assert.Len(t, got["code"], 1, "%q, %s", state, mode)
+			assert.NotContains(t, got, "error", "%q, %s", state, mode)
+			assert.NotContains(t, p.Header.Get("Set-Cookie"), "a=b", "%q, %s", state, mode)
 			assert.NotContains(t, p.Text, "<script>alert", "%q, %s", state, mode)
 		}
 	}
@@ -132,14 +132,12 @@ func TestNobodyIsSentOnByALinkAlone(t *testing.T) {
 	require.Len(t, byForm.Forms, 1, "by form")
 	assert.Equal(t, p.redirect, byForm.Forms[0].Action, "by form")
 	assert.NotContains(t, byForm.Text, "data-submit", "by form")
-	if page := p.openAuthorize(p.authParams("prompt", "none")); p.authError(page) != "login_required" || page.ExternalURL == nil {
-		t.Errorf("prompt=none, which is meant for no person: %d", page.Status)
-	}
+	silentPage := p.openAuthorize(p.authParams("prompt", "none"))
+	assert.Equal(t, "login_required", p.authError(silentPage))
+	assert.NotNil(t, silentPage.ExternalURL, "prompt=none must redirect")
 	login := p.openAuthorize(p.authParams())
 	denied := p.SubmitForm(t, p.SubmitForm(t, login, "username", "bob", "password", phrase), "decision", "deny")
-	if denied.ExternalURL == nil || denied.ExternalURL.Query().Get("error") != "access_denied" {
-		t.Errorf("whom the user has denied it is not told: %d %s", denied.Status, denied.Text)
-	}
+	assert.Equal(t, "access_denied", denied.RedirectQuery(t).Get("error"))
 	page := p.openAuthorize(p.authParams("scope", ""))
 	assert.Nil(t, page.ExternalURL, "a request for nothing, of somebody who is signed in")
 	require.NotEmpty(t, page.Forms, "a request for nothing, of somebody who is signed in")
@@ -207,9 +205,11 @@ func TestBadPushedRequests(t *testing.T) {
 	} {
 		status, text := statusAndBody(s.As(tt.auth).Send(tt.method, "/oauth2/par", tt.body, "Content-Type", tt.media))
 		var said map[string]any
-		if status != tt.status || tt.code != "" && (json.Unmarshal([]byte(text), &said) != nil || said["error"] != tt.code) ||
-			strings.Contains(text, "request_uri\"") {
-			t.Errorf("%s: %d %s", tt.name, status, text)
+		assert.Equal(t, tt.status, status, "%s: %s", tt.name, text)
+		assert.NotContains(t, text, `request_uri"`, tt.name)
+		if tt.code != "" {
+			require.NoError(t, json.Unmarshal([]byte(text), &said), tt.name)
+			assert.Equal(t, tt.code, said["error"], tt.name)
 		}
 	}
 }
@@ -266,10 +266,9 @@ func TestWhatARequestSaysOfItsPlaceCountsForNothing(t *testing.T) {
 				assert.Equal(t, header.Get("Location"), h2.Get("Location"), "%s at %s", path, host)
 				assert.NotContains(t, t2+h2.Get("Location")+strings.Join(h2["Set-Cookie"], ""), "evil.example", "%s at %s", path, host)
 				for _, cookie := range h2["Set-Cookie"] {
-					if !strings.HasPrefix(cookie, "__Host-") || !strings.Contains(cookie, "; secure") && !strings.Contains(cookie, "; Secure") ||
-						strings.Contains(strings.ToLower(cookie), "domain") {
-						t.Errorf("%s: the cookie %s", path, cookie)
-					}
+					assert.Regexp(t, "^__Host-", cookie, path)
+					assert.Regexp(t, "; [sS]ecure", cookie, path)
+					assert.NotContains(t, strings.ToLower(cookie), "domain", path)
 				}
 			}
 		}

@@ -231,8 +231,8 @@ func TestURLsCompareByRFC3986(t *testing.T) {
 		b.checkDecision(asked, gateway.Request{Token: token, API: "orders"}, "")
 		seen := server.Await(200, "POST", "/oauth2/introspect", newForm("token", token)).JSON
 		assert.Equal(t, asked, seen["aud"], "introspection of a token for %s", asked)
-		server.Await(200, "POST", "/oauth2/token", newForm("grant_type", exchange, "subject_token", token,
-			"subject_token_type", "urn:ietf:params:oauth:token-type:access_token", "resource", api))
+		server.Await(200, "POST", "/oauth2/token",
+			newForm("grant_type", exchange, "subject_token", token, "subject_token_type", "urn:ietf:params:oauth:token-type:access_token", "resource", api))
 	}
 	for _, other := range []string{api + "/v1", api + ":8443", "http://api.example", api + "//"} {
 		client.expectAudience("invalid_target", "resource", other)
@@ -240,8 +240,8 @@ func TestURLsCompareByRFC3986(t *testing.T) {
 
 	b.expectJSON(200, "PATCH", "/admin/v1/clients/web", map[string]any{"resources": []string{api}})
 	params, _ := b.authorizeAlice("resource", api)
-	got := b.webToken(200, "grant_type", "authorization_code", "code", params.Get("code"), "redirect_uri",
-		callback, "code_verifier", verifier, "resource", api+"/")
+	got := b.webToken(200, "grant_type", "authorization_code",
+		"code", params.Get("code"), "redirect_uri", callback, "code_verifier", verifier, "resource", api+"/")
 	_, consent := b.authorizeAlice("resource", api+"/")
 	assert.Empty(t, consent)
 	assert.Equal(t, api+"/", audienceOf(t, got))

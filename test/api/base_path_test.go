@@ -133,7 +133,8 @@ func TestCredentialsBelowTheIssuersPath(t *testing.T) {
 		claims["nonce"] = got.Header.Get("DPoP-Nonce")
 		return s.As(auth).Send(method, base+path, body, "DPoP", key.SignProof(t, claims))
 	}
-	token := send(apitest.BasicAuth(made.Field("client_id"), made.Field("client_secret")), "POST", "", "/oauth2/token", "grant_type=client_credentials&scope=keyraft:admin")
+	auth := apitest.BasicAuth(made.Field("client_id"), made.Field("client_secret"))
+	token := send(auth, "POST", "", "/oauth2/token", "grant_type=client_credentials&scope=keyraft:admin")
 	for _, base := range []string{"", "/auth"} {
 		got := send("DPoP "+token.Field("access_token"), "GET", base, "/admin/v1/users", nil)
 		assert.Equal(t, 200, got.Status, "a bound token below %q: %s", base, got.Body)

@@ -49,9 +49,9 @@ func TestAKnownBrowserLocksItselfAlone(t *testing.T) {
 	s.Await(204, "DELETE", "/admin/v1/users/"+s.userID("alice")+"/lockout", nil)
 	for name, b := range map[string]*testbrowser.Browser{"the cafe": cafe, "a stranger": s.newBrowser()} {
 		delete(b.Cookies, "keyraft-session")
-		if p := b.SubmitForm(t, b.Open(t, authorizePath()), "username", "alice", "password", phrase); p.ExternalURL == nil &&
-			(len(p.Forms) == 0 || p.Forms[0].Action != "/consent") {
-			t.Errorf("%s is locked after the unlocking: %s", name, p.Text)
+		if p := b.SubmitForm(t, b.Open(t, authorizePath()), "username", "alice", "password", phrase); p.ExternalURL == nil {
+			require.NotEmpty(t, p.Forms, "%s is still locked: %s", name, p.Text)
+			assert.Equal(t, "/consent", p.Forms[0].Action, "%s is still locked: %s", name, p.Text)
 		}
 	}
 }

@@ -110,9 +110,7 @@ func (w *documentWorld) ask(id string, pairs ...string) *testbrowser.Page {
 func (w *documentWorld) allow(p *testbrowser.Page) string {
 	w.t.Helper()
 	p = w.SubmitTo(w.t, p, "/consent", "decision", "allow")
-	if p.ExternalURL == nil || p.ExternalURL.Query().Get("code") == "" {
-		w.t.Fatalf("no code: %d %v %s", p.Status, p.ExternalURL, p.Text)
-	}
+	require.NotEmpty(w.t, p.RedirectQuery(w.t).Get("code"), "no code in %s", p.ExternalURL)
 	return p.ExternalURL.Query().Get("code")
 }
 

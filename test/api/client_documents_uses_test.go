@@ -81,9 +81,7 @@ func checkDocumentLogout(t *testing.T, w *documentWorld) {
 	w.expectRefusal(logout(bye), 400, "post_logout_redirect_uri") // nobody has consented yet
 	w.connect(id)
 	w.expectRefusal(logout("https://evil.example/bye"), 400, "post_logout_redirect_uri")
-	if p := w.SubmitForm(t, logout(bye), "confirm", "yes"); p.ExternalURL == nil || p.ExternalURL.String() != bye {
-		t.Errorf("logout leads to %v: %s", p.ExternalURL, p.Text)
-	}
+	assert.Equal(t, bye, w.SubmitForm(t, logout(bye), "confirm", "yes").Redirect(t))
 	if p := logout(bye); p.ExternalURL != nil {
 		t.Errorf("without a session, logout redirects to %v", p.ExternalURL)
 	}

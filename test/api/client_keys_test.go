@@ -31,8 +31,8 @@ func TestAClientsKeysArePublishedBeforeItsFirstToken(t *testing.T) {
 		{"POST", "", `{"client_id":"web","scope":"openid","grant_types":["authorization_code"],"redirect_uris":["https://app.example/cb"]}`, 201, []string{"ES256", "RS256"}},
 		{"PATCH", "/web", `{"userinfo_signed_response_alg":"EdDSA"}`, 200, []string{"ES256", "EdDSA", "RS256"}},
 	} {
-		s.Await(step.status, step.method, "/t/acme/admin/v1/clients"+step.path, step.body, "Idempotency-Key",
-			step.method+step.want[len(step.want)-1])
+		idempotencyKey := step.method + step.want[len(step.want)-1]
+		s.Await(step.status, step.method, "/t/acme/admin/v1/clients"+step.path, step.body, "Idempotency-Key", idempotencyKey)
 		assert.Empty(t, cmp.Diff(step.want, published(), cmpopts.EquateEmpty()), "after %s", step.body)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 	"github.com/keyraft/keyraft/test/testutil/testfactor"
@@ -55,9 +56,10 @@ func TestClusterKeysRotate(t *testing.T) {
 
 	rotate("code", `{"emergency":true}`)
 	s.redeem(400, waiting)
-	if p := s.Open(t, authorizePath()); p.ExternalURL != nil || len(p.Forms) == 0 || p.Forms[0].Action != "/login" {
-		t.Errorf("a session of before: %d at %s", p.Status, p.URL)
-	}
+	loginPage := s.Open(t, authorizePath())
+	assert.Nil(t, loginPage.ExternalURL, "the old session must have ended")
+	require.NotEmpty(t, loginPage.Forms)
+	assert.Equal(t, "/login", loginPage.Forms[0].Action)
 	s.webToken(200, "grant_type", "refresh_token", "refresh_token", refresh)
 	b := s.newBrowser()
 	p := b.SubmitForm(t, b.Open(t, authorizePath()), "username", "alice", "password", phrase)

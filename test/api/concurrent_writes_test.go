@@ -72,8 +72,9 @@ func TestTogetherAtThreeNodes(t *testing.T) {
 		answers := sendConcurrently(nodes, func(at *Client, _ int) Response { return at.Send("POST", path, body, "Idempotency-Key", "same") })
 		again := o.Send("POST", path, body, "Idempotency-Key", "same")
 		for _, a := range answers {
-			if !later(a) && (a.Status != 201 || a.Body != again.Body) {
-				t.Errorf("POST %s under one key: %d %s\nand %d %s", path, a.Status, a.Body, again.Status, again.Body)
+			if !later(a) {
+				assert.Equal(t, 201, a.Status, "POST %s under one key", path)
+				assert.Equal(t, again.Body, a.Body, "POST %s under one key", path)
 			}
 		}
 	}

@@ -28,10 +28,8 @@ func TestConformanceBasic(t *testing.T) {
 	}{
 		{"oidcc-server, oidcc-idtoken-signature: the code flow gives an ID token with kid and RS256", basicServer},
 		{"oidcc-response-type-missing is told to the client", func(p *relyingParty) {
-			if got := p.authError(p.openAuthorize(p.authParams("response_type", ""))); got != "invalid_request" &&
-				got != "unsupported_response_type" {
-				p.t.Errorf("%s", got)
-			}
+			got := p.authError(p.openAuthorize(p.authParams("response_type", "")))
+			assert.Contains(p.t, []string{"invalid_request", "unsupported_response_type"}, got)
 		}},
 		{"oidcc-userinfo-get, -post-header, -post-body give the same", basicUserinfo},
 		{"oidcc-ensure-request-without-nonce-succeeds-for-code-flow", func(p *relyingParty) {
@@ -162,8 +160,9 @@ func basicScopes(p *relyingParty) {
 		lacks := missingFields(said, slices.Clone(names)...)
 		assert.Empty(p.t, lacks, scope)
 		assert.Len(p.t, said, len(names)+1, scope)
-		if a, ok := said["address"].(map[string]any); said["address"] != nil && (!ok || a["country"] != "GB") {
-			p.t.Errorf("the address is %v", said["address"])
+		if said["address"] != nil {
+			address, _ := said["address"].(map[string]any)
+			assert.Equal(p.t, "GB", address["country"], "the address is %v", said["address"])
 		}
 		// With an access token, only userinfo returns these claims (OpenID Connect Core §5.4).
 		id := jwtClaims(p.t, got["id_token"])
@@ -184,9 +183,8 @@ func basicFresh(p *relyingParty) {
 		require.True(p.t, strings.HasSuffix(page.Forms[0].Action, "/login"), "%v", pair)
 		said, _ := p.authResponse(p.completeLogin(page))
 		next := jwtClaims(p.t, p.requestTokens(200, p.codeForm(said.Get("code")))["id_token"])
-		if now, _ := next["auth_time"].(float64); now <= was || next["sub"] != first["sub"] {
-			p.t.Errorf("%v: auth_time %v after %v", pair, next["auth_time"], was)
-		}
+		assert.Greater(p.t, next["auth_time"], was, "%v", pair)
+		assert.Equal(p.t, first["sub"], next["sub"], "%v", pair)
 		was, _ = next["auth_time"].(float64)
 	}
 }
@@ -198,8 +196,9 @@ func basicQuiet(p *relyingParty) {
 		q := p.authParams(pairs...)
 		said, _ := p.authResponse(p.openAuthorize(q))
 		next := jwtClaims(p.t, p.requestTokens(200, p.codeForm(said.Get("code")))["id_token"])
-		if next["sub"] != first["sub"] || next["auth_time"] != nil && next["auth_time"] != first["auth_time"] {
-			p.t.Errorf("%v: %v after %v", pairs, next, first)
+		assert.Equal(p.t, first["sub"], next["sub"], "%v", pairs)
+		if next["auth_time"] != nil {
+			assert.Equal(p.t, first["auth_time"], next["auth_time"], "%v", pairs)
 		}
 	}
 }

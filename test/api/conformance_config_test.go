@@ -33,8 +33,8 @@ func TestConformanceConfig(t *testing.T) {
 	assert.Equal(t, node.URL, other["issuer"])
 	for name, value := range said {
 		address, _ := value.(string)
-		if (strings.HasSuffix(name, "_endpoint") || strings.HasSuffix(name, "_uri")) && !strings.HasPrefix(address, "https://") {
-			t.Errorf("%s is %v, not https", name, value)
+		if strings.HasSuffix(name, "_endpoint") || strings.HasSuffix(name, "_uri") {
+			assert.Regexp(t, "^https://", address, name)
 		}
 	}
 	lacks := missingFields(said, "authorization_endpoint", "token_endpoint", "userinfo_endpoint", "jwks_uri",

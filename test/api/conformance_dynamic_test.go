@@ -165,8 +165,8 @@ func dynamicServerWith(p *relyingParty, key *testproof.Key) {
 		"redirect_uris", "grant_types", "response_types", "contacts")
 	assert.Empty(p.t, lacks)
 	q := p.authParams()
-	p.checkIDToken(p.post("/oauth2/token", 200,
-		withAssertion(p.codeForm(p.runFlow(q).Get("code")), p.signAssertion(key, "", nil)))["id_token"], q)
+	tokenForm := withAssertion(p.codeForm(p.runFlow(q).Get("code")), p.signAssertion(key, "", nil))
+	p.checkIDToken(p.post("/oauth2/token", 200, tokenForm)["id_token"], q)
 }
 
 func dynamicKeys(p *relyingParty) {
@@ -184,8 +184,8 @@ func dynamicKeys(p *relyingParty) {
 	assert.Equal(p.t, 1, len(p.requestsTo("/jwks")), "a stranger's kid makes the server fetch")
 	p.post("/oauth2/token", 200, withAssertion(maps.Clone(refresh), p.signAssertion(first, "one", nil)))
 	for uri, why := range map[string]string{
-		"http://127.0.0.1.evil.example/k": "another host", "http://169.254.169.254/": "SSR-01",
-		"https://10.0.0.1/k": "SSR-01", "file:///etc/passwd": "no web",
+		"http://127.0.0.1.evil.example/k": "another host", "http://169.254.169.254/": "a link-local address",
+		"https://10.0.0.1/k": "a private address", "file:///etc/passwd": "not HTTP",
 	} {
 		got := p.registerDynamically(400, map[string]any{"jwks_uri": uri})
 		assert.Equal(p.t, "invalid_client_metadata", got["error"], "%s (%s)", uri, why)
@@ -239,12 +239,8 @@ func dynamicRedirects(p *relyingParty) {
 		assert.Equal(p.t, 400, page.Status, uri)
 	}
 	p.redirect = plain
-	if got := p.registerDynamically(400,
-		map[string]any{"redirect_uris": []string{plain + "#foobar"},
-			"token_endpoint_auth_method": "client_secret_basic"}); got["error"] != "invalid_redirect_uri" &&
-		got["error"] != "invalid_client_metadata" {
-		p.t.Errorf("a fragment: %v", got)
-	}
+	metadata := object{"redirect_uris": []string{plain + "#foobar"}, "token_endpoint_auth_method": "client_secret_basic"}
+	assert.Contains(p.t, []any{"invalid_redirect_uri", "invalid_client_metadata"}, p.registerDynamically(400, metadata)["error"])
 }
 
 func dynamicRequestURI(p *relyingParty) {

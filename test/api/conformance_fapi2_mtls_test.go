@@ -244,18 +244,17 @@ func TestConformanceFAPI2MTLS(t *testing.T) {
 			form := url.Values{"grant_type": {"refresh_token"}, "refresh_token": {got["refresh_token"].(string)}, "client_id": {h.id}}
 			next := h.sendVia(h.with, "POST", "/oauth2/token", "", form)
 			token, _ := next.JSON["access_token"].(string)
-			if rotated := next.JSON["refresh_token"]; next.Status != 200 || rotated != nil && rotated != got["refresh_token"] {
-				h.t.Fatalf("%d %v", next.Status, next.JSON)
-			}
+			require.Equal(h.t, 200, next.Status, next.Body)
+			require.Contains(h.t, []any{nil, got["refresh_token"]}, next.JSON["refresh_token"], "the refresh token must not rotate")
 			cnf, _ := jwtClaims(h.t, token)["cnf"].(map[string]any)
 			assert.Equal(h.t, thumbprint(h.cert), cnf["x5t#S256"], "the next token is bound to %v", cnf)
 			if got := h.sendVia(plain, "POST", "/oauth2/token", "", form); got.Status != 401 {
 				h.t.Errorf("without a certificate: %d %v", got.Status, got.JSON)
 			}
 			form.Set("client_id", second.id)
-			if got := h.sendVia(second.with, "POST", "/oauth2/token", "", form); got.Status != 400 || got.JSON["error"] != "invalid_grant" {
-				h.t.Errorf("another client: %d %v", got.Status, got.JSON)
-			}
+			refusal := h.sendVia(second.with, "POST", "/oauth2/token", "", form)
+			assert.Equal(h.t, 400, refusal.Status, "another client")
+			assert.Equal(h.t, "invalid_grant", refusal.Field("error"), "another client")
 		}},
 		{"a client whose certificate signs itself, or is known by its key set", func(h *mtlsParty) {
 			token, _ := alone.redeemCode(alone.obtainCode())["access_token"].(string)

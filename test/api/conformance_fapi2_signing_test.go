@@ -68,7 +68,7 @@ func (s signingParty) verifyResponse(page *testbrowser.Page) map[string]any {
 	s.t.Helper()
 	said, _ := s.authResponse(page)
 	require.Len(s.t, said, 1, "beside response there is more")
-	_, keys := statusAndBody(s.As("").Send("GET", "/oauth2/jwks", nil))
+	keys := s.As("").Send("GET", "/oauth2/jwks", nil).Body
 	verifyJWT(s.t, said.Get("response"), "PS256", "", keys)
 	in := jwtClaims(s.t, said.Get("response"))
 	life, _ := in["exp"].(float64)
@@ -87,8 +87,9 @@ func verifyJWT(t *testing.T, text, alg, typ string, set string) {
 	keys, err := verify.ParseJWKS([]byte(set))
 	require.NoError(t, err)
 	for _, k := range keys {
-		if k.ID == token.Header.KeyID && token.Header.Alg == alg && (typ == "" || token.Claims.Type == typ) &&
-			token.Verify(k.WithAlg(alg)) == nil {
+		keyMatches := k.ID == token.Header.KeyID && token.Header.Alg == alg
+		typeMatches := typ == "" || token.Claims.Type == typ
+		if keyMatches && typeMatches && token.Verify(k.WithAlg(alg)) == nil {
 			return
 		}
 	}
@@ -132,18 +133,16 @@ func TestConformanceFAPI2MessageSigning(t *testing.T) {
 			assert.Nil(s.t, said["code"])
 		}},
 		{"ensure-server-accepts-request-object-with-multiple-aud, with-nbf-8-seconds-in-the-future, test-claims-parameter-identity-claims", func(s signingParty) {
-			s.redeemResponse(s.verifyResponse(s.completeLogin(s.openObject(s.requestObject(s.jarmParams(),
-				map[string]any{"aud": []string{s.node.URL, "https://other.example"}})))))
-			s.redeemResponse(s.verifyResponse(s.completeLogin(s.openObject(s.requestObject(s.jarmParams(),
-				map[string]any{"nbf": time.Now().Unix() + 8})))))
+			s.runSignedFlow(object{"aud": []string{s.node.URL, "https://other.example"}})
+			s.runSignedFlow(object{"nbf": time.Now().Unix() + 8})
 			asks := map[string]any{"claims": map[string]any{"id_token": map[string]any{"name": map[string]any{"essential": true}}}}
 			got := s.redeemResponse(s.verifyResponse(s.completeLogin(s.openObject(s.requestObject(s.jarmParams("prompt", "consent"), asks)))))
 			assert.Equal(s.t, "Bob Builder", jwtClaims(s.t, got["id_token"])["name"])
 		}},
 		{"ensure-different-nonce- and -state-inside-and-outside-request-object, state-only-outside-request-object-not-used, long nonce and state", func(s signingParty) {
 			q := s.jarmParams("nonce", strings.Repeat("n", 384), "state", strings.Repeat("s", 384))
-			said := s.verifyResponse(s.completeLogin(s.openObject(s.requestObject(q, nil), "state", "outside",
-				"nonce", "outside", "redirect_uri", "https://evil.example/")))
+			loginPage := s.openObject(s.requestObject(q, nil), "state", "outside", "nonce", "outside", "redirect_uri", "https://evil.example/")
+			said := s.verifyResponse(s.completeLogin(loginPage))
 			assert.Equal(s.t, q.Get("state"), said["state"])
 			assert.Equal(s.t, q.Get("nonce"), jwtClaims(s.t, s.redeemResponse(said)["id_token"])["nonce"])
 			said = s.verifyResponse(s.completeLogin(s.openObject(s.requestObject(s.jarmParams("state", ""), nil), "state", "outside")))
@@ -162,11 +161,10 @@ func TestConformanceFAPI2MessageSigning(t *testing.T) {
 			}
 		}},
 		{"FAPI 2.0 Message Signing §5.5: a signed answer of introspection", func(s signingParty) {
-			token := fmt.Sprint(s.redeemResponse(s.verifyResponse(s.completeLogin(s.openObject(s.requestObject(s.jarmParams(),
-				nil)))))["access_token"])
+			token := fmt.Sprint(s.runSignedFlow(nil)["access_token"])
 			for what, active := range map[string]bool{token: true, token + "x": false} {
 				text, media := s.introspectAsJWT(what)
-				_, keys := statusAndBody(s.As("").Send("GET", "/oauth2/jwks", nil))
+				keys := s.As("").Send("GET", "/oauth2/jwks", nil).Body
 				verifyJWT(s.t, text, "PS256", "token-introspection+jwt", keys)
 				said := jwtClaims(s.t, text)
 				in, _ := said["token_introspection"].(map[string]any)
@@ -230,4 +228,11 @@ func signerObjects(s signingParty) {
 		require.NotNil(s.t, got.JSON["error"], name)
 		assert.Nil(s.t, got.JSON["request_uri"], name)
 	}
+}
+
+// runSignedFlow signs in with a request object that has the changed claims, and returns the tokens.
+func (s signingParty) runSignedFlow(changes object) object {
+	s.t.Helper()
+	loginPage := s.openObject(s.requestObject(s.jarmParams(), changes))
+	return s.redeemResponse(s.verifyResponse(s.completeLogin(loginPage)))
 }

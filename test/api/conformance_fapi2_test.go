@@ -181,8 +181,10 @@ func TestConformanceFAPI2(t *testing.T) {
 			assert.Equal(f.t, "invalid_request_uri", f.authError(f.openAuthorize(f.requestURIParams(uri))), "used")
 			stolen := f.requestURIParams(f.pushRequest(f.pkceParams()))
 			stolen.Set("client_id", other.id)
-			if page := f.openAuthorize(stolen); page.ExternalURL != nil && page.ExternalURL.Query().Get("code") != "" || page.Status == 200 {
-				f.t.Errorf("another client's: %d %v", page.Status, page.ExternalURL)
+			refusal := f.openAuthorize(stolen)
+			assert.NotEqual(f.t, 200, refusal.Status, "another client's request_uri")
+			if refusal.ExternalURL != nil {
+				assert.Empty(f.t, refusal.ExternalURL.Query().Get("code"), "another client's request_uri")
 			}
 		}},
 		{"par: refusals", fapiPushes},
@@ -211,9 +213,8 @@ func fapiRefresh(f *fapiParty) {
 	form := url.Values{"grant_type": {"refresh_token"}, "refresh_token": {fmt.Sprint(got["refresh_token"])}}
 	for range 2 { // a client retries after a lost response
 		next := f.sendWithDPoP("POST", "/oauth2/token", "", "", withAssertion(maps.Clone(form), f.newAssertion(nil)), nil)
-		if rotated := next.JSON["refresh_token"]; next.Status != 200 || rotated != nil && rotated != form.Get("refresh_token") {
-			f.t.Errorf("%d %v", next.Status, next.JSON)
-		}
+		assert.Equal(f.t, 200, next.Status, next.Body)
+		assert.Contains(f.t, []any{nil, form.Get("refresh_token")}, next.JSON["refresh_token"], "the refresh token must not rotate")
 	}
 	bare := f.sendWithDPoP("POST", "/oauth2/token", "", "", withAssertion(maps.Clone(form), f.newAssertion(nil)),
 		map[string]any{"no proof": true})
@@ -221,10 +222,9 @@ func fapiRefresh(f *fapiParty) {
 	foreign := *f
 	foreign.bound = testproof.New(f.t)
 	made := newFAPI(f.relyingParty)
-	if got := made.sendWithDPoP("POST", "/oauth2/token", "", "", withAssertion(maps.Clone(form), made.newAssertion(nil)),
-		nil); got.Status != 400 || got.JSON["error"] != "invalid_grant" {
-		f.t.Errorf("another client: %d %v", got.Status, got.JSON)
-	}
+	refusal := made.sendWithDPoP("POST", "/oauth2/token", "", "", withAssertion(maps.Clone(form), made.newAssertion(nil)), nil)
+	assert.Equal(f.t, 400, refusal.Status, "another client")
+	assert.Equal(f.t, "invalid_grant", refusal.Field("error"), "another client")
 }
 
 func fapiProofs(f *fapiParty) {
@@ -250,9 +250,11 @@ func fapiProofs(f *fapiParty) {
 		"another token":     {map[string]any{"ath": testproof.Hash("x")}, false},
 		"no proof at all":   {map[string]any{"no proof": true}, false},
 	} {
-		if got := f.sendWithDPoP("GET", "/oauth2/userinfo", "DPoP", token, nil, tt.change); (got.Status == 200) != tt.ok ||
-			!tt.ok && got.Status != 400 && got.Status != 401 {
-			f.t.Errorf("%s: %d %v", name, got.Status, got.Header.Get("WWW-Authenticate"))
+		resp := f.sendWithDPoP("GET", "/oauth2/userinfo", "DPoP", token, nil, tt.change)
+		if tt.ok {
+			assert.Equal(f.t, 200, resp.Status, "%s: %s", name, resp.Header.Get("WWW-Authenticate"))
+		} else {
+			assert.Contains(f.t, []int{400, 401}, resp.Status, name)
 		}
 	}
 	jti := map[string]any{"jti": rand.Text()}
@@ -310,8 +312,11 @@ func fapiAssertions(f *fapiParty) {
 			form.Del("client_assertion_type")
 		}
 		got := f.sendWithDPoP("POST", "/oauth2/par", "", "", form, map[string]any{"no proof": true})
-		if code := got.JSON["error"]; (got.Status == 201) != tt.ok || !tt.ok && code != "invalid_client" && code != "invalid_request" {
-			f.t.Errorf("%s: %d %v", name, got.Status, got.JSON)
+		if tt.ok {
+			assert.Equal(f.t, 201, got.Status, "%s: %s", name, got.Body)
+		} else {
+			assert.NotEqual(f.t, 201, got.Status, name)
+			assert.Contains(f.t, []string{"invalid_client", "invalid_request"}, got.Field("error"), name)
 		}
 	}
 }
@@ -341,10 +346,9 @@ func fapiPushes(f *fapiParty) {
 		if form.Set("code_verifier", change); change == "" {
 			form.Del("code_verifier")
 		}
-		if got := f.sendWithDPoP("POST", "/oauth2/token", "", "", withAssertion(form, f.newAssertion(nil)),
-			nil); got.Status != 400 || got.JSON["error"] != "invalid_grant" && got.JSON["error"] != "invalid_request" {
-			f.t.Errorf("%s: %d %v", name, got.Status, got.JSON)
-		}
+		resp := f.sendWithDPoP("POST", "/oauth2/token", "", "", withAssertion(form, f.newAssertion(nil)), nil)
+		assert.Equal(f.t, 400, resp.Status, name)
+		assert.Contains(f.t, []string{"invalid_grant", "invalid_request"}, resp.Field("error"), name)
 	}
 	// ensure-holder-of-key-required: no token without a proof.
 	got := f.sendWithDPoP("POST", "/oauth2/token", "", "", withAssertion(f.redeemForm(f.obtainCode()), f.newAssertion(nil)),

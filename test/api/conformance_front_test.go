@@ -83,8 +83,10 @@ func (p *relyingParty) runResponseType(kind, mode string) {
 	if gives("token") {
 		assert.Equal(p.t, "Bearer", said.Get("token_type"), "beside the token")
 		assert.NotEmpty(p.t, said.Get("expires_in"), "beside the token")
-		if info := p.userinfo(200, said.Get("access_token")); info["email"] != "bob@example.com" || sub != nil && info["sub"] != sub {
-			p.t.Errorf("userinfo of the front token: %v", info)
+		info := p.userinfo(200, said.Get("access_token"))
+		assert.Equal(p.t, "bob@example.com", info["email"])
+		if sub != nil {
+			assert.Equal(p.t, sub, info["sub"])
 		}
 	}
 	if gives("code") {

@@ -44,9 +44,10 @@ func TestConformanceRPInitiatedLogout(t *testing.T) {
 	t.Run("oidcc-rp-initiated-logout, -no-state: the user is signed out, and back", func(t *testing.T) {
 		for _, s := range []string{state, ""} {
 			page := p.endSession("id_token_hint", p.login(), "post_logout_redirect_uri", bye, "state", s)
-			if page.ExternalURL == nil || !strings.HasPrefix(page.ExternalURL.String(), bye) || page.ExternalURL.Query().Get("state") != s ||
-				s == "" && page.ExternalURL.RawQuery != "" {
-				t.Fatalf("%d %v", page.Status, page.ExternalURL)
+			requirePrefix(t, bye, page.Redirect(t))
+			require.Equal(t, s, page.RedirectQuery(t).Get("state"))
+			if s == "" {
+				require.Empty(t, page.ExternalURL.RawQuery)
 			}
 			assert.False(t, p.isSignedIn(), "still signed in")
 		}
@@ -115,20 +116,21 @@ func TestConformanceChannelLogout(t *testing.T) {
 	t.Run("oidcc-backchannel-rp-initiated-logout: one logout token comes, and the user is back", func(t *testing.T) {
 		hint := p.login()
 		page := p.endSession("id_token_hint", hint, "post_logout_redirect_uri", bye, "state", "s")
-		if page.ExternalURL == nil || page.ExternalURL.Query().Get("state") != "s" || p.isSignedIn() {
-			t.Fatalf("%d %v", page.Status, page.ExternalURL)
-		}
+		require.Equal(t, "s", page.RedirectQuery(t).Get("state"))
+		require.False(t, p.isSignedIn(), "the session must have ended")
 		testwait.Until(t, "the logout token", func() bool { return len(p.requestsTo("/backchannel_logout")) > 0 })
 		calls := p.requestsTo("/backchannel_logout")
 		id, said := jwtClaims(t, hint), jwtClaims(t, calls[0].PostForm.Get("logout_token"))
 		events, _ := said["events"].(map[string]any)
 		assert.Equal(t, "POST", calls[0].Method)
 		assert.Len(t, calls[0].PostForm, 1)
-		if lacks := missingFields(said, "iat", "exp",
-			"jti"); len(lacks) > 0 || said["iss"] != id["iss"] || said["aud"] != p.id || said["sid"] != id["sid"] ||
-			said["sub"] != nil && said["sub"] != id["sub"] || said["nonce"] != nil || events["http://schemas.openid.net/event/backchannel-logout"] == nil {
-			t.Errorf("the logout token says %v of %v", said, id)
-		}
+		assert.Empty(t, missingFields(said, "iat", "exp", "jti"))
+		assert.Equal(t, id["iss"], said["iss"])
+		assert.Equal(t, p.id, said["aud"])
+		assert.Equal(t, id["sid"], said["sid"])
+		assert.Contains(t, []any{nil, id["sub"]}, said["sub"])
+		assert.Nil(t, said["nonce"])
+		assert.NotNil(t, events["http://schemas.openid.net/event/backchannel-logout"])
 		header, err := base64.RawURLEncoding.DecodeString(strings.Split(calls[0].PostForm.Get("logout_token"), ".")[0])
 		require.NoError(t, err)
 		assert.Contains(t, string(header), `"alg":"RS256"`)

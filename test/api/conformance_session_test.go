@@ -51,10 +51,8 @@ func TestConformanceSessionManagement(t *testing.T) {
 		assert.Equal(t, c[2], p.checkSession(c[0], c[1]), name)
 	}
 	p.Await(201, "POST", "/admin/v1/tenants", `{"id":"acme","settings":{"session_management":true}}`)
-	if got := p.As("").Await(200, "POST", "/t/acme/oauth2/check_session",
-		url.Values{"message": {p.id + " " + value}, "origin": {p.at.URL}}).Body; got != "changed" {
-		t.Errorf("another tenant answers %q", got)
-	}
+	form := newForm("message", p.id+" "+value, "origin", p.at.URL)
+	assert.Equal(t, "changed", p.As("").Await(200, "POST", "/t/acme/oauth2/check_session", form).Body, "at another tenant")
 
 	user := "/admin/v1/users/" + jwtClaims(t, p.login())["sub"].(string)
 	for _, end := range []struct {

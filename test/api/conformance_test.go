@@ -15,6 +15,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/apitest"
@@ -166,9 +167,9 @@ func (p *relyingParty) authResponse(page *testbrowser.Page) (said url.Values, mo
 		return page.ExternalURL.Query(), "query"
 	}
 	said, err := url.ParseQuery(page.ExternalURL.EscapedFragment())
-	if err != nil || page.ExternalURL.Query().Has("code") || page.ExternalURL.Query().Has("error") {
-		p.t.Fatalf("the answer %s: %v", page.ExternalURL, err)
-	}
+	require.NoError(p.t, err, "%s", page.ExternalURL)
+	require.NotContains(p.t, page.ExternalURL.Query(), "code")
+	require.NotContains(p.t, page.ExternalURL.Query(), "error")
 	return said, "fragment"
 }
 
@@ -236,10 +237,11 @@ func jwtClaims(t *testing.T, jwt any) map[string]any {
 func (p *relyingParty) checkIDToken(jwt any, q url.Values) map[string]any {
 	p.t.Helper()
 	c := jwtClaims(p.t, jwt)
-	if c["iss"] != p.node.URL || c["aud"] != p.id || c["sub"] == "" || c["nonce"] != nil && c["nonce"] != q.Get("nonce") ||
-		c["exp"] == nil || c["iat"] == nil {
-		p.t.Errorf("the ID token of %v says %v", q, c)
-	}
+	assert.Equal(p.t, p.node.URL, c["iss"])
+	assert.Equal(p.t, p.id, c["aud"])
+	assert.NotEmpty(p.t, c["sub"])
+	assert.Contains(p.t, []any{nil, q.Get("nonce")}, c["nonce"])
+	assert.Empty(p.t, missingFields(c, "exp", "iat"))
 	return c
 }
 
@@ -259,5 +261,6 @@ func paramsToClaims(q url.Values) map[string]any {
 // signingInput returns the encoded header and payload of a JWT.
 func signingInput(t *testing.T, header, payload map[string]any) string {
 	t.Helper()
-	return base64.RawURLEncoding.EncodeToString([]byte(apitest.ToJSON(header))) + "." + base64.RawURLEncoding.EncodeToString([]byte(apitest.ToJSON(payload)))
+	encode := base64.RawURLEncoding.EncodeToString
+	return encode([]byte(apitest.ToJSON(header))) + "." + encode([]byte(apitest.ToJSON(payload)))
 }

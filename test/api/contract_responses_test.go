@@ -62,8 +62,9 @@ func (c *Client) checkEvents(*apitest.Node) {
 		"since=-1": {400, ""}, "since=x": {400, ""}, "since=1e3": {400, ""}, "since=0&wait=soon": {400, ""}, "since=0&kinds=gossip": {400, ""},
 	} {
 		w := c.Expect(want.status, "GET", "/gateway/v1/revocations?"+query, nil)
-		if want.code != "" && (w.Field("code") != want.code || w.JSON["epoch"] == nil || w.JSON["head"] == nil) {
-			c.t.Errorf("%s: %s", query, w.Body)
+		if want.code != "" {
+			assert.Equal(c.t, want.code, w.Field("code"), query)
+			assert.Empty(c.t, missingFields(w.JSON, "epoch", "head"), query)
 		}
 	}
 	c.Expect(200, "GET", "/gateway/v1/revocations/snapshot", nil)
@@ -85,8 +86,11 @@ func (c *Client) checkWSO2Gateways(node *apitest.Node) {
 			path := "/internal/data/v1/" + list
 			here := c.As(auth).Send("GET", path, nil)
 			byHeader, byName := c.As(auth).Send("GET", path, nil, "xWSO2Tenant", "acme"), c.As(auth).Send("GET", path+"?tenantDomain=acme", nil)
-			if here.Status != 200 || byHeader.Status != 200 || byName.Body != byHeader.Body || list != "revokedjwt" && byName.Body == here.Body {
-				c.t.Errorf("%s: %d %s\nby header: %d %s\nby tenantDomain: %d %s", path, here.Status, here.Body, byHeader.Status, byHeader.Body, byName.Status, byName.Body)
+			assert.Equal(c.t, 200, here.Status, "%s: %s", path, here.Body)
+			assert.Equal(c.t, 200, byHeader.Status, "%s: %s", path, byHeader.Body)
+			assert.Equal(c.t, byHeader.Body, byName.Body, "%s by header and by tenantDomain", path)
+			if list != "revokedjwt" {
+				assert.NotEqual(c.t, here.Body, byName.Body, "%s of two tenants", path)
 			}
 			assert.Equal(c.t, 404, c.As(auth).Send("GET", path+"?tenantDomain=nobodys", nil).Status, "%s of no tenant", path)
 		}

@@ -81,8 +81,9 @@ func TestCORSResponses(t *testing.T) {
 			h := s.As(tt.auth).Await(tt.status, "POST", tt.path, tt.body, "Origin", origin).Header
 			readable := h.Get(allowOrigin) == origin && h.Get("Vary") == "Origin" &&
 				strings.Contains(h.Get("Access-Control-Expose-Headers"), "DPoP-Nonce")
-			if readable != slices.Contains(tt.origins, origin) || !readable && h.Get(allowOrigin) != "" {
-				t.Errorf("%s from %s: %v", name, origin, h)
+			assert.Equal(t, slices.Contains(tt.origins, origin), readable, "%s is readable from %s: %v", name, origin, h)
+			if !readable {
+				assert.Empty(t, h.Get(allowOrigin), "%s from %s", name, origin)
 			}
 		}
 	}
@@ -145,8 +146,8 @@ func TestLoginPagesDoNotRestrictTheApplication(t *testing.T) {
 	check("consent", consent.Header, false)
 	s.giveConsent(s.Browser, consent)
 	check("form_post", s.Open(t, authorizePath("response_mode", "form_post")).Header, false)
-	check("logout", s.Open(t,
-		"/oauth2/logout?"+url.Values{"client_id": {"web"}, "post_logout_redirect_uri": {"https://app.example/bye"}}.Encode()).Header, false)
+	logoutQuery := url.Values{"client_id": {"web"}, "post_logout_redirect_uri": {"https://app.example/bye"}}
+	check("logout", s.Open(t, "/oauth2/logout?"+logoutQuery.Encode()).Header, false)
 	check("a SAML response that is posted again", s.PostCrossSite(t, "/saml/acs", url.Values{"SAMLResponse": {"x"}}).Header, false)
 	check("account", s.Open(t, "/account").Header, true)
 	check("portal", s.Open(t, "/portal").Header, true)

@@ -123,9 +123,9 @@ func TestADeviceIsDenied(t *testing.T) {
 	p := newDeviceFixture(t)
 	device, _, link := p.beginDeviceFlow()
 	login := p.SubmitForm(t, p.Open(t, link))
-	if left := p.SubmitForm(t, login, "cancel", "yes"); left.ExternalURL != nil || left.Status != 400 {
-		t.Errorf("leaving the login: %d %s", left.Status, left.URL)
-	}
+	cancelPage := p.SubmitForm(t, login, "cancel", "yes")
+	assert.Nil(t, cancelPage.ExternalURL)
+	assert.Equal(t, 400, cancelPage.Status)
 	assert.Equal(t, "authorization_pending", p.poll(device, 400)["error"])
 	ask := p.signIn(login)
 	expectTexts(t, p.SubmitForm(t, ask, "decision", "deny"), "Access denied")

@@ -59,10 +59,9 @@ func TestDirectoryAccounts(t *testing.T) {
 
 	set("bob", "pwdReset", "TRUE")
 	page := s.SubmitForm(t, s.Open(t, authorizePath("scope", "openid")), "username", "bob", "password", phrase)
-	if page.ExternalURL != nil || !strings.Contains(page.Text, "you must change it") ||
-		!strings.Contains(page.Text, `href="https://password.example/"`) {
-		t.Errorf("the login page: %d %s", page.Status, page.Text)
-	}
+	assert.Nil(t, page.ExternalURL)
+	assert.Contains(t, page.Text, "you must change it")
+	assert.Contains(t, page.Text, `href="https://password.example/"`)
 	page = s.SubmitForm(t, page, "username", "bob", "password", "wrong")
 	assert.NotContains(t, page.Text, "password.example", "a wrong password reveals the status of the account")
 	for range 5 {

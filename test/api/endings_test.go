@@ -111,8 +111,9 @@ func credentialRows() []credentialRow {
 			func(w *world) Response { return w.delegateTo(w.assert(nil, nil)) }),
 		bearer("token with a vouched actor", oauth.GrantTokenExchange, ofVouched, func(w *world) Response { return w.delegateTo(w.vouch()) }),
 		bearer("workload's token", oauth.GrantClientCredentials, ofClient+" key issuer", func(w *world) Response {
-			return w.As("").Await(200, "POST", "/oauth2/token", newForm("grant_type", "client_credentials",
-				"client_assertion_type", "urn:ietf:params:oauth:client-assertion-type:jwt-bearer", "client_assertion", w.assert(nil, nil)))
+			form := newForm("grant_type", "client_credentials",
+				"client_assertion_type", "urn:ietf:params:oauth:client-assertion-type:jwt-bearer", "client_assertion", w.assert(nil, nil))
+			return w.As("").Await(200, "POST", "/oauth2/token", form)
 		}),
 		bearer("agent's token", oauth.GrantClientCredentials, "tenant key account provider agent", func(w *world) Response {
 			return w.agent.Await(200, "POST", "/oauth2/token", own)

@@ -195,8 +195,9 @@ func TestLoginsAtProvidersHaveTheirTime(t *testing.T) {
 			c.claims = map[string]any{"auth_time": time.Now().Unix() + 1}
 		}
 		page, asked := p.followButton(p.Open(t, authorizePath(c.pairs...)), c.claims)
-		if asked.Get("prompt") != c.prompt || c.age != "" && asked.Get("max_age") != c.age {
-			t.Errorf("%s: the provider is asked prompt=%q max_age=%q", c.name, asked.Get("prompt"), asked.Get("max_age"))
+		assert.Equal(t, c.prompt, asked.Get("prompt"), c.name)
+		if c.age != "" {
+			assert.Equal(t, c.age, asked.Get("max_age"), c.name)
 		}
 		if asksPassword(page) == c.good {
 			t.Errorf("%s: %d at %s\n%s", c.name, page.Status, page.URL, page.Text)
@@ -207,7 +208,7 @@ func TestLoginsAtProvidersHaveTheirTime(t *testing.T) {
 			t.Errorf("%s: a session has begun: %v", c.name, again.ExternalURL)
 		}
 		// If the provider omits auth_time, signing in again cannot help.
-		_, told := statusAndBody(p.Send("POST", "/admin/v1/identity-providers/corp/check", nil))
+		told := p.Send("POST", "/admin/v1/identity-providers/corp/check", nil).Body
 		assert.Equal(t, c.name == "max_age and no auth_time" || c.name == "max_age and a login in the future",
 			strings.Contains(told, "trust_auth_time"), "%s: the check tells %s", c.name, told)
 	}
@@ -225,9 +226,9 @@ func TestNobodyEnrolsAtAnOpenBrowser(t *testing.T) {
 		if !asksPassword(asked) {
 			t.Fatalf("%s: %d\n%s", path, asked.Status, asked.Text)
 		}
-		if page, query := p.followButton(asked, old); !asksPassword(page) || query.Get("prompt") != "login" {
-			t.Errorf("%s after one click: %d at %s, prompt %q\n%s", path, page.Status, page.URL, query.Get("prompt"), page.Text)
-		}
+		nextPage, query := p.followButton(asked, old)
+		assert.True(t, asksPassword(nextPage), "%s must ask for the password:\n%s", path, nextPage.Text)
+		assert.Equal(t, "login", query.Get("prompt"), path)
 		page, _ := p.followButton(asked, map[string]any{"auth_time": time.Now().Unix()})
 		if asksPassword(page) {
 			t.Errorf("%s after a new login there: %d at %s\n%s", path, page.Status, page.URL, page.Text)
@@ -280,17 +281,16 @@ func TestSAMLLoginsHaveTheirTime(t *testing.T) {
 	}
 	now := time.Now().Unix()
 	page, request := comes(now - 3600)
-	if asksPassword(page) || strings.Contains(request, `ForceAuthn="true"`) {
-		t.Fatalf("a plain login: %d, asked by %s", page.Status, request)
-	}
+	require.False(t, asksPassword(page), "a plain login needs no password")
+	require.NotContains(t, request, `ForceAuthn="true"`)
 	got := idTokenClaims(t, s.redeem(200, callbackParams(t, s.SubmitForm(t, page, "decision", "allow")).Get("code")))
-	if at, _ := got["auth_time"].(float64); int64(at) < now-3605 || int64(at) > now-3550 {
-		t.Errorf("auth_time of a login an hour ago is %v, now %d", got["auth_time"], now)
-	}
+	authTime, _ := got["auth_time"].(float64)
+	assert.GreaterOrEqual(t, int64(authTime), now-3605, "the login was an hour ago")
+	assert.LessOrEqual(t, int64(authTime), now-3550, "the login was an hour ago")
 	for _, pairs := range [][]string{{"prompt", "login"}, {"max_age", "300"}, {"max_age", "0"}} {
-		if page, request := comes(now-3600, pairs...); !asksPassword(page) || !strings.Contains(request, `ForceAuthn="true"`) {
-			t.Errorf("%v and an old login: %d at %s, asked by %s", pairs, page.Status, page.URL, request)
-		}
+		page, request := comes(now-3600, pairs...)
+		assert.True(t, asksPassword(page), "%v must refuse an old login: %d at %s", pairs, page.Status, page.URL)
+		assert.Contains(t, request, `ForceAuthn="true"`, "%v", pairs)
 		if page, _ := comes(time.Now().Unix()+1, pairs...); asksPassword(page) {
 			t.Errorf("%v and a new login: %d at %s\n%s", pairs, page.Status, page.URL, page.Text)
 		}
@@ -323,8 +323,9 @@ func TestUnverifiedAddressesNameNobody(t *testing.T) {
 		page, _ := p.followButton(p.Open(t, authorizePath("claims", `{"id_token":{"email":null}}`, "scope", "openid profile email")), claims)
 		answer := p.redeem(200, p.obtainCode(page))
 		id := idTokenClaims(t, answer)
-		if id["email"] != ceo || id["email_verified"] != nil && id["email_verified"] != c.told || !c.told && id["email_verified"] != false {
-			t.Errorf("%s: the ID token says %v %v", c.name, id["email"], id["email_verified"])
+		assert.Equal(t, ceo, id["email"], c.name)
+		if id["email_verified"] != nil || !c.told {
+			assert.Equal(t, c.told, id["email_verified"], c.name)
 		}
 		access := idTokenClaims(t, map[string]any{"id_token": answer["access_token"]})
 		if (access["mail"] == ceo) != c.told {
@@ -337,7 +338,7 @@ func TestUnverifiedAddressesNameNobody(t *testing.T) {
 			text := responseIn(t, p.Open(t, enter))
 			assert.Equal(t, c.told, strings.Contains(text, ceo), "%s: %s is told:\n%s", c.name, what, text)
 		}
-		_, text := statusAndBody(p.Send("GET", "/keymanager-operations/user-info/claims?username=corp%2Fada", nil))
+		text := p.Send("GET", "/keymanager-operations/user-info/claims?username=corp%2Fada", nil).Body
 		assert.Equal(t, c.told, strings.Contains(text, ceo), "%s: WSO2's clients are told %s", c.name, text)
 	}
 	// A new address does not inherit the old address's verification.
@@ -345,9 +346,8 @@ func TestUnverifiedAddressesNameNobody(t *testing.T) {
 	assert.NotEqual(t, true, p.getUser("corp/ada")["email_verified"], "a new address is verified at once")
 	// An unverified address is not used as a username either.
 	p.login(map[string]any{"sub": "eve", "email": "root@corp.example"})
-	if _, text := statusAndBody(p.Send("GET", "/admin/v1/users?username="+url.QueryEscape("corp/root@corp.example"), nil)); strings.Contains(text, "root@") && strings.Contains(text, `"username":"corp/root@corp.example"`) {
-		t.Errorf("an address that nobody has verified is a user name: %s", text)
-	}
+	users := p.Send("GET", "/admin/v1/users?username="+url.QueryEscape("corp/root@corp.example"), nil)
+	assert.NotContains(t, users.Body, `"username":"corp/root@corp.example"`, "an unverified address must not become a user name")
 }
 
 // TestProvidersGiveNoPowers checks that only an administrator or an explicit role mapping can grant an

@@ -86,9 +86,8 @@ func TestAFloodDelaysItsOwnTenant(t *testing.T) {
 	for range flood {
 		all.Go(func() {
 			defer answered.Add(1)
-			if status, text := statusAndBody(s.As(attacked).Send("POST", "/oauth2/token", "grant_type=password&username=dear&password=wrong")); status != 400 && status != 503 {
-				t.Errorf("%d %s", status, text)
-			}
+			resp := s.As(attacked).Send("POST", "/oauth2/token", "grant_type=password&username=dear&password=wrong")
+			assert.Contains(t, []int{400, 503}, resp.Status, resp.Body)
 		})
 	}
 	for queued := 0; queued < flood/2 && answered.Load() == 0; queued, _ = s.node.Passwords.Load() {

@@ -37,8 +37,11 @@ func TestCheckSaysWhatIsWrong(t *testing.T) {
 	says := func(name, want string) {
 		t.Helper()
 		status, text := statusAndBody(s.Send("POST", "/admin/v1/identity-providers/corp/check", nil))
-		if status != 200 || want != "" && !strings.Contains(text, want) || want == "" && strings.Contains(text, `"ok":false`) {
-			t.Errorf("%s: %d %s, want %q", name, status, text, want)
+		assert.Equal(t, 200, status, "%s: %s", name, text)
+		if want == "" {
+			assert.NotContains(t, text, `"ok":false`, name)
+		} else {
+			assert.Contains(t, text, want, name)
 		}
 	}
 	metadata = x.MetadataAsIDP(t)
@@ -79,8 +82,7 @@ func TestCheckSaysWhatIsWrong(t *testing.T) {
 	old := testsaml.New(t, "https://old.example")
 	old.RenewCertificate(t, time.Now().Add(-24*time.Hour))
 	s.addServiceProvider(old, false, "urn:oasis:names:tc:SAML:2.0:bindings:SOAP")
-	_, text := statusAndBody(s.Send("POST",
-		"/admin/v1/service-providers/~"+base64.RawURLEncoding.EncodeToString([]byte(old.ID))+"/check", nil))
+	text := s.Send("POST", "/admin/v1/service-providers/~"+base64.RawURLEncoding.EncodeToString([]byte(old.ID))+"/check", nil).Body
 
 	for _, want := range []string{"has expired on", "users who sign out here stay signed in there", s.issuer + "/saml/sso"} {
 		assert.Contains(t, text, want, "an application of SAML")

@@ -73,7 +73,7 @@ func newFederationFixture(t *testing.T, kind string, members map[string]any) *fe
 func (s *fixture) awaitSigningKeys() {
 	s.t.Helper()
 	testwait.Until(s.t, "an RS256 key", func() bool {
-		_, keys := statusAndBody(s.As("").Send("GET", "/oauth2/jwks", nil))
+		keys := s.As("").Send("GET", "/oauth2/jwks", nil).Body
 		return strings.Contains(keys, "RS256")
 	})
 }
@@ -88,9 +88,7 @@ func (p *federationFixture) samlMetadata() string {
 func (p *federationFixture) signInAtProvider(from *testbrowser.Page) *testbrowser.Page {
 	p.t.Helper()
 	at := p.Open(p.t, findLink(p.t, from, "/login/provider"))
-	if at.ExternalURL == nil || !strings.HasPrefix(at.ExternalURL.String(), p.idp.issuer) {
-		p.t.Fatalf("the button leads to %v, %d:\n%s", at.ExternalURL, at.Status, at.Text)
-	}
+	requirePrefix(p.t, p.idp.issuer, at.Redirect(p.t))
 	page := p.idp.Open(p.t, at.ExternalURL.RequestURI())
 	if strings.Contains(page.Text, `name="password"`) {
 		page = p.idp.signIn(page)
@@ -149,9 +147,8 @@ func TestReturns(t *testing.T) {
 			p := newFederationFixture(t, kind, nil)
 			refused := func(name string, page *testbrowser.Page) {
 				t.Helper()
-				if page.Status != 400 && page.Status != 403 || page.ExternalURL != nil {
-					t.Errorf("%s: %d at %s, away %v", name, page.Status, page.URL, page.ExternalURL)
-				}
+				assert.Contains(t, []int{400, 403}, page.Status, name)
+				assert.Nil(t, page.ExternalURL, name)
 			}
 			answer := p.signInAtProvider(p.Open(t, authorizePath()))
 			victim := &federationFixture{
@@ -214,12 +211,8 @@ func TestLogoutAtAProvider(t *testing.T) {
 			// the hint skips the confirmation (RP-Initiated Logout §2)
 			hint := to.Query().Get("id_token_hint")
 			assert.Equal(t, kind == "oidc", hint != "", "the provider gets the hint %q", hint)
-			if told.ExternalURL == nil || !strings.HasPrefix(told.ExternalURL.String(), p.issuer) {
-				t.Fatalf("the provider answers %d %v\n%s", told.Status, told.ExternalURL, told.Text)
-			}
-			if end := p.Open(t, told.ExternalURL.RequestURI()); end.ExternalURL == nil || end.ExternalURL.String() != "https://app.example/bye" {
-				t.Errorf("the last page: %d %v\n%s", end.Status, end.ExternalURL, end.Text)
-			}
+			requirePrefix(t, p.issuer, told.Redirect(t))
+			assert.Equal(t, "https://app.example/bye", p.Open(t, told.ExternalURL.RequestURI()).Redirect(t))
 			assert.Contains(t, p.idp.Open(t, authorizePath()).Text, `name="password"`, "the session at the provider goes on")
 			if kind == "saml" {
 				unsigned := to.Query()

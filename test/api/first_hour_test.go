@@ -124,7 +124,8 @@ func TestNextFailureIsAnnounced(t *testing.T) {
 	first := adminOf(t, apitest.Start(t, map[string]string{"dev": "true", "node-id": "n1"}))
 	join := func(t *testing.T, id string) *Client {
 		token := first.Await(201, "POST", "/admin/v1/cluster/join-tokens", `{}`).Field("token")
-		return NewClient(t, apitest.Start(t, map[string]string{"dev": "true", "node-id": id, "join": first.BaseURL, "join-token": token}).URL, first.Auth)
+		node := apitest.Start(t, map[string]string{"dev": "true", "node-id": id, "join": first.BaseURL, "join-token": token})
+		return NewClient(t, node.URL, first.Auth)
 	}
 	await := func(at *Client, voters, spare float64, warning string) {
 		at.t.Helper()

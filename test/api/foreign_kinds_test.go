@@ -48,7 +48,7 @@ func TestKindsOfForeignTokens(t *testing.T) {
 		"logout token":               {map[string]any{"typ": "logout+jwt"}, gateway.WrongType},
 		"request object":             {map[string]any{"response_type": "code", "client_id": "web"}, gateway.WrongType},
 	} {
-		b.checkDecision("MISS-P17 "+name, gateway.Request{Token: acme.Token("k1", tt.claims)}, tt.want)
+		b.checkDecision(name, gateway.Request{Token: acme.Token("k1", tt.claims)}, tt.want)
 	}
 }
 
@@ -72,7 +72,7 @@ func TestPathsBelowTheContext(t *testing.T) {
 		"/users/x/../users/admin": gateway.AmbiguousPath,
 		"/users/admin":            "", "/users": "", "/users-2/x": gateway.UnknownResource, "/x": gateway.UnknownResource,
 	} {
-		b.checkDecision("MISS-P12 "+path, at(path), want)
+		b.checkDecision(path, at(path), want)
 	}
 	told := b.Await(200, "POST", "/admin/v1/explain", `{"token":"`+token+`","api":"users","method":"GET","url":"/users/admin","context_removed":true}`).JSON
 	assert.Equal(t, string(gateway.InsufficientScope), told["reason"], "without the context")
@@ -140,7 +140,7 @@ func TestSharedIssuers(t *testing.T) {
 			"client_id": {"ci"}, "grant_type": {"urn:ietf:params:oauth:grant-type:jwt-bearer"},
 			"assertion": {key.Sign(t, map[string]any{"alg": "ES256", "kid": "k1"}, all)},
 		}
-		status, _ := statusAndBody(s.As("").Send("POST", "/oauth2/token", form))
+		status := s.As("").Send("POST", "/oauth2/token", form).Status
 		return status
 	}
 	assert.Equal(t, 200, ask(nil), "a job of ours")

@@ -109,8 +109,11 @@ func TestPublicResources(t *testing.T) {
 			{gateway.Request{API: "none", Method: "OPTIONS", URL: "/cart", Preflight: true}, false, gateway.NoToken},
 		} {
 			who, err := b.g.Validate(t.Context(), tt.r)
-			if b.reason(tt.r) != tt.want || err == nil && (who.Anonymous != tt.anonymous || (who.Subject == "") != tt.anonymous) {
-				t.Errorf("%s %s at %q: %+v, %v", tt.r.Method, tt.r.URL, tt.r.API, who, err)
+			name := fmt.Sprintf("%s %s at %q", tt.r.Method, tt.r.URL, tt.r.API)
+			assert.Equal(t, tt.want, b.reason(tt.r), name)
+			if err == nil {
+				assert.Equal(t, tt.anonymous, who.Anonymous, name)
+				assert.Equal(t, tt.anonymous, who.Subject == "", "%s has the subject %q", name, who.Subject)
 			}
 		}
 		b.checkDecision("a bad token at a public resource", gateway.Request{API: "shop", Method: "GET", URL: "/catalog/5", Token: "nonsense"}, "")

@@ -117,3 +117,8 @@ func overrideForm(form url.Values, pairs []string) url.Values {
 	}
 	return form
 }
+
+func requirePrefix(t *testing.T, prefix, got string) {
+	t.Helper()
+	require.True(t, strings.HasPrefix(got, prefix), "got %q, want the prefix %q", got, prefix)
+}

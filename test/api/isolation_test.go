@@ -75,8 +75,9 @@ func (w *isolationSuite) mustSend(method, path, body string) map[string]any {
 	w.t.Helper()
 	a := w.probe(method, path, body, "Bearer "+w.node.AdminToken())
 	out := map[string]any{}
-	if a.Status >= 300 || a.Status != 204 && json.NewDecoder(strings.NewReader(a.Body)).Decode(&out) != nil {
-		w.t.Fatalf("%s %s: %d %s", method, path, a.Status, a.Body)
+	require.Less(w.t, a.Status, 300, "%s %s: %s", method, path, a.Body)
+	if a.Status != 204 {
+		require.NoError(w.t, json.NewDecoder(strings.NewReader(a.Body)).Decode(&out), "%s %s: %s", method, path, a.Body)
 	}
 	return out
 }
@@ -126,7 +127,8 @@ func (w *isolationSuite) populateTenant(tenant, word string) {
 // collectIDs reads the second tenant's IDs from every list route.
 func (w *isolationSuite) collectIDs() {
 	for _, r := range w.node.Routes {
-		if r.Method != "GET" || !r.Tenanted || r.Class != httpapi.Admin || strings.Contains(r.Path, "{") {
+		isList := r.Method == "GET" && !strings.Contains(r.Path, "{")
+		if !isList || !r.Tenanted || r.Class != httpapi.Admin {
 			continue
 		}
 		ours := w.listIDs("acme", r.Path)
@@ -268,8 +270,9 @@ func (w *isolationSuite) checkOtherTenant(r httpapi.Route, path, name, auth stri
 		if r.Class == httpapi.Ops || sameResponse(got, public) { // public
 			continue
 		}
-		if got.Status < 400 && !strings.Contains(got.Body, `{"active":false}`) || strings.Contains(got.Body, marker) {
-			w.t.Errorf("%s %s with the %s of another tenant: %d %s\nwithout: %d %s", r.Method, at, name, got.Status, got.Body, public.Status, public.Body)
+		assert.NotContains(w.t, got.Body, marker, "%s %s with the %s of another tenant", r.Method, at, name)
+		if got.Status < 400 {
+			assert.Contains(w.t, got.Body, `{"active":false}`, "%s %s with the %s of another tenant", r.Method, at, name)
 		}
 	}
 }
@@ -281,7 +284,8 @@ func (w *isolationSuite) checkOwnTenant(r httpapi.Route, path, name, auth string
 		return
 	}
 	real, none := "/t/acme"+w.fillPath(path, true), "/t/acme"+w.fillPath(path, false)
-	if real == none && !strings.Contains(path, "{") && (r.Method == "GET" || r.Method == "DELETE") {
+	hasBody := r.Method != "GET" && r.Method != "DELETE"
+	if real == none && !strings.Contains(path, "{") && !hasBody {
 		a := w.probe(r.Method, real, "", auth)
 		assert.NotContains(w.t, a.Body, marker, "%s %s with the %s tells of another tenant", r.Method, real, name)
 		return

@@ -71,8 +71,8 @@ func TestKerberos(t *testing.T) {
 	start := strings.Replace(s.node.URL, "127.0.0.1", "localhost", 1) + authorizePath("scope", "openid profile")
 	visit := func(k *testpeer.KDC, to string, more ...string) (status, next string) {
 		t.Helper()
-		status, next, _ = strings.Cut(k.RunCurl(t, append(more, "-o", "/dev/null", "-c", jar, "-b", jar, "-w",
-			"%{http_code} %{redirect_url}", to)...), " ")
+		output := k.RunCurl(t, append(more, "-o", "/dev/null", "-c", jar, "-b", jar, "-w", "%{http_code} %{redirect_url}", to)...)
+		status, next, _ = strings.Cut(output, " ")
 		return status, next
 	}
 	status, next := visit(kdc, start)
@@ -98,11 +98,10 @@ func TestKerberos(t *testing.T) {
 		_, flow, _ := strings.Cut(page, `name="flow" value="`)
 		flow, _, _ = strings.Cut(flow, `"`)
 		require.NotEmpty(t, flow, "%s: there is no login page:\n%s", wants, page)
-		if status, away := visit(kdc,
-			strings.Replace(s.node.URL, "127.0.0.1", "localhost", 1)+"/login/negotiate?flow="+
-				url.QueryEscape(flow)); status != "200" && status != "401" || away != "" {
-			t.Errorf("%s: a ticket is a new login: %s, to %s", wants, status, away)
-		}
+		origin := strings.Replace(s.node.URL, "127.0.0.1", "localhost", 1)
+		status, redirect := visit(kdc, origin+"/login/negotiate?flow="+url.QueryEscape(flow))
+		assert.Contains(t, []string{"200", "401"}, status, wants)
+		assert.Empty(t, redirect, "%s: a ticket must not count as a new login", wants)
 	}
 
 	// A browser without a ticket gets the form in the same response. A rejected ticket leads to the form

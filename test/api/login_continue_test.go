@@ -110,15 +110,12 @@ func TestAHintFromABackEndEndsNothing(t *testing.T) {
 	assert.NotEmpty(t, s.Open(t, authorizePath("prompt", "none")).ExternalURL.Query().Get("code"), "an ID token alone has ended the session")
 	post(url.Values{"id_token_hint": {hint}, "post_logout_redirect_uri": {"https://evil.example"}}, 400)
 	post(url.Values{"id_token_hint": {hint[:len(hint)-4] + "AAAA"}}, 303) // the browser's user will be asked
-	if stranger := s.newBrowser().Open(t, strings.TrimPrefix(to, s.issuer)); stranger.ExternalURL == nil ||
-		stranger.ExternalURL.String() != "https://app.example/bye?state=s1" {
-		t.Errorf("at another browser: %d %v", stranger.Status, stranger.ExternalURL)
-	}
+	strangersPage := s.newBrowser().Open(t, strings.TrimPrefix(to, s.issuer))
+	assert.Equal(t, "https://app.example/bye?state=s1", strangersPage.Redirect(t))
 	assert.NotEmpty(t, s.Open(t, authorizePath("prompt", "none")).ExternalURL.Query().Get("code"), "another browser has ended the session")
 	bye := s.Open(t, strings.TrimPrefix(to, s.issuer))
-	if bye.ExternalURL == nil || bye.ExternalURL.String() != "https://app.example/bye?state=s1" || s.Cookies["keyraft-session"] != "" {
-		t.Errorf("at the browser itself: %d %v", bye.Status, bye.ExternalURL)
-	}
+	assert.Equal(t, "https://app.example/bye?state=s1", bye.Redirect(t))
+	assert.Empty(t, s.Cookies["keyraft-session"])
 	p := s.Open(t, authorizePath("prompt", "none"))
 	assert.Equal(t, "login_required", p.ExternalURL.Query().Get("error"), "the session lives on")
 }

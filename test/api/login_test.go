@@ -118,9 +118,7 @@ func (s *fixture) signIn(p *testbrowser.Page) *testbrowser.Page {
 // callbackParams returns the parameters of the redirect to the client's callback.
 func callbackParams(t *testing.T, p *testbrowser.Page) url.Values {
 	t.Helper()
-	if p.ExternalURL == nil || !strings.HasPrefix(p.ExternalURL.String(), callback) {
-		t.Fatalf("%d at %s, not with the client:\n%s", p.Status, p.URL, p.Text)
-	}
+	requirePrefix(t, callback, p.Redirect(t))
 	return p.ExternalURL.Query()
 }
 
@@ -132,9 +130,8 @@ func TestSignIn(t *testing.T) {
 	require.Equal(t, 200, p.Status)
 	require.Contains(t, p.Text, "Shop &lt;b&gt;")
 	wrong := s.SubmitForm(t, p, "username", "alice", "password", "wrong")
-	if wrong.ExternalURL != nil || !strings.Contains(wrong.Text, `role="alert"`) {
-		t.Fatalf("a wrong password: %d %s", wrong.Status, wrong.Text)
-	}
+	require.Nil(t, wrong.ExternalURL, "a wrong password")
+	require.Contains(t, wrong.Text, `role="alert"`, "a wrong password")
 	p = s.signIn(wrong)
 	require.Contains(t, p.Text, "Your name and profile", "no consent page")
 	answer := callbackParams(t, s.SubmitForm(t, p, "decision", "allow"))
@@ -150,9 +147,9 @@ func TestSignIn(t *testing.T) {
 	refresh, _ := s.redeem(200, again.Get("code"))["refresh_token"].(string)
 
 	denied := s.Open(t, authorizePath("scope", "openid read"))
-	if got := callbackParams(t, s.SubmitForm(t, denied, "decision", "deny")); got.Get("error") != "access_denied" || got.Get("code") != "" {
-		t.Errorf("denied: %v", got)
-	}
+	denial := callbackParams(t, s.SubmitForm(t, denied, "decision", "deny"))
+	assert.Equal(t, "access_denied", denial.Get("error"))
+	assert.Empty(t, denial.Get("code"))
 	fresh := s.Open(t, authorizePath("prompt", "login"))
 	require.NotEmpty(t, fresh.Forms, "prompt=login shows %s", fresh.Text)
 	require.True(t, strings.HasSuffix(fresh.Forms[0].Action, "/login"))
@@ -187,15 +184,13 @@ func TestSignOut(t *testing.T) {
 	p := s.Open(t, "/oauth2/logout")
 	require.NotEmpty(t, p.Forms, "nobody was asked: %s", p.Text)
 	require.NotEmpty(t, s.Cookies["keyraft-session"], "nobody was asked")
-	if p := s.PostCrossSite(t, "/oauth2/logout",
-		url.Values{"confirm": {"yes"}, "browser": p.Forms[0].Values["browser"]}); s.Cookies["keyraft-session"] == "" {
-		t.Fatalf("a form of another site signs out: %s", p.Text)
-	}
+	s.PostCrossSite(t, "/oauth2/logout", url.Values{"confirm": {"yes"}, "browser": p.Forms[0].Values["browser"]})
+	require.NotEmpty(t, s.Cookies["keyraft-session"], "a form of another site must not sign out")
 	s.SubmitForm(t, s.Open(t, "/oauth2/logout"))
 	require.Empty(t, s.Cookies["keyraft-session"], "signed in after signing out")
 	require.Nil(t, s.Open(t, authorizePath()).ExternalURL, "signed in after signing out")
-	assert.Equal(t, "invalid_grant", s.webToken(400, "grant_type", "refresh_token", "refresh_token",
-		first["refresh_token"].(string))["error"], "a refresh token outlives its login")
+	refusal := s.webToken(400, "grant_type", "refresh_token", "refresh_token", first["refresh_token"].(string))
+	assert.Equal(t, "invalid_grant", refusal["error"], "a refresh token outlives its login")
 	second := s.redeem(200, callbackParams(t, s.signIn(s.Open(t, authorizePath()))).Get("code"))
 	hint := second["id_token"].(string)
 	for _, bad := range []url.Values{
@@ -210,9 +205,8 @@ func TestSignOut(t *testing.T) {
 	}
 	bye := s.PostCrossSite(t, "/oauth2/logout",
 		url.Values{"id_token_hint": {hint}, "post_logout_redirect_uri": {"https://app.example/bye"}, "state": {"x y"}})
-	if bye.ExternalURL == nil || bye.ExternalURL.String() != "https://app.example/bye?state=x+y" || s.Cookies["keyraft-session"] != "" {
-		t.Errorf("the client's own sign-out: %d %v", bye.Status, bye.ExternalURL)
-	}
+	assert.Equal(t, "https://app.example/bye?state=x+y", bye.Redirect(t))
+	assert.Empty(t, s.Cookies["keyraft-session"])
 	p = s.Open(t, authorizePath("id_token_hint", hint, "prompt", "none"))
 	got := callbackParams(t, p)
 	assert.Equal(t, "login_required", got.Get("error"), "a hint for somebody who is signed out")
@@ -288,11 +282,10 @@ func TestApplicationsAreToldOfALogout(t *testing.T) {
 	first := s.redeem(200, callbackParams(t, s.SubmitForm(t, s.signIn(s.Open(t, authorizePath())), "decision", "allow")).Get("code"))
 	hint := url.Values{"id_token_hint": {first["id_token"].(string)}, "post_logout_redirect_uri": {"https://app.example/bye"}}
 	p := s.Open(t, "/oauth2/logout?"+hint.Encode())
-	if p.Status != 200 || !strings.Contains(p.Text, `<iframe src="https://app.example/front?iss=`) ||
-		!strings.Contains(p.Text, `href="https://app.example/bye"`) ||
-		!strings.HasSuffix(p.Header.Get("Content-Security-Policy"), "; frame-src https: http:") {
-		t.Errorf("%d %s %s", p.Status, p.Header.Get("Content-Security-Policy"), p.Text)
-	}
+	assert.Equal(t, 200, p.Status)
+	assert.Contains(t, p.Text, `<iframe src="https://app.example/front?iss=`)
+	assert.Contains(t, p.Text, `href="https://app.example/bye"`)
+	assert.Regexp(t, "; frame-src https: http:$", p.Header.Get("Content-Security-Policy"))
 	select {
 	case form := <-told:
 		assert.Equal(t, 2, strings.Count(form.Get("logout_token"), "."))

@@ -46,8 +46,8 @@ func TestClientsAreToldWhenAllLoginsEnd(t *testing.T) {
 		login := jwtClaims(t, p.login())
 		link := p.Await(201, "POST", bob+"/reset-link", nil).JSON["url"].(string)
 		b := p.newBrowser()
-		page := b.SubmitForm(t, b.Open(t, strings.TrimPrefix(link, p.node.URL)), "new",
-			"another phrase of bob's", "again", "another phrase of bob's")
+		resetPage := b.Open(t, strings.TrimPrefix(link, p.node.URL))
+		page := b.SubmitForm(t, resetPage, "new", "another phrase of bob's", "again", "another phrase of bob's")
 		require.Equal(t, 200, page.Status, page.Text)
 		wanted(t, login)
 		p.Send("POST", bob+"/password", `{"password":"`+phrase+`"}`)

@@ -246,8 +246,8 @@ func checkAlerts(t *testing.T, s *mailFixture) {
 	expectTexts(t, b.SubmitTo(t, p, "/account/recovery"), "They are not shown again.") // offered at once
 	s.nextLink(to, "New recovery codes")
 	p = b.Open(t, "/account/passkey")
-	b.SubmitTo(t, p, "/account/passkey", "answer",
-		(&testfactor.Authenticator{Origin: namedIssuer}).Create(t, p.FormTo(t, "/account/passkey").Data["options"]))
+	authenticator := &testfactor.Authenticator{Origin: namedIssuer}
+	b.SubmitTo(t, p, "/account/passkey", "answer", authenticator.Create(t, p.FormTo(t, "/account/passkey").Data["options"]))
 	s.nextLink(to, "A passkey was added")
 
 	credentials := s.Expect(200, "GET", "/admin/v1/"+user+"/credentials", nil)
@@ -357,7 +357,9 @@ func TestADirectoryNameWinsOverAnAddress(t *testing.T) {
 // enough for servers and proxies.
 func TestForgotLeavesOutAFlowThatDoesNotFit(t *testing.T) {
 	t.Parallel()
-	node := apitest.Start(t, map[string]string{"dev": "true", "smtp-addr": "127.0.0.1:1", "smtp-security": "none", "smtp-from": "login@id.example"})
+	node := apitest.Start(t, map[string]string{
+		"dev": "true", "smtp-addr": "127.0.0.1:1", "smtp-security": "none", "smtp-from": "login@id.example",
+	})
 	for flow, kept := range map[string]bool{strings.Repeat("a", 3000): true, strings.Repeat("<", 3000): false} {
 		to := NewClient(t, node.URL, "").Await(303, "POST", "/forgot", newForm("username", "nobody", "flow", flow)).Header.Get("Location")
 		if strings.Contains(to, "flow=") != kept {

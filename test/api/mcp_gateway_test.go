@@ -141,15 +141,15 @@ func (f *mcpFixture) issue(scope, resource string, header ...string) string {
 func (f *mcpFixture) openStream(t *testing.T, path string, header ...string) *bufio.Reader {
 	t.Helper()
 	client := http.Client{Timeout: testwait.Patience}
-	response, err := client.Do(f.at(t, "proxy_listen").NewRequest("GET", path, nil,
-		append(header, "Host", mcpHost, "Accept", "text/event-stream")...))
+	req := f.at(t, "proxy_listen").NewRequest("GET", path, nil, append(header, "Host", mcpHost, "Accept", "text/event-stream")...)
+	response, err := client.Do(req)
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = response.Body.Close() })
 	stream := bufio.NewReader(response.Body)
 	first := make([]byte, len("data: first\n\n"))
-	if _, err := io.ReadFull(stream, first); err != nil || string(first) != "data: first\n\n" {
-		t.Fatalf("%d %q, %v", response.StatusCode, first, err)
-	}
+	_, err = io.ReadFull(stream, first)
+	require.NoError(t, err, "status %d", response.StatusCode)
+	require.Equal(t, "data: first\n\n", string(first))
 	return stream
 }
 
@@ -227,8 +227,8 @@ type askFunc func(method, path string, header ...string) Response
 func (f *mcpFixture) checkMode(t *testing.T, passes int, seesBody bool, ask askFunc) {
 	reader, admin := "Bearer "+f.issue("orders:read orders:write", mcp+"/"), "Bearer "+f.issue("orders:read orders:admin", mcp)
 	call := func(auth, name string) Response {
-		return ask("POST", "/mcp", "Authorization", auth, "MCP-Protocol-Version", "2026-07-28", "Mcp-Method",
-			"tools/call", "Mcp-Name", name, "Origin", "https://app.example")
+		return ask("POST", "/mcp", "Authorization", auth, "MCP-Protocol-Version", "2026-07-28",
+			"Mcp-Method", "tools/call", "Mcp-Name", name, "Origin", "https://app.example")
 	}
 	expectChallenge(t, "no token", ask("POST", "/mcp"), 401, shopMetadata, `scope="orders:read"`)
 	expectChallenge(t, "a bad token", call("Bearer x", "delete_order"), 401, shopMetadata, `error="invalid_token"`,
@@ -257,14 +257,15 @@ func (f *mcpFixture) checkMode(t *testing.T, passes int, seesBody bool, ask askF
 	for _, r := range []Response{
 		call(reader, "list,delete_order"), ask("POST", "/mcp", "Authorization", reader, "MCP-Protocol-Version", "2026-07-28"),
 	} {
-		if r.Status != 400 && r.Status != 403 || !strings.Contains(r.Header.Get("WWW-Authenticate"), "bad_mcp_request") {
-			t.Errorf("unclear headers: %d %v", r.Status, r.Header)
-		}
+		assert.Contains(t, []int{400, 403}, r.Status, "ambiguous headers")
+		assert.Contains(t, r.Header.Get("WWW-Authenticate"), "bad_mcp_request")
 	}
 	for _, path := range []string{gateway.MetadataPath, gateway.MetadataPath + "/mcp"} {
-		if r := ask("GET", path); r.Status != 204 && (r.Status != 200 || !strings.Contains(r.Body, `"resource":"`+mcp+`"`)) ||
-			r.Header.Get("Access-Control-Allow-Origin") != "*" {
-			t.Errorf("%s: %d %v %s", path, r.Status, r.Header, r.Body)
+		resp := ask("GET", path)
+		assert.Equal(t, "*", resp.Header.Get("Access-Control-Allow-Origin"), path)
+		if resp.Status != 204 {
+			assert.Equal(t, 200, resp.Status, path)
+			assert.Contains(t, resp.Body, `"resource":"`+mcp+`"`, path)
 		}
 	}
 }
@@ -374,12 +375,12 @@ func (f *mcpFixture) checkUpstreams(t *testing.T) {
 	nonce := f.machine.Send("POST", "/oauth2/token", "grant_type=client_credentials", "DPoP", proof(tokenURL, nil)).Header.Get("DPoP-Nonce")
 	bound := f.issue("orders:read", mcp, "DPoP", proof(tokenURL, map[string]any{"nonce": nonce}))
 	proxy.As("DPoP "+bound).Expect(401, "POST", "/mcp", listTools, "Host", mcpHost)
-	proxy.As("DPoP "+bound).Expect(200, "POST", "/mcp/%7Ea", listTools, "Host", mcpHost, "DPoP",
-		proof(mcp+"/%7Ea", map[string]any{"ath": testproof.Hash(bound)}))
-	r := proxy.As("DPoP "+bound).Expect(200, "POST", "/mcp", listTools, "Host", mcpHost, "DPoP",
-		proof(mcp, map[string]any{"ath": testproof.Hash(bound)}),
-		"X-Keyraft-Subject", "forged", "X-Keyraft-Actors", "forged", "X-Keyraft-Other", "forged", "X-Keyraft-Api",
-		"forged", "X-Tenant", "forged", "X-Forwarded-Host", "forged", "X_Forwarded_For", "forged",
+	proxy.As("DPoP "+bound).Expect(200, "POST", "/mcp/%7Ea", listTools,
+		"Host", mcpHost, "DPoP", proof(mcp+"/%7Ea", map[string]any{"ath": testproof.Hash(bound)}))
+	r := proxy.As("DPoP "+bound).Expect(200, "POST", "/mcp", listTools,
+		"Host", mcpHost, "DPoP", proof(mcp, map[string]any{"ath": testproof.Hash(bound)}),
+		"X-Keyraft-Subject", "forged", "X-Keyraft-Actors", "forged", "X-Keyraft-Other", "forged", "X-Keyraft-Api", "forged",
+		"X-Tenant", "forged", "X-Forwarded-Host", "forged", "X_Forwarded_For", "forged",
 		"Connection", "X-Keyraft-Subject, Upgrade", "Upgrade", "forged", "Mcp-Session-Id", "kept")
 	got := r.Field("header")
 	assert.Equal(t, "/shop", r.Field("path"), "the backend got %s", r.Body)

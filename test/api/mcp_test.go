@@ -138,8 +138,9 @@ func TestMCPScopesOfSelfRegisteredClients(t *testing.T) {
 			{"orders:read orders:admin offline_access", "orders:read orders:admin offline_access orders:write", "orders:write"},
 		} {
 			params, consent := authorize(id, step.asked, mcp+"/")
-			got := client.Await(200, "POST", "/oauth2/token", newForm("grant_type", "authorization_code", "code",
-				params.Get("code"), "redirect_uri", callback, "code_verifier", verifier, "resource", mcp))
+			got := client.Await(200, "POST", "/oauth2/token",
+				newForm("grant_type", "authorization_code", "code", params.Get("code"), "redirect_uri", callback,
+					"code_verifier", verifier, "resource", mcp))
 			again := client.Await(200, "POST", "/oauth2/token", newForm("grant_type", "refresh_token", "refresh_token", got.Field("refresh_token")))
 			assert.Equal(t, step.want, got.Field("scope"), "registered with %v, asked for %q", scope, step.asked)
 			assert.Equal(t, step.want, again.Field("scope"), "registered with %v, asked for %q", scope, step.asked)

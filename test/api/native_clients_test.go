@@ -21,8 +21,8 @@ func TestLocalhostWithAnotherPort(t *testing.T) {
 	at := s.signIn(s.Open(t, authorizePath("redirect_uri", asked+"/cb"))).ExternalURL
 	require.NotNil(t, at)
 	require.Equal(t, "localhost:51004", at.Host)
-	hint := s.webToken(200, "grant_type", "authorization_code", "code", at.Query().Get("code"), "redirect_uri",
-		asked+"/cb", "code_verifier", verifier)["id_token"].(string)
+	hint := s.webToken(200, "grant_type", "authorization_code",
+		"code", at.Query().Get("code"), "redirect_uri", asked+"/cb", "code_verifier", verifier)["id_token"].(string)
 	at = s.Open(t, "/oauth2/logout?"+newForm("id_token_hint", hint, "post_logout_redirect_uri", asked+"/bye").Encode()).ExternalURL
 	assert.Equal(t, asked+"/bye", fmt.Sprint(at), "the logout ends at %v", at)
 }
@@ -81,9 +81,9 @@ func TestLogoutWithAHintThatCannotBeVerified(t *testing.T) {
 		require.Len(t, p.Forms, 1, name)
 		require.NotEmpty(t, s.Cookies["keyraft-session"], name)
 		p = s.SubmitForm(t, p)
-		if s.Cookies["keyraft-session"] != "" || (p.ExternalURL != nil) != tt.redirect ||
-			strings.Contains(p.Text, `<a href="https://`) != tt.link || strings.Contains(p.Text, "data-next") {
-			t.Errorf("%s: %d %v %s", name, p.Status, p.ExternalURL, p.Text)
-		}
+		assert.Empty(t, s.Cookies["keyraft-session"], name)
+		assert.Equal(t, tt.redirect, p.ExternalURL != nil, "%s: the redirect is %v", name, p.ExternalURL)
+		assert.Equal(t, tt.link, strings.Contains(p.Text, `<a href="https://`), "%s: a link in %s", name, p.Text)
+		assert.NotContains(t, p.Text, "data-next", name)
 	}
 }

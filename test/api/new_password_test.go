@@ -32,9 +32,10 @@ func (s *fixture) patch(path string, status int, body string) map[string]any {
 // expectFormError fails unless the page shows the error text.
 func expectFormError(t *testing.T, p *testbrowser.Page, text string) {
 	t.Helper()
-	if p.Status != 200 || p.ExternalURL != nil || !strings.Contains(p.Text, `role="alert" id="wrong"`) || !strings.Contains(p.Text, text) {
-		t.Errorf("%d at %s, want a page that says %q:\n%s", p.Status, p.URL, text, p.Text)
-	}
+	assert.Equal(t, 200, p.Status)
+	assert.Nil(t, p.ExternalURL)
+	assert.Contains(t, p.Text, `role="alert" id="wrong"`)
+	assert.Contains(t, p.Text, text)
 }
 
 // TestAPasswordThatMustBeChanged checks that the user gets no session or grant before changing the password.
@@ -63,10 +64,9 @@ func TestAPasswordThatMustBeChanged(t *testing.T) {
 	expectFormError(t, submit("password1234", "password1234"), "too common")
 	expectFormError(t, submit(phrase, phrase), "the same as your current one")
 	expectFormError(t, submit(otherPhrase, otherPhrase+"x"), "differ")
-	if got := s.newBrowser().SubmitTo(t, p, "/login/password", "new", otherPhrase, "again",
-		otherPhrase); got.Status != 400 || got.ExternalURL != nil {
-		t.Errorf("another browser sets it: %d", got.Status)
-	}
+	refusal := s.newBrowser().SubmitTo(t, p, "/login/password", "new", otherPhrase, "again", otherPhrase)
+	assert.Equal(t, 400, refusal.Status, "in another browser")
+	assert.Nil(t, refusal.ExternalURL, "in another browser")
 	// The password grant cannot prompt the user.
 	s.patch("tenants/default", 200, `{"grant_types": ["password", "authorization_code"]}`)
 	s.patch("clients/web", 200, `{"grant_types": ["authorization_code", "refresh_token", "password"]}`)
@@ -85,9 +85,8 @@ func TestAPasswordThatMustBeChanged(t *testing.T) {
 		t.Errorf("it must be changed still: %v", got)
 	}
 	expectAccountPage(t, s.Open(t, "/account"))
-	if got := submit("a third phrase of mine",
-		"a third phrase of mine"); strings.Contains(got.Text, `action="/login/password"`) && got.Status == 200 {
-		t.Errorf("the page of before sets another one: %s", got.Text)
+	if got := submit("a third phrase of mine", "a third phrase of mine"); got.Status == 200 {
+		assert.NotContains(t, got.Text, `action="/login/password"`, "the form must work only once")
 	}
 	s.webToken(200, "grant_type", "password", "username", "alice", "password", otherPhrase, "scope", "openid profile")
 }
@@ -122,9 +121,8 @@ func (s *fixture) createResetLink(id string) string {
 	got := s.Await(201, "POST", "/admin/v1/users/"+id+"/reset-link", nil).JSON
 	text, _ := got["url"].(string)
 	path, ok := strings.CutPrefix(text, s.issuer)
-	if !ok || got["expires_at"] == nil {
-		s.t.Fatalf("%v is no link of the issuer %s", got, s.issuer)
-	}
+	require.True(s.t, ok, "%v is no link of the issuer %s", got, s.issuer)
+	require.NotNil(s.t, got["expires_at"])
 	return path
 }
 
@@ -181,8 +179,8 @@ func TestAResetLinkAtTheServer(t *testing.T) {
 	s.Open(t, "/account").FormTo(t, "/login") // earlier sessions have ended
 	// The second factor is still required.
 	p = b.SubmitForm(t, b.Open(t, authorizePath()), "username", "alice", "password", otherPhrase)
-	callbackParams(t, b.SubmitTo(t, b.SubmitTo(t, p, "/factor", "code", testfactor.CodeAt(t, secret, time.Now().Add(30*time.Second))),
-		"/consent", "decision", "allow"))
+	consentPage := b.SubmitTo(t, p, "/factor", "code", testfactor.CodeAt(t, secret, time.Now().Add(30*time.Second)))
+	callbackParams(t, b.SubmitTo(t, consentPage, "/consent", "decision", "allow"))
 
 	// A tenant cannot create a link for another tenant's user. The user's record does not contain the link.
 	text := fmt.Sprint(s.Await(200, "GET", "/admin/v1/users/"+id, nil).JSON)
@@ -251,9 +249,9 @@ func TestSetUpOffersAPasskey(t *testing.T) {
 			asked = &p.Forms[i]
 		}
 	}
-	if asked == nil || asked.Action != "/factor/setup" || s.Cookies["__Host-keyraft-session"] != "" {
-		t.Fatalf("no passkey is offered, or there is a session: %s", p.Text)
-	}
+	require.NotNil(t, asked, "no passkey is offered: %s", p.Text)
+	require.Equal(t, "/factor/setup", asked.Action)
+	require.Empty(t, s.Cookies["__Host-keyraft-session"])
 	create := func(from *testfactor.Authenticator) *testbrowser.Page {
 		return s.SubmitTo(t, &testbrowser.Page{URL: p.URL, Forms: []testbrowser.Form{*asked}}, "/factor/setup",
 			"answer", from.Create(t, asked.Data["options"]))
@@ -261,9 +259,8 @@ func TestSetUpOffersAPasskey(t *testing.T) {
 	expectFormError(t, create(&testfactor.Authenticator{Origin: "https://evil.example"}), "passkey was not accepted")
 	done := passRecoveryCodes(t, s.Browser, create(key))
 	claims := idTokenClaims(t, s.redeem(200, s.giveConsent(s.Browser, done).Get("code")))
-	if fmt.Sprint(claims["amr"]) != "[pwd pop mfa]" || claims["acr"] != "urn:keyraft:acr:2fa" {
-		t.Errorf("amr %v, acr %v", claims["amr"], claims["acr"])
-	}
+	assert.Equal(t, []any{"pwd", "pop", "mfa"}, claims["amr"])
+	assert.Equal(t, "urn:keyraft:acr:2fa", claims["acr"])
 	got := create(&testfactor.Authenticator{Origin: namedIssuer})
 	assert.Nil(t, got.ExternalURL, "the page of before adds a second one")
 	b := s.newBrowser()

@@ -89,18 +89,18 @@ func TestActiveDirectory(t *testing.T) {
 	changed[39]++
 	ask(400, client.AuthenticateMessage(t, s.ntlmChallenge(base64.StdEncoding.EncodeToString(changed)))) // the first message differs
 
-	_, report := statusAndBody(s.Send("POST", "/admin/v1/user-stores/"+d.Name+"/check", `{"username":"alice"}`))
+	report := s.Send("POST", "/admin/v1/user-stores/"+d.Name+"/check", `{"username":"alice"}`).Body
 	assert.Contains(t, report, "NTLM is weak")
 	assert.NotContains(t, report, `"ok":false`)
-	_, log := statusAndBody(s.Send("GET", "/admin/v1/audit?limit=100", nil))
+	log := s.Send("GET", "/admin/v1/audit?limit=100", nil).Body
 	assert.GreaterOrEqual(t, strings.Count(log, "login by NTLM"), 1, "the audit log has no login by NTLM")
 	assert.Contains(t, log, d.Name+"/alice", "the audit log has no login by NTLM")
 
 	// A user disabled in the domain cannot sign in by any method, even with an existing ticket.
 	late := testpeer.NewNTLMClient(t, d.Name, "alice", phrase)
 	answer = late.AuthenticateMessage(t, s.ntlmChallenge(late.NegotiateMessage(t)))
-	refresh := s.webToken(200, "grant_type", "kerberos", "kerberos_realm", d.Realm, "kerberos_token",
-		d.Token(t), "scope", "openid")["refresh_token"].(string)
+	kerberosTokens := s.webToken(200, "grant_type", "kerberos", "kerberos_realm", d.Realm, "kerberos_token", d.Token(t), "scope", "openid")
+	refresh := kerberosTokens["refresh_token"].(string)
 	d.RunTool(t, "user", "disable", "alice")
 	ask(400, answer)
 	s.webToken(400, "grant_type", "kerberos", "kerberos_realm", d.Realm, "kerberos_token", d.Token(t), "scope", "openid")

@@ -102,8 +102,11 @@ func (p *oddInputSuite) checkResponse(w Response, method, path, body string) {
 	why := w.Field("detail") + w.Field("error_description") + w.Field("description")
 	// The test registers directories at addresses where no server answers.
 	otherServerFailed := w.Status == 502 || w.Status == 503 && strings.HasPrefix(why, "the directory that knows this user can't be reached")
-	if w.Status >= 500 && !otherServerFailed || w.Status >= 400 && why == "" && !strings.Contains(w.Header.Get("Content-Type"), "html") {
-		p.t.Errorf("%s %s %.300s: %d %.300s", method, path, body, w.Status, w.Body)
+	if !otherServerFailed {
+		assert.Less(p.t, w.Status, 500, "%s %s %.300s: %.300s", method, path, body, w.Body)
+	}
+	if w.Status >= 400 && !strings.Contains(w.Header.Get("Content-Type"), "html") {
+		assert.NotEmpty(p.t, why, "%s %s %.300s: %d gives no reason: %.300s", method, path, body, w.Status, w.Body)
 	}
 	if w.Status < 300 {
 		p.taken++
@@ -137,7 +140,8 @@ func TestOddInput(t *testing.T) {
 		item := doc.Paths.Value(path)
 		for _, method := range []string{"POST", "PUT", "PATCH"} {
 			op := item.GetOperation(method)
-			if op == nil || op.RequestBody == nil || strings.HasPrefix(path, "/admin/v1/cluster/") || strings.HasSuffix(path, "/rotate") {
+			disturbsNode := strings.HasPrefix(path, "/admin/v1/cluster/") || strings.HasSuffix(path, "/rotate")
+			if op == nil || op.RequestBody == nil || disturbsNode {
 				continue
 			}
 			media := op.RequestBody.Value.Content.Get("application/json")
@@ -179,7 +183,8 @@ func TestOddInput(t *testing.T) {
 		}
 	}
 	for _, r := range node.Routes {
-		if r.Method != "GET" || strings.Contains(r.Path, "{") || r.Stream || r.Poll {
+		staysOpen := r.Stream || r.Poll
+		if r.Method != "GET" || strings.Contains(r.Path, "{") || staysOpen {
 			continue
 		}
 		for _, query := range []string{

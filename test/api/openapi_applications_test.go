@@ -1,8 +1,6 @@
 package api
 
 import (
-	"strings"
-
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -68,9 +66,8 @@ func (h *openAPISuite) checkApplications() {
 	h.checkAdmin("PATCH", client, map[string]any{"refresh_token_rotation": nil}, 200)
 	secret := map[string]any{"key_type": "PRODUCTION", "additional_properties": map[string]any{"jwks": `{"keys":[{"kty":"oct","k":"AAAA"}]}`}}
 	looked, refused := dev("POST", keys+"/preview", secret, 200), dev("PUT", one, secret, 400)
-	if at := refused.Field("field"); at != "additional_properties.jwks" || !strings.Contains(looked.Body, `{"field":"`+at+`"`) {
-		h.t.Errorf("a key set with a secret is refused at %q, and its preview says %s", at, looked.Body)
-	}
+	assert.Equal(h.t, "additional_properties.jwks", refused.Field("field"), "a key set with a secret")
+	assert.Contains(h.t, looked.Body, `{"field":"additional_properties.jwks"`, "its preview")
 	dev("POST", one+"/token", map[string]any{"scopes": []string{"write"}}, 200)
 	dev("POST", one+"/token", map[string]any{"scopes": []string{"more"}}, 409)
 	dev("POST", one+"/regenerate-secret", nil, 200)

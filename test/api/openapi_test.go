@@ -190,11 +190,13 @@ func (h *openAPISuite) check(a apiCall) Response {
 	// A node responds with 503 for a moment after a leadership transfer.
 	r := apitest.RetryUnavailable(a.status, func() Response { return client.Send(a.method, a.path, a.body, a.header...) })
 	code := r.Field("code") + r.Field("error")
-	if r.Status != a.status || a.code != "" && code != a.code {
-		h.t.Fatalf("%s %s: %d %s, want %d %s", a.method, a.path, r.Status, r.Body, a.status, a.code)
+	require.Equal(h.t, a.status, r.Status, "%s %s: %s", a.method, a.path, r.Body)
+	if a.code != "" {
+		require.Equal(h.t, a.code, code, "%s %s: %s", a.method, a.path, r.Body)
 	}
-	if people := strings.HasPrefix(a.path, "/admin/") ||
-		strings.Contains(a.path, "portal/"); people && a.status >= 400 && r.Field("detail") != "" && r.Header.Get("Content-Language") != "de" {
+	isForPeople := strings.HasPrefix(a.path, "/admin/") || strings.Contains(a.path, "portal/")
+	isProblem := a.status >= 400 && r.Field("detail") != ""
+	if isForPeople && isProblem && r.Header.Get("Content-Language") != "de" {
 		report := h.t.Logf
 		if os.Getenv("KEYRAFT_RELEASE") != "" { // a missing translation fails only "make release-check"
 			report = h.t.Errorf
@@ -256,8 +258,8 @@ func requireScheme(_ context.Context, in *openapi3filter.AuthenticationInput) er
 func (h *openAPISuite) checkWithoutCredentials() {
 	for path, item := range h.doc.Paths.Map() {
 		for method, op := range item.Operations() {
-			if op.Security == nil || slices.ContainsFunc(*op.Security, func(r openapi3.SecurityRequirement) bool { return len(r) == 0 }) ||
-				len(*op.Security) == 0 {
+			isAnonymous := func(r openapi3.SecurityRequirement) bool { return len(r) == 0 }
+			if op.Security == nil || len(*op.Security) == 0 || slices.ContainsFunc(*op.Security, isAnonymous) {
 				continue
 			}
 			path = strings.NewReplacer("{id}", "x", "{client_id}", "x", "{token}", "x", "{key}", "x", "{secret}", "x").Replace(path)
@@ -363,8 +365,8 @@ func (h *openAPISuite) checkDynamicRegistration() {
 		"both":      {{"issuer": "https://d.example", "jwks": keys, "jwks_uri": "https://d.example/jwks"}},
 		"no issuer": {{"issuer": "", "jwks": keys}}, "twice": {{"issuer": "x", "jwks": keys},
 			{"issuer": "x", "jwks": keys}}, "HMAC": {{"issuer": "x", "jwks": keys, "alg": "HS256"}},
-		"a secret": {{"issuer": "x", "jwks": map[string]any{"keys": []any{map[string]any{"kty": "oct", "k": "AA"}}}}},
-		"SSR-01":   {{"issuer": "x", "jwks_uri": "https://169.254.169.254/"}},
+		"a secret":   {{"issuer": "x", "jwks": map[string]any{"keys": []any{map[string]any{"kty": "oct", "k": "AA"}}}}},
+		"link-local": {{"issuer": "x", "jwks_uri": "https://169.254.169.254/"}},
 	} {
 		got := h.checkAdmin("PUT", "registration-policy", map[string]any{"statement_issuers": issuers}, 400)
 		assert.Equal(h.t, "statement_issuers", got.Field("field"), "%s: %s", name, got.Body)
@@ -507,7 +509,9 @@ func (h *openAPISuite) checkCluster() {
 	require.NoError(h.t, err)
 	h.check(apiCall{method: "GET", path: "/cluster/v1/port?ca=" + hex.EncodeToString(parsed.Fingerprint[:]), status: 200})
 	h.check(apiCall{method: "GET", path: "/cluster/v1/port?ca=" + strings.Repeat("0", 64), status: 404, code: "other_cluster"})
-	second := apitest.Start(h.t, map[string]string{"dev": "true", "node-id": "second", "non-voter": "true", "join": h.node.URL, "join-token": token})
+	second := apitest.Start(h.t, map[string]string{
+		"dev": "true", "node-id": "second", "non-voter": "true", "join": h.node.URL, "join-token": token,
+	})
 	members, _ := h.checkAdmin("GET", "cluster/members", nil, 200).JSON["items"].([]any)
 	for _, m := range members { // the other node reports its disk too
 		m := m.(map[string]any)

@@ -19,7 +19,12 @@ func (h *openAPISuite) checkWSO2Admin() {
 		h.t.Helper()
 		return h.check(apiCall{method: method, path: path, body: body, auth: apitest.BasicAuth("admin", h.node.AdminToken()), status: status})
 	}
-	const dcr, scopes, claims, managers = "/keymanager-operations/dcr/register", "/api/identity/oauth2/v1.0/scopes", "/keymanager-operations/user-info/claims", "/api/am/admin/v4/key-managers"
+	const (
+		dcr      = "/keymanager-operations/dcr/register"
+		scopes   = "/api/identity/oauth2/v1.0/scopes"
+		claims   = "/keymanager-operations/user-info/claims"
+		managers = "/api/am/admin/v4/key-managers"
+	)
 	const id, secret = "provided_client_id0001", "provided_client_secret0001"
 	made := call("POST", dcr, map[string]any{
 		"client_name": "admin_1b2c_PRODUCTION", "application_display_name": "Shop", "ext_param_client_id": id,

@@ -12,7 +12,8 @@ func (h *openAPISuite) checkWSO2Protocol() {
 	oauth := func(path, body string, status int) Response {
 		h.t.Helper()
 		return h.check(apiCall{
-			method: "POST", path: path, body: body, auth: apitest.BasicAuth(h.node.Ready["client_id"], h.node.Ready["client_secret"]), status: status,
+			method: "POST", path: path, body: body,
+			auth: apitest.BasicAuth(h.node.Ready["client_id"], h.node.Ready["client_secret"]), status: status,
 		})
 	}
 	send("POST", old, token, map[string]any{"clientName": "rest_api", "grantType": "client_credentials"}, 404)

@@ -97,8 +97,8 @@ func TestTwoTenantsInOneBrowser(t *testing.T) {
 		t.Errorf("signed out of the first tenant by a login at the second: %v", p.ExternalURL)
 	}
 	s.Open(t, "/oauth2/logout?"+url.Values{"id_token_hint": {first["id_token"].(string)}}.Encode())
-	code, text := statusAndBody(s.AsClient("web", s.secret).Send("POST", "/oauth2/token",
-		"grant_type=refresh_token&refresh_token="+first["refresh_token"].(string)))
+	refreshForm := "grant_type=refresh_token&refresh_token=" + first["refresh_token"].(string)
+	code, text := statusAndBody(s.AsClient("web", s.secret).Send("POST", "/oauth2/token", refreshForm))
 
 	assert.NotEqual(t, 200, code, "told that they are signed out, but the login lives on: %.60s", text)
 }

@@ -18,7 +18,8 @@ import (
 func (s *fixture) pageRoutes() []httpapi.Route {
 	var out []httpapi.Route
 	for _, r := range s.node.Routes {
-		if r.Class == httpapi.Page && !strings.HasPrefix(r.Path, "/assets/") && r.Path != "/branding.css" && r.Path != "/openapi.json" {
+		isAsset := strings.HasPrefix(r.Path, "/assets/") || r.Path == "/branding.css" || r.Path == "/openapi.json"
+		if r.Class == httpapi.Page && !isAsset {
 			out = append(out, r)
 		}
 	}
@@ -85,9 +86,11 @@ func TestNoPageLeadsElsewhere(t *testing.T) {
 	ours := func(p *testbrowser.Page, name string) {
 		t.Helper()
 		to := p.Header.Get("Location")
-		if p.ExternalURL != nil || strings.Contains(to, `\`) ||
-			to != "" && !(strings.HasPrefix(to, "/") && !strings.HasPrefix(to, "//") || strings.HasPrefix(to, s.issuer+"/")) {
-			t.Errorf("%s leads to %q", name, to)
+		assert.Nil(t, p.ExternalURL, name)
+		assert.NotContains(t, to, `\`, name)
+		isPath := strings.HasPrefix(to, "/") && !strings.HasPrefix(to, "//")
+		if to != "" && !isPath {
+			assert.True(t, strings.HasPrefix(to, s.issuer+"/"), "%s leads to %q, outside the issuer", name, to)
 		}
 		for _, f := range p.Forms {
 			assert.True(t, strings.HasPrefix(f.Action, "/"), "%s has a form to %q", name, f.Action)

@@ -127,8 +127,9 @@ func (w *permissionEnv) mustSend(method, path, body string) map[string]any {
 	w.t.Helper()
 	a := w.send(method, path, body, "Authorization", "Bearer "+w.node.AdminToken())
 	out := map[string]any{}
-	if a.status >= 300 || a.body != "" && json.Unmarshal([]byte(a.body), &out) != nil {
-		w.t.Fatalf("%s %s %s: %d %s", method, path, body, a.status, a.body)
+	require.Less(w.t, a.status, 300, "%s %s %s: %s", method, path, body, a.body)
+	if a.body != "" {
+		require.NoError(w.t, json.Unmarshal([]byte(a.body), &out), "%s %s: %s", method, path, a.body)
 	}
 	return out
 }
@@ -159,10 +160,8 @@ func (w *permissionEnv) populateTenant(id string) *permissionTenant {
 	add(&principal{
 		name: "admin-key", tenant: id, bearer: w.mustSend("POST", "/admin/v1/tenants/"+id+"/admin-tokens", `{"name":"ci"}`)["token"].(string),
 	})
-	add(&principal{
-		name: "gateway", tenant: id, bearer: w.mustSend("POST", "/admin/v1/gateways",
-			`{"name":"edge-`+id+`","tenants":["`+id+`"]}`)["credential"].(string),
-	})
+	edge := w.mustSend("POST", "/admin/v1/gateways", `{"name":"edge-`+id+`","tenants":["`+id+`"]}`)
+	add(&principal{name: "gateway", tenant: id, bearer: edge["credential"].(string)})
 
 	w.mustSend("POST", admin+"roles", `{"name":"publisher"}`)
 	w.mustSend("POST", admin+"roles", `{"name":"admin"}`)
@@ -183,10 +182,8 @@ func (w *permissionEnv) populateTenant(id string) *permissionTenant {
 
 	w.mustSend("PUT", admin+"registration-policy", `{"grant_types":["client_credentials"],"scopes":["read"],"max_per_address":1000}`)
 	self, token := w.registerSelf(at)
-	add(&principal{
-		name: "self", tenant: id, client: self["client_id"].(string), basic: apitest.BasicAuth(self["client_id"].(string),
-			self["client_secret"].(string)), bearer: token,
-	})
+	selfID, selfSecret := self["client_id"].(string), self["client_secret"].(string)
+	add(&principal{name: "self", tenant: id, client: selfID, basic: apitest.BasicAuth(selfID, selfSecret), bearer: token})
 	return at
 }
 
@@ -344,9 +341,8 @@ func (w *permissionEnv) createObject(at *permissionTenant, pattern, collection s
 	a := w.send("POST", below+collection, w.fillPlaceholders(w.rows[i].body, &permissionRequest{at: at, who: maker}),
 		"Authorization", "Bearer "+maker.bearer)
 	made := map[string]any{}
-	if a.status >= 300 || json.Unmarshal([]byte(a.body), &made) != nil {
-		w.t.Fatalf("POST %s%s as %s: %d %s", below, collection, maker.name, a.status, a.body)
-	}
+	require.Less(w.t, a.status, 300, "POST %s%s as %s: %s", below, collection, maker.name, a.body)
+	require.NoError(w.t, json.Unmarshal([]byte(a.body), &made), a.body)
 	if strings.HasSuffix(pattern, "/secrets") { // the answer has the key's id
 		secrets := w.mustSend("GET", below+collection, "")["items"].([]any)
 		return pathObject{id: secrets[len(secrets)-1].(map[string]any)["id"].(string)}

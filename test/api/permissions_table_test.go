@@ -140,9 +140,8 @@ func TestPermissionsPage(t *testing.T) {
 	require.NoError(t, err)
 	before, rest, found := strings.Cut(string(text), begin)
 	table, after, closed := strings.Cut(rest, end)
-	if !found || !closed {
-		t.Fatalf("%s has no table between %s and %s", page, strings.TrimSpace(begin), end)
-	}
+	require.True(t, found, "%s lacks %s", page, begin)
+	require.True(t, closed, "%s lacks %s", page, end)
 	want := permissionsTable(readPermissions(t))
 	if table == want {
 		return

@@ -134,7 +134,8 @@ func (w *permissionEnv) expectDenied(r *permissionRequest, why string) {
 		refused := slices.Contains([]int{http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound}, a.status)
 		// A request for a missing object may propose a command that has no effect. The audit log check covers
 		// this.
-		if a.changes != 0 && a.status != http.StatusNotFound || !refused && w.isPermitted(r, &a) {
+		hadEffect := a.changes != 0 && a.status != http.StatusNotFound
+		if hadEffect || !refused && w.isPermitted(r, &a) {
 			w.reportMismatch(r, asked, strings.TrimSpace("should be refused "+why), answers)
 			for _, a := range answers {
 				delete(w.refused, a.id)

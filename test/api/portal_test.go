@@ -142,9 +142,8 @@ func TestPortalLoginIsOfOneBrowser(t *testing.T) {
 	for _, to := range []string{"//evil.example", "https://evil.example", "/\\evil.example", "/%0d%0aSet-Cookie:x", "/../../oauth2/logout"} {
 		b := s.newBrowser()
 		p := b.SubmitForm(t, b.Open(t, "/portal/login?to="+url.QueryEscape(to)), "username", "alice", "password", phrase)
-		if p.Status != 200 || p.URL.Path != "/portal" && !regexp.MustCompile(`^/portal/%0[da]`).MatchString(p.URL.EscapedPath()) {
-			t.Errorf("?to=%s leads to %d %s", to, p.Status, p.URL)
-		}
+		assert.Equal(t, 200, p.Status, "?to=%s", to)
+		assert.Regexp(t, `^/portal($|/%0[da])`, p.URL.EscapedPath(), "?to=%s", to)
 	}
 }
 
@@ -350,15 +349,13 @@ func TestOperatorsByAccount(t *testing.T) {
 	})["client_secret"].(string)
 	robot := s.As("Basic "+base64.StdEncoding.EncodeToString([]byte("robot:"+secret))).Await(200, "POST",
 		"/oauth2/token", "grant_type=client_credentials").JSON
-	if status, answer := statusAndBody(s.As("Bearer "+fmt.Sprint(robot["access_token"])).Send("GET", "/admin/v1/cluster/members",
-		nil)); status != 403 {
-		t.Errorf("a program without a user operates the cluster: %d %s", status, answer)
-	}
+	// A client without a user cannot operate the cluster.
+	s.As("Bearer "+fmt.Sprint(robot["access_token"])).Expect(403, "GET", "/admin/v1/cluster/members", nil)
 	_, pass := sendAsPortal(t, b, "POST", "/admin/v1/cluster/passes", "")
 	watch := func(want int) {
 		t.Helper()
 		text, _ := pass["pass"].(string)
-		status, _ := statusAndBody(s.As("").Send("POST", "/admin/v1/cluster/watch", "pass="+text))
+		status := s.As("").Send("POST", "/admin/v1/cluster/watch", "pass="+text).Status
 		assert.Equal(t, want, status, "the pass to watch the cluster")
 	}
 	status, answer = sendAsPortal(t, b, "PATCH", "/admin/v1/tenants/default?confirm_lockout=true", `{"operates_cluster":false}`)

@@ -46,12 +46,14 @@ func (m *powerModel) userMay(tenant, user, scope string) bool {
 
 // getsToken reports whether a client can get a token at a tenant. An empty user means the client itself.
 func (m *powerModel) getsToken(tenant, client, user, scope string) bool {
-	return !m.suspended[tenant] && !m.off[tenant+"/"+client] && !m.off[tenant+"/"+user] && m.userMay(tenant, user, scope) &&
+	isEnabled := !m.suspended[tenant] && !m.off[tenant+"/"+client] && !m.off[tenant+"/"+user]
+	return isEnabled && m.userMay(tenant, user, scope) &&
 		(client != sharedClient || tenant == "a" || m.share == "active")
 }
 
 func (m *powerModel) canExchange(tenant, client string, t *powerToken, scope string) bool {
-	return m.getsToken(tenant, client, t.user, scope) && m.isOwn(tenant, client, t) && m.isActive(t) && slices.Contains(t.scopes, scope)
+	holdsScope := m.isOwn(tenant, client, t) && m.isActive(t) && slices.Contains(t.scopes, scope)
+	return m.getsToken(tenant, client, t.user, scope) && holdsScope
 }
 
 func (m *powerModel) isOwn(tenant, client string, t *powerToken) bool {
@@ -59,11 +61,13 @@ func (m *powerModel) isOwn(tenant, client string, t *powerToken) bool {
 }
 
 func (m *powerModel) seesActive(tenant, client string, t *powerToken) bool {
-	return m.isActive(t) && t.tenant == tenant && (t.client == client || m.sees[tenant+"/"+client])
+	isVisible := t.client == client || m.sees[tenant+"/"+client]
+	return m.isActive(t) && t.tenant == tenant && isVisible
 }
 
 func (m *powerModel) canRead(tenant string, t *powerToken) bool {
-	return m.isActive(t) && t.tenant == tenant && t.user != "" && slices.Contains(t.scopes, "keyraft:admin") &&
+	isAdminToken := t.tenant == tenant && t.user != "" && slices.Contains(t.scopes, "keyraft:admin")
+	return m.isActive(t) && isAdminToken &&
 		m.userMay(tenant, t.user, "keyraft:admin")
 }
 

@@ -206,8 +206,10 @@ func TestProxyStopsStreamsBeforeTheReceipt(t *testing.T) {
 				notice = <-got
 			}
 			told := strings.HasPrefix(notice, `/shop s1 machine {"jsonrpc":"2.0","method":"notifications/cancelled"`) && strings.Contains(notice, `"requestId":"call-7"`)
-			if version == "2025-11-25" && !told || version != "2025-11-25" && notice != "" {
-				t.Errorf("at the receipt, the server has got %q", notice)
+			if version == "2025-11-25" {
+				assert.True(t, told, "the server must have its notice by the receipt, and got %q", notice)
+			} else {
+				assert.Empty(t, notice)
 			}
 		})
 	}

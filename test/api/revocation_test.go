@@ -196,8 +196,8 @@ func TestEverythingEnds(t *testing.T) {
 		tt.end()
 		for kind, one := range good {
 			assert.True(t, kinds[kind], "%q is no kind of state.LivingKinds", kind)
-			if (one.of == "" || tt.of == "tenant" || one.of == tt.of) && one.isValid() {
-				t.Errorf("%s: the %s is good yet", tt.name, kind)
+			if one.of == "" || tt.of == "tenant" || one.of == tt.of {
+				assert.False(t, one.isValid(), "%s: the %s is still valid", tt.name, kind)
 			}
 		}
 		for kind := range kinds {

@@ -84,8 +84,11 @@ func TestWhereAnswersGo(t *testing.T) {
 		{"no request", "<x/>", false},
 	} {
 		p := s.Open(t, unsignedRedirect(t, row.xml))
-		if asks := strings.Contains(p.Text, `name="password"`); asks != row.good || !row.good && p.Status != 400 {
-			t.Errorf("%s: %d\n%s", row.name, p.Status, p.Text)
+		if row.good {
+			assert.Contains(t, p.Text, `name="password"`, row.name)
+		} else {
+			assert.NotContains(t, p.Text, `name="password"`, row.name)
+			assert.Equal(t, 400, p.Status, row.name)
 		}
 	}
 	signed := func(x *testsaml.Server, as string) string {
@@ -139,10 +142,9 @@ func TestWhoseSessionEnds(t *testing.T) {
 		assert.Equal(t, 400, p.Status, "%s: %s", name, p.Text)
 	}
 	require.Contains(t, s.Open(t, "/account").Text, "Where you are signed in", "one of them has ended the session")
-	if p := end(wiki, &saml.LogoutRequest{Issuer: wiki.ID, Subject: alice, Session: html.UnescapeString(index[1])}); p.ExternalURL == nil ||
-		!strings.HasPrefix(p.ExternalURL.String(), wiki.ID+"/slo?SAMLResponse=") || p.ExternalURL.Query().Get("RelayState") != "r" {
-		t.Errorf("its own session: %d %v %s", p.Status, p.ExternalURL, p.Text)
-	}
+	logoutPage := end(wiki, &saml.LogoutRequest{Issuer: wiki.ID, Subject: alice, Session: html.UnescapeString(index[1])})
+	requirePrefix(t, wiki.ID+"/slo?SAMLResponse=", logoutPage.Redirect(t))
+	assert.Equal(t, "r", logoutPage.RedirectQuery(t).Get("RelayState"))
 	assert.Contains(t, s.Open(t, "/account").Text, `name="password"`, "the session goes on")
 }
 
@@ -173,9 +175,8 @@ func TestWhatNobodyAskedFor(t *testing.T) {
 	}
 	refused := func(name string, p *testbrowser.Page) {
 		t.Helper()
-		if p.Status != 400 || p.ExternalURL != nil {
-			t.Errorf("%s: %d at %s %v", name, p.Status, p.URL, p.ExternalURL)
-		}
+		assert.Equal(t, 400, p.Status, name)
+		assert.Nil(t, p.ExternalURL, name)
 	}
 	refused("a response that nobody asked for", answer(corp, "", ""))
 	refused("RelayState is an address", answer(corp, "", "https://evil.example/"))

@@ -116,10 +116,12 @@ func TestSingleLogout(t *testing.T) {
 	var sessions []string
 	for _, x := range []*testsaml.Server{shop, desk} {
 		r, relay := s.findLogoutRequest(page, x)
-		if r == nil || !r.Logout || r.Subject.Value != "alice" || len(r.Sessions) != 1 || r.Destination != x.ID+"/slo" ||
-			r.Issuer != s.issuer+"/saml/metadata" {
-			t.Fatalf("%s is told %+v by\n%s", x.ID, r, page.Text)
-		}
+		require.NotNil(t, r, "no logout request for %s in\n%s", x.ID, page.Text)
+		require.True(t, r.Logout, x.ID)
+		require.Equal(t, "alice", r.Subject.Value, x.ID)
+		require.Len(t, r.Sessions, 1, x.ID)
+		require.Equal(t, x.ID+"/slo", r.Destination)
+		require.Equal(t, s.issuer+"/saml/metadata", r.Issuer, x.ID)
 		sessions = append(sessions, r.Sessions[0])
 		confirm := func(by *testsaml.Server, m *saml.LogoutResponse) *testbrowser.Page {
 			m.Issuer, m.Now, m.InResponseTo = x.ID, time.Now().Unix(), r.ID
@@ -132,10 +134,10 @@ func TestSingleLogout(t *testing.T) {
 			require.NoError(t, err)
 			return s.Open(t, to)
 		}
-		if p := confirm(x, &saml.LogoutResponse{}); p.Status != 200 || !strings.Contains(p.Text, "<main data-confirmed>") ||
-			p.Header.Get("X-Frame-Options") != "SAMEORIGIN" {
-			t.Errorf("%s confirms: %d %s", x.ID, p.Status, p.Text)
-		}
+		confirmation := confirm(x, &saml.LogoutResponse{})
+		assert.Equal(t, 200, confirmation.Status, x.ID)
+		assert.Contains(t, confirmation.Text, "<main data-confirmed>", x.ID)
+		assert.Equal(t, "SAMEORIGIN", confirmation.Header.Get("X-Frame-Options"), x.ID)
 		for name, p := range map[string]*testbrowser.Page{
 			"signed by another": confirm(wiki, &saml.LogoutResponse{}), "not everybody there has": confirm(x, &saml.LogoutResponse{Partial: true}),
 		} {
@@ -163,9 +165,9 @@ func TestSingleLogout(t *testing.T) {
 	s.signInWithSAML(shop)
 	s.giveConsent(s.Browser, s.Open(t, authorizePath()))
 	page = s.SubmitForm(t, s.Open(t, "/oauth2/logout?client_id=web&post_logout_redirect_uri="+url.QueryEscape("https://app.example/bye")), "confirm", "yes")
-	if r, _ := s.findLogoutRequest(page, shop); r == nil || findLink(t, page, "https://app.example/bye") == "" {
-		t.Errorf("a client of OpenID has ended the session: %s", page.Text)
-	}
+	shopRequest, _ := s.findLogoutRequest(page, shop)
+	assert.NotNil(t, shopRequest, "a logout by OpenID Connect must reach SAML partners: %s", page.Text)
+	assert.NotEmpty(t, findLink(t, page, "https://app.example/bye"), page.Text)
 }
 
 // TestAProviderOfSAMLEndsLogins checks that a provider's logout works in a frame without cookies and ends
@@ -220,9 +222,9 @@ func TestAProviderOfSAMLEndsLogins(t *testing.T) {
 	arrive()
 	p = s.SubmitForm(t, s.Open(t, "/oauth2/logout"), "confirm", "yes")
 	r, relay := s.findLogoutRequest(p, corp)
-	if r == nil || r.Subject.Value != "ada" || r.Sessions[0] != "s" {
-		t.Fatalf("the provider is told %+v by\n%s", r, p.Text)
-	}
+	require.NotNil(t, r, "no logout request for the provider in\n%s", p.Text)
+	require.Equal(t, "ada", r.Subject.Value)
+	require.Equal(t, "s", r.Sessions[0])
 	data, err := corp.Sign(&saml.LogoutResponse{Issuer: corp.ID, InResponseTo: r.ID, Now: time.Now().Unix()})
 	require.NoError(t, err)
 	back := s.SubmitForm(t, s.PostCrossSite(t, "/saml/slo", url.Values{

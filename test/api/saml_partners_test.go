@@ -84,9 +84,9 @@ func TestRequestedAuthnContext(t *testing.T) {
 	s.addServiceProvider(wiki, false)
 	mfa := requestedContext("exact", classMFA)
 	s.expectSAMLOutcome("an unknown class, before any login", s.askSAML(wiki, requestedContext("exact", classPrefix+"Smartcard")), "NoAuthnContext")
-	if p := s.signIn(s.askSAML(wiki, mfa)); samlOutcome(t, p) != "page" || totpSecret(t, p) == "" {
-		t.Fatalf("a password alone passes for two factors: %s", p.Text)
-	}
+	setupPage := s.signIn(s.askSAML(wiki, mfa))
+	require.Equal(t, "page", samlOutcome(t, setupPage), "a password alone must not pass for two factors")
+	require.NotEmpty(t, totpSecret(t, setupPage))
 
 	s.signInWithSAML(wiki)
 	for _, row := range []struct{ asked, want string }{
@@ -179,10 +179,9 @@ func TestNamesAndAttributes(t *testing.T) {
 		"name_format": "persistent", "claim_mapping": []map[string]string{
 			{"remote": "http://schemas.xmlsoap.org/ws/2005/05/identity/claims/name", "local": "name"}, {"remote": "Full name", "local": "name"},
 		}})
-	s.create("service-providers", map[string]any{
-		"entity_id": desk.ID, "metadata": strings.Replace(desk.MetadataAsSP(t, false), "<AssertionConsumerService",
-			"<NameIDFormat>"+saml.NameEmail+"</NameIDFormat><AssertionConsumerService", 1),
-	})
+	const consumer = "<AssertionConsumerService"
+	deskMetadata := strings.Replace(desk.MetadataAsSP(t, false), consumer, "<NameIDFormat>"+saml.NameEmail+"</NameIDFormat>"+consumer, 1)
+	s.create("service-providers", object{"entity_id": desk.ID, "metadata": deskMetadata})
 	policy := func(format string) string { return `<p:NameIDPolicy Format="` + format + `"/>` }
 
 	first := s.signIn(s.askSAML(wiki, policy(saml.NameTransient)))
@@ -276,8 +275,8 @@ func TestWhatPartnersMayWrite(t *testing.T) {
 	signIn := func(change func(*saml.Grant), encode func(string) string) *testbrowser.Page {
 		s.Browser = s.newBrowser()
 		request := wrapLines(base64.StdEncoding.EncodeToString([]byte(mark+authnRequest(wiki, "", ""))), "\r\n")
-		return s.signInAtSAMLProvider(s.SubmitForm(t,
-			s.PostCrossSite(t, "/saml/sso", url.Values{"SAMLRequest": {request}})), corp, change, encode)
+		ssoPage := s.PostCrossSite(t, "/saml/sso", url.Values{"SAMLRequest": {request}})
+		return s.signInAtSAMLProvider(s.SubmitForm(t, ssoPage), corp, change, encode)
 	}
 	for name, encode := range map[string]func(string) string{
 		"CRLF":           func(text string) string { return wrapLines(text, "\r\n") },

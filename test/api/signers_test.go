@@ -112,8 +112,8 @@ func TestDeviceSignsEverything(t *testing.T) {
 	verifyJWT(t, id, "RS256", "", keys)
 	verifyJWT(t, p.As("Bearer "+access).Expect(200, "GET", "/oauth2/userinfo", nil).Body, "PS256", "", keys)
 	party := p.AsClient(p.id, p.secret)
-	verifyJWT(t, party.Expect(200, "POST", "/oauth2/introspect", "token="+access, "Accept",
-		"application/token-introspection+jwt").Body, "RS256", "", keys)
+	introspection := party.Expect(200, "POST", "/oauth2/introspect", "token="+access, "Accept", "application/token-introspection+jwt")
+	verifyJWT(t, introspection.Body, "RS256", "", keys)
 	p.endSession("id_token_hint", id)
 	testwait.Until(t, "a logout token", func() bool { return len(p.requestsTo("/logout")) > 0 })
 	verifyJWT(t, p.requestsTo("/logout")[0].PostForm.Get("logout_token"), "RS256", "", keys)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/state"
@@ -73,9 +74,8 @@ func TestRowSizes(t *testing.T) {
 		if want, err := strconv.Atoi(cells[3]); err == nil {
 			got := bytes / max(things, 1)
 			t.Logf("%5d bytes each: %s", got, strings.TrimPrefix(cells[0], "| "))
-			if got > want*3/2 || got < want*2/3 {
-				t.Errorf("%s: the page says %d bytes each", cells[0], want)
-			}
+			assert.LessOrEqual(t, got, want*3/2, "%s: the page says %d bytes each", cells[0], want)
+			assert.GreaterOrEqual(t, got, want*2/3, "%s: the page says %d bytes each", cells[0], want)
 		}
 	}
 	for name := range undocumented {

@@ -172,8 +172,8 @@ func TestAnExchangeIssuesOnlyWhatGatewaysAdmit(t *testing.T) {
 	shop := b.createMachine("shop", settings)
 	exchange := func(status int, by *Client, token string, more ...string) Response {
 		t.Helper()
-		return by.Await(status, "POST", "/oauth2/token", newForm(append(more, "grant_type", grant, "subject_token", token,
-			"subject_token_type", "urn:ietf:params:oauth:token-type:access_token")...))
+		more = append(more, "grant_type", grant, "subject_token", token, "subject_token_type", "urn:ietf:params:oauth:token-type:access_token")
+		return by.Await(status, "POST", "/oauth2/token", newForm(more...))
 	}
 	first := b.createMachine("first", object{"default_audience": "shop"}).
 		Await(200, "POST", "/oauth2/token", newForm("grant_type", "client_credentials")).Field("access_token")

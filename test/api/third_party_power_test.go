@@ -3,7 +3,6 @@ package api
 import (
 	"net/http"
 	"net/http/httptest"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -55,9 +54,9 @@ func TestDeveloperGetsNoPrivilegeAtAKeyManager(t *testing.T) {
 	} {
 		body := `{"key_manager":"` + tt.vendor + `","key_type":"PRODUCTION","grant_types":["client_credentials"],` + tt.members + `}`
 		problems := apitest.ToJSON(dev.Expect(200, "POST", app+"/keys/preview", body).JSON["problems"])
-		if tt.field == "" && problems != "[]" || tt.field != "" && !strings.Contains(problems, tt.field+`"`) {
-			t.Errorf("%s %s: %s", tt.vendor, tt.members, problems)
-		} else if tt.field != "" {
+		if tt.field == "" {
+			assert.Equal(t, "[]", problems, "%s %s", tt.vendor, tt.members)
+		} else if assert.Contains(t, problems, tt.field+`"`, "%s %s", tt.vendor, tt.members) {
 			dev.Expect(400, "POST", app+"/keys", body)
 		}
 	}

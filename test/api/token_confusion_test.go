@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/apitest"
@@ -41,7 +42,7 @@ func sampleTokens(t *testing.T, s *fixture, key *testproof.Key) map[string]strin
 	} {
 		all[kind], _ = got[member].(string)
 	}
-	_, text := statusAndBody(s.As("Bearer "+all["an access token"]).Send("GET", "/oauth2/userinfo", nil))
+	text := s.As("Bearer "+all["an access token"]).Send("GET", "/oauth2/userinfo", nil).Body
 	all["a userinfo answer"] = text
 	all["an introspection answer"] = s.As(own).Send("POST", "/oauth2/introspect", "token="+all["an access token"],
 		"Accept", "application/token-introspection+jwt").Body
@@ -105,7 +106,7 @@ func TestNothingPassesForAnotherKind(t *testing.T) {
 	}
 	bearer := func(path string) func(string) (int, string) {
 		return func(text string) (int, string) {
-			status, _ := statusAndBody(s.As("Bearer "+text).Send("GET", path, nil))
+			status := s.As("Bearer "+text).Send("GET", path, nil).Status
 			return status, ""
 		}
 	}
@@ -171,11 +172,12 @@ func TestNothingPassesForAnotherKind(t *testing.T) {
 			status, said := place.ask(text)
 			got := strings.TrimSpace(strconv.Itoa(status) + " " + said)
 			refused := slices.ContainsFunc(place.bad, func(b string) bool { return strings.TrimSpace(b) == got })
-			if fits := slices.Contains(place.fits, kind); !fits && !refused {
-				t.Errorf("%s as %s: %s", kind, place.name, got)
-			} else if fits && refused &&
-				slices.Contains([]string{"a client assertion", "a request object", "a request_uri", "a DPoP proof", "a hint of a logout"}, place.name) {
-				t.Errorf("%s where it belongs: %s", kind, got) // the others end with the session or need more parameters
+			// The other places end with the session or need more parameters.
+			simplePlaces := []string{"a client assertion", "a request object", "a request_uri", "a DPoP proof", "a hint of a logout"}
+			if !slices.Contains(place.fits, kind) {
+				assert.True(t, refused, "%s is accepted as %s: %s", kind, place.name, got)
+			} else if slices.Contains(simplePlaces, place.name) {
+				assert.False(t, refused, "%s is refused where it belongs: %s", kind, got)
 			}
 		}
 	}

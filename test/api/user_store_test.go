@@ -4,7 +4,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
-	"strings"
+	"regexp"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -47,10 +47,7 @@ func TestPeopleOfADirectory(t *testing.T) {
 	assert.NotContains(t, out, "WRONG")
 	// Check the message for each configuration error.
 	cli(0, "user-store", "update", "CORP", "--url", corp.TLSURL, "--bind-password-file", file)
-	if out := cli(1, "user-store", "check", "CORP"); !strings.Contains(out, "not for 127.0.0.1 but for "+testpeer.LDAPName) &&
-		!strings.Contains(out, "authority") {
-		t.Errorf("a wrong name: %s", out)
-	}
+	assert.Regexp(t, regexp.QuoteMeta("not for 127.0.0.1 but for "+testpeer.LDAPName)+"|authority", cli(1, "user-store", "check", "CORP"))
 	cli(0, "user-store", "update", "CORP", "--server-name", testpeer.LDAPName, "--certificates-file", ca, "--bind-password-file", file)
 	assert.NotContains(t, cli(0, "user-store", "check", "CORP"), "WRONG", "with name and authority")
 	// Directory settings stay readable after a cluster key rotation.
@@ -79,9 +76,7 @@ func TestPeopleOfADirectory(t *testing.T) {
 
 	// The login page, and the session that comes of it.
 	page := s.SubmitForm(t, s.Open(t, authorizePath("scope", "openid email")), "username", "carol", "password", phrase)
-	if page.ExternalURL == nil || page.ExternalURL.Query().Get("code") == "" {
-		t.Fatalf("the login page: %d %s", page.Status, page.Text)
-	}
+	require.NotEmpty(t, page.RedirectQuery(t).Get("code"), "no code in %s", page.ExternalURL)
 	s.redeem(200, page.ExternalURL.Query().Get("code"))
 
 	corp.ReplaceCertificate(t, time.Now().Add(-time.Minute))

@@ -407,9 +407,10 @@ func TestACopyCanAlwaysBeChanged(t *testing.T) {
 		no := acme.expectJSON(400, "PATCH", client, map[string]any{"subject_type": "other"})
 		assert.Equal(t, "subject_type", text(no, "field"), "%s: a wrong value of acme's own: %v", row.name, no)
 		acme.expectJSON(200, "POST", app+"/accept", nil)
-		if c := acme.expectJSON(200, "GET", client, nil); c["waiting"] != nil ||
-			apitest.ToJSON(c[row.waits]) != apitest.ToJSON(row.owner[row.waits]) && row.waits != "grant_types" {
-			t.Errorf("%s: after acme has accepted it: %v", row.name, c)
+		acceptedCopy := acme.expectJSON(200, "GET", client, nil)
+		assert.Nil(t, acceptedCopy["waiting"], row.name)
+		if row.waits != "grant_types" {
+			assert.JSONEq(t, apitest.ToJSON(row.owner[row.waits]), apitest.ToJSON(acceptedCopy[row.waits]), row.name)
 		}
 		owner.expectJSON(200, "PATCH", client, map[string]any{
 			"backchannel_logout_uri": nil, "backchannel_logout_session_required": nil, "frontchannel_logout_uri": nil, "frontchannel_logout_session_required": nil,

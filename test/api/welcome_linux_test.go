@@ -86,9 +86,7 @@ func TestFirstMinute(t *testing.T) {
 		assert.Contains(t, string(out), `"access_token"`, "the command for a token")
 	})
 	_, guide, _ := strings.Cut(first[3], "/main/")
-	if _, err := os.Stat("../../" + guide); err != nil || guide == "" {
-		t.Errorf("the guide %s: %v", first[3], err)
-	}
+	assert.FileExists(t, "../../"+guide, "the guide %s", first[3])
 
 	// The join command works in the same folder of the same machine, and says that it works nowhere else.
 	admin := NewClient(t, strings.TrimSuffix(portal, "/portal"), "Bearer "+first[1])

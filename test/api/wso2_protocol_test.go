@@ -67,8 +67,8 @@ func wso2ProtocolRows() []wso2Row {
 			},
 			on: func(m *wso2Fixture) {
 				m.expectEqual("aut", m.postAsClient(200, "/oauth2/introspect", "token", m.clientToken()).JSON["aut"], "APPLICATION")
-				m.expectEqual("aut", m.postAsClient(200, "/oauth2/introspect", "token",
-					m.userTokens("read").Field("access_token")).JSON["aut"], "APPLICATION_USER")
+				userToken := m.userTokens("read").Field("access_token")
+				m.expectEqual("aut", m.postAsClient(200, "/oauth2/introspect", "token", userToken).JSON["aut"], "APPLICATION_USER")
 			},
 		},
 		{name: "GET /oauth2/userinfo?schema=openid", on: func(m *wso2Fixture) {
@@ -91,14 +91,14 @@ func wso2ProtocolRows() []wso2Row {
 		{
 			name: "/oauth2/device_authorize and grant_type=device_code",
 			off: func(m *wso2Fixture) {
-				m.expectEqual("the refusal",
-					m.postAsClient(400, "/oauth2/token", "grant_type", "device_code", "device_code",
-						m.postAsClient(200, device, "scope", "read").Field("device_code")).Field("error"), "unsupported_grant_type")
+				deviceCode := m.postAsClient(200, device, "scope", "read").Field("device_code")
+				refusal := m.postAsClient(400, "/oauth2/token", "grant_type", "device_code", "device_code", deviceCode)
+				m.expectEqual("the refusal", refusal.Field("error"), "unsupported_grant_type")
 			},
 			on: func(m *wso2Fixture) {
-				m.expectEqual("the refusal",
-					m.postAsClient(400, "/oauth2/token", "grant_type", "device_code", "device_code",
-						m.postAsClient(200, device, "scope", "read").Field("device_code")).Field("error"), "authorization_pending")
+				deviceCode := m.postAsClient(200, device, "scope", "read").Field("device_code")
+				refusal := m.postAsClient(400, "/oauth2/token", "grant_type", "device_code", "device_code", deviceCode)
+				m.expectEqual("the refusal", refusal.Field("error"), "authorization_pending")
 			},
 		},
 		{name: "/t/{tenant}/oauth2/...", on: func(m *wso2Fixture) {
@@ -110,8 +110,8 @@ func wso2ProtocolRows() []wso2Row {
 			const issuer = "https://wso2.example:9443/oauth2/token"
 			node := apitest.Start(m.t, map[string]string{"dev": "true", "issuer": issuer})
 			o := NewClient(m.t, node.URL, "")
-			m.expectEqual("iss", jwtClaims(m.t,
-				o.RequestToken("", node.Ready["client_id"], node.Ready["client_secret"], "").Field("access_token"))["iss"], issuer)
+			accessToken := o.RequestToken("", node.Ready["client_id"], node.Ready["client_secret"], "").Field("access_token")
+			m.expectEqual("iss", jwtClaims(m.t, accessToken)["iss"], issuer)
 		}},
 		{
 			name: "grant_type=iwa:ntlm and windows_token",

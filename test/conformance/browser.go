@@ -24,7 +24,9 @@ func (n *node) browserScripts(p plan) (usual []object, override object) {
 	own := n.issuer + "/*"
 	authorize := n.issuer + "/oauth2/authorize*"
 	logout := n.issuer + "/oauth2/logout*"
-	credentials := []command{{"text", "name", "username", username, "optional"}, {"text", "name", "password", n.password, "optional"}, clickFirst()}
+	credentials := []command{
+		{"text", "name", "username", username, "optional"}, {"text", "name", "password", n.password, "optional"}, clickFirst(),
+	}
 	consent := task("Allow", own, true, clickFirst())
 	done := task("Return to the suite", "*/test/*/callback*", false, command{"wait", "id", "submission_complete", 30})
 	signIn := script(authorize, task("Sign in", own, true, credentials...), consent, done)
@@ -50,7 +52,8 @@ func (n *node) browserScripts(p plan) (usual []object, override object) {
 	set("oidcc-rp-initiated-logout-", `bad-id-token-hint bad-post-logout-redirect-uri modified-id-token-hint no-id-token-hint no-params
 		no-post-logout-redirect-uri only-state query-added-to-post-logout-redirect-uri`, signIn, stopAt(logout, ".*"))
 	// The suite's browser cannot run the script that continues after the logout frames have loaded.
-	set("oidcc-", "frontchannel-rp-initiated-logout", signIn, script(logout, task("Continue", own, false, command{"click", "css", "a[data-next]"})))
+	clickNext := command{"click", "css", "a[data-next]"}
+	set("oidcc-", "frontchannel-rp-initiated-logout", signIn, script(logout, task("Continue", own, false, clickNext)))
 
 	const fapi = "fapi2-security-profile-final-"
 	set(fapi, "user-rejects-authentication", script(authorize, task("Cancel", own, false, command{"click", "name", "cancel"}), done))

@@ -59,7 +59,9 @@ func (c *credential) keyPEM() []byte {
 func (c *credential) keySets() (public, private object) {
 	encode := func(n *big.Int) string { return base64.RawURLEncoding.EncodeToString(n.Bytes()) }
 	k := c.key
-	jwk := object{"kty": "RSA", "alg": "PS256", "use": "sig", "kid": c.cert.Subject.CommonName, "n": encode(k.N), "e": encode(big.NewInt(int64(k.E)))}
+	jwk := object{
+		"kty": "RSA", "alg": "PS256", "use": "sig", "kid": c.cert.Subject.CommonName, "n": encode(k.N), "e": encode(big.NewInt(int64(k.E))),
+	}
 	secret := object{
 		"d": encode(k.D), "p": encode(k.Primes[0]), "q": encode(k.Primes[1]),
 		"dp": encode(k.Precomputed.Dp), "dq": encode(k.Precomputed.Dq), "qi": encode(k.Precomputed.Qinv),

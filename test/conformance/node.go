@@ -126,7 +126,8 @@ func (n *node) createUser(ctx context.Context) error {
 func (n *node) callback() string { return n.suite.base + "/test/a/" + n.alias + "/callback" }
 
 func (n *node) createStaticClients(ctx context.Context, config object) error {
-	for name, method := range map[string]string{"client": "client_secret_basic", "client2": "client_secret_basic", "client_secret_post": "client_secret_post"} {
+	methods := map[string]string{"client": "client_secret_basic", "client2": "client_secret_basic", "client_secret_post": "client_secret_post"}
+	for name, method := range methods {
 		var created object
 		err := n.admin.call(ctx, "POST", "/clients", object{
 			"client_id": name, "token_endpoint_auth_method": method, "redirect_uris": []string{n.callback()}, "scope": allScopes,

@@ -82,11 +82,12 @@ func (s *suite) start(ctx context.Context, o options) error {
 		return err
 	}
 	//nolint:gosec // the user names the program
-	java, err := startProcess(exec.CommandContext(ctx, o.java, "-Xmx4g", "-XX:TieredStopAtLevel=1", "-XX:+UseParallelGC", "-jar", filepath.Join(o.suite, suiteJar),
+	cmd := exec.CommandContext(ctx, o.java, "-Xmx4g", "-XX:TieredStopAtLevel=1", "-XX:+UseParallelGC",
+		"-jar", filepath.Join(o.suite, suiteJar),
 		"--server.address=127.0.0.1", "--server.port="+port, "--fintechlabs.devmode=true", "--fintechlabs.startredir=false",
 		"--fintechlabs.base_url="+s.base, "--fintechlabs.base_mtls_url="+s.base, "--spring.mongodb.uri=mongodb://"+database+"/suite",
-		"--openid.mongodb.targetFeatureCompatibilityVersion=", // empty, so that MongoDB 8 works too
-	), filepath.Join(s.dir, "suite.log"))
+		"--openid.mongodb.targetFeatureCompatibilityVersion=") // empty, so that MongoDB 8 works too
+	java, err := startProcess(cmd, filepath.Join(s.dir, "suite.log"))
 	if err != nil {
 		return err
 	}
@@ -105,7 +106,8 @@ func (s *suite) createCertificates() (err error) {
 	}
 	roots := x509.NewCertPool()
 	roots.AddCert(s.ca.cert)
-	s.client = &http.Client{Timeout: 5 * time.Minute, Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, MaxIdleConnsPerHost: 32, IdleConnTimeout: 10 * time.Second}}
+	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, MaxIdleConnsPerHost: 32, IdleConnTimeout: 10 * time.Second}
+	s.client = &http.Client{Timeout: 5 * time.Minute, Transport: transport}
 	return errors.Join(
 		os.WriteFile(filepath.Join(s.dir, caFile), s.ca.certPEM(), 0o600),
 		os.WriteFile(filepath.Join(s.dir, certFile), server.certPEM(), 0o600),
@@ -124,7 +126,8 @@ func (s *suite) startDatabase(ctx context.Context, mongod string) (string, error
 		return "", err
 	}
 	//nolint:gosec // the user names the program
-	p, err := startProcess(exec.CommandContext(ctx, mongod, "--dbpath", data, "--bind_ip", "127.0.0.1", "--port", port, "--nounixsocket"), data+".log")
+	cmd := exec.CommandContext(ctx, mongod, "--dbpath", data, "--bind_ip", "127.0.0.1", "--port", port, "--nounixsocket")
+	p, err := startProcess(cmd, data+".log")
 	if err != nil {
 		return "", err
 	}

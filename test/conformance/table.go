@@ -31,7 +31,8 @@ func formatTable(results []planResult, commit, suiteVersion string) (table strin
 			title += " **(not finished)**"
 			bad++
 		}
-		fmt.Fprintf(&b, "| %s | `%s` | %d | %d | %d | %d | %d | %d |\n", title, r.plan.id, len(r.modules), count[passed], count[review], count[skipped], count[warning], failures)
+		fmt.Fprintf(&b, "| %s | `%s` | %d | %d | %d | %d | %d | %d |\n",
+			title, r.plan.id, len(r.modules), count[passed], count[review], count[skipped], count[warning], failures)
 		total += len(r.modules)
 		bad += failures + count[warning]
 	}

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/keymanagers/contract"
@@ -93,9 +94,9 @@ func TestLeaderKilledWhileKeysAreMade(t *testing.T) {
 	secrets := map[*node]appKey{}
 	for _, n := range rest {
 		o := <-answers[n]
-		if o.err != nil || o.key.State != "created" || o.key.Secret == "" {
-			t.Errorf("the key that %s made while the leader died: %+v, %v", n.name, o.key.State, o.err)
-		}
+		assert.NoError(t, o.err, n.name)
+		assert.Equal(t, "created", o.key.State, n.name)
+		assert.NotEmpty(t, o.key.Secret, n.name)
 		secrets[n] = o.key
 	}
 	o := <-answers[leader]
@@ -123,19 +124,16 @@ func TestLeaderKilledWhileKeysAreMade(t *testing.T) {
 				there = append(there, c["client_id"].(string))
 			}
 		}
-		if len(there) != 1 || there[0] != k.Client {
-			t.Errorf("the key of %s is the client %s, and the third party has %v", n.name, k.Client, there)
-		}
+		assert.Equal(t, []string{k.Client}, there, "the third party's clients for the key of %s", n.name)
 		login := httptest.NewRequest(http.MethodPost, "/", nil)
 		login.SetBasicAuth(k.Client, k.Secret)
 		if _, ok := other.AuthenticateClient(login); !ok {
 			t.Errorf("the secret of %s's key is not its client's", n.name)
 		}
 		var refused *proc.StatusError
-		if err := rest[1].Call(w.stepContext(), http.MethodPost, paths[n], ask,
-			nil); !errors.As(err, &refused) || refused.Status != http.StatusConflict || strings.Contains(refused.Body, k.Secret) {
-			t.Errorf("asked once more for %s's key: %v", n.name, err)
-		}
+		require.ErrorAs(t, rest[1].Call(w.stepContext(), http.MethodPost, paths[n], ask, nil), &refused, "a second request for %s's key", n.name)
+		assert.Equal(t, http.StatusConflict, refused.Status, n.name)
+		assert.NotContains(t, refused.Body, k.Secret, n.name)
 	}
 	leader.run()
 	w.awaitVoters(rest[0], 3)

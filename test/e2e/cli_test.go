@@ -51,8 +51,9 @@ func TestCommandLine(t *testing.T) {
 	}
 
 	secret := filepath.Join(w.dir, "orders.secret")
-	says(run(0, "client", "create", "--id", "orders", "--name", "Orders", "--grant", "client_credentials", "--scope",
-		"read write", "--secret-out", secret), "orders", "client_credentials")
+	creation := run(0, "client", "create", "--id", "orders", "--name", "Orders",
+		"--grant", "client_credentials", "--scope", "read write", "--secret-out", secret)
+	says(creation, "orders", "client_credentials")
 	info, err := os.Stat(secret)
 	require.NoError(t, err, "the secret's file")
 	assert.EqualValues(t, 0o600, info.Mode().Perm(), "the secret's file")

@@ -33,9 +33,7 @@ func TestThreeNodesAndAGateway(t *testing.T) {
 			for format, c := range map[string]proc.Client{"JWT": w.client, "opaque token": opaque} {
 				token := must(from.IssueToken(w.stepContext(), c, "read"))(t)
 				for _, at := range all {
-					if active, err := at.IsActive(w.stepContext(), c, token); err != nil || !active {
-						t.Errorf("a %s of %s is active at %s: %v, %v", format, from.name, at.name, active, err)
-					}
+					assert.True(t, must(at.IsActive(w.stepContext(), c, token))(t), "a %s of %s is not active at %s", format, from.name, at.name)
 				}
 				g.assertResult(t, token, http.StatusNoContent, "")
 			}
@@ -68,9 +66,7 @@ func TestThreeNodesAndAGateway(t *testing.T) {
 			assert.GreaterOrEqual(t, r.Head, r.Seq, format)
 			g.assertResult(t, other, http.StatusNoContent, "") // only what was named
 			for _, at := range all {
-				if active, err := at.IsActive(w.stepContext(), c, token); err != nil || active {
-					t.Errorf("%s: still active at %s: %v, %v", format, at.name, active, err)
-				}
+				assert.False(t, must(at.IsActive(w.stepContext(), c, token))(t), "%s: still active at %s", format, at.name)
 			}
 		}
 	})
@@ -155,9 +151,8 @@ func TestBadJoins(t *testing.T) {
 				"server", "--dev", "--api-addr", "127.0.0.1:0", "--data-dir", dir, "--join", tt.at, "--join-token", tt.token,
 			}, tt.flags...)...)
 			line := strings.TrimSpace(got.err)
-			if got.code != 1 && got.code != 2 || !strings.Contains(line, "keyraft: ") {
-				t.Errorf("exit code %d: %q", got.code, line)
-			}
+			assert.Contains(t, []int{1, 2}, got.code, "the exit code after %q", line)
+			assert.Contains(t, line, "keyraft: ")
 			assert.NotContains(t, line, tt.token, "the message shows the token")
 			t.Log(line[strings.LastIndex(line, "keyraft: "):])
 		})
@@ -262,9 +257,8 @@ func (w *testEnv) assertCannotRejoin(n *node) {
 		return
 	}
 	code, err := n.proc.Wait(testwait.Patience)
-	if err != nil || code != 1 {
-		w.t.Errorf("%s: exit code %d, %v; want 1", n.name, code, err)
-	}
+	assert.NoError(w.t, err, n.name)
+	assert.Equal(w.t, 1, code, "the exit code of %s", n.name)
 	if log := n.proc.LogTail(5); !strings.Contains(log, "keyraft: removed") {
 		w.t.Errorf("%s does not say that it was removed: %s", n.name, log)
 	}
@@ -306,16 +300,13 @@ func TestRestore(t *testing.T) {
 	t.Logf("all nodes at index %d", sum.AppliedIndex)
 	for _, n := range nodes {
 		ids := must(n.ClientIDs(w.stepContext()))(t)
-		if !ids[before.ID] || ids[after.ID] {
-			t.Errorf("%s: the client of before is there: %v, that of after: %v", n.name, ids[before.ID], ids[after.ID])
-		}
+		assert.True(t, ids[before.ID], "%s lacks the client from before the backup", n.name)
+		assert.False(t, ids[after.ID], "%s has the client from after the backup", n.name)
 		if _, err := n.IssueToken(w.stepContext(), before, ""); err != nil {
 			t.Errorf("%s issues nothing: %v", n.name, err)
 		}
 		for what, token := range map[string]string{"revoked before the backup": revoked, "revoked after it": later, "issued after it": between} {
-			if active, err := n.IsActive(w.stepContext(), w.client, token); err != nil || active {
-				t.Errorf("%s: a token %s is active: %v, %v", n.name, what, active, err)
-			}
+			assert.False(t, must(n.IsActive(w.stepContext(), w.client, token))(t), "%s: a token %s is active", n.name, what)
 		}
 	}
 	w.await("the gateway in the new epoch", func(ctx context.Context) error {

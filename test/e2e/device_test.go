@@ -28,9 +28,8 @@ func (v *loginClient) startRequest(t *testing.T, path string, form url.Values) s
 	require.NoError(t, err)
 	defer func() { _ = resp.Body.Close() }() // only read
 	var out startResponse
-	if err := json.NewDecoder(resp.Body).Decode(&out); err != nil || resp.StatusCode/100 != 2 {
-		t.Fatalf("%s: %d %+v, %v", path, resp.StatusCode, out, err)
-	}
+	require.NoError(t, json.NewDecoder(resp.Body).Decode(&out), "%s: %d", path, resp.StatusCode)
+	require.Equal(t, 2, resp.StatusCode/100, "%s: %d %+v", path, resp.StatusCode, out)
 	return out
 }
 

@@ -44,9 +44,8 @@ func TestLeaderKilledUnderLoad(t *testing.T) {
 	acked, wrong := writing.finish()
 	issued, failed := issuing.finish()
 	t.Logf("%d tokens, %d writes; writes stood still for %s", issued, len(acked), writing.gap.Round(time.Millisecond))
-	if len(failed) > 0 || issued < 50 {
-		t.Errorf("%d tokens were issued, and refused were: %s", issued, strings.Join(failed, "\n"))
-	}
+	assert.Empty(t, failed, "refused requests")
+	assert.GreaterOrEqual(t, issued, 50, "issued tokens")
 	if len(wrong) > 0 {
 		t.Errorf("writes that never got through: %s", strings.Join(wrong, "\n"))
 	}
@@ -119,9 +118,7 @@ func TestAllKilledAtOnce(t *testing.T) {
 			token  string
 			active bool
 		}{"the opaque token": {opaque, kept, true}, "the revoked one": {w.client, revoked, false}} {
-			if active, err := n.IsActive(w.stepContext(), c.client, c.token); err != nil || active != c.active {
-				t.Errorf("%s: %s is active: %v, %v", n.name, what, active, err)
-			}
+			assert.Equal(t, c.active, must(n.IsActive(w.stepContext(), c.client, c.token))(t), "%s: whether %s is active", n.name, what)
 		}
 	}
 }
@@ -357,13 +354,12 @@ func (w *testEnv) assertCaughtUp(n *node, seq, epoch uint64, token string) {
 	active, err := n.IsActive(w.stepContext(), w.client, token)
 	require.NoError(w.t, err, "the token that was revoked meanwhile is active")
 	assert.False(w.t, active, "the token that was revoked meanwhile is active")
-	if d, err := w.fetchDelta(w.stepContext(), n, seq-1, epoch); err != nil || d.Head < seq || len(d.Items) == 0 {
-		w.t.Errorf("its delta since %d is %+v, %v", seq-1, d, err)
-	}
-	if d, err := w.fetchDelta(w.stepContext(), n, seq+1<<40, epoch); proc.StatusOf(err) != http.StatusConflict ||
-		!strings.Contains(err.Error(), "ahead") && !strings.Contains(err.Error(), "behind") {
-		w.t.Errorf("since above the head: %+v, %v; want 409", d, err)
-	}
+	delta := must(w.fetchDelta(w.stepContext(), n, seq-1, epoch))(w.t)
+	assert.GreaterOrEqual(w.t, delta.Head, seq)
+	assert.NotEmpty(w.t, delta.Items, "the delta since %d", seq-1)
+	_, err := w.fetchDelta(w.stepContext(), n, seq+1<<40, epoch)
+	require.Equal(w.t, http.StatusConflict, proc.StatusOf(err), "since is above the head: %v", err)
+	assert.Regexp(w.t, "ahead|behind", err.Error())
 	d, err := w.fetchDelta(w.stepContext(), n, seq, epoch+1)
 	assert.Equal(w.t, http.StatusConflict, proc.StatusOf(err), "in another epoch: %+v", d)
 	assert.ErrorContains(w.t, err, "epoch", "in another epoch")

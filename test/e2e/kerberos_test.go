@@ -39,10 +39,8 @@ func TestTicketsOnThreeNodes(t *testing.T) {
 	// A browser signs in, each of its requests at another node.
 	b := testbrowser.New(&http.Client{Transport: ticketTransport{w.http.Transport, kdc.Token(t)}}, v.Issuer,
 		func() string { return v.nextNode().Base })
-	if p := b.Open(t, strings.Replace(v.authorizeURL(), "client_id=web", "client_id=desk", 1)); p.ExternalURL == nil ||
-		p.ExternalURL.Query().Get("code") == "" {
-		t.Errorf("with a ticket the browser is at %s: %d %s", p.URL, p.Status, p.Text)
-	}
+	deskPage := b.Open(t, strings.Replace(v.authorizeURL(), "client_id=web", "client_id=desk", 1))
+	assert.NotEmpty(t, deskPage.RedirectQuery(t).Get("code"), "no code in %s", deskPage.ExternalURL)
 
 	first, second := kdc.Token(t), kdc.Token(t)
 	assertOneSuccess(t, "at one node, then at another", []tokenResponse{ask(nodes[0], first), ask(nodes[1], first)})

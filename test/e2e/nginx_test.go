@@ -135,8 +135,10 @@ func TestNginx(t *testing.T) {
 		resp := must(w.http.Do(req))(t)
 		_ = readAll(t, resp.Body)
 		_ = resp.Body.Close() // only read
-		if _, got := api.lastRequest(); resp.StatusCode != http.StatusOK || got != want {
-			t.Errorf("status %d, %d of %d bytes arrived", resp.StatusCode, len(got), len(want))
+		_, got := api.lastRequest()
+		assert.Equal(t, http.StatusOK, resp.StatusCode)
+		if got != want { // too long to print
+			t.Errorf("the body differs: got %d bytes, want %d", len(got), len(want))
 		}
 	})
 	t.Run("refusals say why and reach no API", func(t *testing.T) {
@@ -147,9 +149,10 @@ func TestNginx(t *testing.T) {
 			"a changed token": {corruptToken(token), "", `error="invalid_token"`},
 		} {
 			status, header, _ := w.get(front+"/orders", c.token, nil)
-			if status != http.StatusUnauthorized || !strings.Contains(header.Get("WWW-Authenticate"), c.challenge) ||
-				c.reason != "" && header.Get("X-Keyraft-Reason") != c.reason {
-				t.Errorf("%s: status %d, %v", name, status, header)
+			assert.Equal(t, http.StatusUnauthorized, status, name)
+			assert.Contains(t, header.Get("WWW-Authenticate"), c.challenge, name)
+			if c.reason != "" {
+				assert.Equal(t, c.reason, header.Get("X-Keyraft-Reason"), name)
 			}
 		}
 		assert.Equal(t, before, api.hits.Load(), "a refused request reached the API")
@@ -210,9 +213,8 @@ func (w *testEnv) testForgedHeaders(addr, token string, api *upstream) {
 		}
 		seen, _ := api.lastRequest()
 		for header, values := range seen.Header {
-			if strings.Contains(strings.ToLower(strings.ReplaceAll(header, "_", "-")), "keyraft") &&
-				strings.Contains(strings.Join(values, " "), "root") {
-				w.t.Errorf("%s: the API sees %s: %v", name, header, values)
+			if strings.Contains(strings.ToLower(header), "keyraft") {
+				assert.NotContains(w.t, strings.Join(values, " "), "root", "%s: the API sees a forged %s", name, header)
 			}
 		}
 		got := seen.Header.Values("X-Keyraft-Subject")
@@ -228,8 +230,8 @@ func (w *testEnv) nginxUnderLoad(front string, nodes []*node, g *gatewayProcess)
 	w.t.Helper()
 	leader := w.awaitLeader(nodes...)
 	rest := without(nodes, leader)
-	good, bad := must(rest[0].IssueToken(w.stepContext(), w.client, "read"))(w.t), must(rest[0].IssueToken(w.stepContext(),
-		w.client, "read"))(w.t)
+	good := must(rest[0].IssueToken(w.stepContext(), w.client, "read"))(w.t)
+	bad := must(rest[0].IssueToken(w.stepContext(), w.client, "read"))(w.t)
 	var revoked atomic.Bool
 	var served, refused, late, failed atomic.Int64
 	ctx, stop := context.WithCancel(w.t.Context())
@@ -279,9 +281,8 @@ func (w *testEnv) nginxUnderLoad(front string, nodes []*node, g *gatewayProcess)
 	stop()
 	workers.Wait()
 	w.t.Logf("%d requests with the good token, %d refused with the revoked one", served.Load(), refused.Load())
-	if failed.Load() > 0 || late.Load() > 0 {
-		w.t.Errorf("%d of %d good requests failed; %d passed with the revoked token after its receipt", failed.Load(), served.Load(), late.Load())
-	}
+	assert.Zero(w.t, failed.Load(), "failures among %d good requests", served.Load())
+	assert.Zero(w.t, late.Load(), "requests that passed with the revoked token after its receipt")
 	s := g.status(w.t)
 	assert.NotEqual(w.t, leader.Base, s.Node, "the gateway still follows the dead node %s", s.Node)
 }

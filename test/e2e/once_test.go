@@ -403,8 +403,9 @@ func TestOneSuccessorWhileTheLeaderDies(t *testing.T) {
 		for _, killAfter := range []int{1, 40} {
 			next := ""
 			for _, a := range append(r.attemptConcurrently(t, token, killAfter, show(t, token)), r.replayOnAllNodes(token, show(t, token))...) {
-				if a.outcome != won || next != "" && a.next != next {
-					t.Fatalf("a try ends with %d, or has another successor", a.outcome)
+				require.Equal(t, won, a.outcome)
+				if next != "" {
+					require.Equal(t, next, a.next, "every try must get the same successor")
 				}
 				next = a.next
 			}

@@ -62,7 +62,7 @@ func isAggregation(word, rest string) bool {
 }
 
 func isWordByte(c byte) bool {
-	return c == '_' || c == ':' || c >= '0' && c <= '9' || c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z'
+	return strings.IndexByte("_:0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ", c) >= 0
 }
 
 // skipPast returns the index after the next closing byte outside a string.

@@ -69,9 +69,8 @@ func TestNoSecretIsWritten(t *testing.T) {
 	}
 	w.assertNoSecretsInFiles(opaque.ID, planted, map[string]bool{"seal.key": true, "admin.token": true, "gw1.credential": true})
 	for _, n := range nodes {
-		if log := n.proc.ReadLog(); strings.Contains(log, "\x1b") || strings.Contains(log, "\u202e") ||
-			strings.Contains(log, "\nlevel=ERROR msg=forged") {
-			t.Errorf("%s: a client's name forges its log", n.name)
+		for _, forgery := range []string{"\x1b", "\u202e", "\nlevel=ERROR msg=forged"} {
+			assert.NotContains(t, n.proc.ReadLog(), forgery, "a client's name forges the log of %s", n.name)
 		}
 	}
 }

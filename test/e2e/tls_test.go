@@ -141,9 +141,8 @@ func (w tlsEnv) checkOpenSSL(t *testing.T, nodes []*node) {
 				"s_client", version, "-connect", n.addr, "-CAfile", "first.pem", "-verify_return_error", "-ign_eof", "-alpn", "h2,http/1.1",
 			}, args...)
 			out := must(w.openssl(w.stepContext(), "GET /livez HTTP/1.1\r\nHost: first.example\r\nConnection: close\r\n\r\n", args...))(t)
-			if !strings.Contains(out, "\n"+want+", TLS") || !strings.Contains(out, "HTTP/1.1 200") ||
-				!strings.Contains(out, "ALPN protocol: http/1.1") {
-				t.Errorf("%v at %s: want a session that is %s:\n%s", args, n.name, want, out)
+			for _, text := range []string{"\n" + want + ", TLS", "HTTP/1.1 200", "ALPN protocol: http/1.1"} {
+				assert.Contains(t, out, text, "%v at %s", args, n.name)
 			}
 		}
 		connect(nodes[0], "New", "-servername", "first.example", "-sess_out", "session")

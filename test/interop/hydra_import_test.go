@@ -76,7 +76,7 @@ func TestMoveFromHydra(t *testing.T) {
 	s := newScenario(t)
 	h := startHydra(t, s.api)
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	must(t, err)
+	require.NoError(t, err)
 	generated := h.createClients(key)
 	h.export()
 	if os.Getenv("KEYRAFT_HYDRA") == "write" {
@@ -138,10 +138,10 @@ func startHydra(t *testing.T, keyraft proc.API) *hydraMove {
 
 func findFreePort(t *testing.T) string {
 	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
-	must(t, err)
+	require.NoError(t, err)
 	_, port, err := net.SplitHostPort(l.Addr().String())
-	must(t, err)
-	must(t, l.Close())
+	require.NoError(t, err)
+	require.NoError(t, l.Close())
 	return port
 }
 
@@ -177,7 +177,7 @@ func (h *hydraMove) await(what string, try func(context.Context) error) {
 	h.t.Helper()
 	ctx, cancel := context.WithTimeout(h.t.Context(), 3*time.Minute)
 	defer cancel()
-	must(h.t, proc.RetryUntil(ctx, what, try))
+	require.NoError(h.t, proc.RetryUntil(ctx, what, try))
 }
 
 // start runs a server until the test ends.
@@ -185,7 +185,7 @@ func (h *hydraMove) start(name, command string, env ...string) {
 	p, err := proc.Start(proc.Spec{
 		Bin: "sh", Args: []string{"-c", "exec " + command}, Env: slices.Concat(h.env, env), Dir: h.dir, Log: filepath.Join(h.dir, name+".log"),
 	})
-	must(h.t, err)
+	require.NoError(h.t, err)
 	h.t.Cleanup(func() {
 		_ = p.Signal(syscall.SIGINT) // lets PostgreSQL end its children; fails only if the process has ended
 		_, _ = p.Wait(10 * time.Second)
@@ -221,7 +221,7 @@ func (h *hydraMove) run(code int, command string) string {
 func (h *hydraMove) findCommand(start string, dry bool) string {
 	h.t.Helper()
 	guide, err := os.ReadFile("../../docs/guides/migrate/from-hydra.md")
-	must(h.t, err)
+	require.NoError(h.t, err)
 	for line := range strings.Lines(string(guide)) {
 		if strings.HasPrefix(line, start) && strings.Contains(line, "--dry-run") == dry {
 			return strings.NewReplacer("http://hydra:4445", h.admin.Base, "https://hydra.example", h.public.Base,
@@ -235,18 +235,18 @@ func (h *hydraMove) findCommand(start string, dry bool) string {
 // createClients fills Hydra, and returns the client whose ID and secret Hydra has generated.
 func (h *hydraMove) createClients(key *ecdsa.PrivateKey) (generated proc.Client) {
 	point, err := key.PublicKey.Bytes()
-	must(h.t, err)
+	require.NoError(h.t, err)
 	encode := base64.RawURLEncoding.EncodeToString
 	jwk := fmt.Sprintf(`{"kty":"EC","crv":"P-256","use":"sig","kid":"k1","x":%q,"y":%q}`, encode(point[1:33]), encode(point[33:]))
 	var list []map[string]any
-	must(h.t, json.Unmarshal([]byte(strings.Replace(hydraClients, "KEY", jwk, 1)), &list))
+	require.NoError(h.t, json.Unmarshal([]byte(strings.Replace(hydraClients, "KEY", jwk, 1)), &list))
 	create := func(at proc.API, c map[string]any) {
 		for field, value := range map[string]any{"client_secret": hydraSecret, "grant_types": []string{"client_credentials"}} {
 			if c[field] == nil {
 				c[field] = value
 			}
 		}
-		must(h.t, at.Call(h.t.Context(), http.MethodPost, "/admin/clients", c, nil))
+		require.NoError(h.t, at.Call(h.t.Context(), http.MethodPost, "/admin/clients", c, nil))
 	}
 	for _, c := range append(list, map[string]any{"client_id": "symbols", "client_secret": hydraSymbols}) {
 		create(h.admin, c)
@@ -259,7 +259,7 @@ func (h *hydraMove) createClients(key *ecdsa.PrivateKey) (generated proc.Client)
 	// Hydra's command line sets other defaults than its API.
 	command := "hydra create client --format json --grant-type client_credentials --endpoint " + h.admin.Base
 	h.run(0, command+" --id cli --secret '"+hydraSecret+"'")
-	must(h.t, json.Unmarshal([]byte(h.run(0, command+" --name Generated")), &generated))
+	require.NoError(h.t, json.Unmarshal([]byte(h.run(0, command+" --name Generated")), &generated))
 	return generated
 }
 
@@ -273,7 +273,7 @@ func (h *hydraMove) export() {
 			Next string `json:"next_page_token"`
 			Last bool   `json:"is_last_page"`
 		}
-		must(h.t, json.Unmarshal([]byte(h.run(0, "tail -n 1 clients.json")), &page))
+		require.NoError(h.t, json.Unmarshal([]byte(h.run(0, "tail -n 1 clients.json")), &page))
 		if page.Last {
 			return
 		}
@@ -284,12 +284,12 @@ func (h *hydraMove) export() {
 // record saves Hydra's output as the test data of the command line. The API's page lacks the last client.
 func (h *hydraMove) record() {
 	var page json.RawMessage
-	must(h.t, h.admin.Call(h.t.Context(), http.MethodGet, "/admin/clients?page_size=18", nil, &page))
-	must(h.t, os.WriteFile(filepath.Join(h.dir, "api.json"), page, 0o600))
+	require.NoError(h.t, h.admin.Call(h.t.Context(), http.MethodGet, "/admin/clients?page_size=18", nil, &page))
+	require.NoError(h.t, os.WriteFile(filepath.Join(h.dir, "api.json"), page, 0o600))
 	for _, name := range []string{"clients.json", "secrets.csv", "api.json"} {
 		text, err := os.ReadFile(filepath.Join(h.dir, name))
-		must(h.t, err)
-		must(h.t, os.WriteFile(filepath.Join("../../cmd/keyraft/internal/importer/hydra/testdata", name), text, 0o600))
+		require.NoError(h.t, err)
+		require.NoError(h.t, os.WriteFile(filepath.Join("../../cmd/keyraft/internal/importer/hydra/testdata", name), text, 0o600))
 	}
 }
 
@@ -300,7 +300,7 @@ func newAssertionForm(t *testing.T, key *ecdsa.PrivateKey, audience string) url.
 	signed := encode([]byte(`{"alg":"ES256","kid":"k1"}`)) + "." + encode(claims)
 	digest := sha256.Sum256([]byte(signed))
 	r, s, err := ecdsa.Sign(rand.Reader, key, digest[:])
-	must(t, err)
+	require.NoError(t, err)
 	return url.Values{
 		"grant_type": {"client_credentials"}, "client_assertion_type": {"urn:ietf:params:oauth:client-assertion-type:jwt-bearer"},
 		"client_assertion": {signed + "." + encode(append(r.FillBytes(make([]byte, 32)), s.FillBytes(make([]byte, 32))...))},

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 	"github.com/keyraft/keyraft/tools/proc"
@@ -48,11 +49,10 @@ func TestImportKeycloak(t *testing.T) {
 	for _, step := range [][2]string{{"--dry-run", "created"}, {"--dry-run=false", "created"}, {"--dry-run=false", "exists"}} {
 		var report struct{ Count map[string]map[string]int }
 		began := time.Now()
-		must(t, json.Unmarshal(s.runCLI(1, "import", "keycloak", folder, step[0], "--output", "json"), &report))
+		require.NoError(t, json.Unmarshal(s.runCLI(1, "import", "keycloak", folder, step[0], "--output", "json"), &report))
 		t.Logf("%s took %s: %v", step[0], time.Since(began).Round(time.Millisecond), report.Count)
-		if report.Count["client"][step[1]] != 298 || report.Count["user"][step[1]] != 1000 {
-			t.Errorf("want 298 clients and 1000 users as %s", step[1])
-		}
+		assert.EqualValues(t, 298, report.Count["client"][step[1]], "clients as %s", step[1])
+		assert.EqualValues(t, 1000, report.Count["user"][step[1]], "users as %s", step[1])
 	}
 	s.runCLI(0, "tenant", "set", "default", `grant_types=["password","client_credentials","refresh_token"]`)
 	for name, id := range ids {
@@ -61,7 +61,8 @@ func TestImportKeycloak(t *testing.T) {
 			"password": {shopPassword(name)}, "scope": {"openid"},
 		})
 		var info struct{ Sub string }
-		must(t, proc.API{Base: s.api.Base, Token: token, HTTP: s.api.HTTP}.Call(t.Context(), http.MethodGet, "/oauth2/userinfo", nil, &info))
+		require.NoError(t, proc.API{Base: s.api.Base, Token: token, HTTP: s.api.HTTP}.Call(t.Context(),
+			http.MethodGet, "/oauth2/userinfo", nil, &info))
 		assert.Equal(t, id, info.Sub, name)
 	}
 	for id, secret := range secrets {

@@ -38,27 +38,22 @@ func shopPassword(user string) string {
 	return user + " at the shop"
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	require.NoError(t, err)
-}
-
 // startShop starts Keycloak. It adds clients and users to the realm until the file has the given numbers of
 // them. Service accounts do not count as users.
 func startShop(t *testing.T, clients, users int) *shop {
 	t.Helper()
 	requirePrograms(t, "java", "mvn")
 	cache, err := os.UserCacheDir()
-	must(t, err)
+	require.NoError(t, err)
 	s := &shop{
 		t: t, folders: peers.Folders{Source: "../../loadtest/peers", Cache: filepath.Join(cache, "keyraft", "peers"), Data: t.TempDir()},
 	}
-	must(t, os.Mkdir(filepath.Join(s.folders.Data, "import"), 0o700))
-	must(t, os.WriteFile(filepath.Join(s.folders.Data, "import", "shop.json"), fillRealm(t, clients, users), 0o600))
+	require.NoError(t, os.Mkdir(filepath.Join(s.folders.Data, "import"), 0o700))
+	require.NoError(t, os.WriteFile(filepath.Join(s.folders.Data, "import", "shop.json"), fillRealm(t, clients, users), 0o600))
 	peer := peers.NewKeycloakOnDisk()
-	must(t, peer.Prepare(t.Context(), s.folders))
+	require.NoError(t, peer.Prepare(t.Context(), s.folders))
 	s.running, err = peer.Start(t.Context(), s.folders, -1)
-	must(t, err)
+	require.NoError(t, err)
 	t.Cleanup(func() {
 		s.running.Stop()
 		if !t.Failed() {
@@ -81,11 +76,11 @@ func startShop(t *testing.T, clients, users int) *shop {
 // fillRealm returns the realm file with the given numbers of clients and users.
 func fillRealm(t *testing.T, clients, users int) []byte {
 	text, err := os.ReadFile(filepath.Join("testdata", "shop-realm.json"))
-	must(t, err)
+	require.NoError(t, err)
 	var realm map[string]any
 	var lists struct{ Clients, Users []map[string]any }
-	must(t, json.Unmarshal(text, &realm))
-	must(t, json.Unmarshal(text, &lists))
+	require.NoError(t, json.Unmarshal(text, &realm))
+	require.NoError(t, json.Unmarshal(text, &lists))
 	for i := len(lists.Clients); i < clients; i++ {
 		id := fmt.Sprint("app-", i)
 		lists.Clients = append(lists.Clients,
@@ -102,13 +97,13 @@ func fillRealm(t *testing.T, clients, users int) []byte {
 	}
 	realm["clients"], realm["users"] = lists.Clients, lists.Users
 	text, err = json.Marshal(realm)
-	must(t, err)
+	require.NoError(t, err)
 	return text
 }
 
 func (s *shop) call(method, path string, body, out any) {
 	s.t.Helper()
-	must(s.t, s.admin.Call(s.t.Context(), method, path, body, out))
+	require.NoError(s.t, s.admin.Call(s.t.Context(), method, path, body, out))
 }
 
 // requestToken returns an access token from Keycloak.
@@ -118,7 +113,7 @@ func (s *shop) requestToken(form url.Values) string {
 		Token string `json:"access_token"`
 	}
 	public := proc.API{Base: s.running.URL + shopPath, HTTP: s.admin.HTTP}
-	must(s.t, public.Call(s.t.Context(), http.MethodPost, "/protocol/openid-connect/token", form, &answer))
+	require.NoError(s.t, public.Call(s.t.Context(), http.MethodPost, "/protocol/openid-connect/token", form, &answer))
 	return answer.Token
 }
 
@@ -162,7 +157,7 @@ func (s *shop) findSecret(client string) string {
 // export stops Keycloak and runs "kc.sh export".
 func (s *shop) export(args ...string) {
 	s.running.Stop()
-	must(s.t, peers.ExportKeycloak(s.t.Context(), s.folders, args...))
+	require.NoError(s.t, peers.ExportKeycloak(s.t.Context(), s.folders, args...))
 }
 
 // TestWriteKeycloakExport renews the test data in cmd/keyraft/internal/importer/keycloak/testdata.
@@ -182,16 +177,16 @@ func TestWriteKeycloakExport(t *testing.T) {
 	s.call(http.MethodPost, "/partial-export?exportClients=true&exportGroupsAndRoles=true", nil, &partial)
 	made, to := t.TempDir(), "../../cmd/keyraft/internal/importer/keycloak/testdata"
 	s.export("--realm", "shop", "--dir", made, "--users-per-file", "10")
-	must(t, os.RemoveAll(to))
-	must(t, os.MkdirAll(filepath.Join(to, "export"), 0o750))
+	require.NoError(t, os.RemoveAll(to))
+	require.NoError(t, os.MkdirAll(filepath.Join(to, "export"), 0o750))
 	writeWithoutKeys(t, filepath.Join(to, "partial.json"), partial)
 	files, err := os.ReadDir(made)
-	must(t, err)
+	require.NoError(t, err)
 	for _, file := range files {
 		text, err := os.ReadFile(filepath.Join(made, file.Name()))
-		must(t, err)
+		require.NoError(t, err)
 		var content map[string]any
-		must(t, json.Unmarshal(text, &content))
+		require.NoError(t, json.Unmarshal(text, &content))
 		writeWithoutKeys(t, filepath.Join(to, "export", file.Name()), content)
 	}
 }
@@ -202,6 +197,6 @@ func writeWithoutKeys(t *testing.T, path string, content map[string]any) {
 		delete(components, "org.keycloak.keys.KeyProvider")
 	}
 	text, err := json.Marshal(content)
-	must(t, err)
-	must(t, os.WriteFile(path, append(text, '\n'), 0o600))
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(path, append(text, '\n'), 0o600))
 }

@@ -244,8 +244,8 @@ func (f *filler) fillClients(owner string) {
 	}))
 	f.Active["jwt of an agent"] = f.issueToken("", agent)
 	invitation := f.create("/admin/v1/initial-access-tokens", object{"ttl": "24h", "uses": 2}).Field("token")
-	registered := clientOf(f.As("Bearer "+invitation).Await(201, "POST", "/oauth2/register",
-		object{"client_name": "Registered", "redirect_uris": []string{callback}}))
+	metadata := object{"client_name": "Registered", "redirect_uris": []string{callback}}
+	registered := clientOf(f.As("Bearer "+invitation).Await(201, "POST", "/oauth2/register", metadata))
 	f.Records["/admin/v1/clients/"+registered.ID] = object{"client_name": "Registered"}
 	f.Clients[""] = append(f.Clients[""], agent)
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testwait"
@@ -189,9 +190,8 @@ func (l *load) checkNode(n *node) {
 		return strings.Contains(s.Await(200, "POST", "/oauth2/introspect", "token="+token).Body, `"active":true`)
 	}
 	for i := range l.active {
-		if kept, revoked := isActive(l.active[i]), isActive(l.revoked[i]); !kept || revoked {
-			l.t.Errorf("%s, pair %d: the kept token is active: %v; the revoked token is active: %v", n.name, i, kept, revoked)
-		}
+		assert.True(l.t, isActive(l.active[i]), "%s, pair %d: the kept token is not active", n.name, i)
+		assert.False(l.t, isActive(l.revoked[i]), "%s, pair %d: the revoked token is active", n.name, i)
 	}
 }
 

@@ -174,8 +174,8 @@ func (n *node) startRefused(bin string) string {
 		before = n.process.ReadLog()
 	}
 	n.launch(bin)
-	if code, err := n.process.Wait(patience); err != nil || code <= 0 {
-		n.m.t.Fatalf("%s should refuse to run: exit code %d: %v", n.name, code, err)
-	}
+	code, err := n.process.Wait(patience)
+	require.NoError(n.m.t, err, "%s should refuse to run", n.name)
+	require.Positive(n.m.t, code, "the exit code of %s", n.name)
 	return strings.TrimPrefix(n.process.ReadLog(), before)
 }

@@ -177,7 +177,8 @@ func (u *rollingUpgrade) expectReason(what, message string) {
 	for line := range strings.Lines(message) {
 		hasLevels := strings.Contains(line, fmt.Sprint("feature level ", command.Level)) &&
 			(strings.Contains(line, fmt.Sprint("understands ", u.oldLevel)) || strings.Contains(line, fmt.Sprint("supports only ", u.oldLevel)))
-		if hasLevels && (strings.Contains(line, "newer") || strings.Contains(line, "release")) && !strings.Contains(line, "repair") {
+		namesRelease := strings.Contains(line, "newer") || strings.Contains(line, "release")
+		if hasLevels && namesRelease && !strings.Contains(line, "repair") {
 			u.t.Logf("the old release refuses %s: %s", what, strings.TrimSpace(line))
 			return
 		}
@@ -224,9 +225,8 @@ func (u *rollingUpgrade) checkLogs() {
 		text, err := os.ReadFile(file)
 		require.NoError(u.t, err)
 		for line := range strings.Lines(string(text)) {
-			if strings.Contains(line, "panic:") || strings.Contains(line, "differs") {
-				u.t.Errorf("%s: %s", filepath.Base(file), line)
-			}
+			assert.NotContains(u.t, line, "panic:", filepath.Base(file))
+			assert.NotContains(u.t, line, "differs", filepath.Base(file))
 		}
 	}
 }

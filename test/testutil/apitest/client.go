@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
@@ -139,9 +141,7 @@ func (c *Client) NewRequest(method, path string, body any, header ...string) *ht
 	c.t.Helper()
 	text, media := encodeBody(body)
 	req, err := http.NewRequestWithContext(c.t.Context(), method, c.BaseURL+path, strings.NewReader(text))
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	require.NoError(c.t, err)
 	if media != "" {
 		req.Header.Set("Content-Type", media)
 	}

@@ -54,18 +54,14 @@ func StartWith(t *testing.T, flags map[string]string, change func(*server.Config
 	maps.Copy(all, patientFlags)
 	maps.Copy(all, flags)
 	cfg, err := server.LoadConfig(all)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	out, in := io.Pipe()
 	cfg.Stdout = in
 	cfg.RSAKeys = testkey.GenerateRSA
 	cfg.PasswordCost = testkey.PasswordCost
 	change(&cfg)
 	s, err := server.New(t.Context(), cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	n := &Node{Services: s.Services(), URL: s.URL(), Routes: s.Routes(), Done: make(chan error, 1)}
 	ctx, cancel := context.WithCancel(context.Background())
 	go func() {

@@ -14,6 +14,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"golang.org/x/net/html"
 )
 
@@ -107,9 +109,7 @@ func (b *Browser) send(t testing.TB, form Form, pairs []string) *Page {
 func (b *Browser) followRedirects(t testing.TB, method, path string, form url.Values, site string) *Page {
 	t.Helper()
 	issuer, err := url.Parse(b.Issuer)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for range maxHops {
 		p := b.roundTrip(t, method, path, form, site)
 		to := p.Header.Get("Location")
@@ -117,9 +117,7 @@ func (b *Browser) followRedirects(t testing.TB, method, path string, form url.Va
 			return p
 		}
 		next, err := p.URL.Parse(to)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if p.Status != http.StatusSeeOther {
 			t.Fatalf("%s %s is redirected with status %d, which may resend the form", method, path, p.Status)
 		}
@@ -142,13 +140,9 @@ func (b *Browser) roundTrip(t testing.TB, method, path string, form url.Values, 
 		body = strings.NewReader(form.Encode())
 	}
 	at, err := url.Parse(b.Issuer + path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	req, err := http.NewRequestWithContext(t.Context(), method, b.Base()+at.RequestURI(), body)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if form != nil {
 		req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 		req.Header.Set("Origin", b.Issuer)
@@ -163,14 +157,13 @@ func (b *Browser) roundTrip(t testing.TB, method, path string, form url.Values, 
 		}
 	}
 	resp, err := b.HTTP.Do(req)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer func() { _ = resp.Body.Close() }() // only read
 	for _, c := range resp.Cookies() {
-		if !c.HttpOnly || c.SameSite != http.SameSiteLaxMode || c.Path != cmp.Or(b.BasePath, "/") || c.Domain != "" {
-			t.Errorf("the cookie %s is not HttpOnly, SameSite=Lax and host-only", c.Name)
-		}
+		assert.True(t, c.HttpOnly, "the cookie %s must be HttpOnly", c.Name)
+		assert.Equal(t, http.SameSiteLaxMode, c.SameSite, c.Name)
+		assert.Equal(t, cmp.Or(b.BasePath, "/"), c.Path, c.Name)
+		assert.Empty(t, c.Domain, c.Name)
 		if c.Value == "" {
 			delete(b.Cookies, c.Name)
 		} else {
@@ -183,17 +176,13 @@ func (b *Browser) roundTrip(t testing.TB, method, path string, form url.Values, 
 func read(t testing.TB, resp *http.Response, at *url.URL) *Page {
 	t.Helper()
 	text, err := io.ReadAll(resp.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	p := &Page{Status: resp.StatusCode, URL: at, Header: resp.Header, Text: string(text)}
 	if !strings.HasPrefix(resp.Header.Get("Content-Type"), "text/html") {
 		return p
 	}
 	doc, err := html.Parse(strings.NewReader(p.Text))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for n := range doc.Descendants() {
 		if n.Type == html.ElementNode && n.Data == "form" {
 			p.Forms = append(p.Forms, formOf(n))
@@ -228,4 +217,18 @@ func attrValue(n *html.Node, name string) string {
 		}
 	}
 	return ""
+}
+
+// Redirect returns ExternalURL as a string. It stops the test if the browser was not sent to another site.
+func (p *Page) Redirect(t testing.TB) string {
+	t.Helper()
+	require.NotNil(t, p.ExternalURL, "got %d at %s, want a redirect to another site:\n%s", p.Status, p.URL, p.Text)
+	return p.ExternalURL.String()
+}
+
+// RedirectQuery is like Redirect, but returns the query.
+func (p *Page) RedirectQuery(t testing.TB) url.Values {
+	t.Helper()
+	p.Redirect(t)
+	return p.ExternalURL.Query()
 }

@@ -12,6 +12,8 @@ import (
 	"encoding/json"
 	"slices"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // Authenticator simulates a WebAuthn authenticator with its passkeys. Unless Counts is set, the signature
@@ -65,9 +67,8 @@ type ceremonyOptions struct {
 func read(t testing.TB, options string) *ceremonyOptions {
 	t.Helper()
 	a := &ceremonyOptions{}
-	if err := json.Unmarshal([]byte(options), a); err != nil || a.Challenge == "" {
-		t.Fatalf("options of a page %.200q: %v", options, err)
-	}
+	require.NoError(t, json.Unmarshal([]byte(options), a), "the page's options are %.200q", options)
+	require.NotEmpty(t, a.Challenge, "the page's options are %.200q", options)
 	return a
 }
 
@@ -88,9 +89,7 @@ func (a *Authenticator) Create(t testing.TB, options string, forge ...func(*Resp
 	t.Helper()
 	o := read(t, options)
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	k := &passkey{id: []byte(rand.Text()), private: private, party: o.RP.ID, handle: decode(t, o.User.ID)}
 	for _, e := range o.Exclude {
 		if slices.ContainsFunc(a.keys, func(k *passkey) bool { return encode(k.id) == e.ID }) {
@@ -142,7 +141,10 @@ func (a *Authenticator) Get(t testing.TB, options string, forge ...func(*Respons
 	if a.Counts {
 		k.count++
 	}
-	w := &Response{Type: "webauthn.get", Challenge: o.Challenge, Origin: a.Origin, Party: o.RPID, Present: true, Verified: true, Count: k.count, Handle: k.handle, ID: k.id}
+	w := &Response{
+		Type: "webauthn.get", Challenge: o.Challenge, Origin: a.Origin, Party: o.RPID, Present: true,
+		Verified: true, Count: k.count, Handle: k.handle, ID: k.id,
+	}
 	for _, f := range forge {
 		f(w)
 	}
@@ -153,9 +155,7 @@ func (a *Authenticator) Get(t testing.TB, options string, forge ...func(*Respons
 		digest[0]++
 	}
 	signature, err := ecdsa.SignASN1(rand.Reader, k.private, digest[:])
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return w.toJSON(t, map[string]any{
 		"clientDataJSON": encode(client), "authenticatorData": encode(data), "signature": encode(signature), "userHandle": encode(w.Handle),
 	})
@@ -178,9 +178,7 @@ func (w *Response) authData(flags byte) []byte {
 func (w *Response) clientData(t testing.TB) []byte {
 	t.Helper()
 	data, err := json.Marshal(map[string]any{"type": w.Type, "challenge": w.Challenge, "origin": w.Origin, "crossOrigin": w.CrossOrigin})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return data
 }
 
@@ -190,18 +188,14 @@ func (w *Response) toJSON(t testing.TB, response map[string]any) string {
 		"id": encode(w.ID), "rawId": encode(w.ID), "type": "public-key", "response": response,
 		"clientExtensionResults": map[string]any{}, "authenticatorAttachment": "platform",
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return string(data)
 }
 
 func coseKey(t testing.TB, k *ecdsa.PrivateKey) []byte {
 	t.Helper()
 	point, err := k.PublicKey.Bytes()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	out := append([]byte("\xa5\x01\x02\x03\x26\x20\x01\x21\x58\x20"), point[1:33]...)
 	return append(append(out, "\x22\x58\x20"...), point[33:]...)
 }

@@ -53,7 +53,8 @@ func Start(t testing.TB) *Organisation {
 	mux.HandleFunc("PUT /oauth2/v1/clients/{id}", o.handleUpdate)
 	mux.HandleFunc("DELETE /oauth2/v1/clients/{id}", o.handleDelete)
 	mux.HandleFunc("POST /oauth2/v1/clients/{id}/lifecycle/newSecret", o.handleNewSecret)
-	mux.HandleFunc("GET /api/v1/authorizationServers/default/scopes", func(w http.ResponseWriter, _ *http.Request) { contract.WriteJSON(w, http.StatusOK, o.scopes.All()) })
+	mux.HandleFunc("GET /api/v1/authorizationServers/default/scopes",
+		func(w http.ResponseWriter, _ *http.Request) { contract.WriteJSON(w, http.StatusOK, o.scopes.All()) })
 	mux.HandleFunc("POST /api/v1/authorizationServers/default/scopes", o.handlePutScope)
 	mux.HandleFunc("PUT /api/v1/authorizationServers/default/scopes/{id}", o.handlePutScope)
 	mux.HandleFunc("DELETE /api/v1/authorizationServers/default/scopes/{id}", func(w http.ResponseWriter, r *http.Request) {
@@ -80,11 +81,16 @@ func Start(t testing.TB) *Organisation {
 }
 
 func writeError(w http.ResponseWriter, status int, code, summary string) {
-	contract.WriteJSON(w, status, map[string]any{"errorCode": code, "errorSummary": summary, "errorLink": code, "errorId": "oae", "errorCauses": []any{}})
+	contract.WriteJSON(w, status, map[string]any{
+		"errorCode": code, "errorSummary": summary, "errorLink": code, "errorId": "oae", "errorCauses": []any{},
+	})
 }
 
 // clientFields lists the client fields that Okta accepts in a request. "!" marks a required field.
-var clientFields = []string{"client_name!", "client_uri", "logo_uri", "application_type!", "redirect_uris!", "response_types!", "grant_types!", "token_endpoint_auth_method!", "initiate_login_uri"}
+var clientFields = []string{
+	"client_name!", "client_uri", "logo_uri", "application_type!", "redirect_uris!", "response_types!",
+	"grant_types!", "token_endpoint_auth_method!", "initiate_login_uri",
+}
 
 func (o *Organisation) readClient(w http.ResponseWriter, r *http.Request, more ...string) (map[string]any, bool) {
 	body := contract.ReadBody(o.t, r, append(more, clientFields...)...)

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
 
@@ -24,9 +26,7 @@ func StartDS389(t testing.TB, schemas ...string) *Directory {
 	server := testsuite.Program(t, "ns-slapd", "389-ds-base")
 	d := &Directory{dir: shortTempDir(t)}
 	for _, folder := range []string{"schema", "db"} {
-		if err := os.Mkdir(d.filePath(folder), 0o700); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.Mkdir(d.filePath(folder), 0o700))
 	}
 	Run(t, nil, "cp", "/etc/dirsrv/config/certmap.conf", "/etc/dirsrv/config/slapd-collations.conf", d.dir)
 	Run(t, nil, "cp", "/etc/dirsrv/schema/99user.ldif", d.filePath("schema"))
@@ -61,13 +61,9 @@ func (d *Directory) importCertificate(t testing.TB) {
 func (d *Directory) writeDS389Config(t testing.TB, plain, secure int) {
 	t.Helper()
 	template, err := os.ReadFile("/usr/share/dirsrv/data/template-dse.ldif")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	account, err := user.Current()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	password := sha256.Sum256([]byte(ManagerPassword))
 	listen := fmt.Sprintf("\nnsslapd-listenhost: 127.0.0.1\nnsslapd-securelistenhost: 127.0.0.1\nnsslapd-security: on\nnsslapd-secureport: %d", secure)
 	text := strings.NewReplacer(

@@ -16,6 +16,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 // Issuer is a fake third-party authorization server. It serves a JWKS, signs JWTs and introspects opaque
@@ -37,7 +39,9 @@ type Issuer struct {
 // matching string as an active token of the user "bob" and the client "shop".
 func NewIssuer(t testing.TB, name, opaque string) *Issuer {
 	t.Helper()
-	p := &Issuer{t: t, name: name, opaque: regexp.MustCompile(`^(?:` + opaque + `)$`), keys: map[string]*ecdsa.PrivateKey{}, end: make(chan struct{})}
+	p := &Issuer{
+		t: t, name: name, opaque: regexp.MustCompile(`^(?:` + opaque + `)$`), keys: map[string]*ecdsa.PrivateKey{}, end: make(chan struct{}),
+	}
 	p.AddKey("k1")
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /jwks", p.handleJWKS)
@@ -76,9 +80,7 @@ func (p *Issuer) DropKey(id string) {
 // AddKey generates a signing key with the given kid.
 func (p *Issuer) AddKey(id string) {
 	k, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		p.t.Fatal(err)
-	}
+	require.NoError(p.t, err)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.keys[id] = k
@@ -88,7 +90,10 @@ func (p *Issuer) AddKey(id string) {
 // sets the typ header.
 func (p *Issuer) Token(kid string, claims map[string]any) string {
 	p.t.Helper()
-	all := map[string]any{"iss": p.URL, "sub": "bob", "azp": "shop", "scp": []string{"read", "write"}, "jti": rand.Text(), "iat": time.Now().Unix(), "exp": time.Now().Unix() + 600}
+	all := map[string]any{
+		"iss": p.URL, "sub": "bob", "azp": "shop", "scp": []string{"read", "write"}, "jti": rand.Text(),
+		"iat": time.Now().Unix(), "exp": time.Now().Unix() + 600,
+	}
 	typ := "JWT"
 	for name, value := range claims {
 		switch {
@@ -103,9 +108,7 @@ func (p *Issuer) Token(kid string, claims map[string]any) string {
 		}
 	}
 	payload, err := json.Marshal(all)
-	if err != nil {
-		p.t.Fatal(err)
-	}
+	require.NoError(p.t, err)
 	e := base64.RawURLEncoding
 	text := e.EncodeToString(fmt.Appendf(nil, `{"alg":"ES256","typ":%q,"kid":%q}`, typ, kid)) + "." + e.EncodeToString(payload)
 	sum := sha256.Sum256([]byte(text))
@@ -113,9 +116,7 @@ func (p *Issuer) Token(kid string, claims map[string]any) string {
 	key := p.keys[kid]
 	p.mu.Unlock()
 	r, s, err := ecdsa.Sign(rand.Reader, key, sum[:])
-	if err != nil {
-		p.t.Fatal(err)
-	}
+	require.NoError(p.t, err)
 	return text + "." + e.EncodeToString(append(r.FillBytes(make([]byte, 32)), s.FillBytes(make([]byte, 32))...))
 }
 
@@ -131,7 +132,10 @@ func (p *Issuer) handleJWKS(w http.ResponseWriter, _ *http.Request) {
 			return
 		}
 		e := base64.RawURLEncoding
-		keys = append(keys, map[string]string{"kty": "EC", "crv": "P-256", "alg": "ES256", "use": "sig", "kid": id, "x": e.EncodeToString(point[1:33]), "y": e.EncodeToString(point[33:])})
+		keys = append(keys, map[string]string{
+			"kty": "EC", "crv": "P-256", "alg": "ES256", "use": "sig", "kid": id, "x": e.EncodeToString(point[1:33]),
+			"y": e.EncodeToString(point[33:]),
+		})
 	}
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(map[string]any{"keys": keys}) // the client notices a failed write

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
 
@@ -69,9 +71,7 @@ func (k *KDC) AddCrossRealmTrust(t testing.TB, other *KDC) {
 		one.RunKadmin(t, "addprinc -pw \"the key of a trust\" krbtgt/"+other.Realm+"@"+k.Realm)
 	}
 	conf, err := os.ReadFile(k.filePath("krb5.conf"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	const services = "[domain_realm]\n localhost = "
 	there := fmt.Sprintf(" %s = {\n  kdc = %s\n }\n%s%s", other.Realm, other.addr, services, other.Realm)
 	write(t, k.filePath("krb5.conf"), "%s", strings.Replace(string(conf), services+k.Realm, there, 1))
@@ -80,7 +80,10 @@ func (k *KDC) AddCrossRealmTrust(t testing.TB, other *KDC) {
 // writeClientConfig writes krb5.conf and sets the environment for clients of the KDC at address.
 func (k *KDC) writeClientConfig(t testing.TB, address string) {
 	t.Helper()
-	k.env = []string{"KRB5_CONFIG=" + k.filePath("krb5.conf"), "KRB5_KDC_PROFILE=" + k.filePath("kdc.conf"), "KRB5CCNAME=FILE:" + k.filePath("tickets"), "KRB5_TRACE="}
+	k.env = []string{
+		"KRB5_CONFIG=" + k.filePath("krb5.conf"), "KRB5_KDC_PROFILE=" + k.filePath("kdc.conf"),
+		"KRB5CCNAME=FILE:" + k.filePath("tickets"), "KRB5_TRACE=",
+	}
 	write(t, k.filePath("krb5.conf"), `[libdefaults]
  default_realm = %[1]s
  dns_lookup_kdc = false
@@ -108,9 +111,8 @@ func (k *KDC) run(t testing.TB, program string, args ...string) string {
 // RunKadmin runs a kadmin command.
 func (k *KDC) RunKadmin(t testing.TB, command string) {
 	t.Helper()
-	if out := k.run(t, testsuite.Program(t, "kadmin.local", "krb5-admin-server"), "-r", k.Realm, "-q", command); strings.Contains(out, "while") {
-		t.Fatalf("kadmin %s: %s", command, out)
-	}
+	out := k.run(t, testsuite.Program(t, "kadmin.local", "krb5-admin-server"), "-r", k.Realm, "-q", command)
+	require.NotContains(t, out, "while", "kadmin %s failed", command)
 }
 
 // ExportKeytab generates new keys for a service and returns them as a keytab.
@@ -120,9 +122,7 @@ func (k *KDC) ExportKeytab(t testing.TB, service string) []byte {
 	_ = os.Remove(file) // ktadd would append to an existing file
 	k.RunKadmin(t, "ktadd -k "+file+" "+service)
 	data, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return data
 }
 
@@ -131,7 +131,9 @@ func (k *KDC) SignIn(t testing.TB, name, lifetime string) {
 	t.Helper()
 	write(t, k.filePath("typed"), "%s\n", UserPassword)
 	at := strings.Join(k.commandPrefix, " ")
-	k.run(t, "/bin/sh", "-c", fmt.Sprintf("%s %s -l %s %s < %s && %s %s HTTP/localhost", at, testsuite.Program(t, "kinit", "krb5-user"), lifetime, name, k.filePath("typed"), at, testsuite.Program(t, "kvno", "krb5-user")))
+	kinit := testsuite.Program(t, "kinit", "krb5-user")
+	kvno := testsuite.Program(t, "kvno", "krb5-user")
+	k.run(t, "/bin/sh", "-c", fmt.Sprintf("%s %s -l %s %s < %s && %s %s HTTP/localhost", at, kinit, lifetime, name, k.filePath("typed"), at, kvno))
 }
 
 // RunCurl runs curl with the tickets from the last SignIn.
@@ -145,7 +147,8 @@ func (k *KDC) RunCurl(t testing.TB, args ...string) string {
 // ticket.
 func (k *KDC) OpenInChromium(t testing.TB, page string) string {
 	t.Helper()
-	return k.run(t, testsuite.Program(t, "chromium", "chromium"), "--headless", "--no-sandbox", "--disable-gpu", "--user-data-dir="+k.filePath("browser"), "--auth-server-allowlist=localhost", "--dump-dom", page)
+	return k.run(t, testsuite.Program(t, "chromium", "chromium"), "--headless", "--no-sandbox", "--disable-gpu",
+		"--user-data-dir="+k.filePath("browser"), "--auth-server-allowlist=localhost", "--dump-dom", page)
 }
 
 // Token returns a real SPNEGO token for HTTP/localhost, captured from curl with MIT's library.

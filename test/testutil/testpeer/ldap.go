@@ -16,6 +16,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
 
@@ -47,9 +49,7 @@ func StartLDAP(t testing.TB, extraUsers int) *Directory {
 	slapd := testsuite.Program(t, "slapd", "slapd")
 	d := &Directory{dir: shortTempDir(t)}
 	d.writeCertificate(t, time.Now().Add(24*time.Hour))
-	if err := os.Mkdir(filepath.Join(d.dir, "db"), 0o700); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.Mkdir(filepath.Join(d.dir, "db"), 0o700))
 	write(t, d.filePath("slapd.conf"), `include /etc/ldap/schema/core.schema
 include /etc/ldap/schema/cosine.schema
 include /etc/ldap/schema/inetorgperson.schema
@@ -118,15 +118,14 @@ func (d *Directory) PauseServer(t testing.TB) (resume func()) {
 func (d *Directory) ApplyLDIF(t testing.TB, ldif string) {
 	t.Helper()
 	write(t, d.filePath("change.ldif"), "%s", ldif)
-	Run(t, nil, testsuite.Program(t, "ldapmodify", "ldap-utils"), "-a", "-x", "-H", d.URL, "-D", ManagerDN, "-w", ManagerPassword, "-f", d.filePath("change.ldif"))
+	ldapmodify := testsuite.Program(t, "ldapmodify", "ldap-utils")
+	Run(t, nil, ldapmodify, "-a", "-x", "-H", d.URL, "-D", ManagerDN, "-w", ManagerPassword, "-f", d.filePath("change.ldif"))
 }
 
 func (d *Directory) writeUsers(t testing.TB, many int) {
 	t.Helper()
 	file, err := os.Create(d.filePath("people.ldif"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	w := bufio.NewWriter(file)
 	say := func(format string, args ...any) { _, _ = fmt.Fprintf(w, format+"\n", args...) } // Flush reports errors
 	say("dn: %s\nobjectClass: dcObject\nobjectClass: organization\ndc: example\no: Example\n", BaseDN)
@@ -151,26 +150,21 @@ func (d *Directory) writeUsers(t testing.TB, many int) {
 	say("dn: cn=employees,ou=groups,%s\nobjectClass: groupOfNames\ncn: employees\nmember: cn=staff,ou=groups,%[1]s\n", BaseDN)
 	say("dn: cn=everybody,ou=groups,%s\nobjectClass: groupOfNames\ncn: everybody\nmember: cn=employees,ou=groups,%[1]s\nmember: cn=circle,ou=groups,%[1]s\n", BaseDN)
 	say("dn: cn=circle,ou=groups,%s\nobjectClass: groupOfNames\ncn: circle\nmember: cn=everybody,ou=groups,%[1]s\n", BaseDN)
-	if err := w.Flush(); err != nil {
-		t.Fatal(err)
-	}
-	if err := file.Close(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, w.Flush())
+	require.NoError(t, file.Close())
 }
 
 // writeCertificate creates a CA and a server certificate for LDAPName.
 func (d *Directory) writeCertificate(t testing.TB, until time.Time) {
 	t.Helper()
 	must := func(err error) {
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 	}
 	caKey, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	must(err)
 	ca := &x509.Certificate{
-		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "test authority"}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour),
+		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "test authority"},
+		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour),
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
 	}
 	caDER, err := x509.CreateCertificate(rand.Reader, ca, ca, &caKey.PublicKey, caKey)
@@ -178,7 +172,8 @@ func (d *Directory) writeCertificate(t testing.TB, until time.Time) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	must(err)
 	leaf := &x509.Certificate{
-		SerialNumber: big.NewInt(2), Subject: pkix.Name{CommonName: LDAPName}, DNSNames: []string{LDAPName}, NotBefore: ca.NotBefore, NotAfter: until,
+		SerialNumber: big.NewInt(2), Subject: pkix.Name{CommonName: LDAPName}, DNSNames: []string{LDAPName},
+		NotBefore: ca.NotBefore, NotAfter: until,
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 	}
 	der, err := x509.CreateCertificate(rand.Reader, leaf, ca, &key.PublicKey, caKey)

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
 
@@ -26,16 +28,10 @@ func NewNTLMClient(t testing.TB, domain, name, password string, options ...strin
 	}
 	cmd := exec.Command(testsuite.Program(t, "ntlm_auth", "winbind"), args...)
 	in, err := cmd.StdinPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	out, err := cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
+	require.NoError(t, cmd.Start())
 	t.Cleanup(func() { _ = in.Close(); _ = cmd.Process.Kill(); _ = cmd.Wait() })
 	return &NTLMClient{in, bufio.NewReader(out)}
 }
@@ -56,8 +52,8 @@ func (c *NTLMClient) sendLine(t testing.TB, line string) string {
 	}
 	answer, err := c.out.ReadString('\n')
 	kind, message, ok := strings.Cut(strings.TrimSpace(answer), " ")
-	if err != nil || !ok || kind != "YR" && kind != "KK" && kind != "AF" {
-		t.Fatalf("the client says %q, %v", answer, err)
-	}
+	require.NoError(t, err, "the client says %q", answer)
+	require.True(t, ok, "the client says %q", answer)
+	require.Contains(t, []string{"YR", "KK", "AF"}, kind, "the client says %q", answer)
 	return message
 }

@@ -12,6 +12,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
 
@@ -92,7 +94,8 @@ func StartSamba(t testing.TB, settings ...string) *Domain {
 	d.commandPrefix = []string{testsuite.Program(t, "nsenter", "util-linux"), "-t", strconv.Itoa(p.cmd.Process.Pid), "-n", "-m"}
 	d.writeClientConfig(t, address+":88")
 	p.waitFor(t, "nobody can sign in", func() bool {
-		_, err := TryRun(t, nil, d.commandPrefix[0], append(d.NTLMAuthCommand(t)[1:], "--domain="+d.Name, "--username=alice", "--password="+UserPassword)...)
+		args := append(d.NTLMAuthCommand(t)[1:], "--domain="+d.Name, "--username=alice", "--password="+UserPassword)
+		_, err := TryRun(t, nil, d.commandPrefix[0], args...)
 		return err == nil
 	})
 	d.URL = "ldap://" + d.forwardPort(t, p.cmd.Process.Pid, address+":389")
@@ -105,13 +108,9 @@ func StartSamba(t testing.TB, settings ...string) *Domain {
 func (d *Domain) forwardPort(t testing.TB, pid int, address string) string {
 	t.Helper()
 	there, err := os.Open(fmt.Sprintf("/proc/%d/ns/net", pid))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var all sync.WaitGroup
 	all.Go(func() {
 		for {
@@ -138,8 +137,10 @@ func (d *Domain) forwardPort(t testing.TB, pid int, address string) string {
 // provisionDomain creates the domain's database and returns the output of samba-tool.
 func (d *Domain) provisionDomain(t testing.TB, tool, address string) string {
 	t.Helper()
-	return Run(t, nil, testsuite.Program(t, "unshare", "util-linux"), "-n", tool, "domain", "provision", "--realm="+d.Realm, "--domain="+d.Name, "--server-role=dc", "--dns-backend=NONE",
-		"--host-name=dc1", "--host-ip="+address, "--targetdir="+d.dir, "--option=interfaces="+address+"/32", "--option=bind interfaces only=yes", "--adminpass="+domainAdminPassword)
+	return Run(t, nil, testsuite.Program(t, "unshare", "util-linux"), "-n", tool, "domain", "provision",
+		"--realm="+d.Realm, "--domain="+d.Name, "--server-role=dc", "--dns-backend=NONE",
+		"--host-name=dc1", "--host-ip="+address, "--targetdir="+d.dir,
+		"--option=interfaces="+address+"/32", "--option=bind interfaces only=yes", "--adminpass="+domainAdminPassword)
 }
 
 // RunTool runs a command of samba-tool, such as "user disable alice".
@@ -152,7 +153,9 @@ func (d *Domain) RunTool(t testing.TB, args ...string) {
 func (d *Domain) ApplyLDIF(t testing.TB, ldif string) {
 	t.Helper()
 	write(t, d.filePath("change.ldif"), "%s", ldif)
-	Run(t, nil, testsuite.Program(t, "ldapmodify", "ldap-utils"), "-a", "-x", "-H", d.URL, "-D", "Administrator@"+d.Realm, "-w", domainAdminPassword, "-f", d.filePath("change.ldif"))
+	ldapmodify := testsuite.Program(t, "ldapmodify", "ldap-utils")
+	Run(t, nil, ldapmodify, "-a", "-x", "-H", d.URL, "-D", "Administrator@"+d.Realm, "-w", domainAdminPassword,
+		"-f", d.filePath("change.ldif"))
 }
 
 // NTLMAuthCommand returns the command line that runs ntlm_auth against this domain's winbindd.
@@ -169,10 +172,9 @@ func (d *Domain) ExportKeytab(t testing.TB, service string) []byte {
 	t.Helper()
 	file := d.filePath("keytab")
 	_ = os.Remove(file) // the export would append to an existing file
-	Run(t, nil, testsuite.Program(t, "samba-tool", "samba"), "domain", "exportkeytab", file, "--principal="+service, "--configfile="+d.ConfigPath())
+	tool := testsuite.Program(t, "samba-tool", "samba")
+	Run(t, nil, tool, "domain", "exportkeytab", file, "--principal="+service, "--configfile="+d.ConfigPath())
 	data, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return data
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/jcmturner/gokrb5/v8/keytab"
 	"github.com/jcmturner/gokrb5/v8/messages"
 	"github.com/jcmturner/gokrb5/v8/types"
+	"github.com/stretchr/testify/require"
 	"golang.org/x/crypto/cryptobyte"
 	casn1 "golang.org/x/crypto/cryptobyte/asn1"
 )
@@ -30,9 +31,7 @@ func NewService(t testing.TB, name string) *Service {
 	if err == nil {
 		s.Keytab, err = s.keys.Marshal()
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return s
 }
 
@@ -65,23 +64,16 @@ func (s *Service) token(t testing.TB, realm, client string, at, authTime, begins
 	t.Helper()
 	at = at.UTC().Truncate(time.Second)
 	who, to := types.NewPrincipalName(1, client), types.NewPrincipalName(2, s.Name)
-	ticket, key, err := messages.NewTicket(who, realm, to, Realm, types.NewKrbFlags(), s.keys, aes256, 1, authTime.UTC().Truncate(time.Second), begins.UTC().Truncate(time.Second), begins.Add(10*time.Minute), begins.Add(10*time.Minute))
-	if err != nil {
-		t.Fatal(err)
-	}
+	ticket, key, err := messages.NewTicket(who, realm, to, Realm, types.NewKrbFlags(), s.keys, aes256, 1,
+		authTime.UTC().Truncate(time.Second), begins.UTC().Truncate(time.Second), begins.Add(10*time.Minute), begins.Add(10*time.Minute))
+	require.NoError(t, err)
 	auth, err := types.NewAuthenticator(realm, who)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	auth.CTime, auth.Cusec = at, 0
 	req, err := messages.NewAPReq(ticket, key, auth)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	raw, err := req.Marshal()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var b cryptobyte.Builder
 	b.AddASN1(casn1.Tag(0x60), func(b *cryptobyte.Builder) {
 		b.AddASN1ObjectIdentifier(asn1.ObjectIdentifier{1, 2, 840, 113554, 1, 2, 2})

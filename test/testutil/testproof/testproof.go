@@ -16,6 +16,8 @@ import (
 	"math/big"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testkey"
 )
 
@@ -31,9 +33,7 @@ type Key struct {
 func NewRSA(t testing.TB, alg string) *Key {
 	t.Helper()
 	private, err := testkey.GenerateRSA(2048)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	n, e := base64URL(private.N.Bytes()), base64URL(big.NewInt(int64(private.E)).Bytes())
 	sum := sha256.Sum256([]byte(`{"e":"` + e + `","kty":"RSA","n":"` + n + `"}`))
 	return &Key{private, map[string]string{"kty": "RSA", "n": n, "e": e}, alg, base64URL(sum[:])}
@@ -43,13 +43,9 @@ func NewRSA(t testing.TB, alg string) *Key {
 func New(t testing.TB) *Key {
 	t.Helper()
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	point, err := private.PublicKey.Bytes()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	x, y := base64URL(point[1:33]), base64URL(point[33:])
 	sum := sha256.Sum256([]byte(`{"crv":"P-256","kty":"EC","x":"` + x + `","y":"` + y + `"}`))
 	return &Key{private, map[string]string{"kty": "EC", "crv": "P-256", "x": x, "y": y}, "ES256", base64URL(sum[:])}
@@ -82,9 +78,7 @@ func (k *Key) Sign(t testing.TB, header, claims any) string {
 	t.Helper()
 	h, err1 := json.Marshal(header)
 	c, err2 := json.Marshal(claims)
-	if err := errors.Join(err1, err2); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, errors.Join(err1, err2))
 	return k.SignRaw(t, string(h), string(c))
 }
 
@@ -94,9 +88,7 @@ func (k *Key) SignRaw(t testing.TB, header, claims string) string {
 	signed := base64URL([]byte(header)) + "." + base64URL([]byte(claims))
 	sum := sha256.Sum256([]byte(signed))
 	sig, err := k.signDigest(sum[:])
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return signed + "." + base64URL(sig)
 }
 
@@ -135,9 +127,7 @@ func (k *Key) set(t testing.TB, more map[string]string) []byte {
 	jwk := maps.Clone(k.jwk)
 	maps.Copy(jwk, more)
 	set, err := json.Marshal(map[string]any{"keys": []any{jwk}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return set
 }
 

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/identity/saml"
 	"github.com/keyraft/keyraft/test/testutil/testkey"
 )
@@ -24,9 +26,7 @@ type Server struct {
 func New(t testing.TB, id string) *Server {
 	t.Helper()
 	key, err := testkey.GenerateRSA(2048)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	s := &Server{&saml.Signer{Key: key}, id}
 	s.RenewCertificate(t, time.Now().Add(time.Hour))
 	return s
@@ -35,11 +35,11 @@ func New(t testing.TB, id string) *Server {
 // RenewCertificate creates a new self-signed certificate for the same key, which expires at until.
 func (s *Server) RenewCertificate(t testing.TB, until time.Time) {
 	t.Helper()
-	c := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: s.ID}, NotBefore: until.Add(-2 * time.Hour), NotAfter: until}
-	der, err := x509.CreateCertificate(rand.Reader, c, c, &s.Key.PublicKey, s.Key)
-	if err != nil {
-		t.Fatal(err)
+	c := &x509.Certificate{
+		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: s.ID}, NotBefore: until.Add(-2 * time.Hour), NotAfter: until,
 	}
+	der, err := x509.CreateCertificate(rand.Reader, c, c, &s.Key.PublicKey, s.Key)
+	require.NoError(t, err)
 	s.Certificate = der
 }
 
@@ -56,7 +56,9 @@ func (s *Server) MetadataAsSP(t testing.TB, signed bool, logout ...string) strin
 	}
 	return write(t, &saml.Entity{ID: s.ID, SP: &saml.Role{
 		Signing: [][]byte{s.Certificate}, SignedRequests: signed, SLO: slo,
-		Consumers: []saml.Endpoint{{Binding: saml.BindingPost, Location: s.ID + "/acs"}, {Binding: saml.BindingPost, Location: s.ID + "/other", Index: 1}},
+		Consumers: []saml.Endpoint{
+			{Binding: saml.BindingPost, Location: s.ID + "/acs"}, {Binding: saml.BindingPost, Location: s.ID + "/other", Index: 1},
+		},
 	}})
 }
 
@@ -69,15 +71,14 @@ func (s *Server) LoginURL(t testing.TB) string {
 // LogoutURL returns a redirect URL with a LogoutRequest for the named user.
 func (s *Server) LogoutURL(t testing.TB, name string) string {
 	t.Helper()
-	return s.redirectURL(t, "/saml/slo", &saml.LogoutRequest{ID: saml.NewID(), Issuer: s.ID, Now: time.Now().Unix(), Subject: saml.Name{Value: name}})
+	request := &saml.LogoutRequest{ID: saml.NewID(), Issuer: s.ID, Now: time.Now().Unix(), Subject: saml.Name{Value: name}}
+	return s.redirectURL(t, "/saml/slo", request)
 }
 
 func (s *Server) redirectURL(t testing.TB, path string, m saml.Sendable) string {
 	t.Helper()
 	to, err := s.RedirectURL(path, "SAMLRequest", m, "r")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return to
 }
 
@@ -85,16 +86,16 @@ func (s *Server) redirectURL(t testing.TB, path string, m saml.Sendable) string 
 func (s *Server) MetadataAsIDP(t testing.TB) string {
 	t.Helper()
 	return write(t, &saml.Entity{ID: s.ID, IDP: &saml.Role{
-		Signing: [][]byte{s.Certificate}, SSO: []saml.Endpoint{{Binding: saml.BindingRedirect, Location: s.ID + "/sso"}}, SLO: []saml.Endpoint{{Binding: saml.BindingPost, Location: s.ID + "/slo"}},
+		Signing: [][]byte{s.Certificate},
+		SSO:     []saml.Endpoint{{Binding: saml.BindingRedirect, Location: s.ID + "/sso"}},
+		SLO:     []saml.Endpoint{{Binding: saml.BindingPost, Location: s.ID + "/slo"}},
 	}})
 }
 
 func write(t testing.TB, e *saml.Entity) string {
 	t.Helper()
 	data, err := saml.WriteMetadata(e)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return string(data)
 }
 
@@ -103,7 +104,8 @@ func write(t testing.TB, e *saml.Entity) string {
 func (s *Server) NewGrant(issuer, request string) *saml.Grant {
 	now := time.Now().Unix()
 	return &saml.Grant{
-		Issuer: s.ID, Audience: issuer + saml.MetadataPath, Recipient: issuer + "/saml/acs", InResponseTo: request, Subject: saml.Name{Value: "ada", Format: saml.NamePersistent}, Now: now, Life: 300,
+		Issuer: s.ID, Audience: issuer + saml.MetadataPath, Recipient: issuer + "/saml/acs", InResponseTo: request,
+		Subject: saml.Name{Value: "ada", Format: saml.NamePersistent}, Now: now, Life: 300,
 		Login: saml.Login{At: now, Session: "s", Class: "urn:oasis:names:tc:SAML:2.0:ac:classes:Password"},
 	}
 }
@@ -112,8 +114,6 @@ func (s *Server) NewGrant(issuer, request string) *saml.Grant {
 func (s *Server) EncodeResponse(t testing.TB, g *saml.Grant) string {
 	t.Helper()
 	data, err := s.SignResponse(g, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return base64.StdEncoding.EncodeToString(data)
 }

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
 
@@ -50,9 +52,7 @@ func (d *Device) path(name string) string { return filepath.Join(d.dir, name) }
 
 func (d *Device) check(err error) {
 	d.t.Helper()
-	if err != nil {
-		d.t.Fatal(err)
-	}
+	require.NoError(d.t, err)
 }
 
 func (d *Device) run(program string, args ...string) string {

@@ -3,7 +3,6 @@ package gorp
 import (
 	"crypto/tls"
 	"encoding/json"
-	"errors"
 	"net/http"
 	"net/url"
 	"os"
@@ -14,6 +13,8 @@ import (
 	"github.com/coreos/go-oidc/v3/oidc"
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"github.com/zitadel/oidc/v3/pkg/client/rp"
 	"github.com/zitadel/oidc/v3/pkg/client/rs"
 	"github.com/zitadel/oidc/v3/pkg/client/tokenexchange"
@@ -40,29 +41,22 @@ func TestOAuth2Device(t *testing.T) {
 	t.Parallel()
 	u, c := newUser(t), newClient(t, device(map[string]any{"token_endpoint_auth_method": "none"}))
 	provider, err := oidc.NewProvider(t.Context(), address(t))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	conf := &oauth2.Config{ClientID: c.ID, Scopes: []string{"openid", "email"}, Endpoint: provider.Endpoint()}
 	conf.Endpoint.AuthStyle = oauth2.AuthStyleInParams
 	asked, err := conf.DeviceAuth(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	newBrowser(t).signIn(asked.VerificationURIComplete, u)
 	token, err := conf.DeviceAccessToken(t.Context(), asked)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	raw, _ := token.Extra("id_token").(string)
 	id, err := provider.Verifier(&oidc.Config{ClientID: c.ID}).Verify(t.Context(), raw)
-	if err != nil || id.Subject != u.ID {
-		t.Errorf("%+v, %v", id, err)
-	}
+	require.NoError(t, err)
+	assert.Equal(t, u.ID, id.Subject)
 	token.Expiry = token.Expiry.AddDate(-1, 0, 0)
-	if next, err := conf.TokenSource(t.Context(), token).Token(); err != nil || next.RefreshToken == token.RefreshToken {
-		t.Errorf("refresh: %v", err)
-	}
+	next, err := conf.TokenSource(t.Context(), token).Token()
+	require.NoError(t, err)
+	assert.NotEqual(t, token.RefreshToken, next.RefreshToken)
 }
 
 // TestZitadelDevice runs the device flow with zitadel/oidc for each client authentication method.
@@ -77,22 +71,15 @@ func TestZitadelDevice(t *testing.T) {
 			t.Parallel()
 			u, c := newUser(t), newClient(t, device(tt.members))
 			party, err := rp.NewRelyingPartyOIDC(t.Context(), address(t), c.ID, c.Secret, "", []string{"openid"}, tt.options...)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			asked, err := rp.DeviceAuthorization(t.Context(), []string{"openid", "profile"}, party, nil)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			newBrowser(t).signIn(asked.VerificationURIComplete, u)
 			got, err := rp.DeviceAccessToken(t.Context(), asked.DeviceCode, time.Duration(asked.Interval)*time.Second, party)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			id, err := rp.VerifyIDToken[*zitadel.IDTokenClaims](t.Context(), got.IDToken, party.IDTokenVerifier())
-			if err != nil || id.Subject != u.ID {
-				t.Errorf("%+v, %v", id, err)
-			}
+			require.NoError(t, err)
+			assert.Equal(t, u.ID, id.Subject)
 		})
 	}
 }
@@ -111,44 +98,33 @@ func TestZitadelTokenExchange(t *testing.T) {
 	conf, verifier := webLogin(t, web)
 	back := newBrowser(t).signIn(conf.AuthCodeURL("s1", oauth2.S256ChallengeOption(verifier), oauth2.SetAuthURLParam("resource", orders)), u)
 	token, err := conf.Exchange(t.Context(), back.Get("code"), oauth2.VerifierOption(verifier))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	te, err := tokenexchange.NewTokenExchangerClientCredentials(t.Context(), address(t), api.ID, api.Secret)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	got, err := tokenexchange.ExchangeToken(t.Context(), te, token.AccessToken, zitadel.AccessTokenType,
 		"", "", []string{stock}, nil, []string{"profile"}, "")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	parsed, err := jwt.ParseSigned(got.AccessToken, []jose.SignatureAlgorithm{jose.ES256, jose.RS256, jose.EdDSA})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var claims struct {
 		jwt.Claims
 		Act struct {
 			Sub string `json:"sub"`
 		} `json:"act"`
 	}
-	if err := parsed.UnsafeClaimsWithoutVerification(&claims); err != nil || claims.Subject != u.ID || claims.Act.Sub != api.ID ||
-		!claims.Audience.Contains(stock) {
-		t.Errorf("%+v, %v", claims, err)
-	}
-	if _, err := tokenexchange.ExchangeToken(t.Context(), te, token.AccessToken, zitadel.AccessTokenType,
-		"", "", []string{"https://bank.example"}, nil, nil, ""); err == nil {
-		t.Error("a token for an API that this one may not call")
-	}
+	require.NoError(t, parsed.UnsafeClaimsWithoutVerification(&claims))
+	assert.Equal(t, u.ID, claims.Subject)
+	assert.Equal(t, api.ID, claims.Act.Sub)
+	assert.Contains(t, claims.Audience, stock)
+	bank := []string{"https://bank.example"}
+	_, err = tokenexchange.ExchangeToken(t.Context(), te, token.AccessToken, zitadel.AccessTokenType, "", "", bank, nil, nil, "")
+	assert.Error(t, err, "a token for an API that this one may not call")
 }
 
 func webLogin(t *testing.T, c client) (*oauth2.Config, string) {
 	t.Helper()
 	provider, err := oidc.NewProvider(t.Context(), address(t))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return &oauth2.Config{
 		ClientID: c.ID, ClientSecret: c.Secret, RedirectURL: redirect, Scopes: []string{"openid", "profile"}, Endpoint: provider.Endpoint(),
 	}, oauth2.GenerateVerifier()
@@ -165,20 +141,17 @@ func TestClientCredentials(t *testing.T) {
 	c := newClient(t, alone)
 	conf := clientcredentials.Config{ClientID: c.ID, ClientSecret: c.Secret, TokenURL: address(t) + "/oauth2/token", Scopes: []string{"read"}}
 	token, err := conf.Token(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	signer, members := rsaKey(t)
 	members["introspection"] = "any"
 	api := newClient(t, members)
 	server, err := rs.NewResourceServerJWTProfile(t.Context(), address(t), api.ID, "k1", signer)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	told, err := rs.Introspect[*zitadel.IntrospectionResponse](t.Context(), server, token.AccessToken)
-	if err != nil || !told.Active || told.ClientID != c.ID || len(told.Scope) != 1 || told.Scope[0] != "read" {
-		t.Errorf("%+v, %v", told, err)
-	}
+	require.NoError(t, err)
+	assert.True(t, told.Active)
+	assert.Equal(t, c.ID, told.ClientID)
+	assert.Equal(t, []string{"read"}, []string(told.Scope))
 }
 
 // TestMutualTLS tests x/oauth2 with client certificates (RFC 8705).
@@ -198,9 +171,7 @@ func TestMutualTLS(t *testing.T) {
 	})
 	as := func(name string) (*oauth2.Token, error) {
 		cert, err := tls.LoadX509KeyPair(filepath.Join(dir, name+".pem"), filepath.Join(dir, name+"-key.pem"))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		transport := &http.Transport{TLSClientConfig: &tls.Config{Certificates: []tls.Certificate{cert}, MinVersion: tls.VersionTLS12}}
 		defer transport.CloseIdleConnections()
 		conf := clientcredentials.Config{
@@ -210,24 +181,18 @@ func TestMutualTLS(t *testing.T) {
 		return conf.Token(oidc.ClientContext(t.Context(), &http.Client{Transport: transport}))
 	}
 	token, err := as("client-a")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	parsed, err := jose.ParseSigned(token.AccessToken, []jose.SignatureAlgorithm{jose.ES256, jose.RS256, jose.EdDSA})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var claims struct {
 		Cnf map[string]string `json:"cnf"`
 	}
-	if err := json.Unmarshal(parsed.UnsafePayloadWithoutVerification(), &claims); err != nil || len(claims.Cnf["x5t#S256"]) != 43 {
-		t.Errorf("%+v, %v", claims, err)
-	}
+	require.NoError(t, json.Unmarshal(parsed.UnsafePayloadWithoutVerification(), &claims))
+	assert.Len(t, claims.Cnf["x5t#S256"], 43)
 	for _, other := range []string{"client-b", "alone-a"} {
 		_, err := as(other)
 		var refused *oauth2.RetrieveError
-		if !errors.As(err, &refused) || refused.ErrorCode != "invalid_client" {
-			t.Errorf("%s: %v", other, err)
-		}
+		require.ErrorAs(t, err, &refused, other)
+		assert.Equal(t, "invalid_client", refused.ErrorCode, other)
 	}
 }

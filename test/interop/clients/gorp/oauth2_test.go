@@ -1,10 +1,11 @@
 package gorp
 
 import (
-	"errors"
 	"testing"
 
 	"github.com/coreos/go-oidc/v3/oidc"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"golang.org/x/oauth2"
 )
 
@@ -28,9 +29,7 @@ func TestOAuth2(t *testing.T) {
 				"token_endpoint_auth_method": tt.method, "id_token_signed_response_alg": tt.alg, "userinfo_signed_response_alg": tt.alg,
 			})
 			provider, err := oidc.NewProvider(t.Context(), address(t))
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			conf := &oauth2.Config{
 				ClientID: c.ID, ClientSecret: c.Secret, RedirectURL: redirect, Scopes: []string{"openid", "profile", "email"},
 				Endpoint: provider.Endpoint(),
@@ -38,19 +37,15 @@ func TestOAuth2(t *testing.T) {
 			conf.Endpoint.AuthStyle = tt.style
 			verifier := oauth2.GenerateVerifier()
 			back := newBrowser(t).signIn(conf.AuthCodeURL("s1", oidc.Nonce("n1"), oauth2.S256ChallengeOption(verifier)), u)
-			if back.Get("state") != "s1" || back.Get("iss") != address(t) {
-				t.Fatalf("%v", back)
-			}
+			require.Equal(t, "s1", back.Get("state"))
+			require.Equal(t, address(t), back.Get("iss"))
 			token, err := conf.Exchange(t.Context(), back.Get("code"), oauth2.VerifierOption(verifier))
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			checkOAuth2(t, provider, conf, token, u)
 			_, err = conf.Exchange(t.Context(), back.Get("code"), oauth2.VerifierOption(verifier))
 			var refused *oauth2.RetrieveError
-			if !errors.As(err, &refused) || refused.ErrorCode != "invalid_grant" {
-				t.Errorf("the code once more: %v", err)
-			}
+			require.ErrorAs(t, err, &refused, "a second use of the code")
+			assert.Equal(t, "invalid_grant", refused.ErrorCode)
 		})
 	}
 }
@@ -59,23 +54,21 @@ func checkOAuth2(t *testing.T, provider *oidc.Provider, conf *oauth2.Config, tok
 	t.Helper()
 	raw, _ := token.Extra("id_token").(string)
 	id, err := provider.Verifier(&oidc.Config{ClientID: conf.ClientID}).Verify(t.Context(), raw)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if id.Nonce != "n1" || id.Subject != u.ID {
-		t.Errorf("%+v", id)
-	}
+	require.NoError(t, err)
+	assert.Equal(t, "n1", id.Nonce)
+	assert.Equal(t, u.ID, id.Subject)
 	if err := id.VerifyAccessToken(token.AccessToken); err != nil {
 		t.Error(err)
 	}
 	token.Expiry = token.Expiry.AddDate(-1, 0, 0) // so that the source refreshes
 	source := conf.TokenSource(t.Context(), token)
 	next, err := source.Token()
-	if err != nil || next.AccessToken == token.AccessToken || next.RefreshToken == token.RefreshToken {
-		t.Fatalf("refresh: %v", err)
-	}
+	require.NoError(t, err)
+	require.NotEqual(t, token.AccessToken, next.AccessToken)
+	require.NotEqual(t, token.RefreshToken, next.RefreshToken)
 	info, err := provider.UserInfo(t.Context(), oauth2.StaticTokenSource(next))
-	if err != nil || info.Subject != u.ID || info.Email != u.Username+"@example.com" || !info.EmailVerified {
-		t.Errorf("userinfo %+v, %v", info, err)
-	}
+	require.NoError(t, err)
+	assert.Equal(t, u.ID, info.Subject)
+	assert.Equal(t, u.Username+"@example.com", info.Email)
+	assert.True(t, info.EmailVerified)
 }

@@ -16,6 +16,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 const (
@@ -37,27 +39,18 @@ func address(t *testing.T) string {
 func admin(t *testing.T, method, path string, body, into any) {
 	t.Helper()
 	text, err := json.Marshal(body)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	req, err := http.NewRequestWithContext(t.Context(), method, address(t)+"/admin/v1"+path, bytes.NewReader(text))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	req.Header.Set("Authorization", "Bearer "+os.Getenv("KEYRAFT_TOKEN"))
 	req.Header.Set("Content-Type", "application/json")
 	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer resp.Body.Close()
 	answer, err := io.ReadAll(resp.Body)
-	if err != nil || resp.StatusCode/100 != 2 {
-		t.Fatalf("%s %s: %d %s %v", method, path, resp.StatusCode, answer, err)
-	}
-	if err := json.Unmarshal(answer, into); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err, "%s %s", method, path)
+	require.Equal(t, 2, resp.StatusCode/100, "%s %s: %d %s", method, path, resp.StatusCode, answer)
+	require.NoError(t, json.Unmarshal(answer, into))
 }
 
 type user struct {
@@ -105,9 +98,7 @@ type browser struct {
 func newBrowser(t *testing.T) *browser {
 	t.Helper()
 	jar, err := cookiejar.New(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return &browser{t, &http.Client{Jar: jar, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}}
 }
 
@@ -124,9 +115,7 @@ func (b *browser) signIn(at string, u user) url.Values {
 	req, err := http.NewRequestWithContext(b.t.Context(), http.MethodGet, at, nil)
 	typed, decided := "", false
 	for range 12 {
-		if err != nil {
-			b.t.Fatal(err)
-		}
+		require.NoError(b.t, err)
 		if !strings.HasPrefix(req.URL.String(), server+"/") {
 			return req.URL.Query()
 		}
@@ -164,14 +153,10 @@ func (b *browser) signIn(at string, u user) url.Values {
 func (b *browser) send(req *http.Request) (string, *url.URL) {
 	b.t.Helper()
 	resp, err := b.http.Do(req)
-	if err != nil {
-		b.t.Fatal(err)
-	}
+	require.NoError(b.t, err)
 	defer resp.Body.Close()
 	text, err := io.ReadAll(resp.Body)
-	if err != nil {
-		b.t.Fatal(err)
-	}
+	require.NoError(b.t, err)
 	if next, err := resp.Location(); err == nil {
 		return "", next
 	}

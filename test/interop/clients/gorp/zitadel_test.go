@@ -11,11 +11,13 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"net/http"
-	"strings"
+	"regexp"
 	"testing"
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	zitadel "github.com/zitadel/oidc/v3/pkg/client"
 	"github.com/zitadel/oidc/v3/pkg/client/rp"
 	"github.com/zitadel/oidc/v3/pkg/client/rs"
@@ -36,9 +38,7 @@ func key(t *testing.T, alg jose.SignatureAlgorithm) (rp.SignerFromKey, map[strin
 	default:
 		private, err = ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	signer := func() (jose.Signer, error) {
 		return jose.NewSigner(jose.SigningKey{Algorithm: alg, Key: jose.JSONWebKey{Key: private, KeyID: "k1"}}, nil)
 	}
@@ -50,9 +50,7 @@ func key(t *testing.T, alg jose.SignatureAlgorithm) (rp.SignerFromKey, map[strin
 func rsaKey(t *testing.T) ([]byte, map[string]any) {
 	t.Helper()
 	private, err := rsa.GenerateKey(rand.Reader, 2048)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	public := jose.JSONWebKeySet{Keys: []jose.JSONWebKey{{Key: &private.PublicKey, KeyID: "k1", Use: "sig", Algorithm: "RS256"}}}
 	text := pem.EncodeToMemory(&pem.Block{Type: "RSA PRIVATE KEY", Bytes: x509.MarshalPKCS1PrivateKey(private)})
 	return text, map[string]any{"token_endpoint_auth_method": "private_key_jwt", "jwks": public}
@@ -88,9 +86,7 @@ func TestZitadel(t *testing.T) {
 			options := append(tt.options, rp.WithSigningAlgsFromDiscovery())
 			party, err := rp.NewRelyingPartyOIDC(t.Context(), address(t), c.ID, c.Secret, redirect,
 				[]string{"openid", "profile", "email"}, options...)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			zitadelLogin(t, party, u)
 		})
 	}
@@ -104,26 +100,21 @@ func zitadelLogin(t *testing.T, party rp.RelyingParty, u user) {
 	exchange := []rp.CodeExchangeOpt{rp.WithCodeVerifier(verifier)}
 	if party.Signer() != nil { // the library's own handler of the callback does the same
 		assertion, err := zitadel.SignedJWTProfileAssertion(party.OAuthConfig().ClientID, []string{party.Issuer()}, time.Minute, party.Signer())
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		exchange = append(exchange, rp.WithClientAssertionJWT(assertion))
 	}
 	tokens, err := rp.CodeExchange[*oidc.IDTokenClaims](ctx, back.Get("code"), party, exchange...)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if tokens.IDTokenClaims.Subject != u.ID {
 		t.Errorf("%+v", tokens.IDTokenClaims)
 	}
 	next, err := rp.RefreshTokens[*oidc.IDTokenClaims](ctx, party, tokens.RefreshToken, "", "")
-	if err != nil || next.IDTokenClaims.GetSubject() != u.ID {
-		t.Fatalf("refresh: %+v, %v", next, err)
-	}
+	require.NoError(t, err)
+	require.Equal(t, u.ID, next.IDTokenClaims.GetSubject())
 	info, err := rp.Userinfo[*oidc.UserInfo](ctx, next.AccessToken, next.TokenType, u.ID, party)
-	if err != nil || info.Name != "Ada Lovelace" || !bool(info.EmailVerified) {
-		t.Errorf("userinfo %+v, %v", info, err)
-	}
+	require.NoError(t, err)
+	assert.Equal(t, "Ada Lovelace", info.Name)
+	assert.True(t, bool(info.EmailVerified))
 	current := cmp.Or(next.RefreshToken, tokens.RefreshToken) // a client with private_key_jwt keeps its token
 	if err := rp.RevokeToken(ctx, party, current, "refresh_token"); err != nil {
 		t.Error(err)
@@ -134,16 +125,14 @@ func zitadelLogin(t *testing.T, party rp.RelyingParty, u user) {
 	// The library calls the logout endpoint without the browser's cookies and gets a URL for the browser.
 	// Opening that URL ends the session in the hint.
 	to, err := rp.EndSession(ctx, party, next.IDToken, bye, "s2", "", nil)
-	if err != nil || to == nil || !strings.HasPrefix(to.String(), party.GetEndSessionEndpoint()+"?") {
-		t.Fatalf("end session: %v, %v", to, err)
-	}
+	require.NoError(t, err)
+	require.NotNil(t, to)
+	require.Regexp(t, "^"+regexp.QuoteMeta(party.GetEndSessionEndpoint()+"?"), to.String())
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, to.String(), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, away := window.send(req); away == nil || away.String() != bye+"?state=s2" {
-		t.Errorf("the browser is sent to %v after the end of the session", away)
-	}
+	require.NoError(t, err)
+	_, redirect := window.send(req)
+	require.NotNil(t, redirect)
+	assert.Equal(t, bye+"?state=s2", redirect.String())
 }
 
 // TestZitadelResourceServer tests introspection by a resource server.
@@ -153,22 +142,17 @@ func TestZitadelResourceServer(t *testing.T) {
 	c := newClient(t, nil)
 	party, err := rp.NewRelyingPartyOIDC(t.Context(), address(t), c.ID, c.Secret, redirect, []string{"openid"},
 		rp.WithAuthStyle(oauth2.AuthStyleInHeader))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	verifier := oauth2.GenerateVerifier()
 	back := newBrowser(t).signIn(rp.AuthURL("s1", party, rp.WithCodeChallenge(oauth2.S256ChallengeFromVerifier(verifier))), u)
 	tokens, err := rp.CodeExchange[*oidc.IDTokenClaims](t.Context(), back.Get("code"), party, rp.WithCodeVerifier(verifier))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	api := newClient(t, map[string]any{"introspection": "any"})
 	server, err := rs.NewResourceServerClientCredentials(t.Context(), address(t), api.ID, api.Secret)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	told, err := rs.Introspect[*oidc.IntrospectionResponse](t.Context(), server, tokens.AccessToken)
-	if err != nil || !told.Active || told.Subject != u.ID || told.ClientID != c.ID {
-		t.Errorf("%+v, %v", told, err)
-	}
+	require.NoError(t, err)
+	assert.True(t, told.Active)
+	assert.Equal(t, u.ID, told.Subject)
+	assert.Equal(t, c.ID, told.ClientID)
 }
