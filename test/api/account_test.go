@@ -61,11 +61,11 @@ func (s *fixture) enrollFactors() (secret, used string, codes []string) {
 	expectAccountPage(s.t, s.openAccount(s.Browser))
 	p := s.Open(s.t, "/account/authenticator")
 	secret = totpSecret(s.t, p)
-	wrong := s.SubmitTo(s.t, p, "/account/authenticator", "code", "12")
-	require.Contains(s.t, wrong.Text, `role="alert"`, "a wrong first code")
-	require.Equal(s.t, secret, totpSecret(s.t, wrong), "a wrong first code")
+	refusal := s.SubmitTo(s.t, p, "/account/authenticator", "code", "12")
+	require.Contains(s.t, refusal.Text, `role="alert"`, "a wrong first code")
+	require.Equal(s.t, secret, totpSecret(s.t, refusal), "a wrong first code")
 	used = testfactor.CodeAt(s.t, secret, time.Now())
-	expectAccountPage(s.t, s.SubmitTo(s.t, wrong, "/account/authenticator", "code", used))
+	expectAccountPage(s.t, s.SubmitTo(s.t, refusal, "/account/authenticator", "code", used))
 	p = s.SubmitTo(s.t, s.Open(s.t, "/account/recovery"), "/account/recovery")
 	for _, m := range regexp.MustCompile(`<code>([A-Z2-7-]{20,})</code>`).FindAllStringSubmatch(p.Text, -1) {
 		codes = append(codes, m[1])
@@ -91,9 +91,9 @@ func (s *fixture) giveConsent(b *testbrowser.Browser, p *testbrowser.Page) url.V
 	return callbackParams(s.t, p)
 }
 
-// TestTwoFactors checks that a password alone creates no session. The second factor creates the session
+// TestSessionNeedsTheSecondFactor checks that a password alone creates no session. The second factor creates the session
 // and is reported to the client. Each code works once.
-func TestTwoFactors(t *testing.T) {
+func TestSessionNeedsTheSecondFactor(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	secret, used, codes := s.enrollFactors()
@@ -107,9 +107,9 @@ func TestTwoFactors(t *testing.T) {
 	got := callbackParams(t, b.Open(t, authorizePath("prompt", "none")))
 	assert.Equal(t, "login_required", got.Get("error"), "prompt=none after a password alone")
 	b.SubmitTo(t, p, "/factor", "code", "000 000").FormTo(t, "/factor")
-	wrong := b.SubmitTo(t, p, "/factor", "code", used)
-	assert.Nil(t, wrong.ExternalURL, "the code that set the authenticator up")
-	assert.Contains(t, wrong.Text, `role="alert"`, "the code that set the authenticator up")
+	refusal := b.SubmitTo(t, p, "/factor", "code", used)
+	assert.Nil(t, refusal.ExternalURL, "the code that set the authenticator up")
+	assert.Contains(t, refusal.Text, `role="alert"`, "the code that set the authenticator up")
 	// Neither consent nor enrolling another authenticator skips a step.
 	flow := url.Values{"flow": p.FormTo(t, "/factor").Values["flow"], "decision": {"allow"}, "code": {"1"}, "enrolment": {"x"}}
 	for _, path := range []string{"/consent", "/factor/setup"} {
@@ -137,9 +137,9 @@ func TestTwoFactors(t *testing.T) {
 	assert.Equal(t, "access_denied", cancelled.Get("error"), "cancelled")
 }
 
-// TestTheSecondStepLocks checks that wrong codes lock the second factor across all login attempts. A
+// TestWrongCodesLockTheSecondFactor checks that wrong codes lock the second factor across all login attempts. A
 // correct password does not lift the lock.
-func TestTheSecondStepLocks(t *testing.T) {
+func TestWrongCodesLockTheSecondFactor(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	secret, _, codes := s.enrollFactors()
@@ -154,15 +154,15 @@ func TestTheSecondStepLocks(t *testing.T) {
 		b.SubmitTo(t, p, "/factor", "code", right).FormTo(t, "/factor")
 	}
 	expectAccountPage(t, s.Open(t, "/account")) // existing sessions stay valid
-	made := s.Await(200, "GET", "/admin/v1/users?username=alice", nil).JSON
-	id := made["items"].([]any)[0].(map[string]any)["id"].(string)
+	users := s.Await(200, "GET", "/admin/v1/users?username=alice", nil).JSON
+	id := users["items"].([]any)[0].(map[string]any)["id"].(string)
 	s.Await(204, "DELETE", "/admin/v1/users/"+id+"/lockout", nil)
 	s.giveConsent(b, b.SubmitTo(t, p, "/factor", "code", codes[0]))
 }
 
-// TestStepUp checks that a client can require two factors within the same session (RFC 9470). A user without
+// TestClientCanRequireStepUp checks that a client can require two factors within the same session (RFC 9470). A user without
 // a second factor must set one up.
-func TestStepUp(t *testing.T) {
+func TestClientCanRequireStepUp(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	const two = "urn:keyraft:acr:2fa"
@@ -175,8 +175,8 @@ func TestStepUp(t *testing.T) {
 	p := s.Open(t, authorizePath("acr_values", two))
 	secret := totpSecret(t, p)
 	other := s.newBrowser() // an attacker who knows the password and waits
-	theirs := other.SubmitForm(t, other.Open(t, authorizePath("acr_values", two)), "username", "alice", "password", phrase)
-	theirSecret := totpSecret(t, theirs)
+	otherPage := other.SubmitForm(t, other.Open(t, authorizePath("acr_values", two)), "username", "alice", "password", phrase)
+	theirSecret := totpSecret(t, otherPage)
 	p = s.SubmitTo(t, p, "/factor/setup", "code", "x")
 	assert.Equal(t, secret, totpSecret(t, p), "a wrong first code makes another secret")
 	codesPage := s.SubmitTo(t, p, "/factor/setup", "code", testfactor.CodeAt(t, secret, time.Now()))
@@ -185,7 +185,7 @@ func TestStepUp(t *testing.T) {
 	assert.Equal(t, []any{"pwd", "otp", "mfa"}, up["amr"])
 	assert.Equal(t, two, up["acr"])
 	assert.Equal(t, first["sid"], up["sid"])
-	late := other.SubmitTo(t, theirs, "/factor/setup", "code", testfactor.CodeAt(t, theirSecret, time.Now()))
+	late := other.SubmitTo(t, otherPage, "/factor/setup", "code", testfactor.CodeAt(t, theirSecret, time.Now()))
 	late.FormTo(t, "/factor")
 	assert.Empty(t, other.Cookies["keyraft-session"], "a second factor was replaced with a password alone")
 	other.SubmitTo(t, late, "/factor", "code", testfactor.CodeAt(t, theirSecret, time.Now().Add(30*time.Second))).FormTo(t, "/factor")
@@ -196,9 +196,9 @@ func TestStepUp(t *testing.T) {
 	s.Open(t, authorizePath()).FormTo(t, "/login")
 }
 
-// TestPasskeys adds a passkey, uses it alone and as a second factor, and removes it. Each assertion works
-// once.
-func TestPasskeys(t *testing.T) {
+// TestPasskeyWorksAloneAndAsSecondFactor adds a passkey, uses it alone and as a second factor, and removes it. Each
+// assertion works once.
+func TestPasskeyWorksAloneAndAsSecondFactor(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, namedIssuer)
 	key := &testfactor.Authenticator{Origin: namedIssuer}
@@ -231,18 +231,18 @@ func TestPasskeys(t *testing.T) {
 	p = b.SubmitForm(t, b.Open(t, authorizePath()), "username", "alice", "password", phrase)
 	second := p.FormTo(t, "/factor")
 	assert.False(t, second.Values.Has("code"), "a code is asked for, and there is none")
-	var asked *testbrowser.Form
+	var passkeyForm *testbrowser.Form
 	for i := range p.Forms {
 		if p.Forms[i].Data["options"] != "" {
-			asked = &p.Forms[i]
+			passkeyForm = &p.Forms[i]
 		}
 	}
-	if asked == nil {
+	if passkeyForm == nil {
 		t.Fatalf("no passkey is asked for: %s", p.Text)
 	}
 	touch := func(a *testfactor.Response) { a.Verified = false }
-	passkeyPage := &testbrowser.Page{URL: p.URL, Forms: []testbrowser.Form{*asked}}
-	p = b.SubmitTo(t, passkeyPage, "/factor", "answer", key.Get(t, asked.Data["options"], touch))
+	passkeyPage := &testbrowser.Page{URL: p.URL, Forms: []testbrowser.Form{*passkeyForm}}
+	p = b.SubmitTo(t, passkeyPage, "/factor", "answer", key.Get(t, passkeyForm.Data["options"], touch))
 	claims = idTokenClaims(t, s.redeem(200, callbackParams(t, p).Get("code")))
 	if fmt.Sprint(claims["amr"]) != "[pwd pop mfa]" {
 		t.Errorf("amr %v", claims["amr"])
@@ -257,8 +257,8 @@ func TestPasskeys(t *testing.T) {
 	assert.Nil(t, got.ExternalURL, "a passkey that was removed signs in")
 }
 
-// TestSessions checks that users can list and end their sessions.
-func TestSessions(t *testing.T) {
+// TestUsersListAndEndTheirSessions checks that users can list and end their sessions.
+func TestUsersListAndEndTheirSessions(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	b, c := s.newBrowser(), s.newBrowser()
@@ -304,8 +304,8 @@ func TestForgetAConsentAtTheAccount(t *testing.T) {
 	s.Open(t, authorizePath()).FormTo(t, "/consent")
 }
 
-// TestChangePassword checks that a password change ends all other sessions.
-func TestChangePassword(t *testing.T) {
+// TestPasswordChangeEndsOtherSessions checks that a password change ends all other sessions.
+func TestPasswordChangeEndsOtherSessions(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	b := s.newBrowser()
@@ -313,12 +313,12 @@ func TestChangePassword(t *testing.T) {
 	expectAccountPage(t, s.openAccount(s.Browser))
 	const next = "another phrase of mine"
 	p := s.Open(t, "/account/password")
-	for why, pairs := range map[string][]string{
+	for name, pairs := range map[string][]string{
 		"a wrong one": {"current", "wrong", "new", next, "again", next}, "two that differ": {"current", phrase, "new", next, "again", next + "x"},
 		"a weak one": {"current", phrase, "new", "short", "again", "short"}, "none": {"current", phrase},
 		"the user's name": {"current", phrase, "new", "alice", "again", "alice"},
 	} {
-		assert.Contains(t, s.SubmitTo(t, p, "/account/password", pairs...).Text, `role="alert"`, why)
+		assert.Contains(t, s.SubmitTo(t, p, "/account/password", pairs...).Text, `role="alert"`, name)
 	}
 	old := s.Cookies["keyraft-session"]
 	expectAccountPage(t, s.SubmitTo(t, p, "/account/password", "current", phrase, "new", next, "again", next))
@@ -332,8 +332,8 @@ func TestChangePassword(t *testing.T) {
 	expectAccountPage(t, b.SubmitForm(t, b.Open(t, "/account"), "username", "alice", "password", next))
 }
 
-// TestAccountForms checks that a form requires the token of this session and browser.
-func TestAccountForms(t *testing.T) {
+// TestAccountFormsNeedTheSessionsToken checks that a form requires the token of this session and browser.
+func TestAccountFormsNeedTheSessionsToken(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	s.enrollFactors()
@@ -352,10 +352,10 @@ func TestAccountForms(t *testing.T) {
 		"/account/password":      {"current": {phrase}, "new": {"another phrase of mine"}, "again": {"another phrase of mine"}},
 		"/account/authenticator": {"code": {"000000"}, "enrolment": {"x"}}, "/account/passkey": {"answer": {"{}"}},
 	} {
-		for why, forged := range map[string]string{"none": "", "another login's": bobs, "a changed one": token[1:] + "A"} {
+		for name, forged := range map[string]string{"none": "", "another login's": bobs, "a changed one": token[1:] + "A"} {
 			form.Set("token", forged)
 			got := s.SubmitTo(t, &testbrowser.Page{URL: p.URL, Forms: []testbrowser.Form{{Action: path, Method: "post", Values: form}}}, path)
-			assert.Equal(t, 403, got.Status, "POST %s with a token that is %s", path, why)
+			assert.Equal(t, 403, got.Status, "POST %s with a token that is %s", path, name)
 		}
 		form.Set("token", token)
 		assert.Equal(t, 403, s.PostCrossSite(t, path, form).Status, "POST %s by another site", path)
@@ -387,9 +387,9 @@ func (s *fixture) setOldSession(b *testbrowser.Browser, age time.Duration, amr .
 	b.Cookies["keyraft-session"] = cookie
 }
 
-// TestTheAccountWantsARecentProof checks that viewing or submitting credential forms requires a recent
+// TestCredentialFormsNeedARecentLogin checks that viewing or submitting credential forms requires a recent
 // login. A user with a second factor must present it, even after a fresh password.
-func TestTheAccountWantsARecentProof(t *testing.T) {
+func TestCredentialFormsNeedARecentLogin(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	changes := []string{"/account/authenticator", "/account/passkey", "/account/recovery", "/account/remove", "/account/password"}
@@ -438,8 +438,8 @@ func (s *fixture) openAcmeAccount() *testbrowser.Page {
 	return p
 }
 
-// TestAccountOfATenant checks that account pages and sessions stay within their tenant.
-func TestAccountOfATenant(t *testing.T) {
+// TestAccountPagesStayInTheirTenant checks that account pages and sessions stay within their tenant.
+func TestAccountPagesStayInTheirTenant(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	s.createAcme()
@@ -451,9 +451,9 @@ func TestAccountOfATenant(t *testing.T) {
 	totpSecret(t, s.Open(t, "/t/acme/account/authenticator"))
 }
 
-// TestNoStepByItsForm checks that a login form works only at its own step. The second factor alone gives
+// TestLoginFormWorksOnlyAtItsStep checks that a login form works only at its own step. The second factor alone gives
 // no fresh login, and an old login cannot enroll a factor.
-func TestNoStepByItsForm(t *testing.T) {
+func TestLoginFormWorksOnlyAtItsStep(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	old := s.newBrowser()

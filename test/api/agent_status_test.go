@@ -123,12 +123,12 @@ func testAgentKeepsItsName(t *testing.T, f agentFixture) {
 	invitation := f.create("initial-access-tokens", jsonObject{})
 	f.Expect(200, "PUT", "/admin/v1/registration-policy", `{"grant_types":["client_credentials"],"scopes":["read"]}`)
 	body := jsonObject{"client_name": "Desk", "grant_types": []string{"client_credentials"}}
-	made := f.As("Bearer "+text(invitation, "token")).Expect(201, "POST", "/oauth2/register", body)
-	id := made.Field("client_id")
+	registration := f.As("Bearer "+text(invitation, "token")).Expect(201, "POST", "/oauth2/register", body)
+	id := registration.Field("client_id")
 	f.newAgent(id, "alice", jsonObject{"name": "Watched", "scope": "read"})
 	body["client_id"] = id
 	body["client_name"] = "Payroll"
-	f.As("Bearer "+made.Field("registration_access_token")).Expect(200, "PUT", "/oauth2/register/"+id, body)
+	f.As("Bearer "+registration.Field("registration_access_token")).Expect(200, "PUT", "/oauth2/register/"+id, body)
 	name := f.Expect(200, "GET", "/admin/v1/agents/"+id, nil).Field("name")
 	assert.Equal(t, "Watched", name, "the agent has renamed itself to %q", name)
 }

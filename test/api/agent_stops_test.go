@@ -206,12 +206,12 @@ func TestAgentsOnThreeNodes(t *testing.T) {
 		require.Equal(t, true, got.JSON["complete"], "no receipt: %s", got.Body)
 	}
 	expect("", tree)
-	var shown Response
+	var view Response
 	eventually(t, func() bool {
-		shown = nodes[1].Await(200, "GET", "/admin/v1/agents/planner/tree", nil)
-		return shown.JSON["all_nodes_answered"] == true
-	}, func() string { return shown.Body })
-	seen, _ := shown.JSON["tokens"].([]any)
+		view = nodes[1].Await(200, "GET", "/admin/v1/agents/planner/tree", nil)
+		return view.JSON["all_nodes_answered"] == true
+	}, func() string { return view.Body })
+	seen, _ := view.JSON["tokens"].([]any)
 	assert.Len(t, seen, len(tree))
 	stop("stops", map[string]any{"token": tree[0]})
 	expect(gateway.Revoked, tree)
@@ -226,11 +226,11 @@ func TestAgentsOnThreeNodes(t *testing.T) {
 			ready := sync.OnceFunc(begun.Done)
 			defer ready()
 			for range 200 {
-				made := at(agent, i).Send("POST", "/oauth2/agents", "name=racer")
-				if made.Status == 401 {
+				creation := at(agent, i).Send("POST", "/oauth2/agents", "name=racer")
+				if creation.Status == 401 {
 					return
 				}
-				racer := at(nodes[0].asAgent(made.JSON), i+1)
+				racer := at(nodes[0].asAgent(creation.JSON), i+1)
 				for _, form := range []any{"grant_type=client_credentials", agentExchangeForm(root)} {
 					if token := racer.Send("POST", "/oauth2/token", form).Field("access_token"); token != "" {
 						mu.Lock()

@@ -29,9 +29,9 @@ type testAgent struct {
 	id string
 }
 
-func (c *Client) asAgent(made map[string]any) testAgent {
-	id := text(made, "client_id")
-	return testAgent{c.AsClient(id, text(made, "client_secret")), id}
+func (c *Client) asAgent(record map[string]any) testAgent {
+	id := text(record, "client_id")
+	return testAgent{c.AsClient(id, text(record, "client_secret")), id}
 }
 
 // newAgent creates an agent with the scopes read and write, and the fields in more.
@@ -179,15 +179,15 @@ func TestAgents(t *testing.T) {
 func testAgentCreation(t *testing.T, f agentFixture) {
 	body := map[string]any{"name": "Planner", "owner": "alice", "purpose": "Plans trips", "expires_at": "2099-01-01T00:00:00Z"}
 	key := []string{"Idempotency-Key", "the-same"}
-	made := f.Expect(201, "POST", "/admin/v1/agents", body, key...)
-	planner := f.asAgent(made.JSON)
-	assert.Equal(t, planner.id, made.Field("id"), "created: %s", made.Body)
-	assert.Equal(t, "alice", made.Field("owner_name"), "created")
-	assert.Equal(t, 4070908800.0, made.JSON["expires_at"], "created")
+	creation := f.Expect(201, "POST", "/admin/v1/agents", body, key...)
+	planner := f.asAgent(creation.JSON)
+	assert.Equal(t, planner.id, creation.Field("id"), "created: %s", creation.Body)
+	assert.Equal(t, "alice", creation.Field("owner_name"), "created")
+	assert.Equal(t, 4070908800.0, creation.JSON["expires_at"], "created")
 	f.expectActors(planner.exchange(planner.ownToken())) // it acts for nobody
 	again := f.Expect(201, "POST", "/admin/v1/agents", body, key...)
-	assert.Equal(t, made.Field("client_secret"), again.Field("client_secret"), "a retry made another secret")
-	at := made.Header.Get("Location")
+	assert.Equal(t, creation.Field("client_secret"), again.Field("client_secret"), "a retry made another secret")
+	at := creation.Header.Get("Location")
 	read := f.Expect(200, "GET", at, nil)
 	last, _ := read.JSON["last_token"].(map[string]any)
 	assert.Equal(t, agentExchange, last["grant_type"], "read: %s", read.Body)
@@ -220,13 +220,13 @@ func testAgentAdoption(t *testing.T, f agentFixture) {
 	f.Expect(200, "PUT", "/admin/v1/registration-policy", `{"grant_types":["client_credentials"],"scopes":["read"]}`)
 	self := f.asAgent(f.As("Bearer "+text(invitation, "token")).Expect(201, "POST", "/oauth2/register", `{"client_name":"Desk","grant_types":["client_credentials"]}`).JSON)
 	before := self.ownToken()
-	made := f.Expect(201, "POST", "/admin/v1/agents",
+	creation := f.Expect(201, "POST", "/admin/v1/agents",
 		map[string]any{"client_id": self.id, "owner": "alice", "purpose": "Mail", "expires_at": time.Now().Unix() + 60})
-	assert.Equal(t, "Desk", made.Field("name"), "adopted: %s", made.Body)
-	assert.Equal(t, false, made.JSON["vetted"], "adopted")
-	assert.Empty(t, made.Field("client_secret"), "adopted")
+	assert.Equal(t, "Desk", creation.Field("name"), "adopted: %s", creation.Body)
+	assert.Equal(t, false, creation.JSON["vetted"], "adopted")
+	assert.Empty(t, creation.Field("client_secret"), "adopted")
 	assert.NotEqual(t, true, f.introspect(before)["active"], "a token outlives the new agent")
-	assert.Equal(t, made.JSON["expires_at"], f.introspect(self.ownToken())["exp"], "a token outlives the new agent")
+	assert.Equal(t, creation.JSON["expires_at"], f.introspect(self.ownToken())["exp"], "a token outlives the new agent")
 	self.expectRefusal("unauthorized_client", "/oauth2/agents", newForm("name", "helper"))
 }
 

@@ -71,11 +71,11 @@ func (b *apiKeyFixture) listen() {
 // newKey creates a key as c, and waits for the gateway's confirmation.
 func (b *apiKeyFixture) newKey(c *Client, app string, body object) (id string, r gateway.Request) {
 	b.t.Helper()
-	made := c.expectJSON(201, "POST", app+"/api-keys?wait=gateways&timeout=30", body)
+	apiKey := c.expectJSON(201, "POST", app+"/api-keys?wait=gateways&timeout=30", body)
 	r = gateway.Request{
-		APIKey: text(made, "key"), API: text(body, "api"), Method: "GET", URL: "https://api.example/" + text(body, "api") + "/1",
+		APIKey: text(apiKey, "key"), API: text(body, "api"), Method: "GET", URL: "https://api.example/" + text(body, "api") + "/1",
 	}
-	return text(made, "id"), r
+	return text(apiKey, "id"), r
 }
 
 // checkKey checks the gateway's decision, and that a node explains the same.
@@ -85,21 +85,21 @@ func (b *apiKeyFixture) checkKey(name string, r gateway.Request, want gateway.Re
 	if r.ClientAddress.IsValid() {
 		ask["address"] = r.ClientAddress.String()
 	}
-	told := b.Send("POST", "/admin/v1/explain", ask)
+	explanation := b.Send("POST", "/admin/v1/explain", ask)
 	got := b.reason(r)
-	assert.Equal(b.t, want, got, "%s: %s", name, told.Body)
-	assert.Equal(b.t, 200, told.Status, "%s: %s", name, told.Body)
-	assert.Equal(b.t, string(want), told.Field("reason"), name)
+	assert.Equal(b.t, want, got, "%s: %s", name, explanation.Body)
+	assert.Equal(b.t, 200, explanation.Status, "%s: %s", name, explanation.Body)
+	assert.Equal(b.t, string(want), explanation.Field("reason"), name)
 }
 
 func TestAPIKeyFromCreationToRevocation(t *testing.T) {
 	t.Parallel()
 	b := newAPIKeyFixture(t)
 	body := object{"api": "orders", "expires_in": 3600}
-	made := b.expectJSON(201, "POST", b.app+"/api-keys?wait=gateways&timeout=30", body, "Idempotency-Key", "once")
-	id, key := text(made, "id"), text(made, "key")
+	apiKey := b.expectJSON(201, "POST", b.app+"/api-keys?wait=gateways&timeout=30", body, "Idempotency-Key", "once")
+	id, key := text(apiKey, "id"), text(apiKey, "key")
 	assert.True(t, regexp.MustCompile(`^krk1_[0-9A-Za-z]{49}$`).MatchString(key))
-	assert.Equal(t, true, made["complete"])
+	assert.Equal(t, true, apiKey["complete"])
 	again := b.Send("POST", b.app+"/api-keys?wait=gateways&timeout=30", body, "Idempotency-Key", "once")
 	assert.Equal(t, key, again.Field("key"), "a retry got %s", again.Body)
 	r := gateway.Request{APIKey: key, API: "orders", Method: "GET", URL: "https://api.example/orders/1"}
@@ -112,11 +112,11 @@ func TestAPIKeyFromCreationToRevocation(t *testing.T) {
 
 	b.close()
 	cached, _ := os.ReadFile(b.file)
-	shown := map[string]string{"cache file": string(cached)}
+	outputs := map[string]string{"cache file": string(cached)}
 	for _, at := range []string{b.app + "/api-keys", b.app + "/api-keys/" + id, "/admin/v1/api-keys?api=orders", "/admin/v1/audit"} {
-		shown[at] = b.Expect(200, "GET", at, nil).Body
+		outputs[at] = b.Expect(200, "GET", at, nil).Body
 	}
-	for at, content := range shown {
+	for at, content := range outputs {
 		assert.NotContains(t, content, key[5:30], "%s must have the key's ID and not its text", at)
 		assert.Contains(t, content, id, "%s must have the key's ID and not its text", at)
 	}
@@ -313,8 +313,8 @@ func TestWhoGetsTheHashesOfAPIKeys(t *testing.T) {
 	root.Await(201, "POST", "/admin/v1/apis", object{"name": "orders"})
 	id := root.Await(201, "POST", root.createApp("Shop")+"/api-keys", object{"api": "orders"}).Field("id")
 	gatewayOf := func(tenant string) *Client {
-		made := root.Await(201, "POST", "/admin/v1/gateways", object{"name": tenant, "tenants": []string{tenant}})
-		return root.As("Bearer " + made.Field("credential"))
+		edge := root.Await(201, "POST", "/admin/v1/gateways", object{"name": tenant, "tenants": []string{tenant}})
+		return root.As("Bearer " + edge.Field("credential"))
 	}
 	own, foreign := gatewayOf("default"), gatewayOf("acme")
 	for _, c := range []struct {

@@ -40,10 +40,10 @@ func TestMappingTakesNoStrangersClient(t *testing.T) {
 	ask := func(secret string) map[string]any {
 		return map[string]any{"key_manager": "corp", "key_type": "PRODUCTION", "consumer_key": id, "consumer_secret": secret}
 	}
-	no := dev.expectJSON(400, "POST", app+"/map-keys", ask(""))
-	assert.Equal(t, "consumer_secret", text(no, "field"), "without the secret: %v", no)
-	no = dev.expectJSON(400, "POST", app+"/map-keys", ask("guess"))
-	assert.Equal(t, "consumer_secret", text(no, "field"), "with a wrong one: %v", no)
+	refusal := dev.expectJSON(400, "POST", app+"/map-keys", ask(""))
+	assert.Equal(t, "consumer_secret", text(refusal, "field"), "without the secret: %v", refusal)
+	refusal = dev.expectJSON(400, "POST", app+"/map-keys", ask("guess"))
+	assert.Equal(t, "consumer_secret", text(refusal, "field"), "with a wrong one: %v", refusal)
 	dev.expectJSON(201, "POST", app+"/map-keys", ask(secret))
 }
 
@@ -54,8 +54,8 @@ func TestSecretsStayWithTheirServer(t *testing.T) {
 	d, other := adminOf(t, apitest.StartDev(t)), testokta.Start(t)
 	d.addOkta("corp", other.URL)
 	for _, issuer := range []string{"https://thief.example/oauth2/default", "https://thief.example/oauth2/%zz", other.URL + "/oauth2/second"} {
-		no := d.expectJSON(400, "PATCH", "/admin/v1/key-managers/corp", map[string]any{"issuer": issuer})
-		assert.True(t, strings.HasPrefix(text(no, "field"), "connection."), "%s: %v", issuer, no)
+		refusal := d.expectJSON(400, "PATCH", "/admin/v1/key-managers/corp", map[string]any{"issuer": issuer})
+		assert.True(t, strings.HasPrefix(text(refusal, "field"), "connection."), "%s: %v", issuer, refusal)
 	}
 	d.expectJSON(200, "PATCH", "/admin/v1/key-managers/corp",
 		map[string]any{"issuer": other.URL + "/oauth2/second", "connection": map[string]any{"apiKey": "again", "client_secret": "again"}})
@@ -86,8 +86,8 @@ func TestAShareGivesNoRoles(t *testing.T) {
 	assert.Equal(t, "read", got["scope"])
 }
 
-// TestDevelopersOfASuspendedTenant checks that a suspended tenant's users lose access to all its APIs.
-func TestDevelopersOfASuspendedTenant(t *testing.T) {
+// TestSuspensionLocksDevelopersOut checks that a suspended tenant's users lose access to all its APIs.
+func TestSuspensionLocksDevelopersOut(t *testing.T) {
 	t.Parallel()
 	root := adminOf(t, apitest.StartDev(t))
 	acme := root.createTenant("acme")
@@ -97,9 +97,9 @@ func TestDevelopersOfASuspendedTenant(t *testing.T) {
 	root.forTenant("acme").expectJSON(200, "GET", apps, nil)
 }
 
-// TestAScopeThatWasTaken checks that a token has only developer access after its client loses the admin
-// scope.
-func TestAScopeThatWasTaken(t *testing.T) {
+// TestRemovingTheAdminScopeLimitsExistingTokens checks that a token has only developer access after its client loses
+// the admin scope.
+func TestRemovingTheAdminScopeLimitsExistingTokens(t *testing.T) {
 	t.Parallel()
 	root := adminOf(t, apitest.StartDev(t))
 	app := root.createApp("Orders")
@@ -112,9 +112,9 @@ func TestAScopeThatWasTaken(t *testing.T) {
 	robot.expectJSON(404, "GET", app, nil)
 }
 
-// TestNoticesOfAKeyManager checks that a notify credential revokes only its key manager's tokens, and a
+// TestNotifyCredentialRevokesOnlyItsOwnTokens checks that a notify credential revokes only its key manager's tokens, and a
 // gateway credential revokes nothing.
-func TestNoticesOfAKeyManager(t *testing.T) {
+func TestNotifyCredentialRevokesOnlyItsOwnTokens(t *testing.T) {
 	t.Parallel()
 	root := adminOf(t, apitest.StartDev(t))
 	acme := root.createTenant("acme")
@@ -128,7 +128,7 @@ func TestNoticesOfAKeyManager(t *testing.T) {
 	notice := map[string]any{
 		"type": "subject_entity_revocation_event", "entityId": "alice", "entityType": "USER_ID", "revocationTime": 1_700_000_000_000,
 	}
-	of := func(domain string) map[string]any {
+	recordFor := func(domain string) map[string]any {
 		out := maps.Clone(notice)
 		out["tenantDomain"] = domain
 		return out
@@ -138,8 +138,8 @@ func TestNoticesOfAKeyManager(t *testing.T) {
 	as("nonsense").expectJSON(401, "POST", notify, notice)
 	as(corp+"x").expectJSON(401, "POST", notify, notice)
 	as(resident).expectJSON(403, "POST", notify, notice, "X-WSO2-KEY-MANAGER", "corp")
-	as(resident).expectJSON(404, "POST", notify, of("carbon.super"))
-	as(corp).expectJSON(404, "POST", notify, of("nobodys"))
+	as(resident).expectJSON(404, "POST", notify, recordFor("carbon.super"))
+	as(corp).expectJSON(404, "POST", notify, recordFor("nobodys"))
 	as(corp).expectJSON(400, "POST", notify, map[string]any{
 		"type": "token_revocation", "accessToken": strings.Repeat("a", 3000), "tokenType": "JWT", "expiryTime": 99_999_999_999_999,
 	})
@@ -148,8 +148,8 @@ func TestNoticesOfAKeyManager(t *testing.T) {
 	}
 	before := fmt.Sprint(root.expectJSON(200, "GET", "/gateway/v1/revocations?since=0", nil)["items"])
 	assert.NotContains(t, before, "alice", "somebody has revoked tokens")
-	as(corp).expectJSON(200, "POST", notify, of("acme"))
-	as(resident).expectJSON(200, "POST", notify, of("acme"))
+	as(corp).expectJSON(200, "POST", notify, recordFor("acme"))
+	as(resident).expectJSON(200, "POST", notify, recordFor("acme"))
 	revoked := map[string]bool{}
 	for _, item := range root.expectJSON(200, "GET", "/gateway/v1/revocations?since=0", nil)["items"].([]any) {
 		if one := item.(map[string]any); one["target"] == "alice" {
@@ -167,8 +167,8 @@ func TestNoticesOfAKeyManager(t *testing.T) {
 	as(next).expectJSON(200, "POST", notify, notice)
 }
 
-// TestARoleThatWasTaken checks that a former administrator's existing tokens give no admin access.
-func TestARoleThatWasTaken(t *testing.T) {
+// TestFormerAdministratorsTokensLoseAccess checks that a former administrator's existing tokens give no admin access.
+func TestFormerAdministratorsTokensLoseAccess(t *testing.T) {
 	t.Parallel()
 	root := adminOf(t, apitest.StartDev(t))
 	const password = "correct horse battery staple"
@@ -189,9 +189,9 @@ func TestARoleThatWasTaken(t *testing.T) {
 	admin.expectJSON(403, "GET", "/admin/v1/roles", nil)
 }
 
-// TestAMappedClientMadeAnew checks that a mapped key gives no access to a client that an administrator
+// TestMappedKeyCannotReachARecreatedClient checks that a mapped key gives no access to a client that an administrator
 // recreates with the same ID.
-func TestAMappedClientMadeAnew(t *testing.T) {
+func TestMappedKeyCannotReachARecreatedClient(t *testing.T) {
 	t.Parallel()
 	root := adminOf(t, apitest.StartDev(t))
 	ask := map[string]any{"client_id": "payroll", "client_name": "Payroll", "grant_types": []string{"client_credentials"}}

@@ -26,9 +26,9 @@ func oktaClientIDs(o *testokta.Organisation, name string) (ids []string) {
 	return ids
 }
 
-// TestKeysWhileAThirdPartyIsInTrouble injects key manager faults. The response must name the key manager, and
+// TestKeyManagerFaultIsReportedAndRetried injects key manager faults. The response must name the key manager, and
 // the key must show the failed step. Other key managers keep working, and a retry creates exactly one client.
-func TestKeysWhileAThirdPartyIsInTrouble(t *testing.T) {
+func TestKeyManagerFaultIsReportedAndRetried(t *testing.T) {
 	t.Parallel()
 	d := adminOf(t, apitest.StartDev(t))
 	for _, tt := range []struct {
@@ -53,31 +53,31 @@ func TestKeysWhileAThirdPartyIsInTrouble(t *testing.T) {
 			d.addOkta(tt.name, road.URL)
 			app := d.createApp(tt.name)
 			road.InterceptAll(tt.fault)
-			no := d.expectJSON(tt.status, "POST", app+"/keys", keyRequest(tt.name, "PRODUCTION"))
-			assert.Equal(t, tt.code, text(no, "code"), "the answer: %v", no)
-			assert.Contains(t, text(no, "detail"), `"`+tt.name+`"`, "the answer")
-			assert.Equal(t, tt.name, text(no, "key_manager"), "the answer")
-			assert.Equal(t, "register", text(no, "step"), "the answer")
-			if tt.name == "throttles" && no["retry_after"] != 3600.0 {
-				t.Errorf("when to come again: %v", no)
+			refusal := d.expectJSON(tt.status, "POST", app+"/keys", keyRequest(tt.name, "PRODUCTION"))
+			assert.Equal(t, tt.code, text(refusal, "code"), "the answer: %v", refusal)
+			assert.Contains(t, text(refusal, "detail"), `"`+tt.name+`"`, "the answer")
+			assert.Equal(t, tt.name, text(refusal, "key_manager"), "the answer")
+			assert.Equal(t, "register", text(refusal, "step"), "the answer")
+			if tt.name == "throttles" && refusal["retry_after"] != 3600.0 {
+				t.Errorf("when to come again: %v", refusal)
 			}
-			k := d.expectJSON(200, "GET", app+"/keys/"+text(no, "id"), nil)
+			k := d.expectJSON(200, "GET", app+"/keys/"+text(refusal, "id"), nil)
 			assert.Equal(t, "failed", text(k, "state"), "the key: %v", k)
 			assert.Equal(t, "register", text(k, "step"), "the key")
 			assert.Contains(t, text(k, "error"), tt.name, "the key")
 			d.expectJSON(201, "POST", app+"/keys", keyRequest("resident", "PRODUCTION"))
 			road.ForwardAll()
 			k = d.expectJSON(201, "POST", app+"/keys", keyRequest(tt.name, "PRODUCTION"))
-			assert.Equal(t, text(no, "id"), text(k, "id"), "asked again: %v", k)
+			assert.Equal(t, text(refusal, "id"), text(k, "id"), "asked again: %v", k)
 			assert.True(t, keyWorks(t, road.URL+"/oauth2/default/v1/token", k), "asked again: %v", k)
 			assert.Len(t, oktaClientIDs(other, tt.name), 1, "asked again")
 		})
 	}
 }
 
-// TestAnAnswerThatIsLost checks that a retry creates no duplicate if the key manager created the client but
-// its response was lost.
-func TestAnAnswerThatIsLost(t *testing.T) {
+// TestLostResponseCreatesNoDuplicateClient checks that a retry creates no duplicate if the key manager created the
+// client but its response was lost.
+func TestLostResponseCreatesNoDuplicateClient(t *testing.T) {
 	t.Parallel()
 	d, other := adminOf(t, apitest.StartDev(t)), testokta.Start(t)
 	road := contract.NewProxy(t, other.URL)
@@ -91,9 +91,9 @@ func TestAnAnswerThatIsLost(t *testing.T) {
 	}
 	road.ForwardAll()
 	k := d.expectJSON(201, "POST", app+"/keys", keyRequest("corp", "PRODUCTION"))
-	made := oktaClientIDs(other, "Orders")
-	require.Len(t, made, 1, "%v", k)
-	assert.Equal(t, text(k, "consumer_key"), made[0])
+	clientIDs := oktaClientIDs(other, "Orders")
+	require.Len(t, clientIDs, 1, "%v", k)
+	assert.Equal(t, text(k, "consumer_key"), clientIDs[0])
 	assert.True(t, keyWorks(t, road.URL+"/oauth2/default/v1/token", k), "%v", k)
 
 	// Cleaning up the incomplete key leaves nothing on either side.
@@ -104,13 +104,13 @@ func TestAnAnswerThatIsLost(t *testing.T) {
 	d.expectJSON(409, "POST", one+"/regenerate-secret", nil)
 	d.expectJSON(204, "POST", one+"/clean-up", nil)
 	d.expectJSON(404, "POST", one+"/clean-up", nil)
-	made = oktaClientIDs(other, "Orders")
-	assert.Len(t, made, 1, "after cleaning up the third party has %v", made)
+	clientIDs = oktaClientIDs(other, "Orders")
+	assert.Len(t, clientIDs, 1, "after cleaning up the third party has %v", clientIDs)
 }
 
-// TestManyAskForOneKey checks that concurrent requests create one client, and only one of them gets the
+// TestConcurrentKeyRequestsCreateOneClient checks that concurrent requests create one client, and only one of them gets the
 // secret.
-func TestManyAskForOneKey(t *testing.T) {
+func TestConcurrentKeyRequestsCreateOneClient(t *testing.T) {
 	t.Parallel()
 	d, other := adminOf(t, apitest.StartDev(t)), testokta.Start(t)
 	d.addOkta("corp", other.URL)
@@ -133,13 +133,13 @@ func TestManyAskForOneKey(t *testing.T) {
 			assert.True(t, keyWorks(t, other.URL+"/oauth2/default/v1/token", k), "a secret that is none: %v", k)
 		}
 	}
-	made := oktaClientIDs(other, "Orders")
+	clientIDs := oktaClientIDs(other, "Orders")
 	assert.Equal(t, 1, secrets)
-	assert.Len(t, made, 1)
+	assert.Len(t, clientIDs, 1)
 }
 
-// TestManyChangeOneKey checks that the remote client matches the key after concurrent updates.
-func TestManyChangeOneKey(t *testing.T) {
+// TestRemoteClientMatchesKeyAfterConcurrentUpdates checks that the remote client matches the key after concurrent updates.
+func TestRemoteClientMatchesKeyAfterConcurrentUpdates(t *testing.T) {
 	t.Parallel()
 	d, other := adminOf(t, apitest.StartDev(t)), testokta.Start(t)
 	d.addOkta("corp", other.URL)
@@ -159,16 +159,16 @@ func TestManyChangeOneKey(t *testing.T) {
 	}
 	all.Wait()
 	d.awaitPendingChanges(0)
-	said := d.expectJSON(200, "GET", one, nil)
-	there, _ := other.Clients.Get(text(k, "consumer_key"))
-	assert.Equal(t, "created", text(said, "state"))
-	assert.Equal(t, apitest.ToJSON(there["redirect_uris"]), apitest.ToJSON(said["redirect_uris"]))
-	assert.NotEqual(t, "[]", apitest.ToJSON(said["redirect_uris"]))
+	record := d.expectJSON(200, "GET", one, nil)
+	remoteClient, _ := other.Clients.Get(text(k, "consumer_key"))
+	assert.Equal(t, "created", text(record, "state"))
+	assert.Equal(t, apitest.ToJSON(remoteClient["redirect_uris"]), apitest.ToJSON(record["redirect_uris"]))
+	assert.NotEqual(t, "[]", apitest.ToJSON(record["redirect_uris"]))
 }
 
-// TestASlowThirdParty checks that a request returns while slow work continues in the background. Only the
-// first response after completion contains the secret.
-func TestASlowThirdParty(t *testing.T) {
+// TestSlowKeyCreationContinuesInBackground checks that a request returns while slow work continues in the background.
+// Only the first response after completion contains the secret.
+func TestSlowKeyCreationContinuesInBackground(t *testing.T) {
 	t.Parallel()
 	d, other := adminOf(t, apitest.StartDev(t)), testokta.Start(t)
 	road := contract.NewProxy(t, other.URL)
@@ -183,7 +183,7 @@ func TestASlowThirdParty(t *testing.T) {
 		}
 		pass.ServeHTTP(w, r)
 	})
-	begun := time.Now()
+	start := time.Now()
 	answers := make(chan map[string]any, 1)
 	go func() {
 		_, answer := d.sendJSON("POST", app+"/keys", keyRequest("corp", "PRODUCTION"))
@@ -201,15 +201,15 @@ func TestASlowThirdParty(t *testing.T) {
 	d.expectJSON(201, "POST", app+"/keys", keyRequest("resident", "PRODUCTION"))
 	close(let)
 	first := <-answers
-	t.Logf("answered after %s", time.Since(begun))
+	t.Logf("answered after %s", time.Since(start))
 	assert.Equal(t, "created", text(first, "state"), "the first answer: %v", first)
 	assert.True(t, keyWorks(t, road.URL+"/oauth2/default/v1/token", first), "the first answer: %v", first)
 	d.expectJSON(409, "POST", app+"/keys", keyRequest("corp", "PRODUCTION"))
 }
 
-// TestWhatIsOwed checks that a key is deleted immediately while its key manager is down. The remote client is
-// deleted when the key manager recovers.
-func TestWhatIsOwed(t *testing.T) {
+// TestRemoteClientIsDeletedAfterAnOutage checks that a key is deleted immediately while its key manager is down. The
+// remote client is deleted when the key manager recovers.
+func TestRemoteClientIsDeletedAfterAnOutage(t *testing.T) {
 	t.Parallel()
 	d, other := adminOf(t, apitest.StartDev(t)), testokta.Start(t)
 	road := contract.NewProxy(t, other.URL)
@@ -235,9 +235,9 @@ func TestWhatIsOwed(t *testing.T) {
 	assert.Equal(t, "corp", owed[0].(map[string]any)["key_manager"], "owed")
 	road.ForwardAll()
 	d.awaitPendingChanges(0)
-	made := oktaClientIDs(other, "Orders")
-	require.Len(t, made, 1)
-	assert.Equal(t, text(sandbox, "consumer_key"), made[0])
+	clientIDs := oktaClientIDs(other, "Orders")
+	require.Len(t, clientIDs, 1)
+	assert.Equal(t, text(sandbox, "consumer_key"), clientIDs[0])
 	c, _ := other.Clients.Get(text(sandbox, "consumer_key"))
 	assert.Equal(t, `["https://app.example/newer"]`, apitest.ToJSON(c["redirect_uris"]), "the change did not arrive")
 	k = d.expectJSON(200, "GET", app+"/keys/"+text(sandbox, "id"), nil)
@@ -253,10 +253,10 @@ func TestADeletedTenantLeavesNoClients(t *testing.T) {
 	d, other := adminOf(t, apitest.StartDev(t)), testokta.Start(t)
 	road := contract.NewProxy(t, other.URL)
 	for _, tenant := range []string{"patient", "abandoned"} {
-		theirs := d.createTenant(tenant)
-		theirs.addOkta("corp", road.URL)
+		tenantAdmin := d.createTenant(tenant)
+		tenantAdmin.addOkta("corp", road.URL)
 		for _, kind := range []string{"PRODUCTION", "SANDBOX"} {
-			theirs.expectJSON(201, "POST", theirs.createApp(tenant)+"/keys", keyRequest("corp", kind))
+			tenantAdmin.expectJSON(201, "POST", tenantAdmin.createApp(tenant)+"/keys", keyRequest("corp", kind))
 		}
 	}
 	road.InterceptAll(contract.StatusHandler(http.StatusBadGateway))
@@ -265,33 +265,33 @@ func TestADeletedTenantLeavesNoClients(t *testing.T) {
 		last = d.expectJSON(200, "GET", "/admin/v1/tenants/"+tenant, nil)["deletion"].(map[string]any)
 		return last
 	}
-	gone := func(tenant string) func() bool {
+	isDeleted := func(tenant string) func() bool {
 		return func() bool {
 			status, answer := d.sendJSON("GET", "/admin/v1/tenants/"+tenant, nil)
 			last = answer
 			return status == 404
 		}
 	}
-	said := func() string { return apitest.ToJSON(last) }
+	lastJSON := func() string { return apitest.ToJSON(last) }
 	for _, tenant := range []string{"patient", "abandoned"} {
 		d.expectJSON(202, "DELETE", "/admin/v1/tenants/"+tenant+"?force=true", nil)
 		eventually(t, func() bool {
 			now := deletion(tenant)
 			return now["pending_deletions"] == 2.0 && strings.Contains(apitest.ToJSON(now["pending_changes"]), `"error":`) &&
 				apitest.ToJSON(now["remaining"]) == `{"key_managers":1}`
-		}, said)
+		}, lastJSON)
 	}
 
 	d.expectJSON(202, "DELETE", "/admin/v1/tenants/abandoned?abandon=true", nil)
-	eventually(t, gone("abandoned"), said)
+	eventually(t, isDeleted("abandoned"), lastJSON)
 	left := oktaClientIDs(other, "abandoned")
 	require.Len(t, left, 2, "the third party is down, and has lost clients")
 	require.Len(t, oktaClientIDs(other, "patient"), 2, "the third party is down, and has lost clients")
-	told := apitest.ToJSON(d.expectJSON(200, "GET", "/admin/v1/audit?kind=pending+change", nil))
+	auditLog := apitest.ToJSON(d.expectJSON(200, "GET", "/admin/v1/audit?kind=pending+change", nil))
 	for _, id := range left {
-		assert.Contains(t, told, id, "the audit log doesn't name %s", id)
+		assert.Contains(t, auditLog, id, "the audit log doesn't name %s", id)
 	}
 	road.ForwardAll()
-	eventually(t, gone("patient"), said)
+	eventually(t, isDeleted("patient"), lastJSON)
 	assert.Empty(t, oktaClientIDs(other, "patient"))
 }

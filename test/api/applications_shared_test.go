@@ -22,15 +22,15 @@ func (c *Client) tokenForKey(key map[string]any) (int, string) {
 func (c *Client) createTenant(id string) *Client {
 	c.t.Helper()
 	c.expectJSON(201, "POST", "/admin/v1/tenants", map[string]any{"id": id})
-	made := c.expectJSON(201, "POST", "/admin/v1/tenants/"+id+"/admin-tokens", map[string]any{"name": "test"})
-	theirs := c.forTenant(id)
-	theirs.Auth = "Bearer " + text(made, "token")
-	return theirs
+	adminToken := c.expectJSON(201, "POST", "/admin/v1/tenants/"+id+"/admin-tokens", map[string]any{"name": "test"})
+	tenantAdmin := c.forTenant(id)
+	tenantAdmin.Auth = "Bearer " + text(adminToken, "token")
+	return tenantAdmin
 }
 
-// TestAFederatedApplication uses one consumer key in several tenants, each of which signs its own tokens.
-// Each tenant can end its share, and the owner can end all shares.
-func TestAFederatedApplication(t *testing.T) {
+// TestSharedApplicationUsesOneKeyInSeveralTenants uses one consumer key in several tenants, each of which signs its own
+// tokens. Each tenant can end its share, and the owner can end all shares.
+func TestSharedApplicationUsesOneKeyInSeveralTenants(t *testing.T) {
 	t.Parallel()
 	root := adminOf(t, apitest.StartDev(t))
 	owner, stranger := root.createTenant("owner"), root.createTenant("stranger")
@@ -83,8 +83,8 @@ func TestAFederatedApplication(t *testing.T) {
 	assert.True(t, acme.isRevoked(tokens[acme]), "ending a share must end that tenant's tokens, and no others")
 	assert.False(t, beta.isRevoked(tokens[beta]), "ending a share must end that tenant's tokens, and no others")
 	assert.False(t, owner.isRevoked(tokens[owner]), "ending a share must end that tenant's tokens, and no others")
-	if shown := owner.expectJSON(200, "GET", app, nil); apitest.ToJSON(shown["shares"]) != `[{"state":"ended","tenant":"acme"},{"state":"active","tenant":"beta"}]` {
-		t.Errorf("the owner sees %v", shown["shares"])
+	if view := owner.expectJSON(200, "GET", app, nil); apitest.ToJSON(view["shares"]) != `[{"state":"ended","tenant":"acme"},{"state":"active","tenant":"beta"}]` {
+		t.Errorf("the owner sees %v", view["shares"])
 	}
 	shares := owner.expectJSON(200, "PATCH", app, object{"description": "sold"})["shares"]
 	assert.JSONEq(t, `[{"state":"ended","tenant":"acme"},{"state":"active","tenant":"beta"}]`, apitest.ToJSON(shares))
@@ -101,9 +101,9 @@ func TestAFederatedApplication(t *testing.T) {
 	beta.expectJSON(404, "GET", app, nil)
 }
 
-// TestAClientThatCantBeShared checks that a key update and its preview report the same error if a recreated
+// TestUpdateAndPreviewReportAClientIDConflict checks that a key update and its preview report the same error if a recreated
 // client's ID is in use in a sharing tenant.
-func TestAClientThatCantBeShared(t *testing.T) {
+func TestUpdateAndPreviewReportAClientIDConflict(t *testing.T) {
 	t.Parallel()
 	root := adminOf(t, apitest.StartDev(t))
 	owner, acme := root.createTenant("owner"), root.createTenant("acme")
@@ -116,10 +116,10 @@ func TestAClientThatCantBeShared(t *testing.T) {
 		d.expectJSON(201, "POST", "/admin/v1/clients", map[string]any{"client_id": id, "grant_types": []string{"client_credentials"}})
 	}
 	changed := owner.expectJSON(409, "PUT", app+"/keys/"+text(key, "id"), keyRequest("", ""))
-	looked := owner.expectJSON(409, "POST", app+"/keys/preview", keyRequest("resident", "PRODUCTION"))
+	preview := owner.expectJSON(409, "POST", app+"/keys/preview", keyRequest("resident", "PRODUCTION"))
 	says := text(changed, "detail")
 	assert.Contains(t, says, "tenant acme")
-	assert.Equal(t, says, text(looked, "detail"))
+	assert.Equal(t, says, text(preview, "detail"))
 	acme.expectJSON(204, "DELETE", "/admin/v1/clients/"+id, nil)
 	owner.expectJSON(200, "POST", app+"/keys/preview", keyRequest("resident", "PRODUCTION"))
 }
@@ -134,9 +134,9 @@ func (c *Client) isRevoked(token string) bool {
 	return !active
 }
 
-// TestMappedClients checks that mapping requires an existing remote client and its secret. Deleting the key
-// keeps the client.
-func TestMappedClients(t *testing.T) {
+// TestMappingNeedsTheClientAndItsSecret checks that mapping requires an existing remote client and its secret. Deleting
+// the key keeps the client.
+func TestMappingNeedsTheClientAndItsSecret(t *testing.T) {
 	t.Parallel()
 	d, other := adminOf(t, apitest.StartDev(t)), testokta.Start(t)
 	d.addOkta("corp", other.URL)
@@ -151,9 +151,9 @@ func TestMappedClients(t *testing.T) {
 		return map[string]any{"key_manager": manager, "key_type": "PRODUCTION", "consumer_key": consumerKey, "consumer_secret": secret}
 	}
 	d.expectJSON(409, "POST", app+"/map-keys", ask("closed", id, secret))
-	no := d.expectJSON(400, "POST", app+"/map-keys", ask("corp", id, "wrong"))
-	assert.NotContains(t, apitest.ToJSON(no), "wrong", "a wrong secret: %v", no)
-	assert.Equal(t, "corp", text(no, "key_manager"), "a wrong secret")
+	refusal := d.expectJSON(400, "POST", app+"/map-keys", ask("corp", id, "wrong"))
+	assert.NotContains(t, apitest.ToJSON(refusal), "wrong", "a wrong secret: %v", refusal)
+	assert.Equal(t, "corp", text(refusal, "key_manager"), "a wrong secret")
 	d.expectJSON(422, "POST", app+"/map-keys", ask("corp", "0oaNobody", ""))
 	d.expectJSON(400, "POST", app+"/map-keys", ask("corp", "", ""))
 	k := d.expectJSON(201, "POST", app+"/map-keys", ask("corp", id, secret))
@@ -165,8 +165,8 @@ func TestMappedClients(t *testing.T) {
 	token := d.expectJSON(200, "POST", app+"/keys/"+text(k, "id")+"/token", nil)
 	assert.NotEmpty(t, text(token, "access_token"), "a test token: %v", token)
 	d.expectJSON(204, "DELETE", app+"/keys/"+text(k, "id"), nil)
-	_, there := other.Clients.Get(id)
-	assert.True(t, there, "a client that was there before went with its key")
+	_, ok := other.Clients.Get(id)
+	assert.True(t, ok, "a client that was there before went with its key")
 	payroll, _ := other.Clients.Get(id)
 	payroll["redirect_uris"] = []string{"https://payroll.example/*"}
 	other.Clients.Replace(id, payroll)
@@ -178,9 +178,9 @@ func TestMappedClients(t *testing.T) {
 		map[string]any{"redirect_uris": []string{"https://payroll.example/*", "https://other.example/*"}})
 }
 
-// TestTwoWorldsInStep checks that reconciliation finds clients that exist on one side only, and repairs them
-// on request. It never changes clients that Keyraft did not create.
-func TestTwoWorldsInStep(t *testing.T) {
+// TestReconciliationFindsAndRepairsDifferences checks that reconciliation finds clients that exist on one side only,
+// and repairs them on request. It never changes clients that Keyraft did not create.
+func TestReconciliationFindsAndRepairsDifferences(t *testing.T) {
 	t.Parallel()
 	d, other := adminOf(t, apitest.StartDev(t)), testokta.Start(t)
 	d.addOkta("corp", other.URL)
@@ -211,10 +211,10 @@ func TestTwoWorldsInStep(t *testing.T) {
 			assert.Equal(t, method == "POST", f["repaired"], method)
 		}
 	}
-	_, there := other.Clients.Get("0oaStray")
-	assert.False(t, there, "the stray client was not removed")
-	_, there = other.Clients.Get("0oaOther")
-	assert.True(t, there, "a client of others was removed")
+	_, ok := other.Clients.Get("0oaStray")
+	assert.False(t, ok, "the stray client was not removed")
+	_, ok = other.Clients.Get("0oaOther")
+	assert.True(t, ok, "a client of others was removed")
 	one := app + "/keys/" + text(lost, "id")
 	k := d.expectJSON(200, "GET", one, nil)
 	assert.Equal(t, "failed", text(k, "state"), "the key without its client: %v", k)
@@ -226,9 +226,9 @@ func TestTwoWorldsInStep(t *testing.T) {
 	assert.Empty(t, same["items"].([]any), "the built-in one")
 }
 
-// TestAGlobalKeyManager checks that each tenant has its own keys and does not treat other tenants' clients as
-// orphans.
-func TestAGlobalKeyManager(t *testing.T) {
+// TestGlobalKeyManagerKeepsTenantsApart checks that each tenant has its own keys and does not treat other tenants'
+// clients as orphans.
+func TestGlobalKeyManagerKeepsTenantsApart(t *testing.T) {
 	t.Parallel()
 	root, other := adminOf(t, apitest.StartDev(t)), testokta.Start(t)
 	acme, beta := root.createTenant("acme"), root.createTenant("beta")
@@ -255,6 +255,6 @@ func TestAGlobalKeyManager(t *testing.T) {
 			t.Errorf("%s by a tenant: %v", method, answer)
 		}
 	}
-	made := oktaClientIDs(other, "Orders")
-	assert.Len(t, made, 2, "after a tenant compared, the clients are %v", made)
+	clientIDs := oktaClientIDs(other, "Orders")
+	assert.Len(t, clientIDs, 2, "after a tenant compared, the clients are %v", clientIDs)
 }

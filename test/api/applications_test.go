@@ -89,9 +89,9 @@ func TestConstraintsBindEmptyFields(t *testing.T) {
 	change(400, map[string]any{refresh: -1}) // an unlimited lifetime exceeds any limit
 	bind("token_endpoint_auth_method", "enum", "private_key_jwt")
 	for _, given := range []map[string]any{nil, {"bypassClientCredentials": true}} {
-		no := change(400, given)
-		assert.Equal(t, "additional_properties.token_endpoint_auth_method", text(no, "field"), "without the authentication that is allowed: %v", no)
-		assert.Contains(t, text(no, "detail"), "private_key_jwt", "without the authentication that is allowed")
+		refusal := change(400, given)
+		assert.Equal(t, "additional_properties.token_endpoint_auth_method", text(refusal, "field"), "without the authentication that is allowed: %v", refusal)
+		assert.Contains(t, text(refusal, "detail"), "private_key_jwt", "without the authentication that is allowed")
 	}
 }
 
@@ -99,7 +99,7 @@ func keyRequest(manager, kind string) map[string]any {
 	return map[string]any{"key_manager": manager, "key_type": kind, "grant_types": []string{"client_credentials"}}
 }
 
-func text(of map[string]any, member string) string { s, _ := of[member].(string); return s }
+func text(fields map[string]any, member string) string { s, _ := fields[member].(string); return s }
 
 // keyWorks reports whether the token endpoint at a URL issues a token for the key.
 func keyWorks(t *testing.T, at string, key map[string]any) bool {
@@ -158,9 +158,9 @@ func TestKeysAtSeveralKeyManagers(t *testing.T) {
 	assert.Equal(t, 1, n, "%d clients are at the third party after the application went", n)
 }
 
-// TestRequestsThatAreRepeated checks that a retry with the same Idempotency-Key has no further effect and
+// TestRetryWithIdempotencyKeyHasNoFurtherEffect checks that a retry with the same Idempotency-Key has no further effect and
 // returns the same response, including the secret.
-func TestRequestsThatAreRepeated(t *testing.T) {
+func TestRetryWithIdempotencyKeyHasNoFurtherEffect(t *testing.T) {
 	t.Parallel()
 	d, other := adminOf(t, apitest.StartDev(t)), testokta.Start(t)
 	d.addOkta("corp", other.URL)
@@ -195,9 +195,9 @@ func TestRequestsThatAreRepeated(t *testing.T) {
 	assert.Equal(t, 1, n, "%d clients are at the third party", n)
 }
 
-// TestKeysOutliveALeak checks that key manager connections and application keys stay readable after an
-// emergency rotation of the cluster's sealing key.
-func TestKeysOutliveALeak(t *testing.T) {
+// TestApplicationKeysSurviveEmergencyRotation checks that key manager connections and application keys stay readable
+// after an emergency rotation of the cluster's sealing key.
+func TestApplicationKeysSurviveEmergencyRotation(t *testing.T) {
 	t.Parallel()
 	d, other := adminOf(t, apitest.StartDev(t)), testokta.Start(t)
 	d.addOkta("corp", other.URL)
@@ -228,9 +228,9 @@ func eventually(t *testing.T, is func() bool, what func() string) {
 	}
 }
 
-// TestScopesAtAThirdParty checks that scopes are copied to a key manager on request, and that its other
+// TestScopesAreCopiedToAKeyManager checks that scopes are copied to a key manager on request, and that its other
 // scopes remain. Not every tenant may write scopes to a global key manager.
-func TestScopesAtAThirdParty(t *testing.T) {
+func TestScopesAreCopiedToAKeyManager(t *testing.T) {
 	t.Parallel()
 	d, other := adminOf(t, apitest.StartDev(t)), testokta.Start(t)
 	d.addOkta("corp", other.URL, map[string]any{"global": true})
@@ -251,6 +251,6 @@ func TestScopesAtAThirdParty(t *testing.T) {
 	assert.Contains(t, written, "do not have permission", "one scope may not be written")
 	acme.expectJSON(200, "GET", path, nil)
 	acme.expectJSON(403, "POST", path, nil)
-	no := d.expectJSON(409, "POST", "/admin/v1/key-managers/resident/scopes", nil)
-	assert.Equal(t, "not_supported", text(no, "code"), "the built-in one: %v", no)
+	refusal := d.expectJSON(409, "POST", "/admin/v1/key-managers/resident/scopes", nil)
+	assert.Equal(t, "not_supported", text(refusal, "code"), "the built-in one: %v", refusal)
 }

@@ -8,9 +8,9 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testokta"
 )
 
-// TestDevelopersOfATenant checks that users see their own and their groups' applications. Roles control
+// TestDevelopersSeeOwnAndGroupApplications checks that users see their own and their groups' applications. Roles control
 // access to key managers, and a key cannot exceed its developer's scopes.
-func TestDevelopersOfATenant(t *testing.T) {
+func TestDevelopersSeeOwnAndGroupApplications(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	d, other := adminOf(t, s.node), testokta.Start(t)
@@ -46,8 +46,8 @@ func TestDevelopersOfATenant(t *testing.T) {
 		at := map[*Client]string{alice: app, bobby: own}[who]
 		assert.Len(t, who.expectJSON(200, "GET", at+"/key-managers", nil)["items"].([]any), want)
 	}
-	no := bobby.expectJSON(403, "POST", own+"/keys", keyRequest("corp", "PRODUCTION"))
-	assert.Equal(t, "forbidden", text(no, "code"), "a key manager that bob's role may not use: %v", no)
+	refusal := bobby.expectJSON(403, "POST", own+"/keys", keyRequest("corp", "PRODUCTION"))
+	assert.Equal(t, "forbidden", text(refusal, "code"), "a key manager that bob's role may not use: %v", refusal)
 	key := alice.expectJSON(201, "POST", app+"/keys", keyRequest("corp", "PRODUCTION"))
 
 	ask := keyRequest("resident", "PRODUCTION")

@@ -21,9 +21,9 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
-// TestParametersThatComeTwice checks that duplicate parameters are rejected. A duplicate client or
+// TestDuplicateParametersAreRejected checks that duplicate parameters are rejected. A duplicate client or
 // redirect URI shows an error page; other errors go to the client.
-func TestParametersThatComeTwice(t *testing.T) {
+func TestDuplicateParametersAreRejected(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	callbackParams(t, s.SubmitForm(t, s.signIn(s.Open(t, authorizePath())), "decision", "allow"))
@@ -106,9 +106,9 @@ func TestAStateComesBackAsItWas(t *testing.T) {
 	}
 }
 
-// TestNobodyIsSentOnByALinkAlone checks that self-registered clients cannot use the server as an open
+// TestSelfRegisteredClientGetsNoOpenRedirect checks that self-registered clients cannot use the server as an open
 // redirector. Invalid and silent requests show the destination and let the user decide.
-func TestNobodyIsSentOnByALinkAlone(t *testing.T) {
+func TestSelfRegisteredClientGetsNoOpenRedirect(t *testing.T) {
 	t.Parallel()
 	p := newRelyingParty(t)
 	p.openRegistration(openPolicy)
@@ -172,9 +172,9 @@ func TestEveryAnswerToAFormIsA303(t *testing.T) {
 	assert.Equal(t, http.StatusSeeOther, p.Status, "a logout")
 }
 
-// TestBadPushedRequests checks that PAR validates the method, client credentials, size and parameters.
+// TestInvalidPushedRequestsAreRejected checks that PAR validates the method, client credentials, size and parameters.
 // An error contains no request_uri.
-func TestBadPushedRequests(t *testing.T) {
+func TestInvalidPushedRequestsAreRejected(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	own := apitest.BasicAuth("web", s.secret)
@@ -204,12 +204,12 @@ func TestBadPushedRequests(t *testing.T) {
 		{"1 MiB", "POST", own, apitest.FormType, authorizeForm("state", strings.Repeat("s", 1<<20)).Encode(), 413, ""},
 	} {
 		status, text := statusAndBody(s.As(tt.auth).Send(tt.method, "/oauth2/par", tt.body, "Content-Type", tt.media))
-		var said map[string]any
+		var errorBody map[string]any
 		assert.Equal(t, tt.status, status, "%s: %s", tt.name, text)
 		assert.NotContains(t, text, `request_uri"`, tt.name)
 		if tt.code != "" {
-			require.NoError(t, json.Unmarshal([]byte(text), &said), tt.name)
-			assert.Equal(t, tt.code, said["error"], tt.name)
+			require.NoError(t, json.Unmarshal([]byte(text), &errorBody), tt.name)
+			assert.Equal(t, tt.code, errorBody["error"], tt.name)
 		}
 	}
 }
@@ -224,9 +224,9 @@ var forgedHeaders = map[string]string{
 	"X-Original-URL": "/evil.example", "X-Rewrite-URL": "/evil.example", "X-Forwarded-Server": "evil.example",
 }
 
-// TestWhatARequestSaysOfItsPlaceCountsForNothing checks that a forged host or scheme does not affect
+// TestForgedHostAndSchemeAreIgnored checks that a forged host or scheme does not affect
 // documents, links, redirects or cookies.
-func TestWhatARequestSaysOfItsPlaceCountsForNothing(t *testing.T) {
+func TestForgedHostAndSchemeAreIgnored(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, "https://sts.example")
 	get := func(path, host string, header map[string]string) (int, http.Header, string) {
@@ -289,9 +289,9 @@ func TestWhatARequestSaysOfItsPlaceCountsForNothing(t *testing.T) {
 	}
 }
 
-// TestHostWithADot checks that a host with a trailing dot selects the same tenant. Browsers treat it as
+// TestTrailingDotSelectsTheSameTenant checks that a host with a trailing dot selects the same tenant. Browsers treat it as
 // another origin, so they are redirected to the issuer.
-func TestHostWithADot(t *testing.T) {
+func TestTrailingDotSelectsTheSameTenant(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, "https://sts.example")
 	s.create("tenants", map[string]any{"id": "acme", "hosts": []string{"login.acme.example"}})
@@ -322,9 +322,9 @@ func rawStatus(t *testing.T, addr, request string) int {
 	return resp.StatusCode
 }
 
-// TestAnIssuerHasOneNameAtBothPlaces checks that the RFC 8414 and OpenID Connect discovery paths both
+// TestBothDiscoveryPathsNameTheSameIssuer checks that the RFC 8414 and OpenID Connect discovery paths both
 // return the configured issuer. Other spellings are not found.
-func TestAnIssuerHasOneNameAtBothPlaces(t *testing.T) {
+func TestBothDiscoveryPathsNameTheSameIssuer(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, "https://sts.example")
 	s.createAcme()

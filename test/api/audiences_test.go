@@ -105,8 +105,8 @@ func TestTheAudienceOfAnAPIIsAResource(t *testing.T) {
 	assert.Equal(t, "all", api["audience_access"], "the default rule")
 
 	params, _ := s.authorizeAlice("client_id", id)
-	no := s.redeemAs(400, id, params, "resource", mcp)
-	assert.Equal(t, "invalid_target", no["error"], "an API that the consent page did not show")
+	refusal := s.redeemAs(400, id, params, "resource", mcp)
+	assert.Equal(t, "invalid_target", refusal["error"], "an API that the consent page did not show")
 	params, consent := s.authorizeAlice("client_id", id, "resource", mcp)
 	got := s.redeemAs(200, id, params, "resource", mcp)
 	assert.Equal(t, mcp, audienceOf(t, got))
@@ -117,8 +117,8 @@ func TestTheAudienceOfAnAPIIsAResource(t *testing.T) {
 		`{"enabled":false}`, `{"audience_access":"listed"}`, `{"audience_access":{"applications":["other"]}}`, `{"audience":"https://moved.example"}`,
 	} {
 		s.expectJSON(200, "PATCH", "/admin/v1/apis/mcp", closed)
-		no := s.As("").Await(400, "POST", "/oauth2/token", refresh)
-		assert.Equal(t, "invalid_target", no.Field("error"), "a refresh after %s: %s", closed, no.Body)
+		refusal := s.As("").Await(400, "POST", "/oauth2/token", refresh)
+		assert.Equal(t, "invalid_target", refusal.Field("error"), "a refresh after %s: %s", closed, refusal.Body)
 		s.expectJSON(200, "PUT", "/admin/v1/apis/mcp", map[string]any{"audience": mcp})
 	}
 	again := s.As("").Await(200, "POST", "/oauth2/token", refresh).JSON
@@ -137,8 +137,8 @@ func TestAudienceAccessByRoles(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	rule := map[string]any{"name": "mcp", "audience": mcp, "audience_access": map[string]any{"roles": []string{"staff"}}}
-	no := s.expectJSON(400, "POST", "/admin/v1/apis", rule)
-	assert.Equal(t, "audience_access.roles", no["field"], "an unknown role")
+	refusal := s.expectJSON(400, "POST", "/admin/v1/apis", rule)
+	assert.Equal(t, "audience_access.roles", refusal["field"], "an unknown role")
 	s.create("roles", map[string]any{"name": "staff"})
 	s.create("apis", rule)
 	// must not open the first API
@@ -193,9 +193,9 @@ func TestAudienceAccessByApplications(t *testing.T) {
 	listing["key_type"] = "SANDBOX"
 	dev.expectJSON(400, "POST", second+"/keys", listing)
 	dev.expectJSON(400, "PATCH", second, map[string]any{"default_audience": mcp})
-	for _, wrong := range []string{`"everybody"`, `{"role":["a"]}`, `["a"]`, `{"applications":[""]}`, `true`} {
-		no := s.expectJSON(400, "PATCH", "/admin/v1/apis/mcp", `{"audience_access":`+wrong+`}`)
-		assert.True(t, strings.HasPrefix(text(no, "field"), "audience_access"), "%s: %v", wrong, no)
+	for _, value := range []string{`"everybody"`, `{"role":["a"]}`, `["a"]`, `{"applications":[""]}`, `true`} {
+		refusal := s.expectJSON(400, "PATCH", "/admin/v1/apis/mcp", `{"audience_access":`+value+`}`)
+		assert.True(t, strings.HasPrefix(text(refusal, "field"), "audience_access"), "%s: %v", value, refusal)
 	}
 
 	// Another tenant chooses the settings of the application that it shares.
@@ -223,14 +223,14 @@ func TestURLsCompareByRFC3986(t *testing.T) {
 	server := b.createMachine("server", map[string]any{
 		"resources": []string{api}, "introspection": "audience", "grant_types": []string{exchange}, "token_exchange_subjects": []string{api},
 	})
-	for _, asked := range []string{api + "/", "HTTPS://API.example", api + ":443/"} {
-		got := client.Await(200, "POST", "/oauth2/token", newForm("grant_type", "client_credentials", "resource", asked)).JSON
+	for _, resource := range []string{api + "/", "HTTPS://API.example", api + ":443/"} {
+		got := client.Await(200, "POST", "/oauth2/token", newForm("grant_type", "client_credentials", "resource", resource)).JSON
 		token := text(got, "access_token")
-		assert.Equal(t, asked, audienceOf(t, got))
+		assert.Equal(t, resource, audienceOf(t, got))
 		b.awaitReason("", gateway.Request{Token: token, API: "orders"})
-		b.checkDecision(asked, gateway.Request{Token: token, API: "orders"}, "")
+		b.checkDecision(resource, gateway.Request{Token: token, API: "orders"}, "")
 		seen := server.Await(200, "POST", "/oauth2/introspect", newForm("token", token)).JSON
-		assert.Equal(t, asked, seen["aud"], "introspection of a token for %s", asked)
+		assert.Equal(t, resource, seen["aud"], "introspection of a token for %s", resource)
 		server.Await(200, "POST", "/oauth2/token",
 			newForm("grant_type", exchange, "subject_token", token, "subject_token_type", "urn:ietf:params:oauth:token-type:access_token", "resource", api))
 	}
@@ -247,8 +247,8 @@ func TestURLsCompareByRFC3986(t *testing.T) {
 	assert.Equal(t, api+"/", audienceOf(t, got))
 
 	client.expectAudience("rabbitmq", "audience", "rabbitmq")
-	no := client.Expect(400, "POST", "/oauth2/token", "grant_type=client_credentials&resource=rabbitmq")
-	assert.Contains(t, no.Field("error_description"), "audience=rabbitmq", "a name as resource: %s", no.Body)
+	refusal := client.Expect(400, "POST", "/oauth2/token", "grant_type=client_credentials&resource=rabbitmq")
+	assert.Contains(t, refusal.Field("error_description"), "audience=rabbitmq", "a name as resource: %s", refusal.Body)
 }
 
 func TestDefaultAudience(t *testing.T) {
@@ -284,8 +284,8 @@ func TestDefaultAudience(t *testing.T) {
 	client.expectAudience(s.issuer) // the tenant's default does not bypass the API's rule
 
 	for _, path := range []string{at, app, "/admin/v1/tenants/default"} {
-		no := s.expectJSON(400, "PATCH", path, map[string]any{"default_audience": "two words"})
-		assert.Equal(t, "default_audience", no["field"], path)
+		refusal := s.expectJSON(400, "PATCH", path, map[string]any{"default_audience": "two words"})
+		assert.Equal(t, "default_audience", refusal["field"], path)
 	}
 }
 
@@ -354,8 +354,8 @@ func TestAccessTokenTyp(t *testing.T) {
 		assert.Equal(t, c.want, got, c.more)
 	}
 	for _, path := range []string{"/admin/v1/clients/plain", "/admin/v1/apis/any"} {
-		no := s.expectJSON(400, "PATCH", path, map[string]any{"access_token_typ": "logout+jwt"})
-		assert.Equal(t, "access_token_typ", no["field"], path)
+		refusal := s.expectJSON(400, "PATCH", path, map[string]any{"access_token_typ": "logout+jwt"})
+		assert.Equal(t, "access_token_typ", refusal["field"], path)
 	}
 }
 

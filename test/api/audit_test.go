@@ -22,9 +22,9 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
-// TestAuditTellsOfSecurity checks that security events are audited with actor, action and origin, for every
+// TestSecurityEventsAreAudited checks that security events are audited with actor, action and origin, for every
 // kind of caller.
-func TestAuditTellsOfSecurity(t *testing.T) {
+func TestSecurityEventsAreAudited(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	// Account changes by a user, and password guesses by an attacker.
@@ -81,23 +81,23 @@ func TestAuditTellsOfSecurity(t *testing.T) {
 	}
 }
 
-// TestAuditTellsOfOldAudiences covers clients that may use the token endpoint as assertion audience.
+// TestTokenEndpointAsAssertionAudienceIsAudited covers clients that may use the token endpoint as assertion audience.
 // Registration gives a warning, and use is audited once a day.
-func TestAuditTellsOfOldAudiences(t *testing.T) {
+func TestTokenEndpointAsAssertionAudienceIsAudited(t *testing.T) {
 	t.Parallel()
 	node := apitest.StartDev(t)
-	var made struct {
+	var record struct {
 		Secret   string `json:"client_secret"`
 		Warnings []string
 	}
 	args := []string{"client", "create", "--id", "old", "--auth-method", "client_secret_jwt", "--grant", "client_credentials"}
 	got := adminOf(t, node).runCLI(append(args, "--set", "assertion_audience_token_endpoint=true", "-o", "json")...)
-	err := json.Unmarshal([]byte(got.out), &made)
+	err := json.Unmarshal([]byte(got.out), &record)
 	require.NoError(t, err, "%+v", got)
-	require.Len(t, made.Warnings, 1)
-	require.Contains(t, made.Warnings[0], "assertion_audience_token_endpoint")
+	require.Len(t, record.Warnings, 1)
+	require.Contains(t, record.Warnings[0], "assertion_audience_token_endpoint")
 	assert.Contains(t, adminOf(t, node).runCLI("client", "get", "old").out, "warnings", "no warning for people")
-	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.HS256, Key: []byte(made.Secret)}, nil)
+	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.HS256, Key: []byte(record.Secret)}, nil)
 	require.NoError(t, err)
 	ask := func(audience string, want int) {
 		t.Helper()
@@ -144,11 +144,11 @@ func TestAuditOfThreeNodes(t *testing.T) {
 	first := apitest.Start(t, map[string]string{"dev": "true", "node-id": "n1"})
 	nodes := []*apitest.Node{first}
 	for _, id := range []string{"n2", "n3"} {
-		var made struct{ Token string }
+		var record struct{ Token string }
 		got := adminOf(t, first).runCLI("operator", "join-token", "-o", "json")
-		require.NoError(t, json.Unmarshal([]byte(got.out), &made))
-		require.NotEmpty(t, made.Token)
-		node := apitest.Start(t, map[string]string{"dev": "true", "node-id": id, "join": first.URL, "join-token": made.Token})
+		require.NoError(t, json.Unmarshal([]byte(got.out), &record))
+		require.NotEmpty(t, record.Token)
+		node := apitest.Start(t, map[string]string{"dev": "true", "node-id": id, "join": first.URL, "join-token": record.Token})
 		node.Ready["admin_token"] = first.AdminToken()
 		nodes = append(nodes, node)
 	}

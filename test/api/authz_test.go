@@ -73,9 +73,9 @@ func TestEveryAuditRowHasAnActor(t *testing.T) {
 	}
 }
 
-// TestPeopleWithoutALogin checks that a token from an external assertion does not count as a recent login. It
+// TestAssertionIsNoRecentLogin checks that a token from an external assertion does not count as a recent login. It
 // allows only changes that are not sensitive.
-func TestPeopleWithoutALogin(t *testing.T) {
+func TestAssertionIsNoRecentLogin(t *testing.T) {
 	t.Parallel()
 	node := apitest.StartDev(t)
 	root := adminOf(t, node)
@@ -90,10 +90,10 @@ func TestPeopleWithoutALogin(t *testing.T) {
 		map[string]any{"issuer": peer.URL, "jwks_uri": peer.URL + "/jwks", "map_to_user": true})
 
 	as := func(scope string) *Client {
-		made := root.expectJSON(201, "POST", "/admin/v1/clients",
+		client := root.expectJSON(201, "POST", "/admin/v1/clients",
 			map[string]any{"grant_types": []string{grant}, "scope": scope, "skip_consent": true})
 		assertion := peer.Token("k1", map[string]any{"sub": "ann", "aud": node.URL, "jti": rand.Text()})
-		answer := NewClient(t, node.URL, apitest.BasicAuth(text(made, "client_id"), text(made, "client_secret"))).expectJSON(200,
+		answer := NewClient(t, node.URL, apitest.BasicAuth(text(client, "client_id"), text(client, "client_secret"))).expectJSON(200,
 			"POST", "/oauth2/token", url.Values{
 				"grant_type": {grant}, "assertion": {assertion}, "scope": {scope},
 			})

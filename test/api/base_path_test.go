@@ -119,7 +119,7 @@ func TestCredentialsBelowTheIssuersPath(t *testing.T) {
 	t.Parallel()
 	const issuer = "https://example.com/auth"
 	s := newFixture(t, issuer)
-	made := s.Expect(201, "POST", "/admin/v1/clients", `{"scope":"keyraft:admin","grant_types":["client_credentials"]}`)
+	client := s.Expect(201, "POST", "/admin/v1/clients", `{"scope":"keyraft:admin","grant_types":["client_credentials"]}`)
 	key := testproof.New(t)
 	// send repeats the request with the nonce that the first response has.
 	send := func(auth, method, base, path string, body any) (got Response) {
@@ -133,7 +133,7 @@ func TestCredentialsBelowTheIssuersPath(t *testing.T) {
 		claims["nonce"] = got.Header.Get("DPoP-Nonce")
 		return s.As(auth).Send(method, base+path, body, "DPoP", key.SignProof(t, claims))
 	}
-	auth := apitest.BasicAuth(made.Field("client_id"), made.Field("client_secret"))
+	auth := apitest.BasicAuth(client.Field("client_id"), client.Field("client_secret"))
 	token := send(auth, "POST", "", "/oauth2/token", "grant_type=client_credentials&scope=keyraft:admin")
 	for _, base := range []string{"", "/auth"} {
 		got := send("DPoP "+token.Field("access_token"), "GET", base, "/admin/v1/users", nil)

@@ -56,8 +56,8 @@ func TestAKnownBrowserLocksItselfAlone(t *testing.T) {
 	}
 }
 
-// TestANewPasswordMakesBrowsersStrangers checks that a new password invalidates known-browser cookies.
-func TestANewPasswordMakesBrowsersStrangers(t *testing.T) {
+// TestNewPasswordInvalidatesKnownBrowsers checks that a new password invalidates known-browser cookies.
+func TestNewPasswordInvalidatesKnownBrowsers(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	cafe := s.newBrowser()

@@ -29,8 +29,9 @@ func (c *Client) listAll(path, field string) []string {
 	}
 }
 
-// TestCatalogue checks that developers see only the APIs that they may use, and nothing about other people.
-func TestCatalogue(t *testing.T) {
+// TestCatalogueShowsOnlyUsableAPIs checks that developers see only the APIs that they may use, and nothing about other
+// people.
+func TestCatalogueShowsOnlyUsableAPIs(t *testing.T) {
 	t.Parallel()
 	const catalogue = "/devportal/v1/apis?limit=2"
 	s := newFixture(t)

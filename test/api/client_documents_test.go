@@ -56,11 +56,11 @@ func checkDocumentSetting(t *testing.T, w *documentWorld) {
 	w.expectRefusal(w.ask(id), 400, "client_id_metadata_documents")
 	_, fetched := w.hits.Load("/off")
 	assert.False(t, fetched, "a document of a host that is not allowed was fetched")
-	for _, wrong := range []string{`true`, `"on"`, `["*"]`, `[""]`, `["https://app.example"]`, `["app.example/c"]`, `["a@app.example"]`} {
-		w.Expect(400, "PATCH", "/admin/v1/tenants/default", `{"client_id_metadata_documents":`+wrong+`}`)
+	for _, value := range []string{`true`, `"on"`, `["*"]`, `[""]`, `["https://app.example"]`, `["app.example/c"]`, `["a@app.example"]`} {
+		w.Expect(400, "PATCH", "/admin/v1/tenants/default", `{"client_id_metadata_documents":`+value+`}`)
 	}
-	made := w.create("tenants", map[string]any{"id": "acme", "client_id_metadata_documents": []string{"App.example", "*.b.example:8443"}})
-	assert.Equal(t, "[app.example *.b.example:8443]", fmt.Sprint(made["client_id_metadata_documents"]))
+	tenant := w.create("tenants", map[string]any{"id": "acme", "client_id_metadata_documents": []string{"App.example", "*.b.example:8443"}})
+	assert.Equal(t, "[app.example *.b.example:8443]", fmt.Sprint(tenant["client_id_metadata_documents"]))
 	w.setPolicy(`null`)
 	assert.Equal(t, "off", w.Await(200, "GET", "/admin/v1/tenants/default", nil).Field("client_id_metadata_documents"))
 	for path, want := range map[string]any{
@@ -185,9 +185,9 @@ func checkDocumentPrivileges(t *testing.T, w *documentWorld) {
 
 func checkDocumentConsent(t *testing.T, w *documentWorld) {
 	id := w.publish("/changing", `{}`)
-	shown := w.ask(id)
+	consentPage := w.ask(id)
 	w.publish("/changing", `{"client_name":"Other"}`)
-	w.expectRefusal(w.SubmitForm(t, shown, "decision", "allow"), 400, "has just changed")
+	w.expectRefusal(w.SubmitForm(t, consentPage, "decision", "allow"), 400, "has just changed")
 	w.Expect(404, "GET", urlClientPath(id), nil)
 
 	tokens := w.connect(id)
@@ -297,9 +297,9 @@ func checkDocumentDevice(t *testing.T, w *documentWorld) {
 
 func checkDocumentAdministration(t *testing.T, w *documentWorld) {
 	own := w.publish("/own", `{"client_name":"From the document"}`)
-	made := w.Await(201, "POST", "/admin/v1/clients",
+	client := w.Await(201, "POST", "/admin/v1/clients",
 		map[string]any{"client_id": own, "client_name": "By hand", "token_endpoint_auth_method": "none", "redirect_uris": []string{callback}})
-	got := made.Header.Get("Location")
+	got := client.Header.Get("Location")
 	assert.Equal(t, urlClientPath(own), got, "Location")
 	expectTexts(t, w.ask(own), "By hand")
 	byHand := w.connect(own)

@@ -31,9 +31,9 @@ func sortedStatuses(answers []Response) (list []int) {
 	return list
 }
 
-// TestTogetherAtThreeNodes sends concurrent requests to three nodes. Each object is created once, no
+// TestConcurrentWritesOnThreeNodesApplyOnce sends concurrent requests to three nodes. Each object is created once, no
 // update is lost, and single-use values work once.
-func TestTogetherAtThreeNodes(t *testing.T) {
+func TestConcurrentWritesOnThreeNodesApplyOnce(t *testing.T) {
 	t.Parallel()
 	nodes := startCluster(t)
 	o := nodes[0]
@@ -80,8 +80,8 @@ func TestTogetherAtThreeNodes(t *testing.T) {
 	}
 
 	// A late retry does not return a revoked credential.
-	made := o.Send("POST", "/admin/v1/admin-tokens", `{"ttl":"1h"}`, "Idempotency-Key", "late")
-	o.Expect(204, "DELETE", "/admin/v1/admin-tokens/"+made.Field("id"), nil)
+	adminToken := o.Send("POST", "/admin/v1/admin-tokens", `{"ttl":"1h"}`, "Idempotency-Key", "late")
+	o.Expect(204, "DELETE", "/admin/v1/admin-tokens/"+adminToken.Field("id"), nil)
 	again := o.Send("POST", "/admin/v1/admin-tokens", `{"ttl":"1h"}`, "Idempotency-Key", "late")
 	assert.Equal(t, 409, again.Status, "an admin token that was deleted, asked for again: %s", again.Body)
 	assert.Empty(t, again.Field("token"), "an admin token that was deleted, asked for again")

@@ -81,8 +81,8 @@ func TestConformanceBasic(t *testing.T) {
 		}},
 		{"oidcc-ensure-post-request-succeeds", func(p *relyingParty) {
 			q := p.authParams()
-			said, _ := p.authResponse(p.completeLogin(p.PostCrossSite(p.t, "/oauth2/authorize", q)))
-			p.requestTokens(200, p.codeForm(said.Get("code")))
+			params, _ := p.authResponse(p.completeLogin(p.PostCrossSite(p.t, "/oauth2/authorize", q)))
+			p.requestTokens(200, p.codeForm(params.Get("code")))
 		}},
 		{"oidcc-server-client-secret-post", basicSecretPost},
 		{"oidcc-unsigned-request-object-supported-correctly-or-rejected-as-unsupported, -ensure-request-object-with-redirect-uri", func(p *relyingParty) {
@@ -135,13 +135,13 @@ func basicUserinfo(p *relyingParty) {
 	got := p.requestTokens(200, p.codeForm(p.runFlow(p.authParams("scope", "openid profile")).Get("code")))
 	token := got["access_token"].(string)
 	want := jwtClaims(p.t, got["id_token"])["sub"]
-	for _, said := range []map[string]any{
+	for _, claims := range []map[string]any{
 		p.userinfo(200, token),
 		p.As("Bearer "+token).Await(200, "POST", "/oauth2/userinfo", nil).JSON,
 		p.As("").Await(200, "POST", "/oauth2/userinfo", url.Values{"access_token": {token}}).JSON,
 	} {
-		assert.Equal(p.t, want, said["sub"], "%v", said)
-		assert.Equal(p.t, "Bob Builder", said["name"], "%v", said)
+		assert.Equal(p.t, want, claims["sub"], "%v", claims)
+		assert.Equal(p.t, "Bob Builder", claims["name"], "%v", claims)
 	}
 }
 
@@ -156,13 +156,13 @@ func basicScopes(p *relyingParty) {
 		"openid profile email address phone": slices.Concat(profile, email, phone, []string{"address"}),
 	} {
 		got := p.requestTokens(200, p.codeForm(p.runFlow(p.authParams("scope", scope)).Get("code")))
-		said := p.userinfo(200, got["access_token"].(string))
-		lacks := missingFields(said, slices.Clone(names)...)
-		assert.Empty(p.t, lacks, scope)
-		assert.Len(p.t, said, len(names)+1, scope)
-		if said["address"] != nil {
-			address, _ := said["address"].(map[string]any)
-			assert.Equal(p.t, "GB", address["country"], "the address is %v", said["address"])
+		claims := p.userinfo(200, got["access_token"].(string))
+		absentFields := missingFields(claims, slices.Clone(names)...)
+		assert.Empty(p.t, absentFields, scope)
+		assert.Len(p.t, claims, len(names)+1, scope)
+		if claims["address"] != nil {
+			address, _ := claims["address"].(map[string]any)
+			assert.Equal(p.t, "GB", address["country"], "the address is %v", claims["address"])
 		}
 		// With an access token, only userinfo returns these claims (OpenID Connect Core §5.4).
 		id := jwtClaims(p.t, got["id_token"])
@@ -172,20 +172,20 @@ func basicScopes(p *relyingParty) {
 
 func basicFresh(p *relyingParty) {
 	first := jwtClaims(p.t, p.requestTokens(200, p.codeForm(p.runFlow(p.authParams("max_age", "10000")).Get("code")))["id_token"])
-	was, _ := first["auth_time"].(float64)
+	authTime, _ := first["auth_time"].(float64)
 	for _, pair := range [][2]string{{"prompt", "login"}, {"max_age", "1"}} {
-		for float64(time.Now().Unix()) < was+2 { // the plan waits, too: auth_time has whole seconds
+		for float64(time.Now().Unix()) < authTime+2 { // the plan waits, too: auth_time has whole seconds
 			<-time.After(50 * time.Millisecond)
 		}
 		q := p.authParams(pair[0], pair[1])
 		page := p.openAuthorize(q)
 		require.NotEmpty(p.t, page.Forms, "%v shows %s", pair, page.Text)
 		require.True(p.t, strings.HasSuffix(page.Forms[0].Action, "/login"), "%v", pair)
-		said, _ := p.authResponse(p.completeLogin(page))
-		next := jwtClaims(p.t, p.requestTokens(200, p.codeForm(said.Get("code")))["id_token"])
-		assert.Greater(p.t, next["auth_time"], was, "%v", pair)
+		params, _ := p.authResponse(p.completeLogin(page))
+		next := jwtClaims(p.t, p.requestTokens(200, p.codeForm(params.Get("code")))["id_token"])
+		assert.Greater(p.t, next["auth_time"], authTime, "%v", pair)
 		assert.Equal(p.t, first["sub"], next["sub"], "%v", pair)
-		was, _ = next["auth_time"].(float64)
+		authTime, _ = next["auth_time"].(float64)
 	}
 }
 
@@ -194,8 +194,8 @@ func basicQuiet(p *relyingParty) {
 	first := jwtClaims(p.t, got["id_token"])
 	for _, pairs := range [][]string{{"prompt", "none"}, {"max_age", "10000"}, {"prompt", "none", "id_token_hint", got["id_token"].(string)}} {
 		q := p.authParams(pairs...)
-		said, _ := p.authResponse(p.openAuthorize(q))
-		next := jwtClaims(p.t, p.requestTokens(200, p.codeForm(said.Get("code")))["id_token"])
+		params, _ := p.authResponse(p.openAuthorize(q))
+		next := jwtClaims(p.t, p.requestTokens(200, p.codeForm(params.Get("code")))["id_token"])
 		assert.Equal(p.t, first["sub"], next["sub"], "%v", pairs)
 		if next["auth_time"] != nil {
 			assert.Equal(p.t, first["auth_time"], next["auth_time"], "%v", pairs)

@@ -27,20 +27,20 @@ func TestConformanceConfig(t *testing.T) {
 	}
 	adminOf(t, node).Via(client).Expect(200, "PATCH", "/admin/v1/tenants/default", `{"grant_types":["authorization_code","refresh_token","implicit"]}`)
 
-	said := get(node.URL+"/.well-known/openid-configuration", "application/json")
+	metadata := get(node.URL+"/.well-known/openid-configuration", "application/json")
 	other := get(node.URL+"/.well-known/oauth-authorization-server", "application/json")
-	assert.Equal(t, node.URL, said["issuer"])
+	assert.Equal(t, node.URL, metadata["issuer"])
 	assert.Equal(t, node.URL, other["issuer"])
-	for name, value := range said {
+	for name, value := range metadata {
 		address, _ := value.(string)
 		if strings.HasSuffix(name, "_endpoint") || strings.HasSuffix(name, "_uri") {
 			assert.Regexp(t, "^https://", address, name)
 		}
 	}
-	lacks := missingFields(said, "authorization_endpoint", "token_endpoint", "userinfo_endpoint", "jwks_uri",
+	absentFields := missingFields(metadata, "authorization_endpoint", "token_endpoint", "userinfo_endpoint", "jwks_uri",
 		"registration_endpoint", "end_session_endpoint",
 		"pushed_authorization_request_endpoint")
-	assert.Empty(t, lacks)
+	assert.Empty(t, absentFields)
 	for name, needed := range map[string][]string{
 		"response_types_supported": {"code", "id_token", "id_token token"}, "grant_types_supported": {"authorization_code", "implicit"},
 		"response_modes_supported": {"query", "fragment", "form_post"}, "subject_types_supported": {"public", "pairwise"},
@@ -52,8 +52,8 @@ func TestConformanceConfig(t *testing.T) {
 		"claims_supported": {"sub", "name", "email", "address", "phone_number"}, "acr_values_supported": {"urn:keyraft:acr:1fa"},
 	} {
 		for _, value := range needed {
-			if !slices.Contains(toStrings(said[name]), value) {
-				t.Errorf("%s is %v, without %s", name, said[name], value)
+			if !slices.Contains(toStrings(metadata[name]), value) {
+				t.Errorf("%s is %v, without %s", name, metadata[name], value)
 			}
 		}
 	}
@@ -62,14 +62,14 @@ func TestConformanceConfig(t *testing.T) {
 		"frontchannel_logout_supported", "frontchannel_logout_session_supported", "backchannel_logout_supported", "backchannel_logout_session_supported",
 		"authorization_response_iss_parameter_supported",
 	} {
-		assert.Equal(t, true, said[name], name)
+		assert.Equal(t, true, metadata[name], name)
 	}
-	keys, _ := get(said["jwks_uri"].(string), "application/jwk-set+json")["keys"].([]any)
+	keys, _ := get(metadata["jwks_uri"].(string), "application/jwk-set+json")["keys"].([]any)
 	var ids []string
 	for _, k := range keys {
 		key, _ := k.(map[string]any)
-		lacks := missingFields(key, "kid", "kty", "use", "alg")
-		assert.Empty(t, lacks)
+		absentFields := missingFields(key, "kid", "kty", "use", "alg")
+		assert.Empty(t, absentFields)
 		assert.Nil(t, key["d"])
 		assert.Nil(t, key["k"])
 		ids = append(ids, key["kid"].(string))

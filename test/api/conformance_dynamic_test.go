@@ -160,10 +160,10 @@ func dynamicServerWith(p *relyingParty, key *testproof.Key) {
 	require.NoError(p.t, json.Unmarshal(key.JWKS(p.t, ""), &set))
 	delete(set.Keys[0], "kid")
 	delete(set.Keys[0], "alg") // like a general-purpose client key
-	made := p.registerDynamically(201, map[string]any{"jwks": set, "token_endpoint_auth_signing_alg": key.Alg})
-	lacks := missingFields(made, "client_id", "registration_access_token", "registration_client_uri",
+	registration := p.registerDynamically(201, map[string]any{"jwks": set, "token_endpoint_auth_signing_alg": key.Alg})
+	absentFields := missingFields(registration, "client_id", "registration_access_token", "registration_client_uri",
 		"redirect_uris", "grant_types", "response_types", "contacts")
-	assert.Empty(p.t, lacks)
+	assert.Empty(p.t, absentFields)
 	q := p.authParams()
 	tokenForm := withAssertion(p.codeForm(p.runFlow(q).Get("code")), p.signAssertion(key, "", nil))
 	p.checkIDToken(p.post("/oauth2/token", 200, tokenForm)["id_token"], q)
@@ -183,12 +183,12 @@ func dynamicKeys(p *relyingParty) {
 	p.post("/oauth2/token", 401, withAssertion(maps.Clone(refresh), p.signAssertion(second, "two", nil)))
 	assert.Equal(p.t, 1, len(p.requestsTo("/jwks")), "a stranger's kid makes the server fetch")
 	p.post("/oauth2/token", 200, withAssertion(maps.Clone(refresh), p.signAssertion(first, "one", nil)))
-	for uri, why := range map[string]string{
+	for uri, reason := range map[string]string{
 		"http://127.0.0.1.evil.example/k": "another host", "http://169.254.169.254/": "a link-local address",
 		"https://10.0.0.1/k": "a private address", "file:///etc/passwd": "not HTTP",
 	} {
 		got := p.registerDynamically(400, map[string]any{"jwks_uri": uri})
-		assert.Equal(p.t, "invalid_client_metadata", got["error"], "%s (%s)", uri, why)
+		assert.Equal(p.t, "invalid_client_metadata", got["error"], "%s (%s)", uri, reason)
 	}
 }
 
@@ -253,9 +253,9 @@ func dynamicRequestURI(p *relyingParty) {
 		"client_id": {p.id}, "response_type": {"code"}, "scope": {"openid"}, "request_uri": {uri},
 		"redirect_uri": {p.redirect}, "state": {"outside"},
 	}
-	said, _ := p.authResponse(p.completeLogin(p.openAuthorize(outside)))
-	assert.Equal(p.t, q.Get("state"), said.Get("state"), "the state is %v, and what is inside counts", said)
-	c := jwtClaims(p.t, p.requestTokens(200, p.codeForm(said.Get("code")))["id_token"])
+	params, _ := p.authResponse(p.completeLogin(p.openAuthorize(outside)))
+	assert.Equal(p.t, q.Get("state"), params.Get("state"), "the state is %v, and what is inside counts", params)
+	c := jwtClaims(p.t, p.requestTokens(200, p.codeForm(params.Get("code")))["id_token"])
 	assert.Equal(p.t, q.Get("nonce"), c["nonce"])
 	outside.Set("request_uri", uri+"x")
 	assert.Equal(p.t, "invalid_request_uri", p.authError(p.openAuthorize(outside)), "a URI that is not registered")
@@ -275,7 +275,7 @@ func dynamicRequestURI(p *relyingParty) {
 	object := paramsToClaims(q)
 	object["iss"], object["aud"] = p.id, p.node.URL
 	p.publish(path, key.Sign(p.t, map[string]any{"alg": "PS256", "kid": "k"}, object))
-	said, _ = p.authResponse(p.completeLogin(p.openAuthorize(outside)))
-	p.post("/oauth2/token", 200, withAssertion(p.codeForm(said.Get("code")), p.signAssertion(key, "k", nil)))
+	params, _ = p.authResponse(p.completeLogin(p.openAuthorize(outside)))
+	p.post("/oauth2/token", 200, withAssertion(p.codeForm(params.Get("code")), p.signAssertion(key, "k", nil)))
 	assert.Equal(p.t, http.MethodGet, p.requestsTo(path)[0].Method, "not by GET")
 }

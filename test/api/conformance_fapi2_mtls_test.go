@@ -128,10 +128,10 @@ func (h *mtlsParty) obtainCode(pairs ...string) string {
 	uri, _ := got.JSON["request_uri"].(string)
 	require.Equal(h.t, 201, got.Status, "PAR: %v", got.JSON)
 	require.NotEmpty(h.t, uri, "PAR")
-	said, _ := h.authResponse(h.completeLogin(h.openAuthorize(url.Values{"client_id": {h.id}, "request_uri": {uri}})))
-	require.NotEmpty(h.t, said.Get("code"))
-	require.Equal(h.t, h.node.URL, said.Get("iss"))
-	return said.Get("code")
+	params, _ := h.authResponse(h.completeLogin(h.openAuthorize(url.Values{"client_id": {h.id}, "request_uri": {uri}})))
+	require.NotEmpty(h.t, params.Get("code"))
+	require.Equal(h.t, h.node.URL, params.Get("iss"))
+	return params.Get("code")
 }
 
 func (h *mtlsParty) redeemForm(code string) url.Values {
@@ -175,9 +175,9 @@ func TestConformanceFAPI2MTLS(t *testing.T) {
 		run  func(h *mtlsParty)
 	}{
 		{"discovery-endpoint-verification", func(h *mtlsParty) {
-			said := h.sendVia(plain, "GET", "/.well-known/openid-configuration", "", nil).JSON
-			methods, _ := json.Marshal(said["token_endpoint_auth_methods_supported"])
-			assert.Equal(h.t, true, said["tls_client_certificate_bound_access_tokens"])
+			metadata := h.sendVia(plain, "GET", "/.well-known/openid-configuration", "", nil).JSON
+			methods, _ := json.Marshal(metadata["token_endpoint_auth_methods_supported"])
+			assert.Equal(h.t, true, metadata["tls_client_certificate_bound_access_tokens"])
 			assert.Contains(h.t, string(methods), `"tls_client_auth"`)
 			assert.Contains(h.t, string(methods), `"self_signed_tls_client_auth"`)
 		}},

@@ -66,11 +66,11 @@ func (s signingParty) openObject(object string, beside ...string) *testbrowser.P
 // verifyResponse verifies a signed authorization response and returns its claims (JARM §2.4).
 func (s signingParty) verifyResponse(page *testbrowser.Page) map[string]any {
 	s.t.Helper()
-	said, _ := s.authResponse(page)
-	require.Len(s.t, said, 1, "beside response there is more")
+	params, _ := s.authResponse(page)
+	require.Len(s.t, params, 1, "beside response there is more")
 	keys := s.As("").Send("GET", "/oauth2/jwks", nil).Body
-	verifyJWT(s.t, said.Get("response"), "PS256", "", keys)
-	in := jwtClaims(s.t, said.Get("response"))
+	verifyJWT(s.t, params.Get("response"), "PS256", "", keys)
+	in := jwtClaims(s.t, params.Get("response"))
 	life, _ := in["exp"].(float64)
 	assert.Equal(s.t, s.node.URL, in["iss"])
 	assert.Equal(s.t, s.id, in["aud"])
@@ -115,10 +115,10 @@ func TestConformanceFAPI2MessageSigning(t *testing.T) {
 		{"happy-flow, ensure-authorization-request-without-state-success, -without-nonce-success, -with-64-char-nonce-success, ensure-other-scope-order-succeeds", func(s signingParty) {
 			for _, pairs := range [][]string{nil, {"state", ""}, {"nonce", ""}, {"nonce", strings.Repeat("n", 64)}, {"scope", "email openid"}} {
 				q := s.jarmParams(pairs...)
-				said := s.verifyResponse(s.completeLogin(s.openObject(s.requestObject(q, nil))))
-				state, _ := said["state"].(string)
+				claims := s.verifyResponse(s.completeLogin(s.openObject(s.requestObject(q, nil))))
+				state, _ := claims["state"].(string)
 				assert.Equal(s.t, q.Get("state"), state)
-				s.checkIDToken(s.redeemResponse(said)["id_token"], q)
+				s.checkIDToken(s.redeemResponse(claims)["id_token"], q)
 			}
 		}},
 		{"user-rejects-authentication: the refusal is signed, too", func(s signingParty) {
@@ -128,9 +128,9 @@ func TestConformanceFAPI2MessageSigning(t *testing.T) {
 					page = s.SubmitForm(s.t, page, "username", "bob", "password", phrase)
 				}
 			}
-			said := s.verifyResponse(s.SubmitForm(s.t, page, "decision", "deny"))
-			assert.Equal(s.t, "access_denied", said["error"])
-			assert.Nil(s.t, said["code"])
+			claims := s.verifyResponse(s.SubmitForm(s.t, page, "decision", "deny"))
+			assert.Equal(s.t, "access_denied", claims["error"])
+			assert.Nil(s.t, claims["code"])
 		}},
 		{"ensure-server-accepts-request-object-with-multiple-aud, with-nbf-8-seconds-in-the-future, test-claims-parameter-identity-claims", func(s signingParty) {
 			s.runSignedFlow(object{"aud": []string{s.node.URL, "https://other.example"}})
@@ -142,11 +142,11 @@ func TestConformanceFAPI2MessageSigning(t *testing.T) {
 		{"ensure-different-nonce- and -state-inside-and-outside-request-object, state-only-outside-request-object-not-used, long nonce and state", func(s signingParty) {
 			q := s.jarmParams("nonce", strings.Repeat("n", 384), "state", strings.Repeat("s", 384))
 			loginPage := s.openObject(s.requestObject(q, nil), "state", "outside", "nonce", "outside", "redirect_uri", "https://evil.example/")
-			said := s.verifyResponse(s.completeLogin(loginPage))
-			assert.Equal(s.t, q.Get("state"), said["state"])
-			assert.Equal(s.t, q.Get("nonce"), jwtClaims(s.t, s.redeemResponse(said)["id_token"])["nonce"])
-			said = s.verifyResponse(s.completeLogin(s.openObject(s.requestObject(s.jarmParams("state", ""), nil), "state", "outside")))
-			assert.Nil(s.t, said["state"], "a state of outside comes back")
+			claims := s.verifyResponse(s.completeLogin(loginPage))
+			assert.Equal(s.t, q.Get("state"), claims["state"])
+			assert.Equal(s.t, q.Get("nonce"), jwtClaims(s.t, s.redeemResponse(claims)["id_token"])["nonce"])
+			claims = s.verifyResponse(s.completeLogin(s.openObject(s.requestObject(s.jarmParams("state", ""), nil), "state", "outside")))
+			assert.Nil(s.t, claims["state"], "a state of outside comes back")
 		}},
 		{"negative tests for request objects", signerObjects},
 		{"ensure-unsigned-request-at-par-endpoint-fails, ensure-unsigned-authorization-request-without-using-par-fails", func(s signingParty) {
@@ -166,12 +166,12 @@ func TestConformanceFAPI2MessageSigning(t *testing.T) {
 				text, media := s.introspectAsJWT(what)
 				keys := s.As("").Send("GET", "/oauth2/jwks", nil).Body
 				verifyJWT(s.t, text, "PS256", "token-introspection+jwt", keys)
-				said := jwtClaims(s.t, text)
-				in, _ := said["token_introspection"].(map[string]any)
+				claims := jwtClaims(s.t, text)
+				in, _ := claims["token_introspection"].(map[string]any)
 				assert.Equal(s.t, "application/token-introspection+jwt", media)
-				assert.Equal(s.t, s.node.URL, said["iss"])
-				assert.Equal(s.t, s.id, said["aud"])
-				require.NotNil(s.t, said["iat"])
+				assert.Equal(s.t, s.node.URL, claims["iss"])
+				assert.Equal(s.t, s.id, claims["aud"])
+				require.NotNil(s.t, claims["iat"])
 				assert.Equal(s.t, active, in["active"])
 				assert.Equal(s.t, in["client_id"] == s.id, active)
 			}

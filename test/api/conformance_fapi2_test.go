@@ -51,7 +51,7 @@ func (f *fapiParty) sendWithDPoP(method, path, scheme, token string, form url.Va
 		if f.nonce != "" {
 			proof["nonce"] = f.nonce
 		}
-		if _, no := change["no proof"]; !no {
+		if _, omitProof := change["no proof"]; !omitProof {
 			header = append(header, "DPoP", f.bound.SignProof(f.t, testproof.WithChanges(proof, change)))
 		}
 		got := f.As("").Send(method, path, form, header...)
@@ -105,11 +105,11 @@ func (f *fapiParty) requestURIParams(uri string) url.Values {
 func (f *fapiParty) obtainCode(pairs ...string) string {
 	f.t.Helper()
 	q := f.pkceParams(pairs...)
-	said, _ := f.authResponse(f.completeLogin(f.openAuthorize(f.requestURIParams(f.pushRequest(q)))))
-	require.Equal(f.t, q.Get("state"), said.Get("state"))
-	require.Equal(f.t, f.node.URL, said.Get("iss"))
-	require.NotEmpty(f.t, said.Get("code"))
-	return said.Get("code")
+	params, _ := f.authResponse(f.completeLogin(f.openAuthorize(f.requestURIParams(f.pushRequest(q)))))
+	require.Equal(f.t, q.Get("state"), params.Get("state"))
+	require.Equal(f.t, f.node.URL, params.Get("iss"))
+	require.NotEmpty(f.t, params.Get("code"))
+	return params.Get("code")
 }
 
 func (f *fapiParty) redeemForm(code string) url.Values {
@@ -176,8 +176,8 @@ func TestConformanceFAPI2(t *testing.T) {
 			page := f.openAuthorize(f.requestURIParams(uri))
 			require.Equal(f.t, 200, page.Status)
 			require.NotEmpty(f.t, page.Forms)
-			said, _ := f.authResponse(f.completeLogin(f.openAuthorize(f.requestURIParams(uri)))) // the page was loaded anew
-			f.redeemCode(said.Get("code"))
+			params, _ := f.authResponse(f.completeLogin(f.openAuthorize(f.requestURIParams(uri)))) // the page was loaded anew
+			f.redeemCode(params.Get("code"))
 			assert.Equal(f.t, "invalid_request_uri", f.authError(f.openAuthorize(f.requestURIParams(uri))), "used")
 			stolen := f.requestURIParams(f.pushRequest(f.pkceParams()))
 			stolen.Set("client_id", other.id)
@@ -196,8 +196,8 @@ func TestConformanceFAPI2(t *testing.T) {
 			outside := f.requestURIParams(f.pushRequest(q))
 			outside.Set("state", "outside")
 			outside.Set("redirect_uri", "https://evil.example/")
-			said, _ := f.authResponse(f.completeLogin(f.openAuthorize(outside)))
-			assert.Equal(f.t, q.Get("state"), said.Get("state"))
+			params, _ := f.authResponse(f.completeLogin(f.openAuthorize(outside)))
+			assert.Equal(f.t, q.Get("state"), params.Get("state"))
 		}},
 	} {
 		t.Run(m.name, func(t *testing.T) {
@@ -221,8 +221,8 @@ func fapiRefresh(f *fapiParty) {
 	assert.Equal(f.t, 400, bare.Status, "without a proof: %v", bare.JSON)
 	foreign := *f
 	foreign.bound = testproof.New(f.t)
-	made := newFAPI(f.relyingParty)
-	refusal := made.sendWithDPoP("POST", "/oauth2/token", "", "", withAssertion(maps.Clone(form), made.newAssertion(nil)), nil)
+	otherParty := newFAPI(f.relyingParty)
+	refusal := otherParty.sendWithDPoP("POST", "/oauth2/token", "", "", withAssertion(maps.Clone(form), otherParty.newAssertion(nil)), nil)
 	assert.Equal(f.t, 400, refusal.Status, "another client")
 	assert.Equal(f.t, "invalid_grant", refusal.Field("error"), "another client")
 }
@@ -274,15 +274,15 @@ func fapiProofs(f *fapiParty) {
 func fapiBinding(f *fapiParty) {
 	q := f.pkceParams()
 	q.Set("dpop_jkt", testproof.Hash("another key"))
-	said, _ := f.authResponse(f.completeLogin(f.openAuthorize(f.requestURIParams(f.pushRequest(q)))))
-	got := f.sendWithDPoP("POST", "/oauth2/token", "", "", withAssertion(f.redeemForm(said.Get("code")), f.newAssertion(nil)), nil)
+	params, _ := f.authResponse(f.completeLogin(f.openAuthorize(f.requestURIParams(f.pushRequest(q)))))
+	got := f.sendWithDPoP("POST", "/oauth2/token", "", "", withAssertion(f.redeemForm(params.Get("code")), f.newAssertion(nil)), nil)
 	assert.Equal(f.t, 400, got.Status, "another key than dpop_jkt: %v", got.JSON)
 	got = f.sendWithDPoP("POST", "/oauth2/par", "", "", withAssertion(q, f.newAssertion(nil)), nil)
 	assert.Equal(f.t, 400, got.Status, "a proof and a dpop_jkt that differ: %v", got.JSON)
 	q = f.pkceParams()
 	got = f.sendWithDPoP("POST", "/oauth2/par", "", "", withAssertion(maps.Clone(q), f.newAssertion(nil)), nil)
-	said, _ = f.authResponse(f.completeLogin(f.openAuthorize(f.requestURIParams(fmt.Sprint(got.JSON["request_uri"])))))
-	f.redeemCode(said.Get("code"))
+	params, _ = f.authResponse(f.completeLogin(f.openAuthorize(f.requestURIParams(fmt.Sprint(got.JSON["request_uri"])))))
+	f.redeemCode(params.Get("code"))
 }
 
 func fapiAssertions(f *fapiParty) {

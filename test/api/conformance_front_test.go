@@ -61,10 +61,10 @@ func (p *relyingParty) runResponseType(kind, mode string) {
 	if mode == "form_post" {
 		q.Set("response_mode", mode)
 	}
-	said, by := p.authResponse(p.completeLogin(p.openAuthorize(q)))
+	params, by := p.authResponse(p.completeLogin(p.openAuthorize(q)))
 	require.Equal(p.t, mode, by)
-	require.Equal(p.t, q.Get("state"), said.Get("state"))
-	require.Empty(p.t, said.Get("error"))
+	require.Equal(p.t, q.Get("state"), params.Get("state"))
+	require.Empty(p.t, params.Get("error"))
 	gives := func(word string) bool {
 		for w := range strings.FieldsSeq(kind) {
 			if w == word {
@@ -73,42 +73,42 @@ func (p *relyingParty) runResponseType(kind, mode string) {
 		}
 		return false
 	}
-	require.Equal(p.t, said.Has("code"), gives("code"), "%s gives %v", kind, said)
-	require.Equal(p.t, said.Has("id_token"), gives("id_token"), "%v", said)
-	require.Equal(p.t, said.Has("access_token"), gives("token"), "%v", said)
+	require.Equal(p.t, params.Has("code"), gives("code"), "%s gives %v", kind, params)
+	require.Equal(p.t, params.Has("id_token"), gives("id_token"), "%v", params)
+	require.Equal(p.t, params.Has("access_token"), gives("token"), "%v", params)
 	sub := any(nil)
 	if gives("id_token") {
-		sub = p.checkFrontChannelIDToken(q, said, kind == "id_token")
+		sub = p.checkFrontChannelIDToken(q, params, kind == "id_token")
 	}
 	if gives("token") {
-		assert.Equal(p.t, "Bearer", said.Get("token_type"), "beside the token")
-		assert.NotEmpty(p.t, said.Get("expires_in"), "beside the token")
-		info := p.userinfo(200, said.Get("access_token"))
+		assert.Equal(p.t, "Bearer", params.Get("token_type"), "beside the token")
+		assert.NotEmpty(p.t, params.Get("expires_in"), "beside the token")
+		info := p.userinfo(200, params.Get("access_token"))
 		assert.Equal(p.t, "bob@example.com", info["email"])
 		if sub != nil {
 			assert.Equal(p.t, sub, info["sub"])
 		}
 	}
 	if gives("code") {
-		got := p.requestTokens(200, p.codeForm(said.Get("code")))
-		back := p.checkIDToken(got["id_token"], q)
-		if sub != nil && back["sub"] != sub {
-			p.t.Errorf("two subjects: %v and %v", sub, back["sub"])
+		got := p.requestTokens(200, p.codeForm(params.Get("code")))
+		tokenClaims := p.checkIDToken(got["id_token"], q)
+		if sub != nil && tokenClaims["sub"] != sub {
+			p.t.Errorf("two subjects: %v and %v", sub, tokenClaims["sub"])
 		}
-		assert.Equal(p.t, back["sub"], p.userinfo(200, got["access_token"].(string))["sub"])
+		assert.Equal(p.t, tokenClaims["sub"], p.userinfo(200, got["access_token"].(string))["sub"])
 	}
 }
 
 // checkFrontChannelIDToken checks an ID token against the rest of the authorization response. Without
 // an access token, it must contain the claims of the scopes (OpenID Connect Core §5.4).
-func (p *relyingParty) checkFrontChannelIDToken(q, said url.Values, alone bool) (sub any) {
+func (p *relyingParty) checkFrontChannelIDToken(q, params url.Values, alone bool) (sub any) {
 	p.t.Helper()
-	c := p.checkIDToken(said.Get("id_token"), q)
+	c := p.checkIDToken(params.Get("id_token"), q)
 	assert.Equal(p.t, q.Get("nonce"), c["nonce"])
-	if token := said.Get("access_token"); token != "" && c["at_hash"] != halfHash(token) {
+	if token := params.Get("access_token"); token != "" && c["at_hash"] != halfHash(token) {
 		p.t.Errorf("at_hash %v of a token", c["at_hash"])
 	}
-	if code := said.Get("code"); code != "" && c["c_hash"] != halfHash(code) {
+	if code := params.Get("code"); code != "" && c["c_hash"] != halfHash(code) {
 		p.t.Errorf("c_hash %v of a code", c["c_hash"])
 	}
 	assert.Equal(p.t, c["email"] == "bob@example.com", alone, "%v", c)

@@ -29,8 +29,8 @@ func (p *relyingParty) endSession(pairs ...string) *testbrowser.Page {
 // isSignedIn reports whether an authorization request succeeds without user interaction.
 func (p *relyingParty) isSignedIn() bool {
 	p.t.Helper()
-	said, _ := p.authResponse(p.openAuthorize(p.authParams("prompt", "none")))
-	return said.Get("error") == ""
+	params, _ := p.authResponse(p.openAuthorize(p.authParams("prompt", "none")))
+	return params.Get("error") == ""
 }
 
 // TestConformanceRPInitiatedLogout follows the RP-initiated logout plan.
@@ -120,16 +120,16 @@ func TestConformanceChannelLogout(t *testing.T) {
 		require.False(t, p.isSignedIn(), "the session must have ended")
 		testwait.Until(t, "the logout token", func() bool { return len(p.requestsTo("/backchannel_logout")) > 0 })
 		calls := p.requestsTo("/backchannel_logout")
-		id, said := jwtClaims(t, hint), jwtClaims(t, calls[0].PostForm.Get("logout_token"))
-		events, _ := said["events"].(map[string]any)
+		id, claims := jwtClaims(t, hint), jwtClaims(t, calls[0].PostForm.Get("logout_token"))
+		events, _ := claims["events"].(map[string]any)
 		assert.Equal(t, "POST", calls[0].Method)
 		assert.Len(t, calls[0].PostForm, 1)
-		assert.Empty(t, missingFields(said, "iat", "exp", "jti"))
-		assert.Equal(t, id["iss"], said["iss"])
-		assert.Equal(t, p.id, said["aud"])
-		assert.Equal(t, id["sid"], said["sid"])
-		assert.Contains(t, []any{nil, id["sub"]}, said["sub"])
-		assert.Nil(t, said["nonce"])
+		assert.Empty(t, missingFields(claims, "iat", "exp", "jti"))
+		assert.Equal(t, id["iss"], claims["iss"])
+		assert.Equal(t, p.id, claims["aud"])
+		assert.Equal(t, id["sid"], claims["sid"])
+		assert.Contains(t, []any{nil, id["sub"]}, claims["sub"])
+		assert.Nil(t, claims["nonce"])
 		assert.NotNil(t, events["http://schemas.openid.net/event/backchannel-logout"])
 		header, err := base64.RawURLEncoding.DecodeString(strings.Split(calls[0].PostForm.Get("logout_token"), ".")[0])
 		require.NoError(t, err)

@@ -114,9 +114,9 @@ func (p *relyingParty) registerByAdmin(change map[string]any) {
 		"redirect_uris": []string{p.redirect}, "scope": "openid profile email address phone offline_access",
 	}
 	maps.Copy(members, change)
-	made := p.create("clients", members)
-	p.id, _ = made["client_id"].(string)
-	p.secret, _ = made["client_secret"].(string)
+	client := p.create("clients", members)
+	p.id, _ = client["client_id"].(string)
+	p.secret, _ = client["client_secret"].(string)
 }
 
 // authParams returns an authorization request without PKCE, as the conformance plans send it.
@@ -151,7 +151,7 @@ func (p *relyingParty) completeLogin(page *testbrowser.Page) *testbrowser.Page {
 }
 
 // authResponse returns the authorization response and its mode: query, fragment or form_post.
-func (p *relyingParty) authResponse(page *testbrowser.Page) (said url.Values, mode string) {
+func (p *relyingParty) authResponse(page *testbrowser.Page) (params url.Values, mode string) {
 	p.t.Helper()
 	switch {
 	case page.ExternalURL == nil && len(page.Forms) == 1 && page.Forms[0].Action == p.redirect:
@@ -166,11 +166,11 @@ func (p *relyingParty) authResponse(page *testbrowser.Page) (said url.Values, mo
 	if page.ExternalURL.Fragment == "" {
 		return page.ExternalURL.Query(), "query"
 	}
-	said, err := url.ParseQuery(page.ExternalURL.EscapedFragment())
+	params, err := url.ParseQuery(page.ExternalURL.EscapedFragment())
 	require.NoError(p.t, err, "%s", page.ExternalURL)
 	require.NotContains(p.t, page.ExternalURL.Query(), "code")
 	require.NotContains(p.t, page.ExternalURL.Query(), "error")
-	return said, "fragment"
+	return params, "fragment"
 }
 
 // continueLink returns the target of the link on an error page, or nil.
@@ -189,21 +189,21 @@ func continueLink(page *testbrowser.Page) *url.URL {
 // runFlow completes an authorization request and checks state and iss.
 func (p *relyingParty) runFlow(q url.Values) url.Values {
 	p.t.Helper()
-	said, _ := p.authResponse(p.completeLogin(p.openAuthorize(q)))
-	require.Empty(p.t, said.Get("error"))
-	require.Equal(p.t, q.Get("state"), said.Get("state"))
-	require.Equal(p.t, p.node.URL, said.Get("iss"))
-	return said
+	params, _ := p.authResponse(p.completeLogin(p.openAuthorize(q)))
+	require.Empty(p.t, params.Get("error"))
+	require.Equal(p.t, q.Get("state"), params.Get("state"))
+	require.Equal(p.t, p.node.URL, params.Get("iss"))
+	return params
 }
 
 // authError returns the error code of an authorization response.
 func (p *relyingParty) authError(page *testbrowser.Page) string {
 	p.t.Helper()
-	said, _ := p.authResponse(page)
-	require.Empty(p.t, said.Get("code"))
-	require.Empty(p.t, said.Get("access_token"))
-	require.Empty(p.t, said.Get("id_token"))
-	return said.Get("error")
+	params, _ := p.authResponse(page)
+	require.Empty(p.t, params.Get("code"))
+	require.Empty(p.t, params.Get("access_token"))
+	require.Empty(p.t, params.Get("id_token"))
+	return params.Get("error")
 }
 
 func (p *relyingParty) requestTokens(status int, f url.Values) map[string]any {
@@ -245,8 +245,8 @@ func (p *relyingParty) checkIDToken(jwt any, q url.Values) map[string]any {
 	return c
 }
 
-func missingFields(said map[string]any, names ...string) []string {
-	return slices.DeleteFunc(names, func(n string) bool { return said[n] != nil })
+func missingFields(fields map[string]any, names ...string) []string {
+	return slices.DeleteFunc(names, func(n string) bool { return fields[n] != nil })
 }
 
 // paramsToClaims converts request parameters to the claims of a request object.

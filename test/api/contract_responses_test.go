@@ -23,18 +23,18 @@ func (c *Client) checkApplications(*apitest.Node) {
 	c.expectFields(200, "GET", "/devportal/v1/applications", "", "items.id")
 	c.expectFields(200, "GET", app+"/key-managers", "", "items.name")
 	const ask = `{"key_manager":"resident","key_type":"PRODUCTION","grant_types":["client_credentials"],"redirect_uris":["https://shop.example/cb"],"scopes":["read"],"additional_properties":{"access_token_lifetime":600}}`
-	made := c.expectFields(201, "POST", app+"/keys", ask, "id", "state", "consumer_key", "consumer_secret")
-	assert.Equal(c.t, "created", made.Field("state"), "the key is %s", made.Body)
+	appKey := c.expectFields(201, "POST", app+"/keys", ask, "id", "state", "consumer_key", "consumer_secret")
+	assert.Equal(c.t, "created", appKey.Field("state"), "the key is %s", appKey.Body)
 	c.Expect(409, "POST", app+"/keys", ask)
-	key := app + "/keys/" + made.Field("id")
-	w := c.RequestToken("", made.Field("consumer_key"), made.Field("consumer_secret"), "")
+	key := app + "/keys/" + appKey.Field("id")
+	w := c.RequestToken("", appKey.Field("consumer_key"), appKey.Field("consumer_secret"), "")
 	assert.Equal(c.t, 600.0, w.JSON["expires_in"])
 	c.expectFields(200, "GET", app+"/keys", "", "items.id", "items.state", "items.consumer_key")
 	c.Expect(200, "GET", key, nil)
 	c.expectFields(200, "POST", key+"/token", `{"scopes":["read"]}`, "access_token")
 	c.Expect(200, "PUT", key, `{"grant_types":["client_credentials"],"redirect_uris":[],"scopes":["read","write"]}`)
 	secret := c.expectFields(200, "POST", key+"/regenerate-secret", "", "consumer_secret").Field("consumer_secret")
-	c.RequestToken("", made.Field("consumer_key"), secret, "&scope=write")
+	c.RequestToken("", appKey.Field("consumer_key"), secret, "&scope=write")
 	c.Expect(204, "DELETE", key, nil)
 
 	own := c.Expect(201, "POST", "/admin/v1/clients", `{"client_id":"known","grant_types":["client_credentials"]}`).Field("client_secret")
@@ -130,8 +130,8 @@ func (c *Client) checkResponses(*apitest.Node) {
 	// The tenant enables scope narrowing, and the response lists the remaining scopes.
 	c.forTenant("acme").register("scopes", "read")
 	c.Expect(200, "PATCH", "/admin/v1/tenants/acme", `{"settings":{"narrow_scopes":true}}`)
-	theirs := c.Expect(201, "POST", "/t/acme/admin/v1/clients", `{"client_id":"asker","scope":"read"}`).Field("client_secret")
-	w := c.RequestToken("/t/acme", "asker", theirs, "&scope=read+admin")
+	acmeClient := c.Expect(201, "POST", "/t/acme/admin/v1/clients", `{"client_id":"asker","scope":"read"}`).Field("client_secret")
+	w := c.RequestToken("/t/acme", "asker", acmeClient, "&scope=read+admin")
 	assert.Equal(c.t, "read", w.Field("scope"), "narrowed")
 	other := c.Expect(201, "POST", "/admin/v1/clients", `{"client_id":"stranger"}`).Field("client_secret")
 	token := c.RequestToken("", "asker", secret, "").Field("access_token")
@@ -204,9 +204,9 @@ func TestContractOfThreeNodes(t *testing.T) {
 	}
 }
 
-// TestIssuerOfWSO2 checks that a cluster can use WSO2's issuer, which is a token endpoint URL, without moving
+// TestWSO2IssuerMovesNoEndpoint checks that a cluster can use WSO2's issuer, which is a token endpoint URL, without moving
 // any endpoint.
-func TestIssuerOfWSO2(t *testing.T) {
+func TestWSO2IssuerMovesNoEndpoint(t *testing.T) {
 	t.Parallel()
 	const issuer = "https://wso2.example:9443/oauth2/token"
 	node := apitest.Start(t, map[string]string{"dev": "true", "issuer": issuer})

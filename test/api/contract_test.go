@@ -25,20 +25,20 @@ func (c *Client) expectFields(status int, method, path, body string, members ...
 
 // checkFields checks that the response has the named fields. The prefix "items." selects each item of
 // a list.
-func checkFields(t *testing.T, r Response, of string, members ...string) {
+func checkFields(t *testing.T, r Response, description string, members ...string) {
 	t.Helper()
 	for _, name := range members {
 		inner, listed := strings.CutPrefix(name, "items.")
 		if !listed {
 			_, ok := r.JSON[name]
-			assert.True(t, ok, "%s: no %s in %s", of, name, r.Body)
+			assert.True(t, ok, "%s: no %s in %s", description, name, r.Body)
 			continue
 		}
 		items, _ := r.JSON["items"].([]any)
-		assert.NotEmpty(t, items, "%s: no items in %s", of, r.Body)
+		assert.NotEmpty(t, items, "%s: no items in %s", description, r.Body)
 		for _, item := range items {
 			_, ok := item.(map[string]any)[inner]
-			assert.True(t, ok, "%s: an item without %s in %s", of, inner, r.Body)
+			assert.True(t, ok, "%s: an item without %s in %s", description, inner, r.Body)
 		}
 	}
 }
@@ -87,10 +87,10 @@ func (c *Client) checkPaths(*apitest.Node) {
 func (c *Client) checkClients(*apitest.Node) {
 	const whole = `{"client_id":"orders","client_name":"Orders","grant_types":["client_credentials"],"scope":"read write","token_endpoint_auth_method":"client_secret_basic",
 		"access_token_format":"jwt","access_token_lifetime":"10m","user_access_token_lifetime":300,"refresh_token_lifetime":86400,"refresh_grace":5,"access_token_signed_response_alg":"ES256","enabled":true}`
-	made := c.expectFields(201, "POST", "/admin/v1/clients", whole, "client_id", "client_secret", "access_token_lifetime")
-	assert.Equal(c.t, 600.0, made.JSON["access_token_lifetime"], "durations: %s", made.Body)
-	assert.Equal(c.t, 5.0, made.JSON["refresh_grace"], "durations")
-	w := c.RequestToken("", "orders", made.Field("client_secret"), "&scope=read")
+	client := c.expectFields(201, "POST", "/admin/v1/clients", whole, "client_id", "client_secret", "access_token_lifetime")
+	assert.Equal(c.t, 600.0, client.JSON["access_token_lifetime"], "durations: %s", client.Body)
+	assert.Equal(c.t, 5.0, client.JSON["refresh_grace"], "durations")
+	w := c.RequestToken("", "orders", client.Field("client_secret"), "&scope=read")
 	assert.Equal(c.t, 600.0, w.JSON["expires_in"], "its token")
 	assert.Equal(c.t, "read", w.Field("scope"), "its token")
 	c.expectFields(409, "POST", "/admin/v1/clients", whole, "title", "detail", "status", "field")
@@ -147,15 +147,15 @@ func (c *Client) checkRevocations(*apitest.Node) {
 }
 
 func (c *Client) checkGateways(*apitest.Node) {
-	made := c.expectFields(201, "POST", "/admin/v1/gateways", `{"name":"edge","tenants":["default"]}`, "id", "credential", "gossip_key")
-	w := c.As("Bearer "+made.Field("credential")).Send("GET", "/gateway/v1/revocations?since=0", nil)
+	edge := c.expectFields(201, "POST", "/admin/v1/gateways", `{"name":"edge","tenants":["default"]}`, "id", "credential", "gossip_key")
+	w := c.As("Bearer "+edge.Field("credential")).Send("GET", "/gateway/v1/revocations?since=0", nil)
 	assert.Equal(c.t, 200, w.Status, "a poll with the credential: %s", w.Body)
 	c.expectFields(200, "GET", "/gateway/v1/revocations?since=0", "", "head") // --dev: the admin token serves too
 	c.expectFields(200, "GET", "/gateway/v1/revocations?since=0&wait=1", "", "head")
 	list := c.expectFields(200, "GET", "/admin/v1/gateways", "", "items.id", "items.addr", "items.head",
 		"items.head_age_ms", "items.epoch", "items.last_seen_ms")
 	assert.NotContains(c.t, list.Body, `"id":""`, "a gateway without a name")
-	assert.NotContains(c.t, list.Body, made.Field("credential"), "the credential is shown again")
+	assert.NotContains(c.t, list.Body, edge.Field("credential"), "the credential is shown again")
 }
 
 func (c *Client) checkUsers(*apitest.Node) {
@@ -203,23 +203,23 @@ func (c *Client) checkCluster(*apitest.Node) {
 func (c *Client) checkTenants(*apitest.Node) {
 	c.Expect(201, "POST", "/admin/v1/tenants", `{"id":"globex"}`)
 	token := c.expectFields(201, "POST", "/admin/v1/tenants/globex/admin-tokens", "", "token").Field("token")
-	theirs := c.As("Bearer " + token)
-	theirs.expectFields(200, "GET", "/t/globex/admin/v1/clients", "", "items")
-	theirs.expectFields(201, "POST", "/t/globex/devportal/v1/applications", `{"name":"Shop"}`, "id")
+	tenantAdmin := c.As("Bearer " + token)
+	tenantAdmin.expectFields(200, "GET", "/t/globex/admin/v1/clients", "", "items")
+	tenantAdmin.expectFields(201, "POST", "/t/globex/devportal/v1/applications", `{"name":"Shop"}`, "id")
 	for _, path := range []string{
 		"/admin/v1/clients", "/t/acme/admin/v1/clients", "/t/acme/devportal/v1/applications", "/devportal/v1/applications",
 	} {
-		theirs.Expect(404, "GET", path, nil)
+		tenantAdmin.Expect(404, "GET", path, nil)
 	}
-	theirs.Expect(403, "GET", "/admin/v1/cluster/members", nil)
+	tenantAdmin.Expect(403, "GET", "/admin/v1/cluster/members", nil)
 	c.Expect(409, "DELETE", "/admin/v1/tenants/globex", nil)
 	c.expectFields(200, "POST", "/admin/v1/tenants/globex/suspend", "", "enabled")
-	w := c.As(theirs.Auth).Send("GET", "/t/globex/admin/v1/clients", nil)
+	w := c.As(tenantAdmin.Auth).Send("GET", "/t/globex/admin/v1/clients", nil)
 	assert.GreaterOrEqual(c.t, w.Status, 400, "a suspended tenant's own token")
 	assert.Less(c.t, w.Status, 500, "a suspended tenant's own token")
 	w = c.Expect(200, "POST", "/admin/v1/tenants/globex/resume", nil)
 	assert.Equal(c.t, true, w.JSON["enabled"], "resumed: %s", w.Body)
-	theirs.Expect(200, "GET", "/t/globex/admin/v1/clients", nil)
+	tenantAdmin.Expect(200, "GET", "/t/globex/admin/v1/clients", nil)
 	if w := c.Send("DELETE", "/admin/v1/tenants/globex?force=true", nil); w.Status != 202 && w.Status != 204 {
 		c.t.Errorf("delete by force: %d %s", w.Status, w.Body)
 	}
@@ -287,12 +287,12 @@ func (c *Client) checkKeyManagers(node *apitest.Node) {
 	c.expectFields(409, "DELETE", "/admin/v1/key-managers/partner", "", "used_by")
 	c.expectFields(200, "PATCH", "/admin/v1/apis/apia", `{"enabled":false}`, "enabled")
 	token := c.RequestToken("", node.Ready["client_id"], node.Ready["client_secret"], "").Field("access_token")
-	why := c.expectFields(200, "POST", "/admin/v1/explain", `{"token":"`+token+`","api":"apia"}`, "accepted",
+	explanation := c.expectFields(200, "POST", "/admin/v1/explain", `{"token":"`+token+`","api":"apia"}`, "accepted",
 		"rule", "key_manager", "reason", "applied_index")
-	assert.Equal(c.t, false, why.JSON["accepted"], "at a disabled API: %s", why.Body)
-	assert.NotEmpty(c.t, why.Field("reason"), "at a disabled API")
-	why = c.Expect(200, "POST", "/admin/v1/explain", `{"token":"`+token+`"}`)
-	assert.Equal(c.t, true, why.JSON["accepted"], "anywhere: %s", why.Body)
-	assert.Equal(c.t, "resident", why.Field("key_manager"), "anywhere")
+	assert.Equal(c.t, false, explanation.JSON["accepted"], "at a disabled API: %s", explanation.Body)
+	assert.NotEmpty(c.t, explanation.Field("reason"), "at a disabled API")
+	explanation = c.Expect(200, "POST", "/admin/v1/explain", `{"token":"`+token+`"}`)
+	assert.Equal(c.t, true, explanation.JSON["accepted"], "anywhere: %s", explanation.Body)
+	assert.Equal(c.t, "resident", explanation.Field("key_manager"), "anywhere")
 	c.Expect(204, "DELETE", "/admin/v1/key-managers/partner?force=true", nil)
 }

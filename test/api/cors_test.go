@@ -56,8 +56,9 @@ func TestCORSForTheOriginsOfClients(t *testing.T) {
 	assert.False(t, s.preflight("/t/nobody/oauth2/token", "https://app.example"), "the origin of one tenant's client is allowed in another tenant")
 }
 
-// TestCORSResponses checks that a page reads the responses and errors of its own client, and only those.
-func TestCORSResponses(t *testing.T) {
+// TestOriginReadsOnlyItsClientsResponses checks that a page reads the responses and errors of its own client, and only
+// those.
+func TestOriginReadsOnlyItsClientsResponses(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	const own, other = "https://app.example", "https://spa.example"
@@ -89,8 +90,8 @@ func TestCORSResponses(t *testing.T) {
 	}
 }
 
-// TestAllowedOrigins checks that origins follow every change of a client, and who may add origins.
-func TestAllowedOrigins(t *testing.T) {
+// TestAllowedOriginsFollowClientChanges checks that origins follow every change of a client, and who may add origins.
+func TestAllowedOriginsFollowClientChanges(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	const token, more = "/oauth2/token", "https://more.example"
@@ -122,8 +123,8 @@ func TestAllowedOrigins(t *testing.T) {
 	s.Await(200, "PUT", "/admin/v1/registration-policy", `{"open":true,"allowed_origins":["https://new.example"]}`)
 	assert.True(t, s.preflight("/oauth2/register", "https://new.example"), "the policy's origin must be allowed for registration only")
 	assert.False(t, s.preflight(token, "https://new.example"), "the policy's origin must be allowed for registration only")
-	made := s.As("").Await(201, "POST", "/oauth2/register", `{"redirect_uris":["https://new.example/cb"],"allowed_origins":["https://more.example"]}`)
-	assert.Nil(t, made.JSON["allowed_origins"], "a self-registered client must have only the origin of its redirect URI")
+	registration := s.As("").Await(201, "POST", "/oauth2/register", `{"redirect_uris":["https://new.example/cb"],"allowed_origins":["https://more.example"]}`)
+	assert.Nil(t, registration.JSON["allowed_origins"], "a self-registered client must have only the origin of its redirect URI")
 	assert.False(t, s.preflight(token, more), "a self-registered client must have only the origin of its redirect URI")
 	assert.True(t, s.preflight(token, "https://new.example"), "a self-registered client must have only the origin of its redirect URI")
 }

@@ -37,9 +37,9 @@ func TestDefaultAudienceLeavesMappedClientsAlone(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	s.create("apis", map[string]any{"name": "mcp", "audience": mcp})
-	made := s.create("clients", map[string]any{"client_id": "payroll"})
-	payroll := s.AsClient("payroll", text(made, "client_secret"))
-	mapping := map[string]any{"key_type": "PRODUCTION", "consumer_key": "payroll", "consumer_secret": made["client_secret"]}
+	client := s.create("clients", map[string]any{"client_id": "payroll"})
+	payroll := s.AsClient("payroll", text(client, "client_secret"))
+	mapping := map[string]any{"key_type": "PRODUCTION", "consumer_key": "payroll", "consumer_secret": client["client_secret"]}
 	dev := s.createDeveloper()
 	app := dev.createApp("Mine", map[string]any{"default_audience": mcp})
 	dev.expectJSON(403, "POST", app+"/map-keys", mapping)

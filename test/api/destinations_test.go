@@ -12,9 +12,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestTokenEndpointThatMoves covers a provider whose metadata moves the token endpoint to another server. The
+// TestMovedTokenEndpointNeedsConfirmation covers a provider whose metadata moves the token endpoint to another server. The
 // client secret is sent there only after someone who knows it confirms the move.
-func TestTokenEndpointThatMoves(t *testing.T) {
+func TestMovedTokenEndpointNeedsConfirmation(t *testing.T) {
 	t.Parallel()
 	var endpoint atomic.Value
 	var issuer string

@@ -26,12 +26,12 @@ func newDeviceFixture(t *testing.T) *deviceFixture {
 		"scope": "openid profile read", "id_token_signed_response_alg": "ES256",
 		"grant_types": []string{"urn:ietf:params:oauth:grant-type:device_code", "refresh_token"},
 	})
-	made := s.create("clients", map[string]any{
+	client := s.create("clients", map[string]any{
 		"client_id": "bank", "client_name": "Bank", "scope": "openid profile", "id_token_signed_response_alg": "ES256",
 		"grant_types": []string{"urn:openid:params:grant-type:ciba", "refresh_token"}, "backchannel_token_delivery_mode": "poll",
 	})
 	p := &deviceFixture{fixture: s}
-	p.bank, _ = made["client_secret"].(string)
+	p.bank, _ = client["client_secret"].(string)
 	return p
 }
 
@@ -71,8 +71,8 @@ func TestADeviceIsAllowedAtABrowser(t *testing.T) {
 	device, code, _ := p.beginDeviceFlow()
 	form := p.Open(t, "/device")
 	expectTexts(t, form, "Connect a device")
-	for wrong, text := range map[string]string{"hello": "must have ten letters", "BBBBB-BBBB0": "must have ten letters"} {
-		expectTexts(t, p.SubmitForm(t, form, "user_code", wrong), text)
+	for value, text := range map[string]string{"hello": "must have ten letters", "BBBBB-BBBB0": "must have ten letters"} {
+		expectTexts(t, p.SubmitForm(t, form, "user_code", value), text)
 	}
 	login := p.SubmitForm(t, form, "user_code", strings.ToLower(strings.ReplaceAll(code, "-", " ")))
 	expectTexts(t, login, "Sign in")
@@ -90,9 +90,9 @@ func TestADeviceIsAllowedAtABrowser(t *testing.T) {
 	assert.Contains(t, again.Text, "code is unknown", "a code that was used: %d", again.Status)
 }
 
-// TestDevicePhishing checks that a link with a user code always requires confirmation, even with a session
-// and earlier consent. Cross-site forms have no effect.
-func TestDevicePhishing(t *testing.T) {
+// TestUserCodeLinkAlwaysNeedsConfirmation checks that a link with a user code always requires confirmation, even with a
+// session and earlier consent. Cross-site forms have no effect.
+func TestUserCodeLinkAlwaysNeedsConfirmation(t *testing.T) {
 	t.Parallel()
 	p := newDeviceFixture(t)
 	for range 2 { // the second time the client has consent
@@ -135,8 +135,9 @@ func TestADeviceIsDenied(t *testing.T) {
 	assert.Contains(t, late.Text, "already decided", "allowing what was denied")
 }
 
-// TestAFlowIsOfItsPage checks that the device page and the consent page reject each other's sealed flows.
-func TestAFlowIsOfItsPage(t *testing.T) {
+// TestDeviceAndConsentPagesRejectEachOthersFlows checks that the device page and the consent page reject each other's
+// sealed flows.
+func TestDeviceAndConsentPagesRejectEachOthersFlows(t *testing.T) {
 	t.Parallel()
 	p := newDeviceFixture(t)
 	_, _, link := p.beginDeviceFlow()
@@ -159,9 +160,9 @@ func (p *deviceFixture) postFlowTo(t *testing.T, path string, from *testbrowser.
 	return p.SubmitForm(t, &other, "decision", "allow")
 }
 
-// TestOtherUsersAnswerNothing checks that a page shown to one user requires a new login if another user has
+// TestDevicePageNeedsNewLoginAfterUserChanges checks that a page shown to one user requires a new login if another user has
 // since signed in at that browser.
-func TestOtherUsersAnswerNothing(t *testing.T) {
+func TestDevicePageNeedsNewLoginAfterUserChanges(t *testing.T) {
 	t.Parallel()
 	p := newDeviceFixture(t)
 	p.create("users", map[string]any{"username": "bob", "password": phrase})
@@ -183,8 +184,8 @@ func sessionOf(cookies map[string]string) string {
 	return ""
 }
 
-// TestTooManyUserCodes checks that ten wrong user codes block further lookups for that user only.
-func TestTooManyUserCodes(t *testing.T) {
+// TestWrongUserCodesBlockOnlyThatUser checks that ten wrong user codes block further lookups for that user only.
+func TestWrongUserCodesBlockOnlyThatUser(t *testing.T) {
 	t.Parallel()
 	p := newDeviceFixture(t)
 	_, code, link := p.beginDeviceFlow()
@@ -200,9 +201,9 @@ func TestTooManyUserCodes(t *testing.T) {
 	expectTexts(t, other.SubmitForm(t, other.SubmitForm(t, other.Open(t, link)), "username", "bob", "password", phrase), code)
 }
 
-// TestRequestsPage checks that a user can view, approve and deny pending CIBA requests. Other users cannot
-// see them.
-func TestRequestsPage(t *testing.T) {
+// TestUsersAnswerOnlyTheirOwnCIBARequests checks that a user can view, approve and deny pending CIBA requests. Other
+// users cannot see them.
+func TestUsersAnswerOnlyTheirOwnCIBARequests(t *testing.T) {
 	t.Parallel()
 	p := newDeviceFixture(t)
 	ask := func(message string) string {
@@ -221,9 +222,9 @@ func TestRequestsPage(t *testing.T) {
 	require.Len(t, list.Forms, 2, list.Text)
 	yes, no := list, *list
 	no.Forms = list.Forms[1:]
-	told := []*testbrowser.Page{p.SubmitForm(t, yes, "decision", "allow"), p.SubmitForm(t, &no, "decision", "deny")}
-	expectTexts(t, told[0], "Access allowed")
-	expectTexts(t, told[1], "Access denied")
+	resultPages := []*testbrowser.Page{p.SubmitForm(t, yes, "decision", "allow"), p.SubmitForm(t, &no, "decision", "deny")}
+	expectTexts(t, resultPages[0], "Access allowed")
+	expectTexts(t, resultPages[1], "Access denied")
 	// They are listed by their ids, which are random.
 	if strings.Index(list.Text, "till &lt;i&gt;") > strings.Index(list.Text, "till 7") {
 		first, second = second, first

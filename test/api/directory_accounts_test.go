@@ -42,9 +42,9 @@ func (s *fixture) addOpenLDAP(d *testpeer.Directory) {
 	})
 }
 
-// TestDirectoryAccounts checks what users and administrators see of an account's status in a real
+// TestDirectoryAccountStatusIsShown checks what users and administrators see of an account's status in a real
 // OpenLDAP.
-func TestDirectoryAccounts(t *testing.T) {
+func TestDirectoryAccountStatusIsShown(t *testing.T) {
 	testsuite.Join(t, "directories")
 	t.Parallel()
 	d := testpeer.StartLDAP(t, 0)
@@ -97,8 +97,8 @@ func TestDirectoryAccounts(t *testing.T) {
 	s.expectSAMLOutcome("the session of an account that has ended", s.askSAML(wiki, ""), "page")
 }
 
-// TestManyGroups checks that a user keeps all of 275 groups, and that the limit for roles is reported.
-func TestManyGroups(t *testing.T) {
+// TestUserKeepsHundredsOfGroups checks that a user keeps all of 275 groups, and that the limit for roles is reported.
+func TestUserKeepsHundredsOfGroups(t *testing.T) {
 	testsuite.Join(t, "directories")
 	t.Parallel()
 	d := testpeer.StartLDAP(t, 0)
@@ -157,9 +157,9 @@ func TestSamba(t *testing.T) {
 	set("alice", "thumbnailPhoto", ": /9j/4A==")
 	tokens := s.passwordLogin(200, "LAB/alice", phrase, "openid orders") // the role comes from the primary group
 	me := s.As("Bearer "+tokens["access_token"].(string)).Await(200, "GET", "/oauth2/userinfo", nil).JSON
-	shown := testpeer.Run(t, nil, testsuite.Program(t, "samba-tool", "samba"), "user", "show", "alice", "--configfile="+d.ConfigPath())
-	assert.Contains(t, shown, fmt.Sprintf("objectSid: %s\n", me["ad_sid"]))
-	assert.Contains(t, shown, fmt.Sprintf("objectGUID: %s\n", me["ad_guid"]))
+	output := testpeer.Run(t, nil, testsuite.Program(t, "samba-tool", "samba"), "user", "show", "alice", "--configfile="+d.ConfigPath())
+	assert.Contains(t, output, fmt.Sprintf("objectSid: %s\n", me["ad_sid"]))
+	assert.Contains(t, output, fmt.Sprintf("objectGUID: %s\n", me["ad_guid"]))
 	assert.Equal(t, "/9j/4A==", me["photo"])
 	check(0, "alice", "in 3 groups") // clerks, Domain Users, and Users, which contains Domain Users
 	set("alice", "thumbnailPhoto", ": "+base64.StdEncoding.EncodeToString(make([]byte, 10_000)))

@@ -125,9 +125,9 @@ func credentialRows() []credentialRow {
 			return gateway.Request{Token: got.Get("access_token")}, nil
 		}},
 		{"API key", "", "tenant application account provider apikey", func(w *world) (gateway.Request, func() bool) {
-			made := w.Await(201, "POST", apps+"/"+w.app+"/api-keys", object{"api": "orders"})
-			w.keyID = made.Field("id")
-			return gateway.Request{APIKey: made.Field("key"), API: "orders", Method: "GET", URL: "https://api.example/orders/1"}, nil
+			apiKey := w.Await(201, "POST", apps+"/"+w.app+"/api-keys", object{"api": "orders"})
+			w.keyID = apiKey.Field("id")
+			return gateway.Request{APIKey: apiKey.Field("key"), API: "orders", Method: "GET", URL: "https://api.example/orders/1"}, nil
 		}},
 		grant("refresh token", ofSession, func(w *world) url.Values { return refreshForm(w.signIn("web", "read")) }),
 		grant("offline refresh token", ofUser, func(w *world) url.Values { return refreshForm(w.signIn("web", "read offline_access")) }),
@@ -213,7 +213,8 @@ func endings() []ending {
 	}
 }
 
-// TestEveryCredentialHasARow fails for a new grant or a new kind of credential until TestEndings knows it.
+// TestEveryCredentialHasARow fails for a new grant or a new kind of credential until
+// TestEveryWayToEndAccessOnEveryCredential knows it.
 func TestEveryCredentialHasARow(t *testing.T) {
 	t.Parallel()
 	rows := credentialRows()
@@ -286,9 +287,9 @@ func sharePart(a, b string) bool {
 	return slices.ContainsFunc(strings.Fields(a), func(part string) bool { return slices.Contains(strings.Fields(b), part) })
 }
 
-// TestEndings tries every way to end access on every kind of credential, at a node and at a gateway. All rounds
-// share the node, so each one also shows that the earlier revocations spare what is issued later.
-func TestEndings(t *testing.T) {
+// TestEveryWayToEndAccessOnEveryCredential tries every way to end access on every kind of credential, at a node and at
+// a gateway. All rounds share the node, so each one also shows that the earlier revocations spare what is issued later.
+func TestEveryWayToEndAccessOnEveryCredential(t *testing.T) {
 	t.Parallel()
 	provider := newFakeProvider(t, nil)
 	provider.patch("tenants/default", 200, apitest.ToJSON(object{"grant_types": append(grants.SupportedTypes(), oauth.GrantImplicit)}))
@@ -328,7 +329,7 @@ func TestEndings(t *testing.T) {
 // worldClients are the clients of a world. The user consents to the first four.
 var worldClients = []string{"web", "short", "opaque", "implicit", "gate", "workload"}
 
-// world is one round of TestEndings: its own users, clients, issuers and agent at the shared node.
+// world is one round of TestEveryWayToEndAccessOnEveryCredential: its own users, clients, issuers and agent at the shared node.
 type world struct {
 	*fixture
 	provider *fakeProvider
@@ -420,17 +421,17 @@ func (w *world) signIn(client, scope string) Response {
 }
 
 func (w *world) approveDevice() url.Values {
-	asked := w.as("web").Await(200, "POST", "/oauth2/device_authorization", "scope=read")
-	page := w.Open(w.t, strings.TrimPrefix(asked.Field("verification_uri_complete"), w.node.URL))
+	authorization := w.as("web").Await(200, "POST", "/oauth2/device_authorization", "scope=read")
+	page := w.Open(w.t, strings.TrimPrefix(authorization.Field("verification_uri_complete"), w.node.URL))
 	expectTexts(w.t, w.SubmitForm(w.t, w.SubmitForm(w.t, page), "decision", "allow"), "Access allowed")
-	return newForm("grant_type", string(oauth.GrantDeviceCode), "device_code", asked.Field("device_code"))
+	return newForm("grant_type", string(oauth.GrantDeviceCode), "device_code", authorization.Field("device_code"))
 }
 
 func (w *world) approveCIBA() url.Values {
-	asked := w.as("web").Await(200, "POST", "/oauth2/bc-authorize",
+	authorization := w.as("web").Await(200, "POST", "/oauth2/bc-authorize",
 		newForm("scope", "openid read", "id_token_hint", w.login.Field("id_token")))
 	expectTexts(w.t, w.SubmitForm(w.t, w.Open(w.t, "/requests"), "decision", "allow"), "Access allowed")
-	return newForm("grant_type", string(oauth.GrantCIBA), "auth_req_id", asked.Field("auth_req_id"))
+	return newForm("grant_type", string(oauth.GrantCIBA), "auth_req_id", authorization.Field("auth_req_id"))
 }
 
 // assert returns a JWT of the world's trusted issuer, with changes to its header and its claims.

@@ -12,9 +12,9 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
 
-// TestNamesOfADirectory checks that a username is reassigned only after the directory confirms that
+// TestDirectoryConfirmsBeforeANameIsReassigned checks that a username is reassigned only after the directory confirms that
 // its previous owner lost it. The new user inherits nothing else.
-func TestNamesOfADirectory(t *testing.T) {
+func TestDirectoryConfirmsBeforeANameIsReassigned(t *testing.T) {
 	testsuite.Join(t, "directories")
 	t.Parallel()
 	corp := testpeer.StartLDAP(t, 0)

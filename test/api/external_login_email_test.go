@@ -31,9 +31,9 @@ func TestNobodyIsKnownByAnUnverifiedAddress(t *testing.T) {
 	assert.Equal(t, owner, again, "with trust_email the address is %v, then %v", owner, again)
 }
 
-// TestTheFlagIsOfTheAddressBesideIt checks that email_verified in an ID token does not apply to an
+// TestEmailVerifiedDoesNotCoverUserinfoAddress checks that email_verified in an ID token does not apply to an
 // address from userinfo.
-func TestTheFlagIsOfTheAddressBesideIt(t *testing.T) {
+func TestEmailVerifiedDoesNotCoverUserinfoAddress(t *testing.T) {
 	t.Parallel()
 	p := newFakeProvider(t, map[string]any{"link_email": true})
 	const ceo = "ceo@corp.example"

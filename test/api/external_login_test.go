@@ -61,9 +61,9 @@ func newFakeProvider(t *testing.T, members map[string]any) *fakeProvider {
 	answer("/userinfo", func() any {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		said := map[string]any{"sub": p.claims["sub"]}
-		maps.Copy(said, p.extraUserinfo)
-		return said
+		claims := map[string]any{"sub": p.claims["sub"]}
+		maps.Copy(claims, p.extraUserinfo)
+		return claims
 	})
 	answer("/jwks", func() any {
 		point, err := key.PublicKey.Bytes()
@@ -106,24 +106,24 @@ func (p *fakeProvider) sign(claims map[string]any) string {
 
 // followButton clicks the provider's button. The provider responds immediately with claims. asked is
 // the request that it received.
-func (p *fakeProvider) followButton(from *testbrowser.Page, claims map[string]any) (back *testbrowser.Page, asked url.Values) {
+func (p *fakeProvider) followButton(from *testbrowser.Page, claims map[string]any) (returnPage *testbrowser.Page, query url.Values) {
 	p.t.Helper()
 	return p.respond(p.Open(p.t, findLink(p.t, from, "provider=corp")), claims)
 }
 
-func (p *fakeProvider) respond(at *testbrowser.Page, claims map[string]any) (back *testbrowser.Page, asked url.Values) {
+func (p *fakeProvider) respond(at *testbrowser.Page, claims map[string]any) (returnPage *testbrowser.Page, query url.Values) {
 	p.t.Helper()
 	if at.ExternalURL == nil {
 		p.t.Fatalf("the browser does not go to the provider: %d\n%s", at.Status, at.Text)
 	}
-	asked = at.ExternalURL.Query()
+	query = at.ExternalURL.Query()
 	now := time.Now().Unix()
-	token := map[string]any{"iss": p.URL, "aud": "keyraft", "nonce": asked.Get("nonce"), "iat": now, "exp": now + 300, "sub": "ada"}
+	token := map[string]any{"iss": p.URL, "aud": "keyraft", "nonce": query.Get("nonce"), "iat": now, "exp": now + 300, "sub": "ada"}
 	maps.Copy(token, claims)
 	p.mu.Lock()
 	p.claims = token
 	p.mu.Unlock()
-	return p.Open(p.t, "/login/callback/corp?"+url.Values{"state": {asked.Get("state")}, "code": {"c"}}.Encode()), asked
+	return p.Open(p.t, "/login/callback/corp?"+url.Values{"state": {query.Get("state")}, "code": {"c"}}.Encode()), query
 }
 
 // login signs in with a new browser and returns the ID token's claims.
@@ -147,9 +147,9 @@ func asksPassword(p *testbrowser.Page) bool {
 	return p.ExternalURL == nil && strings.Contains(p.Text, `name="password"`)
 }
 
-// TestLoginsAtProvidersHaveTheirTime checks that an external login uses the provider's auth_time. An
+// TestExternalLoginUsesTheProvidersAuthTime checks that an external login uses the provider's auth_time. An
 // old login does not satisfy a request for a fresh login.
-func TestLoginsAtProvidersHaveTheirTime(t *testing.T) {
+func TestExternalLoginUsesTheProvidersAuthTime(t *testing.T) {
 	t.Parallel()
 	p := newFakeProvider(t, nil)
 	now := time.Now().Unix()
@@ -194,10 +194,10 @@ func TestLoginsAtProvidersHaveTheirTime(t *testing.T) {
 		if c.wantNew {
 			c.claims = map[string]any{"auth_time": time.Now().Unix() + 1}
 		}
-		page, asked := p.followButton(p.Open(t, authorizePath(c.pairs...)), c.claims)
-		assert.Equal(t, c.prompt, asked.Get("prompt"), c.name)
+		page, query := p.followButton(p.Open(t, authorizePath(c.pairs...)), c.claims)
+		assert.Equal(t, c.prompt, query.Get("prompt"), c.name)
 		if c.age != "" {
-			assert.Equal(t, c.age, asked.Get("max_age"), c.name)
+			assert.Equal(t, c.age, query.Get("max_age"), c.name)
 		}
 		if asksPassword(page) == c.good {
 			t.Errorf("%s: %d at %s\n%s", c.name, page.Status, page.URL, page.Text)
@@ -208,28 +208,28 @@ func TestLoginsAtProvidersHaveTheirTime(t *testing.T) {
 			t.Errorf("%s: a session has begun: %v", c.name, again.ExternalURL)
 		}
 		// If the provider omits auth_time, signing in again cannot help.
-		told := p.Send("POST", "/admin/v1/identity-providers/corp/check", nil).Body
+		report := p.Send("POST", "/admin/v1/identity-providers/corp/check", nil).Body
 		assert.Equal(t, c.name == "max_age and no auth_time" || c.name == "max_age and a login in the future",
-			strings.Contains(told, "trust_auth_time"), "%s: the check tells %s", c.name, told)
+			strings.Contains(report, "trust_auth_time"), "%s: the check tells %s", c.name, report)
 	}
 }
 
-// TestNobodyEnrolsAtAnOpenBrowser checks that an old session at a provider is not enough to change the
+// TestOldProviderSessionCannotChangeCredentials checks that an old session at a provider is not enough to change the
 // user's credentials.
-func TestNobodyEnrolsAtAnOpenBrowser(t *testing.T) {
+func TestOldProviderSessionCannotChangeCredentials(t *testing.T) {
 	t.Parallel()
 	p := newFakeProvider(t, nil)
 	old := map[string]any{"auth_time": time.Now().Unix() - 3600}
 	p.login(old)
 	for _, path := range []string{"/account/authenticator", "/account/password"} {
-		asked := p.Open(t, path)
-		if !asksPassword(asked) {
-			t.Fatalf("%s: %d\n%s", path, asked.Status, asked.Text)
+		firstPage := p.Open(t, path)
+		if !asksPassword(firstPage) {
+			t.Fatalf("%s: %d\n%s", path, firstPage.Status, firstPage.Text)
 		}
-		nextPage, query := p.followButton(asked, old)
+		nextPage, query := p.followButton(firstPage, old)
 		assert.True(t, asksPassword(nextPage), "%s must ask for the password:\n%s", path, nextPage.Text)
 		assert.Equal(t, "login", query.Get("prompt"), path)
-		page, _ := p.followButton(asked, map[string]any{"auth_time": time.Now().Unix()})
+		page, _ := p.followButton(firstPage, map[string]any{"auth_time": time.Now().Unix()})
 		if asksPassword(page) {
 			t.Errorf("%s after a new login there: %d at %s\n%s", path, page.Status, page.URL, page.Text)
 		}
@@ -247,8 +247,8 @@ func TestNobodyEnrolsAtAnOpenBrowser(t *testing.T) {
 	// Linking an external account needs a fresh login.
 	p.Browser = p.newBrowser()
 	expectAccountPage(t, p.openAccount(p.Browser))
-	asked := p.Open(t, findLink(t, p.Open(t, "/account"), "/account/connect"))
-	leaves := p.Open(t, findLink(t, asked, "token="))
+	firstPage := p.Open(t, findLink(t, p.Open(t, "/account"), "/account/connect"))
+	leaves := p.Open(t, findLink(t, firstPage, "token="))
 	page, _ = p.respond(leaves, map[string]any{"sub": "eve", "auth_time": time.Now().Unix() - 3600})
 	assert.Contains(t, page.Text, "did not ask you to sign in again", "an account is connected by an old login: %d at %s", page.Status, page.URL)
 }
@@ -263,8 +263,8 @@ func inflateMessage(t *testing.T, value string) string {
 	return string(text)
 }
 
-// TestSAMLLoginsHaveTheirTime checks that the server sends ForceAuthn and uses AuthnInstant.
-func TestSAMLLoginsHaveTheirTime(t *testing.T) {
+// TestSAMLLoginUsesForceAuthnAndAuthnInstant checks that the server sends ForceAuthn and uses AuthnInstant.
+func TestSAMLLoginUsesForceAuthnAndAuthnInstant(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	x := testsaml.New(t, "https://idp.example")
@@ -297,9 +297,9 @@ func TestSAMLLoginsHaveTheirTime(t *testing.T) {
 	}
 }
 
-// TestUnverifiedAddressesNameNobody checks that SAML applications and WSO2 clients never receive an
+// TestUnverifiedEmailIsWithheldFromSAMLAndWSO2 checks that SAML applications and WSO2 clients never receive an
 // unverified email address. OpenID Connect clients receive it only with email_verified.
-func TestUnverifiedAddressesNameNobody(t *testing.T) {
+func TestUnverifiedEmailIsWithheldFromSAMLAndWSO2(t *testing.T) {
 	t.Parallel()
 	const ceo = "ceo@corp.example"
 	p := newFakeProvider(t, nil)
@@ -350,9 +350,9 @@ func TestUnverifiedAddressesNameNobody(t *testing.T) {
 	assert.NotContains(t, users.Body, `"username":"corp/root@corp.example"`, "an unverified address must not become a user name")
 }
 
-// TestProvidersGiveNoPowers checks that only an administrator or an explicit role mapping can grant an
+// TestProviderGrantsNoAdminRoleWithoutMapping checks that only an administrator or an explicit role mapping can grant an
 // admin role.
-func TestProvidersGiveNoPowers(t *testing.T) {
+func TestProviderGrantsNoAdminRoleWithoutMapping(t *testing.T) {
 	t.Parallel()
 	p := newFakeProvider(t, map[string]any{"roles_claim": "groups"})
 	p.create("roles", map[string]any{"name": "ops"})
@@ -388,9 +388,9 @@ func TestProvidersGiveNoPowers(t *testing.T) {
 	}
 }
 
-// TestNamesStayTheirOwners checks that an external user whose name is in use gets a different name. A
+// TestExternalUserCannotTakeAUsedName checks that an external user whose name is in use gets a different name. A
 // provider with a different issuer cannot access existing accounts.
-func TestNamesStayTheirOwners(t *testing.T) {
+func TestExternalUserCannotTakeAUsedName(t *testing.T) {
 	t.Parallel()
 	p := newFakeProvider(t, nil)
 	name := func(sub, username string) (id, name string) {
@@ -430,18 +430,18 @@ func TestNamesStayTheirOwners(t *testing.T) {
 	assert.Equal(t, moved, id, "the accounts were to stay")
 }
 
-// TestAnAddressForANewPerson checks that a reassigned email address does not give access to the
+// TestReassignedEmailOpensNoLinkedAccount checks that a reassigned email address does not give access to the
 // previous owner's linked account.
-func TestAnAddressForANewPerson(t *testing.T) {
+func TestReassignedEmailOpensNoLinkedAccount(t *testing.T) {
 	t.Parallel()
 	const address = "ada@corp.example"
 	p := newFakeProvider(t, map[string]any{"link_email": true})
 	own := p.create("users", map[string]any{"username": address, "password": phrase, "email": address, "email_verified": true})
-	said := func(sub string) map[string]any {
+	claimsOf := func(sub string) map[string]any {
 		return map[string]any{"sub": sub, "email": address, "email_verified": true}
 	}
 	for range 2 {
-		assert.Equal(t, own["id"], p.login(said("1"))["sub"])
+		assert.Equal(t, own["id"], p.login(claimsOf("1"))["sub"])
 	}
-	assert.NotEqual(t, own["id"], p.login(said("2"))["sub"], "the second person gets the account of the first")
+	assert.NotEqual(t, own["id"], p.login(claimsOf("2"))["sub"], "the second person gets the account of the first")
 }

@@ -23,8 +23,8 @@ func TestOthersDontWaitForAFlood(t *testing.T) {
 	node := apitest.StartWith(t, map[string]string{"dev": "true"}, func(c *server.Config) { c.PasswordCost = seal.PasswordCost{} })
 	s := &fixture{Client: *adminOf(t, node), node: node}
 	s.Await(200, "PATCH", "/admin/v1/tenants/default", `{"grant_types":["password","client_credentials","authorization_code"]}`)
-	made := s.create("clients", map[string]any{"client_id": "guesses", "grant_types": []string{"password"}, "scope": "read"})
-	secret, _ := made["client_secret"].(string)
+	client := s.create("clients", map[string]any{"client_id": "guesses", "grant_types": []string{"password"}, "scope": "read"})
+	secret, _ := client["client_secret"].(string)
 	other := s.create("clients", map[string]any{"client_id": "works", "grant_types": []string{"client_credentials"}, "scope": "read"})
 	works, _ := other["client_secret"].(string)
 	s.AsClient("works", works).Await(200, "POST", "/oauth2/token", "grant_type=client_credentials") // the keys are there
@@ -62,8 +62,8 @@ func TestAFloodDelaysItsOwnTenant(t *testing.T) {
 	const rounds = "i=1500000"
 	client := func(tenant, at string) string {
 		s.Await(200, "PATCH", "/admin/v1/tenants/"+tenant, `{"grant_types":["password"]}`)
-		made := s.Await(201, "POST", at+"/admin/v1/clients", `{"client_id":"legacy","grant_types":["password"],"scope":"read","skip_consent":true}`).JSON
-		secret, _ := made["client_secret"].(string)
+		client := s.Await(201, "POST", at+"/admin/v1/clients", `{"client_id":"legacy","grant_types":["password"],"scope":"read","skip_consent":true}`).JSON
+		secret, _ := client["client_secret"].(string)
 		return apitest.BasicAuth("legacy", secret)
 	}
 	attacked, other := client("default", ""), client("acme", "/t/acme")

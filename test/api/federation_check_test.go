@@ -97,13 +97,13 @@ func TestCheckSaysWhatIsWrong(t *testing.T) {
 	assert.Contains(t, page.Text, `name="password"`, "its button")
 }
 
-// TestAProviderThatHangs checks that a hanging provider delays only its own logins, for a limited time.
-func TestAProviderThatHangs(t *testing.T) {
+// TestHangingProviderDelaysOnlyItsLogins checks that a hanging provider delays only its own logins, for a limited time.
+func TestHangingProviderDelaysOnlyItsLogins(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
-	asked := make(chan struct{}, 100)
+	requests := make(chan struct{}, 100)
 	corp := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		asked <- struct{}{}
+		requests <- struct{}{}
 		<-r.Context().Done()
 	}))
 	t.Cleanup(corp.Close)
@@ -118,11 +118,11 @@ func TestAProviderThatHangs(t *testing.T) {
 			assert.Contains(t, page.Text, "can&#39;t be reached now", "%d", page.Status)
 		})
 	}
-	<-asked
+	<-requests
 	for range 20 {
 		s.AsClient("job", fmt.Sprint(job["client_secret"])).Await(200, "POST", "/oauth2/token", "grant_type=client_credentials")
 	}
 	all.Wait()
-	n := len(asked)
+	n := len(requests)
 	assert.LessOrEqual(t, n, 2, "it was asked %d times more, by 20 people", n)
 }

@@ -51,14 +51,14 @@ func newFederationFixture(t *testing.T, kind string, members map[string]any) *fe
 		})
 	} else {
 		p.idp.create("scopes", map[string]any{"name": "staff", "claims": []string{"roles"}})
-		made := p.idp.create("clients", map[string]any{
+		client := p.idp.create("clients", map[string]any{
 			"client_id": "keyraft", "grant_types": []string{"authorization_code"}, "response_types": []string{"code"},
 			"redirect_uris": []string{p.issuer + "/login/callback/corp"},
 			"scope":         "openid profile email staff", "skip_consent": true,
 			"post_logout_redirect_uris": []string{p.issuer + "/login/left"}, "backchannel_logout_uri": p.issuer + "/login/ended/corp",
 		})
-		p.clientSecret, _ = made["client_secret"].(string)
-		body["issuer"], body["client_id"], body["client_secret"] = p.idp.issuer, "keyraft", made["client_secret"]
+		p.clientSecret, _ = client["client_secret"].(string)
+		body["issuer"], body["client_id"], body["client_secret"] = p.idp.issuer, "keyraft", client["client_secret"]
 	}
 	mapping, _ := members["role_mapping"].([]map[string]string)
 	for _, rule := range mapping {
@@ -137,9 +137,9 @@ func subjectOf(t *testing.T, answer map[string]any) string {
 	return text(idTokenClaims(t, answer), "sub")
 }
 
-// TestReturns checks that a provider's response is rejected if it is replayed, or belongs to
-// another browser or provider.
-func TestReturns(t *testing.T) {
+// TestReplayedOrForeignProviderResponseIsRejected checks that a provider's response is rejected if it is replayed, or
+// belongs to another browser or provider.
+func TestReplayedOrForeignProviderResponseIsRejected(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []string{"oidc", "saml"} {
 		t.Run(kind, func(t *testing.T) {
@@ -170,9 +170,9 @@ func TestReturns(t *testing.T) {
 	}
 }
 
-// TestAccountsOfOthers checks that no account is created without provisioning. Linking by email requires that
-// both sides have verified the address.
-func TestAccountsOfOthers(t *testing.T) {
+// TestAccountNeedsProvisioningOrVerifiedEmail checks that no account is created without provisioning. Linking by email
+// requires that both sides have verified the address.
+func TestAccountNeedsProvisioningOrVerifiedEmail(t *testing.T) {
 	t.Parallel()
 	p := newFederationFixture(t, "oidc", map[string]any{"provision": false, "link_email": true})
 	user := func(s *fixture, name string, verified bool) {
@@ -207,12 +207,12 @@ func TestLogoutAtAProvider(t *testing.T) {
 			left := p.SubmitForm(t, p.Open(t, "/oauth2/logout?client_id=web&post_logout_redirect_uri="+url.QueryEscape("https://app.example/bye")), "confirm", "yes")
 			to, err := url.Parse(findLink(t, left, p.idp.issuer))
 			require.NoError(t, err)
-			told := p.idp.Open(t, to.RequestURI())
+			logoutPage := p.idp.Open(t, to.RequestURI())
 			// the hint skips the confirmation (RP-Initiated Logout §2)
 			hint := to.Query().Get("id_token_hint")
 			assert.Equal(t, kind == "oidc", hint != "", "the provider gets the hint %q", hint)
-			requirePrefix(t, p.issuer, told.Redirect(t))
-			assert.Equal(t, "https://app.example/bye", p.Open(t, told.ExternalURL.RequestURI()).Redirect(t))
+			requirePrefix(t, p.issuer, logoutPage.Redirect(t))
+			assert.Equal(t, "https://app.example/bye", p.Open(t, logoutPage.ExternalURL.RequestURI()).Redirect(t))
 			assert.Contains(t, p.idp.Open(t, authorizePath()).Text, `name="password"`, "the session at the provider goes on")
 			if kind == "saml" {
 				unsigned := to.Query()
@@ -259,24 +259,24 @@ func subjectToken(t *testing.T, p *federationFixture) string {
 	return token
 }
 
-// TestConnectAnAccount checks that a signed-in user can link an external account after confirmation, and
+// TestUserLinksAnExternalAccount checks that a signed-in user can link an external account after confirmation, and
 // use it until it is unlinked.
-func TestConnectAnAccount(t *testing.T) {
+func TestUserLinksAnExternalAccount(t *testing.T) {
 	t.Parallel()
 	p := newFederationFixture(t, "saml", map[string]any{"provision": false})
 	expectAccountPage(t, p.openAccount(p.Browser))
 	alice := p.userID("alice")
-	asked := p.Open(t, findLink(t, p.Open(t, "/account"), "/account/connect"))
-	leaves := p.Open(t, findLink(t, asked, "token="))
+	connectPage := p.Open(t, findLink(t, p.Open(t, "/account"), "/account/connect"))
+	leaves := p.Open(t, findLink(t, connectPage, "token="))
 	if leaves.ExternalURL == nil {
 		t.Fatalf("%d at %s:\n%s", leaves.Status, leaves.URL, leaves.Text)
 	}
-	there := p.idp.signIn(p.idp.Open(t, leaves.ExternalURL.RequestURI()))
+	providerPage := p.idp.signIn(p.idp.Open(t, leaves.ExternalURL.RequestURI()))
 	other := &federationFixture{
 		fixture: &fixture{Client: *adminOf(t, p.node), node: p.node, issuer: p.issuer, secret: p.secret, Browser: p.newBrowser()}, idp: p.idp,
 	}
-	assert.Equal(t, 400, other.returnFromProvider(there).Status, "another browser connects it")
-	expectAccountPage(t, p.returnFromProvider(there))
+	assert.Equal(t, 400, other.returnFromProvider(providerPage).Status, "another browser connects it")
+	expectAccountPage(t, p.returnFromProvider(providerPage))
 	assert.Contains(t, p.Open(t, "/account").Text, "Corp &amp; Co</bdi></strong>", "the account page does not show it")
 	p.Browser = p.newBrowser()
 	page := p.returnFromProvider(p.signInAtProvider(p.Open(t, authorizePath())))
@@ -293,9 +293,9 @@ func TestConnectAnAccount(t *testing.T) {
 	assert.Contains(t, page.Text, "you have no account here", "after it was taken away: %d", page.Status)
 }
 
-// TestWhatAProviderSays checks that each login updates the mapped roles and claims. A user who does not
+// TestEachLoginUpdatesMappedRolesAndClaims checks that each login updates the mapped roles and claims. A user who does not
 // complete the external login can use another method.
-func TestWhatAProviderSays(t *testing.T) {
+func TestEachLoginUpdatesMappedRolesAndClaims(t *testing.T) {
 	t.Parallel()
 	for kind, scope := range map[string]string{"oidc": "openid profile staff", "saml": ""} {
 		t.Run(kind, func(t *testing.T) {
@@ -351,17 +351,17 @@ func TestTheSecretOfAProviderOutlivesItsKey(t *testing.T) {
 	assert.Contains(t, page.Text, "corp/alice", "%d", page.Status)
 }
 
-// TestTheNextSAMLKey checks that a new key is published before it signs. An emergency key signs immediately,
-// and works for peers that reload the metadata.
-func TestTheNextSAMLKey(t *testing.T) {
+// TestSAMLKeyIsPublishedBeforeItSigns checks that a new key is published before it signs. An emergency key signs
+// immediately, and works for peers that reload the metadata.
+func TestSAMLKeyIsPublishedBeforeItSigns(t *testing.T) {
 	t.Parallel()
 	// the provider has a copy of the node's metadata; the node fetches the provider's by URL
 	p := newFederationFixture(t, "saml", nil)
 	p.idp.As("").Await(200, "GET", "/saml/metadata", nil) // the first key is made
 	rotate := func(s *fixture, body string) string {
 		t.Helper()
-		made := s.Await(200, "POST", "/admin/v1/saml-keys/rotate", body).JSON
-		return fmt.Sprint(made["state"])
+		key := s.Await(200, "POST", "/admin/v1/saml-keys/rotate", body).JSON
+		return fmt.Sprint(key["state"])
 	}
 	signsIn := func(what string) {
 		t.Helper()

@@ -22,13 +22,13 @@ func TestForbiddenAddressesAreRefusedAtRegistration(t *testing.T) {
 	for _, at := range []string{"https://169.254.169.254/x", "https://10.0.0.1/x"} {
 		for member, value := range map[string]any{"jwks_uri": at, "backchannel_logout_uri": at, "request_uris": []string{at}} {
 			body := map[string]any{"redirect_uris": []string{callback}, member: value}
-			for _, no := range []Response{
+			for _, refusal := range []Response{
 				d.Send("POST", "/admin/v1/clients", body), d.Send("PATCH", "/admin/v1/clients/app", body),
 				d.As("").Send("POST", "/oauth2/register", body),
 			} {
-				assert.Equal(t, 400, no.Status, "%s %s: %s", member, at, no.Body)
-				assert.Contains(t, no.Body, member, "%s %s", member, at)
-				assert.Contains(t, no.Body, "outbound_allow", "%s %s", member, at)
+				assert.Equal(t, 400, refusal.Status, "%s %s: %s", member, at, refusal.Body)
+				assert.Contains(t, refusal.Body, member, "%s %s", member, at)
+				assert.Contains(t, refusal.Body, "outbound_allow", "%s %s", member, at)
 			}
 		}
 	}
@@ -82,7 +82,7 @@ func TestAFailedFetchSaysWhatWasAskedAndWhatCame(t *testing.T) {
 
 	// A stranger who registers a client learns nothing about other servers.
 	d.expectJSON(200, "PUT", "/admin/v1/registration-policy", map[string]any{"open": true})
-	no := d.As("").Expect(400, "POST", "/oauth2/register",
+	refusal := d.As("").Expect(400, "POST", "/oauth2/register",
 		map[string]any{"redirect_uris": []string{callback}, "subject_type": "pairwise", "sector_identifier_uri": other.URL + "/429"})
-	assert.NotContains(t, no.Body, "Too Many", "the status of another server")
+	assert.NotContains(t, refusal.Body, "Too Many", "the status of another server")
 }

@@ -70,11 +70,11 @@ func TestJoinFromAnotherMachine(t *testing.T) {
 		"dev": "true", "node-id": "n1", "api-addr": ip + ":0", "cluster-addr": ip + ":0", "gossip-addr": ip + ":0",
 	})
 	admin := adminOf(t, first).Via(&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}) // without a proxy
-	made := admin.Await(201, "POST", "/admin/v1/cluster/join-tokens", `{"suffrage":"nonvoter"}`)
-	token := made.Field("token")
+	joinToken := admin.Await(201, "POST", "/admin/v1/cluster/join-tokens", `{"suffrage":"nonvoter"}`)
+	token := joinToken.Field("token")
 	want := "keyraft server --join " + first.Ready["api_addr"] + " --join-token " + token + " --non-voter --dev"
-	assert.Equal(t, want, made.Field("command"), "the answer is %s", made.Body)
-	assert.Nil(t, made.JSON["warnings"])
+	assert.Equal(t, want, joinToken.Field("command"), "the answer is %s", joinToken.Body)
+	assert.Nil(t, joinToken.JSON["warnings"])
 
 	for name, advertised := range map[string]string{
 		"nothing listens": "127.0.0.1:1", "the member itself listens": first.Ready["cluster_addr"],
@@ -117,9 +117,9 @@ func TestJoinFromAnotherMachine(t *testing.T) {
 	}
 }
 
-// TestNextFailureIsAnnounced follows the warning about the quorum from one voter to three, and after one has
+// TestQuorumWarningFollowsTheVoters follows the warning about the quorum from one voter to three, and after one has
 // stopped. Each node must also know when that node was last heard.
-func TestNextFailureIsAnnounced(t *testing.T) {
+func TestQuorumWarningFollowsTheVoters(t *testing.T) {
 	t.Parallel()
 	first := adminOf(t, apitest.Start(t, map[string]string{"dev": "true", "node-id": "n1"}))
 	join := func(t *testing.T, id string) *Client {
@@ -143,17 +143,18 @@ func TestNextFailureIsAnnounced(t *testing.T) {
 	for _, at := range []*Client{first, second} {
 		await(at, 3, 0, warning)
 		members := at.Expect(200, "GET", "/admin/v1/cluster/members", nil)
-		gone := members.JSON["items"].([]any)[2].(map[string]any)
-		assert.Equal(t, "unreachable", gone["state"])
-		assert.Positive(t, gone["last_contact_ms"].(float64))
+		member := members.JSON["items"].([]any)[2].(map[string]any)
+		assert.Equal(t, "unreachable", member["state"])
+		assert.Positive(t, member["last_contact_ms"].(float64))
 	}
 	testwait.Until(t, "the warning in the command line", func() bool {
 		return strings.Contains(second.runCLI("operator", "status").out, warning)
 	})
 }
 
-// TestPeopleAndMessages checks that the audit log names people, and that messages agree with what happened.
-func TestPeopleAndMessages(t *testing.T) {
+// TestAuditNamesPeopleAndMessagesAreAccurate checks that the audit log names people, and that messages agree with what
+// happened.
+func TestAuditNamesPeopleAndMessagesAreAccurate(t *testing.T) {
 	t.Parallel()
 	node := newFixture(t)
 	alice := node.Await(200, "GET", "/admin/v1/users?limit=1", nil).JSON["items"].([]any)[0].(map[string]any)["id"].(string)

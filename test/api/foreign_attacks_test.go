@@ -15,9 +15,9 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
-// TestKeysOfAKeyManager checks that a changed key set replaces the old set, and that random kids do not
+// TestChangedKeySetReplacesTheOldOne checks that a changed key set replaces the old set, and that random kids do not
 // cause repeated fetches.
-func TestKeysOfAKeyManager(t *testing.T) {
+func TestChangedKeySetReplacesTheOldOne(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
 	acme := b.partners["acme"]
@@ -72,9 +72,9 @@ func TestIssuersAreComparedByteByByte(t *testing.T) {
 	}
 }
 
-// TestNobodySeesAnothersTokens checks that each issuer and token format belongs to one key manager. A
+// TestKeyManagerReceivesOnlyItsOwnTokens checks that each issuer and token format belongs to one key manager. A
 // key manager receives only its own tokens for introspection.
-func TestNobodySeesAnothersTokens(t *testing.T) {
+func TestKeyManagerReceivesOnlyItsOwnTokens(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
 	acme := b.partners["acme"]
@@ -97,9 +97,9 @@ func TestNobodySeesAnothersTokens(t *testing.T) {
 	}
 }
 
-// TestAKeyManagerThatHangs checks that the tokens of a hanging key manager are rejected within a time
+// TestHangingKeyManagerAffectsOnlyItsTokens checks that the tokens of a hanging key manager are rejected within a time
 // limit. Other tokens are unaffected.
-func TestAKeyManagerThatHangs(t *testing.T) {
+func TestHangingKeyManagerAffectsOnlyItsTokens(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
 	for _, name := range []string{"acme", "globex"} {
@@ -113,19 +113,19 @@ func TestAKeyManagerThatHangs(t *testing.T) {
 			assert.Equal(t, gateway.Unreachable, got, "a token that nobody answers for")
 		})
 	}
-	begun := time.Now()
+	start := time.Now()
 	for i := range 100 {
 		require.Empty(t, b.reason(gateway.Request{Token: fmt.Sprint("globex_", i)}), "a token of another key manager")
 		got := b.reason(gateway.Request{Token: "kr1_" + strings.Repeat("A", 59)})
 		require.Equal(t, gateway.Inactive, got, "an opaque token of ours")
 	}
-	t.Logf("200 questions to others in %s", time.Since(begun))
+	t.Logf("200 questions to others in %s", time.Since(start))
 	flood.Wait()
 }
 
-// TestWhatWSO2Asks checks that the tenant header gives a credential no access to another tenant's data or
+// TestTenantHeaderOpensNoOtherTenant checks that the tenant header gives a credential no access to another tenant's data or
 // key managers.
-func TestWhatWSO2Asks(t *testing.T) {
+func TestTenantHeaderOpensNoOtherTenant(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
 	b.create("tenants", map[string]any{"id": "umbrella"})

@@ -16,9 +16,9 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testproof"
 )
 
-// TestKindsOfForeignTokens checks that a gateway accepts a key manager's access tokens but not its
+// TestGatewayAcceptsOnlyAccessTokensOfAKeyManager checks that a gateway accepts a key manager's access tokens but not its
 // other JWTs. The node must give the same explanation.
-func TestKindsOfForeignTokens(t *testing.T) {
+func TestGatewayAcceptsOnlyAccessTokensOfAKeyManager(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
 	acme := b.partners["acme"]
@@ -52,8 +52,8 @@ func TestKindsOfForeignTokens(t *testing.T) {
 	}
 }
 
-// TestPathsBelowTheContext checks that gateway and node interpret paths identically.
-func TestPathsBelowTheContext(t *testing.T) {
+// TestGatewayAndNodeReadPathsAlike checks that gateway and node interpret paths identically.
+func TestGatewayAndNodeReadPathsAlike(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
 	b.create("apis", map[string]any{"name": "users", "context": "/users", "resources": []any{
@@ -74,13 +74,13 @@ func TestPathsBelowTheContext(t *testing.T) {
 	} {
 		b.checkDecision(path, at(path), want)
 	}
-	told := b.Await(200, "POST", "/admin/v1/explain", `{"token":"`+token+`","api":"users","method":"GET","url":"/users/admin","context_removed":true}`).JSON
-	assert.Equal(t, string(gateway.InsufficientScope), told["reason"], "without the context")
+	explanation := b.Await(200, "POST", "/admin/v1/explain", `{"token":"`+token+`","api":"users","method":"GET","url":"/users/admin","context_removed":true}`).JSON
+	assert.Equal(t, string(gateway.InsufficientScope), explanation["reason"], "without the context")
 }
 
-// TestSharedIssuers checks that creating or updating a shared issuer requires bound claims. A public
+// TestSharedIssuerNeedsBoundClaims checks that creating or updating a shared issuer requires bound claims. A public
 // client then gets tokens only for matching assertions.
-func TestSharedIssuers(t *testing.T) {
+func TestSharedIssuerNeedsBoundClaims(t *testing.T) {
 	t.Parallel()
 	s, key := newFixture(t), testproof.New(t)
 	const path = "/admin/v1/trusted-issuers"
@@ -102,8 +102,8 @@ func TestSharedIssuers(t *testing.T) {
 			assert.Contains(t, body, claim, "%s%s", issuer, more)
 		}
 	}
-	made := s.Await(201, "POST", path, record(github, `,"token_exchange":true,"bound_claims":{"repository":["acme/*"],"ref_protected":true,"run":7}`)).JSON
-	text, err := json.Marshal(made["bound_claims"])
+	creation := s.Await(201, "POST", path, record(github, `,"token_exchange":true,"bound_claims":{"repository":["acme/*"],"ref_protected":true,"run":7}`)).JSON
+	text, err := json.Marshal(creation["bound_claims"])
 	require.NoError(t, err, "%s", text)
 	assert.Equal(t, `{"ref_protected":["true"],"repository":["acme/*"],"run":["7"]}`, string(text))
 	at := path + "/~" + base64.RawURLEncoding.EncodeToString([]byte(github))

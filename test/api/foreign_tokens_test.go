@@ -39,8 +39,8 @@ func newGatewayFixture(t *testing.T) *gatewayFixture {
 		b.partners[name] = testpeer.NewIssuer(t, name, name+"_.+")
 		b.create("key-managers", b.partners[name].KeyManager(handling))
 	}
-	made := b.create("gateways", map[string]any{"name": "edge"})
-	b.credential, b.file = made["credential"].(string), filepath.Join(t.TempDir(), "gateway.cache")
+	edge := b.create("gateways", map[string]any{"name": "edge"})
+	b.credential, b.file = edge["credential"].(string), filepath.Join(t.TempDir(), "gateway.cache")
 	b.startGateway()
 	t.Cleanup(func() { b.close() })
 	return b
@@ -80,14 +80,14 @@ func (b *gatewayFixture) awaitReason(want gateway.Reason, r gateway.Request) {
 func (b *gatewayFixture) checkDecision(name string, ask gateway.Request, want gateway.Reason) {
 	b.t.Helper()
 	assert.Equal(b.t, want, b.reason(ask), name)
-	told := b.Await(200, "POST", "/admin/v1/explain",
+	explanation := b.Await(200, "POST", "/admin/v1/explain",
 		fmt.Sprintf(`{"token":%q,"api":%q,"method":%q,"url":%q}`, ask.Token, ask.API, ask.Method, ask.URL)).JSON
 	here := b.g.Explain(b.t.Context(), ask)
-	assert.Equal(b.t, string(want), told["reason"], name)
+	assert.Equal(b.t, string(want), explanation["reason"], name)
 	assert.Equal(b.t, want, here.Reason, name)
-	assert.Equal(b.t, here.KeyManager, told["key_manager"], name)
-	assert.Equal(b.t, here.Rule, told["rule"], name)
-	assert.True(b.t, strings.HasPrefix(told["detail"].(string), here.Detail.String()), "%s: a node explains %v, the gateway %+v", name, told, here)
+	assert.Equal(b.t, here.KeyManager, explanation["key_manager"], name)
+	assert.Equal(b.t, here.Rule, explanation["rule"], name)
+	assert.True(b.t, strings.HasPrefix(explanation["detail"].(string), here.Detail.String()), "%s: a node explains %v, the gateway %+v", name, explanation, here)
 }
 
 // TestOwnTokensAreExplainedAlike checks that gateway and node agree on tokens of the built-in key manager,
@@ -137,9 +137,9 @@ func TestOwnTokensAreExplainedAlike(t *testing.T) {
 	b.checkDecision("the built-in one disabled", at(opaque, "open"), gateway.KeyManagerDisabled)
 }
 
-// TestForeignTokens checks that a gateway accepts tokens of three external key managers where an API allows
-// them. It verifies JWTs locally and introspects opaque tokens.
-func TestForeignTokens(t *testing.T) {
+// TestGatewayAcceptsForeignTokensWhereAllowed checks that a gateway accepts tokens of three external key managers where
+// an API allows them. It verifies JWTs locally and introspects opaque tokens.
+func TestGatewayAcceptsForeignTokensWhereAllowed(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
 	acme, globex := b.partners["acme"], b.partners["globex"]
@@ -279,9 +279,9 @@ func TestChangesReachGateways(t *testing.T) {
 	assert.Zero(t, b.g.Status().Counts.Snapshots, "the gateway began anew")
 }
 
-// TestDisabledWhileTrafficFlows disables one of three key managers under load, with a thousand APIs. All its
+// TestDisablingAKeyManagerTakesEffectUnderLoad disables one of three key managers under load, with a thousand APIs. All its
 // tokens must then be rejected, and all other tokens accepted.
-func TestDisabledWhileTrafficFlows(t *testing.T) {
+func TestDisablingAKeyManagerTakesEffectUnderLoad(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
 	for i := range 1000 {
@@ -326,9 +326,9 @@ func TestDisabledWhileTrafficFlows(t *testing.T) {
 	b.awaitReason("", at(tokens["acme"][0], 1))
 }
 
-// TestACredentialForOneTenant checks that a gateway learns its tenant from its credential. It accepts only
+// TestGatewayLearnsItsTenantFromItsCredential checks that a gateway learns its tenant from its credential. It accepts only
 // tokens of that tenant and its key managers.
-func TestACredentialForOneTenant(t *testing.T) {
+func TestGatewayLearnsItsTenantFromItsCredential(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
 	b.create("tenants", map[string]any{"id": "shop"})
@@ -338,17 +338,17 @@ func TestACredentialForOneTenant(t *testing.T) {
 	}
 	issue := func(below, format string) string {
 		t.Helper()
-		made := post(below+"/admin/v1/clients", map[string]any{"client_name": format, "scope": "read", "access_token_format": format})
-		return b.AsClient(made["client_id"].(string), made["client_secret"].(string)).Await(200, "POST",
+		client := post(below+"/admin/v1/clients", map[string]any{"client_name": format, "scope": "read", "access_token_format": format})
+		return b.AsClient(client["client_id"].(string), client["client_secret"].(string)).Await(200, "POST",
 			below+"/oauth2/token", "grant_type=client_credentials").JSON["access_token"].(string)
 	}
 	partner := testpeer.NewIssuer(t, "partner", "partner_.+")
 	post("/t/shop/admin/v1/key-managers", partner.KeyManager(map[string]any{"order": 1, "kind": "reference", "value": "partner_"}))
 	post("/t/shop/admin/v1/apis", map[string]any{"name": "orders"})
-	ours, theirs := issue("/t/shop", "jwt"), issue("", "jwt")
+	ours, shopToken := issue("/t/shop", "jwt"), issue("", "jwt")
 
 	b.awaitReason("", gateway.Request{Token: ours}) // a gateway for all tenants, without further configuration
-	b.awaitReason("", gateway.Request{Token: theirs})
+	b.awaitReason("", gateway.Request{Token: shopToken})
 	b.awaitReason(gateway.UnknownAPI, gateway.Request{Token: ours, API: "orders"})
 
 	b.close()
@@ -365,7 +365,7 @@ func TestACredentialForOneTenant(t *testing.T) {
 			assert.Equal(t, "shop", who.Tenant, "%s at %q", name, api)
 		}
 	}
-	for name, token := range map[string]string{"a JWT of default": theirs, "a JWT of default's partner": b.partners["acme"].Token("k1", nil)} {
+	for name, token := range map[string]string{"a JWT of default": shopToken, "a JWT of default's partner": b.partners["acme"].Token("k1", nil)} {
 		assert.Equal(t, gateway.UnknownIssuer, b.reason(gateway.Request{Token: token}), name)
 	}
 }

@@ -43,10 +43,10 @@ func TestAGatewayWithACertificate(t *testing.T) {
 		"dev": "true", "dev-tls": "true", "tls-client-ca-file": ca.writeCAFile(), "data-dir": data,
 	}, newTLSClient(t, nil))
 	for _, name := range []string{"edge.example", "spiffe://example.org/edge"} {
-		made := s.create("gateways", map[string]any{"name": "for-" + name[:4], "certificate_name": name})
-		assert.Nil(t, made["credential"])
-		assert.Equal(t, name, made["certificate_name"])
-		assert.NotNil(t, made["gossip_key"])
+		edge := s.create("gateways", map[string]any{"name": "for-" + name[:4], "certificate_name": name})
+		assert.Nil(t, edge["credential"])
+		assert.Equal(t, name, edge["certificate_name"])
+		assert.NotNil(t, edge["gossip_key"])
 	}
 	s.Await(409, "POST", "/admin/v1/gateways", `{"name":"again","certificate_name":"Edge.example"}`)
 	for _, name := range []string{"*.example", "edge..example", "https://", "a b", "http://u@x/"} {
@@ -66,10 +66,10 @@ func TestAGatewayWithACertificate(t *testing.T) {
 	go func() { ended <- g.Run(ctx) }()
 	defer func() { cancel(); <-ended }()
 	for _, format := range []string{"jwt", "opaque"} { // the latter is introspected
-		made := s.create("clients", map[string]any{
+		edge := s.create("clients", map[string]any{
 			"client_id": format, "grant_types": []string{"client_credentials"}, "access_token_format": format,
 		})
-		secret, _ := made["client_secret"].(string)
+		secret, _ := edge["client_secret"].(string)
 		token, _ := s.AsClient(format, secret).Await(200, "POST", "/oauth2/token", "grant_type=client_credentials").
 			JSON["access_token"].(string)
 		accepts := func() bool {

@@ -71,15 +71,15 @@ func TestTokensForOthersAreRefused(t *testing.T) {
 				want = ""
 			}
 			b.awaitReason(want, gateway.Request{Token: token, API: "open"})
-			told := b.Await(200, "POST", "/admin/v1/explain", fmt.Sprintf(`{"token":%q,"audience":%q}`, token, audience)).JSON
-			assert.Equal(t, string(want), told["reason"], "%v %s", aud, audience)
+			explanation := b.Await(200, "POST", "/admin/v1/explain", fmt.Sprintf(`{"token":%q,"audience":%q}`, token, audience)).JSON
+			assert.Equal(t, string(want), explanation["reason"], "%v %s", aud, audience)
 		}
 		b.awaitReason(gateway.WrongAudience, gateway.Request{Token: acme.Token("k1", map[string]any{"aud": other}), API: "orders"})
 	}
 }
 
-// TestPublicResources checks requests that need no token, also after a restart from the cache file.
-func TestPublicResources(t *testing.T) {
+// TestPublicResourcesNeedNoToken checks requests that need no token, also after a restart from the cache file.
+func TestPublicResourcesNeedNoToken(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
 	b.Await(400, "POST", "/admin/v1/apis", `{"name":"shop","resources":[{"path":"/a","scopes":["read"],"public":true}]}`)

@@ -290,9 +290,9 @@ func (w *isolationSuite) checkOwnTenant(r httpapi.Route, path, name, auth string
 		assert.NotContains(w.t, a.Body, marker, "%s %s with the %s tells of another tenant", r.Method, real, name)
 		return
 	}
-	theirs, fakes := w.requestBodies(r, true), w.requestBodies(r, false)
-	for i := range theirs {
-		got, want := w.probe(r.Method, real, theirs[i], auth), w.probe(r.Method, none, fakes[i], auth)
+	realBodies, fakes := w.requestBodies(r, true), w.requestBodies(r, false)
+	for i := range realBodies {
+		got, want := w.probe(r.Method, real, realBodies[i], auth), w.probe(r.Method, none, fakes[i], auth)
 		list, _, _ := strings.Cut(path, "/{")
 		names := []string{
 			w.ids[list], w.key, w.ids["/devportal/v1/applications"], marker, "nothing-of-this-name", "globex", "nobodys", "client-", "user-",

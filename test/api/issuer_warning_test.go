@@ -31,9 +31,9 @@ func (l *sharedLog) String() string {
 	return l.text.String()
 }
 
-// TestAnotherIssuerIsNamed joins a node with another issuer, and restores a backup under another issuer.
+// TestDifferentIssuerCausesAWarning joins a node with another issuer, and restores a backup under another issuer.
 // Each time, a warning must name both issuers.
-func TestAnotherIssuerIsNamed(t *testing.T) {
+func TestDifferentIssuerCausesAWarning(t *testing.T) {
 	t.Parallel()
 	const old, other = "https://old.example", "https://other.example"
 	namesBoth := func(text string) bool { return strings.Contains(text, old) && strings.Contains(text, other) }

@@ -129,9 +129,9 @@ func TestKerberos(t *testing.T) {
 	s.webToken(400, "grant_type", "refresh_token", "refresh_token", got["refresh_token"].(string))
 }
 
-// TestATrustBetweenRealms checks that cross-realm tickets from a real KDC work once the realm is
+// TestCrossRealmTicketsWorkOnceAllowed checks that cross-realm tickets from a real KDC work once the realm is
 // allowed. Users with the same name in different realms stay distinct.
-func TestATrustBetweenRealms(t *testing.T) {
+func TestCrossRealmTicketsWorkOnceAllowed(t *testing.T) {
 	testsuite.Join(t, "directories")
 	t.Parallel()
 	kdc, sales := testpeer.StartKDC(t, ""), testpeer.StartKDC(t, "SALES.COM")

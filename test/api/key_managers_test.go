@@ -11,9 +11,9 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
-// TestARecognisedProduct checks that creation and checks report the product detected from a server's URL. The
+// TestProductIsDetectedFromItsURL checks that creation and checks report the product detected from a server's URL. The
 // check must not report untested steps as passed.
-func TestARecognisedProduct(t *testing.T) {
+func TestProductIsDetectedFromItsURL(t *testing.T) {
 	t.Parallel()
 	root := adminOf(t, apitest.StartDev(t))
 	other := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

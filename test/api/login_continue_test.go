@@ -20,9 +20,9 @@ func reload(t *testing.T, b *testbrowser.Browser, p *testbrowser.Page) *testbrow
 	return b.Open(t, p.URL.RequestURI())
 }
 
-// TestAFormIsAnsweredByAnAddress checks that each successful form redirects to a page that can be
+// TestFormRedirectsToAReloadablePage checks that each successful form redirects to a page that can be
 // reloaded, but only in the same browser.
-func TestAFormIsAnsweredByAnAddress(t *testing.T) {
+func TestFormRedirectsToAReloadablePage(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	p := s.signIn(s.Open(t, authorizePath("prompt", "consent", "response_mode", "form_post")))
@@ -51,9 +51,9 @@ func TestAFormIsAnsweredByAnAddress(t *testing.T) {
 	}
 }
 
-// TestTheSecondStepHasAnAddress checks that the second factor page can be reloaded. It keeps its user
+// TestSecondFactorPageCanBeReloaded checks that the second factor page can be reloaded. It keeps its user
 // even if another user signs in at that browser.
-func TestTheSecondStepHasAnAddress(t *testing.T) {
+func TestSecondFactorPageCanBeReloaded(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	secret, _, _ := s.enrollFactors()
@@ -69,9 +69,9 @@ func TestTheSecondStepHasAnAddress(t *testing.T) {
 	assert.Contains(t, p.Text, "<bdi>alice</bdi>", "somebody else goes on")
 }
 
-// TestAFormOfAnOldLogin checks that a password form rejected for an old login is not resubmitted on
+// TestRejectedPasswordFormIsNotResubmitted checks that a password form rejected for an old login is not resubmitted on
 // reload.
-func TestAFormOfAnOldLogin(t *testing.T) {
+func TestRejectedPasswordFormIsNotResubmitted(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	expectAccountPage(t, s.openAccount(s.Browser))
@@ -90,10 +90,10 @@ func (s *fixture) userID(name string) string {
 	return items[0].(map[string]any)["id"].(string)
 }
 
-// TestAHintFromABackEndEndsNothing checks that an ID token posted without a browser ends no session,
+// TestIDTokenWithoutABrowserEndsNoSession checks that an ID token posted without a browser ends no session,
 // because it does not authenticate the caller. The response gives a URL that ends the session when the user's
 // browser opens it.
-func TestAHintFromABackEndEndsNothing(t *testing.T) {
+func TestIDTokenWithoutABrowserEndsNoSession(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	got := s.redeem(200, callbackParams(t, s.SubmitForm(t, s.signIn(s.Open(t, authorizePath())), "decision", "allow")).Get("code"))

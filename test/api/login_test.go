@@ -81,13 +81,13 @@ func newFixtureWith(t *testing.T, settings map[string]string, client *http.Clien
 	}
 	s.Browser = s.newBrowser()
 	s.create("users", map[string]any{"username": "alice", "password": phrase, "name": "Alice"})
-	made := s.create("clients", map[string]any{
+	registration := s.create("clients", map[string]any{
 		"client_id": "web", "client_name": "Shop <b>", "grant_types": []string{"authorization_code", "refresh_token"},
 		"response_types": []string{"code"},
 		"redirect_uris":  []string{callback}, "post_logout_redirect_uris": []string{"https://app.example/bye"},
 		"scope": "openid profile offline_access read",
 	})
-	s.secret, _ = made["client_secret"].(string)
+	s.secret, _ = registration["client_secret"].(string)
 	return s
 }
 
@@ -129,10 +129,10 @@ func TestSignIn(t *testing.T) {
 	p := s.Open(t, authorizePath())
 	require.Equal(t, 200, p.Status)
 	require.Contains(t, p.Text, "Shop &lt;b&gt;")
-	wrong := s.SubmitForm(t, p, "username", "alice", "password", "wrong")
-	require.Nil(t, wrong.ExternalURL, "a wrong password")
-	require.Contains(t, wrong.Text, `role="alert"`, "a wrong password")
-	p = s.signIn(wrong)
+	refusal := s.SubmitForm(t, p, "username", "alice", "password", "wrong")
+	require.Nil(t, refusal.ExternalURL, "a wrong password")
+	require.Contains(t, refusal.Text, `role="alert"`, "a wrong password")
+	p = s.signIn(refusal)
 	require.Contains(t, p.Text, "Your name and profile", "no consent page")
 	answer := callbackParams(t, s.SubmitForm(t, p, "decision", "allow"))
 	assert.Equal(t, "s&t", answer.Get("state"))
@@ -159,9 +159,9 @@ func TestSignIn(t *testing.T) {
 	assert.NotNil(t, s.webToken(200, "grant_type", "refresh_token", "refresh_token", refresh)["access_token"], "a fresh login has ended what lives by the session")
 }
 
-// TestFormsOfOtherSites checks that a cross-site authorization POST uses the existing session (OpenID Connect
-// Core §3.1.2.1). Other cross-site forms have no effect.
-func TestFormsOfOtherSites(t *testing.T) {
+// TestCrossSitePostWorksOnlyForAuthorization checks that a cross-site authorization POST uses the existing session
+// (OpenID Connect Core §3.1.2.1). Other cross-site forms have no effect.
+func TestCrossSitePostWorksOnlyForAuthorization(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	login := s.Open(t, authorizePath())
@@ -176,8 +176,9 @@ func TestFormsOfOtherSites(t *testing.T) {
 	assert.Equal(t, 400, p.Status, "another browser goes on with the login")
 }
 
-// TestSignOut checks that logout requires confirmation unless the request has an ID token of this session.
-func TestSignOut(t *testing.T) {
+// TestLogoutNeedsConfirmationOrIDToken checks that logout requires confirmation unless the request has an ID token of
+// this session.
+func TestLogoutNeedsConfirmationOrIDToken(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	first := s.redeem(200, callbackParams(t, s.SubmitForm(t, s.signIn(s.Open(t, authorizePath())), "decision", "allow")).Get("code"))
@@ -230,9 +231,9 @@ func TestPushedRequestsAtTheServer(t *testing.T) {
 	assert.Equal(t, "invalid_request_uri", got.Get("error"), "a request_uri that was used")
 }
 
-// TestAnswersByForm tests the Form Post Response Mode. An invalid redirect URI must give an error page
+// TestFormPostResponseMode tests the Form Post Response Mode. An invalid redirect URI must give an error page
 // instead.
-func TestAnswersByForm(t *testing.T) {
+func TestFormPostResponseMode(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	p := s.SubmitForm(t, s.signIn(s.Open(t, authorizePath("response_mode", "form_post"))), "decision", "allow")
@@ -271,10 +272,10 @@ func TestAnswersByForm(t *testing.T) {
 func TestApplicationsAreToldOfALogout(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
-	told := make(chan url.Values, 4)
+	notices := make(chan url.Values, 4)
 	app := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_ = r.ParseForm() // a malformed form has no token
-		told <- r.PostForm
+		notices <- r.PostForm
 	}))
 	defer app.Close()
 	s.patch("clients/web", 200,
@@ -287,7 +288,7 @@ func TestApplicationsAreToldOfALogout(t *testing.T) {
 	assert.Contains(t, p.Text, `href="https://app.example/bye"`)
 	assert.Regexp(t, "; frame-src https: http:$", p.Header.Get("Content-Security-Policy"))
 	select {
-	case form := <-told:
+	case form := <-notices:
 		assert.Equal(t, 2, strings.Count(form.Get("logout_token"), "."))
 	case <-time.After(testwait.Patience):
 		t.Error("nobody was told by back channel")

@@ -25,9 +25,9 @@ func TestClientsAreToldWhenAllLoginsEnd(t *testing.T) {
 		t.Helper()
 		testwait.Until(t, "the logout token", func() bool { return len(p.requestsTo(told)) > seen })
 		calls := p.requestsTo(told)
-		said := jwtClaims(t, calls[seen].PostForm.Get("logout_token"))
-		assert.Equal(t, login["sid"], said["sid"])
-		assert.Equal(t, login["sub"], said["sub"])
+		logoutClaims := jwtClaims(t, calls[seen].PostForm.Get("logout_token"))
+		assert.Equal(t, login["sid"], logoutClaims["sid"])
+		assert.Equal(t, login["sub"], logoutClaims["sub"])
 		seen++
 	}
 	for _, tt := range []struct{ name, method, path, body string }{

@@ -33,8 +33,8 @@ func smtpFlags(smtp *testpeer.MailServer) map[string]string {
 	}
 }
 
-// TestMail follows every kind of mail from its cause to the use of its link.
-func TestMail(t *testing.T) {
+// TestEveryMailArrivesAndItsLinkWorks follows every kind of mail from its cause to the use of its link.
+func TestEveryMailArrivesAndItsLinkWorks(t *testing.T) {
 	testsuite.Join(t, "mail")
 	t.Parallel()
 	smtp := testpeer.StartSMTP(t)
@@ -373,8 +373,8 @@ func TestSignOutLeadsBack(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	s.signInToPortal(s.Browser)
-	asked := s.Open(t, "/oauth2/logout?portal=forged")
-	asked.FormTo(t, "/oauth2/logout")
+	logoutPage := s.Open(t, "/oauth2/logout?portal=forged")
+	logoutPage.FormTo(t, "/oauth2/logout")
 	require.NotEmpty(t, s.Cookies["keyraft-session"], "a forged ticket signs out")
 	_, answer := sendAsPortal(t, s.Browser, "POST", "/portal/session/end", "")
 	logout := strings.TrimPrefix(answer["logout"].(string), s.issuer)

@@ -20,8 +20,8 @@ import (
 // createKey creates an application with an API key, and waits for the gateways. It returns the key and its path.
 func (f *mcpFixture) createKey(application string, body object) (key, path string) {
 	keys := f.acme.createApp(application) + "/api-keys"
-	made := f.acme.expectJSON(201, "POST", keys+"?wait=gateways&timeout=30", body)
-	return text(made, "key"), keys + "/" + text(made, "id")
+	apiKey := f.acme.expectJSON(201, "POST", keys+"?wait=gateways&timeout=30", body)
+	return text(apiKey, "key"), keys + "/" + text(apiKey, "id")
 }
 
 func (f *mcpFixture) checkAPIKeys(t *testing.T) {
@@ -42,9 +42,9 @@ func (f *mcpFixture) checkAPIKeys(t *testing.T) {
 	expectChallenge(t, "a forged address", post(listTools, "ApiKey", remote), 403, "wrong_network")
 
 	expectChallenge(t, "a key without the tool's scope", post(deleteOrder, "ApiKey", reader), 403, `scope="orders:read orders:admin"`)
-	told := f.acme.Await(200, "POST", "/admin/v1/explain",
+	explanation := f.acme.Await(200, "POST", "/admin/v1/explain",
 		object{"token": reader, "api": "shop", "tool": "delete_order", "address": "127.0.0.1"})
-	assert.Contains(t, told.Field("detail"), "all of these scopes: orders:read, orders:admin", "a node explains %s", told.Body)
+	assert.Contains(t, explanation.Field("detail"), "all of these scopes: orders:read, orders:admin", "a node explains %s", explanation.Body)
 }
 
 // checkExpiry runs a second proxy, which has a load balancer in front and a clock that the test sets.
@@ -76,11 +76,11 @@ func (f *mcpFixture) checkExpiry(t *testing.T) {
 		<-done
 	})
 	second := &mcpFixture{addr: map[string]string{"proxy_listen": ln.Addr().String()}}
-	made := f.acme.expectJSON(201, "POST", f.acme.createApp("expiring")+"/api-keys",
+	apiKey := f.acme.expectJSON(201, "POST", f.acme.createApp("expiring")+"/api-keys",
 		object{"api": "shop", "expires_in": 3600, "networks": []string{"192.0.2.7"}})
 	headers := map[string][]string{
 		"a token":    {"Authorization", "Bearer " + f.issue("orders:read", mcp)},
-		"an API key": {"ApiKey", text(made, "key"), "X-Forwarded-For", "198.51.100.1, 192.0.2.7"},
+		"an API key": {"ApiKey", text(apiKey, "key"), "X-Forwarded-For", "198.51.100.1, 192.0.2.7"},
 	}
 	ask := func(name string) Response {
 		return second.at(t, "proxy_listen").Send("GET", "/mcp", nil, headers[name]...)

@@ -46,10 +46,10 @@ func TestMCPServersAreValidated(t *testing.T) {
 		assert.Equal(t, 400, r.Status, "%s: %s", members, r.Body)
 		assert.Equal(t, field, r.Field("field"), members)
 	}
-	made := b.Await(201, "POST", "/admin/v1/apis", shopAPI)
-	again := b.Await(200, "PUT", "/admin/v1/apis/shop", made.Body)
-	assert.Equal(t, "/mcp", made.Field("context"))
-	assert.Equal(t, made.Body, again.Body)
+	creation := b.Await(201, "POST", "/admin/v1/apis", shopAPI)
+	again := b.Await(200, "PUT", "/admin/v1/apis/shop", creation.Body)
+	assert.Equal(t, "/mcp", creation.Field("context"))
+	assert.Equal(t, creation.Body, again.Body)
 
 	// An older gateway ignores the member mcp. It must then see a disabled API.
 	var list struct{ Items []wire.API }
@@ -69,12 +69,12 @@ func TestMCPServersAreValidated(t *testing.T) {
 		b.startGateway()
 	}
 	b.awaitReason(gateway.InsufficientScope, deletion)
-	told := b.Await(200, "POST", "/admin/v1/explain", map[string]any{"token": token, "api": "shop", "tool": "delete_order"})
+	explanation := b.Await(200, "POST", "/admin/v1/explain", map[string]any{"token": token, "api": "shop", "tool": "delete_order"})
 	here := b.g.Explain(t.Context(), deletion)
-	assert.Equal(t, "orders:read orders:admin", told.Field("scope"), told.Body)
-	assert.Equal(t, here.Detail.String(), told.Field("detail"))
-	told = b.Await(200, "POST", "/admin/v1/explain", map[string]any{"token": token, "api": "shop", "mcp_method": "tools/call"})
-	assert.Equal(t, "bad_mcp_request", told.Field("reason"), "a call without a name: %s", told.Body)
+	assert.Equal(t, "orders:read orders:admin", explanation.Field("scope"), explanation.Body)
+	assert.Equal(t, here.Detail.String(), explanation.Field("detail"))
+	explanation = b.Await(200, "POST", "/admin/v1/explain", map[string]any{"token": token, "api": "shop", "mcp_method": "tools/call"})
+	assert.Equal(t, "bad_mcp_request", explanation.Field("reason"), "a call without a name: %s", explanation.Body)
 	metadata := b.g.BuildMetadata(gateway.MetadataRequest{Method: "GET", Path: gateway.MetadataPath})
 	var document struct {
 		Servers []string `json:"authorization_servers"`
@@ -129,10 +129,10 @@ func TestMCPScopesOfSelfRegisteredClients(t *testing.T) {
 	var id string
 	var client *Client
 	for _, scope := range []any{nil, "orders:read", "orders:read offline_access", "openid orders:read"} {
-		made := register(201, scope)
-		assert.NotContains(t, made.Field("scope"), "orders", "the client has a server's scope for every audience: %s", made.Body)
-		id = made.Field("client_id")
-		client = s.AsClient(id, made.Field("client_secret"))
+		registration := register(201, scope)
+		assert.NotContains(t, registration.Field("scope"), "orders", "the client has a server's scope for every audience: %s", registration.Body)
+		id = registration.Field("client_id")
+		client = s.AsClient(id, registration.Field("client_secret"))
 		for _, step := range []struct{ asked, want, shown string }{
 			{"", "orders:read", mcp},
 			{"orders:read orders:admin offline_access", "orders:read orders:admin offline_access orders:write", "orders:write"},

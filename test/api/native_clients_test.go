@@ -40,9 +40,9 @@ func TestRegistrationDropsWhatThePolicyForbids(t *testing.T) {
 		`"grant_types":["authorization_code","implicit"],"response_types":["code","code id_token"],"scope":"openid"`,
 		`"grant_types":["authorization_code","implicit"],"response_types":["code id_token"],"scope":"orders openid"`,
 	} {
-		made := admin.As("").Await(201, "POST", "/oauth2/register", app+more+"}")
-		stored := admin.Await(200, "GET", "/admin/v1/clients/"+made.Field("client_id"), nil)
-		for _, r := range []Response{made, stored} {
+		registration := admin.As("").Await(201, "POST", "/oauth2/register", app+more+"}")
+		stored := admin.Await(200, "GET", "/admin/v1/clients/"+registration.Field("client_id"), nil)
+		for _, r := range []Response{registration, stored} {
 			got := fmt.Sprintf("%v %v %v", r.JSON["grant_types"], r.JSON["response_types"], r.JSON["scope"])
 			assert.Equal(t, "[authorization_code] [code] openid", got, more)
 		}

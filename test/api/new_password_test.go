@@ -243,18 +243,18 @@ func TestSetUpOffersAPasskey(t *testing.T) {
 	key := &testfactor.Authenticator{Origin: namedIssuer}
 	p := s.signIn(s.Open(t, authorizePath()))
 	totpSecret(t, p)
-	var asked *testbrowser.Form
+	var passkeyForm *testbrowser.Form
 	for i := range p.Forms {
 		if p.Forms[i].Data["passkey"] == "create" {
-			asked = &p.Forms[i]
+			passkeyForm = &p.Forms[i]
 		}
 	}
-	require.NotNil(t, asked, "no passkey is offered: %s", p.Text)
-	require.Equal(t, "/factor/setup", asked.Action)
+	require.NotNil(t, passkeyForm, "no passkey is offered: %s", p.Text)
+	require.Equal(t, "/factor/setup", passkeyForm.Action)
 	require.Empty(t, s.Cookies["__Host-keyraft-session"])
 	create := func(from *testfactor.Authenticator) *testbrowser.Page {
-		return s.SubmitTo(t, &testbrowser.Page{URL: p.URL, Forms: []testbrowser.Form{*asked}}, "/factor/setup",
-			"answer", from.Create(t, asked.Data["options"]))
+		return s.SubmitTo(t, &testbrowser.Page{URL: p.URL, Forms: []testbrowser.Form{*passkeyForm}}, "/factor/setup",
+			"answer", from.Create(t, passkeyForm.Data["options"]))
 	}
 	expectFormError(t, create(&testfactor.Authenticator{Origin: "https://evil.example"}), "passkey was not accepted")
 	done := passRecoveryCodes(t, s.Browser, create(key))
@@ -280,8 +280,8 @@ func TestConsentNamesClaims(t *testing.T) {
 	assert.Contains(t, expectAccountPage(t, s.openAccount(s.Browser)).Text, "<bdi>Your telephone number</bdi>")
 }
 
-// TestTheAccountByPages checks that the account page paginates long lists.
-func TestTheAccountByPages(t *testing.T) {
+// TestAccountPagePaginatesLongLists checks that the account page paginates long lists.
+func TestAccountPagePaginatesLongLists(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	expectAccountPage(t, s.openAccount(s.Browser))

@@ -99,14 +99,14 @@ func (p *oddInputSuite) fillPath(path string) string {
 // checkResponse fails on a server error, and on a rejection without an explanation.
 func (p *oddInputSuite) checkResponse(w Response, method, path, body string) {
 	p.t.Helper()
-	why := w.Field("detail") + w.Field("error_description") + w.Field("description")
+	reason := w.Field("detail") + w.Field("error_description") + w.Field("description")
 	// The test registers directories at addresses where no server answers.
-	otherServerFailed := w.Status == 502 || w.Status == 503 && strings.HasPrefix(why, "the directory that knows this user can't be reached")
+	otherServerFailed := w.Status == 502 || w.Status == 503 && strings.HasPrefix(reason, "the directory that knows this user can't be reached")
 	if !otherServerFailed {
 		assert.Less(p.t, w.Status, 500, "%s %s %.300s: %.300s", method, path, body, w.Body)
 	}
 	if w.Status >= 400 && !strings.Contains(w.Header.Get("Content-Type"), "html") {
-		assert.NotEmpty(p.t, why, "%s %s %.300s: %d gives no reason: %.300s", method, path, body, w.Status, w.Body)
+		assert.NotEmpty(p.t, reason, "%s %s %.300s: %d gives no reason: %.300s", method, path, body, w.Status, w.Body)
 	}
 	if w.Status < 300 {
 		p.taken++
@@ -128,9 +128,9 @@ func schemaFields(ref *openapi3.SchemaRef) []string {
 	return slices.Sorted(maps.Keys(names))
 }
 
-// TestOddInput puts unusual values into every documented JSON field and path parameter. Each must be
+// TestOddJSONValuesCauseNoServerError puts unusual values into every documented JSON field and path parameter. Each must be
 // accepted or rejected with a reason, without a server error. Accepted objects must be readable.
-func TestOddInput(t *testing.T) {
+func TestOddJSONValuesCauseNoServerError(t *testing.T) {
 	t.Parallel()
 	doc := loadDocument(t)
 	node := apitest.StartDev(t)
@@ -197,9 +197,9 @@ func TestOddInput(t *testing.T) {
 	assert.GreaterOrEqual(t, p.taken, 100, "only %d requests were taken: the test asks for nothing", p.taken)
 }
 
-// TestOddForms puts unusual values into every documented form and query parameter, with and without
+// TestOddFormValuesCauseNoServerError puts unusual values into every documented form and query parameter, with and without
 // client credentials. Rejections must have a reason and must not be server errors.
-func TestOddForms(t *testing.T) {
+func TestOddFormValuesCauseNoServerError(t *testing.T) {
 	t.Parallel()
 	doc := loadDocument(t)
 	node := apitest.StartDev(t)

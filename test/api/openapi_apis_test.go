@@ -8,13 +8,13 @@ import (
 
 func (h *openAPISuite) checkAPIs() {
 	const path, one = "apis", "apis/orders"
-	made := map[string]any{
+	body := map[string]any{
 		"name": "orders", "version": "v1", "context": "/orders/{version}", "key_managers": []string{"resident"},
 		"audience":  []string{"https://api.example"},
 		"resources": []map[string]any{{"method": "GET", "path": "/{id}", "scopes": []string{"read", "admin"}}, {"path": "/health"}},
 	}
-	h.checkAdmin("POST", path, made, 201)
-	h.checkAdmin("POST", path, made, 409)
+	h.checkAdmin("POST", path, body, 201)
+	h.checkAdmin("POST", path, body, 409)
 	a := h.checkAdmin("POST", path, map[string]any{"name": "x", "key_managers": []string{"okta"}}, 400)
 	assert.Equal(h.t, "key_managers", a.Field("field"), "an unknown key manager: %s", a.Body)
 	h.checkAdmin("POST", path, map[string]any{

@@ -17,15 +17,15 @@ func (h *openAPISuite) checkApplications() {
 			auth: "Bearer " + h.node.AdminToken(), status: status,
 		})
 	}
-	made := dev("POST", "", map[string]any{"name": "Orders", "attributes": map[string]string{"cost centre": "42"}}, 201)
+	record := dev("POST", "", map[string]any{"name": "Orders", "attributes": map[string]string{"cost centre": "42"}}, 201)
 	dev("POST", "", map[string]any{"name": "", "colour": "red"}, 400)
 	dev("GET", "?limit=1", nil, 200)
 	dev("GET", "?limit=x", nil, 400)
-	at := "/" + made.Field("id")
+	at := "/" + record.Field("id")
 	dev("GET", at, nil, 200)
 	dev("GET", "/none", nil, 404)
-	dev("PUT", at, map[string]any{"name": "Orders", "description": "Sells"}, 200, "If-Match", made.Header.Get("ETag"))
-	dev("PUT", at, map[string]any{"name": "Orders"}, 412, "If-Match", made.Header.Get("ETag"))
+	dev("PUT", at, map[string]any{"name": "Orders", "description": "Sells"}, 200, "If-Match", record.Header.Get("ETag"))
+	dev("PUT", at, map[string]any{"name": "Orders"}, 412, "If-Match", record.Header.Get("ETag"))
 	dev("PATCH", at, map[string]any{"description": nil, "attributes": map[string]any{"a": "b"}}, 200)
 	dev("PATCH", at, map[string]any{"id": "other"}, 400)
 	dev("POST", at+"/accept", nil, 409)
@@ -38,12 +38,12 @@ func (h *openAPISuite) checkApplications() {
 		"additional_properties": map[string]any{"application_access_token_expiry_time": 600}}, 201)
 	dev("POST", keys, map[string]any{"key_type": "PRODUCTION"}, 409)
 	dev("POST", keys, map[string]any{"key_type": "TEST"}, 400)
-	looked := dev("POST", keys+"/preview",
+	preview := dev("POST", keys+"/preview",
 		map[string]any{"key_type": "PRODUCTION", "grant_types": []string{"client_credentials"},
 			"redirect_uris":         []string{"https://a.example/cb", "http://a.example/cb"},
 			"additional_properties": map[string]any{"bypassClientCredentials": true, "application_access_token_expiry_time": 0}}, 200)
 	for _, field := range []string{"grant_types", "redirect_uris[1]", "additional_properties.application_access_token_expiry_time"} {
-		assert.Contains(h.t, looked.Body, `{"field":"`+field+`"`, "what is wrong with %s is not told", field)
+		assert.Contains(h.t, preview.Body, `{"field":"`+field+`"`, "what is wrong with %s is not told", field)
 	}
 	dev("POST", keys+"/preview", map[string]any{"key_manager": "nobody"}, 400)
 	dev("POST", "/none/keys/preview", map[string]any{"key_type": "PRODUCTION"}, 404)
@@ -60,14 +60,14 @@ func (h *openAPISuite) checkApplications() {
 	public := map[string]any{
 		"key_type": "PRODUCTION", "grant_types": []string{"password"}, "additional_properties": map[string]any{"bypassClientCredentials": true},
 	}
-	looked = dev("POST", keys+"/preview", public, 200)
-	assert.Contains(h.t, looked.Body, "refresh_token_rotation", "a change that will be refused looks good")
+	preview = dev("POST", keys+"/preview", public, 200)
+	assert.Contains(h.t, preview.Body, "refresh_token_rotation", "a change that will be refused looks good")
 	dev("PUT", one, map[string]any{"grant_types": public["grant_types"], "additional_properties": public["additional_properties"]}, 400)
 	h.checkAdmin("PATCH", client, map[string]any{"refresh_token_rotation": nil}, 200)
 	secret := map[string]any{"key_type": "PRODUCTION", "additional_properties": map[string]any{"jwks": `{"keys":[{"kty":"oct","k":"AAAA"}]}`}}
-	looked, refused := dev("POST", keys+"/preview", secret, 200), dev("PUT", one, secret, 400)
+	preview, refused := dev("POST", keys+"/preview", secret, 200), dev("PUT", one, secret, 400)
 	assert.Equal(h.t, "additional_properties.jwks", refused.Field("field"), "a key set with a secret")
-	assert.Contains(h.t, looked.Body, `{"field":"additional_properties.jwks"`, "its preview")
+	assert.Contains(h.t, preview.Body, `{"field":"additional_properties.jwks"`, "its preview")
 	dev("POST", one+"/token", map[string]any{"scopes": []string{"write"}}, 200)
 	dev("POST", one+"/token", map[string]any{"scopes": []string{"more"}}, 409)
 	dev("POST", one+"/regenerate-secret", nil, 200)
@@ -100,7 +100,7 @@ func (h *openAPISuite) checkApplications() {
 		"key_manager": "down", "key_type": "SANDBOX", "grant_types": []string{"client_credentials"},
 	}, 502)
 	dev("POST", keys+"/"+failed.Field("id")+"/clean-up", nil, 204)
-	h.checkPendingChanges(made.Field("id"))
+	h.checkPendingChanges(record.Field("id"))
 	dev("DELETE", at, nil, 204)
 	dev("DELETE", at, nil, 404)
 

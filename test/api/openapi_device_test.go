@@ -10,10 +10,10 @@ import (
 
 func (h *openAPISuite) checkDeviceAndCIBA() {
 	const deviceGrant, cibaGrant = "urn:ietf:params:oauth:grant-type:device_code", "urn:openid:params:grant-type:ciba"
-	made := h.checkAdmin("POST", "clients", map[string]any{
+	client := h.checkAdmin("POST", "clients", map[string]any{
 		"client_id": "console", "grant_types": []string{deviceGrant, cibaGrant}, "scope": "openid", "backchannel_token_delivery_mode": "poll",
 	}, 201)
-	basic := apitest.BasicAuth("console", made.Field("client_secret"))
+	basic := apitest.BasicAuth("console", client.Field("client_secret"))
 	post := func(path, body string, status int, code string) Response {
 		h.t.Helper()
 		return h.check(apiCall{method: "POST", path: path, body: body, auth: basic, status: status, code: code})
@@ -24,13 +24,13 @@ func (h *openAPISuite) checkDeviceAndCIBA() {
 	post("/oauth2/device_authorize", "scope=admin", 400, "invalid_scope")
 	post("/oauth2/token", "grant_type="+deviceGrant+"&device_code="+begun.Field("device_code"), 400, "authorization_pending")
 	post("/oauth2/token", "grant_type="+deviceGrant+"&device_code="+begun.Field("device_code"), 400, "slow_down")
-	asked := post("/oauth2/bc-authorize", "scope=openid&login_hint=visitor&binding_message=W4SCT&requested_expiry=60", 200, "")
+	authorization := post("/oauth2/bc-authorize", "scope=openid&login_hint=visitor&binding_message=W4SCT&requested_expiry=60", 200, "")
 	post("/oauth2/bc-authorize", "scope=openid&login_hint=nobody", 400, "unknown_user_id")
 	for range 15 {
 		post("/oauth2/bc-authorize", "scope=openid&login_hint=visitor", 200, "")
 	}
 	post("/oauth2/bc-authorize", "scope=openid&login_hint=visitor", 403, "access_denied")
-	post("/oauth2/token", "grant_type="+cibaGrant+"&auth_req_id="+asked.Field("auth_req_id"), 400, "authorization_pending")
+	post("/oauth2/token", "grant_type="+cibaGrant+"&auth_req_id="+authorization.Field("auth_req_id"), 400, "authorization_pending")
 
 	b := h.newSession()
 	b.page("GET", "/device", "", 200)

@@ -13,24 +13,24 @@ import (
 // checkUserStores uses directories that are unreachable.
 func (h *openAPISuite) checkUserStores() {
 	const path, one = "user-stores", "user-stores/CORP"
-	made := map[string]any{
+	body := map[string]any{
 		"name": "CORP", "type": "ldap", "order": 1, "urls": []string{"ldap://127.0.0.1:1"},
 		"user_base": "ou=people,dc=example,dc=com", "group_base": "ou=groups,dc=example,dc=com",
 		"bind_dn": "cn=reader,dc=example,dc=com", "bind_password": "a secret",
 		"claim_mapping": []map[string]string{{"remote": "mail", "local": "email"}},
 		"role_mapping":  []map[string]string{{"remote": "staff", "local": "clerk"}}, "timeout": "1s",
 	}
-	h.checkAdmin("POST", path, made, 201)
-	h.checkAdmin("POST", path, made, 409)
+	h.checkAdmin("POST", path, body, 201)
+	h.checkAdmin("POST", path, body, 409)
 	h.checkAdmin("POST", path, map[string]any{"name": "x", "type": "nis", "order": 1, "urls": []string{"ldaps://x"}, "user_base": "dc=x"}, 400)
 	h.checkAdmin("GET", path+"?limit=1", nil, 200)
 	h.checkAdmin("GET", path+"?limit=x", nil, 400)
 	got := h.checkAdmin("GET", one, nil, 200)
-	_, shown := got.JSON["bind_password"]
-	assert.False(h.t, shown, "a user store shows its account's password")
-	delete(made, "bind_password") // the stored value is kept
-	h.checkAdmin("PUT", one, made, 200, "If-Match", got.Header.Get("ETag"))
-	h.checkAdmin("PUT", one, made, 412, "If-Match", got.Header.Get("ETag"))
+	_, isShown := got.JSON["bind_password"]
+	assert.False(h.t, isShown, "a user store shows its account's password")
+	delete(body, "bind_password") // the stored value is kept
+	h.checkAdmin("PUT", one, body, 200, "If-Match", got.Header.Get("ETag"))
+	h.checkAdmin("PUT", one, body, 412, "If-Match", got.Header.Get("ETag"))
 	h.checkAdmin("PATCH", one, map[string]any{"order": 2}, 200)
 	h.checkAdmin("PATCH", one, map[string]any{"urls": []string{"ldap://dc1.example.com"}}, 400)
 	h.checkAdmin("POST", one+"/check", nil, 200)
@@ -43,22 +43,22 @@ func (h *openAPISuite) checkUserStores() {
 func (h *openAPISuite) checkKerberosRealms() {
 	const path, one = "kerberos-realms", "kerberos-realms/EXAMPLE.COM"
 	svc := testpeer.NewService(h.t, "HTTP/localhost")
-	made := map[string]any{
+	body := map[string]any{
 		"name": svc.Realm, "services": []string{svc.Name}, "keytab": base64.StdEncoding.EncodeToString(svc.Keytab),
 		"clock_skew": "2m", "spnego": true,
 		"role_mapping": []map[string]string{{"remote": "S-1-5-21-1-2-3-513", "local": "clerk"}},
 	}
-	h.checkAdmin("POST", path, made, 201)
-	h.checkAdmin("POST", path, made, 409)
+	h.checkAdmin("POST", path, body, 201)
+	h.checkAdmin("POST", path, body, 409)
 	h.checkAdmin("POST", path, map[string]any{"name": "B.COM", "services": []string{"HTTP/b"}, "keytab": "eA=="}, 400)
 	h.checkAdmin("GET", path+"?limit=1", nil, 200)
 	h.checkAdmin("GET", path+"?limit=x", nil, 400)
 	got := h.checkAdmin("GET", one, nil, 200)
-	_, shown := got.JSON["keytab"]
-	assert.False(h.t, shown, "a realm shows its keytab")
-	delete(made, "keytab") // the stored value is kept
-	h.checkAdmin("PUT", one, made, 200, "If-Match", got.Header.Get("ETag"))
-	h.checkAdmin("PUT", one, made, 412, "If-Match", got.Header.Get("ETag"))
+	_, isShown := got.JSON["keytab"]
+	assert.False(h.t, isShown, "a realm shows its keytab")
+	delete(body, "keytab") // the stored value is kept
+	h.checkAdmin("PUT", one, body, 200, "If-Match", got.Header.Get("ETag"))
+	h.checkAdmin("PUT", one, body, 412, "If-Match", got.Header.Get("ETag"))
 	h.checkAdmin("PATCH", one, map[string]any{"clock_skew": "3m"}, 200)
 	h.checkAdmin("PATCH", one, map[string]any{"clock_skew": "3h"}, 400)
 	h.checkAdmin("POST", one+"/check", nil, 200)

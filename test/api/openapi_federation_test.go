@@ -10,19 +10,19 @@ import (
 // checkFederation covers identity providers and SAML service providers.
 func (h *openAPISuite) checkFederation() {
 	const idp, one = "identity-providers", "identity-providers/corp"
-	made := map[string]any{
+	body := map[string]any{
 		"name": "corp", "issuer": h.node.URL, "client_id": "x", "client_secret": "a secret", "provision": true,
 		"roles_claim": "groups", "role_mapping": []map[string]string{{"remote": "a", "local": "b"}},
 	}
-	h.checkAdmin("POST", idp, made, 400) // it is this server
-	made["issuer"] = "https://127.0.0.1:1"
-	h.checkAdmin("POST", idp, made, 201)
-	h.checkAdmin("POST", idp, made, 409)
+	h.checkAdmin("POST", idp, body, 400) // it is this server
+	body["issuer"] = "https://127.0.0.1:1"
+	h.checkAdmin("POST", idp, body, 201)
+	h.checkAdmin("POST", idp, body, 409)
 	h.checkAdmin("GET", idp+"?limit=1", nil, 200)
 	h.checkAdmin("GET", idp+"?limit=x", nil, 400)
 	got := h.checkAdmin("GET", one, nil, 200)
-	_, shown := got.JSON["client_secret"]
-	assert.False(h.t, shown, "an identity provider shows its client secret")
+	_, isShown := got.JSON["client_secret"]
+	assert.False(h.t, isShown, "an identity provider shows its client secret")
 	h.checkAdmin("PUT", one, map[string]any{"issuer": "https://127.0.0.1:1", "client_id": "y"}, 200, "If-Match", got.Header.Get("ETag"))
 	h.checkAdmin("PUT", one, map[string]any{"issuer": "https://127.0.0.1:1", "client_id": "y"}, 412, "If-Match", got.Header.Get("ETag"))
 	h.checkAdmin("PATCH", one, map[string]any{"display_name": "Corp"}, 200)

@@ -10,13 +10,13 @@ import (
 )
 
 func (h *openAPISuite) checkGateways() {
-	made := h.checkAdmin("POST", "gateways", map[string]any{"name": "edge"}, 201)
+	edge := h.checkAdmin("POST", "gateways", map[string]any{"name": "edge"}, 201)
 	h.checkAdmin("POST", "gateways", map[string]any{"name": "edge"}, 409)
 	h.checkAdmin("POST", "gateways", map[string]any{"name": "no such name"}, 400)
 	gateway := func(path string, status int, header ...string) Response {
 		h.t.Helper()
 		return h.check(apiCall{
-			method: "GET", path: "/gateway/v1/" + path, auth: "Bearer " + made.Field("credential"), header: header, status: status,
+			method: "GET", path: "/gateway/v1/" + path, auth: "Bearer " + edge.Field("credential"), header: header, status: status,
 		})
 	}
 	for _, path := range []string{"revocations", "events"} {
@@ -37,16 +37,16 @@ func (h *openAPISuite) checkGateways() {
 	gateway("revocations?since=0&also=manager,api", 200)
 	gateway("apis?cursor=x", 400)
 	for query, status := range map[string]int{"?instance=one": 204, "?instance=a/b": 400} {
-		h.check(apiCall{method: "DELETE", path: "/gateway/v1/instances" + query, auth: "Bearer " + made.Field("credential"), status: status})
+		h.check(apiCall{method: "DELETE", path: "/gateway/v1/instances" + query, auth: "Bearer " + edge.Field("credential"), status: status})
 	}
 	for _, path := range []string{"revocations/snapshot", "jwks", "members", "key-managers", "apis"} {
 		gateway(path, 200)
 		gateway(path, 400, "Content_Length", "1")
 	}
-	h.checkExternalTokens(made.Field("credential"))
+	h.checkExternalTokens(edge.Field("credential"))
 	h.checkAdmin("GET", "gateways", nil, 200)
 	h.checkAdmin("GET", "gateways?consistency=perhaps", nil, 400)
-	h.checkAdmin("DELETE", "gateways/"+made.Field("id"), nil, 204)
+	h.checkAdmin("DELETE", "gateways/"+edge.Field("id"), nil, 204)
 	h.checkAdmin("DELETE", "gateways/edge/instances/edge-1", nil, 204)
 	h.checkAdmin("DELETE", "gateways/edge/instances/edge-1", nil, 404)
 	h.checkAdmin("DELETE", "gateways/nobody", nil, 404)

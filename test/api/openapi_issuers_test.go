@@ -21,13 +21,13 @@ func (h *openAPISuite) checkTrustedIssuers() {
 	const path, iss = "trusted-issuers", "https://idp.example"
 	one := path + "/~aHR0cHM6Ly9pZHAuZXhhbXBsZQ"
 	jwks := json.RawMessage(`{"keys":[{"kty":"OKP","crv":"Ed25519","kid":"k1","x":"11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"}]}`)
-	made := map[string]any{
+	body := map[string]any{
 		"issuer": iss, "jwks": jwks, "map_to_user": true, "audiences": []string{"keyraft"}, "subject_claim": "user", "clients": []string{"app"},
 		"scopes": []string{"read"}, "max_lifetime": "10m", "token_exchange": true,
 		"claim_mapping": []map[string]string{{"remote": "dept", "local": "department"}},
 	}
-	h.checkAdmin("POST", path, made, 201)
-	h.checkAdmin("POST", path, made, 409)
+	h.checkAdmin("POST", path, body, 201)
+	h.checkAdmin("POST", path, body, 409)
 	h.checkAdmin("POST", path, map[string]any{"issuer": "https://x.example", "jwks_uri": "https://169.254.169.254/"}, 400)
 	h.checkAdmin("GET", path+"?limit=1", nil, 200)
 	h.checkAdmin("GET", path+"?limit=x", nil, 400)
@@ -64,11 +64,11 @@ func (h *openAPISuite) checkTrustedIssuers() {
 
 func (h *openAPISuite) checkSAMLIssuers(path string) {
 	certificate := string(samlCertificate(h.t))
-	made := map[string]any{
+	body := map[string]any{
 		"issuer": "urn:idp", "kind": "saml", "certificates": []string{certificate},
 		"roles_claim": "http://wso2.org/claims/role", "role_mapping": []map[string]string{{"remote": "a", "local": "b"}},
 	}
-	h.checkAdmin("POST", path, made, 201)
+	h.checkAdmin("POST", path, body, 201)
 	h.checkAdmin("GET", path+"/urn:idp", nil, 200)
 	h.checkAdmin("PATCH", path+"/urn:idp", map[string]any{"certificates": certificate}, 200)
 	h.checkAdmin("PATCH", path+"/urn:idp", map[string]any{"metadata": "<EntityDescriptor/>"}, 400)

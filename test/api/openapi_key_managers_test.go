@@ -7,22 +7,22 @@ func (h *openAPISuite) checkKeyManagers() {
 	h.checkAdmin("GET", "connectors?x=1", nil, 400)
 	found := h.checkAdmin("POST", path+"/discover", map[string]any{"url": h.node.URL, "type": "oidc"}, 200)
 	h.checkAdmin("POST", path+"/discover", map[string]any{"url": "https://169.254.169.254/"}, 422)
-	made := found.JSON
-	delete(made, "recognised")
-	delete(made, "warnings")
-	made["name"], made["issuer"] = "partner", "https://partner.example"
-	made["connection"] = map[string]any{"client_id": "keyraft", "client_secret": "s3cret-of-the-partner"}
-	made["token_handling"] = []any{map[string]any{"kind": "reference", "value": "partner_"}}
-	made["permissions"] = map[string]any{"kind": "deny", "roles": []string{"guest"}}
-	h.checkAdmin("POST", path, made, 201)
-	h.checkAdmin("POST", path, made, 409)
+	body := found.JSON
+	delete(body, "recognised")
+	delete(body, "warnings")
+	body["name"], body["issuer"] = "partner", "https://partner.example"
+	body["connection"] = map[string]any{"client_id": "keyraft", "client_secret": "s3cret-of-the-partner"}
+	body["token_handling"] = []any{map[string]any{"kind": "reference", "value": "partner_"}}
+	body["permissions"] = map[string]any{"kind": "deny", "roles": []string{"guest"}}
+	h.checkAdmin("POST", path, body, 201)
+	h.checkAdmin("POST", path, body, 409)
 	h.checkAdmin("POST", path, map[string]any{"name": "x", "type": "oidc"}, 400)
 	h.checkAdmin("GET", path+"?limit=1", nil, 200)
 	h.checkAdmin("GET", path+"?limit=x", nil, 400)
 	got := h.checkAdmin("GET", path+"/partner", nil, 200)
 	h.checkAdmin("GET", path+"/none", nil, 404)
-	h.checkAdmin("PUT", path+"/partner", made, 200, "If-Match", got.Header.Get("ETag"))
-	h.checkAdmin("PUT", path+"/partner", made, 412, "If-Match", got.Header.Get("ETag"))
+	h.checkAdmin("PUT", path+"/partner", body, 200, "If-Match", got.Header.Get("ETag"))
+	h.checkAdmin("PUT", path+"/partner", body, 412, "If-Match", got.Header.Get("ETag"))
 	h.checkAdmin("PATCH", path+"/partner?confirm_lockout=true", map[string]any{"enabled": false}, 200)
 	h.checkAdmin("PATCH", path+"/partner", map[string]any{"colour": "red"}, 400)
 	h.checkAdmin("POST", path+"/partner/check", nil, 200)

@@ -56,7 +56,7 @@ func (h *openAPISuite) checkOpenID() {
 	h.check(apiCall{
 		method: "POST", path: "/oauth2/userinfo", body: "access_token=" + good, auth: "Bearer " + good, status: 400, code: "invalid_request",
 	})
-	said := h.check(apiCall{method: "POST", path: "/oauth2/introspect", body: "token=" + good, auth: basic, status: 200})
-	assert.Equal(h.t, "info", said.Field("username"), "introspection: %s", said.Body)
-	assert.NotNil(h.t, said.JSON["act"], "introspection")
+	introspection := h.check(apiCall{method: "POST", path: "/oauth2/introspect", body: "token=" + good, auth: basic, status: 200})
+	assert.Equal(h.t, "info", introspection.Field("username"), "introspection: %s", introspection.Body)
+	assert.NotNil(h.t, introspection.JSON["act"], "introspection")
 }

@@ -10,7 +10,7 @@ import (
 )
 
 func (h *openAPISuite) checkTenants() {
-	made := h.checkAdmin("POST", "tenants", map[string]any{
+	tenant := h.checkAdmin("POST", "tenants", map[string]any{
 		"id": "globex", "hosts": []string{"login.globex.example"}, "branding": map[string]any{"accent": "#0a7d32"},
 		"settings": map[string]any{"access_token_lifetime": "10m"},
 	}, 201)
@@ -22,8 +22,8 @@ func (h *openAPISuite) checkTenants() {
 		h.check(apiCall{method: "GET", path: path + "nobody", status: 404})
 	}
 	h.checkAdmin("POST", "tenants", map[string]any{"id": "Globex"}, 400)
-	h.checkAdmin("PUT", "tenants/globex", map[string]any{"display_name": "Globex"}, 200, "If-Match", made.Header.Get("ETag"))
-	h.checkAdmin("PUT", "tenants/globex", map[string]any{"display_name": "Globex"}, 412, "If-Match", made.Header.Get("ETag"))
+	h.checkAdmin("PUT", "tenants/globex", map[string]any{"display_name": "Globex"}, 200, "If-Match", tenant.Header.Get("ETag"))
+	h.checkAdmin("PUT", "tenants/globex", map[string]any{"display_name": "Globex"}, 412, "If-Match", tenant.Header.Get("ETag"))
 	for _, verb := range []string{"suspend", "resume"} {
 		h.checkAdmin("POST", "tenants/globex/"+verb, nil, 200)
 		h.checkAdmin("POST", "tenants/nobody/"+verb, nil, 404)

@@ -311,16 +311,16 @@ func (h *openAPISuite) checkOAuth() {
 }
 
 func (h *openAPISuite) checkClients() {
-	made := h.checkAdmin("POST", "clients", map[string]any{
+	client := h.checkAdmin("POST", "clients", map[string]any{
 		"client_id": "orders", "client_name": "Orders", "scope": "read write", "resources": []string{"https://api.example"},
 	}, 201)
-	assert.NotEmpty(h.t, made.Field("client_secret"), "no secret in %s", made.Body)
+	assert.NotEmpty(h.t, client.Field("client_secret"), "no secret in %s", client.Body)
 	h.checkAdmin("POST", "clients", map[string]any{"client_id": "orders"}, 409)
 	h.checkAdmin("POST", "clients", map[string]any{"client_id": "b", "grant_types": []string{"telepathy"}}, 400)
 	h.checkAdmin("POST", "clients", map[string]any{"colour": "red"}, 400)
 	moved := map[string]any{"client_id": "moved", "client_secret_post_allowed": true, "client_secret_sha256": strings.Repeat("0a", 32)}
-	made = h.checkAdmin("POST", "clients", moved, 201)
-	assert.Empty(h.t, made.Field("client_secret"), "a client that came with a hash got another secret")
+	client = h.checkAdmin("POST", "clients", moved, 201)
+	assert.Empty(h.t, client.Field("client_secret"), "a client that came with a hash got another secret")
 	h.checkAdmin("POST", "clients", map[string]any{"client_id": "short", "client_secret_sha256": "0a"}, 400)
 	h.checkAdmin("POST", "clients", "client_id=x", 415)
 	key := []string{"Idempotency-Key", "0123456789abcdef"}
@@ -352,7 +352,7 @@ func (h *openAPISuite) checkClients() {
 }
 
 func (h *openAPISuite) checkDynamicRegistration() {
-	made := h.checkAdmin("POST", "initial-access-tokens", map[string]any{"ttl": "10m", "uses": 2}, 201)
+	invitation := h.checkAdmin("POST", "initial-access-tokens", map[string]any{"ttl": "10m", "uses": 2}, 201)
 	h.checkAdmin("POST", "initial-access-tokens", nil, 201)
 	h.checkAdmin("POST", "initial-access-tokens", map[string]any{"ttl": "0s"}, 400)
 	h.checkAdmin("POST", "initial-access-tokens", map[string]any{"uses": -1}, 400)
@@ -385,9 +385,9 @@ func (h *openAPISuite) checkDynamicRegistration() {
 		return h.check(apiCall{method: method, path: "/oauth2/register" + path, body: body, auth: "Bearer " + token, status: status})
 	}
 	register("POST", "", "kri_x.y", map[string]any{}, 401)
-	register("POST", "", made.Field("token"), map[string]any{"scope": "payments"}, 400)
-	register("POST", "", made.Field("token"), map[string]any{"software_statement": "x"}, 400)
-	client := register("POST", "", made.Field("token"), map[string]any{"client_name": "Own", "scope": "orders"}, 201)
+	register("POST", "", invitation.Field("token"), map[string]any{"scope": "payments"}, 400)
+	register("POST", "", invitation.Field("token"), map[string]any{"software_statement": "x"}, 400)
+	client := register("POST", "", invitation.Field("token"), map[string]any{"client_name": "Own", "scope": "orders"}, 201)
 	path, token := "/"+client.Field("client_id"), client.Field("registration_access_token")
 	register("GET", path, token, nil, 200)
 	register("GET", path, "krr_x", nil, 401)
@@ -397,8 +397,8 @@ func (h *openAPISuite) checkDynamicRegistration() {
 	register("DELETE", path, token, nil, 204)
 	register("DELETE", path, token, nil, 401)
 	h.checkWSO2Protocol()
-	h.checkAdmin("DELETE", "initial-access-tokens/"+made.Field("id"), nil, 204)
-	h.checkAdmin("DELETE", "initial-access-tokens/"+made.Field("id"), nil, 404)
+	h.checkAdmin("DELETE", "initial-access-tokens/"+invitation.Field("id"), nil, 204)
+	h.checkAdmin("DELETE", "initial-access-tokens/"+invitation.Field("id"), nil, 404)
 }
 
 func (h *openAPISuite) checkRevocations() {

@@ -10,10 +10,10 @@ func (h *openAPISuite) checkUsers() {
 		"claims": map[string]any{"department": "sales"},
 	}
 	key := []string{"Idempotency-Key", "users-1"}
-	made := h.checkAdmin("POST", "users", alice, 201, key...)
-	assert.NotContains(h.t, made.Body, "long phrase", "the answer holds the password")
-	assert.NotContains(h.t, made.Body, "argon2", "the answer holds the password")
-	id := made.Field("id")
+	user := h.checkAdmin("POST", "users", alice, 201, key...)
+	assert.NotContains(h.t, user.Body, "long phrase", "the answer holds the password")
+	assert.NotContains(h.t, user.Body, "argon2", "the answer holds the password")
+	id := user.Field("id")
 	if again := h.checkAdmin("POST", "users", alice, 201, key...); again.Field("id") != id {
 		h.t.Errorf("a repeated call made the user %s, the first one %s", again.Field("id"), id)
 	}

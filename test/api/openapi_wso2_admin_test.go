@@ -26,14 +26,14 @@ func (h *openAPISuite) checkWSO2Admin() {
 		managers = "/api/am/admin/v4/key-managers"
 	)
 	const id, secret = "provided_client_id0001", "provided_client_secret0001"
-	made := call("POST", dcr, map[string]any{
+	client := call("POST", dcr, map[string]any{
 		"client_name": "admin_1b2c_PRODUCTION", "application_display_name": "Shop", "ext_param_client_id": id,
 		"ext_param_client_secret": secret, "grant_types": []string{"client_credentials", "device_code"},
 		"redirect_uris": []string{""}, "ext_application_owner": "admin", "application_scopes": []string{"read"},
 		"token_type_extension": "JWT", "ext_application_token_lifetime": 900, "ext_param_sp_template": "x",
 	}, 201)
-	assert.Equal(h.t, id, made.Field("client_id"), "an imported client: %s", made.Body)
-	assert.Equal(h.t, secret, made.Field("client_secret"), "an imported client")
+	assert.Equal(h.t, id, client.Field("client_id"), "an imported client: %s", client.Body)
+	assert.Equal(h.t, secret, client.Field("client_secret"), "an imported client")
 	token := h.check(apiCall{
 		method: "POST", path: "/oauth2/token", body: "grant_type=client_credentials", auth: apitest.BasicAuth(id, secret), status: 200,
 	})
@@ -73,8 +73,8 @@ func (h *openAPISuite) checkWSO2Admin() {
 	call("DELETE", at, nil, 200)
 	call("DELETE", at, nil, 404)
 	call("POST", scopes, map[string]any{"name": "two words", "displayName": "Order", "bindings": []string{"half-made"}}, 400)
-	made = h.checkAdmin("GET", "roles?search=half-made", nil, 200)
-	assert.NotContains(h.t, made.Body, "half-made", "a refused scope has left a role")
+	client = h.checkAdmin("GET", "roles?search=half-made", nil, 200)
+	assert.NotContains(h.t, client.Body, "half-made", "a refused scope has left a role")
 
 	h.checkAdmin("POST", "users",
 		map[string]any{"username": "maria", "email": "maria@example.com", "email_verified": true, "claims": map[string]any{"floor": 3}}, 201)
@@ -99,16 +99,16 @@ func (h *openAPISuite) checkWSO2Admin() {
 		"additionalProperties": map[string]any{"client_id": "us", "client_secret": "a secret of theirs"},
 		"permissions":          map[string]any{"permissionType": "DENY", "roles": []string{"guest"}},
 	}
-	shown := call("POST", managers, corp, 201)
-	assert.Equal(h.t, "KeyCloak", shown.Field("type"), "the key manager")
-	assert.Equal(h.t, "wso2-corp", shown.Field("id"), "the key manager")
-	assert.NotContains(h.t, shown.Body, "a secret of theirs", "the key manager")
+	view := call("POST", managers, corp, 201)
+	assert.Equal(h.t, "KeyCloak", view.Field("type"), "the key manager")
+	assert.Equal(h.t, "wso2-corp", view.Field("id"), "the key manager")
+	assert.NotContains(h.t, view.Body, "a secret of theirs", "the key manager")
 	call("POST", managers, corp, 409)
 	call("GET", managers, nil, 200)
 	call("GET", managers+"?limit=1", nil, 400)
 	call("GET", managers+"/wso2-corp", nil, 200)
 	call("GET", managers+"/none", nil, 404)
-	call("PUT", managers+"/wso2-corp", shown.JSON, 200) // as a script sends it back
+	call("PUT", managers+"/wso2-corp", view.JSON, 200) // as a script sends it back
 	call("PUT", managers+"/wso2-corp", map[string]any{"type": "Okta"}, 400)
 	call("DELETE", managers+"/wso2-corp", nil, 200)
 	call("DELETE", managers+"/wso2-corp", nil, 404)
@@ -128,9 +128,9 @@ func (h *openAPISuite) checkWSO2Admin() {
 	form("", 400)
 }
 
-// TestOurselvesAsAnIdentityServerOfWSO2: the connector for WSO2's identity server manages the
+// TestWSO2ConnectorManagesOurClients: the connector for WSO2's identity server manages the
 // clients of a tenant here, as WSO2 API Manager would.
-func TestOurselvesAsAnIdentityServerOfWSO2(t *testing.T) {
+func TestWSO2ConnectorManagesOurClients(t *testing.T) {
 	t.Parallel()
 	root := adminOf(t, apitest.StartDev(t))
 	root.expectJSON(201, "POST", "/admin/v1/tenants", map[string]any{"id": "acme"})

@@ -15,14 +15,14 @@ func (h *openAPISuite) checkWSO2Applications() {
 		})
 	}
 	h.checkAdmin("PATCH", "tenants/default", map[string]any{"wso2_compatibility": true}, 200)
-	made := dev("POST", "", map[string]any{"name": "Pizza", "throttlingPolicy": "Unlimited", "tokenType": "JWT", "subscriptionCount": 0}, 201)
+	record := dev("POST", "", map[string]any{"name": "Pizza", "throttlingPolicy": "Unlimited", "tokenType": "JWT", "subscriptionCount": 0}, 201)
 	dev("POST", "", map[string]any{"name": "Pizza", "tokenType": "SAML"}, 400)
 	dev("GET", "?limit=1&offset=0", nil, 200)
 	dev("GET", "?offset=x", nil, 400)
-	at := "/" + made.Field("applicationId")
+	at := "/" + record.Field("applicationId")
 	dev("GET", at, nil, 200)
 	dev("GET", "/none", nil, 404)
-	dev("PUT", at, made.JSON, 200)
+	dev("PUT", at, record.JSON, 200)
 	dev("PUT", at, map[string]any{"name": ""}, 400)
 
 	ask := map[string]any{"keyType": "PRODUCTION", "keyManager": "Resident Key Manager",
@@ -39,9 +39,9 @@ func (h *openAPISuite) checkWSO2Applications() {
 	dev("GET", at+"/oauth-keys", nil, 200)
 	dev("GET", "/none/oauth-keys", nil, 404)
 	one := at + "/oauth-keys/" + key.Field("keyMappingId")
-	shown := dev("GET", one, nil, 200)
+	view := dev("GET", one, nil, 200)
 	dev("GET", at+"/oauth-keys/none", nil, 404)
-	dev("PUT", one, shown.JSON, 200) // as a generated client sends it back
+	dev("PUT", one, view.JSON, 200) // as a generated client sends it back
 	dev("PUT", one, map[string]any{"supportedGrantTypes": []string{"authorization_code"}}, 400)
 	token := dev("POST", one+"/generate-token",
 		map[string]any{"consumerSecret": "x", "validityPeriod": 3600, "scopes": []string{"read"}, "revokeToken": nil}, 200)

@@ -27,11 +27,11 @@ func (h *openAPISuite) checkWSO2Protocol() {
 	}, 201)
 	send("POST", old, token, map[string]any{"clientName": 7}, 400)
 	send("POST", old, "admin", map[string]any{"clientName": "rest_api"}, 401)
-	made := send("POST", dcr, token, map[string]any{
+	client := send("POST", dcr, token, map[string]any{
 		"redirect_uris": []string{""}, "client_name": "application_1", "grant_types": []string{"client_credentials"}, "ext_pkce_mandatory": true,
 	}, 201)
 	send("POST", dcr, token, map[string]any{"client_name": "application_1", "ext_param_client_id": "provided_client_id0001"}, 400)
-	own, id := made.Field("registration_access_token"), "/"+made.Field("client_id")
+	own, id := client.Field("registration_access_token"), "/"+client.Field("client_id")
 	send("GET", dcr+id, own, nil, 200)
 	send("GET", dcr+id, "admin", nil, 401)
 	send("PUT", dcr+id, own, map[string]any{"client_id": "other"}, 400)

@@ -19,9 +19,9 @@ func (s *fixture) signInBob(b *testbrowser.Browser) {
 	b.SubmitForm(s.t, p, "username", "bob", "password", phrase)
 }
 
-// TestAConsentIsOfWhomItWasShown checks that a consent form shown to alice does not apply to bob, who
+// TestConsentFormIsBoundToItsUser checks that a consent form shown to alice does not apply to bob, who
 // has since signed in from another tab.
-func TestAConsentIsOfWhomItWasShown(t *testing.T) {
+func TestConsentFormIsBoundToItsUser(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	s.create("users", map[string]any{"username": "bob", "password": phrase, "name": "Bob"})
@@ -35,9 +35,9 @@ func TestAConsentIsOfWhomItWasShown(t *testing.T) {
 	}
 }
 
-// TestNoMoreThanWasShown checks that consent excludes a scope added to the client after the page was
+// TestConsentCoversOnlyTheScopesShown checks that consent excludes a scope added to the client after the page was
 // shown.
-func TestNoMoreThanWasShown(t *testing.T) {
+func TestConsentCoversOnlyTheScopesShown(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	s.patch("clients/web", 200, `{"scope":"read"}`)
@@ -71,8 +71,8 @@ func TestADeviceGetsNoMoreThanWasShown(t *testing.T) {
 	assert.Equal(t, "authorization_pending", p.poll(a["device_code"].(string), 400)["error"])
 }
 
-// TestAFlowOfOurOwnPageAtTheConsent checks that the consent page rejects the account page's flow.
-func TestAFlowOfOurOwnPageAtTheConsent(t *testing.T) {
+// TestConsentPageRejectsTheAccountFlow checks that the consent page rejects the account page's flow.
+func TestConsentPageRejectsTheAccountFlow(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	p := s.Open(t, "/account")
@@ -103,8 +103,8 @@ func TestTwoTenantsInOneBrowser(t *testing.T) {
 	assert.NotEqual(t, 200, code, "told that they are signed out, but the login lives on: %.60s", text)
 }
 
-// TestConsentsAddUp checks that accumulated consent has a size limit, which never blocks a login.
-func TestConsentsAddUp(t *testing.T) {
+// TestConsentSizeLimitNeverBlocksALogin checks that accumulated consent has a size limit, which never blocks a login.
+func TestConsentSizeLimitNeverBlocksALogin(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	var names []string

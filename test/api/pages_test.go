@@ -75,9 +75,9 @@ func openRedirectTargets() []string {
 	}
 }
 
-// TestNoPageLeadsElsewhere checks that no parameter causes an open redirect. Pages lead only to this
+// TestNoPageIsAnOpenRedirect checks that no parameter causes an open redirect. Pages lead only to this
 // server or to a registered client URI. The destination after login comes from the sealed flow.
-func TestNoPageLeadsElsewhere(t *testing.T) {
+func TestNoPageIsAnOpenRedirect(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	names := []string{"return_to", "returnTo", "next", "continue", "url", "redirect", "redirect_to",
@@ -134,9 +134,9 @@ func TestNoPageLeadsElsewhere(t *testing.T) {
 	}}}}), "a flow that is an address")
 }
 
-// TestNobodyFixesASession attempts session fixation with a planted cookie, a session in the URL and a
+// TestSessionFixationFails attempts session fixation with a planted cookie, a session in the URL and a
 // hundred cookies.
-func TestNobodyFixesASession(t *testing.T) {
+func TestSessionFixationFails(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	s.create("users", map[string]any{"username": "mallory", "password": phrase})

@@ -9,9 +9,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestTheLargestRequest checks that login works with the largest allowed pushed request. A request with
+// TestLargestPushedRequestCompletesLogin checks that login works with the largest allowed pushed request. A request with
 // one more byte is rejected with a reason.
-func TestTheLargestRequest(t *testing.T) {
+func TestLargestPushedRequestCompletesLogin(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	var scopes []string

@@ -192,10 +192,10 @@ func (w *permissionEnv) registerSelf(at *permissionTenant) (map[string]any, stri
 	w.t.Helper()
 	invitation := w.mustSend("POST", at.path+"/admin/v1/initial-access-tokens", `{}`)["token"].(string)
 	a := w.send("POST", at.path+"/oauth2/register", `{"client_name":"itself","grant_types":["client_credentials"],"scope":"read"}`, "Authorization", "Bearer "+invitation)
-	made := map[string]any{}
+	record := map[string]any{}
 	require.Equal(w.t, http.StatusCreated, a.status, "a registration: %s", a.body)
-	require.NoError(w.t, json.Unmarshal([]byte(a.body), &made), "a registration")
-	return made, w.tokenOfClient(at.id, made["client_id"].(string))
+	require.NoError(w.t, json.Unmarshal([]byte(a.body), &record), "a registration")
+	return record, w.tokenOfClient(at.id, record["client_id"].(string))
 }
 
 // createUser creates a user with sessions and access tokens from a fresh login and from an hour ago.
@@ -325,8 +325,8 @@ func (w *permissionEnv) createObject(at *permissionTenant, pattern, collection s
 	case "/admin/v1/pending-changes", "/admin/v1/pending-changes/{id}":
 		return pathObject{id: "none"}
 	case "/oauth2/register", "/api/identity/oauth2/dcr/v1.1/register":
-		made, _ := w.registerSelf(at)
-		return pathObject{made["client_id"].(string), made["registration_access_token"].(string)}
+		registration, _ := w.registerSelf(at)
+		return pathObject{registration["client_id"].(string), registration["registration_access_token"].(string)}
 	}
 	if last, elsewhere := createSuffixes[pattern]; elsewhere {
 		collection = collection[:strings.LastIndex(collection, "/")] + last
@@ -340,15 +340,15 @@ func (w *permissionEnv) createObject(at *permissionTenant, pattern, collection s
 	}
 	a := w.send("POST", below+collection, w.fillPlaceholders(w.rows[i].body, &permissionRequest{at: at, who: maker}),
 		"Authorization", "Bearer "+maker.bearer)
-	made := map[string]any{}
+	registration := map[string]any{}
 	require.Less(w.t, a.status, 300, "POST %s%s as %s: %s", below, collection, maker.name, a.body)
-	require.NoError(w.t, json.Unmarshal([]byte(a.body), &made), a.body)
+	require.NoError(w.t, json.Unmarshal([]byte(a.body), &registration), a.body)
 	if strings.HasSuffix(pattern, "/secrets") { // the answer has the key's id
 		secrets := w.mustSend("GET", below+collection, "")["items"].([]any)
 		return pathObject{id: secrets[len(secrets)-1].(map[string]any)["id"].(string)}
 	}
 	for _, name := range []string{"applicationId", "keyMappingId", "id", "name", "client_id", "issuer", "entity_id"} {
-		if id, ok := made[name].(string); ok && id != "" {
+		if id, ok := registration[name].(string); ok && id != "" {
 			return pathObject{id: id}
 		}
 	}
@@ -372,11 +372,11 @@ func (w *permissionEnv) pathOf(at *permissionTenant, row *permission, maker *pri
 			continue
 		}
 		key := at.id + " " + maker.name + " " + pattern
-		made, there := w.shared[key]
-		last = made
+		record, ok := w.shared[key]
+		last = record
 		if pattern == "/admin/v1/tenants" && (!fresh || w.isTenanted(row.method, row.path)) {
 			last = pathObject{id: at.id}
-		} else if !there || fresh {
+		} else if !ok || fresh {
 			last = w.createObject(at, pattern, path, maker)
 			if !fresh {
 				w.shared[key] = last

@@ -63,9 +63,9 @@ func readPermissions(t *testing.T) (principals []string, sections []permissionSe
 		case len(sections) == 0 || len(fields) != len(principals)+2:
 			t.Fatalf("%s:%d: a row has a method, a path and %d cells, and stands below a heading", permissionsFile, i+1, len(principals))
 		default:
-			path, query, asked := strings.Cut(fields[1], "?")
+			path, query, params := strings.Cut(fields[1], "?")
 			row := permission{line: i + 1, section: sections[len(sections)-1].title, method: fields[0], path: path, cells: map[string]string{}}
-			if asked {
+			if params {
 				row.query = "?" + query
 			}
 			body, status, _ := strings.Cut(" "+body, " => ")

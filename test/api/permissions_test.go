@@ -120,23 +120,23 @@ func (w *permissionEnv) checkRow(r *permissionRequest, name string, elsewhere *p
 // expectPermitted fails the test unless the request works.
 func (w *permissionEnv) expectPermitted(r *permissionRequest) {
 	w.t.Helper()
-	asked, answers := w.tryCredentials(r, true)
+	description, answers := w.tryCredentials(r, true)
 	if !slices.ContainsFunc(answers, func(a permissionResult) bool { return w.isPermitted(r, &a) }) {
-		w.reportMismatch(r, asked, "should work", answers)
+		w.reportMismatch(r, description, "should work", answers)
 	}
 }
 
 // expectDenied fails the test if the request succeeds or changes anything.
-func (w *permissionEnv) expectDenied(r *permissionRequest, why string) {
+func (w *permissionEnv) expectDenied(r *permissionRequest, reason string) {
 	w.t.Helper()
-	asked, answers := w.tryCredentials(r, false)
+	description, answers := w.tryCredentials(r, false)
 	for _, a := range answers {
 		refused := slices.Contains([]int{http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound}, a.status)
 		// A request for a missing object may propose a command that has no effect. The audit log check covers
 		// this.
 		hadEffect := a.changes != 0 && a.status != http.StatusNotFound
 		if hadEffect || !refused && w.isPermitted(r, &a) {
-			w.reportMismatch(r, asked, strings.TrimSpace("should be refused "+why), answers)
+			w.reportMismatch(r, description, strings.TrimSpace("should be refused "+reason), answers)
 			for _, a := range answers {
 				delete(w.refused, a.id)
 			}
@@ -174,7 +174,7 @@ func (w *permissionEnv) isPermitted(r *permissionRequest, a *permissionResult) b
 }
 
 // tryCredentials sends the request with each credential of its principal until one is accepted.
-func (w *permissionEnv) tryCredentials(r *permissionRequest, good bool) (asked string, answers []permissionResult) {
+func (w *permissionEnv) tryCredentials(r *permissionRequest, good bool) (description string, answers []permissionResult) {
 	w.t.Helper()
 	maker := r.at.principals["operator"]
 	if r.own {
@@ -190,15 +190,15 @@ func (w *permissionEnv) tryCredentials(r *permissionRequest, good bool) (asked s
 		body := w.fillPlaceholders(r.row.body, r)
 		a := w.send(r.row.method, path, body, credential...)
 		answers = append(answers, a)
-		asked = strings.TrimSpace(r.row.method + " " + path + " " + body)
+		description = strings.TrimSpace(r.row.method + " " + path + " " + body)
 		if good && w.isPermitted(r, &a) {
 			break
 		}
 		if !good {
-			w.refused[a.id] = refusedRequest{asked + " as " + r.who.name, a.status}
+			w.refused[a.id] = refusedRequest{description + " as " + r.who.name, a.status}
 		}
 	}
-	return asked, answers
+	return description, answers
 }
 
 // credentials returns the credentials that a request of this class can carry.
@@ -259,8 +259,8 @@ func (w *permissionEnv) fillPlaceholders(text string, r *permissionRequest) stri
 	set("now", func() string { return strconv.FormatInt(time.Now().UnixMilli(), 10) })
 	set("secret", func() string { return r.who.bearer })
 	set("spare", func() string {
-		made := w.mustSend("POST", r.at.path+"/admin/v1/clients", `{"client_id":"`+name+`"}`)
-		text = strings.ReplaceAll(text, "{spare_secret}", made["client_secret"].(string))
+		client := w.mustSend("POST", r.at.path+"/admin/v1/clients", `{"client_id":"`+name+`"}`)
+		text = strings.ReplaceAll(text, "{spare_secret}", client["client_secret"].(string))
 		return name
 	})
 	set("token", func() string {
@@ -306,10 +306,10 @@ func (w *permissionEnv) checkDeniedNotAudited(paths ...string) {
 		for line := range strings.Lines(a.body) {
 			var row struct{ Request, Action, Kind string }
 			require.NoError(w.t, json.Unmarshal([]byte(line), &row))
-			refused, there := w.refused[row.Request]
+			refused, ok := w.refused[row.Request]
 			// Actions that change no table are audited before they run, even for missing objects.
 			tried := refused.status == http.StatusNotFound && row.Action == strings.ToUpper(row.Action)
-			if there && !tried {
+			if ok && !tried {
 				w.t.Errorf("%s was refused and made this change: %s", refused.asked, line)
 			}
 		}

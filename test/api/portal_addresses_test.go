@@ -68,10 +68,10 @@ func TestDeveloperPortalAtEveryAddress(t *testing.T) {
 			}
 			create := func(path, body string) Response {
 				t.Helper()
-				made := client.Await(201, "POST", path, body, "X-Keyraft-Portal", "1", "Cookie", strings.Join(cookies, "; "))
-				got := made.Header.Get("Location")
-				require.Equal(t, path+"/"+url.PathEscape(made.Field("id")), got, path)
-				return made
+				creation := client.Await(201, "POST", path, body, "X-Keyraft-Portal", "1", "Cookie", strings.Join(cookies, "; "))
+				got := creation.Header.Get("Location")
+				require.Equal(t, path+"/"+url.PathEscape(creation.Field("id")), got, path)
+				return creation
 			}
 			app := create(at.base+"/devportal/v1/applications", `{"name":"`+at.name+`"}`)
 			key := create(app.Header.Get("Location")+"/keys", `{"key_manager":"resident","key_type":"PRODUCTION","grant_types":["client_credentials"]}`)

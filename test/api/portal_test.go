@@ -260,9 +260,9 @@ func (h *openAPISuite) checkPortal() {
 	assert.Equal(h.t, true, got.JSON["cluster"], "the session of an admin token")
 }
 
-// TestDeveloperOfAPIs checks that a role with keyraft:apis allows managing APIs and nothing else. Users
+// TestAPIsScopeManagesOnlyAPIs checks that a role with keyraft:apis allows managing APIs and nothing else. Users
 // without that role cannot get the scope, even for their own clients.
-func TestDeveloperOfAPIs(t *testing.T) {
+func TestAPIsScopeManagesOnlyAPIs(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	const api = `{"name":"orders","key_managers":"all","resources":[{"path":"/*","scopes":["read"]}]}`
@@ -302,16 +302,16 @@ func TestDeveloperOfAPIs(t *testing.T) {
 	assert.Equal(t, 403, status, "a developer of APIs registers a scope")
 }
 
-// TestOperatorsByAccount checks that operates_cluster makes only the default tenant's administrators
-// operators, in the portal and with tokens. Disabling it takes effect immediately.
-func TestOperatorsByAccount(t *testing.T) {
+// TestOnlyDefaultTenantAdministratorsBecomeOperators checks that operates_cluster makes only the default tenant's
+// administrators operators, in the portal and with tokens. Disabling it takes effect immediately.
+func TestOnlyDefaultTenantAdministratorsBecomeOperators(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	settings := func(tenant, body string, status int) {
 		t.Helper()
 		s.Await(status, "PATCH", "/admin/v1/tenants/"+tenant, body)
 	}
-	asked := func(b *testbrowser.Browser, what string, want int) {
+	expectStatus := func(b *testbrowser.Browser, what string, want int) {
 		t.Helper()
 		for _, c := range []struct{ method, path, body string }{
 			{"GET", "/admin/v1/cluster/members", ""}, {"GET", "/admin/v1/admin-tokens", ""},
@@ -329,16 +329,16 @@ func TestOperatorsByAccount(t *testing.T) {
 	s.Await(200, "PATCH", "/admin/v1/users/"+s.userID("alice"), `{"roles":["admin"]}`)
 	before := s.newBrowser()
 	s.signInToPortal(before)
-	asked(before, "an administrator", 403)
+	expectStatus(before, "an administrator", 403)
 	status, _ := sendAsPortal(t, before, "PATCH", "/admin/v1/tenants/default", `{"operates_cluster":true}`)
 	assert.Equal(t, 403, status, "an administrator sets it")
 	settings("acme", `{"operates_cluster":true}`, 400)
 	settings("default", `{"operates_cluster":true}`, 200)
-	asked(before, "with the token of before", 403)
+	expectStatus(before, "with the token of before", 403)
 
 	b := s.newBrowser()
 	s.signInToPortal(b)
-	asked(b, "an administrator who may", 200)
+	expectStatus(b, "an administrator who may", 200)
 	status, answer := sendAsPortal(t, b, "PATCH", "/admin/v1/tenants/default", `{"operates_cluster":false}`)
 	assert.Equal(t, 409, status, "who would end their own right is not asked")
 	assert.Equal(t, "locks_you_out", answer["code"], "who would end their own right is not asked")
@@ -360,11 +360,11 @@ func TestOperatorsByAccount(t *testing.T) {
 	}
 	status, answer = sendAsPortal(t, b, "PATCH", "/admin/v1/tenants/default?confirm_lockout=true", `{"operates_cluster":false}`)
 	assert.Equal(t, 200, status, "who means it is refused: %v", answer)
-	asked(b, "when it was taken back", 403)
+	expectStatus(b, "when it was taken back", 403)
 	watch(401)
 	settings("default", `{"operates_cluster":true}`, 200)
 	s.Await(200, "PATCH", "/admin/v1/users/"+s.userID("alice"), `{"roles":[]}`)
-	asked(b, "without the role", 403)
+	expectStatus(b, "without the role", 403)
 	watch(401)
 	s.Await(200, "PATCH", "/admin/v1/users/"+s.userID("alice"), `{"roles":["admin"],"enabled":false}`)
 	watch(401) // nobody signs in as her, so nobody watches

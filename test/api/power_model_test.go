@@ -2,7 +2,7 @@ package api
 
 import "slices"
 
-// powerModel is a reference model of permissions. TestPowerStays compares a real node with it after each step
+// powerModel is a reference model of permissions. TestAccessMatchesModelAfterRandomChanges compares a real node with it after each step
 // of a random sequence. The rules are:
 //   - A token is active until it, its client or its user is revoked or disabled. Revoking a token also
 //     revokes the tokens exchanged from it. A suspended tenant's tokens are inactive.

@@ -47,10 +47,10 @@ var (
 	powerScopes  = []string{"read", "pay", "keyraft:admin"}
 )
 
-// TestPowerStays applies random changes to two tenants and compares the node with powerModel after each. It
-// runs 100 sequences; use -rapid.checks=5000 for more, or -rapid.seed to repeat one. A failure prints the
-// shortest sequence as shell commands.
-func TestPowerStays(t *testing.T) {
+// TestAccessMatchesModelAfterRandomChanges applies random changes to two tenants and compares the node with powerModel
+// after each. It runs 100 sequences; use -rapid.checks=5000 for more, or -rapid.seed to repeat one. A failure prints
+// the shortest sequence as shell commands.
+func TestAccessMatchesModelAfterRandomChanges(t *testing.T) {
 	t.Parallel()
 	node := apitest.StartDev(t)
 	client := adminOf(t, node)
@@ -185,22 +185,22 @@ func (w *powerEnv) signAssertion(user string) string {
 }
 
 // checkTokenRequest requests a token and compares the outcome with the model.
-func (w *powerEnv) checkTokenRequest(tenant, client, form string, expected bool, made *powerToken) {
+func (w *powerEnv) checkTokenRequest(tenant, client, form string, expected bool, newToken *powerToken) {
 	w.t.Helper()
-	made.name = fmt.Sprintf("T%d", len(w.script))
-	a := w.sendAndRecord(w.basic(tenant, client), "POST", w.pathOf(tenant)+"/oauth2/token", form, made.name+"=access_token")
-	made.text = a.Field("access_token")
+	newToken.name = fmt.Sprintf("T%d", len(w.script))
+	a := w.sendAndRecord(w.basic(tenant, client), "POST", w.pathOf(tenant)+"/oauth2/token", form, newToken.name+"=access_token")
+	newToken.text = a.Field("access_token")
 	if (a.Status == http.StatusOK) != expected {
 		w.failSequence("client %s of tenant %s gets a token: %v, the model says %v; %s", client, tenant, a.Status == http.StatusOK, expected, a.Body)
 	}
 	if !expected {
 		return
 	}
-	if scope := a.Field("scope"); scope != "" && scope != strings.Join(made.scopes, " ") {
-		w.failSequence("the token has the scope %q, the model says %q", scope, made.scopes)
+	if scope := a.Field("scope"); scope != "" && scope != strings.Join(newToken.scopes, " ") {
+		w.failSequence("the token has the scope %q, the model says %q", scope, newToken.scopes)
 	}
-	made.tenant, made.client = tenant, client
-	w.tokens = append(w.tokens, made)
+	newToken.tenant, newToken.client = tenant, client
+	w.tokens = append(w.tokens, newToken)
 	if len(w.tokens) > maxPowerTokens {
 		w.tokens = w.tokens[1:]
 	}
@@ -347,17 +347,17 @@ func (w *powerEnv) changeShare() {
 	if w.suspended["b"] {
 		return
 	}
-	of := func(tenant string) string { return "Bearer " + w.secrets[tenant+" admin"] }
+	bearerOf := func(tenant string) string { return "Bearer " + w.secrets[tenant+" admin"] }
 	var a Response
 	switch w.share {
 	case "":
-		a = w.sendAndRecord(of("a"), "PATCH", w.pathOf("a")+w.app, `{"tenants":["`+strings.TrimPrefix(w.pathOf("b"), "/t/")+`"]}`, "")
+		a = w.sendAndRecord(bearerOf("a"), "PATCH", w.pathOf("a")+w.app, `{"tenants":["`+strings.TrimPrefix(w.pathOf("b"), "/t/")+`"]}`, "")
 		w.share = "offered"
 	case "offered":
-		a = w.sendAndRecord(of("b"), "POST", w.pathOf("b")+w.app+"/accept", "", "")
+		a = w.sendAndRecord(bearerOf("b"), "POST", w.pathOf("b")+w.app+"/accept", "", "")
 		w.share = "active"
 	default:
-		a = w.sendAndRecord(of("b"), "DELETE", w.pathOf("b")+w.app, "", "")
+		a = w.sendAndRecord(bearerOf("b"), "DELETE", w.pathOf("b")+w.app, "", "")
 		w.share = ""
 		w.revokeMatching(func(t *powerToken) bool { return t.tenant == "b" && t.client == sharedClient })
 	}

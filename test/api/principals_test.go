@@ -17,11 +17,11 @@ func TestNoClientUnderTheIDOfAUser(t *testing.T) {
 	w := &isolationSuite{t: t, node: apitest.StartDev(t)}
 	w.mustSend("POST", "/admin/v1/tenants", `{"id":"acme","wso2_compatibility":true}`)
 	for _, at := range []string{"", "/t/acme"} {
-		made := func(name string) string {
+		createUser := func(name string) string {
 			return w.mustSend("POST", at+"/admin/v1/users", `{"username":"`+name+`","password":"correct horse battery staple"}`)["id"].(string)
 		}
-		id, gone := made("bob"), made("gone")
-		w.mustSend("DELETE", at+"/admin/v1/users/"+url.PathEscape(gone), "")
+		id, deletedUser := createUser("bob"), createUser("gone")
+		w.mustSend("DELETE", at+"/admin/v1/users/"+url.PathEscape(deletedUser), "")
 		swapped := strings.Map(func(r rune) rune {
 			switch {
 			case 'a' <= r && r <= 'z':
@@ -31,7 +31,7 @@ func TestNoClientUnderTheIDOfAUser(t *testing.T) {
 			}
 			return r
 		}, id[:21]) + id[21:]
-		for what, client := range map[string]string{"a user's id": id, "a deleted user's id": gone, "a user's id in other letters": swapped} {
+		for what, client := range map[string]string{"a user's id": id, "a deleted user's id": deletedUser, "a user's id in other letters": swapped} {
 			if !strings.HasPrefix(client, "-") && !strings.HasPrefix(client, "_") { // else another rule refuses it
 				a := w.probe("POST", at+"/admin/v1/clients", `{"client_id":"`+client+`","scope":"read"}`, "Bearer "+w.node.AdminToken())
 				assert.Equal(t, 400, a.Status, "%s, in %q: %s", what, at, a.Body)

@@ -205,9 +205,9 @@ func TestProxyStopsStreamsBeforeTheReceipt(t *testing.T) {
 			if len(got) > 0 {
 				notice = <-got
 			}
-			told := strings.HasPrefix(notice, `/shop s1 machine {"jsonrpc":"2.0","method":"notifications/cancelled"`) && strings.Contains(notice, `"requestId":"call-7"`)
+			isNotified := strings.HasPrefix(notice, `/shop s1 machine {"jsonrpc":"2.0","method":"notifications/cancelled"`) && strings.Contains(notice, `"requestId":"call-7"`)
 			if version == "2025-11-25" {
-				assert.True(t, told, "the server must have its notice by the receipt, and got %q", notice)
+				assert.True(t, isNotified, "the server must have its notice by the receipt, and got %q", notice)
 			} else {
 				assert.Empty(t, notice)
 			}

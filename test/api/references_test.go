@@ -31,16 +31,16 @@ func (c *Client) addShopper(members string) (*Client, string) {
 	const grants = `"grant_types":["password","client_credentials"]`
 	c.Expect(200, "PATCH", "/admin/v1/tenants/shop", `{`+grants+`}`)
 	c.Expect(201, "POST", "/admin/v1/users", `{"username":"bob","password":"a-long-enough-phrase"}`)
-	made := c.Expect(201, "POST", "/admin/v1/clients", `{"client_id":"app","skip_consent":true,`+grants+`,`+members+`}`)
-	return c.AsClient("app", made.Field("client_secret")), "grant_type=password&username=bob&password=a-long-enough-phrase"
+	client := c.Expect(201, "POST", "/admin/v1/clients", `{"client_id":"app","skip_consent":true,`+grants+`,`+members+`}`)
+	return c.AsClient("app", client.Field("client_secret")), "grant_type=password&username=bob&password=a-long-enough-phrase"
 }
 
 func TestUnknownScopesNeedAPattern(t *testing.T) {
 	t.Parallel()
 	shop := newShop(t)
 	app, asBob := shop.addShopper(`"scope":"email pay pya"`)
-	made := shop.Expect(201, "POST", "/admin/v1/agents", `{"client_id":"bot","owner":"bob","purpose":"Pays","expires_at":4102444800,"scope":"pya"}`)
-	bot := shop.AsClient("bot", made.Field("client_secret"))
+	agent := shop.Expect(201, "POST", "/admin/v1/agents", `{"client_id":"bot","owner":"bob","purpose":"Pays","expires_at":4102444800,"scope":"pya"}`)
+	bot := shop.AsClient("bot", agent.Field("client_secret"))
 	shop.expectSaying(400, "PATCH", "/admin/v1/agents/bot", `{"scope":""}`, "keep one scope")
 	shop.expectSaying(200, "GET", "/admin/v1/clients/app", "", `"unknown_scopes":["pya"]`)
 	shop.Expect(201, "POST", "/admin/v1/apis", `{"name":"orders"}`)

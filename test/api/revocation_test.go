@@ -36,9 +36,9 @@ func newGrantsFixture(t *testing.T) *grantsFixture {
 		if id != "gate" {
 			more += `,"application":"shop","subject_type":"pairwise"`
 		}
-		made := e.Await(201, "POST", "/admin/v1/clients",
+		client := e.Await(201, "POST", "/admin/v1/clients",
 			`{"client_id":"`+id+`","redirect_uris":["`+callback+`"],"scope":"openid read offline_access","skip_consent":true,"id_token_signed_response_alg":"ES256",`+more+`}`).JSON
-		e.secrets[id], _ = made["client_secret"].(string)
+		e.secrets[id], _ = client["client_secret"].(string)
 	}
 	return e
 }
@@ -121,9 +121,9 @@ func (e *grantsFixture) createRevocables(b *testbrowser.Browser) map[string]revo
 	expectTexts(t, b.SubmitForm(t, b.SubmitForm(t, b.Open(t, link)), "decision", "allow"), "Access allowed")
 	good["device request"] = redeem("grant_type", "urn:ietf:params:oauth:grant-type:device_code", "device_code", device["device_code"].(string))
 
-	asked := e.AsClient("every", e.secrets["every"]).Await(200, "POST", "/oauth2/bc-authorize", "scope=openid+read&login_hint=alice").JSON
+	authorization := e.AsClient("every", e.secrets["every"]).Await(200, "POST", "/oauth2/bc-authorize", "scope=openid+read&login_hint=alice").JSON
 	expectTexts(t, b.SubmitForm(t, b.Open(t, "/requests"), "decision", "allow"), "Access allowed")
-	good["CIBA request"] = redeem("grant_type", "urn:openid:params:grant-type:ciba", "auth_req_id", asked["auth_req_id"].(string))
+	good["CIBA request"] = redeem("grant_type", "urn:openid:params:grant-type:ciba", "auth_req_id", authorization["auth_req_id"].(string))
 
 	p := b.Open(t, "/portal/login?to=/users")
 	require.Equal(t, "/portal/users", p.URL.Path, "%d", p.Status)
@@ -134,9 +134,9 @@ func (e *grantsFixture) createRevocables(b *testbrowser.Browser) map[string]revo
 	return good
 }
 
-// TestEverythingEnds checks that revoking a user, client, application or tenant invalidates every revocable
+// TestRevocationInvalidatesEveryKind checks that revoking a user, client, application or tenant invalidates every revocable
 // kind, even if it is re-enabled immediately. Objects created later are valid.
-func TestEverythingEnds(t *testing.T) {
+func TestRevocationInvalidatesEveryKind(t *testing.T) {
 	t.Parallel()
 	e := newGrantsFixture(t)
 	kinds := map[string]bool{}
@@ -184,14 +184,14 @@ func TestEverythingEnds(t *testing.T) {
 		if tt.end == nil {
 			part := strings.Split(e.obtainTokens(b, "every")["access_token"].(string), ".")
 			payload, _ := base64.RawURLEncoding.DecodeString(part[1])
-			var said struct {
+			var body struct {
 				Sub string `json:"sub"`
 			}
-			err := json.Unmarshal(payload, &said)
+			err := json.Unmarshal(payload, &body)
 			require.NoError(t, err)
-			require.NotEqual(t, e.alice, said.Sub)
-			require.NotEmpty(t, said.Sub)
-			tt.end = revoke(`{"subject":"` + said.Sub + `"}`)
+			require.NotEqual(t, e.alice, body.Sub)
+			require.NotEmpty(t, body.Sub)
+			tt.end = revoke(`{"subject":"` + body.Sub + `"}`)
 		}
 		tt.end()
 		for kind, one := range good {

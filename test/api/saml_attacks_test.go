@@ -53,8 +53,8 @@ func responseIn(t *testing.T, p *testbrowser.Page) string {
 	return string(data)
 }
 
-// TestWhereAnswersGo checks that responses go only to URLs in the application's metadata.
-func TestWhereAnswersGo(t *testing.T) {
+// TestSAMLResponsesGoOnlyToRegisteredURLs checks that responses go only to URLs in the application's metadata.
+func TestSAMLResponsesGoOnlyToRegisteredURLs(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	wiki, strict := testsaml.New(t, "https://wiki.example"), testsaml.New(t, "https://strict.example")
@@ -110,9 +110,9 @@ func TestWhereAnswersGo(t *testing.T) {
 	assert.Contains(t, p.Text, `name="password"`, "ForceAuthn is ignored: %d", p.Status)
 }
 
-// TestWhoseSessionEnds checks that a LogoutRequest ends only the session issued to its sender, in the
+// TestSAMLLogoutEndsOnlyTheSendersSession checks that a LogoutRequest ends only the session issued to its sender, in the
 // browser that delivers it.
-func TestWhoseSessionEnds(t *testing.T) {
+func TestSAMLLogoutEndsOnlyTheSendersSession(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	wiki, evil := testsaml.New(t, "https://wiki.example"), testsaml.New(t, "https://evil.example")
@@ -120,9 +120,9 @@ func TestWhoseSessionEnds(t *testing.T) {
 	s.addServiceProvider(evil, true)
 	login, err := wiki.RedirectURL("/saml/sso", "SAMLRequest", &saml.AuthnRequest{ID: "_1", Issuer: wiki.ID, Now: time.Now().Unix()}, "")
 	require.NoError(t, err)
-	told := responseIn(t, s.signIn(s.Open(t, login)))
-	index := regexp.MustCompile(`SessionIndex="([^"]*)"`).FindStringSubmatch(told)
-	require.NotNil(t, index, "the application is told no SessionIndex: %s", told)
+	response := responseIn(t, s.signIn(s.Open(t, login)))
+	index := regexp.MustCompile(`SessionIndex="([^"]*)"`).FindStringSubmatch(response)
+	require.NotNil(t, index, "the application is told no SessionIndex: %s", response)
 	end := func(x *testsaml.Server, m *saml.LogoutRequest) *testbrowser.Page {
 		m.ID, m.Now = "_2", time.Now().Unix()
 		to, err := x.RedirectURL("/saml/slo", "SAMLRequest", m, "r")
@@ -148,9 +148,9 @@ func TestWhoseSessionEnds(t *testing.T) {
 	assert.Contains(t, s.Open(t, "/account").Text, `name="password"`, "the session goes on")
 }
 
-// TestWhatNobodyAskedFor checks that a response is accepted once, and only for a login that this browser
+// TestUnsolicitedSAMLResponseIsRejected checks that a response is accepted once, and only for a login that this browser
 // started at that provider. The provider must still be enabled.
-func TestWhatNobodyAskedFor(t *testing.T) {
+func TestUnsolicitedSAMLResponseIsRejected(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	corp, evil := testsaml.New(t, "https://corp.example"), testsaml.New(t, "https://evil.example")

@@ -147,11 +147,11 @@ func TestSingleLogout(t *testing.T) {
 		}
 	}
 	assert.NotEqual(t, sessions[1], sessions[0], "two applications can tell that they have a session in common")
-	whole := regexp.MustCompile(`data-whole="([^"]*)"`).FindStringSubmatch(page.Text)
-	if whole == nil {
+	match := regexp.MustCompile(`data-whole="([^"]*)"`).FindStringSubmatch(page.Text)
+	if match == nil {
 		t.Fatalf("nothing leads on once all have confirmed:\n%s", page.Text)
 	}
-	got := logoutStatus(t, s.Open(t, html.UnescapeString(whole[1])).ExternalURL)
+	got := logoutStatus(t, s.Open(t, html.UnescapeString(match[1])).ExternalURL)
 	assert.Equal(t, "Success", got, "all have confirmed")
 	got = logoutStatus(t, s.Open(t, findLink(t, page, "/saml/continue")).ExternalURL)
 	assert.Equal(t, "Success PartialLogout", got, "not all have confirmed")
@@ -227,8 +227,8 @@ func TestAProviderOfSAMLEndsLogins(t *testing.T) {
 	require.Equal(t, "s", r.Sessions[0])
 	data, err := corp.Sign(&saml.LogoutResponse{Issuer: corp.ID, InResponseTo: r.ID, Now: time.Now().Unix()})
 	require.NoError(t, err)
-	back := s.SubmitForm(t, s.PostCrossSite(t, "/saml/slo", url.Values{
+	resultPage := s.SubmitForm(t, s.PostCrossSite(t, "/saml/slo", url.Values{
 		"SAMLResponse": {base64.StdEncoding.EncodeToString(data)}, "RelayState": {relay},
 	}))
-	assert.Contains(t, back.Text, "You can close this window", "back from there: %d", back.Status)
+	assert.Contains(t, resultPage.Text, "You can close this window", "back from there: %d", resultPage.Status)
 }

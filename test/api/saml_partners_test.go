@@ -167,8 +167,8 @@ func TestSAMLRequestNeedsAnotherLogin(t *testing.T) {
 	s.expectSAMLOutcome("the wrong user again", s.signIn(p), "UnknownPrincipal")
 }
 
-// TestNamesAndAttributes checks the NameID formats and the formats of attribute names.
-func TestNamesAndAttributes(t *testing.T) {
+// TestSAMLNameAndAttributeFormats checks the NameID formats and the formats of attribute names.
+func TestSAMLNameAndAttributeFormats(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	s.patch("users/"+s.userID("alice"), 200, `{"email":"alice@example.com","email_verified":true}`)
@@ -222,8 +222,8 @@ func TestNamesAndAttributes(t *testing.T) {
 	assert.Equal(t, transient, r.Subject)
 }
 
-// TestExpiredCertificates checks that a partner's key works after its certificate has expired.
-func TestExpiredCertificates(t *testing.T) {
+// TestSAMLKeyOutlivesItsCertificate checks that a partner's key works after its certificate has expired.
+func TestSAMLKeyOutlivesItsCertificate(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	x := testsaml.New(t, "https://corp.example")
@@ -244,9 +244,9 @@ func wrapLines(text, lineEnd string) string {
 	return regexp.MustCompile(`.{1,76}`).ReplaceAllString(text, "${0}"+lineEnd)
 }
 
-// TestWhatPartnersMayWrite checks line-wrapped messages, assertions without a NameID, and
+// TestUnusualSAMLMessagesAreAccepted checks line-wrapped messages, assertions without a NameID, and
 // documents with a byte order mark.
-func TestWhatPartnersMayWrite(t *testing.T) {
+func TestUnusualSAMLMessagesAreAccepted(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	corp, wiki := testsaml.New(t, "https://corp.example"), testsaml.New(t, "https://wiki.example")

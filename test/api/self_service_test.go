@@ -96,8 +96,8 @@ func TestDevelopersGetOnlyOfferedScopes(t *testing.T) {
 
 	s.Await(200, "PATCH", "/admin/v1/scopes/pay:read", object{"assigned_only": true})
 	client.expectAudience("invalid_scope", "scope", "pay:read")
-	told := s.Expect(200, "POST", "/admin/v1/explain", object{"token": apiKey["key"], "api": "pay", "method": "GET", "url": "/"})
-	assert.Equal(t, "insufficient_scope", told.Field("reason"), "the API key is explained as %s, want insufficient_scope", told.Body)
+	explanation := s.Expect(200, "POST", "/admin/v1/explain", object{"token": apiKey["key"], "api": "pay", "method": "GET", "url": "/"})
+	assert.Equal(t, "insufficient_scope", explanation.Field("reason"), "the API key is explained as %s, want insufficient_scope", explanation.Body)
 	s.createMachine("service", object{"scope": "pay:write"}).expectAudience(s.issuer, "scope", "pay:write")
 
 	s.create("apis", object{"name": "tools", "kind": "mcp", "audience": []string{mcp}, "scopes": []string{"pay:write"}})
@@ -114,12 +114,12 @@ func TestAnApprovalCoversWhatUsersSee(t *testing.T) {
 	s.Expect(200, "PUT", "/admin/v1/registration-policy", object{"open": true})
 	for _, field := range []string{"client_name", "logo_uri", "client_uri", "policy_uri", "tos_uri", "software_version"} {
 		metadata := object{"client_name": "Lunch poll", "redirect_uris": []string{callback}}
-		made := s.As("").Await(201, "POST", "/oauth2/register", metadata)
-		id := made.Field("client_id")
+		registration := s.As("").Await(201, "POST", "/oauth2/register", metadata)
+		id := registration.Field("client_id")
 		s.Await(200, "PATCH", "/admin/v1/clients/"+id, object{"vetted": true})
 		metadata["client_id"] = id
 		metadata[field] = "https://app.example/payroll"
-		s.As("Bearer "+made.Field("registration_access_token")).Expect(200, "PUT", "/oauth2/register/"+id, metadata)
+		s.As("Bearer "+registration.Field("registration_access_token")).Expect(200, "PUT", "/oauth2/register/"+id, metadata)
 		if got, want := s.expectJSON(200, "GET", "/admin/v1/clients/"+id, nil)["vetted"] == true, field == "software_version"; got != want {
 			t.Errorf("after a new %s, vetted is %t, want %t", field, got, want)
 		}
@@ -145,8 +145,8 @@ func TestAnAssignedScopeComesOnlyFromAnAdministrator(t *testing.T) {
 	require.Equal(t, true, s.expectJSON(200, "GET", "/admin/v1/scopes/pay", nil)["assigned_only"])
 	s.Expect(400, "PUT", "/admin/v1/registration-policy", policy)
 
-	made := s.As("").Await(201, "POST", "/oauth2/register", object{"grant_types": []string{"client_credentials"}})
-	client, at := s.AsClient(made.Field("client_id"), made.Field("client_secret")), "/admin/v1/clients/"+made.Field("client_id")
+	registration := s.As("").Await(201, "POST", "/oauth2/register", object{"grant_types": []string{"client_credentials"}})
+	client, at := s.AsClient(registration.Field("client_id"), registration.Field("client_secret")), "/admin/v1/clients/"+registration.Field("client_id")
 	s.Await(200, "PATCH", at, object{"vetted": true})
 	client.expectAudience("invalid_scope", "scope", "pay")
 

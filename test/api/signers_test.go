@@ -64,8 +64,8 @@ func (c *Client) rotateKey(status int, alg, signer string, emergency bool) Respo
 // newSigningClient registers a client whose access tokens use alg, and returns its Authorization header.
 func (c *Client) newSigningClient(alg string) string {
 	c.t.Helper()
-	made := c.Await(201, "POST", "/admin/v1/clients", map[string]any{"client_name": alg, "access_token_signed_response_alg": alg})
-	return apitest.BasicAuth(made.Field("client_id"), made.Field("client_secret"))
+	client := c.Await(201, "POST", "/admin/v1/clients", map[string]any{"client_name": alg, "access_token_signed_response_alg": alg})
+	return apitest.BasicAuth(client.Field("client_id"), client.Field("client_secret"))
 }
 
 // expectSigned gets an access token and verifies it with the published keys.
@@ -105,9 +105,9 @@ func TestDeviceSignsEverything(t *testing.T) {
 		"backchannel_logout_uri": p.at.URL + "/logout", "userinfo_signed_response_alg": "PS256", "authorization_signed_response_alg": "EdDSA",
 	})
 	keys := p.Expect(200, "GET", "/oauth2/jwks", nil).Body
-	said, _ := p.authResponse(p.completeLogin(p.openAuthorize(p.authParams("response_mode", "jwt"))))
-	verifyJWT(t, said.Get("response"), "EdDSA", "", keys)
-	got := p.requestTokens(200, p.codeForm(fmt.Sprint(jwtClaims(t, said.Get("response"))["code"])))
+	params, _ := p.authResponse(p.completeLogin(p.openAuthorize(p.authParams("response_mode", "jwt"))))
+	verifyJWT(t, params.Get("response"), "EdDSA", "", keys)
+	got := p.requestTokens(200, p.codeForm(fmt.Sprint(jwtClaims(t, params.Get("response"))["code"])))
 	access, id := fmt.Sprint(got["access_token"]), fmt.Sprint(got["id_token"])
 	verifyJWT(t, id, "RS256", "", keys)
 	verifyJWT(t, p.As("Bearer "+access).Expect(200, "GET", "/oauth2/userinfo", nil).Body, "PS256", "", keys)

@@ -17,10 +17,10 @@ import (
 // fillEveryLargeTable stores what a few typical users cause.
 func fillEveryLargeTable(t *testing.T, s *fixture) {
 	t.Helper()
-	made := s.create("clients", map[string]any{
+	client := s.create("clients", map[string]any{
 		"client_id": "orders-service", "client_name": "Orders", "access_token_format": "opaque", "scope": "read write",
 	})
-	service := s.AsClient("orders-service", made["client_secret"].(string))
+	service := s.AsClient("orders-service", client["client_secret"].(string))
 	for i := range 3 {
 		name := fmt.Sprintf("maria.schmidt%d", i)
 		s.create("users", map[string]any{"username": name, "password": phrase, "name": "Maria Schmidt", "email": name + "@example.com"})
@@ -35,9 +35,9 @@ func fillEveryLargeTable(t *testing.T, s *fixture) {
 	}
 }
 
-// TestRowSizes prints the bytes of each kind of row, and compares them with "What grows" in docs/reference/limits.md.
-// That section must also give a bound for every table of the store.
-func TestRowSizes(t *testing.T) {
+// TestRowSizesMatchTheDocs prints the bytes of each kind of row, and compares them with "What grows" in
+// docs/reference/limits.md. That section must also give a bound for every table of the store.
+func TestRowSizesMatchTheDocs(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	fillEveryLargeTable(t, s)

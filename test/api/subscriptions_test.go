@@ -25,8 +25,8 @@ func (b *gatewayFixture) expectAtLedger(what string, want gateway.Reason, tokens
 	b.t.Helper()
 	b.Send("POST", "/admin/v1/revocations?wait=gateways&timeout=30s", object{"client_id": "marker"})
 	for i, token := range tokens {
-		told := b.Await(200, "POST", "/admin/v1/explain", object{"token": token, "api": "ledger"})
-		require.Equal(b.t, string(want), told.Field("reason"), "%s, token %d: a node explains %s, want %q", what, i, told.Body, want)
+		explanation := b.Await(200, "POST", "/admin/v1/explain", object{"token": token, "api": "ledger"})
+		require.Equal(b.t, string(want), explanation.Field("reason"), "%s, token %d: a node explains %s, want %q", what, i, explanation.Body, want)
 		b.awaitReason(want, gateway.Request{Token: token, API: "ledger"})
 	}
 }

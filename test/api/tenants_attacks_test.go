@@ -28,8 +28,8 @@ func TestClientsOfAGlobalKeyManager(t *testing.T) {
 	ask := func(secret string, managed bool) map[string]any {
 		return map[string]any{"key_manager": "world", "key_type": "PRODUCTION", "consumer_key": id, "consumer_secret": secret, "managed": managed}
 	}
-	no := acme.expectJSON(400, "POST", app+"/map-keys", ask("", false))
-	assert.Equal(t, "consumer_secret", text(no, "field"), "without the secret: %v", no)
+	refusal := acme.expectJSON(400, "POST", app+"/map-keys", ask("", false))
+	assert.Equal(t, "consumer_secret", text(refusal, "field"), "without the secret: %v", refusal)
 	acme.expectJSON(403, "POST", app+"/map-keys", ask(secret, true))
 	k := acme.expectJSON(201, "POST", app+"/map-keys", ask(secret, false))
 	at := app + "/keys/" + text(k, "id")
@@ -41,14 +41,14 @@ func TestClientsOfAGlobalKeyManager(t *testing.T) {
 	acme.expectJSON(204, "DELETE", at, nil)
 }
 
-// TestARefusedMapping checks that neither a rejected nor a successful mapping removes anything from the
+// TestMappingRemovesNothingFromTheClient checks that neither a rejected nor a successful mapping removes anything from the
 // client.
-func TestARefusedMapping(t *testing.T) {
+func TestMappingRemovesNothingFromTheClient(t *testing.T) {
 	t.Parallel()
 	d := adminOf(t, apitest.StartDev(t))
 	d.expectJSON(201, "POST", "/admin/v1/roles", map[string]any{"name": "hr"})
 	d.expectJSON(201, "POST", "/admin/v1/scopes", map[string]any{"name": "salaries", "roles": []string{"hr"}})
-	made := func(scope string) map[string]any {
+	create := func(scope string) map[string]any {
 		return d.expectJSON(201, "POST", "/admin/v1/clients",
 			map[string]any{"client_name": "Payroll", "grant_types": []string{"client_credentials"}, "scope": scope})
 	}
@@ -58,7 +58,7 @@ func TestARefusedMapping(t *testing.T) {
 	ask := func(c map[string]any, kind string) map[string]any {
 		return map[string]any{"key_type": kind, "consumer_key": c["client_id"], "consumer_secret": c["client_secret"]}
 	}
-	plain, guarded := made("read"), made("read salaries")
+	plain, guarded := create("read"), create("read salaries")
 	dev.expectJSON(409, "POST", app+"/map-keys", ask(plain, "PRODUCTION")) // a key of this type exists
 	dev.expectJSON(403, "POST", app+"/map-keys", ask(guarded, "SANDBOX"))
 	for _, c := range []map[string]any{plain, guarded} {
@@ -72,8 +72,8 @@ func TestARefusedMapping(t *testing.T) {
 	assert.Equal(t, strings.TrimPrefix(second, apps+"/"), text(now, "application"), "a mapped client is that of its application: %v", now)
 }
 
-// TestRolesOfNobody checks that an unvetted, self-registered client gets no role-restricted scope.
-func TestRolesOfNobody(t *testing.T) {
+// TestUnvettedClientGetsNoRestrictedScope checks that an unvetted, self-registered client gets no role-restricted scope.
+func TestUnvettedClientGetsNoRestrictedScope(t *testing.T) {
 	t.Parallel()
 	d := adminOf(t, apitest.StartDev(t))
 	d.expectJSON(201, "POST", "/admin/v1/roles", map[string]any{"name": "hr"})
@@ -87,9 +87,9 @@ func TestRolesOfNobody(t *testing.T) {
 		return d.postWithKey("/oauth2/token", map[string]any{"consumer_key": c["client_id"], "consumer_secret": c["client_secret"]},
 			url.Values{"grant_type": {"client_credentials"}, "scope": {scope}})
 	}
-	status, no := ask("salaries")
+	status, refusal := ask("salaries")
 	assert.Equal(t, http.StatusBadRequest, status, "a stranger's client")
-	assert.Equal(t, "invalid_scope", no["error"], "a stranger's client")
+	assert.Equal(t, "invalid_scope", refusal["error"], "a stranger's client")
 	status, got := ask("")
 	assert.Equal(t, http.StatusOK, status, "all that it may have")
 	assert.Equal(t, "read", got["scope"], "all that it may have")

@@ -23,10 +23,10 @@ import (
 // user and client.
 func sampleTokens(t *testing.T, s *fixture, key *testproof.Key) map[string]string {
 	t.Helper()
-	told := make(chan string, 4)
+	notices := make(chan string, 4)
 	app := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		if r.ParseForm() == nil {
-			told <- r.PostForm.Get("logout_token")
+			notices <- r.PostForm.Get("logout_token")
 		}
 	}))
 	t.Cleanup(app.Close)
@@ -64,7 +64,7 @@ func sampleTokens(t *testing.T, s *fixture, key *testproof.Key) map[string]strin
 	s.PostCrossSite(t, "/oauth2/logout", url.Values{
 		"id_token_hint": {all["an ID token"]}, "post_logout_redirect_uri": {"https://app.example/bye"},
 	})
-	all["a logout token"] = testwait.Receive(t, "the logout token", told)
+	all["a logout token"] = testwait.Receive(t, "the logout token", notices)
 	for kind, text := range all {
 		require.GreaterOrEqual(t, len(text), 40, "%s is %q", kind, text)
 	}
@@ -93,15 +93,15 @@ func TestNothingPassesForAnotherKind(t *testing.T) {
 				f.Set(pairs[i], strings.ReplaceAll(pairs[i+1], "*", text))
 			}
 			status, body := statusAndBody(s.As(auth).Send("POST", path, f))
-			var said struct {
+			var payload struct {
 				Error  string
 				Active *bool
 			}
-			_ = json.Unmarshal([]byte(body), &said) // a non-JSON body has no fields
-			if said.Active != nil {
-				return status, map[bool]string{true: "active", false: "inactive"}[*said.Active]
+			_ = json.Unmarshal([]byte(body), &payload) // a non-JSON body has no fields
+			if payload.Active != nil {
+				return status, map[bool]string{true: "active", false: "inactive"}[*payload.Active]
 			}
-			return status, said.Error
+			return status, payload.Error
 		}
 	}
 	bearer := func(path string) func(string) (int, string) {
@@ -169,8 +169,8 @@ func TestNothingPassesForAnotherKind(t *testing.T) {
 		}, []string{"a DPoP proof"}, []string{"400 invalid_dpop_proof"}},
 	} {
 		for kind, text := range all {
-			status, said := place.ask(text)
-			got := strings.TrimSpace(strconv.Itoa(status) + " " + said)
+			status, body := place.ask(text)
+			got := strings.TrimSpace(strconv.Itoa(status) + " " + body)
 			refused := slices.ContainsFunc(place.bad, func(b string) bool { return strings.TrimSpace(b) == got })
 			// The other places end with the session or need more parameters.
 			simplePlaces := []string{"a client assertion", "a request object", "a request_uri", "a DPoP proof", "a hint of a logout"}

@@ -17,8 +17,8 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
 
-// TestPeopleOfADirectory tests grants, the login page and removal for a user in a real OpenLDAP directory.
-func TestPeopleOfADirectory(t *testing.T) {
+// TestDirectoryUserSignsInUntilRemoved tests grants, the login page and removal for a user in a real OpenLDAP directory.
+func TestDirectoryUserSignsInUntilRemoved(t *testing.T) {
 	testsuite.Join(t, "directories")
 	t.Parallel()
 	corp, lab := testpeer.StartLDAP(t, 50), testpeer.StartLDAP(t, 0)

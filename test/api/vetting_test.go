@@ -120,9 +120,9 @@ func TestAnApprovalCoversWhatWasSeen(t *testing.T) {
 	assert.Equal(t, true, c["vetted"], "an administrator's own client")
 }
 
-// TestResourcesOfDevelopers checks that developers can use only the audiences of APIs that accept this
-// server's tokens.
-func TestResourcesOfDevelopers(t *testing.T) {
+// TestDevelopersUseOnlyAudiencesThatAcceptOurTokens checks that developers can use only the audiences of APIs that
+// accept this server's tokens.
+func TestDevelopersUseOnlyAudiencesThatAcceptOurTokens(t *testing.T) {
 	t.Parallel()
 	d := adminOf(t, apitest.StartDev(t))
 	dev := d.createDeveloper()
@@ -142,8 +142,8 @@ func TestResourcesOfDevelopers(t *testing.T) {
 		return k
 	}
 	for _, audience := range []string{"https://payroll.example", "https://closed.example", d.BaseURL} {
-		no := dev.expectJSON(400, "POST", at+"/keys", ask(audience))
-		assert.Equal(t, "additional_properties.resources", text(no, "field"), "%s: %v", audience, no)
+		refusal := dev.expectJSON(400, "POST", at+"/keys", ask(audience))
+		assert.Equal(t, "additional_properties.resources", text(refusal, "field"), "%s: %v", audience, refusal)
 	}
 	key := dev.expectJSON(201, "POST", at+"/keys", ask("https://menu.example"))
 	d.expectJSON(200, "PATCH", "/admin/v1/clients/"+text(key, "consumer_key"),
@@ -152,8 +152,8 @@ func TestResourcesOfDevelopers(t *testing.T) {
 	dev.expectJSON(400, "PUT", at+"/keys/"+text(key, "id"), ask("https://other.example"))
 }
 
-// TestALogoutSendsNobodyOn checks that logout does not redirect automatically to an unvetted client.
-func TestALogoutSendsNobodyOn(t *testing.T) {
+// TestLogoutDoesNotRedirectToUnvettedClient checks that logout does not redirect automatically to an unvetted client.
+func TestLogoutDoesNotRedirectToUnvettedClient(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	d := &s.Client
@@ -173,8 +173,8 @@ func TestALogoutSendsNobodyOn(t *testing.T) {
 	}
 }
 
-// TestAMappedKeyIsForUse checks that a mapped key can use a client but cannot change it.
-func TestAMappedKeyIsForUse(t *testing.T) {
+// TestMappedKeyCannotChangeItsClient checks that a mapped key can use a client but cannot change it.
+func TestMappedKeyCannotChangeItsClient(t *testing.T) {
 	t.Parallel()
 	d := adminOf(t, apitest.StartDev(t))
 	d.expectJSON(200, "PATCH", "/admin/v1/tenants/default", map[string]any{"wso2_compatibility": true})
@@ -234,15 +234,15 @@ func TestAMappedKeyIsForUse(t *testing.T) {
 	assert.Equal(t, false, c["vetted"], "a developer's addresses count as vetted")
 }
 
-// TestOneMemberIsOneName checks that a value validated as one name is not stored as two names.
-func TestOneMemberIsOneName(t *testing.T) {
+// TestOneNameIsNeverStoredAsTwo checks that a value validated as one name is not stored as two names.
+func TestOneNameIsNeverStoredAsTwo(t *testing.T) {
 	t.Parallel()
 	d := adminOf(t, apitest.StartDev(t))
 	d.expectJSON(200, "PATCH", "/admin/v1/tenants/default", map[string]any{"wso2_compatibility": true})
 	dev := d.createDeveloper()
 	app := dev.createApp("Mine")
-	made := dev.expectJSON(201, "POST", app+"/keys", keyRequest("resident", "SANDBOX"))
-	key := "/keys/" + text(made, "id")
+	appKey := dev.expectJSON(201, "POST", app+"/keys", keyRequest("resident", "SANDBOX"))
+	key := "/keys/" + text(appKey, "id")
 	wso2 := "/api/am/devportal/v3/applications/" + strings.TrimPrefix(app, apps+"/")
 	for _, two := range []string{"read keyraft:admin", "read\tkeyraft:admin", "read\u00a0keyraft:admin", " ", ""} {
 		ask := keyRequest("resident", "PRODUCTION")
@@ -252,8 +252,8 @@ func TestOneMemberIsOneName(t *testing.T) {
 			if c[0] == "POST" {
 				body = ask
 			}
-			if no := dev.expectJSON(400, c[0], c[1], body); text(no, "field") != "scopes" {
-				t.Errorf("%s %q: %v", c[0], two, no)
+			if refusal := dev.expectJSON(400, c[0], c[1], body); text(refusal, "field") != "scopes" {
+				t.Errorf("%s %q: %v", c[0], two, refusal)
 			}
 		}
 		found := dev.expectJSON(200, "POST", app+"/keys/preview", ask)
@@ -261,13 +261,13 @@ func TestOneMemberIsOneName(t *testing.T) {
 		dev.expectJSON(400, "POST", app+key+"/token", map[string]any{"scopes": []string{two}})
 		dev.expectJSON(400, "POST", wso2+"/generate-keys",
 			map[string]any{"keyType": "PRODUCTION", "grantTypesToBeSupported": []string{"client_credentials"}, "scopes": []string{two}})
-		dev.expectJSON(400, "PUT", wso2+"/oauth-keys/"+text(made, "id"),
+		dev.expectJSON(400, "PUT", wso2+"/oauth-keys/"+text(appKey, "id"),
 			map[string]any{"supportedGrantTypes": []string{"client_credentials"}, "scopes": []string{two}})
 	}
 	grants := keyRequest("resident", "PRODUCTION")
 	grants["grant_types"] = []string{"refresh_token client_credentials"}
-	no := dev.expectJSON(400, "POST", app+"/keys", grants)
-	assert.Equal(t, "grant_types", text(no, "field"), "two grants in one: %v", no)
+	refusal := dev.expectJSON(400, "POST", app+"/keys", grants)
+	assert.Equal(t, "grant_types", text(refusal, "field"), "two grants in one: %v", refusal)
 	d.expectJSON(400, "POST", "/keymanager-operations/dcr/register", map[string]any{
 		"client_name": "x", "grant_types": []string{"client_credentials"}, "application_scopes": []string{"read keyraft:admin"},
 	})
@@ -312,11 +312,11 @@ func TestTheAcceptingTenantDecides(t *testing.T) {
 	assert.Equal(t, "openid email", text(waits, "scope"))
 	assert.False(t, asks(), "the owner's client sees acme's tokens")
 
-	no := acme.expectJSON(400, "PATCH", client, map[string]any{"client_name": "Mine"})
-	assert.Equal(t, "client_name", text(no, "field"), "a name that is the owner's: %v", no)
-	assert.Contains(t, text(no, "detail"), "owner", "a name that is the owner's")
-	looked := acme.expectJSON(200, "POST", client+"/preview", map[string]any{"client_name": "Mine"})
-	assert.Contains(t, apitest.ToJSON(looked["problems"]), "client_name", "its preview")
+	refusal := acme.expectJSON(400, "PATCH", client, map[string]any{"client_name": "Mine"})
+	assert.Equal(t, "client_name", text(refusal, "field"), "a name that is the owner's: %v", refusal)
+	assert.Contains(t, text(refusal, "detail"), "owner", "a name that is the owner's")
+	preview := acme.expectJSON(200, "POST", client+"/preview", map[string]any{"client_name": "Mine"})
+	assert.Contains(t, apitest.ToJSON(preview["problems"]), "client_name", "its preview")
 	acme.expectJSON(409, "POST", client+"/secret", nil)
 	c := acme.expectJSON(200, "PATCH", client, map[string]any{"introspection": "any"})
 	assert.Equal(t, true, c["vetted"], "acme gives it power")
@@ -404,8 +404,8 @@ func TestACopyCanAlwaysBeChanged(t *testing.T) {
 		waits, _ := acme.expectJSON(200, "GET", client, nil)["waiting"].(map[string]any)
 		assert.NotNil(t, waits[row.waits], "%s: %s", row.name, row.waits)
 		acme.expectJSON(200, "PATCH", client, map[string]any{"access_token_lifetime": 600})
-		no := acme.expectJSON(400, "PATCH", client, map[string]any{"subject_type": "other"})
-		assert.Equal(t, "subject_type", text(no, "field"), "%s: a wrong value of acme's own: %v", row.name, no)
+		refusal := acme.expectJSON(400, "PATCH", client, map[string]any{"subject_type": "other"})
+		assert.Equal(t, "subject_type", text(refusal, "field"), "%s: a wrong value of acme's own: %v", row.name, refusal)
 		acme.expectJSON(200, "POST", app+"/accept", nil)
 		acceptedCopy := acme.expectJSON(200, "GET", client, nil)
 		assert.Nil(t, acceptedCopy["waiting"], row.name)
@@ -432,9 +432,9 @@ func TestOperatorsDecideForAllTenants(t *testing.T) {
 	status, _ := acme.tokenForKey(operator.expectJSON(201, "POST", app+"/keys", keyRequest("resident", "PRODUCTION")))
 	assert.Equal(t, 200, status, "a key of the operator")
 	key := owner.expectJSON(201, "POST", app+"/keys", keyRequest("resident", "SANDBOX"))
-	status, no := acme.postWithKey("/oauth2/token", key, url.Values{"grant_type": {"client_credentials"}})
-	assert.Equal(t, 400, status, "a key of the owner's administrator: %v", no)
-	assert.Contains(t, text(no, "error_description"), "accept the application again", "a key of the owner's administrator")
+	status, refusal := acme.postWithKey("/oauth2/token", key, url.Values{"grant_type": {"client_credentials"}})
+	assert.Equal(t, 400, status, "a key of the owner's administrator: %v", refusal)
+	assert.Contains(t, text(refusal, "error_description"), "accept the application again", "a key of the owner's administrator")
 	acme.expectJSON(200, "POST", app+"/accept", nil)
 	status, _ = acme.tokenForKey(key)
 	assert.Equal(t, 200, status, "after acme has accepted it")

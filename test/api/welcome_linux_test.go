@@ -56,8 +56,8 @@ func startOnTerminal(t *testing.T, dir string, args ...string) (nextLine func() 
 	}
 }
 
-// TestFirstMinute runs the program on a terminal, as "make run" does, and uses each line as it is printed.
-func TestFirstMinute(t *testing.T) {
+// TestWelcomeTextWorksAsPrinted runs the program on a terminal, as "make run" does, and uses each line as it is printed.
+func TestWelcomeTextWorksAsPrinted(t *testing.T) {
 	testsuite.JoinInPart(t, "operator")
 	t.Parallel()
 	dir := t.TempDir()

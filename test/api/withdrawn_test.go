@@ -20,12 +20,12 @@ func TestAdminScopeNeedsApproval(t *testing.T) {
 	t.Parallel()
 	root := adminOf(t, apitest.StartDev(t))
 	root.Expect(200, "PUT", "/admin/v1/registration-policy", `{"open":true,"grant_types":["authorization_code","client_credentials"]}`)
-	made := root.As("").Expect(201, "POST", "/oauth2/register", map[string]any{"redirect_uris": []string{callback}})
-	id := made.Field("client_id")
+	registration := root.As("").Expect(201, "POST", "/oauth2/register", map[string]any{"redirect_uris": []string{callback}})
+	id := registration.Field("client_id")
 	root.Expect(200, "PATCH", "/admin/v1/clients/"+id, `{"scope":"openid keyraft:admin"}`)
-	root.As("Bearer "+made.Field("registration_access_token")).Expect(200, "PUT", "/oauth2/register/"+id,
+	root.As("Bearer "+registration.Field("registration_access_token")).Expect(200, "PUT", "/oauth2/register/"+id,
 		map[string]any{"client_id": id, "scope": "keyraft:admin", "grant_types": []string{"client_credentials"}})
-	client := root.AsClient(id, made.Field("client_secret"))
+	client := root.AsClient(id, registration.Field("client_secret"))
 	const form = "grant_type=client_credentials&scope=keyraft:admin"
 	client.Expect(400, "POST", "/oauth2/token", form)
 
@@ -239,9 +239,9 @@ func TestProvidersUserCannotBypassTheProvider(t *testing.T) {
 	p.login(claims)
 	page := p.Open(t, "/account")
 	assert.NotContains(t, page.Text, "/account/connect?", "the account page offers to connect an account")
-	if asked := p.Open(t, "/account/connect?provider=corp"); strings.Contains(asked.Text, "token=") {
+	if connectPage := p.Open(t, "/account/connect?provider=corp"); strings.Contains(connectPage.Text, "token=") {
 		claims["auth_time"] = time.Now().Unix()
-		p.respond(p.Open(t, findLink(t, asked, "token=")), claims)
+		p.respond(p.Open(t, findLink(t, connectPage, "token=")), claims)
 	}
 	claims["groups"] = []string{}
 	p.login(claims)

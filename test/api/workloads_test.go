@@ -73,15 +73,15 @@ func TestAnIssuerByItsDiscovery(t *testing.T) {
 	} {
 		assert.Contains(t, s.Expect(400, "POST", path, body).Body, want, "%v", body)
 	}
-	if made := s.create("trusted-issuers", map[string]any{"issuer": issuer + "/oauth"}); made["jwks_uri"] != issuer+"/keys" {
-		t.Errorf("by RFC 8414: %v", made)
+	if creation := s.create("trusted-issuers", map[string]any{"issuer": issuer + "/oauth"}); creation["jwks_uri"] != issuer+"/keys" {
+		t.Errorf("by RFC 8414: %v", creation)
 	}
-	made := s.Expect(201, "POST", path, map[string]any{
+	creation := s.Expect(201, "POST", path, map[string]any{
 		"issuer": issuer, "client_mapping": []any{map[string]any{"client_id": "jobs", "bound_claims": map[string]any{"sub": "job"}}},
 	})
-	assert.Equal(t, issuer+"/keys", made.Field("jwks_uri"), "the record is %s", made.Body)
-	assert.Equal(t, false, made.JSON["one_time"])
-	at := made.Header.Get("Location")
+	assert.Equal(t, issuer+"/keys", creation.Field("jwks_uri"), "the record is %s", creation.Body)
+	assert.Equal(t, false, creation.JSON["one_time"])
+	at := creation.Header.Get("Location")
 	found := s.Expect(200, "POST", at+"/check", nil).Body
 	assert.Contains(t, found, "old", "the check does not name the weak key")
 	assert.Contains(t, found, "2048", "the check does not name the weak key")
@@ -149,10 +149,10 @@ func TestSecretsAsClientsSendThem(t *testing.T) {
 func TestAClientAssertionsErrorNamesItsCause(t *testing.T) {
 	t.Parallel()
 	s, key, stranger := newFixture(t), testproof.New(t), testproof.New(t)
-	made := s.create("clients", map[string]any{
+	client := s.create("clients", map[string]any{
 		"client_id": "signer", "token_endpoint_auth_method": "private_key_jwt", "jwks": json.RawMessage(withWeakKey(t, key)),
 	})
-	assert.Contains(t, fmt.Sprint(made["warnings"]), `"old"`)
+	assert.Contains(t, fmt.Sprint(client["warnings"]), `"old"`)
 	send := func(status int, key *testproof.Key, change map[string]any) string {
 		t.Helper()
 		claims := map[string]any{"iss": "signer", "sub": "signer", "aud": s.issuer}

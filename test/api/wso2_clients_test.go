@@ -54,12 +54,12 @@ func wso2ClientRows() []wso2Row {
 				m.expectEqual("the status", m.AsClient("admin", phrase).Send("POST", old, ofREST).Status, 404)
 			},
 			on: func(m *wso2Fixture) {
-				made := m.AsClient("admin@carbon.super", phrase).Send("POST", old, ofREST)
-				token := m.AsClient(made.Field("clientId"), made.Field("clientSecret")).Send("POST", "/token",
+				client := m.AsClient("admin@carbon.super", phrase).Send("POST", old, ofREST)
+				token := m.AsClient(client.Field("clientId"), client.Field("clientSecret")).Send("POST", "/token",
 					"grant_type=password&scope=keyraft:applications&username=admin@carbon.super&password="+url.QueryEscape(phrase))
 				w := m.As("Bearer "+token.Field("access_token")).Send("GET", wso2Applications, nil)
-				assert.Equal(m.t, 201, made.Status, "%s %s %s", made.Body, token.Body, w.Body)
-				assert.Equal(m.t, 200, w.Status, "%s %s %s", made.Body, token.Body, w.Body)
+				assert.Equal(m.t, 201, client.Status, "%s %s %s", client.Body, token.Body, w.Body)
+				assert.Equal(m.t, 200, w.Status, "%s %s %s", client.Body, token.Body, w.Body)
 				m.Expect(201, "POST", "/admin/v1/users", `{"username":"new","password":"`+phrase+`","roles":["admin"],"must_change_password":true}`)
 				for auth, status := range map[string]int{
 					apitest.BasicAuth("alice", phrase): 403, apitest.BasicAuth("new", phrase): 401, apitest.BasicAuth("admin", "admin"): 401, "": 401,
@@ -80,11 +80,11 @@ func wso2ClientRows() []wso2Row {
 		},
 		{name: "/api/identity/oauth2/dcr/v1.1/register", on: func(m *wso2Fixture) {
 			token := m.Expect(201, "POST", "/admin/v1/initial-access-tokens", `{}`).Field("token")
-			made := m.AsClient("admin", token).Send("POST", dcr, `{"client_name":"app","redirect_uris":["https://app.example/cb"],"ext_pkce_mandatory":true}`)
-			own := apitest.BasicAuth("admin", made.Field("registration_access_token"))
-			w := m.As(own).Send("GET", dcr+"/"+made.Field("client_id"), nil)
-			assert.Equal(m.t, 201, made.Status, "%s %s", made.Body, w.Body)
-			assert.Equal(m.t, 200, w.Status, "%s %s", made.Body, w.Body)
+			client := m.AsClient("admin", token).Send("POST", dcr, `{"client_name":"app","redirect_uris":["https://app.example/cb"],"ext_pkce_mandatory":true}`)
+			own := apitest.BasicAuth("admin", client.Field("registration_access_token"))
+			w := m.As(own).Send("GET", dcr+"/"+client.Field("client_id"), nil)
+			assert.Equal(m.t, 201, client.Status, "%s %s", client.Body, w.Body)
+			assert.Equal(m.t, 200, w.Status, "%s %s", client.Body, w.Body)
 			assert.Equal(m.t, true, w.JSON["ext_pkce_mandatory"])
 		}},
 		{name: "/keymanager-operations/dcr/register, ext_param_client_id and ext_param_client_secret", on: func(m *wso2Fixture) {

@@ -31,11 +31,11 @@ func wso2ManagerRows() []wso2Row {
 	}
 	return []wso2Row{
 		{name: "/api/am/admin/v4/key-managers", on: func(m *wso2Fixture) {
-			made := m.addKeyManager("flat", `"consumerKeyClaim":"azp"`)
-			m.expectContains(made, `"endpoints":[{"name":"token_endpoint","value":"https://flat.example/token"}]`)
-			m.sendAsScript(200, "PUT", wso2Managers+"/"+made.Field("id"), made.Body) // as a script sends it back
+			creation := m.addKeyManager("flat", `"consumerKeyClaim":"azp"`)
+			m.expectContains(creation, `"endpoints":[{"name":"token_endpoint","value":"https://flat.example/token"}]`)
+			m.sendAsScript(200, "PUT", wso2Managers+"/"+creation.Field("id"), creation.Body) // as a script sends it back
 			m.expectContains(ours(m, "flat"), `"token":"https://flat.example/token"`)
-			assert.NotContains(m.t, made.Body, "a secret of ours", "a secret is shown")
+			assert.NotContains(m.t, creation.Body, "a secret of ours", "a secret is shown")
 			m.sendAsScript(200, "DELETE", wso2Managers+"/flat", "")
 		}},
 		{name: "consumerKeyClaim and scopesClaim", on: func(m *wso2Fixture) {
@@ -76,13 +76,13 @@ func wso2ManagerRows() []wso2Row {
 				return apitest.BasicAuth("admin",
 					m.expectFields(201, "POST", at+"/admin/v1/key-managers/"+of+"/notify-credential", "", "credential").Field("credential"))
 			}
-			theirs, corp := notifier("/t/acme.com", "resident"), notifier("", "notifies")
+			acmeNotifier, corp := notifier("/t/acme.com", "resident"), notifier("", "notifies")
 			for notice, list := range map[string]string{
 				`"type":"token_revocation","accessToken":"jti-of-theirs","expiryTime":4102444800000,"tokenType":"JWT","tenantId":-1234`: `"revokedJWTList":[{"jwt_signature":"jti-of-theirs"`,
 				`"type":"consumer_app_revocation_event","consumerKey":"app-of-theirs","revocationTime":1700000000000`:                   `"revokedJWTConsumerKeyList":[{"consumerKey":"app-of-theirs"`,
 				`"type":"subject_entity_revocation_event","entityId":"kim","entityType":"USER_ID","revocationTime":1700000000000`:       `"revokedJWTSubjectEntityList":[{"entityId":"kim"`,
 			} {
-				m.expectEqual("the answer", m.As(theirs).Send("POST", internal+"notify", `{"eventId":"e1","tenantDomain":"acme.com",`+notice+`}`).Body,
+				m.expectEqual("the answer", m.As(acmeNotifier).Send("POST", internal+"notify", `{"eventId":"e1","tenantDomain":"acme.com",`+notice+`}`).Body,
 					`{"status":"SUCCESS"}`)
 				m.expectContains(m.As(gateway).Send("GET", internal+"revokedjwt?tenantDomain=acme.com", nil), list)
 			}

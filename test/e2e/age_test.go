@@ -20,9 +20,9 @@ func TestNodeTellsGatewaysItsAge(t *testing.T) {
 	w, leader := startSingleNode(t)
 	n := w.prepareJoin(leader, "x1", "nonvoter", "--staleness-bound", "1m").run()
 	leader.kill()
-	gone := time.Now()
+	endTime := time.Now()
 	w.await("an age of more than a second", func(context.Context) error {
-		least := time.Since(gone).Milliseconds()
+		least := time.Since(endTime).Milliseconds()
 		status, header, body := w.get(n.Base+"/gateway/v1/revocations?since=0", w.gateway, nil)
 		age, err := strconv.ParseInt(header.Get(wire.HeaderAge), 10, 64)
 		require.Equal(t, http.StatusOK, status, body)

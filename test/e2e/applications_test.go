@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/keymanagers/contract"
+	"github.com/keyraft/keyraft/sdk/admin"
 	"github.com/keyraft/keyraft/test/testutil/testokta"
 	"github.com/keyraft/keyraft/tools/proc"
 )
@@ -54,8 +55,8 @@ func TestLeaderKilledWhileKeysAreMade(t *testing.T) {
 	road := contract.NewProxy(t, other.URL)
 	w.addOktaKeyManager(leader, road.URL)
 
-	var made sync.WaitGroup
-	made.Add(len(nodes))
+	var wg sync.WaitGroup
+	wg.Add(len(nodes))
 	killed := make(chan struct{})
 	road.Set(func(rw http.ResponseWriter, r *http.Request, pass http.Handler) {
 		if r.Method != http.MethodPost || r.URL.Path != "/oauth2/v1/clients" {
@@ -64,7 +65,7 @@ func TestLeaderKilledWhileKeysAreMade(t *testing.T) {
 		}
 		answer := httptest.NewRecorder()
 		pass.ServeHTTP(answer, r)
-		made.Done()
+		wg.Done()
 		<-killed
 		rw.Header().Set("Content-Type", "application/json")
 		rw.WriteHeader(answer.Code)
@@ -86,7 +87,7 @@ func TestLeaderKilledWhileKeysAreMade(t *testing.T) {
 			answers[n] <- o
 		}()
 	}
-	made.Wait()
+	wg.Wait()
 	leader.kill()
 	close(killed)
 	road.ForwardAll()
@@ -118,13 +119,13 @@ func TestLeaderKilledWhileKeysAreMade(t *testing.T) {
 	secrets[leader] = again
 
 	for n, k := range secrets {
-		var there []string
+		var clientIDs []string
 		for _, c := range other.Clients.All() {
 			if strings.HasPrefix(c["client_name"].(string), "app-"+n.name+"_") {
-				there = append(there, c["client_id"].(string))
+				clientIDs = append(clientIDs, c["client_id"].(string))
 			}
 		}
-		assert.Equal(t, []string{k.Client}, there, "the third party's clients for the key of %s", n.name)
+		assert.Equal(t, []string{k.Client}, clientIDs, "the third party's clients for the key of %s", n.name)
 		login := httptest.NewRequest(http.MethodPost, "/", nil)
 		login.SetBasicAuth(k.Client, k.Secret)
 		if _, ok := other.AuthenticateClient(login); !ok {
@@ -154,8 +155,8 @@ func TestTenantDeletedWhileTheLeaderDies(t *testing.T) {
 		t.Helper()
 		require.NoError(t, leader.Write(w.stepContext(), method, path, body, into))
 	}
-	write(http.MethodPatch, "/admin/v1/key-managers/corp", map[string]any{"global": true}, nil)
-	write(http.MethodPost, "/admin/v1/tenants", map[string]any{"id": "acme"}, nil)
+	mustWrite(w, leader, admin.PatchKeyManager("corp", nil, admin.RegistryPatch{"global": true}))
+	mustWrite(w, leader, admin.CreateTenant(admin.TenantCreation{ID: "acme"}))
 	const apps = "/t/acme/devportal/v1/applications"
 	var app struct{ ID string }
 	write(http.MethodPost, apps, map[string]any{"name": "orders"}, &app)
@@ -171,16 +172,11 @@ func TestTenantDeletedWhileTheLeaderDies(t *testing.T) {
 	}
 	require.Len(t, left(), 1)
 	road.InterceptAll(contract.StatusHandler(http.StatusBadGateway))
-	write(http.MethodDelete, "/admin/v1/tenants/acme?force=true", nil, nil)
-	var tenant struct {
-		Deletion struct {
-			PendingChanges []struct{ Error string } `json:"pending_changes"`
-		}
-	}
+	mustWrite(w, leader, admin.DeleteTenant("acme", &admin.DeleteTenantParams{Force: true}))
 	err := proc.RetryUntil(w.timeoutContext(60*time.Second), "the third party to be tried", func(ctx context.Context) error {
-		err := leader.Call(ctx, http.MethodGet, "/admin/v1/tenants/acme", nil, &tenant)
+		tenant, err := send(ctx, leader, admin.GetTenant("acme"))
 		if err == nil && (len(tenant.Deletion.PendingChanges) != 1 || tenant.Deletion.PendingChanges[0].Error == "") {
-			err = fmt.Errorf("%+v", tenant)
+			err = fmt.Errorf("got %+v, want one failed change", tenant.Deletion)
 		}
 		return err
 	})
@@ -189,7 +185,7 @@ func TestTenantDeletedWhileTheLeaderDies(t *testing.T) {
 	road.ForwardAll()
 	err = proc.RetryUntil(w.timeoutContext(90*time.Second), "the tenant to be gone", func(ctx context.Context) error {
 		var refused *proc.StatusError
-		err := rest[0].Call(ctx, http.MethodGet, "/admin/v1/tenants/acme", nil, nil)
+		_, err := send(ctx, rest[0], admin.GetTenant("acme"))
 		if errors.As(err, &refused) && refused.Status == http.StatusNotFound {
 			return nil
 		}

@@ -198,8 +198,8 @@ func keyIDs(t *testing.T, list map[string]any) (ids []string) {
 	return ids
 }
 
-// TestCommandLineAlone tests commands that need no cluster, and the errors for an unreachable cluster.
-func TestCommandLineAlone(t *testing.T) {
+// TestCommandLineWithoutACluster tests commands that need no cluster, and the errors for an unreachable cluster.
+func TestCommandLineWithoutACluster(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	nowhere := &node{}

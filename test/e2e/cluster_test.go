@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/sdk/admin"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 	"github.com/keyraft/keyraft/tools/proc"
 )
@@ -120,9 +121,9 @@ func TestThreeNodesAndAGateway(t *testing.T) {
 	})
 }
 
-// TestBadJoins checks that an invalid join exits with a one-line reason and changes neither the cluster nor
+// TestInvalidJoinChangesNothing checks that an invalid join exits with a one-line reason and changes neither the cluster nor
 // the data folder.
-func TestBadJoins(t *testing.T) {
+func TestInvalidJoinChangesNothing(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	n1 := w.bootstrapNode("n1")
@@ -195,9 +196,9 @@ func corruptToken(token string) string {
 	return string(b)
 }
 
-// TestRemovedNode checks that a removed node reports its removal, exits and cannot rejoin with its data,
+// TestRemovedNodeExitsAndCannotRejoin checks that a removed node reports its removal, exits and cannot rejoin with its data,
 // even if it missed the removal. The leader must be unaffected.
-func TestRemovedNode(t *testing.T) {
+func TestRemovedNodeExitsAndCannotRejoin(t *testing.T) {
 	t.Parallel()
 	w, nodes := startCluster(t)
 	leader := w.awaitLeader(nodes...)
@@ -206,29 +207,29 @@ func TestRemovedNode(t *testing.T) {
 
 	t.Run("one that hears of it", func(t *testing.T) {
 		defer w.useSubtest(t)()
-		gone := rest[0]
-		require.NoError(t, leader.Write(w.stepContext(), http.MethodDelete, "/admin/v1/cluster/members/"+gone.name, nil, nil))
+		leaver := rest[0]
+		mustWrite(w, leader, admin.RemoveMember(leaver.name, nil))
 		removed := false
 		deadline := time.Now().Add(testwait.Patience)
 		for time.Now().Before(deadline) && !removed {
-			err := gone.Call(w.timeoutContext(testwait.Patience), http.MethodGet, "/readyz", nil, nil)
+			err := leaver.Call(w.timeoutContext(testwait.Patience), http.MethodGet, "/readyz", nil, nil)
 			removed = proc.StatusOf(err) == http.StatusServiceUnavailable && strings.Contains(err.Error(), "removed")
 			if err != nil && proc.StatusOf(err) == 0 {
 				break // gone already
 			}
 		}
 		assert.True(t, removed, "/readyz never said removed")
-		code, err := gone.proc.Wait(time.Until(deadline))
+		code, err := leaver.proc.Wait(time.Until(deadline))
 		require.NoError(t, err)
 		assert.Equal(t, 1, code)
-		w.assertCannotRejoin(gone)
+		w.assertCannotRejoin(leaver)
 	})
 	t.Run("one that was down", func(t *testing.T) {
 		defer w.useSubtest(t)()
 		x := w.prepareJoin(leader, "n4", "voter").run()
 		w.awaitVoters(leader, 3)
 		x.kill()
-		require.NoError(t, leader.Write(w.stepContext(), http.MethodDelete, "/admin/v1/cluster/members/n4", nil, nil))
+		mustWrite(w, leader, admin.RemoveMember("n4", nil))
 		w.assertCannotRejoin(x)
 	})
 	w.awaitVoters(leader, 2)
@@ -264,9 +265,9 @@ func (w *testEnv) assertCannotRejoin(n *node) {
 	}
 }
 
-// TestRestore saves and restores a snapshot with the CLI. It expects the saved state, a new epoch, equal
+// TestRestoreReachesEveryNode saves and restores a snapshot with the CLI. It expects the saved state, a new epoch, equal
 // checksums, and gateways that still reject revoked tokens.
-func TestRestore(t *testing.T) {
+func TestRestoreReachesEveryNode(t *testing.T) {
 	t.Parallel()
 	w, nodes := startCluster(t)
 	g := w.startGateway("gw1", nodes)
@@ -284,7 +285,7 @@ func TestRestore(t *testing.T) {
 	between := must(nodes[0].IssueToken(w.stepContext(), w.client, ""))(t) // issued after the backup
 	old := g.status(t)
 
-	require.NoError(t, nodes[0].Call(w.stepContext(), http.MethodDelete, "/admin/v1/clients/"+deleted.ID, nil, nil))
+	must(send(w.stepContext(), nodes[0], admin.DeleteClient(deleted.ID)))(t)
 	for _, run := range []struct{ flags, outcome, ending string }{
 		{"--dry-run --exact", "revived", "nothing was changed"},
 		{"--dry-run", "disabled", "nothing was changed"},

@@ -63,9 +63,9 @@ func (v *loginClient) approveRequest(t *testing.T, b startResponse) {
 	if len(p.Forms) > 0 && strings.HasSuffix(p.Forms[0].Action, "/login") {
 		p = v.SubmitForm(t, p, "username", "alice", "password", testPassword)
 	}
-	told := v.SubmitForm(t, p, "decision", "allow")
-	require.Equal(t, http.StatusOK, told.Status)
-	require.Contains(t, told.Text, "Access allowed")
+	resultPage := v.SubmitForm(t, p, "decision", "allow")
+	require.Equal(t, http.StatusOK, resultPage.Status)
+	require.Contains(t, resultPage.Text, "Access allowed")
 }
 
 // TestDevicesOnThreeNodes sends each request of a device or CIBA login to a different node. The polling
@@ -122,7 +122,7 @@ func TestDevicesOnThreeNodes(t *testing.T) {
 	})
 	t.Run("the leader dies between the beginning and the tokens", func(t *testing.T) {
 		defer w.useSubtest(t)()
-		waits, allowed, asked := v.startDevice(t), v.startDevice(t), v.startBackchannel(t)
+		waits, allowed, backchannel := v.startDevice(t), v.startDevice(t), v.startBackchannel(t)
 		v.approveRequest(t, allowed)
 		old := w.awaitLeader(nodes...)
 		rest := without(nodes, old)
@@ -132,7 +132,7 @@ func TestDevicesOnThreeNodes(t *testing.T) {
 		a := v.poll(t, rest[0], allowed)
 		assert.Equal(t, http.StatusOK, a.status, "what was allowed is lost: %+v", a)
 		assert.Equal(t, "invalid_grant", v.poll(t, rest[1], allowed).Error, "it is good twice")
-		for _, b := range []startResponse{waits, asked} {
+		for _, b := range []startResponse{waits, backchannel} {
 			assert.Equal(t, "authorization_pending", v.poll(t, rest[0], b).Error, "what waits is lost")
 			v.approveRequest(t, b)
 			a := v.poll(t, rest[1], b)

@@ -65,10 +65,10 @@ func (p *dpopClient) requestToken(t testing.TB, at *node, proof string) *dpopRes
 }
 
 // fetchNonce returns a DPoP nonce from a node.
-func (p *dpopClient) fetchNonce(t testing.TB, of *node) string {
+func (p *dpopClient) fetchNonce(t testing.TB, n *node) string {
 	t.Helper()
-	a := p.requestToken(t, of, p.proof(""))
-	a.want(t, "a proof without nonce at "+of.name, http.StatusBadRequest, "use_dpop_nonce")
+	a := p.requestToken(t, n, p.proof(""))
+	a.want(t, "a proof without nonce at "+n.name, http.StatusBadRequest, "use_dpop_nonce")
 	require.NotEmpty(t, a.header.Get("DPoP-Nonce"), "no nonce came")
 	return a.header.Get("DPoP-Nonce")
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/sdk/admin"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 	"github.com/keyraft/keyraft/tools/proc"
@@ -46,17 +47,17 @@ func TestExchangeOnThreeNodes(t *testing.T) {
 	audiences := api + "," + orders + "," + stock
 	gates := []*gatewayProcess{w.startGateway("gw1", nodes, "--audience", audiences), w.startGateway("gw2", nodes, "--audience", audiences)}
 	app := must(nodes[0].CreateClient(w.stepContext(), map[string]any{"resources": []string{api}}))(t)
-	front, back := w.mustCreateExchangeClient(nodes[1], api, orders), w.mustCreateExchangeClient(nodes[2], orders, stock)
+	front, backend := w.mustCreateExchangeClient(nodes[1], api, orders), w.mustCreateExchangeClient(nodes[2], orders, stock)
 
 	t.Run("the root takes the tree with it", func(t *testing.T) {
 		defer w.useSubtest(t)()
 		root := must(nodes[0].RequestToken(w.stepContext(), app, url.Values{"grant_type": {"client_credentials"}, "audience": {api}}))(t)
 		first := must(nodes[1].RequestToken(w.stepContext(), front, exchangeForm(root, orders)))(t)
-		second := must(nodes[2].RequestToken(w.stepContext(), back, exchangeForm(first, stock)))(t)
+		second := must(nodes[2].RequestToken(w.stepContext(), backend, exchangeForm(first, stock)))(t)
 		tree := map[string]struct {
 			token string
 			of    proc.Client
-		}{"root": {root, app}, "first": {first, front}, "second": {second, back}}
+		}{"root": {root, app}, "first": {first, front}, "second": {second, backend}}
 		holds := func(active bool) {
 			t.Helper()
 			for name, x := range tree {
@@ -81,8 +82,11 @@ func TestExchangeOnThreeNodes(t *testing.T) {
 		holds(false)
 		for _, n := range nodes {
 			for name, try := range map[string]func() error{
-				"root":  func() error { _, err := n.RequestToken(w.stepContext(), front, exchangeForm(root, orders)); return err },
-				"first": func() error { _, err := n.RequestToken(w.stepContext(), back, exchangeForm(first, stock)); return err },
+				"root": func() error { _, err := n.RequestToken(w.stepContext(), front, exchangeForm(root, orders)); return err },
+				"first": func() error {
+					_, err := n.RequestToken(w.stepContext(), backend, exchangeForm(first, stock))
+					return err
+				},
 			} {
 				if err := try(); proc.StatusOf(err) != http.StatusBadRequest {
 					t.Errorf("%s exchanges the %s token: %v", n.name, name, err)
@@ -123,8 +127,7 @@ func TestExchangeOnThreeNodes(t *testing.T) {
 		if all.Wait(); len(won) != 1 {
 			t.Errorf("%d of %d won", len(won), cap(won))
 		}
-		const one = "/admin/v1/trusted-issuers/~aHR0cHM6Ly9pZHAuZXhhbXBsZQ"
-		require.NoError(t, nodes[1].Write(w.stepContext(), http.MethodPatch, one, map[string]any{"enabled": false}, nil))
+		mustWrite(w, nodes[1], admin.PatchTrustedIssuer("https://idp.example", admin.RegistryPatch{"enabled": false}))
 		for i, n := range nodes {
 			if _, err := n.RequestToken(w.stepContext(), front, says(fmt.Sprint("late ", i))); proc.StatusOf(err) != http.StatusBadRequest {
 				t.Errorf("%s takes the word of a disabled issuer: %v", n.name, err)

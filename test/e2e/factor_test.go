@@ -93,13 +93,13 @@ func TestSecondFactorsOnThreeNodes(t *testing.T) {
 	cost("the first of two proofs", nil)
 	p = one.SubmitTo(t, p, "/factor", "code", code)
 	cost("a wrong code", map[string]int{"RecordAttempt": 1})
-	asked := *p.FormTo(t, "/factor")
+	factorForm := *p.FormTo(t, "/factor")
 	for _, f := range p.Forms {
 		if f.Data["options"] != "" {
-			asked = f
+			factorForm = f
 		}
 	}
-	one.SubmitTo(t, &testbrowser.Page{URL: p.URL, Forms: []testbrowser.Form{asked}}, "/factor", "answer", key.Get(t, asked.Data["options"]))
+	one.SubmitTo(t, &testbrowser.Page{URL: p.URL, Forms: []testbrowser.Form{factorForm}}, "/factor", "answer", key.Get(t, factorForm.Data["options"]))
 	cost("the second proof", map[string]int{"UseCredential": 1, "PutSession": 1})
 	assert.True(t, hasSession(one), "two proofs sign nobody in")
 

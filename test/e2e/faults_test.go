@@ -35,19 +35,19 @@ func TestLeaderKilledUnderLoad(t *testing.T) {
 
 	issuing, writing := w.startTokenLoad(3, rest...), w.startWriteLoad(2, rest...)
 	w.await("writes under way", func(context.Context) error { return atLeast(writing.count(), 20) })
-	begun := time.Now()
+	start := time.Now()
 	leader.kill()
 	next := w.awaitLeader(rest...)
-	t.Logf("%s leads %s after the kill of %s", next.name, time.Since(begun).Round(time.Millisecond), leader.name)
+	t.Logf("%s leads %s after the kill of %s", next.name, time.Since(start).Round(time.Millisecond), leader.name)
 	then := writing.count()
 	w.await("writes that go on", func(context.Context) error { return atLeast(writing.count(), then+20) })
-	acked, wrong := writing.finish()
+	acked, failures := writing.finish()
 	issued, failed := issuing.finish()
 	t.Logf("%d tokens, %d writes; writes stood still for %s", issued, len(acked), writing.gap.Round(time.Millisecond))
 	assert.Empty(t, failed, "refused requests")
-	assert.GreaterOrEqual(t, issued, 50, "issued tokens")
-	if len(wrong) > 0 {
-		t.Errorf("writes that never got through: %s", strings.Join(wrong, "\n"))
+	assert.GreaterOrEqual(t, issued, int64(50), "issued tokens")
+	if len(failures) > 0 {
+		t.Errorf("writes that never got through: %s", strings.Join(failures, "\n"))
 	}
 	g.assertResult(t, revoked, http.StatusUnauthorized, "revoked")
 	g.assertResult(t, live, http.StatusNoContent, "")
@@ -101,10 +101,10 @@ func TestAllKilledAtOnce(t *testing.T) {
 	first, second, third := nodes[order[0]], nodes[order[1]], nodes[order[2]]
 	first.launch()
 	second.launch()
-	begun := time.Now()
+	start := time.Now()
 	first.awaitReady()
 	second.awaitReady()
-	t.Logf("two of three serve again after %s", time.Since(begun).Round(time.Millisecond))
+	t.Logf("two of three serve again after %s", time.Since(start).Round(time.Millisecond))
 	active, err := second.IsActive(w.stepContext(), w.client, revoked)
 	require.NoError(t, err, "a revoked token is active")
 	assert.False(t, active, "a revoked token is active")
@@ -150,11 +150,11 @@ func TestLeaderPaused(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			asked := w.startIntrospections(leader, token, 20)
+			introspections := w.startIntrospections(leader, token, 20)
 			leader.resume()
 			stale := 0
 			for range 20 {
-				if a := <-asked; a.err == nil && a.active {
+				if a := <-introspections; a.err == nil && a.active {
 					stale++
 				}
 			}
@@ -254,19 +254,19 @@ func TestSigtermUnderLoad(t *testing.T) {
 	issuing, writing := w.startTokenLoad(2, rest...), w.startWriteLoad(2, nodes...)
 	w.await("writes under way", func(context.Context) error { return atLeast(writing.count(), 20) })
 	leader.signal(syscall.SIGTERM)
-	begun := time.Now()
+	start := time.Now()
 	code, err := leader.proc.Wait(testwait.Patience)
 	require.NoError(t, err)
 	assert.Zero(t, code)
-	t.Logf("it ended %s after SIGTERM", time.Since(begun).Round(time.Millisecond))
+	t.Logf("it ended %s after SIGTERM", time.Since(start).Round(time.Millisecond))
 	then := writing.count()
 	w.await("writes that go on", func(context.Context) error { return atLeast(writing.count(), then+10) })
-	acked, wrong := writing.finish()
+	acked, failures := writing.finish()
 	_, failed := issuing.finish()
 	if len(failed) > 0 {
 		t.Errorf("tokens refused by the others: %s", strings.Join(failed, "\n"))
 	}
-	for _, text := range wrong {
+	for _, text := range failures {
 		// its port is closed by now
 		assert.True(t, strings.HasPrefix(text, leader.name+":"), "a write that never got through: %s", text)
 	}
@@ -282,8 +282,8 @@ func TestRestartedNodeIsBehind(t *testing.T) {
 	t.Parallel()
 	w, nodes := startCluster(t)
 	leader := w.awaitLeader(nodes...)
-	back := without(nodes, leader)[0]
-	others := without(nodes, back)
+	follower := without(nodes, leader)[0]
+	others := without(nodes, follower)
 	for _, tt := range []struct {
 		name string
 		end  func()
@@ -291,13 +291,13 @@ func TestRestartedNodeIsBehind(t *testing.T) {
 		// even authenticate the caller.
 		unknown bool
 	}{
-		{"stopped before", func() { back.proc.Terminate(testwait.Patience) }, false},
-		{"killed before", back.kill, true},
+		{"stopped before", func() { follower.proc.Terminate(testwait.Patience) }, false},
+		{"killed before", follower.kill, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			defer w.useSubtest(t)()
 			leader := w.awaitLeader(nodes...)
-			if leader == back {
+			if leader == follower {
 				w.cli(leader, "", "operator", "transfer-leader", "--to", others[0].name)
 				leader = w.awaitLeader(nodes...)
 			}
@@ -314,11 +314,11 @@ func TestRestartedNodeIsBehind(t *testing.T) {
 				}
 			})
 			defer resume()
-			back.launch()
-			w.assertNotServing(back, r.Seq, epoch, token, tt.unknown)
+			follower.launch()
+			w.assertNotServing(follower, r.Seq, epoch, token, tt.unknown)
 			resume()
-			back.awaitReady()
-			w.assertCaughtUp(back, r.Seq, epoch, token)
+			follower.awaitReady()
+			w.assertCaughtUp(follower, r.Seq, epoch, token)
 		})
 	}
 }
@@ -357,7 +357,7 @@ func (w *testEnv) assertCaughtUp(n *node, seq, epoch uint64, token string) {
 	delta := must(w.fetchDelta(w.stepContext(), n, seq-1, epoch))(w.t)
 	assert.GreaterOrEqual(w.t, delta.Head, seq)
 	assert.NotEmpty(w.t, delta.Items, "the delta since %d", seq-1)
-	_, err := w.fetchDelta(w.stepContext(), n, seq+1<<40, epoch)
+	_, err = w.fetchDelta(w.stepContext(), n, seq+1<<40, epoch)
 	require.Equal(w.t, http.StatusConflict, proc.StatusOf(err), "since is above the head: %v", err)
 	assert.Regexp(w.t, "ahead|behind", err.Error())
 	d, err := w.fetchDelta(w.stepContext(), n, seq, epoch+1)
@@ -365,9 +365,9 @@ func (w *testEnv) assertCaughtUp(n *node, seq, epoch uint64, token string) {
 	assert.ErrorContains(w.t, err, "epoch", "in another epoch")
 }
 
-// TestAllNodesGone checks that a gateway without nodes works until its staleness limit and then rejects all
-// tokens with a reason. A fail-open gateway continues and still enforces known revocations.
-func TestAllNodesGone(t *testing.T) {
+// TestGatewayWithoutNodesStopsAtStalenessLimit checks that a gateway without nodes works until its staleness limit and
+// then rejects all tokens with a reason. A fail-open gateway continues and still enforces known revocations.
+func TestGatewayWithoutNodesStopsAtStalenessLimit(t *testing.T) {
 	t.Parallel()
 	w, n := startSingleNode(t)
 	const bound = 8 * time.Second
@@ -400,8 +400,8 @@ func TestAllNodesGone(t *testing.T) {
 	closed.assertResult(t, bad, http.StatusUnauthorized, "revoked")
 }
 
-// TestGatewayRestart checks that a restarted gateway resumes from its cache file without loading a snapshot.
-func TestGatewayRestart(t *testing.T) {
+// TestGatewayResumesFromItsCacheFile checks that a restarted gateway resumes from its cache file without loading a snapshot.
+func TestGatewayResumesFromItsCacheFile(t *testing.T) {
 	t.Parallel()
 	w, n := startSingleNode(t)
 	cache := w.dir + "/gateway.cache"

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/sdk/admin"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 	"github.com/keyraft/keyraft/tools/proc"
@@ -277,9 +278,9 @@ func (w *testEnv) await(what string, ok func(ctx context.Context) error) time.Du
 	w.t.Helper()
 	ctx, cancel := context.WithTimeout(w.t.Context(), testwait.Patience)
 	defer cancel()
-	begun := time.Now()
+	start := time.Now()
 	require.NoError(w.t, proc.RetryUntil(ctx, what, ok))
-	return time.Since(begun)
+	return time.Since(start)
 }
 
 // stepContext returns a context with the timeout for one test step.
@@ -293,7 +294,7 @@ func (w *testEnv) timeoutContext(d time.Duration) context.Context {
 
 // useSubtest makes the helpers report failures to subtest t. Call it as defer w.useSubtest(t)(). Subtests
 // that share a testEnv must run sequentially.
-func (w *testEnv) useSubtest(t *testing.T) (back func()) {
+func (w *testEnv) useSubtest(t *testing.T) (restore func()) {
 	outer := w.t
 	w.t = t
 	return func() { w.t = outer }
@@ -406,6 +407,19 @@ func must[T any](value T, err error) func(t *testing.T) T {
 		require.NoError(t, err)
 		return value
 	}
+}
+
+// send makes one attempt at a call of the admin API.
+func send[T any](ctx context.Context, n *node, call admin.Call[T]) (result T, err error) {
+	err = n.Call(ctx, call.Method, call.Target(), call.Body, &result)
+	return result, err
+}
+
+// mustWrite makes a call of the admin API, which it retries while the cluster is unavailable.
+func mustWrite[T any](w *harness, n *node, call admin.Call[T]) (result T) {
+	w.t.Helper()
+	require.NoError(w.t, n.Write(w.stepContext(), call.Method, call.Target(), call.Body, &result), "%s %s", call.Method, call.Path)
+	return result
 }
 
 // cliResult is the outcome of one CLI call.

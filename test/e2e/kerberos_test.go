@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/sdk/admin"
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
@@ -27,11 +28,10 @@ func TestTicketsOnThreeNodes(t *testing.T) {
 		"client_id": "desk", "grant_types": []string{"kerberos", "authorization_code"},
 		"response_types": []string{"code"}, "redirect_uris": []string{redirect}, "scope": "openid", "skip_consent": true,
 	}))(t)
-	err := nodes[0].Write(w.stepContext(), http.MethodPost, "/admin/v1/kerberos-realms", map[string]any{
-		"name": kdc.Realm, "services": []string{"HTTP/localhost"},
-		"keytab": base64.StdEncoding.EncodeToString(kdc.ExportKeytab(t, "HTTP/localhost")), "spnego": true,
-	}, nil)
-	require.NoError(t, err)
+	mustWrite(w, nodes[0], admin.CreateKerberosRealm(admin.KerberosRealmMembers{
+		Name: kdc.Realm, Services: []string{"HTTP/localhost"}, Spnego: new(true),
+		Keytab: base64.StdEncoding.EncodeToString(kdc.ExportKeytab(t, "HTTP/localhost")),
+	}))
 	kdc.SignIn(t, "alice", "1h")
 	ask := func(at *node, ticket string) tokenResponse {
 		return v.token(t, at, "grant_type", "kerberos", "kerberos_realm", kdc.Realm, "kerberos_token", ticket, "scope", "openid")

@@ -110,7 +110,7 @@ func (g *writeLoad) createClient(ctx context.Context, name string, api proc.API)
 	}
 }
 
-func (g *writeLoad) finish() (acked map[string]time.Time, wrong []string) {
+func (g *writeLoad) finish() (acked map[string]time.Time, failures []string) {
 	g.stop()
 	g.wg.Wait()
 	return g.acked, g.wrong

@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/sdk/admin"
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 	"github.com/keyraft/keyraft/tools/proc"
 )
@@ -41,8 +42,7 @@ func newLoginClient(t *testing.T, w *testEnv, nodes []*node, grants ...string) *
 	t.Helper()
 	v := &loginClient{w: w}
 	v.nodes.Store(&nodes)
-	require.NoError(t, nodes[0].Write(w.stepContext(), http.MethodPost, "/admin/v1/users",
-		map[string]any{"username": "alice", "password": testPassword}, nil))
+	mustWrite(w, nodes[0], admin.CreateUser(admin.UserProfile{Username: "alice", Password: testPassword}))
 	v.client = must(nodes[1].CreateClient(w.stepContext(), map[string]any{
 		"client_id": "web", "grant_types": append(grants, "authorization_code", "refresh_token"), "response_types": []string{"code"},
 		"redirect_uris": []string{redirect}, "scope": "openid offline_access", "id_token_signed_response_alg": "ES256",

@@ -231,7 +231,7 @@ func TestMonitoringNamesExist(t *testing.T) {
 var matcher = regexp.MustCompile(`\b(route|op|task|outcome|grant|certificate|method)(=~?)"([^"$]*)"`)
 
 // checkLabels checks that the label values in expr exist. An alert on a misspelled value would never fire.
-func checkLabels(t *testing.T, where, expr string, shown ...metrics) {
+func checkLabels(t *testing.T, where, expr string, scrapes ...metrics) {
 	t.Helper()
 	for _, m := range matcher.FindAllStringSubmatch(expr, -1) {
 		pattern := regexp.QuoteMeta(m[3])
@@ -243,7 +243,7 @@ func checkLabels(t *testing.T, where, expr string, shown ...metrics) {
 			t.Errorf("%s: %v", where, err)
 			continue
 		}
-		if !slices.ContainsFunc(shown, func(s metrics) bool { return slices.ContainsFunc(s.values[m[1]], want.MatchString) }) {
+		if !slices.ContainsFunc(scrapes, func(s metrics) bool { return slices.ContainsFunc(s.values[m[1]], want.MatchString) }) {
 			t.Errorf("%s asks for %s, which no series has", where, m[0])
 		}
 	}
@@ -271,8 +271,8 @@ func checkDocumented(t *testing.T, all map[string]string) {
 	}
 }
 
-// TestDashboard checks that each panel has a unit and uses the selected data source.
-func TestDashboard(t *testing.T) {
+// TestDashboardPanelsHaveUnitAndDataSource checks that each panel has a unit and uses the selected data source.
+func TestDashboardPanelsHaveUnitAndDataSource(t *testing.T) {
 	t.Parallel()
 	d := readDashboard(t)
 	variables := map[string]bool{}
@@ -320,8 +320,8 @@ func (p panel) check(t *testing.T, variables map[string]bool) {
 	}
 }
 
-// TestRules validates the rules and runs their unit tests with promtool.
-func TestRules(t *testing.T) {
+// TestPrometheusRulesPassPromtool validates the rules and runs their unit tests with promtool.
+func TestPrometheusRulesPassPromtool(t *testing.T) {
 	testsuite.Join(t, "operator")
 	t.Parallel()
 	bin := testsuite.Program(t, "promtool", "prometheus")

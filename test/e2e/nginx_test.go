@@ -238,11 +238,11 @@ func (w *testEnv) nginxUnderLoad(front string, nodes []*node, g *gatewayProcess)
 	var workers sync.WaitGroup
 	ask := func(token string, count func(status int, wasRevoked bool)) {
 		for ctx.Err() == nil {
-			was := revoked.Load()
+			wasRevoked := revoked.Load()
 			if status, err := w.getStatus(ctx, front+"/orders", token); err == nil {
-				count(status, was)
+				count(status, wasRevoked)
 			} else if ctx.Err() == nil {
-				count(0, was)
+				count(0, wasRevoked)
 			}
 		}
 	}
@@ -255,11 +255,11 @@ func (w *testEnv) nginxUnderLoad(front string, nodes []*node, g *gatewayProcess)
 			})
 		})
 		workers.Go(func() {
-			ask(bad, func(status int, was bool) {
+			ask(bad, func(status int, wasRevoked bool) {
 				switch {
 				case status == http.StatusUnauthorized:
 					refused.Add(1)
-				case was:
+				case wasRevoked:
 					late.Add(1)
 				}
 			})

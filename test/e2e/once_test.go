@@ -313,10 +313,10 @@ func startQuickCluster(t *testing.T) (*testEnv, []*node) {
 	})
 }
 
-// TestTOK15OnceWhileTheLeaderDies presents one code, request_uri, device code or auth_req_id 200 times
+// TestCodesWorkOnceWhileTheLeaderDies presents one code, request_uri, device code or auth_req_id 200 times
 // concurrently while the leader is killed. Only one attempt may succeed (I3). Reusing
 // a code must revoke its tokens.
-func TestTOK15OnceWhileTheLeaderDies(t *testing.T) {
+func TestCodesWorkOnceWhileTheLeaderDies(t *testing.T) {
 	t.Parallel()
 	w, nodes := startQuickCluster(t)
 	v := newLoginClient(t, w, nodes, "urn:ietf:params:oauth:grant-type:device_code", "urn:openid:params:grant-type:ciba")
@@ -425,21 +425,21 @@ func TestOneSuccessorWhileTheLeaderDies(t *testing.T) {
 	t.Run("without a window one gets the next, and the family ends", func(t *testing.T) {
 		defer w.useSubtest(t)()
 		v.switchClient(t, "strict", 0)
-		begun := v.redeem(t, v.nextNode(), v.signIn(t))
+		firstTokens := v.redeem(t, v.nextNode(), v.signIn(t))
 		r := newAttemptHistory(v)
-		wins := r.attemptConcurrently(t, begun.Refresh, 0, show(t, begun.Refresh))
+		wins := r.attemptConcurrently(t, firstTokens.Refresh, 0, show(t, firstTokens.Refresh))
 		require.Len(t, wins, 1, "%d", concurrentAttempts)
 		for _, a := range r.replayOnAllNodes(wins[0].next, show(t, wins[0].next)) {
 			assert.Equal(t, refused, a.outcome, "after the reuse the newest token ends with %d", a.outcome)
 		}
-		r.introspectOnAllNodes(t, begun.Refresh, begun.Access)
-		r.introspectOnAllNodes(t, begun.Refresh, wins[0].access)
-		r.check(t, rotationModel(begun.Refresh, false))
+		r.introspectOnAllNodes(t, firstTokens.Refresh, firstTokens.Access)
+		r.introspectOnAllNodes(t, firstTokens.Refresh, wins[0].access)
+		r.check(t, rotationModel(firstTokens.Refresh, false))
 	})
 }
 
-// TestModelsRefuseWhatMustNotBe checks that both models reject invalid histories.
-func TestModelsRefuseWhatMustNotBe(t *testing.T) {
+// TestModelsRejectInvalidHistories checks that both models reject invalid histories.
+func TestModelsRejectInvalidHistories(t *testing.T) {
 	t.Parallel()
 	type step struct {
 		value string

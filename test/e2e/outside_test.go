@@ -22,11 +22,11 @@ func (v *loginClient) startExternalLogin(t *testing.T) *url.URL {
 	page := v.Open(t, v.authorizeURL()+"&prompt=login")
 	_, to, _ := strings.Cut(page.Text, `href="/login/provider`)
 	to, _, _ = strings.Cut(to, `"`)
-	away := v.Open(t, "/login/provider"+strings.ReplaceAll(to, "&amp;", "&")).ExternalURL
-	if away == nil {
+	providerPage := v.Open(t, "/login/provider"+strings.ReplaceAll(to, "&amp;", "&")).ExternalURL
+	if providerPage == nil {
 		t.Fatalf("the login page leads to no provider:\n%s", page.Text)
 	}
-	return away
+	return providerPage
 }
 
 // postSAMLResponse posts a SAML response, with the original browser's cookies, to a node that may die during
@@ -59,9 +59,9 @@ func (v *loginClient) postSAMLResponse(t *testing.T, at *node, cookies map[strin
 	return attemptResult{outcome: won}
 }
 
-// TestOnceWhileTheLeaderDies checks that an assertion is accepted once per cluster, by browser or token
+// TestAssertionWorksOnceWhileTheLeaderDies checks that an assertion is accepted once per cluster, by browser or token
 // endpoint, while the leader is killed (I3). A login must complete on another node after its first node dies.
-func TestOnceWhileTheLeaderDies(t *testing.T) {
+func TestAssertionWorksOnceWhileTheLeaderDies(t *testing.T) {
 	t.Parallel()
 	w, nodes := startQuickCluster(t)
 	v := newLoginClient(t, w, nodes, samlGrant)
@@ -172,19 +172,19 @@ func TestALoginAtAnOpenIDProvider(t *testing.T) {
 	v := newLoginClient(t, w, nodes)
 	elsewhere := newTestEnv(t)
 	idp := elsewhere.bootstrapNode("idp")
-	there := newLoginClient(t, elsewhere, []*node{idp, idp})
+	providerClient := newLoginClient(t, elsewhere, []*node{idp, idp})
 	known := must(idp.CreateClient(w.stepContext(), map[string]any{
 		"grant_types": []string{"authorization_code"}, "response_types": []string{"code"},
 		"redirect_uris": []string{v.Issuer + "/login/callback/corp"},
 		"scope":         "openid profile", "skip_consent": true, "id_token_signed_response_alg": "ES256",
 	}))(t)
 	err := nodes[0].Write(w.stepContext(), http.MethodPost, "/admin/v1/identity-providers", map[string]any{
-		"name": "corp", "issuer": there.Issuer, "client_id": known.ID, "client_secret": known.Secret,
+		"name": "corp", "issuer": providerClient.Issuer, "client_id": known.ID, "client_secret": known.Secret,
 		"scope": "openid profile", "provision": true,
 	}, nil)
 	require.NoError(t, err)
-	page := there.Open(t, v.startExternalLogin(t).RequestURI())
-	if page = there.SubmitForm(t, page, "username", "alice", "password", testPassword); page.ExternalURL == nil {
+	page := providerClient.Open(t, v.startExternalLogin(t).RequestURI())
+	if page = providerClient.SubmitForm(t, page, "username", "alice", "password", testPassword); page.ExternalURL == nil {
 		t.Fatalf("the provider: %d at %s:\n%s", page.Status, page.URL, page.Text)
 	}
 	leader := w.awaitLeader(nodes...)

@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,13 +11,14 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/sdk/admin"
 	"github.com/keyraft/keyraft/test/testutil/testokta"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
 
-// TestPages runs the commands of the operator docs in order in one shell, changing only the addresses. It
+// TestCommandsOfTheGuidesRun runs the commands of the operator docs in order in one shell, changing only the addresses. It
 // stops at the first failure.
-func TestPages(t *testing.T) {
+func TestCommandsOfTheGuidesRun(t *testing.T) {
 	testsuite.Join(t, "operator")
 	t.Parallel()
 	for _, name := range []string{"bash", "curl", "jq", "openssl"} {
@@ -67,10 +67,8 @@ func runPage(t *testing.T, name string, commands int, prints []string) {
 	addresses := []string{"http://127.0.0.1:9763", n.Base}
 	const partner = "https://id.partner.example"
 	if strings.Contains(string(page), partner) { // another server of ours is the third party
-		theirs, other := startSingleNode(t)
-		var initial struct{ Token string }
-		require.NoError(t, other.Write(theirs.stepContext(), http.MethodPost, "/admin/v1/initial-access-tokens",
-			map[string]any{"ttl": "1h", "uses": 1}, &initial))
+		partnerHarness, other := startSingleNode(t)
+		initial := mustWrite(partnerHarness, other, admin.CreateInitialAccessToken(admin.InitialAccessTokenRequest{TTL: "1h", Uses: new(1)}))
 		env = append(env, "INITIAL_ACCESS_TOKEN="+initial.Token)
 		addresses = append(addresses, partner, other.Base)
 		env = append(env, "CLIENT_ID="+other.ready.ClientID, "CLIENT_SECRET="+other.ready.ClientSecret, "NEW_SECRET="+other.ready.ClientSecret)

@@ -13,10 +13,10 @@ import (
 	"github.com/keyraft/keyraft/tools/proc"
 )
 
-// TestLeaderAlone isolates the leader. It must stop serving writes and linearizable reads, and issue JWTs
+// TestIsolatedLeaderStopsServing isolates the leader. It must stop serving writes and linearizable reads, and issue JWTs
 // only until its staleness limit. The others must elect a leader. After the partition heals, all nodes must
 // agree and keep all acknowledged writes.
-func TestLeaderAlone(t *testing.T) {
+func TestIsolatedLeaderStopsServing(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	k := newProxyNetwork(w)

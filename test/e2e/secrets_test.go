@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/sdk/admin"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 	"github.com/keyraft/keyraft/tools/proc"
 )
@@ -36,9 +37,7 @@ func TestNoSecretIsWritten(t *testing.T) {
 		"access_token_format": "opaque", "client_name": "a level=ERROR msg=forged",
 	}))(t)
 	planted["secret of another client"] = opaque.Secret
-	var rotated proc.Client
-	require.NoError(t, nodes[1].Write(w.stepContext(), http.MethodPost, "/admin/v1/clients/"+opaque.ID+"/secret", nil, &rotated))
-	planted["rotated secret"] = rotated.Secret
+	planted["rotated secret"] = mustWrite(w, nodes[1], admin.RotateClientSecret(opaque.ID, admin.RotateSecretRequest{})).ClientSecret
 	for i, n := range nodes {
 		planted["join token that "+n.name+" made"] = must(n.JoinToken(w.stepContext(), "voter", "10m"))(t)
 		planted["JWT of "+n.name] = must(n.IssueToken(w.stepContext(), w.client, ""))(t)

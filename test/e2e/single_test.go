@@ -58,16 +58,16 @@ func TestReadyLine(t *testing.T) {
 	})
 }
 
-// TestSecondStart checks that data, credentials and tokens survive a restart. With existing state,
+// TestStateSurvivesARestart checks that data, credentials and tokens survive a restart. With existing state,
 // --bootstrap just starts the node.
-func TestSecondStart(t *testing.T) {
+func TestStateSurvivesARestart(t *testing.T) {
 	t.Parallel()
 	w, n := startSingleNode(t)
 	client := must(n.CreateClient(w.stepContext(), map[string]any{"client_id": "kept", "access_token_format": "opaque"}))(t)
 	opaque := must(n.IssueToken(w.stepContext(), client, "read"))(t)
 	jwt := must(n.IssueToken(w.stepContext(), w.client, ""))(t)
-	gone := must(n.IssueToken(w.stepContext(), w.client, ""))(t)
-	must(n.RevokeTarget(w.stepContext(), map[string]any{"token": gone}, 0))(t)
+	revokedToken := must(n.IssueToken(w.stepContext(), w.client, ""))(t)
+	must(n.RevokeTarget(w.stepContext(), map[string]any{"token": revokedToken}, 0))(t)
 	before := n.ready
 	if code := n.proc.Terminate(testwait.Patience); code != 0 {
 		t.Fatalf("exit code %d: %s", code, n.proc.LogTail(5))
@@ -84,7 +84,7 @@ func TestSecondStart(t *testing.T) {
 			client proc.Client
 			token  string
 			active bool
-		}{"a JWT": {w.client, jwt, true}, "an opaque token": {client, opaque, true}, "a revoked JWT": {w.client, gone, false}} {
+		}{"a JWT": {w.client, jwt, true}, "an opaque token": {client, opaque, true}, "a revoked JWT": {w.client, revokedToken, false}} {
 			active, err := n.IsActive(w.stepContext(), c.client, c.token)
 			require.NoError(t, err, "with %v %s of before is active", flags, what)
 			assert.Equal(t, c.active, active, "with %v %s of before is active", flags, what)
@@ -93,17 +93,17 @@ func TestSecondStart(t *testing.T) {
 	}
 }
 
-// TestSignals: SIGTERM drains and exits with 0; a second one exits at once.
-func TestSignals(t *testing.T) {
+// TestFirstSignalDrainsAndSecondExits: SIGTERM drains and exits with 0; a second one exits at once.
+func TestFirstSignalDrainsAndSecondExits(t *testing.T) {
 	t.Parallel()
 	w, n := startSingleNode(t)
 	t.Run("the first drains", func(t *testing.T) {
-		begun := time.Now()
+		start := time.Now()
 		n.signal(syscall.SIGTERM)
 		code, err := n.proc.Wait(testwait.Patience)
 		require.NoError(t, err)
 		assert.Zero(t, code)
-		t.Logf("an idle node stops in %s", time.Since(begun).Round(time.Millisecond))
+		t.Logf("an idle node stops in %s", time.Since(start).Round(time.Millisecond))
 	})
 	t.Run("SIGINT too", func(t *testing.T) {
 		defer w.useSubtest(t)()
@@ -130,8 +130,9 @@ func TestSignals(t *testing.T) {
 	})
 }
 
-// TestBadStart checks that invalid settings give exit code 2 and one line that names the key and the fix.
-func TestBadStart(t *testing.T) {
+// TestInvalidSettingNamesKeyAndFix checks that invalid settings give exit code 2 and one line that names the key and
+// the fix.
+func TestInvalidSettingNamesKeyAndFix(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	taken := must(net.Listen("tcp", "127.0.0.1:0"))(t)
@@ -182,9 +183,9 @@ func writeFile(t *testing.T, dir, name, text string) string {
 	return path
 }
 
-// TestSecondProcess checks that a second process on the same data folder exits with a clear error,
+// TestSecondProcessCannotUseTheDataFolder checks that a second process on the same data folder exits with a clear error,
 // and that the first keeps running.
-func TestSecondProcess(t *testing.T) {
+func TestSecondProcessCannotUseTheDataFolder(t *testing.T) {
 	t.Parallel()
 	w, n := startSingleNode(t)
 	got := w.cli(nil, "", "server", "--dev", "--data-dir", n.dir, "--api-addr", "127.0.0.1:0")
@@ -215,9 +216,9 @@ func TestDevTLS(t *testing.T) {
 	assert.Error(t, err, "the port answers plain HTTP too")
 }
 
-// TestSealKeyMissing checks that a node without its sealing key fails with instructions, and starts once the
+// TestNodeNeedsItsSealingKey checks that a node without its sealing key fails with instructions, and starts once the
 // key is back.
-func TestSealKeyMissing(t *testing.T) {
+func TestNodeNeedsItsSealingKey(t *testing.T) {
 	t.Parallel()
 	w, n := startSingleNode(t)
 	require.Zero(t, n.proc.Terminate(testwait.Patience))
@@ -241,9 +242,9 @@ func TestSealKeyMissing(t *testing.T) {
 	assert.NoError(t, err)
 }
 
-// TestOps checks that metrics and pprof are reachable only on the --ops-addr port, regardless of the
-// path.
-func TestOps(t *testing.T) {
+// TestMetricsAndPprofStayOnTheOpsPort checks that metrics and pprof are reachable only on the --ops-addr port,
+// regardless of the path.
+func TestMetricsAndPprofStayOnTheOpsPort(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.dev = false

@@ -7,14 +7,14 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/sdk/admin"
 	"github.com/keyraft/keyraft/tools/proc"
 )
 
-// TestAClientThatIsDisabledBehindACut disables a client while a node is partitioned. Gateways and other
+// TestDisabledClientsTokensFromAPartitionAreRejected disables a client while a node is partitioned. Gateways and other
 // nodes must reject the tokens that this node still issues. It must stop issuing at its staleness limit.
-func TestAClientThatIsDisabledBehindACut(t *testing.T) {
+func TestDisabledClientsTokensFromAPartitionAreRejected(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	k := newProxyNetwork(w)
@@ -27,7 +27,7 @@ func TestAClientThatIsDisabledBehindACut(t *testing.T) {
 	must(alone.IssueToken(w.stepContext(), client, ""))(t)
 
 	k.isolate(alone.name)
-	require.NoError(t, leader.Write(w.stepContext(), http.MethodPatch, "/admin/v1/clients/"+client.ID, map[string]any{"enabled": false}, nil))
+	mustWrite(w, leader, admin.PatchClient(client.ID, admin.ClientPatch{"enabled": false}))
 	var issued []string
 	var refusal error
 	for ctx := w.stepContext(); refusal == nil && ctx.Err() == nil; {

@@ -58,8 +58,8 @@ func parseTutorial(page string) []tutorialStep {
 			steps = append(steps, tutorialStep{command: block})
 		case "console":
 			for exchange := range strings.SplitSeq(strings.TrimPrefix(block, "$ "), "\n$ ") {
-				command, shown, _ := strings.Cut(exchange, "\n")
-				steps = append(steps, tutorialStep{command: command, shown: shown})
+				command, wantOutput, _ := strings.Cut(exchange, "\n")
+				steps = append(steps, tutorialStep{command: command, shown: wantOutput})
 			}
 		default:
 			steps = append(steps, tutorialStep{command: tutorialStop})

@@ -24,19 +24,19 @@ func TestOutcomeUnknown(t *testing.T) {
 		unknown := false
 		for round := 0; round < 5 && !unknown; round++ {
 			leader := w.awaitLeader(nodes...)
-			asked, paused := leader, without(nodes, leader)
+			queriedNode, paused := leader, without(nodes, leader)
 			if at == "follower" {
-				asked, paused = paused[0], []*node{leader, paused[1]}
+				queriedNode, paused = paused[0], []*node{leader, paused[1]}
 			}
 			// Wait until the resumed node has reconnected and confirmed its state.
 			w.await("the asked node", func(ctx context.Context) error {
-				_, err := asked.IssueToken(ctx, c, "")
+				_, err := queriedNode.IssueToken(ctx, c, "")
 				return err
 			})
 			for _, n := range paused {
 				n.pause()
 			}
-			_, err := asked.IssueToken(w.stepContext(), c, "")
+			_, err := queriedNode.IssueToken(w.stepContext(), c, "")
 			for _, n := range nodes {
 				n.resume()
 			}
@@ -48,7 +48,7 @@ func TestOutcomeUnknown(t *testing.T) {
 			// The leader may have stepped down a moment before it came.
 			unknown = strings.Contains(refused.Body, `"outcome_unknown"`)
 			w.await("writes again", func(ctx context.Context) error {
-				_, err := asked.IssueToken(ctx, c, "")
+				_, err := queriedNode.IssueToken(ctx, c, "")
 				return err
 			})
 		}

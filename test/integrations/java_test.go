@@ -123,11 +123,11 @@ func TestGuideSpring(t *testing.T) {
 	var userToken, idToken string
 	web := g.startScript(`cd web; exec java -cp "../classes:lib/*" example.Web --server.address=127.0.0.1`, 8081)
 	g.check("user signs in", func(t *testing.T) {
-		shown := strings.Fields(g.signInAlice(t, "http://"+g.addr(8081)+"/"))
-		require.Len(t, shown, 3)
-		require.Equal(t, "alice", shown[0])
-		userToken = shown[1]
-		idToken = shown[2]
+		fields := strings.Fields(g.signInAlice(t, "http://"+g.addr(8081)+"/"))
+		require.Len(t, fields, 3)
+		require.Equal(t, "alice", fields[0])
+		userToken = fields[1]
+		idToken = fields[2]
 	})
 	web.Terminate(10 * time.Second)
 

@@ -60,8 +60,8 @@ func TestGuideRabbitMQ(t *testing.T) {
 		script, err := os.ReadFile("testdata/rabbitmq/sign-in.mjs")
 		require.NoError(t, err)
 		g.writeFile("sign-in.mjs", string(script))
-		shown := g.runScript(fmt.Sprintf("CHROMIUM=$(command -v chromium) node sign-in.mjs %s http://%s alice %q", playwright, g.addr(15672), alicePhrase))
-		assert.Equal(t, "alice", shown)
+		output := g.runScript(fmt.Sprintf("CHROMIUM=$(command -v chromium) node sign-in.mjs %s http://%s alice %q", playwright, g.addr(15672), alicePhrase))
+		assert.Equal(t, "alice", output)
 	})
 	g.checkTokens(tokenChecks{clientID: "shop", issue: g.issueByPage, accepts: accepts, ignoresRevocation: true})
 }

@@ -30,14 +30,14 @@ func TestGuideVault(t *testing.T) {
 		g.createDeviceUser("--group admins")
 		link := g.runScript("vault write -field=auth_url auth/oidc/oidc/auth_url redirect_uri=http://localhost:8250/oidc/callback")
 		b := testbrowser.New(http.DefaultClient, g.node.Issuer, func() string { return g.node.URL })
-		back := b.SubmitForm(t, b.Open(t, strings.TrimPrefix(link, g.node.Issuer)), "username", "alice", "password", devicePassword)
-		if back.ExternalURL == nil {
-			t.Fatalf("the login does not return to Vault: %s", back.Text)
+		resultPage := b.SubmitForm(t, b.Open(t, strings.TrimPrefix(link, g.node.Issuer)), "username", "alice", "password", devicePassword)
+		if resultPage.ExternalURL == nil {
+			t.Fatalf("the login does not return to Vault: %s", resultPage.Text)
 		}
 		// Vault gives the policy only if the claim groups names the group.
 		g.runScript(`ID=$(vault write -field=id identity/group name=admins type=external policies=for-admins)
 			vault write identity/group-alias name=admins canonical_id=$ID mount_accessor=$(vault read -field=accessor sys/auth/oidc)`)
-		got := send(t, "GET", vault+"/v1/auth/oidc/oidc/callback?"+back.ExternalURL.RawQuery, "")
+		got := send(t, "GET", vault+"/v1/auth/oidc/oidc/callback?"+resultPage.ExternalURL.RawQuery, "")
 		assert.Contains(t, got.body, "for-admins", "%d", got.status)
 	})
 	g.check("identity token gets an access token", func(t *testing.T) {

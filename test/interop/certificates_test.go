@@ -60,7 +60,7 @@ func writeCertificate(
 	} {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, file), pem.EncodeToMemory(block), 0o600))
 	}
-	made, err := x509.ParseCertificate(der)
+	certificate, err := x509.ParseCertificate(der)
 	require.NoError(t, err)
-	return made, key
+	return certificate, key
 }

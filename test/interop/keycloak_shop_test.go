@@ -175,15 +175,15 @@ func TestWriteKeycloakExport(t *testing.T) {
 	})
 	var partial map[string]any
 	s.call(http.MethodPost, "/partial-export?exportClients=true&exportGroupsAndRoles=true", nil, &partial)
-	made, to := t.TempDir(), "../../cmd/keyraft/internal/importer/keycloak/testdata"
-	s.export("--realm", "shop", "--dir", made, "--users-per-file", "10")
+	exportDir, to := t.TempDir(), "../../cmd/keyraft/internal/importer/keycloak/testdata"
+	s.export("--realm", "shop", "--dir", exportDir, "--users-per-file", "10")
 	require.NoError(t, os.RemoveAll(to))
 	require.NoError(t, os.MkdirAll(filepath.Join(to, "export"), 0o750))
 	writeWithoutKeys(t, filepath.Join(to, "partial.json"), partial)
-	files, err := os.ReadDir(made)
+	files, err := os.ReadDir(exportDir)
 	require.NoError(t, err)
 	for _, file := range files {
-		text, err := os.ReadFile(filepath.Join(made, file.Name()))
+		text, err := os.ReadFile(filepath.Join(exportDir, file.Name()))
 		require.NoError(t, err)
 		var content map[string]any
 		require.NoError(t, json.Unmarshal(text, &content))

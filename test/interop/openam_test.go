@@ -94,10 +94,10 @@ func (o *openAM) configure(t *testing.T, form url.Values) {
 	resp, err := http.DefaultClient.Do(req)
 	require.NoError(t, err)
 	defer func() { _ = resp.Body.Close() }()
-	said, err := io.ReadAll(resp.Body)
+	body, err := io.ReadAll(resp.Body)
 	require.NoError(t, err, "set up OpenAM")
 	require.Equal(t, http.StatusOK, resp.StatusCode, "set up OpenAM")
-	require.Contains(t, string(said), "Configuration complete", "set up OpenAM")
+	require.Contains(t, string(body), "Configuration complete", "set up OpenAM")
 }
 
 // call uses the administrators' API of the realm.

@@ -132,9 +132,9 @@ func requireNodeModules(t *testing.T, suite string) {
 	wanted, err := lockedVersions(filepath.Join(suite, "package-lock.json"))
 	require.NoError(t, err)
 	delete(wanted, "") // the suite itself
-	there, err := lockedVersions(filepath.Join(suite, "node_modules", ".package-lock.json"))
-	if !maps.Equal(wanted, there) {
-		testsuite.Missing(t, "run npm ci in test/%s: %v is installed of %v (%v)", suite, there, wanted, err)
+	versions, err := lockedVersions(filepath.Join(suite, "node_modules", ".package-lock.json"))
+	if !maps.Equal(wanted, versions) {
+		testsuite.Missing(t, "run npm ci in test/%s: %v is installed of %v (%v)", suite, versions, wanted, err)
 	}
 }
 

@@ -182,15 +182,15 @@ func (s *site) fill(name string) contents {
 // record must keep its creation time and the members of body, except for secrets.
 func (f *filler) add(collection, id string, body object) apitest.Response {
 	f.t.Helper()
-	made := f.create(collection, body)
-	path := collection + "/" + url.PathEscape(made.Field(id))
-	if strings.Contains(made.Field(id), "/") {
-		path = collection + "/~" + base64.RawURLEncoding.EncodeToString([]byte(made.Field(id)))
+	creation := f.create(collection, body)
+	path := collection + "/" + url.PathEscape(creation.Field(id))
+	if strings.Contains(creation.Field(id), "/") {
+		path = collection + "/~" + base64.RawURLEncoding.EncodeToString([]byte(creation.Field(id)))
 	}
 	record := f.Await(200, "GET", path, nil).JSON
 	maps.DeleteFunc(record, func(name string, _ any) bool { return body[name] == nil && name != id && name != "created_at" })
 	f.Records[path] = record
-	return made
+	return creation
 }
 
 func (f *filler) addClient(tenant, id string, more object) proc.Client {
@@ -212,13 +212,13 @@ func (f *filler) fillUsers() string {
 	f.add("/admin/v1/roles", "name", object{"name": role[0], "description": "Takes orders"})
 	f.add("/admin/v1/groups", "name", object{"name": "staff-" + f.Name, "roles": role})
 	f.add("/admin/v1/scopes", "name", object{"name": "pay-" + f.Name, "description": "Pay an order", "roles": role})
-	gone := "/admin/v1/users/" +
+	deletedUser := "/admin/v1/users/" +
 		f.create("/admin/v1/users", object{
 			"username": "gone-" + f.Name, "email": "gone-" + f.Name + "@example.com", "email_verified": true,
 		}).Field("id")
-	f.Await(200, "PATCH", gone, object{"email": "moved-" + f.Name + "@example.com"})
-	f.Await(204, "DELETE", gone, nil)
-	f.Deleted = append(f.Deleted, gone)
+	f.Await(200, "PATCH", deletedUser, object{"email": "moved-" + f.Name + "@example.com"})
+	f.Await(204, "DELETE", deletedUser, nil)
+	f.Deleted = append(f.Deleted, deletedUser)
 	f.add("/admin/v1/users", "id", object{"username": "disabled-" + f.Name, "enabled": false})
 	return f.add("/admin/v1/users", "id", object{
 		"username": "alice-" + f.Name, "password": password, "name": "Alice Müller", "groups": []string{"staff-" + f.Name},
@@ -234,10 +234,10 @@ func (f *filler) fillClients(owner string) {
 		f.Revoked[format] = f.issueToken("", c)
 		f.asClient(c).Await(200, "POST", "/oauth2/revoke", url.Values{"token": {f.Revoked[format]}})
 	}
-	gone := clientOf(f.create("/admin/v1/clients", object{"grant_types": []string{"client_credentials"}}))
-	f.Revoked["jwt of a deleted client"] = f.issueToken("", gone)
-	f.Await(204, "DELETE", "/admin/v1/clients/"+gone.ID, nil)
-	f.Deleted = append(f.Deleted, "/admin/v1/clients/"+gone.ID)
+	deletedClient := clientOf(f.create("/admin/v1/clients", object{"grant_types": []string{"client_credentials"}}))
+	f.Revoked["jwt of a deleted client"] = f.issueToken("", deletedClient)
+	f.Await(204, "DELETE", "/admin/v1/clients/"+deletedClient.ID, nil)
+	f.Deleted = append(f.Deleted, "/admin/v1/clients/"+deletedClient.ID)
 
 	agent := clientOf(f.add("/admin/v1/agents", "client_id", object{
 		"client_id": "agent-" + f.Name, "owner": owner, "purpose": "Sorts orders", "scope": "read", "expires_at": f.now().Unix() + 86_400,

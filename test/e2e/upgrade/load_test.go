@@ -84,12 +84,12 @@ func (l *load) balance(call func(proc.API) error) error {
 			continue
 		}
 		err := call(n.API)
-		gone := err != nil && proc.StatusOf(err) == 0 && n.stopping.Load()
+		hasStopped := err != nil && proc.StatusOf(err) == 0 && n.stopping.Load()
 		n.rotation.RUnlock()
 		if err == nil {
 			return nil
 		}
-		if !gone {
+		if !hasStopped {
 			return fmt.Errorf("%s: %w", n.name, err)
 		}
 	}

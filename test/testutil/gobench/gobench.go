@@ -13,12 +13,12 @@ import (
 func MeasureCPU(b *testing.B) (end func(perTurn int)) {
 	b.Helper()
 	runtime.GC() // keep setup garbage out of the measurement
-	begun, known := used()
+	usageBefore, known := used()
 	return func(perTurn int) {
 		b.Helper()
 		ended, _ := used()
 		if n := b.N * perTurn; known && n > 0 {
-			b.ReportMetric(float64(ended-begun)/float64(n), "cpu-ns/op")
+			b.ReportMetric(float64(ended-usageBefore)/float64(n), "cpu-ns/op")
 		}
 	}
 }

@@ -13,12 +13,12 @@ import (
 // TestCPU checks that only CPU time spent inside the loop is counted.
 func TestCPU(t *testing.T) {
 	burn := func(long time.Duration) {
-		begun, known := used()
+		usageBefore, known := used()
 		if !known {
 			testsuite.Missing(t, "the CPU time of a process is not known on this system")
 		}
 		for sum := [32]byte{}; ; sum = sha256.Sum256(sum[:]) {
-			if now, _ := used(); now-begun >= long {
+			if now, _ := used(); now-usageBefore >= long {
 				return
 			}
 		}

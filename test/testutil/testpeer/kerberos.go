@@ -73,8 +73,8 @@ func (k *KDC) AddCrossRealmTrust(t testing.TB, other *KDC) {
 	conf, err := os.ReadFile(k.filePath("krb5.conf"))
 	require.NoError(t, err)
 	const services = "[domain_realm]\n localhost = "
-	there := fmt.Sprintf(" %s = {\n  kdc = %s\n }\n%s%s", other.Realm, other.addr, services, other.Realm)
-	write(t, k.filePath("krb5.conf"), "%s", strings.Replace(string(conf), services+k.Realm, there, 1))
+	realms := fmt.Sprintf(" %s = {\n  kdc = %s\n }\n%s%s", other.Realm, other.addr, services, other.Realm)
+	write(t, k.filePath("krb5.conf"), "%s", strings.Replace(string(conf), services+k.Realm, realms, 1))
 }
 
 // writeClientConfig writes krb5.conf and sets the environment for clients of the KDC at address.

@@ -107,7 +107,7 @@ func StartSamba(t testing.TB, settings ...string) *Domain {
 // loopback address.
 func (d *Domain) forwardPort(t testing.TB, pid int, address string) string {
 	t.Helper()
-	there, err := os.Open(fmt.Sprintf("/proc/%d/ns/net", pid))
+	namespace, err := os.Open(fmt.Sprintf("/proc/%d/ns/net", pid))
 	require.NoError(t, err)
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -120,7 +120,7 @@ func (d *Domain) forwardPort(t testing.TB, pid int, address string) string {
 			}
 			all.Go(func() {
 				defer func() { _ = near.Close() }()
-				far, err := dialWithin(there, address)
+				far, err := dialWithin(namespace, address)
 				if err != nil {
 					return
 				}
@@ -130,7 +130,7 @@ func (d *Domain) forwardPort(t testing.TB, pid int, address string) string {
 			})
 		}
 	})
-	t.Cleanup(func() { _ = ln.Close(); d.running.killGroup(); all.Wait(); _ = there.Close() })
+	t.Cleanup(func() { _ = ln.Close(); d.running.killGroup(); all.Wait(); _ = namespace.Close() })
 	return ln.Addr().String()
 }
 

@@ -24,8 +24,8 @@ func dialWithin(network *os.File, address string) (net.Conn, error) {
 		return nil, err
 	}
 	conn, err := net.DialTimeout("tcp", address, peerTimeout)
-	if back := unix.Setns(int(home.Fd()), unix.CLONE_NEWNET); back != nil {
-		return nil, errors.Join(err, back) // the thread stays locked, so no other goroutine uses it
+	if restoreErr := unix.Setns(int(home.Fd()), unix.CLONE_NEWNET); restoreErr != nil {
+		return nil, errors.Join(err, restoreErr) // the thread stays locked, so no other goroutine uses it
 	}
 	runtime.UnlockOSThread()
 	return conn, err

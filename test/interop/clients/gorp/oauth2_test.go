@@ -36,13 +36,13 @@ func TestOAuth2(t *testing.T) {
 			}
 			conf.Endpoint.AuthStyle = tt.style
 			verifier := oauth2.GenerateVerifier()
-			back := newBrowser(t).signIn(conf.AuthCodeURL("s1", oidc.Nonce("n1"), oauth2.S256ChallengeOption(verifier)), u)
-			require.Equal(t, "s1", back.Get("state"))
-			require.Equal(t, address(t), back.Get("iss"))
-			token, err := conf.Exchange(t.Context(), back.Get("code"), oauth2.VerifierOption(verifier))
+			params := newBrowser(t).signIn(conf.AuthCodeURL("s1", oidc.Nonce("n1"), oauth2.S256ChallengeOption(verifier)), u)
+			require.Equal(t, "s1", params.Get("state"))
+			require.Equal(t, address(t), params.Get("iss"))
+			token, err := conf.Exchange(t.Context(), params.Get("code"), oauth2.VerifierOption(verifier))
 			require.NoError(t, err)
 			checkOAuth2(t, provider, conf, token, u)
-			_, err = conf.Exchange(t.Context(), back.Get("code"), oauth2.VerifierOption(verifier))
+			_, err = conf.Exchange(t.Context(), params.Get("code"), oauth2.VerifierOption(verifier))
 			var refused *oauth2.RetrieveError
 			require.ErrorAs(t, err, &refused, "a second use of the code")
 			assert.Equal(t, "invalid_grant", refused.ErrorCode)

@@ -96,14 +96,14 @@ func zitadelLogin(t *testing.T, party rp.RelyingParty, u user) {
 	t.Helper()
 	ctx, window := t.Context(), newBrowser(t)
 	verifier := oauth2.GenerateVerifier()
-	back := window.signIn(rp.AuthURL("s1", party, rp.WithCodeChallenge(oauth2.S256ChallengeFromVerifier(verifier))), u)
+	params := window.signIn(rp.AuthURL("s1", party, rp.WithCodeChallenge(oauth2.S256ChallengeFromVerifier(verifier))), u)
 	exchange := []rp.CodeExchangeOpt{rp.WithCodeVerifier(verifier)}
 	if party.Signer() != nil { // the library's own handler of the callback does the same
 		assertion, err := zitadel.SignedJWTProfileAssertion(party.OAuthConfig().ClientID, []string{party.Issuer()}, time.Minute, party.Signer())
 		require.NoError(t, err)
 		exchange = append(exchange, rp.WithClientAssertionJWT(assertion))
 	}
-	tokens, err := rp.CodeExchange[*oidc.IDTokenClaims](ctx, back.Get("code"), party, exchange...)
+	tokens, err := rp.CodeExchange[*oidc.IDTokenClaims](ctx, params.Get("code"), party, exchange...)
 	require.NoError(t, err)
 	if tokens.IDTokenClaims.Subject != u.ID {
 		t.Errorf("%+v", tokens.IDTokenClaims)
@@ -144,15 +144,15 @@ func TestZitadelResourceServer(t *testing.T) {
 		rp.WithAuthStyle(oauth2.AuthStyleInHeader))
 	require.NoError(t, err)
 	verifier := oauth2.GenerateVerifier()
-	back := newBrowser(t).signIn(rp.AuthURL("s1", party, rp.WithCodeChallenge(oauth2.S256ChallengeFromVerifier(verifier))), u)
-	tokens, err := rp.CodeExchange[*oidc.IDTokenClaims](t.Context(), back.Get("code"), party, rp.WithCodeVerifier(verifier))
+	params := newBrowser(t).signIn(rp.AuthURL("s1", party, rp.WithCodeChallenge(oauth2.S256ChallengeFromVerifier(verifier))), u)
+	tokens, err := rp.CodeExchange[*oidc.IDTokenClaims](t.Context(), params.Get("code"), party, rp.WithCodeVerifier(verifier))
 	require.NoError(t, err)
 	api := newClient(t, map[string]any{"introspection": "any"})
 	server, err := rs.NewResourceServerClientCredentials(t.Context(), address(t), api.ID, api.Secret)
 	require.NoError(t, err)
-	told, err := rs.Introspect[*oidc.IntrospectionResponse](t.Context(), server, tokens.AccessToken)
+	introspection, err := rs.Introspect[*oidc.IntrospectionResponse](t.Context(), server, tokens.AccessToken)
 	require.NoError(t, err)
-	assert.True(t, told.Active)
-	assert.Equal(t, u.ID, told.Subject)
-	assert.Equal(t, c.ID, told.ClientID)
+	assert.True(t, introspection.Active)
+	assert.Equal(t, u.ID, introspection.Subject)
+	assert.Equal(t, c.ID, introspection.ClientID)
 }
