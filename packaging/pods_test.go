@@ -210,11 +210,13 @@ func testPods(t *testing.T, older, newer dist) {
 	need(t, os.Geteuid() == 0, "root")
 	needPrograms(t, "ip", "openssl", "curl")
 	certificate := newCertificate(t, "login.example.com") // like a public certificate, it names no pod
-	k := &kubelet{t: t, networks: newNetwork(t, "pod", 3), roots: []string{t.TempDir(), t.TempDir(), t.TempDir()},
+	k := &kubelet{
+		t: t, networks: newNetwork(t, "pod", 3), roots: []string{t.TempDir(), t.TempDir(), t.TempDir()},
 		files: map[string]map[string]string{
 			"keys":        {"join-secret": run(t, "openssl", "rand", "-hex", "32"), "seal-key": run(t, "openssl", "rand", "-base64", "32")},
 			"certificate": {"tls.crt": readFile(t, certificate+"/tls.crt"), "tls.key": readFile(t, certificate+"/tls.key")},
-		}}
+		},
+	}
 	k.apply(older)
 	pods := []*process{k.startPod(0), k.startPod(1), k.startPod(2)}
 	k.replaceAdminToken()

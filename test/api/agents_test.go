@@ -371,8 +371,8 @@ func testAgentChildren(t *testing.T, f agentFixture) {
 }
 
 func testOwnAgents(t *testing.T, f agentFixture) {
-	own, foreign := f.newAgent("mine", "alice", map[string]any{"purpose": "Waters plants"}), f.newAgent("theirs",
-		f.newPerson("neighbour"), map[string]any{"purpose": "Feeds cats"})
+	own := f.newAgent("mine", "alice", object{"purpose": "Waters plants"})
+	foreign := f.newAgent("theirs", f.newPerson("neighbour"), object{"purpose": "Feeds cats"})
 	b := f.newBrowser()
 	page := b.SubmitForm(t, b.Open(t, "/account"), "username", "alice", "password", phrase)
 	assert.Contains(t, page.Text, "Waters plants", "the account page")

@@ -185,8 +185,8 @@ func TestReconciliationFindsAndRepairsDifferences(t *testing.T) {
 	d, other := adminOf(t, apitest.StartDev(t)), testokta.Start(t)
 	d.addOkta("corp", other.URL)
 	app := d.createApp("Orders")
-	kept, lost := d.expectJSON(201, "POST", app+"/keys", keyRequest("corp", "PRODUCTION")), d.expectJSON(201,
-		"POST", app+"/keys", keyRequest("corp", "SANDBOX"))
+	kept := d.expectJSON(201, "POST", app+"/keys", keyRequest("corp", "PRODUCTION"))
+	lost := d.expectJSON(201, "POST", app+"/keys", keyRequest("corp", "SANDBOX"))
 	const path = "/admin/v1/key-managers/corp/reconcile"
 	same := d.expectJSON(200, "GET", path, nil)
 	assert.Empty(t, same["items"].([]any), "both sides are the same")

@@ -345,10 +345,9 @@ func TestAccessTokenTyp(t *testing.T) {
 		client     *Client
 		more, want string
 	}{
-		{usual, "", "at+jwt"}, {usual, "&audience=any", "at+jwt"}, {usual, "&audience=spring", "JWT"}, {usual,
-			"&audience=any&audience=spring", "JWT"},
-		{usual, "&audience=strict&audience=spring", "at+jwt"}, {plain, "", "JWT"}, {plain, "&audience=any",
-			"JWT"}, {plain, "&audience=strict", "at+jwt"},
+		{usual, "", "at+jwt"}, {usual, "&audience=any", "at+jwt"}, {usual, "&audience=spring", "JWT"},
+		{usual, "&audience=any&audience=spring", "JWT"}, {usual, "&audience=strict&audience=spring", "at+jwt"},
+		{plain, "", "JWT"}, {plain, "&audience=any", "JWT"}, {plain, "&audience=strict", "at+jwt"},
 	} {
 		got := headerTyp(t, c.client.Await(200, "POST", "/oauth2/token", "grant_type=client_credentials"+c.more).JSON["access_token"])
 		assert.Equal(t, c.want, got, c.more)

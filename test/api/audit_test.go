@@ -72,8 +72,9 @@ func TestSecurityEventsAreAudited(t *testing.T) {
 		assert.True(t, hasRow(log.out, row), "%s: no row with %q", what, row)
 	}
 	assert.False(t, hasRow(log.out, []string{`"action":"accept"`, `"via":"password"`}), "the log reports a sign-in that was refused")
-	for _, secret := range append(codes, token, s.secret, phrase, key["consumer_secret"].(string),
-		renewed["consumer_secret"].(string), s.node.AdminToken()) {
+	secrets := append(codes, token, s.secret, phrase, key["consumer_secret"].(string),
+		renewed["consumer_secret"].(string), s.node.AdminToken())
+	for _, secret := range secrets {
 		assert.NotContains(t, log.out, secret)
 	}
 	if t.Failed() {

@@ -102,8 +102,8 @@ func TestAssertionIsNoRecentLogin(t *testing.T) {
 	operator := as("keyraft:admin keyraft:cluster")
 	operator.expectJSON(200, "GET", "/admin/v1/cluster/members", nil)
 	for _, call := range [][2]string{
-		{"POST", "/admin/v1/cluster/join-tokens"}, {"POST", "/admin/v1/cluster/gossip-keys/rotate"}, {"GET",
-			"/admin/v1/cluster/snapshot"}, {"DELETE", "/admin/v1/cluster/members/n9"},
+		{"POST", "/admin/v1/cluster/join-tokens"}, {"POST", "/admin/v1/cluster/gossip-keys/rotate"},
+		{"GET", "/admin/v1/cluster/snapshot"}, {"DELETE", "/admin/v1/cluster/members/n9"},
 		{"POST", "/admin/v1/admin-tokens"}, {"POST", "/admin/v1/keys/rotate"}, {"POST", "/admin/v1/saml-keys/rotate"},
 		{"POST", "/admin/v1/tenants/default/suspend?confirm_lockout=true"},
 	} {

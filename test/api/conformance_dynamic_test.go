@@ -201,8 +201,8 @@ func dynamicSector(p *relyingParty) {
 	p.registerDynamically(201, sector)
 	public := *p
 	public.registerDynamically(201, map[string]any{"token_endpoint_auth_method": "client_secret_basic"})
-	a, b := p.requestTokens(200, p.codeForm(p.runFlow(p.authParams()).Get("code"))), public.requestTokens(200,
-		public.codeForm(public.runFlow(public.authParams()).Get("code")))
+	a := p.requestTokens(200, p.codeForm(p.runFlow(p.authParams()).Get("code")))
+	b := public.requestTokens(200, public.codeForm(public.runFlow(public.authParams()).Get("code")))
 	assert.NotEqual(p.t, jwtClaims(p.t, b["id_token"])["sub"], jwtClaims(p.t, a["id_token"])["sub"], "a pairwise subject is the public one")
 	for _, list := range []string{`["https://other.example/cb"]`, `{"redirect_uris":[]}`, `[]`, `no JSON`} {
 		p.publish("/redirect_uris.json", list)
@@ -265,8 +265,10 @@ func dynamicRequestURI(p *relyingParty) {
 	assert.Equal(p.t, "invalid_request_object", p.authError(p.openAuthorize(outside)), "no JWT at all")
 
 	key := testproof.NewRSA(p.t, "PS256")
-	p.registerDynamically(201, map[string]any{"jwks": json.RawMessage(key.JWKSWithoutAlg(p.t, "k")), "request_uris": []string{uri},
-		"request_object_signing_alg": "PS256", "token_endpoint_auth_signing_alg": "PS256"})
+	p.registerDynamically(201, map[string]any{
+		"jwks": json.RawMessage(key.JWKSWithoutAlg(p.t, "k")), "request_uris": []string{uri},
+		"request_object_signing_alg": "PS256", "token_endpoint_auth_signing_alg": "PS256",
+	})
 	outside.Set("client_id", p.id)
 	q = p.authParams()
 	p.publish(path, unsignedObject(p.t, q))

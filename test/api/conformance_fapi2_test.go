@@ -258,8 +258,8 @@ func fapiProofs(f *fapiParty) {
 		}
 	}
 	jti := map[string]any{"jti": rand.Text()}
-	a, b := f.sendWithDPoP("GET", "/oauth2/userinfo", "DPoP", token, nil, jti), f.sendWithDPoP("GET",
-		"/oauth2/userinfo", "DPoP", token, nil, jti)
+	a := f.sendWithDPoP("GET", "/oauth2/userinfo", "DPoP", token, nil, jti)
+	b := f.sendWithDPoP("GET", "/oauth2/userinfo", "DPoP", token, nil, jti)
 	assert.Equal(f.t, 200, a.Status, "a proof twice")
 	assert.Equal(f.t, 401, b.Status, "a proof twice")
 	for scheme, status := range map[string]int{"dpop": 200, "DPOP": 200, "Bearer": 401} {
@@ -291,17 +291,15 @@ func fapiAssertions(f *fapiParty) {
 		assertion string
 		ok        bool
 	}{
-		"good":                          {f.newAssertion(nil), true},
-		"made 8 seconds ahead":          {f.newAssertion(map[string]any{"iat": now + 8, "nbf": now + 8}), true},
-		"made more than a minute ahead": {f.newAssertion(map[string]any{"iat": now + 90, "nbf": now + 90, "exp": now + 150}), false},
-		"expired 5 minutes ago":         {f.newAssertion(map[string]any{"iat": now - 360, "exp": now - 300}), false},
-		"for the token endpoint":        {f.newAssertion(map[string]any{"aud": f.node.URL + "/oauth2/token"}), false},
-		"for the PAR endpoint":          {f.newAssertion(map[string]any{"aud": f.node.URL + "/oauth2/par"}), false},
-		"for the PAR endpoint in a list": {f.newAssertion(map[string]any{
-			"aud": []string{f.node.URL + "/oauth2/par", "https://other.example"},
-		}), false},
-		"for somebody else": {f.newAssertion(map[string]any{"aud": "https://other.example"}), false},
-		"without sub":       {f.newAssertion(map[string]any{"sub": nil}), false},
+		"good":                           {f.newAssertion(nil), true},
+		"made 8 seconds ahead":           {f.newAssertion(map[string]any{"iat": now + 8, "nbf": now + 8}), true},
+		"made more than a minute ahead":  {f.newAssertion(map[string]any{"iat": now + 90, "nbf": now + 90, "exp": now + 150}), false},
+		"expired 5 minutes ago":          {f.newAssertion(map[string]any{"iat": now - 360, "exp": now - 300}), false},
+		"for the token endpoint":         {f.newAssertion(map[string]any{"aud": f.node.URL + "/oauth2/token"}), false},
+		"for the PAR endpoint":           {f.newAssertion(map[string]any{"aud": f.node.URL + "/oauth2/par"}), false},
+		"for the PAR endpoint in a list": {f.newAssertion(object{"aud": []string{f.node.URL + "/oauth2/par", "https://other.example"}}), false},
+		"for somebody else":              {f.newAssertion(map[string]any{"aud": "https://other.example"}), false},
+		"without sub":                    {f.newAssertion(map[string]any{"sub": nil}), false},
 		"of another alg": {f.key.Sign(f.t, map[string]any{"alg": "RS256", "kid": "k"},
 			map[string]any{"iss": f.id, "sub": f.id, "aud": f.node.URL, "jti": "j", "exp": now + 60}), false},
 		"missing": {"", false},

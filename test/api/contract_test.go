@@ -96,10 +96,10 @@ func (c *Client) checkClients(*apitest.Node) {
 	c.expectFields(409, "POST", "/admin/v1/clients", whole, "title", "detail", "status", "field")
 	c.expectFields(400, "POST", "/admin/v1/clients", `{"grant_types":7}`, "field")
 	for _, w := range []Response{
-		c.expectFields(200, "GET", "/admin/v1/clients/orders", "", "client_id", "enabled"), c.Expect(200,
-			"PUT", "/admin/v1/clients/orders", whole),
-		c.expectFields(200, "PATCH", "/admin/v1/clients/orders", `{"access_token_format":"opaque"}`,
-			"access_token_format"), c.expectFields(200, "GET", "/admin/v1/clients?limit=1", "", "items.client_id", "next_cursor"),
+		c.expectFields(200, "GET", "/admin/v1/clients/orders", "", "client_id", "enabled"),
+		c.Expect(200, "PUT", "/admin/v1/clients/orders", whole),
+		c.expectFields(200, "PATCH", "/admin/v1/clients/orders", `{"access_token_format":"opaque"}`, "access_token_format"),
+		c.expectFields(200, "GET", "/admin/v1/clients?limit=1", "", "items.client_id", "next_cursor"),
 	} {
 		assert.NotContains(c.t, w.Body, "client_secret\"", "a secret is shown again")
 	}

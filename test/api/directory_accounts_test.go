@@ -73,8 +73,8 @@ func TestDirectoryAccountStatusIsShown(t *testing.T) {
 
 	// carol has no record at first. Her address is a second login name, with its own counter.
 	for _, row := range []struct{ typed, unlocked string }{
-		{"carol", "@CORP/carol"}, {"carol", "@carol"}, {"carol", "@carol@example.com"}, {"carol@example.com",
-			"@carol"}, {"carol@example.com", "by ID"},
+		{"carol", "@CORP/carol"}, {"carol", "@carol"}, {"carol", "@carol@example.com"},
+		{"carol@example.com", "@carol"}, {"carol@example.com", "by ID"},
 	} {
 		for range 3 {
 			s.passwordLogin(400, row.typed, "wrong", "openid")

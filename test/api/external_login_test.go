@@ -104,7 +104,7 @@ func (p *fakeProvider) sign(claims map[string]any) string {
 	return text + "." + base64.RawURLEncoding.EncodeToString(append(r.FillBytes(make([]byte, 32)), s.FillBytes(make([]byte, 32))...))
 }
 
-// followButton clicks the provider's button. The provider responds immediately with claims. asked is
+// followButton clicks the provider's button. The provider responds immediately with claims. query is
 // the request that it received.
 func (p *fakeProvider) followButton(from *testbrowser.Page, claims map[string]any) (returnPage *testbrowser.Page, query url.Values) {
 	p.t.Helper()

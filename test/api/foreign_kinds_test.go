@@ -35,7 +35,7 @@ func TestGatewayAcceptsOnlyAccessTokensOfAKeyManager(t *testing.T) {
 		"ID token with a nonce":    {map[string]any{"scp": nil, "nonce": "n"}, gateway.WrongType},
 		"ID token of Auth0":        {map[string]any{"scp": nil, "azp": nil, "nickname": "bob", "sid": "s"}, gateway.WrongType},
 		"ID token without a nonce": {map[string]any{"scp": nil, "aud": "shop", "auth_time": 1, "sid": "s"}, gateway.WrongType},
-		"ID token with client_id": {map[string]any{
+		"ID token with client_id": {object{
 			"scp": nil, "azp": nil, "aud": []string{"x", "c"}, "client_id": "c", "nonce": "n",
 		}, gateway.WrongType},
 		"ID token with a profile":    {map[string]any{"scp": nil, "azp": nil, "email": "a@b.c", "name": "x"}, gateway.WrongType},

@@ -87,7 +87,8 @@ func (b *gatewayFixture) checkDecision(name string, ask gateway.Request, want ga
 	assert.Equal(b.t, want, here.Reason, name)
 	assert.Equal(b.t, here.KeyManager, explanation["key_manager"], name)
 	assert.Equal(b.t, here.Rule, explanation["rule"], name)
-	assert.True(b.t, strings.HasPrefix(explanation["detail"].(string), here.Detail.String()), "%s: a node explains %v, the gateway %+v", name, explanation, here)
+	assert.True(b.t, strings.HasPrefix(explanation["detail"].(string), here.Detail.String()),
+		"%s: a node explains %v, the gateway %+v", name, explanation, here)
 }
 
 // TestOwnTokensAreExplainedAlike checks that gateway and node agree on tokens of the built-in key manager,
@@ -365,7 +366,8 @@ func TestGatewayLearnsItsTenantFromItsCredential(t *testing.T) {
 			assert.Equal(t, "shop", who.Tenant, "%s at %q", name, api)
 		}
 	}
-	for name, token := range map[string]string{"a JWT of default": shopToken, "a JWT of default's partner": b.partners["acme"].Token("k1", nil)} {
+	partnerToken := b.partners["acme"].Token("k1", nil)
+	for name, token := range map[string]string{"a JWT of default": shopToken, "a JWT of default's partner": partnerToken} {
 		assert.Equal(t, gateway.UnknownIssuer, b.reason(gateway.Request{Token: token}), name)
 	}
 }

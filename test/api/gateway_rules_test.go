@@ -143,8 +143,8 @@ func TestADeregisteredGatewayAcceptsNothing(t *testing.T) {
 	got := b.reason(r)
 	assert.Equal(t, gateway.Stale, got)
 	assert.True(t, b.g.Status().Refusing)
-	told := b.Await(200, "POST", "/admin/v1/revocations?wait=gateways&timeout=20s", `{"subject":"alice"}`).JSON
-	receipt, _ := told["receipt"].([]any)
-	assert.Equal(t, true, told["complete"])
+	revocation := b.Await(200, "POST", "/admin/v1/revocations?wait=gateways&timeout=20s", `{"subject":"alice"}`).JSON
+	receipt, _ := revocation["receipt"].([]any)
+	assert.Equal(t, true, revocation["complete"])
 	assert.Empty(t, receipt)
 }

@@ -46,8 +46,8 @@ func TestEveryMailArrivesAndItsLinkWorks(t *testing.T) {
 		run  func(*testing.T, *mailFixture)
 	}{
 		{"forgotten password", checkForgottenPassword}, {"who gets no reset mail", checkResetRecipients}, {"invitation", checkInvitation},
-		{"verification", checkVerification}, {"alerts", checkAlerts}, {"refusals", checkMailRefusals}, {"help",
-			checkPasswordHelp}, {"floods", checkMailFloods},
+		{"verification", checkVerification}, {"alerts", checkAlerts}, {"refusals", checkMailRefusals},
+		{"help", checkPasswordHelp}, {"floods", checkMailFloods},
 	} {
 		t.Run(step.name, func(t *testing.T) { step.run(t, &mailFixture{s.forTest(t), smtp}) })
 	}

@@ -215,9 +215,11 @@ func TestOddFormValuesCauseNoServerError(t *testing.T) {
 			t.Errorf("%s %s %.200s: %d %.300s", method, path, body, w.Status, w.Body)
 		}
 	}
-	grants := []string{"client_credentials", "authorization_code", "refresh_token",
+	grants := []string{
+		"client_credentials", "authorization_code", "refresh_token",
 		"urn:ietf:params:oauth:grant-type:device_code", "urn:ietf:params:oauth:grant-type:token-exchange",
-		"urn:ietf:params:oauth:grant-type:jwt-bearer", "urn:ietf:params:oauth:grant-type:saml2-bearer"}
+		"urn:ietf:params:oauth:grant-type:jwt-bearer", "urn:ietf:params:oauth:grant-type:saml2-bearer",
+	}
 	for _, path := range doc.Paths.InMatchingOrder() {
 		item := doc.Paths.Value(path)
 		if post := item.Post; post != nil && post.RequestBody != nil && !strings.Contains(path, "{") {

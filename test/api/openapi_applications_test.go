@@ -33,15 +33,17 @@ func (h *openAPISuite) checkApplications() {
 	dev("GET", "/none/key-managers", nil, 404)
 
 	keys := at + "/keys"
-	key := dev("POST", keys, map[string]any{"key_type": "PRODUCTION", "grant_types": []string{"client_credentials"},
-		"scopes":                []string{"read"},
-		"additional_properties": map[string]any{"application_access_token_expiry_time": 600}}, 201)
+	key := dev("POST", keys, map[string]any{
+		"key_type": "PRODUCTION", "grant_types": []string{"client_credentials"}, "scopes": []string{"read"},
+		"additional_properties": map[string]any{"application_access_token_expiry_time": 600},
+	}, 201)
 	dev("POST", keys, map[string]any{"key_type": "PRODUCTION"}, 409)
 	dev("POST", keys, map[string]any{"key_type": "TEST"}, 400)
-	preview := dev("POST", keys+"/preview",
-		map[string]any{"key_type": "PRODUCTION", "grant_types": []string{"client_credentials"},
-			"redirect_uris":         []string{"https://a.example/cb", "http://a.example/cb"},
-			"additional_properties": map[string]any{"bypassClientCredentials": true, "application_access_token_expiry_time": 0}}, 200)
+	preview := dev("POST", keys+"/preview", map[string]any{
+		"key_type": "PRODUCTION", "grant_types": []string{"client_credentials"},
+		"redirect_uris":         []string{"https://a.example/cb", "http://a.example/cb"},
+		"additional_properties": map[string]any{"bypassClientCredentials": true, "application_access_token_expiry_time": 0},
+	}, 200)
 	for _, field := range []string{"grant_types", "redirect_uris[1]", "additional_properties.application_access_token_expiry_time"} {
 		assert.Contains(h.t, preview.Body, `{"field":"`+field+`"`, "what is wrong with %s is not told", field)
 	}
@@ -90,10 +92,12 @@ func (h *openAPISuite) checkApplications() {
 	dev("POST", at+"/map-keys", map[string]any{"key_type": "SANDBOX", "consumer_key": own.Field("client_id"), "consumer_secret": "wrong"}, 400)
 	dev("DELETE", keys+"/"+mapped.Field("id"), nil, 204)
 	dev("DELETE", keys+"/none", nil, 404)
-	down := map[string]any{"name": "down", "type": "oidc", "issuer": "http://127.0.0.1:1",
+	down := map[string]any{
+		"name": "down", "type": "oidc", "issuer": "http://127.0.0.1:1",
 		"endpoints": map[string]any{
 			"token": "http://127.0.0.1:1/token", "register": "http://127.0.0.1:1/register", "jwks": "http://127.0.0.1:1/jwks",
-		}}
+		},
+	}
 	h.checkAdmin("POST", "key-managers", down, 201)
 	h.checkAdmin("PUT", "key-managers/down", down, 200)
 	failed := dev("POST", keys, map[string]any{
@@ -106,8 +110,9 @@ func (h *openAPISuite) checkApplications() {
 
 	for _, c := range []command.Command{
 		&command.PutTenant{Tenant: &state.Tenant{Id: "sharing"}},
-		&command.PutApplication{Application: &state.Application{Tenant: "sharing", Id: "theirs", Name: "Theirs",
-			Shares: []*state.ApplicationShare{{Tenant: "default", State: state.ShareOffered}}}},
+		&command.PutApplication{Application: &state.Application{
+			Tenant: "sharing", Id: "theirs", Name: "Theirs", Shares: []*state.ApplicationShare{{Tenant: "default", State: state.ShareOffered}},
+		}},
 	} {
 		r, err := h.node.Propose(h.t.Context(), c)
 		require.NoError(h.t, err)
@@ -125,9 +130,10 @@ func (h *openAPISuite) checkPendingChanges(application string) {
 	down, _ := v.KeyManager("default", "down")
 	for _, id := range []string{"k1", "k2"} {
 		for _, c := range []command.Command{
-			&command.PutApplicationKey{Key: &state.ApplicationKey{Tenant: "default", Application: application,
-				Id: id, KeyManager: "down", KeyManagerId: down.GetId(),
-				KeyType: "SANDBOX", State: state.KeyCreated, ConsumerKey: id}},
+			&command.PutApplicationKey{Key: &state.ApplicationKey{
+				Tenant: "default", Application: application, Id: id, KeyManager: "down", KeyManagerId: down.GetId(),
+				KeyType: "SANDBOX", State: state.KeyCreated, ConsumerKey: id,
+			}},
 			&command.DeleteApplicationKey{Tenant: "default", Application: application, Id: id},
 		} {
 			r, err := h.node.Propose(h.t.Context(), c)

@@ -74,11 +74,8 @@ func (h *openAPISuite) checkKerberosRealms() {
 	to := b.page("GET", authorizePath("scope", "openid"), "", 303).Header.Get("Location")
 	to = to[strings.Index(to, "/login/negotiate"):]
 	b.page("GET", to, "", 401)
-	h.check(apiCall{
-		method: "GET", path: to, header: []string{
-			"Cookie", b.cookies, "Authorization", "Negotiate " + svc.Token(h.t, "alice", time.Now()),
-		}, status: 303,
-	})
+	header := []string{"Cookie", b.cookies, "Authorization", "Negotiate " + svc.Token(h.t, "alice", time.Now())}
+	h.check(apiCall{method: "GET", path: to, header: header, status: 303})
 	b.page("GET", "/login/negotiate?flow=forged", "", 400)
 
 	h.checkAdmin("DELETE", one, nil, 204)

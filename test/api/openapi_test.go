@@ -361,10 +361,11 @@ func (h *openAPISuite) checkDynamicRegistration() {
 	h.checkAdmin("PUT", "registration-policy", map[string]any{"scopes": []string{"orders read"}}, 400)
 	keys := json.RawMessage(testproof.New(h.t).JWKS(h.t, "k"))
 	for name, issuers := range map[string][]map[string]any{
-		"no keys":   {{"issuer": "https://d.example"}},
-		"both":      {{"issuer": "https://d.example", "jwks": keys, "jwks_uri": "https://d.example/jwks"}},
-		"no issuer": {{"issuer": "", "jwks": keys}}, "twice": {{"issuer": "x", "jwks": keys},
-			{"issuer": "x", "jwks": keys}}, "HMAC": {{"issuer": "x", "jwks": keys, "alg": "HS256"}},
+		"no keys":    {{"issuer": "https://d.example"}},
+		"both":       {{"issuer": "https://d.example", "jwks": keys, "jwks_uri": "https://d.example/jwks"}},
+		"no issuer":  {{"issuer": "", "jwks": keys}},
+		"twice":      {{"issuer": "x", "jwks": keys}, {"issuer": "x", "jwks": keys}},
+		"HMAC":       {{"issuer": "x", "jwks": keys, "alg": "HS256"}},
 		"a secret":   {{"issuer": "x", "jwks": map[string]any{"keys": []any{map[string]any{"kty": "oct", "k": "AA"}}}}},
 		"link-local": {{"issuer": "x", "jwks_uri": "https://169.254.169.254/"}},
 	} {
@@ -372,11 +373,12 @@ func (h *openAPISuite) checkDynamicRegistration() {
 		assert.Equal(h.t, "statement_issuers", got.Field("field"), "%s: %s", name, got.Body)
 	}
 	h.checkAdmin("PUT", "registration-policy", map[string]any{"unused_lifetime": "yesterday"}, 400)
-	h.checkAdmin("PUT", "registration-policy", map[string]any{"grant_types": []string{"client_credentials"},
-		"scopes": []string{"orders"}, "unused_lifetime": "240h", "max_per_address": 1000,
+	h.checkAdmin("PUT", "registration-policy", map[string]any{
+		"grant_types": []string{"client_credentials"}, "scopes": []string{"orders"}, "unused_lifetime": "240h", "max_per_address": 1000,
 		"statement_issuers": []map[string]any{
 			{"issuer": "https://d.example", "jwks": keys, "alg": "ES256", "software_ids": []string{"s1"}},
-		}}, 200)
+		},
+	}, 200)
 	got := h.checkAdmin("GET", "registration-policy", nil, 200)
 	assert.Equal(h.t, 864000.0, got.JSON["unused_lifetime"], got.Body)
 	assert.Equal(h.t, 1000.0, got.JSON["max_per_address"])

@@ -15,7 +15,7 @@ func (h *openAPISuite) checkWSO2Applications() {
 		})
 	}
 	h.checkAdmin("PATCH", "tenants/default", map[string]any{"wso2_compatibility": true}, 200)
-	record := dev("POST", "", map[string]any{"name": "Pizza", "throttlingPolicy": "Unlimited", "tokenType": "JWT", "subscriptionCount": 0}, 201)
+	record := dev("POST", "", object{"name": "Pizza", "throttlingPolicy": "Unlimited", "tokenType": "JWT", "subscriptionCount": 0}, 201)
 	dev("POST", "", map[string]any{"name": "Pizza", "tokenType": "SAML"}, 400)
 	dev("GET", "?limit=1&offset=0", nil, 200)
 	dev("GET", "?offset=x", nil, 400)
@@ -25,10 +25,12 @@ func (h *openAPISuite) checkWSO2Applications() {
 	dev("PUT", at, record.JSON, 200)
 	dev("PUT", at, map[string]any{"name": ""}, 400)
 
-	ask := map[string]any{"keyType": "PRODUCTION", "keyManager": "Resident Key Manager",
+	ask := map[string]any{
+		"keyType": "PRODUCTION", "keyManager": "Resident Key Manager",
 		"grantTypesToBeSupported": []string{"client_credentials", "authorization_code"},
 		"callbackUrl":             "regexp=(https://a.example/cb|https://b.example/cb)", "validityTime": "3600", "scopes": []string{"read"},
-		"additionalProperties": map[string]any{"application_access_token_expiry_time": "N/A", "pkceMandatory": "false"}}
+		"additionalProperties": map[string]any{"application_access_token_expiry_time": "N/A", "pkceMandatory": "false"},
+	}
 	key := dev("POST", at+"/generate-keys", ask, 200)
 	assert.Equal(h.t, "APPROVED", key.Field("keyState"), "a key: %s", key.Body)
 	assert.Equal(h.t, "https://a.example/cb,https://b.example/cb", key.Field("callbackUrl"), "a key")

@@ -80,9 +80,11 @@ func openRedirectTargets() []string {
 func TestNoPageIsAnOpenRedirect(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
-	names := []string{"return_to", "returnTo", "next", "continue", "url", "redirect", "redirect_to",
+	names := []string{
+		"return_to", "returnTo", "next", "continue", "url", "redirect", "redirect_to",
 		"target", "page", "flow", "back", "id", "token", "done", "user_code",
-		"sessions_after", "consents_after", "post_logout_redirect_uri", "redirect_uri", "target_link_uri"}
+		"sessions_after", "consents_after", "post_logout_redirect_uri", "redirect_uri", "target_link_uri",
+	}
 	ours := func(p *testbrowser.Page, name string) {
 		t.Helper()
 		to := p.Header.Get("Location")

@@ -217,8 +217,8 @@ func drawPowerStep(t *rapid.T) powerStep {
 	return powerStep{
 		kind: pick("kind", "client's token", "user's token", "user's token", "exchange", "exchange", "introspect", "introspect", "revoke", "read",
 			"switch a client", "switch a user", "switch a tenant", "role", "revoke all", "share", "see any", "rewrite"),
-		tenant: pick("tenant", powerTenants...), client: pick("client", powerClients...), user: pick("user",
-			powerUsers...), scope: pick("scope", powerScopes...),
+		tenant: pick("tenant", powerTenants...), client: pick("client", powerClients...),
+		user: pick("user", powerUsers...), scope: pick("scope", powerScopes...),
 		token: rapid.IntRange(0, maxPowerTokens-1).Draw(t, "token"),
 	}
 }

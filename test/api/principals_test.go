@@ -31,7 +31,9 @@ func TestNoClientUnderTheIDOfAUser(t *testing.T) {
 			}
 			return r
 		}, id[:21]) + id[21:]
-		for what, client := range map[string]string{"a user's id": id, "a deleted user's id": deletedUser, "a user's id in other letters": swapped} {
+		for what, client := range map[string]string{
+			"a user's id": id, "a deleted user's id": deletedUser, "a user's id in other letters": swapped,
+		} {
 			if !strings.HasPrefix(client, "-") && !strings.HasPrefix(client, "_") { // else another rule refuses it
 				a := w.probe("POST", at+"/admin/v1/clients", `{"client_id":"`+client+`","scope":"read"}`, "Bearer "+w.node.AdminToken())
 				assert.Equal(t, 400, a.Status, "%s, in %q: %s", what, at, a.Body)

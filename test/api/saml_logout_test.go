@@ -95,8 +95,8 @@ func logoutStatus(t *testing.T, to *url.URL) string {
 func TestSingleLogout(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
-	wiki, shop, desk, deaf := testsaml.New(t, "https://wiki.example"), testsaml.New(t,
-		"https://shop.example"), testsaml.New(t, "https://desk.example"), testsaml.New(t, "https://deaf.example")
+	wiki, shop := testsaml.New(t, "https://wiki.example"), testsaml.New(t, "https://shop.example")
+	desk, deaf := testsaml.New(t, "https://desk.example"), testsaml.New(t, "https://deaf.example")
 	s.addServiceProvider(wiki, true)
 	s.addServiceProvider(shop, true)
 	s.addServiceProvider(desk, true, saml.BindingPost)

@@ -172,13 +172,15 @@ func TestSAMLNameAndAttributeFormats(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	s.patch("users/"+s.userID("alice"), 200, `{"email":"alice@example.com","email_verified":true}`)
-	wiki, shop, desk := testsaml.New(t, "https://wiki.example"), testsaml.New(t,
-		"https://shop.example"), testsaml.New(t, "https://desk.example")
+	wiki, shop := testsaml.New(t, "https://wiki.example"), testsaml.New(t, "https://shop.example")
+	desk := testsaml.New(t, "https://desk.example")
 	s.create("service-providers", map[string]any{"entity_id": wiki.ID, "metadata": wiki.MetadataAsSP(t, false)})
-	s.create("service-providers", map[string]any{"entity_id": shop.ID, "metadata": shop.MetadataAsSP(t, false),
-		"name_format": "persistent", "claim_mapping": []map[string]string{
+	s.create("service-providers", map[string]any{
+		"entity_id": shop.ID, "metadata": shop.MetadataAsSP(t, false), "name_format": "persistent",
+		"claim_mapping": []map[string]string{
 			{"remote": "http://schemas.xmlsoap.org/ws/2005/05/identity/claims/name", "local": "name"}, {"remote": "Full name", "local": "name"},
-		}})
+		},
+	})
 	const consumer = "<AssertionConsumerService"
 	deskMetadata := strings.Replace(desk.MetadataAsSP(t, false), consumer, "<NameIDFormat>"+saml.NameEmail+"</NameIDFormat>"+consumer, 1)
 	s.create("service-providers", object{"entity_id": desk.ID, "metadata": deskMetadata})

@@ -77,9 +77,10 @@ func TestDevelopersGetOnlyOfferedScopes(t *testing.T) {
 		s.create("scopes", object{"name": name, "assigned_only": name == "pay:write"})
 	}
 	s.create("apis", object{"name": "pay", "resources": []object{{"path": "/*", "scopes": []string{"pay:read", "pay:write"}}}})
-	s.create("apis", object{"name": "ledger", "resources": []object{{"path": "/*", "scopes": []string{"closed"}}},
-		"audience":        []string{ledger},
-		"audience_access": object{"applications": []string{path.Base(s.createApp("Other"))}}})
+	s.create("apis", object{
+		"name": "ledger", "resources": []object{{"path": "/*", "scopes": []string{"closed"}}}, "audience": []string{ledger},
+		"audience_access": object{"applications": []string{path.Base(s.createApp("Other"))}},
+	})
 	developer := s.createDeveloper()
 	app := developer.createApp("Shop")
 	ask := keyRequest("resident", "PRODUCTION")
@@ -146,7 +147,8 @@ func TestAnAssignedScopeComesOnlyFromAnAdministrator(t *testing.T) {
 	s.Expect(400, "PUT", "/admin/v1/registration-policy", policy)
 
 	registration := s.As("").Await(201, "POST", "/oauth2/register", object{"grant_types": []string{"client_credentials"}})
-	client, at := s.AsClient(registration.Field("client_id"), registration.Field("client_secret")), "/admin/v1/clients/"+registration.Field("client_id")
+	client := s.AsClient(registration.Field("client_id"), registration.Field("client_secret"))
+	at := "/admin/v1/clients/" + registration.Field("client_id")
 	s.Await(200, "PATCH", at, object{"vetted": true})
 	client.expectAudience("invalid_scope", "scope", "pay")
 

@@ -99,7 +99,8 @@ func TestSecondFactorsOnThreeNodes(t *testing.T) {
 			factorForm = f
 		}
 	}
-	one.SubmitTo(t, &testbrowser.Page{URL: p.URL, Forms: []testbrowser.Form{factorForm}}, "/factor", "answer", key.Get(t, factorForm.Data["options"]))
+	factorPage := &testbrowser.Page{URL: p.URL, Forms: []testbrowser.Form{factorForm}}
+	one.SubmitTo(t, factorPage, "/factor", "answer", key.Get(t, factorForm.Data["options"]))
 	cost("the second proof", map[string]int{"UseCredential": 1, "PutSession": 1})
 	assert.True(t, hasSession(one), "two proofs sign nobody in")
 

@@ -411,14 +411,22 @@ func must[T any](value T, err error) func(t *testing.T) T {
 
 // send makes one attempt at a call of the admin API.
 func send[T any](ctx context.Context, n *node, call admin.Call[T]) (result T, err error) {
-	err = n.Call(ctx, call.Method, call.Target(), call.Body, &result)
+	err = n.Call(ctx, call.Method, call.Target(), call.Body, targetOf(&result))
 	return result, err
 }
 
 // mustWrite makes a call of the admin API, which it retries while the cluster is unavailable.
-func mustWrite[T any](w *harness, n *node, call admin.Call[T]) (result T) {
+func mustWrite[T any](w *testEnv, n *node, call admin.Call[T]) (result T) {
 	w.t.Helper()
-	require.NoError(w.t, n.Write(w.stepContext(), call.Method, call.Target(), call.Body, &result), "%s %s", call.Method, call.Path)
+	require.NoError(w.t, n.Write(w.stepContext(), call.Method, call.Target(), call.Body, targetOf(&result)), "%s %s", call.Method, call.Path)
+	return result
+}
+
+// targetOf returns where to decode a response, or nil if it has no body.
+func targetOf(result any) any {
+	if _, isEmpty := result.(*struct{}); isEmpty {
+		return nil
+	}
 	return result
 }
 

@@ -67,8 +67,8 @@ func runPage(t *testing.T, name string, commands int, prints []string) {
 	addresses := []string{"http://127.0.0.1:9763", n.Base}
 	const partner = "https://id.partner.example"
 	if strings.Contains(string(page), partner) { // another server of ours is the third party
-		partnerHarness, other := startSingleNode(t)
-		initial := mustWrite(partnerHarness, other, admin.CreateInitialAccessToken(admin.InitialAccessTokenRequest{TTL: "1h", Uses: new(1)}))
+		partnerEnv, other := startSingleNode(t)
+		initial := mustWrite(partnerEnv, other, admin.CreateInitialAccessToken(admin.InitialAccessTokenRequest{TTL: "1h", Uses: new(1)}))
 		env = append(env, "INITIAL_ACCESS_TOKEN="+initial.Token)
 		addresses = append(addresses, partner, other.Base)
 		env = append(env, "CLIENT_ID="+other.ready.ClientID, "CLIENT_SECRET="+other.ready.ClientSecret, "NEW_SECRET="+other.ready.ClientSecret)

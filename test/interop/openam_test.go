@@ -60,10 +60,12 @@ func (o *openAM) setUp(t *testing.T) {
 
 	h := contract.NewHTTP(t)
 	var login struct{ TokenID string }
-	err := h.Do(t.Context(), keymanagers.Call{Method: http.MethodPost, URL: o.url + "/json/authenticate",
-		JSON: struct{}{}, Header: map[string]string{
+	err := h.Do(t.Context(), keymanagers.Call{
+		Method: http.MethodPost, URL: o.url + "/json/authenticate", JSON: struct{}{},
+		Header: map[string]string{
 			"X-OpenAM-Username": "amadmin", "X-OpenAM-Password": password, "Accept-API-Version": "protocol=1.0,resource=2.0",
-		}}, &login)
+		},
+	}, &login)
 	require.NoError(t, err)
 	o.session = login.TokenID
 	o.call(t, http.MethodPost, "/services/oauth-oidc?_action=create", map[string]any{
