@@ -40,7 +40,7 @@ type guide struct {
 	admin proc.API   // set by startKeyraft
 }
 
-// openGuide reads docs/neighbours/NAME.md and saves the page's files. It skips the test if
+// openGuide reads docs/integrations/NAME.md and saves the page's files. It skips the test if
 // KEYRAFT_INTEGRATIONS lists only others. Each of the given ports, and Keyraft's ports 9763 and 9768, is replaced
 // by a free port everywhere on the page.
 func openGuide(t *testing.T, name string, ports ...int) *guide {
