@@ -112,8 +112,7 @@ func fetchClusterAddr(ctx context.Context, client *http.Client, at string) (stri
 	}
 	a, err := client.Do(q)
 	if err != nil {
-		var wrapped *url.Error
-		if errors.As(err, &wrapped) {
+		if wrapped, ok := errors.AsType[*url.Error](err); ok {
 			err = wrapped.Err // the wrapper repeats the URL
 		}
 		return "", err

@@ -20,13 +20,15 @@ func (s *Services) buildKeyManagers() (err error) {
 		View: s.View, Propose: s.Propose, Fetch: s.chooseFetch(s.outbound.Get), Now: s.cfg.Now, Ask: s.node.Ask, Log: s.log,
 		Leader: func() string { return s.node.Status().LeaderID },
 	})
-	own := builtin.Vendor(builtin.Config{Clients: s.Clients, View: s.View, Lifetimes: grants.TokenLifetimes, Token: func(ctx context.Context, v *state.View, c *state.Client, scope string) (keymanagers.Token, error) {
+	issueToken := func(ctx context.Context, v *state.View, c *state.Client, scope string) (keymanagers.Token, error) {
 		var out grants.Response
 		if err := s.Pipeline.IssueForClient(ctx, v, c, scope, &out); err != nil {
 			return keymanagers.Token{}, err
 		}
-		return keymanagers.Token{AccessToken: seal.Secret(out.Token), Type: "Bearer", ExpiresIn: time.Duration(out.ExpiresIn) * time.Second, Scope: out.Scope}, nil
-	}})
+		lifetime := time.Duration(out.ExpiresIn) * time.Second
+		return keymanagers.Token{AccessToken: seal.Secret(out.Token), Type: "Bearer", ExpiresIn: lifetime, Scope: out.Scope}, nil
+	}
+	own := builtin.Vendor(builtin.Config{Clients: s.Clients, View: s.View, Lifetimes: grants.TokenLifetimes, Token: issueToken})
 	s.managers, err = keymanagers.NewRegistry(keymanagers.RegistryConfig{
 		Vendors: append(slices.Clip(s.cfg.Vendors), own), Outbound: s.outbound, Seal: s.storageSealer.Seal, Open: s.storageSealer.Open, Issuer: s.SigningKeys.Issuer, TenantOf: tokens.TenantOf,
 	})

@@ -286,10 +286,8 @@ func TestPeersJoinThroughARelay(t *testing.T) {
 		member.services.Events.Flush(t.Context())
 		return bytes.Count(callMember(t, "GET", "http://"+direct+"/admin/v1/audit/export", peerAdminToken, nil), []byte(text))
 	}
-	if answer := callMember(t, "GET", "http://"+direct+"/admin/v1/clients", peerJoinSecret,
-		nil); !bytes.Contains(answer, []byte(`"status":401`)) {
-		t.Errorf("the admin API answers the join secret with %s, want 401", answer)
-	}
+	refusal := callMember(t, "GET", "http://"+direct+"/admin/v1/clients", peerJoinSecret, nil)
+	assert.Contains(t, string(refusal), `"status":401`, "the admin API must refuse the join secret")
 
 	// A removed node has both secrets. It names its own address, or a listed one.
 	peer := startEmptyPeer(t, silentPeer, relay.addr)

@@ -27,7 +27,8 @@ func (s *Server) printReady() error {
 	if s.ops != nil {
 		line["ops_addr"] = s.ops.Addr().String()
 	}
-	if s.creds.AdminToken != "" && (s.cfg.Dev || s.cfg.AdminTokenFile == "" || s.adminTokenUnshown) {
+	showsToken := s.cfg.Dev || s.cfg.AdminTokenFile == "" || s.adminTokenUnshown
+	if s.creds.AdminToken != "" && showsToken {
 		line["admin_token"] = s.creds.AdminToken
 	}
 	if s.cfg.Dev {

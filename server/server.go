@@ -498,7 +498,9 @@ func (s *Server) awaitMembership(ctx context.Context) {
 	for {
 		votes, should := s.node.VoterStatus()
 		nodes, gateways := s.node.GossipAddrs()
-		if votes == should && (s.cfg.GossipAddr == "" || nodes != "") && (s.cfg.GatewayGossipAddr == "" || gateways != "") {
+		nodePoolReady := s.cfg.GossipAddr == "" || nodes != ""
+		gatewayPoolReady := s.cfg.GatewayGossipAddr == "" || gateways != ""
+		if votes == should && nodePoolReady && gatewayPoolReady {
 			return
 		}
 		select {

@@ -43,10 +43,11 @@ func TestTableRowsAreCounted(t *testing.T) {
 	}
 	chunks := 0
 	r.count(t.Context(), 3, func(time.Duration) { chunks++ })
-	if got := shown(); got["consumed"] != 7 || got["expiry_queue"] != idle["expiry_queue"]+7 || got["sessions"] != 0 ||
-		len(got) != len(state.ExpiringTables()) {
-		t.Errorf("shown: %v", got)
-	}
+	rows := shown()
+	assert.EqualValues(t, 7, rows["consumed"])
+	assert.Equal(t, idle["expiry_queue"]+7, rows["expiry_queue"])
+	assert.Zero(t, rows["sessions"])
+	assert.Len(t, rows, len(state.ExpiringTables()))
 	least := len(state.ExpiringTables()) + 4
 	assert.GreaterOrEqual(t, chunks, least)
 	n.AdvanceClock(3 * time.Minute)

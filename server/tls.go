@@ -80,8 +80,7 @@ func loadDevCertificate(cfg *config.Config) (*tls.Certificate, error) {
 	if err != nil {
 		return nil, err
 	}
-	if kept, err := tls.LoadX509KeyPair(certFile, keyFile); err == nil && kept.Leaf != nil &&
-		time.Until(kept.Leaf.NotAfter) > 30*24*time.Hour && (host == "" || kept.Leaf.VerifyHostname(host) == nil) {
+	if kept, err := tls.LoadX509KeyPair(certFile, keyFile); err == nil && isReusable(kept.Leaf, host) {
 		return &kept, nil
 	}
 	made, err := devCertificate(cfg.APIAddr)
@@ -96,6 +95,12 @@ func loadDevCertificate(cfg *config.Config) (*tls.Certificate, error) {
 		writePrivate(keyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})),
 		writePrivate(certFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: made.Certificate[0]})),
 	)
+}
+
+// isReusable reports whether a development certificate is valid for host, and for another month.
+func isReusable(leaf *x509.Certificate, host string) bool {
+	lastsAMonth := leaf != nil && time.Until(leaf.NotAfter) > 30*24*time.Hour
+	return lastsAMonth && (host == "" || leaf.VerifyHostname(host) == nil)
 }
 
 // devCertificate creates a self-signed certificate for addr and localhost, valid for a year.

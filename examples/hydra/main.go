@@ -167,7 +167,8 @@ func (h *hydra) Token(ctx context.Context, r *plugin.ClientRequest) (*plugin.Acc
 // Introspect introspects a token through the admin API, which needs no client credentials.
 func (h *hydra) Introspect(ctx context.Context, r *plugin.TokenRequest) (*plugin.Introspection, error) {
 	var claims json.RawMessage
-	if err := h.callAdminAPI(ctx, r.GetConnection(), http.MethodPost, "/admin/oauth2/introspect", url.Values{"token": {r.GetToken()}}, &claims); err != nil {
+	form := url.Values{"token": {r.GetToken()}}
+	if err := h.callAdminAPI(ctx, r.GetConnection(), http.MethodPost, "/admin/oauth2/introspect", form, &claims); err != nil {
 		return nil, err
 	}
 	var said struct{ Active bool }
@@ -179,7 +180,8 @@ func (h *hydra) Introspect(ctx context.Context, r *plugin.TokenRequest) (*plugin
 
 // RevokeToken revokes a client's token.
 func (h *hydra) RevokeToken(ctx context.Context, r *plugin.TokenRequest) (*plugin.Revoked, error) {
-	if err := h.postForm(ctx, settingValue(r.GetConnection().GetEndpoints(), "revoke"), url.Values{"token": {r.GetToken()}}, r.GetClient(), nil); err != nil {
+	form := url.Values{"token": {r.GetToken()}}
+	if err := h.postForm(ctx, settingValue(r.GetConnection().GetEndpoints(), "revoke"), form, r.GetClient(), nil); err != nil {
 		return nil, err
 	}
 	return &plugin.Revoked{}, nil

@@ -17,7 +17,7 @@ const maxAudience = 2048
 // ValidAudience reports whether s is a name or a URI without fragment, in printable ASCII without spaces,
 // quotes and backslashes.
 func ValidAudience(s string) bool {
-	forbidden := func(r rune) bool { return r <= ' ' || r >= 0x7f || r == '"' || r == '\\' || r == '#' }
+	forbidden := func(r rune) bool { return !isQuotable(r) || r == ' ' || r == '#' }
 	return s != "" && len(s) <= maxAudience && !strings.ContainsFunc(s, forbidden)
 }
 

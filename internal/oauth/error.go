@@ -110,11 +110,17 @@ func sanitizeDescription(s string) string {
 		s = s[:maxDescription]
 	}
 	for i := range len(s) {
-		if b := s[i]; b < ' ' || b > '~' || b == '"' || b == '\\' {
+		if !isQuotable(rune(s[i])) {
 			return cleanSlow(s)
 		}
 	}
 	return s
+}
+
+// isQuotable reports whether r may stand between quotes without an escape (NQSCHAR in RFC 6749, appendix A).
+func isQuotable(r rune) bool {
+	isPrintable := ' ' <= r && r <= '~'
+	return isPrintable && r != '"' && r != '\\'
 }
 
 func cleanSlow(s string) string {

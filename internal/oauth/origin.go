@@ -10,7 +10,7 @@ import (
 // case, and without the scheme's default port. It returns "" for any other input.
 func Origin(uri string) string {
 	u, err := url.Parse(uri)
-	if err != nil || u.Hostname() == "" || u.Scheme != "https" && u.Scheme != "http" {
+	if err != nil || !IsHTTPURL(u) || u.Hostname() == "" {
 		return ""
 	}
 	host := strings.ToLower(u.Hostname())
@@ -18,11 +18,21 @@ func Origin(uri string) string {
 		host = "[" + addr.String() + "]"
 	}
 	port := strings.TrimLeft(u.Port(), "0")
-	if u.Port() == "" || port == "443" && u.Scheme == "https" || port == "80" && u.Scheme == "http" {
+	defaultPort := "443"
+	if u.Scheme == "http" {
+		defaultPort = "80"
+	}
+	if u.Port() == "" || port == defaultPort {
 		return u.Scheme + "://" + host
 	}
 	return u.Scheme + "://" + host + ":" + port
 }
+
+// IsHTTPURL reports whether u has a host and the scheme http or https.
+func IsHTTPURL(u *url.URL) bool { return u.Host != "" && (u.Scheme == "http" || u.Scheme == "https") }
+
+// IsBaseURL reports whether u has no user, query or fragment.
+func IsBaseURL(u *url.URL) bool { return u.User == nil && u.RawQuery == "" && u.Fragment == "" }
 
 // BasePath returns the path that precedes all endpoints of an issuer, such as "/auth" for
 // https://example.com/auth. It returns "" if the endpoints are at the root of the host.

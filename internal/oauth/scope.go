@@ -36,7 +36,7 @@ const PortalClient = "keyraft-portal"
 // backslashes (RFC 6749 §3.3).
 func ValidScope(s string) bool {
 	for i := range len(s) {
-		if b := s[i]; b <= ' ' || b > '~' || b == '"' || b == '\\' {
+		if s[i] == ' ' || !isQuotable(rune(s[i])) {
 			return false
 		}
 	}

@@ -40,8 +40,8 @@ type OwnerClaim struct {
 //   - SPIFFE: the JWT-SVID specification, §3.1
 var sharedIssuers = []SharedIssuer{
 	{"GitHub Actions", []string{"https://token.actions.githubusercontent.com"}, []OwnerClaim{
-		{"repository_owner", "", "acme"}, {"repository_owner_id", "", ""}, {"repository", "", ""}, {"repository_id", "", ""}, {"sub", "repo:", ""},
-		{"workflow_ref", "", ""}, {"enterprise", "", ""}, {"enterprise_id", "", ""},
+		{"repository_owner", "", "acme"}, {"repository_owner_id", "", ""}, {"repository", "", ""}, {"repository_id", "", ""},
+		{"sub", "repo:", ""}, {"workflow_ref", "", ""}, {"enterprise", "", ""}, {"enterprise_id", "", ""},
 	}},
 	{"GitLab.com", []string{"https://gitlab.com"}, []OwnerClaim{
 		{"namespace_path", "", "acme"}, {"namespace_id", "", ""}, {"project_path", "", ""}, {"project_id", "", ""}, {"sub", "project_path:", ""},
@@ -56,21 +56,31 @@ var sharedIssuers = []SharedIssuer{
 		{"organization_slug", "", "acme"}, {"organization_id", "", ""}, {"pipeline_id", "", ""}, {"sub", "organization:", ""},
 	}},
 	{"HCP Terraform", []string{"https://app.terraform.io", "https://app.eu.terraform.io"}, []OwnerClaim{
-		{"terraform_organization_name", "", "acme"}, {"terraform_organization_id", "", ""}, {"terraform_project_id", "", ""}, {"terraform_workspace_id", "", ""}, {"sub", "organization:", ""},
+		{"terraform_organization_name", "", "acme"}, {"terraform_organization_id", "", ""}, {"terraform_project_id", "", ""},
+		{"terraform_workspace_id", "", ""}, {"sub", "organization:", ""},
 	}},
-	{"Azure DevOps", []string{"https://vstoken.dev.azure.com"}, []OwnerClaim{{"sub", "sc://", "sc://acme/*"}, {"org_id", "", ""}, {"prj_id", "", ""}}},
+	{"Azure DevOps", []string{"https://vstoken.dev.azure.com"}, []OwnerClaim{
+		{"sub", "sc://", "sc://acme/*"}, {"org_id", "", ""}, {"prj_id", "", ""},
+	}},
 	{"Microsoft accounts", []string{
 		"https://login.microsoftonline.com/common", "https://login.microsoftonline.com/organizations", "https://login.microsoftonline.com/consumers",
 		"https://login.microsoftonline.com/{tenantid}", "https://sts.windows.net/{tenantid}",
 		"https://login.microsoftonline.com/9188040d-6c67-4c5b-b112-36a304b66dad", "https://sts.windows.net/9188040d-6c67-4c5b-b112-36a304b66dad", // the tenant of all personal accounts
 	}, []OwnerClaim{{"sub", "", "SUBJECT"}, {"oid", "", ""}}},
 	{"Google accounts", []string{"https://accounts.google.com", "accounts.google.com"}, []OwnerClaim{
-		{"hd", "", "acme.com"}, {"sub", "", ""}, {"email", "", ""}, {"/google/compute_engine/project_id", "", ""}, {"/google/compute_engine/project_number", "", ""},
+		{"hd", "", "acme.com"}, {"sub", "", ""}, {"email", "", ""},
+		{"/google/compute_engine/project_id", "", ""}, {"/google/compute_engine/project_number", "", ""},
 	}},
 	{"Apple accounts", []string{"https://appleid.apple.com"}, []OwnerClaim{{"sub", "", "SUBJECT"}, {"email", "", ""}}},
-	{"Vercel", []string{"https://oidc.vercel.com"}, []OwnerClaim{{"owner_id", "", "team_ID"}, {"owner", "", ""}, {"project_id", "", ""}, {"sub", "owner:", ""}}},
-	{"Codefresh", []string{"https://oidc.codefresh.io"}, []OwnerClaim{{"account_id", "", "ACCOUNT_ID"}, {"pipeline_id", "", ""}, {"sub", "account:", ""}}},
-	{"Fly.io", []string{"https://oidc.fly.io"}, []OwnerClaim{{"org_id", "", "ORG_ID"}, {"org_name", "", ""}, {"app_id", "", ""}, {"sub", "", ""}}},
+	{"Vercel", []string{"https://oidc.vercel.com"}, []OwnerClaim{
+		{"owner_id", "", "team_ID"}, {"owner", "", ""}, {"project_id", "", ""}, {"sub", "owner:", ""},
+	}},
+	{"Codefresh", []string{"https://oidc.codefresh.io"}, []OwnerClaim{
+		{"account_id", "", "ACCOUNT_ID"}, {"pipeline_id", "", ""}, {"sub", "account:", ""},
+	}},
+	{"Fly.io", []string{"https://oidc.fly.io"}, []OwnerClaim{
+		{"org_id", "", "ORG_ID"}, {"org_name", "", ""}, {"app_id", "", ""}, {"sub", "", ""},
+	}},
 	{"a SPIFFE trust domain", []string{"spiffe:/"}, []OwnerClaim{{"sub", "spiffe://", "spiffe://example.org/ns/prod/*"}}},
 }
 
@@ -105,8 +115,8 @@ func (o *OwnerClaim) namesOwner(pattern string) bool {
 		return true
 	}
 	if o.Name == "email" {
-		_, domain, ok := strings.Cut(rest, "@")
-		return ok && domain != "" && !strings.Contains(domain, "*") && !isPublicMailDomain(strings.ToLower(domain))
+		_, domain, _ := strings.Cut(rest, "@")
+		return domain != "" && !strings.Contains(domain, "*") && !isPublicMailDomain(strings.ToLower(domain))
 	}
 	owner, ok := strings.CutPrefix(head, o.Before)
 	return ok && strings.IndexAny(owner, separators) > 0

@@ -79,7 +79,8 @@ func (g *Gateway) checkAPIKey(u *resolvedRequest, v *view) (*entry, *Refusal) {
 	}
 	// The nodes delete the keys of a revoked application or tenant in batches. The revocation applies at once.
 	from := v.keys.residentVerifier(k.Tenant)
-	e := g.newEntry(digest{}, &resolvedRequest{tenant: k.Tenant}, verify.Claims{Own: true, Head: k.Head, IssuedAt: k.CreatedAt, Application: k.Application}, from)
+	claims := verify.Claims{Own: true, Head: k.Head, IssuedAt: k.CreatedAt, Application: k.Application}
+	e := g.newEntry(digest{}, &resolvedRequest{tenant: k.Tenant}, claims, from)
 	if v.set.isRevoked(e) {
 		return nil, newAPIKeyRefusal(Revoked)
 	}

@@ -127,7 +127,7 @@ func (g *Gateway) installSnapshot(at snapshotInfo, set *revset, more []verify.Re
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	v := g.view.Load()
-	if g.confirmed.Load() && (at.Epoch < v.epoch || at.Epoch == v.epoch && at.Head < v.head) {
+	if g.confirmed.Load() && at.IsBefore(v.epoch, v.head) {
 		return errBehind // the head never goes back
 	}
 	cutoff := g.sweepCutoff()

@@ -135,8 +135,7 @@ func (c *client) doAs(ctx context.Context, id *processID, make func() (*http.Req
 
 // withoutURL unwraps a *url.Error, to keep the long URL out of messages.
 func withoutURL(err error) error {
-	var u *url.Error
-	if errors.As(err, &u) {
+	if u, ok := errors.AsType[*url.Error](err); ok {
 		return u.Err
 	}
 	return err
@@ -221,7 +220,8 @@ func (c *client) pollEvents(ctx context.Context, clock Clock, node string, from 
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	q := "?since=" + strconv.FormatUint(from.since, 10) + "&wait=" + strconv.Itoa(int(wait.Seconds())) + "s&instance=" + url.QueryEscape(c.instance) + "&" + wire.ParamAlso + "=" + registryKinds
+	q := "?since=" + strconv.FormatUint(from.since, 10) + "&wait=" + strconv.Itoa(int(wait.Seconds())) + "s" +
+		"&instance=" + url.QueryEscape(c.instance) + "&" + wire.ParamAlso + "=" + registryKinds
 	if confirmed < from.since {
 		q += "&" + wire.ParamConfirmed + "=" + strconv.FormatUint(confirmed, 10)
 	}
@@ -253,7 +253,8 @@ func (c *client) snapshot(ctx context.Context, clock Clock, node string, put fun
 	idle := time.AfterFunc(idleTimeout, cancel)
 	defer idle.Stop()
 	resp, err := c.do(ctx, func() (*http.Request, error) {
-		req, err := http.NewRequest(http.MethodGet, node+"/gateway/v1/revocations/snapshot?instance="+url.QueryEscape(c.instance)+"&"+wire.ParamAlso+"="+registryKinds, nil)
+		query := "?instance=" + url.QueryEscape(c.instance) + "&" + wire.ParamAlso + "=" + registryKinds
+		req, err := http.NewRequest(http.MethodGet, node+"/gateway/v1/revocations/snapshot"+query, nil)
 		if err == nil {
 			req.Header.Set("Accept", wire.TypeSnapshot)
 		}

@@ -42,7 +42,9 @@ func (c Clock) elapsedSince(at instant, now time.Time) time.Duration {
 func (c Clock) isWithin(at instant, now time.Time, limit time.Duration) bool {
 	mono := now.Sub(at.wall)
 	wall := time.Duration(now.UnixNano() - at.wall.UnixNano())
-	if apart := mono - wall; mono >= 0 && mono < limit/2 && apart < time.Second && apart > -time.Second && limit > 4*time.Second {
+	isFarFromLimit := mono >= 0 && mono < limit/2 && limit > 4*time.Second
+	clocksAgree := (mono - wall).Abs() < time.Second
+	if isFarFromLimit && clocksAgree {
 		return true
 	}
 	return c.elapsedSince(at, now) <= limit

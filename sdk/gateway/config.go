@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/match"
 )
 
@@ -116,14 +117,15 @@ func (c *Config) applyDefaults() error {
 	}
 	for i, n := range c.Nodes {
 		u, err := url.Parse(n)
-		if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" || u.User != nil || u.RawQuery != "" || u.Fragment != "" {
+		if err != nil || !oauth.IsHTTPURL(u) || !oauth.IsBaseURL(u) {
 			return fmt.Errorf("gateway: node %d is not a base URL; write https://host:port", i+1)
 		}
 	}
 	if c.Credential != nil && c.CredentialFile != "" {
 		return errors.New("gateway: both a credential function and a credential file; give one of them")
 	}
-	if c.Credential == nil && c.CredentialFile == "" && (c.TLS == nil || len(c.TLS.Certificates) == 0 && c.TLS.GetClientCertificate == nil) {
+	hasCertificate := c.TLS != nil && (len(c.TLS.Certificates) > 0 || c.TLS.GetClientCertificate != nil)
+	if c.Credential == nil && c.CredentialFile == "" && !hasCertificate {
 		return errors.New("gateway: no credential; create one with POST /admin/v1/gateways and name its file")
 	}
 	c.FailMode = cmp.Or(c.FailMode, FailClosed)

@@ -135,9 +135,8 @@ func TestRevocationsAreAppended(t *testing.T) {
 		before := w.fileAt(seq)
 		after := w.fileAt(c.revoke("client", "orders"))
 		const header = 22 // with the length of the tail
-		if !bytes.HasPrefix(after[header:], before[header:]) || len(after) > len(before)+200 {
-			t.Errorf("a revocation has changed the file of %d bytes into one of %d", len(before), len(after))
-		}
+		assert.True(t, bytes.HasPrefix(after[header:], before[header:]), "the file was rewritten, want it appended to")
+		assert.LessOrEqual(t, len(after), len(before)+200)
 		for range 10 {
 			for range 50 {
 				seq = c.revoke("token", strings.Repeat("x", 2000))

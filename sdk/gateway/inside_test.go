@@ -159,8 +159,9 @@ func FuzzReadCache(f *testing.F) {
 	f.Fuzz(func(t *testing.T, in []byte) {
 		sum := sha256.Sum256(in[min(len(in), len(cacheMagic)+markSize):]) // so that the fuzzer gets past the checksum
 		for _, file := range [][]byte{in, append(bytes.Clone(in), sum[:]...)} {
-			if c, err := readCache(bytes.NewReader(file), 10); err == nil && (c.keys == nil || len(c.records) > 10) {
-				t.Fatalf("%+v", c)
+			if c, err := readCache(bytes.NewReader(file), 10); err == nil {
+				require.NotNil(t, c.keys)
+				require.LessOrEqual(t, len(c.records), 10)
 			}
 		}
 	})
@@ -171,8 +172,9 @@ func FuzzParseIntrospection(f *testing.F) {
 	f.Add([]byte(`{"active":false}`))
 	f.Fuzz(func(t *testing.T, in []byte) {
 		if answer, err := parseIntrospection(in); err == nil {
-			if c := answer.toClaims(); !*answer.Active || c.Own && answer.Event == "" {
-				t.Fatalf("%+v", answer)
+			require.True(t, *answer.Active)
+			if answer.toClaims().Own {
+				require.NotEmpty(t, answer.Event)
 			}
 		}
 	})

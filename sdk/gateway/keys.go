@@ -211,7 +211,9 @@ func (c *change) applyKeysEvent(k *keyring, e *wire.Event) (hasKeys bool, err er
 	}
 	issuers := []string{s.Issuer}
 	for _, name := range s.FormerIssuers {
-		if m := k.table.ByIssuer(s.Tenant, name); m != nil && (m.Tenant != s.Tenant || !m.Own) || slices.Contains(issuers, name) {
+		m := k.table.ByIssuer(s.Tenant, name)
+		isTaken := m != nil && (m.Tenant != s.Tenant || !m.Own)
+		if isTaken || slices.Contains(issuers, name) {
 			continue // another key manager now uses this issuer
 		}
 		issuers = append(issuers, name)
@@ -225,14 +227,13 @@ func (c *change) applyKeysEvent(k *keyring, e *wire.Event) (hasKeys bool, err er
 }
 
 // verifierForIssuer returns a token verifier (made) that uses the public keys in s and accepts the given iss
-// values. old is the verifier that it replaces, or nil. If nothing changed, made is old.
+// values. old is the verifier that it replaces, or nil. If nothing changed, next is old.
 func (k *keyring) verifierForIssuer(s *wire.Issuer, issuers []string) (old, made *verifier, err error) {
 	name := cmp.Or(s.KeyManager, match.Resident)
 	m := &match.Manager{Tenant: s.Tenant, Name: name, Issuers: issuers, Own: name == match.Resident, DefaultAudience: s.DefaultAudience}
 	m.Disabled = m.Own && k.off[m.Tenant]
 	old = k.findVerifier([2]string{s.Tenant, name})
-	if old != nil && old.listed && old.manager.Disabled == m.Disabled && old.manager.DefaultAudience == m.DefaultAudience &&
-		slices.Equal(old.manager.Issuers, issuers) && bytes.Equal(old.jwks, s.JWKS) {
+	if old != nil && old.listed && old.isUnchanged(m, s.JWKS) {
 		return old, old, nil
 	}
 	made = &verifier{manager: m, jwks: s.JWKS, listed: true}
@@ -243,6 +244,12 @@ func (k *keyring) verifierForIssuer(s *wire.Issuer, issuers []string) (old, made
 		return nil, nil, fmt.Errorf("keys of %s: %w", s.Issuer, err)
 	}
 	return old, made, nil
+}
+
+// isUnchanged reports whether p already has the keys jwks, and what a key document says about m.
+func (p *verifier) isUnchanged(m *match.Manager, jwks []byte) bool {
+	sameSettings := p.manager.Disabled == m.Disabled && p.manager.DefaultAudience == m.DefaultAudience
+	return sameSettings && slices.Equal(p.manager.Issuers, m.Issuers) && bytes.Equal(p.jwks, jwks)
 }
 
 func keySet(jwks []byte) (*verify.KeySet, error) {
@@ -355,5 +362,6 @@ func (k *keyring) stillTrusts(e *entry) bool {
 		return true
 	}
 	key, ok := now.findKey(e.claims.KeyID)
-	return ok && key.Alg == e.claims.key.Alg && equalKey(key.Public, e.claims.key.Public) && slices.Contains(now.manager.Issuers, e.identity.Issuer)
+	sameKey := ok && key.Alg == e.claims.key.Alg && equalKey(key.Public, e.claims.key.Public)
+	return sameKey && slices.Contains(now.manager.Issuers, e.identity.Issuer)
 }

@@ -39,7 +39,8 @@ func (g *Gateway) addMCPChallenge(refusal *Refusal, r *Request) *Refusal {
 	keys := g.view.Load().keys
 	tenant, _ := g.resolveTenant(keys, r.Tenant)
 	api := keys.table.API(tenant, r.API)
-	if api == nil || api.MCP == nil || api.Disabled || len(api.Audience) == 0 || refusal.Status == http.StatusServiceUnavailable {
+	servesMCP := api != nil && api.MCP != nil && !api.Disabled
+	if !servesMCP || len(api.Audience) == 0 || refusal.Status == http.StatusServiceUnavailable {
 		return refusal
 	}
 	out := *refusal // it may be shared

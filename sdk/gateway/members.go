@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 )
 
@@ -86,7 +87,10 @@ func (g *Gateway) nodeURL(address string) string {
 		address = scheme + "://" + address
 	}
 	u, err := url.Parse(address)
-	if err != nil || u.Scheme != scheme || u.User != nil || u.RawQuery != "" || u.ForceQuery || u.Fragment != "" || u.Hostname() == "" {
+	if err != nil || u.Scheme != scheme || u.Hostname() == "" {
+		return ""
+	}
+	if !oauth.IsBaseURL(u) || u.ForceQuery {
 		return ""
 	}
 	if ip := net.ParseIP(u.Hostname()); ip != nil && ip.IsUnspecified() {
@@ -99,7 +103,9 @@ func (g *Gateway) nodeURL(address string) string {
 func isDialable(address string) bool {
 	host, port, err := net.SplitHostPort(address)
 	ip := net.ParseIP(host)
-	return err == nil && host != "" && port != "" && port != "0" && (ip == nil || !ip.IsUnspecified())
+	hasHost := host != "" && (ip == nil || !ip.IsUnspecified())
+	hasPort := port != "" && port != "0"
+	return err == nil && hasHost && hasPort
 }
 
 // fetchMembers requests the cluster's member list from a node.

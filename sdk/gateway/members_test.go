@@ -39,9 +39,8 @@ func TestMembersAreLearned(t *testing.T) {
 		waitForSync(t, g, c)
 		testwait.Until(t, "the second node to be known", func() bool { return len(g.Status().Nodes) == 2 })
 		for _, n := range g.Status().Nodes {
-			if learned := n.URL == second.srv.URL; n.FromMembers != learned || !learned && n.URL != first.srv.URL {
-				t.Errorf("%+v", n)
-			}
+			assert.Contains(t, []string{first.srv.URL, second.srv.URL}, n.URL)
+			assert.Equal(t, n.URL == second.srv.URL, n.FromMembers, "FromMembers of %s", n.URL)
 		}
 		c.mu.Lock()
 		c.members.Items = c.members.Items[1:2] // the first one has left

@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/test/testutil/faketime"
 )
@@ -59,8 +61,9 @@ func newModel(t *testing.T, seed uint64) *model {
 	cfg := m.c.config(m.nodes...)
 	var epoch, head atomic.Uint64
 	cfg.OnSync = func(e, h uint64) { // from one goroutine
-		if e < epoch.Load() || e == epoch.Load() && h < head.Load() {
-			t.Errorf("the head fell from %d.%d to %d.%d", epoch.Load(), head.Load(), e, h)
+		assert.GreaterOrEqual(t, e, epoch.Load(), "the epoch fell")
+		if e == epoch.Load() {
+			assert.GreaterOrEqual(t, h, head.Load(), "the head fell")
 		}
 		epoch.Store(e)
 		head.Store(h)

@@ -472,6 +472,10 @@ func waitForSync(t testing.TB, g *gateway.Gateway, c *fakeCluster) {
 
 func rejectionReason(g *gateway.Gateway, token string) gateway.Reason {
 	_, err := g.Validate(context.Background(), gateway.Request{Token: token})
+	return reasonOrNone(err)
+}
+
+func reasonOrNone(err error) gateway.Reason {
 	if err == nil {
 		return ""
 	}

@@ -92,9 +92,7 @@ func TestBoundTokens(t *testing.T) {
 			tt.r.Method = "GET"
 		}
 		_, err := g.Validate(context.Background(), tt.r)
-		if err == nil && tt.want != "" || err != nil && gateway.ReasonOf(err) != tt.want {
-			t.Errorf("%s: %v, want %q", tt.name, err, tt.want)
-		}
+		assert.Equal(t, tt.want, reasonOrNone(err), tt.name)
 	}
 	assert.Equal(t, "checked", g.Status().BoundTokens)
 }
@@ -184,8 +182,7 @@ func TestOpaqueBoundTokens(t *testing.T) {
 		{gateway.Request{Token: "kr1_odd", ClientCert: cert}, gateway.Bound},
 	} {
 		tt.r.Method, tt.r.URL = "GET", ordersURL
-		if _, err := g.Validate(context.Background(), tt.r); err == nil && tt.want != "" || err != nil && gateway.ReasonOf(err) != tt.want {
-			t.Errorf("%s by %q: %v, want %q", tt.r.Token, tt.r.Scheme, err, tt.want)
-		}
+		_, err := g.Validate(context.Background(), tt.r)
+		assert.Equal(t, tt.want, reasonOrNone(err), "%s by %q", tt.r.Token, tt.r.Scheme)
 	}
 }

@@ -70,8 +70,7 @@ func (r *Refusal) Error() string { return string(r.Reason) + ": " + r.Message }
 
 // ReasonOf returns the Reason of a *Refusal, or Internal for any other error.
 func ReasonOf(err error) Reason {
-	var r *Refusal
-	if errors.As(err, &r) {
+	if r, ok := errors.AsType[*Refusal](err); ok {
 		return r.Reason
 	}
 	return Internal

@@ -106,7 +106,9 @@ func (c *change) applyManager(e *wire.Event, k *keyring, log *slog.Logger) {
 		return
 	}
 	var in wire.Manager
-	if err := json.Unmarshal(e.Data, &in); err != nil || in.Name != e.Target || in.Global != (e.Tenant == "") || in.Tenant == "" {
+	err := json.Unmarshal(e.Data, &in)
+	matchesEvent := in.Name == e.Target && in.Global == (e.Tenant == "")
+	if err != nil || !matchesEvent || in.Tenant == "" {
 		log.Error("a node sent an invalid key manager definition; its tokens are refused", "tenant", e.Tenant, "name", e.Target)
 		if old != nil {
 			c.put(old, old.withEnabled(false))
@@ -149,7 +151,9 @@ func (c *change) applyAPI(e *wire.Event, log *slog.Logger) {
 		return
 	}
 	var in wire.API
-	if err := json.Unmarshal(e.Data, &in); err != nil || in.Name != e.Target || in.Tenant != e.Tenant || len(in.KeyManagerIDs) != len(in.KeyManagers) {
+	err := json.Unmarshal(e.Data, &in)
+	matchesEvent := in.Name == e.Target && in.Tenant == e.Tenant
+	if err != nil || !matchesEvent || len(in.KeyManagerIDs) != len(in.KeyManagers) {
 		log.Error("a node sent an invalid API definition; all tokens are refused for this API", "tenant", e.Tenant, "name", e.Target)
 		in = wire.API{Tenant: e.Tenant, Name: e.Target}
 	}

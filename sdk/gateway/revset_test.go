@@ -51,14 +51,15 @@ func TestRevsetIsTheUnion(t *testing.T) {
 					c := &verify.Claims{JTI: "x", Own: true, Head: head, IssuedAt: iat}
 					must, may := false, false
 					for _, r := range model {
-						if r.id == id && head < r.seq && (r.issuedBefore == 0 || iat <= int64(r.issuedBefore)) {
+						coversTime := r.issuedBefore == 0 || iat <= int64(r.issuedBefore)
+						if r.id == id && head < r.seq && coversTime {
 							may = true
 							must = must || !r.isExpired(now)
 						}
 					}
 					got := set.coversTarget(id, &target{kind: verify.KindToken, value: "x"}, c)
-					if must && !got || got && !may {
-						t.Fatalf("target %d, head %d, iat %d: %v, want %v", n, head, iat, got, must)
+					if must == may { // otherwise only expired revocations cover the token, and either answer is right
+						require.Equal(t, must, got, "target %d, head %d, iat %d", n, head, iat)
 					}
 				}
 			}

@@ -212,7 +212,8 @@ func (p *polls) finishPoll(ctx context.Context, r pollResult) error {
 	if err != nil {
 		return err
 	}
-	if !r.probe && (p.s.since != r.since || p.s.epoch != r.epoch || p.s.g.wasLongPoll(r.response)) {
+	hasMoved := p.s.since != r.since || p.s.epoch != r.epoch
+	if !r.probe && (hasMoved || p.s.g.wasLongPoll(r.response)) {
 		p.start(ctx, false) // after an immediate empty response, wait for the next tick instead
 	}
 	if more {
@@ -473,7 +474,8 @@ func (s *syncer) forgetPosition() {
 	s.since = 0
 }
 
-// load downloads a snapshot and installs it atomically. Until then, tokens are validated with the old data. Revocations that the gateway already knows stay until they expire, even if the snapshot lacks them.
+// load downloads a snapshot and installs it atomically. Until then, tokens are validated with the old data.
+// Revocations that the gateway already knows stay until they expire, even if the snapshot lacks them.
 func (s *syncer) load(ctx context.Context, node string) error {
 	g := s.g
 	set, count := newRevset(), 0
@@ -508,7 +510,7 @@ func (s *syncer) load(ctx context.Context, node string) error {
 		g.counts.badAnswers.Add(1)
 		return fmt.Errorf("snapshot: %w: it is from another cluster", errInconsistent)
 	}
-	if s.known && (at.Epoch < s.epoch || at.Epoch == s.epoch && at.Head < s.since) {
+	if s.known && at.IsBefore(s.epoch, s.since) {
 		return errBehind
 	}
 	// A snapshot has no keys events, so fetch the keys separately.

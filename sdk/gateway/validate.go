@@ -71,9 +71,10 @@ func (g *Gateway) decideRequest(ctx context.Context, r *Request) (*entry, *Refus
 	}
 	unknownAPI := r.API != "" && u.api == nil
 	refusal := checkTokenPresent(r)
+	needsFreshData := refusal == nil || unknownAPI // an unknown API may be new, and may have public resources
 	switch {
-	case outdated != "" && (refusal == nil || unknownAPI || g.needsNoToken(&u)):
-		return nil, newRefusal(outdated) // an unknown API may be new, and may have public resources
+	case outdated != "" && (needsFreshData || g.needsNoToken(&u)):
+		return nil, newRefusal(outdated)
 	case refusal == nil && unknownAPI:
 		return nil, newRefusal(UnknownAPI)
 	}
@@ -106,7 +107,8 @@ func (g *Gateway) needsNoToken(u *resolvedRequest) bool {
 	if u.isRecheck && (u.Token != "" || u.APIKey != "") {
 		return false
 	}
-	preflight := u.Preflight && u.Method == "OPTIONS" && u.Token == "" && u.MethodOverride == ""
+	isOptions := u.Method == "OPTIONS" && u.MethodOverride == ""
+	preflight := u.Preflight && isOptions && u.Token == ""
 	if u.api == nil {
 		return preflight && u.API == ""
 	}
@@ -202,7 +204,8 @@ func (g *Gateway) recheckEntry(e *entry, v *view, u *resolvedRequest) (refusal *
 	if e.gen.Load() == v.gen {
 		return nil, true
 	}
-	if old := e.claims.verifier; old != nil && v.keys.verifiers[old.manager] != old && !v.keys.stillTrusts(e) { // the key manager has changed or was removed
+	if old := e.claims.verifier; old != nil && v.keys.verifiers[old.manager] != old && !v.keys.stillTrusts(e) {
+		// The key manager has changed or was removed.
 		g.cache.removeEntry(e)
 		return nil, false
 	}
@@ -220,7 +223,10 @@ func (s *revset) isRevoked(e *entry) bool {
 	named, bare := s.named.Load(), s.bare.Load()
 	for i := range e.claims.targets {
 		t := &e.claims.targets[i]
-		if named && s.coversTarget(t.named, t, &e.claims.Claims) || bare && s.coversTarget(t.bare, t, &e.claims.Claims) {
+		if named && s.coversTarget(t.named, t, &e.claims.Claims) {
+			return true
+		}
+		if bare && s.coversTarget(t.bare, t, &e.claims.Claims) {
 			return true
 		}
 	}
@@ -233,7 +239,8 @@ func (s *revset) coversTarget(id digest, t *target, c *verify.Claims) bool {
 		if !ok {
 			return false
 		}
-		if verify.CoversToken(verify.Revocation{Seq: r.seq, Issuer: c.Issuer, Kind: t.kind, Target: t.value, IssuedBefore: int64(r.issuedBefore)}, c) {
+		revocation := verify.Revocation{Seq: r.seq, Issuer: c.Issuer, Kind: t.kind, Target: t.value, IssuedBefore: int64(r.issuedBefore)}
+		if verify.CoversToken(revocation, c) {
 			return true
 		}
 	}

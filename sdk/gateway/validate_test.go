@@ -5,7 +5,6 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -82,9 +81,7 @@ func TestValidate(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			for _, what := range []string{"first", "again, cached"} {
 				who, err := g.Validate(context.Background(), tt.r)
-				if err == nil && tt.want != "" || err != nil && gateway.ReasonOf(err) != tt.want {
-					t.Errorf("%s: %v, want %q", what, err, tt.want)
-				}
+				assert.Equal(t, tt.want, reasonOrNone(err), what)
 				assert.Equal(t, err != nil, who == nil, "%s: identity %v with error %v", what, who, err)
 				if err != nil && len(tt.r.Token) > 8 && strings.Contains(err.Error(), tt.r.Token[:8]) {
 					t.Errorf("%s: the error holds part of the token", what)
@@ -289,10 +286,7 @@ func TestWhoseTokensPassWithoutAnAPI(t *testing.T) {
 					token := c.mint(map[string]any{"iss": iss})
 					for _, api := range []string{"", "", "local"} { // uncached, cached, and at an API of the gateway's own
 						_, err := g.Validate(t.Context(), gateway.Request{Token: token, Tenant: tt.request, API: api})
-						var refusal *gateway.Refusal
-						if errors.As(err, &refusal); refusal != nil && refusal.Reason != reason || refusal == nil && reason != "" {
-							t.Errorf("a token of %s: %v, want %q", iss, err, reason)
-						}
+						assert.Equal(t, reason, reasonOrNone(err), "a token of %s", iss)
 					}
 				}
 			})

@@ -60,11 +60,15 @@ func (w windows) withAdded(more []verify.Revocation) (windows, error) {
 
 // isSuperset reports whether r revokes every token that o revokes, for at least as long.
 func isSuperset(r, o *verify.Revocation) bool {
-	return r.Tenant == o.Tenant && r.Kind == o.Kind && r.Target == o.Target && (r.Issuer == "" || r.Issuer == o.Issuer) &&
-		r.Seq >= o.Seq && r.DecidedAfter <= o.DecidedAfter && r.IssuedAfter <= o.IssuedAfter &&
-		(r.IssuedBefore == 0 || o.IssuedBefore != 0 && r.IssuedBefore >= o.IssuedBefore) &&
-		(r.ExpiresAt == 0 || o.ExpiresAt != 0 && r.ExpiresAt >= o.ExpiresAt)
+	sameTarget := r.Tenant == o.Tenant && r.Kind == o.Kind && r.Target == o.Target
+	coversTarget := sameTarget && (r.Issuer == "" || r.Issuer == o.Issuer)
+	startsNoLater := r.DecidedAfter <= o.DecidedAfter && r.IssuedAfter <= o.IssuedAfter
+	endsNoEarlier := r.Seq >= o.Seq && isNoEarlier(r.IssuedBefore, o.IssuedBefore) && isNoEarlier(r.ExpiresAt, o.ExpiresAt)
+	return coversTarget && startsNoLater && endsNoEarlier
 }
+
+// isNoEarlier compares two Unix times, of which 0 means never.
+func isNoEarlier(a, b int64) bool { return a == 0 || b != 0 && a >= b }
 
 // coversToken reports whether the token was revoked because the cluster was restored to an earlier backup.
 func (w windows) coversToken(tenant string, c *verify.Claims) bool {

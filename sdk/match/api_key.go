@@ -143,7 +143,8 @@ func (t *Table) CheckAPIKey(k *APIKey, u APIKeyUse) (needs []string, v Verdict) 
 	if k.ExpiresAt != 0 && u.Now >= k.ExpiresAt {
 		return nil, APIKeyExpired
 	}
-	if u.API == nil || u.API.Tenant != k.Tenant || u.API.Name != k.API || u.API.Keys.Binding != k.Binding {
+	sameAPI := u.API != nil && u.API.Tenant == k.Tenant && u.API.Name == k.API
+	if !sameAPI || u.API.Keys.Binding != k.Binding {
 		return nil, WrongAPI
 	}
 	own := t.Manager(k.Tenant, Resident)
@@ -158,7 +159,8 @@ func (t *Table) CheckAPIKey(k *APIKey, u APIKeyUse) (needs []string, v Verdict) 
 		return nil, NotSubscribed
 	case len(k.Networks) > 0 && !slices.ContainsFunc(k.Networks, func(n netip.Prefix) bool { return n.Contains(address) }):
 		return nil, WrongNetwork
-	case len(u.API.Audience) == 0 && !t.AcceptsAudience(AudienceCheck{Tenant: k.Tenant, Gateway: u.Audience, Manager: own, Audience: own.Issuers}):
+	case len(u.API.Audience) == 0 &&
+		!t.AcceptsAudience(AudienceCheck{Tenant: k.Tenant, Gateway: u.Audience, Manager: own, Audience: own.Issuers}):
 		return nil, WrongAudience // nobody has checked that the application may have the gateway's audience
 	}
 	return u.API.CheckScopes(k.Scope, u.Request)

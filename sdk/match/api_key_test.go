@@ -38,9 +38,10 @@ func FuzzParseNetwork(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if again, err := ParseNetwork(network.String()); err != nil || again != network || network.Addr().Is4In6() {
-			t.Errorf("%q is %v, then %v, %v", text, network, again, err)
-		}
+		reparsed, err := ParseNetwork(network.String())
+		assert.NoError(t, err)
+		assert.Equal(t, network, reparsed)
+		assert.False(t, network.Addr().Is4In6(), "%q gives the mapped network %v", text, network)
 	})
 }
 

@@ -61,7 +61,8 @@ func (h Handling) compileOption() (*option, error) {
 	o := &option{order: h.Order}
 	switch h.Kind {
 	case Reference:
-		if o.prefix = h.Value; o.prefix == "" || len(o.prefix) > maxPrefix || strings.ContainsFunc(o.prefix, func(c rune) bool { return c <= ' ' || c > '~' }) {
+		o.prefix = h.Value
+		if o.prefix == "" || len(o.prefix) > maxPrefix || strings.ContainsFunc(o.prefix, func(c rune) bool { return c <= ' ' || c > '~' }) {
 			return nil, l10n.NewError("a reference needs the prefix of its tokens: 1 to 200 visible ASCII characters")
 		}
 	case Custom:
@@ -81,7 +82,8 @@ func (h Handling) compileOption() (*option, error) {
 	case JWT:
 		d := json.NewDecoder(strings.NewReader(h.Value))
 		d.UseNumber()
-		if err := d.Decode(&o.claims); err != nil || len(o.claims) == 0 || d.More() || len(h.Value) > maxPattern {
+		isOneObject := d.Decode(&o.claims) == nil && !d.More()
+		if !isOneObject || len(o.claims) == 0 || len(h.Value) > maxPattern {
 			return nil, l10n.NewError(`a jwt option needs a JSON object of claims, such as {"tid":"…"}`)
 		}
 	default:

@@ -140,8 +140,9 @@ func TestHandling(t *testing.T) {
 			h := match.Handling{Kind: tt.kind, Value: tt.value}
 			err := h.Check()
 			require.Equal(t, tt.refused, err != nil, "error %v", err)
-			if !tt.refused && (!h.MatchesToken(tt.fits) || h.MatchesToken(tt.not)) {
-				t.Errorf("%q fits: %v, %.20q fits: %v", tt.fits, h.MatchesToken(tt.fits), tt.not, h.MatchesToken(tt.not))
+			if !tt.refused {
+				assert.True(t, h.MatchesToken(tt.fits), "%q must match", tt.fits)
+				assert.False(t, h.MatchesToken(tt.not), "%.20q must not match", tt.not)
 			}
 		})
 	}

@@ -34,12 +34,18 @@ func (r *MCPRule) Check() error {
 		return nil
 	case nameMember(r.Method) == "":
 		return l10n.NewError("only tools/call, prompts/get and resources/read have a name; leave mcp_name out")
-	case !isClearName(r.Name) || len(r.Name) > maxPath || strings.HasPrefix(r.Name, "=?") || strings.Contains(strings.TrimSuffix(r.Name, "*"), "*"):
+	case !isNamePattern(r.Name):
 		return l10n.NewError("write the name as plain text of at most 1000 bytes; * may only be its last character")
 	case r.namesResource() && !isURIPattern(r.Name):
 		return l10n.NewError("write the resource's URI in canonical form, such as file:///hr/pay, and a template as file:///hr/*")
 	}
 	return nil
+}
+
+// isNamePattern reports whether name is plain text, with a wildcard at most at its end.
+func isNamePattern(name string) bool {
+	isPlain := isClearName(name) && len(name) <= maxPath && !strings.HasPrefix(name, "=?")
+	return isPlain && !strings.Contains(strings.TrimSuffix(name, "*"), "*")
 }
 
 func isURIPattern(name string) bool {

@@ -51,7 +51,7 @@ func (m *MCPRequest) WithBody(body []byte, contentType, contentEncoding string) 
 // IDsToCancel returns the JSON-RPC IDs of the requests in the body that go on when their connection closes.
 // Before MCP 2026-07-28, only the message notifications/cancelled ends a request. m may be nil.
 func (m *MCPRequest) IDsToCancel() []json.RawMessage {
-	if m == nil || m.body == nil || m.version != "" && !isOlderVersion(m.version) {
+	if m == nil || m.body == nil || m.requiresHeaders() {
 		return nil
 	}
 	return m.body.ids
@@ -74,9 +74,12 @@ func (m *MCPRequest) IsSubscription() bool {
 // character sets, in which the same bytes name another tool.
 func isPlainJSON(contentType, contentEncoding string) bool {
 	media, parameters, err := mime.ParseMediaType(contentType)
-	charset, named := parameters["charset"]
-	return err == nil && media == "application/json" && (contentEncoding == "" || strings.EqualFold(contentEncoding, "identity")) &&
-		(len(parameters) == 0 || len(parameters) == 1 && named && strings.EqualFold(charset, "utf-8") && !strings.Contains(contentType, "*"))
+	isUnencoded := contentEncoding == "" || strings.EqualFold(contentEncoding, "identity")
+	if err != nil || media != "application/json" || !isUnencoded {
+		return false
+	}
+	statesUTF8 := strings.EqualFold(parameters["charset"], "utf-8") && !strings.Contains(contentType, "*")
+	return len(parameters) == 0 || len(parameters) == 1 && statesUTF8
 }
 
 func (b *mcpBody) readMessages(body []byte) (problem string) {
@@ -206,7 +209,8 @@ func readMembers(object []byte, wanted ...string) (members map[string]json.RawMe
 		key, _ := token.(string)
 		bare := strings.Map(dropSeparator, key)
 		resembles := slices.ContainsFunc(wanted, func(name string) bool { return strings.EqualFold(name, bare) })
-		if strings.ContainsFunc(key, unicode.IsControl) || key == "__proto__" || resembles && (members[key] != nil || !slices.Contains(wanted, key)) {
+		isAmbiguous := resembles && (members[key] != nil || !slices.Contains(wanted, key))
+		if strings.ContainsFunc(key, unicode.IsControl) || key == "__proto__" || isAmbiguous {
 			return nil, "a member of the message appears twice or in an unusual spelling; send each once, in lower case"
 		}
 		if resembles {

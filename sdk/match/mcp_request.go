@@ -82,7 +82,10 @@ func NewMCPRequest(method, name string) *MCPRequest {
 
 // IsMCPHeader reports whether a request header must be passed to WithHeader.
 func IsMCPHeader[Text string | []byte](name Text) bool {
-	return len(name) > 4 && name[0]|0x20 == 'm' && name[1]|0x20 == 'c' && name[2]|0x20 == 'p' && (name[3] == '-' || name[3] == '_')
+	if len(name) <= 4 || name[3] != '-' && name[3] != '_' {
+		return false
+	}
+	return name[0]|0x20 == 'm' && name[1]|0x20 == 'c' && name[2]|0x20 == 'p'
 }
 
 // WithHeader records one request header and returns m, or a new MCPRequest if m is nil. Call it once for each
@@ -153,16 +156,16 @@ func (m *MCPRequest) listCalls(s *MCPServer, httpMethod string, space []mcpCall)
 	if problem != "" {
 		return nil, problem
 	}
-	mustState := m.version != "" && !isOlderVersion(m.version)
+	lacksMethod := m.requiresHeaders() && m.method == ""
 	const missing = "this protocol version needs the header Mcp-Method"
 	switch b := m.body; {
-	case b != nil && m.method == "" && mustState && len(b.requests) > 0: // the revision demands no headers for notifications
+	case b != nil && lacksMethod && len(b.requests) > 0: // the revision demands no headers for notifications
 		return nil, missing
-	case b != nil && m.method != "" && (b.batch || len(b.calls) == 0 || b.calls[0] != stated):
+	case b != nil && m.method != "" && !b.isSingleCall(stated):
 		return nil, "Mcp-Method or Mcp-Name differs from the body; send the same values in both"
 	case b != nil:
 		return b.calls, ""
-	case m.method == "" && mustState && (httpMethod == "" || strings.EqualFold(httpMethod, "POST")):
+	case lacksMethod && (httpMethod == "" || strings.EqualFold(httpMethod, "POST")):
 		return nil, missing
 	case m.method == "":
 		return nil, ""
@@ -182,6 +185,14 @@ func (m *MCPRequest) listCalls(s *MCPServer, httpMethod string, space []mcpCall)
 		return append(space, stated, mcpCall{method: resourcesRead, name: uri}), ""
 	}
 	return append(space, stated, anyResource), ""
+}
+
+// requiresHeaders reports whether the request's protocol version makes headers repeat what the body says.
+func (m *MCPRequest) requiresHeaders() bool { return m.version != "" && !isOlderVersion(m.version) }
+
+// isSingleCall reports whether the body is no batch and makes the given call.
+func (b *mcpBody) isSingleCall(call mcpCall) bool {
+	return !b.batch && len(b.calls) > 0 && b.calls[0] == call
 }
 
 // readHeaders validates and decodes the headers.
@@ -241,7 +252,8 @@ func decodeName(value string) (name string, ok bool) {
 	text, hasPrefix := strings.CutPrefix(value, encodedPrefix)
 	text, hasSuffix := strings.CutSuffix(text, encodedSuffix)
 	raw, err := base64.StdEncoding.Strict().DecodeString(text)
-	return string(raw), hasPrefix && hasSuffix && err == nil && isClearName(string(raw))
+	isEncoded := hasPrefix && hasSuffix && err == nil
+	return string(raw), isEncoded && isClearName(string(raw))
 }
 
 // isClearName reports whether all servers read name alike. Decoders drop a byte order mark, and C ends a

@@ -237,8 +237,9 @@ func FuzzMCPBody(f *testing.F) {
 		if len(m.body.calls) > 0 {
 			got = m.body.calls[0]
 		}
-		if got.method != other.Method || got.method == ToolsCall && got.name != other.Params.Name {
-			t.Errorf("%s: %+v, but encoding/json reads %+v", body, got, other)
+		assert.Equal(t, other.Method, got.method, "encoding/json reads another method in %s", body)
+		if got.method == ToolsCall {
+			assert.Equal(t, other.Params.Name, got.name, "encoding/json reads another tool in %s", body)
 		}
 	})
 }

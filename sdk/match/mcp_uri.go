@@ -20,7 +20,8 @@ func (s *MCPServer) acceptsURI(uri string) bool {
 	for i := range s.Rules {
 		if rule := &s.Rules[i]; rule.namesResource() {
 			own, _, hasOwn := cutScheme(rule.Name)
-			guarded = guarded || !(hasScheme && hasOwn) || own == scheme
+			schemesDiffer := hasScheme && hasOwn && own != scheme
+			guarded = guarded || !schemesDiffer
 			named = named || rule.rank(mcpCall{method: resourcesRead, name: uri}) > len("file://")
 		}
 	}

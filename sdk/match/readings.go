@@ -44,7 +44,8 @@ var rewrites = [...]func(string) string{
 // servers normalize paths differently. It returns nil if the path is malformed, climbs above the root with
 // "..", could name a host, or has too many interpretations.
 func listReadings(path string) []string {
-	if path == "" || path[0] != '/' || len(path) > maxUnclearPath || strings.Contains(path, "#") || !hasValidEscapes(path) {
+	isPath := strings.HasPrefix(path, "/") && !strings.Contains(path, "#")
+	if !isPath || len(path) > maxUnclearPath || !hasValidEscapes(path) {
 		return nil
 	}
 	forms := []string{path}

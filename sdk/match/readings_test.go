@@ -131,7 +131,8 @@ func FuzzReadings(f *testing.F) {
 			return
 		}
 		served := path.Clean(u.Path) + "/"
-		if served != "/v1/health/" && !strings.HasPrefix(served, "/v1/docs/") || strings.HasPrefix(served, "/v1/docs/drafts/") {
+		isPublished := strings.HasPrefix(served, "/v1/docs/") && !strings.HasPrefix(served, "/v1/docs/drafts/")
+		if served != "/v1/health/" && !isPublished {
 			t.Fatalf("%q is public, but a server reads it as %q", target, served)
 		}
 	})

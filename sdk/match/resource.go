@@ -23,10 +23,11 @@ const (
 
 // Check validates the resource's method and path. The error explains how to fix it.
 func (r *Resource) Check() error {
-	if r.Method != "" && r.Method != "*" && strings.Trim(r.Method, "ABCDEFGHIJKLMNOPQRSTUVWXYZ-") != "" || len(r.Method) > 20 {
+	if r.Method != "*" && strings.Trim(r.Method, "ABCDEFGHIJKLMNOPQRSTUVWXYZ-") != "" || len(r.Method) > 20 {
 		return l10n.NewError("method must be an HTTP method in capital letters, or * for any")
 	}
-	if _, ok := cleanPath(r.Path); !ok || len(r.Path) > maxPath || strings.ContainsAny(r.Path, "?# ") || strings.Count(r.Path, "/") > maxSegments {
+	isTooLong := len(r.Path) > maxPath || strings.Count(r.Path, "/") > maxSegments
+	if _, ok := cleanPath(r.Path); !ok || isTooLong || strings.ContainsAny(r.Path, "?# ") {
 		return l10n.NewError("path must begin with / and have no query, no empty segment and no . or .. segment")
 	}
 	for rest := r.Path; rest != ""; {
@@ -43,7 +44,8 @@ func (r *Resource) Check() error {
 
 // isName reports whether a path segment is a parameter such as {id}.
 func isName(segment string) bool {
-	return len(segment) > 2 && segment[0] == '{' && segment[len(segment)-1] == '}' && !strings.ContainsAny(segment[1:len(segment)-1], "{}*")
+	hasBraces := len(segment) > 2 && segment[0] == '{' && segment[len(segment)-1] == '}'
+	return hasBraces && !strings.ContainsAny(segment[1:len(segment)-1], "{}*")
 }
 
 // cutSegment splits a path into its first segment and the rest.
@@ -438,7 +440,10 @@ func decodePath(path string) (string, bool) {
 		c := path[i]
 		if c == '%' {
 			var ok bool
-			if c, ok = escapeAt(path, i); !ok || c < ' ' || c == 0x7f || c == '/' || c == '\\' || c == ';' {
+			c, ok = escapeAt(path, i)
+			isControl := c < ' ' || c == 0x7f
+			isSeparator := c == '/' || c == '\\' || c == ';'
+			if !ok || isControl || isSeparator {
 				return "", false
 			}
 			i += 2

@@ -97,10 +97,10 @@ func TestOneChangeTouchesNobodyElse(t *testing.T) {
 		if at := slices.Index(a.KeyManagers, name); at >= 0 && len(a.KeyManagers) > 1 {
 			a.KeyManagers, a.IDs = slices.Delete(slices.Clone(a.KeyManagers), at, at+1), slices.Delete(slices.Clone(a.IDs), at, at+1)
 			for what, now := range short.decisions(t) {
-				if was := before[what]; was != now &&
-					(was != name+" " && was != name+" "+string(match.ExchangeNeeded) || now != name+" "+string(match.KeyManagerNotAtAPI) ||
-						!strings.HasPrefix(what, "api-0")) {
-					t.Fatalf("%s leaves the list of api-0, and %s turns from %q to %q", name, what, was, now)
+				if before[what] != now {
+					require.Regexp(t, "^api-0", what, "%s has left only the list of api-0", name)
+					require.Contains(t, []string{name + " ", name + " " + string(match.ExchangeNeeded)}, before[what], what)
+					require.Equal(t, name+" "+string(match.KeyManagerNotAtAPI), now, what)
 				}
 			}
 		}

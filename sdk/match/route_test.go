@@ -99,8 +99,9 @@ func FuzzRoute(f *testing.F) {
 		isPublic := route.API == mounts[0].API && table.API("", "root").IsPublic(Request{Method: "GET", URL: route.Path})
 		for _, reading := range []*url.URL{byGo, {Path: byStandard.Pathname()}, {Path: path.Clean(byGo.Path)}} {
 			_, pattern := router.Handler(&http.Request{Method: "GET", URL: reading})
-			if owners[pattern] != route.API.Name || isPublic && pattern != "/" {
-				t.Fatalf("%q has the rules of %s (public: %v), but reaches %q as %q", target, route.API.Name, isPublic, pattern, reading)
+			require.Equal(t, owners[pattern], route.API.Name, "%q reaches %q as %q", target, pattern, reading)
+			if isPublic {
+				require.Equal(t, "/", pattern, "%q is public, and read as %q", target, reading)
 			}
 		}
 	})

@@ -28,7 +28,7 @@ type Expect struct {
 func (t *Token) Check(e Expect) error {
 	c := &t.Claims
 	c.Own = false
-	if e.Type != "" && !sameType(c.Type, e.Type) && !(e.Own && e.Type == oauth.TypAccessToken && c.isPlainAccessToken()) {
+	if e.Type != "" && !sameType(c.Type, e.Type) && !e.acceptsPlainType(c) {
 		return l10n.Errorf("%w: typ must be %q", ErrType, e.Type)
 	}
 	if e.Issuer != "" && c.Issuer != e.Issuer {
@@ -47,11 +47,17 @@ func (t *Token) Check(e Expect) error {
 	return nil
 }
 
+// acceptsPlainType reports whether the typ JWT may stand in for the expected at+jwt.
+func (e *Expect) acceptsPlainType(c *Claims) bool {
+	return e.Own && e.Type == oauth.TypAccessToken && c.isPlainAccessToken()
+}
+
 // isPlainAccessToken reports whether c is a Keyraft access token whose typ header is JWT instead of at+jwt
 // (ADR 58). ID tokens and signed userinfo responses also have the typ JWT, but they lack the claims token_use
 // and client_id.
 func (c *Claims) isPlainAccessToken() bool {
-	return c.Type == oauth.TypJWT && c.ClientID != "" && c.JTI != "" && c.StatedKind() == AccessToken
+	hasIDs := c.ClientID != "" && c.JTI != ""
+	return c.Type == oauth.TypJWT && hasIDs && c.StatedKind() == AccessToken
 }
 
 func (c *Claims) checkTimes(e Expect) error {
@@ -70,7 +76,8 @@ func (c *Claims) checkTimes(e Expect) error {
 	case c.IssuedAt > e.Now+skew:
 		return l10n.Errorf("%w: iat is in the future; compare the clocks", ErrNotYet)
 	}
-	if e.MaxLife > 0 && (c.Expires-e.Now > e.MaxLife+skew || c.IssuedAt != 0 && c.Expires-c.IssuedAt > e.MaxLife) {
+	livesLonger := c.Expires-e.Now > e.MaxLife+skew || c.IssuedAt != 0 && c.Expires-c.IssuedAt > e.MaxLife
+	if e.MaxLife > 0 && livesLonger {
 		return l10n.Errorf("%w: exp may be at most %d seconds ahead", ErrLifetime, e.MaxLife)
 	}
 	return nil

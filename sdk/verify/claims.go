@@ -215,5 +215,5 @@ func (s *scanner) readEvent(c *Claims) bool {
 // parseDecimal parses an unsigned number without leading zeros.
 func parseDecimal(s string) (uint64, bool) {
 	n, err := strconv.ParseUint(s, 10, 64)
-	return n, err == nil && (s[0] != '0' && s[0] != '+' || s == "0")
+	return n, err == nil && (s[0] != '0' || s == "0") // ParseUint accepts no sign
 }

@@ -136,10 +136,11 @@ func (s *scanner) readProof(p *Proof) bool {
 			return s.checkCase(name, proofNames) && s.skipValue()
 		}
 	})
+	namesRequest := p.Method != "" && p.URL != ""
 	switch {
 	case !ok:
 		return false
-	case p.JTI == "" || p.Method == "" || p.URL == "" || p.IssuedAt == 0:
+	case p.JTI == "" || !namesRequest || p.IssuedAt == 0:
 		return s.fail("jti, htm, htu and iat must be there")
 	case len(p.JTI) > maxProofID:
 		return s.fail("jti is longer than 128 bytes")
@@ -206,7 +207,10 @@ func (p *Proof) KeepUntil() int64 { return p.IssuedAt + 2*ProofAge }
 func sameURL(a, b string) bool {
 	x, okA := splitURL(a)
 	y, okB := splitURL(b)
-	return okA && okB && x.scheme == y.scheme && strings.EqualFold(x.host, y.host) && x.path == y.path
+	if !okA || !okB {
+		return false
+	}
+	return x.scheme == y.scheme && strings.EqualFold(x.host, y.host) && x.path == y.path
 }
 
 // urlParts holds the parts of a URL that sameURL compares.

@@ -352,17 +352,17 @@ func FuzzProofMembers(f *testing.F) {
 		assert.Equal(t, p.Method, said.HTM)
 		assert.NotEmpty(t, p.Method)
 		assert.Equal(t, p.IssuedAt, said.IAT)
-		if p.Check(verify.ProofExpect{Method: "POST", URL: tokenURL, Now: testNow}) == nil &&
-			(said.HTM != "POST" || said.IAT < testNow-120 || said.IAT > testNow+120 ||
-				!strings.EqualFold(said.HTU[:min(len(said.HTU), 8)], tokenURL[:8])) {
-			t.Errorf("%s is good for POST %s", payload, tokenURL)
+		if p.Check(verify.ProofExpect{Method: "POST", URL: tokenURL, Now: testNow}) == nil {
+			assert.Equal(t, "POST", said.HTM)
+			assert.InDelta(t, testNow, said.IAT, 120)
+			assert.Regexp(t, "(?i)^https://", said.HTU)
 		}
 		for _, e := range []verify.ProofExpect{
 			{Method: "POST", URL: tokenURL + "/x", Now: p.IssuedAt}, {Method: "GET", URL: tokenURL, Now: p.IssuedAt},
 			{Method: "POST", URL: tokenURL, Now: testNow, Token: "t"},
 		} {
-			if said.HTM == "POST" && said.HTU == tokenURL && p.Check(e) == nil && !strings.Contains(payload, `ath`) {
-				t.Errorf("%s is good for %+v", payload, e)
+			if said.HTM == "POST" && said.HTU == tokenURL && !strings.Contains(payload, `ath`) {
+				assert.Error(t, p.Check(e), "%s is accepted for %+v", payload, e)
 			}
 		}
 	})

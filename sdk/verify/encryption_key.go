@@ -35,7 +35,9 @@ func FindEncryptionKey(jwks []byte, alg string) (EncryptionKey, error) {
 	var skipped error // why the first matching key cannot be used
 	for i := range entries {
 		j := &entries[i]
-		if j.err != nil || j.use != "" && j.use != "enc" || j.alg != "" && j.alg != alg || j.cannotEncrypt {
+		canEncrypt := (j.use == "" || j.use == "enc") && !j.cannotEncrypt
+		fitsAlg := j.alg == "" || j.alg == alg
+		if j.err != nil || !canEncrypt || !fitsAlg {
 			continue
 		}
 		public, err := j.encryptionKey(alg)

@@ -18,6 +18,8 @@ const (
 
 // scanner is a strict JSON reader (RFC 8259) that avoids allocation: strings without escapes are slices of
 // the input. On failure, methods record a reason that never quotes the input and return false.
+//
+// It is written by hand because Parse takes some 40 % more CPU time on top of package jsontext.
 type scanner struct {
 	text  string
 	at    int

@@ -108,7 +108,8 @@ func (e *setEntry) signatureKey() (key Key, ok bool, err error) {
 	}
 	key, ok, err = e.key()
 	forEncryption := strings.HasPrefix(e.alg, "RSA-OAEP") || strings.HasPrefix(e.alg, "ECDH-") || e.alg == "RSA1_5"
-	if ok || err != nil || !e.isForSignatures() || forEncryption {
+	hasOtherUse := !e.isForSignatures() || forEncryption
+	if ok || err != nil || hasOtherUse {
 		return key, ok, err
 	}
 	return Key{}, false, l10n.Errorf("%w: the combination of kty %.20q, crv %.20q and alg %.20q is not supported", ErrKey, e.kty, e.crv, e.alg)

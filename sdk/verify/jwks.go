@@ -89,7 +89,8 @@ func (j *jwk) isLeaked() bool { return j.secret || j.kty == "oct" }
 // isForSignatures reports whether use and key_ops allow the JWK to verify JWTs. A SPIFFE bundle marks such a
 // key with the use jwt-svid (SPIFFE JWT-SVID §6.1).
 func (j *jwk) isForSignatures() bool {
-	return (j.use == "" || j.use == "sig" || j.use == "jwt-svid") && !j.cannotVerify
+	fitsUse := j.use == "" || j.use == "sig" || j.use == "jwt-svid"
+	return fitsUse && !j.cannotVerify
 }
 
 // key builds the public key. ours is false if the JWK is not a supported signature key.
@@ -166,10 +167,12 @@ func (j *jwk) parseRSA() (*rsa.PublicKey, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(n) == 0 || n[0] == 0 || len(e) == 0 || e[0] == 0 {
+	isMinimal := func(number []byte) bool { return len(number) > 0 && number[0] != 0 }
+	if !isMinimal(n) || !isMinimal(e) {
 		return nil, l10n.Errorf("%w: n and e must be there, without leading zero bytes (RFC 7518 §6.3.1)", ErrKey)
 	}
-	if len(n) > maxRSABits/8 || len(e) > 4 || len(e) == 4 && e[0] > 0x7f {
+	exceeds31Bits := len(e) > 4 || len(e) == 4 && e[0] > 0x7f
+	if len(n) > maxRSABits/8 || exceeds31Bits {
 		return nil, l10n.Errorf("%w: n has at most %d bits and e at most 31", ErrKey, maxRSABits)
 	}
 	exp := 0

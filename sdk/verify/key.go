@@ -64,7 +64,8 @@ type Key struct {
 // acceptsAlg reports whether the key may verify a signature with alg. An Ed25519 key without an explicit alg
 // accepts both EdDSA and Ed25519 (RFC 9864 §2.2).
 func (k Key) acceptsAlg(alg string) bool {
-	return alg == k.Alg || k.algInferred && k.Alg == EdDSA && alg == Ed25519
+	isSynonym := k.algInferred && k.Alg == EdDSA && alg == Ed25519
+	return alg == k.Alg || isSynonym
 }
 
 func knownAlg(alg string) bool {

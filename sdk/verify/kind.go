@@ -213,7 +213,8 @@ func marksOf(c *Claims) (m marks) {
 // because not only access tokens have it.
 func (m *marks) recordKind(name, word string) {
 	kind := kindsByWord[strings.TrimSuffix(strings.ToLower(word), "_token")]
-	if kind == Unknown || kind == AccessToken && (m.stated != Unknown || name == "token_type") {
+	provesNothing := kind == AccessToken && (m.stated != Unknown || name == "token_type")
+	if kind == Unknown || provesNothing {
 		return
 	}
 	m.stated = kind

@@ -26,7 +26,7 @@ func ParsePEM(text string) ([][]byte, error) {
 		var block *pem.Block
 		block, rest = pem.Decode(rest)
 		switch {
-		case block == nil && strings.TrimSpace(string(rest)) != "" || block == nil && len(out) == 0:
+		case block == nil && (strings.TrimSpace(string(rest)) != "" || len(out) == 0):
 			return nil, errPEM
 		case block == nil:
 			return out, nil

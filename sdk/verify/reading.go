@@ -175,7 +175,8 @@ func (r *ClaimMapping) renameClaims(c *Claims, all map[string]json.RawMessage) (
 	}
 	taken := make(map[string]json.RawMessage, len(r.Renamed))
 	for _, m := range r.Renamed {
-		if raw, there := all[m.Remote]; there && (m.Remote != "email" || m.Local == "email" || verifiedAddress(all)) {
+		renamesEmail := m.Remote == "email" && m.Local != "email"
+		if raw, ok := all[m.Remote]; ok && (!renamesEmail || verifiedAddress(all)) {
 			taken[m.Local] = raw
 		}
 	}

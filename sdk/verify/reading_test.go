@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/sdk/verify"
@@ -23,8 +24,8 @@ func TestUnverifiedAddressesGetNoOtherName(t *testing.T) {
 		c, err := verify.ParseClaims(`{"iss":"a","sub":"s","email":"ceo@acme.example"` + tt.flag + `}`)
 		require.NoError(t, err)
 		rules := verify.ClaimMapping{Renamed: []verify.Rename{{Remote: "email", Local: tt.local}}}
-		if _, err := rules.Apply(c); err != nil || strings.Contains(c.Raw, "ceo@") != tt.want {
-			t.Errorf("email%s as %s: %s, %v", tt.flag, tt.local, c.Raw, err)
-		}
+		_, err = rules.Apply(c)
+		assert.NoError(t, err)
+		assert.Equal(t, tt.want, strings.Contains(c.Raw, "ceo@"), "email%s as %s: %s", tt.flag, tt.local, c.Raw)
 	}
 }

@@ -44,7 +44,10 @@ type Revocation struct {
 // its c.Head, the latest event number at issuance, is at least r.Seq. This exception does not apply if r
 // revokes a signing key, because a thief of the key could forge c.Head.
 func CoversToken(r Revocation, c *Claims) bool {
-	if r.Issuer != "" && r.Issuer != c.Issuer || r.Issuer == "" && !c.MatchesEmptyIssuer(r.Kind) {
+	if r.Issuer != "" && r.Issuer != c.Issuer {
+		return false
+	}
+	if r.Issuer == "" && !c.MatchesEmptyIssuer(r.Kind) {
 		return false
 	}
 	believed := c.Own && r.Kind != KindKey // whether to trust the token's head

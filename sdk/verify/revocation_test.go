@@ -45,8 +45,11 @@ func TestCoversExactly(t *testing.T) {
 		}
 		named := claim[r.Kind] == r.Target || r.Kind == "token" && c.Root == r.Target || // revoking a token also revokes tokens exchanged from it
 			r.Kind == "client" && c.RootClient == r.Target // the same applies to a client's tokens
-		meant := r.Target != "" && named && (r.Issuer != "" && r.Issuer == c.Issuer ||
-			r.Issuer == "" && (c.KeyManager == "" || c.KeyManager == "resident" || r.Kind == "keymanager"))
+		fitsIssuer := r.Issuer == c.Issuer
+		if r.Issuer == "" {
+			fitsIssuer = c.KeyManager == "" || c.KeyManager == "resident" || r.Kind == "keymanager"
+		}
+		meant := r.Target != "" && named && fitsIssuer
 		before := r.IssuedBefore == 0 || c.IssuedAt <= r.IssuedBefore
 		after := c.IssuedAt > r.IssuedAfter
 		if c.Own && r.Kind != "key" {

@@ -27,7 +27,8 @@ func Thumbprint(public crypto.PublicKey) (string, error) {
 	case ed25519.PublicKey:
 		text = `{"crv":"Ed25519","kty":"OKP","x":"` + encoding.EncodeToString(k) + `"}`
 	case *rsa.PublicKey:
-		text = `{"e":"` + encoding.EncodeToString(big.NewInt(int64(k.E)).Bytes()) + `","kty":"RSA","n":"` + encoding.EncodeToString(k.N.Bytes()) + `"}`
+		exponent := big.NewInt(int64(k.E)).Bytes()
+		text = `{"e":"` + encoding.EncodeToString(exponent) + `","kty":"RSA","n":"` + encoding.EncodeToString(k.N.Bytes()) + `"}`
 	default:
 		return "", l10n.Errorf("a public key of type %T has no thumbprint", public)
 	}

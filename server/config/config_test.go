@@ -331,7 +331,8 @@ func uncomment(text string) string {
 	lines := strings.Split(text, "\n")
 	for i, line := range lines {
 		key, _, ok := strings.Cut(strings.TrimPrefix(strings.TrimSpace(line), "# "), ": ")
-		if ok && strings.Contains(line, "# ") && !strings.ContainsAny(key, " .:") && key == strings.ToLower(key) && key != "precedence" {
+		isSetting := !strings.ContainsAny(key, " .:") && key == strings.ToLower(key) && key != "precedence"
+		if ok && strings.Contains(line, "# ") && isSetting {
 			lines[i] = strings.Replace(line, "# ", "", 1)
 		}
 	}

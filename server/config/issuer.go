@@ -48,9 +48,9 @@ func (c Config) validateIssuer(k *checker) {
 	u, err := url.Parse(c.Issuer)
 	base := oauth.BasePath(c.Issuer)
 	switch {
-	case err != nil || u.Host == "" || (u.Scheme != "https" && u.Scheme != "http"):
+	case err != nil || !oauth.IsHTTPURL(u):
 		k.addError("issuer", fmt.Sprintf("%q is not a URL", truncateLine(c.Issuer)), "write it as https://login.example.com")
-	case u.User != nil || u.RawQuery != "" || u.ForceQuery || strings.Contains(c.Issuer, "#"):
+	case !oauth.IsBaseURL(u) || u.ForceQuery || strings.Contains(c.Issuer, "#"):
 		k.addError("issuer", "has a user, query or fragment (RFC 8414 allows none)", "write it as https://login.example.com")
 	case strings.HasSuffix(c.Issuer, "/"):
 		k.addError("issuer", fmt.Sprintf("%q ends with a slash", truncateLine(c.Issuer)), "remove the slash: clients compare issuers byte by byte")

@@ -3,6 +3,8 @@ package config_test
 import (
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/server/config"
 )
 
@@ -30,8 +32,10 @@ func TestIssuerIsNormalizedOrRefused(t *testing.T) {
 		"https://a/t/acme":                        "",
 	} {
 		c, _, err := config.Load(config.Sources{Flags: map[string]string{"issuer": given}})
-		if want == "" && err == nil || want != "" && (err != nil || c.Issuer != want) {
-			t.Errorf("%s: %q and %v, want %q", given, c.Issuer, err, want)
+		if want == "" {
+			assert.Error(t, err, given)
+		} else if assert.NoError(t, err, given) {
+			assert.Equal(t, want, c.Issuer)
 		}
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"os"
 	"reflect"
 	"slices"
-	"sort"
 	"strings"
 )
 
@@ -82,14 +81,12 @@ func LoadGateway(s Sources) (Gateway, Settings, error) {
 // check calls validate and returns its errors together with the parse errors in errs, or nil if there are
 // none. It omits validation errors for settings that already have an error.
 func check(errs Errors, settings Settings, validate func() error) error {
-	var more Errors
-	if errors.As(validate(), &more) {
+	if more, ok := errors.AsType[Errors](validate()); ok {
 		for _, e := range more {
 			if slices.ContainsFunc(errs, func(old *Error) bool { return old.Key == e.Key }) {
 				continue
 			}
-			var located *Error
-			if errors.As(settings.Locate(e), &located) {
+			if located, ok := errors.AsType[*Error](settings.Locate(e)); ok {
 				errs = append(errs, located)
 			}
 		}
@@ -149,8 +146,7 @@ func readFile(path string, s schema) (map[string]fileValue, Errors) {
 		if errors.Is(err, fs.ErrNotExist) {
 			fix = "name an existing file; 'keyraft config example' prints one"
 		}
-		var pathErr *fs.PathError
-		if errors.As(err, &pathErr) {
+		if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
 			err = pathErr.Err // Where already contains the path
 		}
 		return nil, Errors{{Where: path, Problem: "can't be read: " + err.Error(), Fix: fix}}
@@ -171,8 +167,11 @@ func readBounded(path string) ([]byte, error) {
 // UnknownEnv returns a warning for each KEYRAFT_ variable in environ ("NAME=value") that is not a setting.
 // These are not errors, because Kubernetes sets variables such as KEYRAFT_PORT for a service of that name.
 func UnknownEnv(environ []string) []string {
-	known := []string{"KEYRAFT_ADDR", "KEYRAFT_TOKEN", "KEYRAFT_CACERT", "KEYRAFT_TENANT", "KEYRAFT_CLIENT_ID", "KEYRAFT_CLIENT_SECRET", "KEYRAFT_CONFIG", "KEYRAFT_GATEWAY_CONFIG",
-		"KEYRAFT_REQUIRE", "KEYRAFT_BIN", "KEYRAFT_SEEDS", "KEYRAFT_TEST_LOG", "KEYRAFT_SUITE", "KEYRAFT_E2E_KEEP"} // the last line is used by tests
+	known := []string{
+		"KEYRAFT_ADDR", "KEYRAFT_TOKEN", "KEYRAFT_CACERT", "KEYRAFT_TENANT", "KEYRAFT_CLIENT_ID", "KEYRAFT_CLIENT_SECRET",
+		"KEYRAFT_CONFIG", "KEYRAFT_GATEWAY_CONFIG",
+		"KEYRAFT_REQUIRE", "KEYRAFT_BIN", "KEYRAFT_SEEDS", "KEYRAFT_TEST_LOG", "KEYRAFT_SUITE", "KEYRAFT_E2E_KEEP", // for tests
+	}
 	for _, f := range append(ServerFields(), GatewayFields()...) {
 		known = append(known, f.Env)
 	}
@@ -188,6 +187,6 @@ func UnknownEnv(environ []string) []string {
 		}
 		out = append(out, line)
 	}
-	sort.Strings(out)
+	slices.Sort(out)
 	return out
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"net/url"
 	"strings"
+
+	"github.com/keyraft/keyraft/internal/oauth"
 )
 
 // Upstreams returns the URLs of the setting upstream by API name. The name is "" for an item without a name. The
@@ -18,7 +20,7 @@ func (g Gateway) Upstreams() (map[string]*url.URL, error) {
 		}
 		u, err := url.Parse(address)
 		switch {
-		case err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" || u.User != nil || strings.ContainsAny(address, "?#"):
+		case err != nil || !isUpstreamURL(u) || strings.ContainsAny(address, "?#"):
 			return nil, fmt.Errorf("item %d is not an http or https URL without user and query", i+1)
 		case name == "" && len(g.Upstream) > 1:
 			return nil, fmt.Errorf("item %d names no API, and there are other items", i+1)
@@ -29,6 +31,8 @@ func (g Gateway) Upstreams() (map[string]*url.URL, error) {
 	}
 	return all, nil
 }
+
+func isUpstreamURL(u *url.URL) bool { return oauth.IsHTTPURL(u) && u.User == nil }
 
 // validateProxy checks the settings of the gateway's reverse proxy.
 func (g Gateway) validateProxy(k *checker) {

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -22,8 +21,10 @@ func TestProxySettings(t *testing.T) {
 		_, _, err := LoadGateway(Sources{
 			Flags: map[string]string{"nodes": "http://n:1", "credential-file": "c", "proxy-listen": tt.listen, "upstream": tt.upstream},
 		})
-		if (err == nil) != (tt.want == "") || err != nil && (!strings.Contains(err.Error(), tt.want) || strings.Contains(err.Error(), "hidden")) {
-			t.Errorf("%+v: %v", tt, err)
+		if tt.want == "" {
+			assert.NoError(t, err, "%+v", tt)
+		} else if assert.ErrorContains(t, err, tt.want) {
+			assert.NotContains(t, err.Error(), "hidden")
 		}
 	}
 }

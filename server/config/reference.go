@@ -79,7 +79,17 @@ func (f Field) describeLimits() string {
 // ReferencePage returns the Markdown text of docs/reference/configuration.md.
 func ReferencePage() string {
 	var b strings.Builder
-	b.WriteString("# Configuration\n" + "\n" + "This page lists every setting of a node and of the gateway. The command `keyraft config reference` generates this page.\n" + "\n" + "A flag overrides an environment variable, which overrides the YAML file, which overrides the default.\n" + "Name the YAML file with `--config` or `KEYRAFT_CONFIG` (for a gateway, `KEYRAFT_GATEWAY_CONFIG`).\n" + "`keyraft config example` prints an example configuration file. `keyraft config show --origin` shows where each setting's value comes from.\n" + "`keyraft config check` reports every error in the configuration, with its location and a fix.\n" + "\n" + "- Write a *duration* as `10m`, `1h30m` or a number of seconds.\n" + "- Write a *size* as `64KiB`, `16MiB` or a number of bytes.\n" + "- In the YAML file, write a *list* as a sequence. In an environment variable or a flag, separate the items of a list with commas.\n" + "- `keyraft config show` never prints the value of a setting of type *secret*.\n" + "- An empty environment variable counts as unset. Unknown and repeated keys in the YAML file are errors.\n" + "\n")
+	b.WriteString("# Configuration\n\n" +
+		"This page lists every setting of a node and of the gateway. The command `keyraft config reference` generates this page.\n\n" +
+		"A flag overrides an environment variable, which overrides the YAML file, which overrides the default.\n" +
+		"Name the YAML file with `--config` or `KEYRAFT_CONFIG` (for a gateway, `KEYRAFT_GATEWAY_CONFIG`).\n" +
+		"`keyraft config example` prints an example configuration file. `keyraft config show --origin` shows where each setting's value comes from.\n" +
+		"`keyraft config check` reports every error in the configuration, with its location and a fix.\n\n" +
+		"- Write a *duration* as `10m`, `1h30m` or a number of seconds.\n" +
+		"- Write a *size* as `64KiB`, `16MiB` or a number of bytes.\n" +
+		"- In the YAML file, write a *list* as a sequence. In an environment variable or a flag, separate the items of a list with commas.\n" +
+		"- `keyraft config show` never prints the value of a setting of type *secret*.\n" +
+		"- An empty environment variable counts as unset. Unknown and repeated keys in the YAML file are errors.\n\n")
 	writeTable(&b, "Node (`keyraft server`)", serverSchema())
 	writeTable(&b, "Gateway (`keyraft gateway`)", gatewaySchema())
 	return b.String()

@@ -15,7 +15,8 @@ func (c Keys) checkSigners(k *checker) {
 		k.addError("keys.signers", "has an error in "+err.Error(), "see docs/operate/signers.md for examples")
 		return
 	}
-	if name := c.DefaultSigner; name != "" && name != signers.BuiltIn && !slices.ContainsFunc(specs, func(s signers.Spec) bool { return s.Name == name }) {
+	name := c.DefaultSigner
+	if name != "" && name != signers.BuiltIn && !slices.ContainsFunc(specs, func(s signers.Spec) bool { return s.Name == name }) {
 		k.addError("keys.default_signer", "names no signer of this node", "use a name from keys.signers", "keys.signers")
 	}
 	if c.SignerProgram != "" && !filepath.IsAbs(c.SignerProgram) {

@@ -25,8 +25,10 @@ func TestSMTPSettings(t *testing.T) {
 			given[name] = value
 		}
 		_, _, err := Load(Sources{Flags: given})
-		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: error %v, want %q", flags, err, want)
+		if want == "" {
+			assert.NoError(t, err, flags)
+		} else {
+			assert.ErrorContains(t, err, want, flags)
 		}
 	}
 	assert.True(t, (SMTP{Addr: "mail.example:25", Security: "none"}).isExposed(), "only clear text to another machine needs a warning")

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/keyraft/keyraft/internal/oauth"
 )
 
 // tlsAPIAddr is the default API address when TLS is enabled.
@@ -132,7 +134,8 @@ func (c Config) validateProxy(k *checker) {
 	if header != "" && len(c.Proxy.Trusted) == 0 {
 		k.addError("proxy.trusted", "is missing although proxy.client_cert_header is set", "list the proxies' networks: the header is accepted only from them", "proxy.client_cert_header")
 	}
-	if c.TLS.RequestsClientCerts() && !c.TLS.IsEnabled() && !c.DevTLS && header == "" {
+	servesTLS := c.TLS.IsEnabled() || c.DevTLS
+	if c.TLS.RequestsClientCerts() && !servesTLS && header == "" {
 		k.addError("tls.cert_file", "is missing although client certificates are requested, which requires TLS", "set tls.cert_file and tls.key_file, or proxy.trusted and proxy.client_cert_header if a proxy terminates TLS")
 	}
 }
@@ -147,7 +150,8 @@ func (c Config) Warnings() []string {
 	if c.Bootstrap && !c.Dev && c.Issuer == "" {
 		out = append(out, "no issuer is configured, so tokens of a new cluster name the address of this API: set issuer to the URL that clients know this service by, such as https://login.example.com")
 	}
-	if c.Bootstrap && !c.Dev && c.Seal.KeyFile == "" && c.Seal.KeyEnv == "" && len(c.Seal.KeyExec) == 0 {
+	hasSealingKey := c.Seal.KeyFile != "" || c.Seal.KeyEnv != "" || len(c.Seal.KeyExec) > 0
+	if c.Bootstrap && !c.Dev && !hasSealingKey {
 		out = append(out, "no sealing key is configured, so one is kept in the data folder, beside what it protects: set seal.key_file, seal.key_env or seal.key_exec")
 	}
 	if c.SMTP.isExposed() {
@@ -388,10 +392,10 @@ func checkNodeURL(text string, withPath bool) error {
 		text = "http://" + text
 	}
 	u, err := url.Parse(text)
-	if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
+	if err != nil || !oauth.IsHTTPURL(u) {
 		return fmt.Errorf("is not a URL with http or https")
 	}
-	if u.User != nil || u.RawQuery != "" || u.Fragment != "" || !withPath && strings.Trim(u.Path, "/") != "" {
+	if !oauth.IsBaseURL(u) || !withPath && strings.Trim(u.Path, "/") != "" {
 		return fmt.Errorf("has more than scheme, host and port")
 	}
 	return nil

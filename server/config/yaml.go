@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"unicode"
 
 	"go.yaml.in/yaml/v4"
 )
@@ -77,8 +78,7 @@ func onlyComments(text []byte) bool {
 // syntaxError converts a YAML parser error to an Error with the line number.
 func syntaxError(name string, err error) *Error {
 	e := &Error{Where: name, Problem: "is not valid YAML", Fix: "compare it with 'keyraft config example'"}
-	var load *yaml.LoadError
-	if errors.As(err, &load) {
+	if load, ok := errors.AsType[*yaml.LoadError](err); ok {
 		if load.Mark.Line > 0 {
 			e.Where = fmt.Sprintf("%s:%d", name, load.Mark.Line)
 		}
@@ -225,7 +225,7 @@ func truncateLine(text string) string {
 // oneLine replaces line breaks and other control characters.
 func oneLine(text string) string {
 	return strings.Map(func(r rune) rune {
-		if r < ' ' || r == 0x7f || (r >= 0x80 && r < 0xa0) {
+		if unicode.IsControl(r) {
 			return ' '
 		}
 		return r

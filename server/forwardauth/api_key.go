@@ -118,7 +118,8 @@ func (s *Server) readSourceAddress(attributes *authv3.AttributeContext, in *inpu
 		}
 	}
 	source := attributes.GetSource().GetAddress().GetSocketAddress().GetAddress()
-	if last := pickAddress(lines, 1); strings.EqualFold(s.addressHeader(), headerForwardedFor) && (!last.IsValid() || last != parseAddress(source)) {
+	last := pickAddress(lines, 1)
+	if strings.EqualFold(s.addressHeader(), headerForwardedFor) && (!last.IsValid() || last != parseAddress(source)) {
 		lines = append(lines, source)
 	}
 	in.address = pickAddress(lines, s.trustedHops())

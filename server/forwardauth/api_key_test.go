@@ -14,9 +14,8 @@ func FuzzPickAddress(f *testing.F) {
 	f.Fuzz(func(t *testing.T, forged string) {
 		one := pickAddress([]string{forged + ", ::ffff:192.0.2.7"}, 1)
 		two := pickAddress([]string{forged, "192.0.2.7:4711, 10.0.0.2"}, 2)
-		if one.String() != "192.0.2.7" || two != one {
-			t.Errorf("%q gives %v and %v", forged, one, two)
-		}
+		assert.Equal(t, "192.0.2.7", one.String())
+		assert.Equal(t, one, two)
 		got := pickAddress([]string{"192.0.2.7"}, 2)
 		assert.False(t, got.IsValid(), "a list that is too short gives %v", got)
 	})

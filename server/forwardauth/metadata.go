@@ -40,7 +40,10 @@ func writeMetadata(c *fasthttp.RequestCtx, response *gateway.MetadataResponse, s
 // therefore have the exact path and no query, and must not belong to a session.
 func (s *Server) findMetadata(in *inputs) *gateway.MetadataResponse {
 	v := &in.values
-	if s.cfg.Metadata == nil || !gateway.IsMetadataPath(v[inURI]) || in.problem != "" || in.override != "" || in.mcp.HasSession() {
+	if s.cfg.Metadata == nil || !gateway.IsMetadataPath(v[inURI]) {
+		return nil
+	}
+	if in.problem != "" || in.override != "" || in.mcp.HasSession() {
 		return nil
 	}
 	r := gateway.MetadataRequest{Method: v[inMethod], Host: v[inHost], Path: v[inURI], Tenant: v[inTenant], ExactHost: v[inAPI] == ""}

@@ -19,15 +19,8 @@ type metrics struct {
 	handler  fasthttp.RequestHandler
 	duration *prometheus.HistogramVec
 	accepted prometheus.Observer // the series of duration for accepted requests
-	series   []series
 	refused  *prometheus.Desc
 	status   func() gateway.Status
-}
-
-type series struct {
-	desc  *prometheus.Desc
-	kind  prometheus.ValueType
-	value func(*gateway.Status) float64
 }
 
 func newMetrics(status func() gateway.Status, more []prometheus.Collector) (*metrics, error) {
@@ -38,7 +31,6 @@ func newMetrics(status func() gateway.Status, more []prometheus.Collector) (*met
 			Buckets: []float64{1e-6, 5e-6, 2.5e-5, 1e-4, 2.5e-4, 1e-3, 5e-3, 2.5e-2, .1, .5, 2.5},
 		}, []string{"result"}),
 		refused: prometheus.NewDesc("keyraft_gateway_refused_total", "Tokens refused, by reason.", []string{"reason"}, nil),
-		series:  allSeries(),
 	}
 	m.accepted = m.duration.WithLabelValues("accepted")
 	registry := prometheus.NewRegistry()
@@ -64,8 +56,8 @@ func (m *metrics) observeRefusal(reason gateway.Reason, took time.Duration) {
 
 // Describe sends the descriptors of the gateway's metrics to Prometheus.
 func (m *metrics) Describe(to chan<- *prometheus.Desc) {
-	for _, s := range m.series {
-		to <- s.desc
+	for _, metric := range statusMetrics(&gateway.Status{}) {
+		to <- metric.Desc()
 	}
 	to <- m.refused
 }
@@ -73,49 +65,48 @@ func (m *metrics) Describe(to chan<- *prometheus.Desc) {
 // Collect sends the current values of the gateway's metrics to Prometheus.
 func (m *metrics) Collect(to chan<- prometheus.Metric) {
 	st := m.status()
-	for _, s := range m.series {
-		to <- prometheus.MustNewConstMetric(s.desc, s.kind, s.value(&st))
+	for _, metric := range statusMetrics(&st) {
+		to <- metric
 	}
 	for reason, n := range st.Counts.Refused {
 		to <- prometheus.MustNewConstMetric(m.refused, prometheus.CounterValue, float64(n), string(reason))
 	}
 }
 
-func allSeries() []series {
-	one := func(name, help string, kind prometheus.ValueType, value func(*gateway.Status) float64) series {
-		return series{prometheus.NewDesc("keyraft_gateway_"+name, help, nil, nil), kind, value}
+func statusMetrics(s *gateway.Status) []prometheus.Metric {
+	metric := func(name, help string, kind prometheus.ValueType, value float64) prometheus.Metric {
+		return prometheus.MustNewConstMetric(prometheus.NewDesc("keyraft_gateway_"+name, help, nil, nil), kind, value)
+	}
+	headAge := float64(s.HeadAgeMS) / 1000
+	if s.HeadAgeMS < 0 {
+		headAge = -1
 	}
 	const gauge, counter = prometheus.GaugeValue, prometheus.CounterValue
-	return []series{
-		one("head", "Highest event sequence number that this gateway has applied.", gauge, func(s *gateway.Status) float64 { return float64(s.Head) }),
-		one("epoch", "Epoch of the head.", gauge, func(s *gateway.Status) float64 { return float64(s.Epoch) }),
-		one("head_age_seconds", "Time since a node last confirmed the head; -1 if none has.", gauge, func(s *gateway.Status) float64 {
-			if s.HeadAgeMS < 0 {
-				return -1
-			}
-			return float64(s.HeadAgeMS) / 1000
-		}),
-		one("max_staleness_seconds", "Age of the head at which the fail mode takes effect.", gauge, func(s *gateway.Status) float64 { return float64(s.MaxStalenessMS) / 1000 }),
-		one("nodes", "Nodes that this gateway knows.", gauge, func(s *gateway.Status) float64 { return float64(len(s.Nodes)) }),
-		one("nodes_failing", "Known nodes whose last request failed.", gauge, countFailing),
-		one("refusing", "1 while every token is refused (failing closed).", gauge, func(s *gateway.Status) float64 { return boolToFloat(s.Refusing) }),
-		one("synced", "1 while the age of the head is within the staleness limit.", gauge, func(s *gateway.Status) float64 { return boolToFloat(s.State == gateway.Synced) }),
-		one("revocations", "Live revocations.", gauge, func(s *gateway.Status) float64 { return float64(s.Counts.Revocations) }),
-		one("keys", "Verification keys.", gauge, func(s *gateway.Status) float64 { return float64(s.Counts.Keys) }),
-		one("api_keys", "API keys that the gateway holds.", gauge, func(s *gateway.Status) float64 { return float64(s.Counts.APIKeys) }),
-		one("cached_tokens", "Tokens in the decision cache.", gauge, func(s *gateway.Status) float64 { return float64(s.Counts.CachedTokens) }),
-		one("cache_bytes", "Bytes of the decision cache.", gauge, func(s *gateway.Status) float64 { return float64(s.Counts.CacheBytes) }),
-		one("accepted_total", "Tokens accepted.", counter, func(s *gateway.Status) float64 { return float64(s.Counts.Accepted) }),
-		one("stale_decisions_total", "Tokens validated without a fresh head (failing open).", counter, func(s *gateway.Status) float64 { return float64(s.Counts.AcceptedStale) }),
-		one("cache_misses_total", "Tokens that were not in the decision cache.", counter, func(s *gateway.Status) float64 { return float64(s.Counts.CacheMisses) }),
-		one("polls_total", "Polls of nodes.", counter, func(s *gateway.Status) float64 { return float64(s.Counts.Polls) }),
-		one("deltas_total", "Deltas applied.", counter, func(s *gateway.Status) float64 { return float64(s.Counts.Deltas) }),
-		one("snapshots_total", "Snapshots loaded.", counter, func(s *gateway.Status) float64 { return float64(s.Counts.Snapshots) }),
-		one("bad_answers_total", "Invalid node responses that were discarded.", counter, func(s *gateway.Status) float64 { return float64(s.Counts.BadAnswers) }),
-		one("node_switches_total", "Switches to another node.", counter, func(s *gateway.Status) float64 { return float64(s.Counts.NodeSwitches) }),
-		one("gossip_polls_total", "Polls triggered by gossip.", counter, func(s *gateway.Status) float64 { return float64(s.Counts.GossipPolls) }),
-		one("key_refreshes_total", "Key refreshes triggered by an unknown kid.", counter, func(s *gateway.Status) float64 { return float64(s.Counts.KeyRefreshes) }),
-		one("introspections_total", "Introspection requests sent to nodes.", counter, func(s *gateway.Status) float64 { return float64(s.Counts.Introspections) }),
+	return []prometheus.Metric{
+		metric("head", "Highest event sequence number that this gateway has applied.", gauge, float64(s.Head)),
+		metric("epoch", "Epoch of the head.", gauge, float64(s.Epoch)),
+		metric("head_age_seconds", "Time since a node last confirmed the head; -1 if none has.", gauge, headAge),
+		metric("max_staleness_seconds", "Age of the head at which the fail mode takes effect.", gauge, float64(s.MaxStalenessMS)/1000),
+		metric("nodes", "Nodes that this gateway knows.", gauge, float64(len(s.Nodes))),
+		metric("nodes_failing", "Known nodes whose last request failed.", gauge, countFailing(s)),
+		metric("refusing", "1 while every token is refused (failing closed).", gauge, boolToFloat(s.Refusing)),
+		metric("synced", "1 while the age of the head is within the staleness limit.", gauge, boolToFloat(s.State == gateway.Synced)),
+		metric("revocations", "Live revocations.", gauge, float64(s.Counts.Revocations)),
+		metric("keys", "Verification keys.", gauge, float64(s.Counts.Keys)),
+		metric("api_keys", "API keys that the gateway holds.", gauge, float64(s.Counts.APIKeys)),
+		metric("cached_tokens", "Tokens in the decision cache.", gauge, float64(s.Counts.CachedTokens)),
+		metric("cache_bytes", "Bytes of the decision cache.", gauge, float64(s.Counts.CacheBytes)),
+		metric("accepted_total", "Tokens accepted.", counter, float64(s.Counts.Accepted)),
+		metric("stale_decisions_total", "Tokens validated without a fresh head (failing open).", counter, float64(s.Counts.AcceptedStale)),
+		metric("cache_misses_total", "Tokens that were not in the decision cache.", counter, float64(s.Counts.CacheMisses)),
+		metric("polls_total", "Polls of nodes.", counter, float64(s.Counts.Polls)),
+		metric("deltas_total", "Deltas applied.", counter, float64(s.Counts.Deltas)),
+		metric("snapshots_total", "Snapshots loaded.", counter, float64(s.Counts.Snapshots)),
+		metric("bad_answers_total", "Invalid node responses that were discarded.", counter, float64(s.Counts.BadAnswers)),
+		metric("node_switches_total", "Switches to another node.", counter, float64(s.Counts.NodeSwitches)),
+		metric("gossip_polls_total", "Polls triggered by gossip.", counter, float64(s.Counts.GossipPolls)),
+		metric("key_refreshes_total", "Key refreshes triggered by an unknown kid.", counter, float64(s.Counts.KeyRefreshes)),
+		metric("introspections_total", "Introspection requests sent to nodes.", counter, float64(s.Counts.Introspections)),
 	}
 }
 

@@ -104,8 +104,10 @@ func TestTheProxyNamesTheCertificate(t *testing.T) {
 			}
 			f.mu.Lock()
 			defer f.mu.Unlock()
-			if got := f.requests[len(f.requests)-1].ClientCert; tt.cert != (string(got) == string(der)) || !tt.cert && got != nil {
-				t.Errorf("certificate of %d bytes", len(got))
+			if got := f.requests[len(f.requests)-1].ClientCert; tt.cert {
+				assert.Equal(t, der, got)
+			} else {
+				assert.Nil(t, got)
 			}
 		})
 	}

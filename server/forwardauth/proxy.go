@@ -63,7 +63,8 @@ type proxy struct {
 }
 
 func newProxy(s *Server, cfg ProxyConfig) (*proxy, error) {
-	if cfg.Gateway == nil || len(cfg.Upstreams) == 0 || len(cfg.Upstreams) > 1 && cfg.Upstreams[""] != nil {
+	lacksName := len(cfg.Upstreams) > 1 && cfg.Upstreams[""] != nil
+	if cfg.Gateway == nil || len(cfg.Upstreams) == 0 || lacksName {
 		return nil, errors.New("forwardauth: the proxy needs a gateway, and either one upstream or a name for each")
 	}
 	cfg.MaxBody = cmp.Or(cfg.MaxBody, 4<<20)
@@ -147,7 +148,8 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	who, refused := p.server.decide(in)
-	if refused == nil && who.Anonymous && isMCP && r.ContentLength != 0 {
+	hasMCPBody := isMCP && r.ContentLength != 0
+	if refused == nil && who.Anonymous && hasMCPBody {
 		// A server that ignores the path or the method would run the call.
 		refused = newBadRequest("a request with a body needs an access token")
 	}
@@ -211,7 +213,8 @@ func (p *proxy) readBody(w http.ResponseWriter, r *http.Request, in *inputs) boo
 		writeRPCError(w, http.StatusBadRequest, codeInvalidRequest, "the body did not arrive completely; send the request again")
 		return false
 	}
-	in.mcp = in.mcp.WithBody(body.Bytes(), strings.Join(r.Header.Values("Content-Type"), ","), strings.Join(r.Header.Values("Content-Encoding"), ","))
+	contentType := strings.Join(r.Header.Values("Content-Type"), ",")
+	in.mcp = in.mcp.WithBody(body.Bytes(), contentType, strings.Join(r.Header.Values("Content-Encoding"), ","))
 	setBody(r, body.Bytes())
 	return true
 }
@@ -351,5 +354,6 @@ func (p *proxy) writeRefusal(w http.ResponseWriter, r *http.Request, refused *ga
 func writeRPCError(w http.ResponseWriter, status, code int, message string) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(map[string]any{"jsonrpc": "2.0", "error": map[string]any{"code": code, "message": message}}) // the client has gone
+	reply := map[string]any{"jsonrpc": "2.0", "error": map[string]any{"code": code, "message": message}}
+	_ = json.NewEncoder(w).Encode(reply) // the client has gone
 }

@@ -290,9 +290,9 @@ func TestOtherPaths(t *testing.T) {
 	}
 	expect := func(raw string, status int, holds string) {
 		t.Helper()
-		if resp, body := f.sendRaw(t, raw); resp.StatusCode != status || !strings.Contains(body, holds) {
-			t.Errorf("%q: %d %q, want %d with %q", raw[:min(len(raw), 40)], resp.StatusCode, body, status, holds)
-		}
+		resp, body := f.sendRaw(t, raw)
+		assert.Equal(t, status, resp.StatusCode, "%.40q", raw)
+		assert.Contains(t, body, holds, "%.40q", raw)
 	}
 	expect(get("/livez"), 200, "ok")
 	expect(get("/readyz"), 200, "ready")

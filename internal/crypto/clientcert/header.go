@@ -96,7 +96,8 @@ func parseBase64Chain(value string) ([]*x509.Certificate, error) {
 	}
 	for i, parent := range certs[1:] {
 		child := certs[i]
-		if !bytes.Equal(child.RawIssuer, parent.RawSubject) || parent.CheckSignature(child.SignatureAlgorithm, child.RawTBSCertificate, child.Signature) != nil {
+		if !bytes.Equal(child.RawIssuer, parent.RawSubject) ||
+			parent.CheckSignature(child.SignatureAlgorithm, child.RawTBSCertificate, child.Signature) != nil {
 			return nil, errNotChain
 		}
 	}
@@ -149,7 +150,8 @@ func parseEnvoy(value string) ([]*x509.Certificate, error) {
 		name, text, _ := strings.Cut(rest[:end], "=")
 		name = strings.ToLower(name)
 		// A client chooses the names in its certificate, and a name may imitate a field.
-		if _, seen := fields[name]; seen && (name == "hash" || name == "cert" || name == "chain") {
+		namesCertificate := name == "hash" || name == "cert" || name == "chain"
+		if _, seen := fields[name]; seen && namesCertificate {
 			return nil, errEnvoyList
 		}
 		fields[name] = strings.Trim(text, `"`)

@@ -88,9 +88,8 @@ func TestHeadersOfProxies(t *testing.T) {
 	} {
 		got, err := ParseHeader(tt.value)
 		want := []*x509.Certificate{leaf.Certificate, ca.Certificate}[:tt.count]
-		if err != nil || !slices.EqualFunc(got, want, (*x509.Certificate).Equal) {
-			t.Errorf("%s: %d certificates and %v, want %d", name, len(got), err, tt.count)
-		}
+		assert.NoError(t, err, name)
+		assert.True(t, slices.EqualFunc(got, want, (*x509.Certificate).Equal), "%s: got %d certificates, want %d", name, len(got), tt.count)
 	}
 }
 
@@ -134,8 +133,10 @@ func FuzzParseHeader(f *testing.F) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, value string) {
-		if certs, err := ParseHeader(value); err != nil && len(certs) > 0 || len(certs) > maxCertificates {
-			t.Errorf("%d certificates and %v", len(certs), err)
+		certs, err := ParseHeader(value)
+		assert.LessOrEqual(t, len(certs), maxCertificates)
+		if err != nil {
+			assert.Empty(t, certs)
 		}
 	})
 }

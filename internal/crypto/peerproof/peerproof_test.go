@@ -52,8 +52,11 @@ func FuzzOpen(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, sealed string) {
 		got, err := keys.OpenAnswer(q, Envelope{Sealed: sealed})
-		if err == nil && got != want || err != nil && (sealed == right.Sealed || !errors.Is(err, ErrNoProof)) {
-			t.Errorf("got %+v and error %v", got, err)
+		if err == nil {
+			assert.Equal(t, want, got)
+			return
 		}
+		assert.ErrorIs(t, err, ErrNoProof)
+		assert.NotEqual(t, right.Sealed, sealed, "the genuine answer was refused")
 	})
 }

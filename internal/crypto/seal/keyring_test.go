@@ -134,8 +134,9 @@ func TestParseKeyring(t *testing.T) {
 				return
 			}
 			require.NoError(t, err)
-			if len(r.KeyIDs()) != tt.keys || tt.keys == 1 && r.KeyID() != k.id().String() {
-				t.Errorf("keys %v, want %d", r.KeyIDs(), tt.keys)
+			assert.Len(t, r.KeyIDs(), tt.keys)
+			if tt.keys == 1 {
+				assert.Equal(t, k.id().String(), r.KeyID())
 			}
 		})
 	}
@@ -178,7 +179,7 @@ func TestSecretsHideThemselves(t *testing.T) {
 		assert.NotContains(t, out, leak, "%q leaks", leak)
 	}
 	assert.Equal(t, "AAAAAAAA", secret.Reveal(), "Reveal does not give the text")
-	if a, b := NewSecret().Reveal(), NewSecret().Reveal(); len(a) != 43 || a == b {
-		t.Errorf("new secrets of %d characters, equal %v", len(a), a == b)
-	}
+	first, second := NewSecret().Reveal(), NewSecret().Reveal()
+	assert.Len(t, first, 43)
+	assert.NotEqual(t, first, second)
 }

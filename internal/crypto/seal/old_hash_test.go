@@ -83,8 +83,10 @@ func FuzzPasswordHash(f *testing.F) {
 	f.Add(oldSlow)
 	f.Add("$pbkdf2-sha256$")
 	f.Fuzz(func(t *testing.T, s string) {
-		if h, err := parseLegacyHash(s); err == nil && (h.rounds > maxRounds || len(h.salt) < 8 || len(h.hash) < 16) {
-			t.Fatalf("%q is out of bounds", s)
+		if h, err := parseLegacyHash(s); err == nil {
+			require.LessOrEqual(t, int64(h.rounds), int64(maxRounds))
+			require.GreaterOrEqual(t, len(h.salt), 8)
+			require.GreaterOrEqual(t, len(h.hash), 16)
 		}
 	})
 }
@@ -94,8 +96,9 @@ func FuzzSecretHash(f *testing.F) {
 	f.Add("$2a$10$" + strings.Repeat("a", 53))
 	f.Add("$2a$31$" + strings.Repeat("a", 53))
 	f.Fuzz(func(t *testing.T, s string) {
-		if _, cost, err := secretVerifierOf(s); err == nil && (cost == 0 || cost > maxRounds) {
-			t.Fatalf("%q costs %d", s, cost)
+		if _, cost, err := secretVerifierOf(s); err == nil {
+			require.Positive(t, cost)
+			require.LessOrEqual(t, int64(cost), int64(maxRounds))
 		}
 	})
 }

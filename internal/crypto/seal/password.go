@@ -217,7 +217,7 @@ func parsePHC(s string) (*phc, error) {
 		return nil, ErrPasswordHash
 	}
 	part := strings.Split(s, "$")
-	if len(part) != 6 || part[0] != "" || part[1] != "argon2id" || part[2] != "v=19" {
+	if len(part) != 6 || !strings.HasPrefix(s, "$argon2id$v=19$") {
 		return nil, ErrPasswordHash
 	}
 	param := strings.Split(part[3], ",")
@@ -232,7 +232,11 @@ func parsePHC(s string) (*phc, error) {
 	if m > maxMemory || t > maxTime || l > maxLanes {
 		return nil, ErrPasswordCost
 	}
-	if !okM || !okT || !okL || !okS || !okH || m < 8*l { // RFC 9106 §3.1: 8 KiB a lane
+	validCost := okM && okT && okL
+	if !validCost || m < 8*l { // RFC 9106 §3.1: 8 KiB a lane
+		return nil, ErrPasswordHash
+	}
+	if !okS || !okH {
 		return nil, ErrPasswordHash
 	}
 	return &phc{memory: m, time: t, lanes: uint8(l), salt: salt, hash: hash}, nil

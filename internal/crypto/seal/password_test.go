@@ -36,9 +36,9 @@ func TestPasswordsHashAndVerify(t *testing.T) {
 	for password, want := range map[string]bool{
 		"correct horse": true, "Correct horse": false, "": false, strings.Repeat("x", maxPassword+1): false,
 	} {
-		if ok, _, err := p.Verify(t.Context(), "a", stored, password); err != nil || ok != want {
-			t.Errorf("verify a password of %d bytes: %v, %v, want %v", len(password), ok, err, want)
-		}
+		ok, _, err := p.Verify(t.Context(), "a", stored, password)
+		assert.NoError(t, err)
+		assert.Equal(t, want, ok, "a password of %d bytes", len(password))
 	}
 	again, _ := p.Hash(t.Context(), "a", "correct horse")
 	assert.NotEqual(t, stored, again, "two hashes of one password are equal: the salt is not random")

@@ -1,7 +1,6 @@
 package signers
 
 import (
-	"bytes"
 	"context"
 	"crypto"
 	"crypto/rand"
@@ -68,8 +67,10 @@ func TestOpenSSLSignsLikeGo(t *testing.T) {
 				digest := sha256.Sum256(message)
 				got, err := h.Sign(t.Context(), key, message)
 				want, _ := rsa.SignPKCS1v15(nil, private, crypto.SHA256, digest[:])
-				if err != nil || !isValidSignature(key, digest[:], got) || key.Alg == "RS256" && !bytes.Equal(got, want) {
-					t.Errorf("%s: wrong signature, error %v", key.Alg, err)
+				assert.NoError(t, err, key.Alg)
+				assert.True(t, isValidSignature(key, digest[:], got), "the %s signature does not verify", key.Alg)
+				if key.Alg == "RS256" {
+					assert.Equal(t, want, got)
 				}
 			})
 		}

@@ -76,7 +76,7 @@ func parseSpec(entry string) (Spec, error) {
 		s.Tenants = []string{"default"}
 	}
 	switch t := s.Setup; {
-	case kind == wire.PKCS11 && (t.Token == "" || t.Module == "" || t.PINFile == ""):
+	case kind == wire.PKCS11 && slices.Contains([]string{t.Token, t.Module, t.PINFile}, ""):
 		return Spec{}, errors.New("pkcs11 needs token, module-path and pin-source")
 	case kind == wire.OpenSSL && (t.Token != "" || t.PINFile != ""):
 		return Spec{}, errors.New("openssl has no token and no pin-source")

@@ -229,9 +229,9 @@ func TestOnlyMembersExchangeKeys(t *testing.T) {
 		running := newTestCluster(t).start("a", tls.NoClientCert).ring
 		for name, ring := range map[string]*Keyring{"running": running, "starting": NewKeyring()} {
 			answer, err := ring.HandleExchange(t.Context(), "stranger", NewKeyring().encodeOwnKeys("a"))
-			if err == nil || answer != nil || ring.Counts().Keys != 1 {
-				t.Errorf("a %s node answers %d bytes and %v, and has %d keys", name, len(answer), err, ring.Counts().Keys)
-			}
+			assert.Error(t, err, name)
+			assert.Nil(t, answer, name)
+			assert.EqualValues(t, 1, ring.Counts().Keys, name)
 		}
 	})
 }

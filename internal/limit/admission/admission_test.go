@@ -204,8 +204,9 @@ func TestTenTimesTheCapacity(t *testing.T) {
 	}
 	for range floodRounds {
 		started, longest := step(10 * capacity)
-		if started != capacity || c.clock > 2*time.Second && longest > round {
-			t.Fatalf("at %s, %d requests start after up to %s", c.clock, started, longest)
+		require.EqualValues(t, capacity, started, "requests started at %s", c.clock)
+		if c.clock > 2*time.Second {
+			require.LessOrEqual(t, longest, round, "longest wait at %s", c.clock)
 		}
 		most := 10 * capacity * int(DefaultQueueTime/round+1)
 		require.LessOrEqual(t, l.byAge.Len(), most)

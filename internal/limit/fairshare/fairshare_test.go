@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"runtime"
-	"strings"
 	"sync"
 	"testing"
 
@@ -232,9 +231,9 @@ func TestManyAtOnce(t *testing.T) {
 		})
 	}
 	all.Wait()
-	if present, _ := l.Load(); present != 0 || len(l.tenants) != 0 {
-		t.Errorf("%d places are lost, of %s", present, strings.Join(tenantNames(l), ", "))
-	}
+	present, _ := l.Load()
+	assert.Zero(t, present, "places that were never released")
+	assert.Empty(t, tenantNames(l))
 }
 
 func tenantNames(l *Queue) (out []string) {

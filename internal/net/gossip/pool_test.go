@@ -427,9 +427,9 @@ func TestAdvertisedAddress(t *testing.T) {
 	b := start(t, "n2", func(c *gossip.Config) { c.AdvertiseAddr = "192.0.2.1:7946" })
 	assert.Equal(t, "192.0.2.1:7946", b.Addr())
 	host, port, err := net.SplitHostPort(a.Addr())
-	if err != nil || host != "192.0.2.1" || port == "0" {
-		t.Errorf("advertised as %s, want the given address with the port that was bound", a.Addr())
-	}
+	require.NoError(t, err)
+	assert.Equal(t, "192.0.2.1", host)
+	assert.NotEqual(t, "0", port, "want the port that was bound")
 }
 
 func TestConfigHidesItsKeys(t *testing.T) {

@@ -86,8 +86,9 @@ func (l *until) Close() error { return l.close() }
 // canPass reports whether err comes from the operating system and leaves the listener usable. accept(2)
 // reports a lack of resources in this way, and also the network errors of a single connection.
 func canPass(err error) bool {
-	var errno syscall.Errno
-	return errors.As(err, &errno) && errno != syscall.EBADF && errno != syscall.EINVAL && errno != syscall.ENOTSOCK
+	errno, ok := errors.AsType[syscall.Errno](err)
+	isBroken := errno == syscall.EBADF || errno == syscall.EINVAL || errno == syscall.ENOTSOCK
+	return ok && !isBroken
 }
 
 // FitConnections returns the number of connections that a server may keep open: want, or fewer if the limit

@@ -13,7 +13,9 @@ func (c *Client) isAllowed(address netip.Addr) bool {
 	}
 	address = address.Unmap()
 	switch {
-	case !address.IsValid() || address.IsLinkLocalUnicast() || address.IsMulticast() || address.IsUnspecified():
+	case !address.IsValid() || address.IsUnspecified():
+		return false
+	case address.IsLinkLocalUnicast() || address.IsMulticast():
 		return false
 	case c.cfg.Loopback && address.IsLoopback():
 		return true

@@ -94,14 +94,19 @@ func (c *Client) checkDialAddress(_, address string, _ syscall.RawConn) error {
 // Check validates a URL's syntax and rejects a forbidden literal IP address. It does not use the network.
 func (c *Client) Check(raw string) error {
 	u, err := url.Parse(raw)
-	if err != nil || len(raw) > maxURL || u.Host == "" || u.User != nil || u.Fragment != "" || strings.ContainsAny(raw, "#\\ \t\r\n") || u.Opaque != "" {
+	if err != nil || len(raw) > maxURL || strings.ContainsAny(raw, "#\\ \t\r\n") {
+		return ErrURL
+	}
+	if u.Host == "" || u.User != nil || u.Opaque != "" {
 		return ErrURL
 	}
 	address, addressErr := netip.ParseAddr(u.Hostname())
-	if u.Scheme != "https" && (u.Scheme != "http" || !c.cfg.Loopback || addressErr != nil || !address.IsLoopback()) {
+	allowsHTTP := c.cfg.Loopback && addressErr == nil && address.IsLoopback()
+	if u.Scheme != "https" && (u.Scheme != "http" || !allowsHTTP) {
 		return ErrURL
 	}
-	if name := strings.TrimSuffix(strings.ToLower(u.Hostname()), "."); (name == "localhost" || strings.HasSuffix(name, ".localhost")) && !c.allowsLoopback() {
+	name := strings.TrimSuffix(strings.ToLower(u.Hostname()), ".")
+	if (name == "localhost" || strings.HasSuffix(name, ".localhost")) && !c.allowsLoopback() {
 		return ErrAddress
 	}
 	if addressErr == nil && !c.isAllowed(address) {
@@ -199,7 +204,7 @@ func (c *Client) do(ctx context.Context, method, raw string, form url.Values, ac
 	return resp, nil
 }
 
-// isJSON reports whether contentType is acceptable for a JSON document. Object stores such as S3 serve a file
+// isJSON reports whether contentType is acceptable for a JSON document. Object stores serve a file
 // without an extension, like openid-configuration, as an octet stream.
 func isJSON(contentType string) bool {
 	media, _, _ := strings.Cut(strings.ToLower(contentType), ";")

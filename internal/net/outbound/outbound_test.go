@@ -129,8 +129,9 @@ func TestFetches(t *testing.T) {
 		"/good": nil, "/redirect": ErrResponse, "/missing": ErrResponse, "/html": ErrResponse, "/bomb": ErrResponse, "/endless": ErrTooLarge,
 	} {
 		body, err := c.Get(t.Context(), s.URL+path, 1000)
-		if !errors.Is(err, want) || err == nil && string(body) != `{"keys":[]}` {
-			t.Errorf("%s: %q, %v; want %v", path, body, err, want)
+		assert.ErrorIs(t, err, want, path)
+		if err == nil {
+			assert.Equal(t, `{"keys":[]}`, string(body), path)
 		}
 	}
 	body, err := c.GetJWT(t.Context(), s.URL+"/object", 1000)

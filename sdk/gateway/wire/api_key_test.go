@@ -3,6 +3,8 @@ package wire
 import (
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
 func FuzzParseAPIKey(f *testing.F) {
@@ -13,8 +15,10 @@ func FuzzParseAPIKey(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		k, err := ParseAPIKey(&Event{Tenant: "default", Target: id, Data: data})
-		if err == nil && (k.Hash.ID() != id || k.Tenant != "default" || string(data) == start+`,"referrers":["a"]}`) {
-			t.Errorf("accepted %s", data)
+		if err == nil {
+			assert.Equal(t, id, k.Hash.ID())
+			assert.Equal(t, "default", k.Tenant)
+			assert.NotEqual(t, start+`,"referrers":["a"]}`, string(data), "an unknown restriction was ignored")
 		}
 	})
 }

@@ -42,6 +42,11 @@ type Snapshot struct {
 	Count       uint64
 }
 
+// IsBefore reports whether the snapshot is older than the given position in the event log.
+func (s Snapshot) IsBefore(epoch, head uint64) bool {
+	return s.Epoch < epoch || s.Epoch == epoch && s.Head < head
+}
+
 // EncodeSnapshot writes items to w as a compressed snapshot for gateways. epoch is the cluster's restore
 // count and head is its latest event number. The items' sequence numbers must strictly increase and not
 // exceed head. If items yields an error, the snapshot is left incomplete, so readers reject it.

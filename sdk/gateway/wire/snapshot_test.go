@@ -82,8 +82,11 @@ func TestDamagedSnapshotIsRefused(t *testing.T) {
 			got, s, err := decode(bytes.NewReader(flipped))
 			// Flipping a bit that the compression ignores is harmless, but the content must then be
 			// unchanged.
-			if err == nil && (s.Head != 100 || s.Cluster != "c1" || !reflect.DeepEqual(got, sampleEvents(20))) {
-				t.Errorf("byte %d flipped by %#x changes what is read", n, bit)
+			if err == nil {
+				damage := fmt.Sprintf("byte %d flipped by %#x", n, bit)
+				assert.EqualValues(t, 100, s.Head, damage)
+				assert.Equal(t, "c1", s.Cluster, damage)
+				assert.Equal(t, sampleEvents(20), got, damage)
 			}
 		}
 	}

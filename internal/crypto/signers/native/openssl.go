@@ -107,7 +107,7 @@ func (s *opensslSession) answer(q *wire.Request) (wire.Reply, error) {
 			}
 		}
 		return wire.Reply{}, nil
-	case q.Op != wire.Sign || q.Alg != wire.RS256 && q.Alg != wire.PS256 || len(q.Key) == 0 || len(q.Data) != sha256.Size:
+	case q.Op != wire.Sign || !canSign(q.Alg, q.Key, q.Data):
 		return wire.Reply{}, errors.New("OpenSSL only signs with RS256 and PS256")
 	}
 	k, err := s.findKey(q.Alg, q.Key)
@@ -117,10 +117,16 @@ func (s *opensslSession) answer(q *wire.Request) (wire.Reply, error) {
 	k.used = time.Now()
 	signature := make([]byte, maxSignature)
 	size := uintptr(len(signature))
-	if !succeeded(call(s.sign, k.context, uintptr(unsafe.Pointer(&signature[0])), uintptr(unsafe.Pointer(&size)), uintptr(unsafe.Pointer(&q.Data[0])), sha256.Size)) {
+	if !succeeded(call(s.sign, k.context, uintptr(unsafe.Pointer(&signature[0])), uintptr(unsafe.Pointer(&size)),
+		uintptr(unsafe.Pointer(&q.Data[0])), sha256.Size)) {
 		return wire.Reply{}, s.takeError("sign")
 	}
 	return wire.Reply{Data: signature[:size]}, nil
+}
+
+func canSign(alg string, key, digest []byte) bool {
+	isRSA := alg == wire.RS256 || alg == wire.PS256
+	return isRSA && len(key) > 0 && len(digest) == sha256.Size
 }
 
 // findKey returns the parsed form of a PKCS #8 key, and parses the key on first use.
@@ -167,7 +173,9 @@ func (s *opensslSession) prepareContext(alg string, der []byte) (uintptr, error)
 	if alg == wire.PS256 {
 		padding = paddingPSS
 	}
-	ok := succeeded(call(s.signInit, context)) && succeeded(call(s.setPadding, context, padding)) && succeeded(call(s.setDigest, context, call(s.sha256)))
+	ok := succeeded(call(s.signInit, context)) &&
+		succeeded(call(s.setPadding, context, padding)) &&
+		succeeded(call(s.setDigest, context, call(s.sha256)))
 	if ok && alg == wire.PS256 {
 		ok = succeeded(call(s.setSaltLength, context, sha256.Size))
 	}

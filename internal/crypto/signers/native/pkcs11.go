@@ -42,12 +42,15 @@ type algorithm struct {
 var rsaTemplate = template{ckaModulusBits: encodeNumbers(rsaBits), ckaPublicExponent: {1, 0, 1}}
 
 var algorithms = map[string]algorithm{
-	wire.ES256: {generate: ckmECKeyPairGen, sign: ckmECDSA, public: template{ckaECParams: {6, 8, 0x2a, 0x86, 0x48, 0xce, 0x3d, 3, 1, 7}}}, // the OID of P-256
-	wire.EdDSA: {generate: ckmEdwardsKeyPairGen, sign: ckmEdDSA, public: template{ckaECParams: {6, 3, 0x2b, 0x65, 0x70}}},                 // the OID of Ed25519
+	// the OID of P-256
+	wire.ES256: {generate: ckmECKeyPairGen, sign: ckmECDSA, public: template{ckaECParams: {6, 8, 0x2a, 0x86, 0x48, 0xce, 0x3d, 3, 1, 7}}},
+	// the OID of Ed25519
+	wire.EdDSA: {generate: ckmEdwardsKeyPairGen, sign: ckmEdDSA, public: template{ckaECParams: {6, 3, 0x2b, 0x65, 0x70}}},
 	wire.PS256: {generate: ckmRSAKeyPairGen, sign: ckmRSAPKCSPSS, public: rsaTemplate, parameter: encodeNumbers(ckmSHA256, ckgMGF1SHA256, sha256.Size)},
 	wire.RS256: {
 		generate: ckmRSAKeyPairGen, sign: ckmRSAPKCS, public: rsaTemplate,
-		prefix: []byte{0x30, 0x31, 0x30, 0x0d, 6, 9, 0x60, 0x86, 0x48, 1, 0x65, 3, 4, 2, 1, 5, 0, 4, 0x20}, // DigestInfo of SHA-256 (RFC 8017 §9.2)
+		// DigestInfo of SHA-256 (RFC 8017 §9.2)
+		prefix: []byte{0x30, 0x31, 0x30, 0x0d, 6, 9, 0x60, 0x86, 0x48, 1, 0x65, 3, 4, 2, 1, 5, 0, 4, 0x20},
 	},
 }
 
@@ -152,8 +155,8 @@ func (m *module) logIn(session uintptr, pinFile string) error {
 }
 
 func isAny(err error, values ...returnValue) bool {
-	var have returnValue
-	return errors.As(err, &have) && slices.Contains(values, have)
+	have, ok := errors.AsType[returnValue](err)
+	return ok && slices.Contains(values, have)
 }
 
 // deviceSession is one PKCS #11 session.
@@ -244,7 +247,9 @@ func (s *deviceSession) signWith(key uintptr, alg algorithm, data []byte) ([]byt
 	data = slices.Concat(alg.prefix, data)
 	signature := make([]byte, maxSignature)
 	size := uintptr(len(signature))
-	if err := s.call(cSign, s.handle, uintptr(unsafe.Pointer(&data[0])), uintptr(len(data)), uintptr(unsafe.Pointer(&signature[0])), uintptr(unsafe.Pointer(&size))); err != nil {
+	err := s.call(cSign, s.handle, uintptr(unsafe.Pointer(&data[0])), uintptr(len(data)),
+		uintptr(unsafe.Pointer(&signature[0])), uintptr(unsafe.Pointer(&size)))
+	if err != nil {
 		return nil, fmt.Errorf("sign: %w", err)
 	}
 	return signature[:size], nil
@@ -363,7 +368,8 @@ func (s *deviceSession) findObjects(t template) (found []uintptr, err error) {
 	var batch [64]uintptr
 	var count uintptr
 	for {
-		if err := s.call(cFindObjects, s.handle, uintptr(unsafe.Pointer(&batch)), uintptr(len(batch)), uintptr(unsafe.Pointer(&count))); err != nil {
+		err := s.call(cFindObjects, s.handle, uintptr(unsafe.Pointer(&batch)), uintptr(len(batch)), uintptr(unsafe.Pointer(&count)))
+		if err != nil {
 			return nil, fmt.Errorf("search: %w", err)
 		}
 		if count == 0 {
