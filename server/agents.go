@@ -32,12 +32,12 @@ func (s *Services) collectActivity(ctx context.Context, q *grants.ActivityQuery)
 	defer cancel()
 	complete = true
 	var mu sync.Mutex
-	var asked sync.WaitGroup
+	var wg sync.WaitGroup
 	for _, id := range s.node.NodeIDs() {
 		if id == s.node.ID() {
 			continue
 		}
-		asked.Go(func() {
+		wg.Go(func() {
 			var report grants.ActivityReport
 			answer, err := s.node.Ask(ctx, id, topicActivity, body)
 			if err == nil {
@@ -52,6 +52,6 @@ func (s *Services) collectActivity(ctx context.Context, q *grants.ActivityQuery)
 			all.Merge(&report)
 		})
 	}
-	asked.Wait()
+	wg.Wait()
 	return all, complete
 }

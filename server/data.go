@@ -151,13 +151,13 @@ func samePort(want, last string) string {
 	if err != nil {
 		return want
 	}
-	again := net.JoinHostPort(host, lastPort)
-	l, err := net.Listen("tcp", again)
+	lastAddr := net.JoinHostPort(host, lastPort)
+	l, err := net.Listen("tcp", lastAddr)
 	if err != nil {
 		return want
 	}
 	_ = l.Close()
-	return again
+	return lastAddr
 }
 
 // sealingKeys loads or generates the keys that encrypt stored secrets. share holds the keys as text, to send

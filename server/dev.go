@@ -50,16 +50,16 @@ func (s *Server) demoClient(ctx context.Context) (id, secret string, err error) 
 			return "", "", err
 		}
 	}
-	made, err := s.services.Clients.Create(ctx, v, tokens.DefaultTenant, &clients.Registration{
+	client, err := s.services.Clients.Create(ctx, v, tokens.DefaultTenant, &clients.Registration{
 		ClientID: "demo", ClientName: "Demo client of --dev", Scope: "read write",
 	})
 	if errors.Is(err, command.Exists) {
-		made, err = s.services.Clients.RotateSecret(ctx, v, tokens.DefaultTenant, "demo", clients.UntilNext, 0)
+		client, err = s.services.Clients.RotateSecret(ctx, v, tokens.DefaultTenant, "demo", clients.UntilNext, 0)
 	}
 	if err != nil {
 		return "", "", err
 	}
-	return "demo", made.Secret(), nil
+	return "demo", client.Secret(), nil
 }
 
 // demoGateway registers the gateway for --dev and stores its credential in creds.

@@ -36,7 +36,7 @@ func checkDisk(dir string, allow bool) error {
 
 // checkFileSystem is checkDisk for the magic number of a file system (see statfs(2)).
 func checkFileSystem(magic int64, allow bool) error {
-	if name, is := networkFS[magic]; is && !allow {
+	if name, ok := networkFS[magic]; ok && !allow {
 		return config.NewError("data_dir", "is on "+name+", a network file system", "use a local disk, or set storage.allow_network_fs if its locking and fsync are reliable")
 	}
 	return nil

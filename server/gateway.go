@@ -93,7 +93,7 @@ func RunGateway(ctx context.Context, cfg config.Gateway, process Process) error 
 	}
 	drain, cancel := context.WithTimeout(context.Background(), cfg.ShutdownTimeout)
 	defer cancel()
-	shut := srv.Shutdown(drain)
+	shutdownErr := srv.Shutdown(drain)
 	stop()
 	select {
 	case unsaved := <-synced:
@@ -101,15 +101,15 @@ func RunGateway(ctx context.Context, cfg config.Gateway, process Process) error 
 			log.Error("the cache file can't be written; it lacks the latest events", "error", unsaved)
 		}
 	case <-time.After(max(cfg.ShutdownTimeout, minSyncStop)): // a long response may have used up the time of the drain
-		shut = errors.Join(shut, errors.New("the gateway did not stop in time; its cache file may lack the latest events"))
+		shutdownErr = errors.Join(shutdownErr, errors.New("the gateway did not stop in time; its cache file may lack the latest events"))
 	}
-	if untold := g.Deregister(context.Background()); untold != nil {
-		log.Warn("the gateway could not deregister; receipts treat it like a gateway that has crashed", "error", untold)
+	if deregisterErr := g.Deregister(context.Background()); deregisterErr != nil {
+		log.Warn("the gateway could not deregister; receipts treat it like a gateway that has crashed", "error", deregisterErr)
 	}
-	if shut == nil {
+	if shutdownErr == nil {
 		return err
 	}
-	return errors.Join(err, shut)
+	return errors.Join(err, shutdownErr)
 }
 
 // startGatewayListeners opens all configured addresses, serves them and prints the ready line. Each listener

@@ -41,19 +41,19 @@ func (g *gatewayMetrics) Collect(to chan<- prometheus.Metric) {
 		count    int
 		age, lag float64
 	}
-	by := map[string]worst{}
+	groups := map[string]worst{}
 	head := g.head()
 	for _, i := range g.pollers.LocalInstances() {
 		if !i.Live {
 			continue
 		}
-		w := by[i.Gateway]
+		w := groups[i.Gateway]
 		w.count++
 		w.age = max(w.age, float64(i.SeenMS)/1000)
 		w.lag = max(w.lag, float64(head)-float64(min(i.Head, head)))
-		by[i.Gateway] = w
+		groups[i.Gateway] = w
 	}
-	for id, w := range by {
+	for id, w := range groups {
 		if id == "" {
 			id = "operator"
 		}

@@ -14,12 +14,12 @@ const lostHistoryAlarm = 72 * time.Hour
 func (s *Server) checkHistory() error {
 	cluster, _ := s.node.LocalView().Cluster()
 	loss := cluster.GetLostHistory()
-	noticed := time.UnixMilli(loss.GetNoticedAt())
-	if loss == nil || time.Since(noticed) > lostHistoryAlarm {
+	noticedAt := time.UnixMilli(loss.GetNoticedAt())
+	if loss == nil || time.Since(noticedAt) > lostHistoryAlarm {
 		return nil
 	}
 	return fmt.Errorf("the cluster has lost acknowledged writes: at %s, the gateway %s knew another history up to event %d; repeat recent revocations and deletions (docs/operate/runbooks/KeyraftHistoryLost.md)",
-		noticed.UTC().Format(time.RFC3339), loss.GetGateway(), loss.GetSeq())
+		noticedAt.UTC().Format(time.RFC3339), loss.GetGateway(), loss.GetSeq())
 }
 
 func (s *Server) newHistoryCollector() prometheus.Collector {

@@ -77,12 +77,12 @@ func (s *Services) newNTLM() *identity.NTLM {
 		n.Domain = ntlm.NewDomain(s.cfg.NTLM.Helper)
 	}
 	n.Audit = func(ctx context.Context, client *state.Client, user string, ok bool) error {
-		by := audit.Origin{Tenant: client.GetTenant(), Actor: "client " + client.GetId(), Address: httpapi.ClientIPFrom(ctx)}
+		origin := audit.Origin{Tenant: client.GetTenant(), Actor: "client " + client.GetId(), Address: httpapi.ClientIPFrom(ctx)}
 		if !ok {
-			s.Events.Count(audit.Event{Tenant: by.Tenant, Actor: by.Actor, Action: "refuse", Kind: "login by NTLM", Target: user, Address: by.Address})
+			s.Events.Count(audit.Event{Tenant: origin.Tenant, Actor: origin.Actor, Action: "refuse", Kind: "login by NTLM", Target: user, Address: origin.Address})
 			return nil
 		}
-		return audit.RecordAction(audit.WithOrigin(ctx, by), s.Propose, "accept", "login by NTLM", user)
+		return audit.RecordAction(audit.WithOrigin(ctx, origin), s.Propose, "accept", "login by NTLM", user)
 	}
 	return n
 }

@@ -5,11 +5,11 @@ import "fmt"
 // checkIssuer returns an error if the cluster's issuer is not the one in this node's configuration. Another
 // node has then changed the issuer, and this node would change it back at its next start.
 func (s *Server) checkIssuer() error {
-	have := s.clusterIssuer()
-	if s.cfg.Issuer == "" || have == "" || have == s.cfg.Issuer {
+	clusterIssuer := s.clusterIssuer()
+	if s.cfg.Issuer == "" || clusterIssuer == "" || clusterIssuer == s.cfg.Issuer {
 		return nil
 	}
-	return fmt.Errorf("this node is configured with the issuer %s, but the cluster uses %s; set the same issuer on every node", s.cfg.Issuer, have)
+	return fmt.Errorf("this node is configured with the issuer %s, but the cluster uses %s; set the same issuer on every node", s.cfg.Issuer, clusterIssuer)
 }
 
 // listWarnings returns the problems that an operator should fix, although the node works.

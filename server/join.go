@@ -63,8 +63,8 @@ func askMember(ctx context.Context, api string, fingerprint [32]byte) (member fo
 			}
 			return member, nil
 		}
-		var failed *net.OpError
-		if errors.Is(err, errOtherCluster) || errors.As(err, &failed) && failed.Op == "dial" {
+		var opErr *net.OpError
+		if errors.Is(err, errOtherCluster) || errors.As(err, &opErr) && opErr.Op == "dial" {
 			break // the other scheme would change nothing
 		}
 	}
@@ -112,8 +112,8 @@ func fetchClusterAddr(ctx context.Context, client *http.Client, at string) (stri
 	}
 	a, err := client.Do(q)
 	if err != nil {
-		if wrapped, ok := errors.AsType[*url.Error](err); ok {
-			err = wrapped.Err // the wrapper repeats the URL
+		if urlErr, ok := errors.AsType[*url.Error](err); ok {
+			err = urlErr.Err // the wrapper repeats the URL
 		}
 		return "", err
 	}

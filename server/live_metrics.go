@@ -81,9 +81,9 @@ func (s *Server) collectCounters(ctx context.Context) map[string]adminapi.NodeMe
 	defer cancel()
 	all := map[string]adminapi.NodeMetrics{}
 	var mu sync.Mutex
-	var asked sync.WaitGroup
+	var wg sync.WaitGroup
 	for _, id := range s.node.NodeIDs() {
-		asked.Go(func() {
+		wg.Go(func() {
 			body, err := s.node.Ask(ctx, id, topicMetrics, nil)
 			var c adminapi.NodeMetrics
 			if err != nil || json.Unmarshal(body, &c) != nil {
@@ -94,7 +94,7 @@ func (s *Server) collectCounters(ctx context.Context) map[string]adminapi.NodeMe
 			all[id] = c
 		})
 	}
-	asked.Wait()
+	wg.Wait()
 	return all
 }
 

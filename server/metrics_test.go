@@ -33,7 +33,7 @@ func gatherSeries(t *testing.T, c prometheus.Collector) map[string]map[string]fl
 	return out
 }
 
-func TestFiguresCountPanics(t *testing.T) {
+func TestMetricsCountPanics(t *testing.T) {
 	t.Parallel()
 	f := newRequestMetrics(nil)
 	f.observeRequest(httpapi.Observation{Route: "/a", Method: "GET", Status: 200})
@@ -44,9 +44,9 @@ func TestFiguresCountPanics(t *testing.T) {
 	assert.EqualValues(t, 2, got["keyraft_http_requests_total"]["GET /a 500 "], "%v", got)
 }
 
-// TestCertificatesShowTheirEnd checks that expiry is exported for the current certificate, and omitted if
+// TestMetricsShowCertificateExpiry checks that expiry is exported for the current certificate, and omitted if
 // there is no certificate.
-func TestCertificatesShowTheirEnd(t *testing.T) {
+func TestMetricsShowCertificateExpiry(t *testing.T) {
 	t.Parallel()
 	cert, err := devCertificate("127.0.0.1:0")
 	require.NoError(t, err)

@@ -67,19 +67,19 @@ func listenerExpires(conf *tls.Config) func() time.Time {
 		if conf == nil {
 			return time.Time{}
 		}
-		var shown *tls.Certificate
+		var cert *tls.Certificate
 		if conf.GetCertificate != nil {
-			shown, _ = conf.GetCertificate(nil) // nil on error
+			cert, _ = conf.GetCertificate(nil) // nil on error
 		} else if len(conf.Certificates) > 0 {
-			shown = &conf.Certificates[0]
+			cert = &conf.Certificates[0]
 		}
-		if shown == nil || len(shown.Certificate) == 0 {
+		if cert == nil || len(cert.Certificate) == 0 {
 			return time.Time{}
 		}
-		leaf := shown.Leaf
+		leaf := cert.Leaf
 		if leaf == nil {
 			var err error
-			if leaf, err = x509.ParseCertificate(shown.Certificate[0]); err != nil {
+			if leaf, err = x509.ParseCertificate(cert.Certificate[0]); err != nil {
 				return time.Time{}
 			}
 		}

@@ -45,8 +45,8 @@ func (s *Server) printReady() error {
 	if err != nil {
 		return err
 	}
-	shown, _ := line["admin_token"].(string)
-	welcome := "\n" + s.formatWelcome(issuer, shown) + "\n"
+	token, _ := line["admin_token"].(string)
+	welcome := "\n" + s.formatWelcome(issuer, token) + "\n"
 	out := append(raw, '\n')
 	if s.cfg.Terminal {
 		out = []byte(welcome)

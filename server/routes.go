@@ -235,7 +235,7 @@ func (s *Services) authenticateBearer(v *state.View, token string) (tokens.Calle
 }
 
 // authenticateCertificate identifies a gateway by its certificate and intermediates, or returns false.
-func (s *Services) authenticateCertificate(v *state.View, cert *x509.Certificate, between []*x509.Certificate) (tokens.Caller, bool) {
-	g := access.GatewayByCertificate(v, cert, between, s.clientCAs.get(), s.cfg.Now())
+func (s *Services) authenticateCertificate(v *state.View, cert *x509.Certificate, intermediates []*x509.Certificate) (tokens.Caller, bool) {
+	g := access.GatewayByCertificate(v, cert, intermediates, s.clientCAs.get(), s.cfg.Now())
 	return tokens.Caller{Tenants: g.GetTenants()}, g != nil
 }

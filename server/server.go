@@ -435,7 +435,7 @@ func serveOps(ctx context.Context, l net.Listener, h http.Handler, log *slog.Log
 
 // drainAndClose waits for running requests, transfers leadership and closes the stores.
 func (s *Server) drainAndClose() error {
-	begun := time.Now()
+	start := time.Now()
 	ctx, cancel := context.WithTimeout(context.Background(), s.cfg.ShutdownTimeout)
 	defer cancel()
 	half, cancelHalf := context.WithTimeout(ctx, s.cfg.ShutdownTimeout/2)
@@ -447,7 +447,7 @@ func (s *Server) drainAndClose() error {
 	wait := s.finishAudit(ctx)
 	err := s.closeNodeAndMail(ctx)
 	wait()
-	s.log.Info("stopped", "after", time.Since(begun).Round(time.Millisecond).String())
+	s.log.Info("stopped", "after", time.Since(start).Round(time.Millisecond).String())
 	return err
 }
 
@@ -496,16 +496,16 @@ func (s *Server) awaitMembership(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, membershipTimeout)
 	defer cancel()
 	for {
-		votes, should := s.node.VoterStatus()
+		isVoter, shouldVote := s.node.VoterStatus()
 		nodes, gateways := s.node.GossipAddrs()
 		nodePoolReady := s.cfg.GossipAddr == "" || nodes != ""
 		gatewayPoolReady := s.cfg.GatewayGossipAddr == "" || gateways != ""
-		if votes == should && nodePoolReady && gatewayPoolReady {
+		if isVoter == shouldVote && nodePoolReady && gatewayPoolReady {
 			return
 		}
 		select {
 		case <-ctx.Done():
-			s.log.Warn("this node serves, but does not vote yet; it will once it has caught up", "votes", votes, "should", should)
+			s.log.Warn("this node serves, but does not vote yet; it will once it has caught up", "votes", isVoter, "should", shouldVote)
 			return
 		case <-time.After(5 * time.Millisecond):
 		}

@@ -135,9 +135,9 @@ func TestAPortInUseChangesNothing(t *testing.T) {
 	}
 }
 
-// TestANameIsMadeOnce checks that a generated node ID survives a failed start, because the node's certificate
+// TestNodeIDIsGeneratedOnce checks that a generated node ID survives a failed start, because the node's certificate
 // contains it.
-func TestANameIsMadeOnce(t *testing.T) {
+func TestNodeIDIsGeneratedOnce(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	first, second := config.Config{Data: dir}, config.Config{Data: dir}

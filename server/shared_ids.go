@@ -48,7 +48,7 @@ func (s *sharedIDs) Run(ctx context.Context) {
 	var epoch, level uint64 // values at the last scan
 	for ctx.Err() == nil {
 		if now := s.view().Counters(); now.Epoch != epoch || now.Level != level {
-			if err := s.check(ctx, func(worked time.Duration) { rest(rowsPauseFactor * worked) }); err == nil {
+			if err := s.check(ctx, func(workTime time.Duration) { rest(rowsPauseFactor * workTime) }); err == nil {
 				epoch, level = now.Epoch, now.Level
 			}
 		}
@@ -58,7 +58,7 @@ func (s *sharedIDs) Run(ctx context.Context) {
 
 // check finds and logs the clients that have the same ID as a user. After each chunk of clients, it calls
 // rest with the time spent, so that the caller can pause the scan.
-func (s *sharedIDs) check(ctx context.Context, rest func(worked time.Duration)) error {
+func (s *sharedIDs) check(ctx context.Context, rest func(workTime time.Duration)) error {
 	var found []sharedID
 	for _, t := range s.view().Tenants() {
 		if people, err := s.view().ListUsers(t.GetId(), "", 1); err != nil {
@@ -67,28 +67,28 @@ func (s *sharedIDs) check(ctx context.Context, rest func(worked time.Duration)) 
 			continue
 		}
 		for after, more := "", true; more && len(found) < maxSharedIDs; {
-			began := time.Now()
+			start := time.Now()
 			v := s.view()
 			names := v.ClientNames(t.GetId(), after, sharedIDsChunk)
 			for _, c := range names {
 				after = c.ID
-				one, err := findSharedID(v, t.GetId(), c.ID)
+				clash, err := findSharedID(v, t.GetId(), c.ID)
 				if err != nil {
 					return err
 				}
-				if one != nil && len(found) < maxSharedIDs {
-					found = append(found, *one)
+				if clash != nil && len(found) < maxSharedIDs {
+					found = append(found, *clash)
 				}
 			}
 			more = len(names) == sharedIDsChunk
-			rest(time.Since(began))
+			rest(time.Since(start))
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}
 		}
 	}
-	for _, one := range found {
-		s.log.Warn("a client has the id of a user: delete the client and register it under another id", "tenant", one.tenant, "client", one.id, "user", one.username)
+	for _, clash := range found {
+		s.log.Warn("a client has the id of a user: delete the client and register it under another id", "tenant", clash.tenant, "client", clash.id, "user", clash.username)
 	}
 	s.found.Store(&found)
 	return nil
@@ -97,7 +97,7 @@ func (s *sharedIDs) check(ctx context.Context, rest func(worked time.Duration)) 
 // findSharedID checks whether a client's ID equals a user's ID or pairwise subject, so that their tokens
 // could have the same sub. It returns the client and the user's name, or nil if there is no such user.
 func findSharedID(v *state.View, tenant, client string) (*sharedID, error) {
-	if is, err := v.IsSubject(tenant, client); err != nil || !is {
+	if isSubject, err := v.IsSubject(tenant, client); err != nil || !isSubject {
 		return nil, err
 	}
 	user, err := v.UserBySubject(tenant, client)
@@ -118,11 +118,11 @@ func (s *sharedIDs) ListWarnings() []string {
 	}
 	var out []string
 	v := s.view()
-	for _, one := range *found {
-		if _, there := v.Client(one.tenant, one.id); !there {
+	for _, clash := range *found {
+		if _, ok := v.Client(clash.tenant, clash.id); !ok {
 			continue
 		}
-		if now, err := findSharedID(v, one.tenant, one.id); err == nil && now != nil {
+		if now, err := findSharedID(v, clash.tenant, clash.id); err == nil && now != nil {
 			out = append(out, now.String())
 		}
 	}

@@ -47,24 +47,24 @@ func (r *tableRows) Run(ctx context.Context) {
 		}
 	}
 	for ctx.Err() == nil {
-		r.count(ctx, rowsChunk, func(worked time.Duration) { rest(rowsPauseFactor * worked) })
+		r.count(ctx, rowsChunk, func(workTime time.Duration) { rest(rowsPauseFactor * workTime) })
 		rest(rowsEvery)
 	}
 }
 
 // count counts the rows of each table with expiring rows, and calls rest to pause after each chunk. It stops
 // silently on a storage error, which is reported elsewhere.
-func (r *tableRows) count(ctx context.Context, chunk int, rest func(worked time.Duration)) {
+func (r *tableRows) count(ctx context.Context, chunk int, rest func(workTime time.Duration)) {
 	for i, table := range state.ExpiringTables() {
 		rows := 0
 		for after, first := []byte(nil), true; first || after != nil; first = false {
-			began := time.Now()
+			start := time.Now()
 			n, last, err := r.view().Count(table, after, chunk)
 			if err != nil || ctx.Err() != nil {
 				return
 			}
 			rows, after = rows+n, last
-			rest(time.Since(began))
+			rest(time.Since(start))
 		}
 		r.counts[i].Store(int64(rows))
 	}

@@ -80,20 +80,20 @@ func loadDevCertificate(cfg *config.Config) (*tls.Certificate, error) {
 	if err != nil {
 		return nil, err
 	}
-	if kept, err := tls.LoadX509KeyPair(certFile, keyFile); err == nil && isReusable(kept.Leaf, host) {
-		return &kept, nil
+	if oldCert, err := tls.LoadX509KeyPair(certFile, keyFile); err == nil && isReusable(oldCert.Leaf, host) {
+		return &oldCert, nil
 	}
-	made, err := devCertificate(cfg.APIAddr)
+	newCert, err := devCertificate(cfg.APIAddr)
 	if err != nil {
 		return nil, err
 	}
-	key, err := x509.MarshalPKCS8PrivateKey(made.PrivateKey)
+	key, err := x509.MarshalPKCS8PrivateKey(newCert.PrivateKey)
 	if err != nil {
 		return nil, err
 	}
-	return made, errors.Join(
+	return newCert, errors.Join(
 		writePrivate(keyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})),
-		writePrivate(certFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: made.Certificate[0]})),
+		writePrivate(certFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: newCert.Certificate[0]})),
 	)
 }
 

@@ -70,12 +70,12 @@ func (h *hydra) Create(ctx context.Context, r *plugin.ClientRequest) (*plugin.Cl
 	if want.ID == "" {
 		want.ID = want.Name
 	}
-	made, err := h.callClientAPI(ctx, r, http.MethodPost, "/admin/clients", want)
+	client, err := h.callClientAPI(ctx, r, http.MethodPost, "/admin/clients", want)
 	if status.Code(err) == codes.AlreadyExists {
 		r.Client.Id = want.ID
 		return h.RotateSecret(ctx, r) // the first attempt's secret was lost
 	}
-	return made, err
+	return client, err
 }
 
 func toHydraClient(c *plugin.Client) *client {
@@ -112,12 +112,12 @@ func (h *hydra) Update(ctx context.Context, r *plugin.ClientRequest) (*plugin.Cl
 // RotateSecret generates a new client secret and stores it in Hydra.
 func (h *hydra) RotateSecret(ctx context.Context, r *plugin.ClientRequest) (*plugin.Client, error) {
 	next := rand.Text()
-	made, err := h.patch(ctx, r, map[string]any{"client_secret": next})
+	client, err := h.patch(ctx, r, map[string]any{"client_secret": next})
 	if err != nil {
 		return nil, err
 	}
-	made.Secret = next
-	return made, nil
+	client.Secret = next
+	return client, nil
 }
 
 func (h *hydra) patch(ctx context.Context, r *plugin.ClientRequest, members map[string]any) (*plugin.Client, error) {
@@ -171,11 +171,11 @@ func (h *hydra) Introspect(ctx context.Context, r *plugin.TokenRequest) (*plugin
 	if err := h.callAdminAPI(ctx, r.GetConnection(), http.MethodPost, "/admin/oauth2/introspect", form, &claims); err != nil {
 		return nil, err
 	}
-	var said struct{ Active bool }
-	if err := json.Unmarshal(claims, &said); err != nil {
+	var reply struct{ Active bool }
+	if err := json.Unmarshal(claims, &reply); err != nil {
 		return nil, status.Error(codes.Internal, "Hydra's response is not JSON")
 	}
-	return &plugin.Introspection{Active: said.Active, Claims: claims}, nil
+	return &plugin.Introspection{Active: reply.Active, Claims: claims}, nil
 }
 
 // RevokeToken revokes a client's token.
@@ -187,16 +187,18 @@ func (h *hydra) RevokeToken(ctx context.Context, r *plugin.TokenRequest) (*plugi
 	return &plugin.Revoked{}, nil
 }
 
-func (h *hydra) postForm(ctx context.Context, at string, form url.Values, by *plugin.Client, out any) error {
-	return h.call(ctx, http.MethodPost, at, form, out, func(r *http.Request) { r.SetBasicAuth(url.QueryEscape(by.GetId()), url.QueryEscape(by.GetSecret())) })
+func (h *hydra) postForm(ctx context.Context, endpoint string, form url.Values, client *plugin.Client, out any) error {
+	return h.call(ctx, http.MethodPost, endpoint, form, out, func(r *http.Request) {
+		r.SetBasicAuth(url.QueryEscape(client.GetId()), url.QueryEscape(client.GetSecret()))
+	})
 }
 
 func (h *hydra) callAdminAPI(ctx context.Context, c *plugin.Connection, method, path string, body, out any) error {
-	at := strings.TrimSuffix(settingValue(c.GetSettings(), "admin_url"), "/")
-	if at == "" {
+	endpoint := strings.TrimSuffix(settingValue(c.GetSettings(), "admin_url"), "/")
+	if endpoint == "" {
 		return status.Error(codes.InvalidArgument, "connection.admin_url: it is missing")
 	}
-	return h.call(ctx, method, at+path, body, out, func(r *http.Request) {
+	return h.call(ctx, method, endpoint+path, body, out, func(r *http.Request) {
 		if token := settingValue(c.GetSettings(), "admin_token"); token != "" {
 			r.Header.Set("Authorization", "Bearer "+token)
 		}
@@ -205,7 +207,7 @@ func (h *hydra) callAdminAPI(ctx context.Context, c *plugin.Connection, method, 
 
 // call sends body to a Hydra URL as a form or JSON, and decodes the response into out. The sign callback adds
 // credentials to the request. Failures are returned as gRPC status errors.
-func (h *hydra) call(ctx context.Context, method, at string, body, out any, sign func(*http.Request)) error {
+func (h *hydra) call(ctx context.Context, method, endpoint string, body, out any, sign func(*http.Request)) error {
 	var text []byte
 	media := "application/json"
 	switch body := body.(type) {
@@ -218,7 +220,7 @@ func (h *hydra) call(ctx context.Context, method, at string, body, out any, sign
 			return status.Error(codes.Internal, err.Error())
 		}
 	}
-	r, err := http.NewRequestWithContext(ctx, method, at, bytes.NewReader(text))
+	r, err := http.NewRequestWithContext(ctx, method, endpoint, bytes.NewReader(text))
 	if err != nil {
 		return status.Error(codes.InvalidArgument, "connection.admin_url: it is not a URL")
 	}
@@ -243,11 +245,11 @@ func (h *hydra) call(ctx context.Context, method, at string, body, out any, sign
 }
 
 func statusError(code int, text []byte) error {
-	var said struct {
+	var reply struct {
 		Code        string `json:"error"`
 		Description string `json:"error_description"`
 	}
-	_ = json.Unmarshal(text, &said) // the status is enough if the body is not JSON
+	_ = json.Unmarshal(text, &reply) // the status is enough if the body is not JSON
 	kind := codes.FailedPrecondition
 	switch {
 	case code == http.StatusConflict:
@@ -263,5 +265,5 @@ func statusError(code int, text []byte) error {
 	case code < http.StatusBadRequest:
 		kind = codes.Internal
 	}
-	return status.Error(kind, strings.Trim(said.Code+" "+said.Description, " "))
+	return status.Error(kind, strings.Trim(reply.Code+" "+reply.Description, " "))
 }

@@ -15,9 +15,9 @@ import (
 
 func TestMain(m *testing.M) { contract.Main(m, main) }
 
-// TestContract runs the connector contract tests against the plug-in. To test a real server, replace the
+// TestHydraPluginMeetsConnectorContract runs the connector contract tests against the plug-in. To test a real server, replace the
 // fake's URL with the server's.
-func TestContract(t *testing.T) {
+func TestHydraPluginMeetsConnectorContract(t *testing.T) {
 	s := &fakeHydra{t: t}
 	h := httptest.NewServer(s.routes())
 	t.Cleanup(h.Close)

@@ -237,6 +237,6 @@ func (m *Mailer) dial(ctx context.Context) (net.Conn, error) {
 // isPermanent reports whether the server refused this mail for good (RFC 5321 §4.2.1). A failed login is not
 // permanent, because the operator can correct the password file.
 func isPermanent(err error) bool {
-	refused, ok := errors.AsType[*mail.SendError](err)
-	return ok && refused.ErrorCode() >= 500
+	sendErr, ok := errors.AsType[*mail.SendError](err)
+	return ok && sendErr.ErrorCode() >= 500
 }

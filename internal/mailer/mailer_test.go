@@ -47,8 +47,8 @@ func messageTo(to string) Message {
 	return Message{Tenant: "acme", To: to, Subject: "Grüße", Body: "Öffnen Sie\n.\n" + strings.Repeat("a=b", 100) + "\n", Language: "de"}
 }
 
-// TestWithARealServer sends mails to aiosmtpd.
-func TestWithARealServer(t *testing.T) {
+// TestMailReachesRealSMTPServer sends mails to aiosmtpd.
+func TestMailReachesRealSMTPServer(t *testing.T) {
 	testsuite.Join(t, "mail")
 	t.Parallel()
 	server := testpeer.StartSMTP(t)
@@ -167,8 +167,8 @@ func TestTheQueueIsBoundedForEachTenant(t *testing.T) {
 	}
 }
 
-// TestASilentServerIsLeft checks that the end of the context closes the connection.
-func TestASilentServerIsLeft(t *testing.T) {
+// TestSendGivesUpOnSilentServer checks that the end of the context closes the connection.
+func TestSendGivesUpOnSilentServer(t *testing.T) {
 	t.Parallel()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)

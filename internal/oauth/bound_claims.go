@@ -13,12 +13,12 @@ const separators = "/:"
 // JSON pointer (RFC 6901). For an array, one matching element is enough. Numbers and booleans are compared as
 // JSON text. Missing claims, null, objects and emails marked as unverified never match.
 func ClaimMatches(claims map[string]json.RawMessage, name string, patterns []string) bool {
-	beside, last := claimAt(claims, name)
-	value, ok := beside[last]
+	siblings, last := claimAt(claims, name)
+	value, ok := siblings[last]
 	if !ok {
 		return false
 	}
-	if verified, said := beside["email_verified"]; last == "email" && said && strings.Trim(string(verified), `"`) != "true" {
+	if verified, ok := siblings["email_verified"]; last == "email" && ok && strings.Trim(string(verified), `"`) != "true" {
 		return false
 	}
 	var list []json.RawMessage
@@ -33,7 +33,7 @@ func ClaimMatches(claims map[string]json.RawMessage, name string, patterns []str
 
 // claimAt finds a claim by name or JSON pointer. It returns the object that contains the claim and the
 // claim's key in that object. If the claim is missing, the object does not have that key.
-func claimAt(claims map[string]json.RawMessage, name string) (beside map[string]json.RawMessage, last string) {
+func claimAt(claims map[string]json.RawMessage, name string) (siblings map[string]json.RawMessage, last string) {
 	path, nested := strings.CutPrefix(name, "/")
 	if !nested {
 		return claims, name
@@ -87,14 +87,14 @@ func matchesPattern(pattern, text string) bool {
 
 // matchesSegment reports whether one segment matches a pattern, in which * matches any text, including none.
 func matchesSegment(pattern, text string) bool {
-	first, rest, wild := strings.Cut(pattern, "*")
-	if !wild {
+	first, rest, hasWildcard := strings.Cut(pattern, "*")
+	if !hasWildcard {
 		return pattern == text
 	}
 	text, ok := strings.CutPrefix(text, first)
 	for ok {
 		var next string
-		if next, rest, wild = strings.Cut(rest, "*"); !wild {
+		if next, rest, hasWildcard = strings.Cut(rest, "*"); !hasWildcard {
 			return strings.HasSuffix(text, next)
 		}
 		_, text, ok = strings.Cut(text, next)

@@ -99,8 +99,8 @@ func TestUnverifiedAddressesFitNothing(t *testing.T) {
 	}
 }
 
-// TestSharedIssuers checks which claim conditions are enough to restrict an issuer shared by many customers.
-func TestSharedIssuers(t *testing.T) {
+// TestSharedIssuersNeedAnOwnerClaim checks which claim conditions are enough to restrict an issuer shared by many customers.
+func TestSharedIssuersNeedAnOwnerClaim(t *testing.T) {
 	t.Parallel()
 	const github = "https://token.actions.githubusercontent.com"
 	for _, tt := range []struct {

@@ -51,7 +51,7 @@ func TestErrorAnswers(t *testing.T) {
 	}
 }
 
-func TestWithCopies(t *testing.T) {
+func TestWithMethodsCopyTheError(t *testing.T) {
 	t.Parallel()
 	first := oauth.UseDPoPNonce.With("use the nonce")
 	second := first.WithRetryAfter(3).WithChallenge("DPoP error=\"use_dpop_nonce\"\r\nX: y").WithStatus(401)

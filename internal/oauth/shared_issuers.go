@@ -110,8 +110,8 @@ func (s *SharedIssuer) RestrictsOwner(name string, patterns []string) bool {
 // For example, "acme/*" matches only one GitHub organization. An email pattern with a wildcard needs a fixed
 // domain that is not a public mail provider's.
 func (o *OwnerClaim) namesOwner(pattern string) bool {
-	head, rest, wild := strings.Cut(pattern, "*")
-	if !wild {
+	head, rest, hasWildcard := strings.Cut(pattern, "*")
+	if !hasWildcard {
 		return true
 	}
 	if o.Name == "email" {

@@ -24,9 +24,9 @@ func startAgedNode(c *fakeCluster, age string) *fakeNode {
 	return n
 }
 
-// TestTheAgeOfTheNodeCounts checks that the time for which a node has been cut off from its leader counts
+// TestNodeDataAgeAddsToStaleness checks that the time for which a node has been cut off from its leader counts
 // toward MaxStaleness.
-func TestTheAgeOfTheNodeCounts(t *testing.T) {
+func TestNodeDataAgeAddsToStaleness(t *testing.T) {
 	t.Parallel()
 	c := newFakeCluster(t, "c1")
 	n := startAgedNode(c, "240000")

@@ -95,8 +95,8 @@ func (g *Gateway) checkAPIKey(u *resolvedRequest, v *view) (*entry, *Refusal) {
 // knowsRevokedAPIKey reports whether the gateway still has the revocation of a key.
 func (g *Gateway) knowsRevokedAPIKey(v *view, tenant, id string) bool {
 	for _, issuer := range [...]string{"", ownIssuer} {
-		of := v.set.newSearch(g.cache.hash.hashTarget(tenant, issuer, verify.KindAPIKey, id))
-		if _, found := of.next(); found {
+		search := v.set.newSearch(g.cache.hash.hashTarget(tenant, issuer, verify.KindAPIKey, id))
+		if _, found := search.next(); found {
 			return true
 		}
 	}

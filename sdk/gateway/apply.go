@@ -73,7 +73,7 @@ func (v *view) withDelta(d *wire.Delta, since uint64, hash *hasher, cfg *Config)
 		return next, err
 	}
 	var adds []*wire.Event
-	var more []verify.Revocation
+	var newWindows []verify.Revocation
 	var changed []*wire.Event
 	for i := range d.Items {
 		e := &d.Items[i]
@@ -85,7 +85,7 @@ func (v *view) withDelta(d *wire.Delta, since uint64, hash *hasher, cfg *Config)
 		case !isRevocationKind(e.Kind):
 		case e.IssuedAfter != 0:
 			next.keys.normalizeIssuer(e)
-			more = append(more, revocationOf(e))
+			newWindows = append(newWindows, revocationOf(e))
 		default:
 			next.keys.normalizeIssuer(e)
 			adds = append(adds, e)
@@ -97,7 +97,7 @@ func (v *view) withDelta(d *wire.Delta, since uint64, hash *hasher, cfg *Config)
 	if len(adds) > 0 && v.set.len()+len(adds) > cfg.MaxRevocations {
 		return next, errFull
 	}
-	if next.windows, err = v.windows.withAdded(more); err != nil {
+	if next.windows, err = v.windows.withAdded(newWindows); err != nil {
 		return next, err
 	}
 	if next.keys, err = next.keys.withRegistry(changed, cfg.Logger); err != nil {
@@ -123,7 +123,7 @@ func (g *Gateway) needsKeys(d *wire.Delta, since uint64) (seq uint64) {
 // installSnapshot replaces the gateway's data with a snapshot from a node, but keeps known revocations that
 // have not expired. `more` holds the snapshot's revocations of tokens issued within a time window, and `set`
 // holds all its other revocations. `changed` holds its key managers and APIs, if it includes them.
-func (g *Gateway) installSnapshot(at snapshotInfo, set *revset, more []verify.Revocation, changed []*wire.Event) error {
+func (g *Gateway) installSnapshot(at snapshotInfo, set *revset, newWindows []verify.Revocation, changed []*wire.Event) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	v := g.view.Load()
@@ -132,7 +132,7 @@ func (g *Gateway) installSnapshot(at snapshotInfo, set *revset, more []verify.Re
 	}
 	cutoff := g.sweepCutoff()
 	kept := v.windows.withoutExpired(cutoff)
-	kept, err := kept.withAdded(more)
+	kept, err := kept.withAdded(newWindows)
 	if err != nil {
 		return err
 	}

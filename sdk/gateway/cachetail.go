@@ -76,17 +76,17 @@ func (w *cacheWriter) save() (*view, error) {
 		return nil, nil
 	}
 	now := g.cfg.Clock.Boot()
-	whole := !w.ownsFile() || w.tail > max(minTail, w.copy/4) || now-w.written > rewriteEvery
+	needsRewrite := !w.ownsFile() || w.tail > max(minTail, w.copy/4) || now-w.written > rewriteEvery
 	var content []byte
 	g.mu.Lock() // a newer revocation may replace an older one in the set, so the set must not change meanwhile
 	v, changes := g.view.Load(), g.unsaved
 	g.unsaved = unsaved{}
-	if whole = whole || changes.whole; whole {
+	if needsRewrite = needsRewrite || changes.whole; needsRewrite {
 		content = g.encodeCache(v)
 	}
 	g.mu.Unlock()
 	var err error
-	if whole {
+	if needsRewrite {
 		w.written = now
 		err = w.replaceFile(content)
 	} else if len(changes.deltas) > 0 {

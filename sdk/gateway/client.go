@@ -96,7 +96,7 @@ func (c *client) do(ctx context.Context, make func() (*http.Request, error)) (*h
 
 // doAs is like do, in the name of the given start of this process. id is nil before Run.
 func (c *client) doAs(ctx context.Context, id *processID, make func() (*http.Request, error)) (*http.Response, error) {
-	for again := true; ; again = false {
+	for canRetry := true; ; canRetry = false {
 		req, err := make()
 		if err != nil {
 			return nil, err
@@ -127,7 +127,7 @@ func (c *client) doAs(ctx context.Context, id *processID, make func() (*http.Req
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", errCredential, err)
 		}
-		if !changed || !again {
+		if !changed || !canRetry {
 			return nil, errCredential
 		}
 	}
@@ -220,18 +220,18 @@ func (c *client) pollEvents(ctx context.Context, clock Clock, node string, from 
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	q := "?since=" + strconv.FormatUint(from.since, 10) + "&wait=" + strconv.Itoa(int(wait.Seconds())) + "s" +
+	query := "?since=" + strconv.FormatUint(from.since, 10) + "&wait=" + strconv.Itoa(int(wait.Seconds())) + "s" +
 		"&instance=" + url.QueryEscape(c.instance) + "&" + wire.ParamAlso + "=" + registryKinds
 	if confirmed < from.since {
-		q += "&" + wire.ParamConfirmed + "=" + strconv.FormatUint(confirmed, 10)
+		query += "&" + wire.ParamConfirmed + "=" + strconv.FormatUint(confirmed, 10)
 	}
 	if from.hash != "" {
-		q += "&" + wire.ParamHash + "=" + url.QueryEscape(from.hash)
+		query += "&" + wire.ParamHash + "=" + url.QueryEscape(from.hash)
 	}
 	if from.known {
-		q += "&epoch=" + strconv.FormatUint(from.epoch, 10)
+		query += "&epoch=" + strconv.FormatUint(from.epoch, 10)
 	}
-	return c.get(ctx, clock, node+"/gateway/v1/revocations"+q, wire.TypeProto, wire.MaxDeltaBytes)
+	return c.get(ctx, clock, node+"/gateway/v1/revocations"+query, wire.TypeProto, wire.MaxDeltaBytes)
 }
 
 // parseDelta decodes a poll response as protobuf or JSON, depending on its media type.

@@ -54,14 +54,14 @@ func (c *confirmer) settle(ctx context.Context, file *cacheWriter) {
 	id := g.recordedAs.Load()
 	v := g.view.Load()
 	stopped := g.stopRefusedStreams()
-	begun := g.cfg.Clock.Boot()
+	start := g.cfg.Clock.Boot()
 	saved, err := file.saveResumable(id) // covers v or a later view
 	if err != nil {
 		text := "revocations are enforced but not confirmed: " + err.Error()
 		if g.saveProblem.Swap(&text) == nil {
 			g.cfg.Logger.Error("the cache file can't be written; receipts wait for this gateway until its disk or cache_file is repaired", "error", err)
 		}
-		sleepFor(ctx, retryPause+retryFactor*(g.cfg.Clock.Boot()-begun))
+		sleepFor(ctx, retryPause+retryFactor*(g.cfg.Clock.Boot()-start))
 		return
 	}
 	if g.saveProblem.Swap(nil) != nil {

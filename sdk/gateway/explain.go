@@ -47,8 +47,8 @@ func (g *Gateway) Explain(ctx context.Context, r Request) Explanation {
 		return ExplainAccepted(rules, tenant, r.Token, e.claims.verifier.manager)
 	}
 	if e != nil && refusal.KeyManager == "" {
-		one := *refusal // it may be shared
-		refusal = one.withManager(e.claims.verifier.manager)
+		clone := *refusal // it may be shared
+		refusal = clone.withManager(e.claims.verifier.manager)
 	}
 	return ExplainRefused(refusal.Reason, refusal.KeyManager, refusal.Scope, api)
 }

@@ -149,8 +149,8 @@ func TestForeignAndFutureCacheMeetTheCluster(t *testing.T) {
 	})
 }
 
-// TestFailMode tests each fail mode when all nodes are unreachable beyond the staleness limit.
-func TestFailMode(t *testing.T) {
+// TestFailModeAppliesWhileStale tests each fail mode when all nodes are unreachable beyond the staleness limit.
+func TestFailModeAppliesWhileStale(t *testing.T) {
 	t.Parallel()
 	for _, mode := range []gateway.FailMode{gateway.FailClosed, gateway.FailOpen} {
 		t.Run(string(mode), func(t *testing.T) {
@@ -187,9 +187,9 @@ func TestFailMode(t *testing.T) {
 	}
 }
 
-// TestPauseCounts suspends the machine, which stops Go's monotonic clock but not the boot and wall clocks.
+// TestSuspendedTimeAddsToStaleness suspends the machine, which stops Go's monotonic clock but not the boot and wall clocks.
 // The first validation afterwards must fail, even if a response from before the pause arrives.
-func TestPauseCounts(t *testing.T) {
+func TestSuspendedTimeAddsToStaleness(t *testing.T) {
 	t.Parallel()
 	faketime.RunInProcess(t, func(t *testing.T) {
 		c := newFakeCluster(t, "c1")

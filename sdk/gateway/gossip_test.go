@@ -17,9 +17,9 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
-// TestForgedHead checks that a head forged with the gossip key causes at most five polls a second and
+// TestForgedHeadOnlyTriggersPolls checks that a head forged with the gossip key causes at most five polls a second and
 // nothing else. A gossiped node address receives the credential only if it is local.
-func TestForgedHead(t *testing.T) {
+func TestForgedHeadOnlyTriggersPolls(t *testing.T) {
 	t.Parallel()
 	c := newFakeCluster(t, "c1")
 	n, second := c.start(), c.start()

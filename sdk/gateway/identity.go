@@ -82,8 +82,8 @@ func (i *Identity) LogValue() slog.Value { return slog.StringValue(i.String()) }
 // HasScope reports whether the token has the scope (RFC 6749 §3.3).
 func (i *Identity) HasScope(scope string) bool {
 	for rest := i.Scope; rest != ""; {
-		var one string
-		if one, rest, _ = strings.Cut(rest, " "); one == scope {
+		var item string
+		if item, rest, _ = strings.Cut(rest, " "); item == scope {
 			return true
 		}
 	}

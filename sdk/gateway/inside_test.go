@@ -84,8 +84,8 @@ func TestCacheKeepsItsBound(t *testing.T) {
 	assert.LessOrEqual(t, unsafe.Sizeof(entry{})+8, uintptr(entryOverhead))
 }
 
-// TestSameDigestOtherToken: the whole token is compared, not its digest alone.
-func TestSameDigestOtherToken(t *testing.T) {
+// TestDigestCollisionIsACacheMiss: the whole token is compared, not its digest alone.
+func TestDigestCollisionIsACacheMiss(t *testing.T) {
 	t.Parallel()
 	c := newCache(*testHasher(), 1<<20)
 	c.put(&entry{id: digest{1, 2}, token: "one"})
@@ -330,9 +330,9 @@ func TestRevocationOutlivesTheToken(t *testing.T) {
 	assert.Zero(t, g.view.Load().set.len(), "the revocation is never dropped")
 }
 
-// TestGossipNamesNoStranger checks that a server announced by a holder of the gossip key gets no credential
+// TestGossipedNodeMustBeAuthenticated checks that a server announced by a holder of the gossip key gets no credential
 // and no polls, even with a publicly trusted certificate.
-func TestGossipNamesNoStranger(t *testing.T) {
+func TestGossipedNodeMustBeAuthenticated(t *testing.T) {
 	t.Parallel()
 	addrs := []string{"stranger.example:443", "127.0.0.1:9", ""}
 	own := &tls.Config{RootCAs: x509.NewCertPool()}

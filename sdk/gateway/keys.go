@@ -117,7 +117,7 @@ func (k *keyring) withDocument(doc *wire.Keys) (*keyring, error) {
 	c.next.at, c.next.only = doc.Head, doc.Tenant
 	c.next.covers = cmp.Or(doc.Covers, k.covers)
 	names := formerNames(doc)
-	here := make(map[*verifier]bool, len(doc.Issuers))
+	isListed := make(map[*verifier]bool, len(doc.Issuers))
 	for i := range doc.Issuers {
 		s := &doc.Issuers[i]
 		issuers := []string{s.Issuer}
@@ -126,15 +126,15 @@ func (k *keyring) withDocument(doc *wire.Keys) (*keyring, error) {
 				issuers = append(issuers, name)
 			}
 		}
-		old, made, err := k.verifierForIssuer(s, issuers)
+		old, next, err := k.verifierForIssuer(s, issuers)
 		if err != nil {
 			return nil, err
 		}
-		here[old], here[made] = true, true
-		c.put(old, made)
+		isListed[old], isListed[next] = true, true
+		c.put(old, next)
 	}
 	for _, p := range k.verifiers {
-		if p.listed && !here[p] {
+		if p.listed && !isListed[p] {
 			c.removeManager(p)
 		}
 	}
@@ -147,7 +147,7 @@ func formerNames(doc *wire.Keys) map[string]string {
 	names := make(map[string]string)
 	for _, s := range doc.Issuers {
 		for _, name := range s.FormerIssuers {
-			if other, twice := names[name]; twice && other != s.Issuer {
+			if other, ok := names[name]; ok && other != s.Issuer {
 				names[name] = ""
 				continue
 			}
@@ -218,17 +218,17 @@ func (c *change) applyKeysEvent(k *keyring, e *wire.Event) (hasKeys bool, err er
 		}
 		issuers = append(issuers, name)
 	}
-	old, made, err := k.verifierForIssuer(s, issuers)
+	old, next, err := k.verifierForIssuer(s, issuers)
 	if err != nil {
 		return false, err
 	}
-	c.put(old, made)
+	c.put(old, next)
 	return true, nil
 }
 
 // verifierForIssuer returns a token verifier (made) that uses the public keys in s and accepts the given iss
 // values. old is the verifier that it replaces, or nil. If nothing changed, next is old.
-func (k *keyring) verifierForIssuer(s *wire.Issuer, issuers []string) (old, made *verifier, err error) {
+func (k *keyring) verifierForIssuer(s *wire.Issuer, issuers []string) (old, next *verifier, err error) {
 	name := cmp.Or(s.KeyManager, match.Resident)
 	m := &match.Manager{Tenant: s.Tenant, Name: name, Issuers: issuers, Own: name == match.Resident, DefaultAudience: s.DefaultAudience}
 	m.Disabled = m.Own && k.off[m.Tenant]
@@ -236,14 +236,14 @@ func (k *keyring) verifierForIssuer(s *wire.Issuer, issuers []string) (old, made
 	if old != nil && old.listed && old.isUnchanged(m, s.JWKS) {
 		return old, old, nil
 	}
-	made = &verifier{manager: m, jwks: s.JWKS, listed: true}
+	next = &verifier{manager: m, jwks: s.JWKS, listed: true}
 	if !m.Own {
-		made.reading = &verify.ClaimMapping{ClientID: "client_id"}
+		next.reading = &verify.ClaimMapping{ClientID: "client_id"}
 	}
-	if made.keys, err = keySet(s.JWKS); err != nil {
+	if next.keys, err = keySet(s.JWKS); err != nil {
 		return nil, nil, fmt.Errorf("keys of %s: %w", s.Issuer, err)
 	}
-	return old, made, nil
+	return old, next, nil
 }
 
 // isUnchanged reports whether p already has the keys jwks, and what a key document says about m.

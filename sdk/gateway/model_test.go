@@ -28,10 +28,10 @@ type modelRevocation struct {
 	lost   bool
 }
 
-// TestModel runs random histories of revocations, lagging nodes, compactions, restores and truncated
+// TestGatewayAgreesWithModel runs random histories of revocations, lagging nodes, compactions, restores and truncated
 // responses against three nodes. The published (epoch, head) must never decrease. Once in sync, the gateway
 // must reject exactly the revoked tokens.
-func TestModel(t *testing.T) {
+func TestGatewayAgreesWithModel(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(6) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {

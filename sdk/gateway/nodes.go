@@ -121,7 +121,7 @@ func (n *nodes) markHealthy(url string) {
 
 // markFailed records a node's failure and starts an exponential backoff from 50 ms to 5 s. Jitter shortens it
 // by up to half.
-func (n *nodes) markFailed(url, why string) {
+func (n *nodes) markFailed(url, problem string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, x := range n.list {
@@ -129,7 +129,7 @@ func (n *nodes) markFailed(url, why string) {
 			pause := min(firstPause<<min(x.fails, 10), maxPause)
 			x.fails++
 			x.until = n.clock.Boot() + pause - rand.N(pause/2)
-			x.why = why
+			x.why = problem
 		}
 	}
 }
@@ -165,7 +165,7 @@ func (n *nodes) preferredURLs(limit int) []string {
 
 // setDiscovered replaces the node URLs from one discovery source. It drops nodes that no source lists, except
 // configured nodes and the current node.
-func (n *nodes) setDiscovered(by source, urls []string) {
+func (n *nodes) setDiscovered(origin source, urls []string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	named := make(map[string]bool, len(urls))
@@ -174,9 +174,9 @@ func (n *nodes) setDiscovered(by source, urls []string) {
 	}
 	kept := n.list[:0]
 	for _, x := range n.list {
-		x.sources &^= by
+		x.sources &^= origin
 		if named[x.url] {
-			x.sources |= by
+			x.sources |= origin
 		}
 		if x.listed || x.sources != 0 || x.url == n.current {
 			kept = append(kept, x)
@@ -187,7 +187,7 @@ func (n *nodes) setDiscovered(by source, urls []string) {
 	n.list = kept
 	for u := range named {
 		if len(n.list) < maxNodes {
-			n.list = append(n.list, &node{url: u, sources: by})
+			n.list = append(n.list, &node{url: u, sources: origin})
 		}
 	}
 }

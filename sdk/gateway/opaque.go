@@ -221,9 +221,9 @@ func parseIntrospection(body []byte) (*introspection, error) {
 		return nil, errInactive
 	}
 	if len(in.Audience) > 0 {
-		var one string
-		if json.Unmarshal(in.Audience, &one) == nil && one != "" {
-			in.audience = []string{one}
+		var value string
+		if json.Unmarshal(in.Audience, &value) == nil && value != "" {
+			in.audience = []string{value}
 		} else if err := json.Unmarshal(in.Audience, &in.audience); err != nil {
 			return nil, errors.New("aud in the response is neither a string nor a list")
 		}

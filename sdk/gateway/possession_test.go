@@ -24,7 +24,7 @@ func newDPoPProof(t testing.TB, by *testproof.Key, token string, change map[stri
 	return by.SignProof(t, testproof.WithChanges(c, change))
 }
 
-func TestBoundTokens(t *testing.T) {
+func TestBoundTokensNeedProofOfPossession(t *testing.T) {
 	t.Parallel()
 	c := newFakeCluster(t, "c1")
 	cfg := c.config(c.start())
@@ -155,7 +155,7 @@ func TestAGatewayFullOfProofsRefuses(t *testing.T) {
 	assert.Equal(t, gateway.ProofUsed, gateway.ReasonOf(err), "an old one: %v", err)
 }
 
-func TestOpaqueBoundTokens(t *testing.T) {
+func TestOpaqueBoundTokensNeedProofOfPossession(t *testing.T) {
 	t.Parallel()
 	c := newFakeCluster(t, "c1")
 	g, _ := startGateway(t, c.config(c.start()))

@@ -73,9 +73,9 @@ func (k *keyring) replaceRegistry(events []*wire.Event, log *slog.Logger) (*keyr
 	return fresh.withRegistry(events, log)
 }
 
-func (p *verifier) withEnabled(on bool) *verifier {
+func (p *verifier) withEnabled(enabled bool) *verifier {
 	next, m := *p, *p.manager
-	m.Disabled = !on
+	m.Disabled = !enabled
 	next.manager = &m
 	return &next
 }
@@ -83,17 +83,17 @@ func (p *verifier) withEnabled(on bool) *verifier {
 // applyBuiltIn enables or disables a tenant's built-in key manager according to an event.
 func (c *change) applyBuiltIn(e *wire.Event, k *keyring) {
 	var in wire.Manager
-	off := json.Unmarshal(e.Data, &in) != nil || !bytes.Equal(e.Data, []byte("null")) && !in.Enabled
+	disabled := json.Unmarshal(e.Data, &in) != nil || !bytes.Equal(e.Data, []byte("null")) && !in.Enabled
 	next := make(map[string]bool, len(c.next.off)+1)
 	for tenant := range c.next.off {
 		next[tenant] = true
 	}
-	if delete(next, e.Tenant); off {
+	if delete(next, e.Tenant); disabled {
 		next[e.Tenant] = true
 	}
 	c.next.off = next
-	if old := k.residentVerifier(e.Tenant); old != nil && old.manager.Disabled != off {
-		c.put(old, old.withEnabled(!off))
+	if old := k.residentVerifier(e.Tenant); old != nil && old.manager.Disabled != disabled {
+		c.put(old, old.withEnabled(!disabled))
 	}
 }
 
@@ -115,14 +115,14 @@ func (c *change) applyManager(e *wire.Event, k *keyring, log *slog.Logger) {
 		}
 		return
 	}
-	made := newVerifier(&in, log)
-	made.event = &wire.Event{Seq: e.Seq, Tenant: e.Tenant, Kind: e.Kind, Target: e.Target, Data: bytes.Clone(e.Data)}
+	next := newVerifier(&in, log)
+	next.event = &wire.Event{Seq: e.Seq, Tenant: e.Tenant, Kind: e.Kind, Target: e.Target, Data: bytes.Clone(e.Data)}
 	if old != nil && old.event != nil && bytes.Equal(old.event.Data, e.Data) {
-		made = old
+		next = old
 	} else if old != nil && old.refresh != nil {
-		made.refresh, made.slots = old.refresh, old.slots
+		next.refresh, next.slots = old.refresh, old.slots
 	}
-	c.put(old, made)
+	c.put(old, next)
 }
 
 // newVerifier builds a verifier from a key manager definition. It logs and skips invalid rules.

@@ -73,9 +73,9 @@ func TestRestoreTakesBackWhatCameAfterTheBackup(t *testing.T) {
 	assertReason(t, g, c.mint(nil), "")
 }
 
-// TestLeakedKey checks that revoking a signing key rejects all its tokens, cached or new, whatever head
+// TestRevokedKeyRejectsItsTokens checks that revoking a signing key rejects all its tokens, cached or new, whatever head
 // they claim and even while the key is published. Tokens of the next key stay valid.
-func TestLeakedKey(t *testing.T) {
+func TestRevokedKeyRejectsItsTokens(t *testing.T) {
 	t.Parallel()
 	c := newFakeCluster(t, "c1")
 	g, _ := startGateway(t, c.config(c.start()))
@@ -114,9 +114,9 @@ func TestLeakedKey(t *testing.T) {
 	assertReason(t, g, c.mint(nil), "")
 }
 
-// TestKeyManagerRevoked checks that a key manager revocation without a window matches by head and key manager
+// TestRevokedKeyManagerRejectsItsTokens checks that a key manager revocation without a window matches by head and key manager
 // name, not by issuer.
-func TestKeyManagerRevoked(t *testing.T) {
+func TestRevokedKeyManagerRejectsItsTokens(t *testing.T) {
 	t.Parallel()
 	c := newFakeCluster(t, "c1")
 	g, _ := startGateway(t, c.config(c.start()))

@@ -77,7 +77,7 @@ func TestRecordNarrowsToRefuseMore(t *testing.T) {
 	assert.True(t, r.isExpired(660), "an end at 601 s")
 }
 
-func TestTargetPartsDoNotRun(t *testing.T) {
+func TestTargetDigestKeepsPartsApart(t *testing.T) {
 	t.Parallel()
 	h := testHasher()
 	seen := make(map[digest]string)
@@ -112,9 +112,9 @@ func TestASweepHidesNothingFromASearch(t *testing.T) {
 	assert.False(t, ok, "third %+v", r)
 }
 
-// TestReadersBesideTheWriter checks that readers find everything up to a published head while the tables grow
+// TestRevocationSetIsReadableDuringWrites checks that readers find everything up to a published head while the tables grow
 // and are swept.
-func TestReadersBesideTheWriter(t *testing.T) {
+func TestRevocationSetIsReadableDuringWrites(t *testing.T) {
 	t.Parallel()
 	h, set := testHasher(), newRevset()
 	var head atomic.Uint64
@@ -161,8 +161,8 @@ func TestReadersBesideTheWriter(t *testing.T) {
 	assert.LessOrEqual(t, got, len(ids)*9/8)
 }
 
-// TestRevocationMemory checks that a revocation uses at most 64 bytes at any fill level.
-func TestRevocationMemory(t *testing.T) {
+// TestRevocationMemoryIsBounded checks that a revocation uses at most 64 bytes at any fill level.
+func TestRevocationMemoryIsBounded(t *testing.T) {
 	var worst float64
 	set, before := newRevset(), heapBytes()
 	rng := rand.New(rand.NewPCG(1, 2))

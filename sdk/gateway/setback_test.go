@@ -54,10 +54,10 @@ func TestClockSetBackRevivesNothing(t *testing.T) {
 	testwait.Until(t, "the other tokens to pass after a restart", never)
 }
 
-// TestSlowClockMeetsASnapshot starts a gateway with a clock ten minutes behind, after the cluster has dropped
+// TestSlowClockRevivesNoTokenAfterSnapshot starts a gateway with a clock ten minutes behind, after the cluster has dropped
 // a revocation two minutes past the token's expiry. The token looks unexpired to the gateway but must be
 // rejected.
-func TestSlowClockMeetsASnapshot(t *testing.T) {
+func TestSlowClockRevivesNoTokenAfterSnapshot(t *testing.T) {
 	t.Parallel()
 	c := newFakeCluster(t, "c1")
 	k := newClock()

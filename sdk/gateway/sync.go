@@ -164,14 +164,14 @@ type polls struct {
 func (p *polls) start(ctx context.Context, probe bool) {
 	s := p.s
 	wait := pollWait
-	already := &p.waiting
+	inFlight := &p.waiting
 	if probe {
-		wait, already = 0, &p.probing
+		wait, inFlight = 0, &p.probing
 	}
-	if *already || !probe && s.g.cfg.Clock.Boot() < p.noLongPollUntil {
+	if *inFlight || !probe && s.g.cfg.Clock.Boot() < p.noLongPollUntil {
 		return
 	}
-	*already = true
+	*inFlight = true
 	s.reported = s.confirmer.await(ctx, s.since)
 	p.send(ctx, pollResult{probe: probe}, p.node, wait)
 }
@@ -479,9 +479,9 @@ func (s *syncer) forgetPosition() {
 func (s *syncer) load(ctx context.Context, node string) error {
 	g := s.g
 	set, count := newRevset(), 0
-	var more []verify.Revocation
+	var newWindows []verify.Revocation
 	var registry []*wire.Event
-	at, err := g.client.snapshot(ctx, g.cfg.Clock, node, func(e *wire.Event) error {
+	snapshot, err := g.client.snapshot(ctx, g.cfg.Clock, node, func(e *wire.Event) error {
 		if isRegistryKind(e.Kind) {
 			registry = append(registry, e)
 			return nil
@@ -497,7 +497,7 @@ func (s *syncer) load(ctx context.Context, node string) error {
 			set.add(&g.cache.hash, e)
 			return nil
 		}
-		if more = append(more, revocationOf(e)); len(more) > maxWindows {
+		if newWindows = append(newWindows, revocationOf(e)); len(newWindows) > maxWindows {
 			return errWindows
 		}
 		return nil
@@ -506,27 +506,27 @@ func (s *syncer) load(ctx context.Context, node string) error {
 		g.counts.badAnswers.Add(1)
 		return fmt.Errorf("snapshot: %w", err)
 	}
-	if at.Cluster != g.clusterID() {
+	if snapshot.Cluster != g.clusterID() {
 		g.counts.badAnswers.Add(1)
 		return fmt.Errorf("snapshot: %w: it is from another cluster", errInconsistent)
 	}
-	if s.known && at.IsBefore(s.epoch, s.since) {
+	if s.known && snapshot.IsBefore(s.epoch, s.since) {
 		return errBehind
 	}
 	// A snapshot has no keys events, so fetch the keys separately.
-	if err := s.keysAt(ctx, node, at.Epoch, at.Head); err != nil {
+	if err := s.keysAt(ctx, node, snapshot.Epoch, snapshot.Head); err != nil {
 		return err
 	}
-	if err := g.installSnapshot(at, set, more, registry); err != nil {
+	if err := g.installSnapshot(snapshot, set, newWindows, registry); err != nil {
 		return err
 	}
 	g.counts.snapshots.Add(1)
 	s.loaded = true
 	s.known = true
-	s.epoch = at.Epoch
-	s.since = at.Head
-	s.lacksRegistry = !at.hasRegistry
-	g.cfg.Logger.Info("snapshot installed", "node", node, "epoch", at.Epoch, "head", at.Head, "revocations", count)
+	s.epoch = snapshot.Epoch
+	s.since = snapshot.Head
+	s.lacksRegistry = !snapshot.hasRegistry
+	g.cfg.Logger.Info("snapshot installed", "node", node, "epoch", snapshot.Epoch, "head", snapshot.Head, "revocations", count)
 	g.notifySync()
 	return nil
 }

@@ -124,9 +124,9 @@ func TestReplayingNodeIsLeft(t *testing.T) {
 	})
 }
 
-// TestCutAtEachByte checks that a truncated poll response changes nothing, and that the next poll resumes.
+// TestTruncatedResponseIsNeverApplied checks that a truncated poll response changes nothing, and that the next poll resumes.
 // It truncates at every 24th byte; package wire tests every byte.
-func TestCutAtEachByte(t *testing.T) {
+func TestTruncatedResponseIsNeverApplied(t *testing.T) {
 	t.Parallel()
 	faketime.RunInProcess(t, func(t *testing.T) {
 		for at := 0; at < 240; at += 24 {
@@ -164,8 +164,8 @@ func countFailures(g *gateway.Gateway) (n int) {
 	return n
 }
 
-// TestPages checks that a paginated delta is applied completely and once.
-func TestPages(t *testing.T) {
+// TestPagedDeltasAreFollowedToTheHead checks that a paginated delta is applied completely and once.
+func TestPagedDeltasAreFollowedToTheHead(t *testing.T) {
 	t.Parallel()
 	faketime.RunInProcess(t, func(t *testing.T) {
 		c := newFakeCluster(t, "c1")
@@ -184,9 +184,9 @@ func TestPages(t *testing.T) {
 	})
 }
 
-// TestCompacted checks that a 410 response makes the gateway load the snapshot. An inconsistent response is
+// TestCompactedLogLeadsToSnapshot checks that a 410 response makes the gateway load the snapshot. An inconsistent response is
 // discarded and another node is used.
-func TestCompacted(t *testing.T) {
+func TestCompactedLogLeadsToSnapshot(t *testing.T) {
 	t.Parallel()
 	faketime.RunInProcess(t, func(t *testing.T) {
 		c := newFakeCluster(t, "c1")
@@ -273,9 +273,9 @@ func TestHostileNodeIsLeft(t *testing.T) {
 	}
 }
 
-// TestSnapshotAmidRevocations checks that revocations made during a snapshot download apply once the
+// TestRevocationsDuringSnapshotAreNotLost checks that revocations made during a snapshot download apply once the
 // gateway catches up. Older revocations must apply throughout.
-func TestSnapshotAmidRevocations(t *testing.T) {
+func TestRevocationsDuringSnapshotAreNotLost(t *testing.T) {
 	t.Parallel()
 	faketime.RunInProcess(t, func(t *testing.T) {
 		c := newFakeCluster(t, "c1")
@@ -334,8 +334,8 @@ func TestDamagedSnapshotIsNotTaken(t *testing.T) {
 	})
 }
 
-// TestTwoClusters: a gateway that is pointed at two clusters stays with one.
-func TestTwoClusters(t *testing.T) {
+// TestNodeOfAnotherClusterIsRefused: a gateway that is pointed at two clusters stays with one.
+func TestNodeOfAnotherClusterIsRefused(t *testing.T) {
 	t.Parallel()
 	faketime.RunInProcess(t, func(t *testing.T) {
 		ours, theirs := newFakeCluster(t, "c1"), newFakeCluster(t, "c2")
@@ -360,9 +360,9 @@ func TestTwoClusters(t *testing.T) {
 	})
 }
 
-// TestCredentialRenewed revokes the credential during a long poll. The gateway must report this and load
+// TestRejectedCredentialIsReadAgain revokes the credential during a long poll. The gateway must report this and load
 // the new credential file without a restart.
-func TestCredentialRenewed(t *testing.T) {
+func TestRejectedCredentialIsReadAgain(t *testing.T) {
 	t.Parallel()
 	faketime.RunInProcess(t, func(t *testing.T) {
 		c := newFakeCluster(t, "c1")
@@ -410,8 +410,8 @@ func TestSilentNodeIsLeftWithinTwoSeconds(t *testing.T) {
 	})
 }
 
-// TestKeysEvent tests a key rotation event with and without embedded keys.
-func TestKeysEvent(t *testing.T) {
+// TestKeysEventUpdatesSigningKeys tests a key rotation event with and without embedded keys.
+func TestKeysEventUpdatesSigningKeys(t *testing.T) {
 	t.Parallel()
 	faketime.RunInProcess(t, func(t *testing.T) {
 		for _, with := range []bool{true, false} {
@@ -500,8 +500,8 @@ func TestHeadWaitsForItsKeys(t *testing.T) {
 	})
 }
 
-// TestUnknownKey checks that key refreshes caused by unknown key IDs are rate-limited.
-func TestUnknownKey(t *testing.T) {
+// TestUnknownKeyTriggersRefresh checks that key refreshes caused by unknown key IDs are rate-limited.
+func TestUnknownKeyTriggersRefresh(t *testing.T) {
 	t.Parallel()
 	faketime.RunInProcess(t, func(t *testing.T) {
 		c := newFakeCluster(t, "c1")
@@ -535,9 +535,9 @@ func TestRunTwiceIsRefused(t *testing.T) {
 	})
 }
 
-// TestANodeThatDoesNotLetPollsWait tests a node that returns an empty response immediately, like a caching
+// TestImmediateEmptyPollsCauseNoBusyLoop tests a node that returns an empty response immediately, like a caching
 // proxy. Long polls to it must be no more frequent than short polls.
-func TestANodeThatDoesNotLetPollsWait(t *testing.T) {
+func TestImmediateEmptyPollsCauseNoBusyLoop(t *testing.T) {
 	t.Parallel()
 	faketime.RunInProcess(t, func(t *testing.T) {
 		c := newFakeCluster(t, "c1")

@@ -182,8 +182,8 @@ func (g *Gateway) checkFreshness(now time.Time, hasToken bool) Reason {
 // recheckEntry checks a cached token against the current time, revocations and keys. known is false if the
 // cache entry cannot be used and the token must be verified again.
 func (g *Gateway) recheckEntry(e *entry, v *view, u *resolvedRequest) (refusal *Refusal, known bool) {
-	if gone := e.finalRefusal.Load(); gone != nil {
-		return gone, true
+	if refusal := e.finalRefusal.Load(); refusal != nil {
+		return refusal, true
 	}
 	seconds, skew := u.now.Unix(), g.skew
 	if e.until != 0 && seconds >= e.until && u.held == nil {
@@ -210,9 +210,9 @@ func (g *Gateway) recheckEntry(e *entry, v *view, u *resolvedRequest) (refusal *
 		return nil, false
 	}
 	if v.isRevoked(e) {
-		gone := newRefusal(Revoked)
-		e.finalRefusal.Store(gone)
-		return gone, true
+		refusal := newRefusal(Revoked)
+		e.finalRefusal.Store(refusal)
+		return refusal, true
 	}
 	e.gen.Store(v.gen)
 	return nil, true
@@ -234,8 +234,8 @@ func (s *revset) isRevoked(e *entry) bool {
 }
 
 func (s *revset) coversTarget(id digest, t *target, c *verify.Claims) bool {
-	for of := s.newSearch(id); ; {
-		r, ok := of.next()
+	for search := s.newSearch(id); ; {
+		r, ok := search.next()
 		if !ok {
 			return false
 		}

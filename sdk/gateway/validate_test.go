@@ -156,9 +156,9 @@ func TestExpiryReachesTheCache(t *testing.T) {
 	})
 }
 
-// TestOpaque checks that concurrent callers share one introspection, the result is cached briefly, and a
+// TestOpaqueTokensAreIntrospectedAndCached checks that concurrent callers share one introspection, the result is cached briefly, and a
 // revocation applies immediately.
-func TestOpaque(t *testing.T) {
+func TestOpaqueTokensAreIntrospectedAndCached(t *testing.T) {
 	t.Parallel()
 	faketime.RunInProcess(t, func(t *testing.T) {
 		c := newFakeCluster(t, "c1")
@@ -338,7 +338,7 @@ func TestManyAtOnce(t *testing.T) {
 	}
 }
 
-func TestNewRefuses(t *testing.T) {
+func TestNewRefusesInvalidConfig(t *testing.T) {
 	t.Parallel()
 	c := newFakeCluster(t, "c1")
 	good := c.config(c.start())

@@ -31,15 +31,15 @@ func revocationOf(e *wire.Event) verify.Revocation {
 
 // withAdded returns a copy of w with more revocations added. It omits revocations that another one fully
 // covers.
-func (w windows) withAdded(more []verify.Revocation) (windows, error) {
-	if len(more) == 0 {
+func (w windows) withAdded(additions []verify.Revocation) (windows, error) {
+	if len(additions) == 0 {
 		return w, nil
 	}
 	next := maps.Clone(w)
 	if next == nil {
 		next = make(windows)
 	}
-	for _, r := range more {
+	for _, r := range additions {
 		old := next[r.Tenant]
 		if slices.ContainsFunc(old, func(o verify.Revocation) bool { return isSuperset(&o, &r) }) {
 			continue
@@ -82,17 +82,17 @@ func (w windows) coversToken(tenant string, c *verify.Claims) bool {
 
 // withoutExpired returns w without the revocations that have expired at the given Unix time.
 func (w windows) withoutExpired(cutoff int64) windows {
-	gone := func(r verify.Revocation) bool { return r.ExpiresAt != 0 && r.ExpiresAt <= cutoff }
+	isExpired := func(r verify.Revocation) bool { return r.ExpiresAt != 0 && r.ExpiresAt <= cutoff }
 	dropped := false
 	for _, all := range w {
-		dropped = dropped || slices.ContainsFunc(all, gone)
+		dropped = dropped || slices.ContainsFunc(all, isExpired)
 	}
 	if !dropped {
 		return w
 	}
 	next := make(windows)
 	for tenant, all := range w {
-		if kept := slices.DeleteFunc(slices.Clone(all), gone); len(kept) > 0 {
+		if kept := slices.DeleteFunc(slices.Clone(all), isExpired); len(kept) > 0 {
 			next[tenant] = kept
 		}
 	}
@@ -102,16 +102,16 @@ func (w windows) withoutExpired(cutoff int64) windows {
 // sortedBySeq returns all revocations in w, ordered by sequence number.
 func (w windows) sortedBySeq() []verify.Revocation {
 	list := make([]verify.Revocation, 0, w.len())
-	for _, of := range w {
-		list = append(list, of...)
+	for _, revocations := range w {
+		list = append(list, revocations...)
 	}
 	slices.SortFunc(list, func(a, b verify.Revocation) int { return cmp.Compare(a.Seq, b.Seq) })
 	return list
 }
 
 func (w windows) len() (n int) {
-	for _, of := range w {
-		n += len(of)
+	for _, revocations := range w {
+		n += len(revocations)
 	}
 	return n
 }

@@ -106,9 +106,9 @@ func drawEvent(t *rapid.T, seq uint64) wire.Event {
 	return e
 }
 
-// TestDecisionIsCovers checks that a token, cached or new, is rejected exactly when one of its tenant's
+// TestDecisionAgreesWithCoversToken checks that a token, cached or new, is rejected exactly when one of its tenant's
 // revocations covers it according to package verify. Events arrive by delta, snapshot and cache file.
-func TestDecisionIsCovers(t *testing.T) {
+func TestDecisionAgreesWithCoversToken(t *testing.T) {
 	t.Parallel()
 	keys, doc := newTestKeys(t)
 	rapid.Check(t, func(rt *rapid.T) {

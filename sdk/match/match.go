@@ -197,12 +197,12 @@ func (t *Table) WithChange(c Change) (*Table, error) {
 		}
 		managers.delete(k)
 		for _, issuer := range old.Issuers {
-			at, of := &issuers, key{k.tenant, issuer}
+			at, issuerKey := &issuers, key{k.tenant, issuer}
 			if old.Own {
-				at, of = &own, key{"", issuer}
+				at, issuerKey = &own, key{"", issuer}
 			}
-			if now, _ := at.get(of); now == old {
-				at.delete(of)
+			if now, _ := at.get(issuerKey); now == old {
+				at.delete(issuerKey)
 			}
 		}
 		if len(old.Handling) > 0 {
@@ -210,8 +210,8 @@ func (t *Table) WithChange(c Change) (*Table, error) {
 			options.put(key{k.tenant, ""}, slices.DeleteFunc(slices.Clone(all), func(o *option) bool { return o.manager == old }))
 		}
 	}
-	for _, gone := range c.GoneManagers {
-		remove(key{cmp.Or(gone[0], everyone), gone[1]})
+	for _, removal := range c.GoneManagers {
+		remove(key{cmp.Or(removal[0], everyone), removal[1]})
 	}
 	for _, m := range c.Managers {
 		remove(m.key())
@@ -237,8 +237,8 @@ func (t *Table) WithChange(c Change) (*Table, error) {
 		}
 	}
 	apis := t.apis.newEditor()
-	for _, gone := range c.GoneAPIs {
-		apis.delete(key{gone[0], gone[1]})
+	for _, removal := range c.GoneAPIs {
+		apis.delete(key{removal[0], removal[1]})
 	}
 	for _, a := range c.APIs {
 		a.routes = &routes{}

@@ -28,7 +28,7 @@ func mustBuildTable(t testing.TB, managers []match.Manager, apis []match.API) *m
 	return table
 }
 
-func TestWhoseAndWhere(t *testing.T) {
+func TestIssuerAndAPIDecideAccess(t *testing.T) {
 	t.Parallel()
 	disabled, global, exchanged := thirdPartyManager("acme", "old", "https://old.example"), thirdPartyManager("default",
 		"corporate", "https://corp.example"), thirdPartyManager("acme", "swap", "https://swap.example")
@@ -86,7 +86,7 @@ func TestWhoseAndWhere(t *testing.T) {
 	}
 }
 
-func TestNewRefuses(t *testing.T) {
+func TestNewRefusesAmbiguousTable(t *testing.T) {
 	t.Parallel()
 	one := thirdPartyManager("a", "x", "https://i")
 	tests := []struct {
@@ -112,8 +112,8 @@ func TestNewRefuses(t *testing.T) {
 	}
 }
 
-// TestHandling checks the validation and matching of a single token handling rule.
-func TestHandling(t *testing.T) {
+// TestHandlingRulesMatchTokens checks the validation and matching of a single token handling rule.
+func TestHandlingRulesMatchTokens(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
 		name, kind, value string
@@ -218,8 +218,8 @@ func TestClaimsTellWhoseJWTItIs(t *testing.T) {
 	}
 }
 
-// TestWith checks that incremental changes give the same table as building it from scratch.
-func TestWith(t *testing.T) {
+// TestWithChangeDerivesNewTable checks that incremental changes give the same table as building it from scratch.
+func TestWithChangeDerivesNewTable(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		table := new(match.Table)

@@ -197,13 +197,13 @@ func (a *API) checkMCP(scope string, r Request) (needs []string, v Verdict) {
 	if v != Allowed && v != InsufficientScope {
 		return nil, v
 	}
-	if v == Allowed && !slices.ContainsFunc(needs, func(one string) bool { return !hasScope(scope, one) }) {
+	if v == Allowed && !slices.ContainsFunc(needs, func(scopes string) bool { return !hasScope(scope, scopes) }) {
 		return nil, Allowed
 	}
 	needs = appendMissing(needs, ofPath...)
-	for _, one := range a.mcpRoutes().scopes {
-		if hasScope(scope, one) {
-			needs = appendMissing(needs, one)
+	for _, scopes := range a.mcpRoutes().scopes {
+		if hasScope(scope, scopes) {
+			needs = appendMissing(needs, scopes)
 		}
 	}
 	return needs, InsufficientScope

@@ -79,8 +79,8 @@ func TestAmbiguityMattersOnlyWhereVerdictsDiffer(t *testing.T) {
 	}
 }
 
-// TestPublicResources checks which requests need no token.
-func TestPublicResources(t *testing.T) {
+// TestPublicResourcesNeedNoToken checks which requests need no token.
+func TestPublicResourcesNeedNoToken(t *testing.T) {
 	t.Parallel()
 	api := newFilesAPI(t)
 	for _, tt := range []struct {

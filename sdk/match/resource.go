@@ -223,8 +223,8 @@ func (a *API) CheckScopes(scope string, r Request) (needs []string, v Verdict) {
 	if a.MCP != nil {
 		return a.checkMCP(scope, r)
 	}
-	for _, one := range a.Scopes {
-		if !hasScope(scope, one) {
+	for _, item := range a.Scopes {
+		if !hasScope(scope, item) {
 			return a.Scopes, InsufficientScope
 		}
 	}
@@ -241,9 +241,9 @@ func (a *API) checkResources(scope string, r Request) (needs []string, v Verdict
 	}
 	t := a.routeTree()
 	if r.URL == "" {
-		for _, one := range t.all {
-			if !anyScope(scope, one) {
-				return one, InsufficientScope
+		for _, item := range t.all {
+			if !anyScope(scope, item) {
+				return item, InsufficientScope
 			}
 		}
 		return nil, Allowed
@@ -324,10 +324,10 @@ func (t *routes) checkAllMethods(who caller, path string) (needs []string, v Ver
 		return needs, v // without a token, a public GET must not open the other methods
 	}
 	for _, method := range t.methods {
-		switch more, one := t.checkMethod(who, method, path); {
-		case one == InsufficientScope:
-			return more, one
-		case one == Allowed && v == UnknownResource:
+		switch scopes, verdict := t.checkMethod(who, method, path); {
+		case verdict == InsufficientScope:
+			return scopes, verdict
+		case verdict == Allowed && v == UnknownResource:
 			v = Allowed
 		}
 	}
@@ -374,8 +374,8 @@ func anyScope(scope string, names []string) bool {
 // hasScope reports whether the space-separated scope contains name (RFC 6749 §3.3).
 func hasScope(scope, name string) bool {
 	for rest := scope; rest != ""; {
-		var one string
-		if one, rest, _ = strings.Cut(rest, " "); one == name {
+		var item string
+		if item, rest, _ = strings.Cut(rest, " "); item == name {
 			return true
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/keyraft/keyraft/sdk/match"
 )
 
-func TestPermits(t *testing.T) {
+func TestRequestSelectsRequiredScopes(t *testing.T) {
 	t.Parallel()
 	table := mustBuildTable(t, nil, []match.API{{Name: "orders", Context: "/shop/v1", Resources: []match.Resource{
 		{Method: "GET", Path: "/orders", Scopes: []string{"read", "admin"}},

@@ -133,9 +133,9 @@ func (s *scanner) readAudience(c *Claims) bool {
 		if n > maxAudiences {
 			return s.fail("aud has too many members")
 		}
-		var one string
-		ok := s.readNonEmpty(&one)
-		c.Audience = append(c.Audience, one)
+		var value string
+		ok := s.readNonEmpty(&value)
+		c.Audience = append(c.Audience, value)
 		return ok
 	})
 }
@@ -148,12 +148,12 @@ func (s *scanner) readScope(c *Claims) bool {
 	}
 	var names []string
 	ok := s.readArray(func(int) bool {
-		var one string
-		ok := s.readNonEmpty(&one)
-		if ok && strings.Contains(one, " ") {
+		var value string
+		ok := s.readNonEmpty(&value)
+		if ok && strings.Contains(value, " ") {
 			return s.fail("a scope name holds a space")
 		}
-		names = append(names, one)
+		names = append(names, value)
 		return ok
 	})
 	c.Scope = strings.Join(names, " ")

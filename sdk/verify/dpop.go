@@ -63,11 +63,11 @@ func ParseProof(text string) (*Proof, error) {
 		return nil, l10n.Errorf("%w: the alg of its jwk differs from the alg in its header", ErrProof)
 	}
 	key.alg = t.Header.Alg
-	k, ours, err := key.key()
+	k, isSupported, err := key.key()
 	if err != nil {
 		return nil, l10n.Errorf("%w: jwk: %w", ErrProof, err)
 	}
-	if !ours || !t.verify(k) {
+	if !isSupported || !t.verify(k) {
 		return nil, l10n.Errorf("%w: it is not signed by the key in it, which must be EC, Ed25519 or RSA and fit its alg", ErrProof)
 	}
 	if p.Thumbprint, err = Thumbprint(k.Public); err != nil {
@@ -220,14 +220,14 @@ func splitURL(text string) (urlParts, bool) {
 	if end := strings.IndexAny(text, "?#"); end >= 0 {
 		text = text[:end]
 	}
-	given, rest, found := strings.Cut(text, "://")
+	rawScheme, rest, found := strings.Cut(text, "://")
 	var scheme, port string
 	switch {
 	case !found:
 		return urlParts{}, false
-	case strings.EqualFold(given, "https"):
+	case strings.EqualFold(rawScheme, "https"):
 		scheme, port = "https", ":443"
-	case strings.EqualFold(given, "http"):
+	case strings.EqualFold(rawScheme, "http"):
 		scheme, port = "http", ":80"
 	default:
 		return urlParts{}, false

@@ -195,7 +195,7 @@ func TestProofIDIsOfKeyJTIAndURL(t *testing.T) {
 	}
 }
 
-func TestReplays(t *testing.T) {
+func TestReplayCacheRefusesUsedProofs(t *testing.T) {
 	t.Parallel()
 	id := func(n int) verify.ProofID { return verify.ProofID{byte(n), byte(n >> 8), byte(n >> 16)} }
 	t.Run("a second use is refused until its time is over", func(t *testing.T) {
@@ -236,8 +236,8 @@ func TestReplays(t *testing.T) {
 	})
 }
 
-// TestReplaysTakeOneOfMany checks that only one of many concurrent uses of a proof succeeds.
-func TestReplaysTakeOneOfMany(t *testing.T) {
+// TestReplayCacheAcceptsOneOfConcurrentUses checks that only one of many concurrent uses of a proof succeeds.
+func TestReplayCacheAcceptsOneOfConcurrentUses(t *testing.T) {
 	t.Parallel()
 	r := verify.NewReplayCache(0)
 	taken := make(chan error, 64)
@@ -335,33 +335,33 @@ func FuzzProofMembers(f *testing.F) {
 			Typ, Alg string
 			JWK      map[string]any
 		}
-		var said struct {
+		var claims struct {
 			JTI string
 			HTM string
 			HTU string
 			IAT int64
 		}
 		require.NoError(t, json.Unmarshal([]byte(header), &head), "%s %s is taken", header, payload)
-		require.NoError(t, json.Unmarshal([]byte(payload), &said))
+		require.NoError(t, json.Unmarshal([]byte(payload), &claims))
 		assert.True(t, strings.EqualFold(strings.TrimPrefix(strings.ToLower(head.Typ), "application/"), "dpop+jwt"),
 			"%s %s is taken as %+v", header, payload, p)
 		assert.Equal(t, "ES256", head.Alg)
 		assert.Nil(t, head.JWK["d"])
-		assert.Equal(t, p.JTI, said.JTI)
+		assert.Equal(t, p.JTI, claims.JTI)
 		assert.NotEmpty(t, p.JTI)
-		assert.Equal(t, p.Method, said.HTM)
+		assert.Equal(t, p.Method, claims.HTM)
 		assert.NotEmpty(t, p.Method)
-		assert.Equal(t, p.IssuedAt, said.IAT)
+		assert.Equal(t, p.IssuedAt, claims.IAT)
 		if p.Check(verify.ProofExpect{Method: "POST", URL: tokenURL, Now: testNow}) == nil {
-			assert.Equal(t, "POST", said.HTM)
-			assert.InDelta(t, testNow, said.IAT, 120)
-			assert.Regexp(t, "(?i)^https://", said.HTU)
+			assert.Equal(t, "POST", claims.HTM)
+			assert.InDelta(t, testNow, claims.IAT, 120)
+			assert.Regexp(t, "(?i)^https://", claims.HTU)
 		}
 		for _, e := range []verify.ProofExpect{
 			{Method: "POST", URL: tokenURL + "/x", Now: p.IssuedAt}, {Method: "GET", URL: tokenURL, Now: p.IssuedAt},
 			{Method: "POST", URL: tokenURL, Now: testNow, Token: "t"},
 		} {
-			if said.HTM == "POST" && said.HTU == tokenURL && !strings.Contains(payload, `ath`) {
+			if claims.HTM == "POST" && claims.HTU == tokenURL && !strings.Contains(payload, `ath`) {
 				assert.Error(t, p.Check(e), "%s is accepted for %+v", payload, e)
 			}
 		}

@@ -69,8 +69,8 @@ func (j *jwk) encryptionKey(alg string) (crypto.PublicKey, error) {
 	case strings.HasPrefix(alg, "ECDH-ES") && j.kty == "EC":
 		for _, curve := range []elliptic.Curve{elliptic.P256(), elliptic.P384(), elliptic.P521()} {
 			if curve.Params().Name == j.crv {
-				var none string
-				pub, err := j.parseEC(curve, &none, "")
+				var unusedAlg string
+				pub, err := j.parseEC(curve, &unusedAlg, "")
 				if err != nil {
 					return nil, err
 				}

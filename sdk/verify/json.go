@@ -29,11 +29,11 @@ type scanner struct {
 }
 
 // fail records the first failure reason and returns false.
-func (s *scanner) fail(why string) bool { return s.failWith(l10n.New(why)) }
+func (s *scanner) fail(reason string) bool { return s.failWith(l10n.New(reason)) }
 
-func (s *scanner) failWith(why l10n.Text) bool {
+func (s *scanner) failWith(reason l10n.Text) bool {
 	if s.why.IsZero() {
-		s.why = why
+		s.why = reason
 	}
 	return false
 }
@@ -257,8 +257,8 @@ func (s *scanner) readNumber() (string, bool) {
 	if s.at < len(s.text) && s.text[s.at] == '-' {
 		s.at++
 	}
-	whole := s.skipDigits()
-	ok := whole == 1 || whole > 1 && s.text[s.at-whole] != '0'
+	digits := s.skipDigits()
+	ok := digits == 1 || digits > 1 && s.text[s.at-digits] != '0'
 	if ok && s.at < len(s.text) && s.text[s.at] == '.' {
 		s.at++
 		ok = s.skipDigits() > 0

@@ -121,7 +121,7 @@ func isExposed(key Key, entries []setEntry) bool {
 		if e := &entries[i]; e.secret {
 			public := jwk{kty: e.kty, crv: e.crv, x: e.x, y: e.y, n: e.n, e: e.e}
 			other, ok, _ := public.key()
-			if same, can := other.Public.(interface{ Equal(crypto.PublicKey) bool }); ok && can && same.Equal(key.Public) {
+			if public, isComparable := other.Public.(interface{ Equal(crypto.PublicKey) bool }); ok && isComparable && public.Equal(key.Public) {
 				return true
 			}
 		}

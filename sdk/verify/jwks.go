@@ -94,7 +94,7 @@ func (j *jwk) isForSignatures() bool {
 }
 
 // key builds the public key. ours is false if the JWK is not a supported signature key.
-func (j *jwk) key() (k Key, ours bool, err error) {
+func (j *jwk) key() (k Key, isSupported bool, err error) {
 	if j.isLeaked() {
 		return k, false, errLeaked
 	}

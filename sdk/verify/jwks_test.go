@@ -67,7 +67,7 @@ func TestJWKSRoundTrip(t *testing.T) {
 	assert.Equal(t, `{"keys":[]}`, string(text), "an unusable key is written: %s", text)
 }
 
-func TestImportJWKSRefuses(t *testing.T) {
+func TestImportJWKSRefusesInvalidSets(t *testing.T) {
 	t.Parallel()
 	good := jwkOf(t, verify.ES256, nil)
 	x := func(n int64) string { return b64.EncodeToString(big.NewInt(n).FillBytes(make([]byte, 32))) }

@@ -13,11 +13,11 @@ type KeySets struct {
 
 // ParseCached returns the parsed JWK set, from the cache if possible. Errors wrap ErrKey.
 func (k *KeySets) ParseCached(jwks []byte) (*KeySet, error) {
-	var kept map[string]*KeySet
+	var cache map[string]*KeySet
 	if p := k.cache.Load(); p != nil {
-		kept = *p
+		cache = *p
 	}
-	if set := kept[string(jwks)]; set != nil {
+	if set := cache[string(jwks)]; set != nil {
 		return set, nil
 	}
 	keys, err := ParseJWKS(jwks)
@@ -28,10 +28,10 @@ func (k *KeySets) ParseCached(jwks []byte) (*KeySet, error) {
 	if err != nil {
 		return nil, err
 	}
-	next := make(map[string]*KeySet, len(kept)+1)
-	if len(kept) < maxKeySets {
-		for text, have := range kept {
-			next[text] = have
+	next := make(map[string]*KeySet, len(cache)+1)
+	if len(cache) < maxKeySets {
+		for text, cachedSet := range cache {
+			next[text] = cachedSet
 		}
 	}
 	next[string(jwks)] = set

@@ -11,7 +11,7 @@ import (
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
-func TestAMACIsOfItsSecretOnly(t *testing.T) {
+func TestMACVerifiesOnlyWithItsSecret(t *testing.T) {
 	t.Parallel()
 	secret := strings.Repeat("s", 43)
 	sign := func(alg jose.SignatureAlgorithm, key string) string {

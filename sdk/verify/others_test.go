@@ -13,8 +13,8 @@ import (
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
-// TestWhatOthersMayWriteInAJWT checks the forms that RFC 7519 allows and Keyraft never writes.
-func TestWhatOthersMayWriteInAJWT(t *testing.T) {
+// TestParseAcceptsOtherIssuersVariants checks the forms that RFC 7519 allows and Keyraft never writes.
+func TestParseAcceptsOtherIssuersVariants(t *testing.T) {
 	t.Parallel()
 	for _, date := range []string{"1798000000.5", "1798000000.0", "1798000000.999", "1.798e9", "1798E+6", "17980000005e-1"} {
 		token, err := verify.Parse(mint(t, verify.ES256, `{"alg":"ES256"}`, `{"exp":`+date+`,"nbf":`+date+`,"iat":`+date+`}`))

@@ -88,7 +88,7 @@ func (r *ClaimMapping) clientClaims() []string {
 
 func (r *ClaimMapping) readClientID(all map[string]json.RawMessage) (id string, err error) {
 	for _, name := range r.clientClaims() {
-		if raw, there := all[name]; there && json.Unmarshal(raw, &id) != nil {
+		if raw, ok := all[name]; ok && json.Unmarshal(raw, &id) != nil {
 			return "", l10n.Errorf("%w: the claim that names the client is not a string", ErrMalformed)
 		}
 		if id != "" {
@@ -103,7 +103,7 @@ func (r *ClaimMapping) addNames(c *Claims, all map[string]json.RawMessage) {
 	add := func(kind string, claims []string) (found bool) {
 		for _, name := range claims {
 			var value string
-			if raw, there := all[name]; there && json.Unmarshal(raw, &value) == nil && value != "" {
+			if raw, ok := all[name]; ok && json.Unmarshal(raw, &value) == nil && value != "" {
 				c.AddName(kind, value)
 				found = true
 			}
@@ -173,20 +173,20 @@ func (r *ClaimMapping) renameClaims(c *Claims, all map[string]json.RawMessage) (
 	if len(r.Renamed) == 0 {
 		return c.Subject, nil
 	}
-	taken := make(map[string]json.RawMessage, len(r.Renamed))
+	values := make(map[string]json.RawMessage, len(r.Renamed))
 	for _, m := range r.Renamed {
 		renamesEmail := m.Remote == "email" && m.Local != "email"
 		if raw, ok := all[m.Remote]; ok && (!renamesEmail || verifiedAddress(all)) {
-			taken[m.Local] = raw
+			values[m.Local] = raw
 		}
 	}
 	for _, m := range r.Renamed {
 		delete(all, m.Remote)
 	}
-	for name, raw := range taken {
+	for name, raw := range values {
 		all[name] = raw
 	}
-	if raw, there := all["sub"]; there && json.Unmarshal(raw, &subject) != nil {
+	if raw, ok := all["sub"]; ok && json.Unmarshal(raw, &subject) != nil {
 		return "", l10n.Errorf("%w: the claim that is mapped to sub is not a string", ErrMalformed)
 	}
 	var b bytes.Buffer
@@ -202,8 +202,8 @@ func (r *ClaimMapping) renameClaims(c *Claims, all map[string]json.RawMessage) (
 // verifiedAddress reports whether the email_verified claim is true or missing (OpenID Connect Core §5.7).
 // Claim mapping uses it to avoid copying an unverified address into a claim that APIs might trust.
 func verifiedAddress(all map[string]json.RawMessage) bool {
-	flag, said := all["email_verified"]
-	return !said || strings.Trim(string(flag), `"`) == "true"
+	flag, ok := all["email_verified"]
+	return !ok || strings.Trim(string(flag), `"`) == "true"
 }
 
 // ParseClaims parses claims from plain JSON, such as an introspection response. Every error wraps

@@ -48,7 +48,7 @@ func (r *ReplayCache) MarkUsed(id ProofID, until, now int64) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.removeExpired(now)
-	if _, again := r.seen[id]; again || until <= r.swept {
+	if _, isReplay := r.seen[id]; isReplay || until <= r.swept {
 		return ErrReplayed
 	}
 	if len(r.seen) >= r.limit {

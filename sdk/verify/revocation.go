@@ -50,14 +50,14 @@ func CoversToken(r Revocation, c *Claims) bool {
 	if r.Issuer == "" && !c.MatchesEmptyIssuer(r.Kind) {
 		return false
 	}
-	believed := c.Own && r.Kind != KindKey // whether to trust the token's head
-	if believed && c.Head >= r.Seq {
+	trustsHead := c.Own && r.Kind != KindKey // whether to trust the token's head
+	if trustsHead && c.Head >= r.Seq {
 		return false
 	}
 	if r.IssuedBefore != 0 && c.IssuedAt > r.IssuedBefore {
 		return false
 	}
-	if r.IssuedAfter != 0 && !inRestoreWindow(&r, c, believed) {
+	if r.IssuedAfter != 0 && !inRestoreWindow(&r, c, trustsHead) {
 		return false
 	}
 	return r.Target != "" && c.hasTarget(r.Kind, r.Target)
@@ -123,8 +123,8 @@ func (c *Claims) inheritedTarget(kind string) string {
 // revocation created by restoring that backup. believed says whether the event log position in the token
 // (c.Head) is trusted. If so, both that position and iat are compared with r. Otherwise only iat is compared,
 // and a token without iat counts as issued after the backup.
-func inRestoreWindow(r *Revocation, c *Claims, believed bool) bool {
-	if believed {
+func inRestoreWindow(r *Revocation, c *Claims, trustsHead bool) bool {
+	if trustsHead {
 		return c.Head > r.DecidedAfter || c.IssuedAt > r.IssuedAfter
 	}
 	return c.IssuedAt > r.IssuedAfter || c.IssuedAt == 0
@@ -166,7 +166,7 @@ func ForEachTarget(c *Claims, fn func(kind, target string) bool) {
 		if target != "" && !fn(kind, target) {
 			return
 		}
-		if more := c.inheritedTarget(kind); more != "" && more != target && !fn(kind, more) {
+		if ancestor := c.inheritedTarget(kind); ancestor != "" && ancestor != target && !fn(kind, ancestor) {
 			return
 		}
 	}

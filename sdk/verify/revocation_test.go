@@ -18,9 +18,9 @@ var kinds = []string{
 	verify.KindApplication, verify.KindKeyManager, verify.KindKey, verify.KindAPIKey, "unheard-of", "",
 }
 
-// TestCoversExactly compares revocation matching with its specification on random inputs. Every revocation
+// TestCoversTokenAgreesWithModel compares revocation matching with its specification on random inputs. Every revocation
 // that covers a token must also be found through the token's targets.
-func TestCoversExactly(t *testing.T) {
+func TestCoversTokenAgreesWithModel(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		id := rapid.SampledFrom([]string{"", "a", "b"})
@@ -108,8 +108,8 @@ func TestRestoreTakesBackWhatCameAfterTheBackup(t *testing.T) {
 	}
 }
 
-// TestLeakedKeyForgesHeads checks that a key revocation covers tokens with a forged head or no kid.
-func TestLeakedKeyForgesHeads(t *testing.T) {
+// TestKeyRevocationIgnoresForgedHead checks that a key revocation covers tokens with a forged head or no kid.
+func TestKeyRevocationIgnoresForgedHead(t *testing.T) {
 	t.Parallel()
 	r := verify.Revocation{Seq: 100, Kind: verify.KindKey, Target: key(verify.ES256).ID}
 	payload := strings.Replace(testPayload, "3.41", "3.18446744073709551615", 1)

@@ -21,8 +21,8 @@ import (
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
-// TestPsychicSignatures checks that invalid ECDSA r and s values are rejected.
-func TestPsychicSignatures(t *testing.T) {
+// TestDegenerateECDSASignaturesAreRefused checks that invalid ECDSA r and s values are rejected.
+func TestDegenerateECDSASignaturesAreRefused(t *testing.T) {
 	t.Parallel()
 	for alg, curve := range map[string]elliptic.Curve{
 		verify.ES256: elliptic.P256(), verify.ES384: elliptic.P384(), verify.ES512: elliptic.P521(),
@@ -102,8 +102,8 @@ func TestOtherSpellingOfECDSAIsStillRevoked(t *testing.T) {
 		"the other spelling escapes its revocation")
 }
 
-// TestKeyConfusion checks that a key verifies only its own algorithm.
-func TestKeyConfusion(t *testing.T) {
+// TestKeyOfAnotherAlgorithmIsRefused checks that a key verifies only its own algorithm.
+func TestKeyOfAnotherAlgorithmIsRefused(t *testing.T) {
 	t.Parallel()
 	for _, signedAs := range algs {
 		for _, registered := range algs {
@@ -132,8 +132,8 @@ func TestKeyConfusion(t *testing.T) {
 	assert.ErrorIs(t, err, verify.ErrUnknownKey, "another kid")
 }
 
-// TestHMACUnderPublicKey checks that HS256 tokens keyed with any encoding of the public key are rejected.
-func TestHMACUnderPublicKey(t *testing.T) {
+// TestHMACUnderPublicKeyIsRefused checks that HS256 tokens keyed with any encoding of the public key are rejected.
+func TestHMACUnderPublicKeyIsRefused(t *testing.T) {
 	t.Parallel()
 	for _, alg := range []string{verify.ES256, verify.RS256} {
 		pub := signers()[alg].Public()
@@ -157,8 +157,8 @@ func TestHMACUnderPublicKey(t *testing.T) {
 	}
 }
 
-// TestPSSSaltLength checks that the salt must be as long as the hash (RFC 7518 §3.5).
-func TestPSSSaltLength(t *testing.T) {
+// TestPSSSaltMustBeAsLongAsTheHash checks that the salt must be as long as the hash (RFC 7518 §3.5).
+func TestPSSSaltMustBeAsLongAsTheHash(t *testing.T) {
 	t.Parallel()
 	token := validToken(t, verify.PS256)
 	signed := token[:strings.LastIndex(token, ".")]
@@ -217,8 +217,8 @@ func BenchmarkAccept(b *testing.B) {
 	}
 }
 
-// TestAllocations checks that an uncached verification makes at most 20 allocations.
-func TestAllocations(t *testing.T) {
+// TestAllocationsStayWithinBudget checks that an uncached verification makes at most 20 allocations.
+func TestAllocationsStayWithinBudget(t *testing.T) {
 	token, k, e := validToken(t, verify.ES256), key(verify.ES256), expect()
 	whole := testing.AllocsPerRun(100, func() {
 		got, err := verify.Parse(token)

@@ -45,8 +45,8 @@ func exportedFields(c verify.Claims) (out verify.Claims) {
 	return out
 }
 
-// TestRefusedForms checks that malformed tokens are rejected even with a valid signature.
-func TestRefusedForms(t *testing.T) {
+// TestMalformedTokensAreRefused checks that malformed tokens are rejected even with a valid signature.
+func TestMalformedTokensAreRefused(t *testing.T) {
 	t.Parallel()
 	claims := func(member string) string { return strings.TrimSuffix(testPayload, "}") + "," + member + "}" }
 	without := func(cut, put string) string {
@@ -175,8 +175,8 @@ func manyJSONFields(n int) string {
 	return strings.TrimSuffix(b.String(), ",")
 }
 
-// TestAcceptedForms checks that strict parsing still accepts tokens from legitimate issuers.
-func TestAcceptedForms(t *testing.T) {
+// TestUnusualValidTokensAreAccepted checks that strict parsing still accepts tokens from legitimate issuers.
+func TestUnusualValidTokensAreAccepted(t *testing.T) {
 	t.Parallel()
 	more := func(member string) string { return strings.TrimSuffix(testPayload, "}") + "," + member + "}" }
 	h := header(verify.ES256)
@@ -216,9 +216,9 @@ func TestAcceptedForms(t *testing.T) {
 	}
 }
 
-// TestRefusedSpellings checks that other encodings of a valid token are rejected. It also
+// TestNonCanonicalEncodingsAreRefused checks that other encodings of a valid token are rejected. It also
 // runs go-jose, to show where that library is too lenient.
-func TestRefusedSpellings(t *testing.T) {
+func TestNonCanonicalEncodingsAreRefused(t *testing.T) {
 	t.Parallel()
 	token := validToken(t, verify.ES256)
 	part := strings.Split(token, ".")

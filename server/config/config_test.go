@@ -37,7 +37,7 @@ func setting(t *testing.T, s config.Settings, key string) config.Setting {
 	return s[i]
 }
 
-func TestPrecedence(t *testing.T) {
+func TestFlagOverridesEnvironmentOverridesFile(t *testing.T) {
 	t.Parallel()
 	file := write(t, "log_level: warn\nraft:\n  heartbeat_timeout: 3s\n  election_timeout: 4\nlimits: {body: 1MiB}\noutbound_allow:\n  - 10.0.0.0/8\n  - fd00::/8\n")
 	c, settings, err := config.Load(config.Sources{
@@ -78,7 +78,7 @@ func TestPrecedence(t *testing.T) {
 	assert.True(t, settings.IsSet("log_level"), "Given does not tell a default from a setting")
 }
 
-func TestDependentDefaults(t *testing.T) {
+func TestDefaultsFollowOtherSettings(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
 		name  string
@@ -103,8 +103,8 @@ func TestDependentDefaults(t *testing.T) {
 	}
 }
 
-// TestFileErrors checks that each error names the file, line, key and fix.
-func TestFileErrors(t *testing.T) {
+// TestFileErrorsSayWhereAndWhy checks that each error names the file, line, key and fix.
+func TestFileErrorsSayWhereAndWhy(t *testing.T) {
 	t.Parallel()
 	tests := []struct{ name, text, want string }{
 		{"a slip of the finger is guessed", "log_level: info\nlog_fromat: json\n", `:2: log_fromat: is not a setting; did you mean log_format?`},
@@ -181,7 +181,7 @@ func TestOtherSources(t *testing.T) {
 	}
 }
 
-func TestServerRules(t *testing.T) {
+func TestInvalidServerSettingsAreRefused(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
 		name  string
@@ -240,7 +240,7 @@ func TestServerRules(t *testing.T) {
 	}
 }
 
-func TestGatewayRules(t *testing.T) {
+func TestInvalidGatewaySettingsAreRefused(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
 		name, drop, flag, value, key string
@@ -360,8 +360,8 @@ func TestEveryFieldIsComplete(t *testing.T) {
 	}
 }
 
-// TestReferencePage checks that docs/reference/configuration.md matches the code.
-func TestReferencePage(t *testing.T) {
+// TestReferencePageIsUpToDate checks that docs/reference/configuration.md matches the code.
+func TestReferencePageIsUpToDate(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile("../../docs/reference/configuration.md")
 	require.NoError(t, err, "%v; write it with 'keyraft config reference > docs/reference/configuration.md'", err)

@@ -50,12 +50,12 @@ func (e Errors) Error() string {
 	}
 	const most = 5
 	var keys []string
-	for _, one := range e[1:] {
+	for _, err := range e[1:] {
 		if len(keys) == most {
 			keys = append(keys, "…")
 			break
 		}
-		keys = append(keys, one.Key)
+		keys = append(keys, err.Key)
 	}
 	return fmt.Sprintf("%v (also wrong: %s; 'keyraft config check' lists all errors)", e[0], strings.Join(keys, ", "))
 }
@@ -63,8 +63,8 @@ func (e Errors) Error() string {
 // Unwrap returns the individual errors, for errors.As.
 func (e Errors) Unwrap() []error {
 	all := make([]error, len(e))
-	for i, one := range e {
-		all[i] = one
+	for i, err := range e {
+		all[i] = err
 	}
 	return all
 }

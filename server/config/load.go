@@ -43,13 +43,13 @@ type Settings []Setting
 // Locate returns a copy of the *Error err that says where the invalid setting was defined. It returns err
 // unchanged if err has another type or already has a location.
 func (s Settings) Locate(err error) error {
-	var one *Error
-	if !errors.As(err, &one) || one.Where != "" {
+	var configErr *Error
+	if !errors.As(err, &configErr) || configErr.Where != "" {
 		return err
 	}
-	for _, key := range append([]string{one.Key}, one.relatedKeys...) {
+	for _, key := range append([]string{configErr.Key}, configErr.relatedKeys...) {
 		if i := slices.IndexFunc(s, func(st Setting) bool { return st.Key == key && st.Origin != FromDefault }); i >= 0 {
-			located := *one
+			located := *configErr
 			located.Where = s[i].Where
 			return &located
 		}
@@ -81,8 +81,8 @@ func LoadGateway(s Sources) (Gateway, Settings, error) {
 // check calls validate and returns its errors together with the parse errors in errs, or nil if there are
 // none. It omits validation errors for settings that already have an error.
 func check(errs Errors, settings Settings, validate func() error) error {
-	if more, ok := errors.AsType[Errors](validate()); ok {
-		for _, e := range more {
+	if ruleErrs, ok := errors.AsType[Errors](validate()); ok {
+		for _, e := range ruleErrs {
 			if slices.ContainsFunc(errs, func(old *Error) bool { return old.Key == e.Key }) {
 				continue
 			}

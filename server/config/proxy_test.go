@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
-func TestProxySettings(t *testing.T) {
+func TestProxySettingsAreValidated(t *testing.T) {
 	for _, tt := range []struct{ listen, upstream, want string }{
 		{":8080", "http://a:1", ""},
 		{":8080", "http://a:1/x=y", ""},

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
-func TestSMTPSettings(t *testing.T) {
+func TestSMTPSettingsAreValidated(t *testing.T) {
 	t.Parallel()
 	const server = "smtp-addr=mail.example:587 smtp-from=a@example.com "
 	for flags, want := range map[string]string{

@@ -68,8 +68,8 @@ type checker struct{ errs Errors }
 
 // addError records an error for the setting named key. The optional `beside` names related settings. If the
 // user did not set key, the error points to the place where a related setting was set.
-func (k *checker) addError(key, problem, fix string, beside ...string) {
-	k.errs = append(k.errs, &Error{Key: key, Problem: problem, Fix: fix, relatedKeys: beside})
+func (k *checker) addError(key, problem, fix string, relatedKeys ...string) {
+	k.errs = append(k.errs, &Error{Key: key, Problem: problem, Fix: fix, relatedKeys: relatedKeys})
 }
 
 func (k *checker) err() error {
@@ -217,7 +217,7 @@ func (c Config) validateAddresses(k *checker) {
 	if c.OpsAddr != "" {
 		k.listen("ops_addr", c.OpsAddr)
 	}
-	taken := map[string]string{}
+	keyByAddr := map[string]string{}
 	for _, a := range []struct{ key, addr string }{
 		{"api_addr", c.APIAddr}, {"cluster_addr", c.ClusterAddr}, {"gossip_addr", c.GossipAddr},
 		{"gateway_gossip_addr", c.GatewayGossipAddr}, {"ops_addr", c.OpsAddr},
@@ -225,18 +225,18 @@ func (c Config) validateAddresses(k *checker) {
 		if a.addr == "" || strings.HasSuffix(a.addr, ":0") {
 			continue
 		}
-		if other, ok := taken[a.addr]; ok {
+		if other, ok := keyByAddr[a.addr]; ok {
 			k.addError(a.key, a.addr+" is the address of "+other+" too", "give each its own port")
 			continue
 		}
-		taken[a.addr] = a.key
+		keyByAddr[a.addr] = a.key
 	}
 }
 
 func (c Config) validateSeal(k *checker) {
 	set := 0
-	for _, on := range []bool{c.Seal.KeyFile != "", c.Seal.KeyEnv != "", len(c.Seal.KeyExec) > 0} {
-		if on {
+	for _, isSet := range []bool{c.Seal.KeyFile != "", c.Seal.KeyEnv != "", len(c.Seal.KeyExec) > 0} {
+		if isSet {
 			set++
 		}
 	}
@@ -314,15 +314,15 @@ func (g Gateway) Validate() error {
 // validateListeners checks the addresses on which the gateway answers proxies.
 func (g Gateway) validateListeners(k *checker) {
 	k.listen("listen", g.Listen)
-	taken := map[string]string{g.Listen: "listen"}
+	keyByAddr := map[string]string{g.Listen: "listen"}
 	for _, a := range []struct{ key, addr string }{{"ext_authz_listen", g.ExtAuthzListen}, {"ext_authz_grpc_listen", g.ExtAuthzGRPCListen}, {"proxy_listen", g.ProxyListen}} {
 		if a.addr == "" || !k.listen(a.key, a.addr) || strings.HasSuffix(a.addr, ":0") {
 			continue
 		}
-		if other, ok := taken[a.addr]; ok {
+		if other, ok := keyByAddr[a.addr]; ok {
 			k.addError(a.key, a.addr+" is the address of "+other+" too", "give each its own port")
 		}
-		taken[a.addr] = a.key
+		keyByAddr[a.addr] = a.key
 	}
 	if g.ExtAuthzPrefix != "" && (g.ExtAuthzPrefix[0] != '/' || strings.ContainsAny(g.ExtAuthzPrefix, "?# ")) {
 		k.addError("ext_authz_prefix", fmt.Sprintf("%q is not a path", truncateLine(g.ExtAuthzPrefix)), "write it as /validate, or as / for no prefix")
@@ -352,7 +352,7 @@ func (k *checker) listen(key, addr string) bool {
 // checkAdvertiseAddr validates the address advertised to peers, which defaults to the listen address addr. If
 // needed is true, it rejects wildcards such as 0.0.0.0. key and advertiseKey are setting names for errors.
 func (k *checker) checkAdvertiseAddr(key, addr, advertiseKey, advertise string, needed bool) {
-	given := advertise != "" && advertise != addr
+	isExplicit := advertise != "" && advertise != addr
 	if advertise == "" {
 		advertise = addr
 	}
@@ -360,7 +360,7 @@ func (k *checker) checkAdvertiseAddr(key, addr, advertiseKey, advertise string, 
 	switch {
 	case err != nil:
 		k.addError(advertiseKey, fmt.Sprintf("%q %v", truncateLine(advertise), err), "write it as node1.example.com:9764")
-	case needed && isUnspecified(host) && given:
+	case needed && isUnspecified(host) && isExplicit:
 		k.addError(advertiseKey, fmt.Sprintf("%q is every interface, which nobody can dial", truncateLine(advertise)), "set the host:port under which other machines reach this one")
 	case needed && isUnspecified(host):
 		k.addError(advertiseKey, "is missing although "+key+" is every interface ("+addr+")", "set the host:port under which other machines reach this one", key)

@@ -104,7 +104,7 @@ func (f *fileParser) readMapping(n *yaml.Node, prefix string) {
 			continue
 		}
 		key := prefix + name.Value
-		if line, again := f.lines[key]; again {
+		if line, ok := f.lines[key]; ok {
 			f.addError(name, truncateLine(key), fmt.Sprintf("is set twice, first in line %d", line), "keep one of the two")
 			continue
 		}

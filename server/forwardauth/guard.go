@@ -103,11 +103,11 @@ func (g *guard) interrupt(cause error) {
 	}
 }
 
-func (g *guard) setReading(on bool) {
+func (g *guard) setReading(reading bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.reading = on
-	if on && g.ended {
+	g.reading = reading
+	if reading && g.ended {
 		_ = g.client.SetReadDeadline(time.Now())
 	}
 }
@@ -128,17 +128,17 @@ func (g *guard) finish() {
 	g.mu.Unlock()
 	cause := context.Cause(g.ctx) // nil if the response is complete
 	g.cancel(nil)
-	over := func() {
+	finish := func() {
 		g.release()
 		g.proxy.open.Add(-1)
 		close(g.done)
 	}
 	if cause == nil || g.call == nil {
-		over()
+		finish()
 		return
 	}
 	go func() { // the client need not wait for this
-		defer over()
+		defer finish()
 		if refused, ok := errors.AsType[*gateway.Refusal](cause); ok {
 			g.cancelCalls(refused.Message)
 			return

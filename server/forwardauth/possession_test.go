@@ -14,9 +14,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestWhatTheProxyTellsOfAProof checks that the client's original method, URL and DPoP proof reach the
+// TestProofHeadersReachTheGateway checks that the client's original method, URL and DPoP proof reach the
 // gateway.
-func TestWhatTheProxyTellsOfAProof(t *testing.T) {
+func TestProofHeadersReachTheGateway(t *testing.T) {
 	t.Parallel()
 	f := start(t)
 	tests := []struct {

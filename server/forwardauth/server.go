@@ -250,7 +250,7 @@ func (s *Server) route(c *fasthttp.RequestCtx) {
 // a malformed or oversized request.
 func (s *Server) handleReadError(c *fasthttp.RequestCtx, err error) {
 	c.SetConnectionClose()
-	if late, ok := errors.AsType[net.Error](err); ok && late.Timeout() {
+	if netErr, ok := errors.AsType[net.Error](err); ok && netErr.Timeout() {
 		// There may have been no request, so this response must not look like a decision.
 		writeText(c, fasthttp.StatusRequestTimeout, "no request arrived in time\n")
 		return

@@ -18,9 +18,9 @@ type upstream struct {
 func (u upstream) RoundTrip(r *http.Request) (*http.Response, error) {
 	response, err := u.transport.RoundTrip(r)
 	if err == nil && u.rejectsAddedSlash(response) {
-		if again := cloneWithoutSlash(r); again != nil {
+		if retry := cloneWithoutSlash(r); retry != nil {
 			_ = response.Body.Close()
-			response, err = u.transport.RoundTrip(again)
+			response, err = u.transport.RoundTrip(retry)
 		}
 	}
 	if err != nil {
@@ -46,17 +46,17 @@ func (u upstream) rejectsAddedSlash(response *http.Response) bool {
 
 // cloneWithoutSlash returns nil if the body cannot be sent again.
 func cloneWithoutSlash(r *http.Request) *http.Request {
-	again := r.Clone(r.Context())
-	again.URL.Path = strings.TrimSuffix(r.URL.Path, "/")
-	again.URL.RawPath = strings.TrimSuffix(r.URL.RawPath, "/")
+	retry := r.Clone(r.Context())
+	retry.URL.Path = strings.TrimSuffix(r.URL.Path, "/")
+	retry.URL.RawPath = strings.TrimSuffix(r.URL.RawPath, "/")
 	if r.Body == nil {
-		return again
+		return retry
 	}
 	if r.GetBody == nil {
 		return nil
 	}
-	again.Body, _ = r.GetBody() // from setBody
-	return again
+	retry.Body, _ = r.GetBody() // from setBody
+	return retry
 }
 
 // setBody gives a request a body that can be sent more than once.

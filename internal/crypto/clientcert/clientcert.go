@@ -11,12 +11,12 @@ import (
 
 // IsTrusted reports whether cert is a client certificate that is valid at the given time and chains to roots.
 // `between` holds the intermediate certificates. It does not rely on an earlier TLS handshake.
-func IsTrusted(cert *x509.Certificate, between []*x509.Certificate, roots *x509.CertPool, now time.Time) bool {
+func IsTrusted(cert *x509.Certificate, intermediates []*x509.Certificate, roots *x509.CertPool, now time.Time) bool {
 	if cert == nil || roots == nil {
 		return false
 	}
 	pool := x509.NewCertPool()
-	for _, c := range between {
+	for _, c := range intermediates {
 		pool.AddCert(c)
 	}
 	_, err := cert.Verify(x509.VerifyOptions{

@@ -60,8 +60,8 @@ func escapeLikeAWS(text string) string {
 	return strings.NewReplacer(" ", "%20", "\n", "%0A").Replace(text)
 }
 
-// TestHeadersOfProxies checks the format of each proxy.
-func TestHeadersOfProxies(t *testing.T) {
+// TestParseHeaderReadsEachProxysFormat checks the format of each proxy.
+func TestParseHeaderReadsEachProxysFormat(t *testing.T) {
 	ca := newCert(t, "ca", nil)
 	leaf := newCert(t, "client", ca)
 	cert := `Cert="` + escapeAll(leaf.pem()) + `"`
@@ -93,8 +93,8 @@ func TestHeadersOfProxies(t *testing.T) {
 	}
 }
 
-// TestForgedHeaders checks that a client cannot add somebody else's certificate to the proxy's value.
-func TestForgedHeaders(t *testing.T) {
+// TestParseHeaderRefusesForgeries checks that a client cannot add somebody else's certificate to the proxy's value.
+func TestParseHeaderRefusesForgeries(t *testing.T) {
 	ca := newCert(t, "ca", nil)
 	victim := newCert(t, "victim", ca)
 	attacker := newCert(t, "ca", nil) // has the name of the victim's issuer

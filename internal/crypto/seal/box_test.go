@@ -11,8 +11,8 @@ import (
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 )
 
-// TestBox checks that a sealed value opens only unmodified and with its own key and label.
-func TestBox(t *testing.T) {
+// TestBoxOpensOnlyWhatItSealed checks that a sealed value opens only unmodified and with its own key and label.
+func TestBoxOpensOnlyWhatItSealed(t *testing.T) {
 	t.Parallel()
 	key, other := seal.GenerateKey(), seal.GenerateKey()
 	box, err1 := seal.NewCipher(&key)

@@ -41,9 +41,9 @@ func ComputeTag(key *Key, label string, data []byte) [8]byte {
 	return [8]byte(outer[:8])
 }
 
-func fillHMACPad(block []byte, key *Key, with byte) {
+func fillHMACPad(block []byte, key *Key, pad byte) {
 	for i := range block {
-		block[i] = with
+		block[i] = pad
 	}
 	for i, b := range key {
 		block[i] ^= b

@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
-// TestHashKnown pins the hash format, so rows written by released versions can still be found.
-func TestHashKnown(t *testing.T) {
+// TestHashMatchesKnownValue pins the hash format, so rows written by released versions can still be found.
+func TestHashMatchesKnownValue(t *testing.T) {
 	t.Parallel()
 	key := Key{}
 	for i := range key {

@@ -15,8 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestXAESVectors checks the construction against the vectors of the C2SP page.
-func TestXAESVectors(t *testing.T) {
+// TestXAESMatchesPublishedVectors checks the construction against the vectors of the C2SP page.
+func TestXAESMatchesPublishedVectors(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
 		name       string

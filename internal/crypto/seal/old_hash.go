@@ -53,7 +53,7 @@ func parseLegacyHash(s string) (*legacyHash, error) {
 		return nil, ErrPasswordHash
 	}
 	least := h.digest().Size()
-	most := h.digest().Size()
+	maxSize := h.digest().Size()
 	rest := part[2:]
 	if slow {
 		var ok bool
@@ -71,7 +71,7 @@ func parseLegacyHash(s string) (*legacyHash, error) {
 	}
 	var okS, okH bool
 	h.salt, okS = rawBase64(rest[0], 8, 64)
-	h.hash, okH = rawBase64(rest[1], least, most)
+	h.hash, okH = rawBase64(rest[1], least, maxSize)
 	if !okS || !okH {
 		return nil, ErrPasswordHash
 	}

@@ -67,7 +67,7 @@ func secretVerifierOf(stored string) (matches func(secret string) bool, cost uin
 		return nil, 0, ErrPasswordHash
 	}
 	return func(secret string) bool {
-		right, err := h.matches(secret)
-		return err == nil && right
+		isMatch, err := h.matches(secret)
+		return err == nil && isMatch
 	}, h.work(), nil
 }

@@ -30,14 +30,14 @@ type Source struct {
 // Load reads the keyring. A key command may run for at most 10 seconds. Its standard error is discarded,
 // because it could contain a key.
 func (s Source) Load(ctx context.Context) (*Keyring, error) {
-	given := 0
-	for _, is := range []bool{s.File != "", s.Env != "", len(s.Exec) > 0} {
-		if is {
-			given++
+	count := 0
+	for _, isSet := range []bool{s.File != "", s.Env != "", len(s.Exec) > 0} {
+		if isSet {
+			count++
 		}
 	}
-	if given != 1 {
-		return nil, fmt.Errorf("%d sources of the sealing key are given; give exactly one of a file, an environment variable and a command", given)
+	if count != 1 {
+		return nil, fmt.Errorf("%d sources of the sealing key are given; give exactly one of a file, an environment variable and a command", count)
 	}
 	switch {
 	case s.File != "":

@@ -22,7 +22,7 @@ func keyFile(t *testing.T, text string, mode os.FileMode) string {
 	return path
 }
 
-func TestLoadFile(t *testing.T) {
+func TestLoadReadsKeyFromFile(t *testing.T) {
 	t.Parallel()
 	key := GenerateKey()
 	tests := []struct {
@@ -77,7 +77,7 @@ func TestLoadRefusesOtherSources(t *testing.T) {
 	}
 }
 
-func TestLoadEnv(t *testing.T) {
+func TestLoadReadsKeyFromEnvironment(t *testing.T) {
 	key := GenerateKey()
 	t.Setenv("KEYRAFT_TEST_SEAL", key.Encode())
 	r, err := Source{Env: "KEYRAFT_TEST_SEAL"}.Load(t.Context())
@@ -85,7 +85,7 @@ func TestLoadEnv(t *testing.T) {
 	assert.Equal(t, key.id().String(), r.KeyID())
 }
 
-func TestLoadExec(t *testing.T) {
+func TestLoadReadsKeyFromCommand(t *testing.T) {
 	t.Parallel()
 	key := GenerateKey()
 	path := keyFile(t, key.Encode(), 0o600)

@@ -112,11 +112,11 @@ func (h *Helper) supervise(ctx context.Context) {
 			close(h.tried)
 		}
 		if err == nil {
-			begun := time.Now()
+			start := time.Now()
 			err = h.watchProcess(ctx, p)
 			h.markDown(err)
 			p.end()
-			if time.Since(begun) > restartTo {
+			if time.Since(start) > restartTo {
 				pause = restartFrom
 			}
 		}
@@ -183,7 +183,7 @@ func (h *Helper) Describe() Info {
 
 // call waits for a session in the tenant's share, and then for the reply. ctx limits only the first wait: a
 // caller that gave up early would leave the session in an unknown state.
-func (h *Helper) call(ctx context.Context, tenant string, q *wire.Request, timeout time.Duration) (wire.Reply, error) {
+func (h *Helper) call(ctx context.Context, tenant string, req *wire.Request, timeout time.Duration) (wire.Reply, error) {
 	if err := h.state.Load().err; err != nil {
 		return wire.Reply{}, err
 	}
@@ -200,7 +200,7 @@ func (h *Helper) call(ctx context.Context, tenant string, q *wire.Request, timeo
 	}
 	select {
 	case s := <-now.process.idle:
-		return now.process.exchange(s, q, timeout)
+		return now.process.exchange(s, req, timeout)
 	case <-now.process.alive.Done():
 		return wire.Reply{}, context.Cause(now.process.alive)
 	case <-wait.Done():
@@ -211,17 +211,17 @@ func (h *Helper) call(ctx context.Context, tenant string, q *wire.Request, timeo
 // Sign implements Signer. It verifies each signature of a device, because a device may give the handle of a
 // destroyed key to another key.
 func (h *Helper) Sign(ctx context.Context, key *Key, message []byte) ([]byte, error) {
-	q := wire.Request{Op: wire.Sign, Alg: key.Alg, Key: key.Private, Label: key.Label, Data: message}
+	req := wire.Request{Op: wire.Sign, Alg: key.Alg, Key: key.Private, Label: key.Label, Data: message}
 	if key.Alg != wire.EdDSA {
 		digest := sha256.Sum256(message)
-		q.Data = digest[:]
+		req.Data = digest[:]
 	}
 	inDevice := h.spec.Setup.Kind == wire.PKCS11
 	if inDevice {
-		q.Key = key.ID
+		req.Key = key.ID
 	}
-	reply, err := h.call(ctx, key.Tenant, &q, h.opts.Timeout)
-	if err == nil && inDevice && !isValidSignature(key, q.Data, reply.Data) {
+	reply, err := h.call(ctx, key.Tenant, &req, h.opts.Timeout)
+	if err == nil && inDevice && !isValidSignature(key, req.Data, reply.Data) {
 		err = fmt.Errorf("the device's key with the ID %x does not match the public key", key.ID)
 	}
 	switch {

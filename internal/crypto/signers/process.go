@@ -75,20 +75,20 @@ func startProcess(ctx context.Context, setup wire.Setup, opts Options) (*process
 // launch creates the pipes in the order that package wire describes, and starts the program. It returns the
 // pipes for the setup.
 func (p *process) launch(sessions int) (control *session, err error) {
-	var theirs []*os.File
-	defer func() { closeFiles(theirs) }()
+	var childFiles []*os.File
+	defer func() { closeFiles(childFiles) }()
 	for range 1 + sessions {
 		theirIn, requests, err := os.Pipe()
 		if err != nil {
 			return nil, err
 		}
-		theirs = append(theirs, theirIn)
+		childFiles = append(childFiles, theirIn)
 		p.pipes = append(p.pipes, requests)
 		replies, theirOut, err := os.Pipe()
 		if err != nil {
 			return nil, err
 		}
-		theirs = append(theirs, theirOut)
+		childFiles = append(childFiles, theirOut)
 		p.pipes = append(p.pipes, replies)
 		s := &session{requests: requests, replies: replies, out: gob.NewEncoder(requests), in: gob.NewDecoder(replies)}
 		if control == nil {
@@ -97,15 +97,15 @@ func (p *process) launch(sessions int) (control *session, err error) {
 			p.idle <- s
 		}
 	}
-	p.cmd.Stdin = theirs[0]
-	p.cmd.ExtraFiles = theirs[1:]
+	p.cmd.Stdin = childFiles[0]
+	p.cmd.ExtraFiles = childFiles[1:]
 	return control, p.cmd.Start()
 }
 
 // exchange sends q through s, which the caller has taken from p.idle, and gives s back. A failure of the pipes
 // or of the whole device ends p.alive.
-func (p *process) exchange(s *session, q *wire.Request, timeout time.Duration) (wire.Reply, error) {
-	reply, err := s.roundTrip(q, timeout)
+func (p *process) exchange(s *session, req *wire.Request, timeout time.Duration) (wire.Reply, error) {
+	reply, err := s.roundTrip(req, timeout)
 	if err == nil && reply.Broken {
 		err = errors.New(reply.Error)
 	}

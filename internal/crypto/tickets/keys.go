@@ -129,10 +129,10 @@ func (r *Keyring) Run(ctx context.Context, nodes Nodes) {
 	var pause time.Duration
 	var due time.Time // of the next exchange
 	for {
-		was := members
-		told := r.listTold() // a node may join and be removed between two checks
+		oldMembers := members
+		recipients := r.listTold() // a node may join and be removed between two checks
 		members = nodes.NodeIDs()
-		if slices.ContainsFunc(slices.Concat(was, told), func(id string) bool { return !slices.Contains(members, id) }) {
+		if slices.ContainsFunc(slices.Concat(oldMembers, recipients), func(id string) bool { return !slices.Contains(members, id) }) {
 			r.replaceAllKeys() // the removed node knows all of them
 		}
 		next := r.current.Load()
@@ -143,7 +143,7 @@ func (r *Keyring) Run(ctx context.Context, nodes Nodes) {
 				r.own = append(r.own, next)
 			}
 		})
-		if rotates || !slices.Equal(was, members) {
+		if rotates || !slices.Equal(oldMembers, members) {
 			pause = 0
 		}
 		// Exchanges are frequent after a change. That repairs a message that was lost or overtaken.
@@ -171,19 +171,19 @@ func (r *Keyring) listTold() []string {
 func (r *Keyring) exchangeKeys(ctx context.Context, nodes Nodes, members []string) {
 	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
 	defer cancel()
-	var asked sync.WaitGroup
+	var wg sync.WaitGroup
 	for _, id := range members {
 		if id == nodes.ID() {
 			continue
 		}
-		asked.Go(func() {
+		wg.Go(func() {
 			answer, err := nodes.Ask(ctx, id, Topic, r.encodeOwnKeys(id))
 			if err != nil || r.storeKeys(id, answer) != nil {
 				r.counts.failedExchanges.Add(1)
 			}
 		})
 	}
-	asked.Wait()
+	wg.Wait()
 }
 
 // HandleExchange stores the keys that the node `from` has sent, and returns this node's keys. It is the handler

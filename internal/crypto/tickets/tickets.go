@@ -80,11 +80,11 @@ func (h *handshake) encryptTicket(state tls.ConnectionState, session *tls.Sessio
 	if err != nil {
 		return nil, err
 	}
-	began := time.Now()
+	start := time.Now()
 	if state.DidResume {
-		began = h.began
+		start = h.began
 	}
-	plain := binary.BigEndian.AppendUint64(make([]byte, 0, timeBytes+len(encoded)), uint64(began.Unix()))
+	plain := binary.BigEndian.AppendUint64(make([]byte, 0, timeBytes+len(encoded)), uint64(start.Unix()))
 	k := h.ring.current.Load()
 	return k.aead.Seal(bytes.Clone(k.id[:]), nil, append(plain, encoded...), h.scope), nil
 }
@@ -105,8 +105,8 @@ func (h *handshake) decryptTicket(ticket []byte, _ tls.ConnectionState) (*tls.Se
 		counts.invalid.Add(1)
 		return nil, nil
 	}
-	began := time.Unix(int64(binary.BigEndian.Uint64(plain)), 0)
-	if time.Since(began).Abs() > SessionLifetime { // the other node's clock may be ahead
+	start := time.Unix(int64(binary.BigEndian.Uint64(plain)), 0)
+	if time.Since(start).Abs() > SessionLifetime { // the other node's clock may be ahead
 		counts.expired.Add(1)
 		return nil, nil
 	}
@@ -116,8 +116,8 @@ func (h *handshake) decryptTicket(ticket []byte, _ tls.ConnectionState) (*tls.Se
 		return nil, nil
 	}
 	// A client may offer several tickets, and crypto/tls does not say which one it takes.
-	if h.began.IsZero() || began.Before(h.began) {
-		h.began = began
+	if h.began.IsZero() || start.Before(h.began) {
+		h.began = start
 	}
 	return session, nil
 }

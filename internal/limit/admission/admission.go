@@ -116,13 +116,13 @@ func (c *Controller) checkProbe() {
 		}
 		return
 	}
-	began := c.probed.Load()
-	if began == 0 || now-time.Duration(began) < SlowProbe || c.queueing.Load() {
+	start := c.probed.Load()
+	if start == 0 || now-time.Duration(start) < SlowProbe || c.queueing.Load() {
 		return
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.running && c.probed.Load() == began { // otherwise nobody would empty the queue
+	if c.running && c.probed.Load() == start { // otherwise nobody would empty the queue
 		c.queueing.Store(true)
 	}
 }
@@ -192,7 +192,7 @@ func (c *Controller) serveQueues(ctx context.Context) {
 	var budget refusalBudget
 	var batch []*waiter
 	for more := true; more; {
-		began := c.elapsed()
+		start := c.elapsed()
 		c.cfg.Probe(ctx)
 		probed := c.elapsed()
 		passed := probed - last
@@ -204,7 +204,7 @@ func (c *Controller) serveQueues(ctx context.Context) {
 
 		batch, more = c.takeBatch(batch[:0], size, ctx.Err() != nil)
 		// The probe's time went to other work, such as password hashes. Batches get at least as much time.
-		size = c.resizeBatch(len(batch), c.release(batch), max(batchTime, probed-began))
+		size = c.resizeBatch(len(batch), c.release(batch), max(batchTime, probed-start))
 		size = limitByWaste(size, len(batch), int(c.wasted.Swap(0)))
 	}
 }
@@ -215,13 +215,13 @@ func limitByWaste(next, last, wasted int) int { return max(minBatch, min(next, 4
 
 // release wakes the requests, and returns the time until all of them have got the CPU.
 func (c *Controller) release(batch []*waiter) time.Duration {
-	began := c.elapsed()
+	start := c.elapsed()
 	c.waking.Add(len(batch))
 	for _, w := range batch {
 		close(w.decided)
 	}
 	c.waking.Wait()
-	return c.elapsed() - began
+	return c.elapsed() - start
 }
 
 // resizeBatch returns the size of a batch that should take the wanted time, given the last batch's size and time.
@@ -232,14 +232,14 @@ func (c *Controller) resizeBatch(size int, took, wanted time.Duration) int {
 
 // takeOverdue advances the queues' clock by the time that has passed. It then appends the requests that have
 // waited too long to batch, up to most from each lane.
-func (c *Controller) takeOverdue(batch []*waiter, most int, passed time.Duration) []*waiter {
+func (c *Controller) takeOverdue(batch []*waiter, limit int, passed time.Duration) []*waiter {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.clock += min(passed, longestRound)
 	for i := range c.lanes {
 		l := &c.lanes[i]
 		l.chooseOrder(c.clock, c.cfg.QueueTime)
-		for left := most; left > 0 && l.hasOverdue(c.clock-c.cfg.QueueTime); left-- {
+		for left := limit; left > 0 && l.hasOverdue(c.clock-c.cfg.QueueTime); left-- {
 			batch = append(batch, l.refuseOldest())
 		}
 	}

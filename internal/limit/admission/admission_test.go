@@ -170,9 +170,9 @@ func TestStopStartsEveryRequest(t *testing.T) {
 	})
 }
 
-// TestTenTimesTheCapacity simulates a node that starts 8 requests in each round of 4 ms. One client sends ten
+// TestThroughputHoldsAtTenTimesTheCapacity simulates a node that starts 8 requests in each round of 4 ms. One client sends ten
 // times as many for five seconds, and then few.
-func TestTenTimesTheCapacity(t *testing.T) {
+func TestThroughputHoldsAtTenTimesTheCapacity(t *testing.T) {
 	t.Parallel()
 	const capacity, round, floodRounds = 8, 4 * time.Millisecond, 1250
 	c := New(Config{})

@@ -257,8 +257,8 @@ func (l *Queue) evictLast(t *tenant) {
 // giveUp removes a waiter whose context is done.
 func (l *Queue) giveUp(t *tenant, w *waiter) {
 	l.mu.Lock()
-	for i, one := range t.waiters {
-		if one == w {
+	for i, other := range t.waiters {
+		if other == w {
 			t.waiters = append(t.waiters[:i], t.waiters[i+1:]...)
 			l.waiting--
 			l.dropIfIdle(t)

@@ -107,9 +107,9 @@ func (b *testQueue) assertAdmitted(tenants ...string) {
 	}
 }
 
-// TestOneTenantLeavesPlaces checks that a tenant with endless work leaves a slot for other tenants, even on
+// TestOneTenantCannotTakeEverySlot checks that a tenant with endless work leaves a slot for other tenants, even on
 // one core.
-func TestOneTenantLeavesPlaces(t *testing.T) {
+func TestOneTenantCannotTakeEverySlot(t *testing.T) {
 	t.Parallel()
 	small := newTestQueue(t, 1, 10)
 	small.mustAcquire("a")
@@ -127,8 +127,8 @@ func TestOneTenantLeavesPlaces(t *testing.T) {
 	large.mustAcquire("b", "b", "b", "b", "c", "c", "d", "e")
 }
 
-// TestTurns checks that the tenant with the lowest accumulated cost goes next.
-func TestTurns(t *testing.T) {
+// TestTenantsTakeTurns checks that the tenant with the lowest accumulated cost goes next.
+func TestTenantsTakeTurns(t *testing.T) {
 	t.Parallel()
 	b := newTestQueue(t, 1, 100)
 	b.mustAcquire("x", "y") // takes all slots
@@ -178,8 +178,8 @@ func TestAFullLine(t *testing.T) {
 	assert.EqualValues(t, 3, refused)
 }
 
-// TestGivingUp checks that a canceled caller leaves the queue without leaking a slot.
-func TestGivingUp(t *testing.T) {
+// TestCancelledWaiterLeavesTheQueue checks that a canceled caller leaves the queue without leaking a slot.
+func TestCancelledWaiterLeavesTheQueue(t *testing.T) {
 	t.Parallel()
 	b := newTestQueue(t, 1, 10)
 	b.mustAcquire("a", "x")
@@ -206,8 +206,8 @@ func TestGivingUp(t *testing.T) {
 	leave()
 }
 
-// TestManyAtOnce checks that no slot is leaked or granted twice under concurrency.
-func TestManyAtOnce(t *testing.T) {
+// TestConcurrentCallersLoseNoSlot checks that no slot is leaked or granted twice under concurrency.
+func TestConcurrentCallersLoseNoSlot(t *testing.T) {
 	t.Parallel()
 	const alone = 2
 	l := New(alone, 20)

@@ -61,7 +61,7 @@ func (w *Window) key(now time.Time, tenant, address string) key {
 		}
 	}
 	k := key{tenant, address}
-	if _, there := w.counts[k]; !there && len(w.counts) >= MaxRemembered {
+	if _, ok := w.counts[k]; !ok && len(w.counts) >= MaxRemembered {
 		return key{}
 	}
 	return k

@@ -8,9 +8,9 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
-// TestWindow checks that an IPv6 /64 counts as one address, tenants are counted separately, and each window
+// TestCountsAreLimitedPerWindow checks that an IPv6 /64 counts as one address, tenants are counted separately, and each window
 // resets. Addresses beyond the capacity share one counter.
-func TestWindow(t *testing.T) {
+func TestCountsAreLimitedPerWindow(t *testing.T) {
 	t.Parallel()
 	w := Window{Duration: time.Minute}
 	now := time.Unix(1_700_000_000, 0)

@@ -34,8 +34,8 @@ func TestNotifyAliveBoundsWhatIsRemembered(t *testing.T) {
 	assert.NoError(t, s.NotifyAlive(&memberlist.Node{Name: "7"}), "a member that is here")
 }
 
-// TestOneHeadIsToldOnce checks that a head is reported once, even if several members announce it.
-func TestOneHeadIsToldOnce(t *testing.T) {
+// TestEachHeadIsReportedOnce checks that a head is reported once, even if several members announce it.
+func TestEachHeadIsReportedOnce(t *testing.T) {
 	t.Parallel()
 	told := make(chan uint64, 16)
 	p := &Pool{delegate: newDelegate(nil), done: make(chan struct{}), cfg: Config{

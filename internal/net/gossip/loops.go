@@ -41,12 +41,12 @@ func (p *Pool) headLoop() {
 		}
 		// Compare with this member's own head, not with the highest reported head. Otherwise one forged head
 		// of 2^63 would hide all real ones.
-		heard, own := p.delegate.takeHighest(), p.cfg.Info()
-		if p.cfg.OnHead == nil || heard == last || !heard.isAfter(position{own.Epoch, own.Head}) {
+		highest, own := p.delegate.takeHighest(), p.cfg.Info()
+		if p.cfg.OnHead == nil || highest == last || !highest.isAfter(position{own.Epoch, own.Head}) {
 			continue
 		}
-		last = heard
-		p.cfg.OnHead(heard.epoch, heard.head)
+		last = highest
+		p.cfg.OnHead(highest.epoch, highest.head)
 		if !p.sleepUnlessClosed(p.intervals.heads) {
 			return
 		}
@@ -90,10 +90,10 @@ func (p *Pool) rejoinLoop() {
 // missingAddrs returns the addresses in addrs that have no live gossip member. It does not resolve host names
 // and always returns them; contacting an existing member again is harmless.
 func (p *Pool) missingAddrs(addrs []string) []string {
-	here := p.delegate.liveAddrs()
+	liveAddrs := p.delegate.liveAddrs()
 	var missing []string
 	for _, addr := range addrs {
-		if !here[addr] && addr != p.addr {
+		if !liveAddrs[addr] && addr != p.addr {
 			missing = append(missing, addr)
 		}
 	}

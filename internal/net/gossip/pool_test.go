@@ -40,9 +40,9 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// TestCloseDoesNotWaitForTheSilent checks that Close does not wait for a peer that accepts a connection but
+// TestCloseDoesNotWaitForSilentPeer checks that Close does not wait for a peer that accepts a connection but
 // never responds.
-func TestCloseDoesNotWaitForTheSilent(t *testing.T) {
+func TestCloseDoesNotWaitForSilentPeer(t *testing.T) {
 	t.Parallel()
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -193,7 +193,7 @@ func TestHeadReachesTheOthers(t *testing.T) {
 	assert.Empty(t, b.heard, "a member was told of its own head")
 }
 
-func TestWhatIsNotFurtherIsNotTold(t *testing.T) {
+func TestOnlyNewerHeadsAreReported(t *testing.T) {
 	t.Parallel()
 	a, b := start(t, "n1", nil), start(t, "n2", nil)
 	a.head.Store(10)
@@ -308,8 +308,8 @@ func TestOversizedRecord(t *testing.T) {
 	assert.Equal(t, "short:1", m[0].APIAddr)
 }
 
-// TestKeyRotation tests a gossip key rotation without faults.
-func TestKeyRotation(t *testing.T) {
+// TestPoolSurvivesKeyRotation tests a gossip key rotation without faults.
+func TestPoolSurvivesKeyRotation(t *testing.T) {
 	t.Parallel()
 	a, b := start(t, "n1", nil), start(t, "n2", nil)
 	mustJoin(t, b, a)
@@ -341,8 +341,8 @@ func TestKeyRotation(t *testing.T) {
 	}
 }
 
-// TestIslandsMerge checks that separated groups of members rejoin each other.
-func TestIslandsMerge(t *testing.T) {
+// TestSplitPoolsMerge checks that separated groups of members rejoin each other.
+func TestSplitPoolsMerge(t *testing.T) {
 	t.Parallel()
 	var bridge atomic.Pointer[string]
 	a := start(t, "n1", func(c *gossip.Config) {
@@ -383,7 +383,7 @@ func TestLeaveAndClose(t *testing.T) {
 	assert.ErrorIs(t, err, gossip.ErrClosed, "join after closing")
 }
 
-func TestADeadMemberGoes(t *testing.T) {
+func TestDeadMemberIsRemoved(t *testing.T) {
 	t.Parallel()
 	a, b := start(t, "n1", nil), start(t, "n2", nil)
 	mustJoin(t, b, a)
@@ -398,7 +398,7 @@ func TestADeadMemberGoes(t *testing.T) {
 	})
 }
 
-func TestStartRefuses(t *testing.T) {
+func TestStartRefusesInvalidConfig(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*gossip.Config){
 		"no key":                   func(c *gossip.Config) { c.Keys = nil },
@@ -421,7 +421,7 @@ func TestStartRefuses(t *testing.T) {
 	}
 }
 
-func TestAdvertisedAddress(t *testing.T) {
+func TestAdvertisedAddressGetsTheBoundPort(t *testing.T) {
 	t.Parallel()
 	a := start(t, "n1", func(c *gossip.Config) { c.AdvertiseAddr = "192.0.2.1:0" })
 	b := start(t, "n2", func(c *gossip.Config) { c.AdvertiseAddr = "192.0.2.1:7946" })

@@ -51,11 +51,11 @@ func (c *Client) Call(ctx context.Context, r Request) (*Response, error) {
 		req.Header = r.Header.Clone()
 	}
 	req.Header.Set("User-Agent", "keyraft")
-	by := c.fresh
+	client := c.fresh
 	if r.Repeatable {
-		by = c.pooled
+		client = c.pooled
 	}
-	resp, err := by.RoundTrip(req) // bypass http.Client: no redirects, no cookies
+	resp, err := client.RoundTrip(req) // bypass http.Client: no redirects, no cookies
 	if err != nil {
 		return nil, classifyError(ctx, err)
 	}
@@ -84,7 +84,7 @@ func classifyError(ctx context.Context, err error) error {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	}
-	if invalid := (x509.CertificateInvalidError{}); errors.As(err, &invalid) && invalid.Reason == x509.Expired {
+	if certErr := (x509.CertificateInvalidError{}); errors.As(err, &certErr) && certErr.Reason == x509.Expired {
 		return fmt.Errorf("%w: its certificate has expired, or is not valid yet", ErrUnreachable)
 	}
 	return ErrUnreachable

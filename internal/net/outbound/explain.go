@@ -59,11 +59,11 @@ func Explain(url string, err error) error {
 	if err == nil {
 		return nil
 	}
-	what := l10n.FromError(err)
-	if refused := new(responseError); errors.As(err, &refused) {
-		what = refused.describe()
+	message := l10n.FromError(err)
+	if respErr := new(responseError); errors.As(err, &respErr) {
+		message = respErr.describe()
 	}
-	return &explained{l10n.Format("GET %s: %s", url, what), err}
+	return &explained{l10n.Format("GET %s: %s", url, message), err}
 }
 
 // DecodeDocument decodes a fetched JSON object into the struct that "into" points to. The error wraps
@@ -73,8 +73,8 @@ func DecodeDocument(body []byte, into any) error {
 	if err == nil {
 		return nil
 	}
-	if wrong := new(json.UnmarshalTypeError); errors.As(err, &wrong) && wrong.Field != "" {
-		return &explained{l10n.Format("the member %s of the document has the wrong form: %s", wrong.Field, describeType(wrong.Type)), ErrResponse}
+	if typeErr := new(json.UnmarshalTypeError); errors.As(err, &typeErr) && typeErr.Field != "" {
+		return &explained{l10n.Format("the member %s of the document has the wrong form: %s", typeErr.Field, describeType(typeErr.Type)), ErrResponse}
 	}
 	return &explained{l10n.New("the document is not a JSON object"), ErrResponse}
 }

@@ -16,8 +16,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestAddresses checks that internal IP addresses are blocked in every representation.
-func TestAddresses(t *testing.T) {
+// TestInternalAddressesAreRefused checks that internal IP addresses are blocked in every representation.
+func TestInternalAddressesAreRefused(t *testing.T) {
 	t.Parallel()
 	closed := New(Config{})
 	for _, a := range []string{
@@ -45,7 +45,7 @@ func TestAddresses(t *testing.T) {
 	assert.Error(t, err, "an address was taken as a network")
 }
 
-func TestURLs(t *testing.T) {
+func TestCheckRefusesUnsafeURLs(t *testing.T) {
 	t.Parallel()
 	closed, dev := New(Config{}), New(Config{Loopback: true})
 	for u, want := range map[string]error{

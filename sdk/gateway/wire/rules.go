@@ -18,29 +18,29 @@ type ManagerRules struct {
 // BuildRules converts the key manager definition into the rules for recognizing its tokens and mapping their
 // claims. It skips invalid rules and lists their errors in the result's Invalid field.
 func (m *Manager) BuildRules() ManagerRules {
-	var unsound []error
+	var errs []error
 	out := &match.Manager{
 		Tenant: m.Tenant, Name: m.Name, ID: m.ID, Issuers: m.Issuers, Own: m.Name == match.Resident, Global: m.Global, Disabled: !m.Enabled,
 		Exchanged: m.TokenType == "exchanged", OwnClientID: m.OwnClientID,
 	}
 	for _, h := range m.TokenHandling {
-		one := match.Handling{Order: h.Order, Kind: h.Kind, Value: h.Value}
-		if err := one.Check(); err != nil {
-			unsound = append(unsound, fmt.Errorf("token handling %d: %w", h.Order, err))
+		rule := match.Handling{Order: h.Order, Kind: h.Kind, Value: h.Value}
+		if err := rule.Check(); err != nil {
+			errs = append(errs, fmt.Errorf("token handling %d: %w", h.Order, err))
 			continue
 		}
-		out.Handling = append(out.Handling, one)
+		out.Handling = append(out.Handling, rule)
 	}
 	reading := &verify.ClaimMapping{ClientID: m.ConsumerKeyClaim, Scope: m.ScopesClaim, Further: m.FurtherClaims}
 	for _, c := range m.ClaimMappings {
-		one := []verify.Rename{{Remote: c.Remote, Local: c.Local}}
-		if err := (&verify.ClaimMapping{Renamed: one}).Check(); err != nil {
-			unsound = append(unsound, err)
+		rule := []verify.Rename{{Remote: c.Remote, Local: c.Local}}
+		if err := (&verify.ClaimMapping{Renamed: rule}).Check(); err != nil {
+			errs = append(errs, err)
 			continue
 		}
-		reading.Renamed = append(reading.Renamed, one...)
+		reading.Renamed = append(reading.Renamed, rule...)
 	}
-	return ManagerRules{Match: out, Claims: reading, Invalid: unsound}
+	return ManagerRules{Match: out, Claims: reading, Invalid: errs}
 }
 
 // BuildRules converts the API definition into matching rules. An API with an empty key manager list is

@@ -136,7 +136,7 @@ func TestBombIsRefused(t *testing.T) {
 	assert.ErrorIs(t, err, wire.ErrInvalid)
 }
 
-func TestEncodeSnapshotRefuses(t *testing.T) {
+func TestEncodeSnapshotRefusesInvalidItems(t *testing.T) {
 	t.Parallel()
 	bad := errors.New("the store failed")
 	tests := []struct {

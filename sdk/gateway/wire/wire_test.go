@@ -45,7 +45,7 @@ func TestDeltaComesBackAsItWas(t *testing.T) {
 	}
 }
 
-func TestNext(t *testing.T) {
+func TestNextStopsAtLastItemOfTruncatedDelta(t *testing.T) {
 	t.Parallel()
 	d := &wire.Delta{Head: 90, Truncated: true, Items: []wire.Event{{Seq: 7}}}
 	assert.EqualValues(t, 7, d.Next())
@@ -69,8 +69,8 @@ func TestCutDeltaIsRefused(t *testing.T) {
 	}
 }
 
-// TestHostileJSON checks that malicious JSON deltas are rejected.
-func TestHostileJSON(t *testing.T) {
+// TestParseJSONRefusesHostileInput checks that malicious JSON deltas are rejected.
+func TestParseJSONRefusesHostileInput(t *testing.T) {
 	t.Parallel()
 	item := `{"seq":1,"kind":"token","target":"x"}`
 	tests := []struct{ name, in string }{
@@ -161,8 +161,8 @@ func TestUnknownMembersArePassedOver(t *testing.T) {
 	assert.EqualValues(t, 2, d.Head, "protobuf of a newer node")
 }
 
-// TestHostileProto checks that malicious protobuf deltas are rejected.
-func TestHostileProto(t *testing.T) {
+// TestParseProtoRefusesHostileInput checks that malicious protobuf deltas are rejected.
+func TestParseProtoRefusesHostileInput(t *testing.T) {
 	t.Parallel()
 	varint := func(b []byte, field protowire.Number, v uint64) []byte {
 		return protowire.AppendVarint(protowire.AppendTag(b, field, protowire.VarintType), v)
@@ -210,7 +210,7 @@ func TestHostileProto(t *testing.T) {
 	assert.NoError(t, err, "the form that the table breaks is not sound itself")
 }
 
-func TestKeys(t *testing.T) {
+func TestParseKeysAcceptsOnlyCompleteDocuments(t *testing.T) {
 	t.Parallel()
 	k := &wire.Keys{Cluster: "c1", Epoch: 1, Head: 2, Issuers: []wire.Issuer{
 		{Tenant: "default", Issuer: "https://a", JWKS: []byte(`{"keys":[]}`)},
@@ -255,7 +255,7 @@ func TestDeltaGolden(t *testing.T) {
 	assert.Equal(t, wantProto, string(d.AppendProto(nil)))
 }
 
-func TestMembers(t *testing.T) {
+func TestParseMembersReadsObjectOrBareList(t *testing.T) {
 	t.Parallel()
 	want := &wire.Members{Cluster: "c1", Items: []wire.Member{{ID: "n1", APIAddr: "10.0.0.1:9443", GossipAddr: "10.0.0.1:7947"}, {ID: "n2"}}}
 	bare := &wire.Members{Items: want.Items}
@@ -304,7 +304,7 @@ func FuzzParseMembers(f *testing.F) {
 	})
 }
 
-func TestRefusal(t *testing.T) {
+func TestRefusalRoundTrips(t *testing.T) {
 	t.Parallel()
 	f := &wire.Refusal{Status: 409, Code: wire.Behind, Detail: "wait", Epoch: 2, Head: 3}
 	got, err := wire.ParseRefusal(f.AppendJSON(nil))

@@ -97,20 +97,20 @@ type parsedKey struct {
 	used    time.Time
 }
 
-func (s *opensslSession) answer(q *wire.Request) (wire.Reply, error) {
-	defer clear(q.Key)
+func (s *opensslSession) answer(req *wire.Request) (wire.Reply, error) {
+	defer clear(req.Key)
 	switch {
-	case q.Op == wire.Ping:
+	case req.Op == wire.Ping:
 		for name, k := range s.keys {
 			if time.Since(k.used) > keepParsedFor {
 				s.forgetKey(name)
 			}
 		}
 		return wire.Reply{}, nil
-	case q.Op != wire.Sign || !canSign(q.Alg, q.Key, q.Data):
+	case req.Op != wire.Sign || !canSign(req.Alg, req.Key, req.Data):
 		return wire.Reply{}, errors.New("OpenSSL only signs with RS256 and PS256")
 	}
-	k, err := s.findKey(q.Alg, q.Key)
+	k, err := s.findKey(req.Alg, req.Key)
 	if err != nil {
 		return wire.Reply{}, err
 	}
@@ -118,7 +118,7 @@ func (s *opensslSession) answer(q *wire.Request) (wire.Reply, error) {
 	signature := make([]byte, maxSignature)
 	size := uintptr(len(signature))
 	if !succeeded(call(s.sign, k.context, uintptr(unsafe.Pointer(&signature[0])), uintptr(unsafe.Pointer(&size)),
-		uintptr(unsafe.Pointer(&q.Data[0])), sha256.Size)) {
+		uintptr(unsafe.Pointer(&req.Data[0])), sha256.Size)) {
 		return wire.Reply{}, s.takeError("sign")
 	}
 	return wire.Reply{Data: signature[:size]}, nil

@@ -102,8 +102,8 @@ func (m *module) findSlot(label string) (uintptr, error) {
 		return 0, fmt.Errorf("list the slots: %w", err)
 	}
 	slots = slices.DeleteFunc(slots[:count], func(slot uintptr) bool {
-		have, err := m.readTokenLabel(slot)
-		return err != nil || have != label
+		found, err := m.readTokenLabel(slot)
+		return err != nil || found != label
 	})
 	if len(slots) != 1 {
 		return 0, fmt.Errorf("the module has %d tokens with the label %q, but must have one", len(slots), label)
@@ -155,8 +155,8 @@ func (m *module) logIn(session uintptr, pinFile string) error {
 }
 
 func isAny(err error, values ...returnValue) bool {
-	have, ok := errors.AsType[returnValue](err)
-	return ok && slices.Contains(values, have)
+	found, ok := errors.AsType[returnValue](err)
+	return ok && slices.Contains(values, found)
 }
 
 // deviceSession is one PKCS #11 session.
@@ -166,25 +166,25 @@ type deviceSession struct {
 	keys         map[string]uintptr // handles of private keys, by label and ID
 }
 
-func (s *deviceSession) answer(q *wire.Request) (reply wire.Reply, err error) {
-	switch q.Op {
+func (s *deviceSession) answer(req *wire.Request) (reply wire.Reply, err error) {
+	switch req.Op {
 	case wire.Ping:
 	case wire.Sign:
-		reply.Data, err = s.sign(q)
+		reply.Data, err = s.sign(req)
 	case wire.Generate:
-		reply.Data, err = s.generateKey(q)
+		reply.Data, err = s.generateKey(req)
 	case wire.List:
-		reply.Keys, err = s.listKeys(q.Label)
+		reply.Keys, err = s.listKeys(req.Label)
 	case wire.Destroy:
-		err = s.destroyKey(q)
+		err = s.destroyKey(req)
 	default:
-		err = fmt.Errorf("the operation %d is not known", q.Op)
+		err = fmt.Errorf("the operation %d is not known", req.Op)
 	}
 	if isAny(err, ckrDeviceError, ckrDeviceRemoved, ckrTokenNotPresent, ckrOperationActive) {
 		return reply, fmt.Errorf("%w: %w", errBroken, err)
 	}
 	// Modules report a lost device in many ways. A problem of one key must not interrupt the other keys.
-	if err != nil || q.Op == wire.Ping {
+	if err != nil || req.Op == wire.Ping {
 		if lost := s.checkDevice(); lost != nil {
 			return reply, fmt.Errorf("%w: %w", errBroken, lost)
 		}
@@ -207,14 +207,14 @@ func (s *deviceSession) checkDevice() error {
 	return nil
 }
 
-func (s *deviceSession) sign(q *wire.Request) ([]byte, error) {
-	alg, ok := algorithms[q.Alg]
-	if !ok || len(q.Data) == 0 || len(q.Key) == 0 {
+func (s *deviceSession) sign(req *wire.Request) ([]byte, error) {
+	alg, ok := algorithms[req.Alg]
+	if !ok || len(req.Data) == 0 || len(req.Key) == 0 {
 		return nil, errors.New("the request to sign is incomplete")
 	}
-	name := q.Label + "\x00" + string(q.Key)
+	name := req.Label + "\x00" + string(req.Key)
 	if key, ok := s.keys[name]; ok {
-		signature, err := s.signWith(key, alg, q.Data)
+		signature, err := s.signWith(key, alg, req.Data)
 		if err == nil {
 			return signature, nil
 		}
@@ -223,18 +223,18 @@ func (s *deviceSession) sign(q *wire.Request) ([]byte, error) {
 			return nil, err
 		}
 	}
-	found, err := s.findObjects(template{ckaClass: encodeNumbers(ckoPrivateKey), ckaID: q.Key, ckaLabel: []byte(q.Label)})
+	found, err := s.findObjects(template{ckaClass: encodeNumbers(ckoPrivateKey), ckaID: req.Key, ckaLabel: []byte(req.Label)})
 	if err != nil {
 		return nil, err
 	}
 	if len(found) == 0 {
-		return nil, fmt.Errorf("the device has no key with the ID %x and the label %s", q.Key, q.Label)
+		return nil, fmt.Errorf("the device has no key with the ID %x and the label %s", req.Key, req.Label)
 	}
 	if len(s.keys) >= maxHandles {
 		clear(s.keys)
 	}
 	s.keys[name] = found[0]
-	return s.signWith(found[0], alg, q.Data)
+	return s.signWith(found[0], alg, req.Data)
 }
 
 func (s *deviceSession) signWith(key uintptr, alg algorithm, data []byte) ([]byte, error) {
@@ -257,17 +257,17 @@ func (s *deviceSession) signWith(key uintptr, alg algorithm, data []byte) ([]byt
 
 // generateKey creates a private key that can only sign and cannot leave the device. It returns the public key
 // as PKIX DER. The device does not keep the public key, because the cluster stores it.
-func (s *deviceSession) generateKey(q *wire.Request) ([]byte, error) {
-	alg, ok := algorithms[q.Alg]
-	if !ok || len(q.Key) == 0 || q.Label == "" {
+func (s *deviceSession) generateKey(req *wire.Request) ([]byte, error) {
+	alg, ok := algorithms[req.Alg]
+	if !ok || len(req.Key) == 0 || req.Label == "" {
 		return nil, errors.New("the request for a key is incomplete")
 	}
-	have, err := s.findObjects(template{ckaClass: encodeNumbers(ckoPrivateKey), ckaLabel: []byte(q.Label)})
+	found, err := s.findObjects(template{ckaClass: encodeNumbers(ckoPrivateKey), ckaLabel: []byte(req.Label)})
 	if err != nil {
 		return nil, err
 	}
-	if len(have) >= maxKeysPerLabel {
-		return nil, fmt.Errorf("the device already has %d keys with the label %s", len(have), q.Label)
+	if len(found) >= maxKeysPerLabel {
+		return nil, fmt.Errorf("the device already has %d keys with the label %s", len(found), req.Label)
 	}
 	var pins runtime.Pinner
 	defer pins.Unpin()
@@ -277,17 +277,17 @@ func (s *deviceSession) generateKey(q *wire.Request) ([]byte, error) {
 	public := wanted.toFields(&pins)
 	private := template{
 		ckaToken: yes, ckaPrivate: yes, ckaSensitive: yes, ckaExtractable: no, ckaSign: yes, ckaDecrypt: no, ckaUnwrap: no,
-		ckaID: q.Key, ckaLabel: []byte(q.Label),
+		ckaID: req.Key, ckaLabel: []byte(req.Label),
 	}.toFields(&pins)
 	mechanism := field{kind: alg.generate}
 	var publicKey, privateKey uintptr
 	if err := s.call(cGenerateKeyPair, s.handle, uintptr(unsafe.Pointer(&mechanism)),
 		uintptr(unsafe.Pointer(&public[0])), uintptr(len(public)), uintptr(unsafe.Pointer(&private[0])), uintptr(len(private)),
 		uintptr(unsafe.Pointer(&publicKey)), uintptr(unsafe.Pointer(&privateKey))); err != nil {
-		return nil, fmt.Errorf("generate a key for %s: %w", q.Alg, err)
+		return nil, fmt.Errorf("generate a key for %s: %w", req.Alg, err)
 	}
 	defer func() { _ = s.call(cDestroyObject, s.handle, publicKey) }() // otherwise it ends with the session
-	key, err := s.readPublicKey(q.Alg, publicKey)
+	key, err := s.readPublicKey(req.Alg, publicKey)
 	if err != nil {
 		return nil, fmt.Errorf("read the new public key: %w", err)
 	}
@@ -340,11 +340,11 @@ func (s *deviceSession) listKeys(prefix string) (keys []wire.Object, err error) 
 	return keys, nil
 }
 
-func (s *deviceSession) destroyKey(q *wire.Request) error {
-	if len(q.Key) == 0 || q.Label == "" {
+func (s *deviceSession) destroyKey(req *wire.Request) error {
+	if len(req.Key) == 0 || req.Label == "" {
 		return errors.New("the request to destroy a key is incomplete")
 	}
-	found, err := s.findObjects(template{ckaClass: encodeNumbers(ckoPrivateKey), ckaID: q.Key, ckaLabel: []byte(q.Label)})
+	found, err := s.findObjects(template{ckaClass: encodeNumbers(ckoPrivateKey), ckaID: req.Key, ckaLabel: []byte(req.Label)})
 	if err != nil {
 		return err
 	}

@@ -89,11 +89,11 @@ func serveSession(s session, requests io.Reader, replies io.Writer) {
 	runtime.LockOSThread() // C libraries keep errors and blinding values for each thread
 	in, out := gob.NewDecoder(requests), gob.NewEncoder(replies)
 	for {
-		var q wire.Request
-		if in.Decode(&q) != nil {
+		var req wire.Request
+		if in.Decode(&req) != nil {
 			return
 		}
-		reply, err := s.answer(&q)
+		reply, err := s.answer(&req)
 		if err != nil {
 			reply = replyFor(err)
 		}
