@@ -213,7 +213,9 @@ func (s *Services) buildKeys() error {
 	s.DeviceSweeper = &tokens.DeviceSweeper{View: s.View, Signers: s.cfg.signers}
 	s.Sealer = tokens.NewSealer(s.ClusterKeys, tokens.KeyCode)
 	s.storageSealer = s.Sealer.ForStorage()
-	s.samlKeys = &federation.Keys{Ring: ring, Propose: s.Propose, View: s.View, Now: s.cfg.Now, RSAKeys: s.cfg.RSAKeys, Making: fairshare.New(1, 256)}
+	s.samlKeys = &federation.Keys{
+		Ring: ring, Propose: s.Propose, View: s.View, Now: s.cfg.Now, RSAKeys: s.cfg.RSAKeys, Making: fairshare.New(1, 256),
+	}
 	onDemand, err := tokens.NewKeyJob(s.rotationConfig())
 	if err != nil {
 		return err
@@ -250,9 +252,12 @@ func (s *Services) buildClients() (err error) {
 		},
 		Seal: s.storageSealer.Seal, Open: s.storageSealer.Open,
 	}
-	remote := &verify.RemoteSets{Fetch: s.chooseFetch(s.outbound.Get), Now: s.cfg.Now, Skipped: s.logSkippedKey, Failed: func(url string, err error) {
-		s.log.Warn("cannot fetch the keys of a client or software statement issuer; its signatures are rejected once the cached keys are an hour old", "url", url, "err", err)
-	}}
+	remote := &verify.RemoteSets{
+		Fetch: s.chooseFetch(s.outbound.Get), Now: s.cfg.Now, Skipped: s.logSkippedKey,
+		Failed: func(url string, err error) {
+			s.log.Warn("cannot fetch the keys of a client or software statement issuer; its signatures are rejected once the cached keys are an hour old", "url", url, "err", err)
+		},
+	}
 	s.authenticator, err = clients.NewAuthenticator(clients.AuthenticatorConfig{
 		Propose: s.Propose, View: s.View, Keys: keys, Now: s.cfg.Now, Issuer: s.SigningKeys.Issuer,
 		TokenPath: oauthapi.TokenPath, BackchannelPath: oauthapi.BackchannelPath, ClientCAs: s.clientCAs.get, Remote: remote,
@@ -264,7 +269,8 @@ func (s *Services) buildClients() (err error) {
 		},
 		OldAudience: func(ctx context.Context, client *state.Client) {
 			s.Events.CountDaily(audit.Event{
-				Tenant: client.GetTenant(), Actor: "client " + client.GetId(), Action: "accept", Kind: "assertion for the token endpoint", Address: httpapi.ClientIPFrom(ctx),
+				Tenant: client.GetTenant(), Actor: "client " + client.GetId(), Action: "accept",
+				Kind: "assertion for the token endpoint", Address: httpapi.ClientIPFrom(ctx),
 			})
 		},
 	})

@@ -13,9 +13,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestSmallFilesAtStart damages the small files of a data folder. A start with --bootstrap must
+// TestDamagedSmallFilesNeverCreateANewCluster damages the small files of a data folder. A start with --bootstrap must
 // refuse with a way out, or go on as the same cluster. It must never create a new one.
-func TestSmallFilesAtStart(t *testing.T) {
+func TestDamagedSmallFilesNeverCreateANewCluster(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	cfg := nodeConfig(t, map[string]string{"data-dir": dir})

@@ -101,7 +101,8 @@ func loadSavedAddrs(cfg *config.Config, log *slog.Logger) (*savedAddrs, error) {
 	}
 	switch {
 	case cfg.NodeID != "" && p.NodeID != "" && p.NodeID != cfg.NodeID:
-		return nil, config.NewError("node_id", fmt.Sprintf("is %q, but the data folder %s belongs to node %q", cfg.NodeID, cfg.Data, p.NodeID), "give that id, or another data_dir")
+		return nil, config.NewError("node_id", fmt.Sprintf("is %q, but the data folder %s belongs to node %q", cfg.NodeID, cfg.Data, p.NodeID),
+			"give that id, or another data_dir")
 	case cfg.NodeID != "":
 		p.NodeID = cfg.NodeID
 	case p.NodeID == "":

@@ -164,8 +164,10 @@ func NewGateway(cfg config.Gateway, log *slog.Logger) (*gateway.Gateway, error) 
 		return nil, config.NewError("credential_file", err.Error(), "name the file that contains the credential from 'keyraft gateway register'")
 	}
 	c := gateway.Config{
-		CredentialFile: cfg.CredentialFile, Instance: cfg.Name, CacheFile: cfg.CacheFile, Tenant: cfg.Tenant, ForeignTTL: cfg.ForeignTTL, FailMode: gateway.FailMode(cfg.FailMode),
-		MaxStaleness: cfg.MaxStaleness, CacheBytes: int64(cfg.DecisionCache), ContextRemoved: cfg.ContextRemoved, Audience: cfg.Audience, Skew: cfg.ClockSkew, Logger: log,
+		CredentialFile: cfg.CredentialFile, Instance: cfg.Name, CacheFile: cfg.CacheFile, Tenant: cfg.Tenant,
+		ForeignTTL: cfg.ForeignTTL, FailMode: gateway.FailMode(cfg.FailMode),
+		MaxStaleness: cfg.MaxStaleness, CacheBytes: int64(cfg.DecisionCache), ContextRemoved: cfg.ContextRemoved,
+		Audience: cfg.Audience, Skew: cfg.ClockSkew, Logger: log,
 	}
 	c.TrustMCPHeaders = cfg.TrustMCPHeaders
 	c.APIKeyHeaders = cfg.APIKeyHeader
@@ -176,7 +178,10 @@ func NewGateway(cfg config.Gateway, log *slog.Logger) (*gateway.Gateway, error) 
 		c.Nodes = append(c.Nodes, strings.TrimSuffix(n, "/"))
 	}
 	if cfg.ClientCertFile != "" {
-		c.TLS = &tls.Config{MinVersion: tls.VersionTLS12, GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return certs.get(nil) }}
+		c.TLS = &tls.Config{
+			MinVersion:           tls.VersionTLS12,
+			GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return certs.get(nil) },
+		}
 	}
 	if cfg.CACert != "" {
 		pem, err := os.ReadFile(cfg.CACert)

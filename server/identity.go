@@ -69,7 +69,9 @@ func (s *Services) buildLogins() error {
 // newNTLM creates the NTLM authenticator, which is disabled unless a helper program is
 // configured. A login succeeds only after it is written to the audit log.
 func (s *Services) newNTLM() *identity.NTLM {
-	n := &identity.NTLM{Users: s.Users, Name: s.cfg.NTLM.Domain, Tenants: s.cfg.NTLM.Tenants, Seal: s.Sealer.Seal, Open: s.Sealer.Open, Log: s.log}
+	n := &identity.NTLM{
+		Users: s.Users, Name: s.cfg.NTLM.Domain, Tenants: s.cfg.NTLM.Tenants, Seal: s.Sealer.Seal, Open: s.Sealer.Open, Log: s.log,
+	}
 	if len(n.Tenants) == 0 {
 		n.Tenants = []string{state.GlobalTenant}
 	}
@@ -79,7 +81,9 @@ func (s *Services) newNTLM() *identity.NTLM {
 	n.Audit = func(ctx context.Context, client *state.Client, user string, ok bool) error {
 		origin := audit.Origin{Tenant: client.GetTenant(), Actor: "client " + client.GetId(), Address: httpapi.ClientIPFrom(ctx)}
 		if !ok {
-			s.Events.Count(audit.Event{Tenant: origin.Tenant, Actor: origin.Actor, Action: "refuse", Kind: "login by NTLM", Target: user, Address: origin.Address})
+			s.Events.Count(audit.Event{
+				Tenant: origin.Tenant, Actor: origin.Actor, Action: "refuse", Kind: "login by NTLM", Target: user, Address: origin.Address,
+			})
 			return nil
 		}
 		return audit.RecordAction(audit.WithOrigin(ctx, origin), s.Propose, "accept", "login by NTLM", user)

@@ -30,13 +30,15 @@ func (s *Services) buildKeyManagers() (err error) {
 	}
 	own := builtin.Vendor(builtin.Config{Clients: s.Clients, View: s.View, Lifetimes: grants.TokenLifetimes, Token: issueToken})
 	s.managers, err = keymanagers.NewRegistry(keymanagers.RegistryConfig{
-		Vendors: append(slices.Clip(s.cfg.Vendors), own), Outbound: s.outbound, Seal: s.storageSealer.Seal, Open: s.storageSealer.Open, Issuer: s.SigningKeys.Issuer, TenantOf: tokens.TenantOf,
+		Vendors: append(slices.Clip(s.cfg.Vendors), own), Outbound: s.outbound,
+		Seal: s.storageSealer.Seal, Open: s.storageSealer.Open, Issuer: s.SigningKeys.Issuer, TenantOf: tokens.TenantOf,
 	})
 	if err != nil {
 		return err
 	}
 	s.apps, err = applications.New(applications.Config{
-		Registry: s.managers, View: s.View, Propose: s.Propose, Now: s.cfg.Now, Seal: s.storageSealer.Seal, Open: s.storageSealer.Open, Log: s.log,
+		Registry: s.managers, View: s.View, Propose: s.Propose, Now: s.cfg.Now,
+		Seal: s.storageSealer.Seal, Open: s.storageSealer.Open, Log: s.log,
 	})
 	s.apiKeys = &applications.APIKeys{Applications: s.apps, EachSecret: func(v *state.View, fn func(*seal.Key) bool) error {
 		return s.ClusterKeys.ForEachVersion(v, tokens.KeyHash, func(_ uint32, key *seal.Key) bool { return fn(key) })

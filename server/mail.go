@@ -82,7 +82,9 @@ func (mailMetrics) Describe(to chan<- *prometheus.Desc) {
 // Collect sends the current mail metrics to Prometheus.
 func (m mailMetrics) Collect(to chan<- prometheus.Metric) {
 	stats := m.mail.Stats()
-	counts := map[string]uint64{"sent": stats.Sent, "retried": stats.Retried, "failed": stats.Failed, "dropped": stats.Dropped, "limited": stats.Limited}
+	counts := map[string]uint64{
+		"sent": stats.Sent, "retried": stats.Retried, "failed": stats.Failed, "dropped": stats.Dropped, "limited": stats.Limited,
+	}
 	for result, n := range counts {
 		to <- prometheus.MustNewConstMetric(descMails, prometheus.CounterValue, float64(n), result)
 	}

@@ -36,7 +36,8 @@ func (s *Server) registerMetrics() {
 // newBuildInfo returns a gauge that is always 1 and carries the binary's version in its labels.
 func newBuildInfo(version string) prometheus.Collector {
 	g := prometheus.NewGauge(prometheus.GaugeOpts{
-		Name: "keyraft_build_info", Help: "Always 1; the labels identify the build.", ConstLabels: prometheus.Labels{"version": version, "go_version": runtime.Version()},
+		Name: "keyraft_build_info", Help: "Always 1; the labels identify the build.",
+		ConstLabels: prometheus.Labels{"version": version, "go_version": runtime.Version()},
 	})
 	g.Set(1)
 	return g

@@ -268,7 +268,9 @@ func postEnvelope(ctx context.Context, url string, question peerproof.Envelope) 
 	client := &http.Client{
 		Timeout:       findTimeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-		Transport:     &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS12}},
+		Transport: &http.Transport{
+			DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS12},
+		},
 	}
 	a, err := client.Do(q)
 	if err != nil {

@@ -108,9 +108,10 @@ func (f *requestMetrics) observeRequest(o httpapi.Observation) {
 }
 
 var (
-	descRequests = prometheus.NewDesc("keyraft_http_requests_total", "HTTP responses by route, method and status.", []string{"route", "method", "status"}, nil)
-	descPanics   = prometheus.NewDesc("keyraft_http_panics_total", "Requests that were answered with 500 because their handler panicked.", nil, nil)
-	descTokens   = prometheus.NewDesc("keyraft_token_requests_total", "Requests at the token endpoint by grant and result.", []string{"grant", "result"}, nil)
+	descRequests = prometheus.NewDesc("keyraft_http_requests_total",
+		"HTTP responses by route, method and status.", []string{"route", "method", "status"}, nil)
+	descPanics = prometheus.NewDesc("keyraft_http_panics_total", "Requests that were answered with 500 because their handler panicked.", nil, nil)
+	descTokens = prometheus.NewDesc("keyraft_token_requests_total", "Requests at the token endpoint by grant and result.", []string{"grant", "result"}, nil)
 )
 
 // Describe sends the descriptors of the HTTP request and token metrics to Prometheus.

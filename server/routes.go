@@ -57,7 +57,8 @@ func (s *Server) buildHTTP() error {
 	if err := errors.Join(err1, err2, err3, err4, err5); err != nil {
 		return err
 	}
-	s.routes = slices.Concat(oauthRoutes, web.Routes(), pageRoutes, adminRoutes, devRoutes, gatewayRoutes, opsapi.Routes(s.opsDeps(), s.cfg.Dev))
+	s.routes = slices.Concat(oauthRoutes, web.Routes(), pageRoutes, adminRoutes, devRoutes, gatewayRoutes,
+		opsapi.Routes(s.opsDeps(), s.cfg.Dev))
 	s.routes = append(s.routes, opsapi.PeerRoutes(s.newPeerAnswerer())...)
 	connections := s.cfg.Limits.Concurrency
 	if s.cfg.Hooks.Listen == nil { // simulated connections need no files
@@ -99,9 +100,12 @@ func (s *Services) OAuthDeps() oauthapi.Deps {
 	return oauthapi.Deps{
 		View: s.View, Now: s.cfg.Now, Pipeline: s.Pipeline, Engine: s.Engine, Clients: s.authenticator, Registry: s.Clients,
 		Keys: s.SigningKeys, Introspector: s.Introspector, Revoker: s.Revoker, Proofs: s.DPoP, Minter: s.Minter, Subjects: s.subjects,
-		Grants: grants.SupportedTypes(), Bearer: s.authenticateBearer, Certified: s.authenticateCertificate, JWKSCache: s.cfg.Keys.JWKSMaxAge, ClientCerts: clientCerts(&s.cfg.Config) != nil,
+		Grants: grants.SupportedTypes(), Bearer: s.authenticateBearer, Certified: s.authenticateCertificate,
+		JWKSCache: s.cfg.Keys.JWKSMaxAge, ClientCerts: clientCerts(&s.cfg.Config) != nil,
 		Limits: oauthapi.Limits{Pushed: s.cfg.Limits.Pushed, Guesses: s.cfg.Limits.Guesses, ChildAgents: s.cfg.Limits.ChildAgents},
-		Pages:  oauthapi.PagesMetadata{AuthorizePath: pages.AuthorizePath, LogoutPath: pages.LogoutPath, CheckSessionPath: pages.CheckSessionPath, Locales: i18n.Languages()},
+		Pages: oauthapi.PagesMetadata{
+			AuthorizePath: pages.AuthorizePath, LogoutPath: pages.LogoutPath, CheckSessionPath: pages.CheckSessionPath, Locales: i18n.Languages(),
+		},
 	}
 }
 
@@ -109,19 +113,25 @@ func (s *Services) OAuthDeps() oauthapi.Deps {
 // operations and a function that lists the web origins of all nodes.
 func (s *Services) AdminDeps(operations adminapi.Cluster, origins func(*state.View) []string) adminapi.Deps {
 	return adminapi.Deps{
-		View: s.View, Propose: s.Propose, Now: s.cfg.Now, WriteTimeout: s.cfg.WriteTimeout, Cluster: operations, Origins: origins, Backups: &s.Backups,
-		Clients: s.Clients, Revoker: s.Revoker, Introspector: s.Introspector, Signing: s.SigningKeys, Shared: s.ClusterKeys, Proofs: s.DPoP, Rotation: s.rotationConfig(),
-		Users: s.Users, Sessions: s.Sessions, Consents: s.Consents, Factors: s.Factors, Resets: s.resets, ResetPath: pages.ResetPath, Mail: s.Mail,
+		View: s.View, Propose: s.Propose, Now: s.cfg.Now, WriteTimeout: s.cfg.WriteTimeout, Cluster: operations,
+		Origins: origins, Backups: &s.Backups,
+		Clients: s.Clients, Revoker: s.Revoker, Introspector: s.Introspector, Signing: s.SigningKeys,
+		Shared: s.ClusterKeys, Proofs: s.DPoP, Rotation: s.rotationConfig(),
+		Users: s.Users, Sessions: s.Sessions, Consents: s.Consents, Factors: s.Factors, Resets: s.resets,
+		ResetPath: pages.ResetPath, Mail: s.Mail,
 		AgentActivity: s.collectActivity, Federation: s.broker, Directories: s.directories, Realms: s.realms, NTLM: s.ntlm,
-		OutboundURL: s.outbound.Check, Fetch: s.chooseFetch(s.outbound.Get), KeyManagers: s.managers, Applications: s.apps, RefreshKeys: s.managerKeys.RequestRefresh,
+		OutboundURL: s.outbound.Check, Fetch: s.chooseFetch(s.outbound.Get), KeyManagers: s.managers,
+		Applications: s.apps, RefreshKeys: s.managerKeys.RequestRefresh,
 		Gateways: adminapi.Gateways{Instances: s.pollers.AllInstances, Receipt: s.pollers.AwaitReceipt},
 	}
 }
 
 func (s *Services) pageDeps() pages.Deps {
 	return pages.Deps{
-		Clients: s.Clients, Engine: s.Engine, View: s.View, Keys: s.SigningKeys, Users: s.Users, Sessions: s.Sessions, Consents: s.Consents, Factors: s.Factors,
-		Browsers: &identity.Browsers{Seal: s.Sealer.Seal, Open: s.Sealer.Open}, Resets: s.resets, Pending: s.Pending, Federation: s.broker, Realms: s.realms,
+		Clients: s.Clients, Engine: s.Engine, View: s.View, Keys: s.SigningKeys, Users: s.Users,
+		Sessions: s.Sessions, Consents: s.Consents, Factors: s.Factors,
+		Browsers: &identity.Browsers{Seal: s.Sealer.Seal, Open: s.Sealer.Open}, Resets: s.resets,
+		Pending: s.Pending, Federation: s.broker, Realms: s.realms,
 		Mail: s.Mail, LogoutTickets: &identity.LogoutTickets{Seal: s.Sealer.Seal, Open: s.Sealer.Open, Now: s.cfg.Now},
 	}
 }
@@ -164,7 +174,8 @@ func (s *Server) opsDeps() opsapi.Deps {
 			}
 			return errors.New("no leader is reachable: writes would be refused")
 		},
-		Removed: cluster.ErrRemoved, Metrics: s.reg, IsClusterCA: s.node.MatchesCA, ClusterID: s.node.ClusterID(), ClusterAddr: s.node.ClusterAddr,
+		Removed: cluster.ErrRemoved, Metrics: s.reg, IsClusterCA: s.node.MatchesCA, ClusterID: s.node.ClusterID(),
+		ClusterAddr: s.node.ClusterAddr,
 	}
 }
 

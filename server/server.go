@@ -254,7 +254,8 @@ func (s *Server) startNode(ctx context.Context) error {
 		StalenessBound: s.cfg.StalenessBound, WriteTimeout: s.cfg.WriteTimeout,
 		Storage:     storage.Options{CacheBytes: int64(s.cfg.Storage.Cache), Stall: s.cfg.Storage.StallLimit},
 		SnapshotLog: int64(s.cfg.Raft.SnapshotLog), TrailingLogs: uint64(s.cfg.Raft.TrailingLogs),
-		Jobs: s.leaderJobs(), Topics: s.topicHandlers(), ReportedHead: s.reportedHead, Version: s.cfg.Version, Logger: s.log, Registerer: s.reg, Disk: diskSpace,
+		Jobs: s.leaderJobs(), Topics: s.topicHandlers(), ReportedHead: s.reportedHead, Version: s.cfg.Version,
+		Logger: s.log, Registerer: s.reg, Disk: diskSpace,
 		Now: s.cfg.Now, Reserve: reserveOf(s.cfg.Storage), ScrubEvery: s.cfg.Storage.ScrubInterval,
 		Fatal: func(err error) {
 			if s.requestRejoin(err) {
@@ -339,9 +340,12 @@ func (s *Server) buildBootstrap() (*command.Bootstrap, error) {
 	issuer := cmp.Or(s.cfg.Issuer, s.url)
 	b := &command.Bootstrap{
 		Cluster: &state.Cluster{Issuer: issuer, IssuerFixed: s.cfg.Issuer != ""},
-		Tenant: &state.Tenant{Id: tokens.DefaultTenant, DisplayName: "Default", CreatedAt: time.Now().UnixMilli(), Settings: &state.TenantSettings{
-			SigningAlg: s.cfg.Tokens.SigningAlg, AccessTokenLifetime: int64(s.cfg.Tokens.AccessTokenLifetime / time.Second),
-		}},
+		Tenant: &state.Tenant{
+			Id: tokens.DefaultTenant, DisplayName: "Default", CreatedAt: time.Now().UnixMilli(),
+			Settings: &state.TenantSettings{
+				SigningAlg: s.cfg.Tokens.SigningAlg, AccessTokenLifetime: int64(s.cfg.Tokens.AccessTokenLifetime / time.Second),
+			},
+		},
 	}
 	b.Tenant.Settings.SetRefuseUnknownScopes(true, command.Level)
 	for _, name := range tokens.SharedKeys() {

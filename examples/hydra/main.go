@@ -45,7 +45,10 @@ func (*hydra) Describe(context.Context, *plugin.DescribeRequest) (*plugin.Declar
 			{Name: "admin_token", Label: "Bearer token for the admin API's proxy", Kind: "text", Secret: true},
 		},
 		Application: []*plugin.Field{
-			{Name: "access_token_strategy", Label: "Access tokens", Kind: "select", Values: []string{"opaque", "jwt"}, Help: "Leave empty to use Hydra's default"},
+			{
+				Name: "access_token_strategy", Label: "Access tokens", Kind: "select", Values: []string{"opaque", "jwt"},
+				Help: "Leave empty to use Hydra's default",
+			},
 		},
 		Abilities: []string{"rotate_secret", "introspect", "revoke"},
 	}, nil
@@ -80,7 +83,8 @@ func (h *hydra) Create(ctx context.Context, r *plugin.ClientRequest) (*plugin.Cl
 
 func toHydraClient(c *plugin.Client) *client {
 	out := &client{
-		ID: c.GetId(), Name: c.GetName(), GrantTypes: c.GetGrantTypes(), RedirectURIs: append([]string{}, c.GetRedirectUris()...), Scope: strings.Join(c.GetScopes(), " "),
+		ID: c.GetId(), Name: c.GetName(), GrantTypes: c.GetGrantTypes(),
+		RedirectURIs: append([]string{}, c.GetRedirectUris()...), Scope: strings.Join(c.GetScopes(), " "),
 		Method: "client_secret_basic", Strategy: settingValue(c.GetSettings(), "access_token_strategy"),
 	}
 	return out
@@ -106,7 +110,9 @@ func (h *hydra) Read(ctx context.Context, r *plugin.ClientRequest) (*plugin.Clie
 // Update patches the managed fields of a client and leaves the others unchanged.
 func (h *hydra) Update(ctx context.Context, r *plugin.ClientRequest) (*plugin.Client, error) {
 	want := toHydraClient(r.GetClient())
-	return h.patch(ctx, r, map[string]any{"client_name": want.Name, "grant_types": want.GrantTypes, "redirect_uris": want.RedirectURIs, "scope": want.Scope})
+	return h.patch(ctx, r, map[string]any{
+		"client_name": want.Name, "grant_types": want.GrantTypes, "redirect_uris": want.RedirectURIs, "scope": want.Scope,
+	})
 }
 
 // RotateSecret generates a new client secret and stores it in Hydra.
@@ -142,7 +148,9 @@ func (h *hydra) callClientAPI(ctx context.Context, r *plugin.ClientRequest, meth
 	if err := h.callAdminAPI(ctx, r.GetConnection(), method, path, body, &c); err != nil {
 		return nil, err
 	}
-	out := &plugin.Client{Id: c.ID, Secret: c.Secret, Name: c.Name, GrantTypes: c.GrantTypes, RedirectUris: c.RedirectURIs, Scopes: strings.Fields(c.Scope)}
+	out := &plugin.Client{
+		Id: c.ID, Secret: c.Secret, Name: c.Name, GrantTypes: c.GrantTypes, RedirectUris: c.RedirectURIs, Scopes: strings.Fields(c.Scope),
+	}
 	if c.Strategy != "" {
 		out.Settings = []*plugin.Setting{{Name: "access_token_strategy", Values: []string{c.Strategy}}}
 	}

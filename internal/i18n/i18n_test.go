@@ -21,8 +21,8 @@ func verbsOf(format string) map[l10n.Verb]bool {
 	return set
 }
 
-// TestCatalogues checks that keys are unique and that each translation has the verbs of its key.
-func TestCatalogues(t *testing.T) {
+// TestCataloguesHaveUniqueKeysAndMatchingVerbs checks that keys are unique and that each translation has the verbs of its key.
+func TestCataloguesHaveUniqueKeysAndMatchingVerbs(t *testing.T) {
 	t.Parallel()
 	for _, lang := range Languages()[1:] {
 		data, err := files.ReadFile(lang + ".json")

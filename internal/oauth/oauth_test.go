@@ -14,7 +14,7 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
-func TestErrorAnswers(t *testing.T) {
+func TestErrorCodeSelectsStatus(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
 		name   string

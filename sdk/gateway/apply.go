@@ -121,7 +121,7 @@ func (g *Gateway) needsKeys(d *wire.Delta, since uint64) (seq uint64) {
 }
 
 // installSnapshot replaces the gateway's data with a snapshot from a node, but keeps known revocations that
-// have not expired. `more` holds the snapshot's revocations of tokens issued within a time window, and `set`
+// have not expired. newWindows holds the snapshot's revocations of tokens issued within a time window, and `set`
 // holds all its other revocations. `changed` holds its key managers and APIs, if it includes them.
 func (g *Gateway) installSnapshot(at snapshotInfo, set *revset, newWindows []verify.Revocation, changed []*wire.Event) error {
 	g.mu.Lock()

@@ -11,9 +11,9 @@ import (
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 )
 
-// TestTheTenantsDefaultAudience checks that a gateway without an audience follows changes of the tenant's
+// TestGatewayFollowsTenantsDefaultAudience checks that a gateway without an audience follows changes of the tenant's
 // default audience, also for cached tokens.
-func TestTheTenantsDefaultAudience(t *testing.T) {
+func TestGatewayFollowsTenantsDefaultAudience(t *testing.T) {
 	t.Parallel()
 	c := newFakeCluster(t, "c1")
 	cfg := c.config(c.start())

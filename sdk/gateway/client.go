@@ -213,7 +213,9 @@ type position struct {
 
 // pollEvents asks a node for the events after a position, long-polling for up to wait. The poll confirms the
 // events up to that position, or only up to `confirmed` if that is lower.
-func (c *client) pollEvents(ctx context.Context, clock Clock, node string, from position, confirmed uint64, wait time.Duration) (*nodeResponse, error) {
+func (c *client) pollEvents(
+	ctx context.Context, clock Clock, node string, from position, confirmed uint64, wait time.Duration,
+) (*nodeResponse, error) {
 	limit := c.probeLimit
 	if wait > 0 {
 		limit = wait + pollMargin

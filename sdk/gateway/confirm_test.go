@@ -148,9 +148,9 @@ func TestRevocationsAreAppended(t *testing.T) {
 	})
 }
 
-// TestDamagedTail checks that an interrupted write is ignored, but that a file is dropped if a confirmed
+// TestCacheFileIsDroppedOnlyIfConfirmedEventIsDamaged checks that an interrupted write is ignored, but that a file is dropped if a confirmed
 // event is damaged.
-func TestDamagedTail(t *testing.T) {
+func TestCacheFileIsDroppedOnlyIfConfirmedEventIsDamaged(t *testing.T) {
 	t.Parallel()
 	faketime.RunInProcess(t, func(t *testing.T) {
 		c := newFakeCluster(t, "c1")

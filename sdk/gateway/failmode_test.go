@@ -14,9 +14,9 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
-// TestCacheFileWithoutAFolder checks that a bare file name does not depend on the system's temporary folder,
+// TestCacheFileNeedsNoTemporaryFolder checks that a bare file name does not depend on the system's temporary folder,
 // which can be on another drive.
-func TestCacheFileWithoutAFolder(t *testing.T) {
+func TestCacheFileNeedsNoTemporaryFolder(t *testing.T) {
 	faketime.RunInProcess(t, func(t *testing.T) {
 		dir := t.TempDir()
 		t.Chdir(dir)
@@ -33,9 +33,9 @@ func TestCacheFileWithoutAFolder(t *testing.T) {
 	})
 }
 
-// TestCacheFile checks that a restart resumes from the cache file, and that the fail mode applies until the
+// TestRestartResumesFromIntactCacheFile checks that a restart resumes from the cache file, and that the fail mode applies until the
 // first contact. A file that is truncated, belongs elsewhere or has an implausible time is discarded.
-func TestCacheFile(t *testing.T) {
+func TestRestartResumesFromIntactCacheFile(t *testing.T) {
 	t.Parallel()
 	c := newFakeCluster(t, "c1")
 	n := c.start()
@@ -116,9 +116,9 @@ func TestCacheFile(t *testing.T) {
 	dropped(t, "a file from the future", whole, at(-time.Hour))
 }
 
-// TestForeignAndFutureCacheMeetTheCluster tests cache file problems that only the first contact with the
+// TestFirstContactRevealsForeignOrFutureCacheFile tests cache file problems that only the first contact with the
 // cluster can reveal.
-func TestForeignAndFutureCacheMeetTheCluster(t *testing.T) {
+func TestFirstContactRevealsForeignOrFutureCacheFile(t *testing.T) {
 	t.Parallel()
 	faketime.RunInProcess(t, func(t *testing.T) {
 		c := newFakeCluster(t, "c1")

@@ -93,7 +93,9 @@ func New(cfg Config) (*Gateway, error) {
 	if _, err := rand.Read(hash.key[:]); err != nil {
 		return nil, err
 	}
-	g := &Gateway{cfg: cfg, skew: int64(cfg.Skew.Seconds()), nodes: newNodes(cfg.Nodes, cfg.Clock), proofs: verify.NewReplayCache(cfg.MaxProofs)}
+	g := &Gateway{
+		cfg: cfg, skew: int64(cfg.Skew.Seconds()), nodes: newNodes(cfg.Nodes, cfg.Clock), proofs: verify.NewReplayCache(cfg.MaxProofs),
+	}
 	g.firstContact, g.endFirstContact = context.WithCancel(context.Background())
 	g.anonymous = &entry{identity: Identity{Anonymous: true}}
 	if cfg.Cluster != "" {

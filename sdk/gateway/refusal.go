@@ -88,7 +88,8 @@ const (
 func allReasons() []Reason {
 	return []Reason{UnknownAPIKey, WrongAPI, APIKeysOff, NotSubscribed, RoleUnchecked, WrongNetwork,
 		NoToken, BadScheme, NotSynced, Stale, Malformed, UnknownAPI, APIDisabled, UnknownIssuer, KeyManagerDisabled,
-		KeyManagerNotAtAPI, ExchangeNeeded, AmbiguousPath, UnknownResource, UnknownKey, BadSignature, WrongType, Expired, NotYetValid, WrongAudience, Inactive, Revoked,
+		KeyManagerNotAtAPI, ExchangeNeeded, AmbiguousPath, UnknownResource, UnknownKey, BadSignature, WrongType,
+		Expired, NotYetValid, WrongAudience, Inactive, Revoked,
 		Bound, Unbound, BadProof, ProofUsed, ProofsFull, BadMCPRequest, InsufficientScope, Unreachable, Internal}
 }
 

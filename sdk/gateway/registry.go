@@ -132,7 +132,10 @@ func newVerifier(in *wire.Manager, log *slog.Logger) *verifier {
 	for _, err := range rules.Invalid {
 		log.Error("ignoring an invalid rule of a key manager", "error", err)
 	}
-	p := &verifier{manager: rules.Match, jwks: in.JWKS, introspectJWTs: !in.SelfValidateJWT, refresh: &refresher{}, slots: make(chan struct{}, maxFlights), reading: rules.Claims}
+	p := &verifier{
+		manager: rules.Match, jwks: in.JWKS, introspectJWTs: !in.SelfValidateJWT, refresh: &refresher{},
+		slots: make(chan struct{}, maxFlights), reading: rules.Claims,
+	}
 	if len(in.JWKS) > 0 {
 		var err error
 		if p.keys, err = keySet(in.JWKS); err != nil && !errors.Is(err, verify.ErrNoKey) {
@@ -185,7 +188,10 @@ func (k *keyring) registryEvents(yield func(*wire.Event) bool) {
 		if a.Tenant == "" { // from Config.APIs
 			return true
 		}
-		out := wire.API{Tenant: a.Tenant, Name: a.Name, Enabled: !a.Disabled, KeyManagers: a.KeyManagers, KeyManagerIDs: a.IDs, Audience: a.Audience, Context: a.Context}
+		out := wire.API{
+			Tenant: a.Tenant, Name: a.Name, Enabled: !a.Disabled, KeyManagers: a.KeyManagers, KeyManagerIDs: a.IDs,
+			Audience: a.Audience, Context: a.Context,
+		}
 		for _, r := range a.Resources {
 			out.Resources = append(out.Resources, wire.Resource{Method: r.Method, Path: r.Path, Scopes: r.Scopes, Public: r.Public})
 		}

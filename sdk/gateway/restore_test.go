@@ -134,9 +134,9 @@ func TestRevokedKeyManagerRejectsItsTokens(t *testing.T) {
 	assertReason(t, g, c.mint(nil), "")
 }
 
-// TestFormerIssuer checks that tokens with a former issuer URL are valid until they expire, and can be
+// TestFormerIssuerStaysValidAndRevocable checks that tokens with a former issuer URL are valid until they expire, and can be
 // revoked.
-func TestFormerIssuer(t *testing.T) {
+func TestFormerIssuerStaysValidAndRevocable(t *testing.T) {
 	t.Parallel()
 	const before = "https://old.example"
 	c := newFakeCluster(t, "c1")

@@ -15,7 +15,8 @@ const RoleUnchecked = Reason(match.RoleUnchecked)
 // CallerOf returns those claims of a valid token that decide about its subscription.
 func CallerOf(c *verify.Claims) match.Caller {
 	return match.Caller{
-		ClientID: c.ClientID, RootClient: c.RootClient, Application: c.Application, IsClient: c.Principal() == verify.PrincipalClient, Head: c.Head,
+		ClientID: c.ClientID, RootClient: c.RootClient, Application: c.Application,
+		IsClient: c.Principal() == verify.PrincipalClient, Head: c.Head,
 	}
 }
 

@@ -117,7 +117,10 @@ func (g *Gateway) needsNoToken(u *resolvedRequest) bool {
 
 // apiRequest returns the parts of a request that select a resource of its API.
 func (g *Gateway) apiRequest(u *resolvedRequest) match.Request {
-	return match.Request{Method: u.Method, Override: u.MethodOverride, URL: u.URL, ContextRemoved: g.cfg.ContextRemoved, MCP: u.MCP, TrustMCPHeaders: g.cfg.TrustMCPHeaders}
+	return match.Request{
+		Method: u.Method, Override: u.MethodOverride, URL: u.URL, ContextRemoved: g.cfg.ContextRemoved,
+		MCP: u.MCP, TrustMCPHeaders: g.cfg.TrustMCPHeaders,
+	}
 }
 
 // resolveToken validates the request's token and returns its cache entry. On a cache miss, it verifies the

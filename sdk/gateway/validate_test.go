@@ -103,9 +103,9 @@ func TestValidate(t *testing.T) {
 	assert.NotContains(t, fmt.Sprintf("%v %+v", who, who), "jti", "printing an identity shows its claims")
 }
 
-// TestAnEncryptedToken checks that a gateway rejects a token encrypted for a resource server. After the key's
+// TestEncryptedTokenIsRefusedUntilDecrypted checks that a gateway rejects a token encrypted for a resource server. After the key's
 // owner decrypts it, the inner token is validated normally.
-func TestAnEncryptedToken(t *testing.T) {
+func TestEncryptedTokenIsRefusedUntilDecrypted(t *testing.T) {
 	t.Parallel()
 	faketime.RunInProcess(t, func(t *testing.T) {
 		c := newFakeCluster(t, "c1")
@@ -216,9 +216,9 @@ func TestOpaqueTokensAreIntrospectedAndCached(t *testing.T) {
 	})
 }
 
-// TestAnOpaqueTokenOfAnotherTenant checks that a gateway accepts only its own tenant's opaque tokens,
+// TestOpaqueTokenOfAnotherTenantIsRefused checks that a gateway accepts only its own tenant's opaque tokens,
 // although it can introspect those of all tenants. Otherwise users with the same name could be confused.
-func TestAnOpaqueTokenOfAnotherTenant(t *testing.T) {
+func TestOpaqueTokenOfAnotherTenantIsRefused(t *testing.T) {
 	t.Parallel()
 	faketime.RunInProcess(t, func(t *testing.T) {
 		c := newFakeCluster(t, "c1")
@@ -237,9 +237,9 @@ func TestAnOpaqueTokenOfAnotherTenant(t *testing.T) {
 	})
 }
 
-// TestAJWTOfAnotherTenant checks that a gateway for acme's APIs accepts only tokens from acme or its key
+// TestJWTOfAnotherTenantIsRefused checks that a gateway for acme's APIs accepts only tokens from acme or its key
 // managers. The same username in another tenant is a different user.
-func TestAJWTOfAnotherTenant(t *testing.T) {
+func TestJWTOfAnotherTenantIsRefused(t *testing.T) {
 	t.Parallel()
 	faketime.RunInProcess(t, func(t *testing.T) {
 		c := newFakeCluster(t, "c1")
@@ -255,9 +255,9 @@ func TestAJWTOfAnotherTenant(t *testing.T) {
 	})
 }
 
-// TestWhoseTokensPassWithoutAnAPI checks that naming a tenant, or using a single-tenant credential, restricts
+// TestTenantRestrictsRequestsWithoutAPI checks that naming a tenant, or using a single-tenant credential, restricts
 // tokens to that tenant. Otherwise JWTs of all the credential's tenants are accepted.
-func TestWhoseTokensPassWithoutAnAPI(t *testing.T) {
+func TestTenantRestrictsRequestsWithoutAPI(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		credential, config, request string // the tenant that each one names
@@ -294,9 +294,9 @@ func TestWhoseTokensPassWithoutAnAPI(t *testing.T) {
 	}
 }
 
-// TestManyAtOnce validates concurrently with the sync loop. Every call that starts after a head is published
+// TestConcurrentValidationSeesPublishedRevocations validates concurrently with the sync loop. Every call that starts after a head is published
 // must reject tokens revoked up to that head.
-func TestManyAtOnce(t *testing.T) {
+func TestConcurrentValidationSeesPublishedRevocations(t *testing.T) {
 	t.Parallel()
 	c := newFakeCluster(t, "c1")
 	cfg := c.config(c.start())

@@ -42,7 +42,8 @@ type mcpCall struct {
 
 // actsOnResource reports whether a method in lower case, other than resources/read, may have params.uri.
 func actsOnResource(method string) bool {
-	return strings.HasPrefix(method, "resources/") && !slices.Contains([]string{resourcesRead, "resources/list", "resources/templates/list"}, method)
+	return strings.HasPrefix(method, "resources/") &&
+		!slices.Contains([]string{resourcesRead, "resources/list", "resources/templates/list"}, method)
 }
 
 // nameMember returns the member of params that Mcp-Name repeats, or "" if rules cannot name the method's target.

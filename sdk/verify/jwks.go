@@ -93,7 +93,7 @@ func (j *jwk) isForSignatures() bool {
 	return fitsUse && !j.cannotVerify
 }
 
-// key builds the public key. ours is false if the JWK is not a supported signature key.
+// key builds the public key. isSupported is false if the JWK is not a supported signature key.
 func (j *jwk) key() (k Key, isSupported bool, err error) {
 	if j.isLeaked() {
 		return k, false, errLeaked

@@ -76,7 +76,8 @@ const (
 var markerClaims = map[string]claimSet{
 	"scope": hasScope, "scp": hasScope, "client_id": hasClient, "cid": hasClient, "appid": hasClient, "azp": hasParty,
 	"nonce": hasNonce, "at_hash": hasHash, "c_hash": hasHash, "s_hash": hasHash,
-	"auth_time": hasLogin, "sid": hasLogin, "email_verified": hasLogin, "preferred_username": hasLogin, "nickname": hasLogin, "updated_at": hasLogin,
+	"auth_time": hasLogin, "sid": hasLogin, "email_verified": hasLogin, "preferred_username": hasLogin,
+	"nickname": hasLogin, "updated_at": hasLogin,
 	"uti":           hasLogin, // Microsoft: its access tokens name their client
 	"response_type": hasRequest, "code_challenge": hasRequest, "code": hasCode,
 	"software_id": hasSoftware, "redirect_uris": hasMetadata, "client_name": hasMetadata, "grant_types": hasMetadata,

@@ -120,7 +120,7 @@ func (c *Claims) inheritedTarget(kind string) string {
 }
 
 // inRestoreWindow reports whether the token with claims c was issued after a backup was taken. r is the
-// revocation created by restoring that backup. believed says whether the event log position in the token
+// revocation created by restoring that backup. trustsHead says whether the event log position in the token
 // (c.Head) is trusted. If so, both that position and iat are compared with r. Otherwise only iat is compared,
 // and a token without iat counts as issued after the backup.
 func inRestoreWindow(r *Revocation, c *Claims, trustsHead bool) bool {

@@ -158,7 +158,7 @@ func TestFilesThatSetNothing(t *testing.T) {
 	}
 }
 
-func TestOtherSources(t *testing.T) {
+func TestErrorsNameTheFlagOrVariable(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
 		name string
@@ -409,7 +409,7 @@ func TestLocate(t *testing.T) {
 	assert.Equal(t, other, settings.Locate(other), "another error was changed")
 }
 
-func TestUnits(t *testing.T) {
+func TestValuesAreParsedWithUnits(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		text string

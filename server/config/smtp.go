@@ -33,7 +33,8 @@ func (s SMTP) isExposed() bool {
 func (s SMTP) validate(k *checker) {
 	if !s.IsEnabled() {
 		if s.From != "" || s.Username != "" || s.PasswordFile != "" {
-			k.addError("smtp.addr", "is missing although other smtp settings are set", "name the mail server, such as smtp.example.com:587", "smtp.from", "smtp.username", "smtp.password_file")
+			k.addError("smtp.addr", "is missing although other smtp settings are set",
+				"name the mail server, such as smtp.example.com:587", "smtp.from", "smtp.username", "smtp.password_file")
 		}
 		return
 	}

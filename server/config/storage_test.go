@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestSettings checks that only --dev has no ballast by default, and that the watermarks have an order.
-func TestSettings(t *testing.T) {
+// TestBallastHasADefaultAndWatermarksAnOrder checks that only --dev has no ballast by default, and that the watermarks have an order.
+func TestBallastHasADefaultAndWatermarksAnOrder(t *testing.T) {
 	for want, flags := range map[Bytes]map[string]string{
 		256 << 20: {},
 		0:         {"dev": "true"},

@@ -66,7 +66,7 @@ func (c *Config) fillDefaults(settings Settings) {
 // checker collects validation errors.
 type checker struct{ errs Errors }
 
-// addError records an error for the setting named key. The optional `beside` names related settings. If the
+// addError records an error for the setting named key. The optional relatedKeys name other settings. If the
 // user did not set key, the error points to the place where a related setting was set.
 func (k *checker) addError(key, problem, fix string, relatedKeys ...string) {
 	k.errs = append(k.errs, &Error{Key: key, Problem: problem, Fix: fix, relatedKeys: relatedKeys})
@@ -105,7 +105,8 @@ func (c Config) Validate() error {
 	c.validateSeal(k)
 	c.validateTimes(k)
 	if c.Storage.FullSpace > c.Storage.LowSpace {
-		k.addError("storage.full_space", fmt.Sprintf("is %s, which is more than storage.low_space (%s)", c.Storage.FullSpace, c.Storage.LowSpace), "lower full_space, or raise low_space", "storage.low_space")
+		k.addError("storage.full_space", fmt.Sprintf("is %s, which is more than storage.low_space (%s)", c.Storage.FullSpace, c.Storage.LowSpace),
+			"lower full_space, or raise low_space", "storage.low_space")
 	}
 	for i, network := range c.OutboundAllow {
 		if _, err := netip.ParsePrefix(network); err != nil {
@@ -251,14 +252,20 @@ func (c Config) validateSeal(k *checker) {
 
 func (c Config) validateTimes(k *checker) {
 	if c.Raft.ElectionTimeout < c.Raft.HeartbeatTimeout {
-		k.addError("raft.election_timeout", formatDuration(c.Raft.ElectionTimeout)+" is shorter than raft.heartbeat_timeout "+formatDuration(c.Raft.HeartbeatTimeout), "make it at least as long", "raft.heartbeat_timeout")
+		k.addError("raft.election_timeout",
+			formatDuration(c.Raft.ElectionTimeout)+" is shorter than raft.heartbeat_timeout "+formatDuration(c.Raft.HeartbeatTimeout),
+			"make it at least as long", "raft.heartbeat_timeout")
 	}
 	c.Keys.checkSigners(k)
 	if c.Keys.PublicationLead < 2*c.Keys.JWKSMaxAge {
-		k.addError("keys.publication_lead", formatDuration(c.Keys.PublicationLead)+" is less than twice keys.jwks_max_age "+formatDuration(c.Keys.JWKSMaxAge), "raise it, or verifiers will receive tokens before they have the key", "keys.jwks_max_age")
+		k.addError("keys.publication_lead",
+			formatDuration(c.Keys.PublicationLead)+" is less than twice keys.jwks_max_age "+formatDuration(c.Keys.JWKSMaxAge),
+			"raise it, or verifiers will receive tokens before they have the key", "keys.jwks_max_age")
 	}
 	if c.Keys.RotationPeriod <= c.Keys.PublicationLead {
-		k.addError("keys.rotation_period", formatDuration(c.Keys.RotationPeriod)+" is not longer than keys.publication_lead "+formatDuration(c.Keys.PublicationLead), "raise it", "keys.publication_lead")
+		k.addError("keys.rotation_period",
+			formatDuration(c.Keys.RotationPeriod)+" is not longer than keys.publication_lead "+formatDuration(c.Keys.PublicationLead),
+			"raise it", "keys.publication_lead")
 	}
 }
 
@@ -315,7 +322,9 @@ func (g Gateway) Validate() error {
 func (g Gateway) validateListeners(k *checker) {
 	k.listen("listen", g.Listen)
 	keyByAddr := map[string]string{g.Listen: "listen"}
-	for _, a := range []struct{ key, addr string }{{"ext_authz_listen", g.ExtAuthzListen}, {"ext_authz_grpc_listen", g.ExtAuthzGRPCListen}, {"proxy_listen", g.ProxyListen}} {
+	for _, a := range []struct{ key, addr string }{
+		{"ext_authz_listen", g.ExtAuthzListen}, {"ext_authz_grpc_listen", g.ExtAuthzGRPCListen}, {"proxy_listen", g.ProxyListen},
+	} {
 		if a.addr == "" || !k.listen(a.key, a.addr) || strings.HasSuffix(a.addr, ":0") {
 			continue
 		}

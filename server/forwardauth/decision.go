@@ -102,7 +102,10 @@ func (s *Server) logPanic(p any) {
 
 // identityHeaders returns the headers that tell the backend who is calling. A value may be empty.
 func identityHeaders(who *gateway.Identity) [6]header {
-	return [...]header{{headerSubject, who.Subject}, {headerClient, who.ClientID}, {headerScope, who.Scope}, {headerIssuer, who.Issuer}, {headerKind, who.Principal}, {headerActors, who.Actors}}
+	return [...]header{
+		{headerSubject, who.Subject}, {headerClient, who.ClientID}, {headerScope, who.Scope},
+		{headerIssuer, who.Issuer}, {headerKind, who.Principal}, {headerActors, who.Actors},
+	}
 }
 
 // refusalResponse is the HTTP response that a client gets for a refused request.

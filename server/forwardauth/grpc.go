@@ -127,7 +127,9 @@ func buildDenied(r refusalResponse) *authv3.CheckResponse {
 	case http.StatusServiceUnavailable:
 		code = codes.Unavailable
 	}
-	return &authv3.CheckResponse{Status: status.New(code, "").Proto(), HttpResponse: &authv3.CheckResponse_DeniedResponse{DeniedResponse: denied}}
+	return &authv3.CheckResponse{
+		Status: status.New(code, "").Proto(), HttpResponse: &authv3.CheckResponse_DeniedResponse{DeniedResponse: denied},
+	}
 }
 
 func buildHeaderOption(h header) *corev3.HeaderValueOption {

@@ -54,7 +54,9 @@ type guard struct {
 // startGuard starts to watch the token of an accepted request. Call finish before the handler returns. The
 // error is a *gateway.Refusal.
 func (p *proxy) startGuard(w http.ResponseWriter, r *http.Request, route gateway.Route, request gateway.Request) (*guard, error) {
-	g := &guard{proxy: p, client: http.NewResponseController(w), request: request, done: make(chan struct{}), stopped: make(chan *gateway.Refusal, 1)}
+	g := &guard{
+		proxy: p, client: http.NewResponseController(w), request: request, done: make(chan struct{}), stopped: make(chan *gateway.Refusal, 1),
+	}
 	g.ctx, g.cancel = context.WithCancelCause(r.Context())
 	g.upstream = upstream{p.transport, route}
 	var err error

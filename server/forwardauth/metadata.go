@@ -15,7 +15,9 @@ func (s *Server) handleMetadata(c *fasthttp.RequestCtx) {
 	var in inputs
 	s.readHeaders(c, &in)
 	readAPIParameter(c, &in)
-	r := gateway.MetadataRequest{Method: string(c.Method()), Host: cmp.Or(in.values[inHost], string(c.Request.Header.Host())), Path: path, Tenant: in.values[inTenant]}
+	r := gateway.MetadataRequest{
+		Method: string(c.Method()), Host: cmp.Or(in.values[inHost], string(c.Request.Header.Host())), Path: path, Tenant: in.values[inTenant],
+	}
 	if in.values[inAPI] != "" {
 		r.APIs = []string{in.values[inAPI]}
 	}

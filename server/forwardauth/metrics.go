@@ -34,7 +34,9 @@ func newMetrics(status func() gateway.Status, more []prometheus.Collector) (*met
 	}
 	m.accepted = m.duration.WithLabelValues("accepted")
 	registry := prometheus.NewRegistry()
-	own := []prometheus.Collector{m, m.duration, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{})}
+	own := []prometheus.Collector{
+		m, m.duration, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
+	}
 	for _, c := range append(own, more...) {
 		if err := registry.Register(c); err != nil {
 			return nil, fmt.Errorf("forwardauth: register metrics: %w", err)

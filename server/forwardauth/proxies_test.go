@@ -102,8 +102,8 @@ func TestAnOutageIs503(t *testing.T) {
 	}
 }
 
-// TestPreflights checks which requests count as CORS preflights, and that a page can read a refusal.
-func TestPreflights(t *testing.T) {
+// TestCORSPreflightsAreRecognized checks which requests count as CORS preflights, and that a page can read a refusal.
+func TestCORSPreflightsAreRecognized(t *testing.T) {
 	t.Parallel()
 	const origin, asks = "Origin: https://app.example", "Access-Control-Request-Method: DELETE"
 	for _, check := range []bool{false, true} {

@@ -306,7 +306,9 @@ func (p *proxy) replaceHeaders(out *http.Request, route gateway.Route, who *gate
 	removed := slices.Concat(p.removed, p.Gateway.APIKeyHeaders("", route.API.Name))
 	for name := range out.Header {
 		plain := strings.ToLower(strings.ReplaceAll(name, "_", "-"))
-		isRemoved := slices.ContainsFunc(removed, func(known string) bool { return strings.EqualFold(known, plain) || strings.EqualFold(known, name) })
+		isRemoved := slices.ContainsFunc(removed, func(known string) bool {
+			return strings.EqualFold(known, plain) || strings.EqualFold(known, name)
+		})
 		if isRemoved || strings.HasPrefix(plain, "x-keyraft-") || strings.HasPrefix(plain, "x-forwarded-") {
 			delete(out.Header, name)
 		}

@@ -193,8 +193,8 @@ func TestValidate(t *testing.T) {
 	}
 }
 
-// TestWhatIsAsked checks that the request reaches the gateway as sent, without decoding.
-func TestWhatIsAsked(t *testing.T) {
+// TestRequestReachesGatewayUndecoded checks that the request reaches the gateway as sent, without decoding.
+func TestRequestReachesGatewayUndecoded(t *testing.T) {
 	t.Parallel()
 	f := start(t)
 	f.sendRaw(t, get("/validate", "Authorization: dpop  good", "DPoP: proof", "X-Keyraft-Api: orders",
@@ -206,9 +206,9 @@ func TestWhatIsAsked(t *testing.T) {
 	assert.Equal(t, fmt.Sprint(want), fmt.Sprint(f.requests[0]))
 }
 
-// TestMethodOverride checks that both the request method and an override header's method are validated,
+// TestMethodAndOverrideAreBothValidated checks that both the request method and an override header's method are validated,
 // because some frameworks honor the override.
-func TestMethodOverride(t *testing.T) {
+func TestMethodAndOverrideAreBothValidated(t *testing.T) {
 	t.Parallel()
 	f := start(t)
 	for header, status := range map[string]int{
@@ -255,8 +255,8 @@ func TestEveryMethodIsAnsweredAlike(t *testing.T) {
 	}
 }
 
-// TestRealGateway uses a real gateway. It checks the response and the status before the cluster has recorded it.
-func TestRealGateway(t *testing.T) {
+// TestUnrecordedGatewayRefusesRequests uses a real gateway. It checks the response and the status before the cluster has recorded it.
+func TestUnrecordedGatewayRefusesRequests(t *testing.T) {
 	t.Parallel()
 	g, err := gateway.New(gateway.Config{
 		Nodes:      []string{"http://127.0.0.1:1"},
@@ -280,7 +280,7 @@ func TestRealGateway(t *testing.T) {
 	assert.Equal(t, "checked", st["bound_tokens"])
 }
 
-func TestOtherPaths(t *testing.T) {
+func TestHealthAndMetricsFollowGatewayStatus(t *testing.T) {
 	t.Parallel()
 	f := start(t)
 	set := func(change func(*gateway.Status)) {

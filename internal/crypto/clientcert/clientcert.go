@@ -10,7 +10,7 @@ import (
 )
 
 // IsTrusted reports whether cert is a client certificate that is valid at the given time and chains to roots.
-// `between` holds the intermediate certificates. It does not rely on an earlier TLS handshake.
+// It does not rely on an earlier TLS handshake.
 func IsTrusted(cert *x509.Certificate, intermediates []*x509.Certificate, roots *x509.CertPool, now time.Time) bool {
 	if cert == nil || roots == nil {
 		return false

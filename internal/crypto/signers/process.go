@@ -102,7 +102,7 @@ func (p *process) launch(sessions int) (control *session, err error) {
 	return control, p.cmd.Start()
 }
 
-// exchange sends q through s, which the caller has taken from p.idle, and gives s back. A failure of the pipes
+// exchange sends req through s, which the caller has taken from p.idle, and gives s back. A failure of the pipes
 // or of the whole device ends p.alive.
 func (p *process) exchange(s *session, req *wire.Request, timeout time.Duration) (wire.Reply, error) {
 	reply, err := s.roundTrip(req, timeout)

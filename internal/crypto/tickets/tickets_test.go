@@ -187,7 +187,7 @@ func TestTicketStaysInItsScope(t *testing.T) {
 	})
 }
 
-func TestCutOffNode(t *testing.T) {
+func TestCutOffNodeUsesItsOwnKeys(t *testing.T) {
 	forBothVersions(t, func(t *testing.T, c *testCluster, client *tls.Config) {
 		a, b := c.start("a", tls.NoClientCert), c.start("b", tls.NoClientCert)
 		c.change(func() { c.cutOff = "b" })
@@ -252,8 +252,8 @@ func TestBriefMemberKeepsNoKey(t *testing.T) {
 	})
 }
 
-// TestOlderNode checks that tickets of crypto/tls and of a Keyring only cause a full handshake at the other.
-func TestOlderNode(t *testing.T) {
+// TestTicketOfOlderNodeCausesFullHandshake checks that tickets of crypto/tls and of a Keyring only cause a full handshake at the other.
+func TestTicketOfOlderNodeCausesFullHandshake(t *testing.T) {
 	forBothVersions(t, func(t *testing.T, c *testCluster, client *tls.Config) {
 		c.rings["old"] = nil
 		old := testNode{id: "old", conf: &tls.Config{Certificates: []tls.Certificate{c.cert}}}

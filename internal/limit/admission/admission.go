@@ -231,7 +231,7 @@ func (c *Controller) resizeBatch(size int, took, wanted time.Duration) int {
 }
 
 // takeOverdue advances the queues' clock by the time that has passed. It then appends the requests that have
-// waited too long to batch, up to most from each lane.
+// waited too long to batch, up to limit from each lane.
 func (c *Controller) takeOverdue(batch []*waiter, limit int, passed time.Duration) []*waiter {
 	c.mu.Lock()
 	defer c.mu.Unlock()

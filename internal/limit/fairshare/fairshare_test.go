@@ -153,9 +153,9 @@ func TestTenantsTakeTurns(t *testing.T) {
 	assert.Empty(t, b.queue.tenants)
 }
 
-// TestAFullLine checks that a full queue evicts from the tenant with the most waiters, only while that tenant
+// TestFullQueueEvictsFromTheBusiestTenant checks that a full queue evicts from the tenant with the most waiters, only while that tenant
 // has more than the caller.
-func TestAFullLine(t *testing.T) {
+func TestFullQueueEvictsFromTheBusiestTenant(t *testing.T) {
 	t.Parallel()
 	b := newTestQueue(t, 1, 3)
 	b.mustAcquire("a", "x")

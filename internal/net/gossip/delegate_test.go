@@ -77,9 +77,9 @@ func TestAnUnreadableRecordIsNoMember(t *testing.T) {
 	}
 }
 
-// TestRemoveMovesNothing checks that removing a key does not modify the slice that readers iterate over.
+// TestRemovingAKeyDoesNotDisturbReaders checks that removing a key does not modify the slice that readers iterate over.
 // memberlist's own removal shifts that slice, so readers can skip a key and drop a valid packet.
-func TestRemoveMovesNothing(t *testing.T) {
+func TestRemovingAKeyDoesNotDisturbReaders(t *testing.T) {
 	t.Parallel()
 	named := func(b byte) []byte { return bytes.Repeat([]byte{b}, keyLength) }
 	k, err := newKeys([][]byte{named(1), named(2), named(3), named(4), named(5)})
@@ -98,7 +98,7 @@ func TestRemoveMovesNothing(t *testing.T) {
 	assert.Len(t, p.KeyIDs(), 1)
 }
 
-func TestBridge(t *testing.T) {
+func TestMemberlistLogLinesGetALevel(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
 	b := newBridge(slog.New(slog.NewTextHandler(&out, nil)))

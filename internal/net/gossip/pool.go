@@ -179,7 +179,9 @@ func (p *Pool) memberlistConfig() (*memberlist.Config, error) {
 		return nil, fmt.Errorf("gossip: the address to listen on: %w", err)
 	}
 	c := memberlist.DefaultLANConfig()
-	p.intervals = intervals{announce: 100 * time.Millisecond, heads: 50 * time.Millisecond, rejoin: 10 * time.Second, rejoinMore: 20 * time.Second}
+	p.intervals = intervals{
+		announce: 100 * time.Millisecond, heads: 50 * time.Millisecond, rejoin: 10 * time.Second, rejoinMore: 20 * time.Second,
+	}
 	c.TCPTimeout = 5 * time.Second
 	c.DeadNodeReclaimTime = 30 * time.Second
 	if ip.IsLoopback() {

@@ -206,8 +206,8 @@ func TestOnlyNewerHeadsAreReported(t *testing.T) {
 	assert.Zero(t, len(a.heard))
 }
 
-// TestForgedHead checks that real heads are still reported after a holder of the key announces 2^63.
-func TestForgedHead(t *testing.T) {
+// TestForgedHeadHidesNoRealHead checks that real heads are still reported after a holder of the key announces 2^63.
+func TestForgedHeadHidesNoRealHead(t *testing.T) {
 	t.Parallel()
 	a, b, liar := start(t, "n1", nil), start(t, "n2", nil), start(t, "n3", nil)
 	mustJoin(t, b, a)
@@ -252,8 +252,8 @@ func TestPoolsStayApart(t *testing.T) {
 	assert.True(t, a.log.has("WARN", "c2"), "the meeting with another cluster was not logged with its id")
 }
 
-// TestReusedName checks that a name conflict logs a warning with both addresses.
-func TestReusedName(t *testing.T) {
+// TestNameConflictIsLogged checks that a name conflict logs a warning with both addresses.
+func TestNameConflictIsLogged(t *testing.T) {
 	t.Parallel()
 	a, b := start(t, "n1", nil), start(t, "n1", nil)
 	_, _ = b.Join([]string{a.Addr()})
@@ -279,9 +279,9 @@ func TestGatewaysOfOneIDBothLive(t *testing.T) {
 	waitForMembers(t, b, "g1", "g1")
 }
 
-// TestOversizedRecord checks that an oversized member record is rejected. memberlist would panic above 512
+// TestOversizedRecordIsRefused checks that an oversized member record is rejected. memberlist would panic above 512
 // bytes.
-func TestOversizedRecord(t *testing.T) {
+func TestOversizedRecordIsRefused(t *testing.T) {
 	t.Parallel()
 	_, err := gossip.Start(gossip.Config{
 		Label: "c1", Name: "n1", BindAddr: "127.0.0.1:0", Keys: [][]byte{key(1)},
@@ -443,8 +443,8 @@ func TestConfigHidesItsKeys(t *testing.T) {
 	}
 }
 
-// TestOnALAN tests the timing configuration for non-loopback addresses.
-func TestOnALAN(t *testing.T) {
+// TestNonLoopbackAddressGetsLANTiming tests the timing configuration for non-loopback addresses.
+func TestNonLoopbackAddressGetsLANTiming(t *testing.T) {
 	t.Parallel()
 	lan := func(c *gossip.Config) { c.BindAddr, c.AdvertiseAddr = "0.0.0.0:0", "localhost:0" }
 	a, b := start(t, "n1", lan), start(t, "n2", lan)

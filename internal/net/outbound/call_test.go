@@ -15,9 +15,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestCalls checks that calls pass any method, header, body and status, and have the same restrictions as
+// TestCallsAreRestrictedLikeFetches checks that calls pass any method, header, body and status, and have the same restrictions as
 // fetches.
-func TestCalls(t *testing.T) {
+func TestCallsAreRestrictedLikeFetches(t *testing.T) {
 	t.Parallel()
 	mux := http.NewServeMux()
 	mux.HandleFunc("PUT /echo", func(w http.ResponseWriter, r *http.Request) {

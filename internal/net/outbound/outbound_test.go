@@ -79,8 +79,8 @@ func TestCheckRefusesUnsafeURLs(t *testing.T) {
 	}
 }
 
-// TestFetches checks the fetch restrictions against a real TLS server.
-func TestFetches(t *testing.T) {
+// TestFetchEnforcesItsRestrictions checks the fetch restrictions against a real TLS server.
+func TestFetchEnforcesItsRestrictions(t *testing.T) {
 	t.Parallel()
 	var inside atomic.Int64
 	mux := http.NewServeMux()

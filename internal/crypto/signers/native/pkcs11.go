@@ -46,7 +46,9 @@ var algorithms = map[string]algorithm{
 	wire.ES256: {generate: ckmECKeyPairGen, sign: ckmECDSA, public: template{ckaECParams: {6, 8, 0x2a, 0x86, 0x48, 0xce, 0x3d, 3, 1, 7}}},
 	// the OID of Ed25519
 	wire.EdDSA: {generate: ckmEdwardsKeyPairGen, sign: ckmEdDSA, public: template{ckaECParams: {6, 3, 0x2b, 0x65, 0x70}}},
-	wire.PS256: {generate: ckmRSAKeyPairGen, sign: ckmRSAPKCSPSS, public: rsaTemplate, parameter: encodeNumbers(ckmSHA256, ckgMGF1SHA256, sha256.Size)},
+	wire.PS256: {
+		generate: ckmRSAKeyPairGen, sign: ckmRSAPKCSPSS, public: rsaTemplate, parameter: encodeNumbers(ckmSHA256, ckgMGF1SHA256, sha256.Size),
+	},
 	wire.RS256: {
 		generate: ckmRSAKeyPairGen, sign: ckmRSAPKCS, public: rsaTemplate,
 		// DigestInfo of SHA-256 (RFC 8017 §9.2)
