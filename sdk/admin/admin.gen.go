@@ -1395,7 +1395,7 @@ type ClusterKey struct {
 	CreatedAt int64  `json:"created_at"`
 	Name      string `json:"name"`
 
-	// State `active` is the current version, used for all new values. `next` is a gossip key that is still being distributed to the nodes. Values created with an `accepted` version stay valid until they expire. A `retired` version is valid only for values stored in the cluster state
+	// State `active` is the current version, used for all new values. `next` is a gossip key or CA that is still being distributed to the nodes. Values created with an `accepted` version stay valid until they expire. A `retired` version is valid only for values stored in the cluster state
 	State   string `json:"state"`
 	Version int    `json:"version"`
 }
