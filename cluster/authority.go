@@ -3,6 +3,8 @@ package cluster
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -133,4 +135,23 @@ func (n *Node) followCA(ctx context.Context) error {
 		return n.renewCertificate(ctx)
 	}
 	return n.applyIdentity()
+}
+
+// loadCA decrypts the active CA private key and returns the cluster's CA.
+func (n *Node) loadCA(v *state.View) (*ca.Authority, error) {
+	k := newestActiveKey(v.ClusterKeys(keyCA))
+	if k == nil {
+		return nil, errors.New("this node's state holds no cluster authority yet: try another member")
+	}
+	plain, err := n.keys.Open(keyLabel(k.GetName(), k.GetVersion()), k.GetSealed())
+	if err != nil {
+		return nil, err
+	}
+	return ca.Load(k.GetPublicPart(), plain)
+}
+
+// MatchesCA reports whether fingerprint is the SHA-256 hash of a CA that this node trusts. Callers learn
+// the fingerprint from a join token.
+func (n *Node) MatchesCA(fingerprint [32]byte) bool {
+	return slices.ContainsFunc(n.id.trust.Load().Trusted, func(der []byte) bool { return sha256.Sum256(der) == fingerprint })
 }

@@ -27,59 +27,6 @@ import (
 	"github.com/keyraft/keyraft/storage"
 )
 
-// snapshotEvery is how often the node checks the size of the raft log.
-const snapshotEvery = 10 * time.Second
-
-// A follower that gets a snapshot needs the log entries after that snapshot. A new snapshot would delete them,
-// and the follower would start over. So the log may grow further while a follower catches up.
-const (
-	catchUpTime   = 2 * time.Minute // after the follower has installed the snapshot
-	catchUpGrowth = 4               // times the usual size of the log
-)
-
-// snapshotLoop takes a snapshot when the raft log has grown by enough bytes. The threshold grows with the
-// state, so a large state is not rewritten every few minutes.
-func (n *Node) snapshotLoop(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(snapshotEvery):
-		}
-		limit := max(n.cfg.SnapshotLog, int64(n.fsm.Stats().DiskBytes)/2)
-		if n.transport.HasSentSnapshot(catchUpTime) {
-			limit *= catchUpGrowth
-		}
-		if n.adapter.bytes.Load() < limit {
-			continue
-		}
-		if err := n.Snapshot(); err != nil {
-			n.log.Warn("a snapshot failed; the log grows until one succeeds", "error", err)
-		}
-	}
-}
-
-// Snapshot takes a raft snapshot now, so that raft can truncate its log.
-func (n *Node) Snapshot() error {
-	if err := n.checkSnapshotRoom(); err != nil {
-		return err
-	}
-	for until := time.Now().Add(changeTimeout); ; {
-		err := n.raft.Snapshot().Error()
-		switch {
-		case errors.Is(err, raft.ErrNothingNewToSnapshot):
-			return nil
-		case err == nil, !strings.Contains(err.Error(), "cannot take snapshot now"), time.Now().After(until):
-			return err
-		}
-		select { // a configuration is being committed
-		case <-n.ctx.Done():
-			return errStopped
-		case <-time.After(retryPause):
-		}
-	}
-}
-
 // Backup writes a linearizable snapshot of the whole state to w and returns its header. It does not block
 // writes.
 func (n *Node) Backup(ctx context.Context, w io.Writer) (fsm.Header, error) {
@@ -97,17 +44,6 @@ func (n *Node) writeBackup(ctx context.Context, w io.Writer) (fsm.Header, error)
 		return fsm.Header{}, err
 	}
 	return n.writeState(w)
-}
-
-// writeState writes a snapshot of this node's state to w.
-func (n *Node) writeState(w io.Writer) (fsm.Header, error) {
-	s, err := n.fsm.Snapshot(n.cfg.Now().UnixMilli())
-	if err != nil {
-		return fsm.Header{}, err
-	}
-	defer s.Release()
-	_, err = s.WriteTo(w)
-	return s.Header, err
 }
 
 // restoreTimeout limits the duration of a restore after the backup has been received.

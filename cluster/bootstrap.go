@@ -4,14 +4,11 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
-	"crypto/tls"
-	"crypto/x509"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 
 	"github.com/hashicorp/raft"
 	"google.golang.org/protobuf/proto"
@@ -152,22 +149,4 @@ func (n *Node) finishBootstrap(ctx context.Context) error {
 		}
 	}
 	return os.Remove(path)
-}
-
-func (n *Node) tlsCertificate() (*tls.Certificate, error) { return n.id.cert.Load(), nil }
-
-func (n *Node) caPool() *x509.CertPool { return n.id.pool.Load() }
-
-func (n *Node) certSerial() string {
-	got, err := ca.IdentityOf(n.id.cert.Load().Leaf)
-	if err != nil {
-		return ""
-	}
-	return got.Serial
-}
-
-// MatchesCA reports whether fingerprint is the SHA-256 hash of a CA that this node trusts. Callers learn
-// the fingerprint from a join token.
-func (n *Node) MatchesCA(fingerprint [32]byte) bool {
-	return slices.ContainsFunc(n.id.trust.Load().Trusted, func(der []byte) bool { return sha256.Sum256(der) == fingerprint })
 }

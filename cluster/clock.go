@@ -275,30 +275,6 @@ func (n *Node) newClockJob() Job {
 	}}
 }
 
-// handOverToReady transfers leadership to a voter that is ready, and whose clock is therefore right. If there
-// is no such voter, this node goes on leading, and stamps its entries with the agreed time.
-func (n *Node) handOverToReady(ctx context.Context) error {
-	voters, err := n.raftVoters()
-	if err != nil {
-		return err
-	}
-	for _, v := range voters {
-		if s, err := n.queryStatus(ctx, string(v.ID)); err == nil && s.GetReady() && string(v.ID) != n.id.NodeID {
-			n.log.Warn("this leader's clock is wrong; handing over", "to", string(v.ID))
-			return n.transferTo(ctx, string(v.ID))
-		}
-	}
-	return errors.New("this leader's clock is wrong, and no other voter is ready to lead")
-}
-
-// clockReadings returns the metrics about this node's clock.
-func (n *Node) clockReadings() []reading {
-	return []reading{
-		gaugeReading("keyraft_clock_wrong", "1 while this node serves no requests, because its clock or the cluster time is wrong.", boolToInt(n.CheckClock() != nil)),
-		gaugeReading("keyraft_clock_offset_seconds", "How far this node's clock is certainly ahead of the voters' median; negative if it is behind.", float64(n.readClock().offset)/1000),
-	}
-}
-
 // measureOffset sets how far a member's clock is certainly ahead of this node's clock. asked is this node's
 // clock before it sent the request. The delay of the messages never counts as an offset.
 func (n *Node) measureOffset(m *member.Node, clock, asked int64) {

@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -83,18 +82,6 @@ func (n *Node) countPoints(ctx context.Context, topic string, voters []raft.Serv
 	return counts
 }
 
-// askJSON sends a query to a node and decodes its answer.
-func (n *Node) askJSON(ctx context.Context, id, topic string, query, answer any) error {
-	body, err := json.Marshal(query)
-	if err != nil {
-		return err
-	}
-	if body, err = n.Ask(ctx, id, topic, body); err != nil {
-		return err
-	}
-	return json.Unmarshal(body, answer)
-}
-
 // answerChain returns this node's point at the index of the caller's point. If the points differ, this node
 // asks the voters too. A leader learns of a difference only in this way.
 func (n *Node) answerChain(ctx context.Context, _ string, body []byte) ([]byte, error) {
@@ -113,56 +100,4 @@ func (n *Node) answerChain(ctx context.Context, _ string, body []byte) ([]byte, 
 		n.chains.suspect.Store(true)
 	}
 	return json.Marshal(mine)
-}
-
-// noteAppliedLoop stores the applied index once a second, so that guardedLog still protects the applied entries
-// after a crash.
-func (n *Node) noteAppliedLoop(ctx context.Context) {
-	noted, _ := n.store.ReadApplied()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(time.Second):
-		}
-		if applied := n.fsm.View().Applied(); applied.Index > noted && n.store.WriteApplied(applied.Index, applied.Term) == nil {
-			noted = applied.Index
-		}
-	}
-}
-
-// guardedLog is the log as raft sees it. It protects applied entries, and keeps read errors from raft.
-type guardedLog struct {
-	*watchedLog
-	node *Node
-}
-
-// GetLog reads an entry. After a disk failure it delays the error, because raft panics on some read errors.
-func (g guardedLog) GetLog(index uint64, into *raft.Log) error {
-	err := g.watchedLog.GetLog(index, into)
-	if err == nil || errors.Is(err, raft.ErrLogNotFound) {
-		return err
-	}
-	return g.node.store.HoldIfBroken(err)
-}
-
-// DeleteRange deletes entries, but refuses to cut off the end of the log below the applied index. Raft would
-// store the leader's entries in their place and never apply them.
-func (g guardedLog) DeleteRange(low, high uint64) error {
-	applied := g.node.fsm.View().Applied()
-	if index, term := g.node.store.ReadApplied(); index > applied.Index { // from before a crash
-		applied.Index, applied.Term = index, term
-	}
-	if low <= applied.Index && applied.Index <= high {
-		first, err := g.FirstIndex()
-		if err != nil {
-			return err
-		}
-		// After a crash, entries that were never committed can remain below a snapshot. They have another term.
-		var entry raft.Log
-		if low > first && g.watchedLog.GetLog(applied.Index, &entry) == nil && entry.Term == applied.Term {
-			return g.node.stopToRejoin("it has applied the entries %d to %d, but the leader has other entries there, so %s", low, applied.Index, lostWrites)
-		}
-	}
-	return g.watchedLog.DeleteRange(low, high)
 }

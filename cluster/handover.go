@@ -1,8 +1,10 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
+	"errors"
+	"fmt"
+	"net/http"
 	"slices"
 	"sync"
 	"time"
@@ -10,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/keyraft/keyraft/cluster/peer"
+	"github.com/keyraft/keyraft/fsm/command"
 )
 
 // A leader hands over if it is clearly worse than the other voters (ADR 75). The limits are wide, so that
@@ -120,17 +123,127 @@ func (n *Node) handOverJob(ctx context.Context) error {
 	return err
 }
 
-// queryOthers returns the status of each other voter that answers, the longest log first.
-func (n *Node) queryOthers(ctx context.Context, voters []raft.Server) []*peer.StatusAnswer {
-	all := make([]*peer.StatusAnswer, len(voters))
-	var wg sync.WaitGroup
-	for i, v := range voters {
-		if string(v.ID) != n.id.NodeID {
-			wg.Go(func() { all[i], _ = n.queryStatus(ctx, string(v.ID)) })
+// diskSpaceJob transfers leadership to a ready voter whose disk has passed fewer watermarks. If there is no
+// such voter, this node goes on leading, because the other nodes need a leader to issue JWTs.
+func (n *Node) diskSpaceJob(ctx context.Context) error {
+	best := n.space.ownLevel()
+	if best == spaceEnough {
+		return nil
+	}
+	voters, err := n.raftVoters()
+	if err != nil {
+		return err
+	}
+	successor := ""
+	for _, s := range n.queryOthers(ctx, voters) {
+		if level, ok := n.space.voterLevel(s.GetNodeId()); ok && level < best && s.GetReady() {
+			best = level
+			successor = s.GetNodeId()
 		}
 	}
-	wg.Wait()
-	all = slices.DeleteFunc(all, func(s *peer.StatusAnswer) bool { return s == nil })
-	slices.SortFunc(all, func(a, b *peer.StatusAnswer) int { return cmp.Compare(b.GetLastIndex(), a.GetLastIndex()) })
-	return all
+	if successor == "" {
+		return nil
+	}
+	n.log.Warn("this leader's disk is nearly full, so it hands over", "to", successor)
+	if err = n.transferTo(ctx, successor); err != nil { // each attempt interrupts writes
+		select {
+		case <-ctx.Done():
+		case <-time.After(handOverPause):
+		}
+	}
+	return err
+}
+
+// handOverToReady transfers leadership to a voter that is ready, and whose clock is therefore right. If there
+// is no such voter, this node goes on leading, and stamps its entries with the agreed time.
+func (n *Node) handOverToReady(ctx context.Context) error {
+	voters, err := n.raftVoters()
+	if err != nil {
+		return err
+	}
+	for _, v := range voters {
+		if s, err := n.queryStatus(ctx, string(v.ID)); err == nil && s.GetReady() && string(v.ID) != n.id.NodeID {
+			n.log.Warn("this leader's clock is wrong; handing over", "to", string(v.ID))
+			return n.transferTo(ctx, string(v.ID))
+		}
+	}
+	return errors.New("this leader's clock is wrong, and no other voter is ready to lead")
+}
+
+// transferTo transfers leadership to the node with ID `to`, or to the healthy voter with the longest log if
+// the ID is empty. A failed transfer can block all writes permanently (hashicorp/raft #696), so after a
+// failure the node checks that it can still write.
+func (n *Node) transferTo(ctx context.Context, to string) error {
+	target, err := n.transferTarget(ctx, to)
+	if err != nil {
+		return err
+	}
+	f := n.raft.LeadershipTransferToServer(target.ID, target.Address)
+	done := make(chan error, 1)
+	go awaitFuture(f, done)
+	select {
+	case err = <-done:
+	case <-ctx.Done():
+		err = ctx.Err()
+	}
+	if err == nil {
+		return nil
+	}
+	n.spawnTracked(n.checkTransferEnded)
+	return fmt.Errorf("hand leadership to %s: %w", target.ID, err)
+}
+
+// transferTarget selects a healthy voter as the next leader. It uses node id, or the voter with the
+// longest log if id is empty.
+func (n *Node) transferTarget(ctx context.Context, id string) (*raft.Server, error) {
+	voters, err := n.raftVoters()
+	if err != nil {
+		return nil, err
+	}
+	var best *raft.Server
+	var longest uint64
+	for _, v := range voters {
+		if string(v.ID) == n.id.NodeID || id != "" && string(v.ID) != id {
+			continue
+		}
+		s, err := n.queryStatus(ctx, string(v.ID))
+		if err == nil && s.GetLastIndex()+maxTrailing >= n.raft.CommitIndex() && s.GetLastIndex() >= longest {
+			best, longest = &v, s.GetLastIndex()
+		}
+	}
+	if best == nil {
+		if id != "" {
+			return nil, newRefusal(http.StatusConflict, "no_target", "%s can't lead: it must be another voter that answers and has caught up", id)
+		}
+		return nil, newRefusal(http.StatusConflict, "no_target", "there is no other healthy voter to lead")
+	}
+	return best, nil
+}
+
+// errTransferStuck means that a leadership transfer raced with a step-down and never finished. Raft then
+// rejects every write on this node, even in later terms.
+var errTransferStuck = errors.New("a leadership transfer never ended and blocks every write: the node must be started again")
+
+// transferPatience returns how long a leadership transfer may block writes before the node exits. The lower
+// limit keeps a short pause from ending a node that has short timeouts.
+func (n *Node) transferPatience() time.Duration { return max(2*n.cfg.ElectionTimeout, 2*time.Second) }
+
+// checkTransferEnded runs after a failed leadership transfer. It stops the process if raft still rejects
+// writes with "transfer in progress" after transferPatience.
+func (n *Node) checkTransferEnded() {
+	deadline := time.Now().Add(n.transferPatience())
+	for n.ctx.Err() == nil && n.isLeader() {
+		err := n.proposeAsLeader(&command.TermStart{Node: n.id.NodeID, Term: n.raft.CurrentTerm(), Clock: n.cfg.Now().UnixMilli(), FeatureLevel: command.Level})
+		if !errors.Is(err, raft.ErrLeadershipTransferInProgress) {
+			return
+		}
+		if time.Now().After(deadline) {
+			n.cfg.Fatal(errTransferStuck)
+			return
+		}
+		select {
+		case <-n.ctx.Done():
+		case <-time.After(retryPause):
+		}
+	}
 }

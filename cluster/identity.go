@@ -145,3 +145,15 @@ func issueCertificate(authority *ca.Authority, csr []byte, id ca.Identity, now t
 	got, err := ca.IdentityOf(parsed)
 	return &issuedCertificate{parsed, got.Serial}, err
 }
+
+func (n *Node) tlsCertificate() (*tls.Certificate, error) { return n.id.cert.Load(), nil }
+
+func (n *Node) caPool() *x509.CertPool { return n.id.pool.Load() }
+
+func (n *Node) certSerial() string {
+	got, err := ca.IdentityOf(n.id.cert.Load().Leaf)
+	if err != nil {
+		return ""
+	}
+	return got.Serial
+}

@@ -161,32 +161,6 @@ func (n *Node) tryStart(ctx context.Context, term uint64) error {
 	})
 }
 
-// proposeAsLeader commits one command directly, bypassing the proposal queue. A newly elected leader can use
-// it before it accepts ordinary writes.
-func (n *Node) proposeAsLeader(c command.Command) error {
-	envelope, err := command.Encode(c, command.Key{}, [8]byte{}, false)
-	if err != nil {
-		return err
-	}
-	u := newUnit("", 0, 1, envelope)
-	f := n.raft.Apply(n.batcher.buildEntry([]*unit{u}, n.fsm.View().Epoch()), enqueueWait)
-	done := make(chan error, 1)
-	go awaitFuture(f, done) // raft may never respond during shutdown
-	select {
-	case err := <-done:
-		if err != nil {
-			return err
-		}
-	case <-n.ctx.Done():
-		return errStopped
-	}
-	results, _ := f.Response().([]command.Result)
-	if len(results) != 1 {
-		return errUnknown
-	}
-	return results[0].Err()
-}
-
 // stepDown transfers leadership when a new leader cannot commit its first entry. If there is no other
 // voter, the node stays leader and rejects writes. A second such failure in a row is fatal.
 func (n *Node) stepDown(ctx context.Context) {
@@ -255,61 +229,6 @@ func (n *Node) expireJob(ctx context.Context) error {
 		}
 		if r.Generation < expireRows {
 			return nil
-		}
-	}
-}
-
-// transferTo transfers leadership to the node with ID `to`, or to the healthy voter with the longest log if
-// the ID is empty. A failed transfer can block all writes permanently (hashicorp/raft #696), so after a
-// failure the node checks that it can still write.
-func (n *Node) transferTo(ctx context.Context, to string) error {
-	target, err := n.transferTarget(ctx, to)
-	if err != nil {
-		return err
-	}
-	f := n.raft.LeadershipTransferToServer(target.ID, target.Address)
-	done := make(chan error, 1)
-	go awaitFuture(f, done)
-	select {
-	case err = <-done:
-	case <-ctx.Done():
-		err = ctx.Err()
-	}
-	if err == nil {
-		return nil
-	}
-	n.spawnTracked(n.checkTransferEnded)
-	return fmt.Errorf("hand leadership to %s: %w", target.ID, err)
-}
-
-// awaitFuture sends the result of a raft future to done. Raft v1.8.0 never completes futures that are still
-// queued at shutdown. In that case the goroutine remains until the process exits.
-func awaitFuture(f raft.Future, done chan<- error) { done <- f.Error() }
-
-// errTransferStuck means that a leadership transfer raced with a step-down and never finished. Raft then
-// rejects every write on this node, even in later terms.
-var errTransferStuck = errors.New("a leadership transfer never ended and blocks every write: the node must be started again")
-
-// transferPatience returns how long a leadership transfer may block writes before the node exits. The lower
-// limit keeps a short pause from ending a node that has short timeouts.
-func (n *Node) transferPatience() time.Duration { return max(2*n.cfg.ElectionTimeout, 2*time.Second) }
-
-// checkTransferEnded runs after a failed leadership transfer. It stops the process if raft still rejects
-// writes with "transfer in progress" after transferPatience.
-func (n *Node) checkTransferEnded() {
-	deadline := time.Now().Add(n.transferPatience())
-	for n.ctx.Err() == nil && n.isLeader() {
-		err := n.proposeAsLeader(&command.TermStart{Node: n.id.NodeID, Term: n.raft.CurrentTerm(), Clock: n.cfg.Now().UnixMilli(), FeatureLevel: command.Level})
-		if !errors.Is(err, raft.ErrLeadershipTransferInProgress) {
-			return
-		}
-		if time.Now().After(deadline) {
-			n.cfg.Fatal(errTransferStuck)
-			return
-		}
-		select {
-		case <-n.ctx.Done():
-		case <-time.After(retryPause):
 		}
 	}
 }

@@ -178,27 +178,6 @@ func wrapUnavailable(err error) error {
 	return fmt.Errorf("%w: %v", command.ErrUnavailable, err)
 }
 
-func (n *Node) raftServers() ([]raft.Server, error) {
-	f := n.raft.GetConfiguration()
-	if err := f.Error(); err != nil {
-		return nil, err
-	}
-	return f.Configuration().Servers, nil
-}
-
-func (n *Node) serverOf(id string) (*raft.Server, error) {
-	all, err := n.raftServers()
-	if err != nil {
-		return nil, err
-	}
-	for _, s := range all {
-		if string(s.ID) == id {
-			return &s, nil
-		}
-	}
-	return nil, nil
-}
-
 // Remove permanently removes a node from the cluster; a leader first hands over leadership. If too few
 // reachable voters would remain, Remove fails and changes nothing, unless force is set.
 func (n *Node) Remove(ctx context.Context, id string, force bool) error {
@@ -473,33 +452,6 @@ func (n *Node) finishRemovalsJob(context.Context) error {
 // with the longest log.
 func (n *Node) TransferLeader(ctx context.Context, id string) error {
 	return n.requestChange(ctx, &peer.ChangeRequest{Kind: "transfer", NodeId: id})
-}
-
-// transferTarget selects a healthy voter as the next leader. It uses node id, or the voter with the
-// longest log if id is empty.
-func (n *Node) transferTarget(ctx context.Context, id string) (*raft.Server, error) {
-	voters, err := n.raftVoters()
-	if err != nil {
-		return nil, err
-	}
-	var best *raft.Server
-	var longest uint64
-	for _, v := range voters {
-		if string(v.ID) == n.id.NodeID || id != "" && string(v.ID) != id {
-			continue
-		}
-		s, err := n.queryStatus(ctx, string(v.ID))
-		if err == nil && s.GetLastIndex()+maxTrailing >= n.raft.CommitIndex() && s.GetLastIndex() >= longest {
-			best, longest = &v, s.GetLastIndex()
-		}
-	}
-	if best == nil {
-		if id != "" {
-			return nil, newRefusal(http.StatusConflict, "no_target", "%s can't lead: it must be another voter that answers and has caught up", id)
-		}
-		return nil, newRefusal(http.StatusConflict, "no_target", "there is no other healthy voter to lead")
-	}
-	return best, nil
 }
 
 func cloneNode(r *state.Node) *state.Node {

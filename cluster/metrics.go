@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -158,5 +160,38 @@ func (c *collector) Describe(to chan<- *prometheus.Desc) {
 func (c *collector) Collect(to chan<- prometheus.Metric) {
 	for _, r := range c.readAll() {
 		to <- prometheus.MustNewConstMetric(c.descs[r.name], r.kind, r.value)
+	}
+}
+
+// clockReadings returns the metrics about this node's clock.
+func (n *Node) clockReadings() []reading {
+	return []reading{
+		gaugeReading("keyraft_clock_wrong", "1 while this node serves no requests, because its clock or the cluster time is wrong.", boolToInt(n.CheckClock() != nil)),
+		gaugeReading("keyraft_clock_offset_seconds", "How far this node's clock is certainly ahead of the voters' median; negative if it is behind.", float64(n.readClock().offset)/1000),
+	}
+}
+
+// spaceReadings returns the metrics of the disk reserve.
+func (n *Node) spaceReadings() []reading {
+	return []reading{
+		gaugeReading("keyraft_disk_watermark", "Watermarks that this node's disk has passed: 0, 1 (storage.low_space) or 2 (storage.full_space).", n.space.own.Load()),
+		gaugeReading("keyraft_disk_quorum_watermark", "The lowest watermark that a majority of the voters has; it limits the writes of the whole cluster.", n.space.quorum.Load()),
+		gaugeReading("keyraft_disk_ballast_bytes", "Size of the ballast file.", n.space.ballast.Load()),
+		counterReading("keyraft_disk_refused_writes_total", "Writes that this node refused for lack of disk space.", n.space.refusals.Load()),
+	}
+}
+
+// fileReadings returns the metrics of the files beside the state.
+func (n *Node) fileReadings() []reading {
+	logBytes, _ := n.store.Size() // the scrub reports a missing file
+	var snapshotBytes int64
+	for _, id := range n.snapshots.listFolders() {
+		if info, err := os.Stat(filepath.Join(n.snapshots.dir, id, snapshotData)); err == nil {
+			snapshotBytes += info.Size()
+		}
+	}
+	return []reading{
+		gaugeReading("keyraft_log_file_bytes", "Size of the Raft log, raft.db. The file reuses its free space, but never shrinks.", logBytes),
+		gaugeReading("keyraft_snapshot_files_bytes", "Size of the snapshots in the data folder.", snapshotBytes),
 	}
 }

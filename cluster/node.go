@@ -33,7 +33,6 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
-	"github.com/keyraft/keyraft/internal/net/gossip"
 	"github.com/keyraft/keyraft/storage"
 )
 
@@ -240,25 +239,6 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	return n, nil
 }
 
-// spawnTracked runs fn on a goroutine that Close waits for. If the node is stopping, it returns false without
-// running fn.
-func (n *Node) spawnTracked(fn func()) bool {
-	n.spawning.Lock()
-	defer n.spawning.Unlock()
-	if n.stopped {
-		return false
-	}
-	n.wg.Go(fn)
-	return true
-}
-
-// withTimeout returns a child context that ends after limit or when the node stops.
-func (n *Node) withTimeout(ctx context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	stop := context.AfterFunc(n.ctx, cancel)
-	return ctx, func() { stop(); cancel() }
-}
-
 // run starts the node's background loops.
 func (n *Node) run() {
 	for _, loop := range []func(context.Context){
@@ -352,10 +332,3 @@ func (n *Node) FSM() *fsm.FSM { return n.fsm }
 
 // LocalView returns this node's current state, without checking whether it lags behind the leader.
 func (n *Node) LocalView() *state.View { return n.fsm.View() }
-
-// pools holds the node and gateway gossip pools. A pool is nil if it is not running.
-type pools struct {
-	mu       sync.Mutex
-	nodes    *gossip.Pool
-	gateways *gossip.Pool
-}

@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/keyraft/keyraft/fsm/command"
 )
 
@@ -193,3 +195,33 @@ func (n *Node) submitProposal(u *unit) (out outcome, ended, here bool) {
 	out, ended = receiveBriefly(&n.timers, u.done)
 	return out, ended, here
 }
+
+// proposeAsLeader commits one command directly, bypassing the proposal queue. A newly elected leader can use
+// it before it accepts ordinary writes.
+func (n *Node) proposeAsLeader(c command.Command) error {
+	envelope, err := command.Encode(c, command.Key{}, [8]byte{}, false)
+	if err != nil {
+		return err
+	}
+	u := newUnit("", 0, 1, envelope)
+	f := n.raft.Apply(n.batcher.buildEntry([]*unit{u}, n.fsm.View().Epoch()), enqueueWait)
+	done := make(chan error, 1)
+	go awaitFuture(f, done) // raft may never respond during shutdown
+	select {
+	case err := <-done:
+		if err != nil {
+			return err
+		}
+	case <-n.ctx.Done():
+		return errStopped
+	}
+	results, _ := f.Response().([]command.Result)
+	if len(results) != 1 {
+		return errUnknown
+	}
+	return results[0].Err()
+}
+
+// awaitFuture sends the result of a raft future to done. Raft v1.8.0 never completes futures that are still
+// queued at shutdown. In that case the goroutine remains until the process exits.
+func awaitFuture(f raft.Future, done chan<- error) { done <- f.Error() }

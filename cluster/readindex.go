@@ -181,21 +181,6 @@ func (n *Node) confirmLead(ctx context.Context) (uint64, error) {
 	return index, nil
 }
 
-// raftVoters returns the voters in the latest raft configuration.
-func (n *Node) raftVoters() ([]raft.Server, error) {
-	f := n.raft.GetConfiguration()
-	if err := f.Error(); err != nil {
-		return nil, err
-	}
-	var out []raft.Server
-	for _, s := range f.Configuration().Servers {
-		if s.Suffrage == raft.Voter {
-			out = append(out, s)
-		}
-	}
-	return out, nil
-}
-
 var errNoMajority = errors.New("no majority of the voters confirmed the leader in time")
 
 // confirmQuorum asks all voters, and checks that a majority, including this node, is in the given Raft term.

@@ -2,11 +2,8 @@ package cluster
 
 import (
 	"fmt"
-	"io"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/keyraft/keyraft/fsm"
 )
 
 // reconcileStores checks, before raft starts, that the data on disk is not missing any log entries. If a
@@ -82,33 +79,4 @@ func (n *Node) catchUp(snaps []*raft.SnapshotMeta) (uint64, error) {
 func (n *Node) skipSnapshot(id string, err error) {
 	n.log.Warn("a snapshot is damaged; trying an older one", "snapshot", id, "error", err)
 	n.snapshots.damaged = append(n.snapshots.damaged, id)
-}
-
-func (n *Node) peekSnapshot(id string) (fsm.Header, error) {
-	_, r, err := n.snapshots.Open(id)
-	if err != nil {
-		return fsm.Header{}, err
-	}
-	defer func() { _ = r.Close() }()
-	return fsm.ReadHeader(r)
-}
-
-func (n *Node) verify(id string) error {
-	_, r, err := n.snapshots.Open(id)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = r.Close() }()
-	if _, _, err = fsm.InspectSnapshot(r); err != nil {
-		return err
-	}
-	_, err = io.Copy(io.Discard, r)
-	return err
-}
-
-// dataFolderError returns the error for an inconsistent data folder, with recovery instructions. It leaves
-// the folder unchanged for inspection.
-func (n *Node) dataFolderError(format string, args ...any) error {
-	return fmt.Errorf("this node cannot continue with its data folder: %s; run 'keyraft operator repair %s', which sets the damaged files aside, and start the node to let it join again",
-		fmt.Sprintf(format, args...), n.cfg.DataDir)
 }

@@ -14,7 +14,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/keyraft/keyraft/cluster/logstore"
 	"github.com/keyraft/keyraft/fsm"
 	"github.com/keyraft/keyraft/storage"
 )
@@ -33,15 +32,6 @@ type scrubState struct {
 	passes  atomic.Uint64
 	repairs atomic.Uint64
 	damage  atomic.Pointer[error] // set for good when the node has found damage that it cannot repair
-}
-
-// restFor waits for d, and reports whether ctx is still active.
-func restFor(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return ctx.Err() == nil
 }
 
 // newPacer returns a function that blocks for as long as reading the given bytes takes at scrubRate.
@@ -242,17 +232,6 @@ func (n *Node) keepNewestSnapshot(ctx context.Context) error {
 	return nil
 }
 
-func (n *Node) findNewestSnapshot() error {
-	if err := n.checkNewestSnapshot(false); err != nil {
-		return err
-	}
-	all, err := n.snapshots.listUsable()
-	if err == nil && len(all) > 0 {
-		_, err = os.Stat(filepath.Join(n.snapshots.dir, all[0].ID, snapshotData))
-	}
-	return err
-}
-
 // stopForDamage makes this node rejoin if the other voters can do without it. Otherwise the node stops and
 // keeps its files in place, because they may hold the only copy of some writes.
 func (n *Node) stopForDamage(ctx context.Context, cause error) {
@@ -309,15 +288,6 @@ func (n *Node) saveLastBackup(ctx context.Context) (string, error) {
 		_, err = s.WriteTo(file)
 	}
 	return path, errors.Join(err, file.Sync(), file.Close(), storage.SyncDir(n.cfg.DataDir))
-}
-
-// haltForStore calls Config.Fatal for a store's error. If a read has met a damaged file, a restart alone
-// cannot help, so the message names the repair.
-func (n *Node) haltForStore(err error) {
-	if storage.IsDamaged(err) || logstore.IsDamaged(err) {
-		err = fmt.Errorf("%w; a file is damaged: run 'keyraft operator repair %s' before the start", err, n.cfg.DataDir)
-	}
-	n.cfg.Fatal(err)
 }
 
 // startScrub starts the loops that look for damage.

@@ -251,20 +251,3 @@ func (n *Node) answerCopy(_ context.Context, _ string, body []byte) ([]byte, err
 	}
 	return nil, nil
 }
-
-// ownTopic returns the handler for a query that this package defines about chains and addresses, or nil.
-func (n *Node) ownTopic(name string) Topic {
-	switch name {
-	case topicChain:
-		return n.answerChain
-	case topicDigest:
-		return n.answerDigest
-	case topicHello:
-		return n.answerHello
-	case topicContacts:
-		return n.answerContacts
-	case topicCopy:
-		return n.answerCopy
-	}
-	return nil
-}

@@ -3,6 +3,7 @@ package cluster
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 
@@ -42,42 +43,6 @@ func (s *server) Ask(ctx context.Context, q *peer.AskRequest) (*peer.AskAnswer, 
 	return &peer.AskAnswer{Body: body}, nil
 }
 
-// Ask sends body to the node with the given ID and returns its response. topic names the handler to run on
-// that node. If id is this node, Ask calls the handler directly.
-func (n *Node) Ask(ctx context.Context, id, topic string, body []byte) ([]byte, error) {
-	if id == n.id.NodeID {
-		answer := n.topicHandler(topic)
-		if answer == nil {
-			return nil, fmt.Errorf("topic %q is unknown", topic)
-		}
-		return answer(ctx, id, body)
-	}
-	addr, err := n.addrOf(id)
-	if err != nil {
-		return nil, err
-	}
-	client, err := n.peers.clientFor(id, addr)
-	if err != nil {
-		return nil, err
-	}
-	a, err := client.Ask(ctx, &peer.AskRequest{Topic: topic, Body: body})
-	if err != nil {
-		return nil, fmt.Errorf("ask node %s: %w", id, err)
-	}
-	return a.GetBody(), nil
-}
-
-// NodeIDs returns the IDs of all members, including this node.
-func (n *Node) NodeIDs() []string {
-	var out []string
-	for _, r := range n.fsm.View().Nodes() {
-		if !r.GetRemoved() {
-			out = append(out, r.GetId())
-		}
-	}
-	return out
-}
-
 // checkPeer checks that a peer with a verified certificate is a current cluster member. The certificate
 // must not predate a cluster recovery. It must have that member's key, because a former member knows the CA's
 // key and can copy everything else. A node whose state is empty or outdated accepts unknown peers, because it
@@ -109,4 +74,35 @@ func (n *Node) checkPeer(id ca.Identity) error {
 // hasSerial reports whether serial belongs to the member's current or previous certificate.
 func hasSerial(row *state.Node, serial string) bool {
 	return serial != "" && (row.GetSerial() == serial || row.GetPreviousSerial() == serial)
+}
+
+// topicHandler returns the handler for the named kind of node-to-node query, or nil if there is none.
+func (n *Node) topicHandler(name string) Topic {
+	if name == topicGossipKeys {
+		return func(context.Context, string, []byte) ([]byte, error) { return json.Marshal(n.installedKeys()) }
+	}
+	if name == topicAuthorities {
+		return func(context.Context, string, []byte) ([]byte, error) { return json.Marshal(n.id.trust.Load()) }
+	}
+	if own := n.ownTopic(name); own != nil {
+		return own
+	}
+	return n.cfg.Topics[name]
+}
+
+// ownTopic returns the handler for a query that this package defines about chains and addresses, or nil.
+func (n *Node) ownTopic(name string) Topic {
+	switch name {
+	case topicChain:
+		return n.answerChain
+	case topicDigest:
+		return n.answerDigest
+	case topicHello:
+		return n.answerHello
+	case topicContacts:
+		return n.answerContacts
+	case topicCopy:
+		return n.answerCopy
+	}
+	return nil
 }

@@ -4,12 +4,15 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/keyraft/keyraft/fsm"
 )
 
 // The files in the folder of one snapshot. Raft writes the first two.
@@ -92,4 +95,68 @@ func (n *Node) removeLeftovers() error {
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// hasOwnName reports whether a snapshot's term and index agree with its ID. The metadata has no checksum, and
+// raft would believe a flipped index.
+func hasOwnName(m *raft.SnapshotMeta) bool {
+	return strings.HasPrefix(m.ID, fmt.Sprintf("%d-%d-", m.Term, m.Index))
+}
+
+// checkNewestSnapshot returns an error unless the newest snapshot and the log together cover every entry. If
+// read is set, it also verifies the snapshot's checksum.
+func (n *Node) checkNewestSnapshot(read bool) error {
+	first, err := n.logs.FirstIndex() // read first: a snapshot is listed before the log is cut
+	if err != nil {
+		return err
+	}
+	all, err := n.snapshots.listUsable()
+	switch {
+	case err != nil:
+		return err
+	case len(all) == 0 && first <= 1:
+		return nil
+	case len(all) == 0 || all[0].Index+1 < first:
+		return fmt.Errorf("the snapshot of the entries before %d is missing", first)
+	case !read:
+		return nil
+	}
+	_, r, err := n.snapshots.SnapshotStore.Open(all[0].ID)
+	if err != nil {
+		return fmt.Errorf("snapshot %s: %w", all[0].ID, err)
+	}
+	return r.Close()
+}
+
+func (n *Node) findNewestSnapshot() error {
+	if err := n.checkNewestSnapshot(false); err != nil {
+		return err
+	}
+	all, err := n.snapshots.listUsable()
+	if err == nil && len(all) > 0 {
+		_, err = os.Stat(filepath.Join(n.snapshots.dir, all[0].ID, snapshotData))
+	}
+	return err
+}
+
+func (n *Node) peekSnapshot(id string) (fsm.Header, error) {
+	_, r, err := n.snapshots.Open(id)
+	if err != nil {
+		return fsm.Header{}, err
+	}
+	defer func() { _ = r.Close() }()
+	return fsm.ReadHeader(r)
+}
+
+func (n *Node) verify(id string) error {
+	_, r, err := n.snapshots.Open(id)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = r.Close() }()
+	if _, _, err = fsm.InspectSnapshot(r); err != nil {
+		return err
+	}
+	_, err = io.Copy(io.Discard, r)
+	return err
 }

@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
 	"slices"
@@ -289,27 +288,6 @@ func (n *Node) admitFromLeader(bytes uint64) error {
 	return err
 }
 
-// StoreLogs appends entries. It first deletes the ballast if another program has just filled the disk.
-func (g guardedLog) StoreLogs(entries []*raft.Log) error {
-	_ = g.node.checkRoom(0) // raft cannot handle a refusal here; see admitWrite and admitFromLeader
-	return g.watchedLog.StoreLogs(entries)
-}
-
-// checkSnapshotRoom returns errNoRoom if a snapshot of the expected size does not fit on the disk.
-func (n *Node) checkSnapshotRoom() error {
-	if _, ok := n.readSpace(); !ok {
-		return nil
-	}
-	size := n.fsm.Stats().DiskBytes
-	if all, err := n.snapshots.listUsable(); err == nil && len(all) > 0 {
-		size = max(size, uint64(all[0].Size))
-	}
-	if err := n.checkRoom(size); err != nil {
-		return fmt.Errorf("a snapshot needs about %d bytes: %w", size, err)
-	}
-	return nil
-}
-
 // roomWriter writes a large file, and fails before the disk is full.
 type roomWriter struct {
 	to        io.Writer
@@ -323,49 +301,8 @@ func (w roomWriter) Write(p []byte) (int, error) {
 	return w.to.Write(p)
 }
 
-// diskSpaceJob transfers leadership to a ready voter whose disk has passed fewer watermarks. If there is no
-// such voter, this node goes on leading, because the other nodes need a leader to issue JWTs.
-func (n *Node) diskSpaceJob(ctx context.Context) error {
-	best := n.space.ownLevel()
-	if best == spaceEnough {
-		return nil
-	}
-	voters, err := n.raftVoters()
-	if err != nil {
-		return err
-	}
-	successor := ""
-	for _, s := range n.queryOthers(ctx, voters) {
-		if level, ok := n.space.voterLevel(s.GetNodeId()); ok && level < best && s.GetReady() {
-			best = level
-			successor = s.GetNodeId()
-		}
-	}
-	if successor == "" {
-		return nil
-	}
-	n.log.Warn("this leader's disk is nearly full, so it hands over", "to", successor)
-	if err = n.transferTo(ctx, successor); err != nil { // each attempt interrupts writes
-		select {
-		case <-ctx.Done():
-		case <-time.After(handOverPause):
-		}
-	}
-	return err
-}
-
 // hasLessSpace reports whether a voter's disk has passed more watermarks than this node's disk.
 func (n *Node) hasLessSpace(id string) bool {
 	level, _ := n.space.voterLevel(id)
 	return level > n.space.ownLevel()
-}
-
-// spaceReadings returns the metrics of the disk reserve.
-func (n *Node) spaceReadings() []reading {
-	return []reading{
-		gaugeReading("keyraft_disk_watermark", "Watermarks that this node's disk has passed: 0, 1 (storage.low_space) or 2 (storage.full_space).", n.space.own.Load()),
-		gaugeReading("keyraft_disk_quorum_watermark", "The lowest watermark that a majority of the voters has; it limits the writes of the whole cluster.", n.space.quorum.Load()),
-		gaugeReading("keyraft_disk_ballast_bytes", "Size of the ballast file.", n.space.ballast.Load()),
-		counterReading("keyraft_disk_refused_writes_total", "Writes that this node refused for lack of disk space.", n.space.refusals.Load()),
-	}
 }

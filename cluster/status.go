@@ -80,44 +80,6 @@ func (s *server) Status(context.Context, *peer.StatusRequest) (*peer.StatusAnswe
 	}), nil
 }
 
-// queryStatus requests the status of one member, which may be this node.
-func (n *Node) queryStatus(ctx context.Context, id string) (*peer.StatusAnswer, error) {
-	if id == n.id.NodeID {
-		return (&server{node: n}).Status(ctx, nil)
-	}
-	addr, err := n.addrOf(id)
-	if err != nil {
-		return nil, err
-	}
-	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
-	defer cancel()
-	client, err := n.peers.clientFor(id, addr)
-	if err != nil {
-		return nil, err
-	}
-	return client.Status(ctx, &peer.StatusRequest{})
-}
-
-// addrOf returns the address at which other nodes reach a member. It prefers the raft configuration, which
-// can be newer than the member's record in the state machine.
-func (n *Node) addrOf(id string) (string, error) {
-	s, err := n.serverOf(id)
-	if err != nil {
-		return "", err
-	}
-	if s != nil {
-		return string(s.Address), nil
-	}
-	if addr := n.addrs.addrOf(id, ""); addr != "" {
-		return addr, nil
-	}
-	row, ok := n.fsm.View().Node(id)
-	if !ok || row.GetRemoved() {
-		return "", fmt.Errorf("node %q is not a member", id)
-	}
-	return row.GetClusterAddr(), nil
-}
-
 // ListMembers queries all known members in parallel for their status, with a timeout of one second. It needs
 // no leader.
 func (n *Node) ListMembers(ctx context.Context) ([]member.Node, error) {

@@ -1,10 +1,13 @@
 package cluster
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -100,4 +103,62 @@ func (w *watchedLog) DeleteRange(low, high uint64) error {
 		w.halt(fmt.Errorf("the leader's snapshot at index %d replaced a log that ended at %d with entries that were never committed; the node must be started again to go on from the snapshot", at, high))
 	}
 	return nil
+}
+
+// noteAppliedLoop stores the applied index once a second, so that guardedLog still protects the applied entries
+// after a crash.
+func (n *Node) noteAppliedLoop(ctx context.Context) {
+	noted, _ := n.store.ReadApplied()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(time.Second):
+		}
+		if applied := n.fsm.View().Applied(); applied.Index > noted && n.store.WriteApplied(applied.Index, applied.Term) == nil {
+			noted = applied.Index
+		}
+	}
+}
+
+// guardedLog is the log as raft sees it. It protects applied entries, and keeps read errors from raft.
+type guardedLog struct {
+	*watchedLog
+	node *Node
+}
+
+// GetLog reads an entry. After a disk failure it delays the error, because raft panics on some read errors.
+func (g guardedLog) GetLog(index uint64, into *raft.Log) error {
+	err := g.watchedLog.GetLog(index, into)
+	if err == nil || errors.Is(err, raft.ErrLogNotFound) {
+		return err
+	}
+	return g.node.store.HoldIfBroken(err)
+}
+
+// StoreLogs appends entries. It first deletes the ballast if another program has just filled the disk.
+func (g guardedLog) StoreLogs(entries []*raft.Log) error {
+	_ = g.node.checkRoom(0) // raft cannot handle a refusal here; see admitWrite and admitFromLeader
+	return g.watchedLog.StoreLogs(entries)
+}
+
+// DeleteRange deletes entries, but refuses to cut off the end of the log below the applied index. Raft would
+// store the leader's entries in their place and never apply them.
+func (g guardedLog) DeleteRange(low, high uint64) error {
+	applied := g.node.fsm.View().Applied()
+	if index, term := g.node.store.ReadApplied(); index > applied.Index { // from before a crash
+		applied.Index, applied.Term = index, term
+	}
+	if low <= applied.Index && applied.Index <= high {
+		first, err := g.FirstIndex()
+		if err != nil {
+			return err
+		}
+		// After a crash, entries that were never committed can remain below a snapshot. They have another term.
+		var entry raft.Log
+		if low > first && g.watchedLog.GetLog(applied.Index, &entry) == nil && entry.Term == applied.Term {
+			return g.node.stopToRejoin("it has applied the entries %d to %d, but the leader has other entries there, so %s", low, applied.Index, lostWrites)
+		}
+	}
+	return g.watchedLog.DeleteRange(low, high)
 }

@@ -231,17 +231,3 @@ func (n *Node) checkKeyInstalled(ctx context.Context, name string, k *state.Clus
 	}
 	return nil
 }
-
-// topicHandler returns the handler for the named kind of node-to-node query, or nil if there is none.
-func (n *Node) topicHandler(name string) Topic {
-	if name == topicGossipKeys {
-		return func(context.Context, string, []byte) ([]byte, error) { return json.Marshal(n.installedKeys()) }
-	}
-	if name == topicAuthorities {
-		return func(context.Context, string, []byte) ([]byte, error) { return json.Marshal(n.id.trust.Load()) }
-	}
-	if own := n.ownTopic(name); own != nil {
-		return own
-	}
-	return n.cfg.Topics[name]
-}

@@ -1,0 +1,262 @@
+package cluster
+
+import (
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/keyraft/keyraft/cluster/ca"
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/crypto/seal"
+)
+
+// acceptJoins serves join requests until the listener is closed.
+func (n *Node) acceptJoins(l net.Listener) {
+	for {
+		conn, err := l.Accept()
+		if err != nil {
+			return
+		}
+		n.wg.Go(func() {
+			defer func() { _ = conn.Close() }()
+			_ = conn.SetDeadline(time.Now().Add(joinTimeout))
+			var q joinRequest
+			if err := readMessage(conn, &q); err != nil {
+				return // not a join request; send no response
+			}
+			ctx, cancel := context.WithTimeout(n.ctx, joinTimeout)
+			defer cancel()
+			if q.MemberSerial != "" {
+				_ = writeMessage(conn, n.handleRemovalQuery(q))
+				return
+			}
+			if q.Check != nil {
+				_ = writeMessage(conn, n.handleJoinCheck(ctx, q, conn.RemoteAddr()))
+				return
+			}
+			a, err := n.handleJoin(ctx, q)
+			if err != nil {
+				n.log.Warn("rejected a join request", "node", q.NodeID, "from", conn.RemoteAddr().String(), "reason", err)
+				a = &joinResponse{Error: err.Error()}
+			}
+			_ = writeMessage(conn, a)
+		})
+	}
+}
+
+// handleJoin validates a join request, consumes its token through raft and issues the node's certificate.
+func (n *Node) handleJoin(ctx context.Context, q joinRequest) (*joinResponse, error) {
+	if err := ca.ValidID(q.NodeID); err != nil {
+		return nil, fmt.Errorf("node id: %w", err)
+	}
+	if err := n.confirmFresh(ctx); err != nil {
+		return nil, err
+	}
+	v := n.fsm.View()
+	hash, err := n.hashSecret(v, q.Secret)
+	if err != nil {
+		return nil, err
+	}
+	token, known := v.JoinToken(hash)
+	if !known { // unauthenticated caller: reveal, sign and change nothing
+		return nil, joinRefusal(command.NotFound, q.NodeID)
+	}
+	if q.FeatureLevel < uint32(v.Counters().Level) {
+		return nil, fmt.Errorf("the cluster is at feature level %d, but the joining node supports only %d: install the cluster's release (%s) on that node, then start it with the same token",
+			v.Counters().Level, q.FeatureLevel, n.cfg.Version)
+	}
+	if err := n.readClock().ownError(); err != nil { // the certificate would have wrong dates
+		return nil, fmt.Errorf("member %s admits no node: %w", n.id.NodeID, err)
+	}
+	cluster, _ := v.Cluster()
+	if len(q.SealCheck) > 0 { // before the token is used up
+		if err := n.keys.Check(q.SealCheck); err != nil {
+			return nil, fmt.Errorf("the joining node seals under key %s, this cluster under %s: give that node the cluster's sealing key (seal.key_file, seal.key_env or seal.key_exec) and start it with the same token",
+				seal.KeyIDOf(q.SealCheck), strings.Join(n.keys.KeyIDs(), ", "))
+		}
+	}
+	authority, err := n.loadCA(v)
+	if err != nil {
+		return nil, err
+	}
+	request, err := x509.ParseCertificateRequest(q.CSR)
+	if err != nil {
+		return nil, errors.New("the certificate request is damaged")
+	}
+	cert, err := issueCertificate(authority, q.CSR, ca.Identity{ClusterID: cluster.GetId(), NodeID: q.NodeID, Generation: cluster.GetGeneration()}, n.cfg.Now())
+	if err != nil {
+		return nil, err
+	}
+	public := sha256.Sum256(request.RawSubjectPublicKeyInfo)
+	nonVoter := q.NonVoter || token.GetNonVoter()
+	if q.WantSealKeys && n.cfg.ShareSealKeys == "" {
+		return nil, errors.New("this cluster's sealing key comes from its operator: configure the same one (seal.key_file, seal.key_env or seal.key_exec) at the joining node, then start it with the same token")
+	}
+	r, err := n.proposeJoin(ctx, &command.Join{Hash: hash[:], Node: &state.Node{
+		Id: q.NodeID, ApiAddr: q.APIAddr, NonVoter: nonVoter, Generation: cluster.GetGeneration(),
+		PublicKey: public[:], Serial: cert.serial, FeatureLevel: q.FeatureLevel, Version: q.Version,
+	}})
+	if err != nil {
+		return nil, err
+	}
+	if err := joinRefusal(r.Reject, q.NodeID); err != nil {
+		return nil, err
+	}
+	a := &joinResponse{
+		ClusterID: cluster.GetId(), Generation: cluster.GetGeneration(), CA: authority.CertDER(), Cert: cert.Raw,
+		NonVoter: nonVoter, SealCheck: cluster.GetSealCheck(), Index: r.Index,
+		NodeID: n.id.NodeID, Addr: n.mux.Addr().String(),
+	}
+	if q.WantSealKeys {
+		a.SealKeys = n.cfg.ShareSealKeys
+	}
+	n.log.Info("admitted a node", "node", q.NodeID)
+	return a, nil
+}
+
+// proposeJoin commits a new node's Join command. If an earlier, unfinished join reserved the node ID, it
+// frees the ID and retries. Only a caller with a valid, unused join token can trigger this.
+func (n *Node) proposeJoin(ctx context.Context, join *command.Join) (command.Result, error) {
+	r, err := n.Propose(ctx, join)
+	if err != nil || r.Reject != command.Exists {
+		return r, err
+	}
+	freed, err := n.clearHalfJoined(ctx, join.GetNode().GetId())
+	if err != nil || !freed {
+		return r, err
+	}
+	return n.Propose(ctx, join)
+}
+
+// clearHalfJoined frees the ID of a node that was admitted but never contacted the leader. Call it only after
+// the caller has presented a valid join token.
+func (n *Node) clearHalfJoined(ctx context.Context, id string) (freed bool, err error) {
+	row, ok := n.fsm.View().Node(id)
+	if !ok || row.GetRemoved() {
+		return false, nil
+	}
+	s, err := n.serverOf(id)
+	if err != nil || s != nil {
+		return false, err
+	}
+	if n.cfg.Now().UnixMilli()-row.GetJoinedAt() < joinTimeout.Milliseconds() {
+		return false, nil // the node may still be joining
+	}
+	r, err := n.Propose(ctx, &command.RemoveNode{Id: id})
+	return err == nil && r.Reject == command.Accepted, err
+}
+
+func joinRefusal(r command.Reject, node string) error {
+	switch r {
+	case command.Accepted:
+		return nil
+	case command.NotFound:
+		return errors.New("the join token is unknown to this cluster: create a new one with keyraft operator join-token")
+	case command.AlreadyExpired:
+		return errors.New("the join token has expired: create a new one with keyraft operator join-token")
+	case command.AlreadyUsed:
+		return errors.New("the join token was used already: create a new one with keyraft operator join-token")
+	case command.Exists:
+		return fmt.Errorf("node id %q is taken by a member: choose another --node-id, or remove that member first", node)
+	case command.Conflict:
+		return errors.New("the join token is for a non-voter: start with --non-voter, or create a token for a voter")
+	default:
+		return fmt.Errorf("the join was refused: %w", r)
+	}
+}
+
+// deriveSecret derives a secret from an idempotency key, using HMAC with the cluster's hash key.
+func (n *Node) deriveSecret(v *state.View, purpose string, key []byte) (ca.Secret, error) {
+	under, err := n.hashKey(v)
+	if err != nil {
+		return ca.Secret{}, err
+	}
+	mac := hmac.New(sha256.New, under[:])
+	mac.Write([]byte("keyraft " + purpose + "\x00"))
+	mac.Write(key)
+	return ca.Secret(mac.Sum(nil)), nil
+}
+
+// hashSecret hashes a join token's secret for storage, using the newest hash key. A new CA changes the hash, and so
+// ends all tokens.
+func (n *Node) hashSecret(v *state.View, secret []byte) ([32]byte, error) {
+	key, err := n.hashKey(v)
+	if err != nil {
+		return [32]byte{}, err
+	}
+	if rows := v.ClusterKeys(keyCA); len(rows) > 1 {
+		bound := seal.Key(seal.Hash(key, rows[len(rows)-1].GetPublicPart()))
+		key = &bound
+	}
+	return seal.Hash(key, secret), nil
+}
+
+// hashKey decrypts and returns the newest key for hashing stored secrets.
+func (n *Node) hashKey(v *state.View) (*seal.Key, error) {
+	keys := v.ClusterKeys(keyHash)
+	if len(keys) == 0 {
+		return nil, errors.New("this node's state holds no hash key yet: try another member")
+	}
+	k := keys[len(keys)-1]
+	plain, err := n.keys.Open(keyLabel(k.GetName(), k.GetVersion()), k.GetSealed())
+	if err != nil {
+		return nil, err
+	}
+	if len(plain) != 32 {
+		return nil, fmt.Errorf("the hash key has %d bytes, want 32", len(plain))
+	}
+	key := seal.Key(plain)
+	return &key, nil
+}
+
+// JoinToken creates a single-use token that lets one node join the cluster within ttl. If nonVoter is true,
+// that node joins as a Raft non-voter.
+func (n *Node) JoinToken(ctx context.Context, ttl time.Duration, nonVoter bool) (token string, expires time.Time, err error) {
+	v := n.fsm.View()
+	if err := checkCASettled(v.ClusterKeys(keyCA)); err != nil { // the new node would trust only one of the CAs
+		return "", time.Time{}, err
+	}
+	authority, err := n.loadCA(v)
+	if err != nil {
+		return "", time.Time{}, err
+	}
+	t, err := ca.NewJoinToken(authority.Fingerprint(), n.mux.Addr().String())
+	if err != nil {
+		return "", time.Time{}, err
+	}
+	if idem, ok := command.KeyFrom(ctx); ok { // a retry gets the same token
+		if t.Secret, err = n.deriveSecret(v, "join token", idem.Key[:]); err != nil {
+			return "", time.Time{}, err
+		}
+	}
+	hash, err := n.hashSecret(v, t.Secret[:])
+	if err != nil {
+		return "", time.Time{}, err
+	}
+	expires = n.cfg.Now().Add(ttl)
+	r, err := n.Propose(ctx, &command.PutJoinToken{Hash: hash[:], Token: &state.JoinToken{
+		ExpiresAt: expires.UnixMilli(), NonVoter: nonVoter, CreatedAt: n.cfg.Now().UnixMilli(),
+	}})
+	if err != nil {
+		return "", time.Time{}, err
+	}
+	switch r.Reject {
+	case command.Accepted:
+	case command.KeyReused:
+		return "", time.Time{}, newRefusal(http.StatusUnprocessableEntity, "idempotency_key_reused", "the Idempotency-Key was used for another request; use a new one")
+	default:
+		return "", time.Time{}, newRefusal(http.StatusConflict, "refused", "the join token was refused: %s", r.Reject)
+	}
+	if row, ok := n.fsm.View().JoinToken(hash); ok {
+		expires = time.UnixMilli(row.GetExpiresAt())
+	}
+	return t.Encode(), expires, nil
+}

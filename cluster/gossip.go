@@ -1,0 +1,176 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/net/gossip"
+	"github.com/keyraft/keyraft/internal/net/member"
+)
+
+// pools holds the node and gateway gossip pools. A pool is nil if it is not running.
+type pools struct {
+	mu       sync.Mutex
+	nodes    *gossip.Pool
+	gateways *gossip.Pool
+}
+
+// gossipPause is the least time between two announcements of a node's head. Every member of a pool repeats
+// each announcement several times. A member needs one only if its own source of events has failed.
+const gossipPause = 500 * time.Millisecond
+
+// gossipLoop starts gossip once its encryption keys are available. It then gossips this node's status after
+// new events, such as revocations, and at least once a minute.
+func (n *Node) gossipLoop(ctx context.Context) {
+	for ctx.Err() == nil {
+		moved := n.HeadMoved()
+		wait := 200 * time.Millisecond
+		started := n.startPools()
+		n.pools.announceAll()
+		if started {
+			wait = time.Minute
+			select {
+			case <-ctx.Done():
+			case <-time.After(gossipPause):
+			}
+		}
+		select {
+		case <-ctx.Done():
+		case <-moved:
+		case <-time.After(wait):
+		}
+	}
+}
+
+// startPools starts gossip (memberlist) among the nodes and gossip with the gateways, each only if it is
+// configured. It returns false if either could not start yet.
+func (n *Node) startPools() bool {
+	n.pools.mu.Lock()
+	defer n.pools.mu.Unlock()
+	ok := true
+	start := func(pool **gossip.Pool, bind, advertise, key string, rejoin func() []string) {
+		if *pool != nil || bind == "" || n.ctx.Err() != nil {
+			return
+		}
+		keys, err := n.gossipKeys(key)
+		if err == nil && len(keys) == 0 {
+			ok = false // the keys are not replicated yet
+			return
+		}
+		if err == nil {
+			*pool, err = gossip.Start(gossip.Config{
+				Label: n.id.ClusterID, Name: n.id.NodeID, BindAddr: bind, AdvertiseAddr: advertise, Keys: keys, Info: n.gossipInfo,
+				OnHead: n.onGossipHead, Logger: n.log, Rejoin: rejoin,
+			})
+		}
+		if err != nil {
+			ok = false
+			if n.logThrottle.shouldLog("gossip/"+key, err.Error(), time.Now()) {
+				n.log.Warn("gossip could not be started; trying again", "pool", key, "error", err)
+			}
+		}
+	}
+	start(&n.pools.nodes, n.cfg.GossipAddr, n.cfg.GossipAdvertiseAddr, keyGossip, n.nodeGossipAddrs)
+	start(&n.pools.gateways, n.cfg.GatewayGossipAddr, n.cfg.GatewayGossipAdvertiseAddr, keyGatewayGossip, n.gatewayGossipAddrs)
+	return ok
+}
+
+// onGossipHead catches up with the leader if gossip shows that this node is missing events. epoch counts
+// restores from backup, and head is the latest event number. Both are untrusted hints.
+func (n *Node) onGossipHead(epoch, head uint64) {
+	if v := n.fsm.View(); epoch < v.Epoch() || epoch == v.Epoch() && head <= v.Head() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(n.ctx, freshnessTimeout)
+	defer cancel()
+	_ = n.confirmFresh(ctx)
+}
+
+// gossipKeys returns the decrypted keys that encrypt gossip messages, with the active key first. name selects
+// the key for gossip among nodes or the key for gossip with gateways.
+func (n *Node) gossipKeys(name string) ([][]byte, error) {
+	rows := n.fsm.View().ClusterKeys(name)
+	var out [][]byte
+	for i := len(rows) - 1; i >= 0; i-- {
+		if rows[i].GetStatus() == gossipGone {
+			continue
+		}
+		plain, err := n.keys.Open(keyLabel(name, rows[i].GetVersion()), rows[i].GetSealed())
+		if err != nil {
+			return nil, err
+		}
+		if rows[i] == newestActiveKey(rows) {
+			out = append([][]byte{plain}, out...)
+		} else {
+			out = append(out, plain)
+		}
+	}
+	return out, nil
+}
+
+// GatewayGossipKey returns the key of the gateway gossip pool, for use in gateway credentials.
+func (n *Node) GatewayGossipKey() ([]byte, error) {
+	keys, err := n.gossipKeys(keyGatewayGossip)
+	if err != nil || len(keys) == 0 {
+		return nil, errors.Join(err, errors.New("this node's state holds no gossip key for gateways yet"))
+	}
+	return keys[0], nil
+}
+
+func (n *Node) gossipInfo() member.Info {
+	v := n.fsm.View()
+	return member.Info{
+		ID: n.id.NodeID, Kind: member.KindNode, APIAddr: n.cfg.APIAddr, ClusterAddr: n.mux.Addr().String(),
+		Level: command.Level, Epoch: v.Epoch(), Head: v.Head(),
+	}
+}
+
+func (n *Node) nodeGossipAddrs() []string { return n.gossipAddrs((*state.Node).GetGossipAddr) }
+
+func (n *Node) gatewayGossipAddrs() []string {
+	return n.gossipAddrs((*state.Node).GetGatewayGossipAddr)
+}
+
+func (n *Node) gossipAddrs(of func(*state.Node) string) (out []string) {
+	for _, r := range n.fsm.View().Nodes() {
+		if a := of(r); a != "" && r.GetId() != n.id.NodeID && !r.GetRemoved() {
+			out = append(out, a)
+		}
+	}
+	return out
+}
+
+func (p *pools) listenAddrs() (nodes, gateways string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.nodes != nil {
+		nodes = p.nodes.Addr()
+	}
+	if p.gateways != nil {
+		gateways = p.gateways.Addr()
+	}
+	return nodes, gateways
+}
+
+func (p *pools) forEach(do func(*gossip.Pool)) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, pool := range []*gossip.Pool{p.nodes, p.gateways} {
+		if pool != nil {
+			do(pool)
+		}
+	}
+}
+
+func (p *pools) announceAll() { p.forEach((*gossip.Pool).AnnounceInfo) }
+
+func (p *pools) leaveAll() { p.forEach(func(g *gossip.Pool) { _ = g.Leave(2 * time.Second) }) }
+
+func (p *pools) close() { p.forEach(func(g *gossip.Pool) { _ = g.Close() }) }
+
+// GossipAddrs returns this node's gossip addresses. An address is empty if its pool is not running.
+func (n *Node) GossipAddrs() (nodes, gateways string) { return n.pools.listenAddrs() }

@@ -1,0 +1,103 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// snapshotEvery is how often the node checks the size of the raft log.
+const snapshotEvery = 10 * time.Second
+
+// A follower that gets a snapshot needs the log entries after that snapshot. A new snapshot would delete them,
+// and the follower would start over. So the log may grow further while a follower catches up.
+const (
+	catchUpTime   = 2 * time.Minute // after the follower has installed the snapshot
+	catchUpGrowth = 4               // times the usual size of the log
+)
+
+// snapshotLoop takes a snapshot when the raft log has grown by enough bytes. The threshold grows with the
+// state, so a large state is not rewritten every few minutes.
+func (n *Node) snapshotLoop(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(snapshotEvery):
+		}
+		limit := max(n.cfg.SnapshotLog, int64(n.fsm.Stats().DiskBytes)/2)
+		if n.transport.HasSentSnapshot(catchUpTime) {
+			limit *= catchUpGrowth
+		}
+		if n.adapter.bytes.Load() < limit {
+			continue
+		}
+		if err := n.Snapshot(); err != nil {
+			n.log.Warn("a snapshot failed; the log grows until one succeeds", "error", err)
+		}
+	}
+}
+
+// Snapshot takes a raft snapshot now, so that raft can truncate its log.
+func (n *Node) Snapshot() error {
+	if err := n.checkSnapshotRoom(); err != nil {
+		return err
+	}
+	for until := time.Now().Add(changeTimeout); ; {
+		err := n.raft.Snapshot().Error()
+		switch {
+		case errors.Is(err, raft.ErrNothingNewToSnapshot):
+			return nil
+		case err == nil, !strings.Contains(err.Error(), "cannot take snapshot now"), time.Now().After(until):
+			return err
+		}
+		select { // a configuration is being committed
+		case <-n.ctx.Done():
+			return errStopped
+		case <-time.After(retryPause):
+		}
+	}
+}
+
+// checkSnapshotRoom returns errNoRoom if a snapshot of the expected size does not fit on the disk.
+func (n *Node) checkSnapshotRoom() error {
+	if _, ok := n.readSpace(); !ok {
+		return nil
+	}
+	size := n.fsm.Stats().DiskBytes
+	if all, err := n.snapshots.listUsable(); err == nil && len(all) > 0 {
+		size = max(size, uint64(all[0].Size))
+	}
+	if err := n.checkRoom(size); err != nil {
+		return fmt.Errorf("a snapshot needs about %d bytes: %w", size, err)
+	}
+	return nil
+}
+
+// renewSnapshotJob takes a new snapshot when followers cannot catch up from the leader's newest one, because
+// that snapshot is damaged or missing. If the new one is unusable too, the leader hands over.
+func (n *Node) renewSnapshotJob(ctx context.Context) error {
+	// Only a follower's need makes raft list or open a snapshot, so an idle cluster reads no files here.
+	listed := n.snapshots.listed.Swap(false)
+	failed := n.snapshots.failed.Swap(false)
+	if !listed && !failed {
+		return nil
+	}
+	cause := n.checkNewestSnapshot(failed)
+	if cause == nil {
+		return nil
+	}
+	n.log.Warn("followers cannot catch up from the newest snapshot, so this leader takes a new one", "error", cause)
+	err := n.Snapshot()
+	if err == nil {
+		err = n.checkNewestSnapshot(true)
+	}
+	if err != nil && ctx.Err() == nil {
+		return errors.Join(fmt.Errorf("replace a damaged snapshot: %w; check this node's disk", err), n.transferTo(ctx, ""))
+	}
+	return nil
+}
