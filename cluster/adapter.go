@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/keyraft/keyraft/cluster/space"
 	"github.com/keyraft/keyraft/fsm"
 )
 
@@ -22,8 +23,8 @@ type adapter struct {
 	seen  uint64       // last raft index applied or restored
 	bytes atomic.Int64 // log bytes applied since the last snapshot
 
-	checkRoom func(bytes uint64) error // fails if the disk is too full for a snapshot
-	applied   func(clockBefore int64)  // called after each entry
+	space   *space.Guard
+	applied func(clockBefore int64) // called after each entry
 
 	chains *chainHistory
 	before func(index uint64) // optional test hook, called before each entry
@@ -75,7 +76,7 @@ func (a *adapter) Snapshot() (raft.FSMSnapshot, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &snapshot{Snapshot: s, node: a, bytes: a.bytes.Load()}, nil
+	return &snapshot{Snapshot: s, adapter: a, bytes: a.bytes.Load()}, nil
 }
 
 // Restore replaces the state with the snapshot read from r. On error, the old state is unchanged.
@@ -96,19 +97,19 @@ func (a *adapter) Restore(r io.ReadCloser) error {
 // snapshot is a point-in-time copy of the state that raft can write to disk (a raft.FSMSnapshot).
 type snapshot struct {
 	*fsm.Snapshot
-	node  *adapter
-	bytes int64 // log bytes that this snapshot replaces
+	adapter *adapter
+	bytes   int64 // log bytes that this snapshot replaces
 }
 
 // Persist writes the snapshot concurrently with Apply. It closes the sink only after the state at the
 // snapshot's index is durable.
 func (s *snapshot) Persist(to raft.SnapshotSink) error {
-	if _, err := s.WriteTo(roomWriter{to, s.node.checkRoom}); err != nil {
+	if _, err := s.WriteTo(s.adapter.space.Writer(to)); err != nil {
 		return errors.Join(err, to.Cancel())
 	}
 	if err := to.Close(); err != nil {
 		return err
 	}
-	s.node.bytes.Add(-s.bytes)
+	s.adapter.bytes.Add(-s.bytes)
 	return nil
 }

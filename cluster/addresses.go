@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -90,11 +89,11 @@ func configuredAddr(servers []raft.Server, id string) string {
 
 // routeRaft returns the address for a Raft RPC to the node id. A process that shares its identity with a
 // running member sends none, so that it cannot win an election.
-func (n *Node) routeRaft(id, configured string) (string, error) {
-	if refusal := n.addrs.refusal.Load(); refusal != nil && refusal.Code == codeCopy {
+func (l *locator) routeRaft(id, configured string) (string, error) {
+	if refusal := l.group.addrs.refusal.Load(); refusal != nil && refusal.Code == codeCopy {
 		return "", errors.New(refusal.Reason)
 	}
-	addr := n.addrs.addrOf(id, configured)
+	addr := l.group.addrs.addrOf(id, configured)
 	if strings.HasPrefix(addr, noAddress) {
 		return "", fmt.Errorf("node %s has no address, because another member has taken over its last one", id)
 	}
@@ -102,10 +101,10 @@ func (n *Node) routeRaft(id, configured string) (string, error) {
 }
 
 // probeNode checks that node id answers at addr, and returns the instance of the process there.
-func (n *Node) probeNode(ctx context.Context, id, addr string) (instance string, err error) {
+func (l *locator) probeNode(ctx context.Context, id, addr string) (instance string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	conn, err := n.mux.DialGRPC(addr, id)
+	conn, err := l.group.mux.DialGRPC(addr, id)
 	if err != nil {
 		return "", err
 	}
@@ -116,11 +115,11 @@ func (n *Node) probeNode(ctx context.Context, id, addr string) (instance string,
 
 // findCopy checks whether node id answers at addr, and whether the process there is another one than
 // instance, which runs at newAddr. In that case findCopy tells the process at addr.
-func (n *Node) findCopy(ctx context.Context, id, addr, instance, newAddr string) (answers, isOther bool) {
+func (l *locator) findCopy(ctx context.Context, id, addr, instance, newAddr string) (answers, isOther bool) {
 	if addr == "" || strings.HasPrefix(addr, noAddress) {
 		return false, false
 	}
-	conn, err := n.mux.DialGRPC(addr, id)
+	conn, err := l.group.mux.DialGRPC(addr, id)
 	if err != nil {
 		return false, false
 	}
@@ -131,7 +130,7 @@ func (n *Node) findCopy(ctx context.Context, id, addr, instance, newAddr string)
 	ctx, cancel = context.WithTimeout(ctx, busyProbeTimeout)
 	defer cancel()
 	s, err := client.Status(brief, &peer.StatusRequest{})
-	if err != nil && brief.Err() != nil && n.mux.IsListening(ctx, addr) { // a busy process is not a dead one
+	if err != nil && brief.Err() != nil && l.group.mux.IsListening(ctx, addr) { // a busy process is not a dead one
 		s, err = client.Status(ctx, &peer.StatusRequest{})
 	}
 	if err != nil || s.GetInstance() == instance {
@@ -144,21 +143,21 @@ func (n *Node) findCopy(ctx context.Context, id, addr, instance, newAddr string)
 // acceptAddress makes addr the address of node id, if that node proves its identity there and no longer
 // answers at its known address. The error is a *member.RefusedError if the node does not answer at addr, or if
 // another process with its identity answers at the known address.
-func (n *Node) acceptAddress(ctx context.Context, id, addr string) error {
-	servers, err := n.raftServers()
+func (l *locator) acceptAddress(ctx context.Context, id, addr string) error {
+	servers, err := l.group.servers()
 	if err != nil {
 		return err
 	}
 	configured := configuredAddr(servers, id)
-	known := n.addrs.addrOf(id, configured)
+	known := l.group.addrs.addrOf(id, configured)
 	if known == addr {
 		return nil
 	}
-	instance, err := n.probeNode(ctx, id, addr)
+	instance, err := l.probeNode(ctx, id, addr)
 	if err != nil {
-		return unreachableRefusal(n.id.NodeID, id, addr)
+		return unreachableRefusal(l.id.NodeID, id, addr)
 	}
-	switch answers, isOther := n.findCopy(ctx, id, known, instance, addr); {
+	switch answers, isOther := l.findCopy(ctx, id, known, instance, addr); {
 	case isOther:
 		return copyRefusal(id, known, addr)
 	case answers: // two addresses of one process
@@ -166,28 +165,28 @@ func (n *Node) acceptAddress(ctx context.Context, id, addr string) error {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	}
-	n.addrs.set(id, movedNode{addr: addr, configured: configured})
-	n.log.Info("a member has proved its identity at another address", "node", id, "addr", addr, "before", known)
+	l.group.addrs.set(id, movedNode{addr: addr, configured: configured})
+	l.log.Info("a member has proved its identity at another address", "node", id, "addr", addr, "before", known)
 	return nil
 }
 
 func unreachableRefusal(from, id, addr string) error {
-	return newRefusal(http.StatusConflict, codeUnreachable, "node %s cannot reach node %s at its advertised address %s; check cluster_advertise_addr and the firewall", from, id, addr)
+	return member.Refuse(member.Conflict, codeUnreachable, "node %s cannot reach node %s at its advertised address %s; check cluster_advertise_addr and the firewall", from, id, addr)
 }
 
 func copyRefusal(id, running, refused string) error {
-	return newRefusal(http.StatusConflict, codeCopy, "node %s runs twice from copies of one data folder, at %s and at %s; the cluster uses the first address until that process stops", id, running, refused)
+	return member.Refuse(member.Conflict, codeCopy, "node %s runs twice from copies of one data folder, at %s and at %s; the cluster uses the first address until that process stops", id, running, refused)
 }
 
 // prepareAddress runs on the leader before it writes a node's address into the Raft configuration. It checks
 // a member's new address, and takes that address from any member that had it before.
-func (n *Node) prepareAddress(id, addr string) error {
-	servers, err := n.raftServers()
+func (l *locator) prepareAddress(id, addr string) error {
+	servers, err := l.group.servers()
 	if err != nil {
 		return err
 	}
-	if id != n.id.NodeID && configuredAddr(servers, id) != "" {
-		if err := n.acceptAddress(n.ctx, id, addr); err != nil {
+	if id != l.id.NodeID && configuredAddr(servers, id) != "" {
+		if err := l.acceptAddress(l.ctx, id, addr); err != nil {
 			return err
 		}
 	}
@@ -195,12 +194,12 @@ func (n *Node) prepareAddress(id, addr string) error {
 		if string(s.Address) != addr || string(s.ID) == id {
 			continue
 		}
-		if _, err := n.probeNode(n.ctx, id, addr); err != nil {
-			return unreachableRefusal(n.id.NodeID, id, addr)
+		if _, err := l.probeNode(l.ctx, id, addr); err != nil {
+			return unreachableRefusal(l.id.NodeID, id, addr)
 		}
-		n.log.Warn("a node has taken over the address of another member", "node", id, "addr", addr, "other", string(s.ID))
+		l.log.Warn("a node has taken over the address of another member", "node", id, "addr", addr, "other", string(s.ID))
 		// For an existing member, AddNonvoter changes only the address.
-		return wrapUnavailable(n.raft.AddNonvoter(s.ID, raft.ServerAddress(noAddress+s.ID), 0, changeTimeout).Error())
+		return wrapUnavailable(l.group.raft.AddNonvoter(s.ID, raft.ServerAddress(noAddress+s.ID), 0, changeTimeout).Error())
 	}
 	return nil
 }

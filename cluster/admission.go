@@ -8,43 +8,55 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/http"
 	"strings"
 	"time"
 
 	"github.com/keyraft/keyraft/cluster/ca"
+	"github.com/keyraft/keyraft/cluster/clock"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
+	"github.com/keyraft/keyraft/internal/net/member"
 )
 
+// admission is a member's side of the join protocol. It checks join tokens, and issues a new node's certificate.
+type admission struct {
+	*env
+	clock        *clock.Clock
+	group        *group
+	reader       *reader
+	writer       *writer
+	certificates *certificates
+	removal      *removal
+}
+
 // acceptJoins serves join requests until the listener is closed.
-func (n *Node) acceptJoins(l net.Listener) {
+func (ad *admission) acceptJoins(l net.Listener) {
 	for {
 		conn, err := l.Accept()
 		if err != nil {
 			return
 		}
-		n.wg.Go(func() {
+		ad.wg.Go(func() {
 			defer func() { _ = conn.Close() }()
 			_ = conn.SetDeadline(time.Now().Add(joinTimeout))
 			var q joinRequest
 			if err := readMessage(conn, &q); err != nil {
 				return // not a join request; send no response
 			}
-			ctx, cancel := context.WithTimeout(n.ctx, joinTimeout)
+			ctx, cancel := context.WithTimeout(ad.ctx, joinTimeout)
 			defer cancel()
 			if q.MemberSerial != "" {
-				_ = writeMessage(conn, n.handleRemovalQuery(q))
+				_ = writeMessage(conn, ad.removal.handleRemovalQuery(q))
 				return
 			}
 			if q.Check != nil {
-				_ = writeMessage(conn, n.handleJoinCheck(ctx, q, conn.RemoteAddr()))
+				_ = writeMessage(conn, ad.handleJoinCheck(ctx, q, conn.RemoteAddr()))
 				return
 			}
-			a, err := n.handleJoin(ctx, q)
+			a, err := ad.handleJoin(ctx, q)
 			if err != nil {
-				n.log.Warn("rejected a join request", "node", q.NodeID, "from", conn.RemoteAddr().String(), "reason", err)
+				ad.log.Warn("rejected a join request", "node", q.NodeID, "from", conn.RemoteAddr().String(), "reason", err)
 				a = &joinResponse{Error: err.Error()}
 			}
 			_ = writeMessage(conn, a)
@@ -53,15 +65,15 @@ func (n *Node) acceptJoins(l net.Listener) {
 }
 
 // handleJoin validates a join request, consumes its token through raft and issues the node's certificate.
-func (n *Node) handleJoin(ctx context.Context, q joinRequest) (*joinResponse, error) {
+func (ad *admission) handleJoin(ctx context.Context, q joinRequest) (*joinResponse, error) {
 	if err := ca.ValidID(q.NodeID); err != nil {
 		return nil, fmt.Errorf("node id: %w", err)
 	}
-	if err := n.confirmFresh(ctx); err != nil {
+	if err := ad.reader.confirmFresh(ctx); err != nil {
 		return nil, err
 	}
-	v := n.fsm.View()
-	hash, err := n.hashSecret(v, q.Secret)
+	v := ad.fsm.View()
+	hash, err := ad.hashSecret(v, q.Secret)
 	if err != nil {
 		return nil, err
 	}
@@ -71,19 +83,19 @@ func (n *Node) handleJoin(ctx context.Context, q joinRequest) (*joinResponse, er
 	}
 	if q.FeatureLevel < uint32(v.Counters().Level) {
 		return nil, fmt.Errorf("the cluster is at feature level %d, but the joining node supports only %d: install the cluster's release (%s) on that node, then start it with the same token",
-			v.Counters().Level, q.FeatureLevel, n.cfg.Version)
+			v.Counters().Level, q.FeatureLevel, ad.cfg.Version)
 	}
-	if err := n.readClock().ownError(); err != nil { // the certificate would have wrong dates
-		return nil, fmt.Errorf("member %s admits no node: %w", n.id.NodeID, err)
+	if err := ad.clock.Read().Err(); err != nil { // the certificate would have wrong dates
+		return nil, fmt.Errorf("member %s admits no node: %w", ad.id.NodeID, err)
 	}
 	cluster, _ := v.Cluster()
 	if len(q.SealCheck) > 0 { // before the token is used up
-		if err := n.keys.Check(q.SealCheck); err != nil {
+		if err := ad.keys.Check(q.SealCheck); err != nil {
 			return nil, fmt.Errorf("the joining node seals under key %s, this cluster under %s: give that node the cluster's sealing key (seal.key_file, seal.key_env or seal.key_exec) and start it with the same token",
-				seal.KeyIDOf(q.SealCheck), strings.Join(n.keys.KeyIDs(), ", "))
+				seal.KeyIDOf(q.SealCheck), strings.Join(ad.keys.KeyIDs(), ", "))
 		}
 	}
-	authority, err := n.loadCA(v)
+	authority, err := ad.certificates.loadCA(v)
 	if err != nil {
 		return nil, err
 	}
@@ -91,16 +103,16 @@ func (n *Node) handleJoin(ctx context.Context, q joinRequest) (*joinResponse, er
 	if err != nil {
 		return nil, errors.New("the certificate request is damaged")
 	}
-	cert, err := issueCertificate(authority, q.CSR, ca.Identity{ClusterID: cluster.GetId(), NodeID: q.NodeID, Generation: cluster.GetGeneration()}, n.cfg.Now())
+	cert, err := issueCertificate(authority, q.CSR, ca.Identity{ClusterID: cluster.GetId(), NodeID: q.NodeID, Generation: cluster.GetGeneration()}, ad.cfg.Now())
 	if err != nil {
 		return nil, err
 	}
 	public := sha256.Sum256(request.RawSubjectPublicKeyInfo)
 	nonVoter := q.NonVoter || token.GetNonVoter()
-	if q.WantSealKeys && n.cfg.ShareSealKeys == "" {
+	if q.WantSealKeys && ad.cfg.ShareSealKeys == "" {
 		return nil, errors.New("this cluster's sealing key comes from its operator: configure the same one (seal.key_file, seal.key_env or seal.key_exec) at the joining node, then start it with the same token")
 	}
-	r, err := n.proposeJoin(ctx, &command.Join{Hash: hash[:], Node: &state.Node{
+	r, err := ad.proposeJoin(ctx, &command.Join{Hash: hash[:], Node: &state.Node{
 		Id: q.NodeID, ApiAddr: q.APIAddr, NonVoter: nonVoter, Generation: cluster.GetGeneration(),
 		PublicKey: public[:], Serial: cert.serial, FeatureLevel: q.FeatureLevel, Version: q.Version,
 	}})
@@ -113,44 +125,44 @@ func (n *Node) handleJoin(ctx context.Context, q joinRequest) (*joinResponse, er
 	a := &joinResponse{
 		ClusterID: cluster.GetId(), Generation: cluster.GetGeneration(), CA: authority.CertDER(), Cert: cert.Raw,
 		NonVoter: nonVoter, SealCheck: cluster.GetSealCheck(), Index: r.Index,
-		NodeID: n.id.NodeID, Addr: n.mux.Addr().String(),
+		NodeID: ad.id.NodeID, Addr: ad.group.ownAddr(),
 	}
 	if q.WantSealKeys {
-		a.SealKeys = n.cfg.ShareSealKeys
+		a.SealKeys = ad.cfg.ShareSealKeys
 	}
-	n.log.Info("admitted a node", "node", q.NodeID)
+	ad.log.Info("admitted a node", "node", q.NodeID)
 	return a, nil
 }
 
 // proposeJoin commits a new node's Join command. If an earlier, unfinished join reserved the node ID, it
 // frees the ID and retries. Only a caller with a valid, unused join token can trigger this.
-func (n *Node) proposeJoin(ctx context.Context, join *command.Join) (command.Result, error) {
-	r, err := n.Propose(ctx, join)
+func (ad *admission) proposeJoin(ctx context.Context, join *command.Join) (command.Result, error) {
+	r, err := ad.writer.propose(ctx, join)
 	if err != nil || r.Reject != command.Exists {
 		return r, err
 	}
-	freed, err := n.clearHalfJoined(ctx, join.GetNode().GetId())
+	freed, err := ad.clearHalfJoined(ctx, join.GetNode().GetId())
 	if err != nil || !freed {
 		return r, err
 	}
-	return n.Propose(ctx, join)
+	return ad.writer.propose(ctx, join)
 }
 
 // clearHalfJoined frees the ID of a node that was admitted but never contacted the leader. Call it only after
 // the caller has presented a valid join token.
-func (n *Node) clearHalfJoined(ctx context.Context, id string) (freed bool, err error) {
-	row, ok := n.fsm.View().Node(id)
+func (ad *admission) clearHalfJoined(ctx context.Context, id string) (freed bool, err error) {
+	row, ok := ad.fsm.View().Node(id)
 	if !ok || row.GetRemoved() {
 		return false, nil
 	}
-	s, err := n.serverOf(id)
+	s, err := ad.group.serverOf(id)
 	if err != nil || s != nil {
 		return false, err
 	}
-	if n.cfg.Now().UnixMilli()-row.GetJoinedAt() < joinTimeout.Milliseconds() {
+	if ad.cfg.Now().UnixMilli()-row.GetJoinedAt() < joinTimeout.Milliseconds() {
 		return false, nil // the node may still be joining
 	}
-	r, err := n.Propose(ctx, &command.RemoveNode{Id: id})
+	r, err := ad.writer.propose(ctx, &command.RemoveNode{Id: id})
 	return err == nil && r.Reject == command.Accepted, err
 }
 
@@ -174,8 +186,8 @@ func joinRefusal(r command.Reject, node string) error {
 }
 
 // deriveSecret derives a secret from an idempotency key, using HMAC with the cluster's hash key.
-func (n *Node) deriveSecret(v *state.View, purpose string, key []byte) (ca.Secret, error) {
-	under, err := n.hashKey(v)
+func (ad *admission) deriveSecret(v *state.View, purpose string, key []byte) (ca.Secret, error) {
+	under, err := ad.hashKey(v)
 	if err != nil {
 		return ca.Secret{}, err
 	}
@@ -187,8 +199,8 @@ func (n *Node) deriveSecret(v *state.View, purpose string, key []byte) (ca.Secre
 
 // hashSecret hashes a join token's secret for storage, using the newest hash key. A new CA changes the hash, and so
 // ends all tokens.
-func (n *Node) hashSecret(v *state.View, secret []byte) ([32]byte, error) {
-	key, err := n.hashKey(v)
+func (ad *admission) hashSecret(v *state.View, secret []byte) ([32]byte, error) {
+	key, err := ad.hashKey(v)
 	if err != nil {
 		return [32]byte{}, err
 	}
@@ -200,13 +212,13 @@ func (n *Node) hashSecret(v *state.View, secret []byte) ([32]byte, error) {
 }
 
 // hashKey decrypts and returns the newest key for hashing stored secrets.
-func (n *Node) hashKey(v *state.View) (*seal.Key, error) {
+func (ad *admission) hashKey(v *state.View) (*seal.Key, error) {
 	keys := v.ClusterKeys(keyHash)
 	if len(keys) == 0 {
 		return nil, errors.New("this node's state holds no hash key yet: try another member")
 	}
 	k := keys[len(keys)-1]
-	plain, err := n.keys.Open(keyLabel(k.GetName(), k.GetVersion()), k.GetSealed())
+	plain, err := ad.keys.Open(keyLabel(k.GetName(), k.GetVersion()), k.GetSealed())
 	if err != nil {
 		return nil, err
 	}
@@ -224,25 +236,25 @@ func (n *Node) JoinToken(ctx context.Context, ttl time.Duration, nonVoter bool) 
 	if err := checkCASettled(v.ClusterKeys(keyCA)); err != nil { // the new node would trust only one of the CAs
 		return "", time.Time{}, err
 	}
-	authority, err := n.loadCA(v)
+	authority, err := n.certificates.loadCA(v)
 	if err != nil {
 		return "", time.Time{}, err
 	}
-	t, err := ca.NewJoinToken(authority.Fingerprint(), n.mux.Addr().String())
+	t, err := ca.NewJoinToken(authority.Fingerprint(), n.group.ownAddr())
 	if err != nil {
 		return "", time.Time{}, err
 	}
 	if idem, ok := command.KeyFrom(ctx); ok { // a retry gets the same token
-		if t.Secret, err = n.deriveSecret(v, "join token", idem.Key[:]); err != nil {
+		if t.Secret, err = n.admission.deriveSecret(v, "join token", idem.Key[:]); err != nil {
 			return "", time.Time{}, err
 		}
 	}
-	hash, err := n.hashSecret(v, t.Secret[:])
+	hash, err := n.admission.hashSecret(v, t.Secret[:])
 	if err != nil {
 		return "", time.Time{}, err
 	}
 	expires = n.cfg.Now().Add(ttl)
-	r, err := n.Propose(ctx, &command.PutJoinToken{Hash: hash[:], Token: &state.JoinToken{
+	r, err := n.writer.propose(ctx, &command.PutJoinToken{Hash: hash[:], Token: &state.JoinToken{
 		ExpiresAt: expires.UnixMilli(), NonVoter: nonVoter, CreatedAt: n.cfg.Now().UnixMilli(),
 	}})
 	if err != nil {
@@ -251,9 +263,9 @@ func (n *Node) JoinToken(ctx context.Context, ttl time.Duration, nonVoter bool) 
 	switch r.Reject {
 	case command.Accepted:
 	case command.KeyReused:
-		return "", time.Time{}, newRefusal(http.StatusUnprocessableEntity, "idempotency_key_reused", "the Idempotency-Key was used for another request; use a new one")
+		return "", time.Time{}, member.Refuse(member.Unusable, "idempotency_key_reused", "the Idempotency-Key was used for another request; use a new one")
 	default:
-		return "", time.Time{}, newRefusal(http.StatusConflict, "refused", "the join token was refused: %s", r.Reject)
+		return "", time.Time{}, member.Refuse(member.Conflict, "refused", "the join token was refused: %s", r.Reject)
 	}
 	if row, ok := n.fsm.View().JoinToken(hash); ok {
 		expires = time.UnixMilli(row.GetExpiresAt())

@@ -17,12 +17,12 @@ const (
 // because View serves no older state.
 func (n *Node) StateAge(ctx context.Context, refresh bool) time.Duration {
 	called := n.progress.sinceStart()
-	if refresh && called-time.Duration(n.confirmedAt.Load()) > refreshAge {
+	if refresh && called-time.Duration(n.progress.confirmedAt.Load()) > refreshAge {
 		ctx, cancel := context.WithTimeout(ctx, refreshWait)
 		defer cancel()
-		_ = n.confirmOnce(ctx) // after a failure, the result tells the older confirmation
+		_ = n.reader.confirmOnce(ctx) // after a failure, the result tells the older confirmation
 	}
-	at := n.confirmedAt.Load()
+	at := n.progress.confirmedAt.Load()
 	if at == 0 {
 		return n.cfg.StalenessBound
 	}

@@ -6,13 +6,13 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 
 	"github.com/keyraft/keyraft/cluster/ca"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/net/member"
 )
 
 // topicAuthorities is the RPC topic that returns a node's authorities.
@@ -58,7 +58,7 @@ func nextCAStep(rows []*state.ClusterKey) (*state.ClusterKey, string) {
 
 func checkCASettled(rows []*state.ClusterKey) error {
 	if k, _ := nextCAStep(rows); k != nil {
-		return newRefusal(http.StatusConflict, "rotation_running", "the cluster CA is being rotated; start or remove the members that are down, then try again")
+		return member.Refuse(member.Conflict, "rotation_running", "the cluster CA is being rotated; start or remove the members that are down, then try again")
 	}
 	return nil
 }
@@ -66,18 +66,18 @@ func checkCASettled(rows []*state.ClusterKey) error {
 // RotateCA starts to replace the cluster's CA, ends all join tokens and returns the new version. The leader does the
 // rest in the background (ADR 116). It refuses while a rotation is running, or if a member could not take part.
 func (n *Node) RotateCA(ctx context.Context) (*state.ClusterKey, error) {
-	if err := n.confirmFresh(ctx); err != nil {
+	if err := n.reader.confirmFresh(ctx); err != nil {
 		return nil, wrapUnavailable(err)
 	}
-	if err := n.readClock().ownError(); err != nil { // the certificate would have wrong dates
+	if err := n.clock.Read().Err(); err != nil { // the certificate would have wrong dates
 		return nil, wrapUnavailable(err)
 	}
 	rows := n.fsm.View().ClusterKeys(keyCA)
 	if err := checkCASettled(rows); err != nil {
 		return nil, err
 	}
-	if missing := n.membersWithout(ctx, authoritiesOf(rows)); missing != "" {
-		return nil, newRefusal(http.StatusConflict, "refused", "the rotation needs every member; start, upgrade or remove %s, then try again", missing)
+	if missing := n.certificates.membersWithout(ctx, authoritiesOf(rows)); missing != "" {
+		return nil, member.Refuse(member.Conflict, "refused", "the rotation needs every member; start, upgrade or remove %s, then try again", missing)
 	}
 	authority, err := ca.Create(n.id.ClusterID, n.cfg.Now())
 	if err != nil {
@@ -90,7 +90,7 @@ func (n *Node) RotateCA(ctx context.Context) (*state.ClusterKey, error) {
 	if k.Sealed, err = n.keys.Seal(keyLabel(keyCA, k.GetVersion()), authority.KeyDER()); err != nil {
 		return nil, err
 	}
-	r, err := n.Propose(ctx, &command.PutClusterKey{NewVersion: true, Key: k})
+	r, err := n.writer.propose(ctx, &command.PutClusterKey{NewVersion: true, Key: k})
 	if err != nil {
 		return nil, err
 	}
@@ -99,51 +99,51 @@ func (n *Node) RotateCA(ctx context.Context) (*state.ClusterKey, error) {
 }
 
 // rotateCAJob takes the next step of a rotation once every member has stored the previous one.
-func (n *Node) rotateCAJob(ctx context.Context) error {
-	rows := n.fsm.View().ClusterKeys(keyCA)
+func (c *certificates) rotateCAJob(ctx context.Context) error {
+	rows := c.fsm.View().ClusterKeys(keyCA)
 	k, status := nextCAStep(rows)
 	if k == nil {
 		return nil
 	}
-	if missing := n.membersWithout(ctx, authoritiesOf(rows)); missing != "" {
+	if missing := c.membersWithout(ctx, authoritiesOf(rows)); missing != "" {
 		return fmt.Errorf("the rotation of the cluster CA waits for %s", missing)
 	}
-	return n.setKeyStatus(ctx, k, status)
+	return c.writer.setKeyStatus(ctx, k, status)
 }
 
 // membersWithout lists the members that have other authorities or do not answer.
-func (n *Node) membersWithout(ctx context.Context, want authorities) string {
-	return strings.Join(slices.DeleteFunc(n.NodeIDs(), func(id string) bool {
+func (c *certificates) membersWithout(ctx context.Context, want authorities) string {
+	return strings.Join(slices.DeleteFunc(c.group.memberIDs(), func(id string) bool {
 		ask, cancel := context.WithTimeout(ctx, statusTimeout)
 		defer cancel()
 		var held authorities
-		return n.askJSON(ask, id, topicAuthorities, nil, &held) == nil && held.equal(want)
+		return c.group.askJSON(ask, id, topicAuthorities, nil, &held) == nil && held.equal(want)
 	}), ", ")
 }
 
 // followCA does this node's part of a rotation. Only renewLoop may call it.
-func (n *Node) followCA(ctx context.Context) error {
-	if n.confirmedAt.Load() == 0 { // a state that is being replayed may still trust a retired CA
+func (c *certificates) followCA(ctx context.Context) error {
+	if c.progress.confirmedAt.Load() == 0 { // a state that is being replayed may still trust a retired CA
 		return nil
 	}
-	want, held := authoritiesOf(n.fsm.View().ClusterKeys(keyCA)), n.id.trust.Load()
+	want, held := authoritiesOf(c.fsm.View().ClusterKeys(keyCA)), c.id.trust.Load()
 	if want.Issuer == nil || held.equal(want) {
 		return nil
 	}
-	n.id.Trusted = want.Trusted
+	c.id.Trusted = want.Trusted
 	if !bytes.Equal(held.Issuer, want.Issuer) {
-		return n.renewCertificate(ctx)
+		return c.renewCertificate(ctx)
 	}
-	return n.applyIdentity()
+	return c.applyIdentity()
 }
 
 // loadCA decrypts the active CA private key and returns the cluster's CA.
-func (n *Node) loadCA(v *state.View) (*ca.Authority, error) {
+func (c *certificates) loadCA(v *state.View) (*ca.Authority, error) {
 	k := newestActiveKey(v.ClusterKeys(keyCA))
 	if k == nil {
 		return nil, errors.New("this node's state holds no cluster authority yet: try another member")
 	}
-	plain, err := n.keys.Open(keyLabel(k.GetName(), k.GetVersion()), k.GetSealed())
+	plain, err := c.keys.Open(keyLabel(k.GetName(), k.GetVersion()), k.GetSealed())
 	if err != nil {
 		return nil, err
 	}

@@ -7,10 +7,11 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -18,19 +19,33 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/keyraft/keyraft/cluster/clock"
 	"github.com/keyraft/keyraft/cluster/peer"
+	"github.com/keyraft/keyraft/cluster/space"
 	"github.com/keyraft/keyraft/fsm"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/net/member"
 	"github.com/keyraft/keyraft/storage"
 )
 
+// backups writes backups, and restores them on the leader.
+type backups struct {
+	*env
+	clock   *clock.Clock
+	space   *space.Guard
+	group   *group
+	reader  *reader
+	batcher *batcher
+
+	restoring        sync.Mutex
+	installingBackup atomic.Bool // a follower may hold the restored state before this leader does
+}
+
 // Backup writes a linearizable snapshot of the whole state to w and returns its header. It does not block
 // writes.
 func (n *Node) Backup(ctx context.Context, w io.Writer) (fsm.Header, error) {
-	h, err := n.writeBackup(ctx, w)
+	h, err := n.backups.writeBackup(ctx, w)
 	result := resultOK
 	if err != nil {
 		result = resultFailed
@@ -39,11 +54,11 @@ func (n *Node) Backup(ctx context.Context, w io.Writer) (fsm.Header, error) {
 	return h, err
 }
 
-func (n *Node) writeBackup(ctx context.Context, w io.Writer) (fsm.Header, error) {
-	if err := n.confirmFresh(ctx); err != nil {
+func (b *backups) writeBackup(ctx context.Context, w io.Writer) (fsm.Header, error) {
+	if err := b.reader.confirmFresh(ctx); err != nil {
 		return fsm.Header{}, err
 	}
-	return n.writeState(w)
+	return b.writeState(w)
 }
 
 // restoreTimeout limits the duration of a restore after the backup has been received.
@@ -56,22 +71,22 @@ const chunkSize = 256 << 10
 // leader. Before anything changes, the leader verifies the backup, merges into it what the cluster has withdrawn
 // since, and saves a safety backup.
 func (n *Node) Restore(ctx context.Context, r io.Reader, how member.RestoreOptions) (member.RestoreResult, error) {
-	if err := n.admitRestore(); err != nil {
+	if err := n.space.AdmitRestore(); err != nil {
 		return member.RestoreResult{}, err
 	}
-	if n.isLeader() {
-		return n.restoreAsLeader(ctx, r, how)
+	if n.group.isLeader() {
+		return n.backups.restoreAsLeader(ctx, r, how)
 	}
 	if !how.Exact || how.DryRun {
 		if n.fsm.View().Counters().Level < 5 { // an older leader would restore exactly, even in a dry run
-			return member.RestoreResult{}, newRefusal(http.StatusConflict, "upgrade_running", "the leader may run an older release, which can only restore exactly; finish the upgrade first")
+			return member.RestoreResult{}, member.Refuse(member.Conflict, "upgrade_running", "the leader may run an older release, which can only restore exactly; finish the upgrade first")
 		}
 	}
-	id, addr := n.currentLeader()
+	id, addr := n.group.currentLeader()
 	if id == "" {
 		return member.RestoreResult{}, command.ErrUnavailable
 	}
-	client, err := n.peers.clientFor(id, addr)
+	client, err := n.group.peers.clientFor(id, addr)
 	if err != nil {
 		return member.RestoreResult{}, err
 	}
@@ -106,7 +121,7 @@ func (n *Node) Restore(ctx context.Context, r io.Reader, how member.RestoreOptio
 		return member.RestoreResult{}, fmt.Errorf("%w: %v", command.ErrOutcomeUnknown, err)
 	}
 	if a.GetCode() != 0 {
-		return member.RestoreResult{}, &member.RefusedError{Status: int(a.GetCode()), Code: a.GetMachineCode(), Reason: l10n.Stored(a.GetReason())}
+		return member.RestoreResult{}, decodeRefusal(a.GetCode(), a.GetMachineCode(), a.GetReason())
 	}
 	got := member.RestoreResult{Epoch: a.GetEpoch(), Index: a.GetIndex(), Head: a.GetHead(), Warnings: a.GetWarnings()}
 	if len(a.GetResult()) > 0 {
@@ -114,14 +129,14 @@ func (n *Node) Restore(ctx context.Context, r io.Reader, how member.RestoreOptio
 			return got, fmt.Errorf("%w: %v", command.ErrOutcomeUnknown, err)
 		}
 	}
-	return got, n.awaitEpoch(ctx, got.Epoch)
+	return got, n.backups.awaitEpoch(ctx, got.Epoch)
 }
 
 // awaitEpoch waits until this node has applied the backup restore that started the given epoch.
-func (n *Node) awaitEpoch(ctx context.Context, epoch uint64) error {
+func (b *backups) awaitEpoch(ctx context.Context, epoch uint64) error {
 	for {
-		moved := n.HeadMoved()
-		if n.fsm.View().Epoch() >= epoch {
+		moved := b.progress.headMoved()
+		if b.fsm.View().Epoch() >= epoch {
 			return nil
 		}
 		select {
@@ -138,15 +153,15 @@ func (s *server) Restore(stream peer.Peer_RestoreServer) error {
 	if err != nil {
 		return err
 	}
-	if !s.node.isLeader() {
+	if !s.node.group.isLeader() {
 		return status.Error(codes.FailedPrecondition, "not the leader")
 	}
 	how := member.RestoreOptions{Foreign: first.GetForeign(), KeepRefresh: first.GetKeepRefresh(), Exact: first.GetExact(), DryRun: first.GetDryRun()}
-	got, err := s.node.restoreAsLeader(stream.Context(), &chunkReader{stream: stream, data: first.GetData()}, how)
+	got, err := s.node.backups.restoreAsLeader(stream.Context(), &chunkReader{stream: stream, data: first.GetData()}, how)
 	var refused *member.RefusedError
 	switch {
 	case errors.As(err, &refused):
-		return stream.SendAndClose(&peer.RestoreAnswer{Code: uint32(refused.Status), Reason: refused.Reason.String(), MachineCode: refused.Code})
+		return stream.SendAndClose(&peer.RestoreAnswer{Code: refusalNumbers[refused.Kind], Reason: refused.Reason.String(), MachineCode: refused.Code})
 	case errors.Is(err, command.ErrUnavailable):
 		return status.Error(codes.FailedPrecondition, err.Error())
 	case err != nil:
@@ -178,15 +193,15 @@ func (c *chunkReader) Read(p []byte) (int, error) {
 	return k, nil
 }
 
-func (n *Node) restoreAsLeader(ctx context.Context, r io.Reader, how member.RestoreOptions) (member.RestoreResult, error) {
-	if !n.restoring.TryLock() {
-		return member.RestoreResult{}, newRefusal(http.StatusConflict, "restore_running", "another restore is running; wait for it")
+func (b *backups) restoreAsLeader(ctx context.Context, r io.Reader, how member.RestoreOptions) (member.RestoreResult, error) {
+	if !b.restoring.TryLock() {
+		return member.RestoreResult{}, member.Refuse(member.Conflict, "restore_running", "another restore is running; wait for it")
 	}
-	defer n.restoring.Unlock()
-	if err := n.confirmFresh(ctx); err != nil {
+	defer b.restoring.Unlock()
+	if err := b.reader.confirmFresh(ctx); err != nil {
 		return member.RestoreResult{}, err
 	}
-	dir := filepath.Join(n.cfg.DataDir, restoreDir)
+	dir := filepath.Join(b.cfg.DataDir, restoreDir)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return member.RestoreResult{}, err
 	}
@@ -196,95 +211,95 @@ func (n *Node) restoreAsLeader(ctx context.Context, r io.Reader, how member.Rest
 		return member.RestoreResult{}, err
 	}
 	defer func() { _ = file.Close() }()
-	backup, err := n.spoolToFile(filepath.Join(dir, "backup"), r)
-	if errors.Is(err, errNoRoom) {
-		return member.RestoreResult{}, n.refuseWrite()
+	backup, err := b.spoolToFile(filepath.Join(dir, "backup"), r)
+	if errors.Is(err, space.ErrNoRoom) {
+		return member.RestoreResult{}, b.space.RefuseWrite()
 	}
 	if err != nil {
 		return member.RestoreResult{}, err
 	}
 	defer func() { _ = backup.Close() }()
 	if how.DryRun {
-		report, err := n.rewriteBackup(ctx, backup, io.Discard, how)
-		result := n.resultOf(report)
+		report, err := b.rewriteBackup(ctx, backup, io.Discard, how)
+		result := b.resultOf(report)
 		result.DryRun = true
 		return result, err
 	}
-	return n.installBackup(ctx, backup, file, how)
+	return b.installBackup(ctx, backup, file, how)
 }
 
 // installBackup rewrites a backup into the empty file, saves a safety backup, and replaces the cluster's state.
-func (n *Node) installBackup(ctx context.Context, backup io.Reader, file *os.File, how member.RestoreOptions) (member.RestoreResult, error) {
+func (b *backups) installBackup(ctx context.Context, backup io.Reader, file *os.File, how member.RestoreOptions) (member.RestoreResult, error) {
 	// Pause all writes. A write acknowledged during the rewrite, such as a revocation, would be lost.
-	resume, err := n.batcher.pauseWrites(ctx)
+	resume, err := b.batcher.pauseWrites(ctx)
 	if err != nil {
 		return member.RestoreResult{}, fmt.Errorf("%w: %w", command.ErrUnavailable, err)
 	}
 	defer resume()
-	term := n.raft.CurrentTerm()
-	report, err := n.rewriteBackup(ctx, backup, file, how)
+	term := b.group.raft.CurrentTerm()
+	report, err := b.rewriteBackup(ctx, backup, file, how)
 	if err != nil {
 		return member.RestoreResult{}, err
 	}
-	safety, err := n.saveSafetyBackup()
+	safety, err := b.saveSafetyBackup()
 	if err == nil {
-		err = n.checkRoom((restoreCopies - 1) * uint64(report.Size))
+		err = b.space.CheckRoom((restoreCopies - 1) * uint64(report.Size))
 	}
 	if err != nil {
-		n.log.Error("a restore was refused, because the safety backup failed", "error", err)
-		return member.RestoreResult{}, newRefusal(http.StatusServiceUnavailable, "safety_backup_failed", "the leader could not save a safety backup, so nothing was changed; check its disk and its log")
+		b.log.Error("a restore was refused, because the safety backup failed", "error", err)
+		return member.RestoreResult{}, member.Refuse(member.Unavailable, "safety_backup_failed", "the leader could not save a safety backup, so nothing was changed; check its disk and its log")
 	}
-	n.log.Info("saved a safety backup in the data folder", "file", safety)
+	b.log.Info("saved a safety backup in the data folder", "file", safety)
 	if _, err := file.Seek(0, io.SeekStart); err != nil {
 		return member.RestoreResult{}, err
 	}
-	n.installingBackup.Store(true)
-	defer n.installingBackup.Store(false)
-	if n.ctx.Err() != nil { // a stop that began earlier does not wait for this restore
+	b.installingBackup.Store(true)
+	defer b.installingBackup.Store(false)
+	if b.ctx.Err() != nil { // a stop that began earlier does not wait for this restore
 		return member.RestoreResult{}, fmt.Errorf("%w: this node is stopping", command.ErrUnavailable)
 	}
-	if n.raft.CurrentTerm() != term { // the pause did not hold for a node that led in between
+	if b.group.raft.CurrentTerm() != term { // the pause did not hold for a node that led in between
 		return member.RestoreResult{}, fmt.Errorf("%w: the leader changed while the restore was prepared", command.ErrUnavailable)
 	}
-	if err := n.raft.Restore(&raft.SnapshotMeta{Version: raft.SnapshotVersionMax, Size: report.Size}, file, restoreTimeout); err != nil {
+	if err := b.group.raft.Restore(&raft.SnapshotMeta{Version: raft.SnapshotVersionMax, Size: report.Size}, file, restoreTimeout); err != nil {
 		return member.RestoreResult{}, fmt.Errorf("%w: %w", command.ErrOutcomeUnknown, err)
 	}
-	result := n.resultOf(report)
-	result.SafetyBackup = &member.SafetyBackup{Node: n.ID(), File: safety}
-	n.log.Warn("the state of the cluster was restored from a backup", "epoch", result.Epoch, "head", result.Head, "exact", how.Exact, "changes", len(result.Changes))
+	result := b.resultOf(report)
+	result.SafetyBackup = &member.SafetyBackup{Node: b.id.NodeID, File: safety}
+	b.log.Warn("the state of the cluster was restored from a backup", "epoch", result.Epoch, "head", result.Head, "exact", how.Exact, "changes", len(result.Changes))
 	for _, w := range result.Warnings {
-		n.log.Warn(w)
+		b.log.Warn(w)
 	}
 	return result, nil
 }
 
 // rewriteBackup merges a backup with all that the cluster has acknowledged so far, and writes the result to w.
-func (n *Node) rewriteBackup(ctx context.Context, backup io.Reader, w io.Writer, how member.RestoreOptions) (fsm.RestoreReport, error) {
-	if err := n.confirmFresh(ctx); err != nil {
+func (b *backups) rewriteBackup(ctx context.Context, backup io.Reader, w io.Writer, how member.RestoreOptions) (fsm.RestoreReport, error) {
+	if err := b.reader.confirmFresh(ctx); err != nil {
 		return fsm.RestoreReport{}, err
 	}
-	scratch := filepath.Join(n.cfg.DataDir, restoreDir, "scratch")
-	report, err := fsm.RewriteBackup(backup, w, scratch, n.scratchOptions(), fsm.RestorePlan{
-		Now: n.fsm.View(), Head: n.highestHead(ctx), Index: n.raft.LastIndex() + 1, Clock: n.entryTime(),
+	scratch := filepath.Join(b.cfg.DataDir, restoreDir, "scratch")
+	report, err := fsm.RewriteBackup(backup, w, scratch, b.scratchOptions(), fsm.RestorePlan{
+		Now: b.fsm.View(), Head: b.highestHead(ctx), Index: b.group.raft.LastIndex() + 1, Clock: b.clock.EntryTime(b.fsm.View().Clock()),
 		Foreign: how.Foreign, KeepRefresh: how.KeepRefresh, Exact: how.Exact,
-		SealCheck: n.keys.Check, Reseal: n.resealKey,
+		SealCheck: b.keys.Check, Reseal: b.resealKey,
 	})
 	if err == nil {
 		return report, nil
 	}
-	n.log.Warn("a backup was refused", "error", err)
+	b.log.Warn("a backup was refused", "error", err)
 	why := err.Error()
 	if _, cause, ok := strings.Cut(why, scratch); ok { // hide this node's paths from the caller
 		if _, cause, ok = strings.Cut(cause, ": "); ok {
 			why = cause
 		}
 	}
-	return fsm.RestoreReport{}, newRefusal(http.StatusUnprocessableEntity, "bad_snapshot", "nothing was changed: %s", why)
+	return fsm.RestoreReport{}, member.Refuse(member.Unusable, "bad_snapshot", "nothing was changed: %s", why)
 }
 
 // resultOf returns a report together with the node's current position.
-func (n *Node) resultOf(report fsm.RestoreReport) member.RestoreResult {
-	v := n.fsm.View()
+func (b *backups) resultOf(report fsm.RestoreReport) member.RestoreResult {
+	v := b.fsm.View()
 	result := member.RestoreResult{Epoch: v.Epoch(), Index: v.Index(), Head: v.Head(), Warnings: report.Warnings}
 	for _, change := range report.Changes {
 		result.Changes = append(result.Changes, member.RestoreChange(change))
@@ -294,11 +309,11 @@ func (n *Node) resultOf(report fsm.RestoreReport) member.RestoreResult {
 
 // scratchOptions returns the options for a temporary store used during a restore. If that store fails, for
 // example on a full disk or a damaged backup, the node keeps running.
-func (n *Node) scratchOptions() storage.Options {
-	o := n.cfg.Storage
+func (b *backups) scratchOptions() storage.Options {
+	o := b.cfg.Storage
 	o.Latch = nil
 	o.Fatal = nil
-	o.Logger = n.log
+	o.Logger = b.log
 	return o
 }
 
@@ -307,15 +322,15 @@ func (n *Node) scratchOptions() storage.Options {
 const restoreCopies = 3
 
 // spoolToFile copies a backup to a file and returns the open file, positioned at its start. The error is
-// errNoRoom if the disk is too full to restore that backup.
-func (n *Node) spoolToFile(path string, r io.Reader) (*os.File, error) {
+// space.ErrNoRoom if the disk is too full to restore that backup.
+func (b *backups) spoolToFile(path string, r io.Reader) (*os.File, error) {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_TRUNC|os.O_RDWR, 0o600)
 	if err != nil {
 		return nil, err
 	}
-	size, err := io.Copy(roomWriter{f, n.checkRoom}, r)
+	size, err := io.Copy(b.space.Writer(f), r)
 	if err == nil {
-		err = n.checkRoom(restoreCopies * uint64(size))
+		err = b.space.CheckRoom(restoreCopies * uint64(size))
 	}
 	if err == nil {
 		_, err = f.Seek(0, io.SeekStart)
@@ -328,28 +343,28 @@ func (n *Node) spoolToFile(path string, r io.Reader) (*os.File, error) {
 
 // highestHead returns the highest event sequence number that any member or gateway has reported. After a
 // restore, numbering continues above it (I5).
-func (n *Node) highestHead(ctx context.Context) uint64 {
-	head := n.fsm.View().Head()
-	members, err := n.ListMembers(ctx)
+func (b *backups) highestHead(ctx context.Context) uint64 {
+	head := b.fsm.View().Head()
+	members, err := b.group.listMembers(ctx)
 	if err != nil {
 		return head
 	}
 	for _, m := range members {
 		head = max(head, m.Head)
 	}
-	if n.cfg.ReportedHead != nil {
-		head = max(head, n.cfg.ReportedHead(ctx))
+	if b.cfg.ReportedHead != nil {
+		head = max(head, b.cfg.ReportedHead(ctx))
 	}
 	return head
 }
 
 // resealKey returns k with a new version number. It re-encrypts k, as ciphertext is tied to the version.
-func (n *Node) resealKey(k *state.ClusterKey, version uint32) (*state.ClusterKey, error) {
-	plain, err := n.keys.Open(keyLabel(k.GetName(), k.GetVersion()), k.GetSealed())
+func (b *backups) resealKey(k *state.ClusterKey, version uint32) (*state.ClusterKey, error) {
+	plain, err := b.keys.Open(keyLabel(k.GetName(), k.GetVersion()), k.GetSealed())
 	if err != nil {
 		return k, err
 	}
-	sealed, err := n.keys.Seal(keyLabel(k.GetName(), version), plain)
+	sealed, err := b.keys.Seal(keyLabel(k.GetName(), version), plain)
 	return &state.ClusterKey{
 		Name: k.GetName(), Version: version, Sealed: sealed, PublicPart: k.GetPublicPart(), Status: k.GetStatus(), CreatedAt: k.GetCreatedAt(),
 	}, err

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/keyraft/keyraft/cluster/clock"
 	"github.com/keyraft/keyraft/fsm/command"
 )
 
@@ -28,16 +29,15 @@ const enqueueWait = time.Second
 // batcher combines the commands queued at the leader into Raft log entries. One goroutine builds the entries.
 // It limits how many entries are uncommitted at a time.
 type batcher struct {
-	node  *Node
+	*env
+	clock *clock.Clock
+	group *group
+
 	queue *queue
 	slots chan struct{}
 
 	mu   sync.Mutex // guards last
 	last time.Time  // when the previous entry was built
-}
-
-func newBatcher(n *Node) *batcher {
-	return &batcher{node: n, queue: newQueue(), slots: make(chan struct{}, inFlight), last: time.Now()}
 }
 
 // submitUnit queues a proposal and waits for its outcome. The proposal fails if this node is not the leader.
@@ -70,11 +70,11 @@ func awaitOutcome(ctx context.Context, u *unit) outcome {
 // run builds log entries until ctx ends, then rejects all queued proposals.
 func (b *batcher) run(ctx context.Context) {
 	defer b.queue.rejectAll(errNotDone)
-	gather, err := b.node.cfg.openGatherer()
+	gather, err := b.cfg.openGatherer()
 	if err != nil {
-		b.node.log.Warn("cannot poll the network before batching writes; expect more disk syncs under load", "error", err)
+		b.log.Warn("cannot poll the network before batching writes; expect more disk syncs under load", "error", err)
 	} else if gather != nil {
-		b.node.wg.Go(gather.run)
+		b.wg.Go(gather.run)
 		defer gather.close()
 	}
 	var finished chan struct{} // closed when the latest entry has its outcome
@@ -92,7 +92,7 @@ func (b *batcher) run(ctx context.Context) {
 			return
 		case b.slots <- struct{}{}:
 		}
-		if !b.node.awaitTermStart(ctx) {
+		if !b.group.awaitTermStart(ctx) {
 			b.queue.rejectAll(errNotDone)
 			<-b.slots
 			continue
@@ -101,13 +101,13 @@ func (b *batcher) run(ctx context.Context) {
 		if gather != nil && b.queue.queuedCommands() > 1 {
 			gather.wait(ctx)
 		}
-		epoch := b.node.fsm.View().Epoch()
+		epoch := b.fsm.View().Epoch()
 		units := filterByEpoch(b.queue.popBatch(command.MaxCommands, command.MaxEntry-64), epoch)
 		if len(units) == 0 {
 			<-b.slots
 			continue
 		}
-		future := b.node.raft.Apply(b.buildEntry(units, epoch), enqueueWait)
+		future := b.group.raft.Apply(b.buildEntry(units, epoch), enqueueWait)
 		finished = make(chan struct{})
 		go b.finish(units, future, finished)
 	}
@@ -158,13 +158,13 @@ func (b *batcher) buildEntry(units []*unit, epoch uint64) []byte {
 		count += u.count
 		size += len(u.envelopes)
 	}
-	b.node.metrics.entry.Observe(float64(count))
-	stamp := b.node.entryTime()
+	b.metrics.entry.Observe(float64(count))
+	stamp := b.clock.EntryTime(b.fsm.View().Clock())
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	now := time.Now()
 	elapsed := now.Sub(b.last)
-	if applied := b.node.progress.sinceStart() - time.Duration(b.node.progress.last.Load()); applied < elapsed {
+	if applied := b.progress.sinceStart() - time.Duration(b.progress.last.Load()); applied < elapsed {
 		elapsed = applied // another leader's entry came in between
 	}
 	b.last = now
@@ -189,7 +189,7 @@ func (b *batcher) finish(units []*unit, future raft.ApplyFuture, finished chan<-
 		completeUnits(units, outcome{err: outcomeOf(err)})
 		return
 	}
-	b.node.metrics.commit.Observe(time.Since(begun).Seconds())
+	b.metrics.commit.Observe(time.Since(begun).Seconds())
 	results, _ := future.Response().([]command.Result)
 	for _, u := range units {
 		count := u.count // the unit may be reused once it has its outcome

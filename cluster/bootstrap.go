@@ -116,8 +116,8 @@ func (n *Node) pendingBootstrap() bool {
 // bootstrapRaft writes the initial raft configuration, with this node as the only voter. It does nothing if
 // an earlier, interrupted start already wrote it.
 func (n *Node) bootstrapRaft(config *raft.Config) error {
-	err := raft.BootstrapCluster(config, n.store.LogStore(), n.store.StableStore(), n.snapshots, n.transport, raft.Configuration{
-		Servers: []raft.Server{{Suffrage: raft.Voter, ID: config.LocalID, Address: n.transport.LocalAddr()}},
+	err := raft.BootstrapCluster(config, n.folder.store.LogStore(), n.folder.store.StableStore(), n.folder.snapshots, n.group.transport, raft.Configuration{
+		Servers: []raft.Server{{Suffrage: raft.Voter, ID: config.LocalID, Address: n.group.transport.LocalAddr()}},
 	})
 	if err != nil && !errors.Is(err, raft.ErrCantBootstrap) {
 		return fmt.Errorf("write the first configuration: %w", err)
@@ -126,8 +126,8 @@ func (n *Node) bootstrapRaft(config *raft.Config) error {
 }
 
 // finishBootstrap commits the pending Bootstrap command, if any, and removes its file.
-func (n *Node) finishBootstrap(ctx context.Context) error {
-	path := filepath.Join(n.cfg.DataDir, bootstrapFile)
+func (l *leader) finishBootstrap(ctx context.Context) error {
+	path := filepath.Join(l.cfg.DataDir, bootstrapFile)
 	raw, err := os.ReadFile(path)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
@@ -135,12 +135,12 @@ func (n *Node) finishBootstrap(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if _, ok := n.fsm.View().Cluster(); !ok {
+	if _, ok := l.fsm.View().Cluster(); !ok {
 		cmd := &command.Bootstrap{}
 		if err := proto.Unmarshal(raw, cmd); err != nil {
 			return fmt.Errorf("%s is damaged: %w", bootstrapFile, err)
 		}
-		r, err := n.Propose(ctx, cmd)
+		r, err := l.writer.propose(ctx, cmd)
 		if err != nil {
 			return err
 		}

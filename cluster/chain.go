@@ -146,16 +146,16 @@ func (h *chainHistory) find(epoch, index uint64) (chainPoint, bool) {
 
 // addChain adds the leader's hash chain at the read index to the answer for q. It also adds what the caller
 // needs to see whether the leader's log contains the caller's last applied entry.
-func (n *Node) addChain(q *peer.ReadIndexRequest, a *peer.ReadIndexAnswer) *peer.ReadIndexAnswer {
-	a.LastIndex = n.raft.LastIndex()
+func (in *integrity) addChain(q *peer.ReadIndexRequest, a *peer.ReadIndexAnswer) *peer.ReadIndexAnswer {
+	a.LastIndex = in.group.raft.LastIndex()
 	var entry raft.Log
-	if q.GetAppliedIndex() != 0 && n.logs.GetLog(q.GetAppliedIndex(), &entry) == nil {
+	if q.GetAppliedIndex() != 0 && in.folder.logs.GetLog(q.GetAppliedIndex(), &entry) == nil {
 		a.Conflict = entry.Term != q.GetAppliedTerm()
 	}
-	p := pointOf(n.fsm.View())
+	p := pointOf(in.fsm.View())
 	ok := p.Index == a.GetIndex()
 	if !ok {
-		p, ok = n.chains.pointAt(p.Epoch, a.GetIndex())
+		p, ok = in.chains.pointAt(p.Epoch, a.GetIndex())
 	}
 	if ok && p.Chain != [32]byte{} {
 		a.Chain = p.Chain[:]
@@ -166,18 +166,18 @@ func (n *Node) addChain(q *peer.ReadIndexRequest, a *peer.ReadIndexAnswer) *peer
 
 // compareWithLeader checks this node's data against a read index answer. before is this node's state from
 // before the request. An answer from an older version has no chain, and then only the epoch is checked.
-func (n *Node) compareWithLeader(before *state.View, a *peer.ReadIndexAnswer) error {
+func (in *integrity) compareWithLeader(before *state.View, a *peer.ReadIndexAnswer) error {
 	switch {
 	case a.GetEpoch() != 0 && before.Epoch() > a.GetEpoch():
-		return n.stopToRejoin("it holds epoch %d from a restore that the cluster did not commit; the cluster is at epoch %d", before.Epoch(), a.GetEpoch())
+		return in.stopToRejoin("it holds epoch %d from a restore that the cluster did not commit; the cluster is at epoch %d", before.Epoch(), a.GetEpoch())
 	case a.GetLastIndex() != 0 && before.Index() > a.GetLastIndex():
-		return n.stopToRejoin("it has applied entry %d, but the leader's log ends at %d, so %s", before.Index(), a.GetLastIndex(), lostWrites)
+		return in.stopToRejoin("it has applied entry %d, but the leader's log ends at %d, so %s", before.Index(), a.GetLastIndex(), lostWrites)
 	case a.GetConflict():
-		return n.stopToRejoin("it has applied entry %d, but the leader has another entry there, so %s", before.Index(), lostWrites)
+		return in.stopToRejoin("it has applied entry %d, but the leader has another entry there, so %s", before.Index(), lostWrites)
 	case len(a.GetChain()) != 32:
 		return nil
 	}
-	return n.chains.expect(chainPoint{Epoch: a.GetChainEpoch(), Index: a.GetIndex(), Chain: [32]byte(a.GetChain())})
+	return in.chains.expect(chainPoint{Epoch: a.GetChainEpoch(), Index: a.GetIndex(), Chain: [32]byte(a.GetChain())})
 }
 
 // lostWrites explains why a cluster can lack entries that one node has applied.

@@ -31,21 +31,21 @@ func (n *Node) Close(ctx context.Context) error {
 }
 
 func (n *Node) prepareStop(ctx context.Context) {
-	if voters, err := n.raftVoters(); err == nil && len(voters) > 1 && n.isLeader() {
+	if voters, err := n.group.voters(); err == nil && len(voters) > 1 && n.group.isLeader() {
 		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 		defer cancel()
-		if err := n.transferTo(ctx, ""); err != nil {
+		if err := n.handover.transferTo(ctx, ""); err != nil {
 			n.log.Warn("leadership could not be handed over before the stop", "error", err)
 		}
 	}
-	n.pools.leaveAll()
+	n.gossiper.pools.leaveAll()
 }
 
 // Kill stops the node like a crash, without a leadership transfer or a flush.
 func (n *Node) Kill() {
 	n.closing.Do(func() {
 		defer close(n.ended)
-		_ = n.mux.Close()
+		_ = n.group.mux.Close()
 		n.cancel()
 		n.shutdownRaft()
 		_ = n.fsm.Kill()
@@ -57,10 +57,10 @@ func (n *Node) Kill() {
 func (n *Node) shutdownRaft() raft.Future {
 	if n.stopping == nil {
 		// hashicorp/raft v1.8.0 panics if it is shut down while the state machine installs a backup.
-		for n.installingBackup.Load() && n.latch.Err() == nil {
+		for n.backups.installingBackup.Load() && n.folder.latch.Err() == nil {
 			time.Sleep(10 * time.Millisecond)
 		}
-		n.stopping = n.raft.Shutdown()
+		n.stopping = n.group.raft.Shutdown()
 	}
 	return n.stopping
 }
@@ -74,35 +74,35 @@ func (n *Node) release() error {
 	n.spawning.Unlock()
 	var errs []error
 	switch {
-	case n.raft != nil:
+	case n.group.raft != nil:
 		// Raft waits for its calls to other nodes, and a restore waits for the followers. A silent node would
 		// outlast the shutdown timeout.
-		cutOff := time.AfterFunc(raftStopGrace, func() { _ = n.mux.Close() })
+		cutOff := time.AfterFunc(raftStopGrace, func() { _ = n.group.mux.Close() })
 		stopping := n.shutdownRaft()
-		if n.latch.Err() != nil {
-			errs = append(errs, n.store.Close())
+		if n.folder.latch.Err() != nil {
+			errs = append(errs, n.folder.store.Close())
 		}
 		errs = append(errs, stopping.Error())
 		cutOff.Stop()
-	case n.transport != nil:
-		errs = append(errs, n.transport.Close())
+	case n.group.transport != nil:
+		errs = append(errs, n.group.transport.Close())
 	}
-	if n.peers != nil {
-		n.peers.close()
+	if n.group.peers != nil {
+		n.group.peers.close()
 	}
 	if n.grpc != nil {
 		n.grpc.Stop()
 	}
-	n.pools.close()
-	if n.mux != nil {
-		errs = append(errs, n.mux.Close())
+	n.gossiper.pools.close()
+	if n.group.mux != nil {
+		errs = append(errs, n.group.mux.Close())
 	}
 	n.wg.Wait()
 	if n.fsm != nil {
 		errs = append(errs, n.fsm.Close())
 	}
-	if n.store != nil {
-		errs = append(errs, n.store.Close())
+	if n.folder.store != nil {
+		errs = append(errs, n.folder.store.Close())
 	}
 	return errors.Join(errs...)
 }

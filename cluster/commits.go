@@ -11,10 +11,10 @@ import (
 
 // announceEvents tells all nodes at once of each commit that holds an event, such as a revocation. Their
 // gateways wait for it. announceEvents returns when ctx ends.
-func (n *Node) announceEvents(ctx context.Context) {
+func (l *leader) announceEvents(ctx context.Context) {
 	for {
-		moved := n.HeadMoved()
-		n.transport.AnnounceCommitToAll(n.fsm.View().Index())
+		moved := l.progress.headMoved()
+		l.group.transport.AnnounceCommitToAll(l.fsm.View().Index())
 		select {
 		case <-ctx.Done():
 			return
@@ -25,14 +25,14 @@ func (n *Node) announceEvents(ctx context.Context) {
 
 // announceCommits tells all nodes of every commit after a short delay. On a busy cluster it sends nothing,
 // because the next entries have carried the commit index by then. It returns when ctx ends.
-func (n *Node) announceCommits(ctx context.Context) {
-	for index := uint64(0); n.progress.wait(ctx, index+1) == nil; {
-		index = n.fsm.View().Index()
+func (l *leader) announceCommits(ctx context.Context) {
+	for index := uint64(0); l.progress.wait(ctx, index+1) == nil; {
+		index = l.fsm.View().Index()
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(n.cfg.CommitTimeout / 5):
+		case <-time.After(l.cfg.CommitTimeout / 5):
 		}
-		n.transport.AnnounceCommitToAll(index)
+		l.group.transport.AnnounceCommitToAll(index)
 	}
 }

@@ -3,6 +3,8 @@ package cluster
 import (
 	"context"
 	"encoding/json"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -16,57 +18,68 @@ const (
 	compareTimeout = 2 * time.Second
 )
 
+// integrity compares this node's data with the cluster's, and makes the node rejoin if they differ (ADR 73).
+type integrity struct {
+	*env
+	group  *group
+	folder *folder
+
+	chains    chainHistory
+	rejoining atomic.Pointer[rejoinPlan] // set until this node has caught up after it set its data aside
+	planning  sync.Mutex                 // guards rejoinFile
+}
+
 // compareLoop asks the voters whose data is right, for as long as a difference between nodes is open. A
 // difference from the leader alone proves nothing, because the leader's data may be the wrong one.
-func (n *Node) compareLoop(ctx context.Context) {
+func (in *integrity) compareLoop(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-time.After(compareEvery):
 		}
-		if n.chains.stopped.Load() == nil && (n.chains.suspect.Swap(false) || n.chains.differs.Load() != nil) {
-			n.compareWithVoters(ctx)
+		if in.chains.stopped.Load() == nil && (in.chains.suspect.Swap(false) || in.chains.differs.Load() != nil) {
+			in.compareWithVoters(ctx)
 		}
 	}
 }
 
 // compareWithVoters makes this node rejoin if a majority of the voters agree on another chain. It lets this
 // node serve again if a majority agree with its own chain. Without a majority, nothing changes.
-func (n *Node) compareWithVoters(ctx context.Context) {
-	voters, err := n.raftVoters()
+func (in *integrity) compareWithVoters(ctx context.Context) {
+	voters, err := in.group.voters()
 	if err != nil {
 		return
 	}
-	open := n.chains.differs.Load()
-	mine := pointOf(n.fsm.View())
-	counts := n.countPoints(ctx, topicChain, voters, mine)
+	open := in.chains.differs.Load()
+	mine := pointOf(in.fsm.View())
+	counts := in.group.countPoints(ctx, topicChain, voters, mine)
 	for point, count := range counts {
 		switch {
 		case count <= len(voters)/2:
 			continue
 		case point == mine:
-			n.chains.differs.CompareAndSwap(open, nil)
+			in.chains.differs.CompareAndSwap(open, nil)
 		default:
-			_ = n.stopToRejoin("its data at index %d differs from the data of %d of the %d voters", mine.Index, count, len(voters))
+			_ = in.stopToRejoin("its data at index %d differs from the data of %d of the %d voters", mine.Index, count, len(voters))
 		}
 		return
 	}
-	if (open != nil || len(counts) > 1) && ctx.Err() == nil && n.logThrottle.shouldLog("chain", "no majority", time.Now()) {
-		n.log.Error("the data of the nodes differs, and no majority of the voters agrees on one version; start the missing voters, or stop the wrong node and run 'keyraft operator repair DATA-DIR' there",
+	if (open != nil || len(counts) > 1) && ctx.Err() == nil && in.logThrottle.shouldLog("chain", "no majority", time.Now()) {
+		in.log.Error("the data of the nodes differs, and no majority of the voters agrees on one version; start the missing voters, or stop the wrong node and run 'keyraft operator repair DATA-DIR' there",
 			"index", mine.Index, "versions", len(counts))
 	}
 }
 
 // countPoints returns how many of the voters answer the topic with each point at the index of mine.
-func (n *Node) countPoints(ctx context.Context, topic string, voters []raft.Server, mine chainPoint) map[chainPoint]int {
+func (g *group) countPoints(ctx context.Context, topic string, voters []raft.Server, mine chainPoint) map[chainPoint]int {
 	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
 	defer cancel()
 	answers := make(chan *chainPoint, len(voters))
 	for _, v := range voters {
 		go func() {
 			var theirs chainPoint
-			if n.askJSON(ctx, string(v.ID), topic, mine, &theirs) != nil {
+			if g.askJSON(ctx, string(v.ID), topic, mine, &theirs) != nil {
 				answers <- nil
 				return
 			}
@@ -84,20 +97,20 @@ func (n *Node) countPoints(ctx context.Context, topic string, voters []raft.Serv
 
 // answerChain returns this node's point at the index of the caller's point. If the points differ, this node
 // asks the voters too. A leader learns of a difference only in this way.
-func (n *Node) answerChain(ctx context.Context, _ string, body []byte) ([]byte, error) {
+func (in *integrity) answerChain(ctx context.Context, _ string, body []byte) ([]byte, error) {
 	var theirs chainPoint
 	if err := json.Unmarshal(body, &theirs); err != nil {
 		return nil, err
 	}
-	if err := n.progress.wait(ctx, theirs.Index); err != nil {
+	if err := in.progress.wait(ctx, theirs.Index); err != nil {
 		return nil, err
 	}
-	mine, ok := n.chains.pointAt(theirs.Epoch, theirs.Index)
+	mine, ok := in.chains.pointAt(theirs.Epoch, theirs.Index)
 	if !ok {
 		return nil, errNotComparable
 	}
 	if mine != theirs {
-		n.chains.suspect.Store(true)
+		in.chains.suspect.Store(true)
 	}
 	return json.Marshal(mine)
 }

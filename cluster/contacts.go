@@ -14,9 +14,9 @@ const topicContacts = "contacts"
 // contactsTimeout limits the query, so that a hanging node does not delay a status request for long.
 const contactsTimeout = 500 * time.Millisecond
 
-func (n *Node) answerContacts(context.Context, string, []byte) ([]byte, error) {
+func (g *group) answerContacts(context.Context, string, []byte) ([]byte, error) {
 	ages := map[string]int64{}
-	for id, age := range n.transport.ContactAges() {
+	for id, age := range g.transport.ContactAges() {
 		ages[id] = age.Milliseconds()
 	}
 	return json.Marshal(ages)
@@ -24,11 +24,11 @@ func (n *Node) answerContacts(context.Context, string, []byte) ([]byte, error) {
 
 // askContacts returns the milliseconds since node id last heard from each other node. It returns nil if the
 // node does not answer, or is of an older version.
-func (n *Node) askContacts(ctx context.Context, id string) map[string]int64 {
+func (g *group) askContacts(ctx context.Context, id string) map[string]int64 {
 	ctx, cancel := context.WithTimeout(ctx, contactsTimeout)
 	defer cancel()
 	var ages map[string]int64
-	if n.askJSON(ctx, id, topicContacts, nil, &ages) != nil {
+	if g.askJSON(ctx, id, topicContacts, nil, &ages) != nil {
 		return nil
 	}
 	return ages
@@ -53,12 +53,12 @@ func fillLastContacts(members []member.Node, reports []map[string]int64) {
 // ReadQuorum reports how many voters the leader reaches. A voter counts as missing after two heartbeat timeouts
 // without an answer. The result is nil if the leader does not answer within half a second.
 func (n *Node) ReadQuorum(ctx context.Context) *member.Quorum {
-	leader, _ := n.currentLeader()
-	voters, err := n.raftVoters()
-	if err != nil || leader == "" || n.lastContact() > n.cfg.HeartbeatTimeout.Milliseconds() {
+	leader, _ := n.group.currentLeader()
+	voters, err := n.group.voters()
+	if err != nil || leader == "" || n.group.lastContact() > n.cfg.HeartbeatTimeout.Milliseconds() {
 		return nil
 	}
-	ages := n.askContacts(ctx, leader)
+	ages := n.group.askContacts(ctx, leader)
 	if ages == nil {
 		return nil
 	}

@@ -37,35 +37,35 @@ type digests struct {
 // captureState keeps the state for a checksum if the entry that was just applied began a new period. All
 // nodes see the same cluster time in the same entry, so they capture the same index without a command. Call
 // captureState between two entries, with the cluster time from before the last entry.
-func (n *Node) captureState(clockBefore int64) {
-	period := min(digestPeriod, n.cfg.ScrubEvery).Milliseconds()
-	v := n.fsm.View()
+func (sc *scrubber) captureState(clockBefore int64) {
+	period := min(digestPeriod, sc.cfg.ScrubEvery).Milliseconds()
+	v := sc.fsm.View()
 	if period == 0 || v.Clock()/period == clockBefore/period {
 		return
 	}
-	if n.progress.sinceStart() < min(scrubDelay, n.cfg.ScrubEvery) || n.digests.captured.Load() != nil || len(n.NodeIDs()) < 2 {
+	if sc.progress.sinceStart() < min(scrubDelay, sc.cfg.ScrubEvery) || sc.digests.captured.Load() != nil || len(sc.group.memberIDs()) < 2 {
 		return
 	}
-	if s, err := n.fsm.Snapshot(0); err == nil { // a failed store stops the node by itself
-		n.digests.captured.Store(s)
+	if s, err := sc.fsm.Snapshot(0); err == nil { // a failed store stops the node by itself
+		sc.digests.captured.Store(s)
 	}
 }
 
 // digestLoop computes the checksum of each captured state, and compares it until the voters have decided.
-func (n *Node) digestLoop(ctx context.Context) {
+func (sc *scrubber) digestLoop(ctx context.Context) {
 	var open *chainPoint
-	for restFor(ctx, min(checkFilesEvery, n.cfg.ScrubEvery)) {
-		if open != nil && n.compareDigest(ctx, *open) {
+	for restFor(ctx, min(checkFilesEvery, sc.cfg.ScrubEvery)) {
+		if open != nil && sc.compareDigest(ctx, *open) {
 			open = nil
 		}
-		if s := n.digests.captured.Load(); s != nil {
+		if s := sc.digests.captured.Load(); s != nil {
 			// The checksum reads all rows. A damaged block would stop the node there, but the scrub lets it rejoin.
-			if err := n.fsm.Scrub(ctx, newPacer(ctx)); errors.Is(err, storage.ErrDamaged) {
-				n.stopForDamage(ctx, err)
+			if err := sc.fsm.Scrub(ctx, newPacer(ctx)); errors.Is(err, storage.ErrDamaged) {
+				sc.stopForDamage(ctx, err)
 				return
 			}
-			open = n.digests.compute(ctx, s)
-			n.digests.captured.Store(nil)
+			open = sc.digests.compute(ctx, s)
+			sc.digests.captured.Store(nil)
 		}
 	}
 }
@@ -86,36 +86,36 @@ func (d *digests) compute(ctx context.Context, s *fsm.Snapshot) *chainPoint {
 
 // compareDigest makes this node rejoin if a majority of the voters agree on another checksum. It reports
 // whether there is a majority for any checksum.
-func (n *Node) compareDigest(ctx context.Context, mine chainPoint) bool {
-	voters, err := n.raftVoters()
+func (sc *scrubber) compareDigest(ctx context.Context, mine chainPoint) bool {
+	voters, err := sc.group.voters()
 	if err != nil {
 		return false
 	}
-	counts := n.countPoints(ctx, topicDigest, voters, mine)
+	counts := sc.group.countPoints(ctx, topicDigest, voters, mine)
 	for point, count := range counts {
 		switch {
 		case count <= len(voters)/2:
 			continue
 		case point == mine:
-			n.digests.confirmed.Add(1)
+			sc.digests.confirmed.Add(1)
 		default:
-			_ = n.stopToRejoin("the checksum of its rows at index %d differs from the checksum of %d of the %d voters", mine.Index, count, len(voters))
+			_ = sc.integrity.stopToRejoin("the checksum of its rows at index %d differs from the checksum of %d of the %d voters", mine.Index, count, len(voters))
 		}
 		return true
 	}
-	if len(counts) > 1 && n.logThrottle.shouldLog("digest", "no majority", time.Now()) {
-		n.log.Error("the rows of the nodes differ, and no majority of the voters agrees on one version; start the missing voters, and compare 'keyraft operator checksum' on all nodes", "index", mine.Index)
+	if len(counts) > 1 && sc.logThrottle.shouldLog("digest", "no majority", time.Now()) {
+		sc.log.Error("the rows of the nodes differ, and no majority of the voters agrees on one version; start the missing voters, and compare 'keyraft operator checksum' on all nodes", "index", mine.Index)
 	}
 	return false
 }
 
 // answerDigest returns this node's checksum at the index of the caller's checksum.
-func (n *Node) answerDigest(_ context.Context, _ string, body []byte) ([]byte, error) {
+func (sc *scrubber) answerDigest(_ context.Context, _ string, body []byte) ([]byte, error) {
 	var theirs chainPoint
 	if err := json.Unmarshal(body, &theirs); err != nil {
 		return nil, err
 	}
-	d := &n.digests
+	d := &sc.digests
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	at := slices.IndexFunc(d.recent, func(p chainPoint) bool { return p.Epoch == theirs.Epoch && p.Index == theirs.Index })

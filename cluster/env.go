@@ -4,29 +4,53 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/keyraft/keyraft/cluster/logstore"
 	"github.com/keyraft/keyraft/fsm"
+	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/storage"
 )
 
+// env is what all parts of a node share: its settings, identity, state machine and lifetime. Node.open sets id,
+// keys and fsm before any part runs.
+type env struct {
+	cfg         Config
+	id          *identity
+	instance    string // random for each start; tells this process from a copy with the same identity
+	keys        *seal.Keyring
+	fsm         *fsm.FSM
+	progress    *progress
+	log         *slog.Logger
+	logThrottle logThrottle
+	metrics     *metrics
+	timers      timers
+
+	ctx      context.Context
+	cancel   context.CancelFunc
+	spawning sync.Mutex // guards stopped, so that no goroutine starts after wg.Wait
+	stopped  bool
+	wg       sync.WaitGroup
+}
+
 // spawnTracked runs fn on a goroutine that Close waits for. If the node is stopping, it returns false without
 // running fn.
-func (n *Node) spawnTracked(fn func()) bool {
-	n.spawning.Lock()
-	defer n.spawning.Unlock()
-	if n.stopped {
+func (e *env) spawnTracked(fn func()) bool {
+	e.spawning.Lock()
+	defer e.spawning.Unlock()
+	if e.stopped {
 		return false
 	}
-	n.wg.Go(fn)
+	e.wg.Go(fn)
 	return true
 }
 
 // withTimeout returns a child context that ends after limit or when the node stops.
-func (n *Node) withTimeout(ctx context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
+func (e *env) withTimeout(ctx context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
-	stop := context.AfterFunc(n.ctx, cancel)
+	stop := context.AfterFunc(e.ctx, cancel)
 	return ctx, func() { stop(); cancel() }
 }
 
@@ -40,8 +64,8 @@ func restFor(ctx context.Context, d time.Duration) bool {
 }
 
 // writeState writes a snapshot of this node's state to w.
-func (n *Node) writeState(w io.Writer) (fsm.Header, error) {
-	s, err := n.fsm.Snapshot(n.cfg.Now().UnixMilli())
+func (e *env) writeState(w io.Writer) (fsm.Header, error) {
+	s, err := e.fsm.Snapshot(e.cfg.Now().UnixMilli())
 	if err != nil {
 		return fsm.Header{}, err
 	}
@@ -52,16 +76,16 @@ func (n *Node) writeState(w io.Writer) (fsm.Header, error) {
 
 // dataFolderError returns the error for an inconsistent data folder, with recovery instructions. It leaves
 // the folder unchanged for inspection.
-func (n *Node) dataFolderError(format string, args ...any) error {
+func (e *env) dataFolderError(format string, args ...any) error {
 	return fmt.Errorf("this node cannot continue with its data folder: %s; run 'keyraft operator repair %s', which sets the damaged files aside, and start the node to let it join again",
-		fmt.Sprintf(format, args...), n.cfg.DataDir)
+		fmt.Sprintf(format, args...), e.cfg.DataDir)
 }
 
 // haltForStore calls Config.Fatal for a store's error. If a read has met a damaged file, a restart alone
 // cannot help, so the message names the repair.
-func (n *Node) haltForStore(err error) {
+func (e *env) haltForStore(err error) {
 	if storage.IsDamaged(err) || logstore.IsDamaged(err) {
-		err = fmt.Errorf("%w; a file is damaged: run 'keyraft operator repair %s' before the start", err, n.cfg.DataDir)
+		err = fmt.Errorf("%w; a file is damaged: run 'keyraft operator repair %s' before the start", err, e.cfg.DataDir)
 	}
-	n.cfg.Fatal(err)
+	e.cfg.Fatal(err)
 }

@@ -10,7 +10,7 @@ import (
 
 // TakeForwarded passes a batch to the leader as if another node had forwarded it.
 func (n *Node) TakeForwarded(ctx context.Context, from string, b *peer.Batch) *peer.Outcome {
-	return n.proposeForwarded(ctx, from, b)
+	return n.batcher.proposeForwarded(ctx, from, b)
 }
 
 // The outcomes of a batch.
@@ -26,11 +26,11 @@ var Forwardable = validateBatch
 // ConfirmWith runs one round that asks only the voters with the given IDs to confirm the term.
 func (n *Node) ConfirmWith(ids []string, term uint64, patience time.Duration) bool {
 	q := &quorum{term: term, patience: patience}
-	voters, _ := n.raftVoters()
+	voters, _ := n.group.voters()
 	for _, v := range voters {
 		if slices.Contains(ids, string(v.ID)) {
 			q.fastest = append(q.fastest, v)
 		}
 	}
-	return n.confirmWithFastest(q)
+	return n.reader.confirmWithFastest(q)
 }

@@ -26,23 +26,23 @@ const (
 
 // forwarder sends this node's proposals to the leader over one gRPC stream.
 type forwarder struct {
-	node  *Node
+	*env
+	group *group
+
 	queue *queue
 }
-
-func newForwarder(n *Node) *forwarder { return &forwarder{node: n, queue: newQueue()} }
 
 // run keeps a stream open to the current leader. It rejects queued proposals while there is no leader.
 func (f *forwarder) run(ctx context.Context) {
 	for ctx.Err() == nil {
-		changed := f.node.leadership.nextChange()
-		id, addr := f.node.currentLeader()
-		if id == "" || id == f.node.id.NodeID {
+		changed := f.group.leadership.nextChange()
+		id, addr := f.group.currentLeader()
+		if id == "" || id == f.id.NodeID {
 			f.waitForLeader(ctx, changed)
 			continue
 		}
 		if err := f.serve(ctx, id, addr); err != nil && ctx.Err() == nil {
-			f.node.log.Debug("the stream to the leader ended", "leader", id, "error", err)
+			f.log.Debug("the stream to the leader ended", "leader", id, "error", err)
 			f.backOff(ctx, changed)
 		}
 	}
@@ -79,9 +79,9 @@ func (f *forwarder) rejectQueued() {
 
 // serve forwards proposals over one stream until the stream fails or the leader changes.
 func (f *forwarder) serve(ctx context.Context, id, addr string) error {
-	ctx, cancel := f.node.whileLeading(ctx, id) // a leader change unblocks a Send to a hung leader
+	ctx, cancel := f.group.whileLeading(ctx, id) // a leader change unblocks a Send to a hung leader
 	defer cancel()
-	client, err := f.node.peers.clientFor(id, addr)
+	client, err := f.group.peers.clientFor(id, addr)
 	if err != nil {
 		return err
 	}
@@ -111,7 +111,7 @@ func (f *forwarder) serve(ctx context.Context, id, addr string) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		epoch := f.node.fsm.View().Epoch()
+		epoch := f.fsm.View().Epoch()
 		units := filterByEpoch(f.queue.popBatch(forwardCommands, forwardBytes), epoch)
 		if len(units) == 0 {
 			<-s.slots
@@ -252,7 +252,7 @@ func (s *server) Forward(stream peer.Peer_ForwardServer) error {
 		}
 		wg.Go(func() {
 			defer func() { <-slots }()
-			o := s.node.proposeForwarded(ctx, from.NodeID, b)
+			o := s.node.batcher.proposeForwarded(ctx, from.NodeID, b)
 			sending.Lock()
 			defer sending.Unlock()
 			_ = stream.Send(o) // a broken stream ends Recv too
@@ -262,20 +262,20 @@ func (s *server) Forward(stream peer.Peer_ForwardServer) error {
 
 // proposeForwarded proposes to Raft a batch of commands that another node forwarded to this one. If this node
 // is not the leader, it rejects the batch instead of forwarding it again.
-func (n *Node) proposeForwarded(ctx context.Context, from string, b *peer.Batch) *peer.Outcome {
-	ctx, cancel := context.WithTimeout(ctx, n.cfg.WriteTimeout)
+func (b *batcher) proposeForwarded(ctx context.Context, from string, batch *peer.Batch) *peer.Outcome {
+	ctx, cancel := context.WithTimeout(ctx, b.cfg.WriteTimeout)
 	defer cancel()
-	o := &peer.Outcome{Id: b.GetId()}
-	if !n.isLeader() {
+	o := &peer.Outcome{Id: batch.GetId()}
+	if !b.group.isLeader() {
 		o.Code, o.Reason = codeNotDone, "not the leader"
 		return o
 	}
-	u := newUnit("node/"+from, b.GetEpoch(), int(b.GetCount()), b.GetEnvelopes())
+	u := newUnit("node/"+from, batch.GetEpoch(), int(batch.GetCount()), batch.GetEnvelopes())
 	u.caller = callerFollower
-	out := n.batcher.submitUnit(ctx, u)
+	out := b.submitUnit(ctx, u)
 	switch {
 	case out.err == nil:
-		n.transport.AnnounceCommit(raft.ServerID(from), lastResultIndex(out)) // the sender answers after it has applied
+		b.group.transport.AnnounceCommit(raft.ServerID(from), lastResultIndex(out)) // the sender answers after it has applied
 		for _, r := range out.results {
 			o.Results = r.AppendTo(o.Results)
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/net/member"
 )
 
 // freshnessInterval is how often a node requests a read index in the background. freshnessTimeout limits the
@@ -18,7 +19,7 @@ const (
 )
 
 // ErrStale means that this node cannot confirm that its state is recent enough (I7).
-var ErrStale = errors.New("this node cannot confirm that its state is fresh")
+var ErrStale = member.ErrStale
 
 // ErrBehind means that this node has not yet applied all the events, such as revocations, that the requester
 // has already seen.
@@ -31,7 +32,7 @@ func (n *Node) View(ctx context.Context, f state.Freshness) (*state.View, error)
 	if err != nil || f.IsStale() {
 		return v, err
 	}
-	if err := n.awaitRestoreCommit(ctx, v); err != nil {
+	if err := n.reader.awaitRestoreCommit(ctx, v); err != nil {
 		return nil, err
 	}
 	return v, nil
@@ -42,17 +43,17 @@ func (n *Node) chooseView(ctx context.Context, f state.Freshness) (*state.View, 
 	case f.IsStale():
 		return n.fsm.View(), nil
 	case f.IsLinearizable():
-		if err := n.confirmFresh(ctx); err != nil {
+		if err := n.reader.confirmFresh(ctx); err != nil {
 			return nil, err
 		}
 		if f.NeedsClock() {
-			if err := n.CheckClock(); err != nil {
+			if err := n.clock.Check(n.fsm.View().Clock()); err != nil {
 				return nil, err
 			}
 		}
 		return n.fsm.View(), nil
 	case monotonic:
-		if err := n.CheckClock(); err != nil {
+		if err := n.clock.Check(n.fsm.View().Clock()); err != nil {
 			return nil, err
 		}
 		return n.monotonicView(since)
@@ -74,24 +75,24 @@ func (n *Node) localView() (*state.View, error) {
 // It also fails while the time is wrong (see CheckClock). Token handlers also call it after signing, in case
 // the process was paused during the request.
 func (n *Node) CheckFresh() error {
-	stale := n.checkConfirmed() // first, because the first confirmation also brings the first clock to compare
-	if err := n.CheckClock(); err != nil {
+	stale := n.reader.checkConfirmed() // first, because the first confirmation also brings the first clock to compare
+	if err := n.clock.Check(n.fsm.View().Clock()); err != nil {
 		return err
 	}
 	return stale
 }
 
 // checkConfirmed returns ErrStale unless the leader recently confirmed that this node's state is up to date.
-func (n *Node) checkConfirmed() error {
-	if err := n.chains.Err(); err != nil {
+func (r *reader) checkConfirmed() error {
+	if err := r.integrity.chains.Err(); err != nil {
 		return err
 	}
-	at := n.confirmedAt.Load()
+	at := r.progress.confirmedAt.Load()
 	if at == 0 {
 		return fmt.Errorf("%w: it has not heard from a leader since it started", ErrStale)
 	}
-	if age := n.progress.sinceStart() - time.Duration(at); age > n.cfg.StalenessBound {
-		return fmt.Errorf("%w: the leader last confirmed it %s ago, and the limit is %s", ErrStale, age.Round(time.Millisecond), n.cfg.StalenessBound)
+	if age := r.progress.sinceStart() - time.Duration(at); age > r.cfg.StalenessBound {
+		return fmt.Errorf("%w: the leader last confirmed it %s ago, and the limit is %s", ErrStale, age.Round(time.Millisecond), r.cfg.StalenessBound)
 	}
 	return nil
 }
@@ -99,10 +100,10 @@ func (n *Node) checkConfirmed() error {
 // monotonicView returns this node's local state. The error is ErrBehind if the state's event log has not
 // reached sequence number `since`, or if the node has not heard from a leader since it started.
 func (n *Node) monotonicView(since uint64) (*state.View, error) {
-	if err := n.chains.Err(); err != nil {
+	if err := n.integrity.chains.Err(); err != nil {
 		return nil, fmt.Errorf("%w: %v", ErrBehind, err)
 	}
-	if n.confirmedAt.Load() == 0 {
+	if n.progress.confirmedAt.Load() == 0 {
 		return nil, fmt.Errorf("%w: it has not heard from a leader since it started", ErrBehind)
 	}
 	v := n.fsm.View()
@@ -114,16 +115,16 @@ func (n *Node) monotonicView(since uint64) (*state.View, error) {
 
 // confirmFresh waits until this node has applied everything that the leader has committed. It retries briefly
 // during a leader change. Errors wrap command.ErrUnavailable.
-func (n *Node) confirmFresh(ctx context.Context) error {
+func (r *reader) confirmFresh(ctx context.Context) error {
 	begun := time.Now()
-	if n.confirmFast() {
+	if r.confirmFast() {
 		return nil
 	}
-	ctx, cancel := n.withTimeout(ctx, freshnessTimeout-time.Since(begun))
+	ctx, cancel := r.withTimeout(ctx, freshnessTimeout-time.Since(begun))
 	defer cancel()
 	for {
-		changed := n.leadership.nextChange()
-		err := n.confirmOnce(ctx)
+		changed := r.group.leadership.nextChange()
+		err := r.confirmOnce(ctx)
 		if err == nil {
 			return nil
 		}
@@ -138,43 +139,43 @@ func (n *Node) confirmFresh(ctx context.Context) error {
 
 // confirmOnce asks the leader for its current log index and waits until this node has applied it. It then
 // records that the local state was up to date at the time of the request.
-func (n *Node) confirmOnce(ctx context.Context) error {
-	got, err := n.reader.awaitIndex(ctx)
+func (r *reader) confirmOnce(ctx context.Context) error {
+	got, err := r.awaitIndex(ctx)
 	if err != nil {
 		return err
 	}
-	if err := n.progress.wait(ctx, got.index); err != nil {
+	if err := r.progress.wait(ctx, got.index); err != nil {
 		return err
 	}
-	if err := n.chains.Err(); err != nil {
+	if err := r.integrity.chains.Err(); err != nil {
 		return err
 	}
-	n.markFresh(got)
+	r.markFresh(got)
 	return nil
 }
 
 // confirmFast is the fast path of a linearizable read, and allocates no context or timer. It gets Raft's read
 // index and reports whether this node applies that index within a short wait. If it returns false, the caller
 // must use the slower confirmOnce.
-func (n *Node) confirmFast() bool {
-	asked, err := n.reader.joinRound()
+func (r *reader) confirmFast() bool {
+	asked, err := r.joinRound()
 	if err != nil {
 		return false
 	}
 	<-asked.done
-	if asked.err != nil || !n.progress.waitBriefly(&n.timers, asked.index) || n.chains.Err() != nil {
+	if asked.err != nil || !r.progress.waitBriefly(&r.timers, asked.index) || r.integrity.chains.Err() != nil {
 		return false
 	}
-	n.markFresh(asked.readResult)
+	r.markFresh(asked.readResult)
 	return true
 }
 
 // markFresh records that this node's state was up to date at got.sent, the time when the node asked the
 // leader for its read index.
-func (n *Node) markFresh(got readResult) {
+func (r *reader) markFresh(got readResult) {
 	for {
-		at := n.confirmedAt.Load()
-		if at >= int64(got.sent) || n.confirmedAt.CompareAndSwap(at, max(int64(got.sent), 1)) {
+		at := r.progress.confirmedAt.Load()
+		if at >= int64(got.sent) || r.progress.confirmedAt.CompareAndSwap(at, max(int64(got.sent), 1)) {
 			return
 		}
 	}
@@ -182,14 +183,14 @@ func (n *Node) markFresh(got readResult) {
 
 // freshnessLoop confirms with the leader that this node's state is up to date, every second and after each
 // leader change. Most reads can then be served without contacting the leader.
-func (n *Node) freshnessLoop(ctx context.Context) {
+func (r *reader) freshnessLoop(ctx context.Context) {
 	for ctx.Err() == nil {
-		changed := n.leadership.nextChange()
+		changed := r.group.leadership.nextChange()
 		pause := freshnessInterval
-		if err := n.confirmFresh(ctx); err != nil {
+		if err := r.confirmFresh(ctx); err != nil {
 			pause = retryPause
 		}
-		n.mux.RecheckPeers() // membership may have changed
+		r.group.mux.RecheckPeers() // membership may have changed
 		select {
 		case <-ctx.Done():
 		case <-changed:

@@ -12,6 +12,16 @@ import (
 	"github.com/keyraft/keyraft/internal/net/member"
 )
 
+// gossiper runs the gossip among the nodes and with the gateways, and rotates its keys.
+type gossiper struct {
+	*env
+	group  *group
+	reader *reader
+	writer *writer
+
+	pools pools
+}
+
 // pools holds the node and gateway gossip pools. A pool is nil if it is not running.
 type pools struct {
 	mu       sync.Mutex
@@ -25,12 +35,12 @@ const gossipPause = 500 * time.Millisecond
 
 // gossipLoop starts gossip once its encryption keys are available. It then gossips this node's status after
 // new events, such as revocations, and at least once a minute.
-func (n *Node) gossipLoop(ctx context.Context) {
+func (g *gossiper) gossipLoop(ctx context.Context) {
 	for ctx.Err() == nil {
-		moved := n.HeadMoved()
+		moved := g.progress.headMoved()
 		wait := 200 * time.Millisecond
-		started := n.startPools()
-		n.pools.announceAll()
+		started := g.startPools()
+		g.pools.announceAll()
 		if started {
 			wait = time.Minute
 			select {
@@ -48,58 +58,58 @@ func (n *Node) gossipLoop(ctx context.Context) {
 
 // startPools starts gossip (memberlist) among the nodes and gossip with the gateways, each only if it is
 // configured. It returns false if either could not start yet.
-func (n *Node) startPools() bool {
-	n.pools.mu.Lock()
-	defer n.pools.mu.Unlock()
+func (g *gossiper) startPools() bool {
+	g.pools.mu.Lock()
+	defer g.pools.mu.Unlock()
 	ok := true
 	start := func(pool **gossip.Pool, bind, advertise, key string, rejoin func() []string) {
-		if *pool != nil || bind == "" || n.ctx.Err() != nil {
+		if *pool != nil || bind == "" || g.ctx.Err() != nil {
 			return
 		}
-		keys, err := n.gossipKeys(key)
+		keys, err := g.gossipKeys(key)
 		if err == nil && len(keys) == 0 {
 			ok = false // the keys are not replicated yet
 			return
 		}
 		if err == nil {
 			*pool, err = gossip.Start(gossip.Config{
-				Label: n.id.ClusterID, Name: n.id.NodeID, BindAddr: bind, AdvertiseAddr: advertise, Keys: keys, Info: n.gossipInfo,
-				OnHead: n.onGossipHead, Logger: n.log, Rejoin: rejoin,
+				Label: g.id.ClusterID, Name: g.id.NodeID, BindAddr: bind, AdvertiseAddr: advertise, Keys: keys, Info: g.gossipInfo,
+				OnHead: g.onGossipHead, Logger: g.log, Rejoin: rejoin,
 			})
 		}
 		if err != nil {
 			ok = false
-			if n.logThrottle.shouldLog("gossip/"+key, err.Error(), time.Now()) {
-				n.log.Warn("gossip could not be started; trying again", "pool", key, "error", err)
+			if g.logThrottle.shouldLog("gossip/"+key, err.Error(), time.Now()) {
+				g.log.Warn("gossip could not be started; trying again", "pool", key, "error", err)
 			}
 		}
 	}
-	start(&n.pools.nodes, n.cfg.GossipAddr, n.cfg.GossipAdvertiseAddr, keyGossip, n.nodeGossipAddrs)
-	start(&n.pools.gateways, n.cfg.GatewayGossipAddr, n.cfg.GatewayGossipAdvertiseAddr, keyGatewayGossip, n.gatewayGossipAddrs)
+	start(&g.pools.nodes, g.cfg.GossipAddr, g.cfg.GossipAdvertiseAddr, keyGossip, g.nodeGossipAddrs)
+	start(&g.pools.gateways, g.cfg.GatewayGossipAddr, g.cfg.GatewayGossipAdvertiseAddr, keyGatewayGossip, g.gatewayGossipAddrs)
 	return ok
 }
 
 // onGossipHead catches up with the leader if gossip shows that this node is missing events. epoch counts
 // restores from backup, and head is the latest event number. Both are untrusted hints.
-func (n *Node) onGossipHead(epoch, head uint64) {
-	if v := n.fsm.View(); epoch < v.Epoch() || epoch == v.Epoch() && head <= v.Head() {
+func (g *gossiper) onGossipHead(epoch, head uint64) {
+	if v := g.fsm.View(); epoch < v.Epoch() || epoch == v.Epoch() && head <= v.Head() {
 		return
 	}
-	ctx, cancel := context.WithTimeout(n.ctx, freshnessTimeout)
+	ctx, cancel := context.WithTimeout(g.ctx, freshnessTimeout)
 	defer cancel()
-	_ = n.confirmFresh(ctx)
+	_ = g.reader.confirmFresh(ctx)
 }
 
 // gossipKeys returns the decrypted keys that encrypt gossip messages, with the active key first. name selects
 // the key for gossip among nodes or the key for gossip with gateways.
-func (n *Node) gossipKeys(name string) ([][]byte, error) {
-	rows := n.fsm.View().ClusterKeys(name)
+func (g *gossiper) gossipKeys(name string) ([][]byte, error) {
+	rows := g.fsm.View().ClusterKeys(name)
 	var out [][]byte
 	for i := len(rows) - 1; i >= 0; i-- {
 		if rows[i].GetStatus() == gossipGone {
 			continue
 		}
-		plain, err := n.keys.Open(keyLabel(name, rows[i].GetVersion()), rows[i].GetSealed())
+		plain, err := g.keys.Open(keyLabel(name, rows[i].GetVersion()), rows[i].GetSealed())
 		if err != nil {
 			return nil, err
 		}
@@ -114,30 +124,30 @@ func (n *Node) gossipKeys(name string) ([][]byte, error) {
 
 // GatewayGossipKey returns the key of the gateway gossip pool, for use in gateway credentials.
 func (n *Node) GatewayGossipKey() ([]byte, error) {
-	keys, err := n.gossipKeys(keyGatewayGossip)
+	keys, err := n.gossiper.gossipKeys(keyGatewayGossip)
 	if err != nil || len(keys) == 0 {
 		return nil, errors.Join(err, errors.New("this node's state holds no gossip key for gateways yet"))
 	}
 	return keys[0], nil
 }
 
-func (n *Node) gossipInfo() member.Info {
-	v := n.fsm.View()
+func (g *gossiper) gossipInfo() member.Info {
+	v := g.fsm.View()
 	return member.Info{
-		ID: n.id.NodeID, Kind: member.KindNode, APIAddr: n.cfg.APIAddr, ClusterAddr: n.mux.Addr().String(),
+		ID: g.id.NodeID, Kind: member.KindNode, APIAddr: g.cfg.APIAddr, ClusterAddr: g.group.ownAddr(),
 		Level: command.Level, Epoch: v.Epoch(), Head: v.Head(),
 	}
 }
 
-func (n *Node) nodeGossipAddrs() []string { return n.gossipAddrs((*state.Node).GetGossipAddr) }
+func (g *gossiper) nodeGossipAddrs() []string { return g.gossipAddrs((*state.Node).GetGossipAddr) }
 
-func (n *Node) gatewayGossipAddrs() []string {
-	return n.gossipAddrs((*state.Node).GetGatewayGossipAddr)
+func (g *gossiper) gatewayGossipAddrs() []string {
+	return g.gossipAddrs((*state.Node).GetGatewayGossipAddr)
 }
 
-func (n *Node) gossipAddrs(of func(*state.Node) string) (out []string) {
-	for _, r := range n.fsm.View().Nodes() {
-		if a := of(r); a != "" && r.GetId() != n.id.NodeID && !r.GetRemoved() {
+func (g *gossiper) gossipAddrs(of func(*state.Node) string) (out []string) {
+	for _, r := range g.fsm.View().Nodes() {
+		if a := of(r); a != "" && r.GetId() != g.id.NodeID && !r.GetRemoved() {
 			out = append(out, a)
 		}
 	}
@@ -173,4 +183,4 @@ func (p *pools) leaveAll() { p.forEach(func(g *gossip.Pool) { _ = g.Leave(2 * ti
 func (p *pools) close() { p.forEach(func(g *gossip.Pool) { _ = g.Close() }) }
 
 // GossipAddrs returns this node's gossip addresses. An address is empty if its pool is not running.
-func (n *Node) GossipAddrs() (nodes, gateways string) { return n.pools.listenAddrs() }
+func (n *Node) GossipAddrs() (nodes, gateways string) { return n.gossiper.pools.listenAddrs() }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/net/gossip"
+	"github.com/keyraft/keyraft/internal/net/member"
 )
 
 // States of a gossip encryption key during rotation. A "next" key is being installed on all nodes. The
@@ -37,11 +37,11 @@ type heldKeys map[string][]string
 func (n *Node) RotateGossipKey(ctx context.Context, pool string) (version uint32, err error) {
 	name, ok := map[string]string{"nodes": keyGossip, "gateways": keyGatewayGossip}[pool]
 	if !ok {
-		return 0, newRefusal(http.StatusBadRequest, "invalid", "pool must be nodes or gateways")
+		return 0, member.Refuse(member.Invalid, "invalid", "pool must be nodes or gateways")
 	}
 	for _, k := range n.fsm.View().ClusterKeys(name) {
 		if k.GetStatus() == gossipNext {
-			return 0, newRefusal(http.StatusConflict, "rotation_running", "version %d is still being installed at every node; wait for it", k.GetVersion())
+			return 0, member.Refuse(member.Conflict, "rotation_running", "version %d is still being installed at every node; wait for it", k.GetVersion())
 		}
 		version = max(version, k.GetVersion())
 	}
@@ -51,7 +51,7 @@ func (n *Node) RotateGossipKey(ctx context.Context, pool string) (version uint32
 	if err != nil {
 		return 0, err
 	}
-	r, err := n.Propose(ctx, &command.PutClusterKey{NewVersion: true, Key: &state.ClusterKey{
+	r, err := n.writer.propose(ctx, &command.PutClusterKey{NewVersion: true, Key: &state.ClusterKey{
 		Name: name, Version: version, Sealed: sealed, Status: gossipNext, CreatedAt: n.cfg.Now().UnixMilli(),
 	}})
 	if err != nil {
@@ -62,18 +62,18 @@ func (n *Node) RotateGossipKey(ctx context.Context, pool string) (version uint32
 
 // gossipKeyLoop installs the current gossip encryption keys from the replicated state once a second. It
 // covers both the gossip between nodes and the gossip with gateways.
-func (n *Node) gossipKeyLoop(ctx context.Context) {
+func (g *gossiper) gossipKeyLoop(ctx context.Context) {
 	for ctx.Err() == nil {
-		n.pools.mu.Lock()
-		pools := map[string]*gossip.Pool{keyGossip: n.pools.nodes, keyGatewayGossip: n.pools.gateways}
-		n.pools.mu.Unlock()
+		g.pools.mu.Lock()
+		pools := map[string]*gossip.Pool{keyGossip: g.pools.nodes, keyGatewayGossip: g.pools.gateways}
+		g.pools.mu.Unlock()
 		for name, pool := range pools {
 			if pool == nil {
 				continue
 			}
-			err := n.installKeys(pool, name)
-			if err != nil && n.logThrottle.shouldLog("keys/"+name, err.Error(), time.Now()) {
-				n.log.Warn("gossip keys could not be brought up to date; trying again", "pool", name, "error", err)
+			err := g.installKeys(pool, name)
+			if err != nil && g.logThrottle.shouldLog("keys/"+name, err.Error(), time.Now()) {
+				g.log.Warn("gossip keys could not be brought up to date; trying again", "pool", name, "error", err)
 			}
 		}
 		select {
@@ -83,8 +83,8 @@ func (n *Node) gossipKeyLoop(ctx context.Context) {
 	}
 }
 
-func (n *Node) installKeys(pool *gossip.Pool, name string) error {
-	rows := n.fsm.View().ClusterKeys(name)
+func (g *gossiper) installKeys(pool *gossip.Pool, name string) error {
+	rows := g.fsm.View().ClusterKeys(name)
 	for _, pass := range []func(*state.ClusterKey, []byte) error{
 		func(k *state.ClusterKey, key []byte) error { // first install all keys for decryption
 			if k.GetStatus() == gossipGone {
@@ -106,7 +106,7 @@ func (n *Node) installKeys(pool *gossip.Pool, name string) error {
 		},
 	} {
 		for _, k := range rows {
-			key, err := n.keys.Open(keyLabel(name, k.GetVersion()), k.GetSealed())
+			key, err := g.keys.Open(keyLabel(name, k.GetVersion()), k.GetSealed())
 			if err != nil {
 				return err
 			}
@@ -120,23 +120,23 @@ func (n *Node) installKeys(pool *gossip.Pool, name string) error {
 
 // installedKeys returns the IDs of the encryption keys that this node has installed for gossip among nodes
 // and for gossip with gateways.
-func (n *Node) installedKeys() heldKeys {
-	n.pools.mu.Lock()
-	defer n.pools.mu.Unlock()
+func (g *gossiper) installedKeys() heldKeys {
+	g.pools.mu.Lock()
+	defer g.pools.mu.Unlock()
 	out := heldKeys{}
-	if n.pools.nodes != nil {
-		out[keyGossip] = n.pools.nodes.KeyIDs()
+	if g.pools.nodes != nil {
+		out[keyGossip] = g.pools.nodes.KeyIDs()
 	}
-	if n.pools.gateways != nil {
-		out[keyGatewayGossip] = n.pools.gateways.KeyIDs()
+	if g.pools.gateways != nil {
+		out[keyGatewayGossip] = g.pools.gateways.KeyIDs()
 	}
 	return out
 }
 
 // gossipKeyJob advances a gossip key rotation by one step when all members are ready. An unreachable member
 // blocks the rotation and is named in the error.
-func (n *Node) gossipKeyJob(ctx context.Context) error {
-	v := n.fsm.View()
+func (g *gossiper) gossipKeyJob(ctx context.Context) error {
+	v := g.fsm.View()
 	for _, name := range []string{keyGossip, keyGatewayGossip} {
 		rows := v.ClusterKeys(name)
 		at := func(status string) *state.ClusterKey {
@@ -151,31 +151,31 @@ func (n *Node) gossipKeyJob(ctx context.Context) error {
 		retired := at(gossipRetired)
 		switch {
 		case active != newestActiveKey(rows): // an earlier run failed between activating and retiring
-			if err := n.setKeyStatus(ctx, active, gossipRetired); err != nil {
+			if err := g.writer.setKeyStatus(ctx, active, gossipRetired); err != nil {
 				return err
 			}
 		case next != nil && retired != nil: // only one old key at a time
-			if err := n.setKeyStatus(ctx, retired, gossipGone); err != nil {
+			if err := g.writer.setKeyStatus(ctx, retired, gossipGone); err != nil {
 				return err
 			}
 		case next != nil:
-			if err := n.checkKeyInstalled(ctx, name, next, false); err != nil {
+			if err := g.checkKeyInstalled(ctx, name, next, false); err != nil {
 				return err
 			}
 			// Activate before retiring, so that a key is always active. The newer active key encrypts.
-			if err := n.setKeyStatus(ctx, next, gossipActive); err != nil {
+			if err := g.writer.setKeyStatus(ctx, next, gossipActive); err != nil {
 				return err
 			}
 			if active != nil {
-				if err := n.setKeyStatus(ctx, active, gossipRetired); err != nil {
+				if err := g.writer.setKeyStatus(ctx, active, gossipRetired); err != nil {
 					return err
 				}
 			}
 		case active != nil && retired != nil && name == keyGossip:
-			if err := n.checkKeyInstalled(ctx, name, active, true); err != nil {
+			if err := g.checkKeyInstalled(ctx, name, active, true); err != nil {
 				return err
 			}
-			if err := n.setKeyStatus(ctx, retired, gossipGone); err != nil {
+			if err := g.writer.setKeyStatus(ctx, retired, gossipGone); err != nil {
 				return err
 			}
 		}
@@ -194,8 +194,8 @@ func newestActiveKey(rows []*state.ClusterKey) *state.ClusterKey {
 	return nil
 }
 
-func (n *Node) setKeyStatus(ctx context.Context, k *state.ClusterKey, status string) error {
-	r, err := n.Propose(ctx, &command.PutClusterKey{Key: &state.ClusterKey{
+func (w *writer) setKeyStatus(ctx context.Context, k *state.ClusterKey, status string) error {
+	r, err := w.propose(ctx, &command.PutClusterKey{Key: &state.ClusterKey{
 		Name: k.GetName(), Version: k.GetVersion(), Sealed: k.GetSealed(), PublicPart: k.GetPublicPart(), Status: status, CreatedAt: k.GetCreatedAt(),
 	}})
 	if err != nil {
@@ -206,16 +206,16 @@ func (n *Node) setKeyStatus(ctx context.Context, k *state.ClusterKey, status str
 
 // checkKeyInstalled checks that every member has installed gossip key k. If first is true, k must also be
 // each member's active key.
-func (n *Node) checkKeyInstalled(ctx context.Context, name string, k *state.ClusterKey, first bool) error {
-	plain, err := n.keys.Open(keyLabel(name, k.GetVersion()), k.GetSealed())
+func (g *gossiper) checkKeyInstalled(ctx context.Context, name string, k *state.ClusterKey, first bool) error {
+	plain, err := g.keys.Open(keyLabel(name, k.GetVersion()), k.GetSealed())
 	if err != nil {
 		return err
 	}
 	want := gossip.KeyID(plain)
 	var missing []string
-	for _, id := range n.NodeIDs() {
+	for _, id := range g.group.memberIDs() {
 		ask, cancel := context.WithTimeout(ctx, statusTimeout)
-		raw, err := n.Ask(ask, id, topicGossipKeys, nil)
+		raw, err := g.group.ask(ask, id, topicGossipKeys, nil)
 		cancel()
 		var held heldKeys
 		if err == nil {

@@ -10,34 +10,64 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/keyraft/keyraft/cluster/clock"
 	"github.com/keyraft/keyraft/cluster/peer"
+	"github.com/keyraft/keyraft/cluster/transport"
 )
 
-func (n *Node) raftServers() ([]raft.Server, error) {
-	f := n.raft.GetConfiguration()
+// group is the Raft group as this node sees it: who belongs to it, who leads, and how to reach each member.
+type group struct {
+	*env
+	clock *clock.Clock
+
+	raft       *raft.Raft
+	mux        *transport.Mux
+	transport  *transport.RaftTransport
+	peers      *peers
+	addrs      addressBook
+	leadership *leadership
+
+	// These answer the queries that this node sends to itself.
+	ownStatus func() *peer.StatusAnswer
+	handlerOf func(topic string) Topic
+}
+
+func (g *group) servers() ([]raft.Server, error) {
+	f := g.raft.GetConfiguration()
 	if err := f.Error(); err != nil {
 		return nil, err
 	}
 	return f.Configuration().Servers, nil
 }
 
-// raftVoters returns the voters in the latest raft configuration.
-func (n *Node) raftVoters() ([]raft.Server, error) {
-	f := n.raft.GetConfiguration()
-	if err := f.Error(); err != nil {
-		return nil, err
-	}
+// voters returns the voters in the latest raft configuration.
+func (g *group) voters() ([]raft.Server, error) {
+	servers, err := g.servers()
 	var out []raft.Server
-	for _, s := range f.Configuration().Servers {
+	for _, s := range servers {
 		if s.Suffrage == raft.Voter {
 			out = append(out, s)
 		}
 	}
-	return out, nil
+	return out, err
 }
 
-func (n *Node) serverOf(id string) (*raft.Server, error) {
-	all, err := n.raftServers()
+// voterIDs returns the IDs of the voters. There are none after raft has stopped.
+func (g *group) voterIDs() []string {
+	voters, _ := g.voters()
+	ids := make([]string, len(voters))
+	for i, v := range voters {
+		ids[i] = string(v.ID)
+	}
+	return ids
+}
+
+func (g *group) ownAddr() string { return g.mux.Addr().String() }
+
+func (g *group) hasLeader() bool { id, _ := g.currentLeader(); return id != "" }
+
+func (g *group) serverOf(id string) (*raft.Server, error) {
+	all, err := g.servers()
 	if err != nil {
 		return nil, err
 	}
@@ -51,18 +81,18 @@ func (n *Node) serverOf(id string) (*raft.Server, error) {
 
 // addrOf returns the address at which other nodes reach a member. It prefers the raft configuration, which
 // can be newer than the member's record in the state machine.
-func (n *Node) addrOf(id string) (string, error) {
-	s, err := n.serverOf(id)
+func (g *group) addrOf(id string) (string, error) {
+	s, err := g.serverOf(id)
 	if err != nil {
 		return "", err
 	}
 	if s != nil {
 		return string(s.Address), nil
 	}
-	if addr := n.addrs.addrOf(id, ""); addr != "" {
+	if addr := g.addrs.addrOf(id, ""); addr != "" {
 		return addr, nil
 	}
-	row, ok := n.fsm.View().Node(id)
+	row, ok := g.fsm.View().Node(id)
 	if !ok || row.GetRemoved() {
 		return "", fmt.Errorf("node %q is not a member", id)
 	}
@@ -70,9 +100,11 @@ func (n *Node) addrOf(id string) (string, error) {
 }
 
 // NodeIDs returns the IDs of all members, including this node.
-func (n *Node) NodeIDs() []string {
+func (n *Node) NodeIDs() []string { return n.group.memberIDs() }
+
+func (g *group) memberIDs() []string {
 	var out []string
-	for _, r := range n.fsm.View().Nodes() {
+	for _, r := range g.fsm.View().Nodes() {
 		if !r.GetRemoved() {
 			out = append(out, r.GetId())
 		}
@@ -82,16 +114,16 @@ func (n *Node) NodeIDs() []string {
 
 // peerAddrs returns the addresses of the other members by node ID. It combines the stored node records, the
 // raft configuration and the address used to join, because the records may be missing after a crash.
-func (n *Node) peerAddrs() map[string]string {
+func (g *group) peerAddrs() map[string]string {
 	out := map[string]string{}
-	if n.id.IntroducerID != "" {
-		out[n.id.IntroducerID] = n.id.IntroducerAddr
+	if g.id.IntroducerID != "" {
+		out[g.id.IntroducerID] = g.id.IntroducerAddr
 	}
-	servers, _ := n.raftServers() // if raft has stopped, use only the state
+	servers, _ := g.servers() // if raft has stopped, use only the state
 	for _, s := range servers {
 		out[string(s.ID)] = string(s.Address)
 	}
-	for _, row := range n.fsm.View().Nodes() {
+	for _, row := range g.fsm.View().Nodes() {
 		switch {
 		case row.GetRemoved():
 			delete(out, row.GetId())
@@ -99,22 +131,22 @@ func (n *Node) peerAddrs() map[string]string {
 			out[row.GetId()] = row.GetClusterAddr()
 		}
 	}
-	delete(out, n.id.NodeID)
+	delete(out, g.id.NodeID)
 	return out
 }
 
 // queryStatus requests the status of one member, which may be this node.
-func (n *Node) queryStatus(ctx context.Context, id string) (*peer.StatusAnswer, error) {
-	if id == n.id.NodeID {
-		return (&server{node: n}).Status(ctx, nil)
+func (g *group) queryStatus(ctx context.Context, id string) (*peer.StatusAnswer, error) {
+	if id == g.id.NodeID {
+		return g.ownStatus(), nil
 	}
-	addr, err := n.addrOf(id)
+	addr, err := g.addrOf(id)
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	client, err := n.peers.clientFor(id, addr)
+	client, err := g.peers.clientFor(id, addr)
 	if err != nil {
 		return nil, err
 	}
@@ -122,12 +154,12 @@ func (n *Node) queryStatus(ctx context.Context, id string) (*peer.StatusAnswer, 
 }
 
 // queryOthers returns the status of each other voter that answers, the longest log first.
-func (n *Node) queryOthers(ctx context.Context, voters []raft.Server) []*peer.StatusAnswer {
+func (g *group) queryOthers(ctx context.Context, voters []raft.Server) []*peer.StatusAnswer {
 	all := make([]*peer.StatusAnswer, len(voters))
 	var wg sync.WaitGroup
 	for i, v := range voters {
-		if string(v.ID) != n.id.NodeID {
-			wg.Go(func() { all[i], _ = n.queryStatus(ctx, string(v.ID)) })
+		if string(v.ID) != g.id.NodeID {
+			wg.Go(func() { all[i], _ = g.queryStatus(ctx, string(v.ID)) })
 		}
 	}
 	wg.Wait()
@@ -139,18 +171,22 @@ func (n *Node) queryOthers(ctx context.Context, voters []raft.Server) []*peer.St
 // Ask sends body to the node with the given ID and returns its response. topic names the handler to run on
 // that node. If id is this node, Ask calls the handler directly.
 func (n *Node) Ask(ctx context.Context, id, topic string, body []byte) ([]byte, error) {
-	if id == n.id.NodeID {
-		answer := n.topicHandler(topic)
+	return n.group.ask(ctx, id, topic, body)
+}
+
+func (g *group) ask(ctx context.Context, id, topic string, body []byte) ([]byte, error) {
+	if id == g.id.NodeID {
+		answer := g.handlerOf(topic)
 		if answer == nil {
 			return nil, fmt.Errorf("topic %q is unknown", topic)
 		}
 		return answer(ctx, id, body)
 	}
-	addr, err := n.addrOf(id)
+	addr, err := g.addrOf(id)
 	if err != nil {
 		return nil, err
 	}
-	client, err := n.peers.clientFor(id, addr)
+	client, err := g.peers.clientFor(id, addr)
 	if err != nil {
 		return nil, err
 	}
@@ -162,12 +198,12 @@ func (n *Node) Ask(ctx context.Context, id, topic string, body []byte) ([]byte, 
 }
 
 // askJSON sends a query to a node and decodes its answer.
-func (n *Node) askJSON(ctx context.Context, id, topic string, query, answer any) error {
+func (g *group) askJSON(ctx context.Context, id, topic string, query, answer any) error {
 	body, err := json.Marshal(query)
 	if err != nil {
 		return err
 	}
-	if body, err = n.Ask(ctx, id, topic, body); err != nil {
+	if body, err = g.ask(ctx, id, topic, body); err != nil {
 		return err
 	}
 	return json.Unmarshal(body, answer)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"sync"
 	"time"
@@ -12,7 +11,9 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/keyraft/keyraft/cluster/peer"
+	"github.com/keyraft/keyraft/cluster/space"
 	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/internal/net/member"
 )
 
 // A leader hands over if it is clearly worse than the other voters (ADR 75). The limits are wide, so that
@@ -42,7 +43,7 @@ type leaderHealth struct {
 func (n *Node) observeDisk(op string, d time.Duration) {
 	n.metrics.disk.WithLabelValues(op).Observe(d.Seconds())
 	if op == opStoreEntries {
-		h := &n.health
+		h := n.health
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		h.writes[h.count%recentWrites] = d
@@ -85,34 +86,43 @@ func (h *leaderHealth) addTo(s *peer.StatusAnswer) *peer.StatusAnswer {
 	return s
 }
 
+// handover transfers leadership, on request or because another voter would lead better.
+type handover struct {
+	*env
+	space   *space.Guard
+	health  *leaderHealth
+	group   *group
+	batcher *batcher
+}
+
 // handOverJob transfers leadership if a majority of the voters cannot ask this leader, or if a
 // majority writes its log far more quickly than this leader. That majority can work on its own.
-func (n *Node) handOverJob(ctx context.Context) error {
-	voters, err := n.raftVoters()
+func (h *handover) handOverJob(ctx context.Context) error {
+	voters, err := h.group.voters()
 	if err != nil || len(voters) < 3 {
 		return err
 	}
-	own := n.health.quickestWrite()
+	own := h.health.quickestWrite()
 	var cutOff, quicker []string
 	var successor string // a voter that is not ready, for example because of its clock, would hand back
-	for _, s := range n.queryOthers(ctx, voters) {
-		if s.GetTerm() == n.raft.CurrentTerm() && s.GetLeaderSilentMs() >= leaderSilence.Milliseconds() {
+	for _, s := range h.group.queryOthers(ctx, voters) {
+		if s.GetTerm() == h.group.raft.CurrentTerm() && s.GetLeaderSilentMs() >= leaderSilence.Milliseconds() {
 			cutOff = append(cutOff, s.GetNodeId())
 		}
 		if own >= slowWrite && s.GetInstance() != "" && s.GetLogWriteMs()*quickerBy <= own.Milliseconds() { // older versions report nothing
 			quicker = append(quicker, s.GetNodeId())
-			if successor == "" && s.GetReady() && !n.hasLessSpace(s.GetNodeId()) {
+			if successor == "" && s.GetReady() && !h.space.HasLessSpace(s.GetNodeId()) {
 				successor = s.GetNodeId()
 			}
 		}
 	}
 	switch majority := len(voters)/2 + 1; {
 	case len(cutOff) >= majority:
-		n.log.Warn("a majority of the voters cannot connect to this leader, so it hands over; check its cluster port and the firewall", "voters", cutOff)
-		err = n.transferTo(ctx, cutOff[0])
+		h.log.Warn("a majority of the voters cannot connect to this leader, so it hands over; check its cluster port and the firewall", "voters", cutOff)
+		err = h.transferTo(ctx, cutOff[0])
 	case len(quicker) >= majority && successor != "":
-		n.log.Warn("this leader's disk is far slower than the disks of the other voters, so it hands over; check the disk", "log_write", own.Round(time.Millisecond).String())
-		err = n.transferTo(ctx, successor)
+		h.log.Warn("this leader's disk is far slower than the disks of the other voters, so it hands over; check the disk", "log_write", own.Round(time.Millisecond).String())
+		err = h.transferTo(ctx, successor)
 	}
 	if err != nil { // each attempt interrupts writes
 		select {
@@ -125,18 +135,18 @@ func (n *Node) handOverJob(ctx context.Context) error {
 
 // diskSpaceJob transfers leadership to a ready voter whose disk has passed fewer watermarks. If there is no
 // such voter, this node goes on leading, because the other nodes need a leader to issue JWTs.
-func (n *Node) diskSpaceJob(ctx context.Context) error {
-	best := n.space.ownLevel()
-	if best == spaceEnough {
+func (h *handover) diskSpaceJob(ctx context.Context) error {
+	best := h.space.OwnLevel()
+	if best == space.Enough {
 		return nil
 	}
-	voters, err := n.raftVoters()
+	voters, err := h.group.voters()
 	if err != nil {
 		return err
 	}
 	successor := ""
-	for _, s := range n.queryOthers(ctx, voters) {
-		if level, ok := n.space.voterLevel(s.GetNodeId()); ok && level < best && s.GetReady() {
+	for _, s := range h.group.queryOthers(ctx, voters) {
+		if level, ok := h.space.VoterLevel(s.GetNodeId()); ok && level < best && s.GetReady() {
 			best = level
 			successor = s.GetNodeId()
 		}
@@ -144,8 +154,8 @@ func (n *Node) diskSpaceJob(ctx context.Context) error {
 	if successor == "" {
 		return nil
 	}
-	n.log.Warn("this leader's disk is nearly full, so it hands over", "to", successor)
-	if err = n.transferTo(ctx, successor); err != nil { // each attempt interrupts writes
+	h.log.Warn("this leader's disk is nearly full, so it hands over", "to", successor)
+	if err = h.transferTo(ctx, successor); err != nil { // each attempt interrupts writes
 		select {
 		case <-ctx.Done():
 		case <-time.After(handOverPause):
@@ -156,15 +166,15 @@ func (n *Node) diskSpaceJob(ctx context.Context) error {
 
 // handOverToReady transfers leadership to a voter that is ready, and whose clock is therefore right. If there
 // is no such voter, this node goes on leading, and stamps its entries with the agreed time.
-func (n *Node) handOverToReady(ctx context.Context) error {
-	voters, err := n.raftVoters()
+func (h *handover) handOverToReady(ctx context.Context) error {
+	voters, err := h.group.voters()
 	if err != nil {
 		return err
 	}
 	for _, v := range voters {
-		if s, err := n.queryStatus(ctx, string(v.ID)); err == nil && s.GetReady() && string(v.ID) != n.id.NodeID {
-			n.log.Warn("this leader's clock is wrong; handing over", "to", string(v.ID))
-			return n.transferTo(ctx, string(v.ID))
+		if s, err := h.group.queryStatus(ctx, string(v.ID)); err == nil && s.GetReady() && string(v.ID) != h.id.NodeID {
+			h.log.Warn("this leader's clock is wrong; handing over", "to", string(v.ID))
+			return h.transferTo(ctx, string(v.ID))
 		}
 	}
 	return errors.New("this leader's clock is wrong, and no other voter is ready to lead")
@@ -173,12 +183,12 @@ func (n *Node) handOverToReady(ctx context.Context) error {
 // transferTo transfers leadership to the node with ID `to`, or to the healthy voter with the longest log if
 // the ID is empty. A failed transfer can block all writes permanently (hashicorp/raft #696), so after a
 // failure the node checks that it can still write.
-func (n *Node) transferTo(ctx context.Context, to string) error {
-	target, err := n.transferTarget(ctx, to)
+func (h *handover) transferTo(ctx context.Context, to string) error {
+	target, err := h.transferTarget(ctx, to)
 	if err != nil {
 		return err
 	}
-	f := n.raft.LeadershipTransferToServer(target.ID, target.Address)
+	f := h.group.raft.LeadershipTransferToServer(target.ID, target.Address)
 	done := make(chan error, 1)
 	go awaitFuture(f, done)
 	select {
@@ -189,33 +199,33 @@ func (n *Node) transferTo(ctx context.Context, to string) error {
 	if err == nil {
 		return nil
 	}
-	n.spawnTracked(n.checkTransferEnded)
+	h.spawnTracked(h.checkTransferEnded)
 	return fmt.Errorf("hand leadership to %s: %w", target.ID, err)
 }
 
 // transferTarget selects a healthy voter as the next leader. It uses node id, or the voter with the
 // longest log if id is empty.
-func (n *Node) transferTarget(ctx context.Context, id string) (*raft.Server, error) {
-	voters, err := n.raftVoters()
+func (h *handover) transferTarget(ctx context.Context, id string) (*raft.Server, error) {
+	voters, err := h.group.voters()
 	if err != nil {
 		return nil, err
 	}
 	var best *raft.Server
 	var longest uint64
 	for _, v := range voters {
-		if string(v.ID) == n.id.NodeID || id != "" && string(v.ID) != id {
+		if string(v.ID) == h.id.NodeID || id != "" && string(v.ID) != id {
 			continue
 		}
-		s, err := n.queryStatus(ctx, string(v.ID))
-		if err == nil && s.GetLastIndex()+maxTrailing >= n.raft.CommitIndex() && s.GetLastIndex() >= longest {
+		s, err := h.group.queryStatus(ctx, string(v.ID))
+		if err == nil && s.GetLastIndex()+maxTrailing >= h.group.raft.CommitIndex() && s.GetLastIndex() >= longest {
 			best, longest = &v, s.GetLastIndex()
 		}
 	}
 	if best == nil {
 		if id != "" {
-			return nil, newRefusal(http.StatusConflict, "no_target", "%s can't lead: it must be another voter that answers and has caught up", id)
+			return nil, member.Refuse(member.Conflict, "no_target", "%s can't lead: it must be another voter that answers and has caught up", id)
 		}
-		return nil, newRefusal(http.StatusConflict, "no_target", "there is no other healthy voter to lead")
+		return nil, member.Refuse(member.Conflict, "no_target", "there is no other healthy voter to lead")
 	}
 	return best, nil
 }
@@ -226,23 +236,25 @@ var errTransferStuck = errors.New("a leadership transfer never ended and blocks 
 
 // transferPatience returns how long a leadership transfer may block writes before the node exits. The lower
 // limit keeps a short pause from ending a node that has short timeouts.
-func (n *Node) transferPatience() time.Duration { return max(2*n.cfg.ElectionTimeout, 2*time.Second) }
+func (h *handover) transferPatience() time.Duration {
+	return max(2*h.cfg.ElectionTimeout, 2*time.Second)
+}
 
 // checkTransferEnded runs after a failed leadership transfer. It stops the process if raft still rejects
 // writes with "transfer in progress" after transferPatience.
-func (n *Node) checkTransferEnded() {
-	deadline := time.Now().Add(n.transferPatience())
-	for n.ctx.Err() == nil && n.isLeader() {
-		err := n.proposeAsLeader(&command.TermStart{Node: n.id.NodeID, Term: n.raft.CurrentTerm(), Clock: n.cfg.Now().UnixMilli(), FeatureLevel: command.Level})
+func (h *handover) checkTransferEnded() {
+	deadline := time.Now().Add(h.transferPatience())
+	for h.ctx.Err() == nil && h.group.isLeader() {
+		err := h.batcher.proposeAsLeader(&command.TermStart{Node: h.id.NodeID, Term: h.group.raft.CurrentTerm(), Clock: h.cfg.Now().UnixMilli(), FeatureLevel: command.Level})
 		if !errors.Is(err, raft.ErrLeadershipTransferInProgress) {
 			return
 		}
 		if time.Now().After(deadline) {
-			n.cfg.Fatal(errTransferStuck)
+			h.cfg.Fatal(errTransferStuck)
 			return
 		}
 		select {
-		case <-n.ctx.Done():
+		case <-h.ctx.Done():
 		case <-time.After(retryPause):
 		}
 	}

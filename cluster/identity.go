@@ -146,12 +146,12 @@ func issueCertificate(authority *ca.Authority, csr []byte, id ca.Identity, now t
 	return &issuedCertificate{parsed, got.Serial}, err
 }
 
-func (n *Node) tlsCertificate() (*tls.Certificate, error) { return n.id.cert.Load(), nil }
+func (id *identity) tlsCertificate() (*tls.Certificate, error) { return id.cert.Load(), nil }
 
-func (n *Node) caPool() *x509.CertPool { return n.id.pool.Load() }
+func (id *identity) caPool() *x509.CertPool { return id.pool.Load() }
 
-func (n *Node) certSerial() string {
-	got, err := ca.IdentityOf(n.id.cert.Load().Leaf)
+func (id *identity) certSerial() string {
+	got, err := ca.IdentityOf(id.cert.Load().Leaf)
 	if err != nil {
 		return ""
 	}

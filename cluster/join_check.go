@@ -140,16 +140,16 @@ func answerChecks(l net.Listener, nonce string) {
 
 // handleJoinCheck connects to a node that wants to join. Only a valid, unused join token makes this node
 // connect anywhere. Other callers get no result, and learn the reason from their join request.
-func (n *Node) handleJoinCheck(ctx context.Context, q joinRequest, from net.Addr) *joinResponse {
-	if q.Check.Nonce == "" || len(q.Check.Nonce) > maxCheckNonce || n.confirmFresh(ctx) != nil {
+func (ad *admission) handleJoinCheck(ctx context.Context, q joinRequest, from net.Addr) *joinResponse {
+	if q.Check.Nonce == "" || len(q.Check.Nonce) > maxCheckNonce || ad.reader.confirmFresh(ctx) != nil {
 		return &joinResponse{}
 	}
-	v := n.fsm.View()
-	hash, err := n.hashSecret(v, q.Secret)
+	v := ad.fsm.View()
+	hash, err := ad.hashSecret(v, q.Secret)
 	if err != nil {
 		return &joinResponse{}
 	}
-	if token, ok := v.JoinToken(hash); !ok || token.GetUsedBy() != "" || token.GetExpiresAt() <= n.cfg.Now().UnixMilli() {
+	if token, ok := v.JoinToken(hash); !ok || token.GetUsedBy() != "" || token.GetExpiresAt() <= ad.cfg.Now().UnixMilli() {
 		return &joinResponse{}
 	}
 	result := &joinCheckResult{SeenFrom: hostOf(from.String())}
@@ -158,24 +158,24 @@ func (n *Node) handleJoinCheck(ctx context.Context, q joinRequest, from net.Addr
 			result.Loopback = append(result.Loopback, row.GetId())
 		}
 	}
-	if err := n.connectBack(ctx, q.Check); err != nil {
+	if err := ad.connectBack(ctx, q.Check); err != nil {
 		result.Failure = err.Error()
-		n.log.Warn("cannot reach a node that wants to join", "node", q.NodeID, "addr", q.Check.Addr, "from", result.SeenFrom, "reason", err)
+		ad.log.Warn("cannot reach a node that wants to join", "node", q.NodeID, "addr", q.Check.Addr, "from", result.SeenFrom, "reason", err)
 	}
-	return &joinResponse{NodeID: n.id.NodeID, Check: result}
+	return &joinResponse{NodeID: ad.id.NodeID, Check: result}
 }
 
 // connectBack returns an error unless the joining node answers at its advertised address. The error never
 // quotes what another program has answered.
-func (n *Node) connectBack(ctx context.Context, check *joinCheck) error {
+func (ad *admission) connectBack(ctx context.Context, check *joinCheck) error {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	conn, err := n.mux.DialPlain(ctx, check.Addr)
+	conn, err := ad.group.mux.DialPlain(ctx, check.Addr)
 	for lookup := new(net.DNSError); errors.As(err, &lookup) && ctx.Err() == nil; { // the name of a new machine can be late
 		select {
 		case <-ctx.Done():
 		case <-time.After(250 * time.Millisecond):
-			conn, err = n.mux.DialPlain(ctx, check.Addr)
+			conn, err = ad.group.mux.DialPlain(ctx, check.Addr)
 		}
 	}
 	if err != nil {

@@ -55,19 +55,19 @@ func (l *leadership) notifyChange() {
 }
 
 // currentLeader returns the ID and address of the leader, or empty strings if none is known.
-func (n *Node) currentLeader() (id, addr string) {
-	a, i := n.raft.LeaderWithID()
+func (g *group) currentLeader() (id, addr string) {
+	a, i := g.raft.LeaderWithID()
 	return string(i), string(a)
 }
 
 // whileLeading returns a child context that is canceled when node id stops being the leader. This ends calls
 // to a hung leader. The caller must call the cancel function.
-func (n *Node) whileLeading(ctx context.Context, id string) (context.Context, context.CancelFunc) {
+func (g *group) whileLeading(ctx context.Context, id string) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
-	watched := n.spawnTracked(func() {
+	watched := g.spawnTracked(func() {
 		for {
-			changed := n.leadership.nextChange()
-			if now, _ := n.currentLeader(); now != id {
+			changed := g.leadership.nextChange()
+			if now, _ := g.currentLeader(); now != id {
 				cancel()
 				return
 			}
@@ -85,24 +85,24 @@ func (n *Node) whileLeading(ctx context.Context, id string) (context.Context, co
 }
 
 // isLeader reports whether this node is the raft leader, even if it is not yet ready to accept writes.
-func (n *Node) isLeader() bool { return n.raft.State() == raft.Leader }
+func (g *group) isLeader() bool { return g.raft.State() == raft.Leader }
 
 // activeTerm returns the current Raft term. ok is true if this node is the leader and has committed its first
 // entry of that term. Only then may it serve writes and linearizable reads.
-func (n *Node) activeTerm() (term uint64, ok bool) {
-	term = n.raft.CurrentTerm()
-	return term, n.isLeader() && n.leadership.startedTerm() == term
+func (g *group) activeTerm() (term uint64, ok bool) {
+	term = g.raft.CurrentTerm()
+	return term, g.isLeader() && g.leadership.startedTerm() == term
 }
 
 // awaitTermStart waits until this leader has committed the first entry of its Raft term. It returns false if
 // the node is not the leader or ctx ends.
-func (n *Node) awaitTermStart(ctx context.Context) bool {
+func (g *group) awaitTermStart(ctx context.Context) bool {
 	for {
-		changed := n.leadership.nextChange()
-		if _, ok := n.activeTerm(); ok {
+		changed := g.leadership.nextChange()
+		if _, ok := g.activeTerm(); ok {
 			return true
 		}
-		if !n.isLeader() {
+		if !g.isLeader() {
 			return false
 		}
 		select {
@@ -115,7 +115,7 @@ func (n *Node) awaitTermStart(ctx context.Context) bool {
 
 // watchLeader copies raft's leader observations into n.leadership, so that waiting goroutines never block
 // raft.
-func (n *Node) watchLeader(ctx context.Context) {
+func (g *group) watchLeader(ctx context.Context) {
 	seen := make(chan raft.Observation, 16)
 	observer := raft.NewObserver(seen, false, func(o *raft.Observation) bool {
 		switch o.Data.(type) {
@@ -124,10 +124,10 @@ func (n *Node) watchLeader(ctx context.Context) {
 		}
 		return false
 	})
-	n.raft.RegisterObserver(observer)
-	defer n.raft.DeregisterObserver(observer)
+	g.raft.RegisterObserver(observer)
+	defer g.raft.DeregisterObserver(observer)
 	for {
-		n.leadership.set(n.currentLeader())
+		g.leadership.set(g.currentLeader())
 		select {
 		case <-ctx.Done():
 			return

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -15,7 +15,6 @@ import (
 	"github.com/keyraft/keyraft/cluster/transport"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/net/member"
 )
 
@@ -29,20 +28,32 @@ const (
 	stableFor   = 300 * time.Millisecond
 )
 
-func newRefusal(status int, code, format string, args ...any) error {
-	return &member.RefusedError{Status: status, Code: code, Reason: l10n.Format(format, args...)}
+// membership adds, promotes and removes members, and keeps this node's own record up to date.
+type membership struct {
+	*env
+	group    *group
+	writer   *writer
+	handover *handover
+	gossiper *gossiper
+	removal  *removal
+	locator  *locator
+
+	healthySince sync.Map // raft.ServerID → time.Duration
+	// voting is full while a node is promoted, or demoted and removed. Its holder waits for other nodes, and a
+	// wait for a mutex would stop the fake clock of tests.
+	voting chan struct{}
 }
 
 // requestChange asks the leader for a membership or leadership change. It retries while no leader is
 // available.
-func (n *Node) requestChange(ctx context.Context, q *peer.ChangeRequest) error {
+func (m *membership) requestChange(ctx context.Context, q *peer.ChangeRequest) error {
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
 	for proposed := false; ; {
-		moved := n.leadership.nextChange()
-		err := n.changeOnce(ctx, q)
+		moved := m.group.leadership.nextChange()
+		err := m.changeOnce(ctx, q)
 		proposed = proposed || errors.Is(err, errProposed)
-		if q.GetKind() == "remove" && q.GetNodeId() == n.id.NodeID && n.removed.Load() {
+		if q.GetKind() == changeRemove && q.GetNodeId() == m.id.NodeID && m.removal.removed.Load() {
 			return nil // the leader's response can no longer reach this node
 		}
 		if !errors.Is(err, command.ErrUnavailable) {
@@ -60,18 +71,18 @@ func (n *Node) requestChange(ctx context.Context, q *peer.ChangeRequest) error {
 	}
 }
 
-func (n *Node) changeOnce(ctx context.Context, q *peer.ChangeRequest) error {
-	if n.isLeader() {
-		if !n.awaitTermStart(ctx) {
+func (m *membership) changeOnce(ctx context.Context, q *peer.ChangeRequest) error {
+	if m.group.isLeader() {
+		if !m.group.awaitTermStart(ctx) {
 			return command.ErrUnavailable
 		}
-		return n.changeAsLeader(ctx, q)
+		return m.changeAsLeader(ctx, q)
 	}
-	id, addr := n.currentLeader()
+	id, addr := m.group.currentLeader()
 	if id == "" {
 		return command.ErrUnavailable
 	}
-	client, err := n.peers.clientFor(id, addr)
+	client, err := m.group.peers.clientFor(id, addr)
 	if err != nil {
 		return err
 	}
@@ -82,13 +93,13 @@ func (n *Node) changeOnce(ctx context.Context, q *peer.ChangeRequest) error {
 	switch a.GetCode() {
 	case 0:
 		return nil
-	case http.StatusServiceUnavailable:
+	case refusalNumbers[member.Unavailable]:
 		if a.GetMachineCode() == codeProposed {
 			return fmt.Errorf("%w: %w", command.ErrUnavailable, errProposed)
 		}
 		return command.ErrUnavailable
 	default:
-		return &member.RefusedError{Status: int(a.GetCode()), Code: a.GetMachineCode(), Reason: l10n.Stored(a.GetReason())}
+		return decodeRefusal(a.GetCode(), a.GetMachineCode(), a.GetReason())
 	}
 }
 
@@ -101,65 +112,65 @@ func (s *server) Change(ctx context.Context, q *peer.ChangeRequest) (*peer.Chang
 	}
 	err = command.ErrUnavailable
 	switch {
-	case q.GetKind() == "introduce" && from.NodeID == q.GetNodeId():
-		err = n.requestChange(ctx, &peer.ChangeRequest{Kind: "enter", NodeId: q.GetNodeId(), Address: q.GetAddress()})
-	case n.isLeader() && n.awaitTermStart(ctx):
-		err = n.changeAsLeader(ctx, q)
+	case q.GetKind() == changeIntroduce && from.NodeID == q.GetNodeId():
+		err = n.membership.requestChange(ctx, &peer.ChangeRequest{Kind: changeEnter, NodeId: q.GetNodeId(), Address: q.GetAddress()})
+	case n.group.isLeader() && n.group.awaitTermStart(ctx):
+		err = n.membership.changeAsLeader(ctx, q)
 	}
 	var refused *member.RefusedError
 	switch {
 	case err == nil:
 		return &peer.ChangeAnswer{}, nil
 	case errors.As(err, &refused):
-		return &peer.ChangeAnswer{Code: uint32(refused.Status), Reason: refused.Reason.String(), MachineCode: refused.Code}, nil
+		return &peer.ChangeAnswer{Code: refusalNumbers[refused.Kind], Reason: refused.Reason.String(), MachineCode: refused.Code}, nil
 	case errors.Is(err, errProposed), errors.Is(err, command.ErrOutcomeUnknown):
-		return &peer.ChangeAnswer{Code: http.StatusServiceUnavailable, Reason: err.Error(), MachineCode: codeProposed}, nil
+		return &peer.ChangeAnswer{Code: refusalNumbers[member.Unavailable], Reason: err.Error(), MachineCode: codeProposed}, nil
 	default:
-		return &peer.ChangeAnswer{Code: http.StatusServiceUnavailable, Reason: err.Error()}, nil
+		return &peer.ChangeAnswer{Code: refusalNumbers[member.Unavailable], Reason: err.Error()}, nil
 	}
 }
 
-func (n *Node) changeAsLeader(ctx context.Context, q *peer.ChangeRequest) error {
+func (m *membership) changeAsLeader(ctx context.Context, q *peer.ChangeRequest) error {
 	switch q.GetKind() {
-	case "enter":
-		return n.addServer(q)
-	case "remove":
-		return n.removeAsLeader(ctx, q.GetNodeId(), q.GetForce())
-	case "promote":
-		return n.promoteAsLeader(ctx, q.GetNodeId())
-	case "transfer":
-		if q.GetNodeId() == n.id.NodeID {
+	case changeEnter:
+		return m.addServer(q)
+	case changeRemove:
+		return m.removeAsLeader(ctx, q.GetNodeId(), q.GetForce())
+	case changePromote:
+		return m.promoteAsLeader(ctx, q.GetNodeId())
+	case changeTransfer:
+		if q.GetNodeId() == m.id.NodeID {
 			return nil // already the leader; this may be a retry
 		}
-		return n.transferTo(ctx, q.GetNodeId())
+		return m.handover.transferTo(ctx, q.GetNodeId())
 	default:
-		return newRefusal(http.StatusBadRequest, "unknown_change", "unknown change %q", q.GetKind())
+		return member.Refuse(member.Invalid, "unknown_change", "unknown change %q", q.GetKind())
 	}
 }
 
 // addServer adds a node to the raft configuration as a non-voter, or updates the address of an existing
 // member.
-func (n *Node) addServer(q *peer.ChangeRequest) error {
-	v := n.fsm.View()
+func (m *membership) addServer(q *peer.ChangeRequest) error {
+	v := m.fsm.View()
 	if _, ok := v.Cluster(); !ok {
 		return command.ErrUnavailable // the cluster is not bootstrapped yet
 	}
 	row, ok := v.Node(q.GetNodeId())
 	if !ok || row.GetRemoved() {
-		return newRefusal(http.StatusForbidden, "removed", "node %s is not a member of this cluster: it needs a new join token", q.GetNodeId())
+		return member.Refuse(member.Forbidden, "removed", "node %s is not a member of this cluster: it needs a new join token", q.GetNodeId())
 	}
-	have, err := n.serverOf(q.GetNodeId())
+	have, err := m.group.serverOf(q.GetNodeId())
 	if err != nil {
 		return err
 	}
 	if have != nil && string(have.Address) == q.GetAddress() {
 		return nil
 	}
-	if err := n.prepareAddress(q.GetNodeId(), q.GetAddress()); err != nil {
+	if err := m.locator.prepareAddress(q.GetNodeId(), q.GetAddress()); err != nil {
 		return err
 	}
 	id, addr := raft.ServerID(q.GetNodeId()), raft.ServerAddress(q.GetAddress())
-	return wrapUnavailable(n.raft.AddNonvoter(id, addr, 0, changeTimeout).Error()) // a voter stays a voter
+	return wrapUnavailable(m.group.raft.AddNonvoter(id, addr, 0, changeTimeout).Error()) // a voter stays a voter
 }
 
 // errProposed marks a failed change of the raft configuration that is in the log and may still take effect.
@@ -183,32 +194,32 @@ func wrapUnavailable(err error) error {
 func (n *Node) Remove(ctx context.Context, id string, force bool) error {
 	row, ok := n.fsm.View().Node(id)
 	if !ok || row.GetRemoved() {
-		return newRefusal(http.StatusNotFound, "not_found", "there is no node %q; keyraft operator members lists them", id)
+		return member.Refuse(member.NotFound, "not_found", "there is no node %q; keyraft operator members lists them", id)
 	}
-	q := &peer.ChangeRequest{Kind: "remove", NodeId: id, Force: force}
-	err := n.requestChange(ctx, q)
+	q := &peer.ChangeRequest{Kind: changeRemove, NodeId: id, Force: force}
+	err := n.membership.requestChange(ctx, q)
 	var refused *member.RefusedError
 	if !errors.As(err, &refused) || refused.Code != codeIsLeader {
 		return err
 	}
-	if err := n.requestChange(ctx, &peer.ChangeRequest{Kind: "transfer"}); err != nil {
+	if err := n.membership.requestChange(ctx, &peer.ChangeRequest{Kind: changeTransfer}); err != nil {
 		return err
 	}
-	if err := n.awaitOtherLeader(ctx, id); err != nil {
+	if err := n.membership.awaitOtherLeader(ctx, id); err != nil {
 		return err
 	}
-	return n.requestChange(ctx, q)
+	return n.membership.requestChange(ctx, q)
 }
 
 // codeIsLeader is the error code that the leader returns when asked to remove itself.
 const codeIsLeader = "leader"
 
-func (n *Node) awaitOtherLeader(ctx context.Context, old string) error {
+func (m *membership) awaitOtherLeader(ctx context.Context, old string) error {
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
 	for {
-		moved := n.leadership.nextChange()
-		if id, _ := n.currentLeader(); id != "" && id != old {
+		moved := m.group.leadership.nextChange()
+		if id, _ := m.group.currentLeader(); id != "" && id != old {
 			return nil
 		}
 		select {
@@ -223,53 +234,53 @@ func (n *Node) awaitOtherLeader(ctx context.Context, old string) error {
 // removeAsLeader runs on the leader and removes node id from the cluster. It demotes the node, marks it as
 // removed, and deletes it from the raft configuration. force allows this even if the remaining reachable
 // voters would not form a majority.
-func (n *Node) removeAsLeader(ctx context.Context, id string, force bool) error {
-	noQuorum := n.checkQuorumWithout(ctx, id)
+func (m *membership) removeAsLeader(ctx context.Context, id string, force bool) error {
+	noQuorum := m.checkQuorumWithout(ctx, id)
 	if noQuorum != nil && !force {
 		return noQuorum
 	}
-	if id == n.id.NodeID {
-		return newRefusal(http.StatusConflict, codeIsLeader, "node %s is the leader and must transfer leadership first; try again", id)
+	if id == m.id.NodeID {
+		return member.Refuse(member.Conflict, codeIsLeader, "node %s is the leader and must transfer leadership first; try again", id)
 	}
 	// New connections to a removed node are rejected. Connect now, to check later that it has applied its
 	// removal.
-	_, _ = n.queryStatus(ctx, id)
-	r, err := n.markRemoved(ctx, id)
+	_, _ = m.group.queryStatus(ctx, id)
+	r, err := m.markRemoved(ctx, id)
 	if noQuorum != nil && errors.Is(err, errProposed) {
-		return newRefusal(http.StatusConflict, "removal_pending",
+		return member.Refuse(member.Conflict, "removal_pending",
 			"the removal of %s was proposed and has cost the cluster its majority, so no node serves now. Start the missing voters, then run the removal again", id)
 	}
 	if err != nil {
 		return err
 	}
 	if r.Reject == command.NotFound {
-		return newRefusal(http.StatusNotFound, "not_found", "there is no node %q", id)
+		return member.Refuse(member.NotFound, "not_found", "there is no node %q", id)
 	}
-	n.awaitRemovalApplied(ctx, id, r.Index)
-	err = n.raft.RemoveServer(raft.ServerID(id), 0, changeTimeout).Error()
-	n.peers.closePeer(id)
-	n.mux.RecheckPeers()
+	m.awaitRemovalApplied(ctx, id, r.Index)
+	err = m.group.raft.RemoveServer(raft.ServerID(id), 0, changeTimeout).Error()
+	m.group.peers.closePeer(id)
+	m.group.mux.RecheckPeers()
 	return wrapUnavailable(err)
 }
 
 // markRemoved makes a node a non-voter and then marks it as removed. Peers refuse to talk to a removed node.
 // If that node were still one of two voters, the cluster would lose its quorum.
-func (n *Node) markRemoved(ctx context.Context, id string) (command.Result, error) {
-	n.voting <- struct{}{}
-	defer func() { <-n.voting }()
-	if err := n.raft.DemoteVoter(raft.ServerID(id), 0, changeTimeout).Error(); err != nil {
+func (m *membership) markRemoved(ctx context.Context, id string) (command.Result, error) {
+	m.voting <- struct{}{}
+	defer func() { <-m.voting }()
+	if err := m.group.raft.DemoteVoter(raft.ServerID(id), 0, changeTimeout).Error(); err != nil {
 		return command.Result{}, wrapUnavailable(err)
 	}
-	return n.Propose(ctx, &command.RemoveNode{Id: id})
+	return m.writer.propose(ctx, &command.RemoveNode{Id: id})
 }
 
 // awaitRemovalApplied waits up to two seconds for a node to apply its own removal. It returns at once if the
 // node is unreachable.
-func (n *Node) awaitRemovalApplied(ctx context.Context, id string, index uint64) {
+func (m *membership) awaitRemovalApplied(ctx context.Context, id string, index uint64) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	for ctx.Err() == nil {
-		if s, err := n.queryStatus(ctx, id); err != nil || s.GetAppliedIndex() >= index {
+		if s, err := m.group.queryStatus(ctx, id); err != nil || s.GetAppliedIndex() >= index {
 			return
 		}
 		select {
@@ -281,8 +292,8 @@ func (n *Node) awaitRemovalApplied(ctx context.Context, id string, index uint64)
 
 // checkQuorumWithout returns an error if the reachable voters would not form a majority after removing node
 // id.
-func (n *Node) checkQuorumWithout(ctx context.Context, id string) error {
-	servers, err := n.raftServers()
+func (m *membership) checkQuorumWithout(ctx context.Context, id string) error {
+	servers, err := m.group.servers()
 	if err != nil {
 		return err
 	}
@@ -298,12 +309,12 @@ func (n *Node) checkQuorumWithout(ctx context.Context, id string) error {
 			continue
 		}
 		voters++
-		if _, err := n.queryStatus(ctx, string(s.ID)); err == nil || string(s.ID) == n.id.NodeID {
+		if _, err := m.group.queryStatus(ctx, string(s.ID)); err == nil || string(s.ID) == m.id.NodeID {
 			alive++
 		}
 	}
 	if isVoter && alive < voters/2+1 {
-		return newRefusal(http.StatusConflict, "quorum",
+		return member.Refuse(member.Conflict, "quorum",
 			"removing %s would leave %d voters, of which %d respond: no majority. Bring a voter back first, or force the removal", id, voters, alive)
 	}
 	return nil
@@ -311,47 +322,47 @@ func (n *Node) checkQuorumWithout(ctx context.Context, id string) error {
 
 // PromoteNode turns a non-voter into a voter. The node must have caught up with the Raft log.
 func (n *Node) PromoteNode(ctx context.Context, id string) error {
-	return n.requestChange(ctx, &peer.ChangeRequest{Kind: "promote", NodeId: id})
+	return n.membership.requestChange(ctx, &peer.ChangeRequest{Kind: changePromote, NodeId: id})
 }
 
-func (n *Node) promoteAsLeader(ctx context.Context, id string) error {
-	row, ok := n.fsm.View().Node(id)
+func (m *membership) promoteAsLeader(ctx context.Context, id string) error {
+	row, ok := m.fsm.View().Node(id)
 	if !ok || row.GetRemoved() {
-		return newRefusal(http.StatusNotFound, "not_found", "there is no node %q", id)
+		return member.Refuse(member.NotFound, "not_found", "there is no node %q", id)
 	}
-	have, err := n.serverOf(id)
+	have, err := m.group.serverOf(id)
 	if err != nil {
 		return err
 	}
 	if have == nil {
-		return newRefusal(http.StatusConflict, "not_entered", "node %s has not reported to the leader yet; start it", id)
+		return member.Refuse(member.Conflict, "not_entered", "node %s has not reported to the leader yet; start it", id)
 	}
 	if have.Suffrage == raft.Voter && !row.GetNonVoter() {
 		return nil
 	}
-	if err := errors.Join(n.checkCaughtUp(ctx, id), n.awaitVoters(ctx, id)); err != nil {
-		return newRefusal(http.StatusConflict, "behind", "%s", err)
+	if err := errors.Join(m.checkCaughtUp(ctx, id), m.awaitVoters(ctx, id)); err != nil {
+		return member.Refuse(member.Conflict, "behind", "%s", err)
 	}
 	if row.GetNonVoter() {
 		next := cloneNode(row)
 		next.NonVoter = false
-		if r, err := n.Propose(ctx, &command.PutNode{Node: next}); err != nil || r.Err() != nil {
+		if r, err := m.writer.propose(ctx, &command.PutNode{Node: next}); err != nil || r.Err() != nil {
 			return errors.Join(err, r.Err())
 		}
 	}
-	return n.makeVoter(ctx, *have)
+	return m.makeVoter(ctx, *have)
 }
 
-func (n *Node) makeVoter(ctx context.Context, s raft.Server) error {
-	n.voting <- struct{}{}
-	defer func() { <-n.voting }()
-	if row, ok := n.fsm.View().Node(string(s.ID)); !ok || row.GetRemoved() {
-		return newRefusal(http.StatusNotFound, "not_found", "there is no node %q", s.ID)
+func (m *membership) makeVoter(ctx context.Context, s raft.Server) error {
+	m.voting <- struct{}{}
+	defer func() { <-m.voting }()
+	if row, ok := m.fsm.View().Node(string(s.ID)); !ok || row.GetRemoved() {
+		return member.Refuse(member.NotFound, "not_found", "there is no node %q", s.ID)
 	}
-	if err := n.awaitVoters(ctx, string(s.ID)); err != nil {
-		return newRefusal(http.StatusConflict, "behind", "%s", err)
+	if err := m.awaitVoters(ctx, string(s.ID)); err != nil {
+		return member.Refuse(member.Conflict, "behind", "%s", err)
 	}
-	return wrapUnavailable(n.raft.AddVoter(s.ID, s.Address, 0, changeTimeout).Error())
+	return wrapUnavailable(m.group.raft.AddVoter(s.ID, s.Address, 0, changeTimeout).Error())
 }
 
 // awaitVoters waits until all reachable voters, except the named node, have caught up with the Raft log.
@@ -359,18 +370,18 @@ func (n *Node) makeVoter(ctx context.Context, s raft.Server) error {
 // Call it before adding a voter. In raft v1.8.0, a lagging node will not vote for a voter that it does not
 // know yet, so a leader failure could leave the cluster unable to elect a leader. Waiting makes this
 // unlikely, but not impossible.
-func (n *Node) awaitVoters(ctx context.Context, except string) error {
-	voters, err := n.raftVoters()
+func (m *membership) awaitVoters(ctx context.Context, except string) error {
+	voters, err := m.group.voters()
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	deadline, _ := ctx.Deadline() // gRPC can report the deadline before ctx.Err does
-	last := n.raft.LastIndex()    // a voter may be stuck on an uncommitted entry
+	deadline, _ := ctx.Deadline()    // gRPC can report the deadline before ctx.Err does
+	last := m.group.raft.LastIndex() // a voter may be stuck on an uncommitted entry
 	for _, v := range voters {
-		for id := string(v.ID); id != n.id.NodeID && id != except; {
-			s, err := n.queryStatus(ctx, id)
+		for id := string(v.ID); id != m.id.NodeID && id != except; {
+			s, err := m.group.queryStatus(ctx, id)
 			if err != nil && ctx.Err() == nil && time.Now().Before(deadline) || s.GetLastIndex() >= last {
 				break // unreachable or caught up
 			}
@@ -384,12 +395,12 @@ func (n *Node) awaitVoters(ctx context.Context, except string) error {
 	return nil
 }
 
-func (n *Node) checkCaughtUp(ctx context.Context, id string) error {
-	s, err := n.queryStatus(ctx, id)
+func (m *membership) checkCaughtUp(ctx context.Context, id string) error {
+	s, err := m.group.queryStatus(ctx, id)
 	if err != nil {
 		return fmt.Errorf("node %s doesn't answer: %w", id, err)
 	}
-	if commit := n.raft.CommitIndex(); s.GetLastIndex()+maxTrailing < commit {
+	if commit := m.group.raft.CommitIndex(); s.GetLastIndex()+maxTrailing < commit {
 		return fmt.Errorf("node %s is %d entries behind; at most %d are allowed", id, commit-s.GetLastIndex(), maxTrailing)
 	}
 	return nil
@@ -397,33 +408,33 @@ func (n *Node) checkCaughtUp(ctx context.Context, id string) error {
 
 // promoteJob promotes the nodes that asked to be voters, one at a time, once they have caught up and stayed
 // healthy.
-func (n *Node) promoteJob(ctx context.Context) error {
-	servers, err := n.raftServers()
+func (m *membership) promoteJob(ctx context.Context) error {
+	servers, err := m.group.servers()
 	if err != nil {
 		return err
 	}
-	v := n.fsm.View()
+	v := m.fsm.View()
 	for _, s := range servers {
 		row, ok := v.Node(string(s.ID))
 		if s.Suffrage == raft.Voter {
-			n.healthySince.Delete(s.ID)
+			m.healthySince.Delete(s.ID)
 		}
 		if s.Suffrage == raft.Voter || !ok || row.GetNonVoter() || row.GetRemoved() {
 			continue
 		}
-		if err := n.checkCaughtUp(ctx, string(s.ID)); err != nil {
-			n.healthySince.Delete(s.ID)
+		if err := m.checkCaughtUp(ctx, string(s.ID)); err != nil {
+			m.healthySince.Delete(s.ID)
 			continue
 		}
-		since, _ := n.healthySince.LoadOrStore(s.ID, n.progress.sinceStart())
-		if n.progress.sinceStart()-since.(time.Duration) < stableFor {
+		since, _ := m.healthySince.LoadOrStore(s.ID, m.progress.sinceStart())
+		if m.progress.sinceStart()-since.(time.Duration) < stableFor {
 			continue
 		}
-		if err := n.makeVoter(ctx, s); err != nil {
+		if err := m.makeVoter(ctx, s); err != nil {
 			return err
 		}
-		n.healthySince.Delete(s.ID)
-		n.log.Info("promoted a node to voter", "node", string(s.ID))
+		m.healthySince.Delete(s.ID)
+		m.log.Info("promoted a node to voter", "node", string(s.ID))
 		return nil
 	}
 	return nil
@@ -431,27 +442,27 @@ func (n *Node) promoteJob(ctx context.Context) error {
 
 // finishRemovalsJob completes interrupted removals: it deletes nodes marked as removed from the raft
 // configuration.
-func (n *Node) finishRemovalsJob(context.Context) error {
-	servers, err := n.raftServers()
+func (m *membership) finishRemovalsJob(context.Context) error {
+	servers, err := m.group.servers()
 	if err != nil {
 		return err
 	}
-	v := n.fsm.View()
+	v := m.fsm.View()
 	for _, s := range servers {
-		if row, ok := v.Node(string(s.ID)); ok && row.GetRemoved() && string(s.ID) != n.id.NodeID {
-			if err := n.raft.RemoveServer(s.ID, 0, changeTimeout).Error(); err != nil {
+		if row, ok := v.Node(string(s.ID)); ok && row.GetRemoved() && string(s.ID) != m.id.NodeID {
+			if err := m.group.raft.RemoveServer(s.ID, 0, changeTimeout).Error(); err != nil {
 				return err
 			}
 		}
 	}
-	n.mux.RecheckPeers()
+	m.group.mux.RecheckPeers()
 	return nil
 }
 
 // TransferLeader hands Raft leadership to the node with this id. If id is empty, it picks the healthy voter
 // with the longest log.
 func (n *Node) TransferLeader(ctx context.Context, id string) error {
-	return n.requestChange(ctx, &peer.ChangeRequest{Kind: "transfer", NodeId: id})
+	return n.membership.requestChange(ctx, &peer.ChangeRequest{Kind: changeTransfer, NodeId: id})
 }
 
 func cloneNode(r *state.Node) *state.Node {

@@ -70,7 +70,7 @@ type collector struct {
 // NewCollector returns a Prometheus collector for the node's indexes, queues and store.
 func (n *Node) NewCollector() prometheus.Collector {
 	c := &collector{node: n, descs: map[string]*prometheus.Desc{}}
-	for _, r := range c.readAll() {
+	for _, r := range c.node.readings() {
 		c.descs[r.name] = prometheus.NewDesc(r.name, r.help, nil, nil)
 	}
 	return c
@@ -101,42 +101,41 @@ func boolToInt(b bool) int {
 	return 0
 }
 
-func (c *collector) readAll() []reading {
-	n := c.node
+func (n *Node) readings() []reading {
 	v := n.fsm.View()
 	fresh := -1.0
-	if at := n.confirmedAt.Load(); at != 0 {
+	if at := n.progress.confirmedAt.Load(); at != 0 {
 		fresh = n.progress.sinceStart().Seconds() - float64(at)/1e9
 	}
 	votes, _ := n.VoterStatus()
-	voters, err := n.raftVoters()
+	voters, err := n.group.voters()
 	if err != nil {
 		voters = nil // raft has stopped
 	}
 	return append([]reading{
 		gaugeReading("keyraft_applied_index", "Raft index of the last applied entry.", v.Index()),
-		gaugeReading("keyraft_commit_index", "Highest committed raft index known to this node.", n.raft.CommitIndex()),
-		gaugeReading("keyraft_raft_term", "Raft term that this node is in; each election raises it.", n.raft.CurrentTerm()),
+		gaugeReading("keyraft_commit_index", "Highest committed raft index known to this node.", n.group.raft.CommitIndex()),
+		gaugeReading("keyraft_raft_term", "Raft term that this node is in; each election raises it.", n.group.raft.CurrentTerm()),
 		gaugeReading("keyraft_event_head", "Highest sequence number in the event log.", v.Head()),
 		gaugeReading("keyraft_event_floor", "Highest sequence number dropped from the event log.", v.Counters().Floor),
 		gaugeReading("keyraft_epoch", "Epoch of the state; each restore increases it.", v.Epoch()),
 		gaugeReading("keyraft_feature_level", "Feature level of the cluster.", v.Counters().Level),
-		gaugeReading("keyraft_leader", "1 when this node is the leader.", boolToInt(n.isLeader())),
+		gaugeReading("keyraft_leader", "1 when this node is the leader.", boolToInt(n.group.isLeader())),
 		gaugeReading("keyraft_voter", "1 when this node counts in the quorum.", boolToInt(votes)),
 		gaugeReading("keyraft_voters", "Number of voters known to this node.", len(voters)),
 		gaugeReading("keyraft_ready", "1 when this node may serve.", boolToInt(n.CheckReady() == nil)),
 		gaugeReading("keyraft_proof_age_seconds", "Time since the leader last confirmed this node's state as fresh; -1 if it has not since the start.", fresh),
-		gaugeReading("keyraft_write_queue", "Commands that wait to be proposed.", n.batcher.queue.queuedCommands()+n.forward.queue.queuedCommands()),
+		gaugeReading("keyraft_write_queue", "Commands that wait to be proposed.", n.batcher.queue.queuedCommands()+n.forwarder.queue.queuedCommands()),
 		counterReading("keyraft_write_queue_refusals_total", "Commands rejected by a full write queue; they are retried until they time out.",
-			n.batcher.queue.refusals.Load()+n.forward.queue.refusals.Load()),
+			n.batcher.queue.refusals.Load()+n.forwarder.queue.refusals.Load()),
 		counterReading("keyraft_clock_clamped_total", "Log entries whose timestamp was clamped to the maximum clock step.", v.Counters().Clamped),
 		gaugeReading("keyraft_set_aside_folders", "Folders with data that this node has set aside because it was damaged or differed.", countSetAside(n.cfg.DataDir)),
-		gaugeReading("keyraft_log_since_snapshot_bytes", "Bytes of log applied since the last snapshot.", n.adapter.bytes.Load()),
-	}, slices.Concat(c.store(), n.clockReadings(), n.spaceReadings(), n.scrubReadings(), n.fileReadings())...)
+		gaugeReading("keyraft_log_since_snapshot_bytes", "Bytes of log applied since the last snapshot.", n.folder.adapter.bytes.Load()),
+	}, slices.Concat(n.storeReadings(), n.clockReadings(), n.spaceReadings(), n.scrubber.scrubReadings(), n.folder.fileReadings())...)
 }
 
-func (c *collector) store() []reading {
-	s := c.node.fsm.Stats()
+func (n *Node) storeReadings() []reading {
+	s := n.fsm.Stats()
 	return []reading{
 		gaugeReading("keyraft_store_disk_bytes", "Size of the state on disk.", s.DiskBytes),
 		gaugeReading("keyraft_store_memtable_bytes", "Changes of the state that are not flushed yet.", s.MemTableBytes),
@@ -158,7 +157,7 @@ func (c *collector) Describe(to chan<- *prometheus.Desc) {
 
 // Collect sends the current values of the node's metrics to Prometheus.
 func (c *collector) Collect(to chan<- prometheus.Metric) {
-	for _, r := range c.readAll() {
+	for _, r := range c.node.readings() {
 		to <- prometheus.MustNewConstMetric(c.descs[r.name], r.kind, r.value)
 	}
 }
@@ -167,26 +166,27 @@ func (c *collector) Collect(to chan<- prometheus.Metric) {
 func (n *Node) clockReadings() []reading {
 	return []reading{
 		gaugeReading("keyraft_clock_wrong", "1 while this node serves no requests, because its clock or the cluster time is wrong.", boolToInt(n.CheckClock() != nil)),
-		gaugeReading("keyraft_clock_offset_seconds", "How far this node's clock is certainly ahead of the voters' median; negative if it is behind.", float64(n.readClock().offset)/1000),
+		gaugeReading("keyraft_clock_offset_seconds", "How far this node's clock is certainly ahead of the voters' median; negative if it is behind.", float64(n.clock.Read().Offset)/1000),
 	}
 }
 
 // spaceReadings returns the metrics of the disk reserve.
 func (n *Node) spaceReadings() []reading {
+	ballast, refusals := n.space.Stats()
 	return []reading{
-		gaugeReading("keyraft_disk_watermark", "Watermarks that this node's disk has passed: 0, 1 (storage.low_space) or 2 (storage.full_space).", n.space.own.Load()),
-		gaugeReading("keyraft_disk_quorum_watermark", "The lowest watermark that a majority of the voters has; it limits the writes of the whole cluster.", n.space.quorum.Load()),
-		gaugeReading("keyraft_disk_ballast_bytes", "Size of the ballast file.", n.space.ballast.Load()),
-		counterReading("keyraft_disk_refused_writes_total", "Writes that this node refused for lack of disk space.", n.space.refusals.Load()),
+		gaugeReading("keyraft_disk_watermark", "Watermarks that this node's disk has passed: 0, 1 (storage.low_space) or 2 (storage.full_space).", n.space.OwnLevel()),
+		gaugeReading("keyraft_disk_quorum_watermark", "The lowest watermark that a majority of the voters has; it limits the writes of the whole cluster.", n.space.QuorumLevel()),
+		gaugeReading("keyraft_disk_ballast_bytes", "Size of the ballast file.", ballast),
+		counterReading("keyraft_disk_refused_writes_total", "Writes that this node refused for lack of disk space.", refusals),
 	}
 }
 
 // fileReadings returns the metrics of the files beside the state.
-func (n *Node) fileReadings() []reading {
-	logBytes, _ := n.store.Size() // the scrub reports a missing file
+func (d *folder) fileReadings() []reading {
+	logBytes, _ := d.store.Size() // the scrub reports a missing file
 	var snapshotBytes int64
-	for _, id := range n.snapshots.listFolders() {
-		if info, err := os.Stat(filepath.Join(n.snapshots.dir, id, snapshotData)); err == nil {
+	for _, id := range d.snapshots.listFolders() {
+		if info, err := os.Stat(filepath.Join(d.snapshots.dir, id, snapshotData)); err == nil {
 			snapshotBytes += info.Size()
 		}
 	}

@@ -1,7 +1,7 @@
 // Package cluster runs one node of a Raft cluster. It stores the log, forwards commands to the leader,
 // confirms that reads are fresh, and manages membership.
 //
-// Rules R1–R20 in docs/internals/architecture.md work around known problems of the raft library. Heartbeats are never
+// The rules in docs/internals/architecture.md work around known problems of the raft library. Heartbeats are never
 // asynchronous (package transport). The package has its own read index (readindex.go). Each term starts with
 // a command (leader.go). State, snapshot and log are reconciled at startup (reconcile.go). All durable stores
 // share one storage.Latch.
@@ -27,8 +27,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc"
 
-	"github.com/keyraft/keyraft/cluster/logstore"
-	"github.com/keyraft/keyraft/cluster/transport"
+	"github.com/keyraft/keyraft/cluster/clock"
+	"github.com/keyraft/keyraft/cluster/space"
 	"github.com/keyraft/keyraft/fsm"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -68,7 +68,7 @@ type Config struct {
 	WriteTimeout     time.Duration // for one proposal, including retries; 0: 5 s
 
 	Storage    storage.Options
-	Reserve    Reserve
+	Reserve    space.Reserve // needs Disk
 	ScrubEvery time.Duration // how often all stored data is verified; 0: 12 h
 	Jobs       []Job
 	Topics     map[string]Topic
@@ -110,71 +110,91 @@ type JoinPlan struct {
 	MemberHost    string // host of the member's API, for advice in errors; optional
 }
 
-// Node is one member of a cluster.
+// Node is one member of a cluster. It opens, runs and closes the parts that do the work.
 type Node struct {
-	cfg  Config
-	id   *identity
-	keys *seal.Keyring
-	log  *slog.Logger
+	*env
+	clock        *clock.Clock
+	space        *space.Guard
+	health       *leaderHealth
+	group        *group
+	folder       *folder
+	integrity    *integrity
+	reader       *reader
+	batcher      *batcher
+	forwarder    *forwarder
+	writer       *writer
+	handover     *handover
+	timekeeper   *timekeeper
+	snapshotter  *snapshotter
+	scrubber     *scrubber
+	backups      *backups
+	gossiper     *gossiper
+	certificates *certificates
+	removal      *removal
+	locator      *locator
+	membership   *membership
+	admission    *admission
+	leader       *leader
 
-	fsm       *fsm.FSM
-	adapter   *adapter
-	store     *logstore.Store
-	snapshots *snapshots
-	logs      *watchedLog
-	latch     *storage.Latch
-	mux       *transport.Mux
-	transport *transport.RaftTransport
-	raft      *raft.Raft
-	grpc      *grpc.Server
-	peers     *peers
-	pools     pools
-
-	progress   *progress
-	leadership *leadership
-	reader     *reader
-	batcher    *batcher
-	forward    *forwarder
-	metrics    *metrics
-	timers     timers
-	units      units
-	clocks     clockVotes
-	space      diskSpace
-	scrub      scrubState
-	digests    digests
-
-	confirmedAt  atomic.Int64  // progress.sinceStart when the last confirmed read index was requested; 0: none
-	joinedAt     atomic.Uint64 // log index of this node's Join command
-	nonce        atomic.Uint64
-	logThrottle  logThrottle
-	failedStarts atomic.Int32
-	healthySince sync.Map // raft.ServerID → time.Duration
-	restoring    sync.Mutex
-	removed      atomic.Bool
-
-	// voting is full while a node is promoted, or demoted and removed. Its holder waits for other nodes, and a
-	// wait for a mutex would stop the fake clock of tests.
-	voting chan struct{}
-
-	installingBackup atomic.Bool   // a follower may hold the restored state before this leader does
-	committedEpoch   atomic.Uint64 // no view up to this epoch waits in awaitRestoreCommit
-
-	instance  string // random for each start; tells this process from a copy with the same identity
-	chains    chainHistory
-	addrs     addressBook
-	health    leaderHealth
-	rejoining atomic.Pointer[rejoinPlan] // set until this node has caught up after it set its data aside
-	planning  sync.Mutex                 // guards rejoinFile
-
-	ctx      context.Context
-	cancel   context.CancelFunc
-	spawning sync.Mutex // guards stopped, so that no goroutine starts after wg.Wait
-	stopped  bool
-	wg       sync.WaitGroup
+	grpc     *grpc.Server
+	joinedAt atomic.Uint64 // log index of this node's Join command
 	closing  sync.Once
 	ended    chan struct{} // closed when Close or Kill is done
 	closed   error
 	stopping raft.Future // raft's first Shutdown future; later futures do not wait
+}
+
+// newNode connects the parts of a node, and opens nothing. Each part holds only parts that come before it.
+func newNode(cfg Config) *Node {
+	e := &env{
+		cfg: cfg, keys: cfg.Keyring, log: cfg.Logger, instance: rand.Text(),
+		progress: newProgress(), metrics: newMetrics(cfg.Registerer), timers: timers{new(sync.Pool)},
+	}
+	e.ctx, e.cancel = context.WithCancel(context.Background())
+	n := &Node{env: e, health: &leaderHealth{}, ended: make(chan struct{})}
+	n.clock = clock.New(cfg.NodeID, cfg.Now, func() []string { return n.group.voterIDs() })
+	n.space = &space.Guard{
+		Dir: cfg.DataDir, Reserve: cfg.Reserve, Disk: cfg.Disk, Logger: cfg.Logger,
+		ShouldLog: func(what string) bool { return e.logThrottle.shouldLog(what, "failed", time.Now()) },
+	}
+	n.group = &group{env: e, clock: n.clock, leadership: newLeadership(), ownStatus: n.peerStatus, handlerOf: n.topicHandler}
+	n.folder = &folder{env: e}
+	n.integrity = &integrity{env: e, group: n.group, folder: n.folder}
+	n.reader = &reader{env: e, clock: n.clock, health: n.health, group: n.group, integrity: n.integrity}
+	n.batcher = &batcher{
+		env: e, clock: n.clock, group: n.group,
+		queue: newQueue(), slots: make(chan struct{}, inFlight), last: time.Now(),
+	}
+	n.forwarder = &forwarder{env: e, group: n.group, queue: newQueue()}
+	n.writer = &writer{
+		env: e, space: n.space, group: n.group, batcher: n.batcher, forwarder: n.forwarder,
+		units: units{new(sync.Pool)},
+	}
+	n.handover = &handover{env: e, space: n.space, health: n.health, group: n.group, batcher: n.batcher}
+	n.timekeeper = &timekeeper{
+		env: e, clock: n.clock, space: n.space, group: n.group, reader: n.reader, batcher: n.batcher, handover: n.handover,
+	}
+	n.snapshotter = &snapshotter{env: e, space: n.space, group: n.group, folder: n.folder, handover: n.handover}
+	n.scrubber = &scrubber{
+		env: e, group: n.group, folder: n.folder, integrity: n.integrity, batcher: n.batcher, snapshotter: n.snapshotter,
+	}
+	n.backups = &backups{env: e, clock: n.clock, space: n.space, group: n.group, reader: n.reader, batcher: n.batcher}
+	n.gossiper = &gossiper{env: e, group: n.group, reader: n.reader, writer: n.writer}
+	n.certificates = &certificates{env: e, clock: n.clock, group: n.group, reader: n.reader, writer: n.writer}
+	n.removal = &removal{env: e, group: n.group}
+	n.locator = &locator{env: e, group: n.group, integrity: n.integrity, reader: n.reader, removal: n.removal}
+	n.membership = &membership{
+		env: e, group: n.group, writer: n.writer, handover: n.handover, gossiper: n.gossiper, removal: n.removal, locator: n.locator,
+		voting: make(chan struct{}, 1),
+	}
+	n.admission = &admission{
+		env: e, clock: n.clock, group: n.group, reader: n.reader, writer: n.writer, certificates: n.certificates, removal: n.removal,
+	}
+	n.leader = &leader{
+		env: e, clock: n.clock, group: n.group, batcher: n.batcher, writer: n.writer, handover: n.handover, timekeeper: n.timekeeper,
+		jobs: n.leaderJobs,
+	}
+	return n
 }
 
 var errStopped = errors.New("this node is stopping")
@@ -216,19 +236,10 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	if err := cfg.applyDefaults(); err != nil {
 		return nil, err
 	}
-	n := &Node{
-		cfg: cfg, keys: cfg.Keyring, log: cfg.Logger,
-		progress: newProgress(), leadership: newLeadership(), metrics: newMetrics(cfg.Registerer),
-		ended: make(chan struct{}), voting: make(chan struct{}, 1),
-		timers: timers{new(sync.Pool)}, units: units{new(sync.Pool)},
-	}
+	n := newNode(cfg)
 	for _, j := range n.leaderJobs() {
 		n.metrics.jobFailures.WithLabelValues(j.Name) // export the series from the start
 	}
-	n.ctx, n.cancel = context.WithCancel(context.Background())
-	n.instance = rand.Text()
-	n.reader = &reader{node: n}
-	n.batcher, n.forward = newBatcher(n), newForwarder(n)
 	if err := n.open(ctx); err != nil {
 		if closed := n.release(); !errors.Is(closed, storage.ErrBroken) { // a broken store repeats the cause
 			err = errors.Join(err, closed)
@@ -242,29 +253,29 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 // run starts the node's background loops.
 func (n *Node) run() {
 	for _, loop := range []func(context.Context){
-		n.watchLeader, n.leaderLoop, n.batcher.run, n.forward.run, n.freshnessLoop, n.snapshotLoop, n.announceLoop, n.gossipLoop, n.gossipKeyLoop, n.watchRemoved, n.renewLoop,
+		n.group.watchLeader, n.leader.leaderLoop, n.batcher.run, n.forwarder.run, n.reader.freshnessLoop,
+		n.snapshotter.snapshotLoop, n.membership.announceLoop, n.gossiper.gossipLoop, n.gossiper.gossipKeyLoop,
+		n.removal.watchRemoved, n.certificates.renewLoop, n.timekeeper.clockLoop, n.integrity.compareLoop,
+		n.folder.noteAppliedLoop, n.integrity.finishRejoin, n.locator.searchLoop, n.reader.runGatherer,
 	} {
 		n.wg.Go(func() { loop(n.ctx) })
 	}
-	for _, loop := range []func(context.Context){n.clockLoop, n.compareLoop, n.noteAppliedLoop, n.finishRejoin, n.searchLoop, n.reader.runGatherer} {
-		n.wg.Go(func() { loop(n.ctx) })
-	}
-	n.wg.Go(func() { n.spaceLoop(n.ctx) })
-	n.startScrub()
+	n.wg.Go(func() { n.space.Run(n.ctx, n.id.NodeID, n.group.voterIDs) })
+	n.scrubber.startScrub()
 	n.servePeers()
 	n.electSingleVoter()
 }
 
 // electSingleVoter starts an election at once if this node is the only voter, skipping the election timeout.
 func (n *Node) electSingleVoter() {
-	voters, err := n.raftVoters()
-	if err != nil || len(voters) != 1 || string(voters[0].ID) != n.id.NodeID || n.rejoining.Load() != nil {
+	voters, err := n.group.voters()
+	if err != nil || len(voters) != 1 || string(voters[0].ID) != n.id.NodeID || n.integrity.rejoining.Load() != nil {
 		return
 	}
 	n.wg.Go(func() {
 		var answer raft.TimeoutNowResponse
-		err := n.transport.TimeoutNow(voters[0].ID, n.transport.LocalAddr(), &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{
-			ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.id.NodeID), Addr: []byte(n.transport.LocalAddr()),
+		err := n.group.transport.TimeoutNow(voters[0].ID, n.group.transport.LocalAddr(), &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{
+			ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.id.NodeID), Addr: []byte(n.group.transport.LocalAddr()),
 		}}, &answer)
 		if err != nil {
 			n.log.Debug("cannot start an election early; the single voter waits for its election timeout", "error", err)
@@ -274,10 +285,10 @@ func (n *Node) electSingleVoter() {
 
 // CheckReady returns nil if this node can serve requests, or an error with the reason.
 func (n *Node) CheckReady() error {
-	if n.removed.Load() {
+	if n.removal.removed.Load() {
 		return ErrRemoved
 	}
-	if err := n.latch.Err(); err != nil {
+	if err := n.folder.latch.Err(); err != nil {
 		return err
 	}
 	if err := n.checkOwnData(); err != nil {
@@ -313,7 +324,7 @@ func (n *Node) AwaitReady(ctx context.Context) error {
 }
 
 // HasLeader reports whether this node knows a leader. Writes require a leader.
-func (n *Node) HasLeader() bool { id, _ := n.currentLeader(); return id != "" }
+func (n *Node) HasLeader() bool { return n.group.hasLeader() }
 
 // ID returns this node's ID.
 func (n *Node) ID() string { return n.id.NodeID }
@@ -322,7 +333,7 @@ func (n *Node) ID() string { return n.id.NodeID }
 func (n *Node) ClusterID() string { return n.id.ClusterID }
 
 // ClusterAddr returns the advertised address of the cluster port.
-func (n *Node) ClusterAddr() string { return n.mux.Addr().String() }
+func (n *Node) ClusterAddr() string { return n.group.ownAddr() }
 
 // Keyring returns the keys that encrypt secrets at rest.
 func (n *Node) Keyring() *seal.Keyring { return n.keys }
@@ -332,3 +343,15 @@ func (n *Node) FSM() *fsm.FSM { return n.fsm }
 
 // LocalView returns this node's current state, without checking whether it lags behind the leader.
 func (n *Node) LocalView() *state.View { return n.fsm.View() }
+
+// CheckClock returns a clock.ErrWrong that says what to do, if this node's clock or the cluster time is wrong.
+func (n *Node) CheckClock() error { return n.clock.Check(n.fsm.View().Clock()) }
+
+// ClockReset returns the command that sets the cluster time back. See clock.Clock.Reset.
+func (n *Node) ClockReset() (*command.ResetClock, error) { return n.clock.Reset(n.fsm.View().Clock()) }
+
+// CheckSpace returns an error that says which writes this node refuses for lack of disk space, or nil.
+func (n *Node) CheckSpace() error { return n.space.Check() }
+
+// AdmitPasswordCheck returns a space.ErrNoSpace if the disks are too full to count a wrong password.
+func (n *Node) AdmitPasswordCheck() error { return n.space.AdmitPasswordCheck() }

@@ -21,6 +21,8 @@ type progress struct {
 	moved   chan struct{} // closed when the head or the epoch moves
 	last    atomic.Int64  // when the last entry was applied, nanoseconds since start
 	began   time.Time
+
+	confirmedAt atomic.Int64 // sinceStart when the last confirmed read index was requested; 0: none
 }
 
 func newProgress() *progress {

@@ -28,33 +28,33 @@ func (n *Node) open(ctx context.Context) error {
 	if err := CheckDataFolder(n.cfg.DataDir); err != nil {
 		return err
 	}
-	n.updateOwnLevel(false) // on a full disk, the start needs the space of the ballast
+	n.space.UpdateOwnLevel(false) // on a full disk, the start needs the space of the ballast
 	if err := n.initIdentity(ctx); err != nil {
 		return err
 	}
 	if err := n.openCheckedStores(); err != nil {
 		return err
 	}
-	if n.wasRemoved() {
+	if n.removal.wasRemoved() {
 		return ErrRemoved
 	}
 	if err := n.openPort(); err != nil {
 		return err
 	}
 	config := n.raftConfig()
-	if err := n.reconcileStores(config); err != nil {
+	if err := n.folder.reconcileStores(config); err != nil {
 		return err
 	}
 	if c, ok := n.fsm.View().Cluster(); ok && c.GetId() != n.id.ClusterID {
 		return n.dataFolderError("the state belongs to cluster %s, but %s to cluster %s", c.GetId(), identityFile, n.id.ClusterID)
 	}
-	if err := n.claimFolder(); err != nil {
+	if err := n.folder.claimFolder(); err != nil {
 		return err
 	}
-	n.committedEpoch.Store(max(n.fsm.View().Epoch(), 1)) // a leader confirms this state before it is served
-	n.chains.forget()                                    // a snapshot may have replaced the state
-	n.chains.record(pointOf(n.fsm.View()))
-	if err := n.prepareRejoin(config); err != nil {
+	n.reader.committedEpoch.Store(max(n.fsm.View().Epoch(), 1)) // a leader confirms this state before it is served
+	n.integrity.chains.forget()                                 // a snapshot may have replaced the state
+	n.integrity.chains.record(pointOf(n.fsm.View()))
+	if err := n.integrity.prepareRejoin(config); err != nil {
 		return err
 	}
 	if n.pendingBootstrap() {
@@ -62,12 +62,13 @@ func (n *Node) open(ctx context.Context) error {
 			return err
 		}
 	}
+	logs := guardedLog{watchedLog: n.folder.logs, store: n.folder.store, fsm: n.fsm, space: n.space, integrity: n.integrity}
 	var err error
-	n.raft, err = raft.NewRaft(config, n.adapter, guardedLog{n.logs, n}, n.store.StableStore(), n.snapshots, n.transport)
+	n.group.raft, err = raft.NewRaft(config, n.folder.adapter, logs, n.folder.store.StableStore(), n.folder.snapshots, n.group.transport)
 	if err != nil {
 		return fmt.Errorf("start raft: %w", err)
 	}
-	n.transport.Attach(n.raft)
+	n.group.transport.Attach(n.group.raft)
 	return nil
 }
 
@@ -84,7 +85,7 @@ func (n *Node) initIdentity(ctx context.Context) error {
 		if n.id.NodeID != n.cfg.NodeID {
 			return fmt.Errorf("the data folder belongs to node %q, not to %q: set --node-id %s, or give another --data-dir", n.id.NodeID, n.cfg.NodeID, n.id.NodeID)
 		}
-		return n.checkLogFile()
+		return n.folder.checkLogFile()
 	}
 	switch {
 	case n.cfg.Bootstrap != nil:
@@ -109,25 +110,25 @@ func (n *Node) initIdentity(ctx context.Context) error {
 }
 
 func (n *Node) openStores(salvage bool) error {
-	n.latch = storage.NewLatch(n.haltForStore)
+	n.folder.latch = storage.NewLatch(n.haltForStore)
 	logs := logstore.Options{
-		Latch: n.latch, Stall: n.cfg.Storage.Stall, Logger: raftLogger(n.log),
+		Latch: n.folder.latch, Stall: n.cfg.Storage.Stall, Logger: raftLogger(n.log),
 		Observe: n.observeDisk,
 		Fault:   n.cfg.LogFault,
 		Salvage: salvage,
 	}
 	var err error
-	if n.store, err = logstore.Open(filepath.Join(n.cfg.DataDir, logFile), logs); err != nil {
+	if n.folder.store, err = logstore.Open(filepath.Join(n.cfg.DataDir, logFile), logs); err != nil {
 		return err
 	}
 	files, err := logstore.NewSnapshots(n.cfg.DataDir, 2, logs)
 	if err != nil {
 		return err
 	}
-	n.snapshots = &snapshots{SnapshotStore: files, dir: filepath.Join(n.cfg.DataDir, snapshotsDir), clusterID: n.id.ClusterID}
-	n.logs = &watchedLog{LogStore: n.store.LogStore(), halt: n.cfg.Fatal}
+	n.folder.snapshots = &snapshots{SnapshotStore: files, dir: filepath.Join(n.cfg.DataDir, snapshotsDir), clusterID: n.id.ClusterID}
+	n.folder.logs = &watchedLog{LogStore: n.folder.store.LogStore(), halt: n.cfg.Fatal}
 	o := n.cfg.Storage
-	o.Latch, o.Logger = n.latch, n.log
+	o.Latch, o.Logger = n.folder.latch, n.log
 	n.fsm, err = fsm.Open(fsm.Config{
 		Dir: filepath.Join(n.cfg.DataDir, "state"), Storage: o, Halt: n.haltForStore, Observe: n.observeView, Logger: n.log,
 	})
@@ -135,48 +136,51 @@ func (n *Node) openStores(salvage bool) error {
 		return err
 	}
 	n.progress.observeView(n.fsm.View())
-	n.adapter = &adapter{fsm: n.fsm, log: n.logs, halt: n.cfg.Fatal, now: n.cfg.Now, before: n.cfg.BeforeApply, chains: &n.chains, checkRoom: n.checkRoom, applied: n.captureState}
+	n.folder.adapter = &adapter{
+		fsm: n.fsm, log: n.folder.logs, halt: n.cfg.Fatal, now: n.cfg.Now, before: n.cfg.BeforeApply,
+		chains: &n.integrity.chains, space: n.space, applied: n.scrubber.captureState,
+	}
 	return nil
 }
 
 // observeView wakes goroutines that wait for the new state v and checks whether this node was removed from
 // the cluster. The state machine calls it after every change, so it must not block.
 func (n *Node) observeView(v *state.View) {
-	n.chains.record(pointOf(v))
+	n.integrity.chains.record(pointOf(v))
 	n.progress.observeView(v)
-	if row, ok := v.Node(n.id.NodeID); ok && row.GetRemoved() && hasSerial(row, n.certSerial()) && !n.removed.Load() {
-		n.noteRemoved()
+	if row, ok := v.Node(n.id.NodeID); ok && row.GetRemoved() && hasSerial(row, n.id.certSerial()) && !n.removal.removed.Load() {
+		n.removal.noteRemoved()
 	}
 }
 
 func (n *Node) openPort() error {
 	var err error
-	n.mux, err = transport.Listen(transport.Config{
+	n.group.mux, err = transport.Listen(transport.Config{
 		BindAddr: n.cfg.BindAddr, AdvertiseAddr: n.cfg.AdvertiseAddr, ClusterID: n.id.ClusterID,
-		Certificate: n.tlsCertificate, Authorities: n.caPool, Check: n.checkPeer,
+		Certificate: n.id.tlsCertificate, Authorities: n.id.caPool, Check: n.checkPeer,
 		Logger: n.log, Dial: n.cfg.Dial, Listen: n.cfg.Listen, Lookup: n.cfg.Lookup, Now: n.cfg.Now,
 	})
 	if err != nil {
 		return err
 	}
-	n.peers = newPeers(n.mux, &n.addrs)
+	n.group.peers = newPeers(n.group.mux, &n.group.addrs)
 	// Disable pipelining. In raft v1.8.0, the pipeline deadlocks if a connection breaks with three appends in
 	// flight. The follower then receives only heartbeats for the rest of the term. One append carries 64
 	// entries.
-	n.transport, err = transport.NewRaft(n.mux.RaftLayer(), transport.RaftConfig{
-		Logger: raftLogger(n.log), MaxInFlight: 1, Route: n.routeRaft, Ballot: n.mayVoteFor, LeaderTimeout: n.rejoinLeaderTimeout,
-		Room: n.admitFromLeader,
+	n.group.transport, err = transport.NewRaft(n.group.mux.RaftLayer(), transport.RaftConfig{
+		Logger: raftLogger(n.log), MaxInFlight: 1, Route: n.locator.routeRaft, Ballot: n.integrity.mayVoteFor, LeaderTimeout: n.integrity.rejoinLeaderTimeout,
+		Room: n.space.AdmitFromLeader,
 	})
 	return err
 }
 
 // servePeers starts serving gRPC and join requests from other nodes. Raft must be running.
 func (n *Node) servePeers() {
-	listener, creds := n.mux.ListenerForGRPC()
+	listener, creds := n.group.mux.ListenerForGRPC()
 	n.grpc = grpc.NewServer(append(transport.ServerOptions(), grpc.Creds(creds))...)
 	peer.RegisterPeerServer(n.grpc, &server{node: n})
 	n.wg.Go(func() { _ = n.grpc.Serve(listener) })
-	n.wg.Go(func() { n.acceptJoins(n.mux.JoinListener()) })
+	n.wg.Go(func() { n.admission.acceptJoins(n.group.mux.JoinListener()) })
 }
 
 func (n *Node) raftConfig() *raft.Config {

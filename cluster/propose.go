@@ -5,22 +5,39 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"net/http"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/keyraft/keyraft/cluster/space"
 	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/internal/net/member"
 )
 
 // retryPause is the delay before a proposal is retried. A leader change ends the delay early.
 const retryPause = 50 * time.Millisecond
 
+// writer commits this node's commands: through the batcher on the leader, and through the forwarder elsewhere.
+type writer struct {
+	*env
+	space     *space.Guard
+	group     *group
+	batcher   *batcher
+	forwarder *forwarder
+
+	units units
+}
+
 // Propose commits a command through the leader and waits until this node has applied it, so that the caller
 // can read its own write. It retries with the same idempotency key until ctx ends or the write times out. See
 // command.Propose for the errors.
 func (n *Node) Propose(ctx context.Context, c command.Command) (command.Result, error) {
-	if err := n.admitWrite(c); err != nil {
+	return n.writer.propose(ctx, c)
+}
+
+func (w *writer) propose(ctx context.Context, c command.Command) (command.Result, error) {
+	view := w.fsm.View()
+	if err := w.space.AdmitWrite(view, c); err != nil {
 		return command.Result{}, err
 	}
 	idem, ok := command.KeyFrom(ctx)
@@ -29,7 +46,7 @@ func (n *Node) Propose(ctx context.Context, c command.Command) (command.Result, 
 			return command.Result{}, fmt.Errorf("generate an idempotency key: %w", err)
 		}
 	}
-	level := n.fsm.View().Counters().Level
+	level := view.Counters().Level
 	if err := checkCommandLevel(c, level); err != nil {
 		return command.Result{}, err
 	}
@@ -37,12 +54,12 @@ func (n *Node) Propose(ctx context.Context, c command.Command) (command.Result, 
 	if err != nil {
 		return command.Result{}, err
 	}
-	results, err := n.commitWithRetry(ctx, tenantOf(c), callerOf(c), 1, envelope)
+	results, err := w.commitWithRetry(ctx, tenantOf(c), callerOf(c), 1, envelope)
 	if errors.Is(err, errNotApplied) && results[0].Reject == command.Accepted && isAnsweredByResult(c) {
 		return results[0], nil
 	}
 	if errors.Is(err, errNotApplied) {
-		n.metrics.givenUp.WithLabelValues(outcomeUnknown).Inc()
+		w.metrics.givenUp.WithLabelValues(outcomeUnknown).Inc()
 		return command.Result{}, command.ErrOutcomeUnknown
 	}
 	if err != nil {
@@ -61,7 +78,7 @@ func checkCommandLevel(c command.Command, level uint64) error {
 		return nil
 	}
 	if need := command.LevelOf(c); need > max(level, 1) {
-		return newRefusal(http.StatusConflict, "feature_level",
+		return member.Refuse(member.Conflict, "feature_level",
 			"this change needs feature level %d, but the cluster is at level %d; upgrade every node first", need, level)
 	}
 	return nil
@@ -117,24 +134,24 @@ const (
 	callerFollower    = "\x00follower" // a follower's batch can hold revocations
 )
 
-func (n *Node) commitWithRetry(ctx context.Context, tenant, caller string, count int, envelopes []byte) ([]command.Result, error) {
+func (w *writer) commitWithRetry(ctx context.Context, tenant, caller string, count int, envelopes []byte) ([]command.Result, error) {
 	begun := time.Now()
 	maybe := false
 	epoch := uint64(0)
-	if n.confirmedAt.Load() != 0 { // before that, the state may still be replayed
-		epoch = n.fsm.View().Epoch()
+	if w.progress.confirmedAt.Load() != 0 { // before that, the state may still be replayed
+		epoch = w.fsm.View().Epoch()
 	}
-	changed := n.leadership.nextChange()
-	u := n.units.get(tenant, epoch, count, envelopes)
+	changed := w.group.leadership.nextChange()
+	u := w.units.get(tenant, epoch, count, envelopes)
 	u.caller = caller
-	out, ended, here := n.submitProposal(u)
+	out, ended, here := w.submitProposal(u)
 	if ended && here && out.err == nil {
-		n.units.put(u)
+		w.units.put(u)
 	}
-	if ended && out.err == nil && n.progress.waitBriefly(&n.timers, lastResultIndex(out)) {
+	if ended && out.err == nil && w.progress.waitBriefly(&w.timers, lastResultIndex(out)) {
 		return out.results, nil
 	}
-	ctx, cancel := n.withTimeout(ctx, n.cfg.WriteTimeout-time.Since(begun))
+	ctx, cancel := w.withTimeout(ctx, w.cfg.WriteTimeout-time.Since(begun))
 	defer cancel()
 	for {
 		if !ended {
@@ -143,7 +160,7 @@ func (n *Node) commitWithRetry(ctx context.Context, tenant, caller string, count
 		switch {
 		case out.err == nil:
 			// The command is committed. Wait only so that the caller can read its own write.
-			if index := lastResultIndex(out); n.progress.wait(ctx, index) != nil && n.fsm.View().Index() < index {
+			if index := lastResultIndex(out); w.progress.wait(ctx, index) != nil && w.fsm.View().Index() < index {
 				return out.results, errNotApplied
 			}
 			return out.results, nil
@@ -155,18 +172,18 @@ func (n *Node) commitWithRetry(ctx context.Context, tenant, caller string, count
 		select {
 		case <-ctx.Done():
 			if maybe {
-				n.metrics.givenUp.WithLabelValues(outcomeUnknown).Inc()
+				w.metrics.givenUp.WithLabelValues(outcomeUnknown).Inc()
 				return nil, command.ErrOutcomeUnknown
 			}
-			n.metrics.givenUp.WithLabelValues(outcomeNotDone).Inc()
+			w.metrics.givenUp.WithLabelValues(outcomeNotDone).Inc()
 			return nil, command.ErrUnavailable
 		case <-changed:
 		case <-time.After(retryPause):
 		}
-		changed = n.leadership.nextChange()
+		changed = w.group.leadership.nextChange()
 		u = newUnit(tenant, epoch, count, envelopes)
 		u.caller = caller
-		out, ended, _ = n.submitProposal(u)
+		out, ended, _ = w.submitProposal(u)
 	}
 }
 
@@ -184,27 +201,27 @@ func epochChangedResults(count int) []command.Result {
 
 // submitProposal queues a proposal and waits briefly for its outcome. If `ended` is false, the outcome has
 // not arrived yet and the caller must use awaitOutcome. `here` is true if this node is the leader.
-func (n *Node) submitProposal(u *unit) (out outcome, ended, here bool) {
-	q := n.forward.queue
-	if here = n.isLeader(); here {
-		q = n.batcher.queue
+func (w *writer) submitProposal(u *unit) (out outcome, ended, here bool) {
+	q := w.forwarder.queue
+	if here = w.group.isLeader(); here {
+		q = w.batcher.queue
 	}
 	if !q.push(u) {
 		return outcome{err: errNotDone}, true, here
 	}
-	out, ended = receiveBriefly(&n.timers, u.done)
+	out, ended = receiveBriefly(&w.timers, u.done)
 	return out, ended, here
 }
 
 // proposeAsLeader commits one command directly, bypassing the proposal queue. A newly elected leader can use
 // it before it accepts ordinary writes.
-func (n *Node) proposeAsLeader(c command.Command) error {
+func (b *batcher) proposeAsLeader(c command.Command) error {
 	envelope, err := command.Encode(c, command.Key{}, [8]byte{}, false)
 	if err != nil {
 		return err
 	}
 	u := newUnit("", 0, 1, envelope)
-	f := n.raft.Apply(n.batcher.buildEntry([]*unit{u}, n.fsm.View().Epoch()), enqueueWait)
+	f := b.group.raft.Apply(b.buildEntry([]*unit{u}, b.fsm.View().Epoch()), enqueueWait)
 	done := make(chan error, 1)
 	go awaitFuture(f, done) // raft may never respond during shutdown
 	select {
@@ -212,7 +229,7 @@ func (n *Node) proposeAsLeader(c command.Command) error {
 		if err != nil {
 			return err
 		}
-	case <-n.ctx.Done():
+	case <-b.ctx.Done():
 		return errStopped
 	}
 	results, _ := f.Response().([]command.Result)

@@ -27,7 +27,9 @@ func TestNoCommandBeforeEveryNodeKnowsIt(t *testing.T) {
 	require.NoError(t, err)
 	for _, c := range []command.Command{&command.ResetClock{To: 1}, audited} {
 		var refused *member.RefusedError
-		_, err := (&Node{fsm: f}).Propose(t.Context(), c)
+		n := newNode(Config{})
+		n.fsm = f
+		_, err := n.Propose(t.Context(), c)
 		require.ErrorAs(t, err, &refused, "%T", c)
 		assert.Equal(t, "feature_level", refused.Code, "%T", c)
 	}

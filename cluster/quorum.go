@@ -32,24 +32,24 @@ type quorum struct {
 
 // confirmTerm checks that a majority of the voters, including this node, is in the given term. Each voter
 // that counts has read its term after this call began.
-func (n *Node) confirmTerm(ctx context.Context, voters []raft.Server, term uint64) error {
-	q := &n.reader.quorum
-	begun := n.progress.sinceStart()
+func (r *reader) confirmTerm(ctx context.Context, voters []raft.Server, term uint64) error {
+	q := &r.quorum
+	begun := r.progress.sinceStart()
 	if q.term == term && q.resume <= begun && begun < q.until && slices.Equal(q.voters, voters) {
-		if n.confirmWithFastest(q) {
+		if r.confirmWithFastest(q) {
 			return nil
 		}
 		// A node of an older version answers a term query behind its disk, but a full round at once. The next
 		// full round could choose that node again.
-		q.resume = n.progress.sinceStart() + quorumLife
+		q.resume = r.progress.sinceStart() + quorumLife
 	}
 	q.term = 0
-	begun = n.progress.sinceStart()
-	fastest, err := n.confirmQuorum(ctx, voters, term)
+	begun = r.progress.sinceStart()
+	fastest, err := r.confirmQuorum(ctx, voters, term)
 	if err != nil {
 		return err
 	}
-	now := n.progress.sinceStart()
+	now := r.progress.sinceStart()
 	q.voters = voters
 	q.fastest = fastest
 	q.term = term
@@ -62,7 +62,7 @@ func (n *Node) confirmTerm(ctx context.Context, voters []raft.Server, term uint6
 const maxStuckQueries = 8
 
 // confirmWithFastest reports whether each of the quorum's voters confirms the term in time.
-func (n *Node) confirmWithFastest(q *quorum) bool {
+func (r *reader) confirmWithFastest(q *quorum) bool {
 	if len(q.fastest) == 0 {
 		return true // this node is the only voter
 	}
@@ -73,8 +73,8 @@ func (n *Node) confirmWithFastest(q *quorum) bool {
 	confirmed := make(chan bool, len(q.fastest)) // new for each round, so that no late answer counts
 	for _, v := range q.fastest {
 		q.running.Add(1)
-		if !n.spawnTracked(func() {
-			got, err := n.transport.QueryTerm(v.ID, v.Address)
+		if !r.spawnTracked(func() {
+			got, err := r.group.transport.QueryTerm(v.ID, v.Address)
 			q.running.Add(-1)
 			confirmed <- err == nil && got == term
 		}) {

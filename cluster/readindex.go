@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/keyraft/keyraft/cluster/clock"
 	"github.com/keyraft/keyraft/cluster/peer"
 	"github.com/keyraft/keyraft/cluster/transport"
 	"github.com/keyraft/keyraft/fsm/command"
@@ -24,9 +25,16 @@ const roundTimeout = 2 * time.Second
 // reader asks the leader for the log index that linearizable reads must wait for (Raft's read index). All
 // callers that arrive while a query is running share the next query (docs/adr/0001).
 type reader struct {
-	node   *Node
-	quorum quorum
-	gather atomic.Pointer[gatherer] // nil while there is none
+	*env
+	clock     *clock.Clock
+	health    *leaderHealth
+	group     *group
+	integrity *integrity
+
+	nonce          atomic.Uint64
+	committedEpoch atomic.Uint64 // no view up to this epoch waits in awaitRestoreCommit
+	quorum         quorum
+	gather         atomic.Pointer[gatherer] // nil while there is none
 
 	mu      sync.Mutex
 	next    *round // the round that new requests join; nil if none is waiting
@@ -52,7 +60,7 @@ type readResult struct {
 func (r *reader) joinRound() (*round, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !r.running && !r.node.spawnTracked(r.runRounds) {
+	if !r.running && !r.spawnTracked(r.runRounds) {
 		return nil, errStopped
 	}
 	r.running = true
@@ -83,7 +91,7 @@ func (r *reader) runRounds() {
 	for waiting := 0; ; {
 		runtime.Gosched() // let runnable callers join this round
 		if g := r.gather.Load(); g != nil && waiting >= gatherFrom && !r.isOnlyVoter() {
-			g.wait(r.node.ctx)
+			g.wait(r.ctx)
 		}
 		r.mu.Lock()
 		now := r.next
@@ -96,8 +104,8 @@ func (r *reader) runRounds() {
 		}
 		r.mu.Unlock()
 		now.readResult = r.runRound()
-		r.node.metrics.readRounds.Inc()
-		r.node.metrics.reads.Add(float64(waiting))
+		r.metrics.readRounds.Inc()
+		r.metrics.reads.Add(float64(waiting))
 		close(now.done)
 	}
 }
@@ -107,13 +115,13 @@ const gatherFrom = 8
 
 // isOnlyVoter reports whether this node needed no other node for its last round. Such rounds cost too little
 // to wait for more readers.
-func (r *reader) isOnlyVoter() bool { return len(r.quorum.voters) == 1 && r.node.isLeader() }
+func (r *reader) isOnlyVoter() bool { return len(r.quorum.voters) == 1 && r.group.isLeader() }
 
 // runGatherer lets rounds wait for the requests that are ready on their sockets. It returns when ctx ends.
 func (r *reader) runGatherer(ctx context.Context) {
-	g, err := r.node.cfg.openGatherer()
+	g, err := r.cfg.openGatherer()
 	if err != nil {
-		r.node.log.Warn("cannot poll the network before confirming reads; expect more messages under load", "error", err)
+		r.log.Warn("cannot poll the network before confirming reads; expect more messages under load", "error", err)
 	}
 	if g == nil {
 		return
@@ -124,58 +132,58 @@ func (r *reader) runGatherer(ctx context.Context) {
 }
 
 func (r *reader) runRound() readResult {
-	ctx, cancel := context.WithTimeout(r.node.ctx, roundTimeout)
+	ctx, cancel := context.WithTimeout(r.ctx, roundTimeout)
 	defer cancel()
-	sent := r.node.progress.sinceStart()
-	index, err := r.node.readIndex(ctx)
+	sent := r.progress.sinceStart()
+	index, err := r.readIndex(ctx)
 	return readResult{index: index, sent: sent, err: err}
 }
 
 // readIndex asks the leader (possibly this node) which log index a linearizable read must wait for.
-func (n *Node) readIndex(ctx context.Context) (uint64, error) {
-	if n.isLeader() {
-		return n.confirmLead(ctx)
+func (r *reader) readIndex(ctx context.Context) (uint64, error) {
+	if r.group.isLeader() {
+		return r.confirmLead(ctx)
 	}
-	id, addr := n.currentLeader()
+	id, addr := r.group.currentLeader()
 	if id == "" {
 		return 0, command.ErrUnavailable
 	}
-	client, err := n.peers.clientFor(id, addr)
+	client, err := r.group.peers.clientFor(id, addr)
 	if err != nil {
 		return 0, err
 	}
-	ctx, cancel := n.whileLeading(ctx, id)
+	ctx, cancel := r.group.whileLeading(ctx, id)
 	defer cancel()
-	before := n.fsm.View()
-	sent := n.monotonic()
+	before := r.fsm.View()
+	sent := r.clock.Monotonic()
 	got, err := client.ReadIndex(ctx, &peer.ReadIndexRequest{AppliedIndex: before.Index(), AppliedTerm: before.Applied().Term})
-	n.health.noteAnswer(n.raft.CurrentTerm(), err)
+	r.health.noteAnswer(r.group.raft.CurrentTerm(), err)
 	if err != nil {
 		return 0, fmt.Errorf("ask the leader %s for a read index: %w", id, err)
 	}
-	n.clocks.record(id, got.GetClock(), sent, n.monotonic()) // a node never serves before it has compared its clock
-	return got.GetIndex(), n.compareWithLeader(before, got)
+	r.clock.Record(id, got.GetClock(), sent) // a node never serves before it has compared its clock
+	return got.GetIndex(), r.integrity.compareWithLeader(before, got)
 }
 
 // confirmLead returns the last applied log index after a majority of voters confirms that this node is still
 // the leader. The index therefore covers all acknowledged writes.
-func (n *Node) confirmLead(ctx context.Context) (uint64, error) {
-	if !n.awaitTermStart(ctx) {
+func (r *reader) confirmLead(ctx context.Context) (uint64, error) {
+	if !r.group.awaitTermStart(ctx) {
 		return 0, command.ErrUnavailable
 	}
-	term, ok := n.activeTerm()
+	term, ok := r.group.activeTerm()
 	if !ok {
 		return 0, command.ErrUnavailable
 	}
-	index := n.fsm.View().Index()
-	voters, err := n.raftVoters()
+	index := r.fsm.View().Index()
+	voters, err := r.group.voters()
 	if err != nil {
 		return 0, err
 	}
-	if err := n.confirmTerm(ctx, voters, term); err != nil {
+	if err := r.confirmTerm(ctx, voters, term); err != nil {
 		return 0, err
 	}
-	if now, ok := n.activeTerm(); !ok || now != term {
+	if now, ok := r.group.activeTerm(); !ok || now != term {
 		return 0, command.ErrUnavailable
 	}
 	return index, nil
@@ -185,20 +193,20 @@ var errNoMajority = errors.New("no majority of the voters confirmed the leader i
 
 // confirmQuorum asks all voters, and checks that a majority, including this node, is in the given Raft term.
 // It returns the other voters of that majority. Non-voters do not count.
-func (n *Node) confirmQuorum(ctx context.Context, voters []raft.Server, term uint64) ([]raft.Server, error) {
+func (r *reader) confirmQuorum(ctx context.Context, voters []raft.Server, term uint64) ([]raft.Server, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	need := len(voters)/2 + 1
 	answers := make(chan *raft.Server, len(voters)) // nil from a voter that does not confirm
 	asked := 0
 	for _, v := range voters {
-		if string(v.ID) == n.id.NodeID {
+		if string(v.ID) == r.id.NodeID {
 			need--
 			continue
 		}
 		asked++
 		go func() {
-			if a := n.queryTerm(ctx, v, term); a != nil && a.GetTerm() == term {
+			if a := r.queryTerm(ctx, v, term); a != nil && a.GetTerm() == term {
 				answers <- &v
 				return
 			}
@@ -223,18 +231,18 @@ func (n *Node) confirmQuorum(ctx context.Context, voters []raft.Server, term uin
 }
 
 // queryTerm asks one voter for its term and clock. It returns nil on an error or a nonce mismatch.
-func (n *Node) queryTerm(ctx context.Context, v raft.Server, term uint64) *peer.ConfirmAnswer {
-	client, err := n.peers.clientFor(string(v.ID), string(v.Address))
+func (r *reader) queryTerm(ctx context.Context, v raft.Server, term uint64) *peer.ConfirmAnswer {
+	client, err := r.group.peers.clientFor(string(v.ID), string(v.Address))
 	if err != nil {
 		return nil
 	}
-	nonce := n.nonce.Add(1)
-	sent := n.monotonic()
+	nonce := r.nonce.Add(1)
+	sent := r.clock.Monotonic()
 	got, err := client.Confirm(ctx, &peer.ConfirmRequest{Nonce: nonce, Term: term})
 	if err != nil || got.GetNonce() != nonce {
 		return nil
 	}
-	n.clocks.record(string(v.ID), got.GetClock(), sent, n.monotonic())
+	r.clock.Record(string(v.ID), got.GetClock(), sent)
 	return got
 }
 
@@ -242,14 +250,14 @@ func (n *Node) queryTerm(ctx context.Context, v raft.Server, term uint64) *peer.
 // nonce and this node's Raft term and clock.
 func (s *server) Confirm(_ context.Context, q *peer.ConfirmRequest) (*peer.ConfirmAnswer, error) {
 	return &peer.ConfirmAnswer{
-		Nonce: q.GetNonce(), Term: s.node.raft.CurrentTerm(), Clock: s.node.cfg.Now().UnixMilli(),
-		DiskLevel: s.node.space.own.Load(),
+		Nonce: q.GetNonce(), Term: s.node.group.raft.CurrentTerm(), Clock: s.node.cfg.Now().UnixMilli(),
+		DiskLevel: uint32(s.node.space.OwnLevel()),
 	}, nil
 }
 
 // ReadIndex runs on the leader. It tells a follower which log index to apply before a linearizable read.
 func (s *server) ReadIndex(ctx context.Context, q *peer.ReadIndexRequest) (*peer.ReadIndexAnswer, error) {
-	if !s.node.isLeader() {
+	if !s.node.group.isLeader() {
 		return nil, status.Error(codes.FailedPrecondition, "not the leader")
 	}
 	got, err := s.node.reader.awaitIndex(ctx)
@@ -257,10 +265,10 @@ func (s *server) ReadIndex(ctx context.Context, q *peer.ReadIndexRequest) (*peer
 		return nil, status.Error(codes.Unavailable, err.Error())
 	}
 	if from, err := transport.PeerIdentity(ctx); err == nil {
-		s.node.transport.AnnounceCommit(raft.ServerID(from.NodeID), got.index)
+		s.node.group.transport.AnnounceCommit(raft.ServerID(from.NodeID), got.index)
 	}
-	if s.node.installingBackup.Load() { // this leader's epoch and log are no measure for the caller now
+	if s.node.backups.installingBackup.Load() { // this leader's epoch and log are no measure for the caller now
 		return &peer.ReadIndexAnswer{Index: got.index, Clock: s.node.cfg.Now().UnixMilli()}, nil
 	}
-	return s.node.addChain(q, &peer.ReadIndexAnswer{Index: got.index, Epoch: s.node.fsm.View().Epoch(), Clock: s.node.cfg.Now().UnixMilli()}), nil
+	return s.node.integrity.addChain(q, &peer.ReadIndexAnswer{Index: got.index, Epoch: s.node.fsm.View().Epoch(), Clock: s.node.cfg.Now().UnixMilli()}), nil
 }

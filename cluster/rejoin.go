@@ -85,23 +85,23 @@ func loadRejoinPlan(dir string) (*rejoinPlan, error) {
 
 // stopToRejoin stops all serving for good, records the decision for the next start and calls Config.Fatal.
 // It does not block. It returns an error that wraps ErrStale.
-func (n *Node) stopToRejoin(format string, args ...any) error {
-	return n.stopWithPlan(&rejoinPlan{Reason: fmt.Sprintf(format, args...)})
+func (in *integrity) stopToRejoin(format string, args ...any) error {
+	return in.stopWithPlan(&rejoinPlan{Reason: fmt.Sprintf(format, args...)})
 }
 
 // stopWithPlan is stopToRejoin for a plan that holds more than the reason.
-func (n *Node) stopWithPlan(plan *rejoinPlan) error {
+func (in *integrity) stopWithPlan(plan *rejoinPlan) error {
 	reason := plan.Reason
 	stale := fmt.Errorf("%w: %s", ErrStale, reason)
-	if n.chains.stopped.CompareAndSwap(nil, &stale) {
-		n.spawnTracked(func() {
-			n.planning.Lock()
-			defer n.planning.Unlock()
-			if err := plan.save(n.cfg.DataDir); err != nil {
-				n.cfg.Fatal(n.dataFolderError("%s (%v)", reason, err))
+	if in.chains.stopped.CompareAndSwap(nil, &stale) {
+		in.spawnTracked(func() {
+			in.planning.Lock()
+			defer in.planning.Unlock()
+			if err := plan.save(in.cfg.DataDir); err != nil {
+				in.cfg.Fatal(in.dataFolderError("%s (%v)", reason, err))
 				return
 			}
-			n.cfg.Fatal(fmt.Errorf("%w: %s", ErrRejoin, reason))
+			in.cfg.Fatal(fmt.Errorf("%w: %s", ErrRejoin, reason))
 		})
 	}
 	return stale
@@ -181,94 +181,94 @@ func moveAside(dir, folder string, names ...string) error {
 }
 
 // resumeRejoin carries out a stored plan before the stores are opened.
-func (n *Node) resumeRejoin() error {
-	plan, err := loadRejoinPlan(n.cfg.DataDir)
+func (in *integrity) resumeRejoin() error {
+	plan, err := loadRejoinPlan(in.cfg.DataDir)
 	if err != nil || plan == nil {
 		return err
 	}
-	if err := plan.setDataAside(n.cfg.DataDir); err != nil {
+	if err := plan.setDataAside(in.cfg.DataDir); err != nil {
 		return err
 	}
-	n.rejoining.Store(plan)
-	n.log.Warn("this node fetches its data from the other nodes", "reason", plan.Reason, "old_data", filepath.Join(n.cfg.DataDir, setAsideDir, plan.Folder))
+	in.rejoining.Store(plan)
+	in.log.Warn("this node fetches its data from the other nodes", "reason", plan.Reason, "old_data", filepath.Join(in.cfg.DataDir, setAsideDir, plan.Folder))
 	return nil
 }
 
 // prepareRejoin gives the new log the old vote, and keeps a rejoining node from starting an election. While
 // the node replays old entries, it can believe that it is the only voter.
-func (n *Node) prepareRejoin(config *raft.Config) error {
-	plan := n.rejoining.Load()
+func (in *integrity) prepareRejoin(config *raft.Config) error {
+	plan := in.rejoining.Load()
 	if plan == nil {
 		return nil
 	}
 	const never = 365 * 24 * time.Hour
 	config.HeartbeatTimeout = never
 	config.ElectionTimeout = never
-	have, err := n.store.ReadVote()
+	have, err := in.folder.store.ReadVote()
 	if err != nil || have.Term >= plan.Vote.Term {
 		return err
 	}
-	return n.store.WriteVote(plan.Vote)
+	return in.folder.store.WriteVote(plan.Vote)
 }
 
 // mayVoteFor reports whether this node may consider a candidate whose log ends at the given entry.
-func (n *Node) mayVoteFor(lastTerm, lastIndex uint64) bool {
-	plan := n.rejoining.Load()
+func (in *integrity) mayVoteFor(lastTerm, lastIndex uint64) bool {
+	plan := in.rejoining.Load()
 	return plan == nil || !logPosition{Term: lastTerm, Index: lastIndex}.isBefore(plan.LogEnd)
 }
 
 // rejoinLeaderTimeout returns the heartbeat timeout while this node rejoins, and 0 otherwise. prepareRejoin has
 // switched raft's own timeout off, so raft alone would stay loyal to a dead leader.
-func (n *Node) rejoinLeaderTimeout() time.Duration {
-	if n.rejoining.Load() == nil {
+func (in *integrity) rejoinLeaderTimeout() time.Duration {
+	if in.rejoining.Load() == nil {
 		return 0
 	}
-	return n.cfg.HeartbeatTimeout
+	return in.cfg.HeartbeatTimeout
 }
 
 // finishRejoin waits until the leader has confirmed this node's new data. The node then votes and stands for
 // election as usual.
-func (n *Node) finishRejoin(ctx context.Context) {
-	if n.rejoining.Load() == nil {
+func (in *integrity) finishRejoin(ctx context.Context) {
+	if in.rejoining.Load() == nil {
 		return
 	}
-	for n.confirmedAt.Load() == 0 || n.chains.Err() != nil {
+	for in.progress.confirmedAt.Load() == 0 || in.chains.Err() != nil {
 		select {
 		case <-ctx.Done():
 			return
 		case <-time.After(retryPause):
 		}
 	}
-	n.planning.Lock()
-	defer n.planning.Unlock()
-	if n.chains.stopped.Load() != nil {
+	in.planning.Lock()
+	defer in.planning.Unlock()
+	if in.chains.stopped.Load() != nil {
 		return // the file holds a new plan
 	}
-	timeouts := n.raft.ReloadableConfig()
-	timeouts.HeartbeatTimeout = n.cfg.HeartbeatTimeout
-	timeouts.ElectionTimeout = n.cfg.ElectionTimeout
-	err := errors.Join(os.RemoveAll(filepath.Join(n.cfg.DataDir, rejoinFile)), storage.SyncDir(n.cfg.DataDir), n.raft.ReloadConfig(timeouts))
+	timeouts := in.group.raft.ReloadableConfig()
+	timeouts.HeartbeatTimeout = in.cfg.HeartbeatTimeout
+	timeouts.ElectionTimeout = in.cfg.ElectionTimeout
+	err := errors.Join(os.RemoveAll(filepath.Join(in.cfg.DataDir, rejoinFile)), storage.SyncDir(in.cfg.DataDir), in.group.raft.ReloadConfig(timeouts))
 	if err != nil {
-		n.cfg.Fatal(fmt.Errorf("finish rejoining the cluster: %w; check the disk, then start the node again", err))
+		in.cfg.Fatal(fmt.Errorf("finish rejoining the cluster: %w; check the disk, then start the node again", err))
 		return
 	}
-	n.rejoining.Store(nil)
-	n.log.Info("this node has rejoined the cluster", "index", n.fsm.View().Index())
+	in.rejoining.Store(nil)
+	in.log.Info("this node has rejoined the cluster", "index", in.fsm.View().Index())
 }
 
 // checkOwnData returns an error that wraps ErrStale if this node's data or its place in the cluster is in
 // question.
 func (n *Node) checkOwnData() error {
-	if err := n.chains.Err(); err != nil {
+	if err := n.integrity.chains.Err(); err != nil {
 		return err
 	}
-	if damage := n.scrub.damage.Load(); damage != nil {
+	if damage := n.scrubber.damage.Load(); damage != nil {
 		return *damage
 	}
-	if refusal := n.addrs.refusal.Load(); refusal != nil && n.checkConfirmed() != nil {
+	if refusal := n.group.addrs.refusal.Load(); refusal != nil && n.reader.checkConfirmed() != nil {
 		return fmt.Errorf("%w: %s", ErrStale, refusal.Reason)
 	}
-	if n.rejoining.Load() != nil {
+	if n.integrity.rejoining.Load() != nil {
 		return fmt.Errorf("%w: it has set its old data aside and fetches the data from the leader (applied index %d)", ErrStale, n.fsm.View().Index())
 	}
 	return nil

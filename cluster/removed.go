@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"time"
 )
 
@@ -17,21 +18,29 @@ const (
 	askRemovedTime  = 2 * time.Second
 )
 
+// removal finds out whether this node was removed from its cluster, and remembers it.
+type removal struct {
+	*env
+	group *group
+
+	removed atomic.Bool
+}
+
 // watchRemoved asks the other nodes whether this node was removed from the cluster. It asks only while this
 // node has had no recent confirmation from a leader.
-func (n *Node) watchRemoved(ctx context.Context) {
+func (r *removal) watchRemoved(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-time.After(askRemovedEvery):
 		}
-		if at := n.confirmedAt.Load(); n.removed.Load() || at != 0 && n.progress.sinceStart()-time.Duration(at) < askRemovedEvery {
+		if at := r.progress.confirmedAt.Load(); r.removed.Load() || at != 0 && r.progress.sinceStart()-time.Duration(at) < askRemovedEvery {
 			continue
 		}
-		for _, addr := range n.peerAddrs() {
-			if n.peerReportsRemoved(ctx, addr) {
-				n.noteRemoved()
+		for _, addr := range r.group.peerAddrs() {
+			if r.peerReportsRemoved(ctx, addr) {
+				r.noteRemoved()
 				return
 			}
 		}
@@ -39,15 +48,15 @@ func (n *Node) watchRemoved(ctx context.Context) {
 }
 
 // noteRemoved records this node's removal on disk for the next start and calls Config.Removed once.
-func (n *Node) noteRemoved() {
-	if !n.removed.CompareAndSwap(false, true) {
+func (r *removal) noteRemoved() {
+	if !r.removed.CompareAndSwap(false, true) {
 		return
 	}
-	n.spawnTracked(func() {
-		if err := writeFile(filepath.Join(n.cfg.DataDir, removedFile), []byte(n.certSerial())); err != nil {
-			n.log.Warn("this node was removed, but could not record the removal for its next start", "error", err)
+	r.spawnTracked(func() {
+		if err := writeFile(filepath.Join(r.cfg.DataDir, removedFile), []byte(r.id.certSerial())); err != nil {
+			r.log.Warn("this node was removed, but could not record the removal for its next start", "error", err)
 		}
-		go n.cfg.Removed() // it may call Close, which waits for this goroutine
+		go r.cfg.Removed() // it may call Close, which waits for this goroutine
 	})
 }
 
@@ -55,28 +64,28 @@ func (n *Node) noteRemoved() {
 const removedFile = "removed"
 
 // wasRemoved reports whether the data folder shows that this node was removed.
-func (n *Node) wasRemoved() bool {
-	kept, err := os.ReadFile(filepath.Join(n.cfg.DataDir, removedFile))
-	if err == nil && n.certSerial() != "" && string(kept) == n.certSerial() {
+func (r *removal) wasRemoved() bool {
+	kept, err := os.ReadFile(filepath.Join(r.cfg.DataDir, removedFile))
+	if err == nil && r.id.certSerial() != "" && string(kept) == r.id.certSerial() {
 		return true
 	}
-	row, ok := n.fsm.View().Node(n.id.NodeID)
-	return ok && row.GetRemoved() && hasSerial(row, n.certSerial())
+	row, ok := r.fsm.View().Node(r.id.NodeID)
+	return ok && row.GetRemoved() && hasSerial(row, r.id.certSerial())
 }
 
 // peerReportsRemoved asks the member at addr whether this node was removed. It returns false on any error.
-func (n *Node) peerReportsRemoved(ctx context.Context, addr string) bool {
+func (r *removal) peerReportsRemoved(ctx context.Context, addr string) bool {
 	if addr == "" {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, askRemovedTime)
 	defer cancel()
-	conn, err := n.cfg.dialJoin(ctx, addr, sha256.Sum256(n.id.trust.Load().Issuer))
+	conn, err := r.cfg.dialJoin(ctx, addr, sha256.Sum256(r.id.trust.Load().Issuer))
 	if err != nil {
 		return false
 	}
 	defer func() { _ = conn.Close() }()
-	return askRemoved(conn, n.id.NodeID, n.certSerial())
+	return askRemoved(conn, r.id.NodeID, r.id.certSerial())
 }
 
 func askRemoved(conn net.Conn, node, serial string) bool {
@@ -89,7 +98,7 @@ func askRemoved(conn net.Conn, node, serial string) bool {
 }
 
 // handleRemovalQuery responds with whether the node with the given certificate serial number was removed.
-func (n *Node) handleRemovalQuery(q joinRequest) *joinResponse {
-	row, ok := n.fsm.View().Node(q.NodeID)
+func (r *removal) handleRemovalQuery(q joinRequest) *joinResponse {
+	row, ok := r.fsm.View().Node(q.NodeID)
 	return &joinResponse{Removed: ok && row.GetRemoved() && hasSerial(row, q.MemberSerial)}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/cluster/ca"
+	"github.com/keyraft/keyraft/cluster/clock"
 	"github.com/keyraft/keyraft/fsm/command"
 )
 
@@ -23,15 +24,24 @@ const (
 	renewRetryMax = time.Minute
 )
 
+// certificates renews this node's certificate, and rotates the cluster's CA.
+type certificates struct {
+	*env
+	clock  *clock.Clock
+	group  *group
+	reader *reader
+	writer *writer
+}
+
 // renewLoop renews this node's certificate when a third of its lifetime is left, or the CA changes.
-func (n *Node) renewLoop(ctx context.Context) {
+func (c *certificates) renewLoop(ctx context.Context) {
 	retry := renewRetry
 	var checked time.Time
 	for {
 		pause := followCAEvery
-		err := n.followCA(ctx)
+		err := c.followCA(ctx)
 		if err == nil && time.Since(checked) >= renewEvery {
-			if err = n.renewDue(ctx); err == nil {
+			if err = c.renewDue(ctx); err == nil {
 				checked = time.Now()
 			}
 		}
@@ -40,7 +50,7 @@ func (n *Node) renewLoop(ctx context.Context) {
 		} else if ctx.Err() == nil {
 			pause = retry
 			retry = min(2*retry, renewRetryMax)
-			n.log.Warn("this node's certificate could not be renewed; trying again", "until", n.id.cert.Load().Leaf.NotAfter.Format(time.RFC3339), "error", err)
+			c.log.Warn("this node's certificate could not be renewed; trying again", "until", c.id.cert.Load().Leaf.NotAfter.Format(time.RFC3339), "error", err)
 		}
 		select {
 		case <-ctx.Done():
@@ -50,64 +60,64 @@ func (n *Node) renewLoop(ctx context.Context) {
 	}
 }
 
-func (n *Node) renewDue(ctx context.Context) error {
-	leaf := n.id.cert.Load().Leaf
+func (c *certificates) renewDue(ctx context.Context) error {
+	leaf := c.id.cert.Load().Leaf
 	life := leaf.NotAfter.Sub(leaf.NotBefore)
-	if n.cfg.Now().Before(leaf.NotAfter.Add(-life / 3)) {
+	if c.cfg.Now().Before(leaf.NotAfter.Add(-life / 3)) {
 		return nil
 	}
-	return n.renewCertificate(ctx)
+	return c.renewCertificate(ctx)
 }
 
 // renewCertificate issues a new certificate for this node's existing key. It commits the new serial number
 // first and keeps the old certificate valid, so a crash cannot lock the node out.
-func (n *Node) renewCertificate(ctx context.Context) error {
-	if err := n.confirmFresh(ctx); err != nil {
+func (c *certificates) renewCertificate(ctx context.Context) error {
+	if err := c.reader.confirmFresh(ctx); err != nil {
 		return err
 	}
-	if err := n.readClock().ownError(); err != nil { // peers would reject a certificate from the future
+	if err := c.clock.Read().Err(); err != nil { // peers would reject a certificate from the future
 		return err
 	}
-	v := n.fsm.View()
-	row, ok := v.Node(n.id.NodeID)
+	v := c.fsm.View()
+	row, ok := v.Node(c.id.NodeID)
 	if !ok || row.GetRemoved() {
 		return errors.New("this node is not a member of the cluster")
 	}
-	authority, err := n.loadCA(v)
+	authority, err := c.loadCA(v)
 	if err != nil {
 		return err
 	}
-	key, ok := n.id.cert.Load().PrivateKey.(*ecdsa.PrivateKey)
+	key, ok := c.id.cert.Load().PrivateKey.(*ecdsa.PrivateKey)
 	if !ok {
 		return errors.New("this node's key is not an ECDSA key")
 	}
-	csr, err := x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{Subject: pkix.Name{CommonName: n.id.NodeID}}, key)
+	csr, err := x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{Subject: pkix.Name{CommonName: c.id.NodeID}}, key)
 	if err != nil {
 		return err
 	}
-	cert, err := issueCertificate(authority, csr, ca.Identity{ClusterID: n.id.ClusterID, NodeID: n.id.NodeID, Generation: n.id.Generation}, n.cfg.Now())
+	cert, err := issueCertificate(authority, csr, ca.Identity{ClusterID: c.id.ClusterID, NodeID: c.id.NodeID, Generation: c.id.Generation}, c.cfg.Now())
 	if err != nil {
 		return err
 	}
 	want := cloneNode(row)
-	want.Serial, want.PreviousSerial = cert.serial, n.certSerial()
-	r, err := n.Propose(ctx, &command.PutNode{Node: want})
+	want.Serial, want.PreviousSerial = cert.serial, c.id.certSerial()
+	r, err := c.writer.propose(ctx, &command.PutNode{Node: want})
 	if err := errors.Join(err, r.Err()); err != nil {
 		return err
 	}
-	n.id.Cert, n.id.CA = cert.Raw, authority.CertDER()
-	if err := n.applyIdentity(); err != nil {
+	c.id.Cert, c.id.CA = cert.Raw, authority.CertDER()
+	if err := c.applyIdentity(); err != nil {
 		return err
 	}
-	n.log.Info("this node's certificate was renewed", "until", n.id.cert.Load().Leaf.NotAfter.Format(time.RFC3339))
+	c.log.Info("this node's certificate was renewed", "until", c.id.cert.Load().Leaf.NotAfter.Format(time.RFC3339))
 	return nil
 }
 
 // applyIdentity puts a changed identity to use. It stores it first, because a rotation relies on what a node uses.
-func (n *Node) applyIdentity() error {
-	if err := n.id.save(n.cfg.DataDir); err != nil {
+func (c *certificates) applyIdentity() error {
+	if err := c.id.save(c.cfg.DataDir); err != nil {
 		return fmt.Errorf("store %s: %w", identityFile, err)
 	}
-	defer n.mux.RecheckPeers()
-	return n.id.open(n.keys)
+	defer c.group.mux.RecheckPeers()
+	return c.id.open(c.keys)
 }

@@ -59,13 +59,13 @@ func hasAny(dir string, names ...string) bool {
 
 // checkLogFile keeps a node that has lost its log from voting as if it had never acknowledged anything. Call
 // it only for an identity that an earlier start has stored.
-func (n *Node) checkLogFile() error {
-	dir := n.cfg.DataDir
+func (d *folder) checkLogFile() error {
+	dir := d.cfg.DataDir
 	switch {
 	case hasAny(dir, logFile, rejoinFile, bootstrapFile):
 		return nil
-	case n.id.IntroducerID == "" || hasAny(dir, stateDir, snapshotsDir):
-		return n.dataFolderError("the raft log %s is missing or empty", logFile)
+	case d.id.IntroducerID == "" || hasAny(dir, stateDir, snapshotsDir):
+		return d.dataFolderError("the raft log %s is missing or empty", logFile)
 	}
 	// The first start may have ended right after the join. There is nothing to set aside.
 	return (&rejoinPlan{Reason: "the data folder holds only the node's identity", Moved: true, LogEnd: unknownLogEnd()}).save(dir)
@@ -99,12 +99,12 @@ func ExplainDiskError(dir string, err error) error {
 // openCheckedStores opens the stores and verifies the whole log. If files are damaged, the error names the
 // command that helps.
 func (n *Node) openCheckedStores() error {
-	if err := n.resumeRejoin(); err != nil {
+	if err := n.integrity.resumeRejoin(); err != nil {
 		return err
 	}
 	err := n.openStores(false)
 	if err == nil {
-		err = n.store.Verify()
+		err = n.folder.store.Verify()
 	}
 	if err != nil && isDamage(err) {
 		cause, _, _ := strings.Cut(err.Error(), "\n") // closing a broken store repeats the cause
@@ -115,15 +115,15 @@ func (n *Node) openCheckedStores() error {
 
 // claimFolder marks the log as this node's, and deletes what a crash has left. It refuses the log of another
 // node.
-func (n *Node) claimFolder() error {
-	err := n.store.Claim(n.id.owner())
+func (d *folder) claimFolder() error {
+	err := d.store.Claim(d.id.owner())
 	if err != nil && isDamage(err) {
-		return n.dataFolderError("%v", err)
+		return d.dataFolderError("%v", err)
 	}
 	if err != nil {
 		return err
 	}
-	return n.removeLeftovers()
+	return d.removeLeftovers()
 }
 
 // folderFacts describes which parts of a stopped node's data are intact.
@@ -209,8 +209,8 @@ func (f *folderFacts) readLog(dir string) error {
 	if err != nil {
 		return err
 	}
-	n := &Node{snapshots: &snapshots{SnapshotStore: files, dir: filepath.Join(dir, snapshotsDir), clusterID: id.ClusterID}}
-	all, err := n.snapshots.List()
+	snaps := &snapshots{SnapshotStore: files, dir: filepath.Join(dir, snapshotsDir), clusterID: id.ClusterID}
+	all, err := snaps.List()
 	if err != nil {
 		return err
 	}
@@ -218,7 +218,7 @@ func (f *folderFacts) readLog(dir string) error {
 	f.replayable = span.FirstIndex == 1
 	for _, meta := range all {
 		f.raiseLogEnd(meta.Term, meta.Index)
-		f.replayable = f.replayable || span.FirstIndex <= meta.Index+1 && n.verify(meta.ID) == nil
+		f.replayable = f.replayable || span.FirstIndex <= meta.Index+1 && snaps.verify(meta.ID) == nil
 	}
 	return nil
 }

@@ -53,57 +53,54 @@ func RescueData(dir, scratch string, w io.Writer, log *slog.Logger) (RescueResul
 	}
 	halted, halt := context.WithCancelCause(context.Background()) // the latch halts from a goroutine of its own
 	defer halt(nil)
-	n := &Node{
-		cfg: Config{DataDir: scratch, NodeID: id.NodeID, Logger: log, Now: time.Now, Fatal: halt},
-		id:  &identity{ClusterID: id.ClusterID}, log: log, progress: newProgress(), metrics: newMetrics(nil),
-	}
-	n.ctx, n.cancel = context.WithCancel(context.Background())
+	n := newNode(Config{DataDir: scratch, NodeID: id.NodeID, Logger: log, Now: time.Now, Fatal: halt})
+	n.id = &identity{ClusterID: id.ClusterID}
 	defer n.cancel()
-	n.latch = storage.NewLatch(n.cfg.Fatal)
+	n.folder.latch = storage.NewLatch(n.cfg.Fatal)
 	err = n.openStores(true)
 	if err == nil {
-		err = n.reconcileStores(raft.DefaultConfig())
+		err = n.folder.reconcileStores(raft.DefaultConfig())
 	}
 	out := RescueResult{NodeID: id.NodeID, ClusterID: id.ClusterID}
 	if err == nil {
-		err = n.replayLog(&out)
+		err = n.folder.replayLog(&out)
 	}
 	if err == nil && halted.Err() == nil {
-		err = n.rescueTo(w, &out)
+		err = n.folder.rescueTo(w, &out)
 	}
 	if n.fsm != nil {
 		err = errors.Join(err, n.fsm.Kill()) // the copy is thrown away
 	}
-	if n.store != nil {
-		err = errors.Join(err, n.store.Close())
+	if n.folder.store != nil {
+		err = errors.Join(err, n.folder.store.Close())
 	}
 	return out, errors.Join(context.Cause(halted), err)
 }
 
 // replayLog applies the Raft log entries that the state does not contain yet.
-func (n *Node) replayLog(out *RescueResult) error {
-	last, err := n.logs.LastIndex()
+func (d *folder) replayLog(out *RescueResult) error {
+	last, err := d.logs.LastIndex()
 	if err != nil {
 		return fmt.Errorf("read where the log ends: %w", err)
 	}
-	for i := n.adapter.seen + 1; i <= last; i++ {
+	for i := d.adapter.seen + 1; i <= last; i++ {
 		var l raft.Log
-		if err := n.logs.GetLog(i, &l); err != nil {
+		if err := d.logs.GetLog(i, &l); err != nil {
 			return fmt.Errorf("log entry %d of %d can't be read: %w; rescue from another node's folder, or restore a backup", i, last, err)
 		}
 		out.LastTerm, out.LastIndex = l.Term, i
 		if l.Type == raft.LogCommand {
-			n.adapter.Apply(&l)
+			d.adapter.Apply(&l)
 		}
 	}
-	if at := n.fsm.View().Applied(); out.LastIndex < at.Index {
+	if at := d.fsm.View().Applied(); out.LastIndex < at.Index {
 		out.LastTerm, out.LastIndex = at.Term, at.Index
 	}
 	return nil
 }
 
-func (n *Node) rescueTo(w io.Writer, out *RescueResult) error {
-	v := n.fsm.View()
+func (d *folder) rescueTo(w io.Writer, out *RescueResult) error {
+	v := d.fsm.View()
 	if _, ok := v.Cluster(); !ok {
 		return errors.New("the folder holds a node that had not got the cluster's state yet; rescue from another node's folder")
 	}
@@ -113,7 +110,7 @@ func (n *Node) rescueTo(w io.Writer, out *RescueResult) error {
 	out.Epoch = v.Epoch()
 	out.Head = v.Head()
 	out.Clock = v.Clock()
-	s, err := n.fsm.Snapshot(v.Clock())
+	s, err := d.fsm.Snapshot(v.Clock())
 	if err != nil {
 		return err
 	}

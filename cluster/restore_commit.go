@@ -15,25 +15,25 @@ const commitPollInterval = 2 * time.Millisecond
 //
 // Raft installs a backup before a majority has that backup, and the cluster may still elect a leader without
 // it. A gateway or a token with the epoch of such a restore would be ahead of the cluster for ever.
-func (n *Node) awaitRestoreCommit(ctx context.Context, v *state.View) error {
-	if v.Epoch() <= n.committedEpoch.Load() {
+func (r *reader) awaitRestoreCommit(ctx context.Context, v *state.View) error {
+	if v.Epoch() <= r.committedEpoch.Load() {
 		return nil
 	}
-	ctx, cancel := n.withTimeout(ctx, freshnessTimeout)
+	ctx, cancel := r.withTimeout(ctx, freshnessTimeout)
 	defer cancel()
-	for n.raft.CommitIndex() < v.Index() {
+	for r.group.raft.CommitIndex() < v.Index() {
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("%w: it holds a restored backup that the cluster has not committed yet", ErrStale)
 		case <-time.After(commitPollInterval):
 		}
 	}
-	if err := n.chains.Err(); err != nil { // the cluster may have committed other entries at that index
+	if err := r.integrity.chains.Err(); err != nil { // the cluster may have committed other entries at that index
 		return err
 	}
-	if n.fsm.View().Epoch() < v.Epoch() {
+	if r.fsm.View().Epoch() < v.Epoch() {
 		return fmt.Errorf("%w: a snapshot of the new leader has replaced the restored backup", ErrStale)
 	}
-	n.committedEpoch.Store(v.Epoch())
+	r.committedEpoch.Store(v.Epoch())
 	return nil
 }

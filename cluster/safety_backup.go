@@ -22,16 +22,16 @@ const (
 
 // saveSafetyBackup saves and verifies the state that a restore is about to replace, and returns the file's path
 // within the data folder. The name depends only on the epoch, so failed attempts push no older backup out.
-func (n *Node) saveSafetyBackup() (string, error) {
-	dir := filepath.Join(n.cfg.DataDir, safetyDir)
+func (b *backups) saveSafetyBackup() (string, error) {
+	dir := filepath.Join(b.cfg.DataDir, safetyDir)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return "", err
 	}
-	file, err := os.OpenFile(filepath.Join(n.cfg.DataDir, restoreDir, "safety"), os.O_CREATE|os.O_TRUNC|os.O_RDWR, 0o600)
+	file, err := os.OpenFile(filepath.Join(b.cfg.DataDir, restoreDir, "safety"), os.O_CREATE|os.O_TRUNC|os.O_RDWR, 0o600)
 	if err != nil {
 		return "", err
 	}
-	header, err := n.writeState(roomWriter{file, n.checkRoom})
+	header, err := b.writeState(b.space.Writer(file))
 	if err == nil {
 		_, err = file.Seek(0, io.SeekStart)
 	}
@@ -45,14 +45,14 @@ func (n *Node) saveSafetyBackup() (string, error) {
 	if err := os.Rename(file.Name(), filepath.Join(dir, name)); err != nil {
 		return "", err
 	}
-	if err := errors.Join(storage.SyncDir(dir), storage.SyncDir(n.cfg.DataDir)); err != nil {
+	if err := errors.Join(storage.SyncDir(dir), storage.SyncDir(b.cfg.DataDir)); err != nil {
 		return "", err
 	}
 	saved, _ := fs.Glob(os.DirFS(dir), "epoch-*.snap") // sorted, and the pattern is valid
 	others := slices.DeleteFunc(saved, func(other string) bool { return other == name })
 	for _, old := range others[:max(len(others)+1-maxSafetyBackups, 0)] {
 		if err := os.Remove(filepath.Join(dir, old)); err != nil {
-			n.log.Warn("cannot remove an old safety backup", "error", err)
+			b.log.Warn("cannot remove an old safety backup", "error", err)
 		}
 	}
 	return filepath.Join(safetyDir, name), nil

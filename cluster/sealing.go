@@ -1,6 +1,8 @@
 package cluster
 
-import "fmt"
+import (
+	"fmt"
+)
 
 // checkSealingKeys returns an error if the state holds a key that this node needs and cannot decrypt. That
 // happens when another node already encrypts with a new sealing key that this node lacks.

@@ -57,7 +57,7 @@ func (n *Node) checkPeer(id ca.Identity) error {
 	}
 	row, ok := v.Node(id.NodeID)
 	known := bytes.Equal(row.GetPublicKey(), id.KeyHash[:])
-	if !known && (v.Index() < n.joinedAt.Load() || n.checkConfirmed() != nil) {
+	if !known && (v.Index() < n.joinedAt.Load() || n.reader.checkConfirmed() != nil) {
 		return nil // the peer may have joined recently, and may be the leader
 	}
 	switch {
@@ -78,31 +78,21 @@ func hasSerial(row *state.Node, serial string) bool {
 
 // topicHandler returns the handler for the named kind of node-to-node query, or nil if there is none.
 func (n *Node) topicHandler(name string) Topic {
-	if name == topicGossipKeys {
-		return func(context.Context, string, []byte) ([]byte, error) { return json.Marshal(n.installedKeys()) }
-	}
-	if name == topicAuthorities {
+	switch name {
+	case topicGossipKeys:
+		return func(context.Context, string, []byte) ([]byte, error) { return json.Marshal(n.gossiper.installedKeys()) }
+	case topicAuthorities:
 		return func(context.Context, string, []byte) ([]byte, error) { return json.Marshal(n.id.trust.Load()) }
-	}
-	if own := n.ownTopic(name); own != nil {
-		return own
+	case topicChain:
+		return n.integrity.answerChain
+	case topicDigest:
+		return n.scrubber.answerDigest
+	case topicHello:
+		return n.locator.answerHello
+	case topicContacts:
+		return n.group.answerContacts
+	case topicCopy:
+		return n.locator.answerCopy
 	}
 	return n.cfg.Topics[name]
-}
-
-// ownTopic returns the handler for a query that this package defines about chains and addresses, or nil.
-func (n *Node) ownTopic(name string) Topic {
-	switch name {
-	case topicChain:
-		return n.answerChain
-	case topicDigest:
-		return n.answerDigest
-	case topicHello:
-		return n.answerHello
-	case topicContacts:
-		return n.answerContacts
-	case topicCopy:
-		return n.answerCopy
-	}
-	return nil
 }

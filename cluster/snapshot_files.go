@@ -86,12 +86,12 @@ func (s *snapshots) listFolders() (ids []string) {
 
 // removeLeftovers deletes the unfinished snapshots and restores that a crash has left. Nothing else ever
 // deletes them. Call it after the log is locked, and before raft starts.
-func (n *Node) removeLeftovers() error {
-	errs := []error{os.RemoveAll(filepath.Join(n.cfg.DataDir, restoreDir))}
-	entries, _ := os.ReadDir(n.snapshots.dir) // the snapshot store has just created the folder
+func (d *folder) removeLeftovers() error {
+	errs := []error{os.RemoveAll(filepath.Join(d.cfg.DataDir, restoreDir))}
+	entries, _ := os.ReadDir(d.snapshots.dir) // the snapshot store has just created the folder
 	for _, e := range entries {
 		if strings.HasSuffix(e.Name(), ".tmp") {
-			errs = append(errs, os.RemoveAll(filepath.Join(n.snapshots.dir, e.Name())))
+			errs = append(errs, os.RemoveAll(filepath.Join(d.snapshots.dir, e.Name())))
 		}
 	}
 	return errors.Join(errs...)
@@ -105,12 +105,12 @@ func hasOwnName(m *raft.SnapshotMeta) bool {
 
 // checkNewestSnapshot returns an error unless the newest snapshot and the log together cover every entry. If
 // read is set, it also verifies the snapshot's checksum.
-func (n *Node) checkNewestSnapshot(read bool) error {
-	first, err := n.logs.FirstIndex() // read first: a snapshot is listed before the log is cut
+func (d *folder) checkNewestSnapshot(read bool) error {
+	first, err := d.logs.FirstIndex() // read first: a snapshot is listed before the log is cut
 	if err != nil {
 		return err
 	}
-	all, err := n.snapshots.listUsable()
+	all, err := d.snapshots.listUsable()
 	switch {
 	case err != nil:
 		return err
@@ -121,26 +121,26 @@ func (n *Node) checkNewestSnapshot(read bool) error {
 	case !read:
 		return nil
 	}
-	_, r, err := n.snapshots.SnapshotStore.Open(all[0].ID)
+	_, r, err := d.snapshots.SnapshotStore.Open(all[0].ID)
 	if err != nil {
 		return fmt.Errorf("snapshot %s: %w", all[0].ID, err)
 	}
 	return r.Close()
 }
 
-func (n *Node) findNewestSnapshot() error {
-	if err := n.checkNewestSnapshot(false); err != nil {
+func (d *folder) findNewestSnapshot() error {
+	if err := d.checkNewestSnapshot(false); err != nil {
 		return err
 	}
-	all, err := n.snapshots.listUsable()
+	all, err := d.snapshots.listUsable()
 	if err == nil && len(all) > 0 {
-		_, err = os.Stat(filepath.Join(n.snapshots.dir, all[0].ID, snapshotData))
+		_, err = os.Stat(filepath.Join(d.snapshots.dir, all[0].ID, snapshotData))
 	}
 	return err
 }
 
-func (n *Node) peekSnapshot(id string) (fsm.Header, error) {
-	_, r, err := n.snapshots.Open(id)
+func (s *snapshots) readHeader(id string) (fsm.Header, error) {
+	_, r, err := s.Open(id)
 	if err != nil {
 		return fsm.Header{}, err
 	}
@@ -148,8 +148,8 @@ func (n *Node) peekSnapshot(id string) (fsm.Header, error) {
 	return fsm.ReadHeader(r)
 }
 
-func (n *Node) verify(id string) error {
-	_, r, err := n.snapshots.Open(id)
+func (s *snapshots) verify(id string) error {
+	_, r, err := s.Open(id)
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/keyraft/keyraft/cluster/space"
 )
 
 // snapshotEvery is how often the node checks the size of the raft log.
@@ -20,35 +22,46 @@ const (
 	catchUpGrowth = 4               // times the usual size of the log
 )
 
+// snapshotter decides when raft takes a snapshot.
+type snapshotter struct {
+	*env
+	space    *space.Guard
+	group    *group
+	folder   *folder
+	handover *handover
+}
+
 // snapshotLoop takes a snapshot when the raft log has grown by enough bytes. The threshold grows with the
 // state, so a large state is not rewritten every few minutes.
-func (n *Node) snapshotLoop(ctx context.Context) {
+func (s *snapshotter) snapshotLoop(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-time.After(snapshotEvery):
 		}
-		limit := max(n.cfg.SnapshotLog, int64(n.fsm.Stats().DiskBytes)/2)
-		if n.transport.HasSentSnapshot(catchUpTime) {
+		limit := max(s.cfg.SnapshotLog, int64(s.fsm.Stats().DiskBytes)/2)
+		if s.group.transport.HasSentSnapshot(catchUpTime) {
 			limit *= catchUpGrowth
 		}
-		if n.adapter.bytes.Load() < limit {
+		if s.folder.adapter.bytes.Load() < limit {
 			continue
 		}
-		if err := n.Snapshot(); err != nil {
-			n.log.Warn("a snapshot failed; the log grows until one succeeds", "error", err)
+		if err := s.takeSnapshot(); err != nil {
+			s.log.Warn("a snapshot failed; the log grows until one succeeds", "error", err)
 		}
 	}
 }
 
 // Snapshot takes a raft snapshot now, so that raft can truncate its log.
-func (n *Node) Snapshot() error {
-	if err := n.checkSnapshotRoom(); err != nil {
+func (n *Node) Snapshot() error { return n.snapshotter.takeSnapshot() }
+
+func (s *snapshotter) takeSnapshot() error {
+	if err := s.checkSnapshotRoom(); err != nil {
 		return err
 	}
 	for until := time.Now().Add(changeTimeout); ; {
-		err := n.raft.Snapshot().Error()
+		err := s.group.raft.Snapshot().Error()
 		switch {
 		case errors.Is(err, raft.ErrNothingNewToSnapshot):
 			return nil
@@ -56,23 +69,23 @@ func (n *Node) Snapshot() error {
 			return err
 		}
 		select { // a configuration is being committed
-		case <-n.ctx.Done():
+		case <-s.ctx.Done():
 			return errStopped
 		case <-time.After(retryPause):
 		}
 	}
 }
 
-// checkSnapshotRoom returns errNoRoom if a snapshot of the expected size does not fit on the disk.
-func (n *Node) checkSnapshotRoom() error {
-	if _, ok := n.readSpace(); !ok {
+// checkSnapshotRoom returns space.ErrNoRoom if a snapshot of the expected size does not fit on the disk.
+func (s *snapshotter) checkSnapshotRoom() error {
+	if !s.space.IsActive() {
 		return nil
 	}
-	size := n.fsm.Stats().DiskBytes
-	if all, err := n.snapshots.listUsable(); err == nil && len(all) > 0 {
+	size := s.fsm.Stats().DiskBytes
+	if all, err := s.folder.snapshots.listUsable(); err == nil && len(all) > 0 {
 		size = max(size, uint64(all[0].Size))
 	}
-	if err := n.checkRoom(size); err != nil {
+	if err := s.space.CheckRoom(size); err != nil {
 		return fmt.Errorf("a snapshot needs about %d bytes: %w", size, err)
 	}
 	return nil
@@ -80,24 +93,24 @@ func (n *Node) checkSnapshotRoom() error {
 
 // renewSnapshotJob takes a new snapshot when followers cannot catch up from the leader's newest one, because
 // that snapshot is damaged or missing. If the new one is unusable too, the leader hands over.
-func (n *Node) renewSnapshotJob(ctx context.Context) error {
+func (s *snapshotter) renewSnapshotJob(ctx context.Context) error {
 	// Only a follower's need makes raft list or open a snapshot, so an idle cluster reads no files here.
-	listed := n.snapshots.listed.Swap(false)
-	failed := n.snapshots.failed.Swap(false)
+	listed := s.folder.snapshots.listed.Swap(false)
+	failed := s.folder.snapshots.failed.Swap(false)
 	if !listed && !failed {
 		return nil
 	}
-	cause := n.checkNewestSnapshot(failed)
+	cause := s.folder.checkNewestSnapshot(failed)
 	if cause == nil {
 		return nil
 	}
-	n.log.Warn("followers cannot catch up from the newest snapshot, so this leader takes a new one", "error", cause)
-	err := n.Snapshot()
+	s.log.Warn("followers cannot catch up from the newest snapshot, so this leader takes a new one", "error", cause)
+	err := s.takeSnapshot()
 	if err == nil {
-		err = n.checkNewestSnapshot(true)
+		err = s.folder.checkNewestSnapshot(true)
 	}
 	if err != nil && ctx.Err() == nil {
-		return errors.Join(fmt.Errorf("replace a damaged snapshot: %w; check this node's disk", err), n.transferTo(ctx, ""))
+		return errors.Join(fmt.Errorf("replace a damaged snapshot: %w; check this node's disk", err), s.handover.transferTo(ctx, ""))
 	}
 	return nil
 }

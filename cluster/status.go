@@ -20,13 +20,13 @@ const statusTimeout = time.Second
 // Status returns this node's own status. It needs no leader.
 func (n *Node) Status() member.Status {
 	v := n.fsm.View()
-	leader, _ := n.currentLeader()
+	leader, _ := n.group.currentLeader()
 	s := member.Status{
-		NodeID: n.id.NodeID, State: stateName(n.raft.State()), LeaderID: leader, Term: n.raft.CurrentTerm(),
-		AppliedIndex: v.Index(), CommitIndex: n.raft.CommitIndex(), LastIndex: n.raft.LastIndex(),
+		NodeID: n.id.NodeID, State: stateName(n.group.raft.State()), LeaderID: leader, Term: n.group.raft.CurrentTerm(),
+		AppliedIndex: v.Index(), CommitIndex: n.group.raft.CommitIndex(), LastIndex: n.group.raft.LastIndex(),
 		Head: v.Head(), Epoch: v.Epoch(), FeatureLevel: v.Counters().Level, ClusterID: n.id.ClusterID,
-		Version: n.cfg.Version, Queued: n.batcher.queue.queuedCommands() + n.forward.queue.queuedCommands(),
-		ClockMillis: n.cfg.Now().UnixMilli(), LastContact: n.lastContact(),
+		Version: n.cfg.Version, Queued: n.batcher.queue.queuedCommands() + n.forwarder.queue.queuedCommands(),
+		ClockMillis: n.cfg.Now().UnixMilli(), LastContact: n.group.lastContact(),
 		Chain: fmt.Sprintf("%x", v.Applied().Chain),
 	}
 	err := n.CheckReady()
@@ -52,11 +52,11 @@ func stateName(s raft.RaftState) string {
 
 // lastContact returns the milliseconds since the last contact with the leader. It returns 0 on the leader and
 // -1 if there was no contact.
-func (n *Node) lastContact() int64 {
-	if n.isLeader() {
+func (g *group) lastContact() int64 {
+	if g.isLeader() {
 		return 0
 	}
-	at := n.raft.LastContact()
+	at := g.raft.LastContact()
 	if at.IsZero() {
 		return -1
 	}
@@ -65,25 +65,33 @@ func (n *Node) lastContact() int64 {
 
 // Status reports this node's Raft progress, health and disk space to another node over gRPC.
 func (s *server) Status(context.Context, *peer.StatusRequest) (*peer.StatusAnswer, error) {
-	v := s.node.fsm.View()
+	return s.node.peerStatus(), nil
+}
+
+func (n *Node) peerStatus() *peer.StatusAnswer {
+	v := n.fsm.View()
 	chain := v.Applied().Chain
-	got := s.node.Status()
+	got := n.Status()
 	var size, free uint64
-	if disk := s.node.cfg.Disk; disk != nil {
-		size, free, _ = disk(s.node.cfg.DataDir) // 0 means unknown
+	if disk := n.cfg.Disk; disk != nil {
+		size, free, _ = disk(n.cfg.DataDir) // 0 means unknown
 	}
-	return s.node.health.addTo(&peer.StatusAnswer{
-		DiskSize: size, DiskFree: free, Instance: s.node.instance,
+	return n.health.addTo(&peer.StatusAnswer{
+		DiskSize: size, DiskFree: free, Instance: n.instance,
 		NodeId: got.NodeID, State: got.State, Term: got.Term, AppliedIndex: got.AppliedIndex, CommitIndex: got.CommitIndex,
 		LastIndex: got.LastIndex, Head: got.Head, Epoch: got.Epoch, FeatureLevel: command.Level, Version: got.Version,
 		Ready: got.Healthy, Reason: got.Reason, Clock: got.ClockMillis, Chain: chain[:], LastContactMs: got.LastContact,
-	}), nil
+	})
 }
 
 // ListMembers queries all known members in parallel for their status, with a timeout of one second. It needs
 // no leader.
 func (n *Node) ListMembers(ctx context.Context) ([]member.Node, error) {
-	servers, err := n.raftServers()
+	return n.group.listMembers(ctx)
+}
+
+func (g *group) listMembers(ctx context.Context) ([]member.Node, error) {
+	servers, err := g.servers()
 	if err != nil {
 		return nil, err
 	}
@@ -94,7 +102,7 @@ func (n *Node) ListMembers(ctx context.Context) ([]member.Node, error) {
 			suffrage[string(s.ID)] = "voter"
 		}
 	}
-	rows := n.fsm.View().Nodes()
+	rows := g.fsm.View().Nodes()
 	out := make([]member.Node, 0, len(rows))
 	for _, r := range rows {
 		if r.GetRemoved() {
@@ -113,8 +121,8 @@ func (n *Node) ListMembers(ctx context.Context) ([]member.Node, error) {
 	contacts := make([]map[string]int64, len(out))
 	for i := range out {
 		wg.Go(func() {
-			if n.fillStatus(ctx, &out[i]); out[i].State != "unreachable" {
-				contacts[i] = n.askContacts(ctx, out[i].ID)
+			if g.fillStatus(ctx, &out[i]); out[i].State != "unreachable" {
+				contacts[i] = g.askContacts(ctx, out[i].ID)
 			}
 		})
 	}
@@ -123,9 +131,9 @@ func (n *Node) ListMembers(ctx context.Context) ([]member.Node, error) {
 	return out, nil
 }
 
-func (n *Node) fillStatus(ctx context.Context, m *member.Node) {
-	asked := n.cfg.Now().UnixMilli()
-	s, err := n.queryStatus(ctx, m.ID)
+func (g *group) fillStatus(ctx context.Context, m *member.Node) {
+	asked := g.cfg.Now().UnixMilli()
+	s, err := g.queryStatus(ctx, m.ID)
 	if err != nil {
 		return
 	}
@@ -136,7 +144,7 @@ func (n *Node) fillStatus(ctx context.Context, m *member.Node) {
 	m.FeatureLevel = s.GetFeatureLevel()
 	m.Head = s.GetHead()
 	m.Epoch = s.GetEpoch()
-	n.measureOffset(m, s.GetClock(), asked)
+	m.ClockOffset = g.clock.OffsetOf(s.GetClock(), asked)
 	m.DiskSize, m.DiskFree = s.GetDiskSize(), s.GetDiskFree()
 	m.State, m.Reason = "ready", s.GetReason()
 	if !s.GetReady() {
@@ -147,7 +155,7 @@ func (n *Node) fillStatus(ctx context.Context, m *member.Node) {
 // VoterStatus reports whether this node is a voter and whether it is meant to be one. The two differ while a
 // new voter catches up.
 func (n *Node) VoterStatus() (votes, should bool) {
-	s, err := n.serverOf(n.id.NodeID)
+	s, err := n.group.serverOf(n.id.NodeID)
 	if err != nil {
 		return false, false
 	}

@@ -10,7 +10,23 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/keyraft/keyraft/cluster/logstore"
+	"github.com/keyraft/keyraft/cluster/space"
+	"github.com/keyraft/keyraft/fsm"
+	"github.com/keyraft/keyraft/storage"
 )
+
+// folder holds the Raft log and the snapshots in the data folder, and keeps them consistent with the state.
+type folder struct {
+	*env
+
+	store     *logstore.Store
+	logs      *watchedLog
+	snapshots *snapshots
+	adapter   *adapter
+	latch     *storage.Latch
+}
 
 // snapshots wraps raft's snapshot store. It hides snapshots found damaged at startup, because raft assumes
 // that the newest listed snapshot is applied. Its readers also carry the snapshot's raft index, which raft
@@ -107,15 +123,15 @@ func (w *watchedLog) DeleteRange(low, high uint64) error {
 
 // noteAppliedLoop stores the applied index once a second, so that guardedLog still protects the applied entries
 // after a crash.
-func (n *Node) noteAppliedLoop(ctx context.Context) {
-	noted, _ := n.store.ReadApplied()
+func (d *folder) noteAppliedLoop(ctx context.Context) {
+	noted, _ := d.store.ReadApplied()
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-time.After(time.Second):
 		}
-		if applied := n.fsm.View().Applied(); applied.Index > noted && n.store.WriteApplied(applied.Index, applied.Term) == nil {
+		if applied := d.fsm.View().Applied(); applied.Index > noted && d.store.WriteApplied(applied.Index, applied.Term) == nil {
 			noted = applied.Index
 		}
 	}
@@ -124,7 +140,10 @@ func (n *Node) noteAppliedLoop(ctx context.Context) {
 // guardedLog is the log as raft sees it. It protects applied entries, and keeps read errors from raft.
 type guardedLog struct {
 	*watchedLog
-	node *Node
+	store     *logstore.Store
+	fsm       *fsm.FSM
+	space     *space.Guard
+	integrity *integrity
 }
 
 // GetLog reads an entry. After a disk failure it delays the error, because raft panics on some read errors.
@@ -133,20 +152,20 @@ func (g guardedLog) GetLog(index uint64, into *raft.Log) error {
 	if err == nil || errors.Is(err, raft.ErrLogNotFound) {
 		return err
 	}
-	return g.node.store.HoldIfBroken(err)
+	return g.store.HoldIfBroken(err)
 }
 
 // StoreLogs appends entries. It first deletes the ballast if another program has just filled the disk.
 func (g guardedLog) StoreLogs(entries []*raft.Log) error {
-	_ = g.node.checkRoom(0) // raft cannot handle a refusal here; see admitWrite and admitFromLeader
+	_ = g.space.CheckRoom(0) // raft cannot handle a refusal here; see AdmitWrite and AdmitFromLeader
 	return g.watchedLog.StoreLogs(entries)
 }
 
 // DeleteRange deletes entries, but refuses to cut off the end of the log below the applied index. Raft would
 // store the leader's entries in their place and never apply them.
 func (g guardedLog) DeleteRange(low, high uint64) error {
-	applied := g.node.fsm.View().Applied()
-	if index, term := g.node.store.ReadApplied(); index > applied.Index { // from before a crash
+	applied := g.fsm.View().Applied()
+	if index, term := g.store.ReadApplied(); index > applied.Index { // from before a crash
 		applied.Index, applied.Term = index, term
 	}
 	if low <= applied.Index && applied.Index <= high {
@@ -157,7 +176,7 @@ func (g guardedLog) DeleteRange(low, high uint64) error {
 		// After a crash, entries that were never committed can remain below a snapshot. They have another term.
 		var entry raft.Log
 		if low > first && g.watchedLog.GetLog(applied.Index, &entry) == nil && entry.Term == applied.Term {
-			return g.node.stopToRejoin("it has applied the entries %d to %d, but the leader has other entries there, so %s", low, applied.Index, lostWrites)
+			return g.integrity.stopToRejoin("it has applied the entries %d to %d, but the leader has other entries there, so %s", low, applied.Index, lostWrites)
 		}
 	}
 	return g.watchedLog.DeleteRange(low, high)

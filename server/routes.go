@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/cluster"
+	"github.com/keyraft/keyraft/cluster/space"
 	"github.com/keyraft/keyraft/docs"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants"
@@ -211,7 +212,7 @@ func translateError(err error) error {
 	if errors.Is(err, cluster.ErrStale) || errors.Is(err, cluster.ErrBehind) {
 		return oauth.TemporarilyUnavailable.Withf("%s; try again shortly, or ask another node", err).WithRetryAfter(1)
 	}
-	if errors.Is(err, cluster.ErrNoSpace) {
+	if errors.Is(err, space.ErrNoSpace) {
 		return access.ResponseError(err)
 	}
 	if errors.Is(err, seal.ErrUnknownKey) { // /readyz names the key

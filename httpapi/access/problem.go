@@ -70,14 +70,14 @@ func ResponseError(err error) error {
 	case errors.As(err, &undone):
 		return keyManagerProblem(undone)
 	case errors.As(err, &refused):
-		if refused.Status == fasthttp.StatusServiceUnavailable {
+		if refused.Kind == member.Unavailable {
 			return oauth.TemporarilyUnavailable.Withf("%s", refused.Reason).WithRetryAfter(retryAfter)
 		}
 		field := ""
 		if refused.Code == KeyReused {
 			field = "Idempotency-Key"
 		}
-		return httpapi.NewProblem(refused.Status, refused.Code, field, "%s", refused.Reason)
+		return httpapi.NewProblem(refusalStatus[refused.Kind], refused.Code, field, "%s", refused.Reason)
 	case errors.As(err, &field):
 		return httpapi.NewProblem(fasthttp.StatusBadRequest, fieldErrorCode(field), field.Field, "%s", field.Detail)
 	case errors.As(err, &taken):
@@ -126,4 +126,14 @@ func rejectProblem(r command.Reject) error {
 	default:
 		return InvalidField("", "the change was rejected: %s", r)
 	}
+}
+
+// refusalStatus holds the HTTP status for each kind of refusal by the cluster.
+var refusalStatus = [...]int{
+	member.Conflict:    fasthttp.StatusConflict,
+	member.Invalid:     fasthttp.StatusBadRequest,
+	member.Forbidden:   fasthttp.StatusForbidden,
+	member.NotFound:    fasthttp.StatusNotFound,
+	member.Unusable:    fasthttp.StatusUnprocessableEntity,
+	member.Unavailable: fasthttp.StatusServiceUnavailable,
 }

@@ -189,7 +189,7 @@ func TestErrorsOfTheRooms(t *testing.T) {
 		}
 	}
 	w.proposeErr.Store(nil)
-	refused := error(&member.RefusedError{Status: 409, Code: "quorum", Reason: l10n.New("removing it would leave no majority")})
+	refused := error(&member.RefusedError{Kind: member.Conflict, Code: "quorum", Reason: l10n.New("removing it would leave no majority")})
 	w.clusterErr.Store(&refused)
 	for _, call := range [][2]string{
 		{"DELETE", "/admin/v1/cluster/members/n2"}, {"POST", "/admin/v1/cluster/members/n2/promote"}, {"POST", "/admin/v1/cluster/transfer-leader"},

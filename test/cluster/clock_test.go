@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/cluster"
+	"github.com/keyraft/keyraft/cluster/clock"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/test/testutil/faketime"
 	"github.com/keyraft/keyraft/test/testutil/testcluster"
@@ -38,7 +38,7 @@ func assertClusterTime(t *testing.T, n *testcluster.Node) {
 // assertRefuses checks that n serves nothing that depends on the time, and that its reason contains text.
 func assertRefuses(t *testing.T, n *testcluster.Node, text string) {
 	t.Helper()
-	if err := n.CheckReady(); !errors.Is(err, cluster.ErrClock) || !strings.Contains(err.Error(), text) {
+	if err := n.CheckReady(); !errors.Is(err, clock.ErrWrong) || !strings.Contains(err.Error(), text) {
 		t.Errorf("%s is ready, or does not say %q: %v", n.Name, text, err)
 	}
 	for _, f := range []state.Freshness{state.Local, state.Linearizable, state.Monotonic(0)} {
@@ -113,7 +113,7 @@ func TestNodeWithAWrongClock(t *testing.T) {
 				if err == nil {
 					t.Fatalf("%s is ready before it has compared its clock", n.Name)
 				}
-				return errors.Is(err, cluster.ErrClock)
+				return errors.Is(err, clock.ErrWrong)
 			})
 			clocks.set(n.Name, 0)
 			n.AwaitReady()

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/cluster"
+	"github.com/keyraft/keyraft/cluster/space"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/net/member"
@@ -36,7 +37,7 @@ const (
 type injectedDisks struct{ free sync.Map }
 
 func (d *injectedDisks) configure(cfg *cluster.Config) {
-	cfg.Reserve = cluster.Reserve{Low: 512 << 20, Full: 128 << 20}
+	cfg.Reserve = space.Reserve{Low: 512 << 20, Full: 128 << 20}
 	cfg.Disk = func(dir string) (size, free uint64, err error) {
 		stored, _ := d.free.LoadOrStore(filepath.Base(dir), uint64(enoughSpace))
 		return 1 << 40, stored.(uint64), nil
@@ -81,7 +82,7 @@ func awaitRefusal(t *testing.T, c *testcluster.Cluster, n *testcluster.Node, cmd
 	t.Helper()
 	c.WaitFor("a refusal at "+n.Name+" that says "+advice, func() bool {
 		_, err := n.Propose(t.Context(), cmd)
-		return errors.Is(err, cluster.ErrNoSpace) && errors.Is(err, command.ErrUnavailable) && strings.Contains(err.Error(), advice)
+		return errors.Is(err, space.ErrNoSpace) && errors.Is(err, command.ErrUnavailable) && strings.Contains(err.Error(), advice)
 	})
 }
 
@@ -156,7 +157,7 @@ func TestTheMajorityDecides(t *testing.T) {
 			awaitRefusal(t, c, each, revocation("refused"), "an operator must free")
 		}
 		_, err := n.Restore(t.Context(), &backup, member.RestoreOptions{})
-		assert.ErrorIs(t, err, cluster.ErrNoSpace, "a restore")
+		assert.ErrorIs(t, err, space.ErrNoSpace, "a restore")
 		dead := c.AwaitLeader()
 		dead.Kill()
 		for _, each := range c.LiveNodes() { // an election still works

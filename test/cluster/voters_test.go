@@ -2,7 +2,6 @@ package cluster_test
 
 import (
 	"context"
-	"net/http"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -43,7 +42,7 @@ func TestNoVoterIsMadeBesideOneThatLags(t *testing.T) {
 		close(release)
 		var refused *member.RefusedError
 		require.ErrorAs(t, err, &refused, "a voter beside one that hangs")
-		assert.Equal(t, http.StatusConflict, refused.Status, "a voter beside one that hangs")
+		assert.Equal(t, member.Conflict, refused.Kind, "a voter beside one that hangs")
 		assert.Equal(t, "behind", refused.Code, "a voter beside one that hangs")
 		c.WaitFor("the promotion", func() bool { return old.PromoteNode(timeoutContext(t, 10*time.Second), "x1") == nil })
 		c.AwaitVoters(3)

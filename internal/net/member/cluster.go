@@ -1,7 +1,5 @@
 package member
 
-import "github.com/keyraft/keyraft/internal/l10n"
-
 // Status describes a node's own state and its view of the cluster.
 type Status struct {
 	NodeID       string `json:"node_id"`
@@ -85,16 +83,3 @@ type RestoreChange struct {
 	Outcome string   `json:"outcome"` // kept, disabled, deleted, removed, reverted or revived
 	Fields  []string `json:"fields,omitempty"`
 }
-
-// RefusedError reports a rejected cluster operation, with the HTTP status and error code for the admin API.
-type RefusedError struct {
-	Status int
-	Code   string
-	Reason l10n.Text
-}
-
-// Error returns the reason for the rejection.
-func (e *RefusedError) Error() string { return e.Reason.String() }
-
-// Message returns the error text in translatable form.
-func (e *RefusedError) Message() l10n.Text { return e.Reason }

@@ -1,4 +1,4 @@
-package cluster
+package space
 
 import (
 	"bytes"
@@ -9,22 +9,22 @@ import (
 
 // worstLevelFor returns the worst level of disk space at which a node still proposes c. A command that is
 // not listed here needs enough space.
-func worstLevelFor(c command.Command) spaceLevel {
+func worstLevelFor(c command.Command) Level {
 	switch c := c.(type) {
 	case *command.Audited:
 		if inner, err := c.DecodeInner(); err == nil {
 			return worstLevelFor(inner)
 		}
 	case *command.RecordAttempt: // without the count, passwords could be guessed with no lockout
-		return spaceFull
+		return Full
 	case *command.PutGatewayInstance, *command.ReportLostHistory: // a gateway accepts no token before these
-		return spaceFull
+		return Full
 	case *command.AppendAudit: // a backup and a membership change begin with an audit row
-		return spaceFull
+		return Full
 	case *command.Consume: // a client with private_key_jwt needs this write to revoke a token or to get a JWT
 		return lowIf(c.GetValueKind() == clientAssertionKind)
 	case *command.UseClient: // a registered client needs this write once, for its first JWT
-		return spaceLow
+		return Low
 	case *command.PutClient: // disabling revokes
 		return lowIf(c.GetClient().GetDisabled())
 	case *command.PutDocumentClient:
@@ -32,7 +32,7 @@ func worstLevelFor(c command.Command) spaceLevel {
 	case *command.PutUser:
 		return lowIf(c.GetUser().GetDisabled() || c.GetEndLogins())
 	case *command.ReviewAPIKeys: // it finishes revocations
-		return spaceLow
+		return Low
 	case *command.PutTenant:
 		return lowIf(c.GetTenant().GetDisabled())
 	}
@@ -58,11 +58,11 @@ func isReplay(v *state.View, c command.Command) bool {
 // clientAssertionKind is the kind of one-time value under which package clients records a client assertion.
 const clientAssertionKind = "assertion"
 
-func lowIf(essential bool) spaceLevel {
+func lowIf(essential bool) Level {
 	if essential {
-		return spaceLow
+		return Low
 	}
-	return spaceEnough
+	return Enough
 }
 
 // isEssential reports whether commands of kind k free space, end access, or keep the cluster working.

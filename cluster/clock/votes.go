@@ -1,6 +1,7 @@
-package cluster
+package clock
 
 import (
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -36,8 +37,8 @@ func (s span) isWithin(limit int64, other span) bool { return abs(s.offsetFrom(o
 
 func abs(x int64) int64 { return max(x, -x) }
 
-// clockSample is one reading of another node's wall clock. sent is the monotonic time of the request.
-type clockSample struct {
+// sample is one reading of another node's wall clock. sent is the monotonic time of the request.
+type sample struct {
 	span
 	sent int64
 }
@@ -54,8 +55,8 @@ type clockVotes struct {
 	agreed atomic.Pointer[agreedTime] // nil until a majority has agreed for the first time
 
 	mu        sync.Mutex
-	samples   map[string]clockSample // by node ID
-	jump      *agreedTime            // a large change that is on probation
+	samples   map[string]sample // by node ID
+	jump      *agreedTime       // a large change that is on probation
 	jumpSince int64
 }
 
@@ -64,7 +65,7 @@ func (c *clockVotes) record(id string, clock, sent, received int64) {
 	if clock == 0 { // the node runs an older version
 		return
 	}
-	next := clockSample{span: spanOf(clock, sent, received), sent: sent}
+	next := sample{span: spanOf(clock, sent, received), sent: sent}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	old, ok := c.samples[id]
@@ -73,40 +74,37 @@ func (c *clockVotes) record(id string, clock, sent, received int64) {
 		return
 	}
 	if c.samples == nil {
-		c.samples = map[string]clockSample{}
+		c.samples = map[string]sample{}
 	}
 	c.samples[id] = next
 }
 
-// clockVerdict is the result of comparing this node's clock with the clocks of the voters.
-type clockVerdict struct {
+// verdict is the result of comparing this node's clock with the clocks of the voters.
+type verdict struct {
 	agreed *agreedTime // nil if no majority has agreed yet
-	offset int64       // how far this node's clock is ahead of the agreed time, or else of the voter `other`
+	Offset int64       // how far this node's clock is ahead of the agreed time, or else of the voter `other`
 	other  string      // the voter whose clock differs most; set only if agreed is nil
-	jumped bool        // this node's clock jumped together with the majority, and the jump is on probation
+	Jumped bool        // this node's clock jumped together with the majority, and the jump is on probation
 }
 
-func (v clockVerdict) isWrong() bool { return abs(v.offset) > clockTolerance }
+// IsWrong reports whether this node's clock differs by more than the tolerance.
+func (v verdict) IsWrong() bool { return abs(v.Offset) > clockTolerance }
 
 // judge updates the agreed time and compares this node's clock, own, with it. self is this node's ID, which
 // counts only if it is among the voters. now is the monotonic time.
-func (c *clockVotes) judge(self string, voters []string, own span, now int64) clockVerdict {
+func (c *clockVotes) judge(self string, voters []string, own span, now int64) verdict {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for id, s := range c.samples {
-		if now-s.sent > sampleLife {
-			delete(c.samples, id)
-		}
-	}
+	maps.DeleteFunc(c.samples, func(_ string, s sample) bool { return now-s.sent > sampleLife })
 	var votes []span
-	var worst clockVerdict
+	var worst verdict
 	for _, id := range voters {
 		if id == self {
 			votes = append(votes, own)
 		} else if s, ok := c.samples[id]; ok {
 			votes = append(votes, s.span)
-			if offset := own.offsetFrom(s.span); abs(offset) > abs(worst.offset) {
-				worst = clockVerdict{offset: offset, other: id}
+			if offset := own.offsetFrom(s.span); abs(offset) > abs(worst.Offset) {
+				worst = verdict{Offset: offset, other: id}
 			}
 		}
 	}
@@ -115,7 +113,8 @@ func (c *clockVotes) judge(self string, voters []string, own span, now int64) cl
 	if agreed == nil {
 		return worst
 	}
-	return clockVerdict{agreed: agreed, offset: own.offsetFrom(agreed.span), jumped: c.jump != nil && own.isWithin(clockTolerance, c.jump.span)}
+	jumped := c.jump != nil && own.isWithin(clockTolerance, c.jump.span)
+	return verdict{agreed: agreed, Offset: own.offsetFrom(agreed.span), Jumped: jumped}
 }
 
 // adopt makes next the agreed time, unless next is nil or a jump that is still on probation.

@@ -1,4 +1,4 @@
-package cluster
+package clock
 
 import (
 	"testing"
@@ -15,7 +15,7 @@ const (
 
 // judgeRound records one reading of each voter but n1, and judges the clock of n1. offsets holds the error of each
 // voter's clock; a missing voter does not answer.
-func judgeRound(c *clockVotes, now int64, voters []string, offsets map[string]int64) clockVerdict {
+func judgeRound(c *clockVotes, now int64, voters []string, offsets map[string]int64) verdict {
 	for id, offset := range offsets {
 		if id != "n1" {
 			c.record(id, rightTime+now+offset, now, now)
@@ -52,9 +52,9 @@ func TestWhoseClockIsWrong(t *testing.T) {
 		judgeRound(&votes, 0, c.voters, offsets{"n1": 0, "n2": 0, "n3": 0})
 		later := int64(sampleLife + 1)
 		got := judgeRound(&votes, later, c.voters, c.offsets)
-		assert.Equal(t, c.running, got.isWrong(), "%s: %+v", c.name, got)
+		assert.Equal(t, c.running, got.IsWrong(), "%s: %+v", c.name, got)
 		got = judgeRound(new(clockVotes), later, c.voters, c.offsets)
-		assert.Equal(t, c.restarted, got.isWrong(), "%s, after a start: %+v", c.name, got)
+		assert.Equal(t, c.restarted, got.IsWrong(), "%s, after a start: %+v", c.name, got)
 	}
 }
 
@@ -71,7 +71,7 @@ func TestAJumpOfAllClocksMustLast(t *testing.T) {
 			}
 			got := judgeRound(&votes, second*1000, voters, map[string]int64{"n1": offset, "n2": offset, "n3": offset})
 			followed := second >= 20+jumpProbation/1000
-			if waits := offset != 0 && !followed; got.isWrong() != waits || got.jumped != waits || (got.agreed.lo > rightTime+hour) != followed {
+			if waits := offset != 0 && !followed; got.IsWrong() != waits || got.Jumped != waits || (got.agreed.lo > rightTime+hour) != followed {
 				t.Errorf("%d voters, second %d: %+v", len(voters), second, got)
 			}
 		}
@@ -99,7 +99,7 @@ func TestDelaysNeverMakeAClockWrong(t *testing.T) {
 			own := rightTime + offset + wait()
 			got := votes.judge("n1", voters, spanOf(own, before, wait()), now)
 			compared := got.agreed != nil || len(votes.samples) > 0
-			require.Equal(t, offset != 0 && compared, got.isWrong(), "%+v", got)
+			require.Equal(t, offset != 0 && compared, got.IsWrong(), "%+v", got)
 		}
 	})
 }
