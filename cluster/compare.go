@@ -65,7 +65,8 @@ func (in *integrity) compareWithVoters(ctx context.Context) {
 		}
 		return
 	}
-	if (open != nil || len(counts) > 1) && ctx.Err() == nil && in.logThrottle.shouldLog("chain", "no majority", time.Now()) {
+	differs := open != nil || len(counts) > 1
+	if differs && ctx.Err() == nil && in.logThrottle.shouldLog("chain", "no majority", time.Now()) {
 		in.log.Error("the data of the nodes differs, and no majority of the voters agrees on one version; start the missing voters, or stop the wrong node and run 'keyraft operator repair DATA-DIR' there",
 			"index", mine.Index, "versions", len(counts))
 	}

@@ -222,7 +222,8 @@ func (g *gossiper) checkKeyInstalled(ctx context.Context, name string, k *state.
 			err = json.Unmarshal(raw, &held)
 		}
 		keys, runs := held[name]
-		if err != nil || runs && (!slices.Contains(keys, want) || first && keys[0] != want) {
+		hasKey := slices.Contains(keys, want) && (!first || keys[0] == want)
+		if err != nil || runs && !hasKey {
 			missing = append(missing, id)
 		}
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
-// tcpLayer is a plain TCP stream layer. The fast path that R1 disables is in raft's own transport.
+// tcpLayer is a plain TCP stream layer. The fast path that package transport disables is in raft's own transport.
 type tcpLayer struct{ net.Listener }
 
 func (tcpLayer) Dial(addr raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
@@ -80,7 +80,8 @@ func deposeDuringWrite(t *testing.T, round int) {
 	require.NoError(t, err)
 	for i := before + 1; i <= last; i++ {
 		var l raft.Log
-		if err := store.GetLog(i, &l); err == nil && l.Type == raft.LogCommand && l.Term > term && a.State() != raft.Leader {
+		isWrite := store.GetLog(i, &l) == nil && l.Type == raft.LogCommand
+		if isWrite && l.Term > term && a.State() != raft.Leader {
 			t.Errorf("round %d: the leader of term %d stored a write under term %d", round, term, l.Term)
 		}
 	}

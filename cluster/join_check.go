@@ -72,8 +72,9 @@ func checkBothWays(ctx context.Context, cfg *Config, token ca.JoinToken) error {
 // addresses of the connection to the member.
 func explainCheck(member, advertised, local, remote string, result *joinCheckResult) error {
 	_, port, _ := net.SplitHostPort(advertised)
+	reachesAll := len(result.Loopback) == 0 || local == remote || isLoopback(remote)
 	switch {
-	case result.Failure == "" && (len(result.Loopback) == 0 || local == remote || isLoopback(remote)):
+	case result.Failure == "" && reachesAll:
 		return nil
 	case result.Failure == "":
 		return fmt.Errorf("this node could not reach the member %s, which has a loopback address on another machine. Restart that member with %s, or remove it; %w",

@@ -382,7 +382,8 @@ func (m *membership) awaitVoters(ctx context.Context, except string) error {
 	for _, v := range voters {
 		for id := string(v.ID); id != m.id.NodeID && id != except; {
 			s, err := m.group.queryStatus(ctx, id)
-			if err != nil && ctx.Err() == nil && time.Now().Before(deadline) || s.GetLastIndex() >= last {
+			isUnreachable := err != nil && ctx.Err() == nil && time.Now().Before(deadline)
+			if isUnreachable || s.GetLastIndex() >= last {
 				break // unreachable or caught up
 			}
 			select {
@@ -419,7 +420,8 @@ func (m *membership) promoteJob(ctx context.Context) error {
 		if s.Suffrage == raft.Voter {
 			m.healthySince.Delete(s.ID)
 		}
-		if s.Suffrage == raft.Voter || !ok || row.GetNonVoter() || row.GetRemoved() {
+		shouldVote := ok && !row.GetNonVoter() && !row.GetRemoved()
+		if s.Suffrage == raft.Voter || !shouldVote {
 			continue
 		}
 		if err := m.checkCaughtUp(ctx, string(s.ID)); err != nil {

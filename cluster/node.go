@@ -269,7 +269,8 @@ func (n *Node) run() {
 // electSingleVoter starts an election at once if this node is the only voter, skipping the election timeout.
 func (n *Node) electSingleVoter() {
 	voters, err := n.group.voters()
-	if err != nil || len(voters) != 1 || string(voters[0].ID) != n.id.NodeID || n.integrity.rejoining.Load() != nil {
+	isOnlyVoter := err == nil && len(voters) == 1 && string(voters[0].ID) == n.id.NodeID
+	if !isOnlyVoter || n.integrity.rejoining.Load() != nil {
 		return
 	}
 	n.wg.Go(func() {

@@ -148,7 +148,7 @@ func (n *Node) openStores(salvage bool) error {
 func (n *Node) observeView(v *state.View) {
 	n.integrity.chains.record(pointOf(v))
 	n.progress.observeView(v)
-	if row, ok := v.Node(n.id.NodeID); ok && row.GetRemoved() && hasSerial(row, n.id.certSerial()) && !n.removal.removed.Load() {
+	if row, ok := v.Node(n.id.NodeID); ok && row.GetRemoved() && hasSerial(row, n.id.certSerial()) {
 		n.removal.noteRemoved()
 	}
 }

@@ -35,7 +35,8 @@ type quorum struct {
 func (r *reader) confirmTerm(ctx context.Context, voters []raft.Server, term uint64) error {
 	q := &r.quorum
 	begun := r.progress.sinceStart()
-	if q.term == term && q.resume <= begun && begun < q.until && slices.Equal(q.voters, voters) {
+	isCurrent := q.term == term && q.resume <= begun && begun < q.until
+	if isCurrent && slices.Equal(q.voters, voters) {
 		if r.confirmWithFastest(q) {
 			return nil
 		}

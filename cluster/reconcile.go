@@ -53,7 +53,8 @@ func (d *folder) catchUp(snaps []*raft.SnapshotMeta) (uint64, error) {
 		if h.Index > meta.Index {
 			return 0, d.dataFolderError("snapshot %s says index %d for a state at %d", meta.ID, meta.Index, h.Index)
 		}
-		if v.Epoch() > h.Epoch || v.Epoch() == h.Epoch && v.Index() >= h.Index && v.Index() > 0 {
+		hasEntries := v.Epoch() == h.Epoch && v.Index() >= h.Index && v.Index() > 0
+		if v.Epoch() > h.Epoch || hasEntries {
 			return meta.Index, nil
 		}
 		if err := d.snapshots.verify(meta.ID); err != nil {

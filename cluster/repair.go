@@ -266,8 +266,10 @@ func repairFolder(dir string, out *RepairResult) (folder string, err error) {
 		return "", err
 	}
 	others, known := readPeersFile(dir)
-	alone := len(others) == 0 && (found.members == 1 || known && found.members == 0)
-	if earlier == nil && found.replayable && (alone || !found.stateOpens) {
+	hasOneMember := found.members == 1 || known && found.members == 0
+	alone := len(others) == 0 && hasOneMember
+	canRebuild := earlier == nil && found.replayable
+	if canRebuild && (alone || !found.stateOpens) {
 		out.Next = "start the node; it rebuilds its state from its own snapshot and log"
 		if folder, err = newSetAsideFolder(dir); err != nil {
 			return "", err

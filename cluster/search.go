@@ -191,7 +191,8 @@ func (l *locator) addrsToSearch(ctx context.Context, servers []raft.Server, hint
 	}
 	var out []string
 	for _, addr := range append(all, hints...) {
-		if len(out) < maxSearched && addr != l.group.ownAddr() && !strings.HasPrefix(addr, noAddress) && !slices.Contains(out, addr) {
+		isCandidate := addr != l.group.ownAddr() && !strings.HasPrefix(addr, noAddress)
+		if isCandidate && len(out) < maxSearched && !slices.Contains(out, addr) {
 			out = append(out, addr)
 		}
 	}

@@ -31,8 +31,8 @@ func (s step) putClient(c *command.PutClient) (command.Result, error) {
 func (s step) putAgent(c *command.PutAgent) (command.Result, error) {
 	next := c.GetClient()
 	a := next.GetAgent()
-	if a.GetOwner() == "" || !fitsKey(next.GetTenant(), next.GetId(), a.GetOwner(), a.GetPurpose()) || !fitsKey(a.GetAncestors()...) ||
-		a.GetExpiresAt() <= 0 || a.GetExpiresAt() > maxClock/1000 {
+	fits := fitsKey(next.GetTenant(), next.GetId(), a.GetPurpose()) && fitsKey(a.GetAncestors()...)
+	if !fits || !validIDs(a.GetOwner()) || !validEnd(a.GetExpiresAt()) {
 		return reject(command.Invalid)
 	}
 	old, _ := s.Client(next.GetTenant(), next.GetId())
@@ -295,8 +295,8 @@ func (s step) stopAgentsOf(tenant, user string) error {
 // issuers gave the person up to now can no longer be exchanged.
 func (s step) stopUserAgents(c *command.StopUserAgents) (r command.Result, err error) {
 	subjects := append([]string{c.GetUser()}, c.GetSubjects()...)
-	if c.GetTenant() == "" || slices.Contains(subjects, "") || len(subjects) > maxNames || !fitsKey(c.GetTenant()) || !fitsKey(subjects...) ||
-		c.GetRevokeUntil() < 0 || c.GetRevokeUntil() > maxClock/1000 {
+	validSubjects := len(subjects) <= maxNames && validIDs(subjects...)
+	if !validIDs(c.GetTenant()) || !validSubjects || !validTime(c.GetRevokeUntil()) {
 		return reject(command.Invalid)
 	}
 	if err := s.stopAgentsOf(c.GetTenant(), c.GetUser()); err != nil {

@@ -23,8 +23,9 @@ func (s step) putAPIKey(c *command.PutAPIKey) (command.Result, error) {
 	if r := s.checkCommonFields(k.GetTenant(), k.GetId(), k.GetName()); r != command.Accepted {
 		return reject(r)
 	}
-	if len(k.GetId()) > maxID || len(k.GetHash()) != sha256.Size || proto.Size(k) > maxAPIKey || !validLifetimes(k.GetLifetime()) ||
-		!validNames(k.GetScopes()) || !validNames(k.GetNetworks()) || !fitsKey(k.GetApplication(), k.GetApi(), k.GetReplaces()) {
+	validSizes := len(k.GetId()) <= maxID && len(k.GetHash()) == sha256.Size && proto.Size(k) <= maxAPIKey
+	validLimits := validLifetimes(k.GetLifetime()) && validLists(k.GetScopes(), k.GetNetworks())
+	if !validSizes || !validLimits || !fitsKey(k.GetApplication(), k.GetApi(), k.GetReplaces()) {
 		return reject(command.Invalid)
 	}
 	same, errSame := s.APIKey(k.GetTenant(), k.GetId())
@@ -45,7 +46,8 @@ func (s step) putAPIKey(c *command.PutAPIKey) (command.Result, error) {
 		return command.Result{}, err
 	}
 	s.applyRules(k, app, owner, api)
-	if !active || !api.AcceptsOwnTokens() || api.GetKeysOff() || k.GetSuspended() || len(k.GetWithheld()) > 0 {
+	acceptsKeys := active && api.AcceptsOwnTokens() && !api.GetKeysOff()
+	if !acceptsKeys || k.GetSuspended() || len(k.GetWithheld()) > 0 {
 		return reject(command.Disabled)
 	}
 	if replaced != nil {

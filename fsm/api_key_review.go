@@ -155,8 +155,8 @@ func (s step) reviewKey(k *state.APIKey, api *state.API) error {
 	if err := errors.Join(errApp, errOwner); err != nil {
 		return err
 	}
-	if app == nil || !active || api.GetKeyBinding() != k.GetBinding() ||
-		s.isRevokedWith(k, "application", k.GetApplication()) || s.isRevokedWith(k, "keymanager", state.ResidentKeyManager) {
+	isOrphan := app == nil || !active || api.GetKeyBinding() != k.GetBinding()
+	if isOrphan || s.isRevokedWith(k, "application", k.GetApplication()) || s.isRevokedWith(k, "keymanager", state.ResidentKeyManager) {
 		return s.revokeAPIKey(k)
 	}
 	next := cloneOf(k)

@@ -33,7 +33,8 @@ func (s step) putApplication(c *command.PutApplication) (command.Result, error) 
 	if r := s.checkCommonFields(next.GetTenant(), next.GetId(), next.GetName(), next.GetDescription(), next.GetOwner()); r != command.Accepted {
 		return reject(r)
 	}
-	if len(next.GetId()) > maxID || proto.Size(next) > maxApplication || !validNames(next.GetGroups()) || !s.hasValidShares(next) {
+	tooLarge := len(next.GetId()) > maxID || proto.Size(next) > maxApplication
+	if tooLarge || !validNames(next.GetGroups()) || !s.hasValidShares(next) {
 		return reject(command.Invalid)
 	}
 	old, err := s.Application(next.GetTenant(), next.GetId())
@@ -64,8 +65,9 @@ func (s step) hasValidShares(a *state.Application) bool {
 	for i, one := range a.GetShares() {
 		_, there := s.Tenant(one.GetTenant())
 		known := one.GetState() == state.ShareOffered || one.GetState() == state.ShareActive || one.GetState() == state.ShareEnded
-		if !there || !known || one.GetTenant() == a.GetTenant() ||
-			slices.ContainsFunc(a.GetShares()[:i], func(o *state.ApplicationShare) bool { return o.GetTenant() == one.GetTenant() }) {
+		isOtherTenant := there && one.GetTenant() != a.GetTenant()
+		sameTenant := func(o *state.ApplicationShare) bool { return o.GetTenant() == one.GetTenant() }
+		if !isOtherTenant || !known || slices.ContainsFunc(a.GetShares()[:i], sameTenant) {
 			return false
 		}
 	}
@@ -181,7 +183,8 @@ func (s step) decideShare(c *command.DecideShare) (command.Result, error) {
 	next := cloneOf(old)
 	next.Shares[i].State = c.GetState()
 	r, err := s.storeApplication(old, next)
-	if err != nil || r.Reject != command.Accepted || !s.atLevel(2) || c.GetState() != state.ShareActive {
+	isStored := err == nil && r.Reject == command.Accepted
+	if !isStored || !s.atLevel(2) || c.GetState() != state.ShareActive {
 		return r, err
 	}
 	return r, s.acceptChanges(next, c.GetTenant())

@@ -42,7 +42,9 @@ func (s step) putApplicationKey(c *command.PutApplicationKey) (command.Result, e
 	if old == nil && (len(keys) >= maxKeys || !s.hasKeyManager(next)) {
 		return reject(command.NotReady)
 	}
-	if owner, err := s.ConsumerKeyOf(next); err != nil || next.GetConsumerKey() != "" && owner != "" && owner != next.FullID() {
+	owner, err := s.ConsumerKeyOf(next)
+	isTaken := next.GetConsumerKey() != "" && owner != "" && owner != next.FullID()
+	if err != nil || isTaken {
 		return command.Result{Reject: command.Conflict}, err
 	}
 	if c.GetOwed() && !s.canQueueChanges(next.GetTenant(), 1) {

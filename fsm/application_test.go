@@ -82,9 +82,11 @@ func TestCopiesFollow(t *testing.T) {
 	_, ok = n.View().Client("beta", "shop")
 	assert.True(t, ok, "beta has no client")
 	n.must(&command.DecideShare{Owner: "default", Application: "a1", Tenant: "beta", State: state.ShareEnded})
-	if _, ok := n.View().Client("beta", "shop"); ok || !n.isClientRevoked("beta", "shop") ||
-		n.isClientRevoked("default", "shop") && !changed.GetDisabled() {
-		t.Error("beta ended its share, and has the client or its tokens yet")
+	_, hasCopy := n.View().Client("beta", "shop")
+	assert.False(t, hasCopy, "beta has the client after its share ended")
+	assert.True(t, n.isClientRevoked("beta", "shop"), "beta's tokens must be revoked")
+	if !changed.GetDisabled() {
+		assert.False(t, n.isClientRevoked("default", "shop"), "the owner's tokens must stay valid")
 	}
 }
 

@@ -56,7 +56,8 @@ func (s step) appendAudit(c *command.AppendAudit) (command.Result, error) {
 // validAuditRow reports whether the tenant ID is valid and row looks like a non-empty, single-line JSON
 // object within the size limit.
 func validAuditRow(tenant string, row []byte) bool {
-	return tenant != "" && fitsKey(tenant) && len(row) <= maxAuditRow && bytes.HasPrefix(row, []byte(`{"`)) && bytes.HasSuffix(row, []byte("}")) && !bytes.ContainsAny(row, "\r\n")
+	isJSONLine := bytes.HasPrefix(row, []byte(`{"`)) && bytes.HasSuffix(row, []byte("}")) && !bytes.ContainsAny(row, "\r\n")
+	return validIDs(tenant) && len(row) <= maxAuditRow && isJSONLine
 }
 
 // writeAuditRow appends a row to a tenant's audit log.

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"math"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -35,6 +36,19 @@ func fitsKey(parts ...string) bool {
 	return true
 }
 
+// validIDs reports whether each ID is set, and fits into a storage key.
+func validIDs(ids ...string) bool { return !slices.Contains(ids, "") && fitsKey(ids...) }
+
+func validLists(lists ...[]string) bool {
+	return !slices.ContainsFunc(lists, func(names []string) bool { return !validNames(names) })
+}
+
+// validTime reports whether a Unix time is 0, or one that the cluster time can reach. validEnd refuses 0.
+func validTime(seconds int64) bool { return seconds == 0 || validEnd(seconds) }
+func validEnd(seconds int64) bool  { return positiveUpTo(seconds, maxClock/1000) }
+
+func positiveUpTo(n, limit int64) bool { return n > 0 && n <= limit }
+
 // hasExpired reports whether cluster time has reached end, given in Unix seconds.
 func (s step) hasExpired(end int64) bool { return end <= s.now/1000 }
 
@@ -47,9 +61,10 @@ func cloneOf[T proto.Message](m T) T { return proto.Clone(m).(T) }
 // them.
 func (s step) storeClient(c *command.PutClient) (command.Result, error) {
 	next := c.GetClient()
-	if next.GetId() == "" || next.GetTenant() == "" || !fitsKey(next.GetTenant(), next.GetId()) || !fitsKey(next.PrivateSchemes()...) ||
-		len(next.GetSecrets()) > 2 || next.GetUnusedUntil() < 0 || next.GetUnusedUntil() > maxClock/1000 ||
-		!validLifetimes(next.GetAccessTokenLifetime(), next.GetUserAccessTokenLifetime(), next.GetRefreshTokenLifetime()) {
+	validKeys := validIDs(next.GetTenant(), next.GetId()) && fitsKey(next.PrivateSchemes()...)
+	validTimes := validTime(next.GetUnusedUntil()) &&
+		validLifetimes(next.GetAccessTokenLifetime(), next.GetUserAccessTokenLifetime(), next.GetRefreshTokenLifetime())
+	if !validKeys || !validTimes || len(next.GetSecrets()) > 2 {
 		return reject(command.Invalid)
 	}
 	tenant, ok := s.Tenant(next.GetTenant())

@@ -38,9 +38,12 @@ func (s step) bootstrapCluster(c *command.Bootstrap) (command.Result, error) {
 // validBootstrap reports whether c has valid values for all required fields.
 func validBootstrap(c *command.Bootstrap) bool {
 	t, id := c.GetTenant(), c.GetCluster().GetId()
-	if id == "" || len(id) > maxClusterID || t.GetId() == "" || c.GetNode().GetId() == "" ||
-		!fitsKey(t.GetId(), c.GetNode().GetId(), c.GetCluster().GetIssuer()) || len(c.GetAdminToken()) != 32 ||
-		!validLifetimes(t.GetLongestLifetime(), t.GetSettings().GetAccessTokenLifetime()) {
+	validCluster := id != "" && len(id) <= maxClusterID && fitsKey(c.GetCluster().GetIssuer())
+	validTenant := validIDs(t.GetId()) && validLifetimes(t.GetLongestLifetime(), t.GetSettings().GetAccessTokenLifetime())
+	if !validCluster || !validTenant {
+		return false
+	}
+	if !validIDs(c.GetNode().GetId()) || len(c.GetAdminToken()) != 32 {
 		return false
 	}
 	for _, k := range c.GetKeys() {
@@ -194,7 +197,7 @@ func (s step) putJoinToken(c *command.PutJoinToken) (command.Result, error) {
 // because the response may have been lost.
 func (s step) joinNode(c *command.Join) (command.Result, error) {
 	n := c.GetNode()
-	if len(c.GetHash()) != 32 || n.GetId() == "" || !fitsKey(n.GetId()) || len(n.GetPublicKey()) != 32 {
+	if len(c.GetHash()) != 32 || !validIDs(n.GetId()) || len(n.GetPublicKey()) != 32 {
 		return reject(command.Invalid)
 	}
 	t, ok := s.JoinToken([32]byte(c.GetHash()))

@@ -13,7 +13,7 @@ const maxKeyVersions = 64
 // rejected with Exists.
 func (s step) rotateClusterKey(c *command.RotateClusterKey) (command.Result, error) {
 	k := c.GetKey()
-	if k.GetName() == "" || !fitsKey(k.GetName()) || len(k.GetSealed()) == 0 || len(k.GetPublicPart()) != 0 {
+	if !validIDs(k.GetName()) || len(k.GetSealed()) == 0 || len(k.GetPublicPart()) != 0 {
 		return reject(command.Invalid)
 	}
 	versions := s.ClusterKeys(k.GetName())

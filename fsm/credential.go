@@ -29,8 +29,8 @@ func validCredential(m *state.Credential) bool {
 	default:
 		return false
 	}
-	return m.GetTenant() != "" && m.GetUser() != "" && m.GetId() != "" && fitsKey(m.GetTenant(), m.GetUser()) &&
-		len(m.GetId()) <= maxPart && len(m.GetName()) <= maxSessionText && len(m.GetSealed()) <= maxSealed && len(m.GetPublic()) <= maxPasskey
+	fits := len(m.GetName()) <= maxSessionText && len(m.GetSealed()) <= maxSealed && len(m.GetPublic()) <= maxPasskey
+	return fits && validIDs(m.GetTenant(), m.GetUser(), m.GetId())
 }
 
 // putCredential adds a credential to a user. A passkey ID may belong to only one user per tenant (WebAuthn L2

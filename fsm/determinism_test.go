@@ -520,10 +520,10 @@ func TestEqualEntriesGiveEqualStates(t *testing.T) {
 			require.Equal(rt, b.View().Counters(), a.View().Counters())
 			require.NoError(rt, a.View().CheckMemory())
 			after := a.View()
-			if after.Clock() < before.Clock() || after.Head() < before.Head() || after.Epoch() < before.Epoch() ||
-				after.Counters().Floor > after.Head() {
-				rt.Fatalf("counters went from %+v to %+v", before.Counters(), after.Counters())
-			}
+			require.GreaterOrEqual(rt, after.Clock(), before.Clock(), "the clock")
+			require.GreaterOrEqual(rt, after.Head(), before.Head(), "the head")
+			require.GreaterOrEqual(rt, after.Epoch(), before.Epoch(), "the epoch")
+			require.LessOrEqual(rt, after.Counters().Floor, after.Head(), "the floor")
 			checkSeqs(rt, ra, before.Head())
 		}
 		require.Equal(rt, b.mustChecksum(), a.mustChecksum(), "the checksums differ")
@@ -556,8 +556,11 @@ func checkKeys(rt *rapid.T, v *state.View) {
 		count[k.GetTenant()+" "+k.GetAlg()+" "+statusActive] += 0
 	}
 	for name, n := range count {
-		if strings.HasSuffix(name, statusActive) && n != 1 || strings.HasSuffix(name, statusNext) && n > 1 {
-			rt.Fatalf("%d signing keys are %s", n, name)
+		switch {
+		case strings.HasSuffix(name, statusActive):
+			require.Equal(rt, 1, n, "signing keys that are %s", name)
+		case strings.HasSuffix(name, statusNext):
+			require.LessOrEqual(rt, n, 1, "signing keys that are %s", name)
 		}
 	}
 }

@@ -20,8 +20,8 @@ const (
 // client record's version must equal generation. hash is the hash of the device code or auth_req_id. texts
 // are the request's strings, whose total size is limited.
 func (s step) checkNewRequest(tenant, client string, generation uint64, hash []byte, expiresAt, interval int64, texts ...string) command.Reject {
-	if tenant == "" || client == "" || !fitsKey(tenant, client) || len(hash) != 32 || interval <= 0 || interval > maxInterval ||
-		expiresAt <= 0 || expiresAt > s.now/1000+maxWaiting {
+	validTimes := positiveUpTo(interval, maxInterval) && positiveUpTo(expiresAt, s.now/1000+maxWaiting)
+	if !validIDs(tenant, client) || len(hash) != 32 || !validTimes {
 		return command.Invalid
 	}
 	size := 0
@@ -161,7 +161,9 @@ func (s step) checkDecision(a *state.Authorization, tenant, client string, expir
 	next := state.StatusDenied
 	if a != nil {
 		next = state.StatusApproved
-		if !validAuthorization(a) || a.GetTenant() != tenant || a.GetClientId() != client || a.GetUser() == "" || a.GetSession() == "" {
+		matchesRequest := a.GetTenant() == tenant && a.GetClientId() == client
+		hasLogin := a.GetUser() != "" && a.GetSession() != ""
+		if !validAuthorization(a) || !matchesRequest || !hasLogin {
 			return "", command.Invalid, nil
 		}
 	}
@@ -258,7 +260,7 @@ func (s step) checkPollRate(quick bool, status string, expiresAt, interval, poll
 // which prevents prompt flooding.
 func (s step) startBackchannel(c *command.StartBackchannel) (command.Result, error) {
 	r := c.GetRequest()
-	if r.GetUser() == "" || r.GetId() == "" || !fitsKey(r.GetUser(), r.GetId()) || r.GetAuthorization() != nil {
+	if !validIDs(r.GetUser(), r.GetId()) || r.GetAuthorization() != nil {
 		return reject(command.Invalid)
 	}
 	verdict := s.checkNewRequest(r.GetTenant(), r.GetClientId(), r.GetClientGeneration(), c.GetHash(), r.GetExpiresAt(), r.GetInterval(),

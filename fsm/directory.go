@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"strings"
+
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -17,12 +19,8 @@ const (
 // asciiName reports whether name has 1 to 64 ASCII letters, digits, dots, hyphens or underscores. Such names
 // fold case identically on every node and contain no slash.
 func asciiName(name string) bool {
-	for _, r := range []byte(name) {
-		if (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && r != '.' && r != '-' && r != '_' {
-			return false
-		}
-	}
-	return name != "" && len(name) <= 64
+	const allowed = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_"
+	return name != "" && len(name) <= 64 && strings.Trim(name, allowed) == ""
 }
 
 // putUserStore creates or replaces a user store. An existing store keeps its ID, because user records refer
@@ -32,7 +30,8 @@ func (s step) putUserStore(c *command.PutUserStore) (command.Result, error) {
 	if r := s.checkCommonFields(next.GetTenant(), next.GetName(), next.GetId(), next.GetDisplayName(), next.GetType()); r != command.Accepted {
 		return reject(r)
 	}
-	if !asciiName(next.GetName()) || next.GetType() == "" || next.GetId() == "" || proto.Size(next) > maxDirectory {
+	isComplete := next.GetType() != "" && next.GetId() != ""
+	if !asciiName(next.GetName()) || !isComplete || proto.Size(next) > maxDirectory {
 		return reject(command.Invalid)
 	}
 	old, ok := s.UserStore(next.GetTenant(), next.GetName())
@@ -79,7 +78,7 @@ func (s step) putKerberosRealm(c *command.PutKerberosRealm) (command.Result, err
 	if r := s.checkCommonFields(next.GetTenant(), next.GetName(), next.GetId(), next.GetUserStore(), next.GetDomainSid()); r != command.Accepted {
 		return reject(r)
 	}
-	if next.GetId() == "" || proto.Size(next) > maxDirectory || !validNames(next.GetServices()) || !validNames(next.GetTrustedRealms()) {
+	if next.GetId() == "" || proto.Size(next) > maxDirectory || !validLists(next.GetServices(), next.GetTrustedRealms()) {
 		return reject(command.Invalid)
 	}
 	old, ok := s.KerberosRealm(next.GetTenant(), next.GetName())

@@ -11,8 +11,9 @@ import (
 // client or a disabled client.
 func (s step) putDocumentClient(c *command.PutDocumentClient) (command.Result, error) {
 	next := c.GetClient()
-	if !next.HasDocument() || !next.GetSelfRegistered() || next.IsVetted() || next.GetDisabled() || len(next.GetSecrets()) > 0 ||
-		next.GetApplication() != "" || !fitsKey(next.GetTenant(), next.GetId()) {
+	isFromDocument := next.HasDocument() && next.GetSelfRegistered() && !next.IsVetted()
+	hasAdminFields := next.GetDisabled() || len(next.GetSecrets()) > 0 || next.GetApplication() != ""
+	if !isFromDocument || hasAdminFields || !fitsKey(next.GetTenant(), next.GetId()) {
 		return reject(command.Invalid)
 	}
 	tenant, _ := s.Tenant(next.GetTenant())

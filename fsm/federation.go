@@ -22,7 +22,8 @@ func (s step) putIdentityProvider(c *command.PutIdentityProvider) (command.Resul
 	if r := s.checkCommonFields(next.GetTenant(), next.GetName(), next.GetId(), next.GetDisplayName(), next.GetIssuer()); r != command.Accepted {
 		return reject(r)
 	}
-	if !asciiName(next.GetName()) || next.GetId() == "" || next.GetKind() == "" || next.GetIssuer() == "" || proto.Size(next) > maxProvider {
+	isComplete := next.GetId() != "" && next.GetKind() != "" && next.GetIssuer() != ""
+	if !asciiName(next.GetName()) || !isComplete || proto.Size(next) > maxProvider {
 		return reject(command.Invalid)
 	}
 	old, ok := s.IdentityProvider(next.GetTenant(), next.GetName())

@@ -244,7 +244,8 @@ func (s step) applyCommand(h command.Header, e command.Envelope, c command.Comma
 		return command.Result{Reject: command.NotFound}, nil
 	}
 	r, err := s.runAndReview(c)
-	if err != nil || r.Reject != command.Accepted && !e.Brief || !e.Remember {
+	keepsResult := e.Remember && (r.Reject == command.Accepted || e.Brief)
+	if err != nil || !keepsResult {
 		return r, err
 	}
 	ttl := command.ResultTTL

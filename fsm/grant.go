@@ -79,8 +79,11 @@ func validAuthorization(a *state.Authorization) bool {
 // revocation's sequence number.
 func (s step) redeemGrant(c *command.Redeem) (command.Result, error) {
 	a, f := c.GetAuthorization(), c.GetFamily()
-	if !validAuthorization(a) || !fitsKey(c.GetValueKind(), c.GetValueId()) ||
-		f != nil && (f.GetId() != a.GetGrant() || len(f.GetHash()) != 32 || f.GetAuthorization() != nil) {
+	if !validAuthorization(a) || !fitsKey(c.GetValueKind(), c.GetValueId()) {
+		return reject(command.Invalid)
+	}
+	validFamily := f.GetId() == a.GetGrant() && len(f.GetHash()) == 32 && f.GetAuthorization() == nil
+	if f != nil && !validFamily {
 		return reject(command.Invalid)
 	}
 	if c.GetValueKind() != "" {
@@ -172,8 +175,9 @@ func (s step) raiseLongestLifetime(tenant *state.Tenant, client *state.Client, f
 // rotateRefresh replaces a refresh token with a new one. Reusing an old token revokes the whole family (RFC
 // 9700 §4.14.2). During a grace period, reusing the previous token only returns command.InGrace.
 func (s step) rotateRefresh(c *command.RotateRefresh) (command.Result, error) {
-	if !fitsKey(c.GetTenant(), c.GetFamily()) || len(c.GetPresented()) != 32 || len(c.GetNext()) != 32 ||
-		c.GetGrace() < 0 || c.GetGrace() > 1000*maxLifetime || c.GetExpiresAt() < 0 || c.GetExpiresAt() > maxClock/1000 {
+	validHashes := len(c.GetPresented()) == 32 && len(c.GetNext()) == 32
+	validTimes := c.GetGrace() >= 0 && c.GetGrace() <= 1000*maxLifetime && validTime(c.GetExpiresAt())
+	if !fitsKey(c.GetTenant(), c.GetFamily()) || !validHashes || !validTimes {
 		return reject(command.Invalid)
 	}
 	f, err := s.RefreshFamily(c.GetTenant(), c.GetFamily())
@@ -229,7 +233,7 @@ func (s step) rotateRefresh(c *command.RotateRefresh) (command.Result, error) {
 // endGrantCommand validates an EndGrant command, deletes the grant's refresh token family and revokes its
 // tokens.
 func (s step) endGrantCommand(c *command.EndGrant) (command.Result, error) {
-	if c.GetTenant() == "" || c.GetGrant() == "" || c.GetClientId() == "" || !fitsKey(c.GetTenant(), c.GetGrant(), c.GetClientId()) {
+	if !validIDs(c.GetTenant(), c.GetGrant(), c.GetClientId()) {
 		return reject(command.Invalid)
 	}
 	seq, err := s.endGrant(c.GetTenant(), c.GetClientId(), c.GetGrant())

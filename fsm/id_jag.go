@@ -18,7 +18,7 @@ func (s step) putCrossAppRule(c *command.PutCrossAppRule) (command.Result, error
 	if r := s.checkCommonFields(next.GetTenant(), next.GetName(), next.GetDescription(), next.GetAudience()); r != command.Accepted {
 		return reject(r)
 	}
-	if next.GetClientId() == "" || next.GetAudience() == "" || !fitsKey(next.GetClientId()) || proto.Size(next) > maxCrossAppRule {
+	if !validIDs(next.GetClientId()) || next.GetAudience() == "" || proto.Size(next) > maxCrossAppRule {
 		return reject(command.Invalid)
 	}
 	old, err := s.CrossAppRule(next.GetTenant(), next.GetName())

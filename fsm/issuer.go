@@ -20,7 +20,7 @@ func (s step) putTrustedIssuer(c *command.PutTrustedIssuer) (command.Result, err
 	if r := s.checkCommonFields(next.GetTenant(), next.GetIssuer(), next.GetJwksUri(), next.GetSubjectClaim(), next.GetKind(), next.GetMetadataUri(), next.GetRolesClaim(), next.GetSharesSubjectsWith()); r != command.Accepted {
 		return reject(r)
 	}
-	if !validNames(next.GetAudiences()) || !validNames(next.GetClients()) || !validNames(next.GetScopes()) || !keysFit(next) {
+	if !validLists(next.GetAudiences(), next.GetClients(), next.GetScopes()) || !keysFit(next) {
 		return reject(command.Invalid)
 	}
 	for _, m := range slices.Concat(next.GetClaimMapping(), next.GetRoleMapping()) {
@@ -66,7 +66,7 @@ func (s step) deleteTrustedIssuer(c *command.DeleteTrustedIssuer) (command.Resul
 
 // claimSubject gives a sub to an outside issuer, unless it belongs to another one.
 func (s step) claimSubject(c *command.ClaimSubject) (command.Result, error) {
-	if c.GetTenant() == "" || c.GetSubject() == "" || c.GetIssuer() == "" || !fitsKey(c.GetTenant(), c.GetSubject(), c.GetIssuer()) {
+	if !validIDs(c.GetTenant(), c.GetSubject(), c.GetIssuer()) {
 		return reject(command.Invalid)
 	}
 	owner, err := s.IssuerOfSubject(c.GetTenant(), c.GetSubject())
@@ -119,7 +119,7 @@ func (s step) assignSubject(c *command.AssignSubject) (r command.Result, err err
 // size limits. An empty list, as in log entries from older releases, is valid.
 func validBoundClaims(all []*state.BoundClaim) bool {
 	return len(all) <= maxNames && !slices.ContainsFunc(all, func(b *state.BoundClaim) bool {
-		return b.GetName() == "" || !fitsKey(b.GetName()) || len(b.GetPatterns()) == 0 || !validNames(b.GetPatterns())
+		return !validIDs(b.GetName()) || len(b.GetPatterns()) == 0 || !validNames(b.GetPatterns())
 	})
 }
 
@@ -138,7 +138,8 @@ func keysFit(i *state.TrustedIssuer) bool {
 	for _, c := range i.GetCertificates() {
 		size += len(c)
 	}
-	return size <= maxIssuerKeys && len(i.GetCertificates()) <= maxNames && len(i.GetClaimMapping()) <= maxNames && len(i.GetRoleMapping()) <= maxNames && i.GetMaxLife() >= 0
+	longestList := max(len(i.GetCertificates()), len(i.GetClaimMapping()), len(i.GetRoleMapping()))
+	return size <= maxIssuerKeys && longestList <= maxNames && i.GetMaxLife() >= 0
 }
 
 // isIssuerUnchanged reports whether the external issuer whose token or assertion was exchanged for
@@ -148,5 +149,6 @@ func (s step) isIssuerUnchanged(a *state.Authorization, generation uint64) bool 
 		return !issuer.GetDisabled() && issuer.GetGeneration() == generation
 	}
 	m, ok := s.KeyManagerOf(a.GetTenant(), a.GetIssuer())
-	return ok && m.AllowsExchange() && !m.GetDisabled() && m.GetGeneration() == generation
+	canExchange := ok && m.AllowsExchange() && !m.GetDisabled()
+	return canExchange && m.GetGeneration() == generation
 }

@@ -72,8 +72,10 @@ func (s step) putKeyManager(c *command.PutKeyManager) (command.Result, error) {
 	if r := s.checkCommonFields(next.GetTenant(), next.GetName(), next.GetDisplayName(), next.GetDescription(), next.GetType()); r != command.Accepted {
 		return reject(r)
 	}
-	if next.GetType() == "" || proto.Size(next) > maxKeyManager || !validNames(next.GetGrantTypes()) || !validNames(next.GetRoles()) || !validNames(next.AllIssuers()) ||
-		next.GetGlobal() && (next.GetTenant() != state.GlobalTenant || next.GetName() == state.ResidentKeyManager) {
+	if next.GetType() == "" || proto.Size(next) > maxKeyManager || !validLists(next.GetGrantTypes(), next.GetRoles(), next.AllIssuers()) {
+		return reject(command.Invalid)
+	}
+	if next.GetGlobal() && (next.GetTenant() != state.GlobalTenant || next.GetName() == state.ResidentKeyManager) {
 		return reject(command.Invalid)
 	}
 	old := s.ownKeyManager(next.GetTenant(), next.GetName())
@@ -195,7 +197,8 @@ func (s step) putAPI(c *command.PutAPI) (command.Result, error) {
 	if r := s.checkCommonFields(next.GetTenant(), next.GetName(), next.GetVersion(), next.GetContext()); r != command.Accepted {
 		return reject(r)
 	}
-	if proto.Size(next) > maxAPI || !validNames(next.GetAudience()) || !validNames(next.GetNormalAudience()) || !validNames(next.GetScopes()) || len(next.GetKeyManagers()) > maxNames {
+	tooLarge := proto.Size(next) > maxAPI || len(next.GetKeyManagers()) > maxNames
+	if tooLarge || !validLists(next.GetAudience(), next.GetNormalAudience(), next.GetScopes()) {
 		return reject(command.Invalid)
 	}
 	old, err := s.API(next.GetTenant(), next.GetName())

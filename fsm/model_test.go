@@ -34,7 +34,8 @@ func (r *modelRevocation) matches(m *modelToken) bool { return m.targets[r.kind]
 
 // covers reimplements the revocation rule of docs/guides/apis/gateway.md. A key revocation covers every head.
 func covers(kind string, seq, head uint64, before, iat int64) bool {
-	return (head < seq || kind == "key") && (before == 0 || iat <= before)
+	coversTime := before == 0 || iat <= before
+	return (head < seq || kind == "key") && coversTime
 }
 
 // modelGateway holds the events that a gateway has received and its position in the log.
@@ -249,11 +250,15 @@ func (w *revocationModel) check() {
 				}
 			}
 		}
-		if got := w.isRevoked(m); must > 0 && !got || got && !may {
+		got := w.isRevoked(m)
+		isMissed := must > 0 && !got
+		if isMissed || got && !may {
 			w.Fatalf("token %d %+v: revoked by %d, may be %v, the state says %v\n%+v", i, m, must, may, got, w.revocations)
 		}
 		for _, g := range w.gateways {
-			if got := g.isRevoked(m); must > 0 && must <= g.since && !got || got && !may {
+			got := g.isRevoked(m)
+			isMissed := must > 0 && must <= g.since && !got
+			if isMissed || got && !may {
 				w.Fatalf("token %d %+v: revoked by %d, may be %v, a gateway at %d says %v", i, m, must, may, g.since, got)
 			}
 		}

@@ -237,7 +237,9 @@ func (s step) revokeUntrustedIssuers(old, next *state.KeyManager) error {
 	if old == nil || old.GetDisabled() {
 		return nil
 	}
-	ended := next == nil || next.GetDisabled() || old.AllowsExchange() && !next.AllowsExchange() || old.GetGlobal() && !next.GetGlobal()
+	isOff := next == nil || next.GetDisabled()
+	endsExchange := isOff || old.AllowsExchange() && !next.AllowsExchange()
+	ended := endsExchange || old.GetGlobal() && !next.GetGlobal()
 	for _, issuer := range old.AllIssuers() {
 		if !ended && slices.Contains(next.AllIssuers(), issuer) {
 			continue

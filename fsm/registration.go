@@ -13,8 +13,8 @@ const maxUses = 1_000_000
 // putInitialAccessToken stores an initial access token for dynamic client registration.
 func (s step) putInitialAccessToken(c *command.PutInitialAccessToken) (command.Result, error) {
 	t := c.GetToken()
-	if t.GetTenant() == "" || t.GetId() == "" || !fitsKey(t.GetTenant(), t.GetId()) || len(t.GetHash()) != 32 ||
-		t.GetUnlimited() != (t.GetUsesLeft() == 0) || t.GetUsesLeft() > maxUses || t.GetExpiresAt() > maxClock/1000 {
+	validLimits := t.GetUnlimited() == (t.GetUsesLeft() == 0) && t.GetUsesLeft() <= maxUses && t.GetExpiresAt() <= maxClock/1000
+	if !validIDs(t.GetTenant(), t.GetId()) || len(t.GetHash()) != 32 || !validLimits {
 		return reject(command.Invalid)
 	}
 	if s.hasExpired(t.GetExpiresAt()) {

@@ -18,8 +18,9 @@ func isRevocationKind(kind string) bool {
 // extends the earlier one and also covers tokens issued in between.
 func (s step) revokeTarget(c *command.Revoke) (command.Result, error) {
 	// A session ends by EndSession, which also deletes its row.
-	if !isRevocationKind(c.GetTargetKind()) || c.GetTargetKind() == state.SessionKind || c.GetTarget() == "" || c.GetTenant() == "" || c.GetIssuedBefore() < 0 ||
-		!fitsKey(c.GetTenant(), c.GetIssuer(), c.GetTarget()) {
+	validKind := isRevocationKind(c.GetTargetKind()) && c.GetTargetKind() != state.SessionKind
+	validTarget := validIDs(c.GetTenant(), c.GetTarget()) && fitsKey(c.GetIssuer())
+	if !validKind || !validTarget || c.GetIssuedBefore() < 0 {
 		return reject(command.Invalid)
 	}
 	if s.hasExpired(c.GetExpiresAt()) {

@@ -159,7 +159,8 @@ func (s step) ownerOfApplication(tenant, id string) (string, error) {
 // unknown, so the revocation is kept for 30 days (foreignTokenLifetime).
 func (s step) revokeForeignClient(k *state.ApplicationKey, issuedBefore int64) (uint64, error) {
 	m, ok := s.KeyManager(k.GetTenant(), k.GetKeyManager())
-	if !ok || m.GetId() != k.GetKeyManagerId() || m.GetIssuer() == "" || k.GetConsumerKey() == "" {
+	sameManager := ok && m.GetId() == k.GetKeyManagerId()
+	if !sameManager || m.GetIssuer() == "" || k.GetConsumerKey() == "" {
 		return 0, nil
 	}
 	// Gateways look up the revocations of a global key manager in that key manager's tenant. Such a revocation

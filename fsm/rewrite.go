@@ -370,7 +370,8 @@ func (s step) isEarlierTenant(now *state.View, id string) bool {
 func (s step) keepRevocations(backup, now *state.View) error {
 	return now.EachRevocation("", func(e *state.Event) {
 		// A new sequence number would make a revocation of the backup cover tokens that were issued after it.
-		if isRevocationKind(e.GetKind()) && (e.GetSeq() > backup.Head() || now.Epoch() != backup.Epoch()) && !backup.HasRevocation(e) {
+		mayBeNewer := e.GetSeq() > backup.Head() || now.Epoch() != backup.Epoch()
+		if isRevocationKind(e.GetKind()) && mayBeNewer && !backup.HasRevocation(e) {
 			s.restoreRevocation(e)
 		}
 	})

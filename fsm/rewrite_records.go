@@ -245,7 +245,8 @@ func (r *rewrite) mergeKeyManager(backup, running *state.KeyManager) *state.KeyM
 			owner, _ := r.running.KeyManager(tenant, name)
 			older, stays := r.backup.KeyManager(tenant, name)
 			collides := tenant == backup.GetTenant() || backup.GetGlobal() || owner.GetGlobal()
-			taken = taken || stays && collides && older.GetId() != backup.GetId()
+			isRival := stays && collides && older.GetId() != backup.GetId()
+			taken = taken || isRival
 			return !taken
 		})
 	}

@@ -165,7 +165,7 @@ func (s step) putScope(c *command.PutScope) (command.Result, error) {
 	if r := s.checkCommonFields(tenant, name, next.GetDisplayName(), next.GetDescription()); r != command.Accepted {
 		return reject(r)
 	}
-	if !validNames(next.GetRoles()) || !validNames(next.GetIncludes()) || !validNames(next.GetClaims()) || !s.rolesExist(tenant, next.GetRoles()) {
+	if !validLists(next.GetRoles(), next.GetIncludes(), next.GetClaims()) || !s.rolesExist(tenant, next.GetRoles()) {
 		return reject(command.Invalid)
 	}
 	for _, other := range next.GetIncludes() {

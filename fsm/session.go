@@ -18,8 +18,8 @@ const (
 )
 
 func validSession(m *state.Session) bool {
-	if m.GetTenant() == "" || m.GetId() == "" || m.GetUser() == "" || !fitsKey(m.GetTenant(), m.GetId(), m.GetUser()) ||
-		len(m.GetSecret()) != 32 || len(m.GetAmr()) > maxAMR || m.GetExpiresAt() <= 0 || m.GetExpiresAt() > maxClock/1000 {
+	validSizes := len(m.GetSecret()) == 32 && len(m.GetAmr()) <= maxAMR
+	if !validIDs(m.GetTenant(), m.GetId(), m.GetUser()) || !validSizes || !validEnd(m.GetExpiresAt()) {
 		return false
 	}
 	for _, text := range append([]string{m.GetAcr(), m.GetUserAgent(), m.GetAddress(), m.GetIdentityProvider(), m.GetProviderSubject(), m.GetProviderSession(), m.GetProviderName()}, m.GetAmr()...) {
@@ -54,7 +54,7 @@ func (s step) putSession(c *command.PutSession) (command.Result, error) {
 	}
 	tenant, there := s.Tenant(next.GetTenant())
 	switch {
-	case !there || user == nil || c.GetExpect() != 0 && old == nil:
+	case !there, user == nil, c.GetExpect() != 0 && old == nil:
 		return reject(command.NotFound)
 	case tenant.GetDisabled() || user.GetDisabled() || s.hasEnded(user, next.GetIdentityProvider()):
 		return reject(command.Disabled)
@@ -64,7 +64,8 @@ func (s step) putSession(c *command.PutSession) (command.Result, error) {
 		return reject(command.Exists)
 	case old != nil && old.GetUser() != next.GetUser():
 		return reject(command.Conflict)
-	case old != nil && (old.GetGeneration() != c.GetExpect() || s.HasSessionEnded(old, user) || s.hasExpired(old.GetExpiresAt())):
+	case old == nil: // a new session
+	case old.GetGeneration() != c.GetExpect() || s.HasSessionEnded(old, user) || s.hasExpired(old.GetExpiresAt()):
 		return reject(command.Stale)
 	}
 	next.CreatedAt, next.Generation = max(s.now, s.SessionsAfter(user)+1), s.index
@@ -83,8 +84,7 @@ func (s step) putSession(c *command.PutSession) (command.Result, error) {
 // session already lists the maximum number of providers, the oldest is dropped.
 func (s step) joinSession(c *command.JoinSession) (command.Result, error) {
 	a := c.GetApplication()
-	if c.GetTenant() == "" || c.GetId() == "" || !fitsKey(c.GetTenant(), c.GetId(), a.GetEntityId()) || a.GetEntityId() == "" ||
-		len(a.GetName()) > maxSessionText || len(a.GetFormat()) > maxSessionText {
+	if !validIDs(c.GetTenant(), c.GetId(), a.GetEntityId()) || len(a.GetName()) > maxSessionText || len(a.GetFormat()) > maxSessionText {
 		return reject(command.Invalid)
 	}
 	session, err := s.Session(c.GetTenant(), c.GetId())
@@ -143,7 +143,7 @@ func (s step) endSession(c *command.EndSession) (command.Result, error) {
 }
 
 func validConsent(m *state.Consent) bool {
-	return m.GetTenant() != "" && m.GetUser() != "" && m.GetClientId() != "" && fitsKey(m.GetTenant(), m.GetUser(), m.GetClientId()) && m.FitsLimits()
+	return validIDs(m.GetTenant(), m.GetUser(), m.GetClientId()) && m.FitsLimits()
 }
 
 // putConsent stores a user's consent for a client.
@@ -178,8 +178,7 @@ func (s step) putConsent(c *command.PutConsent) (command.Result, error) {
 // deleteConsent deletes a user's consent for a client, and revokes the tokens that came from it. It deletes
 // the refresh token families that c lists. Any other one that relies on the consent fails at its next use.
 func (s step) deleteConsent(c *command.DeleteConsent) (command.Result, error) {
-	if c.GetTenant() == "" || c.GetUser() == "" || c.GetClientId() == "" || len(c.GetFamilies()) > endLimit ||
-		!fitsKey(c.GetTenant(), c.GetUser(), c.GetClientId()) || !fitsKey(c.GetFamilies()...) {
+	if !validIDs(c.GetTenant(), c.GetUser(), c.GetClientId()) || len(c.GetFamilies()) > endLimit || !fitsKey(c.GetFamilies()...) {
 		return reject(command.Invalid)
 	}
 	old, err := s.Consent(c.GetTenant(), c.GetUser(), c.GetClientId())

@@ -25,8 +25,10 @@ const eventTenant = "tenant"
 func (s step) putTenant(c *command.PutTenant) (command.Result, error) {
 	t := c.GetTenant()
 	set := t.GetSettings()
-	if t.GetId() == "" || !fitsKey(t.GetId()) || !validLifetimes(t.GetLongestLifetime(), set.GetAccessTokenLifetime(), set.GetUserAccessTokenLifetime(), set.GetRefreshTokenLifetime(),
-		set.GetRefreshIdleLifetime(), set.GetIdTokenLifetime(), set.GetRefreshGrace()) || len(t.GetHosts()) > maxHosts || t.GetDeletion() != nil {
+	validTimes := validLifetimes(t.GetLongestLifetime(), set.GetAccessTokenLifetime(), set.GetUserAccessTokenLifetime(),
+		set.GetRefreshTokenLifetime(), set.GetRefreshIdleLifetime(), set.GetIdTokenLifetime(), set.GetRefreshGrace())
+	isWellFormed := validIDs(t.GetId()) && validTimes && len(t.GetHosts()) <= maxHosts
+	if !isWellFormed || t.GetDeletion() != nil {
 		return reject(command.Invalid)
 	}
 	old, ok := s.Tenant(t.GetId())
@@ -83,7 +85,7 @@ func (s step) tenantChanged(tenant string) uint64 {
 // deleteTenant starts deleting a tenant by disabling it and blocking writes to it. EraseTenant commands then
 // remove its rows.
 func (s step) deleteTenant(c *command.DeleteTenant) (command.Result, error) {
-	if c.GetId() == state.GlobalTenant || !fitsKey(c.GetId()) || c.GetTokensEnd() < 0 || c.GetTokensEnd() > maxClock/1000 {
+	if c.GetId() == state.GlobalTenant || !fitsKey(c.GetId()) || !validTime(c.GetTokensEnd()) {
 		return reject(command.Invalid)
 	}
 	old, _ := s.Tenant(c.GetId())
@@ -225,7 +227,7 @@ func (s step) removeTenant(t *state.Tenant) uint64 {
 // putTenantToken stores a new admin token for a tenant.
 func (s step) putTenantToken(c *command.PutTenantToken) (command.Result, error) {
 	t := c.GetToken()
-	if len(c.GetHash()) != 32 || t.GetId() == "" || t.GetTenant() == "" || !fitsKey(t.GetTenant(), t.GetId(), t.GetName()) {
+	if len(c.GetHash()) != 32 || !validIDs(t.GetTenant(), t.GetId()) || !fitsKey(t.GetName()) {
 		return reject(command.Invalid)
 	}
 	if t.GetExpiresAt() != 0 && t.GetExpiresAt() <= s.now {

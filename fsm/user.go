@@ -11,8 +11,7 @@ const maxWindow = 10 * 366 * 86_400_000
 // putUser creates or replaces a user. The case-folded name must be unique in the tenant.
 func (s step) putUser(c *command.PutUser) (command.Result, error) {
 	next := c.GetUser()
-	if next.GetId() == "" || next.GetTenant() == "" || next.GetKey() == "" || !fitsKey(next.GetTenant(), next.GetId(), next.GetKey(), next.GetEmailKey()) ||
-		c.GetRevokeUntil() < 0 || c.GetRevokeUntil() > maxClock/1000 {
+	if !validIDs(next.GetTenant(), next.GetId(), next.GetKey()) || !fitsKey(next.GetEmailKey()) || !validTime(c.GetRevokeUntil()) {
 		return reject(command.Invalid)
 	}
 	if _, ok := s.Tenant(next.GetTenant()); !ok {
@@ -34,7 +33,8 @@ func (s step) putUser(c *command.PutUser) (command.Result, error) {
 	if err != nil {
 		return command.Result{}, err
 	}
-	if owner != "" && owner != next.GetId() || old == nil && s.isClient(next.GetTenant(), next.GetId()) {
+	isNameTaken := owner != "" && owner != next.GetId()
+	if isNameTaken || old == nil && s.isClient(next.GetTenant(), next.GetId()) {
 		return reject(command.Conflict)
 	}
 	subjects, err := s.subjectsOf(next.GetTenant(), next.GetId())
@@ -57,7 +57,8 @@ func (s step) putUser(c *command.PutUser) (command.Result, error) {
 			return command.Result{}, err
 		}
 	}
-	if old != nil && (c.GetEndLogins() || next.GetDisabled() && !old.GetDisabled()) {
+	disables := next.GetDisabled() && !old.GetDisabled()
+	if old != nil && (c.GetEndLogins() || disables) {
 		if err := s.revokeIDJAGTokens(next.GetTenant(), next.GetId()); err != nil {
 			return command.Result{}, err
 		}
@@ -117,8 +118,8 @@ func (s step) revokeSubjects(tenant string, subjects []string, until int64) (seq
 
 // recordAttempt updates an account's cluster-wide count of failed logins and locks the account at the limit. A success clears the count.
 func (s step) recordAttempt(c *command.RecordAttempt) (command.Result, error) {
-	if c.GetTenant() == "" || c.GetUser() == "" || !fitsKey(c.GetTenant(), c.GetUser(), c.GetClass()) || c.GetLimit() == 0 ||
-		c.GetWindow() <= 0 || c.GetWindow() > maxWindow || c.GetLock() <= 0 || c.GetLock() > maxWindow {
+	validPolicy := c.GetLimit() != 0 && positiveUpTo(c.GetWindow(), maxWindow) && positiveUpTo(c.GetLock(), maxWindow)
+	if !validIDs(c.GetTenant(), c.GetUser()) || !fitsKey(c.GetClass()) || !validPolicy {
 		return reject(command.Invalid)
 	}
 	old, err := s.FailedAttempts(c.GetTenant(), c.GetUser(), c.GetClass())

@@ -159,7 +159,8 @@ func recoverPanic(err *error) {
 
 func openError(fs vfs.FS, dir string, err error) error {
 	// After a failed write, this process itself may still hold the lock.
-	if fs == vfs.Default && !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EDQUOT) && !errors.Is(err, syscall.EIO) {
+	writeFailed := errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) || errors.Is(err, syscall.EIO)
+	if fs == vfs.Default && !writeFailed {
 		if pid := LockHolder(fs.PathJoin(dir, "LOCK")); pid != 0 {
 			return fmt.Errorf("open the store in %s: process %d has it open; stop that process or choose another data directory: %w", dir, pid, err)
 		}

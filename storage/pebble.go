@@ -20,7 +20,7 @@ const (
 	defaultCacheBytes    = 16 << 20
 	defaultMemTableBytes = 16 << 20
 	memTables            = 4                // maximum before writes stall
-	defaultStall         = 10 * time.Second // storage.stall_limit of R8
+	defaultStall         = 10 * time.Second // storage.stall_limit
 	slowDisk             = time.Second      // counted and logged, not yet a fault
 	bitsPerKey           = 10               // bloom filter: about 1 % false positives
 	retryPause           = 50 * time.Millisecond

@@ -86,7 +86,8 @@ func (c *rowCache) findRow(key []byte) *cachedRow {
 // isEmpty reports whether the cache knows that no row begins with prefix.
 func (c *rowCache) isEmpty(prefix []byte) bool {
 	row := c.slotOf(prefix).Load()
-	return row != nil && row.kind == emptyPrefix && row.key == string(prefix) && row.at == c.changes[prefix[0]].Load()
+	wasEmpty := row != nil && row.kind == emptyPrefix && row.key == string(prefix)
+	return wasEmpty && row.at == c.changes[prefix[0]].Load()
 }
 
 // add stores the result of a read. commits is the value of c.commits before that read. add does nothing if a

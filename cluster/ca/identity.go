@@ -57,10 +57,8 @@ func ValidID(id string) error {
 	if len(id) > maxID {
 		return fmt.Errorf("an id has %d characters; choose 1 to %d of a-z, 0-9 and -", len(id), maxID)
 	}
-	for _, c := range []byte(id) {
-		if (c < 'a' || c > 'z') && (c < '0' || c > '9') && c != '-' {
-			return fmt.Errorf("id %q has a character that is not allowed; choose 1 to %d of a-z, 0-9 and -", id, maxID)
-		}
+	if strings.Trim(id, "abcdefghijklmnopqrstuvwxyz0123456789-") != "" {
+		return fmt.Errorf("id %q has a character that is not allowed; choose 1 to %d of a-z, 0-9 and -", id, maxID)
 	}
 	return nil
 }

@@ -194,8 +194,10 @@ func TestTheLogFollowsAModel(t *testing.T) {
 			for index := max(first, 3) - 2; index <= next+1; index++ {
 				var got raft.Log
 				err := l.GetLog(index, &got)
-				if stored := index >= first && index < next; stored && got.Term != terms[index] || !stored && !errors.Is(err, raft.ErrLogNotFound) {
-					t.Errorf("round %d, log %d to %d: entry %d has term %d: %v", round, first, next-1, index, got.Term, err)
+				if index >= first && index < next {
+					assert.Equal(t, terms[index], got.Term, "round %d: the term of entry %d: %v", round, index, err)
+				} else {
+					assert.ErrorIs(t, err, raft.ErrLogNotFound, "round %d: entry %d is outside %d to %d", round, index, first, next-1)
 				}
 			}
 		}

@@ -152,7 +152,8 @@ func (l *log) DeleteRange(low, high uint64) error {
 	if err != nil {
 		return err
 	}
-	if first == 0 || low > high || high < first || low > last {
+	overlaps := low <= high && high >= first && low <= last
+	if first == 0 || !overlaps {
 		return nil
 	}
 	if low > first && high < last {

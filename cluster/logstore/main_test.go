@@ -9,7 +9,7 @@ import (
 	"go.uber.org/goleak"
 )
 
-// holdEnv makes TestMain act as the second process of the K26 test. The process opens the log at this path,
+// holdEnv makes TestMain act as the second process of the locking test. The process opens the log at this path,
 // prints "held", and keeps the log open until stdin closes.
 const holdEnv = "KEYRAFT_TEST_HOLD_LOG"
 

@@ -14,7 +14,8 @@ const keyOwner = "KeyraftOwner"
 
 // IsDamaged reports whether err was caused by a damaged entry or page, and not by a failed disk operation.
 func IsDamaged(err error) bool {
-	return errors.Is(err, errSealSum) || errors.Is(err, errSealForm) || errors.Is(err, errUnsealed) || errors.Is(err, errDamaged)
+	hasBadSeal := errors.Is(err, errSealSum) || errors.Is(err, errSealForm) || errors.Is(err, errUnsealed)
+	return hasBadSeal || errors.Is(err, errDamaged)
 }
 
 // CheckOwner returns an error if Claim has stored another owner. The log of another node holds that node's
@@ -51,7 +52,8 @@ func (s *Store) readOwner(want string) (found bool, err error) {
 // next start does not find them.
 func (s *Store) IsFileGone() bool {
 	now, err := os.Stat(s.path)
-	return errors.Is(err, os.ErrNotExist) || err == nil && s.file != nil && !os.SameFile(now, s.file)
+	isReplaced := err == nil && s.file != nil && !os.SameFile(now, s.file)
+	return isReplaced || errors.Is(err, os.ErrNotExist)
 }
 
 // Scrub reads the entries up to the given index, without the cache, and returns the index of the last damaged

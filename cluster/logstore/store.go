@@ -42,7 +42,7 @@ import (
 var ErrClosed = errors.New("the log store is closed")
 
 const (
-	defaultStall = 10 * time.Second // storage.stall_limit of R8
+	defaultStall = 10 * time.Second // storage.stall_limit
 	defaultCache = 1024             // entries; covers the normal lag of a follower
 	chunk        = 1000             // entries per delete transaction
 	lockWait     = time.Second      // a second process fails within 2 s

@@ -41,7 +41,10 @@ func (t *RaftTransport) forwardRPCs() {
 			if q, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && len(q.ID) > 0 {
 				t.contacts.note(string(q.ID))
 			}
-			if t.answerTermQuery(rpc) || t.refuseVote(rpc) || t.forgetSilentLeader(rpc) || t.refuseData(rpc) {
+			if t.answerTermQuery(rpc) {
+				continue
+			}
+			if t.refuseVote(rpc) || t.forgetSilentLeader(rpc) || t.refuseData(rpc) {
 				continue
 			}
 			if _, ok := rpc.Command.(*raft.InstallSnapshotRequest); ok {
@@ -83,8 +86,9 @@ func (t *RaftTransport) wait(rpc raft.RPC) {
 
 // isFrom reports whether q is a heartbeat from the leader and term that sent the snapshot being installed.
 func (i *install) isFrom(q *raft.AppendEntriesRequest) bool {
-	return i != nil && q.Term == i.term && bytes.Equal(q.Addr, i.leader) &&
-		len(q.Entries) == 0 && q.PrevLogEntry == 0 && q.PrevLogTerm == 0 && q.LeaderCommitIndex == 0
+	sameLeader := i != nil && q.Term == i.term && bytes.Equal(q.Addr, i.leader)
+	namesNoEntry := q.PrevLogEntry == 0 && q.PrevLogTerm == 0 && q.LeaderCommitIndex == 0
+	return sameLeader && len(q.Entries) == 0 && namesNoEntry
 }
 
 // trackInstall passes an InstallSnapshot RPC to raft and sets t.installing until raft responds.

@@ -85,7 +85,9 @@ func (s *names) lastAnswer(h *hostName) ([]string, error) {
 // DNS fails or is slow. A slow answer still serves the next call.
 func (s *names) resolve(ctx context.Context, addr string) ([]string, error) {
 	host, port, err := net.SplitHostPort(addr)
-	if _, notIP := netip.ParseAddr(host); err != nil || notIP == nil || host == "" || s.lookup == nil {
+	_, ipErr := netip.ParseAddr(host)
+	isName := err == nil && ipErr != nil && host != ""
+	if !isName || s.lookup == nil {
 		return []string{addr}, nil
 	}
 	h, done := s.startLookup(host)

@@ -73,7 +73,7 @@ func TestHeartbeatsWaitLikeEveryMessage(t *testing.T) {
 }
 
 // TestTheLibraryAloneTakesTheFastPath shows that the wrapper is needed. If it fails, the library has changed
-// and rule R1 can be reconsidered.
+// and the ban on the fast path can be reconsidered.
 func TestTheLibraryAloneTakesTheFastPath(t *testing.T) {
 	t.Parallel()
 	cluster := newCluster(t, "c1")

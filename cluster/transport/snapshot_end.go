@@ -17,11 +17,14 @@ func (t *RaftTransport) Attach(r *raft.Raft) { t.raft.Store(r) }
 func (t *RaftTransport) matchSnapshotEnd(rpc raft.RPC) {
 	q, ok := rpc.Command.(*raft.AppendEntriesRequest)
 	r := t.raft.Load()
-	if !ok || r == nil || len(q.Entries) == 0 || q.PrevLogEntry >= r.LastIndex() || t.installing.Load() != nil {
+	hasEntries := ok && len(q.Entries) > 0
+	overlapsLog := hasEntries && r != nil && q.PrevLogEntry < r.LastIndex()
+	if !overlapsLog || t.installing.Load() != nil {
 		return
 	}
 	stats := r.Stats()
-	if stats["last_snapshot_index"] == strconv.FormatUint(q.PrevLogEntry, 10) && stats["last_snapshot_term"] == strconv.FormatUint(q.PrevLogTerm, 10) {
+	index, term := strconv.FormatUint(q.PrevLogEntry, 10), strconv.FormatUint(q.PrevLogTerm, 10)
+	if stats["last_snapshot_index"] == index && stats["last_snapshot_term"] == term {
 		q.PrevLogEntry = 0
 		q.PrevLogTerm = 0
 	}

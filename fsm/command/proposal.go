@@ -15,7 +15,8 @@ const briefLevel = 2
 func EncodeProposal(c Command, idem Idempotency, fromCaller bool, level uint64) ([]byte, error) {
 	remember := fromCaller || StoresResult(c)
 	envelope, err := Encode(c, idem.Key, idem.Body, remember)
-	if err == nil && !remember && level >= briefLevel && storesResultBriefly(c) {
+	isBrief := !remember && level >= briefLevel && storesResultBriefly(c)
+	if err == nil && isBrief {
 		envelope[3] = flagRemember | flagBrief
 	}
 	return envelope, err

@@ -40,8 +40,11 @@ func (a *Agent) HasEnded(now int64) bool { return a != nil && a.ExpiresAt <= now
 // administrator controls qualifies. The rights of other clients depend on facts that a child cannot inherit.
 func (c *Client) MayStartAgents() bool {
 	a := c.GetAgent()
-	return a != nil && !a.GetChildless() && len(a.GetAncestors()) < MaxAgentDepth &&
-		c.GetAuthMethod() != "none" && c.IsVetted() && !c.GetSelfRegistered() && !c.BelongsToApplication()
+	if a == nil || a.GetChildless() || len(a.GetAncestors()) >= MaxAgentDepth {
+		return false
+	}
+	isFromAdmin := c.IsVetted() && !c.GetSelfRegistered() && !c.BelongsToApplication()
+	return c.GetAuthMethod() != "none" && isFromAdmin
 }
 
 // ExceedsParent returns the API name of a setting in which the child agent c has more rights than parent. It
@@ -62,7 +65,8 @@ func (c *Client) ExceedsParent(parent *Client) string {
 		{"default_audience", c.GetDefaultAudience() != "" && c.GetDefaultAudience() != parent.GetDefaultAudience()},
 		{"application", c.GetApplication() != parent.GetApplication()},
 		{"skip_consent", c.GetSkipConsent() && !parent.GetSkipConsent()},
-		{"introspection", c.GetIntrospectAny() && !parent.GetIntrospectAny() || c.GetIntrospectAudience() && !parent.GetIntrospectAudience()},
+		{"introspection", c.GetIntrospectAny() && !parent.GetIntrospectAny()},
+		{"introspection", c.GetIntrospectAudience() && !parent.GetIntrospectAudience()},
 		{"token_exchange_subjects", adds(c.GetExchangeSubjects(), parent.GetExchangeSubjects())},
 		{"token_exchange_audiences", adds(c.GetExchangeAudiences(), parent.GetExchangeAudiences())},
 		{"dpop_bound_access_tokens", parent.GetDpopBound() && !c.GetDpopBound()},

@@ -112,7 +112,8 @@ func (v *View) MayHaveScope(app *Application, owner *User, name string) bool {
 	if scope.GetAssignedOnly() {
 		return app.GetOwner() == ""
 	}
-	return len(scope.GetRoles()) == 0 || app.GetOwner() == "" || owner != nil && v.HasRole(app.GetTenant(), owner, scope.GetRoles()...)
+	needsRole := len(scope.GetRoles()) > 0 && app.GetOwner() != ""
+	return !needsRole || owner != nil && v.HasRole(app.GetTenant(), owner, scope.GetRoles()...)
 }
 
 // GrantedScopes returns the scopes that the key has at present.

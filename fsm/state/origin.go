@@ -38,7 +38,10 @@ func (o *Origin) Targets(yield func(kind, target string) bool) {
 			return
 		}
 	}
-	if o.Session != "" && !yield(SessionKind, o.Session) || o.Consent != "" && !yield(LinkKind, o.Consent) {
+	if o.Session != "" && !yield(SessionKind, o.Session) {
+		return
+	}
+	if o.Consent != "" && !yield(LinkKind, o.Consent) {
 		return
 	}
 	for _, link := range o.Links {

@@ -70,7 +70,8 @@ func depth(n *node) int {
 
 func checkTreeShape(t *testing.T, what string, n *node, want int) {
 	t.Helper()
-	if n.size() == 0 || n.size() > fanout || len(n.least) != len(n.children) || n.rows != nil && n.children != nil {
+	validSize := n.size() > 0 && n.size() <= fanout && len(n.least) == len(n.children)
+	if !validSize || n.rows != nil && n.children != nil {
 		t.Fatalf("%s: a node of %d rows and %d kids", what, len(n.rows), len(n.children))
 	}
 	require.Equal(t, want, depth(n), what)

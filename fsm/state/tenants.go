@@ -349,7 +349,8 @@ func slugLabel(s []byte) bool {
 		return false
 	}
 	for _, b := range s {
-		if b != '-' && (b < 'a' || b > 'z') && (b < '0' || b > '9') {
+		isLetter, isDigit := b >= 'a' && b <= 'z', b >= '0' && b <= '9'
+		if !isLetter && !isDigit && b != '-' {
 			return false
 		}
 	}

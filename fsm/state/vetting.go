@@ -40,7 +40,8 @@ func (c *Client) SkipsConsent() bool { return c.GetSkipConsent() && c.IsVetted()
 // the ID, and could have picked the audience of one of this tenant's APIs. A client by document also
 // chose its ID, so it is never an audience.
 func (c *Client) IsAudience(audience string) bool {
-	return audience == c.GetId() && !c.HasDocument() && (c.GetSharedBy() == "" || c.IsVetted())
+	isOwnID := audience == c.GetId() && !c.HasDocument()
+	return isOwnID && (c.GetSharedBy() == "" || c.IsVetted())
 }
 
 // FieldKind is the category of a Client field, such as one that grants access or a privilege. It determines

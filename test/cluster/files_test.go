@@ -182,9 +182,10 @@ func TestEveryKindOfFile(t *testing.T) {
 func followAdvice(t *testing.T, n *testcluster.Node, want startOutcome, putBack func()) {
 	t.Helper()
 	err := n.TryRestart()
-	if (err == nil) != (want == recovers) ||
-		err != nil && (!strings.Contains(err.Error(), string(want)) || strings.Contains(err.Error(), "\n")) {
-		t.Errorf("want the outcome %q, got: %v", want, err)
+	if want == recovers {
+		assert.NoError(t, err)
+	} else if assert.ErrorContains(t, err, string(want)) {
+		assert.NotContains(t, err.Error(), "\n")
 	}
 	switch {
 	case err == nil:

@@ -47,7 +47,8 @@ func value(t *testing.T, from prometheus.Gatherer, name, label string) float64 {
 	require.NoError(t, err)
 	for _, f := range families {
 		for _, m := range f.GetMetric() {
-			if f.GetName() != name || label != "" && (len(m.GetLabel()) != 1 || m.GetLabel()[0].GetValue() != label) {
+			hasLabel := label == "" || len(m.GetLabel()) == 1 && m.GetLabel()[0].GetValue() == label
+			if f.GetName() != name || !hasLabel {
 				continue
 			}
 			switch {

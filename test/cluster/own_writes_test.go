@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/cluster"
@@ -21,8 +22,14 @@ func assertReadsOwnWrite(t *testing.T, n *cluster.Node, in input, r command.Resu
 	t.Helper()
 	check := func(kind string, v *state.View) {
 		_, created := v.Client(tenant, in.key)
-		if v.Index() < r.Index || v.Head() < r.Head || in.op == opRevoke && !isRevoked(v, in.key) || in.op == opCreate && !created {
-			t.Errorf("%s answered the write of %s at index %d, but a later %s read there lacks it (index %d)", n.ID(), in.key, r.Index, kind, v.Index())
+		read := fmt.Sprintf("a %s read at %s after the write of %s", kind, n.ID(), in.key)
+		assert.GreaterOrEqual(t, v.Index(), r.Index, "the index of %s", read)
+		assert.GreaterOrEqual(t, v.Head(), r.Head, "the head of %s", read)
+		switch in.op {
+		case opRevoke:
+			assert.True(t, isRevoked(v, in.key), "%s lacks the revocation", read)
+		case opCreate:
+			assert.True(t, created, "%s lacks the client", read)
 		}
 	}
 	check("unchecked", n.LocalView())

@@ -70,7 +70,9 @@ func (w *world) haveNodesAgreed() bool {
 			return false
 		}
 		s := running.Status()
-		if !s.Healthy || s.Term != want.Term || s.Epoch != want.Epoch || s.AppliedIndex != want.AppliedIndex || s.LastIndex != want.LastIndex {
+		sameLog := s.Term == want.Term && s.LastIndex == want.LastIndex
+		sameState := s.Epoch == want.Epoch && s.AppliedIndex == want.AppliedIndex
+		if !s.Healthy || !sameLog || !sameState {
 			return false
 		}
 	}

@@ -61,8 +61,10 @@ func (w *world) runHistory(number int) {
 // chooseFaults returns one fault, or sometimes two that strike at the same time.
 func (h *history) chooseFaults() []fault {
 	possible := slices.DeleteFunc(listFaults(), func(f fault) bool {
-		return f.needsExact && !h.plan.Exact || f.needsPatient && h.patientNode() == nil ||
-			len(h.plan.Faults) > 0 && !slices.Contains(h.plan.Faults, f.name)
+		lacksExact := f.needsExact && !h.plan.Exact
+		lacksPatient := f.needsPatient && h.patientNode() == nil
+		isExcluded := len(h.plan.Faults) > 0 && !slices.Contains(h.plan.Faults, f.name)
+		return lacksExact || lacksPatient || isExcluded
 	})
 	if len(possible) == 0 {
 		return []fault{{name: "none", inject: (*history).injectNothing}}
@@ -70,7 +72,8 @@ func (h *history) chooseFaults() []fault {
 	weight := func(f fault) int { return f.weight }
 	first := pickWeighted(h.dice, possible, weight)
 	second := pickWeighted(h.dice, possible, weight)
-	if h.dice.chance(15) && !first.alone && !second.alone && first.name != second.name {
+	canCombine := !first.alone && !second.alone && first.name != second.name
+	if h.dice.chance(15) && canCombine {
 		return []fault{first, second}
 	}
 	return []fault{first}

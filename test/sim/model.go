@@ -112,7 +112,8 @@ const clockMargin = 12 * time.Second
 func (m *model) mustBeActive(t *token) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if time.Until(t.expires) < 2*time.Minute || t.client.disabled != nil || m.mayBeUndone(t.client.span, 0) || m.mayBeUndone(t.span, clockMargin) {
+	mayHaveEnded := time.Until(t.expires) < 2*time.Minute || t.client.disabled != nil
+	if mayHaveEnded || m.mayBeUndone(t.client.span, 0) || m.mayBeUndone(t.span, clockMargin) {
 		return false
 	}
 	// A node may issue a token from data that is older than a revocation. The revocation then covers the token.

@@ -97,7 +97,8 @@ func (n *network) releaseOne(host string, delay time.Duration) bool {
 	defer n.mu.Unlock()
 	var waiting []*conn
 	for _, c := range n.conns {
-		if c.owner.host == host && c.accepted && len(c.inbox) > 0 && c.isHeld() {
+		isIncoming := c.owner.host == host && c.accepted
+		if isIncoming && len(c.inbox) > 0 && c.isHeld() {
 			waiting = append(waiting, c)
 		}
 	}
@@ -183,7 +184,8 @@ func (e *endpoint) dial(ctx context.Context, addr string) (net.Conn, error) {
 		}
 	}
 	l := n.listeners[addr]
-	if e.dead || l == nil || l.owner.dead || len(l.backlog) == cap(l.backlog) {
+	isAccepting := l != nil && !l.owner.dead && len(l.backlog) < cap(l.backlog)
+	if e.dead || !isAccepting {
 		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED}
 	}
 	near := &conn{owner: e, addr: &net.TCPAddr{IP: net.ParseIP(e.host), Port: 40000}, wake: time.NewTimer(0)}
@@ -284,7 +286,8 @@ func (c *conn) isHeld() bool {
 // arm sets the timer to the next moment at which Read can return.
 func (c *conn) arm() {
 	at := c.deadline
-	if len(c.inbox) > 0 && !c.isHeld() && (at.IsZero() || c.inbox[0].due.Before(at)) {
+	hasDelivery := len(c.inbox) > 0 && !c.isHeld()
+	if hasDelivery && (at.IsZero() || c.inbox[0].due.Before(at)) {
 		at = c.inbox[0].due
 	}
 	switch {

@@ -68,7 +68,7 @@ func (r *runner) run() error {
 	switch {
 	case r.table:
 		return r.printTables()
-	case flag.NArg() > 0 || r.perSeed < 1 || r.jobs < 1 || r.replay && r.first == 0:
+	case flag.NArg() > 0, r.perSeed < 1, r.jobs < 1, r.replay && r.first == 0:
 		return errors.New("-histories and -jobs must be positive, and -replay needs -seed; see -help")
 	}
 	commit, err := readOutput("git", "describe", "--always", "--dirty")
@@ -173,7 +173,9 @@ func (r *runner) runSeeds(commit string) error {
 	takeSeed := func() (uint64, bool) {
 		mu.Lock()
 		defer mu.Unlock()
-		if failed != nil || r.count > 0 && started*r.perSeed >= r.count || r.count == 0 && time.Since(began) >= r.duration {
+		reachedCount := r.count > 0 && started*r.perSeed >= r.count
+		reachedTime := r.count == 0 && time.Since(began) >= r.duration
+		if failed != nil || reachedCount || reachedTime {
 			return 0, false
 		}
 		started++
