@@ -15,6 +15,8 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -95,6 +97,9 @@ type Config struct {
 	CommitTimeout time.Duration
 	// Listen, if set, opens the cluster port on a simulated network. Dial must then be set too.
 	Listen func(addr string) (net.Listener, error)
+	// Curves and VerifyChain let a simulation make TLS cheaper. See transport.Config.
+	Curves      []tls.CurveID
+	VerifyChain func(*x509.Certificate, x509.VerifyOptions) ([][]*x509.Certificate, error)
 }
 
 // JoinPlan describes how a node joins a cluster. Its SaveSealKeys callback receives the cluster's keys for

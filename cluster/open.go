@@ -159,6 +159,7 @@ func (n *Node) openPort() error {
 		BindAddr: n.cfg.BindAddr, AdvertiseAddr: n.cfg.AdvertiseAddr, ClusterID: n.id.ClusterID,
 		Certificate: n.id.tlsCertificate, Authorities: n.id.caPool, Check: n.checkPeer,
 		Logger: n.log, Dial: n.cfg.Dial, Listen: n.cfg.Listen, Lookup: n.cfg.Lookup, Now: n.cfg.Now,
+		Curves: n.cfg.Curves, VerifyChain: n.cfg.VerifyChain,
 	})
 	if err != nil {
 		return err

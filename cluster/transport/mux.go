@@ -78,6 +78,10 @@ type Config struct {
 	Lookup func(ctx context.Context, host string) ([]string, error)
 	// Now returns the time for certificate validation; nil means time.Now.
 	Now func() time.Time
+	// Curves lists the key exchanges; nil means those of crypto/tls.
+	Curves []tls.CurveID
+	// VerifyChain verifies a peer's certificate; nil means x509.Certificate.Verify.
+	VerifyChain func(*x509.Certificate, x509.VerifyOptions) ([][]*x509.Certificate, error)
 }
 
 // Mux listens on the cluster port and dials other nodes' ports.
@@ -160,6 +164,9 @@ func (c *Config) applyDefaults() error {
 	if c.Listen == nil {
 		lc := net.ListenConfig{KeepAliveConfig: keepAlive()}
 		c.Listen = func(addr string) (net.Listener, error) { return lc.Listen(context.Background(), "tcp", addr) }
+	}
+	if c.VerifyChain == nil {
+		c.VerifyChain = (*x509.Certificate).Verify
 	}
 	if c.Now == nil {
 		c.Now = time.Now

@@ -48,6 +48,7 @@ func (m *Mux) baseConfig() *tls.Config {
 	return &tls.Config{
 		MinVersion:             tls.VersionTLS13,
 		SessionTicketsDisabled: true,
+		CurvePreferences:       m.cfg.Curves,
 		Time:                   m.cfg.Now,
 		GetCertificate:         func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return m.cfg.Certificate() },
 		GetClientCertificate:   func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return m.cfg.Certificate() },
@@ -64,7 +65,7 @@ func (m *Mux) verify(cs tls.ConnectionState, usage x509.ExtKeyUsage, node string
 		return errors.New("the peer resumed a session, which this port never offers")
 	}
 	leaf := cs.PeerCertificates[0]
-	if _, err := leaf.Verify(x509.VerifyOptions{
+	if _, err := m.cfg.VerifyChain(leaf, x509.VerifyOptions{
 		Roots:       m.cfg.Authorities(),
 		CurrentTime: m.cfg.Now(),
 		KeyUsages:   []x509.ExtKeyUsage{usage},

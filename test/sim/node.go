@@ -2,6 +2,8 @@ package sim
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"os"
@@ -157,6 +159,8 @@ func (p *process) configureNode(c *cluster.Config) {
 	c.BindAddr = p.node.host + ":9764"
 	c.Listen = p.net.listen
 	c.Dial = p.net.dial
+	c.Curves = []tls.CurveID{tls.CurveP256} // the cheapest; nodes connect again after most faults
+	c.VerifyChain = p.node.world.verifyOnce
 	c.Disk = nil // the free space of the real disk must not change a history
 	c.Storage.FS = p.disk
 	c.Storage.MemTableBytes = 64 << 10
@@ -231,3 +235,17 @@ func (p *process) crash(why string, powerLoss bool) {
 
 // awaitQuiet returns when all other goroutines wait, because simulated time passes only then.
 func awaitQuiet() { time.Sleep(time.Nanosecond) }
+
+// verifyOnce checks a certificate's signatures once an hour. Each node verifies its peers every second, which
+// would take much of the simulation's time and test nothing.
+func (w *world) verifyOnce(leaf *x509.Certificate, opts x509.VerifyOptions) ([][]*x509.Certificate, error) {
+	key := [3]any{string(leaf.Raw), opts.KeyUsages[0], opts.CurrentTime.Unix() / 3600}
+	if _, ok := w.verifiedCerts.Load(key); ok && opts.CurrentTime.After(leaf.NotBefore) && opts.CurrentTime.Before(leaf.NotAfter) {
+		return nil, nil
+	}
+	chains, err := leaf.Verify(opts)
+	if err == nil {
+		w.verifiedCerts.Store(key, true)
+	}
+	return chains, err
+}

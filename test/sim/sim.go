@@ -40,6 +40,8 @@ const (
 
 // world holds everything that one seed simulates.
 type world struct {
+	verifiedCerts sync.Map // see verifyOnce
+
 	plan     seed.Plan
 	dice     *dice // for latencies; each history has its own dice for faults and requests
 	net      *network

@@ -118,9 +118,6 @@ func (r *runner) build(dir string) error {
 		return err
 	}
 	o := overlay{}
-	if err := o.addShortcuts(root); err != nil {
-		return err
-	}
 	if !r.standard {
 		if err := o.seedRuntime(); err != nil {
 			return fmt.Errorf("seed the runtime of %s: %w; or use -standard-runtime", runtime.Version(), err)

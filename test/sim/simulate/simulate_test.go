@@ -29,7 +29,6 @@ func checkSyntax(t *testing.T, o overlay) {
 func TestMutantsStillApply(t *testing.T) {
 	o := overlay{}
 	root := "../../.."
-	require.NoError(t, o.addShortcuts(root))
 	require.NoError(t, o.addMutants(root))
 	checkSyntax(t, o)
 	for _, m := range listMutants() {
