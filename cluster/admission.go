@@ -103,7 +103,8 @@ func (ad *admission) handleJoin(ctx context.Context, q joinRequest) (*joinRespon
 	if err != nil {
 		return nil, errors.New("the certificate request is damaged")
 	}
-	cert, err := issueCertificate(authority, q.CSR, ca.Identity{ClusterID: cluster.GetId(), NodeID: q.NodeID, Generation: cluster.GetGeneration()}, ad.cfg.Now())
+	subject := ca.Identity{ClusterID: cluster.GetId(), NodeID: q.NodeID, Generation: cluster.GetGeneration()}
+	cert, err := issueCertificate(authority, q.CSR, subject, ad.cfg.Now())
 	if err != nil {
 		return nil, err
 	}

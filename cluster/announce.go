@@ -29,11 +29,7 @@ func (m *membership) announceLoop(ctx context.Context) {
 				wait = 100 * time.Millisecond
 			}
 		}
-		select {
-		case <-ctx.Done():
-		case <-moved:
-		case <-time.After(wait):
-		}
+		restUntil(ctx, moved, wait)
 	}
 }
 

@@ -82,11 +82,7 @@ func (n *Node) Restore(ctx context.Context, r io.Reader, how member.RestoreOptio
 			return member.RestoreResult{}, member.Refuse(member.Conflict, "upgrade_running", "the leader may run an older release, which can only restore exactly; finish the upgrade first")
 		}
 	}
-	id, addr := n.group.currentLeader()
-	if id == "" {
-		return member.RestoreResult{}, command.ErrUnavailable
-	}
-	client, err := n.group.peers.clientFor(id, addr)
+	client, _, err := n.group.leaderClient()
 	if err != nil {
 		return member.RestoreResult{}, err
 	}

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"time"
 )
 
 // Raft tells the followers of a commit only with the next entries, or after Config.CommitTimeout. The leader
@@ -28,10 +27,8 @@ func (l *leader) announceEvents(ctx context.Context) {
 func (l *leader) announceCommits(ctx context.Context) {
 	for index := uint64(0); l.progress.wait(ctx, index+1) == nil; {
 		index = l.fsm.View().Index()
-		select {
-		case <-ctx.Done():
+		if !restFor(ctx, l.cfg.CommitTimeout/5) {
 			return
-		case <-time.After(l.cfg.CommitTimeout / 5):
 		}
 		l.group.transport.AnnounceCommitToAll(index)
 	}

@@ -32,12 +32,7 @@ type integrity struct {
 // compareLoop asks the voters whose data is right, for as long as a difference between nodes is open. A
 // difference from the leader alone proves nothing, because the leader's data may be the wrong one.
 func (in *integrity) compareLoop(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(compareEvery):
-		}
+	for restFor(ctx, compareEvery) {
 		if in.chains.stopped.Load() == nil && (in.chains.suspect.Swap(false) || in.chains.differs.Load() != nil) {
 			in.compareWithVoters(ctx)
 		}

@@ -55,9 +55,13 @@ func (e *env) withTimeout(ctx context.Context, limit time.Duration) (context.Con
 }
 
 // restFor waits for d, and reports whether ctx is still active.
-func restFor(ctx context.Context, d time.Duration) bool {
+func restFor(ctx context.Context, d time.Duration) bool { return restUntil(ctx, nil, d) }
+
+// restUntil is like restFor, but a signal ends the wait early.
+func restUntil(ctx context.Context, signal <-chan struct{}, d time.Duration) bool {
 	select {
 	case <-ctx.Done():
+	case <-signal:
 	case <-time.After(d):
 	}
 	return ctx.Err() == nil

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"sync"
-	"time"
 
 	"github.com/hashicorp/raft"
 	"google.golang.org/grpc/codes"
@@ -43,10 +42,11 @@ func (f *forwarder) run(ctx context.Context) {
 		}
 		if err := f.serve(ctx, id, addr); err != nil && ctx.Err() == nil {
 			f.log.Debug("the stream to the leader ended", "leader", id, "error", err)
-			f.backOff(ctx, changed)
+			f.queue.rejectAll(errNotDone)
+			restUntil(ctx, changed, retryPause)
 		}
 	}
-	f.rejectQueued()
+	f.queue.rejectAll(errNotDone)
 }
 
 // waitForLeader blocks until the Raft leader changes or ctx ends. Meanwhile there is no leader to forward
@@ -59,22 +59,9 @@ func (f *forwarder) waitForLeader(ctx context.Context, changed <-chan struct{}) 
 		case <-changed:
 			return
 		case <-f.queue.wake:
-			f.rejectQueued()
+			f.queue.rejectAll(errNotDone)
 		}
 	}
-}
-
-func (f *forwarder) backOff(ctx context.Context, changed <-chan struct{}) {
-	f.rejectQueued()
-	select {
-	case <-ctx.Done():
-	case <-changed:
-	case <-time.After(retryPause):
-	}
-}
-
-func (f *forwarder) rejectQueued() {
-	f.queue.rejectAll(errNotDone)
 }
 
 // serve forwards proposals over one stream until the stream fails or the leader changes.

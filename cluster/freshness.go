@@ -128,11 +128,8 @@ func (r *reader) confirmFresh(ctx context.Context) error {
 		if err == nil {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if !restUntil(ctx, changed, retryPause) {
 			return fmt.Errorf("%w: %w", command.ErrUnavailable, err)
-		case <-changed:
-		case <-time.After(retryPause):
 		}
 	}
 }
@@ -191,11 +188,7 @@ func (r *reader) freshnessLoop(ctx context.Context) {
 			pause = retryPause
 		}
 		r.group.mux.RecheckPeers() // membership may have changed
-		select {
-		case <-ctx.Done():
-		case <-changed:
-		case <-time.After(pause):
-		}
+		restUntil(ctx, changed, pause)
 	}
 }
 

@@ -43,16 +43,9 @@ func (g *gossiper) gossipLoop(ctx context.Context) {
 		g.pools.announceAll()
 		if started {
 			wait = time.Minute
-			select {
-			case <-ctx.Done():
-			case <-time.After(gossipPause):
-			}
+			restFor(ctx, gossipPause)
 		}
-		select {
-		case <-ctx.Done():
-		case <-moved:
-		case <-time.After(wait):
-		}
+		restUntil(ctx, moved, wait)
 	}
 }
 

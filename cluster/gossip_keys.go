@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -76,10 +75,7 @@ func (g *gossiper) gossipKeyLoop(ctx context.Context) {
 				g.log.Warn("gossip keys could not be brought up to date; trying again", "pool", name, "error", err)
 			}
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(time.Second):
-		}
+		restFor(ctx, time.Second)
 	}
 }
 
@@ -215,12 +211,9 @@ func (g *gossiper) checkKeyInstalled(ctx context.Context, name string, k *state.
 	var missing []string
 	for _, id := range g.group.memberIDs() {
 		ask, cancel := context.WithTimeout(ctx, statusTimeout)
-		raw, err := g.group.ask(ask, id, topicGossipKeys, nil)
-		cancel()
 		var held heldKeys
-		if err == nil {
-			err = json.Unmarshal(raw, &held)
-		}
+		err := g.group.askJSON(ask, id, topicGossipKeys, nil, &held)
+		cancel()
 		keys, runs := held[name]
 		hasKey := slices.Contains(keys, want) && (!first || keys[0] == want)
 		if err != nil || runs && !hasKey {

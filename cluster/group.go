@@ -13,6 +13,7 @@ import (
 	"github.com/keyraft/keyraft/cluster/clock"
 	"github.com/keyraft/keyraft/cluster/peer"
 	"github.com/keyraft/keyraft/cluster/transport"
+	"github.com/keyraft/keyraft/fsm/command"
 )
 
 // group is the Raft group as this node sees it: who belongs to it, who leads, and how to reach each member.
@@ -79,24 +80,34 @@ func (g *group) serverOf(id string) (*raft.Server, error) {
 	return nil, nil
 }
 
-// addrOf returns the address at which other nodes reach a member. It prefers the raft configuration, which
+// clientOf returns the gRPC client for a member. It prefers the address in the raft configuration, which
 // can be newer than the member's record in the state machine.
-func (g *group) addrOf(id string) (string, error) {
+func (g *group) clientOf(id string) (peer.PeerClient, error) {
 	s, err := g.serverOf(id)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	if s != nil {
-		return string(s.Address), nil
+		return g.peers.clientFor(id, string(s.Address))
 	}
 	if addr := g.addrs.addrOf(id, ""); addr != "" {
-		return addr, nil
+		return g.peers.clientFor(id, addr)
 	}
 	row, ok := g.fsm.View().Node(id)
 	if !ok || row.GetRemoved() {
-		return "", fmt.Errorf("node %q is not a member", id)
+		return nil, fmt.Errorf("node %q is not a member", id)
 	}
-	return row.GetClusterAddr(), nil
+	return g.peers.clientFor(id, row.GetClusterAddr())
+}
+
+// leaderClient returns the leader's gRPC client and ID, or command.ErrUnavailable if no leader is known.
+func (g *group) leaderClient() (peer.PeerClient, string, error) {
+	id, addr := g.currentLeader()
+	if id == "" {
+		return nil, "", command.ErrUnavailable
+	}
+	client, err := g.peers.clientFor(id, addr)
+	return client, id, err
 }
 
 // NodeIDs returns the IDs of all members, including this node.
@@ -140,13 +151,9 @@ func (g *group) queryStatus(ctx context.Context, id string) (*peer.StatusAnswer,
 	if id == g.id.NodeID {
 		return g.ownStatus(), nil
 	}
-	addr, err := g.addrOf(id)
-	if err != nil {
-		return nil, err
-	}
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	client, err := g.peers.clientFor(id, addr)
+	client, err := g.clientOf(id)
 	if err != nil {
 		return nil, err
 	}
@@ -182,11 +189,7 @@ func (g *group) ask(ctx context.Context, id, topic string, body []byte) ([]byte,
 		}
 		return answer(ctx, id, body)
 	}
-	addr, err := g.addrOf(id)
-	if err != nil {
-		return nil, err
-	}
-	client, err := g.peers.clientFor(id, addr)
+	client, err := g.clientOf(id)
 	if err != nil {
 		return nil, err
 	}

@@ -125,10 +125,7 @@ func (h *handover) handOverJob(ctx context.Context) error {
 		err = h.transferTo(ctx, successor)
 	}
 	if err != nil { // each attempt interrupts writes
-		select {
-		case <-ctx.Done():
-		case <-time.After(handOverPause):
-		}
+		restFor(ctx, handOverPause)
 	}
 	return err
 }
@@ -156,10 +153,7 @@ func (h *handover) diskSpaceJob(ctx context.Context) error {
 	}
 	h.log.Warn("this leader's disk is nearly full, so it hands over", "to", successor)
 	if err = h.transferTo(ctx, successor); err != nil { // each attempt interrupts writes
-		select {
-		case <-ctx.Done():
-		case <-time.After(handOverPause):
-		}
+		restFor(ctx, handOverPause)
 	}
 	return err
 }
@@ -253,9 +247,6 @@ func (h *handover) checkTransferEnded() {
 			h.cfg.Fatal(errTransferStuck)
 			return
 		}
-		select {
-		case <-h.ctx.Done():
-		case <-time.After(retryPause):
-		}
+		restFor(h.ctx, retryPause)
 	}
 }

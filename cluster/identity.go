@@ -63,6 +63,16 @@ func loadIdentity(dir string, keys *seal.Keyring) (*identity, error) {
 	return id, nil
 }
 
+// readIdentity reads node.json, and leaves the node's key encrypted.
+func readIdentity(dir string) (*identity, error) {
+	raw, err := os.ReadFile(filepath.Join(dir, identityFile))
+	if err != nil {
+		return nil, err
+	}
+	id := &identity{}
+	return id, parseIdentity(raw, id)
+}
+
 func parseIdentity(raw []byte, id *identity) error {
 	if err := json.Unmarshal(raw, id); err != nil {
 		return fmt.Errorf("%s is damaged: %w", identityFile, err)

@@ -144,10 +144,7 @@ func requestJoin(ctx context.Context, cfg *Config, plan JoinPlan) (*joinResult, 
 		if silent && token.Addr == tried { // a firewall drops the packets, and the operator is waiting
 			break
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(time.Duration(try+1) * 200 * time.Millisecond):
-		}
+		restFor(ctx, time.Duration(try+1)*200*time.Millisecond)
 	}
 	if err != nil {
 		return nil, explainNoMember(token.Addr, plan.MemberHost, err)

@@ -62,7 +62,8 @@ func checkBothWays(ctx context.Context, cfg *Config, token ca.JoinToken) error {
 
 	_ = conn.SetDeadline(time.Now().Add(joinTimeout))
 	var a joinResponse
-	if writeMessage(conn, joinRequest{Secret: token.Secret[:], NodeID: cfg.NodeID, Check: check}) != nil || readMessage(conn, &a) != nil || a.Check == nil {
+	req := joinRequest{Secret: token.Secret[:], NodeID: cfg.NodeID, Check: check}
+	if writeMessage(conn, req) != nil || readMessage(conn, &a) != nil || a.Check == nil {
 		return nil
 	}
 	return explainCheck(a.NodeID, check.Addr, hostOf(conn.LocalAddr().String()), hostOf(conn.RemoteAddr().String()), a.Check)

@@ -43,23 +43,17 @@ const termStartTimeout = 10 * time.Second
 // leaderLoop starts the leader's background work when this node is elected, and stops it when leadership is
 // lost. Slow work never blocks raft, whose notification channel keeps only the newest value.
 func (l *leader) leaderLoop(ctx context.Context) {
-	var stop context.CancelFunc
-	var done chan struct{}
+	stop := func() {}
+	var working sync.WaitGroup
 	end := func() {
-		if stop != nil {
-			stop()
-			<-done
-			stop = nil
-		}
+		stop()
+		working.Wait()
 	}
 	defer end()
 	begin := func() {
 		work, cancel := context.WithCancel(ctx)
-		stop, done = cancel, make(chan struct{})
-		go func(done chan struct{}) {
-			defer close(done)
-			l.leaderWork(work)
-		}(done)
+		stop = cancel
+		working.Go(func() { l.leaderWork(work) })
 	}
 	if l.group.isLeader() {
 		begin()
@@ -97,10 +91,8 @@ func (l *leader) leaderWork(ctx context.Context) {
 	l.failedStarts.Store(0)
 	for err = l.finishBootstrap(ctx); err != nil; err = l.finishBootstrap(ctx) {
 		l.log.Error("the cluster could not be created; trying again", "error", err)
-		select {
-		case <-ctx.Done():
+		if !restFor(ctx, time.Second) {
 			return
-		case <-time.After(time.Second):
 		}
 	}
 	var jobs sync.WaitGroup
@@ -121,10 +113,8 @@ func (l *leader) runJob(ctx context.Context, j Job) {
 		if l.logThrottle.shouldLog("job/"+j.Name, text, time.Now()) {
 			l.log.Warn("leader job failed; it will be retried", "job", j.Name, "in", j.Every.String(), "error", err)
 		}
-		select {
-		case <-ctx.Done():
+		if !restFor(ctx, j.Every) {
 			return
-		case <-time.After(j.Every):
 		}
 	}
 }
@@ -160,10 +150,8 @@ func (l *leader) startTerm(ctx context.Context) (uint64, error) {
 			l.cfg.Fatal(errTransferStuck)
 			return 0, err
 		}
-		select {
-		case <-ctx.Done():
+		if !restFor(ctx, retryPause) {
 			return 0, ctx.Err()
-		case <-time.After(retryPause):
 		}
 	}
 }

@@ -59,14 +59,11 @@ func (m *membership) requestChange(ctx context.Context, q *peer.ChangeRequest) e
 		if !errors.Is(err, command.ErrUnavailable) {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !restUntil(ctx, moved, retryPause) {
 			if proposed {
 				return command.ErrOutcomeUnknown
 			}
 			return err
-		case <-moved:
-		case <-time.After(retryPause):
 		}
 	}
 }
@@ -78,11 +75,7 @@ func (m *membership) changeOnce(ctx context.Context, q *peer.ChangeRequest) erro
 		}
 		return m.changeAsLeader(ctx, q)
 	}
-	id, addr := m.group.currentLeader()
-	if id == "" {
-		return command.ErrUnavailable
-	}
-	client, err := m.group.peers.clientFor(id, addr)
+	client, _, err := m.group.leaderClient()
 	if err != nil {
 		return err
 	}
@@ -222,11 +215,8 @@ func (m *membership) awaitOtherLeader(ctx context.Context, old string) error {
 		if id, _ := m.group.currentLeader(); id != "" && id != old {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if !restUntil(ctx, moved, retryPause) {
 			return command.ErrUnavailable
-		case <-moved:
-		case <-time.After(retryPause):
 		}
 	}
 }
@@ -283,10 +273,7 @@ func (m *membership) awaitRemovalApplied(ctx context.Context, id string, index u
 		if s, err := m.group.queryStatus(ctx, id); err != nil || s.GetAppliedIndex() >= index {
 			return
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(20 * time.Millisecond):
-		}
+		restFor(ctx, 20*time.Millisecond)
 	}
 }
 
@@ -386,10 +373,8 @@ func (m *membership) awaitVoters(ctx context.Context, except string) error {
 			if isUnreachable || s.GetLastIndex() >= last {
 				break // unreachable or caught up
 			}
-			select {
-			case <-ctx.Done():
+			if !restFor(ctx, 20*time.Millisecond) {
 				return fmt.Errorf("voter %s is reachable but lagging: a new voter can be added once it has caught up", id)
-			case <-time.After(20 * time.Millisecond):
 			}
 		}
 	}

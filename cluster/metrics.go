@@ -108,10 +108,6 @@ func (n *Node) readings() []reading {
 		fresh = n.progress.sinceStart().Seconds() - float64(at)/1e9
 	}
 	votes, _ := n.VoterStatus()
-	voters, err := n.group.voters()
-	if err != nil {
-		voters = nil // raft has stopped
-	}
 	return append([]reading{
 		gaugeReading("keyraft_applied_index", "Raft index of the last applied entry.", v.Index()),
 		gaugeReading("keyraft_commit_index", "Highest committed raft index known to this node.", n.group.raft.CommitIndex()),
@@ -122,7 +118,7 @@ func (n *Node) readings() []reading {
 		gaugeReading("keyraft_feature_level", "Feature level of the cluster.", v.Counters().Level),
 		gaugeReading("keyraft_leader", "1 when this node is the leader.", boolToInt(n.group.isLeader())),
 		gaugeReading("keyraft_voter", "1 when this node counts in the quorum.", boolToInt(votes)),
-		gaugeReading("keyraft_voters", "Number of voters known to this node.", len(voters)),
+		gaugeReading("keyraft_voters", "Number of voters known to this node.", len(n.group.voterIDs())),
 		gaugeReading("keyraft_ready", "1 when this node may serve.", boolToInt(n.CheckReady() == nil)),
 		gaugeReading("keyraft_proof_age_seconds", "Time since the leader last confirmed this node's state as fresh; -1 if it has not since the start.", fresh),
 		gaugeReading("keyraft_write_queue", "Commands that wait to be proposed.", n.batcher.queue.queuedCommands()+n.forwarder.queue.queuedCommands()),

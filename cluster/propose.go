@@ -169,16 +169,13 @@ func (w *writer) commitWithRetry(ctx context.Context, tenant, caller string, cou
 		case errors.Is(out.err, errUnknown):
 			maybe = true
 		}
-		select {
-		case <-ctx.Done():
+		if !restUntil(ctx, changed, retryPause) {
 			if maybe {
 				w.metrics.givenUp.WithLabelValues(outcomeUnknown).Inc()
 				return nil, command.ErrOutcomeUnknown
 			}
 			w.metrics.givenUp.WithLabelValues(outcomeNotDone).Inc()
 			return nil, command.ErrUnavailable
-		case <-changed:
-		case <-time.After(retryPause):
 		}
 		changed = w.group.leadership.nextChange()
 		u = newUnit(tenant, epoch, count, envelopes)

@@ -144,11 +144,7 @@ func (r *reader) readIndex(ctx context.Context) (uint64, error) {
 	if r.group.isLeader() {
 		return r.confirmLead(ctx)
 	}
-	id, addr := r.group.currentLeader()
-	if id == "" {
-		return 0, command.ErrUnavailable
-	}
-	client, err := r.group.peers.clientFor(id, addr)
+	client, id, err := r.group.leaderClient()
 	if err != nil {
 		return 0, err
 	}

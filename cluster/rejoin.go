@@ -233,10 +233,8 @@ func (in *integrity) finishRejoin(ctx context.Context) {
 		return
 	}
 	for in.progress.confirmedAt.Load() == 0 || in.chains.Err() != nil {
-		select {
-		case <-ctx.Done():
+		if !restFor(ctx, retryPause) {
 			return
-		case <-time.After(retryPause):
 		}
 	}
 	in.planning.Lock()

@@ -29,12 +29,7 @@ type removal struct {
 // watchRemoved asks the other nodes whether this node was removed from the cluster. It asks only while this
 // node has had no recent confirmation from a leader.
 func (r *removal) watchRemoved(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(askRemovedEvery):
-		}
+	for restFor(ctx, askRemovedEvery) {
 		if at := r.progress.confirmedAt.Load(); r.removed.Load() || at != 0 && r.progress.sinceStart()-time.Duration(at) < askRemovedEvery {
 			continue
 		}

@@ -52,10 +52,8 @@ func (c *certificates) renewLoop(ctx context.Context) {
 			retry = min(2*retry, renewRetryMax)
 			c.log.Warn("this node's certificate could not be renewed; trying again", "until", c.id.cert.Load().Leaf.NotAfter.Format(time.RFC3339), "error", err)
 		}
-		select {
-		case <-ctx.Done():
+		if !restFor(ctx, pause) {
 			return
-		case <-time.After(pause):
 		}
 	}
 }
@@ -95,7 +93,8 @@ func (c *certificates) renewCertificate(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	cert, err := issueCertificate(authority, csr, ca.Identity{ClusterID: c.id.ClusterID, NodeID: c.id.NodeID, Generation: c.id.Generation}, c.cfg.Now())
+	subject := ca.Identity{ClusterID: c.id.ClusterID, NodeID: c.id.NodeID, Generation: c.id.Generation}
+	cert, err := issueCertificate(authority, csr, subject, c.cfg.Now())
 	if err != nil {
 		return err
 	}

@@ -178,11 +178,7 @@ func (f *folderFacts) readLog(dir string) error {
 		return err
 	}
 	defer func() { _ = store.Close() }() // only read
-	id := &identity{}
-	raw, err := os.ReadFile(filepath.Join(dir, identityFile))
-	if err == nil {
-		err = parseIdentity(raw, id)
-	}
+	id, err := readIdentity(dir)
 	if err == nil {
 		err = store.CheckOwner(id.owner())
 	}
@@ -239,11 +235,7 @@ func RepairFolder(dir string) (RepairResult, error) {
 	if err := CheckDataFolder(dir); err != nil {
 		return RepairResult{}, err
 	}
-	id := &identity{}
-	raw, err := os.ReadFile(filepath.Join(dir, identityFile))
-	if err == nil {
-		err = parseIdentity(raw, id)
-	}
+	id, err := readIdentity(dir)
 	if err != nil {
 		return RepairResult{}, fmt.Errorf("%s holds no node's data: %w", dir, err)
 	}

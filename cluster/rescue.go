@@ -38,11 +38,7 @@ func RescueData(dir, scratch string, w io.Writer, log *slog.Logger) (RescueResul
 	if err := logstore.CheckFormat(filepath.Join(dir, logFile)); err != nil {
 		return RescueResult{}, err
 	}
-	id := &identity{}
-	raw, err := os.ReadFile(filepath.Join(dir, identityFile))
-	if err == nil {
-		err = parseIdentity(raw, id)
-	}
+	id, err := readIdentity(dir)
 	if err != nil {
 		return RescueResult{}, fmt.Errorf("%s holds no node's state: %w", dir, err)
 	}

@@ -22,10 +22,8 @@ func (r *reader) awaitRestoreCommit(ctx context.Context, v *state.View) error {
 	ctx, cancel := r.withTimeout(ctx, freshnessTimeout)
 	defer cancel()
 	for r.group.raft.CommitIndex() < v.Index() {
-		select {
-		case <-ctx.Done():
+		if !restFor(ctx, commitPollInterval) {
 			return fmt.Errorf("%w: it holds a restored backup that the cluster has not committed yet", ErrStale)
-		case <-time.After(commitPollInterval):
 		}
 	}
 	if err := r.integrity.chains.Err(); err != nil { // the cluster may have committed other entries at that index

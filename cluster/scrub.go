@@ -290,11 +290,7 @@ func (sc *scrubber) saveLastBackup(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	s, err := sc.fsm.Snapshot(sc.cfg.Now().UnixMilli())
-	if err == nil {
-		defer s.Release()
-		_, err = s.WriteTo(file)
-	}
+	_, err = sc.writeState(file)
 	return path, errors.Join(err, file.Sync(), file.Close(), storage.SyncDir(sc.cfg.DataDir))
 }
 

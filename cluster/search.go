@@ -83,10 +83,8 @@ func (l *locator) searchLoop(ctx context.Context) {
 				hints = l.searchMembers(ctx, servers, moved, hints)
 			}
 		}
-		select {
-		case <-ctx.Done():
+		if !restFor(ctx, searchEvery) {
 			return
-		case <-time.After(searchEvery):
 		}
 	}
 }

@@ -34,12 +34,7 @@ type snapshotter struct {
 // snapshotLoop takes a snapshot when the raft log has grown by enough bytes. The threshold grows with the
 // state, so a large state is not rewritten every few minutes.
 func (s *snapshotter) snapshotLoop(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(snapshotEvery):
-		}
+	for restFor(ctx, snapshotEvery) {
 		limit := max(s.cfg.SnapshotLog, int64(s.fsm.Stats().DiskBytes)/2)
 		if s.group.transport.HasSentSnapshot(catchUpTime) {
 			limit *= catchUpGrowth

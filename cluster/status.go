@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
@@ -22,7 +23,7 @@ func (n *Node) Status() member.Status {
 	v := n.fsm.View()
 	leader, _ := n.group.currentLeader()
 	s := member.Status{
-		NodeID: n.id.NodeID, State: stateName(n.group.raft.State()), LeaderID: leader, Term: n.group.raft.CurrentTerm(),
+		NodeID: n.id.NodeID, State: strings.ToLower(n.group.raft.State().String()), LeaderID: leader, Term: n.group.raft.CurrentTerm(),
 		AppliedIndex: v.Index(), CommitIndex: n.group.raft.CommitIndex(), LastIndex: n.group.raft.LastIndex(),
 		Head: v.Head(), Epoch: v.Epoch(), FeatureLevel: v.Counters().Level, ClusterID: n.id.ClusterID,
 		Version: n.cfg.Version, Queued: n.batcher.queue.queuedCommands() + n.forwarder.queue.queuedCommands(),
@@ -35,19 +36,6 @@ func (n *Node) Status() member.Status {
 		s.Reason = err.Error()
 	}
 	return s
-}
-
-func stateName(s raft.RaftState) string {
-	switch s {
-	case raft.Leader:
-		return "leader"
-	case raft.Follower:
-		return "follower"
-	case raft.Candidate:
-		return "candidate"
-	default:
-		return "shutdown"
-	}
 }
 
 // lastContact returns the milliseconds since the last contact with the leader. It returns 0 on the leader and

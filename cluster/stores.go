@@ -125,12 +125,7 @@ func (w *watchedLog) DeleteRange(low, high uint64) error {
 // after a crash.
 func (d *folder) noteAppliedLoop(ctx context.Context) {
 	noted, _ := d.store.ReadApplied()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(time.Second):
-		}
+	for restFor(ctx, time.Second) {
 		if applied := d.fsm.View().Applied(); applied.Index > noted && d.store.WriteApplied(applied.Index, applied.Term) == nil {
 			noted = applied.Index
 		}

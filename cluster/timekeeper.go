@@ -64,10 +64,8 @@ func (t *timekeeper) clockLoop(ctx context.Context) {
 			}
 		}
 		wrong = t.logClock(wrong)
-		select {
-		case <-ctx.Done():
+		if !restFor(ctx, clockInterval) {
 			return
-		case <-time.After(clockInterval):
 		}
 	}
 }

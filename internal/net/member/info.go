@@ -34,12 +34,6 @@ type Info struct {
 	Instance    uint64 // random per process, to detect restarts
 }
 
-// IsAheadOf reports whether the member has newer state. It compares the number of backup restores (epoch)
-// first, then the last event number (head).
-func (i Info) IsAheadOf(epoch, head uint64) bool {
-	return i.Epoch > epoch || i.Epoch == epoch && i.Head > head
-}
-
 // Encode returns the binary form of i: a format version byte, a Kind byte and the big-endian numeric fields,
 // then the length-prefixed ID, APIAddr and ClusterAddr. It fails if i is invalid or exceeds MaxEncoded bytes.
 func (i Info) Encode() ([]byte, error) {

@@ -62,25 +62,6 @@ func TestEncodeRefuses(t *testing.T) {
 	assert.Len(t, b, member.MaxEncoded, "the longest allowed record")
 }
 
-func TestNewer(t *testing.T) {
-	t.Parallel()
-	i := member.Info{Epoch: 2, Head: 5}
-	for _, tt := range []struct {
-		name        string
-		epoch, head uint64
-		want        bool
-	}{
-		{"a higher head in the same epoch", 2, 4, true},
-		{"the same place", 2, 5, false},
-		{"a lower head of a later epoch", 1, 99, true},
-		{"an older epoch", 3, 0, false},
-	} {
-		if got := i.IsAheadOf(tt.epoch, tt.head); got != tt.want {
-			t.Errorf("%s: %v, want %v", tt.name, got, tt.want)
-		}
-	}
-}
-
 func FuzzDecode(f *testing.F) {
 	whole, err := sampleInfo().Encode()
 	require.NoError(f, err)
