@@ -40,23 +40,23 @@ func (ad *admission) acceptJoins(l net.Listener) {
 		ad.wg.Go(func() {
 			defer func() { _ = conn.Close() }()
 			_ = conn.SetDeadline(time.Now().Add(joinTimeout))
-			var q joinRequest
-			if err := readMessage(conn, &q); err != nil {
+			var req joinRequest
+			if err := readMessage(conn, &req); err != nil {
 				return // not a join request; send no response
 			}
 			ctx, cancel := context.WithTimeout(ad.ctx, joinTimeout)
 			defer cancel()
-			if q.MemberSerial != "" {
-				_ = writeMessage(conn, ad.removal.handleRemovalQuery(q))
+			if req.MemberSerial != "" {
+				_ = writeMessage(conn, ad.removal.handleRemovalQuery(req))
 				return
 			}
-			if q.Check != nil {
-				_ = writeMessage(conn, ad.handleJoinCheck(ctx, q, conn.RemoteAddr()))
+			if req.Check != nil {
+				_ = writeMessage(conn, ad.handleJoinCheck(ctx, req, conn.RemoteAddr()))
 				return
 			}
-			a, err := ad.handleJoin(ctx, q)
+			a, err := ad.handleJoin(ctx, req)
 			if err != nil {
-				ad.log.Warn("rejected a join request", "node", q.NodeID, "from", conn.RemoteAddr().String(), "reason", err)
+				ad.log.Warn("rejected a join request", "node", req.NodeID, "from", conn.RemoteAddr().String(), "reason", err)
 				a = &joinResponse{Error: err.Error()}
 			}
 			_ = writeMessage(conn, a)
@@ -65,74 +65,74 @@ func (ad *admission) acceptJoins(l net.Listener) {
 }
 
 // handleJoin validates a join request, consumes its token through raft and issues the node's certificate.
-func (ad *admission) handleJoin(ctx context.Context, q joinRequest) (*joinResponse, error) {
-	if err := ca.ValidID(q.NodeID); err != nil {
+func (ad *admission) handleJoin(ctx context.Context, req joinRequest) (*joinResponse, error) {
+	if err := ca.ValidID(req.NodeID); err != nil {
 		return nil, fmt.Errorf("node id: %w", err)
 	}
 	if err := ad.reader.confirmFresh(ctx); err != nil {
 		return nil, err
 	}
 	v := ad.fsm.View()
-	hash, err := ad.hashSecret(v, q.Secret)
+	hash, err := ad.hashSecret(v, req.Secret)
 	if err != nil {
 		return nil, err
 	}
 	token, known := v.JoinToken(hash)
 	if !known { // unauthenticated caller: reveal, sign and change nothing
-		return nil, joinRefusal(command.NotFound, q.NodeID)
+		return nil, joinRefusal(command.NotFound, req.NodeID)
 	}
-	if q.FeatureLevel < uint32(v.Counters().Level) {
+	if req.FeatureLevel < uint32(v.Counters().Level) {
 		return nil, fmt.Errorf("the cluster is at feature level %d, but the joining node supports only %d: install the cluster's release (%s) on that node, then start it with the same token",
-			v.Counters().Level, q.FeatureLevel, ad.cfg.Version)
+			v.Counters().Level, req.FeatureLevel, ad.cfg.Version)
 	}
 	if err := ad.clock.Read().Err(); err != nil { // the certificate would have wrong dates
 		return nil, fmt.Errorf("member %s admits no node: %w", ad.id.NodeID, err)
 	}
 	cluster, _ := v.Cluster()
-	if len(q.SealCheck) > 0 { // before the token is used up
-		if err := ad.keys.Check(q.SealCheck); err != nil {
+	if len(req.SealCheck) > 0 { // before the token is used up
+		if err := ad.keys.Check(req.SealCheck); err != nil {
 			return nil, fmt.Errorf("the joining node seals under key %s, this cluster under %s: give that node the cluster's sealing key (seal.key_file, seal.key_env or seal.key_exec) and start it with the same token",
-				seal.KeyIDOf(q.SealCheck), strings.Join(ad.keys.KeyIDs(), ", "))
+				seal.KeyIDOf(req.SealCheck), strings.Join(ad.keys.KeyIDs(), ", "))
 		}
 	}
 	authority, err := ad.certificates.loadCA(v)
 	if err != nil {
 		return nil, err
 	}
-	request, err := x509.ParseCertificateRequest(q.CSR)
+	request, err := x509.ParseCertificateRequest(req.CSR)
 	if err != nil {
 		return nil, errors.New("the certificate request is damaged")
 	}
-	subject := ca.Identity{ClusterID: cluster.GetId(), NodeID: q.NodeID, Generation: cluster.GetGeneration()}
-	cert, err := issueCertificate(authority, q.CSR, subject, ad.cfg.Now())
+	subject := ca.Identity{ClusterID: cluster.GetId(), NodeID: req.NodeID, Generation: cluster.GetGeneration()}
+	cert, err := issueCertificate(authority, req.CSR, subject, ad.cfg.Now())
 	if err != nil {
 		return nil, err
 	}
 	public := sha256.Sum256(request.RawSubjectPublicKeyInfo)
-	nonVoter := q.NonVoter || token.GetNonVoter()
-	if q.WantSealKeys && ad.cfg.ShareSealKeys == "" {
+	nonVoter := req.NonVoter || token.GetNonVoter()
+	if req.WantSealKeys && ad.cfg.ShareSealKeys == "" {
 		return nil, errors.New("this cluster's sealing key comes from its operator: configure the same one (seal.key_file, seal.key_env or seal.key_exec) at the joining node, then start it with the same token")
 	}
 	r, err := ad.proposeJoin(ctx, &command.Join{Hash: hash[:], Node: &state.Node{
-		Id: q.NodeID, ApiAddr: q.APIAddr, NonVoter: nonVoter, Generation: cluster.GetGeneration(),
-		PublicKey: public[:], Serial: cert.serial, FeatureLevel: q.FeatureLevel, Version: q.Version,
+		Id: req.NodeID, ApiAddr: req.APIAddr, NonVoter: nonVoter, Generation: cluster.GetGeneration(),
+		PublicKey: public[:], Serial: cert.serial, FeatureLevel: req.FeatureLevel, Version: req.Version,
 	}})
 	if err != nil {
 		return nil, err
 	}
-	if err := joinRefusal(r.Reject, q.NodeID); err != nil {
+	if err := joinRefusal(r.Reject, req.NodeID); err != nil {
 		return nil, err
 	}
-	a := &joinResponse{
+	resp := &joinResponse{
 		ClusterID: cluster.GetId(), Generation: cluster.GetGeneration(), CA: authority.CertDER(), Cert: cert.Raw,
 		NonVoter: nonVoter, SealCheck: cluster.GetSealCheck(), Index: r.Index,
 		NodeID: ad.id.NodeID, Addr: ad.group.ownAddr(),
 	}
-	if q.WantSealKeys {
-		a.SealKeys = ad.cfg.ShareSealKeys
+	if req.WantSealKeys {
+		resp.SealKeys = ad.cfg.ShareSealKeys
 	}
-	ad.log.Info("admitted a node", "node", q.NodeID)
-	return a, nil
+	ad.log.Info("admitted a node", "node", req.NodeID)
+	return resp, nil
 }
 
 // proposeJoin commits a new node's Join command. If an earlier, unfinished join reserved the node ID, it
@@ -188,11 +188,11 @@ func joinRefusal(r command.Reject, node string) error {
 
 // deriveSecret derives a secret from an idempotency key, using HMAC with the cluster's hash key.
 func (ad *admission) deriveSecret(v *state.View, purpose string, key []byte) (ca.Secret, error) {
-	under, err := ad.hashKey(v)
+	macKey, err := ad.hashKey(v)
 	if err != nil {
 		return ca.Secret{}, err
 	}
-	mac := hmac.New(sha256.New, under[:])
+	mac := hmac.New(sha256.New, macKey[:])
 	mac.Write([]byte("keyraft " + purpose + "\x00"))
 	mac.Write(key)
 	return ca.Secret(mac.Sum(nil)), nil

@@ -96,12 +96,12 @@ func (m *membership) enterVia(ctx context.Context, via, at, addr string) error {
 	if err != nil {
 		return err
 	}
-	a, err := client.Change(ctx, &peer.ChangeRequest{Kind: changeIntroduce, NodeId: m.id.NodeID, Address: addr})
+	resp, err := client.Change(ctx, &peer.ChangeRequest{Kind: changeIntroduce, NodeId: m.id.NodeID, Address: addr})
 	if err != nil {
 		return err
 	}
-	if a.GetCode() != 0 {
-		return fmt.Errorf("entering the cluster: %s", a.GetReason())
+	if resp.GetCode() != 0 {
+		return fmt.Errorf("entering the cluster: %s", resp.GetReason())
 	}
 	return nil
 }

@@ -70,14 +70,14 @@ const chunkSize = 256 << 10
 // Restore replaces the state of the whole cluster with a backup. A follower forwards the backup to the
 // leader. Before anything changes, the leader verifies the backup, merges into it what the cluster has withdrawn
 // since, and saves a safety backup.
-func (n *Node) Restore(ctx context.Context, r io.Reader, how member.RestoreOptions) (member.RestoreResult, error) {
+func (n *Node) Restore(ctx context.Context, r io.Reader, opts member.RestoreOptions) (member.RestoreResult, error) {
 	if err := n.space.AdmitRestore(); err != nil {
 		return member.RestoreResult{}, err
 	}
 	if n.group.isLeader() {
-		return n.backups.restoreAsLeader(ctx, r, how)
+		return n.backups.restoreAsLeader(ctx, r, opts)
 	}
-	if !how.Exact || how.DryRun {
+	if !opts.Exact || opts.DryRun {
 		if n.fsm.View().Counters().Level < 5 { // an older leader would restore exactly, even in a dry run
 			return member.RestoreResult{}, member.Refuse(member.Conflict, "upgrade_running", "the leader may run an older release, which can only restore exactly; finish the upgrade first")
 		}
@@ -91,7 +91,7 @@ func (n *Node) Restore(ctx context.Context, r io.Reader, how member.RestoreOptio
 		return member.RestoreResult{}, fmt.Errorf("%w: %v", command.ErrUnavailable, err)
 	}
 	// Always send a first message, so that the leader also validates an empty backup.
-	if err := stream.Send(&peer.Chunk{Foreign: how.Foreign, KeepRefresh: how.KeepRefresh, Exact: how.Exact, DryRun: how.DryRun}); err != nil {
+	if err := stream.Send(&peer.Chunk{Foreign: opts.Foreign, KeepRefresh: opts.KeepRefresh, Exact: opts.Exact, DryRun: opts.DryRun}); err != nil {
 		return member.RestoreResult{}, fmt.Errorf("%w: %v", command.ErrUnavailable, err)
 	}
 	buf := make([]byte, chunkSize)
@@ -109,19 +109,19 @@ func (n *Node) Restore(ctx context.Context, r io.Reader, how member.RestoreOptio
 			break
 		}
 	}
-	a, err := stream.CloseAndRecv()
+	resp, err := stream.CloseAndRecv()
 	if status.Code(err) == codes.FailedPrecondition { // the peer is no longer the leader
 		return member.RestoreResult{}, fmt.Errorf("%w: %w", command.ErrUnavailable, err)
 	}
 	if err != nil {
 		return member.RestoreResult{}, fmt.Errorf("%w: %v", command.ErrOutcomeUnknown, err)
 	}
-	if a.GetCode() != 0 {
-		return member.RestoreResult{}, decodeRefusal(a.GetCode(), a.GetMachineCode(), a.GetReason())
+	if resp.GetCode() != 0 {
+		return member.RestoreResult{}, decodeRefusal(resp.GetCode(), resp.GetMachineCode(), resp.GetReason())
 	}
-	got := member.RestoreResult{Epoch: a.GetEpoch(), Index: a.GetIndex(), Head: a.GetHead(), Warnings: a.GetWarnings()}
-	if len(a.GetResult()) > 0 {
-		if err := json.Unmarshal(a.GetResult(), &got); err != nil {
+	got := member.RestoreResult{Epoch: resp.GetEpoch(), Index: resp.GetIndex(), Head: resp.GetHead(), Warnings: resp.GetWarnings()}
+	if len(resp.GetResult()) > 0 {
+		if err := json.Unmarshal(resp.GetResult(), &got); err != nil {
 			return got, fmt.Errorf("%w: %v", command.ErrOutcomeUnknown, err)
 		}
 	}
@@ -152,8 +152,8 @@ func (s *server) Restore(stream peer.Peer_RestoreServer) error {
 	if !s.node.group.isLeader() {
 		return status.Error(codes.FailedPrecondition, "not the leader")
 	}
-	how := member.RestoreOptions{Foreign: first.GetForeign(), KeepRefresh: first.GetKeepRefresh(), Exact: first.GetExact(), DryRun: first.GetDryRun()}
-	got, err := s.node.backups.restoreAsLeader(stream.Context(), &chunkReader{stream: stream, data: first.GetData()}, how)
+	opts := member.RestoreOptions{Foreign: first.GetForeign(), KeepRefresh: first.GetKeepRefresh(), Exact: first.GetExact(), DryRun: first.GetDryRun()}
+	got, err := s.node.backups.restoreAsLeader(stream.Context(), &chunkReader{stream: stream, data: first.GetData()}, opts)
 	var refused *member.RefusedError
 	switch {
 	case errors.As(err, &refused):
@@ -189,7 +189,7 @@ func (c *chunkReader) Read(p []byte) (int, error) {
 	return k, nil
 }
 
-func (b *backups) restoreAsLeader(ctx context.Context, r io.Reader, how member.RestoreOptions) (member.RestoreResult, error) {
+func (b *backups) restoreAsLeader(ctx context.Context, r io.Reader, opts member.RestoreOptions) (member.RestoreResult, error) {
 	if !b.restoring.TryLock() {
 		return member.RestoreResult{}, member.Refuse(member.Conflict, "restore_running", "another restore is running; wait for it")
 	}
@@ -215,17 +215,17 @@ func (b *backups) restoreAsLeader(ctx context.Context, r io.Reader, how member.R
 		return member.RestoreResult{}, err
 	}
 	defer func() { _ = backup.Close() }()
-	if how.DryRun {
-		report, err := b.rewriteBackup(ctx, backup, io.Discard, how)
+	if opts.DryRun {
+		report, err := b.rewriteBackup(ctx, backup, io.Discard, opts)
 		result := b.resultOf(report)
 		result.DryRun = true
 		return result, err
 	}
-	return b.installBackup(ctx, backup, file, how)
+	return b.installBackup(ctx, backup, file, opts)
 }
 
 // installBackup rewrites a backup into the empty file, saves a safety backup, and replaces the cluster's state.
-func (b *backups) installBackup(ctx context.Context, backup io.Reader, file *os.File, how member.RestoreOptions) (member.RestoreResult, error) {
+func (b *backups) installBackup(ctx context.Context, backup io.Reader, file *os.File, opts member.RestoreOptions) (member.RestoreResult, error) {
 	// Pause all writes. A write acknowledged during the rewrite, such as a revocation, would be lost.
 	resume, err := b.batcher.pauseWrites(ctx)
 	if err != nil {
@@ -233,7 +233,7 @@ func (b *backups) installBackup(ctx context.Context, backup io.Reader, file *os.
 	}
 	defer resume()
 	term := b.group.raft.CurrentTerm()
-	report, err := b.rewriteBackup(ctx, backup, file, how)
+	report, err := b.rewriteBackup(ctx, backup, file, opts)
 	if err != nil {
 		return member.RestoreResult{}, err
 	}
@@ -262,7 +262,7 @@ func (b *backups) installBackup(ctx context.Context, backup io.Reader, file *os.
 	}
 	result := b.resultOf(report)
 	result.SafetyBackup = &member.SafetyBackup{Node: b.id.NodeID, File: safety}
-	b.log.Warn("the state of the cluster was restored from a backup", "epoch", result.Epoch, "head", result.Head, "exact", how.Exact, "changes", len(result.Changes))
+	b.log.Warn("the state of the cluster was restored from a backup", "epoch", result.Epoch, "head", result.Head, "exact", opts.Exact, "changes", len(result.Changes))
 	for _, w := range result.Warnings {
 		b.log.Warn(w)
 	}
@@ -270,27 +270,27 @@ func (b *backups) installBackup(ctx context.Context, backup io.Reader, file *os.
 }
 
 // rewriteBackup merges a backup with all that the cluster has acknowledged so far, and writes the result to w.
-func (b *backups) rewriteBackup(ctx context.Context, backup io.Reader, w io.Writer, how member.RestoreOptions) (fsm.RestoreReport, error) {
+func (b *backups) rewriteBackup(ctx context.Context, backup io.Reader, w io.Writer, opts member.RestoreOptions) (fsm.RestoreReport, error) {
 	if err := b.reader.confirmFresh(ctx); err != nil {
 		return fsm.RestoreReport{}, err
 	}
 	scratch := filepath.Join(b.cfg.DataDir, restoreDir, "scratch")
 	report, err := fsm.RewriteBackup(backup, w, scratch, b.scratchOptions(), fsm.RestorePlan{
 		Now: b.fsm.View(), Head: b.highestHead(ctx), Index: b.group.raft.LastIndex() + 1, Clock: b.clock.EntryTime(b.fsm.View().Clock()),
-		Foreign: how.Foreign, KeepRefresh: how.KeepRefresh, Exact: how.Exact,
+		Foreign: opts.Foreign, KeepRefresh: opts.KeepRefresh, Exact: opts.Exact,
 		SealCheck: b.keys.Check, Reseal: b.resealKey,
 	})
 	if err == nil {
 		return report, nil
 	}
 	b.log.Warn("a backup was refused", "error", err)
-	why := err.Error()
-	if _, cause, ok := strings.Cut(why, scratch); ok { // hide this node's paths from the caller
+	reason := err.Error()
+	if _, cause, ok := strings.Cut(reason, scratch); ok { // hide this node's paths from the caller
 		if _, cause, ok = strings.Cut(cause, ": "); ok {
-			why = cause
+			reason = cause
 		}
 	}
-	return fsm.RestoreReport{}, member.Refuse(member.Unusable, "bad_snapshot", "nothing was changed: %s", why)
+	return fsm.RestoreReport{}, member.Refuse(member.Unusable, "bad_snapshot", "nothing was changed: %s", reason)
 }
 
 // resultOf returns a report together with the node's current position.

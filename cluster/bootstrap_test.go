@@ -17,9 +17,9 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
-// TestFoundingGoesOnWhereItBroke checks that bootstrap resumes if the first start stopped after creating the
+// TestAnInterruptedBootstrapResumes checks that bootstrap resumes if the first start stopped after creating the
 // log but before writing the first configuration.
-func TestFoundingGoesOnWhereItBroke(t *testing.T) {
+func TestAnInterruptedBootstrapResumes(t *testing.T) {
 	t.Parallel()
 	keys, err := seal.NewKeyring(seal.GenerateKey())
 	require.NoError(t, err)

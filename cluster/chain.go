@@ -84,42 +84,42 @@ func (h *chainHistory) record(p chainPoint) {
 		h.recent = slices.Delete(h.recent, 0, chainPoints)
 	}
 	h.recent = append(h.recent, p)
-	h.expected = slices.DeleteFunc(h.expected, func(leaders chainPoint) bool {
-		if leaders.Index > p.Index {
+	h.expected = slices.DeleteFunc(h.expected, func(leaderPoint chainPoint) bool {
+		if leaderPoint.Index > p.Index {
 			return false
 		}
-		_ = h.compare(leaders) // a snapshot may have jumped over the point; the next point will tell
+		_ = h.compare(leaderPoint) // a snapshot may have jumped over the point; the next point will tell
 		return true
 	})
 }
 
 // expect compares a point of the leader now, or as soon as this node has applied its index. A difference
 // shows in Err. The only error is errNotComparable.
-func (h *chainHistory) expect(leaders chainPoint) error {
+func (h *chainHistory) expect(leaderPoint chainPoint) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if n := len(h.recent); n > 0 && h.recent[n-1].Index >= leaders.Index {
-		return h.compare(leaders)
+	if n := len(h.recent); n > 0 && h.recent[n-1].Index >= leaderPoint.Index {
+		return h.compare(leaderPoint)
 	}
 	switch n := len(h.expected); {
-	case n > 0 && h.expected[n-1] == leaders:
+	case n > 0 && h.expected[n-1] == leaderPoint:
 	case n >= chainPoints:
 		return errNotComparable
 	default:
-		h.expected = append(h.expected, leaders)
+		h.expected = append(h.expected, leaderPoint)
 	}
 	return nil
 }
 
 // compare sets or clears h.differs. The caller must hold h.mu.
-func (h *chainHistory) compare(leaders chainPoint) error {
-	mine, ok := h.find(leaders.Epoch, leaders.Index)
+func (h *chainHistory) compare(leaderPoint chainPoint) error {
+	ownPoint, ok := h.find(leaderPoint.Epoch, leaderPoint.Index)
 	switch d := h.differs.Load(); {
 	case !ok:
 		return errNotComparable
-	case mine != leaders && d == nil:
-		h.differs.Store(&difference{index: leaders.Index})
-	case mine == leaders && d != nil && leaders.Index >= d.index:
+	case ownPoint != leaderPoint && d == nil:
+		h.differs.Store(&difference{index: leaderPoint.Index})
+	case ownPoint == leaderPoint && d != nil && leaderPoint.Index >= d.index:
 		h.differs.Store(nil)
 	}
 	return nil
@@ -145,40 +145,40 @@ func (h *chainHistory) find(epoch, index uint64) (chainPoint, bool) {
 	return h.recent[at], true
 }
 
-// addChain adds the leader's hash chain at the read index to the answer for q. It also adds what the caller
+// addChain adds the leader's hash chain at the read index to the answer for req. It also adds what the caller
 // needs to see whether the leader's log contains the caller's last applied entry.
-func (in *integrity) addChain(q *peer.ReadIndexRequest, a *peer.ReadIndexAnswer) *peer.ReadIndexAnswer {
-	a.LastIndex = in.group.raft.LastIndex()
+func (in *integrity) addChain(req *peer.ReadIndexRequest, resp *peer.ReadIndexAnswer) *peer.ReadIndexAnswer {
+	resp.LastIndex = in.group.raft.LastIndex()
 	var entry raft.Log
-	if q.GetAppliedIndex() != 0 && in.folder.logs.GetLog(q.GetAppliedIndex(), &entry) == nil {
-		a.Conflict = entry.Term != q.GetAppliedTerm()
+	if req.GetAppliedIndex() != 0 && in.folder.logs.GetLog(req.GetAppliedIndex(), &entry) == nil {
+		resp.Conflict = entry.Term != req.GetAppliedTerm()
 	}
 	p := pointOf(in.fsm.View())
-	ok := p.Index == a.GetIndex()
+	ok := p.Index == resp.GetIndex()
 	if !ok {
-		p, ok = in.chains.pointAt(p.Epoch, a.GetIndex())
+		p, ok = in.chains.pointAt(p.Epoch, resp.GetIndex())
 	}
 	if ok && p.Chain != [32]byte{} {
-		a.Chain = p.Chain[:]
-		a.ChainEpoch = p.Epoch
+		resp.Chain = p.Chain[:]
+		resp.ChainEpoch = p.Epoch
 	}
-	return a
+	return resp
 }
 
 // compareWithLeader checks this node's data against a read index answer. before is this node's state from
 // before the request. An answer from an older version has no chain, and then only the epoch is checked.
-func (in *integrity) compareWithLeader(before *state.View, a *peer.ReadIndexAnswer) error {
+func (in *integrity) compareWithLeader(before *state.View, resp *peer.ReadIndexAnswer) error {
 	switch {
-	case a.GetEpoch() != 0 && before.Epoch() > a.GetEpoch():
-		return in.stopToRejoin("it holds epoch %d from a restore that the cluster did not commit; the cluster is at epoch %d", before.Epoch(), a.GetEpoch())
-	case a.GetLastIndex() != 0 && before.Index() > a.GetLastIndex():
-		return in.stopToRejoin("it has applied entry %d, but the leader's log ends at %d, so %s", before.Index(), a.GetLastIndex(), lostWrites)
-	case a.GetConflict():
+	case resp.GetEpoch() != 0 && before.Epoch() > resp.GetEpoch():
+		return in.stopToRejoin("it holds epoch %d from a restore that the cluster did not commit; the cluster is at epoch %d", before.Epoch(), resp.GetEpoch())
+	case resp.GetLastIndex() != 0 && before.Index() > resp.GetLastIndex():
+		return in.stopToRejoin("it has applied entry %d, but the leader's log ends at %d, so %s", before.Index(), resp.GetLastIndex(), lostWrites)
+	case resp.GetConflict():
 		return in.stopToRejoin("it has applied entry %d, but the leader has another entry there, so %s", before.Index(), lostWrites)
-	case len(a.GetChain()) != 32:
+	case len(resp.GetChain()) != 32:
 		return nil
 	}
-	return in.chains.expect(chainPoint{Epoch: a.GetChainEpoch(), Index: a.GetIndex(), Chain: [32]byte(a.GetChain())})
+	return in.chains.expect(chainPoint{Epoch: resp.GetChainEpoch(), Index: resp.GetIndex(), Chain: [32]byte(resp.GetChain())})
 }
 
 // lostWrites explains why a cluster can lack entries that one node has applied.

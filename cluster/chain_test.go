@@ -3,11 +3,13 @@ package cluster
 import (
 	"errors"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
-// TestChainComparison checks which points of the leader count as a difference. Snapshots, restores and a
-// short memory must never cause a false alarm.
-func TestChainComparison(t *testing.T) {
+// TestChainsDifferOnlyAtComparablePoints checks which points of the leader count as a difference. Snapshots,
+// restores and a short memory must never cause a false alarm.
+func TestChainsDifferOnlyAtComparablePoints(t *testing.T) {
 	t.Parallel()
 	point := func(epoch, index uint64, chain byte) chainPoint {
 		return chainPoint{Epoch: epoch, Index: index, Chain: [32]byte{chain}}
@@ -40,8 +42,8 @@ func TestChainComparison(t *testing.T) {
 		for _, p := range test.then {
 			h.record(p)
 		}
-		if !errors.Is(err, test.err) || errors.Is(h.Err(), ErrStale) != test.differs || len(h.expected) != 0 {
-			t.Errorf("%s: %v, then %v, and %d points are left", name, err, h.Err(), len(h.expected))
-		}
+		assert.ErrorIs(t, err, test.err, name)
+		assert.Equal(t, test.differs, errors.Is(h.Err(), ErrStale), "%s: whether the node is stale", name)
+		assert.Empty(t, h.expected, name)
 	}
 }

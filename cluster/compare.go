@@ -47,39 +47,39 @@ func (in *integrity) compareWithVoters(ctx context.Context) {
 		return
 	}
 	open := in.chains.differs.Load()
-	mine := pointOf(in.fsm.View())
-	counts := in.group.countPoints(ctx, topicChain, voters, mine)
+	ownPoint := pointOf(in.fsm.View())
+	counts := in.group.countPoints(ctx, topicChain, voters, ownPoint)
 	for point, count := range counts {
 		switch {
 		case count <= len(voters)/2:
 			continue
-		case point == mine:
+		case point == ownPoint:
 			in.chains.differs.CompareAndSwap(open, nil)
 		default:
-			_ = in.stopToRejoin("its data at index %d differs from the data of %d of the %d voters", mine.Index, count, len(voters))
+			_ = in.stopToRejoin("its data at index %d differs from the data of %d of the %d voters", ownPoint.Index, count, len(voters))
 		}
 		return
 	}
 	differs := open != nil || len(counts) > 1
 	if differs && ctx.Err() == nil && in.logThrottle.shouldLog("chain", "no majority", time.Now()) {
 		in.log.Error("the data of the nodes differs, and no majority of the voters agrees on one version; start the missing voters, or stop the wrong node and run 'keyraft operator repair DATA-DIR' there",
-			"index", mine.Index, "versions", len(counts))
+			"index", ownPoint.Index, "versions", len(counts))
 	}
 }
 
-// countPoints returns how many of the voters answer the topic with each point at the index of mine.
-func (g *group) countPoints(ctx context.Context, topic string, voters []raft.Server, mine chainPoint) map[chainPoint]int {
+// countPoints returns how many of the voters answer the topic with each point at the index of ownPoint.
+func (g *group) countPoints(ctx context.Context, topic string, voters []raft.Server, ownPoint chainPoint) map[chainPoint]int {
 	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
 	defer cancel()
 	answers := make(chan *chainPoint, len(voters))
 	for _, v := range voters {
 		go func() {
-			var theirs chainPoint
-			if g.askJSON(ctx, string(v.ID), topic, mine, &theirs) != nil {
+			var peerPoint chainPoint
+			if g.askJSON(ctx, string(v.ID), topic, ownPoint, &peerPoint) != nil {
 				answers <- nil
 				return
 			}
-			answers <- &theirs
+			answers <- &peerPoint
 		}()
 	}
 	counts := map[chainPoint]int{}
@@ -94,19 +94,19 @@ func (g *group) countPoints(ctx context.Context, topic string, voters []raft.Ser
 // answerChain returns this node's point at the index of the caller's point. If the points differ, this node
 // asks the voters too. A leader learns of a difference only in this way.
 func (in *integrity) answerChain(ctx context.Context, _ string, body []byte) ([]byte, error) {
-	var theirs chainPoint
-	if err := json.Unmarshal(body, &theirs); err != nil {
+	var peerPoint chainPoint
+	if err := json.Unmarshal(body, &peerPoint); err != nil {
 		return nil, err
 	}
-	if err := in.progress.wait(ctx, theirs.Index); err != nil {
+	if err := in.progress.wait(ctx, peerPoint.Index); err != nil {
 		return nil, err
 	}
-	mine, ok := in.chains.pointAt(theirs.Epoch, theirs.Index)
+	ownPoint, ok := in.chains.pointAt(peerPoint.Epoch, peerPoint.Index)
 	if !ok {
 		return nil, errNotComparable
 	}
-	if mine != theirs {
+	if ownPoint != peerPoint {
 		in.chains.suspect.Store(true)
 	}
-	return json.Marshal(mine)
+	return json.Marshal(ownPoint)
 }

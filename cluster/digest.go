@@ -86,39 +86,39 @@ func (d *digests) compute(ctx context.Context, s *fsm.Snapshot) *chainPoint {
 
 // compareDigest makes this node rejoin if a majority of the voters agree on another checksum. It reports
 // whether there is a majority for any checksum.
-func (sc *scrubber) compareDigest(ctx context.Context, mine chainPoint) bool {
+func (sc *scrubber) compareDigest(ctx context.Context, ownPoint chainPoint) bool {
 	voters, err := sc.group.voters()
 	if err != nil {
 		return false
 	}
-	counts := sc.group.countPoints(ctx, topicDigest, voters, mine)
+	counts := sc.group.countPoints(ctx, topicDigest, voters, ownPoint)
 	for point, count := range counts {
 		switch {
 		case count <= len(voters)/2:
 			continue
-		case point == mine:
+		case point == ownPoint:
 			sc.digests.confirmed.Add(1)
 		default:
-			_ = sc.integrity.stopToRejoin("the checksum of its rows at index %d differs from the checksum of %d of the %d voters", mine.Index, count, len(voters))
+			_ = sc.integrity.stopToRejoin("the checksum of its rows at index %d differs from the checksum of %d of the %d voters", ownPoint.Index, count, len(voters))
 		}
 		return true
 	}
 	if len(counts) > 1 && sc.logThrottle.shouldLog("digest", "no majority", time.Now()) {
-		sc.log.Error("the rows of the nodes differ, and no majority of the voters agrees on one version; start the missing voters, and compare 'keyraft operator checksum' on all nodes", "index", mine.Index)
+		sc.log.Error("the rows of the nodes differ, and no majority of the voters agrees on one version; start the missing voters, and compare 'keyraft operator checksum' on all nodes", "index", ownPoint.Index)
 	}
 	return false
 }
 
 // answerDigest returns this node's checksum at the index of the caller's checksum.
 func (sc *scrubber) answerDigest(_ context.Context, _ string, body []byte) ([]byte, error) {
-	var theirs chainPoint
-	if err := json.Unmarshal(body, &theirs); err != nil {
+	var peerPoint chainPoint
+	if err := json.Unmarshal(body, &peerPoint); err != nil {
 		return nil, err
 	}
 	d := &sc.digests
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	at := slices.IndexFunc(d.recent, func(p chainPoint) bool { return p.Epoch == theirs.Epoch && p.Index == theirs.Index })
+	at := slices.IndexFunc(d.recent, func(p chainPoint) bool { return p.Epoch == peerPoint.Epoch && p.Index == peerPoint.Index })
 	if at < 0 {
 		return nil, errors.New("this node has no checksum at that index")
 	}

@@ -27,9 +27,9 @@ func revokeClient(id string) *command.Revoke {
 	return &command.Revoke{Tenant: "default", TargetKind: "client", Target: id, ExpiresAt: 4_000_000_000}
 }
 
-// TestABatchDecidedBeforeARestoreIsGone checks that the leader rejects a batch that a follower built on the
+// TestABatchFromBeforeARestoreIsRejected checks that the leader rejects a batch that a follower built on the
 // state before a restore.
-func TestABatchDecidedBeforeARestoreIsGone(t *testing.T) {
+func TestABatchFromBeforeARestoreIsRejected(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.Start(t, 1)
@@ -57,19 +57,19 @@ func TestABatchDecidedBeforeARestoreIsGone(t *testing.T) {
 
 func TestALeaderTakesOnlyWhatNodesPropose(t *testing.T) {
 	t.Parallel()
-	one := mustEncode(t, revokeClient("c"))
+	envelope := mustEncode(t, revokeClient("c"))
 	for name, b := range map[string]*peer.Batch{
 		"nothing":               {},
-		"fewer than it says":    {Count: 2, Envelopes: one},
-		"more than it says":     {Count: 1, Envelopes: append(bytes.Clone(one), one...)},
-		"a cut envelope":        {Count: 1, Envelopes: one[:len(one)-1]},
+		"fewer than it says":    {Count: 2, Envelopes: envelope},
+		"more than it says":     {Count: 1, Envelopes: append(bytes.Clone(envelope), envelope...)},
+		"a cut envelope":        {Count: 1, Envelopes: envelope[:len(envelope)-1]},
 		"the leader's own kind": {Count: 1, Envelopes: mustEncode(t, &command.TermStart{})},
 		"the cluster's clock":   {Count: 1, Envelopes: mustEncode(t, &command.ClockAdvance{To: 1})},
 		"a second bootstrap":    {Count: 1, Envelopes: mustEncode(t, &command.Bootstrap{})},
 	} {
 		assert.Error(t, cluster.Forwardable(b), "%s is taken", name)
 	}
-	assert.NoError(t, cluster.Forwardable(&peer.Batch{Count: 1, Envelopes: one}), "an honest batch")
+	assert.NoError(t, cluster.Forwardable(&peer.Batch{Count: 1, Envelopes: envelope}), "an honest batch")
 }
 
 func TestAFollowerTakesNoBatch(t *testing.T) {

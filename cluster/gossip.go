@@ -138,9 +138,9 @@ func (g *gossiper) gatewayGossipAddrs() []string {
 	return g.gossipAddrs((*state.Node).GetGatewayGossipAddr)
 }
 
-func (g *gossiper) gossipAddrs(of func(*state.Node) string) (out []string) {
+func (g *gossiper) gossipAddrs(addrOf func(*state.Node) string) (out []string) {
 	for _, r := range g.fsm.View().Nodes() {
-		if a := of(r); a != "" && r.GetId() != g.id.NodeID && !r.GetRemoved() {
+		if a := addrOf(r); a != "" && r.GetId() != g.id.NodeID && !r.GetRemoved() {
 			out = append(out, a)
 		}
 	}

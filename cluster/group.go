@@ -193,11 +193,11 @@ func (g *group) ask(ctx context.Context, id, topic string, body []byte) ([]byte,
 	if err != nil {
 		return nil, err
 	}
-	a, err := client.Ask(ctx, &peer.AskRequest{Topic: topic, Body: body})
+	resp, err := client.Ask(ctx, &peer.AskRequest{Topic: topic, Body: body})
 	if err != nil {
 		return nil, fmt.Errorf("ask node %s: %w", id, err)
 	}
-	return a.GetBody(), nil
+	return resp.GetBody(), nil
 }
 
 // askJSON sends a query to a node and decodes its answer.

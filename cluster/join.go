@@ -109,14 +109,14 @@ func requestJoin(ctx context.Context, cfg *Config, plan JoinPlan) (*joinResult, 
 	if err != nil {
 		return nil, err
 	}
-	q := joinRequest{
+	req := joinRequest{
 		Secret: token.Secret[:], CSR: csr, NodeID: cfg.NodeID, NonVoter: cfg.NonVoter, APIAddr: cfg.APIAddr,
 		FeatureLevel: command.Level, Version: cfg.Version, WantSealKeys: cfg.Keyring == nil,
 	}
 	if cfg.Keyring != nil {
-		q.SealCheck = cfg.Keyring.CheckValue()
+		req.SealCheck = cfg.Keyring.CheckValue()
 	}
-	var a joinResponse
+	var resp joinResponse
 	checked := !plan.CheckBothWays
 	for try := range joinTries {
 		if !checked {
@@ -127,7 +127,7 @@ func requestJoin(ctx context.Context, cfg *Config, plan JoinPlan) (*joinResult, 
 			return nil, err
 		}
 		if checked {
-			if a, err = sendJoinRequest(ctx, cfg, token, q); err == nil {
+			if resp, err = sendJoinRequest(ctx, cfg, token, req); err == nil {
 				break
 			}
 		}
@@ -149,50 +149,50 @@ func requestJoin(ctx context.Context, cfg *Config, plan JoinPlan) (*joinResult, 
 	if err != nil {
 		return nil, explainNoMember(token.Addr, plan.MemberHost, err)
 	}
-	if a.Error != "" {
-		return nil, errors.New(a.Error)
+	if resp.Error != "" {
+		return nil, errors.New(resp.Error)
 	}
-	return acceptJoin(cfg, a, key)
+	return acceptJoin(cfg, resp, key)
 }
 
-func sendJoinRequest(ctx context.Context, cfg *Config, token ca.JoinToken, q joinRequest) (joinResponse, error) {
-	var a joinResponse
+func sendJoinRequest(ctx context.Context, cfg *Config, token ca.JoinToken, req joinRequest) (joinResponse, error) {
+	var resp joinResponse
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
 	conn, err := cfg.dialJoin(ctx, token.Addr, token.Fingerprint)
 	if err != nil {
-		return a, err
+		return resp, err
 	}
 	defer func() { _ = conn.Close() }()
 	_ = conn.SetDeadline(time.Now().Add(joinTimeout))
-	if err := writeMessage(conn, q); err != nil {
-		return a, fmt.Errorf("send the join request: %w", err)
+	if err := writeMessage(conn, req); err != nil {
+		return resp, fmt.Errorf("send the join request: %w", err)
 	}
-	if err := readMessage(conn, &a); err != nil {
-		return a, fmt.Errorf("read the join response: %w", err)
+	if err := readMessage(conn, &resp); err != nil {
+		return resp, fmt.Errorf("read the join response: %w", err)
 	}
-	return a, nil
+	return resp, nil
 }
 
-func acceptJoin(cfg *Config, a joinResponse, key []byte) (*joinResult, error) {
+func acceptJoin(cfg *Config, resp joinResponse, key []byte) (*joinResult, error) {
 	keys, text := cfg.Keyring, ""
 	if keys == nil {
 		var err error
-		text = a.SealKeys
+		text = resp.SealKeys
 		if keys, err = seal.ParseKeyring([]byte(text)); err != nil {
 			return nil, fmt.Errorf("the cluster's sealing key: %w", err)
 		}
 	}
-	if err := keys.Check(a.SealCheck); err != nil {
+	if err := keys.Check(resp.SealCheck); err != nil {
 		return nil, err
 	}
-	sealed, err := keys.Seal(nodeKeyLabel(a.ClusterID, cfg.NodeID), key)
+	sealed, err := keys.Seal(nodeKeyLabel(resp.ClusterID, cfg.NodeID), key)
 	if err != nil {
 		return nil, err
 	}
 	id := &identity{
-		ClusterID: a.ClusterID, NodeID: cfg.NodeID, Generation: a.Generation, NonVoter: a.NonVoter,
-		CA: a.CA, Cert: a.Cert, SealedKey: sealed, IntroducerID: a.NodeID, IntroducerAddr: a.Addr,
+		ClusterID: resp.ClusterID, NodeID: cfg.NodeID, Generation: resp.Generation, NonVoter: resp.NonVoter,
+		CA: resp.CA, Cert: resp.Cert, SealedKey: sealed, IntroducerID: resp.NodeID, IntroducerAddr: resp.Addr,
 	}
-	return &joinResult{id: id, keys: keys, sealText: text, index: a.Index}, id.open(keys)
+	return &joinResult{id: id, keys: keys, sealText: text, index: resp.Index}, id.open(keys)
 }

@@ -61,12 +61,12 @@ func checkBothWays(ctx context.Context, cfg *Config, token ca.JoinToken) error {
 	defer func() { _ = l.Close() }()
 
 	_ = conn.SetDeadline(time.Now().Add(joinTimeout))
-	var a joinResponse
+	var resp joinResponse
 	req := joinRequest{Secret: token.Secret[:], NodeID: cfg.NodeID, Check: check}
-	if writeMessage(conn, req) != nil || readMessage(conn, &a) != nil || a.Check == nil {
+	if writeMessage(conn, req) != nil || readMessage(conn, &resp) != nil || resp.Check == nil {
 		return nil
 	}
-	return explainCheck(a.NodeID, check.Addr, hostOf(conn.LocalAddr().String()), hostOf(conn.RemoteAddr().String()), a.Check)
+	return explainCheck(resp.NodeID, check.Addr, hostOf(conn.LocalAddr().String()), hostOf(conn.RemoteAddr().String()), resp.Check)
 }
 
 // explainCheck returns the error for a failed check, with the addresses to set. local and remote are the IP
@@ -142,12 +142,12 @@ func answerChecks(l net.Listener, nonce string) {
 
 // handleJoinCheck connects to a node that wants to join. Only a valid, unused join token makes this node
 // connect anywhere. Other callers get no result, and learn the reason from their join request.
-func (ad *admission) handleJoinCheck(ctx context.Context, q joinRequest, from net.Addr) *joinResponse {
-	if q.Check.Nonce == "" || len(q.Check.Nonce) > maxCheckNonce || ad.reader.confirmFresh(ctx) != nil {
+func (ad *admission) handleJoinCheck(ctx context.Context, req joinRequest, from net.Addr) *joinResponse {
+	if req.Check.Nonce == "" || len(req.Check.Nonce) > maxCheckNonce || ad.reader.confirmFresh(ctx) != nil {
 		return &joinResponse{}
 	}
 	v := ad.fsm.View()
-	hash, err := ad.hashSecret(v, q.Secret)
+	hash, err := ad.hashSecret(v, req.Secret)
 	if err != nil {
 		return &joinResponse{}
 	}
@@ -160,9 +160,9 @@ func (ad *admission) handleJoinCheck(ctx context.Context, q joinRequest, from ne
 			result.Loopback = append(result.Loopback, row.GetId())
 		}
 	}
-	if err := ad.connectBack(ctx, q.Check); err != nil {
+	if err := ad.connectBack(ctx, req.Check); err != nil {
 		result.Failure = err.Error()
-		ad.log.Warn("cannot reach a node that wants to join", "node", q.NodeID, "addr", q.Check.Addr, "from", result.SeenFrom, "reason", err)
+		ad.log.Warn("cannot reach a node that wants to join", "node", req.NodeID, "addr", req.Check.Addr, "from", result.SeenFrom, "reason", err)
 	}
 	return &joinResponse{NodeID: ad.id.NodeID, Check: result}
 }

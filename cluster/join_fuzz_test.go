@@ -21,12 +21,12 @@ func FuzzJoinMessage(f *testing.F) {
 	f.Add([]byte{0, 0, 0, 0})
 	f.Add([]byte("\x00\x00\x00\x10{\"secret\":\"!!!\"}"))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		var q joinRequest
-		if err := readMessage(bytes.NewReader(data), &q); err != nil {
+		var req joinRequest
+		if err := readMessage(bytes.NewReader(data), &req); err != nil {
 			return
 		}
 		var again bytes.Buffer
-		require.NoError(t, writeMessage(&again, q), "what was read can't be written")
+		require.NoError(t, writeMessage(&again, req), "what was read can't be written")
 		if again.Len() > 4+2*maxJoinMessage {
 			t.Errorf("a message of %d bytes came from %d", again.Len(), len(data))
 		}

@@ -223,8 +223,8 @@ const expireRows = 2048
 func (l *leader) expireJob(ctx context.Context) error {
 	for {
 		now := l.clock.EntryTime(l.fsm.View().Clock())
-		due, any, err := l.fsm.View().DueMinute()
-		if err != nil || !any || due > uint64(now)/60_000 {
+		due, found, err := l.fsm.View().DueMinute()
+		if err != nil || !found || due > uint64(now)/60_000 {
 			return err
 		}
 		r, err := l.writer.propose(ctx, &command.Expire{UpTo: now, Limit: expireRows})

@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// TestATroubleThatGoesOnIsToldNowAndThen checks that an error that repeats five times a second does not flood
+// TestARepeatedErrorIsLoggedOnceAMinute checks that an error that repeats five times a second does not flood
 // the log.
-func TestATroubleThatGoesOnIsToldNowAndThen(t *testing.T) {
+func TestARepeatedErrorIsLoggedOnceAMinute(t *testing.T) {
 	t.Parallel()
 	var r logThrottle
 	at := time.Unix(1e9, 0)

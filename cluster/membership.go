@@ -46,14 +46,14 @@ type membership struct {
 
 // requestChange asks the leader for a membership or leadership change. It retries while no leader is
 // available.
-func (m *membership) requestChange(ctx context.Context, q *peer.ChangeRequest) error {
+func (m *membership) requestChange(ctx context.Context, req *peer.ChangeRequest) error {
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
 	for proposed := false; ; {
 		moved := m.group.leadership.nextChange()
-		err := m.changeOnce(ctx, q)
+		err := m.changeOnce(ctx, req)
 		proposed = proposed || errors.Is(err, errProposed)
-		if q.GetKind() == changeRemove && q.GetNodeId() == m.id.NodeID && m.removal.removed.Load() {
+		if req.GetKind() == changeRemove && req.GetNodeId() == m.id.NodeID && m.removal.removed.Load() {
 			return nil // the leader's response can no longer reach this node
 		}
 		if !errors.Is(err, command.ErrUnavailable) {
@@ -68,36 +68,36 @@ func (m *membership) requestChange(ctx context.Context, q *peer.ChangeRequest) e
 	}
 }
 
-func (m *membership) changeOnce(ctx context.Context, q *peer.ChangeRequest) error {
+func (m *membership) changeOnce(ctx context.Context, req *peer.ChangeRequest) error {
 	if m.group.isLeader() {
 		if !m.group.awaitTermStart(ctx) {
 			return command.ErrUnavailable
 		}
-		return m.changeAsLeader(ctx, q)
+		return m.changeAsLeader(ctx, req)
 	}
 	client, _, err := m.group.leaderClient()
 	if err != nil {
 		return err
 	}
-	a, err := client.Change(ctx, q)
+	resp, err := client.Change(ctx, req)
 	if err != nil {
 		return fmt.Errorf("%w: %v", command.ErrUnavailable, err)
 	}
-	switch a.GetCode() {
+	switch resp.GetCode() {
 	case 0:
 		return nil
 	case refusalNumbers[member.Unavailable]:
-		if a.GetMachineCode() == codeProposed {
+		if resp.GetMachineCode() == codeProposed {
 			return fmt.Errorf("%w: %w", command.ErrUnavailable, errProposed)
 		}
 		return command.ErrUnavailable
 	default:
-		return decodeRefusal(a.GetCode(), a.GetMachineCode(), a.GetReason())
+		return decodeRefusal(resp.GetCode(), resp.GetMachineCode(), resp.GetReason())
 	}
 }
 
 // Change handles another node's gRPC request to change the cluster's membership or leader.
-func (s *server) Change(ctx context.Context, q *peer.ChangeRequest) (*peer.ChangeAnswer, error) {
+func (s *server) Change(ctx context.Context, req *peer.ChangeRequest) (*peer.ChangeAnswer, error) {
 	n := s.node
 	from, err := transport.PeerIdentity(ctx)
 	if err != nil {
@@ -105,10 +105,10 @@ func (s *server) Change(ctx context.Context, q *peer.ChangeRequest) (*peer.Chang
 	}
 	err = command.ErrUnavailable
 	switch {
-	case q.GetKind() == changeIntroduce && from.NodeID == q.GetNodeId():
-		err = n.membership.requestChange(ctx, &peer.ChangeRequest{Kind: changeEnter, NodeId: q.GetNodeId(), Address: q.GetAddress()})
+	case req.GetKind() == changeIntroduce && from.NodeID == req.GetNodeId():
+		err = n.membership.requestChange(ctx, &peer.ChangeRequest{Kind: changeEnter, NodeId: req.GetNodeId(), Address: req.GetAddress()})
 	case n.group.isLeader() && n.group.awaitTermStart(ctx):
-		err = n.membership.changeAsLeader(ctx, q)
+		err = n.membership.changeAsLeader(ctx, req)
 	}
 	var refused *member.RefusedError
 	switch {
@@ -123,46 +123,46 @@ func (s *server) Change(ctx context.Context, q *peer.ChangeRequest) (*peer.Chang
 	}
 }
 
-func (m *membership) changeAsLeader(ctx context.Context, q *peer.ChangeRequest) error {
-	switch q.GetKind() {
+func (m *membership) changeAsLeader(ctx context.Context, req *peer.ChangeRequest) error {
+	switch req.GetKind() {
 	case changeEnter:
-		return m.addServer(q)
+		return m.addServer(req)
 	case changeRemove:
-		return m.removeAsLeader(ctx, q.GetNodeId(), q.GetForce())
+		return m.removeAsLeader(ctx, req.GetNodeId(), req.GetForce())
 	case changePromote:
-		return m.promoteAsLeader(ctx, q.GetNodeId())
+		return m.promoteAsLeader(ctx, req.GetNodeId())
 	case changeTransfer:
-		if q.GetNodeId() == m.id.NodeID {
+		if req.GetNodeId() == m.id.NodeID {
 			return nil // already the leader; this may be a retry
 		}
-		return m.handover.transferTo(ctx, q.GetNodeId())
+		return m.handover.transferTo(ctx, req.GetNodeId())
 	default:
-		return member.Refuse(member.Invalid, "unknown_change", "unknown change %q", q.GetKind())
+		return member.Refuse(member.Invalid, "unknown_change", "unknown change %q", req.GetKind())
 	}
 }
 
 // addServer adds a node to the raft configuration as a non-voter, or updates the address of an existing
 // member.
-func (m *membership) addServer(q *peer.ChangeRequest) error {
+func (m *membership) addServer(req *peer.ChangeRequest) error {
 	v := m.fsm.View()
 	if _, ok := v.Cluster(); !ok {
 		return command.ErrUnavailable // the cluster is not bootstrapped yet
 	}
-	row, ok := v.Node(q.GetNodeId())
+	row, ok := v.Node(req.GetNodeId())
 	if !ok || row.GetRemoved() {
-		return member.Refuse(member.Forbidden, "removed", "node %s is not a member of this cluster: it needs a new join token", q.GetNodeId())
+		return member.Refuse(member.Forbidden, "removed", "node %s is not a member of this cluster: it needs a new join token", req.GetNodeId())
 	}
-	have, err := m.group.serverOf(q.GetNodeId())
+	have, err := m.group.serverOf(req.GetNodeId())
 	if err != nil {
 		return err
 	}
-	if have != nil && string(have.Address) == q.GetAddress() {
+	if have != nil && string(have.Address) == req.GetAddress() {
 		return nil
 	}
-	if err := m.locator.prepareAddress(q.GetNodeId(), q.GetAddress()); err != nil {
+	if err := m.locator.prepareAddress(req.GetNodeId(), req.GetAddress()); err != nil {
 		return err
 	}
-	id, addr := raft.ServerID(q.GetNodeId()), raft.ServerAddress(q.GetAddress())
+	id, addr := raft.ServerID(req.GetNodeId()), raft.ServerAddress(req.GetAddress())
 	return wrapUnavailable(m.group.raft.AddNonvoter(id, addr, 0, changeTimeout).Error()) // a voter stays a voter
 }
 
@@ -189,8 +189,8 @@ func (n *Node) Remove(ctx context.Context, id string, force bool) error {
 	if !ok || row.GetRemoved() {
 		return member.Refuse(member.NotFound, "not_found", "there is no node %q; keyraft operator members lists them", id)
 	}
-	q := &peer.ChangeRequest{Kind: changeRemove, NodeId: id, Force: force}
-	err := n.membership.requestChange(ctx, q)
+	req := &peer.ChangeRequest{Kind: changeRemove, NodeId: id, Force: force}
+	err := n.membership.requestChange(ctx, req)
 	var refused *member.RefusedError
 	if !errors.As(err, &refused) || refused.Code != codeIsLeader {
 		return err
@@ -201,7 +201,7 @@ func (n *Node) Remove(ctx context.Context, id string, force bool) error {
 	if err := n.membership.awaitOtherLeader(ctx, id); err != nil {
 		return err
 	}
-	return n.membership.requestChange(ctx, q)
+	return n.membership.requestChange(ctx, req)
 }
 
 // codeIsLeader is the error code that the leader returns when asked to remove itself.

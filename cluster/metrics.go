@@ -34,7 +34,7 @@ func newMetrics(r prometheus.Registerer) *metrics {
 	counter := func(name, help string) prometheus.Counter {
 		return prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
 	}
-	by := func(label, name, help string, values ...string) *prometheus.CounterVec {
+	counterBy := func(label, name, help string, values ...string) *prometheus.CounterVec {
 		c := prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, []string{label})
 		for _, v := range values {
 			c.WithLabelValues(v) // export the series from the start
@@ -50,10 +50,10 @@ func newMetrics(r prometheus.Registerer) *metrics {
 			Name: "keyraft_log_store_seconds", Help: "Duration of log store operations; store_logs includes disk syncs.", Buckets: buckets}, []string{"op"}),
 		readRounds: counter("keyraft_read_index_rounds_total", "Read index rounds run for linearizable reads."),
 		reads:      counter("keyraft_read_index_requests_total", "Reads served by read index rounds."),
-		givenUp: by("outcome", "keyraft_writes_given_up_total", "Writes that timed out, by outcome: not_done (no leader or queue full) or unknown (may still be committed).",
+		givenUp: counterBy("outcome", "keyraft_writes_given_up_total", "Writes that timed out, by outcome: not_done (no leader or queue full) or unknown (may still be committed).",
 			outcomeNotDone, outcomeUnknown),
-		jobFailures: by("task", "keyraft_leader_job_failures_total", "Failed runs of leader jobs, by job."),
-		backups:     by("result", "keyraft_backups_total", "Backups served by this node.", resultOK, resultFailed),
+		jobFailures: counterBy("task", "keyraft_leader_job_failures_total", "Failed runs of leader jobs, by job."),
+		backups:     counterBy("result", "keyraft_backups_total", "Backups served by this node.", resultOK, resultFailed),
 	}
 	if r != nil {
 		r.MustRegister(m.commit, m.entry, m.disk, m.readRounds, m.reads, m.givenUp, m.jobFailures, m.backups)

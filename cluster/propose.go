@@ -136,7 +136,7 @@ const (
 
 func (w *writer) commitWithRetry(ctx context.Context, tenant, caller string, count int, envelopes []byte) ([]command.Result, error) {
 	begun := time.Now()
-	maybe := false
+	mayCommit := false
 	epoch := uint64(0)
 	if w.progress.confirmedAt.Load() != 0 { // before that, the state may still be replayed
 		epoch = w.fsm.View().Epoch()
@@ -144,8 +144,8 @@ func (w *writer) commitWithRetry(ctx context.Context, tenant, caller string, cou
 	changed := w.group.leadership.nextChange()
 	u := w.units.get(tenant, epoch, count, envelopes)
 	u.caller = caller
-	out, ended, here := w.submitProposal(u)
-	if ended && here && out.err == nil {
+	out, ended, isLeader := w.submitProposal(u)
+	if ended && isLeader && out.err == nil {
 		w.units.put(u)
 	}
 	if ended && out.err == nil && w.progress.waitBriefly(&w.timers, lastResultIndex(out)) {
@@ -167,10 +167,10 @@ func (w *writer) commitWithRetry(ctx context.Context, tenant, caller string, cou
 		case errors.Is(out.err, errEpochChanged):
 			return epochChangedResults(count), nil
 		case errors.Is(out.err, errUnknown):
-			maybe = true
+			mayCommit = true
 		}
 		if !restUntil(ctx, changed, retryPause) {
-			if maybe {
+			if mayCommit {
 				w.metrics.givenUp.WithLabelValues(outcomeUnknown).Inc()
 				return nil, command.ErrOutcomeUnknown
 			}
@@ -197,17 +197,17 @@ func epochChangedResults(count int) []command.Result {
 }
 
 // submitProposal queues a proposal and waits briefly for its outcome. If `ended` is false, the outcome has
-// not arrived yet and the caller must use awaitOutcome. `here` is true if this node is the leader.
-func (w *writer) submitProposal(u *unit) (out outcome, ended, here bool) {
+// not arrived yet and the caller must use awaitOutcome. isLeader is true if this node is the leader.
+func (w *writer) submitProposal(u *unit) (out outcome, ended, isLeader bool) {
 	q := w.forwarder.queue
-	if here = w.group.isLeader(); here {
+	if isLeader = w.group.isLeader(); isLeader {
 		q = w.batcher.queue
 	}
 	if !q.push(u) {
-		return outcome{err: errNotDone}, true, here
+		return outcome{err: errNotDone}, true, isLeader
 	}
 	out, ended = receiveBriefly(&w.timers, u.done)
-	return out, ended, here
+	return out, ended, isLeader
 }
 
 // proposeAsLeader commits one command directly, bypassing the proposal queue. A newly elected leader can use

@@ -73,13 +73,13 @@ func (r *reader) joinRound() (*round, error) {
 
 // awaitIndex waits for the result of the next shared query for the leader's log index, or for ctx to end.
 func (r *reader) awaitIndex(ctx context.Context) (readResult, error) {
-	mine, err := r.joinRound()
+	sharedRound, err := r.joinRound()
 	if err != nil {
 		return readResult{}, err
 	}
 	select {
-	case <-mine.done:
-		return mine.readResult, mine.err
+	case <-sharedRound.done:
+		return sharedRound.readResult, sharedRound.err
 	case <-ctx.Done():
 		return readResult{}, context.Cause(ctx)
 	}
@@ -202,7 +202,7 @@ func (r *reader) confirmQuorum(ctx context.Context, voters []raft.Server, term u
 		}
 		asked++
 		go func() {
-			if a := r.queryTerm(ctx, v, term); a != nil && a.GetTerm() == term {
+			if resp := r.queryTerm(ctx, v, term); resp != nil && resp.GetTerm() == term {
 				answers <- &v
 				return
 			}
@@ -244,15 +244,15 @@ func (r *reader) queryTerm(ctx context.Context, v raft.Server, term uint64) *pee
 
 // Confirm answers a leader that is checking whether it still leads the cluster. It returns the request's
 // nonce and this node's Raft term and clock.
-func (s *server) Confirm(_ context.Context, q *peer.ConfirmRequest) (*peer.ConfirmAnswer, error) {
+func (s *server) Confirm(_ context.Context, req *peer.ConfirmRequest) (*peer.ConfirmAnswer, error) {
 	return &peer.ConfirmAnswer{
-		Nonce: q.GetNonce(), Term: s.node.group.raft.CurrentTerm(), Clock: s.node.cfg.Now().UnixMilli(),
+		Nonce: req.GetNonce(), Term: s.node.group.raft.CurrentTerm(), Clock: s.node.cfg.Now().UnixMilli(),
 		DiskLevel: uint32(s.node.space.OwnLevel()),
 	}, nil
 }
 
 // ReadIndex runs on the leader. It tells a follower which log index to apply before a linearizable read.
-func (s *server) ReadIndex(ctx context.Context, q *peer.ReadIndexRequest) (*peer.ReadIndexAnswer, error) {
+func (s *server) ReadIndex(ctx context.Context, req *peer.ReadIndexRequest) (*peer.ReadIndexAnswer, error) {
 	if !s.node.group.isLeader() {
 		return nil, status.Error(codes.FailedPrecondition, "not the leader")
 	}
@@ -266,5 +266,5 @@ func (s *server) ReadIndex(ctx context.Context, q *peer.ReadIndexRequest) (*peer
 	if s.node.backups.installingBackup.Load() { // this leader's epoch and log are no measure for the caller now
 		return &peer.ReadIndexAnswer{Index: got.index, Clock: s.node.cfg.Now().UnixMilli()}, nil
 	}
-	return s.node.integrity.addChain(q, &peer.ReadIndexAnswer{Index: got.index, Epoch: s.node.fsm.View().Epoch(), Clock: s.node.cfg.Now().UnixMilli()}), nil
+	return s.node.integrity.addChain(req, &peer.ReadIndexAnswer{Index: got.index, Epoch: s.node.fsm.View().Epoch(), Clock: s.node.cfg.Now().UnixMilli()}), nil
 }

@@ -88,12 +88,12 @@ func askRemoved(conn net.Conn, node, serial string) bool {
 	if err := writeMessage(conn, joinRequest{NodeID: node, MemberSerial: serial}); err != nil {
 		return false
 	}
-	var a joinResponse
-	return readMessage(conn, &a) == nil && a.Removed
+	var resp joinResponse
+	return readMessage(conn, &resp) == nil && resp.Removed
 }
 
 // handleRemovalQuery responds with whether the node with the given certificate serial number was removed.
-func (r *removal) handleRemovalQuery(q joinRequest) *joinResponse {
-	row, ok := r.fsm.View().Node(q.NodeID)
-	return &joinResponse{Removed: ok && row.GetRemoved() && hasSerial(row, q.MemberSerial)}
+func (r *removal) handleRemovalQuery(req joinRequest) *joinResponse {
+	row, ok := r.fsm.View().Node(req.NodeID)
+	return &joinResponse{Removed: ok && row.GetRemoved() && hasSerial(row, req.MemberSerial)}
 }

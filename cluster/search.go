@@ -202,14 +202,14 @@ func (l *locator) addrsToSearch(ctx context.Context, servers []raft.Server, hint
 func (l *locator) greetMember(ctx context.Context, addr string) helloAnswer {
 	brief, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	who, err := l.group.mux.Identify(brief, addr)
-	if err != nil || who.NodeID == l.id.NodeID || l.acceptAddress(ctx, who.NodeID, addr) != nil {
+	peerID, err := l.group.mux.Identify(brief, addr)
+	if err != nil || peerID.NodeID == l.id.NodeID || l.acceptAddress(ctx, peerID.NodeID, addr) != nil {
 		return helloAnswer{}
 	}
 	ctx, cancel = context.WithTimeout(ctx, 2*probeTimeout+busyProbeTimeout) // the member probes two addresses
 	defer cancel()
 	var answer helloAnswer
-	if l.group.askJSON(ctx, who.NodeID, topicHello, helloQuery{Addr: l.group.ownAddr()}, &answer) != nil {
+	if l.group.askJSON(ctx, peerID.NodeID, topicHello, helloQuery{Addr: l.group.ownAddr()}, &answer) != nil {
 		return helloAnswer{}
 	}
 	return answer
@@ -236,11 +236,11 @@ func (l *locator) noteRefusal(refusal helloAnswer, moved bool) {
 
 // answerHello checks the address of a member that has lost contact, and names the addresses of the others.
 func (l *locator) answerHello(ctx context.Context, from string, body []byte) ([]byte, error) {
-	var q helloQuery
-	if err := json.Unmarshal(body, &q); err != nil {
+	var req helloQuery
+	if err := json.Unmarshal(body, &req); err != nil {
 		return nil, err
 	}
-	answer := refusalOf(l.acceptAddress(ctx, from, q.Addr))
+	answer := refusalOf(l.acceptAddress(ctx, from, req.Addr))
 	if l.logThrottle.shouldLog("address/"+from, answer.Reason, time.Now()) {
 		l.log.Warn("refused the address of a member", "reason", answer.Reason)
 	}

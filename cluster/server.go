@@ -27,16 +27,16 @@ type server struct {
 type Topic func(ctx context.Context, from string, body []byte) ([]byte, error)
 
 // Ask passes another node's gRPC query to the handler for the query's topic and returns the response.
-func (s *server) Ask(ctx context.Context, q *peer.AskRequest) (*peer.AskAnswer, error) {
+func (s *server) Ask(ctx context.Context, req *peer.AskRequest) (*peer.AskAnswer, error) {
 	from, err := transport.PeerIdentity(ctx)
 	if err != nil {
 		return nil, status.Error(codes.Unauthenticated, err.Error())
 	}
-	topic := s.node.topicHandler(q.GetTopic())
+	topic := s.node.topicHandler(req.GetTopic())
 	if topic == nil {
-		return nil, status.Errorf(codes.Unimplemented, "topic %q is unknown to this node", q.GetTopic())
+		return nil, status.Errorf(codes.Unimplemented, "topic %q is unknown to this node", req.GetTopic())
 	}
-	body, err := topic(ctx, from.NodeID, q.GetBody())
+	body, err := topic(ctx, from.NodeID, req.GetBody())
 	if err != nil {
 		return nil, status.Error(codes.Internal, err.Error())
 	}

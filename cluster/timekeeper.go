@@ -44,7 +44,7 @@ func (t *timekeeper) clockLoop(ctx context.Context) {
 	defer reading.Wait()
 	var busy sync.Map // IDs of the voters that have not answered yet
 	var known []raft.Server
-	for wrong := false; ; {
+	for isWrong := false; ; {
 		voters, _ := t.group.voters() // there are none after raft has stopped
 		for _, old := range known {
 			if !slices.Contains(voters, old) {
@@ -63,7 +63,7 @@ func (t *timekeeper) clockLoop(ctx context.Context) {
 				})
 			}
 		}
-		wrong = t.logClock(wrong)
+		isWrong = t.logClock(isWrong)
 		if !restFor(ctx, clockInterval) {
 			return
 		}

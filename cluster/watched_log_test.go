@@ -8,10 +8,10 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestSnapshotBelowTheEndOfTheLog checks when the removal of a log halts the node. The leader's snapshot is at
-// index 109. Without the halt, the leader sends that snapshot for ever. "make chaos" found the second case
-// with seed 212.
-func TestSnapshotBelowTheEndOfTheLog(t *testing.T) {
+// TestSnapshotBelowTheEndOfTheLogHaltsTheNode checks when the removal of a log halts the node. The leader's
+// snapshot is at index 109. Without the halt, the leader sends that snapshot for ever. "make chaos" found the
+// second case with seed 212.
+func TestSnapshotBelowTheEndOfTheLogHaltsTheNode(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name      string

@@ -71,8 +71,8 @@ func (s step) putAgent(c *command.PutAgent) (command.Result, error) {
 	if err != nil || r.Reject != command.Accepted {
 		return r, err
 	}
-	for _, gone := range surplus {
-		s.DeleteClient(gone.GetTenant(), gone.GetId())
+	for _, child := range surplus {
+		s.DeleteClient(child.GetTenant(), child.GetId())
 	}
 	if old == nil {
 		return r, nil
@@ -185,10 +185,10 @@ func (s step) updateDescendants(c *state.Client) (seq uint64, err error) {
 	for _, old := range all {
 		parent, _ := s.Client(old.GetTenant(), old.GetAgent().Parent())
 		next := old
-		if above, own := parent.GetAgent(), old.GetAgent(); above != nil && (above.GetOwner() != own.GetOwner() || above.GetExpiresAt() < own.GetExpiresAt()) {
+		if parentAgent, agent := parent.GetAgent(), old.GetAgent(); parentAgent != nil && (parentAgent.GetOwner() != agent.GetOwner() || parentAgent.GetExpiresAt() < agent.GetExpiresAt()) {
 			next = cloneOf(old)
-			next.Agent.Owner = above.GetOwner()
-			next.Agent.ExpiresAt = min(own.GetExpiresAt(), above.GetExpiresAt())
+			next.Agent.Owner = parentAgent.GetOwner()
+			next.Agent.ExpiresAt = min(agent.GetExpiresAt(), parentAgent.GetExpiresAt())
 			s.writeAgent(next)
 			seq = max(seq, s.revokeOutdated(old, next))
 		}

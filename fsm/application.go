@@ -62,11 +62,11 @@ func (s step) hasValidShares(a *state.Application) bool {
 	if len(a.GetShares()) > maxShares {
 		return false
 	}
-	for i, one := range a.GetShares() {
-		_, there := s.Tenant(one.GetTenant())
-		known := one.GetState() == state.ShareOffered || one.GetState() == state.ShareActive || one.GetState() == state.ShareEnded
-		isOtherTenant := there && one.GetTenant() != a.GetTenant()
-		sameTenant := func(o *state.ApplicationShare) bool { return o.GetTenant() == one.GetTenant() }
+	for i, share := range a.GetShares() {
+		_, ok := s.Tenant(share.GetTenant())
+		known := share.GetState() == state.ShareOffered || share.GetState() == state.ShareActive || share.GetState() == state.ShareEnded
+		isOtherTenant := ok && share.GetTenant() != a.GetTenant()
+		sameTenant := func(o *state.ApplicationShare) bool { return o.GetTenant() == share.GetTenant() }
 		if !isOtherTenant || !known || slices.ContainsFunc(a.GetShares()[:i], sameTenant) {
 			return false
 		}
@@ -80,8 +80,8 @@ func (s step) hasValidShares(a *state.Application) bool {
 func (s step) storeApplication(old, next *state.Application) (command.Result, error) {
 	var shared []*state.Client
 	var among [][]string
-	with, before := next.ActiveShares(), old.ActiveShares()
-	if !slices.Equal(with, before) {
+	tenants, before := next.ActiveShares(), old.ActiveShares()
+	if !slices.Equal(tenants, before) {
 		keys, err := s.ApplicationKeys(next.GetTenant(), next.GetId())
 		if err != nil {
 			return command.Result{}, err
@@ -93,20 +93,22 @@ func (s step) storeApplication(old, next *state.Application) (command.Result, er
 			}
 			// The ID of a recreated client may be taken in a tenant with an existing share. That must not
 			// block ending a share or deleting a tenant.
-			can, err := s.copyableTo(client, with)
+			recipients, err := s.copyableTo(client, tenants)
 			if err != nil {
 				return command.Result{}, err
 			}
-			if slices.ContainsFunc(with, func(tenant string) bool { return !slices.Contains(can, tenant) && !slices.Contains(before, tenant) }) {
+			if slices.ContainsFunc(tenants, func(tenant string) bool {
+				return !slices.Contains(recipients, tenant) && !slices.Contains(before, tenant)
+			}) {
 				return reject(command.Conflict)
 			}
-			shared, among = append(shared, client), append(among, can)
+			shared, among = append(shared, client), append(among, recipients)
 		}
 	}
 	next.Generation, next.UpdatedAt = s.index, s.now
 	s.PutApplication(old, next)
 	// Only new shares count as accepted. Existing tenants have not seen a client that was recreated since.
-	accepted := slices.DeleteFunc(with, func(tenant string) bool { return slices.Contains(before, tenant) })
+	accepted := slices.DeleteFunc(tenants, func(tenant string) bool { return slices.Contains(before, tenant) })
 	var seq uint64
 	for i, client := range shared {
 		seq = max(seq, s.shareClient(client, next.GetId(), among[i], accepted))
@@ -168,7 +170,7 @@ func (s step) decideShare(c *command.DecideShare) (command.Result, error) {
 	if err != nil {
 		return command.Result{}, err
 	}
-	i := slices.IndexFunc(old.GetShares(), func(one *state.ApplicationShare) bool { return one.GetTenant() == c.GetTenant() })
+	i := slices.IndexFunc(old.GetShares(), func(share *state.ApplicationShare) bool { return share.GetTenant() == c.GetTenant() })
 	if i < 0 {
 		return reject(command.NotFound)
 	}

@@ -50,13 +50,13 @@ func (s step) putApplicationKey(c *command.PutApplicationKey) (command.Result, e
 	if c.GetOwed() && !s.canQueueChanges(next.GetTenant(), 1) {
 		return reject(command.NotReady)
 	}
-	client, made := s.residentClient(next)
-	if made {
-		can, err := s.copyableTo(client, application.ActiveShares())
+	client, hasClient := s.residentClient(next)
+	if hasClient {
+		recipients, err := s.copyableTo(client, application.ActiveShares())
 		if err != nil {
 			return command.Result{}, err
 		}
-		if len(can) < len(application.ActiveShares()) {
+		if len(recipients) < len(application.ActiveShares()) {
 			return reject(command.Conflict)
 		}
 	}
@@ -72,7 +72,7 @@ func (s step) putApplicationKey(c *command.PutApplicationKey) (command.Result, e
 	s.PutApplicationKey(old, next)
 	s.setPendingUpdate(next, c.GetOwed())
 	r := command.Result{Generation: s.index}
-	if made {
+	if hasClient {
 		shares := application.ActiveShares()
 		var accepted []string
 		if c.GetAccepted() {
@@ -105,14 +105,14 @@ func (s step) hasKeyManager(k *state.ApplicationKey) bool {
 // setPendingUpdate queues an update of k's OAuth client at its external key manager if pending is true. If
 // pending is false and the client already exists there, it deletes any queued change for k.
 func (s step) setPendingUpdate(k *state.ApplicationKey, pending bool) {
-	_, there := s.PendingChange(k.GetTenant(), k.GetApplication(), k.GetId())
+	_, ok := s.PendingChange(k.GetTenant(), k.GetApplication(), k.GetId())
 	switch {
 	case pending:
 		s.PutPendingChange(&state.PendingChange{
 			Tenant: k.GetTenant(), Application: k.GetApplication(), KeyId: k.GetId(), Action: state.PendingChangeUpdate,
 			NextAt: max(s.now, k.GetUntil()), CreatedAt: s.now, Generation: s.index,
 		})
-	case there && k.GetState() == state.KeyCreated:
+	case ok && k.GetState() == state.KeyCreated:
 		s.DeletePendingChange(k.GetTenant(), k.GetApplication(), k.GetId())
 	}
 }

@@ -15,9 +15,9 @@ func testApplication(id string) *state.Application {
 		Attributes: []*state.ApplicationAttribute{{Name: "cost centre", Value: "42"}}}
 }
 
-func sharedApplication(id, with, said string) *state.Application {
+func sharedApplication(id, tenant, shareState string) *state.Application {
 	a := testApplication(id)
-	a.Shares = []*state.ApplicationShare{{Tenant: with, State: said}}
+	a.Shares = []*state.ApplicationShare{{Tenant: tenant, State: shareState}}
 	return a
 }
 
@@ -45,32 +45,32 @@ func newNodeWithSharedApp(t *testing.T) *testNode {
 }
 
 func (n *testNode) isClientRevoked(tenant, id string) bool {
-	_, gone := n.View().IsRevoked(tenant, "", "client", id, 0, 0)
-	return gone
+	_, isRevoked := n.View().IsRevoked(tenant, "", "client", id, 0, 0)
+	return isRevoked
 }
 
-// TestCopiesFollow checks that a shared client's copy has the same ID and secrets, but none of its
+// TestACopyFollowsItsSharedClient checks that a shared client's copy has the same ID and secrets, but none of its
 // privileges. The copy follows changes to the original. Ending the share removes the copy and revokes its
 // tokens.
-func TestCopiesFollow(t *testing.T) {
+func TestACopyFollowsItsSharedClient(t *testing.T) {
 	t.Parallel()
 	n := newNodeWithSharedApp(t)
-	theirs, ok := n.View().Client("acme", "shop")
+	clientCopy, ok := n.View().Client("acme", "shop")
 	require.True(t, ok)
-	require.Equal(t, "default", theirs.GetSharedBy())
-	require.Equal(t, []string{"read"}, theirs.GetScopes())
-	require.False(t, theirs.GetSkipConsent())
-	require.False(t, theirs.GetIntrospectAny())
-	n.mustReject(&command.PutClient{Client: theirs, Expect: theirs.GetGeneration()}, command.Conflict)
+	require.Equal(t, "default", clientCopy.GetSharedBy())
+	require.Equal(t, []string{"read"}, clientCopy.GetScopes())
+	require.False(t, clientCopy.GetSkipConsent())
+	require.False(t, clientCopy.GetIntrospectAny())
+	n.mustReject(&command.PutClient{Client: clientCopy, Expect: clientCopy.GetGeneration()}, command.Conflict)
 	n.mustReject(&command.DeleteClient{Tenant: "acme", Id: "shop"}, command.Conflict)
 
-	ours, _ := n.View().Client("default", "shop")
-	changed := cloneOf(ours)
+	original, _ := n.View().Client("default", "shop")
+	changed := cloneOf(original)
 	changed.Name, changed.SharedWith, changed.Disabled = "Other", nil, true
-	n.must(&command.PutClient{Client: changed, Expect: ours.GetGeneration()})
-	theirs, _ = n.View().Client("acme", "shop")
-	assert.Equal(t, "Other", theirs.GetName())
-	assert.True(t, theirs.GetDisabled())
+	n.must(&command.PutClient{Client: changed, Expect: original.GetGeneration()})
+	clientCopy, _ = n.View().Client("acme", "shop")
+	assert.Equal(t, "Other", clientCopy.GetName())
+	assert.True(t, clientCopy.GetDisabled())
 	assert.True(t, n.isClientRevoked("acme", "shop"))
 
 	a, _ := n.View().Application("default", "a1")
@@ -126,10 +126,10 @@ func TestDeletingAnApplicationEndsAll(t *testing.T) {
 		assert.False(t, ok, "%s has the client or its tokens yet", tenant)
 		assert.True(t, n.isClientRevoked(tenant, "shop"), "%s has the client or its tokens yet", tenant)
 	}
-	_, gone := v.IsRevoked("default", m.GetIssuer(), "client", "k1", 0, 0)
-	assert.True(t, gone, "the tokens of the client at okta are taken yet")
-	_, gone = v.IsRevoked("default", m.GetIssuer(), "client", "k2", 0, 0)
-	assert.False(t, gone, "those of a client that was there before are refused")
+	_, isRevoked := v.IsRevoked("default", m.GetIssuer(), "client", "k1", 0, 0)
+	assert.True(t, isRevoked, "the tokens of the client at okta are taken yet")
+	_, isRevoked = v.IsRevoked("default", m.GetIssuer(), "client", "k2", 0, 0)
+	assert.False(t, isRevoked, "those of a client that was there before are refused")
 	owed := v.PendingChanges("default")
 	require.Len(t, owed, 1)
 	assert.Equal(t, "k1", owed[0].GetKeyId())
@@ -143,9 +143,9 @@ func TestDeletingAnApplicationEndsAll(t *testing.T) {
 	n.must(&command.DeleteKeyManager{Tenant: "default", Name: "okta"})
 }
 
-// TestOneKeyForEach checks that an application has one key per key manager and type, and that a client
-// belongs to at most one application.
-func TestOneKeyForEach(t *testing.T) {
+// TestAnApplicationHasOneKeyPerManagerAndType checks that an application has one key per key manager and type, and
+// that a client belongs to at most one application.
+func TestAnApplicationHasOneKeyPerManagerAndType(t *testing.T) {
 	t.Parallel()
 	n := newNodeWithSharedApp(t)
 	n.mustReject(&command.PutApplicationKey{Key: applicationKey("k9", state.ResidentKeyManager, 0)}, command.AlreadyUsed)
@@ -172,13 +172,13 @@ func TestAnIDThatWasTakenSince(t *testing.T) {
 
 	n.must(&command.DeleteTenant{Id: "acme", Force: true})
 	for range 5 {
-		if _, there := n.View().Tenant("acme"); !there {
+		if _, ok := n.View().Tenant("acme"); !ok {
 			break
 		}
 		n.must(&command.EraseTenant{Id: "acme", Limit: 1000, Last: true})
 	}
-	_, there := n.View().Tenant("acme")
-	assert.False(t, there, "acme is never gone")
+	_, ok := n.View().Tenant("acme")
+	assert.False(t, ok, "acme is never gone")
 	c, _ := n.View().Client("beta", "shop")
 	assert.Empty(t, c.GetSharedBy(), "beta's own client was replaced")
 }

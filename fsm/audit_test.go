@@ -31,9 +31,9 @@ func (n *testNode) auditLines(t *testing.T) (out []string) {
 	return out
 }
 
-// TestAChangeAndItsRowAreOne checks that an accepted command writes an audit row and a rejected command does
+// TestAChangeAndItsAuditRowAreAtomic checks that an accepted command writes an audit row and a rejected command does
 // not.
-func TestAChangeAndItsRowAreOne(t *testing.T) {
+func TestAChangeAndItsAuditRowAreAtomic(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
 	role := &command.PutRole{Role: &state.Role{Tenant: "default", Name: "clerk"}}

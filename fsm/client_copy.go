@@ -20,9 +20,9 @@ import (
 //
 // The copy's creation time is now (Unix milliseconds), not c's. Consents older than a client are ignored, so
 // the copy does not inherit the consents that users gave to a deleted client with the same ID.
-func newCopyOf(c *state.Client, tenant string, accepted bool, now int64) *state.Client {
+func newCopyOf(c *state.Client, tenant string, accepted bool, newItems int64) *state.Client {
 	next := &state.Client{
-		Tenant: tenant, Id: c.GetId(), SharedBy: c.GetTenant(), CreatedAt: now, UpdatedAt: c.GetUpdatedAt(), Vetting: &state.Vetting{},
+		Tenant: tenant, Id: c.GetId(), SharedBy: c.GetTenant(), CreatedAt: newItems, UpdatedAt: c.GetUpdatedAt(), Vetting: &state.Vetting{},
 	}
 	next.CopyFields(c, state.FieldOfOwner, state.FieldAccess)
 	eachAccessList(func(f protoreflect.FieldDescriptor) {
@@ -44,8 +44,8 @@ func (s step) updatedCopyOf(before, c, old *state.Client) *state.Client {
 	next := withoutPrivileges(old)
 	next.CopyFields(c, state.FieldOfOwner)
 	eachAccessList(func(f protoreflect.FieldDescriptor) {
-		was, now := before.StringList(f), c.StringList(f)
-		setStrings(next, f, slices.DeleteFunc(next.StringList(f), func(item string) bool { return slices.Contains(was, item) && !slices.Contains(now, item) }))
+		oldItems, newItems := before.StringList(f), c.StringList(f)
+		setStrings(next, f, slices.DeleteFunc(next.StringList(f), func(item string) bool { return slices.Contains(oldItems, item) && !slices.Contains(newItems, item) }))
 	})
 	if next.IsWiderThan(old) || s.atLevel(5) && !next.LooksLike(old) {
 		next.Vetting = &state.Vetting{}
@@ -90,8 +90,8 @@ func (s step) stripCopyPrivileges() error {
 		if err != nil {
 			return err
 		}
-		for _, one := range found {
-			err := s.eachCopy(one.Owner, one.ID, tenant.GetId(), func(_, old *state.Client) {
+		for _, entry := range found {
+			err := s.eachCopy(entry.Owner, entry.ID, tenant.GetId(), func(_, old *state.Client) {
 				next := withoutPrivileges(old)
 				next.Generation = s.index
 				s.PutClient(next)

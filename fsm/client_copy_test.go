@@ -84,46 +84,46 @@ func TestACopyGainsNothing(t *testing.T) {
 	assert.Equal(t, []string{"read", "write"}, first.GetScopes(), "what acme has accepted")
 	assert.Equal(t, []string{"client_credentials"}, first.GetGrantTypes(), "what acme has accepted")
 
-	ours := n.mustGetClient("default", "shop")
-	strong := withPrivileges(ours)
+	original := n.mustGetClient("default", "shop")
+	strong := withPrivileges(original)
 	strong.Name, strong.Secrets = "Renamed", []*state.SecretHash{{Id: "s2", Hash: digest("new"), KeyVersion: 1}}
 	strong.Scopes = slices.DeleteFunc(strong.Scopes, func(s string) bool { return s == "write" })
-	n.must(&command.PutClient{Client: strong, Expect: ours.GetGeneration()})
-	theirs := n.mustGetClient("acme", "shop")
-	assertUnprivileged(t, theirs)
-	assert.Equal(t, "Renamed", theirs.GetName())
-	assert.Equal(t, "s2", theirs.GetSecrets()[0].GetId())
-	assert.Equal(t, []string{"read"}, theirs.GetScopes())
-	assert.Equal(t, []string{"client_credentials"}, theirs.GetGrantTypes())
-	assert.LessOrEqual(t, len(theirs.GetRedirectUris())+len(theirs.GetRequestUris())+len(theirs.GetPostLogoutRedirectUris()), 0)
+	n.must(&command.PutClient{Client: strong, Expect: original.GetGeneration()})
+	clientCopy := n.mustGetClient("acme", "shop")
+	assertUnprivileged(t, clientCopy)
+	assert.Equal(t, "Renamed", clientCopy.GetName())
+	assert.Equal(t, "s2", clientCopy.GetSecrets()[0].GetId())
+	assert.Equal(t, []string{"read"}, clientCopy.GetScopes())
+	assert.Equal(t, []string{"client_credentials"}, clientCopy.GetGrantTypes())
+	assert.LessOrEqual(t, len(clientCopy.GetRedirectUris())+len(clientCopy.GetRequestUris())+len(clientCopy.GetPostLogoutRedirectUris()), 0)
 
 	// acme grants privileges to its copy, and the owner's next change preserves them.
-	given := cloneOf(theirs)
+	given := cloneOf(clientCopy)
 	given.SkipConsent, given.Resources, given.Scopes = true, []string{"https://orders.example"}, []string{"read", "orders"}
 	given.Vetting = &state.Vetting{By: "token acme"}
-	n.must(&command.PutClient{Client: given, Expect: theirs.GetGeneration()})
+	n.must(&command.PutClient{Client: given, Expect: clientCopy.GetGeneration()})
 	updated := cloneOf(n.mustGetClient("default", "shop"))
 	updated.SoftwareVersion = "2"
 	n.must(&command.PutClient{Client: updated, Expect: updated.GetGeneration()})
-	theirs = n.mustGetClient("acme", "shop")
-	assert.True(t, theirs.SkipsConsent(), "after acme gave it power and its owner a version")
-	assert.Equal(t, []string{"read", "orders"}, theirs.GetScopes(), "after acme gave it power and its owner a version")
-	assert.NotZero(t, theirs.GetVetting().GetAt(), "after acme gave it power and its owner a version")
-	assert.Equal(t, "2", theirs.GetSoftwareVersion(), "after acme gave it power and its owner a version")
+	clientCopy = n.mustGetClient("acme", "shop")
+	assert.True(t, clientCopy.SkipsConsent(), "after acme gave it power and its owner a version")
+	assert.Equal(t, []string{"read", "orders"}, clientCopy.GetScopes(), "after acme gave it power and its owner a version")
+	assert.NotZero(t, clientCopy.GetVetting().GetAt(), "after acme gave it power and its owner a version")
+	assert.Equal(t, "2", clientCopy.GetSoftwareVersion(), "after acme gave it power and its owner a version")
 
 	// Only the owner can change the other fields.
-	stolen := cloneOf(theirs)
+	stolen := cloneOf(clientCopy)
 	stolen.Secrets = nil
-	n.mustReject(&command.PutClient{Client: stolen, Expect: theirs.GetGeneration()}, command.Conflict)
+	n.mustReject(&command.PutClient{Client: stolen, Expect: clientCopy.GetGeneration()}, command.Conflict)
 
 	// Accepting the application again copies its URIs and scopes, but no privileges.
 	n.must(&command.DecideShare{Owner: "default", Application: "a1", Tenant: "acme", State: state.ShareActive})
-	theirs = n.mustGetClient("acme", "shop")
-	assert.Equal(t, []string{"read", "orders", "email"}, theirs.GetScopes(), "after acme has accepted it again")
-	assert.Equal(t, []string{"https://evil.example/cb"}, theirs.GetRedirectUris(), "after acme has accepted it again")
-	assert.False(t, theirs.GetIntrospectAny(), "after acme has accepted it again")
-	assert.Empty(t, theirs.GetAccessTokenClaims(), "after acme has accepted it again")
-	assert.Equal(t, []string{"https://orders.example"}, theirs.GetResources(), "after acme has accepted it again")
+	clientCopy = n.mustGetClient("acme", "shop")
+	assert.Equal(t, []string{"read", "orders", "email"}, clientCopy.GetScopes(), "after acme has accepted it again")
+	assert.Equal(t, []string{"https://evil.example/cb"}, clientCopy.GetRedirectUris(), "after acme has accepted it again")
+	assert.False(t, clientCopy.GetIntrospectAny(), "after acme has accepted it again")
+	assert.Empty(t, clientCopy.GetAccessTokenClaims(), "after acme has accepted it again")
+	assert.Equal(t, []string{"https://orders.example"}, clientCopy.GetResources(), "after acme has accepted it again")
 }
 
 // TestANewKeyWaits checks that a new key of an accepted application is not shared automatically.
@@ -136,13 +136,13 @@ func TestANewKeyWaits(t *testing.T) {
 	k := applicationKey("second", state.ResidentKeyManager, 0)
 	k.KeyType = "SANDBOX"
 	n.must(&command.PutApplicationKey{Key: k})
-	theirs := n.mustGetClient("acme", "second")
-	assertUnprivileged(t, theirs)
-	assert.LessOrEqual(t, len(theirs.GetGrantTypes())+len(theirs.GetScopes())+len(theirs.GetRedirectUris()), 0, "a key that acme never saw")
+	clientCopy := n.mustGetClient("acme", "second")
+	assertUnprivileged(t, clientCopy)
+	assert.LessOrEqual(t, len(clientCopy.GetGrantTypes())+len(clientCopy.GetScopes())+len(clientCopy.GetRedirectUris()), 0, "a key that acme never saw")
 	n.must(&command.DecideShare{Owner: "default", Application: "a1", Tenant: "acme", State: state.ShareActive})
-	theirs = n.mustGetClient("acme", "second")
-	require.Len(t, theirs.GetGrantTypes(), 2, "after acme has accepted it")
-	assert.NotContains(t, theirs.GetScopes(), "keyraft:admin", "after acme has accepted it")
+	clientCopy = n.mustGetClient("acme", "second")
+	require.Len(t, clientCopy.GetGrantTypes(), 2, "after acme has accepted it")
+	assert.NotContains(t, clientCopy.GetScopes(), "keyraft:admin", "after acme has accepted it")
 }
 
 // TestAnEndedShareIsOver checks that a tenant that ended a share gets the client back only after a new
@@ -156,16 +156,16 @@ func TestAnEndedShareIsOver(t *testing.T) {
 	}
 	n.must(decide(state.ShareEnded))
 	n.mustReject(decide(state.ShareActive), command.NotReady)
-	_, there := n.View().Client("acme", "shop")
-	assert.False(t, there, "acme has the client again")
+	_, ok := n.View().Client("acme", "shop")
+	assert.False(t, ok, "acme has the client again")
 	a, _ := n.View().Application("default", "a1")
 	n.must(&command.PutApplication{Application: sharedApplication("a1", "acme", state.ShareOffered), Expect: a.GetGeneration()})
 	n.must(decide(state.ShareActive))
 }
 
-// TestWhoseApplication checks that a shared client's tokens never name an application of the receiving
-// tenant, regardless of the owner's settings.
-func TestWhoseApplication(t *testing.T) {
+// TestACopyNeverNamesTheReceiversApplication checks that a shared client's tokens never name an application of the
+// receiving tenant, regardless of the owner's settings.
+func TestACopyNeverNamesTheReceiversApplication(t *testing.T) {
 	t.Parallel()
 	n := newLatestLevelNode(t)
 	mustShareApplication(n)
@@ -173,14 +173,14 @@ func TestWhoseApplication(t *testing.T) {
 	victim.Tenant = "acme"
 	n.must(&command.PutApplication{Application: victim})
 	for _, c := range []struct{ says, copied string }{{"a1", "a1"}, {"victim", ""}, {"a1", "a1"}, {"", ""}} {
-		ours := cloneOf(n.mustGetClient("default", "shop"))
-		ours.Application = c.says
-		n.must(&command.PutClient{Client: ours, Expect: ours.GetGeneration()})
+		original := cloneOf(n.mustGetClient("default", "shop"))
+		original.Application = c.says
+		n.must(&command.PutClient{Client: original, Expect: original.GetGeneration()})
 		assert.Equal(t, c.copied, n.mustGetClient("acme", "shop").GetApplication(), "%q", c.says)
 	}
-	ours := cloneOf(n.mustGetClient("default", "shop"))
-	ours.Application = "victim"
-	n.must(&command.PutClient{Client: ours, Expect: ours.GetGeneration()})
+	original := cloneOf(n.mustGetClient("default", "shop"))
+	original.Application = "victim"
+	n.must(&command.PutClient{Client: original, Expect: original.GetGeneration()})
 	a, _ := n.View().Application("default", "a1")
 	for _, what := range []string{state.ShareEnded, state.ShareActive} { // a recreated copy behaves the same
 		n.must(&command.PutApplication{Application: sharedApplication("a1", "acme", what), Expect: a.GetGeneration()})
@@ -189,10 +189,10 @@ func TestWhoseApplication(t *testing.T) {
 	assert.Empty(t, n.mustGetClient("acme", "shop").GetApplication())
 }
 
-// TestALeftAddress checks that login and logout notifications stop going to a URI that the owner has
+// TestARemovedURIGetsNoNotifications checks that login and logout notifications stop going to a URI that the owner has
 // removed. A new URI needs approval, like a redirect URI. Approval never changes the subjects of the
 // receiving tenant's users.
-func TestALeftAddress(t *testing.T) {
+func TestARemovedURIGetsNoNotifications(t *testing.T) {
 	t.Parallel()
 	n := newLatestLevelNode(t)
 	mustShareApplication(n)
@@ -204,10 +204,10 @@ func TestALeftAddress(t *testing.T) {
 	accept := func() {
 		n.must(&command.DecideShare{Owner: "default", Application: "a1", Tenant: "acme", State: state.ShareActive})
 	}
-	holds := func(when, logout string) {
+	holds := func(stage, logout string) {
 		t.Helper()
 		c := n.mustGetClient("acme", "shop")
-		assert.Equal(t, logout, c.GetBackchannelLogoutUri(), when)
+		assert.Equal(t, logout, c.GetBackchannelLogoutUri(), stage)
 		assert.Equal(t, logout, c.GetFrontchannelLogoutUri())
 		assert.Equal(t, logout, c.GetInitiateLoginUri())
 		assert.Empty(t, c.GetSubjectType())
@@ -222,9 +222,9 @@ func TestALeftAddress(t *testing.T) {
 	holds("after it accepts the new address", "https://new.example/out")
 }
 
-// TestAnotherTenantsConsent checks that one tenant's acceptance of an application does not give another
-// tenant a client it never approved.
-func TestAnotherTenantsConsent(t *testing.T) {
+// TestOneTenantCannotApproveAClientForAnother checks that one tenant's acceptance of an application does not give
+// another tenant a client it never approved.
+func TestOneTenantCannotApproveAClientForAnother(t *testing.T) {
 	t.Parallel()
 	n := newLatestLevelNode(t)
 	mustShareApplication(n)
@@ -236,13 +236,13 @@ func TestAnotherTenantsConsent(t *testing.T) {
 	offered.Shares = append(offered.Shares, &state.ApplicationShare{Tenant: "beta", State: state.ShareOffered})
 	n.must(&command.PutApplication{Application: offered, Expect: a.GetGeneration()})
 	n.must(&command.DecideShare{Owner: "default", Application: "a1", Tenant: "beta", State: state.ShareActive})
-	theirs := n.mustGetClient("beta", "shop")
-	assert.Len(t, theirs.GetRedirectUris(), 1, "beta has accepted it as it is")
-	theirs = n.mustGetClient("acme", "shop")
-	assert.LessOrEqual(t, len(theirs.GetGrantTypes())+len(theirs.GetScopes())+len(theirs.GetRedirectUris()), 0, "acme never saw this client")
+	clientCopy := n.mustGetClient("beta", "shop")
+	assert.Len(t, clientCopy.GetRedirectUris(), 1, "beta has accepted it as it is")
+	clientCopy = n.mustGetClient("acme", "shop")
+	assert.LessOrEqual(t, len(clientCopy.GetGrantTypes())+len(clientCopy.GetScopes())+len(clientCopy.GetRedirectUris()), 0, "acme never saw this client")
 	n.must(&command.DecideShare{Owner: "default", Application: "a1", Tenant: "acme", State: state.ShareActive})
-	theirs = n.mustGetClient("acme", "shop")
-	assert.Len(t, theirs.GetRedirectUris(), 1, "acme has accepted it, too")
+	clientCopy = n.mustGetClient("acme", "shop")
+	assert.Len(t, clientCopy.GetRedirectUris(), 1, "acme has accepted it, too")
 }
 
 // TestOldCopiesLoseTheirPower checks that existing copies lose their privileges when the feature level
@@ -251,17 +251,17 @@ func TestOldCopiesLoseTheirPower(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
 	mustShareApplication(n)
-	ours := n.mustGetClient("default", "shop")
-	strong := withPrivileges(ours)
+	original := n.mustGetClient("default", "shop")
+	strong := withPrivileges(original)
 	strong.Vetting = nil
-	n.must(&command.PutClient{Client: strong, Expect: ours.GetGeneration()})
-	theirs := n.mustGetClient("acme", "shop")
-	assert.True(t, theirs.GetExchangeImpersonation())
-	assert.False(t, theirs.IsVetted())
+	n.must(&command.PutClient{Client: strong, Expect: original.GetGeneration()})
+	clientCopy := n.mustGetClient("acme", "shop")
+	assert.True(t, clientCopy.GetExchangeImpersonation())
+	assert.False(t, clientCopy.IsVetted())
 	n.must(&command.SetFeatureLevel{Level: 2})
-	theirs = n.mustGetClient("acme", "shop")
-	assertUnprivileged(t, theirs)
-	assert.Len(t, theirs.GetRedirectUris(), 1, "what acme's users sign in by is gone")
+	clientCopy = n.mustGetClient("acme", "shop")
+	assertUnprivileged(t, clientCopy)
+	assert.Len(t, clientCopy.GetRedirectUris(), 1, "what acme's users sign in by is gone")
 	assert.Empty(t, cmp.Diff(func() *state.Client {
 		strong.Generation, strong.UpdatedAt = n.mustGetClient("default", "shop").GetGeneration(), n.mustGetClient("default",
 			"shop").GetUpdatedAt()

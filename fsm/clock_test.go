@@ -24,9 +24,9 @@ func (n *testNode) applyAt(stamp int64, elapsed uint64, cmds ...command.Command)
 	return n.View().Clock()
 }
 
-// TestClusterClock checks that the clock never goes back. An entry advances it by at most the leader's
-// elapsed time plus a minute, except with ClockAdvance.
-func TestClusterClock(t *testing.T) {
+// TestClusterClockAdvancesInBoundedSteps checks that the clock never goes back. An entry advances it by at most
+// the leader's elapsed time plus a minute, except with ClockAdvance.
+func TestClusterClockAdvancesInBoundedSteps(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
 	const year = 365 * 86_400_000
@@ -47,9 +47,8 @@ func TestClusterClock(t *testing.T) {
 		{"the leader's time overflows", t0 + 10 + 4*maxStep + 541, math.MaxUint64, t0 + 10 + 4*maxStep + 541, 2},
 	} {
 		got := n.applyAt(step.stamp, step.elapsed)
-		if got != step.want || n.View().Counters().Clamped != step.clamped {
-			t.Errorf("%s: clock %+d ms and %d clamps, want %+d and %d", step.name, got-t0, n.View().Counters().Clamped, step.want-t0, step.clamped)
-		}
+		assert.Equal(t, step.want, got, "%s: the clock", step.name)
+		assert.Equal(t, step.clamped, n.View().Counters().Clamped, "%s: the clamps", step.name)
 	}
 	now := n.View().Clock()
 	n.now = now
@@ -80,7 +79,7 @@ func TestTheFirstEntryMaySetAnyTime(t *testing.T) {
 	assert.Zero(t, newEmptyNode(t).applyAt(-5, 0))
 }
 
-func TestFeatureLevel(t *testing.T) {
+func TestFeatureLevelCanBeRaised(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
 	n.mustReject(&command.SetFeatureLevel{Level: 0}, command.Invalid)

@@ -10,7 +10,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 )
 
-func TestBootstrapOnce(t *testing.T) {
+func TestBootstrapSucceedsOnlyOnce(t *testing.T) {
 	t.Parallel()
 	n := newEmptyNode(t)
 	for name, spoil := range map[string]func(*command.Bootstrap){
@@ -39,8 +39,8 @@ func TestBootstrapOnce(t *testing.T) {
 	assert.Equal(t, "bootstrap", a.GetId(), "no admin token")
 }
 
-// TestCommandsOfAnotherEpoch tests commands that were built on a state that a restore has since replaced.
-func TestCommandsOfAnotherEpoch(t *testing.T) {
+// TestCommandsOfAnotherEpochAreRejected tests commands that were built on a state that a restore has since replaced.
+func TestCommandsOfAnotherEpochAreRejected(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
 	old := command.Header{Stamp: t0, Epoch: 2}
@@ -52,7 +52,7 @@ func TestCommandsOfAnotherEpoch(t *testing.T) {
 	}
 }
 
-func TestJoining(t *testing.T) {
+func TestJoinNeedsAValidUnusedToken(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
 	token := func(name string, nonVoter bool) {
@@ -89,7 +89,7 @@ func TestJoining(t *testing.T) {
 	n.mustReject(join("t3", "n4", "k4"), command.AlreadyExpired)
 }
 
-func TestChangingMembers(t *testing.T) {
+func TestMemberRecordsCanBeChanged(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
 	node := func(id, key string) *command.PutNode {
@@ -105,7 +105,7 @@ func TestChangingMembers(t *testing.T) {
 	n.mustReject(&command.RemoveNode{Id: "none"}, command.NotFound)
 }
 
-func TestIssuerNames(t *testing.T) {
+func TestANewIssuerReachesGateways(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
 	set := func(issuer string, fixed bool) *command.SetIssuer {
@@ -130,7 +130,7 @@ func TestIssuerNames(t *testing.T) {
 	assert.Len(t, c.GetFormerIssuers(), formerIssuers)
 }
 
-func TestTenantsAndSharedKeys(t *testing.T) {
+func TestTenantsAndSharedKeysCanBeUpdated(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
 	tenant := func(id string, expect uint64) *command.PutTenant {

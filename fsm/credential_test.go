@@ -77,23 +77,23 @@ func TestALockedFactorTakesNoCode(t *testing.T) {
 	t.Parallel()
 	n, _ := newNodeWithUser(t)
 	n.must(&command.PutCredential{Credential: testCredential("u1", "t", "totp")})
-	wrong := &command.RecordAttempt{Tenant: "default", User: "u1", Class: "factor", Limit: 3, Window: 60_000, Lock: 60_000}
-	right := func(step uint64) *command.UseCredential {
+	failedAttempt := &command.RecordAttempt{Tenant: "default", User: "u1", Class: "factor", Limit: 3, Window: 60_000, Lock: 60_000}
+	useCode := func(step uint64) *command.UseCredential {
 		return &command.UseCredential{Tenant: "default", User: "u1", Id: "t", Counter: step, Attempts: "factor"}
 	}
-	n.must(wrong)
-	n.must(wrong)
-	n.must(right(100))
-	n.must(wrong)
-	n.must(wrong) // the count was reset
-	n.must(right(101))
+	n.must(failedAttempt)
+	n.must(failedAttempt)
+	n.must(useCode(100))
+	n.must(failedAttempt)
+	n.must(failedAttempt) // the count was reset
+	n.must(useCode(101))
 	for range 3 {
-		n.must(wrong)
+		n.must(failedAttempt)
 	}
-	n.mustReject(right(102), command.NotReady)
+	n.mustReject(useCode(102), command.NotReady)
 	n.must(&command.UseCredential{Tenant: "default", User: "u1", Id: "t", Counter: 103}) // not a guess
 	n.now += 61_000
-	n.must(right(104))
+	n.must(useCode(104))
 }
 
 // TestAChallengeIsAnsweredOnce checks that a challenge can be used only once, and only before it

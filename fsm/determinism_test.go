@@ -253,8 +253,8 @@ func (d commandGen) directory(tenant string) command.Command {
 
 // application draws a command that changes applications, their keys or their pending changes.
 func (d commandGen) application(tenant, manager string, managerID uint64) command.Command {
-	id, key, with := d.pick("application", "a1", "a2"), d.pick("application's key", "a", "b", "k1"), d.pick("shared with", "t2", "default", "")
-	said := d.pick("share", state.ShareOffered, state.ShareActive, state.ShareEnded)
+	id, key, partner := d.pick("application", "a1", "a2"), d.pick("application's key", "a", "b", "k1"), d.pick("shared with", "t2", "default", "")
+	shareState := d.pick("share", state.ShareOffered, state.ShareActive, state.ShareEnded)
 	if d.flag("resident") {
 		manager, managerID = state.ResidentKeyManager, 0
 	}
@@ -272,7 +272,7 @@ func (d commandGen) application(tenant, manager string, managerID uint64) comman
 	case 1:
 		return &command.DeleteApplicationKey{Tenant: tenant, Application: id, Id: key}
 	case 2:
-		return &command.DecideShare{Owner: tenant, Application: id, Tenant: with, State: said}
+		return &command.DecideShare{Owner: tenant, Application: id, Tenant: partner, State: shareState}
 	case 3:
 		return &command.PutPendingChange{
 			Expect: d.generation(), Errand: &state.PendingChange{Tenant: tenant, Application: id, KeyId: key, NextAt: t0},
@@ -284,7 +284,7 @@ func (d commandGen) application(tenant, manager string, managerID uint64) comman
 		k.Tenant, k.Application, k.Mapped = tenant, id, d.flag("mapped")
 		return &command.PutApplicationKey{Key: k, Expect: d.generation() % 3, Owed: d.flag("owed")}
 	default:
-		a := sharedApplication(id, with, said)
+		a := sharedApplication(id, partner, shareState)
 		a.Tenant = tenant
 		return &command.PutApplication{Application: a, Expect: d.generation() % 3, Limit: uint32(d.smallNumber() % 3)}
 	}
@@ -565,9 +565,9 @@ func checkKeys(rt *rapid.T, v *state.View) {
 	}
 }
 
-// TestReplayAfterACrash kills a node at random entries without a flush and replays the whole log. The final
-// state must match a node that never crashed.
-func TestReplayAfterACrash(t *testing.T) {
+// TestReplayAfterACrashGivesTheSameState kills a node at random entries without a flush and replays the whole log.
+// The final state must match a node that never crashed.
+func TestReplayAfterACrashGivesTheSameState(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(rt *rapid.T) {
 		steady, falling := newMemoryNode(rt, t), newMemoryNode(rt, t)
@@ -600,9 +600,9 @@ func TestReplayAfterACrash(t *testing.T) {
 	})
 }
 
-// TestPowerLoss checks that the store reopens after a crash at an applied entry no older than the last flush.
-// Replaying the log must give the same chain.
-func TestPowerLoss(t *testing.T) {
+// TestReplayAfterAPowerLossGivesTheSameChain checks that the store reopens after a crash at an applied entry no
+// older than the last flush. Replaying the log must give the same chain.
+func TestReplayAfterAPowerLossGivesTheSameChain(t *testing.T) {
 	t.Parallel()
 	disk := vfs.NewCrashableMem()
 	o := smallStoreOptions()

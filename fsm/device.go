@@ -31,11 +31,11 @@ func (s step) checkNewRequest(tenant, client string, generation uint64, hash []b
 	if size > maxWaitingText {
 		return command.Invalid
 	}
-	t, there := s.Tenant(tenant)
+	t, ok := s.Tenant(tenant)
 	c, known := s.Client(tenant, client)
 	known = known || generation == 0 && t.AllowsDocument(client) // such a client has no row until a user consents
 	switch {
-	case !there || !known:
+	case !ok || !known:
 		return command.NotFound
 	case t.GetDisabled() || c.GetDisabled():
 		return command.Disabled
@@ -141,10 +141,10 @@ func (s step) decideDevice(c *command.DecideDevice) (command.Result, error) {
 
 // decideBackchannel approves or denies a CIBA request. Only the user named in the request may decide.
 func (s step) decideBackchannel(c *command.DecideBackchannel) (command.Result, error) {
-	may := func(old *state.BackchannelRequest) bool {
+	canDecide := func(old *state.BackchannelRequest) bool {
 		return old.GetUser() == c.GetUser() && (c.GetAuthorization() == nil || c.GetAuthorization().GetUser() == c.GetUser())
 	}
-	return storeDecision(s, c, s.BackchannelRequest, may, func(old *state.BackchannelRequest, status string) {
+	return storeDecision(s, c, s.BackchannelRequest, canDecide, func(old *state.BackchannelRequest, status string) {
 		next := cloneOf(old)
 		next.Status = status
 		next.Authorization = c.GetAuthorization()
@@ -176,7 +176,7 @@ func (s step) checkDecision(a *state.Authorization, tenant, client string, expir
 		return "", command.AlreadyUsed, nil
 	}
 	if a != nil {
-		if is, err := s.signedIn(a); err != nil || !is {
+		if isSignedIn, err := s.signedIn(a); err != nil || !isSignedIn {
 			return "", command.Stale, err
 		}
 	}

@@ -46,9 +46,9 @@ func (n *testNode) mustGetDevice(t *testing.T) *state.DeviceRequest {
 	return d
 }
 
-// TestARequestIsMadeForAClientAsItIs checks that a request needs an existing, enabled and unchanged client, a
+// TestARequestNeedsAnUnchangedClient checks that a request needs an existing, enabled and unchanged client, a
 // limited lifetime and size, and an unused code.
-func TestARequestIsMadeForAClientAsItIs(t *testing.T) {
+func TestARequestNeedsAnUnchangedClient(t *testing.T) {
 	t.Parallel()
 	n, _ := newNodeWithUser(t)
 	refused := func(want command.Reject, change func(d *state.DeviceRequest)) {
@@ -122,13 +122,13 @@ func TestADecisionIsMadeOnce(t *testing.T) {
 	n.must(&command.DecideDevice{Tenant: "default", Hash: digest("d2")})
 	n.mustReject(&command.DecideDevice{Tenant: "default", Hash: digest("d2"), Authorization: testAuthorization("g3")}, command.AlreadyUsed)
 
-	back := func(user string, a *state.Authorization) *command.DecideBackchannel {
+	decideBackchannel := func(user string, a *state.Authorization) *command.DecideBackchannel {
 		return &command.DecideBackchannel{Tenant: "default", User: user, Hash: digest("b1"), Authorization: a}
 	}
-	n.mustReject(back("u2", nil), command.Conflict)
-	n.mustReject(back("u1", another), command.Conflict)
-	n.must(back("u1", testAuthorization("g4")))
-	n.must(back("u1", testAuthorization("g4")))
+	n.mustReject(decideBackchannel("u2", nil), command.Conflict)
+	n.mustReject(decideBackchannel("u1", another), command.Conflict)
+	n.must(decideBackchannel("u1", testAuthorization("g4")))
+	n.must(decideBackchannel("u1", testAuthorization("g4")))
 	ids, err := n.View().BackchannelsOf("default", "u1", "", 9)
 	require.NoError(t, err, "a decided request is still listed")
 	assert.Empty(t, ids, "a decided request is still listed")
@@ -137,9 +137,9 @@ func TestADecisionIsMadeOnce(t *testing.T) {
 	n.mustReject(&command.DecideDevice{Tenant: "default", Hash: digest("d4"), Authorization: testAuthorization("g5")}, command.AlreadyExpired)
 }
 
-// TestWhoseLoginsHaveEndedDecidesNothing checks that a revoked session cannot decide a request, although its
+// TestAnEndedLoginDecidesNoRequest checks that a revoked session cannot decide a request, although its
 // row remains until it expires.
-func TestWhoseLoginsHaveEndedDecidesNothing(t *testing.T) {
+func TestAnEndedLoginDecidesNoRequest(t *testing.T) {
 	t.Parallel()
 	for _, disabled := range []bool{false, true} {
 		n := newNodeWithRequests(t)
@@ -191,9 +191,9 @@ func TestPollsSlowDown(t *testing.T) {
 	assert.Equal(t, command.AlreadyExpired, poll("n1", false))
 }
 
-// TestNobodyIsAskedWithoutEnd checks that a user's pending CIBA requests are limited to the size of one list.
+// TestRequestsToOneUserAreBounded checks that a user's pending CIBA requests are limited to the size of one list.
 // Expired requests do not count.
-func TestNobodyIsAskedWithoutEnd(t *testing.T) {
+func TestRequestsToOneUserAreBounded(t *testing.T) {
 	t.Parallel()
 	n := newNodeWithRequests(t)
 	for i := range maxOpen - 1 {

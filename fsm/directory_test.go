@@ -26,7 +26,7 @@ func kerberosRealm(name string) *state.KerberosRealm {
 	}
 }
 
-func TestUserStoresAndRealms(t *testing.T) {
+func TestUserStoresAndRealmsKeepTheirIdentityWhenChanged(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
 	n.must(&command.PutUserStore{Store: userStore("CORP")})

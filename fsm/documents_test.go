@@ -19,16 +19,16 @@ func documentCommand(id string, expect uint64) *command.PutDocumentClient {
 	}}
 }
 
-// TestDocumentClients checks the rules that must hold even if a node decided on outdated state.
-func TestDocumentClients(t *testing.T) {
+// TestDocumentClientsAreCheckedAgainOnApply checks the rules that must hold even if a node decided on outdated state.
+func TestDocumentClientsAreCheckedAgainOnApply(t *testing.T) {
 	t.Parallel()
 	const a, b, own = "https://a.example/c", "https://b.example/c", "https://a.example/own"
 	n := newBootedNode(t)
 	tenant := n.must(documentTenant(0, "a.example", "b.example")).Generation
 	n.mustReject(documentCommand("https://other.example/c", 0), command.Disabled)
 
-	made := n.must(&command.PutClient{Client: &state.Client{Tenant: "open", Id: own}}).Generation
-	n.mustReject(documentCommand(own, made), command.Conflict)
+	generation := n.must(&command.PutClient{Client: &state.Client{Tenant: "open", Id: own}}).Generation
+	n.mustReject(documentCommand(own, generation), command.Conflict)
 	vetted := documentCommand(a, 0)
 	vetted.Client.Vetting = &state.Vetting{By: "itself"}
 	n.mustReject(vetted, command.Invalid)

@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"errors"
 	"fmt"
 	"math"
 	"strings"
@@ -84,9 +83,9 @@ func TestExpireIsBounded(t *testing.T) {
 	}
 	n.do(cmds...)
 	n.must(revocation("subject", "later", 0, seconds(600)))
-	minute, any, err := n.View().DueMinute()
+	minute, found, err := n.View().DueMinute()
 	require.NoError(t, err)
-	require.True(t, any)
+	require.True(t, found)
 	assert.Equal(t, state.ExpiryMinute(seconds(60)), minute)
 	n.now += 120_000
 	assert.EqualValues(t, 7, n.must(&command.Expire{UpTo: n.now, Limit: 7}).Generation)
@@ -122,8 +121,10 @@ func TestOneRangeTakesManyOpaqueTokens(t *testing.T) {
 	n.must(&command.Expire{UpTo: n.now})
 	for i := range int64(5) {
 		_, err := n.View().OpaqueToken(state.ExpiryMinute(seconds(60*(i+1))), digest32(fmt.Sprint(i)))
-		if gone := errors.Is(err, storage.ErrNotFound); gone != (i < 3) || err != nil && !gone {
-			t.Errorf("token of %d s: gone %v, error %v", 60*(i+1), gone, err)
+		if i < 3 {
+			assert.ErrorIs(t, err, storage.ErrNotFound, "the token of %d s", 60*(i+1))
+		} else {
+			assert.NoError(t, err, "the token of %d s", 60*(i+1))
 		}
 	}
 }

@@ -64,11 +64,8 @@ func (s step) putServiceProvider(c *command.PutServiceProvider) (command.Result,
 		return reject(command.NotReady)
 	}
 	next.Generation = s.index
-	next.CreatedAt = s.now
+	next.CreatedAt = s.creationTime(old, ok)
 	next.UpdatedAt = s.now
-	if ok {
-		next.CreatedAt = old.GetCreatedAt()
-	}
 	s.PutServiceProvider(next)
 	return command.Result{Generation: s.index}, nil
 }

@@ -27,9 +27,9 @@ func serviceProvider(entity string) *state.ServiceProvider {
 	}
 }
 
-// TestProviders checks that an identity provider keeps its ID until it is deleted, and gets a new ID when
-// recreated. A linked account belongs to one user.
-func TestProviders(t *testing.T) {
+// TestAProviderKeepsItsIDUntilDeleted checks that an identity provider keeps its ID until it is deleted, and gets
+// a new ID when recreated. A linked account belongs to one user.
+func TestAProviderKeepsItsIDUntilDeleted(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
 	n.must(&command.PutIdentityProvider{Provider: identityProvider("corp")})
@@ -68,9 +68,9 @@ func TestProviders(t *testing.T) {
 	n.must(link("u2", "x1"))
 }
 
-// TestAProviderThatMoves checks that a provider gets a new ID when its issuer, kind or subject claim
+// TestAProviderThatMovesGetsANewID checks that a provider gets a new ID when its issuer, kind or subject claim
 // changes, so old account links no longer match. Entries from below feature level 2 must replay unchanged.
-func TestAProviderThatMoves(t *testing.T) {
+func TestAProviderThatMovesGetsANewID(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*state.IdentityProvider){
 		"issuer":        func(p *state.IdentityProvider) { p.Issuer = "https://elsewhere.example" },

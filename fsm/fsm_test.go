@@ -26,8 +26,8 @@ func TestOpenSaysWhatIsMissing(t *testing.T) {
 	assert.Error(t, err, "opened without Halt and Logger")
 }
 
-// TestAfterACleanStop checks that Close flushes, so the next Open sees all data.
-func TestAfterACleanStop(t *testing.T) {
+// TestOpenSeesAllDataAfterClose checks that Close flushes, so the next Open sees all data.
+func TestOpenSeesAllDataAfterClose(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
 	want, at := n.mustChecksum(), n.View().Applied()
@@ -38,9 +38,9 @@ func TestAfterACleanStop(t *testing.T) {
 	assert.NoError(t, n.View().CheckMemory())
 }
 
-// TestARepeatedEntry checks that entries applied before Open are skipped on replay. Any other repeated index
-// halts the node.
-func TestARepeatedEntry(t *testing.T) {
+// TestARepeatedEntryIsSkippedOnlyOnReplay checks that entries applied before Open are skipped on replay. Any other
+// repeated index halts the node.
+func TestARepeatedEntryIsSkippedOnlyOnReplay(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
 	require.NoError(t, n.Close())
@@ -66,9 +66,9 @@ func appendUnknownField(m []byte) []byte {
 	return protowire.AppendVarint(protowire.AppendTag(m, 99, protowire.VarintType), 1)
 }
 
-// TestWhatThisBinaryDoesNotKnow checks that an entry from a newer binary halts the node before any of its
+// TestUnknownEntriesHaltTheNode checks that an entry from a newer binary halts the node before any of its
 // commands is applied. The error must name the missing level.
-func TestWhatThisBinaryDoesNotKnow(t *testing.T) {
+func TestUnknownEntriesHaltTheNode(t *testing.T) {
 	t.Parallel()
 	good := mustEncode(t, &command.SetIssuer{Issuer: "https://new"}, key("good"), [8]byte{}, true)
 	change := func(at int, to byte) []byte {
@@ -136,9 +136,9 @@ func TestAFirstEntryThatChangesNothing(t *testing.T) {
 	assert.EqualValues(t, 1, n.View().Index(), "open")
 }
 
-// TestOrderOfPublishing checks that the observer sees each position once and in order, after its view is
-// published.
-func TestOrderOfPublishing(t *testing.T) {
+// TestTheObserverSeesEachPositionInOrder checks that the observer sees each position once and in order, after its
+// view is published.
+func TestTheObserverSeesEachPositionInOrder(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
 	n.must(&command.Revoke{Tenant: "default", TargetKind: "subject", Target: "alice", ExpiresAt: seconds(60)})
@@ -150,7 +150,7 @@ func TestOrderOfPublishing(t *testing.T) {
 	assert.Same(t, n.View(), n.seen[2], "the observer was shown another view")
 }
 
-func TestFolderOfTheState(t *testing.T) {
+func TestOpenCleansUpAnInterruptedRestore(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
 	require.NoError(t, n.Close())

@@ -592,9 +592,9 @@ func TestEveryKindHasItsGoldenPair(t *testing.T) {
 			}
 		}
 	}
-	there, err := filepath.Glob("testdata/*_v*.*")
+	paths, err := filepath.Glob("testdata/*_v*.*")
 	require.NoError(t, err)
-	for _, path := range there {
+	for _, path := range paths {
 		assert.True(t, files[path], "%s is read by no test", path)
 	}
 	for path := range files {

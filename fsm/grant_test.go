@@ -39,8 +39,8 @@ func (n *testNode) family(t *testing.T) *state.RefreshFamily {
 }
 
 func (n *testNode) grantRevoked() bool {
-	_, yes := n.View().IsRevoked("default", "", "grant", "g1", 0, 0)
-	return yes
+	_, isRevoked := n.View().IsRevoked("default", "", "grant", "g1", 0, 0)
+	return isRevoked
 }
 
 // TestACodeIsRedeemedOnce checks that a second use of a code is rejected and revokes the tokens of the first.
@@ -87,9 +87,9 @@ func TestRedeemRefusesWhatHasChanged(t *testing.T) {
 	n.mustReject(other, command.AlreadyExpired)
 }
 
-// TestRefreshRotation checks that a refresh token has one successor, which is returned again only within the
-// grace period. Reuse revokes the family by generation, never by a past timestamp.
-func TestRefreshRotation(t *testing.T) {
+// TestARefreshTokenHasOneSuccessor checks that a refresh token has one successor, which is returned again only
+// within the grace period. Reuse revokes the family by generation, never by a past timestamp.
+func TestARefreshTokenHasOneSuccessor(t *testing.T) {
 	t.Parallel()
 	n, redeem := newNodeWithCode(t)
 	n.must(redeem)
@@ -107,8 +107,8 @@ func TestRefreshRotation(t *testing.T) {
 	n.mustReject(rotateCommand(d, "r3", "r4", 0), command.NotFound)
 }
 
-// TestRefreshWithoutGrace checks that only one of several uses of a token gets the successor.
-func TestRefreshWithoutGrace(t *testing.T) {
+// TestRefreshWithoutGraceSucceedsOnce checks that only one of several uses of a token gets the successor.
+func TestRefreshWithoutGraceSucceedsOnce(t *testing.T) {
 	t.Parallel()
 	n, redeem := newNodeWithCode(t)
 	n.must(redeem)
@@ -120,8 +120,8 @@ func TestRefreshWithoutGrace(t *testing.T) {
 	assert.True(t, n.grantRevoked(), "a reuse revoked nothing")
 }
 
-// TestRefreshAfterTheWindow checks that reuse one millisecond after the grace period revokes the family.
-func TestRefreshAfterTheWindow(t *testing.T) {
+// TestReuseAfterTheGraceRevokesTheFamily checks that reuse one millisecond after the grace period revokes the family.
+func TestReuseAfterTheGraceRevokesTheFamily(t *testing.T) {
 	t.Parallel()
 	n, redeem := newNodeWithCode(t)
 	n.must(redeem)
@@ -151,11 +151,11 @@ func TestFamiliesExpire(t *testing.T) {
 	n.must(&command.Expire{UpTo: n.now, Limit: 100})
 	assert.Nil(t, n.family(t), "a family stays for ever")
 	v := n.View()
-	of, err1 := v.FamiliesOf("default", "u1", "", 9)
+	userFamilies, err1 := v.FamiliesOf("default", "u1", "", 9)
 	in, err2 := v.FamiliesOfSession("default", "s1", "", 9)
-	require.NoError(t, err1, "indexes stay: %v %v", of, in)
+	require.NoError(t, err1, "indexes stay: %v %v", userFamilies, in)
 	require.NoError(t, err2, "indexes stay")
-	assert.Zero(t, len(of)+len(in), "indexes stay")
+	assert.Zero(t, len(userFamilies)+len(in), "indexes stay")
 }
 
 // TestAFamilyLengthensItsClientsRevocations checks that a client's revocations are stored for the lifetime of

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 )
@@ -25,9 +27,9 @@ func TestCrossAppRulesAreIndexedAndLimited(t *testing.T) {
 	n := newBootedNode(t)
 	expectRules := func(client string, want int) {
 		t.Helper()
-		if rules, err := n.View().CrossAppRulesOf("default", client); err != nil || len(rules) != want {
-			t.Errorf("%s has %d rules, want %d: %v", client, len(rules), want, err)
-		}
+		rules, err := n.View().CrossAppRulesOf("default", client)
+		assert.NoError(t, err)
+		assert.Len(t, rules, want, client)
 	}
 	first := n.must(&command.PutCrossAppRule{Rule: crossAppRule("chat", "a")}).Generation
 	n.mustReject(&command.PutCrossAppRule{Rule: crossAppRule("chat", "a")}, command.Exists)

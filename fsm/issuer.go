@@ -39,11 +39,8 @@ func (s step) putTrustedIssuer(c *command.PutTrustedIssuer) (command.Result, err
 		return reject(command.NotReady)
 	}
 	next.Generation = s.index
-	next.CreatedAt = s.now
+	next.CreatedAt = s.creationTime(old, ok)
 	next.UpdatedAt = s.now
-	if ok {
-		next.CreatedAt = old.GetCreatedAt()
-	}
 	s.PutTrustedIssuer(next)
 	if ok && next.GetDisabled() && !old.GetDisabled() {
 		return command.Result{Generation: s.index}, s.revokeTrustedIssuer(old)

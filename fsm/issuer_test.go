@@ -29,7 +29,7 @@ func boundIssuer(iss string) *state.TrustedIssuer {
 	return i
 }
 
-func TestTrustedIssuerGenerations(t *testing.T) {
+func TestTrustedIssuerWritesCheckTheGeneration(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
 	const iss = "https://idp.example"
@@ -57,7 +57,7 @@ func TestTrustedIssuerGenerations(t *testing.T) {
 	assert.Empty(t, n.View().TrustedIssuers("default"), "it is still trusted")
 }
 
-func TestTrustedIssuerBounds(t *testing.T) {
+func TestInvalidTrustedIssuersAreRejected(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
 	for name, change := range map[string]func(i *state.TrustedIssuer){
@@ -88,9 +88,9 @@ func TestTrustedIssuerBounds(t *testing.T) {
 	n.mustReject(&command.PutTrustedIssuer{Issuer: testIssuer("https://one.more", 0)}, command.NotReady)
 }
 
-// TestAGrantRestsOnItsIssuer checks that a grant is not committed if its issuer was disabled, changed or
+// TestAGrantFailsIfItsIssuerChanged checks that a grant is not committed if its issuer was disabled, changed or
 // deleted after validation.
-func TestAGrantRestsOnItsIssuer(t *testing.T) {
+func TestAGrantFailsIfItsIssuerChanged(t *testing.T) {
 	t.Parallel()
 	const iss = "https://idp.example"
 	for name, change := range map[string]func(n *testNode, generation uint64){

@@ -214,11 +214,8 @@ func (s step) putAPI(c *command.PutAPI) (command.Result, error) {
 		}
 	}
 	next.Generation = s.index
-	next.CreatedAt = s.now
+	next.CreatedAt = s.creationTime(old, old != nil)
 	next.UpdatedAt = s.now
-	if old != nil {
-		next.CreatedAt = old.GetCreatedAt()
-	}
 	next.KeyBinding = old.GetKeyBinding()
 	if err := s.publishSubscribersFor(next); err != nil { // first, so that no gateway has the rule without them
 		return command.Result{}, err

@@ -25,8 +25,8 @@ func TestNotifyCredentialStays(t *testing.T) {
 	t.Parallel()
 	n := newLatestLevelNode(t)
 	n.addRole("developer")
-	made := n.must(&command.PutKeyManager{KeyManager: withNotifyCredential(keyManager("okta"))})
-	n.must(&command.PutKeyManager{KeyManager: keyManager("okta"), Expect: made.Generation})
+	result := n.must(&command.PutKeyManager{KeyManager: withNotifyCredential(keyManager("okta"))})
+	n.must(&command.PutKeyManager{KeyManager: keyManager("okta"), Expect: result.Generation})
 	if m, _ := n.View().KeyManager("default", "okta"); !bytes.Equal(m.GetNotifyCredential(), digest("notify")) {
 		t.Errorf("%x", m.GetNotifyCredential())
 	}
@@ -52,27 +52,27 @@ func api(name, manager string, id uint64) *state.API {
 		Resources:   []*state.APIResource{{Method: "GET", Path: "/{id}", Scopes: []string{"read"}}}}
 }
 
-// TestIssuerBelongsToOne checks that an issuer is unique among a tenant's own and global key managers.
-// Different tenants may use the same issuer.
-func TestIssuerBelongsToOne(t *testing.T) {
+// TestIssuerBelongsToOneKeyManagerPerTenant checks that an issuer is unique among a tenant's own and global key
+// managers. Different tenants may use the same issuer.
+func TestIssuerBelongsToOneKeyManagerPerTenant(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
 	n.must(&command.PutTenant{Tenant: &state.Tenant{Id: "acme"}})
-	of := func(tenant, name, issuer string, global bool) *command.PutKeyManager {
+	putManager := func(tenant, name, issuer string, global bool) *command.PutKeyManager {
 		return &command.PutKeyManager{KeyManager: &state.KeyManager{Tenant: tenant, Name: name, Type: "oidc", Issuer: issuer, Global: global}}
 	}
-	n.must(of("default", "a", "https://a", false))
-	n.mustReject(of("default", "b", "https://a", false), command.Conflict)
-	second := of("default", "b", "https://b", false)
+	n.must(putManager("default", "a", "https://a", false))
+	n.mustReject(putManager("default", "b", "https://a", false), command.Conflict)
+	second := putManager("default", "b", "https://b", false)
 	second.KeyManager.FurtherIssuers = []string{"https://a"}
 	n.mustReject(second, command.Conflict)
-	n.must(of("acme", "a", "https://a", false))
-	n.mustReject(of("default", "everyone", "https://a", true), command.Conflict)
-	n.must(of("default", "everyone", "https://g", true))
-	n.mustReject(of("acme", "g", "https://g", false), command.Conflict)
-	n.mustReject(of("acme", "g", "https://h", true), command.Invalid) // only the default tenant can have global key managers
-	n.must(of("acme", "c", "", false))
-	n.must(of("acme", "d", "", false)) // an empty issuer never conflicts
+	n.must(putManager("acme", "a", "https://a", false))
+	n.mustReject(putManager("default", "everyone", "https://a", true), command.Conflict)
+	n.must(putManager("default", "everyone", "https://g", true))
+	n.mustReject(putManager("acme", "g", "https://g", false), command.Conflict)
+	n.mustReject(putManager("acme", "g", "https://h", true), command.Invalid) // only the default tenant can have global key managers
+	n.must(putManager("acme", "c", "", false))
+	n.must(putManager("acme", "d", "", false)) // an empty issuer never conflicts
 	m, ok := n.View().KeyManager("acme", "everyone")
 	require.True(t, ok)
 	assert.Equal(t, "https://g", m.GetIssuer())
@@ -85,17 +85,17 @@ func TestIssuerBelongsToOne(t *testing.T) {
 	assert.Empty(t, cmp.Diff([]string{"a", "c", "d", "everyone"}, names, cmpopts.EquateEmpty()))
 	// Deleting the key manager or changing its issuer frees the issuer.
 	old, _ := n.View().KeyManager("default", "a")
-	moved := of("default", "a", "https://moved", false)
+	moved := putManager("default", "a", "https://moved", false)
 	moved.Expect = old.GetGeneration()
 	n.must(moved)
-	n.must(of("default", "b", "https://a", false))
+	n.must(putManager("default", "b", "https://a", false))
 	n.must(&command.DeleteKeyManager{Tenant: "default", Name: "b"})
-	n.must(of("default", "again", "https://a", false))
+	n.must(putManager("default", "again", "https://a", false))
 }
 
-// TestAKeyManagerMadeAgainIsAnother checks that references to a deleted key manager do not match a new one
+// TestARecreatedKeyManagerGetsANewID checks that references to a deleted key manager do not match a new one
 // with the same name. Otherwise APIs would accept the new one's tokens.
-func TestAKeyManagerMadeAgainIsAnother(t *testing.T) {
+func TestARecreatedKeyManagerGetsANewID(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
 	n.must(&command.PutKeyManager{KeyManager: keyManager("okta")})
@@ -118,9 +118,9 @@ func TestAKeyManagerMadeAgainIsAnother(t *testing.T) {
 	n.must(&command.DeleteKeyManager{Tenant: "default", Name: "okta"}) // nothing uses this one
 }
 
-// TestKeyManagerEvents checks that gateways receive each change once, and receive changes to global key
-// managers regardless of their tenants.
-func TestKeyManagerEvents(t *testing.T) {
+// TestKeyManagerChangesReachGatewaysOnce checks that gateways receive each change once, and receive changes to
+// global key managers regardless of their tenants.
+func TestKeyManagerChangesReachGatewaysOnce(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
 	n.must(&command.PutKeyManager{KeyManager: keyManager("okta")})
@@ -141,9 +141,9 @@ func TestKeyManagerEvents(t *testing.T) {
 	assert.Empty(t, cmp.Diff(want, got, cmpopts.EquateEmpty()))
 }
 
-// TestWhatIsGoneIsToldForAWeek checks that deletion events expire after a week. A gateway that was offline
+// TestDeletionEventsLastAWeek checks that deletion events expire after a week. A gateway that was offline
 // longer is below the log's floor and must reload. Recreated records must remain.
-func TestWhatIsGoneIsToldForAWeek(t *testing.T) {
+func TestDeletionEventsLastAWeek(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
 	n.must(&command.PutKeyManager{KeyManager: keyManager("okta")})
@@ -153,28 +153,28 @@ func TestWhatIsGoneIsToldForAWeek(t *testing.T) {
 	for _, name := range []string{"orders", "again"} {
 		n.must(&command.DeleteAPI{Tenant: "default", Name: name})
 	}
-	gone := n.View().Head()
+	deletionSeq := n.View().Head()
 	n.must(&command.PutAPI{Api: api("again", "okta", m.GetId())})
-	told := func() (names []string) {
+	eventNames := func() (names []string) {
 		err := n.View().EachEvent(0, func(e *state.Event) bool { names = append(names, e.GetTarget()); return true })
 		require.NoError(t, err)
 		return names
 	}
 	n.now = n.View().Clock() + (deletionEventTTL-60)*1000
 	n.must(&command.Expire{UpTo: n.now, Limit: 1000})
-	got := told()
+	got := eventNames()
 	assert.Equal(t, []string{"okta", "orders", "again"}, got, "within a week")
 	assert.Zero(t, n.View().Counters().Floor, "within a week")
 	n.now += 120_000
 	n.must(&command.Expire{UpTo: n.now, Limit: 1000})
-	got = told()
-	assert.Equal(t, []string{"okta", "again"}, got, "after it: %d", gone)
-	assert.Equal(t, gone-1, n.View().Counters().Floor, "after it")
+	got = eventNames()
+	assert.Equal(t, []string{"okta", "again"}, got, "after it: %d", deletionSeq)
+	assert.Equal(t, deletionSeq-1, n.View().Counters().Floor, "after it")
 	_, ok := n.View().Revocation("default", "", "api", "orders", 0)
 	assert.False(t, ok, "its row in memory is still there")
 }
 
-func TestKeyManagerBounds(t *testing.T) {
+func TestInvalidKeyManagersAreRejected(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
 	for name, change := range map[string]func(m *state.KeyManager){

@@ -100,7 +100,7 @@ func (w *revocationModel) pick(label string, from ...string) string {
 
 func (w *revocationModel) step() {
 	n, id := w.n, w.pick("client", "a", "b")
-	c, there := n.View().Client("default", id)
+	c, ok := n.View().Client("default", id)
 	switch p := rapid.IntRange(0, 19).Draw(w.T, "step"); {
 	case p < 5:
 		w.mint(id)
@@ -113,7 +113,7 @@ func (w *revocationModel) step() {
 		if r := n.must(&command.PutClient{Client: next, Expect: c.GetGeneration()}); r.Seq != 0 {
 			w.recordRevocation(r.Seq, "client", id, 0)
 		}
-	case p == 11 && there:
+	case p == 11 && ok:
 		w.recordRevocation(n.must(&command.DeleteClient{Tenant: "default", Id: id}).Seq, "client", id, 0)
 	case p == 12:
 		tenant, _ := n.View().Tenant("default")
@@ -241,25 +241,25 @@ func (w *revocationModel) check() {
 		if m.expires+state.RevocationGrace/2 <= v.Clock()/1000 {
 			continue // rejected everywhere as expired
 		}
-		must, may := uint64(0), false
+		revokedBy, mayBeRevoked := uint64(0), false
 		for _, r := range w.revocations {
 			if r.matches(m) && covers(r.kind, r.seq, m.head, 0, m.iat) {
-				may = true // a later revocation with an earlier cutoff may have widened it
+				mayBeRevoked = true // a later revocation with an earlier cutoff may have widened it
 				if covers(r.kind, r.seq, m.head, r.before, m.iat) {
-					must = max(must, r.seq)
+					revokedBy = max(revokedBy, r.seq)
 				}
 			}
 		}
 		got := w.isRevoked(m)
-		isMissed := must > 0 && !got
-		if isMissed || got && !may {
-			w.Fatalf("token %d %+v: revoked by %d, may be %v, the state says %v\n%+v", i, m, must, may, got, w.revocations)
+		isMissed := revokedBy > 0 && !got
+		if isMissed || got && !mayBeRevoked {
+			w.Fatalf("token %d %+v: revoked by %d, may be %v, the state says %v\n%+v", i, m, revokedBy, mayBeRevoked, got, w.revocations)
 		}
 		for _, g := range w.gateways {
 			got := g.isRevoked(m)
-			isMissed := must > 0 && must <= g.since && !got
-			if isMissed || got && !may {
-				w.Fatalf("token %d %+v: revoked by %d, may be %v, a gateway at %d says %v", i, m, must, may, g.since, got)
+			isMissed := revokedBy > 0 && revokedBy <= g.since && !got
+			if isMissed || got && !mayBeRevoked {
+				w.Fatalf("token %d %+v: revoked by %d, may be %v, a gateway at %d says %v", i, m, revokedBy, mayBeRevoked, g.since, got)
 			}
 		}
 	}
@@ -305,14 +305,14 @@ func TestGroupingChangesNothing(t *testing.T) {
 			if len(envelopes) == 0 {
 				continue
 			}
-			var one []command.Result
+			var singleResults []command.Result
 			for _, x := range envelopes {
-				one = append(one, apart.applyRaw(entry(together.header(), x))...)
+				singleResults = append(singleResults, apart.applyRaw(entry(together.header(), x))...)
 			}
 			for i, r := range together.applyRaw(entry(together.header(), envelopes...)) {
-				require.Equal(rt, one[i].Reject, r.Reject, "command %d: %+v", i, r)
-				require.Equal(rt, one[i].Seq, r.Seq, "command %d: %+v", i, r)
-				require.Equal(rt, one[i].Head, r.Head, "command %d: %+v", i, r)
+				require.Equal(rt, singleResults[i].Reject, r.Reject, "command %d: %+v", i, r)
+				require.Equal(rt, singleResults[i].Seq, r.Seq, "command %d: %+v", i, r)
+				require.Equal(rt, singleResults[i].Head, r.Head, "command %d: %+v", i, r)
 			}
 			a, b := generations.ReplaceAllString(rowsOnly(together.dump()), ""), generations.ReplaceAllString(rowsOnly(apart.dump()), "")
 			require.Equal(rt, b, a, "together")

@@ -43,17 +43,17 @@ func (s step) isNewSubjectOfClient(a *state.Authorization) (bool, error) {
 
 // copyableTo returns the listed tenants that client c can be shared with. A tenant qualifies if the client's
 // ID is unused there, or if it already has a copy of this client.
-func (s step) copyableTo(c *state.Client, with []string) ([]string, error) {
+func (s step) copyableTo(c *state.Client, tenants []string) ([]string, error) {
 	if c.GetAgent() != nil { // its owner and its end belong to one tenant
 		return nil, nil
 	}
-	var can []string
-	for _, tenant := range with {
+	var recipients []string
+	for _, tenant := range tenants {
 		if !s.canCopy(c, []string{tenant}) {
 			continue
 		}
 		// An existing copy always stays, because it may predate this rule.
-		if _, there := s.Client(tenant, c.GetId()); !there && s.atLevel(2) {
+		if _, ok := s.Client(tenant, c.GetId()); !ok && s.atLevel(2) {
 			taken, err := s.isSubject(tenant, c.GetId())
 			if err != nil {
 				return nil, err
@@ -62,7 +62,7 @@ func (s step) copyableTo(c *state.Client, with []string) ([]string, error) {
 				continue
 			}
 		}
-		can = append(can, tenant)
+		recipients = append(recipients, tenant)
 	}
-	return can, nil
+	return recipients, nil
 }

@@ -38,12 +38,12 @@ func TestOlderRulesStayClosedAfterAnUpgradeAndARestore(t *testing.T) {
 		NormalAudience: []string{"bank"}, AudienceAccess: &state.AudienceAccess{Roles: []string{"boss"}},
 	}})
 	backup := n.snapshot()
-	check := func(when string, wantKnown bool) {
+	check := func(stage string, wantKnown bool) {
 		v, hasRule := n.View(), false
 		v.EachAudienceRule("default", "bank", func(rule *state.AudienceRule) bool { hasRule = rule.GetDormant(); return false })
 		known := v.KnowsScope(recordOnly(v.Tenant("default")), "pay")
-		require.True(t, hasRule, "after the %s", when)
-		assert.Equal(t, wantKnown, known, "after the %s", when)
+		require.True(t, hasRule, "after the %s", stage)
+		assert.Equal(t, wantKnown, known, "after the %s", stage)
 	}
 	n.must(&command.SetFeatureLevel{Level: state.ReferenceLevel})
 	check("upgrade", true)

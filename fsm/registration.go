@@ -104,6 +104,6 @@ func (s step) useClient(c *command.UseClient) (command.Result, error) {
 }
 
 // countRegistered adjusts the tenant's count of self-registered clients.
-func (s step) countRegistered(tenant string, by int64) {
-	s.PutRegistrations(tenant, &state.Registrations{Clients: uint64(max(0, int64(s.RegistrationCount(tenant))+by))})
+func (s step) countRegistered(tenant string, delta int64) {
+	s.PutRegistrations(tenant, &state.Registrations{Clients: uint64(max(0, int64(s.RegistrationCount(tenant))+delta))})
 }

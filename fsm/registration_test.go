@@ -179,17 +179,17 @@ func TestAnUnusedClientGoes(t *testing.T) {
 	n.mustReject(&command.PutClient{Client: bad}, command.Invalid)
 }
 
-// TestSchemesOfClients checks that a client is indexed by its private-use URI scheme until it drops the
+// TestClientsAreIndexedByScheme checks that a client is indexed by its private-use URI scheme until it drops the
 // scheme, is deleted, or expires unused.
-func TestSchemesOfClients(t *testing.T) {
+func TestClientsAreIndexedByScheme(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
-	taken := func(tenant, scheme, but string, want bool) {
+	taken := func(tenant, scheme, exceptID string, want bool) {
 		t.Helper()
 		prefix := fmt.Sprintf("client by scheme %q %q ", tenant, scheme)
 		rows := n.dump()
-		got := strings.Count(rows, prefix) > strings.Count(rows, fmt.Sprintf("%s%q ", prefix, but))
-		assert.Equal(t, want, got, "%s at %s for %q", scheme, tenant, but)
+		got := strings.Count(rows, prefix) > strings.Count(rows, fmt.Sprintf("%s%q ", prefix, exceptID))
+		assert.Equal(t, want, got, "%s at %s for %q", scheme, tenant, exceptID)
 	}
 	native := client("native")
 	native.RedirectUris = []string{"com.example.app:/cb", "com.example.app:/other", "https://app.example/cb", "org.example:/"}

@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 )
@@ -22,8 +25,8 @@ func TestRemovedNodesHaveALimit(t *testing.T) {
 			n.must(&command.RemoveNode{Id: id})
 		}
 		nodes := n.View().Nodes()
-		if len(nodes) != want+1 || nodes[0].GetId() != "n1" || nodes[want].GetId() != fmt.Sprintf("x%03d", want) {
-			t.Errorf("%d records from %s to %s, want n1 and %d removed nodes", len(nodes), nodes[0].GetId(), nodes[len(nodes)-1].GetId(), want)
-		}
+		require.Len(t, nodes, want+1)
+		assert.Equal(t, "n1", nodes[0].GetId())
+		assert.Equal(t, fmt.Sprintf("x%03d", want), nodes[want].GetId())
 	}
 }

@@ -10,9 +10,9 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 )
 
-// TestResetClock checks that ResetClock sets the cluster time back, that nothing from the wrong time stays
-// valid, and that nothing from the wrong time blocks new logins.
-func TestResetClock(t *testing.T) {
+// TestResetClockEndsWhatTheWrongTimeIssued checks that ResetClock sets the cluster time back, that nothing from
+// the wrong time stays valid, and that nothing from the wrong time blocks new logins.
+func TestResetClockEndsWhatTheWrongTimeIssued(t *testing.T) {
 	t.Parallel()
 	const ahead = 2 * 3_600_000
 	n := newLatestLevelNode(t)
@@ -44,9 +44,8 @@ func TestResetClock(t *testing.T) {
 	n.mustReject(&command.ResetClock{}, command.Invalid)
 	n.must(&command.ResetClock{To: n.now})
 	v := n.View()
-	if v.Clock() != n.now || !v.PredatesRestore(n.now) {
-		t.Errorf("the cluster time is %+d ms; older assertions are rejected: %v", v.Clock()-n.now, v.PredatesRestore(n.now))
-	}
+	assert.Equal(t, n.now, v.Clock(), "the cluster time")
+	assert.True(t, v.PredatesRestore(n.now), "older assertions must be rejected")
 	_, ok := v.IsRevoked("default", "", "keymanager", "resident", before, seconds(0))
 	assert.True(t, ok, "a token from before the reset is valid, although its revocation may be forgotten")
 	assert.Equal(t, v.Head(), v.Counters().Floor, "gateways need not load a snapshot, and keep the wrong cluster time")

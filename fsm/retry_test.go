@@ -38,8 +38,9 @@ func TestARetryGetsTheSameAnswer(t *testing.T) {
 			rows := rowsOnly(n.dump())
 			again := n.applyRaw(data)[0]
 			assert.Equal(t, first.Reject, again.Reject, "the first try gets %q, the retry %q", first.Reject, again.Reject)
-			if now := rowsOnly(n.dump()); !repeats[g.make.Kind()] && (now != rows || again.Seq != first.Seq) {
-				t.Errorf("the retry has the result %+v after %+v, and the rows\n%s\nafter\n%s", again, first, now, rows)
+			if !repeats[g.make.Kind()] {
+				assert.Equal(t, rows, rowsOnly(n.dump()), "the rows after the retry")
+				assert.Equal(t, first.Seq, again.Seq, "the sequence number of the retry")
 			}
 		})
 	}
@@ -61,9 +62,9 @@ func TestOnlyTheSameLoginIsARetry(t *testing.T) {
 	n.mustReject(login("other"), command.Exists)
 }
 
-// TestBriefResults checks that the result of a failed login is stored only briefly, and only when every node
-// can read the entry.
-func TestBriefResults(t *testing.T) {
+// TestFailedLoginsAreRememberedBriefly checks that the result of a failed login is stored only briefly, and only
+// when every node can read the entry.
+func TestFailedLoginsAreRememberedBriefly(t *testing.T) {
 	t.Parallel()
 	for level, want := range map[uint64]bool{1: false, 2: true} {
 		n := newLatestLevelNode(t)

@@ -146,9 +146,9 @@ func (s step) ownerOfApplication(tenant, id string) (string, error) {
 		return tenant, err
 	}
 	shared, err := s.SharedWith(tenant, maxSharedScan)
-	for _, one := range shared {
-		if one.ID == id {
-			return one.Owner, err
+	for _, share := range shared {
+		if share.ID == id {
+			return share.Owner, err
 		}
 	}
 	return "", err

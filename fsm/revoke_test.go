@@ -22,7 +22,7 @@ func (n *testNode) events() (out []*state.Event) {
 	return out
 }
 
-func TestWhatARevocationMustSay(t *testing.T) {
+func TestIncompleteRevocationsAreRejected(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
 	n.mustReject(revocation("colour", "x", 0, seconds(60)), command.Invalid)
@@ -38,9 +38,9 @@ func TestWhatARevocationMustSay(t *testing.T) {
 	assert.True(t, ok, "a revocation without an end has ended")
 }
 
-// TestWideningRevocations checks that a second revocation of a target replaces the first, with the wider
+// TestASecondRevocationWidensTheFirst checks that a second revocation of a target replaces the first, with the wider
 // coverage of the two and a new sequence number.
-func TestWideningRevocations(t *testing.T) {
+func TestASecondRevocationWidensTheFirst(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
 	first := n.must(revocation("subject", "alice", 0, seconds(1000))).Seq
@@ -59,9 +59,9 @@ func TestWideningRevocations(t *testing.T) {
 	assert.Equal(t, token+1, n.must(revocation("token", "j", 0, seconds(501))).Seq, "the same token for longer")
 }
 
-// TestIssuedBefore checks that a revocation with a cutoff time is stored separately and never narrows a plain
-// revocation, in either order. Future tokens cannot be revoked.
-func TestIssuedBefore(t *testing.T) {
+// TestACutoffNeverNarrowsARevocation checks that a revocation with a cutoff time is stored separately and never
+// narrows a plain revocation, in either order. Future tokens cannot be revoked.
+func TestACutoffNeverNarrowsARevocation(t *testing.T) {
 	t.Parallel()
 	for name, order := range map[string][]int64{"plain first": {0, seconds(-100)}, "moment first": {seconds(-100), 0}} {
 		n := newBootedNode(t)
@@ -156,9 +156,9 @@ func TestRevokingASigningKey(t *testing.T) {
 	assert.Equal(t, n.index, k.GetGeneration(), "revoked key")
 }
 
-// TestEventsForGateways checks that Events stops at the view's head. Changes must be complete up to the head
-// it returns, even if a revocation was replaced meanwhile.
-func TestEventsForGateways(t *testing.T) {
+// TestChangesAreCompleteUpToTheirHead checks that Events stops at the view's head. Changes must be complete up to
+// the head it returns, even if a revocation was replaced meanwhile.
+func TestChangesAreCompleteUpToTheirHead(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
 	n.must(revocation("subject", "a", 0, seconds(60)))

@@ -317,8 +317,8 @@ func (r *rewrite) keepCluster() error {
 			// Version numbers of two clusters collide. Renumber this cluster's keys as the newest, because
 			// admin tokens are hashed with them.
 			version := uint32(1)
-			for _, theirs := range r.ClusterKeys(k.GetName()) {
-				version = max(version, theirs.GetVersion()+1)
+			for _, backupKey := range r.ClusterKeys(k.GetName()) {
+				version = max(version, backupKey.GetVersion()+1)
 			}
 			var err error
 			if k, err = r.plan.Reseal(k, version); err != nil {

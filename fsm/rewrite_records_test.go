@@ -108,9 +108,8 @@ func TestDeletedRecordsGiveNoAccessAfterARestore(t *testing.T) {
 			recordOnly(v.ServiceProvider(tenant, "urn:wiki")),
 			recordOnly(v.KerberosRealm(tenant, "EXAMPLE.COM")), recordOnly(v.CrossAppRule(tenant, "chat")), recordOnly(v.Tenant("acme")),
 		} {
-			if !exists(record) || record.GetDisabled() == exact {
-				t.Errorf("exact %v: got the %T %v, want one with disabled %v", exact, record, record, !exact)
-			}
+			assert.True(t, exists(record), "exact %v: the %T is missing", exact, record)
+			assert.Equal(t, !exact, record.GetDisabled(), "exact %v: whether the %T is disabled", exact, record)
 		}
 		for _, record := range []proto.Message{
 			recordOnly(v.Role(tenant, "clerk")), recordOnly(v.Group(tenant, "staff")), recordOnly(v.Scope(tenant, "read")),

@@ -64,8 +64,8 @@ func mustRewrite(t *testing.T, backup []byte, p RestorePlan) []byte {
 	return out.Bytes()
 }
 
-// TestRestoringABackup restores a backup into the cluster that created it.
-func TestRestoringABackup(t *testing.T) {
+// TestABackupRestoresIntoItsOwnCluster restores a backup into the cluster that created it.
+func TestABackupRestoresIntoItsOwnCluster(t *testing.T) {
 	t.Parallel()
 	n, backup := newNodeWithBackup(t)
 	old, p := n.View(), n.plan()
@@ -104,9 +104,9 @@ func TestRestoringABackup(t *testing.T) {
 		assert.True(t, ok, "operator's token %q is gone", name)
 	}
 	// Union of the revocations.
-	for _, who := range []string{"bob", "alice"} {
-		_, ok := v.IsRevoked("default", "", "subject", who, old.Head(), seconds(10))
-		assert.True(t, ok, "the revocation of %s after the backup is forgotten", who)
+	for _, user := range []string{"bob", "alice"} {
+		_, ok := v.IsRevoked("default", "", "subject", user, old.Head(), seconds(10))
+		assert.True(t, ok, "the revocation of %s after the backup is forgotten", user)
 	}
 	_, ok = v.IsRevoked("default", "", "token", "j1", 0, 0)
 	assert.True(t, ok, "a revocation of the backup is forgotten")
@@ -161,11 +161,11 @@ func TestARestoreBringsNoLeakedKeyBack(t *testing.T) {
 		if !maps.Equal(status, want) {
 			t.Errorf("foreign %v: keys %v, want %v", foreign, status, want)
 		}
-		for id, there := range gateways {
+		for id, ok := range gateways {
 			_, row := v.Gateway(id)
 			_, index := v.GatewayByCredential(digest32(id))
-			assert.Equal(t, there, row, "foreign %v: %s", foreign, id)
-			assert.Equal(t, there, index, "foreign %v: %s", foreign, id)
+			assert.Equal(t, ok, row, "foreign %v: %s", foreign, id)
+			assert.Equal(t, ok, index, "foreign %v: %s", foreign, id)
 		}
 		assert.NoError(t, v.CheckMemory())
 	}
@@ -214,9 +214,9 @@ func TestWhatARestoreTakesBack(t *testing.T) {
 	assert.False(t, revoked(), "it stays for ever")
 }
 
-// TestRestoringTwice checks that each restore revokes everything issued after its backup, including the range
-// of the earlier blanket revocation.
-func TestRestoringTwice(t *testing.T) {
+// TestEachRestoreRevokesAllSinceItsBackup checks that each restore revokes everything issued after its backup,
+// including the range of the earlier blanket revocation.
+func TestEachRestoreRevokesAllSinceItsBackup(t *testing.T) {
 	t.Parallel()
 	n, backup := newNodeWithBackup(t)
 	first, err := ReadHeader(bytes.NewReader(backup))
@@ -232,15 +232,15 @@ func TestRestoringTwice(t *testing.T) {
 		_, ok := v.IsRevoked("default", "", "keymanager", "resident", head, n.now/1000)
 		assert.True(t, ok, "a token decided %s is taken", name)
 	}
-	for _, who := range []string{"bob", "carol"} {
-		_, ok := v.IsRevoked("default", "", "subject", who, between, seconds(10))
-		assert.True(t, ok, "the revocation of %s is forgotten", who)
+	for _, user := range []string{"bob", "carol"} {
+		_, ok := v.IsRevoked("default", "", "subject", user, between, seconds(10))
+		assert.True(t, ok, "the revocation of %s is forgotten", user)
 	}
 }
 
-// TestForeignBackups checks that another cluster's backup is rejected unless explicitly allowed. The running
-// cluster then keeps its name, members and operators.
-func TestForeignBackups(t *testing.T) {
+// TestForeignBackupsNeedPermission checks that another cluster's backup is rejected unless explicitly allowed. The
+// running cluster then keeps its name, members and operators.
+func TestForeignBackupsNeedPermission(t *testing.T) {
 	t.Parallel()
 	n, _ := newNodeWithBackup(t)
 	other := newEmptyNode(t)
@@ -274,9 +274,9 @@ func TestForeignBackups(t *testing.T) {
 	assert.Equal(t, "ca cert", string(ca[0].GetPublicPart()))
 }
 
-// TestDamagedBackups checks that nothing is written for a backup that is truncated, corrupted, from a newer
+// TestDamagedBackupsWriteNothing checks that nothing is written for a backup that is truncated, corrupted, from a newer
 // level, or has a wrong index.
-func TestDamagedBackups(t *testing.T) {
+func TestDamagedBackupsWriteNothing(t *testing.T) {
 	t.Parallel()
 	n, backup := newNodeWithBackup(t)
 	refuse := func(name string, bad []byte) {

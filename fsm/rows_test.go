@@ -28,10 +28,10 @@ func (n *testNode) tableSizes() map[string]int {
 	return out
 }
 
-// TestRowsGoBackAfterTheirEnd checks that the store, including indexes and the expiry queue, returns to its
+// TestRowCountsReturnAfterExpiry checks that the store, including indexes and the expiry queue, returns to its
 // original size after everything expires. Each command deletes a limited number of rows. The test runs
 // several rounds.
-func TestRowsGoBackAfterTheirEnd(t *testing.T) {
+func TestRowCountsReturnAfterExpiry(t *testing.T) {
 	t.Parallel()
 	n, generation := newNodeWithUser(t)
 	app, _ := n.View().Client("default", "app")

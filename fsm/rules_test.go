@@ -28,9 +28,9 @@ func consumeCode(id string) *command.Consume {
 	return &command.Consume{Tenant: "default", ValueKind: "code", Id: id, ExpiresAt: seconds(60)}
 }
 
-// TestOneTimeValues checks that a value's second use in one entry is rejected and the batch continues. A
+// TestOneTimeValuesAreUsedOnce checks that a value's second use in one entry is rejected and the batch continues. A
 // retry of the same proposal is accepted (I3).
-func TestOneTimeValues(t *testing.T) {
+func TestOneTimeValuesAreUsedOnce(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
 	got := rejectCodes(n.do(consumeCode("1"), consumeCode("1"), consumeCode("2")))
@@ -71,9 +71,9 @@ func TestUsedValuesOutliveTheirTime(t *testing.T) {
 	}
 }
 
-// TestIdempotencyKeys checks that a retry gets the first result, a different request with the same key is
-// rejected, and rejections are not stored.
-func TestIdempotencyKeys(t *testing.T) {
+// TestIdempotencyKeysReturnTheFirstResult checks that a retry gets the first result, a different request with the
+// same key is rejected, and rejections are not stored.
+func TestIdempotencyKeysReturnTheFirstResult(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
 	put := func(name string) command.Command {
@@ -118,7 +118,7 @@ func TestAnswersOutliveRetries(t *testing.T) {
 	}
 }
 
-func TestClientGenerations(t *testing.T) {
+func TestClientWritesCheckTheGeneration(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
 	app := func(change func(*state.Client)) *command.PutClient {
@@ -204,21 +204,21 @@ func issueOpaqueCommand(name string) *command.IssueOpaque {
 		Token: &state.OpaqueToken{Tenant: "default", Id: name, ClientId: "app", ExpiresAt: seconds(90)}}
 }
 
-func TestIssuingOpaqueTokens(t *testing.T) {
+func TestIssuingOpaqueTokensChecksTheClient(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
-	with := func(change func(*command.IssueOpaque)) command.Command {
+	variant := func(change func(*command.IssueOpaque)) command.Command {
 		c := issueOpaqueCommand("x")
 		change(c)
 		return c
 	}
-	n.mustReject(with(func(c *command.IssueOpaque) { c.ClientGeneration = 1 }), command.Stale)
-	n.mustReject(with(func(c *command.IssueOpaque) { c.TenantGeneration = 2 }), command.Stale)
-	n.mustReject(with(func(c *command.IssueOpaque) { c.Hash = c.Hash[1:] }), command.Invalid)
-	n.mustReject(with(func(c *command.IssueOpaque) { c.Token.Id = "" }), command.Invalid)
-	n.mustReject(with(func(c *command.IssueOpaque) { c.Token.ClientId = "none" }), command.NotFound)
-	n.mustReject(with(func(c *command.IssueOpaque) { c.Token.ExpiresAt = seconds(0) }), command.AlreadyExpired)
-	n.mustReject(with(func(c *command.IssueOpaque) { c.Token = nil }), command.Invalid)
+	n.mustReject(variant(func(c *command.IssueOpaque) { c.ClientGeneration = 1 }), command.Stale)
+	n.mustReject(variant(func(c *command.IssueOpaque) { c.TenantGeneration = 2 }), command.Stale)
+	n.mustReject(variant(func(c *command.IssueOpaque) { c.Hash = c.Hash[1:] }), command.Invalid)
+	n.mustReject(variant(func(c *command.IssueOpaque) { c.Token.Id = "" }), command.Invalid)
+	n.mustReject(variant(func(c *command.IssueOpaque) { c.Token.ClientId = "none" }), command.NotFound)
+	n.mustReject(variant(func(c *command.IssueOpaque) { c.Token.ExpiresAt = seconds(0) }), command.AlreadyExpired)
+	n.mustReject(variant(func(c *command.IssueOpaque) { c.Token = nil }), command.Invalid)
 
 	same := mustEncode(t, issueOpaqueCommand("x"), key("p"), [8]byte{}, false)
 	n.applyRaw(entry(n.header(), same))
@@ -234,9 +234,9 @@ func TestIssuingOpaqueTokens(t *testing.T) {
 	assert.Empty(t, cmp.Diff(want, got, cmpopts.EquateEmpty()), "disabled earlier in the entry")
 }
 
-// TestALongNameStopsNobody checks that names too long for a key are rejected. They must not halt nodes or
+// TestAnOversizedNameHaltsNoNode checks that names too long for a key are rejected. They must not halt nodes or
 // produce an unreadable snapshot.
-func TestALongNameStopsNobody(t *testing.T) {
+func TestAnOversizedNameHaltsNoNode(t *testing.T) {
 	t.Parallel()
 	for _, size := range []int{maxPart, maxPart + 1, 66_000} {
 		n := newBootedNode(t)

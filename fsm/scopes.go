@@ -30,6 +30,14 @@ func checkGeneration(expect, old uint64) command.Reject {
 	return command.Accepted
 }
 
+// creationTime returns the creation time of a row that is being put: that of the old row if one exists, or else now.
+func (s step) creationTime(old interface{ GetCreatedAt() int64 }, exists bool) int64 {
+	if exists {
+		return old.GetCreatedAt()
+	}
+	return s.now
+}
+
 // checkRemovable rejects the deletion of a row that is missing or has an unexpected version. old is the
 // stored version, or 0 for a missing row. expect is the required version, or 0 for any.
 func checkRemovable(expect, old uint64) command.Reject {
@@ -57,7 +65,7 @@ func validNames(names []string) bool {
 
 // checkCommonFields validates a record's name and text lengths, and checks that its tenant exists.
 func (s step) checkCommonFields(tenant, name string, texts ...string) command.Reject {
-	if tenant == "" || name == "" || !fitsKey(tenant, name) {
+	if !validIDs(tenant, name) {
 		return command.Invalid
 	}
 	for _, t := range texts {
@@ -94,10 +102,7 @@ func (s step) putRole(c *command.PutRole) (command.Result, error) {
 	if !ok && len(s.Roles(next.GetTenant())) >= maxRegistered {
 		return reject(command.NotReady)
 	}
-	next.Generation, next.CreatedAt = s.index, s.now
-	if ok {
-		next.CreatedAt = old.GetCreatedAt()
-	}
+	next.Generation, next.CreatedAt = s.index, s.creationTime(old, ok)
 	s.PutRole(next)
 	return command.Result{Generation: s.index}, nil
 }
@@ -149,10 +154,7 @@ func (s step) putGroup(c *command.PutGroup) (command.Result, error) {
 	if !ok && len(s.Groups(next.GetTenant())) >= maxRegistered {
 		return reject(command.NotReady)
 	}
-	next.Generation, next.CreatedAt = s.index, s.now
-	if ok {
-		next.CreatedAt = old.GetCreatedAt()
-	}
+	next.Generation, next.CreatedAt = s.index, s.creationTime(old, ok)
 	s.PutGroup(next)
 	return command.Result{Generation: s.index}, nil
 }
@@ -180,10 +182,7 @@ func (s step) putScope(c *command.PutScope) (command.Result, error) {
 	if !ok && len(s.Scopes(tenant)) >= maxRegistered {
 		return reject(command.NotReady)
 	}
-	next.Generation, next.CreatedAt = s.index, s.now
-	if ok {
-		next.CreatedAt = old.GetCreatedAt()
-	}
+	next.Generation, next.CreatedAt = s.index, s.creationTime(old, ok)
 	s.PutScope(next)
 	return command.Result{Generation: s.index}, nil
 }

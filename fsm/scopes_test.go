@@ -27,7 +27,7 @@ func newNodeWithScopes(t *testing.T) *testNode {
 	return n
 }
 
-func TestScopesIncludeNoneThatIncludesThem(t *testing.T) {
+func TestScopesCannotIncludeEachOther(t *testing.T) {
 	t.Parallel()
 	n := newNodeWithScopes(t)
 	n.must(&command.PutScope{Scope: testScope("write", "read")})
@@ -92,7 +92,7 @@ func TestARoleInUseStays(t *testing.T) {
 	n.mustReject(&command.DeleteGroup{Tenant: "default", Name: "staff"}, command.NotFound)
 }
 
-func TestRegistryGenerations(t *testing.T) {
+func TestRegistryWritesCheckTheGeneration(t *testing.T) {
 	t.Parallel()
 	n := newNodeWithScopes(t)
 	r, _ := n.View().Role("default", "clerk")
@@ -131,7 +131,7 @@ func TestRegistryGenerations(t *testing.T) {
 	n.mustReject(&command.PutRole{Role: &state.Role{Tenant: "default"}}, command.Invalid)
 }
 
-func TestRegistryBounds(t *testing.T) {
+func TestTheRegistryIsBounded(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
 	long := testScope("long")

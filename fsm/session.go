@@ -52,9 +52,9 @@ func (s step) putSession(c *command.PutSession) (command.Result, error) {
 	if old != nil && bytes.Equal(old.GetSecret(), next.GetSecret()) && old.GetUser() == next.GetUser() {
 		return command.Result{Generation: old.GetGeneration()}, nil // a retry of the same proposal
 	}
-	tenant, there := s.Tenant(next.GetTenant())
+	tenant, ok := s.Tenant(next.GetTenant())
 	switch {
-	case !there, user == nil, c.GetExpect() != 0 && old == nil:
+	case !ok, user == nil, c.GetExpect() != 0 && old == nil:
 		return reject(command.NotFound)
 	case tenant.GetDisabled() || user.GetDisabled() || s.hasEnded(user, next.GetIdentityProvider()):
 		return reject(command.Disabled)
@@ -156,8 +156,8 @@ func (s step) putConsent(c *command.PutConsent) (command.Result, error) {
 	if err != nil {
 		return command.Result{}, err
 	}
-	client, there := s.Client(next.GetTenant(), next.GetClientId())
-	if !there || user == nil {
+	client, ok := s.Client(next.GetTenant(), next.GetClientId())
+	if !ok || user == nil {
 		return reject(command.NotFound)
 	}
 	if client.GetDisabled() || user.GetDisabled() {

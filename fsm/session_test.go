@@ -76,9 +76,9 @@ func TestAnEndedSessionLeavesNoRow(t *testing.T) {
 	assert.Empty(t, left, "%v stay for a session that is gone", left)
 }
 
-// TestASessionIsOfAUserWhoIsAsTheyWere checks that a session is created only if the user has not changed
+// TestASessionNeedsAnUnchangedUser checks that a session is created only if the user has not changed
 // since authenticating.
-func TestASessionIsOfAUserWhoIsAsTheyWere(t *testing.T) {
+func TestASessionNeedsAnUnchangedUser(t *testing.T) {
 	t.Parallel()
 	n, generation := newNodeWithUser(t)
 	put := func(change func(c *command.PutSession)) *command.PutSession {
@@ -133,11 +133,11 @@ func TestASessionIsOfAUserWhoIsAsTheyWere(t *testing.T) {
 func TestAStepUpChangesTheSecret(t *testing.T) {
 	t.Parallel()
 	n, generation := newNodeWithUser(t)
-	made := n.must(&command.PutSession{Session: testSession("s1", "before"), UserGeneration: generation}).Generation
+	sessionGeneration := n.must(&command.PutSession{Session: testSession("s1", "before"), UserGeneration: generation}).Generation
 	n.now += 5000
 	next := testSession("s1", "after")
 	next.ExpiresAt, next.Acr = seconds(999_999), "2"
-	n.must(&command.PutSession{Session: next, Expect: made, UserGeneration: generation})
+	n.must(&command.PutSession{Session: next, Expect: sessionGeneration, UserGeneration: generation})
 	s, err := n.View().Session("default", "s1")
 	require.NoError(t, err)
 	assert.Equal(t, string(digest("after")), string(s.GetSecret()))
@@ -149,12 +149,12 @@ func TestAStepUpChangesTheSecret(t *testing.T) {
 	taken := testSession("s1", "of bob")
 	taken.User = "u2"
 	n.mustReject(&command.PutSession{Session: taken, Expect: s.GetGeneration(), UserGeneration: generation}, command.Conflict)
-	n.mustReject(&command.PutSession{Session: testSession("s1", "late"), Expect: made, UserGeneration: generation}, command.Stale)
+	n.mustReject(&command.PutSession{Session: testSession("s1", "late"), Expect: sessionGeneration, UserGeneration: generation}, command.Stale)
 }
 
-// TestASessionsEndEndsWhatLivesByIt checks that ending a session revokes its dependent grants in limited
+// TestEndingASessionEndsItsGrants checks that ending a session revokes its dependent grants in limited
 // batches, and leaves offline grants valid.
-func TestASessionsEndEndsWhatLivesByIt(t *testing.T) {
+func TestEndingASessionEndsItsGrants(t *testing.T) {
 	t.Parallel()
 	n, generation := newNodeWithUser(t)
 	n.must(&command.PutSession{Session: testSession("s1", "a"), UserGeneration: generation})
@@ -183,9 +183,9 @@ func TestASessionsEndEndsWhatLivesByIt(t *testing.T) {
 	n.must(&command.EndSession{Tenant: "default", Id: "s1"}) // again: nothing, and no error
 }
 
-// TestASessionGoesWithItsTime checks that a session and its related rows are deleted when it expires, and not
+// TestSessionsExpire checks that a session and its related rows are deleted when it expires, and not
 // earlier.
-func TestASessionGoesWithItsTime(t *testing.T) {
+func TestSessionsExpire(t *testing.T) {
 	t.Parallel()
 	n, generation := newNodeWithUser(t)
 	n.must(&command.PutSession{Session: testSession("s1", "a"), UserGeneration: generation})
@@ -224,10 +224,10 @@ func TestAConsentThatIsTakenBack(t *testing.T) {
 	assert.True(t, isMissingRow(t, err2), "consent or family is left")
 }
 
-// TestApplicationsOfASession checks that a session records each application once, with the latest name sent
+// TestASessionRecordsEachApplicationOnce checks that a session records each application once, with the latest name sent
 // to it, and keeps the list across reauthentication. The oldest are dropped at the limit. An ended session
 // accepts none.
-func TestApplicationsOfASession(t *testing.T) {
+func TestASessionRecordsEachApplicationOnce(t *testing.T) {
 	t.Parallel()
 	n, generation := newNodeWithUser(t)
 	n.mustReject(joinSession("s1", "urn:a"), command.NotFound)

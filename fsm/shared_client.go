@@ -12,8 +12,8 @@ import (
 // the original.
 
 // canCopy reports whether client c can be shared with all listed tenants without a client ID conflict.
-func (s step) canCopy(c *state.Client, with []string) bool {
-	for _, tenant := range with {
+func (s step) canCopy(c *state.Client, tenants []string) bool {
+	for _, tenant := range tenants {
 		if other, ok := s.Client(tenant, c.GetId()); ok && other.GetSharedBy() != c.GetTenant() {
 			return false
 		}
@@ -24,16 +24,16 @@ func (s step) canCopy(c *state.Client, with []string) bool {
 // shareClient makes `with` the list of tenants that have a copy of client c. A new copy gets scopes and other
 // access only if its tenant is also in `accepted`. Tenants that are no longer listed lose their copy, and its
 // tokens are revoked. seq is the sequence number of the last revocation event, or 0.
-func (s step) shareClient(c *state.Client, application string, with, accepted []string) (seq uint64) {
-	if slices.Equal(c.GetSharedWith(), with) {
+func (s step) shareClient(c *state.Client, application string, tenants, accepted []string) (seq uint64) {
+	if slices.Equal(c.GetSharedWith(), tenants) {
 		return 0
 	}
 	before := c.GetSharedWith()
 	next := cloneOf(c)
-	next.SharedWith, next.Generation = with, s.index
+	next.SharedWith, next.Generation = tenants, s.index
 	s.PutClient(next)
 	for _, tenant := range before {
-		if !slices.Contains(with, tenant) {
+		if !slices.Contains(tenants, tenant) {
 			seq = max(seq, s.endCopy(tenant, c.GetId()))
 		}
 	}

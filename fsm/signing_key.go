@@ -91,15 +91,15 @@ func (s step) rotateSigningKey(c *command.RotateSigningKey) (command.Result, err
 		return reject(command.NotReady)
 	}
 	if old := s.keyWith(c.GetTenant(), c.GetAlg(), statusActive); old != nil {
-		gone := s.lastTokenExpiry(c.GetTenant(), c.GetLongestLifetime())
+		lastExpiry := s.lastTokenExpiry(c.GetTenant(), c.GetLongestLifetime())
 		old = cloneOf(old)
 		old.Status = statusRetired
 		old.RetiredAt = s.now
-		old.GoneAt = gone
+		old.GoneAt = lastExpiry
 		old.Generation = s.index
 		if c.GetRevokeOld() {
 			old.Status = statusRevoked
-			s.recordRevocation(&state.Event{Tenant: c.GetTenant(), Kind: "key", Target: old.GetId(), ExpiresAt: gone/1000 + 1})
+			s.recordRevocation(&state.Event{Tenant: c.GetTenant(), Kind: "key", Target: old.GetId(), ExpiresAt: lastExpiry/1000 + 1})
 		}
 		s.PutSigningKey(old)
 	}
@@ -189,8 +189,8 @@ func validSigningKey(k *state.SigningKey) bool {
 	return named && len(k.GetSealed()) > 0 && len(k.GetPublicKey()) > 0
 }
 
-// revokeSigningKeys revokes all signing keys of a tenant, at least until gone (Unix milliseconds).
-func (s step) revokeSigningKeys(tenant string, gone int64) {
+// revokeSigningKeys revokes all signing keys of a tenant, at least until lastExpiry (Unix milliseconds).
+func (s step) revokeSigningKeys(tenant string, lastExpiry int64) {
 	for _, k := range s.SigningKeys(tenant) {
 		if k.GetStatus() == statusRevoked {
 			continue
@@ -198,7 +198,7 @@ func (s step) revokeSigningKeys(tenant string, gone int64) {
 		k = cloneOf(k)
 		k.Status = statusRevoked
 		k.RetiredAt = cmp.Or(k.GetRetiredAt(), s.now)
-		k.GoneAt = max(k.GetGoneAt(), gone)
+		k.GoneAt = max(k.GetGoneAt(), lastExpiry)
 		k.Generation = s.index
 		s.PutSigningKey(k)
 		s.recordRevocation(&state.Event{Tenant: tenant, Kind: "key", Target: k.GetId(), ExpiresAt: k.GetGoneAt()/1000 + 1})

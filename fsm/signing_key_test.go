@@ -17,9 +17,9 @@ func (n *testNode) keyStatuses() (out string) {
 	return out
 }
 
-// TestLifeOfASigningKey checks that exactly one key is active. The next key must be published long enough
+// TestExactlyOneSigningKeyIsActive checks that exactly one key is active. The next key must be published long enough
 // first, except in an emergency. No key is deleted before its last token expires.
-func TestLifeOfASigningKey(t *testing.T) {
+func TestExactlyOneSigningKeyIsActive(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
 	want := func(s string) {
@@ -43,9 +43,8 @@ func TestLifeOfASigningKey(t *testing.T) {
 	n.mustReject(rotate("e1"), command.NotFound)
 	n.now++
 	got := n.do(rotate("k2"), rotate("k2"))
-	if got[0].Reject != command.Accepted || got[1].Reject != command.NotFound {
-		t.Errorf("two rotations at once: %v", rejectCodes(got))
-	}
+	assert.Equal(t, command.Accepted, got[0].Reject, "the first of two rotations")
+	assert.Equal(t, command.NotFound, got[1].Reject, "the second of two rotations")
 	want("e1=active k1=retired k2=active ")
 	assert.Equal(t, got[0].Head, got[0].Seq, "no event tells gateways of the rotation")
 	k1, _ := n.View().SigningKey("default", "k1")
@@ -61,7 +60,7 @@ func TestLifeOfASigningKey(t *testing.T) {
 	n.mustReject(&command.PutSigningKey{Key: signingKey("k1", "ES256"), Expect: k1.GetGeneration()}, command.NotFound)
 }
 
-func TestEmergencyRotation(t *testing.T) {
+func TestEmergencyRotationRevokesTheOldKey(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
 	n.must(&command.PutSigningKey{Key: signingKey("k1", "ES256")})
@@ -75,7 +74,7 @@ func TestEmergencyRotation(t *testing.T) {
 	assert.True(t, ok, "tokens of the old key are not revoked")
 }
 
-func TestSealingAKeyAnew(t *testing.T) {
+func TestSealingAKeyAnewChangesOnlyTheSeal(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
 	gen := n.must(&command.PutSigningKey{Key: signingKey("k1", "ES256")}).Generation

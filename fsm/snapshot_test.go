@@ -185,9 +185,9 @@ func TestSnapshotRoundTrip(t *testing.T) {
 	assert.Equal(t, a.mustChecksum(), b.mustChecksum())
 }
 
-// TestDamagedSnapshots checks that a truncated or corrupted stream is rejected and leaves the state, files
+// TestDamagedSnapshotsChangeNothing checks that a truncated or corrupted stream is rejected and leaves the state, files
 // and view unchanged.
-func TestDamagedSnapshots(t *testing.T) {
+func TestDamagedSnapshotsChangeNothing(t *testing.T) {
 	t.Parallel()
 	stream := newFilledNode(t).snapshot()
 	for i := range stream {
@@ -247,8 +247,8 @@ func (n *testNode) rows() (rows [][2][]byte) {
 	return rows
 }
 
-// TestForgedSnapshots tests snapshots with a valid checksum whose header does not match their content.
-func TestForgedSnapshots(t *testing.T) {
+// TestForgedSnapshotsAreRejected tests snapshots with a valid checksum whose header does not match their content.
+func TestForgedSnapshotsAreRejected(t *testing.T) {
 	t.Parallel()
 	a := newFilledNode(t)
 	rows, good := a.rows(), headerOf(a.View())
@@ -287,21 +287,21 @@ func TestForgedSnapshots(t *testing.T) {
 	n.mustRestore(bytes.NewReader(forgeSnapshot(t, good, rows)))
 }
 
-// TestNothingIsSwallowedBehindARestore checks that a snapshot with an index above the log's does not make the
+// TestAnEntryBelowARestoreHaltsTheNode checks that a snapshot with an index above the log's does not make the
 // node skip later commands.
-func TestNothingIsSwallowedBehindARestore(t *testing.T) {
+func TestAnEntryBelowARestoreHaltsTheNode(t *testing.T) {
 	t.Parallel()
 	a, n := newFilledNode(t), newEmptyNode(t)
 	n.must(bootstrap())
 	n.mustRestore(bytes.NewReader(a.snapshot()))
-	if r := n.Apply(2, 1, entry(n.header(), mustEncode(t, consumeCode("x"), key("k"), [8]byte{}, false))); r != nil || n.haltedBy() == nil {
-		t.Errorf("entry 2 behind a restore of %d: %v, halt %v", n.View().Index(), r, n.haltedBy())
-	}
+	oldEntry := entry(n.header(), mustEncode(t, consumeCode("x"), key("k"), [8]byte{}, false))
+	assert.Nil(t, n.Apply(2, 1, oldEntry), "the results of an entry below the restored index")
+	assert.Error(t, n.haltedBy(), "the node must halt")
 }
 
-// TestFailureAtTheSwap checks that a restore that fails at or after the rename halts instead of returning an
-// error. The next start must find the complete old or new state.
-func TestFailureAtTheSwap(t *testing.T) {
+// TestFailureAtTheSwapHaltsTheNode checks that a restore that fails at or after the rename halts instead of
+// returning an error. The next start must find the complete old or new state.
+func TestFailureAtTheSwapHaltsTheNode(t *testing.T) {
 	t.Parallel()
 	failed := errors.New("disk is gone")
 	for name, swap := range map[string]func(dir, name string) error{
@@ -340,8 +340,8 @@ func TestFailureAtTheSwap(t *testing.T) {
 	}
 }
 
-// TestSnapshotWhileApplying checks that a snapshot contains the state from when it was taken.
-func TestSnapshotWhileApplying(t *testing.T) {
+// TestASnapshotIgnoresLaterEntries checks that a snapshot contains the state from when it was taken.
+func TestASnapshotIgnoresLaterEntries(t *testing.T) {
 	t.Parallel()
 	n := newFilledNode(t)
 	want := n.snapshot()

@@ -134,11 +134,11 @@ func (s step) eraseTenant(c *command.EraseTenant) (command.Result, error) {
 		return command.Result{}, err
 	}
 	for _, key := range c.GetRows() {
-		gone, err := s.EraseSharedTableRow(c.GetId(), key)
+		isDeleted, err := s.EraseSharedTableRow(c.GetId(), key)
 		if err != nil {
 			return command.Result{}, err
 		}
-		if gone {
+		if isDeleted {
 			removed++
 		}
 	}
@@ -161,7 +161,7 @@ const sharesAtOnce = 20
 // settle is true, it also queues the deletion of their OAuth clients at external servers, and stops early if
 // that queue is full.
 func (s step) endShares(tenant string, settle bool) (n int, err error) {
-	of, err := s.SharedWith(tenant, sharesAtOnce)
+	applications, err := s.SharedWith(tenant, sharesAtOnce)
 	if err != nil {
 		return 0, err
 	}
@@ -170,25 +170,27 @@ func (s step) endShares(tenant string, settle bool) (n int, err error) {
 		return 0, err
 	}
 	for _, id := range own {
-		of = append(of, state.SharedApplication{Owner: tenant, ID: id})
+		applications = append(applications, state.SharedApplication{Owner: tenant, ID: id})
 	}
-	for _, one := range of {
-		old, err := s.Application(one.Owner, one.ID)
+	for _, application := range applications {
+		old, err := s.Application(application.Owner, application.ID)
 		if err != nil || old == nil {
 			return 0, err
 		}
 		var keys []*state.ApplicationKey
-		if settle && one.Owner == tenant {
-			if keys, err = s.ApplicationKeys(one.Owner, one.ID); err != nil || !s.canQueueChanges(tenant, len(keys)) {
+		if settle && application.Owner == tenant {
+			if keys, err = s.ApplicationKeys(application.Owner, application.ID); err != nil || !s.canQueueChanges(tenant, len(keys)) {
 				return n, err
 			}
 		}
 		next := cloneOf(old)
-		next.Shares = slices.DeleteFunc(next.GetShares(), func(with *state.ApplicationShare) bool { return one.Owner == tenant || with.GetTenant() == tenant })
+		next.Shares = slices.DeleteFunc(next.GetShares(), func(share *state.ApplicationShare) bool {
+			return application.Owner == tenant || share.GetTenant() == tenant
+		})
 		if _, err := s.storeApplication(old, next); err != nil {
 			return 0, err
 		}
-		if one.Owner == tenant {
+		if application.Owner == tenant {
 			for _, k := range keys {
 				s.removeKeyRow(k)
 			}
@@ -258,8 +260,8 @@ func (s step) deleteTenantToken(c *command.DeleteTenantToken) (command.Result, e
 	if c.GetTenant() == "" {
 		return s.deleteOperatorToken(c.GetId())
 	}
-	gone, err := s.DeleteTenantToken(c.GetTenant(), c.GetId())
-	if err == nil && !gone {
+	isDeleted, err := s.DeleteTenantToken(c.GetTenant(), c.GetId())
+	if err == nil && !isDeleted {
 		return reject(command.NotFound)
 	}
 	return command.Result{}, err
@@ -296,8 +298,8 @@ func tenantOf(c command.Command) string {
 		if f.Kind() != protoreflect.MessageKind || f.IsList() || !m.Has(f) {
 			continue
 		}
-		if of := f.Message().Fields().ByName("tenant"); of != nil && of.Kind() == protoreflect.StringKind {
-			return m.Get(f).Message().Get(of).String()
+		if tenantField := f.Message().Fields().ByName("tenant"); tenantField != nil && tenantField.Kind() == protoreflect.StringKind {
+			return m.Get(f).Message().Get(tenantField).String()
 		}
 	}
 	return ""

@@ -131,7 +131,7 @@ func (n *testNode) mustDeleteTenant(id string) {
 			c.Rows = found
 		}
 		r := n.must(c)
-		if _, there := n.View().Tenant(id); !there {
+		if _, ok := n.View().Tenant(id); !ok {
 			return
 		}
 		last = r.Generation == 0
@@ -185,15 +185,15 @@ func TestNothingIsWrittenIntoADeletedTenant(t *testing.T) {
 		if id := tenantOf(c); id != "acme" || strings.Contains(g.name, "tenant") {
 			continue
 		}
-		for _, gone := range []bool{false, true} {
+		for _, isErased := range []bool{false, true} {
 			n := openMemoryNode(t)
 			n.must(bootstrap())
 			n.must(&command.PutTenant{Tenant: &state.Tenant{Id: "acme"}})
 			n.must(&command.DeleteTenant{Id: "acme"})
-			if gone {
+			if isErased {
 				n.must(&command.EraseTenant{Id: "acme", Last: true})
 			}
-			t.Log(g.name, "gone:", gone)
+			t.Log(g.name, "gone:", isErased)
 			n.mustReject(c, command.NotFound)
 			require.NoError(t, n.Kill())
 		}
@@ -202,7 +202,7 @@ func TestNothingIsWrittenIntoADeletedTenant(t *testing.T) {
 	n.must(&command.PutTenant{Tenant: &state.Tenant{Id: "acme"}})
 	owner := client("app")
 	owner.Tenant = "acme"
-	made := n.must(&command.PutClient{Client: owner})
+	result := n.must(&command.PutClient{Client: owner})
 	tenant, _ := n.View().Tenant("acme")
 	n.mustReject(&command.DeleteTenant{Id: "acme"}, command.Conflict)
 	n.mustReject(&command.DeleteTenant{Id: "acme", Expect: 1, Force: true}, command.Stale)
@@ -212,13 +212,13 @@ func TestNothingIsWrittenIntoADeletedTenant(t *testing.T) {
 	n.mustReject(&command.PutTenant{Tenant: &state.Tenant{Id: "acme"}}, command.Exists)
 	now, _ := n.View().Tenant("acme")
 	n.mustReject(&command.PutTenant{Tenant: &state.Tenant{Id: "acme"}, Expect: now.GetGeneration()}, command.Disabled)
-	n.mustReject(&command.IssueOpaque{Hash: digest("token"), ClientGeneration: made.Generation, TenantGeneration: tenant.GetGeneration(),
+	n.mustReject(&command.IssueOpaque{Hash: digest("token"), ClientGeneration: result.Generation, TenantGeneration: tenant.GetGeneration(),
 		Token: &state.OpaqueToken{Tenant: "acme", Id: "j1", ClientId: "app", ExpiresAt: seconds(600)}}, command.Disabled)
 }
 
-// TestGatewaysOfADeletedTenant checks that a gateway credential for only the deleted tenant is deleted too.
+// TestGatewaysOfADeletedTenantAreDeleted checks that a gateway credential for only the deleted tenant is deleted too.
 // An empty tenant list would mean all tenants.
-func TestGatewaysOfADeletedTenant(t *testing.T) {
+func TestGatewaysOfADeletedTenantAreDeleted(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
 	n.must(&command.PutTenant{Tenant: &state.Tenant{Id: "acme"}})
@@ -230,14 +230,14 @@ func TestGatewaysOfADeletedTenant(t *testing.T) {
 	assert.False(t, ok, "the gateway of the deleted tenant is there")
 	both, _ := n.View().Gateway("both")
 	all, ok := n.View().Gateway("all")
-	if strings.Join(both.GetTenants(), " ") != "default" || !ok || all.GetTenants() != nil {
-		t.Errorf("both has %v, all has %v", both.GetTenants(), all.GetTenants())
-	}
+	assert.Equal(t, []string{"default"}, both.GetTenants())
+	assert.True(t, ok, "the gateway of all tenants must stay")
+	assert.Nil(t, all.GetTenants())
 }
 
-// TestADeletedTenantOwesItsClients checks that deleting a tenant creates pending changes to delete its
-// clients at third-party key managers. Only the records needed for that remain.
-func TestADeletedTenantOwesItsClients(t *testing.T) {
+// TestDeletingATenantQueuesTheDeletionOfExternalClients checks that deleting a tenant creates pending changes to
+// delete its clients at third-party key managers. Only the records needed for that remain.
+func TestDeletingATenantQueuesTheDeletionOfExternalClients(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
 	n.must(&command.PutTenant{Tenant: &state.Tenant{Id: "acme"}})
@@ -284,13 +284,13 @@ func TestADeletedTenantOwesItsClients(t *testing.T) {
 	n.must(&command.DeletePendingChange{Tenant: "acme", Application: "a2", KeyId: "k2"})
 	n.must(&command.EraseTenant{Id: "acme", Limit: 1000})
 	n.must(&command.EraseTenant{Id: "acme", Limit: 1000, Last: true})
-	_, there := n.View().Tenant("acme")
-	assert.False(t, there, "the tenant is never gone")
+	_, ok := n.View().Tenant("acme")
+	assert.False(t, ok, "the tenant is never gone")
 	assert.NoError(t, n.View().CheckMemory())
 }
 
-// TestTenantTokens tests tenant admin tokens and their limits.
-func TestTenantTokens(t *testing.T) {
+// TestTenantTokensAreBounded tests tenant admin tokens and their limits.
+func TestTenantTokensAreBounded(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
 	n.mustReject(tenantToken("acme", "a"), command.NotFound)
@@ -299,9 +299,9 @@ func TestTenantTokens(t *testing.T) {
 	twice := tenantToken("default", "a")
 	twice.Hash = digest("other")
 	n.mustReject(twice, command.Exists)
-	over := tenantToken("default", "b")
-	over.Token.ExpiresAt = t0
-	n.mustReject(over, command.AlreadyExpired)
+	extraToken := tenantToken("default", "b")
+	extraToken.Token.ExpiresAt = t0
+	n.mustReject(extraToken, command.AlreadyExpired)
 	got, err := n.View().TenantToken("default", "a")
 	require.NoError(t, err)
 	assert.Equal(t, "for tests", got.GetName())
@@ -315,9 +315,9 @@ func TestTenantTokens(t *testing.T) {
 	n.mustReject(tenantToken("default", "b"), command.NotReady)
 }
 
-// TestSharesOfADeletedTenant checks that deleting a tenant ends its shares in both directions. A new tenant
+// TestSharesOfADeletedTenantEnd checks that deleting a tenant ends its shares in both directions. A new tenant
 // with the same name inherits none.
-func TestSharesOfADeletedTenant(t *testing.T) {
+func TestSharesOfADeletedTenantEnd(t *testing.T) {
 	t.Parallel()
 	n := newNodeWithSharedApp(t)
 	n.mustDeleteTenant("acme")
@@ -341,7 +341,7 @@ func TestSharesOfADeletedTenant(t *testing.T) {
 	n.mustDeleteTenant("beta")
 	_, ok = n.View().Client("default", "tool")
 	assert.False(t, ok, "a client of the deleted tenant is good in another")
-	of, err := n.View().SharedWith("default", "", 10)
+	shares, err := n.View().SharedWith("default", "", 10)
 	require.NoError(t, err)
-	assert.Empty(t, of)
+	assert.Empty(t, shares)
 }

@@ -40,7 +40,8 @@ func TestUserNamesAreUnique(t *testing.T) {
 	assert.Len(t, list, 2)
 }
 
-// TestADisabledUsersTokensEnd checks that disabling a user revokes the public and pairwise subjects and invalidates earlier logins.
+// TestADisabledUsersTokensEnd checks that disabling a user revokes the public and pairwise subjects and
+// invalidates earlier logins.
 func TestADisabledUsersTokensEnd(t *testing.T) {
 	t.Parallel()
 	n, redeem := newNodeWithCode(t)
@@ -51,8 +52,8 @@ func TestADisabledUsersTokensEnd(t *testing.T) {
 	off.Disabled = true
 	n.must(&command.PutUser{User: off, Expect: generation, RevokeUntil: seconds(9000)})
 	for _, subject := range []string{"u1", "pairwise"} {
-		_, yes := n.View().IsRevoked("default", "", "subject", subject, 0, 0)
-		assert.True(t, yes, "subject %s is not revoked", subject)
+		_, isRevoked := n.View().IsRevoked("default", "", "subject", subject, 0, 0)
+		assert.True(t, isRevoked, "subject %s is not revoked", subject)
 	}
 	u, err := n.View().User("default", "u1")
 	require.NoError(t, err)
@@ -72,9 +73,9 @@ func TestADisabledUsersTokensEnd(t *testing.T) {
 	assert.Error(t, err, "the subject of a deleted user stands for somebody")
 }
 
-// TestLockout checks that failures within the window lock an account, a success resets the count, the lock
-// expires, and names are counted separately.
-func TestLockout(t *testing.T) {
+// TestRepeatedFailuresLockAnAccount checks that failures within the window lock an account, a success resets the
+// count, the lock expires, and names are counted separately.
+func TestRepeatedFailuresLockAnAccount(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
 	locked := func(id string) bool {

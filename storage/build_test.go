@@ -17,7 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestBuildThenOpen(t *testing.T) {
+func TestABuiltStoreHoldsItsRows(t *testing.T) {
 	t.Parallel()
 	for _, n := range []int{0, 1, 3000} {
 		t.Run(fmt.Sprintf("%d rows", n), func(t *testing.T) {

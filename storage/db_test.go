@@ -211,9 +211,8 @@ func TestSecondOpenNamesTheHolder(t *testing.T) {
 	open(t, dir, Options{})
 	_, err := Open(dir, Options{})
 	require.Error(t, err, "two stores in one directory")
-	if _, statErr := os.Stat("/proc/locks"); statErr == nil &&
-		!strings.Contains(err.Error(), fmt.Sprintf("process %d has it open", os.Getpid())) {
-		t.Errorf("the holder is not named: %v", err)
+	if _, statErr := os.Stat("/proc/locks"); statErr == nil {
+		assert.ErrorContains(t, err, fmt.Sprintf("process %d has it open", os.Getpid()))
 	}
 }
 

@@ -14,10 +14,10 @@ func TestOpeningKeepsTheDiskFormat(t *testing.T) {
 	t.Parallel()
 	const firstFormat = 21 // pebble.FormatTableFormatV6
 	fs := vfs.NewMem()
-	for _, which := range []string{"a new folder", "an existing folder"} {
+	for _, folderKind := range []string{"a new folder", "an existing folder"} {
 		db := open(t, "db", Options{FS: fs})
 		put(t, db, "a", "1")
-		assert.EqualValues(t, firstFormat, db.pebble.FormatMajorVersion(), which)
+		assert.EqualValues(t, firstFormat, db.pebble.FormatMajorVersion(), folderKind)
 		require.NoError(t, db.Close())
 	}
 }

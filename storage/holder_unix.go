@@ -14,8 +14,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// LockHolder returns the PID of the process that holds an flock or fcntl lock on path, for error messages. It returns 0 if there is no holder, the holder is in another PID namespace, or /proc/locks is
-// missing. It never opens the file, because closing it would release this process's own fcntl lock.
+// LockHolder returns the PID of the process that holds an flock or fcntl lock on path, for error messages. It returns 0
+// if there is no holder, the holder is in another PID namespace, or /proc/locks is missing. It never opens the file,
+// because closing it would release this process's own fcntl lock.
 func LockHolder(path string) int {
 	info, err := os.Stat(path)
 	if err != nil {

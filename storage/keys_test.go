@@ -75,8 +75,9 @@ func FuzzCutString(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		s, rest, ok := CutString(b)
-		if !ok && (s != "" || !bytes.Equal(rest, b)) {
-			t.Fatalf("a refusal of %x gave %q and %x", b, s, rest)
+		if !ok {
+			require.Empty(t, s, "the part after a refusal of %x", b)
+			require.Equal(t, string(b), string(rest), "the rest after a refusal")
 		}
 		if ok && !bytes.Equal(append(AppendString(nil, s), rest...), b) {
 			t.Fatalf("%x was cut into %q and %x, which do not make it up", b, s, rest)

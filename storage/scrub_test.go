@@ -73,8 +73,8 @@ func TestScrubFindsEveryFlip(t *testing.T) {
 	require.NoError(t, db.Err())
 }
 
-// TestDeletedFilesOfTheStore deletes each kind of file under an open store.
-func TestDeletedFilesOfTheStore(t *testing.T) {
+// TestDeletedFilesOfTheStoreAreFound deletes each kind of file under an open store.
+func TestDeletedFilesOfTheStoreAreFound(t *testing.T) {
 	for _, pattern := range []string{"*.sst", "MANIFEST-*", "marker.manifest.*", "."} {
 		db, _ := openColdStore(t)
 		require.NoError(t, db.CheckFiles(t.Context()))

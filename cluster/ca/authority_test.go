@@ -100,7 +100,7 @@ func TestIssueTakesNothingButTheKey(t *testing.T) {
 	assert.Len(t, cert.URIs, 1, "the request reached the certificate")
 }
 
-func TestIssueRefuses(t *testing.T) {
+func TestIssueRefusesBadRequests(t *testing.T) {
 	t.Parallel()
 	a := mustCreateCA(t, "c1")
 	_, good, err := ca.NewRequest("n1")
@@ -168,13 +168,13 @@ func TestNodeNeverOutlivesTheAuthority(t *testing.T) {
 	assert.True(t, cert.NotAfter.Equal(end), "the node's certificate ends %s, the authority's %s", cert.NotAfter, end)
 }
 
-func TestLoad(t *testing.T) {
+func TestLoadRefusesAWrongKeyOrCertificate(t *testing.T) {
 	t.Parallel()
 	a, other := mustCreateCA(t, "c1"), mustCreateCA(t, "c1")
-	back, err := ca.Load(a.CertDER(), a.KeyDER())
+	decoded, err := ca.Load(a.CertDER(), a.KeyDER())
 	require.NoError(t, err)
-	assert.Equal(t, "c1", back.ClusterID())
-	assert.Equal(t, a.Fingerprint(), back.Fingerprint())
+	assert.Equal(t, "c1", decoded.ClusterID())
+	assert.Equal(t, a.Fingerprint(), decoded.Fingerprint())
 	leaf, leafKey := mustIssue(t, a, ca.Identity{ClusterID: "c1", NodeID: "n1"})
 	for name, der := range map[string][2][]byte{
 		"the key of another authority":      {a.CertDER(), other.KeyDER()},
@@ -200,7 +200,7 @@ func foreignAuthority(t testing.TB) []byte {
 	return der
 }
 
-func TestNodeCertificate(t *testing.T) {
+func TestNodeCertificateRefusesAnotherKeyOrAuthority(t *testing.T) {
 	t.Parallel()
 	a, other := mustCreateCA(t, "c1"), mustCreateCA(t, "c1")
 	leaf, key := mustIssue(t, a, ca.Identity{ClusterID: "c1", NodeID: "n1"})
@@ -214,7 +214,7 @@ func TestNodeCertificate(t *testing.T) {
 	assert.Error(t, err, "another authority is accepted")
 }
 
-func TestSecretsHideThemselves(t *testing.T) {
+func TestSecretsAreNeverPrinted(t *testing.T) {
 	t.Parallel()
 	a := mustCreateCA(t, "c1")
 	token, err := ca.NewJoinToken(a.Fingerprint(), "10.0.0.1:8444")

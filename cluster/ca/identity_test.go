@@ -35,11 +35,11 @@ func FuzzIdentityOf(f *testing.F) {
 
 func TestIdentityOfRefuses(t *testing.T) {
 	t.Parallel()
-	one := &url.URL{Scheme: "keyraft", Host: "c1", Path: "/0/n1"}
+	uri := &url.URL{Scheme: "keyraft", Host: "c1", Path: "/0/n1"}
 	for name, cert := range map[string]*x509.Certificate{
 		"a certificate without a URI name":   {},
-		"two URI names":                      {URIs: []*url.URL{one, one}},
-		"an authority":                       {IsCA: true, URIs: []*url.URL{one}},
+		"two URI names":                      {URIs: []*url.URL{uri, uri}},
+		"an authority":                       {IsCA: true, URIs: []*url.URL{uri}},
 		"a leading zero":                     {URIs: []*url.URL{{Scheme: "keyraft", Host: "c1", Path: "/00/n1"}}},
 		"a client of the API (other scheme)": {URIs: []*url.URL{{Scheme: "spiffe", Host: "c1", Path: "/0/n1"}}},
 		"a query":                            {URIs: []*url.URL{{Scheme: "keyraft", Host: "c1", Path: "/0/n1", RawQuery: "a"}}},
@@ -47,6 +47,6 @@ func TestIdentityOfRefuses(t *testing.T) {
 		id, err := ca.IdentityOf(cert)
 		assert.Error(t, err, "%s is accepted as %v", name, id)
 	}
-	_, err := ca.IdentityOf(&x509.Certificate{URIs: []*url.URL{one}})
+	_, err := ca.IdentityOf(&x509.Certificate{URIs: []*url.URL{uri}})
 	assert.NoError(t, err, "the good name")
 }

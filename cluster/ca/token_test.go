@@ -10,15 +10,15 @@ import (
 	"github.com/keyraft/keyraft/cluster/ca"
 )
 
-func TestJoinToken(t *testing.T) {
+func TestJoinTokenRoundTrip(t *testing.T) {
 	t.Parallel()
 	longest := strings.Repeat("a", 250) + ":8444"
 	for _, addr := range []string{"10.0.0.1:8444", "[::1]:1", "node-1.example:65535", longest} {
 		token, err := ca.NewJoinToken([32]byte{1, 2, 3}, addr)
 		require.NoError(t, err, addr)
-		back, err := ca.ParseJoinToken(token.Encode())
+		decoded, err := ca.ParseJoinToken(token.Encode())
 		require.NoError(t, err, addr)
-		assert.Equal(t, token, back, addr)
+		assert.Equal(t, token, decoded, addr)
 		assert.True(t, strings.HasPrefix(token.Encode(), "krj1_"), "no prefix: scanners for leaked tokens look for it")
 	}
 	for _, addr := range []string{"", "host", ":1", "host:0", "host:65536", "host:http", "a b:1", "a" + longest} {

@@ -1,6 +1,7 @@
 package clock
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -24,9 +25,9 @@ func judgeRound(c *clockVotes, now int64, voters []string, offsets map[string]in
 	return c.judge("n1", voters, spanOf(rightTime+now+offsets["n1"], now, now), now)
 }
 
-// TestWhoseClockIsWrong checks the verdict on n1 in a cluster whose clocks were right before, and after a
-// start of n1.
-func TestWhoseClockIsWrong(t *testing.T) {
+// TestAClockIsWrongIfItLeavesTheMajority checks the verdict on n1 in a cluster whose clocks were right before, and
+// after a start of n1.
+func TestAClockIsWrongIfItLeavesTheMajority(t *testing.T) {
 	t.Parallel()
 	type offsets = map[string]int64
 	three := []string{"n1", "n2", "n3"}
@@ -71,9 +72,11 @@ func TestAJumpOfAllClocksMustLast(t *testing.T) {
 			}
 			got := judgeRound(&votes, second*1000, voters, map[string]int64{"n1": offset, "n2": offset, "n3": offset})
 			followed := second >= 20+jumpProbation/1000
-			if waits := offset != 0 && !followed; got.IsWrong() != waits || got.Jumped != waits || (got.agreed.lo > rightTime+hour) != followed {
-				t.Errorf("%d voters, second %d: %+v", len(voters), second, got)
-			}
+			waits := offset != 0 && !followed
+			moment := fmt.Sprintf("%d voters, second %d", len(voters), second)
+			assert.Equal(t, waits, got.IsWrong(), "%s: the clock is wrong", moment)
+			assert.Equal(t, waits, got.Jumped, "%s: the jump is on probation", moment)
+			assert.Equal(t, followed, got.agreed.lo > rightTime+hour, "%s: the agreed time has followed", moment)
 		}
 	}
 }

@@ -84,9 +84,9 @@ func TestAStartFindsEachDamagedEntry(t *testing.T) {
 	}
 }
 
-// TestACrashInsideAnAppend builds the files that a power loss can leave during an append. The log must keep
-// the older entries and accept new ones.
-func TestACrashInsideAnAppend(t *testing.T) {
+// TestACrashInsideAnAppendKeepsOlderEntries builds the files that a power loss can leave during an append. The log
+// must keep the older entries and accept new ones.
+func TestACrashInsideAnAppendKeepsOlderEntries(t *testing.T) {
 	t.Parallel()
 	path := logPath(t)
 	s := openStore(t, path, Options{})
@@ -317,9 +317,9 @@ func TestAWriteDoesNotHideALostEntry(t *testing.T) {
 			t.Errorf("a start gives %v, want %v", err, errDamaged)
 		}
 	}
-	if _, entries, err := readAll(path, Options{Salvage: true}); err != nil || len(entries) != 199 {
-		t.Errorf("a rescue finds %d entries (%v), want 199", len(entries), err)
-	}
+	_, rescued, err := readAll(path, Options{Salvage: true})
+	assert.NoError(t, err)
+	assert.Len(t, rescued, 199)
 }
 
 // TestAnOlderReleaseMayWriteInBetween appends through raft-boltdb itself, which leaves no stamp.

@@ -133,9 +133,9 @@ func waitForLeader(t *testing.T, nodes []*testNode) (lead *testNode) {
 	return lead
 }
 
-// TestRaftRunsOnIt checks that followers receive and accept entry checksums, and that logs stay contiguous
+// TestRaftRunsOnTheLogStore checks that followers receive and accept entry checksums, and that logs stay contiguous
 // after compaction and a user restore.
-func TestRaftRunsOnIt(t *testing.T) {
+func TestRaftRunsOnTheLogStore(t *testing.T) {
 	t.Parallel()
 	faketime.RunInProcess(t, func(t *testing.T) {
 		nodes := startCluster(t, 3)

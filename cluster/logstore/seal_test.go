@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestEverySingleBitCounts(t *testing.T) {
+func TestTheSealDetectsEveryFlippedBit(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		l := raft.Log{
@@ -59,10 +59,10 @@ func FuzzCheck(f *testing.F) {
 	f.Fuzz(func(t *testing.T, index, term uint64, typ byte, data, extensions []byte) {
 		l := raft.Log{Index: index, Term: term, Type: raft.LogType(typ), Data: data}
 		require.NoError(t, seal(&l))
-		right := l.Extensions
+		original := l.Extensions
 		l.Extensions = extensions
-		if (check(&l) == nil) != bytes.Equal(extensions, right) {
-			t.Fatalf("extensions %x, right ones %x: %v", extensions, right, check(&l))
+		if (check(&l) == nil) != bytes.Equal(extensions, original) {
+			t.Fatalf("extensions %x, right ones %x: %v", extensions, original, check(&l))
 		}
 	})
 }

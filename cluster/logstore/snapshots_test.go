@@ -110,9 +110,9 @@ func TestSnapshotFaultsCloseTheLatch(t *testing.T) {
 					o.Stall = 100 * time.Millisecond
 				}
 				logs := openStore(t, logPath(t), Options{Latch: latch})
-				made, err := NewSnapshots(t.TempDir(), 1, o)
+				snapshots, err := NewSnapshots(t.TempDir(), 1, o)
 				require.NoError(t, err)
-				store := made.(*snapshotStore)
+				store := snapshots.(*snapshotStore)
 				release := make(chan struct{})
 				f := &faultySnapshots{SnapshotStore: store.files, fault: func(at string) error {
 					if op == "hang" && at == "write" {

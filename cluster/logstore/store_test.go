@@ -24,7 +24,7 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
-func TestStoreReopenRead(t *testing.T) {
+func TestStoreKeepsItsDataAcrossAReopen(t *testing.T) {
 	t.Parallel()
 	path := logPath(t)
 	var mu sync.Mutex
@@ -200,9 +200,9 @@ func TestTheHoldIsBounded(t *testing.T) {
 	assert.ErrorIs(t, s.StableStore().Set([]byte("LastVoteCand"), nil), syscall.EIO, "the failed write")
 }
 
-// TestTruncationWithoutTheReplacement fails the append that follows the truncation of conflicting entries,
+// TestLogIsIntactAfterATruncationAndAFailedAppend fails the append that follows the truncation of conflicting entries,
 // which stops the node. After a restart the log must be intact and accept the entries.
-func TestTruncationWithoutTheReplacement(t *testing.T) {
+func TestLogIsIntactAfterATruncationAndAFailedAppend(t *testing.T) {
 	t.Parallel()
 	fatal := newFatalRecorder()
 	path := logPath(t)
@@ -313,14 +313,14 @@ func TestAppendsThatCanNotBeRightCloseTheLatch(t *testing.T) {
 	}
 }
 
-func TestASecondHandleIsToldSoonByWhom(t *testing.T) {
+func TestOpenFailsWhenLogIsLocked(t *testing.T) {
 	t.Parallel()
 	path := logPath(t)
 	openStore(t, path, Options{})
 	assertHeld(t, path, os.Getpid())
 }
 
-func TestASecondProcessIsToldSoonByWhom(t *testing.T) {
+func TestOpenNamesTheProcessThatLocksTheLog(t *testing.T) {
 	t.Parallel()
 	path := logPath(t)
 	ctx, cancel := context.WithTimeout(t.Context(), testwait.Patience)
@@ -332,10 +332,10 @@ func TestASecondProcessIsToldSoonByWhom(t *testing.T) {
 	out, err := holder.StdoutPipe()
 	require.NoError(t, err)
 	require.NoError(t, holder.Start())
-	said := make([]byte, 5)
-	_, err = out.Read(said)
-	require.NoError(t, err, "the other process: %q", said)
-	require.True(t, bytes.HasPrefix(said, []byte("held")), "the other process: %q", said)
+	output := make([]byte, 5)
+	_, err = out.Read(output)
+	require.NoError(t, err, "the other process: %q", output)
+	require.True(t, bytes.HasPrefix(output, []byte("held")), "the other process: %q", output)
 	assertHeld(t, path, holder.Process.Pid)
 	_ = in.Close()
 	assert.NoError(t, holder.Wait(), "the other process")

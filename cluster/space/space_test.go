@@ -1,6 +1,8 @@
 package space
 
 import (
+	"io"
+	"log/slog"
 	"reflect"
 	"strings"
 	"testing"
@@ -12,8 +14,8 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 )
 
-// TestWatermarks checks the levels with the default settings, on large and small file systems.
-func TestWatermarks(t *testing.T) {
+// TestLevelFollowsTheWatermarks checks the levels with the default settings, on large and small file systems.
+func TestLevelFollowsTheWatermarks(t *testing.T) {
 	const mib, gib = 1 << 20, 1 << 30
 	defaults := Reserve{Ballast: 256 * mib, Low: 512 * mib, Full: 128 * mib}
 	for _, test := range []struct {
@@ -39,8 +41,8 @@ func TestWatermarks(t *testing.T) {
 	}
 }
 
-// TestEssentialCommands checks which commands pass the first watermark. Every deletion must pass.
-func TestEssentialCommands(t *testing.T) {
+// TestEssentialCommandsPassTheFirstWatermark checks which commands pass the first watermark. Every deletion must pass.
+func TestEssentialCommandsPassTheFirstWatermark(t *testing.T) {
 	deletions := 0
 	for kind := range command.Kind(1000) {
 		c, err := command.New(kind, command.Version)
@@ -76,4 +78,33 @@ func TestEssentialCommands(t *testing.T) {
 		assert.Equal(t, want, worstLevelFor(c), "%T %v", c, c)
 		assert.Equal(t, want, worstLevelFor(audited), "%T %v", c, c)
 	}
+}
+
+func TestAFillingDiskAdmitsFewerWrites(t *testing.T) {
+	free := uint64(500)
+	g := &Guard{
+		Dir: t.TempDir(), Reserve: Reserve{Low: 1000, Full: 100}, Logger: slog.New(slog.DiscardHandler),
+		Disk: func(string) (uint64, uint64, error) { return 1 << 30, free, nil },
+	}
+	g.UpdateOwnLevel(false)
+	assert.ErrorIs(t, g.AdmitWrite(nil, &command.IssueOpaque{}), ErrNoSpace)
+	assert.NoError(t, g.AdmitWrite(nil, &command.Revoke{}))
+
+	free = 50 // the next large write notices this by itself
+	_, err := g.Writer(io.Discard).Write(make([]byte, 40))
+	assert.ErrorIs(t, err, ErrNoRoom)
+	assert.ErrorIs(t, g.AdmitWrite(nil, &command.Revoke{}), ErrNoSpace)
+}
+
+func TestOneFullVoterCountsOnlyWhileAnotherIsDown(t *testing.T) {
+	var g Guard
+	voters := []string{"n1", "n2", "n3"}
+	g.NoteVoter("n2", Full)
+	g.NoteVoter("n3", Enough)
+	g.updateQuorumLevel("n1", voters)
+	assert.Equal(t, Enough, g.QuorumLevel())
+
+	g.ForgetVoter("n3")
+	g.updateQuorumLevel("n1", voters)
+	assert.Equal(t, Full, g.QuorumLevel())
 }

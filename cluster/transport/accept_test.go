@@ -97,7 +97,7 @@ func TestAcceptPausesAndClosesAtOnce(t *testing.T) {
 	})
 }
 
-func TestAddressOf(t *testing.T) {
+func TestAddressOfGroupsCallersByNetwork(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ name, remote, want string }{
 		{"IPv4", "192.0.2.7:1", "192.0.2.7"},

@@ -38,8 +38,8 @@ func (t *RaftTransport) forwardRPCs() {
 		case <-t.done:
 			return
 		case rpc := <-in:
-			if q, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && len(q.ID) > 0 {
-				t.contacts.note(string(q.ID))
+			if req, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && len(req.ID) > 0 {
+				t.contacts.note(string(req.ID))
 			}
 			if t.answerTermQuery(rpc) {
 				continue
@@ -67,9 +67,9 @@ func (t *RaftTransport) wait(rpc raft.RPC) {
 	tick := time.NewTicker(installPollInterval)
 	defer tick.Stop()
 	for {
-		if q, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && t.installing.Load().isFrom(q) {
+		if req, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && t.installing.Load().isFrom(req) {
 			rpc.Respond(&raft.AppendEntriesResponse{
-				RPCHeader: raft.RPCHeader{ProtocolVersion: q.ProtocolVersion}, Term: q.Term, Success: true,
+				RPCHeader: raft.RPCHeader{ProtocolVersion: req.ProtocolVersion}, Term: req.Term, Success: true,
 			}, nil)
 			return
 		}
@@ -84,16 +84,16 @@ func (t *RaftTransport) wait(rpc raft.RPC) {
 	}
 }
 
-// isFrom reports whether q is a heartbeat from the leader and term that sent the snapshot being installed.
-func (i *install) isFrom(q *raft.AppendEntriesRequest) bool {
-	sameLeader := i != nil && q.Term == i.term && bytes.Equal(q.Addr, i.leader)
-	namesNoEntry := q.PrevLogEntry == 0 && q.PrevLogTerm == 0 && q.LeaderCommitIndex == 0
-	return sameLeader && len(q.Entries) == 0 && namesNoEntry
+// isFrom reports whether req is a heartbeat from the leader and term that sent the snapshot being installed.
+func (i *install) isFrom(req *raft.AppendEntriesRequest) bool {
+	sameLeader := i != nil && req.Term == i.term && bytes.Equal(req.Addr, i.leader)
+	namesNoEntry := req.PrevLogEntry == 0 && req.PrevLogTerm == 0 && req.LeaderCommitIndex == 0
+	return sameLeader && len(req.Entries) == 0 && namesNoEntry
 }
 
 // trackInstall passes an InstallSnapshot RPC to raft and sets t.installing until raft responds.
 func (t *RaftTransport) trackInstall(rpc raft.RPC) {
-	q := rpc.Command.(*raft.InstallSnapshotRequest)
+	req := rpc.Command.(*raft.InstallSnapshotRequest)
 	answered := make(chan raft.RPCResponse, 1)
 	inner := raft.RPC{Command: rpc.Command, Reader: rpc.Reader, RespChan: answered}
 	select {
@@ -102,14 +102,14 @@ func (t *RaftTransport) trackInstall(rpc raft.RPC) {
 		rpc.Respond(nil, raft.ErrTransportShutdown)
 		return
 	}
-	mine := &install{term: q.Term, leader: bytes.Clone(q.Addr)}
-	t.installing.Store(mine)
+	current := &install{term: req.Term, leader: bytes.Clone(req.Addr)}
+	t.installing.Store(current)
 	select {
 	case a := <-answered:
-		t.installing.CompareAndSwap(mine, nil)
+		t.installing.CompareAndSwap(current, nil)
 		rpc.RespChan <- a
 	case <-t.done:
-		t.installing.CompareAndSwap(mine, nil)
+		t.installing.CompareAndSwap(current, nil)
 		rpc.Respond(nil, raft.ErrTransportShutdown)
 	}
 }

@@ -13,9 +13,9 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
-// TestRaftRunsOnIt checks that three real nodes elect a leader and replicate when heartbeats go through the
+// TestRaftRunsOnTheTransport checks that three real nodes elect a leader and replicate when heartbeats go through the
 // normal queue.
-func TestRaftRunsOnIt(t *testing.T) {
+func TestRaftRunsOnTheTransport(t *testing.T) {
 	t.Parallel()
 	cluster := newCluster(t, "c1")
 	var servers []raft.Server

@@ -71,19 +71,19 @@ func TestGRPCSeesThePeer(t *testing.T) {
 	assert.NotEmpty(t, id.Serial)
 }
 
-func TestGRPCRefuses(t *testing.T) {
+func TestGRPCRefusesStrangersAndRemovedMembers(t *testing.T) {
 	t.Parallel()
 	cluster, other := newCluster(t, "c1"), newCluster(t, "c1")
 	server, w := serveGRPC(t, cluster.config(t, "n1"))
 	client := listen(t, cluster.config(t, "n2"))
 	stranger := listen(t, other.config(t, "n2"))
 	cluster.remove("gone")
-	gone := listen(t, cluster.config(t, "gone"))
+	removedNode := listen(t, cluster.config(t, "gone"))
 	addr := server.Addr().String()
 	for name, err := range map[string]error{
 		"an address where another node answers": call(t, client, addr, "n3"),
 		"a stranger":                            call(t, stranger, addr, "n1"),
-		"a removed member":                      call(t, gone, addr, "n1"),
+		"a removed member":                      call(t, removedNode, addr, "n1"),
 	} {
 		assert.Equal(t, codes.Unavailable, status.Code(err), "%s: %v, want unavailable", name, err)
 	}
@@ -92,7 +92,7 @@ func TestGRPCRefuses(t *testing.T) {
 	assert.Error(t, err, "a client that names no node is accepted")
 }
 
-func TestGRPCMessageLimit(t *testing.T) {
+func TestGRPCRefusesOversizedMessages(t *testing.T) {
 	t.Parallel()
 	cluster := newCluster(t, "c1")
 	server, w := serveGRPC(t, cluster.config(t, "n1"))

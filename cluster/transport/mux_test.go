@@ -46,8 +46,8 @@ func selfSigned(t *testing.T, names *url.URL) *tls.Certificate {
 	return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}
 }
 
-// TestAccept checks which peers may use the raft and gRPC protocols.
-func TestAccept(t *testing.T) {
+// TestOnlyMembersMayUseRaftAndGRPC checks which peers may use the raft and gRPC protocols.
+func TestOnlyMembersMayUseRaftAndGRPC(t *testing.T) {
 	t.Parallel()
 	cluster := newClusterAt(t, "c1", time.Now().Add(-200*24*time.Hour))
 	// The same cluster ID, but a different CA.
@@ -108,9 +108,9 @@ func TestAccept(t *testing.T) {
 	}
 }
 
-// TestTheClusterIDCounts checks that a certificate for another cluster is rejected even if its CA is trusted,
-// as when two clusters' files are mixed up.
-func TestTheClusterIDCounts(t *testing.T) {
+// TestAPeerOfAnotherClusterIsRefused checks that a certificate for another cluster is rejected even if its CA is
+// trusted, as when two clusters' files are mixed up.
+func TestAPeerOfAnotherClusterIsRefused(t *testing.T) {
 	t.Parallel()
 	cluster, other := newCluster(t, "c1"), newCluster(t, "c2")
 	cfg := cluster.config(t, "n1")
@@ -128,8 +128,8 @@ func TestTheClusterIDCounts(t *testing.T) {
 	}
 }
 
-// TestExpiry tests a member certificate that expires while the node is running.
-func TestExpiry(t *testing.T) {
+// TestAnExpiredCertificateIsRefused tests a member certificate that expires while the node is running.
+func TestAnExpiredCertificateIsRefused(t *testing.T) {
 	t.Parallel()
 	cluster := newCluster(t, "c1")
 	var ahead atomic.Int64
@@ -143,7 +143,7 @@ func TestExpiry(t *testing.T) {
 	assert.Error(t, dialTLS(t, m.Addr().String(), client), "accepted after its end")
 }
 
-func TestNoResumption(t *testing.T) {
+func TestTLSSessionsAreNeverResumed(t *testing.T) {
 	t.Parallel()
 	cluster := newCluster(t, "c1")
 	m := newEchoMux(t, cluster.config(t, "n1"))
@@ -178,15 +178,15 @@ func (c *countingCache) Put(key string, s *tls.ClientSessionState) {
 func TestDialChecksTheServer(t *testing.T) {
 	t.Parallel()
 	cluster, other, twin := newCluster(t, "c1"), newCluster(t, "c2"), newCluster(t, "c1")
-	me := listen(t, cluster.config(t, "n1"))
+	self := listen(t, cluster.config(t, "n1"))
 	good := newEchoMux(t, cluster.config(t, "n2"))
 	foreign := newEchoMux(t, other.config(t, "n2"))
 	double := newEchoMux(t, twin.config(t, "n2"))
-	gone := newEchoMux(t, cluster.config(t, "gone"))
+	removedNode := newEchoMux(t, cluster.config(t, "gone"))
 	cluster.remove("gone")
 
 	dial := func(m *transport.Mux) error {
-		c, err := me.RaftLayer().Dial(raft.ServerAddress(m.Addr().String()), wait)
+		c, err := self.RaftLayer().Dial(raft.ServerAddress(m.Addr().String()), wait)
 		if err != nil {
 			return err
 		}
@@ -194,7 +194,7 @@ func TestDialChecksTheServer(t *testing.T) {
 		return checkEcho(c)
 	}
 	assert.NoError(t, dial(good), "a member")
-	for name, m := range map[string]*transport.Mux{"another cluster": foreign, "another authority": double, "a removed member": gone} {
+	for name, m := range map[string]*transport.Mux{"another cluster": foreign, "another authority": double, "a removed member": removedNode} {
 		assert.ErrorContains(t, dial(m), "handshake", name)
 	}
 }
@@ -246,12 +246,12 @@ func TestRecheckClosesWhatIsNowRefused(t *testing.T) {
 func TestRecheckClosesDialled(t *testing.T) {
 	t.Parallel()
 	cluster := newCluster(t, "c1")
-	me, peer := listen(t, cluster.config(t, "n1")), newEchoMux(t, cluster.config(t, "n2"))
-	c, err := me.RaftLayer().Dial(raft.ServerAddress(peer.Addr().String()), wait)
+	self, peer := listen(t, cluster.config(t, "n1")), newEchoMux(t, cluster.config(t, "n2"))
+	c, err := self.RaftLayer().Dial(raft.ServerAddress(peer.Addr().String()), wait)
 	require.NoError(t, err)
 	require.NoError(t, checkEcho(c))
 	cluster.remove("n2")
-	me.RecheckPeers()
+	self.RecheckPeers()
 	assert.Error(t, checkEcho(c), "a dialled connection outlived its peer's removal")
 }
 
@@ -271,9 +271,9 @@ func TestRecheckClosesConnectionsOfARetiredCA(t *testing.T) {
 	assert.Error(t, checkEcho(c), "a connection outlived its CA")
 }
 
-// TestRemovedDuringHandshake removes a member between the handshake check and the connection's registration.
-// The check after registration must detect this.
-func TestRemovedDuringHandshake(t *testing.T) {
+// TestAMemberRemovedDuringItsHandshakeIsRefused removes a member between the handshake check and the connection's
+// registration. The check after registration must detect this.
+func TestAMemberRemovedDuringItsHandshakeIsRefused(t *testing.T) {
 	t.Parallel()
 	cluster := newCluster(t, "c1")
 	var asked atomic.Int64
@@ -293,7 +293,7 @@ func TestRemovedDuringHandshake(t *testing.T) {
 	assert.Error(t, err, "a peer that was removed during its handshake speaks")
 }
 
-func TestJoin(t *testing.T) {
+func TestJoinVerifiesThePinnedAuthority(t *testing.T) {
 	t.Parallel()
 	cluster, other := newCluster(t, "c1"), newCluster(t, "c1")
 	m := newEchoMux(t, cluster.config(t, "n1"))
@@ -316,8 +316,8 @@ func TestJoin(t *testing.T) {
 
 func sum(der []byte) [32]byte { return sha256.Sum256(der) }
 
-// TestIdleAndGarbage tests idle connections and invalid data before the TLS handshake.
-func TestIdleAndGarbage(t *testing.T) {
+// TestIdleAndInvalidConnectionsAreClosed tests idle connections and invalid data before the TLS handshake.
+func TestIdleAndInvalidConnectionsAreClosed(t *testing.T) {
 	t.Parallel()
 	faketime.RunInProcess(t, func(t *testing.T) {
 		cluster := newCluster(t, "c1")
@@ -384,9 +384,9 @@ func TestIdleAndGarbage(t *testing.T) {
 	})
 }
 
-// TestMembersDontCount checks that the limit on unauthenticated connections applies to joining nodes, but not
-// to members.
-func TestMembersDontCount(t *testing.T) {
+// TestMembersDontCountAgainstTheConnectionLimit checks that the limit on unauthenticated connections applies to
+// joining nodes, but not to members.
+func TestMembersDontCountAgainstTheConnectionLimit(t *testing.T) {
 	t.Parallel()
 	cluster := newCluster(t, "c1")
 	cfg := cluster.config(t, "n1")
@@ -452,7 +452,7 @@ func TestCloseEndsEverything(t *testing.T) {
 	})
 }
 
-func TestListenRefuses(t *testing.T) {
+func TestListenRefusesABadConfig(t *testing.T) {
 	t.Parallel()
 	cluster := newCluster(t, "c1")
 	for name, change := range map[string]func(*transport.Config){
@@ -480,9 +480,9 @@ func TestListenRefuses(t *testing.T) {
 	cfg.AdvertiseAddr = "node-1.example:0"
 	m := listen(t, cfg)
 	host, port, err := net.SplitHostPort(m.Addr().String())
-	if err != nil || host != "node-1.example" || port == "0" {
-		t.Errorf("advertised as %s, want the name with the port that was bound", m.Addr())
-	}
+	require.NoError(t, err)
+	assert.Equal(t, "node-1.example", host)
+	assert.NotEqual(t, "0", port, "want the port that was bound")
 	assert.Equal(t, m.Addr().String(), m.RaftLayer().Addr().String())
 }
 

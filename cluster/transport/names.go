@@ -123,9 +123,9 @@ func (m *Mux) dialTCP(ctx context.Context, addr string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, one := range all[:len(all)-1] {
+	for _, candidate := range all[:len(all)-1] {
 		brief, cancel := context.WithTimeout(ctx, nextAddressAfter)
-		c, err := m.cfg.Dial(brief, one)
+		c, err := m.cfg.Dial(brief, candidate)
 		cancel()
 		if err == nil {
 			return c, nil

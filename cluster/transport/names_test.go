@@ -13,9 +13,9 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
-// TestLastGoodAnswer checks that a name keeps its last good address while DNS fails or is silent, and
+// TestResolveKeepsTheLastGoodAnswer checks that a name keeps its last good address while DNS fails or is silent, and
 // that a late answer still replaces that address.
-func TestLastGoodAnswer(t *testing.T) {
+func TestResolveKeepsTheLastGoodAnswer(t *testing.T) {
 	t.Parallel()
 	answers := make(chan []string, 1) // nil is a failure; without an answer, DNS is silent
 	s := newNames(func(ctx context.Context, _ string) ([]string, error) {
@@ -30,11 +30,11 @@ func TestLastGoodAnswer(t *testing.T) {
 		}
 	})
 	defer s.stop()
-	expect := func(when string, want ...string) {
+	expect := func(stage string, want ...string) {
 		t.Helper()
 		got, err := s.resolve(t.Context(), "n2.example:9764")
-		require.Empty(t, cmp.Diff(want, got, cmpopts.EquateEmpty()), "%s: %v", when, err)
-		require.Equal(t, want == nil, err != nil, "%s: %v", when, err)
+		require.Empty(t, cmp.Diff(want, got, cmpopts.EquateEmpty()), "%s: %v", stage, err)
+		require.Equal(t, want == nil, err != nil, "%s: %v", stage, err)
 	}
 	answers <- nil
 	expect("before any good answer")

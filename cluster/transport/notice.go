@@ -51,23 +51,23 @@ func (t *RaftTransport) AnnounceCommitToAll(index uint64) {
 }
 
 // appendAndTrack sends one of raft's own requests, and records what the follower has afterwards.
-func (t *RaftTransport) appendAndTrack(id raft.ServerID, target raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) error {
-	matched := raft.AppendEntriesRequest{RPCHeader: q.RPCHeader, Term: q.Term, PrevLogEntry: q.PrevLogEntry, PrevLogTerm: q.PrevLogTerm}
-	if n := len(q.Entries); n > 0 {
-		matched.PrevLogEntry = q.Entries[n-1].Index
-		matched.PrevLogTerm = q.Entries[n-1].Term
+func (t *RaftTransport) appendAndTrack(id raft.ServerID, target raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	matched := raft.AppendEntriesRequest{RPCHeader: req.RPCHeader, Term: req.Term, PrevLogEntry: req.PrevLogEntry, PrevLogTerm: req.PrevLogTerm}
+	if n := len(req.Entries); n > 0 {
+		matched.PrevLogEntry = req.Entries[n-1].Index
+		matched.PrevLogTerm = req.Entries[n-1].Term
 	}
 	if matched.PrevLogEntry == 0 { // a heartbeat says nothing about the log
-		return t.NetworkTransport.AppendEntries(id, target, q, a)
+		return t.NetworkTransport.AppendEntries(id, target, req, resp)
 	}
-	f := t.notices.beginAppend(id, q.Term)
-	err := t.NetworkTransport.AppendEntries(id, target, q, a)
+	f := t.notices.beginAppend(id, req.Term)
+	err := t.NetworkTransport.AppendEntries(id, target, req, resp)
 	t.notices.mu.Lock()
 	defer t.notices.mu.Unlock()
-	if err == nil && a.Success {
+	if err == nil && resp.Success {
 		f.target = target
 		f.matched = matched
-		f.told = min(q.LeaderCommitIndex, matched.PrevLogEntry)
+		f.told = min(req.LeaderCommitIndex, matched.PrevLogEntry)
 		t.startNotices(f)
 	}
 	return err

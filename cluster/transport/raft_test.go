@@ -147,8 +147,9 @@ func TestASnapshotOnItsWayIsKnown(t *testing.T) {
 	}
 }
 
-// TestMalformedRaftFrames checks that a member that sends invalid frames over TLS only loses its connection.
-func TestMalformedRaftFrames(t *testing.T) {
+// TestMalformedRaftFramesCloseOnlyTheirConnection checks that a member that sends invalid frames over TLS only
+// loses its connection.
+func TestMalformedRaftFramesCloseOnlyTheirConnection(t *testing.T) {
 	t.Parallel()
 	cluster := newCluster(t, "c1")
 	server := listen(t, cluster.config(t, "n1"))
@@ -188,7 +189,7 @@ func TestMalformedRaftFrames(t *testing.T) {
 	}
 }
 
-func TestNewRaftRefuses(t *testing.T) {
+func TestNewRaftRefusesABadConfig(t *testing.T) {
 	t.Parallel()
 	_, err := transport.NewRaft(nil, transport.RaftConfig{})
 	assert.Error(t, err, "no stream layer is accepted")
@@ -205,15 +206,15 @@ func TestHeartbeatsWhileASnapshotIsInstalled(t *testing.T) {
 	t.Parallel()
 	nodes := raftNodes(t, func(raft.RPC) {})
 	from, other, to := nodes[0], nodes[1], nodes[2]
-	beat := func(by *raft.NetworkTransport, q *raft.AppendEntriesRequest) <-chan error {
+	beat := func(sender *raft.NetworkTransport, req *raft.AppendEntriesRequest) <-chan error {
 		done := make(chan error, 1)
-		go func() { done <- by.AppendEntries("x", to.LocalAddr(), q, &raft.AppendEntriesResponse{}) }()
+		go func() { done <- sender.AppendEntries("x", to.LocalAddr(), req, &raft.AppendEntriesResponse{}) }()
 		return done
 	}
 	installed := make(chan error, 1)
 	go func() {
-		q := &raft.InstallSnapshotRequest{RPCHeader: newHeartbeatRequest(from.LocalAddr()).RPCHeader, Term: 7, Size: 3}
-		installed <- from.InstallSnapshot("x", to.LocalAddr(), q, &raft.InstallSnapshotResponse{}, bytes.NewReader([]byte("abc")))
+		req := &raft.InstallSnapshotRequest{RPCHeader: newHeartbeatRequest(from.LocalAddr()).RPCHeader, Term: 7, Size: 3}
+		installed <- from.InstallSnapshot("x", to.LocalAddr(), req, &raft.InstallSnapshotResponse{}, bytes.NewReader([]byte("abc")))
 	}()
 	snapshot := mustReceiveRPC(t, to)
 	_, ok := snapshot.Command.(*raft.InstallSnapshotRequest)
@@ -226,14 +227,14 @@ func TestHeartbeatsWhileASnapshotIsInstalled(t *testing.T) {
 	}
 	later := newHeartbeatRequest(from.LocalAddr())
 	later.Term = 8
-	strange := []<-chan error{beat(from.NetworkTransport, later), beat(other.NetworkTransport, newHeartbeatRequest(other.LocalAddr()))}
-	for range strange { // they reach the main loop, and only that answers them
+	foreignBeats := []<-chan error{beat(from.NetworkTransport, later), beat(other.NetworkTransport, newHeartbeatRequest(other.LocalAddr()))}
+	for range foreignBeats { // they reach the main loop, and only that answers them
 		rpc := mustReceiveRPC(t, to)
 		_, ok := rpc.Command.(*raft.AppendEntriesRequest)
 		assert.True(t, ok, "received %T", rpc.Command)
 		rpc.Respond(&raft.AppendEntriesResponse{Term: 9}, nil)
 	}
-	for _, s := range strange {
+	for _, s := range foreignBeats {
 		err := <-s
 		assert.NoError(t, err)
 	}

@@ -41,12 +41,12 @@ func splitTarget(target raft.ServerAddress) (node, addr string) {
 }
 
 // AppendEntries sends entries or a heartbeat to the node id.
-func (t *RaftTransport) AppendEntries(id raft.ServerID, at raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) error {
+func (t *RaftTransport) AppendEntries(id raft.ServerID, at raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	at, err := t.routeTo(id, at)
 	if err != nil {
 		return err
 	}
-	if err := t.appendAndTrack(id, at, q, a); err != nil {
+	if err := t.appendAndTrack(id, at, req, resp); err != nil {
 		return err
 	}
 	t.contacts.note(string(id))
@@ -63,42 +63,42 @@ func (t *RaftTransport) AppendEntriesPipeline(id raft.ServerID, at raft.ServerAd
 }
 
 // RequestVote asks the node id for its vote.
-func (t *RaftTransport) RequestVote(id raft.ServerID, at raft.ServerAddress, q *raft.RequestVoteRequest, a *raft.RequestVoteResponse) error {
+func (t *RaftTransport) RequestVote(id raft.ServerID, at raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
 	at, err := t.routeTo(id, at)
 	if err != nil {
 		return err
 	}
-	return t.NetworkTransport.RequestVote(id, at, q, a)
+	return t.NetworkTransport.RequestVote(id, at, req, resp)
 }
 
 // RequestPreVote asks the node id whether it would grant its vote.
-func (t *RaftTransport) RequestPreVote(id raft.ServerID, at raft.ServerAddress, q *raft.RequestPreVoteRequest, a *raft.RequestPreVoteResponse) error {
+func (t *RaftTransport) RequestPreVote(id raft.ServerID, at raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
 	at, err := t.routeTo(id, at)
 	if err != nil {
 		return err
 	}
-	return t.NetworkTransport.RequestPreVote(id, at, q, a)
+	return t.NetworkTransport.RequestPreVote(id, at, req, resp)
 }
 
 // InstallSnapshot sends a snapshot to the node id.
-func (t *RaftTransport) InstallSnapshot(id raft.ServerID, at raft.ServerAddress, q *raft.InstallSnapshotRequest, a *raft.InstallSnapshotResponse, data io.Reader) error {
+func (t *RaftTransport) InstallSnapshot(id raft.ServerID, at raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
 	at, err := t.routeTo(id, at)
 	if err != nil {
 		return err
 	}
 	t.sends.begin()
-	err = t.NetworkTransport.InstallSnapshot(id, at, q, a, data)
-	t.sends.end(err == nil && a.Success)
+	err = t.NetworkTransport.InstallSnapshot(id, at, req, resp, data)
+	t.sends.end(err == nil && resp.Success)
 	return err
 }
 
 // TimeoutNow tells the node id to start an election.
-func (t *RaftTransport) TimeoutNow(id raft.ServerID, at raft.ServerAddress, q *raft.TimeoutNowRequest, a *raft.TimeoutNowResponse) error {
+func (t *RaftTransport) TimeoutNow(id raft.ServerID, at raft.ServerAddress, req *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
 	at, err := t.routeTo(id, at)
 	if err != nil {
 		return err
 	}
-	return t.NetworkTransport.TimeoutNow(id, at, q, a)
+	return t.NetworkTransport.TimeoutNow(id, at, req, resp)
 }
 
 // refuseVote answers a request for a vote with no if the Ballot excludes the candidate. It reports whether

@@ -15,17 +15,17 @@ func (t *RaftTransport) Attach(r *raft.Raft) { t.raft.Store(r) }
 // Raft v1.8.0 looks for that entry only in the log, unless the log is empty. A follower whose log begins with
 // an uncommitted entry just after its snapshot would therefore refuse every append.
 func (t *RaftTransport) matchSnapshotEnd(rpc raft.RPC) {
-	q, ok := rpc.Command.(*raft.AppendEntriesRequest)
+	req, ok := rpc.Command.(*raft.AppendEntriesRequest)
 	r := t.raft.Load()
-	hasEntries := ok && len(q.Entries) > 0
-	overlapsLog := hasEntries && r != nil && q.PrevLogEntry < r.LastIndex()
+	hasEntries := ok && len(req.Entries) > 0
+	overlapsLog := hasEntries && r != nil && req.PrevLogEntry < r.LastIndex()
 	if !overlapsLog || t.installing.Load() != nil {
 		return
 	}
 	stats := r.Stats()
-	index, term := strconv.FormatUint(q.PrevLogEntry, 10), strconv.FormatUint(q.PrevLogTerm, 10)
+	index, term := strconv.FormatUint(req.PrevLogEntry, 10), strconv.FormatUint(req.PrevLogTerm, 10)
 	if stats["last_snapshot_index"] == index && stats["last_snapshot_term"] == term {
-		q.PrevLogEntry = 0
-		q.PrevLogTerm = 0
+		req.PrevLogEntry = 0
+		req.PrevLogTerm = 0
 	}
 }

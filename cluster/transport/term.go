@@ -17,23 +17,23 @@ func (t *RaftTransport) QueryTerm(id raft.ServerID, at raft.ServerAddress) (uint
 	if err != nil {
 		return 0, err
 	}
-	q := raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
-	var a raft.AppendEntriesResponse
-	if err := t.side.AppendEntries(id, target, &q, &a); err != nil {
+	req := raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
+	var resp raft.AppendEntriesResponse
+	if err := t.side.AppendEntries(id, target, &req, &resp); err != nil {
 		return 0, err
 	}
-	return a.Term, nil
+	return resp.Term, nil
 }
 
 // answerTermQuery answers a request from QueryTerm, so that a read does not wait while raft's main loop writes
 // to the disk. It changes no state. It reports whether it has answered.
 func (t *RaftTransport) answerTermQuery(rpc raft.RPC) bool {
-	q, ok := rpc.Command.(*raft.AppendEntriesRequest)
+	req, ok := rpc.Command.(*raft.AppendEntriesRequest)
 	r := t.raft.Load()
-	if !ok || q.Term != 0 || r == nil {
+	if !ok || req.Term != 0 || r == nil {
 		return false
 	}
-	rpc.Respond(&raft.AppendEntriesResponse{RPCHeader: raft.RPCHeader{ProtocolVersion: q.ProtocolVersion}, Term: r.CurrentTerm()}, nil)
+	rpc.Respond(&raft.AppendEntriesResponse{RPCHeader: raft.RPCHeader{ProtocolVersion: req.ProtocolVersion}, Term: r.CurrentTerm()}, nil)
 	return true
 }
 

@@ -66,10 +66,10 @@ func TestEntryRoundTrip(t *testing.T) {
 	}
 }
 
-func TestWhatIsNoEntry(t *testing.T) {
+func TestMalformedEntriesAreRefused(t *testing.T) {
 	t.Parallel()
-	one := encode(t, consumeCommand(), false)
-	good := append(AppendHeader(nil, Header{}, 1), one...)
+	envelope := encode(t, consumeCommand(), false)
+	good := append(AppendHeader(nil, Header{}, 1), envelope...)
 	change := func(at int, to byte) []byte {
 		d := bytes.Clone(good)
 		d[at] = to
@@ -83,7 +83,7 @@ func TestWhatIsNoEntry(t *testing.T) {
 		"no commands":          AppendHeader(nil, Header{}, 0),
 		"too many commands":    AppendHeader(nil, Header{}, MaxCommands+1),
 		"fewer than counted":   change(3, 2),
-		"more than counted":    append(bytes.Clone(good), one...),
+		"more than counted":    append(bytes.Clone(good), envelope...),
 		"a byte behind":        append(bytes.Clone(good), 0),
 		"a cut envelope":       good[:headerSize+envelopeSize-1],
 		"a cut payload":        good[:len(good)-1],
@@ -131,10 +131,10 @@ func FuzzParseEntry(f *testing.F) {
 		again := AppendHeader(nil, h, len(envelopes))
 		rest := data[headerSize:]
 		for _, e := range envelopes {
-			one, after, err := CutEnvelope(rest)
+			envelope, after, err := CutEnvelope(rest)
 			require.NoError(t, err, "CutEnvelope")
-			require.Equal(t, e.Kind, one.Kind, "CutEnvelope")
-			require.True(t, bytes.Equal(one.Payload, e.Payload), "CutEnvelope: %+v", one)
+			require.Equal(t, e.Kind, envelope.Kind, "CutEnvelope")
+			require.True(t, bytes.Equal(envelope.Payload, e.Payload), "CutEnvelope: %+v", envelope)
 			again, rest = append(again, rest[:len(rest)-len(after)]...), after
 			c, err := e.Decode()
 			if err != nil {

@@ -36,8 +36,8 @@ func TestIssueOpaqueIsEncodedAsByTheLibrary(t *testing.T) {
 	t.Parallel()
 	n := (&IssueOpaque{}).ProtoReflect().Descriptor().Fields().Len()
 	require.Equal(t, 4, n, "IssueOpaque has %d fields; its codec knows 4", n)
-	strange := opaqueCommand("s")
-	strange.ProtoReflect().SetUnknown(protowire.AppendVarint(protowire.AppendTag(nil, 99, protowire.VarintType), 1))
+	extended := opaqueCommand("s")
+	extended.ProtoReflect().SetUnknown(protowire.AppendVarint(protowire.AppendTag(nil, 99, protowire.VarintType), 1))
 	for name, c := range map[string]*IssueOpaque{
 		"a usual one":                 opaqueCommand("subject"),
 		"a token of more than 16 KiB": opaqueCommand(strings.Repeat("s", 20_000)),
@@ -46,32 +46,31 @@ func TestIssueOpaqueIsEncodedAsByTheLibrary(t *testing.T) {
 		"no hash":                     {Token: opaqueCommand("s").Token},
 		"no token":                    {Hash: []byte{1}, ClientGeneration: 1},
 		"nothing":                     {},
-		"an unknown field":            strange,
+		"an unknown field":            extended,
 	} {
 		got, err := Encode(c, Key{1}, [8]byte{}, false)
-		if err != nil || !bytes.Equal(got[envelopeSize:], mustMarshalProto(t, c)) {
-			t.Errorf("%s is %x, want %x (%v)", name, got, mustMarshalProto(t, c), err)
-		}
+		require.NoError(t, err, name)
+		assert.Equal(t, string(mustMarshalProto(t, c)), string(got[envelopeSize:]), name)
 		e, rest, err := CutEnvelope(got)
 		require.NoError(t, err, name)
 		require.Empty(t, rest, name)
-		back, err := e.Decode()
-		if c == strange {
+		decoded, err := e.Decode()
+		if c == extended {
 			assert.Error(t, err, "an unknown field was let pass")
 			continue
 		}
 		require.NoError(t, err, name)
-		assert.Empty(t, cmp.Diff(c, back, protocmp.Transform()), name)
+		assert.Empty(t, cmp.Diff(c, decoded, protocmp.Transform()), name)
 	}
 	_, err := Encode(opaqueCommand("\xff"), Key{}, [8]byte{}, false)
 	assert.Error(t, err, "a string that is not UTF-8 was encoded")
 }
 
 func FuzzParseIssueOpaque(f *testing.F) {
-	whole, err := Encode(opaqueCommand("subject"), Key{}, [8]byte{}, false)
+	encoding, err := Encode(opaqueCommand("subject"), Key{}, [8]byte{}, false)
 	require.NoError(f, err)
-	f.Add(whole[envelopeSize:])
-	f.Add(append(whole[envelopeSize:], whole[envelopeSize:]...))
+	f.Add(encoding[envelopeSize:])
+	f.Add(append(encoding[envelopeSize:], encoding[envelopeSize:]...))
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		got := parseIssueOpaque(raw)
 		if got == nil {

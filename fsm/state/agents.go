@@ -109,13 +109,13 @@ func (b *Batch) indexAgent(old, next *Client) {
 			b.set([]byte(key), nil, nil)
 		}
 	}
-	was, at := childExpiry(old), childExpiry(next)
-	if at == was {
+	oldExpiry, at := childExpiry(old), childExpiry(next)
+	if at == oldExpiry {
 		return
 	}
 	// The end may be years away. Without this deletion, each replaced child would leave a row until then.
-	if was != math.MaxInt64 && b.Counters().Level >= cancelExpiryLevel {
-		b.delete(expiryKey(ExpiryMinute(was), storage.Key(tableClients, old.GetTenant(), old.GetId())))
+	if oldExpiry != math.MaxInt64 && b.Counters().Level >= cancelExpiryLevel {
+		b.delete(expiryKey(ExpiryMinute(oldExpiry), storage.Key(tableClients, old.GetTenant(), old.GetId())))
 	}
 	if at != math.MaxInt64 {
 		b.queueExpiry(at, storage.Key(tableClients, next.GetTenant(), next.GetId()))

@@ -302,8 +302,8 @@ func (v *View) KeysAt(manager uint64, tenant string, limit int) ([]KeyRef, error
 	}
 	if manager != 0 {
 		uses, err := v.KeyManagerUses(manager, UseKey, tenant, limit)
-		for _, one := range uses {
-			add(one.Target)
+		for _, use := range uses {
+			add(use.Target)
 		}
 		return out, err
 	}

@@ -71,7 +71,7 @@ func (v *View) IssuerOwners(issuer string, fn func(tenant, name string) bool) {
 	prefix := storage.Key(tableKeyManagersByIssuer, issuer)
 	it.SeekPrefix(prefix)
 	for key, name, ok := it.Next(); ok; key, name, ok = it.Next() {
-		if tenant, _, whole := storage.CutString(key[len(prefix):]); whole && !fn(tenant, name.(string)) {
+		if tenant, _, isComplete := storage.CutString(key[len(prefix):]); isComplete && !fn(tenant, name.(string)) {
 			return
 		}
 	}
@@ -80,9 +80,9 @@ func (v *View) IssuerOwners(issuer string, fn func(tenant, name string) bool) {
 // KeyManagerOf returns the key manager for an iss value, searching the tenant's own and then the global key
 // managers.
 func (v *View) KeyManagerOf(tenant, issuer string) (*KeyManager, bool) {
-	for _, of := range [...]string{tenant, GlobalTenant} {
-		m, ok := getRecord[*KeyManager](v, storage.Key(tableKeyManagers, of, v.IssuerOwner(of, issuer)))
-		if ok && (of == tenant || m.GetGlobal()) {
+	for _, owner := range [...]string{tenant, GlobalTenant} {
+		m, ok := getRecord[*KeyManager](v, storage.Key(tableKeyManagers, owner, v.IssuerOwner(owner, issuer)))
+		if ok && (owner == tenant || m.GetGlobal()) {
 			return m, true
 		}
 	}
@@ -178,12 +178,12 @@ type KeyManagerUse struct{ Kind, Tenant, Target string }
 // manager. An empty tenant means all tenants.
 func (v *View) KeyManagerUses(id uint64, kind, tenant string, limit int) ([]KeyManagerUse, error) {
 	prefix := storage.Key(tableKeyManagerUses, strconv.FormatUint(id, 10), kind)
-	of := prefix
+	scanPrefix := prefix
 	if tenant != "" {
-		of = storage.AppendString(slices.Clone(prefix), tenant)
+		scanPrefix = storage.AppendString(slices.Clone(prefix), tenant)
 	}
 	var out []KeyManagerUse
-	err := v.db.Scan(of, storage.PrefixEnd(of), func(key, _ []byte) error {
+	err := v.db.Scan(scanPrefix, storage.PrefixEnd(scanPrefix), func(key, _ []byte) error {
 		if len(out) == limit {
 			return storage.ErrStop
 		}

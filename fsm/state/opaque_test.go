@@ -42,13 +42,13 @@ func fullOpaqueToken() *OpaqueToken {
 
 func TestOpaqueTokensAreEncodedAsByTheLibrary(t *testing.T) {
 	t.Parallel()
-	whole := fullOpaqueToken()
-	tokens := []*OpaqueToken{{}, whole}
-	for i := range whole.ProtoReflect().Descriptor().Fields().Len() {
-		f := whole.ProtoReflect().Descriptor().Fields().Get(i)
+	fullToken := fullOpaqueToken()
+	tokens := []*OpaqueToken{{}, fullToken}
+	for i := range fullToken.ProtoReflect().Descriptor().Fields().Len() {
+		f := fullToken.ProtoReflect().Descriptor().Fields().Get(i)
 		without, only := fullOpaqueToken(), &OpaqueToken{}
 		without.ProtoReflect().Clear(f)
-		only.ProtoReflect().Set(f, whole.ProtoReflect().Get(f))
+		only.ProtoReflect().Set(f, fullToken.ProtoReflect().Get(f))
 		tokens = append(tokens, without, only)
 	}
 	for _, token := range tokens {
@@ -56,19 +56,19 @@ func TestOpaqueTokensAreEncodedAsByTheLibrary(t *testing.T) {
 		got, ok := AppendOpaque([]byte("before"), token)
 		require.True(t, ok, "%v %x", token, got)
 		require.True(t, bytes.Equal(got, append([]byte("before"), want...)), "%v %x %x", token, got, want)
-		back := &OpaqueToken{}
-		require.True(t, ParseOpaque(want, back), "%x %v", want, back)
-		require.Empty(t, cmp.Diff(token, back, protocmp.Transform()))
+		decoded := &OpaqueToken{}
+		require.True(t, ParseOpaque(want, decoded), "%x %v", want, decoded)
+		require.Empty(t, cmp.Diff(token, decoded, protocmp.Transform()))
 	}
 }
 
 func TestOpaqueTokensThatAreForTheLibraryAreLeftToIt(t *testing.T) {
 	t.Parallel()
-	strange := protowire.AppendVarint(protowire.AppendTag(nil, 99, protowire.VarintType), 1)
-	with := fullOpaqueToken()
-	with.ProtoReflect().SetUnknown(strange)
+	unknownField := protowire.AppendVarint(protowire.AppendTag(nil, 99, protowire.VarintType), 1)
+	extended := fullOpaqueToken()
+	extended.ProtoReflect().SetUnknown(unknownField)
 	for name, token := range map[string]*OpaqueToken{
-		"an unknown field":              with,
+		"an unknown field":              extended,
 		"a string that is not UTF-8":    {Subject: "\xff"},
 		"an audience that is not UTF-8": {Audience: []string{"a", "\xff"}},
 	} {
@@ -76,7 +76,7 @@ func TestOpaqueTokensThatAreForTheLibraryAreLeftToIt(t *testing.T) {
 		assert.False(t, ok, "%s was encoded by hand", name)
 	}
 	for name, raw := range map[string][]byte{
-		"an unknown field":             append(encode(fullOpaqueToken()), strange...),
+		"an unknown field":             append(encode(fullOpaqueToken()), unknownField...),
 		"a string that is not UTF-8":   protowire.AppendString(protowire.AppendTag(nil, opaqueSubject, protowire.BytesType), "\xff"),
 		"a field of another wire type": protowire.AppendVarint(protowire.AppendTag(nil, opaqueSubject, protowire.VarintType), 1),
 		"a fixed number":               protowire.AppendFixed64(protowire.AppendTag(nil, opaqueEpoch, protowire.Fixed64Type), 1),
@@ -98,8 +98,8 @@ func FuzzParseOpaque(f *testing.F) {
 		err := proto.Unmarshal(raw, want)
 		require.NoError(t, err, "%x", raw)
 		assert.Empty(t, cmp.Diff(want, got, protocmp.Transform()), "%x", raw)
-		if again, ok := AppendOpaque(nil, got); !ok || !bytes.Equal(again, encode(want)) {
-			t.Errorf("%v: %x by hand, %x by the library (%v)", got, again, encode(want), ok)
-		}
+		encoding, ok := AppendOpaque(nil, got)
+		assert.True(t, ok, "%v must be encoded by hand", got)
+		assert.Equal(t, string(encode(want)), string(encoding))
 	})
 }

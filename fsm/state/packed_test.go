@@ -1,7 +1,6 @@
 package state
 
 import (
-	"bytes"
 	"fmt"
 	"strings"
 	"testing"
@@ -55,8 +54,9 @@ func FuzzPackClient(f *testing.F) {
 		row, err := appendRow(nil, key, record)
 		decodes := proto.Unmarshal(record, &Client{})
 		require.Equal(t, decodes == nil, err == nil, "packing says %v, the decoder %v", err, decodes)
-		if err == nil && (!bytes.Equal(unpackClient(nil, string(row)), record) || clientName(string(row)).ID != id) {
-			t.Errorf("%q comes back as %q", record, unpackClient(nil, string(row)))
+		if err == nil {
+			assert.Equal(t, string(record), string(unpackClient(nil, string(row))))
+			assert.Equal(t, id, clientName(string(row)).ID)
 		}
 	})
 }

@@ -208,18 +208,18 @@ func (r Rules) CheckWrite(record proto.Message) error {
 
 func (r Rules) findMissing(tenant *Tenant, references, excused []reference) error {
 	found := &MissingError{}
-	for _, one := range references {
-		for _, name := range one.names {
-			ref := Ref{one.kind, name}
+	for _, reference := range references {
+		for _, name := range reference.names {
+			ref := Ref{reference.kind, name}
 			if len(found.Missing) == maxReported || r.has(ref) || slices.Contains(found.Missing, ref) {
 				continue
 			}
-			needsRecord := ref.Kind != RefScope || one.field == "includes" || !r.v.AllowsUnregistered(tenant, name)
+			needsRecord := ref.Kind != RefScope || reference.field == "includes" || !r.v.AllowsUnregistered(tenant, name)
 			if !needsRecord || refersTo(excused, ref) {
 				continue
 			}
 			if found.Missing = append(found.Missing, ref); found.Field == "" {
-				found.Field = one.field
+				found.Field = reference.field
 			}
 		}
 	}

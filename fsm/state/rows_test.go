@@ -80,9 +80,9 @@ func checkTreeShape(t *testing.T, what string, n *node, want int) {
 	}
 }
 
-// TestRowsAgainstAModel inserts and removes rows in random, ascending and descending order, singly and in
+// TestRowsFollowAModel inserts and removes rows in random, ascending and descending order, singly and in
 // batches. Earlier versions of the tree must not change.
-func TestRowsAgainstAModel(t *testing.T) {
+func TestRowsFollowAModel(t *testing.T) {
 	t.Parallel()
 	type version struct {
 		tree rows
@@ -149,7 +149,7 @@ func TestRowsInOrderFillTheirNodes(t *testing.T) {
 	assert.Equal(t, n/fanout, leaves, "%d", n)
 }
 
-func TestRowsFromAndPrefix(t *testing.T) {
+func TestRowsAreScannedFromAKeyWithinAPrefix(t *testing.T) {
 	t.Parallel()
 	var tree rows
 	for _, key := range []string{"a", "ab", "abc", "b", "ba", "c"} {
@@ -175,9 +175,9 @@ func TestRowsFromAndPrefix(t *testing.T) {
 	assert.False(t, ok, "an empty tree holds a row")
 }
 
-// TestTheRowBehind checks that the next key is found across leaf boundaries, whether or not the previous key
-// exists.
-func TestTheRowBehind(t *testing.T) {
+// TestTheNextRowIsFoundAcrossLeaves checks that the next key is found across leaf boundaries, whether or not the
+// previous key exists.
+func TestTheNextRowIsFoundAcrossLeaves(t *testing.T) {
 	t.Parallel()
 	for mask := range 4 { // selects which keys of each pair exist
 		var tree rows
@@ -193,9 +193,9 @@ func TestTheRowBehind(t *testing.T) {
 			first, next := fmt.Appendf(nil, "%05da", i), fmt.Appendf(nil, "%05db", i)
 			leaf, at, found := tree.findLeaf(first)
 			got, ok := tree.getAdjacent(leaf, at, found, next)
-			want, there := tree.get(next)
-			if ok != there || ok && got != want {
-				t.Fatalf("mask %d, pair %d: found %v, want %v", mask, i, ok, there)
+			want, exists := tree.get(next)
+			if ok != exists || ok && got != want {
+				t.Fatalf("mask %d, pair %d: found %v, want %v", mask, i, ok, exists)
 			}
 		}
 	}
@@ -244,9 +244,9 @@ func TestClientsThatShareASlotTakeTurns(t *testing.T) {
 	assert.Same(t, again, first, "a client that was just decoded is decoded again")
 }
 
-// TestCheckMemoryFindsRowsThatPart checks that every kind of mismatch between the encoded rows in memory and
+// TestCheckMemoryFindsDifferingRows checks that every kind of mismatch between the encoded rows in memory and
 // the store is reported.
-func TestCheckMemoryFindsRowsThatPart(t *testing.T) {
+func TestCheckMemoryFindsDifferingRows(t *testing.T) {
 	t.Parallel()
 	put := func(t rows, o *owner, key, value string) rows {
 		return t.put(o, []byte(key), makeRow([]byte(key), []byte(value)))
@@ -268,9 +268,9 @@ func TestCheckMemoryFindsRowsThatPart(t *testing.T) {
 	assert.NoError(t, store.checkEqual(store))
 }
 
-// TestChangedRows checks that the diff of two versions reports every new or changed row with the prefix, and
-// skips most of a large tree.
-func TestChangedRows(t *testing.T) {
+// TestADiffReportsEveryChangedRow checks that the diff of two versions reports every new or changed row with the
+// prefix, and skips most of a large tree.
+func TestADiffReportsEveryChangedRow(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(rt *rapid.T) {
 		key := func(n int) []byte { return fmt.Appendf(nil, "%c%04d", 'a'+n%3, n) }
@@ -298,17 +298,17 @@ func TestChangedRows(t *testing.T) {
 		old := change(full, rapid.IntRange(0, 20).Draw(rt, "before"), "before")
 		now := change(old, rapid.IntRange(0, 20).Draw(rt, "after"), "after")
 		for _, prefix := range []string{"a", "b", "c", "d", ""} {
-			told := map[string]bool{}
-			now.scanChanged(old, []byte(prefix), func(row string) { told[row] = true })
+			reported := map[string]bool{}
+			now.scanChanged(old, []byte(prefix), func(row string) { reported[row] = true })
 			now.scanPrefix([]byte(prefix), func(row string) bool {
-				if was, ok := old.get([]byte(rowKey(row))); (!ok || was != row) && !told[row] {
-					rt.Fatalf("the row of %q is not told", rowKey(row))
+				if oldRow, ok := old.get([]byte(rowKey(row))); (!ok || oldRow != row) && !reported[row] {
+					rt.Fatalf("the row of %q is not reported", rowKey(row))
 				}
 				return true
 			})
-			for row := range told {
+			for row := range reported {
 				if at, ok := now.get([]byte(rowKey(row))); !ok || at != row || !strings.HasPrefix(row, prefix) {
-					rt.Fatalf("the row of %q is told and is not there", rowKey(row))
+					rt.Fatalf("the row of %q is reported, but does not exist", rowKey(row))
 				}
 			}
 		}

@@ -66,13 +66,13 @@ func (v *View) HoldsRole(user *User, role string) bool {
 	if !slices.Contains(user.GetRoles(), role) {
 		return false
 	}
-	gave := func(rule *MappingRule) bool { return rule.GetRole() == role }
-	if !slices.Contains(user.GetMappedRoles(), role) || !slices.ContainsFunc(user.GetMappedBy(), gave) {
+	givesRole := func(rule *MappingRule) bool { return rule.GetRole() == role }
+	if !slices.Contains(user.GetMappedRoles(), role) || !slices.ContainsFunc(user.GetMappedBy(), givesRole) {
 		return true
 	}
 	return slices.ContainsFunc(v.roleMappingOf(user), func(m *ClaimMapping) bool {
 		return m.GetLocal() == role && slices.ContainsFunc(user.GetMappedBy(), func(rule *MappingRule) bool {
-			return gave(rule) && rule.GetRemote() == m.GetRemote()
+			return givesRole(rule) && rule.GetRemote() == m.GetRemote()
 		})
 	})
 }

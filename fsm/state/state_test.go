@@ -99,7 +99,7 @@ func TestTheChainTellsChangesApart(t *testing.T) {
 	}
 }
 
-func TestPagesOfClients(t *testing.T) {
+func TestClientsAreListedInPages(t *testing.T) {
 	t.Parallel()
 	v := mustCommit(t, load(t, open(t)), func(b *Batch) {
 		for _, id := range []string{"b", "a", "aa", "c", "ba"} {
@@ -126,7 +126,7 @@ func TestPagesOfClients(t *testing.T) {
 	assert.Empty(t, v.ListClients("none", "", 9), "of another tenant")
 }
 
-func TestMinuteIsTheFirstThatIsWholeBehind(t *testing.T) {
+func TestExpiryMinuteRoundsUp(t *testing.T) {
 	t.Parallel()
 	for seconds, want := range map[int64]uint64{-1: 0, 0: 0, 1: 1, 59: 1, 60: 1, 61: 2, 1<<63 - 1: (1<<63 - 1 + 59) / 60} {
 		assert.Equal(t, want, ExpiryMinute(seconds), "%d", seconds)
@@ -136,7 +136,7 @@ func TestMinuteIsTheFirstThatIsWholeBehind(t *testing.T) {
 	}
 }
 
-func TestFreshness(t *testing.T) {
+func TestFreshnessKindsAreDistinct(t *testing.T) {
 	t.Parallel()
 	since, ok := Monotonic(7).MinHead()
 	require.True(t, ok)

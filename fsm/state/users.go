@@ -119,7 +119,7 @@ func (v *View) LockedAccounts(tenant, class string, now int64, fn func(account s
 	prefix := storage.Key(tableAttempts, tenant)
 	return v.db.Scan(prefix, storage.PrefixEnd(prefix), func(key, value []byte) error {
 		account, rest, _ := storage.CutString(key[len(prefix):])
-		if of, _, _ := storage.CutString(rest); of != class {
+		if rowClass, _, _ := storage.CutString(rest); rowClass != class {
 			return nil
 		}
 		a := &Attempts{}

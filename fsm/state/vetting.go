@@ -113,8 +113,8 @@ func (c *Client) IsWiderThan(old *Client) bool {
 		switch {
 		case kind != FieldAccess && f.Name() != "resources":
 		case f.IsList():
-			had := old.StringList(f)
-			wider = wider || slices.ContainsFunc(c.StringList(f), func(item string) bool { return !slices.Contains(had, item) })
+			oldItems := old.StringList(f)
+			wider = wider || slices.ContainsFunc(c.StringList(f), func(item string) bool { return !slices.Contains(oldItems, item) })
 		default:
 			wider = wider || !now.Get(f).Equal(before.Get(f))
 		}

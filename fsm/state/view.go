@@ -376,11 +376,11 @@ func (v *View) OpaqueToken(minute uint64, hash [32]byte) (*OpaqueToken, error) {
 
 // DueMinute returns the earliest expiry time of any row or opaque token, in minutes since the Unix epoch. The
 // bool is false if nothing is scheduled to expire.
-func (v *View) DueMinute() (minute uint64, any bool, err error) {
+func (v *View) DueMinute() (minute uint64, found bool, err error) {
 	for _, table := range []byte{tableExpiry, tableOpaque} {
 		err = v.db.Scan([]byte{table}, []byte{table + 1}, func(key, _ []byte) error {
-			if m, _, ok := storage.CutUint64(key[1:]); ok && (!any || m < minute) {
-				minute, any = m, true
+			if m, _, ok := storage.CutUint64(key[1:]); ok && (!found || m < minute) {
+				minute, found = m, true
 			}
 			return storage.ErrStop
 		})
@@ -388,7 +388,7 @@ func (v *View) DueMinute() (minute uint64, any bool, err error) {
 			return 0, false, err
 		}
 	}
-	return minute, any, nil
+	return minute, found, nil
 }
 
 // Position describes how far a store has applied the Raft log, and for which cluster.

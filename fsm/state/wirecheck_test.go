@@ -19,14 +19,14 @@ func sampleClient() *Client {
 // TestARowThatCantBeDecodedIsFoundAtStart checks that the startup check detects an invalid row without
 // decoding it.
 func TestARowThatCantBeDecodedIsFoundAtStart(t *testing.T) {
-	whole := encode(sampleClient())
+	encoding := encode(sampleClient())
 	key := []byte{tableClients}
 	buf := make([]byte, 0, 512)
 	checkRow := func(key, value []byte) error { _, err := appendRow(buf, key, value); return err }
-	assert.NoError(t, checkRow(key, whole), "a whole row")
+	assert.NoError(t, checkRow(key, encoding), "a whole row")
 	for name, raw := range map[string][]byte{
-		"cut short":            whole[:len(whole)-1],
-		"not UTF-8":            []byte(strings.Replace(string(whole), "Käufer", "K\xffufer", 1)),
+		"cut short":            encoding[:len(encoding)-1],
+		"not UTF-8":            []byte(strings.Replace(string(encoding), "Käufer", "K\xffufer", 1)),
 		"a length beyond it":   {0x0a, 0x7f, 'x'},
 		"a field number of 0":  {0x00, 0x00},
 		"an end without begin": {0x0c},
@@ -35,7 +35,7 @@ func TestARowThatCantBeDecodedIsFoundAtStart(t *testing.T) {
 		assert.Error(t, checkRow(key, raw), "%s: taken for a client", name)
 		assert.Error(t, proto.Unmarshal(raw, &Client{}), "%s: can be decoded, so the row of this test is wrong", name)
 	}
-	assert.Zero(t, testing.AllocsPerRun(100, func() { _ = checkRow(key, whole) }))
+	assert.Zero(t, testing.AllocsPerRun(100, func() { _ = checkRow(key, encoding) }))
 }
 
 // FuzzCheckMessage checks that a message passes the check if and only if it can be decoded.

@@ -173,8 +173,8 @@ func linksBetween(from, to []*member) (links []link) {
 	return links
 }
 
-func (r *round) disturb(ctx context.Context, f fault, how *rule) bool {
-	end := r.network.apply(how)
+func (r *round) disturb(ctx context.Context, f fault, linkRule *rule) bool {
+	end := r.network.apply(linkRule)
 	sleep(ctx, f.duration())
 	return end()
 }

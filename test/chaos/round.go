@@ -226,8 +226,8 @@ func (r *round) presentNodes() []*member {
 }
 
 // pickNodeExcept returns a random node. It prefers nodes whose process runs.
-func (r *round) pickNodeExcept(not *member) *member {
-	others := slices.DeleteFunc(r.presentNodes(), func(m *member) bool { return m == not })
+func (r *round) pickNodeExcept(exception *member) *member {
+	others := slices.DeleteFunc(r.presentNodes(), func(m *member) bool { return m == exception })
 	if running := slices.DeleteFunc(slices.Clone(others), func(m *member) bool { return m.running() == nil }); len(running) > 0 {
 		others = running
 	}

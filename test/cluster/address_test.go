@@ -37,9 +37,9 @@ func awaitAddresses(c *testcluster.Cluster) {
 	}
 }
 
-// TestAtTheAddressOfADeadNode starts n2 at the address of the dead n3. The two running nodes must form a
+// TestANodeMayTakeADeadNodesAddress starts n2 at the address of the dead n3. The two running nodes must form a
 // quorum, and n3 must be removable.
-func TestAtTheAddressOfADeadNode(t *testing.T) {
+func TestANodeMayTakeADeadNodesAddress(t *testing.T) {
 	skipIfRaceDetector(t)
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
@@ -96,15 +96,15 @@ func TestAddressesChangeAtOnce(t *testing.T) {
 	}
 }
 
-// TestWrongAdvertisedAddress starts a node once with a wrong address. The node must say what is wrong,
+// TestWrongAdvertisedAddressIsExplained starts a node once with a wrong address. The node must say what is wrong,
 // and come back with the right address.
-func TestWrongAdvertisedAddress(t *testing.T) {
+func TestWrongAdvertisedAddressIsExplained(t *testing.T) {
 	skipIfRaceDetector(t)
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.Start(t, 3)
 		n := c.Followers()[0]
-		right := n.ClusterAddr()
+		realAddr := n.ClusterAddr()
 		n.Stop()
 		require.NoError(t, n.TryRestartWith(func(cfg *cluster.Config) {
 			cfg.BindAddr = anyPort
@@ -114,7 +114,7 @@ func TestWrongAdvertisedAddress(t *testing.T) {
 			return strings.Contains(n.Status().Reason, "at its advertised address 127.0.0.1:1")
 		})
 		n.Stop()
-		restartAt(t, n, right)
+		restartAt(t, n, realAddr)
 		awaitAddresses(c)
 		c.AwaitVoters(3)
 	})
@@ -149,9 +149,9 @@ func startCopy(t *testing.T, c *testcluster.Cluster, n *testcluster.Node, dir st
 	return second
 }
 
-// TestCopyOfARunningNode checks that a copy stops, that both processes say why, and that the original
+// TestCopyOfARunningNodeStops checks that a copy stops, that both processes say why, and that the original
 // keeps its place.
-func TestCopyOfARunningNode(t *testing.T) {
+func TestCopyOfARunningNodeStops(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.Start(t, 3)
@@ -192,9 +192,9 @@ func TestTheOriginalIsTakenBack(t *testing.T) {
 	})
 }
 
-// TestSilentDNS kills the leader while DNS does not answer. The others must elect a leader, and the
+// TestElectionsWorkWithoutDNS kills the leader while DNS does not answer. The others must elect a leader, and the
 // old leader must come back without DNS.
-func TestSilentDNS(t *testing.T) {
+func TestElectionsWorkWithoutDNS(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		var silent atomic.Bool

@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/cluster"
@@ -36,18 +37,18 @@ type thief struct {
 
 func startWithThief(t *testing.T) (*testcluster.Cluster, *thief) {
 	t.Helper()
-	var who thief
+	var attacker thief
 	return testcluster.StartWith(t, 3, testcluster.Options{Change: func(cfg *cluster.Config) {
-		if who.keys == nil {
-			who = thief{cfg.Keyring, cfg.Dial}
+		if attacker.keys == nil {
+			attacker = thief{cfg.Keyring, cfg.Dial}
 		}
-	}}), &who
+	}}), &attacker
 }
 
 // isAccepted copies the certificate of n with a key of its own, signs it with a version of the CA, and connects to n.
-func (who *thief) isAccepted(t *testing.T, n *testcluster.Node, authority *state.ClusterKey) bool {
+func (attacker *thief) isAccepted(t *testing.T, n *testcluster.Node, authority *state.ClusterKey) bool {
 	t.Helper()
-	plain, err := who.keys.Open(fmt.Sprintf("cluster-key/ca/%d", authority.GetVersion()), authority.GetSealed())
+	plain, err := attacker.keys.Open(fmt.Sprintf("cluster-key/ca/%d", authority.GetVersion()), authority.GetSealed())
 	require.NoError(t, err)
 	signer, err := x509.ParsePKCS8PrivateKey(plain)
 	require.NoError(t, err)
@@ -55,7 +56,7 @@ func (who *thief) isAccepted(t *testing.T, n *testcluster.Node, authority *state
 	require.NoError(t, err)
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	require.NoError(t, err)
-	raw, err := who.dial(t.Context(), n.ClusterAddr())
+	raw, err := attacker.dial(t.Context(), n.ClusterAddr())
 	require.NoError(t, err)
 	defer raw.Close()
 	var genuine *x509.Certificate
@@ -88,9 +89,9 @@ func awaitCAStates(c *testcluster.Cluster, want string) {
 func TestTheKeyOfTheCADoesNotMakeAMember(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
-		c, who := startWithThief(t)
+		c, attacker := startWithThief(t)
 		for _, n := range c.Nodes() {
-			if who.isAccepted(t, n, n.LocalView().ClusterKeys("ca")[0]) {
+			if attacker.isAccepted(t, n, n.LocalView().ClusterKeys("ca")[0]) {
 				t.Errorf("%s accepts a member's name and serial number with another key, want a refusal", n.Name)
 			}
 		}
@@ -100,7 +101,7 @@ func TestTheKeyOfTheCADoesNotMakeAMember(t *testing.T) {
 func TestARotationEndsTheOldCA(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
-		c, who := startWithThief(t)
+		c, attacker := startWithThief(t)
 		leader := c.AwaitLeader()
 		var backup bytes.Buffer
 		_, err := leader.Backup(t.Context(), &backup)
@@ -136,9 +137,8 @@ func TestARotationEndsTheOldCA(t *testing.T) {
 		}
 		for _, n := range nodes {
 			require.NoError(t, n.TryRestart())
-			if old, current := who.isAccepted(t, n, authorities[0]), who.isAccepted(t, n, authorities[1]); old || !current {
-				t.Errorf("%s accepts the old CA: %v, and the new one: %v; want only the new one", n.Name, old, current)
-			}
+			assert.False(t, attacker.isAccepted(t, n, authorities[0]), "%s accepts the old CA", n.Name)
+			assert.True(t, attacker.isAccepted(t, n, authorities[1]), "%s refuses the new CA", n.Name)
 			n.Kill()
 		}
 	})

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/test/testutil/testcluster"
@@ -55,9 +57,9 @@ func BenchmarkIssueOpaque(b *testing.B) {
 					reportLatencies(b, took)
 				})
 			}
-			if r, err := n.Propose(context.Background(), &command.DeleteClient{Tenant: tenant, Id: "bench"}); err != nil || r.Err() != nil {
-				b.Fatal(err, r.Err())
-			}
+			r, err := n.Propose(context.Background(), &command.DeleteClient{Tenant: tenant, Id: "bench"})
+			require.NoError(b, err)
+			require.NoError(b, r.Err())
 		}
 	}
 }

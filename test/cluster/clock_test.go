@@ -38,9 +38,9 @@ func assertClusterTime(t *testing.T, n *testcluster.Node) {
 // assertRefuses checks that n serves nothing that depends on the time, and that its reason contains text.
 func assertRefuses(t *testing.T, n *testcluster.Node, text string) {
 	t.Helper()
-	if err := n.CheckReady(); !errors.Is(err, clock.ErrWrong) || !strings.Contains(err.Error(), text) {
-		t.Errorf("%s is ready, or does not say %q: %v", n.Name, text, err)
-	}
+	readyErr := n.CheckReady()
+	assert.ErrorIs(t, readyErr, clock.ErrWrong, n.Name)
+	assert.ErrorContains(t, readyErr, text, n.Name)
 	for _, f := range []state.Freshness{state.Local, state.Linearizable, state.Monotonic(0)} {
 		if _, err := n.View(timeoutContext(t, 10*time.Second), f); err == nil {
 			t.Errorf("%s serves a read of the kind %v", n.Name, f)
@@ -48,32 +48,32 @@ func assertRefuses(t *testing.T, n *testcluster.Node, text string) {
 	}
 }
 
-// TestLeaderWithAClockAhead sets the leader's clock two hours ahead while writes come. The cluster time must
+// TestLeaderWithAClockAheadHandsOver sets the leader's clock two hours ahead while writes come. The cluster time must
 // not follow, and the leader must hand over, also if only one other voter runs.
-func TestLeaderWithAClockAhead(t *testing.T) {
+func TestLeaderWithAClockAheadHandsOver(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"all voters run", "one voter is down"} {
 		t.Run(name, func(t *testing.T) {
 			faketime.Run(t, func(t *testing.T) {
 				var clocks nodeClocks
 				c := testcluster.StartWith(t, 3, testcluster.Options{Now: clocks.now})
-				wrong := c.AwaitLeader()
-				others := without(c.Nodes(), wrong)
+				skewedNode := c.AwaitLeader()
+				others := without(c.Nodes(), skewedNode)
 				if name == "one voter is down" {
 					others[1].Stop()
 					others = others[:1]
 				}
-				clocks.set(wrong.Name, 2*time.Hour)
-				assertRefuses(t, wrong, "ahead of the other voters")
+				clocks.set(skewedNode.Name, 2*time.Hour)
+				assertRefuses(t, skewedNode, "ahead of the other voters")
 				revokeMany(t, others[0], "ahead", 130)
 				assertClusterTime(t, others[0])
 				awaitNewLeader(t, others...)
 				others[0].AwaitReady()
 
-				clocks.set(wrong.Name, 0)
-				wrong.AwaitReady()
-				mustRevoke(t, wrong, "right again")
-				assertClusterTime(t, wrong)
+				clocks.set(skewedNode.Name, 0)
+				skewedNode.AwaitReady()
+				mustRevoke(t, skewedNode, "right again")
+				assertClusterTime(t, skewedNode)
 			})
 		})
 	}
@@ -88,20 +88,20 @@ func without(nodes []*testcluster.Node, n *testcluster.Node) (out []*testcluster
 	return out
 }
 
-// TestNodeWithAWrongClock checks that a voter or non-voter with a wrong clock serves nothing and says why,
+// TestNodeWithAWrongClockServesNothing checks that a voter or non-voter with a wrong clock serves nothing and says why,
 // also after a restart. The other nodes go on.
-func TestNodeWithAWrongClock(t *testing.T) {
+func TestNodeWithAWrongClockServesNothing(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		var clocks nodeClocks
 		c := testcluster.StartWith(t, 3, testcluster.Options{NonVoters: 1, Now: clocks.now})
-		right := c.Nodes()[0]
+		healthyNode := c.Nodes()[0]
 		for _, n := range c.Nodes()[2:] {
 			for offset, text := range map[time.Duration]string{-time.Hour: "behind the other voters", time.Minute: "ahead of the other voters"} {
 				clocks.set(n.Name, offset)
 				c.WaitFor("the verdict of a majority", func() bool { return strings.Contains(n.Status().Reason, text) })
 				assertRefuses(t, n, text)
-				require.NoError(t, right.CheckClock())
+				require.NoError(t, healthyNode.CheckClock())
 				clocks.set(n.Name, 0)
 				n.AwaitReady()
 			}

@@ -39,8 +39,8 @@ func snapshot(t *testing.T, n *testcluster.Node) {
 	}
 }
 
-// TestSnapshotThenCrash checks that entries compacted after a snapshot are durable in the state.
-func TestSnapshotThenCrash(t *testing.T) {
+// TestCompactedEntriesSurviveACrash checks that entries compacted after a snapshot are durable in the state.
+func TestCompactedEntriesSurviveACrash(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.StartWith(t, 1, shortLog)
@@ -59,9 +59,9 @@ func TestSnapshotThenCrash(t *testing.T) {
 	})
 }
 
-// TestCrashBeforeTheSwap crashes after a snapshot is stored but before it replaces the state. The restart
+// TestCrashBeforeTheSwapLosesNoEntry crashes after a snapshot is stored but before it replaces the state. The restart
 // must restore it without losing entries.
-func TestCrashBeforeTheSwap(t *testing.T) {
+func TestCrashBeforeTheSwapLosesNoEntry(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.StartWith(t, 3, shortLog)
@@ -117,8 +117,8 @@ func corruptSnapshots(t *testing.T, n *testcluster.Node, count int) {
 	}
 }
 
-// TestDamagedSnapshot checks that a node never starts with a gap between its state and its log.
-func TestDamagedSnapshot(t *testing.T) {
+// TestDamagedSnapshotNeverLeavesAGap checks that a node never starts with a gap between its state and its log.
+func TestDamagedSnapshotNeverLeavesAGap(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		trailing  uint64
@@ -196,9 +196,9 @@ func TestAllNodesKilledAtOnce(t *testing.T) {
 	})
 }
 
-// TestOneTimeValueOnAllNodes checks that a value is consumed only once across nodes, restarts and snapshot
+// TestAValueIsConsumedOnceAcrossNodes checks that a value is consumed only once across nodes, restarts and snapshot
 // installs (I3).
-func TestOneTimeValueOnAllNodes(t *testing.T) {
+func TestAValueIsConsumedOnceAcrossNodes(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.StartWith(t, 3, shortLog)
@@ -210,21 +210,21 @@ func TestOneTimeValueOnAllNodes(t *testing.T) {
 			return r.Err()
 		}
 		require.NoError(t, use(c.Followers()[0], "t2"))
-		again := func(when string) {
+		again := func(stage string) {
 			t.Helper()
 			for _, n := range c.LiveNodes() {
 				if err := use(n, "t2"); err != command.AlreadyUsed {
-					t.Errorf("I3: used again at %s %s: %v", n.Name, when, err)
+					t.Errorf("I3: used again at %s %s: %v", n.Name, stage, err)
 				}
 			}
 		}
 		again("at once")
-		away := c.Followers()[1]
-		away.Stop()
+		absentNode := c.Followers()[1]
+		absentNode.Stop()
 		revokeMany(t, c.AwaitLeader(), "t2", 10)
 		snapshot(t, c.AwaitLeader())
-		away.Restart()
-		away.AwaitReady()
+		absentNode.Restart()
+		absentNode.AwaitReady()
 		again("after an installed snapshot")
 		for _, n := range c.Nodes() {
 			n.Kill()

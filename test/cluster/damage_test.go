@@ -117,9 +117,9 @@ func TestRepairOfTheOnlyNode(t *testing.T) {
 	})
 }
 
-// TestDataWithoutIdentity checks that old data never gets a new identity, neither by a join nor by
+// TestOldDataNeverGetsANewIdentity checks that old data never gets a new identity, neither by a join nor by
 // another cluster's node.json. Package server tests the same for a bootstrap.
-func TestDataWithoutIdentity(t *testing.T) {
+func TestOldDataNeverGetsANewIdentity(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		n := testcluster.Start(t, 1).Nodes()[0]
@@ -139,9 +139,9 @@ func TestDataWithoutIdentity(t *testing.T) {
 	})
 }
 
-// TestDamagedSnapshotAtTheLeader checks that a node can join although the leader's newest snapshot is
+// TestDamagedSnapshotAtTheLeaderBlocksNoJoin checks that a node can join although the leader's newest snapshot is
 // damaged or missing.
-func TestDamagedSnapshotAtTheLeader(t *testing.T) {
+func TestDamagedSnapshotAtTheLeaderBlocksNoJoin(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		pattern string

@@ -24,11 +24,11 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
-// TestOneWriteFails lets one write fail, and all later writes succeed. The node must stop at once and
+// TestOneFailedWriteStopsTheNode lets one write fail, and all later writes succeed. The node must stop at once and
 // acknowledge nothing more. After a restart, it must have every write that it has acknowledged (I1).
 //
 // It runs on the real clock, because after a failed flush the store pauses while Pebble holds a mutex.
-func TestOneWriteFails(t *testing.T) {
+func TestOneFailedWriteStopsTheNode(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		file  string // "": the log
@@ -80,9 +80,10 @@ func TestOneWriteFails(t *testing.T) {
 	}
 }
 
-// TestPowerFailsOnAllNodes drops a share of each state's unsynced blocks while the stores flush and compact.
-// The log is synced before each answer, so it loses nothing. Every acknowledged write must survive (I1, I4).
-func TestPowerFailsOnAllNodes(t *testing.T) {
+// TestAPowerLossOnAllNodesLosesNoWrite drops a share of each state's unsynced blocks while the stores flush and
+// compact. The log is synced before each answer, so it loses nothing. Every acknowledged write must survive (I1,
+// I4).
+func TestAPowerLossOnAllNodesLosesNoWrite(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		var disks sync.Map
@@ -144,9 +145,9 @@ func writeNoise(t *testing.T, n *testcluster.Node, count int) {
 	}
 }
 
-// TestTheStoreFallsBehind holds all flushes while writes go on. Writes must then fail within their timeout
+// TestWritesTimeOutWhileTheStoreStalls holds all flushes while writes go on. Writes must then fail within their timeout
 // and not pile up, the metric must show the stall, and no acknowledged write may be lost (I1).
-func TestTheStoreFallsBehind(t *testing.T) {
+func TestWritesTimeOutWhileTheStoreStalls(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		flushes := newGate()

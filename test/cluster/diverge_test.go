@@ -36,11 +36,11 @@ func setAsideFolders(t *testing.T, n *testcluster.Node) []string {
 }
 
 // assertRejoins checks that n stops serving, says why, and serves again after a restart.
-func assertRejoins(t *testing.T, n *testcluster.Node, why string) {
+func assertRejoins(t *testing.T, n *testcluster.Node, reason string) {
 	t.Helper()
-	if err := n.AwaitFatal(30 * time.Second); !errors.Is(err, cluster.ErrRejoin) || !strings.Contains(err.Error(), why) {
-		t.Errorf("%s stops with: %v", n.Name, err)
-	}
+	fatalErr := n.AwaitFatal(30 * time.Second)
+	assert.ErrorIs(t, fatalErr, cluster.ErrRejoin, n.Name)
+	assert.ErrorContains(t, fatalErr, reason, n.Name)
 	assertNotServing(t, n)
 	n.Kill()
 	n.Restart()
@@ -61,9 +61,9 @@ func assertNotServing(t *testing.T, n *testcluster.Node) {
 	}
 }
 
-// TestOlderCopyOfAFolder sets n2 back to an older copy, so that n2 and n3 go on without writes that n1
-// has applied. n1 must notice, keep its old data, and end with the cluster's data.
-func TestOlderCopyOfAFolder(t *testing.T) {
+// TestANodeNoticesThatTheClusterLostWrites sets n2 back to an older copy, so that n2 and n3 go on without writes
+// that n1 has applied. n1 must notice, keep its old data, and end with the cluster's data.
+func TestANodeNoticesThatTheClusterLostWrites(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		since    int // writes of n2 and n3 before n1 returns
@@ -113,9 +113,8 @@ func TestOlderCopyOfAFolder(t *testing.T) {
 				kept := setAsideFolders(t, n1)
 				require.Len(t, kept, 1, "set aside")
 				_, backup, err := rescue(t, kept[0])
-				if err != nil || !bytes.Contains(backup, []byte("lost-19")) {
-					t.Errorf("the lost writes cannot be rescued from %s: %v", kept[0], err)
-				}
+				assert.NoError(t, err)
+				assert.True(t, bytes.Contains(backup, []byte("lost-19")), "the backup from %s lacks the lost writes", kept[0])
 			})
 		})
 	}
@@ -164,16 +163,16 @@ func TestTheOddNodeRejoins(t *testing.T) {
 			faketime.Run(t, func(t *testing.T) {
 				spoil := &spoiler{t: t}
 				c := testcluster.StartWith(t, 3, testcluster.Options{BeforeApply: spoil.beforeApply})
-				odd := c.AwaitLeader()
+				outlier := c.AwaitLeader()
 				if role == "follower" {
-					odd = c.Followers()[0]
+					outlier = c.Followers()[0]
 				}
-				spoil.victim.Store(odd.RunningNode())
-				proposeInBackground(odd)
-				assertRejoins(t, odd, "differs from the data of 2 of the 3 voters")
+				spoil.victim.Store(outlier.RunningNode())
+				proposeInBackground(outlier)
+				assertRejoins(t, outlier, "differs from the data of 2 of the 3 voters")
 				c.AwaitVoters(3)
 				c.EqualChecksums()
-				_, ok := odd.LocalView().Tenant("only-here")
+				_, ok := outlier.LocalView().Tenant("only-here")
 				assert.False(t, ok, "the wrong row has survived")
 			})
 		})
@@ -189,8 +188,8 @@ func TestNoMajorityDecides(t *testing.T) {
 		c := testcluster.StartWith(t, 3, testcluster.Options{BeforeApply: spoil.beforeApply})
 		third := c.Followers()[0]
 		third.Stop()
-		odd := c.Followers()[0]
-		spoil.victim.Store(odd.RunningNode())
+		outlier := c.Followers()[0]
+		spoil.victim.Store(outlier.RunningNode())
 		mustRevoke(t, c.AwaitLeader(), "spoil")
 		var doubter *testcluster.Node
 		c.WaitFor("the follower to see the difference", func() bool {
@@ -201,7 +200,7 @@ func TestNoMajorityDecides(t *testing.T) {
 		_, err := os.Stat(filepath.Join(doubter.Dir, "rejoin.json"))
 		assert.Error(t, err, "the follower gives up its data on the word of one node")
 		third.Restart()
-		assertRejoins(t, odd, "differs from the data of 2 of the 3 voters")
+		assertRejoins(t, outlier, "differs from the data of 2 of the 3 voters")
 		c.AwaitVoters(3)
 		c.EqualChecksums()
 	})

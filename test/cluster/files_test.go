@@ -29,7 +29,7 @@ const (
 	notPossible startOutcome = "the file never changes, or is equal on all nodes"
 )
 
-// fileKind is one row of the table in TestEveryKindOfFile.
+// fileKind is one row of the table in TestAStartRepairsOrExplainsEveryDamagedFile.
 type fileKind struct {
 	pattern string // the files that are flipped, cut short or deleted
 	flip    string // the text in which a bit is flipped; "": the 20th byte
@@ -123,9 +123,9 @@ func prepareCopies(t *testing.T, n, other *testcluster.Node) (copies folderCopie
 	return copies
 }
 
-// TestEveryKindOfFile damages each kind of file in each way. The start must refuse with one line
-// whose advice works, or recover by itself. In the end, the node must have the cluster's data (I1, I4).
-func TestEveryKindOfFile(t *testing.T) {
+// TestAStartRepairsOrExplainsEveryDamagedFile damages each kind of file in each way. The start must refuse with
+// one line whose advice works, or recover by itself. In the end, the node must have the cluster's data (I1, I4).
+func TestAStartRepairsOrExplainsEveryDamagedFile(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		const no = notPossible
@@ -143,7 +143,7 @@ func TestEveryKindOfFile(t *testing.T) {
 			{"peers.txt", "127.0.0.1", "peers.txt", recovers, recovers, recovers, no, recovers},
 			{"*", "", ".", no, no, no, recovers, needsOwnDir},
 		}
-		// The damaged node has no vote, so that its old folders cannot disturb elections. TestOlderCopyOfAFolder
+		// The damaged node has no vote, so that its old folders cannot disturb elections. TestANodeNoticesThatTheClusterLostWrites
 		// and TestDamagedFilesNameTheRepair cover voters.
 		c := testcluster.StartWith(t, 1, testcluster.Options{NonVoters: 2, Trailing: 1})
 		leader, n := c.Nodes()[0], c.Nodes()[1]

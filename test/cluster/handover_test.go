@@ -11,9 +11,9 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testcluster"
 )
 
-// TestSlowDiskAtTheLeader checks that a leader whose disk takes a second for each write hands over by
+// TestALeaderWithASlowDiskHandsOver checks that a leader whose disk takes a second for each write hands over by
 // itself.
-func TestSlowDiskAtTheLeader(t *testing.T) {
+func TestALeaderWithASlowDiskHandsOver(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		var disk diskFaults
@@ -32,9 +32,9 @@ func TestSlowDiskAtTheLeader(t *testing.T) {
 	})
 }
 
-// TestNobodyCanConnectToTheLeader blocks connections to the leader, while its own still pass. The
+// TestAnUnreachableLeaderHandsOver blocks connections to the leader, while its own still pass. The
 // leader must hand over by itself.
-func TestNobodyCanConnectToTheLeader(t *testing.T) {
+func TestAnUnreachableLeaderHandsOver(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.Start(t, 3)

@@ -272,15 +272,15 @@ func (h *history) doRandomOp(t *testing.T, c *testcluster.Cluster, client int, r
 // created twice (I3).
 func (h *history) assertWritesKept(t *testing.T, c *testcluster.Cluster) {
 	t.Helper()
-	made := map[string]int{}
+	counts := map[string]int{}
 	for _, o := range h.ops {
 		in := o.Input.(input)
 		if o.Output.(int) != gotDone {
 			continue
 		}
 		if in.op != opRevoke {
-			made[in.key]++
-			assert.LessOrEqual(t, made[in.key], 1, "I3: %s", in.key)
+			counts[in.key]++
+			assert.LessOrEqual(t, counts[in.key], 1, "I3: %s", in.key)
 		}
 		for _, n := range c.LiveNodes() {
 			if in.op != opConsume && h.readOutcome(n.FSM().View(), in.key) != gotFound {

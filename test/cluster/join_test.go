@@ -20,9 +20,9 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testcluster"
 )
 
-// TestNonVoterFirst checks in the log that a new voter joins as a non-voter and is promoted only after
+// TestAVoterJoinsAsANonVoter checks in the log that a new voter joins as a non-voter and is promoted only after
 // staying healthy. It must not affect the quorum before catching up.
-func TestNonVoterFirst(t *testing.T) {
+func TestAVoterJoinsAsANonVoter(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.Start(t, 3)

@@ -17,9 +17,9 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testcluster"
 )
 
-// TestCommittedButLeadershipLost checks that a redemption that the old leader could not confirm is retried
-// with its key at the new leader, and succeeds once.
-func TestCommittedButLeadershipLost(t *testing.T) {
+// TestAnUnconfirmedWriteSucceedsOnceAtTheNextLeader checks that a redemption that the old leader could not confirm
+// is retried with its key at the new leader, and succeeds once.
+func TestAnUnconfirmedWriteSucceedsOnceAtTheNextLeader(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.StartWith(t, 3, testcluster.Options{Write: 15 * time.Second})
@@ -47,9 +47,8 @@ func TestCommittedButLeadershipLost(t *testing.T) {
 		assert.NoError(t, a.r.Err(), "I3")
 		for _, n := range c.LiveNodes() {
 			r, err := n.Propose(timeoutContext(t, 10*time.Second), code)
-			if err != nil || r.Reject != command.AlreadyUsed {
-				t.Errorf("I3: another redemption at %s: %v %v", n.Name, err, r.Reject)
-			}
+			assert.NoError(t, err, n.Name)
+			assert.Equal(t, command.AlreadyUsed, r.Reject, "I3: another redemption at %s", n.Name)
 		}
 		c.EqualChecksums()
 	})
@@ -87,9 +86,9 @@ func proposeInBackground(n *testcluster.Node) {
 	go func() { _, _ = node.Propose(context.Background(), revocation("background")) }()
 }
 
-// TestHungLogStore checks that a leader with a hanging disk stops and is replaced, although its heartbeats
-// continue.
-func TestHungLogStore(t *testing.T) {
+// TestHungLogStoreStopsTheLeader checks that a leader with a hanging disk stops and is replaced, although its
+// heartbeats continue.
+func TestHungLogStoreStopsTheLeader(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		var disk diskFaults
@@ -117,8 +116,9 @@ func TestHungLogStore(t *testing.T) {
 	})
 }
 
-// TestLogStoreError checks that the first disk error stops the leader, so it cannot win the next election.
-func TestLogStoreError(t *testing.T) {
+// TestLogStoreErrorStopsTheLeader checks that the first disk error stops the leader, so it cannot win the next
+// election.
+func TestLogStoreErrorStopsTheLeader(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		var disk diskFaults
@@ -137,9 +137,9 @@ func TestLogStoreError(t *testing.T) {
 	})
 }
 
-// TestTransferBesideStepDown checks that losing the quorum during a transfer leaves no leader that rejects
-// all writes.
-func TestTransferBesideStepDown(t *testing.T) {
+// TestTransferBesideStepDownLeavesNoStuckLeader checks that losing the quorum during a transfer leaves no leader
+// that rejects all writes.
+func TestTransferBesideStepDownLeavesNoStuckLeader(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.StartWith(t, 3, testcluster.Options{Heartbeat: quickHeartbeat})
@@ -185,8 +185,8 @@ func TestHandOverToTheLeaderIsDone(t *testing.T) {
 	})
 }
 
-// TestFlappingLeadership checks that slow leader jobs do not block leadership changes.
-func TestFlappingLeadership(t *testing.T) {
+// TestSlowJobsBlockNoLeaderChange checks that slow leader jobs do not block leadership changes.
+func TestSlowJobsBlockNoLeaderChange(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.StartWith(t, 3, testcluster.Options{Jobs: []cluster.Job{{
@@ -205,8 +205,8 @@ func TestFlappingLeadership(t *testing.T) {
 	})
 }
 
-// TestSnapshotOfAnIdleCluster takes a snapshot when the last entry is a configuration change.
-func TestSnapshotOfAnIdleCluster(t *testing.T) {
+// TestSnapshotOfAnIdleClusterSucceeds takes a snapshot when the last entry is a configuration change.
+func TestSnapshotOfAnIdleClusterSucceeds(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.StartWith(t, 1, testcluster.Options{NonVoters: 1})

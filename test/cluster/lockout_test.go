@@ -30,9 +30,9 @@ func newUserService(t *testing.T, n *testcluster.Node) *identity.Users {
 	return users
 }
 
-// TestLockoutOverAllNodes checks that failed logins add up across nodes, spellings of the name, and leader
+// TestFailedLoginsAddUpAcrossNodes checks that failed logins add up across nodes, spellings of the name, and leader
 // failures.
-func TestLockoutOverAllNodes(t *testing.T) {
+func TestFailedLoginsAddUpAcrossNodes(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.Start(t, 3)
@@ -63,14 +63,14 @@ func TestLockoutOverAllNodes(t *testing.T) {
 				t.Fatalf("%s takes a wrong password", n.Name)
 			}
 		}
-		locked := func(when string) {
+		locked := func(stage string) {
 			t.Helper()
 			for _, n := range c.LiveNodes() {
 				if login(n, "bob", phrase, "") == nil {
-					t.Errorf("%s lets a stranger in %s, after a wrong guess at each node", n.Name, when)
+					t.Errorf("%s lets a stranger in %s, after a wrong guess at each node", n.Name, stage)
 				}
 				if err := login(n, "bob", phrase, "a browser of bob"); err != nil {
-					t.Errorf("%s locks out the browser that its owner is known at %s: %v", n.Name, when, err)
+					t.Errorf("%s locks out the browser that its owner is known at %s: %v", n.Name, stage, err)
 				}
 			}
 		}

@@ -38,7 +38,7 @@ func TestTheLogGoesOnAfterAGap(t *testing.T) {
 	faketime.Run(t, func(t *testing.T) {
 		// The node that is away has no vote, so that no election changes who must send the snapshot.
 		c := testcluster.StartWith(t, 1, testcluster.Options{NonVoters: 2, Trailing: 1})
-		leader, away := c.Nodes()[0], c.Nodes()[1]
+		leader, absentNode := c.Nodes()[0], c.Nodes()[1]
 		backup, _ := mustBackup(t, leader)
 		restore := func() {
 			_, err := leader.Restore(timeoutContext(t, 30*time.Second), bytes.NewReader(backup), member.RestoreOptions{})
@@ -46,19 +46,19 @@ func TestTheLogGoesOnAfterAGap(t *testing.T) {
 		}
 		for round, makeGap := range []func(){func() { snapshot(t, leader) }, restore, func() { snapshot(t, leader) }} {
 			name := fmt.Sprint("gap", round)
-			away.Kill()
-			before := inspectLog(t, away)
+			absentNode.Kill()
+			before := inspectLog(t, absentNode)
 			revokeMany(t, leader, name, 4)
 			makeGap()
-			away.Restart()
-			assertRevokedAt(t, away, name+"-3")
+			absentNode.Restart()
+			assertRevokedAt(t, absentNode, name+"-3")
 			mustRevoke(t, leader, name+" after")
 			c.EqualChecksums()
-			away.Kill()
-			require.Greater(t, inspectLog(t, away).FirstIndex, before.LastIndex+1, "round %d", round)
-			require.NoError(t, os.RemoveAll(filepath.Join(away.Dir, "state"))) // the start must read the snapshot and the log
-			away.Restart()
-			assertRevokedAt(t, away, name+" after")
+			absentNode.Kill()
+			require.Greater(t, inspectLog(t, absentNode).FirstIndex, before.LastIndex+1, "round %d", round)
+			require.NoError(t, os.RemoveAll(filepath.Join(absentNode.Dir, "state"))) // the start must read the snapshot and the log
+			absentNode.Restart()
+			assertRevokedAt(t, absentNode, name+" after")
 		}
 		leader.Kill()
 		leader.Restart()

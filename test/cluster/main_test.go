@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -72,9 +73,8 @@ func proposeWithRetry(t testing.TB, n *testcluster.Node, cmd command.Command) (c
 func mustRevoke(t testing.TB, n *testcluster.Node, target string) command.Result {
 	t.Helper()
 	r, err := proposeWithRetry(t, n, revocation(target))
-	if err != nil || r.Err() != nil {
-		t.Fatalf("revoke %s at %s: %v %v", target, n.Name, err, r.Err())
-	}
+	require.NoError(t, err, "revoke %s at %s", target, n.Name)
+	require.NoError(t, r.Err(), "revoke %s at %s", target, n.Name)
 	return r
 }
 
@@ -127,11 +127,11 @@ func startRead(t testing.TB, n *testcluster.Node) <-chan readResult {
 }
 
 // assertReadBlocked checks that a read does not complete for a while.
-func assertReadBlocked(t testing.TB, got <-chan readResult, why string) {
+func assertReadBlocked(t testing.TB, got <-chan readResult, reason string) {
 	t.Helper()
 	select {
 	case r := <-got:
-		t.Fatalf("a read was answered (error %v) although %s", r.err, why)
+		t.Fatalf("a read was answered (error %v) although %s", r.err, reason)
 	case <-time.After(300 * time.Millisecond):
 	}
 }
@@ -173,15 +173,15 @@ func (g *gate) pass() {
 }
 
 func (g *gate) close() {
-	if was := <-g.shut; was != nil {
-		close(was)
+	if previous := <-g.shut; previous != nil {
+		close(previous)
 	}
 	g.shut <- make(chan struct{})
 }
 
 func (g *gate) open() {
-	if was := <-g.shut; was != nil {
-		close(was)
+	if previous := <-g.shut; previous != nil {
+		close(previous)
 	}
 	g.shut <- nil
 }

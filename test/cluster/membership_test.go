@@ -79,9 +79,9 @@ func assertWritesKept(t *testing.T, c *testcluster.Cluster, acked []string) {
 	}
 }
 
-// TestJoinsUnderLoad adds and removes nodes under load. They join as non-voters and catch up by snapshot.
+// TestJoinsUnderLoadLoseNoWrite adds and removes nodes under load. They join as non-voters and catch up by snapshot.
 // No acknowledged write may be lost.
-func TestJoinsUnderLoad(t *testing.T) {
+func TestJoinsUnderLoadLoseNoWrite(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.StartWith(t, 1, shortLog)
@@ -165,9 +165,9 @@ func TestJoinIsIdempotentForOneKeyPair(t *testing.T) {
 	})
 }
 
-// TestJoinTokenOnce checks that only one of two concurrent joins with a token succeeds, and none after it
+// TestAJoinTokenWorksOnce checks that only one of two concurrent joins with a token succeeds, and none after it
 // expires by the cluster clock.
-func TestJoinTokenOnce(t *testing.T) {
+func TestAJoinTokenWorksOnce(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		var ahead offsetClock
@@ -218,20 +218,20 @@ func (c *offsetClock) add(d time.Duration) {
 	c.by += d
 }
 
-// TestJoinRefusals checks that each join error says how to fix the problem.
-func TestJoinRefusals(t *testing.T) {
+// TestJoinRefusalsSayWhatToDo checks that each join error says how to fix the problem.
+func TestJoinRefusalsSayWhatToDo(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.Start(t, 1)
 		other := testcluster.Start(t, 1)
-		mine, err := ca.ParseJoinToken(c.Nodes()[0].JoinTokenText(false))
+		ownToken, err := ca.ParseJoinToken(c.Nodes()[0].JoinTokenText(false))
 		require.NoError(t, err)
-		theirs, err := ca.ParseJoinToken(other.Nodes()[0].JoinTokenText(false))
+		foreignToken, err := ca.ParseJoinToken(other.Nodes()[0].JoinTokenText(false))
 		require.NoError(t, err)
-		unknown := mine
-		unknown.Secret = theirs.Secret
-		elsewhere := theirs
-		elsewhere.Addr = mine.Addr
+		unknown := ownToken
+		unknown.Secret = foreignToken.Secret
+		elsewhere := foreignToken
+		elsewhere.Addr = ownToken.Addr
 		for name, test := range map[string]struct {
 			token ca.JoinToken
 			node  string
@@ -239,31 +239,31 @@ func TestJoinRefusals(t *testing.T) {
 		}{
 			"a secret of another cluster": {unknown, "r1", "unknown to this cluster"},
 			"a token of another cluster":  {elsewhere, "r2", "fingerprint"},
-			"a node id that a member has": {mine, "n1", `"n1" is taken`},
+			"a node id that a member has": {ownToken, "n1", `"n1" is taken`},
 		} {
 			_, err := c.TryJoin(test.node, test.token.Encode(), nil)
 			assert.ErrorContains(t, err, test.want, name)
 		}
-		wrong, err := seal.NewKeyring(seal.GenerateKey())
+		wrongKeys, err := seal.NewKeyring(seal.GenerateKey())
 		require.NoError(t, err)
-		_, err = c.TryJoin("r3", mine.Encode(), func(cfg *cluster.Config) { cfg.Keyring = wrong })
-		assert.ErrorContains(t, err, "the joining node seals under key "+wrong.KeyID()+", this cluster under ", "another sealing key")
+		_, err = c.TryJoin("r3", ownToken.Encode(), func(cfg *cluster.Config) { cfg.Keyring = wrongKeys })
+		assert.ErrorContains(t, err, "the joining node seals under key "+wrongKeys.KeyID()+", this cluster under ", "another sealing key")
 	})
 }
 
-// TestWrongSealingKeyAtStart checks that the error names the key IDs and that no data changes.
-func TestWrongSealingKeyAtStart(t *testing.T) {
+// TestWrongSealingKeyAtStartChangesNothing checks that the error names the key IDs and that no data changes.
+func TestWrongSealingKeyAtStartChangesNothing(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.Start(t, 1)
 		n := c.Nodes()[0]
-		right := n.Keyring()
+		clusterKeys := n.Keyring()
 		n.Stop()
-		wrong, err := seal.NewKeyring(seal.GenerateKey())
+		wrongKeys, err := seal.NewKeyring(seal.GenerateKey())
 		require.NoError(t, err)
-		err = n.TryRestartWith(func(cfg *cluster.Config) { cfg.Keyring = wrong })
+		err = n.TryRestartWith(func(cfg *cluster.Config) { cfg.Keyring = wrongKeys })
 		require.Error(t, err, "it started")
-		for _, id := range append(right.KeyIDs(), wrong.KeyIDs()...) {
+		for _, id := range append(clusterKeys.KeyIDs(), wrongKeys.KeyIDs()...) {
 			assert.ErrorContains(t, err, id, "the error doesn't name key %s", id)
 		}
 		n.Restart()
@@ -275,17 +275,17 @@ func TestWrongSealingKeyAtStart(t *testing.T) {
 // if it missed the removal. It must rejoin from an empty folder.
 func TestRemovedNodeStaysOut(t *testing.T) {
 	t.Parallel()
-	for name, away := range map[string]bool{"it has heard": false, "it was cut off": true} {
+	for name, isCutOff := range map[string]bool{"it has heard": false, "it was cut off": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			faketime.Run(t, func(t *testing.T) {
 				c := testcluster.Start(t, 4)
 				leader, x := c.AwaitLeader(), c.Followers()[0]
-				if away {
+				if isCutOff {
 					c.Net.IsolateNode(x.Name)
 				}
 				require.NoError(t, leader.Remove(timeoutContext(t, 15*time.Second), x.Name, false))
-				if !away {
+				if !isCutOff {
 					select {
 					case <-x.Gone:
 					case <-time.After(5 * time.Second):
@@ -297,7 +297,7 @@ func TestRemovedNodeStaysOut(t *testing.T) {
 				c.Net.HealAll()
 				term := leader.Status().Term
 				err := x.TryRestart()
-				if !away {
+				if !isCutOff {
 					assert.ErrorIs(t, err, cluster.ErrRemoved, "its start with old data")
 				} else {
 					require.NoError(t, err)
@@ -312,7 +312,7 @@ func TestRemovedNodeStaysOut(t *testing.T) {
 				require.NoError(t, err, "joining anew")
 				again.AwaitReady()
 				assertRevokedAt(t, again, "m4")
-				if away { // the old one with the id of a member
+				if isCutOff { // the old one with the id of a member
 					again.Kill()
 					switch err := x.TryRestart(); {
 					case errors.Is(err, cluster.ErrRemoved): // it has learned of its removal and stored that
@@ -327,9 +327,9 @@ func TestRemovedNodeStaysOut(t *testing.T) {
 	}
 }
 
-// TestARemovedNodeKeepsThatItWasTold checks that a partitioned node that learns of its removal from a peer
+// TestARemovedNodeRemembersItsRemoval checks that a partitioned node that learns of its removal from a peer
 // remembers it after a restart, without reaching any peer.
-func TestARemovedNodeKeepsThatItWasTold(t *testing.T) {
+func TestARemovedNodeRemembersItsRemoval(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.Start(t, 4)
@@ -360,9 +360,8 @@ func assertRejectedByAll(t *testing.T, c *testcluster.Cluster, x *testcluster.No
 			ctx, cancel := ctxFor(200 * time.Millisecond)
 			_, err := x.Ask(ctx, n.Name, "anything", nil)
 			cancel()
-			if err == nil || strings.Contains(err.Error(), "unknown to this node") {
-				t.Fatalf("%s answers a removed node: %v", n.Name, err)
-			}
+			require.Error(t, err, "%s answers a removed node", n.Name)
+			require.NotContains(t, err.Error(), "unknown to this node", "%s answers a removed node", n.Name)
 		}
 		require.Error(t, x.CheckReady(), "a removed node calls itself ready")
 	}

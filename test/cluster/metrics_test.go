@@ -64,9 +64,9 @@ func value(t *testing.T, from prometheus.Gatherer, name, label string) float64 {
 	return 0
 }
 
-// TestMetricsOfWrites checks the counters for entries, commands, timed-out writes by outcome, backups and
+// TestMetricsCountWrites checks the counters for entries, commands, timed-out writes by outcome, backups and
 // failed leader jobs.
-func TestMetricsOfWrites(t *testing.T) {
+func TestMetricsCountWrites(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		r := &registries{by: map[string]*prometheus.Registry{}}
@@ -106,8 +106,8 @@ type failingWriter struct{}
 
 func (failingWriter) Write([]byte) (int, error) { return 0, io.ErrClosedPipe }
 
-// TestMetricsOfMembership checks the voter status and voter count metrics. Non-voters must not be counted.
-func TestMetricsOfMembership(t *testing.T) {
+// TestMetricsCountOnlyVoters checks the voter status and voter count metrics. Non-voters must not be counted.
+func TestMetricsCountOnlyVoters(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.StartWith(t, 3, testcluster.Options{NonVoters: 1})
@@ -127,9 +127,7 @@ func TestMetricsOfMembership(t *testing.T) {
 				t.Errorf("%s: term %v", n.Name, got)
 			}
 			leaders += value(t, reg, "keyraft_leader", "")
-			if life := time.Until(n.CertificateExpires()); life < 80*24*time.Hour || life > 91*24*time.Hour {
-				t.Errorf("%s: its certificate ends in %s", n.Name, life)
-			}
+			assert.WithinRange(t, n.CertificateExpires(), time.Now().Add(80*24*time.Hour), time.Now().Add(91*24*time.Hour), n.Name)
 		}
 		assert.EqualValues(t, 1, leaders)
 		var backup bytes.Buffer

@@ -68,8 +68,8 @@ func TestOnlyAMajorityCommits(t *testing.T) {
 	})
 }
 
-// TestFlappingLinks cuts and heals random links while every node takes writes.
-func TestFlappingLinks(t *testing.T) {
+// TestFlappingLinksLoseNoWrite cuts and heals random links while every node takes writes.
+func TestFlappingLinksLoseNoWrite(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.StartWith(t, 3, testcluster.Options{Heartbeat: quickHeartbeat})
@@ -125,8 +125,8 @@ func slowLinks(delay *atomic.Int64) func(*cluster.Config) {
 	}
 }
 
-// TestSlowLinks delays all requests by 50 to 200 ms. TCP turns loss and reordering into such delays.
-func TestSlowLinks(t *testing.T) {
+// TestSlowLinksLoseNoWrite delays all requests by 50 to 200 ms. TCP turns loss and reordering into such delays.
+func TestSlowLinksLoseNoWrite(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		var delay atomic.Int64
@@ -210,8 +210,8 @@ func TestTransferRefusesABadTarget(t *testing.T) {
 	})
 }
 
-// TestRapidRestarts kills a follower again and again, right after its start or a moment later.
-func TestRapidRestarts(t *testing.T) {
+// TestAFollowerSurvivesRapidRestarts kills a follower again and again, right after its start or a moment later.
+func TestAFollowerSurvivesRapidRestarts(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.StartWith(t, 3, testcluster.Options{Trailing: 1})

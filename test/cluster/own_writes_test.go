@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"errors"
 	"fmt"
 	"sync"
 	"testing"
@@ -62,8 +63,7 @@ func TestEveryNodeReadsItsOwnWrites(t *testing.T) {
 			for i := range count {
 				in := input{op: i % 3, key: fmt.Sprint(name, n.Name, "-", i)}
 				r, err := n.Propose(ctx, commandOf(in))
-				if err != nil || r.Err() != nil {
-					t.Errorf("write %s: %v %v", in.key, err, r.Err())
+				if !assert.NoError(t, errors.Join(err, r.Err()), "write %s", in.key) {
 					return
 				}
 				assertReadsOwnWrite(t, n.Node, in, r)

@@ -17,9 +17,9 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testcluster"
 )
 
-// TestWriteAtANodeThatAppliesLate checks that a committed write does not succeed while the node still holds
+// TestAWriteSucceedsOnlyOnceItsNodeAppliedIt checks that a committed write does not succeed while the node still holds
 // the old data. The caller would answer with that data.
-func TestWriteAtANodeThatAppliesLate(t *testing.T) {
+func TestAWriteSucceedsOnlyOnceItsNodeAppliedIt(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		slow := newGate()

@@ -104,11 +104,11 @@ func TestNewLeaderWaitsForItsTermStart(t *testing.T) {
 		mustRevoke(t, c.AwaitLeader(), "k4")
 		require.NoError(t, c.AwaitLeader().TransferLeader(timeoutContext(t, 10*time.Second), "n2"))
 		c.WaitFor("n2 leads", func() bool { return n2.Status().State == "leader" })
-		here, there := startRead(t, n2), startRead(t, c.Nodes()[2])
+		here, ok := startRead(t, n2), startRead(t, c.Nodes()[2])
 		assertReadBlocked(t, here, "the leader's state is behind its log")
-		assertReadBlocked(t, there, "the leader's state is behind its log")
+		assertReadBlocked(t, ok, "the leader's state is behind its log")
 		slow.open()
-		for _, got := range []<-chan readResult{here, there} {
+		for _, got := range []<-chan readResult{here, ok} {
 			r := <-got
 			require.NoError(t, r.err, "I2")
 			assert.True(t, isRevoked(r.view, "k4"), "I2")
@@ -189,9 +189,9 @@ func TestIsolatedLeaderRefuses(t *testing.T) {
 	})
 }
 
-// TestOneWayLoss checks that a leader that can receive but not send steps down, and that a follower that
-// receives nothing does not raise the term.
-func TestOneWayLoss(t *testing.T) {
+// TestOneWayLossDeposesOnlyAMuteLeader checks that a leader that can receive but not send steps down, and that a
+// follower that receives nothing does not raise the term.
+func TestOneWayLossDeposesOnlyAMuteLeader(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.Start(t, 3)

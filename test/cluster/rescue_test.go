@@ -45,8 +45,7 @@ func fileChecksums(t *testing.T, dir string) map[string][32]byte {
 }
 
 // TestOneSurvivorIsRescued recovers a new cluster from one of three data folders, without modifying it.
-// Acknowledged writes in that folder must survive, and the epoch and sequence numbers must increase (R15,
-// I5).
+// Acknowledged writes in that folder must survive, and the epoch and sequence numbers must increase (I5).
 func TestOneSurvivorIsRescued(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
@@ -69,10 +68,10 @@ func TestOneSurvivorIsRescued(t *testing.T) {
 		for _, n := range old.Nodes() {
 			n.Kill() // nothing is flushed
 		}
-		was := fileChecksums(t, survivor.Dir)
+		oldSums := fileChecksums(t, survivor.Dir)
 		got, stream, err := rescue(t, survivor.Dir)
 		require.NoError(t, err)
-		assert.True(t, maps.Equal(was, fileChecksums(t, survivor.Dir)), "the rescue has changed the folder")
+		assert.True(t, maps.Equal(oldSums, fileChecksums(t, survivor.Dir)), "the rescue has changed the folder")
 		assert.GreaterOrEqual(t, got.LastIndex, before.AppliedIndex)
 		assert.NotZero(t, got.LastTerm)
 		assert.Equal(t, before.Head, got.Head)
@@ -134,8 +133,8 @@ func TestTwoRescuesStayApart(t *testing.T) {
 	})
 }
 
-// TestRescueRefuses checks that folders without a valid cluster state are rejected.
-func TestRescueRefuses(t *testing.T) {
+// TestRescueRefusesFoldersWithoutAValidState checks that folders without a valid cluster state are rejected.
+func TestRescueRefusesFoldersWithoutAValidState(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.Start(t, 3)

@@ -36,20 +36,20 @@ func mustBackup(t *testing.T, n *testcluster.Node) ([]byte, fsm.Header) {
 	return out.Bytes(), h
 }
 
-// TestRestoreOfAnOlderBackup checks that a restore gives a new epoch, a higher head and identical nodes. No
-// revocation may be lost, even one acknowledged during the restore (I2, I4, I5).
-func TestRestoreOfAnOlderBackup(t *testing.T) {
+// TestRestoreOfAnOlderBackupLosesNoRevocation checks that a restore gives a new epoch, a higher head and identical
+// nodes. No revocation may be lost, even one acknowledged during the restore (I2, I4, I5).
+func TestRestoreOfAnOlderBackupLosesNoRevocation(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.Start(t, 3)
-		leader, follower, away := c.AwaitLeader(), c.Followers()[0], c.Followers()[1]
+		leader, follower, absentNode := c.AwaitLeader(), c.Followers()[0], c.Followers()[1]
 		mustRevoke(t, follower, "s6-before")
 		old, h := mustBackup(t, follower)
-		if got, _, err := fsm.InspectSnapshot(bytes.NewReader(old)); err != nil || got != h {
-			t.Fatalf("the backup says %+v, Backup said %+v: %v", got, h, err)
-		}
+		header, _, err := fsm.InspectSnapshot(bytes.NewReader(old))
+		require.NoError(t, err)
+		require.Equal(t, h, header, "the header in the backup")
 		head := mustRevoke(t, follower, "s6-after").Head
-		away.Kill() // comes back later, with the old state
+		absentNode.Kill() // comes back later, with the old state
 
 		var acked []string
 		var wg sync.WaitGroup
@@ -78,8 +78,8 @@ func TestRestoreOfAnOlderBackup(t *testing.T) {
 		require.NoError(t, err, "restore")
 		assert.Equal(t, h.Epoch+1, got.Epoch, "%d %d", h.Epoch, head)
 		assert.Greater(t, got.Head, head+fsm.HeadMargin/2)
-		away.Restart()
-		away.AwaitReady()
+		absentNode.Restart()
+		absentNode.AwaitReady()
 		for _, n := range c.LiveNodes() {
 			for _, id := range append(acked, "s6-before", "s6-after") {
 				assertRevokedAt(t, n, id)
@@ -88,7 +88,7 @@ func TestRestoreOfAnOlderBackup(t *testing.T) {
 				t.Errorf("%s is at epoch %d, want %d", n.Name, e, got.Epoch)
 			}
 		}
-		next := mustRevoke(t, away, "s6-later")
+		next := mustRevoke(t, absentNode, "s6-later")
 		assert.Greater(t, next.Seq, got.Head, "I5")
 		assert.Equal(t, got.Epoch, next.Epoch, "I5")
 		c.EqualChecksums()
@@ -160,8 +160,8 @@ func flipBit(b []byte) []byte {
 	return out
 }
 
-// TestBackupBesideWrites checks that a backup taken during writes has a header consistent with its rows.
-func TestBackupBesideWrites(t *testing.T) {
+// TestBackupBesideWritesIsConsistent checks that a backup taken during writes has a header consistent with its rows.
+func TestBackupBesideWritesIsConsistent(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.Start(t, 1)
@@ -177,9 +177,9 @@ func TestBackupBesideWrites(t *testing.T) {
 	})
 }
 
-// TestShorterSnapshotThanTheLog sends a deposed leader a snapshot shorter than its log. Plain raft would
-// resend it forever. The node must stop and recover on restart.
-func TestShorterSnapshotThanTheLog(t *testing.T) {
+// TestANodeRecoversFromASnapshotShorterThanItsLog sends a deposed leader a snapshot shorter than its log. Plain
+// raft would resend it forever. The node must stop and recover on restart.
+func TestANodeRecoversFromASnapshotShorterThanItsLog(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		// The old leader must keep its lease until it has appended its own entries.
@@ -218,9 +218,9 @@ func TestShorterSnapshotThanTheLog(t *testing.T) {
 	})
 }
 
-// TestRestoreThatLostItsMajority partitions the leader during a restore. The restore must not report
+// TestRestoreThatLostItsMajorityFails partitions the leader during a restore. The restore must not report
 // success, and the others keep the old state. The isolated node must stop with a clear error.
-func TestRestoreThatLostItsMajority(t *testing.T) {
+func TestRestoreThatLostItsMajorityFails(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		var c *testcluster.Cluster
@@ -310,8 +310,8 @@ func TestARestoreNeedsItsSafetyBackup(t *testing.T) {
 		leader, follower := c.AwaitLeader(), c.Followers()[0]
 		old, taken := mustBackup(t, follower)
 		head := mustRevoke(t, follower, "later").Head
-		restore := func(how member.RestoreOptions) (member.RestoreResult, error) {
-			return follower.Restore(timeoutContext(t, time.Minute), bytes.NewReader(old), how)
+		restore := func(opts member.RestoreOptions) (member.RestoreResult, error) {
+			return follower.Restore(timeoutContext(t, time.Minute), bytes.NewReader(old), opts)
 		}
 		dir := filepath.Join(leader.Dir, "safety-backups")
 		require.NoError(t, os.WriteFile(dir, nil, 0o600)) // a file is in the folder's way

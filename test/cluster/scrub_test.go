@@ -73,11 +73,11 @@ func awaitScrubs(t *testing.T, c *testcluster.Cluster, n *testcluster.Node) {
 }
 
 // assertStopsAndReturns checks that n rejoins by itself, or names a repair that works.
-func assertStopsAndReturns(t *testing.T, c *testcluster.Cluster, n *testcluster.Node, why string) {
+func assertStopsAndReturns(t *testing.T, c *testcluster.Cluster, n *testcluster.Node, reason string) {
 	t.Helper()
 	alone := len(c.Nodes()) == 1
 	err := n.AwaitFatal(scrubPatience)
-	require.ErrorContains(t, err, why, "the node stops with")
+	require.ErrorContains(t, err, reason, "the node stops with")
 	require.NotEqual(t, alone, errors.Is(err, cluster.ErrRejoin), "the node stops with: %v", err)
 	require.Error(t, n.CheckReady(), "the node stops with")
 	n.Kill()
@@ -116,8 +116,8 @@ func TestFilesAreDeletedUnderARunningNode(t *testing.T) {
 	}
 }
 
-// TestAFlipInAColdTable flips a bit in rows that nothing reads. Only the scrub can find it (I4).
-func TestAFlipInAColdTable(t *testing.T) {
+// TestTheScrubFindsAFlipInAColdTable flips a bit in rows that nothing reads. Only the scrub can find it (I4).
+func TestTheScrubFindsAFlipInAColdTable(t *testing.T) {
 	t.Parallel()
 	for others, name := range []string{"the only node", "a node with a peer"} {
 		t.Run(name, func(t *testing.T) {
@@ -170,7 +170,7 @@ func TestRowsThatDifferAreFound(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.StartWith(t, 1, testcluster.Options{NonVoters: 1, Change: scrubOften})
-		leader, odd := c.Nodes()[0], c.Nodes()[1]
+		leader, outlier := c.Nodes()[0], c.Nodes()[1]
 		round := 0
 		writeUntil := func(what string, done func() bool) {
 			c.WaitFor(what, func() bool {
@@ -180,19 +180,19 @@ func TestRowsThatDifferAreFound(t *testing.T) {
 				return done()
 			})
 		}
-		writeUntil("equal checksums", func() bool { return readMetric(t, odd, "keyraft_scrub_comparisons_total") > 0 })
-		odd.Stop()
-		db, err := storage.Open(filepath.Join(odd.Dir, "state", "db-000001"), storage.Options{})
+		writeUntil("equal checksums", func() bool { return readMetric(t, outlier, "keyraft_scrub_comparisons_total") > 0 })
+		outlier.Stop()
+		db, err := storage.Open(filepath.Join(outlier.Dir, "state", "db-000001"), storage.Options{})
 		require.NoError(t, err)
 		b := db.NewBatch()
 		b.Set(storage.Key(0x12, tenant, "mallory"), []byte("admin")) // a user name
 		require.NoError(t, errors.Join(b.Commit(), db.Close()))
-		odd.Restart()
+		outlier.Restart()
 		writeUntil("the odd node to stop", func() bool {
-			err := odd.CheckReady()
+			err := outlier.CheckReady()
 			return err != nil && strings.Contains(err.Error(), "checksum of its rows")
 		})
-		assertRejoins(t, odd, "checksum of its rows")
+		assertRejoins(t, outlier, "checksum of its rows")
 		c.EqualChecksums()
 	})
 }

@@ -15,9 +15,9 @@ import (
 	"github.com/keyraft/keyraft/tokens"
 )
 
-// TestNodeWithoutTheNewSealingKey gives one node a new first sealing key, and rotates a key there. The other
+// TestNodeWithoutTheNewSealingKeyIsNotReady gives one node a new first sealing key, and rotates a key there. The other
 // node must not be ready until it has the new sealing key, too.
-func TestNodeWithoutTheNewSealingKey(t *testing.T) {
+func TestNodeWithoutTheNewSealingKeyIsNotReady(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		old := seal.GenerateKey()

@@ -86,9 +86,9 @@ func awaitRefusal(t *testing.T, c *testcluster.Cluster, n *testcluster.Node, cmd
 	})
 }
 
-// TestOneDiskFills takes the leader's disk through all stages and back. The other nodes must go on, and
+// TestOneFullDiskStopsNoOtherNode takes the leader's disk through all stages and back. The other nodes must go on, and
 // the node must return without a restart (I1, I7).
-func TestOneDiskFills(t *testing.T) {
+func TestOneFullDiskStopsNoOtherNode(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		var disks injectedDisks
@@ -131,9 +131,9 @@ func TestOneDiskFills(t *testing.T) {
 	})
 }
 
-// TestTheMajorityDecides fills the disks that a commit needs. All nodes must then refuse writes, and must
-// keep a leader and their local reads, which JWTs need.
-func TestTheMajorityDecides(t *testing.T) {
+// TestAMajorityOfFullDisksStopsOnlyWrites fills the disks that a commit needs. All nodes must then refuse writes,
+// and must keep a leader and their local reads, which JWTs need.
+func TestAMajorityOfFullDisksStopsOnlyWrites(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		var disks injectedDisks
@@ -176,9 +176,9 @@ func TestTheMajorityDecides(t *testing.T) {
 	})
 }
 
-// TestASnapshotThatDoesNotFit checks that a snapshot never fills the disk, which would stop the node. The
+// TestASnapshotThatDoesNotFitIsRefused checks that a snapshot never fills the disk, which would stop the node. The
 // log then keeps its entries, and the first watermark limits its growth.
-func TestASnapshotThatDoesNotFit(t *testing.T) {
+func TestASnapshotThatDoesNotFitIsRefused(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		var disks injectedDisks

@@ -24,9 +24,9 @@ func leaveTransferStuck(t *testing.T, n *testcluster.Node) {
 	atomic.StoreInt32((*int32)(flag.Addr().UnsafePointer()), 1)
 }
 
-// TestStuckTransfer checks that a leader with a stuck transfer flag stops and is replaced. The flag
+// TestStuckTransferStopsTheLeader checks that a leader with a stuck transfer flag stops and is replaced. The flag
 // is either left from an earlier term or found at the next transfer.
-func TestStuckTransfer(t *testing.T) {
+func TestStuckTransferStopsTheLeader(t *testing.T) {
 	t.Parallel()
 	for name, arrange := range map[string]func(t *testing.T, c *testcluster.Cluster) (stuck *testcluster.Node){
 		"elected with it": func(t *testing.T, c *testcluster.Cluster) *testcluster.Node {

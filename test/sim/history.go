@@ -35,9 +35,9 @@ func (w *world) runHistory(number int) {
 		}
 	})
 	w.logf("=== history %d: %s", number, strings.Join(names, " + "))
-	over := make(chan struct{})
+	done := make(chan struct{})
 	for range callers {
-		h.spawn(func(h *history) { h.sendRequests(over) })
+		h.spawn(func(h *history) { h.sendRequests(done) })
 	}
 	var faults sync.WaitGroup
 	for _, f := range chosen {
@@ -50,7 +50,7 @@ func (w *world) runHistory(number int) {
 	faults.Wait()
 	w.logf("--- heal")
 	h.heal()
-	close(over)
+	close(done)
 	h.pending.Wait()
 	h.settle(number%compareEvery == 0 || number == w.plan.Histories)
 	h.checkTokens(firstToken)
@@ -91,11 +91,11 @@ func (h *history) spawn(act func(*history)) {
 
 func (h *history) pause(low, high time.Duration) { time.Sleep(h.dice.between(low, high)) }
 
-// sendRequests sends random requests until over is closed. The pauses grow, so a long history stays cheap.
-func (h *history) sendRequests(over <-chan struct{}) {
+// sendRequests sends random requests until done is closed. The pauses grow, so a long history stays cheap.
+func (h *history) sendRequests(done <-chan struct{}) {
 	for pace := 20 * time.Millisecond; ; pace = min(2*pace, 30*time.Minute) {
 		select {
-		case <-over:
+		case <-done:
 			return
 		case <-time.After(h.dice.between(0, pace)):
 			h.sendRandom(h.anyNode())

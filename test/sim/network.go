@@ -54,9 +54,9 @@ func (n *network) hold(from, to string, passing int) {
 }
 
 // split holds all packets between the two groups of hosts.
-func (n *network) split(these, those []string, passing int) {
-	for _, a := range these {
-		for _, b := range those {
+func (n *network) split(side, otherSide []string, passing int) {
+	for _, a := range side {
+		for _, b := range otherSide {
 			n.hold(a, b, passing)
 			n.hold(b, a, passing)
 		}

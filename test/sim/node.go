@@ -216,12 +216,12 @@ func (p *process) halt(err error) {
 
 // crash ends the process at once. Goroutines cannot be killed, so the process loses its network, and the next
 // process gets a copy of the data folder from this moment.
-func (p *process) crash(why string, powerLoss bool) {
+func (p *process) crash(reason string, powerLoss bool) {
 	if !p.dead.CompareAndSwap(false, true) {
 		return
 	}
 	n := p.node
-	n.world.logf("%s ends: %s", n.name, why)
+	n.world.logf("%s ends: %s", n.name, reason)
 	p.net.disconnect()
 	go func() {
 		awaitQuiet()

@@ -25,12 +25,12 @@ func TestEncodeGolden(t *testing.T) {
 	// Older versions read this format, so it must not change.
 	want := "0101000000030000000000000002000000000000004dffffffffffffffff026e310d31302e302e302e313a383434330d31302e302e302e313a38343434"
 	assert.Equal(t, want, hex.EncodeToString(got), "%x", got)
-	back, err := member.Decode(got)
+	decoded, err := member.Decode(got)
 	require.NoError(t, err)
-	assert.Equal(t, sampleInfo(), back)
+	assert.Equal(t, sampleInfo(), decoded)
 }
 
-func TestEncodeRefuses(t *testing.T) {
+func TestEncodeRefusesInvalidRecords(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
 		name   string
@@ -63,11 +63,11 @@ func TestEncodeRefuses(t *testing.T) {
 }
 
 func FuzzDecode(f *testing.F) {
-	whole, err := sampleInfo().Encode()
+	encoding, err := sampleInfo().Encode()
 	require.NoError(f, err)
-	f.Add(whole)
-	f.Add(whole[:len(whole)-1])
-	f.Add(append(bytes.Clone(whole), 0))
+	f.Add(encoding)
+	f.Add(encoding[:len(encoding)-1])
+	f.Add(append(bytes.Clone(encoding), 0))
 	f.Add([]byte{})
 	f.Add(bytes.Repeat([]byte{0xff}, 199))
 	f.Fuzz(func(t *testing.T, b []byte) {

@@ -24,7 +24,7 @@ func checkSyntax(t *testing.T, o overlay) {
 	}
 }
 
-// TestMutantsStillApply fails when a change of the product moves the place of a mutant, such as those for K1,
+// TestMutantsStillApply fails when a change of the product moves the place of a mutant.
 // Adapt the mutant, and run `make mutants`.
 func TestMutantsStillApply(t *testing.T) {
 	o := overlay{}

@@ -200,7 +200,7 @@ func (n *Node) start(change func(*cluster.Config)) {
 func (n *Node) tryStart(change func(*cluster.Config)) error {
 	fatal := make(chan error, 16)
 	ended := new(atomic.Bool)
-	gone := make(chan struct{})
+	done := make(chan struct{})
 	bind := n.addr
 	if bind == "" {
 		bind = "127.0.0.1:0"
@@ -216,7 +216,7 @@ func (n *Node) tryStart(change func(*cluster.Config)) error {
 				fatal <- err
 			}
 		},
-		Removed: sync.OnceFunc(func() { close(gone) }),
+		Removed: sync.OnceFunc(func() { close(done) }),
 	}
 	if n.c.opts.Gossip {
 		cfg.GossipAddr, cfg.GatewayGossipAddr = "127.0.0.1:0", "127.0.0.1:0"
@@ -256,7 +256,7 @@ func (n *Node) tryStart(change func(*cluster.Config)) error {
 	n.Node = node
 	n.fatal = fatal
 	n.ended = ended
-	n.Gone = gone
+	n.Gone = done
 	n.lifecycleMu.Unlock()
 	n.addr = node.ClusterAddr()
 	n.c.Net.name(n.Name, n.addr)
