@@ -91,7 +91,8 @@ func (n *Node) Restore(ctx context.Context, r io.Reader, opts member.RestoreOpti
 		return member.RestoreResult{}, fmt.Errorf("%w: %v", command.ErrUnavailable, err)
 	}
 	// Always send a first message, so that the leader also validates an empty backup.
-	if err := stream.Send(&peer.Chunk{Foreign: opts.Foreign, KeepRefresh: opts.KeepRefresh, Exact: opts.Exact, DryRun: opts.DryRun}); err != nil {
+	first := &peer.Chunk{Foreign: opts.Foreign, KeepRefresh: opts.KeepRefresh, Exact: opts.Exact, DryRun: opts.DryRun}
+	if err := stream.Send(first); err != nil {
 		return member.RestoreResult{}, fmt.Errorf("%w: %v", command.ErrUnavailable, err)
 	}
 	buf := make([]byte, chunkSize)
@@ -152,12 +153,16 @@ func (s *server) Restore(stream peer.Peer_RestoreServer) error {
 	if !s.node.group.isLeader() {
 		return status.Error(codes.FailedPrecondition, "not the leader")
 	}
-	opts := member.RestoreOptions{Foreign: first.GetForeign(), KeepRefresh: first.GetKeepRefresh(), Exact: first.GetExact(), DryRun: first.GetDryRun()}
+	opts := member.RestoreOptions{
+		Foreign: first.GetForeign(), KeepRefresh: first.GetKeepRefresh(), Exact: first.GetExact(), DryRun: first.GetDryRun(),
+	}
 	got, err := s.node.backups.restoreAsLeader(stream.Context(), &chunkReader{stream: stream, data: first.GetData()}, opts)
 	var refused *member.RefusedError
 	switch {
 	case errors.As(err, &refused):
-		return stream.SendAndClose(&peer.RestoreAnswer{Code: refusalNumbers[refused.Kind], Reason: refused.Reason.String(), MachineCode: refused.Code})
+		return stream.SendAndClose(&peer.RestoreAnswer{
+			Code: refusalNumbers[refused.Kind], Reason: refused.Reason.String(), MachineCode: refused.Code,
+		})
 	case errors.Is(err, command.ErrUnavailable):
 		return status.Error(codes.FailedPrecondition, err.Error())
 	case err != nil:
@@ -225,7 +230,9 @@ func (b *backups) restoreAsLeader(ctx context.Context, r io.Reader, opts member.
 }
 
 // installBackup rewrites a backup into the empty file, saves a safety backup, and replaces the cluster's state.
-func (b *backups) installBackup(ctx context.Context, backup io.Reader, file *os.File, opts member.RestoreOptions) (member.RestoreResult, error) {
+func (b *backups) installBackup(
+	ctx context.Context, backup io.Reader, file *os.File, opts member.RestoreOptions,
+) (member.RestoreResult, error) {
 	// Pause all writes. A write acknowledged during the rewrite, such as a revocation, would be lost.
 	resume, err := b.batcher.pauseWrites(ctx)
 	if err != nil {

@@ -116,9 +116,9 @@ func (n *Node) pendingBootstrap() bool {
 // bootstrapRaft writes the initial raft configuration, with this node as the only voter. It does nothing if
 // an earlier, interrupted start already wrote it.
 func (n *Node) bootstrapRaft(config *raft.Config) error {
-	err := raft.BootstrapCluster(config, n.folder.store.LogStore(), n.folder.store.StableStore(), n.folder.snapshots, n.group.transport, raft.Configuration{
-		Servers: []raft.Server{{Suffrage: raft.Voter, ID: config.LocalID, Address: n.group.transport.LocalAddr()}},
-	})
+	store, trans := n.folder.store, n.group.transport
+	members := raft.Configuration{Servers: []raft.Server{{Suffrage: raft.Voter, ID: config.LocalID, Address: trans.LocalAddr()}}}
+	err := raft.BootstrapCluster(config, store.LogStore(), store.StableStore(), n.folder.snapshots, trans, members)
 	if err != nil && !errors.Is(err, raft.ErrCantBootstrap) {
 		return fmt.Errorf("write the first configuration: %w", err)
 	}

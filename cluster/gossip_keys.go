@@ -192,7 +192,8 @@ func newestActiveKey(rows []*state.ClusterKey) *state.ClusterKey {
 
 func (w *writer) setKeyStatus(ctx context.Context, k *state.ClusterKey, status string) error {
 	r, err := w.propose(ctx, &command.PutClusterKey{Key: &state.ClusterKey{
-		Name: k.GetName(), Version: k.GetVersion(), Sealed: k.GetSealed(), PublicPart: k.GetPublicPart(), Status: status, CreatedAt: k.GetCreatedAt(),
+		Name: k.GetName(), Version: k.GetVersion(), Sealed: k.GetSealed(), PublicPart: k.GetPublicPart(),
+		Status: status, CreatedAt: k.GetCreatedAt(),
 	}})
 	if err != nil {
 		return err

@@ -239,7 +239,9 @@ func (h *handover) transferPatience() time.Duration {
 func (h *handover) checkTransferEnded() {
 	deadline := time.Now().Add(h.transferPatience())
 	for h.ctx.Err() == nil && h.group.isLeader() {
-		err := h.batcher.proposeAsLeader(&command.TermStart{Node: h.id.NodeID, Term: h.group.raft.CurrentTerm(), Clock: h.cfg.Now().UnixMilli(), FeatureLevel: command.Level})
+		err := h.batcher.proposeAsLeader(&command.TermStart{
+			Node: h.id.NodeID, Term: h.group.raft.CurrentTerm(), Clock: h.cfg.Now().UnixMilli(), FeatureLevel: command.Level,
+		})
 		if !errors.Is(err, raft.ErrLeadershipTransferInProgress) {
 			return
 		}

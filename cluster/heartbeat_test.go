@@ -58,7 +58,9 @@ func deposeDuringWrite(t *testing.T, round int) {
 	config := raft.DefaultConfig()
 	config.LocalID = "a"
 	config.Logger = hclog.NewNullLogger()
-	config.HeartbeatTimeout, config.ElectionTimeout, config.LeaderLeaseTimeout = 100*time.Millisecond, 100*time.Millisecond, 100*time.Millisecond
+	config.HeartbeatTimeout = 100 * time.Millisecond
+	config.ElectionTimeout = 100 * time.Millisecond
+	config.LeaderLeaseTimeout = 100 * time.Millisecond
 	store, snaps, trans, other := raft.NewInmemStore(), raft.NewInmemSnapshotStore(), openTestTransport(t), openTestTransport(t)
 	defer func() { _ = other.Close() }()
 	err := raft.BootstrapCluster(config, store, store, snaps, trans,

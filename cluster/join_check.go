@@ -107,7 +107,8 @@ func explainNoMember(addr, memberHost string, cause error) error {
 
 // formatAddrFlags returns the flags that make a node listen on the default ports of host.
 func formatAddrFlags(host string) string {
-	return fmt.Sprintf("--api-addr %s --cluster-addr %s --gossip-addr %s", net.JoinHostPort(host, "9763"), net.JoinHostPort(host, "9764"), net.JoinHostPort(host, "9765"))
+	return fmt.Sprintf("--api-addr %s --cluster-addr %s --gossip-addr %s", net.JoinHostPort(host, "9763"),
+		net.JoinHostPort(host, "9764"), net.JoinHostPort(host, "9765"))
 }
 
 // addrToCheck returns the address that a node would advertise if its cluster port were bound to bound.

@@ -6,6 +6,8 @@
 // a command (leader.go). State, snapshot and log are reconciled at startup (reconcile.go). All durable stores
 // share one storage.Latch.
 //
+// Node only puts the parts together (see newNode). Each part owns its state, and names the parts that it uses.
+//
 // A Node is safe for concurrent use. Timestamps are Unix milliseconds. Write errors wrap
 // command.ErrUnavailable (nothing was written) or command.ErrOutcomeUnknown. Read errors wrap ErrStale or
 // ErrBehind. Locks are never held during a call to raft, the disk or a peer.

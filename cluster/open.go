@@ -169,8 +169,8 @@ func (n *Node) openPort() error {
 	// flight. The follower then receives only heartbeats for the rest of the term. One append carries 64
 	// entries.
 	n.group.transport, err = transport.NewRaft(n.group.mux.RaftLayer(), transport.RaftConfig{
-		Logger: raftLogger(n.log), MaxInFlight: 1, Route: n.locator.routeRaft, Ballot: n.integrity.mayVoteFor, LeaderTimeout: n.integrity.rejoinLeaderTimeout,
-		Room: n.space.AdmitFromLeader,
+		Logger: raftLogger(n.log), MaxInFlight: 1, Route: n.locator.routeRaft, Ballot: n.integrity.mayVoteFor,
+		LeaderTimeout: n.integrity.rejoinLeaderTimeout, Room: n.space.AdmitFromLeader,
 	})
 	return err
 }

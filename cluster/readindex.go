@@ -266,5 +266,6 @@ func (s *server) ReadIndex(ctx context.Context, req *peer.ReadIndexRequest) (*pe
 	if s.node.backups.installingBackup.Load() { // this leader's epoch and log are no measure for the caller now
 		return &peer.ReadIndexAnswer{Index: got.index, Clock: s.node.cfg.Now().UnixMilli()}, nil
 	}
-	return s.node.integrity.addChain(req, &peer.ReadIndexAnswer{Index: got.index, Epoch: s.node.fsm.View().Epoch(), Clock: s.node.cfg.Now().UnixMilli()}), nil
+	resp := &peer.ReadIndexAnswer{Index: got.index, Epoch: s.node.fsm.View().Epoch(), Clock: s.node.cfg.Now().UnixMilli()}
+	return s.node.integrity.addChain(req, resp), nil
 }

@@ -245,7 +245,8 @@ func (in *integrity) finishRejoin(ctx context.Context) {
 	timeouts := in.group.raft.ReloadableConfig()
 	timeouts.HeartbeatTimeout = in.cfg.HeartbeatTimeout
 	timeouts.ElectionTimeout = in.cfg.ElectionTimeout
-	err := errors.Join(os.RemoveAll(filepath.Join(in.cfg.DataDir, rejoinFile)), storage.SyncDir(in.cfg.DataDir), in.group.raft.ReloadConfig(timeouts))
+	err := errors.Join(os.RemoveAll(filepath.Join(in.cfg.DataDir, rejoinFile)), storage.SyncDir(in.cfg.DataDir),
+		in.group.raft.ReloadConfig(timeouts))
 	if err != nil {
 		in.cfg.Fatal(fmt.Errorf("finish rejoining the cluster: %w; check the disk, then start the node again", err))
 		return

@@ -185,7 +185,8 @@ func (s step) updateDescendants(c *state.Client) (seq uint64, err error) {
 	for _, old := range all {
 		parent, _ := s.Client(old.GetTenant(), old.GetAgent().Parent())
 		next := old
-		if parentAgent, agent := parent.GetAgent(), old.GetAgent(); parentAgent != nil && (parentAgent.GetOwner() != agent.GetOwner() || parentAgent.GetExpiresAt() < agent.GetExpiresAt()) {
+		parentAgent, agent := parent.GetAgent(), old.GetAgent()
+		if parentAgent != nil && (parentAgent.GetOwner() != agent.GetOwner() || parentAgent.GetExpiresAt() < agent.GetExpiresAt()) {
 			next = cloneOf(old)
 			next.Agent.Owner = parentAgent.GetOwner()
 			next.Agent.ExpiresAt = min(agent.GetExpiresAt(), parentAgent.GetExpiresAt())
@@ -305,7 +306,8 @@ func (s step) stopUserAgents(c *command.StopUserAgents) (r command.Result, err e
 	now := s.now / 1000
 	for _, subject := range subjects {
 		s.recordRevocation(&state.Event{
-			Tenant: c.GetTenant(), Kind: state.LinkKind, Target: state.StopLink(subject), IssuedBefore: max(now, 1), ExpiresAt: now + foreignTokenLifetime,
+			Tenant: c.GetTenant(), Kind: state.LinkKind, Target: state.StopLink(subject),
+			IssuedBefore: max(now, 1), ExpiresAt: now + foreignTokenLifetime,
 		})
 		until := max(c.GetRevokeUntil(), now+state.DefaultLifetime) + state.RevocationGrace
 		if r.Seq, err = s.revokeAll(&state.Event{Tenant: c.GetTenant(), Kind: "subject", Target: subject, ExpiresAt: until}); err != nil {

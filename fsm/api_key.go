@@ -87,7 +87,9 @@ func (s step) bindKeysTo(api *state.API) uint64 {
 
 // revokeAPIKey deletes an API key and tells gateways.
 func (s step) revokeAPIKey(k *state.APIKey) error {
-	s.recordRevocation(&state.Event{Tenant: k.GetTenant(), Kind: revokedAPIKey, Target: k.GetId(), ExpiresAt: s.now/1000 + state.APIKeyRetention})
+	s.recordRevocation(&state.Event{
+		Tenant: k.GetTenant(), Kind: revokedAPIKey, Target: k.GetId(), ExpiresAt: s.now/1000 + state.APIKeyRetention,
+	})
 	return s.DeleteAPIKey(k)
 }
 

@@ -30,7 +30,8 @@ const (
 // updates their copies of its OAuth clients.
 func (s step) putApplication(c *command.PutApplication) (command.Result, error) {
 	next := c.GetApplication()
-	if r := s.checkCommonFields(next.GetTenant(), next.GetId(), next.GetName(), next.GetDescription(), next.GetOwner()); r != command.Accepted {
+	texts := []string{next.GetName(), next.GetDescription(), next.GetOwner()}
+	if r := s.checkCommonFields(next.GetTenant(), next.GetId(), texts...); r != command.Accepted {
 		return reject(r)
 	}
 	tooLarge := len(next.GetId()) > maxID || proto.Size(next) > maxApplication

@@ -162,7 +162,8 @@ func (s step) revokeClient(t *state.Tenant, c *state.Client) uint64 {
 func (s step) revokeClientBefore(t *state.Tenant, c *state.Client, issuedBefore int64) uint64 {
 	lifetime := state.LongestLifetime(t, c)
 	return s.recordRevocation(&state.Event{
-		Tenant: c.GetTenant(), Kind: "client", Target: c.GetId(), IssuedBefore: issuedBefore, ExpiresAt: state.RevocationExpiry(s.now/1000, lifetime),
+		Tenant: c.GetTenant(), Kind: "client", Target: c.GetId(), IssuedBefore: issuedBefore,
+		ExpiresAt: state.RevocationExpiry(s.now/1000, lifetime),
 	})
 }
 

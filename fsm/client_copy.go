@@ -45,7 +45,9 @@ func (s step) updatedCopyOf(before, c, old *state.Client) *state.Client {
 	next.CopyFields(c, state.FieldOfOwner)
 	eachAccessList(func(f protoreflect.FieldDescriptor) {
 		oldItems, newItems := before.StringList(f), c.StringList(f)
-		setStrings(next, f, slices.DeleteFunc(next.StringList(f), func(item string) bool { return slices.Contains(oldItems, item) && !slices.Contains(newItems, item) }))
+		setStrings(next, f, slices.DeleteFunc(next.StringList(f), func(item string) bool {
+			return slices.Contains(oldItems, item) && !slices.Contains(newItems, item)
+		}))
 	})
 	if next.IsWiderThan(old) || s.atLevel(5) && !next.LooksLike(old) {
 		next.Vetting = &state.Vetting{}

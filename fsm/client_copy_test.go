@@ -29,7 +29,9 @@ func TestEveryMemberIsDecided(t *testing.T) {
 func withPrivileges(c *state.Client) *state.Client {
 	next := cloneOf(c)
 	next.SkipConsent, next.IntrospectAny, next.IntrospectAudience, next.ExchangeImpersonation = true, true, true, true
-	next.Resources, next.ExchangeSubjects, next.ExchangeAudiences = []string{"https://sts.example/t/acme"}, []string{"shop"}, []string{"https://payroll.example"}
+	next.Resources = []string{"https://sts.example/t/acme"}
+	next.ExchangeSubjects = []string{"shop"}
+	next.ExchangeAudiences = []string{"https://payroll.example"}
 	next.AccessTokenClaims = []*state.ClaimRule{{Claim: "salary", Source: "attribute:salary"}}
 	next.AccessTokenLifetime, next.UserAccessTokenLifetime, next.RefreshTokenLifetime = state.Never, state.Never, state.Never
 	next.Scopes = append(slices.Clone(next.GetScopes()), "email", "keyraft:admin")
@@ -138,7 +140,9 @@ func TestANewKeyWaits(t *testing.T) {
 	n.must(&command.PutApplicationKey{Key: k})
 	clientCopy := n.mustGetClient("acme", "second")
 	assertUnprivileged(t, clientCopy)
-	assert.LessOrEqual(t, len(clientCopy.GetGrantTypes())+len(clientCopy.GetScopes())+len(clientCopy.GetRedirectUris()), 0, "a key that acme never saw")
+	assert.Empty(t, clientCopy.GetGrantTypes(), "a key that acme never saw")
+	assert.Empty(t, clientCopy.GetScopes(), "a key that acme never saw")
+	assert.Empty(t, clientCopy.GetRedirectUris(), "a key that acme never saw")
 	n.must(&command.DecideShare{Owner: "default", Application: "a1", Tenant: "acme", State: state.ShareActive})
 	clientCopy = n.mustGetClient("acme", "second")
 	require.Len(t, clientCopy.GetGrantTypes(), 2, "after acme has accepted it")
@@ -239,7 +243,9 @@ func TestOneTenantCannotApproveAClientForAnother(t *testing.T) {
 	clientCopy := n.mustGetClient("beta", "shop")
 	assert.Len(t, clientCopy.GetRedirectUris(), 1, "beta has accepted it as it is")
 	clientCopy = n.mustGetClient("acme", "shop")
-	assert.LessOrEqual(t, len(clientCopy.GetGrantTypes())+len(clientCopy.GetScopes())+len(clientCopy.GetRedirectUris()), 0, "acme never saw this client")
+	assert.Empty(t, clientCopy.GetGrantTypes(), "acme never saw this client")
+	assert.Empty(t, clientCopy.GetScopes(), "acme never saw this client")
+	assert.Empty(t, clientCopy.GetRedirectUris(), "acme never saw this client")
 	n.must(&command.DecideShare{Owner: "default", Application: "a1", Tenant: "acme", State: state.ShareActive})
 	clientCopy = n.mustGetClient("acme", "shop")
 	assert.Len(t, clientCopy.GetRedirectUris(), 1, "acme has accepted it, too")

@@ -33,6 +33,8 @@ func (s step) rotateClusterKey(c *command.RotateClusterKey) (command.Result, err
 			s.PutClusterKey(old)
 		}
 	}
-	s.PutClusterKey(&state.ClusterKey{Name: k.GetName(), Version: k.GetVersion(), Sealed: k.GetSealed(), Status: state.ClusterKeyActive, CreatedAt: s.now})
+	s.PutClusterKey(&state.ClusterKey{
+		Name: k.GetName(), Version: k.GetVersion(), Sealed: k.GetSealed(), Status: state.ClusterKeyActive, CreatedAt: s.now,
+	})
 	return command.Result{Generation: s.index}, nil
 }

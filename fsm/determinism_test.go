@@ -253,7 +253,8 @@ func (d commandGen) directory(tenant string) command.Command {
 
 // application draws a command that changes applications, their keys or their pending changes.
 func (d commandGen) application(tenant, manager string, managerID uint64) command.Command {
-	id, key, partner := d.pick("application", "a1", "a2"), d.pick("application's key", "a", "b", "k1"), d.pick("shared with", "t2", "default", "")
+	id, key := d.pick("application", "a1", "a2"), d.pick("application's key", "a", "b", "k1")
+	partner := d.pick("shared with", "t2", "default", "")
 	shareState := d.pick("share", state.ShareOffered, state.ShareActive, state.ShareEnded)
 	if d.flag("resident") {
 		manager, managerID = state.ResidentKeyManager, 0

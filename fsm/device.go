@@ -19,7 +19,9 @@ const (
 // checkNewRequest validates a new device or CIBA request. Its tenant and client must be enabled, and the
 // client record's version must equal generation. hash is the hash of the device code or auth_req_id. texts
 // are the request's strings, whose total size is limited.
-func (s step) checkNewRequest(tenant, client string, generation uint64, hash []byte, expiresAt, interval int64, texts ...string) command.Reject {
+func (s step) checkNewRequest(
+	tenant, client string, generation uint64, hash []byte, expiresAt, interval int64, texts ...string,
+) command.Reject {
 	validTimes := positiveUpTo(interval, maxInterval) && positiveUpTo(expiresAt, s.now/1000+maxWaiting)
 	if !validIDs(tenant, client) || len(hash) != 32 || !validTimes {
 		return command.Invalid
@@ -116,7 +118,8 @@ func storeDecision[T pendingRequest](s step, c interface {
 	if !mayDecide(old) {
 		return reject(command.Conflict)
 	}
-	status, verdict, err := s.checkDecision(c.GetAuthorization(), old.GetTenant(), old.GetClientId(), old.GetExpiresAt(), old.GetStatus(), old.GetAuthorization())
+	status, verdict, err := s.checkDecision(c.GetAuthorization(), old.GetTenant(), old.GetClientId(),
+		old.GetExpiresAt(), old.GetStatus(), old.GetAuthorization())
 	if err != nil || verdict != command.Accepted || status == "" {
 		return command.Result{Reject: verdict}, err
 	}
@@ -129,7 +132,8 @@ func storeDecision[T pendingRequest](s step, c interface {
 
 // decideDevice approves or denies a device request. Any user who knows the user code may decide.
 func (s step) decideDevice(c *command.DecideDevice) (command.Result, error) {
-	return storeDecision(s, c, s.DeviceRequest, func(*state.DeviceRequest) bool { return true }, func(old *state.DeviceRequest, status string) {
+	anyUser := func(*state.DeviceRequest) bool { return true }
+	return storeDecision(s, c, s.DeviceRequest, anyUser, func(old *state.DeviceRequest, status string) {
 		next := cloneOf(old)
 		next.Status = status
 		next.Authorization = c.GetAuthorization()
@@ -157,7 +161,9 @@ func (s step) decideBackchannel(c *command.DecideBackchannel) (command.Result, e
 // checkDecision validates a user's approval or denial of a device or CIBA request. a is the approval, or nil
 // for a denial. `status` and `before` are the status and approval already stored for the request. It returns
 // the request's new status, or "" if the decision is invalid, comes too late or is already stored.
-func (s step) checkDecision(a *state.Authorization, tenant, client string, expiresAt int64, status string, before *state.Authorization) (string, command.Reject, error) {
+func (s step) checkDecision(
+	a *state.Authorization, tenant, client string, expiresAt int64, status string, before *state.Authorization,
+) (string, command.Reject, error) {
 	next := state.StatusDenied
 	if a != nil {
 		next = state.StatusApproved

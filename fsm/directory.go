@@ -75,7 +75,8 @@ func (s step) deleteUserStore(c *command.DeleteUserStore) (command.Result, error
 // exist.
 func (s step) putKerberosRealm(c *command.PutKerberosRealm) (command.Result, error) {
 	next := c.GetRealm()
-	if r := s.checkCommonFields(next.GetTenant(), next.GetName(), next.GetId(), next.GetUserStore(), next.GetDomainSid()); r != command.Accepted {
+	texts := []string{next.GetId(), next.GetUserStore(), next.GetDomainSid()}
+	if r := s.checkCommonFields(next.GetTenant(), next.GetName(), texts...); r != command.Accepted {
 		return reject(r)
 	}
 	if next.GetId() == "" || proto.Size(next) > maxDirectory || !validLists(next.GetServices(), next.GetTrustedRealms()) {

@@ -19,7 +19,8 @@ const (
 // stay if c.KeepAccounts is set or the cluster's feature level (version) is below 2.
 func (s step) putIdentityProvider(c *command.PutIdentityProvider) (command.Result, error) {
 	next := c.GetProvider()
-	if r := s.checkCommonFields(next.GetTenant(), next.GetName(), next.GetId(), next.GetDisplayName(), next.GetIssuer()); r != command.Accepted {
+	texts := []string{next.GetId(), next.GetDisplayName(), next.GetIssuer()}
+	if r := s.checkCommonFields(next.GetTenant(), next.GetName(), texts...); r != command.Accepted {
 		return reject(r)
 	}
 	isComplete := next.GetId() != "" && next.GetKind() != "" && next.GetIssuer() != ""

@@ -16,7 +16,7 @@ const endedInstanceTTL = 3_600_000
 func (s step) putGatewayInstance(c *command.PutGatewayInstance) (command.Result, error) {
 	next := c.GetInstance()
 	statuses := []string{state.InstanceActive, state.InstanceClosing, state.InstanceClosed, state.InstanceSignedOff}
-	if next.GetId() == "" || !fitsKey(next.GetId(), state.UnknownInstanceID(next.GetGateway())) || !slices.Contains(statuses, next.GetStatus()) {
+	if !validIDs(next.GetId()) || !fitsKey(state.UnknownInstanceID(next.GetGateway())) || !slices.Contains(statuses, next.GetStatus()) {
 		return reject(command.Invalid)
 	}
 	old, err := s.GatewayInstance(next.GetId())

@@ -257,5 +257,7 @@ func (s step) endGrant(tenant, client, grant string) (seq uint64, err error) {
 	if s.atLevel(state.OriginLevel) {
 		lifetime = state.LongestAccessLifetime(t, c)
 	}
-	return s.recordRevocation(&state.Event{Tenant: tenant, Kind: "grant", Target: grant, ExpiresAt: state.RevocationExpiry(s.now/1000, lifetime)}), nil
+	return s.recordRevocation(&state.Event{
+		Tenant: tenant, Kind: "grant", Target: grant, ExpiresAt: state.RevocationExpiry(s.now/1000, lifetime),
+	}), nil
 }

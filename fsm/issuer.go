@@ -17,7 +17,11 @@ const (
 // putTrustedIssuer creates or replaces an external issuer whose assertions a tenant accepts.
 func (s step) putTrustedIssuer(c *command.PutTrustedIssuer) (command.Result, error) {
 	next := c.GetIssuer()
-	if r := s.checkCommonFields(next.GetTenant(), next.GetIssuer(), next.GetJwksUri(), next.GetSubjectClaim(), next.GetKind(), next.GetMetadataUri(), next.GetRolesClaim(), next.GetSharesSubjectsWith()); r != command.Accepted {
+	texts := []string{
+		next.GetJwksUri(), next.GetSubjectClaim(),
+		next.GetKind(), next.GetMetadataUri(), next.GetRolesClaim(), next.GetSharesSubjectsWith(),
+	}
+	if r := s.checkCommonFields(next.GetTenant(), next.GetIssuer(), texts...); r != command.Accepted {
 		return reject(r)
 	}
 	if !validLists(next.GetAudiences(), next.GetClients(), next.GetScopes()) || !keysFit(next) {
@@ -124,9 +128,10 @@ func validBoundClaims(all []*state.BoundClaim) bool {
 // name a client and have valid claim conditions, and size limits apply. An issuer without rules, as in log
 // entries from older releases, is valid.
 func validClientMapping(i *state.TrustedIssuer) bool {
-	return fitsKey(i.GetClientId()) && len(i.GetClientMapping()) <= maxNames && !slices.ContainsFunc(i.GetClientMapping(), func(r *state.ClientRule) bool {
-		return r.GetClientId() == "" || !fitsKey(r.GetClientId()) || !validBoundClaims(r.GetBoundClaims())
-	})
+	isInvalid := func(r *state.ClientRule) bool {
+		return !validIDs(r.GetClientId()) || !validBoundClaims(r.GetBoundClaims())
+	}
+	return fitsKey(i.GetClientId()) && len(i.GetClientMapping()) <= maxNames && !slices.ContainsFunc(i.GetClientMapping(), isInvalid)
 }
 
 // keysFit reports whether a trusted issuer's keys, certificates and mappings are within the size limits.

@@ -69,7 +69,8 @@ func eventTenantOf(m *state.KeyManager) string {
 // that each token maps to one key manager.
 func (s step) putKeyManager(c *command.PutKeyManager) (command.Result, error) {
 	next := c.GetKeyManager()
-	if r := s.checkCommonFields(next.GetTenant(), next.GetName(), next.GetDisplayName(), next.GetDescription(), next.GetType()); r != command.Accepted {
+	texts := []string{next.GetDisplayName(), next.GetDescription(), next.GetType()}
+	if r := s.checkCommonFields(next.GetTenant(), next.GetName(), texts...); r != command.Accepted {
 		return reject(r)
 	}
 	if next.GetType() == "" || proto.Size(next) > maxKeyManager || !validLists(next.GetGrantTypes(), next.GetRoles(), next.AllIssuers()) {

@@ -36,7 +36,8 @@ func (s step) revokeConsent(c *state.Consent) (seq uint64, err error) {
 	subjects, err := s.subjectsOf(c.GetTenant(), c.GetUser())
 	for _, subject := range subjects {
 		seq = s.recordRevocation(&state.Event{
-			Tenant: c.GetTenant(), Kind: state.LinkKind, Target: state.ConsentLink(subject, c.GetClientId()), ExpiresAt: s.accessEnd(c.GetTenant(), c.GetClientId()),
+			Tenant: c.GetTenant(), Kind: state.LinkKind, Target: state.ConsentLink(subject, c.GetClientId()),
+			ExpiresAt: s.accessEnd(c.GetTenant(), c.GetClientId()),
 		})
 	}
 	return seq, err
@@ -65,7 +66,8 @@ type provider interface {
 // hasEnded reports whether the provider of the user's account, or the one that she signs in with, is disabled or
 // deleted. signedInWith may be "".
 func (s step) hasEnded(user *state.User, signedInWith string) bool {
-	return s.atLevel(state.OriginLevel) && s.HasEnded(user.GetTenant(), &state.Origin{Store: user.GetStore(), Provider: signedInWith}, s.Head())
+	return s.atLevel(state.OriginLevel) &&
+		s.HasEnded(user.GetTenant(), &state.Origin{Store: user.GetStore(), Provider: signedInWith}, s.Head())
 }
 
 // providerReplaced returns the result of storing next in place of old, which may hold nil. It ends what came from

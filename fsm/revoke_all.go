@@ -213,7 +213,9 @@ func (s step) revokeDeletedApplication(a *state.Application, keys []*state.Appli
 	if lifetime == 0 {
 		return seq
 	}
-	return s.recordRevocation(&state.Event{Tenant: a.GetTenant(), Kind: "application", Target: a.GetId(), ExpiresAt: state.RevocationExpiry(s.now/1000, lifetime)})
+	return s.recordRevocation(&state.Event{
+		Tenant: a.GetTenant(), Kind: "application", Target: a.GetId(), ExpiresAt: state.RevocationExpiry(s.now/1000, lifetime),
+	})
 }
 
 // requestHead returns the latest event sequence number, to be stored in a new device or CIBA request. A

@@ -26,7 +26,8 @@ const (
 func ruleOf(f protoreflect.FieldDescriptor) fieldRule {
 	switch f.Name() {
 	case "generation", "created_at", "updated_at", "used_at", "granted_at", "fetched_at", "counter", "unused_until", "key_binding",
-		"longest_lifetime", "longest_access_lifetime", "sessions_after", "sessions_head", "link_version", "password_changed_at", "key", "email_key",
+		"longest_lifetime", "longest_access_lifetime", "sessions_after", "sessions_head", "link_version",
+		"password_changed_at", "key", "email_key",
 		"roles_head", "applications_head":
 		return keepQuietly
 	case "display_name", "description":
@@ -49,7 +50,8 @@ func ruleOf(f protoreflect.FieldDescriptor) fieldRule {
 		"Consent.scopes", "Consent.resources", "Consent.claims":
 		return takeCommon
 	case "Client.scopes", "Client.only_roles", "Client.redirect_uris", "Client.post_logout_redirect_uris", "Scope.roles", "ServiceProvider.roles",
-		"TrustedIssuer.clients", "TrustedIssuer.scopes", "IdentityProvider.clients", "CrossAppRule.scopes", "CrossAppRule.roles", "CrossAppRule.groups":
+		"TrustedIssuer.clients", "TrustedIssuer.scopes", "IdentityProvider.clients", "CrossAppRule.scopes",
+		"CrossAppRule.roles", "CrossAppRule.groups":
 		return takeOverlap
 	case "Tenant.settings", "TenantSettings.registration":
 		return takeByField

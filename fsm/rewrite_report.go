@@ -193,5 +193,6 @@ func (r *rewrite) finishReport() error {
 // separate the two.
 func (r *rewrite) auditRestore(tenant string) error {
 	const row = `{"actor":"keyraft","action":"restore","kind":"tenant","target":%q,"after":{"epoch":%d,"backup_index":%d,"backup_taken_at":%d,"exact":%t}}`
-	return r.writeAuditRow(tenant, fmt.Appendf(nil, row, tenant, r.Epoch(), r.header.Index, r.header.TakenAt/1000, r.plan.Exact || !r.isOwnPast))
+	return r.writeAuditRow(tenant,
+		fmt.Appendf(nil, row, tenant, r.Epoch(), r.header.Index, r.header.TakenAt/1000, r.plan.Exact || !r.isOwnPast))
 }

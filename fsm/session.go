@@ -22,7 +22,11 @@ func validSession(m *state.Session) bool {
 	if !validIDs(m.GetTenant(), m.GetId(), m.GetUser()) || !validSizes || !validEnd(m.GetExpiresAt()) {
 		return false
 	}
-	for _, text := range append([]string{m.GetAcr(), m.GetUserAgent(), m.GetAddress(), m.GetIdentityProvider(), m.GetProviderSubject(), m.GetProviderSession(), m.GetProviderName()}, m.GetAmr()...) {
+	texts := append([]string{
+		m.GetAcr(), m.GetUserAgent(), m.GetAddress(), m.GetIdentityProvider(), m.GetProviderSubject(),
+		m.GetProviderSession(), m.GetProviderName(),
+	}, m.GetAmr()...)
+	for _, text := range texts {
 		if len(text) > maxSessionText {
 			return false
 		}

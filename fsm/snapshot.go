@@ -62,7 +62,8 @@ func newHeader(at state.Applied, n state.Counters, c *state.Cluster) Header {
 func (h Header) appendTo(dst []byte) []byte {
 	dst = append(dst, snapMagic...)
 	dst = binary.BigEndian.AppendUint32(dst, uint32(headerNumbers*8+len(h.Cluster)))
-	for _, n := range [headerNumbers]uint64{h.Generation, h.Index, h.Term, h.Epoch, h.Head, h.FeatureLevel, uint64(h.Clock), uint64(h.TakenAt)} {
+	numbers := [headerNumbers]uint64{h.Generation, h.Index, h.Term, h.Epoch, h.Head, h.FeatureLevel, uint64(h.Clock), uint64(h.TakenAt)}
+	for _, n := range numbers {
 		dst = binary.BigEndian.AppendUint64(dst, n)
 	}
 	return append(dst, h.Cluster...)

@@ -25,7 +25,8 @@ func (s step) stampAccess(old, next *state.API, seq uint64) {
 	before, after := old.GetAudienceAccess(), next.GetAudienceAccess()
 	next.RolesHead = old.GetRolesHead()
 	next.ApplicationsHead = old.GetApplicationsHead()
-	if !old.NeedsSubscription() || !containsAll(after.GetRoles(), before.GetRoles()) || !containsAll(old.GetNormalAudience(), next.GetNormalAudience()) {
+	if !old.NeedsSubscription() || !containsAll(after.GetRoles(), before.GetRoles()) ||
+		!containsAll(old.GetNormalAudience(), next.GetNormalAudience()) {
 		next.RolesHead = seq
 	}
 	if !containsAll(after.GetApplications(), before.GetApplications()) {

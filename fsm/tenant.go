@@ -109,7 +109,9 @@ func (s step) deleteTenant(c *command.DeleteTenant) (command.Result, error) {
 	next := cloneOf(old)
 	next.Disabled, next.Generation = true, s.index
 	s.revokeAtReceivers(c.GetId(), "keymanager", state.ResidentKeyManager)
-	next.Deletion = &state.TenantDeletion{BeganAt: s.now, TokensEnd: max(c.GetTokensEnd(), state.RevocationExpiry(s.now/1000, state.DefaultLifetime)), Abandoned: c.GetAbandon()}
+	next.Deletion = &state.TenantDeletion{
+		BeganAt: s.now, TokensEnd: max(c.GetTokensEnd(), state.RevocationExpiry(s.now/1000, state.DefaultLifetime)), Abandoned: c.GetAbandon(),
+	}
 	s.PutTenant(next)
 	return command.Result{Generation: s.index, Seq: s.tenantChanged(c.GetId())}, nil
 }
@@ -223,7 +225,9 @@ func (s step) removeTenant(t *state.Tenant) uint64 {
 		s.PutGateway(g, next)
 	}
 	s.DeleteTenant(t)
-	return s.replaceEvent(&state.Event{Tenant: t.GetId(), Kind: state.KindKeys, Target: t.GetId(), ExpiresAt: max(t.GetDeletion().GetTokensEnd(), s.now/1000+1)})
+	return s.replaceEvent(&state.Event{
+		Tenant: t.GetId(), Kind: state.KindKeys, Target: t.GetId(), ExpiresAt: max(t.GetDeletion().GetTokensEnd(), s.now/1000+1),
+	})
 }
 
 // putTenantToken stores a new admin token for a tenant.

@@ -111,7 +111,9 @@ func (s step) subjectsOf(tenant, user string) ([]string, error) {
 
 func (s step) revokeSubjects(tenant string, subjects []string, until int64) (seq uint64) {
 	for _, subject := range subjects {
-		seq = s.recordRevocation(&state.Event{Tenant: tenant, Kind: "subject", Target: subject, ExpiresAt: max(until, s.now/1000+state.DefaultLifetime) + state.RevocationGrace})
+		seq = s.recordRevocation(&state.Event{
+			Tenant: tenant, Kind: "subject", Target: subject, ExpiresAt: max(until, s.now/1000+state.DefaultLifetime) + state.RevocationGrace,
+		})
 	}
 	return seq
 }

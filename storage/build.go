@@ -50,7 +50,9 @@ func buildStore(dir string, o Options, tableBytes uint64, rows func(put func(key
 	return o.Latch.Err()
 }
 
-func buildIn(dir string, opts *pebble.Options, watch *startWatch, tableBytes uint64, rows func(put func(key, value []byte) error) error) (err error) {
+func buildIn(
+	dir string, opts *pebble.Options, watch *startWatch, tableBytes uint64, rows func(put func(key, value []byte) error) error,
+) (err error) {
 	defer recoverPanic(&err)
 	fs := opts.FS
 	tmp := fs.PathJoin(dir, "build")

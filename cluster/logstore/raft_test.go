@@ -94,7 +94,10 @@ func startCluster(t *testing.T, n int) []*testNode {
 		require.NoError(t, err)
 		c := raft.DefaultConfig()
 		c.LocalID, c.Logger = members.Servers[i].ID, hclog.NewNullLogger()
-		c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout, c.CommitTimeout = 3*time.Second, 3*time.Second, 3*time.Second, 5*time.Millisecond
+		c.HeartbeatTimeout = 3 * time.Second
+		c.ElectionTimeout = 3 * time.Second
+		c.LeaderLeaseTimeout = 3 * time.Second
+		c.CommitTimeout = 5 * time.Millisecond
 		c.TrailingLogs = 10
 		require.NoError(t, raft.BootstrapCluster(c, nd.store.LogStore(), nd.store.StableStore(), snapshots, nd.trans, members))
 		nd.raft, err = raft.NewRaft(c, nd.fsm, nd.store.LogStore(), nd.store.StableStore(), snapshots, nd.trans)

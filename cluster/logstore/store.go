@@ -51,14 +51,16 @@ const (
 
 // Options configures the Raft log and snapshot stores. The zero value is usable.
 type Options struct {
-	Fatal        func(error)                      // called once when the disk failed or hung; unused when Latch is given
-	Latch        *storage.Latch                   // shared by all durable stores of the node; nil creates a new latch
-	Stall        time.Duration                    // a slower write trips the latch; 0: 10 s
-	Observe      func(op string, d time.Duration) // after each operation, for a histogram: store_logs, get_log, delete_range, set, get, snapshot_write, snapshot_close; nil: none
-	Fault        func(op string) error            // optional test hook, called before each write
-	CacheEntries int                              // recent entries kept in memory; 0: 1,024
-	Logger       hclog.Logger                     // for the file snapshot store; nil discards logs
-	Salvage      bool                             // opens a log that may have lost its last writes; no node may vote with it
+	Fatal func(error)    // called once when the disk failed or hung; unused when Latch is given
+	Latch *storage.Latch // shared by all durable stores of the node; nil creates a new latch
+	Stall time.Duration  // a slower write trips the latch; 0: 10 s
+	// Observe runs after each operation, for a histogram: store_logs, get_log, delete_range, set, get,
+	// snapshot_write, snapshot_close. It may be nil.
+	Observe      func(op string, d time.Duration)
+	Fault        func(op string) error // optional test hook, called before each write
+	CacheEntries int                   // recent entries kept in memory; 0: 1,024
+	Logger       hclog.Logger          // for the file snapshot store; nil discards logs
+	Salvage      bool                  // opens a log that may have lost its last writes; no node may vote with it
 }
 
 func (o Options) withDefaults() (Options, error) {

@@ -24,7 +24,9 @@ func DialJoin(ctx context.Context, addr string, fingerprint [32]byte) (net.Conn,
 }
 
 // DialJoinWith is like DialJoin, but opens the underlying connection with dial.
-func DialJoinWith(ctx context.Context, dial func(context.Context, string) (net.Conn, error), addr string, fingerprint [32]byte) (net.Conn, error) {
+func DialJoinWith(
+	ctx context.Context, dial func(context.Context, string) (net.Conn, error), addr string, fingerprint [32]byte,
+) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, defaultHandshake)
 	defer cancel()
 	raw, err := dial(ctx, addr)

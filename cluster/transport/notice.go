@@ -51,8 +51,12 @@ func (t *RaftTransport) AnnounceCommitToAll(index uint64) {
 }
 
 // appendAndTrack sends one of raft's own requests, and records what the follower has afterwards.
-func (t *RaftTransport) appendAndTrack(id raft.ServerID, target raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	matched := raft.AppendEntriesRequest{RPCHeader: req.RPCHeader, Term: req.Term, PrevLogEntry: req.PrevLogEntry, PrevLogTerm: req.PrevLogTerm}
+func (t *RaftTransport) appendAndTrack(
+	id raft.ServerID, target raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
+) error {
+	matched := raft.AppendEntriesRequest{
+		RPCHeader: req.RPCHeader, Term: req.Term, PrevLogEntry: req.PrevLogEntry, PrevLogTerm: req.PrevLogTerm,
+	}
 	if n := len(req.Entries); n > 0 {
 		matched.PrevLogEntry = req.Entries[n-1].Index
 		matched.PrevLogTerm = req.Entries[n-1].Term

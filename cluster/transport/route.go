@@ -41,7 +41,9 @@ func splitTarget(target raft.ServerAddress) (node, addr string) {
 }
 
 // AppendEntries sends entries or a heartbeat to the node id.
-func (t *RaftTransport) AppendEntries(id raft.ServerID, at raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+func (t *RaftTransport) AppendEntries(
+	id raft.ServerID, at raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
+) error {
 	at, err := t.routeTo(id, at)
 	if err != nil {
 		return err
@@ -63,7 +65,9 @@ func (t *RaftTransport) AppendEntriesPipeline(id raft.ServerID, at raft.ServerAd
 }
 
 // RequestVote asks the node id for its vote.
-func (t *RaftTransport) RequestVote(id raft.ServerID, at raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+func (t *RaftTransport) RequestVote(
+	id raft.ServerID, at raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse,
+) error {
 	at, err := t.routeTo(id, at)
 	if err != nil {
 		return err
@@ -72,7 +76,9 @@ func (t *RaftTransport) RequestVote(id raft.ServerID, at raft.ServerAddress, req
 }
 
 // RequestPreVote asks the node id whether it would grant its vote.
-func (t *RaftTransport) RequestPreVote(id raft.ServerID, at raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+func (t *RaftTransport) RequestPreVote(
+	id raft.ServerID, at raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse,
+) error {
 	at, err := t.routeTo(id, at)
 	if err != nil {
 		return err
@@ -81,7 +87,9 @@ func (t *RaftTransport) RequestPreVote(id raft.ServerID, at raft.ServerAddress, 
 }
 
 // InstallSnapshot sends a snapshot to the node id.
-func (t *RaftTransport) InstallSnapshot(id raft.ServerID, at raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+func (t *RaftTransport) InstallSnapshot(
+	id raft.ServerID, at raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader,
+) error {
 	at, err := t.routeTo(id, at)
 	if err != nil {
 		return err
@@ -93,7 +101,9 @@ func (t *RaftTransport) InstallSnapshot(id raft.ServerID, at raft.ServerAddress,
 }
 
 // TimeoutNow tells the node id to start an election.
-func (t *RaftTransport) TimeoutNow(id raft.ServerID, at raft.ServerAddress, req *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
+func (t *RaftTransport) TimeoutNow(
+	id raft.ServerID, at raft.ServerAddress, req *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse,
+) error {
 	at, err := t.routeTo(id, at)
 	if err != nil {
 		return err
@@ -143,7 +153,9 @@ func (t *RaftTransport) forgetSilentLeader(rpc raft.RPC) bool {
 		q.LeadershipTransfer = q.LeadershipTransfer || silent // raft then ignores its known leader
 	case *raft.RequestPreVoteRequest:
 		if silent {
-			rpc.Respond(&raft.RequestPreVoteResponse{RPCHeader: raft.RPCHeader{ProtocolVersion: q.ProtocolVersion}, Term: q.Term, Granted: true}, nil)
+			rpc.Respond(&raft.RequestPreVoteResponse{
+				RPCHeader: raft.RPCHeader{ProtocolVersion: q.ProtocolVersion}, Term: q.Term, Granted: true,
+			}, nil)
 			return true
 		}
 	}

@@ -27,7 +27,8 @@ func KindStoresResult(k Kind) bool {
 	case KindIssueOpaque, KindConsume, KindRevoke, KindTermStart, KindClockAdvance, KindExpire, KindJoin, KindSetFeatureLevel,
 		KindPutGatewayInstance, KindReportLostHistory,
 		KindPutSession, KindEndSession, KindDeleteConsent, KindRedeem, KindRotateRefresh, KindEndGrant, KindRecordAttempt,
-		KindStartDevice, KindDecideDevice, KindPollDevice, KindStartBackchannel, KindDecideBackchannel, KindPollBackchannel, KindUseClient, KindClaimSubject:
+		KindStartDevice, KindDecideDevice, KindPollDevice, KindStartBackchannel, KindDecideBackchannel,
+		KindPollBackchannel, KindUseClient, KindClaimSubject:
 		return false
 	}
 	return true

@@ -28,7 +28,9 @@ func (v *View) APIsInNameOrder(tenant, after string, limit int) (apis []*API, mo
 }
 
 // rowsInNameOrder reads the rows for the next names of a table. It leaves out rows that were deleted meanwhile.
-func rowsInNameOrder[R any](v *View, table byte, tenant, after string, limit int, read func(name string) (R, error)) (rows []R, more bool, err error) {
+func rowsInNameOrder[R any](
+	v *View, table byte, tenant, after string, limit int, read func(name string) (R, error),
+) (rows []R, more bool, err error) {
 	names, err := sortedNames(v.db.Scan, storage.Key(table, tenant), after, limit)
 	if err != nil {
 		return nil, false, err

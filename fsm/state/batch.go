@@ -62,7 +62,10 @@ func (b *Batch) Commit(index, term uint64) (*View, error) {
 	}
 	b.putSpans()
 	sum := highwayhash.Sum(b.changes, chainKey)
-	next := &View{applied: Applied{Index: index, Term: term, Chain: sum}, counters: b.counters, cluster: b.cluster, largeTables: b.largeTables, decoded: b.decoded, db: b.db}
+	next := &View{
+		applied: Applied{Index: index, Term: term, Chain: sum}, counters: b.counters, cluster: b.cluster,
+		largeTables: b.largeTables, decoded: b.decoded, db: b.db,
+	}
 	b.w.Set(keyApplied, next.applied.encode())
 	if err := b.w.Commit(); err != nil {
 		return nil, fmt.Errorf("commit entry %d: %w", index, err)

@@ -45,7 +45,8 @@ func (c *Client) UpdateLongestLifetime(t *Tenant, old *Client) {
 // this long if the same write ends the refresh tokens in another way.
 func LongestAccessLifetime(t *Tenant, c *Client) int64 {
 	return max(LongestLifetime(t, nil), t.GetSettings().GetIdTokenLifetime(),
-		cmp.Or(c.GetLongestAccessLifetime(), c.GetLongestLifetime()), c.GetAccessTokenLifetime(), c.GetUserAccessTokenLifetime(), c.GetIdTokenLifetime())
+		cmp.Or(c.GetLongestAccessLifetime(), c.GetLongestLifetime()), c.GetAccessTokenLifetime(),
+		c.GetUserAccessTokenLifetime(), c.GetIdTokenLifetime())
 }
 
 // LongestTenantLifetime returns the longest lifetime that any token of the tenant can have, in seconds.

@@ -88,7 +88,8 @@ func (v *View) HasSessionEnded(s *Session, user *User) bool {
 	}
 	// Below level 5, only this event tells that the user was deleted and came back with the same ID.
 	_, revoked := v.IsRevoked(s.GetTenant(), "", "subject", s.GetUser(), s.GetHead(), s.GetCreatedAt()/1000)
-	return revoked && s.GetHead() != 0 || v.HasEnded(s.GetTenant(), &Origin{Store: user.GetStore(), Provider: s.GetIdentityProvider()}, s.GetHead())
+	return revoked && s.GetHead() != 0 ||
+		v.HasEnded(s.GetTenant(), &Origin{Store: user.GetStore(), Provider: s.GetIdentityProvider()}, s.GetHead())
 }
 
 // HaveLoginsEnded reports whether all logins of the user or of her tenant were ended after the event number head.

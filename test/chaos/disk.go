@@ -92,7 +92,8 @@ func newDisk(dir string) (*disk, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
-	err := runTool("/sbin/mkfs.ext4", "-q", "-m", "0", "-N", "4096", "-J", "size=8", "-O", "^resize_inode", "-E", "lazy_itable_init,lazy_journal_init,nodiscard", d.image, diskSize)
+	err := runTool("/sbin/mkfs.ext4", "-q", "-m", "0", "-N", "4096", "-J", "size=8", "-O", "^resize_inode",
+		"-E", "lazy_itable_init,lazy_journal_init,nodiscard", d.image, diskSize)
 	if err == nil {
 		err = d.mount()
 	}
@@ -220,7 +221,8 @@ func (r *round) cutPower(ctx context.Context, f fault) bool {
 		}
 		r.endProcess(m)
 		probe := filepath.Join(m.disk.dir, fmt.Sprint("unsynced-", f.At))
-		err := errors.Join(os.WriteFile(probe, []byte("lost"), 0o600), m.disk.control(ioctlShutdown, shutdownNoLogFlush), m.disk.unmount(), m.disk.mount())
+		err := errors.Join(os.WriteFile(probe, []byte("lost"), 0o600), m.disk.control(ioctlShutdown, shutdownNoLogFlush),
+			m.disk.unmount(), m.disk.mount())
 		if err != nil {
 			r.logf("the power failure of %s went wrong: %v", m.name, err)
 			return false

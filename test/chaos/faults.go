@@ -116,7 +116,8 @@ func (r *round) awaitReady(ctx context.Context, invariant string, m *member) boo
 // withLimit lowers a resource limit of a process while during runs.
 func withLimit(p *proc.Process, resource int, limit uint64, during func() bool) bool {
 	var old unix.Rlimit
-	if unix.Prlimit(p.PID(), resource, nil, &old) != nil || unix.Prlimit(p.PID(), resource, &unix.Rlimit{Cur: limit, Max: old.Max}, nil) != nil {
+	if unix.Prlimit(p.PID(), resource, nil, &old) != nil ||
+		unix.Prlimit(p.PID(), resource, &unix.Rlimit{Cur: limit, Max: old.Max}, nil) != nil {
 		return false
 	}
 	observed := during()

@@ -34,7 +34,10 @@ type violation struct {
 }
 
 func (r *record) add(round result) {
-	r.merge(record{Seconds: round.seconds, Rounds: 1, Operations: round.operations, Receipts: round.receipts, Faults: round.faults, Violations: round.violations})
+	r.merge(record{
+		Seconds: round.seconds, Rounds: 1, Operations: round.operations, Receipts: round.receipts,
+		Faults: round.faults, Violations: round.violations,
+	})
 }
 
 func (r *record) merge(other record) {
@@ -82,7 +85,8 @@ func printSums(to io.Writer, path string) error {
 		}
 		total.merge(r)
 		for _, v := range r.Violations {
-			violations = fmt.Appendf(violations, "| %d | %s | %s | %s |\n", v.Seed, r.Commit, v.Invariant, strings.NewReplacer("|", `\|`, "\n", " ").Replace(v.Detail))
+			violations = fmt.Appendf(violations, "| %d | %s | %s | %s |\n", v.Seed, r.Commit, v.Invariant,
+				strings.NewReplacer("|", `\|`, "\n", " ").Replace(v.Detail))
 		}
 	}
 	text := fmt.Appendf(nil, "| Runs | Hours | Rounds | Operations | Faults | Violations |\n|--:|--:|--:|--:|--:|--:|\n| %d | %.2f | %d | %d | %d | %d |\n",

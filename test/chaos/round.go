@@ -111,7 +111,8 @@ func (r *round) startCluster(running context.Context) error {
 	}
 	r.gateway = r.newMember(targetGateway, len(r.nodes))
 	r.gateway.args = []string{
-		"gateway", "--nodes", strings.Join(urls[:r.schedule.Nodes], ","), "--credential-file", r.credentialFile(), "--listen", listenAddr(len(r.nodes), 0),
+		"gateway", "--nodes", strings.Join(urls[:r.schedule.Nodes], ","), "--credential-file", r.credentialFile(),
+		"--listen", listenAddr(len(r.nodes), 0),
 		"--max-staleness", gatewayStaleness.String(),
 	}
 	if !r.schedule.NoCache {
@@ -284,7 +285,8 @@ func (r *round) violate(invariant, format string, args ...any) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !r.result.violates(invariant) {
-		r.result.violations = append(r.result.violations, violation{Seed: r.schedule.Seed, Invariant: invariant, Detail: strings.ReplaceAll(detail, r.dir, ".")})
+		r.result.violations = append(r.result.violations,
+			violation{Seed: r.schedule.Seed, Invariant: invariant, Detail: strings.ReplaceAll(detail, r.dir, ".")})
 	}
 }
 

@@ -67,7 +67,8 @@ func newWorkload(ctx context.Context, r *round) (*workload, error) {
 	w.opaque = create("opaque", "access_token_format", "opaque")
 	w.flooder = create("flooder", "access_token_format", "opaque")
 	failed = errors.Join(failed, retry(ctx, func(ctx context.Context) (err error) { // the leader first creates a key for such secrets
-		w.asserter, err = r.nodes[0].api.CreateClient(ctx, map[string]any{"client_id": "asserter", "token_endpoint_auth_method": "client_secret_jwt"})
+		w.asserter, err = r.nodes[0].api.CreateClient(ctx,
+			map[string]any{"client_id": "asserter", "token_endpoint_auth_method": "client_secret_jwt"})
 		return err
 	}))
 	r.addSecret("the secret of asserter", w.asserter.Secret)

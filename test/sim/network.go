@@ -158,7 +158,9 @@ func (e *endpoint) listen(addr string) (net.Listener, error) {
 	n := e.net
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	l := &listener{owner: e, addr: net.TCPAddrFromAddrPort(netip.MustParseAddrPort(addr)), backlog: make(chan *conn, 256), done: make(chan struct{})}
+	l := &listener{
+		owner: e, addr: net.TCPAddrFromAddrPort(netip.MustParseAddrPort(addr)), backlog: make(chan *conn, 256), done: make(chan struct{}),
+	}
 	if !e.dead {
 		n.listeners[addr] = l
 	}

@@ -14,7 +14,8 @@ const waitForGateways = "?wait=gateways&timeout=100ms"
 // revokeWithReceipt reports whether the revocation was acknowledged. It tests a complete receipt at once.
 func (h *history) revokeWithReceipt(n *node, t *token) bool {
 	earlier := h.model.findReceipt(t, time.Now())
-	ok := h.revoke(n, &t.revoked, h.adminRequest("revoke "+t.name, "POST", "/revocations"+waitForGateways, fmt.Sprintf(`{"token":%q}`, t.text)))
+	ok := h.revoke(n, &t.revoked,
+		h.adminRequest("revoke "+t.name, "POST", "/revocations"+waitForGateways, fmt.Sprintf(`{"token":%q}`, t.text)))
 	switch {
 	case !ok || earlier != nil:
 	case h.model.findReceipt(t, time.Now()) == nil:

@@ -304,7 +304,10 @@ func (h *history) disableClient(n *node, c *client) {
 
 // introspect checks a linearizable read of a token.
 func (h *history) introspect(n *node, t *token) {
-	r := h.send(n, request{about: "introspect " + t.name, method: "POST", path: "/oauth2/introspect", media: typeForm, body: "token=" + t.text, auth: "Bearer " + h.admin})
+	r := h.send(n, request{
+		about: "introspect " + t.name, method: "POST", path: "/oauth2/introspect", media: typeForm,
+		body: "token=" + t.text, auth: "Bearer " + h.admin,
+	})
 	if !r.ok() {
 		return
 	}
@@ -345,7 +348,8 @@ func (h *history) validate(e *edge, t *token) {
 	if rev := h.model.findRevocation(t, func(rev *revocation) bool { return rev.seq != 0 && rev.seq <= head }); rev != nil {
 		h.fail("I2", "%s accepts %s at head %d, although revocation %d covers it", e.name, t.name, head, rev.seq)
 	}
-	if rev := h.model.findRevocation(t, func(rev *revocation) bool { return asked.Sub(rev.answered) > maxStaleness }); rev != nil && e.failMode == gateway.FailClosed {
+	rev := h.model.findRevocation(t, func(rev *revocation) bool { return asked.Sub(rev.answered) > maxStaleness })
+	if rev != nil && e.failMode == gateway.FailClosed {
 		h.fail("I7", "%s accepts %s, although its revocation was acknowledged %s earlier", e.name, t.name, asked.Sub(rev.answered))
 	}
 }

@@ -95,7 +95,9 @@ func (w *world) createCluster(d *dice) {
 	voters := pick(d, []int{3, 3, 3, 3, 3, 3, 3, 5})
 	count := voters + pick(d, []int{0, 0, 1})
 	for i := range count {
-		w.nodes = append(w.nodes, &node{world: w, name: fmt.Sprintf("n%d", i+1), host: fmt.Sprintf("10.0.0.%d", i+1), voter: i < voters, timeout: quickTimeout})
+		w.nodes = append(w.nodes, &node{
+			world: w, name: fmt.Sprintf("n%d", i+1), host: fmt.Sprintf("10.0.0.%d", i+1), voter: i < voters, timeout: quickTimeout,
+		})
 	}
 	if d.chance(40) { // as during a rolling change of the timeouts
 		w.nodes[voters-1].timeout = patientTimeout
@@ -113,7 +115,8 @@ func (w *world) createCluster(d *dice) {
 		w.awaitJoin(n)
 	}
 	h := &history{world: w, dice: d}
-	for i, mode := range []gateway.FailMode{gateway.FailClosed, pick(d, []gateway.FailMode{gateway.FailOpen, gateway.FailOpen, gateway.FailClosed})} {
+	modes := []gateway.FailMode{gateway.FailClosed, pick(d, []gateway.FailMode{gateway.FailOpen, gateway.FailOpen, gateway.FailClosed})}
+	for i, mode := range modes {
 		e := &edge{world: w, name: fmt.Sprintf("g%d", i+1), host: fmt.Sprintf("10.0.1.%d", i+1), failMode: mode, hasCache: d.chance(65)}
 		h.registerGateway(e)
 		e.replaceDisk(nil)

@@ -102,7 +102,8 @@ func formatTables(runs io.Reader) (string, error) {
 		}
 		sum.add(r)
 		for _, v := range r.Violations {
-			violations += fmt.Sprintf("| %s | %d | %d | %s | %s | %s |\n", r.Commit, v.Seed, v.History, v.Faults, v.Invariant, strings.ReplaceAll(v.Detail, "|", `\|`))
+			violations += fmt.Sprintf("| %s | %d | %d | %s | %s | %s |\n", r.Commit, v.Seed, v.History, v.Faults,
+				v.Invariant, strings.ReplaceAll(v.Detail, "|", `\|`))
 		}
 	}
 	text := "| Runs | Seeds | Histories | Checked operations | Simulated time | CPU time | Histories a minute and core | Violations |\n|--:|--:|--:|--:|--:|--:|--:|--:|\n"

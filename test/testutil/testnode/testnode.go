@@ -225,7 +225,10 @@ func (n *Node) NodeIDs() []string { return []string{n.ID()} }
 // Status returns the test node's status, which is always that of a healthy leader.
 func (n *Node) Status() member.Status {
 	v := n.FSM.View()
-	return member.Status{NodeID: n.ID(), State: "leader", LeaderID: n.ID(), Term: 3, AppliedIndex: v.Index(), CommitIndex: v.Index(), Head: v.Head(), FeatureLevel: 1, Healthy: true}
+	return member.Status{
+		NodeID: n.ID(), State: "leader", LeaderID: n.ID(), Term: 3, AppliedIndex: v.Index(), CommitIndex: v.Index(),
+		Head: v.Head(), FeatureLevel: 1, Healthy: true,
+	}
 }
 
 // Keyring returns the keys with which the node encrypts stored secrets.
