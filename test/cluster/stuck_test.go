@@ -17,7 +17,7 @@ import (
 // leave it (hashicorp/raft #696). The race itself cannot be forced from outside.
 func leaveTransferStuck(t *testing.T, n *testcluster.Node) {
 	t.Helper()
-	raft := reflect.ValueOf(n.RunningNode()).Elem().FieldByName("raft").Elem()
+	raft := reflect.ValueOf(n.RunningNode()).Elem().FieldByName("group").Elem().FieldByName("raft").Elem()
 	flag := raft.FieldByName("leaderState").FieldByName("leadershipTransferInProgress")
 	require.True(t, flag.IsValid(), "the library keeps its flag elsewhere: look at what it does now, and at R12")
 	require.Equal(t, reflect.Int32, flag.Kind(), "the library keeps its flag elsewhere: look at what it does now, and at R12")
