@@ -148,8 +148,8 @@ func TestRevocationsAreAppended(t *testing.T) {
 	})
 }
 
-// TestCacheFileIsDroppedOnlyIfConfirmedEventIsDamaged checks that an interrupted write is ignored, but that a file is dropped if a confirmed
-// event is damaged.
+// TestCacheFileIsDroppedOnlyIfConfirmedEventIsDamaged checks that an interrupted write is ignored, but that a file is
+// dropped if a confirmed event is damaged.
 func TestCacheFileIsDroppedOnlyIfConfirmedEventIsDamaged(t *testing.T) {
 	t.Parallel()
 	faketime.RunInProcess(t, func(t *testing.T) {

@@ -226,7 +226,7 @@ func (c *change) applyKeysEvent(k *keyring, e *wire.Event) (hasKeys bool, err er
 	return true, nil
 }
 
-// verifierForIssuer returns a token verifier (made) that uses the public keys in s and accepts the given iss
+// verifierForIssuer returns a token verifier (next) that uses the public keys in s and accepts the given iss
 // values. old is the verifier that it replaces, or nil. If nothing changed, next is old.
 func (k *keyring) verifierForIssuer(s *wire.Issuer, issuers []string) (old, next *verifier, err error) {
 	name := cmp.Or(s.KeyManager, match.Resident)

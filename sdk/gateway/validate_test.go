@@ -294,8 +294,8 @@ func TestTenantRestrictsRequestsWithoutAPI(t *testing.T) {
 	}
 }
 
-// TestConcurrentValidationSeesPublishedRevocations validates concurrently with the sync loop. Every call that starts after a head is published
-// must reject tokens revoked up to that head.
+// TestConcurrentValidationSeesPublishedRevocations validates concurrently with the sync loop. Every call that starts
+// after a head is published must reject tokens revoked up to that head.
 func TestConcurrentValidationSeesPublishedRevocations(t *testing.T) {
 	t.Parallel()
 	c := newFakeCluster(t, "c1")

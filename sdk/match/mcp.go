@@ -197,13 +197,13 @@ func (a *API) checkMCP(scope string, r Request) (needs []string, v Verdict) {
 	if v != Allowed && v != InsufficientScope {
 		return nil, v
 	}
-	if v == Allowed && !slices.ContainsFunc(needs, func(scopes string) bool { return !hasScope(scope, scopes) }) {
+	if v == Allowed && !slices.ContainsFunc(needs, func(name string) bool { return !hasScope(scope, name) }) {
 		return nil, Allowed
 	}
 	needs = appendMissing(needs, ofPath...)
-	for _, scopes := range a.mcpRoutes().scopes {
-		if hasScope(scope, scopes) {
-			needs = appendMissing(needs, scopes)
+	for _, name := range a.mcpRoutes().scopes {
+		if hasScope(scope, name) {
+			needs = appendMissing(needs, name)
 		}
 	}
 	return needs, InsufficientScope

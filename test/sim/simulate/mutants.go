@@ -60,7 +60,7 @@ func listMutants() []mutant {
 		{"cached-decision", "a gateway does not check a cached token against new revocations", edit{"sdk/gateway/validate.go",
 			"if e.gen.Load() == v.gen {", "if e.gen.Load() == v.gen || DEFECT {"}},
 		{"old-node", "a gateway ignores the age of a node's data", edit{"sdk/gateway/sync.go",
-			"s.g.markFresh(r.response.sent.minus(r.response.age))", "if DEFECT { r.response.age = 0 }; s.g.markFresh(r.response.sent.minus(r.response.age))"}},
+			"s.g.markFresh(r.sender, r.response.sent.minus(r.response.age))", "if DEFECT { r.response.age = 0 }; s.g.markFresh(r.sender, r.response.sent.minus(r.response.age))"}},
 		{"forgotten-gateway", "a receipt leaves out a gateway whose polls no node remembers", edit{"httpapi/gatewayapi/receipt.go",
 			"line := b.newLine(record, &poll, understood)", "if DEFECT && !polled { continue }; line := b.newLine(record, &poll, understood)"}},
 		{"logged-secret", "the first node logs the admin token", edit{"server/server.go",
