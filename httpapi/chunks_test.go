@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"io"
 	"net/http/httputil"
@@ -77,8 +76,12 @@ func TestChunks(t *testing.T) {
 				if string(body) != tt.body {
 					t.Errorf("%s: %d bytes %.40q, want %d bytes %.40q", how, len(body), body, len(tt.body), tt.body)
 				}
-				if n, again := d.Read(make([]byte, 8)); n != 0 || err != nil && !errors.Is(again, err) || err == nil && again != io.EOF {
-					t.Errorf("%s: after its end it gives %d bytes and %v", how, n, again)
+				n, nextErr := d.Read(make([]byte, 8))
+				assert.Zero(t, n, "%s: bytes after the end", how)
+				if err != nil {
+					assert.ErrorIs(t, nextErr, err, how)
+				} else {
+					assert.Same(t, io.EOF, nextErr, how)
 				}
 			}
 		})

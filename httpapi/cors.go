@@ -25,7 +25,10 @@ var errOriginNotAllowed = oauth.AccessDenied.With("pages of this origin may not 
 // responses get the headers too, because a script must be able to tell invalid_grant from a network failure.
 func setCORSHeaders(c *fasthttp.RequestCtx, r *request) {
 	route := r.match.route
-	if route != nil && (route.AnyOrigin || r.headers.origin != nil && route.AllowOrigin != nil) {
+	if route == nil {
+		return
+	}
+	if route.AnyOrigin || r.headers.origin != nil && route.AllowOrigin != nil {
 		allowOrigin(c, route, r.headers.origin)
 	}
 }

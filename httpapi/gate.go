@@ -316,7 +316,7 @@ func checkHost(host []byte) rejection {
 		return bad
 	}
 	for _, b := range name {
-		if b != '-' && b != '.' && b != '_' && !(b >= '0' && b <= '9') && !(b|0x20 >= 'a' && b|0x20 <= 'z') {
+		if !IsNameByte(b) {
 			return bad
 		}
 	}
@@ -336,5 +336,5 @@ func isPort(b []byte) bool {
 }
 
 func isHexDigit(b byte) bool {
-	return b >= '0' && b <= '9' || b|0x20 >= 'a' && b|0x20 <= 'f'
+	return isDigit(b) || b|0x20 >= 'a' && b|0x20 <= 'f'
 }

@@ -237,8 +237,9 @@ func TestSlowHeadersAndBodyAreDropped(t *testing.T) {
 		} {
 			began := time.Now()
 			got := sendInMemory(t, httpapi.Limits{ReadTimeout: time.Second}, raw)
-			if len(got) > 1 || len(got) == 1 && got[0].status != 408 && got[0].status != 400 {
-				t.Errorf("%q: answers %+v", raw, got)
+			assert.LessOrEqual(t, len(got), 1, "responses to %q", raw)
+			if len(got) == 1 {
+				assert.Contains(t, []int{400, 408}, got[0].status, "%q", raw)
 			}
 			assert.LessOrEqual(t, time.Since(began), 5*time.Second, "%q", raw)
 		}

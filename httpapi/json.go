@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"unicode"
 	"unicode/utf8"
 
 	"github.com/go-json-experiment/json/jsontext"
@@ -55,8 +54,7 @@ func decodeJSON(body []byte, into any) error {
 		given, _, _ := strings.Cut(kind.Value, " ") // "number 1e400" quotes what was sent
 		return badJSON(jsonFieldPath(kind.Field), "the value has the type %s; %s", given, l10n.New(describeExpectedType(kind.Type)))
 	default: // from a custom UnmarshalJSON, whose message may quote the value
-		var p *problem
-		if errors.As(err, &p) {
+		if p, ok := errors.AsType[*problem](err); ok {
 			return p
 		}
 		return badJSON("", "a value has the wrong format for its field")
@@ -189,7 +187,7 @@ func (c *jsonChecker) checkElements(path []byte, t reflect.Type) error {
 }
 
 func (c *jsonChecker) checkNumber(path []byte, text string) error {
-	if rest := c.body[c.InputOffset():]; len(rest) > 0 && unicode.IsDigit(rune(rest[0])) {
+	if rest := c.body[c.InputOffset():]; len(rest) > 0 && isDigit(rest[0]) {
 		return badJSON(string(path), malformedJSON) // a leading zero, which the decoder would blame on the next field
 	}
 	n, err := strconv.ParseFloat(text, 64)
@@ -242,7 +240,8 @@ func fieldsOf(t reflect.Type) map[string]reflect.Type {
 	fields := make(map[string]reflect.Type, t.NumField())
 	for _, f := range reflect.VisibleFields(t) {
 		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-		if name == "-" || f.Anonymous && name == "" || !f.IsExported() {
+		isInlined := f.Anonymous && name == ""
+		if name == "-" || isInlined || !f.IsExported() {
 			continue
 		}
 		if name == "" {

@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"encoding/json"
-	"errors"
 	"strings"
 	"testing"
 
@@ -128,9 +127,10 @@ func TestDecodeJSONWantsItsType(t *testing.T) {
 		var into document
 		err := DecodeJSON(formCtx(contentType, "", "{}"), &into)
 		var p *problem
-		errors.As(err, &p)
-		if want == 0 && err != nil || want != 0 && (p == nil || p.status != want) {
-			t.Errorf("%q: %v, want %d", contentType, err, want)
+		if want == 0 {
+			assert.NoError(t, err, contentType)
+		} else if assert.ErrorAs(t, err, &p, contentType) {
+			assert.Equal(t, want, p.status, contentType)
 		}
 	}
 }

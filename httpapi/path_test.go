@@ -195,9 +195,8 @@ func TestLabelsAreFixed(t *testing.T) {
 		sendOne(t, s.addr, rawRequest(fmt.Sprintf("GET /unknown%d HTTP/1.1", i), "Host: a", "", ""))
 	}
 	for _, a := range s.seen.all() {
-		if a.Route != "" && a.Route != "/admin/v1/clients/{id}" || a.Method != "other" && a.Method != "GET" {
-			t.Errorf("labels %+v", a)
-		}
+		assert.Contains(t, []string{"", "/admin/v1/clients/{id}"}, a.Route)
+		assert.Contains(t, []string{"other", "GET"}, a.Method)
 		assert.NotContains(t, fmt.Sprintf("%+v", a), "canary", "the access log sees the query: %+v", a)
 	}
 }

@@ -79,8 +79,11 @@ func TestBasePathIsOptional(t *testing.T) {
 		s := start(t, httpapi.Config{Routes: routes, Issuer: func() string { return issuer }})
 		for path, want := range paths {
 			got := sendRaw(t, s.addr, rawRequest("GET "+path+" HTTP/1.1", "Host: a", "", ""), 1)
-			if len(got) != 1 || want == "" && got[0].status != 404 || want != "" && got[0].body != want {
-				t.Errorf("issuer %s, path %s: %+v, want %q", issuer, path, got, want)
+			require.Len(t, got, 1, "issuer %s, path %s", issuer, path)
+			if want == "" {
+				assert.Equal(t, 404, got[0].status, "issuer %s, path %s", issuer, path)
+			} else {
+				assert.Equal(t, want, got[0].body, "issuer %s, path %s", issuer, path)
 			}
 		}
 	}

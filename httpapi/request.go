@@ -233,7 +233,7 @@ func (r *request) setID(from *idGenerator) {
 
 func isValidRequestID(b []byte) bool {
 	for _, c := range b {
-		if c != '-' && !(c >= '0' && c <= '9') && !(c|0x20 >= 'a' && c|0x20 <= 'z') {
+		if c != '-' && !isDigit(c) && !isLetter(c) {
 			return false
 		}
 	}

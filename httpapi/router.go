@@ -182,7 +182,8 @@ func patternParams(path string) ([]string, error) {
 	var params []string
 	for _, s := range strings.Split(path[1:], "/") {
 		if !strings.ContainsAny(s, "{}") {
-			if v := checkPath([]byte("/" + s)); v.status != 0 || strings.Contains(s, "%") || s == "" && path != "/" {
+			isEmpty := s == "" && path != "/"
+			if v := checkPath([]byte("/" + s)); v.status != 0 || strings.Contains(s, "%") || isEmpty {
 				return nil, fmt.Errorf("segment %q can never match a request", s)
 			}
 			continue
@@ -237,7 +238,7 @@ func (r *router) findTenant(httpMethod, rest []byte, m *match) {
 		path = rest[slash:]
 	}
 	m.class, m.path = r.classOf(path), path
-	if string(rest[:slash]) == oauth.WSO2Tenant && (m.class == OAuth || m.class == Page || bytes.HasPrefix(path, wso2Operations)) {
+	if string(rest[:slash]) == oauth.WSO2Tenant && acceptsWSO2Tenant(m.class, path) {
 		r.findRoot(httpMethod, path, m)
 		return
 	}
@@ -252,6 +253,11 @@ func (r *router) findTenant(httpMethod, rest []byte, m *match) {
 		m.tenant = rest[:slash]
 		m.set(e, httpMethod)
 	}
+}
+
+// acceptsWSO2Tenant reports whether WSO2's name for the default tenant may precede path.
+func acceptsWSO2Tenant(class Class, path []byte) bool {
+	return class == OAuth || class == Page || bytes.HasPrefix(path, wso2Operations)
 }
 
 // rootPath is the path "/". It must not be modified.

@@ -196,8 +196,7 @@ func (s *Server) readBody(c *fasthttp.RequestCtx, r *request) rejection {
 			break
 		}
 		if err != nil {
-			var timeout net.Error
-			if errors.As(err, &timeout) && timeout.Timeout() {
+			if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() {
 				return rejection{status: 408, detail: "the request body did not arrive in time"}
 			}
 			if errors.Is(err, errChunks) || errors.Is(err, errTinyChunks) {

@@ -72,7 +72,9 @@ func checkEscape(at []byte) rejection {
 		return rejection{status: 400, detail: "a percent sign in the path without two hex digits"}
 	}
 	b := unhex(at[1])<<4 | unhex(at[2])
-	if b < ' ' || b == 0x7f || b == '/' || b == '\\' || b == '%' || isUnreserved(b) {
+	isControl := b < ' ' || b == 0x7f
+	isDelimiter := b == '/' || b == '\\' || b == '%'
+	if isControl || isDelimiter || isUnreserved(b) {
 		return rejection{status: 400, detail: "the path has a percent-encoded character that is not allowed; write such a name (a URL, for example) as ~ followed by its unpadded base64url"}
 	}
 	return rejection{}
@@ -92,9 +94,18 @@ func isPathByte(b byte) bool {
 }
 
 func isUnreserved(b byte) bool {
-	return b >= 'a' && b <= 'z' || b >= 'A' && b <= 'Z' || b >= '0' && b <= '9' ||
-		b == '-' || b == '.' || b == '_' || b == '~'
+	return IsNameByte(b) || b == '~'
 }
+
+// IsNameByte reports whether b is an ASCII letter or digit, a hyphen, a dot or an underscore.
+func IsNameByte(b byte) bool {
+	return isLetter(b) || isDigit(b) ||
+		b == '-' || b == '.' || b == '_'
+}
+
+func isLetter(b byte) bool { return b|0x20 >= 'a' && b|0x20 <= 'z' }
+
+func isDigit(b byte) bool { return b >= '0' && b <= '9' }
 
 func unhex(b byte) byte {
 	switch {

@@ -101,8 +101,7 @@ func checkResident(_ *state.View, old, m *state.KeyManager) error {
 		return validation.Errorf("global", "every tenant has its own built-in key manager")
 	case m.GetIssuer() != "" && m.GetIssuer() != old.GetIssuer():
 		return validation.Errorf("issuer", "the built-in key manager always uses the tenant's issuer")
-	case len(m.GetTokenHandling()) > 0 || len(m.GetClaimMappings()) > 0 || len(m.GetConnection()) > 0 || len(m.GetFurtherIssuers()) > 0 ||
-		m.GetIntrospect() || m.GetAlias() != "" || m.GetTokenType() != TokensDirect:
+	case hasExternalSettings(m):
 		return validation.Errorf("", "the built-in key manager allows changes only to display_name, description, enabled, grant_types, permissions, constraints, registration, token_generation and out_of_band")
 	}
 	proto.Reset(m)
@@ -110,11 +109,16 @@ func checkResident(_ *state.View, old, m *state.KeyManager) error {
 	return nil
 }
 
+// hasExternalSettings reports whether m sets something that only a third-party key manager can have.
+func hasExternalSettings(m *state.KeyManager) bool {
+	return len(m.GetTokenHandling()) > 0 || len(m.GetClaimMappings()) > 0 || m.GetTokenType() != TokensDirect ||
+		len(m.GetConnection()) > 0 || m.GetIntrospect() ||
+		len(m.GetFurtherIssuers()) > 0 || m.GetAlias() != ""
+}
+
 func (r *Registry) checkNames(_ *state.View, old, m *state.KeyManager) error {
-	if name := m.GetName(); name == "" || len(name) > maxName || strings.Trim(name, ".") == "" ||
-		strings.ContainsFunc(name, func(c rune) bool {
-			return !(c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || strings.ContainsRune("._-@:", c))
-		}) {
+	const alphabet = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-@:"
+	if name := m.GetName(); strings.Trim(name, ".") == "" || len(name) > maxName || strings.Trim(name, alphabet) != "" {
 		return validation.Errorf("name", "1 to %d letters, digits and . _ - @ :, without spaces; use display_name for a readable name", maxName)
 	}
 	if len(m.GetDisplayName()) > maxDisplayName || !isPlainText(m.GetDisplayName()) {
@@ -161,7 +165,8 @@ func CheckNameList(field string, names []string, longest int) error {
 		return validation.Errorf(field, "at most %d", MaxList)
 	}
 	for i, name := range names {
-		if name == "" || len(name) > longest || !isPlainText(name) || slices.Contains(names[:i], name) {
+		isValid := name != "" && len(name) <= longest && isPlainText(name)
+		if !isValid || slices.Contains(names[:i], name) {
 			return validation.Errorf(field, "each value must be unique and have 1 to %d bytes without control characters", longest)
 		}
 	}
@@ -196,7 +201,8 @@ func (r *Registry) checkIssuers(v *state.View, _, m *state.KeyManager) error {
 		case issuer == own || strings.HasPrefix(issuer, oauth.EndpointURL(own, "/t/")) || r.ownHost(v, m, issuer):
 			return &TakenError{field, l10n.Format("it is this server's own; its tokens belong to the key manager %s", match.Resident)}
 		}
-		if shared, ok := oauth.SharedIssuerOf(issuer); ok && (!m.GetIntrospect() || m.GetTokenType() != TokensDirect) && !m.GetDisabled() {
+		trustsSignature := !m.GetIntrospect() || m.GetTokenType() != TokensDirect
+		if shared, ok := oauth.SharedIssuerOf(issuer); ok && trustsSignature && !m.GetDisabled() {
 			return validation.Errorf(field, "%s signs tokens for all of its customers, so a key manager would accept other customers' tokens; add it as a trusted issuer with bound_claims", shared.Name)
 		}
 		if name, ok := issuerOwner(v, m, issuer); ok {
@@ -270,7 +276,9 @@ func (r *Registry) checkURL(field, text string, called bool) error {
 		return nil
 	}
 	u, err := url.Parse(text)
-	if err != nil || u.Host == "" || u.Scheme != "https" && u.Scheme != "http" || len(text) > maxURL || !isPlainText(text) || strings.Contains(text, " ") {
+	isHTTP := err == nil && (u.Scheme == "https" || u.Scheme == "http")
+	isPlain := len(text) <= maxURL && isPlainText(text) && !strings.Contains(text, " ")
+	if !isHTTP || u.Host == "" || !isPlain {
 		return validation.Errorf(field, "an absolute URL is needed, such as https://idp.example/token")
 	}
 	if called {
@@ -324,7 +332,8 @@ func checkPEM(text string) error {
 }
 
 func claimName(name string) bool {
-	return name != "" && len(name) <= maxClaim && !strings.ContainsFunc(name, func(c rune) bool { return c <= ' ' || c >= 0x7f || c == '"' || c == '\\' })
+	isForbidden := func(c rune) bool { return c <= ' ' || c >= 0x7f || strings.ContainsRune(`"\`, c) }
+	return name != "" && len(name) <= maxClaim && !strings.ContainsFunc(name, isForbidden)
 }
 
 func (r *Registry) checkClaims(_ *state.View, _, m *state.KeyManager) error {

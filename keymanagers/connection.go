@@ -27,7 +27,8 @@ const MaxSetting = 16 << 10
 
 // needsConnector reports whether m enables a feature for which Keyraft must call that key manager's API.
 func needsConnector(m *state.KeyManager) bool {
-	return m.GetRegistration() || m.GetTokenGeneration() || m.GetOutOfBand() || m.GetIntrospect()
+	managesClients := m.GetRegistration() || m.GetOutOfBand()
+	return managesClients || m.GetTokenGeneration() || m.GetIntrospect()
 }
 
 // admitConnection validates m's connection settings against the vendor's field definitions and encrypts the
@@ -95,7 +96,8 @@ func (r *Registry) admitSetting(v *state.View, old, m *state.KeyManager, f Field
 		}
 		return nil, nil
 	}
-	if f.Fixed && before != nil && !f.Secret && !slices.Equal(before.GetValues(), values) {
+	isChanged := before != nil && !f.Secret && !slices.Equal(before.GetValues(), values)
+	if f.Fixed && isChanged {
 		return nil, validation.Errorf(at, "it can't be changed after creation; create another key manager")
 	}
 	return values, r.checkField(at, f, values)
@@ -118,7 +120,8 @@ func (f Field) requiredHint() l10n.Text {
 // checkField validates values against the field definition f. `at` is the field's name in errors. Errors
 // never quote a value, because it may be secret.
 func (r *Registry) checkField(at string, f Field, values []string) error {
-	if len(values) > MaxList || len(values) > 1 && !f.Multiple && f.Kind != KindMultiple {
+	takesList := f.Multiple || f.Kind == KindMultiple
+	if len(values) > MaxList || len(values) > 1 && !takesList {
 		return validation.Errorf(at, "one value is expected")
 	}
 	for _, value := range values {

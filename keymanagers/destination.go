@@ -42,7 +42,9 @@ func (r *Registry) destinationOf(m *state.KeyManager) destination.Set {
 	}
 	vendor, _ := r.Vendor(m.GetType())
 	for _, f := range vendor.Connection {
-		if f.Secret || f.Kind == KindFlag || f.Kind == KindNumber || f.Kind != KindURL && !vendor.Foreign {
+		mayHoldURL := f.Kind == KindURL ||
+			vendor.Foreign && f.Kind != KindFlag && f.Kind != KindNumber
+		if f.Secret || !mayHoldURL {
 			continue
 		}
 		values := slices.DeleteFunc(slices.Clone(settingOf(m, f.Name).GetValues()), func(value string) bool { return value == "" })

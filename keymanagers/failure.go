@@ -63,6 +63,12 @@ func (e *Error) Unwrap() []error {
 	return []error{e.Kind}
 }
 
+// HasStatus reports whether err is an *Error with one of the HTTP statuses.
+func HasStatus(err error, statuses ...int) bool {
+	e, ok := errors.AsType[*Error](err)
+	return ok && slices.Contains(statuses, e.Status)
+}
+
 // BadResponse returns the error for a response that parses but is invalid.
 func (h *HTTP) BadResponse(detail string) error {
 	return &Error{KeyManager: h.name, Kind: ErrBadResponse, Detail: l10n.New(detail)}

@@ -158,7 +158,8 @@ func (r *Registry) checkOverlap(v *state.View, m *state.KeyManager, options []op
 	}
 	for _, tenant := range tenants {
 		for _, other := range v.KeyManagers(tenant) {
-			if other.GetName() == m.GetName() && other.GetTenant() == m.GetTenant() || tenant != m.GetTenant() && other.GetTenant() != tenant {
+			isSelf := other.GetName() == m.GetName() && other.GetTenant() == m.GetTenant()
+			if isSelf || tenant != m.GetTenant() && other.GetTenant() != tenant {
 				continue
 			}
 			for _, h := range other.GetTokenHandling() {

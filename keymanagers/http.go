@@ -203,7 +203,10 @@ func wrongJSON(err error) bool {
 func SameOrigin(a, b string) bool {
 	x, errX := url.Parse(a)
 	y, errY := url.Parse(b)
-	return errX == nil && errY == nil && x.Host != "" && strings.EqualFold(x.Scheme, y.Scheme) && strings.EqualFold(x.Host, y.Host)
+	if errX != nil || errY != nil {
+		return false
+	}
+	return x.Host != "" && strings.EqualFold(x.Scheme, y.Scheme) && strings.EqualFold(x.Host, y.Host)
 }
 
 // nextLink finds <url>; rel="next" among the Link headers.

@@ -272,8 +272,10 @@ func TestPages(t *testing.T) {
 			}
 			return page.Next, err
 		})
-		if want == 0 && !errors.Is(err, keymanagers.ErrBadResponse) || want != 0 && (err != nil || pages != want) {
-			t.Errorf("%s: %d pages, %v", path, pages, err)
+		if want == 0 {
+			assert.ErrorIs(t, err, keymanagers.ErrBadResponse, path)
+		} else if assert.NoError(t, err, path) {
+			assert.Equal(t, want, pages, path)
 		}
 	}
 	stop := errors.New("enough")

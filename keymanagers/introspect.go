@@ -32,7 +32,8 @@ func (r *Registry) IntrospectToken(ctx context.Context, v *state.View, m *state.
 	}
 	// Some servers write every member that they know, and leave the unknown values null or empty.
 	for _, name := range [...]string{"iss", "sub", "aud", "jti", "client_id", "scope", "exp", "nbf", "iat", "cnf"} {
-		if value := said.Claims[name]; value == nil || value == "" && name != "cnf" && name != "exp" {
+		restrictsToken := name == "cnf" || name == "exp"
+		if value := said.Claims[name]; value == nil || value == "" && !restrictsToken {
 			delete(said.Claims, name)
 		}
 	}

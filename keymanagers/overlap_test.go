@@ -34,7 +34,7 @@ func FuzzOverlap(f *testing.F) {
 	f.Fuzz(func(t *testing.T, kindA, a, kindB, b, token string) {
 		x, errX := newOption(&state.TokenHandling{Kind: kindA, Value: a})
 		y, errY := newOption(&state.TokenHandling{Kind: kindB, Value: b})
-		if errX != nil || errY != nil || x.program == nil || y.program == nil {
+		if errors.Join(errX, errY) != nil || x.program == nil || y.program == nil {
 			return
 		}
 		atGateway := [2]match.Handling{{Kind: kindA, Value: a}, {Kind: kindB, Value: b}}
@@ -50,7 +50,8 @@ func FuzzOverlap(f *testing.F) {
 		if !example.IsZero() && !both(example.String()) {
 			t.Errorf("%q and %q: %q is no token of both", a, b, example)
 		}
-		if example.IsZero() && token != "" && strings.Trim(token, tokenCharacters) == "" && both(token) {
+		isToken := token != "" && strings.Trim(token, tokenCharacters) == ""
+		if example.IsZero() && isToken && both(token) {
 			t.Errorf("%q and %q both take %q, which was not found", a, b, token)
 		}
 	})

@@ -52,7 +52,7 @@ type cachedConnector struct {
 
 // NewRegistry validates cfg and returns a Registry. Vendor types must be unique.
 func NewRegistry(cfg RegistryConfig) (*Registry, error) {
-	if cfg.Outbound == nil || cfg.Seal == nil || cfg.Open == nil || cfg.Issuer == nil || cfg.TenantOf == nil {
+	if validation.AnyNil(cfg.Outbound, cfg.Seal, cfg.Open, cfg.Issuer, cfg.TenantOf) {
 		return nil, errors.New("keymanagers: RegistryConfig needs Outbound, Seal, Open, Issuer and TenantOf")
 	}
 	for i, v := range cfg.Vendors {

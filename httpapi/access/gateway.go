@@ -31,7 +31,11 @@ func ValidCertificateName(name string) bool {
 	}
 	if isURI(name) {
 		u, err := url.Parse(name)
-		return err == nil && u.Host != "" && u.Host == strings.ToLower(u.Host) && u.User == nil && u.Fragment == "" && u.String() == name
+		if err != nil || u.String() != name {
+			return false
+		}
+		hasLowerCaseHost := u.Host != "" && u.Host == strings.ToLower(u.Host)
+		return hasLowerCaseHost && u.User == nil && u.Fragment == ""
 	}
 	for label := range strings.SplitSeq(name, ".") {
 		if label == "" || strings.Trim(label, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_") != "" {

@@ -61,8 +61,7 @@ func keyManagerProblem(e *applications.KeyError) error {
 }
 
 func retryAfterOf(err error) time.Duration {
-	var call *keymanagers.Error
-	if errors.As(err, &call) {
+	if call, ok := errors.AsType[*keymanagers.Error](err); ok {
 		return call.RetryAfter
 	}
 	return 0

@@ -21,11 +21,14 @@ func NotifyCredential(tenant, keyManager string, secret seal.Secret) string {
 // that server reports revoked tokens. It returns nil if the credential is malformed or the key manager is
 // unknown. The caller must still verify the credential against the stored hash.
 func NotifyKeyManager(v *state.View, credential string) *state.KeyManager {
-	rest, ours := strings.CutPrefix(credential, notifyPrefix)
-	name, _, whole := strings.Cut(rest, ".")
+	rest, hasPrefix := strings.CutPrefix(credential, notifyPrefix)
+	name, _, hasSecret := strings.Cut(rest, ".")
+	if !hasPrefix || !hasSecret {
+		return nil
+	}
 	raw, err := base64.RawURLEncoding.Strict().DecodeString(name)
-	tenant, keyManager, named := strings.Cut(string(raw), "\x00")
-	if !ours || !whole || !named || err != nil {
+	tenant, keyManager, ok := strings.Cut(string(raw), "\x00")
+	if err != nil || !ok {
 		return nil
 	}
 	if m, ok := v.KeyManager(tenant, keyManager); ok && m.GetTenant() == tenant {

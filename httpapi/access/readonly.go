@@ -86,10 +86,14 @@ func isSameRecord(sent, now Document) bool {
 // that a PUT can be repeated (RFC 9110 §9.2.2).
 func IsOutdated(sent, now Document) bool {
 	isOlder := func(name string) bool {
-		var was, is uint64
-		return json.Unmarshal(sent[name], &was) == nil && json.Unmarshal(now[name], &is) == nil && 0 < was && was < is
+		var old, current uint64
+		bothNumbers := json.Unmarshal(sent[name], &old) == nil && json.Unmarshal(now[name], &current) == nil
+		return bothNumbers && 0 < old && old < current
 	}
-	return isSameRecord(sent, now) && (isOlder("generation") || now["generation"] == nil && isOlder("updated_at"))
+	if now["generation"] == nil {
+		return isSameRecord(sent, now) && isOlder("updated_at")
+	}
+	return isSameRecord(sent, now) && isOlder("generation")
 }
 
 // DocumentOf returns the members of v's JSON form.
@@ -106,7 +110,8 @@ func DocumentOf(v any) (Document, error) {
 // missing value equals null.
 func SameValue(a, b json.RawMessage) bool {
 	var x, y any
-	if a != nil && json.Unmarshal(a, &x) != nil || b != nil && json.Unmarshal(b, &y) != nil {
+	decode := func(raw json.RawMessage, into *any) bool { return raw == nil || json.Unmarshal(raw, into) == nil }
+	if !decode(a, &x) || !decode(b, &y) {
 		return false
 	}
 	return reflect.DeepEqual(x, y)

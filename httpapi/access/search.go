@@ -85,7 +85,8 @@ func (l *Listing[R]) ReadPage(after string, limit int, search string) (Page[R], 
 				return Page[R]{Items: found, Next: after}, nil
 			}
 			after = l.Cursor(row)
-			if text.MatchesAny(l.Names(row)...) && (l.Filter == nil || l.Filter(row)) && (first == "" || after != first) {
+			matches := text.MatchesAny(l.Names(row)...) && (l.Filter == nil || l.Filter(row))
+			if matches && (first == "" || after != first) {
 				found = append(found, row)
 			}
 		}

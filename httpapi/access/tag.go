@@ -62,7 +62,8 @@ func parseTags(header string) (tags []string, ok bool) {
 	for _, t := range strings.Split(header, ",") {
 		t = strings.Trim(t, " \t")
 		opaque := strings.TrimPrefix(t, "W/")
-		if len(opaque) < 2 || opaque[0] != '"' || opaque[len(opaque)-1] != '"' || strings.Contains(opaque[1:len(opaque)-1], `"`) {
+		isQuoted := len(opaque) >= 2 && opaque[0] == '"' && opaque[len(opaque)-1] == '"'
+		if !isQuoted || strings.Contains(opaque[1:len(opaque)-1], `"`) {
 			return nil, false
 		}
 		tags = append(tags, t)

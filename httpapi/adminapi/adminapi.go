@@ -34,6 +34,7 @@ import (
 	"github.com/keyraft/keyraft/identity/accountmail"
 	"github.com/keyraft/keyraft/identity/federation"
 	"github.com/keyraft/keyraft/internal/net/member"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/applications"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
@@ -140,11 +141,9 @@ type (
 
 func (d *Deps) check() error {
 	switch {
-	case d.View == nil || d.Propose == nil || d.Clients == nil || d.Revoker == nil || d.Introspector == nil ||
-		d.Signing == nil || d.Shared == nil || d.Proofs == nil || d.Now == nil || d.Users == nil || d.Sessions == nil || d.Consents == nil ||
-		d.Factors == nil || d.Resets == nil || d.ResetPath == "":
+	case validation.AnyNil(d.View, d.Propose, d.Clients, d.Revoker, d.Introspector, d.Signing, d.Shared, d.Proofs, d.Now, d.Users, d.Sessions, d.Consents, d.Factors, d.Resets) || d.ResetPath == "":
 		return errors.New("adminapi: Deps needs View, Propose, Clients, Revoker, Introspector, Signing, Shared, Proofs, Now, Users, Sessions, Consents, Factors, Resets and ResetPath")
-	case d.OutboundURL == nil || d.KeyManagers == nil || d.Applications == nil || d.Directories == nil || d.Federation == nil || d.Realms == nil || d.NTLM == nil:
+	case validation.AnyNil(d.OutboundURL, d.KeyManagers, d.Applications, d.Directories, d.Federation, d.Realms, d.NTLM):
 		return errors.New("adminapi: Deps needs OutboundURL, KeyManagers, Applications, Directories, Outside, Realms and NTLM")
 	case d.Mail == nil:
 		return errors.New("adminapi: Deps needs Mail")
@@ -156,9 +155,7 @@ func (d *Deps) check() error {
 		return errors.New("adminapi: WriteTimeout is negative; leave it 0 for its default")
 	}
 	c := &d.Cluster
-	if c.Status == nil || c.Members == nil || c.Remove == nil || c.Promote == nil || c.Transfer == nil || c.JoinToken == nil ||
-		c.Checksum == nil || c.Backup == nil || c.Restore == nil || c.RotateGossipKey == nil || c.Metrics == nil || c.GatewayGossipKey == nil ||
-		c.ResetClock == nil || c.RotateCA == nil {
+	if validation.AnyNil(c.Status, c.Members, c.Remove, c.Promote, c.Transfer, c.JoinToken, c.Checksum, c.Backup, c.Restore, c.RotateGossipKey, c.Metrics, c.GatewayGossipKey, c.ResetClock, c.RotateCA) {
 		return errors.New("adminapi: every field of Deps.Cluster is required")
 	}
 	if d.WriteTimeout == 0 {

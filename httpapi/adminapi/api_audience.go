@@ -59,7 +59,7 @@ func (a *audienceAccess) UnmarshalJSON(data []byte) error {
 
 // checkAudienceRule validates audience_access and access_token_typ, and sets the default of audience_access.
 func (r *request) checkAudienceRule(in *apiBody) error {
-	if wrong := new(validation.FieldError); errors.As(clients.CheckTyp(in.Typ), &wrong) {
+	if wrong, ok := errors.AsType[*validation.FieldError](clients.CheckTyp(in.Typ)); ok {
 		return invalidField(wrong.Field, "%s", wrong.Detail)
 	}
 	if r.view.Counters().Level < audienceRuleLevel {

@@ -37,7 +37,8 @@ func (a *api) listAPIKeys(r *request) error {
 	}
 	if api, application := r.query.Get("api"), r.query.Get("application"); api != "" || application != "" {
 		list.Filter = func(k *state.APIKey) bool {
-			return (api == "" || k.GetApi() == api) && (application == "" || k.GetApplication() == application)
+			return (api == "" || k.GetApi() == api) &&
+				(application == "" || k.GetApplication() == application)
 		}
 	}
 	return writeListPage(a, r, "api-keys", list, func(k *state.APIKey) applications.APIKeyInfo { return applications.DescribeAPIKey(r.view, k, a.Now()) })

@@ -68,8 +68,10 @@ func (r *request) checkAddresses(addresses []string) error {
 	for _, address := range addresses {
 		u, err := url.Parse(address)
 		_, path := oauth.SplitAddress(address)
-		if err != nil || !oauth.ValidAudience(address) || u.Scheme != "https" && u.Scheme != "http" || u.Hostname() == "" || u.User != nil ||
-			strings.ContainsAny(address, "?{}*") || (&match.Resource{Path: cmp.Or(path, "/")}).Check() != nil {
+		isWebURL := err == nil && oauth.ValidAudience(address) &&
+			(u.Scheme == "https" || u.Scheme == "http") &&
+			u.Hostname() != "" && u.User == nil
+		if !isWebURL || strings.ContainsAny(address, "?{}*") || (&match.Resource{Path: cmp.Or(path, "/")}).Check() != nil {
 			return invalidField("audience", "the address of an MCP server is an https or http URL without user, query and fragment")
 		}
 		if contextOf(address) != contextOf(addresses[0]) {
@@ -101,7 +103,8 @@ func (in *apiBody) checkMCPRules() error {
 		if x.Tool != "" {
 			rule = match.MCPRule{Method: match.ToolsCall, Name: x.Tool}
 		}
-		if x.Method != "" || x.Path != "" || x.Public || x.Tool != "" && x.MCPMethod+x.MCPName != "" {
+		hasHTTPFields := x.Method != "" || x.Path != "" || x.Public
+		if hasHTTPFields || x.Tool != "" && x.MCPMethod+x.MCPName != "" {
 			return invalidField(field, "a resource has either tool, or mcp_method and mcp_name, or method and path; only a path can be public")
 		}
 		if err := rule.Check(); err != nil {

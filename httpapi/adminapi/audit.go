@@ -82,11 +82,14 @@ func (f *auditFilter) matchRow(line []byte) (yes, older bool) {
 		return false, false
 	}
 	is := func(want, have string) bool { return want == "" || want == have }
-	if f.hideLogins && strings.HasPrefix(row.Kind, audit.KindLogin) || f.until != 0 && row.Time > f.until {
+	isTooNew := f.until != 0 && row.Time > f.until
+	if isTooNew || f.hideLogins && strings.HasPrefix(row.Kind, audit.KindLogin) {
 		return false, true
 	}
 	byActor := strings.Contains(row.Actor, f.actor) || f.actor == row.ActorID || f.actor == row.Client
-	return byActor && is(f.action, row.Action) && is(f.kind, row.Kind) && (is(f.target, row.Target) || f.target == row.User), true
+	byAction := is(f.action, row.Action) && is(f.kind, row.Kind)
+	byTarget := is(f.target, row.Target) || f.target == row.User
+	return byActor && byAction && byTarget, true
 }
 
 // listAudit returns a page of audit rows, newest first. Rows are sent as stored, so their hashes can be

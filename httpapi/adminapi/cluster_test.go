@@ -127,8 +127,11 @@ func TestKeys(t *testing.T) {
 	}
 	for _, k := range list.Items {
 		state[k.KID] = k.State
-		if soon := time.Now().Unix(); k.State == "active" && k.RetiresAt <= soon || k.State == "next" && k.ActiveAt != handOver[k.Alg] {
-			t.Errorf("what is planned of it: %+v; %s is handed over at %d", k, k.Alg, handOver[k.Alg])
+		switch k.State {
+		case "active":
+			assert.Greater(t, k.RetiresAt, time.Now().Unix(), "retirement of key %s", k.KID)
+		case "next":
+			assert.Equal(t, handOver[k.Alg], k.ActiveAt, "activation of key %s", k.KID)
 		}
 		assert.Equal(t, k.State == "revoked", k.JWK == nil, "%+v", k)
 		assert.NotZero(t, k.CreatedAt, "%+v", k)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
 	"sync"
@@ -11,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/valyala/fasthttp/fasthttputil"
 
@@ -248,10 +250,14 @@ func (w *testEnv) expectProblem(status int, code, field, method, path, body stri
 		return a
 	}
 	named, _ := p["field"].(string)
-	if a.status != status || code != "" && p["code"] != code || named != field ||
-		a.header.Get("Content-Type") != "application/problem+json" || p["detail"] == "" {
-		w.t.Errorf("%s %s %.80s: %d, want %d %s %q: %s", method, path, body, a.status, status, code, field, a.body)
+	call := fmt.Sprintf("%s %s %.80s: %s", method, path, body, a.body)
+	assert.Equal(w.t, status, a.status, call)
+	if code != "" {
+		assert.Equal(w.t, code, p["code"], call)
 	}
+	assert.Equal(w.t, field, named, call)
+	assert.Equal(w.t, "application/problem+json", a.header.Get("Content-Type"), call)
+	assert.NotEqual(w.t, "", p["detail"], call)
 	return a
 }
 

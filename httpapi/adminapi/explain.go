@@ -272,7 +272,8 @@ func (a *api) explainJWT(r *request, q *explainQuery, t *verify.Token) (explanat
 		return q.explainRefusal(gateway.Reason(verdict)), nil
 	}
 	reason, err := a.verifyJWT(r, q, t)
-	if reason == gateway.UnknownKey && !q.manager.Own && a.RefreshKeys != nil && a.RefreshKeys(r.ctx, q.manager.Tenant, q.manager.Name) == nil {
+	canRefresh := reason == gateway.UnknownKey && !q.manager.Own && a.RefreshKeys != nil
+	if canRefresh && a.RefreshKeys(r.ctx, q.manager.Tenant, q.manager.Name) == nil {
 		now, lost := a.View(r.ctx, state.Linearizable)
 		if lost != nil {
 			return explanation{}, lost
@@ -283,7 +284,8 @@ func (a *api) explainJWT(r *request, q *explainQuery, t *verify.Token) (explanat
 	if err != nil && reason == "" {
 		return explanation{}, err
 	}
-	if k, ok := r.view.SigningKey(r.tenant, t.Header.KeyID); reason == gateway.UnknownKey && q.manager.Own && ok && k.GetStatus() == "revoked" {
+	lacksOwnKey := reason == gateway.UnknownKey && q.manager.Own
+	if k, ok := r.view.SigningKey(r.tenant, t.Header.KeyID); lacksOwnKey && ok && k.GetStatus() == "revoked" {
 		e := q.explainRefusal(gateway.Revoked).withDetail("its signing key was revoked")
 		e.Rule = "signing_key"
 		return e, nil

@@ -135,7 +135,8 @@ func (a *api) checkIssuer(r *request, issuer string, in *issuerBody) error {
 		return err
 	}
 	i, err := in.toRecord(r.tenant, issuer, a.Now().Unix())
-	if err == nil && r.view.Counters().Level < 2 && (i.GetOneTime() || i.GetClientId() != "" || len(i.GetClientMapping()) > 0) {
+	needsLevel2 := i.GetOneTime() || i.GetClientId() != "" || len(i.GetClientMapping()) > 0
+	if err == nil && needsLevel2 && r.view.Counters().Level < 2 {
 		return conflictError("not_ready", "", "a member of this cluster still runs an older version; finish the upgrade, then set one_time, client_id or client_mapping")
 	}
 	if err == nil {
@@ -152,7 +153,8 @@ func (a *api) checkIssuer(r *request, issuer string, in *issuerBody) error {
 // keys, it sets the jwks_uri from the issuer's discovery document. The error is a *validation.FieldError.
 func (a *api) checkIssuerRecord(r *request, i *state.TrustedIssuer, own string) error {
 	hasKeys := i.GetJwksUri() != "" || len(i.GetJwks()) > 0 || len(i.GetCertificates()) > 0
-	discover := !hasKeys && i.GetKind() == grants.KindJWT && a.Fetch != nil && strings.HasPrefix(i.GetIssuer(), "http")
+	canDiscover := i.GetKind() == grants.KindJWT && a.Fetch != nil && strings.HasPrefix(i.GetIssuer(), "http")
+	discover := !hasKeys && canDiscover
 	if discover {
 		i.JwksUri = i.GetIssuer() // stands in for the address, so that nothing is fetched for an invalid record
 	}

@@ -60,7 +60,8 @@ func (a *api) previewPermissions(r *request) error {
 			if out.Count++; out.Count <= maxPreviewNames {
 				out.LosesAccess = append(out.LosesAccess, u.GetUsername())
 			}
-			out.AdminLockedOut = out.AdminLockedOut || self.GetId() == u.GetId() || r.caller.Operator && slices.Contains(keymanagers.RolesOf(r.view, u), adminRole)
+			out.AdminLockedOut = out.AdminLockedOut || self.GetId() == u.GetId() ||
+				r.caller.Operator && slices.Contains(keymanagers.RolesOf(r.view, u), adminRole)
 		}
 		if len(page) < userBatchSize || r.ctx.Err() != nil {
 			break
@@ -101,8 +102,11 @@ func (a *api) checkKeyManagerLockout(r *request, before, after *state.KeyManager
 // from losing its last administrator by accident.
 func (a *api) checkUserLockout(r *request, before, after *state.User) error {
 	self := r.callingUser()
-	if self.GetId() != before.GetId() || self == nil || !after.GetDisabled() && slices.Contains(keymanagers.RolesOf(r.view, after), adminRole) ||
-		!slices.Contains(keymanagers.RolesOf(r.view, before), adminRole) {
+	if self == nil || self.GetId() != before.GetId() {
+		return nil
+	}
+	staysAdmin := !after.GetDisabled() && slices.Contains(keymanagers.RolesOf(r.view, after), adminRole)
+	if staysAdmin || !slices.Contains(keymanagers.RolesOf(r.view, before), adminRole) {
 		return nil
 	}
 	return r.requireConfirmation("roles", adminLockoutMessage)

@@ -96,8 +96,9 @@ func (a *api) listOwnerships(r *request) error {
 
 func checkOwnership(_ *request, name string, in *ownershipBody) error {
 	kind, object, _ := strings.Cut(name, "/")
+	hasBothParts := kind != "" && object != ""
 	switch {
-	case kind == "" || object == "" || len(name) > maxID || strings.ContainsFunc(name, unicode.IsControl):
+	case !hasBothParts || len(name) > maxID || strings.ContainsFunc(name, unicode.IsControl):
 		return invalidField("name", "the kind and the name of an object are needed, as in Client/shop")
 	case in.Owner == "" || len(in.Owner) > maxOwnerLength || strings.ContainsFunc(in.Owner, unicode.IsControl):
 		return invalidField("owner", "1 to %d bytes of UTF-8 without control characters are needed", maxOwnerLength)

@@ -76,7 +76,8 @@ func (a *api) createPass(r *request) error {
 func (a *api) isValidPass(v *state.View, text string) (bool, error) {
 	plain, err := a.sealer.Open(v, passLabel, text)
 	var p watchPass
-	if err != nil || plain == nil || json.Unmarshal(plain, &p) != nil || a.Now().Unix() >= p.Ends {
+	isReadable := err == nil && plain != nil && json.Unmarshal(plain, &p) == nil
+	if !isReadable || a.Now().Unix() >= p.Ends {
 		return false, err
 	}
 	if p.User != "" {
@@ -85,7 +86,9 @@ func (a *api) isValidPass(v *state.View, text string) (bool, error) {
 	}
 	found := false
 	v.AdminTokens(func(_ [32]byte, t *state.AdminToken) {
-		found = found || "token "+t.GetId() == p.Of && t.GetTenant() == "" && (t.GetExpiresAt() == 0 || a.Now().UnixMilli() < t.GetExpiresAt())
+		if !found && "token "+t.GetId() == p.Of && t.GetTenant() == "" {
+			found = t.GetExpiresAt() == 0 || a.Now().UnixMilli() < t.GetExpiresAt()
+		}
 	})
 	return found, nil
 }

@@ -169,10 +169,17 @@ func TestBackupsAreFoundAgain(t *testing.T) {
 		epoch            uint64
 	}{{"save", "done", "", 0, 0}, {"restore", "done", "", 5, 2}, {"restore", "failed", "another restore is running; wait for it", 3, 0}} {
 		got := told[i]
-		if got.Kind != want.kind || got.State != want.state || got.Error != want.err || got.Size != want.size ||
-			got.Size != 0 && got.Bytes != got.Size || got.Bytes == 0 || got.Epoch != want.epoch || got.BeganAt == 0 || got.EndedAt == 0 {
-			t.Errorf("%+v, want %+v", got, want)
+		assert.Equal(t, want.kind, got.Kind, "report %d", i)
+		assert.Equal(t, want.state, got.State, "report %d", i)
+		assert.Equal(t, want.err, got.Error, "report %d", i)
+		assert.Equal(t, want.size, got.Size, "size in report %d", i)
+		assert.Equal(t, want.epoch, got.Epoch, "epoch in report %d", i)
+		if got.Size != 0 {
+			assert.Equal(t, got.Size, got.Bytes, "bytes in report %d", i)
 		}
+		assert.NotZero(t, got.Bytes, "bytes in report %d", i)
+		assert.NotZero(t, got.BeganAt, "start of report %d", i)
+		assert.NotZero(t, got.EndedAt, "end of report %d", i)
 	}
 	a := w.call("GET", "/admin/v1/cluster/metrics?events=1", "")
 	assert.Contains(t, string(a.body), `"backups":[{"node_id":"n1","id":1,"kind":"save"`)

@@ -63,5 +63,9 @@ func isHelpText(text string) bool {
 
 func isHelpURL(link string) bool {
 	u, err := url.Parse(link)
-	return err == nil && isHelpText(link) && (u.Scheme == "https" && u.Host != "" && u.User == nil || u.Scheme == "mailto" && u.Opaque != "")
+	if err != nil || !isHelpText(link) {
+		return false
+	}
+	return u.Scheme == "https" && u.Host != "" && u.User == nil ||
+		u.Scheme == "mailto" && u.Opaque != ""
 }

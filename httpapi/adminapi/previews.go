@@ -68,7 +68,7 @@ func (a *api) newImpact(r *request, limit int) *revocationImpact {
 // because the server does not track who holds those tokens.
 func (a *api) countFound(r *request, t *tokens.Target, n *resolvedTarget) (*revocationCounts, error) {
 	x := a.newImpact(r, maxRevokeScan)
-	if t.Token != "" || t.APIKey != "" || t.KeyID != "" || t.Root != "" { // the server does not track the holders of these targets
+	if cmp.Or(t.Token, t.APIKey, t.KeyID, t.Root) != "" { // the server does not track the holders of these targets
 		return nil, nil
 	}
 	if err := a.countAffected(x, t, n); err != nil {

@@ -130,7 +130,8 @@ func (a *api) findSubject(r *request, n *resolvedTarget, t *tokens.Target, force
 	if vouched {
 		n.subjects++
 	}
-	switch literal := client || vouched || force || r.revokedBefore(verify.KindSubject, t.Subject); {
+	isKnown := client || vouched
+	switch literal := isKnown || force || r.revokedBefore(verify.KindSubject, t.Subject); {
 	case literal && n.user != nil: // the username is also the subject of a different principal
 		n.targets = append(n.targets, *t)
 	case !literal && n.user == nil:

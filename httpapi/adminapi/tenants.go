@@ -262,7 +262,8 @@ func (a *api) changeTenant(r *request, change func(t *state.Tenant) error) error
 		if err := change(next); err != nil {
 			return err
 		}
-		if r.caller.Token != nil && r.caller.Tenant == "" && grants.OperatesCluster(t) && !grants.OperatesCluster(next) { // the caller is a user, not an admin token
+		isOperatingUser := r.caller.Token != nil && r.caller.Tenant == "" // not an admin token
+		if isOperatingUser && grants.OperatesCluster(t) && !grants.OperatesCluster(next) {
 			if err := r.requireConfirmation("operates_cluster", "you would no longer be able to operate the cluster"); err != nil {
 				return err
 			}
@@ -350,7 +351,8 @@ func (a *api) tenantNotEmptyError(r *request, id string) error {
 func (r *request) checkOwnTenant() error {
 	id := httpapi.PathParam(r.RequestCtx, "id")
 	everywhere := r.tenant == tokens.DefaultTenant && r.caller.Tenant == ""
-	if !everywhere && (id != r.tenant || r.caller.Tenant != "" && r.caller.Tenant != id) {
+	isOtherTenant := id != r.tenant || r.caller.Tenant != "" && r.caller.Tenant != id
+	if !everywhere && isOtherTenant {
 		return errNoTenant
 	}
 	return r.checkNotSuspended(id)

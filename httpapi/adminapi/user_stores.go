@@ -10,6 +10,7 @@ import (
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/httpapi"
 )
 
 const userStoresPath = "/admin/v1/user-stores"
@@ -115,7 +116,7 @@ func errUpgrading(field string) error {
 // isValidStoreName reports whether the state machine accepts name for a user store.
 func isValidStoreName(name string) bool {
 	for _, c := range []byte(name) {
-		if (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && (c < '0' || c > '9') && c != '.' && c != '-' && c != '_' {
+		if !httpapi.IsNameByte(c) {
 			return false
 		}
 	}

@@ -24,6 +24,7 @@ import (
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/internal/limit/window"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/applications"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
@@ -75,7 +76,7 @@ const keyManagerTimeout = 20 * time.Second
 
 // Routes validates d and returns the routes of the developer API.
 func Routes(d Deps) ([]httpapi.Route, error) {
-	if d.View == nil || d.Applications == nil || d.Registry == nil || d.Callers.Shared == nil || d.Cursors.Shared == nil {
+	if validation.AnyNil(d.View, d.Applications, d.Registry, d.Callers.Shared, d.Cursors.Shared) {
 		return nil, errors.New("devapi: Deps needs View, Applications, Registry, Callers and Cursors")
 	}
 	if d.APIKeys == nil || d.Receipt == nil {

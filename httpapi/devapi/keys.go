@@ -182,7 +182,9 @@ func (a *api) putKey(r *request) error {
 	if err != nil {
 		return err
 	}
-	if in.KeyManager != "" && in.KeyManager != now.GetKeyManager() || in.KeyType != "" && in.KeyType != now.GetKeyType() {
+	changesManager := in.KeyManager != "" && in.KeyManager != now.GetKeyManager()
+	changesType := in.KeyType != "" && in.KeyType != now.GetKeyType()
+	if changesManager || changesType {
 		return access.InvalidField("key_manager", "the key manager and type of a key cannot be changed; create another key")
 	}
 	changed, err := a.Applications.UpdateKey(r.ctx, r.view, r.developer, r.applicationID(), r.keyID(), in)

@@ -126,7 +126,8 @@ func (g *authenticator) findCaller(v *state.View, p credentials) (*caller, error
 	err = g.shared.ForEachVersion(v, tokens.KeyHash, func(_ uint32, key *seal.Key) bool {
 		hash := seal.Hash(key, []byte(p.token))
 		t, ok := v.AdminToken(hash)
-		if ok && t.GetTenant() == "" && (t.GetExpiresAt() == 0 || max(g.now().UnixMilli(), v.Clock()) < t.GetExpiresAt()) {
+		isClusterToken := ok && t.GetTenant() == ""
+		if isClusterToken && (t.GetExpiresAt() == 0 || max(g.now().UnixMilli(), v.Clock()) < t.GetExpiresAt()) {
 			who = &caller{credential: hash[:]}
 		}
 		return who == nil

@@ -59,7 +59,8 @@ func (a *api) withKeyManager(serve func(*fasthttp.RequestCtx, *state.View, *stat
 		}
 		tenant, name := form.Get("tenant"), form.Get("key_manager")
 		m, ok := v.KeyManager(tenant, name)
-		if !ok || name == match.Resident || !who.servesTenant(tenant) && !m.GetGlobal() || m.GetDisabled() {
+		isVisible := ok && (who.servesTenant(tenant) || m.GetGlobal())
+		if !isVisible || name == match.Resident || m.GetDisabled() {
 			return httpapi.NewProblem(fasthttp.StatusNotFound, "not_found", "key_manager", "the tenant has no enabled external key manager with this name")
 		}
 		return serve(c, v, m, form)

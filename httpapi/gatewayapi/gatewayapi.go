@@ -32,6 +32,7 @@ import (
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/wso2"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/sdk/verify"
 	"github.com/keyraft/keyraft/tenants/authz"
@@ -93,7 +94,7 @@ type api struct {
 // Routes validates d and returns the routes of the gateway API. Each handler checks for itself that the
 // node's state is recent. An outdated node answers a poll with the error "behind".
 func Routes(d Deps) ([]httpapi.Route, error) {
-	if d.View == nil || d.HeadMoved == nil || d.Shared == nil || d.Signing == nil || d.Pollers == nil || d.Now == nil {
+	if validation.AnyNil(d.View, d.HeadMoved, d.Shared, d.Signing, d.Pollers, d.Now) {
 		return nil, errors.New("gatewayapi: Deps needs View, HeadMoved, Shared, Signing, Pollers and Now")
 	}
 	if d.MaxPolls < 0 || d.PageItems < 0 || d.PageBytes < 0 {

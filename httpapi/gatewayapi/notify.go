@@ -145,7 +145,8 @@ func checkNotifierScope(c *fasthttp.RequestCtx, v *state.View, m *state.KeyManag
 		}
 	}
 	name := string(c.Request.Header.Peek(headerKeyManager))
-	if name == "" || name == m.GetName() || name == m.GetType() || strings.EqualFold(name, wso2.TypeName(m.GetType())) {
+	namesType := name == m.GetType() || strings.EqualFold(name, wso2.TypeName(m.GetType()))
+	if name == "" || name == m.GetName() || namesType {
 		return nil
 	}
 	return httpapi.NewProblem(fasthttp.StatusForbidden, "forbidden", headerKeyManager, "the credential belongs to another key manager")

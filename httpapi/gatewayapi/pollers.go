@@ -13,6 +13,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/validation"
 )
 
 const (
@@ -85,7 +86,7 @@ type group struct {
 
 // NewPollers validates cfg and returns an empty registry of the gateways that poll this node for revocations.
 func NewPollers(cfg PollersConfig) (*Pollers, error) {
-	if cfg.View == nil || cfg.Propose == nil || cfg.Nodes == nil || cfg.Ask == nil {
+	if validation.AnyNil(cfg.View, cfg.Propose, cfg.Nodes, cfg.Ask) {
 		return nil, errors.New("gatewayapi: PollersConfig needs View, Propose, Nodes and Ask")
 	}
 	if cfg.Clock == nil {
@@ -170,7 +171,8 @@ func (t *activePoll) recordAck(v *state.View, q *pollRequest) {
 	if x.acked && x.epoch == v.Epoch() {
 		// A gateway may run a short and a long poll concurrently, so ignore an outdated short poll.
 		// Long-polls are sequential.
-		if x.head == q.confirmed || x.head > q.confirmed && !t.long && x.waiting > 0 {
+		isOutdated := x.head > q.confirmed && !t.long && x.waiting > 0
+		if x.head == q.confirmed || isOutdated {
 			return
 		}
 	}

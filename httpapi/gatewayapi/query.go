@@ -150,7 +150,7 @@ func wantsRegistry(list string) bool {
 
 func isValidInstanceName(s string) bool {
 	for _, c := range []byte(s) {
-		if !(c|0x20 >= 'a' && c|0x20 <= 'z' || c >= '0' && c <= '9' || c == '-' || c == '_' || c == '.') {
+		if !httpapi.IsNameByte(c) {
 			return false
 		}
 	}
@@ -171,7 +171,8 @@ func prefersProto(accept string) bool {
 			plain = httpapi.ParseWeight(params)
 		}
 	}
-	return proto > 0 && (proto > plain || proto == plain && first)
+	winsTie := proto == plain && first
+	return proto > 0 && (proto > plain || winsTie)
 }
 
 // parseFailMode reads how a gateway acts when its data is more than `bound` milliseconds old. mode is
@@ -182,7 +183,8 @@ func (q *pollRequest) parseFailMode(mode, bound string) error {
 		return nil
 	}
 	ms, err := strconv.ParseUint(bound, 10, 32)
-	if err != nil || ms == 0 || mode != "closed" && mode != "open" {
+	isKnownMode := mode == "closed" || mode == "open"
+	if err != nil || ms == 0 || !isKnownMode {
 		return badRequest("", "%s must be closed or open, and %s a number of milliseconds", wire.HeaderFailMode, wire.HeaderBound)
 	}
 	q.declared = true

@@ -280,7 +280,8 @@ func (b *receiptBuilder) judge(ctx context.Context) (settled bool, err error) {
 			}
 		}
 		mayBePolling := polled && poll.isLive() || now.Sub(blindUntil) < defaultBound
-		expected := !line.OK && line.Reason != wire.UnsupportedKind && (mayBePolling || !line.FailOpen)
+		canConfirm := !line.OK && line.Reason != wire.UnsupportedKind
+		expected := canConfirm && (mayBePolling || !line.FailOpen)
 		settled = settled && !expected
 		b.complete = b.complete && line.OK
 		b.lines = append(b.lines, line)

@@ -108,7 +108,8 @@ func (a *api) handleKeyManagers(c *fasthttp.RequestCtx, v *state.View, who *call
 			continue
 		}
 		for _, m := range v.KeyManagers(t.GetId()) {
-			if m.GetTenant() != t.GetId() || m.GetName() == match.Resident || !who.servesTenant(t.GetId()) && !m.GetGlobal() {
+			isVisible := who.servesTenant(t.GetId()) || m.GetGlobal()
+			if m.GetTenant() != t.GetId() || m.GetName() == match.Resident || !isVisible {
 				continue
 			}
 			keys, _ := v.KeyManagerKeys(m.GetTenant(), m.GetName())

@@ -1,7 +1,6 @@
 package gatewayapi
 
 import (
-	"errors"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -17,8 +16,10 @@ func TestSnapshotStreamsAreBoundedAndShared(t *testing.T) {
 	for i, tenant := range []string{"a", "b", "c"} {
 		for range 10_000 {
 			var refusal *oauth.Error
-			if err := p.beginSnapshot(tenant); err != nil && (!errors.As(err, &refusal) || refusal.Status() != 429 || refusal.RetryAfter() < 1) {
-				t.Fatal(err)
+			if err := p.beginSnapshot(tenant); err != nil {
+				require.ErrorAs(t, err, &refusal)
+				require.Equal(t, 429, refusal.Status())
+				require.Positive(t, refusal.RetryAfter())
 			}
 		}
 		want := 16 >> i

@@ -172,7 +172,10 @@ func (j *validatorPair) isExpectedMismatch(token string) bool {
 		Client string `json:"client_id"`
 		Exp    int64  `json:"exp"`
 	}
-	return err == nil && json.Unmarshal(raw, &said) == nil && (said.Client != "app" || said.Exp <= time.Now().Unix())
+	if err != nil || json.Unmarshal(raw, &said) != nil {
+		return false
+	}
+	return said.Client != "app" || said.Exp <= time.Now().Unix()
 }
 
 // unusualValues holds edge-case values for claims.

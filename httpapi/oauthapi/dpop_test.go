@@ -166,15 +166,15 @@ func TestCodesAndRefreshTokensKeepToTheirKey(t *testing.T) {
 		return p.do(t, "POST", oauthapi.TokenPath, form+"&client_id=web", "DPoP", proof)
 	}
 	code := codeForm + p.newCode("openid read", "", key.Thumbprint)
-	post(code, "").expectStatus(t, 400, "invalid_dpop_proof")                        // POP-09 proof dropped at redemption
-	post(code, p.newProof(t, other, nil)).expectStatus(t, 400, "invalid_dpop_proof") // POP-09 another key than dpop_jkt
+	post(code, "").expectStatus(t, 400, "invalid_dpop_proof")                        // proof dropped at redemption
+	post(code, p.newProof(t, other, nil)).expectStatus(t, 400, "invalid_dpop_proof") // another key than dpop_jkt
 	a := post(code, p.newProof(t, key, nil))                                         // neither try used the code up
 	a.expectStatus(t, 200, "")
 	require.Equal(t, "DPoP", a.json["token_type"], "answer %s", a.text)
 	require.False(t, t.Failed())
 	refresh := "grant_type=refresh_token&refresh_token=" + a.json["refresh_token"].(string)
-	post(refresh, "").expectStatus(t, 400, "invalid_grant")                        // POP-10 a public client's refresh with none
-	post(refresh, p.newProof(t, other, nil)).expectStatus(t, 400, "invalid_grant") // POP-10 with another key
+	post(refresh, "").expectStatus(t, 400, "invalid_grant")                        // a public client's refresh with none
+	post(refresh, p.newProof(t, other, nil)).expectStatus(t, 400, "invalid_grant") // with another key
 	post(refresh, p.newProof(t, key, nil)).expectStatus(t, 200, "")
 
 	t.Run("userinfo", func(t *testing.T) {

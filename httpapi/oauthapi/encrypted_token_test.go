@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"encoding/base64"
 	"encoding/json"
-	"errors"
 	"net/url"
 	"strings"
 	"testing"
@@ -60,9 +59,10 @@ func TestEncryptedAccessTokens(t *testing.T) {
 		require.Equal(t, 4, strings.Count(token, "."), "%s: no JWE: %s", name, token)
 		inner, cty := mustDecrypt(t, token, key)
 		said, typ := p.mustVerify(inner, "ES256")
-		if cty != "JWT" || typ != "at+jwt" || said["client_id"] != "web" || said["aud"] != resource && said["aud"] != "api" {
-			t.Errorf("%s: inside is %v, typ %s, cty %v", name, said, typ, cty)
-		}
+		assert.Equal(t, "JWT", cty, name)
+		assert.Equal(t, "at+jwt", typ, name)
+		assert.Equal(t, "web", said["client_id"], name)
+		assert.Contains(t, []any{resource, "api"}, said["aud"], name)
 		a := p.introspect(t, "api", secret, inner)
 		assert.Equal(t, true, a.json["active"], "%s: the token inside is %s", name, a.text)
 		assert.Equal(t, "web", a.json["client_id"], name)
@@ -165,8 +165,10 @@ func TestEncryptionIsForWhoHasAKey(t *testing.T) {
 	} {
 		_, err := n.svc.Clients.Create(t.Context(), n.view(), "default", &tt.r)
 		var refused *validation.FieldError
-		if errors.As(err, &refused); tt.field == "" && err != nil || tt.field != "" && (refused == nil || refused.Field != tt.field) {
-			t.Errorf("%s: %v, want a refusal of %q", tt.name, err, tt.field)
+		if tt.field == "" {
+			assert.NoError(t, err, tt.name)
+		} else if assert.ErrorAs(t, err, &refused, tt.name) {
+			assert.Equal(t, tt.field, refused.Field, tt.name)
 		}
 	}
 }

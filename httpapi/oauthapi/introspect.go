@@ -81,7 +81,8 @@ func withBothChallenges(err error) error {
 func (h *introspect) authenticateCaller(c *fasthttp.RequestCtx, v *state.View, form *httpapi.Values) (tokens.Caller, clients.Authenticated, error) {
 	r := clientCredentials(c, form)
 	r.Linearizable = true
-	if isBearer(r.Authorization) && r.Secret == "" && r.Assertion == "" && r.AssertionType == "" {
+	hasFormCredentials := r.Secret != "" || r.Assertion != "" || r.AssertionType != ""
+	if isBearer(r.Authorization) && !hasFormCredentials {
 		token, err := httpapi.BearerToken(c)
 		if err != nil {
 			return tokens.Caller{}, clients.Authenticated{}, err
@@ -92,7 +93,8 @@ func (h *introspect) authenticateCaller(c *fasthttp.RequestCtx, v *state.View, f
 		}
 		return caller, clients.Authenticated{}, err
 	}
-	if h.certified != nil && r.Certificate != nil && r.ID == "" && len(r.Authorization) == 0 && r.AssertionType == "" {
+	namesClient := r.ID != "" || len(r.Authorization) > 0 || r.AssertionType != ""
+	if h.certified != nil && r.Certificate != nil && !namesClient {
 		if caller, ok := h.certified(v, r.Certificate, r.Intermediates); ok {
 			return caller, clients.Authenticated{}, nil
 		}

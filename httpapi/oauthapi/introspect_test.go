@@ -43,9 +43,8 @@ func TestIntrospection(t *testing.T) {
 		token := n.token(t, id, secret, "&audience=orders-api")
 		a := n.introspect(t, id, secret, token)
 		a.expectStatus(t, 200, "")
-		if a.json["active"] != true || a.json["sub"] != "orders" || a.json["scope"] != "read write" || a.json["ev"] != nil {
-			t.Errorf("the client that got it: %s", a.text)
-		}
+		assert.Subset(t, a.json, map[string]any{"active": true, "sub": "orders", "scope": "read write"})
+		assert.Nil(t, a.json["ev"])
 		api := n.createClient(t, clients.Registration{ClientID: "orders-api"})
 		got := n.introspect(t, "orders-api", api, token)
 		assert.Equal(t, true, got.json["active"], "the API it is for: %s", got.text)
@@ -105,8 +104,11 @@ func TestIntrospectionRefusals(t *testing.T) {
 			challenge := a.header.Get("WWW-Authenticate")
 			basic, bearer := strings.HasPrefix(challenge, `Basic realm="keyraft"`), strings.Contains(challenge, `Bearer realm="keyraft"`)
 			asks := tt.path == oauthapi.IntrospectPath // by either way, but for a bearer token that is refused
-			if tt.status == 401 && (basic != (tt.code == "invalid_client") || bearer != asks) || tt.status != 401 && challenge != "" {
-				t.Errorf("WWW-Authenticate is %q", challenge)
+			if tt.status == 401 {
+				assert.Equal(t, tt.code == "invalid_client", basic, "whether %q offers Basic", challenge)
+				assert.Equal(t, asks, bearer, "whether %q offers Bearer", challenge)
+			} else {
+				assert.Empty(t, challenge)
 			}
 		})
 	}

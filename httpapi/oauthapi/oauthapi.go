@@ -26,6 +26,7 @@ import (
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/limit/fairshare"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/tenants/authz"
 	"github.com/keyraft/keyraft/tokens"
 )
@@ -74,8 +75,10 @@ type Deps struct {
 
 // Routes validates d and returns the routes of the OAuth endpoints.
 func Routes(d Deps) ([]httpapi.Route, error) {
-	if d.Pipeline == nil || d.Engine == nil || d.Pages.AuthorizePath == "" || d.Pages.LogoutPath == "" || d.Clients == nil || d.Keys == nil || d.Introspector == nil || d.Revoker == nil ||
-		d.View == nil || d.Bearer == nil || len(d.Grants) == 0 || d.Minter == nil || d.Subjects == nil || d.Now == nil || d.Proofs == nil {
+	lacksService := validation.AnyNil(d.Pipeline, d.Engine, d.Clients, d.Keys, d.Introspector, d.Revoker, d.View, d.Bearer,
+		d.Minter, d.Subjects, d.Now, d.Proofs)
+	lacksPage := d.Pages.AuthorizePath == "" || d.Pages.LogoutPath == ""
+	if lacksService || lacksPage || len(d.Grants) == 0 {
 		return nil, errors.New("oauthapi: every field of Deps is required except JWKSCache, Registry, ClientCerts and Limits")
 	}
 	if d.JWKSCache == 0 {

@@ -256,9 +256,10 @@ func TestTheClientManagesItself(t *testing.T) {
 	changed := n.sendMetadata(t, "PUT", c.path, c.token, put(`,"client_secret":"`+c.secret+`"`))
 	changed.expectStatus(t, 200, "")
 	next, _ := changed.json["registration_access_token"].(string)
-	if next == c.token || next == "" || changed.json["client_secret"] != nil || changed.json["client_name"] != nil {
-		t.Errorf("%s", changed.text)
-	}
+	assert.NotEmpty(t, next)
+	assert.NotEqual(t, c.token, next)
+	assert.Nil(t, changed.json["client_secret"])
+	assert.Nil(t, changed.json["client_name"])
 	n.sendMetadata(t, "GET", c.path, c.token, "").expectStatus(t, 401, "invalid_token") // it has rotated
 	_, err := n.svc.Clients.RotateSecret(context.Background(), n.view(), "default", c.id, 0, 0)
 	require.NoError(t, err)

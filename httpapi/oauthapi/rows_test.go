@@ -29,9 +29,11 @@ func TestAClientsOwnTokenIsNoUsers(t *testing.T) {
 		"", "&scope=", "&scope=read", "&scope=openid", "&scope=openid+offline_access+read", "&scope=" + strings.Repeat("read+", 200) + "read",
 	} {
 		a := ask(scope)
-		if a.status != 200 && a.errorCode() != "invalid_scope" || a.json["refresh_token"] != nil || a.json["id_token"] != nil {
-			t.Errorf("%.60s: %d %s", scope, a.status, a.text)
+		if a.status != 200 {
+			assert.Equal(t, "invalid_scope", a.errorCode(), "scope %.60s", scope)
 		}
+		assert.Nil(t, a.json["refresh_token"], "scope %.60s", scope)
+		assert.Nil(t, a.json["id_token"], "scope %.60s", scope)
 		given, _ := a.json["scope"].(string)
 		assert.NotContains(t, given, "openid", "%.60s", scope)
 		assert.NotContains(t, given, "offline", "%.60s", scope)

@@ -37,9 +37,8 @@ func TestClientCredentials(t *testing.T) {
 	secret := n.createClient(t, orders)
 	a := n.do(t, "POST", oauthapi.TokenPath, tokenForm+"&scope=write&resource=https://api.example", "Authorization", basicAuth("orders", secret))
 	a.expectStatus(t, 200, "")
-	if a.json["token_type"] != "Bearer" || a.json["expires_in"] != 3600.0 || a.json["scope"] != "write" || a.json["refresh_token"] != nil {
-		t.Errorf("answer %s", a.text)
-	}
+	assert.Subset(t, a.json, map[string]any{"token_type": "Bearer", "expires_in": 3600.0, "scope": "write"})
+	assert.Nil(t, a.json["refresh_token"])
 	assert.Equal(t, "application/json", a.header.Get("Content-Type"))
 	assert.Equal(t, "no-cache", a.header.Get("Pragma"))
 	jwks := n.do(t, "GET", oauthapi.JWKSPath, "")

@@ -190,9 +190,13 @@ func TestUserinfoRefuses(t *testing.T) {
 		a := p.do(t, tt.method, oauthapi.UserinfoPath+tt.path, tt.body, tt.header...)
 		a.expectStatus(t, tt.status, tt.code)
 		challenge := a.header.Get("WWW-Authenticate")
-		if tt.challenge == "-" && strings.Contains(challenge, "error") || tt.challenge != "-" && !strings.Contains(challenge, tt.challenge) ||
-			a.status == 401 && challenge == "" {
-			t.Errorf("%s: challenge %q", tt.name, challenge)
+		if tt.challenge == "-" {
+			assert.NotContains(t, challenge, "error", tt.name)
+		} else {
+			assert.Contains(t, challenge, tt.challenge, tt.name)
+		}
+		if a.status == 401 {
+			assert.NotEmpty(t, challenge, tt.name)
 		}
 	}
 	// An ID token is no access token.
@@ -451,11 +455,14 @@ func TestSignedIntrospection(t *testing.T) {
 		a := ask(tt.token, "Authorization", mine, "Accept", media)
 		claims, typ := p.mustVerify(a.text, "EdDSA")
 		said, _ := claims["token_introspection"].(map[string]any)
-		if claimNames(claims) != "aud iat iss token_introspection" || typ != "token-introspection+jwt" || claims["aud"] != "web" ||
-			claims["iss"] != issuer ||
-			claims["iat"] != float64(p.now().Unix()) || said["active"] != tt.active || tt.active != (said["sub"] != nil) ||
-			!tt.active && len(said) != 1 {
-			t.Errorf("%s: %v, typ %s", name, claims, typ)
+		assert.Equal(t, "aud iat iss token_introspection", claimNames(claims), name)
+		assert.Equal(t, "token-introspection+jwt", typ, name)
+		assert.Subset(t, claims, map[string]any{"aud": "web", "iss": issuer, "iat": float64(p.now().Unix())}, name)
+		assert.Equal(t, tt.active, said["active"], name)
+		if tt.active {
+			assert.NotNil(t, said["sub"], name)
+		} else {
+			assert.Len(t, said, 1, name)
 		}
 		p.userinfo(a.text).expectStatus(t, 401, "invalid_token") // it opens nothing
 	}

@@ -27,8 +27,8 @@ func FuzzDialects(f *testing.F) {
 			}
 			for name, value := range members {
 				assert.True(t, json.Valid(value), "%s: %s is %q", d.path, name, value)
-				if d.path == wso2RegistrationPath && name != "client_name" && name != "redirect_uris" && name != "grant_types" {
-					t.Errorf("%s is a member", name)
+				if d.path == wso2RegistrationPath {
+					assert.Contains(t, []string{"client_name", "redirect_uris", "grant_types"}, name)
 				}
 			}
 		}

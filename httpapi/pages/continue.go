@@ -19,7 +19,8 @@ func (x *pageRequest) advanceFlow(r *state.AuthorizationRequest, who authorize.C
 		return err
 	}
 	// A form_post response is a page, so it needs the redirect too.
-	if step == authorize.Done && x.enrolled == nil && (r.GetPage() != "" || !strings.HasPrefix(r.GetResponseMode(), "form_post")) {
+	isFormPost := r.GetPage() == "" && strings.HasPrefix(r.GetResponseMode(), "form_post")
+	if step == authorize.Done && x.enrolled == nil && !isFormPost {
 		return x.finishFlow(r, who)
 	}
 	if moved, err := x.redirectToNextStep(r); moved || err != nil {

@@ -87,9 +87,10 @@ func (p *pages) handleProviderLogin(x *pageRequest) error {
 	if err != nil {
 		return err
 	}
+	pageLimitsAge := r.GetPage() != "" && r.GetMaxAge() > 0
 	redirect, err := p.Federation.BeginLogin(x.ctx, x.view, x.tenant, x.form.Get("provider"), x.form.Get("flow"), federation.LoginOptions{
 		Client: r.GetClientId(), Hint: r.GetLoginHint(), MaxAge: r.GetMaxAge(), Choose: slices.Contains(r.GetPrompt(), "select_account"),
-		Fresh: slices.Contains(r.GetPrompt(), "login") || r.GetMaxAge() == 0 || r.GetPage() != "" && r.GetMaxAge() > 0,
+		Fresh: slices.Contains(r.GetPrompt(), "login") || r.GetMaxAge() == 0 || pageLimitsAge,
 	})
 	if errors.Is(err, oauth.TemporarilyUnavailable) {
 		return x.showNextStep(r, authorize.CurrentLogin{}, "outside.unavailable")

@@ -31,14 +31,16 @@ func (p *pages) handleLogout(x *pageRequest) error {
 	if s == nil && x.isServerPost() {
 		return x.redirectToLogout()
 	}
-	if s == nil && params.back == "" && x.isServerGet() && (params.hidesSession || x.hasSession(params.session)) {
+	isBackendCall := s == nil && params.back == "" && x.isServerGet()
+	if isBackendCall && (params.hidesSession || x.hasSession(params.session)) {
 		return errBackendLogout // the logged-out page would tell the caller that the session has ended
 	}
 	if s == nil && params.back != "" && !params.vetted {
 		// An automatic redirect would be an open redirector (RFC 9700 §4.11.2).
 		return x.renderLoggedOut(&loggedOutPage{Label: "logged_out.back", Back: params.back, Stay: true})
 	}
-	confirmed := x.IsPost() && x.form.Get("confirm") == "yes" && x.readCookie(flowCookie) != "" && x.form.Get("browser") == browserOf(x.readCookie(flowCookie))
+	confirmed := x.IsPost() && x.form.Get("confirm") == "yes" &&
+		x.readCookie(flowCookie) != "" && x.form.Get("browser") == browserOf(x.readCookie(flowCookie))
 	if s != nil && !params.hinted && !confirmed {
 		return x.renderPage(fasthttp.StatusOK, "logout", originOf(params.back), &logoutPage{
 			Action: x.tenantPath(LogoutPath), Browser: x.browserID(), Back: x.form.Get("post_logout_redirect_uri"), Hint: x.form.Get("id_token_hint"),

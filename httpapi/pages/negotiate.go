@@ -82,7 +82,8 @@ func (p *pages) handleNegotiate(x *pageRequest) error {
 	if err == nil {
 		err = p.Realms.ConsumeLogin(x.ctx, x.tenant, login)
 	}
-	if errors.Is(err, oauth.InvalidGrant) || errors.Is(err, oauth.TemporarilyUnavailable) || err == nil && login.User.GetDisabled() {
+	isDisabled := err == nil && login.User.GetDisabled()
+	if errors.Is(err, oauth.InvalidGrant) || errors.Is(err, oauth.TemporarilyUnavailable) || isDisabled {
 		x.setCookie(negotiatedCookie, "no")
 		return x.renderLogin(r, "login.ticket")
 	}

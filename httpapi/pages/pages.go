@@ -32,6 +32,7 @@ import (
 	"github.com/keyraft/keyraft/internal/i18n"
 	"github.com/keyraft/keyraft/internal/limit/fairshare"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/tenants/authz"
 	"github.com/keyraft/keyraft/tokens"
 )
@@ -82,8 +83,7 @@ type pages struct {
 
 // Routes validates d and returns the routes of all pages.
 func Routes(d Deps) ([]httpapi.Route, error) {
-	if d.Clients == nil || d.Engine == nil || d.View == nil || d.Keys == nil || d.Users == nil || d.Sessions == nil || d.Consents == nil || d.Browsers == nil || d.Factors == nil || d.Resets == nil || d.Pending == nil || d.Federation == nil || d.Realms == nil ||
-		d.Mail == nil || d.LogoutTickets == nil {
+	if validation.AnyNil(d.Clients, d.Engine, d.View, d.Keys, d.Users, d.Sessions, d.Consents, d.Browsers, d.Factors, d.Resets, d.Pending, d.Federation, d.Realms, d.Mail, d.LogoutTickets) {
 		return nil, errors.New("pages: every field of Deps is required")
 	}
 	render, err := newRenderer()
@@ -182,7 +182,8 @@ func (x *pageRequest) parseRequest() (moved bool, err error) {
 	default:
 		x.form, err = httpapi.ParseQuery(x.RequestCtx)
 	}
-	if x.IsPost() && err == nil && !sameOrigin(x, issuer) && !x.isLogoutResponse() {
+	isCrossSitePost := x.IsPost() && err == nil && !sameOrigin(x, issuer)
+	if isCrossSitePost && !x.isLogoutResponse() {
 		if x.isSAMLPath() && x.form.Get("again") == "" {
 			return true, x.repostForm()
 		}
@@ -270,7 +271,8 @@ func (x *pageRequest) isUnsafeRedirect(f *authorize.Failure) bool {
 // consented to the client. It also may if the client registered itself, as OpenID Connect conformance
 // requires. Anybody can publish a metadata document, so that does not count as registering.
 func (x *pageRequest) allowsSilentError(client *state.Client) bool {
-	if string(x.Request.Header.Peek("Sec-Fetch-Dest")) == "iframe" || client.GetSelfRegistered() && !client.HasDocument() && client.GetApplication() == "" {
+	registeredItself := client.GetSelfRegistered() && !client.HasDocument() && client.GetApplication() == ""
+	if string(x.Request.Header.Peek("Sec-Fetch-Dest")) == "iframe" || registeredItself {
 		return true
 	}
 	who, err := x.currentSession()

@@ -175,9 +175,9 @@ func TestCatalogues(t *testing.T) {
 			assert.NotEmpty(t, r.catalogues[lang][key], "%s has no text for %q", lang, key)
 		}
 		for key := range r.catalogues[lang] {
-			if r.catalogues["en"][key] == "" ||
-				!slices.Contains(used, key) && !strings.HasPrefix(key, "scope.") && !strings.HasPrefix(key, "claim.") {
-				t.Errorf("%s: no page uses %q, or English lacks it", lang, key)
+			assert.NotEmpty(t, r.catalogues["en"][key], "%s has %q, but English does not", lang, key)
+			if !strings.HasPrefix(key, "scope.") && !strings.HasPrefix(key, "claim.") {
+				assert.True(t, slices.Contains(used, key), "%s: no page uses %q", lang, key)
 			}
 		}
 		assert.Len(t, r.catalogues[lang], len(r.catalogues["en"]), lang)

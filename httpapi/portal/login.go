@@ -122,8 +122,7 @@ func (p *Portal) handleCallback(c *fasthttp.RequestCtx, v *state.View) error {
 		return fail("login_failed")
 	}
 	s, err := p.requestTokens(c, v, tenant, form{"grant_type": {string(oauth.GrantAuthorizationCode)}, "code": {query.Get("code")}, "redirect_uri": {oauth.EndpointURL(issuer, Path) + "/callback"}, "code_verifier": {f.Verifier}})
-	var refusal *oauth.Error
-	if errors.As(err, &refusal) && refusal.Status() < 500 {
+	if refusal, ok := errors.AsType[*oauth.Error](err); ok && refusal.Status() < 500 {
 		return fail("login_failed")
 	}
 	if err != nil {
@@ -186,7 +185,8 @@ func (p *Portal) ensureClient(ctx context.Context, v *state.View, tenant, issuer
 	callback := oauth.EndpointURL(issuer, Path) + "/callback"
 	scope := strings.Join(scopes, " ")
 	old, ok := v.Client(tenant, oauth.PortalClient)
-	if ok && slices.Equal(old.GetRedirectUris(), []string{callback}) && slices.Equal(old.GetScopes(), scopes) && !old.GetDisabled() {
+	isCurrent := ok && slices.Equal(old.GetRedirectUris(), []string{callback}) && slices.Equal(old.GetScopes(), scopes)
+	if isCurrent && !old.GetDisabled() {
 		return nil
 	}
 	reg := &clients.Registration{
@@ -212,7 +212,9 @@ func (p *Portal) ensureClient(ctx context.Context, v *state.View, tenant, issuer
 // safeReturnPath returns its argument if that is a safe redirect path within the portal. Otherwise
 // it returns "", which selects the start page.
 func safeReturnPath(to string) string {
-	if !strings.HasPrefix(to, "/") || strings.HasPrefix(to, "//") || len(to) > 512 || strings.Trim(to, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_./~%") != "" || strings.Contains(to, "..") {
+	const alphabet = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_./~%"
+	isLocal := strings.HasPrefix(to, "/") && !strings.HasPrefix(to, "//") && !strings.Contains(to, "..")
+	if !isLocal || len(to) > 512 || strings.Trim(to, alphabet) != "" {
 		return ""
 	}
 	return to

@@ -21,6 +21,7 @@ import (
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/internal/i18n"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/tenants/authz"
 	"github.com/keyraft/keyraft/tokens"
 )
@@ -58,7 +59,7 @@ type Portal struct {
 
 // New validates d, loads the built assets and returns the Portal.
 func New(d Deps) (*Portal, error) {
-	if d.View == nil || d.Pipeline == nil || d.Clients == nil || d.Keys == nil || d.Sealer == nil || d.Revoker == nil || d.Now == nil || d.Operator == nil || d.Origins == nil || d.Files == nil || d.OpenAPI == nil {
+	if validation.AnyNil(d.View, d.Pipeline, d.Clients, d.Keys, d.Sealer, d.Revoker, d.Now, d.Operator, d.Origins, d.Files, d.OpenAPI) {
 		return nil, errors.New("portal: every field of Deps is required")
 	}
 	files, err := loadFiles(d.Files)

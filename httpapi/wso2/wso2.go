@@ -54,7 +54,7 @@ func decodeKnown(c *fasthttp.RequestCtx, into any) error {
 		return err
 	}
 	err := json.Unmarshal(c.PostBody(), into)
-	if kind := new(json.UnmarshalTypeError); errors.As(err, &kind) {
+	if kind, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		return access.InvalidField(kind.Field, "the value has the wrong type: %s", kind.Value)
 	}
 	return err

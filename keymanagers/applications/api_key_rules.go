@@ -51,12 +51,13 @@ func (s *APIKeys) FindApplicant(v *state.View, who *Developer, application strin
 	}
 	tenant, _ := v.Tenant(who.Tenant)
 	grants := m.GetGrantTypes()
+	allowsGrant := len(grants) == 0 || slices.Contains(grants, string(oauth.GrantClientCredentials))
 	switch {
 	case v.Counters().Level < APIKeyLevel:
 		return nil, &Refused{CodeConflict, l10n.New("a member of this cluster still runs an older version; finish the upgrade, then create API keys")}
 	case !tenant.AllowsAPIKeys():
 		return nil, &Refused{CodeForbidden, l10n.New("the tenant requires DPoP or does not allow client_credentials, so it has no API keys; use an OAuth client")}
-	case !who.Admin && (!m.GetRegistration() || len(grants) > 0 && !slices.Contains(grants, string(oauth.GrantClientCredentials))):
+	case !who.Admin && (!m.GetRegistration() || !allowsGrant):
 		return nil, &Refused{CodeForbidden, l10n.New("developers may not create clients for client_credentials at the built-in key manager; ask an administrator for an API key")}
 	}
 	owner, err := v.User(who.Tenant, app.GetOwner())

@@ -15,6 +15,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	"unicode"
 
 	"google.golang.org/protobuf/proto"
 
@@ -55,7 +56,7 @@ type Service struct {
 
 // New returns a Service, or an error if cfg lacks a required field.
 func New(cfg Config) (*Service, error) {
-	if cfg.Registry == nil || cfg.View == nil || cfg.Propose == nil || cfg.Now == nil || cfg.Seal == nil || cfg.Open == nil || cfg.Log == nil {
+	if validation.AnyNil(cfg.Registry, cfg.View, cfg.Propose, cfg.Now, cfg.Seal, cfg.Open, cfg.Log) {
 		return nil, errors.New("applications: all fields of Config are required")
 	}
 	return &Service{cfg: cfg, jobs: make(chan func(context.Context)), queue: fairshare.New(maxConcurrentChanges, waitingCalls)}, nil
@@ -205,7 +206,8 @@ func (in *Input) check() error {
 		return validation.Errorf("attributes", "at most %d", maxAttributes)
 	}
 	for name, value := range in.Attributes {
-		if name == "" || len(name) > maxApplicationName || len(value) > maxAttribute || !isDisplaySafe(name) {
+		isValidName := name != "" && len(name) <= maxApplicationName && isDisplaySafe(name)
+		if !isValidName || len(value) > maxAttribute {
 			return validation.Errorf("attributes", "names have 1 to %d bytes, values at most %d", maxApplicationName, maxAttribute)
 		}
 	}
@@ -216,7 +218,9 @@ func (in *Input) check() error {
 // readers.
 func isDisplaySafe(s string) bool {
 	return !strings.ContainsFunc(s, func(r rune) bool {
-		return r < ' ' || r >= 0x7f && r < 0xa0 || r >= 0x202a && r <= 0x202e || r >= 0x2066 && r <= 0x2069 || r == 0xfffd
+		return unicode.IsControl(r) || r == unicode.ReplacementChar ||
+			r >= 0x202a && r <= 0x202e || // bidirectional embeddings and overrides
+			r >= 0x2066 && r <= 0x2069 // bidirectional isolates
 	})
 }
 
@@ -432,7 +436,8 @@ func setShares(v *state.View, who *Developer, old, app *state.Application, tenan
 	}
 	for _, s := range old.GetShares() { // keep ended shares visible to the owner
 		_, there := v.Tenant(s.GetTenant())
-		if s.GetState() == state.ShareEnded && there && !slices.Contains(tenants, s.GetTenant()) && len(app.Shares) < keymanagers.MaxList {
+		staysEnded := s.GetState() == state.ShareEnded && !slices.Contains(tenants, s.GetTenant())
+		if there && staysEnded && len(app.Shares) < keymanagers.MaxList {
 			app.Shares = append(app.Shares, s)
 		}
 	}

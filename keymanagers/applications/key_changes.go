@@ -155,14 +155,15 @@ func (a *Service) update(ctx context.Context, v *state.View, r readyKey, next *s
 // isOutcomeUnknown reports whether err leaves open whether the key manager applied the request, as opposed to
 // a definite rejection.
 func isOutcomeUnknown(ctx context.Context, err error) bool {
-	return err != nil && (ctx.Err() != nil || errors.Is(err, keymanagers.ErrUnreachable) || errors.Is(err, keymanagers.ErrBusy) ||
+	return err != nil && (ctx.Err() != nil ||
+		errors.Is(err, keymanagers.ErrUnreachable) || errors.Is(err, keymanagers.ErrBusy) ||
 		errors.Is(err, command.ErrUnavailable) || errors.Is(err, command.ErrOutcomeUnknown)) // from the built-in key manager
 }
 
 // requeueUpdate queues another update of k's OAuth client if err reports a concurrent change to k. In that
 // case the key manager may have received outdated settings. It always returns err unchanged.
 func (a *Service) requeueUpdate(ctx context.Context, k *state.ApplicationKey, err error) error {
-	if refused := new(Refused); !errors.As(err, &refused) || refused.Code != CodeInProgress {
+	if refused, ok := errors.AsType[*Refused](err); !ok || refused.Code != CodeInProgress {
 		return err
 	}
 	if now, rowErr := a.reloadKey(ctx, k); rowErr == nil && hasClient(now) {

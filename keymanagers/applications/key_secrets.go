@@ -133,7 +133,8 @@ func secretFromUpdate(connector keymanagers.Connector, k *state.ApplicationKey, 
 		return made.Secret
 	}
 	_, keeps := connector.(keymanagers.TokenIssuer) // see copyFrom
-	if !keeps || k.GetMapped() || before.moved || before.Secret == made.Secret.Reveal() {
+	knowsOldSecret := keeps && !k.GetMapped() && !before.moved
+	if !knowsOldSecret || before.Secret == made.Secret.Reveal() {
 		return ""
 	}
 	return made.Secret

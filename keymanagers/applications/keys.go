@@ -96,7 +96,8 @@ func (e *KeyError) Unwrap() error { return e.Err }
 // OfferedManagers returns the key managers at which the developer may create OAuth clients.
 func (a *Service) OfferedManagers(v *state.View, who *Developer) []*state.KeyManager {
 	return slices.DeleteFunc(a.cfg.Registry.List(v, who.Tenant), func(m *state.KeyManager) bool {
-		return m.GetDisabled() || !m.GetRegistration() && !m.GetOutOfBand() || !a.canUse(who, m)
+		offersKeys := m.GetRegistration() || m.GetOutOfBand()
+		return m.GetDisabled() || !offersKeys || !a.canUse(who, m)
 	})
 }
 

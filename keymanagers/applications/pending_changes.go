@@ -215,7 +215,7 @@ func (a *Service) DropPending(ctx context.Context, tenant, application, key stri
 // server). The name is the same on every retry. It includes IDs for this cluster, the key manager and k.
 func clientName(v *state.View, app *state.Application, k *state.ApplicationKey) string {
 	name := strings.Map(func(r rune) rune {
-		if r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '-' {
+		if strings.ContainsRune("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-", r) {
 			return r
 		}
 		return '-'

@@ -42,7 +42,7 @@ func (a *Service) check(v *state.View, who *Developer, app *state.Application, m
 		if slices.Contains(in.existing, text) {
 			continue // some servers allow wildcards, and an administrator mapped the client with them
 		}
-		if u, err := url.Parse(text); err != nil || u.Scheme == "" || u.Fragment != "" || u.User != nil || len(text) > keymanagers.MaxSetting || strings.ContainsAny(text, noURI) {
+		if !isRedirectURI(text) {
 			wrong = append(wrong, validation.Errorf(fmt.Sprintf("redirect_uris[%d]", i), "write the whole address, such as https://app.example/callback, without fragment (#), user (@) and wildcard"))
 		}
 	}
@@ -61,6 +61,15 @@ func (a *Service) check(v *state.View, who *Developer, app *state.Application, m
 		wrong = append(wrong, cmp.Or(checkScopes(v, who, app, asked), checkAddedScopes(v, who, app, m, asked)), checkPrivileges(who, m, &vendor, scopes, settings))
 	}
 	return settings, errors.Join(append(wrong, err, checkResources(v, who, app, m, in), checkShareConflict(v, app, m, in.KeyType))...)
+}
+
+// isRedirectURI reports whether text is an absolute URI without user, fragment or pattern.
+func isRedirectURI(text string) bool {
+	u, err := url.Parse(text)
+	if err != nil || len(text) > keymanagers.MaxSetting || strings.ContainsAny(text, noURI) {
+		return false
+	}
+	return u.Scheme != "" && u.Fragment == "" && u.User == nil
 }
 
 // noURI lists the characters forbidden in a redirect URI (RFC 3986 §2), plus the wildcard. Some servers store

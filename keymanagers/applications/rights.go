@@ -50,7 +50,8 @@ func mayManage(who *Developer, m *state.KeyManager, k *state.ApplicationKey) err
 func mayObtainCredentials(ctx context.Context, v *state.View, who *Developer, k *state.ApplicationKey) error {
 	privileged := func(scope string) bool {
 		includes := func(own string) bool { return v.ScopeImplies(k.GetTenant(), scope, own) }
-		return strings.HasPrefix(scope, oauth.OwnScopes) || includes(oauth.ScopeAdmin) || includes(oauth.ScopeCluster) || includes(oauth.ScopeAPIs)
+		return strings.HasPrefix(scope, oauth.OwnScopes) ||
+			includes(oauth.ScopeAdmin) || includes(oauth.ScopeCluster) || includes(oauth.ScopeAPIs)
 	}
 	client, _ := v.Client(k.GetTenant(), k.GetConsumerKey())
 	if k.GetKeyManagerId() != 0 || !slices.ContainsFunc(client.GetScopes(), privileged) {
@@ -78,7 +79,7 @@ func mayAdopt(ctx context.Context, v *state.View, who *Developer, app *state.App
 		return &Refused{CodeForbidden, l10n.New("the application's default_audience would change the client's tokens; ask an administrator to map it")}
 	}
 	err := checkScopes(v, who, app, &KeyInput{GrantTypes: c.GrantTypes, Scopes: c.Scopes})
-	if field := new(validation.FieldError); errors.As(err, &field) {
+	if _, ok := errors.AsType[*validation.FieldError](err); ok {
 		return &Refused{CodeForbidden, l10n.New("the client has scopes that you or the application's owner may not have, and would lose them; ask an administrator to map it")}
 	}
 	return err

@@ -1,6 +1,7 @@
 package connectors_test
 
 import (
+	"errors"
 	"net/http"
 	"net/http/httptest"
 	"strconv"
@@ -75,8 +76,11 @@ func (a *fakeAuth0) token(w http.ResponseWriter, r *http.Request) {
 		id = basic
 	}
 	_, granted := a.grants.Get(id)
-	if management := strings.HasSuffix(audience, "/api/v2/"); management != (id == "keyraft") ||
-		!management && (audience != auth0API || !granted) {
+	isAuthorized := id != "keyraft" && audience == auth0API && granted
+	if strings.HasSuffix(audience, "/api/v2/") {
+		isAuthorized = id == "keyraft"
+	}
+	if !isAuthorized {
 		contract.WriteError(w, http.StatusForbidden, "access_denied", "Client is not authorized to access "+strconv.Quote(audience))
 		return
 	}
@@ -110,7 +114,7 @@ func (a *fakeAuth0) list(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
 	page, err1 := strconv.Atoi(q.Get("page"))
 	size, err2 := strconv.Atoi(q.Get("per_page"))
-	if err1 != nil || err2 != nil || size > 100 || q.Get("include_fields") != "true" {
+	if errors.Join(err1, err2) != nil || size > 100 || q.Get("include_fields") != "true" {
 		writeAuth0Error(w, http.StatusBadRequest, "Query validation error", "invalid_query_string")
 		return
 	}

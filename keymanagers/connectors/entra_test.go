@@ -54,8 +54,9 @@ func (e *fakeGraph) serve(w http.ResponseWriter, r *http.Request) {
 		e.token(w, r)
 		return
 	}
-	if by, scope, ok := e.LookupBearer(r); !ok || by != entraClient || !strings.HasSuffix(scope, "/.default") ||
-		strings.HasPrefix(scope, "api:") {
+	client, scope, ok := e.LookupBearer(r)
+	isGraphScope := strings.HasSuffix(scope, "/.default") && !strings.HasPrefix(scope, "api:")
+	if !ok || client != entraClient || !isGraphScope {
 		writeEntraError(w, http.StatusUnauthorized, "InvalidAuthenticationToken", "Access token is empty or of another audience.")
 		return
 	}

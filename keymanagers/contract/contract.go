@@ -543,7 +543,7 @@ func (x *suite) testThrottling(t *testing.T) {
 	defer x.proxy.ForwardAll()
 	_, err := c.Read(t.Context(), made)
 	x.checkError(t, "throttled for an hour", err, keymanagers.ErrBusy)
-	if e := new(keymanagers.Error); !errors.As(err, &e) || e.RetryAfter != time.Hour {
+	if e, ok := errors.AsType[*keymanagers.Error](err); !ok || e.RetryAfter != time.Hour {
 		t.Errorf("throttled for an hour: %v doesn't say how long", err)
 	}
 }

@@ -80,7 +80,8 @@ func (c *Connector) Create(ctx context.Context, want keymanagers.Client) (keyman
 		return keymanagers.Client{}, renameErrorField(err)
 	}
 	changed, err := c.Update(withDerivedKey(ctx, "update"), want)
-	if err != nil || changed.Secret != "" || reg.AuthMethod == string(oauth.AuthNone) || strings.HasPrefix(reg.AuthMethod, "private_key") {
+	needsNoSecret := reg.AuthMethod == string(oauth.AuthNone) || strings.HasPrefix(reg.AuthMethod, "private_key")
+	if err != nil || changed.Secret != "" || needsNoSecret {
 		return changed, err
 	}
 	return c.RotateSecret(withDerivedKey(ctx, "secret"), want)

@@ -127,7 +127,7 @@ func describe(reg *clients.Registration, c keymanagers.Client) error {
 
 // renameErrorField changes the field in a registration error to the name that the developer used.
 func renameErrorField(err error) error {
-	if wrong := new(validation.FieldError); errors.As(err, &wrong) {
+	if wrong, ok := errors.AsType[*validation.FieldError](err); ok {
 		return &validation.FieldError{Field: fieldOf(wrong.Field), Detail: wrong.Detail, Rule: wrong.Rule}
 	}
 	return err

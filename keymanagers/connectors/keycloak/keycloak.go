@@ -110,8 +110,7 @@ func (c *Connector) Create(ctx context.Context, want keymanagers.Client) (keyman
 
 // isConflict reports whether err is an HTTP 409, which means that the object already exists.
 func isConflict(err error) bool {
-	refused := new(keymanagers.Error)
-	return errors.As(err, &refused) && refused.Status == http.StatusConflict
+	return keymanagers.HasStatus(err, http.StatusConflict)
 }
 
 // Read returns the client from Keycloak.

@@ -2,7 +2,6 @@ package oidc
 
 import (
 	"context"
-	"errors"
 	"net/http"
 
 	"github.com/keyraft/keyraft/keymanagers"
@@ -32,8 +31,7 @@ func (c *Connector) ProbeRegistration(ctx context.Context) error {
 		}
 		return nil
 	}
-	refused := new(keymanagers.Error)
-	if errors.As(err, &refused) && (refused.Status == http.StatusBadRequest || refused.Status == http.StatusUnprocessableEntity || refused.Status == http.StatusInternalServerError) {
+	if keymanagers.HasStatus(err, http.StatusBadRequest, http.StatusUnprocessableEntity, http.StatusInternalServerError) {
 		return keymanagers.ErrNotTested
 	}
 	return err

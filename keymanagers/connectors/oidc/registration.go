@@ -30,8 +30,7 @@ func (r *Registration) EnsureClient(ctx context.Context, want keymanagers.Client
 	if want.ID == "" {
 		want.ID = StableID(want.Name)
 		made, err := r.CreateClient(ctx, want, Metadata{id: want.ID})
-		refused := new(keymanagers.Error)
-		if !errors.As(err, &refused) || refused.Status != http.StatusConflict && refused.Status != http.StatusBadRequest {
+		if !keymanagers.HasStatus(err, http.StatusConflict, http.StatusBadRequest) {
 			return made, err
 		}
 		if again, second := r.Update(ctx, want); !errors.Is(second, keymanagers.ErrNoClient) {

@@ -216,7 +216,7 @@ func (c *Connector) Create(ctx context.Context, want keymanagers.Client) (keyman
 	a := describe(want)
 	a[password] = secret.Reveal()
 	made, err := c.put(ctx, want.ID, a, map[string]string{"If-None-Match": "*"})
-	if refused := new(keymanagers.Error); errors.As(err, &refused) && refused.Status == http.StatusConflict {
+	if keymanagers.HasStatus(err, http.StatusConflict) {
 		made, err = c.put(ctx, want.ID, a, nil)
 	}
 	if err != nil {
@@ -250,7 +250,7 @@ func (c *Connector) Delete(ctx context.Context, of keymanagers.Client) error {
 func (c *Connector) IntrospectToken(ctx context.Context, token string) (keymanagers.Introspection, error) {
 	claims := map[string]any{}
 	err := c.Server.HTTP.Do(ctx, keymanagers.Call{Method: http.MethodGet, URL: c.provider + "/tokeninfo", Auth: keymanagers.BearerAuth(token)}, &claims)
-	if refused := new(keymanagers.Error); errors.As(err, &refused) && refused.Status == http.StatusUnauthorized {
+	if keymanagers.HasStatus(err, http.StatusUnauthorized) {
 		return keymanagers.Introspection{}, nil
 	}
 	if err != nil {
