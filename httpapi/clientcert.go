@@ -83,11 +83,11 @@ func readCertificateHeader(h *fasthttp.RequestHeader, name string) ([]*x509.Cert
 	}
 	for _, value := range h.PeekAll(name + "-Chain") {
 		for item := range strings.SplitSeq(string(value), ",") {
-			more, err := clientcert.ParseHeader(item)
+			extra, err := clientcert.ParseHeader(item)
 			if err != nil {
 				return nil, err
 			}
-			certs = append(certs, more...)
+			certs = append(certs, extra...)
 		}
 	}
 	if len(certs) > 1+maxChain {

@@ -60,8 +60,8 @@ func newPreflightRoute(e *endpoint, route *Route) *Route {
 		h := &c.Response.Header
 		// Libraries add their own headers, for tracing or telemetry. Without cookies, these headers give
 		// a page nothing that any other HTTP client lacks.
-		if asked := c.Request.Header.Peek(fasthttp.HeaderAccessControlRequestHeaders); len(asked) > 0 {
-			h.SetBytesV(fasthttp.HeaderAccessControlAllowHeaders, asked)
+		if headers := c.Request.Header.Peek(fasthttp.HeaderAccessControlRequestHeaders); len(headers) > 0 {
+			h.SetBytesV(fasthttp.HeaderAccessControlAllowHeaders, headers)
 		} else {
 			h.Set(fasthttp.HeaderAccessControlAllowHeaders, corsRequestHeaders)
 		}

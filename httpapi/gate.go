@@ -282,19 +282,19 @@ func parseLength(value []byte) (size int64, v rejection) {
 
 // checkHost requires the Host header to be one host name or IP address with an optional port (RFC 9112 §3.2).
 func checkHost(host []byte) rejection {
-	bad := rejection{status: 400, detail: "the Host header must be one host with an optional port"}
+	badHost := rejection{status: 400, detail: "the Host header must be one host with an optional port"}
 	if len(host) == 0 || len(host) > 255+6 {
-		return bad
+		return badHost
 	}
 	name := host
 	if host[0] == '[' { // an IPv6 address
 		end := bytes.IndexByte(host, ']')
 		if end < 3 {
-			return bad
+			return badHost
 		}
 		for _, b := range host[1:end] {
 			if b != ':' && b != '.' && !isHexDigit(b) {
-				return bad
+				return badHost
 			}
 		}
 		rest := host[end+1:]
@@ -302,22 +302,22 @@ func checkHost(host []byte) rejection {
 			return rejection{}
 		}
 		if rest[0] != ':' || !isPort(rest[1:]) {
-			return bad
+			return badHost
 		}
 		return rejection{}
 	}
 	if colon := bytes.IndexByte(host, ':'); colon >= 0 {
 		name = host[:colon]
 		if !isPort(host[colon+1:]) {
-			return bad
+			return badHost
 		}
 	}
 	if len(name) == 0 {
-		return bad
+		return badHost
 	}
 	for _, b := range name {
 		if !IsNameByte(b) {
-			return bad
+			return badHost
 		}
 	}
 	return rejection{}

@@ -216,14 +216,14 @@ func TestContinueIsAsked(t *testing.T) {
 func TestContinueNeverSends(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
-		began := time.Now()
+		start := time.Now()
 		got := sendInMemory(t, httpapi.Limits{ReadTimeout: time.Second}, rawTokenRequest("", "Content-Length: 5", "Expect: 100-continue"))
 		require.NotEmpty(t, got)
 		require.Equal(t, 100, got[0].status)
 		if last := got[len(got)-1]; len(got) != 2 || last.status != 408 && last.status != 400 {
 			t.Errorf("answers %+v, want a refusal after the 100", got)
 		}
-		assert.LessOrEqual(t, time.Since(began), 5*time.Second)
+		assert.LessOrEqual(t, time.Since(start), 5*time.Second)
 	})
 }
 
@@ -235,13 +235,13 @@ func TestSlowHeadersAndBodyAreDropped(t *testing.T) {
 			"GET /plain HT", "GET /plain HTTP/1.1\r\nHost: a\r\nX-", rawTokenRequest("a=",
 				"Content-Length: 100"), rawTokenRequest("5\r\na", "Transfer-Encoding: chunked"),
 		} {
-			began := time.Now()
+			start := time.Now()
 			got := sendInMemory(t, httpapi.Limits{ReadTimeout: time.Second}, raw)
 			assert.LessOrEqual(t, len(got), 1, "responses to %q", raw)
 			if len(got) == 1 {
 				assert.Contains(t, []int{400, 408}, got[0].status, "%q", raw)
 			}
-			assert.LessOrEqual(t, time.Since(began), 5*time.Second, "%q", raw)
+			assert.LessOrEqual(t, time.Since(start), 5*time.Second, "%q", raw)
 		}
 	})
 }

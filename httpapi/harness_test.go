@@ -236,14 +236,14 @@ func sendOn(t testing.TB, conn net.Conn, raw string, want int) []testResponse {
 	var out []testResponse
 	in := bufio.NewReader(conn)
 	for want == 0 || len(out) < want {
-		a, err := readResponse(in, raw)
+		resp, err := readResponse(in, raw)
 		if errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Errorf("after %d responses, the server neither answers nor closes the connection", len(out))
 		}
 		if err != nil {
 			break
 		}
-		out = append(out, a)
+		out = append(out, resp)
 	}
 	_ = conn.Close()
 	<-wrote

@@ -51,8 +51,8 @@ func decodeJSON(body []byte, into any) error {
 	case err == nil:
 		return nil
 	case errors.As(err, &kind):
-		given, _, _ := strings.Cut(kind.Value, " ") // "number 1e400" quotes what was sent
-		return badJSON(jsonFieldPath(kind.Field), "the value has the type %s; %s", given, l10n.New(describeExpectedType(kind.Type)))
+		jsonType, _, _ := strings.Cut(kind.Value, " ") // "number 1e400" quotes what was sent
+		return badJSON(jsonFieldPath(kind.Field), "the value has the type %s; %s", jsonType, l10n.New(describeExpectedType(kind.Type)))
 	default: // from a custom UnmarshalJSON, whose message may quote the value
 		if p, ok := errors.AsType[*problem](err); ok {
 			return p

@@ -56,9 +56,9 @@ func TestConnectionsAreBounded(t *testing.T) {
 	t.Run("idle", func(t *testing.T) {
 		t.Parallel()
 		faketime.Run(t, func(t *testing.T) {
-			began := time.Now()
+			startTime := time.Now()
 			assert.Len(t, sendInMemory(t, httpapi.Limits{IdleTimeout: 100 * time.Millisecond}, plain), 1)
-			assert.LessOrEqual(t, time.Since(began), 5*time.Second)
+			assert.LessOrEqual(t, time.Since(startTime), 5*time.Second)
 		})
 	})
 	t.Run("half-closed", func(t *testing.T) {

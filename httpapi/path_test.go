@@ -160,7 +160,7 @@ func TestNewRefusesBadTables(t *testing.T) {
 	tests := []struct {
 		name   string
 		routes []httpapi.Route
-		says   string
+		detail string
 	}{
 		{"an unknown method", []httpapi.Route{{Method: "get", Path: "/", Serve: ok}}, "method"},
 		{"no handler", []httpapi.Route{{Method: "GET", Path: "/"}}, "Serve"},
@@ -177,7 +177,7 @@ func TestNewRefusesBadTables(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			_, err := httpapi.New(httpapi.Config{Routes: tt.routes, View: nilView})
-			assert.ErrorContains(t, err, tt.says)
+			assert.ErrorContains(t, err, tt.detail)
 		})
 	}
 	_, err := httpapi.New(httpapi.Config{})

@@ -269,7 +269,7 @@ func drainBody(c *fasthttp.RequestCtx, body io.Reader) {
 // handleExpect validates a request with Expect: 100-continue before the client sends the body. It returns the
 // HTTP status: 100 to accept, or an error status. An error is the final response and closes the connection.
 func (s *Server) handleExpect(c *fasthttp.RequestCtx) int {
-	began := time.Now()
+	start := time.Now()
 	var r request
 	v := s.admitRequest(&c.Request.Header, &r)
 	if v.status == 0 {
@@ -278,7 +278,7 @@ func (s *Server) handleExpect(c *fasthttp.RequestCtx) int {
 	r.setID(s.ids)
 	c.Response.Header.SetBytesV("X-Request-Id", r.id[:r.idLen])
 	s.rejectRequest(c, &r, v)
-	s.observeResponse(c, &r, v.status, false, began)
+	s.observeResponse(c, &r, v.status, false, start)
 	return v.status
 }
 
@@ -286,7 +286,7 @@ func (s *Server) handleExpect(c *fasthttp.RequestCtx) int {
 // quote the request. The request path selects the error format. Without a path, the response has the fields
 // of both an RFC 9457 problem and an OAuth error.
 func (s *Server) handleParseError(c *fasthttp.RequestCtx, err error) {
-	began := time.Now()
+	start := time.Now()
 	v := rejection{status: 400, detail: "the request is not well-formed HTTP/1.1"}
 	var small *fasthttp.ErrSmallBuffer
 	var network net.Error
@@ -310,7 +310,7 @@ func (s *Server) handleParseError(c *fasthttp.RequestCtx, err error) {
 			"error": oauth.InvalidRequest, "error_description": v.detail,
 		}})
 	}
-	s.observeResponse(c, &r, v.status, false, began)
+	s.observeResponse(c, &r, v.status, false, start)
 }
 
 // finishRequest is deferred for every request. It recovers from a handler panic, calls the metrics and log
@@ -355,7 +355,7 @@ func (r *request) routePattern() string {
 
 // observeResponse reports a response to the metrics and access log hooks. The start time is a parameter
 // because, until a handler runs, c.Time belongs to the connection's previous request.
-func (s *Server) observeResponse(c *fasthttp.RequestCtx, r *request, status int, panicked bool, began time.Time) {
+func (s *Server) observeResponse(c *fasthttp.RequestCtx, r *request, status int, panicked bool, start time.Time) {
 	if s.cfg.Observe == nil && s.cfg.Access == nil {
 		return
 	}
@@ -366,7 +366,7 @@ func (s *Server) observeResponse(c *fasthttp.RequestCtx, r *request, status int,
 		Status:   status,
 		Panicked: panicked,
 	}
-	o.Duration = time.Since(began)
+	o.Duration = time.Since(start)
 	if s.cfg.Observe != nil {
 		s.cfg.Observe(o)
 	}

@@ -96,19 +96,19 @@ func TestPanicIsCountedAndNotLeaked(t *testing.T) {
 func TestViewErrors(t *testing.T) {
 	t.Parallel()
 	behind := errors.New("behind the leader")
-	lost := errors.New("no leader")
+	errNoLeader := errors.New("no leader")
 	tests := []struct {
-		name   string
-		err    error
-		status int
-		retry  string
-		has    string
+		name      string
+		err       error
+		status    int
+		retry     string
+		substring string
 	}{
 		{"an error is 503 with Retry-After", behind, 503, "1", "temporarily_unavailable"},
 		{"a deadline is 503", fmt.Errorf("read index: %w", context.DeadlineExceeded), 503, "1", "temporarily_unavailable"},
 		{"an answer of its own is kept", httpapi.NewProblem(409, "behind", "since", "ask again"), 409, "", "behind"},
 		{"an answer of the protocol is kept", oauth.TemporarilyUnavailable.With("x").WithRetryAfter(9), 503, "9", "temporarily_unavailable"},
-		{"Translate comes first", fmt.Errorf("propose: %w", lost), 503, "4", "outcome_unknown"},
+		{"Translate comes first", fmt.Errorf("propose: %w", errNoLeader), 503, "4", "outcome_unknown"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -116,7 +116,7 @@ func TestViewErrors(t *testing.T) {
 			s := start(t, httpapi.Config{
 				View: func(context.Context, state.Freshness) (*state.View, error) { return nil, tt.err },
 				Translate: func(err error) error {
-					if errors.Is(err, lost) {
+					if errors.Is(err, errNoLeader) {
 						return oauth.OutcomeUnknown.With("ask again with the same Idempotency-Key").WithRetryAfter(4)
 					}
 					return nil
@@ -125,7 +125,7 @@ func TestViewErrors(t *testing.T) {
 			got := sendOne(t, s.addr, rawRequest("GET /admin/v1/clients/c1 HTTP/1.1", "Host: a", "", ""))
 			assert.Equal(t, tt.status, got.status, got.body)
 			assert.Equal(t, tt.retry, got.header.Get("Retry-After"))
-			assert.Contains(t, got.body, tt.has)
+			assert.Contains(t, got.body, tt.substring)
 		})
 	}
 }
@@ -180,7 +180,7 @@ func TestReadIsTheRoutes(t *testing.T) {
 func TestRequestID(t *testing.T) {
 	t.Parallel()
 	s := start(t, httpapi.Config{})
-	ours := regexp.MustCompile(`^[0-9a-f]{12}-[0-9a-f]{8}$`)
+	ownPattern := regexp.MustCompile(`^[0-9a-f]{12}-[0-9a-f]{8}$`)
 	seen := make(map[string]bool)
 	for name, id := range map[string]string{
 		"a plain one": "abc-DEF-123", "none": "", "with a dot": "a.b", "too long": strings.Repeat("a", 65),
@@ -191,7 +191,7 @@ func TestRequestID(t *testing.T) {
 			assert.Equal(t, id, got, name)
 			continue
 		}
-		assert.True(t, ours.MatchString(got), "%s: %q is not a fresh id of ours", name, got)
+		assert.True(t, ownPattern.MatchString(got), "%s: %q is not a fresh id of ours", name, got)
 		assert.False(t, seen[got], name)
 		seen[got] = true
 	}
@@ -247,12 +247,12 @@ func TestPipeliningKeepsOrderAndIdentity(t *testing.T) {
 	}
 	got := sendRaw(t, s.addr, raw.String(), n)
 	require.Len(t, got, n)
-	for i, a := range got {
+	for i, resp := range got {
 		var out struct{ Canary, Authorization string }
-		err := json.Unmarshal([]byte(a.body), &out)
-		require.NoError(t, err, "answer %d is %s", i, a.body)
-		require.Equal(t, fmt.Sprint(i), out.Canary, "answer %d is %s", i, a.body)
-		require.Equal(t, fmt.Sprintf("Basic id%d", i), out.Authorization, "answer %d is %s", i, a.body)
+		err := json.Unmarshal([]byte(resp.body), &out)
+		require.NoError(t, err, "answer %d is %s", i, resp.body)
+		require.Equal(t, fmt.Sprint(i), out.Canary, "answer %d is %s", i, resp.body)
+		require.Equal(t, fmt.Sprintf("Basic id%d", i), out.Authorization, "answer %d is %s", i, resp.body)
 	}
 }
 
@@ -261,25 +261,25 @@ func TestPipeliningKeepsOrderAndIdentity(t *testing.T) {
 func TestAnErrorInTheMiddleEndsTheConnection(t *testing.T) {
 	t.Parallel()
 	s := start(t, httpapi.Config{})
-	fine := rawRequest("GET /plain HTTP/1.1", "Host: a", "", "")
+	validRequest := rawRequest("GET /plain HTTP/1.1", "Host: a", "", "")
 	missing := rawRequest("GET /missing HTTP/1.1", "Host: a", "", "")
-	bad := rawRequest("GET /plain HTTP/1.1", "Host: a", "X: b", " c", "", "")
-	unread := rawRequest("POST /missing HTTP/1.1", "Host: a", fmt.Sprintf("Content-Length: %d", len(fine)), "", "")
+	input := rawRequest("GET /plain HTTP/1.1", "Host: a", "X: b", " c", "", "")
+	unread := rawRequest("POST /missing HTTP/1.1", "Host: a", fmt.Sprintf("Content-Length: %d", len(validRequest)), "", "")
 	for _, tt := range []struct {
 		name, raw string
 		want      []int
 	}{
-		{"a framing error", fine + bad + fine, []int{200, 400}},
-		{"a 404 without a body", fine + missing + fine + "GET", []int{200, 404, 200}},
-		{"a 404 with a body left unread", fine + unread + fine + fine, []int{200, 404}},
-		{"a 413", fine + rawTokenRequest(strings.Repeat("a", 70_000), "Content-Length: 70000") + fine, []int{200, 413}},
+		{"a framing error", validRequest + input + validRequest, []int{200, 400}},
+		{"a 404 without a body", validRequest + missing + validRequest + "GET", []int{200, 404, 200}},
+		{"a 404 with a body left unread", validRequest + unread + validRequest + validRequest, []int{200, 404}},
+		{"a 413", validRequest + rawTokenRequest(strings.Repeat("a", 70_000), "Content-Length: 70000") + validRequest, []int{200, 413}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			got := sendRaw(t, s.addr, tt.raw, len(tt.want)+1-strings.Count(tt.name, "without"))
 			var statuses []int
-			for _, a := range got {
-				statuses = append(statuses, a.status)
+			for _, resp := range got {
+				statuses = append(statuses, resp.status)
 			}
 			assert.Equal(t, fmt.Sprint(tt.want), fmt.Sprint(statuses), "answers %v, want %v", statuses, tt.want)
 		})

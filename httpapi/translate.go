@@ -68,21 +68,21 @@ func collectMessages(v reflect.Value, messages map[string]l10n.Text) {
 }
 
 // translateFields translates the strings in the decoded JSON value v that belong to fields named in members.
-// It modifies v in place and returns the result. say translates one string. `here` is true if v is itself the
+// It modifies v in place and returns the result. translate translates one string. isMember is true if v is itself the
 // value of such a field.
-func translateFields(v any, say func(string) string, members []string, here bool) any {
+func translateFields(v any, translate func(string) string, members []string, isMember bool) any {
 	switch v := v.(type) {
 	case string:
-		if here {
-			return say(v)
+		if isMember {
+			return translate(v)
 		}
 	case []any:
 		for i := range v {
-			v[i] = translateFields(v[i], say, members, here)
+			v[i] = translateFields(v[i], translate, members, isMember)
 		}
 	case map[string]any:
 		for name := range v {
-			v[name] = translateFields(v[name], say, members, slices.Contains(members, name))
+			v[name] = translateFields(v[name], translate, members, slices.Contains(members, name))
 		}
 	}
 	return v

@@ -74,7 +74,7 @@ func TestARefusedExpectationIsAnsweredWhole(t *testing.T) {
 func TestDurationIsTheRequests(t *testing.T) {
 	t.Parallel()
 	s := start(t, httpapi.Config{})
-	for _, bad := range []string{
+	for _, input := range []string{
 		rawRequest("GET /plain HTTP/1.1", "Host: a", "junk", "", ""),
 		rawTokenRequest("", "Content-Length: 99999999", "Expect: 100-continue"),
 	} {
@@ -85,21 +85,21 @@ func TestDurationIsTheRequests(t *testing.T) {
 		in := bufio.NewReader(conn)
 		good := rawRequest("GET /plain HTTP/1.1", "Host: a", "", "")
 		before := len(s.seen.all())
-		began := time.Now()
+		startTime := time.Now()
 		_, err = io.WriteString(conn, good)
 		require.NoError(t, err)
 		_, err = readResponse(in, good)
 		require.NoError(t, err)
 		const idle = 300 * time.Millisecond
 		<-time.After(idle) // the time that the connection is idle is what is tested
-		_, err = io.WriteString(conn, bad)
+		_, err = io.WriteString(conn, input)
 		require.NoError(t, err)
-		_, err = readResponse(in, bad)
+		_, err = readResponse(in, input)
 		require.NoError(t, err)
 		// The hook runs before the response is written.
 		for _, a := range s.seen.all()[before:] {
-			if a.Status != 200 && a.Duration > time.Since(began)-idle {
-				t.Errorf("status %d took %v, and the connection was idle for %v of %v", a.Status, a.Duration, idle, time.Since(began))
+			if a.Status != 200 && a.Duration > time.Since(startTime)-idle {
+				t.Errorf("status %d took %v, and the connection was idle for %v of %v", a.Status, a.Duration, idle, time.Since(startTime))
 			}
 		}
 	}

@@ -138,14 +138,14 @@ func (r *Registry) checkNames(_ *state.View, old, m *state.KeyManager) error {
 	return CheckNameList("grant_types", m.GetGrantTypes(), maxURL)
 }
 
-func (r *Registry) typeHint(given string) l10n.Text {
+func (r *Registry) typeHint(kind string) l10n.Text {
 	var known []string
 	for _, v := range r.cfg.Vendors {
 		if v.Type != match.Resident {
 			known = append(known, v.Type)
 		}
 	}
-	if given == "" {
+	if kind == "" {
 		return l10n.Format("it is needed; one of %s", strings.Join(known, ", "))
 	}
 	return l10n.Format("one of %s", strings.Join(known, ", "))

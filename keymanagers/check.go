@@ -82,17 +82,17 @@ func checkPatterns(out *report, m *state.KeyManager) {
 func (r *Registry) get(ctx context.Context, url string, limit int64) (*outbound.Response, error) {
 	ctx, cancel := context.WithTimeout(ctx, checkTime)
 	defer cancel()
-	a, err := r.cfg.Outbound.Call(ctx, outbound.Request{Method: http.MethodGet, URL: url, Header: http.Header{"Accept": {"application/json"}}, Limit: limit})
+	resp, err := r.cfg.Outbound.Call(ctx, outbound.Request{Method: http.MethodGet, URL: url, Header: http.Header{"Accept": {"application/json"}}, Limit: limit})
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
 		err = l10n.Errorf("no answer within %s", checkTime)
-	case err == nil && a.Status != http.StatusOK:
-		err = l10n.Errorf("the server answered with status %d", a.Status)
+	case err == nil && resp.Status != http.StatusOK:
+		err = l10n.Errorf("the server answered with status %d", resp.Status)
 	}
 	if err != nil {
 		return nil, outbound.Explain(url, err)
 	}
-	return a, nil
+	return resp, nil
 }
 
 // checkDiscovery reports in out whether m's settings match the server's current discovery document. It
@@ -103,40 +103,40 @@ func (r *Registry) checkDiscovery(ctx context.Context, out *report, m *state.Key
 		out.addOK(step, "no well_known_url is set, so nothing is compared")
 		return nil
 	}
-	a, err := r.get(ctx, m.GetWellKnownUrl(), maxMetadata)
+	resp, err := r.get(ctx, m.GetWellKnownUrl(), maxMetadata)
 	if err != nil {
 		out.addProblem(step, "look at well_known_url, and whether this server may reach it", "%v", err)
 		return nil
 	}
-	said, err := decodeMetadata(a.Body)
+	doc, err := decodeMetadata(resp.Body)
 	if err != nil {
 		out.addProblem(step, "look at well_known_url", "%v", outbound.Explain(m.GetWellKnownUrl(), err))
-		return a
+		return resp
 	}
 	out.addOK(step, "%s answers", m.GetWellKnownUrl())
 	known := false
 	for _, issuer := range m.AllIssuers() {
-		known = known || issuer == said.Issuer
+		known = known || issuer == doc.Issuer
 	}
 	if known {
-		out.addOK("issuer", "its issuer is %q", toPrintable(said.Issuer))
+		out.addOK("issuer", "its issuer is %q", toPrintable(doc.Issuer))
 	} else {
-		out.addProblem("issuer", "set issuer to exactly the published value", "its issuer is %q, but %q is configured: its tokens would be refused", toPrintable(said.Issuer), m.GetIssuer())
+		out.addProblem("issuer", "set issuer to exactly the published value", "its issuer is %q, but %q is configured: its tokens would be refused", toPrintable(doc.Issuer), m.GetIssuer())
 	}
 	e := m.GetEndpoints()
 	var moved []string
-	for _, at := range [...]struct{ name, ours, theirs string }{
-		{"token", e.GetToken(), said.Token}, {"introspect", e.GetIntrospect(), said.Introspect}, {"revoke", e.GetRevoke(), said.Revoke},
-		{"register", e.GetRegister(), said.Register}, {"jwks", e.GetJwks(), said.JWKS},
+	for _, at := range [...]struct{ name, local, remote string }{
+		{"token", e.GetToken(), doc.Token}, {"introspect", e.GetIntrospect(), doc.Introspect}, {"revoke", e.GetRevoke(), doc.Revoke},
+		{"register", e.GetRegister(), doc.Register}, {"jwks", e.GetJwks(), doc.JWKS},
 	} {
-		if at.ours != "" && at.theirs != "" && at.ours != at.theirs {
+		if at.local != "" && at.remote != "" && at.local != at.remote {
 			moved = append(moved, at.name)
 		}
 	}
 	if len(moved) > 0 {
 		out.addProblem("endpoints", "import them again (discover), unless the difference is intended", "the server names other URLs for %s", strings.Join(moved, ", "))
 	}
-	return a
+	return resp
 }
 
 // toPrintable truncates text from a remote server and replaces everything except printable ASCII with "?".
@@ -163,15 +163,15 @@ func (r *Registry) checkKeySet(ctx context.Context, out *report, m *state.KeyMan
 		}
 		return seen
 	}
-	a, err := r.get(ctx, url, maxKeySet)
+	resp, err := r.get(ctx, url, maxKeySet)
 	if err != nil {
 		out.addProblem(step, "look at certificates or endpoints.jwks, and whether this server may reach it", "%s: %v", url, err)
 		return seen
 	}
-	set, err := verify.ReadJWKS(a.Body)
+	set, err := verify.ReadJWKS(resp.Body)
 	if err != nil {
 		out.addProblem(step, "ask the server's administrator for keys of ES256, ES384, ES512, EdDSA, RS256 or PS256", "%v", err)
-		return a
+		return resp
 	}
 	var algs []string
 	for _, k := range set.Keys {
@@ -181,7 +181,7 @@ func (r *Registry) checkKeySet(ctx context.Context, out *report, m *state.KeyMan
 	for _, key := range set.Skipped {
 		out.addNote(step, "if the server signs tokens with this key, ask its administrator for another key", "%s", key.Message())
 	}
-	return a
+	return resp
 }
 
 func checkCertificate(out *report, m *state.KeyManager, now time.Time) {
@@ -205,18 +205,18 @@ func checkCertificate(out *report, m *state.KeyManager, now time.Time) {
 }
 
 // checkServer checks a server's clock and TLS certificate expiry, using one of its responses.
-func checkServer(out *report, a *outbound.Response, now time.Time) {
-	if a == nil {
+func checkServer(out *report, resp *outbound.Response, now time.Time) {
+	if resp == nil {
 		return
 	}
-	if at, err := http.ParseTime(a.Header.Get("Date")); err == nil {
+	if at, err := http.ParseTime(resp.Header.Get("Date")); err == nil {
 		if off := now.Sub(at).Abs().Round(time.Second); off > maxSkew {
 			out.addProblem("clock", "set both clocks by NTP", "its clock and this server's are %s apart: new tokens may be refused, or old ones accepted", off)
 		} else {
 			out.addOK("clock", "within %s of ours", maxSkew)
 		}
 	}
-	if ends := a.CertificateExpiry; !ends.IsZero() {
+	if ends := resp.CertificateExpiry; !ends.IsZero() {
 		if left := ends.Sub(now); left < expiryWarning {
 			out.addProblem("certificate", "have it renewed", "the server's TLS certificate expires on %s", ends.Format(time.DateOnly))
 		} else {

@@ -81,12 +81,12 @@ func settingOf(m *state.KeyManager, name string) *state.ConnectorSetting {
 // if it is unset. old is the key manager before the update, or nil. An omitted secret keeps its old value.
 func (r *Registry) admitSetting(v *state.View, old, m *state.KeyManager, f Field) ([]string, error) {
 	at := "connection." + f.Name
-	given, before := settingOf(m, f.Name), settingOf(old, f.Name)
-	values := given.GetValues()
+	input, before := settingOf(m, f.Name), settingOf(old, f.Name)
+	values := input.GetValues()
 	switch {
-	case given == nil && f.Secret && before != nil:
+	case input == nil && f.Secret && before != nil:
 		return r.carryOverSecret(v, old, m, before)
-	case given == nil:
+	case input == nil:
 		values = f.Default
 	}
 	values = slices.DeleteFunc(slices.Clone(values), func(s string) bool { return s == "" })
@@ -223,27 +223,27 @@ func compare(a, b string) int {
 // ResolveSettings validates a developer's settings against the connector's declaration and the
 // administrator's constraints, and returns the effective settings. Omitted fields get their defaults, clamped
 // to the constraints. The error is a *validation.FieldError for a field of additional_properties.
-func (r *Registry) ResolveSettings(v *state.View, m *state.KeyManager, given Settings) (Settings, error) {
+func (r *Registry) ResolveSettings(v *state.View, m *state.KeyManager, input Settings) (Settings, error) {
 	const at = "additional_properties."
 	vendor, ok := r.Vendor(m.GetType())
 	if !ok {
 		return nil, validation.Errorf("key_manager", "this node has no connector %s", m.GetType())
 	}
-	given = maps.Clone(given)
+	input = maps.Clone(input)
 	for _, f := range vendor.Application {
-		if values := given[f.Also]; f.Also != "" && values != nil && given[f.Name] == nil {
-			given[f.Name] = values
-			delete(given, f.Also)
+		if values := input[f.Also]; f.Also != "" && values != nil && input[f.Name] == nil {
+			input[f.Name] = values
+			delete(input, f.Also)
 		}
 	}
-	for name := range given {
+	for name := range input {
 		if !slices.ContainsFunc(vendor.Application, func(f Field) bool { return f.Name == name }) {
 			return nil, validation.Errorf(at+name, "%s has no such field", vendor.DisplayName)
 		}
 	}
 	out := Settings{}
 	for _, f := range vendor.Application {
-		values := given[f.Name]
+		values := input[f.Name]
 		if len(values) == 0 {
 			values = f.Default
 		}

@@ -30,7 +30,7 @@ type Vendor struct {
 	FurtherClaims FurtherClaims
 	// Unset returns the effective values of omitted Application fields, given the other settings. It is nil
 	// if only the server knows them.
-	Unset func(v *state.View, tenant string, given Settings) Settings
+	Unset func(v *state.View, tenant string, input Settings) Settings
 	// IsPrivilegedScope, if set, reports whether a scope gives power over the server itself, such as the right to
 	// register clients. connection holds the connection's settings without secrets.
 	IsPrivilegedScope func(connection Settings, scope string) bool

@@ -108,23 +108,23 @@ func (h *HTTP) transportError(c *Call, err error) error {
 }
 
 // statusError converts a non-2xx response to an *Error of the matching kind.
-func (h *HTTP) statusError(c *Call, r *outbound.Request, a *outbound.Response) error {
-	code, detail := parseErrorBody(a.Body)
+func (h *HTTP) statusError(c *Call, r *outbound.Request, resp *outbound.Response) error {
+	code, detail := parseErrorBody(resp.Body)
 	kind := ErrRefused
 	switch {
-	case a.Status == http.StatusUnauthorized, a.Status == http.StatusForbidden, code == "invalid_client":
+	case resp.Status == http.StatusUnauthorized, resp.Status == http.StatusForbidden, code == "invalid_client":
 		kind = ErrCredentials
-	case a.Status == http.StatusNotFound, a.Status == http.StatusGone:
+	case resp.Status == http.StatusNotFound, resp.Status == http.StatusGone:
 		kind = ErrNoClient
-	case a.Status == http.StatusTooManyRequests:
+	case resp.Status == http.StatusTooManyRequests:
 		kind = ErrBusy
-	case a.Status >= http.StatusInternalServerError:
+	case resp.Status >= http.StatusInternalServerError:
 		kind = ErrUnreachable
-	case a.Status < http.StatusBadRequest:
+	case resp.Status < http.StatusBadRequest:
 		kind, detail = ErrBadResponse, "it redirects, which is not followed; set the URL that it leads to"
 	}
-	e := h.error(c, a.Status, kind, l10n.New(SanitizeMessage(detail, requestSecrets(r))))
-	e.RetryAfter = retryAfter(a)
+	e := h.error(c, resp.Status, kind, l10n.New(SanitizeMessage(detail, requestSecrets(r))))
+	e.RetryAfter = retryAfter(resp)
 	return e
 }
 
@@ -142,33 +142,33 @@ func parseErrorBody(body []byte) (code, detail string) {
 	if json.Unmarshal(body, &v) != nil {
 		return "", ""
 	}
-	said := collect(nil, v, 0)
-	if len(said) > 0 {
-		code = said[0]
+	messages := collect(nil, v, 0)
+	if len(messages) > 0 {
+		code = messages[0]
 	}
-	return code, strings.Join(said, ": ")
+	return code, strings.Join(messages, ": ")
 }
 
-func collect(said []string, v any, depth int) []string {
-	const deepest, most = 3, 6
-	if depth > deepest || len(said) >= most {
-		return said
+func collect(messages []string, v any, depth int) []string {
+	const deepest, limit = 3, 6
+	if depth > deepest || len(messages) >= limit {
+		return messages
 	}
 	switch v := v.(type) {
 	case string:
-		if v != "" && depth > 0 && !slices.Contains(said, v) {
-			said = append(said, v)
+		if v != "" && depth > 0 && !slices.Contains(messages, v) {
+			messages = append(messages, v)
 		}
 	case []any:
-		for _, one := range v {
-			said = collect(said, one, depth+1)
+		for _, item := range v {
+			messages = collect(messages, item, depth+1)
 		}
 	case map[string]any:
 		for _, name := range errorFields {
-			said = collect(said, v[name], depth+1)
+			messages = collect(messages, v[name], depth+1)
 		}
 	}
-	return said
+	return messages
 }
 
 // SanitizeMessage reduces a server's error message to one short printable line. It redacts the given secrets
@@ -183,9 +183,9 @@ func SanitizeMessage(detail string, secrets []string) string {
 	detail = strings.Join(strings.FieldsFunc(strings.ToValidUTF8(detail, " "), func(r rune) bool {
 		return unicode.IsSpace(r) || !unicode.IsPrint(r)
 	}), " ")
-	const most = 300
-	if runes := []rune(detail); len(runes) > most {
-		detail = string(runes[:most]) + "…"
+	const limit = 300
+	if runes := []rune(detail); len(runes) > limit {
+		detail = string(runes[:limit]) + "…"
 	}
 	return detail
 }
@@ -231,12 +231,12 @@ func collectSecrets(v any, hide bool, add func(string)) {
 			add(v)
 		}
 	case []any:
-		for _, one := range v {
-			collectSecrets(one, hide, add)
+		for _, item := range v {
+			collectSecrets(item, hide, add)
 		}
 	case map[string]any:
-		for name, one := range v {
-			collectSecrets(one, secretNames.MatchString(name), add)
+		for name, item := range v {
+			collectSecrets(item, secretNames.MatchString(name), add)
 		}
 	}
 }

@@ -111,7 +111,7 @@ func (o option) findOverlap(with option, budget *int) (l10n.Text, error) {
 			both[name] = value
 		}
 		for name, value := range o.claims {
-			if other, there := both[name]; there && other != value {
+			if other, ok := both[name]; ok && other != value {
 				return l10n.Text{}, nil
 			}
 			both[name] = value

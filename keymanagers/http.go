@@ -62,25 +62,25 @@ func NewHTTP(cfg HTTPConfig) *HTTP {
 	h.attempt = cmp.Or(h.attempt, attemptLimit)
 	h.breaker = circuitbreaker.NewBuilder[*outbound.Response]().HandleIf(isServerFailure).
 		WithFailureThresholdRatio(5, 10).WithSuccessThreshold(1).WithDelay(breakerDelay).WithJitterFactor(0.2).Build()
-	with := func(again func(*outbound.Response, error) bool) failsafe.Executor[*outbound.Response] {
-		retry := retrypolicy.NewBuilder[*outbound.Response]().HandleIf(again).AbortIf(tooLong).
+	with := func(canRetry func(*outbound.Response, error) bool) failsafe.Executor[*outbound.Response] {
+		retry := retrypolicy.NewBuilder[*outbound.Response]().HandleIf(canRetry).AbortIf(tooLong).
 			WithMaxAttempts(tries).WithDelayFunc(retryDelay).ReturnLastFailure().Build()
 		return failsafe.With[*outbound.Response](retry, h.breaker)
 	}
-	h.once = with(func(a *outbound.Response, _ error) bool { return isThrottled(a) })
-	h.again = with(func(a *outbound.Response, err error) bool { return isThrottled(a) || isServerFailure(a, err) })
+	h.once = with(func(resp *outbound.Response, _ error) bool { return isThrottled(resp) })
+	h.again = with(func(resp *outbound.Response, err error) bool { return isThrottled(resp) || isServerFailure(resp, err) })
 	return h
 }
 
-func isThrottled(a *outbound.Response) bool {
-	return a != nil && a.Status == http.StatusTooManyRequests
+func isThrottled(resp *outbound.Response) bool {
+	return resp != nil && resp.Status == http.StatusTooManyRequests
 }
 
 // isServerFailure reports whether a call failed because of the server: unreachable, too slow, or a 5xx status
 // other than 501.
-func isServerFailure(a *outbound.Response, err error) bool {
-	if a != nil {
-		return a.Status >= http.StatusInternalServerError && a.Status != http.StatusNotImplemented
+func isServerFailure(resp *outbound.Response, err error) bool {
+	if resp != nil {
+		return resp.Status >= http.StatusInternalServerError && resp.Status != http.StatusNotImplemented
 	}
 	return errors.Is(err, outbound.ErrUnreachable) || errors.Is(err, errSlow)
 }
@@ -92,25 +92,25 @@ var errSlow = l10n.NewError("no answer in time")
 // with jitter.
 func retryDelay(e failsafe.ExecutionAttempt[*outbound.Response]) time.Duration {
 	wait := backoff << max(0, e.Attempts()-1)
-	if asked := retryAfter(e.LastResult()); asked > 0 {
-		return asked + rand.N(backoff)
+	if delay := retryAfter(e.LastResult()); delay > 0 {
+		return delay + rand.N(backoff)
 	}
 	return wait/2 + rand.N(wait)
 }
 
-func tooLong(a *outbound.Response, _ error) bool { return retryAfter(a) > longestWait }
+func tooLong(resp *outbound.Response, _ error) bool { return retryAfter(resp) > longestWait }
 
 // retryAfter returns the wait from the Retry-After header (RFC 9110 §10.2.3), or from the rate limit headers
 // of Okta and Auth0. It returns 0 if there is none.
-func retryAfter(a *outbound.Response) time.Duration {
-	if a == nil {
+func retryAfter(resp *outbound.Response) time.Duration {
+	if resp == nil {
 		return 0
 	}
-	if wait, ok := retryafter.Parse(a.Header); ok {
+	if wait, ok := retryafter.Parse(resp.Header); ok {
 		return wait
 	}
-	if isThrottled(a) {
-		reset := cmp.Or(a.Header.Get("X-Rate-Limit-Reset"), a.Header.Get("X-RateLimit-Reset"))
+	if isThrottled(resp) {
+		reset := cmp.Or(resp.Header.Get("X-Rate-Limit-Reset"), resp.Header.Get("X-RateLimit-Reset"))
 		if at, err := strconv.ParseInt(reset, 10, 64); err == nil {
 			return max(0, time.Until(time.Unix(at, 0)))
 		}
@@ -118,9 +118,9 @@ func retryAfter(a *outbound.Response) time.Duration {
 	return 0
 }
 
-// Auth returns the credentials header value for a call. refused is the value that the server just rejected,
+// Auth returns the credentials header value for a call. staleHeader is the value that the server just rejected,
 // or "" on the first attempt. Return the same value if there is no alternative.
-type Auth func(ctx context.Context, refused string) (string, error)
+type Auth func(ctx context.Context, staleHeader string) (string, error)
 
 // BasicAuth returns an Auth for HTTP Basic authentication (RFC 7617).
 func BasicAuth(user, password string) Auth {
@@ -229,10 +229,10 @@ func (h *HTTP) do(ctx context.Context, c *Call) (*outbound.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	for refused := ""; ; {
+	for staleHeader := ""; ; {
 		header := ""
 		if c.Auth != nil {
-			if header, err = c.Auth(ctx, refused); err != nil {
+			if header, err = c.Auth(ctx, staleHeader); err != nil {
 				return nil, err
 			}
 			r.Header.Set(cmp.Or(c.AuthHeader, "Authorization"), header)
@@ -241,9 +241,9 @@ func (h *HTTP) do(ctx context.Context, c *Call) (*outbound.Response, error) {
 		switch {
 		case err != nil:
 			return nil, h.transportError(c, err)
-		case answer.Status == http.StatusUnauthorized && refused == "" && header != "":
+		case answer.Status == http.StatusUnauthorized && staleHeader == "" && header != "":
 			if next, err := c.Auth(ctx, header); err == nil && next != header {
-				refused = header
+				staleHeader = header
 				continue
 			}
 		}
@@ -301,8 +301,8 @@ func (h *HTTP) send(ctx context.Context, r *outbound.Request) (*outbound.Respons
 func (h *HTTP) acquireSlot(ctx context.Context) (leave func(), err error) {
 	wait, cancel := context.WithTimeout(ctx, queueTimeout)
 	defer cancel()
-	who, _ := authz.PrincipalFrom(ctx)
-	leave, err = h.queue.AcquireSlot(wait, who.Tenant, 1)
+	principal, _ := authz.PrincipalFrom(ctx)
+	leave, err = h.queue.AcquireSlot(wait, principal.Tenant, 1)
 	if err == nil {
 		return leave, nil
 	}

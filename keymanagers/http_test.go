@@ -112,7 +112,7 @@ func TestBreakerCloses(t *testing.T) {
 	t.Cleanup(server.Close)
 	faketime.RunInProcess(t, func(t *testing.T) {
 		h := client(t, 0)
-		ask := func() (reached, fine bool) {
+		ask := func() (reached, ok bool) {
 			before := calls.Load()
 			err := h.Do(t.Context(), keymanagers.Call{Method: http.MethodPost, URL: server.URL}, nil)
 			return calls.Load() > before, err == nil
@@ -132,9 +132,9 @@ func TestBreakerCloses(t *testing.T) {
 		assert.False(t, reached, "the pause ends before its time")
 		<-time.After(longer)
 		for range 20 {
-			reached, fine := ask()
+			reached, ok := ask()
 			require.True(t, reached, "it is back")
-			require.True(t, fine, "it is back")
+			require.True(t, ok, "it is back")
 		}
 	})
 }
@@ -226,8 +226,8 @@ func TestNewCredentials(t *testing.T) {
 			w.WriteHeader(http.StatusUnauthorized)
 		}
 	})
-	auth := func(_ context.Context, refused string) (string, error) {
-		if refused == "" {
+	auth := func(_ context.Context, staleHeader string) (string, error) {
+		if staleHeader == "" {
 			return "Bearer 1", nil
 		}
 		return "Bearer 2", nil

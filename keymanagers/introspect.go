@@ -26,18 +26,18 @@ func (r *Registry) IntrospectToken(ctx context.Context, v *state.View, m *state.
 	if !ok {
 		return nil, false, ErrNoIntrospection
 	}
-	said, err := server.IntrospectToken(ctx, token)
-	if err != nil || !said.Active {
+	info, err := server.IntrospectToken(ctx, token)
+	if err != nil || !info.Active {
 		return nil, false, err
 	}
 	// Some servers write every member that they know, and leave the unknown values null or empty.
 	for _, name := range [...]string{"iss", "sub", "aud", "jti", "client_id", "scope", "exp", "nbf", "iat", "cnf"} {
 		restrictsToken := name == "cnf" || name == "exp"
-		if value := said.Claims[name]; value == nil || value == "" && !restrictsToken {
-			delete(said.Claims, name)
+		if value := info.Claims[name]; value == nil || value == "" && !restrictsToken {
+			delete(info.Claims, name)
 		}
 	}
-	text, err := json.Marshal(said.Claims)
+	text, err := json.Marshal(info.Claims)
 	if err != nil {
 		return nil, false, fmt.Errorf("%w: %w", ErrBadResponse, err)
 	}
@@ -49,7 +49,7 @@ func (r *Registry) IntrospectToken(ctx context.Context, v *state.View, m *state.
 	}
 	form := PublishedManager(m, nil, r.ClaimsOf)
 	reading := form.BuildRules().Claims
-	if _, there := said.Claims[reading.Scope]; !there {
+	if _, exists := info.Claims[reading.Scope]; !exists {
 		reading.Scope = "" // RFC 7662 §2.2 calls it scope, whatever the server's JWTs do
 	}
 	toldID := claims.JTI

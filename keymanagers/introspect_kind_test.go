@@ -14,7 +14,7 @@ func TestIntrospectedJWTKinds(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		typ, payload, scope string
-		wrong               bool
+		wantWrongKind       bool
 	}{
 		{"JWT", `{"typ":"ID"}`, "read", true},
 		{"JWT", `{"aud":"c","auth_time":1}`, "", true},
@@ -24,6 +24,6 @@ func TestIntrospectedJWTKinds(t *testing.T) {
 		jwt, err := verify.ParseClaims(tt.payload)
 		require.NoError(t, err)
 		jwt.Type = tt.typ
-		assert.Equal(t, tt.wrong, isWrongKind(jwt, &verify.Claims{ClientID: "c", Scope: tt.scope}), "%+v", tt)
+		assert.Equal(t, tt.wantWrongKind, isWrongKind(jwt, &verify.Claims{ClientID: "c", Scope: tt.scope}), "%+v", tt)
 	}
 }

@@ -33,9 +33,9 @@ func TestKeysOfAServerInTrouble(t *testing.T) {
 			_, _ = fmt.Fprintf(w, `{"keys":[{"kty":"OKP","crv":"Ed25519","use":"sig","alg":"EdDSA","kid":%q,"x":"11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"}]}`, id)
 		}
 	}
-	var now atomic.Value
-	now.Store(publishes("k1"))
-	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { now.Load().(http.HandlerFunc)(w, r) }))
+	var current atomic.Value
+	current.Store(publishes("k1"))
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { current.Load().(http.HandlerFunc)(w, r) }))
 	t.Cleanup(s.Close)
 	out := outbound.New(outbound.Config{Loopback: true})
 	t.Cleanup(out.Close)
@@ -57,8 +57,8 @@ func TestKeysOfAServerInTrouble(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), testwait.Patience)
 		defer cancel()
 		_, err := keys.HandleRefresh(ctx, "", question)
-		has, _ := n.FSM.View().KeyManagerKeys("default", "corp")
-		assert.Contains(t, string(has.GetJwks()), want)
+		actual, _ := n.FSM.View().KeyManagerKeys("default", "corp")
+		assert.Contains(t, string(actual.GetJwks()), want)
 		return err
 	}
 	require.NoError(t, look("k1"))
@@ -81,10 +81,10 @@ func TestKeysOfAServerInTrouble(t *testing.T) {
 			}
 		},
 	} {
-		now.Store(fault)
+		current.Store(fault)
 		assert.Error(t, look("k1"), "%s: nobody is told", name)
 	}
-	now.Store(publishes("k2"))
+	current.Store(publishes("k2"))
 	assert.NoError(t, look("k2"), "rotated")
 }
 

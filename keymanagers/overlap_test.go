@@ -64,21 +64,21 @@ func TestPermissionsHold(t *testing.T) {
 	r := &Registry{}
 	roles := rapid.SliceOfNDistinct(rapid.SampledFrom([]string{"admin", "clerk", "guest", "lead", "a b", "Clerk"}), 1, 6, rapid.ID[string])
 	rapid.Check(t, func(t *rapid.T) {
-		listed, has := roles.Draw(t, "listed"), roles.Draw(t, "has")
+		listed, current := roles.Draw(t, "listed"), roles.Draw(t, "has")
 		allow, deny := &state.KeyManager{Permission: PermissionAllow, Roles: listed}, &state.KeyManager{Permission: PermissionDeny, Roles: listed}
 		for _, m := range []*state.KeyManager{allow, deny} {
 			require.NoError(t, r.CheckPermission(m))
 		}
-		one := slices.ContainsFunc(has, func(role string) bool { return slices.Contains(listed, role) })
-		require.Equal(t, one, r.AllowsRoles(allow, has), "listed %q, has %q", listed, has)
-		require.Equal(t, !one, r.AllowsRoles(deny, has), "listed %q, has %q", listed, has)
-		require.False(t, r.AllowsRoles(allow, nil), "listed %q, has %q", listed, has)
-		require.True(t, r.AllowsRoles(deny, nil), "listed %q, has %q", listed, has)
-		require.True(t, r.AllowsRoles(&state.KeyManager{}, has), "listed %q, has %q", listed, has)
+		hasListedRole := slices.ContainsFunc(current, func(role string) bool { return slices.Contains(listed, role) })
+		require.Equal(t, hasListedRole, r.AllowsRoles(allow, current), "listed %q, has %q", listed, current)
+		require.Equal(t, !hasListedRole, r.AllowsRoles(deny, current), "listed %q, has %q", listed, current)
+		require.False(t, r.AllowsRoles(allow, nil), "listed %q, has %q", listed, current)
+		require.True(t, r.AllowsRoles(deny, nil), "listed %q, has %q", listed, current)
+		require.True(t, r.AllowsRoles(&state.KeyManager{}, current), "listed %q, has %q", listed, current)
 		// An additional role never cancels an allow or a deny.
-		more := append(slices.Clone(has), rapid.SampledFrom(listed).Draw(t, "more"))
-		require.True(t, r.AllowsRoles(allow, more), "listed %q, has %q", listed, more)
-		require.False(t, r.AllowsRoles(deny, more), "%q", more)
+		extra := append(slices.Clone(current), rapid.SampledFrom(listed).Draw(t, "more"))
+		require.True(t, r.AllowsRoles(allow, extra), "listed %q, has %q", listed, extra)
+		require.False(t, r.AllowsRoles(deny, extra), "%q", extra)
 		for _, kind := range []string{"", PermissionPublic, "both", "ALLOW"} {
 			require.Error(t, r.CheckPermission(&state.KeyManager{Permission: kind, Roles: listed}), "roles with the kind %q", kind)
 		}

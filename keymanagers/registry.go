@@ -160,9 +160,9 @@ func (r *Registry) ConnectorFor(v *state.View, m *state.KeyManager) (Connector, 
 	}
 	next := &cachedConnector{m.GetId(), m.GetGeneration(), sync.OnceValues(func() (Connector, error) { return r.newConnector(v, m) })}
 	if old == nil && len(r.connectors) >= maxConnectors {
-		for other, gone := range r.connectors {
+		for other, entry := range r.connectors {
 			delete(r.connectors, other)
-			old = gone
+			old = entry
 			break
 		}
 	}

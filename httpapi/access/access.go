@@ -70,14 +70,14 @@ func (c *Caller) toPrincipal(now time.Time) authz.Principal {
 
 // WithCaller returns a context whose changes are authorized for the caller and attributed to the caller in
 // the audit log. tenant is the tenant in the request path.
-func (f *Authenticator) WithCaller(ctx context.Context, c *fasthttp.RequestCtx, tenant string, who *Caller) context.Context {
-	ctx = authz.WithPrincipal(ctx, who.toPrincipal(f.Now()))
-	origin := audit.Origin{Tenant: tenant, Actor: who.ID, Address: httpapi.ClientIP(c), Request: httpapi.RequestID(c), Method: string(c.Method()), Path: string(c.Path())}
-	if who.Kind == verify.PrincipalUser && who.User != nil {
-		origin.Actor = "user " + who.User.GetUsername()
-		origin.ActorID = who.User.GetId()
-		origin.Client = who.Token.ClientID
-		if home := who.User.GetTenant(); home != cmp.Or(tenant, state.GlobalTenant) { // the tenant may have a user of the same name
+func (f *Authenticator) WithCaller(ctx context.Context, c *fasthttp.RequestCtx, tenant string, caller *Caller) context.Context {
+	ctx = authz.WithPrincipal(ctx, caller.toPrincipal(f.Now()))
+	origin := audit.Origin{Tenant: tenant, Actor: caller.ID, Address: httpapi.ClientIP(c), Request: httpapi.RequestID(c), Method: string(c.Method()), Path: string(c.Path())}
+	if caller.Kind == verify.PrincipalUser && caller.User != nil {
+		origin.Actor = "user " + caller.User.GetUsername()
+		origin.ActorID = caller.User.GetId()
+		origin.Client = caller.Token.ClientID
+		if home := caller.User.GetTenant(); home != cmp.Or(tenant, state.GlobalTenant) { // the tenant may have a user of the same name
 			origin.Actor += " (tenant " + home + ")"
 		}
 	}
@@ -118,11 +118,11 @@ func PresentedToken(c *fasthttp.RequestCtx) (*tokens.Presented, error) {
 // given scopes. It returns nil, nil if the token is unknown or inactive. A wrong audience, scope or proof of
 // possession gives an OAuth error that can be sent to the caller.
 func (f *Authenticator) AuthenticateCaller(ctx context.Context, c *fasthttp.RequestCtx, v *state.View, presented *tokens.Presented, scopes ...string) (*Caller, error) {
-	who, err := f.resolveCaller(v, presented, func(s *tokens.Subject) error { return f.verifyBinding(ctx, c, v, s, presented) }, scopes...)
-	if who != nil {
-		httpapi.NoteCaller(ctx, who.Tenant, who.ID, true)
+	caller, err := f.resolveCaller(v, presented, func(s *tokens.Subject) error { return f.verifyBinding(ctx, c, v, s, presented) }, scopes...)
+	if caller != nil {
+		httpapi.NoteCaller(ctx, caller.Tenant, caller.ID, true)
 	}
-	return who, err
+	return caller, err
 }
 
 // RecheckCaller checks that the caller's token is still valid during a streaming response. It skips the DPoP
@@ -147,12 +147,12 @@ func (f *Authenticator) resolveCaller(v *state.View, presented *tokens.Presented
 		return nil, err
 	}
 	// An API that receives a token must not be able to use it here (RFC 9068 §4).
-	isIssuer := func(a string) bool { of, ok := tokens.TenantOf(v, a); return ok && of == s.Tenant }
+	isIssuer := func(a string) bool { issuerTenant, ok := tokens.TenantOf(v, a); return ok && issuerTenant == s.Tenant }
 	if !slices.ContainsFunc(s.Audience, func(a string) bool { return isIssuer(a) || isIssuer(oauth.NormalizeAudience(a)) }) {
 		return nil, oauth.InvalidToken.With("the token is not meant for this server; ask for one without resource and audience, or with the issuer as resource if the client has a default_audience")
 	}
-	held := slices.DeleteFunc(strings.Fields(s.Scope), func(one string) bool { return !slices.Contains(scopes, one) })
-	if len(held) == 0 {
+	tokenScopes := slices.DeleteFunc(strings.Fields(s.Scope), func(scope string) bool { return !slices.Contains(scopes, scope) })
+	if len(tokenScopes) == 0 {
 		return nil, oauth.InsufficientScope.Withf("the token needs the scope %s", strings.Join(scopes, " or "))
 	}
 	// Scopes removed from the client or user stop working here at once, before the token expires.
@@ -166,25 +166,25 @@ func (f *Authenticator) resolveCaller(v *state.View, presented *tokens.Presented
 	if ofUser && (user == nil || user.GetDisabled()) {
 		return nil, nil
 	}
-	held = slices.DeleteFunc(held, func(one string) bool {
+	tokenScopes = slices.DeleteFunc(tokenScopes, func(scope string) bool {
 		if ofUser {
-			_, refused := grants.NarrowScope(v, tenant, client, user, one)
-			return refused != nil || !grants.AdmitsUser(v, client, user)
+			_, refusal := grants.NarrowScope(v, tenant, client, user, scope)
+			return refusal != nil || !grants.AdmitsUser(v, client, user)
 		}
-		if s.Principal == verify.PrincipalClient && !grants.MayHaveWithoutUser(v, tenant, client, one) {
+		if s.Principal == verify.PrincipalClient && !grants.MayHaveWithoutUser(v, tenant, client, scope) {
 			return true
 		}
-		return !slices.Contains(client.GetScopes(), one) || one == oauth.ScopeCluster // this scope requires a user
+		return !slices.Contains(client.GetScopes(), scope) || scope == oauth.ScopeCluster // this scope requires a user
 	})
-	if len(held) == 0 {
+	if len(tokenScopes) == 0 {
 		return nil, oauth.InsufficientScope.Withf("the client or user is no longer allowed the scope %s", strings.Join(scopes, " or "))
 	}
-	s.Scope = strings.Join(held, " ")
-	who := &Caller{Kind: s.Principal, ID: "client " + s.ClientID + " " + s.Subject, Tenant: s.Tenant, Token: s, User: user}
-	if who.HasScope(oauth.ScopeCluster) {
-		who.Tenant = ""
+	s.Scope = strings.Join(tokenScopes, " ")
+	caller := &Caller{Kind: s.Principal, ID: "client " + s.ClientID + " " + s.Subject, Tenant: s.Tenant, Token: s, User: user}
+	if caller.HasScope(oauth.ScopeCluster) {
+		caller.Tenant = ""
 	}
-	return who, nil
+	return caller, nil
 }
 
 // verifyBinding checks the DPoP proof or client certificate that a sender-constrained access token requires.

@@ -16,21 +16,21 @@ func FuzzCursor(f *testing.F) {
 	key := seal.GenerateKey()
 	keys, err := cursorKeyring(&key)
 	require.NoError(f, err)
-	made := func(label string, at int64) string {
+	newCursor := func(label string, at int64) string {
 		sealed, err := keys.Seal(label, append(binary.BigEndian.AppendUint64(nil, uint64(at)), "orders"...))
 		require.NoError(f, err)
 		return base64.RawURLEncoding.EncodeToString(sealed)
 	}
-	good := made(label, now-10)
+	good := newCursor(label, now-10)
 	id, ok := openCursor(&key, label, good, now)
 	require.True(f, ok)
 	require.Equal(f, "orders", id)
-	for _, bad := range []string{
-		made("admin cursor/clients/acme", now), made(label, now-cursorLifetime-1), good + "A", good[1:], "", "=", "a\nb",
+	for _, input := range []string{
+		newCursor("admin cursor/clients/acme", now), newCursor(label, now-cursorLifetime-1), good + "A", good[1:], "", "=", "a\nb",
 	} {
-		_, ok := openCursor(&key, label, bad, now)
-		require.False(f, ok, "%q is read", bad)
-		f.Add(bad)
+		_, ok := openCursor(&key, label, input, now)
+		require.False(f, ok, "%q is read", input)
+		f.Add(input)
 	}
 	f.Add(good)
 	f.Fuzz(func(t *testing.T, text string) {

@@ -18,7 +18,7 @@ const maxKey = 255
 // WithIdempotencyKey returns a context that attaches the request's Idempotency-Key, if any, to proposed
 // commands. The key is scoped to tenant, caller, method and path. The state machine rejects reuse with a
 // different body.
-func WithIdempotencyKey(ctx context.Context, c *fasthttp.RequestCtx, tenant string, who *Caller) (context.Context, error) {
+func WithIdempotencyKey(ctx context.Context, c *fasthttp.RequestCtx, tenant string, caller *Caller) (context.Context, error) {
 	const name = "Idempotency-Key"
 	if len(c.Request.Header.PeekAll(name)) == 0 {
 		return ctx, nil
@@ -29,7 +29,7 @@ func WithIdempotencyKey(ctx context.Context, c *fasthttp.RequestCtx, tenant stri
 		return ctx, InvalidField(name, "must have 1 to 255 visible ASCII characters; a random UUID is recommended")
 	}
 	path, _, _ := strings.Cut(string(c.Request.Header.RequestURI()), "?")
-	key := HashParts(tenant, who.ID, string(c.Request.Header.Method()), path, value)
+	key := HashParts(tenant, caller.ID, string(c.Request.Header.Method()), path, value)
 	body := HashParts(string(c.PostBody()))
 	return command.WithKey(ctx, command.Key(key[:16]), [8]byte(body[:8])), nil
 }

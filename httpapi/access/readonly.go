@@ -44,17 +44,17 @@ func DropReadOnly(c *fasthttp.RequestCtx, shown, writable any) error {
 // DropMembers removes the named read-only JSON fields from the request body, sent. shown is the resource as a
 // GET would return it now. The error is a 400 response if the caller tried to change one of these fields.
 func DropMembers(c *fasthttp.RequestCtx, sent Document, shown any, names ...string) error {
-	now, err := DocumentOf(shown)
+	current, err := DocumentOf(shown)
 	if err != nil {
 		return err
 	}
 	// The first attempt of a repeated request has changed the record, so its values are no longer current.
-	outdated := IsOutdated(sent, now) || len(c.Request.Header.Peek("Idempotency-Key")) > 0 && isSameRecord(sent, now)
+	outdated := IsOutdated(sent, current) || len(c.Request.Header.Peek("Idempotency-Key")) > 0 && isSameRecord(sent, current)
 	for _, name := range slices.Sorted(maps.Keys(sent)) {
 		if !slices.Contains(names, name) {
 			continue
 		}
-		if !outdated && !isStatus(name) && !SameValue(sent[name], now[name]) {
+		if !outdated && !isStatus(name) && !SameValue(sent[name], current[name]) {
 			return InvalidField(name, "this member is read-only; leave it out, or send the value that a GET returns")
 		}
 		delete(sent, name)
@@ -73,27 +73,27 @@ func isStatus(name string) bool {
 	return false
 }
 
-// isSameRecord reports whether the request body (sent) and the stored record (now) have the same creation
+// isSameRecord reports whether the request body (sent) and the stored record (current) have the same creation
 // time, and thus describe the same record.
-func isSameRecord(sent, now Document) bool {
+func isSameRecord(sent, current Document) bool {
 	return slices.ContainsFunc([]string{"created_at", "client_id_issued_at"}, func(name string) bool {
-		return sent[name] != nil && SameValue(sent[name], now[name])
+		return sent[name] != nil && SameValue(sent[name], current[name])
 	})
 }
 
-// IsOutdated reports whether the request body `sent` is based on an older version of the record than `now`,
+// IsOutdated reports whether the request body `sent` is based on an older version of the record than `record`,
 // the record's current JSON form. Callers then ignore outdated read-only fields instead of rejecting them, so
 // that a PUT can be repeated (RFC 9110 §9.2.2).
-func IsOutdated(sent, now Document) bool {
+func IsOutdated(sent, record Document) bool {
 	isOlder := func(name string) bool {
 		var old, current uint64
-		bothNumbers := json.Unmarshal(sent[name], &old) == nil && json.Unmarshal(now[name], &current) == nil
+		bothNumbers := json.Unmarshal(sent[name], &old) == nil && json.Unmarshal(record[name], &current) == nil
 		return bothNumbers && 0 < old && old < current
 	}
-	if now["generation"] == nil {
-		return isSameRecord(sent, now) && isOlder("updated_at")
+	if record["generation"] == nil {
+		return isSameRecord(sent, record) && isOlder("updated_at")
 	}
-	return isSameRecord(sent, now) && isOlder("generation")
+	return isSameRecord(sent, record) && isOlder("generation")
 }
 
 // DocumentOf returns the members of v's JSON form.

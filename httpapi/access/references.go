@@ -42,12 +42,12 @@ func ExplainUse(e *state.InUseError) l10n.Text {
 
 // listRefs names the first records for a message.
 func listRefs(refs []state.Ref) string {
-	const most = 10
+	const limit = 10
 	var names []string
-	for _, ref := range refs[:min(len(refs), most)] {
+	for _, ref := range refs[:min(len(refs), limit)] {
 		names = append(names, fmt.Sprintf("%s %.100q", strings.ReplaceAll(ref.Kind, "_", " "), ref.Name))
 	}
-	if len(refs) > most {
+	if len(refs) > limit {
 		names = append(names, "…")
 	}
 	return strings.Join(names, ", ")

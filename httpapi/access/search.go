@@ -31,7 +31,7 @@ func (s Search) MatchesAny(names ...string) bool {
 // Listing describes how to page through and search an ordered list of rows.
 type Listing[R any] struct {
 	// Read returns up to n rows after a cursor, and whether there may be more.
-	Read   func(after string, n int) (rows []R, more bool, err error)
+	Read   func(after string, n int) (rows []R, hasMore bool, err error)
 	Cursor func(R) string   // returns the position of a row in the list
 	Names  func(R) []string // returns the names that a search matches
 	// Lookup, if set, finds the row that matches the search text exactly. That row is listed first.
@@ -76,7 +76,7 @@ func (l *Listing[R]) ReadPage(after string, limit int, search string) (Page[R], 
 		}
 	}
 	for looked := 0; ; {
-		rows, more, err := l.Read(after, once)
+		rows, hasMore, err := l.Read(after, once)
 		if err != nil {
 			return Page[R]{}, err
 		}
@@ -90,7 +90,7 @@ func (l *Listing[R]) ReadPage(after string, limit int, search string) (Page[R], 
 				found = append(found, row)
 			}
 		}
-		if !more || len(rows) == 0 {
+		if !hasMore || len(rows) == 0 {
 			return Page[R]{Items: found}, nil
 		}
 		if looked += len(rows); looked >= maxSearchRows {

@@ -16,7 +16,7 @@ func TestListing(t *testing.T) {
 	t.Parallel()
 	const rows = 2*maxSearchRows + 500
 	list := Listing[int]{
-		Read: func(after string, n int) (out []int, more bool, err error) {
+		Read: func(after string, n int) (out []int, hasMore bool, err error) {
 			first := 0
 			if after != "" {
 				_, _ = fmt.Sscan(strings.TrimLeft(after, "0")+" ", &first) // a value from Cursor

@@ -20,9 +20,9 @@ func ParseFieldValues(raw json.RawMessage) (values []string, ok bool) {
 		list = []json.RawMessage{raw}
 	}
 	values = []string{}
-	for _, one := range list {
+	for _, item := range list {
 		var any any
-		dec := json.NewDecoder(bytes.NewReader(one))
+		dec := json.NewDecoder(bytes.NewReader(item))
 		dec.UseNumber()
 		if dec.Decode(&any) != nil {
 			return nil, false

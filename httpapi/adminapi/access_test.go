@@ -37,20 +37,20 @@ func TestEveryRouteAsksWho(t *testing.T) {
 	w := newTestEnv(t)
 	w.forEachRoute(func(r httpapi.Route, path string) {
 		for _, header := range []string{"", "Bearer wrong", "Bearer " + expiredToken, "Basic " + adminToken, adminToken} {
-			a := w.call(r.Method, path, "", "Authorization", header)
-			assert.Equal(t, 401, a.status, "%s %s with %q: %v", r.Method, path, header, a.header)
-			assert.True(t, strings.HasPrefix(a.header.Get("WWW-Authenticate"), `Bearer realm="keyraft"`),
-				"%s %s with %q: %v", r.Method, path, header, a.header)
-			assert.Equal(t, "no-store", a.header.Get("Cache-Control"), "%s %s with %q", r.Method, path, header)
-			if (header == "") == strings.Contains(a.header.Get("WWW-Authenticate"), "error=") {
-				t.Errorf("%s %s with %q: challenge %q (RFC 6750 §3.1)", r.Method, path, header, a.header.Get("WWW-Authenticate"))
+			resp := w.call(r.Method, path, "", "Authorization", header)
+			assert.Equal(t, 401, resp.status, "%s %s with %q: %v", r.Method, path, header, resp.header)
+			assert.True(t, strings.HasPrefix(resp.header.Get("WWW-Authenticate"), `Bearer realm="keyraft"`),
+				"%s %s with %q: %v", r.Method, path, header, resp.header)
+			assert.Equal(t, "no-store", resp.header.Get("Cache-Control"), "%s %s with %q", r.Method, path, header)
+			if (header == "") == strings.Contains(resp.header.Get("WWW-Authenticate"), "error=") {
+				t.Errorf("%s %s with %q: challenge %q (RFC 6750 §3.1)", r.Method, path, header, resp.header.Get("WWW-Authenticate"))
 			}
 		}
-		a := w.call(r.Method, path+"?access_token="+adminToken, "", "Authorization", "")
-		assert.Equal(t, 401, a.status, "%s %s with the token in the query: %s", r.Method, path, a.body)
-		assert.NotContains(t, string(a.body), adminToken, "%s %s with the token in the query", r.Method, path)
-		a = w.call(r.Method, path, "", "Authorization", "", "Cookie", "access_token="+adminToken)
-		assert.Equal(t, 401, a.status, "%s %s with the token in a cookie", r.Method, path)
+		resp := w.call(r.Method, path+"?access_token="+adminToken, "", "Authorization", "")
+		assert.Equal(t, 401, resp.status, "%s %s with the token in the query: %s", r.Method, path, resp.body)
+		assert.NotContains(t, string(resp.body), adminToken, "%s %s with the token in the query", r.Method, path)
+		resp = w.call(r.Method, path, "", "Authorization", "", "Cookie", "access_token="+adminToken)
+		assert.Equal(t, 401, resp.status, "%s %s with the token in a cookie", r.Method, path)
 		w.expectProblem(400, "invalid_request", "access_token", r.Method, path+"?access_token=x", "")
 	})
 	assert.Empty(t, w.nextClusterCall())
@@ -129,11 +129,11 @@ func TestBoundAccessTokens(t *testing.T) {
 	}
 	w.expectProblem(401, "invalid_token", "", "GET", path, "", "Authorization", "Bearer "+bound)
 	w.expectProblem(401, "invalid_dpop_proof", "", "GET", path, "", "Authorization", "DPoP "+bound)
-	a := w.expectProblem(401, "use_dpop_nonce", "", "GET", path, "", "Authorization", "DPoP "+bound, "DPoP", proof("none"))
-	if !strings.HasSuffix(a.header.Get("WWW-Authenticate"), `error="use_dpop_nonce"`) {
-		t.Errorf("challenge %q", a.header.Get("WWW-Authenticate"))
+	resp := w.expectProblem(401, "use_dpop_nonce", "", "GET", path, "", "Authorization", "DPoP "+bound, "DPoP", proof("none"))
+	if !strings.HasSuffix(resp.header.Get("WWW-Authenticate"), `error="use_dpop_nonce"`) {
+		t.Errorf("challenge %q", resp.header.Get("WWW-Authenticate"))
 	}
-	good := proof(a.header.Get("DPoP-Nonce"))
+	good := proof(resp.header.Get("DPoP-Nonce"))
 	w.expectJSON(200, "GET", path+"?consistency=stale", "", "Authorization", "DPoP "+bound, "DPoP", good)
 	w.expectProblem(401, "invalid_dpop_proof", "", "GET", path, "", "Authorization", "DPoP "+bound, "DPoP", good)
 	w.expectProblem(401, "invalid_token", "", "GET", path, "", "Authorization", "DPoP "+adminToken) // an admin token is a bearer token
@@ -146,9 +146,9 @@ func TestATokenMadeElsewhere(t *testing.T) {
 	lag := w.fsm.View()
 	cred := w.expectJSON(201, "POST", "/admin/v1/clients", `{"client_id":"app"}`)
 	w.lagging.Store(lag)
-	a := w.call("GET", "/admin/v1/clients/app?consistency=stale", "")
-	assert.Equal(t, 404, a.status, "stale: %v", a.header)
-	assert.Equal(t, fmt.Sprint(lag.Index()), a.header.Get("X-Keyraft-Applied-Index"), "stale")
+	resp := w.call("GET", "/admin/v1/clients/app?consistency=stale", "")
+	assert.Equal(t, 404, resp.status, "stale: %v", resp.header)
+	assert.Equal(t, fmt.Sprint(lag.Index()), resp.header.Get("X-Keyraft-Applied-Index"), "stale")
 	w.lagging.Store(lag)
 	got := w.expectJSON(200, "GET", "/admin/v1/clients/app", "")
 	assert.Equal(t, cred["client_id"], got["client_id"], "linearizable")
@@ -157,10 +157,10 @@ func TestATokenMadeElsewhere(t *testing.T) {
 	w.lagging.Store(lag)
 	w.expectJSON(200, "GET", "/admin/v1/cluster/status", "")
 	w.expectJSON(200, "GET", "/admin/v1/cluster/members", "")
-	a = w.expectProblem(503, "temporarily_unavailable", "", "GET", "/admin/v1/clients/app", "")
-	assert.NotEmpty(t, a.header.Get("Retry-After"), "no Retry-After")
-	a = w.call("GET", "/admin/v1/cluster/status", "", "Authorization", "Bearer unknown")
-	assert.Equal(t, 503, a.status, "a token that can't be looked up")
+	resp = w.expectProblem(503, "temporarily_unavailable", "", "GET", "/admin/v1/clients/app", "")
+	assert.NotEmpty(t, resp.header.Get("Retry-After"), "no Retry-After")
+	resp = w.call("GET", "/admin/v1/cluster/status", "", "Authorization", "Bearer unknown")
+	assert.Equal(t, 503, resp.status, "a token that can't be looked up")
 }
 
 func TestErrorsOfTheRooms(t *testing.T) {
@@ -183,14 +183,14 @@ func TestErrorsOfTheRooms(t *testing.T) {
 				"/admin/v1/revocations", `{"subject":"app"}`},
 			{"POST", "/admin/v1/gateways", `{"name":"edge"}`}, {"POST", "/admin/v1/keys/rotate", `{}`},
 		} {
-			if a := w.expectProblem(tt.status, tt.code, "", call[0], call[1], call[2]); a.header.Get("Retry-After") == "" {
+			if resp := w.expectProblem(tt.status, tt.code, "", call[0], call[1], call[2]); resp.header.Get("Retry-After") == "" {
 				t.Errorf("%s %s: no Retry-After", call[0], call[1])
 			}
 		}
 	}
 	w.proposeErr.Store(nil)
-	refused := error(&member.RefusedError{Kind: member.Conflict, Code: "quorum", Reason: l10n.New("removing it would leave no majority")})
-	w.clusterErr.Store(&refused)
+	refusal := error(&member.RefusedError{Kind: member.Conflict, Code: "quorum", Reason: l10n.New("removing it would leave no majority")})
+	w.clusterErr.Store(&refusal)
 	for _, call := range [][2]string{
 		{"DELETE", "/admin/v1/cluster/members/n2"}, {"POST", "/admin/v1/cluster/members/n2/promote"}, {"POST", "/admin/v1/cluster/transfer-leader"},
 		{"POST", "/admin/v1/cluster/join-tokens"}, {"GET", "/admin/v1/cluster/snapshot"}, {"POST", "/admin/v1/cluster/gossip-keys/rotate"},
@@ -208,8 +208,8 @@ func TestTheFormOfTheIdempotencyKey(t *testing.T) {
 	}
 	for _, key := range []string{"k", strings.Repeat("k", 255), `"quoted~!"`} {
 		first := w.expectJSON(201, "POST", "/admin/v1/clients", `{}`, "Idempotency-Key", key)
-		again := w.expectJSON(201, "POST", "/admin/v1/clients", `{}`, "Idempotency-Key", key)
-		assert.Equal(t, first["client_secret"], again["client_secret"], "%.20s: the retry made another secret", key)
+		secondResp := w.expectJSON(201, "POST", "/admin/v1/clients", `{}`, "Idempotency-Key", key)
+		assert.Equal(t, first["client_secret"], secondResp["client_secret"], "%.20s: the retry made another secret", key)
 	}
 }
 
@@ -300,12 +300,12 @@ func TestBodiesAreStrict(t *testing.T) {
 			w.expectProblem(400, "", field, call[0], call[1], `{"`+field+`":1}`)
 		}
 		for _, body := range []string{`[]`, `"x"`, `null`, `{`, `{} {}`, "\xff"} {
-			if a := w.call(call[0], call[1], body); a.status != 400 {
-				t.Errorf("%s %s %q: %d %s", call[0], call[1], body, a.status, a.body)
+			if resp := w.call(call[0], call[1], body); resp.status != 400 {
+				t.Errorf("%s %s %q: %d %s", call[0], call[1], body, resp.status, resp.body)
 			}
 		}
-		if a := w.call(call[0], call[1], `x=1`, "Content-Type", "application/x-www-form-urlencoded"); a.status != 415 {
-			t.Errorf("%s %s: a form got %d", call[0], call[1], a.status)
+		if resp := w.call(call[0], call[1], `x=1`, "Content-Type", "application/x-www-form-urlencoded"); resp.status != 415 {
+			t.Errorf("%s %s: a form got %d", call[0], call[1], resp.status)
 		}
 	}
 	w.expectProblem(400, "invalid_request", "scope", "PATCH", "/admin/v1/clients/app", `{"scope":"a","scope":"b"}`)
@@ -341,14 +341,14 @@ func TestALoginThatIsLongAgo(t *testing.T) {
 	for _, call := range [][3]string{
 		{"POST", at + "/password", `{"password":"correct horse battery"}`}, {"DELETE", at, ""}, {"POST", "/admin/v1/keys/rotate", `{"alg":"ES256"}`},
 	} {
-		a := w.call(call[0], call[1], call[2], "Authorization", ann(time.Hour))
-		if challenge := a.header.Get("WWW-Authenticate"); a.status != 401 ||
-			!strings.Contains(string(a.body), "insufficient_user_authentication") || !strings.Contains(challenge, `error="insufficient_user_authentication", max_age="900"`) {
-			t.Errorf("%s %s: %d %s %s", call[0], call[1], a.status, challenge, a.body)
+		resp := w.call(call[0], call[1], call[2], "Authorization", ann(time.Hour))
+		if challenge := resp.header.Get("WWW-Authenticate"); resp.status != 401 ||
+			!strings.Contains(string(resp.body), "insufficient_user_authentication") || !strings.Contains(challenge, `error="insufficient_user_authentication", max_age="900"`) {
+			t.Errorf("%s %s: %d %s %s", call[0], call[1], resp.status, challenge, resp.body)
 		}
 	}
-	a := w.call("DELETE", at, "", "Authorization", ann(time.Minute))
-	assert.Equal(t, 204, a.status, "soon after the login: %s", a.body)
+	resp := w.call("DELETE", at, "", "Authorization", ann(time.Minute))
+	assert.Equal(t, 204, resp.status, "soon after the login: %s", resp.body)
 
 	// An operator with a user account could create another, so every change needs a recent login.
 	w.expectJSON(200, "PATCH", "/admin/v1/tenants/default", `{"operates_cluster":true}`)
@@ -365,14 +365,14 @@ func TestALoginThatIsLongAgo(t *testing.T) {
 		{"POST", "/admin/v1/users", `{"username":"eve","roles":["admin"]}`}, {"POST", "/admin/v1/tenants", `{"id":"another"}`},
 		{"POST", "/admin/v1/admin-tokens", `{}`}, {"POST", "/keymanager-operations/dcr/register", `{"client_name":"robot","grant_types":["client_credentials"]}`},
 	} {
-		if a := w.call(call[0], call[1], call[2], "Authorization", operator(time.Hour)); a.status != 401 ||
-			!strings.Contains(string(a.body), "insufficient_user_authentication") {
-			t.Errorf("%s %s: %d %s", call[0], call[1], a.status, a.body)
+		if resp := w.call(call[0], call[1], call[2], "Authorization", operator(time.Hour)); resp.status != 401 ||
+			!strings.Contains(string(resp.body), "insufficient_user_authentication") {
+			t.Errorf("%s %s: %d %s", call[0], call[1], resp.status, resp.body)
 		}
-		if a := w.call(call[0], call[1], call[2], "Authorization", operator(time.Minute)); a.status != 201 {
-			t.Errorf("soon after the login, %s %s: %d %s", call[0], call[1], a.status, a.body)
+		if resp := w.call(call[0], call[1], call[2], "Authorization", operator(time.Minute)); resp.status != 201 {
+			t.Errorf("soon after the login, %s %s: %d %s", call[0], call[1], resp.status, resp.body)
 		}
 	}
-	a = w.call("GET", "/admin/v1/tenants", "", "Authorization", operator(time.Hour))
-	assert.Equal(t, 200, a.status, "looking needs no new login: %s", a.body)
+	resp = w.call("GET", "/admin/v1/tenants", "", "Authorization", operator(time.Hour))
+	assert.Equal(t, 200, resp.status, "looking needs no new login: %s", resp.body)
 }

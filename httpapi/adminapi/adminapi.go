@@ -127,9 +127,9 @@ type Cluster struct {
 // Gateways provides the status of the gateways that poll the cluster.
 type Gateways struct {
 	Instances func(ctx context.Context) ([]Instance, error)
-	// Receipt waits up to timeout for every recorded gateway to acknowledge a revocation. If tell is not nil, it
+	// Receipt waits up to timeout for every recorded gateway to acknowledge a revocation. If progress is not nil, it
 	// receives the confirmations so far.
-	Receipt func(ctx context.Context, r Revocation, timeout time.Duration, tell func([]Confirmation)) (receipt []Confirmation, complete bool)
+	Receipt func(ctx context.Context, r Revocation, timeout time.Duration, progress func([]Confirmation)) (receipt []Confirmation, complete bool)
 }
 
 // Types used in revocation receipts, which list the gateways that acknowledged a revocation.

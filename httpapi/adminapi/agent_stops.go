@@ -25,14 +25,14 @@ func (a *api) runStop(r *request, stop func(ctx context.Context) (tokens.Revoked
 	if err != nil {
 		return err
 	}
-	began := time.Now()
+	start := time.Now()
 	ctx, cancel := context.WithDeadline(r.ctx, r.Time().Add(a.WriteTimeout)) // leave the remaining time for the receipt
 	defer cancel()
 	done, err := stop(ctx)
 	if err != nil {
 		return err
 	}
-	return a.writeReceipt(r, revokeResponse{Revoked: done}, began, timeout)
+	return a.writeReceipt(r, revokeResponse{Revoked: done}, start, timeout)
 }
 
 // commitStop proposes a command that revokes tokens, and returns the position of its last event.
@@ -65,7 +65,7 @@ func (a *api) stopUserOrTree(r *request) error {
 	if err := httpapi.DecodeJSON(r.RequestCtx, &in); err != nil {
 		return err
 	}
-	if given := slices.DeleteFunc([]string{in.User, in.Root, in.Token}, func(s string) bool { return s == "" }); len(given) != 1 {
+	if targets := slices.DeleteFunc([]string{in.User, in.Root, in.Token}, func(s string) bool { return s == "" }); len(targets) != 1 {
 		return invalidField("", "give exactly one of user, root and token, not empty")
 	}
 	return a.runStop(r, func(ctx context.Context) (tokens.Revoked, error) {

@@ -26,7 +26,7 @@ const maxID = 1024
 
 // agentEndpoints returns the endpoints that manage and stop a tenant's agents (ADR 94).
 func (a *api) agentEndpoints() []endpoint {
-	one := agentsPath + "/{id}"
+	itemPath := agentsPath + "/{id}"
 	stop := func(path string, serve func(*request) error) endpoint {
 		return endpoint{
 			method: "POST", path: path, tenanted: true, idempotent: true, revokes: true, query: []string{"wait", "timeout"},
@@ -36,12 +36,12 @@ func (a *api) agentEndpoints() []endpoint {
 	return []endpoint{
 		{method: "POST", path: agentsPath, tenanted: true, idempotent: true, serve: a.createAgent},
 		{method: "GET", path: agentsPath, tenanted: true, offersStale: true, query: []string{"limit", "cursor", "search", "owner"}, serve: a.listAgents},
-		{method: "GET", path: one, tenanted: true, offersStale: true, serve: a.getAgent},
-		{method: "PATCH", path: one, tenanted: true, idempotent: true, serve: a.patchAgent},
-		{method: "DELETE", path: one, tenanted: true, idempotent: true, serve: a.deleteAgent},
-		{method: "GET", path: one + "/tree", tenanted: true, offersStale: true, serve: a.getAgentTree},
-		{method: "POST", path: one + "/resume", tenanted: true, idempotent: true, serve: a.resumeAgent},
-		stop(one+"/stop", a.stopAgent),
+		{method: "GET", path: itemPath, tenanted: true, offersStale: true, serve: a.getAgent},
+		{method: "PATCH", path: itemPath, tenanted: true, idempotent: true, serve: a.patchAgent},
+		{method: "DELETE", path: itemPath, tenanted: true, idempotent: true, serve: a.deleteAgent},
+		{method: "GET", path: itemPath + "/tree", tenanted: true, offersStale: true, serve: a.getAgentTree},
+		{method: "POST", path: itemPath + "/resume", tenanted: true, idempotent: true, serve: a.resumeAgent},
+		stop(itemPath+"/stop", a.stopAgent),
 		stop("/admin/v1/stops", a.stopUserOrTree),
 	}
 }
@@ -99,7 +99,7 @@ func (r *request) findUser(idOrName string) (*state.User, error) {
 		return nil, nil
 	}
 	user, err := r.view.User(r.tenant, idOrName)
-	if key, bad := identity.FoldName(idOrName); errors.Is(err, state.ErrNotFound) && bad == nil {
+	if key, parseErr := identity.FoldName(idOrName); errors.Is(err, state.ErrNotFound) && parseErr == nil {
 		user, err = r.view.UserByName(r.tenant, key)
 	}
 	if errors.Is(err, state.ErrNotFound) {
@@ -161,14 +161,14 @@ func (a *api) saveAgent(r *request, old *state.Client, body *agentBody, patch ac
 			return nil, err
 		}
 	}
-	made, err := a.Clients.PutAgent(r.ctx, r.view, r.tenant, old, reg, settings)
+	client, err := a.Clients.PutAgent(r.ctx, r.view, r.tenant, old, reg, settings)
 	switch {
 	case errors.Is(err, command.Disabled):
 		return nil, errNoOwner
 	case errors.Is(err, command.NotReady):
 		return nil, conflictError("conflict", "owner", "a user may own at most %d agents; delete some first", state.MaxAgentsOfOwner)
 	}
-	return made, err
+	return client, err
 }
 
 // createAgent handles POST /admin/v1/agents. If client_id names a client, that client becomes the agent.
@@ -187,14 +187,14 @@ func (a *api) createAgent(r *request) error {
 	if old.GetAgent() != nil {
 		return a.repeatCreation(r, old)
 	}
-	made, err := a.saveAgent(r, old, body, patch)
+	client, err := a.saveAgent(r, old, body, patch)
 	if errors.Is(err, command.Exists) {
 		return errAgentExists
 	}
 	if err != nil {
 		return err
 	}
-	return a.writeChangedAgent(r, fasthttp.StatusCreated, made.ClientID, made.Secret())
+	return a.writeChangedAgent(r, fasthttp.StatusCreated, client.ClientID, client.Secret())
 }
 
 var errAgentExists = conflictError("exists", "client_id", "this client is an agent already; change it with PATCH, or choose another id")
@@ -255,10 +255,10 @@ func (a *api) patchAgent(r *request) error {
 		if err != nil {
 			return err
 		}
-		made, err := a.saveAgent(r, c, body, patch)
+		client, err := a.saveAgent(r, c, body, patch)
 		switch {
 		case err == nil:
-			return a.writeChangedAgent(r, fasthttp.StatusOK, made.ClientID, made.Secret())
+			return a.writeChangedAgent(r, fasthttp.StatusOK, client.ClientID, client.Secret())
 		case !errors.Is(err, command.Stale):
 			return err
 		}

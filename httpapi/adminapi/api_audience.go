@@ -59,8 +59,8 @@ func (a *audienceAccess) UnmarshalJSON(data []byte) error {
 
 // checkAudienceRule validates audience_access and access_token_typ, and sets the default of audience_access.
 func (r *request) checkAudienceRule(in *apiBody) error {
-	if wrong, ok := errors.AsType[*validation.FieldError](clients.CheckTyp(in.Typ)); ok {
-		return invalidField(wrong.Field, "%s", wrong.Detail)
+	if fieldErr, ok := errors.AsType[*validation.FieldError](clients.CheckTyp(in.Typ)); ok {
+		return invalidField(fieldErr.Field, "%s", fieldErr.Detail)
 	}
 	if r.view.Counters().Level < audienceRuleLevel {
 		if in.Typ != "" || in.Access != nil && in.Access.word != accessUnset {

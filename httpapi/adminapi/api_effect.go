@@ -51,8 +51,8 @@ func checkRulesMatch(a *state.API) error {
 	shapes := map[string][]string{} // to methods
 	for i, x := range a.GetResources() {
 		field := fmt.Sprintf("resources[%d]", i)
-		if meant := findMistyped(x.GetMethod(), httpMethods) + findMistyped(x.GetMcpMethod(), mcpMethods); meant != "" {
-			return invalidField(field, "no request has this method; did you mean %s?", meant)
+		if suggestion := findMistyped(x.GetMethod(), httpMethods) + findMistyped(x.GetMcpMethod(), mcpMethods); suggestion != "" {
+			return invalidField(field, "no request has this method; did you mean %s?", suggestion)
 		}
 		if x.GetPath() == "" {
 			continue
@@ -67,8 +67,8 @@ func checkRulesMatch(a *state.API) error {
 		shapes[shape] = append(shapes[shape], x.GetMethod())
 	}
 	for i, x := range a.GetResources() {
-		if meant := withoutContext(a, x); meant != "" && shapes["/*"] != nil && shapes[shapeOf(meant)] == nil {
-			return invalidField(fmt.Sprintf("resources[%d]", i), "paths are relative to the context, so write %s; if the context really appears twice, add a resource for that path too", meant)
+		if suggestion := withoutContext(a, x); suggestion != "" && shapes["/*"] != nil && shapes[shapeOf(suggestion)] == nil {
+			return invalidField(fmt.Sprintf("resources[%d]", i), "paths are relative to the context, so write %s; if the context really appears twice, add a resource for that path too", suggestion)
 		}
 	}
 	return nil
@@ -124,8 +124,8 @@ func warnOfAPI(a *state.API) (warnings []string) {
 		warnings = append(warnings, l10n.New("scopes: without a server-wide scope, many MCP clients ask users for every scope of the issuer, including phone and address; give the server a scope").String())
 	}
 	for _, x := range a.GetResources() {
-		if meant := withoutContext(a, x); meant != "" {
-			return append(warnings, l10n.Format("resources: paths are relative to the context, so %s matches %s; you may mean %s", x.GetPath(), a.BasePath()+x.GetPath(), meant).String())
+		if suggestion := withoutContext(a, x); suggestion != "" {
+			return append(warnings, l10n.Format("resources: paths are relative to the context, so %s matches %s; you may mean %s", x.GetPath(), a.BasePath()+x.GetPath(), suggestion).String())
 		}
 	}
 	return warnings

@@ -21,10 +21,10 @@ func TestAPIs(t *testing.T) {
 	w.MustPropose(t, &command.PutKeyManager{
 		KeyManager: &state.KeyManager{Tenant: "default", Name: "okta", Type: "oidc", Issuer: "https://okta.example", Disabled: true},
 	})
-	made := w.expectJSON(201, "POST", "/admin/v1/apis", `{"name":"orders","key_managers":["resident","okta"],"resources":[{"method":"*","path":"/a","scopes":["read"]}]}`)
-	got, _ := json.Marshal(made["key_managers"])
+	resp := w.expectJSON(201, "POST", "/admin/v1/apis", `{"name":"orders","key_managers":["resident","okta"],"resources":[{"method":"*","path":"/a","scopes":["read"]}]}`)
+	got, _ := json.Marshal(resp["key_managers"])
 	assert.Equal(t, `["resident","okta"]`, string(got), "a disabled key manager may be named")
-	assert.Equal(t, true, made["enabled"], "a disabled key manager may be named")
+	assert.Equal(t, true, resp["enabled"], "a disabled key manager may be named")
 	if got := w.expectJSON(200, "PATCH", "/admin/v1/apis/orders", `{"key_managers":"all"}`); got["key_managers"] != "all" ||
 		got["resources"] == nil {
 		t.Errorf("%v", got)

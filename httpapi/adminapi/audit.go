@@ -66,7 +66,7 @@ func (r *request) timeParam(name string) (float64, error) {
 }
 
 // matchRow reports whether an audit row matches the filter, and whether older rows can still match.
-func (f *auditFilter) matchRow(line []byte) (yes, older bool) {
+func (f *auditFilter) matchRow(line []byte) (matches, older bool) {
 	if *f == (auditFilter{}) {
 		return true, true
 	}
@@ -137,8 +137,8 @@ func (a *api) listAudit(r *request) error {
 				}
 				return r.writeJSON(fasthttp.StatusOK, p)
 			}
-			var yes bool
-			if yes, older = filter.matchRow(chunk[i]); yes {
+			var matches bool
+			if matches, older = filter.matchRow(chunk[i]); matches {
 				p.Items = append(p.Items, chunk[i])
 			}
 			next--
@@ -170,7 +170,7 @@ func (a *api) exportAudit(r *request) error {
 	err = r.streamResponse(func(ctx context.Context, to io.Writer) error {
 		var failed error
 		err := view.AuditRows(tenant, 0, head.GetSeq(), func(_ uint64, line []byte) bool {
-			if yes, _ := filter.matchRow(line); yes {
+			if matches, _ := filter.matchRow(line); matches {
 				_, failed = to.Write(append(bytes.Clone(line), '\n'))
 			}
 			return failed == nil && ctx.Err() == nil

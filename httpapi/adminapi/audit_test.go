@@ -17,11 +17,11 @@ import (
 // queryAuditLog returns the audit rows that match query, newest first.
 func (w *testEnv) queryAuditLog(query string, headers ...string) []map[string]any {
 	w.t.Helper()
-	a := w.call("GET", "/admin/v1/audit"+query, "", headers...)
+	resp := w.call("GET", "/admin/v1/audit"+query, "", headers...)
 	p := struct{ Items []map[string]any }{}
-	err := json.Unmarshal(a.body, &p)
-	require.NoError(w.t, err, "%s", a.body)
-	require.Equal(w.t, 200, a.status, "%s", a.body)
+	err := json.Unmarshal(resp.body, &p)
+	require.NoError(w.t, err, "%s", resp.body)
+	require.Equal(w.t, 200, resp.status, "%s", resp.body)
 	return p.Items
 }
 
@@ -69,7 +69,7 @@ func TestAuditPages(t *testing.T) {
 			seen = append(seen, item.(map[string]any)["target"].(string))
 		}
 		query = ""
-		if next, more := page["next_cursor"].(string); more {
+		if next, hasMore := page["next_cursor"].(string); hasMore {
 			query = "?limit=3&cursor=" + next
 		}
 	}
@@ -88,14 +88,14 @@ func TestAuditExportOfWhatFits(t *testing.T) {
 		"": "clerk cook clerk2 clerk", "?target=clerk": "clerk clerk",
 		"?action=create&since=2020-01-01T00:00:00Z": "clerk cook clerk2", "?until=1": "", "?since=4000000000": "",
 	} {
-		a := w.call("GET", "/admin/v1/audit/export"+query, "")
+		resp := w.call("GET", "/admin/v1/audit/export"+query, "")
 		var got []string
-		for line := range strings.Lines(string(a.body)) {
+		for line := range strings.Lines(string(resp.body)) {
 			row := struct{ Target string }{}
 			require.NoError(t, json.Unmarshal([]byte(line), &row))
 			got = append(got, row.Target)
 		}
-		assert.Equal(t, 200, a.status, "%q: %q", query, got)
+		assert.Equal(t, 200, resp.status, "%q: %q", query, got)
 		assert.Equal(t, want, strings.Join(got, " "), "%q", query)
 	}
 	w.expectProblem(400, "invalid_request", "until", "GET", "/admin/v1/audit/export?until=x", "")
@@ -107,10 +107,10 @@ func TestAuditOfATenant(t *testing.T) {
 	w := newTestEnv(t)
 	w.expectJSON(201, "POST", "/admin/v1/roles", `{"name":"ours"}`)
 	w.expectJSON(201, "POST", "/t/acme/admin/v1/roles", `{"name":"theirs"}`)
-	theirs := w.call("GET", "/t/acme/admin/v1/audit/export", "", "Authorization", "Bearer "+acmeToken)
-	assert.Equal(t, 200, theirs.status, "%s", theirs.body)
-	assert.NotContains(t, string(theirs.body), "ours")
-	assert.True(t, strings.HasPrefix(string(theirs.body), `{"seq":1,`), "%s", theirs.body)
+	acmeResp := w.call("GET", "/t/acme/admin/v1/audit/export", "", "Authorization", "Bearer "+acmeToken)
+	assert.Equal(t, 200, acmeResp.status, "%s", acmeResp.body)
+	assert.NotContains(t, string(acmeResp.body), "ours")
+	assert.True(t, strings.HasPrefix(string(acmeResp.body), `{"seq":1,`), "%s", acmeResp.body)
 	w.expectProblem(404, "not_found", "", "GET", "/admin/v1/audit", "", "Authorization", "Bearer "+acmeToken)
 	w.expectProblem(404, "not_found", "", "GET", "/admin/v1/audit/export", "", "Authorization", "Bearer "+acmeToken)
 	assert.NotContains(t, string(w.call("GET", "/admin/v1/audit", "").body), "theirs", "another tenant's rows")
@@ -123,19 +123,19 @@ func TestAuditIsProved(t *testing.T) {
 	for i := range 5 {
 		w.expectJSON(201, "POST", "/admin/v1/roles", fmt.Sprintf(`{"name":"r%d"}`, i))
 	}
-	a := w.call("GET", "/admin/v1/audit/export", "")
-	v, err := audit.Verify(bytes.NewReader(a.body))
-	require.NoError(t, err, "%+v %v: %s", v, err, a.body)
+	resp := w.call("GET", "/admin/v1/audit/export", "")
+	v, err := audit.Verify(bytes.NewReader(resp.body))
+	require.NoError(t, err, "%+v %v: %s", v, err, resp.body)
 	require.Equal(t, 5, v.Rows, "%+v %v", v, err)
 	require.EqualValues(t, 1, v.First, "%+v %v", v, err)
 	require.EqualValues(t, 5, v.Last, "%+v %v", v, err)
 	require.Len(t, v.Hash, 64, "%+v %v", v, err)
-	lines := strings.SplitAfter(strings.TrimSpace(string(a.body)), "\n")
+	lines := strings.SplitAfter(strings.TrimSpace(string(resp.body)), "\n")
 	for name, tt := range map[string]struct {
 		text string
 		seq  uint64
 	}{
-		"another name":       {strings.Replace(string(a.body), `"target":"r2"`, `"target":"r9"`, 1), 3},
+		"another name":       {strings.Replace(string(resp.body), `"target":"r2"`, `"target":"r9"`, 1), 3},
 		"a row taken out":    {lines[0] + lines[2] + lines[3], 2},
 		"the beginning gone": {lines[1] + lines[2], 1},
 		"two rows swapped":   {lines[0] + lines[2] + lines[1], 2},
@@ -156,12 +156,12 @@ func TestAuditHoldsNoSecret(t *testing.T) {
 	w.expectJSON(201, "POST", "/admin/v1/roles", `{"name":"clerk"}`)
 	const planted = "pl4nted-s3cret-value"
 	w.expectJSON(201, "POST", "/admin/v1/users", `{"username":"ann","password":"`+planted+`"}`)
-	made := w.expectJSON(201, "POST", "/admin/v1/clients", `{"client_id":"app","grant_types":["client_credentials"]}`)
+	resp := w.expectJSON(201, "POST", "/admin/v1/clients", `{"client_id":"app","grant_types":["client_credentials"]}`)
 	rotated := w.expectJSON(200, "POST", "/admin/v1/clients/app/secret", `{}`)
 	w.expectJSON(201, "POST", "/admin/v1/key-managers", strings.Replace(acme, "wrench-7", planted, 1))
 	gateway := w.expectJSON(201, "POST", "/admin/v1/gateways", `{"name":"edge"}`)
 	log := string(w.call("GET", "/admin/v1/audit/export", "").body)
-	for _, secret := range []any{planted, made["client_secret"], rotated["client_secret"], gateway["credential"], adminToken, "$argon2id$"} {
+	for _, secret := range []any{planted, resp["client_secret"], rotated["client_secret"], gateway["credential"], adminToken, "$argon2id$"} {
 		text, _ := secret.(string)
 		assert.NotEmpty(t, text, "%v is in the log, or was not made", secret)
 		assert.NotContains(t, log, text, "%v is in the log, or was not made", secret)
@@ -198,8 +198,8 @@ func TestAuditOfAFlood(t *testing.T) {
 func TestWhatIsNoChangeIsToldFirst(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
-	a := w.call("DELETE", "/admin/v1/cluster/members/n2", "")
-	require.Less(t, a.status, 300, "%s", a.body)
+	resp := w.call("DELETE", "/admin/v1/cluster/members/n2", "")
+	require.Less(t, resp.status, 300, "%s", resp.body)
 	rows := w.queryAuditLog("?action=DELETE")
 	require.Len(t, rows, 1)
 	assert.Equal(t, "/admin/v1/cluster/members/n2", rows[0]["kind"])

@@ -24,13 +24,13 @@ func TestOldLoginsChangeNothingThatGivesPower(t *testing.T) {
 	w := newTestEnv(t)
 	w.createSigningKey("")
 	w.expectJSON(200, "PATCH", "/admin/v1/tenants/default", `{"wso2_compatibility":true}`)
-	for _, made := range [][2]string{ // in this order: the scope needs the role
+	for _, resource := range [][2]string{ // in this order: the scope needs the role
 		{"/admin/v1/roles", `{"name":"admin"}`},
 		{"/admin/v1/groups", `{"name":"staff"}`},
 		{"/admin/v1/scopes", `{"name":"pay","roles":["admin"]}`},
 		{"/admin/v1/clients", `{"client_id":"app","client_name":"App","grant_types":["client_credentials"]}`},
 	} {
-		w.expectJSON(201, "POST", made[0], made[1])
+		w.expectJSON(201, "POST", resource[0], resource[1])
 	}
 	w.mustApply(&command.PutUser{User: &state.User{Tenant: "default", Id: "id-ann", Username: "ann", Key: "ann", Roles: []string{"admin"}}})
 	w.mustApply(&command.PutUser{User: &state.User{Tenant: "default", Id: "id-bob", Username: "bob", Key: "bob"}})
@@ -72,9 +72,9 @@ func TestOldLoginsChangeNothingThatGivesPower(t *testing.T) {
 		{"POST", "/admin/v1/initial-access-tokens", `{}`},
 	} {
 		for name, token := range map[string]string{"an old login": old, "no login": none} {
-			a := w.call(call[0], call[1], call[2], "Authorization", token)
-			if a.status != 401 || !strings.Contains(a.header.Get("WWW-Authenticate"), `max_age="900"`) {
-				t.Errorf("%s: %s %s %s: %d %s", name, call[0], call[1], call[2], a.status, a.body)
+			resp := w.call(call[0], call[1], call[2], "Authorization", token)
+			if resp.status != 401 || !strings.Contains(resp.header.Get("WWW-Authenticate"), `max_age="900"`) {
+				t.Errorf("%s: %s %s %s: %d %s", name, call[0], call[1], call[2], resp.status, resp.body)
 			}
 		}
 	}
@@ -85,8 +85,8 @@ func TestOldLoginsChangeNothingThatGivesPower(t *testing.T) {
 		{"PATCH", "/admin/v1/groups/staff", `{"description":"All"}`},
 		{"GET", "/admin/v1/users", ``},
 	} {
-		if a := w.call(call[0], call[1], call[2], "Authorization", old); a.status != 200 {
-			t.Errorf("an old login: %s %s %s: %d %s", call[0], call[1], call[2], a.status, a.body)
+		if resp := w.call(call[0], call[1], call[2], "Authorization", old); resp.status != 200 {
+			t.Errorf("an old login: %s %s %s: %d %s", call[0], call[1], call[2], resp.status, resp.body)
 		}
 	}
 	w.expectJSON(200, "PATCH", bob, `{"password":"correct horse battery","roles":["admin"]}`, "Authorization", recent)

@@ -43,8 +43,8 @@ func (b *Backups) List() []Backup {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	out := make([]Backup, len(b.all))
-	for i, one := range b.all {
-		out[i] = *one
+	for i, backup := range b.all {
+		out[i] = *backup
 	}
 	return out
 }

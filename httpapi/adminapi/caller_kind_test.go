@@ -33,13 +33,13 @@ func TestAClientUnderTheNameOfAnAdministrator(t *testing.T) {
 			{"POST", "/admin/v1/cluster/join-tokens"}, {"GET", "/admin/v1/cluster/snapshot"}, {"POST",
 				"/admin/v1/cluster/passes"}, {"GET", "/admin/v1/tenants"}, {"POST", "/t/acme/admin/v1/admin-tokens"},
 		} {
-			if a := w.call(call[0], call[1], "{}", "Authorization", auth); a.status < 400 || a.status >= 500 {
-				t.Errorf("%s: %s %s: %d %s", name, call[0], call[1], a.status, a.body)
+			if resp := w.call(call[0], call[1], "{}", "Authorization", auth); resp.status < 400 || resp.status >= 500 {
+				t.Errorf("%s: %s %s: %d %s", name, call[0], call[1], resp.status, resp.body)
 			}
 		}
 	}
 	// The client keeps its own permissions.
 	own := "Bearer " + w.mintClientToken("default", "id-ann", "keyraft:admin", issuer)
-	a := w.call("GET", "/admin/v1/users", "", "Authorization", own)
-	assert.Equal(t, 200, a.status, "a program that administers: %s", a.body)
+	resp := w.call("GET", "/admin/v1/users", "", "Authorization", own)
+	assert.Equal(t, 200, resp.status, "a program that administers: %s", resp.body)
 }

@@ -48,11 +48,11 @@ func (a *api) createClient(r *request) error {
 	if err := httpapi.DecodeJSON(r.RequestCtx, in); err != nil {
 		return err
 	}
-	made, err := a.importClient(r, &in.Registration, in.importedSecret())
+	client, err := a.importClient(r, &in.Registration, in.importedSecret())
 	if err != nil {
 		return err
 	}
-	return r.writeClient(fasthttp.StatusCreated, made)
+	return r.writeClient(fasthttp.StatusCreated, client)
 }
 
 func (a *api) importClient(r *request, reg *clients.Registration, secret clients.Secret) (*clients.Registered, error) {
@@ -61,14 +61,14 @@ func (a *api) importClient(r *request, reg *clients.Registration, secret clients
 	}
 	reg.Author.Name = r.caller.ID
 	reg.Author.MayChooseURL = true
-	made, err := a.Clients.ImportClient(r.ctx, r.view, r.tenant, reg, secret)
+	client, err := a.Clients.ImportClient(r.ctx, r.view, r.tenant, reg, secret)
 	if errors.Is(err, command.Exists) {
 		return nil, conflictError("exists", "client_id", "a client of this id is registered; change it with PUT or PATCH, or choose another id")
 	}
 	if err == nil {
-		r.Response.Header.Set(fasthttp.HeaderLocation, r.tenantURLPath(clientsPath+"/"+encodePathName(made.ClientID)))
+		r.Response.Header.Set(fasthttp.HeaderLocation, r.tenantURLPath(clientsPath+"/"+encodePathName(client.ClientID)))
 	}
-	return made, err
+	return client, err
 }
 
 // tenantURLPath prepends the request's tenant prefix, such as /t/acme, to path.
@@ -244,8 +244,8 @@ func (a *api) previewChange(r *request) error {
 	return a.writeClientPreview(r, old, reg, clients.Secret{})
 }
 
-func (a *api) writeClientPreview(r *request, old *state.Client, reg *clients.Registration, has clients.Secret) error {
-	found, err := a.Clients.PreviewRegistration(r.view, r.tenant, old, reg, has)
+func (a *api) writeClientPreview(r *request, old *state.Client, reg *clients.Registration, current clients.Secret) error {
+	found, err := a.Clients.PreviewRegistration(r.view, r.tenant, old, reg, current)
 	if err != nil {
 		return err
 	}

@@ -16,13 +16,13 @@ const someKey = "0123456789abcdef"
 func TestClientLifeCycle(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
-	a := w.call("POST", "/admin/v1/clients", `{"client_id":"app","client_name":"The app","grant_types":["client_credentials"],"scope":"read write",
+	resp := w.call("POST", "/admin/v1/clients", `{"client_id":"app","client_name":"The app","grant_types":["client_credentials"],"scope":"read write",
 		"access_token_format":"opaque","access_token_lifetime":300,"access_token_signed_response_alg":"EdDSA","introspection":"any"}`)
-	require.Equal(t, 201, a.status, "%v %s", a.header, a.body)
-	require.Equal(t, "/admin/v1/clients/app", a.header.Get("Location"))
-	require.NotEmpty(t, a.header.Get("Etag"))
-	assert.Contains(t, string(a.body), `"client_secret":"`, "no secret in the answer that makes it")
-	assert.Contains(t, string(a.body), `"client_secret_expires_at":0`, "no secret in the answer that makes it")
+	require.Equal(t, 201, resp.status, "%v %s", resp.header, resp.body)
+	require.Equal(t, "/admin/v1/clients/app", resp.header.Get("Location"))
+	require.NotEmpty(t, resp.header.Get("Etag"))
+	assert.Contains(t, string(resp.body), `"client_secret":"`, "no secret in the answer that makes it")
+	assert.Contains(t, string(resp.body), `"client_secret_expires_at":0`, "no secret in the answer that makes it")
 	got := w.call("GET", "/admin/v1/clients/app", "")
 	for _, want := range []string{`"client_id":"app"`, `"client_name":"The app"`, `"scope":"read write"`,
 		`"access_token_format":"opaque"`, `"access_token_lifetime":300`,
@@ -30,7 +30,7 @@ func TestClientLifeCycle(t *testing.T) {
 		assert.Contains(t, string(got.body), want)
 	}
 	assert.NotContains(t, string(got.body), "client_secret\"")
-	assert.Equal(t, a.header.Get("Etag"), got.header.Get("Etag"))
+	assert.Equal(t, resp.header.Get("Etag"), got.header.Get("Etag"))
 	patched := w.expectJSON(200, "PATCH", "/admin/v1/clients/app", `{"scope":"read","client_name":null,"enabled":false}`,
 		"Content-Type", "application/merge-patch+json")
 	assert.Equal(t, "read", patched["scope"], "patched")
@@ -46,23 +46,23 @@ func TestClientLifeCycle(t *testing.T) {
 	assert.Equal(t, 600.0, lived["access_token_lifetime"], "lives as Go writes them")
 	assert.Equal(t, 86400.0, lived["refresh_token_lifetime"], "lives as Go writes them")
 	graced := w.expectJSON(200, "PATCH", "/admin/v1/clients/app", `{"refresh_grace":0,"user_access_token_lifetime":900}`)
-	grace, there := graced["refresh_grace"]
-	require.True(t, there, "no grace is not the default")
+	grace, ok := graced["refresh_grace"]
+	require.True(t, ok, "no grace is not the default")
 	assert.Equal(t, 0.0, grace, "no grace is not the default")
 	assert.Equal(t, 900.0, graced["user_access_token_lifetime"], "no grace is not the default")
 	assert.Equal(t, 86400.0, graced["refresh_token_lifetime"], "no grace is not the default")
 	graced = w.expectJSON(200, "PATCH", "/admin/v1/clients/app", `{"refresh_grace":null}`)
-	grace, there = graced["refresh_grace"]
-	assert.False(t, there, "null is the default, not %v", grace)
+	grace, ok = graced["refresh_grace"]
+	assert.False(t, ok, "null is the default, not %v", grace)
 	w.expectProblem(400, "invalid_client_metadata", "refresh_grace", "PATCH", "/admin/v1/clients/app", `{"refresh_grace":-1}`)
 	w.expectProblem(400, "invalid_client_metadata", "jwks_uri", "PATCH", "/admin/v1/clients/app", `{"jwks_uri":"http://app.example/jwks"}`)
 	w.expectProblem(400, "invalid_client_metadata", "access_token_lifetime", "PATCH", "/admin/v1/clients/app", `{"access_token_lifetime":"soon"}`)
 	w.expectProblem(400, "invalid_client_metadata", "client_id", "PUT", "/admin/v1/clients/app", `{"client_id":"other"}`)
 	w.expectProblem(400, "invalid_client_metadata", "access_token_format", "PATCH", "/admin/v1/clients/app", `{"access_token_format":"xml"}`)
 	w.expectProblem(409, "exists", "client_id", "POST", "/admin/v1/clients", `{"client_id":"app"}`)
-	a = w.call("DELETE", "/admin/v1/clients/app", "")
-	assert.Equal(t, 204, a.status, "delete: %s", a.body)
-	assert.Empty(t, a.body, "delete")
+	resp = w.call("DELETE", "/admin/v1/clients/app", "")
+	assert.Equal(t, 204, resp.status, "delete: %s", resp.body)
+	assert.Empty(t, resp.body, "delete")
 	for _, call := range [][3]string{{"GET", "", ""}, {"PUT", "", `{}`}, {"PATCH", "", `{}`}, {"DELETE", "", ""}, {"POST", "/secret", ""}} {
 		w.expectProblem(404, "not_found", "", call[0], "/admin/v1/clients/app"+call[1], call[2])
 	}
@@ -73,9 +73,9 @@ func TestClientLifeCycle(t *testing.T) {
 func TestAPatchGrantsNothing(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
-	made := w.expectJSON(201, "POST", "/admin/v1/clients", `{"client_id":"idle","grant_types":[]}`)
+	resp := w.expectJSON(201, "POST", "/admin/v1/clients", `{"client_id":"idle","grant_types":[]}`)
 	patched := w.expectJSON(200, "PATCH", "/admin/v1/clients/idle", `{"client_name":"Idle"}`)
-	for what, client := range map[string]map[string]any{"made": made, "patched": patched} {
+	for what, client := range map[string]map[string]any{"made": resp, "patched": patched} {
 		if grants, ok := client["grant_types"].([]any); !ok || len(grants) != 0 {
 			t.Errorf("%s: grant_types %v", what, client["grant_types"])
 		}
@@ -89,8 +89,8 @@ func TestAPatchGrantsNothing(t *testing.T) {
 func TestIntrospectionIsTold(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
-	made := w.expectJSON(201, "POST", "/admin/v1/clients", `{"client_id":"api"}`)
-	assert.Equal(t, "own", made["introspection"], "the default")
+	resp := w.expectJSON(201, "POST", "/admin/v1/clients", `{"client_id":"api"}`)
+	assert.Equal(t, "own", resp["introspection"], "the default")
 	for _, value := range []string{"any", "audience", "own"} {
 		got := w.expectJSON(200, "PATCH", "/admin/v1/clients/api", `{"introspection":"`+value+`"}`)
 		assert.Equal(t, value, got["introspection"], value)
@@ -146,15 +146,15 @@ func TestLostUpdate(t *testing.T) {
 	got := w.expectJSON(200, "PATCH", "/admin/v1/clients/app", `{"scope":"mine"}`)
 	assert.Equal(t, "mine", got["scope"], "one of two changes at the same moment is lost")
 	assert.Equal(t, "theirs", got["client_name"], "one of two changes at the same moment is lost")
-	now := w.call("GET", "/admin/v1/clients/app", "").header.Get("Etag")
+	current := w.call("GET", "/admin/v1/clients/app", "").header.Get("Etag")
 	w.mu.Lock()
 	w.before = other
 	w.mu.Unlock()
-	w.expectProblem(412, "precondition_failed", "If-Match", "PUT", "/admin/v1/clients/app", `{}`, "If-Match", now)
-	a := w.call("PUT", "/admin/v1/clients/app", `{}`, "If-Match", "*")
-	assert.Equal(t, 200, a.status, "If-Match: %s", a.body)
-	a = w.call("PUT", "/admin/v1/clients/app", `{}`, "If-Match", `"1", `+w.call("GET", "/admin/v1/clients/app", "").header.Get("Etag"))
-	assert.Equal(t, 200, a.status, "a list of tags: %s", a.body)
+	w.expectProblem(412, "precondition_failed", "If-Match", "PUT", "/admin/v1/clients/app", `{}`, "If-Match", current)
+	resp := w.call("PUT", "/admin/v1/clients/app", `{}`, "If-Match", "*")
+	assert.Equal(t, 200, resp.status, "If-Match: %s", resp.body)
+	resp = w.call("PUT", "/admin/v1/clients/app", `{}`, "If-Match", `"1", `+w.call("GET", "/admin/v1/clients/app", "").header.Get("Etag"))
+	assert.Equal(t, 200, resp.status, "a list of tags: %s", resp.body)
 }
 
 // TestIdempotencyKeyWithIfMatch checks that a retry gets the stored response, including the secret, although
@@ -167,12 +167,12 @@ func TestIdempotencyKeyWithIfMatch(t *testing.T) {
 	for _, call := range [][3]string{
 		{"POST", "/secret", ""}, {"PUT", "", `{"client_name":"a"}`}, {"PATCH", "", `{"client_name":"b"}`}, {"DELETE", "", ""},
 	} {
-		now := w.call("GET", "/admin/v1/clients/app", "").header.Get("Etag")
-		headers := []string{"If-Match", now, "Idempotency-Key", someKey + call[0]}
-		one := w.call(call[0], "/admin/v1/clients/app"+call[1], call[2], headers...)
+		current := w.call("GET", "/admin/v1/clients/app", "").header.Get("Etag")
+		headers := []string{"If-Match", current, "Idempotency-Key", someKey + call[0]}
+		firstResp := w.call(call[0], "/admin/v1/clients/app"+call[1], call[2], headers...)
 		two := w.call(call[0], "/admin/v1/clients/app"+call[1], call[2], headers...)
-		if one.status > 299 || two.status != one.status || string(two.body) != string(one.body) {
-			t.Errorf("%s: %d %s, again %d %s", call[0], one.status, one.body, two.status, two.body)
+		if firstResp.status > 299 || two.status != firstResp.status || string(two.body) != string(firstResp.body) {
+			t.Errorf("%s: %d %s, again %d %s", call[0], firstResp.status, firstResp.body, two.status, two.body)
 		}
 		if call[0] != "DELETE" {
 			w.expectProblem(412, "precondition_failed", "If-Match", call[0], "/admin/v1/clients/app"+call[1],
@@ -194,10 +194,10 @@ func TestIdempotencyKey(t *testing.T) {
 		{"/admin/v1/gateways", `{"name":"edge"}`, 201},
 	} {
 		first := w.call("POST", call.path, call.body, "Idempotency-Key", someKey)
-		again := w.call("POST", call.path, call.body, "Idempotency-Key", someKey)
-		assert.Equal(t, call.status, first.status, "%s: %s %s", call.path, first.body, again.body)
-		assert.Equal(t, string(again.body), string(first.body), call.path)
-		assert.Equal(t, first.status, again.status, "%s: %s %s", call.path, first.body, again.body)
+		secondResp := w.call("POST", call.path, call.body, "Idempotency-Key", someKey)
+		assert.Equal(t, call.status, first.status, "%s: %s %s", call.path, first.body, secondResp.body)
+		assert.Equal(t, string(secondResp.body), string(first.body), call.path)
+		assert.Equal(t, first.status, secondResp.status, "%s: %s %s", call.path, first.body, secondResp.body)
 		w.expectProblem(422, "idempotency_key_reused", "Idempotency-Key", "POST", call.path,
 			strings.Replace(call.body, `"name":"`, `"name":"x`, 1)+" ", "Idempotency-Key", someKey)
 		other := w.call("POST", call.path, strings.Replace(call.body, "edge", "edge2", 1), "Idempotency-Key", someKey+"2")
@@ -210,13 +210,13 @@ func TestIdempotencyKey(t *testing.T) {
 	assert.NotEqual(t, here["client_id"], acme["client_id"], "the same key in two tenants made the same secret")
 	assert.NotEqual(t, here["client_secret"], acme["client_secret"], "the same key in two tenants made the same secret")
 	w.expectJSON(201, "POST", "/admin/v1/clients", `{"client_id":"app"}`)
-	one := w.expectJSON(200, "POST", "/admin/v1/clients/app/secret", "", "Idempotency-Key", someKey)
+	item := w.expectJSON(200, "POST", "/admin/v1/clients/app/secret", "", "Idempotency-Key", someKey)
 	two := w.expectJSON(200, "POST", "/admin/v1/clients/app/secret", "", "Idempotency-Key", someKey)
-	assert.Equal(t, two["client_secret"], one["client_secret"], "rotation again")
-	assert.NotNil(t, one["client_secret"], "rotation again")
+	assert.Equal(t, two["client_secret"], item["client_secret"], "rotation again")
+	assert.NotNil(t, item["client_secret"], "rotation again")
 	for range 2 {
-		a := w.call("DELETE", "/admin/v1/clients/app", "", "Idempotency-Key", someKey)
-		assert.Equal(t, 204, a.status, "delete: %s", a.body)
+		resp := w.call("DELETE", "/admin/v1/clients/app", "", "Idempotency-Key", someKey)
+		assert.Equal(t, 204, resp.status, "delete: %s", resp.body)
 	}
 	w.call("DELETE", "/admin/v1/gateways/edge", "")
 	w.expectProblem(409, "gone", "Idempotency-Key", "POST", "/admin/v1/gateways", `{"name":"edge"}`, "Idempotency-Key", someKey)

@@ -26,10 +26,10 @@ import (
 func TestGateways(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
-	made := w.expectJSON(201, "POST", "/admin/v1/gateways", `{"name":"edge1","tenants":["default","acme"]}`)
-	id, credential := made["id"].(string), made["credential"].(string)
-	if key, err := base64.StdEncoding.DecodeString(made["gossip_key"].(string)); err != nil || len(key) != 32 {
-		t.Errorf("gossip_key %v", made["gossip_key"])
+	result := w.expectJSON(201, "POST", "/admin/v1/gateways", `{"name":"edge1","tenants":["default","acme"]}`)
+	id, credential := result["id"].(string), result["credential"].(string)
+	if key, err := base64.StdEncoding.DecodeString(result["gossip_key"].(string)); err != nil || len(key) != 32 {
+		t.Errorf("gossip_key %v", result["gossip_key"])
 	}
 	hashKey, err := tokens.NewClusterKeys(w.ring).NewestKey(w.fsm.View(), tokens.KeyHash)
 	require.NoError(t, err)
@@ -77,11 +77,11 @@ func TestGateways(t *testing.T) {
 		got := fmt.Sprintf("%v %v %v %v %v %v", m["id"], m["addr"], m["head"], m["head_age_ms"], m["epoch"], m["last_seen_ms"])
 		assert.Equal(t, want, got, place)
 	}
-	a := w.call("GET", "/admin/v1/gateways", "")
-	assert.False(t, bytes.Contains(a.body, []byte(credential)), "the list holds a credential")
+	resp := w.call("GET", "/admin/v1/gateways", "")
+	assert.False(t, bytes.Contains(resp.body, []byte(credential)), "the list holds a credential")
 	for _, name := range []string{id, "edge2"} {
-		a := w.call("DELETE", "/admin/v1/gateways/"+name, "")
-		assert.Equal(t, 204, a.status, "delete %s: %s", name, a.body)
+		resp := w.call("DELETE", "/admin/v1/gateways/"+name, "")
+		assert.Equal(t, 204, resp.status, "delete %s: %s", name, resp.body)
 	}
 	w.expectProblem(404, "not_found", "", "DELETE", "/admin/v1/gateways/"+id, "")
 	assert.Zero(t, len(w.fsm.View().Gateways()))
@@ -94,21 +94,21 @@ func TestKeys(t *testing.T) {
 	assert.Equal(t, true, first["active"])
 	assert.Equal(t, "ES256", first["alg"])
 	planned := w.expectJSON(200, "POST", "/admin/v1/keys/rotate", "", "Idempotency-Key", someKey)
-	again := w.expectJSON(200, "POST", "/admin/v1/keys/rotate", "", "Idempotency-Key", someKey)
+	secondResp := w.expectJSON(200, "POST", "/admin/v1/keys/rotate", "", "Idempotency-Key", someKey)
 	assert.Equal(t, false, planned["active"], "a planned one")
 	assert.Greater(t, planned["signs_from"].(float64), float64(time.Now().Unix()), "a planned one")
-	assert.Equal(t, planned["kid"], again["kid"], "a planned one")
-	now := w.expectJSON(200, "POST", "/admin/v1/keys/rotate", `{"emergency":true,"alg":"ES256"}`, "Idempotency-Key", someKey+"e")
+	assert.Equal(t, planned["kid"], secondResp["kid"], "a planned one")
+	current := w.expectJSON(200, "POST", "/admin/v1/keys/rotate", `{"emergency":true,"alg":"ES256"}`, "Idempotency-Key", someKey+"e")
 	same := w.expectJSON(200, "POST", "/admin/v1/keys/rotate", `{"emergency":true,"alg":"ES256"}`, "Idempotency-Key", someKey+"e")
-	assert.Equal(t, true, now["active"], "an emergency")
-	assert.NotEqual(t, planned["kid"], now["kid"], "an emergency")
-	assert.Equal(t, now["kid"], same["kid"], "an emergency")
+	assert.Equal(t, true, current["active"], "an emergency")
+	assert.NotEqual(t, planned["kid"], current["kid"], "an emergency")
+	assert.Equal(t, current["kid"], same["kid"], "an emergency")
 	old := w.expectJSON(200, "POST", "/admin/v1/keys/rotate", `{"alg":"EdDSA"}`)
 	both := w.expectJSON(200, "POST", "/admin/v1/keys/rotate", `{"emergency":true,"alg":"EdDSA"}`, "Idempotency-Key", someKey+"b")
 	assert.NotEqual(t, old["kid"], both["kid"])
 	assert.Equal(t, true, both["active"])
 	state := map[string]string{}
-	a := w.call("GET", "/admin/v1/keys", "")
+	resp := w.call("GET", "/admin/v1/keys", "")
 	var list struct {
 		Items []struct {
 			KID, Alg, State string
@@ -118,7 +118,7 @@ func TestKeys(t *testing.T) {
 			JWK             map[string]any
 		}
 	}
-	require.NoError(t, json.Unmarshal(a.body, &list))
+	require.NoError(t, json.Unmarshal(resp.body, &list))
 	handOver := map[string]int64{}
 	for _, k := range list.Items {
 		if k.State == "active" {
@@ -137,9 +137,9 @@ func TestKeys(t *testing.T) {
 		assert.NotZero(t, k.CreatedAt, "%+v", k)
 		assert.Nil(t, k.JWK["d"], "%+v", k)
 	}
-	assert.Equal(t, "revoked", state[first["kid"].(string)], "%s", a.body)
+	assert.Equal(t, "revoked", state[first["kid"].(string)], "%s", resp.body)
 	assert.Equal(t, "active", state[both["kid"].(string)])
-	assert.False(t, bytes.Contains(a.body, []byte("sealed")), "%s", a.body)
+	assert.False(t, bytes.Contains(resp.body, []byte("sealed")), "%s", resp.body)
 	w.expectProblem(400, "invalid_request", "alg", "POST", "/admin/v1/keys/rotate", `{"alg":"none"}`)
 }
 
@@ -153,10 +153,10 @@ func TestMembers(t *testing.T) {
 		_, ok := status[name]
 		assert.True(t, ok, "%s is missing in %v", name, status)
 	}
-	one := w.expectJSON(200, "GET", "/admin/v1/cluster/members", "")["items"].([]any)[0].(map[string]any)
+	item := w.expectJSON(200, "GET", "/admin/v1/cluster/members", "")["items"].([]any)[0].(map[string]any)
 	for _, name := range []string{"id", "role", "suffrage", "state", "api_addr", "cluster_addr", "applied_index", "last_contact_ms"} {
-		_, ok := one[name]
-		assert.True(t, ok, "%s is missing in %v", name, one)
+		_, ok := item[name]
+		assert.True(t, ok, "%s is missing in %v", name, item)
 	}
 	sum := w.expectJSON(200, "GET", "/admin/v1/cluster/checksum", "")
 	index, want, err := w.fsm.Checksum()
@@ -164,8 +164,8 @@ func TestMembers(t *testing.T) {
 	assert.Equal(t, float64(index), sum["applied_index"])
 	assert.Equal(t, fmt.Sprintf("%x", want), sum["checksum"])
 	for _, tt := range []struct {
-		method, path, body, asked string
-		status                    int
+		method, path, body, clusterCall string
+		status                          int
 	}{
 		{"DELETE", "/members/n2", "", "remove n2", 204}, {"DELETE", "/members/n2?force=true", "", "force remove n2", 204},
 		{"DELETE", "/members/n2?force=false", "", "remove n2", 204}, {"POST", "/members/n2/promote", "", "promote n2", 200},
@@ -177,10 +177,10 @@ func TestMembers(t *testing.T) {
 		{"POST", "/join-tokens", `{"ttl":90}`, "join voter 1m30s", 201}, {"POST", "/join-tokens", `{"ttl":"90"}`, "join voter 1m30s", 201},
 		{"POST", "/members", `{"node_id":"n2"}`, "join voter 10m0s", 201},
 	} {
-		a := w.call(tt.method, "/admin/v1/cluster"+tt.path, tt.body)
-		asked := w.nextClusterCall()
-		assert.Equal(t, tt.status, a.status, "%s %s %s: %s", tt.method, tt.path, tt.body, a.body)
-		assert.Equal(t, tt.asked, asked, "%s %s %s", tt.method, tt.path, tt.body)
+		resp := w.call(tt.method, "/admin/v1/cluster"+tt.path, tt.body)
+		clusterCall := w.nextClusterCall()
+		assert.Equal(t, tt.status, resp.status, "%s %s %s: %s", tt.method, tt.path, tt.body, resp.body)
+		assert.Equal(t, tt.clusterCall, clusterCall, "%s %s %s", tt.method, tt.path, tt.body)
 	}
 	w.expectJSON(200, "POST", "/admin/v1/cluster/gossip-keys/rotate", "")
 	a, b := w.nextClusterCall(), w.nextClusterCall()
@@ -191,9 +191,9 @@ func TestMembers(t *testing.T) {
 	assert.Equal(t, "keyraft server --join 127.0.0.1:9763 --join-token krj1_token --node-id n2 --non-voter", token["command"])
 	assert.GreaterOrEqual(t, token["expires_at"].(float64), float64(time.Now().Unix()))
 	w.expectProblem(409, "exists", "node_id", "POST", "/admin/v1/cluster/members", `{"node_id":"n1"}`)
-	if a := w.call("POST", "/admin/v1/cluster/members", `{"node_id":"Node_2.a"}`); a.status != 400 ||
-		!strings.Contains(string(a.body), "1 to 64 characters from a-z, 0-9 and hyphen") {
-		t.Errorf("a node id that no node may have: %d %s", a.status, a.body)
+	if resp := w.call("POST", "/admin/v1/cluster/members", `{"node_id":"Node_2.a"}`); resp.status != 400 ||
+		!strings.Contains(string(resp.body), "1 to 64 characters from a-z, 0-9 and hyphen") {
+		t.Errorf("a node id that no node may have: %d %s", resp.status, resp.body)
 	}
 	w.expectJSON(201, "POST", "/admin/v1/cluster/members", `{"node_id":"`+strings.Repeat("n-2", 21)+`z"}`)
 	for body, field := range map[string]string{
@@ -211,11 +211,11 @@ func TestMembers(t *testing.T) {
 func TestFigures(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
-	a := w.call("GET", "/admin/v1/cluster/metrics?events=2", "")
-	require.Equal(t, 200, a.status, "%v", a.header)
-	require.Equal(t, "text/event-stream", a.header.Get("Content-Type"))
+	resp := w.call("GET", "/admin/v1/cluster/metrics?events=2", "")
+	require.Equal(t, 200, resp.status, "%v", resp.header)
+	require.Equal(t, "text/event-stream", resp.header.Get("Content-Type"))
 	events := 0
-	for line := range strings.Lines(string(a.body)) {
+	for line := range strings.Lines(string(resp.body)) {
 		data, ok := strings.CutPrefix(line, "data: ")
 		if !ok {
 			continue
@@ -240,9 +240,9 @@ func TestFigures(t *testing.T) {
 		assert.GreaterOrEqual(t, f.P99, 0.0097)
 		assert.LessOrEqual(t, f.P99, 0.0099)
 	}
-	assert.Equal(t, 2, events, "%s", a.body)
-	for _, bad := range []string{"0", "61", "x"} {
-		w.expectJSON(400, "GET", "/admin/v1/cluster/metrics?events="+bad, "")
+	assert.Equal(t, 2, events, "%s", resp.body)
+	for _, input := range []string{"0", "61", "x"} {
+		w.expectJSON(400, "GET", "/admin/v1/cluster/metrics?events="+input, "")
 	}
 }
 

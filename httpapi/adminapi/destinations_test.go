@@ -50,8 +50,8 @@ func TestBindPasswordsStayWithTheirServers(t *testing.T) {
 		"the system's ones":  `{"certificates":null}`,
 		"a server, disabled": `{"enabled":false,"urls":["ldaps://thief.example"]}`,
 	} {
-		a := w.expectProblem(400, "invalid_request", "bind_password", "PATCH", at, body)
-		assert.Contains(t, string(a.body), "send bind_password again", what)
+		resp := w.expectProblem(400, "invalid_request", "bind_password", "PATCH", at, body)
+		assert.Contains(t, string(resp.body), "send bind_password again", what)
 	}
 	w.expectProblem(400, "invalid_request", "bind_password", "PUT", at, `{`+store+newCACertJSON(t)+`}`)
 

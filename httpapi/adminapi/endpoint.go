@@ -162,8 +162,8 @@ func (r *request) checkTenantAccess(e *endpoint) error {
 		}
 		return nil
 	}
-	_, there := r.view.Tenant(r.tenant)
-	if !there || r.caller.Tenant != "" && r.caller.Tenant != r.tenant {
+	_, ok := r.view.Tenant(r.tenant)
+	if !ok || r.caller.Tenant != "" && r.caller.Tenant != r.tenant {
 		return errNoTenant
 	}
 	return r.checkNotSuspended(r.tenant)

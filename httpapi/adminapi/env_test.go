@@ -197,11 +197,11 @@ func (w *testEnv) serve() {
 	deps.Gateways = adminapi.Gateways{
 		Instances: func(context.Context) ([]adminapi.Instance, error) { return w.gateways, nil },
 		Receipt: func(
-			_ context.Context, r adminapi.Revocation, d time.Duration, tell func([]adminapi.Confirmation),
+			_ context.Context, r adminapi.Revocation, d time.Duration, progress func([]adminapi.Confirmation),
 		) ([]adminapi.Confirmation, bool) {
 			lines, complete := w.receipt(r, d)
-			if tell != nil {
-				tell(lines)
+			if progress != nil {
+				progress(lines)
 			}
 			return lines, complete
 		},
@@ -225,40 +225,40 @@ func (w *testEnv) call(method, path, body string, headers ...string) response {
 	if body != "" {
 		defaults = append(defaults, "Content-Type", "application/json")
 	}
-	a, err := testnode.Send(context.Background(), w.http, method, "http://node"+path, body, append(defaults, headers...)...)
+	resp, err := testnode.Send(context.Background(), w.http, method, "http://node"+path, body, append(defaults, headers...)...)
 	require.NoError(w.t, err, "%s %s", method, path)
-	return response{a.Status, a.Header, a.Body}
+	return response{resp.Status, resp.Header, resp.Body}
 }
 
 // expectJSON sends a request, requires the status want and returns the JSON response.
 func (w *testEnv) expectJSON(want int, method, path, body string, headers ...string) map[string]any {
 	w.t.Helper()
-	a := w.call(method, path, body, headers...)
-	require.Equal(w.t, want, a.status, "%s %s: %s", method, path, a.body)
+	resp := w.call(method, path, body, headers...)
+	require.Equal(w.t, want, resp.status, "%s %s: %s", method, path, resp.body)
 	out := map[string]any{}
-	require.NoError(w.t, json.Unmarshal(a.body, &out), "%s %s: %q", method, path, a.body)
+	require.NoError(w.t, json.Unmarshal(resp.body, &out), "%s %s: %q", method, path, resp.body)
 	return out
 }
 
 // expectProblem sends a request and requires a problem document with this status, code and field.
 func (w *testEnv) expectProblem(status int, code, field, method, path, body string, headers ...string) response {
 	w.t.Helper()
-	a := w.call(method, path, body, headers...)
+	resp := w.call(method, path, body, headers...)
 	p := map[string]any{}
-	if err := json.Unmarshal(a.body, &p); err != nil {
-		w.t.Errorf("%s %s: %d, no problem document: %q", method, path, a.status, a.body)
-		return a
+	if err := json.Unmarshal(resp.body, &p); err != nil {
+		w.t.Errorf("%s %s: %d, no problem document: %q", method, path, resp.status, resp.body)
+		return resp
 	}
 	named, _ := p["field"].(string)
-	call := fmt.Sprintf("%s %s %.80s: %s", method, path, body, a.body)
-	assert.Equal(w.t, status, a.status, call)
+	call := fmt.Sprintf("%s %s %.80s: %s", method, path, body, resp.body)
+	assert.Equal(w.t, status, resp.status, call)
 	if code != "" {
 		assert.Equal(w.t, code, p["code"], call)
 	}
 	assert.Equal(w.t, field, named, call)
-	assert.Equal(w.t, "application/problem+json", a.header.Get("Content-Type"), call)
+	assert.Equal(w.t, "application/problem+json", resp.header.Get("Content-Type"), call)
 	assert.NotEqual(w.t, "", p["detail"], call)
-	return a
+	return resp
 }
 
 func (w *testEnv) nextClusterCall() string {

@@ -228,15 +228,15 @@ func (q *explainQuery) checkAPIRules(v *state.View, c *verify.Claims, bound bool
 		return q.explainRefusal(gateway.Reason(verdict)).withDetail("the token's client is %q", c.ClientID)
 	}
 	if needs, verdict := q.api.CheckScopes(c.Scope, q.apiRequest()); verdict != match.Allowed {
-		refused := q.explainRefusal(gateway.Reason(verdict), needs...)
+		refusal := q.explainRefusal(gateway.Reason(verdict), needs...)
 		if verdict == match.BadMCPRequest {
 			_, problem := q.api.MCPScopes(q.apiRequest())
-			return refused.withDetail("%s", problem)
+			return refusal.withDetail("%s", problem)
 		}
 		if verdict == match.UnknownResource && q.repeatsContext() {
-			return refused.withDetail("paths of resources begin after the API's context; leave the context out of them")
+			return refusal.withDetail("paths of resources begin after the API's context; leave the context out of them")
 		}
-		return refused
+		return refusal
 	}
 	return e
 }
@@ -274,11 +274,11 @@ func (a *api) explainJWT(r *request, q *explainQuery, t *verify.Token) (explanat
 	reason, err := a.verifyJWT(r, q, t)
 	canRefresh := reason == gateway.UnknownKey && !q.manager.Own && a.RefreshKeys != nil
 	if canRefresh && a.RefreshKeys(r.ctx, q.manager.Tenant, q.manager.Name) == nil {
-		now, lost := a.View(r.ctx, state.Linearizable)
-		if lost != nil {
-			return explanation{}, lost
+		latestView, viewErr := a.View(r.ctx, state.Linearizable)
+		if viewErr != nil {
+			return explanation{}, viewErr
 		}
-		r.view = now
+		r.view = latestView
 		reason, err = a.verifyJWT(r, q, t)
 	}
 	if err != nil && reason == "" {
@@ -345,8 +345,8 @@ func (a *api) publishedManager(r *request, m *match.Manager) (*wire.Manager, err
 		return &wire.Manager{Tenant: m.Tenant, Name: m.Name, Issuers: m.Issuers, JWKS: set}, err
 	}
 	row, _ := r.view.KeyManager(r.tenant, m.Name)
-	had, _ := r.view.KeyManagerKeys(m.Tenant, m.Name)
-	form := keymanagers.PublishedManager(row, had, a.KeyManagers.ClaimsOf)
+	previous, _ := r.view.KeyManagerKeys(m.Tenant, m.Name)
+	form := keymanagers.PublishedManager(row, previous, a.KeyManagers.ClaimsOf)
 	return &form, nil
 }
 

@@ -117,7 +117,7 @@ func TestRevocationsAndJoinTokensUnderAKey(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			k := newIdempotencyEnv(t)
-			told := func(path, body, key string) string {
+			send := func(path, body, key string) string {
 				t.Helper()
 				status, text := k.send(path, body, key)
 				var members map[string]json.RawMessage
@@ -127,16 +127,16 @@ func TestRevocationsAndJoinTokensUnderAKey(t *testing.T) {
 				require.NotNil(t, members[tt.answer], "%s %s under %q", path, body, key)
 				return string(members[tt.answer])
 			}
-			first := told(tt.path, tt.body, "k") // one character is enough
-			assert.Equal(t, first, told(tt.path, tt.body, "k"), "again")
+			first := send(tt.path, tt.body, "k") // one character is enough
+			assert.Equal(t, first, send(tt.path, tt.body, "k"), "again")
 			before := k.FSM.View()
 			status, text := k.send(tt.path, tt.other, "k")
 			assert.Equal(t, 422, status, "another body")
 			assert.Contains(t, text, access.KeyReused, "another body")
 			assert.Contains(t, text, `"field":"Idempotency-Key"`, "another body")
 			assert.Equal(t, before.Head(), k.FSM.View().Head(), "a refused request has revoked something")
-			assert.NotEqual(t, first, told(tt.path, tt.body, "k2"), "another key got the same")
-			assert.NotEqual(t, first, told(tt.path, tt.body, ""), "without a key it is the same")
+			assert.NotEqual(t, first, send(tt.path, tt.body, "k2"), "another key got the same")
+			assert.NotEqual(t, first, send(tt.path, tt.body, ""), "without a key it is the same")
 		})
 	}
 }

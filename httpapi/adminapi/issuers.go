@@ -59,9 +59,9 @@ type stringList []string
 
 // UnmarshalJSON accepts an array of strings or a single string.
 func (c *stringList) UnmarshalJSON(data []byte) error {
-	var one *string
-	if json.Unmarshal(data, &one) == nil && one != nil {
-		*c = stringList{*one}
+	var item *string
+	if json.Unmarshal(data, &item) == nil && item != nil {
+		*c = stringList{*item}
 		return nil
 	}
 	return json.Unmarshal(data, (*[]string)(c))
@@ -128,7 +128,7 @@ func (a *api) checkIssuer(r *request, issuer string, in *issuerBody) error {
 	if err != nil {
 		return err
 	}
-	if tenant, ours := tokens.TenantOf(r.view, issuer); ours && tenant == r.tenant { // the tenant's own host or a former issuer
+	if tenant, isOurs := tokens.TenantOf(r.view, issuer); isOurs && tenant == r.tenant { // the tenant's own host or a former issuer
 		own = issuer
 	}
 	if err := r.checkBoundClaimsLevel(len(in.BoundClaims) > 0); err != nil {
@@ -172,9 +172,9 @@ func (a *api) checkIssuerRecord(r *request, i *state.TrustedIssuer, own string) 
 }
 
 // checkBoundClaimsLevel rejects a request that sets a trusted issuer's bound_claims (required claim values)
-// while a node runs a release without that field. `given` is true if the request sets it.
-func (r *request) checkBoundClaimsLevel(given bool) error {
-	if given && r.view.Counters().Level < 2 {
+// while a node runs a release without that field. hasClaims is true if the request sets it.
+func (r *request) checkBoundClaimsLevel(hasClaims bool) error {
+	if hasClaims && r.view.Counters().Level < 2 {
 		return conflictError("not_ready", "bound_claims", "a member of this cluster still runs an older version; finish the upgrade, then set bound_claims")
 	}
 	return nil

@@ -131,8 +131,8 @@ func (a *api) checkGroupLockout(r *request, group string, roles []string) error 
 // requireConfirmation returns a 409 error that describes consequence, unless the request has
 // confirm_lockout=true.
 func (r *request) requireConfirmation(field, consequence string) error {
-	given, err := r.boolParam(confirmLockout)
-	if err != nil || given {
+	isConfirmed, err := r.boolParam(confirmLockout)
+	if err != nil || isConfirmed {
 		return err
 	}
 	return conflictError("locks_you_out", field, "%s; repeat the request with ?%s=true to confirm", l10n.New(consequence), confirmLockout)

@@ -71,13 +71,13 @@ func TestCheckKeyManager(t *testing.T) {
 	body := strings.NewReplacer("https://idp.acme.example/jwks", server.URL+"/jwks",
 		`"issuer":"https://idp.acme.example"`, `"issuer":"https://other.example","well_known_url":"`+server.URL+`/.well-known/openid-configuration"`).Replace(acme)
 	w.expectJSON(201, "POST", "/admin/v1/key-managers", body)
-	a := w.call("POST", "/admin/v1/key-managers/acme/check", "")
+	resp := w.call("POST", "/admin/v1/key-managers/acme/check", "")
 	for _, part := range []string{
 		`{"step":"discovery","ok":true`, `{"step":"issuer","ok":false`, `"fix":"set issuer to exactly the published value`,
 		`{"step":"keys","ok":true,"detail":"1 for signatures: EdDSA"}`, `{"step":"clock","ok":true`,
 	} {
-		assert.Equal(t, 200, a.status, "%s: %s", part, a.body)
-		assert.Contains(t, string(a.body), part, part)
+		assert.Equal(t, 200, resp.status, "%s: %s", part, resp.body)
+		assert.Contains(t, string(resp.body), part, part)
 	}
 	w.expectJSON(200, "PATCH", "/admin/v1/key-managers/acme", `{"endpoints":{"jwks":"`+server.URL+`/away"},"connection":{"client_secret":"x"}}`)
 	assert.Contains(t, string(w.call("POST", "/admin/v1/key-managers/acme/check", "").body), "status 302", "a redirect")
@@ -160,11 +160,11 @@ func TestNobodyEndsTheirOwnRightsUnawares(t *testing.T) {
 		}
 	}
 	const ann, bob = "/admin/v1/users/id-ann", "/admin/v1/users/id-bob"
-	for _, tt := range []struct{ who, method, path, body string }{
+	for _, tt := range []struct{ caller, method, path, body string }{
 		{"ann", "PATCH", ann, `{"roles":["clerk"]}`}, {"ann", "PATCH", ann, `{"enabled":false}`}, {"ann",
 			"PUT", ann, `{"username":"ann"}`}, {"ann", "DELETE", ann, ""}, {"bob", "PATCH", bob, `{"groups":null}`},
 	} {
-		w.expectProblem(409, "locks_you_out", "roles", tt.method, tt.path, tt.body, as(tt.who)...)
+		w.expectProblem(409, "locks_you_out", "roles", tt.method, tt.path, tt.body, as(tt.caller)...)
 	}
 	const heads = "/admin/v1/groups/heads"
 	for method, body := range map[string]string{"PATCH": `{"roles":null}`, "PUT": `{}`, "DELETE": ""} {
@@ -175,8 +175,8 @@ func TestNobodyEndsTheirOwnRightsUnawares(t *testing.T) {
 	w.expectJSON(200, "PATCH", ann, `{"groups":["heads"],"roles":null}`, as("ann")...) // still an administrator through the group
 	w.expectJSON(200, "PATCH", ann, `{"groups":null}`, as("bob")...)
 	for _, end := range [][2]string{{"bob", bob}, {"cat", heads}} {
-		if a := w.call("DELETE", end[1]+"?confirm_lockout=true", "", as(end[0])...); a.status != 204 {
-			t.Errorf("%s ends their own rights: %d %s", end[0], a.status, a.body)
+		if resp := w.call("DELETE", end[1]+"?confirm_lockout=true", "", as(end[0])...); resp.status != 204 {
+			t.Errorf("%s ends their own rights: %d %s", end[0], resp.status, resp.body)
 		}
 	}
 }

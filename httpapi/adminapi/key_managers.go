@@ -21,12 +21,12 @@ const keyManagersPath = "/admin/v1/key-managers"
 // keyManagerEndpoints returns the endpoints that manage a tenant's key managers (authorization servers),
 // including the built-in one, and that list the connector types.
 func (a *api) keyManagerEndpoints() []endpoint {
-	const path, one = keyManagersPath, keyManagersPath + "/{id}"
+	const path, itemPath = keyManagersPath, keyManagersPath + "/{id}"
 	return slices.Concat(a.keyManagers(path).buildEndpoints(a), []endpoint{
 		{method: "POST", path: path + "/discover", tenanted: true, timeout: checkTimeout, serve: a.discoverKeyManager},
-		{method: "POST", path: one + "/check", tenanted: true, timeout: checkTimeout, serve: a.checkKeyManagerServer},
-		{method: "POST", path: one + "/permissions/preview", tenanted: true, timeout: checkTimeout, serve: a.previewPermissions},
-		{method: "POST", path: one + "/notify-credential", tenanted: true, idempotent: true, serve: a.createNotifyCredential},
+		{method: "POST", path: itemPath + "/check", tenanted: true, timeout: checkTimeout, serve: a.checkKeyManagerServer},
+		{method: "POST", path: itemPath + "/permissions/preview", tenanted: true, timeout: checkTimeout, serve: a.previewPermissions},
+		{method: "POST", path: itemPath + "/notify-credential", tenanted: true, idempotent: true, serve: a.createNotifyCredential},
 		{method: "GET", path: "/admin/v1/connectors", tenanted: true, stale: true, serve: a.listConnectors},
 	})
 }
@@ -60,8 +60,8 @@ const checkTimeout = 40 * time.Second
 
 // checkKeyManager validates a request to save a key manager, and puts the record to store in in.record.
 func (a *api) checkKeyManager(r *request, name string, in *keyManagerBody) error {
-	old, there := a.KeyManagers.Get(r.view, r.tenant, name)
-	if there && old.GetTenant() != r.tenant {
+	old, ok := a.KeyManagers.Get(r.view, r.tenant, name)
+	if ok && old.GetTenant() != r.tenant {
 		if string(r.Method()) == fasthttp.MethodPost {
 			old = nil // a tenant's own key manager overrides a global one with the same name
 		} else if err := r.mayChangeGlobal(old); err != nil {

@@ -44,12 +44,12 @@ func TestKeyManagers(t *testing.T) {
 	w := newTestEnv(t)
 	w.expectJSON(201, "POST", "/admin/v1/roles", `{"name":"clerk"}`)
 	const at = "/admin/v1/key-managers/acme"
-	a := w.call("POST", "/admin/v1/key-managers", acme)
-	require.Equal(t, 201, a.status, "%v %s", a.header, a.body)
-	require.Equal(t, at, a.header.Get("Location"))
-	require.NotEmpty(t, a.header.Get("Etag"))
+	resp := w.call("POST", "/admin/v1/key-managers", acme)
+	require.Equal(t, 201, resp.status, "%v %s", resp.header, resp.body)
+	require.Equal(t, at, resp.header.Get("Location"))
+	require.NotEmpty(t, resp.header.Get("Etag"))
 	for _, text := range []string{
-		string(a.body), string(w.call("GET", at, "").body), string(w.call("GET", "/admin/v1/key-managers", "").body),
+		string(resp.body), string(w.call("GET", at, "").body), string(w.call("GET", "/admin/v1/key-managers", "").body),
 	} {
 		assert.NotContains(t, text, "wrench", "the secret")
 		assert.Contains(t, text, `"client_secret":{"set":true}`, "the secret")
@@ -68,16 +68,16 @@ func TestKeyManagers(t *testing.T) {
 	// A GET response can be sent back. The secret is preserved and not sent elsewhere.
 	body := string(w.call("GET", at, "").body)
 	body = body[:strings.Index(body, `,"created_at"`)] + "}"
-	w.expectJSON(200, "PUT", at, body, "If-Match", a.header.Get("Etag"))
-	w.expectProblem(412, "precondition_failed", "If-Match", "PUT", at, body, "If-Match", a.header.Get("Etag"))
+	w.expectJSON(200, "PUT", at, body, "If-Match", resp.header.Get("Etag"))
+	w.expectProblem(412, "precondition_failed", "If-Match", "PUT", at, body, "If-Match", resp.header.Get("Etag"))
 	w.expectProblem(400, "invalid_request", "connection.client_secret", "PATCH", at, `{"endpoints":{"token":"https://evil.example/token"}}`)
 	w.expectJSON(200, "PATCH", at, `{"endpoints":{"token":"https://other.example/token"},"connection":{"client_secret":"new"}}`)
 	patched := w.expectJSON(200, "PATCH", at, `{"enabled":false,"permissions":{"kind":"public"},"connection":{"client_secret":""}}`)
 	_, set := patched["connection"].(map[string]any)["client_secret"]
 	assert.False(t, set)
 	assert.Equal(t, false, patched["enabled"])
-	a = w.call("DELETE", at, "")
-	assert.Equal(t, 204, a.status, "%s", a.body)
+	resp = w.call("DELETE", at, "")
+	assert.Equal(t, 204, resp.status, "%s", resp.body)
 	w.expectProblem(404, "not_found", "", "GET", at, "")
 }
 
@@ -135,9 +135,9 @@ func TestResidentKeyManager(t *testing.T) {
 	changed := w.expectJSON(200, "PATCH", at, `{"display_name":"Ours","permissions":{"kind":"deny","roles":["guest"]}}`)
 	assert.Equal(t, "Ours", changed["display_name"])
 	assert.Equal(t, got["issuer"], changed["issuer"])
-	again := w.expectJSON(200, "PATCH", at, `{"enabled":false}`)
-	assert.Equal(t, false, again["enabled"])
-	assert.Equal(t, "Ours", again["display_name"])
+	secondResp := w.expectJSON(200, "PATCH", at, `{"enabled":false}`)
+	assert.Equal(t, false, secondResp["enabled"])
+	assert.Equal(t, "Ours", secondResp["display_name"])
 	other := w.expectJSON(200, "GET", "/t/acme"+at, "")
 	assert.Equal(t, true, other["enabled"], "another tenant's")
 	assert.Equal(t, "Keyraft", other["display_name"], "another tenant's")
@@ -151,23 +151,23 @@ func TestGlobalKeyManager(t *testing.T) {
 	w := newTestEnv(t)
 	w.expectJSON(201, "POST", "/admin/v1/roles", `{"name":"clerk"}`)
 	w.expectJSON(201, "POST", "/t/acme/admin/v1/roles", `{"name":"clerk"}`)
-	const theirs = "/t/acme/admin/v1/key-managers"
+	const acmePath = "/t/acme/admin/v1/key-managers"
 	global := strings.Replace(acme, `"name":"acme"`, `"name":"all","global":true`, 1)
-	w.expectProblem(403, "forbidden", "global", "POST", theirs, global, "Authorization", "Bearer "+acmeToken)
-	w.expectProblem(400, "invalid_request", "global", "POST", theirs, global)
+	w.expectProblem(403, "forbidden", "global", "POST", acmePath, global, "Authorization", "Bearer "+acmeToken)
+	w.expectProblem(400, "invalid_request", "global", "POST", acmePath, global)
 	w.expectJSON(201, "POST", "/admin/v1/key-managers", global)
-	assert.Equal(t, true, w.expectJSON(200, "GET", theirs+"/all", "", "Authorization", "Bearer "+acmeToken)["global"])
+	assert.Equal(t, true, w.expectJSON(200, "GET", acmePath+"/all", "", "Authorization", "Bearer "+acmeToken)["global"])
 	for method, body := range map[string]string{"PATCH": `{"enabled":false}`, "DELETE": ""} {
-		w.expectProblem(403, "forbidden", "name", method, theirs+"/all", body, "Authorization", "Bearer "+acmeToken)
+		w.expectProblem(403, "forbidden", "name", method, acmePath+"/all", body, "Authorization", "Bearer "+acmeToken)
 	}
-	w.expectProblem(409, "taken", "issuer", "POST", theirs, acme)
+	w.expectProblem(409, "taken", "issuer", "POST", acmePath, acme)
 	w.expectJSON(200, "PATCH", "/admin/v1/tenants/acme", `{"hosts":["login.acme.example"]}`)
 	// the tenant itself
-	w.expectProblem(409, "taken", "issuer", "POST", theirs,
+	w.expectProblem(409, "taken", "issuer", "POST", acmePath,
 		strings.Replace(acme, "https://idp.acme.example\"", "https://login.acme.example\"", 1))
-	w.expectJSON(201, "POST", theirs,
+	w.expectJSON(201, "POST", acmePath,
 		strings.NewReplacer("idp.acme", "own.acme", `"name":"acme"`, `"name":"all"`, "acme_", "own_", `"tid":"7"`, `"tid":"8"`).Replace(acme))
-	assert.Equal(t, false, w.expectJSON(200, "GET", theirs+"/all", "")["global"], "the tenant's own takes its place")
+	assert.Equal(t, false, w.expectJSON(200, "GET", acmePath+"/all", "")["global"], "the tenant's own takes its place")
 }
 
 // TestHostOfAnIssuer checks that a tenant cannot both own a host and trust an external issuer on it, in
@@ -188,10 +188,10 @@ func TestHostOfAnIssuer(t *testing.T) {
 	for host, names := range map[string]string{
 		"login.acme.example": "key manager acme", "idp.all.example": "key manager all", "partner.example": "trusted issuer https://partner.example",
 	} {
-		a := w.call("PATCH", "/admin/v1/tenants/acme", `{"hosts":["id.acme.example","`+host+`"]}`)
-		assert.Equal(t, 409, a.status, "%s: %s", host, a.body)
-		assert.Contains(t, string(a.body), `"hosts"`, host)
-		assert.Contains(t, string(a.body), names, host)
+		resp := w.call("PATCH", "/admin/v1/tenants/acme", `{"hosts":["id.acme.example","`+host+`"]}`)
+		assert.Equal(t, 409, resp.status, "%s: %s", host, resp.body)
+		assert.Contains(t, string(resp.body), `"hosts"`, host)
+		assert.Contains(t, string(resp.body), names, host)
 	}
 	w.expectJSON(200, "PATCH", "/admin/v1/tenants/acme", `{"hosts":["id.acme.example"]}`)
 	w.expectProblem(400, "invalid_request", "issuer", "POST", "/t/acme/admin/v1/trusted-issuers", trusted("id.acme.example"))
@@ -206,7 +206,7 @@ func TestTokenHandlingOverlap(t *testing.T) {
 	w.expectJSON(201, "POST", "/admin/v1/roles", `{"name":"clerk"}`)
 	w.expectJSON(201, "POST", "/admin/v1/key-managers", acme)
 	other := strings.NewReplacer(`"name":"acme"`, `"name":"other"`, "idp.acme", "idp.other").Replace(acme)
-	for _, tt := range []struct{ handling, field, says string }{
+	for _, tt := range []struct{ handling, field, detail string }{
 		{`{"kind":"reference","value":"acme_x"}`, "token_handling", "acme_x"},
 		{`{"kind":"custom","value":"[a-z_]{9}"}`, "token_handling", "acme_"},
 		{`{"kind":"jwt","value":{"dept":"x"}}`, "token_handling", `{"dept":"x","tid":"7"}`},
@@ -214,9 +214,9 @@ func TestTokenHandlingOverlap(t *testing.T) {
 		{`{"kind":"custom","value":".+"}`, "token_handling", "kr1_"},
 	} {
 		body := strings.Replace(other, `{"kind":"reference","value":"acme_"},{"kind":"jwt","value":{"tid":"7"}}`, tt.handling, 1)
-		a := w.call("POST", "/admin/v1/key-managers", body)
-		if a.status != 409 && a.status != 400 || !strings.Contains(strings.ReplaceAll(string(a.body), `\"`, `"`), tt.says) {
-			t.Errorf("%s: %d %s", tt.handling, a.status, a.body)
+		resp := w.call("POST", "/admin/v1/key-managers", body)
+		if resp.status != 409 && resp.status != 400 || !strings.Contains(strings.ReplaceAll(string(resp.body), `\"`, `"`), tt.detail) {
+			t.Errorf("%s: %d %s", tt.handling, resp.status, resp.body)
 		}
 	}
 	w.expectJSON(201, "POST", "/admin/v1/key-managers",
@@ -224,18 +224,18 @@ func TestTokenHandlingOverlap(t *testing.T) {
 	third := strings.NewReplacer(`"name":"acme"`, `"name":"third"`, "idp.acme", "idp.third", `"value":"acme_"`,
 		`"value":"third_"`, `{"tid":"7"}`, `{"tid":"9"}`).Replace(acme)
 	w.expectJSON(201, "POST", "/t/acme/admin/v1/key-managers", third)
-	a := w.call("POST", "/admin/v1/key-managers",
+	resp := w.call("POST", "/admin/v1/key-managers",
 		strings.NewReplacer(`"name":"third"`, `"name":"all","global":true`, "idp.third", "idp.all").Replace(third))
-	assert.Equal(t, 409, a.status, "one for all tenants: %s", a.body)
-	assert.Contains(t, string(a.body), "a key manager of the tenant acme matches such tokens too", "one for all tenants")
+	assert.Equal(t, 409, resp.status, "one for all tenants: %s", resp.body)
+	assert.Contains(t, string(resp.body), "a key manager of the tenant acme matches such tokens too", "one for all tenants")
 }
 
 func TestConnectors(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
-	a := w.call("GET", "/admin/v1/connectors", "")
+	resp := w.call("GET", "/admin/v1/connectors", "")
 	for _, part := range []string{`"type":"acme"`, `"secret":true`, `"abilities":[]`, `"fixed_after_creation":true`, `"default":["code"]`} {
-		assert.Equal(t, 200, a.status, "%s: %s", part, a.body)
-		assert.Contains(t, string(a.body), part, part)
+		assert.Equal(t, 200, resp.status, "%s: %s", part, resp.body)
+		assert.Contains(t, string(resp.body), part, part)
 	}
 }

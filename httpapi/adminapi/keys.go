@@ -168,7 +168,7 @@ func (a *api) readActiveKey(r *request, alg string) (*rotatedKey, error) {
 
 // replaceKeys carries out an emergency rotation, and responds as to a revocation.
 func (a *api) replaceKeys(ctx context.Context, r *request, e tokens.Emergency, timeout time.Duration) (err error) {
-	began := time.Now()
+	start := time.Now()
 	if saml := a.Federation.Keys(); len(saml.List(r.view, r.tenant)) > 0 {
 		if e.SAMLKey, err = saml.GenerateReplacement(ctx, r.view, r.tenant); err != nil {
 			return err
@@ -181,5 +181,5 @@ func (a *api) replaceKeys(ctx context.Context, r *request, e tokens.Emergency, t
 	if done.rotatedKey, err = a.readActiveKey(r, e.Alg); err != nil {
 		return err
 	}
-	return a.writeReceipt(r, done, began, timeout)
+	return a.writeReceipt(r, done, start, timeout)
 }

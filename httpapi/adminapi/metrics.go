@@ -77,8 +77,8 @@ func (a *api) clusterMetrics(r *request) error {
 	}
 	return a.streamMetrics(r, events, a.watchSlots, func(v *state.View) bool {
 		callers := a.newAuthenticator()
-		who, err := callers.RecheckCaller(v, presented, oauth.ScopeCluster)
-		return err == nil && who != nil && who.Tenant == ""
+		caller, err := callers.RecheckCaller(v, presented, oauth.ScopeCluster)
+		return err == nil && caller != nil && caller.Tenant == ""
 	})
 }
 

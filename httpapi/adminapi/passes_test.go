@@ -25,15 +25,15 @@ func TestPasses(t *testing.T) {
 	const watch = "/admin/v1/cluster/watch"
 	form := func(pass string) string { return url.Values{"pass": {pass}}.Encode() }
 	bare := []string{"Authorization", "", "Content-Type", "application/x-www-form-urlencoded"}
-	of := func(token string) string {
+	passOf := func(token string) string {
 		t.Helper()
-		made := w.expectJSON(201, "POST", "/admin/v1/cluster/passes", "", "Authorization", "Bearer "+token)
-		ends := int64(made["expires_at"].(float64)) - time.Now().Unix()
+		result := w.expectJSON(201, "POST", "/admin/v1/cluster/passes", "", "Authorization", "Bearer "+token)
+		ends := int64(result["expires_at"].(float64)) - time.Now().Unix()
 		assert.GreaterOrEqual(t, ends, int64(890))
 		assert.LessOrEqual(t, ends, int64(900))
-		return made["pass"].(string)
+		return result["pass"].(string)
 	}
-	pass := of(adminToken)
+	pass := passOf(adminToken)
 
 	for _, origin := range []string{"", "http://node2:9763"} {
 		req, err := http.NewRequestWithContext(t.Context(), "POST", "http://node"+watch, strings.NewReader(form(pass)))
@@ -80,7 +80,7 @@ func TestPasses(t *testing.T) {
 	w.expectProblem(403, "insufficient_scope", "", "POST", "/admin/v1/cluster/passes", "", "Authorization", "Bearer "+acmeToken)
 
 	w.mustApply(&command.PutAdminToken{Hash: w.Hash("another-operators-token-0123456789"), Token: &state.AdminToken{Id: "another"}})
-	second := of("another-operators-token-0123456789")
+	second := passOf("another-operators-token-0123456789")
 	w.mustApply(&command.DeleteTenantToken{Id: "another"})
 	w.expectProblem(401, "invalid_token", "", "POST", watch, form(second), bare...)
 
@@ -120,12 +120,12 @@ func TestFiguresEndWithTheirToken(t *testing.T) {
 	}
 	w.mustApply(&command.DeleteTenantToken{Id: "another"})
 	for i, stream := range streams {
-		told := 0
+		reports := 0
 		for next(stream) {
-			told++
+			reports++
 		}
 		// one event may have been in flight
-		assert.LessOrEqual(t, told, 1, "stream %d", i)
+		assert.LessOrEqual(t, reports, 1, "stream %d", i)
 	}
 }
 
@@ -161,14 +161,14 @@ func TestBackupsAreFoundAgain(t *testing.T) {
 	var running error = &member.RefusedError{Kind: member.Conflict, Code: "restore_running", Reason: l10n.New("another restore is running; wait for it")}
 	w.clusterErr.Store(&running)
 	w.expectJSON(409, "POST", "/admin/v1/cluster/snapshot", "123", "Content-Type", "application/octet-stream")
-	told := w.svc.Backups.List()
-	require.Len(t, told, 3)
+	reports := w.svc.Backups.List()
+	require.Len(t, reports, 3)
 	for i, want := range []struct {
 		kind, state, err string
 		size             int64
 		epoch            uint64
 	}{{"save", "done", "", 0, 0}, {"restore", "done", "", 5, 2}, {"restore", "failed", "another restore is running; wait for it", 3, 0}} {
-		got := told[i]
+		got := reports[i]
 		assert.Equal(t, want.kind, got.Kind, "report %d", i)
 		assert.Equal(t, want.state, got.State, "report %d", i)
 		assert.Equal(t, want.err, got.Error, "report %d", i)
@@ -181,12 +181,12 @@ func TestBackupsAreFoundAgain(t *testing.T) {
 		assert.NotZero(t, got.BeganAt, "start of report %d", i)
 		assert.NotZero(t, got.EndedAt, "end of report %d", i)
 	}
-	a := w.call("GET", "/admin/v1/cluster/metrics?events=1", "")
-	assert.Contains(t, string(a.body), `"backups":[{"node_id":"n1","id":1,"kind":"save"`)
+	resp := w.call("GET", "/admin/v1/cluster/metrics?events=1", "")
+	assert.Contains(t, string(resp.body), `"backups":[{"node_id":"n1","id":1,"kind":"save"`)
 	for range 9 {
 		w.expectJSON(409, "POST", "/admin/v1/cluster/snapshot", "123", "Content-Type", "application/octet-stream")
 	}
-	told = w.svc.Backups.List()
-	require.Len(t, told, 5)
-	assert.EqualValues(t, 12, told[4].ID)
+	reports = w.svc.Backups.List()
+	require.Len(t, reports, 5)
+	assert.EqualValues(t, 12, reports[4].ID)
 }

@@ -106,7 +106,7 @@ type differenceLine struct {
 
 func (a *api) reconcileClients(r *request, repair bool) error {
 	manager := httpapi.PathParam(r.RequestCtx, "id")
-	found, whole, err := a.Applications.ReconcileKeys(r.ctx, r.view, r.tenant, manager, repair)
+	found, isComplete, err := a.Applications.ReconcileKeys(r.ctx, r.view, r.tenant, manager, repair)
 	if err != nil {
 		return err
 	}
@@ -117,7 +117,7 @@ func (a *api) reconcileClients(r *request, repair bool) error {
 	return r.writeTranslated(fasthttp.StatusOK, struct {
 		Items []differenceLine `json:"items"`
 		Both  bool             `json:"both_sides"` // false if the key manager cannot list clients; then only keys without a client are found
-	}{lines, whole}, "error")
+	}{lines, isComplete}, "error")
 }
 
 type remoteScope struct {

@@ -167,11 +167,11 @@ func (a *api) countAffected(x *revocationImpact, t *tokens.Target, n *resolvedTa
 	case n.session != nil:
 		return x.countSession(n.session)
 	case t.ClientID != "", t.Application != "":
-		of := map[string]bool{}
+		idSet := map[string]bool{}
 		for _, id := range n.clients {
-			of[id] = true
+			idSet[id] = true
 		}
-		return x.addClientFamilies(func(client string) bool { return of[client] })
+		return x.addClientFamilies(func(client string) bool { return idSet[client] })
 	case t.All:
 		return x.addClientFamilies(func(string) bool { return true })
 	}

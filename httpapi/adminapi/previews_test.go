@@ -17,7 +17,7 @@ import (
 func TestSearch(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
-	for path, made := range map[string][2]string{
+	for path, resource := range map[string][2]string{
 		"clients":      {`{"client_id":"orders-7","client_name":"Shop"}`, `{"client_id":"invoices"}`},
 		"users":        {`{"username":"orders-7","name":"Shop keeper"}`, `{"username":"eve"}`},
 		"roles":        {`{"name":"orders-7"}`, `{"name":"eve"}`},
@@ -25,7 +25,7 @@ func TestSearch(t *testing.T) {
 		"apis":         {`{"name":"orders-7","context":"/shop"}`, `{"name":"eve"}`},
 		"key-managers": {`{"name":"orders-7","display_name":"Shop","type":"acme","connection":{"client_id":"x","client_secret":"y"},"endpoints":{"token":"https://a.example/token"},"issuer":"https://a.example","certificates":{"kind":"jwks","value":"https://a.example/jwks"}}`, `{"name":"eve","type":"acme","connection":{"client_id":"x","client_secret":"y"},"endpoints":{"token":"https://a.example/token"},"issuer":"https://b.example","certificates":{"kind":"jwks","value":"https://b.example/jwks"}}`},
 	} {
-		for _, body := range made {
+		for _, body := range resource {
 			w.expectJSON(201, "POST", "/admin/v1/"+path, body)
 		}
 		for search, want := range map[string]int{"orders-7": 1, "ORDERS": 1, "shop": 1, "nobody": 0} {
@@ -74,11 +74,11 @@ func TestReceiptAsEvents(t *testing.T) {
 		return []adminapi.Confirmation{{Gateway: "g1", Head: 9, MS: 12, OK: true}, {Gateway: "g2", MS: -1}}, false
 	}
 	w.mustCreateUser(`{"username":"alice"}`)
-	a := w.call("POST", "/admin/v1/revocations?wait=gateways", `{"subject":"alice"}`, "Accept", "text/event-stream")
-	require.Equal(t, 200, a.status, "%v %s", a.header, a.body)
-	require.Equal(t, "text/event-stream", a.header.Get("Content-Type"))
+	resp := w.call("POST", "/admin/v1/revocations?wait=gateways", `{"subject":"alice"}`, "Accept", "text/event-stream")
+	require.Equal(t, 200, resp.status, "%v %s", resp.header, resp.body)
+	require.Equal(t, "text/event-stream", resp.header.Get("Content-Type"))
 	var lines []string
-	for line := range strings.Lines(string(a.body)) {
+	for line := range strings.Lines(string(resp.body)) {
 		data, ok := strings.CutPrefix(line, "data: ")
 		if !ok {
 			continue

@@ -17,18 +17,18 @@ func (a *api) newAuthenticator() access.Authenticator {
 // the cluster's latest state. Set fresh to skip the retry when r.view is already up to date.
 func (a *api) authenticateCaller(r *request, presented *tokens.Presented, fresh bool, scopes ...string) (*access.Caller, error) {
 	callers := a.newAuthenticator()
-	who, err := callers.AuthenticateCaller(r.ctx, r.RequestCtx, r.view, presented, scopes...)
-	if who != nil || err != nil {
-		return who, err
+	caller, err := callers.AuthenticateCaller(r.ctx, r.RequestCtx, r.view, presented, scopes...)
+	if caller != nil || err != nil {
+		return caller, err
 	}
 	if !fresh {
 		v, err := a.viewOf(r.ctx, state.Linearizable)
 		if err != nil {
 			return nil, err
 		}
-		if who, err = callers.AuthenticateCaller(r.ctx, r.RequestCtx, v, presented, scopes...); who != nil || err != nil {
+		if caller, err = callers.AuthenticateCaller(r.ctx, r.RequestCtx, v, presented, scopes...); caller != nil || err != nil {
 			r.view = v
-			return who, err
+			return caller, err
 		}
 	}
 	return nil, errToken

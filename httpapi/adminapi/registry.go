@@ -82,20 +82,20 @@ func keyOf(key string) string {
 }
 
 func (g *collection[T]) buildEndpoints(a *api) []endpoint {
-	one := g.path + "/{id}"
+	itemPath := g.path + "/{id}"
 	with := func(serve func(*api, *request) error) func(*request) error {
 		return func(r *request) error { return serve(a, r) }
 	}
 	all := []endpoint{
 		{method: "POST", path: g.path, tenanted: true, idempotent: true, serve: with(g.handleCreate)},
 		{method: "GET", path: g.path, tenanted: true, offersStale: true, query: []string{"limit", "cursor", "search"}, apiScope: g.apiScope, serve: with(g.handleList)},
-		{method: "GET", path: one, tenanted: true, offersStale: true, serve: with(g.handleGet)},
-		{method: "PUT", path: one, tenanted: true, idempotent: true, query: g.updateQuery, serve: with(g.handlePut)},
-		{method: "PATCH", path: one, tenanted: true, idempotent: true, query: g.updateQuery, serve: with(g.handlePatch)},
-		{method: "DELETE", path: one, tenanted: true, idempotent: true, query: g.deleteQuery, serve: with(g.handleDelete)},
+		{method: "GET", path: itemPath, tenanted: true, offersStale: true, serve: with(g.handleGet)},
+		{method: "PUT", path: itemPath, tenanted: true, idempotent: true, query: g.updateQuery, serve: with(g.handlePut)},
+		{method: "PATCH", path: itemPath, tenanted: true, idempotent: true, query: g.updateQuery, serve: with(g.handlePatch)},
+		{method: "DELETE", path: itemPath, tenanted: true, idempotent: true, query: g.deleteQuery, serve: with(g.handleDelete)},
 	}
 	if g.uses != nil && g.form == nil { // compatibility APIs have no usage endpoint
-		all = append(all, endpoint{method: "GET", path: one + "/usage", tenanted: true, offersStale: true, timeout: checkTimeout, serve: with(g.handleUsage)})
+		all = append(all, endpoint{method: "GET", path: itemPath + "/usage", tenanted: true, offersStale: true, timeout: checkTimeout, serve: with(g.handleUsage)})
 	}
 	return all
 }
@@ -237,9 +237,9 @@ func (g *collection[T]) handlePatch(a *api, r *request) error {
 		if err != nil {
 			return nil, err
 		}
-		whole := map[string]json.RawMessage{}
-		err = json.Unmarshal(after, &whole)
-		return whole, err
+		document := map[string]json.RawMessage{}
+		err = json.Unmarshal(after, &document)
+		return document, err
 	})
 }
 
@@ -258,7 +258,7 @@ func (g *collection[T]) changeRow(a *api, r *request, onto func(row[T], map[stri
 		}
 		var name string
 		key := keyOf(g.key)
-		if raw, there := sent[key]; there && (json.Unmarshal(raw, &name) != nil || name != line.Name) {
+		if raw, ok := sent[key]; ok && (json.Unmarshal(raw, &name) != nil || name != line.Name) {
 			return invalidField(key, "a %s cannot be renamed; create a new one", l10n.New(g.noun))
 		}
 		delete(sent, key)

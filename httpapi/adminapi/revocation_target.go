@@ -93,7 +93,7 @@ func (a *api) findSubject(r *request, n *resolvedTarget, t *tokens.Target, force
 	user, err := r.view.UserBySubject(r.tenant, t.Subject)
 	byName := errors.Is(err, state.ErrNotFound)
 	if byName {
-		if key, bad := identity.FoldName(t.Subject); bad == nil {
+		if key, parseErr := identity.FoldName(t.Subject); parseErr == nil {
 			user, err = r.view.UserByName(r.tenant, key)
 		}
 	}
@@ -191,9 +191,9 @@ func (a *api) sharingTenant(r *request, id string) (string, error) {
 		if err != nil || len(page) == 0 {
 			return "", err
 		}
-		for _, one := range page {
-			if one.ID == id {
-				return one.Owner, nil
+		for _, item := range page {
+			if item.ID == id {
+				return item.Owner, nil
 			}
 		}
 		after = page[len(page)-1].String()

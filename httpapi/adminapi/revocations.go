@@ -60,7 +60,7 @@ func (a *api) handleRevoke(r *request) error {
 	if err != nil {
 		return err
 	}
-	began := time.Now()
+	start := time.Now()
 	ctx, cancel := context.WithDeadline(r.ctx, r.Time().Add(a.WriteTimeout)) // leave the remaining time for the receipt
 	defer cancel()
 	var done revokeResponse
@@ -72,43 +72,43 @@ func (a *api) handleRevoke(r *request) error {
 	if err != nil {
 		return err
 	}
-	return a.writeReceipt(r, done, began, timeout)
+	return a.writeReceipt(r, done, start, timeout)
 }
 
-// writeReceipt sends the response to a revocation that was requested at the time began. It first waits up to
+// writeReceipt sends the response to a revocation that was requested at the time start. It first waits up to
 // timeout for the gateways to confirm. A timeout of 0 leaves the receipt out.
-func (a *api) writeReceipt(r *request, done revokeResponse, began time.Time, timeout time.Duration) error {
+func (a *api) writeReceipt(r *request, done revokeResponse, start time.Time, timeout time.Duration) error {
 	if timeout == 0 {
 		return r.writeJSON(fasthttp.StatusOK, done)
 	}
-	of := Revocation{Tenant: r.tenant, Epoch: done.Epoch, Seq: done.Seq, At: began}
+	revocation := Revocation{Tenant: r.tenant, Epoch: done.Epoch, Seq: done.Seq, At: start}
 	if httpapi.AcceptWeight(r.RequestCtx, eventStream) > 0 {
-		return a.streamReceipt(r, done, of, timeout)
+		return a.streamReceipt(r, done, revocation, timeout)
 	}
-	lines, complete := a.Gateways.Receipt(r.ctx, of, timeout, nil)
+	lines, complete := a.Gateways.Receipt(r.ctx, revocation, timeout, nil)
 	return r.writeJSON(fasthttp.StatusOK, withReceipt(done, lines, complete))
 }
 
 // streamReceipt reports, as server-sent events, which gateways have confirmed a revocation so far. The last
 // event equals the normal JSON response.
-func (a *api) streamReceipt(r *request, done revokeResponse, of Revocation, timeout time.Duration) error {
+func (a *api) streamReceipt(r *request, done revokeResponse, revocation Revocation, timeout time.Duration) error {
 	_ = r.SetWriteDeadline(time.Now().Add(timeout + a.WriteTimeout)) // a closed connection is detected by the next write
 	r.SetContentType(eventStream)
 	r.SetStatusCode(fasthttp.StatusOK)
 	return r.streamResponse(func(ctx context.Context, to io.Writer) error {
 		failed := writeEvent(to, withReceipt(done, nil, false))
-		confirmed, asked := 0, 0
-		lines, complete := a.Gateways.Receipt(ctx, of, timeout, func(now []Confirmation) {
+		confirmed, total := 0, 0
+		lines, complete := a.Gateways.Receipt(ctx, revocation, timeout, func(current []Confirmation) {
 			n := 0
-			for _, l := range now {
+			for _, l := range current {
 				if l.OK {
 					n++
 				}
 			}
-			if (n != confirmed || len(now) != asked) && failed == nil {
+			if (n != confirmed || len(current) != total) && failed == nil {
 				confirmed = n
-				asked = len(now)
-				failed = writeEvent(to, withReceipt(done, now, false))
+				total = len(current)
+				failed = writeEvent(to, withReceipt(done, current, false))
 			}
 		})
 		if failed != nil {

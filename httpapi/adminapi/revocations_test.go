@@ -57,7 +57,7 @@ func TestRevocationBodies(t *testing.T) {
 	w.expectJSON(201, "POST", "/t/acme/admin/v1/clients", `{"client_id":"theirs"}`)
 	w.createSigningKey("/t/acme")
 	w.expectJSON(201, "POST", "/admin/v1/clients", `{"client_id":"app"}`)
-	theirs := w.mintClientToken("acme", "theirs", "read", "api")
+	otherToken := w.mintClientToken("acme", "theirs", "read", "api")
 	head := w.fsm.View().Head()
 	for _, tt := range []struct {
 		name, body string
@@ -71,7 +71,7 @@ func TestRevocationBodies(t *testing.T) {
 		{"issued_before negative", `{"subject":"alice","issued_before":-1}`, 400, "issued_before"},
 		{"issued_before beyond 2^53", fmt.Sprintf(`{"subject":"alice","issued_before":%d}`, int64(math.MaxInt64)), 400, "issued_before"},
 		{"a client of another tenant", `{"client_id":"theirs"}`, 404, "client_id"},
-		{"a token of another tenant", `{"token":"` + theirs + `"}`, 400, "token"},
+		{"a token of another tenant", `{"token":"` + otherToken + `"}`, 400, "token"},
 		{"a token that is none", `{"token":"abc"}`, 400, "token"},
 		{"the key that signs, up to a moment", `{"key_id":"` + active + `","issued_before":1700000000}`, 400, "issued_before"},
 		{"a key that is not there", `{"key_id":"nobodys"}`, 404, "key_id"},

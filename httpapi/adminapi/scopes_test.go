@@ -16,10 +16,10 @@ func TestScopesRolesAndGroups(t *testing.T) {
 	assert.Equal(t, "Takes orders", role["description"], "role")
 	assert.NotNil(t, role["created_at"], "role")
 	w.expectJSON(201, "POST", "/admin/v1/groups", `{"name":"staff","roles":["clerk"]}`)
-	a := w.call("POST", "/admin/v1/scopes", `{"name":"orders:read","display_name":"Read orders","roles":["clerk"]}`)
-	require.Equal(t, 201, a.status, "%v %s", a.header, a.body)
-	require.Equal(t, "/admin/v1/scopes/orders:read", a.header.Get("Location"))
-	require.NotEmpty(t, a.header.Get("Etag"))
+	resp := w.call("POST", "/admin/v1/scopes", `{"name":"orders:read","display_name":"Read orders","roles":["clerk"]}`)
+	require.Equal(t, 201, resp.status, "%v %s", resp.header, resp.body)
+	require.Equal(t, "/admin/v1/scopes/orders:read", resp.header.Get("Location"))
+	require.NotEmpty(t, resp.header.Get("Etag"))
 	w.expectJSON(201, "POST", "/admin/v1/scopes", `{"name":"orders","includes":["orders:read"]}`)
 	w.expectProblem(400, "invalid_request", "includes", "PATCH", "/admin/v1/scopes/orders:read", `{"includes":["orders"]}`)
 	w.expectProblem(400, "invalid_request", "includes", "PATCH", "/admin/v1/scopes/orders:read", `{"includes":["nothing"]}`)
@@ -32,19 +32,19 @@ func TestScopesRolesAndGroups(t *testing.T) {
 	assert.Equal(t, "All", patched["description"], "patched")
 	assert.Nil(t, patched["display_name"], "patched")
 	assert.Len(t, patched["roles"].([]any), 1, "patched")
-	w.expectProblem(412, "precondition_failed", "If-Match", "PUT", "/admin/v1/scopes/orders:read", `{}`, "If-Match", a.header.Get("Etag"))
+	w.expectProblem(412, "precondition_failed", "If-Match", "PUT", "/admin/v1/scopes/orders:read", `{}`, "If-Match", resp.header.Get("Etag"))
 	w.expectProblem(409, "in_use", "", "DELETE", "/admin/v1/roles/clerk", "")
 	w.expectProblem(409, "in_use", "", "DELETE", "/admin/v1/scopes/orders:read", "")
-	a = w.call("DELETE", "/admin/v1/roles/clerk?force=true", "")
-	assert.Equal(t, 204, a.status, "by force: %s", a.body)
+	resp = w.call("DELETE", "/admin/v1/roles/clerk?force=true", "")
+	assert.Equal(t, 204, resp.status, "by force: %s", resp.body)
 	got := w.expectJSON(200, "GET", "/admin/v1/scopes/orders:read", "")
 	assert.Len(t, got["roles"].([]any), 1, "the scope was opened")
 	put := w.expectJSON(200, "PUT", "/admin/v1/scopes/orders:read", `{"name":"orders:read"}`)
 	assert.Nil(t, put["roles"], "put")
 	assert.Nil(t, put["description"], "put")
 	for _, path := range []string{"/admin/v1/scopes/orders", "/admin/v1/scopes/orders:read", "/admin/v1/groups/staff"} {
-		a := w.call("DELETE", path, "")
-		assert.Equal(t, 204, a.status, "%s: %s", path, a.body)
+		resp := w.call("DELETE", path, "")
+		assert.Equal(t, 204, resp.status, "%s: %s", path, resp.body)
 		for _, method := range []string{"GET", "PUT", "PATCH", "DELETE"} {
 			body := ""
 			if method[0] == 'P' {
@@ -69,13 +69,13 @@ func TestNamesWithASlash(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	for _, name := range []string{"https://api.example/read", "~x", "..", "a%2Fb"} {
-		a := w.call("POST", "/admin/v1/scopes", `{"name":"`+name+`"}`)
-		at := a.header.Get("Location")
-		require.Equal(t, 201, a.status, "%s: %s", name, a.body)
+		resp := w.call("POST", "/admin/v1/scopes", `{"name":"`+name+`"}`)
+		at := resp.header.Get("Location")
+		require.Equal(t, 201, resp.status, "%s: %s", name, resp.body)
 		assert.Equal(t, name, w.expectJSON(200, "GET", at, "")["name"], "%s at %s", name, at)
 		coded := "/admin/v1/scopes/~" + base64.RawURLEncoding.EncodeToString([]byte(name))
-		a = w.call("DELETE", coded, "")
-		assert.Equal(t, 204, a.status, "%s: %s", coded, a.body)
+		resp = w.call("DELETE", coded, "")
+		assert.Equal(t, 204, resp.status, "%s: %s", coded, resp.body)
 	}
 	w.expectProblem(400, "invalid_request", "name", "GET", "/admin/v1/scopes/~!", "")
 }
@@ -102,8 +102,8 @@ func TestTenantSettings(t *testing.T) {
 	assert.Equal(t, true, got["allow_never_expires"])
 	assert.Equal(t, "ACME", got["display_name"])
 	got = w.expectJSON(200, "PATCH", at, `{"refresh_grace":null,"grant_types":null}`, "Authorization", "Bearer "+acmeToken)
-	_, there := got["refresh_grace"]
-	assert.False(t, there)
+	_, ok := got["refresh_grace"]
+	assert.False(t, ok)
 	assert.Nil(t, got["grant_types"])
 	assert.Equal(t, 86400.0, got["refresh_token_lifetime"])
 	got = w.expectJSON(200, "PATCH", at, `{"access_token_claims":[{"claim":"office","source":"attribute:office"}]}`)
@@ -131,11 +131,11 @@ func TestTenantSettings(t *testing.T) {
 	w.expectProblem(403, "insufficient_scope", "", "PATCH", at, `{"allow_never_expires":true}`, "Authorization", "Bearer "+acmeToken)
 	w.expectProblem(404, "not_found", "", "PATCH", "/admin/v1/tenants/default", `{"narrow_scopes":true}`, "Authorization", "Bearer "+acmeToken)
 	w.expectProblem(404, "not_found", "", "PATCH", "/admin/v1/tenants/nobody", `{}`)
-	for field, bad := range map[string]string{
+	for field, input := range map[string]string{
 		"scope_patterns": `["(a"]`, "grant_types": `["magic"]`, "refresh_token_lifetime": `0`, "id_token_lifetime": `-1`,
 		"narrow_scopes": `"yes"`, "id": `"other"`, "generation": `1`, "longest_lifetime": `1`,
 	} {
-		w.expectProblem(400, "invalid_request", field, "PATCH", at, `{"`+field+`":`+bad+`}`)
+		w.expectProblem(400, "invalid_request", field, "PATCH", at, `{"`+field+`":`+input+`}`)
 	}
 }
 
@@ -144,12 +144,12 @@ func TestTenantSettings(t *testing.T) {
 func TestNamesOfScopesCannotLeaveTheirQuotes(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
-	for _, bad := range []string{`a\"b`, `a\\b`, `a\r\nX: y`, `a\nb`, `a\tb`, `a\u0000b`, `a\u007fb`, `aéb`, `a b`, ``} {
-		w.expectProblem(400, "invalid_request", "name", "POST", "/admin/v1/scopes", `{"name":"`+bad+`"}`)
-		if bad == "" || bad == "a b" { // none, and two
+	for _, input := range []string{`a\"b`, `a\\b`, `a\r\nX: y`, `a\nb`, `a\tb`, `a\u0000b`, `a\u007fb`, `aéb`, `a b`, ``} {
+		w.expectProblem(400, "invalid_request", "name", "POST", "/admin/v1/scopes", `{"name":"`+input+`"}`)
+		if input == "" || input == "a b" { // none, and two
 			continue
 		}
-		a := w.call("POST", "/admin/v1/clients", `{"client_id":"c","scope":"`+bad+`","grant_types":["client_credentials"]}`)
-		assert.Equal(t, 400, a.status, "a client's scope %q: %s", bad, a.body)
+		resp := w.call("POST", "/admin/v1/clients", `{"client_id":"c","scope":"`+input+`","grant_types":["client_credentials"]}`)
+		assert.Equal(t, 400, resp.status, "a client's scope %q: %s", input, resp.body)
 	}
 }

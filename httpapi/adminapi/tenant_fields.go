@@ -42,25 +42,25 @@ func (a *api) readTenantChange(r *request) (access.Document, error) {
 	}
 	shown := tenantOf(r.view, t)
 	shown.Defaults = a.defaultSettings(r.view)
-	now, err := access.DocumentOf(shown)
+	current, err := access.DocumentOf(shown)
 	if err != nil {
 		return nil, err
 	}
-	if raw, ok := sent["id"]; ok && !access.SameValue(raw, now["id"]) {
+	if raw, ok := sent["id"]; ok && !access.SameValue(raw, current["id"]) {
 		return nil, invalidField("id", "a tenant's id cannot be changed; create a new tenant")
 	}
 	// The state machine answers a repeated request with the stored result, whichever value is chosen here.
-	isCurrent := access.SameValue(sent["generation"], now["generation"]) || sent["generation"] != nil && command.HasKey(r.ctx)
+	isCurrent := access.SameValue(sent["generation"], current["generation"]) || sent["generation"] != nil && command.HasKey(r.ctx)
 	isWhole := sent["created_at"] != nil
-	if err := access.DropMembers(r.RequestCtx, sent, now, "id", "state", "issuer", "created_at", "generation", "deletion", "defaults"); err != nil {
+	if err := access.DropMembers(r.RequestCtx, sent, current, "id", "state", "issuer", "created_at", "generation", "deletion", "defaults"); err != nil {
 		return nil, err
 	}
-	if err := mergeSettings(sent, now, isCurrent); err != nil {
+	if err := mergeSettings(sent, current, isCurrent); err != nil {
 		return nil, err
 	}
 	if r.caller.Tenant != "" && isWhole { // only operators may change these, so they are read-only for this caller
 		for _, name := range []string{"enabled", "hosts", "allow_never_expires", "operates_cluster"} {
-			if access.SameValue(sent[name], now[name]) {
+			if access.SameValue(sent[name], current[name]) {
 				delete(sent, name)
 			}
 		}
@@ -71,8 +71,8 @@ func (a *api) readTenantChange(r *request) (access.Document, error) {
 
 // mergeSettings copies the fields of the "settings" object in the request body sent to its top level. A
 // setting with different values in the two places is an error. The exception is when sent is based on the
-// stored tenant now (isCurrent) and only one value differs from now. That value is then used.
-func mergeSettings(sent, now access.Document, isCurrent bool) error {
+// stored tenant current (isCurrent) and only one value differs from current. That value is then used.
+func mergeSettings(sent, current access.Document, isCurrent bool) error {
 	inner := access.Document{}
 	if raw, ok := sent["settings"]; ok && json.Unmarshal(raw, &inner) != nil {
 		return invalidField("settings", "an object of settings is needed")
@@ -80,9 +80,9 @@ func mergeSettings(sent, now access.Document, isCurrent bool) error {
 	for _, name := range slices.Sorted(maps.Keys(inner)) {
 		outer, twice := sent[name]
 		switch {
-		case !twice, isCurrent && access.SameValue(outer, now[name]):
+		case !twice, isCurrent && access.SameValue(outer, current[name]):
 			sent[name] = inner[name]
-		case access.SameValue(outer, inner[name]), isCurrent && access.SameValue(inner[name], now[name]):
+		case access.SameValue(outer, inner[name]), isCurrent && access.SameValue(inner[name], current[name]):
 		default:
 			return invalidField(access.SanitizeName(name), "the field has one value at the top level and another in settings; send it once")
 		}

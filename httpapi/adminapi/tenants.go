@@ -26,19 +26,19 @@ const (
 // tenantEndpoints returns the endpoints that manage tenants and admin tokens. A tenant's administrators can
 // read and patch their own tenant under its path prefix.
 func (a *api) tenantEndpoints() []endpoint {
-	const one = tenantsPath + "/{id}"
+	const itemPath = tenantsPath + "/{id}"
 	return []endpoint{
 		{method: "POST", path: tenantsPath, idempotent: true, serve: a.createTenant},
 		{method: "GET", path: tenantsPath, offersStale: true, query: []string{"limit", "cursor", "search"}, serve: a.listTenants},
-		{method: "GET", path: one, tenanted: true, ownTenant: true, offersStale: true, serve: a.getTenant},
-		{method: "PUT", path: one, idempotent: true, query: []string{confirmLockout}, serve: a.putTenant},
-		{method: "PATCH", path: one, tenanted: true, ownTenant: true, idempotent: true, query: []string{confirmLockout}, serve: a.patchTenant},
-		{method: "DELETE", path: one, idempotent: true, query: []string{"force", "abandon"}, serve: a.deleteTenant},
-		{method: "POST", path: one + "/suspend", idempotent: true, query: []string{confirmLockout}, serve: a.enableTenant(false)},
-		{method: "POST", path: one + "/resume", idempotent: true, serve: a.enableTenant(true)},
-		{method: "POST", path: one + "/admin-tokens", idempotent: true, serve: a.createTenantToken},
-		{method: "GET", path: one + "/admin-tokens", query: []string{"limit", "cursor"}, serve: a.listTenantTokens},
-		{method: "DELETE", path: one + "/admin-tokens/{token}", idempotent: true, serve: a.deleteTenantToken},
+		{method: "GET", path: itemPath, tenanted: true, ownTenant: true, offersStale: true, serve: a.getTenant},
+		{method: "PUT", path: itemPath, idempotent: true, query: []string{confirmLockout}, serve: a.putTenant},
+		{method: "PATCH", path: itemPath, tenanted: true, ownTenant: true, idempotent: true, query: []string{confirmLockout}, serve: a.patchTenant},
+		{method: "DELETE", path: itemPath, idempotent: true, query: []string{"force", "abandon"}, serve: a.deleteTenant},
+		{method: "POST", path: itemPath + "/suspend", idempotent: true, query: []string{confirmLockout}, serve: a.enableTenant(false)},
+		{method: "POST", path: itemPath + "/resume", idempotent: true, serve: a.enableTenant(true)},
+		{method: "POST", path: itemPath + "/admin-tokens", idempotent: true, serve: a.createTenantToken},
+		{method: "GET", path: itemPath + "/admin-tokens", query: []string{"limit", "cursor"}, serve: a.listTenantTokens},
+		{method: "DELETE", path: itemPath + "/admin-tokens/{token}", idempotent: true, serve: a.deleteTenantToken},
 		{method: "POST", path: operatorTokensPath, idempotent: true, serve: a.createTenantToken},
 		{method: "GET", path: operatorTokensPath, query: []string{"limit", "cursor"}, serve: a.listOperatorTokens},
 		{method: "DELETE", path: operatorTokensPath + "/{token}", idempotent: true, serve: a.deleteTenantToken},
@@ -130,12 +130,12 @@ func (a *api) writeTenant(r *request, status int, t *state.Tenant) error {
 	line := tenantOf(r.view, t)
 	line.Defaults = a.defaultSettings(r.view)
 	if d := t.GetDeletion(); d != nil {
-		held, err := r.countResources(t.GetId())
+		counts, err := r.countResources(t.GetId())
 		if err != nil {
 			return err
 		}
 		pending := a.Applications.PendingChanges(r.view, t.GetId())
-		line.Deletion = &deletionLine{BeganAt: toSeconds(d.GetBeganAt()), Removed: d.GetRemoved(), Remaining: held, Owed: len(pending)}
+		line.Deletion = &deletionLine{BeganAt: toSeconds(d.GetBeganAt()), Removed: d.GetRemoved(), Remaining: counts, Owed: len(pending)}
 		for _, e := range pending[:min(len(pending), firstPendingChanges)] {
 			line.Deletion.PendingChanges = append(line.Deletion.PendingChanges, a.pendingChangeLine(r.view, e))
 		}
@@ -145,9 +145,9 @@ func (a *api) writeTenant(r *request, status int, t *state.Tenant) error {
 }
 
 func (r *request) countResources(tenant string) (map[string]int, error) {
-	held, err := r.view.CountResources(tenant, countLimit)
-	out := make(map[string]int, len(held))
-	for _, h := range held {
+	counts, err := r.view.CountResources(tenant, countLimit)
+	out := make(map[string]int, len(counts))
+	for _, h := range counts {
 		out[h.Name] = h.Count
 	}
 	return out, err
@@ -172,7 +172,7 @@ func (a *api) createTenant(r *request) error {
 		return err
 	}
 	if err := a.proposeTenant(r, &command.PutTenant{Tenant: t}); err != nil {
-		if old, there := r.view.Tenant(id); errors.Is(err, command.Exists) && there && old.GetDeletion() != nil {
+		if old, exists := r.view.Tenant(id); errors.Is(err, command.Exists) && exists && old.GetDeletion() != nil {
 			return conflictError("exists", "id", "a tenant of this id is being deleted; its id is free when that is done")
 		}
 		if errors.Is(err, command.Exists) {
@@ -185,12 +185,12 @@ func (a *api) createTenant(r *request) error {
 	if err := a.refreshView(r); err != nil {
 		return err
 	}
-	made, ok := r.view.Tenant(id)
+	tenant, ok := r.view.Tenant(id)
 	if !ok {
 		return conflictError("gone", "id", "the resource has been deleted in the meantime")
 	}
 	r.Response.Header.Set(fasthttp.HeaderLocation, httpapi.BasePath(r.RequestCtx)+tenantsPath+"/"+id)
-	return a.writeTenant(r, fasthttp.StatusCreated, made)
+	return a.writeTenant(r, fasthttp.StatusCreated, tenant)
 }
 
 // proposeTenant commits c through Raft, which creates or updates a tenant. It returns a 409 error if another
@@ -334,16 +334,16 @@ func (a *api) tenantNotEmptyError(r *request, id string) error {
 	if err := a.refreshView(r); err != nil {
 		return err
 	}
-	held, err := r.countResources(id)
+	counts, err := r.countResources(id)
 	if err != nil {
 		return err
 	}
 	var names []string
-	for name := range held {
+	for name := range counts {
 		names = append(names, strings.ReplaceAll(name, "_", " "))
 	}
 	slices.Sort(names)
-	return httpapi.NewProblemWith(fasthttp.StatusConflict, "in_use", "", l10n.Format("the tenant is not empty; ?force=true permanently deletes its contents: %s", strings.Join(names, ", ")), map[string]any{"holds": held})
+	return httpapi.NewProblemWith(fasthttp.StatusConflict, "in_use", "", l10n.Format("the tenant is not empty; ?force=true permanently deletes its contents: %s", strings.Join(names, ", ")), map[string]any{"holds": counts})
 }
 
 // checkOwnTenant lets tenant administrators access only their own tenant, under its path prefix. Other

@@ -20,25 +20,25 @@ const globex = `{"id":"globex","display_name":"Globex","hosts":["Login.Globex.ex
 func TestTenantsAreMade(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
-	made := w.expectJSON(201, "POST", "/admin/v1/tenants", globex)
-	inner, _ := made["settings"].(map[string]any)
+	resp := w.expectJSON(201, "POST", "/admin/v1/tenants", globex)
+	inner, _ := resp["settings"].(map[string]any)
 	for member, want := range map[string]any{
 		"id": "globex", "display_name": "Globex", "enabled": true, "state": "active", "issuer": issuer + "/t/globex",
 		"access_token_lifetime": 600.0, "narrow_scopes": true,
 	} {
-		assert.Equal(t, want, made[member], member)
+		assert.Equal(t, want, resp[member], member)
 	}
-	if fmt.Sprint(made["hosts"]) != "[login.globex.example]" || inner["access_token_lifetime"] != 600.0 {
-		t.Errorf("hosts %v, settings %v", made["hosts"], inner)
+	if fmt.Sprint(resp["hosts"]) != "[login.globex.example]" || inner["access_token_lifetime"] != 600.0 {
+		t.Errorf("hosts %v, settings %v", resp["hosts"], inner)
 	}
 	keys := w.expectJSON(200, "GET", "/t/globex/admin/v1/keys", "")["items"].([]any)
 	require.Len(t, keys, 1, "its keys")
 	assert.Equal(t, "ES256", keys[0].(map[string]any)["alg"], "its keys")
 	assert.Equal(t, "active", keys[0].(map[string]any)["state"], "its keys")
 	w.expectProblem(409, "exists", "id", "POST", "/admin/v1/tenants", `{"id":"globex"}`)
-	again := w.expectJSON(201, "POST", "/admin/v1/tenants", `{"id":"once"}`, "Idempotency-Key", "the-same-call")
+	secondResp := w.expectJSON(201, "POST", "/admin/v1/tenants", `{"id":"once"}`, "Idempotency-Key", "the-same-call")
 	retry := w.expectJSON(201, "POST", "/admin/v1/tenants", `{"id":"once"}`, "Idempotency-Key", "the-same-call")
-	assert.Equal(t, again["created_at"], retry["created_at"])
+	assert.Equal(t, secondResp["created_at"], retry["created_at"])
 }
 
 // TestTenantsAreRefused checks that invalid tenant IDs and bodies are rejected.
@@ -163,10 +163,10 @@ func TestTenantTokens(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	const path = "/admin/v1/tenants/acme/admin-tokens"
-	made := w.expectJSON(201, "POST", path, `{"name":"CI","ttl":"1h"}`)
-	token, id := made["token"].(string), made["id"].(string)
+	result := w.expectJSON(201, "POST", path, `{"name":"CI","ttl":"1h"}`)
+	token, id := result["token"].(string), result["id"].(string)
 	endless := w.expectJSON(201, "POST", path, "")
-	assert.EqualValues(t, 3600, made["expires_at"].(float64)-made["created_at"].(float64))
+	assert.EqualValues(t, 3600, result["expires_at"].(float64)-result["created_at"].(float64))
 	assert.Nil(t, endless["expires_at"])
 	assert.NotEqual(t, token, endless["token"])
 	auth := []string{"Authorization", "Bearer " + token}
@@ -179,8 +179,8 @@ func TestTenantTokens(t *testing.T) {
 	assert.NotContains(t, text, token, "the list")
 	assert.Contains(t, text, "CI", "the list")
 	w.expectProblem(404, "not_found", "", "DELETE", "/admin/v1/tenants/default/admin-tokens/"+id, "")
-	a := w.call("DELETE", path+"/"+id, "")
-	require.Equal(t, 204, a.status, "delete: %s", a.body)
+	resp := w.call("DELETE", path+"/"+id, "")
+	require.Equal(t, 204, resp.status, "delete: %s", resp.body)
 	w.expectProblem(401, "invalid_token", "", "GET", "/t/acme/admin/v1/clients", "", auth...)
 	w.expectProblem(400, "invalid_request", "ttl", "POST", path, `{"ttl":0}`)
 	w.expectProblem(404, "not_found", "", "POST", "/admin/v1/tenants/nobodys/admin-tokens", "")
@@ -194,8 +194,8 @@ func TestTenantsAreDeleted(t *testing.T) {
 	w.expectJSON(201, "POST", "/t/acme/admin/v1/clients", `{"client_id":"app"}`)
 	w.expectJSON(201, "POST", "/t/acme/admin/v1/users", `{"username":"alice","password":"correct horse battery"}`)
 	const path = "/admin/v1/tenants/acme"
-	a := w.expectProblem(409, "in_use", "", "DELETE", path, "")
-	assert.Contains(t, string(a.body), `"holds":{"clients":1,"users":1}`)
+	resp := w.expectProblem(409, "in_use", "", "DELETE", path, "")
+	assert.Contains(t, string(resp.body), `"holds":{"clients":1,"users":1}`)
 	w.expectProblem(409, "conflict", "", "DELETE", "/admin/v1/tenants/default?force=true", "")
 	w.expectProblem(404, "not_found", "", "DELETE", "/admin/v1/tenants/nobodys", "")
 	for range 2 { // repeating the request is allowed
@@ -234,7 +234,7 @@ func TestTenantsInPages(t *testing.T) {
 			seen[item.(map[string]any)["id"].(string)]++
 		}
 		query = ""
-		if next, more := page["next_cursor"].(string); more {
+		if next, hasMore := page["next_cursor"].(string); hasMore {
 			query = "?limit=2&cursor=" + next
 			if len(seen) == 2 { // delete the tenant that the cursor points to
 				w.expectJSON(202, "DELETE", "/admin/v1/tenants/"+items[1].(map[string]any)["id"].(string), "")
@@ -257,17 +257,17 @@ func TestOperatorTokens(t *testing.T) {
 	w.expectProblem(409, "last_one", "", "DELETE", path+"/bootstrap", "")
 	w.expectJSON(201, "POST", path, `{"name":"for a while","ttl":"1h"}`)
 	w.expectProblem(409, "last_one", "", "DELETE", path+"/bootstrap", "")
-	made := w.expectJSON(201, "POST", path, `{"name":"ops"}`)
-	next := []string{"Authorization", "Bearer " + made["token"].(string)}
+	resp := w.expectJSON(201, "POST", path, `{"name":"ops"}`)
+	next := []string{"Authorization", "Bearer " + resp["token"].(string)}
 	w.expectJSON(200, "GET", "/t/acme/admin/v1/clients", "", next...) // good for all
 	w.expectProblem(403, "insufficient_scope", "", "POST", path, "", "Authorization", "Bearer "+acmeToken)
 	a := w.call("DELETE", path+"/bootstrap", "", next...)
 	require.Equal(t, 204, a.status, "%s", a.body)
 	w.expectProblem(401, "invalid_token", "", "GET", path, "")
 	w.expectProblem(404, "not_found", "", "DELETE", path+"/acme-1", "", next...) // tenant tokens are not operator tokens
-	w.expectProblem(409, "last_one", "", "DELETE", path+"/"+made["id"].(string), "", next...)
+	w.expectProblem(409, "last_one", "", "DELETE", path+"/"+resp["id"].(string), "", next...)
 	list := fmt.Sprint(w.expectJSON(200, "GET", path, "", next...))
 	assert.Contains(t, list, "ops")
 	assert.NotContains(t, list, "bootstrap")
-	assert.NotContains(t, list, made["token"].(string))
+	assert.NotContains(t, list, resp["token"].(string))
 }

@@ -62,17 +62,17 @@ func usesOfKeyManager(r *request, name string) (*usage, error) {
 		return u, err
 	}
 	m, _ := r.view.KeyManager(r.tenant, name)
-	of := ""
+	owner := ""
 	if r.caller.Tenant != "" || m.GetTenant() != r.tenant {
-		of = r.tenant
+		owner = r.tenant
 	}
 	for _, kind := range []string{state.UseAPI, state.UseKey} {
-		uses, err := r.view.KeyManagerUses(m.GetId(), kind, of, maxUsageScan)
+		uses, err := r.view.KeyManagerUses(m.GetId(), kind, owner, maxUsageScan)
 		if err != nil {
 			return nil, err
 		}
-		for _, one := range uses {
-			u.add(kind, one.Tenant, one.Target)
+		for _, item := range uses {
+			u.add(kind, item.Tenant, item.Target)
 		}
 		u.Whole = u.Whole && len(uses) < maxUsageScan
 	}
@@ -90,14 +90,14 @@ func usesOfScope(r *request, name string) (*usage, error) {
 		u.add(rule.Kind, r.tenant, rule.Name)
 	}
 	clients := 0
-	for after, more := "", true; more && clients < maxUsageScan; {
+	for after, hasMore := "", true; hasMore && clients < maxUsageScan; {
 		page := r.view.ListClients(r.tenant, after, usagePage)
 		for _, c := range page {
 			if after = c.GetId(); slices.Contains(c.GetScopes(), name) {
 				u.add("client", r.tenant, after)
 			}
 		}
-		clients, more = clients+len(page), len(page) == usagePage
+		clients, hasMore = clients+len(page), len(page) == usagePage
 		if err := r.ctx.Err(); err != nil {
 			return nil, err
 		}

@@ -41,10 +41,10 @@ func TestWhatUsesAKeyManager(t *testing.T) {
 	assert.Equal(t, `{"api":13,"key":1}`, toJSON(got["counts"]))
 	require.Len(t, got["used_by"].([]any), 11)
 	assert.Contains(t, toJSON(got), `"name":"a1/k1"`)
-	a := w.expectProblem(409, "in_use", "", "DELETE", path, "")
-	assert.Contains(t, string(a.body), `"name":"a1/k1"`)
-	theirs := w.expectJSON(200, "GET", "/t/acme"+path+"/usage", "", "Authorization", "Bearer "+acmeToken)
-	assert.Equal(t, `{"counts":{"api":1},"used_by":[{"kind":"api","name":"theirs","tenant":"acme"}],"whole":true}`, toJSON(theirs))
+	resp := w.expectProblem(409, "in_use", "", "DELETE", path, "")
+	assert.Contains(t, string(resp.body), `"name":"a1/k1"`)
+	acmeResp := w.expectJSON(200, "GET", "/t/acme"+path+"/usage", "", "Authorization", "Bearer "+acmeToken)
+	assert.Equal(t, `{"counts":{"api":1},"used_by":[{"kind":"api","name":"theirs","tenant":"acme"}],"whole":true}`, toJSON(acmeResp))
 	w.expectProblem(404, "not_found", "", "GET", "/admin/v1/key-managers/nobody/usage", "")
 	w.expectJSON(200, "GET", "/admin/v1/key-managers/resident/usage", "")
 }
@@ -64,6 +64,6 @@ func TestWhatUsesAScope(t *testing.T) {
 	assert.Equal(t, `{"api":2,"client":1,"scope":1}`, toJSON(got["counts"]))
 	assert.Equal(t, true, got["whole"])
 	assert.Contains(t, toJSON(got), `{"kind":"client","name":"shop","tenant":"default"}`)
-	a := w.expectProblem(409, "in_use", "", "DELETE", "/admin/v1/scopes/read", "")
-	assert.Contains(t, string(a.body), `"name":"all"`)
+	resp := w.expectProblem(409, "in_use", "", "DELETE", "/admin/v1/scopes/read", "")
+	assert.Contains(t, string(resp.body), `"name":"all"`)
 }

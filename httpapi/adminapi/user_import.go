@@ -47,9 +47,9 @@ func (a *api) storeNewUser(r *request, in *newUser) (*state.User, error) {
 			return nil, err
 		}
 	}
-	made, err := a.Factors.ImportUser(r.ctx, r.view, r.tenant, &in.Profile, from.ID, from.TOTPSecret)
+	user, err := a.Factors.ImportUser(r.ctx, r.view, r.tenant, &in.Profile, from.ID, from.TOTPSecret)
 	for i := 0; err == nil && i < len(providers); i++ {
-		err = a.Federation.ImportLink(command.WithoutKey(r.ctx), made, providers[i], from.Links[i].Subject)
+		err = a.Federation.ImportLink(command.WithoutKey(r.ctx), user, providers[i], from.Links[i].Subject)
 	}
-	return made, err
+	return user, err
 }

@@ -13,14 +13,14 @@ import (
 // userLoginEndpoints returns the endpoints that list and delete a user's sessions, consents and credentials.
 // Only the user can add a second factor.
 func (a *api) userLoginEndpoints() []endpoint {
-	const one = usersPath + "/{id}"
+	const itemPath = usersPath + "/{id}"
 	return []endpoint{
-		{method: "GET", path: one + "/sessions", tenanted: true, offersStale: true, query: []string{"limit", "cursor"}, serve: a.listSessions},
-		{method: "DELETE", path: one + "/sessions/{sid}", tenanted: true, serve: a.endSession},
-		{method: "GET", path: one + "/consents", tenanted: true, offersStale: true, query: []string{"limit", "cursor"}, serve: a.listConsents},
-		{method: "DELETE", path: one + "/consents/{client}", tenanted: true, serve: a.forgetConsent},
-		{method: "GET", path: one + "/credentials", tenanted: true, offersStale: true, query: []string{"limit", "cursor"}, serve: a.listCredentials},
-		{method: "DELETE", path: one + "/credentials/{credential}", tenanted: true, serve: a.deleteCredential},
+		{method: "GET", path: itemPath + "/sessions", tenanted: true, offersStale: true, query: []string{"limit", "cursor"}, serve: a.listSessions},
+		{method: "DELETE", path: itemPath + "/sessions/{sid}", tenanted: true, serve: a.endSession},
+		{method: "GET", path: itemPath + "/consents", tenanted: true, offersStale: true, query: []string{"limit", "cursor"}, serve: a.listConsents},
+		{method: "DELETE", path: itemPath + "/consents/{client}", tenanted: true, serve: a.forgetConsent},
+		{method: "GET", path: itemPath + "/credentials", tenanted: true, offersStale: true, query: []string{"limit", "cursor"}, serve: a.listCredentials},
+		{method: "DELETE", path: itemPath + "/credentials/{credential}", tenanted: true, serve: a.deleteCredential},
 	}
 }
 

@@ -88,12 +88,12 @@ func (a *api) createUser(r *request) error {
 	if err := httpapi.DecodeJSON(r.RequestCtx, in); err != nil {
 		return err
 	}
-	made, err := a.storeNewUser(r, in)
+	user, err := a.storeNewUser(r, in)
 	if err != nil {
 		return nameTaken(err)
 	}
-	r.Response.Header.Set(fasthttp.HeaderLocation, r.tenantURLPath(usersPath+"/"+escapeID(made.GetId())))
-	return a.writeUser(r, fasthttp.StatusCreated, made)
+	r.Response.Header.Set(fasthttp.HeaderLocation, r.tenantURLPath(usersPath+"/"+escapeID(user.GetId())))
+	return a.writeUser(r, fasthttp.StatusCreated, user)
 }
 
 // nameTaken converts the rejection of a duplicate username to a 409 error. It returns other errors unchanged.
@@ -242,10 +242,10 @@ func (a *api) patchUser(r *request) error {
 			return nil, err
 		}
 		// A changed email address or phone number is unverified, unless the patch says otherwise.
-		if _, said := patch["email_verified"]; !said && p.Email != u.GetEmail() {
+		if _, ok := patch["email_verified"]; !ok && p.Email != u.GetEmail() {
 			p.EmailVerified = false
 		}
-		if _, said := patch["phone_number_verified"]; !said && p.PhoneNumber != u.GetPhoneNumber() {
+		if _, ok := patch["phone_number_verified"]; !ok && p.PhoneNumber != u.GetPhoneNumber() {
 			p.PhoneVerified = false
 		}
 		return p, nil

@@ -23,16 +23,16 @@ func (w *testEnv) mustCreateUser(body string) (id string) {
 func TestUserLife(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
-	a := w.call("POST", "/admin/v1/users", alice)
-	require.Equal(t, 201, a.status, "%s", a.body)
-	require.NotContains(t, string(a.body), "phrase")
-	require.NotContains(t, string(a.body), "argon2")
-	at := a.header.Get("Location")
-	one := w.call("GET", at, "")
-	assert.Equal(t, 200, one.status, "%s: %s %s", at, one.body, a.body)
-	assert.Equal(t, a.header.Get("ETag"), one.header.Get("ETag"), at)
-	assert.Equal(t, string(a.body), string(one.body), at)
-	assert.NotContains(t, string(one.body), "argon2", at)
+	resp := w.call("POST", "/admin/v1/users", alice)
+	require.Equal(t, 201, resp.status, "%s", resp.body)
+	require.NotContains(t, string(resp.body), "phrase")
+	require.NotContains(t, string(resp.body), "argon2")
+	at := resp.header.Get("Location")
+	firstResp := w.call("GET", at, "")
+	assert.Equal(t, 200, firstResp.status, "%s: %s %s", at, firstResp.body, resp.body)
+	assert.Equal(t, resp.header.Get("ETag"), firstResp.header.Get("ETag"), at)
+	assert.Equal(t, string(resp.body), string(firstResp.body), at)
+	assert.NotContains(t, string(firstResp.body), "argon2", at)
 	changed := w.expectJSON(200, "PATCH", at, `{"email":null,"claims":{"department":null,"floor":3},"second_factor":true}`)
 	_, mail := changed["email"]
 	assert.False(t, mail)
@@ -46,8 +46,8 @@ func TestUserLife(t *testing.T) {
 	assert.Equal(t, true, put["has_password"])
 	w.expectJSON(200, "POST", at+"/password", `{"password":"another phrase of mine"}`)
 	for _, sub := range []string{"/logins", "/lockout", ""} {
-		a := w.call("DELETE", at+sub, "")
-		assert.Equal(t, 204, a.status, "DELETE %s%s: %s", at, sub, a.body)
+		resp := w.call("DELETE", at+sub, "")
+		assert.Equal(t, 204, resp.status, "DELETE %s%s: %s", at, sub, resp.body)
 	}
 	w.expectProblem(404, "not_found", "", "GET", at, "")
 	w.expectProblem(404, "not_found", "", "DELETE", at, "")
@@ -71,13 +71,13 @@ func TestLockedUsers(t *testing.T) {
 	assert.NotNil(t, items[0].(map[string]any)["locked_until"])
 	assert.Empty(t, w.expectJSON(200, "GET", list+"&search=open", "")["items"].([]any))
 	w.expectProblem(400, "invalid_request", "locked", "GET", "/admin/v1/users?locked=perhaps", "")
-	one := "/admin/v1/users/" + locked
-	until, _ := w.expectJSON(200, "GET", one, "")["locked_until"].(float64)
+	itemPath := "/admin/v1/users/" + locked
+	until, _ := w.expectJSON(200, "GET", itemPath, "")["locked_until"].(float64)
 	assert.GreaterOrEqual(t, until, float64(time.Now().Unix()))
 	got := w.expectJSON(200, "GET", "/admin/v1/users/"+open, "")
 	assert.Nil(t, got["locked_until"], "a browser of theirs is locked, not the account")
-	w.call("DELETE", one+"/lockout", "")
-	assert.Nil(t, w.expectJSON(200, "GET", one, "")["locked_until"], "unlocked")
+	w.call("DELETE", itemPath+"/lockout", "")
+	assert.Nil(t, w.expectJSON(200, "GET", itemPath, "")["locked_until"], "unlocked")
 }
 
 func TestUserRefusals(t *testing.T) {
@@ -145,20 +145,20 @@ func TestUserRetries(t *testing.T) {
 	w := newTestEnv(t)
 	key := func(k string) []string { return []string{"Idempotency-Key", k} }
 	first := w.call("POST", "/admin/v1/users", alice, key("make")...)
-	again := w.call("POST", "/admin/v1/users", alice, key("make")...)
-	assert.Equal(t, 201, first.status, "made %s, and again %d %s", first.body, again.status, again.body)
-	assert.Equal(t, string(again.body), string(first.body))
-	assert.Equal(t, again.header.Get("Location"), first.header.Get("Location"))
+	secondResp := w.call("POST", "/admin/v1/users", alice, key("make")...)
+	assert.Equal(t, 201, first.status, "made %s, and again %d %s", first.body, secondResp.status, secondResp.body)
+	assert.Equal(t, string(secondResp.body), string(first.body))
+	assert.Equal(t, secondResp.header.Get("Location"), first.header.Get("Location"))
 	w.expectProblem(422, "idempotency_key_reused", "Idempotency-Key", "POST", "/admin/v1/users", `{"username":"bob"}`, key("make")...)
 	at := first.header.Get("Location")
 	tag := first.header.Get("ETag")
 	for range 2 {
-		a := w.call("POST", at+"/password", `{"password":"another phrase of mine"}`, append(key("set"), "If-Match", tag)...)
-		assert.Equal(t, 200, a.status, "set a password: %s", a.body)
+		resp := w.call("POST", at+"/password", `{"password":"another phrase of mine"}`, append(key("set"), "If-Match", tag)...)
+		assert.Equal(t, 200, resp.status, "set a password: %s", resp.body)
 	}
 	for range 2 {
-		a := w.call("DELETE", at, "", key("gone")...)
-		assert.Equal(t, 204, a.status, "delete: %s", a.body)
+		resp := w.call("DELETE", at, "", key("gone")...)
+		assert.Equal(t, 204, resp.status, "delete: %s", resp.body)
 	}
 }
 
@@ -202,9 +202,9 @@ func TestUsersWithOldHashes(t *testing.T) {
 	w.mustCreateUser(`{"username":"none"}`)
 	id := w.mustCreateUser(`{"username":"moved","password_hash":"` + hash + `"}`)
 	listed := func() []any {
-		a := w.call("GET", "/admin/v1/users?old_password_hash=true", "")
-		assert.NotContains(t, string(a.body), "lhZ", "the list shows a hash")
-		assert.NotContains(t, string(a.body), "$", "the list shows a hash")
+		resp := w.call("GET", "/admin/v1/users?old_password_hash=true", "")
+		assert.NotContains(t, string(resp.body), "lhZ", "the list shows a hash")
+		assert.NotContains(t, string(resp.body), "$", "the list shows a hash")
 		items, _ := w.expectJSON(200, "GET", "/admin/v1/users?old_password_hash=true", "")["items"].([]any)
 		return items
 	}

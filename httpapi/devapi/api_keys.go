@@ -144,9 +144,9 @@ const defaultNewAPIKeys = 1000
 
 // countNewKey counts one attempt to create an API key, and returns a 429 error above the developer's limit. The
 // limit on live keys is not enough, because gateways hold the revocation of each replaced key for a week.
-func (a *api) countNewKey(who *applications.Developer) error {
+func (a *api) countNewKey(dev *applications.Developer) error {
 	now, limit := a.Callers.Now(), cmp.Or(a.NewAPIKeys, defaultNewAPIKeys)
-	if who.Admin || a.newKeys.Add(now, who.Tenant+"\x00"+who.Owner, "") <= limit {
+	if dev.Admin || a.newKeys.Add(now, dev.Tenant+"\x00"+dev.Owner, "") <= limit {
 		return nil
 	}
 	return oauth.SlowDown.Withf("a developer may create %d API keys in an hour; try again later, or ask an administrator", limit).
@@ -162,23 +162,23 @@ func (a *api) issueAPIKey(r *request, status int, create func(context.Context) (
 	if err := a.countNewKey(r.developer); err != nil {
 		return err
 	}
-	began := time.Now()
+	start := time.Now()
 	ctx, cancel := context.WithDeadline(r.ctx, r.Time().Add(a.WriteTimeout)) // leave the remaining time for the gateways
 	defer cancel()
-	made, err := create(ctx)
+	key, err := create(ctx)
 	if err != nil {
 		return err
 	}
-	api, _ := r.view.API(made.GetTenant(), made.GetApi())
+	api, _ := r.view.API(key.GetTenant(), key.GetApi())
 	out := newAPIKey{
-		APIKeyInfo: applications.DescribeAPIKey(r.view, made.APIKey, a.Callers.Now()),
-		Key:        made.Text.Reveal(), Header: cmp.Or(api.GetKeyHeader(), match.HeaderAPIKey),
+		APIKeyInfo: applications.DescribeAPIKey(r.view, key.APIKey, a.Callers.Now()),
+		Key:        key.Text.Reveal(), Header: cmp.Or(api.GetKeyHeader(), match.HeaderAPIKey),
 	}
-	if confirmed := a.awaitReceipt(r, made.Result, began, cmp.Or(timeout, deliveryTimeout)); timeout != 0 {
+	if confirmed := a.awaitReceipt(r, key.Result, start, cmp.Or(timeout, deliveryTimeout)); timeout != 0 {
 		out.receipt = confirmed
 	}
 	if status == fasthttp.StatusCreated {
-		r.Response.Header.Set(fasthttp.HeaderLocation, r.tenantURLPath(Path+"/"+r.applicationID()+"/api-keys/"+made.GetId()))
+		r.Response.Header.Set(fasthttp.HeaderLocation, r.tenantURLPath(Path+"/"+r.applicationID()+"/api-keys/"+key.GetId()))
 	}
 	return r.writeJSON(status, out)
 }
@@ -188,14 +188,14 @@ func (a *api) revokeAPIKey(r *request) error {
 	if err != nil {
 		return err
 	}
-	began := time.Now()
+	start := time.Now()
 	ctx, cancel := context.WithDeadline(r.ctx, r.Time().Add(a.WriteTimeout))
 	defer cancel()
 	result, err := a.APIKeys.Revoke(ctx, r.view, r.developer, r.applicationID(), r.keyID())
 	if err != nil || timeout == 0 {
 		return httpapi.NoContentOr(r.RequestCtx, err)
 	}
-	return r.writeJSON(fasthttp.StatusOK, a.awaitReceipt(r, result, began, timeout))
+	return r.writeJSON(fasthttp.StatusOK, a.awaitReceipt(r, result, start, timeout))
 }
 
 // receipt lists the gateways that have confirmed a change. It has the form of the admin API's receipt.
@@ -206,8 +206,8 @@ type receipt struct {
 	Complete bool                `json:"complete"`
 }
 
-func (a *api) awaitReceipt(r *request, result command.Result, began time.Time, timeout time.Duration) *receipt {
-	lines, complete := a.Receipt(r.ctx, wire.Revocation{Tenant: r.developer.Tenant, Epoch: result.Epoch, Seq: result.Seq, At: began}, timeout, nil)
+func (a *api) awaitReceipt(r *request, result command.Result, start time.Time, timeout time.Duration) *receipt {
+	lines, complete := a.Receipt(r.ctx, wire.Revocation{Tenant: r.developer.Tenant, Epoch: result.Epoch, Seq: result.Seq, At: start}, timeout, nil)
 	return &receipt{Seq: result.Seq, Head: result.Head, Gateways: append([]wire.Confirmation{}, lines...), Complete: complete}
 }
 

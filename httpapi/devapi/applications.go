@@ -217,11 +217,11 @@ func (a *api) getApplication(r *request) error {
 
 // dropReadOnlyOfApplication removes an application's read-only JSON fields from the request body.
 func (a *api) dropReadOnlyOfApplication(r *request) error {
-	now, err := a.Applications.Get(r.view, r.developer, r.applicationID())
+	current, err := a.Applications.Get(r.view, r.developer, r.applicationID())
 	if err != nil {
 		return err
 	}
-	return access.DropReadOnly(r.RequestCtx, r.applicationLineOf(now), application{})
+	return access.DropReadOnly(r.RequestCtx, r.applicationLineOf(current), application{})
 }
 
 func (a *api) putApplication(r *request) error {
@@ -244,9 +244,9 @@ func (a *api) patchApplication(r *request) error {
 	if err := httpapi.DecodeJSON(r.RequestCtx, &sent); err != nil {
 		return err
 	}
-	return a.changeApplication(r, func(now *state.Application) (*application, error) {
+	return a.changeApplication(r, func(app *state.Application) (*application, error) {
 		members := map[string]json.RawMessage{}
-		before, err := json.Marshal(r.applicationLineOf(now).application)
+		before, err := json.Marshal(r.applicationLineOf(app).application)
 		if err == nil {
 			err = json.Unmarshal(before, &members)
 		}
@@ -278,40 +278,40 @@ func mergeAttributes(old, with json.RawMessage) (json.RawMessage, error) {
 	if json.Unmarshal(with, &changes) != nil || changes == nil {
 		return with, nil
 	}
-	now := map[string]string{}
+	current := map[string]string{}
 	if len(old) > 0 {
-		if err := json.Unmarshal(old, &now); err != nil {
+		if err := json.Unmarshal(old, &current); err != nil {
 			return nil, err
 		}
 	}
 	for name, value := range changes {
 		if value == nil {
-			delete(now, name)
+			delete(current, name)
 		} else {
-			now[name] = *value
+			current[name] = *value
 		}
 	}
-	return json.Marshal(now)
+	return json.Marshal(current)
 }
 
 // changeApplication updates the application named in the path; the callback computes the new values from the
 // stored record. After a concurrent update it retries, unless If-Match names a version.
 func (a *api) changeApplication(r *request, onto func(*state.Application) (*application, error)) error {
 	for attempt := 1; ; attempt++ {
-		now, err := a.Applications.Get(r.view, r.developer, r.applicationID())
+		current, err := a.Applications.Get(r.view, r.developer, r.applicationID())
 		if err != nil {
 			return err
 		}
-		expect, err := r.ifMatch(now.GetGeneration())
+		expect, err := r.ifMatch(current.GetGeneration())
 		if err != nil {
 			return err
 		}
-		in, err := onto(now)
+		in, err := onto(current)
 		if err != nil {
 			return err
 		}
 		// Update reads from disk again, and may find a newer version than the one that the change is based on.
-		err = a.Applications.Update(r.ctx, r.view, r.developer, r.applicationID(), in.toInput(), cmp.Or(expect, now.GetGeneration()))
+		err = a.Applications.Update(r.ctx, r.view, r.developer, r.applicationID(), in.toInput(), cmp.Or(expect, current.GetGeneration()))
 		switch {
 		case err == nil:
 			return a.writeChanged(r)
@@ -333,8 +333,8 @@ func (a *api) changeApplication(r *request, onto func(*state.Application) (*appl
 // returns a 412 error if the application has a different version.
 func (a *api) runIfMatch(r *request, change func(context.Context, *state.View, *applications.Developer, string, uint64) error) error {
 	var expect uint64
-	if now, err := a.Applications.Get(r.view, r.developer, r.applicationID()); err == nil {
-		if expect, err = r.ifMatch(r.applicationLineOf(now).Generation); err != nil {
+	if current, err := a.Applications.Get(r.view, r.developer, r.applicationID()); err == nil {
+		if expect, err = r.ifMatch(r.applicationLineOf(current).Generation); err != nil {
 			return err
 		}
 	}

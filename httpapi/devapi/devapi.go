@@ -41,7 +41,7 @@ type Deps struct {
 	Cursors      access.Cursors
 	APIKeys      *applications.APIKeys
 	// Receipt waits until the tenant's gateways have confirmed an event, as in the admin API.
-	Receipt func(ctx context.Context, r wire.Revocation, timeout time.Duration, tell func([]wire.Confirmation)) ([]wire.Confirmation, bool)
+	Receipt func(ctx context.Context, r wire.Revocation, timeout time.Duration, progress func([]wire.Confirmation)) ([]wire.Confirmation, bool)
 	// WriteTimeout limits requests that call no key manager. The default is 5 s.
 	WriteTimeout time.Duration
 	// NewAPIKeys limits the API keys that one developer creates in an hour at this node. The default is 1,000.
@@ -153,8 +153,8 @@ func (a *api) serve(e *endpoint, c *fasthttp.RequestCtx) error {
 		return errToken
 	}
 	tenant := httpapi.TenantID(c)
-	t, there := r.view.Tenant(tenant)
-	if !there || caller.Tenant != "" && caller.Tenant != tenant {
+	t, ok := r.view.Tenant(tenant)
+	if !ok || caller.Tenant != "" && caller.Tenant != tenant {
 		return access.NotFound("there is no such tenant") // do not reveal other tenants
 	}
 	if t.GetDisabled() && caller.Tenant != "" {

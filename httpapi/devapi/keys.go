@@ -118,12 +118,12 @@ func (a *api) generateKey(r *request) error {
 	if err != nil {
 		return err
 	}
-	made, err := a.Applications.GenerateKey(r.ctx, r.view, r.developer, r.applicationID(), in)
+	key, err := a.Applications.GenerateKey(r.ctx, r.view, r.developer, r.applicationID(), in)
 	if err != nil {
 		return err
 	}
-	r.Response.Header.Set(fasthttp.HeaderLocation, r.tenantURLPath(Path+"/"+r.applicationID()+"/keys/"+made.GetId()))
-	return r.writeKey(fasthttp.StatusCreated, made)
+	r.Response.Header.Set(fasthttp.HeaderLocation, r.tenantURLPath(Path+"/"+r.applicationID()+"/keys/"+key.GetId()))
+	return r.writeKey(fasthttp.StatusCreated, key)
 }
 
 // previewKey validates a request to create an application key (an OAuth client for an application). It
@@ -171,19 +171,19 @@ func (a *api) getKey(r *request) error {
 }
 
 func (a *api) putKey(r *request) error {
-	now, err := a.Applications.Key(r.view, r.developer, r.applicationID(), r.keyID())
+	current, err := a.Applications.Key(r.view, r.developer, r.applicationID(), r.keyID())
 	if err != nil {
 		return err
 	}
-	if err := access.DropReadOnly(r.RequestCtx, lineOf(now), keyBody{}); err != nil {
+	if err := access.DropReadOnly(r.RequestCtx, lineOf(current), keyBody{}); err != nil {
 		return err
 	}
 	in, err := r.decodeKeyInput()
 	if err != nil {
 		return err
 	}
-	changesManager := in.KeyManager != "" && in.KeyManager != now.GetKeyManager()
-	changesType := in.KeyType != "" && in.KeyType != now.GetKeyType()
+	changesManager := in.KeyManager != "" && in.KeyManager != current.GetKeyManager()
+	changesType := in.KeyType != "" && in.KeyType != current.GetKeyType()
 	if changesManager || changesType {
 		return access.InvalidField("key_manager", "the key manager and type of a key cannot be changed; create another key")
 	}
@@ -226,11 +226,11 @@ func (a *api) cleanUp(r *request) error {
 }
 
 func (a *api) regenerateSecret(r *request) error {
-	made, err := a.Applications.RegenerateSecret(r.ctx, r.view, r.developer, r.applicationID(), r.keyID())
+	key, err := a.Applications.RegenerateSecret(r.ctx, r.view, r.developer, r.applicationID(), r.keyID())
 	if err != nil {
 		return err
 	}
-	return r.writeKey(fasthttp.StatusOK, made)
+	return r.writeKey(fasthttp.StatusOK, key)
 }
 
 func (a *api) issueToken(r *request) error {
@@ -285,11 +285,11 @@ func (a *api) addSecret(r *request) error {
 			return err
 		}
 	}
-	made, err := a.Applications.AddSecret(r.ctx, r.view, r.developer, r.applicationID(), r.keyID(), time.Duration(in.ExpiresIn)*time.Second)
+	key, err := a.Applications.AddSecret(r.ctx, r.view, r.developer, r.applicationID(), r.keyID(), time.Duration(in.ExpiresIn)*time.Second)
 	if err != nil {
 		return err
 	}
-	return r.writeKey(fasthttp.StatusCreated, made)
+	return r.writeKey(fasthttp.StatusCreated, key)
 }
 
 func (a *api) dropSecret(r *request) error {

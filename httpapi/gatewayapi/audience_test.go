@@ -28,7 +28,7 @@ func TestGatewaysLearnTheDefaultAudience(t *testing.T) {
 	next.Settings = &state.TenantSettings{DefaultAudience: "https://apis.example"}
 	n.must(&command.PutTenant{Tenant: next, Expect: old.GetGeneration()})
 	for _, path := range []string{fmt.Sprintf("%s?since=%d", pollPath, head), "/gateway/v1/jwks"} {
-		a := n.get(credential, path)
-		assert.Contains(t, string(a.body), `"default_audience":"https://apis.example"`, "%s: %d", path, a.status)
+		resp := n.get(credential, path)
+		assert.Contains(t, string(resp.body), `"default_audience":"https://apis.example"`, "%s: %d", path, resp.status)
 	}
 }

@@ -95,9 +95,9 @@ func (g *authenticator) findGateway(v *state.View, p credentials) (*state.Gatewa
 // authenticateCaller returns the caller that the credentials p belong to. If v does not know them, it retries
 // with the latest committed state, so that a credential just created on another node works.
 func (g *authenticator) authenticateCaller(ctx context.Context, v *state.View, p credentials) (*caller, error) {
-	who, err := g.findCaller(v, p)
-	if who != nil || err != nil {
-		return who, err
+	gw, err := g.findCaller(v, p)
+	if gw != nil || err != nil {
+		return gw, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
@@ -105,10 +105,10 @@ func (g *authenticator) authenticateCaller(ctx context.Context, v *state.View, p
 	if err != nil {
 		return nil, oauth.TemporarilyUnavailable.With("this node does not know the credential and cannot reach the leader; try again or use another node").WithRetryAfter(1)
 	}
-	if who, err = g.findCaller(fresh, p); who == nil && err == nil {
+	if gw, err = g.findCaller(fresh, p); gw == nil && err == nil {
 		err = errCredential
 	}
-	return who, err
+	return gw, err
 }
 
 func (g *authenticator) findCaller(v *state.View, p credentials) (*caller, error) {
@@ -122,15 +122,15 @@ func (g *authenticator) findCaller(v *state.View, p credentials) (*caller, error
 	if !g.operators || p.cert != nil {
 		return nil, nil
 	}
-	var who *caller
+	var gw *caller
 	err = g.shared.ForEachVersion(v, tokens.KeyHash, func(_ uint32, key *seal.Key) bool {
 		hash := seal.Hash(key, []byte(p.token))
 		t, ok := v.AdminToken(hash)
 		isClusterToken := ok && t.GetTenant() == ""
 		if isClusterToken && (t.GetExpiresAt() == 0 || max(g.now().UnixMilli(), v.Clock()) < t.GetExpiresAt()) {
-			who = &caller{credential: hash[:]}
+			gw = &caller{credential: hash[:]}
 		}
-		return who == nil
+		return gw == nil
 	})
-	return who, err
+	return gw, err
 }

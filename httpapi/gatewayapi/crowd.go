@@ -71,8 +71,8 @@ func (p *Pollers) beginSnapshot(owner string) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	free := maxSnapshots
-	for _, held := range p.snapshots {
-		free -= held
+	for _, count := range p.snapshots {
+		free -= count
 	}
 	if p.snapshots[owner] >= free {
 		return oauth.Code("too_many_requests").With("too many snapshots are being sent; try again shortly, or another node").

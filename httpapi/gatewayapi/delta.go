@@ -60,15 +60,15 @@ func (d *deltaCache) get(ctx context.Context, key deltaKey, build func() ([]byte
 			return nil, context.Cause(ctx)
 		}
 	}
-	mine := &encodedDelta{done: make(chan struct{}), err: errUnfinished}
-	d.byKey[key] = mine
+	entry := &encodedDelta{done: make(chan struct{}), err: errUnfinished}
+	d.byKey[key] = entry
 	d.mu.Unlock()
 	defer func() { // release the waiters even if build panics
-		d.storeDelta(key, mine)
-		close(mine.done)
+		d.storeDelta(key, entry)
+		close(entry.done)
 	}()
-	mine.body, mine.err = build()
-	return mine.body, mine.err
+	entry.body, entry.err = build()
+	return entry.body, entry.err
 }
 
 var errUnfinished = errors.New("the delta could not be encoded")
@@ -92,10 +92,10 @@ func (d *deltaCache) storeDelta(key deltaKey, e *encodedDelta) {
 }
 
 // encodeDelta returns the encoded events that answer the poll q, from the cache if possible.
-func (a *api) encodeDelta(ctx context.Context, v *state.View, who *caller, q *pollRequest) ([]byte, error) {
-	key := deltaKey{v.Epoch(), q.since, v.Head(), v.Counters().Level, strings.Join(who.tenants, "\x00"), q.kinds, q.proto}
+func (a *api) encodeDelta(ctx context.Context, v *state.View, gw *caller, q *pollRequest) ([]byte, error) {
+	key := deltaKey{v.Epoch(), q.since, v.Head(), v.Counters().Level, strings.Join(gw.tenants, "\x00"), q.kinds, q.proto}
 	return a.deltas.get(ctx, key, func() ([]byte, error) {
-		d, err := a.collectEvents(v, who, q)
+		d, err := a.collectEvents(v, gw, q)
 		if err != nil {
 			return nil, err
 		}
@@ -108,12 +108,12 @@ func (a *api) encodeDelta(ctx context.Context, v *state.View, who *caller, q *po
 
 // collectEvents reads one page of the events after event number q.since that the caller may see. The page may
 // include events newer than v, but none from after a later restore from backup.
-func (a *api) collectEvents(v *state.View, who *caller, q *pollRequest) (*wire.Delta, error) {
+func (a *api) collectEvents(v *state.View, gw *caller, q *pollRequest) (*wire.Delta, error) {
 	cluster, _ := v.Cluster()
 	d := &wire.Delta{Cluster: cluster.GetId(), Epoch: v.Epoch(), Head: v.Head()}
 	if v.Head() == q.since {
 		var err error
-		d.Hash, err = a.hashAt(v, v.SpanAt, who, d.Head)
+		d.Hash, err = a.hashAt(v, v.SpanAt, gw, d.Head)
 		return d, err
 	}
 	l, err := v.OpenLog()
@@ -128,7 +128,7 @@ func (a *api) collectEvents(v *state.View, who *caller, q *pollRequest) (*wire.D
 	size := 0
 	var unreadable error
 	err = l.EachAfter(q.since, func(e *state.Event) bool {
-		if !who.canSeeEvent(v, e) || q.kinds != "" && !strings.Contains(","+q.kinds+",", ","+e.GetKind()+",") {
+		if !gw.canSeeEvent(v, e) || q.kinds != "" && !strings.Contains(","+q.kinds+",", ","+e.GetKind()+",") {
 			return true
 		}
 		if len(d.Items) == a.PageItems || size > a.PageBytes {
@@ -156,7 +156,7 @@ func (a *api) collectEvents(v *state.View, who *caller, q *pollRequest) (*wire.D
 		return nil, err
 	}
 	d.Epoch, d.Head = l.Epoch, l.Head
-	if d.Hash, err = a.hashAt(v, l.SpanAt, who, d.Next()); err != nil {
+	if d.Hash, err = a.hashAt(v, l.SpanAt, gw, d.Next()); err != nil {
 		return nil, err
 	}
 	return d, d.Check()

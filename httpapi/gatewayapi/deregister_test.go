@@ -24,16 +24,16 @@ func TestDeregistration(t *testing.T) {
 		credential := w.mustCreateGateway("g1")
 		poll := func(n *testServer, process string) {
 			t.Helper()
-			a := n.get(credential, pollPath+"?since=0&instance=one", wire.HeaderFailMode, "open", wire.HeaderBound,
+			resp := n.get(credential, pollPath+"?since=0&instance=one", wire.HeaderFailMode, "open", wire.HeaderBound,
 				"30000", wire.HeaderProcess, process)
-			require.Equal(t, 200, a.status, "poll: %s", a.body)
+			require.Equal(t, 200, resp.status, "poll: %s", resp.body)
 		}
 		deregister := func(n *testServer, credential, query string, want int) {
 			t.Helper()
-			a, err := testnode.Send(t.Context(), n.http, "DELETE", "http://node/gateway/v1/instances"+query, "",
+			resp, err := testnode.Send(t.Context(), n.http, "DELETE", "http://node/gateway/v1/instances"+query, "",
 				"Authorization", "Bearer "+credential, wire.HeaderProcess, "first")
 			require.NoError(t, err)
-			require.Equal(t, want, a.Status, "deregistration: %s", a.Body)
+			require.Equal(t, want, resp.Status, "deregistration: %s", resp.Body)
 		}
 		assertListed := func(what string, want int) {
 			t.Helper()
@@ -49,8 +49,8 @@ func TestDeregistration(t *testing.T) {
 		deregister(n1, credential, "?instance=one", 204)
 		deregister(n2, credential, "?instance=one", 204)
 		assertListed("after the deregistration", 0)
-		a := n1.get(credential, pollPath+"?since=0&instance=one", wire.HeaderProcess, "first")
-		assert.Equal(t, wire.SignedOff, a.object(t)["code"], "a late poll gets %d %s, want the code signed_off", a.status, a.body)
+		resp := n1.get(credential, pollPath+"?since=0&instance=one", wire.HeaderProcess, "first")
+		assert.Equal(t, wire.SignedOff, resp.object(t)["code"], "a late poll gets %d %s, want the code signed_off", resp.status, resp.body)
 		assertListed("after a late poll", 0)
 		got, complete := waitForReceipt(n2, "default", w.mustRevokeClient("default", "c1"), time.Minute)
 		assert.Empty(t, got)

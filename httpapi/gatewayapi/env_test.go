@@ -61,8 +61,8 @@ func newTestEnvAt(t testing.TB, level uint32) *testEnv {
 func (w *testEnv) observe(v *state.View) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if now := [2]uint64{v.Epoch(), v.Head()}; now != w.head {
-		w.head = now
+	if current := [2]uint64{v.Epoch(), v.Head()}; current != w.head {
+		w.head = current
 		close(w.moved)
 		w.moved = make(chan struct{})
 	}
@@ -207,22 +207,22 @@ type testResponse struct {
 // get sends a GET request with a bearer token. headers are name/value pairs.
 func (n *testServer) get(token, path string, headers ...string) testResponse {
 	n.t.Helper()
-	a, err := n.tryGet(context.Background(), token, path, headers...)
+	resp, err := n.tryGet(context.Background(), token, path, headers...)
 	require.NoError(n.t, err)
-	return a
+	return resp
 }
 
 func (n *testServer) tryGet(ctx context.Context, token, path string, headers ...string) (testResponse, error) {
 	if token != "" {
 		headers = append([]string{"Authorization", "Bearer " + token}, headers...)
 	}
-	a, err := testnode.Send(ctx, n.http, "GET", "http://node"+path, "", headers...)
-	return testResponse{a.Status, a.Header, a.Body}, err
+	resp, err := testnode.Send(ctx, n.http, "GET", "http://node"+path, "", headers...)
+	return testResponse{resp.Status, resp.Header, resp.Body}, err
 }
 
-func (a testResponse) object(t testing.TB) map[string]any {
+func (resp testResponse) object(t testing.TB) map[string]any {
 	t.Helper()
 	out := map[string]any{}
-	require.NoError(t, json.Unmarshal(a.body, &out), "status %d, body %q", a.status, a.body)
+	require.NoError(t, json.Unmarshal(resp.body, &out), "status %d, body %q", resp.status, resp.body)
 	return out
 }

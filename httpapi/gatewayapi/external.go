@@ -52,14 +52,14 @@ func introspectionOf(c *verify.Claims) introspection {
 // withKeyManager returns a handler that authenticates a gateway, finds the external key manager named in the
 // form and calls serve. It responds 404 if the key manager is unknown, disabled or hidden from the gateway.
 func (a *api) withKeyManager(serve func(*fasthttp.RequestCtx, *state.View, *state.KeyManager, httpapi.Values) error) routeHandler {
-	return a.withCaller(func(c *fasthttp.RequestCtx, v *state.View, who *caller) error {
+	return a.withCaller(func(c *fasthttp.RequestCtx, v *state.View, gw *caller) error {
 		form, err := httpapi.ParseForm(c)
 		if err != nil {
 			return err
 		}
 		tenant, name := form.Get("tenant"), form.Get("key_manager")
 		m, ok := v.KeyManager(tenant, name)
-		isVisible := ok && (who.servesTenant(tenant) || m.GetGlobal())
+		isVisible := ok && (gw.servesTenant(tenant) || m.GetGlobal())
 		if !isVisible || name == match.Resident || m.GetDisabled() {
 			return httpapi.NewProblem(fasthttp.StatusNotFound, "not_found", "key_manager", "the tenant has no enabled external key manager with this name")
 		}
@@ -90,12 +90,12 @@ func (a *api) handleIntrospect(c *fasthttp.RequestCtx, v *state.View, m *state.K
 // fetches the key manager's keys and returns an event with its current state.
 func (a *api) handleRefresh(c *fasthttp.RequestCtx, v *state.View, m *state.KeyManager, _ httpapi.Values) error {
 	if a.Refresh != nil {
-		now, err := v, a.Refresh(httpapi.Context(c), m.GetTenant(), m.GetName())
+		latestView, err := v, a.Refresh(httpapi.Context(c), m.GetTenant(), m.GetName())
 		if err == nil {
-			now, err = a.linearizableView(httpapi.Context(c))
+			latestView, err = a.linearizableView(httpapi.Context(c))
 		}
 		if err == nil {
-			v = now
+			v = latestView
 		} else {
 			a.Log.Warn("refreshing a key manager's keys for an unknown kid failed", "tenant", m.GetTenant(), "key_manager", m.GetName(), "error", err)
 		}

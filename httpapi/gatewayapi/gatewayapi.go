@@ -167,11 +167,11 @@ func (a *api) authenticateRequest(c *fasthttp.RequestCtx) (*caller, error) {
 			return nil, err
 		}
 	}
-	who, err := a.auth.authenticateCaller(ctx, v, creds)
+	gw, err := a.auth.authenticateCaller(ctx, v, creds)
 	if err == nil {
-		httpapi.NoteCaller(ctx, strings.Join(who.tenants, " "), "gateway "+who.gateway, creds.cert == nil)
+		httpapi.NoteCaller(ctx, strings.Join(gw.tenants, " "), "gateway "+gw.gateway, creds.cert == nil)
 	}
-	return who, err
+	return gw, err
 }
 
 // routeHandler is the type of httpapi.Route.Serve.
@@ -181,7 +181,7 @@ type routeHandler = func(*fasthttp.RequestCtx, *state.View) error
 // with a sufficiently fresh view and the caller.
 func (a *api) withCaller(serve func(*fasthttp.RequestCtx, *state.View, *caller) error) routeHandler {
 	return func(c *fasthttp.RequestCtx, _ *state.View) error {
-		who, err := a.authenticateRequest(c)
+		gw, err := a.authenticateRequest(c)
 		if err != nil {
 			return err
 		}
@@ -189,9 +189,9 @@ func (a *api) withCaller(serve func(*fasthttp.RequestCtx, *state.View, *caller) 
 		if err != nil {
 			return oauth.TemporarilyUnavailable.With("this node cannot confirm that its state is up to date; use another node").WithRetryAfter(1)
 		}
-		if who, err = who.recheckIn(v); err != nil {
+		if gw, err = gw.recheckIn(v); err != nil {
 			return err
 		}
-		return serve(c, v, who)
+		return serve(c, v, gw)
 	}
 }

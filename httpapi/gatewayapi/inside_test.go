@@ -115,10 +115,10 @@ func FuzzReport(f *testing.F) {
 func TestDeltasAreBounded(t *testing.T) {
 	t.Parallel()
 	d := newDeltaCache()
-	made := 0
+	creations := 0
 	get := func(since uint64, size int) {
 		t.Helper()
-		body, err := d.get(t.Context(), deltaKey{since: since}, func() ([]byte, error) { made++; return make([]byte, size), nil })
+		body, err := d.get(t.Context(), deltaKey{since: since}, func() ([]byte, error) { creations++; return make([]byte, size), nil })
 		require.NoError(t, err)
 		require.Len(t, body, size)
 	}
@@ -127,9 +127,9 @@ func TestDeltasAreBounded(t *testing.T) {
 	}
 	require.Len(t, d.byKey, maxCachedDeltas)
 	assert.Equal(t, 100*maxCachedDeltas, d.bytes)
-	before := made
+	before := creations
 	get(3*maxCachedDeltas-1, 100)
-	assert.Equal(t, before, made, "the newest delta was made twice")
+	assert.Equal(t, before, creations, "the newest delta was made twice")
 	for i := range uint64(10) {
 		get(1000+i, maxCachedBytes/4)
 	}

@@ -27,8 +27,8 @@ func (n *testServer) instances() []gatewayapi.Instance {
 // pollHead confirms all events so far.
 func (n *testServer) pollHead(credential, query string, headers ...string) {
 	n.t.Helper()
-	a := n.get(credential, fmt.Sprintf("%s?since=%d&%s", pollPath, n.fsm.View().Head(), query), headers...)
-	require.Equal(n.t, 200, a.status, "poll: %s", a.body)
+	resp := n.get(credential, fmt.Sprintf("%s?since=%d&%s", pollPath, n.fsm.View().Head(), query), headers...)
+	require.Equal(n.t, 200, resp.status, "poll: %s", resp.body)
 }
 
 // assertMissing checks a receipt, which waits for a second. want lists "INSTANCE REASON" for each missing gateway.
@@ -197,8 +197,8 @@ func TestAHashCountsOnlyWhereItWasGiven(t *testing.T) {
 		"an invented future": {narrow, seq + 100, 409},
 		"other tenants":      {wide, seq, 410},
 	} {
-		a := n.get(c.credential, fmt.Sprintf("%s?since=%d&hash=%s", pollPath, c.since, hash))
-		assert.Equal(t, c.want, a.status, "%s: %s", name, a.body)
+		resp := n.get(c.credential, fmt.Sprintf("%s?since=%d&hash=%s", pollPath, c.since, hash))
+		assert.Equal(t, c.want, resp.status, "%s: %s", name, resp.body)
 	}
 	cluster, _ := n.fsm.View().Cluster()
 	assert.Nil(t, cluster.GetLostHistory(), "a gateway has invented a lost history")

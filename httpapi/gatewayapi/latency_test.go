@@ -25,14 +25,14 @@ func TestReach(t *testing.T) {
 	if n := count(); n != 0 {
 		t.Fatalf("%d before there was anything to hear", n)
 	}
-	began := time.Now()
+	start := time.Now()
 	n.mustRevokeClient("default", "c1")
 	testwait.Until(t, "both to acknowledge", func() bool { return count() == 2 })
 	n.mustRevokeClient("default", "c2")
 	testwait.Until(t, "both to acknowledge again", func() bool { return count() == 4 })
 	for _, d := range took {
 		assert.GreaterOrEqual(t, d, time.Duration(0), "%v", took)
-		assert.LessOrEqual(t, d, time.Since(began))
+		assert.LessOrEqual(t, d, time.Since(start))
 	}
 }
 

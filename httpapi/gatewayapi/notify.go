@@ -102,7 +102,7 @@ func (a *api) withNotifier(serve func(*fasthttp.RequestCtx, *state.View, *state.
 			if m != nil {
 				return serve(c, v, m)
 			}
-			if who, err := a.auth.findCaller(v, credentials{token: credential}); who != nil || err != nil {
+			if gw, err := a.auth.findCaller(v, credentials{token: credential}); gw != nil || err != nil {
 				return cmp.Or(err, errReadOnly)
 			}
 		}
@@ -118,13 +118,13 @@ func (a *api) findNotifier(v *state.View, credential string) (*state.KeyManager,
 	if t, _ := v.Tenant(m.GetTenant()); m == nil || t.GetDisabled() || len(m.GetNotifyCredential()) == 0 {
 		return nil, nil //nolint:nilnil // as it says
 	}
-	good := 0
+	matches := 0
 	err := a.Shared.ForEachVersion(v, tokens.KeyHash, func(_ uint32, key *seal.Key) bool {
 		hash := seal.Hash(key, []byte(credential))
-		good |= subtle.ConstantTimeCompare(hash[:], m.GetNotifyCredential())
+		matches |= subtle.ConstantTimeCompare(hash[:], m.GetNotifyCredential())
 		return true
 	})
-	if good != 1 {
+	if matches != 1 {
 		m = nil
 	}
 	return m, err
@@ -134,13 +134,13 @@ func (a *api) findNotifier(v *state.View, credential string) (*state.KeyManager,
 // manager. The notice may omit both, and may identify m by name or by type. domain is the WSO2 tenant domain
 // in the notice's body, or "".
 func checkNotifierScope(c *fasthttp.RequestCtx, v *state.View, m *state.KeyManager, domain string) error {
-	asked, err := domainOf(c)
+	queryDomain, err := domainOf(c)
 	if err != nil {
 		return err
 	}
-	if domain = cmp.Or(domain, asked); domain != "" {
+	if domain = cmp.Or(domain, queryDomain); domain != "" {
 		tenant := oauth.FromWSO2Domain(domain)
-		if _, there := v.Tenant(tenant); !there || tenant != m.GetTenant() && !m.GetGlobal() {
+		if _, ok := v.Tenant(tenant); !ok || tenant != m.GetTenant() && !m.GetGlobal() {
 			return httpapi.NewProblem(fasthttp.StatusNotFound, "not_found", "tenantDomain", "there is no such tenant")
 		}
 	}

@@ -27,7 +27,7 @@ func (a *api) handleEvents(c *fasthttp.RequestCtx, _ *state.View) error {
 }
 
 func (a *api) servePoll(c *fasthttp.RequestCtx, kinds string, acknowledges bool) error {
-	who, err := a.authenticateRequest(c)
+	gw, err := a.authenticateRequest(c)
 	if err != nil {
 		return err
 	}
@@ -39,9 +39,9 @@ func (a *api) servePoll(c *fasthttp.RequestCtx, kinds string, acknowledges bool)
 	if q.kinds == "" {
 		q.kinds = kinds
 	}
-	if q.also != "" && q.kinds != "" {
-		q.kinds = addRegistryKinds(q.kinds, q.also)
-		c.Response.Header.Set(wire.HeaderAlso, q.also)
+	if q.extraKinds != "" && q.kinds != "" {
+		q.kinds = addRegistryKinds(q.kinds, q.extraKinds)
+		c.Response.Header.Set(wire.HeaderAlso, q.extraKinds)
 	}
 	var age time.Duration
 	if a.StateAge != nil { // first, so that the events and the sender's record are at least this recent
@@ -49,12 +49,12 @@ func (a *api) servePoll(c *fasthttp.RequestCtx, kinds string, acknowledges bool)
 	}
 	var active *activePoll
 	if acknowledges {
-		if active, err = a.admitPoll(httpapi.Context(c), who, q, c.RemoteIP().String()); err != nil {
+		if active, err = a.admitPoll(httpapi.Context(c), gw, q, c.RemoteIP().String()); err != nil {
 			return err
 		}
 		defer active.done()
 	}
-	body, err := a.awaitDelta(httpapi.Context(c), who, q, active)
+	body, err := a.awaitDelta(httpapi.Context(c), gw, q, active)
 	if err != nil {
 		return err
 	}
@@ -71,30 +71,30 @@ func (a *api) servePoll(c *fasthttp.RequestCtx, kinds string, acknowledges bool)
 	return nil
 }
 
-// addRegistryKinds appends the additional kinds `also`. It does not allocate for the usual poll.
-func addRegistryKinds(kinds, also string) string {
-	if kinds == defaultKinds && also == allRegistryKinds {
+// addRegistryKinds appends the additional kinds extraKinds. It does not allocate for the usual poll.
+func addRegistryKinds(kinds, extraKinds string) string {
+	if kinds == defaultKinds && extraKinds == allRegistryKinds {
 		return defaultKinds + "," + allRegistryKinds
 	}
-	return kinds + "," + also
+	return kinds + "," + extraKinds
 }
 
 // awaitDelta waits for new events for a gateway's poll and returns the encoded response. If reading the
 // events fails, it retries once, because a restore from backup may have replaced the database.
-func (a *api) awaitDelta(ctx context.Context, who *caller, q *pollRequest, active *activePoll) ([]byte, error) {
-	v, err := a.awaitEvents(ctx, who, q, active)
+func (a *api) awaitDelta(ctx context.Context, gw *caller, q *pollRequest, active *activePoll) ([]byte, error) {
+	v, err := a.awaitEvents(ctx, gw, q, active)
 	for again := true; err == nil; again = false {
-		var now *caller
-		if now, err = who.recheckIn(v); err != nil {
+		var current *caller
+		if current, err = gw.recheckIn(v); err != nil {
 			return nil, err
 		}
-		body, failed := a.encodeDelta(ctx, v, now, q)
+		body, failed := a.encodeDelta(ctx, v, current, q)
 		if failed == nil {
 			return body, nil
 		}
-		newer, refused := a.viewForPoll(context.WithoutCancel(ctx), q)
-		if refused != nil {
-			return nil, refused
+		newer, refusal := a.viewForPoll(context.WithoutCancel(ctx), q)
+		if refusal != nil {
+			return nil, refusal
 		}
 		if !again || newer == v {
 			return nil, failed
@@ -106,9 +106,9 @@ func (a *api) awaitDelta(ctx context.Context, who *caller, q *pollRequest, activ
 
 // awaitEvents waits until there are events after event number q.since, or q.wait has passed, and returns the
 // current state. It fails early if the gateway's credential is revoked.
-func (a *api) awaitEvents(ctx context.Context, who *caller, q *pollRequest, active *activePoll) (*state.View, error) {
+func (a *api) awaitEvents(ctx context.Context, gw *caller, q *pollRequest, active *activePoll) (*state.View, error) {
 	moved := a.HeadMoved() // subscribe before reading, so that no change is missed
-	if err := a.checkHash(ctx, who, q); err != nil {
+	if err := a.checkHash(ctx, gw, q); err != nil {
 		return nil, err
 	}
 	v, err := a.viewForPoll(ctx, q)
@@ -120,7 +120,7 @@ func (a *api) awaitEvents(ctx context.Context, who *caller, q *pollRequest, acti
 	if v.Head() > q.since || q.wait <= 0 {
 		return v, nil
 	}
-	hold, err := a.Pollers.acquireSlot(who, a.MaxPolls)
+	hold, err := a.Pollers.acquireSlot(gw, a.MaxPolls)
 	if err != nil {
 		return nil, err
 	}

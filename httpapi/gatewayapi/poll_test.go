@@ -28,15 +28,15 @@ import (
 
 const pollPath = "/gateway/v1/revocations"
 
-func mustParseDelta(t testing.TB, a testResponse) *wire.Delta {
+func mustParseDelta(t testing.TB, resp testResponse) *wire.Delta {
 	t.Helper()
-	require.Equal(t, http.StatusOK, a.status, "%s", a.body)
+	require.Equal(t, http.StatusOK, resp.status, "%s", resp.body)
 	parse := wire.ParseJSON
-	if a.header.Get("Content-Type") == wire.TypeProto {
+	if resp.header.Get("Content-Type") == wire.TypeProto {
 		parse = wire.ParseProto
 	}
-	d, err := parse(a.body)
-	require.NoError(t, err, "%s", a.body)
+	d, err := parse(resp.body)
+	require.NoError(t, err, "%s", resp.body)
 	return d
 }
 
@@ -46,9 +46,9 @@ func TestDeltaHoldsTheMembersOfTheContract(t *testing.T) {
 	cred := n.mustCreateGateway("g1")
 	seq := n.mustRevokeClient("default", "c1")
 
-	a := n.get(cred, pollPath+"?since=0")
-	d := a.object(t)
-	assert.Equal(t, 1.0, d["epoch"], "delta %s", a.body)
+	resp := n.get(cred, pollPath+"?since=0")
+	d := resp.object(t)
+	assert.Equal(t, 1.0, d["epoch"], "delta %s", resp.body)
 	assert.Equal(t, float64(seq), d["head"])
 	assert.Equal(t, false, d["truncated"])
 	items := d["items"].([]any)
@@ -59,8 +59,8 @@ func TestDeltaHoldsTheMembersOfTheContract(t *testing.T) {
 		assert.Equal(t, want, last[name], name)
 	}
 	assert.GreaterOrEqual(t, last["expires_at"].(float64), float64(time.Now().Unix()))
-	assert.Equal(t, "no-store", a.header.Get("Cache-Control"))
-	assert.Equal(t, "application/json", a.header.Get("Content-Type"))
+	assert.Equal(t, "no-store", resp.header.Get("Cache-Control"))
+	assert.Equal(t, "application/json", resp.header.Get("Content-Type"))
 	compact := mustParseDelta(t, n.get(cred, pollPath+"?since=0&epoch=1", "Accept", wire.TypeProto))
 	got := compact.Items[len(compact.Items)-1]
 	assert.Equal(t, seq, got.Seq)
@@ -146,16 +146,16 @@ func TestSinceIsStrict(t *testing.T) {
 		{"since=0&instance=a%20b", "invalid_request", 400}, {"since=0&kinds=tokens", "invalid_request", 400},
 		{"since=0&wait=abc", "invalid_request", 400},
 	} {
-		a := n.get(cred, pollPath+"?"+tt.query)
-		p := a.object(t)
-		assert.Equal(t, tt.status, a.status, "%q: %s", tt.query, a.body)
-		assert.Equal(t, tt.code, p["code"], "%q: %s", tt.query, a.body)
-		assert.Equal(t, "application/problem+json", a.header.Get("Content-Type"), "%q", tt.query)
+		resp := n.get(cred, pollPath+"?"+tt.query)
+		p := resp.object(t)
+		assert.Equal(t, tt.status, resp.status, "%q: %s", tt.query, resp.body)
+		assert.Equal(t, tt.code, p["code"], "%q: %s", tt.query, resp.body)
+		assert.Equal(t, "application/problem+json", resp.header.Get("Content-Type"), "%q", tt.query)
 		if tt.status == 409 && (p["epoch"] != 1.0 || p["head"] != float64(n.fsm.View().Head())) {
-			t.Errorf("%q: no position in %s", tt.query, a.body)
+			t.Errorf("%q: no position in %s", tt.query, resp.body)
 		}
 		if tt.status == 409 {
-			r, err := wire.ParseRefusal(a.body)
+			r, err := wire.ParseRefusal(resp.body)
 			require.NoError(t, err, "%q", tt.query)
 			assert.Equal(t, tt.code, r.Code, "%q: %+v", tt.query, r)
 		}
@@ -174,9 +174,9 @@ func TestFault_G1(t *testing.T) {
 	assert.Equal(t, seq, mustParseDelta(t, n.get(cred, fmt.Sprintf("%s?since=%d", pollPath, seq))).Head)
 	n.lagging.Store(lag)
 	n.noLeader.Store(true)
-	a := n.get(cred, fmt.Sprintf("%s?since=%d", pollPath, seq))
-	p := a.object(t)
-	assert.Equal(t, 409, a.status, "without a leader: %s", a.body)
+	resp := n.get(cred, fmt.Sprintf("%s?since=%d", pollPath, seq))
+	p := resp.object(t)
+	assert.Equal(t, 409, resp.status, "without a leader: %s", resp.body)
 	assert.Equal(t, "behind", p["code"], "without a leader")
 }
 
@@ -212,15 +212,15 @@ func TestFault_G2(t *testing.T) {
 	cred := n.mustCreateGateway("g1")
 	n.unproven.Store(true)
 	n.noLeader.Store(true)
-	a := n.get(cred, pollPath+"?since=0")
-	p := a.object(t)
-	assert.Equal(t, 409, a.status, "%s", a.body)
+	resp := n.get(cred, pollPath+"?since=0")
+	p := resp.object(t)
+	assert.Equal(t, 409, resp.status, "%s", resp.body)
 	assert.Equal(t, "behind", p["code"])
-	a = n.get(cred, "/gateway/v1/jwks")
-	assert.Equal(t, 503, a.status, "jwks: %s", a.body)
-	assert.NotEmpty(t, a.header.Get("Retry-After"), "jwks")
-	a = n.get("somebody-elses-credential", pollPath+"?since=0")
-	assert.Equal(t, 503, a.status, "a credential that can't be looked up")
+	resp = n.get(cred, "/gateway/v1/jwks")
+	assert.Equal(t, 503, resp.status, "jwks: %s", resp.body)
+	assert.NotEmpty(t, resp.header.Get("Retry-After"), "jwks")
+	resp = n.get("somebody-elses-credential", pollPath+"?since=0")
+	assert.Equal(t, 503, resp.status, "a credential that can't be looked up")
 }
 
 // TestFault_G4 checks that a position below the floor gives 410 with an error code, and the floor itself
@@ -240,23 +240,23 @@ func TestFault_G4(t *testing.T) {
 			return n.fsm.View().Counters().Floor >= short
 		})
 		floor := n.fsm.View().Counters().Floor
-		a := n.get(cred, fmt.Sprintf("%s?since=%d", pollPath, floor-1))
-		p := a.object(t)
-		assert.Equal(t, 410, a.status, "below the floor: %s", a.body)
+		resp := n.get(cred, fmt.Sprintf("%s?since=%d", pollPath, floor-1))
+		p := resp.object(t)
+		assert.Equal(t, 410, resp.status, "below the floor: %s", resp.body)
 		assert.Equal(t, "compacted", p["code"], "below the floor")
 		assert.Equal(t, "/gateway/v1/revocations/snapshot", p["snapshot"], "below the floor")
 		n.lagging.Store(before)
-		a = n.get(cred, fmt.Sprintf("%s?since=%d", pollPath, floor-1))
-		assert.Equal(t, 410, a.status, "below a floor that has moved since the view was taken: %s", a.body)
+		resp = n.get(cred, fmt.Sprintf("%s?since=%d", pollPath, floor-1))
+		assert.Equal(t, 410, resp.status, "below a floor that has moved since the view was taken: %s", resp.body)
 		n.lagging.Store(nil)
 		d := mustParseDelta(t, n.get(cred, fmt.Sprintf("%s?since=%d", pollPath, floor)))
 		require.Len(t, d.Items, 1, "at the floor")
 		assert.Equal(t, last, d.Items[0].Seq, "at the floor")
 		backup := n.backup()
 		n.restore(backup)
-		a = n.get(cred, fmt.Sprintf("%s?since=%d&epoch=1", pollPath, last))
-		p = a.object(t)
-		assert.Equal(t, 409, a.status, "of the epoch before: %s", a.body)
+		resp = n.get(cred, fmt.Sprintf("%s?since=%d&epoch=1", pollPath, last))
+		p = resp.object(t)
+		assert.Equal(t, 409, resp.status, "of the epoch before: %s", resp.body)
 		assert.Equal(t, "epoch", p["code"], "of the epoch before")
 		assert.Equal(t, 2.0, p["epoch"], "of the epoch before")
 	})
@@ -273,17 +273,17 @@ func TestLongPollWakesAtTheRevocation(t *testing.T) {
 			got <- n.get(cred, fmt.Sprintf("%s?since=%d&wait=30s&instance=i1", pollPath, head))
 		}()
 		testwait.Until(t, "the poll to wait", func() bool { return len(n.instances()) == 1 })
-		began := time.Now()
+		start := time.Now()
 		seq := n.mustRevokeClient("default", "c1")
 		d := mustParseDelta(t, <-got)
 		require.Len(t, d.Items, 1)
 		assert.Equal(t, seq, d.Items[0].Seq)
-		assert.LessOrEqual(t, time.Since(began), 2*time.Second)
-		began = time.Now()
+		assert.LessOrEqual(t, time.Since(start), 2*time.Second)
+		start = time.Now()
 		d = mustParseDelta(t, n.get(cred, fmt.Sprintf("%s?since=%d&wait=50ms", pollPath, seq)))
 		assert.Empty(t, d.Items, "at the end of the wait")
 		assert.Equal(t, seq, d.Head, "at the end of the wait")
-		assert.LessOrEqual(t, time.Since(began), 5*time.Second, "at the end of the wait")
+		assert.LessOrEqual(t, time.Since(start), 5*time.Second, "at the end of the wait")
 	})
 }
 
@@ -301,9 +301,9 @@ func TestLongPollLooksAgainBeforeItAnswers(t *testing.T) {
 		testwait.Until(t, "the poll to wait", func() bool { return len(n.instances()) == 1 })
 		n.unproven.Store(true)
 		n.noLeader.Store(true)
-		a := <-got
-		assert.Equal(t, 409, a.status, "%s", a.body)
-		assert.Equal(t, "behind", a.object(t)["code"])
+		resp := <-got
+		assert.Equal(t, 409, resp.status, "%s", resp.body)
+		assert.Equal(t, "behind", resp.object(t)["code"])
 	})
 }
 
@@ -319,15 +319,15 @@ func TestFault_G12(t *testing.T) {
 		wg.Go(func() { got <- n.get(cred, fmt.Sprintf("%s?since=%d&wait=60s&instance=i1", pollPath, head)) })
 		wg.Go(func() { kept <- n.get(other, fmt.Sprintf("%s?since=%d&wait=60s&instance=i2", pollPath, head)) })
 		testwait.Until(t, "both to wait", func() bool { return len(n.instances()) == 2 })
-		began := time.Now()
+		start := time.Now()
 		n.must(&command.DeleteGateway{Id: "g1"})
-		a := <-got
-		assert.Equal(t, 401, a.status, "%s", a.body)
-		assert.Contains(t, a.header.Get("WWW-Authenticate"), `error="invalid_token"`)
-		assert.LessOrEqual(t, time.Since(began), 5*time.Second)
+		resp := <-got
+		assert.Equal(t, 401, resp.status, "%s", resp.body)
+		assert.Contains(t, resp.header.Get("WWW-Authenticate"), `error="invalid_token"`)
+		assert.LessOrEqual(t, time.Since(start), 5*time.Second)
 		n.mustRevokeClient("default", "c1")
-		a = <-kept
-		assert.Equal(t, 200, a.status, "another gateway's poll: %s", a.body)
+		resp = <-kept
+		assert.Equal(t, 200, resp.status, "another gateway's poll: %s", resp.body)
 		wg.Wait()
 		assert.Equal(t, 401, n.get(cred, pollPath+"?since=0").status, "the deleted credential")
 	})
@@ -342,19 +342,19 @@ func TestCredentialsAreAskedFor(t *testing.T) {
 		pollPath + "?since=0", "/gateway/v1/events?since=0", "/gateway/v1/revocations/snapshot", "/gateway/v1/jwks",
 		"/gateway/v1/members", "/gateway/v1/key-managers", "/gateway/v1/apis",
 	} {
-		a := n.get(cred, path)
-		assert.Equal(t, 200, a.status, "%s with the credential: %s", path, a.body)
+		resp := n.get(cred, path)
+		assert.Equal(t, 200, resp.status, "%s with the credential: %s", path, resp.body)
 		assert.Equal(t, 200, n.get(adminToken, path).status, "%s with the admin token in --dev", path)
 		for _, token := range []string{"", "wrong-credential"} {
-			a := n.get(token, path)
-			assert.Equal(t, 401, a.status, "%s with %q", path, token)
-			assert.NotEmpty(t, a.header.Get("WWW-Authenticate"), "%s with %q", path, token)
+			resp := n.get(token, path)
+			assert.Equal(t, 401, resp.status, "%s with %q", path, token)
+			assert.NotEmpty(t, resp.header.Get("WWW-Authenticate"), "%s with %q", path, token)
 		}
 		assert.Equal(t, 401, n.get("", path, "Authorization", "Basic dXNlcjpwdw==").status, "%s with Basic", path)
 	}
 	n.lagging.Store(lag)
-	a := n.get(n.mustCreateGateway("g2"), pollPath+"?since=0")
-	assert.Equal(t, 200, a.status, "a credential that this node has not applied yet")
+	resp := n.get(n.mustCreateGateway("g2"), pollPath+"?since=0")
+	assert.Equal(t, 200, resp.status, "a credential that this node has not applied yet")
 	strict := startServer(newTestEnv(t), options{deps: func(d *gatewayapi.Deps) { d.Operators = false }})
 	assert.Equal(t, 401, strict.get(adminToken, pollPath+"?since=0").status, "an admin token outside of --dev")
 }
@@ -377,13 +377,13 @@ func TestTenantsAreKeptApart(t *testing.T) {
 		assert.Equal(t, n.fsm.View().Head(), d.Head, path)
 	}
 	for _, path := range []string{"/gateway/v1/jwks", "/gateway/v1/key-managers", "/gateway/v1/apis"} {
-		a := n.get(cred, path)
-		assert.Equal(t, 200, a.status, "%s: %s", path, a.body)
-		assert.False(t, bytes.Contains(a.body, []byte(`"default"`)), "%s: %s", path, a.body)
+		resp := n.get(cred, path)
+		assert.Equal(t, 200, resp.status, "%s: %s", path, resp.body)
+		assert.False(t, bytes.Contains(resp.body, []byte(`"default"`)), "%s: %s", path, resp.body)
 	}
 	count := 0
-	a := n.get(cred, "/gateway/v1/revocations/snapshot")
-	_, err := wire.DecodeSnapshot(bytes.NewReader(a.body), func(e *wire.Event) error {
+	resp := n.get(cred, "/gateway/v1/revocations/snapshot")
+	_, err := wire.DecodeSnapshot(bytes.NewReader(resp.body), func(e *wire.Event) error {
 		if count++; e.Tenant != "acme" {
 			t.Errorf("the snapshot holds %+v", e)
 		}
@@ -402,10 +402,10 @@ func TestSnapshotIsWhole(t *testing.T) {
 		target := fmt.Sprintf("c%d", i)
 		want[n.mustRevokeClient("default", target)] = target
 	}
-	a := n.get(cred, "/gateway/v1/revocations/snapshot")
-	require.Equal(t, 200, a.status, "%v", a.header)
-	require.Equal(t, wire.TypeSnapshot, a.header.Get("Content-Type"))
-	at, err := wire.DecodeSnapshot(bytes.NewReader(a.body), func(e *wire.Event) error {
+	resp := n.get(cred, "/gateway/v1/revocations/snapshot")
+	require.Equal(t, 200, resp.status, "%v", resp.header)
+	require.Equal(t, wire.TypeSnapshot, resp.header.Get("Content-Type"))
+	at, err := wire.DecodeSnapshot(bytes.NewReader(resp.body), func(e *wire.Event) error {
 		assert.Equal(t, want[e.Seq], e.Target)
 		assert.Equal(t, "client", e.Kind)
 		delete(want, e.Seq)
@@ -430,16 +430,16 @@ func TestSnapshotOfALaggingViewLeavesNothingOut(t *testing.T) {
 	lag := n.fsm.View()
 	n.lagging.Store(lag)
 	n.mustRevokeClient("default", "c1")
-	a := n.get(cred, "/gateway/v1/revocations/snapshot")
+	resp := n.get(cred, "/gateway/v1/revocations/snapshot")
 	var targets []string
-	at, err := wire.DecodeSnapshot(bytes.NewReader(a.body), func(e *wire.Event) error {
+	at, err := wire.DecodeSnapshot(bytes.NewReader(resp.body), func(e *wire.Event) error {
 		targets = append(targets, e.Target)
 		return nil
 	})
 	if err != nil || strings.Join(targets, " ") != "c2 c1" || at.Head != lag.Head()+1 {
 		t.Errorf("%+v holds %v (%v); the view's head is %d", at, targets, err, lag.Head())
 	}
-	got, want := a.header.Get(wire.HeaderClock), fmt.Sprint(n.fsm.View().Clock()/1000)
+	got, want := resp.header.Get(wire.HeaderClock), fmt.Sprint(n.fsm.View().Clock()/1000)
 	assert.Equal(t, want, got)
 }
 
@@ -477,26 +477,26 @@ func TestFloodOfPolls(t *testing.T) {
 		for i, wait := range []string{"30h", "99999999999999999999", "60"} {
 			go func() {
 				for { // the test's own short poll may briefly hold the last slot
-					if a := n.get(cred, fmt.Sprintf("%s?since=%d&wait=%s&instance=i%d", pollPath, head, wait, i)); a.status != 429 {
-						got <- a
+					if resp := n.get(cred, fmt.Sprintf("%s?since=%d&wait=%s&instance=i%d", pollPath, head, wait, i)); resp.status != 429 {
+						got <- resp
 						return
 					}
 				}
 			}()
 		}
 		testwait.Until(t, "one poll too many to be refused", func() bool {
-			a := n.get(cred, fmt.Sprintf("%s?since=%d&wait=1ms", pollPath, head))
-			return a.status == 429 && a.header.Get("Retry-After") != "" && a.object(t)["code"] == "too_many_requests"
+			resp := n.get(cred, fmt.Sprintf("%s?since=%d&wait=1ms", pollPath, head))
+			return resp.status == 429 && resp.header.Get("Retry-After") != "" && resp.object(t)["code"] == "too_many_requests"
 		})
 		for _, wait := range []string{"-1", "-30h", "0", "0s"} {
-			a := n.get(cred, fmt.Sprintf("%s?since=%d&wait=%s", pollPath, head, wait))
-			assert.Equal(t, 200, a.status, "wait=%s: %s", wait, a.body)
+			resp := n.get(cred, fmt.Sprintf("%s?since=%d&wait=%s", pollPath, head, wait))
+			assert.Equal(t, 200, resp.status, "wait=%s: %s", wait, resp.body)
 		}
 		assert.Equal(t, 200, n.get(other, fmt.Sprintf("%s?since=%d&wait=1ms", pollPath, head)).status, "another credential")
 		n.mustRevokeClient("default", "c1")
 		for range 3 {
-			a := <-got
-			assert.Equal(t, 200, a.status, "%s", a.body)
+			resp := <-got
+			assert.Equal(t, 200, resp.status, "%s", resp.body)
 		}
 	})
 }
@@ -518,9 +518,9 @@ func TestManyWaitersShareOneDelta(t *testing.T) {
 		n.mustRevokeClient("default", "c1")
 		first := <-got
 		for range waiters - 1 {
-			a := <-got
-			assert.Equal(t, 200, a.status, "another answer: %s", a.body)
-			assert.True(t, bytes.Equal(a.body, first.body), "another answer: %s", a.body)
+			resp := <-got
+			assert.Equal(t, 200, resp.status, "another answer: %s", resp.body)
+			assert.True(t, bytes.Equal(resp.body, first.body), "another answer: %s", resp.body)
 		}
 	})
 }
@@ -538,9 +538,9 @@ func TestPollThroughARestore(t *testing.T) {
 		go func() { got <- n.get(cred, fmt.Sprintf("%s?since=%d&epoch=1&wait=30s&instance=i1", pollPath, head)) }()
 		testwait.Until(t, "the poll to wait", func() bool { return len(n.instances()) == 1 })
 		n.restore(backup)
-		a := <-got
-		assert.Equal(t, 409, a.status, "%s", a.body)
-		assert.Equal(t, "epoch", a.object(t)["code"])
+		resp := <-got
+		assert.Equal(t, 409, resp.status, "%s", resp.body)
+		assert.Equal(t, "epoch", resp.object(t)["code"])
 	})
 }
 

@@ -79,7 +79,7 @@ type poller struct {
 // group counts the waiting long-poll requests that use the same gateway credential. It lets them all be ended
 // when that credential is revoked.
 type group struct {
-	who     *caller
+	gw      *caller
 	waiting int
 	ended   chan struct{} // closed when the credential is revoked
 }
@@ -218,16 +218,16 @@ type pollSlot struct {
 
 // acquireSlot registers a waiting long-poll. It returns 429 if the caller's credential already has the given
 // maximum number of long-polls open.
-func (p *Pollers) acquireSlot(who *caller, most int) (*pollSlot, error) {
+func (p *Pollers) acquireSlot(gw *caller, limit int) (*pollSlot, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	g := p.held[string(who.credential)]
+	g := p.held[string(gw.credential)]
 	if g == nil {
-		g = &group{who: who, ended: make(chan struct{})}
-		p.held[string(who.credential)] = g
+		g = &group{gw: gw, ended: make(chan struct{})}
+		p.held[string(gw.credential)] = g
 	}
-	if g.waiting >= most {
-		return nil, oauth.Code("too_many_requests").Withf("this credential has %d long-polls open already; one for each gateway process is enough", most).
+	if g.waiting >= limit {
+		return nil, oauth.Code("too_many_requests").Withf("this credential has %d long-polls open already; one for each gateway process is enough", limit).
 			WithStatus(429).WithRetryAfter(1)
 	}
 	g.waiting++
@@ -240,8 +240,8 @@ func (h *pollSlot) release() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.open--
-	if h.group.waiting--; h.group.waiting == 0 && p.held[string(h.group.who.credential)] == h.group {
-		delete(p.held, string(h.group.who.credential))
+	if h.group.waiting--; h.group.waiting == 0 && p.held[string(h.group.gw.credential)] == h.group {
+		delete(p.held, string(h.group.gw.credential))
 	}
 }
 
@@ -286,7 +286,7 @@ func (p *Pollers) endRevokedPolls(v *state.View) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for id, g := range p.held {
-		if _, err := g.who.recheckIn(v); err != nil {
+		if _, err := g.gw.recheckIn(v); err != nil {
 			close(g.ended)
 			delete(p.held, id)
 		}

@@ -29,14 +29,14 @@ const (
 	tagSize      = 8
 )
 
-func positionTag(key *seal.Key, who *caller, epoch, seq uint64, position []byte) [tagSize]byte {
+func positionTag(key *seal.Key, gw *caller, epoch, seq uint64, position []byte) [tagSize]byte {
 	text := binary.BigEndian.AppendUint64(bytes.Clone(position), seq)
 	text = binary.BigEndian.AppendUint64(text, epoch)
-	return seal.ComputeTag(key, "position", append(text, strings.Join(who.tenants, " ")...))
+	return seal.ComputeTag(key, "position", append(text, strings.Join(gw.tenants, " ")...))
 }
 
 // hashAt returns the hash of the position seq for a gateway, or "" if the cluster has none.
-func (a *api) hashAt(v *state.View, spanAt func(uint64) (*state.EventSpan, error), who *caller, seq uint64) (string, error) {
+func (a *api) hashAt(v *state.View, spanAt func(uint64) (*state.EventSpan, error), gw *caller, seq uint64) (string, error) {
 	span, err := spanAt(seq)
 	if span == nil {
 		return "", err
@@ -46,21 +46,21 @@ func (a *api) hashAt(v *state.View, spanAt func(uint64) (*state.EventSpan, error
 		return "", err
 	}
 	position := binary.BigEndian.AppendUint64(span.GetHash(), uint64(span.GetWrittenAt()))
-	tag := positionTag(key, who, v.Epoch(), seq, position)
+	tag := positionTag(key, gw, v.Epoch(), seq, position)
 	return base64.RawURLEncoding.EncodeToString(append(position, tag[:]...)), nil
 }
 
 // openHash returns the poll's position, or nil unless a node has given it to a gateway with these tenants.
-func (a *api) openHash(v *state.View, who *caller, q *pollRequest) (position *command.ReportLostHistory, err error) {
+func (a *api) openHash(v *state.View, gw *caller, q *pollRequest) (position *command.ReportLostHistory, err error) {
 	raw, _ := base64.RawURLEncoding.DecodeString(q.hash)
 	if len(raw) != positionSize+tagSize {
 		return nil, nil
 	}
 	err = a.Shared.ForEachVersion(v, tokens.KeyHash, func(_ uint32, key *seal.Key) bool {
-		tag := positionTag(key, who, cmp.Or(q.epoch, v.Epoch()), q.since, raw[:positionSize])
+		tag := positionTag(key, gw, cmp.Or(q.epoch, v.Epoch()), q.since, raw[:positionSize])
 		if subtle.ConstantTimeCompare(tag[:], raw[positionSize:]) == 1 {
 			position = &command.ReportLostHistory{
-				Gateway: cmp.Or(who.gateway, q.instance), Seq: q.since,
+				Gateway: cmp.Or(gw.gateway, q.instance), Seq: q.since,
 				Hash: raw[:state.SpanHashSize], WrittenAt: int64(binary.BigEndian.Uint64(raw[state.SpanHashSize:])),
 			}
 		}
@@ -70,7 +70,7 @@ func (a *api) openHash(v *state.View, who *caller, q *pollRequest) (position *co
 }
 
 // checkHash refuses a poll whose position is not in the cluster's history. viewForPoll judges the numbers.
-func (a *api) checkHash(ctx context.Context, who *caller, q *pollRequest) error {
+func (a *api) checkHash(ctx context.Context, gw *caller, q *pollRequest) error {
 	if q.hash == "" {
 		return nil
 	}
@@ -84,7 +84,7 @@ func (a *api) checkHash(ctx context.Context, who *caller, q *pollRequest) error 
 	if q.hasEpoch && q.epoch < v.Epoch() {
 		return nil
 	}
-	position, err := a.openHash(v, who, q)
+	position, err := a.openHash(v, gw, q)
 	if err != nil {
 		return err
 	}

@@ -26,7 +26,7 @@ type issuer struct {
 
 // handleJWKS handles GET /gateway/v1/jwks. It returns the issuer and public keys of each tenant that the
 // gateway serves.
-func (a *api) handleJWKS(c *fasthttp.RequestCtx, v *state.View, who *caller) error {
+func (a *api) handleJWKS(c *fasthttp.RequestCtx, v *state.View, gw *caller) error {
 	cluster, _ := v.Cluster()
 	answer := struct {
 		Cluster string   `json:"cluster"`
@@ -36,20 +36,20 @@ func (a *api) handleJWKS(c *fasthttp.RequestCtx, v *state.View, who *caller) err
 		Covers  string   `json:"covers"`
 		Issuers []issuer `json:"issuers"`
 	}{Cluster: cluster.GetId(), Epoch: v.Epoch(), Head: v.Head(), Issuers: []issuer{}}
-	answer.Covers = cmp.Or(strings.Join(who.tenants, " "), wire.AllTenants)
-	if len(who.tenants) == 1 {
-		answer.Tenant = who.tenants[0]
+	answer.Covers = cmp.Or(strings.Join(gw.tenants, " "), wire.AllTenants)
+	if len(gw.tenants) == 1 {
+		answer.Tenant = gw.tenants[0]
 	}
 	for _, t := range v.Tenants() {
-		if !who.servesTenant(t.GetId()) {
+		if !gw.servesTenant(t.GetId()) {
 			continue
 		}
-		of, err := a.tenantIssuer(v, t)
+		iss, err := a.tenantIssuer(v, t)
 		if err != nil {
 			return err
 		}
-		if of != nil {
-			answer.Issuers = append(answer.Issuers, *of)
+		if iss != nil {
+			answer.Issuers = append(answer.Issuers, *iss)
 		}
 	}
 	return httpapi.WriteJSON(c, fasthttp.StatusOK, answer)
@@ -77,13 +77,13 @@ func (a *api) fillKeys(e *state.Event, item *wire.Event) error {
 		return err
 	}
 	t, ok := v.Tenant(e.GetTenant())
-	var of *issuer
+	var iss *issuer
 	if ok {
-		if of, err = a.tenantIssuer(v, t); err != nil {
+		if iss, err = a.tenantIssuer(v, t); err != nil {
 			return err
 		}
 	}
-	if data, fits := wire.EncodeData(of); fits {
+	if data, fits := wire.EncodeData(iss); fits {
 		item.Data = data
 	}
 	return nil

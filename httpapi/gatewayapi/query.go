@@ -22,13 +22,13 @@ type pollRequest struct {
 	hasEpoch  bool
 	hash      string // see wire.ParamHash
 	process
-	enforced string // the kinds of revocation that the gateway asks for and understands
-	kinds    string // sorted and comma-separated; "" selects the endpoint's default
-	also     string // additional kinds; see selectRegistryKinds
-	proto    bool
-	failOpen bool
-	declared bool // the gateway declared its fail mode
-	bound    time.Duration
+	enforced   string // the kinds of revocation that the gateway asks for and understands
+	kinds      string // sorted and comma-separated; "" selects the endpoint's default
+	extraKinds string // additional kinds; see selectRegistryKinds
+	proto      bool
+	failOpen   bool
+	declared   bool // the gateway declared its fail mode
+	bound      time.Duration
 }
 
 // revocationKinds lists the event kinds that are revocations. keysKind is the kind for key changes.
@@ -62,7 +62,7 @@ func parsePollRequest(c *fasthttp.RequestCtx) (*pollRequest, error) {
 	if q.kinds, err = parseKinds(values.Get("kinds")); err != nil {
 		return nil, err
 	}
-	q.also = selectRegistryKinds(values.Get(wire.ParamAlso))
+	q.extraKinds = selectRegistryKinds(values.Get(wire.ParamAlso))
 	q.enforced = enforcedKinds(q.kinds, string(c.Request.Header.Peek(wire.HeaderKinds)))
 	if q.process, err = readProcess(c, values.Get("instance")); err != nil {
 		return nil, err
@@ -121,25 +121,25 @@ func parseKinds(text string) (string, error) {
 		return "", nil
 	}
 	const known = revocationKinds + "," + keysKind + "," + allRegistryKinds
-	var kept []string
-	asked := strings.Split(text, ",")
+	var kinds []string
+	names := strings.Split(text, ",")
 	for _, k := range strings.Split(known, ",") {
-		for i, a := range asked {
+		for i, a := range names {
 			if a == k {
-				kept = append(kept, k)
-				asked[i] = ""
+				kinds = append(kinds, k)
+				names[i] = ""
 			}
 		}
 	}
-	for _, a := range asked {
+	for _, a := range names {
 		if a != "" {
 			return "", badRequest("kinds", "a list of %s, separated by commas", strings.ReplaceAll(known, ",", ", "))
 		}
 	}
-	if len(kept) == 0 {
+	if len(kinds) == 0 {
 		return "", badRequest("kinds", "name at least one kind, or leave it out")
 	}
-	return strings.Join(kept, ","), nil
+	return strings.Join(kinds, ","), nil
 }
 
 // wantsRegistry reports whether a gateway asks for both key manager events and API events. list holds
@@ -195,14 +195,14 @@ func (q *pollRequest) parseFailMode(mode, bound string) error {
 
 // enforcedKinds returns the kinds of revocation that a gateway both asks for and declares to understand.
 // Either list may be empty; see wire.HeaderKinds.
-func enforcedKinds(asked, declared string) string {
-	declared = cmp.Or(strings.ReplaceAll(declared, " ", ""), asked, wire.BasicKinds)
-	if asked == "" && (declared == revocationKinds || declared == wire.BasicKinds) {
+func enforcedKinds(requestedKinds, declared string) string {
+	declared = cmp.Or(strings.ReplaceAll(declared, " ", ""), requestedKinds, wire.BasicKinds)
+	if requestedKinds == "" && (declared == revocationKinds || declared == wire.BasicKinds) {
 		return declared
 	}
 	var kinds []string
 	for kind := range strings.SplitSeq(revocationKinds, ",") {
-		if wire.HasKind(declared, kind) && wire.HasKind(cmp.Or(asked, revocationKinds), kind) {
+		if wire.HasKind(declared, kind) && wire.HasKind(cmp.Or(requestedKinds, revocationKinds), kind) {
 			kinds = append(kinds, kind)
 		}
 	}

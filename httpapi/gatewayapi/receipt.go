@@ -317,11 +317,11 @@ func later(a, b time.Time) time.Time {
 // concerns reports whether the revocation matters to a process, and whether the process understands it. A
 // revocation can reach into other tenants, such as by a shared application or a global key manager.
 func (b *receiptBuilder) concerns(record *state.GatewayInstance) (concerned, understood bool) {
-	who := caller{tenants: record.GetTenants()}
-	concerned = servesTenant(who.tenants, b.revocation.Tenant)
+	gw := caller{tenants: record.GetTenants()}
+	concerned = servesTenant(gw.tenants, b.revocation.Tenant)
 	understood = true
 	for _, e := range b.events {
-		if wire.HasKind(revocationKinds, e.GetKind()) && who.canSeeEvent(b.view, e) {
+		if wire.HasKind(revocationKinds, e.GetKind()) && gw.canSeeEvent(b.view, e) {
 			concerned = true
 			understood = understood && wire.HasKind(record.GetKinds(), e.GetKind())
 		}

@@ -32,12 +32,12 @@ func startFakeGateway(n *testServer, credential, instance string, headers ...str
 	since := n.fsm.View().Head()
 	wg.Go(func() {
 		for ctx.Err() == nil {
-			a, err := p.node.Load().tryGet(ctx, credential, fmt.Sprintf("%s?since=%d&wait=1s&instance=%s", pollPath, since, instance), headers...)
-			if err != nil || a.status != 200 {
+			resp, err := p.node.Load().tryGet(ctx, credential, fmt.Sprintf("%s?since=%d&wait=1s&instance=%s", pollPath, since, instance), headers...)
+			if err != nil || resp.status != 200 {
 				time.Sleep(time.Millisecond) // lets the fake clock move
 				continue
 			}
-			if d, err := wire.ParseJSON(a.body); err == nil {
+			if d, err := wire.ParseJSON(resp.body); err == nil {
 				since = d.Next()
 			}
 		}
@@ -73,11 +73,11 @@ func TestReceiptNamesWhoHasIt(t *testing.T) {
 		startFakeGateway(n, n.mustCreateGateway("g2"), "two", failClosedHeaders(10_000)...)
 		startFakeGateway(n, n.mustCreateGateway("g3", "acme"), "of-acme")
 
-		began := time.Now()
+		start := time.Now()
 		got, complete := waitForReceipt(n, "default", n.mustRevokeClient("default", "c1"), 5*time.Second)
 		require.Len(t, got, 2)
 		require.True(t, complete)
-		require.LessOrEqual(t, time.Since(began), 3*time.Second)
+		require.LessOrEqual(t, time.Since(start), 3*time.Second)
 		for i, want := range []string{"g1", "g2"} {
 			c := got[i]
 			assert.Equal(t, want, c.Gateway)
@@ -97,12 +97,12 @@ func TestReceiptWithoutGatewaysIsCompleteAtOnce(t *testing.T) {
 	faketime.Run(t, func(t *testing.T) {
 		n := startServer(newTestEnv(t), options{})
 		n.get(n.mustCreateGateway("g1"), pollPath+"?since=0") // a single poll without a wait does not count as a gateway
-		began := time.Now()
+		start := time.Now()
 		got, complete := waitForReceipt(n, "default", n.mustRevokeClient("default", "c1"), 5*time.Second)
 		assert.Empty(t, got)
 		require.NotNil(t, got)
 		require.True(t, complete)
-		assert.LessOrEqual(t, time.Since(began), 2*time.Second)
+		assert.LessOrEqual(t, time.Since(start), 2*time.Second)
 	})
 }
 
@@ -131,13 +131,13 @@ func TestSilentGateways(t *testing.T) {
 			}
 			return true
 		})
-		began := time.Now()
+		start := time.Now()
 		got, complete = waitForReceipt(n, "default", n.mustRevokeClient("default", "c2"), 5*time.Second)
 		require.Len(t, got, 1)
 		assert.Equal(t, "g2", got[0].Gateway)
 		assert.False(t, got[0].OK)
 		assert.False(t, complete)
-		assert.LessOrEqual(t, time.Since(began), 3*time.Second)
+		assert.LessOrEqual(t, time.Since(start), 3*time.Second)
 	})
 }
 
@@ -180,8 +180,8 @@ func TestReceiptOverACutLink(t *testing.T) {
 		cred := w.mustCreateGateway("g1")
 		poll := func(since uint64) {
 			t.Helper()
-			a := n3.get(cred, fmt.Sprintf("%s?since=%d&instance=far", pollPath, since), failClosedHeaders(60_000)...)
-			require.Equal(t, 200, a.status, "%s", a.body)
+			resp := n3.get(cred, fmt.Sprintf("%s?since=%d&instance=far", pollPath, since), failClosedHeaders(60_000)...)
+			require.Equal(t, 200, resp.status, "%s", resp.body)
 		}
 		sees := func(n *testServer) bool { return len(n.instances()) == 1 }
 		poll(0)

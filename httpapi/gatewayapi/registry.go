@@ -100,22 +100,22 @@ type keyManager struct {
 
 // handleKeyManagers handles GET /gateway/v1/key-managers. It lists each tenant's built-in key manager, then
 // the external key managers.
-func (a *api) handleKeyManagers(c *fasthttp.RequestCtx, v *state.View, who *caller) error {
+func (a *api) handleKeyManagers(c *fasthttp.RequestCtx, v *state.View, gw *caller) error {
 	cluster, _ := v.Cluster()
 	items, others := []keyManager{}, []keyManager{}
 	for _, t := range v.Tenants() {
-		if !who.servesTenant(t.GetId()) && t.GetId() != state.GlobalTenant {
+		if !gw.servesTenant(t.GetId()) && t.GetId() != state.GlobalTenant {
 			continue
 		}
 		for _, m := range v.KeyManagers(t.GetId()) {
-			isVisible := who.servesTenant(t.GetId()) || m.GetGlobal()
+			isVisible := gw.servesTenant(t.GetId()) || m.GetGlobal()
 			if m.GetTenant() != t.GetId() || m.GetName() == match.Resident || !isVisible {
 				continue
 			}
 			keys, _ := v.KeyManagerKeys(m.GetTenant(), m.GetName())
 			others = append(others, keyManager{keymanagers.PublishedManager(m, keys, a.Claims), m.GetIssuer(), []string{}})
 		}
-		if !who.servesTenant(t.GetId()) {
+		if !gw.servesTenant(t.GetId()) {
 			continue
 		}
 		row, _ := v.KeyManager(t.GetId(), match.Resident)
@@ -133,7 +133,7 @@ const maxAPIs = 1000
 
 // handleAPIs handles GET /gateway/v1/apis, a paginated list of APIs. Gateways that follow the event log do
 // not need it.
-func (a *api) handleAPIs(c *fasthttp.RequestCtx, v *state.View, who *caller) error {
+func (a *api) handleAPIs(c *fasthttp.RequestCtx, v *state.View, gw *caller) error {
 	values, err := httpapi.ParseQuery(c)
 	if err != nil {
 		return err
@@ -146,7 +146,7 @@ func (a *api) handleAPIs(c *fasthttp.RequestCtx, v *state.View, who *caller) err
 	}
 	ids := make([]string, 0, 8)
 	for _, t := range v.Tenants() {
-		if who.servesTenant(t.GetId()) && t.GetId() >= tenant {
+		if gw.servesTenant(t.GetId()) && t.GetId() >= tenant {
 			ids = append(ids, t.GetId())
 		}
 	}

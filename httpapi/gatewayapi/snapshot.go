@@ -20,21 +20,21 @@ const snapshotTimeout = 10 * time.Minute
 
 // handleSnapshot handles GET /gateway/v1/revocations/snapshot. It streams all unexpired revocations that the
 // gateway may see, with the number of the latest event that the snapshot includes.
-func (a *api) handleSnapshot(c *fasthttp.RequestCtx, v *state.View, who *caller) error {
+func (a *api) handleSnapshot(c *fasthttp.RequestCtx, v *state.View, gw *caller) error {
 	values, err := httpapi.ParseQuery(c)
 	if err != nil {
 		return err
 	}
-	also := selectRegistryKinds(values.Get(wire.ParamAlso))
-	if also != "" {
-		c.Response.Header.Set(wire.HeaderAlso, also)
+	extraKinds := selectRegistryKinds(values.Get(wire.ParamAlso))
+	if extraKinds != "" {
+		c.Response.Header.Set(wire.HeaderAlso, extraKinds)
 	}
 	c.SetStatusCode(fasthttp.StatusOK)
 	c.SetContentType(wire.TypeSnapshot)
 	if c.IsHead() {
 		return nil
 	}
-	owner := strings.Join(who.tenants, " ")
+	owner := strings.Join(gw.tenants, " ")
 	if err := a.Pollers.beginSnapshot(owner); err != nil {
 		return err
 	}
@@ -43,7 +43,7 @@ func (a *api) handleSnapshot(c *fasthttp.RequestCtx, v *state.View, who *caller)
 		a.Pollers.endSnapshot(owner)
 		return oauth.TemporarilyUnavailable.With("the state was just replaced, or this node is shutting down; try again").WithRetryAfter(1)
 	}
-	hash, err := a.hashAt(v, log.SpanAt, who, log.Head)
+	hash, err := a.hashAt(v, log.SpanAt, gw, log.Head)
 	if err != nil {
 		log.Close()
 		a.Pollers.endSnapshot(owner)
@@ -54,7 +54,7 @@ func (a *api) handleSnapshot(c *fasthttp.RequestCtx, v *state.View, who *caller)
 	cluster, _ := v.Cluster()
 	a.streamSnapshot(c, owner, func(to io.Writer) error {
 		defer log.Close()
-		return wire.EncodeSnapshot(to, cluster.GetId(), log.Epoch, log.Head, a.snapshotEvents(v, log, who, also))
+		return wire.EncodeSnapshot(to, cluster.GetId(), log.Epoch, log.Head, a.snapshotEvents(v, log, gw, extraKinds))
 	})
 	return nil
 }
@@ -86,21 +86,21 @@ func (s *responseStream) Close() error {
 	return err
 }
 
-// snapshotEvents iterates over the revocation events in log that the gateway `who` may see. The result
-// includes one event with the definition of each key manager, API and API key, if `also` lists its kind.
-func (a *api) snapshotEvents(v *state.View, log *state.Log, who *caller, also string) iter.Seq2[wire.Event, error] {
+// snapshotEvents iterates over the revocation events in log that the gateway gw may see. The result
+// includes one event with the definition of each key manager, API and API key, if extraKinds lists its kind.
+func (a *api) snapshotEvents(v *state.View, log *state.Log, gw *caller, extraKinds string) iter.Seq2[wire.Event, error] {
 	const kinds = "," + revocationKinds + ","
 	return func(yield func(wire.Event, error) bool) {
-		more := true
+		hasMore := true
 		err := log.EachAfter(0, func(e *state.Event) bool {
-			ofRegistry := isRegistryKind(e.GetKind()) && strings.Contains(also, e.GetKind())
-			if !who.canSeeEvent(v, e) || !ofRegistry && !strings.Contains(kinds, ","+e.GetKind()+",") {
+			ofRegistry := isRegistryKind(e.GetKind()) && strings.Contains(extraKinds, e.GetKind())
+			if !gw.canSeeEvent(v, e) || !ofRegistry && !strings.Contains(kinds, ","+e.GetKind()+",") {
 				return true
 			}
 			item := eventOf(e)
 			if ofRegistry {
 				if err := a.fillRegistryEvent(log, e, &item); err != nil {
-					more = false
+					hasMore = false
 					yield(wire.Event{}, err)
 					return false
 				}
@@ -108,10 +108,10 @@ func (a *api) snapshotEvents(v *state.View, log *state.Log, who *caller, also st
 					return true
 				}
 			}
-			more = yield(item, nil)
-			return more
+			hasMore = yield(item, nil)
+			return hasMore
 		})
-		if err != nil && more {
+		if err != nil && hasMore {
 			yield(wire.Event{}, err)
 		}
 	}

@@ -168,14 +168,14 @@ func (j *validatorPair) assertAgreement(t testing.TB, token string) bool {
 // clients.
 func (j *validatorPair) isExpectedMismatch(token string) bool {
 	raw, err := base64.RawURLEncoding.DecodeString(strings.Split(token, ".")[1])
-	var said struct {
+	var claims struct {
 		Client string `json:"client_id"`
 		Exp    int64  `json:"exp"`
 	}
-	if err != nil || json.Unmarshal(raw, &said) != nil {
+	if err != nil || json.Unmarshal(raw, &claims) != nil {
 		return false
 	}
-	return said.Client != "app" || said.Exp <= time.Now().Unix()
+	return claims.Client != "app" || claims.Exp <= time.Now().Unix()
 }
 
 // unusualValues holds edge-case values for claims.

@@ -32,14 +32,14 @@ func passwordAsToken(c *fasthttp.RequestCtx) {
 
 // requestedTenants returns the tenant that a WSO2 request names, every tenant for "ALL", or the default
 // tenant. It omits tenants that the caller may not see, and returns 404 if none is left.
-func (a *api) requestedTenants(c *fasthttp.RequestCtx, v *state.View, who *caller) ([]string, error) {
+func (a *api) requestedTenants(c *fasthttp.RequestCtx, v *state.View, gw *caller) ([]string, error) {
 	domain, err := domainOf(c)
 	if err != nil {
 		return nil, err
 	}
 	var out []string
 	for _, t := range v.Tenants() {
-		if who.servesTenant(t.GetId()) && (domain == "ALL" || t.GetId() == oauth.FromWSO2Domain(domain)) {
+		if gw.servesTenant(t.GetId()) && (domain == "ALL" || t.GetId() == oauth.FromWSO2Domain(domain)) {
 			out = append(out, t.GetId())
 		}
 	}
@@ -52,8 +52,8 @@ func (a *api) requestedTenants(c *fasthttp.RequestCtx, v *state.View, who *calle
 // withWSO2Caller returns a handler that authenticates a WSO2 gateway and then calls serve. serve receives the
 // requested tenants that the gateway may see.
 func (a *api) withWSO2Caller(serve func(c *fasthttp.RequestCtx, v *state.View, tenants []string) error) routeHandler {
-	next := a.withCaller(func(c *fasthttp.RequestCtx, v *state.View, who *caller) error {
-		tenants, err := a.requestedTenants(c, v, who)
+	next := a.withCaller(func(c *fasthttp.RequestCtx, v *state.View, gw *caller) error {
+		tenants, err := a.requestedTenants(c, v, gw)
 		if err != nil {
 			return err
 		}

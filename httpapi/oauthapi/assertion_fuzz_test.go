@@ -45,25 +45,25 @@ func FuzzClientAssertion(f *testing.F) {
 			text = text[:len(text)-4] + strings.Map(func(r rune) rune { return map[bool]rune{true: 'B', false: 'A'}[r == 'A'] }, text[len(text)-4:])
 		}
 		form := "token=x&client_assertion=" + url.QueryEscape(text) + "&client_assertion_type=" + url.QueryEscape("urn:ietf:params:oauth:client-assertion-type:jwt-bearer")
-		a := n.do(t, "POST", oauthapi.RevokePath, form)
-		if a.status != 200 {
-			if a.errorCode() != "invalid_client" && a.errorCode() != "invalid_request" {
-				t.Errorf("%s %s: %d %s", header, payload, a.status, a.text)
+		resp := n.do(t, "POST", oauthapi.RevokePath, form)
+		if resp.status != 200 {
+			if resp.errorCode() != "invalid_client" && resp.errorCode() != "invalid_request" {
+				t.Errorf("%s %s: %d %s", header, payload, resp.status, resp.text)
 			}
 			return
 		}
-		var said map[string]any
-		require.NoError(t, json.Unmarshal([]byte(payload), &said), "%s %s is taken (signed", header, payload)
+		var claims map[string]any
+		require.NoError(t, json.Unmarshal([]byte(payload), &claims), "%s %s is taken (signed", header, payload)
 		require.True(t, signed, "%s %s is taken (signed", header, payload)
-		aud, _ := said["aud"].(string)
-		if list, ok := said["aud"].([]any); ok && len(list) == 1 {
+		aud, _ := claims["aud"].(string)
+		if list, ok := claims["aud"].([]any); ok && len(list) == 1 {
 			aud, _ = list[0].(string)
 		}
-		jti, _ := said["jti"].(string)
-		end, _ := said["exp"].(float64)
+		jti, _ := claims["jti"].(string)
+		end, _ := claims["exp"].(float64)
 		at := float64(n.now().Unix())
-		assert.Equal(t, "signer", said["iss"], "%s is taken", payload)
-		assert.Equal(t, "signer", said["sub"])
+		assert.Equal(t, "signer", claims["iss"], "%s is taken", payload)
+		assert.Equal(t, "signer", claims["sub"])
 		assert.Equal(t, issuer, aud)
 		assert.NotEmpty(t, jti)
 		assert.GreaterOrEqual(t, end, at-120)

@@ -39,12 +39,12 @@ func TestARefusedRequestUsesNoAssertionUp(t *testing.T) {
 	} {
 		once := n.assertionParams(t, keys, "signer", fmt.Sprint("once", i))
 		for range 2 {
-			a := n.do(t, "POST", tt.path, tt.bad+once)
-			assert.Equal(t, 400, a.status, "%s: %s", tt.name, a.text)
-			assert.Equal(t, tt.code, a.errorCode(), "%s: %s", tt.name, a.text)
+			resp := n.do(t, "POST", tt.path, tt.bad+once)
+			assert.Equal(t, 400, resp.status, "%s: %s", tt.name, resp.text)
+			assert.Equal(t, tt.code, resp.errorCode(), "%s: %s", tt.name, resp.text)
 		}
-		a := n.do(t, "POST", tt.path, tt.good+once)
-		assert.Equal(t, 200, a.status, "%s, corrected: %s", tt.name, a.text)
+		resp := n.do(t, "POST", tt.path, tt.good+once)
+		assert.Equal(t, 200, resp.status, "%s, corrected: %s", tt.name, resp.text)
 		for _, at := range []*node{n, second} {
 			at.do(t, "POST", tt.path, tt.good+once).expectStatus(t, 401, "invalid_client")
 			at.do(t, "POST", oauthapi.TokenPath, tokenForm+once).expectStatus(t, 401, "invalid_client")

@@ -33,9 +33,9 @@ func (h *deviceEnv) postBackchannel(pairs ...string) *response {
 
 func (h *deviceEnv) mustStartBackchannel(pairs ...string) string {
 	h.t.Helper()
-	a := h.postBackchannel(pairs...)
-	a.expectStatus(h.t, 200, "")
-	id, _ := a.json["auth_req_id"].(string)
+	resp := h.postBackchannel(pairs...)
+	resp.expectStatus(h.t, 200, "")
+	id, _ := resp.json["auth_req_id"].(string)
 	return id
 }
 
@@ -47,9 +47,9 @@ func (h *deviceEnv) decideBackchannel(allow bool) {
 	require.Len(h.t, waits, 1)
 	_, hash, err := h.svc.Pending.BackchannelOf(h.view(), "default", "u1", waits[0].GetId())
 	require.NoError(h.t, err)
-	who, r := h.currentLogin(), h.svc.Engine.BeginApproval(h.view(), "default", authorize.PageRequests)
-	require.NoError(h.t, h.svc.Engine.AttachBackchannel(h.view(), r, who, waits[0]))
-	err = h.svc.Pending.DecideBackchannel(h.t.Context(), "default", "u1", hash, h.buildAuthorization(r, who, allow))
+	login, r := h.currentLogin(), h.svc.Engine.BeginApproval(h.view(), "default", authorize.PageRequests)
+	require.NoError(h.t, h.svc.Engine.AttachBackchannel(h.view(), r, login, waits[0]))
+	err = h.svc.Pending.DecideBackchannel(h.t.Context(), "default", "u1", hash, h.buildAuthorization(r, login, allow))
 	require.NoError(h.t, err)
 }
 
@@ -64,10 +64,10 @@ func TestBackchannelRequests(t *testing.T) {
 	t.Parallel()
 	h := newDeviceEnv(t)
 	h.must(t, &command.PutUser{User: &state.User{Tenant: "default", Id: "u2", Username: "bob", Key: "bob", Disabled: true}})
-	a := h.postBackchannel("requested_expiry", "120")
-	a.expectStatus(t, 200, "")
-	if a.json["expires_in"] != 120.0 || a.json["interval"] != 5.0 || a.json["auth_req_id"] == nil {
-		t.Errorf("answer %s", a.text)
+	resp := h.postBackchannel("requested_expiry", "120")
+	resp.expectStatus(t, 200, "")
+	if resp.json["expires_in"] != 120.0 || resp.json["interval"] != 5.0 || resp.json["auth_req_id"] == nil {
+		t.Errorf("answer %s", resp.text)
 	}
 	for name, tt := range map[string]struct {
 		pairs  []string
@@ -96,8 +96,8 @@ func TestBackchannelRequests(t *testing.T) {
 		t.Log(name)
 		h.postBackchannel(tt.pairs...).expectStatus(t, tt.status, tt.code)
 	}
-	a = h.postBackchannel("requested_expiry", "1000000")
-	assert.Equal(t, 600.0, a.json["expires_in"], "answer %s", a.text)
+	resp = h.postBackchannel("requested_expiry", "1000000")
+	assert.Equal(t, 600.0, resp.json["expires_in"], "answer %s", resp.text)
 	// CIBA rejects public clients and clients that omit their secret.
 	h.must(t, &command.PutClient{
 		Client: &state.Client{Tenant: "default", Id: "pub", AuthMethod: "none", GrantTypes: []string{cibaGrant}, Scopes: []string{"openid"}},
@@ -118,11 +118,11 @@ func TestABackchannelRequest(t *testing.T) {
 	h.pollBackchannel(h.node, id).expectStatus(t, 400, "authorization_pending")
 	h.pollBackchannel(h.node, id).expectStatus(t, 400, "slow_down")
 	h.decideBackchannel(true)
-	a := h.pollBackchannel(h.node, id)
-	a.expectStatus(t, 200, "")
-	token, _ := a.json["id_token"].(string)
-	if token == "" || a.json["refresh_token"] == nil || a.json["scope"] != "openid read" {
-		t.Fatalf("answer %s", a.text)
+	resp := h.pollBackchannel(h.node, id)
+	resp.expectStatus(t, 200, "")
+	token, _ := resp.json["id_token"].(string)
+	if token == "" || resp.json["refresh_token"] == nil || resp.json["scope"] != "openid read" {
+		t.Fatalf("answer %s", resp.text)
 	}
 	h.pollBackchannel(h.node, id).expectStatus(t, 400, "invalid_grant")
 
@@ -162,10 +162,10 @@ func TestABackchannelRequestIsRedeemedOnce(t *testing.T) {
 	var all sync.WaitGroup
 	for i := range 100 {
 		all.Go(func() {
-			if a := h.pollBackchannel(nodes[i%3], id); a.status == 200 {
+			if resp := h.pollBackchannel(nodes[i%3], id); resp.status == 200 {
 				won.Add(1)
-			} else if a.errorCode() != "invalid_grant" {
-				t.Errorf("%d %s", a.status, a.text)
+			} else if resp.errorCode() != "invalid_grant" {
+				t.Errorf("%d %s", resp.status, resp.text)
 			}
 		})
 	}

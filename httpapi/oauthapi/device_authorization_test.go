@@ -83,10 +83,10 @@ func (h *deviceEnv) mustStartDevice(client string, pairs ...string) (device, use
 	for i := 0; i < len(pairs); i += 2 {
 		form.Set(pairs[i], pairs[i+1])
 	}
-	a := h.do(h.t, "POST", oauthapi.DeviceAuthorizationPath, form.Encode())
-	a.expectStatus(h.t, 200, "")
-	device, _ = a.json["device_code"].(string)
-	user, _ = a.json["user_code"].(string)
+	resp := h.do(h.t, "POST", oauthapi.DeviceAuthorizationPath, form.Encode())
+	resp.expectStatus(h.t, 200, "")
+	device, _ = resp.json["device_code"].(string)
+	user, _ = resp.json["user_code"].(string)
 	return device, user
 }
 
@@ -95,17 +95,17 @@ func (h *deviceEnv) decideDevice(user string, allow bool) {
 	h.t.Helper()
 	code, ok := pending.NormalizeUserCode(user)
 	require.True(h.t, ok, "%q is no code", user)
-	who, r := h.currentLogin(), h.svc.Engine.BeginApproval(h.view(), "default", authorize.PageDevice)
+	login, r := h.currentLogin(), h.svc.Engine.BeginApproval(h.view(), "default", authorize.PageDevice)
 	d, hash, err := h.svc.Pending.DeviceByUserCode(h.t.Context(), "default", code, "u1", "192.0.2.1")
 	require.NoError(h.t, err)
-	require.NoError(h.t, h.svc.Engine.AttachDevice(h.view(), r, who, d, hash))
-	err = h.svc.Pending.DecideDevice(h.t.Context(), "default", hash, h.buildAuthorization(r, who, allow))
+	require.NoError(h.t, h.svc.Engine.AttachDevice(h.view(), r, login, d, hash))
+	err = h.svc.Pending.DecideDevice(h.t.Context(), "default", hash, h.buildAuthorization(r, login, allow))
 	require.NoError(h.t, err)
 }
 
-func (h *deviceEnv) buildAuthorization(r *state.AuthorizationRequest, who authorize.CurrentLogin, allow bool) *state.Authorization {
+func (h *deviceEnv) buildAuthorization(r *state.AuthorizationRequest, login authorize.CurrentLogin, allow bool) *state.Authorization {
 	h.t.Helper()
-	step, err := h.svc.Engine.Next(h.view(), r, who)
+	step, err := h.svc.Engine.Next(h.view(), r, login)
 	require.NoError(h.t, err)
 	require.Equal(h.t, authorize.Page, step)
 	if !allow {
@@ -115,7 +115,7 @@ func (h *deviceEnv) buildAuthorization(r *state.AuthorizationRequest, who author
 	h.must(h.t, &command.PutConsent{Expect: old.GetGeneration(), Consent: &state.Consent{
 		Tenant: "default", User: "u1", ClientId: r.GetClientId(), Scopes: strings.Fields(r.GetScope()),
 	}})
-	a, err := h.svc.Engine.ApproveRequest(h.view(), r, who)
+	a, err := h.svc.Engine.ApproveRequest(h.view(), r, login)
 	require.NoError(h.t, err)
 	return a
 }
@@ -148,20 +148,20 @@ func (h *deviceEnv) countProposals() *atomic.Int64 {
 func TestADeviceAsks(t *testing.T) {
 	t.Parallel()
 	h := newDeviceEnv(t)
-	a := h.do(t, "POST", oauthapi.DeviceAuthorizationPath, "client_id=tv&scope=openid+read")
-	a.expectStatus(t, 200, "")
-	code, _ := a.json["user_code"].(string)
-	assert.Equal(t, issuer+"/device", a.json["verification_uri"], "answer %s", a.text)
-	assert.Equal(t, issuer+"/device?user_code="+code, a.json["verification_uri_complete"])
-	assert.Equal(t, 600.0, a.json["expires_in"])
-	assert.Equal(t, 5.0, a.json["interval"])
+	resp := h.do(t, "POST", oauthapi.DeviceAuthorizationPath, "client_id=tv&scope=openid+read")
+	resp.expectStatus(t, 200, "")
+	code, _ := resp.json["user_code"].(string)
+	assert.Equal(t, issuer+"/device", resp.json["verification_uri"], "answer %s", resp.text)
+	assert.Equal(t, issuer+"/device?user_code="+code, resp.json["verification_uri_complete"])
+	assert.Equal(t, 600.0, resp.json["expires_in"])
+	assert.Equal(t, 5.0, resp.json["interval"])
 	require.Len(t, code, 11)
 	assert.EqualValues(t, '-', code[5])
-	told := h.do(t, "GET", oauthapi.MetadataPath, "").json
-	assert.Equal(t, issuer+oauthapi.DeviceAuthorizationPath, told["device_authorization_endpoint"])
-	assert.Equal(t, issuer+oauthapi.BackchannelPath, told["backchannel_authentication_endpoint"])
-	assert.Equal(t, false, told["backchannel_user_code_parameter_supported"])
-	assert.NotNil(t, told["backchannel_token_delivery_modes_supported"])
+	metadata := h.do(t, "GET", oauthapi.MetadataPath, "").json
+	assert.Equal(t, issuer+oauthapi.DeviceAuthorizationPath, metadata["device_authorization_endpoint"])
+	assert.Equal(t, issuer+oauthapi.BackchannelPath, metadata["backchannel_authentication_endpoint"])
+	assert.Equal(t, false, metadata["backchannel_user_code_parameter_supported"])
+	assert.NotNil(t, metadata["backchannel_token_delivery_modes_supported"])
 	for name, tt := range map[string]struct {
 		form, code string
 		status     int
@@ -193,11 +193,11 @@ func TestADeviceGetsItsTokens(t *testing.T) {
 	h.poll(device).expectStatus(t, 400, "authorization_pending")
 	h.decideDevice(user, true)
 	h.must(t, &command.EndSession{Tenant: "default", Id: "s1"})
-	a := h.poll(device)
-	a.expectStatus(t, 200, "")
-	refresh, _ := a.json["refresh_token"].(string)
-	if a.json["id_token"] == nil || a.json["scope"] != "openid read" || refresh == "" {
-		t.Fatalf("answer %s", a.text)
+	resp := h.poll(device)
+	resp.expectStatus(t, 200, "")
+	refresh, _ := resp.json["refresh_token"].(string)
+	if resp.json["id_token"] == nil || resp.json["scope"] != "openid read" || refresh == "" {
+		t.Fatalf("answer %s", resp.text)
 	}
 	next := h.do(t, "POST", oauthapi.TokenPath, "grant_type=refresh_token&client_id=tv&refresh_token="+refresh)
 	next.expectStatus(t, 200, "")
@@ -226,14 +226,14 @@ func TestADeviceAsksForDetails(t *testing.T) {
 	const payment = `[{"type":"payment","amount":5}]`
 	device, user := h.mustStartDevice("till", "authorization_details", payment, "resource", "https://api.example")
 	h.decideDevice(user, true)
-	more := h.do(t, "POST", oauthapi.TokenPath, url.Values{
+	extra := h.do(t, "POST", oauthapi.TokenPath, url.Values{
 		"grant_type": {deviceGrant}, "client_id": {"till"}, "device_code": {device}, "authorization_details": {`[{"type":"payment","amount":6}]`},
 	}.Encode())
-	more.expectStatus(t, 400, "invalid_authorization_details")
-	a := h.pollAt(h.node, "till", device)
-	a.expectStatus(t, 200, "")
-	assert.Contains(t, a.text, `"authorization_details":`+payment)
-	token, _ := a.json["access_token"].(string)
+	extra.expectStatus(t, 400, "invalid_authorization_details")
+	resp := h.pollAt(h.node, "till", device)
+	resp.expectStatus(t, 200, "")
+	assert.Contains(t, resp.text, `"authorization_details":`+payment)
+	token, _ := resp.json["access_token"].(string)
 	parsed, err := verify.Parse(token)
 	require.NoError(t, err)
 	require.Len(t, parsed.Claims.Audience, 1)
@@ -336,14 +336,14 @@ func TestPollsAtTwoNodes(t *testing.T) {
 	var all sync.WaitGroup
 	for i := range 100 {
 		all.Go(func() {
-			a := h.pollAt([]*node{h.node, second, third}[i%3], "tv", device)
+			resp := h.pollAt([]*node{h.node, second, third}[i%3], "tv", device)
 			switch {
-			case a.status == 200:
+			case resp.status == 200:
 				won.Add(1)
-			case a.errorCode() == "invalid_grant":
+			case resp.errorCode() == "invalid_grant":
 				lost.Add(1)
 			default:
-				t.Errorf("%d %s", a.status, a.text)
+				t.Errorf("%d %s", resp.status, resp.text)
 			}
 		})
 	}
@@ -433,8 +433,8 @@ func TestACodeIsNothingElse(t *testing.T) {
 		h.do(t, "POST", oauthapi.TokenPath, form).expectStatus(t, 400, "invalid_grant")
 	}
 	h.do(t, "GET", oauthapi.UserinfoPath, "", "Authorization", "Bearer "+device).expectStatus(t, 401, "invalid_token")
-	if a := h.do(t, "POST", oauthapi.RevokePath, "client_id=all&token="+device); a.status != 200 && a.errorCode() != "unsupported_token_type" {
-		t.Errorf("revocation of a device code: %d %s", a.status, a.text)
+	if resp := h.do(t, "POST", oauthapi.RevokePath, "client_id=all&token="+device); resp.status != 200 && resp.errorCode() != "unsupported_token_type" {
+		t.Errorf("revocation of a device code: %d %s", resp.status, resp.text)
 	}
 	h.pollAt(h.node, "all", device).expectStatus(t, 200, "")
 }
@@ -494,11 +494,11 @@ func TestWhoAllowsIsSignedIn(t *testing.T) {
 	h := newDeviceEnv(t)
 	device, user := h.mustStartDevice("tv")
 	code, _ := pending.NormalizeUserCode(user)
-	who, r := h.currentLogin(), h.svc.Engine.BeginApproval(h.view(), "default", authorize.PageDevice)
+	login, r := h.currentLogin(), h.svc.Engine.BeginApproval(h.view(), "default", authorize.PageDevice)
 	d, hash, err := h.svc.Pending.DeviceByUserCode(t.Context(), "default", code, "u1", "192.0.2.1")
 	require.NoError(t, err)
-	require.NoError(t, h.svc.Engine.AttachDevice(h.view(), r, who, d, hash))
-	a := h.buildAuthorization(r, who, true)
+	require.NoError(t, h.svc.Engine.AttachDevice(h.view(), r, login, d, hash))
+	a := h.buildAuthorization(r, login, true)
 	h.must(t, &command.EndSession{Tenant: "default", Id: "s1"})
 	err = h.svc.Pending.DecideDevice(t.Context(), "default", hash, a)
 	assert.Error(t, err, "a session that has ended allowed a device")
@@ -528,9 +528,9 @@ func TestADeviceCodeOfAKey(t *testing.T) {
 	h.decideDevice(user, true)
 	h.poll(device).expectStatus(t, 400, "invalid_dpop_proof")
 	h.pollAt(h.node, "tv", device, "DPoP", h.newProof(t, thief, nil)).expectStatus(t, 400, "invalid_dpop_proof")
-	a := h.pollAt(h.node, "tv", device, "DPoP", h.newProof(t, key, nil))
-	a.expectStatus(t, 200, "")
-	assert.Equal(t, "DPoP", a.json["token_type"], "answer %s", a.text)
+	resp := h.pollAt(h.node, "tv", device, "DPoP", h.newProof(t, key, nil))
+	resp.expectStatus(t, 200, "")
+	assert.Equal(t, "DPoP", resp.json["token_type"], "answer %s", resp.text)
 }
 
 // TestUserCodesAreNotGuessed checks the limits on lookups per user, and on wrong codes per address and
@@ -547,7 +547,7 @@ func TestUserCodesAreNotGuessed(t *testing.T) {
 	}
 	h.node.must(t, &command.PutTenant{Tenant: &state.Tenant{Id: "acme"}})
 	assert.Equal(t, pending.ErrUnknown, look("acme", "u1", "192.0.2.1", right), "a code of another tenant")
-	var found, refused atomic.Int64
+	var found, refusals atomic.Int64
 	var all sync.WaitGroup
 	for range 40 {
 		all.Go(func() {
@@ -555,7 +555,7 @@ func TestUserCodesAreNotGuessed(t *testing.T) {
 			case pending.ErrUnknown:
 				found.Add(1)
 			case pending.ErrTooMany:
-				refused.Add(1)
+				refusals.Add(1)
 			default:
 				t.Error(err)
 			}
@@ -563,7 +563,7 @@ func TestUserCodesAreNotGuessed(t *testing.T) {
 	}
 	all.Wait()
 	assert.LessOrEqual(t, found.Load(), int64(10))
-	assert.EqualValues(t, 40, found.Load()+refused.Load())
+	assert.EqualValues(t, 40, found.Load()+refusals.Load())
 	err := look("default", "mallory", "192.0.2.2", right)
 	assert.Equal(t, pending.ErrTooMany, err, "the right code after too many wrong ones")
 	h.decideDevice(right, true) // nobody else is locked out

@@ -46,10 +46,10 @@ func TestBoundTokens(t *testing.T) {
 	t.Parallel()
 	forEachTokenFormat(t, func(t *testing.T, n *node, id, secret string) {
 		key := testproof.New(t)
-		a := n.requestDPoPToken(t, secret, n.newProof(t, key, nil))
-		a.expectStatus(t, 200, "")
-		token, _ := a.json["access_token"].(string)
-		require.Equal(t, "DPoP", a.json["token_type"], "answer %s", a.text)
+		resp := n.requestDPoPToken(t, secret, n.newProof(t, key, nil))
+		resp.expectStatus(t, 200, "")
+		token, _ := resp.json["access_token"].(string)
+		require.Equal(t, "DPoP", resp.json["token_type"], "answer %s", resp.text)
 		require.NotEmpty(t, token)
 		if strings.Count(token, ".") == 2 {
 			parsed, err := verify.Parse(token)
@@ -123,22 +123,22 @@ func TestTokenEndpointHoldsProofs(t *testing.T) {
 // TestProofsOverNodes checks that a proof cannot be replayed at another node's token endpoint.
 func TestProofsOverNodes(t *testing.T) {
 	t.Parallel()
-	one := start(t)
-	two := serve(t, one.testEnv)
-	secret := one.createClient(t, orders)
+	n1 := start(t)
+	two := serve(t, n1.testEnv)
+	secret := n1.createClient(t, orders)
 	key := testproof.New(t)
-	proof := one.newProof(t, key, nil)
+	proof := n1.newProof(t, key, nil)
 	two.requestDPoPToken(t, secret, proof).expectStatus(t, 200, "")
-	one.requestDPoPToken(t, secret, proof).expectStatus(t, 400, "invalid_dpop_proof")
+	n1.requestDPoPToken(t, secret, proof).expectStatus(t, 400, "invalid_dpop_proof")
 	two.requestDPoPToken(t, secret, proof).expectStatus(t, 400, "invalid_dpop_proof")
-	one.advanceClock(time.Minute)
-	one.requestDPoPToken(t, secret, proof).expectStatus(t, 400, "invalid_dpop_proof")
+	n1.advanceClock(time.Minute)
+	n1.requestDPoPToken(t, secret, proof).expectStatus(t, 400, "invalid_dpop_proof")
 
 	proof = two.newProof(t, key, nil)
-	one.registerNode(two.id, nil) // that node is gone
-	a := one.requestDPoPToken(t, secret, proof)
-	a.expectStatus(t, 400, "use_dpop_nonce")
-	one.requestDPoPToken(t, secret, one.newProof(t, key, map[string]any{"nonce": a.header.Get("DPoP-Nonce")})).expectStatus(t, 200, "")
+	n1.registerNode(two.id, nil) // that node is gone
+	resp := n1.requestDPoPToken(t, secret, proof)
+	resp.expectStatus(t, 400, "use_dpop_nonce")
+	n1.requestDPoPToken(t, secret, n1.newProof(t, key, map[string]any{"nonce": resp.header.Get("DPoP-Nonce")})).expectStatus(t, 200, "")
 }
 
 func TestClientsWithBoundTokensGetNoOthers(t *testing.T) {
@@ -168,17 +168,17 @@ func TestCodesAndRefreshTokensKeepToTheirKey(t *testing.T) {
 	code := codeForm + p.newCode("openid read", "", key.Thumbprint)
 	post(code, "").expectStatus(t, 400, "invalid_dpop_proof")                        // proof dropped at redemption
 	post(code, p.newProof(t, other, nil)).expectStatus(t, 400, "invalid_dpop_proof") // another key than dpop_jkt
-	a := post(code, p.newProof(t, key, nil))                                         // neither try used the code up
-	a.expectStatus(t, 200, "")
-	require.Equal(t, "DPoP", a.json["token_type"], "answer %s", a.text)
+	resp := post(code, p.newProof(t, key, nil))                                      // neither try used the code up
+	resp.expectStatus(t, 200, "")
+	require.Equal(t, "DPoP", resp.json["token_type"], "answer %s", resp.text)
 	require.False(t, t.Failed())
-	refresh := "grant_type=refresh_token&refresh_token=" + a.json["refresh_token"].(string)
+	refresh := "grant_type=refresh_token&refresh_token=" + resp.json["refresh_token"].(string)
 	post(refresh, "").expectStatus(t, 400, "invalid_grant")                        // a public client's refresh with none
 	post(refresh, p.newProof(t, other, nil)).expectStatus(t, 400, "invalid_grant") // with another key
 	post(refresh, p.newProof(t, key, nil)).expectStatus(t, 200, "")
 
 	t.Run("userinfo", func(t *testing.T) {
-		token := a.json["access_token"].(string)
+		token := resp.json["access_token"].(string)
 		proof := func(by *testproof.Key, change map[string]any) string {
 			c := testproof.WithChanges(testproof.NewClaims("GET", userinfoURL, p.now().Unix()),
 				map[string]any{"nonce": p.nonce(t), "ath": testproof.Hash(token)})
@@ -233,9 +233,9 @@ func TestProofNotUsedUpByARefusedGrant(t *testing.T) {
 	n := start(t)
 	secret := n.createClient(t, orders)
 	for range 3 {
-		a := n.do(t, "POST", oauthapi.TokenPath, tokenForm+"&scope=admin", "Authorization",
+		resp := n.do(t, "POST", oauthapi.TokenPath, tokenForm+"&scope=admin", "Authorization",
 			basicAuth("orders", secret), "DPoP", n.newProof(t, testproof.New(t), nil))
-		a.expectStatus(t, 400, "invalid_scope")
+		resp.expectStatus(t, 400, "invalid_scope")
 	}
 	assert.Zero(t, n.svc.DPoP.CacheSize())
 }

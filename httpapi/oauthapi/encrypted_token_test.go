@@ -54,18 +54,18 @@ func TestEncryptedAccessTokens(t *testing.T) {
 	})
 	require.NoError(t, err)
 	auth := basicAuth("web", p.secret)
-	for name, more := range map[string]string{"no resource: the one that can read it": "", "its resource": "&resource=" + url.QueryEscape(resource)} {
-		token := p.token(t, "web", p.secret, more)
+	for name, extra := range map[string]string{"no resource: the one that can read it": "", "its resource": "&resource=" + url.QueryEscape(resource)} {
+		token := p.token(t, "web", p.secret, extra)
 		require.Equal(t, 4, strings.Count(token, "."), "%s: no JWE: %s", name, token)
 		inner, cty := mustDecrypt(t, token, key)
-		said, typ := p.mustVerify(inner, "ES256")
+		claims, typ := p.mustVerify(inner, "ES256")
 		assert.Equal(t, "JWT", cty, name)
 		assert.Equal(t, "at+jwt", typ, name)
-		assert.Equal(t, "web", said["client_id"], name)
-		assert.Contains(t, []any{resource, "api"}, said["aud"], name)
-		a := p.introspect(t, "api", secret, inner)
-		assert.Equal(t, true, a.json["active"], "%s: the token inside is %s", name, a.text)
-		assert.Equal(t, "web", a.json["client_id"], name)
+		assert.Equal(t, "web", claims["client_id"], name)
+		assert.Contains(t, []any{resource, "api"}, claims["aud"], name)
+		resp := p.introspect(t, "api", secret, inner)
+		assert.Equal(t, true, resp.json["active"], "%s: the token inside is %s", name, resp.text)
+		assert.Equal(t, "web", resp.json["client_id"], name)
 		got := p.introspect(t, "api", secret, token)
 		assert.Equal(t, "invalid_request", got.errorCode(), "%s: %s", name, got.text)
 		assert.Equal(t, 400, got.status, "%s: %s", name, got.text)
@@ -76,13 +76,13 @@ func TestEncryptedAccessTokens(t *testing.T) {
 	// A user's token, with claims that the client must not read.
 	token := p.mustGetAccessToken("read", "")
 	inner, _ := mustDecrypt(t, token, key)
-	said, _ := p.mustVerify(inner, "ES256")
-	assert.Equal(t, "sales", said["department"])
-	assert.Equal(t, "u1", said["sub"])
+	claims, _ := p.mustVerify(inner, "ES256")
+	assert.Equal(t, "sales", claims["department"])
+	assert.Equal(t, "u1", claims["sub"])
 	assertEncrypted(t, token)
-	a := p.userinfo(token)
-	assert.Equal(t, 401, a.status, "userinfo: %s", a.text)
-	assert.Equal(t, "invalid_token", a.errorCode(), "userinfo")
+	resp := p.userinfo(token)
+	assert.Equal(t, 401, resp.status, "userinfo: %s", resp.text)
+	assert.Equal(t, "invalid_token", resp.errorCode(), "userinfo")
 	// No token is issued unencrypted, or encrypted so that no recipient can read it.
 	p.do(t, "POST", oauthapi.TokenPath, "grant_type=client_credentials&resource="+url.QueryEscape("https://other.example"),
 		"Authorization", auth).expectStatus(t, 400, "invalid_target")
@@ -164,11 +164,11 @@ func TestEncryptionIsForWhoHasAKey(t *testing.T) {
 			clients.Registration{AccessTokenEncryptedAlg: "ECDH-ES", AccessTokenEncryptedFor: "api", AccessTokenFormat: "opaque"}},
 	} {
 		_, err := n.svc.Clients.Create(t.Context(), n.view(), "default", &tt.r)
-		var refused *validation.FieldError
+		var fieldErr *validation.FieldError
 		if tt.field == "" {
 			assert.NoError(t, err, tt.name)
-		} else if assert.ErrorAs(t, err, &refused, tt.name) {
-			assert.Equal(t, tt.field, refused.Field, tt.name)
+		} else if assert.ErrorAs(t, err, &fieldErr, tt.name) {
+			assert.Equal(t, tt.field, fieldErr.Field, tt.name)
 		}
 	}
 }

@@ -80,13 +80,13 @@ func TestGuessesAreLimited(t *testing.T) {
 		n.introspect(t, "orders", secret, guess).wantInactive(t)
 	}
 	for _, guess := range guesses {
-		a := n.introspect(t, "orders", secret, guess)
-		assert.Equal(t, 429, a.status, "%v %s", a.header, a.text)
-		assert.Equal(t, "slow_down", a.errorCode())
-		assert.Equal(t, "60", a.header.Get("Retry-After"))
+		resp := n.introspect(t, "orders", secret, guess)
+		assert.Equal(t, 429, resp.status, "%v %s", resp.header, resp.text)
+		assert.Equal(t, "slow_down", resp.errorCode())
+		assert.Equal(t, "60", resp.header.Get("Retry-After"))
 	}
-	a := n.introspect(t, "orders", secret, jwt)
-	assert.Equal(t, true, a.json["active"], "its own token: %d %s", a.status, a.text)
+	resp := n.introspect(t, "orders", secret, jwt)
+	assert.Equal(t, true, resp.json["active"], "its own token: %d %s", resp.status, resp.text)
 	n.introspect(t, "orders", secret, row).wantInactive(t) // a real token of another client
 	n.introspect(t, "opaque", other, "x").wantInactive(t)
 	// gateways only forward the tokens they receive
@@ -117,10 +117,10 @@ func TestAFloodOfPushedRequests(t *testing.T) {
 	for range 3 {
 		push("one").expectStatus(t, 201, "")
 	}
-	a := push("one")
-	assert.Equal(t, 429, a.status, "%v %s", a.header, a.text)
-	assert.Equal(t, "slow_down", a.errorCode())
-	assert.Equal(t, "60", a.header.Get("Retry-After"))
+	resp := push("one")
+	assert.Equal(t, 429, resp.status, "%v %s", resp.header, resp.text)
+	assert.Equal(t, "slow_down", resp.errorCode())
+	assert.Equal(t, "60", resp.header.Get("Retry-After"))
 	push("two").expectStatus(t, 201, "")
 	n.advanceClock(time.Minute)
 	push("one").expectStatus(t, 201, "")

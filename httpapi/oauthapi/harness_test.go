@@ -114,16 +114,16 @@ type response struct {
 	json   map[string]any
 }
 
-func (a *response) errorCode() string { s, _ := a.json["error"].(string); return s }
+func (resp *response) errorCode() string { s, _ := resp.json["error"].(string); return s }
 
 // expectStatus checks status and error code ("": none).
-func (a *response) expectStatus(t *testing.T, status int, code string) {
+func (resp *response) expectStatus(t *testing.T, status int, code string) {
 	t.Helper()
-	assert.Equal(t, status, a.status, a.text)
-	assert.Equal(t, code, a.errorCode())
+	assert.Equal(t, status, resp.status, resp.text)
+	assert.Equal(t, code, resp.errorCode())
 	// on errors too
-	assert.Equal(t, "no-store", a.header.Get("Cache-Control"))
-	assert.Empty(t, a.header.Get("Access-Control-Allow-Origin"), "another origin may read the answer")
+	assert.Equal(t, "no-store", resp.header.Get("Cache-Control"))
+	assert.Empty(t, resp.header.Get("Access-Control-Allow-Origin"), "another origin may read the answer")
 }
 
 func (n *node) do(t testing.TB, method, path, body string, header ...string) *response {
@@ -133,13 +133,13 @@ func (n *node) do(t testing.TB, method, path, body string, header ...string) *re
 	}
 	got, err := testnode.Send(context.Background(), n.http, method, "http://sts.example"+path, body, header...)
 	require.NoError(t, err)
-	a := &response{status: got.Status, header: got.Header, text: string(got.Body)}
-	if strings.HasPrefix(a.text, "{") {
-		if err := json.Unmarshal(got.Body, &a.json); err != nil {
-			t.Fatalf("answer %s: %v", a.text, err)
+	resp := &response{status: got.Status, header: got.Header, text: string(got.Body)}
+	if strings.HasPrefix(resp.text, "{") {
+		if err := json.Unmarshal(got.Body, &resp.json); err != nil {
+			t.Fatalf("answer %s: %v", resp.text, err)
 		}
 	}
-	return a
+	return resp
 }
 
 func basicAuth(id, secret string) string {
@@ -158,12 +158,12 @@ func (n *node) createTenantClient(t testing.TB, tenant string, r clients.Registr
 	return c.Secret()
 }
 
-// token gets a token by client_secret_basic; more is added to the form.
-func (n *node) token(t testing.TB, id, secret, more string) string {
+// token gets a token by client_secret_basic; extra is added to the form.
+func (n *node) token(t testing.TB, id, secret, extra string) string {
 	t.Helper()
-	a := n.do(t, "POST", oauthapi.TokenPath, "grant_type=client_credentials"+more, "Authorization", basicAuth(id, secret))
-	token, _ := a.json["access_token"].(string)
-	require.Equal(t, 200, a.status, "token: %s", a.text)
+	resp := n.do(t, "POST", oauthapi.TokenPath, "grant_type=client_credentials"+extra, "Authorization", basicAuth(id, secret))
+	token, _ := resp.json["access_token"].(string)
+	require.Equal(t, 200, resp.status, "token: %s", resp.text)
 	require.NotEmpty(t, token, "token")
 	return token
 }

@@ -16,11 +16,11 @@ import (
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
-func (a *response) wantInactive(t *testing.T) {
+func (resp *response) wantInactive(t *testing.T) {
 	t.Helper()
-	a.expectStatus(t, 200, "")
+	resp.expectStatus(t, 200, "")
 	// byte-equal, whatever the reason
-	assert.Equal(t, `{"active":false}`, a.text)
+	assert.Equal(t, `{"active":false}`, resp.text)
 }
 
 // forEachTokenFormat registers a client of each token format and runs test with it.
@@ -41,10 +41,10 @@ func TestIntrospection(t *testing.T) {
 	t.Parallel()
 	forEachTokenFormat(t, func(t *testing.T, n *node, id, secret string) {
 		token := n.token(t, id, secret, "&audience=orders-api")
-		a := n.introspect(t, id, secret, token)
-		a.expectStatus(t, 200, "")
-		assert.Subset(t, a.json, map[string]any{"active": true, "sub": "orders", "scope": "read write"})
-		assert.Nil(t, a.json["ev"])
+		resp := n.introspect(t, id, secret, token)
+		resp.expectStatus(t, 200, "")
+		assert.Subset(t, resp.json, map[string]any{"active": true, "sub": "orders", "scope": "read write"})
+		assert.Nil(t, resp.json["ev"])
 		api := n.createClient(t, clients.Registration{ClientID: "orders-api"})
 		got := n.introspect(t, "orders-api", api, token)
 		assert.Equal(t, true, got.json["active"], "the API it is for: %s", got.text)
@@ -57,10 +57,10 @@ func TestIntrospection(t *testing.T) {
 		if gw.json["active"] != true || gw.json["ev"] == nil || gw.json["gid"] == nil {
 			t.Errorf("a gateway: %s", gw.text)
 		}
-		for _, bad := range []string{
+		for _, input := range []string{
 			"x", token + "x", token[:len(token)-1], " " + token, strings.ToUpper(token), "kr1_" + strings.Repeat("A", 59),
 		} {
-			n.introspect(t, id, secret, bad).wantInactive(t)
+			n.introspect(t, id, secret, input).wantInactive(t)
 		}
 	})
 }
@@ -99,9 +99,9 @@ func TestIntrospectionRefusals(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			a := n.do(t, tt.method, tt.path, tt.body, tt.header...)
-			a.expectStatus(t, tt.status, tt.code)
-			challenge := a.header.Get("WWW-Authenticate")
+			resp := n.do(t, tt.method, tt.path, tt.body, tt.header...)
+			resp.expectStatus(t, tt.status, tt.code)
+			challenge := resp.header.Get("WWW-Authenticate")
 			basic, bearer := strings.HasPrefix(challenge, `Basic realm="keyraft"`), strings.Contains(challenge, `Bearer realm="keyraft"`)
 			asks := tt.path == oauthapi.IntrospectPath // by either way, but for a bearer token that is refused
 			if tt.status == 401 {
@@ -128,9 +128,9 @@ func TestRevocation(t *testing.T) {
 		assert.Equal(t, true, n.introspect(t, id, secret, token).json["active"], "a stranger's try took the token back")
 		second := serve(t, n.testEnv)
 		n.lagging.Store(n.view()) // what Local views see from now on
-		a := revoke(id, secret, token)
-		a.expectStatus(t, 200, "")
-		assert.Empty(t, a.text)
+		resp := revoke(id, secret, token)
+		resp.expectStatus(t, 200, "")
+		assert.Empty(t, resp.text)
 		second.introspect(t, id, secret, token).wantInactive(t)
 		assert.Equal(t, true, n.introspect(t, id, secret, other).json["active"], "another token of the client went along")
 		for _, again := range []string{token, "unknown", "a.b.c", "kr1_x", strings.Repeat("a", 20_000)} {
@@ -168,8 +168,8 @@ func TestRevocationOfRefreshTokens(t *testing.T) {
 		assert.Equal(t, true, p.introspect(t, "web", p.secret, second.json["access_token"].(string)).json["active"],
 			"a stranger's or a forged token ended the grant")
 		revoke(auth, shown).expectStatus(t, 200, "")
-		for _, a := range []*response{first, second} {
-			p.introspect(t, "web", p.secret, a.json["access_token"].(string)).wantInactive(t)
+		for _, resp := range []*response{first, second} {
+			p.introspect(t, "web", p.secret, resp.json["access_token"].(string)).wantInactive(t)
 		}
 		refresh(last).expectStatus(t, 400, "invalid_grant")
 		revoke(auth, shown).expectStatus(t, 200, "") // once more
@@ -235,10 +235,10 @@ func TestDiscoveryOfATenant(t *testing.T) {
 	n.lagging.Store(n.view())
 	addTenant(t, n, "acme")
 	for _, path := range []string{"/t/acme" + oauthapi.MetadataPath, oauthapi.MetadataPath + "/t/acme", "/t/acme" + oauthapi.OpenIDPath} {
-		a := n.do(t, "GET", path, "")
-		assert.Equal(t, 200, a.status, "%s: %s", path, a.text)
-		assert.Equal(t, issuer+"/t/acme", a.json["issuer"], path)
-		assert.Equal(t, issuer+"/t/acme/oauth2/jwks", a.json["jwks_uri"], path)
+		resp := n.do(t, "GET", path, "")
+		assert.Equal(t, 200, resp.status, "%s: %s", path, resp.text)
+		assert.Equal(t, issuer+"/t/acme", resp.json["issuer"], path)
+		assert.Equal(t, issuer+"/t/acme/oauth2/jwks", resp.json["jwks_uri"], path)
 	}
 	// Tenant-wide requirements appear only in that tenant's metadata.
 	demands := []string{"require_pushed_authorization_requests", "require_signed_request_object"}
@@ -249,10 +249,10 @@ func TestDiscoveryOfATenant(t *testing.T) {
 	})
 	n.lagging.Store(nil)
 	for path, want := range map[string]bool{"/t/acme" + oauthapi.MetadataPath: true, oauthapi.MetadataPath: false} {
-		a := n.do(t, "GET", path, "")
+		resp := n.do(t, "GET", path, "")
 		for _, name := range demands {
-			if got, there := a.json[name].(bool); !there || got != want {
-				t.Errorf("%s: %s is %v, want %v", path, name, a.json[name], want)
+			if got, ok := resp.json[name].(bool); !ok || got != want {
+				t.Errorf("%s: %s is %v, want %v", path, name, resp.json[name], want)
 			}
 		}
 	}

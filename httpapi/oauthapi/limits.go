@@ -36,18 +36,18 @@ type rateLimiter struct {
 	now       func() time.Time
 }
 
-func newRateLimiter(most, otherwise int, now func() time.Time) *rateLimiter {
-	if most == 0 {
-		most = otherwise
+func newRateLimiter(limit, otherwise int, now func() time.Time) *rateLimiter {
+	if limit == 0 {
+		limit = otherwise
 	}
-	return &rateLimiter{perMinute: most, window: window.Window{Duration: time.Minute}, now: now}
+	return &rateLimiter{perMinute: limit, window: window.Window{Duration: time.Minute}, now: now}
 }
 
 // countRequest counts one request against a per-minute limit and returns a 429 error above the limit.
-// Requests are counted per caller ID (`whose`) and IP address, which may be "". `what` describes the counted
+// Requests are counted per caller ID (owner) and IP address, which may be "". `what` describes the counted
 // requests in the error message.
-func (l *rateLimiter) countRequest(whose, address, what string) error {
-	if l.window.Add(l.now(), whose, address) <= l.perMinute {
+func (l *rateLimiter) countRequest(owner, address, what string) error {
+	if l.window.Add(l.now(), owner, address) <= l.perMinute {
 		return nil
 	}
 	return oauth.SlowDown.Withf("more than %d %s within a minute; wait before you send more", l.perMinute, what).

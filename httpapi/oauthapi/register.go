@@ -51,9 +51,9 @@ func registrationRoutes(r *clients.Registry, keys *tokens.SigningKeys, view stat
 	own := (&register{r, keys, view, standardDialect()}).routes()
 	dcr := (&register{r, keys, view, wso2DCR()}).routes()
 	old := &register{r, keys, view, wso2Registration()}
-	made := old.routes()[0]
-	made.Serve = requireWSO2(old.createByAdmin(users))
-	return append(append(own, dcr...), made)
+	createRoute := old.routes()[0]
+	createRoute.Serve = requireWSO2(old.createByAdmin(users))
+	return append(append(own, dcr...), createRoute)
 }
 
 // routes returns the registration routes. The route that creates a client comes first.
@@ -83,11 +83,11 @@ func (h *register) create(c *fasthttp.RequestCtx, v *state.View) error {
 	if err != nil {
 		return err
 	}
-	made, err := h.registry.Register(httpapi.Context(c), v, httpapi.TenantID(c), token, members)
+	client, err := h.registry.Register(httpapi.Context(c), v, httpapi.TenantID(c), token, members)
 	if err != nil {
 		return registrationError(err)
 	}
-	return h.writeResponse(c, v, fasthttp.StatusCreated, made)
+	return h.writeResponse(c, v, fasthttp.StatusCreated, client)
 }
 
 func (h *register) read(c *fasthttp.RequestCtx, v *state.View) error {

@@ -42,9 +42,9 @@ type dynamicClient struct{ id, secret, token, path string }
 
 func (n *node) mustRegister(t testing.TB, token, body string) dynamicClient {
 	t.Helper()
-	a := n.sendMetadata(t, "POST", oauthapi.RegisterPath, token, body)
-	require.Equal(t, 201, a.status, "register: %s", a.text)
-	text := func(name string) string { s, _ := a.json[name].(string); return s }
+	resp := n.sendMetadata(t, "POST", oauthapi.RegisterPath, token, body)
+	require.Equal(t, 201, resp.status, "register: %s", resp.text)
+	text := func(name string) string { s, _ := resp.json[name].(string); return s }
 	return dynamicClient{
 		text("client_id"), text("client_secret"), text("registration_access_token"), strings.TrimPrefix(text("registration_client_uri"), issuer),
 	}
@@ -56,16 +56,16 @@ func TestAClientRegistersItself(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	token := n.mustCreateInitialToken(t, "default", 2)
-	a := n.sendMetadata(t, "POST", oauthapi.RegisterPath, token, `{"redirect_uris":["https://app.example/cb"],"client_name":"App","scope":"openid email","unknown":{"a":1},"contacts":["a@app.example"]}`)
-	a.expectStatus(t, 201, "")
+	resp := n.sendMetadata(t, "POST", oauthapi.RegisterPath, token, `{"redirect_uris":["https://app.example/cb"],"client_name":"App","scope":"openid email","unknown":{"a":1},"contacts":["a@app.example"]}`)
+	resp.expectStatus(t, 201, "")
 	for name, want := range map[string]any{
 		"client_name": "App", "scope": "openid email", "token_endpoint_auth_method": "client_secret_basic", "client_secret_expires_at": 0.0,
-		"self_registered": true, "unknown": nil, "registration_client_uri": issuer + oauthapi.RegisterPath + "/" + a.json["client_id"].(string),
+		"self_registered": true, "unknown": nil, "registration_client_uri": issuer + oauthapi.RegisterPath + "/" + resp.json["client_id"].(string),
 	} {
-		assert.Equal(t, want, a.json[name], name)
+		assert.Equal(t, want, resp.json[name], name)
 	}
-	if list, _ := a.json["grant_types"].([]any); len(list) != 1 || list[0] != "authorization_code" {
-		t.Errorf("grant_types is %v", a.json["grant_types"])
+	if list, _ := resp.json["grant_types"].([]any); len(list) != 1 || list[0] != "authorization_code" {
+		t.Errorf("grant_types is %v", resp.json["grant_types"])
 	}
 	c := n.mustRegister(t, token, webApp)
 	if c.secret == "" || c.token == "" || c.path != oauthapi.RegisterPath+"/"+c.id {
@@ -104,24 +104,24 @@ func TestManyAtOnce(t *testing.T) {
 	n := start(t)
 	nodes := []*node{n, serve(t, n.testEnv), serve(t, n.testEnv)}
 	token := n.mustCreateInitialToken(t, "default", 3)
-	var made, refused atomic.Int64
+	var creations, refusals atomic.Int64
 	var all sync.WaitGroup
 	for i := range 20 {
 		at := nodes[i%3]
 		all.Go(func() {
-			switch a := at.sendMetadata(t, "POST", oauthapi.RegisterPath, token, webApp); a.status {
+			switch resp := at.sendMetadata(t, "POST", oauthapi.RegisterPath, token, webApp); resp.status {
 			case 201:
-				made.Add(1)
+				creations.Add(1)
 			case 401:
-				refused.Add(1)
+				refusals.Add(1)
 			default:
-				t.Errorf("%d %s", a.status, a.text)
+				t.Errorf("%d %s", resp.status, resp.text)
 			}
 		})
 	}
 	all.Wait()
-	assert.EqualValues(t, 3, made.Load())
-	assert.EqualValues(t, 17, refused.Load())
+	assert.EqualValues(t, 3, creations.Load())
+	assert.EqualValues(t, 17, refusals.Load())
 	assert.Len(t, n.view().ListClients("default", "", 100), 3)
 }
 
@@ -169,9 +169,9 @@ func TestMetadataThatIsRefused(t *testing.T) {
 		"a name that turns":           {`{` + cb + `,"client_name":"x\u202ey"}`, "invalid_client_metadata"},
 		"another's sector":            {`{` + cb + `,"subject_type":"pairwise","sector_identifier_uri":"https://other.example/s"}`, "invalid_client_metadata"},
 	} {
-		a := n.sendMetadata(t, "POST", oauthapi.RegisterPath, token, tt.body)
-		assert.Equal(t, 400, a.status, "%s: %s", name, a.text)
-		assert.Equal(t, tt.code, a.errorCode(), "%s: %s", name, a.text)
+		resp := n.sendMetadata(t, "POST", oauthapi.RegisterPath, token, tt.body)
+		assert.Equal(t, 400, resp.status, "%s: %s", name, resp.text)
+		assert.Equal(t, tt.code, resp.errorCode(), "%s: %s", name, resp.text)
 	}
 	n.mustRegister(t, token, `{`+cb+`,"scope":"openid orders"}`) // which the policy names
 }
@@ -200,16 +200,16 @@ func TestWhatTheOperatorSaysIsNotForTheClient(t *testing.T) {
 		assert.True(t, row.GetSelfRegistered())
 	}
 	check()
-	a := n.sendMetadata(t, "PUT", c.path, c.token,
+	resp := n.sendMetadata(t, "PUT", c.path, c.token,
 		`{"client_id":"`+c.id+`","redirect_uris":["https://app.example/cb"]`+strings.Replace(grab, `"client_secret":"x",`, "", 1)+`}`)
-	a.expectStatus(t, 200, "")
+	resp.expectStatus(t, 200, "")
 	check()
 	// The operator's settings survive the client's own update.
 	_, err := n.svc.Clients.Update(context.Background(), n.view(), "default", c.id, &clients.Registration{
 		RedirectURIs: []string{"https://app.example/cb"}, Scope: "openid extra", Resources: []string{"https://api.example"}, SkipConsent: true,
 	}, 0)
 	require.NoError(t, err)
-	token, _ := a.json["registration_access_token"].(string)
+	token, _ := resp.json["registration_access_token"].(string)
 	n.sendMetadata(t, "PUT", c.path, token, `{"client_id":"`+c.id+`","redirect_uris":["https://app.example/cb2"],"scope":"openid extra"}`).expectStatus(t, 200, "")
 	row, _ := n.view().Client("default", c.id)
 	assert.True(t, row.GetSkipConsent())
@@ -228,8 +228,8 @@ func TestTheClientManagesItself(t *testing.T) {
 	if got.json["client_id"] != c.id || got.json["registration_access_token"] != c.token || got.json["client_secret"] != nil {
 		t.Errorf("%s", got.text)
 	}
-	put := func(more string) string {
-		return `{"client_id":"` + c.id + `","redirect_uris":["https://app.example/new"]` + more + `}`
+	put := func(extra string) string {
+		return `{"client_id":"` + c.id + `","redirect_uris":["https://app.example/new"]` + extra + `}`
 	}
 	for name, tt := range map[string]struct{ token, path, body string }{
 		"another client's token":   {other.token, c.path, put("")},
@@ -238,9 +238,9 @@ func TestTheClientManagesItself(t *testing.T) {
 		"a client that is unknown": {c.token, oauthapi.RegisterPath + "/nobody", put("")},
 	} {
 		for _, method := range []string{"GET", "PUT", "DELETE"} {
-			a := n.sendMetadata(t, method, tt.path, tt.token, map[bool]string{true: tt.body}[method == "PUT"])
-			assert.Equal(t, 401, a.status, "%s: %s %s", name, method, a.text)
-			assert.Equal(t, "invalid_token", a.errorCode(), "%s: %s", name, method)
+			resp := n.sendMetadata(t, method, tt.path, tt.token, map[bool]string{true: tt.body}[method == "PUT"])
+			assert.Equal(t, 401, resp.status, "%s: %s %s", name, method, resp.text)
+			assert.Equal(t, "invalid_token", resp.errorCode(), "%s: %s", name, method)
 		}
 	}
 	for name, body := range map[string]string{
@@ -249,9 +249,9 @@ func TestTheClientManagesItself(t *testing.T) {
 		"a time":       put(`,"client_id_issued_at":1`),
 		"a bad policy": put(`,"scope":"admin"`),
 	} {
-		a := n.sendMetadata(t, "PUT", c.path, c.token, body)
-		assert.Equal(t, 400, a.status, "%s: %s", name, a.text)
-		assert.Equal(t, "invalid_client_metadata", a.errorCode(), name)
+		resp := n.sendMetadata(t, "PUT", c.path, c.token, body)
+		assert.Equal(t, 400, resp.status, "%s: %s", name, resp.text)
+		assert.Equal(t, "invalid_client_metadata", resp.errorCode(), name)
 	}
 	changed := n.sendMetadata(t, "PUT", c.path, c.token, put(`,"client_secret":"`+c.secret+`"`))
 	changed.expectStatus(t, 200, "")
@@ -266,8 +266,8 @@ func TestTheClientManagesItself(t *testing.T) {
 	n.sendMetadata(t, "GET", c.path, next, "").expectStatus(t, 200, "") // independent of the client secret
 	n.sendMetadata(t, "PUT", c.path, next, put(`,"client_secret":"`+c.secret+`"`)).expectStatus(t, 400, "invalid_client_metadata")
 	before := n.view().Head()
-	a := n.sendMetadata(t, "DELETE", c.path, next, "")
-	assert.Equal(t, 204, a.status, "delete: %s", a.text)
+	resp := n.sendMetadata(t, "DELETE", c.path, next, "")
+	assert.Equal(t, 204, resp.status, "delete: %s", resp.text)
 	assert.Equal(t, before+1, n.view().Head(), "the client's tokens were not revoked")
 	n.sendMetadata(t, "GET", c.path, next, "").expectStatus(t, 401, "invalid_token")
 	n.sendMetadata(t, "DELETE", c.path, next, "").expectStatus(t, 401, "invalid_token")
@@ -298,32 +298,32 @@ func TestTheListIsLookedAtAgain(t *testing.T) {
 	n := start(t)
 	const at = "https://sector.example/list"
 	n.published.Store(at, []byte(`["https://a.example/cb","https://b.example/cb"]`))
-	body := func(more string) string {
-		return `{` + more + `"redirect_uris":["https://a.example/cb","https://b.example/cb"],"subject_type":"pairwise","sector_identifier_uri":"` + at + `"}`
+	body := func(extra string) string {
+		return `{` + extra + `"redirect_uris":["https://a.example/cb","https://b.example/cb"],"subject_type":"pairwise","sector_identifier_uri":"` + at + `"}`
 	}
 	c := n.mustRegister(t, n.mustCreateInitialToken(t, "default", 1), body(""))
 	id := `"client_id":"` + c.id + `",`
 	put := func(body string) *response {
 		t.Helper()
-		a := n.sendMetadata(t, "PUT", c.path, c.token, body)
-		if next, ok := a.json["registration_access_token"].(string); ok {
+		resp := n.sendMetadata(t, "PUT", c.path, c.token, body)
+		if next, ok := resp.json["registration_access_token"].(string); ok {
 			c.token = next
 		}
-		return a
+		return resp
 	}
 	for name, list := range map[string]string{
 		"one is missing": `["https://a.example/cb"]`, "prefixes": `["https://a.example/","https://b.example/"]`, "no list": `{"a":1}`, "no JSON": `<html>`,
 	} {
 		n.published.Store(at, []byte(list))
-		a := put(strings.Replace(body(id), `/list"`, `/list?2"`, 1))
+		resp := put(strings.Replace(body(id), `/list"`, `/list?2"`, 1))
 		n.published.Store(at+"?2", []byte(list))
 		b := put(strings.Replace(body(id), `/list"`, `/list?2"`, 1))
-		assert.Equal(t, "invalid_client_metadata", a.errorCode(), "%s: %s %s", name, a.text, b.text)
-		assert.Equal(t, 400, b.status, "%s: %s %s", name, a.text, b.text)
+		assert.Equal(t, "invalid_client_metadata", resp.errorCode(), "%s: %s %s", name, resp.text, b.text)
+		assert.Equal(t, 400, b.status, "%s: %s %s", name, resp.text, b.text)
 		assert.Equal(t, "invalid_client_metadata", b.errorCode(), name)
-		a = put(strings.Replace(body(id), "b.example/cb", "b.example/other", 1))
-		assert.Equal(t, 400, a.status, "%s, another redirect URI: %s", name, a.text)
-		assert.Equal(t, "invalid_client_metadata", a.errorCode(), "%s, another redirect URI", name)
+		resp = put(strings.Replace(body(id), "b.example/cb", "b.example/other", 1))
+		assert.Equal(t, 400, resp.status, "%s, another redirect URI: %s", name, resp.text)
+		assert.Equal(t, "invalid_client_metadata", resp.errorCode(), "%s, another redirect URI", name)
 	}
 	put(body(id)).expectStatus(t, 200, "") // nothing of it has changed
 	n.published.Store(at, []byte(`["https://a.example/cb","https://b.example/other"]`))
@@ -336,9 +336,9 @@ func TestTheListIsLookedAtAgain(t *testing.T) {
 func TestAVeryLargeBody(t *testing.T) {
 	t.Parallel()
 	n := start(t)
-	a := n.sendMetadata(t, "POST", oauthapi.RegisterPath, n.mustCreateInitialToken(t, "default", 1),
+	resp := n.sendMetadata(t, "POST", oauthapi.RegisterPath, n.mustCreateInitialToken(t, "default", 1),
 		`{"client_name":"`+strings.Repeat("x", 1<<20)+`"}`)
-	assert.Equal(t, 413, a.status, a.text)
+	assert.Equal(t, 413, resp.status, resp.text)
 	assert.Empty(t, n.view().ListClients("default", "", 1), "a client was made")
 }
 
@@ -350,9 +350,9 @@ func TestATenantIsFull(t *testing.T) {
 		Registration: &state.RegistrationPolicy{MaxClients: 1}}}})
 	token := n.mustCreateInitialToken(t, "default", 2)
 	c := n.mustRegister(t, token, webApp)
-	a := n.sendMetadata(t, "POST", oauthapi.RegisterPath, token, webApp)
-	assert.Equal(t, 429, a.status, "%v %s", a.header, a.text)
-	assert.NotEmpty(t, a.header.Get("Retry-After"))
+	resp := n.sendMetadata(t, "POST", oauthapi.RegisterPath, token, webApp)
+	assert.Equal(t, 429, resp.status, "%v %s", resp.header, resp.text)
+	assert.NotEmpty(t, resp.header.Get("Retry-After"))
 	n.sendMetadata(t, "DELETE", c.path, c.token, "")
 	n.mustRegister(t, token, webApp)
 }
@@ -375,9 +375,9 @@ func TestAnAddressIsFull(t *testing.T) {
 		400, "invalid_redirect_uri")
 	n.sendMetadata(t, "POST", oauthapi.RegisterPath, "", `{}`).expectStatus(t, 400, "invalid_client_metadata")
 	for _, shown := range []string{token, ""} {
-		a := n.sendMetadata(t, "POST", oauthapi.RegisterPath, shown, webApp)
-		assert.Equal(t, 429, a.status, "%v %s", a.header, a.text)
-		assert.NotEmpty(t, a.header.Get("Retry-After"))
+		resp := n.sendMetadata(t, "POST", oauthapi.RegisterPath, shown, webApp)
+		assert.Equal(t, 429, resp.status, "%v %s", resp.header, resp.text)
+		assert.NotEmpty(t, resp.header.Get("Retry-After"))
 		assert.Len(t, n.view().ListClients("default", "", 100), 2)
 	}
 	n.sendMetadata(t, "GET", c.path, c.token, "").expectStatus(t, 200, "") // registered clients are unaffected

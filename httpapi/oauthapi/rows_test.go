@@ -28,24 +28,24 @@ func TestAClientsOwnTokenIsNoUsers(t *testing.T) {
 	for _, scope := range []string{
 		"", "&scope=", "&scope=read", "&scope=openid", "&scope=openid+offline_access+read", "&scope=" + strings.Repeat("read+", 200) + "read",
 	} {
-		a := ask(scope)
-		if a.status != 200 {
-			assert.Equal(t, "invalid_scope", a.errorCode(), "scope %.60s", scope)
+		resp := ask(scope)
+		if resp.status != 200 {
+			assert.Equal(t, "invalid_scope", resp.errorCode(), "scope %.60s", scope)
 		}
-		assert.Nil(t, a.json["refresh_token"], "scope %.60s", scope)
-		assert.Nil(t, a.json["id_token"], "scope %.60s", scope)
-		given, _ := a.json["scope"].(string)
-		assert.NotContains(t, given, "openid", "%.60s", scope)
-		assert.NotContains(t, given, "offline", "%.60s", scope)
-		assert.LessOrEqual(t, strings.Count(given, "read"), 1, "%.60s", scope)
+		assert.Nil(t, resp.json["refresh_token"], "scope %.60s", scope)
+		assert.Nil(t, resp.json["id_token"], "scope %.60s", scope)
+		grantedScope, _ := resp.json["scope"].(string)
+		assert.NotContains(t, grantedScope, "openid", "%.60s", scope)
+		assert.NotContains(t, grantedScope, "offline", "%.60s", scope)
+		assert.LessOrEqual(t, strings.Count(grantedScope, "read"), 1, "%.60s", scope)
 	}
-	for _, bad := range []string{
+	for _, input := range []string{
 		"*", "read++read", "+read", "read+", "re%22ad", "re%5Cad", "read%2A", "READ", "read,openid", "r%C3%A9ad", ".*", "(a%2B)%2B%24",
 	} {
-		ask("&scope="+bad).expectStatus(t, 400, "invalid_scope")
+		ask("&scope="+input).expectStatus(t, 400, "invalid_scope")
 	}
-	for _, bad := range []string{"re%00ad", "re%0Aad", "re%0D%0Aad", "re%7Fad"} {
-		ask("&scope="+bad).expectStatus(t, 400, "invalid_request")
+	for _, input := range []string{"re%00ad", "re%0Aad", "re%0D%0Aad", "re%7Fad"} {
+		ask("&scope="+input).expectStatus(t, 400, "invalid_request")
 	}
 	assert.Equal(t, 413, ask("&scope="+strings.Repeat("a", 1<<20)).status, "1 MiB of scope")
 }
@@ -61,12 +61,12 @@ func TestProofsOfPushedRequests(t *testing.T) {
 		RedirectURIs: []string{"https://app.example/cb"}, ResponseTypes: []string{"code"},
 	})
 	serial := 0
-	push := func(assertion, more, proof string) *response {
+	push := func(assertion, extra, proof string) *response {
 		if assertion == "" {
 			serial++
 			assertion = n.assertionParams(t, keys, "pushes", fmt.Sprint("par", serial))
 		}
-		return n.do(t, "POST", oauthapi.PARPath, "response_type=code&scope=openid&redirect_uri=https%3A%2F%2Fapp.example%2Fcb"+more+assertion, "DPoP", proof)
+		return n.do(t, "POST", oauthapi.PARPath, "response_type=code&scope=openid&redirect_uri=https%3A%2F%2Fapp.example%2Fcb"+extra+assertion, "DPoP", proof)
 	}
 	proof := func(by *testproof.Key, change map[string]any) string {
 		return n.newProof(t, by, testproof.WithChanges(map[string]any{"htu": issuer + oauthapi.PARPath}, change))
@@ -75,13 +75,13 @@ func TestProofsOfPushedRequests(t *testing.T) {
 	push("", "&dpop_jkt="+key.Thumbprint, proof(key, nil)).expectStatus(t, 201, "")
 	push("", "&dpop_jkt="+key.Thumbprint, proof(other, nil)).expectStatus(t, 400, "invalid_dpop_proof")
 	push("", "&dpop_jkt=short", "").expectStatus(t, 400, "invalid_request")
-	for name, bad := range map[string]string{
+	for name, input := range map[string]string{
 		"for the token endpoint": n.newProof(t, key, nil), "of another method": proof(key,
 			map[string]any{"htm": "GET"}), "of an hour ago": proof(key, map[string]any{"iat": n.now().Unix() - 3600}), "no JWT": "x",
 	} {
-		a := push("", "", bad)
-		assert.Equal(t, 400, a.status, "a proof %s: %s", name, a.text)
-		assert.Equal(t, "invalid_dpop_proof", a.errorCode(), "a proof %s", name)
+		resp := push("", "", input)
+		assert.Equal(t, 400, resp.status, "a proof %s: %s", name, resp.text)
+		assert.Equal(t, "invalid_dpop_proof", resp.errorCode(), "a proof %s", name)
 	}
 	used := proof(key, nil)
 	push("", "", used).expectStatus(t, 201, "")

@@ -33,9 +33,9 @@ func statementClaims(change map[string]any) map[string]any {
 	}, change)
 }
 
-func statementBody(t testing.TB, statement string, more map[string]any) string {
+func statementBody(t testing.TB, statement string, extra map[string]any) string {
 	t.Helper()
-	body, err := json.Marshal(testproof.WithChanges(map[string]any{"software_statement": statement}, more))
+	body, err := json.Marshal(testproof.WithChanges(map[string]any{"software_statement": statement}, extra))
 	require.NoError(t, err)
 	return string(body)
 }
@@ -87,9 +87,9 @@ func TestSoftwareStatements(t *testing.T) {
 		"very long":          {sign(nil, map[string]any{"x": string(make([]byte, 3000))}), "invalid_software_statement"},
 		"no JWT":             {"a.b.c", "invalid_software_statement"},
 	} {
-		a := n.sendMetadata(t, "POST", oauthapi.RegisterPath, token, statementBody(t, tt.statement, nil))
-		assert.Equal(t, 400, a.status, "%s: %s", name, a.text)
-		assert.Equal(t, tt.code, a.errorCode(), "%s: %s", name, a.text)
+		resp := n.sendMetadata(t, "POST", oauthapi.RegisterPath, token, statementBody(t, tt.statement, nil))
+		assert.Equal(t, 400, resp.status, "%s: %s", name, resp.text)
+		assert.Equal(t, tt.code, resp.errorCode(), "%s: %s", name, resp.text)
 	}
 	n.sendMetadata(t, "POST", oauthapi.RegisterPath, token, `{"redirect_uris":["https://app.example/cb"],"software_statement":7}`).expectStatus(t, 400, "invalid_software_statement")
 	assert.Empty(t, n.view().ListClients("default", "", 100))
@@ -99,9 +99,9 @@ func TestSoftwareStatements(t *testing.T) {
 		"of the other issuer": other.Sign(t, map[string]any{"alg": "ES256"},
 			statementClaims(map[string]any{"iss": "https://other.example", "software_id": "any"})),
 	} {
-		a := n.sendMetadata(t, "POST", oauthapi.RegisterPath, token, statementBody(t, statement, nil))
-		assert.Equal(t, 201, a.status, "%s: %s", name, a.text)
-		assert.Equal(t, statement, a.json["software_statement"], name)
+		resp := n.sendMetadata(t, "POST", oauthapi.RegisterPath, token, statementBody(t, statement, nil))
+		assert.Equal(t, 201, resp.status, "%s: %s", name, resp.text)
+		assert.Equal(t, statement, resp.json["software_statement"], name)
 	}
 }
 
@@ -126,10 +126,10 @@ func TestStatementsMeetConditions(t *testing.T) {
 		"an access token":      {map[string]any{"org_id": "acme", "token_use": "access"}, 400, "invalid_software_statement"},
 		"one that is meant":    {map[string]any{"org_id": "globex"}, 201, ""},
 	} {
-		a := n.sendMetadata(t, "POST", oauthapi.RegisterPath, token,
+		resp := n.sendMetadata(t, "POST", oauthapi.RegisterPath, token,
 			statementBody(t, key.Sign(t, map[string]any{"alg": "ES256", "kid": "k"}, statementClaims(tt.change)), nil))
-		assert.Equal(t, tt.status, a.status, "%s: %s", name, a.text)
-		assert.Equal(t, tt.code, a.errorCode(), "%s: %s", name, a.text)
+		assert.Equal(t, tt.status, resp.status, "%s: %s", name, resp.text)
+		assert.Equal(t, tt.code, resp.errorCode(), "%s: %s", name, resp.text)
 	}
 }
 
@@ -150,44 +150,44 @@ func TestWhatAStatementSaysWins(t *testing.T) {
 	first := sign(map[string]any{
 		"exp": n.now().Unix() + 60, "jwks": json.RawMessage(another.JWKS(t, "c")), "skip_consent": true, "introspection": "any",
 	})
-	a := n.sendMetadata(t, "POST", oauthapi.RegisterPath, token, statementBody(t, first, map[string]any{
+	resp := n.sendMetadata(t, "POST", oauthapi.RegisterPath, token, statementBody(t, first, map[string]any{
 		"client_name": "As Asked", "redirect_uris": []string{"https://evil.example/cb"},
 		"contacts": []string{"a@app.example"}, "jwks_uri": "https://evil.example/jwks",
 		"token_endpoint_auth_method": "private_key_jwt", "software_id": "s9",
 	}))
-	a.expectStatus(t, 201, "")
-	holds := func(a *response, statement, name string) {
+	resp.expectStatus(t, 201, "")
+	holds := func(resp *response, statement, name string) {
 		t.Helper()
-		uris, _ := a.json["redirect_uris"].([]any)
-		assert.Equal(t, statement, a.json["software_statement"], a.text)
-		assert.Equal(t, name, a.json["client_name"])
+		uris, _ := resp.json["redirect_uris"].([]any)
+		assert.Equal(t, statement, resp.json["software_statement"], resp.text)
+		assert.Equal(t, name, resp.json["client_name"])
 		require.Len(t, uris, 1)
 		assert.Equal(t, "https://stated.example/cb", uris[0])
-		assert.Equal(t, "s1", a.json["software_id"])
+		assert.Equal(t, "s1", resp.json["software_id"])
 	}
-	holds(a, first, "As Stated")
-	id := a.json["client_id"].(string)
+	holds(resp, first, "As Stated")
+	id := resp.json["client_id"].(string)
 	row, _ := n.view().Client("default", id)
 	assert.Empty(t, row.GetJwksUri())
 	require.NotEmpty(t, row.GetJwks())
 	assert.False(t, row.GetSkipConsent())
 	assert.False(t, row.GetIntrospectAny())
 	assert.Len(t, row.GetContacts(), 1)
-	path, own := oauthapi.RegisterPath+"/"+id, a.json["registration_access_token"].(string)
+	path, own := oauthapi.RegisterPath+"/"+id, resp.json["registration_access_token"].(string)
 	holds(n.sendMetadata(t, "GET", path, own, ""), first, "As Stated")
 	n.advanceClock(time.Hour) // the statement has expired, but its values remain
-	put := func(more map[string]any) *response {
+	put := func(extra map[string]any) *response {
 		t.Helper()
 		body, err := json.Marshal(testproof.WithChanges(map[string]any{
 			"client_id": id, "client_name": "Mine", "redirect_uris": []string{"https://evil.example/cb"},
 			"token_endpoint_auth_method": "private_key_jwt",
-		}, more))
+		}, extra))
 		require.NoError(t, err)
-		a := n.sendMetadata(t, "PUT", path, own, string(body))
-		if next, ok := a.json["registration_access_token"].(string); ok {
+		resp := n.sendMetadata(t, "PUT", path, own, string(body))
+		if next, ok := resp.json["registration_access_token"].(string); ok {
 			own = next
 		}
-		return a
+		return resp
 	}
 	holds(put(nil), first, "As Stated")
 	put(map[string]any{"software_statement": first}).expectStatus(t, 400, "invalid_software_statement")
@@ -207,10 +207,10 @@ func TestKeysOfAnIssuerThatAreFetched(t *testing.T) {
 		Open: true, StatementIssuers: []*state.StatementIssuer{{Issuer: directory, JwksUri: uri, Alg: "PS256"}},
 	})
 	statement := key.Sign(t, map[string]any{"alg": "PS256", "kid": "k"}, statementClaims(nil))
-	a := n.sendMetadata(t, "POST", oauthapi.RegisterPath, "", statementBody(t, statement, nil))
-	assert.Equal(t, 503, a.status, "%v %s", a.header, a.text)
-	assert.Equal(t, "temporarily_unavailable", a.errorCode())
-	assert.NotEmpty(t, a.header.Get("Retry-After"))
+	resp := n.sendMetadata(t, "POST", oauthapi.RegisterPath, "", statementBody(t, statement, nil))
+	assert.Equal(t, 503, resp.status, "%v %s", resp.header, resp.text)
+	assert.Equal(t, "temporarily_unavailable", resp.errorCode())
+	assert.NotEmpty(t, resp.header.Get("Retry-After"))
 	n.published.Store(uri, key.JWKSWithoutAlg(t, "k"))
 	n.advanceClock(time.Minute)
 	n.sendMetadata(t, "POST", oauthapi.RegisterPath, "", statementBody(t, statement, nil)).expectStatus(t, 201, "")

@@ -50,10 +50,10 @@ func TestTiming(t *testing.T) {
 	rand.Shuffle(len(order), func(i, j int) { order[i], order[j] = order[j], order[i] })
 	for k, i := range order {
 		c := &classes[i]
-		began := time.Now()
+		startTime := time.Now()
 		got, err := testnode.Send(context.Background(), n.http, "POST", "http://sts.example"+oauthapi.TokenPath, tokenForm,
 			"Content-Type", "application/x-www-form-urlencoded", "Authorization", c.authorization)
-		took := time.Since(began)
+		took := time.Since(startTime)
 		if err != nil || got.Status != 401 {
 			t.Fatalf("%s: %d, %v", c.name, got.Status, err)
 		}

@@ -52,10 +52,10 @@ func TestTokensOfACertificate(t *testing.T) {
 	require.Equal(t, "Bearer", a.json["token_type"], "answer %s", a.text)
 	require.False(t, t.Failed())
 	token, refresh := a.json["access_token"].(string), "grant_type=refresh_token&refresh_token="+a.json["refresh_token"].(string)
-	told := p.do(t, "POST", oauthapi.IntrospectPath, "token="+token, "Authorization", "Bearer "+gatewayKey)
-	cnf, _ := told.json["cnf"].(map[string]any)
-	assert.Equal(t, x5t, cnf["x5t#S256"], "introspection: %s", told.text)
-	assert.Equal(t, "Bearer", told.json["token_type"], "introspection")
+	resp := p.do(t, "POST", oauthapi.IntrospectPath, "token="+token, "Authorization", "Bearer "+gatewayKey)
+	cnf, _ := resp.json["cnf"].(map[string]any)
+	assert.Equal(t, x5t, cnf["x5t#S256"], "introspection: %s", resp.text)
+	assert.Equal(t, "Bearer", resp.json["token_type"], "introspection")
 	userinfo := func(header ...string) *response {
 		return p.do(t, "GET", oauthapi.UserinfoPath, "", append(header, "Authorization", "Bearer "+token)...)
 	}
@@ -76,9 +76,9 @@ func TestACertificateBindsNothingByItself(t *testing.T) {
 		c.Proxies, c.ClientCerts = httpapi.Proxies{netip.MustParsePrefix("0.0.0.0/0")}, &httpapi.ClientCerts{Header: "Client-Cert"}
 	})
 	_, cert := newClientCert(t)
-	a := p.do(t, "POST", oauthapi.TokenPath, codeForm+p.newCode("openid", "", ""), "Authorization",
+	resp := p.do(t, "POST", oauthapi.TokenPath, codeForm+p.newCode("openid", "", ""), "Authorization",
 		basicAuth("web", p.secret), "Client-Cert", cert)
-	a.expectStatus(t, 200, "")
-	token, _ := a.json["access_token"].(string)
+	resp.expectStatus(t, 200, "")
+	token, _ := resp.json["access_token"].(string)
 	p.userinfo(token).expectStatus(t, 200, "")
 }

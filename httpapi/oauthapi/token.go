@@ -108,34 +108,34 @@ const maxPooledBuffer = 64 << 10
 // appendTokenResponse appends the JSON token response (RFC 6749 §5.1) to dst. Tokens (base64url and dots) and
 // scopes (RFC 6749 §3.3) need no escaping. The scope is included even if it equals the request, but is
 // omitted if empty.
-func appendTokenResponse(dst []byte, a *grants.Response) []byte {
-	dst = append(append(dst, `{"access_token":"`...), a.Token...)
+func appendTokenResponse(dst []byte, resp *grants.Response) []byte {
+	dst = append(append(dst, `{"access_token":"`...), resp.Token...)
 	switch {
-	case a.IssuedTokenType == oauth.TypeIDJAG: // not an access token (RFC 8693 §2.2.1)
+	case resp.IssuedTokenType == oauth.TypeIDJAG: // not an access token (RFC 8693 §2.2.1)
 		dst = append(dst, `","token_type":"N_A","expires_in":`...)
-	case a.DPoP:
+	case resp.DPoP:
 		dst = append(dst, `","token_type":"DPoP","expires_in":`...)
 	default:
 		dst = append(dst, `","token_type":"Bearer","expires_in":`...)
 	}
-	dst = strconv.AppendInt(dst, a.ExpiresIn, 10)
-	if len(a.Refresh) > 0 {
-		dst = append(append(append(dst, `,"refresh_token":"`...), a.Refresh...), '"')
+	dst = strconv.AppendInt(dst, resp.ExpiresIn, 10)
+	if len(resp.Refresh) > 0 {
+		dst = append(append(append(dst, `,"refresh_token":"`...), resp.Refresh...), '"')
 	}
-	if len(a.ID) > 0 {
-		dst = append(append(append(dst, `,"id_token":"`...), a.ID...), '"')
+	if len(resp.ID) > 0 {
+		dst = append(append(append(dst, `,"id_token":"`...), resp.ID...), '"')
 	}
-	if a.IssuedTokenType != "" {
-		dst = append(append(append(dst, `,"issued_token_type":"`...), a.IssuedTokenType...), '"')
+	if resp.IssuedTokenType != "" {
+		dst = append(append(append(dst, `,"issued_token_type":"`...), resp.IssuedTokenType...), '"')
 	}
-	if len(a.Resources) > 0 {
-		dst = tokens.AppendResources(append(dst, `,"resource":`...), a.Resources)
+	if len(resp.Resources) > 0 {
+		dst = tokens.AppendResources(append(dst, `,"resource":`...), resp.Resources)
 	}
-	if len(a.Details) > 0 {
-		dst = append(append(dst, `,"authorization_details":`...), a.Details...)
+	if len(resp.Details) > 0 {
+		dst = append(append(dst, `,"authorization_details":`...), resp.Details...)
 	}
-	if a.Scope != "" {
-		dst = append(append(append(dst, `,"scope":"`...), a.Scope...), '"')
+	if resp.Scope != "" {
+		dst = append(append(append(dst, `,"scope":"`...), resp.Scope...), '"')
 	}
 	return append(dst, '}')
 }

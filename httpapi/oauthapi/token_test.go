@@ -35,16 +35,16 @@ func TestClientCredentials(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	secret := n.createClient(t, orders)
-	a := n.do(t, "POST", oauthapi.TokenPath, tokenForm+"&scope=write&resource=https://api.example", "Authorization", basicAuth("orders", secret))
-	a.expectStatus(t, 200, "")
-	assert.Subset(t, a.json, map[string]any{"token_type": "Bearer", "expires_in": 3600.0, "scope": "write"})
-	assert.Nil(t, a.json["refresh_token"])
-	assert.Equal(t, "application/json", a.header.Get("Content-Type"))
-	assert.Equal(t, "no-cache", a.header.Get("Pragma"))
+	resp := n.do(t, "POST", oauthapi.TokenPath, tokenForm+"&scope=write&resource=https://api.example", "Authorization", basicAuth("orders", secret))
+	resp.expectStatus(t, 200, "")
+	assert.Subset(t, resp.json, map[string]any{"token_type": "Bearer", "expires_in": 3600.0, "scope": "write"})
+	assert.Nil(t, resp.json["refresh_token"])
+	assert.Equal(t, "application/json", resp.header.Get("Content-Type"))
+	assert.Equal(t, "no-cache", resp.header.Get("Pragma"))
 	jwks := n.do(t, "GET", oauthapi.JWKSPath, "")
 	var set jose.JSONWebKeySet
 	require.NoError(t, json.Unmarshal([]byte(jwks.text), &set))
-	parsed, err := jwt.ParseSigned(a.json["access_token"].(string), []jose.SignatureAlgorithm{jose.ES256})
+	parsed, err := jwt.ParseSigned(resp.json["access_token"].(string), []jose.SignatureAlgorithm{jose.ES256})
 	require.NoError(t, err)
 	var claims jwt.Claims
 	require.NoError(t, parsed.Claims(set.Key(parsed.Headers[0].KeyID)[0].Key, &claims))
@@ -70,7 +70,7 @@ func TestTokenRefusals(t *testing.T) {
 	n.createClient(t, clients.Registration{ClientID: "idle", GrantTypes: []string{}, AuthMethod: "client_secret_post"})
 	auth := []string{"Authorization", basicAuth("orders", secret)}
 	good := "client_id=poster&client_secret=" + posted
-	form := func(more string) string { return tokenForm + "&" + more }
+	form := func(extra string) string { return tokenForm + "&" + extra }
 	assertion := "&client_assertion_type=" + url.QueryEscape("urn:ietf:params:oauth:client-assertion-type:jwt-bearer") + "&client_assertion=a.b.c"
 	tests := []struct {
 		name, method, path, body string
@@ -129,20 +129,20 @@ func TestTokenRefusals(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			a := n.do(t, tt.method, tt.path, tt.body, tt.header...)
-			a.expectStatus(t, tt.status, tt.code)
-			challenge := a.header.Get("WWW-Authenticate")
+			resp := n.do(t, tt.method, tt.path, tt.body, tt.header...)
+			resp.expectStatus(t, tt.status, tt.code)
+			challenge := resp.header.Get("WWW-Authenticate")
 			assert.Equal(t, tt.status == 401, strings.HasPrefix(challenge, `Basic realm="keyraft"`), "WWW-Authenticate is %q", challenge)
-			if tt.status == 405 && a.header.Get("Allow") != "POST" {
-				t.Errorf("Allow is %q", a.header.Get("Allow"))
+			if tt.status == 405 && resp.header.Get("Allow") != "POST" {
+				t.Errorf("Allow is %q", resp.header.Get("Allow"))
 			}
 		})
 	}
 	assert.NotContains(t, n.log.String(), secret, "a secret stands in the log")
 	assert.NotContains(t, n.log.String(), posted, "a secret stands in the log")
-	one := n.do(t, "POST", oauthapi.TokenPath, tokenForm, "Authorization", basicAuth("orders", "."+secret[1:]))
+	firstResp := n.do(t, "POST", oauthapi.TokenPath, tokenForm, "Authorization", basicAuth("orders", "."+secret[1:]))
 	two := n.do(t, "POST", oauthapi.TokenPath, tokenForm, "Authorization", basicAuth("nobody", secret))
-	assert.Equal(t, two.text, one.text, "%s for a wrong secret, %s for an unknown client", one.text, two.text)
+	assert.Equal(t, two.text, firstResp.text, "%s for a wrong secret, %s for an unknown client", firstResp.text, two.text)
 }
 
 func TestSecretsWithOddCharactersInBasic(t *testing.T) {
@@ -187,11 +187,11 @@ func TestTenantPolicy(t *testing.T) {
 	n.must(t, &command.PutTenant{Expect: tenant.GetGeneration(), Tenant: &state.Tenant{Id: "default", Settings: &state.TenantSettings{
 		NarrowScopes: true, DefaultAudience: "https://all.example", AccessTokenLifetime: 120, SigningAlg: "EdDSA",
 	}}})
-	a := n.do(t, "POST", oauthapi.TokenPath, tokenForm+"&scope=admin+read", "Authorization", basicAuth("orders", secret))
-	a.expectStatus(t, 200, "")
-	assert.Equal(t, "read", a.json["scope"], "answer %s", a.text)
-	assert.Equal(t, 120.0, a.json["expires_in"])
-	parsed, err := jwt.ParseSigned(a.json["access_token"].(string), []jose.SignatureAlgorithm{jose.EdDSA})
+	resp := n.do(t, "POST", oauthapi.TokenPath, tokenForm+"&scope=admin+read", "Authorization", basicAuth("orders", secret))
+	resp.expectStatus(t, 200, "")
+	assert.Equal(t, "read", resp.json["scope"], "answer %s", resp.text)
+	assert.Equal(t, 120.0, resp.json["expires_in"])
+	parsed, err := jwt.ParseSigned(resp.json["access_token"].(string), []jose.SignatureAlgorithm{jose.EdDSA})
 	require.NoError(t, err)
 	var claims jwt.Claims
 	err = parsed.UnsafeClaimsWithoutVerification(&claims)
@@ -214,9 +214,9 @@ func TestTenantsAreApart(t *testing.T) {
 		401, "invalid_client")
 	n.do(t, "POST", "/t/nobody"+oauthapi.TokenPath, tokenForm, "Authorization", basicAuth("orders", secret)).expectStatus(t,
 		401, "invalid_client")
-	a := n.do(t, "POST", "/t/acme"+oauthapi.TokenPath, tokenForm, "Authorization", basicAuth("orders", acme))
-	a.expectStatus(t, 200, "")
-	parsed, err := jwt.ParseSigned(a.json["access_token"].(string), []jose.SignatureAlgorithm{jose.ES256})
+	resp := n.do(t, "POST", "/t/acme"+oauthapi.TokenPath, tokenForm, "Authorization", basicAuth("orders", acme))
+	resp.expectStatus(t, 200, "")
+	parsed, err := jwt.ParseSigned(resp.json["access_token"].(string), []jose.SignatureAlgorithm{jose.ES256})
 	require.NoError(t, err)
 	var claims jwt.Claims
 	err = parsed.UnsafeClaimsWithoutVerification(&claims)
@@ -224,7 +224,7 @@ func TestTenantsAreApart(t *testing.T) {
 	assert.Equal(t, issuer+"/t/acme", claims.Issuer)
 	assert.True(t, slices.Equal(claims.Audience, []string{issuer + "/t/acme"}), "%+v", claims)
 	// A client of the root sees nothing of acme's token, at either address.
-	n.introspect(t, "orders", secret, a.json["access_token"].(string)).wantInactive(t)
+	n.introspect(t, "orders", secret, resp.json["access_token"].(string)).wantInactive(t)
 }
 
 // startWithRemoteRegistry is like start, but the test changes clients through a second node
@@ -260,8 +260,8 @@ func TestLaggingNode(t *testing.T) {
 	wider.Enabled = &off
 	_, err = n.svc.Clients.Update(context.Background(), n.testEnv.view(), "default", "orders", &wider, 0)
 	require.NoError(t, err)
-	a := n.do(t, "POST", oauthapi.TokenPath, tokenForm, "Authorization", basicAuth("orders", secret))
-	a.expectStatus(t, 401, "invalid_client")
+	resp := n.do(t, "POST", oauthapi.TokenPath, tokenForm, "Authorization", basicAuth("orders", secret))
+	resp.expectStatus(t, 401, "invalid_client")
 }
 
 // TestLaggingNodeAndARotatedSecret checks that a retry on a fresh view authenticates the client again.
@@ -288,8 +288,8 @@ func TestLaggingNodeAndARotatedSecret(t *testing.T) {
 			if format == "jwt" {
 				scope = "&scope=admin"
 			}
-			a := n.do(t, "POST", oauthapi.TokenPath, "grant_type=client_credentials"+scope, "Authorization", basicAuth("orders", leaked))
-			a.expectStatus(t, 401, "invalid_client")
+			resp := n.do(t, "POST", oauthapi.TokenPath, "grant_type=client_credentials"+scope, "Authorization", basicAuth("orders", leaked))
+			resp.expectStatus(t, 401, "invalid_client")
 		})
 	}
 }
@@ -302,18 +302,18 @@ func TestWithoutAQuorum(t *testing.T) {
 	jwtSecret := n.createClient(t, orders)
 	opaqueSecret := n.createClient(t, clients.Registration{ClientID: "opaque", AccessTokenFormat: "opaque"})
 	token := n.token(t, "orders", jwtSecret, "")
-	lost := command.ErrUnavailable
+	errNoQuorum := command.ErrUnavailable
 	n.mu.Lock()
-	n.propose = func(command.Command) error { return fmt.Errorf("ask the leader: %w", lost) }
+	n.propose = func(command.Command) error { return fmt.Errorf("ask the leader: %w", errNoQuorum) }
 	n.mu.Unlock()
 	n.token(t, "orders", jwtSecret, "")
-	a := n.do(t, "POST", oauthapi.TokenPath, tokenForm, "Authorization", basicAuth("opaque", opaqueSecret))
-	a.expectStatus(t, 503, "temporarily_unavailable")
-	assert.NotEmpty(t, a.header.Get("Retry-After"), "Retry-After is missing")
-	a = n.do(t, "POST", oauthapi.RevokePath, "token="+token, "Authorization", basicAuth("orders", jwtSecret))
-	a.expectStatus(t, 503, "temporarily_unavailable") // 2xx only after the commit
+	resp := n.do(t, "POST", oauthapi.TokenPath, tokenForm, "Authorization", basicAuth("opaque", opaqueSecret))
+	resp.expectStatus(t, 503, "temporarily_unavailable")
+	assert.NotEmpty(t, resp.header.Get("Retry-After"), "Retry-After is missing")
+	resp = n.do(t, "POST", oauthapi.RevokePath, "token="+token, "Authorization", basicAuth("orders", jwtSecret))
+	resp.expectStatus(t, 503, "temporarily_unavailable") // 2xx only after the commit
 	n.mu.Lock()
-	lost = command.ErrOutcomeUnknown
+	errNoQuorum = command.ErrOutcomeUnknown
 	n.mu.Unlock()
 	n.do(t, "POST", oauthapi.RevokePath, "token="+token, "Authorization", basicAuth("orders", jwtSecret)).expectStatus(t,
 		503, "outcome_unknown")
@@ -332,14 +332,14 @@ func TestPausedWhileSigning(t *testing.T) {
 	secret := n.createClient(t, orders)
 	n.token(t, "orders", secret, "")
 	n.paused.Store(2) // the request's view, and nothing after it
-	a := n.do(t, "POST", oauthapi.TokenPath, tokenForm, "Authorization", basicAuth("orders", secret))
-	a.expectStatus(t, 503, "temporarily_unavailable")
-	if a.json["access_token"] != nil || a.header.Get("Retry-After") == "" {
-		t.Errorf("got %v %s", a.header, a.text)
+	resp := n.do(t, "POST", oauthapi.TokenPath, tokenForm, "Authorization", basicAuth("orders", secret))
+	resp.expectStatus(t, 503, "temporarily_unavailable")
+	if resp.json["access_token"] != nil || resp.header.Get("Retry-After") == "" {
+		t.Errorf("got %v %s", resp.header, resp.text)
 	}
 	n.paused.Store(3)
-	a = n.do(t, "POST", oauthapi.TokenPath, tokenForm, "Authorization", basicAuth("orders", "wrong"))
-	a.expectStatus(t, 401, "invalid_client") // a linearizable read needs no extra freshness check
+	resp = n.do(t, "POST", oauthapi.TokenPath, tokenForm, "Authorization", basicAuth("orders", "wrong"))
+	resp.expectStatus(t, 401, "invalid_client") // a linearizable read needs no extra freshness check
 	n.paused.Store(0)
 	n.token(t, "orders", secret, "")
 }
@@ -365,9 +365,9 @@ func TestAssertions(t *testing.T) {
 	}
 	type m = map[string]any
 	old := m{"iss": "old", "sub": "old"}
-	with := func(base m, more m) m {
+	with := func(base m, extra m) m {
 		out := m{}
-		for _, from := range []m{base, more} {
+		for _, from := range []m{base, extra} {
 			for name, value := range from {
 				out[name] = value
 			}
@@ -377,7 +377,7 @@ func TestAssertions(t *testing.T) {
 	tests := []struct {
 		name, typ string
 		change    m
-		more      string
+		extra     string
 		by        *keyPair
 		ok        bool
 	}{
@@ -385,9 +385,9 @@ func TestAssertions(t *testing.T) {
 		{name: "with the explicit type", typ: "client-authentication+jwt", ok: true},
 		{name: "typ JWT", typ: "JWT", ok: true},
 		{name: "aud in a list of one", change: m{"aud": []string{issuer}}, ok: true},
-		{name: "its client_id beside it", more: "&client_id=signer", ok: true},
+		{name: "its client_id beside it", extra: "&client_id=signer", ok: true},
 		{name: "signed by somebody else", by: thief},
-		{name: "another client_id beside it", more: "&client_id=old"},
+		{name: "another client_id beside it", extra: "&client_id=old"},
 		{name: "aud is the token endpoint", change: m{"aud": issuer + oauthapi.TokenPath}},
 		{name: "aud is the introspection endpoint", change: m{"aud": issuer + oauthapi.IntrospectPath}},
 		{name: "aud is the PAR endpoint", change: m{"aud": issuer + oauthapi.PARPath}},
@@ -415,8 +415,8 @@ func TestAssertions(t *testing.T) {
 		{name: "typ of an access token", typ: "at+jwt"},
 		{name: "typ of a DPoP proof", typ: "dpop+jwt"},
 	}
-	send := func(assertion, more string) *response {
-		return n.do(t, "POST", oauthapi.TokenPath, tokenForm+more+"&client_assertion="+assertion+
+	send := func(assertion, extra string) *response {
+		return n.do(t, "POST", oauthapi.TokenPath, tokenForm+extra+"&client_assertion="+assertion+
 			"&client_assertion_type="+url.QueryEscape("urn:ietf:params:oauth:client-assertion-type:jwt-bearer"))
 	}
 	for _, tt := range tests {
@@ -425,11 +425,11 @@ func TestAssertions(t *testing.T) {
 			if tt.by != nil {
 				by = tt.by
 			}
-			a := send(by.sign(t, tt.typ, claims(tt.change)), tt.more)
+			resp := send(by.sign(t, tt.typ, claims(tt.change)), tt.extra)
 			if tt.ok {
-				a.expectStatus(t, 200, "")
+				resp.expectStatus(t, 200, "")
 			} else {
-				a.expectStatus(t, 401, "invalid_client")
+				resp.expectStatus(t, 401, "invalid_client")
 			}
 		})
 	}

@@ -33,18 +33,18 @@ type userEnv struct {
 	serial int
 }
 
-func webRegistration(more func(*clients.Registration)) clients.Registration {
+func webRegistration(customize func(*clients.Registration)) clients.Registration {
 	r := clients.Registration{
 		ClientID: "web", GrantTypes: []string{"authorization_code", "refresh_token", "client_credentials"}, ResponseTypes: []string{"code"},
 		RedirectURIs: []string{"https://web.example/cb"}, Scope: "openid profile email staff read", IDTokenAlg: "ES256", SkipConsent: true,
 	}
-	if more != nil {
-		more(&r)
+	if customize != nil {
+		customize(&r)
 	}
 	return r
 }
 
-func newUserEnv(t *testing.T, more func(*clients.Registration)) *userEnv {
+func newUserEnv(t *testing.T, customize func(*clients.Registration)) *userEnv {
 	t.Helper()
 	p := &userEnv{node: start(t), t: t}
 	p.must(t, &command.PutUser{User: &state.User{
@@ -53,7 +53,7 @@ func newUserEnv(t *testing.T, more func(*clients.Registration)) *userEnv {
 		Attributes: []*state.Attribute{{Name: "department", Json: []byte(`"sales"`)}},
 	}})
 	p.must(t, &command.PutScope{Scope: &state.Scope{Tenant: "default", Name: "staff", Claims: []string{"department"}}})
-	p.secret = p.createClient(t, webRegistration(more))
+	p.secret = p.createClient(t, webRegistration(customize))
 	return p
 }
 
@@ -97,9 +97,9 @@ func (p *userEnv) newCode(scope, claims, jkt string) string {
 // mustGetAccessToken calls redeem and returns the access token.
 func (p *userEnv) mustGetAccessToken(scope, claims string) string {
 	p.t.Helper()
-	a := p.redeem(scope, claims)
-	token, _ := a.json["access_token"].(string)
-	require.Equal(p.t, 200, a.status, "token: %s", a.text)
+	resp := p.redeem(scope, claims)
+	token, _ := resp.json["access_token"].(string)
+	require.Equal(p.t, 200, resp.status, "token: %s", resp.text)
 	require.NotEmpty(p.t, token, "token")
 	return token
 }
@@ -150,14 +150,14 @@ func TestUserinfo(t *testing.T) {
 	for _, format := range []string{"jwt", "opaque"} {
 		p := newUserEnv(t, func(r *clients.Registration) { r.AccessTokenFormat = format })
 		token := p.mustGetAccessToken("openid email staff read", "")
-		for name, a := range map[string]*response{
+		for name, resp := range map[string]*response{
 			"GET":          p.userinfo(token),
 			"POST":         p.do(t, "POST", oauthapi.UserinfoPath, "", "Authorization", "Bearer "+token),
 			"POST by form": p.do(t, "POST", oauthapi.UserinfoPath, "access_token="+token),
 		} {
-			a.expectStatus(t, 200, "")
-			assert.Equal(t, `{"department":"sales","email":"a@x.example","email_verified":true,"sub":"u1"}`, a.text, "%s, %s", format, name)
-			assert.Equal(t, "application/json", a.header.Get("Content-Type"), "%s, %s", format, name)
+			resp.expectStatus(t, 200, "")
+			assert.Equal(t, `{"department":"sales","email":"a@x.example","email_verified":true,"sub":"u1"}`, resp.text, "%s, %s", format, name)
+			assert.Equal(t, "application/json", resp.header.Get("Content-Type"), "%s, %s", format, name)
 		}
 		assert.Equal(t, `{"sub":"u1"}`, p.userinfo(p.mustGetAccessToken("openid", "")).text, "openid alone")
 	}
@@ -187,15 +187,15 @@ func TestUserinfoRefuses(t *testing.T) {
 		{"without openid", "GET", "", "", []string{"Authorization", "Bearer " + p.mustGetAccessToken("email", "")},
 			403, "insufficient_scope", `scope="openid"`},
 	} {
-		a := p.do(t, tt.method, oauthapi.UserinfoPath+tt.path, tt.body, tt.header...)
-		a.expectStatus(t, tt.status, tt.code)
-		challenge := a.header.Get("WWW-Authenticate")
+		resp := p.do(t, tt.method, oauthapi.UserinfoPath+tt.path, tt.body, tt.header...)
+		resp.expectStatus(t, tt.status, tt.code)
+		challenge := resp.header.Get("WWW-Authenticate")
 		if tt.challenge == "-" {
 			assert.NotContains(t, challenge, "error", tt.name)
 		} else {
 			assert.Contains(t, challenge, tt.challenge, tt.name)
 		}
-		if a.status == 401 {
+		if resp.status == 401 {
 			assert.NotEmpty(t, challenge, tt.name)
 		}
 	}
@@ -226,9 +226,9 @@ func TestUserinfoOfWhoIsGone(t *testing.T) {
 			token := p.mustGetAccessToken("openid", "")
 			p.userinfo(token).expectStatus(t, 200, "")
 			end(p)
-			a := p.userinfo(token)
-			assert.Equal(t, 401, a.status, "%s, %s: %s", name, subject, a.text)
-			assert.Equal(t, "invalid_token", a.errorCode(), "%s, %s", name, subject)
+			resp := p.userinfo(token)
+			assert.Equal(t, 401, resp.status, "%s, %s: %s", name, subject, resp.text)
+			assert.Equal(t, "invalid_token", resp.errorCode(), "%s, %s", name, subject)
 		}
 	}
 }
@@ -238,9 +238,9 @@ func TestUserinfoOfWhoIsGone(t *testing.T) {
 func TestPairwiseUserinfo(t *testing.T) {
 	t.Parallel()
 	p := newUserEnv(t, func(r *clients.Registration) { r.SubjectType = "pairwise" })
-	a := p.redeem("openid email", "")
-	token, _ := a.json["access_token"].(string)
-	id, _ := a.json["id_token"].(string)
+	resp := p.redeem("openid email", "")
+	token, _ := resp.json["access_token"].(string)
+	id, _ := resp.json["id_token"].(string)
 	claims, _ := p.mustVerify(id, "ES256")
 	sub, _ := p.subject()
 	info := p.userinfo(token)
@@ -285,13 +285,13 @@ func TestClaimsByName(t *testing.T) {
 					Consent: &state.Consent{Tenant: "default", User: "u1", ClientId: "web", Scopes: []string{"openid", "email"}, Claims: tt.consent},
 				})
 			}
-			a := p.redeem(tt.scope, tt.claims)
-			a.expectStatus(t, 200, "")
-			token, _ := a.json["access_token"].(string)
+			resp := p.redeem(tt.scope, tt.claims)
+			resp.expectStatus(t, 200, "")
+			token, _ := resp.json["access_token"].(string)
 			info := p.userinfo(token)
 			assert.Equal(t, tt.info, claimNames(info.json), "userinfo: %s", info.text)
-			check := func(a *response, nonce any) {
-				id, _ := a.json["id_token"].(string)
+			check := func(resp *response, nonce any) {
+				id, _ := resp.json["id_token"].(string)
 				claims, typ := p.mustVerify(id, "ES256")
 				// An ID token has only standard claims and the requested user claims.
 				for _, own := range []string{"iss", "sub", "aud", "exp", "iat", "auth_time", "acr", "amr", "at_hash", "jti"} {
@@ -303,12 +303,12 @@ func TestClaimsByName(t *testing.T) {
 				delete(claims, "nonce")
 				assert.Equal(t, tt.id, claimNames(claims), "ID token: %v", claims)
 			}
-			check(a, "n1")
-			refresh, _ := a.json["refresh_token"].(string)
-			again := p.do(t, "POST", oauthapi.TokenPath, "grant_type=refresh_token&refresh_token="+refresh, "Authorization", basicAuth("web", p.secret))
-			again.expectStatus(t, 200, "")
-			check(again, nil) // §12.2: no nonce, else the same
-			token, _ = again.json["access_token"].(string)
+			check(resp, "n1")
+			refresh, _ := resp.json["refresh_token"].(string)
+			secondResp := p.do(t, "POST", oauthapi.TokenPath, "grant_type=refresh_token&refresh_token="+refresh, "Authorization", basicAuth("web", p.secret))
+			secondResp.expectStatus(t, 200, "")
+			check(secondResp, nil) // §12.2: no nonce, else the same
+			token, _ = secondResp.json["access_token"].(string)
 			info = p.userinfo(token)
 			assert.Equal(t, tt.info, claimNames(info.json), "userinfo after a refresh: %s", info.text)
 		})
@@ -328,14 +328,14 @@ func TestEncryptedAnswers(t *testing.T) {
 			r.JWKS, r.IDTokenEncryptedAlg, r.IDTokenEncryptedEnc = jwks, "ECDH-ES+A128KW", "A256GCM"
 			r.UserinfoAlg, r.UserinfoEncryptedAlg = signs, "ECDH-ES+A128KW"
 		})
-		a := p.redeem("openid email", "")
-		a.expectStatus(t, 200, "")
-		text, _ := a.json["id_token"].(string)
+		resp := p.redeem("openid email", "")
+		resp.expectStatus(t, 200, "")
+		text, _ := resp.json["id_token"].(string)
 		id, cty := mustDecrypt(t, text, key)
 		claims, _ := p.mustVerify(id, "ES256")
 		assert.Equal(t, "u1", claims["sub"], "ID token")
 		assert.Equal(t, "JWT", cty, "ID token")
-		token, _ := a.json["access_token"].(string)
+		token, _ := resp.json["access_token"].(string)
 		info := p.userinfo(token)
 		require.Equal(t, 200, info.status, "userinfo")
 		require.Equal(t, "application/jwt", info.header.Get("Content-Type"), "userinfo")
@@ -380,20 +380,20 @@ func TestEncryptedToKeysThatAreFetched(t *testing.T) {
 	redeem := func() *response {
 		return p.do(t, "POST", oauthapi.TokenPath, codeForm+code, "Authorization", basicAuth("web", p.secret))
 	}
-	refused := func(a *response) {
+	expectRefusal := func(resp *response) {
 		t.Helper()
-		assert.Equal(t, 503, a.status, "%v %s", a.header, a.text)
-		assert.Equal(t, "temporarily_unavailable", a.errorCode())
-		assert.NotEmpty(t, a.header.Get("Retry-After"))
+		assert.Equal(t, 503, resp.status, "%v %s", resp.header, resp.text)
+		assert.Equal(t, "temporarily_unavailable", resp.errorCode())
+		assert.NotEmpty(t, resp.header.Get("Retry-After"))
 	}
-	refused(redeem())
+	expectRefusal(redeem())
 	publish("enc")
-	a := redeem()
-	a.expectStatus(t, 200, "")
-	id, _ := mustDecrypt(t, a.json["id_token"].(string), key)
+	resp := redeem()
+	resp.expectStatus(t, 200, "")
+	id, _ := mustDecrypt(t, resp.json["id_token"].(string), key)
 	claims, _ := p.mustVerify(id, "ES256")
 	assert.Equal(t, "u1", claims["sub"])
-	token := a.json["access_token"].(string)
+	token := resp.json["access_token"].(string)
 	plain, _ := mustDecrypt(t, p.userinfo(token).text, key)
 	assert.Contains(t, plain, `"email":"a@x.example"`)
 	p.published.Delete(uri)
@@ -402,10 +402,10 @@ func TestEncryptedToKeysThatAreFetched(t *testing.T) {
 	info := p.userinfo(token)
 	assert.Equal(t, 200, info.status, info.text)
 	publish("sig")
-	refused(p.userinfo(token))
+	expectRefusal(p.userinfo(token))
 	fresh := p.do(t, "POST", oauthapi.TokenPath,
-		"grant_type=refresh_token&refresh_token="+url.QueryEscape(a.json["refresh_token"].(string)), "Authorization", basicAuth("web", p.secret))
-	refused(fresh)
+		"grant_type=refresh_token&refresh_token="+url.QueryEscape(resp.json["refresh_token"].(string)), "Authorization", basicAuth("web", p.secret))
+	expectRefusal(fresh)
 }
 
 // TestSignedUserinfo checks that a signed userinfo response is not an access token (RFC 8725 §3.11) and has
@@ -429,7 +429,7 @@ func TestSignedIntrospection(t *testing.T) {
 	ask := func(token string, header ...string) *response {
 		return p.do(t, "POST", oauthapi.IntrospectPath, "token="+url.QueryEscape(token), header...)
 	}
-	mine := basicAuth("web", p.secret)
+	ownAuth := basicAuth("web", p.secret)
 	token := p.mustGetAccessToken("openid", "")
 	for accept, signed := range map[string]bool{
 		"":                                      false,
@@ -443,35 +443,35 @@ func TestSignedIntrospection(t *testing.T) {
 		"application/json, " + media + ";q=0.5": false,
 		"text/html, " + media + " ; q=0.2, */*;q=0.1": true,
 	} {
-		a := ask(token, "Authorization", mine, "Accept", accept)
+		resp := ask(token, "Authorization", ownAuth, "Accept", accept)
 		want := map[bool]string{true: media, false: "application/json"}[signed]
-		assert.Equal(t, 200, a.status, "Accept %q", accept)
-		assert.Equal(t, want, a.header.Get("Content-Type"), "Accept %q", accept)
+		assert.Equal(t, 200, resp.status, "Accept %q", accept)
+		assert.Equal(t, want, resp.header.Get("Content-Type"), "Accept %q", accept)
 	}
 	for name, tt := range map[string]struct {
 		token  string
 		active bool
 	}{"active": {token, true}, "inactive": {"kr1_nothing", false}} {
-		a := ask(tt.token, "Authorization", mine, "Accept", media)
-		claims, typ := p.mustVerify(a.text, "EdDSA")
-		said, _ := claims["token_introspection"].(map[string]any)
+		resp := ask(tt.token, "Authorization", ownAuth, "Accept", media)
+		claims, typ := p.mustVerify(resp.text, "EdDSA")
+		payload, _ := claims["token_introspection"].(map[string]any)
 		assert.Equal(t, "aud iat iss token_introspection", claimNames(claims), name)
 		assert.Equal(t, "token-introspection+jwt", typ, name)
 		assert.Subset(t, claims, map[string]any{"aud": "web", "iss": issuer, "iat": float64(p.now().Unix())}, name)
-		assert.Equal(t, tt.active, said["active"], name)
+		assert.Equal(t, tt.active, payload["active"], name)
 		if tt.active {
-			assert.NotNil(t, said["sub"], name)
+			assert.NotNil(t, payload["sub"], name)
 		} else {
-			assert.Len(t, said, 1, name)
+			assert.Len(t, payload, 1, name)
 		}
-		p.userinfo(a.text).expectStatus(t, 401, "invalid_token") // it opens nothing
+		p.userinfo(resp.text).expectStatus(t, 401, "invalid_token") // it opens nothing
 	}
-	a := ask(token, "Authorization", "Bearer "+gatewayKey, "Accept", media)
-	assert.Equal(t, "application/json", a.header.Get("Content-Type"))
-	assert.Equal(t, true, a.json["active"])
-	a = ask(token, "Accept", media)
-	assert.Equal(t, 401, a.status, "without credentials")
-	assert.NotContains(t, a.header.Get("Content-Type"), "jwt", "without credentials")
+	resp := ask(token, "Authorization", "Bearer "+gatewayKey, "Accept", media)
+	assert.Equal(t, "application/json", resp.header.Get("Content-Type"))
+	assert.Equal(t, true, resp.json["active"])
+	resp = ask(token, "Accept", media)
+	assert.Equal(t, 401, resp.status, "without credentials")
+	assert.NotContains(t, resp.header.Get("Content-Type"), "jwt", "without credentials")
 }
 
 // TestDiscoveryOfOpenID checks that clients can register the values that discovery advertises (OpenID Connect
@@ -506,10 +506,10 @@ func TestDiscoveryOfOpenID(t *testing.T) {
 	})
 	require.NoError(t, err)
 	serial := 0
-	register := func(more func(*clients.Registration)) {
+	register := func(customize func(*clients.Registration)) {
 		t.Helper()
 		serial++
-		r := webRegistration(more)
+		r := webRegistration(customize)
 		r.ClientID = fmt.Sprint("c", serial)
 		p.createClient(t, r)
 	}

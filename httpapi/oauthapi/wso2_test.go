@@ -43,18 +43,18 @@ func TestWSO2RegistrationOf017(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	token := n.enableRegistration(t, "authorization_code", "refresh_token", "client_credentials")
-	a := n.sendWithBasicAuth(t, "POST", registrationPath, token,
+	resp := n.sendWithBasicAuth(t, "POST", registrationPath, token,
 		`{"callbackUrl":"https://app.example/cb","clientName":"rest_api_admin","owner":"admin","grantType":"client_credentials refresh_token authorization_code","saasApp":true,"tokenType":"JWT"}`)
-	a.expectStatus(t, 201, "")
-	got := slices.Sorted(maps.Keys(a.json))
+	resp.expectStatus(t, 201, "")
+	got := slices.Sorted(maps.Keys(resp.json))
 	assert.Equal(t, "appOwner callBackURL clientId clientName clientSecret isSaasApplication jsonAppAttribute jsonString tokenType", strings.Join(got, " "), "%s", got)
-	id, _ := a.json["clientId"].(string)
-	secret, _ := a.json["clientSecret"].(string)
-	assert.Equal(t, "https://app.example/cb", a.json["callBackURL"], a.text)
-	assert.Equal(t, "rest_api_admin", a.json["clientName"])
-	assert.Equal(t, "JWT", a.json["tokenType"])
-	assert.Equal(t, false, a.json["isSaasApplication"])
-	text, _ := a.json["jsonString"].(string)
+	id, _ := resp.json["clientId"].(string)
+	secret, _ := resp.json["clientSecret"].(string)
+	assert.Equal(t, "https://app.example/cb", resp.json["callBackURL"], resp.text)
+	assert.Equal(t, "rest_api_admin", resp.json["clientName"])
+	assert.Equal(t, "JWT", resp.json["tokenType"])
+	assert.Equal(t, false, resp.json["isSaasApplication"])
+	text, _ := resp.json["jsonString"].(string)
 	var inner map[string]string
 	require.NoError(t, json.Unmarshal([]byte(text), &inner), "jsonString is %s", text)
 	assert.Equal(t, "client_credentials refresh_token authorization_code", inner["grant_types"])
@@ -94,10 +94,10 @@ func TestWSO2RegistrationIsJudgedAsAnyOther(t *testing.T) {
 		"NTLM":                  {dcrPath, token, `{"redirect_uris":["https://app.example/cb"],"grant_types":["iwa:ntlm"]}`, "invalid_client_metadata"},
 		"a page that is none":   {dcrPath, token, `{"redirect_uris":["https://app.example/cb"],"url":"javascript:alert(1)"}`, "invalid_client_metadata"},
 	} {
-		a := n.sendWithBasicAuth(t, "POST", tt.path, tt.token, tt.body)
+		resp := n.sendWithBasicAuth(t, "POST", tt.path, tt.token, tt.body)
 		want := map[bool]int{true: 401, false: 400}[tt.code == "invalid_token"]
-		assert.Equal(t, want, a.status, "%s: %s", name, a.text)
-		assert.Equal(t, tt.code, a.errorCode(), "%s: %s", name, a.text)
+		assert.Equal(t, want, resp.status, "%s: %s", name, resp.text)
+		assert.Equal(t, tt.code, resp.errorCode(), "%s: %s", name, resp.text)
 	}
 	assert.Empty(t, n.view().ListClients("default", "", 10))
 }
@@ -107,24 +107,24 @@ func TestWSO2DCR11(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	token := n.enableRegistration(t, "client_credentials", "authorization_code", "urn:ietf:params:oauth:grant-type:device_code")
-	a := n.sendWithBasicAuth(t, "POST", dcrPath, token, `{"redirect_uris":[""],"client_name":"application_1","grant_types":["client_credentials","device_code"],
+	resp := n.sendWithBasicAuth(t, "POST", dcrPath, token, `{"redirect_uris":[""],"client_name":"application_1","grant_types":["client_credentials","device_code"],
 		"ext_application_owner":"admin","ext_application_token_lifetime":999999,"ext_token_type":"JWT","ext_pkce_mandatory":true,"ext_pkce_support_plain":true,"url":"https://app.example/"}`)
-	a.expectStatus(t, 201, "")
+	resp.expectStatus(t, 201, "")
 	for name, want := range map[string]any{
 		"client_name": "application_1", "ext_application_display_name": "application_1", "ext_token_type": "JWT",
 		"ext_pkce_mandatory": true, "ext_pkce_support_plain": false,
 		"ext_public_client": false, "require_pkce": true, "client_uri": "https://app.example/",
 		"client_secret_expires_at": 0.0, "redirect_uris": nil,
 		"ext_application_token_lifetime": nil, "access_token_lifetime": nil, // only operators can set these
-		"registration_client_uri": issuer + oauthapi.RegisterPath + "/" + a.json["client_id"].(string),
+		"registration_client_uri": issuer + oauthapi.RegisterPath + "/" + resp.json["client_id"].(string),
 	} {
-		assert.Equal(t, want, a.json[name], name)
+		assert.Equal(t, want, resp.json[name], name)
 	}
-	if list, _ := a.json["grant_types"].([]any); len(list) != 2 || list[1] != "urn:ietf:params:oauth:grant-type:device_code" {
-		t.Errorf("grant_types is %v", a.json["grant_types"])
+	if list, _ := resp.json["grant_types"].([]any); len(list) != 2 || list[1] != "urn:ietf:params:oauth:grant-type:device_code" {
+		t.Errorf("grant_types is %v", resp.json["grant_types"])
 	}
-	id, own := a.json["client_id"].(string), a.json["registration_access_token"].(string)
-	n.token(t, id, a.json["client_secret"].(string), "")
+	id, own := resp.json["client_id"].(string), resp.json["registration_access_token"].(string)
+	n.token(t, id, resp.json["client_secret"].(string), "")
 	n.sendWithBasicAuth(t, "GET", dcrPath+"/"+id, own, "").expectStatus(t, 200, "")
 	n.sendWithBasicAuth(t, "GET", dcrPath+"/"+id, token, "").expectStatus(t, 401, "invalid_token")
 	changed := n.sendWithBasicAuth(t, "PUT", dcrPath+"/"+id, own, `{"redirect_uris":["https://client.example/callback"],"grant_types":["authorization_code"],"ext_public_client":true,"ext_application_display_name":"Two"}`)
@@ -149,9 +149,9 @@ func TestWSO2Paths(t *testing.T) {
 	for _, tenant := range []string{"", "/t/acme"} {
 		want := n.do(t, "GET", tenant+oauthapi.OpenIDPath, "").text
 		for _, path := range []string{"/oauth2/token/.well-known/openid-configuration", "/oauth2/oidcdiscovery/.well-known/openid-configuration"} {
-			a := n.do(t, "GET", tenant+path, "")
-			assert.Equal(t, 200, a.status, path)
-			assert.Equal(t, want, a.text, path)
+			resp := n.do(t, "GET", tenant+path, "")
+			assert.Equal(t, 200, resp.status, path)
+			assert.Equal(t, want, resp.text, path)
 		}
 	}
 	d := newDeviceEnv(t)

@@ -100,17 +100,17 @@ func (p *pages) accountRoutes(route func(method, path string, read state.Freshne
 }
 
 // userHandler handles a request from a signed-in user.
-type userHandler func(x *pageRequest, who authorize.CurrentLogin) error
+type userHandler func(x *pageRequest, login authorize.CurrentLogin) error
 
 // withUser wraps serve so that it requires a login within the last maxAge seconds. Other users must sign in
 // first and then return to page.
 func withUser(page string, maxAge int64, serve userHandler) func(*pageRequest) error {
 	return func(x *pageRequest) error {
-		who, err := x.requireUser(page, maxAge)
+		login, err := x.requireUser(page, maxAge)
 		if err != nil {
 			return err
 		}
-		return serve(x, who)
+		return serve(x, login)
 	}
 }
 
@@ -118,11 +118,11 @@ func withUser(page string, maxAge int64, serve userHandler) func(*pageRequest) e
 // seconds. A user who must sign in first returns to page afterwards.
 func withUserForm(page string, maxAge int64, serve userHandler) func(*pageRequest) error {
 	return func(x *pageRequest) error {
-		who, err := x.requireUserForm(page, maxAge)
+		login, err := x.requireUserForm(page, maxAge)
 		if err != nil {
 			return err
 		}
-		return serve(x, who)
+		return serve(x, login)
 	}
 }
 
@@ -130,39 +130,39 @@ func withUserForm(page string, maxAge int64, serve userHandler) func(*pageReques
 // maxAge seconds. Otherwise it shows the missing login step and returns errResponded. After the login, the
 // browser returns to page.
 func (x *pageRequest) requireUser(page string, maxAge int64) (authorize.CurrentLogin, error) {
-	who, err := x.currentSession()
+	login, err := x.currentSession()
 	if err != nil {
 		return authorize.CurrentLogin{}, err
 	}
 	r := x.p.Engine.NewPageRequest(x.view, x.tenant, page, maxAge)
-	r.LoginHint = who.User.GetUsername()
-	step, err := x.p.Engine.Next(x.view, r, who)
+	r.LoginHint = login.User.GetUsername()
+	step, err := x.p.Engine.Next(x.view, r, login)
 	if err != nil || step == authorize.Done {
-		return who, err
+		return login, err
 	}
 	if x.IsPost() { // redirect, because the form may contain a password
 		return authorize.CurrentLogin{}, cmp.Or(x.redirectOrResume(r), errResponded)
 	}
-	return authorize.CurrentLogin{}, cmp.Or(x.showNextStep(r, who, ""), errResponded)
+	return authorize.CurrentLogin{}, cmp.Or(x.showNextStep(r, login, ""), errResponded)
 }
 
 // requireUserForm checks a form's CSRF token and returns the signed-in user. It adds the user to
 // x.ctx for authorization and auditing. A user whose login is missing or older than maxAge seconds must sign
 // in first, and then returns to page.
 func (x *pageRequest) requireUserForm(page string, maxAge int64) (authorize.CurrentLogin, error) {
-	who, err := x.requireUser(page, maxAge)
+	login, err := x.requireUser(page, maxAge)
 	if err != nil {
-		return who, err
+		return login, err
 	}
-	if subtle.ConstantTimeCompare([]byte(x.form.Get("token")), []byte(x.csrfToken(who.Session))) != 1 {
-		return who, oauth.AccessDenied.With("this form belongs to another login; open the page again").WithStatus(fasthttp.StatusForbidden)
+	if subtle.ConstantTimeCompare([]byte(x.form.Get("token")), []byte(x.csrfToken(login.Session))) != 1 {
+		return login, oauth.AccessDenied.With("this form belongs to another login; open the page again").WithStatus(fasthttp.StatusForbidden)
 	}
-	origin := x.auditOrigin("user " + who.User.GetUsername())
-	origin.ActorID = who.User.GetId()
+	origin := x.auditOrigin("user " + login.User.GetUsername())
+	origin.ActorID = login.User.GetId()
 	x.ctx = audit.WithOrigin(x.ctx, origin)
 	// If maxAge is set, requireUser has just checked that the login is recent.
 	x.ctx = authz.WithPrincipal(x.ctx, authz.Principal{Power: authz.Protocol, Tenant: x.tenant, Person: true, Recent: maxAge != anyAge})
-	return who, nil
+	return login, nil
 }
 
 // auditOrigin describes this request and its actor for the audit log.
@@ -186,35 +186,35 @@ func formatTime(millis int64) string {
 }
 
 // handleAccount handles GET /account, which shows the user's sessions, consents and sign-in methods.
-func (p *pages) handleAccount(x *pageRequest, who authorize.CurrentLogin) error {
+func (p *pages) handleAccount(x *pageRequest, login authorize.CurrentLogin) error {
 	m := &accountPage{
-		Base: x.tenantPath(AccountPath), Token: x.csrfToken(who.Session), User: who.User.GetUsername(), Done: x.form.Get("done"),
-		HasPassword: who.User.GetPassword() != "", Email: x.describeEmail(who.User),
+		Base: x.tenantPath(AccountPath), Token: x.csrfToken(login.Session), User: login.User.GetUsername(), Done: x.form.Get("done"),
+		HasPassword: login.User.GetPassword() != "", Email: x.describeEmail(login.User),
 	}
 	if c, ok := x.view.Client(x.tenant, oauth.PortalClient); ok && !c.GetDisabled() {
 		m.Portal = x.tenantPath("/portal")
 	}
-	if err := errors.Join(x.listSessions(m, who), x.listConsents(m, who.User), x.listAgents(m, who.User), x.listFactors(m, who.User), x.listLinkedAccounts(m, who.User)); err != nil {
+	if err := errors.Join(x.listSessions(m, login), x.listConsents(m, login.User), x.listAgents(m, login.User), x.listFactors(m, login.User), x.listLinkedAccounts(m, login.User)); err != nil {
 		return err
 	}
 	return x.renderPage(fasthttp.StatusOK, "account", "", m)
 }
 
-func (x *pageRequest) listSessions(m *accountPage, who authorize.CurrentLogin) error {
+func (x *pageRequest) listSessions(m *accountPage, login authorize.CurrentLogin) error {
 	after := x.form.Get("sessions_after")
-	page, err := x.p.Sessions.ListActive(x.view, who.User, after, pageSize)
+	page, err := x.p.Sessions.ListActive(x.view, login.User, after, pageSize)
 	if err != nil {
 		return err
 	}
 	rows := page.Sessions
-	here := func(s *state.Session) bool { return s.GetId() == who.Session.GetId() }
-	if after == "" && !slices.ContainsFunc(rows, here) {
-		rows = append(rows, who.Session)
+	isCurrent := func(s *state.Session) bool { return s.GetId() == login.Session.GetId() }
+	if after == "" && !slices.ContainsFunc(rows, isCurrent) {
+		rows = append(rows, login.Session)
 	}
 	slices.SortStableFunc(rows, func(a, b *state.Session) int { return cmp.Compare(b.GetAuthTime(), a.GetAuthTime()) })
 	for _, s := range rows {
 		m.Sessions = append(m.Sessions, sessionLine{
-			ID: s.GetId(), Agent: agentName(s.GetUserAgent()), Address: s.GetAddress(), Since: formatTime(cmp.Or(s.GetAuthTime()*1000, s.GetCreatedAt())), Here: here(s),
+			ID: s.GetId(), Agent: agentName(s.GetUserAgent()), Address: s.GetAddress(), Since: formatTime(cmp.Or(s.GetAuthTime()*1000, s.GetCreatedAt())), Here: isCurrent(s),
 		})
 	}
 	m.SessionsNext, m.Later = page.Next, m.Later || after != ""
@@ -249,21 +249,21 @@ func (x *pageRequest) listConsents(m *accountPage, user *state.User) error {
 }
 
 func (x *pageRequest) listFactors(m *accountPage, user *state.User) error {
-	held, err := x.p.Factors.ListEnrolled(x.view, user)
+	factors, err := x.p.Factors.ListEnrolled(x.view, user)
 	if err != nil {
 		return err
 	}
 	line := func(c *state.Credential) factorLine {
 		return factorLine{ID: c.GetId(), Name: c.GetName(), Added: formatTime(c.GetCreatedAt()), Used: formatTime(c.GetUsedAt())}
 	}
-	if held.TOTP != nil {
-		one := line(held.TOTP)
-		m.Authenticator = &one
+	if factors.TOTP != nil {
+		item := line(factors.TOTP)
+		m.Authenticator = &item
 	}
-	for _, c := range held.Passkeys {
+	for _, c := range factors.Passkeys {
 		m.Passkeys = append(m.Passkeys, line(c))
 	}
-	m.Factors, m.Codes = held.HasAny(), held.Codes
+	m.Factors, m.Codes = factors.HasAny(), factors.Codes
 	m.CanPasskey, err = x.p.Factors.SupportsPasskeys(x.view, x.tenant)
 	return err
 }
@@ -273,18 +273,18 @@ func (x *pageRequest) redirectToAccount() error { return x.redirectToPage(Accoun
 
 // endSessions handles POST /account/sessions. It ends the session in the "end" field or, with others=yes, all
 // other sessions of the user.
-func (p *pages) endSessions(x *pageRequest, who authorize.CurrentLogin) error {
+func (p *pages) endSessions(x *pageRequest, login authorize.CurrentLogin) error {
 	if x.form.Get("others") != "" {
-		if err := p.Sessions.EndOthers(x.ctx, x.view, who.User, who.Session.GetId()); err != nil {
+		if err := p.Sessions.EndOthers(x.ctx, x.view, login.User, login.Session.GetId()); err != nil {
 			return err
 		}
 		return x.redirectToAccount()
 	}
 	sid := x.form.Get("end")
-	if sid == who.Session.GetId() {
-		return x.signOut(who.Session, logoutPlan{})
+	if sid == login.Session.GetId() {
+		return x.signOut(login.Session, logoutPlan{})
 	}
-	own, err := p.Sessions.HasActive(x.view, who.User, sid)
+	own, err := p.Sessions.HasActive(x.view, login.User, sid)
 	if err != nil {
 		return err
 	}
@@ -297,8 +297,8 @@ func (p *pages) endSessions(x *pageRequest, who authorize.CurrentLogin) error {
 }
 
 // forgetConsent handles POST /account/consents, which revokes the user's consent for a client.
-func (p *pages) forgetConsent(x *pageRequest, who authorize.CurrentLogin) error {
-	err := p.Consents.RevokeConsent(x.ctx, x.tenant, who.User.GetId(), x.form.Get("client"))
+func (p *pages) forgetConsent(x *pageRequest, login authorize.CurrentLogin) error {
+	err := p.Consents.RevokeConsent(x.ctx, x.tenant, login.User.GetId(), x.form.Get("client"))
 	if err != nil && !errors.Is(err, command.NotFound) && !errors.Is(err, command.Invalid) {
 		return err
 	}

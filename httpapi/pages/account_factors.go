@@ -46,16 +46,16 @@ type (
 )
 
 // showAuthenticator handles GET /account/authenticator, which starts TOTP enrolment.
-func (p *pages) showAuthenticator(x *pageRequest, who authorize.CurrentLogin) error {
-	e, err := p.Factors.BeginTOTP(x.view, who.User, x.browserID())
+func (p *pages) showAuthenticator(x *pageRequest, login authorize.CurrentLogin) error {
+	e, err := p.Factors.BeginTOTP(x.view, login.User, x.browserID())
 	if err != nil {
 		return err
 	}
-	return x.renderAuthenticator(who, e, "")
+	return x.renderAuthenticator(login, e, "")
 }
 
-func (x *pageRequest) renderAuthenticator(who authorize.CurrentLogin, e *identity.Enrolment, errKey string) error {
-	held, err := x.p.Factors.ListEnrolled(x.view, who.User)
+func (x *pageRequest) renderAuthenticator(login authorize.CurrentLogin, e *identity.Enrolment, errKey string) error {
+	factors, err := x.p.Factors.ListEnrolled(x.view, login.User)
 	if err != nil {
 		return err
 	}
@@ -64,34 +64,34 @@ func (x *pageRequest) renderAuthenticator(who authorize.CurrentLogin, e *identit
 		return err
 	}
 	return x.renderPage(fasthttp.StatusOK, "authenticator", "", &authenticatorPage{
-		Action: x.tenantPath(authenticatorPath), Back: x.tenantPath(AccountPath), Token: x.csrfToken(who.Session), Wrong: errKey,
-		Value: e.Value, Secret: e.Secret(), QR: image, AppLink: appLinkOf(e), Replaces: held.TOTP != nil,
+		Action: x.tenantPath(authenticatorPath), Back: x.tenantPath(AccountPath), Token: x.csrfToken(login.Session), Wrong: errKey,
+		Value: e.Value, Secret: e.Secret(), QR: image, AppLink: appLinkOf(e), Replaces: factors.TOTP != nil,
 	})
 }
 
 // addAuthenticator handles POST /account/authenticator, which confirms TOTP enrolment with the first code.
-func (p *pages) addAuthenticator(x *pageRequest, who authorize.CurrentLogin) error {
+func (p *pages) addAuthenticator(x *pageRequest, login authorize.CurrentLogin) error {
 	value := x.form.Get("enrolment")
-	err := p.Factors.ConfirmTOTP(x.ctx, x.view, who.User, x.browserID(), value, x.form.Get("code"), false)
+	err := p.Factors.ConfirmTOTP(x.ctx, x.view, login.User, x.browserID(), value, x.form.Get("code"), false)
 	switch {
 	case errors.Is(err, oauth.InvalidGrant):
-		e, err := p.Factors.ResumeTOTP(x.view, who.User, x.browserID(), value)
+		e, err := p.Factors.ResumeTOTP(x.view, login.User, x.browserID(), value)
 		if err != nil {
 			return err
 		}
-		return x.renderAuthenticator(who, e, "totp.wrong")
+		return x.renderAuthenticator(login, e, "totp.wrong")
 	case errors.Is(err, oauth.InvalidRequest), errors.Is(err, command.Stale): // expired, or changed concurrently
 		return x.redirectToPage(authenticatorPath)
 	case err != nil:
 		return err
 	}
-	return x.finishEnrolment(who, amrCode)
+	return x.finishEnrolment(login, amrCode)
 }
 
 // finishEnrolment upgrades the session to multi-factor after the user has set up a second factor. It then
 // redirects to the account page.
-func (x *pageRequest) finishEnrolment(who authorize.CurrentLogin, method string) error {
-	if _, err := x.signIn(who.User, identity.Authentication{AMR: addFactorAMR(who.Session.GetAmr(), method), ACR: authorize.ACRFactors}); err != nil {
+func (x *pageRequest) finishEnrolment(login authorize.CurrentLogin, method string) error {
+	if _, err := x.signIn(login.User, identity.Authentication{AMR: addFactorAMR(login.Session.GetAmr(), method), ACR: authorize.ACRFactors}); err != nil {
 		return err
 	}
 	if method == amrCode {
@@ -101,12 +101,12 @@ func (x *pageRequest) finishEnrolment(who authorize.CurrentLogin, method string)
 }
 
 // showPasskey handles GET /account/passkey, which starts passkey registration.
-func (p *pages) showPasskey(x *pageRequest, who authorize.CurrentLogin) error {
-	return x.offerPasskey(who, "")
+func (p *pages) showPasskey(x *pageRequest, login authorize.CurrentLogin) error {
+	return x.offerPasskey(login, "")
 }
 
-func (x *pageRequest) offerPasskey(who authorize.CurrentLogin, errKey string) error {
-	ceremony, err := x.p.Factors.BeginRegistration(x.view, who.User, x.browserID())
+func (x *pageRequest) offerPasskey(login authorize.CurrentLogin, errKey string) error {
+	ceremony, err := x.p.Factors.BeginRegistration(x.view, login.User, x.browserID())
 	if err != nil {
 		return err
 	}
@@ -114,44 +114,44 @@ func (x *pageRequest) offerPasskey(who authorize.CurrentLogin, errKey string) er
 		return oauth.InvalidRequest.With("passkeys need a host name, but this server is reached by IP address; use an authenticator")
 	}
 	form := x.newPasskeyForm(addPasskeyPath, "", ceremony)
-	form.Token = x.csrfToken(who.Session)
+	form.Token = x.csrfToken(login.Session)
 	return x.renderPage(fasthttp.StatusOK, "add_passkey", "", &addPasskeyPage{Back: x.tenantPath(AccountPath), Wrong: errKey, Passkey: form})
 }
 
 // addPasskey handles POST /account/passkey, which registers the passkey that the browser created.
-func (p *pages) addPasskey(x *pageRequest, who authorize.CurrentLogin) error {
-	err := p.Factors.Register(x.ctx, x.view, who.User, x.browserID(), x.form.Get("ceremony"), x.form.Get("answer"), x.form.Get("name"), false)
+func (p *pages) addPasskey(x *pageRequest, login authorize.CurrentLogin) error {
+	err := p.Factors.Register(x.ctx, x.view, login.User, x.browserID(), x.form.Get("ceremony"), x.form.Get("answer"), x.form.Get("name"), false)
 	var field *validation.FieldError
 	switch {
 	case errors.As(err, &field):
-		return x.offerPasskey(who, "add_passkey.name_wrong")
+		return x.offerPasskey(login, "add_passkey.name_wrong")
 	case isAuthFailure(err):
-		return x.offerPasskey(who, "passkey.wrong")
+		return x.offerPasskey(login, "passkey.wrong")
 	case errors.Is(err, command.NotReady):
-		return x.offerPasskey(who, "add_passkey.many")
+		return x.offerPasskey(login, "add_passkey.many")
 	case err != nil:
 		return err
 	}
-	return x.finishEnrolment(who, amrPasskey)
+	return x.finishEnrolment(login, amrPasskey)
 }
 
 // showRecovery handles GET /account/recovery, which offers to create recovery codes.
-func (p *pages) showRecovery(x *pageRequest, who authorize.CurrentLogin) error {
-	held, err := x.requireFactors(who.User)
+func (p *pages) showRecovery(x *pageRequest, login authorize.CurrentLogin) error {
+	factors, err := x.requireFactors(login.User)
 	if err != nil {
 		return err
 	}
 	return x.renderPage(fasthttp.StatusOK, "recovery", "", &recoveryPage{
-		Action: x.tenantPath(recoveryPath), Back: x.tenantPath(AccountPath), Token: x.csrfToken(who.Session), Replaces: held.Codes > 0,
+		Action: x.tenantPath(recoveryPath), Back: x.tenantPath(AccountPath), Token: x.csrfToken(login.Session), Replaces: factors.Codes > 0,
 	})
 }
 
 // createRecoveryCodes handles POST /account/recovery. It creates new recovery codes and shows them once.
-func (p *pages) createRecoveryCodes(x *pageRequest, who authorize.CurrentLogin) error {
-	if _, err := x.requireFactors(who.User); err != nil {
+func (p *pages) createRecoveryCodes(x *pageRequest, login authorize.CurrentLogin) error {
+	if _, err := x.requireFactors(login.User); err != nil {
 		return err
 	}
-	codes, err := p.Factors.NewRecoveryCodes(x.ctx, x.view, who.User)
+	codes, err := p.Factors.NewRecoveryCodes(x.ctx, x.view, login.User)
 	if err != nil {
 		return err
 	}
@@ -161,11 +161,11 @@ func (p *pages) createRecoveryCodes(x *pageRequest, who authorize.CurrentLogin) 
 // requireFactors returns the user's second factors. If there are none, it redirects to the account page and
 // returns errResponded.
 func (x *pageRequest) requireFactors(user *state.User) (*identity.EnrolledFactors, error) {
-	held, err := x.p.Factors.ListEnrolled(x.view, user)
-	if err == nil && !held.HasAny() {
+	factors, err := x.p.Factors.ListEnrolled(x.view, user)
+	if err == nil && !factors.HasAny() {
 		return nil, cmp.Or(x.redirectToPage(AccountPath), errResponded)
 	}
-	return held, err
+	return factors, err
 }
 
 // removeFactorURL returns the path of the page that removes the second factor id.
@@ -174,25 +174,25 @@ func removeFactorURL(id string) string { return removePath + "?" + url.Values{"i
 // showRemoveFactor handles GET /account/remove, which asks the user to confirm removing a second factor.
 func (p *pages) showRemoveFactor(x *pageRequest) error {
 	id := x.form.Get("id")
-	who, err := x.requireUser(removeFactorURL(id), stepUpPageAge)
+	login, err := x.requireUser(removeFactorURL(id), stepUpPageAge)
 	if err != nil {
 		return err
 	}
-	held, err := x.requireFactors(who.User)
+	factors, err := x.requireFactors(login.User)
 	if err != nil {
 		return err
 	}
-	m := &removePage{Action: x.tenantPath(removePath), Back: x.tenantPath(AccountPath), Token: x.csrfToken(who.Session), ID: id}
-	count := len(held.Passkeys)
-	if held.TOTP != nil {
+	m := &removePage{Action: x.tenantPath(removePath), Back: x.tenantPath(AccountPath), Token: x.csrfToken(login.Session), ID: id}
+	count := len(factors.Passkeys)
+	if factors.TOTP != nil {
 		count++
 	}
 	m.Last = count == 1
-	found := held.TOTP.GetId() == id
+	found := factors.TOTP.GetId() == id
 	if found {
 		m.Name = x.localText("account.authenticator")
 	}
-	for _, c := range held.Passkeys {
+	for _, c := range factors.Passkeys {
 		if c.GetId() == id {
 			found, m.Name = true, nameOf(x, c)
 		}
@@ -213,58 +213,58 @@ func nameOf(x *pageRequest, c *state.Credential) string {
 // removeFactor handles POST /account/remove, which deletes a second factor.
 func (p *pages) removeFactor(x *pageRequest) error {
 	id := x.form.Get("id")
-	who, err := x.requireUserForm(removeFactorURL(id), stepUpFormAge)
+	login, err := x.requireUserForm(removeFactorURL(id), stepUpFormAge)
 	if err != nil {
 		return err
 	}
-	if _, err := x.requireFactors(who.User); err != nil {
+	if _, err := x.requireFactors(login.User); err != nil {
 		return err
 	}
-	if err := p.Factors.Remove(x.ctx, x.view, who.User, id); err != nil && !errors.Is(err, command.NotFound) {
+	if err := p.Factors.Remove(x.ctx, x.view, login.User, id); err != nil && !errors.Is(err, command.NotFound) {
 		return err
 	}
 	return x.redirectToAccount()
 }
 
 // showPassword handles GET /account/password, which shows the change password form.
-func (p *pages) showPassword(x *pageRequest, who authorize.CurrentLogin) error {
-	return x.renderPassword(who, "")
+func (p *pages) showPassword(x *pageRequest, login authorize.CurrentLogin) error {
+	return x.renderPassword(login, "")
 }
 
-func (x *pageRequest) renderPassword(who authorize.CurrentLogin, errKey string) error {
+func (x *pageRequest) renderPassword(login authorize.CurrentLogin, errKey string) error {
 	return x.renderPage(fasthttp.StatusOK, "password", "", &passwordPage{
-		Action: x.tenantPath(passwordPath), Back: x.tenantPath(AccountPath), Token: x.csrfToken(who.Session), Wrong: errKey, User: who.User.GetUsername(),
-		HasPassword: who.User.GetPassword() != "", Rules: x.passwordRules(),
+		Action: x.tenantPath(passwordPath), Back: x.tenantPath(AccountPath), Token: x.csrfToken(login.Session), Wrong: errKey, User: login.User.GetUsername(),
+		HasPassword: login.User.GetPassword() != "", Rules: x.passwordRules(),
 	})
 }
 
 // changePassword handles POST /account/password. It ends all existing logins and starts a new session for
 // this browser.
-func (p *pages) changePassword(x *pageRequest, who authorize.CurrentLogin) error {
-	user := who.User
+func (p *pages) changePassword(x *pageRequest, login authorize.CurrentLogin) error {
+	user := login.User
 	if user.GetPassword() != "" {
 		browser, err := p.Browsers.BrowserID(x.view, x.tenant, x.readCookie(knownCookie), user.GetUsername())
 		if err != nil {
 			return err
 		}
 		if browser == "" { // no known-browser cookie, but the session identifies the browser
-			browser = who.Session.GetId()
+			browser = login.Session.GetId()
 		}
 		if user, err = p.Users.Check(x.ctx, x.view, x.tenant, user.GetUsername(), x.form.Get("current"), browser); err != nil {
 			if errors.Is(err, oauth.InvalidGrant) {
-				return x.renderPassword(who, "password.wrong")
+				return x.renderPassword(login, "password.wrong")
 			}
 			return err
 		}
 	}
 	next := x.form.Get("new")
 	if next != x.form.Get("again") {
-		return x.renderPassword(who, "password.differ")
+		return x.renderPassword(login, "password.differ")
 	}
 	changed, err := p.Users.ChangePassword(x.ctx, x.view, user, next)
 	switch {
 	case passwordErrorKey(err) != "":
-		return x.renderPassword(who, passwordErrorKey(err))
+		return x.renderPassword(login, passwordErrorKey(err))
 	case errors.Is(err, command.Stale):
 		return x.redirectToPage(passwordPath)
 	case err != nil:
@@ -273,9 +273,9 @@ func (p *pages) changePassword(x *pageRequest, who authorize.CurrentLogin) error
 	if x.view, err = p.View(x.ctx, state.Linearizable); err != nil {
 		return err
 	}
-	how := identity.Authentication{AMR: who.Session.GetAmr(), ACR: who.Session.GetAcr()}
-	if who.User.GetPassword() == "" { // no password was checked, so keep the old auth time
-		how.Earlier, how.AuthTime = true, who.Session.GetAuthTime()
+	how := identity.Authentication{AMR: login.Session.GetAmr(), ACR: login.Session.GetAcr()}
+	if login.User.GetPassword() == "" { // no password was checked, so keep the old auth time
+		how.Earlier, how.AuthTime = true, login.Session.GetAuthTime()
 	}
 	if _, err := x.signIn(changed, how); err != nil {
 		return err

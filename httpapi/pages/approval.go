@@ -30,22 +30,22 @@ type decidedPage struct{ Allowed bool }
 var errNotPending = oauth.AccessDenied.With("this request was already decided or has expired; start again at the device")
 
 // showApproval shows the next page of a device or CIBA flow once the user is signed in.
-func (x *pageRequest) showApproval(r *state.AuthorizationRequest, who authorize.CurrentLogin, flow string) error {
+func (x *pageRequest) showApproval(r *state.AuthorizationRequest, login authorize.CurrentLogin, flow string) error {
 	device := r.GetWaiting() == authorize.PageDevice
 	switch {
 	case device && r.GetClientId() == "":
-		return x.lookUpDevice(r, who)
+		return x.lookUpDevice(r, login)
 	case device:
-		return x.renderDeviceApproval(r, who, flow)
+		return x.renderDeviceApproval(r, login, flow)
 	case r.GetClientId() == "":
-		return x.renderRequests(who)
+		return x.renderRequests(login)
 	}
-	return x.renderBackchannel(r, who, flow)
+	return x.renderBackchannel(r, login, flow)
 }
 
 var errOtherPage = oauth.InvalidRequest.With("this form belongs to another page; start again")
 
-func (x *pageRequest) renderDeviceApproval(r *state.AuthorizationRequest, who authorize.CurrentLogin, flow string) error {
+func (x *pageRequest) renderDeviceApproval(r *state.AuthorizationRequest, login authorize.CurrentLogin, flow string) error {
 	hash, err := base64.RawURLEncoding.DecodeString(r.GetId())
 	if err != nil {
 		return err
@@ -57,18 +57,18 @@ func (x *pageRequest) renderDeviceApproval(r *state.AuthorizationRequest, who au
 	if d == nil {
 		return errNotPending
 	}
-	m := x.newApprovalPage(r, who, flow)
+	m := x.newApprovalPage(r, login, flow)
 	m.Action = x.tenantPath(pending.DevicePath)
 	m.Code = pending.FormatUserCode(d.GetUserCode())
 	m.Address = d.GetAddress()
 	return x.renderPage(fasthttp.StatusOK, "ask", "", m)
 }
 
-func (x *pageRequest) newApprovalPage(r *state.AuthorizationRequest, who authorize.CurrentLogin, flow string) *approvalPage {
+func (x *pageRequest) newApprovalPage(r *state.AuthorizationRequest, login authorize.CurrentLogin, flow string) *approvalPage {
 	client := x.view.ClientOf(r)
 	return &approvalPage{
-		Flow: flow, Client: clientName(client), Unapproved: !client.IsVetted(), SelfRegistered: client.GetSelfRegistered(), Shared: client.GetSharedBy() != "", User: who.User.GetUsername(), Facts: x.clientFactsOf(r, who.User),
-		Scopes: x.describeScopes(r.GetScope()), Claims: x.describeClaims(authorize.ConsentClaims(x.view, r, who.User)), Details: formatDetails(r.GetDetails()), Resources: r.GetResources(),
+		Flow: flow, Client: clientName(client), Unapproved: !client.IsVetted(), SelfRegistered: client.GetSelfRegistered(), Shared: client.GetSharedBy() != "", User: login.User.GetUsername(), Facts: x.clientFactsOf(r, login.User),
+		Scopes: x.describeScopes(r.GetScope()), Claims: x.describeClaims(authorize.ConsentClaims(x.view, r, login.User)), Details: formatDetails(r.GetDetails()), Resources: r.GetResources(),
 	}
 }
 
@@ -82,20 +82,20 @@ func (p *pages) handleDecision(x *pageRequest) error {
 	if r.GetWaiting() == "" || r.GetClientId() == "" {
 		return errOtherPage
 	}
-	who, err := x.currentSession()
+	login, err := x.currentSession()
 	if err != nil {
 		return err
 	}
-	step, err := p.Engine.Next(x.view, r, who)
+	step, err := p.Engine.Next(x.view, r, login)
 	if err != nil {
 		return err
 	}
 	// The session has ended or is too weak, or the page is out of date.
-	if step != authorize.Page || !authorize.WasShown(x.view, r, who) {
-		return x.showNextStep(r, who, "")
+	if step != authorize.Page || !authorize.WasShown(x.view, r, login) {
+		return x.showNextStep(r, login, "")
 	}
 	allow := x.form.Get("decision") == "allow"
-	if err := x.storeDecision(r, who, allow); err != nil {
+	if err := x.storeDecision(r, login, allow); err != nil {
 		return err
 	}
 	return x.renderPage(fasthttp.StatusOK, "told", "", &decidedPage{Allowed: allow})
@@ -103,32 +103,32 @@ func (p *pages) handleDecision(x *pageRequest) error {
 
 // storeDecision stores the user's decision on a device or CIBA request. For an approval it stores the consent
 // first.
-func (x *pageRequest) storeDecision(r *state.AuthorizationRequest, who authorize.CurrentLogin, allow bool) error {
-	hash, err := x.pendingHash(r, who)
+func (x *pageRequest) storeDecision(r *state.AuthorizationRequest, login authorize.CurrentLogin, allow bool) error {
+	hash, err := x.pendingHash(r, login)
 	if err != nil {
 		return err
 	}
 	var a *state.Authorization
 	if allow {
-		if err := x.storeConsent(r, who.User); err != nil {
+		if err := x.storeConsent(r, login.User); err != nil {
 			return err
 		}
-		if a, err = x.p.Engine.ApproveRequest(x.view, r, who); err != nil {
+		if a, err = x.p.Engine.ApproveRequest(x.view, r, login); err != nil {
 			return err
 		}
 	}
 	if r.GetWaiting() == authorize.PageDevice {
 		return x.p.Pending.DecideDevice(x.ctx, x.tenant, hash, a)
 	}
-	return x.p.Pending.DecideBackchannel(x.ctx, x.tenant, who.User.GetId(), hash, a)
+	return x.p.Pending.DecideBackchannel(x.ctx, x.tenant, login.User.GetId(), hash, a)
 }
 
 // pendingHash returns the storage key of the flow's pending device or CIBA request.
-func (x *pageRequest) pendingHash(r *state.AuthorizationRequest, who authorize.CurrentLogin) ([]byte, error) {
+func (x *pageRequest) pendingHash(r *state.AuthorizationRequest, login authorize.CurrentLogin) ([]byte, error) {
 	if r.GetWaiting() == authorize.PageDevice {
 		return base64.RawURLEncoding.DecodeString(r.GetId())
 	}
-	b, hash, err := x.p.Pending.BackchannelOf(x.view, x.tenant, who.User.GetId(), r.GetId())
+	b, hash, err := x.p.Pending.BackchannelOf(x.view, x.tenant, login.User.GetId(), r.GetId())
 	if err == nil && b == nil {
 		err = errNotPending
 	}

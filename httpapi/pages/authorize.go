@@ -31,11 +31,11 @@ func (p *pages) handleAuthorize(x *pageRequest) error {
 		return err
 	}
 	x.lang = i18n.Language(r.GetUiLocales(), string(x.Request.Header.Peek(fasthttp.HeaderAcceptLanguage)))
-	who, err := x.currentSession()
+	login, err := x.currentSession()
 	if err != nil {
 		return err
 	}
-	return x.showNextStep(r, who, "")
+	return x.showNextStep(r, login, "")
 }
 
 // duplicateParamError returns the error for an authorization request that repeats the named parameters; r and
@@ -60,14 +60,14 @@ func duplicateParamError(r *state.AuthorizationRequest, err error, names []strin
 
 // showNextStep shows the next page of an authorization flow, or responds to the client if the flow is
 // complete. errKey is the message key of the previous attempt's error, or "".
-func (x *pageRequest) showNextStep(r *state.AuthorizationRequest, who authorize.CurrentLogin, errKey string) error {
-	step, err := x.p.Engine.Next(x.view, r, who)
+func (x *pageRequest) showNextStep(r *state.AuthorizationRequest, login authorize.CurrentLogin, errKey string) error {
+	step, err := x.p.Engine.Next(x.view, r, login)
 	if err != nil {
 		return err
 	}
 	switch step {
 	case authorize.Done:
-		return x.finishFlow(r, who)
+		return x.finishFlow(r, login)
 	case authorize.Login:
 		first, err := x.p.Engine.FirstFactorUser(x.view, r)
 		if err != nil {
@@ -76,36 +76,36 @@ func (x *pageRequest) showNextStep(r *state.AuthorizationRequest, who authorize.
 		if first != nil {
 			return x.showLoginStep(r, first, errKey)
 		}
-		if x.mayNegotiate(r, who, errKey) {
+		if x.mayNegotiate(r, login, errKey) {
 			return x.toNegotiate(r)
 		}
 		return x.renderLogin(r, errKey)
 	case authorize.Factor:
-		return x.renderFactor(r, who.User, errKey)
+		return x.renderFactor(r, login.User, errKey)
 	}
-	authorize.MarkShown(x.view, r, who)
+	authorize.MarkShown(x.view, r, login)
 	flow, err := x.p.Engine.SealFlow(x.view, r, x.browserID())
 	if err != nil {
 		return err
 	}
 	client := x.view.ClientOf(r)
 	if step == authorize.Page {
-		return x.showApproval(r, who, flow)
+		return x.showApproval(r, login, flow)
 	}
 	return x.renderPage(fasthttp.StatusOK, "consent", originOf(r.GetRedirectUri()), &consentPage{
 		Action: x.tenantPath(consentPath), Flow: flow, Client: clientName(client), Unapproved: !client.IsVetted(), SelfRegistered: client.GetSelfRegistered(), Shared: client.GetSharedBy() != "", About: x.clientLinksOf(r),
-		User: who.User.GetUsername(), Scopes: x.describeScopes(r.GetScope()), Claims: x.describeClaims(authorize.ConsentClaims(x.view, r, who.User)), Resources: r.GetResources(),
-		Details: formatDetails(r.GetDetails()), Where: describeDestination(r.GetRedirectUri()), Facts: x.clientFactsOf(r, who.User),
+		User: login.User.GetUsername(), Scopes: x.describeScopes(r.GetScope()), Claims: x.describeClaims(authorize.ConsentClaims(x.view, r, login.User)), Resources: r.GetResources(),
+		Details: formatDetails(r.GetDetails()), Where: describeDestination(r.GetRedirectUri()), Facts: x.clientFactsOf(r, login.User),
 	})
 }
 
 // finishFlow sends the authorization response to the client, or redirects to the internal page that required
 // the login.
-func (x *pageRequest) finishFlow(r *state.AuthorizationRequest, who authorize.CurrentLogin) error {
+func (x *pageRequest) finishFlow(r *state.AuthorizationRequest, login authorize.CurrentLogin) error {
 	if r.GetPage() != "" {
 		return x.redirectToPage(r.GetPage())
 	}
-	answer, err := x.p.Engine.FinishRequest(x.ctx, x.view, r, who)
+	answer, err := x.p.Engine.FinishRequest(x.ctx, x.view, r, login)
 	if err != nil {
 		return err
 	}
@@ -328,7 +328,9 @@ func (x *pageRequest) signIn(user *state.User, a identity.Authentication) (*stat
 	return s.Session, err
 }
 
-func truncateString(s string, most int) string { return strings.ToValidUTF8(s[:min(len(s), most)], "") }
+func truncateString(s string, limit int) string {
+	return strings.ToValidUTF8(s[:min(len(s), limit)], "")
+}
 
 // handleConsent handles POST /consent, where the user allows or denies a request. An encrypted form field
 // holds the request as it was shown, so the consent cannot cover anything more.
@@ -337,7 +339,7 @@ func (p *pages) handleConsent(x *pageRequest) error {
 	if err != nil {
 		return err
 	}
-	who, err := x.currentSession()
+	login, err := x.currentSession()
 	if err != nil {
 		return err
 	}
@@ -347,22 +349,22 @@ func (p *pages) handleConsent(x *pageRequest) error {
 	if x.form.Get("decision") != "allow" {
 		return flowError(r, oauth.AccessDenied.With("the user denied it"))
 	}
-	step, err := p.Engine.Next(x.view, r, who)
+	step, err := p.Engine.Next(x.view, r, login)
 	if err != nil {
 		return err
 	}
 	// The session has ended, consent is no longer needed, or the page is out of date.
-	if step != authorize.Consent || !authorize.WasShown(x.view, r, who) {
-		return x.showNextStep(r, who, "")
+	if step != authorize.Consent || !authorize.WasShown(x.view, r, login) {
+		return x.showNextStep(r, login, "")
 	}
-	if err := x.storeConsent(r, who.User); err != nil {
+	if err := x.storeConsent(r, login.User); err != nil {
 		return err
 	}
 	if x.view, err = p.View(x.ctx, state.Linearizable); err != nil {
 		return err
 	}
-	if err := p.Engine.MarkConsented(x.view, r, who.User); err != nil {
+	if err := p.Engine.MarkConsented(x.view, r, login.User); err != nil {
 		return err
 	}
-	return x.advanceFlow(r, who)
+	return x.advanceFlow(r, login)
 }

@@ -50,21 +50,21 @@ func (x *pageRequest) listLinkedAccounts(m *accountPage, user *state.User) error
 func (p *pages) handleConnect(x *pageRequest) error {
 	provider := x.form.Get("provider")
 	page := connectPath + "?" + url.Values{"provider": {provider}}.Encode()
-	who, err := x.requireUser(page, stepUpPageAge)
+	login, err := x.requireUser(page, stepUpPageAge)
 	if err != nil {
 		return err
 	}
 	row, ok := x.view.IdentityProvider(x.tenant, provider)
-	if !ok || identity.NeedsExternalLogin(x.view, who.User) {
+	if !ok || identity.NeedsExternalLogin(x.view, login.User) {
 		return x.redirectToPage(AccountPath)
 	}
-	token := x.csrfToken(who.Session)
+	token := x.csrfToken(login.Session)
 	if subtle.ConstantTimeCompare([]byte(x.form.Get("token")), []byte(token)) != 1 {
 		return x.renderPage(fasthttp.StatusOK, "connect", "", &connectPage{
 			Back: x.tenantPath(AccountPath), Name: providerName(row), Go: x.tenantPath(page) + "&" + url.Values{"token": {token}}.Encode(),
 		})
 	}
-	redirect, err := p.Federation.BeginLogin(x.ctx, x.view, x.tenant, provider, "", federation.LoginOptions{Link: who.User.GetId(), Fresh: true, MaxAge: 0})
+	redirect, err := p.Federation.BeginLogin(x.ctx, x.view, x.tenant, provider, "", federation.LoginOptions{Link: login.User.GetId(), Fresh: true, MaxAge: 0})
 	if err != nil {
 		return err
 	}
@@ -73,22 +73,22 @@ func (p *pages) handleConnect(x *pageRequest) error {
 
 // finishConnect links the external account to the signed-in user after the browser returns from the provider.
 func (x *pageRequest) finishConnect(a *federation.ExternalLogin) error {
-	who, err := x.currentSession()
+	login, err := x.currentSession()
 	if err != nil {
 		return err
 	}
-	if who.Session == nil {
+	if login.Session == nil {
 		return oauth.InvalidRequest.With("you have signed out meanwhile; sign in, and connect the account again")
 	}
-	if err := x.p.Federation.LinkAccount(x.ctx, who.User, a); err != nil {
+	if err := x.p.Federation.LinkAccount(x.ctx, login.User, a); err != nil {
 		return err
 	}
 	return x.redirectToAccount()
 }
 
 // handleDisconnect handles POST /account/connect, which unlinks an external account.
-func (p *pages) handleDisconnect(x *pageRequest, who authorize.CurrentLogin) error {
-	if err := p.Federation.UnlinkAccount(x.ctx, x.view, who.User, x.form.Get("remove")); err != nil {
+func (p *pages) handleDisconnect(x *pageRequest, login authorize.CurrentLogin) error {
+	if err := p.Federation.UnlinkAccount(x.ctx, x.view, login.User, x.form.Get("remove")); err != nil {
 		return err
 	}
 	return x.redirectToAccount()
@@ -114,14 +114,14 @@ func (p *pages) handleLogoutCallback(x *pageRequest) error {
 // It redirects to the post-logout URL, or shows the logged-out page if there is none.
 func (x *pageRequest) finishProviderLogout(id string) error {
 	cookie := stateCookie(id)
-	back, err := x.p.Federation.FinishProviderLogout(x.view, x.tenant, x.readCookie(cookie), id)
+	returnURL, err := x.p.Federation.FinishProviderLogout(x.view, x.tenant, x.readCookie(cookie), id)
 	if err != nil {
 		return err
 	}
 	x.setCookie(cookie, "")
-	if back == "" {
+	if returnURL == "" {
 		return x.renderLoggedOut(&loggedOutPage{})
 	}
-	x.redirectTo(back)
+	x.redirectTo(returnURL)
 	return nil
 }

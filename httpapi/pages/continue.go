@@ -13,20 +13,20 @@ import (
 
 // advanceFlow continues after a successful login or consent form. It redirects to the client if the flow is
 // complete, and otherwise to the next page.
-func (x *pageRequest) advanceFlow(r *state.AuthorizationRequest, who authorize.CurrentLogin) error {
-	step, err := x.p.Engine.Next(x.view, r, who)
+func (x *pageRequest) advanceFlow(r *state.AuthorizationRequest, login authorize.CurrentLogin) error {
+	step, err := x.p.Engine.Next(x.view, r, login)
 	if err != nil {
 		return err
 	}
 	// A form_post response is a page, so it needs the redirect too.
 	isFormPost := r.GetPage() == "" && strings.HasPrefix(r.GetResponseMode(), "form_post")
 	if step == authorize.Done && x.enrolled == nil && !isFormPost {
-		return x.finishFlow(r, who)
+		return x.finishFlow(r, login)
 	}
 	if moved, err := x.redirectToNextStep(r); moved || err != nil {
 		return err
 	}
-	return x.showNextStep(r, who, "") // pass who: the request lacks the cookie of a session that just began
+	return x.showNextStep(r, login, "") // pass who: the request lacks the cookie of a session that just began
 }
 
 // redirectOrResume redirects to the next step of the flow, or renders that step directly if the URL would be
@@ -88,9 +88,9 @@ func (x *pageRequest) resumeFlow(r *state.AuthorizationRequest) error {
 	if first != nil {
 		return x.showLoginStep(r, first, "")
 	}
-	who, err := x.currentSession()
+	login, err := x.currentSession()
 	if err != nil {
 		return err
 	}
-	return x.showNextStep(r, who, "")
+	return x.showNextStep(r, login, "")
 }

@@ -36,18 +36,18 @@ func (p *pages) handleDevice(x *pageRequest) error {
 	if !ok {
 		return x.deviceForm(typed, "code")
 	}
-	who, err := x.currentSession()
+	login, err := x.currentSession()
 	if err != nil {
 		return err
 	}
 	r := p.Engine.BeginApproval(x.view, x.tenant, authorize.PageDevice)
 	r.UserCode = code
-	return x.showNextStep(r, who, "")
+	return x.showNextStep(r, login, "")
 }
 
 // lookUpDevice finds the device request for a user code and asks the signed-in user to approve it.
-func (x *pageRequest) lookUpDevice(r *state.AuthorizationRequest, who authorize.CurrentLogin) error {
-	d, hash, err := x.p.Pending.DeviceByUserCode(x.ctx, x.tenant, r.GetUserCode(), who.User.GetId(), httpapi.ClientIP(x.RequestCtx))
+func (x *pageRequest) lookUpDevice(r *state.AuthorizationRequest, login authorize.CurrentLogin) error {
+	d, hash, err := x.p.Pending.DeviceByUserCode(x.ctx, x.tenant, r.GetUserCode(), login.User.GetId(), httpapi.ClientIP(x.RequestCtx))
 	switch {
 	case errors.Is(err, pending.ErrUnknown):
 		return x.deviceForm(r.GetUserCode(), "unknown")
@@ -59,8 +59,8 @@ func (x *pageRequest) lookUpDevice(r *state.AuthorizationRequest, who authorize.
 	if x.view, err = x.p.View(x.ctx, state.Linearizable); err != nil { // the view must contain the device's client
 		return err
 	}
-	if err := x.p.Engine.AttachDevice(x.view, r, who, d, hash); err != nil {
+	if err := x.p.Engine.AttachDevice(x.view, r, login, d, hash); err != nil {
 		return err
 	}
-	return x.showNextStep(r, who, "")
+	return x.showNextStep(r, login, "")
 }

@@ -50,11 +50,11 @@ func (x *pageRequest) newPasskeyForm(path, flow string, c *identity.Ceremony) *p
 
 // renderFactor shows the second factor page, or the setup page if the user has no second factor.
 func (x *pageRequest) renderFactor(r *state.AuthorizationRequest, user *state.User, errKey string) error {
-	held, err := x.p.Factors.ListEnrolled(x.view, user)
+	factors, err := x.p.Factors.ListEnrolled(x.view, user)
 	if err != nil {
 		return err
 	}
-	if !held.HasAny() {
+	if !factors.HasAny() {
 		return x.offerSetUp(r, user, errKey)
 	}
 	browser := x.browserID()
@@ -68,7 +68,7 @@ func (x *pageRequest) renderFactor(r *state.AuthorizationRequest, user *state.Us
 	}
 	return x.renderPage(fasthttp.StatusOK, "factor", originOf(r.GetRedirectUri()), &factorPage{
 		Action: x.tenantPath(factorPath), Flow: flow, Client: x.requesterName(r), User: user.GetUsername(), Wrong: errKey,
-		Code: held.TOTP != nil || held.Codes > 0, Recovery: held.Codes > 0, Passkey: x.newPasskeyForm(factorPath, flow, ceremony),
+		Code: factors.TOTP != nil || factors.Codes > 0, Recovery: factors.Codes > 0, Passkey: x.newPasskeyForm(factorPath, flow, ceremony),
 	})
 }
 
@@ -118,8 +118,8 @@ func (x *pageRequest) hasRecentLogin(r *state.AuthorizationRequest) (bool, error
 	if err != nil || first != nil {
 		return first != nil && x.p.Engine.IsFirstFactorRecent(x.view, r), err
 	}
-	who, err := x.currentSession()
-	return x.p.Engine.IsLoginRecent(x.view, who.Session), err
+	login, err := x.currentSession()
+	return x.p.Engine.IsLoginRecent(x.view, login.Session), err
 }
 
 // partialLogin is a login that still needs a second factor.
@@ -135,18 +135,18 @@ func (x *pageRequest) requireFactorStep(r *state.AuthorizationRequest) (partialL
 	if err != nil || first != nil {
 		return partialLogin{first, r.GetAmr()}, err
 	}
-	who, err := x.currentSession()
+	login, err := x.currentSession()
 	if err != nil {
 		return partialLogin{}, err
 	}
-	step, err := x.p.Engine.Next(x.view, r, who)
+	step, err := x.p.Engine.Next(x.view, r, login)
 	if err != nil {
 		return partialLogin{}, err
 	}
-	if step != authorize.Factor || who.User == nil {
-		return partialLogin{}, cmp.Or(x.showNextStep(r, who, ""), errResponded)
+	if step != authorize.Factor || login.User == nil {
+		return partialLogin{}, cmp.Or(x.showNextStep(r, login, ""), errResponded)
 	}
-	return partialLogin{who.User, who.Session.GetAmr()}, nil
+	return partialLogin{login.User, login.Session.GetAmr()}, nil
 }
 
 // addFactorAMR returns a copy of amr with method and the multi-factor value added.
@@ -210,7 +210,7 @@ func (p *pages) setUp(x *pageRequest) error {
 		return err
 	}
 	user := login.user
-	held, err := p.Factors.ListEnrolled(x.view, user)
+	factors, err := p.Factors.ListEnrolled(x.view, user)
 	if err != nil {
 		return err
 	}
@@ -218,7 +218,7 @@ func (p *pages) setUp(x *pageRequest) error {
 	if err != nil {
 		return err
 	}
-	if held.HasAny() || !recent {
+	if factors.HasAny() || !recent {
 		return x.renderFactor(r, user, "")
 	}
 	method, value := amrCode, x.form.Get("enrolment")

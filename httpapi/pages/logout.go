@@ -16,11 +16,11 @@ import (
 // once if id_token_hint or the portal's ticket matches it. Otherwise it asks for confirmation, so a crafted
 // link cannot sign users out. A request without the session cookie ends no session.
 func (p *pages) handleLogout(x *pageRequest) error {
-	who, err := x.currentSession()
+	login, err := x.currentSession()
 	if err != nil {
 		return err
 	}
-	s := who.Session
+	s := login.Session
 	params, err := x.parseLogoutParams(s)
 	if err != nil {
 		return err
@@ -31,23 +31,23 @@ func (p *pages) handleLogout(x *pageRequest) error {
 	if s == nil && x.isServerPost() {
 		return x.redirectToLogout()
 	}
-	isBackendCall := s == nil && params.back == "" && x.isServerGet()
+	isBackendCall := s == nil && params.returnURL == "" && x.isServerGet()
 	if isBackendCall && (params.hidesSession || x.hasSession(params.session)) {
 		return errBackendLogout // the logged-out page would tell the caller that the session has ended
 	}
-	if s == nil && params.back != "" && !params.vetted {
+	if s == nil && params.returnURL != "" && !params.vetted {
 		// An automatic redirect would be an open redirector (RFC 9700 §4.11.2).
-		return x.renderLoggedOut(&loggedOutPage{Label: "logged_out.back", Back: params.back, Stay: true})
+		return x.renderLoggedOut(&loggedOutPage{Label: "logged_out.back", Back: params.returnURL, Stay: true})
 	}
 	confirmed := x.IsPost() && x.form.Get("confirm") == "yes" &&
 		x.readCookie(flowCookie) != "" && x.form.Get("browser") == browserOf(x.readCookie(flowCookie))
 	if s != nil && !params.hinted && !confirmed {
-		return x.renderPage(fasthttp.StatusOK, "logout", originOf(params.back), &logoutPage{
+		return x.renderPage(fasthttp.StatusOK, "logout", originOf(params.returnURL), &logoutPage{
 			Action: x.tenantPath(LogoutPath), Browser: x.browserID(), Back: x.form.Get("post_logout_redirect_uri"), Hint: x.form.Get("id_token_hint"),
 			ClientID: x.form.Get("client_id"), State: x.form.Get("state"), Ticket: x.form.Get(portalTicket), Stay: x.tenantPath(AccountPath),
 		})
 	}
-	return x.signOut(s, logoutPlan{back: params.back, linkOnly: params.linkOnly})
+	return x.signOut(s, logoutPlan{returnURL: params.returnURL, linkOnly: params.linkOnly})
 }
 
 // isServerPost reports whether a logout request comes from a client's server rather than a browser: it is a
@@ -84,7 +84,7 @@ func (x *pageRequest) redirectToLogout() error {
 
 // logoutPlan records who started a logout and where the browser goes afterwards.
 type logoutPlan struct {
-	back            string // redirect target; "" shows the logged-out page
+	returnURL       string // redirect target; "" shows the logged-out page
 	backIfConfirmed string // replaces back if all SAML applications confirm; optional
 	by              string // entity ID of the SAML party that started the logout
 	linkOnly        bool   // offer back as a link instead of redirecting
@@ -93,31 +93,31 @@ type logoutPlan struct {
 // signOut ends the session s, if not nil, and notifies its applications and its external identity provider. A
 // failure to notify any of them does not prevent the logout.
 func (x *pageRequest) signOut(s *state.Session, e logoutPlan) (err error) {
-	m, whole := &loggedOutPage{Label: "logged_out.back"}, true
+	m, isComplete := &loggedOutPage{Label: "logged_out.back"}, true
 	if s != nil {
 		if m.Frames, err = x.frontchannelURLs(s); err != nil {
 			return err
 		}
-		m.LogoutMessages, whole = x.p.Federation.LogoutMessages(x.ctx, x.view, s, e.by)
+		m.LogoutMessages, isComplete = x.p.Federation.LogoutMessages(x.ctx, x.view, s, e.by)
 		if err := x.p.Sessions.EndSession(x.ctx, x.tenant, s.GetId()); err != nil {
 			return err
 		}
 	}
 	x.setCookie(sessionCookie, "")
 	if x.isInFrame() { // our page cannot be shown in the initiator's frame
-		whole = whole && len(m.LogoutMessages) == 0
+		isComplete = isComplete && len(m.LogoutMessages) == 0
 		m.Frames, m.LogoutMessages = nil, nil
 	}
 	switch {
-	case e.backIfConfirmed != "" && whole && len(m.LogoutMessages) == 0:
-		e.back = e.backIfConfirmed
-	case whole:
+	case e.backIfConfirmed != "" && isComplete && len(m.LogoutMessages) == 0:
+		e.returnURL = e.backIfConfirmed
+	case isComplete:
 		m.Whole = e.backIfConfirmed
 	}
-	m.Back = e.back
+	m.Back = e.returnURL
 	m.Stay = e.linkOnly
 	if e.linkOnly {
-		e.back = "" // the return from an external provider would redirect
+		e.returnURL = "" // the return from an external provider would redirect
 	}
 	provider, err := x.beginProviderLogout(s, e)
 	switch {
@@ -199,10 +199,10 @@ func (x *pageRequest) renderLoggedOut(m *loggedOutPage) error {
 
 // logoutParams holds the validated parameters of a logout request.
 type logoutParams struct {
-	back    string // post_logout_redirect_uri with the state added, or ""
-	session string // the session ID in a verified id_token_hint, or ""
-	hinted  bool   // id_token_hint matches the session
-	vetted  bool   // an administrator has approved the client
+	returnURL string // post_logout_redirect_uri with the state added, or ""
+	session   string // the session ID in a verified id_token_hint, or ""
+	hinted    bool   // id_token_hint matches the session
+	vetted    bool   // an administrator has approved the client
 	// linkOnly means that the request does not identify its client, so Keyraft must not redirect to back
 	// (RP-Initiated Logout §3).
 	linkOnly bool
@@ -218,17 +218,17 @@ func (x *pageRequest) parseLogoutParams(s *state.Session) (logoutParams, error) 
 	session := ""
 	clientID, hint := x.form.Get("client_id"), x.form.Get("id_token_hint")
 	if hint != "" {
-		said, err := x.p.Keys.ParseHint(x.view, x.tenant, hint)
+		idHint, err := x.p.Keys.ParseHint(x.view, x.tenant, hint)
 		if err != nil {
 			return logoutParams{}, err
 		}
-		if said != nil && clientID != "" && said.ClientID != clientID {
+		if idHint != nil && clientID != "" && idHint.ClientID != clientID {
 			return logoutParams{}, oauth.InvalidRequest.With("id_token_hint is not an ID token that this server issued to this client")
 		}
-		if said != nil {
-			clientID = said.ClientID
-			session = said.Session
-			hinted = s == nil || said.Session == s.GetId()
+		if idHint != nil {
+			clientID = idHint.ClientID
+			session = idHint.Session
+			hinted = s == nil || idHint.Session == s.GetId()
 		}
 	}
 	uri := x.form.Get("post_logout_redirect_uri")
@@ -258,7 +258,7 @@ func (x *pageRequest) parseLogoutParams(s *state.Session) (logoutParams, error) 
 		u.RawQuery = q.Encode()
 		uri = u.String()
 	}
-	return logoutParams{back: uri, hinted: hinted, vetted: client.IsVetted(), linkOnly: linkOnly}, nil
+	return logoutParams{returnURL: uri, hinted: hinted, vetted: client.IsVetted(), linkOnly: linkOnly}, nil
 }
 
 // findSessionClient returns the ID of a client that the user signed in to in the session s, and that has

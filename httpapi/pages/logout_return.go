@@ -22,7 +22,7 @@ func (x *pageRequest) applyPortalTicket(s *state.Session, params *logoutParams) 
 	if err != nil {
 		return err
 	}
-	*params = logoutParams{back: oauth.EndpointURL(issuer, "/portal"), vetted: true}
+	*params = logoutParams{returnURL: oauth.EndpointURL(issuer, "/portal"), vetted: true}
 	if s != nil {
 		params.hinted, err = x.p.LogoutTickets.Allows(x.view, s, ticket)
 	}

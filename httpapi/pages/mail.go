@@ -114,35 +114,35 @@ func (x *pageRequest) describeEmail(user *state.User) emailLine {
 }
 
 // showEmail handles GET /account/email, which asks for the address to verify.
-func (p *pages) showEmail(x *pageRequest, who authorize.CurrentLogin) error {
-	line := x.describeEmail(who.User)
+func (p *pages) showEmail(x *pageRequest, login authorize.CurrentLogin) error {
+	line := x.describeEmail(login.User)
 	if !line.CanChange {
 		return x.redirectToPage(AccountPath)
 	}
 	if line.Verified {
 		line.Address = ""
 	}
-	return x.renderEmail(who, line.Address, "")
+	return x.renderEmail(login, line.Address, "")
 }
 
-func (x *pageRequest) renderEmail(who authorize.CurrentLogin, address, errKey string) error {
+func (x *pageRequest) renderEmail(login authorize.CurrentLogin, address, errKey string) error {
 	return x.renderPage(fasthttp.StatusOK, "email", "", &emailPage{
-		Action: x.tenantPath(emailPath), Back: x.tenantPath(AccountPath), Token: x.csrfToken(who.Session), Address: address, Wrong: errKey,
+		Action: x.tenantPath(emailPath), Back: x.tenantPath(AccountPath), Token: x.csrfToken(login.Session), Address: address, Wrong: errKey,
 	})
 }
 
 // requestVerification handles POST /account/email. It sends a link to the address and leaves the account
 // unchanged. The answer does not depend on whether another account has that address.
-func (p *pages) requestVerification(x *pageRequest, who authorize.CurrentLogin) error {
+func (p *pages) requestVerification(x *pageRequest, login authorize.CurrentLogin) error {
 	address := truncateString(strings.TrimSpace(x.form.Get("email")), 256)
-	err := p.Mail.RequestVerification(x.ctx, x.view, who.User, address)
+	err := p.Mail.RequestVerification(x.ctx, x.view, login.User, address)
 	switch {
 	case errors.Is(err, accountmail.ErrOff), errors.Is(err, accountmail.ErrExternal):
 		return x.redirectToPage(AccountPath)
 	case errors.Is(err, accountmail.ErrAddress):
-		return x.renderEmail(who, address, "email.wrong")
+		return x.renderEmail(login, address, "email.wrong")
 	case errors.Is(err, accountmail.ErrLimit):
-		return x.renderEmail(who, address, "email.many")
+		return x.renderEmail(login, address, "email.many")
 	case err != nil:
 		return err
 	}
@@ -157,27 +157,27 @@ func (x *pageRequest) verifyURL() string {
 // showVerify handles GET /account/verify, which a verification mail links to. It changes nothing, because
 // mail scanners open links.
 func (p *pages) showVerify(x *pageRequest) error {
-	who, err := x.requireUser(x.verifyURL(), stepUpPageAge)
+	login, err := x.requireUser(x.verifyURL(), stepUpPageAge)
 	if err != nil {
 		return err
 	}
-	address, err := p.Resets.AddressForLink(x.view, who.User, x.form.Get("link"))
+	address, err := p.Resets.AddressForLink(x.view, login.User, x.form.Get("link"))
 	if err != nil {
 		return err
 	}
 	return x.renderPage(fasthttp.StatusOK, "verify", "", &verifyPage{
-		Action: x.tenantPath(VerifyPath), Back: x.tenantPath(AccountPath), Token: x.csrfToken(who.Session),
-		Link: x.form.Get("link"), Address: address, User: who.User.GetUsername(),
+		Action: x.tenantPath(VerifyPath), Back: x.tenantPath(AccountPath), Token: x.csrfToken(login.Session),
+		Link: x.form.Get("link"), Address: address, User: login.User.GetUsername(),
 	})
 }
 
 // verifyAddress handles POST /account/verify, which stores the address as verified.
 func (p *pages) verifyAddress(x *pageRequest) error {
-	who, err := x.requireUserForm(x.verifyURL(), stepUpFormAge)
+	login, err := x.requireUserForm(x.verifyURL(), stepUpFormAge)
 	if err != nil {
 		return err
 	}
-	err = p.Resets.VerifyAddress(x.ctx, x.view, who.User, x.form.Get("link"))
+	err = p.Resets.VerifyAddress(x.ctx, x.view, login.User, x.form.Get("link"))
 	if errors.Is(err, command.Stale) {
 		return x.redirectToPage(x.verifyURL())
 	}

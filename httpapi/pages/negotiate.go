@@ -22,13 +22,13 @@ const negotiatedCookie = "keyraft-negotiated"
 // mayNegotiate reports whether to try Kerberos before showing the login form. The tenant must enable
 // Kerberos, and the client must not demand a new login. It is tried only on a login's first page, and not if
 // the form has an error to show (errKey is not empty).
-func (x *pageRequest) mayNegotiate(r *state.AuthorizationRequest, who authorize.CurrentLogin, errKey string) bool {
+func (x *pageRequest) mayNegotiate(r *state.AuthorizationRequest, login authorize.CurrentLogin, errKey string) bool {
 	switch {
 	case errKey != "" || r.GetUser() != "": // a login was already tried in this flow
 		return false
 	case r.GetMaxAge() == 0 || slices.Contains(r.GetPrompt(), "login") || slices.Contains(r.GetPrompt(), "select_account"):
 		return false
-	case r.GetPage() != "" && who.Session != nil: // the page wants its user to confirm, and a ticket may be another user's
+	case r.GetPage() != "" && login.Session != nil: // the page wants its user to confirm, and a ticket may be another user's
 		return false
 	}
 	return identity.SPNEGOEnabled(x.view, x.tenant) && x.readCookie(negotiatedCookie) == "" && isNavigation(x)

@@ -33,14 +33,14 @@ func (x *pageRequest) listAgents(m *accountPage, user *state.User) error {
 }
 
 // stopOwnAgent handles POST /account/agents. It stops the agent in the "stop" field, if the user owns it.
-func (p *pages) stopOwnAgent(x *pageRequest, who authorize.CurrentLogin) error {
-	ids, err := x.view.AgentIDs(x.tenant, who.User.GetId(), "", state.MaxAgentsOfOwner)
+func (p *pages) stopOwnAgent(x *pageRequest, login authorize.CurrentLogin) error {
+	ids, err := x.view.AgentIDs(x.tenant, login.User.GetId(), "", state.MaxAgentsOfOwner)
 	if err != nil {
 		return err
 	}
-	asked := x.form.Get("stop")
+	target := x.form.Get("stop")
 	for _, id := range ids {
-		if id != asked {
+		if id != target {
 			continue
 		}
 		if _, err := p.Clients.StopAgent(x.ctx, x.tenant, id); err != nil && !errors.Is(err, command.NotFound) {

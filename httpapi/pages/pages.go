@@ -275,32 +275,32 @@ func (x *pageRequest) allowsSilentError(client *state.Client) bool {
 	if string(x.Request.Header.Peek("Sec-Fetch-Dest")) == "iframe" || registeredItself {
 		return true
 	}
-	who, err := x.currentSession()
-	if err != nil || who.User == nil {
+	login, err := x.currentSession()
+	if err != nil || login.User == nil {
 		return false
 	}
-	_, err = x.view.ValidConsent(x.tenant, who.User.GetId(), client.GetId())
+	_, err = x.view.ValidConsent(x.tenant, login.User.GetId(), client.GetId())
 	return err == nil
 }
 
 // renderErrorLink shows an error page with a link or form back to the client, instead of redirecting
 // automatically.
-func (x *pageRequest) renderErrorLink(refusal *oauth.Error, a *authorize.Response) error {
-	p := &errorPage{refusal: x.localizeError(refusal), Where: originOf(a.URI)}
-	if a.IsFormPost() {
-		p.Action, p.Params = a.URI, a.Params
+func (x *pageRequest) renderErrorLink(refusal *oauth.Error, resp *authorize.Response) error {
+	p := &errorPage{refusal: x.localizeError(refusal), Where: originOf(resp.URI)}
+	if resp.IsFormPost() {
+		p.Action, p.Params = resp.URI, resp.Params
 	} else {
-		p.Link = template.URL(a.RedirectURL()) //nolint:gosec // of a redirect URI that is registered, which is of no script
+		p.Link = template.URL(resp.RedirectURL()) //nolint:gosec // of a redirect URI that is registered, which is of no script
 	}
-	return x.renderPage(refusal.Status(), "error", originOf(a.URI), p)
+	return x.renderPage(refusal.Status(), "error", originOf(resp.URI), p)
 }
 
 // respondToClient sends an authorization response to the client by redirect or form_post.
-func (x *pageRequest) respondToClient(a *authorize.Response) error {
-	if a.IsFormPost() {
-		return x.renderPage(fasthttp.StatusOK, "form_post", originOf(a.URI), &formPost{Action: a.URI, Params: a.Params})
+func (x *pageRequest) respondToClient(resp *authorize.Response) error {
+	if resp.IsFormPost() {
+		return x.renderPage(fasthttp.StatusOK, "form_post", originOf(resp.URI), &formPost{Action: resp.URI, Params: resp.Params})
 	}
-	x.redirectTo(a.RedirectURL())
+	x.redirectTo(resp.RedirectURL())
 	return nil
 }
 

@@ -29,9 +29,9 @@ func qrCode(text, label string) (template.HTML, error) {
 			}
 		}
 	}
-	whole := size + 2*quietZone
+	side := size + 2*quietZone
 	return template.HTML(fmt.Sprintf(`<svg class="qr" role="img" aria-label="%s" xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" shape-rendering="crispEdges"><rect width="%d" height="%d" fill="#fff"/><path fill="#000" d="%s"/></svg>`,
-		template.HTMLEscapeString(label), whole, whole, whole, whole, path.String())), nil
+		template.HTMLEscapeString(label), side, side, side, side, path.String())), nil
 }
 
 // appLinkOf returns the otpauth:// link of a new authenticator. A phone cannot scan its own screen, so the

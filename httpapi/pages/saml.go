@@ -85,16 +85,16 @@ func (p *pages) sendSAMLResponse(x *pageRequest) error {
 	if w.Refusal != "" {
 		return x.failSAMLLogin(w, w.Refusal)
 	}
-	who, err := x.requireSAMLLogin(w)
+	login, err := x.requireSAMLLogin(w)
 	if err != nil {
 		return err
 	}
 	// The session may outlive the user's account or roles in a directory, or the user's identity provider.
-	user, err := p.Users.RefreshUser(x.ctx, x.view, who.User)
+	user, err := p.Users.RefreshUser(x.ctx, x.view, login.User)
 	if err != nil {
 		return err
 	}
-	answer, err := p.Federation.AnswerSSO(x.ctx, x.view, w, who.Session, user, func(role string) bool { return x.view.HasRole(x.tenant, user, role) })
+	answer, err := p.Federation.AnswerSSO(x.ctx, x.view, w, login.Session, user, func(role string) bool { return x.view.HasRole(x.tenant, user, role) })
 	if err != nil {
 		return err
 	}
@@ -113,35 +113,35 @@ func (x *pageRequest) failSAMLLogin(w *federation.SSORequest, status string) err
 // requireSAMLLogin returns the browser's login if the user has nothing more to do for the SAML request w.
 // Otherwise it shows the next login step or sends a failure response, and returns errResponded.
 func (x *pageRequest) requireSAMLLogin(w *federation.SSORequest) (authorize.CurrentLogin, error) {
-	who, err := x.currentSession()
+	login, err := x.currentSession()
 	if err != nil {
-		return who, err
+		return login, err
 	}
-	need := w.LoginNeed(who.Session.GetAmr(), identity.SPNEGOEnabled(x.view, x.tenant))
+	need := w.LoginNeed(login.Session.GetAmr(), identity.SPNEGOEnabled(x.view, x.tenant))
 	if need == federation.NeedImpossible {
-		return who, cmp.Or(x.failSAMLLogin(w, saml.StatusNoAuthnContext), errResponded)
+		return login, cmp.Or(x.failSAMLLogin(w, saml.StatusNoAuthnContext), errResponded)
 	}
 	// A session of another user or of the wrong kind needs a new login. The user is asked only once, because
 	// the new login may be just as unsuitable.
-	otherUser := who.Session != nil && !w.MatchesUser(who.Session, who.User)
-	otherKind := who.Session != nil && (need == federation.NeedPassword || need == federation.NeedTicket)
-	again := (otherUser || otherKind) && !w.Retried
-	w.Retried = w.Retried || again
-	r, err := x.newSAMLPageRequest(w, who)
+	otherUser := login.Session != nil && !w.MatchesUser(login.Session, login.User)
+	otherKind := login.Session != nil && (need == federation.NeedPassword || need == federation.NeedTicket)
+	mustRetry := (otherUser || otherKind) && !w.Retried
+	w.Retried = w.Retried || mustRetry
+	r, err := x.newSAMLPageRequest(w, login)
 	if err != nil {
-		return who, err
+		return login, err
 	}
 	if need == federation.NeedFactor {
 		r.AcrValues = []string{authorize.ACRFactors}
 	}
-	step, err := x.p.Engine.Next(x.view, r, who)
+	step, err := x.p.Engine.Next(x.view, r, login)
 	switch {
-	case err != nil || step == authorize.Done && !again:
-		return who, err
+	case err != nil || step == authorize.Done && !mustRetry:
+		return login, err
 	case w.Passive:
 		err = x.failSAMLLogin(w, saml.StatusNoPassive)
-	case !again:
-		err = x.showNextStep(r, who, "")
+	case !mustRetry:
+		err = x.showNextStep(r, login, "")
 	case otherUser:
 		err = x.renderLogin(r, "login.other_user")
 	case need == federation.NeedPassword:
@@ -149,19 +149,19 @@ func (x *pageRequest) requireSAMLLogin(w *federation.SSORequest) (authorize.Curr
 	default:
 		err = x.toNegotiate(r)
 	}
-	return who, cmp.Or(err, errResponded)
+	return login, cmp.Or(err, errResponded)
 }
 
 // newSAMLPageRequest builds the request that makes the user sign in for the SAML AuthnRequest w. After the
 // login, the browser goes to the page that sends the SAML response.
-func (x *pageRequest) newSAMLPageRequest(w *federation.SSORequest, who authorize.CurrentLogin) (*state.AuthorizationRequest, error) {
+func (x *pageRequest) newSAMLPageRequest(w *federation.SSORequest, login authorize.CurrentLogin) (*state.AuthorizationRequest, error) {
 	page, err := x.samlResponseURL(w)
 	if err != nil {
 		return nil, err
 	}
 	r := x.p.Engine.NewPageRequest(x.view, x.tenant, page, anyAge)
-	r.LoginHint = who.User.GetUsername()
-	if w.Subject != "" && (who.Session == nil || !w.MatchesUser(who.Session, who.User)) {
+	r.LoginHint = login.User.GetUsername()
+	if w.Subject != "" && (login.Session == nil || !w.MatchesUser(login.Session, login.User)) {
 		r.LoginHint = truncateString(w.Subject, 256)
 	}
 	if w.Force { // ForceAuthn: the login must be newer than the request
@@ -188,11 +188,11 @@ func (p *pages) samlLogout(x *pageRequest) error {
 	case x.form.Get("SAMLResponse") != "":
 		return x.finishProviderLogout(x.form.Get("RelayState"))
 	}
-	who, err := x.currentSession()
+	login, err := x.currentSession()
 	if err != nil {
 		return err
 	}
-	s := who.Session
+	s := login.Session
 	e, err := p.Federation.ParseLogoutRequest(x.ctx, x.view, x.tenant, x.samlMessage(), s)
 	if err != nil {
 		return err
@@ -214,16 +214,16 @@ func (p *pages) samlLogout(x *pageRequest) error {
 			return err
 		}
 		e.Answer.Partial = true
-		if next.back, err = x.samlResponseURL(e.Answer); err != nil {
+		if next.returnURL, err = x.samlResponseURL(e.Answer); err != nil {
 			return err
 		}
-		next.backIfConfirmed, next.back = x.tenantPath(next.backIfConfirmed), x.tenantPath(next.back)
+		next.backIfConfirmed, next.returnURL = x.tenantPath(next.backIfConfirmed), x.tenantPath(next.returnURL)
 	}
 	if !notified {
 		next.backIfConfirmed = ""
 	}
 	if s != nil && !e.Here { // this browser has a different session, which stays
-		x.redirectTo(cmp.Or(next.backIfConfirmed, next.back, x.tenantPath(AccountPath)))
+		x.redirectTo(cmp.Or(next.backIfConfirmed, next.returnURL, x.tenantPath(AccountPath)))
 		return nil
 	}
 	return x.signOut(s, next)
@@ -256,7 +256,7 @@ func (x *pageRequest) beginProviderLogout(s *state.Session, e logoutPlan) (*fede
 	if p, ok := x.view.IdentityProviderByID(x.tenant, s.GetIdentityProvider()); !ok || p.GetIssuer() == e.by {
 		return nil, nil //nolint:nilnil // there is nobody to tell
 	}
-	redirect, err := x.p.Federation.BeginProviderLogout(x.ctx, x.view, s, e.back, hint)
+	redirect, err := x.p.Federation.BeginProviderLogout(x.ctx, x.view, s, e.returnURL, hint)
 	if err != nil || redirect == nil {
 		return nil, err
 	}

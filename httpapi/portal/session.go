@@ -284,7 +284,7 @@ func (p *Portal) endSession(c *fasthttp.RequestCtx, v *state.View) error {
 		if answer.Logout, err = p.logoutURL(v, tenant, issuer, s); err != nil {
 			return err
 		}
-		if client, there := v.Client(tenant, oauth.PortalClient); there && s.Refresh != "" {
+		if client, ok := v.Client(tenant, oauth.PortalClient); ok && s.Refresh != "" {
 			if err := p.Revoker.RevokeToken(signOutContext(c, v, s), v, client, s.Refresh); err != nil {
 				return err
 			}

@@ -33,7 +33,7 @@ func TestSessionsEnd(t *testing.T) {
 		value, _, _ = strings.Cut(value, ";")
 		c.Request.Header.SetCookie("__Host-"+sessionCookie, value)
 	}
-	there := func() *session {
+	storedSession := func() *session {
 		t.Helper()
 		s, err := p.sessionOf(c, view)
 		require.NoError(t, err)
@@ -42,17 +42,17 @@ func TestSessionsEnd(t *testing.T) {
 	use(&session{Access: "x"})
 	for range 24 { // half a day, always in use
 		now = now.Add(29 * time.Minute)
-		s := there()
+		s := storedSession()
 		if s == nil {
 			t.Fatalf("over after %s", now.Sub(time.Unix(1_800_000_000, 0)))
 		}
 		use(s)
 	}
 	now = now.Add(25 * time.Minute)
-	if there() != nil {
+	if storedSession() != nil {
 		t.Errorf("it is good %s after the sign-in", now.Sub(time.Unix(1_800_000_000, 0)))
 	}
 	use(&session{Access: "x"})
 	now = now.Add(30 * time.Minute)
-	assert.Nil(t, there(), "it is good though nobody used it")
+	assert.Nil(t, storedSession(), "it is good though nobody used it")
 }

@@ -99,11 +99,11 @@ func (in *client) applyTo(reg *clients.Registration) error {
 }
 
 // lifetimeOr returns the requested lifetime, or the previous lifetime if the request is nil or 0.
-func lifetimeOr(asked, before *clients.Seconds) *clients.Seconds {
-	if asked == nil || *asked == 0 {
+func lifetimeOr(lifetime, before *clients.Seconds) *clients.Seconds {
+	if lifetime == nil || *lifetime == 0 {
 		return before
 	}
-	return asked
+	return lifetime
 }
 
 // writeClient sends a client in WSO2's format. It includes the secret if this request created one.
@@ -129,11 +129,11 @@ func CreateClient(r *AdminRequest) error {
 		return err
 	}
 	reg.ClientID = in.NewID
-	made, err := r.ImportClient(reg, clients.Secret{Text: in.NewSecret})
+	newClient, err := r.ImportClient(reg, clients.Secret{Text: in.NewSecret})
 	if err != nil {
 		return err
 	}
-	return r.writeClient(fasthttp.StatusCreated, made, in.Owner)
+	return r.writeClient(fasthttp.StatusCreated, newClient, in.Owner)
 }
 
 // pathClient returns the client named in the path. The ID may be base64url-encoded, as newer WSO2

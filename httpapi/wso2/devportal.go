@@ -183,16 +183,16 @@ func PutApplication(r *DeveloperRequest) error {
 	if err := decodeKnown(r.RequestCtx, in); err != nil {
 		return err
 	}
-	now, err := r.Applications.Get(r.View, r.Developer, r.ApplicationID)
+	current, err := r.Applications.Get(r.View, r.Developer, r.ApplicationID)
 	if err != nil {
 		return err
 	}
-	input, err := in.toInput(r.Developer.SharedWith(now))
+	input, err := in.toInput(r.Developer.SharedWith(current))
 	if err != nil {
 		return err
 	}
-	input.DefaultAudience = now.GetDefaultAudience() // WSO2's format has no such field
-	if err := r.Applications.Update(r.Context, r.View, r.Developer, r.ApplicationID, input, now.GetGeneration()); err != nil {
+	input.DefaultAudience = current.GetDefaultAudience() // WSO2's format has no such field
+	if err := r.Applications.Update(r.Context, r.View, r.Developer, r.ApplicationID, input, current.GetGeneration()); err != nil {
 		return err
 	}
 	if err := writeApplication(r, fasthttp.StatusOK, r.ApplicationID); !errors.Is(err, command.NotFound) {
@@ -287,8 +287,8 @@ func GenerateKey(r *DeveloperRequest) error {
 	if err != nil {
 		return err
 	}
-	made, err := r.Applications.GenerateKey(r.Context, r.View, r.Developer, r.ApplicationID, input)
-	return r.writeKey(made, err)
+	key, err := r.Applications.GenerateKey(r.Context, r.View, r.Developer, r.ApplicationID, input)
+	return r.writeKey(key, err)
 }
 
 // MapKey ties an existing client to the application.
@@ -328,12 +328,12 @@ func PutKey(r *DeveloperRequest) error {
 	if err != nil {
 		return err
 	}
-	now, err := r.Applications.Key(r.View, r.Developer, r.ApplicationID, r.KeyID)
+	current, err := r.Applications.Key(r.View, r.Developer, r.ApplicationID, r.KeyID)
 	if err != nil {
 		return err
 	}
 	if input.Scopes == nil { // WSO2 clients send no scopes in an update
-		input.Scopes = now.GetScopes()
+		input.Scopes = current.GetScopes()
 	}
 	changed, err := r.Applications.UpdateKey(r.Context, r.View, r.Developer, r.ApplicationID, r.KeyID, input)
 	return r.writeKey(changed, err)
@@ -341,11 +341,11 @@ func PutKey(r *DeveloperRequest) error {
 
 // RegenerateSecret replaces a key's secret and responds with the new one.
 func RegenerateSecret(r *DeveloperRequest) error {
-	made, err := r.Applications.RegenerateSecret(r.Context, r.View, r.Developer, r.ApplicationID, r.KeyID)
+	key, err := r.Applications.RegenerateSecret(r.Context, r.View, r.Developer, r.ApplicationID, r.KeyID)
 	if err != nil {
 		return err
 	}
-	return r.writeJSON(fasthttp.StatusOK, map[string]string{"consumerKey": made.GetConsumerKey(), "consumerSecret": made.Secret.Reveal()})
+	return r.writeJSON(fasthttp.StatusOK, map[string]string{"consumerKey": key.GetConsumerKey(), "consumerSecret": key.Secret.Reveal()})
 }
 
 // GenerateToken obtains a token for a key with the client credentials grant.
@@ -418,11 +418,11 @@ func AddSecret(r *DeveloperRequest) error {
 	if err != nil {
 		return err
 	}
-	const most = 2
-	if len(before) >= most {
-		return access.ConflictError("conflict", "", "the key has %d secrets; revoke one first", most)
+	const limit = 2
+	if len(before) >= limit {
+		return access.ConflictError("conflict", "", "the key has %d secrets; revoke one first", limit)
 	}
-	made, err := r.Applications.AddSecret(r.Context, r.View, r.Developer, r.ApplicationID, r.KeyID, life)
+	key, err := r.Applications.AddSecret(r.Context, r.View, r.Developer, r.ApplicationID, r.KeyID, life)
 	if err != nil {
 		return err
 	}
@@ -433,7 +433,7 @@ func AddSecret(r *DeveloperRequest) error {
 	if err != nil {
 		return err
 	}
-	out := secretLine{Value: made.Secret.Reveal(), Properties: map[string]any{}}
+	out := secretLine{Value: key.Secret.Reveal(), Properties: map[string]any{}}
 	for _, s := range after {
 		if !slices.ContainsFunc(before, func(b secretLine) bool { return b.ID == s.ID }) {
 			out.ID = s.ID

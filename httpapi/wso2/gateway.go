@@ -182,12 +182,12 @@ type urlTemplate struct {
 
 // APIs handles GET /internal/data/v1/apis. It lists up to 10,000 APIs in WSO2's format.
 func (d GatewayData) APIs(c *fasthttp.RequestCtx, v *state.View, tenants []string) error {
-	const most = 10_000
+	const limit = 10_000
 	out := struct {
 		List []gatewayAPI `json:"list"`
 	}{[]gatewayAPI{}}
 	for _, tenant := range tenants {
-		rows, err := v.ListAPIs(tenant, "", most-len(out.List))
+		rows, err := v.ListAPIs(tenant, "", limit-len(out.List))
 		if err != nil {
 			return err
 		}
@@ -199,21 +199,21 @@ func (d GatewayData) APIs(c *fasthttp.RequestCtx, v *state.View, tenants []strin
 }
 
 func gatewayAPIOf(f wire.API) gatewayAPI {
-	one := gatewayAPI{uuidOf(f.Tenant, "api", f.Name), f.Name, f.Version, f.Context, "PUBLISHED", oauth.WSO2Domain(f.Tenant), f.KeyManagers, []urlTemplate{}}
+	api := gatewayAPI{uuidOf(f.Tenant, "api", f.Name), f.Name, f.Version, f.Context, "PUBLISHED", oauth.WSO2Domain(f.Tenant), f.KeyManagers, []urlTemplate{}}
 	if f.KeyManagers == nil {
-		one.KeyManagers = []string{"all"}
+		api.KeyManagers = []string{"all"}
 	}
 	if !f.Enabled {
-		one.Status = "BLOCKED"
+		api.Status = "BLOCKED"
 	}
 	for _, r := range f.Resources {
 		authScheme := "Any"
 		if r.Public {
 			authScheme = "None"
 		}
-		one.URLMappings = append(one.URLMappings, urlTemplate{r.Method, r.Path, authScheme, r.Scopes})
+		api.URLMappings = append(api.URLMappings, urlTemplate{r.Method, r.Path, authScheme, r.Scopes})
 	}
-	return one
+	return api
 }
 
 // Scopes handles GET /internal/data/v1/scopes. It lists scopes in WSO2's format.

@@ -25,11 +25,11 @@ func newNodeWithRevocations(t testing.TB, many int) *testnode.Node {
 		v := n.FSM.View()
 		entry := command.AppendHeader(nil, command.Header{Stamp: time.Now().UnixMilli(), Elapsed: 1 << 39, Epoch: v.Epoch()}, size)
 		for i := range size {
-			one, err := command.Encode(&command.Revoke{
+			item, err := command.Encode(&command.Revoke{
 				Tenant: "default", TargetKind: "token", Target: fmt.Sprintf("n1-5f3a9c1d-%08d", done+i), ExpiresAt: end,
 			}, command.Key{}, [8]byte{}, false)
 			require.NoError(t, err)
-			entry = append(entry, one...)
+			entry = append(entry, item...)
 		}
 		for _, r := range n.FSM.Apply(v.Index()+1, 1, entry) {
 			require.NoError(t, r.Err())

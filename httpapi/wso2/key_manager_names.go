@@ -55,8 +55,8 @@ func RenameKeyManager(m jsonObject) error {
 		delete(m, "allowedOrganizations")
 	}
 	for _, name := range slices.Sorted(maps.Keys(m)) {
-		if ours, ok := keyManagerNames[name]; ok {
-			if err := renameField(m, name, ours, m[name]); err != nil {
+		if ourName, ok := keyManagerNames[name]; ok {
+			if err := renameField(m, name, ourName, m[name]); err != nil {
 				return err
 			}
 		}
@@ -88,25 +88,25 @@ func renameField(m jsonObject, from, to string, value json.RawMessage) error {
 
 // renameEndpoints merges WSO2's top-level endpoint fields and its name/value list into one endpoints object.
 func renameEndpoints(m jsonObject) error {
-	given := jsonObject{}
+	endpoints := jsonObject{}
 	var list []struct{ Name, Value string }
 	switch raw := m["endpoints"]; {
 	case raw == nil:
 	case json.Unmarshal(raw, &list) == nil && string(raw) != "null":
 		for _, e := range list {
-			ours, ok := endpointNames[e.Name]
+			ourName, ok := endpointNames[e.Name]
 			if !ok {
 				return access.InvalidField("endpoints", "%s is not a known endpoint", access.SanitizeName(e.Name))
 			}
-			given[ours] = access.QuoteJSON(e.Value)
+			endpoints[ourName] = access.QuoteJSON(e.Value)
 		}
-	case json.Unmarshal(raw, &given) != nil || given == nil:
+	case json.Unmarshal(raw, &endpoints) != nil || endpoints == nil:
 		return nil // the decoder reports the error later
 	}
 	flat := false
 	for _, name := range slices.Sorted(maps.Keys(m)) {
-		if ours, ok := endpointNames[name]; ok {
-			if err := renameField(given, name, ours, m[name]); err != nil {
+		if ourName, ok := endpointNames[name]; ok {
+			if err := renameField(endpoints, name, ourName, m[name]); err != nil {
 				return err
 			}
 			delete(m, name)
@@ -117,13 +117,13 @@ func renameEndpoints(m jsonObject) error {
 		return nil
 	}
 	var err error
-	m["endpoints"], err = json.Marshal(given)
+	m["endpoints"], err = json.Marshal(endpoints)
 	return err
 }
 
 // nestedObject decodes m[name] as a JSON object, or returns nil if it is not an object. The returned function
 // writes the object, with any changes, to m[name].
-func nestedObject(m jsonObject, name string) (object jsonObject, back func() error) {
+func nestedObject(m jsonObject, name string) (object jsonObject, store func() error) {
 	if json.Unmarshal(m[name], &object) != nil {
 		return nil, nil
 	}
@@ -134,7 +134,7 @@ func nestedObject(m jsonObject, name string) (object jsonObject, back func() err
 }
 
 func renameCertificates(m jsonObject) error {
-	object, back := nestedObject(m, "certificates")
+	object, store := nestedObject(m, "certificates")
 	kind, ok := access.DecodeString(object["type"])
 	if !ok {
 		return nil
@@ -147,11 +147,11 @@ func renameCertificates(m jsonObject) error {
 			object["value"] = access.QuoteJSON(string(pem))
 		}
 	}
-	return back()
+	return store()
 }
 
 func renamePermissions(m jsonObject) error {
-	object, back := nestedObject(m, "permissions")
+	object, store := nestedObject(m, "permissions")
 	if kind, ok := access.DecodeString(object["permissionType"]); ok {
 		if err := renameField(object, "permissionType", "kind", access.QuoteJSON(strings.ToLower(kind))); err != nil {
 			return err
@@ -164,7 +164,7 @@ func renamePermissions(m jsonObject) error {
 	if _, named := object["roles"]; kind == keymanagers.PermissionPublic && !named {
 		object["roles"] = json.RawMessage("null") // a patch to public access clears the old roles
 	}
-	return back()
+	return store()
 }
 
 // objectList decodes m[name] as a list of objects, or returns nil if it is not one.
@@ -199,10 +199,10 @@ func renameMappings(m jsonObject) (err error) {
 func renameHandling(m jsonObject) (err error) {
 	const name = "token_handling"
 	list := objectList(m, name)
-	kept := []jsonObject{}
+	rules := []jsonObject{}
 	for _, h := range list {
-		kind, theirs := access.DecodeString(h["type"])
-		if theirs {
+		kind, isWSO2 := access.DecodeString(h["type"])
+		if isWSO2 {
 			if string(h["enable"]) == "false" {
 				continue
 			}
@@ -215,10 +215,10 @@ func renameHandling(m jsonObject) (err error) {
 				return err
 			}
 		}
-		kept = append(kept, h)
+		rules = append(rules, h)
 	}
 	if list != nil {
-		m[name], err = json.Marshal(kept)
+		m[name], err = json.Marshal(rules)
 	}
 	return err
 }
@@ -238,7 +238,7 @@ func renameProperties(m jsonObject) error {
 		if value, quoted := access.DecodeString(raw); quoted {
 			raw = json.RawMessage(value)
 		}
-		if _, there := m["self_validate_jwt"]; !there && json.Valid(raw) {
+		if _, exists := m["self_validate_jwt"]; !exists && json.Valid(raw) {
 			m["self_validate_jwt"] = raw
 		}
 	}
@@ -265,7 +265,7 @@ func renameProperties(m jsonObject) error {
 // limitsOf converts WSO2's field constraints, {field: {type, value: {min, max, pattern, allowed}}}, to our
 // format.
 func limitsOf(raw json.RawMessage) (json.RawMessage, error) {
-	theirs := map[string]struct {
+	wso2Limits := map[string]struct {
 		Type  string `json:"type"`
 		Value struct {
 			Min, Max json.RawMessage
@@ -273,18 +273,18 @@ func limitsOf(raw json.RawMessage) (json.RawMessage, error) {
 			Allowed  []json.RawMessage
 		} `json:"value"`
 	}{}
-	if err := json.Unmarshal(raw, &theirs); err != nil {
+	if err := json.Unmarshal(raw, &wso2Limits); err != nil {
 		return nil, access.InvalidField("additionalProperties.constraints", "an object of fields with their type and value is expected")
 	}
-	ours := map[string]any{}
-	for field, c := range theirs {
+	limits := map[string]any{}
+	for field, c := range wso2Limits {
 		values := c.Value.Allowed
-		for _, one := range []json.RawMessage{c.Value.Min, c.Value.Max, c.Value.Pattern} {
-			if one != nil {
-				values = append(values, one)
+		for _, item := range []json.RawMessage{c.Value.Min, c.Value.Max, c.Value.Pattern} {
+			if item != nil {
+				values = append(values, item)
 			}
 		}
-		ours[field] = map[string]any{"kind": strings.ToLower(c.Type), "values": access.NonNil(values)}
+		limits[field] = map[string]any{"kind": strings.ToLower(c.Type), "values": access.NonNil(values)}
 	}
-	return json.Marshal(ours)
+	return json.Marshal(limits)
 }

@@ -32,9 +32,9 @@ func FromDCR(members map[string]json.RawMessage, id string) error {
 	if _, ok := members["client_id"]; !ok && id != "" {
 		members["client_id"] = access.QuoteJSON(id)
 	}
-	for theirs, ours := range map[string]string{"ext_application_display_name": "client_name", "ext_pkce_mandatory": "require_pkce", "url": "client_uri"} {
-		if _, ok := members[ours]; !ok && members[theirs] != nil {
-			members[ours] = members[theirs]
+	for wso2Name, ourName := range map[string]string{"ext_application_display_name": "client_name", "ext_pkce_mandatory": "require_pkce", "url": "client_uri"} {
+		if _, ok := members[ourName]; !ok && members[wso2Name] != nil {
+			members[ourName] = members[wso2Name]
 		}
 	}
 	if string(members["ext_public_client"]) == "true" {
@@ -57,7 +57,7 @@ func ToDCR(r *clients.SelfRegistered, uri string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	more, err := json.Marshal(struct {
+	extra, err := json.Marshal(struct {
 		Name      string           `json:"ext_application_display_name,omitempty"`
 		TokenType string           `json:"ext_token_type"`
 		Token     *clients.Seconds `json:"ext_application_token_lifetime,omitempty"`
@@ -74,7 +74,7 @@ func ToDCR(r *clients.SelfRegistered, uri string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return append(append(body[:len(body)-1], ','), more[1:]...), nil // neither object is empty
+	return append(append(body[:len(body)-1], ','), extra[1:]...), nil // neither object is empty
 }
 
 // tokenTypeOf returns WSO2's name for the client's access token format: "JWT", or the parameter `opaque` for

@@ -37,19 +37,19 @@ type APIKeyInput struct {
 // KeyApplicant is an application for which a developer may create API keys.
 type KeyApplicant struct {
 	v     *state.View
-	who   *Developer
+	dev   *Developer
 	app   *state.Application
 	owner *state.User // nil unless a user owns the application
 }
 
 // FindApplicant returns the application if the developer may create API keys for it. An API key stands for a
 // client credentials token, so the developer must be allowed to create a client that gets such tokens.
-func (s *APIKeys) FindApplicant(v *state.View, who *Developer, application string) (*KeyApplicant, error) {
-	app, m, err := s.Applications.loadAppAndManager(v, who, application, match.Resident)
+func (s *APIKeys) FindApplicant(v *state.View, dev *Developer, application string) (*KeyApplicant, error) {
+	app, m, err := s.Applications.loadAppAndManager(v, dev, application, match.Resident)
 	if err != nil {
 		return nil, err
 	}
-	tenant, _ := v.Tenant(who.Tenant)
+	tenant, _ := v.Tenant(dev.Tenant)
 	grants := m.GetGrantTypes()
 	allowsGrant := len(grants) == 0 || slices.Contains(grants, string(oauth.GrantClientCredentials))
 	switch {
@@ -57,14 +57,14 @@ func (s *APIKeys) FindApplicant(v *state.View, who *Developer, application strin
 		return nil, &Refused{CodeConflict, l10n.New("a member of this cluster still runs an older version; finish the upgrade, then create API keys")}
 	case !tenant.AllowsAPIKeys():
 		return nil, &Refused{CodeForbidden, l10n.New("the tenant requires DPoP or does not allow client_credentials, so it has no API keys; use an OAuth client")}
-	case !who.Admin && (!m.GetRegistration() || !allowsGrant):
+	case !dev.Admin && (!m.GetRegistration() || !allowsGrant):
 		return nil, &Refused{CodeForbidden, l10n.New("developers may not create clients for client_credentials at the built-in key manager; ask an administrator for an API key")}
 	}
-	owner, err := v.User(who.Tenant, app.GetOwner())
+	owner, err := v.User(dev.Tenant, app.GetOwner())
 	if err != nil && !errors.Is(err, state.ErrNotFound) {
 		return nil, err
 	}
-	return &KeyApplicant{v: v, who: who, app: app, owner: owner}, nil
+	return &KeyApplicant{v: v, dev: dev, app: app, owner: owner}, nil
 }
 
 // CheckAPI returns a *Refused unless the application may have keys for the API.
@@ -85,13 +85,13 @@ func (p *KeyApplicant) checkScope(scope string) error {
 	if strings.HasPrefix(scope, oauth.OwnScopes) || scope == "openid" || scope == "offline_access" {
 		return validation.Errorf("scopes", "an API key cannot have the scope %s", scope)
 	}
-	if tenant, _ := p.v.Tenant(p.who.Tenant); !p.v.KnowsScope(tenant, scope) {
+	if tenant, _ := p.v.Tenant(p.dev.Tenant); !p.v.KnowsScope(tenant, scope) {
 		return validation.Errorf("scopes", "the tenant has no scope %.100s; an administrator can register it with 'keyraft scope create'", scope)
 	}
-	if record, _ := p.v.Scope(p.who.Tenant, scope); record.GetAssignedOnly() && (p.app.GetOwner() != "" || !p.who.Admin) {
+	if record, _ := p.v.Scope(p.dev.Tenant, scope); record.GetAssignedOnly() && (p.app.GetOwner() != "" || !p.dev.Admin) {
 		return errAssignedOnly(scope)
 	}
-	return checkScopes(p.v, p.who, p.app, &KeyInput{Scopes: []string{scope}})
+	return checkScopes(p.v, p.dev, p.app, &KeyInput{Scopes: []string{scope}})
 }
 
 // OfferedScopes returns the scopes that the API names and that a key of the application may have, sorted.
@@ -128,12 +128,12 @@ func (p *KeyApplicant) chooseScopes(api *state.API, in *APIKeyInput) (scopes []s
 			return nil, err
 		}
 	}
-	return scopes, checkOffered(p.v, p.who, p.app, subtract(scopes, scopesOfAPI(api)))
+	return scopes, checkOffered(p.v, p.dev, p.app, subtract(scopes, scopesOfAPI(api)))
 }
 
 // buildRecord validates the settings of a new API key and returns its record, without the key.
-func (s *APIKeys) buildRecord(v *state.View, who *Developer, application string, in *APIKeyInput) (*state.APIKey, error) {
-	applicant, err := s.FindApplicant(v, who, application)
+func (s *APIKeys) buildRecord(v *state.View, dev *Developer, application string, in *APIKeyInput) (*state.APIKey, error) {
+	applicant, err := s.FindApplicant(v, dev, application)
 	if err != nil {
 		return nil, err
 	}
@@ -149,7 +149,7 @@ func (s *APIKeys) buildRecord(v *state.View, who *Developer, application string,
 	if err != nil {
 		return nil, err
 	}
-	api, err := v.API(who.Tenant, in.API)
+	api, err := v.API(dev.Tenant, in.API)
 	if errors.Is(err, state.ErrNotFound) {
 		return nil, validation.Errorf("api", "there is no such API; GET …/apis lists those that you may use")
 	}
@@ -160,15 +160,15 @@ func (s *APIKeys) buildRecord(v *state.View, who *Developer, application string,
 		return nil, err
 	}
 	scopes, err := applicant.chooseScopes(api, in)
-	return &state.APIKey{Tenant: who.Tenant, Application: application, Api: in.API, Name: in.Name, Scopes: scopes, Networks: networks, Lifetime: in.Lifetime}, err
+	return &state.APIKey{Tenant: dev.Tenant, Application: application, Api: in.API, Name: in.Name, Scopes: scopes, Networks: networks, Lifetime: in.Lifetime}, err
 }
 
 // parseNetworks returns the networks in CIDR notation, without duplicates.
-func parseNetworks(given []string) (networks []string, err error) {
-	if len(given) > maxKeyNetworks {
+func parseNetworks(input []string) (networks []string, err error) {
+	if len(input) > maxKeyNetworks {
 		return nil, validation.Errorf("networks", "at most %d", maxKeyNetworks)
 	}
-	for _, text := range given {
+	for _, text := range input {
 		network, err := match.ParseNetwork(text)
 		if err != nil {
 			return nil, validation.Errorf("networks", "%s", err)

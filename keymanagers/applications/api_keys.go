@@ -36,8 +36,8 @@ type NewAPIKey struct {
 }
 
 // Create creates an API key for an application.
-func (s *APIKeys) Create(ctx context.Context, v *state.View, who *Developer, application string, in *APIKeyInput) (*NewAPIKey, error) {
-	k, err := s.buildRecord(v, who, application, in)
+func (s *APIKeys) Create(ctx context.Context, v *state.View, dev *Developer, application string, in *APIKeyInput) (*NewAPIKey, error) {
+	k, err := s.buildRecord(v, dev, application, in)
 	if err != nil {
 		return nil, err
 	}
@@ -46,20 +46,20 @@ func (s *APIKeys) Create(ctx context.Context, v *state.View, who *Developer, app
 
 // Regenerate revokes an API key and creates another with the same settings, in one change. The lifetime of the
 // new key starts now. The new key lacks the scopes that are withheld from the old key.
-func (s *APIKeys) Regenerate(ctx context.Context, v *state.View, who *Developer, application, id string) (*NewAPIKey, error) {
-	old, err := s.Get(v, who, application, id)
+func (s *APIKeys) Regenerate(ctx context.Context, v *state.View, dev *Developer, application, id string) (*NewAPIKey, error) {
+	old, err := s.Get(v, dev, application, id)
 	if errors.Is(err, command.NotFound) && command.HasKey(ctx) { // the first try has revoked the old key
-		if _, err := s.Applications.getForUpdate(v, who, application); err != nil {
+		if _, err := s.Applications.getForUpdate(v, dev, application); err != nil {
 			return nil, err
 		}
-		if made, err := s.findRetried(ctx, v, who.Tenant, application); made != nil || err != nil {
-			return made, err
+		if key, err := s.findRetried(ctx, v, dev.Tenant, application); key != nil || err != nil {
+			return key, err
 		}
 	}
 	if err != nil {
 		return nil, err
 	}
-	k, err := s.buildRecord(v, who, application, &APIKeyInput{
+	k, err := s.buildRecord(v, dev, application, &APIKeyInput{
 		Name: old.GetName(), API: old.GetApi(), Scopes: append([]string{}, old.GetScopes()...), Networks: old.GetNetworks(), Lifetime: old.GetLifetime(), withheld: old.GetWithheld(),
 	})
 	if err != nil {
@@ -102,8 +102,8 @@ func (s *APIKeys) store(ctx context.Context, v *state.View, k *state.APIKey) (*N
 		return &NewAPIKey{APIKey: stored, Text: seal.Secret(text), Result: result}, err
 	}
 	// The result is that of an earlier try, or the key has already ended.
-	if made, err := s.findRetried(ctx, v, k.GetTenant(), k.GetApplication()); made != nil || err != nil {
-		return made, err
+	if key, err := s.findRetried(ctx, v, k.GetTenant(), k.GetApplication()); key != nil || err != nil {
+		return key, err
 	}
 	return nil, &Refused{CodeConflict, l10n.New("the API key of this request has been revoked; create another one, with a new Idempotency-Key")}
 }
@@ -130,7 +130,7 @@ func deriveAPIKey(secret *seal.Key, request command.Key, salt []byte) string {
 
 // findRetried returns the application's key that an earlier request with the same Idempotency-Key has created,
 // or nil.
-func (s *APIKeys) findRetried(ctx context.Context, v *state.View, tenant, application string) (made *NewAPIKey, err error) {
+func (s *APIKeys) findRetried(ctx context.Context, v *state.View, tenant, application string) (key *NewAPIKey, err error) {
 	idem, ok := command.KeyFrom(ctx)
 	if !ok {
 		return nil, nil
@@ -143,25 +143,25 @@ func (s *APIKeys) findRetried(ctx context.Context, v *state.View, tenant, applic
 		for _, k := range keys {
 			text := deriveAPIKey(secret, idem.Key, k.GetSalt())
 			if sum := sha256.Sum256([]byte(text)); hmac.Equal(sum[:], k.GetHash()) {
-				made = &NewAPIKey{APIKey: k, Text: seal.Secret(text), Result: command.Result{Epoch: v.Epoch(), Seq: k.GetSeq(), Head: k.GetSeq()}}
+				key = &NewAPIKey{APIKey: k, Text: seal.Secret(text), Result: command.Result{Epoch: v.Epoch(), Seq: k.GetSeq(), Head: k.GetSeq()}}
 			}
 		}
-		return made == nil
+		return key == nil
 	})
-	return made, err
+	return key, err
 }
 
 // List returns the API keys of an application, ordered by ID.
-func (s *APIKeys) List(v *state.View, who *Developer, application string) ([]*state.APIKey, error) {
-	if _, err := s.Applications.getForUpdate(v, who, application); err != nil {
+func (s *APIKeys) List(v *state.View, dev *Developer, application string) ([]*state.APIKey, error) {
+	if _, err := s.Applications.getForUpdate(v, dev, application); err != nil {
 		return nil, err
 	}
-	return v.APIKeysOf(who.Tenant, application)
+	return v.APIKeysOf(dev.Tenant, application)
 }
 
 // Get returns one API key of an application. The error is command.NotFound if there is none.
-func (s *APIKeys) Get(v *state.View, who *Developer, application, id string) (*state.APIKey, error) {
-	keys, err := s.List(v, who, application)
+func (s *APIKeys) Get(v *state.View, dev *Developer, application, id string) (*state.APIKey, error) {
+	keys, err := s.List(v, dev, application)
 	if err != nil {
 		return nil, err
 	}
@@ -173,18 +173,18 @@ func (s *APIKeys) Get(v *state.View, who *Developer, application, id string) (*s
 
 // Revoke revokes an API key of an application. The result names the revocation's event. If the request has an
 // Idempotency-Key and the key is already revoked, the result names the earlier revocation.
-func (s *APIKeys) Revoke(ctx context.Context, v *state.View, who *Developer, application, id string) (command.Result, error) {
-	if _, err := s.Applications.getForUpdate(v, who, application); err != nil {
+func (s *APIKeys) Revoke(ctx context.Context, v *state.View, dev *Developer, application, id string) (command.Result, error) {
+	if _, err := s.Applications.getForUpdate(v, dev, application); err != nil {
 		return command.Result{}, err
 	}
-	if _, err := s.Get(v, who, application, id); err != nil {
-		if earlier, ok := v.Revocation(who.Tenant, "", verify.KindAPIKey, id, 0); ok && command.HasKey(ctx) {
+	if _, err := s.Get(v, dev, application, id); err != nil {
+		if earlier, ok := v.Revocation(dev.Tenant, "", verify.KindAPIKey, id, 0); ok && command.HasKey(ctx) {
 			return command.Result{Epoch: v.Epoch(), Seq: earlier.Seq, Head: v.Head()}, nil
 		}
 		return command.Result{}, err
 	}
 	now := max(s.Applications.cfg.Now().UnixMilli(), v.Clock()) / 1000
-	result, err := s.Applications.cfg.Propose(ctx, &command.Revoke{Tenant: who.Tenant, TargetKind: verify.KindAPIKey, Target: id, ExpiresAt: now + state.APIKeyRetention})
+	result, err := s.Applications.cfg.Propose(ctx, &command.Revoke{Tenant: dev.Tenant, TargetKind: verify.KindAPIKey, Target: id, ExpiresAt: now + state.APIKeyRetention})
 	if err != nil {
 		return command.Result{}, err
 	}

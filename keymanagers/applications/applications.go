@@ -72,14 +72,14 @@ const (
 // Run executes the background jobs that API requests queue, until ctx ends. It then waits for the running
 // jobs to finish.
 func (a *Service) Run(ctx context.Context) {
-	var under sync.WaitGroup
-	defer under.Wait()
+	var wg sync.WaitGroup
+	defer wg.Wait()
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case do := <-a.jobs: // the sender already holds a slot
-			under.Go(func() { do(ctx) })
+			wg.Go(func() { do(ctx) })
 		}
 	}
 }
@@ -87,9 +87,9 @@ func (a *Service) Run(ctx context.Context) {
 // runInBackground runs work in the background, within the tenant's concurrency quota. `limit` is the timeout
 // of the work, and `wait` is how long the call blocks. ended is false if the work is still running.
 func (a *Service) runInBackground(ctx context.Context, tenant string, wait, limit time.Duration, work func(context.Context)) (ended bool, err error) {
-	patient, cancel := context.WithTimeout(ctx, wait)
+	waitCtx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	leave, err := a.queue.AcquireSlot(patient, tenant, 1)
+	leave, err := a.queue.AcquireSlot(waitCtx, tenant, 1)
 	if err != nil && ctx.Err() != nil {
 		return false, ctx.Err()
 	}
@@ -110,7 +110,7 @@ func (a *Service) runInBackground(ctx context.Context, tenant string, wait, limi
 	}
 	select {
 	case a.jobs <- do:
-	case <-patient.Done():
+	case <-waitCtx.Done():
 		leave()
 		if ctx.Err() != nil {
 			return false, ctx.Err()
@@ -120,7 +120,7 @@ func (a *Service) runInBackground(ctx context.Context, tenant string, wait, limi
 	select {
 	case <-done:
 		return true, nil
-	case <-patient.Done():
+	case <-waitCtx.Done():
 	}
 	return false, nil
 }
@@ -240,16 +240,16 @@ func shortBase32(raw [32]byte, size int) string {
 
 // Get returns an application visible to the developer. Administrators also see applications that other
 // tenants share with theirs.
-func (a *Service) Get(v *state.View, who *Developer, id string) (*state.Application, error) {
-	app, err := v.Application(who.Tenant, id)
-	if err == nil && who.canAccess(app) {
+func (a *Service) Get(v *state.View, dev *Developer, id string) (*state.Application, error) {
+	app, err := v.Application(dev.Tenant, id)
+	if err == nil && dev.canAccess(app) {
 		return app, nil
 	}
 	if err != nil && !errors.Is(err, state.ErrNotFound) {
 		return nil, err
 	}
-	if err != nil && who.Admin {
-		return a.findShared(v, who.Tenant, id)
+	if err != nil && dev.Admin {
+		return a.findShared(v, dev.Tenant, id)
 	}
 	return nil, command.NotFound
 }
@@ -276,23 +276,23 @@ func (a *Service) findShared(v *state.View, tenant, id string) (*state.Applicati
 
 // getForUpdate returns the application with this id if the developer may change it. It returns an error for
 // an application that another tenant owns and only shares with the developer's tenant.
-func (a *Service) getForUpdate(v *state.View, who *Developer, id string) (*state.Application, error) {
-	app, err := a.Get(v, who, id)
-	if err == nil && app.GetTenant() != who.Tenant {
+func (a *Service) getForUpdate(v *state.View, dev *Developer, id string) (*state.Application, error) {
+	app, err := a.Get(v, dev, id)
+	if err == nil && app.GetTenant() != dev.Tenant {
 		return nil, &Refused{CodeForbidden, l10n.Format("the application belongs to the tenant %s, and only that tenant can change it; you may end its share here", app.GetTenant())}
 	}
 	return app, err
 }
 
 // Create creates an application for the developer and returns its ID.
-func (a *Service) Create(ctx context.Context, v *state.View, who *Developer, in *Input) (string, error) {
-	app := &state.Application{Tenant: who.Tenant, Id: newID(ctx, "a", "application"), Owner: who.Owner}
-	if err := a.applyInput(v, who, nil, app, in); err != nil {
+func (a *Service) Create(ctx context.Context, v *state.View, dev *Developer, in *Input) (string, error) {
+	app := &state.Application{Tenant: dev.Tenant, Id: newID(ctx, "a", "application"), Owner: dev.Owner}
+	if err := a.applyInput(v, dev, nil, app, in); err != nil {
 		return "", err
 	}
 	limit := uint32(0) // no limit for programs, which may need one per user
-	if _, err := v.User(who.Tenant, app.GetOwner()); err == nil {
-		limit = MaxPerOwner(v, who.Tenant)
+	if _, err := v.User(dev.Tenant, app.GetOwner()); err == nil {
+		limit = MaxPerOwner(v, dev.Tenant)
 	}
 	err := a.put(ctx, &command.PutApplication{Application: app, Limit: limit})
 	if errors.Is(err, command.NotReady) {
@@ -326,21 +326,21 @@ func MaxKeys(v *state.View, tenant string) uint32 {
 // checkKeyLimit returns an error if an application already has the tenant's maximum number of application
 // keys (OAuth clients). keys holds the application's current keys.
 func checkKeyLimit(v *state.View, tenant string, keys []*state.ApplicationKey) error {
-	if most := MaxKeys(v, tenant); len(keys) >= int(most) {
-		return &Refused{CodeLimit, l10n.Format("an application of this tenant has at most %d keys; delete one, or ask an administrator to raise the tenant's max_application_keys", most)}
+	if limit := MaxKeys(v, tenant); len(keys) >= int(limit) {
+		return &Refused{CodeLimit, l10n.Format("an application of this tenant has at most %d keys; delete one, or ask an administrator to raise the tenant's max_application_keys", limit)}
 	}
 	return nil
 }
 
 // Update replaces an application's editable fields. It fails unless the stored record has the version expect.
 // If expect is 0, it uses the version read from v.
-func (a *Service) Update(ctx context.Context, v *state.View, who *Developer, id string, in *Input, expect uint64) error {
-	old, err := a.getForUpdate(v, who, id)
+func (a *Service) Update(ctx context.Context, v *state.View, dev *Developer, id string, in *Input, expect uint64) error {
+	old, err := a.getForUpdate(v, dev, id)
 	if err != nil {
 		return err
 	}
 	app := proto.CloneOf(old)
-	if err := a.applyInput(v, who, old, app, in); err != nil {
+	if err := a.applyInput(v, dev, old, app, in); err != nil {
 		return err
 	}
 	if expect == 0 {
@@ -367,20 +367,20 @@ func (a *Service) put(ctx context.Context, c *command.PutApplication) error {
 
 // applyInput validates a developer's request to create or update an application, and copies its fields into
 // app. old is the application before the change. Only an administrator may change the owner.
-func (a *Service) applyInput(v *state.View, who *Developer, old, app *state.Application, in *Input) error {
+func (a *Service) applyInput(v *state.View, dev *Developer, old, app *state.Application, in *Input) error {
 	if err := in.check(); err != nil {
 		return err
 	}
 	for _, g := range in.Groups {
-		if !slices.Contains(old.GetGroups(), g) && !who.Admin && !slices.Contains(who.Groups, g) {
+		if !slices.Contains(old.GetGroups(), g) && !dev.Admin && !slices.Contains(dev.Groups, g) {
 			return validation.Errorf("groups", "you can share it with groups that you are in; ask an administrator for others")
 		}
 	}
 	if in.Owner != "" && in.Owner != app.GetOwner() {
-		if !who.Admin {
+		if !dev.Admin {
 			return &Refused{CodeForbidden, l10n.New("only an administrator can change an application's owner")}
 		}
-		if _, err := v.User(who.Tenant, in.Owner); err != nil {
+		if _, err := v.User(dev.Tenant, in.Owner); err != nil {
 			if errors.Is(err, state.ErrNotFound) {
 				err = validation.Errorf("owner", "must be the id of a user of this tenant")
 			}
@@ -388,10 +388,10 @@ func (a *Service) applyInput(v *state.View, who *Developer, old, app *state.Appl
 		}
 		app.Owner = in.Owner
 	}
-	if err := checkDefaultAudience(v, who, app, in.DefaultAudience); err != nil {
+	if err := checkDefaultAudience(v, dev, app, in.DefaultAudience); err != nil {
 		return err
 	}
-	if err := checkMappedClients(v, who, app, in.DefaultAudience); err != nil {
+	if err := checkMappedClients(v, dev, app, in.DefaultAudience); err != nil {
 		return err
 	}
 	app.DefaultAudience = in.DefaultAudience
@@ -404,13 +404,13 @@ func (a *Service) applyInput(v *state.View, who *Developer, old, app *state.Appl
 		app.Attributes = append(app.Attributes, &state.ApplicationAttribute{Name: name, Value: value})
 	}
 	slices.SortFunc(app.Attributes, func(x, y *state.ApplicationAttribute) int { return strings.Compare(x.GetName(), y.GetName()) })
-	return setShares(v, who, old, app, in.Tenants)
+	return setShares(v, dev, old, app, in.Tenants)
 }
 
 // setShares sets the tenants that app is shared with; old is app before the change. A new share takes effect
 // when the receiving tenant accepts it. If the caller is a cluster operator, it takes effect at once, unless
 // that tenant ended an earlier share of app.
-func setShares(v *state.View, who *Developer, old, app *state.Application, tenants []string) error {
+func setShares(v *state.View, dev *Developer, old, app *state.Application, tenants []string) error {
 	if err := keymanagers.CheckNameList("tenants", tenants, maxApplicationName); err != nil {
 		return err
 	}
@@ -422,22 +422,22 @@ func setShares(v *state.View, who *Developer, old, app *state.Application, tenan
 			app.Shares = append(app.Shares, old.GetShares()[i])
 			continue
 		}
-		if !who.Admin {
+		if !dev.Admin {
 			return &Refused{CodeForbidden, l10n.New("only an administrator of the tenant can share an application with other tenants")}
 		}
-		if _, ok := v.Tenant(tenant); !ok || tenant == who.Tenant {
+		if _, ok := v.Tenant(tenant); !ok || tenant == dev.Tenant {
 			return validation.Errorf("tenants", "each must be another tenant of this cluster")
 		}
-		one := &state.ApplicationShare{Tenant: tenant, State: state.ShareOffered}
-		if who.Cluster && !ended {
-			one.State = state.ShareActive
+		share := &state.ApplicationShare{Tenant: tenant, State: state.ShareOffered}
+		if dev.Cluster && !ended {
+			share.State = state.ShareActive
 		}
-		app.Shares = append(app.Shares, one)
+		app.Shares = append(app.Shares, share)
 	}
 	for _, s := range old.GetShares() { // keep ended shares visible to the owner
-		_, there := v.Tenant(s.GetTenant())
+		_, exists := v.Tenant(s.GetTenant())
 		staysEnded := s.GetState() == state.ShareEnded && !slices.Contains(tenants, s.GetTenant())
-		if there && staysEnded && len(app.Shares) < keymanagers.MaxList {
+		if exists && staysEnded && len(app.Shares) < keymanagers.MaxList {
 			app.Shares = append(app.Shares, s)
 		}
 	}
@@ -447,22 +447,22 @@ func setShares(v *state.View, who *Developer, old, app *state.Application, tenan
 
 // AcceptShare accepts an application that another tenant offers to the administrator's tenant. expect is the
 // version that the offer must still have, or 0 for any version.
-func (a *Service) AcceptShare(ctx context.Context, v *state.View, who *Developer, id string, expect uint64) error {
-	return a.decideShare(ctx, v, who, id, state.ShareActive, expect)
+func (a *Service) AcceptShare(ctx context.Context, v *state.View, dev *Developer, id string, expect uint64) error {
+	return a.decideShare(ctx, v, dev, id, state.ShareActive, expect)
 }
 
-func (a *Service) decideShare(ctx context.Context, v *state.View, who *Developer, id, say string, expect uint64) error {
+func (a *Service) decideShare(ctx context.Context, v *state.View, dev *Developer, id, decision string, expect uint64) error {
 	if v.Counters().Level < vettingLevel {
 		expect = 0 // older nodes do not know the field
 	}
-	app, err := a.Get(v, who, id)
+	app, err := a.Get(v, dev, id)
 	if err != nil {
 		return err
 	}
-	if app.GetTenant() == who.Tenant {
+	if app.GetTenant() == dev.Tenant {
 		return &Refused{CodeConflict, l10n.New("the application belongs to your own tenant; there is no share to accept")}
 	}
-	result, err := a.cfg.Propose(ctx, &command.DecideShare{Owner: app.GetTenant(), Application: id, Tenant: who.Tenant, State: say, Expect: expect})
+	result, err := a.cfg.Propose(ctx, &command.DecideShare{Owner: app.GetTenant(), Application: id, Tenant: dev.Tenant, State: decision, Expect: expect})
 	if err == nil {
 		err = result.Err()
 	}
@@ -478,16 +478,16 @@ func (a *Service) decideShare(ctx context.Context, v *state.View, who *Developer
 // Delete removes an application and its OAuth clients. Keyraft's own clients and tokens are revoked at once;
 // external deletions are queued. For another tenant's application, it only ends the sharing. expect is the
 // record's required version.
-func (a *Service) Delete(ctx context.Context, v *state.View, who *Developer, id string, expect uint64) error {
-	app, err := a.Get(v, who, id)
+func (a *Service) Delete(ctx context.Context, v *state.View, dev *Developer, id string, expect uint64) error {
+	app, err := a.Get(v, dev, id)
 	switch {
-	case err != nil && !a.isRetriedDelete(ctx, v, who, id):
+	case err != nil && !a.isRetriedDelete(ctx, v, dev, id):
 		return err
-	case err == nil && app.GetTenant() != who.Tenant:
-		return a.decideShare(ctx, v, who, id, state.ShareEnded, expect)
+	case err == nil && app.GetTenant() != dev.Tenant:
+		return a.decideShare(ctx, v, dev, id, state.ShareEnded, expect)
 	}
-	byDeveloper := !who.Admin && v.Counters().Level >= vettingLevel
-	result, err := a.cfg.Propose(ctx, &command.DeleteApplication{Tenant: who.Tenant, Id: id, Expect: expect, ByDeveloper: byDeveloper})
+	byDeveloper := !dev.Admin && v.Counters().Level >= vettingLevel
+	result, err := a.cfg.Propose(ctx, &command.DeleteApplication{Tenant: dev.Tenant, Id: id, Expect: expect, ByDeveloper: byDeveloper})
 	if err == nil {
 		err = result.Err()
 	}
@@ -499,8 +499,8 @@ func (a *Service) Delete(ctx context.Context, v *state.View, who *Developer, id 
 
 // isRetriedDelete reports whether a request may be the retry of a successful deletion. That is so if it has
 // an Idempotency-Key and the application does not exist.
-func (a *Service) isRetriedDelete(ctx context.Context, v *state.View, who *Developer, id string) bool {
-	_, err := v.Application(who.Tenant, id)
+func (a *Service) isRetriedDelete(ctx context.Context, v *state.View, dev *Developer, id string) bool {
+	_, err := v.Application(dev.Tenant, id)
 	return command.HasKey(ctx) && errors.Is(err, state.ErrNotFound)
 }
 

@@ -38,8 +38,8 @@ type testEnv struct {
 	stop func()
 	dead bool
 
-	clients map[string]keymanagers.Client // at the third party, by id
-	made    int
+	clients   map[string]keymanagers.Client // at the third party, by id
+	creations int
 	// nextFault returns the fault for the next connector call: "", "refused", "down", "lost" (applied, but no
 	// response) or "killed" (applied, then the node dies).
 	nextFault    func() string
@@ -106,8 +106,8 @@ func (s *testEnv) connect(keymanagers.Config) (keymanagers.Connector, error) {
 // fakeTokenConnector is a fakeConnector that issues tokens, so Keyraft stores its clients' secrets.
 type fakeTokenConnector struct{ *fakeConnector }
 
-func (m *fakeTokenConnector) Token(_ context.Context, of keymanagers.Client, _ []string) (keymanagers.Token, error) {
-	m.usedSecrets = append(m.usedSecrets, of.Secret.Reveal())
+func (m *fakeTokenConnector) Token(_ context.Context, client keymanagers.Client, _ []string) (keymanagers.Token, error) {
+	m.usedSecrets = append(m.usedSecrets, client.Secret.Reveal())
 	return keymanagers.Token{AccessToken: "token"}, nil
 }
 
@@ -136,8 +136,8 @@ func (s *fakeConnector) withFault(work func() error) error {
 }
 
 func (s *fakeConnector) withNewSecret(c keymanagers.Client) keymanagers.Client {
-	s.made++
-	c.Secret = seal.Secret("secret-" + strconv.Itoa(s.made))
+	s.creations++
+	c.Secret = seal.Secret("secret-" + strconv.Itoa(s.creations))
 	s.clients[c.ID] = c
 	return c
 }
@@ -150,8 +150,8 @@ func (s *fakeConnector) Create(_ context.Context, want keymanagers.Client) (out 
 			}
 		}
 		if want.ID == "" {
-			s.made++
-			want.ID = "client-" + strconv.Itoa(s.made)
+			s.creations++
+			want.ID = "client-" + strconv.Itoa(s.creations)
 		}
 		out = s.withNewSecret(want)
 		return nil
@@ -159,16 +159,16 @@ func (s *fakeConnector) Create(_ context.Context, want keymanagers.Client) (out 
 	return out, err
 }
 
-func (s *fakeConnector) findClient(of keymanagers.Client) (keymanagers.Client, error) {
-	c, ok := s.clients[of.ID]
+func (s *fakeConnector) findClient(client keymanagers.Client) (keymanagers.Client, error) {
+	c, ok := s.clients[client.ID]
 	if !ok {
 		return c, keymanagers.ErrNoClient
 	}
 	return c, nil
 }
 
-func (s *fakeConnector) Read(_ context.Context, of keymanagers.Client) (out keymanagers.Client, err error) {
-	err = s.withFault(func() error { out, err = s.findClient(of); return err })
+func (s *fakeConnector) Read(_ context.Context, client keymanagers.Client) (out keymanagers.Client, err error) {
+	err = s.withFault(func() error { out, err = s.findClient(client); return err })
 	return out, err
 }
 
@@ -184,17 +184,17 @@ func (s *fakeConnector) Update(_ context.Context, want keymanagers.Client) (out 
 	return out, err
 }
 
-func (s *fakeConnector) Delete(_ context.Context, of keymanagers.Client) error {
+func (s *fakeConnector) Delete(_ context.Context, client keymanagers.Client) error {
 	return s.withFault(func() error {
-		_, err := s.findClient(of)
-		delete(s.clients, of.ID)
+		_, err := s.findClient(client)
+		delete(s.clients, client.ID)
 		return err
 	})
 }
 
-func (s *fakeConnector) RotateSecret(_ context.Context, of keymanagers.Client) (out keymanagers.Client, err error) {
+func (s *fakeConnector) RotateSecret(_ context.Context, client keymanagers.Client) (out keymanagers.Client, err error) {
 	err = s.withFault(func() error {
-		if out, err = s.findClient(of); err == nil {
+		if out, err = s.findClient(client); err == nil {
 			out = s.withNewSecret(out)
 		}
 		return err
@@ -220,7 +220,7 @@ func (s *fakeConnector) List(_ context.Context, fn func(keymanagers.Client) erro
 type simulation struct {
 	*testEnv
 	rng         *rand.Rand
-	who         *applications.Developer
+	dev         *applications.Developer
 	apps        []string
 	secrets     map[string]string // by consumer key
 	seenSecrets map[string]bool   // secrets returned in any response
@@ -249,25 +249,25 @@ func (d *simulation) doRandomAction() string {
 	at := d.rng.IntN(len(d.apps))
 	app := d.apps[at]
 	kind := []string{applications.Production, applications.Sandbox}[d.rng.IntN(2)]
-	keys, err := d.testEnv.apps.ListKeys(v, d.who, app)
+	keys, err := d.testEnv.apps.ListKeys(v, d.dev, app)
 	require.NoError(d.t, err)
 	if d.rng.IntN(10) < 4 || len(keys) == 0 {
-		return traceLine("generate", kind, d.recordSecret(d.testEnv.apps.GenerateKey(ctx, v, d.who, app, d.randomKeyInput(kind))))
+		return traceLine("generate", kind, d.recordSecret(d.testEnv.apps.GenerateKey(ctx, v, d.dev, app, d.randomKeyInput(kind))))
 	}
 	k := keys[d.rng.IntN(len(keys))]
 	switch d.rng.IntN(8) {
 	case 0, 1:
-		return traceLine("change", k.GetId(), d.recordSecret(d.testEnv.apps.UpdateKey(ctx, v, d.who, app, k.GetId(), d.randomKeyInput(kind))))
+		return traceLine("change", k.GetId(), d.recordSecret(d.testEnv.apps.UpdateKey(ctx, v, d.dev, app, k.GetId(), d.randomKeyInput(kind))))
 	case 2, 3:
-		return traceLine("regenerate", k.GetId(), d.recordSecret(d.testEnv.apps.RegenerateSecret(ctx, v, d.who, app, k.GetId())))
+		return traceLine("regenerate", k.GetId(), d.recordSecret(d.testEnv.apps.RegenerateSecret(ctx, v, d.dev, app, k.GetId())))
 	case 4:
-		_, err = d.testEnv.apps.CleanUp(ctx, v, d.who, app, k.GetId())
+		_, err = d.testEnv.apps.CleanUp(ctx, v, d.dev, app, k.GetId())
 		return traceLine("clean up", k.GetId(), err)
 	case 5:
-		_, err = d.testEnv.apps.DeleteKey(ctx, v, d.who, app, k.GetId())
+		_, err = d.testEnv.apps.DeleteKey(ctx, v, d.dev, app, k.GetId())
 		return traceLine("remove", k.GetId(), err)
 	case 6:
-		if err = d.testEnv.apps.Delete(ctx, v, d.who, app, 0); err == nil {
+		if err = d.testEnv.apps.Delete(ctx, v, d.dev, app, 0); err == nil {
 			d.apps[at] = d.createApplication()
 		}
 		return traceLine("delete", app, err)
@@ -276,17 +276,17 @@ func (d *simulation) doRandomAction() string {
 	return traceLine("pending-changes", d.testEnv.apps.RunPendingChanges(ctx))
 }
 
-func traceLine(what string, of ...any) string { return what + " " + fmt.Sprintln(of...) }
+func traceLine(what string, args ...any) string { return what + " " + fmt.Sprintln(args...) }
 
 func (d *simulation) createApplication() string {
-	id, err := d.testEnv.apps.Create(d.t.Context(), d.view(), d.who, &applications.Input{Name: "Orders"})
+	id, err := d.testEnv.apps.Create(d.t.Context(), d.view(), d.dev, &applications.Input{Name: "Orders"})
 	require.NoError(d.t, err)
 	return id
 }
 
 // checkInvariants describes a violated invariant, or returns "". Every created key must have its client, and
 // client names must be unique.
-func (d *simulation) checkInvariants() (wrong string) {
+func (d *simulation) checkInvariants() (violation string) {
 	names := map[string]int{}
 	for _, c := range d.clients {
 		if names[c.Name]++; names[c.Name] > 1 {
@@ -299,8 +299,8 @@ func (d *simulation) checkInvariants() (wrong string) {
 			return err.Error()
 		}
 		for _, k := range keys {
-			whole := k.GetState() == state.KeyCreated || k.GetStep() == "update"
-			if c, there := d.clients[k.GetConsumerKey()]; whole && (!there || c.Name != k.GetClientName()) {
+			isComplete := k.GetState() == state.KeyCreated || k.GetStep() == "update"
+			if c, ok := d.clients[k.GetConsumerKey()]; isComplete && (!ok || c.Name != k.GetClientName()) {
 				return fmt.Sprintf("key %s is %s %s, and its client %q is not there", k.GetId(), k.GetState(), k.GetStep(), k.GetConsumerKey())
 			}
 		}
@@ -320,7 +320,7 @@ func (d *simulation) recoverAndCompare() {
 	assert.Empty(d.t, d.view().PendingChanges(""), "owed after all is well")
 	var keys []string
 	for _, app := range d.apps {
-		all, err := d.testEnv.apps.ListKeys(d.view(), d.who, app)
+		all, err := d.testEnv.apps.ListKeys(d.view(), d.dev, app)
 		require.NoError(d.t, err)
 		for _, k := range all {
 			if c := d.clients[k.GetConsumerKey()]; k.GetState() == state.KeyCreated && !slices.Equal(c.GrantTypes, k.GetGrantTypes()) {
@@ -328,9 +328,9 @@ func (d *simulation) recoverAndCompare() {
 			}
 			ask := &applications.KeyInput{KeyManager: "corp", KeyType: k.GetKeyType(), GrantTypes: []string{"password"}}
 			if k.GetState() == state.KeyFailed && k.GetStep() == "register" {
-				err = d.recordSecret(d.testEnv.apps.GenerateKey(ctx, d.view(), d.who, app, ask))
+				err = d.recordSecret(d.testEnv.apps.GenerateKey(ctx, d.view(), d.dev, app, ask))
 			} else {
-				err = d.recordSecret(d.testEnv.apps.UpdateKey(ctx, d.view(), d.who, app, k.GetId(), ask))
+				err = d.recordSecret(d.testEnv.apps.UpdateKey(ctx, d.view(), d.dev, app, k.GetId(), ask))
 			}
 			if err != nil {
 				d.t.Errorf("%s %s can't be repeated: %v", k.GetState(), k.GetStep(), err)
@@ -343,8 +343,8 @@ func (d *simulation) recoverAndCompare() {
 				d.t.Errorf("key %s asks for %v, its client has %v", k.GetId(), ask.GrantTypes, c.GrantTypes)
 			}
 			if d.secrets[c.ID] != c.Secret.Reveal() { // a response was lost; the next call returns the secret or creates a new one
-				if err := d.recordSecret(d.testEnv.apps.GenerateKey(ctx, d.view(), d.who, app, ask)); err != nil {
-					err = d.recordSecret(d.testEnv.apps.RegenerateSecret(ctx, d.view(), d.who, app, k.GetId()))
+				if err := d.recordSecret(d.testEnv.apps.GenerateKey(ctx, d.view(), d.dev, app, ask)); err != nil {
+					err = d.recordSecret(d.testEnv.apps.RegenerateSecret(ctx, d.view(), d.dev, app, k.GetId()))
 					if err != nil {
 						d.t.Errorf("no secret for %s: %v", k.GetId(), err)
 					}
@@ -367,7 +367,7 @@ func TestKeysWhateverHappens(t *testing.T) {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
 			t.Parallel()
 			s := newTestEnv(t)
-			d := &simulation{testEnv: s, rng: rand.New(rand.NewPCG(seed, 6)), who: &applications.Developer{Tenant: "default", Admin: true},
+			d := &simulation{testEnv: s, rng: rand.New(rand.NewPCG(seed, 6)), dev: &applications.Developer{Tenant: "default", Admin: true},
 				secrets: map[string]string{}, seenSecrets: map[string]bool{}}
 			d.apps = []string{d.createApplication(), d.createApplication()}
 			s.nextFault = func() string {
@@ -382,8 +382,8 @@ func TestKeysWhateverHappens(t *testing.T) {
 					story = append(story, "— killed —\n")
 					s.node.AdvanceClock(time.Duration(d.rng.IntN(60)) * time.Second)
 				}
-				if wrong := d.checkInvariants(); wrong != "" {
-					t.Errorf("%s, after\n%s", wrong, strings.Join(story, ""))
+				if violation := d.checkInvariants(); violation != "" {
+					t.Errorf("%s, after\n%s", violation, strings.Join(story, ""))
 					return
 				}
 			}
@@ -399,12 +399,12 @@ func TestKeysWhateverHappens(t *testing.T) {
 func TestReconcile(t *testing.T) {
 	t.Parallel()
 	s, ctx := newTestEnv(t), t.Context()
-	who := &applications.Developer{Tenant: "default", Admin: true}
-	app, err := s.apps.Create(ctx, s.view(), who, &applications.Input{Name: "Orders"})
+	dev := &applications.Developer{Tenant: "default", Admin: true}
+	app, err := s.apps.Create(ctx, s.view(), dev, &applications.Input{Name: "Orders"})
 	require.NoError(t, err)
 	s.onList = func() {
 		s.onList = nil
-		_, err := s.apps.GenerateKey(ctx, s.view(), who, app, &applications.KeyInput{KeyManager: "corp", KeyType: applications.Production})
+		_, err := s.apps.GenerateKey(ctx, s.view(), dev, app, &applications.KeyInput{KeyManager: "corp", KeyType: applications.Production})
 		assert.NoError(t, err)
 	}
 	found, _, err := s.apps.ReconcileKeys(ctx, s.view(), "default", "corp", true)
@@ -440,14 +440,14 @@ func BenchmarkList(b *testing.B) {
 		}})
 	}
 	v := s.view()
-	for name, who := range map[string]*applications.Developer{
+	for name, dev := range map[string]*applications.Developer{
 		"administrator": {Tenant: "default", Admin: true}, "developer": {Tenant: "default", Owner: "u1", Groups: []string{"staff"}},
 	} {
 		for _, after := range []string{"", "a050000", "a099899"} {
 			b.Run(name+"/after "+after, func(b *testing.B) {
 				b.ReportAllocs()
 				for b.Loop() {
-					if found, _, err := s.apps.List(v, who, after, page); err != nil || len(found) != page {
+					if found, _, err := s.apps.List(v, dev, after, page); err != nil || len(found) != page {
 						b.Fatal(len(found), err)
 					}
 				}

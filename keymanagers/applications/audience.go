@@ -20,22 +20,22 @@ const (
 // checkResources validates the token audiences that a developer requests for an application's OAuth client at
 // the built-in key manager. Each new audience must belong to an API that accepts this server's tokens and
 // admits the application. Administrators are exempt.
-func checkResources(v *state.View, who *Developer, app *state.Application, m *state.KeyManager, in *KeyInput) error {
-	asked := in.Settings[fieldResources]
-	if who.Admin || m.GetName() != match.Resident || len(asked) == 0 {
+func checkResources(v *state.View, dev *Developer, app *state.Application, m *state.KeyManager, in *KeyInput) error {
+	resources := in.Settings[fieldResources]
+	if dev.Admin || m.GetName() != match.Resident || len(resources) == 0 {
 		return nil
 	}
 	keys, err := v.ApplicationKeys(app.GetTenant(), app.GetId())
 	if err != nil {
 		return err
 	}
-	var had []string
+	var previous []string
 	if i := keyOf(keys, m, in.KeyType); i >= 0 {
 		c, _ := v.Client(app.GetTenant(), keys[i].GetConsumerKey())
-		had = c.GetResources()
+		previous = c.GetResources()
 	}
-	for _, audience := range asked {
-		if ruled, refused := askAPIs(v, who, app, audience); !oauth.HasAudience(had, audience) && (!ruled || refused) {
+	for _, audience := range resources {
+		if ruled, refused := askAPIs(v, dev, app, audience); !oauth.HasAudience(previous, audience) && (!ruled || refused) {
 			return errNotAdmitted("additional_properties."+fieldResources, audience)
 		}
 	}
@@ -45,11 +45,11 @@ func checkResources(v *state.View, who *Developer, app *state.Application, m *st
 // askAPIs checks the access rules (audience_access) of the APIs that have the given audience. ruled is true
 // if any of them has such a rule. refused is true if a rule allows neither the application nor any of the
 // developer's roles. The token endpoint applies the rules again for each token.
-func askAPIs(v *state.View, who *Developer, app *state.Application, audience string) (ruled, refused bool) {
+func askAPIs(v *state.View, dev *Developer, app *state.Application, audience string) (ruled, refused bool) {
 	v.EachAudienceRule(app.GetTenant(), oauth.NormalizeAudience(audience), func(rule *state.AudienceRule) bool {
 		if access := rule.GetAccess(); access != nil {
 			ruled = ruled || !rule.GetDormant()
-			refused = !admitsDeveloper(access, who, app)
+			refused = !admitsDeveloper(access, dev, app)
 		}
 		return !refused
 	})
@@ -63,8 +63,8 @@ func errNotAdmitted(field, audience string) error {
 // checkMappedClients returns an error if a developer may not change app's default audience to audience. The
 // change would affect any existing Keyraft client that was linked ("mapped") to app. It then needs an
 // administrator, unless one has allowed developers to manage that client.
-func checkMappedClients(v *state.View, who *Developer, app *state.Application, audience string) error {
-	if who.Admin || audience == app.GetDefaultAudience() {
+func checkMappedClients(v *state.View, dev *Developer, app *state.Application, audience string) error {
+	if dev.Admin || audience == app.GetDefaultAudience() {
 		return nil
 	}
 	keys, err := v.ApplicationKeys(app.GetTenant(), app.GetId())
@@ -79,7 +79,7 @@ func checkMappedClients(v *state.View, who *Developer, app *state.Application, a
 // checkDefaultAudience validates a new default audience for the tokens of app. Unless the caller is an
 // administrator, the audience must be one that the application may already request. A default thus grants no
 // additional access.
-func checkDefaultAudience(v *state.View, who *Developer, app *state.Application, audience string) error {
+func checkDefaultAudience(v *state.View, dev *Developer, app *state.Application, audience string) error {
 	switch {
 	case audience == "" || audience == app.GetDefaultAudience():
 		return nil
@@ -88,7 +88,7 @@ func checkDefaultAudience(v *state.View, who *Developer, app *state.Application,
 	case v.Counters().Level < defaultAudienceLevel:
 		return validation.Errorf(fieldDefaultAudience, "a member of this cluster still runs an older version; finish the upgrade, then set this field")
 	}
-	if ruled, refused := askAPIs(v, who, app, audience); !who.Admin && (!ruled || refused) {
+	if ruled, refused := askAPIs(v, dev, app, audience); !dev.Admin && (!ruled || refused) {
 		return errNotAdmitted(fieldDefaultAudience, audience)
 	}
 	return nil

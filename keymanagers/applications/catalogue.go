@@ -19,25 +19,25 @@ const maxCatalogueApplications = 1000
 // concurrent use.
 type Catalogue struct {
 	v            *state.View
-	who          *Developer
+	dev          *Developer
 	managers     []*state.KeyManager // where the developer may get keys
 	applications []string            // IDs of the developer's applications
 	audiences    []string            // the resources of these applications' clients
 }
 
 // OpenCatalogue returns the developer's catalogue. It fails only if the store cannot be read.
-func (a *Service) OpenCatalogue(v *state.View, who *Developer) (*Catalogue, error) {
-	c := &Catalogue{v: v, who: who, managers: a.OfferedManagers(v, who)}
-	if who.Admin {
+func (a *Service) OpenCatalogue(v *state.View, dev *Developer) (*Catalogue, error) {
+	c := &Catalogue{v: v, dev: dev, managers: a.OfferedManagers(v, dev)}
+	if dev.Admin {
 		return c, nil
 	}
-	apps, _, err := a.listAccessible(v, who, "", maxCatalogueApplications)
+	apps, _, err := a.listAccessible(v, dev, "", maxCatalogueApplications)
 	if err != nil {
 		return nil, err
 	}
 	for _, app := range apps {
 		c.applications = append(c.applications, app.GetId())
-		keys, err := v.ApplicationKeys(who.Tenant, app.GetId())
+		keys, err := v.ApplicationKeys(dev.Tenant, app.GetId())
 		if err != nil {
 			return nil, err
 		}
@@ -45,7 +45,7 @@ func (a *Service) OpenCatalogue(v *state.View, who *Developer) (*Catalogue, erro
 			if k.GetKeyManager() != match.Resident {
 				continue
 			}
-			if client, ok := v.Client(who.Tenant, k.GetConsumerKey()); ok {
+			if client, ok := v.Client(dev.Tenant, k.GetConsumerKey()); ok {
 				c.audiences = append(c.audiences, client.GetResources()...)
 			}
 		}
@@ -59,7 +59,7 @@ func (c *Catalogue) Shows(api *state.API) bool {
 	switch {
 	case api.GetDisabled():
 		return false
-	case c.who.Admin:
+	case c.dev.Admin:
 		return true
 	case len(c.acceptedManagers(api)) == 0:
 		return false
@@ -71,7 +71,7 @@ func (c *Catalogue) Shows(api *state.API) bool {
 
 // admitsNewApplication reports whether the API admits every application of the developer.
 func (c *Catalogue) admitsNewApplication(api *state.API) bool {
-	return admitsDeveloper(api.GetAudienceAccess(), c.who, nil)
+	return admitsDeveloper(api.GetAudienceAccess(), c.dev, nil)
 }
 
 // acceptedManagers returns the names of the key managers that the API accepts and the developer may use.
@@ -141,13 +141,13 @@ func (c *Catalogue) Describe(api *state.API) (CatalogueEntry, error) {
 	}
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
-		err := checkScopes(c.v, c.who, nil, &KeyInput{Scopes: []string{name}})
+		err := checkScopes(c.v, c.dev, nil, &KeyInput{Scopes: []string{name}})
 		_, restricted := errors.AsType[*validation.FieldError](err)
 		if err != nil && !restricted {
 			return CatalogueEntry{}, err
 		}
-		scope, _ := c.v.Scope(c.who.Tenant, name)
-		restricted = restricted || scope.GetAssignedOnly() && !c.who.Admin
+		scope, _ := c.v.Scope(c.dev.Tenant, name)
+		restricted = restricted || scope.GetAssignedOnly() && !c.dev.Admin
 		e.Scopes = append(e.Scopes, CatalogueScope{Name: name, DisplayName: scope.GetDisplayName(), Description: scope.GetDescription(), Restricted: restricted})
 	}
 	return e, nil

@@ -27,8 +27,8 @@ type Metrics struct {
 // comparison is the result of the last comparison of Keyraft's client records with the external key managers.
 // It counts the OAuth clients that exist only in Keyraft (here) or only at a key manager (there).
 type comparison struct {
-	at          time.Time
-	here, there int
+	at                  time.Time
+	onlyHere, onlyThere int
 }
 
 // CollectMetrics counts the changes queued for key managers. It also reports how many OAuth clients existed
@@ -42,7 +42,7 @@ func (a *Service) CollectMetrics(v *state.View) (f Metrics) {
 		}
 	}
 	if c := a.compared.Load(); c != nil {
-		f.OnlyHere, f.OnlyThere = c.here, c.there
+		f.OnlyHere, f.OnlyThere = c.onlyHere, c.onlyThere
 	}
 	return f
 }
@@ -68,21 +68,21 @@ func (a *Service) RunCompare(ctx context.Context) error {
 		if m.GetDisabled() || !m.GetRegistration() || m.GetName() == match.Resident {
 			return true
 		}
-		one, cancel := context.WithTimeout(ctx, compareTime)
+		callCtx, cancel := context.WithTimeout(ctx, compareTime)
 		defer cancel()
-		found, _, err := a.ReconcileKeys(one, v, m.GetTenant(), m.GetName(), false)
-		here, there := 0, 0
+		found, _, err := a.ReconcileKeys(callCtx, v, m.GetTenant(), m.GetName(), false)
+		onlyHere, onlyThere := 0, 0
 		for _, d := range found {
 			if d.Only == OnlyHere {
-				here++
+				onlyHere++
 			} else {
-				there++
+				onlyThere++
 			}
 		}
-		next.here, next.there = next.here+here, next.there+there
+		next.onlyHere, next.onlyThere = next.onlyHere+onlyHere, next.onlyThere+onlyThere
 		if err != nil || len(found) > 0 {
 			a.cfg.Log.Warn("a key manager and the keys here differ; see keyraft application reconcile",
-				slog.String("tenant", m.GetTenant()), slog.String("key_manager", m.GetName()), slog.Int("only_here", here), slog.Int("only_there", there), slog.Any("error", err))
+				slog.String("tenant", m.GetTenant()), slog.String("key_manager", m.GetName()), slog.Int("only_here", onlyHere), slog.Int("only_there", onlyThere), slog.Any("error", err))
 		}
 		return ctx.Err() == nil
 	})

@@ -42,8 +42,8 @@ var errNoManager = &Refused{CodeConflict, l10n.New("the key manager of this key 
 // loadReadyKey loads the record of an application's OAuth client (an application key), with its key manager
 // and connector. It fails if the client is not created yet or is being changed. It does not check the
 // developer's roles, which matter only for creating clients.
-func (a *Service) loadReadyKey(v *state.View, who *Developer, application, id string) (readyKey, error) {
-	app, err := a.getForUpdate(v, who, application)
+func (a *Service) loadReadyKey(v *state.View, dev *Developer, application, id string) (readyKey, error) {
+	app, err := a.getForUpdate(v, dev, application)
 	if err != nil {
 		return readyKey{}, err
 	}
@@ -64,12 +64,12 @@ func (a *Service) loadReadyKey(v *state.View, who *Developer, application, id st
 
 // loadKeyToChange loads an application key whose OAuth client the developer wants to change. It fails if the
 // developer lacks permission, or if the client is still being created or changed.
-func (a *Service) loadKeyToChange(v *state.View, who *Developer, application, id string) (readyKey, error) {
-	r, err := a.loadReadyKey(v, who, application, id)
+func (a *Service) loadKeyToChange(v *state.View, dev *Developer, application, id string) (readyKey, error) {
+	r, err := a.loadReadyKey(v, dev, application, id)
 	if err != nil {
 		return r, err
 	}
-	return r, mayManage(who, r.manager, r.key)
+	return r, mayManage(dev, r.manager, r.key)
 }
 
 // hasClient reports whether the application key's OAuth client has been created at the key manager. The
@@ -86,8 +86,8 @@ func (a *Service) unsupportedError(m *state.KeyManager, what string) error {
 // UpdateKey updates an application key (an OAuth client) in Keyraft and at its key manager. It first stores
 // the update as pending, so it survives a node failure. An update that the key manager rejects is rolled
 // back. If the key manager is unreachable, the update is retried later.
-func (a *Service) UpdateKey(ctx context.Context, v *state.View, who *Developer, application, id string, in *KeyInput) (*Key, error) {
-	r, err := a.loadKeyToChange(v, who, application, id)
+func (a *Service) UpdateKey(ctx context.Context, v *state.View, dev *Developer, application, id string, in *KeyInput) (*Key, error) {
+	r, err := a.loadKeyToChange(v, dev, application, id)
 	if err != nil {
 		return nil, err
 	}
@@ -98,33 +98,33 @@ func (a *Service) UpdateKey(ctx context.Context, v *state.View, who *Developer, 
 	if r.key, err = a.fillUnsent(ctx, v, r.connector, r.key, in); err != nil {
 		return nil, &KeyError{r.manager.GetName(), r.key, err}
 	}
-	settings, err := a.check(v, who, r.app, r.manager, in)
+	settings, err := a.check(v, dev, r.app, r.manager, in)
 	if err != nil {
 		return nil, err
 	}
 	next := proto.CloneOf(r.key)
 	in.applyTo(next, settings)
-	next.VettedBy = vettedBy(ctx, v, who)
+	next.VettedBy = vettedBy(ctx, v, dev)
 	next.State = state.KeyPending
 	next.Step = stepUpdate
 	next.Error = ""
 	next.Until = a.cfg.Now().Add(workTimeout).UnixMilli()
-	soon, cancel := context.WithTimeout(ctx, writeTimeout)
+	shortCtx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
-	if next, err = a.storeKey(soon, next, r.key.GetGeneration(), true); err != nil {
+	if next, err = a.storeKey(shortCtx, next, r.key.GetGeneration(), true); err != nil {
 		return nil, err
 	}
 	return a.runStep(ctx, v, r.manager, next, func(ctx context.Context) (*Key, error) { return a.update(ctx, v, r, next) })
 }
 
 func (a *Service) update(ctx context.Context, v *state.View, r readyKey, next *state.ApplicationKey) (*Key, error) {
-	kept, err := a.open(v, next)
+	secrets, err := a.open(v, next)
 	if err != nil {
 		return nil, err
 	}
-	made, failure := r.connector.Update(ctx, clientOf(r.app.GetName(), next, kept))
-	next = a.storeManagement(ctx, v, next, kept, made.Management)
-	secret := secretFromUpdate(r.connector, next, kept, &made)
+	client, failure := r.connector.Update(ctx, clientOf(r.app.GetName(), next, secrets))
+	next = a.storeManagement(ctx, v, next, secrets, client.Management)
+	secret := secretFromUpdate(r.connector, next, secrets, &client)
 	end, pending := proto.CloneOf(next), false
 	end.Until = 0
 	switch {
@@ -137,8 +137,8 @@ func (a *Service) update(ctx context.Context, v *state.View, r readyKey, next *s
 		end.Sealed = next.GetSealed()
 	default:
 		end.State, end.Step = state.KeyCreated, ""
-		kept.copyFromUpdate(r.connector, next, &made)
-		if err := a.sealSecrets(v, end, kept); err != nil {
+		secrets.copyFromUpdate(r.connector, next, &client)
+		if err := a.sealSecrets(v, end, secrets); err != nil {
 			return nil, err
 		}
 	}
@@ -163,21 +163,21 @@ func isOutcomeUnknown(ctx context.Context, err error) bool {
 // requeueUpdate queues another update of k's OAuth client if err reports a concurrent change to k. In that
 // case the key manager may have received outdated settings. It always returns err unchanged.
 func (a *Service) requeueUpdate(ctx context.Context, k *state.ApplicationKey, err error) error {
-	if refused, ok := errors.AsType[*Refused](err); !ok || refused.Code != CodeInProgress {
+	if refusal, ok := errors.AsType[*Refused](err); !ok || refusal.Code != CodeInProgress {
 		return err
 	}
-	if now, rowErr := a.reloadKey(ctx, k); rowErr == nil && hasClient(now) {
-		next := proto.CloneOf(now)
+	if current, rowErr := a.reloadKey(ctx, k); rowErr == nil && hasClient(current) {
+		next := proto.CloneOf(current)
 		next.State, next.Step = state.KeyPending, stepUpdate
-		_, _ = a.storeKey(ctx, next, now.GetGeneration(), true) // on conflict, the other writer sends the update
+		_, _ = a.storeKey(ctx, next, current.GetGeneration(), true) // on conflict, the other writer sends the update
 	}
 	return err
 }
 
 // RegenerateSecret replaces the secret of one of an application's OAuth clients. id is the ID of the
 // application's record of that client (state.ApplicationKey). The result contains the new secret.
-func (a *Service) RegenerateSecret(ctx context.Context, v *state.View, who *Developer, application, id string) (*Key, error) {
-	r, err := a.loadKeyToChange(v, who, application, id)
+func (a *Service) RegenerateSecret(ctx context.Context, v *state.View, dev *Developer, application, id string) (*Key, error) {
+	r, err := a.loadKeyToChange(v, dev, application, id)
 	if err != nil {
 		return nil, err
 	}
@@ -185,7 +185,7 @@ func (a *Service) RegenerateSecret(ctx context.Context, v *state.View, who *Deve
 	if !ok {
 		return nil, a.unsupportedError(r.manager, "give a client a new secret")
 	}
-	return a.issueSecret(ctx, v, who, r, rotator.RotateSecret)
+	return a.issueSecret(ctx, v, dev, r, rotator.RotateSecret)
 }
 
 // maxSecretLifetime is the maximum lifetime of a secret that expires.
@@ -193,11 +193,11 @@ const maxSecretLifetime = 10 * 365 * 24 * time.Hour
 
 // AddSecret adds a client secret to an application key, so that the secret can be rotated without downtime.
 // life is the new secret's lifetime; 0 means that it never expires.
-func (a *Service) AddSecret(ctx context.Context, v *state.View, who *Developer, application, id string, life time.Duration) (*Key, error) {
+func (a *Service) AddSecret(ctx context.Context, v *state.View, dev *Developer, application, id string, life time.Duration) (*Key, error) {
 	if life < 0 || life > maxSecretLifetime {
 		return nil, validation.Errorf("expires_in", "seconds, at most ten years; 0: it doesn't expire")
 	}
-	r, err := a.loadKeyToChange(v, who, application, id)
+	r, err := a.loadKeyToChange(v, dev, application, id)
 	if err != nil {
 		return nil, err
 	}
@@ -205,7 +205,7 @@ func (a *Service) AddSecret(ctx context.Context, v *state.View, who *Developer, 
 	if !ok {
 		return nil, a.unsupportedError(r.manager, "store several secrets for a client")
 	}
-	return a.issueSecret(ctx, v, who, r, func(ctx context.Context, c keymanagers.Client) (keymanagers.Client, error) {
+	return a.issueSecret(ctx, v, dev, r, func(ctx context.Context, c keymanagers.Client) (keymanagers.Client, error) {
 		if life > 0 {
 			c.ExpiresAt = a.cfg.Now().Add(life)
 		}
@@ -213,8 +213,8 @@ func (a *Service) AddSecret(ctx context.Context, v *state.View, who *Developer, 
 	})
 }
 
-func (a *Service) issueSecret(ctx context.Context, v *state.View, who *Developer, r readyKey, generate func(context.Context, keymanagers.Client) (keymanagers.Client, error)) (*Key, error) {
-	if err := mayObtainCredentials(ctx, v, who, r.key); err != nil {
+func (a *Service) issueSecret(ctx context.Context, v *state.View, dev *Developer, r readyKey, generate func(context.Context, keymanagers.Client) (keymanagers.Client, error)) (*Key, error) {
+	if err := mayObtainCredentials(ctx, v, dev, r.key); err != nil {
 		return nil, err
 	}
 	if err := authz.CheckEffectsIn(ctx, r.key.GetTenant(), authz.Secrets); err != nil {
@@ -225,43 +225,43 @@ func (a *Service) issueSecret(ctx context.Context, v *state.View, who *Developer
 		by = hex.EncodeToString(idem.Key[:])
 	}
 	return a.runStep(ctx, v, r.manager, r.key, func(ctx context.Context) (*Key, error) {
-		kept, err := a.open(v, r.key)
+		secrets, err := a.open(v, r.key)
 		if err != nil {
 			return nil, err
 		}
-		if by != "" && kept.By == by && kept.New != "" { // a retry: the secret already exists
-			return &Key{r.key, seal.Secret(kept.New)}, nil
+		if by != "" && secrets.By == by && secrets.New != "" { // a retry: the secret already exists
+			return &Key{r.key, seal.Secret(secrets.New)}, nil
 		}
-		made, err := generate(ctx, clientOf(r.app.GetName(), r.key, kept))
+		client, err := generate(ctx, clientOf(r.app.GetName(), r.key, secrets))
 		if err != nil {
 			return nil, &KeyError{r.manager.GetName(), r.key, err}
 		}
 		next := proto.CloneOf(r.key)
 		next.SecretExpiresAt = 0
-		if !made.ExpiresAt.IsZero() {
-			next.SecretExpiresAt = made.ExpiresAt.Unix()
+		if !client.ExpiresAt.IsZero() {
+			next.SecretExpiresAt = client.ExpiresAt.Unix()
 		}
-		kept.copyFrom(r.connector, &made)
+		secrets.copyFrom(r.connector, &client)
 		if r.key.GetKeyManagerId() != 0 {
-			kept.New = made.Secret.Reveal()
-			kept.Shown = false
-			kept.By = by
+			secrets.New = client.Secret.Reveal()
+			secrets.Shown = false
+			secrets.By = by
 		}
-		if err := a.sealSecrets(v, next, kept); err != nil {
+		if err := a.sealSecrets(v, next, secrets); err != nil {
 			return nil, err
 		}
 		stored, err := a.storeKey(ctx, next, r.key.GetGeneration(), false)
 		if err != nil {
 			return nil, err
 		}
-		return &Key{stored, made.Secret}, nil
+		return &Key{stored, client.Secret}, nil
 	})
 }
 
 // ListSecrets lists the client secrets of an application's OAuth client, without their values. The client's
 // key manager must support multiple secrets.
-func (a *Service) ListSecrets(ctx context.Context, v *state.View, who *Developer, application, id string) ([]keymanagers.SecretInfo, error) {
-	r, err := a.secretKeeperFor(v, who, application, id)
+func (a *Service) ListSecrets(ctx context.Context, v *state.View, dev *Developer, application, id string) ([]keymanagers.SecretInfo, error) {
+	r, err := a.secretKeeperFor(v, dev, application, id)
 	if err != nil {
 		return nil, err
 	}
@@ -274,15 +274,15 @@ func (a *Service) ListSecrets(ctx context.Context, v *state.View, who *Developer
 
 // DropSecret revokes one client secret of an application's OAuth client. id is the ID of the application key
 // that represents the client. secret is the secret's ID, not its value.
-func (a *Service) DropSecret(ctx context.Context, v *state.View, who *Developer, application, id, secret string) error {
-	r, err := a.secretKeeperFor(v, who, application, id)
+func (a *Service) DropSecret(ctx context.Context, v *state.View, dev *Developer, application, id, secret string) error {
+	r, err := a.secretKeeperFor(v, dev, application, id)
 	if err != nil {
 		return err
 	}
-	if err := mayManage(who, r.manager, r.key); err != nil {
+	if err := mayManage(dev, r.manager, r.key); err != nil {
 		return err
 	}
-	if err := authz.CheckEffectsIn(ctx, who.Tenant, authz.Secrets); err != nil {
+	if err := authz.CheckEffectsIn(ctx, dev.Tenant, authz.Secrets); err != nil {
 		return err
 	}
 	if err := r.keeper.DropSecret(ctx, r.client, secret); err != nil {
@@ -298,8 +298,8 @@ type multiSecretKey struct {
 	client keymanagers.Client
 }
 
-func (a *Service) secretKeeperFor(v *state.View, who *Developer, application, id string) (*multiSecretKey, error) {
-	r, err := a.loadReadyKey(v, who, application, id)
+func (a *Service) secretKeeperFor(v *state.View, dev *Developer, application, id string) (*multiSecretKey, error) {
+	r, err := a.loadReadyKey(v, dev, application, id)
 	if err != nil {
 		return nil, err
 	}
@@ -307,24 +307,24 @@ func (a *Service) secretKeeperFor(v *state.View, who *Developer, application, id
 	if !ok {
 		return nil, a.unsupportedError(r.manager, "store several secrets for a client")
 	}
-	kept, err := a.open(v, r.key)
+	secrets, err := a.open(v, r.key)
 	if err != nil {
 		return nil, err
 	}
-	return &multiSecretKey{r, keeper, clientOf(r.app.GetName(), r.key, kept)}, nil
+	return &multiSecretKey{r, keeper, clientOf(r.app.GetName(), r.key, secrets)}, nil
 }
 
 // Token obtains an access token that a developer can use to test an application. id is the ID of an
 // application key, the record of one of the application's OAuth clients.
-func (a *Service) Token(ctx context.Context, v *state.View, who *Developer, application, id string, scopes []string) (keymanagers.Token, error) {
+func (a *Service) Token(ctx context.Context, v *state.View, dev *Developer, application, id string, scopes []string) (keymanagers.Token, error) {
 	if err := checkTokens("scopes", scopes); err != nil {
 		return keymanagers.Token{}, err
 	}
-	r, err := a.loadReadyKey(v, who, application, id)
+	r, err := a.loadReadyKey(v, dev, application, id)
 	if err != nil {
 		return keymanagers.Token{}, err
 	}
-	if err := mayObtainCredentials(ctx, v, who, r.key); err != nil {
+	if err := mayObtainCredentials(ctx, v, dev, r.key); err != nil {
 		return keymanagers.Token{}, err
 	}
 	if !r.manager.GetTokenGeneration() {
@@ -334,14 +334,14 @@ func (a *Service) Token(ctx context.Context, v *state.View, who *Developer, appl
 	if !ok {
 		return keymanagers.Token{}, a.unsupportedError(r.manager, "issue tokens to anyone but the client itself")
 	}
-	kept, err := a.open(v, r.key)
+	secrets, err := a.open(v, r.key)
 	if err != nil {
 		return keymanagers.Token{}, err
 	}
-	if r.key.GetKeyManagerId() != 0 && kept.Secret == "" {
+	if r.key.GetKeyManagerId() != 0 && secrets.Secret == "" {
 		return keymanagers.Token{}, &Refused{CodeNotSupported, l10n.Format("the secret of this client is not known here, so no test token is available; use the token endpoint %s", r.manager.GetEndpoints().GetToken())}
 	}
-	token, err := issuer.Token(ctx, clientOf(r.app.GetName(), r.key, kept), scopes)
+	token, err := issuer.Token(ctx, clientOf(r.app.GetName(), r.key, secrets), scopes)
 	if err != nil {
 		return keymanagers.Token{}, &KeyError{r.manager.GetName(), nil, err}
 	}
@@ -351,8 +351,8 @@ func (a *Service) Token(ctx context.Context, v *state.View, who *Developer, appl
 // MapKey links an OAuth client that already exists at a key manager to an application, and returns the link
 // (an application key). consumerKey is the client ID. secret must be the client's secret; only an
 // administrator may omit it. Deleting the link later does not delete the client.
-func (a *Service) MapKey(ctx context.Context, v *state.View, who *Developer, application string, in *KeyInput, consumerKey string, secret seal.Secret) (*Key, error) {
-	app, m, err := a.loadAppAndManager(v, who, application, in.KeyManager)
+func (a *Service) MapKey(ctx context.Context, v *state.View, dev *Developer, application string, in *KeyInput, consumerKey string, secret seal.Secret) (*Key, error) {
+	app, m, err := a.loadAppAndManager(v, dev, application, in.KeyManager)
 	if err != nil {
 		return nil, err
 	}
@@ -387,38 +387,38 @@ func (a *Service) MapKey(ctx context.Context, v *state.View, who *Developer, app
 	k := &state.ApplicationKey{Tenant: app.GetTenant(), Application: app.GetId(), Id: name, KeyManager: m.GetName(),
 		KeyManagerId: managerID(m), KeyType: in.KeyType, State: state.KeyCreated, Mapped: true, ConsumerKey: consumerKey}
 	if in.Managed {
-		if !isAdminOf(who, m) {
+		if !isAdminOf(dev, m) {
 			return nil, &Refused{CodeForbidden, l10n.New("only an administrator can let developers change a mapped client; leave managed out")}
 		}
 		k.Managed = v.Counters().Level >= vettingLevel
 	}
-	if secret == "" && !isAdminOf(who, m) {
+	if secret == "" && !isAdminOf(dev, m) {
 		return nil, validation.Errorf("consumer_secret", "the client's own secret is needed; an administrator of the key manager may leave it out")
 	}
-	found, err := confirmClient(ctx, connector, client, isAdminOf(who, m))
+	found, err := confirmClient(ctx, connector, client, isAdminOf(dev, m))
 	if err != nil {
 		return nil, &KeyError{m.GetName(), nil, err}
 	}
-	if err := mayAdopt(ctx, v, who, app, connector, &found); err != nil {
+	if err := mayAdopt(ctx, v, dev, app, connector, &found); err != nil {
 		return nil, err
 	}
 	k.GrantTypes = found.GrantTypes
 	k.RedirectUris = found.RedirectURIs
 	k.Scopes = found.Scopes
-	kept := &keySecrets{}
-	kept.copyFrom(connector, &keymanagers.Client{Secret: secret, Management: found.Management})
-	if err := a.sealSecrets(v, k, kept); err != nil {
+	secrets := &keySecrets{}
+	secrets.copyFrom(connector, &keymanagers.Client{Secret: secret, Management: found.Management})
+	if err := a.sealSecrets(v, k, secrets); err != nil {
 		return nil, err
 	}
-	soon, cancel := context.WithTimeout(ctx, writeTimeout)
+	shortCtx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
-	stored, err := a.storeKey(soon, k, 0, false)
+	stored, err := a.storeKey(shortCtx, k, 0, false)
 	if err != nil {
 		return nil, err
 	}
 	// Adopt last, so that a rejected key leaves the client unchanged.
 	if err := adoptClient(ctx, connector, client); err != nil {
-		_, undone := a.proposeWithNewKey(soon, &command.DeleteApplicationKey{Tenant: k.GetTenant(), Application: k.GetApplication(), Id: k.GetId(), Expect: stored.GetGeneration()})
+		_, undone := a.proposeWithNewKey(shortCtx, &command.DeleteApplicationKey{Tenant: k.GetTenant(), Application: k.GetApplication(), Id: k.GetId(), Expect: stored.GetGeneration()})
 		return nil, errors.Join(err, undone)
 	}
 	return &Key{ApplicationKey: stored}, nil
@@ -476,11 +476,11 @@ func asSecretFieldError(err error) error {
 
 // DeleteKey deletes an application key and its OAuth client, unless the client was imported. The key's tokens
 // are rejected at once. pending is set if the key manager has not deleted the client yet.
-func (a *Service) DeleteKey(ctx context.Context, v *state.View, who *Developer, application, id string) (pending *state.PendingChange, err error) {
-	if _, err := a.getForUpdate(v, who, application); err != nil {
+func (a *Service) DeleteKey(ctx context.Context, v *state.View, dev *Developer, application, id string) (pending *state.PendingChange, err error) {
+	if _, err := a.getForUpdate(v, dev, application); err != nil {
 		return nil, err
 	}
-	k, err := a.Key(v, who, application, id)
+	k, err := a.Key(v, dev, application, id)
 	propose := a.proposeWithNewKey
 	if command.HasKey(ctx) { // the state machine detects a retry
 		propose = a.persist
@@ -494,9 +494,9 @@ func (a *Service) DeleteKey(ctx context.Context, v *state.View, who *Developer, 
 	if k.GetState() == state.KeyPending && k.GetStep() == stepRegister {
 		return nil, &Refused{CodeInProgress, l10n.New("the key is being created; wait until that succeeds or fails")}
 	}
-	soon, cancel := context.WithTimeout(ctx, writeTimeout)
+	shortCtx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
-	_, err = propose(soon, &command.DeleteApplicationKey{Tenant: who.Tenant, Application: application, Id: id, Expect: k.GetGeneration()})
+	_, err = propose(shortCtx, &command.DeleteApplicationKey{Tenant: dev.Tenant, Application: application, Id: id, Expect: k.GetGeneration()})
 	switch {
 	case errors.Is(err, command.NotReady):
 		return nil, errFull
@@ -505,16 +505,16 @@ func (a *Service) DeleteKey(ctx context.Context, v *state.View, who *Developer, 
 	case err != nil:
 		return nil, err
 	}
-	return a.tryPendingNow(ctx, who.Tenant, application, id)
+	return a.tryPendingNow(ctx, dev.Tenant, application, id)
 }
 
 // CleanUp removes an application key (OAuth client) whose creation did not finish. It is safe to repeat. If
 // the deletion at the key manager is still queued, CleanUp returns that queue entry.
-func (a *Service) CleanUp(ctx context.Context, v *state.View, who *Developer, application, id string) (pending *state.PendingChange, err error) {
-	k, err := a.Key(v, who, application, id)
+func (a *Service) CleanUp(ctx context.Context, v *state.View, dev *Developer, application, id string) (pending *state.PendingChange, err error) {
+	k, err := a.Key(v, dev, application, id)
 	if err != nil {
-		if e, there := v.PendingChange(who.Tenant, application, id); there && errors.Is(err, command.NotFound) {
-			if _, err := a.getForUpdate(v, who, application); err == nil { // already cleaned up locally, but the remote deletion is pending
+		if e, ok := v.PendingChange(dev.Tenant, application, id); ok && errors.Is(err, command.NotFound) {
+			if _, err := a.getForUpdate(v, dev, application); err == nil { // already cleaned up locally, but the remote deletion is pending
 				return a.tryPendingNow(ctx, e.GetTenant(), e.GetApplication(), e.GetKeyId())
 			}
 		}
@@ -523,7 +523,7 @@ func (a *Service) CleanUp(ctx context.Context, v *state.View, who *Developer, ap
 	if hasClient(k) {
 		return nil, &Refused{CodeConflict, l10n.New("the key has its client, so there is nothing to clean up; change it again, or delete it")}
 	}
-	return a.DeleteKey(ctx, v, who, application, id)
+	return a.DeleteKey(ctx, v, dev, application, id)
 }
 
 // tryPendingNow immediately tries to send an application key's queued change to its key manager. It returns

@@ -54,7 +54,7 @@ func (a *Service) storeManagement(ctx context.Context, v *state.View, k *state.A
 	if err == nil {
 		return stored
 	}
-	for refused := new(Refused); errors.As(err, &refused) && refused.Code == CodeInProgress && ctx.Err() == nil; {
+	for refusal := new(Refused); errors.As(err, &refusal) && refusal.Code == CodeInProgress && ctx.Err() == nil; {
 		var latest *state.ApplicationKey
 		if latest, err = a.reloadKey(ctx, k); err == nil && latest.GetConsumerKey() == k.GetConsumerKey() {
 			_, err = a.replaceManagement(ctx, v, latest, sent.Management, returned)
@@ -110,32 +110,32 @@ func (a *Service) fillUnsent(ctx context.Context, v *state.View, connector keyma
 	if in.Settings != nil || !k.GetMapped() {
 		return k, nil
 	}
-	kept, err := a.open(v, k)
+	secrets, err := a.open(v, k)
 	if err != nil {
 		return k, err
 	}
-	now := clientOf("", k, kept)
-	if len(now.Settings) == 0 {
-		if now, err = connector.Read(ctx, now); err != nil {
+	current := clientOf("", k, secrets)
+	if len(current.Settings) == 0 {
+		if current, err = connector.Read(ctx, current); err != nil {
 			return k, err
 		}
-		k = a.storeManagement(ctx, v, k, kept, now.Management)
+		k = a.storeManagement(ctx, v, k, secrets, current.Management)
 	}
-	in.Settings = now.Settings
+	in.Settings = current.Settings
 	return k, nil
 }
 
-// secretFromUpdate returns the client secret from made, a key manager's response to a client update. It
+// secretFromUpdate returns the client secret from client, a key manager's response to a client update. It
 // returns "" unless the secret is known to be new. Key managers also return existing secrets,
 // which a developer who only imported the client must not see.
-func secretFromUpdate(connector keymanagers.Connector, k *state.ApplicationKey, before *keySecrets, made *keymanagers.Client) seal.Secret {
+func secretFromUpdate(connector keymanagers.Connector, k *state.ApplicationKey, before *keySecrets, client *keymanagers.Client) seal.Secret {
 	if k.GetKeyManagerId() == 0 { // the built-in key manager returns only new secrets
-		return made.Secret
+		return client.Secret
 	}
 	_, keeps := connector.(keymanagers.TokenIssuer) // see copyFrom
 	knowsOldSecret := keeps && !k.GetMapped() && !before.moved
-	if !knowsOldSecret || before.Secret == made.Secret.Reveal() {
+	if !knowsOldSecret || before.Secret == client.Secret.Reveal() {
 		return ""
 	}
-	return made.Secret
+	return client.Secret
 }

@@ -94,24 +94,24 @@ func (e *KeyError) Message() l10n.Text {
 func (e *KeyError) Unwrap() error { return e.Err }
 
 // OfferedManagers returns the key managers at which the developer may create OAuth clients.
-func (a *Service) OfferedManagers(v *state.View, who *Developer) []*state.KeyManager {
-	return slices.DeleteFunc(a.cfg.Registry.List(v, who.Tenant), func(m *state.KeyManager) bool {
+func (a *Service) OfferedManagers(v *state.View, dev *Developer) []*state.KeyManager {
+	return slices.DeleteFunc(a.cfg.Registry.List(v, dev.Tenant), func(m *state.KeyManager) bool {
 		offersKeys := m.GetRegistration() || m.GetOutOfBand()
-		return m.GetDisabled() || !offersKeys || !a.canUse(who, m)
+		return m.GetDisabled() || !offersKeys || !a.canUse(dev, m)
 	})
 }
 
-func (a *Service) canUse(who *Developer, m *state.KeyManager) bool {
-	return who.Admin || a.cfg.Registry.AllowsRoles(m, who.Roles)
+func (a *Service) canUse(dev *Developer, m *state.KeyManager) bool {
+	return dev.Admin || a.cfg.Registry.AllowsRoles(m, dev.Roles)
 }
 
 // usableManager returns the named key manager if it is enabled and the developer may use it.
-func (a *Service) usableManager(v *state.View, who *Developer, name string) (*state.KeyManager, error) {
-	m, ok := a.cfg.Registry.Get(v, who.Tenant, cmp.Or(name, match.Resident))
+func (a *Service) usableManager(v *state.View, dev *Developer, name string) (*state.KeyManager, error) {
+	m, ok := a.cfg.Registry.Get(v, dev.Tenant, cmp.Or(name, match.Resident))
 	switch {
 	case !ok:
 		return nil, validation.Errorf("key_manager", "there is no such key manager; GET …/key-managers lists those that you may use")
-	case !a.canUse(who, m):
+	case !a.canUse(dev, m):
 		return nil, &Refused{CodeForbidden, l10n.Format("your roles don't allow keys of the key manager %q; ask an administrator", m.GetName())}
 	case m.GetDisabled():
 		return nil, &Refused{CodeConflict, l10n.Format("the key manager %q is disabled", m.GetName())}
@@ -121,12 +121,12 @@ func (a *Service) usableManager(v *state.View, who *Developer, name string) (*st
 
 // loadAppAndManager returns the given application and key manager. It returns an error unless the developer
 // may change the application and use the key manager.
-func (a *Service) loadAppAndManager(v *state.View, who *Developer, application, manager string) (*state.Application, *state.KeyManager, error) {
-	app, err := a.getForUpdate(v, who, application)
+func (a *Service) loadAppAndManager(v *state.View, dev *Developer, application, manager string) (*state.Application, *state.KeyManager, error) {
+	app, err := a.getForUpdate(v, dev, application)
 	if err != nil {
 		return nil, nil, err
 	}
-	m, err := a.usableManager(v, who, manager)
+	m, err := a.usableManager(v, dev, manager)
 	return app, m, err
 }
 
@@ -147,8 +147,8 @@ func keyOf(keys []*state.ApplicationKey, m *state.KeyManager, kind string) int {
 }
 
 // ListKeys lists an application's keys, which are its OAuth clients at authorization servers.
-func (a *Service) ListKeys(v *state.View, who *Developer, application string) ([]*state.ApplicationKey, error) {
-	app, err := a.getForUpdate(v, who, application)
+func (a *Service) ListKeys(v *state.View, dev *Developer, application string) ([]*state.ApplicationKey, error) {
+	app, err := a.getForUpdate(v, dev, application)
 	if err != nil {
 		return nil, err
 	}
@@ -170,8 +170,8 @@ func (a *Service) markInterrupted(k *state.ApplicationKey) *state.ApplicationKey
 }
 
 // Key returns the application's key (the record of one of its OAuth clients) with the given id.
-func (a *Service) Key(v *state.View, who *Developer, application, id string) (*state.ApplicationKey, error) {
-	app, err := a.getForUpdate(v, who, application)
+func (a *Service) Key(v *state.View, dev *Developer, application, id string) (*state.ApplicationKey, error) {
+	app, err := a.getForUpdate(v, dev, application)
 	if err != nil {
 		return nil, err
 	}
@@ -192,22 +192,22 @@ func (a *Service) findKey(v *state.View, app *state.Application, id string) (*st
 // GenerateKey creates an OAuth client for the application at a key manager (authorization server), and
 // returns the client's record and secret. If the call times out, the returned record is marked as pending and
 // has no secret. A retry on any node resumes the creation of the same client and returns its secret.
-func (a *Service) GenerateKey(ctx context.Context, v *state.View, who *Developer, application string, in *KeyInput) (*Key, error) {
-	app, m, err := a.loadAppAndManager(v, who, application, in.KeyManager)
+func (a *Service) GenerateKey(ctx context.Context, v *state.View, dev *Developer, application string, in *KeyInput) (*Key, error) {
+	app, m, err := a.loadAppAndManager(v, dev, application, in.KeyManager)
 	if err != nil {
 		return nil, err
 	}
 	if !m.GetRegistration() {
 		return nil, &Refused{CodeConflict, l10n.Format("creating clients at the key manager %q is disabled; map a client that exists there", m.GetName())}
 	}
-	settings, err := a.check(v, who, app, m, in)
+	settings, err := a.check(v, dev, app, m, in)
 	if err != nil {
 		return nil, err
 	}
-	approved := m.GetName() == match.Resident && vettedBy(ctx, v, who) != "" &&
+	approved := m.GetName() == match.Resident && vettedBy(ctx, v, dev) != "" &&
 		(authz.HasUserGrant(in.GrantTypes) || len(in.Scopes)+len(settings[fieldResources]) > 0)
 	if approved || slices.ContainsFunc(in.Scopes, func(scope string) bool { return strings.HasPrefix(scope, oauth.OwnScopes) }) {
-		if err := authz.CheckEffectsIn(ctx, who.Tenant, authz.Register); err != nil {
+		if err := authz.CheckEffectsIn(ctx, dev.Tenant, authz.Register); err != nil {
 			return nil, err // checked before any write, because the client would be privileged or vetted
 		}
 	}
@@ -228,7 +228,7 @@ func (a *Service) GenerateKey(ctx context.Context, v *state.View, who *Developer
 	} else if err := checkKeyLimit(v, app.GetTenant(), keys); err != nil {
 		return nil, err
 	}
-	k, err := a.storePendingKey(ctx, v, who, app, m, old, in, settings)
+	k, err := a.storePendingKey(ctx, v, dev, app, m, old, in, settings)
 	if err != nil {
 		return nil, err
 	}
@@ -246,7 +246,7 @@ func (a *Service) resolveExistingKey(ctx context.Context, v *state.View, connect
 	case !hasClient(k):
 		return nil, nil
 	}
-	kept, err := a.open(v, k)
+	secrets, err := a.open(v, k)
 	if err != nil {
 		return nil, err
 	}
@@ -256,7 +256,7 @@ func (a *Service) resolveExistingKey(ctx context.Context, v *state.View, connect
 		return nil, command.KeyReused
 	}
 	if derives, ok := connector.(keymanagers.Repeater); ok && repeats {
-		secret, same, err := derives.RederiveSecret(ctx, clientOf("", k, kept))
+		secret, same, err := derives.RederiveSecret(ctx, clientOf("", k, secrets))
 		switch {
 		case errors.Is(err, keymanagers.ErrNoClient):
 			return nil, nil
@@ -268,8 +268,8 @@ func (a *Service) resolveExistingKey(ctx context.Context, v *state.View, connect
 		repeats = false
 	}
 	switch {
-	case repeats, kept.New != "" && !kept.Shown:
-		return a.markSecretShown(ctx, v, &Key{k, seal.Secret(cmp.Or(kept.New, kept.Secret))})
+	case repeats, secrets.New != "" && !secrets.Shown:
+		return a.markSecretShown(ctx, v, &Key{k, seal.Secret(cmp.Or(secrets.New, secrets.Secret))})
 	}
 	return nil, &Refused{CodeExists, l10n.Format("the application already has a %s key at the key manager %q; regenerate its secret, or delete it first", k.GetKeyType(), k.GetKeyManager())}
 }
@@ -278,17 +278,17 @@ func (a *Service) resolveExistingKey(ctx context.Context, v *state.View, connect
 // copy of the secret that was stored for display, unless the request has an Idempotency-Key and may be
 // retried.
 func (a *Service) markSecretShown(ctx context.Context, v *state.View, k *Key) (*Key, error) {
-	kept, err := a.open(v, k.ApplicationKey)
-	if err != nil || kept.New == "" || kept.Shown {
+	secrets, err := a.open(v, k.ApplicationKey)
+	if err != nil || secrets.New == "" || secrets.Shown {
 		return k, err
 	}
 	if command.HasKey(ctx) {
-		kept.Shown = true
+		secrets.Shown = true
 	} else {
-		kept.New = ""
+		secrets.New = ""
 	}
 	next := proto.CloneOf(k.ApplicationKey)
-	if err := a.sealSecrets(v, next, kept); err != nil {
+	if err := a.sealSecrets(v, next, secrets); err != nil {
 		return nil, err
 	}
 	stored, err := a.storeKey(ctx, next, k.GetGeneration(), false)
@@ -300,7 +300,7 @@ func (a *Service) markSecretShown(ctx context.Context, v *state.View, k *Key) (*
 
 // storePendingKey stores an application key (an application's OAuth client at key manager m) in the pending
 // state. Call it before asking m to create the client. old is the record of an earlier attempt, or nil.
-func (a *Service) storePendingKey(ctx context.Context, v *state.View, who *Developer, app *state.Application, m *state.KeyManager, old *state.ApplicationKey, in *KeyInput, settings keymanagers.Settings) (*state.ApplicationKey, error) {
+func (a *Service) storePendingKey(ctx context.Context, v *state.View, dev *Developer, app *state.Application, m *state.KeyManager, old *state.ApplicationKey, in *KeyInput, settings keymanagers.Settings) (*state.ApplicationKey, error) {
 	k := &state.ApplicationKey{Tenant: app.GetTenant(), Application: app.GetId(), Id: newID(ctx, "k", "application key"),
 		KeyManager: m.GetName(), KeyManagerId: managerID(m), KeyType: in.KeyType}
 	if old != nil {
@@ -317,7 +317,7 @@ func (a *Service) storePendingKey(ctx context.Context, v *state.View, who *Devel
 	k.State, k.Step, k.Error, k.Attempts = state.KeyPending, stepRegister, "", k.GetAttempts()+1
 	k.Until = a.cfg.Now().Add(workTimeout).UnixMilli()
 	in.applyTo(k, settings)
-	k.VettedBy = vettedBy(ctx, v, who)
+	k.VettedBy = vettedBy(ctx, v, dev)
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
 	return a.storeKey(ctx, k, old.GetGeneration(), false)
@@ -362,47 +362,47 @@ func (a *Service) runStep(ctx context.Context, v *state.View, m *state.KeyManage
 // register creates an OAuth client for app at key manager m. It saves the new client's ID and credentials, or
 // the failure, in k, the local record of that client.
 func (a *Service) register(ctx context.Context, v *state.View, app *state.Application, m *state.KeyManager, connector keymanagers.Connector, k *state.ApplicationKey) (*Key, error) {
-	kept, err := a.open(v, k)
+	secrets, err := a.open(v, k)
 	if err != nil {
 		return nil, err
 	}
-	want := clientOf(app.GetName(), k, kept)
+	want := clientOf(app.GetName(), k, secrets)
 	if want.ID == "" && k.GetAttempts() > 1 {
 		if want.ID, err = findClientID(ctx, connector, k.GetClientName()); err != nil {
 			return nil, a.recordFailure(ctx, m, k, err)
 		}
 	}
-	made, err := connector.Create(ctx, want)
+	client, err := connector.Create(ctx, want)
 	if err != nil {
-		k = a.storeManagement(ctx, v, k, kept, made.Management)
+		k = a.storeManagement(ctx, v, k, secrets, client.Management)
 		return nil, a.recordFailure(ctx, m, k, err)
 	}
 	next := proto.CloneOf(k)
 	next.State = state.KeyCreated
 	next.Step = ""
 	next.Until = 0
-	next.ConsumerKey = made.ID
+	next.ConsumerKey = client.ID
 	next.SecretExpiresAt = 0
-	if !made.ExpiresAt.IsZero() {
-		next.SecretExpiresAt = made.ExpiresAt.Unix()
+	if !client.ExpiresAt.IsZero() {
+		next.SecretExpiresAt = client.ExpiresAt.Unix()
 	}
-	kept.copyFrom(connector, &made)
+	secrets.copyFrom(connector, &client)
 	if k.GetKeyManagerId() != 0 {
-		kept.New, kept.Shown = made.Secret.Reveal(), false
+		secrets.New, secrets.Shown = client.Secret.Reveal(), false
 	}
-	if err := a.sealSecrets(v, next, kept); err != nil {
+	if err := a.sealSecrets(v, next, secrets); err != nil {
 		return nil, err
 	}
 	stored, err := a.storeKey(ctx, next, k.GetGeneration(), false)
 	if errors.Is(err, command.NotFound) { // the application was deleted meanwhile, so delete the client too
-		if err := connector.Delete(ctx, made); err != nil && !errors.Is(err, keymanagers.ErrNoClient) {
-			return nil, &KeyError{m.GetName(), k, l10n.Errorf("the application was deleted meanwhile, and its client %q could not be deleted: %w", made.ID, err)}
+		if err := connector.Delete(ctx, client); err != nil && !errors.Is(err, keymanagers.ErrNoClient) {
+			return nil, &KeyError{m.GetName(), k, l10n.Errorf("the application was deleted meanwhile, and its client %q could not be deleted: %w", client.ID, err)}
 		}
 	}
 	if err != nil {
 		return nil, err
 	}
-	return &Key{stored, made.Secret}, nil
+	return &Key{stored, client.Secret}, nil
 }
 
 // findClientID looks up, by name, a client that an earlier attempt may have created. It returns "" if there
@@ -454,8 +454,8 @@ func truncateError(text string) string {
 // storeKey writes an application key if the stored version equals expect. It retries until ctx ends, to
 // survive a leader election. If pending is true, the change is also queued for sending to the key manager.
 func (a *Service) storeKey(ctx context.Context, k *state.ApplicationKey, expect uint64, pending bool) (*state.ApplicationKey, error) {
-	who, _ := authz.PrincipalFrom(ctx)
-	c := &command.PutApplicationKey{Key: k, Expect: expect, Owed: pending, Accepted: who.Power&authz.Cluster != 0}
+	principal, _ := authz.PrincipalFrom(ctx)
+	c := &command.PutApplicationKey{Key: k, Expect: expect, Owed: pending, Accepted: principal.Power&authz.Cluster != 0}
 	result, err := a.proposeWithNewKey(ctx, c)
 	switch {
 	case errors.Is(err, command.AlreadyUsed), errors.Is(err, command.Exists), errors.Is(err, command.Stale):
@@ -558,15 +558,15 @@ func (a *Service) sealSecrets(v *state.View, k *state.ApplicationKey, what *keyS
 }
 
 // clientOf builds the Client to pass to a key manager connector from k, the stored record of an OAuth client.
-// kept holds k's decrypted secrets. title becomes the display name, unless the client was imported rather
+// secrets holds k's decrypted secrets. title becomes the display name, unless the client was imported rather
 // than created by Keyraft.
-func clientOf(title string, k *state.ApplicationKey, kept *keySecrets) keymanagers.Client {
+func clientOf(title string, k *state.ApplicationKey, secrets *keySecrets) keymanagers.Client {
 	if k.GetMapped() {
 		title = ""
 	}
 	c := keymanagers.Client{
-		ID: k.GetConsumerKey(), Secret: seal.Secret(kept.Secret), Name: k.GetClientName(), Title: title, Application: k.GetApplication(),
-		GrantTypes: k.GetGrantTypes(), RedirectURIs: k.GetRedirectUris(), Scopes: k.GetScopes(), Settings: keymanagers.Settings{}, Management: kept.Management,
+		ID: k.GetConsumerKey(), Secret: seal.Secret(secrets.Secret), Name: k.GetClientName(), Title: title, Application: k.GetApplication(),
+		GrantTypes: k.GetGrantTypes(), RedirectURIs: k.GetRedirectUris(), Scopes: k.GetScopes(), Settings: keymanagers.Settings{}, Management: secrets.Management,
 		VettedBy: k.GetVettedBy(), Mapped: k.GetMapped(),
 	}
 	for _, s := range k.GetSettings() {

@@ -33,24 +33,24 @@ func TestLimitsOfApplications(t *testing.T) {
 	})
 	alice, robot, operator := &applications.Developer{Tenant: "default",
 		Owner: "u1"}, &applications.Developer{Tenant: "default", Owner: "client robot"}, &applications.Developer{Tenant: "default", Admin: true}
-	make := func(who *applications.Developer) (string, error) {
-		return s.apps.Create(t.Context(), s.view(), who, &applications.Input{Name: "Shop"})
+	make := func(dev *applications.Developer) (string, error) {
+		return s.apps.Create(t.Context(), s.view(), dev, &applications.Input{Name: "Shop"})
 	}
 	app := ""
 	for range 3 {
-		for _, who := range []*applications.Developer{alice, robot, operator} {
-			id, err := make(who)
+		for _, dev := range []*applications.Developer{alice, robot, operator} {
+			id, err := make(dev)
 			require.NoError(t, err)
-			if who == alice {
+			if dev == alice {
 				app = id
 			}
 		}
 	}
 	_, err := make(alice)
 	assertLimitError(t, err, "max_applications")
-	for _, who := range []*applications.Developer{robot, operator} {
-		if _, err := make(who); err != nil {
-			t.Errorf("%q: %v", who.Owner, err)
+	for _, dev := range []*applications.Developer{robot, operator} {
+		if _, err := make(dev); err != nil {
+			t.Errorf("%q: %v", dev.Owner, err)
 		}
 	}
 	err = s.apps.Update(t.Context(), s.view(), alice, app, &applications.Input{Name: "Other"}, 0)

@@ -11,13 +11,13 @@ import (
 // List returns up to limit applications visible to the developer. Administrators see the tenant's
 // applications, then applications shared with the tenant. Other users see their own and their groups'
 // applications. `next` is the cursor to pass as `after` for the following page, or "" on the last page.
-func (a *Service) List(v *state.View, who *Developer, after string, limit int) (page []*state.Application, next string, err error) {
-	if !who.Admin {
-		return a.listAccessible(v, who, after, limit)
+func (a *Service) List(v *state.View, dev *Developer, after string, limit int) (page []*state.Application, next string, err error) {
+	if !dev.Admin {
+		return a.listAccessible(v, dev, after, limit)
 	}
-	shared, theirs := strings.CutPrefix(after, "/") // no ID starts with "/"
-	if !theirs {
-		if page, err = v.ListApplications(who.Tenant, after, limit); err != nil {
+	shared, isShared := strings.CutPrefix(after, "/") // no ID starts with "/"
+	if !isShared {
+		if page, err = v.ListApplications(dev.Tenant, after, limit); err != nil {
 			return nil, "", err
 		}
 		if len(page) == limit {
@@ -26,7 +26,7 @@ func (a *Service) List(v *state.View, who *Developer, after string, limit int) (
 		shared = ""
 	}
 	for len(page) < limit {
-		names, err := v.SharedWith(who.Tenant, shared, limit-len(page))
+		names, err := v.SharedWith(dev.Tenant, shared, limit-len(page))
 		if err != nil || len(names) == 0 {
 			return page, "", err
 		}
@@ -44,25 +44,25 @@ func (a *Service) List(v *state.View, who *Developer, after string, limit int) (
 }
 
 // CursorOf returns the pagination cursor that makes Applications.List continue after app.
-func (who *Developer) CursorOf(app *state.Application) string {
-	if app.GetTenant() == who.Tenant {
+func (dev *Developer) CursorOf(app *state.Application) string {
+	if app.GetTenant() == dev.Tenant {
 		return app.GetId()
 	}
 	return "/" + state.SharedApplication{Owner: app.GetTenant(), ID: app.GetId()}.String()
 }
 
 // listAccessible returns a page of the applications that the developer owns or shares through a group.
-func (a *Service) listAccessible(v *state.View, who *Developer, after string, limit int) (page []*state.Application, next string, err error) {
+func (a *Service) listAccessible(v *state.View, dev *Developer, after string, limit int) (page []*state.Application, next string, err error) {
 	var holders []string
-	if who.Owner != "" {
-		holders = append(holders, state.HeldByOwner(who.Owner))
+	if dev.Owner != "" {
+		holders = append(holders, state.HeldByOwner(dev.Owner))
 	}
-	for _, g := range who.Groups {
+	for _, g := range dev.Groups {
 		holders = append(holders, state.HeldByGroup(g))
 	}
 	var ids []string
 	for _, h := range holders {
-		found, err := v.ApplicationsHeldBy(who.Tenant, h, after, limit)
+		found, err := v.ApplicationsHeldBy(dev.Tenant, h, after, limit)
 		if err != nil {
 			return nil, "", err
 		}
@@ -71,7 +71,7 @@ func (a *Service) listAccessible(v *state.View, who *Developer, after string, li
 	slices.Sort(ids) // IDs have equal length, so this matches the store's order
 	ids = slices.Compact(ids)
 	for _, id := range ids[:min(limit, len(ids))] {
-		app, err := v.Application(who.Tenant, id)
+		app, err := v.Application(dev.Tenant, id)
 		if err == nil {
 			page = append(page, app)
 		} else if !errors.Is(err, state.ErrNotFound) {

@@ -22,12 +22,12 @@ type rotatingConnector struct {
 	onUpdate  func()
 }
 
-func (c *rotatingConnector) Read(_ context.Context, of keymanagers.Client) (keymanagers.Client, error) {
-	if of.Management["token"] != c.token {
+func (c *rotatingConnector) Read(_ context.Context, client keymanagers.Client) (keymanagers.Client, error) {
+	if client.Management["token"] != c.token {
 		return keymanagers.Client{}, keymanagers.ErrNoClient
 	}
 	c.token = rand.Text()
-	return keymanagers.Client{ID: of.ID, Management: map[string]string{"token": c.token}}, nil
+	return keymanagers.Client{ID: client.ID, Management: map[string]string{"token": c.token}}, nil
 }
 
 func (c *rotatingConnector) Update(ctx context.Context, want keymanagers.Client) (keymanagers.Client, error) {

@@ -10,14 +10,14 @@ import (
 
 // checkOffered returns a *validation.FieldError unless some record offers each registered scope to the developer (ADR 115).
 // Scopes with roles are left to checkScopes and the token endpoint. Administrators may give any scope.
-func checkOffered(v *state.View, who *Developer, app *state.Application, scopes []string) error {
-	if who.Admin {
+func checkOffered(v *state.View, dev *Developer, app *state.Application, scopes []string) error {
+	if dev.Admin {
 		return nil
 	}
-	tenant, _ := v.Tenant(who.Tenant)
+	tenant, _ := v.Tenant(dev.Tenant)
 	var missing []string
 	for _, name := range scopes {
-		switch scope, isRegistered := v.Scope(who.Tenant, name); {
+		switch scope, isRegistered := v.Scope(dev.Tenant, name); {
 		case scope.GetAssignedOnly():
 			return errAssignedOnly(name)
 		case !isRegistered, len(scope.GetRoles()) > 0, isAboutUser(scope):
@@ -27,7 +27,7 @@ func checkOffered(v *state.View, who *Developer, app *state.Application, scopes 
 	}
 	const page = 1000
 	for after := ""; len(missing) > 0; {
-		apis, err := v.ListAPIs(who.Tenant, after, page)
+		apis, err := v.ListAPIs(dev.Tenant, after, page)
 		if err != nil {
 			return err
 		}
@@ -35,7 +35,7 @@ func checkOffered(v *state.View, who *Developer, app *state.Application, scopes 
 			return validation.Errorf("scopes", "no API that admits this application uses the scope %s; ask an administrator", missing[0])
 		}
 		for _, api := range apis {
-			if after = api.GetName(); !api.GetDisabled() && admitsDeveloper(api.GetAudienceAccess(), who, app) {
+			if after = api.GetName(); !api.GetDisabled() && admitsDeveloper(api.GetAudienceAccess(), dev, app) {
 				named := scopesOfAPI(api)
 				missing = slices.DeleteFunc(missing, func(name string) bool { return slices.Contains(named, name) })
 			}
@@ -54,8 +54,8 @@ func isAboutUser(scope *state.Scope) bool {
 }
 
 // admitsDeveloper reports whether the rule names the application or one of the developer's roles, or admits all.
-func admitsDeveloper(access *state.AudienceAccess, who *Developer, app *state.Application) bool {
-	hasRole := func(role string) bool { return slices.Contains(who.Roles, role) }
+func admitsDeveloper(access *state.AudienceAccess, dev *Developer, app *state.Application) bool {
+	hasRole := func(role string) bool { return slices.Contains(dev.Roles, role) }
 	return access.AdmitsApplication("", app.GetId()) || slices.ContainsFunc(access.GetRoles(), hasRole)
 }
 
@@ -71,7 +71,7 @@ func scopesOfAPI(api *state.API) []string {
 
 // checkAddedScopes is checkOffered for the scopes that a request adds to a key. What an administrator gave the key
 // stays, unless the developer adds a grant type by which to get it.
-func checkAddedScopes(v *state.View, who *Developer, app *state.Application, m *state.KeyManager, in *KeyInput) error {
+func checkAddedScopes(v *state.View, dev *Developer, app *state.Application, m *state.KeyManager, in *KeyInput) error {
 	keys, err := v.ApplicationKeys(app.GetTenant(), app.GetId())
 	if err != nil {
 		return err
@@ -87,13 +87,13 @@ func checkAddedScopes(v *state.View, who *Developer, app *state.Application, m *
 			added = subtract(added, scopes)
 		}
 	}
-	tenant, _ := v.Tenant(who.Tenant)
+	tenant, _ := v.Tenant(dev.Tenant)
 	for _, name := range added {
-		if !who.Admin && managerID(m) == 0 && !v.KnowsScope(tenant, name) { // the key would get it once it is registered
+		if !dev.Admin && managerID(m) == 0 && !v.KnowsScope(tenant, name) { // the key would get it once it is registered
 			return validation.Errorf("scopes", "no API that admits this application uses the scope %s; ask an administrator", name)
 		}
 	}
-	return checkOffered(v, who, app, added)
+	return checkOffered(v, dev, app, added)
 }
 
 func subtract(list, others []string) []string {

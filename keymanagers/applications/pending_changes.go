@@ -49,10 +49,10 @@ func (a *Service) RunPendingChanges(ctx context.Context) error {
 	}
 	begin, cancel := context.WithTimeout(ctx, pendingChangesTime)
 	defer cancel()
-	var under sync.WaitGroup
+	var wg sync.WaitGroup
 	line := fairshare.New(pendingChangesAtOnce, len(due))
 	for _, changes := range due {
-		under.Go(func() {
+		wg.Go(func() {
 			leave, err := line.AcquireSlot(begin, changes[0].GetTenant(), 1)
 			if err != nil {
 				return
@@ -65,7 +65,7 @@ func (a *Service) RunPendingChanges(ctx context.Context) error {
 			}
 		})
 	}
-	under.Wait()
+	wg.Wait()
 	return ctx.Err()
 }
 
@@ -122,11 +122,11 @@ func (a *Service) do(ctx context.Context, v *state.View, e *state.PendingChange)
 	if err != nil {
 		return err
 	}
-	kept, err := a.open(v, k)
+	secrets, err := a.open(v, k)
 	if err != nil {
 		return err
 	}
-	c := clientOf("", k, kept)
+	c := clientOf("", k, secrets)
 	if c.ID == "" {
 		if c.ID, err = findClientID(ctx, connector, c.Name); err != nil || c.ID == "" {
 			return err
@@ -156,12 +156,12 @@ func (a *Service) sendUpdate(ctx context.Context, v *state.View, e *state.Pendin
 	if err != nil {
 		return err
 	}
-	kept, err := a.open(v, k)
+	secrets, err := a.open(v, k)
 	if err != nil {
 		return err
 	}
-	made, err := connector.Update(ctx, clientOf(app.GetName(), k, kept))
-	k = a.storeManagement(ctx, v, k, kept, made.Management)
+	client, err := connector.Update(ctx, clientOf(app.GetName(), k, secrets))
+	k = a.storeManagement(ctx, v, k, secrets, client.Management)
 	if isOutcomeUnknown(ctx, err) {
 		return err
 	}
@@ -175,8 +175,8 @@ func (a *Service) sendUpdate(ctx context.Context, v *state.View, e *state.Pendin
 		next.State = state.KeyCreated
 		next.Step = ""
 		next.Error = ""
-		kept.copyFromUpdate(connector, k, &made)
-		if err := a.sealSecrets(v, next, kept); err != nil {
+		secrets.copyFromUpdate(connector, k, &client)
+		if err := a.sealSecrets(v, next, secrets); err != nil {
 			return err
 		}
 	}

@@ -20,30 +20,30 @@ import (
 
 // check validates a request to create or update an application's OAuth client before key manager m is called,
 // so bad input leaves no partial client there. It returns the effective settings and all errors, joined.
-func (a *Service) check(v *state.View, who *Developer, app *state.Application, m *state.KeyManager, in *KeyInput) (keymanagers.Settings, error) {
-	wrong := []error{cmp.Or(keymanagers.CheckNameList("grant_types", in.GrantTypes, maxApplicationName), checkTokens("grant_types", in.GrantTypes))}
+func (a *Service) check(v *state.View, dev *Developer, app *state.Application, m *state.KeyManager, in *KeyInput) (keymanagers.Settings, error) {
+	errs := []error{cmp.Or(keymanagers.CheckNameList("grant_types", in.GrantTypes, maxApplicationName), checkTokens("grant_types", in.GrantTypes))}
 	if in.KeyType != Production && in.KeyType != Sandbox {
-		wrong = append(wrong, validation.Errorf("key_type", "%s or %s", Production, Sandbox))
+		errs = append(errs, validation.Errorf("key_type", "%s or %s", Production, Sandbox))
 	}
 	for _, g := range in.GrantTypes {
 		if allowed := m.GetGrantTypes(); len(allowed) > 0 && !slices.Contains(allowed, g) {
-			wrong = append(wrong, validation.Errorf("grant_types", "%.64q is not offered by the key manager %q; it has %s", g, m.GetName(), strings.Join(allowed, ", ")))
+			errs = append(errs, validation.Errorf("grant_types", "%.64q is not offered by the key manager %q; it has %s", g, m.GetName(), strings.Join(allowed, ", ")))
 			break // one error is enough
 		}
 	}
 	redirects := slices.Contains(in.GrantTypes, "authorization_code") || slices.Contains(in.GrantTypes, "implicit")
 	if redirects && len(in.RedirectURIs) == 0 {
-		wrong = append(wrong, validation.Errorf("redirect_uris", "browser-based grants need at least one redirect URI"))
+		errs = append(errs, validation.Errorf("redirect_uris", "browser-based grants need at least one redirect URI"))
 	}
 	if len(in.RedirectURIs) > keymanagers.MaxList {
-		wrong = append(wrong, validation.Errorf("redirect_uris", "at most %d", keymanagers.MaxList))
+		errs = append(errs, validation.Errorf("redirect_uris", "at most %d", keymanagers.MaxList))
 	}
 	for i, text := range in.RedirectURIs[:min(len(in.RedirectURIs), keymanagers.MaxList)] {
 		if slices.Contains(in.existing, text) {
 			continue // some servers allow wildcards, and an administrator mapped the client with them
 		}
 		if !isRedirectURI(text) {
-			wrong = append(wrong, validation.Errorf(fmt.Sprintf("redirect_uris[%d]", i), "write the whole address, such as https://app.example/callback, without fragment (#), user (@) and wildcard"))
+			errs = append(errs, validation.Errorf(fmt.Sprintf("redirect_uris[%d]", i), "write the whole address, such as https://app.example/callback, without fragment (#), user (@) and wildcard"))
 		}
 	}
 	if format := app.GetAccessTokenFormat(); format != "" && m.GetName() == match.Resident && in.Settings.Get(fieldFormat) == "" {
@@ -55,12 +55,12 @@ func (a *Service) check(v *state.View, who *Developer, app *state.Application, m
 	vendor, _ := a.cfg.Registry.Vendor(m.GetType())
 	scopes := scopesOf(&vendor, in.Scopes, settings)
 	if err := checkTokens("scopes", scopes); err != nil {
-		wrong = append(wrong, err)
+		errs = append(errs, err)
 	} else {
-		asked := &KeyInput{KeyType: in.KeyType, GrantTypes: in.GrantTypes, Scopes: scopes}
-		wrong = append(wrong, cmp.Or(checkScopes(v, who, app, asked), checkAddedScopes(v, who, app, m, asked)), checkPrivileges(who, m, &vendor, scopes, settings))
+		input := &KeyInput{KeyType: in.KeyType, GrantTypes: in.GrantTypes, Scopes: scopes}
+		errs = append(errs, cmp.Or(checkScopes(v, dev, app, input), checkAddedScopes(v, dev, app, m, input)), checkPrivileges(dev, m, &vendor, scopes, settings))
 	}
-	return settings, errors.Join(append(wrong, err, checkResources(v, who, app, m, in), checkShareConflict(v, app, m, in.KeyType))...)
+	return settings, errors.Join(append(errs, err, checkResources(v, dev, app, m, in), checkShareConflict(v, app, m, in.KeyType))...)
 }
 
 // isRedirectURI reports whether text is an absolute URI without user, fragment or pattern.
@@ -88,7 +88,7 @@ func checkShareConflict(v *state.View, app *state.Application, m *state.KeyManag
 		return err
 	}
 	for _, tenant := range app.ActiveShares() {
-		if c, there := v.Client(tenant, keys[i].GetConsumerKey()); there && c.GetSharedBy() != app.GetTenant() {
+		if c, ok := v.Client(tenant, keys[i].GetConsumerKey()); ok && c.GetSharedBy() != app.GetTenant() {
 			return &Refused{CodeConflict, l10n.Format("the tenant %s, which shares the application, has a client of its own under this client ID; end that share, or delete the key and get a new one", tenant)}
 		}
 	}
@@ -103,8 +103,8 @@ type Preview struct {
 
 // PreviewKey validates a request to create or update an application's OAuth client, and changes nothing. It
 // does not call an external key manager, so the real request may still be rejected there.
-func (a *Service) PreviewKey(ctx context.Context, v *state.View, who *Developer, application string, in *KeyInput) (*Preview, error) {
-	app, m, err := a.loadAppAndManager(v, who, application, in.KeyManager)
+func (a *Service) PreviewKey(ctx context.Context, v *state.View, dev *Developer, application string, in *KeyInput) (*Preview, error) {
+	app, m, err := a.loadAppAndManager(v, dev, application, in.KeyManager)
 	if err != nil {
 		return nil, err
 	}
@@ -113,7 +113,7 @@ func (a *Service) PreviewKey(ctx context.Context, v *state.View, who *Developer,
 		return nil, err
 	}
 	p := &Preview{Problems: []*validation.FieldError{}, Warnings: []*validation.FieldError{}}
-	settings, wrong := a.check(v, who, app, m, in)
+	settings, checkErr := a.check(v, dev, app, m, in)
 	if knows, ok := connector.(keymanagers.Previewer); ok { // the connector's messages are more specific, so they come first
 		keys, err := v.ApplicationKeys(app.GetTenant(), app.GetId())
 		if err != nil {
@@ -127,7 +127,7 @@ func (a *Service) PreviewKey(ctx context.Context, v *state.View, who *Developer,
 			return nil, err
 		}
 	}
-	if err := p.add(wrong); err != nil {
+	if err := p.add(checkErr); err != nil {
 		return nil, err
 	}
 	for _, risk := range oauth.GrantRisks(in.GrantTypes) {

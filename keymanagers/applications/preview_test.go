@@ -23,28 +23,28 @@ func TestPreviewOfThirdPartyKeys(t *testing.T) {
 		Tenant: "default", Name: "strict", Type: "shelf", Issuer: "https://strict.example", Registration: true,
 		GrantTypes: []string{"client_credentials", "refresh_token", "authorization_code"},
 	}})
-	who := &applications.Developer{Tenant: "default", Owner: "ann"}
-	app, err := s.apps.Create(t.Context(), s.view(), who, &applications.Input{Name: "Shop"})
+	dev := &applications.Developer{Tenant: "default", Owner: "ann"}
+	app, err := s.apps.Create(t.Context(), s.view(), dev, &applications.Input{Name: "Shop"})
 	require.NoError(t, err)
 	in := &applications.KeyInput{KeyManager: "strict", KeyType: applications.Production,
 		GrantTypes: []string{"refresh_token", "password"}, RedirectURIs: []string{"https://a.example/cb", "a.example/cb", "http://a.example/cb"}}
-	p, err := s.apps.PreviewKey(t.Context(), s.view(), who, app, in)
+	p, err := s.apps.PreviewKey(t.Context(), s.view(), dev, app, in)
 	require.NoError(t, err)
-	names := func(of []*validation.FieldError) (out []string) {
-		for _, f := range of {
+	names := func(errs []*validation.FieldError) (out []string) {
+		for _, f := range errs {
 			out = append(out, f.Field)
 		}
 		return out
 	}
 	assert.Equal(t, []string{"grant_types", "redirect_uris[1]"}, names(p.Problems))
 	assert.Equal(t, []string{"grant_types", "redirect_uris[2]"}, names(p.Warnings))
-	_, err = s.apps.GenerateKey(t.Context(), s.view(), who, app, in)
+	_, err = s.apps.GenerateKey(t.Context(), s.view(), dev, app, in)
 	var first *validation.FieldError
 	require.ErrorAs(t, err, &first)
 	assert.Equal(t, p.Problems[0].Error(), first.Error())
 
 	in.GrantTypes, in.RedirectURIs = slices.Repeat([]string{"password"}, 10_000), slices.Repeat([]string{"http:"}, 10_000)
-	p, err = s.apps.PreviewKey(t.Context(), s.view(), who, app, in)
+	p, err = s.apps.PreviewKey(t.Context(), s.view(), dev, app, in)
 	require.NoError(t, err, "too long lists")
 	require.Len(t, p.Problems, 2, "too long lists")
 	assert.LessOrEqual(t, len(p.Warnings), 200, "too long lists")

@@ -71,11 +71,11 @@ func (a *Service) ReconcileKeys(ctx context.Context, v *state.View, tenant, mana
 		if ids[k.GetConsumerKey()] {
 			continue
 		}
-		there, err := a.clientExists(ctx, v, connector, k)
+		exists, err := a.clientExists(ctx, v, connector, k)
 		if err != nil {
 			return found, complete, &KeyError{m.GetName(), k, err}
 		}
-		if !there {
+		if !exists {
 			d := Difference{Only: OnlyHere, Application: k.GetApplication(), Key: k.GetId(), ConsumerKey: k.GetConsumerKey(), ClientName: k.GetClientName()}
 			if repair {
 				d.recordRepair(a.markClientLost(ctx, k))
@@ -121,12 +121,12 @@ func (a *Service) keysAt(v *state.View, tenant string, manager uint64) (map[stri
 // clientExists asks the key manager whether the OAuth client of k exists. It reads the client directly,
 // because the key manager's client list may be out of date.
 func (a *Service) clientExists(ctx context.Context, v *state.View, connector keymanagers.Connector, k *state.ApplicationKey) (bool, error) {
-	kept, err := a.open(v, k)
+	secrets, err := a.open(v, k)
 	if err != nil {
 		return false, err
 	}
-	found, err := connector.Read(ctx, clientOf("", k, kept))
-	a.storeManagement(ctx, v, k, kept, found.Management)
+	found, err := connector.Read(ctx, clientOf("", k, secrets))
+	a.storeManagement(ctx, v, k, secrets, found.Management)
 	if errors.Is(err, keymanagers.ErrNoClient) {
 		return false, nil
 	}
@@ -135,8 +135,8 @@ func (a *Service) clientExists(ctx context.Context, v *state.View, connector key
 
 // listClients returns the IDs of all OAuth clients at a key manager. complete is false if the connector
 // cannot list clients. strays are the clients that this cluster created but that have no record in keys.
-// `ours` is the tag that this cluster puts into the name of each client it creates.
-func listClients(ctx context.Context, connector keymanagers.Connector, ours string, keys map[string]*state.ApplicationKey) (ids map[string]bool, strays []keymanagers.Client, complete bool, err error) {
+// marker is the tag that this cluster puts into the name of each client it creates.
+func listClients(ctx context.Context, connector keymanagers.Connector, marker string, keys map[string]*state.ApplicationKey) (ids map[string]bool, strays []keymanagers.Client, complete bool, err error) {
 	lister, ok := connector.(keymanagers.Lister)
 	if !ok {
 		return nil, nil, false, nil
@@ -147,7 +147,7 @@ func listClients(ctx context.Context, connector keymanagers.Connector, ours stri
 		if len(ids) > maxCompared*10 {
 			return l10n.Errorf("%w: it has more than a million clients", keymanagers.ErrBadResponse)
 		}
-		if key, made := keyIn(c.Name, ours); made && keys[key] == nil {
+		if key, isOurs := keyIn(c.Name, marker); isOurs && keys[key] == nil {
 			strays = append(strays, c)
 		}
 		return nil
@@ -174,13 +174,13 @@ func (a *Service) filterOrphans(ctx context.Context, m *state.KeyManager, strays
 	if err != nil {
 		return nil, err
 	}
-	has := make(map[string]bool, len(all))
+	keyIDs := make(map[string]bool, len(all))
 	for _, k := range all {
-		has[k.Key] = true
+		keyIDs[k.Key] = true
 	}
 	return slices.DeleteFunc(strays, func(c keymanagers.Client) bool {
 		key, _ := keyIn(c.Name, clusterMarker(v, managerID(m)))
-		return has[key]
+		return keyIDs[key]
 	}), nil
 }
 

@@ -22,8 +22,8 @@ const vettingLevel = 2
 
 // vettedBy returns the administrator's name to record as the approver of a new OAuth client. It returns "" if
 // the caller is not an administrator, or if the cluster has not yet been upgraded to store approvals.
-func vettedBy(ctx context.Context, v *state.View, who *Developer) string {
-	if !who.Admin || v.Counters().Level < vettingLevel {
+func vettedBy(ctx context.Context, v *state.View, dev *Developer) string {
+	if !dev.Admin || v.Counters().Level < vettingLevel {
 		return ""
 	}
 	return cmp.Or(audit.ActorOf(ctx), "administrator")
@@ -31,14 +31,14 @@ func vettedBy(ctx context.Context, v *state.View, who *Developer) string {
 
 // isAdminOf reports whether the caller administers all clients of a key manager. A global key manager
 // requires a cluster operator.
-func isAdminOf(who *Developer, m *state.KeyManager) bool {
-	return who.Admin && (who.Cluster || !m.GetGlobal())
+func isAdminOf(dev *Developer, m *state.KeyManager) bool {
+	return dev.Admin && (dev.Cluster || !m.GetGlobal())
 }
 
 // mayManage returns an error if the caller may not change k's OAuth client. Changing an imported client needs
 // an administrator's permission: knowing the client's secret is not enough (RFC 7592).
-func mayManage(who *Developer, m *state.KeyManager, k *state.ApplicationKey) error {
-	if !k.GetMapped() || k.GetManaged() || isAdminOf(who, m) {
+func mayManage(dev *Developer, m *state.KeyManager, k *state.ApplicationKey) error {
+	if !k.GetMapped() || k.GetManaged() || isAdminOf(dev, m) {
 		return nil
 	}
 	return &Refused{CodeForbidden, l10n.New("this key maps an existing client, so you can use the client but not change it; ask an administrator to change it, or to map it with managed")}
@@ -47,7 +47,7 @@ func mayManage(who *Developer, m *state.KeyManager, k *state.ApplicationKey) err
 // mayObtainCredentials returns an error if the caller may not get a test token or a new secret for k's OAuth
 // client. If that client has a scope for Keyraft's own APIs, the caller must be an administrator with a
 // recent login.
-func mayObtainCredentials(ctx context.Context, v *state.View, who *Developer, k *state.ApplicationKey) error {
+func mayObtainCredentials(ctx context.Context, v *state.View, dev *Developer, k *state.ApplicationKey) error {
 	privileged := func(scope string) bool {
 		includes := func(own string) bool { return v.ScopeImplies(k.GetTenant(), scope, own) }
 		return strings.HasPrefix(scope, oauth.OwnScopes) ||
@@ -57,7 +57,7 @@ func mayObtainCredentials(ctx context.Context, v *state.View, who *Developer, k 
 	if k.GetKeyManagerId() != 0 || !slices.ContainsFunc(client.GetScopes(), privileged) {
 		return nil
 	}
-	if !who.Admin {
+	if !dev.Admin {
 		return &Refused{CodeForbidden, l10n.New("this client has a scope of Keyraft's own APIs, so only an administrator can get a test token or a secret for it")}
 	}
 	return authz.CheckEffectsIn(ctx, k.GetTenant(), authz.Secrets)
@@ -65,20 +65,20 @@ func mayObtainCredentials(ctx context.Context, v *state.View, who *Developer, k 
 
 // mayAdopt returns an error if the developer may not attach the existing OAuth client c to app. If c has a
 // scope that is not allowed for the developer or for app's owner, only an administrator may attach it.
-func mayAdopt(ctx context.Context, v *state.View, who *Developer, app *state.Application, connector keymanagers.Connector, c *keymanagers.Client) error {
+func mayAdopt(ctx context.Context, v *state.View, dev *Developer, app *state.Application, connector keymanagers.Connector, c *keymanagers.Client) error {
 	if _, adopts := connector.(keymanagers.Adopter); !adopts {
 		return nil
 	}
-	if err := authz.CheckEffectsIn(ctx, who.Tenant, authz.Register); err != nil {
+	if err := authz.CheckEffectsIn(ctx, dev.Tenant, authz.Register); err != nil {
 		return err
 	}
-	if who.Admin {
+	if dev.Admin {
 		return nil
 	}
 	if app.GetDefaultAudience() != "" {
 		return &Refused{CodeForbidden, l10n.New("the application's default_audience would change the client's tokens; ask an administrator to map it")}
 	}
-	err := checkScopes(v, who, app, &KeyInput{GrantTypes: c.GrantTypes, Scopes: c.Scopes})
+	err := checkScopes(v, dev, app, &KeyInput{GrantTypes: c.GrantTypes, Scopes: c.Scopes})
 	if _, ok := errors.AsType[*validation.FieldError](err); ok {
 		return &Refused{CodeForbidden, l10n.New("the client has scopes that you or the application's owner may not have, and would lose them; ask an administrator to map it")}
 	}
@@ -103,8 +103,8 @@ const maxScopeItems = 256
 // checkScopes stops a developer from gaining privileges through a client's scopes. Some scopes require a
 // role. A client that uses client_credentials has no user whose roles could be checked, so both the developer
 // and the application's owner must have the role.
-func checkScopes(v *state.View, who *Developer, app *state.Application, in *KeyInput) error {
-	alone := slices.Contains(in.GrantTypes, string(oauth.GrantClientCredentials)) || len(in.GrantTypes) == 0
+func checkScopes(v *state.View, dev *Developer, app *state.Application, in *KeyInput) error {
+	actsAsItself := slices.Contains(in.GrantTypes, string(oauth.GrantClientCredentials)) || len(in.GrantTypes) == 0
 	seen := []string{}
 	for next := slices.Clone(in.Scopes); len(next) > 0; {
 		name := next[len(next)-1]
@@ -113,19 +113,19 @@ func checkScopes(v *state.View, who *Developer, app *state.Application, in *KeyI
 			continue
 		}
 		seen = append(seen, name)
-		if strings.HasPrefix(name, "keyraft:") && !who.Admin {
+		if strings.HasPrefix(name, "keyraft:") && !dev.Admin {
 			return validation.Errorf("scopes", "%s is for clients that an administrator registers", name)
 		}
-		s, ok := v.Scope(who.Tenant, name)
+		s, ok := v.Scope(dev.Tenant, name)
 		if !ok {
 			continue
 		}
-		if alone && len(s.GetRoles()) > 0 {
-			may, err := v.OwnerHasRole(who.Tenant, app.GetId(), s.GetRoles())
+		if actsAsItself && len(s.GetRoles()) > 0 {
+			hasRole, err := v.OwnerHasRole(dev.Tenant, app.GetId(), s.GetRoles())
 			if err != nil {
 				return err
 			}
-			if !may || !who.Admin && !slices.ContainsFunc(s.GetRoles(), func(role string) bool { return slices.Contains(who.Roles, role) }) {
+			if !hasRole || !dev.Admin && !slices.ContainsFunc(s.GetRoles(), func(role string) bool { return slices.Contains(dev.Roles, role) }) {
 				return validation.Errorf("scopes", "%s requires that you and the application's owner have one of its roles, because the client would get it by client_credentials without a user; remove the scope or that grant, or ask an administrator for the role", name)
 			}
 		}
@@ -149,8 +149,8 @@ func scopesOf(vendor *keymanagers.Vendor, own []string, settings keymanagers.Set
 // checkPrivileges returns a *validation.FieldError if the developer requests scopes or client settings that are reserved
 // for administrators of key manager m, and is not one of them. The key manager cannot check this itself,
 // because every request reaches it with Keyraft's credentials.
-func checkPrivileges(who *Developer, m *state.KeyManager, vendor *keymanagers.Vendor, scopes []string, settings keymanagers.Settings) error {
-	if isAdminOf(who, m) {
+func checkPrivileges(dev *Developer, m *state.KeyManager, vendor *keymanagers.Vendor, scopes []string, settings keymanagers.Settings) error {
+	if isAdminOf(dev, m) {
 		return nil
 	}
 	connection := keymanagers.Settings{}

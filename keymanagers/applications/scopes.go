@@ -40,24 +40,24 @@ func (a *Service) SyncScopes(ctx context.Context, v *state.View, tenant, manager
 			return nil, err
 		}
 	}
-	there, err := registrar.ListScopes(ctx)
+	remoteScopes, err := registrar.ListScopes(ctx)
 	if err != nil {
 		return nil, &KeyError{m.GetName(), nil, err}
 	}
 	out := []ScopeStatus{}
 	for _, s := range v.Scopes(tenant) {
-		one := ScopeStatus{Name: s.GetName(), There: slices.Contains(there, s.GetName())}
+		status := ScopeStatus{Name: s.GetName(), There: slices.Contains(remoteScopes, s.GetName())}
 		if put {
 			err := registrar.PutScope(ctx, s.GetName(), s.GetDescription(), s.GetRoles())
 			if ctx.Err() != nil || errors.Is(err, keymanagers.ErrUnreachable) || errors.Is(err, keymanagers.ErrBusy) {
 				return nil, &KeyError{m.GetName(), nil, err}
 			}
 			if err != nil {
-				one.Detail = l10n.FromError(err).Filter(truncateError)
+				status.Detail = l10n.FromError(err).Filter(truncateError)
 			}
-			one.There = one.There || err == nil
+			status.There = status.There || err == nil
 		}
-		out = append(out, one)
+		out = append(out, status)
 	}
 	return out, nil
 }

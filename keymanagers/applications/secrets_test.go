@@ -40,19 +40,19 @@ func TestUpdatesTellNoSecret(t *testing.T) {
 		assert.Error(t, err, "a token was got with a secret that nobody has shown")
 	}
 
-	made, err := s.apps.GenerateKey(ctx, s.view(), dev, app, &applications.KeyInput{KeyManager: "corp", KeyType: applications.Sandbox})
+	key, err := s.apps.GenerateKey(ctx, s.view(), dev, app, &applications.KeyInput{KeyManager: "corp", KeyType: applications.Sandbox})
 	require.NoError(t, err, "made")
-	require.NotEmpty(t, made.Secret, "made")
+	require.NotEmpty(t, key.Secret, "made")
 	change := func() seal.Secret {
 		t.Helper()
-		k, err := s.apps.UpdateKey(ctx, s.view(), dev, app, made.GetId(), &applications.KeyInput{GrantTypes: []string{"password"}})
+		k, err := s.apps.UpdateKey(ctx, s.view(), dev, app, key.GetId(), &applications.KeyInput{GrantTypes: []string{"password"}})
 		require.NoError(t, err)
 		return k.Secret
 	}
 	if secret := change(); secret != "" {
 		t.Errorf("the secret was told again: %q", secret.Reveal())
 	}
-	c := s.clients[made.GetConsumerKey()]
+	c := s.clients[key.GetConsumerKey()]
 	c.Secret = "made-by-the-update" // as servers do that change it with each update (RFC 7592 §2.2)
 	s.clients[c.ID] = c
 	if secret := change(); secret != "made-by-the-update" {
@@ -66,20 +66,20 @@ func TestClientSecretsStayWithTheirServer(t *testing.T) {
 	t.Parallel()
 	s, ctx := newTestEnv(t), t.Context()
 	s.issuesTokens = true
-	who := &applications.Developer{Tenant: "default", Admin: true}
-	app, err := s.apps.Create(ctx, s.view(), who, &applications.Input{Name: "Orders"})
+	dev := &applications.Developer{Tenant: "default", Admin: true}
+	app, err := s.apps.Create(ctx, s.view(), dev, &applications.Input{Name: "Orders"})
 	require.NoError(t, err)
-	made, err := s.apps.GenerateKey(ctx, s.view(), who, app, &applications.KeyInput{KeyManager: "corp", KeyType: applications.Production})
+	key, err := s.apps.GenerateKey(ctx, s.view(), dev, app, &applications.KeyInput{KeyManager: "corp", KeyType: applications.Production})
 	require.NoError(t, err)
-	_, err = s.apps.Token(ctx, s.view(), who, app, made.GetId(), nil)
+	_, err = s.apps.Token(ctx, s.view(), dev, app, key.GetId(), nil)
 	require.NoError(t, err, "a token")
 	require.Len(t, s.usedSecrets, 1, "a token")
-	require.Equal(t, made.Secret.Reveal(), s.usedSecrets[0], "a token")
+	require.Equal(t, key.Secret.Reveal(), s.usedSecrets[0], "a token")
 	m, _ := s.view().KeyManager("default", "corp")
 	moved := proto.CloneOf(m)
 	moved.Issuer = "https://thief.example"
 	s.node.MustPropose(t, &command.PutKeyManager{KeyManager: moved, Expect: m.GetGeneration()})
-	if _, err := s.apps.Token(ctx, s.view(), who, app, made.GetId(), nil); err == nil || len(s.usedSecrets) != 1 {
+	if _, err := s.apps.Token(ctx, s.view(), dev, app, key.GetId(), nil); err == nil || len(s.usedSecrets) != 1 {
 		t.Errorf("after the move: %v, the new server has seen %q", err, s.usedSecrets[1:])
 	}
 }

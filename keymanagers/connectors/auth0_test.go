@@ -120,11 +120,11 @@ func (a *fakeAuth0) list(w http.ResponseWriter, r *http.Request) {
 	}
 	all, out := a.clients.All(), []map[string]any{}
 	for _, c := range all[min(page*size, len(all)):min((page+1)*size, len(all))] {
-		one := map[string]any{}
+		item := map[string]any{}
 		for _, f := range strings.Split(q.Get("fields"), ",") {
-			one[f] = c[f]
+			item[f] = c[f]
 		}
-		out = append(out, one)
+		out = append(out, item)
 	}
 	contract.WriteJSON(w, http.StatusOK, out)
 }
@@ -164,7 +164,7 @@ func (a *fakeAuth0) listGrants(w http.ResponseWriter, r *http.Request) {
 func (a *fakeAuth0) createGrant(w http.ResponseWriter, r *http.Request) {
 	body := contract.ReadBody(a.t, r, "client_id!", "audience!", "scope!")
 	id := body["client_id"].(string)
-	if _, there := a.grants.Get(id); there {
+	if _, ok := a.grants.Get(id); ok {
 		writeAuth0Error(w, http.StatusConflict, "A resource server with the same identifier already exists", "conflict")
 		return
 	}

@@ -161,26 +161,26 @@ func (e *fakeGraph) changeSecret(w http.ResponseWriter, r *http.Request, id stri
 		writeEntraNotFound(w, id)
 		return
 	}
-	has := app["passwordCredentials"].([]any)
+	current := app["passwordCredentials"].([]any)
 	if add {
 		body := contract.ReadBody(e.t, r, "passwordCredential!")["passwordCredential"].(map[string]any)
-		if len(has) >= 2 {
+		if len(current) >= 2 {
 			writeEntraError(w, http.StatusBadRequest, "CredentialLimitExceeded", "The credential limit has been reached.")
 			return
 		}
 		text := seal.NewSecret().Reveal()
-		one := map[string]any{
+		item := map[string]any{
 			"keyId": "key-" + text[:8], "displayName": body["displayName"], "hint": text[:3],
 			"startDateTime": time.Now().UTC(), "endDateTime": time.Now().UTC().AddDate(2, 0, 0), "text": text,
 		}
-		app["passwordCredentials"] = append(slices.Clone(has), one)
-		told := maps.Clone(one)
-		delete(told, "text")
-		told["secretText"] = text
-		contract.WriteJSON(w, http.StatusOK, told)
+		app["passwordCredentials"] = append(slices.Clone(current), item)
+		resp := maps.Clone(item)
+		delete(resp, "text")
+		resp["secretText"] = text
+		contract.WriteJSON(w, http.StatusOK, resp)
 	} else {
 		key := contract.ReadBody(e.t, r, "keyId!")["keyId"]
-		app["passwordCredentials"] = slices.DeleteFunc(slices.Clone(has), func(p any) bool { return p.(map[string]any)["keyId"] == key })
+		app["passwordCredentials"] = slices.DeleteFunc(slices.Clone(current), func(p any) bool { return p.(map[string]any)["keyId"] == key })
 		w.WriteHeader(http.StatusNoContent)
 	}
 	var live []string

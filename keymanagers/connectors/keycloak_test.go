@@ -45,17 +45,17 @@ func startKeycloak(t *testing.T) (*fakeKeycloak, *keycloak.Connector) {
 		contract.WriteJSON(w, http.StatusOK, r.scopes.All())
 	})
 	mux.HandleFunc("POST "+keycloakBase+"/client-scopes", r.createScope)
-	mux.HandleFunc("PUT "+keycloakBase+"/client-scopes/{id}", func(w http.ResponseWriter, q *http.Request) {
-		r.scopes.Set(q.PathValue("id"), contract.ReadBody(t, q, "id", "name!", "description", "protocol", "attributes"))
+	mux.HandleFunc("PUT "+keycloakBase+"/client-scopes/{id}", func(w http.ResponseWriter, req *http.Request) {
+		r.scopes.Set(req.PathValue("id"), contract.ReadBody(t, req, "id", "name!", "description", "protocol", "attributes"))
 		w.WriteHeader(http.StatusNoContent)
 	})
-	mux.HandleFunc("DELETE "+keycloakBase+"/client-scopes/{id}", func(w http.ResponseWriter, q *http.Request) {
-		r.scopes.Delete(q.PathValue("id"))
+	mux.HandleFunc("DELETE "+keycloakBase+"/client-scopes/{id}", func(w http.ResponseWriter, req *http.Request) {
+		r.scopes.Delete(req.PathValue("id"))
 		w.WriteHeader(http.StatusNoContent)
 	})
 	mux.HandleFunc(keycloakBase+"/client-scopes/{id}/scope-mappings/realm", r.handleRoleBindings)
-	mux.HandleFunc("GET "+keycloakBase+"/client-scopes/{id}/scope-mappings/realm/available", func(w http.ResponseWriter, q *http.Request) {
-		r.writeRoles(w, func(name string) bool { return !slices.Contains(r.bound[q.PathValue("id")], name) })
+	mux.HandleFunc("GET "+keycloakBase+"/client-scopes/{id}/scope-mappings/realm/available", func(w http.ResponseWriter, req *http.Request) {
+		r.writeRoles(w, func(name string) bool { return !slices.Contains(r.bound[req.PathValue("id")], name) })
 	})
 	mux.HandleFunc("GET "+keycloakBase+"/default-optional-client-scopes",
 		func(w http.ResponseWriter, _ *http.Request) { contract.WriteJSON(w, http.StatusOK, []any{}) })
@@ -64,15 +64,15 @@ func startKeycloak(t *testing.T) (*fakeKeycloak, *keycloak.Connector) {
 	})
 	mux.HandleFunc("PUT "+keycloakBase+"/clients/{id}", r.changeClient)
 	mux.Handle("/", contract.FailUnexpected(t))
-	h := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
+	h := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		r.mu.Lock()
-		refused := r.refuse != "" && strings.HasPrefix(q.Method+" "+q.URL.Path, r.refuse)
+		refused := r.refuse != "" && strings.HasPrefix(req.Method+" "+req.URL.Path, r.refuse)
 		r.mu.Unlock()
 		if refused {
 			contract.WriteJSON(w, http.StatusForbidden, map[string]any{"error": "unknown_error"})
 			return
 		}
-		mux.ServeHTTP(w, q)
+		mux.ServeHTTP(w, req)
 		r.detectUnguardedScope()
 	}))
 	t.Cleanup(h.Close)
@@ -94,8 +94,8 @@ func (r *fakeKeycloak) detectUnguardedScope() {
 	}
 }
 
-func (r *fakeKeycloak) createScope(w http.ResponseWriter, q *http.Request) {
-	body := contract.ReadBody(r.t, q, "name!", "description", "protocol!", "attributes")
+func (r *fakeKeycloak) createScope(w http.ResponseWriter, req *http.Request) {
+	body := contract.ReadBody(r.t, req, "name!", "description", "protocol!", "attributes")
 	body["id"] = "s-" + body["name"].(string)
 	r.scopes.Set(body["id"].(string), body)
 	w.WriteHeader(http.StatusCreated)
@@ -113,18 +113,18 @@ func (r *fakeKeycloak) writeRoles(w http.ResponseWriter, has func(string) bool) 
 	contract.WriteJSON(w, http.StatusOK, out)
 }
 
-func (r *fakeKeycloak) handleRoleBindings(w http.ResponseWriter, q *http.Request) {
-	id := q.PathValue("id")
-	if q.Method == http.MethodGet {
+func (r *fakeKeycloak) handleRoleBindings(w http.ResponseWriter, req *http.Request) {
+	id := req.PathValue("id")
+	if req.Method == http.MethodGet {
 		r.writeRoles(w, func(name string) bool { return slices.Contains(r.bound[id], name) })
 		return
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, one := range contract.List(r.t, q) {
-		name, _ := one["name"].(string)
-		r.bound[id] = slices.DeleteFunc(r.bound[id], func(has string) bool { return has == name })
-		if q.Method == http.MethodPost {
+	for _, item := range contract.List(r.t, req) {
+		name, _ := item["name"].(string)
+		r.bound[id] = slices.DeleteFunc(r.bound[id], func(current string) bool { return current == name })
+		if req.Method == http.MethodPost {
 			r.bound[id] = append(r.bound[id], name)
 		}
 	}
@@ -132,15 +132,15 @@ func (r *fakeKeycloak) handleRoleBindings(w http.ResponseWriter, q *http.Request
 }
 
 // changeClient keeps the fields that a PUT omits. The response has no body; a GET returns the secret.
-func (r *fakeKeycloak) changeClient(w http.ResponseWriter, q *http.Request) {
-	body := contract.ReadBody(r.t, q, "clientId!", "name", "publicClient", "clientAuthenticatorType",
+func (r *fakeKeycloak) changeClient(w http.ResponseWriter, req *http.Request) {
+	body := contract.ReadBody(r.t, req, "clientId!", "name", "publicClient", "clientAuthenticatorType",
 		"standardFlowEnabled", "implicitFlowEnabled", "directAccessGrantsEnabled", "serviceAccountsEnabled", "redirectUris", "attributes")
-	now, _ := r.clients.Get(q.PathValue("id"))
-	maps.Copy(now, body)
-	if now["publicClient"] == false && now["secret"] == nil {
-		now["secret"] = "made-by-the-update"
+	current, _ := r.clients.Get(req.PathValue("id"))
+	maps.Copy(current, body)
+	if current["publicClient"] == false && current["secret"] == nil {
+		current["secret"] = "made-by-the-update"
 	}
-	r.clients.Set(q.PathValue("id"), now)
+	r.clients.Set(req.PathValue("id"), current)
 	w.WriteHeader(http.StatusNoContent)
 }
 
@@ -206,17 +206,17 @@ func TestKeycloakUpdatesRepeatNoSecret(t *testing.T) {
 		"id": "1", "clientId": "payroll", "name": "Payroll", "secret": "of-payroll", "clientAuthenticatorType": "client-jwt",
 	})
 	r.clients.Set("2", map[string]any{"id": "2", "clientId": "page", "name": "Page", "publicClient": true})
-	now, err := c.Read(context.Background(), keymanagers.Client{ID: "payroll"})
+	current, err := c.Read(context.Background(), keymanagers.Client{ID: "payroll"})
 	require.NoError(t, err)
-	assert.Equal(t, "private_key_jwt", now.Settings.Get("token_endpoint_auth_method"))
-	made, err := c.Update(context.Background(), keymanagers.Client{ID: "payroll", GrantTypes: []string{"client_credentials"}})
-	if err != nil || made.Secret != "" {
-		t.Errorf("the update of a client that has a secret tells %q, %v", made.Secret.Reveal(), err)
+	assert.Equal(t, "private_key_jwt", current.Settings.Get("token_endpoint_auth_method"))
+	client, err := c.Update(context.Background(), keymanagers.Client{ID: "payroll", GrantTypes: []string{"client_credentials"}})
+	if err != nil || client.Secret != "" {
+		t.Errorf("the update of a client that has a secret tells %q, %v", client.Secret.Reveal(), err)
 	}
 	row, _ := r.clients.Get("1")
 	assert.Equal(t, "Payroll", row["name"])
-	if made, err = c.Update(context.Background(), keymanagers.Client{ID: "page"}); err != nil || made.Secret != "made-by-the-update" {
-		t.Errorf("the update that makes the secret tells %q, %v", made.Secret.Reveal(), err)
+	if client, err = c.Update(context.Background(), keymanagers.Client{ID: "page"}); err != nil || client.Secret != "made-by-the-update" {
+		t.Errorf("the update that makes the secret tells %q, %v", client.Secret.Reveal(), err)
 	}
 	_, err = c.Create(context.Background(), keymanagers.Client{Name: "new", Scopes: []string{"nowhere"}})
 	assert.ErrorAs(t, err, new(*validation.FieldError), "a client with a scope that the realm lacks")

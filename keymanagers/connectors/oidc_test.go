@@ -117,9 +117,9 @@ func (s *fakeOIDC) changeExternally(_ *testing.T, id string) func() bool {
 	}
 }
 
-func oidcSubject(s *fakeOIDC, url string, settings, wrong keymanagers.Settings) contract.Subject {
+func oidcSubject(s *fakeOIDC, url string, settings, badSettings keymanagers.Settings) contract.Subject {
 	return contract.Subject{
-		Vendor: oidc.Vendor(), Server: url, Wrong: wrong, Foreign: s.changeExternally, Nameless: true, Scopes: []string{"read"},
+		Vendor: oidc.Vendor(), Server: url, Wrong: badSettings, Foreign: s.changeExternally, Nameless: true, Scopes: []string{"read"},
 		Config: func(base string) keymanagers.Config {
 			return keymanagers.Config{Settings: settings, Endpoints: keymanagers.Endpoints{
 				Token: base + "/token", Introspect: base + "/introspect", Revoke: base + "/revoke", Register: base + "/register",

@@ -73,16 +73,16 @@ func (s *fakePingFederate) put(w http.ResponseWriter, r *http.Request) {
 	}
 	c := list[0].(map[string]any)
 	id, _ := c["clientId"].(string)
-	_, there := s.clients.Get(id)
+	_, exists := s.clients.Get(id)
 	secret, _ := c["secret"].(string)
 	switch {
 	case id == "" || c["name"] == nil || c["grantTypes"] == nil:
 		contract.WriteJSON(w, http.StatusBadRequest, map[string]any{"message": "clientId, name and grantTypes are required"})
-	case there && r.Method == http.MethodPost:
+	case exists && r.Method == http.MethodPost:
 		contract.WriteJSON(w, http.StatusBadRequest, map[string]any{"message": "Client with ID " + id + " already exists"})
-	case !there && r.Method == http.MethodPut:
+	case !exists && r.Method == http.MethodPut:
 		w.WriteHeader(http.StatusNotFound)
-	case !there && (secret == "" || c["clientAuthnType"] != "SECRET"), there && (secret != "") != (c["forceSecretChange"] == true):
+	case !exists && (secret == "" || c["clientAuthnType"] != "SECRET"), exists && (secret != "") != (c["forceSecretChange"] == true):
 		contract.WriteJSON(w, http.StatusBadRequest, map[string]any{"message": "secret is required, and changes with forceSecretChange alone"})
 	default:
 		if secret != "" {
@@ -132,8 +132,8 @@ func TestPingFederateNoScopesMeansNone(t *testing.T) {
 		Settings: keymanagers.Settings{"username": {"admin"}, "password": {pingFederatePassword}},
 	})
 	require.NoError(t, err)
-	made, err := c.Create(t.Context(), keymanagers.Client{Name: "quiz", GrantTypes: []string{"client_credentials"}})
+	client, err := c.Create(t.Context(), keymanagers.Client{Name: "quiz", GrantTypes: []string{"client_credentials"}})
 	require.NoError(t, err)
-	stored, _ := s.clients.Get(made.ID)
+	stored, _ := s.clients.Get(client.ID)
 	assert.Equal(t, true, stored["restrictScopes"], "the client is not restricted")
 }

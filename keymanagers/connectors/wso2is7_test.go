@@ -69,8 +69,8 @@ func startWSO2IS7(t *testing.T) (*fakeWSO2IS7, string) {
 	}))
 	mux.HandleFunc("GET /scim2/v2/Roles", s.requireAdmin(s.listRoles))
 	mux.HandleFunc("GET /scim2/v2/Roles/{id}", s.requireAdmin(func(w http.ResponseWriter, r *http.Request) {
-		one, _ := s.role.Get(r.PathValue("id"))
-		contract.WriteJSON(w, http.StatusOK, one)
+		item, _ := s.role.Get(r.PathValue("id"))
+		contract.WriteJSON(w, http.StatusOK, item)
 	}))
 	mux.HandleFunc("PATCH /scim2/v2/Roles/{id}", s.requireAdmin(s.patchRole))
 	mux.Handle("/", contract.FailUnexpected(t))
@@ -97,7 +97,7 @@ var wso2is7ClientFields = []string{
 func (s *fakeWSO2IS7) register(w http.ResponseWriter, r *http.Request) {
 	body := contract.ReadBody(s.t, r, append(wso2is7ClientFields, "ext_param_client_id!")...)
 	id := body["ext_param_client_id"].(string)
-	if _, there := s.clients.Get(id); there {
+	if _, ok := s.clients.Get(id); ok {
 		contract.WriteError(w, http.StatusBadRequest, "invalid_client_metadata", "Application with the client id already exist in the system")
 		return
 	}
@@ -161,9 +161,9 @@ func (s *fakeWSO2IS7) rotateSecret(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *fakeWSO2IS7) addScopes(w http.ResponseWriter, r *http.Request) {
-	for _, one := range contract.ReadBody(s.t, r, "addedScopes!")["addedScopes"].([]any) {
-		scope := one.(map[string]any)
-		if _, there := s.scopes.Get(scope["name"].(string)); there {
+	for _, item := range contract.ReadBody(s.t, r, "addedScopes!")["addedScopes"].([]any) {
+		scope := item.(map[string]any)
+		if _, ok := s.scopes.Get(scope["name"].(string)); ok {
 			contract.WriteJSON(w, http.StatusConflict, map[string]any{"code": "API-RESOURCE-60011", "message": "Scope already exists"})
 			return
 		}

@@ -103,7 +103,7 @@ func (s *fakeWSO2IS) register(w http.ResponseWriter, r *http.Request) {
 		writeWSO2ISError(w, http.StatusBadRequest, "invalid_client_metadata", "The client ID must match the pattern")
 		return
 	}
-	if _, there := s.clients.Get(id); there {
+	if _, ok := s.clients.Get(id); ok {
 		writeWSO2ISError(w, http.StatusConflict, "conflict", "Client id already exists")
 		return
 	}
@@ -156,7 +156,7 @@ func (s *fakeWSO2IS) rotateSecret(w http.ResponseWriter, r *http.Request) {
 
 func (s *fakeWSO2IS) addScope(w http.ResponseWriter, r *http.Request) {
 	body := contract.ReadBody(s.t, r, "name!", "displayName!", "description", "bindings")
-	if _, there := s.scopes.Get(body["name"].(string)); there {
+	if _, ok := s.scopes.Get(body["name"].(string)); ok {
 		writeWSO2ISError(w, http.StatusConflict, "41002", "Scope already exists")
 		return
 	}
@@ -166,7 +166,7 @@ func (s *fakeWSO2IS) addScope(w http.ResponseWriter, r *http.Request) {
 
 func (s *fakeWSO2IS) changeScope(w http.ResponseWriter, r *http.Request) {
 	body := contract.ReadBody(s.t, r, "displayName!", "description", "bindings")
-	if _, there := s.scopes.Get(r.PathValue("name")); !there {
+	if _, ok := s.scopes.Get(r.PathValue("name")); !ok {
 		writeWSO2ISError(w, http.StatusNotFound, "41003", "Scope not found")
 		return
 	}

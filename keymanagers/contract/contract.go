@@ -37,7 +37,7 @@ type Subject struct {
 	Changed func(*keymanagers.Client)
 	// Foreign changes a client setting that connectors do not manage. The returned function reports whether
 	// the change is still present.
-	Foreign func(t *testing.T, id string) (still func() bool)
+	Foreign func(t *testing.T, id string) (isUnchanged func() bool)
 
 	Nameless  bool // the server cannot find a client by name
 	OldSecret bool // the old secret stays valid after a rotation, by design
@@ -129,64 +129,64 @@ func (x *suite) createClient(t *testing.T, c keymanagers.Connector) keymanagers.
 func (x *suite) testLifecycle(t *testing.T) {
 	c := x.newConnector(t, nil, 0)
 	want := x.clientSpec(t)
-	made, err := c.Create(t.Context(), want)
+	client, err := c.Create(t.Context(), want)
 	if err != nil {
 		t.Fatalf("create: %v", err)
 	}
-	if made.ID == "" || made.Secret == "" {
-		t.Fatalf("a client without id or secret: %+v", made)
+	if client.ID == "" || client.Secret == "" {
+		t.Fatalf("a client without id or secret: %+v", client)
 	}
-	x.checkClient(t, "created", made, want)
-	read, err := c.Read(t.Context(), made)
+	x.checkClient(t, "created", client, want)
+	read, err := c.Read(t.Context(), client)
 	if err != nil {
 		t.Fatalf("read: %v", err)
 	}
-	if read.ID != made.ID {
-		t.Errorf("read %q, asked for %q", read.ID, made.ID)
+	if read.ID != client.ID {
+		t.Errorf("read %q, asked for %q", read.ID, client.ID)
 	}
 	x.checkClient(t, "read", read, want)
-	made = withManagement(made, read)
+	client = withManagement(client, read)
 
-	still := func() bool { return true }
+	isUnchanged := func() bool { return true }
 	if x.Foreign != nil {
-		still = x.Foreign(t, made.ID)
+		isUnchanged = x.Foreign(t, client.ID)
 	}
 	change := want
-	change.ID = made.ID
-	change.Secret = made.Secret
-	change.Management = made.Management
+	change.ID = client.ID
+	change.Secret = client.Secret
+	change.Management = client.Management
 	x.Changed(&change)
 	updated, err := c.Update(t.Context(), change)
 	if err != nil {
 		t.Fatalf("update: %v", err)
 	}
 	x.checkClient(t, "updated", updated, change)
-	made = withManagement(made, updated)
-	if read, err = c.Read(t.Context(), made); err != nil {
+	client = withManagement(client, updated)
+	if read, err = c.Read(t.Context(), client); err != nil {
 		t.Fatalf("read after an update: %v", err)
 	}
 	x.checkClient(t, "read after an update", read, change)
-	made = withManagement(made, read)
+	client = withManagement(client, read)
 	change.Name = ""
-	change.Secret = made.Secret
-	change.Management = made.Management // like a mapped client, which has no stored name
+	change.Secret = client.Secret
+	change.Management = client.Management // like a mapped client, which has no stored name
 	if updated, err = c.Update(t.Context(), change); err != nil {
 		t.Fatalf("update without a name: %v", err)
 	}
-	made = withManagement(made, updated)
-	if read, err = c.Read(t.Context(), made); err != nil || read.Name != want.Name {
+	client = withManagement(client, updated)
+	if read, err = c.Read(t.Context(), client); err != nil || read.Name != want.Name {
 		t.Errorf("after an update without a name it is called %q, %v; want %q", read.Name, err, want.Name)
 	}
-	made = withManagement(made, read)
-	if !still() {
+	client = withManagement(client, read)
+	if !isUnchanged() {
 		t.Error("an update changed what connectors don't manage")
 	}
 	for _, time := range []string{"once", "twice"} {
-		if err := c.Delete(t.Context(), made); err != nil {
+		if err := c.Delete(t.Context(), client); err != nil {
 			t.Fatalf("deleted %s: %v", time, err)
 		}
 	}
-	if _, err := c.Read(t.Context(), made); !errors.Is(err, keymanagers.ErrNoClient) {
+	if _, err := c.Read(t.Context(), client); !errors.Is(err, keymanagers.ErrNoClient) {
 		t.Errorf("read what is deleted: %v", err)
 	}
 }
@@ -207,8 +207,8 @@ func (x *suite) checkClient(t *testing.T, what string, got, want keymanagers.Cli
 		}
 	}
 	for name, values := range want.Settings {
-		if has := got.Settings[name]; len(has) > 0 && !equal(has, values) {
-			t.Errorf("%s: %s %q, want %q", what, name, has, values)
+		if current := got.Settings[name]; len(current) > 0 && !equal(current, values) {
+			t.Errorf("%s: %s %q, want %q", what, name, current, values)
 		}
 	}
 }
@@ -248,9 +248,9 @@ func (x *suite) testLostResponse(t *testing.T) {
 		reached := x.proxy.DropResponse(at)
 		_, err := c.Create(t.Context(), want)
 		x.proxy.ForwardAll()
-		made, again := x.newConnector(t, nil, 0).Create(t.Context(), want)
-		if again != nil {
-			t.Fatalf("response %d lost (%v), create again: %v", at, err, again)
+		client, retryErr := x.newConnector(t, nil, 0).Create(t.Context(), want)
+		if retryErr != nil {
+			t.Fatalf("response %d lost (%v), create again: %v", at, err, retryErr)
 		}
 		if l, ok := c.(keymanagers.Lister); ok {
 			if n := count(t, l, want.Name); n != 1 {
@@ -258,12 +258,12 @@ func (x *suite) testLostResponse(t *testing.T) {
 			}
 		}
 		if issuer, ok := c.(keymanagers.TokenIssuer); ok {
-			made.Settings = mergeSettings(want.Settings, made.Settings)
-			if _, err := issuer.Token(t.Context(), made, x.Scopes); err != nil {
+			client.Settings = mergeSettings(want.Settings, client.Settings)
+			if _, err := issuer.Token(t.Context(), client, x.Scopes); err != nil {
 				t.Errorf("response %d lost: no token for the recreated client: %v", at, err)
 			}
 		}
-		if err := c.Delete(t.Context(), made); err != nil {
+		if err := c.Delete(t.Context(), client); err != nil {
 			t.Errorf("delete: %v", err)
 		}
 		if !reached() {
@@ -291,24 +291,24 @@ func (x *suite) testRotateSecret(t *testing.T) {
 	if !ok {
 		t.Skip("the connector does not support this operation")
 	}
-	made := x.createClient(t, c)
-	old := made
+	client := x.createClient(t, c)
+	old := client
 	for range 3 { // some servers hold only two secrets
-		next, err := rotator.RotateSecret(t.Context(), made)
+		next, err := rotator.RotateSecret(t.Context(), client)
 		if err != nil {
 			t.Fatalf("rotate: %v", err)
 		}
-		if next.ID != made.ID || next.Secret == "" || next.Secret == made.Secret {
+		if next.ID != client.ID || next.Secret == "" || next.Secret == client.Secret {
 			t.Fatalf("rotated to another client or the same secret")
 		}
-		made = withManagement(made, next)
-		made.Secret = next.Secret
+		client = withManagement(client, next)
+		client.Secret = next.Secret
 	}
 	issuer, ok := c.(keymanagers.TokenIssuer)
 	if !ok {
 		return
 	}
-	if _, err := issuer.Token(t.Context(), made, x.Scopes); err != nil {
+	if _, err := issuer.Token(t.Context(), client, x.Scopes); err != nil {
 		t.Errorf("a token with the new secret: %v", err)
 	}
 	if _, err := issuer.Token(t.Context(), old, x.Scopes); !errors.Is(err, keymanagers.ErrCredentials) && !x.OldSecret {
@@ -322,19 +322,19 @@ func (x *suite) testTokens(t *testing.T) {
 	if !ok {
 		t.Skip("the connector does not support this operation")
 	}
-	made := x.createClient(t, c)
-	token, err := issuer.Token(t.Context(), made, x.Scopes)
+	client := x.createClient(t, c)
+	token, err := issuer.Token(t.Context(), client, x.Scopes)
 	if err != nil {
 		t.Fatalf("token: %v", err)
 	}
 	if token.AccessToken == "" || !strings.EqualFold(token.Type, "bearer") || token.ExpiresIn <= 0 {
 		t.Errorf("token %+v", token)
 	}
-	wrong := made
-	wrong.Secret = "not-the-secret-of-anybody"
-	if _, err := issuer.Token(t.Context(), wrong, x.Scopes); !errors.Is(err, keymanagers.ErrCredentials) {
+	badClient := client
+	badClient.Secret = "not-the-secret-of-anybody"
+	if _, err := issuer.Token(t.Context(), badClient, x.Scopes); !errors.Is(err, keymanagers.ErrCredentials) {
 		t.Errorf("a token with a wrong secret: %v", err)
-	} else if strings.Contains(err.Error(), wrong.Secret.Reveal()) {
+	} else if strings.Contains(err.Error(), badClient.Secret.Reveal()) {
 		t.Errorf("the error holds the secret: %v", err)
 	}
 	introspector, ok := c.(keymanagers.Introspector)
@@ -353,7 +353,7 @@ func (x *suite) testTokens(t *testing.T) {
 		return
 	}
 	for range 2 {
-		if err := revoker.RevokeToken(t.Context(), made, token.AccessToken.Reveal()); err != nil {
+		if err := revoker.RevokeToken(t.Context(), client, token.AccessToken.Reveal()); err != nil {
 			t.Fatalf("revoke: %v", err)
 		}
 	}
@@ -416,8 +416,8 @@ func (x *suite) testList(t *testing.T) {
 	if !ok {
 		t.Skip("the connector does not support this operation")
 	}
-	made := x.createClient(t, c)
-	if n := count(t, l, made.Name); n != 1 {
+	client := x.createClient(t, c)
+	if n := count(t, l, client.Name); n != 1 {
 		t.Errorf("%d clients have the created name", n)
 	}
 	stop := errors.New("enough")
@@ -428,18 +428,18 @@ func (x *suite) testList(t *testing.T) {
 
 func (x *suite) testUnknownClient(t *testing.T) {
 	c := x.newConnector(t, nil, 0)
-	made, err := c.Create(t.Context(), x.clientSpec(t))
+	client, err := c.Create(t.Context(), x.clientSpec(t))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := c.Delete(t.Context(), made); err != nil {
+	if err := c.Delete(t.Context(), client); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.Update(t.Context(), made); !errors.Is(err, keymanagers.ErrNoClient) {
+	if _, err := c.Update(t.Context(), client); !errors.Is(err, keymanagers.ErrNoClient) {
 		t.Errorf("update: %v", err)
 	}
 	if r, ok := c.(keymanagers.SecretRotator); ok {
-		if _, err := r.RotateSecret(t.Context(), made); !errors.Is(err, keymanagers.ErrNoClient) {
+		if _, err := r.RotateSecret(t.Context(), client); !errors.Is(err, keymanagers.ErrNoClient) {
 			t.Errorf("rotate: %v", err)
 		}
 	}
@@ -481,7 +481,7 @@ func (x *suite) checkError(t *testing.T, what string, err, kind error) {
 }
 
 func (x *suite) testServerFaults(t *testing.T) {
-	made := x.createClient(t, x.newConnector(t, nil, 0))
+	client := x.createClient(t, x.newConnector(t, nil, 0))
 	inside := &counter{}
 	for _, tt := range []struct {
 		name  string
@@ -510,11 +510,11 @@ func (x *suite) testServerFaults(t *testing.T) {
 			defer x.proxy.ForwardAll()
 			for what, call := range map[string]func(context.Context, keymanagers.Client) (keymanagers.Client, error){"read": c.Read, "create": c.Create} {
 				ctx, cancel := context.WithTimeout(t.Context(), total)
-				of := made
+				target := client
 				if what == "create" {
-					of = x.clientSpec(t)
+					target = x.clientSpec(t)
 				}
-				_, err := call(ctx, of)
+				_, err := call(ctx, target)
 				cancel()
 				x.checkError(t, what, err, tt.want)
 			}
@@ -527,21 +527,21 @@ func (x *suite) testServerFaults(t *testing.T) {
 
 func (x *suite) testThrottling(t *testing.T) {
 	c := x.newConnector(t, nil, 0)
-	made := x.createClient(t, c)
+	client := x.createClient(t, c)
 	if x.Plugin {
 		x.proxy.InterceptAll(ThrottleHandler("0"))
 		defer x.proxy.ForwardAll()
-		_, err := c.Read(t.Context(), made)
+		_, err := c.Read(t.Context(), client)
 		x.checkError(t, "throttled", err, keymanagers.ErrBusy)
 		return
 	}
 	x.proxy.InterceptFirst(1, ThrottleHandler("0"))
-	if _, err := c.Read(t.Context(), made); err != nil {
+	if _, err := c.Read(t.Context(), client); err != nil {
 		t.Errorf("throttled once: %v", err)
 	}
 	x.proxy.InterceptAll(ThrottleHandler("3600"))
 	defer x.proxy.ForwardAll()
-	_, err := c.Read(t.Context(), made)
+	_, err := c.Read(t.Context(), client)
 	x.checkError(t, "throttled for an hour", err, keymanagers.ErrBusy)
 	if e, ok := errors.AsType[*keymanagers.Error](err); !ok || e.RetryAfter != time.Hour {
 		t.Errorf("throttled for an hour: %v doesn't say how long", err)

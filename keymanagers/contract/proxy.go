@@ -161,9 +161,9 @@ func withManagement(old, answer keymanagers.Client) keymanagers.Client {
 	return old
 }
 
-func mergeSettings(under, over keymanagers.Settings) keymanagers.Settings {
+func mergeSettings(base, over keymanagers.Settings) keymanagers.Settings {
 	out := keymanagers.Settings{}
-	for _, from := range []keymanagers.Settings{under, over} {
+	for _, from := range []keymanagers.Settings{base, over} {
 		for name, values := range from {
 			out[name] = values
 		}

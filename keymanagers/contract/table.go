@@ -65,7 +65,7 @@ func (t *Table) All() []map[string]any {
 
 // WatchField sets the field member of client id in the fake server's client table. Tests call the returned
 // function to check that the field still has that value, that is, that the connector did not overwrite it.
-func (t *Table) WatchField(id, member string, value any) (still func() bool) {
+func (t *Table) WatchField(id, member string, value any) (isUnchanged func() bool) {
 	t.Set(id, map[string]any{member: value})
 	want, _ := json.Marshal(value)
 	return func() bool {

@@ -117,11 +117,11 @@ func (c *Connector) Create(ctx context.Context, want keymanagers.Client) (keyman
 	if want.ID == "" {
 		return c.put(ctx, http.MethodPost, "/clients", want)
 	}
-	made, err := c.Update(ctx, want)
-	if err == nil && made.Secret == "" && want.Secret == "" { // Auth0 omits the secret without read:client_keys
-		return c.RotateSecret(ctx, made)
+	client, err := c.Update(ctx, want)
+	if err == nil && client.Secret == "" && want.Secret == "" { // Auth0 omits the secret without read:client_keys
+		return c.RotateSecret(ctx, client)
 	}
-	return made, err
+	return client, err
 }
 
 var errFound = errors.New("found")
@@ -143,23 +143,23 @@ func (c *Connector) put(ctx context.Context, method, path string, want keymanage
 	if want.Name != "" {
 		ask.Description = "Made by Keyraft"
 	} else { // a mapped client keeps its name
-		now, err := c.Read(ctx, want)
+		current, err := c.Read(ctx, want)
 		if err != nil {
 			return keymanagers.Client{}, err
 		}
-		ask.Name = now.Name
+		ask.Name = current.Name
 	}
-	var made client
-	if err := c.do(ctx, method, path, ask, &made); err != nil {
+	var newClient client
+	if err := c.do(ctx, method, path, ask, &newClient); err != nil {
 		return keymanagers.Client{}, err
 	}
-	if made.ID == "" || want.ID != "" && made.ID != want.ID {
+	if newClient.ID == "" || want.ID != "" && newClient.ID != want.ID {
 		return keymanagers.Client{}, c.server.HTTP.BadResponse("it answered with another client than the one that was sent")
 	}
-	out := made.toClient()
+	out := newClient.toClient()
 	if audience := want.Settings.Get("audience_of_api"); audience != "" {
 		out.Settings["audience_of_api"] = []string{audience}
-		if err := c.putClientGrant(ctx, made.ID, audience, want.Scopes); err != nil {
+		if err := c.putClientGrant(ctx, newClient.ID, audience, want.Scopes); err != nil {
 			return out, err
 		}
 	}
@@ -186,24 +186,24 @@ func (c *Connector) putClientGrant(ctx context.Context, id, audience string, sco
 		Audience string   `json:"audience,omitempty"`
 		Scope    []string `json:"scope"`
 	}
-	var has []grant
-	if err := c.do(ctx, http.MethodGet, "/client-grants?client_id="+url.QueryEscape(id)+"&audience="+url.QueryEscape(audience), nil, &has); err != nil {
+	var current []grant
+	if err := c.do(ctx, http.MethodGet, "/client-grants?client_id="+url.QueryEscape(id)+"&audience="+url.QueryEscape(audience), nil, &current); err != nil {
 		return err
 	}
 	scope := append([]string{}, scopes...)
-	if len(has) == 0 {
+	if len(current) == 0 {
 		return c.do(ctx, http.MethodPost, "/client-grants", grant{ClientID: id, Audience: audience, Scope: scope}, nil)
 	}
-	return c.do(ctx, http.MethodPatch, "/client-grants/"+url.PathEscape(has[0].ID), grant{Scope: scope}, nil)
+	return c.do(ctx, http.MethodPatch, "/client-grants/"+url.PathEscape(current[0].ID), grant{Scope: scope}, nil)
 }
 
 // Read returns the client from Auth0.
-func (c *Connector) Read(ctx context.Context, of keymanagers.Client) (keymanagers.Client, error) {
+func (c *Connector) Read(ctx context.Context, target keymanagers.Client) (keymanagers.Client, error) {
 	var found client
-	if err := c.do(ctx, http.MethodGet, "/clients/"+url.PathEscape(of.ID), nil, &found); err != nil {
+	if err := c.do(ctx, http.MethodGet, "/clients/"+url.PathEscape(target.ID), nil, &found); err != nil {
 		return keymanagers.Client{}, err
 	}
-	if found.ID != of.ID {
+	if found.ID != target.ID {
 		return keymanagers.Client{}, c.server.HTTP.BadResponse("it answered with another client than the one that was asked for")
 	}
 	return found.toClient(), nil
@@ -215,32 +215,32 @@ func (c *Connector) Update(ctx context.Context, want keymanagers.Client) (keyman
 }
 
 // Delete removes the client and its grants.
-func (c *Connector) Delete(ctx context.Context, of keymanagers.Client) error {
-	if err := c.do(ctx, http.MethodDelete, "/clients/"+url.PathEscape(of.ID), nil, nil); !errors.Is(err, keymanagers.ErrNoClient) {
+func (c *Connector) Delete(ctx context.Context, client keymanagers.Client) error {
+	if err := c.do(ctx, http.MethodDelete, "/clients/"+url.PathEscape(client.ID), nil, nil); !errors.Is(err, keymanagers.ErrNoClient) {
 		return err
 	}
 	return nil
 }
 
 // RotateSecret has Auth0 generate a new secret. The old secret becomes invalid immediately.
-func (c *Connector) RotateSecret(ctx context.Context, of keymanagers.Client) (keymanagers.Client, error) {
+func (c *Connector) RotateSecret(ctx context.Context, target keymanagers.Client) (keymanagers.Client, error) {
 	var next client
-	if err := c.do(ctx, http.MethodPost, "/clients/"+url.PathEscape(of.ID)+"/rotate-secret", nil, &next); err != nil {
+	if err := c.do(ctx, http.MethodPost, "/clients/"+url.PathEscape(target.ID)+"/rotate-secret", nil, &next); err != nil {
 		return keymanagers.Client{}, err
 	}
-	if next.ID != of.ID || next.Secret == "" {
+	if next.ID != target.ID || next.Secret == "" {
 		return keymanagers.Client{}, c.server.HTTP.BadResponse("it created a secret but did not return it")
 	}
 	return next.toClient(), nil
 }
 
 // Token obtains a test token for the API in the client's audience_of_api setting.
-func (c *Connector) Token(ctx context.Context, of keymanagers.Client, scopes []string) (keymanagers.Token, error) {
-	audience := of.Settings.Get("audience_of_api")
+func (c *Connector) Token(ctx context.Context, client keymanagers.Client, scopes []string) (keymanagers.Token, error) {
+	audience := client.Settings.Get("audience_of_api")
 	if audience == "" {
 		return keymanagers.Token{}, validation.Errorf("additional_properties.audience_of_api", "Auth0 issues tokens only for an API; set its identifier")
 	}
-	return c.server.Token(ctx, oidc.LoginOf(of), scopes, url.Values{"audience": {audience}})
+	return c.server.Token(ctx, oidc.LoginOf(client), scopes, url.Values{"audience": {audience}})
 }
 
 // List calls fn for each application of the Auth0 tenant.
@@ -252,17 +252,17 @@ func (c *Connector) List(ctx context.Context, fn func(keymanagers.Client) error)
 			return err
 		}
 		for _, text := range found {
-			var one struct {
+			var item struct {
 				client
 				Global bool `json:"global"` // the tenant's own, which can't be managed
 			}
-			if err := json.Unmarshal(text, &one); err != nil {
+			if err := json.Unmarshal(text, &item); err != nil {
 				return c.server.HTTP.BadResponse("its list of clients contains an invalid entry")
 			}
-			if one.Global {
+			if item.Global {
 				continue
 			}
-			if err := fn(one.client.toClient()); err != nil {
+			if err := fn(item.client.toClient()); err != nil {
 				return err
 			}
 		}

@@ -72,9 +72,9 @@ func (c *Connector) Create(ctx context.Context, want keymanagers.Client) (keyman
 	if err := describe(reg, want); err != nil {
 		return keymanagers.Client{}, err
 	}
-	made, err := c.cfg.Clients.Create(ctx, v, c.tenant, reg)
+	client, err := c.cfg.Clients.Create(ctx, v, c.tenant, reg)
 	if err == nil {
-		return toClient(made), nil
+		return toClient(client), nil
 	}
 	if !errors.Is(err, command.Exists) {
 		return keymanagers.Client{}, renameErrorField(err)
@@ -89,13 +89,13 @@ func (c *Connector) Create(ctx context.Context, want keymanagers.Client) (keyman
 
 // RederiveSecret recomputes, for a retried request, the secret that Create generated under the same
 // Idempotency-Key. It returns false if the client does not have that secret.
-func (c *Connector) RederiveSecret(ctx context.Context, of keymanagers.Client) (seal.Secret, bool, error) {
-	now, err := c.findClient(ctx, of)
+func (c *Connector) RederiveSecret(ctx context.Context, client keymanagers.Client) (seal.Secret, bool, error) {
+	current, err := c.findClient(ctx, client)
 	if err != nil {
 		return "", false, err
 	}
-	for _, made := range []context.Context{ctx, withDerivedKey(ctx, "update"), withDerivedKey(ctx, "secret")} {
-		if secret, ok, err := c.cfg.Clients.RederiveSecret(made, now.view, now.Client); ok || err != nil {
+	for _, stepCtx := range []context.Context{ctx, withDerivedKey(ctx, "update"), withDerivedKey(ctx, "secret")} {
+		if secret, ok, err := c.cfg.Clients.RederiveSecret(stepCtx, current.view, current.Client); ok || err != nil {
 			return seal.Secret(secret), ok, err
 		}
 	}
@@ -121,37 +121,37 @@ type storedClient struct {
 	view *state.View
 }
 
-// findClient returns the stored OAuth client with the ID of.ID. It returns ErrNoClient if there is none, and
-// ErrRefused if the client belongs to an application other than of.Application.
-func (c *Connector) findClient(ctx context.Context, of keymanagers.Client) (*storedClient, error) {
+// findClient returns the stored OAuth client with the ID client.ID. It returns ErrNoClient if there is none, and
+// ErrRefused if the client belongs to an application other than client.Application.
+func (c *Connector) findClient(ctx context.Context, client keymanagers.Client) (*storedClient, error) {
 	v, err := c.cfg.View(ctx, state.Linearizable)
 	if err != nil {
 		return nil, err
 	}
-	now, ok := v.Client(c.tenant, of.ID)
+	current, ok := v.Client(c.tenant, client.ID)
 	if !ok {
-		return nil, fmt.Errorf("%w: %q", keymanagers.ErrNoClient, of.ID)
+		return nil, fmt.Errorf("%w: %q", keymanagers.ErrNoClient, client.ID)
 	}
-	if owner := now.GetApplication(); owner != "" && owner != of.Application {
-		return nil, l10n.Errorf("%w: the client %q belongs to another application", keymanagers.ErrRefused, of.ID)
+	if owner := current.GetApplication(); owner != "" && owner != client.Application {
+		return nil, l10n.Errorf("%w: the client %q belongs to another application", keymanagers.ErrRefused, client.ID)
 	}
-	return &storedClient{now, v}, nil
+	return &storedClient{current, v}, nil
 }
 
-// findOwnedClient returns the stored OAuth client with the ID of.ID, if the caller owns it. The client must
-// belong to the application named in of.Application. If it belongs to no application, its secret must match
-// of.Secret.
-func (c *Connector) findOwnedClient(ctx context.Context, of keymanagers.Client) (*storedClient, error) {
-	now, err := c.findClient(ctx, of)
+// findOwnedClient returns the stored OAuth client with the ID client.ID, if the caller owns it. The client must
+// belong to the application named in client.Application. If it belongs to no application, its secret must match
+// client.Secret.
+func (c *Connector) findOwnedClient(ctx context.Context, client keymanagers.Client) (*storedClient, error) {
+	current, err := c.findClient(ctx, client)
 	if err != nil {
 		return nil, err
 	}
-	if now.GetApplication() == "" {
-		if ok, err := c.cfg.Clients.VerifySecret(now.view, now.Client, of.Secret.Reveal()); err != nil || !ok {
-			return nil, cmp.Or(err, l10n.Errorf("%w: the id %q now belongs to another client", keymanagers.ErrNoClient, of.ID))
+	if current.GetApplication() == "" {
+		if ok, err := c.cfg.Clients.VerifySecret(current.view, current.Client, client.Secret.Reveal()); err != nil || !ok {
+			return nil, cmp.Or(err, l10n.Errorf("%w: the id %q now belongs to another client", keymanagers.ErrNoClient, client.ID))
 		}
 	}
-	return now, nil
+	return current, nil
 }
 
 // PreviewClient validates a new or changed client without saving it. For an existing client, it applies want
@@ -176,30 +176,30 @@ func (c *Connector) PreviewClient(ctx context.Context, want keymanagers.Client) 
 	if err != nil {
 		return err
 	}
-	var wrong []error
+	var errs []error
 	for _, p := range found.Problems {
-		wrong = append(wrong, &validation.FieldError{Field: fieldOf(p.Field), Detail: p.Detail})
+		errs = append(errs, &validation.FieldError{Field: fieldOf(p.Field), Detail: p.Detail})
 	}
-	return errors.Join(wrong...)
+	return errors.Join(errs...)
 }
 
 // Read returns the client's current settings.
-func (c *Connector) Read(ctx context.Context, of keymanagers.Client) (keymanagers.Client, error) {
-	now, err := c.findOwnedClient(ctx, of)
+func (c *Connector) Read(ctx context.Context, client keymanagers.Client) (keymanagers.Client, error) {
+	current, err := c.findOwnedClient(ctx, client)
 	if err != nil {
 		return keymanagers.Client{}, err
 	}
-	return toClient(clients.FromClient(now.Client)), nil
+	return toClient(clients.FromClient(current.Client)), nil
 }
 
 // Update applies a developer's changes (want) to the OAuth client of an application key. Client settings that
 // only an administrator can edit keep their values.
 func (c *Connector) Update(ctx context.Context, want keymanagers.Client) (keymanagers.Client, error) {
-	now, err := c.findOwnedClient(ctx, want)
+	current, err := c.findOwnedClient(ctx, want)
 	if err != nil {
 		return keymanagers.Client{}, err
 	}
-	reg := clients.FromClient(now.Client).Registration
+	reg := clients.FromClient(current.Client).Registration
 	reg.Application = want.Application
 	reg.ResponseTypes = nil
 	reg.Vetted = nil
@@ -207,11 +207,11 @@ func (c *Connector) Update(ctx context.Context, want keymanagers.Client) (keyman
 	if err := describe(&reg, want); err != nil {
 		return keymanagers.Client{}, err
 	}
-	made, err := c.cfg.Clients.Update(ctx, now.view, c.tenant, want.ID, &reg, now.GetGeneration())
+	client, err := c.cfg.Clients.Update(ctx, current.view, c.tenant, want.ID, &reg, current.GetGeneration())
 	if err != nil {
 		return keymanagers.Client{}, renameErrorField(err)
 	}
-	return toClient(made), nil
+	return toClient(client), nil
 }
 
 // authorOf returns who is creating or changing client c. That is the administrator named in c.VettedBy, or an
@@ -221,20 +221,20 @@ func authorOf(c keymanagers.Client) clients.Author {
 }
 
 // AdoptClient assigns a client to an application and changes nothing else.
-func (c *Connector) AdoptClient(ctx context.Context, of keymanagers.Client) error {
-	now, err := c.findClient(ctx, of)
-	if err != nil || now.GetApplication() == of.Application {
+func (c *Connector) AdoptClient(ctx context.Context, client keymanagers.Client) error {
+	current, err := c.findClient(ctx, client)
+	if err != nil || current.GetApplication() == client.Application {
 		return err
 	}
-	return c.cfg.Clients.AssignApplication(ctx, now.view, c.tenant, of.ID, of.Application, now.GetGeneration())
+	return c.cfg.Clients.AssignApplication(ctx, current.view, c.tenant, client.ID, client.Application, current.GetGeneration())
 }
 
 // Delete removes the client with its tokens.
-func (c *Connector) Delete(ctx context.Context, of keymanagers.Client) error {
-	if _, err := c.findOwnedClient(ctx, of); err != nil {
+func (c *Connector) Delete(ctx context.Context, client keymanagers.Client) error {
+	if _, err := c.findOwnedClient(ctx, client); err != nil {
 		return err
 	}
-	_, err := c.cfg.Clients.Delete(ctx, c.tenant, of.ID, 0)
+	_, err := c.cfg.Clients.Delete(ctx, c.tenant, client.ID, 0)
 	if errors.Is(err, command.NotFound) {
 		return keymanagers.ErrNoClient
 	}
@@ -242,84 +242,84 @@ func (c *Connector) Delete(ctx context.Context, of keymanagers.Client) error {
 }
 
 // RotateSecret issues a new secret and revokes the old secrets immediately, because they may have leaked.
-func (c *Connector) RotateSecret(ctx context.Context, of keymanagers.Client) (keymanagers.Client, error) {
-	return c.changeSecret(ctx, of, func(v *state.View, expect uint64) (*clients.Registered, error) {
-		return c.cfg.Clients.RotateSecret(ctx, v, c.tenant, of.ID, 0, expect)
+func (c *Connector) RotateSecret(ctx context.Context, client keymanagers.Client) (keymanagers.Client, error) {
+	return c.changeSecret(ctx, client, func(v *state.View, expect uint64) (*clients.Registered, error) {
+		return c.cfg.Clients.RotateSecret(ctx, v, c.tenant, client.ID, 0, expect)
 	})
 }
 
 // AddSecret issues an additional secret. The previous secret stays valid until another is added.
-func (c *Connector) AddSecret(ctx context.Context, of keymanagers.Client) (keymanagers.Client, error) {
-	made, err := c.changeSecret(ctx, of, func(v *state.View, expect uint64) (*clients.Registered, error) {
-		return c.cfg.Clients.AddSecret(ctx, v, c.tenant, of.ID, of.ExpiresAt, expect)
+func (c *Connector) AddSecret(ctx context.Context, client keymanagers.Client) (keymanagers.Client, error) {
+	newClient, err := c.changeSecret(ctx, client, func(v *state.View, expect uint64) (*clients.Registered, error) {
+		return c.cfg.Clients.AddSecret(ctx, v, c.tenant, client.ID, client.ExpiresAt, expect)
 	})
-	made.ExpiresAt = of.ExpiresAt
-	return made, err
+	newClient.ExpiresAt = client.ExpiresAt
+	return newClient, err
 }
 
-func (c *Connector) changeSecret(ctx context.Context, of keymanagers.Client, make func(v *state.View, expect uint64) (*clients.Registered, error)) (keymanagers.Client, error) {
-	now, err := c.findOwnedClient(ctx, of)
+func (c *Connector) changeSecret(ctx context.Context, client keymanagers.Client, make func(v *state.View, expect uint64) (*clients.Registered, error)) (keymanagers.Client, error) {
+	current, err := c.findOwnedClient(ctx, client)
 	if err != nil {
 		return keymanagers.Client{}, err
 	}
-	made, err := make(now.view, now.GetGeneration())
+	newClient, err := make(current.view, current.GetGeneration())
 	if err != nil {
 		return keymanagers.Client{}, err
 	}
-	return toClient(made), nil
+	return toClient(newClient), nil
 }
 
 // ListSecrets lists the client's secrets without their values, newest first.
-func (c *Connector) ListSecrets(ctx context.Context, of keymanagers.Client) ([]keymanagers.SecretInfo, error) {
-	now, err := c.findOwnedClient(ctx, of)
+func (c *Connector) ListSecrets(ctx context.Context, client keymanagers.Client) ([]keymanagers.SecretInfo, error) {
+	current, err := c.findOwnedClient(ctx, client)
 	if err != nil {
 		return nil, err
 	}
 	out := []keymanagers.SecretInfo{}
-	for _, s := range now.GetSecrets() {
-		one := keymanagers.SecretInfo{ID: s.GetId(), CreatedAt: time.UnixMilli(s.GetCreatedAt())}
+	for _, s := range current.GetSecrets() {
+		item := keymanagers.SecretInfo{ID: s.GetId(), CreatedAt: time.UnixMilli(s.GetCreatedAt())}
 		if s.GetExpiresAt() != 0 {
-			one.ExpiresAt = time.UnixMilli(s.GetExpiresAt())
+			item.ExpiresAt = time.UnixMilli(s.GetExpiresAt())
 		}
-		out = append(out, one)
+		out = append(out, item)
 	}
 	return out, nil
 }
 
 // DropSecret revokes a client secret by ID. It refuses to revoke the last secret.
-func (c *Connector) DropSecret(ctx context.Context, of keymanagers.Client, id string) error {
-	now, err := c.findOwnedClient(ctx, of)
+func (c *Connector) DropSecret(ctx context.Context, client keymanagers.Client, id string) error {
+	current, err := c.findOwnedClient(ctx, client)
 	if err != nil {
 		return err
 	}
-	return c.cfg.Clients.DropSecret(ctx, now.view, c.tenant, of.ID, id, now.GetGeneration())
+	return c.cfg.Clients.DropSecret(ctx, current.view, c.tenant, client.ID, id, current.GetGeneration())
 }
 
 // Token issues a client credentials test token. The client's secret is not required.
-func (c *Connector) Token(ctx context.Context, of keymanagers.Client, scopes []string) (keymanagers.Token, error) {
-	now, err := c.findOwnedClient(ctx, of)
+func (c *Connector) Token(ctx context.Context, client keymanagers.Client, scopes []string) (keymanagers.Token, error) {
+	current, err := c.findOwnedClient(ctx, client)
 	if err != nil {
 		return keymanagers.Token{}, err
 	}
-	if of.Mapped && of.Secret != "" { // a mapped key works only while its secret is valid
-		if ok, err := c.cfg.Clients.VerifySecret(now.view, now.Client, of.Secret.Reveal()); err != nil || !ok {
+	if client.Mapped && client.Secret != "" { // a mapped key works only while its secret is valid
+		if ok, err := c.cfg.Clients.VerifySecret(current.view, current.Client, client.Secret.Reveal()); err != nil || !ok {
 			return keymanagers.Token{}, cmp.Or(err, l10n.Errorf("%w: the client has another secret by now; delete the key and map the client again with it", keymanagers.ErrRefused))
 		}
 	}
-	return c.cfg.Token(ctx, now.view, now.Client, strings.Join(scopes, " "))
+	return c.cfg.Token(ctx, current.view, current.Client, strings.Join(scopes, " "))
 }
 
-// Verify checks that of.Secret is a valid secret of the registered client. It returns ErrRefused if the
+// Verify checks that client.Secret is a valid secret of the registered client. It returns ErrRefused if the
 // client belongs to another tenant and is only shared with this one.
-func (c *Connector) Verify(ctx context.Context, of keymanagers.Client) error {
-	now, err := c.findClient(ctx, of)
+func (c *Connector) Verify(ctx context.Context, client keymanagers.Client) error {
+	current, err := c.findClient(ctx, client)
 	if err != nil {
 		return err
 	}
-	if now.GetSharedBy() != "" {
+	if current.GetSharedBy() != "" {
 		return l10n.Errorf("%w: the client belongs to another tenant, which shares it", keymanagers.ErrRefused)
 	}
-	ok, err := c.cfg.Clients.VerifySecret(now.view, now.Client, of.Secret.Reveal())
+	ok, err := c.cfg.Clients.VerifySecret(current.view, current.Client, client.Secret.Reveal())
 	if err == nil && !ok {
 		err = l10n.Errorf("%w: client ID and secret don't belong together", keymanagers.ErrCredentials)
 	}

@@ -33,8 +33,8 @@ const (
 )
 
 func applicationFields() []keymanagers.Field {
-	life := func(name, also, label string) keymanagers.Field {
-		return keymanagers.Field{Name: name, Also: also, Label: label, Kind: keymanagers.KindNumber, Help: "In seconds; default: the tenant's setting"}
+	life := func(name, alias, label string) keymanagers.Field {
+		return keymanagers.Field{Name: name, Also: alias, Label: label, Kind: keymanagers.KindNumber, Help: "In seconds; default: the tenant's setting"}
 	}
 	flag := func(name, label, help string) keymanagers.Field {
 		return keymanagers.Field{Name: name, Label: label, Kind: keymanagers.KindFlag, Help: help}
@@ -58,10 +58,10 @@ func applicationFields() []keymanagers.Field {
 }
 
 // defaultSettings returns the values that apply to the OAuth client settings that a developer omitted from
-// `given`. Default token lifetimes come from the tenant. URL settings have no default.
-func (cfg Config) defaultSettings(v *state.View, tenant string, given keymanagers.Settings) keymanagers.Settings {
+// input. Default token lifetimes come from the tenant. URL settings have no default.
+func (cfg Config) defaultSettings(v *state.View, tenant string, input keymanagers.Settings) keymanagers.Settings {
 	life := func(name string) int64 {
-		n, _ := strconv.ParseInt(given.Get(name), 10, 64) // already validated, or empty
+		n, _ := strconv.ParseInt(input.Get(name), 10, 64) // already validated, or empty
 		if n == clients.NeverExpires {
 			return state.Never
 		}
@@ -71,7 +71,7 @@ func (cfg Config) defaultSettings(v *state.View, tenant string, given keymanager
 	own, user, refresh, id := cfg.Lifetimes(t, &state.Client{
 		AccessTokenLifetime: life(clientTokenLife), UserAccessTokenLifetime: life(userTokenLife), RefreshTokenLifetime: life(refreshLife), IdTokenLifetime: life(idTokenLife)})
 	out := keymanagers.Settings{requirePKCE: {"false"}, plainPKCE: {"false"}, public: {"false"}, method: {string(oauth.AuthSecretBasic)}, format: {"jwt"}}
-	if given.Get(public) == "true" {
+	if input.Get(public) == "true" {
 		out[method] = []string{string(oauth.AuthNone)}
 	}
 	for name, n := range map[string]int64{clientTokenLife: own, userTokenLife: user, refreshLife: refresh, idTokenLife: id} {
@@ -127,8 +127,8 @@ func describe(reg *clients.Registration, c keymanagers.Client) error {
 
 // renameErrorField changes the field in a registration error to the name that the developer used.
 func renameErrorField(err error) error {
-	if wrong, ok := errors.AsType[*validation.FieldError](err); ok {
-		return &validation.FieldError{Field: fieldOf(wrong.Field), Detail: wrong.Detail, Rule: wrong.Rule}
+	if fieldErr, ok := errors.AsType[*validation.FieldError](err); ok {
+		return &validation.FieldError{Field: fieldOf(fieldErr.Field), Detail: fieldErr.Detail, Rule: fieldErr.Rule}
 	}
 	return err
 }

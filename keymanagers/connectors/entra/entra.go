@@ -54,7 +54,7 @@ type Connector struct {
 	graph   string // https://graph.microsoft.com/v1.0
 	version int    // requested access token version
 	first   time.Duration
-	most    time.Duration
+	limit   time.Duration
 }
 
 // The optional interfaces that Connector implements.
@@ -74,7 +74,7 @@ func New(cfg keymanagers.Config) (keymanagers.Connector, error) {
 	at := strings.TrimSuffix(cmp.Or(s.Get("microsoft_graph_api_endpoint"), "https://graph.microsoft.com"), "/")
 	c := &Connector{
 		server: oidc.Server{HTTP: cfg.HTTP, Endpoints: cfg.Endpoints}, graph: at + "/v1.0", version: 2,
-		first: parseMilliseconds(s.Get("polling_initial_delay_ms"), 500), most: parseMilliseconds(s.Get("polling_max_wait_time_ms"), 5000),
+		first: parseMilliseconds(s.Get("polling_initial_delay_ms"), 500), limit: parseMilliseconds(s.Get("polling_max_wait_time_ms"), 5000),
 	}
 	if version := s.Get("azure_ad_requested_access_token_version"); version == "v1.0" || version == "" && strings.HasPrefix(cfg.Issuer, "https://sts.windows.net/") {
 		c.version = 1
@@ -144,10 +144,10 @@ func (c *Connector) pollUntilDone(ctx context.Context, step func() (done bool, e
 		switch {
 		case done, err != nil && !errors.Is(err, keymanagers.ErrNoClient):
 			return err
-		case waited >= c.most:
+		case waited >= c.limit:
 			return err
 		}
-		wait = min(wait, c.most-waited)
+		wait = min(wait, c.limit-waited)
 		select {
 		case <-time.After(wait):
 		case <-ctx.Done():
@@ -160,11 +160,11 @@ func (c *Connector) pollUntilDone(ctx context.Context, step func() (done bool, e
 // idPattern matches valid Graph IDs.
 var idPattern = regexp.MustCompile(`^[0-9A-Za-z-]{1,64}$`)
 
-func (c *Connector) applicationPath(of string) (string, error) {
-	if !idPattern.MatchString(of) {
-		return "", c.server.HTTP.NoClient(of)
+func (c *Connector) applicationPath(clientID string) (string, error) {
+	if !idPattern.MatchString(clientID) {
+		return "", c.server.HTTP.NoClient(clientID)
 	}
-	return "/applications(appId='" + of + "')", nil
+	return "/applications(appId='" + clientID + "')", nil
 }
 
 // Create registers an application under a unique name derived from the client's name. It also adds an
@@ -216,20 +216,20 @@ func (a *application) toClient() keymanagers.Client {
 }
 
 // Read returns the application from Graph. It has no secret, because Entra returns secrets only at creation.
-func (c *Connector) Read(ctx context.Context, of keymanagers.Client) (keymanagers.Client, error) {
-	app, err := c.read(ctx, of.ID)
+func (c *Connector) Read(ctx context.Context, client keymanagers.Client) (keymanagers.Client, error) {
+	app, err := c.read(ctx, client.ID)
 	return app.toClient(), err
 }
 
-func (c *Connector) read(ctx context.Context, of string) (app application, err error) {
-	at, err := c.applicationPath(of)
+func (c *Connector) read(ctx context.Context, clientID string) (app application, err error) {
+	at, err := c.applicationPath(clientID)
 	if err != nil {
 		return app, err
 	}
 	if err := c.do(ctx, http.MethodGet, at, nil, &app); err != nil {
 		return application{}, err
 	}
-	if app.AppID != of {
+	if app.AppID != clientID {
 		return application{}, c.server.HTTP.BadResponse("it answered with another application than the one that was asked for")
 	}
 	return app, nil
@@ -246,15 +246,15 @@ func (c *Connector) Update(ctx context.Context, want keymanagers.Client) (keyman
 		return keymanagers.Client{}, err
 	}
 	err = c.pollUntilDone(ctx, func() (bool, error) {
-		now, err := c.read(ctx, want.ID)
-		return err == nil && now.Web != nil && slices.Equal(now.Web.RedirectURIs, uris), err
+		current, err := c.read(ctx, want.ID)
+		return err == nil && current.Web != nil && slices.Equal(current.Web.RedirectURIs, uris), err
 	})
 	return keymanagers.Client{ID: want.ID, Name: want.Name, RedirectURIs: uris, Settings: keymanagers.Settings{}}, err
 }
 
 // Delete moves the application to Entra's bin, where it stays for 30 days.
-func (c *Connector) Delete(ctx context.Context, of keymanagers.Client) error {
-	at, err := c.applicationPath(of.ID)
+func (c *Connector) Delete(ctx context.Context, client keymanagers.Client) error {
+	at, err := c.applicationPath(client.ID)
 	if err != nil {
 		return nil //nolint:nilerr // no application has such an id, so it is gone
 	}
@@ -265,7 +265,7 @@ func (c *Connector) Delete(ctx context.Context, of keymanagers.Client) error {
 		return err
 	}
 	return c.pollUntilDone(ctx, func() (bool, error) {
-		_, err := c.read(ctx, of.ID)
+		_, err := c.read(ctx, client.ID)
 		if errors.Is(err, keymanagers.ErrNoClient) {
 			return true, nil
 		}
@@ -275,18 +275,18 @@ func (c *Connector) Delete(ctx context.Context, of keymanagers.Client) error {
 
 // RotateSecret adds a secret. The previous secret stays valid until the next rotation. Older secrets created
 // by Keyraft are removed, because Entra limits their number.
-func (c *Connector) RotateSecret(ctx context.Context, of keymanagers.Client) (keymanagers.Client, error) {
+func (c *Connector) RotateSecret(ctx context.Context, client keymanagers.Client) (keymanagers.Client, error) {
 	var app application
-	if err := c.pollUntilDone(ctx, func() (_ bool, err error) { app, err = c.read(ctx, of.ID); return err == nil, err }); err != nil {
+	if err := c.pollUntilDone(ctx, func() (_ bool, err error) { app, err = c.read(ctx, client.ID); return err == nil, err }); err != nil {
 		return keymanagers.Client{}, err
 	}
-	at, err := c.applicationPath(of.ID)
+	at, err := c.applicationPath(client.ID)
 	if err != nil {
 		return keymanagers.Client{}, err
 	}
-	ours := slices.DeleteFunc(app.Passwords, func(p password) bool { return !strings.HasPrefix(p.Name, mark) })
-	slices.SortFunc(ours, func(a, b password) int { return b.Start.Compare(a.Start) })
-	for _, old := range ours[min(1, len(ours)):] {
+	ownPasswords := slices.DeleteFunc(app.Passwords, func(p password) bool { return !strings.HasPrefix(p.Name, mark) })
+	slices.SortFunc(ownPasswords, func(a, b password) int { return b.Start.Compare(a.Start) })
+	for _, old := range ownPasswords[min(1, len(ownPasswords)):] {
 		if err := c.do(ctx, http.MethodPost, at+"/removePassword", map[string]string{"keyId": old.KeyID}, nil); err != nil && !errors.Is(err, keymanagers.ErrNoClient) {
 			return keymanagers.Client{}, err
 		}
@@ -298,13 +298,13 @@ func (c *Connector) RotateSecret(ctx context.Context, of keymanagers.Client) (ke
 	if next.Text == "" {
 		return keymanagers.Client{}, c.server.HTTP.BadResponse("it created a secret but did not return it")
 	}
-	of.Secret, of.ExpiresAt = next.Text, next.End
-	return of, nil
+	client.Secret, client.ExpiresAt = next.Text, next.End
+	return client, nil
 }
 
 // Token obtains a test token whose audience is the application itself. Other audiences would require consent.
-func (c *Connector) Token(ctx context.Context, of keymanagers.Client, _ []string) (keymanagers.Token, error) {
-	return c.server.Token(ctx, oidc.Login{ID: of.ID, Secret: of.Secret, Method: "client_secret_post"}, []string{"api://" + of.ID + "/.default"}, nil)
+func (c *Connector) Token(ctx context.Context, client keymanagers.Client, _ []string) (keymanagers.Token, error) {
+	return c.server.Token(ctx, oidc.Login{ID: client.ID, Secret: client.Secret, Method: "client_secret_post"}, []string{"api://" + client.ID + "/.default"}, nil)
 }
 
 // List calls fn for each application that Keyraft created.

@@ -104,8 +104,8 @@ func (c *Connector) Create(ctx context.Context, want keymanagers.Client) (keyman
 			return keymanagers.Client{}, err
 		}
 	}
-	made, _, err := c.updateClient(ctx, want)
-	return made, err
+	client, _, err := c.updateClient(ctx, want)
+	return client, err
 }
 
 // isConflict reports whether err is an HTTP 409, which means that the object already exists.
@@ -114,12 +114,12 @@ func isConflict(err error) bool {
 }
 
 // Read returns the client from Keycloak.
-func (c *Connector) Read(ctx context.Context, of keymanagers.Client) (keymanagers.Client, error) {
-	now, err := c.findClient(ctx, of.ID)
+func (c *Connector) Read(ctx context.Context, client keymanagers.Client) (keymanagers.Client, error) {
+	current, err := c.findClient(ctx, client.ID)
 	if err != nil {
 		return keymanagers.Client{}, err
 	}
-	return now.toClient(), nil
+	return current.toClient(), nil
 }
 
 // findClient looks up a client by its OAuth client ID, which differs from the admin API's internal ID.
@@ -139,38 +139,38 @@ func (c *Connector) findClient(ctx context.Context, id string) (*representation,
 // Update changes the client fields that Keyraft manages. It returns a secret only if it is new, although
 // Keycloak's API always includes the secret.
 func (c *Connector) Update(ctx context.Context, want keymanagers.Client) (keymanagers.Client, error) {
-	made, before, err := c.updateClient(ctx, want)
-	if made.Secret == before {
-		made.Secret = ""
+	client, before, err := c.updateClient(ctx, want)
+	if client.Secret == before {
+		client.Secret = ""
 	}
-	return made, err
+	return client, err
 }
 
 // updateClient updates a client. It returns the client with its current secret, and the previous secret.
-func (c *Connector) updateClient(ctx context.Context, want keymanagers.Client) (made keymanagers.Client, before seal.Secret, err error) {
-	now, err := c.findClient(ctx, want.ID)
+func (c *Connector) updateClient(ctx context.Context, want keymanagers.Client) (client keymanagers.Client, before seal.Secret, err error) {
+	current, err := c.findClient(ctx, want.ID)
 	if err != nil {
 		return keymanagers.Client{}, "", err
 	}
-	at := "/clients/" + url.PathEscape(now.ID)
-	if err := c.setOptionalScopes(ctx, at, now.Optional, want.Scopes); err != nil {
+	at := "/clients/" + url.PathEscape(current.ID)
+	if err := c.setOptionalScopes(ctx, at, current.Optional, want.Scopes); err != nil {
 		return keymanagers.Client{}, "", err
 	}
-	if err := c.setPairwise(ctx, at, now.Mappers, want.Settings.Get("subject_type") == "pairwise"); err != nil {
+	if err := c.setPairwise(ctx, at, current.Mappers, want.Settings.Get("subject_type") == "pairwise"); err != nil {
 		return keymanagers.Client{}, "", err
 	}
 	if err := c.do(ctx, http.MethodPut, at, describe(want), nil); err != nil {
 		return keymanagers.Client{}, "", err
 	}
-	made, err = c.Read(ctx, want)
-	return made, now.Secret, err
+	client, err = c.Read(ctx, want)
+	return client, current.Secret, err
 }
 
 // Delete removes the client.
-func (c *Connector) Delete(ctx context.Context, of keymanagers.Client) error {
-	now, err := c.findClient(ctx, of.ID)
+func (c *Connector) Delete(ctx context.Context, client keymanagers.Client) error {
+	current, err := c.findClient(ctx, client.ID)
 	if err == nil {
-		err = c.do(ctx, http.MethodDelete, "/clients/"+url.PathEscape(now.ID), nil, nil)
+		err = c.do(ctx, http.MethodDelete, "/clients/"+url.PathEscape(current.ID), nil, nil)
 	}
 	if errors.Is(err, keymanagers.ErrNoClient) {
 		return nil
@@ -180,20 +180,20 @@ func (c *Connector) Delete(ctx context.Context, of keymanagers.Client) error {
 
 // RotateSecret has Keycloak generate a new secret. The old secret becomes invalid immediately, unless a realm
 // policy retains it.
-func (c *Connector) RotateSecret(ctx context.Context, of keymanagers.Client) (keymanagers.Client, error) {
-	now, err := c.findClient(ctx, of.ID)
+func (c *Connector) RotateSecret(ctx context.Context, client keymanagers.Client) (keymanagers.Client, error) {
+	current, err := c.findClient(ctx, client.ID)
 	if err != nil {
 		return keymanagers.Client{}, err
 	}
-	var made struct{ Value seal.Secret }
-	if err := c.do(ctx, http.MethodPost, "/clients/"+url.PathEscape(now.ID)+"/client-secret", nil, &made); err != nil {
+	var resp struct{ Value seal.Secret }
+	if err := c.do(ctx, http.MethodPost, "/clients/"+url.PathEscape(current.ID)+"/client-secret", nil, &resp); err != nil {
 		return keymanagers.Client{}, err
 	}
-	if made.Value == "" {
+	if resp.Value == "" {
 		return keymanagers.Client{}, c.Server.HTTP.BadResponse("it created a secret but did not return it")
 	}
-	of.Secret = made.Value
-	return of, nil
+	client.Secret = resp.Value
+	return client, nil
 }
 
 // List calls fn for each client that Keyraft created.
@@ -204,11 +204,11 @@ func (c *Connector) List(ctx context.Context, fn func(keymanagers.Client) error)
 		if err := c.do(ctx, http.MethodGet, "/clients?first="+strconv.Itoa(first)+"&max="+strconv.Itoa(page), nil, &found); err != nil {
 			return err
 		}
-		for _, one := range found {
-			if one.Description != mark {
+		for _, item := range found {
+			if item.Description != mark {
 				continue
 			}
-			if err := fn(keymanagers.Client{ID: one.ClientID, Name: one.Name}); err != nil {
+			if err := fn(keymanagers.Client{ID: item.ClientID, Name: item.Name}); err != nil {
 				return err
 			}
 		}

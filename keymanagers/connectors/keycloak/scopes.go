@@ -42,11 +42,11 @@ func (c *Connector) findScope(ctx context.Context, name string) (*scope, error) 
 	return &all[i], nil
 }
 
-// setOptionalScopes updates the optional scopes of the client at the given API path. `has` lists the current
+// setOptionalScopes updates the optional scopes of the client at the given API path. current lists the current
 // scopes and `want` the desired scopes. It never removes the realm's default optional scopes.
-func (c *Connector) setOptionalScopes(ctx context.Context, at string, has, want []string) error {
-	surplus := slices.DeleteFunc(slices.Clone(has), func(name string) bool { return slices.Contains(want, name) })
-	missing := slices.DeleteFunc(slices.Clone(want), func(name string) bool { return slices.Contains(has, name) })
+func (c *Connector) setOptionalScopes(ctx context.Context, at string, current, want []string) error {
+	surplus := slices.DeleteFunc(slices.Clone(current), func(name string) bool { return slices.Contains(want, name) })
+	missing := slices.DeleteFunc(slices.Clone(want), func(name string) bool { return slices.Contains(current, name) })
 	if len(surplus) > 0 {
 		var everybody []scope
 		if err := c.do(ctx, http.MethodGet, "/default-optional-client-scopes", nil, &everybody); err != nil {
@@ -106,9 +106,9 @@ func requireScopes(all []scope, names []string) error {
 }
 
 // setPairwise enables or disables pairwise subjects for a client, given its API path and current mappers.
-func (c *Connector) setPairwise(ctx context.Context, at string, has []mapper, want bool) error {
+func (c *Connector) setPairwise(ctx context.Context, at string, current []mapper, want bool) error {
 	at += "/protocol-mappers/models"
-	for _, m := range has {
+	for _, m := range current {
 		if m.Kind != pairwise {
 			continue
 		}

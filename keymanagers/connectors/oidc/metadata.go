@@ -35,7 +35,7 @@ func (m Metadata) Set(settings keymanagers.Settings, fields []keymanagers.Field)
 	for _, f := range fields {
 		values := settings[f.Name]
 		if len(values) == 0 {
-			if _, there := m[f.Name]; there || len(f.Default) == 0 {
+			if _, ok := m[f.Name]; ok || len(f.Default) == 0 {
 				continue
 			}
 			values = f.Default
@@ -103,8 +103,8 @@ func (m Metadata) List(name string) []string {
 		return v
 	case []any:
 		out := make([]string, 0, len(v))
-		for _, one := range v {
-			out = append(out, toString(one))
+		for _, item := range v {
+			out = append(out, toString(item))
 		}
 		return out
 	default:

@@ -84,9 +84,9 @@ const (
 // Create registers a client (RFC 7591 §3.1).
 func (c *Connector) Create(ctx context.Context, want keymanagers.Client) (keymanagers.Client, error) {
 	if want.ID != "" { // created by an earlier attempt
-		made, err := c.Update(ctx, want)
+		client, err := c.Update(ctx, want)
 		if !errors.Is(err, keymanagers.ErrNoClient) {
-			return made, err
+			return client, err
 		}
 	}
 	if c.Server.Endpoints.Register == "" {
@@ -99,12 +99,12 @@ func (c *Connector) Create(ctx context.Context, want keymanagers.Client) (keyman
 
 // Read returns the client from the server (RFC 7592 §2.1). Some servers rotate the registration access token
 // on a read, so the caller must store the result's Management field, which holds that token.
-func (c *Connector) Read(ctx context.Context, of keymanagers.Client) (keymanagers.Client, error) {
-	call, err := c.managementCall(http.MethodGet, of)
+func (c *Connector) Read(ctx context.Context, client keymanagers.Client) (keymanagers.Client, error) {
+	call, err := c.managementCall(http.MethodGet, client)
 	if err != nil {
 		return keymanagers.Client{}, err
 	}
-	return c.call(ctx, call, of)
+	return c.call(ctx, call, client)
 }
 
 // Update changes the client fields that Keyraft manages and resends the rest (RFC 7592 §2.2). Even if the
@@ -114,33 +114,33 @@ func (c *Connector) Update(ctx context.Context, want keymanagers.Client) (keyman
 	if err != nil {
 		return keymanagers.Client{}, err
 	}
-	now, err := c.read(ctx, call, want)
+	current, err := c.read(ctx, call, want)
 	if err != nil {
 		return keymanagers.Client{}, err
 	}
-	want.Management = c.mergeManagement(now, want.Management)
+	want.Management = c.mergeManagement(current, want.Management)
 	for _, server := range []string{accessTokenField, clientURIField, "client_secret_expires_at", "client_id_issued_at"} {
-		delete(now, server) // the request must not have them
+		delete(current, server) // the request must not have them
 	}
-	now.Describe(want, c.fields)
+	current.Describe(want, c.fields)
 	if call, err = c.managementCall(http.MethodPut, want); err != nil {
 		return keymanagers.Client{}, err
 	}
-	call.JSON = now
-	made, err := c.call(ctx, call, want)
+	call.JSON = current
+	client, err := c.call(ctx, call, want)
 	if err != nil {
 		return keymanagers.Client{ID: want.ID, Management: want.Management}, err
 	}
-	return made, nil
+	return client, nil
 }
 
 // Delete removes the client (RFC 7592 §2.3).
-func (c *Connector) Delete(ctx context.Context, of keymanagers.Client) error {
-	call, err := c.managementCall(http.MethodDelete, of)
+func (c *Connector) Delete(ctx context.Context, client keymanagers.Client) error {
+	call, err := c.managementCall(http.MethodDelete, client)
 	if err != nil {
 		return err
 	}
-	if err := asNoClient(of, c.Server.HTTP.Do(ctx, call, nil)); !errors.Is(err, keymanagers.ErrNoClient) {
+	if err := asNoClient(client, c.Server.HTTP.Do(ctx, call, nil)); !errors.Is(err, keymanagers.ErrNoClient) {
 		return err
 	}
 	return nil
@@ -148,27 +148,27 @@ func (c *Connector) Delete(ctx context.Context, of keymanagers.Client) error {
 
 // managementCall builds an RFC 7592 request for one client. Without a registration access token it uses the
 // registration credentials, which many servers accept.
-func (c *Connector) managementCall(method string, of keymanagers.Client) (keymanagers.Call, error) {
+func (c *Connector) managementCall(method string, client keymanagers.Client) (keymanagers.Call, error) {
 	if c.Server.Endpoints.Register == "" {
 		return keymanagers.Call{}, missingEndpoint("register")
 	}
-	call := keymanagers.Call{Method: method, URL: of.Management[clientURIField], Auth: c.register}
+	call := keymanagers.Call{Method: method, URL: client.Management[clientURIField], Auth: c.register}
 	if call.URL == "" {
-		call.URL = c.Server.Endpoints.Register + "/" + url.PathEscape(of.ID)
+		call.URL = c.Server.Endpoints.Register + "/" + url.PathEscape(client.ID)
 	}
-	if token := of.Management[accessTokenField]; token != "" {
+	if token := client.Management[accessTokenField]; token != "" {
 		call.Auth = keymanagers.BearerAuth(token)
 	}
 	return call, nil
 }
 
 // read sends a request and checks that the response describes the expected client.
-func (c *Connector) read(ctx context.Context, call keymanagers.Call, of keymanagers.Client) (Metadata, error) {
+func (c *Connector) read(ctx context.Context, call keymanagers.Call, client keymanagers.Client) (Metadata, error) {
 	answer := Metadata{}
 	if err := c.Server.HTTP.Do(ctx, call, &answer); err != nil {
-		return nil, asNoClient(of, err)
+		return nil, asNoClient(client, err)
 	}
-	if id := answer.GetString("client_id"); id == "" || of.ID != "" && id != of.ID {
+	if id := answer.GetString("client_id"); id == "" || client.ID != "" && id != client.ID {
 		return nil, c.Server.HTTP.BadResponse("it answered with another client than the one that was asked for")
 	}
 	return answer, nil
@@ -176,24 +176,24 @@ func (c *Connector) read(ctx context.Context, call keymanagers.Call, of keymanag
 
 // asNoClient converts err to ErrNoClient if it is a 401 response to the client's registration access token.
 // RFC 7592 §2 reports deleted clients this way. Other errors are returned unchanged.
-func asNoClient(of keymanagers.Client, err error) error {
-	refused := new(keymanagers.Error)
-	if of.Management[accessTokenField] == "" || !errors.As(err, &refused) || refused.Status != http.StatusUnauthorized {
+func asNoClient(client keymanagers.Client, err error) error {
+	refusal := new(keymanagers.Error)
+	if client.Management[accessTokenField] == "" || !errors.As(err, &refusal) || refusal.Status != http.StatusUnauthorized {
 		return err
 	}
-	missing := *refused
+	missing := *refusal
 	missing.Kind = keymanagers.ErrNoClient
 	return &missing
 }
 
-func (c *Connector) call(ctx context.Context, call keymanagers.Call, of keymanagers.Client) (keymanagers.Client, error) {
-	answer, err := c.read(ctx, call, of)
+func (c *Connector) call(ctx context.Context, call keymanagers.Call, client keymanagers.Client) (keymanagers.Client, error) {
+	answer, err := c.read(ctx, call, client)
 	if err != nil {
 		return keymanagers.Client{}, err
 	}
-	made := answer.ToClient(c.fields)
-	made.Management = c.mergeManagement(answer, of.Management)
-	return made, nil
+	newClient := answer.ToClient(c.fields)
+	newClient.Management = c.mergeManagement(answer, client.Management)
+	return newClient, nil
 }
 
 // mergeManagement returns a copy of old with the registration access token and client URI from a response

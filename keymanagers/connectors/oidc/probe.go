@@ -24,10 +24,10 @@ func (c *Connector) ProbeRegistration(ctx context.Context) error {
 	invalid := Metadata{
 		"client_name": "Keyraft configuration check", "redirect_uris": []string{"#invalid"}, "token_endpoint_auth_method": "invalid",
 	}
-	made, err := c.call(ctx, keymanagers.Call{Method: http.MethodPost, URL: c.Server.Endpoints.Register, Auth: c.register, JSON: invalid}, keymanagers.Client{})
+	client, err := c.call(ctx, keymanagers.Call{Method: http.MethodPost, URL: c.Server.Endpoints.Register, Auth: c.register, JSON: invalid}, keymanagers.Client{})
 	if err == nil {
-		if err := c.Delete(ctx, made); err != nil {
-			return &keymanagers.LeftClientError{ClientID: made.ID, Cause: err}
+		if err := c.Delete(ctx, client); err != nil {
+			return &keymanagers.LeftClientError{ClientID: client.ID, Cause: err}
 		}
 		return nil
 	}

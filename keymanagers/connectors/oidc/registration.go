@@ -29,50 +29,50 @@ type Registration struct {
 func (r *Registration) EnsureClient(ctx context.Context, want keymanagers.Client, id string) (keymanagers.Client, error) {
 	if want.ID == "" {
 		want.ID = StableID(want.Name)
-		made, err := r.CreateClient(ctx, want, Metadata{id: want.ID})
+		client, err := r.CreateClient(ctx, want, Metadata{id: want.ID})
 		if !keymanagers.HasStatus(err, http.StatusConflict, http.StatusBadRequest) {
-			return made, err
+			return client, err
 		}
 		if again, second := r.Update(ctx, want); !errors.Is(second, keymanagers.ErrNoClient) {
 			return again, second
 		}
-		return made, err // it was refused for another reason
+		return client, err // it was refused for another reason
 	}
 	return r.Update(ctx, want)
 }
 
-// CreateClient registers a client. The fields in more are added to the request.
-func (r *Registration) CreateClient(ctx context.Context, want keymanagers.Client, more Metadata) (keymanagers.Client, error) {
+// CreateClient registers a client. The fields in extra are added to the request.
+func (r *Registration) CreateClient(ctx context.Context, want keymanagers.Client, extra Metadata) (keymanagers.Client, error) {
 	ask := Metadata{}
 	ask.Describe(want, r.Fields)
-	for name, value := range more {
+	for name, value := range extra {
 		ask[name] = value
 	}
 	return r.toClient(r.send(ctx, http.MethodPost, r.URL, "", ask))
 }
 
 // Read returns a client from the server.
-func (r *Registration) Read(ctx context.Context, of keymanagers.Client) (keymanagers.Client, error) {
-	return r.toClient(r.get(ctx, of.ID))
+func (r *Registration) Read(ctx context.Context, client keymanagers.Client) (keymanagers.Client, error) {
+	return r.toClient(r.get(ctx, client.ID))
 }
 
 // Update changes the client fields that Keyraft manages. It resends the other fields, because many servers
 // remove fields that a PUT omits.
 func (r *Registration) Update(ctx context.Context, want keymanagers.Client) (keymanagers.Client, error) {
-	now, err := r.get(ctx, want.ID)
+	current, err := r.get(ctx, want.ID)
 	if err != nil {
 		return keymanagers.Client{}, err
 	}
-	now.Describe(want, r.Fields)
+	current.Describe(want, r.Fields)
 	for _, server := range []string{accessTokenField, clientURIField, "client_secret_expires_at", "client_id_issued_at"} {
-		delete(now, server) // RFC 7592 §2.2: the request must not have them
+		delete(current, server) // RFC 7592 §2.2: the request must not have them
 	}
-	return r.toClient(r.send(ctx, http.MethodPut, r.ClientURL(want.ID), want.ID, now))
+	return r.toClient(r.send(ctx, http.MethodPut, r.ClientURL(want.ID), want.ID, current))
 }
 
 // Delete removes a client. It succeeds if the client does not exist.
-func (r *Registration) Delete(ctx context.Context, of keymanagers.Client) error {
-	err := r.HTTP.Do(ctx, keymanagers.Call{Method: http.MethodDelete, URL: r.ClientURL(of.ID), Auth: r.Auth}, nil)
+func (r *Registration) Delete(ctx context.Context, client keymanagers.Client) error {
+	err := r.HTTP.Do(ctx, keymanagers.Call{Method: http.MethodDelete, URL: r.ClientURL(client.ID), Auth: r.Auth}, nil)
 	if errors.Is(err, keymanagers.ErrNoClient) {
 		return nil
 	}
@@ -81,9 +81,9 @@ func (r *Registration) Delete(ctx context.Context, of keymanagers.Client) error 
 
 // RegenerateSecret requests a new secret by a POST to the client's URL plus the vendor-specific path. It
 // returns the client with that secret.
-func (r *Registration) RegenerateSecret(ctx context.Context, of keymanagers.Client, path string) (keymanagers.Client, error) {
+func (r *Registration) RegenerateSecret(ctx context.Context, client keymanagers.Client, path string) (keymanagers.Client, error) {
 	response := Metadata{}
-	call := keymanagers.Call{Method: http.MethodPost, URL: r.ClientURL(of.ID) + path, Auth: r.Auth}
+	call := keymanagers.Call{Method: http.MethodPost, URL: r.ClientURL(client.ID) + path, Auth: r.Auth}
 	if err := r.HTTP.Do(ctx, call, &response); err != nil {
 		return keymanagers.Client{}, err
 	}
@@ -91,7 +91,7 @@ func (r *Registration) RegenerateSecret(ctx context.Context, of keymanagers.Clie
 		r.In(response)
 	}
 	next := response.ToClient(r.Fields)
-	if next.ID != of.ID || next.Secret == "" {
+	if next.ID != client.ID || next.Secret == "" {
 		return keymanagers.Client{}, r.HTTP.BadResponse("it created a secret but did not return it")
 	}
 	return next, nil

@@ -54,9 +54,9 @@ func missingEndpoint(endpoint string) error {
 	return validation.Errorf("endpoints."+endpoint, "this endpoint is required, but the server's discovery document didn't name it; find it in the server's manual")
 }
 
-// Token obtains an access token with the client credentials grant (RFC 6749 §4.4). more holds additional form
+// Token obtains an access token with the client credentials grant (RFC 6749 §4.4). extra holds additional form
 // parameters.
-func (s *Server) Token(ctx context.Context, l Login, scopes []string, more url.Values) (keymanagers.Token, error) {
+func (s *Server) Token(ctx context.Context, l Login, scopes []string, extra url.Values) (keymanagers.Token, error) {
 	if s.Endpoints.Token == "" {
 		return keymanagers.Token{}, missingEndpoint("token")
 	}
@@ -64,7 +64,7 @@ func (s *Server) Token(ctx context.Context, l Login, scopes []string, more url.V
 	if len(scopes) > 0 {
 		form.Set("scope", strings.Join(scopes, " "))
 	}
-	for name, values := range more {
+	for name, values := range extra {
 		form[name] = values
 	}
 	var answer struct {
@@ -127,25 +127,25 @@ func (s *Server) ProbeLogin(ctx context.Context, l Login) error {
 // TokenAuth returns a function that supplies the Authorization header for calls to a management API. The
 // function gets a bearer token with the client credentials grant. It caches the token until the token nearly
 // expires or is rejected.
-func (s *Server) TokenAuth(l Login, scopes []string, more url.Values) keymanagers.Auth {
+func (s *Server) TokenAuth(l Login, scopes []string, extra url.Values) keymanagers.Auth {
 	var (
-		mu    sync.Mutex // one caller gets the token, the others wait for it
-		kept  string
-		until time.Time
+		mu     sync.Mutex // one caller gets the token, the others wait for it
+		header string
+		until  time.Time
 	)
-	return func(ctx context.Context, refused string) (string, error) {
+	return func(ctx context.Context, staleHeader string) (string, error) {
 		mu.Lock()
 		defer mu.Unlock()
-		if kept != "" && kept != refused && time.Now().Before(until) {
-			return kept, nil
+		if header != "" && header != staleHeader && time.Now().Before(until) {
+			return header, nil
 		}
-		token, err := s.Token(ctx, l, scopes, more)
+		token, err := s.Token(ctx, l, scopes, extra)
 		if err != nil {
 			return "", err
 		}
-		kept = "Bearer " + token.AccessToken.Reveal()
+		header = "Bearer " + token.AccessToken.Reveal()
 		until = time.Now().Add(max(token.ExpiresIn*9/10, time.Second)) // renew early, so that it does not expire in transit
-		return kept, nil
+		return header, nil
 	}
 }
 

@@ -14,8 +14,8 @@ type Standard struct {
 }
 
 // Token obtains a test token for a client.
-func (s *Standard) Token(ctx context.Context, of keymanagers.Client, scopes []string) (keymanagers.Token, error) {
-	return s.Server.Token(ctx, LoginOf(of), scopes, nil)
+func (s *Standard) Token(ctx context.Context, client keymanagers.Client, scopes []string) (keymanagers.Token, error) {
+	return s.Server.Token(ctx, LoginOf(client), scopes, nil)
 }
 
 // IntrospectToken introspects a token with the connection's credentials.
@@ -24,8 +24,8 @@ func (s *Standard) IntrospectToken(ctx context.Context, token string) (keymanage
 }
 
 // RevokeToken revokes one of a client's tokens.
-func (s *Standard) RevokeToken(ctx context.Context, of keymanagers.Client, token string) error {
-	return s.Server.RevokeToken(ctx, LoginOf(of), token)
+func (s *Standard) RevokeToken(ctx context.Context, client keymanagers.Client, token string) error {
+	return s.Server.RevokeToken(ctx, LoginOf(client), token)
 }
 
 // LoginOf returns the credentials and authentication method of a managed client.

@@ -129,8 +129,8 @@ func (c *Connector) Create(ctx context.Context, want keymanagers.Client) (keyman
 var errFound = errors.New("found")
 
 // RotateSecret has Okta generate a new secret. The old secret becomes invalid immediately.
-func (c *Connector) RotateSecret(ctx context.Context, of keymanagers.Client) (keymanagers.Client, error) {
-	return c.RegenerateSecret(ctx, of, "/lifecycle/newSecret")
+func (c *Connector) RotateSecret(ctx context.Context, client keymanagers.Client) (keymanagers.Client, error) {
+	return c.RegenerateSecret(ctx, client, "/lifecycle/newSecret")
 }
 
 // List calls fn for each client of the organisation.
@@ -145,8 +145,8 @@ func (c *Connector) searchClients(ctx context.Context, query string, fn func(key
 		if err := json.Unmarshal(body, &page); err != nil {
 			return "", err
 		}
-		for _, one := range page {
-			if err := fn(one.ToClient(applicationFields())); err != nil {
+		for _, item := range page {
+			if err := fn(item.ToClient(applicationFields())); err != nil {
 				return "", err
 			}
 		}

@@ -82,11 +82,11 @@ func New(cfg keymanagers.Config) (keymanagers.Connector, error) {
 const version = "protocol=1.0,resource=1.0"
 
 // sessionCookie returns the OpenAM administrator's session cookie as name=value. It logs in if no cookie is
-// cached, or if the cached cookie equals `refused`, the value that the server just rejected.
-func (c *Connector) sessionCookie(ctx context.Context, refused string) (string, error) {
+// cached, or if the cached cookie equals staleHeader, the value that the server just rejected.
+func (c *Connector) sessionCookie(ctx context.Context, staleHeader string) (string, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.session != "" && c.session != refused {
+	if c.session != "" && c.session != staleHeader {
 		return c.session, nil
 	}
 	var server struct {
@@ -95,20 +95,20 @@ func (c *Connector) sessionCookie(ctx context.Context, refused string) (string, 
 	if err := c.Server.HTTP.Do(ctx, keymanagers.Call{Method: http.MethodGet, URL: c.api + "/serverinfo/*"}, &server); err != nil {
 		return "", err
 	}
-	var made struct {
+	var resp struct {
 		Token string `json:"tokenId"`
 	}
 	call := keymanagers.Call{
 		Method: http.MethodPost, URL: c.api + "/authenticate", JSON: struct{}{}, Repeatable: true,
 		Header: map[string]string{"X-OpenAM-Username": c.user, "X-OpenAM-Password": c.password, "Accept-API-Version": "protocol=1.0,resource=2.0"},
 	}
-	if err := c.Server.HTTP.Do(ctx, call, &made); err != nil {
+	if err := c.Server.HTTP.Do(ctx, call, &resp); err != nil {
 		return "", err
 	}
-	if server.Cookie == "" || made.Token == "" {
+	if server.Cookie == "" || resp.Token == "" {
 		return "", c.Server.HTTP.BadResponse("the administrator's login returned no session; a second factor is not supported here")
 	}
-	c.session = server.Cookie + "=" + made.Token
+	c.session = server.Cookie + "=" + resp.Token
 	return c.session, nil
 }
 
@@ -201,11 +201,11 @@ func (c *Connector) callClient(ctx context.Context, call keymanagers.Call, id st
 	if err := c.do(ctx, call, "/"+url.PathEscape(id), &answer); err != nil {
 		return keymanagers.Client{}, err
 	}
-	made := answer.toClient()
-	if made.ID != id {
+	client := answer.toClient()
+	if client.ID != id {
 		return keymanagers.Client{}, c.Server.HTTP.BadResponse("it answered with another client than the one that was asked for")
 	}
-	return made, nil
+	return client, nil
 }
 
 // Create creates an OAuth client in OpenAM. Its ID is want.ID, or else derived from its name. If the client
@@ -215,20 +215,20 @@ func (c *Connector) Create(ctx context.Context, want keymanagers.Client) (keyman
 	secret := seal.NewSecret()
 	a := describe(want)
 	a[password] = secret.Reveal()
-	made, err := c.put(ctx, want.ID, a, map[string]string{"If-None-Match": "*"})
+	client, err := c.put(ctx, want.ID, a, map[string]string{"If-None-Match": "*"})
 	if keymanagers.HasStatus(err, http.StatusConflict) {
-		made, err = c.put(ctx, want.ID, a, nil)
+		client, err = c.put(ctx, want.ID, a, nil)
 	}
 	if err != nil {
 		return keymanagers.Client{}, err
 	}
-	made.Secret = secret
-	return made, nil
+	client.Secret = secret
+	return client, nil
 }
 
 // Read returns the client from the server, without its secret.
-func (c *Connector) Read(ctx context.Context, of keymanagers.Client) (keymanagers.Client, error) {
-	return c.callClient(ctx, keymanagers.Call{Method: http.MethodGet}, of.ID)
+func (c *Connector) Read(ctx context.Context, client keymanagers.Client) (keymanagers.Client, error) {
+	return c.callClient(ctx, keymanagers.Call{Method: http.MethodGet}, client.ID)
 }
 
 // Update changes the client fields that Keyraft manages.
@@ -237,8 +237,8 @@ func (c *Connector) Update(ctx context.Context, want keymanagers.Client) (keyman
 }
 
 // Delete removes the client.
-func (c *Connector) Delete(ctx context.Context, of keymanagers.Client) error {
-	err := c.do(ctx, keymanagers.Call{Method: http.MethodDelete}, "/"+url.PathEscape(of.ID), nil)
+func (c *Connector) Delete(ctx context.Context, client keymanagers.Client) error {
+	err := c.do(ctx, keymanagers.Call{Method: http.MethodDelete}, "/"+url.PathEscape(client.ID), nil)
 	if errors.Is(err, keymanagers.ErrNoClient) {
 		return nil
 	}
@@ -264,21 +264,21 @@ func (c *Connector) IntrospectToken(ctx context.Context, token string) (keymanag
 }
 
 // RotateSecret sets a new secret. The old secret becomes invalid immediately.
-func (c *Connector) RotateSecret(ctx context.Context, of keymanagers.Client) (keymanagers.Client, error) {
+func (c *Connector) RotateSecret(ctx context.Context, target keymanagers.Client) (keymanagers.Client, error) {
 	next := seal.NewSecret()
-	made, err := c.put(ctx, of.ID, agent{password: next.Reveal()}, nil)
+	client, err := c.put(ctx, target.ID, agent{password: next.Reveal()}, nil)
 	if err != nil {
 		return keymanagers.Client{}, err
 	}
-	made.Secret = next
-	return made, nil
+	client.Secret = next
+	return client, nil
 }
 
 // List calls fn for each client of the realm.
 func (c *Connector) List(ctx context.Context, fn func(keymanagers.Client) error) error {
 	var found struct{ Result []agent }
-	const most = 64 << 20 // the API has no pages
-	if err := c.do(ctx, keymanagers.Call{Method: http.MethodGet, Limit: most}, "?_queryFilter=true", &found); err != nil {
+	const limit = 64 << 20 // the API has no pages
+	if err := c.do(ctx, keymanagers.Call{Method: http.MethodGet, Limit: limit}, "?_queryFilter=true", &found); err != nil {
 		return err
 	}
 	for _, a := range found.Result {

@@ -92,37 +92,37 @@ func (c *Connector) do(ctx context.Context, method, path string, body, out any) 
 func (c *Connector) Create(ctx context.Context, want keymanagers.Client) (keymanagers.Client, error) {
 	want.ID = cmp.Or(want.ID, oidc.StableID(want.Name))
 	want.Secret = seal.NewSecret()
-	now, err := c.read(ctx, want.ID)
+	current, err := c.read(ctx, want.ID)
 	method := http.MethodPut
 	if errors.Is(err, keymanagers.ErrNoClient) {
-		now = oidc.Metadata{"clientId": want.ID, "clientAuthnType": "SECRET"}
+		current = oidc.Metadata{"clientId": want.ID, "clientAuthnType": "SECRET"}
 		method = http.MethodPost
 		err = nil
 	}
 	if err != nil {
 		return keymanagers.Client{}, err
 	}
-	return c.put(ctx, method, now, want, true)
+	return c.put(ctx, method, current, want, true)
 }
 
-func (c *Connector) put(ctx context.Context, method string, now oidc.Metadata, want keymanagers.Client, secret bool) (keymanagers.Client, error) {
+func (c *Connector) put(ctx context.Context, method string, current oidc.Metadata, want keymanagers.Client, secret bool) (keymanagers.Client, error) {
 	if want.Name != "" {
-		now["name"], now["description"] = want.Name, "Made by Keyraft"
+		current["name"], current["description"] = want.Name, "Made by Keyraft"
 	}
-	now["grantTypes"], now["redirectUris"] = append([]string{}, want.GrantTypes...), append([]string{}, want.RedirectURIs...)
+	current["grantTypes"], current["redirectUris"] = append([]string{}, want.GrantTypes...), append([]string{}, want.RedirectURIs...)
 	// An unrestricted client may have every common scope. Only a mapped client, which has no name here, may stay so.
-	restricted := now.GetString("restrictScopes") == "true" || want.Name != ""
-	now["restrictScopes"], now["restrictedScopes"] = restricted || len(want.Scopes) > 0, append([]string{}, want.Scopes...)
-	now["bypassApprovalPage"] = want.Settings.Get("bypassApprovalPage") == "true"
-	delete(now, "secret")
-	now["forceSecretChange"] = secret
+	restricted := current.GetString("restrictScopes") == "true" || want.Name != ""
+	current["restrictScopes"], current["restrictedScopes"] = restricted || len(want.Scopes) > 0, append([]string{}, want.Scopes...)
+	current["bypassApprovalPage"] = want.Settings.Get("bypassApprovalPage") == "true"
+	delete(current, "secret")
+	current["forceSecretChange"] = secret
 	if secret {
-		now["secret"] = want.Secret.Reveal()
+		current["secret"] = want.Secret.Reveal()
 	}
-	if err := c.do(ctx, method, "", list{Client: []oidc.Metadata{now}}, nil); err != nil {
+	if err := c.do(ctx, method, "", list{Client: []oidc.Metadata{current}}, nil); err != nil {
 		return keymanagers.Client{}, err
 	}
-	out := toClient(now)
+	out := toClient(current)
 	if secret {
 		out.Secret = want.Secret
 	}
@@ -142,57 +142,57 @@ func (c *Connector) read(ctx context.Context, id string) (oidc.Metadata, error) 
 		return nil, err
 	}
 	var found list
-	one := oidc.Metadata{} // some releases answer with the client itself
+	item := oidc.Metadata{} // some releases answer with the client itself
 	if json.Unmarshal(body, &found) == nil && len(found.Client) == 1 {
-		one = found.Client[0]
-	} else if json.Unmarshal(body, &one) != nil {
+		item = found.Client[0]
+	} else if json.Unmarshal(body, &item) != nil {
 		return nil, c.Server.HTTP.BadResponse("it answered with no client")
 	}
-	if one.GetString("clientId") != id {
+	if item.GetString("clientId") != id {
 		return nil, c.Server.HTTP.BadResponse("it answered with another client than the one that was asked for")
 	}
-	return one, nil
+	return item, nil
 }
 
 // Read returns the client from the server, without its secret.
-func (c *Connector) Read(ctx context.Context, of keymanagers.Client) (keymanagers.Client, error) {
-	now, err := c.read(ctx, of.ID)
+func (c *Connector) Read(ctx context.Context, client keymanagers.Client) (keymanagers.Client, error) {
+	current, err := c.read(ctx, client.ID)
 	if err != nil {
 		return keymanagers.Client{}, err
 	}
-	return toClient(now), nil
+	return toClient(current), nil
 }
 
 // Update changes the client fields that Keyraft manages. It also sends the other fields unchanged, because
 // PingFederate replaces the whole client.
 func (c *Connector) Update(ctx context.Context, want keymanagers.Client) (keymanagers.Client, error) {
-	now, err := c.read(ctx, want.ID)
+	current, err := c.read(ctx, want.ID)
 	if err != nil {
 		return keymanagers.Client{}, err
 	}
-	return c.put(ctx, http.MethodPut, now, want, false)
+	return c.put(ctx, http.MethodPut, current, want, false)
 }
 
 // Delete removes the client.
-func (c *Connector) Delete(ctx context.Context, of keymanagers.Client) error {
-	if err := c.do(ctx, http.MethodDelete, "/"+url.PathEscape(of.ID), nil, nil); !errors.Is(err, keymanagers.ErrNoClient) {
+func (c *Connector) Delete(ctx context.Context, client keymanagers.Client) error {
+	if err := c.do(ctx, http.MethodDelete, "/"+url.PathEscape(client.ID), nil, nil); !errors.Is(err, keymanagers.ErrNoClient) {
 		return err
 	}
 	return nil
 }
 
 // RotateSecret sets a new secret. The old secret becomes invalid immediately.
-func (c *Connector) RotateSecret(ctx context.Context, of keymanagers.Client) (keymanagers.Client, error) {
-	now, err := c.read(ctx, of.ID)
+func (c *Connector) RotateSecret(ctx context.Context, client keymanagers.Client) (keymanagers.Client, error) {
+	current, err := c.read(ctx, client.ID)
 	if err != nil {
 		return keymanagers.Client{}, err
 	}
 	next := seal.NewSecret()
-	now["secret"], now["forceSecretChange"] = next.Reveal(), true
-	if err := c.do(ctx, http.MethodPut, "", list{Client: []oidc.Metadata{now}}, nil); err != nil {
+	current["secret"], current["forceSecretChange"] = next.Reveal(), true
+	if err := c.do(ctx, http.MethodPut, "", list{Client: []oidc.Metadata{current}}, nil); err != nil {
 		return keymanagers.Client{}, err
 	}
-	out := toClient(now)
+	out := toClient(current)
 	out.Secret = next
 	return out, nil
 }
@@ -200,12 +200,12 @@ func (c *Connector) RotateSecret(ctx context.Context, of keymanagers.Client) (ke
 // List calls fn for each client of the server.
 func (c *Connector) List(ctx context.Context, fn func(keymanagers.Client) error) error {
 	var found list
-	const most = 64 << 20 // the service has no pages
-	if err := c.Server.HTTP.Do(ctx, keymanagers.Call{Method: http.MethodGet, URL: c.api, Auth: c.auth, Limit: most}, &found); err != nil {
+	const limit = 64 << 20 // the service has no pages
+	if err := c.Server.HTTP.Do(ctx, keymanagers.Call{Method: http.MethodGet, URL: c.api, Auth: c.auth, Limit: limit}, &found); err != nil {
 		return err
 	}
-	for one := range slices.Values(found.Client) {
-		if err := fn(toClient(one)); err != nil {
+	for item := range slices.Values(found.Client) {
+		if err := fn(toClient(item)); err != nil {
 			return err
 		}
 	}

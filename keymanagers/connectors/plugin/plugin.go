@@ -111,7 +111,7 @@ func (h *Host) Vendor() keymanagers.Vendor {
 // several plug-ins, all added fields are optional, because a key manager uses only one plug-in.
 func (h *Host) mergeFields(form []keymanagers.Field, l *loaded, fields []*sdk.Field) []keymanagers.Field {
 	for _, f := range fields {
-		if slices.ContainsFunc(form, func(has keymanagers.Field) bool { return has.Name == f.GetName() }) {
+		if slices.ContainsFunc(form, func(current keymanagers.Field) bool { return current.Name == f.GetName() }) {
 			continue
 		}
 		next := keymanagers.Field{
@@ -164,11 +164,11 @@ func toSDKSettings(from keymanagers.Settings) []*sdk.Setting {
 	return out
 }
 
-func (c connector) newRequest(of keymanagers.Client) *sdk.ClientRequest {
+func (c connector) newRequest(client keymanagers.Client) *sdk.ClientRequest {
 	r := &sdk.Client{
-		Id: of.ID, Secret: of.Secret.Reveal(), Name: of.Name, GrantTypes: of.GrantTypes, RedirectUris: of.RedirectURIs, Scopes: of.Scopes, Settings: toSDKSettings(of.Settings),
+		Id: client.ID, Secret: client.Secret.Reveal(), Name: client.Name, GrantTypes: client.GrantTypes, RedirectUris: client.RedirectURIs, Scopes: client.Scopes, Settings: toSDKSettings(client.Settings),
 	}
-	for name, value := range of.Management {
+	for name, value := range client.Management {
 		r.Management = append(r.Management, &sdk.Setting{Name: name, Values: []string{value}})
 	}
 	return &sdk.ClientRequest{Connection: c.connection, Client: r}
@@ -176,7 +176,7 @@ func (c connector) newRequest(of keymanagers.Client) *sdk.ClientRequest {
 
 // secretsWith returns the values to redact from a call's errors: the connection's secrets and the given
 // values.
-func (c connector) secretsWith(more ...string) []string { return append(more, c.secrets...) }
+func (c connector) secretsWith(extra ...string) []string { return append(extra, c.secrets...) }
 
 func fromSDKClient(r *sdk.Client, err error) (keymanagers.Client, error) {
 	if err != nil {
@@ -205,21 +205,21 @@ func (c connector) Create(ctx context.Context, want keymanagers.Client) (keymana
 	return fromSDKClient(callPlugin(ctx, c.at, c.connection.GetName(), c.secretsWith(want.Secret.Reveal()), sdk.ConnectorClient.Create, c.newRequest(want)))
 }
 
-func (c connector) Read(ctx context.Context, of keymanagers.Client) (keymanagers.Client, error) {
-	return fromSDKClient(callPlugin(ctx, c.at, c.connection.GetName(), c.secretsWith(of.Secret.Reveal()), sdk.ConnectorClient.Read, c.newRequest(of)))
+func (c connector) Read(ctx context.Context, client keymanagers.Client) (keymanagers.Client, error) {
+	return fromSDKClient(callPlugin(ctx, c.at, c.connection.GetName(), c.secretsWith(client.Secret.Reveal()), sdk.ConnectorClient.Read, c.newRequest(client)))
 }
 
 // Update updates the client through the plug-in. If want.Name is empty, it first reads the current name,
 // because plug-ins write all fields.
 func (c connector) Update(ctx context.Context, want keymanagers.Client) (keymanagers.Client, error) {
 	if want.Name == "" {
-		now, err := c.Read(ctx, want)
+		current, err := c.Read(ctx, want)
 		if err != nil {
 			return keymanagers.Client{}, err
 		}
-		want.Name = now.Name
-		if len(now.Management) > 0 { // the read may have rotated a token
-			want.Management = now.Management
+		want.Name = current.Name
+		if len(current.Management) > 0 { // the read may have rotated a token
+			want.Management = current.Management
 		}
 	}
 	updated, err := fromSDKClient(callPlugin(ctx, c.at, c.connection.GetName(), c.secretsWith(want.Secret.Reveal()), sdk.ConnectorClient.Update, c.newRequest(want)))
@@ -229,20 +229,20 @@ func (c connector) Update(ctx context.Context, want keymanagers.Client) (keymana
 	return updated, err
 }
 
-func (c connector) Delete(ctx context.Context, of keymanagers.Client) error {
-	_, err := callPlugin(ctx, c.at, c.connection.GetName(), c.secretsWith(of.Secret.Reveal()), sdk.ConnectorClient.Delete, c.newRequest(of))
+func (c connector) Delete(ctx context.Context, client keymanagers.Client) error {
+	_, err := callPlugin(ctx, c.at, c.connection.GetName(), c.secretsWith(client.Secret.Reveal()), sdk.ConnectorClient.Delete, c.newRequest(client))
 	return err
 }
 
-func (a rotate) RotateSecret(ctx context.Context, of keymanagers.Client) (keymanagers.Client, error) {
-	return fromSDKClient(callPlugin(ctx, a.c.at, a.c.connection.GetName(), a.c.secretsWith(of.Secret.Reveal()), sdk.ConnectorClient.RotateSecret, a.c.newRequest(of)))
+func (a rotate) RotateSecret(ctx context.Context, client keymanagers.Client) (keymanagers.Client, error) {
+	return fromSDKClient(callPlugin(ctx, a.c.at, a.c.connection.GetName(), a.c.secretsWith(client.Secret.Reveal()), sdk.ConnectorClient.RotateSecret, a.c.newRequest(client)))
 }
 
 // Token asks the plug-in for a test access token for the client. Every plug-in supports this call.
-func (c connector) Token(ctx context.Context, of keymanagers.Client, scopes []string) (keymanagers.Token, error) {
-	r := c.newRequest(of)
+func (c connector) Token(ctx context.Context, client keymanagers.Client, scopes []string) (keymanagers.Token, error) {
+	r := c.newRequest(client)
 	r.Scopes = scopes
-	t, err := callPlugin(ctx, c.at, c.connection.GetName(), c.secretsWith(of.Secret.Reveal()), sdk.ConnectorClient.Token, r)
+	t, err := callPlugin(ctx, c.at, c.connection.GetName(), c.secretsWith(client.Secret.Reveal()), sdk.ConnectorClient.Token, r)
 	if err != nil {
 		return keymanagers.Token{}, err
 	}
@@ -252,18 +252,18 @@ func (c connector) Token(ctx context.Context, of keymanagers.Client, scopes []st
 }
 
 func (a introspect) IntrospectToken(ctx context.Context, token string) (keymanagers.Introspection, error) {
-	said, err := callPlugin(ctx, a.c.at, a.c.connection.GetName(), a.c.secretsWith(token), sdk.ConnectorClient.Introspect, &sdk.TokenRequest{Connection: a.c.connection, Token: token})
-	if err != nil || !said.GetActive() {
+	info, err := callPlugin(ctx, a.c.at, a.c.connection.GetName(), a.c.secretsWith(token), sdk.ConnectorClient.Introspect, &sdk.TokenRequest{Connection: a.c.connection, Token: token})
+	if err != nil || !info.GetActive() {
 		return keymanagers.Introspection{}, err
 	}
 	out := keymanagers.Introspection{Active: true}
-	if json.Unmarshal(said.GetClaims(), &out.Claims) != nil {
+	if json.Unmarshal(info.GetClaims(), &out.Claims) != nil {
 		return keymanagers.Introspection{}, &keymanagers.Error{KeyManager: a.c.connection.GetName(), Kind: keymanagers.ErrBadResponse, Detail: l10n.New("the claims of its introspection response are not a JSON object")}
 	}
 	return out, nil
 }
 
-func (a revoke) RevokeToken(ctx context.Context, of keymanagers.Client, token string) error {
-	_, err := callPlugin(ctx, a.c.at, a.c.connection.GetName(), a.c.secretsWith(token, of.Secret.Reveal()), sdk.ConnectorClient.RevokeToken, &sdk.TokenRequest{Connection: a.c.connection, Token: token, Client: a.c.newRequest(of).GetClient()})
+func (a revoke) RevokeToken(ctx context.Context, client keymanagers.Client, token string) error {
+	_, err := callPlugin(ctx, a.c.at, a.c.connection.GetName(), a.c.secretsWith(token, client.Secret.Reveal()), sdk.ConnectorClient.RevokeToken, &sdk.TokenRequest{Connection: a.c.connection, Token: token, Client: a.c.newRequest(client).GetClient()})
 	return err
 }

@@ -141,12 +141,12 @@ func TestParsePrograms(t *testing.T) {
 	assert.Equal(t, "acme", got[0].Name)
 	assert.Equal(t, "/usr/lib/keyraft/acme", got[0].Path)
 	assert.Len(t, got[0].SHA256, 32)
-	for _, wrong := range []string{
+	for _, setting := range []string{
 		"", "acme", "acme=/x", "acme=x@sha256:" + sum, "acme=/x/../y@sha256:" + sum, "Acme=/x@sha256:" + sum,
 		"acme=/x@sha256:" + sum[1:], "acme=/x@md5:" + sum,
 	} {
-		_, err := ParsePrograms([]string{wrong})
-		assert.Error(t, err, "%q was taken", wrong)
+		_, err := ParsePrograms([]string{setting})
+		assert.Error(t, err, "%q was taken", setting)
 	}
 }
 

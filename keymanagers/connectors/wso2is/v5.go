@@ -68,6 +68,6 @@ func (c *connector5) Create(ctx context.Context, want keymanagers.Client) (keyma
 }
 
 // RotateSecret has the server generate a new secret. The old secret becomes invalid immediately.
-func (c *connector5) RotateSecret(ctx context.Context, of keymanagers.Client) (keymanagers.Client, error) {
-	return c.RegenerateSecret(ctx, of, "/regenerate-consumer-secret")
+func (c *connector5) RotateSecret(ctx context.Context, client keymanagers.Client) (keymanagers.Client, error) {
+	return c.RegenerateSecret(ctx, client, "/regenerate-consumer-secret")
 }

@@ -95,13 +95,13 @@ func (c *connector7) list(ctx context.Context, query string) (page struct {
 }
 
 // RotateSecret has the server generate a new secret. The old secret becomes invalid immediately.
-func (c *connector7) RotateSecret(ctx context.Context, of keymanagers.Client) (keymanagers.Client, error) {
-	found, err := c.list(ctx, "limit=2&filter="+url.QueryEscape("clientId eq "+of.ID))
+func (c *connector7) RotateSecret(ctx context.Context, client keymanagers.Client) (keymanagers.Client, error) {
+	found, err := c.list(ctx, "limit=2&filter="+url.QueryEscape("clientId eq "+client.ID))
 	if err != nil {
 		return keymanagers.Client{}, err
 	}
-	if len(found.Apps) != 1 || found.Apps[0].ClientID != of.ID {
-		return keymanagers.Client{}, c.Server.HTTP.NoClient(of.ID)
+	if len(found.Apps) != 1 || found.Apps[0].ClientID != client.ID {
+		return keymanagers.Client{}, c.Server.HTTP.NoClient(client.ID)
 	}
 	var next struct {
 		ID     string      `json:"clientId"`
@@ -110,11 +110,11 @@ func (c *connector7) RotateSecret(ctx context.Context, of keymanagers.Client) (k
 	if err := c.do(ctx, http.MethodPost, c.apps+"/"+url.PathEscape(found.Apps[0].ID)+"/inbound-protocols/oidc/regenerate-secret", nil, &next); err != nil {
 		return keymanagers.Client{}, err
 	}
-	if next.ID != of.ID || next.Secret == "" {
+	if next.ID != client.ID || next.Secret == "" {
 		return keymanagers.Client{}, c.Server.HTTP.BadResponse("it created a secret but did not return it")
 	}
-	of.Secret = next.Secret
-	return of, nil
+	client.Secret = next.Secret
+	return client, nil
 }
 
 // List calls fn for each of the organisation's applications that is an OAuth client.

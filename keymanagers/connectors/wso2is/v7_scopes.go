@@ -41,12 +41,12 @@ func (c *connector7) resourceURL(ctx context.Context, create bool) (string, erro
 	if !create {
 		return "", nil
 	}
-	var made struct{ ID string }
+	var resp struct{ ID string }
 	body := map[string]any{"name": resource, "identifier": resource, "description": "Scopes that Keyraft keeps", "requiresAuthorization": true, "scopes": []scope{}}
-	if err := c.do(ctx, http.MethodPost, c.resources, body, &made); err != nil {
+	if err := c.do(ctx, http.MethodPost, c.resources, body, &resp); err != nil {
 		return "", err
 	}
-	return c.resources + "/" + url.PathEscape(made.ID), nil
+	return c.resources + "/" + url.PathEscape(resp.ID), nil
 }
 
 // ListScopes returns the scope names in the API resource that Keyraft manages.
@@ -84,8 +84,8 @@ func (c *connector7) PutScope(ctx context.Context, name, description string, rol
 	if err != nil {
 		return err
 	}
-	there := slices.Contains(all, name)
-	if there {
+	ok := slices.Contains(all, name)
+	if ok {
 		err = c.do(ctx, http.MethodPatch, at+"/scopes/"+url.PathEscape(name), scope{DisplayName: name, Description: description}, nil)
 	} else {
 		err = c.do(ctx, http.MethodPatch, at, map[string]any{"addedScopes": []scope{{Name: name, DisplayName: name, Description: description}}}, nil)
@@ -94,7 +94,7 @@ func (c *connector7) PutScope(ctx context.Context, name, description string, rol
 		return err
 	}
 	err = c.applyRoles(ctx, plan)
-	if err != nil && !there {
+	if err != nil && !ok {
 		undo, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTime)
 		defer cancel()
 		_ = c.do(undo, http.MethodDelete, at+"/scopes/"+url.PathEscape(name), nil, nil) // the original error is returned anyway

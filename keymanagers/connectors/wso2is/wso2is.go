@@ -52,8 +52,8 @@ func adaptResponse(m oidc.Metadata) {
 	var out []any
 	for _, uri := range m.List("redirect_uris") {
 		if all, ok := strings.CutPrefix(uri, "regexp=("); ok {
-			for _, one := range strings.Split(strings.TrimSuffix(all, ")"), "|") {
-				out = append(out, one)
+			for _, part := range strings.Split(strings.TrimSuffix(all, ")"), "|") {
+				out = append(out, part)
 			}
 		} else if uri != "" {
 			out = append(out, uri)
