@@ -111,9 +111,9 @@ func benchmarkServer(b *testing.B, s *fasthttp.Server) {
 	}
 }
 
-// TestTokenPathAllocates checks that the only allocation per request is the io.LimitedReader that fasthttp
+// TestTokenPathAllocatesOnce checks that the only allocation per request is the io.LimitedReader that fasthttp
 // uses to drain the body.
-func TestTokenPathAllocates(t *testing.T) {
+func TestTokenPathAllocatesOnce(t *testing.T) {
 	s := newBenchServer(t)
 	const n = 2000
 	allocs := testing.AllocsPerRun(2, func() {

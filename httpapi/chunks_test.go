@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestChunks(t *testing.T) {
+func TestChunkedBodiesAreDecodedStrictly(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
 		name, raw, body string

@@ -54,9 +54,9 @@ func fetch(t *testing.T, client *http.Client, at string, headers ...string) stri
 	return string(body)
 }
 
-// TestWhoMayNameAClientsCertificate checks that only trusted proxies can pass a client certificate in a
+// TestOnlyTrustedProxiesPassACertificate checks that only trusted proxies can pass a client certificate in a
 // header.
-func TestWhoMayNameAClientsCertificate(t *testing.T) {
+func TestOnlyTrustedProxiesPassACertificate(t *testing.T) {
 	t.Parallel()
 	pair, _ := selfSigned(t)
 	named := ":" + base64.StdEncoding.EncodeToString(pair.Certificate[0]) + ":"
@@ -96,9 +96,9 @@ func TestWhoMayNameAClientsCertificate(t *testing.T) {
 	}
 }
 
-// TestTheConnectionsCertificate checks that the certificate comes from the TLS handshake if the peer is not a
+// TestCertificateComesFromTheHandshake checks that the certificate comes from the TLS handshake if the peer is not a
 // proxy.
-func TestTheConnectionsCertificate(t *testing.T) {
+func TestCertificateComesFromTheHandshake(t *testing.T) {
 	t.Parallel()
 	pair, pool := selfSigned(t)
 	loopback := httpapi.Proxies{netip.MustParsePrefix("127.0.0.0/8")}

@@ -57,7 +57,7 @@ func TestABusyConnectionMovesNoTimer(t *testing.T) {
 	assert.Equal(t, 1, *writes)
 }
 
-func TestALazyDeadlineEndsNeitherEarlyNorNever(t *testing.T) {
+func TestLazyDeadlineExpiresOnTime(t *testing.T) {
 	t.Parallel()
 	t.Run("put off", func(t *testing.T) {
 		t.Parallel()
@@ -71,9 +71,9 @@ func TestALazyDeadlineEndsNeitherEarlyNorNever(t *testing.T) {
 			until := time.Now().Add(200 * time.Millisecond)
 			_ = c.SetReadDeadline(until)
 			_, err := c.Read(buf)
-			if !errors.Is(err, os.ErrDeadlineExceeded) || time.Now().Before(until) || *moved != 2 {
-				t.Errorf("%v, %v before its time, timer moved %d times", err, time.Until(until), *moved)
-			}
+			assert.LessOrEqual(t, time.Until(until), time.Duration(0), "time left until the deadline")
+			assert.ErrorIs(t, err, os.ErrDeadlineExceeded)
+			assert.EqualValues(t, 2, *moved, "moves of the timer")
 			_, err = c.Read(buf)
 			assert.ErrorIs(t, err, os.ErrDeadlineExceeded, "the next read")
 		})
@@ -124,9 +124,9 @@ func TestALazyDeadlineEndsNeitherEarlyNorNever(t *testing.T) {
 	})
 }
 
-// TestAWriteGoesOnWhereTheEarlyTimerStoppedIt checks that a write interrupted by an early timer resumes
+// TestWriteResumesAfterAnEarlyTimer checks that a write interrupted by an early timer resumes
 // without losing or repeating bytes.
-func TestAWriteGoesOnWhereTheEarlyTimerStoppedIt(t *testing.T) {
+func TestWriteResumesAfterAnEarlyTimer(t *testing.T) {
 	t.Parallel()
 	c, peer := newLazyConnPair(t)
 	moved := countTimerResets(&c.write)

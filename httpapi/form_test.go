@@ -25,7 +25,7 @@ func formCtx(contentType, query, body string) *fasthttp.RequestCtx {
 
 const urlencoded = "application/x-www-form-urlencoded"
 
-func TestFormAccepts(t *testing.T) {
+func TestValidFormsAreParsed(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
 		name, contentType, body string
@@ -59,7 +59,7 @@ func TestFormAccepts(t *testing.T) {
 	}
 }
 
-func TestFormRefuses(t *testing.T) {
+func TestMalformedFormsAreRefused(t *testing.T) {
 	t.Parallel()
 	tests := []struct{ name, contentType, query, body string }{
 		{"a query beside the body", urlencoded, "client_id=a&grant_type=password", "username=b"},
@@ -98,9 +98,9 @@ func TestFormRefuses(t *testing.T) {
 	}
 }
 
-// TestEveryByteIsJudgedAtEveryPlace checks that the decoder, which reads eight bytes at a time, treats each
+// TestFormDecoderTreatsAllPositionsAlike checks that the decoder, which reads eight bytes at a time, treats each
 // byte the same at every position.
-func TestEveryByteIsJudgedAtEveryPlace(t *testing.T) {
+func TestFormDecoderTreatsAllPositionsAlike(t *testing.T) {
 	t.Parallel()
 	for b := range 256 {
 		_, alone := appendDecoded(nil, []byte{byte(b)})
@@ -115,14 +115,14 @@ func TestEveryByteIsJudgedAtEveryPlace(t *testing.T) {
 			if b == '+' {
 				want[at] = ' '
 			}
-			if ok != alone || ok && !bytes.Equal(got, want) {
-				t.Errorf("%q at %d: %q, %v; alone %v", byte(b), at, got, ok, alone)
+			if assert.Equal(t, alone, ok, "whether %q is accepted at %d", byte(b), at) && ok {
+				assert.Equal(t, want, got, "%q at %d", byte(b), at)
 			}
 		}
 	}
 }
 
-func TestRepeatedResources(t *testing.T) {
+func TestResourceParameterMayRepeat(t *testing.T) {
 	t.Parallel()
 	form, err := ParseForm(formCtx(urlencoded, "", "resource=a&audience=x&resource=b&resource=&audience=y"))
 	require.NoError(t, err)
@@ -190,7 +190,7 @@ func FuzzPath(f *testing.F) {
 	})
 }
 
-func TestBearer(t *testing.T) {
+func TestBearerTokenIsParsedStrictly(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
 		name, header, want, challenge string

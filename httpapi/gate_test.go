@@ -16,9 +16,9 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/faketime"
 )
 
-// TestGateRefuses sends malformed requests. The server must close the connection after rejecting one, so a
+// TestMalformedRequestsCloseTheConnection sends malformed requests. The server must close the connection after rejecting one, so a
 // smuggled request gets no response.
-func TestGateRefuses(t *testing.T) {
+func TestMalformedRequestsCloseTheConnection(t *testing.T) {
 	t.Parallel()
 	s := start(t, httpapi.Config{})
 	impatient := start(t, httpapi.Config{Limits: httpapi.Limits{ReadTimeout: 2 * time.Second}})
@@ -142,8 +142,8 @@ func TestGateRefuses(t *testing.T) {
 	}
 }
 
-// TestGateAccepts checks that the strict request checks do not break legitimate clients.
-func TestGateAccepts(t *testing.T) {
+// TestLegitimateRequestsPassTheGate checks that the strict request checks do not break legitimate clients.
+func TestLegitimateRequestsPassTheGate(t *testing.T) {
 	t.Parallel()
 	s := start(t, httpapi.Config{})
 	tests := []struct {
@@ -172,9 +172,9 @@ func TestGateAccepts(t *testing.T) {
 	}
 }
 
-// TestTheRefusalIsHeard checks that the error reaches a client that sends all of a long malformed body
+// TestRefusalReachesAClientThatIsStillSending checks that the error reaches a client that sends all of a long malformed body
 // before reading.
-func TestTheRefusalIsHeard(t *testing.T) {
+func TestRefusalReachesAClientThatIsStillSending(t *testing.T) {
 	t.Parallel()
 	s := start(t, httpapi.Config{})
 	for name, body := range map[string]string{
@@ -191,9 +191,9 @@ func TestTheRefusalIsHeard(t *testing.T) {
 	}
 }
 
-// TestContinueIsAsked checks that with Expect: 100-continue, the final response follows the interim one,
+// TestExpectContinueGetsAnInterimResponse checks that with Expect: 100-continue, the final response follows the interim one,
 // and a rejection comes before the body is requested.
-func TestContinueIsAsked(t *testing.T) {
+func TestExpectContinueGetsAnInterimResponse(t *testing.T) {
 	t.Parallel()
 	s := start(t, httpapi.Config{})
 	got := sendRaw(t, s.addr, rawTokenRequest("grant_type=a", "Content-Length: 12", "Expect: 100-continue"), 2)
@@ -212,17 +212,16 @@ func TestContinueIsAsked(t *testing.T) {
 	assert.True(t, got[0].close)
 }
 
-// TestContinueNeverSends checks that a client that sends Expect but no body is disconnected.
-func TestContinueNeverSends(t *testing.T) {
+// TestExpectWithoutABodyIsDisconnected checks that a client that sends Expect but no body is disconnected.
+func TestExpectWithoutABodyIsDisconnected(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		start := time.Now()
 		got := sendInMemory(t, httpapi.Limits{ReadTimeout: time.Second}, rawTokenRequest("", "Content-Length: 5", "Expect: 100-continue"))
 		require.NotEmpty(t, got)
 		require.Equal(t, 100, got[0].status)
-		if last := got[len(got)-1]; len(got) != 2 || last.status != 408 && last.status != 400 {
-			t.Errorf("answers %+v, want a refusal after the 100", got)
-		}
+		require.Len(t, got, 2, "100 Continue and a refusal")
+		assert.Contains(t, []int{400, 408}, got[1].status)
 		assert.LessOrEqual(t, time.Since(start), 5*time.Second)
 	})
 }

@@ -118,7 +118,7 @@ func manyJSONFields(n int) string {
 	return b.String()
 }
 
-func TestDecodeJSONWantsItsType(t *testing.T) {
+func TestDecodeJSONChecksTheContentType(t *testing.T) {
 	t.Parallel()
 	for contentType, want := range map[string]int{
 		"application/json": 0, "application/json; charset=utf-8": 0, "application/merge-patch+json": 0,

@@ -41,8 +41,9 @@ func TestConnectionsAreBounded(t *testing.T) {
 			require.NoError(t, err)
 		}
 		got := sendRaw(t, s.addr, plain, 0)
-		if len(got) > 1 || len(got) == 1 && got[0].status != 429 {
-			t.Errorf("the third connection got %+v", got)
+		assert.LessOrEqual(t, len(got), 1, "responses on the third connection")
+		if len(got) == 1 {
+			assert.Equal(t, 429, got[0].status)
 		}
 	})
 	t.Run("in requests", func(t *testing.T) {

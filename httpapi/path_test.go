@@ -12,8 +12,8 @@ import (
 	"github.com/keyraft/keyraft/httpapi"
 )
 
-// TestPaths checks that the router uses only the raw path.
-func TestPaths(t *testing.T) {
+// TestRouterUsesOnlyTheRawPath checks that the router uses only the raw path.
+func TestRouterUsesOnlyTheRawPath(t *testing.T) {
 	t.Parallel()
 	s := start(t, httpapi.Config{})
 	tests := []struct {
@@ -75,8 +75,9 @@ func TestPaths(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			got := sendOne(t, s.addr, rawRequest(tt.method+" "+tt.path+" HTTP/1.1", "Host: a", "Content-Length: 0", "", ""))
-			if got.status != tt.status || tt.status == 200 && got.body != tt.body {
-				t.Errorf("%d %q, want %d %q", got.status, got.body, tt.status, tt.body)
+			assert.Equal(t, tt.status, got.status, got.body)
+			if tt.status == 200 {
+				assert.Equal(t, tt.body, got.body)
 			}
 		})
 	}
@@ -102,9 +103,9 @@ func TestWrongMethodSaysAllow(t *testing.T) {
 	}
 }
 
-// TestNotFoundHasTheFormOfItsNeighbours checks that a 404 uses the error format of routes with the same
+// TestNotFoundUsesTheErrorFormatOfItsPrefix checks that a 404 uses the error format of routes with the same
 // prefix, also under a tenant path.
-func TestNotFoundHasTheFormOfItsNeighbours(t *testing.T) {
+func TestNotFoundUsesTheErrorFormatOfItsPrefix(t *testing.T) {
 	t.Parallel()
 	s := start(t, httpapi.Config{})
 	for path, want := range map[string]string{
@@ -118,9 +119,9 @@ func TestNotFoundHasTheFormOfItsNeighbours(t *testing.T) {
 	}
 }
 
-// TestRefusalsOfTheGateHaveTheFormOfTheirPath checks that malformed requests with the admin API's prefix get
+// TestGateUsesTheErrorFormatOfThePath checks that malformed requests with the admin API's prefix get
 // the admin API's error format.
-func TestRefusalsOfTheGateHaveTheFormOfTheirPath(t *testing.T) {
+func TestGateUsesTheErrorFormatOfThePath(t *testing.T) {
 	t.Parallel()
 	s := start(t, httpapi.Config{})
 	for _, tt := range []struct {
@@ -186,8 +187,8 @@ func TestNewRefusesBadTables(t *testing.T) {
 	assert.Error(t, err, "a negative limit is accepted")
 }
 
-// TestLabelsAreFixed checks that hooks receive the route pattern, never the requested path.
-func TestLabelsAreFixed(t *testing.T) {
+// TestHooksGetTheRoutePatternNotThePath checks that hooks receive the route pattern, never the requested path.
+func TestHooksGetTheRoutePatternNotThePath(t *testing.T) {
 	t.Parallel()
 	s := start(t, httpapi.Config{})
 	for i := range 20 {

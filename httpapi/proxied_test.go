@@ -15,9 +15,9 @@ import (
 	"github.com/keyraft/keyraft/httpapi"
 )
 
-// TestHeadersWithUnderscores checks that a header name may have an underscore, and that such a header never
+// TestUnderscoreHeadersDoNotAliasDashedOnes checks that a header name may have an underscore, and that such a header never
 // stands for the name with dashes.
-func TestHeadersWithUnderscores(t *testing.T) {
+func TestUnderscoreHeadersDoNotAliasDashedOnes(t *testing.T) {
 	t.Parallel()
 	echo := func(c *fasthttp.RequestCtx, _ *state.View) error {
 		c.SetBodyString(httpapi.ClientIP(c) + string(c.Request.Header.Peek("Idempotency-Key")))

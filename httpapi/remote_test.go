@@ -14,9 +14,9 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
-// TestWhoIsBelievedAboutAddresses checks that the client address is the rightmost hop that is not a
+// TestClientAddressIsTheLastUntrustedHop checks that the client address is the rightmost hop that is not a
 // trusted proxy.
-func TestWhoIsBelievedAboutAddresses(t *testing.T) {
+func TestClientAddressIsTheLastUntrustedHop(t *testing.T) {
 	t.Parallel()
 	routes := []httpapi.Route{{Method: "GET", Path: "/who", Read: state.Local, Serve: func(c *fasthttp.RequestCtx, _ *state.View) error {
 		c.SetBodyString(httpapi.ClientIP(c))

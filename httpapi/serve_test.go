@@ -24,8 +24,8 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
-// TestErrorForms checks that the route's class determines the error format.
-func TestErrorForms(t *testing.T) {
+// TestRouteClassSelectsTheErrorFormat checks that the route's class determines the error format.
+func TestRouteClassSelectsTheErrorFormat(t *testing.T) {
 	t.Parallel()
 	s := start(t, httpapi.Config{Limits: httpapi.Limits{RequestTimeout: 100 * time.Millisecond}})
 	tests := []struct {
@@ -92,8 +92,8 @@ func TestPanicIsCountedAndNotLeaked(t *testing.T) {
 	assert.Contains(t, log, got.header.Get("X-Request-Id"))
 }
 
-// TestViewErrors checks the responses for errors from getting a view, and their translation.
-func TestViewErrors(t *testing.T) {
+// TestViewErrorsBecomeResponses checks the responses for errors from getting a view, and their translation.
+func TestViewErrorsBecomeResponses(t *testing.T) {
 	t.Parallel()
 	behind := errors.New("behind the leader")
 	errNoLeader := errors.New("no leader")
@@ -130,9 +130,9 @@ func TestViewErrors(t *testing.T) {
 	}
 }
 
-// TestReadIsTheRoutes checks that the view is requested with the route's freshness, unless the route
+// TestViewHasTheFreshnessOfTheRoute checks that the view is requested with the route's freshness, unless the route
 // overrides it per request.
-func TestReadIsTheRoutes(t *testing.T) {
+func TestViewHasTheFreshnessOfTheRoute(t *testing.T) {
 	t.Parallel()
 	var mu sync.Mutex
 	var asked []state.Freshness
@@ -175,9 +175,9 @@ func TestReadIsTheRoutes(t *testing.T) {
 	assert.Equal(t, fmt.Sprint(want), fmt.Sprint(asked), "asked %v, want %v", asked, want)
 }
 
-// TestRequestID checks that the client's request ID is used only if it is safe. Otherwise a new ID is
+// TestUnsafeRequestIDIsReplaced checks that the client's request ID is used only if it is safe. Otherwise a new ID is
 // generated.
-func TestRequestID(t *testing.T) {
+func TestUnsafeRequestIDIsReplaced(t *testing.T) {
 	t.Parallel()
 	s := start(t, httpapi.Config{})
 	ownPattern := regexp.MustCompile(`^[0-9a-f]{12}-[0-9a-f]{8}$`)
@@ -286,9 +286,9 @@ func TestAnErrorInTheMiddleEndsTheConnection(t *testing.T) {
 	}
 }
 
-// TestNoCanaryOfAnotherRequest checks that values retained by a handler do not change when other
+// TestRetainedValuesSurviveContextReuse checks that values retained by a handler do not change when other
 // requests reuse its context.
-func TestNoCanaryOfAnotherRequest(t *testing.T) {
+func TestRetainedValuesSurviveContextReuse(t *testing.T) {
 	t.Parallel()
 	var mu sync.Mutex
 	kept := make(map[string][3]string) // what handlers kept, by canary
@@ -346,9 +346,9 @@ func TestNoCanaryOfAnotherRequest(t *testing.T) {
 	}
 }
 
-// TestShutdown checks that shutdown notifies long polls immediately, lets other requests finish, and rejects
+// TestShutdownLetsRequestsFinish checks that shutdown notifies long polls immediately, lets other requests finish, and rejects
 // new connections.
-func TestShutdown(t *testing.T) {
+func TestShutdownLetsRequestsFinish(t *testing.T) {
 	t.Parallel()
 	release := make(chan struct{})
 	began := make(chan string, 2)

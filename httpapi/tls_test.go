@@ -36,8 +36,8 @@ func selfSigned(t *testing.T) (tls.Certificate, *x509.CertPool) {
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, pool
 }
 
-// TestTLS: 1.2 and 1.3 are served, 1.1 is not, HTTP/2 is never negotiated.
-func TestTLS(t *testing.T) {
+// TestOnlyTLS12And13AreServed: 1.2 and 1.3 are served, 1.1 is not, HTTP/2 is never negotiated.
+func TestOnlyTLS12And13AreServed(t *testing.T) {
 	t.Parallel()
 	cert, pool := selfSigned(t)
 	s := start(t, httpapi.Config{

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/valyala/fasthttp"
 
@@ -26,8 +27,9 @@ func TestJSONMessagesAreTranslated(t *testing.T) {
 		require.NoError(t, err)
 		var got struct{ Items []line }
 		err = json.Unmarshal(c.Response.Body(), &got)
-		if want, _ := i18n.Translate(lang, detail); err != nil || got.Items[0].Detail.String() != want || got.Items[0].Name != "role" {
-			t.Errorf("%s: got %s, %v; want the detail %q", lang, c.Response.Body(), err, want)
-		}
+		require.NoError(t, err, lang)
+		want, _ := i18n.Translate(lang, detail)
+		assert.Equal(t, want, got.Items[0].Detail.String(), lang)
+		assert.Equal(t, "role", got.Items[0].Name, lang)
 	}
 }

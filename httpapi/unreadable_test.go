@@ -16,9 +16,9 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
-// TestUnreadableIsAnsweredForEveryClass checks that a malformed header gives a problem document that
+// TestMalformedHeaderErrorSuitsEveryClass checks that a malformed header gives a problem document that
 // also has the RFC 6749 fields. The path, and so the route's class, is unknown.
-func TestUnreadableIsAnsweredForEveryClass(t *testing.T) {
+func TestMalformedHeaderErrorSuitsEveryClass(t *testing.T) {
 	t.Parallel()
 	s := start(t, httpapi.Config{})
 	for name, raw := range map[string]string{
@@ -52,9 +52,9 @@ func TestUnreadableIsAnsweredForEveryClass(t *testing.T) {
 	}
 }
 
-// TestARefusedExpectationIsAnsweredWhole checks that a rejected Expect request gets all required headers
+// TestRefusedExpectGetsACompleteResponse checks that a rejected Expect request gets all required headers
 // and its route's error format.
-func TestARefusedExpectationIsAnsweredWhole(t *testing.T) {
+func TestRefusedExpectGetsACompleteResponse(t *testing.T) {
 	t.Parallel()
 	s := start(t, httpapi.Config{})
 	got := sendOne(t, s.addr, rawRequest("PUT /admin/v1/clients/a HTTP/1.1", "Host: a", "Content-Length: 5", "Expect: 100-continue", "", ""))
@@ -69,9 +69,9 @@ func TestARefusedExpectationIsAnsweredWhole(t *testing.T) {
 	assert.NotEmpty(t, got.header.Get("X-Request-Id"))
 }
 
-// TestDurationIsTheRequests checks that the duration of a request rejected before its handler excludes the
+// TestRequestDurationExcludesIdleTime checks that the duration of a request rejected before its handler excludes the
 // connection's idle time.
-func TestDurationIsTheRequests(t *testing.T) {
+func TestRequestDurationExcludesIdleTime(t *testing.T) {
 	t.Parallel()
 	s := start(t, httpapi.Config{})
 	for _, input := range []string{

@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
-	"errors"
 	"io"
 	"log"
 	"math/big"
@@ -14,7 +13,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/http/httptrace"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -26,9 +24,9 @@ import (
 	"github.com/keyraft/keyraft/keymanagers"
 )
 
-// TestFaults checks that a call to a faulty server returns a descriptive error in time, and is retried only
+// TestFaultyServerGivesADescriptiveError checks that a call to a faulty server returns a descriptive error in time, and is retried only
 // if that can help.
-func TestFaults(t *testing.T) {
+func TestFaultyServerGivesADescriptiveError(t *testing.T) {
 	t.Parallel()
 	var inside atomic.Int64
 	private := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { inside.Add(1) }))
@@ -81,8 +79,9 @@ func TestFaults(t *testing.T) {
 			_, at := serve(t, tt.fault)
 			into := map[string]any{}
 			err := client(t, tt.attempt).Do(ctx, keymanagers.Call{Method: http.MethodGet, URL: at}, &into)
-			if !errors.Is(err, tt.want) || err != nil && !strings.Contains(err.Error(), tt.text) {
-				t.Errorf("%v; want %v, with %q", err, tt.want, tt.text)
+			assert.ErrorIs(t, err, tt.want)
+			if tt.want != nil {
+				assert.ErrorContains(t, err, tt.text)
 			}
 			assert.Equal(t, tt.calls, calls.Load())
 		})
@@ -92,8 +91,8 @@ func TestFaults(t *testing.T) {
 	})
 }
 
-// TestRetryAfter checks that the server's Retry-After overrides the default backoff.
-func TestRetryAfter(t *testing.T) {
+// TestRetryAfterOverridesTheBackoff checks that the server's Retry-After overrides the default backoff.
+func TestRetryAfterOverridesTheBackoff(t *testing.T) {
 	t.Parallel()
 	var first, second time.Time
 	h, at := serve(t, func(w http.ResponseWriter, _ *http.Request) {
@@ -110,8 +109,8 @@ func TestRetryAfter(t *testing.T) {
 	assert.GreaterOrEqual(t, wait, time.Second, "it came back after %s, and was asked to wait a second", wait)
 }
 
-// TestCertificates checks that an expired certificate is reported as such and that no request is sent.
-func TestCertificates(t *testing.T) {
+// TestExpiredCertificateIsReported checks that an expired certificate is reported as such and that no request is sent.
+func TestExpiredCertificateIsReported(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name string
@@ -146,8 +145,9 @@ func TestCertificates(t *testing.T) {
 		t.Cleanup(out.Close)
 		err = keymanagers.NewHTTP(keymanagers.HTTPConfig{Name: "corp", Outbound: out}).Do(t.Context(),
 			keymanagers.Call{Method: http.MethodGet, URL: s.URL}, nil)
-		if !errors.Is(err, tt.want) || err != nil && !strings.Contains(err.Error(), tt.text) {
-			t.Errorf("%s: %v; want %v, with %q", tt.name, err, tt.want, tt.text)
+		assert.ErrorIs(t, err, tt.want, tt.name)
+		if tt.want != nil {
+			assert.ErrorContains(t, err, tt.text, tt.name)
 		}
 		if (tt.want == nil) != (calls.Load() == 1) {
 			t.Errorf("%s: %d calls arrived", tt.name, calls.Load())

@@ -36,9 +36,9 @@ func client(t *testing.T, attempt time.Duration) *keymanagers.HTTP {
 	return keymanagers.NewHTTP(keymanagers.HTTPConfig{Name: "corp", Outbound: out, Attempt: attempt})
 }
 
-// TestRetries checks that idempotent calls are retried. Other calls are retried only if the server reports
+// TestOnlySafeCallsAreRetried checks that idempotent calls are retried. Other calls are retried only if the server reports
 // that it did nothing.
-func TestRetries(t *testing.T) {
+func TestOnlySafeCallsAreRetried(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name   string
@@ -75,8 +75,8 @@ func TestRetries(t *testing.T) {
 	}
 }
 
-// TestBreaker checks that the circuit breaker opens only for the failing key manager.
-func TestBreaker(t *testing.T) {
+// TestBreakerOpensOnlyForTheFailingServer checks that the circuit breaker opens only for the failing key manager.
+func TestBreakerOpensOnlyForTheFailingServer(t *testing.T) {
 	t.Parallel()
 	var calls atomic.Int64
 	h, at := serve(t, func(w http.ResponseWriter, _ *http.Request) {
@@ -97,10 +97,10 @@ func TestBreaker(t *testing.T) {
 	assert.Equal(t, before+1, calls.Load(), "another key manager is held back too")
 }
 
-// TestBreakerCloses checks that one trial call is allowed after the breaker's delay. Success closes the
+// TestBreakerClosesAfterATrialCall checks that one trial call is allowed after the breaker's delay. Success closes the
 // breaker, and failure restarts the delay. The client uses synctest's fake clock; the server runs outside the
 // bubble.
-func TestBreakerCloses(t *testing.T) {
+func TestBreakerClosesAfterATrialCall(t *testing.T) {
 	t.Parallel()
 	var down atomic.Bool
 	var calls atomic.Int64
@@ -139,9 +139,9 @@ func TestBreakerCloses(t *testing.T) {
 	})
 }
 
-// TestRoom checks that a hanging server exhausts only its own key manager's capacity, and that further calls
+// TestHangingServerExhaustsOnlyItsOwnSlots checks that a hanging server exhausts only its own key manager's capacity, and that further calls
 // report this.
-func TestRoom(t *testing.T) {
+func TestHangingServerExhaustsOnlyItsOwnSlots(t *testing.T) {
 	t.Parallel()
 	arrived, leave := make(chan struct{}, 100), make(chan struct{})
 	h, at := serve(t, func(http.ResponseWriter, *http.Request) {
@@ -172,8 +172,8 @@ func TestRoom(t *testing.T) {
 	}
 }
 
-// TestWords checks that each vendor's error format becomes one short line without the call's secrets.
-func TestWords(t *testing.T) {
+// TestVendorErrorsBecomeOneLineWithoutSecrets checks that each vendor's error format becomes one short line without the call's secrets.
+func TestVendorErrorsBecomeOneLineWithoutSecrets(t *testing.T) {
 	t.Parallel()
 	const hidden = "s3cr3t-of-mine"
 	for _, tt := range []struct {
@@ -216,8 +216,8 @@ func TestWords(t *testing.T) {
 	}
 }
 
-// TestNewCredentials checks that an expired token is replaced once, and that a second rejection is returned.
-func TestNewCredentials(t *testing.T) {
+// TestExpiredTokenIsReplacedOnce checks that an expired token is replaced once, and that a second rejection is returned.
+func TestExpiredTokenIsReplacedOnce(t *testing.T) {
 	t.Parallel()
 	var calls atomic.Int64
 	h, at := serve(t, func(w http.ResponseWriter, r *http.Request) {
@@ -240,8 +240,8 @@ func TestNewCredentials(t *testing.T) {
 	assert.EqualValues(t, 3, calls.Load())
 }
 
-// TestPages checks pagination by body field and Link header. It must stay on the same server and terminate.
-func TestPages(t *testing.T) {
+// TestPagingStaysOnTheServerAndEnds checks pagination by body field and Link header. It must stay on the same server and terminate.
+func TestPagingStaysOnTheServerAndEnds(t *testing.T) {
 	t.Parallel()
 	h, at := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		page := r.URL.Query().Get("page")
@@ -284,8 +284,8 @@ func TestPages(t *testing.T) {
 	assert.ErrorIs(t, err, stop, "a reader that stops")
 }
 
-// TestRefusedTargets checks that a blocked address gives a specific error.
-func TestRefusedTargets(t *testing.T) {
+// TestBlockedAddressGivesItsOwnError checks that a blocked address gives a specific error.
+func TestBlockedAddressGivesItsOwnError(t *testing.T) {
 	t.Parallel()
 	err := client(t, 0).Do(t.Context(), keymanagers.Call{Method: http.MethodGet, URL: "https://169.254.169.254/"}, nil)
 	assert.ErrorIs(t, err, outbound.ErrAddress)

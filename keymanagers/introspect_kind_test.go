@@ -9,8 +9,8 @@ import (
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
-// TestIntrospectedJWTKinds checks that an active introspection response does not admit ID tokens.
-func TestIntrospectedJWTKinds(t *testing.T) {
+// TestIntrospectionAdmitsNoIDToken checks that an active introspection response does not admit ID tokens.
+func TestIntrospectionAdmitsNoIDToken(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		typ, payload, scope string

@@ -23,9 +23,9 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
-// TestKeysOfAServerInTrouble checks that new keys are loaded, and that the last keys stay in use while the
+// TestLastKeysStayWhileTheServerFails checks that new keys are loaded, and that the last keys stay in use while the
 // server returns none.
-func TestKeysOfAServerInTrouble(t *testing.T) {
+func TestLastKeysStayWhileTheServerFails(t *testing.T) {
 	t.Parallel()
 	publishes := func(id string) http.HandlerFunc {
 		return func(w http.ResponseWriter, _ *http.Request) {

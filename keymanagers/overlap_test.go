@@ -57,9 +57,9 @@ func FuzzOverlap(f *testing.F) {
 	})
 }
 
-// TestPermissionsHold checks that allow and deny lists with the same roles give opposite results for every
+// TestAllowAndDenyListsAreOpposites checks that allow and deny lists with the same roles give opposite results for every
 // user. A permission cannot be both.
-func TestPermissionsHold(t *testing.T) {
+func TestAllowAndDenyListsAreOpposites(t *testing.T) {
 	t.Parallel()
 	r := &Registry{}
 	roles := rapid.SliceOfNDistinct(rapid.SampledFrom([]string{"admin", "clerk", "guest", "lead", "a b", "Clerk"}), 1, 6, rapid.ID[string])

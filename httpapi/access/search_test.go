@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestListing pages through a list of numbers with cursors.
-func TestListing(t *testing.T) {
+// TestListingPagesWithCursors pages through a list of numbers with cursors.
+func TestListingPagesWithCursors(t *testing.T) {
 	t.Parallel()
 	const rows = 2*maxSearchRows + 500
 	list := Listing[int]{

@@ -21,7 +21,7 @@ import (
 )
 
 // forEachRoute calls fn for every route, with IDs filled in. It skips the watch route, which uses a pass
-// instead of a token (see TestPasses).
+// instead of a token (see TestPassOpensOnlyTheWatchEndpoint).
 func (w *testEnv) forEachRoute(fn func(r httpapi.Route, path string)) {
 	for _, r := range w.routes {
 		if r.Path == "/admin/v1/cluster/watch" {
@@ -31,8 +31,8 @@ func (w *testEnv) forEachRoute(fn func(r httpapi.Route, path string)) {
 	}
 }
 
-// TestEveryRouteAsksWho checks that every route in the routing table requires authentication.
-func TestEveryRouteAsksWho(t *testing.T) {
+// TestEveryRouteRequiresAuthentication checks that every route in the routing table requires authentication.
+func TestEveryRouteRequiresAuthentication(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.forEachRoute(func(r httpapi.Route, path string) {
@@ -89,7 +89,7 @@ func TestATenantsTokenStaysInItsTenant(t *testing.T) {
 	assert.Equal(t, "app", a["client_id"], "the same id in another tenant")
 }
 
-func TestAccessTokens(t *testing.T) {
+func TestAccessTokensNeedTheAdminScope(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.createSigningKey("")
@@ -111,8 +111,8 @@ func TestAccessTokens(t *testing.T) {
 	w.expectProblem(401, "invalid_token", "", "GET", "/admin/v1/clients/ops", "", "Authorization", "Bearer "+good)
 }
 
-// TestBoundAccessTokens checks that the admin API accepts a bound token only with its proof.
-func TestBoundAccessTokens(t *testing.T) {
+// TestBoundAccessTokensNeedTheirProof checks that the admin API accepts a bound token only with its proof.
+func TestBoundAccessTokensNeedTheirProof(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.createSigningKey("")
@@ -139,8 +139,8 @@ func TestBoundAccessTokens(t *testing.T) {
 	w.expectProblem(401, "invalid_token", "", "GET", path, "", "Authorization", "DPoP "+adminToken) // an admin token is a bearer token
 }
 
-// TestATokenMadeElsewhere checks that a lagging node repeats a failed token lookup on the latest state.
-func TestATokenMadeElsewhere(t *testing.T) {
+// TestLaggingNodeFindsANewAdminToken checks that a lagging node repeats a failed token lookup on the latest state.
+func TestLaggingNodeFindsANewAdminToken(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	lag := w.fsm.View()
@@ -163,7 +163,7 @@ func TestATokenMadeElsewhere(t *testing.T) {
 	assert.Equal(t, 503, resp.status, "a token that can't be looked up")
 }
 
-func TestErrorsOfTheRooms(t *testing.T) {
+func TestClusterErrorsBecomeProblems(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.expectJSON(201, "POST", "/admin/v1/clients", `{"client_id":"app"}`)
@@ -199,8 +199,8 @@ func TestErrorsOfTheRooms(t *testing.T) {
 	}
 }
 
-// TestTheFormOfTheIdempotencyKey checks that a key must have 1 to 255 visible characters.
-func TestTheFormOfTheIdempotencyKey(t *testing.T) {
+// TestMalformedIdempotencyKeyIsRefused checks that a key must have 1 to 255 visible characters.
+func TestMalformedIdempotencyKeyIsRefused(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	for _, key := range []string{strings.Repeat("k", 256), "with a space in it", "ü"} {
@@ -213,8 +213,8 @@ func TestTheFormOfTheIdempotencyKey(t *testing.T) {
 	}
 }
 
-// TestCursors checks that cursors are sealed and bound to their list and tenant, and that limits are clamped.
-func TestCursors(t *testing.T) {
+// TestCursorsAreBoundToListAndTenant checks that cursors are sealed and bound to their list and tenant, and that limits are clamped.
+func TestCursorsAreBoundToListAndTenant(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	var want []string
@@ -321,9 +321,9 @@ func TestDepsAreChecked(t *testing.T) {
 	assert.Error(t, err, "routes were built without their services")
 }
 
-// TestALoginThatIsLongAgo checks that a user needs a recent login to grant or remove account access (RFC
+// TestAccountChangesNeedARecentLogin checks that a user needs a recent login to grant or remove account access (RFC
 // 9470). Operator and client tokens are exempt.
-func TestALoginThatIsLongAgo(t *testing.T) {
+func TestAccountChangesNeedARecentLogin(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.createSigningKey("")
@@ -342,10 +342,9 @@ func TestALoginThatIsLongAgo(t *testing.T) {
 		{"POST", at + "/password", `{"password":"correct horse battery"}`}, {"DELETE", at, ""}, {"POST", "/admin/v1/keys/rotate", `{"alg":"ES256"}`},
 	} {
 		resp := w.call(call[0], call[1], call[2], "Authorization", ann(time.Hour))
-		if challenge := resp.header.Get("WWW-Authenticate"); resp.status != 401 ||
-			!strings.Contains(string(resp.body), "insufficient_user_authentication") || !strings.Contains(challenge, `error="insufficient_user_authentication", max_age="900"`) {
-			t.Errorf("%s %s: %d %s %s", call[0], call[1], resp.status, challenge, resp.body)
-		}
+		assert.Equal(t, 401, resp.status, "%s %s", call[0], call[1])
+		assert.Contains(t, string(resp.body), "insufficient_user_authentication", "%s %s", call[0], call[1])
+		assert.Contains(t, resp.header.Get("WWW-Authenticate"), `error="insufficient_user_authentication", max_age="900"`, call[1])
 	}
 	resp := w.call("DELETE", at, "", "Authorization", ann(time.Minute))
 	assert.Equal(t, 204, resp.status, "soon after the login: %s", resp.body)
@@ -365,10 +364,9 @@ func TestALoginThatIsLongAgo(t *testing.T) {
 		{"POST", "/admin/v1/users", `{"username":"eve","roles":["admin"]}`}, {"POST", "/admin/v1/tenants", `{"id":"another"}`},
 		{"POST", "/admin/v1/admin-tokens", `{}`}, {"POST", "/keymanager-operations/dcr/register", `{"client_name":"robot","grant_types":["client_credentials"]}`},
 	} {
-		if resp := w.call(call[0], call[1], call[2], "Authorization", operator(time.Hour)); resp.status != 401 ||
-			!strings.Contains(string(resp.body), "insufficient_user_authentication") {
-			t.Errorf("%s %s: %d %s", call[0], call[1], resp.status, resp.body)
-		}
+		refusal := w.call(call[0], call[1], call[2], "Authorization", operator(time.Hour))
+		assert.Equal(t, 401, refusal.status, "%s %s", call[0], call[1])
+		assert.Contains(t, string(refusal.body), "insufficient_user_authentication", "%s %s", call[0], call[1])
 		if resp := w.call(call[0], call[1], call[2], "Authorization", operator(time.Minute)); resp.status != 201 {
 			t.Errorf("soon after the login, %s %s: %d %s", call[0], call[1], resp.status, resp.body)
 		}

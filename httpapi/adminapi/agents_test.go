@@ -3,6 +3,8 @@ package adminapi
 import (
 	"encoding/json"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
 // FuzzParseInstant checks that no value gives a negative time, and that the known forms give the right one.
@@ -16,8 +18,9 @@ func FuzzParseInstant(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, text string) {
 		got := parseInstant(json.RawMessage(text))
-		if want, ok := known[text]; got < 0 || ok && got != want {
-			t.Errorf("%s gives %d", text, got)
+		assert.GreaterOrEqual(t, float64(got), 0.0, text)
+		if want, ok := known[text]; ok {
+			assert.Equal(t, want, got, text)
 		}
 	})
 }

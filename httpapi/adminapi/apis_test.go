@@ -15,7 +15,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 )
 
-func TestAPIs(t *testing.T) {
+func TestAPIsAreStoredAndValidated(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.MustPropose(t, &command.PutKeyManager{
@@ -25,13 +25,12 @@ func TestAPIs(t *testing.T) {
 	got, _ := json.Marshal(resp["key_managers"])
 	assert.Equal(t, `["resident","okta"]`, string(got), "a disabled key manager may be named")
 	assert.Equal(t, true, resp["enabled"], "a disabled key manager may be named")
-	if got := w.expectJSON(200, "PATCH", "/admin/v1/apis/orders", `{"key_managers":"all"}`); got["key_managers"] != "all" ||
-		got["resources"] == nil {
-		t.Errorf("%v", got)
-	}
-	if got := w.expectJSON(200, "PUT", "/admin/v1/apis/orders", `{"version":"2"}`); got["key_managers"] != "all" || got["resources"] != nil {
-		t.Errorf("what isn't named goes back to its preset: %v", got)
-	}
+	afterPatch := w.expectJSON(200, "PATCH", "/admin/v1/apis/orders", `{"key_managers":"all"}`)
+	assert.Equal(t, "all", afterPatch["key_managers"])
+	assert.NotNil(t, afterPatch["resources"], "PATCH keeps omitted fields")
+	afterPut := w.expectJSON(200, "PUT", "/admin/v1/apis/orders", `{"version":"2"}`)
+	assert.Equal(t, "all", afterPut["key_managers"])
+	assert.Nil(t, afterPut["resources"], "PUT resets omitted fields")
 	for _, tt := range []struct{ field, body string }{
 		{"name", `{}`},
 		{"key_managers", `{"name":"x","key_managers":["nobody"]}`},
@@ -47,16 +46,14 @@ func TestAPIs(t *testing.T) {
 	} {
 		w.expectProblem(400, "invalid_request", tt.field, "POST", "/admin/v1/apis", tt.body)
 	}
-	if got := w.expectJSON(400, "POST", "/admin/v1/apis",
-		`{"name":"x","key_managers":["nobody"]}`); !strings.Contains(fmt.Sprint(got["detail"]), "resident, okta") {
-		t.Errorf("the refusal doesn't say which there are: %v", got)
-	}
+	refusal := w.expectJSON(400, "POST", "/admin/v1/apis", `{"name":"x","key_managers":["nobody"]}`)
+	assert.Contains(t, refusal["detail"], "resident, okta")
 	// another tenant's
 	w.expectProblem(400, "invalid_request", "key_managers", "POST", "/t/acme/admin/v1/apis", `{"name":"x","key_managers":["okta"]}`)
 }
 
-// TestAPIsByCursor checks that pagination returns each API once, regardless of name length.
-func TestAPIsByCursor(t *testing.T) {
+// TestPagingReturnsEachAPIOnce checks that pagination returns each API once, regardless of name length.
+func TestPagingReturnsEachAPIOnce(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	var want, got []string

@@ -56,7 +56,7 @@ func TestAuditTellsWhoChangedWhat(t *testing.T) {
 	w.expectProblem(400, "invalid_request", "since", "GET", "/admin/v1/audit?since=x", "")
 }
 
-func TestAuditPages(t *testing.T) {
+func TestAuditLogIsPaged(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	for i := range 7 {
@@ -76,8 +76,8 @@ func TestAuditPages(t *testing.T) {
 	assert.Equal(t, "r6 r5 r4 r3 r2 r1 r0", strings.Join(seen, " "))
 }
 
-// TestAuditExportOfWhatFits checks that an export contains the rows that match the search, oldest first.
-func TestAuditExportOfWhatFits(t *testing.T) {
+// TestAuditExportHoldsTheMatchingRows checks that an export contains the rows that match the search, oldest first.
+func TestAuditExportHoldsTheMatchingRows(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	for _, name := range []string{"clerk", "cook", "clerk2"} {
@@ -101,8 +101,8 @@ func TestAuditExportOfWhatFits(t *testing.T) {
 	w.expectProblem(400, "invalid_request", "until", "GET", "/admin/v1/audit/export?until=x", "")
 }
 
-// TestAuditOfATenant checks that each tenant has a self-contained log that other tenants cannot read.
-func TestAuditOfATenant(t *testing.T) {
+// TestTenantsHaveSeparateAuditLogs checks that each tenant has a self-contained log that other tenants cannot read.
+func TestTenantsHaveSeparateAuditLogs(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.expectJSON(201, "POST", "/admin/v1/roles", `{"name":"ours"}`)
@@ -116,8 +116,8 @@ func TestAuditOfATenant(t *testing.T) {
 	assert.NotContains(t, string(w.call("GET", "/admin/v1/audit", "").body), "theirs", "another tenant's rows")
 }
 
-// TestAuditIsProved checks that any change to an exported log is detected at the first modified row.
-func TestAuditIsProved(t *testing.T) {
+// TestTamperedAuditExportIsDetected checks that any change to an exported log is detected at the first modified row.
+func TestTamperedAuditExportIsDetected(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	for i := range 5 {
@@ -169,9 +169,9 @@ func TestAuditHoldsNoSecret(t *testing.T) {
 	assert.Equal(t, 6, strings.Count(log, "\n"), log)
 }
 
-// TestAuditOfAFlood checks that failed authentications are audited, and that a flood of them uses few rows
+// TestFloodOfFailedLoginsUsesFewAuditRows checks that failed authentications are audited, and that a flood of them uses few rows
 // and hides no other events.
-func TestAuditOfAFlood(t *testing.T) {
+func TestFloodOfFailedLoginsUsesFewAuditRows(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	for i := range 5003 {
@@ -193,9 +193,9 @@ func TestAuditOfAFlood(t *testing.T) {
 	assert.EqualValues(t, 5003, total)
 }
 
-// TestWhatIsNoChangeIsToldFirst checks that a member is not removed unless the audit row can be written
+// TestMemberRemovalIsAuditedFirst checks that a member is not removed unless the audit row can be written
 // first.
-func TestWhatIsNoChangeIsToldFirst(t *testing.T) {
+func TestMemberRemovalIsAuditedFirst(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	resp := w.call("DELETE", "/admin/v1/cluster/members/n2", "")
@@ -205,9 +205,9 @@ func TestWhatIsNoChangeIsToldFirst(t *testing.T) {
 	assert.Equal(t, "/admin/v1/cluster/members/n2", rows[0]["kind"])
 }
 
-// TestTrimmedLogIsProved checks that a log still verifies after repeated retention trims, but not after other
+// TestTrimmedAuditLogStillVerifies checks that a log still verifies after repeated retention trims, but not after other
 // removal of its first rows.
-func TestTrimmedLogIsProved(t *testing.T) {
+func TestTrimmedAuditLogStillVerifies(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	trim := &audit.Trimmer{View: w.View, Propose: w.Propose, Keep: -time.Hour} // any row is too old

@@ -3,7 +3,6 @@ package adminapi_test
 import (
 	"reflect"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -17,9 +16,9 @@ import (
 	"github.com/keyraft/keyraft/tokens"
 )
 
-// TestOldLoginsChangeNothingThatGivesPower checks that every way of changing privileges requires a recent
+// TestPrivilegeChangesNeedARecentLogin checks that every way of changing privileges requires a recent
 // login. A token without auth_time does not count as recent.
-func TestOldLoginsChangeNothingThatGivesPower(t *testing.T) {
+func TestPrivilegeChangesNeedARecentLogin(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.createSigningKey("")
@@ -73,9 +72,8 @@ func TestOldLoginsChangeNothingThatGivesPower(t *testing.T) {
 	} {
 		for name, token := range map[string]string{"an old login": old, "no login": none} {
 			resp := w.call(call[0], call[1], call[2], "Authorization", token)
-			if resp.status != 401 || !strings.Contains(resp.header.Get("WWW-Authenticate"), `max_age="900"`) {
-				t.Errorf("%s: %s %s %s: %d %s", name, call[0], call[1], call[2], resp.status, resp.body)
-			}
+			assert.Equal(t, 401, resp.status, "%s: %v: %s", name, call, resp.body)
+			assert.Contains(t, resp.header.Get("WWW-Authenticate"), `max_age="900"`, "%s: %v", name, call)
 		}
 	}
 	for _, call := range [][3]string{

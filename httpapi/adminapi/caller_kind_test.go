@@ -10,9 +10,9 @@ import (
 	"github.com/keyraft/keyraft/tokens"
 )
 
-// TestAClientUnderTheNameOfAnAdministrator tests legacy data in which a client has the ID of a cluster
+// TestClientWithAnAdministratorsIDGetsNoRights tests legacy data in which a client has the ID of a cluster
 // administrator. The client's token must get none of that user's access.
-func TestAClientUnderTheNameOfAnAdministrator(t *testing.T) {
+func TestClientWithAnAdministratorsIDGetsNoRights(t *testing.T) {
 	t.Parallel()
 	w := newTestEnvAtLevel(t, 1)
 	w.createSigningKey("")
@@ -33,9 +33,8 @@ func TestAClientUnderTheNameOfAnAdministrator(t *testing.T) {
 			{"POST", "/admin/v1/cluster/join-tokens"}, {"GET", "/admin/v1/cluster/snapshot"}, {"POST",
 				"/admin/v1/cluster/passes"}, {"GET", "/admin/v1/tenants"}, {"POST", "/t/acme/admin/v1/admin-tokens"},
 		} {
-			if resp := w.call(call[0], call[1], "{}", "Authorization", auth); resp.status < 400 || resp.status >= 500 {
-				t.Errorf("%s: %s %s: %d %s", name, call[0], call[1], resp.status, resp.body)
-			}
+			refusal := w.call(call[0], call[1], "{}", "Authorization", auth)
+			assert.Equal(t, 4, refusal.status/100, "%s: status class of %v: %s", name, call, refusal.body)
 		}
 	}
 	// The client keeps its own permissions.

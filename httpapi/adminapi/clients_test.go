@@ -76,17 +76,13 @@ func TestAPatchGrantsNothing(t *testing.T) {
 	resp := w.expectJSON(201, "POST", "/admin/v1/clients", `{"client_id":"idle","grant_types":[]}`)
 	patched := w.expectJSON(200, "PATCH", "/admin/v1/clients/idle", `{"client_name":"Idle"}`)
 	for what, client := range map[string]map[string]any{"made": resp, "patched": patched} {
-		if grants, ok := client["grant_types"].([]any); !ok || len(grants) != 0 {
-			t.Errorf("%s: grant_types %v", what, client["grant_types"])
-		}
+		assert.Equal(t, []any{}, client["grant_types"], what)
 	}
 	reset := w.expectJSON(200, "PATCH", "/admin/v1/clients/idle", `{"grant_types":null}`)
-	if grants, ok := reset["grant_types"].([]any); !ok || len(grants) != 1 || grants[0] != "client_credentials" {
-		t.Errorf("null is the default: %v", reset["grant_types"])
-	}
+	assert.Equal(t, []any{"client_credentials"}, reset["grant_types"], "null restores the default")
 }
 
-func TestIntrospectionIsTold(t *testing.T) {
+func TestIntrospectionSettingSurvivesOtherChanges(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	resp := w.expectJSON(201, "POST", "/admin/v1/clients", `{"client_id":"api"}`)
@@ -123,9 +119,9 @@ func TestRotateSecretKeepsTheOneBefore(t *testing.T) {
 	}
 }
 
-// TestLostUpdate checks that a stale ETag gives 412, and that an update without an ETag is recomputed after a
+// TestConcurrentClientUpdatesAreNotLost checks that a stale ETag gives 412, and that an update without an ETag is recomputed after a
 // concurrent change.
-func TestLostUpdate(t *testing.T) {
+func TestConcurrentClientUpdatesAreNotLost(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	tag := w.call("POST", "/admin/v1/clients", `{"client_id":"app","scope":"a"}`).header.Get("Etag")
@@ -157,9 +153,9 @@ func TestLostUpdate(t *testing.T) {
 	assert.Equal(t, 200, resp.status, "a list of tags: %s", resp.body)
 }
 
-// TestIdempotencyKeyWithIfMatch checks that a retry gets the stored response, including the secret, although
+// TestRetryIgnoresTheETagThatItChanged checks that a retry gets the stored response, including the secret, although
 // its first attempt changed the ETag. A change that was never applied is still rejected.
-func TestIdempotencyKeyWithIfMatch(t *testing.T) {
+func TestRetryIgnoresTheETagThatItChanged(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.expectJSON(201, "POST", "/admin/v1/clients", `{"client_id":"app"}`)
@@ -170,10 +166,10 @@ func TestIdempotencyKeyWithIfMatch(t *testing.T) {
 		current := w.call("GET", "/admin/v1/clients/app", "").header.Get("Etag")
 		headers := []string{"If-Match", current, "Idempotency-Key", someKey + call[0]}
 		firstResp := w.call(call[0], "/admin/v1/clients/app"+call[1], call[2], headers...)
-		two := w.call(call[0], "/admin/v1/clients/app"+call[1], call[2], headers...)
-		if firstResp.status > 299 || two.status != firstResp.status || string(two.body) != string(firstResp.body) {
-			t.Errorf("%s: %d %s, again %d %s", call[0], firstResp.status, firstResp.body, two.status, two.body)
-		}
+		retryResp := w.call(call[0], "/admin/v1/clients/app"+call[1], call[2], headers...)
+		assert.Less(t, firstResp.status, 300, "%s: %s", call[0], firstResp.body)
+		assert.Equal(t, firstResp.status, retryResp.status, call[0])
+		assert.Equal(t, string(firstResp.body), string(retryResp.body), call[0])
 		if call[0] != "DELETE" {
 			w.expectProblem(412, "precondition_failed", "If-Match", call[0], "/admin/v1/clients/app"+call[1],
 				call[2], "If-Match", first, "Idempotency-Key", someKey+"late"+call[0])
@@ -181,9 +177,9 @@ func TestIdempotencyKeyWithIfMatch(t *testing.T) {
 	}
 }
 
-// TestIdempotencyKey checks that a repeated request creates one object and gets the same response, including
+// TestRetryGetsTheFirstResponse checks that a repeated request creates one object and gets the same response, including
 // the secret.
-func TestIdempotencyKey(t *testing.T) {
+func TestRetryGetsTheFirstResponse(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	for _, call := range []struct {
@@ -211,8 +207,8 @@ func TestIdempotencyKey(t *testing.T) {
 	assert.NotEqual(t, here["client_secret"], acme["client_secret"], "the same key in two tenants made the same secret")
 	w.expectJSON(201, "POST", "/admin/v1/clients", `{"client_id":"app"}`)
 	item := w.expectJSON(200, "POST", "/admin/v1/clients/app/secret", "", "Idempotency-Key", someKey)
-	two := w.expectJSON(200, "POST", "/admin/v1/clients/app/secret", "", "Idempotency-Key", someKey)
-	assert.Equal(t, two["client_secret"], item["client_secret"], "rotation again")
+	retryResp := w.expectJSON(200, "POST", "/admin/v1/clients/app/secret", "", "Idempotency-Key", someKey)
+	assert.Equal(t, retryResp["client_secret"], item["client_secret"], "rotation again")
 	assert.NotNil(t, item["client_secret"], "rotation again")
 	for range 2 {
 		resp := w.call("DELETE", "/admin/v1/clients/app", "", "Idempotency-Key", someKey)

@@ -23,14 +23,14 @@ import (
 	"github.com/keyraft/keyraft/tokens"
 )
 
-func TestGateways(t *testing.T) {
+func TestGatewayCredentialLifeCycle(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	result := w.expectJSON(201, "POST", "/admin/v1/gateways", `{"name":"edge1","tenants":["default","acme"]}`)
 	id, credential := result["id"].(string), result["credential"].(string)
-	if key, err := base64.StdEncoding.DecodeString(result["gossip_key"].(string)); err != nil || len(key) != 32 {
-		t.Errorf("gossip_key %v", result["gossip_key"])
-	}
+	gossipKey, err := base64.StdEncoding.DecodeString(result["gossip_key"].(string))
+	assert.NoError(t, err)
+	assert.Len(t, gossipKey, 32)
 	hashKey, err := tokens.NewClusterKeys(w.ring).NewestKey(w.fsm.View(), tokens.KeyHash)
 	require.NoError(t, err)
 	row, ok := w.fsm.View().GatewayByCredential(seal.Hash(hashKey, []byte(credential)))
@@ -87,7 +87,7 @@ func TestGateways(t *testing.T) {
 	assert.Zero(t, len(w.fsm.View().Gateways()))
 }
 
-func TestKeys(t *testing.T) {
+func TestSigningKeysRotate(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	first := w.createSigningKey("")
@@ -143,7 +143,7 @@ func TestKeys(t *testing.T) {
 	w.expectProblem(400, "invalid_request", "alg", "POST", "/admin/v1/keys/rotate", `{"alg":"none"}`)
 }
 
-func TestMembers(t *testing.T) {
+func TestMemberRequestsReachTheCluster(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	status := w.expectJSON(200, "GET", "/admin/v1/cluster/status", "")
@@ -191,10 +191,9 @@ func TestMembers(t *testing.T) {
 	assert.Equal(t, "keyraft server --join 127.0.0.1:9763 --join-token krj1_token --node-id n2 --non-voter", token["command"])
 	assert.GreaterOrEqual(t, token["expires_at"].(float64), float64(time.Now().Unix()))
 	w.expectProblem(409, "exists", "node_id", "POST", "/admin/v1/cluster/members", `{"node_id":"n1"}`)
-	if resp := w.call("POST", "/admin/v1/cluster/members", `{"node_id":"Node_2.a"}`); resp.status != 400 ||
-		!strings.Contains(string(resp.body), "1 to 64 characters from a-z, 0-9 and hyphen") {
-		t.Errorf("a node id that no node may have: %d %s", resp.status, resp.body)
-	}
+	refusal := w.call("POST", "/admin/v1/cluster/members", `{"node_id":"Node_2.a"}`)
+	assert.Equal(t, 400, refusal.status)
+	assert.Contains(t, string(refusal.body), "1 to 64 characters from a-z, 0-9 and hyphen")
 	w.expectJSON(201, "POST", "/admin/v1/cluster/members", `{"node_id":"`+strings.Repeat("n-2", 21)+`z"}`)
 	for body, field := range map[string]string{
 		`{}`: "node_id", `{"node_id":"a b"}`: "node_id", `{"node_id":"` + strings.Repeat("n", 65) + `"}`: "node_id",
@@ -207,8 +206,8 @@ func TestMembers(t *testing.T) {
 	w.expectProblem(400, "invalid_request", "pool", "POST", "/admin/v1/cluster/gossip-keys/rotate", `{"pool":"all"}`)
 }
 
-// TestFigures checks that each metrics event reports the increase since the previous event.
-func TestFigures(t *testing.T) {
+// TestMetricsEventsReportIncreases checks that each metrics event reports the increase since the previous event.
+func TestMetricsEventsReportIncreases(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	resp := w.call("GET", "/admin/v1/cluster/metrics?events=2", "")
@@ -246,7 +245,7 @@ func TestFigures(t *testing.T) {
 	}
 }
 
-func TestSnapshot(t *testing.T) {
+func TestSnapshotIsSavedAndRestored(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	for i := range 300 {
@@ -311,7 +310,7 @@ func TestSnapshotReaderGoesAway(t *testing.T) {
 	}
 }
 
-func TestTenants(t *testing.T) {
+func TestTenantsAreListedAndRead(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	items := w.expectJSON(200, "GET", "/admin/v1/tenants", "")["items"].([]any)

@@ -105,9 +105,9 @@ func newIdempotencyEnv(t *testing.T) *idempotencyEnv {
 	return k
 }
 
-// TestRevocationsAndJoinTokensUnderAKey checks that a retry gets the first response, and that a different
+// TestRevocationsAndJoinTokensAreIdempotent checks that a retry gets the first response, and that a different
 // body is rejected without effect. A different or missing key starts a new request.
-func TestRevocationsAndJoinTokensUnderAKey(t *testing.T) {
+func TestRevocationsAndJoinTokensAreIdempotent(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ name, path, body, other, answer string }{
 		{"a revocation", "/admin/v1/revocations", `{"subject":"alice"}`, `{"subject":"bob"}`, "seq"},
@@ -164,9 +164,9 @@ func TestTheQueryIsNoPartOfTheKey(t *testing.T) {
 	assert.Equal(t, 422, status, "another body with a query: %s", text)
 }
 
-// TestALeakedKeyUnderAKey checks that a retried signing key revocation rotates once and gets the first
+// TestRetriedKeyRevocationRotatesOnce checks that a retried signing key revocation rotates once and gets the first
 // response. An idempotency key from another request causes no rotation.
-func TestALeakedKeyUnderAKey(t *testing.T) {
+func TestRetriedKeyRevocationRotatesOnce(t *testing.T) {
 	t.Parallel()
 	k := newIdempotencyEnv(t)
 	row, err := tokens.NewSigningKey(k.Ring, "default", "ES256")

@@ -27,7 +27,7 @@ func FuzzMerge(f *testing.F) {
 	})
 }
 
-func TestMerge(t *testing.T) {
+func TestMergePatchReplacesAndRemovesFields(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ name, target, patch, want string }{ // RFC 7396, appendix A
 		{"a member is replaced", `{"a":"b"}`, `{"a":"c"}`, `{"a":"c"}`},

@@ -35,7 +35,7 @@ func issuerKeys(t *testing.T) (jwks, text, private string) {
 		der), block("PRIVATE KEY", secret)
 }
 
-func TestTrustedIssuers(t *testing.T) {
+func TestTrustedIssuersAreStoredAndValidated(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	jwks, text, private := issuerKeys(t)

@@ -84,9 +84,9 @@ func TestCheckKeyManager(t *testing.T) {
 	w.expectProblem(404, "not_found", "", "POST", "/admin/v1/key-managers/none/check", "")
 }
 
-// TestLockout checks that a preview lists the users who would lose access, and that an affected administrator
+// TestKeyManagerLockoutNeedsConfirmation checks that a preview lists the users who would lose access, and that an affected administrator
 // must confirm the change.
-func TestLockout(t *testing.T) {
+func TestKeyManagerLockoutNeedsConfirmation(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.expectJSON(201, "POST", "/admin/v1/roles", `{"name":"clerk"}`)
@@ -114,8 +114,8 @@ func TestLockout(t *testing.T) {
 	w.expectProblem(400, "invalid_request", "permissions.roles", "POST", at+"/permissions/preview", `{"kind":"allow"}`)
 }
 
-// TestKeyManagerByOtherNames checks that a document in the format of WSO2's admin API is accepted unchanged.
-func TestKeyManagerByOtherNames(t *testing.T) {
+// TestKeyManagerInWSO2FormatIsAccepted checks that a document in the format of WSO2's admin API is accepted unchanged.
+func TestKeyManagerInWSO2FormatIsAccepted(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.expectJSON(201, "POST", "/admin/v1/roles", `{"name":"clerk"}`)
@@ -136,9 +136,9 @@ func TestKeyManagerByOtherNames(t *testing.T) {
 	w.expectProblem(400, "invalid_request", "endpoints", "PATCH", "/admin/v1/key-managers/acme", `{"endpoints":[{"name":"x","value":"y"}]}`)
 }
 
-// TestNobodyEndsTheirOwnRightsUnawares checks that administrators cannot remove their own access by
+// TestRemovingOwnAccessNeedsConfirmation checks that administrators cannot remove their own access by
 // accident, which protects the last administrator.
-func TestNobodyEndsTheirOwnRightsUnawares(t *testing.T) {
+func TestRemovingOwnAccessNeedsConfirmation(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.createSigningKey("")

@@ -39,7 +39,7 @@ const acme = `{"name":"acme","type":"acme","issuer":"https://idp.acme.example","
 	"token_handling":[{"kind":"reference","value":"acme_"},{"kind":"jwt","value":{"tid":"7"}}],"claim_mappings":[{"remote":"dept","local":"department"}],
 	"constraints":{"access_token_lifetime":{"kind":"max","values":[3600]}}}`
 
-func TestKeyManagers(t *testing.T) {
+func TestKeyManagerLifeCycle(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.expectJSON(201, "POST", "/admin/v1/roles", `{"name":"clerk"}`)
@@ -120,7 +120,7 @@ func TestKeyManagersNameWhatIsWrong(t *testing.T) {
 	}
 }
 
-func TestResidentKeyManager(t *testing.T) {
+func TestResidentKeyManagerAllowsFewChanges(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.expectJSON(201, "POST", "/admin/v1/roles", `{"name":"guest"}`)
@@ -144,9 +144,9 @@ func TestResidentKeyManager(t *testing.T) {
 	w.expectProblem(409, "built_in", "name", "DELETE", at, "")
 }
 
-// TestGlobalKeyManager checks that all tenants can use a global key manager, but only cluster operators can
+// TestOnlyOperatorsChangeAGlobalKeyManager checks that all tenants can use a global key manager, but only cluster operators can
 // change it.
-func TestGlobalKeyManager(t *testing.T) {
+func TestOnlyOperatorsChangeAGlobalKeyManager(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.expectJSON(201, "POST", "/admin/v1/roles", `{"name":"clerk"}`)
@@ -170,9 +170,9 @@ func TestGlobalKeyManager(t *testing.T) {
 	assert.Equal(t, false, w.expectJSON(200, "GET", acmePath+"/all", "")["global"], "the tenant's own takes its place")
 }
 
-// TestHostOfAnIssuer checks that a tenant cannot both own a host and trust an external issuer on it, in
+// TestOwnHostCannotBeAnExternalIssuer checks that a tenant cannot both own a host and trust an external issuer on it, in
 // either order.
-func TestHostOfAnIssuer(t *testing.T) {
+func TestOwnHostCannotBeAnExternalIssuer(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.expectJSON(201, "POST", "/admin/v1/roles", `{"name":"clerk"}`)
@@ -198,8 +198,8 @@ func TestHostOfAnIssuer(t *testing.T) {
 	w.expectJSON(201, "POST", "/admin/v1/tenants", `{"id":"globex","hosts":["login.acme.example"]}`) // it doesn't trust that one
 }
 
-// TestTokenHandlingOverlap tests overlapping token handling rules of two key managers.
-func TestTokenHandlingOverlap(t *testing.T) {
+// TestOverlappingTokenHandlingIsRefused tests overlapping token handling rules of two key managers.
+func TestOverlappingTokenHandlingIsRefused(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.expectJSON(201, "POST", "/t/acme/admin/v1/roles", `{"name":"clerk"}`)
@@ -215,9 +215,8 @@ func TestTokenHandlingOverlap(t *testing.T) {
 	} {
 		body := strings.Replace(other, `{"kind":"reference","value":"acme_"},{"kind":"jwt","value":{"tid":"7"}}`, tt.handling, 1)
 		resp := w.call("POST", "/admin/v1/key-managers", body)
-		if resp.status != 409 && resp.status != 400 || !strings.Contains(strings.ReplaceAll(string(resp.body), `\"`, `"`), tt.detail) {
-			t.Errorf("%s: %d %s", tt.handling, resp.status, resp.body)
-		}
+		assert.Contains(t, []int{400, 409}, resp.status, tt.handling)
+		assert.Contains(t, strings.ReplaceAll(string(resp.body), `\"`, `"`), tt.detail, tt.handling)
 	}
 	w.expectJSON(201, "POST", "/admin/v1/key-managers",
 		strings.NewReplacer(`"value":"acme_"`, `"value":"other_"`, `{"tid":"7"}`, `{"tid":"8"}`).Replace(other))
@@ -230,7 +229,7 @@ func TestTokenHandlingOverlap(t *testing.T) {
 	assert.Contains(t, string(resp.body), "a key manager of the tenant acme matches such tokens too", "one for all tenants")
 }
 
-func TestConnectors(t *testing.T) {
+func TestConnectorsAreListed(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	resp := w.call("GET", "/admin/v1/connectors", "")

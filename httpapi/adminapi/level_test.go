@@ -6,9 +6,9 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 )
 
-// TestValuesOfLevel3Wait checks that an older node never gets a password hash that it cannot verify, or a
+// TestLevel3ValuesWaitForTheUpgrade checks that an older node never gets a password hash that it cannot verify, or a
 // setting that it does not know.
-func TestValuesOfLevel3Wait(t *testing.T) {
+func TestLevel3ValuesWaitForTheUpgrade(t *testing.T) {
 	t.Parallel()
 	const user = `{"username":"moved","password_hash":"$pbkdf2-sha1$i=10000$MDEyMzQ1Njc4OWFiY2RlZg$MDEyMzQ1Njc4OWFiY2RlZg"}`
 	const help = `{"password_help_text":"Call us"}`

@@ -19,10 +19,9 @@ func TestMailOffNamesItsCause(t *testing.T) {
 		w.serve()
 		got := w.expectProblem(409, "mail_off", "", "POST", "/admin/v1/users/"+id+"/mail", `{"kind":"invitation"}`)
 		assert.Contains(t, string(got.body), c.cause, "the error does not say %q", c.cause)
-		if got := w.expectJSON(200, "GET", "/admin/v1/mail", ""); got["enabled"] != false ||
-			(got["awaits_upgrade"] == true) != (c.mailServer != "") {
-			t.Errorf("the status with smtp.addr %q: %v", c.mailServer, got)
-		}
+		status := w.expectJSON(200, "GET", "/admin/v1/mail", "")
+		assert.Equal(t, false, status["enabled"], "smtp.addr %q", c.mailServer)
+		assert.Equal(t, c.mailServer != "", status["awaits_upgrade"] == true, "awaits_upgrade with smtp.addr %q", c.mailServer)
 	}
 	w.mustApply(&command.SetFeatureLevel{Level: identity.MailLevel})
 	got := w.expectJSON(200, "GET", "/admin/v1/mail", "")

@@ -17,9 +17,9 @@ import (
 	"github.com/keyraft/keyraft/internal/net/member"
 )
 
-// TestPasses checks that callers who may view the cluster can get a pass. It is valid only for the watch
+// TestPassOpensOnlyTheWatchEndpoint checks that callers who may view the cluster can get a pass. It is valid only for the watch
 // endpoint, from the nodes' own pages, until it or its admin token expires.
-func TestPasses(t *testing.T) {
+func TestPassOpensOnlyTheWatchEndpoint(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	const watch = "/admin/v1/cluster/watch"
@@ -88,9 +88,9 @@ func TestPasses(t *testing.T) {
 	w.expectProblem(401, "invalid_token", "", "POST", watch, form(pass), bare...)
 }
 
-// TestFiguresEndWithTheirToken checks that the metrics stream ends at the next event once the admin token
+// TestMetricsStreamEndsWhenItsTokenIsRevoked checks that the metrics stream ends at the next event once the admin token
 // behind it, or behind its pass, is revoked.
-func TestFiguresEndWithTheirToken(t *testing.T) {
+func TestMetricsStreamEndsWhenItsTokenIsRevoked(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	const token = "another-operators-token-0123456789"
@@ -129,9 +129,9 @@ func TestFiguresEndWithTheirToken(t *testing.T) {
 	}
 }
 
-// TestAPassKeepsNobodyOut checks that operators can still watch when pass holders use all streams available
+// TestPassHoldersCannotCrowdOutOperators checks that operators can still watch when pass holders use all streams available
 // to passes.
-func TestAPassKeepsNobodyOut(t *testing.T) {
+func TestPassHoldersCannotCrowdOutOperators(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	pass := w.expectJSON(201, "POST", "/admin/v1/cluster/passes", "")["pass"].(string)
@@ -151,9 +151,9 @@ func TestAPassKeepsNobodyOut(t *testing.T) {
 	assert.Equal(t, 200, a.status)
 }
 
-// TestBackupsAreFoundAgain checks that the metrics stream reports each backup's progress and outcome, even
+// TestMetricsStreamReportsBackups checks that the metrics stream reports each backup's progress and outcome, even
 // after its initiator disconnects.
-func TestBackupsAreFoundAgain(t *testing.T) {
+func TestMetricsStreamReportsBackups(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	require.Equal(t, 200, w.call("GET", "/admin/v1/cluster/snapshot", "").status)

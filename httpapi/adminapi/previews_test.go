@@ -13,8 +13,8 @@ import (
 	"github.com/keyraft/keyraft/httpapi/adminapi"
 )
 
-// TestSearch checks that each list can be searched by ID and by display name.
-func TestSearch(t *testing.T) {
+// TestListsAreSearchedByIDAndName checks that each list can be searched by ID and by display name.
+func TestListsAreSearchedByIDAndName(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	for path, resource := range map[string][2]string{
@@ -41,8 +41,8 @@ func TestSearch(t *testing.T) {
 	assert.Len(t, w.expectJSON(200, "GET", "/admin/v1/tenants?search=ACM", "")["items"].([]any), 1)
 }
 
-// TestClaimsPreview applies a key manager's rules to claims without a token.
-func TestClaimsPreview(t *testing.T) {
+// TestClaimsPreviewNeedsNoToken applies a key manager's rules to claims without a token.
+func TestClaimsPreviewNeedsNoToken(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	got := w.expectJSON(200, "POST", "/admin/v1/claims/preview", `{"type":"oidc","consumer_key_claim":"appid","scopes_claim":"scp","claim_mappings":[{"remote":"upn","local":"sub"},{"remote":"dept","local":"department"}],
@@ -65,9 +65,9 @@ func TestClaimsPreview(t *testing.T) {
 	}
 }
 
-// TestReceiptAsEvents checks that a caller that accepts an event stream receives each gateway's confirmation
+// TestReceiptIsStreamedAsEvents checks that a caller that accepts an event stream receives each gateway's confirmation
 // as it arrives.
-func TestReceiptAsEvents(t *testing.T) {
+func TestReceiptIsStreamedAsEvents(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.receipt = func(adminapi.Revocation, time.Duration) ([]adminapi.Confirmation, bool) {

@@ -10,9 +10,9 @@ import (
 	"github.com/keyraft/keyraft/tokens"
 )
 
-// TestWhatMatchesNothing checks that revoking an unknown target fails and writes nothing. Recently deleted
+// TestRevokingAnUnknownTargetFails checks that revoking an unknown target fails and writes nothing. Recently deleted
 // targets, and targets that may be external, can be revoked.
-func TestWhatMatchesNothing(t *testing.T) {
+func TestRevokingAnUnknownTargetFails(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.createSigningKey("")
@@ -58,8 +58,8 @@ func TestWhatMatchesNothing(t *testing.T) {
 	w.expectProblem(404, "not_found", "subject", "POST", "/t/acme/admin/v1/revocations", `{"subject":"ext-1"}`)
 }
 
-// TestEverythingOfATenant checks that one call revokes all of a tenant's tokens.
-func TestEverythingOfATenant(t *testing.T) {
+// TestOneCallRevokesAllTokensOfATenant checks that one call revokes all of a tenant's tokens.
+func TestOneCallRevokesAllTokensOfATenant(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.createSigningKey("")

@@ -21,7 +21,7 @@ func cloneWithName(c *state.Client, name string) *state.Client {
 	return next
 }
 
-func TestRevoke(t *testing.T) {
+func TestRevocationEndsTheTargetsTokens(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.createSigningKey("")
@@ -49,8 +49,8 @@ func TestRevoke(t *testing.T) {
 	assert.False(t, revoked, "what will be issued in a minute is revoked already")
 }
 
-// TestRevocationBodies checks that invalid revocation requests write nothing.
-func TestRevocationBodies(t *testing.T) {
+// TestInvalidRevocationsWriteNothing checks that invalid revocation requests write nothing.
+func TestInvalidRevocationsWriteNothing(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	active := w.createSigningKey("")["kid"].(string)
@@ -87,9 +87,9 @@ func TestRevocationBodies(t *testing.T) {
 	w.expectProblem(404, "not_found", "subject", "POST", "/admin/v1/revocations", `{"subject":"*"}`) // exact match alone
 }
 
-// TestLeakedKey checks that revoking the active signing key activates its successor in the same call and
+// TestRevokingTheActiveKeyActivatesItsSuccessor checks that revoking the active signing key activates its successor in the same call and
 // invalidates the old key's tokens.
-func TestLeakedKey(t *testing.T) {
+func TestRevokingTheActiveKeyActivatesItsSuccessor(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	leaked := w.createSigningKey("")["kid"].(string)
@@ -101,7 +101,7 @@ func TestLeakedKey(t *testing.T) {
 	assert.NotEqual(t, leaked, w.createSigningKey("")["kid"].(string), "the leaked key signs on")
 }
 
-func TestReceiptInTheAnswer(t *testing.T) {
+func TestRevocationResponseHoldsTheReceipt(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.expectJSON(201, "POST", "/t/acme/admin/v1/users", `{"username":"alice"}`)
@@ -144,7 +144,7 @@ func TestReceiptInTheAnswer(t *testing.T) {
 	assert.Equal(t, 5*time.Second, timeout)
 }
 
-func TestExplain(t *testing.T) {
+func TestExplainGivesTheReasonForAVerdict(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.createSigningKey("")

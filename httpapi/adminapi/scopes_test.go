@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestScopesRolesAndGroups(t *testing.T) {
+func TestScopeRoleAndGroupLifeCycle(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	role := w.expectJSON(201, "POST", "/admin/v1/roles", `{"name":"clerk","description":"Takes orders"}`)
@@ -55,8 +55,8 @@ func TestScopesRolesAndGroups(t *testing.T) {
 	}
 }
 
-// TestServerOwnedMembersOfScopes checks that a request cannot set server-managed fields.
-func TestServerOwnedMembersOfScopes(t *testing.T) {
+// TestServerFieldsOfScopesCannotBeSet checks that a request cannot set server-managed fields.
+func TestServerFieldsOfScopesCannotBeSet(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	for _, member := range []string{"tenant", "generation", "created_at", "id"} {
@@ -64,8 +64,8 @@ func TestServerOwnedMembersOfScopes(t *testing.T) {
 	}
 }
 
-// TestNamesWithASlash checks that such a name appears in a path as "~" followed by its base64url encoding.
-func TestNamesWithASlash(t *testing.T) {
+// TestNamesWithASlashAreEncodedInPaths checks that such a name appears in a path as "~" followed by its base64url encoding.
+func TestNamesWithASlashAreEncodedInPaths(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	for _, name := range []string{"https://api.example/read", "~x", "..", "a%2Fb"} {
@@ -80,8 +80,8 @@ func TestNamesWithASlash(t *testing.T) {
 	w.expectProblem(400, "invalid_request", "name", "GET", "/admin/v1/scopes/~!", "")
 }
 
-// TestScopesOfATenant checks that a tenant cannot read or change another tenant's scopes.
-func TestScopesOfATenant(t *testing.T) {
+// TestScopesStayInTheirTenant checks that a tenant cannot read or change another tenant's scopes.
+func TestScopesStayInTheirTenant(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.expectJSON(201, "POST", "/t/acme/admin/v1/scopes", `{"name":"theirs"}`)
@@ -90,7 +90,7 @@ func TestScopesOfATenant(t *testing.T) {
 	assert.NotContains(t, string(page.body), "theirs", "another tenant's scopes")
 }
 
-func TestTenantSettings(t *testing.T) {
+func TestTenantSettingsAreStoredAndValidated(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	const at = "/t/acme/admin/v1/tenants/acme"

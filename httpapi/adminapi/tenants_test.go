@@ -16,8 +16,8 @@ import (
 
 const globex = `{"id":"globex","display_name":"Globex","hosts":["Login.Globex.example"],"settings":{"access_token_lifetime":"10m","narrow_scopes":true}}`
 
-// TestTenantsAreMade checks that a new tenant has an active signing key before the response is sent.
-func TestTenantsAreMade(t *testing.T) {
+// TestNewTenantHasASigningKey checks that a new tenant has an active signing key before the response is sent.
+func TestNewTenantHasASigningKey(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	resp := w.expectJSON(201, "POST", "/admin/v1/tenants", globex)
@@ -28,9 +28,8 @@ func TestTenantsAreMade(t *testing.T) {
 	} {
 		assert.Equal(t, want, resp[member], member)
 	}
-	if fmt.Sprint(resp["hosts"]) != "[login.globex.example]" || inner["access_token_lifetime"] != 600.0 {
-		t.Errorf("hosts %v, settings %v", resp["hosts"], inner)
-	}
+	assert.Equal(t, []any{"login.globex.example"}, resp["hosts"])
+	assert.Equal(t, 600.0, inner["access_token_lifetime"])
 	keys := w.expectJSON(200, "GET", "/t/globex/admin/v1/keys", "")["items"].([]any)
 	require.Len(t, keys, 1, "its keys")
 	assert.Equal(t, "ES256", keys[0].(map[string]any)["alg"], "its keys")
@@ -41,8 +40,8 @@ func TestTenantsAreMade(t *testing.T) {
 	assert.Equal(t, secondResp["created_at"], retry["created_at"])
 }
 
-// TestTenantsAreRefused checks that invalid tenant IDs and bodies are rejected.
-func TestTenantsAreRefused(t *testing.T) {
+// TestInvalidTenantsAreRefused checks that invalid tenant IDs and bodies are rejected.
+func TestInvalidTenantsAreRefused(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.expectJSON(201, "POST", "/admin/v1/tenants", globex)
@@ -76,9 +75,9 @@ func TestTenantsAreRefused(t *testing.T) {
 	w.expectProblem(409, "taken", "hosts", "POST", "/admin/v1/tenants", `{"id":"new","hosts":["login.globex.example"]}`)
 }
 
-// TestTenantsChange checks that PATCH changes the given fields, PUT replaces all fields, and both honor the
+// TestTenantsArePatchedAndReplaced checks that PATCH changes the given fields, PUT replaces all fields, and both honor the
 // ETag.
-func TestTenantsChange(t *testing.T) {
+func TestTenantsArePatchedAndReplaced(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.expectJSON(201, "POST", "/admin/v1/tenants", globex)
@@ -101,9 +100,9 @@ func TestTenantsChange(t *testing.T) {
 	w.expectProblem(404, "not_found", "", "PATCH", "/admin/v1/tenants/nobodys", `{}`)
 }
 
-// TestTenantDefaults checks that a single tenant's response reports the defaults for unset settings, and that
+// TestTenantReportsReadOnlyDefaults checks that a single tenant's response reports the defaults for unset settings, and that
 // they are read-only.
-func TestTenantDefaults(t *testing.T) {
+func TestTenantReportsReadOnlyDefaults(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	got, _ := w.expectJSON(200, "GET", "/admin/v1/tenants/acme", "")["defaults"].(map[string]any)
@@ -116,9 +115,9 @@ func TestTenantDefaults(t *testing.T) {
 	w.expectProblem(400, "invalid_request", "defaults", "PATCH", "/admin/v1/tenants/acme", `{"defaults":{}}`)
 }
 
-// TestATenantsOwnAdministrator checks that a tenant administrator can change only tenant-level settings, and
+// TestTenantAdministratorChangesOnlyTenantSettings checks that a tenant administrator can change only tenant-level settings, and
 // only under the tenant's path.
-func TestATenantsOwnAdministrator(t *testing.T) {
+func TestTenantAdministratorChangesOnlyTenantSettings(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.expectJSON(201, "POST", "/admin/v1/tenants", globex)
@@ -139,9 +138,9 @@ func TestATenantsOwnAdministrator(t *testing.T) {
 	w.expectProblem(404, "not_found", "", "GET", "/t/acme/admin/v1/tenants/globex", "")
 }
 
-// TestSuspension checks that a suspended tenant rejects its own callers, stays readable for operators, and
+// TestSuspendedTenantRejectsItsCallers checks that a suspended tenant rejects its own callers, stays readable for operators, and
 // can be resumed.
-func TestSuspension(t *testing.T) {
+func TestSuspendedTenantRejectsItsCallers(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.expectJSON(201, "POST", "/t/acme/admin/v1/clients", `{"client_id":"app"}`)
@@ -157,9 +156,9 @@ func TestSuspension(t *testing.T) {
 	}
 }
 
-// TestTenantTokens checks that tenant admin tokens can be created, listed, used in their tenant and revoked,
+// TestTenantAdminTokenLifeCycle checks that tenant admin tokens can be created, listed, used in their tenant and revoked,
 // and are shown only once.
-func TestTenantTokens(t *testing.T) {
+func TestTenantAdminTokenLifeCycle(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	const path = "/admin/v1/tenants/acme/admin-tokens"
@@ -218,9 +217,9 @@ func TestTenantsAreDeleted(t *testing.T) {
 	w.expectJSON(202, "DELETE", "/admin/v1/tenants/empty", "")
 }
 
-// TestTenantsInPages checks that pagination returns each tenant once, even if tenants are added or deleted
+// TestPagingReturnsEachTenantOnce checks that pagination returns each tenant once, even if tenants are added or deleted
 // between pages.
-func TestTenantsInPages(t *testing.T) {
+func TestPagingReturnsEachTenantOnce(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t) // default and acme
 	for _, id := range []string{"b", "aa", "zebra-crossing", "c9", "mno"} {
@@ -248,9 +247,9 @@ func TestTenantsInPages(t *testing.T) {
 	assert.Equal(t, 1, seen["default"])
 }
 
-// TestOperatorTokens checks that the cluster's admin token can be replaced, but the last one cannot be
+// TestLastOperatorTokenCannotBeDeleted checks that the cluster's admin token can be replaced, but the last one cannot be
 // deleted.
-func TestOperatorTokens(t *testing.T) {
+func TestLastOperatorTokenCannotBeDeleted(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	const path = "/admin/v1/admin-tokens"

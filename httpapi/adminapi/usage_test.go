@@ -14,9 +14,9 @@ import (
 
 func toJSON(v any) string { raw, _ := json.Marshal(v); return string(raw) }
 
-// TestWhatUsesAKeyManager checks that a key manager's usage can be queried before deletion. For a global key
+// TestKeyManagerUsageIsListedPerTenant checks that a key manager's usage can be queried before deletion. For a global key
 // manager, a tenant sees only its own usage.
-func TestWhatUsesAKeyManager(t *testing.T) {
+func TestKeyManagerUsageIsListedPerTenant(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.mustApply(&command.PutKeyManager{
@@ -49,8 +49,8 @@ func TestWhatUsesAKeyManager(t *testing.T) {
 	w.expectJSON(200, "GET", "/admin/v1/key-managers/resident/usage", "")
 }
 
-// TestWhatUsesAScope checks that a scope's usage lists scopes, APIs and clients.
-func TestWhatUsesAScope(t *testing.T) {
+// TestScopeUsageListsScopesAPIsAndClients checks that a scope's usage lists scopes, APIs and clients.
+func TestScopeUsageListsScopesAPIsAndClients(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.expectJSON(201, "POST", "/admin/v1/scopes", `{"name":"read"}`)

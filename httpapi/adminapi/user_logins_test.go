@@ -26,9 +26,9 @@ func items(answer map[string]any) []any {
 	return list
 }
 
-// TestUserSessions checks that an administrator can page through active sessions and end one. A session is
+// TestUserSessionsAreListedAndEnded checks that an administrator can page through active sessions and end one. A session is
 // not accessible through another user or tenant.
-func TestUserSessions(t *testing.T) {
+func TestUserSessionsAreListedAndEnded(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	id, other := w.mustCreateUser(alice), w.mustCreateUser(`{"username":"bob"}`)
@@ -70,7 +70,7 @@ func TestUserSessions(t *testing.T) {
 	assert.NoError(t, err, "a session that was ended is good")
 }
 
-func TestUserConsents(t *testing.T) {
+func TestUserConsentsAreListedAndWithdrawn(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	id := w.mustCreateUser(alice)
@@ -90,8 +90,8 @@ func TestUserConsents(t *testing.T) {
 	assert.Empty(t, items(w.expectJSON(200, "GET", at, "")), "it is still there")
 }
 
-// TestUserCredentials checks that listed credentials contain no secrets and are separate for each user.
-func TestUserCredentials(t *testing.T) {
+// TestListedCredentialsHoldNoSecrets checks that listed credentials contain no secrets and are separate for each user.
+func TestListedCredentialsHoldNoSecrets(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	id, other := w.mustCreateUser(alice), w.mustCreateUser(`{"username":"bob"}`)

@@ -20,7 +20,7 @@ func (w *testEnv) mustCreateUser(body string) (id string) {
 	return id
 }
 
-func TestUserLife(t *testing.T) {
+func TestUserLifeCycle(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	resp := w.call("POST", "/admin/v1/users", alice)
@@ -53,9 +53,9 @@ func TestUserLife(t *testing.T) {
 	w.expectProblem(404, "not_found", "", "DELETE", at, "")
 }
 
-// TestLockedUsers checks that an administrator can see which accounts are locked by failed logins, and until
+// TestLockedUsersShowTheEndOfTheLock checks that an administrator can see which accounts are locked by failed logins, and until
 // when.
-func TestLockedUsers(t *testing.T) {
+func TestLockedUsersShowTheEndOfTheLock(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	locked, open := w.mustCreateUser(`{"username":"locked","password":"a long phrase of mine"}`), w.mustCreateUser(`{"username":"open","password":"a long phrase of mine"}`)
@@ -80,7 +80,7 @@ func TestLockedUsers(t *testing.T) {
 	assert.Nil(t, w.expectJSON(200, "GET", itemPath, "")["locked_until"], "unlocked")
 }
 
-func TestUserRefusals(t *testing.T) {
+func TestInvalidUsersAreRefused(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	id := w.mustCreateUser(alice)
@@ -116,7 +116,7 @@ func TestUserRefusals(t *testing.T) {
 	})
 }
 
-func TestUserChangesMeet(t *testing.T) {
+func TestConcurrentUserUpdatesAreNotLost(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	at := "/admin/v1/users/" + w.mustCreateUser(alice)
@@ -140,7 +140,7 @@ func (w *testEnv) beforeNextProposal(do func()) {
 	w.mu.Unlock()
 }
 
-func TestUserRetries(t *testing.T) {
+func TestUserChangesAreIdempotent(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	key := func(k string) []string { return []string{"Idempotency-Key", k} }
@@ -162,7 +162,7 @@ func TestUserRetries(t *testing.T) {
 	}
 }
 
-func TestUserList(t *testing.T) {
+func TestUsersAreListed(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	want := map[string]bool{}
@@ -192,9 +192,9 @@ func TestUserList(t *testing.T) {
 	}
 }
 
-// TestUsersWithOldHashes checks that an imported password hash is never returned, and that the list shows
+// TestImportedHashesAreFlaggedButNeverReturned checks that an imported password hash is never returned, and that the list shows
 // which users still have one.
-func TestUsersWithOldHashes(t *testing.T) {
+func TestImportedHashesAreFlaggedButNeverReturned(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	const hash = "$sha256$cTh2SjBzVHpLcDJnTjV5WHcxYUJjQT09$lhZ/pupNZrvEHtPGEBXpEhA3zyVGGJczqhQAnS9Lmpk"

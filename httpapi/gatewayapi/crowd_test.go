@@ -11,8 +11,8 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
-// TestANodeTellsACrowdToSpread checks that only a node with many gateways sends the spread.
-func TestANodeTellsACrowdToSpread(t *testing.T) {
+// TestSpreadIsSentOnlyWithManyGateways checks that only a node with many gateways sends the spread.
+func TestSpreadIsSentOnlyWithManyGateways(t *testing.T) {
 	t.Parallel()
 	now := time.Now()
 	n := startServer(newTestEnv(t), options{clock: func() time.Time { return now }})

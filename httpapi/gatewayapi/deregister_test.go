@@ -13,9 +13,9 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
-// TestDeregistration checks that receipts stop waiting for a gateway process that has deregistered, and for
+// TestReceiptsSkipADeregisteredProcess checks that receipts stop waiting for a gateway process that has deregistered, and for
 // no other process.
-func TestDeregistration(t *testing.T) {
+func TestReceiptsSkipADeregisteredProcess(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		w, all := newTestEnv(t), newFakeNetwork()

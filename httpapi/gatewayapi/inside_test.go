@@ -1,6 +1,7 @@
 package gatewayapi
 
 import (
+	"math"
 	"strconv"
 	"strings"
 	"testing"
@@ -18,8 +19,9 @@ func FuzzPosition(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, s string) {
 		n, err := parsePosition("since", s)
-		if err == nil && (strconv.FormatUint(n, 10) != s || n > 1<<63-1) {
-			t.Errorf("%q is taken for %d", s, n)
+		if err == nil {
+			assert.Equal(t, s, strconv.FormatUint(n, 10))
+			assert.LessOrEqual(t, n, uint64(math.MaxInt64))
 		}
 	})
 }
@@ -29,8 +31,9 @@ func FuzzWait(f *testing.F) {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, s string) {
-		if d, err := parseWait(s); err == nil && (d < 0 || d > time.Minute) {
-			t.Errorf("%q waits %v", s, d)
+		if d, err := parseWait(s); err == nil {
+			assert.GreaterOrEqual(t, d, time.Duration(0), s)
+			assert.LessOrEqual(t, d, time.Minute, s)
 		}
 	})
 }
@@ -51,7 +54,7 @@ func FuzzKinds(f *testing.F) {
 	})
 }
 
-func TestAFullGatewayTakesNobodyElsesPlace(t *testing.T) {
+func TestGatewayAtItsLimitDisplacesNoOther(t *testing.T) {
 	t.Parallel()
 	p := &Pollers{cfg: PollersConfig{Clock: time.Now}, known: map[string]*poller{}}
 	for i := range maxInstances {
@@ -68,8 +71,8 @@ func TestAFullGatewayTakesNobodyElsesPlace(t *testing.T) {
 	}
 }
 
-// TestAccept checks content negotiation between JSON and protobuf (RFC 9110 §12.5.1).
-func TestAccept(t *testing.T) {
+// TestAcceptSelectsJSONOrProtobuf checks content negotiation between JSON and protobuf (RFC 9110 §12.5.1).
+func TestAcceptSelectsJSONOrProtobuf(t *testing.T) {
 	t.Parallel()
 	for accept, proto := range map[string]bool{
 		"": false, "*/*": false, "application/*": false, "text/html": false, "application/json": false,

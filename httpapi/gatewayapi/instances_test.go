@@ -59,9 +59,7 @@ func TestReceiptsRememberGatewaysAcrossARestart(t *testing.T) {
 		n := startServer(w, options{})
 		seq := w.mustRevokeClient("default", "c1")
 		lines := n.assertMissing(seq, "closed unconfirmed", "open unconfirmed")
-		if late := lines[0].ClosesAt.Sub(closes); late < 0 || late > 2*time.Second {
-			t.Errorf("the receipt says that the gateway closes at %v, want just after %v", lines[0].ClosesAt, closes)
-		}
+		assert.WithinRange(t, lines[0].ClosesAt, closes, closes.Add(2*time.Second))
 		assert.True(t, lines[1].ClosesAt.IsZero())
 		time.Sleep(21 * time.Second)
 		w.must(&command.DeleteGateway{Id: "g1"})

@@ -11,9 +11,9 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
-// TestReach checks that an event's delivery time is recorded once for each gateway that receives it from this
+// TestDeliveryTimeIsRecordedOncePerGateway checks that an event's delivery time is recorded once for each gateway that receives it from this
 // node.
-func TestReach(t *testing.T) {
+func TestDeliveryTimeIsRecordedOncePerGateway(t *testing.T) {
 	t.Parallel()
 	var mu sync.Mutex
 	var took []time.Duration
@@ -36,9 +36,9 @@ func TestReach(t *testing.T) {
 	}
 }
 
-// TestOvertaken checks that a delayed short poll does not lower the position reported by a concurrent long
+// TestDelayedShortPollDoesNotLowerThePosition checks that a delayed short poll does not lower the position reported by a concurrent long
 // poll. A poll that arrives alone does, because the gateway has restarted.
-func TestOvertaken(t *testing.T) {
+func TestDelayedShortPollDoesNotLowerThePosition(t *testing.T) {
 	t.Parallel()
 	n := startServer(newTestEnv(t), options{})
 	credential := n.mustCreateGateway("g1")

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"path/filepath"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -75,8 +74,8 @@ func TestDeltaHoldsTheMembersOfTheContract(t *testing.T) {
 	assert.Equal(t, seq, some.Head, "kinds that nothing is of")
 }
 
-// TestRestoreWindowTravels checks that a restore's blanket revocation includes the range of tokens it covers.
-func TestRestoreWindowTravels(t *testing.T) {
+// TestRestoreRevocationIncludesItsRange checks that a restore's blanket revocation includes the range of tokens it covers.
+func TestRestoreRevocationIncludesItsRange(t *testing.T) {
 	t.Parallel()
 	n := startServer(newTestEnv(t), options{})
 	cred := n.mustCreateGateway("g1")
@@ -151,8 +150,8 @@ func TestSinceIsStrict(t *testing.T) {
 		assert.Equal(t, tt.status, resp.status, "%q: %s", tt.query, resp.body)
 		assert.Equal(t, tt.code, p["code"], "%q: %s", tt.query, resp.body)
 		assert.Equal(t, "application/problem+json", resp.header.Get("Content-Type"), "%q", tt.query)
-		if tt.status == 409 && (p["epoch"] != 1.0 || p["head"] != float64(n.fsm.View().Head())) {
-			t.Errorf("%q: no position in %s", tt.query, resp.body)
+		if tt.status == 409 {
+			assert.Subset(t, p, map[string]any{"epoch": 1.0, "head": float64(n.fsm.View().Head())}, tt.query)
 		}
 		if tt.status == 409 {
 			r, err := wire.ParseRefusal(resp.body)
@@ -162,9 +161,9 @@ func TestSinceIsStrict(t *testing.T) {
 	}
 }
 
-// TestFault_G1 checks that a node that is behind the caller contacts the leader, and reports an error if it
+// TestNodeBehindTheGatewayAsksTheLeader checks that a node that is behind the caller contacts the leader, and reports an error if it
 // cannot.
-func TestFault_G1(t *testing.T) {
+func TestNodeBehindTheGatewayAsksTheLeader(t *testing.T) {
 	t.Parallel()
 	n := startServer(newTestEnv(t), options{})
 	cred := n.mustCreateGateway("g1")
@@ -204,9 +203,9 @@ func TestAGatewayThatSawAnEventFirstIsNotAhead(t *testing.T) {
 	assert.Equal(t, seq, mustParseDelta(t, n.get(cred, fmt.Sprintf("%s?since=%d", pollPath, seq))).Head)
 }
 
-// TestFault_G2 checks that a node that has not confirmed its state since startup returns 409, not an empty
+// TestUnconfirmedNodeSendsNoEmptyDelta checks that a node that has not confirmed its state since startup returns 409, not an empty
 // delta.
-func TestFault_G2(t *testing.T) {
+func TestUnconfirmedNodeSendsNoEmptyDelta(t *testing.T) {
 	t.Parallel()
 	n := startServer(newTestEnv(t), options{})
 	cred := n.mustCreateGateway("g1")
@@ -223,9 +222,9 @@ func TestFault_G2(t *testing.T) {
 	assert.Equal(t, 503, resp.status, "a credential that can't be looked up")
 }
 
-// TestFault_G4 checks that a position below the floor gives 410 with an error code, and the floor itself
+// TestPositionBelowTheFloorIsGone checks that a position below the floor gives 410 with an error code, and the floor itself
 // gives a delta. A different epoch gives 409 with the current epoch.
-func TestFault_G4(t *testing.T) {
+func TestPositionBelowTheFloorIsGone(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		n := startServer(newTestEnv(t), options{})
@@ -287,9 +286,9 @@ func TestLongPollWakesAtTheRevocation(t *testing.T) {
 	})
 }
 
-// TestLongPollLooksAgainBeforeItAnswers checks that a long poll confirms freshness again when its wait ends
+// TestLongPollConfirmsFreshnessBeforeItAnswers checks that a long poll confirms freshness again when its wait ends
 // (I7).
-func TestLongPollLooksAgainBeforeItAnswers(t *testing.T) {
+func TestLongPollConfirmsFreshnessBeforeItAnswers(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		n := startServer(newTestEnv(t), options{})
@@ -307,8 +306,8 @@ func TestLongPollLooksAgainBeforeItAnswers(t *testing.T) {
 	})
 }
 
-// TestFault_G12 checks that revoking a credential ends its long poll within 5 seconds.
-func TestFault_G12(t *testing.T) {
+// TestRevokedCredentialEndsItsLongPoll checks that revoking a credential ends its long poll within 5 seconds.
+func TestRevokedCredentialEndsItsLongPoll(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		n := startServer(newTestEnv(t), options{})
@@ -333,7 +332,7 @@ func TestFault_G12(t *testing.T) {
 	})
 }
 
-func TestCredentialsAreAskedFor(t *testing.T) {
+func TestGatewayEndpointsRequireACredential(t *testing.T) {
 	t.Parallel()
 	n := startServer(newTestEnv(t), options{})
 	cred := n.mustCreateGateway("g1")
@@ -436,9 +435,9 @@ func TestSnapshotOfALaggingViewLeavesNothingOut(t *testing.T) {
 		targets = append(targets, e.Target)
 		return nil
 	})
-	if err != nil || strings.Join(targets, " ") != "c2 c1" || at.Head != lag.Head()+1 {
-		t.Errorf("%+v holds %v (%v); the view's head is %d", at, targets, err, lag.Head())
-	}
+	require.NoError(t, err)
+	assert.Equal(t, []string{"c2", "c1"}, targets)
+	assert.Equal(t, lag.Head()+1, at.Head)
 	got, want := resp.header.Get(wire.HeaderClock), fmt.Sprint(n.fsm.View().Clock()/1000)
 	assert.Equal(t, want, got)
 }
@@ -466,8 +465,8 @@ func TestPagesAreTruncatedAndGoOn(t *testing.T) {
 	assert.Equal(t, n.fsm.View().Head(), since)
 }
 
-// TestFloodOfPolls checks that wait times are clamped and that concurrent polls per credential are limited.
-func TestFloodOfPolls(t *testing.T) {
+// TestPollsPerCredentialAreLimited checks that wait times are clamped and that concurrent polls per credential are limited.
+func TestPollsPerCredentialAreLimited(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		n := startServer(newTestEnv(t), options{deps: func(d *gatewayapi.Deps) { d.MaxPolls = 3 }})
@@ -525,9 +524,9 @@ func TestManyWaitersShareOneDelta(t *testing.T) {
 	})
 }
 
-// TestPollThroughARestore replaces the store during a long poll. The poll must respond from the new state
+// TestLongPollReportsARestore replaces the store during a long poll. The poll must respond from the new state
 // with a specific error code.
-func TestPollThroughARestore(t *testing.T) {
+func TestLongPollReportsARestore(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		n := startServer(newTestEnv(t), options{})
@@ -544,7 +543,7 @@ func TestPollThroughARestore(t *testing.T) {
 	})
 }
 
-func TestPublishedDocuments(t *testing.T) {
+func TestDocumentsForGatewaysAreServed(t *testing.T) {
 	t.Parallel()
 	n := startServer(newTestEnv(t), options{})
 	n.mustCreateTenant("acme")

@@ -64,7 +64,7 @@ func waitForReceipt(n *testServer, tenant string, seq uint64, timeout time.Durat
 		gatewayapi.Revocation{Tenant: tenant, Epoch: 1, Seq: seq, At: time.Now()}, timeout, nil)
 }
 
-func TestReceiptNamesWhoHasIt(t *testing.T) {
+func TestReceiptNamesTheConfirmingGateways(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		n := startServer(newTestEnv(t), options{})
@@ -106,9 +106,9 @@ func TestReceiptWithoutGatewaysIsCompleteAtOnce(t *testing.T) {
 	})
 }
 
-// TestSilentGateways checks that a receipt waits for a silent fail-closed gateway up to its staleness limit.
+// TestReceiptWaitsOnlyForFailClosedSilentGateways checks that a receipt waits for a silent fail-closed gateway up to its staleness limit.
 // A fail-open gateway is immediately reported as not reached.
-func TestSilentGateways(t *testing.T) {
+func TestReceiptWaitsOnlyForFailClosedSilentGateways(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		var shift atomic.Int64
@@ -167,9 +167,9 @@ func TestReceiptAsksTheOtherNodes(t *testing.T) {
 	})
 }
 
-// TestReceiptOverACutLink cuts the link between the receipt's node and a gateway's node for a minute. The
+// TestReceiptWaitsForAGatewayBehindACutLink cuts the link between the receipt's node and a gateway's node for a minute. The
 // receipt must wait for that gateway through a third node.
-func TestReceiptOverACutLink(t *testing.T) {
+func TestReceiptWaitsForAGatewayBehindACutLink(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		var shift atomic.Int64
@@ -209,7 +209,7 @@ func TestReceiptOverACutLink(t *testing.T) {
 	})
 }
 
-func TestReportedHead(t *testing.T) {
+func TestReportedHeadIgnoresInventedPositions(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		w, all := newTestEnv(t), newFakeNetwork()
@@ -235,9 +235,8 @@ func FuzzAnswer(f *testing.F) {
 	})
 	require.NoError(f, err)
 	f.Fuzz(func(t *testing.T, body []byte) {
-		if out, err := p.HandleQuery(t.Context(), "n2", body); err == nil && string(out) != `{"items":[]}` &&
-			string(out) != `{"items":[],"lacks":true}` {
-			t.Errorf("%q", out)
+		if out, err := p.HandleQuery(t.Context(), "n2", body); err == nil {
+			assert.Contains(t, []string{`{"items":[]}`, `{"items":[],"lacks":true}`}, string(out))
 		}
 	})
 }

@@ -59,16 +59,15 @@ func (h *deviceEnv) pollBackchannel(n *node, id string) *response {
 		"Authorization", basicAuth("bank", h.secret))
 }
 
-// TestBackchannelRequests checks the validation of client, user and parameters (CIBA Core §7.1, §13).
-func TestBackchannelRequests(t *testing.T) {
+// TestBackchannelRequestsAreValidated checks the validation of client, user and parameters (CIBA Core §7.1, §13).
+func TestBackchannelRequestsAreValidated(t *testing.T) {
 	t.Parallel()
 	h := newDeviceEnv(t)
 	h.must(t, &command.PutUser{User: &state.User{Tenant: "default", Id: "u2", Username: "bob", Key: "bob", Disabled: true}})
 	resp := h.postBackchannel("requested_expiry", "120")
 	resp.expectStatus(t, 200, "")
-	if resp.json["expires_in"] != 120.0 || resp.json["interval"] != 5.0 || resp.json["auth_req_id"] == nil {
-		t.Errorf("answer %s", resp.text)
-	}
+	assert.Subset(t, resp.json, map[string]any{"expires_in": 120.0, "interval": 5.0})
+	assert.NotNil(t, resp.json["auth_req_id"])
 	for name, tt := range map[string]struct {
 		pairs  []string
 		code   string
@@ -109,9 +108,9 @@ func TestBackchannelRequests(t *testing.T) {
 	h.do(t, "POST", oauthapi.BackchannelPath, "client_id=tv&scope=openid&login_hint=alice").expectStatus(t, 400, "unauthorized_client")
 }
 
-// TestABackchannelRequest runs a full CIBA flow with login_hint, and another with the resulting ID token as
+// TestBackchannelFlowIssuesTokens runs a full CIBA flow with login_hint, and another with the resulting ID token as
 // the hint.
-func TestABackchannelRequest(t *testing.T) {
+func TestBackchannelFlowIssuesTokens(t *testing.T) {
 	t.Parallel()
 	h := newDeviceEnv(t)
 	id := h.mustStartBackchannel()
@@ -121,9 +120,9 @@ func TestABackchannelRequest(t *testing.T) {
 	resp := h.pollBackchannel(h.node, id)
 	resp.expectStatus(t, 200, "")
 	token, _ := resp.json["id_token"].(string)
-	if token == "" || resp.json["refresh_token"] == nil || resp.json["scope"] != "openid read" {
-		t.Fatalf("answer %s", resp.text)
-	}
+	require.NotEmpty(t, token, resp.text)
+	require.NotNil(t, resp.json["refresh_token"])
+	require.Equal(t, "openid read", resp.json["scope"])
 	h.pollBackchannel(h.node, id).expectStatus(t, 400, "invalid_grant")
 
 	again := h.mustStartBackchannel("login_hint", "", "id_token_hint", token)
@@ -173,8 +172,8 @@ func TestABackchannelRequestIsRedeemedOnce(t *testing.T) {
 	assert.EqualValues(t, 1, won.Load())
 }
 
-// TestNobodyIsWornDown checks that the number of pending CIBA requests per user is limited.
-func TestNobodyIsWornDown(t *testing.T) {
+// TestPendingBackchannelRequestsPerUserAreLimited checks that the number of pending CIBA requests per user is limited.
+func TestPendingBackchannelRequestsPerUserAreLimited(t *testing.T) {
 	t.Parallel()
 	h := newDeviceEnv(t)
 	for range 16 {
@@ -186,8 +185,8 @@ func TestNobodyIsWornDown(t *testing.T) {
 	h.decideBackchannel(false)
 }
 
-// TestABackchannelRequestWantsFactors checks that acr_values can require a second factor.
-func TestABackchannelRequestWantsFactors(t *testing.T) {
+// TestBackchannelRequestCanRequireASecondFactor checks that acr_values can require a second factor.
+func TestBackchannelRequestCanRequireASecondFactor(t *testing.T) {
 	t.Parallel()
 	h := newDeviceEnv(t)
 	h.mustStartBackchannel("acr_values", authorize.ACRFactors)

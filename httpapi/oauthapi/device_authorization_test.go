@@ -144,8 +144,8 @@ func (h *deviceEnv) countProposals() *atomic.Int64 {
 	return n
 }
 
-// TestADeviceAsks checks the device authorization response (RFC 8628 §3.2) and its errors.
-func TestADeviceAsks(t *testing.T) {
+// TestDeviceAuthorizationReturnsCodes checks the device authorization response (RFC 8628 §3.2) and its errors.
+func TestDeviceAuthorizationReturnsCodes(t *testing.T) {
 	t.Parallel()
 	h := newDeviceEnv(t)
 	resp := h.do(t, "POST", oauthapi.DeviceAuthorizationPath, "client_id=tv&scope=openid+read")
@@ -196,9 +196,9 @@ func TestADeviceGetsItsTokens(t *testing.T) {
 	resp := h.poll(device)
 	resp.expectStatus(t, 200, "")
 	refresh, _ := resp.json["refresh_token"].(string)
-	if resp.json["id_token"] == nil || resp.json["scope"] != "openid read" || refresh == "" {
-		t.Fatalf("answer %s", resp.text)
-	}
+	require.NotEmpty(t, refresh, resp.text)
+	require.NotNil(t, resp.json["id_token"])
+	require.Equal(t, "openid read", resp.json["scope"])
 	next := h.do(t, "POST", oauthapi.TokenPath, "grant_type=refresh_token&client_id=tv&refresh_token="+refresh)
 	next.expectStatus(t, 200, "")
 	last, _ := next.json["refresh_token"].(string)
@@ -210,9 +210,9 @@ func TestADeviceGetsItsTokens(t *testing.T) {
 	h.do(t, "POST", oauthapi.TokenPath, "grant_type=refresh_token&client_id=tv&refresh_token="+last).expectStatus(t, 400, "invalid_grant")
 }
 
-// TestADeviceAsksForDetails checks that authorization_details and resources reach the token (RFC 9396, RFC
+// TestDeviceTokenCarriesDetailsAndResources checks that authorization_details and resources reach the token (RFC 9396, RFC
 // 8707).
-func TestADeviceAsksForDetails(t *testing.T) {
+func TestDeviceTokenCarriesDetailsAndResources(t *testing.T) {
 	t.Parallel()
 	h := newDeviceEnv(t)
 	tenant, _ := h.view().Tenant("default")
@@ -240,9 +240,9 @@ func TestADeviceAsksForDetails(t *testing.T) {
 	assert.Equal(t, "https://api.example", parsed.Claims.Audience[0])
 }
 
-// TestStrangersEndNoDevicesLogin checks that an account lockout does not affect a device's existing tokens.
+// TestLockoutLeavesDeviceTokensValid checks that an account lockout does not affect a device's existing tokens.
 // New tokens must wait until the lock ends.
-func TestStrangersEndNoDevicesLogin(t *testing.T) {
+func TestLockoutLeavesDeviceTokensValid(t *testing.T) {
 	t.Parallel()
 	h := newDeviceEnv(t)
 	device, user := h.mustStartDevice("tv")
@@ -259,9 +259,9 @@ func TestStrangersEndNoDevicesLogin(t *testing.T) {
 	h.poll(second).expectStatus(t, 200, "")
 }
 
-// TestACodeIsOfItsTenantAndHistory checks that a device code is invalid in another tenant, and after a
+// TestDeviceCodeIsBoundToTenantAndEpoch checks that a device code is invalid in another tenant, and after a
 // restore, which may lose the record of its use.
-func TestACodeIsOfItsTenantAndHistory(t *testing.T) {
+func TestDeviceCodeIsBoundToTenantAndEpoch(t *testing.T) {
 	t.Parallel()
 	h := newDeviceEnv(t)
 	h.must(t, &command.PutTenant{Tenant: &state.Tenant{Id: "acme"}})
@@ -283,8 +283,8 @@ func TestACodeIsOfItsTenantAndHistory(t *testing.T) {
 	h.poll(device).expectStatus(t, 200, "")
 }
 
-// TestPolling polls before approval, too quickly, and after denial, expiry and success.
-func TestPolling(t *testing.T) {
+// TestDevicePollReportsEachState polls before approval, too quickly, and after denial, expiry and success.
+func TestDevicePollReportsEachState(t *testing.T) {
 	t.Parallel()
 	h := newDeviceEnv(t)
 	device, user := h.mustStartDevice("tv")
@@ -318,9 +318,9 @@ func TestPolling(t *testing.T) {
 	h.poll(late).expectStatus(t, 400, "invalid_grant")
 }
 
-// TestPollsAtTwoNodes checks that an early poll gets slow_down on any node. Only one of a hundred concurrent
+// TestDevicePollsAreLimitedAcrossNodes checks that an early poll gets slow_down on any node. Only one of a hundred concurrent
 // polls across three nodes gets tokens.
-func TestPollsAtTwoNodes(t *testing.T) {
+func TestDevicePollsAreLimitedAcrossNodes(t *testing.T) {
 	t.Parallel()
 	h := newDeviceEnv(t)
 	second, third := serve(t, h.testEnv), serve(t, h.testEnv)
@@ -381,9 +381,9 @@ func TestPollsWriteLittle(t *testing.T) {
 	}
 }
 
-// TestACodeIsItsClients checks that another client, including one recreated with the same ID, can neither
+// TestDeviceCodeIsBoundToItsClient checks that another client, including one recreated with the same ID, can neither
 // redeem nor invalidate a device code.
-func TestACodeIsItsClients(t *testing.T) {
+func TestDeviceCodeIsBoundToItsClient(t *testing.T) {
 	t.Parallel()
 	h := newDeviceEnv(t)
 	device, user := h.mustStartDevice("tv")
@@ -406,8 +406,8 @@ func TestACodeIsItsClients(t *testing.T) {
 	h.do(t, "POST", oauthapi.TokenPath, "grant_type="+url.QueryEscape(deviceGrant)+"&client_id=tv").expectStatus(t, 400, "invalid_request")
 }
 
-// TestACodeIsNothingElse checks that device codes are not interchangeable with other codes or tokens.
-func TestACodeIsNothingElse(t *testing.T) {
+// TestDeviceCodeIsNoOtherCredential checks that device codes are not interchangeable with other codes or tokens.
+func TestDeviceCodeIsNoOtherCredential(t *testing.T) {
 	t.Parallel()
 	h := newDeviceEnv(t)
 	h.createClient(t, clients.Registration{
@@ -433,15 +433,16 @@ func TestACodeIsNothingElse(t *testing.T) {
 		h.do(t, "POST", oauthapi.TokenPath, form).expectStatus(t, 400, "invalid_grant")
 	}
 	h.do(t, "GET", oauthapi.UserinfoPath, "", "Authorization", "Bearer "+device).expectStatus(t, 401, "invalid_token")
-	if resp := h.do(t, "POST", oauthapi.RevokePath, "client_id=all&token="+device); resp.status != 200 && resp.errorCode() != "unsupported_token_type" {
+	resp := h.do(t, "POST", oauthapi.RevokePath, "client_id=all&token="+device)
+	if resp.status != 200 && resp.errorCode() != "unsupported_token_type" {
 		t.Errorf("revocation of a device code: %d %s", resp.status, resp.text)
 	}
 	h.pollAt(h.node, "all", device).expectStatus(t, 200, "")
 }
 
-// TestRedemptionPassesTheGate checks that an approved request fails if its user, client or consent is no
+// TestRedemptionRechecksUserClientAndConsent checks that an approved request fails if its user, client or consent is no
 // longer valid.
-func TestRedemptionPassesTheGate(t *testing.T) {
+func TestRedemptionRechecksUserClientAndConsent(t *testing.T) {
 	t.Parallel()
 	user := func(h *deviceEnv, change func(u *state.User)) {
 		u, _ := h.view().User("default", "u1")
@@ -487,9 +488,9 @@ func TestRedemptionPassesTheGate(t *testing.T) {
 	}
 }
 
-// TestWhoAllowsIsSignedIn checks that a session cannot approve a request if it has ended or lacks a required
+// TestApprovalNeedsAValidSession checks that a session cannot approve a request if it has ended or lacks a required
 // second factor.
-func TestWhoAllowsIsSignedIn(t *testing.T) {
+func TestApprovalNeedsAValidSession(t *testing.T) {
 	t.Parallel()
 	h := newDeviceEnv(t)
 	device, user := h.mustStartDevice("tv")
@@ -519,8 +520,8 @@ func TestWhoAllowsIsSignedIn(t *testing.T) {
 	assert.NoError(t, err)
 }
 
-// TestADeviceCodeOfAKey checks that a device code bound with dpop_jkt requires that key (RFC 9449 §10).
-func TestADeviceCodeOfAKey(t *testing.T) {
+// TestBoundDeviceCodeNeedsItsKey checks that a device code bound with dpop_jkt requires that key (RFC 9449 §10).
+func TestBoundDeviceCodeNeedsItsKey(t *testing.T) {
 	t.Parallel()
 	h := newDeviceEnv(t)
 	key, thief := testproof.New(t), testproof.New(t)
@@ -585,8 +586,8 @@ func TestUserCodesAreNotGuessed(t *testing.T) {
 	assert.NoError(t, look("default", "u1", "192.0.2.77", right), "when the window is over")
 }
 
-// TestAnAddressBeginsSoMany checks that device authorization requests are limited per address.
-func TestAnAddressBeginsSoMany(t *testing.T) {
+// TestDeviceRequestsPerAddressAreLimited checks that device authorization requests are limited per address.
+func TestDeviceRequestsPerAddressAreLimited(t *testing.T) {
 	t.Parallel()
 	h := newDeviceEnv(t)
 	var last *response

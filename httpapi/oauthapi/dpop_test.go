@@ -42,7 +42,7 @@ func (n *node) requestDPoPToken(t testing.TB, secret, proof string) *response {
 	return n.do(t, "POST", oauthapi.TokenPath, tokenForm, "Authorization", basicAuth("orders", secret), "DPoP", proof)
 }
 
-func TestBoundTokens(t *testing.T) {
+func TestDPoPProofBindsTheToken(t *testing.T) {
 	t.Parallel()
 	forEachTokenFormat(t, func(t *testing.T, n *node, id, secret string) {
 		key := testproof.New(t)
@@ -65,7 +65,7 @@ func TestBoundTokens(t *testing.T) {
 	})
 }
 
-func TestTokenEndpointHoldsProofs(t *testing.T) {
+func TestTokenEndpointValidatesProofs(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	secret := n.createClient(t, orders)
@@ -120,8 +120,8 @@ func TestTokenEndpointHoldsProofs(t *testing.T) {
 	})
 }
 
-// TestProofsOverNodes checks that a proof cannot be replayed at another node's token endpoint.
-func TestProofsOverNodes(t *testing.T) {
+// TestProofCannotBeReplayedAtAnotherNode checks that a proof cannot be replayed at another node's token endpoint.
+func TestProofCannotBeReplayedAtAnotherNode(t *testing.T) {
 	t.Parallel()
 	n1 := start(t)
 	two := serve(t, n1.testEnv)
@@ -186,9 +186,9 @@ func TestCodesAndRefreshTokensKeepToTheirKey(t *testing.T) {
 		}
 		used := proof(key, nil)
 		good := p.do(t, "GET", oauthapi.UserinfoPath, "", "Authorization", "DPoP "+token, "DPoP", used)
-		if good.expectStatus(t, 200, ""); good.json["sub"] == nil || good.header.Get("DPoP-Nonce") == "" {
-			t.Errorf("answer %s", good.text)
-		}
+		good.expectStatus(t, 200, "")
+		assert.NotNil(t, good.json["sub"])
+		assert.NotEmpty(t, good.header.Get("DPoP-Nonce"))
 		for _, tt := range []struct{ name, scheme, proof, code string }{
 			{"as bearer token", "Bearer", "", "invalid_token"},
 			{"as bearer token with its proof", "Bearer", proof(key, nil), "invalid_token"},

@@ -32,10 +32,10 @@ func encryptionKey(t *testing.T) (*ecdsa.PrivateKey, []byte) {
 	return key, jwks
 }
 
-// TestEncryptedAccessTokens checks that only the resource server can read a token encrypted for it (RFC 9068
+// TestOnlyTheResourceServerDecryptsItsTokens checks that only the resource server can read a token encrypted for it (RFC 9068
 // §4). The inner token works normally. The server rejects requests about the outer token, which it cannot
 // decrypt.
-func TestEncryptedAccessTokens(t *testing.T) {
+func TestOnlyTheResourceServerDecryptsItsTokens(t *testing.T) {
 	t.Parallel()
 	const resource = "https://api.example"
 	key, jwks := encryptionKey(t)
@@ -129,9 +129,9 @@ func assertEncrypted(t *testing.T, token string) {
 	}
 }
 
-// TestEncryptionIsForWhoHasAKey checks that a client cannot register for encrypted tokens unless the
+// TestEncryptionNeedsARecipientKey checks that a client cannot register for encrypted tokens unless the
 // recipient has a key.
-func TestEncryptionIsForWhoHasAKey(t *testing.T) {
+func TestEncryptionNeedsARecipientKey(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	_, jwks := encryptionKey(t)

@@ -19,8 +19,8 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testproof"
 )
 
-// TestAFullPoolSaysComeAgain checks that a full hashing pool gives 503 with Retry-After.
-func TestAFullPoolSaysComeAgain(t *testing.T) {
+// TestFullHashingPoolSendsRetryAfter checks that a full hashing pool gives 503 with Retry-After.
+func TestFullHashingPoolSendsRetryAfter(t *testing.T) {
 	t.Parallel()
 	var refusal *oauth.Error
 	require.ErrorAs(t, oauthapi.TranslateError(fmt.Errorf("check a password: %w", seal.ErrBusy)), &refusal)
@@ -99,8 +99,8 @@ func TestGuessesAreLimited(t *testing.T) {
 	n.introspect(t, "orders", secret, "x").wantInactive(t)
 }
 
-// TestAFloodOfPushedRequests checks that only the flooding client gets 429 with Retry-After.
-func TestAFloodOfPushedRequests(t *testing.T) {
+// TestPushedRequestsAreLimitedPerClient checks that only the flooding client gets 429 with Retry-After.
+func TestPushedRequestsAreLimitedPerClient(t *testing.T) {
 	t.Parallel()
 	first := start(t)
 	first.limits.Pushed = 3

@@ -37,7 +37,7 @@ func forEachTokenFormat(t *testing.T, test func(t *testing.T, n *node, id, secre
 	}
 }
 
-func TestIntrospection(t *testing.T) {
+func TestIntrospectionDependsOnTheCaller(t *testing.T) {
 	t.Parallel()
 	forEachTokenFormat(t, func(t *testing.T, n *node, id, secret string) {
 		token := n.token(t, id, secret, "&audience=orders-api")
@@ -54,9 +54,9 @@ func TestIntrospection(t *testing.T) {
 		got = n.introspect(t, "audit", audit, token)
 		assert.Equal(t, true, got.json["active"], "a client that may see any: %s", got.text)
 		gw := n.do(t, "POST", oauthapi.IntrospectPath, "token="+token, "Authorization", "bearer "+gatewayKey)
-		if gw.json["active"] != true || gw.json["ev"] == nil || gw.json["gid"] == nil {
-			t.Errorf("a gateway: %s", gw.text)
-		}
+		assert.Equal(t, true, gw.json["active"])
+		assert.NotNil(t, gw.json["ev"])
+		assert.NotNil(t, gw.json["gid"])
 		for _, input := range []string{
 			"x", token + "x", token[:len(token)-1], " " + token, strings.ToUpper(token), "kr1_" + strings.Repeat("A", 59),
 		} {
@@ -65,7 +65,7 @@ func TestIntrospection(t *testing.T) {
 	})
 }
 
-func TestIntrospectionRefusals(t *testing.T) {
+func TestInvalidIntrospectionRequestsAreRefused(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	secret := n.createClient(t, orders)
@@ -114,9 +114,9 @@ func TestIntrospectionRefusals(t *testing.T) {
 	}
 }
 
-// TestRevocation checks that a token is inactive on every node, including a lagging one, once revocation
+// TestRevokedTokenIsInactiveOnEveryNode checks that a token is inactive on every node, including a lagging one, once revocation
 // returns 2xx.
-func TestRevocation(t *testing.T) {
+func TestRevokedTokenIsInactiveOnEveryNode(t *testing.T) {
 	t.Parallel()
 	forEachTokenFormat(t, func(t *testing.T, n *node, id, secret string) {
 		revoke := func(id, secret, token string) *response {
@@ -141,8 +141,8 @@ func TestRevocation(t *testing.T) {
 	})
 }
 
-// TestRevocationOfRefreshTokens checks that revoking any refresh token revokes its whole grant and no other.
-func TestRevocationOfRefreshTokens(t *testing.T) {
+// TestRevokingARefreshTokenEndsItsGrant checks that revoking any refresh token revokes its whole grant and no other.
+func TestRevokingARefreshTokenEndsItsGrant(t *testing.T) {
 	t.Parallel()
 	p := newUserEnv(t, nil)
 	auth := basicAuth("web", p.secret)
@@ -177,8 +177,8 @@ func TestRevocationOfRefreshTokens(t *testing.T) {
 	}
 }
 
-// TestOtherSpellingOfARevokedJWT checks that revocation also covers the token's second valid ECDSA signature.
-func TestOtherSpellingOfARevokedJWT(t *testing.T) {
+// TestRevocationCoversTheSecondECDSASignature checks that revocation also covers the token's second valid ECDSA signature.
+func TestRevocationCoversTheSecondECDSASignature(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	secret := n.createClient(t, orders)
@@ -190,7 +190,7 @@ func TestOtherSpellingOfARevokedJWT(t *testing.T) {
 	n.introspect(t, "orders", secret, twin).wantInactive(t)
 }
 
-func TestPublishedKeysAndDiscovery(t *testing.T) {
+func TestKeysAndMetadataArePublished(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	jwks := n.do(t, "GET", oauthapi.JWKSPath, "")
@@ -224,7 +224,7 @@ func TestPublishedKeysAndDiscovery(t *testing.T) {
 	assert.NotContains(t, doc.Intro, "none")
 }
 
-func TestDiscoveryOfATenant(t *testing.T) {
+func TestDiscoveryDescribesItsTenant(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	for _, path := range []string{
@@ -251,14 +251,12 @@ func TestDiscoveryOfATenant(t *testing.T) {
 	for path, want := range map[string]bool{"/t/acme" + oauthapi.MetadataPath: true, oauthapi.MetadataPath: false} {
 		resp := n.do(t, "GET", path, "")
 		for _, name := range demands {
-			if got, ok := resp.json[name].(bool); !ok || got != want {
-				t.Errorf("%s: %s is %v, want %v", path, name, resp.json[name], want)
-			}
+			assert.Equal(t, want, resp.json[name], "%s: %s", path, name)
 		}
 	}
 }
 
-func TestRoutesRefuseWhatIsMissing(t *testing.T) {
+func TestRoutesRefuseIncompleteDeps(t *testing.T) {
 	t.Parallel()
 	_, err := oauthapi.Routes(oauthapi.Deps{})
 	assert.Error(t, err, "routes of nothing were made")

@@ -64,19 +64,17 @@ func TestAClientRegistersItself(t *testing.T) {
 	} {
 		assert.Equal(t, want, resp.json[name], name)
 	}
-	if list, _ := resp.json["grant_types"].([]any); len(list) != 1 || list[0] != "authorization_code" {
-		t.Errorf("grant_types is %v", resp.json["grant_types"])
-	}
+	assert.Equal(t, []any{"authorization_code"}, resp.json["grant_types"])
 	c := n.mustRegister(t, token, webApp)
-	if c.secret == "" || c.token == "" || c.path != oauthapi.RegisterPath+"/"+c.id {
-		t.Errorf("%+v", dynamicClient{c.id, "", "", c.path})
-	}
+	assert.NotEmpty(t, c.secret)
+	assert.NotEmpty(t, c.token)
+	assert.Equal(t, oauthapi.RegisterPath+"/"+c.id, c.path)
 	n.sendMetadata(t, "POST", oauthapi.RegisterPath, token, webApp).expectStatus(t, 401, "invalid_token") // spent
 	assert.Equal(t, issuer+oauthapi.RegisterPath, n.do(t, "GET", oauthapi.OpenIDPath, "").json["registration_endpoint"],
 		"discovery does not name the endpoint")
 }
 
-func TestWhatRegistersNobody(t *testing.T) {
+func TestUnauthorizedRegistrationsAreRefused(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	n.must(t, &command.PutTenant{Tenant: &state.Tenant{Id: "acme"}})
@@ -98,8 +96,8 @@ func TestWhatRegistersNobody(t *testing.T) {
 	assert.Empty(t, n.view().ListClients("default", "", 10))
 }
 
-// TestManyAtOnce sends 20 concurrent registrations to three nodes with a token that allows three uses.
-func TestManyAtOnce(t *testing.T) {
+// TestConcurrentRegistrationsRespectTheTokensUses sends 20 concurrent registrations to three nodes with a token that allows three uses.
+func TestConcurrentRegistrationsRespectTheTokensUses(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	nodes := []*node{n, serve(t, n.testEnv), serve(t, n.testEnv)}
@@ -125,7 +123,7 @@ func TestManyAtOnce(t *testing.T) {
 	assert.Len(t, n.view().ListClients("default", "", 100), 3)
 }
 
-func TestMetadataThatIsRefused(t *testing.T) {
+func TestInvalidMetadataIsRefused(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	n.must(t, &command.PutTenant{Expect: tenantGeneration(n), Tenant: &state.Tenant{Id: "default", Settings: &state.TenantSettings{
@@ -181,9 +179,9 @@ func tenantGeneration(n *node) uint64 {
 	return t.GetGeneration()
 }
 
-// TestWhatTheOperatorSaysIsNotForTheClient checks that privileged fields are treated as unknown fields
+// TestRegistrationIgnoresPrivilegedFields checks that privileged fields are treated as unknown fields
 // in registrations and updates.
-func TestWhatTheOperatorSaysIsNotForTheClient(t *testing.T) {
+func TestRegistrationIgnoresPrivilegedFields(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	const grab = `,"client_secret":"x","skip_consent":true,"introspection":"any","enabled":true,"access_token_lifetime":99999,"resources":["https://api.example"],"self_registered":false,"generation":9`
@@ -225,9 +223,9 @@ func TestTheClientManagesItself(t *testing.T) {
 	c, other := n.mustRegister(t, initial, webApp), n.mustRegister(t, initial, webApp)
 	got := n.sendMetadata(t, "GET", c.path, c.token, "")
 	got.expectStatus(t, 200, "")
-	if got.json["client_id"] != c.id || got.json["registration_access_token"] != c.token || got.json["client_secret"] != nil {
-		t.Errorf("%s", got.text)
-	}
+	assert.Equal(t, c.id, got.json["client_id"])
+	assert.Equal(t, c.token, got.json["registration_access_token"])
+	assert.Nil(t, got.json["client_secret"])
 	put := func(extra string) string {
 		return `{"client_id":"` + c.id + `","redirect_uris":["https://app.example/new"]` + extra + `}`
 	}
@@ -273,8 +271,8 @@ func TestTheClientManagesItself(t *testing.T) {
 	n.sendMetadata(t, "DELETE", c.path, next, "").expectStatus(t, 401, "invalid_token")
 }
 
-// TestADisabledClientStaysSo checks that a disabled client's registration access token is rejected.
-func TestADisabledClientStaysSo(t *testing.T) {
+// TestDisabledClientCannotManageItself checks that a disabled client's registration access token is rejected.
+func TestDisabledClientCannotManageItself(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	c := n.mustRegister(t, n.mustCreateInitialToken(t, "default", 1), webApp)
@@ -291,9 +289,9 @@ func TestADisabledClientStaysSo(t *testing.T) {
 	assert.True(t, row.GetDisabled(), "it is enabled again, or gone")
 }
 
-// TestTheListIsLookedAtAgain checks that the sector identifier list is fetched again when its URL or a
+// TestSectorListIsFetchedAgainAfterAChange checks that the sector identifier list is fetched again when its URL or a
 // redirect URI changes. Otherwise a client could join another's sector.
-func TestTheListIsLookedAtAgain(t *testing.T) {
+func TestSectorListIsFetchedAgainAfterAChange(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	const at = "https://sector.example/list"
@@ -332,8 +330,8 @@ func TestTheListIsLookedAtAgain(t *testing.T) {
 		strings.Replace(body(""), "https://sector", "http://sector", 1)).expectStatus(t, 400, "invalid_client_metadata")
 }
 
-// TestAVeryLargeBody checks that an oversized body is rejected without being read completely.
-func TestAVeryLargeBody(t *testing.T) {
+// TestOversizedRegistrationIsRefusedUnread checks that an oversized body is rejected without being read completely.
+func TestOversizedRegistrationIsRefusedUnread(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	resp := n.sendMetadata(t, "POST", oauthapi.RegisterPath, n.mustCreateInitialToken(t, "default", 1),
@@ -342,8 +340,8 @@ func TestAVeryLargeBody(t *testing.T) {
 	assert.Empty(t, n.view().ListClients("default", "", 1), "a client was made")
 }
 
-// TestATenantIsFull checks the tenant's client limit, and that a rejection does not consume a token use.
-func TestATenantIsFull(t *testing.T) {
+// TestRegistrationsPerTenantAreLimited checks the tenant's client limit, and that a rejection does not consume a token use.
+func TestRegistrationsPerTenantAreLimited(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	n.must(t, &command.PutTenant{Expect: tenantGeneration(n), Tenant: &state.Tenant{Id: "default", Settings: &state.TenantSettings{
@@ -357,9 +355,9 @@ func TestATenantIsFull(t *testing.T) {
 	n.mustRegister(t, token, webApp)
 }
 
-// TestAnAddressIsFull checks that valid and invalid registrations, with or without a token, count toward
+// TestRegistrationsPerAddressAreLimited checks that valid and invalid registrations, with or without a token, count toward
 // the per-address limit. Unauthorized requests do not count, and tenants are counted separately.
-func TestAnAddressIsFull(t *testing.T) {
+func TestRegistrationsPerAddressAreLimited(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	policy := &state.TenantSettings{Registration: &state.RegistrationPolicy{Open: true, MaxPerAddress: 4}}
@@ -386,9 +384,9 @@ func TestAnAddressIsFull(t *testing.T) {
 	n.mustRegister(t, "", webApp)
 }
 
-// TestWhatIsNotUsedGoes checks that openly registered clients are deleted unless they get a token in
+// TestUnusedOpenRegistrationsAreDeleted checks that openly registered clients are deleted unless they get a token in
 // time.
-func TestWhatIsNotUsedGoes(t *testing.T) {
+func TestUnusedOpenRegistrationsAreDeleted(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	n.must(t, &command.PutTenant{Expect: tenantGeneration(n),

@@ -13,9 +13,9 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testproof"
 )
 
-// TestAClientsOwnTokenIsNoUsers checks that client_credentials never gives a refresh token or ID token,
+// TestClientCredentialsGiveNoRefreshOrIDToken checks that client_credentials never gives a refresh token or ID token,
 // and that invalid scopes give no token.
-func TestAClientsOwnTokenIsNoUsers(t *testing.T) {
+func TestClientCredentialsGiveNoRefreshOrIDToken(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	secret := n.createClient(t, clients.Registration{
@@ -50,9 +50,9 @@ func TestAClientsOwnTokenIsNoUsers(t *testing.T) {
 	assert.Equal(t, 413, ask("&scope="+strings.Repeat("a", 1<<20)).status, "1 MiB of scope")
 }
 
-// TestProofsOfPushedRequests checks that the proof's key must match dpop_jkt, if given, and binds the
+// TestPushedRequestsProofBindsTheCode checks that the proof's key must match dpop_jkt, if given, and binds the
 // resulting code. Neither the proof nor the assertion can be replayed.
-func TestProofsOfPushedRequests(t *testing.T) {
+func TestPushedRequestsProofBindsTheCode(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	keys, key, other := newKeyPair(t), testproof.New(t), testproof.New(t)
@@ -99,8 +99,8 @@ func TestProofsOfPushedRequests(t *testing.T) {
 	push(once, "", used).expectStatus(t, 201, "")
 }
 
-// TestUserinfoOfAnotherTenant checks that a token is valid only at its own tenant's userinfo endpoint.
-func TestUserinfoOfAnotherTenant(t *testing.T) {
+// TestUserinfoRefusesAnotherTenantsToken checks that a token is valid only at its own tenant's userinfo endpoint.
+func TestUserinfoRefusesAnotherTenantsToken(t *testing.T) {
 	t.Parallel()
 	p := newUserEnv(t, nil)
 	addTenant(t, p.node, "acme")

@@ -40,8 +40,8 @@ func statementBody(t testing.TB, statement string, extra map[string]any) string 
 	return string(body)
 }
 
-// TestSoftwareStatements checks the validation of software statements (RFC 7591 §2.3, RFC 8725).
-func TestSoftwareStatements(t *testing.T) {
+// TestSoftwareStatementsAreValidated checks the validation of software statements (RFC 7591 §2.3, RFC 8725).
+func TestSoftwareStatementsAreValidated(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	key, other, rs256 := testproof.New(t), testproof.New(t), testproof.NewRSA(t, "RS256")
@@ -133,9 +133,9 @@ func TestStatementsMeetConditions(t *testing.T) {
 	}
 }
 
-// TestWhatAStatementSaysWins checks that a statement overrides the request in registrations and updates,
+// TestStatementOverridesTheRequest checks that a statement overrides the request in registrations and updates,
 // and is returned unchanged. The client controls all other fields.
-func TestWhatAStatementSaysWins(t *testing.T) {
+func TestStatementOverridesTheRequest(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	key, another := testproof.New(t), testproof.New(t)
@@ -196,9 +196,9 @@ func TestWhatAStatementSaysWins(t *testing.T) {
 	holds(put(map[string]any{"software_statement": second}), second, "Stated Anew")
 }
 
-// TestKeysOfAnIssuerThatAreFetched checks that statements are rejected, without a 500, when the issuer's
+// TestStatementIsRefusedWhenKeysCannotBeFetched checks that statements are rejected, without a 500, when the issuer's
 // keys cannot be fetched.
-func TestKeysOfAnIssuerThatAreFetched(t *testing.T) {
+func TestStatementIsRefusedWhenKeysCannotBeFetched(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	key := testproof.NewRSA(t, "PS256")

@@ -15,7 +15,7 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
 
-// TestTiming checks that rejections take equally long for an unknown client and for secrets that differ
+// TestTimingRevealsNoClientOrSecret checks that rejections take equally long for an unknown client and for secrets that differ
 // early or late. It needs several seconds on an idle machine, so it has a suite of its own.
 // TestCostIsTheSame in package clients always checks that the work is equal.
 //
@@ -23,7 +23,7 @@ import (
 // that one's sample is slower than another's (Mann-Whitney), which is 0.5 for equal classes. The standard
 // error is 0.004 with 10,000 samples each, and the limit is six standard errors. The fourth class repeats the
 // third as a control.
-func TestTiming(t *testing.T) {
+func TestTimingRevealsNoClientOrSecret(t *testing.T) {
 	testsuite.Join(t, "timing")
 	const samples, limit = 10_000, 0.025
 	n := start(t)
@@ -70,9 +70,7 @@ func TestTiming(t *testing.T) {
 		for j := range i {
 			chance := probabilitySlower(classes[i].took, classes[j].took)
 			t.Logf("%s is slower than %s with a chance of %.4f", classes[i].name, classes[j].name, chance)
-			if chance < 0.5-limit || chance > 0.5+limit {
-				t.Errorf("%s and %s can be told apart: %.4f", classes[i].name, classes[j].name, chance)
-			}
+			assert.InDelta(t, 0.5, chance, limit, "%s and %s can be told apart", classes[i].name, classes[j].name)
 		}
 	}
 }
@@ -94,7 +92,7 @@ func probabilitySlower(a, b []time.Duration) float64 {
 	return sum / float64(len(a)) / float64(len(b))
 }
 
-func TestSlower(t *testing.T) {
+func TestProbabilitySlowerComparesSamples(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		a, b []time.Duration

@@ -29,9 +29,9 @@ func newClientCert(t *testing.T) (thumbprint, header string) {
 	return clientcert.Thumbprint(der), ":" + base64.StdEncoding.EncodeToString(der) + ":"
 }
 
-// TestTokensOfACertificate tests certificate-bound tokens in issuance, introspection, userinfo and refresh
+// TestCertificateBoundTokensNeedTheirCertificate tests certificate-bound tokens in issuance, introspection, userinfo and refresh
 // (RFC 8705 §3).
-func TestTokensOfACertificate(t *testing.T) {
+func TestCertificateBoundTokensNeedTheirCertificate(t *testing.T) {
 	t.Parallel()
 	p := newUserEnv(t, func(r *clients.Registration) { r.AuthMethod, r.GrantTypes, r.TLSBound = "none", r.GrantTypes[:2], true })
 	p.node = serve(t, p.testEnv, func(c *httpapi.Config) {

@@ -31,7 +31,7 @@ const tokenForm = "grant_type=client_credentials"
 
 var orders = clients.Registration{ClientID: "orders", Scope: "read write", Resources: []string{"https://api.example", "orders-api"}}
 
-func TestClientCredentials(t *testing.T) {
+func TestClientCredentialsIssueAToken(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	secret := n.createClient(t, orders)
@@ -58,8 +58,8 @@ func TestClientCredentials(t *testing.T) {
 	assert.EqualValues(t, 2, n.granted.Load())
 }
 
-// TestTokenRefusals checks the error for each invalid token request.
-func TestTokenRefusals(t *testing.T) {
+// TestInvalidTokenRequestsAreRefused checks the error for each invalid token request.
+func TestInvalidTokenRequestsAreRefused(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	secret := n.createClient(t, orders)
@@ -154,8 +154,8 @@ func TestSecretsWithOddCharactersInBasic(t *testing.T) {
 	n.do(t, "POST", oauthapi.TokenPath, tokenForm, "Authorization", raw).expectStatus(t, 200, "")
 }
 
-// TestDisabled checks that disabling a client or tenant takes effect at the token endpoint.
-func TestDisabled(t *testing.T) {
+// TestDisabledClientOrTenantGetsNoToken checks that disabling a client or tenant takes effect at the token endpoint.
+func TestDisabledClientOrTenantGetsNoToken(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	secret := n.createClient(t, orders)
@@ -177,9 +177,9 @@ func TestDisabled(t *testing.T) {
 	ask().expectStatus(t, 401, "invalid_client")
 }
 
-// TestTenantPolicy tests tenant settings for scope narrowing, default audience, lifetimes and signing
+// TestTenantSettingsShapeTheToken tests tenant settings for scope narrowing, default audience, lifetimes and signing
 // algorithm.
-func TestTenantPolicy(t *testing.T) {
+func TestTenantSettingsShapeTheToken(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	secret := n.createClient(t, orders)
@@ -238,9 +238,9 @@ func startWithRemoteRegistry(t *testing.T) *node {
 	return n
 }
 
-// TestLaggingNode checks that a lagging node finds clients, secrets and permissions added on another node. A
+// TestLaggingNodeFindsNewClientsAndSecrets checks that a lagging node finds clients, secrets and permissions added on another node. A
 // write based on a stale record must be reevaluated.
-func TestLaggingNode(t *testing.T) {
+func TestLaggingNodeFindsNewClientsAndSecrets(t *testing.T) {
 	t.Parallel()
 	n := startWithRemoteRegistry(t)
 	n.lagging.Store(n.view())
@@ -264,9 +264,9 @@ func TestLaggingNode(t *testing.T) {
 	resp.expectStatus(t, 401, "invalid_client")
 }
 
-// TestLaggingNodeAndARotatedSecret checks that a retry on a fresh view authenticates the client again.
+// TestRetryOnAFreshViewAuthenticatesAgain checks that a retry on a fresh view authenticates the client again.
 // Otherwise the token's newer head would escape the revocation made with the rotation.
-func TestLaggingNodeAndARotatedSecret(t *testing.T) {
+func TestRetryOnAFreshViewAuthenticatesAgain(t *testing.T) {
 	t.Parallel()
 	for name, format := range map[string]string{"refused by Apply as stale": "opaque", "a scope that the old record lacks": "jwt"} {
 		t.Run(name, func(t *testing.T) {
@@ -294,9 +294,9 @@ func TestLaggingNodeAndARotatedSecret(t *testing.T) {
 	}
 }
 
-// TestWithoutAQuorum checks that requests that write get 503 with Retry-After, and that others succeed. An
+// TestOnlyWritesFailWithoutAQuorum checks that requests that write get 503 with Retry-After, and that others succeed. An
 // unknown client is not reported as invalid while that cannot be confirmed.
-func TestWithoutAQuorum(t *testing.T) {
+func TestOnlyWritesFailWithoutAQuorum(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	jwtSecret := n.createClient(t, orders)
@@ -324,9 +324,9 @@ func TestWithoutAQuorum(t *testing.T) {
 	}
 }
 
-// TestPausedWhileSigning checks that a node withholds a signed token if it can no longer confirm that its
+// TestNodePausedWhileSigningWithholdsTheToken checks that a node withholds a signed token if it can no longer confirm that its
 // state is fresh.
-func TestPausedWhileSigning(t *testing.T) {
+func TestNodePausedWhileSigningWithholdsTheToken(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	secret := n.createClient(t, orders)
@@ -334,9 +334,8 @@ func TestPausedWhileSigning(t *testing.T) {
 	n.paused.Store(2) // the request's view, and nothing after it
 	resp := n.do(t, "POST", oauthapi.TokenPath, tokenForm, "Authorization", basicAuth("orders", secret))
 	resp.expectStatus(t, 503, "temporarily_unavailable")
-	if resp.json["access_token"] != nil || resp.header.Get("Retry-After") == "" {
-		t.Errorf("got %v %s", resp.header, resp.text)
-	}
+	assert.Nil(t, resp.json["access_token"])
+	assert.NotEmpty(t, resp.header.Get("Retry-After"))
 	n.paused.Store(3)
 	resp = n.do(t, "POST", oauthapi.TokenPath, tokenForm, "Authorization", basicAuth("orders", "wrong"))
 	resp.expectStatus(t, 401, "invalid_client") // a linearizable read needs no extra freshness check
@@ -344,8 +343,8 @@ func TestPausedWhileSigning(t *testing.T) {
 	n.token(t, "orders", secret, "")
 }
 
-// TestAssertions checks the validation of client assertions.
-func TestAssertions(t *testing.T) {
+// TestClientAssertionsAreValidated checks the validation of client assertions.
+func TestClientAssertionsAreValidated(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	keys, thief := newKeyPair(t), newKeyPair(t)
@@ -451,8 +450,8 @@ func TestAssertions(t *testing.T) {
 	send(n.token(t, "orders", secret, ""), "").expectStatus(t, 401, "invalid_client")
 }
 
-// TestAssertionsInParallel checks that only one of many concurrent uses on two nodes succeeds (I3).
-func TestAssertionsInParallel(t *testing.T) {
+// TestAssertionIsAcceptedOnceAcrossNodes checks that only one of many concurrent uses on two nodes succeeds (I3).
+func TestAssertionIsAcceptedOnceAcrossNodes(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	keys := newKeyPair(t)

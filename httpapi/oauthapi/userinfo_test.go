@@ -144,8 +144,8 @@ func claimNames(claims map[string]any) string {
 	return strings.Join(out, " ")
 }
 
-// TestUserinfo checks the claims returned for each scope, with GET and POST and both token formats.
-func TestUserinfo(t *testing.T) {
+// TestUserinfoReturnsTheClaimsOfEachScope checks the claims returned for each scope, with GET and POST and both token formats.
+func TestUserinfoReturnsTheClaimsOfEachScope(t *testing.T) {
 	t.Parallel()
 	for _, format := range []string{"jwt", "opaque"} {
 		p := newUserEnv(t, func(r *clients.Registration) { r.AccessTokenFormat = format })
@@ -163,8 +163,8 @@ func TestUserinfo(t *testing.T) {
 	}
 }
 
-// TestUserinfoRefuses tests invalid userinfo requests.
-func TestUserinfoRefuses(t *testing.T) {
+// TestInvalidUserinfoRequestsAreRefused tests invalid userinfo requests.
+func TestInvalidUserinfoRequestsAreRefused(t *testing.T) {
 	t.Parallel()
 	p := newUserEnv(t, nil)
 	token := p.mustGetAccessToken("openid", "")
@@ -204,8 +204,8 @@ func TestUserinfoRefuses(t *testing.T) {
 	p.userinfo(id).expectStatus(t, 401, "invalid_token")
 }
 
-// TestUserinfoOfWhoIsGone checks that userinfo returns no claims for a disabled or deleted user.
-func TestUserinfoOfWhoIsGone(t *testing.T) {
+// TestUserinfoRefusesDisabledAndDeletedUsers checks that userinfo returns no claims for a disabled or deleted user.
+func TestUserinfoRefusesDisabledAndDeletedUsers(t *testing.T) {
 	t.Parallel()
 	for name, end := range map[string]func(p *userEnv){
 		"disabled": func(p *userEnv) {
@@ -233,9 +233,9 @@ func TestUserinfoOfWhoIsGone(t *testing.T) {
 	}
 }
 
-// TestPairwiseUserinfo checks that userinfo returns the same sub as the ID token, and rejects tokens from the
+// TestPairwiseUserinfoMatchesTheIDToken checks that userinfo returns the same sub as the ID token, and rejects tokens from the
 // client's previous sector.
-func TestPairwiseUserinfo(t *testing.T) {
+func TestPairwiseUserinfoMatchesTheIDToken(t *testing.T) {
 	t.Parallel()
 	p := newUserEnv(t, func(r *clients.Registration) { r.SubjectType = "pairwise" })
 	resp := p.redeem("openid email", "")
@@ -248,9 +248,9 @@ func TestPairwiseUserinfo(t *testing.T) {
 	assert.Equal(t, sub, claims["sub"])
 	assert.NotEqual(t, "u1", sub)
 	assert.Equal(t, "a@x.example", info.json["email"])
-	if got := p.introspect(t, "web", p.secret, token); got.json["sub"] != sub || got.json["username"] != nil {
-		t.Errorf("introspection: %s", got.text)
-	}
+	introspection := p.introspect(t, "web", p.secret, token).json
+	assert.Equal(t, sub, introspection["sub"])
+	assert.Nil(t, introspection["username"])
 	stored, _ := p.view().Client("default", "web")
 	moved := webRegistration(func(r *clients.Registration) {
 		r.SubjectType, r.RedirectURIs = "pairwise", []string{"https://elsewhere.example/cb"}
@@ -260,9 +260,9 @@ func TestPairwiseUserinfo(t *testing.T) {
 	p.userinfo(token).expectStatus(t, 401, "invalid_token")
 }
 
-// TestClaimsByName checks that individually requested claims appear where requested, and only with consent
+// TestRequestedClaimsNeedConsent checks that individually requested claims appear where requested, and only with consent
 // (OpenID Connect Core §5.5).
-func TestClaimsByName(t *testing.T) {
+func TestRequestedClaimsNeedConsent(t *testing.T) {
 	t.Parallel()
 	const asked = `{"userinfo":{"phone_number":null,"department":{"value":"sales"},"name":{"value":"Bob"}},"id_token":{"email":{"essential":true},"department":null,"acr":{"values":["2"]}}}`
 	for _, tt := range []struct {
@@ -315,8 +315,8 @@ func TestClaimsByName(t *testing.T) {
 	}
 }
 
-// TestEncryptedAnswers checks that ID tokens and userinfo responses are encrypted as registered.
-func TestEncryptedAnswers(t *testing.T) {
+// TestResponsesAreEncryptedAsRegistered checks that ID tokens and userinfo responses are encrypted as registered.
+func TestResponsesAreEncryptedAsRegistered(t *testing.T) {
 	t.Parallel()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	require.NoError(t, err)
@@ -360,9 +360,9 @@ func TestEncryptedAnswers(t *testing.T) {
 	p.introspect(t, "web", p.secret, string(jwe)).expectStatus(t, 400, "invalid_request")
 }
 
-// TestEncryptedToKeysThatAreFetched checks that a failed key fetch causes no 500 and consumes no code, and
+// TestFailedEncryptionKeyFetchConsumesNoCode checks that a failed key fetch causes no 500 and consumes no code, and
 // that signing keys are never used for encryption.
-func TestEncryptedToKeysThatAreFetched(t *testing.T) {
+func TestFailedEncryptionKeyFetchConsumesNoCode(t *testing.T) {
 	t.Parallel()
 	const uri = "https://web.example/jwks"
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -408,9 +408,9 @@ func TestEncryptedToKeysThatAreFetched(t *testing.T) {
 	expectRefusal(fresh)
 }
 
-// TestSignedUserinfo checks that a signed userinfo response is not an access token (RFC 8725 §3.11) and has
+// TestSignedUserinfoIsNoAccessToken checks that a signed userinfo response is not an access token (RFC 8725 §3.11) and has
 // no exp claim.
-func TestSignedUserinfo(t *testing.T) {
+func TestSignedUserinfoIsNoAccessToken(t *testing.T) {
 	t.Parallel()
 	p := newUserEnv(t, func(r *clients.Registration) { r.UserinfoAlg = "EdDSA" })
 	info := p.userinfo(p.mustGetAccessToken("openid", ""))
@@ -421,8 +421,8 @@ func TestSignedUserinfo(t *testing.T) {
 	p.userinfo(info.text).expectStatus(t, 401, "invalid_token")
 }
 
-// TestSignedIntrospection tests JWT introspection responses (RFC 9701).
-func TestSignedIntrospection(t *testing.T) {
+// TestIntrospectionIsSignedOnRequest tests JWT introspection responses (RFC 9701).
+func TestIntrospectionIsSignedOnRequest(t *testing.T) {
 	t.Parallel()
 	const media = "application/token-introspection+jwt"
 	p := newUserEnv(t, func(r *clients.Registration) { r.IntrospectionAlg = "EdDSA" })
@@ -474,9 +474,9 @@ func TestSignedIntrospection(t *testing.T) {
 	assert.NotContains(t, resp.header.Get("Content-Type"), "jwt", "without credentials")
 }
 
-// TestDiscoveryOfOpenID checks that clients can register the values that discovery advertises (OpenID Connect
+// TestAdvertisedValuesCanBeRegistered checks that clients can register the values that discovery advertises (OpenID Connect
 // Discovery §3).
-func TestDiscoveryOfOpenID(t *testing.T) {
+func TestAdvertisedValuesCanBeRegistered(t *testing.T) {
 	t.Parallel()
 	p := newUserEnv(t, nil)
 	doc := p.do(t, "GET", oauthapi.OpenIDPath, "")

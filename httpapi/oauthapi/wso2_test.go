@@ -37,9 +37,9 @@ func (n *node) sendWithBasicAuth(t testing.TB, method, path, token, body string)
 	return n.do(t, method, path, body, "Content-Type", "application/json", "Authorization", basicAuth("admin", token))
 }
 
-// TestWSO2RegistrationOf017 checks the request and response fields that WSO2 products use with the v0.17
+// TestWSO2RegistrationV017IsServed checks the request and response fields that WSO2 products use with the v0.17
 // registration API.
-func TestWSO2RegistrationOf017(t *testing.T) {
+func TestWSO2RegistrationV017IsServed(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	token := n.enableRegistration(t, "authorization_code", "refresh_token", "client_credentials")
@@ -71,8 +71,8 @@ func TestWSO2RegistrationOf017(t *testing.T) {
 	assert.Equal(t, "regexp=(https://app.example/a|https://app.example/b)", several.json["callBackURL"])
 }
 
-// TestWSO2RegistrationIsJudgedAsAnyOther checks that WSO2's field names bypass no validation.
-func TestWSO2RegistrationIsJudgedAsAnyOther(t *testing.T) {
+// TestWSO2FieldsBypassNoValidation checks that WSO2's field names bypass no validation.
+func TestWSO2FieldsBypassNoValidation(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	token := n.enableRegistration(t)
@@ -102,8 +102,8 @@ func TestWSO2RegistrationIsJudgedAsAnyOther(t *testing.T) {
 	assert.Empty(t, n.view().ListClients("default", "", 10))
 }
 
-// TestWSO2DCR11 tests RFC 7591 and RFC 7592 with WSO2's fields.
-func TestWSO2DCR11(t *testing.T) {
+// TestWSO2DCRV11IsServed tests RFC 7591 and RFC 7592 with WSO2's fields.
+func TestWSO2DCRV11IsServed(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	token := n.enableRegistration(t, "client_credentials", "authorization_code", "urn:ietf:params:oauth:grant-type:device_code")
@@ -120,9 +120,9 @@ func TestWSO2DCR11(t *testing.T) {
 	} {
 		assert.Equal(t, want, resp.json[name], name)
 	}
-	if list, _ := resp.json["grant_types"].([]any); len(list) != 2 || list[1] != "urn:ietf:params:oauth:grant-type:device_code" {
-		t.Errorf("grant_types is %v", resp.json["grant_types"])
-	}
+	grantTypes, _ := resp.json["grant_types"].([]any)
+	require.Len(t, grantTypes, 2)
+	assert.Equal(t, "urn:ietf:params:oauth:grant-type:device_code", grantTypes[1])
 	id, own := resp.json["client_id"].(string), resp.json["registration_access_token"].(string)
 	n.token(t, id, resp.json["client_secret"].(string), "")
 	n.sendWithBasicAuth(t, "GET", dcrPath+"/"+id, own, "").expectStatus(t, 200, "")
@@ -141,8 +141,8 @@ func TestWSO2DCR11(t *testing.T) {
 	n.do(t, "GET", dcrPath+"?client_name=application_1", "", "Authorization", "Bearer "+token).expectStatus(t, 405, "invalid_request")
 }
 
-// TestWSO2Paths checks the WSO2 path aliases in every tenant.
-func TestWSO2Paths(t *testing.T) {
+// TestWSO2PathAliasesWorkInEveryTenant checks the WSO2 path aliases in every tenant.
+func TestWSO2PathAliasesWorkInEveryTenant(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	n.must(t, &command.PutTenant{Tenant: &state.Tenant{Id: "acme"}})

@@ -24,9 +24,9 @@ func placeholders(text string) []string {
 	return names
 }
 
-// TestCataloguesHaveTheSamePlaces checks that a message has the same placeholders in every language, and that
+// TestCataloguesHaveTheSamePlaceholders checks that a message has the same placeholders in every language, and that
 // the code fills all of them.
-func TestCataloguesHaveTheSamePlaces(t *testing.T) {
+func TestCataloguesHaveTheSamePlaceholders(t *testing.T) {
 	t.Parallel()
 	r, err := newRenderer()
 	require.NoError(t, err)
@@ -54,8 +54,8 @@ func TestCataloguesHaveTheSamePlaces(t *testing.T) {
 	assert.NotEmpty(t, filled, "no text has a place: this test tests nothing")
 }
 
-// TestCataloguesSayNothingTwice checks that no catalog has a duplicate key, which would hide a message.
-func TestCataloguesSayNothingTwice(t *testing.T) {
+// TestCataloguesHaveNoDuplicateKeys checks that no catalog has a duplicate key, which would hide a message.
+func TestCataloguesHaveNoDuplicateKeys(t *testing.T) {
 	t.Parallel()
 	for _, lang := range i18n.Languages() {
 		text, err := files.ReadFile("catalogue/" + lang + ".json")

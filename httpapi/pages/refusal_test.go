@@ -9,9 +9,9 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
-// TestRefusalsSayWhatDiffers checks that translated errors keep their names and numbers. Untranslated errors
+// TestTranslatedRefusalsKeepNamesAndNumbers checks that translated errors keep their names and numbers. Untranslated errors
 // are shown unchanged and marked as English.
-func TestRefusalsSayWhatDiffers(t *testing.T) {
+func TestTranslatedRefusalsKeepNamesAndNumbers(t *testing.T) {
 	t.Parallel()
 	r, err := newRenderer()
 	require.NoError(t, err)

@@ -136,15 +136,14 @@ func TestPagesEscape(t *testing.T) {
 		for _, want := range []string{"default-src 'none'", "frame-ancestors 'none'", "base-uri 'none'"} {
 			assert.Contains(t, policy, want, name)
 		}
-		if strings.Contains(policy, "unsafe") || string(c.Response.Header.Peek("X-Frame-Options")) != "DENY" ||
-			string(c.Response.Header.Peek("Cache-Control")) != "no-store" {
-			t.Errorf("%s: headers %s", name, c.Response.Header.String())
-		}
+		assert.NotContains(t, policy, "unsafe", name)
+		assert.Equal(t, "DENY", string(c.Response.Header.Peek("X-Frame-Options")), name)
+		assert.Equal(t, "no-store", string(c.Response.Header.Peek("Cache-Control")), name)
 	}
 }
 
-// TestCatalogues checks that all languages have the same keys, and that no key is unused or missing.
-func TestCatalogues(t *testing.T) {
+// TestCataloguesHoldExactlyTheUsedKeys checks that all languages have the same keys, and that no key is unused or missing.
+func TestCataloguesHoldExactlyTheUsedKeys(t *testing.T) {
 	t.Parallel()
 	r, err := newRenderer()
 	require.NoError(t, err)
@@ -188,8 +187,8 @@ func TestCatalogues(t *testing.T) {
 	}
 }
 
-// TestLanguage checks that the selected language always comes from a fixed list.
-func TestLanguage(t *testing.T) {
+// TestLanguageComesFromAFixedList checks that the selected language always comes from a fixed list.
+func TestLanguageComesFromAFixedList(t *testing.T) {
 	t.Parallel()
 	tests := []struct{ locales, accept, want string }{
 		{"", "", "en"}, {"de-AT", "", "de"}, {"fr de", "en", "de"}, {"", "fr, de;q=0.8, en;q=0.5", "de"},
@@ -200,8 +199,8 @@ func TestLanguage(t *testing.T) {
 	}
 }
 
-// TestOrigin checks the origins that pages show and pass to renderPage.
-func TestOrigin(t *testing.T) {
+// TestOriginIsDerivedFromAURI checks the origins that pages show and pass to renderPage.
+func TestOriginIsDerivedFromAURI(t *testing.T) {
 	t.Parallel()
 	for uri, want := range map[string]string{
 		"https://app.example/cb?x=1": "https://app.example", "http://127.0.0.1:51004/cb": "http://127.0.0.1:51004",
@@ -211,9 +210,9 @@ func TestOrigin(t *testing.T) {
 	}
 }
 
-// TestAssets checks that each asset has a media type that works with nosniff, and that pages refer only to
+// TestAssetsExistAndHaveAMediaType checks that each asset has a media type that works with nosniff, and that pages refer only to
 // existing assets.
-func TestAssets(t *testing.T) {
+func TestAssetsExistAndHaveAMediaType(t *testing.T) {
 	t.Parallel()
 	r, err := newRenderer()
 	require.NoError(t, err)
@@ -234,8 +233,8 @@ func TestAssets(t *testing.T) {
 	}
 }
 
-// TestSameOrigin checks the CSRF protection based on the browser's origin headers.
-func TestSameOrigin(t *testing.T) {
+// TestCrossOriginPostsAreDetected checks the CSRF protection based on the browser's origin headers.
+func TestCrossOriginPostsAreDetected(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
 		name, path, site, origin string

@@ -59,9 +59,9 @@ func (p *measuringWriter) Write(b []byte) (int, error) {
 	return p.to.Write(b)
 }
 
-// TestRevokedTokensOfWSO2AreWrittenAsTheyAreFound checks that the response is streamed through one buffer and
+// TestRevokedTokensAreStreamed checks that the response is streamed through one buffer and
 // is the expected JSON.
-func TestRevokedTokensOfWSO2AreWrittenAsTheyAreFound(t *testing.T) {
+func TestRevokedTokensAreStreamed(t *testing.T) {
 	t.Parallel()
 	const many = 5000
 	n := newNodeWithRevocations(t, many)

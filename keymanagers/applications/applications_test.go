@@ -359,9 +359,9 @@ func (d *simulation) recoverAndCompare() {
 	assert.Len(d.t, keys, len(d.clients), "%v", d.clients)
 }
 
-// TestKeysWhateverHappens randomizes developer actions, third-party faults and node crashes. It compares
+// TestKeysStayConsistentUnderRandomFaults randomizes developer actions, third-party faults and node crashes. It compares
 // Keyraft with the third party after each step and at the end.
-func TestKeysWhateverHappens(t *testing.T) {
+func TestKeysStayConsistentUnderRandomFaults(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(60) {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
@@ -395,8 +395,8 @@ func TestKeysWhateverHappens(t *testing.T) {
 	}
 }
 
-// TestReconcile checks that a key created while clients are being listed is not reported as an orphan.
-func TestReconcile(t *testing.T) {
+// TestReconcileTakesNoNewKeyForAnOrphan checks that a key created while clients are being listed is not reported as an orphan.
+func TestReconcileTakesNoNewKeyForAnOrphan(t *testing.T) {
 	t.Parallel()
 	s, ctx := newTestEnv(t), t.Context()
 	dev := &applications.Developer{Tenant: "default", Admin: true}
@@ -420,8 +420,10 @@ func TestReconcile(t *testing.T) {
 	for _, pause := range []time.Duration{0, time.Minute, time.Hour, time.Minute} {
 		s.node.AdvanceClock(pause)
 		require.NoError(t, s.apps.RunCompare(ctx))
-		if f := s.apps.CollectMetrics(s.view()); (f.OnlyHere == 1) != (f.OnlyThere == 1) || pause == 0 && f.OnlyHere != 0 {
-			t.Errorf("%+v", f)
+		metrics := s.apps.CollectMetrics(s.view())
+		assert.Equal(t, metrics.OnlyHere == 1, metrics.OnlyThere == 1, "both differences appear together: %+v", metrics)
+		if pause == 0 {
+			assert.Zero(t, metrics.OnlyHere)
 		}
 	}
 	f := s.apps.CollectMetrics(s.view())

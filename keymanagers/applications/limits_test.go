@@ -20,8 +20,8 @@ func assertLimitError(t *testing.T, err error, setting string) {
 	assert.Contains(t, r.Detail.String(), setting, "one more")
 }
 
-// TestLimitsOfApplications checks the limits on applications per owner and keys per application.
-func TestLimitsOfApplications(t *testing.T) {
+// TestApplicationsAndKeysAreLimited checks the limits on applications per owner and keys per application.
+func TestApplicationsAndKeysAreLimited(t *testing.T) {
 	t.Parallel()
 	s := newTestEnv(t)
 	s.node.MustPropose(t, &command.PutUser{User: &state.User{Tenant: "default", Id: "u1", Username: "alice", Key: "alice"}})

@@ -78,9 +78,9 @@ func TestRotatedRegistrationTokenIsStored(t *testing.T) {
 				}
 				server.updateErr = nil
 			}
-			if k, err := s.apps.Key(s.view(), admin, app, key.GetId()); err != nil || k.GetState() != state.KeyCreated {
-				t.Fatalf("the key is %s (%s), %v", k.GetState(), k.GetError(), err)
-			}
+			storedKey, err := s.apps.Key(s.view(), admin, app, key.GetId())
+			require.NoError(t, err)
+			require.Equal(t, state.KeyCreated, storedKey.GetState(), storedKey.GetError())
 			for i := range 2 {
 				found, _, err := s.apps.ReconcileKeys(ctx, s.view(), "default", "corp", false)
 				require.NoError(t, err, "%d", i)

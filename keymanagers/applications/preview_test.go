@@ -13,9 +13,9 @@ import (
 	"github.com/keyraft/keyraft/keymanagers/applications"
 )
 
-// TestPreviewOfThirdPartyKeys checks that a preview reports a key manager's options and each line's errors
+// TestPreviewReportsErrorsWithoutCallingTheServer checks that a preview reports a key manager's options and each line's errors
 // without calling it. Creating the key must fail with the same first error.
-func TestPreviewOfThirdPartyKeys(t *testing.T) {
+func TestPreviewReportsErrorsWithoutCallingTheServer(t *testing.T) {
 	t.Parallel()
 	s := newTestEnv(t)
 	s.nextFault = func() string { t.Error("the key manager was called"); return "down" }

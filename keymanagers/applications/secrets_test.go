@@ -13,9 +13,9 @@ import (
 	"github.com/keyraft/keyraft/keymanagers/applications"
 )
 
-// TestUpdatesTellNoSecret tests a client that an administrator mapped without its secret. Updating the key
+// TestKeyUpdateRevealsNoSecret tests a client that an administrator mapped without its secret. Updating the key
 // must give the developer neither the secret nor tokens.
-func TestUpdatesTellNoSecret(t *testing.T) {
+func TestKeyUpdateRevealsNoSecret(t *testing.T) {
 	t.Parallel()
 	s, ctx := newTestEnv(t), t.Context()
 	s.issuesTokens = true
@@ -30,13 +30,14 @@ func TestUpdatesTellNoSecret(t *testing.T) {
 		&applications.KeyInput{KeyManager: "corp", KeyType: applications.Production}, "payroll", "")
 	require.NoError(t, err, "mapped")
 	require.Empty(t, mapped.Secret, "mapped")
-	for _, who := range []*applications.Developer{dev, admin} {
+	for _, caller := range []*applications.Developer{dev, admin} {
 		// Whether a developer may change it at all is decided elsewhere.
-		if k, err := s.apps.UpdateKey(ctx, s.view(), who, app, mapped.GetId(),
-			&applications.KeyInput{GrantTypes: []string{"client_credentials"}}); err == nil && (k.Secret != "" || len(k.GetRedirectUris()) != 1) {
-			t.Errorf("the change tells %q, and leaves %q", k.Secret.Reveal(), k.GetRedirectUris())
+		update := &applications.KeyInput{GrantTypes: []string{"client_credentials"}}
+		if k, err := s.apps.UpdateKey(ctx, s.view(), caller, app, mapped.GetId(), update); err == nil {
+			assert.Empty(t, k.Secret.Reveal())
+			assert.Len(t, k.GetRedirectUris(), 1)
 		}
-		_, err := s.apps.Token(ctx, s.view(), who, app, mapped.GetId(), nil)
+		_, err := s.apps.Token(ctx, s.view(), caller, app, mapped.GetId(), nil)
 		assert.Error(t, err, "a token was got with a secret that nobody has shown")
 	}
 
@@ -79,7 +80,7 @@ func TestClientSecretsStayWithTheirServer(t *testing.T) {
 	moved := proto.CloneOf(m)
 	moved.Issuer = "https://thief.example"
 	s.node.MustPropose(t, &command.PutKeyManager{KeyManager: moved, Expect: m.GetGeneration()})
-	if _, err := s.apps.Token(ctx, s.view(), dev, app, key.GetId(), nil); err == nil || len(s.usedSecrets) != 1 {
-		t.Errorf("after the move: %v, the new server has seen %q", err, s.usedSecrets[1:])
-	}
+	_, err = s.apps.Token(ctx, s.view(), dev, app, key.GetId(), nil)
+	assert.Error(t, err, "a token request after the move")
+	assert.Len(t, s.usedSecrets, 1, "the new server must see no secret")
 }

@@ -210,14 +210,13 @@ func TestKeycloakUpdatesRepeatNoSecret(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, "private_key_jwt", current.Settings.Get("token_endpoint_auth_method"))
 	client, err := c.Update(context.Background(), keymanagers.Client{ID: "payroll", GrantTypes: []string{"client_credentials"}})
-	if err != nil || client.Secret != "" {
-		t.Errorf("the update of a client that has a secret tells %q, %v", client.Secret.Reveal(), err)
-	}
+	assert.NoError(t, err)
+	assert.Empty(t, client.Secret.Reveal(), "an update must not return the existing secret")
 	row, _ := r.clients.Get("1")
 	assert.Equal(t, "Payroll", row["name"])
-	if client, err = c.Update(context.Background(), keymanagers.Client{ID: "page"}); err != nil || client.Secret != "made-by-the-update" {
-		t.Errorf("the update that makes the secret tells %q, %v", client.Secret.Reveal(), err)
-	}
+	client, err = c.Update(context.Background(), keymanagers.Client{ID: "page"})
+	assert.NoError(t, err)
+	assert.Equal(t, "made-by-the-update", client.Secret.Reveal())
 	_, err = c.Create(context.Background(), keymanagers.Client{Name: "new", Scopes: []string{"nowhere"}})
 	assert.ErrorAs(t, err, new(*validation.FieldError), "a client with a scope that the realm lacks")
 }

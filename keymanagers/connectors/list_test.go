@@ -13,9 +13,9 @@ import (
 	"github.com/keyraft/keyraft/keymanagers/connectors/plugin"
 )
 
-// TestDeclarations checks that each connector field is documented, because forms are generated from them, and
+// TestConnectorFieldsAreDocumented checks that each connector field is documented, because forms are generated from them, and
 // that secrets are marked.
-func TestDeclarations(t *testing.T) {
+func TestConnectorFieldsAreDocumented(t *testing.T) {
 	t.Parallel()
 	kinds := []string{"text", "url", "select", "multiple", "flag", "number"}
 	types := map[string]bool{}

@@ -153,7 +153,7 @@ func TestOIDCInitialAccessToken(t *testing.T) {
 	contract.Run(t, x)
 }
 
-func TestOIDCSeconds(t *testing.T) {
+func TestOIDCSecondsAreParsedLeniently(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]oidc.Seconds{
 		`300`: 300, `"3599"`: 3599, `299.5`: 299, `null`: 0, `-1`: 0, `1e30`: 366 * 86400, `"soon"`: 0, `"NaN"`: 0,

@@ -45,8 +45,8 @@ func TestOktaContract(t *testing.T) {
 	contract.Run(t, oktaSubject(testokta.Start(t)))
 }
 
-// TestOktaRateLimit checks that Okta's own rate limit reset header is honored.
-func TestOktaRateLimit(t *testing.T) {
+// TestOktaRateLimitHeaderIsHonored checks that Okta's own rate limit reset header is honored.
+func TestOktaRateLimitHeaderIsHonored(t *testing.T) {
 	t.Parallel()
 	o := testokta.Start(t)
 	cfg := oktaSubject(o).Config(o.URL)

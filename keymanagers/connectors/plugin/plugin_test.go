@@ -67,8 +67,8 @@ func load(t *testing.T, programs ...Program) *Host {
 	return h
 }
 
-// TestNaughtyPlugins checks that a misbehaving plug-in is killed and that the caller gets a descriptive error.
-func TestNaughtyPlugins(t *testing.T) {
+// TestMisbehavingPluginIsKilled checks that a misbehaving plug-in is killed and that the caller gets a descriptive error.
+func TestMisbehavingPluginIsKilled(t *testing.T) {
 	t.Setenv("KEYRAFT_TEST_SECRET", "of the node")
 	own, err := os.Executable()
 	require.NoError(t, err)
@@ -150,9 +150,9 @@ func TestParsePrograms(t *testing.T) {
 	}
 }
 
-// TestNoPlugins checks that the connector type exists without plug-ins, and that its error explains how to
+// TestMissingPluginErrorExplainsTheSetup checks that the connector type exists without plug-ins, and that its error explains how to
 // configure them.
-func TestNoPlugins(t *testing.T) {
+func TestMissingPluginErrorExplainsTheSetup(t *testing.T) {
 	t.Parallel()
 	h := load(t)
 	field := new(validation.FieldError)
