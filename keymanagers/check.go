@@ -82,7 +82,8 @@ func checkPatterns(out *report, m *state.KeyManager) {
 func (r *Registry) get(ctx context.Context, url string, limit int64) (*outbound.Response, error) {
 	ctx, cancel := context.WithTimeout(ctx, checkTime)
 	defer cancel()
-	resp, err := r.cfg.Outbound.Call(ctx, outbound.Request{Method: http.MethodGet, URL: url, Header: http.Header{"Accept": {"application/json"}}, Limit: limit})
+	header := http.Header{"Accept": {"application/json"}}
+	resp, err := r.cfg.Outbound.Call(ctx, outbound.Request{Method: http.MethodGet, URL: url, Header: header, Limit: limit})
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
 		err = l10n.Errorf("no answer within %s", checkTime)

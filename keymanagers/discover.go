@@ -83,7 +83,8 @@ func (d *Discovered) addWarning(format string, args ...any) {
 // reviewMetadata adds warnings to d if the discovery document m has a wrong issuer or lacks features. place
 // is the URL used for discovery. It also removes from d the endpoints that this node may not call.
 func (d *Discovered) reviewMetadata(r *Registry, place string, m *metadata) {
-	if place != m.Issuer && !strings.HasPrefix(place, strings.TrimSuffix(m.Issuer, "/")+wellKnown) && !strings.Contains(place, wellKnown+"oauth-authorization-server") {
+	isBelowIssuer := strings.HasPrefix(place, strings.TrimSuffix(m.Issuer, "/")+wellKnown)
+	if place != m.Issuer && !isBelowIssuer && !strings.Contains(place, wellKnown+"oauth-authorization-server") {
 		d.addWarning("the server's issuer is %q, which does not match the document's location (RFC 8414 §3.3); make sure that its tokens have this iss", m.Issuer)
 	}
 	e := d.KeyManager.Endpoints

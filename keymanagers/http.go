@@ -255,7 +255,8 @@ func (h *HTTP) do(ctx context.Context, c *Call) (*outbound.Response, error) {
 }
 
 func (h *HTTP) buildRequest(c *Call) (*outbound.Request, error) {
-	r := &outbound.Request{Method: c.Method, URL: c.URL, Header: http.Header{"Accept": {"application/json"}}, Limit: max(c.Limit, responseLimit)}
+	header := http.Header{"Accept": {"application/json"}}
+	r := &outbound.Request{Method: c.Method, URL: c.URL, Header: header, Limit: max(c.Limit, responseLimit)}
 	r.Repeatable = c.Repeatable || c.Method != http.MethodPost && c.Method != http.MethodPatch
 	for name, value := range c.Header {
 		r.Header.Set(name, value)

@@ -14,7 +14,8 @@ import (
 
 func missingProblem(e *state.MissingError) error {
 	detail := l10n.Format("there is no %s; correct the name, or create it first", listRefs(e.Missing))
-	return httpapi.NewProblemWith(fasthttp.StatusBadRequest, string(oauth.InvalidRequest), e.Field, detail, map[string]any{"missing": e.Missing})
+	members := map[string]any{"missing": e.Missing}
+	return httpapi.NewProblemWith(fasthttp.StatusBadRequest, string(oauth.InvalidRequest), e.Field, detail, members)
 }
 
 func inUseProblem(e *state.InUseError) error {

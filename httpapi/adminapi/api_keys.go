@@ -41,7 +41,8 @@ func (a *api) listAPIKeys(r *request) error {
 				(application == "" || k.GetApplication() == application)
 		}
 	}
-	return writeListPage(a, r, "api-keys", list, func(k *state.APIKey) applications.APIKeyInfo { return applications.DescribeAPIKey(r.view, k, a.Now()) })
+	describe := func(k *state.APIKey) applications.APIKeyInfo { return applications.DescribeAPIKey(r.view, k, a.Now()) }
+	return writeListPage(a, r, "api-keys", list, describe)
 }
 
 // apiKeySettings holds the fields of an API that concern API keys.
@@ -150,7 +151,8 @@ func (a *api) explainAPIKey(r *request, q *explainQuery) (explanation, error) {
 	if !k.Matches(r.tenant, hash) {
 		return explain(gateway.UnknownAPIKey), nil
 	}
-	needs, verdict := q.rules.CheckAPIKey(k, match.APIKeyUse{API: q.api, Request: q.apiRequest(), Address: address, Audience: q.Audience, Now: a.Now().Unix()})
+	use := match.APIKeyUse{API: q.api, Request: q.apiRequest(), Address: address, Audience: q.Audience, Now: a.Now().Unix()}
+	needs, verdict := q.rules.CheckAPIKey(k, use)
 	e := explain(gateway.Reason(verdict), needs...)
 	if verdict == match.WrongNetwork {
 		return e.withDetail("the key's networks are %s", strings.Join(row.GetNetworks(), ", ")), nil

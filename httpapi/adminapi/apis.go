@@ -140,7 +140,8 @@ func checkAPI(r *request, name string, in *apiBody) error {
 		return err
 	}
 	if in.Context != "" {
-		if err := (&match.Resource{Path: strings.ReplaceAll(in.Context, "{version}", "v")}).Check(); err != nil || strings.ContainsAny(strings.ReplaceAll(in.Context, "{version}", ""), "{}*") {
+		unversioned := strings.ReplaceAll(in.Context, "{version}", "")
+		if err := (&match.Resource{Path: strings.ReplaceAll(in.Context, "{version}", "v")}).Check(); err != nil || strings.ContainsAny(unversioned, "{}*") {
 			return invalidField("context", "the path below which the API is served, such as /orders or /orders/{version}")
 		}
 	}

@@ -47,7 +47,8 @@ func writeListPage[R, T any](a *api, r *request, list string, l access.Listing[R
 // the list; page cursors are valid only for that name.
 func pageOf[T any](a *api, r *request, list string, all []T, id func(*T) string) (page[T], error) {
 	place := func(row T) string { return id(&row) }
-	return readPage(a, r, list, access.Listing[T]{Read: access.SliceReader(all, place), Cursor: place, Names: func(row T) []string { return []string{place(row)} }})
+	names := func(row T) []string { return []string{place(row)} }
+	return readPage(a, r, list, access.Listing[T]{Read: access.SliceReader(all, place), Cursor: place, Names: names})
 }
 
 func readPage[R any](a *api, r *request, list string, l access.Listing[R]) (page[R], error) {

@@ -215,7 +215,8 @@ func (q *explainQuery) checkAPIRules(v *state.View, c *verify.Claims, bound bool
 	if bound {
 		e = e.withDetail("it is bound to a key or a certificate, and is accepted only with proof of possession")
 	}
-	if !q.rules.AcceptsAudience(match.AudienceCheck{Tenant: q.tenant, API: q.api, Gateway: q.Audience, Manager: q.manager, ClientID: c.ClientID, Audience: c.Audience}) {
+	check := match.AudienceCheck{Tenant: q.tenant, API: q.api, Gateway: q.Audience, Manager: q.manager, ClientID: c.ClientID, Audience: c.Audience}
+	if !q.rules.AcceptsAudience(check) {
 		return q.explainRefusal(gateway.WrongAudience).withDetail("the token's aud is %q", c.Audience)
 	}
 	if q.api == nil {
@@ -245,7 +246,8 @@ func (q *explainQuery) checkAPIRules(v *state.View, c *verify.Claims, bound bool
 // common mistake.
 func (q *explainQuery) repeatsContext() bool {
 	context := strings.TrimSuffix(q.api.Context, "/")
-	return context != "" && slices.ContainsFunc(q.api.Resources, func(r match.Resource) bool { return strings.HasPrefix(r.Path+"/", context+"/") })
+	isInContext := func(r match.Resource) bool { return strings.HasPrefix(r.Path+"/", context+"/") }
+	return context != "" && slices.ContainsFunc(q.api.Resources, isInContext)
 }
 
 func (a *api) explainOpaque(r *request, q *explainQuery) (explanation, error) {

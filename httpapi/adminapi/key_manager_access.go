@@ -118,7 +118,8 @@ const adminLockoutMessage = "you would no longer be able to administer this tena
 // role. roles lists the group's roles after the change, and is empty for a deletion.
 func (a *api) checkGroupLockout(r *request, group string, roles []string) error {
 	self := r.callingUser()
-	if !slices.Contains(self.GetGroups(), group) || slices.Contains(roles, adminRole) || !slices.Contains(keymanagers.RolesOf(r.view, self), adminRole) {
+	isMember := slices.Contains(self.GetGroups(), group)
+	if !isMember || slices.Contains(roles, adminRole) || !slices.Contains(keymanagers.RolesOf(r.view, self), adminRole) {
 		return nil
 	}
 	others := slices.DeleteFunc(slices.Clone(self.GetGroups()), func(g string) bool { return g == group })

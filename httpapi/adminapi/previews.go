@@ -167,11 +167,11 @@ func (a *api) countAffected(x *revocationImpact, t *tokens.Target, n *resolvedTa
 	case n.session != nil:
 		return x.countSession(n.session)
 	case t.ClientID != "", t.Application != "":
-		idSet := map[string]bool{}
+		clientIDs := map[string]bool{}
 		for _, id := range n.clients {
-			idSet[id] = true
+			clientIDs[id] = true
 		}
-		return x.addClientFamilies(func(client string) bool { return idSet[client] })
+		return x.addClientFamilies(func(client string) bool { return clientIDs[client] })
 	case t.All:
 		return x.addClientFamilies(func(string) bool { return true })
 	}

@@ -53,7 +53,8 @@ func (a *api) realmEndpoints() []endpoint {
 			return &command.DeleteKerberosRealm{Tenant: r.tenant, Name: name, Expect: expect}, nil
 		},
 	}
-	return append(g.buildEndpoints(a), endpoint{method: "POST", path: realmsPath + "/{id}/check", tenanted: true, timeout: time.Minute, serve: a.tryRealm})
+	check := endpoint{method: "POST", path: realmsPath + "/{id}/check", tenanted: true, timeout: time.Minute, serve: a.tryRealm}
+	return append(g.buildEndpoints(a), check)
 }
 
 // checkRealm validates a request to save a Kerberos realm. It sets in.record to the record to be stored, with

@@ -95,7 +95,8 @@ func (g *collection[T]) buildEndpoints(a *api) []endpoint {
 		{method: "DELETE", path: itemPath, tenanted: true, idempotent: true, query: g.deleteQuery, serve: with(g.handleDelete)},
 	}
 	if g.uses != nil && g.form == nil { // compatibility APIs have no usage endpoint
-		all = append(all, endpoint{method: "GET", path: itemPath + "/usage", tenanted: true, offersStale: true, timeout: checkTimeout, serve: with(g.handleUsage)})
+		usage := endpoint{method: "GET", path: itemPath + "/usage", tenanted: true, offersStale: true, timeout: checkTimeout, serve: with(g.handleUsage)}
+		all = append(all, usage)
 	}
 	return all
 }

@@ -41,7 +41,8 @@ func (a *api) createResetLink(r *request) error {
 	if err != nil {
 		return mapUserConflict(err)
 	}
-	return r.writeJSON(fasthttp.StatusCreated, resetLink{oauth.EndpointURL(issuer, a.ResetPath) + "?" + url.Values{"token": {reset.Token}}.Encode(), reset.Until})
+	query := url.Values{"token": {reset.Token}}
+	return r.writeJSON(fasthttp.StatusCreated, resetLink{oauth.EndpointURL(issuer, a.ResetPath) + "?" + query.Encode(), reset.Until})
 }
 
 func (a *api) withdrawResetLink(r *request) error {

@@ -29,7 +29,8 @@ func (a *api) samlKeyEndpoints() []endpoint {
 func (a *api) samlKeysOf(v *state.View, tenant string) []samlKey {
 	var lines []samlKey
 	for _, k := range a.Federation.Keys().List(v, tenant) {
-		lines = append(lines, samlKey{k.State, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: k.Certificate})), toSeconds(k.CreatedAt), toSeconds(k.SignsFrom)})
+		certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: k.Certificate})
+		lines = append(lines, samlKey{k.State, string(certificate), toSeconds(k.CreatedAt), toSeconds(k.SignsFrom)})
 	}
 	return lines
 }

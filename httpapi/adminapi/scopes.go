@@ -49,7 +49,8 @@ func rowsOf[R, T any](all []R, line func(R) row[T]) []row[T] {
 
 func scopeCollection() *collection[scopeBody] {
 	line := func(s *state.Scope) row[scopeBody] {
-		return row[scopeBody]{s.GetName(), scopeBody{s.GetDisplayName(), s.GetDescription(), s.GetRoles(), s.GetIncludes(), s.GetClaims(), s.GetAssignedOnly()}, toSeconds(s.GetCreatedAt()), s.GetGeneration(), ""}
+		body := scopeBody{s.GetDisplayName(), s.GetDescription(), s.GetRoles(), s.GetIncludes(), s.GetClaims(), s.GetAssignedOnly()}
+		return row[scopeBody]{s.GetName(), body, toSeconds(s.GetCreatedAt()), s.GetGeneration(), ""}
 	}
 	return &collection[scopeBody]{
 		path: "/admin/v1/scopes", list: "scopes", noun: "scope", apiScope: true,
@@ -117,7 +118,8 @@ func (a *api) groupCollection() *collection[groupBody] {
 			return a.checkGroupLockout(r, name, in.Roles)
 		},
 		put: func(tenant string, in *row[groupBody], expect uint64) command.Command {
-			return &command.PutGroup{Expect: expect, Group: &state.Group{Tenant: tenant, Name: in.Name, Description: in.Body.Description, Roles: in.Body.Roles}}
+			group := &state.Group{Tenant: tenant, Name: in.Name, Description: in.Body.Description, Roles: in.Body.Roles}
+			return &command.PutGroup{Expect: expect, Group: group}
 		},
 		remove: func(r *request, name string, expect uint64) (command.Command, error) {
 			return &command.DeleteGroup{Tenant: r.tenant, Name: name, Expect: expect}, a.checkGroupLockout(r, name, nil)
@@ -151,7 +153,8 @@ func checkScope(r *request, name string, in *scopeBody) error {
 
 // checkTexts validates the name, display name and description of a resource.
 func checkTexts(name, display, description string) error {
-	if len(name) > maxNameLength || !utf8.ValidString(name) || slices.ContainsFunc([]rune(name), func(c rune) bool { return c < ' ' || c == 0x7f }) {
+	isControl := func(c rune) bool { return c < ' ' || c == 0x7f }
+	if len(name) > maxNameLength || !utf8.ValidString(name) || slices.ContainsFunc([]rune(name), isControl) {
 		return invalidField("name", "1 to 255 bytes without control characters")
 	}
 	if len(display) > maxNameLength {

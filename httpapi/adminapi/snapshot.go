@@ -132,7 +132,8 @@ func (a *api) restoreSnapshot(r *request) error {
 	}
 	restoring := history.beginTransfer("restore", size, a.Now())
 	restoring.from = stream
-	restored, err := a.Cluster.Restore(r.ctx, restoring, member.RestoreOptions{Foreign: foreign, KeepRefresh: keep, Exact: exact, DryRun: dryRun})
+	options := member.RestoreOptions{Foreign: foreign, KeepRefresh: keep, Exact: exact, DryRun: dryRun}
+	restored, err := a.Cluster.Restore(r.ctx, restoring, options)
 	if stream.failed != nil && err != nil {
 		err = invalidField("", "the snapshot upload was incomplete; nothing was changed, send it again")
 	}

@@ -52,7 +52,8 @@ func (a *api) readTenantChange(r *request) (access.Document, error) {
 	// The state machine answers a repeated request with the stored result, whichever value is chosen here.
 	isCurrent := access.SameValue(sent["generation"], current["generation"]) || sent["generation"] != nil && command.HasKey(r.ctx)
 	isWhole := sent["created_at"] != nil
-	if err := access.DropMembers(r.RequestCtx, sent, current, "id", "state", "issuer", "created_at", "generation", "deletion", "defaults"); err != nil {
+	readOnly := []string{"id", "state", "issuer", "created_at", "generation", "deletion", "defaults"}
+	if err := access.DropMembers(r.RequestCtx, sent, current, readOnly...); err != nil {
 		return nil, err
 	}
 	if err := mergeSettings(sent, current, isCurrent); err != nil {
@@ -71,7 +72,7 @@ func (a *api) readTenantChange(r *request) (access.Document, error) {
 
 // mergeSettings copies the fields of the "settings" object in the request body sent to its top level. A
 // setting with different values in the two places is an error. The exception is when sent is based on the
-// stored tenant current (isCurrent) and only one value differs from current. That value is then used.
+// stored tenant (isCurrent) and only one value differs from the stored one. That value is then used.
 func mergeSettings(sent, current access.Document, isCurrent bool) error {
 	inner := access.Document{}
 	if raw, ok := sent["settings"]; ok && json.Unmarshal(raw, &inner) != nil {

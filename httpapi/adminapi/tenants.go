@@ -310,7 +310,8 @@ func (a *api) deleteTenant(r *request) error {
 	if err != nil {
 		return err
 	}
-	err = a.Propose.Commit(r.ctx, &command.DeleteTenant{Id: id, Expect: cond.NamedGeneration(), Force: force, Abandon: abandon, TokensEnd: a.Revoker.TokensEnd(r.view, id)})
+	tokensEnd := a.Revoker.TokensEnd(r.view, id)
+	err = a.Propose.Commit(r.ctx, &command.DeleteTenant{Id: id, Expect: cond.NamedGeneration(), Force: force, Abandon: abandon, TokensEnd: tokensEnd})
 	switch {
 	case errors.Is(err, command.Stale):
 		return errChanged
@@ -343,7 +344,8 @@ func (a *api) tenantNotEmptyError(r *request, id string) error {
 		names = append(names, strings.ReplaceAll(name, "_", " "))
 	}
 	slices.Sort(names)
-	return httpapi.NewProblemWith(fasthttp.StatusConflict, "in_use", "", l10n.Format("the tenant is not empty; ?force=true permanently deletes its contents: %s", strings.Join(names, ", ")), map[string]any{"holds": counts})
+	detail := l10n.Format("the tenant is not empty; ?force=true permanently deletes its contents: %s", strings.Join(names, ", "))
+	return httpapi.NewProblemWith(fasthttp.StatusConflict, "in_use", "", detail, map[string]any{"holds": counts})
 }
 
 // checkOwnTenant lets tenant administrators access only their own tenant, under its path prefix. Other

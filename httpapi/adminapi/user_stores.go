@@ -72,7 +72,8 @@ func (a *api) userStoreEndpoints() []endpoint {
 		},
 		inUse: "a Kerberos realm looks up its users in this user store; change or delete the realm first",
 	}
-	return append(g.buildEndpoints(a), endpoint{method: "POST", path: userStoresPath + "/{id}/check", tenanted: true, timeout: time.Minute, serve: a.tryUserStore})
+	check := endpoint{method: "POST", path: userStoresPath + "/{id}/check", tenanted: true, timeout: time.Minute, serve: a.tryUserStore}
+	return append(g.buildEndpoints(a), check)
 }
 
 // checkUserStore validates a request to save a user store, and puts the record to save in in.record. It

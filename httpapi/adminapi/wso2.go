@@ -120,7 +120,8 @@ const wso2KeyManagersPath = "/api/am/admin/v4/key-managers"
 func (a *api) wso2KeyManagerEndpoints() []endpoint {
 	g := a.keyManagers(wso2KeyManagersPath)
 	g.form = func(line row[keyManagerBody]) any { return wso2KeyManagerOf(&line) }
-	all := append(g.buildEndpoints(a), endpoint{method: "POST", path: wso2KeyManagersPath + "/discover", tenanted: true, timeout: checkTimeout, serve: a.wso2Discover})
+	discover := endpoint{method: "POST", path: wso2KeyManagersPath + "/discover", tenanted: true, timeout: checkTimeout, serve: a.wso2Discover}
+	all := append(g.buildEndpoints(a), discover)
 	all = slices.DeleteFunc(all, func(e endpoint) bool { return e.method == "PATCH" })
 	for i, e := range all {
 		all[i].password = true

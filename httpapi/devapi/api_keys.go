@@ -207,7 +207,8 @@ type receipt struct {
 }
 
 func (a *api) awaitReceipt(r *request, result command.Result, start time.Time, timeout time.Duration) *receipt {
-	lines, complete := a.Receipt(r.ctx, wire.Revocation{Tenant: r.developer.Tenant, Epoch: result.Epoch, Seq: result.Seq, At: start}, timeout, nil)
+	revocation := wire.Revocation{Tenant: r.developer.Tenant, Epoch: result.Epoch, Seq: result.Seq, At: start}
+	lines, complete := a.Receipt(r.ctx, revocation, timeout, nil)
 	return &receipt{Seq: result.Seq, Head: result.Head, Gateways: append([]wire.Confirmation{}, lines...), Complete: complete}
 }
 

@@ -87,7 +87,8 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 	}
 	a := &api{Deps: d, newKeys: window.Window{Duration: time.Hour}}
 	var routes []httpapi.Route
-	for _, e := range slices.Concat(a.applicationEndpoints(), a.keyEndpoints(), a.apiKeyEndpoints(), a.catalogueEndpoints(), a.wso2Endpoints()) {
+	endpoints := slices.Concat(a.applicationEndpoints(), a.keyEndpoints(), a.apiKeyEndpoints(), a.catalogueEndpoints(), a.wso2Endpoints())
+	for _, e := range endpoints {
 		timeout := a.WriteTimeout
 		if e.callsKeyManager {
 			timeout = keyManagerTimeout
@@ -172,7 +173,8 @@ func (a *api) serve(e *endpoint, c *fasthttp.RequestCtx) error {
 
 // developerOf converts an authenticated caller to a Developer, with owner ID, groups and roles.
 func (a *api) developerOf(v *state.View, tenant string, c *access.Caller) (*applications.Developer, error) {
-	d := &applications.Developer{Tenant: tenant, Cluster: c.Tenant == "", Admin: c.Operator || c.HasScope(oauth.ScopeAdmin) || c.HasScope(oauth.ScopeCluster)}
+	isAdmin := c.Operator || c.HasScope(oauth.ScopeAdmin) || c.HasScope(oauth.ScopeCluster)
+	d := &applications.Developer{Tenant: tenant, Cluster: c.Tenant == "", Admin: isAdmin}
 	if c.Token == nil || c.Token.Tenant != tenant { // an operator of the cluster owns nothing in another tenant
 		return d, nil
 	}

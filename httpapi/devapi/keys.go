@@ -293,5 +293,6 @@ func (a *api) addSecret(r *request) error {
 }
 
 func (a *api) dropSecret(r *request) error {
-	return httpapi.NoContentOr(r.RequestCtx, a.Applications.DropSecret(r.ctx, r.view, r.developer, r.applicationID(), r.keyID(), httpapi.PathParam(r.RequestCtx, "secret")))
+	secretID := httpapi.PathParam(r.RequestCtx, "secret")
+	return httpapi.NoContentOr(r.RequestCtx, a.Applications.DropSecret(r.ctx, r.view, r.developer, r.applicationID(), r.keyID(), secretID))
 }

@@ -36,7 +36,8 @@ type credentials struct {
 // readCredentials returns the request's bearer token or client certificate. The token takes precedence,
 // because some proxies present their certificate with every request.
 func (g *authenticator) readCredentials(c *fasthttp.RequestCtx) (p credentials, err error) {
-	if p.token, err = httpapi.BearerToken(c); err == nil || g.clientCAs == nil || len(c.Request.Header.Peek(fasthttp.HeaderAuthorization)) > 0 {
+	hasHeader := len(c.Request.Header.Peek(fasthttp.HeaderAuthorization)) > 0
+	if p.token, err = httpapi.BearerToken(c); err == nil || g.clientCAs == nil || hasHeader {
 		return p, err
 	}
 	if p.cert, p.intermediates = httpapi.ClientCertificate(c); p.cert == nil {

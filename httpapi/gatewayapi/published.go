@@ -66,7 +66,8 @@ func (a *api) tenantIssuer(v *state.View, t *state.Tenant) (*issuer, error) {
 		return nil, err
 	}
 	cluster, _ := v.Cluster()
-	return &issuer{t.GetId(), tokens.IssuerOf(cluster, t.GetId()), tokens.OtherIssuers(cluster, t), set, t.GetSettings().GetDefaultAudience()}, nil
+	audience := t.GetSettings().GetDefaultAudience()
+	return &issuer{t.GetId(), tokens.IssuerOf(cluster, t.GetId()), tokens.OtherIssuers(cluster, t), set, audience}, nil
 }
 
 // fillKeys adds the tenant's issuer and public keys to a signing key event, so that gateways need not reload

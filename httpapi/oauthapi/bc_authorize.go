@@ -21,7 +21,8 @@ func (h *decoupledHandler) handleBackchannel(c *fasthttp.RequestCtx, v *state.Vi
 	if err != nil {
 		return err
 	}
-	b, err := h.pipeline.StartBackchannel(httpapi.Context(c), v, &grants.StartRequest{Credentials: clientCredentials(c, &form), Form: &form, Address: httpapi.ClientIP(c)})
+	req := &grants.StartRequest{Credentials: clientCredentials(c, &form), Form: &form, Address: httpapi.ClientIP(c)}
+	b, err := h.pipeline.StartBackchannel(httpapi.Context(c), v, req)
 	if err != nil {
 		return err
 	}

@@ -63,7 +63,8 @@ func (h *decoupledHandler) handleDevice(c *fasthttp.RequestCtx, v *state.View) e
 	if err != nil {
 		return err
 	}
-	d, err := h.pipeline.StartDevice(httpapi.Context(c), v, &grants.StartRequest{Credentials: clientCredentials(c, &form), Form: &form, Address: httpapi.ClientIP(c)})
+	req := &grants.StartRequest{Credentials: clientCredentials(c, &form), Form: &form, Address: httpapi.ClientIP(c)}
+	d, err := h.pipeline.StartDevice(httpapi.Context(c), v, req)
 	if err != nil {
 		return err
 	}

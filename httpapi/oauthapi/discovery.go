@@ -117,7 +117,8 @@ func (p *discovery) handleMetadata(c *fasthttp.RequestCtx, v *state.View) error 
 		}
 	}
 	t, _ := v.Tenant(tenant)
-	allowed := slices.DeleteFunc(append(slices.Clone(p.grants), oauth.GrantImplicit), func(g oauth.GrantType) bool { return !grants.TenantAllows(t, g) })
+	isForbidden := func(g oauth.GrantType) bool { return !grants.TenantAllows(t, g) }
+	allowed := slices.DeleteFunc(append(slices.Clone(p.grants), oauth.GrantImplicit), isForbidden)
 	registration := ""
 	if p.registers {
 		registration = oauth.EndpointURL(issuer, RegisterPath)

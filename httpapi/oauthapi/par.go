@@ -40,7 +40,8 @@ func (h *par) serve(c *fasthttp.RequestCtx, v *state.View) error {
 		return err
 	}
 	// Count per client, so that one client cannot use up another's limit.
-	if err := h.limit.countRequest(auth.Client.GetTenant()+"\x00"+auth.Client.GetId(), httpapi.ClientIP(c), "requests of this client were pushed from your address"); err != nil {
+	clientKey := auth.Client.GetTenant() + "\x00" + auth.Client.GetId()
+	if err := h.limit.countRequest(clientKey, httpapi.ClientIP(c), "requests of this client were pushed from your address"); err != nil {
 		return err
 	}
 	request, err := h.engine.Push(httpapi.Context(c), auth.View, auth.Client, &form)

@@ -45,7 +45,8 @@ func (h *revoke) serve(c *fasthttp.RequestCtx, v *state.View) error {
 	if err := h.clients.ConsumeAssertion(httpapi.Context(c), &auth); err != nil {
 		return err
 	}
-	ctx := audit.WithOrigin(httpapi.Context(c), audit.Origin{Tenant: auth.Client.GetTenant(), Actor: "client " + auth.Client.GetId(), Counted: true})
+	origin := audit.Origin{Tenant: auth.Client.GetTenant(), Actor: "client " + auth.Client.GetId(), Counted: true}
+	ctx := audit.WithOrigin(httpapi.Context(c), origin)
 	var headers map[string]string
 	if wso2.Enabled(auth.View, auth.Client.GetTenant()) {
 		if headers, err = h.wso2Headers(&auth, token); err != nil {

@@ -194,7 +194,8 @@ func (p *pages) handleAccount(x *pageRequest, login authorize.CurrentLogin) erro
 	if c, ok := x.view.Client(x.tenant, oauth.PortalClient); ok && !c.GetDisabled() {
 		m.Portal = x.tenantPath("/portal")
 	}
-	if err := errors.Join(x.listSessions(m, login), x.listConsents(m, login.User), x.listAgents(m, login.User), x.listFactors(m, login.User), x.listLinkedAccounts(m, login.User)); err != nil {
+	err := errors.Join(x.listSessions(m, login), x.listConsents(m, login.User), x.listAgents(m, login.User), x.listFactors(m, login.User), x.listLinkedAccounts(m, login.User))
+	if err != nil {
 		return err
 	}
 	return x.renderPage(fasthttp.StatusOK, "account", "", m)

@@ -91,7 +91,8 @@ func (p *pages) addAuthenticator(x *pageRequest, login authorize.CurrentLogin) e
 // finishEnrolment upgrades the session to multi-factor after the user has set up a second factor. It then
 // redirects to the account page.
 func (x *pageRequest) finishEnrolment(login authorize.CurrentLogin, method string) error {
-	if _, err := x.signIn(login.User, identity.Authentication{AMR: addFactorAMR(login.Session.GetAmr(), method), ACR: authorize.ACRFactors}); err != nil {
+	amr := addFactorAMR(login.Session.GetAmr(), method)
+	if _, err := x.signIn(login.User, identity.Authentication{AMR: amr, ACR: authorize.ACRFactors}); err != nil {
 		return err
 	}
 	if method == amrCode {

@@ -40,7 +40,8 @@ func (x *pageRequest) listLinkedAccounts(m *accountPage, user *state.User) error
 		return nil
 	}
 	for _, p := range x.p.Federation.OfferedProviders(x.view, x.tenant, "") {
-		m.Providers = append(m.Providers, providerLink{providerName(p), x.tenantPath(connectPath) + "?" + url.Values{"provider": {p.GetName()}}.Encode()})
+		query := url.Values{"provider": {p.GetName()}}
+		m.Providers = append(m.Providers, providerLink{providerName(p), x.tenantPath(connectPath) + "?" + query.Encode()})
 	}
 	return nil
 }
@@ -64,7 +65,8 @@ func (p *pages) handleConnect(x *pageRequest) error {
 			Back: x.tenantPath(AccountPath), Name: providerName(row), Go: x.tenantPath(page) + "&" + url.Values{"token": {token}}.Encode(),
 		})
 	}
-	redirect, err := p.Federation.BeginLogin(x.ctx, x.view, x.tenant, provider, "", federation.LoginOptions{Link: login.User.GetId(), Fresh: true, MaxAge: 0})
+	options := federation.LoginOptions{Link: login.User.GetId(), Fresh: true, MaxAge: 0}
+	redirect, err := p.Federation.BeginLogin(x.ctx, x.view, x.tenant, provider, "", options)
 	if err != nil {
 		return err
 	}
@@ -97,7 +99,8 @@ func (p *pages) handleDisconnect(x *pageRequest, login authorize.CurrentLogin) e
 // handleBackchannelLogout handles POST /login/ended/{provider}, where an OpenID Connect provider sends a
 // logout token (Back-Channel Logout §2.5). It ends the matching sessions.
 func (p *pages) handleBackchannelLogout(x *pageRequest) error {
-	logout, err := p.Federation.ParseLogoutToken(x.ctx, x.view, x.tenant, httpapi.PathParam(x.RequestCtx, "provider"), x.form.Get("logout_token"))
+	provider := httpapi.PathParam(x.RequestCtx, "provider")
+	logout, err := p.Federation.ParseLogoutToken(x.ctx, x.view, x.tenant, provider, x.form.Get("logout_token"))
 	if err != nil || logout.User == nil {
 		return err
 	}

@@ -23,7 +23,8 @@ func (x *pageRequest) deviceForm(typed, errKey string) error {
 	if code, ok := pending.NormalizeUserCode(typed); ok {
 		typed = pending.FormatUserCode(code)
 	}
-	return x.renderPage(fasthttp.StatusOK, "device", "", &devicePage{Action: x.tenantPath(pending.DevicePath), Code: truncateString(typed, 64), Wrong: errKey})
+	page := &devicePage{Action: x.tenantPath(pending.DevicePath), Code: truncateString(typed, 64), Wrong: errKey}
+	return x.renderPage(fasthttp.StatusOK, "device", "", page)
 }
 
 // handleDevice handles POST /device, which carries a user code or the user's decision on a device request.

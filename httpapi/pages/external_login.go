@@ -73,7 +73,8 @@ func (p *pages) federationRoutes(plain func(method, path string, read state.Fres
 // authorization request, which each link passes on.
 func (x *pageRequest) providerLinks(r *state.AuthorizationRequest, flow string) (out []providerLink) {
 	for _, p := range x.p.Federation.OfferedProviders(x.view, x.tenant, r.GetClientId()) {
-		out = append(out, providerLink{providerName(p), x.tenantPath(providerLoginPath) + "?" + url.Values{"provider": {p.GetName()}, "flow": {flow}}.Encode()})
+		query := url.Values{"provider": {p.GetName()}, "flow": {flow}}
+		out = append(out, providerLink{providerName(p), x.tenantPath(providerLoginPath) + "?" + query.Encode()})
 	}
 	return out
 }

@@ -110,7 +110,8 @@ func (p *pages) requestReset(x *pageRequest) error {
 
 // describeEmail returns the user's address for the account page.
 func (x *pageRequest) describeEmail(user *state.User) emailLine {
-	return emailLine{Address: user.GetEmail(), Verified: user.GetEmailVerified(), CanChange: user.GetStore() == "" && x.p.Mail.IsOn(x.view, x.tenant)}
+	canChange := user.GetStore() == "" && x.p.Mail.IsOn(x.view, x.tenant)
+	return emailLine{Address: user.GetEmail(), Verified: user.GetEmailVerified(), CanChange: canChange}
 }
 
 // showEmail handles GET /account/email, which asks for the address to verify.

@@ -166,7 +166,8 @@ func (x *pageRequest) parseRequest() (moved bool, err error) {
 		return false, err
 	}
 	x.secure = strings.HasPrefix(issuer, "https://")
-	if host, _, _ := strings.Cut(string(x.Request.Header.Host()), ":"); x.IsGet() && x.view.TenantHost() != nil && strings.HasSuffix(host, ".") {
+	host, _, _ := strings.Cut(string(x.Request.Header.Host()), ":")
+	if x.IsGet() && x.view.TenantHost() != nil && strings.HasSuffix(host, ".") {
 		// A host with a trailing dot is a separate origin for cookies and passkeys, so redirect to the
 		// issuer.
 		x.redirectTo(strings.TrimSuffix(oauth.EndpointURL(issuer, x.relativePath())+"?"+string(x.URI().QueryString()), "?"))

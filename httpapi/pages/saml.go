@@ -94,7 +94,8 @@ func (p *pages) sendSAMLResponse(x *pageRequest) error {
 	if err != nil {
 		return err
 	}
-	answer, err := p.Federation.AnswerSSO(x.ctx, x.view, w, login.Session, user, func(role string) bool { return x.view.HasRole(x.tenant, user, role) })
+	hasRole := func(role string) bool { return x.view.HasRole(x.tenant, user, role) }
+	answer, err := p.Federation.AnswerSSO(x.ctx, x.view, w, login.Session, user, hasRole)
 	if err != nil {
 		return err
 	}

@@ -162,7 +162,8 @@ func (p *Portal) requestTokens(c *fasthttp.RequestCtx, v *state.View, tenant str
 	if err != nil {
 		return nil, err
 	}
-	return &session{Access: string(answer.Token), Refresh: string(answer.Refresh), Ends: p.Now().Unix() + answer.ExpiresIn, Scope: answer.Scope}, nil
+	expiry := p.Now().Unix() + answer.ExpiresIn
+	return &session{Access: string(answer.Token), Refresh: string(answer.Refresh), Ends: expiry, Scope: answer.Scope}, nil
 }
 
 // form holds the parameters of an in-process token request.

@@ -85,7 +85,8 @@ func (in *client) applyTo(reg *clients.Registration) error {
 	default:
 		reg.AccessTokenFormat = "opaque"
 	}
-	reg.AccessTokenLifetime, reg.UserTokenLifetime = lifetimeOr(in.TokenLife, reg.AccessTokenLifetime), lifetimeOr(in.UserTokenLife, reg.UserTokenLifetime)
+	reg.AccessTokenLifetime = lifetimeOr(in.TokenLife, reg.AccessTokenLifetime)
+	reg.UserTokenLifetime = lifetimeOr(in.UserTokenLife, reg.UserTokenLifetime)
 	reg.RefreshLifetime, reg.IDTokenLifetime = lifetimeOr(in.RefreshLife, reg.RefreshLifetime), lifetimeOr(in.IDTokenLife, reg.IDTokenLifetime)
 	reg.RequirePKCE, reg.PlainPKCE = in.PKCE, in.Plain
 	switch none := string(oauth.AuthNone); {

@@ -146,7 +146,8 @@ func ListApplications(r *DeveloperRequest) error {
 			break
 		}
 	}
-	return r.writeJSON(fasthttp.StatusOK, map[string]any{"count": len(lines), "list": lines, "pagination": map[string]any{"offset": offset, "limit": limit}})
+	pagination := map[string]any{"offset": offset, "limit": limit}
+	return r.writeJSON(fasthttp.StatusOK, map[string]any{"count": len(lines), "list": lines, "pagination": pagination})
 }
 
 // CreateApplication creates an application without keys.
@@ -451,5 +452,6 @@ func DropSecret(r *DeveloperRequest) error {
 	if err := decodeKnown(r.RequestCtx, in); err != nil {
 		return err
 	}
-	return httpapi.NoContentOr(r.RequestCtx, r.Applications.DropSecret(r.Context, r.View, r.Developer, r.ApplicationID, r.KeyID, cmp.Or(in.ID, in.Reference)))
+	err := r.Applications.DropSecret(r.Context, r.View, r.Developer, r.ApplicationID, r.KeyID, cmp.Or(in.ID, in.Reference))
+	return httpapi.NoContentOr(r.RequestCtx, err)
 }

@@ -69,7 +69,8 @@ func RenameKeyManager(m jsonObject) error {
 	if mode, ok := access.DecodeString(m["token_type"]); ok {
 		m["token_type"] = access.QuoteJSON(strings.ToLower(mode))
 	}
-	for _, step := range []func(jsonObject) error{renameEndpoints, renameCertificates, renamePermissions, renameMappings, renameHandling, renameProperties} {
+	steps := []func(jsonObject) error{renameEndpoints, renameCertificates, renamePermissions, renameMappings, renameHandling, renameProperties}
+	for _, step := range steps {
 		if err := step(m); err != nil {
 			return err
 		}

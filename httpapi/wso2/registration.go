@@ -32,7 +32,8 @@ func FromDCR(members map[string]json.RawMessage, id string) error {
 	if _, ok := members["client_id"]; !ok && id != "" {
 		members["client_id"] = access.QuoteJSON(id)
 	}
-	for wso2Name, ourName := range map[string]string{"ext_application_display_name": "client_name", "ext_pkce_mandatory": "require_pkce", "url": "client_uri"} {
+	aliases := map[string]string{"ext_application_display_name": "client_name", "ext_pkce_mandatory": "require_pkce", "url": "client_uri"}
+	for wso2Name, ourName := range aliases {
 		if _, ok := members[ourName]; !ok && members[wso2Name] != nil {
 			members[ourName] = members[wso2Name]
 		}
@@ -131,7 +132,8 @@ func ToRegistration(r *clients.SelfRegistered, _ string) ([]byte, error) {
 	if len(r.RedirectURIs) > 1 {
 		callback = "regexp=(" + callback + ")"
 	}
-	text, err := json.Marshal(map[string]string{"grant_types": strings.Join(r.GrantTypes, " "), "redirect_uris": callback, "client_name": r.ClientName})
+	metadata := map[string]string{"grant_types": strings.Join(r.GrantTypes, " "), "redirect_uris": callback, "client_name": r.ClientName}
+	text, err := json.Marshal(metadata)
 	if err != nil {
 		return nil, err
 	}

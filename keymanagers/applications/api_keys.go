@@ -184,7 +184,8 @@ func (s *APIKeys) Revoke(ctx context.Context, v *state.View, dev *Developer, app
 		return command.Result{}, err
 	}
 	now := max(s.Applications.cfg.Now().UnixMilli(), v.Clock()) / 1000
-	result, err := s.Applications.cfg.Propose(ctx, &command.Revoke{Tenant: dev.Tenant, TargetKind: verify.KindAPIKey, Target: id, ExpiresAt: now + state.APIKeyRetention})
+	revoke := &command.Revoke{Tenant: dev.Tenant, TargetKind: verify.KindAPIKey, Target: id, ExpiresAt: now + state.APIKeyRetention}
+	result, err := s.Applications.cfg.Propose(ctx, revoke)
 	if err != nil {
 		return command.Result{}, err
 	}

@@ -71,14 +71,14 @@ const (
 
 // Run executes the background jobs that API requests queue, until ctx ends. It then waits for the running
 // jobs to finish.
-func (a *Service) Run(ctx context.Context) {
+func (s *Service) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case do := <-a.jobs: // the sender already holds a slot
+		case do := <-s.jobs: // the sender already holds a slot
 			wg.Go(func() { do(ctx) })
 		}
 	}
@@ -86,10 +86,10 @@ func (a *Service) Run(ctx context.Context) {
 
 // runInBackground runs work in the background, within the tenant's concurrency quota. `limit` is the timeout
 // of the work, and `wait` is how long the call blocks. ended is false if the work is still running.
-func (a *Service) runInBackground(ctx context.Context, tenant string, wait, limit time.Duration, work func(context.Context)) (ended bool, err error) {
+func (s *Service) runInBackground(ctx context.Context, tenant string, wait, limit time.Duration, work func(context.Context)) (ended bool, err error) {
 	waitCtx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	leave, err := a.queue.AcquireSlot(waitCtx, tenant, 1)
+	leave, err := s.queue.AcquireSlot(waitCtx, tenant, 1)
 	if err != nil && ctx.Err() != nil {
 		return false, ctx.Err()
 	}
@@ -109,7 +109,7 @@ func (a *Service) runInBackground(ctx context.Context, tenant string, wait, limi
 		work(life)
 	}
 	select {
-	case a.jobs <- do:
+	case s.jobs <- do:
 	case <-waitCtx.Done():
 		leave()
 		if ctx.Err() != nil {
@@ -240,7 +240,7 @@ func shortBase32(raw [32]byte, size int) string {
 
 // Get returns an application visible to the developer. Administrators also see applications that other
 // tenants share with theirs.
-func (a *Service) Get(v *state.View, dev *Developer, id string) (*state.Application, error) {
+func (s *Service) Get(v *state.View, dev *Developer, id string) (*state.Application, error) {
 	app, err := v.Application(dev.Tenant, id)
 	if err == nil && dev.canAccess(app) {
 		return app, nil
@@ -249,7 +249,7 @@ func (a *Service) Get(v *state.View, dev *Developer, id string) (*state.Applicat
 		return nil, err
 	}
 	if err != nil && dev.Admin {
-		return a.findShared(v, dev.Tenant, id)
+		return s.findShared(v, dev.Tenant, id)
 	}
 	return nil, command.NotFound
 }
@@ -257,14 +257,14 @@ func (a *Service) Get(v *state.View, dev *Developer, id string) (*state.Applicat
 // maxSharedWith limits how many applications shared by other tenants are scanned in a lookup by ID.
 const maxSharedWith = 10_000
 
-func (a *Service) findShared(v *state.View, tenant, id string) (*state.Application, error) {
+func (s *Service) findShared(v *state.View, tenant, id string) (*state.Application, error) {
 	all, err := v.SharedWith(tenant, "", maxSharedWith)
 	if err != nil {
 		return nil, err
 	}
-	for _, s := range all {
-		if s.ID == id {
-			app, err := v.Application(s.Owner, s.ID)
+	for _, share := range all {
+		if share.ID == id {
+			app, err := v.Application(share.Owner, share.ID)
 			if errors.Is(err, state.ErrNotFound) {
 				return nil, command.NotFound
 			}
@@ -276,8 +276,8 @@ func (a *Service) findShared(v *state.View, tenant, id string) (*state.Applicati
 
 // getForUpdate returns the application with this id if the developer may change it. It returns an error for
 // an application that another tenant owns and only shares with the developer's tenant.
-func (a *Service) getForUpdate(v *state.View, dev *Developer, id string) (*state.Application, error) {
-	app, err := a.Get(v, dev, id)
+func (s *Service) getForUpdate(v *state.View, dev *Developer, id string) (*state.Application, error) {
+	app, err := s.Get(v, dev, id)
 	if err == nil && app.GetTenant() != dev.Tenant {
 		return nil, &Refused{CodeForbidden, l10n.Format("the application belongs to the tenant %s, and only that tenant can change it; you may end its share here", app.GetTenant())}
 	}
@@ -285,16 +285,16 @@ func (a *Service) getForUpdate(v *state.View, dev *Developer, id string) (*state
 }
 
 // Create creates an application for the developer and returns its ID.
-func (a *Service) Create(ctx context.Context, v *state.View, dev *Developer, in *Input) (string, error) {
+func (s *Service) Create(ctx context.Context, v *state.View, dev *Developer, in *Input) (string, error) {
 	app := &state.Application{Tenant: dev.Tenant, Id: newID(ctx, "a", "application"), Owner: dev.Owner}
-	if err := a.applyInput(v, dev, nil, app, in); err != nil {
+	if err := s.applyInput(v, dev, nil, app, in); err != nil {
 		return "", err
 	}
 	limit := uint32(0) // no limit for programs, which may need one per user
 	if _, err := v.User(dev.Tenant, app.GetOwner()); err == nil {
 		limit = MaxPerOwner(v, dev.Tenant)
 	}
-	err := a.put(ctx, &command.PutApplication{Application: app, Limit: limit})
+	err := s.put(ctx, &command.PutApplication{Application: app, Limit: limit})
 	if errors.Is(err, command.NotReady) {
 		err = &Refused{CodeLimit, l10n.Format("a user of this tenant owns at most %d applications; delete one, or ask an administrator to raise the tenant's max_applications", limit)}
 	}
@@ -334,23 +334,23 @@ func checkKeyLimit(v *state.View, tenant string, keys []*state.ApplicationKey) e
 
 // Update replaces an application's editable fields. It fails unless the stored record has the version expect.
 // If expect is 0, it uses the version read from v.
-func (a *Service) Update(ctx context.Context, v *state.View, dev *Developer, id string, in *Input, expect uint64) error {
-	old, err := a.getForUpdate(v, dev, id)
+func (s *Service) Update(ctx context.Context, v *state.View, dev *Developer, id string, in *Input, expect uint64) error {
+	old, err := s.getForUpdate(v, dev, id)
 	if err != nil {
 		return err
 	}
 	app := proto.CloneOf(old)
-	if err := a.applyInput(v, dev, old, app, in); err != nil {
+	if err := s.applyInput(v, dev, old, app, in); err != nil {
 		return err
 	}
 	if expect == 0 {
 		expect = old.GetGeneration()
 	}
-	return a.put(ctx, &command.PutApplication{Application: app, Expect: expect})
+	return s.put(ctx, &command.PutApplication{Application: app, Expect: expect})
 }
 
-func (a *Service) put(ctx context.Context, c *command.PutApplication) error {
-	result, err := a.cfg.Propose(ctx, c)
+func (s *Service) put(ctx context.Context, c *command.PutApplication) error {
+	result, err := s.cfg.Propose(ctx, c)
 	if err == nil {
 		err = result.Err()
 	}
@@ -367,7 +367,7 @@ func (a *Service) put(ctx context.Context, c *command.PutApplication) error {
 
 // applyInput validates a developer's request to create or update an application, and copies its fields into
 // app. old is the application before the change. Only an administrator may change the owner.
-func (a *Service) applyInput(v *state.View, dev *Developer, old, app *state.Application, in *Input) error {
+func (s *Service) applyInput(v *state.View, dev *Developer, old, app *state.Application, in *Input) error {
 	if err := in.check(); err != nil {
 		return err
 	}
@@ -447,22 +447,23 @@ func setShares(v *state.View, dev *Developer, old, app *state.Application, tenan
 
 // AcceptShare accepts an application that another tenant offers to the administrator's tenant. expect is the
 // version that the offer must still have, or 0 for any version.
-func (a *Service) AcceptShare(ctx context.Context, v *state.View, dev *Developer, id string, expect uint64) error {
-	return a.decideShare(ctx, v, dev, id, state.ShareActive, expect)
+func (s *Service) AcceptShare(ctx context.Context, v *state.View, dev *Developer, id string, expect uint64) error {
+	return s.decideShare(ctx, v, dev, id, state.ShareActive, expect)
 }
 
-func (a *Service) decideShare(ctx context.Context, v *state.View, dev *Developer, id, decision string, expect uint64) error {
+func (s *Service) decideShare(ctx context.Context, v *state.View, dev *Developer, id, decision string, expect uint64) error {
 	if v.Counters().Level < vettingLevel {
 		expect = 0 // older nodes do not know the field
 	}
-	app, err := a.Get(v, dev, id)
+	app, err := s.Get(v, dev, id)
 	if err != nil {
 		return err
 	}
 	if app.GetTenant() == dev.Tenant {
 		return &Refused{CodeConflict, l10n.New("the application belongs to your own tenant; there is no share to accept")}
 	}
-	result, err := a.cfg.Propose(ctx, &command.DecideShare{Owner: app.GetTenant(), Application: id, Tenant: dev.Tenant, State: decision, Expect: expect})
+	decide := &command.DecideShare{Owner: app.GetTenant(), Application: id, Tenant: dev.Tenant, State: decision, Expect: expect}
+	result, err := s.cfg.Propose(ctx, decide)
 	if err == nil {
 		err = result.Err()
 	}
@@ -478,16 +479,16 @@ func (a *Service) decideShare(ctx context.Context, v *state.View, dev *Developer
 // Delete removes an application and its OAuth clients. Keyraft's own clients and tokens are revoked at once;
 // external deletions are queued. For another tenant's application, it only ends the sharing. expect is the
 // record's required version.
-func (a *Service) Delete(ctx context.Context, v *state.View, dev *Developer, id string, expect uint64) error {
-	app, err := a.Get(v, dev, id)
+func (s *Service) Delete(ctx context.Context, v *state.View, dev *Developer, id string, expect uint64) error {
+	app, err := s.Get(v, dev, id)
 	switch {
-	case err != nil && !a.isRetriedDelete(ctx, v, dev, id):
+	case err != nil && !s.isRetriedDelete(ctx, v, dev, id):
 		return err
 	case err == nil && app.GetTenant() != dev.Tenant:
-		return a.decideShare(ctx, v, dev, id, state.ShareEnded, expect)
+		return s.decideShare(ctx, v, dev, id, state.ShareEnded, expect)
 	}
 	byDeveloper := !dev.Admin && v.Counters().Level >= vettingLevel
-	result, err := a.cfg.Propose(ctx, &command.DeleteApplication{Tenant: dev.Tenant, Id: id, Expect: expect, ByDeveloper: byDeveloper})
+	result, err := s.cfg.Propose(ctx, &command.DeleteApplication{Tenant: dev.Tenant, Id: id, Expect: expect, ByDeveloper: byDeveloper})
 	if err == nil {
 		err = result.Err()
 	}
@@ -499,7 +500,7 @@ func (a *Service) Delete(ctx context.Context, v *state.View, dev *Developer, id 
 
 // isRetriedDelete reports whether a request may be the retry of a successful deletion. That is so if it has
 // an Idempotency-Key and the application does not exist.
-func (a *Service) isRetriedDelete(ctx context.Context, v *state.View, dev *Developer, id string) bool {
+func (s *Service) isRetriedDelete(ctx context.Context, v *state.View, dev *Developer, id string) bool {
 	_, err := v.Application(dev.Tenant, id)
 	return command.HasKey(ctx) && errors.Is(err, state.ErrNotFound)
 }

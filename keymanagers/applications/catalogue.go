@@ -26,12 +26,12 @@ type Catalogue struct {
 }
 
 // OpenCatalogue returns the developer's catalogue. It fails only if the store cannot be read.
-func (a *Service) OpenCatalogue(v *state.View, dev *Developer) (*Catalogue, error) {
-	c := &Catalogue{v: v, dev: dev, managers: a.OfferedManagers(v, dev)}
+func (s *Service) OpenCatalogue(v *state.View, dev *Developer) (*Catalogue, error) {
+	c := &Catalogue{v: v, dev: dev, managers: s.OfferedManagers(v, dev)}
 	if dev.Admin {
 		return c, nil
 	}
-	apps, _, err := a.listAccessible(v, dev, "", maxCatalogueApplications)
+	apps, _, err := s.listAccessible(v, dev, "", maxCatalogueApplications)
 	if err != nil {
 		return nil, err
 	}

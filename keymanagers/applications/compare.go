@@ -33,7 +33,7 @@ type comparison struct {
 
 // CollectMetrics counts the changes queued for key managers. It also reports how many OAuth clients existed
 // only in Keyraft or only at a key manager at the last comparison.
-func (a *Service) CollectMetrics(v *state.View) (f Metrics) {
+func (s *Service) CollectMetrics(v *state.View) (f Metrics) {
 	for _, e := range v.PendingChanges("") {
 		if e.GetGivenUp() {
 			f.GivenUp++
@@ -41,7 +41,7 @@ func (a *Service) CollectMetrics(v *state.View) (f Metrics) {
 			f.Pending++
 		}
 	}
-	if c := a.compared.Load(); c != nil {
+	if c := s.compared.Load(); c != nil {
 		f.OnlyHere, f.OnlyThere = c.onlyHere, c.onlyThere
 	}
 	return f
@@ -49,17 +49,17 @@ func (a *Service) CollectMetrics(v *state.View) (f Metrics) {
 
 // RunCompare checks once a day that Keyraft and each external key manager list the same OAuth clients for
 // applications. It logs the differences and repairs nothing. The Raft leader calls it periodically.
-func (a *Service) RunCompare(ctx context.Context) error {
-	now := a.cfg.Now()
-	last := a.compared.Load()
+func (s *Service) RunCompare(ctx context.Context) error {
+	now := s.cfg.Now()
+	last := s.compared.Load()
 	if last == nil {
-		a.compared.Store(&comparison{at: now.Add(compareFirst - compareEvery)})
+		s.compared.Store(&comparison{at: now.Add(compareFirst - compareEvery)})
 		return nil
 	}
 	if now.Sub(last.at) < compareEvery {
 		return nil
 	}
-	v, err := a.cfg.View(ctx, state.Linearizable)
+	v, err := s.cfg.View(ctx, state.Linearizable)
 	if err != nil {
 		return err
 	}
@@ -70,7 +70,7 @@ func (a *Service) RunCompare(ctx context.Context) error {
 		}
 		callCtx, cancel := context.WithTimeout(ctx, compareTime)
 		defer cancel()
-		found, _, err := a.ReconcileKeys(callCtx, v, m.GetTenant(), m.GetName(), false)
+		found, _, err := s.ReconcileKeys(callCtx, v, m.GetTenant(), m.GetName(), false)
 		onlyHere, onlyThere := 0, 0
 		for _, d := range found {
 			if d.Only == OnlyHere {
@@ -81,13 +81,13 @@ func (a *Service) RunCompare(ctx context.Context) error {
 		}
 		next.onlyHere, next.onlyThere = next.onlyHere+onlyHere, next.onlyThere+onlyThere
 		if err != nil || len(found) > 0 {
-			a.cfg.Log.Warn("a key manager and the keys here differ; see keyraft application reconcile",
+			s.cfg.Log.Warn("a key manager and the keys here differ; see keyraft application reconcile",
 				slog.String("tenant", m.GetTenant()), slog.String("key_manager", m.GetName()), slog.Int("only_here", onlyHere), slog.Int("only_there", onlyThere), slog.Any("error", err))
 		}
 		return ctx.Err() == nil
 	})
 	if ctx.Err() == nil {
-		a.compared.Store(next)
+		s.compared.Store(next)
 	}
 	return ctx.Err()
 }

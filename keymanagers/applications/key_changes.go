@@ -28,12 +28,12 @@ type readyKey struct {
 
 // connectorFor returns the key manager (authorization server) that hosts the OAuth client k, and a connector
 // for calling it. The error is errNoManager if the key manager was deleted or replaced.
-func (a *Service) connectorFor(v *state.View, k *state.ApplicationKey) (*state.KeyManager, keymanagers.Connector, error) {
-	m, ok := a.cfg.Registry.Get(v, k.GetTenant(), k.GetKeyManager())
+func (s *Service) connectorFor(v *state.View, k *state.ApplicationKey) (*state.KeyManager, keymanagers.Connector, error) {
+	m, ok := s.cfg.Registry.Get(v, k.GetTenant(), k.GetKeyManager())
 	if !ok || managerID(m) != k.GetKeyManagerId() {
 		return nil, nil, errNoManager
 	}
-	connector, err := a.cfg.Registry.ConnectorFor(v, m)
+	connector, err := s.cfg.Registry.ConnectorFor(v, m)
 	return m, connector, err
 }
 
@@ -42,21 +42,21 @@ var errNoManager = &Refused{CodeConflict, l10n.New("the key manager of this key 
 // loadReadyKey loads the record of an application's OAuth client (an application key), with its key manager
 // and connector. It fails if the client is not created yet or is being changed. It does not check the
 // developer's roles, which matter only for creating clients.
-func (a *Service) loadReadyKey(v *state.View, dev *Developer, application, id string) (readyKey, error) {
-	app, err := a.getForUpdate(v, dev, application)
+func (s *Service) loadReadyKey(v *state.View, dev *Developer, application, id string) (readyKey, error) {
+	app, err := s.getForUpdate(v, dev, application)
 	if err != nil {
 		return readyKey{}, err
 	}
-	k, err := a.findKey(v, app, id)
+	k, err := s.findKey(v, app, id)
 	if err != nil {
 		return readyKey{}, err
 	}
-	m, connector, err := a.connectorFor(v, k)
+	m, connector, err := s.connectorFor(v, k)
 	switch {
 	case err != nil:
 	case !hasClient(k):
 		err = &Refused{CodeInProgress, l10n.Format("the key is %s at the step %q; repeat the request that created it, or clean it up", k.GetState(), k.GetStep())}
-	case a.cfg.Now().UnixMilli() < k.GetUntil():
+	case s.cfg.Now().UnixMilli() < k.GetUntil():
 		err = &Refused{CodeInProgress, l10n.New("the key is being changed at this moment; look at it, then try again")}
 	}
 	return readyKey{app, k, m, connector}, err
@@ -64,8 +64,8 @@ func (a *Service) loadReadyKey(v *state.View, dev *Developer, application, id st
 
 // loadKeyToChange loads an application key whose OAuth client the developer wants to change. It fails if the
 // developer lacks permission, or if the client is still being created or changed.
-func (a *Service) loadKeyToChange(v *state.View, dev *Developer, application, id string) (readyKey, error) {
-	r, err := a.loadReadyKey(v, dev, application, id)
+func (s *Service) loadKeyToChange(v *state.View, dev *Developer, application, id string) (readyKey, error) {
+	r, err := s.loadReadyKey(v, dev, application, id)
 	if err != nil {
 		return r, err
 	}
@@ -78,16 +78,16 @@ func hasClient(k *state.ApplicationKey) bool {
 	return k.GetState() == state.KeyCreated || k.GetStep() == stepUpdate
 }
 
-func (a *Service) unsupportedError(m *state.KeyManager, what string) error {
-	vendor, _ := a.cfg.Registry.Vendor(m.GetType())
+func (s *Service) unsupportedError(m *state.KeyManager, what string) error {
+	vendor, _ := s.cfg.Registry.Vendor(m.GetType())
 	return &Refused{CodeNotSupported, l10n.Format("%s (key manager %q) can't %s", vendor.DisplayName, m.GetName(), l10n.New(what))}
 }
 
 // UpdateKey updates an application key (an OAuth client) in Keyraft and at its key manager. It first stores
 // the update as pending, so it survives a node failure. An update that the key manager rejects is rolled
 // back. If the key manager is unreachable, the update is retried later.
-func (a *Service) UpdateKey(ctx context.Context, v *state.View, dev *Developer, application, id string, in *KeyInput) (*Key, error) {
-	r, err := a.loadKeyToChange(v, dev, application, id)
+func (s *Service) UpdateKey(ctx context.Context, v *state.View, dev *Developer, application, id string, in *KeyInput) (*Key, error) {
+	r, err := s.loadKeyToChange(v, dev, application, id)
 	if err != nil {
 		return nil, err
 	}
@@ -95,10 +95,10 @@ func (a *Service) UpdateKey(ctx context.Context, v *state.View, dev *Developer, 
 		return nil, err // checked before the key manager is called
 	}
 	in.KeyType = r.key.GetKeyType()
-	if r.key, err = a.fillUnsent(ctx, v, r.connector, r.key, in); err != nil {
+	if r.key, err = s.fillUnsent(ctx, v, r.connector, r.key, in); err != nil {
 		return nil, &KeyError{r.manager.GetName(), r.key, err}
 	}
-	settings, err := a.check(v, dev, r.app, r.manager, in)
+	settings, err := s.check(v, dev, r.app, r.manager, in)
 	if err != nil {
 		return nil, err
 	}
@@ -108,22 +108,22 @@ func (a *Service) UpdateKey(ctx context.Context, v *state.View, dev *Developer, 
 	next.State = state.KeyPending
 	next.Step = stepUpdate
 	next.Error = ""
-	next.Until = a.cfg.Now().Add(workTimeout).UnixMilli()
+	next.Until = s.cfg.Now().Add(workTimeout).UnixMilli()
 	shortCtx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
-	if next, err = a.storeKey(shortCtx, next, r.key.GetGeneration(), true); err != nil {
+	if next, err = s.storeKey(shortCtx, next, r.key.GetGeneration(), true); err != nil {
 		return nil, err
 	}
-	return a.runStep(ctx, v, r.manager, next, func(ctx context.Context) (*Key, error) { return a.update(ctx, v, r, next) })
+	return s.runStep(ctx, v, r.manager, next, func(ctx context.Context) (*Key, error) { return s.update(ctx, v, r, next) })
 }
 
-func (a *Service) update(ctx context.Context, v *state.View, r readyKey, next *state.ApplicationKey) (*Key, error) {
-	secrets, err := a.open(v, next)
+func (s *Service) update(ctx context.Context, v *state.View, r readyKey, next *state.ApplicationKey) (*Key, error) {
+	secrets, err := s.open(v, next)
 	if err != nil {
 		return nil, err
 	}
 	client, failure := r.connector.Update(ctx, clientOf(r.app.GetName(), next, secrets))
-	next = a.storeManagement(ctx, v, next, secrets, client.Management)
+	next = s.storeManagement(ctx, v, next, secrets, client.Management)
 	secret := secretFromUpdate(r.connector, next, secrets, &client)
 	end, pending := proto.CloneOf(next), false
 	end.Until = 0
@@ -138,13 +138,13 @@ func (a *Service) update(ctx context.Context, v *state.View, r readyKey, next *s
 	default:
 		end.State, end.Step = state.KeyCreated, ""
 		secrets.copyFromUpdate(r.connector, next, &client)
-		if err := a.sealSecrets(v, end, secrets); err != nil {
+		if err := s.sealSecrets(v, end, secrets); err != nil {
 			return nil, err
 		}
 	}
-	stored, err := a.storeKey(ctx, end, next.GetGeneration(), pending)
+	stored, err := s.storeKey(ctx, end, next.GetGeneration(), pending)
 	if err != nil {
-		return nil, a.requeueUpdate(ctx, next, err)
+		return nil, s.requeueUpdate(ctx, next, err)
 	}
 	if failure != nil {
 		return nil, &KeyError{r.manager.GetName(), stored, failure}
@@ -162,30 +162,30 @@ func isOutcomeUnknown(ctx context.Context, err error) bool {
 
 // requeueUpdate queues another update of k's OAuth client if err reports a concurrent change to k. In that
 // case the key manager may have received outdated settings. It always returns err unchanged.
-func (a *Service) requeueUpdate(ctx context.Context, k *state.ApplicationKey, err error) error {
+func (s *Service) requeueUpdate(ctx context.Context, k *state.ApplicationKey, err error) error {
 	if refusal, ok := errors.AsType[*Refused](err); !ok || refusal.Code != CodeInProgress {
 		return err
 	}
-	if current, rowErr := a.reloadKey(ctx, k); rowErr == nil && hasClient(current) {
+	if current, rowErr := s.reloadKey(ctx, k); rowErr == nil && hasClient(current) {
 		next := proto.CloneOf(current)
 		next.State, next.Step = state.KeyPending, stepUpdate
-		_, _ = a.storeKey(ctx, next, current.GetGeneration(), true) // on conflict, the other writer sends the update
+		_, _ = s.storeKey(ctx, next, current.GetGeneration(), true) // on conflict, the other writer sends the update
 	}
 	return err
 }
 
 // RegenerateSecret replaces the secret of one of an application's OAuth clients. id is the ID of the
 // application's record of that client (state.ApplicationKey). The result contains the new secret.
-func (a *Service) RegenerateSecret(ctx context.Context, v *state.View, dev *Developer, application, id string) (*Key, error) {
-	r, err := a.loadKeyToChange(v, dev, application, id)
+func (s *Service) RegenerateSecret(ctx context.Context, v *state.View, dev *Developer, application, id string) (*Key, error) {
+	r, err := s.loadKeyToChange(v, dev, application, id)
 	if err != nil {
 		return nil, err
 	}
 	rotator, ok := r.connector.(keymanagers.SecretRotator)
 	if !ok {
-		return nil, a.unsupportedError(r.manager, "give a client a new secret")
+		return nil, s.unsupportedError(r.manager, "give a client a new secret")
 	}
-	return a.issueSecret(ctx, v, dev, r, rotator.RotateSecret)
+	return s.issueSecret(ctx, v, dev, r, rotator.RotateSecret)
 }
 
 // maxSecretLifetime is the maximum lifetime of a secret that expires.
@@ -193,27 +193,27 @@ const maxSecretLifetime = 10 * 365 * 24 * time.Hour
 
 // AddSecret adds a client secret to an application key, so that the secret can be rotated without downtime.
 // life is the new secret's lifetime; 0 means that it never expires.
-func (a *Service) AddSecret(ctx context.Context, v *state.View, dev *Developer, application, id string, life time.Duration) (*Key, error) {
+func (s *Service) AddSecret(ctx context.Context, v *state.View, dev *Developer, application, id string, life time.Duration) (*Key, error) {
 	if life < 0 || life > maxSecretLifetime {
 		return nil, validation.Errorf("expires_in", "seconds, at most ten years; 0: it doesn't expire")
 	}
-	r, err := a.loadKeyToChange(v, dev, application, id)
+	r, err := s.loadKeyToChange(v, dev, application, id)
 	if err != nil {
 		return nil, err
 	}
 	keeper, ok := r.connector.(keymanagers.SecretKeeper)
 	if !ok {
-		return nil, a.unsupportedError(r.manager, "store several secrets for a client")
+		return nil, s.unsupportedError(r.manager, "store several secrets for a client")
 	}
-	return a.issueSecret(ctx, v, dev, r, func(ctx context.Context, c keymanagers.Client) (keymanagers.Client, error) {
+	return s.issueSecret(ctx, v, dev, r, func(ctx context.Context, c keymanagers.Client) (keymanagers.Client, error) {
 		if life > 0 {
-			c.ExpiresAt = a.cfg.Now().Add(life)
+			c.ExpiresAt = s.cfg.Now().Add(life)
 		}
 		return keeper.AddSecret(ctx, c)
 	})
 }
 
-func (a *Service) issueSecret(ctx context.Context, v *state.View, dev *Developer, r readyKey, generate func(context.Context, keymanagers.Client) (keymanagers.Client, error)) (*Key, error) {
+func (s *Service) issueSecret(ctx context.Context, v *state.View, dev *Developer, r readyKey, generate func(context.Context, keymanagers.Client) (keymanagers.Client, error)) (*Key, error) {
 	if err := mayObtainCredentials(ctx, v, dev, r.key); err != nil {
 		return nil, err
 	}
@@ -224,8 +224,8 @@ func (a *Service) issueSecret(ctx context.Context, v *state.View, dev *Developer
 	if idem, ok := command.KeyFrom(ctx); ok {
 		by = hex.EncodeToString(idem.Key[:])
 	}
-	return a.runStep(ctx, v, r.manager, r.key, func(ctx context.Context) (*Key, error) {
-		secrets, err := a.open(v, r.key)
+	return s.runStep(ctx, v, r.manager, r.key, func(ctx context.Context) (*Key, error) {
+		secrets, err := s.open(v, r.key)
 		if err != nil {
 			return nil, err
 		}
@@ -247,10 +247,10 @@ func (a *Service) issueSecret(ctx context.Context, v *state.View, dev *Developer
 			secrets.Shown = false
 			secrets.By = by
 		}
-		if err := a.sealSecrets(v, next, secrets); err != nil {
+		if err := s.sealSecrets(v, next, secrets); err != nil {
 			return nil, err
 		}
-		stored, err := a.storeKey(ctx, next, r.key.GetGeneration(), false)
+		stored, err := s.storeKey(ctx, next, r.key.GetGeneration(), false)
 		if err != nil {
 			return nil, err
 		}
@@ -260,8 +260,8 @@ func (a *Service) issueSecret(ctx context.Context, v *state.View, dev *Developer
 
 // ListSecrets lists the client secrets of an application's OAuth client, without their values. The client's
 // key manager must support multiple secrets.
-func (a *Service) ListSecrets(ctx context.Context, v *state.View, dev *Developer, application, id string) ([]keymanagers.SecretInfo, error) {
-	r, err := a.secretKeeperFor(v, dev, application, id)
+func (s *Service) ListSecrets(ctx context.Context, v *state.View, dev *Developer, application, id string) ([]keymanagers.SecretInfo, error) {
+	r, err := s.secretKeeperFor(v, dev, application, id)
 	if err != nil {
 		return nil, err
 	}
@@ -274,8 +274,8 @@ func (a *Service) ListSecrets(ctx context.Context, v *state.View, dev *Developer
 
 // DropSecret revokes one client secret of an application's OAuth client. id is the ID of the application key
 // that represents the client. secret is the secret's ID, not its value.
-func (a *Service) DropSecret(ctx context.Context, v *state.View, dev *Developer, application, id, secret string) error {
-	r, err := a.secretKeeperFor(v, dev, application, id)
+func (s *Service) DropSecret(ctx context.Context, v *state.View, dev *Developer, application, id, secret string) error {
+	r, err := s.secretKeeperFor(v, dev, application, id)
 	if err != nil {
 		return err
 	}
@@ -298,16 +298,16 @@ type multiSecretKey struct {
 	client keymanagers.Client
 }
 
-func (a *Service) secretKeeperFor(v *state.View, dev *Developer, application, id string) (*multiSecretKey, error) {
-	r, err := a.loadReadyKey(v, dev, application, id)
+func (s *Service) secretKeeperFor(v *state.View, dev *Developer, application, id string) (*multiSecretKey, error) {
+	r, err := s.loadReadyKey(v, dev, application, id)
 	if err != nil {
 		return nil, err
 	}
 	keeper, ok := r.connector.(keymanagers.SecretKeeper)
 	if !ok {
-		return nil, a.unsupportedError(r.manager, "store several secrets for a client")
+		return nil, s.unsupportedError(r.manager, "store several secrets for a client")
 	}
-	secrets, err := a.open(v, r.key)
+	secrets, err := s.open(v, r.key)
 	if err != nil {
 		return nil, err
 	}
@@ -316,11 +316,11 @@ func (a *Service) secretKeeperFor(v *state.View, dev *Developer, application, id
 
 // Token obtains an access token that a developer can use to test an application. id is the ID of an
 // application key, the record of one of the application's OAuth clients.
-func (a *Service) Token(ctx context.Context, v *state.View, dev *Developer, application, id string, scopes []string) (keymanagers.Token, error) {
+func (s *Service) Token(ctx context.Context, v *state.View, dev *Developer, application, id string, scopes []string) (keymanagers.Token, error) {
 	if err := checkTokens("scopes", scopes); err != nil {
 		return keymanagers.Token{}, err
 	}
-	r, err := a.loadReadyKey(v, dev, application, id)
+	r, err := s.loadReadyKey(v, dev, application, id)
 	if err != nil {
 		return keymanagers.Token{}, err
 	}
@@ -332,9 +332,9 @@ func (a *Service) Token(ctx context.Context, v *state.View, dev *Developer, appl
 	}
 	issuer, ok := r.connector.(keymanagers.TokenIssuer)
 	if !ok {
-		return keymanagers.Token{}, a.unsupportedError(r.manager, "issue tokens to anyone but the client itself")
+		return keymanagers.Token{}, s.unsupportedError(r.manager, "issue tokens to anyone but the client itself")
 	}
-	secrets, err := a.open(v, r.key)
+	secrets, err := s.open(v, r.key)
 	if err != nil {
 		return keymanagers.Token{}, err
 	}
@@ -351,8 +351,8 @@ func (a *Service) Token(ctx context.Context, v *state.View, dev *Developer, appl
 // MapKey links an OAuth client that already exists at a key manager to an application, and returns the link
 // (an application key). consumerKey is the client ID. secret must be the client's secret; only an
 // administrator may omit it. Deleting the link later does not delete the client.
-func (a *Service) MapKey(ctx context.Context, v *state.View, dev *Developer, application string, in *KeyInput, consumerKey string, secret seal.Secret) (*Key, error) {
-	app, m, err := a.loadAppAndManager(v, dev, application, in.KeyManager)
+func (s *Service) MapKey(ctx context.Context, v *state.View, dev *Developer, application string, in *KeyInput, consumerKey string, secret seal.Secret) (*Key, error) {
+	app, m, err := s.loadAppAndManager(v, dev, application, in.KeyManager)
 	if err != nil {
 		return nil, err
 	}
@@ -365,7 +365,7 @@ func (a *Service) MapKey(ctx context.Context, v *state.View, dev *Developer, app
 	if consumerKey == "" || len(consumerKey) > maxAttribute || !isDisplaySafe(consumerKey) {
 		return nil, validation.Errorf("consumer_key", "the client_id at the key manager is needed")
 	}
-	connector, err := a.cfg.Registry.ConnectorFor(v, m)
+	connector, err := s.cfg.Registry.ConnectorFor(v, m)
 	if err != nil {
 		return nil, err
 	}
@@ -407,18 +407,19 @@ func (a *Service) MapKey(ctx context.Context, v *state.View, dev *Developer, app
 	k.Scopes = found.Scopes
 	secrets := &keySecrets{}
 	secrets.copyFrom(connector, &keymanagers.Client{Secret: secret, Management: found.Management})
-	if err := a.sealSecrets(v, k, secrets); err != nil {
+	if err := s.sealSecrets(v, k, secrets); err != nil {
 		return nil, err
 	}
 	shortCtx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
-	stored, err := a.storeKey(shortCtx, k, 0, false)
+	stored, err := s.storeKey(shortCtx, k, 0, false)
 	if err != nil {
 		return nil, err
 	}
 	// Adopt last, so that a rejected key leaves the client unchanged.
 	if err := adoptClient(ctx, connector, client); err != nil {
-		_, undone := a.proposeWithNewKey(shortCtx, &command.DeleteApplicationKey{Tenant: k.GetTenant(), Application: k.GetApplication(), Id: k.GetId(), Expect: stored.GetGeneration()})
+		deletion := &command.DeleteApplicationKey{Tenant: k.GetTenant(), Application: k.GetApplication(), Id: k.GetId(), Expect: stored.GetGeneration()}
+		_, undone := s.proposeWithNewKey(shortCtx, deletion)
 		return nil, errors.Join(err, undone)
 	}
 	return &Key{ApplicationKey: stored}, nil
@@ -476,14 +477,14 @@ func asSecretFieldError(err error) error {
 
 // DeleteKey deletes an application key and its OAuth client, unless the client was imported. The key's tokens
 // are rejected at once. pending is set if the key manager has not deleted the client yet.
-func (a *Service) DeleteKey(ctx context.Context, v *state.View, dev *Developer, application, id string) (pending *state.PendingChange, err error) {
-	if _, err := a.getForUpdate(v, dev, application); err != nil {
+func (s *Service) DeleteKey(ctx context.Context, v *state.View, dev *Developer, application, id string) (pending *state.PendingChange, err error) {
+	if _, err := s.getForUpdate(v, dev, application); err != nil {
 		return nil, err
 	}
-	k, err := a.Key(v, dev, application, id)
-	propose := a.proposeWithNewKey
+	k, err := s.Key(v, dev, application, id)
+	propose := s.proposeWithNewKey
 	if command.HasKey(ctx) { // the state machine detects a retry
-		propose = a.persist
+		propose = s.persist
 		if errors.Is(err, command.NotFound) {
 			err = nil
 		}
@@ -505,17 +506,17 @@ func (a *Service) DeleteKey(ctx context.Context, v *state.View, dev *Developer, 
 	case err != nil:
 		return nil, err
 	}
-	return a.tryPendingNow(ctx, dev.Tenant, application, id)
+	return s.tryPendingNow(ctx, dev.Tenant, application, id)
 }
 
 // CleanUp removes an application key (OAuth client) whose creation did not finish. It is safe to repeat. If
 // the deletion at the key manager is still queued, CleanUp returns that queue entry.
-func (a *Service) CleanUp(ctx context.Context, v *state.View, dev *Developer, application, id string) (pending *state.PendingChange, err error) {
-	k, err := a.Key(v, dev, application, id)
+func (s *Service) CleanUp(ctx context.Context, v *state.View, dev *Developer, application, id string) (pending *state.PendingChange, err error) {
+	k, err := s.Key(v, dev, application, id)
 	if err != nil {
 		if e, ok := v.PendingChange(dev.Tenant, application, id); ok && errors.Is(err, command.NotFound) {
-			if _, err := a.getForUpdate(v, dev, application); err == nil { // already cleaned up locally, but the remote deletion is pending
-				return a.tryPendingNow(ctx, e.GetTenant(), e.GetApplication(), e.GetKeyId())
+			if _, err := s.getForUpdate(v, dev, application); err == nil { // already cleaned up locally, but the remote deletion is pending
+				return s.tryPendingNow(ctx, e.GetTenant(), e.GetApplication(), e.GetKeyId())
 			}
 		}
 		return nil, err
@@ -523,13 +524,13 @@ func (a *Service) CleanUp(ctx context.Context, v *state.View, dev *Developer, ap
 	if hasClient(k) {
 		return nil, &Refused{CodeConflict, l10n.New("the key has its client, so there is nothing to clean up; change it again, or delete it")}
 	}
-	return a.DeleteKey(ctx, v, dev, application, id)
+	return s.DeleteKey(ctx, v, dev, application, id)
 }
 
 // tryPendingNow immediately tries to send an application key's queued change to its key manager. It returns
 // the change if it is still queued, and nil otherwise.
-func (a *Service) tryPendingNow(ctx context.Context, tenant, application, key string) (*state.PendingChange, error) {
-	v, err := a.cfg.View(ctx, state.Local)
+func (s *Service) tryPendingNow(ctx context.Context, tenant, application, key string) (*state.PendingChange, error) {
+	v, err := s.cfg.View(ctx, state.Local)
 	if err != nil {
 		return nil, err
 	}
@@ -539,10 +540,11 @@ func (a *Service) tryPendingNow(ctx context.Context, tenant, application, key st
 	}
 	const wait = 5 * time.Second
 	// The original request was authorized, so the rest runs with the server's authority.
-	if _, err := a.runInBackground(authz.AsServer(ctx), tenant, wait, workTimeout, func(ctx context.Context) { a.tryPending(ctx, v, e) }); err != nil {
+	try := func(ctx context.Context) { s.tryPending(ctx, v, e) }
+	if _, err := s.runInBackground(authz.AsServer(ctx), tenant, wait, workTimeout, try); err != nil {
 		return e, nil // the leader's job retries
 	}
-	after, err := a.cfg.View(ctx, state.Stale)
+	after, err := s.cfg.View(ctx, state.Stale)
 	if err != nil {
 		return nil, err
 	}

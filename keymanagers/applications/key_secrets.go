@@ -14,14 +14,14 @@ import (
 	"github.com/keyraft/keyraft/tokens/destination"
 )
 
-func (a *Service) boundSecrets() destination.Secrets {
-	return destination.Secrets{Sealer: a.cfg.Seal, Opener: a.cfg.Open}
+func (s *Service) boundSecrets() destination.Secrets {
+	return destination.Secrets{Sealer: s.cfg.Seal, Opener: s.cfg.Open}
 }
 
 // keyManagerOf returns the key manager (authorization server) where the OAuth client of application key k is
 // registered. It returns nil if that key manager was deleted or replaced.
-func (a *Service) keyManagerOf(v *state.View, k *state.ApplicationKey) *state.KeyManager {
-	m, ok := a.cfg.Registry.Get(v, k.GetTenant(), k.GetKeyManager())
+func (s *Service) keyManagerOf(v *state.View, k *state.ApplicationKey) *state.KeyManager {
+	m, ok := s.cfg.Registry.Get(v, k.GetTenant(), k.GetKeyManager())
 	if !ok || managerID(m) != k.GetKeyManagerId() {
 		return nil
 	}
@@ -44,24 +44,24 @@ func (k *keySecrets) copyFromUpdate(connector keymanagers.Connector, key *state.
 // Keyraft out, so the write ignores the caller's deadline and permissions. storeManagement returns the
 // updated record for the caller's next write. After a concurrent update or a failure, which it logs, it
 // returns k.
-func (a *Service) storeManagement(ctx context.Context, v *state.View, k *state.ApplicationKey, sent *keySecrets, returned map[string]string) *state.ApplicationKey {
+func (s *Service) storeManagement(ctx context.Context, v *state.View, k *state.ApplicationKey, sent *keySecrets, returned map[string]string) *state.ApplicationKey {
 	if sent.moved || len(returned) == 0 || maps.Equal(sent.Management, returned) {
 		return k
 	}
 	ctx, cancel := context.WithTimeout(authz.AsServer(context.WithoutCancel(ctx)), workTimeout)
 	defer cancel()
-	stored, err := a.replaceManagement(ctx, v, k, sent.Management, returned)
+	stored, err := s.replaceManagement(ctx, v, k, sent.Management, returned)
 	if err == nil {
 		return stored
 	}
 	for refusal := new(Refused); errors.As(err, &refusal) && refusal.Code == CodeInProgress && ctx.Err() == nil; {
 		var latest *state.ApplicationKey
-		if latest, err = a.reloadKey(ctx, k); err == nil && latest.GetConsumerKey() == k.GetConsumerKey() {
-			_, err = a.replaceManagement(ctx, v, latest, sent.Management, returned)
+		if latest, err = s.reloadKey(ctx, k); err == nil && latest.GetConsumerKey() == k.GetConsumerKey() {
+			_, err = s.replaceManagement(ctx, v, latest, sent.Management, returned)
 		}
 	}
 	if err != nil {
-		a.cfg.Log.Warn("the new registration access token of a key could not be stored", "key", k.FullID(), "error", err)
+		s.cfg.Log.Warn("the new registration access token of a key could not be stored", "key", k.FullID(), "error", err)
 	}
 	return k
 }
@@ -69,22 +69,22 @@ func (a *Service) storeManagement(ctx context.Context, v *state.View, k *state.A
 // replaceManagement replaces the credentials that Keyraft uses to manage k's OAuth client at its key manager,
 // such as an RFC 7592 token. It stores `rotated` only if the current credentials still equal `old`. It
 // returns the updated record, or k if nothing changed.
-func (a *Service) replaceManagement(ctx context.Context, v *state.View, k *state.ApplicationKey, old, rotated map[string]string) (*state.ApplicationKey, error) {
-	secrets, err := a.open(v, k)
+func (s *Service) replaceManagement(ctx context.Context, v *state.View, k *state.ApplicationKey, old, rotated map[string]string) (*state.ApplicationKey, error) {
+	secrets, err := s.open(v, k)
 	if err != nil || secrets.moved || !maps.Equal(secrets.Management, old) {
 		return k, err
 	}
 	secrets.Management = rotated
 	next := proto.CloneOf(k)
-	if err := a.sealSecrets(v, next, secrets); err != nil {
+	if err := s.sealSecrets(v, next, secrets); err != nil {
 		return nil, err
 	}
-	return a.storeKey(ctx, next, k.GetGeneration(), false)
+	return s.storeKey(ctx, next, k.GetGeneration(), false)
 }
 
 // reloadKey returns the latest committed version of k, the record of an application's OAuth client.
-func (a *Service) reloadKey(ctx context.Context, k *state.ApplicationKey) (*state.ApplicationKey, error) {
-	v, err := a.cfg.View(ctx, state.Linearizable)
+func (s *Service) reloadKey(ctx context.Context, k *state.ApplicationKey) (*state.ApplicationKey, error) {
+	v, err := s.cfg.View(ctx, state.Linearizable)
 	if err != nil {
 		return nil, err
 	}
@@ -94,7 +94,7 @@ func (a *Service) reloadKey(ctx context.Context, k *state.ApplicationKey) (*stat
 // fillUnsent completes `in`, an update of the application key k, with the current values of omitted fields:
 // grant types, redirect URIs and scopes. For an OAuth client that was created elsewhere and linked to k, it
 // also fills in Settings. Reading those may update k's record, so use the returned record in place of k.
-func (a *Service) fillUnsent(ctx context.Context, v *state.View, connector keymanagers.Connector, k *state.ApplicationKey, in *KeyInput) (*state.ApplicationKey, error) {
+func (s *Service) fillUnsent(ctx context.Context, v *state.View, connector keymanagers.Connector, k *state.ApplicationKey, in *KeyInput) (*state.ApplicationKey, error) {
 	if k.GetMapped() {
 		in.existing = k.GetRedirectUris()
 	}
@@ -110,7 +110,7 @@ func (a *Service) fillUnsent(ctx context.Context, v *state.View, connector keyma
 	if in.Settings != nil || !k.GetMapped() {
 		return k, nil
 	}
-	secrets, err := a.open(v, k)
+	secrets, err := s.open(v, k)
 	if err != nil {
 		return k, err
 	}
@@ -119,7 +119,7 @@ func (a *Service) fillUnsent(ctx context.Context, v *state.View, connector keyma
 		if current, err = connector.Read(ctx, current); err != nil {
 			return k, err
 		}
-		k = a.storeManagement(ctx, v, k, secrets, current.Management)
+		k = s.storeManagement(ctx, v, k, secrets, current.Management)
 	}
 	in.Settings = current.Settings
 	return k, nil

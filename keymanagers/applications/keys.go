@@ -94,24 +94,24 @@ func (e *KeyError) Message() l10n.Text {
 func (e *KeyError) Unwrap() error { return e.Err }
 
 // OfferedManagers returns the key managers at which the developer may create OAuth clients.
-func (a *Service) OfferedManagers(v *state.View, dev *Developer) []*state.KeyManager {
-	return slices.DeleteFunc(a.cfg.Registry.List(v, dev.Tenant), func(m *state.KeyManager) bool {
+func (s *Service) OfferedManagers(v *state.View, dev *Developer) []*state.KeyManager {
+	return slices.DeleteFunc(s.cfg.Registry.List(v, dev.Tenant), func(m *state.KeyManager) bool {
 		offersKeys := m.GetRegistration() || m.GetOutOfBand()
-		return m.GetDisabled() || !offersKeys || !a.canUse(dev, m)
+		return m.GetDisabled() || !offersKeys || !s.canUse(dev, m)
 	})
 }
 
-func (a *Service) canUse(dev *Developer, m *state.KeyManager) bool {
-	return dev.Admin || a.cfg.Registry.AllowsRoles(m, dev.Roles)
+func (s *Service) canUse(dev *Developer, m *state.KeyManager) bool {
+	return dev.Admin || s.cfg.Registry.AllowsRoles(m, dev.Roles)
 }
 
 // usableManager returns the named key manager if it is enabled and the developer may use it.
-func (a *Service) usableManager(v *state.View, dev *Developer, name string) (*state.KeyManager, error) {
-	m, ok := a.cfg.Registry.Get(v, dev.Tenant, cmp.Or(name, match.Resident))
+func (s *Service) usableManager(v *state.View, dev *Developer, name string) (*state.KeyManager, error) {
+	m, ok := s.cfg.Registry.Get(v, dev.Tenant, cmp.Or(name, match.Resident))
 	switch {
 	case !ok:
 		return nil, validation.Errorf("key_manager", "there is no such key manager; GET …/key-managers lists those that you may use")
-	case !a.canUse(dev, m):
+	case !s.canUse(dev, m):
 		return nil, &Refused{CodeForbidden, l10n.Format("your roles don't allow keys of the key manager %q; ask an administrator", m.GetName())}
 	case m.GetDisabled():
 		return nil, &Refused{CodeConflict, l10n.Format("the key manager %q is disabled", m.GetName())}
@@ -121,12 +121,12 @@ func (a *Service) usableManager(v *state.View, dev *Developer, name string) (*st
 
 // loadAppAndManager returns the given application and key manager. It returns an error unless the developer
 // may change the application and use the key manager.
-func (a *Service) loadAppAndManager(v *state.View, dev *Developer, application, manager string) (*state.Application, *state.KeyManager, error) {
-	app, err := a.getForUpdate(v, dev, application)
+func (s *Service) loadAppAndManager(v *state.View, dev *Developer, application, manager string) (*state.Application, *state.KeyManager, error) {
+	app, err := s.getForUpdate(v, dev, application)
 	if err != nil {
 		return nil, nil, err
 	}
-	m, err := a.usableManager(v, dev, manager)
+	m, err := s.usableManager(v, dev, manager)
 	return app, m, err
 }
 
@@ -147,22 +147,22 @@ func keyOf(keys []*state.ApplicationKey, m *state.KeyManager, kind string) int {
 }
 
 // ListKeys lists an application's keys, which are its OAuth clients at authorization servers.
-func (a *Service) ListKeys(v *state.View, dev *Developer, application string) ([]*state.ApplicationKey, error) {
-	app, err := a.getForUpdate(v, dev, application)
+func (s *Service) ListKeys(v *state.View, dev *Developer, application string) ([]*state.ApplicationKey, error) {
+	app, err := s.getForUpdate(v, dev, application)
 	if err != nil {
 		return nil, err
 	}
 	keys, err := v.ApplicationKeys(app.GetTenant(), app.GetId())
 	for i, k := range keys {
-		keys[i] = a.markInterrupted(k)
+		keys[i] = s.markInterrupted(k)
 	}
 	return keys, err
 }
 
 // markInterrupted returns a copy of k marked as failed if its creation timed out, for example because the
 // node stopped. Otherwise it returns k.
-func (a *Service) markInterrupted(k *state.ApplicationKey) *state.ApplicationKey {
-	if k.GetState() == state.KeyPending && k.GetStep() == stepRegister && a.cfg.Now().UnixMilli() >= k.GetUntil() {
+func (s *Service) markInterrupted(k *state.ApplicationKey) *state.ApplicationKey {
+	if k.GetState() == state.KeyPending && k.GetStep() == stepRegister && s.cfg.Now().UnixMilli() >= k.GetUntil() {
 		k = proto.CloneOf(k)
 		k.State, k.Error = state.KeyFailed, "creation was interrupted; repeat the request, or clean the key up"
 	}
@@ -170,15 +170,15 @@ func (a *Service) markInterrupted(k *state.ApplicationKey) *state.ApplicationKey
 }
 
 // Key returns the application's key (the record of one of its OAuth clients) with the given id.
-func (a *Service) Key(v *state.View, dev *Developer, application, id string) (*state.ApplicationKey, error) {
-	app, err := a.getForUpdate(v, dev, application)
+func (s *Service) Key(v *state.View, dev *Developer, application, id string) (*state.ApplicationKey, error) {
+	app, err := s.getForUpdate(v, dev, application)
 	if err != nil {
 		return nil, err
 	}
-	return a.findKey(v, app, id)
+	return s.findKey(v, app, id)
 }
 
-func (a *Service) findKey(v *state.View, app *state.Application, id string) (*state.ApplicationKey, error) {
+func (s *Service) findKey(v *state.View, app *state.Application, id string) (*state.ApplicationKey, error) {
 	k, err := v.ApplicationKey(app.GetTenant(), app.GetId(), id)
 	if errors.Is(err, state.ErrNotFound) {
 		return nil, command.NotFound
@@ -186,21 +186,21 @@ func (a *Service) findKey(v *state.View, app *state.Application, id string) (*st
 	if err != nil {
 		return nil, err
 	}
-	return a.markInterrupted(k), nil
+	return s.markInterrupted(k), nil
 }
 
 // GenerateKey creates an OAuth client for the application at a key manager (authorization server), and
 // returns the client's record and secret. If the call times out, the returned record is marked as pending and
 // has no secret. A retry on any node resumes the creation of the same client and returns its secret.
-func (a *Service) GenerateKey(ctx context.Context, v *state.View, dev *Developer, application string, in *KeyInput) (*Key, error) {
-	app, m, err := a.loadAppAndManager(v, dev, application, in.KeyManager)
+func (s *Service) GenerateKey(ctx context.Context, v *state.View, dev *Developer, application string, in *KeyInput) (*Key, error) {
+	app, m, err := s.loadAppAndManager(v, dev, application, in.KeyManager)
 	if err != nil {
 		return nil, err
 	}
 	if !m.GetRegistration() {
 		return nil, &Refused{CodeConflict, l10n.Format("creating clients at the key manager %q is disabled; map a client that exists there", m.GetName())}
 	}
-	settings, err := a.check(v, dev, app, m, in)
+	settings, err := s.check(v, dev, app, m, in)
 	if err != nil {
 		return nil, err
 	}
@@ -211,7 +211,7 @@ func (a *Service) GenerateKey(ctx context.Context, v *state.View, dev *Developer
 			return nil, err // checked before any write, because the client would be privileged or vetted
 		}
 	}
-	connector, err := a.cfg.Registry.ConnectorFor(v, m)
+	connector, err := s.cfg.Registry.ConnectorFor(v, m)
 	if err != nil {
 		return nil, err
 	}
@@ -222,31 +222,31 @@ func (a *Service) GenerateKey(ctx context.Context, v *state.View, dev *Developer
 	var old *state.ApplicationKey
 	if i := keyOf(keys, m, in.KeyType); i >= 0 {
 		old = keys[i]
-		if shown, err := a.resolveExistingKey(ctx, v, connector, old); shown != nil || err != nil {
+		if shown, err := s.resolveExistingKey(ctx, v, connector, old); shown != nil || err != nil {
 			return shown, err
 		}
 	} else if err := checkKeyLimit(v, app.GetTenant(), keys); err != nil {
 		return nil, err
 	}
-	k, err := a.storePendingKey(ctx, v, dev, app, m, old, in, settings)
+	k, err := s.storePendingKey(ctx, v, dev, app, m, old, in, settings)
 	if err != nil {
 		return nil, err
 	}
-	return a.runStep(ctx, v, m, k, func(ctx context.Context) (*Key, error) { return a.register(ctx, v, app, m, connector, k) })
+	return s.runStep(ctx, v, m, k, func(ctx context.Context) (*Key, error) { return s.register(ctx, v, app, m, connector, k) })
 }
 
 // resolveExistingKey handles a request to generate an application key that already has a record, as in a
 // retry. It returns the key to respond with, or nil, nil if the OAuth client must still be created.
-func (a *Service) resolveExistingKey(ctx context.Context, v *state.View, connector keymanagers.Connector, k *state.ApplicationKey) (*Key, error) {
+func (s *Service) resolveExistingKey(ctx context.Context, v *state.View, connector keymanagers.Connector, k *state.ApplicationKey) (*Key, error) {
 	switch {
-	case a.markInterrupted(k).GetState() == state.KeyPending && !hasClient(k):
+	case s.markInterrupted(k).GetState() == state.KeyPending && !hasClient(k):
 		return &Key{ApplicationKey: k}, nil
 	case !hasClient(k) && k.GetMapped():
 		return nil, &Refused{CodeConflict, l10n.New("this key's client was mapped and can't be created from here; clean the key up, then map a client again")}
 	case !hasClient(k):
 		return nil, nil
 	}
-	secrets, err := a.open(v, k)
+	secrets, err := s.open(v, k)
 	if err != nil {
 		return nil, err
 	}
@@ -269,7 +269,7 @@ func (a *Service) resolveExistingKey(ctx context.Context, v *state.View, connect
 	}
 	switch {
 	case repeats, secrets.New != "" && !secrets.Shown:
-		return a.markSecretShown(ctx, v, &Key{k, seal.Secret(cmp.Or(secrets.New, secrets.Secret))})
+		return s.markSecretShown(ctx, v, &Key{k, seal.Secret(cmp.Or(secrets.New, secrets.Secret))})
 	}
 	return nil, &Refused{CodeExists, l10n.Format("the application already has a %s key at the key manager %q; regenerate its secret, or delete it first", k.GetKeyType(), k.GetKeyManager())}
 }
@@ -277,8 +277,8 @@ func (a *Service) resolveExistingKey(ctx context.Context, v *state.View, connect
 // markSecretShown records that the developer has seen the new secret of the OAuth client k. It erases the
 // copy of the secret that was stored for display, unless the request has an Idempotency-Key and may be
 // retried.
-func (a *Service) markSecretShown(ctx context.Context, v *state.View, k *Key) (*Key, error) {
-	secrets, err := a.open(v, k.ApplicationKey)
+func (s *Service) markSecretShown(ctx context.Context, v *state.View, k *Key) (*Key, error) {
+	secrets, err := s.open(v, k.ApplicationKey)
 	if err != nil || secrets.New == "" || secrets.Shown {
 		return k, err
 	}
@@ -288,10 +288,10 @@ func (a *Service) markSecretShown(ctx context.Context, v *state.View, k *Key) (*
 		secrets.New = ""
 	}
 	next := proto.CloneOf(k.ApplicationKey)
-	if err := a.sealSecrets(v, next, secrets); err != nil {
+	if err := s.sealSecrets(v, next, secrets); err != nil {
 		return nil, err
 	}
-	stored, err := a.storeKey(ctx, next, k.GetGeneration(), false)
+	stored, err := s.storeKey(ctx, next, k.GetGeneration(), false)
 	if err != nil {
 		return nil, err
 	}
@@ -300,7 +300,7 @@ func (a *Service) markSecretShown(ctx context.Context, v *state.View, k *Key) (*
 
 // storePendingKey stores an application key (an application's OAuth client at key manager m) in the pending
 // state. Call it before asking m to create the client. old is the record of an earlier attempt, or nil.
-func (a *Service) storePendingKey(ctx context.Context, v *state.View, dev *Developer, app *state.Application, m *state.KeyManager, old *state.ApplicationKey, in *KeyInput, settings keymanagers.Settings) (*state.ApplicationKey, error) {
+func (s *Service) storePendingKey(ctx context.Context, v *state.View, dev *Developer, app *state.Application, m *state.KeyManager, old *state.ApplicationKey, in *KeyInput, settings keymanagers.Settings) (*state.ApplicationKey, error) {
 	k := &state.ApplicationKey{Tenant: app.GetTenant(), Application: app.GetId(), Id: newID(ctx, "k", "application key"),
 		KeyManager: m.GetName(), KeyManagerId: managerID(m), KeyType: in.KeyType}
 	if old != nil {
@@ -315,12 +315,12 @@ func (a *Service) storePendingKey(ctx context.Context, v *state.View, dev *Devel
 		k.Request = append(idem.Key[:], idem.Body[:]...)
 	}
 	k.State, k.Step, k.Error, k.Attempts = state.KeyPending, stepRegister, "", k.GetAttempts()+1
-	k.Until = a.cfg.Now().Add(workTimeout).UnixMilli()
+	k.Until = s.cfg.Now().Add(workTimeout).UnixMilli()
 	in.applyTo(k, settings)
 	k.VettedBy = vettedBy(ctx, v, dev)
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
-	return a.storeKey(ctx, k, old.GetGeneration(), false)
+	return s.storeKey(ctx, k, old.GetGeneration(), false)
 }
 
 func (in *KeyInput) applyTo(k *state.ApplicationKey, settings keymanagers.Settings) {
@@ -336,13 +336,13 @@ func (in *KeyInput) applyTo(k *state.ApplicationKey, settings keymanagers.Settin
 
 // runStep runs work, which sets up the OAuth client k at key manager m, and returns its result. If work takes
 // longer than requestTimeout, runStep returns k unchanged and work continues in the background.
-func (a *Service) runStep(ctx context.Context, v *state.View, m *state.KeyManager, k *state.ApplicationKey, work func(context.Context) (*Key, error)) (*Key, error) {
+func (s *Service) runStep(ctx context.Context, v *state.View, m *state.KeyManager, k *state.ApplicationKey, work func(context.Context) (*Key, error)) (*Key, error) {
 	type outcome struct {
 		key *Key
 		err error
 	}
 	done := make(chan outcome, 1)
-	ended, err := a.runInBackground(ctx, k.GetTenant(), requestTimeout, workTimeout, func(ctx context.Context) {
+	ended, err := s.runInBackground(ctx, k.GetTenant(), requestTimeout, workTimeout, func(ctx context.Context) {
 		key, err := work(ctx)
 		done <- outcome{key, err}
 	})
@@ -356,26 +356,26 @@ func (a *Service) runStep(ctx context.Context, v *state.View, m *state.KeyManage
 	if out.err != nil || out.key.Secret == "" {
 		return out.key, out.err
 	}
-	return a.markSecretShown(ctx, v, out.key)
+	return s.markSecretShown(ctx, v, out.key)
 }
 
 // register creates an OAuth client for app at key manager m. It saves the new client's ID and credentials, or
 // the failure, in k, the local record of that client.
-func (a *Service) register(ctx context.Context, v *state.View, app *state.Application, m *state.KeyManager, connector keymanagers.Connector, k *state.ApplicationKey) (*Key, error) {
-	secrets, err := a.open(v, k)
+func (s *Service) register(ctx context.Context, v *state.View, app *state.Application, m *state.KeyManager, connector keymanagers.Connector, k *state.ApplicationKey) (*Key, error) {
+	secrets, err := s.open(v, k)
 	if err != nil {
 		return nil, err
 	}
 	want := clientOf(app.GetName(), k, secrets)
 	if want.ID == "" && k.GetAttempts() > 1 {
 		if want.ID, err = findClientID(ctx, connector, k.GetClientName()); err != nil {
-			return nil, a.recordFailure(ctx, m, k, err)
+			return nil, s.recordFailure(ctx, m, k, err)
 		}
 	}
 	client, err := connector.Create(ctx, want)
 	if err != nil {
-		k = a.storeManagement(ctx, v, k, secrets, client.Management)
-		return nil, a.recordFailure(ctx, m, k, err)
+		k = s.storeManagement(ctx, v, k, secrets, client.Management)
+		return nil, s.recordFailure(ctx, m, k, err)
 	}
 	next := proto.CloneOf(k)
 	next.State = state.KeyCreated
@@ -390,10 +390,10 @@ func (a *Service) register(ctx context.Context, v *state.View, app *state.Applic
 	if k.GetKeyManagerId() != 0 {
 		secrets.New, secrets.Shown = client.Secret.Reveal(), false
 	}
-	if err := a.sealSecrets(v, next, secrets); err != nil {
+	if err := s.sealSecrets(v, next, secrets); err != nil {
 		return nil, err
 	}
-	stored, err := a.storeKey(ctx, next, k.GetGeneration(), false)
+	stored, err := s.storeKey(ctx, next, k.GetGeneration(), false)
 	if errors.Is(err, command.NotFound) { // the application was deleted meanwhile, so delete the client too
 		if err := connector.Delete(ctx, client); err != nil && !errors.Is(err, keymanagers.ErrNoClient) {
 			return nil, &KeyError{m.GetName(), k, l10n.Errorf("the application was deleted meanwhile, and its client %q could not be deleted: %w", client.ID, err)}
@@ -427,7 +427,7 @@ func findClientID(ctx context.Context, connector keymanagers.Connector, name str
 }
 
 // recordFailure marks the application key k as failed, stores the cause and returns a *KeyError.
-func (a *Service) recordFailure(ctx context.Context, m *state.KeyManager, k *state.ApplicationKey, cause error) error {
+func (s *Service) recordFailure(ctx context.Context, m *state.KeyManager, k *state.ApplicationKey, cause error) error {
 	next := proto.CloneOf(k)
 	next.State = state.KeyFailed
 	next.Until = 0
@@ -435,7 +435,7 @@ func (a *Service) recordFailure(ctx context.Context, m *state.KeyManager, k *sta
 	// If this write fails, the key still counts as failed once workTimeout passes.
 	write, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
 	defer cancel()
-	if stored, err := a.storeKey(write, next, k.GetGeneration(), false); err == nil {
+	if stored, err := s.storeKey(write, next, k.GetGeneration(), false); err == nil {
 		next = stored
 	}
 	return &KeyError{m.GetName(), next, cause}
@@ -453,10 +453,10 @@ func truncateError(text string) string {
 
 // storeKey writes an application key if the stored version equals expect. It retries until ctx ends, to
 // survive a leader election. If pending is true, the change is also queued for sending to the key manager.
-func (a *Service) storeKey(ctx context.Context, k *state.ApplicationKey, expect uint64, pending bool) (*state.ApplicationKey, error) {
+func (s *Service) storeKey(ctx context.Context, k *state.ApplicationKey, expect uint64, pending bool) (*state.ApplicationKey, error) {
 	principal, _ := authz.PrincipalFrom(ctx)
 	c := &command.PutApplicationKey{Key: k, Expect: expect, Owed: pending, Accepted: principal.Power&authz.Cluster != 0}
-	result, err := a.proposeWithNewKey(ctx, c)
+	result, err := s.proposeWithNewKey(ctx, c)
 	switch {
 	case errors.Is(err, command.AlreadyUsed), errors.Is(err, command.Exists), errors.Is(err, command.Stale):
 		return nil, &Refused{CodeInProgress, l10n.New("another request is creating or changing the key; check the key, then try again")}
@@ -467,8 +467,9 @@ func (a *Service) storeKey(ctx context.Context, k *state.ApplicationKey, expect 
 	case err != nil:
 		return nil, fmt.Errorf("store key %q: %w", k.GetId(), err)
 	}
-	if v, err := a.cfg.View(ctx, state.Local); err == nil { // it was applied here
-		if stored, err := v.ApplicationKey(k.GetTenant(), k.GetApplication(), k.GetId()); err == nil && stored.GetGeneration() == result.Generation {
+	if v, err := s.cfg.View(ctx, state.Local); err == nil { // it was applied here
+		stored, err := v.ApplicationKey(k.GetTenant(), k.GetApplication(), k.GetId())
+		if err == nil && stored.GetGeneration() == result.Generation {
 			return stored, nil
 		}
 	}
@@ -479,14 +480,14 @@ func (a *Service) storeKey(ctx context.Context, k *state.ApplicationKey, expect 
 
 // proposeWithNewKey submits c to Raft under a new idempotency key, because one request may need to submit
 // several commands.
-func (a *Service) proposeWithNewKey(ctx context.Context, c command.Command) (command.Result, error) {
+func (s *Service) proposeWithNewKey(ctx context.Context, c command.Command) (command.Result, error) {
 	raw := seal.GenerateKey()
-	return a.persist(command.WithKey(ctx, command.Key(raw[:16]), [8]byte(raw[16:24])), c)
+	return s.persist(command.WithKey(ctx, command.Key(raw[:16]), [8]byte(raw[16:24])), c)
 }
 
-func (a *Service) persist(ctx context.Context, c command.Command) (command.Result, error) {
+func (s *Service) persist(ctx context.Context, c command.Command) (command.Result, error) {
 	for wait := 50 * time.Millisecond; ; wait = min(2*wait, time.Second) {
-		result, err := a.cfg.Propose(ctx, c)
+		result, err := s.cfg.Propose(ctx, c)
 		if !errors.Is(err, command.ErrUnavailable) && !errors.Is(err, command.ErrOutcomeUnknown) {
 			return result, cmp.Or(err, result.Err())
 		}
@@ -527,12 +528,12 @@ func keyLabel(k *state.ApplicationKey) string { return "application key/" + k.Fu
 
 // open decrypts an application key's secrets. It returns none if the key manager's URLs now point to other
 // servers, which must not receive the secrets.
-func (a *Service) open(v *state.View, k *state.ApplicationKey) (*keySecrets, error) {
+func (s *Service) open(v *state.View, k *state.ApplicationKey) (*keySecrets, error) {
 	out := &keySecrets{}
 	if k.GetSealed() == "" {
 		return out, nil
 	}
-	plain, err := a.boundSecrets().Open(v, keyLabel(k), a.cfg.Registry.OriginsOf(a.keyManagerOf(v, k)), k.GetSealed())
+	plain, err := s.boundSecrets().Open(v, keyLabel(k), s.cfg.Registry.OriginsOf(s.keyManagerOf(v, k)), k.GetSealed())
 	if errors.Is(err, destination.ErrMoved) {
 		return &keySecrets{moved: true}, nil
 	}
@@ -545,14 +546,14 @@ func (a *Service) open(v *state.View, k *state.ApplicationKey) (*keySecrets, err
 	return out, nil
 }
 
-func (a *Service) sealSecrets(v *state.View, k *state.ApplicationKey, what *keySecrets) error {
+func (s *Service) sealSecrets(v *state.View, k *state.ApplicationKey, what *keySecrets) error {
 	k.Sealed = ""
 	if what.Management == nil && what.Secret == "" && what.New == "" {
 		return nil
 	}
 	plain, err := json.Marshal(what)
 	if err == nil {
-		k.Sealed, err = a.boundSecrets().Seal(v, keyLabel(k), a.cfg.Registry.OriginsOf(a.keyManagerOf(v, k)), plain)
+		k.Sealed, err = s.boundSecrets().Seal(v, keyLabel(k), s.cfg.Registry.OriginsOf(s.keyManagerOf(v, k)), plain)
 	}
 	return err
 }

@@ -11,9 +11,9 @@ import (
 // List returns up to limit applications visible to the developer. Administrators see the tenant's
 // applications, then applications shared with the tenant. Other users see their own and their groups'
 // applications. `next` is the cursor to pass as `after` for the following page, or "" on the last page.
-func (a *Service) List(v *state.View, dev *Developer, after string, limit int) (page []*state.Application, next string, err error) {
+func (s *Service) List(v *state.View, dev *Developer, after string, limit int) (page []*state.Application, next string, err error) {
 	if !dev.Admin {
-		return a.listAccessible(v, dev, after, limit)
+		return s.listAccessible(v, dev, after, limit)
 	}
 	shared, isShared := strings.CutPrefix(after, "/") // no ID starts with "/"
 	if !isShared {
@@ -52,7 +52,7 @@ func (dev *Developer) CursorOf(app *state.Application) string {
 }
 
 // listAccessible returns a page of the applications that the developer owns or shares through a group.
-func (a *Service) listAccessible(v *state.View, dev *Developer, after string, limit int) (page []*state.Application, next string, err error) {
+func (s *Service) listAccessible(v *state.View, dev *Developer, after string, limit int) (page []*state.Application, next string, err error) {
 	var holders []string
 	if dev.Owner != "" {
 		holders = append(holders, state.HeldByOwner(dev.Owner))

@@ -34,16 +34,16 @@ const (
 
 // RunPendingChanges runs on the leader and sends the queued client changes that are due to their key
 // managers. Each key manager has its own sequence, so an unresponsive server does not block the others.
-func (a *Service) RunPendingChanges(ctx context.Context) error {
-	v, err := a.cfg.View(ctx, state.Linearizable)
+func (s *Service) RunPendingChanges(ctx context.Context) error {
+	v, err := s.cfg.View(ctx, state.Linearizable)
 	if err != nil {
 		return err
 	}
-	now := a.cfg.Now().UnixMilli()
+	now := s.cfg.Now().UnixMilli()
 	due := map[string][]*state.PendingChange{}
 	for _, e := range v.PendingChanges("") {
 		if !e.GetGivenUp() && e.GetNextAt() <= now {
-			m := a.managerOf(v, e)
+			m := s.managerOf(v, e)
 			due[m] = append(due[m], e)
 		}
 	}
@@ -59,7 +59,7 @@ func (a *Service) RunPendingChanges(ctx context.Context) error {
 			}
 			defer leave()
 			for _, e := range changes {
-				if begin.Err() != nil || !a.tryPending(ctx, v, e) {
+				if begin.Err() != nil || !s.tryPending(ctx, v, e) {
 					return
 				}
 			}
@@ -70,7 +70,7 @@ func (a *Service) RunPendingChanges(ctx context.Context) error {
 }
 
 // managerOf returns the key manager to which the queued client change e must be sent, as "tenant/name".
-func (a *Service) managerOf(v *state.View, e *state.PendingChange) string {
+func (s *Service) managerOf(v *state.View, e *state.PendingChange) string {
 	k := e.GetKey()
 	if k == nil {
 		k, _ = v.ApplicationKey(e.GetTenant(), e.GetApplication(), e.GetKeyId())
@@ -79,17 +79,17 @@ func (a *Service) managerOf(v *state.View, e *state.PendingChange) string {
 }
 
 // ManagerName returns the name of the key manager that a pending change targets.
-func (a *Service) ManagerName(v *state.View, e *state.PendingChange) string {
-	_, name, _ := strings.Cut(a.managerOf(v, e), "/")
+func (s *Service) ManagerName(v *state.View, e *state.PendingChange) string {
+	_, name, _ := strings.Cut(s.managerOf(v, e), "/")
 	return name
 }
 
 // tryPending tries to send one queued client change to its key manager and stores the outcome. It returns
 // false if the key manager is unreachable or busy, so that its other changes can wait.
-func (a *Service) tryPending(ctx context.Context, v *state.View, e *state.PendingChange) (answered bool) {
-	err := a.do(ctx, v, e)
+func (s *Service) tryPending(ctx context.Context, v *state.View, e *state.PendingChange) (answered bool) {
+	err := s.do(ctx, v, e)
 	if err == nil {
-		_, _ = a.proposeWithNewKey(ctx, &command.DeletePendingChange{Tenant: e.GetTenant(), Application: e.GetApplication(), KeyId: e.GetKeyId(), Expect: e.GetGeneration()}) // on failure the change is harmlessly repeated
+		_, _ = s.proposeWithNewKey(ctx, &command.DeletePendingChange{Tenant: e.GetTenant(), Application: e.GetApplication(), KeyId: e.GetKeyId(), Expect: e.GetGeneration()}) // on failure the change is harmlessly repeated
 		return true
 	}
 	if ctx.Err() != nil { // canceled locally; not the key manager's fault
@@ -98,9 +98,9 @@ func (a *Service) tryPending(ctx context.Context, v *state.View, e *state.Pendin
 	next := proto.CloneOf(e)
 	next.Attempts++
 	next.Error = truncateError(err.Error())
-	next.NextAt = a.cfg.Now().Add(pauseAfter(next.GetAttempts())).UnixMilli()
-	next.GivenUp = a.cfg.Now().UnixMilli()-e.GetCreatedAt() > giveUpAfter.Milliseconds()
-	_, _ = a.proposeWithNewKey(ctx, &command.PutPendingChange{Errand: next, Expect: e.GetGeneration()}) // on failure it is just retried sooner
+	next.NextAt = s.cfg.Now().Add(pauseAfter(next.GetAttempts())).UnixMilli()
+	next.GivenUp = s.cfg.Now().UnixMilli()-e.GetCreatedAt() > giveUpAfter.Milliseconds()
+	_, _ = s.proposeWithNewKey(ctx, &command.PutPendingChange{Errand: next, Expect: e.GetGeneration()}) // on failure it is just retried sooner
 	return !errors.Is(err, keymanagers.ErrUnreachable) && !errors.Is(err, keymanagers.ErrBusy)
 }
 
@@ -110,19 +110,19 @@ func pauseAfter(attempts uint32) time.Duration {
 	return wait/2 + rand.N(wait)
 }
 
-func (a *Service) do(ctx context.Context, v *state.View, e *state.PendingChange) error {
+func (s *Service) do(ctx context.Context, v *state.View, e *state.PendingChange) error {
 	if e.GetAction() == state.PendingChangeUpdate {
-		return a.sendUpdate(ctx, v, e)
+		return s.sendUpdate(ctx, v, e)
 	}
 	k := e.GetKey()
-	_, connector, err := a.connectorFor(v, k)
+	_, connector, err := s.connectorFor(v, k)
 	if errors.Is(err, errNoManager) { // the key manager was deleted
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	secrets, err := a.open(v, k)
+	secrets, err := s.open(v, k)
 	if err != nil {
 		return err
 	}
@@ -140,7 +140,7 @@ func (a *Service) do(ctx context.Context, v *state.View, e *state.PendingChange)
 
 // sendUpdate runs the queued update e. It sends the current settings of an application's OAuth client to the
 // key manager (authorization server) where the client is registered, and stores the outcome.
-func (a *Service) sendUpdate(ctx context.Context, v *state.View, e *state.PendingChange) error {
+func (s *Service) sendUpdate(ctx context.Context, v *state.View, e *state.PendingChange) error {
 	k, err := v.ApplicationKey(e.GetTenant(), e.GetApplication(), e.GetKeyId())
 	if err != nil {
 		if errors.Is(err, state.ErrNotFound) {
@@ -152,16 +152,16 @@ func (a *Service) sendUpdate(ctx context.Context, v *state.View, e *state.Pendin
 	if err != nil {
 		return err
 	}
-	_, connector, err := a.connectorFor(v, k)
+	_, connector, err := s.connectorFor(v, k)
 	if err != nil {
 		return err
 	}
-	secrets, err := a.open(v, k)
+	secrets, err := s.open(v, k)
 	if err != nil {
 		return err
 	}
 	client, err := connector.Update(ctx, clientOf(app.GetName(), k, secrets))
-	k = a.storeManagement(ctx, v, k, secrets, client.Management)
+	k = s.storeManagement(ctx, v, k, secrets, client.Management)
 	if isOutcomeUnknown(ctx, err) {
 		return err
 	}
@@ -176,18 +176,18 @@ func (a *Service) sendUpdate(ctx context.Context, v *state.View, e *state.Pendin
 		next.Step = ""
 		next.Error = ""
 		secrets.copyFromUpdate(connector, k, &client)
-		if err := a.sealSecrets(v, next, secrets); err != nil {
+		if err := s.sealSecrets(v, next, secrets); err != nil {
 			return err
 		}
 	}
-	if _, err = a.storeKey(ctx, next, k.GetGeneration(), false); err != nil {
-		return a.requeueUpdate(ctx, k, err)
+	if _, err = s.storeKey(ctx, next, k.GetGeneration(), false); err != nil {
+		return s.requeueUpdate(ctx, k, err)
 	}
 	return nil
 }
 
 // PendingChanges lists a tenant's client changes that have not yet reached a key manager, oldest first.
-func (a *Service) PendingChanges(v *state.View, tenant string) []*state.PendingChange {
+func (s *Service) PendingChanges(v *state.View, tenant string) []*state.PendingChange {
 	all := slices.Clone(v.PendingChanges(tenant))
 	slices.SortFunc(all, func(x, y *state.PendingChange) int { return int(x.GetCreatedAt() - y.GetCreatedAt()) })
 	return all
@@ -195,19 +195,19 @@ func (a *Service) PendingChanges(v *state.View, tenant string) []*state.PendingC
 
 // RetryPending immediately sends an application key's queued change to its key manager, even if automatic
 // retries have stopped. It returns the change if it is still queued.
-func (a *Service) RetryPending(ctx context.Context, v *state.View, tenant, application, key string) (*state.PendingChange, error) {
+func (s *Service) RetryPending(ctx context.Context, v *state.View, tenant, application, key string) (*state.PendingChange, error) {
 	if _, ok := v.PendingChange(tenant, application, key); !ok {
 		return nil, command.NotFound
 	}
 	if err := authz.CheckEffectsIn(ctx, tenant, authz.OwnApplications); err != nil {
 		return nil, err
 	}
-	return a.tryPendingNow(ctx, tenant, application, key)
+	return s.tryPendingNow(ctx, tenant, application, key)
 }
 
 // DropPending discards a pending change without applying it at the key manager.
-func (a *Service) DropPending(ctx context.Context, tenant, application, key string) error {
-	_, err := a.proposeWithNewKey(ctx, &command.DeletePendingChange{Tenant: tenant, Application: application, KeyId: key})
+func (s *Service) DropPending(ctx context.Context, tenant, application, key string) error {
+	_, err := s.proposeWithNewKey(ctx, &command.DeletePendingChange{Tenant: tenant, Application: application, KeyId: key})
 	return err
 }
 

@@ -20,7 +20,7 @@ import (
 
 // check validates a request to create or update an application's OAuth client before key manager m is called,
 // so bad input leaves no partial client there. It returns the effective settings and all errors, joined.
-func (a *Service) check(v *state.View, dev *Developer, app *state.Application, m *state.KeyManager, in *KeyInput) (keymanagers.Settings, error) {
+func (s *Service) check(v *state.View, dev *Developer, app *state.Application, m *state.KeyManager, in *KeyInput) (keymanagers.Settings, error) {
 	errs := []error{cmp.Or(keymanagers.CheckNameList("grant_types", in.GrantTypes, maxApplicationName), checkTokens("grant_types", in.GrantTypes))}
 	if in.KeyType != Production && in.KeyType != Sandbox {
 		errs = append(errs, validation.Errorf("key_type", "%s or %s", Production, Sandbox))
@@ -51,14 +51,15 @@ func (a *Service) check(v *state.View, dev *Developer, app *state.Application, m
 		maps.Copy(settings, in.Settings)
 		in.Settings = settings
 	}
-	settings, err := a.cfg.Registry.ResolveSettings(v, m, in.Settings)
-	vendor, _ := a.cfg.Registry.Vendor(m.GetType())
+	settings, err := s.cfg.Registry.ResolveSettings(v, m, in.Settings)
+	vendor, _ := s.cfg.Registry.Vendor(m.GetType())
 	scopes := scopesOf(&vendor, in.Scopes, settings)
 	if err := checkTokens("scopes", scopes); err != nil {
 		errs = append(errs, err)
 	} else {
 		input := &KeyInput{KeyType: in.KeyType, GrantTypes: in.GrantTypes, Scopes: scopes}
-		errs = append(errs, cmp.Or(checkScopes(v, dev, app, input), checkAddedScopes(v, dev, app, m, input)), checkPrivileges(dev, m, &vendor, scopes, settings))
+		scopeErr := cmp.Or(checkScopes(v, dev, app, input), checkAddedScopes(v, dev, app, m, input))
+		errs = append(errs, scopeErr, checkPrivileges(dev, m, &vendor, scopes, settings))
 	}
 	return settings, errors.Join(append(errs, err, checkResources(v, dev, app, m, in), checkShareConflict(v, app, m, in.KeyType))...)
 }
@@ -103,17 +104,17 @@ type Preview struct {
 
 // PreviewKey validates a request to create or update an application's OAuth client, and changes nothing. It
 // does not call an external key manager, so the real request may still be rejected there.
-func (a *Service) PreviewKey(ctx context.Context, v *state.View, dev *Developer, application string, in *KeyInput) (*Preview, error) {
-	app, m, err := a.loadAppAndManager(v, dev, application, in.KeyManager)
+func (s *Service) PreviewKey(ctx context.Context, v *state.View, dev *Developer, application string, in *KeyInput) (*Preview, error) {
+	app, m, err := s.loadAppAndManager(v, dev, application, in.KeyManager)
 	if err != nil {
 		return nil, err
 	}
-	connector, err := a.cfg.Registry.ConnectorFor(v, m)
+	connector, err := s.cfg.Registry.ConnectorFor(v, m)
 	if err != nil {
 		return nil, err
 	}
 	p := &Preview{Problems: []*validation.FieldError{}, Warnings: []*validation.FieldError{}}
-	settings, checkErr := a.check(v, dev, app, m, in)
+	settings, checkErr := s.check(v, dev, app, m, in)
 	if knows, ok := connector.(keymanagers.Previewer); ok { // the connector's messages are more specific, so they come first
 		keys, err := v.ApplicationKeys(app.GetTenant(), app.GetId())
 		if err != nil {

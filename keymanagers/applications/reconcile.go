@@ -39,8 +39,8 @@ const maxCompared = 100_000
 // a key manager. If repair is true, it makes two repairs. It deletes clients that this cluster created but
 // has no record of, and it marks records without a client as failed. complete is false if the key manager
 // cannot list clients.
-func (a *Service) ReconcileKeys(ctx context.Context, v *state.View, tenant, manager string, repair bool) (found []Difference, complete bool, err error) {
-	m, ok := a.cfg.Registry.Get(v, tenant, manager)
+func (s *Service) ReconcileKeys(ctx context.Context, v *state.View, tenant, manager string, repair bool) (found []Difference, complete bool, err error) {
+	m, ok := s.cfg.Registry.Get(v, tenant, manager)
 	if !ok {
 		return nil, false, command.NotFound
 	}
@@ -49,11 +49,11 @@ func (a *Service) ReconcileKeys(ctx context.Context, v *state.View, tenant, mana
 			return nil, false, err
 		}
 	}
-	connector, err := a.cfg.Registry.ConnectorFor(v, m)
+	connector, err := s.cfg.Registry.ConnectorFor(v, m)
 	if err != nil {
 		return nil, false, err
 	}
-	keys, err := a.keysAt(v, tenant, managerID(m))
+	keys, err := s.keysAt(v, tenant, managerID(m))
 	if err != nil {
 		return nil, false, err
 	}
@@ -61,7 +61,7 @@ func (a *Service) ReconcileKeys(ctx context.Context, v *state.View, tenant, mana
 	if err != nil {
 		return nil, false, &KeyError{m.GetName(), nil, err}
 	}
-	if strays, err = a.filterOrphans(ctx, m, strays); err != nil {
+	if strays, err = s.filterOrphans(ctx, m, strays); err != nil {
 		return nil, false, err
 	}
 	for _, k := range keys {
@@ -71,14 +71,14 @@ func (a *Service) ReconcileKeys(ctx context.Context, v *state.View, tenant, mana
 		if ids[k.GetConsumerKey()] {
 			continue
 		}
-		exists, err := a.clientExists(ctx, v, connector, k)
+		exists, err := s.clientExists(ctx, v, connector, k)
 		if err != nil {
 			return found, complete, &KeyError{m.GetName(), k, err}
 		}
 		if !exists {
 			d := Difference{Only: OnlyHere, Application: k.GetApplication(), Key: k.GetId(), ConsumerKey: k.GetConsumerKey(), ClientName: k.GetClientName()}
 			if repair {
-				d.recordRepair(a.markClientLost(ctx, k))
+				d.recordRepair(s.markClientLost(ctx, k))
 			}
 			found = append(found, d)
 		}
@@ -101,7 +101,7 @@ func (d *Difference) recordRepair(err error) {
 }
 
 // keysAt returns the records of a tenant's OAuth clients (application keys) at a key manager, by key ID.
-func (a *Service) keysAt(v *state.View, tenant string, manager uint64) (map[string]*state.ApplicationKey, error) {
+func (s *Service) keysAt(v *state.View, tenant string, manager uint64) (map[string]*state.ApplicationKey, error) {
 	owners, err := v.KeysAt(manager, tenant, maxCompared)
 	if err != nil {
 		return nil, err
@@ -120,13 +120,13 @@ func (a *Service) keysAt(v *state.View, tenant string, manager uint64) (map[stri
 
 // clientExists asks the key manager whether the OAuth client of k exists. It reads the client directly,
 // because the key manager's client list may be out of date.
-func (a *Service) clientExists(ctx context.Context, v *state.View, connector keymanagers.Connector, k *state.ApplicationKey) (bool, error) {
-	secrets, err := a.open(v, k)
+func (s *Service) clientExists(ctx context.Context, v *state.View, connector keymanagers.Connector, k *state.ApplicationKey) (bool, error) {
+	secrets, err := s.open(v, k)
 	if err != nil {
 		return false, err
 	}
 	found, err := connector.Read(ctx, clientOf("", k, secrets))
-	a.storeManagement(ctx, v, k, secrets, found.Management)
+	s.storeManagement(ctx, v, k, secrets, found.Management)
 	if errors.Is(err, keymanagers.ErrNoClient) {
 		return false, nil
 	}
@@ -158,11 +158,11 @@ func listClients(ctx context.Context, connector keymanagers.Connector, marker st
 // filterOrphans returns those OAuth clients in strays, found at key manager m, that no application has a
 // record of. It uses a linearizable read. It never returns a client that is being created, because the
 // application's record is stored before the client is created.
-func (a *Service) filterOrphans(ctx context.Context, m *state.KeyManager, strays []keymanagers.Client) ([]keymanagers.Client, error) {
+func (s *Service) filterOrphans(ctx context.Context, m *state.KeyManager, strays []keymanagers.Client) ([]keymanagers.Client, error) {
 	if len(strays) == 0 {
 		return nil, nil
 	}
-	v, err := a.cfg.View(ctx, state.Linearizable)
+	v, err := s.cfg.View(ctx, state.Linearizable)
 	if err != nil {
 		return nil, err
 	}
@@ -196,7 +196,7 @@ func keyIn(name, mark string) (key string, ok bool) {
 }
 
 // markClientLost marks an application key as failed because the key manager no longer has its OAuth client.
-func (a *Service) markClientLost(ctx context.Context, k *state.ApplicationKey) error {
+func (s *Service) markClientLost(ctx context.Context, k *state.ApplicationKey) error {
 	next := proto.CloneOf(k)
 	next.State = state.KeyFailed
 	next.Step = stepRegister
@@ -205,6 +205,6 @@ func (a *Service) markClientLost(ctx context.Context, k *state.ApplicationKey) e
 	if k.GetKeyManagerId() != 0 {
 		next.ConsumerKey = ""
 	}
-	_, err := a.storeKey(ctx, next, k.GetGeneration(), false)
+	_, err := s.storeKey(ctx, next, k.GetGeneration(), false)
 	return err
 }

@@ -22,18 +22,18 @@ type ScopeStatus struct {
 // SyncScopes reports which of a tenant's scopes exist at a key manager. If put is true, it also writes each
 // scope there, with its roles where supported. Other scopes at the server are not changed. An unreachable
 // server aborts the call; other failures are reported per scope.
-func (a *Service) SyncScopes(ctx context.Context, v *state.View, tenant, manager string, put bool) ([]ScopeStatus, error) {
-	m, ok := a.cfg.Registry.Get(v, tenant, manager)
+func (s *Service) SyncScopes(ctx context.Context, v *state.View, tenant, manager string, put bool) ([]ScopeStatus, error) {
+	m, ok := s.cfg.Registry.Get(v, tenant, manager)
 	if !ok {
 		return nil, command.NotFound
 	}
-	connector, err := a.cfg.Registry.ConnectorFor(v, m)
+	connector, err := s.cfg.Registry.ConnectorFor(v, m)
 	if err != nil {
 		return nil, err
 	}
 	registrar, ok := connector.(keymanagers.ScopeRegistrar)
 	if !ok {
-		return nil, a.unsupportedError(m, "register scopes; create them there by hand")
+		return nil, s.unsupportedError(m, "register scopes; create them there by hand")
 	}
 	if put {
 		if err := authz.CheckEffectsIn(ctx, tenant, authz.Roles); err != nil {
@@ -45,10 +45,10 @@ func (a *Service) SyncScopes(ctx context.Context, v *state.View, tenant, manager
 		return nil, &KeyError{m.GetName(), nil, err}
 	}
 	out := []ScopeStatus{}
-	for _, s := range v.Scopes(tenant) {
-		status := ScopeStatus{Name: s.GetName(), There: slices.Contains(remoteScopes, s.GetName())}
+	for _, scope := range v.Scopes(tenant) {
+		status := ScopeStatus{Name: scope.GetName(), There: slices.Contains(remoteScopes, scope.GetName())}
 		if put {
-			err := registrar.PutScope(ctx, s.GetName(), s.GetDescription(), s.GetRoles())
+			err := registrar.PutScope(ctx, scope.GetName(), scope.GetDescription(), scope.GetRoles())
 			if ctx.Err() != nil || errors.Is(err, keymanagers.ErrUnreachable) || errors.Is(err, keymanagers.ErrBusy) {
 				return nil, &KeyError{m.GetName(), nil, err}
 			}

@@ -508,7 +508,8 @@ func (x *suite) testServerFaults(t *testing.T) {
 			c := x.newConnector(t, nil, attempt)
 			x.proxy.InterceptAll(tt.fault)
 			defer x.proxy.ForwardAll()
-			for what, call := range map[string]func(context.Context, keymanagers.Client) (keymanagers.Client, error){"read": c.Read, "create": c.Create} {
+			calls := map[string]func(context.Context, keymanagers.Client) (keymanagers.Client, error){"read": c.Read, "create": c.Create}
+			for what, call := range calls {
 				ctx, cancel := context.WithTimeout(t.Context(), total)
 				target := client
 				if what == "create" {

@@ -187,7 +187,8 @@ func (c *Connector) putClientGrant(ctx context.Context, id, audience string, sco
 		Scope    []string `json:"scope"`
 	}
 	var current []grant
-	if err := c.do(ctx, http.MethodGet, "/client-grants?client_id="+url.QueryEscape(id)+"&audience="+url.QueryEscape(audience), nil, &current); err != nil {
+	path := "/client-grants?client_id=" + url.QueryEscape(id) + "&audience=" + url.QueryEscape(audience)
+	if err := c.do(ctx, http.MethodGet, path, nil, &current); err != nil {
 		return err
 	}
 	scope := append([]string{}, scopes...)
@@ -248,7 +249,8 @@ func (c *Connector) List(ctx context.Context, fn func(keymanagers.Client) error)
 	const size = 100 // Auth0's maximum
 	for page := 0; ; page++ {
 		var found []json.RawMessage
-		if err := c.do(ctx, http.MethodGet, "/clients?fields=client_id,name,global&include_fields=true&per_page="+strconv.Itoa(size)+"&page="+strconv.Itoa(page), nil, &found); err != nil {
+		path := "/clients?fields=client_id,name,global&include_fields=true&per_page=" + strconv.Itoa(size) + "&page=" + strconv.Itoa(page)
+		if err := c.do(ctx, http.MethodGet, path, nil, &found); err != nil {
 			return err
 		}
 		for _, text := range found {

@@ -76,7 +76,8 @@ func New(cfg keymanagers.Config) (keymanagers.Connector, error) {
 		server: oidc.Server{HTTP: cfg.HTTP, Endpoints: cfg.Endpoints}, graph: at + "/v1.0", version: 2,
 		first: parseMilliseconds(s.Get("polling_initial_delay_ms"), 500), limit: parseMilliseconds(s.Get("polling_max_wait_time_ms"), 5000),
 	}
-	if version := s.Get("azure_ad_requested_access_token_version"); version == "v1.0" || version == "" && strings.HasPrefix(cfg.Issuer, "https://sts.windows.net/") {
+	version := s.Get("azure_ad_requested_access_token_version")
+	if version == "v1.0" || version == "" && strings.HasPrefix(cfg.Issuer, "https://sts.windows.net/") {
 		c.version = 1
 	}
 	login := oidc.Login{ID: s.Get("azure_ad_client_id"), Secret: seal.Secret(s.Get("azure_ad_client_secret")), Method: "client_secret_post"}
@@ -287,12 +288,14 @@ func (c *Connector) RotateSecret(ctx context.Context, client keymanagers.Client)
 	ownPasswords := slices.DeleteFunc(app.Passwords, func(p password) bool { return !strings.HasPrefix(p.Name, mark) })
 	slices.SortFunc(ownPasswords, func(a, b password) int { return b.Start.Compare(a.Start) })
 	for _, old := range ownPasswords[min(1, len(ownPasswords)):] {
-		if err := c.do(ctx, http.MethodPost, at+"/removePassword", map[string]string{"keyId": old.KeyID}, nil); err != nil && !errors.Is(err, keymanagers.ErrNoClient) {
+		body := map[string]string{"keyId": old.KeyID}
+		if err := c.do(ctx, http.MethodPost, at+"/removePassword", body, nil); err != nil && !errors.Is(err, keymanagers.ErrNoClient) {
 			return keymanagers.Client{}, err
 		}
 	}
 	var next password
-	if err := c.do(ctx, http.MethodPost, at+"/addPassword", map[string]password{"passwordCredential": {Name: mark + " " + time.Now().UTC().Format(time.DateTime)}}, &next); err != nil {
+	name := mark + " " + time.Now().UTC().Format(time.DateTime)
+	if err := c.do(ctx, http.MethodPost, at+"/addPassword", map[string]password{"passwordCredential": {Name: name}}, &next); err != nil {
 		return keymanagers.Client{}, err
 	}
 	if next.Text == "" {
@@ -304,7 +307,8 @@ func (c *Connector) RotateSecret(ctx context.Context, client keymanagers.Client)
 
 // Token obtains a test token whose audience is the application itself. Other audiences would require consent.
 func (c *Connector) Token(ctx context.Context, client keymanagers.Client, _ []string) (keymanagers.Token, error) {
-	return c.server.Token(ctx, oidc.Login{ID: client.ID, Secret: client.Secret, Method: "client_secret_post"}, []string{"api://" + client.ID + "/.default"}, nil)
+	login := oidc.Login{ID: client.ID, Secret: client.Secret, Method: "client_secret_post"}
+	return c.server.Token(ctx, login, []string{"api://" + client.ID + "/.default"}, nil)
 }
 
 // List calls fn for each application that Keyraft created.

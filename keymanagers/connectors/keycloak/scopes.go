@@ -120,7 +120,8 @@ func (c *Connector) setPairwise(ctx context.Context, at string, current []mapper
 	if !want {
 		return nil
 	}
-	return c.do(ctx, http.MethodPost, at, mapper{Name: "pairwise subject", Protocol: "openid-connect", Kind: pairwise, Config: map[string]string{}}, nil)
+	body := mapper{Name: "pairwise subject", Protocol: "openid-connect", Kind: pairwise, Config: map[string]string{}}
+	return c.do(ctx, http.MethodPost, at, body, nil)
 }
 
 // ListScopes returns the names of the realm's client scopes.

@@ -94,7 +94,8 @@ func (c *Connector) Create(ctx context.Context, want keymanagers.Client) (keyman
 	}
 	ask := Metadata{}
 	ask.Describe(want, c.fields)
-	return c.call(ctx, keymanagers.Call{Method: http.MethodPost, URL: c.Server.Endpoints.Register, Auth: c.register, JSON: ask}, keymanagers.Client{})
+	call := keymanagers.Call{Method: http.MethodPost, URL: c.Server.Endpoints.Register, Auth: c.register, JSON: ask}
+	return c.call(ctx, call, keymanagers.Client{})
 }
 
 // Read returns the client from the server (RFC 7592 §2.1). Some servers rotate the registration access token

@@ -24,7 +24,8 @@ func (c *Connector) ProbeRegistration(ctx context.Context) error {
 	invalid := Metadata{
 		"client_name": "Keyraft configuration check", "redirect_uris": []string{"#invalid"}, "token_endpoint_auth_method": "invalid",
 	}
-	client, err := c.call(ctx, keymanagers.Call{Method: http.MethodPost, URL: c.Server.Endpoints.Register, Auth: c.register, JSON: invalid}, keymanagers.Client{})
+	call := keymanagers.Call{Method: http.MethodPost, URL: c.Server.Endpoints.Register, Auth: c.register, JSON: invalid}
+	client, err := c.call(ctx, call, keymanagers.Client{})
 	if err == nil {
 		if err := c.Delete(ctx, client); err != nil {
 			return &keymanagers.LeftClientError{ClientID: client.ID, Cause: err}

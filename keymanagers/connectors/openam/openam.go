@@ -249,7 +249,8 @@ func (c *Connector) Delete(ctx context.Context, client keymanagers.Client) error
 // endpoint, where a client can see only its own tokens.
 func (c *Connector) IntrospectToken(ctx context.Context, token string) (keymanagers.Introspection, error) {
 	claims := map[string]any{}
-	err := c.Server.HTTP.Do(ctx, keymanagers.Call{Method: http.MethodGet, URL: c.provider + "/tokeninfo", Auth: keymanagers.BearerAuth(token)}, &claims)
+	call := keymanagers.Call{Method: http.MethodGet, URL: c.provider + "/tokeninfo", Auth: keymanagers.BearerAuth(token)}
+	err := c.Server.HTTP.Do(ctx, call, &claims)
 	if keymanagers.HasStatus(err, http.StatusUnauthorized) {
 		return keymanagers.Introspection{}, nil
 	}

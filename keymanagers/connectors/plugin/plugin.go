@@ -140,7 +140,8 @@ func (h *Host) newConnector(cfg keymanagers.Config) (keymanagers.Connector, erro
 		return nil, validation.Errorf("connection."+pluginField, "this node has no working plug-in %s; its operator lists plug-ins in connector_plugins", name)
 	}
 	e := cfg.Endpoints
-	c := connector{at: h.all[i].processFor(cfg.Tenant), connection: &sdk.Connection{Name: cfg.Name, Issuer: cfg.Issuer, Settings: toSDKSettings(cfg.Settings)}}
+	connection := &sdk.Connection{Name: cfg.Name, Issuer: cfg.Issuer, Settings: toSDKSettings(cfg.Settings)}
+	c := connector{at: h.all[i].processFor(cfg.Tenant), connection: connection}
 	for _, at := range [][2]string{
 		{"token", e.Token}, {"authorize", e.Authorize}, {"introspect", e.Introspect}, {"revoke", e.Revoke}, {"userinfo", e.Userinfo}, {"register", e.Register}, {"scopes", e.Scopes}, {"jwks", e.JWKS},
 	} {
@@ -174,9 +175,10 @@ func (c connector) newRequest(client keymanagers.Client) *sdk.ClientRequest {
 	return &sdk.ClientRequest{Connection: c.connection, Client: r}
 }
 
-// secretsWith returns the values to redact from a call's errors: the connection's secrets and the given
-// values.
-func (c connector) secretsWith(extra ...string) []string { return append(extra, c.secrets...) }
+// invoke calls c's plug-in. It redacts the connection's secrets and the given ones from errors.
+func invoke[In, Out any](ctx context.Context, c connector, call rpcMethod[In, Out], in *In, secrets ...string) (*Out, error) {
+	return callPlugin(ctx, c.at, c.connection.GetName(), append(secrets, c.secrets...), call, in)
+}
 
 func fromSDKClient(r *sdk.Client, err error) (keymanagers.Client, error) {
 	if err != nil {
@@ -202,11 +204,11 @@ func fromSDKClient(r *sdk.Client, err error) (keymanagers.Client, error) {
 
 // Create asks the plug-in to create the OAuth client at its authorization server.
 func (c connector) Create(ctx context.Context, want keymanagers.Client) (keymanagers.Client, error) {
-	return fromSDKClient(callPlugin(ctx, c.at, c.connection.GetName(), c.secretsWith(want.Secret.Reveal()), sdk.ConnectorClient.Create, c.newRequest(want)))
+	return fromSDKClient(invoke(ctx, c, sdk.ConnectorClient.Create, c.newRequest(want), want.Secret.Reveal()))
 }
 
 func (c connector) Read(ctx context.Context, client keymanagers.Client) (keymanagers.Client, error) {
-	return fromSDKClient(callPlugin(ctx, c.at, c.connection.GetName(), c.secretsWith(client.Secret.Reveal()), sdk.ConnectorClient.Read, c.newRequest(client)))
+	return fromSDKClient(invoke(ctx, c, sdk.ConnectorClient.Read, c.newRequest(client), client.Secret.Reveal()))
 }
 
 // Update updates the client through the plug-in. If want.Name is empty, it first reads the current name,
@@ -222,7 +224,7 @@ func (c connector) Update(ctx context.Context, want keymanagers.Client) (keymana
 			want.Management = current.Management
 		}
 	}
-	updated, err := fromSDKClient(callPlugin(ctx, c.at, c.connection.GetName(), c.secretsWith(want.Secret.Reveal()), sdk.ConnectorClient.Update, c.newRequest(want)))
+	updated, err := fromSDKClient(invoke(ctx, c, sdk.ConnectorClient.Update, c.newRequest(want), want.Secret.Reveal()))
 	if len(updated.Management) == 0 {
 		updated.Management = want.Management
 	}
@@ -230,19 +232,19 @@ func (c connector) Update(ctx context.Context, want keymanagers.Client) (keymana
 }
 
 func (c connector) Delete(ctx context.Context, client keymanagers.Client) error {
-	_, err := callPlugin(ctx, c.at, c.connection.GetName(), c.secretsWith(client.Secret.Reveal()), sdk.ConnectorClient.Delete, c.newRequest(client))
+	_, err := invoke(ctx, c, sdk.ConnectorClient.Delete, c.newRequest(client), client.Secret.Reveal())
 	return err
 }
 
 func (a rotate) RotateSecret(ctx context.Context, client keymanagers.Client) (keymanagers.Client, error) {
-	return fromSDKClient(callPlugin(ctx, a.c.at, a.c.connection.GetName(), a.c.secretsWith(client.Secret.Reveal()), sdk.ConnectorClient.RotateSecret, a.c.newRequest(client)))
+	return fromSDKClient(invoke(ctx, a.c, sdk.ConnectorClient.RotateSecret, a.c.newRequest(client), client.Secret.Reveal()))
 }
 
 // Token asks the plug-in for a test access token for the client. Every plug-in supports this call.
 func (c connector) Token(ctx context.Context, client keymanagers.Client, scopes []string) (keymanagers.Token, error) {
 	r := c.newRequest(client)
 	r.Scopes = scopes
-	t, err := callPlugin(ctx, c.at, c.connection.GetName(), c.secretsWith(client.Secret.Reveal()), sdk.ConnectorClient.Token, r)
+	t, err := invoke(ctx, c, sdk.ConnectorClient.Token, r, client.Secret.Reveal())
 	if err != nil {
 		return keymanagers.Token{}, err
 	}
@@ -252,18 +254,21 @@ func (c connector) Token(ctx context.Context, client keymanagers.Client, scopes 
 }
 
 func (a introspect) IntrospectToken(ctx context.Context, token string) (keymanagers.Introspection, error) {
-	info, err := callPlugin(ctx, a.c.at, a.c.connection.GetName(), a.c.secretsWith(token), sdk.ConnectorClient.Introspect, &sdk.TokenRequest{Connection: a.c.connection, Token: token})
+	req := &sdk.TokenRequest{Connection: a.c.connection, Token: token}
+	info, err := invoke(ctx, a.c, sdk.ConnectorClient.Introspect, req, token)
 	if err != nil || !info.GetActive() {
 		return keymanagers.Introspection{}, err
 	}
 	out := keymanagers.Introspection{Active: true}
 	if json.Unmarshal(info.GetClaims(), &out.Claims) != nil {
-		return keymanagers.Introspection{}, &keymanagers.Error{KeyManager: a.c.connection.GetName(), Kind: keymanagers.ErrBadResponse, Detail: l10n.New("the claims of its introspection response are not a JSON object")}
+		detail := l10n.New("the claims of its introspection response are not a JSON object")
+		return keymanagers.Introspection{}, &keymanagers.Error{KeyManager: a.c.connection.GetName(), Kind: keymanagers.ErrBadResponse, Detail: detail}
 	}
 	return out, nil
 }
 
 func (a revoke) RevokeToken(ctx context.Context, client keymanagers.Client, token string) error {
-	_, err := callPlugin(ctx, a.c.at, a.c.connection.GetName(), a.c.secretsWith(token, client.Secret.Reveal()), sdk.ConnectorClient.RevokeToken, &sdk.TokenRequest{Connection: a.c.connection, Token: token, Client: a.c.newRequest(client).GetClient()})
+	req := &sdk.TokenRequest{Connection: a.c.connection, Token: token, Client: a.c.newRequest(client).GetClient()}
+	_, err := invoke(ctx, a.c, sdk.ConnectorClient.RevokeToken, req, token, client.Secret.Reveal())
 	return err
 }

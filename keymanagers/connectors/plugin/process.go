@@ -150,9 +150,12 @@ func (p *process) stop() {
 	}
 }
 
+// rpcMethod is a method of sdk.ConnectorClient.
+type rpcMethod[In, Out any] func(sdk.ConnectorClient, context.Context, *In, ...grpc.CallOption) (*Out, error)
+
 // callPlugin makes one plug-in call and kills the process on a timeout. It redacts secrets from the plug-in's
 // error message.
-func callPlugin[In, Out any](ctx context.Context, p *process, manager string, secrets []string, call func(sdk.ConnectorClient, context.Context, *In, ...grpc.CallOption) (*Out, error), in *In) (*Out, error) {
+func callPlugin[In, Out any](ctx context.Context, p *process, manager string, secrets []string, call rpcMethod[In, Out], in *In) (*Out, error) {
 	failure := &keymanagers.Error{KeyManager: manager, Call: "plug-in " + p.Name, Kind: keymanagers.ErrUnreachable}
 	defer p.done()
 	service, err := p.acquireService()

@@ -88,7 +88,8 @@ func (c *connector7) PutScope(ctx context.Context, name, description string, rol
 	if ok {
 		err = c.do(ctx, http.MethodPatch, at+"/scopes/"+url.PathEscape(name), scope{DisplayName: name, Description: description}, nil)
 	} else {
-		err = c.do(ctx, http.MethodPatch, at, map[string]any{"addedScopes": []scope{{Name: name, DisplayName: name, Description: description}}}, nil)
+		newScopes := []scope{{Name: name, DisplayName: name, Description: description}}
+		err = c.do(ctx, http.MethodPatch, at, map[string]any{"addedScopes": newScopes}, nil)
 	}
 	if err != nil {
 		return err
@@ -200,7 +201,8 @@ func (c *connector7) allRoles(ctx context.Context) ([]role, error) {
 			Total     int `json:"totalResults"`
 			Resources []role
 		}
-		if err := c.do(ctx, http.MethodGet, c.roles+"?startIndex="+strconv.Itoa(len(all)+1)+"&count="+strconv.Itoa(size), nil, &page); err != nil {
+		query := "?startIndex=" + strconv.Itoa(len(all)+1) + "&count=" + strconv.Itoa(size)
+		if err := c.do(ctx, http.MethodGet, c.roles+query, nil, &page); err != nil {
 			return nil, err
 		}
 		all = append(all, page.Resources...)
