@@ -147,7 +147,8 @@ func (s *busyServer) queueOne(lane admission.Lane, path, form string) pendingReq
 	return s.queue(lane, 1, func(int) string { return rawPost(path, form) })[0]
 }
 
-// TestFloodDoesNotStarveOtherRequests lets only one batch of eight requests start. A request outside the flood must be in it.
+// TestFloodDoesNotStarveOtherRequests lets only one batch of eight requests start. A request outside the flood must
+// be in it.
 func TestFloodDoesNotStarveOtherRequests(t *testing.T) {
 	for name, flood := range map[string]func(i int) string{
 		"a client floods":         func(int) string { return rawPost("/oauth2/token", "client_id=flood&client_secret=right") },

@@ -16,8 +16,8 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/faketime"
 )
 
-// TestMalformedRequestsCloseTheConnection sends malformed requests. The server must close the connection after rejecting one, so a
-// smuggled request gets no response.
+// TestMalformedRequestsCloseTheConnection sends malformed requests. The server must close the connection after
+// rejecting one, so a smuggled request gets no response.
 func TestMalformedRequestsCloseTheConnection(t *testing.T) {
 	t.Parallel()
 	s := start(t, httpapi.Config{})
@@ -172,8 +172,8 @@ func TestLegitimateRequestsPassTheGate(t *testing.T) {
 	}
 }
 
-// TestRefusalReachesAClientThatIsStillSending checks that the error reaches a client that sends all of a long malformed body
-// before reading.
+// TestRefusalReachesAClientThatIsStillSending checks that the error reaches a client that sends all of a long
+// malformed body before reading.
 func TestRefusalReachesAClientThatIsStillSending(t *testing.T) {
 	t.Parallel()
 	s := start(t, httpapi.Config{})
@@ -191,8 +191,8 @@ func TestRefusalReachesAClientThatIsStillSending(t *testing.T) {
 	}
 }
 
-// TestExpectContinueGetsAnInterimResponse checks that with Expect: 100-continue, the final response follows the interim one,
-// and a rejection comes before the body is requested.
+// TestExpectContinueGetsAnInterimResponse checks that with Expect: 100-continue, the final response follows the
+// interim one, and a rejection comes before the body is requested.
 func TestExpectContinueGetsAnInterimResponse(t *testing.T) {
 	t.Parallel()
 	s := start(t, httpapi.Config{})

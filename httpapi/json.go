@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -244,9 +245,7 @@ func fieldsOf(t reflect.Type) map[string]reflect.Type {
 		if name == "-" || isInlined || !f.IsExported() {
 			continue
 		}
-		if name == "" {
-			name = f.Name
-		}
+		name = cmp.Or(name, f.Name)
 		fields[name] = f.Type
 	}
 	return fields

@@ -15,8 +15,8 @@ import (
 	"github.com/keyraft/keyraft/httpapi"
 )
 
-// TestUnderscoreHeadersDoNotAliasDashedOnes checks that a header name may have an underscore, and that such a header never
-// stands for the name with dashes.
+// TestUnderscoreHeadersDoNotAliasDashedOnes checks that a header name may have an underscore, and that such a
+// header never stands for the name with dashes.
 func TestUnderscoreHeadersDoNotAliasDashedOnes(t *testing.T) {
 	t.Parallel()
 	echo := func(c *fasthttp.RequestCtx, _ *state.View) error {

@@ -319,7 +319,8 @@ func (s *Server) finishRequest(c *fasthttp.RequestCtx, r *request) {
 	cause := recover()
 	if cause != nil {
 		// The panic value may contain secrets, so log only its type. The stack has no string contents.
-		s.log.Error("panic in a handler", "request_id", string(r.id[:r.idLen]), "route", r.routePattern(), "panic_type", typeName(cause), "stack", string(debug.Stack()))
+		s.log.Error("panic in a handler", "request_id", string(r.id[:r.idLen]), "route", r.routePattern(),
+			"panic_type", typeName(cause), "stack", string(debug.Stack()))
 		c.Response.Reset()
 		c.SetConnectionClose()
 		c.Response.Header.SetBytesV("X-Request-Id", r.id[:r.idLen])

@@ -346,8 +346,8 @@ func TestRetainedValuesSurviveContextReuse(t *testing.T) {
 	}
 }
 
-// TestShutdownLetsRequestsFinish checks that shutdown notifies long polls immediately, lets other requests finish, and rejects
-// new connections.
+// TestShutdownLetsRequestsFinish checks that shutdown notifies long polls immediately, lets other requests finish,
+// and rejects new connections.
 func TestShutdownLetsRequestsFinish(t *testing.T) {
 	t.Parallel()
 	release := make(chan struct{})

@@ -153,7 +153,9 @@ func toPrintable(s string) string {
 // checkKeySet adds to the report `out` whether there are usable keys to verify the tokens of key manager m.
 // It returns the latest HTTP response from m's server, for later checks to inspect. That is the JWKS response
 // if there is one, or else the earlier response `seen`.
-func (r *Registry) checkKeySet(ctx context.Context, out *report, m *state.KeyManager, seen *outbound.Response, now time.Time) *outbound.Response {
+func (r *Registry) checkKeySet(
+	ctx context.Context, out *report, m *state.KeyManager, seen *outbound.Response, now time.Time,
+) *outbound.Response {
 	const step = "keys"
 	url := keysURL(m)
 	if url == "" {

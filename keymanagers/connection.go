@@ -188,7 +188,8 @@ func checkConstraint(at string, c *state.FieldConstraint) error {
 		}
 		return CheckNameList(at, values, MaxSetting)
 	case !known:
-		return validation.Errorf(at, "the kind is %s, %s, %s, %s or %s", ConstraintMax, ConstraintMin, ConstraintRange, ConstraintRegex, ConstraintEnum)
+		return validation.Errorf(at, "the kind is %s, %s, %s, %s or %s", ConstraintMax, ConstraintMin,
+			ConstraintRange, ConstraintRegex, ConstraintEnum)
 	case len(values) != want:
 		return validation.Errorf(at, "%s needs %d value(s)", c.GetKind(), want)
 	case c.GetKind() == ConstraintRegex:

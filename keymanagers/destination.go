@@ -34,7 +34,9 @@ func (r *Registry) destinationOf(m *state.KeyManager) destination.Set {
 		return to
 	}
 	e := m.GetEndpoints()
-	urls := []string{m.GetIssuer(), m.GetWellKnownUrl(), e.GetToken(), e.GetIntrospect(), e.GetRevoke(), e.GetUserinfo(), e.GetRegister(), e.GetScopes()}
+	urls := []string{
+		m.GetIssuer(), m.GetWellKnownUrl(), e.GetToken(), e.GetIntrospect(), e.GetRevoke(), e.GetUserinfo(), e.GetRegister(), e.GetScopes(),
+	}
 	for _, at := range urls {
 		u, err := url.Parse(at)
 		if err != nil || u.Host != "" { // a connector might find a host even in an invalid URL

@@ -65,7 +65,8 @@ func (r *Registry) Discover(ctx context.Context, location, kind string) (*Discov
 	d.KeyManager = &state.KeyManager{
 		Type: vendor.Type, DisplayName: vendor.DisplayName, WellKnownUrl: at, Issuer: m.Issuer, TokenType: TokensDirect,
 		Endpoints: &state.KeyManagerEndpoints{
-			Token: m.Token, Authorize: m.Authorize, Introspect: m.Introspect, Revoke: m.Revoke, Userinfo: m.Userinfo, Register: m.Register, Jwks: m.JWKS,
+			Token: m.Token, Authorize: m.Authorize, Introspect: m.Introspect,
+			Revoke: m.Revoke, Userinfo: m.Userinfo, Register: m.Register, Jwks: m.JWKS,
 		},
 		GrantTypes: m.GrantTypes, TokenGeneration: true, OutOfBand: true, Registration: true,
 	}
@@ -91,7 +92,10 @@ func (d *Discovered) reviewMetadata(r *Registry, place string, m *metadata) {
 	for _, at := range [...]struct {
 		name string
 		url  *string
-	}{{"token", &e.Token}, {"introspect", &e.Introspect}, {"revoke", &e.Revoke}, {"userinfo", &e.Userinfo}, {"register", &e.Register}, {"jwks", &e.Jwks}} {
+	}{
+		{"token", &e.Token}, {"introspect", &e.Introspect}, {"revoke", &e.Revoke}, {"userinfo", &e.Userinfo},
+		{"register", &e.Register}, {"jwks", &e.Jwks},
+	} {
 		if err := r.checkURL("endpoints."+at.name, *at.url, true); err != nil {
 			d.addWarning("endpoints.%s was left out: %v", at.name, err)
 			*at.url = ""

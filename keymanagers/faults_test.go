@@ -24,8 +24,8 @@ import (
 	"github.com/keyraft/keyraft/keymanagers"
 )
 
-// TestFaultyServerGivesADescriptiveError checks that a call to a faulty server returns a descriptive error in time, and is retried only
-// if that can help.
+// TestFaultyServerGivesADescriptiveError checks that a call to a faulty server returns a descriptive error in time,
+// and is retried only if that can help.
 func TestFaultyServerGivesADescriptiveError(t *testing.T) {
 	t.Parallel()
 	var inside atomic.Int64

@@ -36,8 +36,8 @@ func client(t *testing.T, attempt time.Duration) *keymanagers.HTTP {
 	return keymanagers.NewHTTP(keymanagers.HTTPConfig{Name: "corp", Outbound: out, Attempt: attempt})
 }
 
-// TestOnlySafeCallsAreRetried checks that idempotent calls are retried. Other calls are retried only if the server reports
-// that it did nothing.
+// TestOnlySafeCallsAreRetried checks that idempotent calls are retried. Other calls are retried only if the server
+// reports that it did nothing.
 func TestOnlySafeCallsAreRetried(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
@@ -139,8 +139,8 @@ func TestBreakerClosesAfterATrialCall(t *testing.T) {
 	})
 }
 
-// TestHangingServerExhaustsOnlyItsOwnSlots checks that a hanging server exhausts only its own key manager's capacity, and that further calls
-// report this.
+// TestHangingServerExhaustsOnlyItsOwnSlots checks that a hanging server exhausts only its own key manager's
+// capacity, and that further calls report this.
 func TestHangingServerExhaustsOnlyItsOwnSlots(t *testing.T) {
 	t.Parallel()
 	arrived, leave := make(chan struct{}, 100), make(chan struct{})
@@ -172,7 +172,8 @@ func TestHangingServerExhaustsOnlyItsOwnSlots(t *testing.T) {
 	}
 }
 
-// TestVendorErrorsBecomeOneLineWithoutSecrets checks that each vendor's error format becomes one short line without the call's secrets.
+// TestVendorErrorsBecomeOneLineWithoutSecrets checks that each vendor's error format becomes one short line without
+// the call's secrets.
 func TestVendorErrorsBecomeOneLineWithoutSecrets(t *testing.T) {
 	t.Parallel()
 	const hidden = "s3cr3t-of-mine"
@@ -240,7 +241,8 @@ func TestExpiredTokenIsReplacedOnce(t *testing.T) {
 	assert.EqualValues(t, 3, calls.Load())
 }
 
-// TestPagingStaysOnTheServerAndEnds checks pagination by body field and Link header. It must stay on the same server and terminate.
+// TestPagingStaysOnTheServerAndEnds checks pagination by body field and Link header. It must stay on the same
+// server and terminate.
 func TestPagingStaysOnTheServerAndEnds(t *testing.T) {
 	t.Parallel()
 	h, at := serve(t, func(w http.ResponseWriter, r *http.Request) {

@@ -17,7 +17,9 @@ var ErrNoIntrospection = l10n.NewError("the connector can't introspect tokens; c
 // IntrospectToken asks the key manager m about a token and applies m's claim rules to the response. active is
 // true only for an active access token. claims.JTI is the token's wire.TokenTarget. The claims have the
 // revocation targets of the response and, for a JWT, also those of the token itself.
-func (r *Registry) IntrospectToken(ctx context.Context, v *state.View, m *state.KeyManager, token string) (claims *verify.Claims, active bool, err error) {
+func (r *Registry) IntrospectToken(
+	ctx context.Context, v *state.View, m *state.KeyManager, token string,
+) (claims *verify.Claims, active bool, err error) {
 	connector, err := r.ConnectorFor(v, m)
 	if err != nil {
 		return nil, false, err

@@ -96,7 +96,9 @@ func PublishedAPI(a *state.API) wire.API {
 
 // PublishedSubscriber converts a subscriber to the form sent to gateways.
 func PublishedSubscriber(s *state.Subscriber) *match.Subscriber {
-	return &match.Subscriber{Tenant: s.GetTenant(), Name: s.GetName(), Application: s.GetApplication(), Audiences: s.GetAudiences(), Roles: s.GetRoles()}
+	return &match.Subscriber{
+		Tenant: s.GetTenant(), Name: s.GetName(), Application: s.GetApplication(), Audiences: s.GetAudiences(), Roles: s.GetRoles(),
+	}
 }
 
 func publishedOperations(a *state.API) wire.API {
@@ -112,7 +114,9 @@ func publishedOperations(a *state.API) wire.API {
 		}
 	}
 	for _, r := range a.GetResources() {
-		out.Resources = append(out.Resources, wire.Resource{Method: cmp.Or(r.GetMethod(), "*"), Path: r.GetPath(), Scopes: append([]string{}, r.GetScopes()...), Public: r.GetPublic()})
+		out.Resources = append(out.Resources, wire.Resource{
+			Method: cmp.Or(r.GetMethod(), "*"), Path: r.GetPath(), Scopes: append([]string{}, r.GetScopes()...), Public: r.GetPublic(),
+		})
 	}
 	if a.IsMCP() {
 		return withMCPRules(out, a)

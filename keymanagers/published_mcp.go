@@ -18,7 +18,8 @@ func withMCPRules(out wire.API, a *state.API) wire.API {
 	for _, r := range a.GetResources() {
 		if r.GetPath() == "" {
 			out.MCP.Rules = append(out.MCP.Rules, wire.MCPRule{
-				Method: cmp.Or(r.GetMcpMethod(), match.ToolsCall), Name: cmp.Or(r.GetTool(), r.GetMcpName()), Scopes: append([]string{}, r.GetScopes()...),
+				Method: cmp.Or(r.GetMcpMethod(), match.ToolsCall),
+				Name:   cmp.Or(r.GetTool(), r.GetMcpName()), Scopes: append([]string{}, r.GetScopes()...),
 			})
 		}
 	}

@@ -216,7 +216,8 @@ func (r *Registry) newConnector(v *state.View, m *state.KeyManager) (Connector, 
 func (r *Registry) connectorConfig(m *state.KeyManager, settings Settings) Config {
 	e := m.GetEndpoints()
 	return Config{
-		Tenant: m.GetTenant(), Name: m.GetName(), Issuer: m.GetIssuer(), Settings: settings, HTTP: NewHTTP(HTTPConfig{Name: m.GetName(), Outbound: r.cfg.Outbound}),
+		Tenant: m.GetTenant(), Name: m.GetName(), Issuer: m.GetIssuer(), Settings: settings,
+		HTTP: NewHTTP(HTTPConfig{Name: m.GetName(), Outbound: r.cfg.Outbound}),
 		Endpoints: Endpoints{
 			Token: e.GetToken(), Authorize: e.GetAuthorize(), Introspect: e.GetIntrospect(), Revoke: e.GetRevoke(),
 			Userinfo: e.GetUserinfo(), Register: e.GetRegister(), Scopes: e.GetScopes(), JWKS: e.GetJwks(),

@@ -21,8 +21,9 @@ func (v Vendor) Abilities() []string {
 		name string
 		has  bool
 	}{
-		{"rotate_secret", is[SecretRotator](v.Prototype)}, {"secrets", is[SecretKeeper](v.Prototype)}, {"token", is[TokenIssuer](v.Prototype)}, {"introspect", is[Introspector](v.Prototype)},
-		{"revoke", is[TokenRevoker](v.Prototype)}, {"scopes", is[ScopeRegistrar](v.Prototype)}, {"list", is[Lister](v.Prototype)}, {"probe", is[Prober](v.Prototype)},
+		{"rotate_secret", is[SecretRotator](v.Prototype)}, {"secrets", is[SecretKeeper](v.Prototype)},
+		{"token", is[TokenIssuer](v.Prototype)}, {"introspect", is[Introspector](v.Prototype)}, {"revoke", is[TokenRevoker](v.Prototype)},
+		{"scopes", is[ScopeRegistrar](v.Prototype)}, {"list", is[Lister](v.Prototype)}, {"probe", is[Prober](v.Prototype)},
 	} {
 		if ability.has {
 			out = append(out, ability.name)

@@ -72,7 +72,10 @@ func (c *Caller) toPrincipal(now time.Time) authz.Principal {
 // the audit log. tenant is the tenant in the request path.
 func (f *Authenticator) WithCaller(ctx context.Context, c *fasthttp.RequestCtx, tenant string, caller *Caller) context.Context {
 	ctx = authz.WithPrincipal(ctx, caller.toPrincipal(f.Now()))
-	origin := audit.Origin{Tenant: tenant, Actor: caller.ID, Address: httpapi.ClientIP(c), Request: httpapi.RequestID(c), Method: string(c.Method()), Path: string(c.Path())}
+	origin := audit.Origin{
+		Tenant: tenant, Actor: caller.ID, Address: httpapi.ClientIP(c), Request: httpapi.RequestID(c),
+		Method: string(c.Method()), Path: string(c.Path()),
+	}
 	if caller.Kind == verify.PrincipalUser && caller.User != nil {
 		origin.Actor = "user " + caller.User.GetUsername()
 		origin.ActorID = caller.User.GetId()
@@ -117,7 +120,9 @@ func PresentedToken(c *fasthttp.RequestCtx) (*tokens.Presented, error) {
 // AuthenticateCaller identifies the caller from an admin token, or from an access token that has one of the
 // given scopes. It returns nil, nil if the token is unknown or inactive. A wrong audience, scope or proof of
 // possession gives an OAuth error that can be sent to the caller.
-func (f *Authenticator) AuthenticateCaller(ctx context.Context, c *fasthttp.RequestCtx, v *state.View, presented *tokens.Presented, scopes ...string) (*Caller, error) {
+func (f *Authenticator) AuthenticateCaller(
+	ctx context.Context, c *fasthttp.RequestCtx, v *state.View, presented *tokens.Presented, scopes ...string,
+) (*Caller, error) {
 	caller, err := f.resolveCaller(v, presented, func(s *tokens.Subject) error { return f.verifyBinding(ctx, c, v, s, presented) }, scopes...)
 	if caller != nil {
 		httpapi.NoteCaller(ctx, caller.Tenant, caller.ID, true)
@@ -131,7 +136,9 @@ func (f *Authenticator) RecheckCaller(v *state.View, presented *tokens.Presented
 	return f.resolveCaller(v, presented, func(*tokens.Subject) error { return nil }, scopes...)
 }
 
-func (f *Authenticator) resolveCaller(v *state.View, presented *tokens.Presented, prove func(*tokens.Subject) error, scopes ...string) (*Caller, error) {
+func (f *Authenticator) resolveCaller(
+	v *state.View, presented *tokens.Presented, prove func(*tokens.Subject) error, scopes ...string,
+) (*Caller, error) {
 	t, err := f.LookupAdminToken(v, presented.Token)
 	if err != nil {
 		return nil, err
@@ -188,7 +195,9 @@ func (f *Authenticator) resolveCaller(v *state.View, presented *tokens.Presented
 }
 
 // verifyBinding checks the DPoP proof or client certificate that a sender-constrained access token requires.
-func (f *Authenticator) verifyBinding(ctx context.Context, c *fasthttp.RequestCtx, v *state.View, s *tokens.Subject, presented *tokens.Presented) error {
+func (f *Authenticator) verifyBinding(
+	ctx context.Context, c *fasthttp.RequestCtx, v *state.View, s *tokens.Subject, presented *tokens.Presented,
+) error {
 	cert, _ := httpapi.ClientCertificate(c)
 	presented.X5T = clients.CertThumbprint(cert)
 	cluster, _ := v.Cluster()

@@ -48,7 +48,9 @@ func ValidCertificateName(name string) bool {
 // GatewayByCertificate returns the gateway registered for a DNS or URI name in cert. It returns nil if there
 // is none or cert does not verify against roots. A DNS name never matches a URI, because a CA may validate
 // only one of the two kinds.
-func GatewayByCertificate(v *state.View, cert *x509.Certificate, intermediates []*x509.Certificate, roots *x509.CertPool, now time.Time) *state.Gateway {
+func GatewayByCertificate(
+	v *state.View, cert *x509.Certificate, intermediates []*x509.Certificate, roots *x509.CertPool, now time.Time,
+) *state.Gateway {
 	if !clientcert.IsTrusted(cert, intermediates, roots, now) {
 		return nil
 	}

@@ -96,14 +96,14 @@ func TestAccessTokensNeedTheAdminScope(t *testing.T) {
 	w.expectJSON(201, "POST", "/admin/v1/clients", `{"client_id":"ops","scope":"keyraft:admin read"}`)
 	good := w.mintClientToken("default", "ops", "read keyraft:admin", issuer)
 	w.expectJSON(200, "GET", "/admin/v1/clients/ops", "", "Authorization", "Bearer "+good)
-	w.expectProblem(403, "insufficient_scope", "", "GET", "/admin/v1/clients/ops", "", "Authorization",
-		"Bearer "+w.mintClientToken("default", "ops", "read", issuer))
+	w.expectProblem(403, "insufficient_scope", "", "GET", "/admin/v1/clients/ops", "",
+		"Authorization", "Bearer "+w.mintClientToken("default", "ops", "read", issuer))
 	w.expectProblem(403, "insufficient_scope", "", "GET", "/admin/v1/cluster/status", "", "Authorization", "Bearer "+good)
 	w.expectProblem(403, "insufficient_scope", "", "POST", "/admin/v1/keys/rotate", "", "Authorization", "Bearer "+good)
 	w.expectProblem(403, "insufficient_scope", "", "POST", "/admin/v1/revocations", `{"key_id":"k"}`, "Authorization", "Bearer "+good)
 	w.expectProblem(404, "not_found", "", "GET", "/t/acme/admin/v1/clients", "", "Authorization", "Bearer "+good)
-	w.expectProblem(401, "invalid_token", "", "GET", "/admin/v1/clients/ops", "", "Authorization",
-		"Bearer "+w.mintClientToken("default", "ops", "keyraft:admin", "orders-api"))
+	w.expectProblem(401, "invalid_token", "", "GET", "/admin/v1/clients/ops", "",
+		"Authorization", "Bearer "+w.mintClientToken("default", "ops", "keyraft:admin", "orders-api"))
 	w.expectJSON(200, "PATCH", "/admin/v1/clients/ops", `{"scope":"read"}`)
 	w.expectProblem(403, "insufficient_scope", "", "GET", "/admin/v1/clients/ops", "", "Authorization", "Bearer "+good)
 	w.expectJSON(200, "PATCH", "/admin/v1/clients/ops", `{"scope":"keyraft:admin"}`)
@@ -213,7 +213,8 @@ func TestMalformedIdempotencyKeyIsRefused(t *testing.T) {
 	}
 }
 
-// TestCursorsAreBoundToListAndTenant checks that cursors are sealed and bound to their list and tenant, and that limits are clamped.
+// TestCursorsAreBoundToListAndTenant checks that cursors are sealed and bound to their list and tenant, and that
+// limits are clamped.
 func TestCursorsAreBoundToListAndTenant(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)

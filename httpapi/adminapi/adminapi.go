@@ -18,6 +18,7 @@
 package adminapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -129,7 +130,9 @@ type Gateways struct {
 	Instances func(ctx context.Context) ([]Instance, error)
 	// Receipt waits up to timeout for every recorded gateway to acknowledge a revocation. If progress is not nil, it
 	// receives the confirmations so far.
-	Receipt func(ctx context.Context, r Revocation, timeout time.Duration, progress func([]Confirmation)) (receipt []Confirmation, complete bool)
+	Receipt func(
+		ctx context.Context, r Revocation, timeout time.Duration, progress func([]Confirmation),
+	) (receipt []Confirmation, complete bool)
 }
 
 // Types used in revocation receipts, which list the gateways that acknowledged a revocation.
@@ -141,7 +144,8 @@ type (
 
 func (d *Deps) check() error {
 	switch {
-	case validation.AnyNil(d.View, d.Propose, d.Clients, d.Revoker, d.Introspector, d.Signing, d.Shared, d.Proofs, d.Now, d.Users, d.Sessions, d.Consents, d.Factors, d.Resets) || d.ResetPath == "":
+	case validation.AnyNil(d.View, d.Propose, d.Clients, d.Revoker, d.Introspector, d.Signing, d.Shared,
+		d.Proofs, d.Now, d.Users, d.Sessions, d.Consents, d.Factors, d.Resets) || d.ResetPath == "":
 		return errors.New("adminapi: Deps needs View, Propose, Clients, Revoker, Introspector, Signing, Shared, Proofs, Now, Users, Sessions, Consents, Factors, Resets and ResetPath")
 	case validation.AnyNil(d.OutboundURL, d.KeyManagers, d.Applications, d.Directories, d.Federation, d.Realms, d.NTLM):
 		return errors.New("adminapi: Deps needs OutboundURL, KeyManagers, Applications, Directories, Outside, Realms and NTLM")
@@ -155,12 +159,11 @@ func (d *Deps) check() error {
 		return errors.New("adminapi: WriteTimeout is negative; leave it 0 for its default")
 	}
 	c := &d.Cluster
-	if validation.AnyNil(c.Status, c.Members, c.Remove, c.Promote, c.Transfer, c.JoinToken, c.Checksum, c.Backup, c.Restore, c.RotateGossipKey, c.Metrics, c.GatewayGossipKey, c.ResetClock, c.RotateCA) {
+	if validation.AnyNil(c.Status, c.Members, c.Remove, c.Promote, c.Transfer, c.JoinToken, c.Checksum,
+		c.Backup, c.Restore, c.RotateGossipKey, c.Metrics, c.GatewayGossipKey, c.ResetClock, c.RotateCA) {
 		return errors.New("adminapi: every field of Deps.Cluster is required")
 	}
-	if d.WriteTimeout == 0 {
-		d.WriteTimeout = 5 * time.Second
-	}
+	d.WriteTimeout = cmp.Or(d.WriteTimeout, 5*time.Second)
 	return nil
 }
 
@@ -185,12 +188,16 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 		return nil, fmt.Errorf("adminapi: %w", err)
 	}
 	d.Cluster = GuardCluster(d.Cluster, d.Propose)
-	a := &api{Deps: d, keys: job, sealer: tokens.NewSealer(d.Shared, tokens.KeyCode), backupSlots: make(chan struct{}, maxBackups), watchSlots: make(chan struct{}, maxWatching), passSlots: make(chan struct{}, maxWatching)}
+	a := &api{
+		Deps: d, keys: job, sealer: tokens.NewSealer(d.Shared, tokens.KeyCode), backupSlots: make(chan struct{}, maxBackups),
+		watchSlots: make(chan struct{}, maxWatching), passSlots: make(chan struct{}, maxWatching),
+	}
 	routes := []httpapi.Route{a.watchRoute()}
 	for _, group := range [][]endpoint{
-		a.clientEndpoints(), a.userEndpoints(), a.userLoginEndpoints(), a.resetEndpoints(), a.revocationEndpoints(), a.previewEndpoints(), a.gatewayEndpoints(), a.keyEndpoints(), a.tenantEndpoints(), a.registryEndpoints(),
-		a.registrationEndpoints(), a.issuerEndpoints(), a.keyManagerEndpoints(), a.auditEndpoints(), a.apiEndpoints(), a.pendingChangeEndpoints(), a.realmEndpoints(),
-		a.providerEndpoints(), a.applicationEndpoints(), a.samlKeyEndpoints(),
+		a.clientEndpoints(), a.userEndpoints(), a.userLoginEndpoints(), a.resetEndpoints(), a.revocationEndpoints(),
+		a.previewEndpoints(), a.gatewayEndpoints(), a.keyEndpoints(), a.tenantEndpoints(), a.registryEndpoints(),
+		a.registrationEndpoints(), a.issuerEndpoints(), a.keyManagerEndpoints(), a.auditEndpoints(), a.apiEndpoints(),
+		a.pendingChangeEndpoints(), a.realmEndpoints(), a.providerEndpoints(), a.applicationEndpoints(), a.samlKeyEndpoints(),
 		a.crossAppEndpoints(),
 		a.ownershipEndpoints(),
 		a.mailEndpoints(),

@@ -56,7 +56,8 @@ func (r *request) usernameOf(subject string) string {
 func (r *request) describeToken(t *grants.IssuedToken) *tokenView {
 	return &tokenView{
 		ID: t.ID, Parent: t.Parent, Root: cmp.Or(t.Root, t.ID), ClientID: t.ClientID, Subject: t.Subject, SubjectName: r.usernameOf(t.Subject),
-		GrantType: cmp.Or(t.GrantType, "implicit"), Scope: t.Scope, Audience: append([]string{}, t.Audience...), IssuedAt: toSeconds(t.At), ExpiresAt: t.Expires,
+		GrantType: cmp.Or(t.GrantType, "implicit"), Scope: t.Scope,
+		Audience: append([]string{}, t.Audience...), IssuedAt: toSeconds(t.At), ExpiresAt: t.Expires,
 	}
 }
 
@@ -84,7 +85,9 @@ func (a *api) describeAgent(r *request, c *state.Client, last *grants.IssuedToke
 
 // describeAgents converts agents to their API form, and asks all nodes for their latest tokens. With recent, the
 // report also lists earlier tokens. complete is false if a node did not answer.
-func (a *api) describeAgents(r *request, agents []*state.Client, recent bool) (views []*agentView, seen grants.ActivityReport, complete bool) {
+func (a *api) describeAgents(
+	r *request, agents []*state.Client, recent bool,
+) (views []*agentView, seen grants.ActivityReport, complete bool) {
 	if a.AgentActivity != nil && len(agents) > 0 {
 		q := &grants.ActivityQuery{Tenant: r.tenant, Recent: recent}
 		for _, c := range agents {

@@ -35,7 +35,10 @@ func (a *api) agentEndpoints() []endpoint {
 	}
 	return []endpoint{
 		{method: "POST", path: agentsPath, tenanted: true, idempotent: true, serve: a.createAgent},
-		{method: "GET", path: agentsPath, tenanted: true, offersStale: true, query: []string{"limit", "cursor", "search", "owner"}, serve: a.listAgents},
+		{
+			method: "GET", path: agentsPath, tenanted: true, offersStale: true,
+			query: []string{"limit", "cursor", "search", "owner"}, serve: a.listAgents,
+		},
 		{method: "GET", path: itemPath, tenanted: true, offersStale: true, serve: a.getAgent},
 		{method: "PATCH", path: itemPath, tenanted: true, idempotent: true, serve: a.patchAgent},
 		{method: "DELETE", path: itemPath, tenanted: true, idempotent: true, serve: a.deleteAgent},

@@ -94,7 +94,9 @@ func (r *request) isIssuer(audience string) bool {
 func (b *apiBody) storeAudienceRule(s *state.API) {
 	s.AccessTokenTyp = b.Typ
 	if b.Access.word != accessUnset {
-		s.AudienceAccess = &state.AudienceAccess{All: b.Access.word == accessAll, Roles: b.Access.lists.Roles, Applications: b.Access.lists.Applications}
+		s.AudienceAccess = &state.AudienceAccess{
+			All: b.Access.word == accessAll, Roles: b.Access.lists.Roles, Applications: b.Access.lists.Applications,
+		}
 	}
 	if s.AudienceAccess == nil && s.AccessTokenTyp == "" && !s.IsMCP() {
 		return // the token endpoint needs nothing of this API

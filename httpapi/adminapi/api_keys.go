@@ -21,7 +21,10 @@ import (
 
 func (a *api) apiKeyEndpoints() []endpoint {
 	return []endpoint{
-		{method: "GET", path: "/admin/v1/api-keys", tenanted: true, query: []string{"limit", "cursor", "search", "api", "application"}, serve: a.listAPIKeys},
+		{
+			method: "GET", path: "/admin/v1/api-keys", tenanted: true,
+			query: []string{"limit", "cursor", "search", "api", "application"}, serve: a.listAPIKeys,
+		},
 	}
 }
 

@@ -99,7 +99,9 @@ func (a *api) listAPIs(r *request) error {
 
 func apiRow(s *state.API) row[apiBody] {
 	enabled := !s.GetDisabled()
-	b := apiBody{Kind: s.GetKind(), Scopes: s.GetScopes(), Version: s.GetVersion(), Context: s.GetContext(), Audience: s.GetAudience(), Enabled: &enabled}
+	b := apiBody{
+		Kind: s.GetKind(), Scopes: s.GetScopes(), Version: s.GetVersion(), Context: s.GetContext(), Audience: s.GetAudience(), Enabled: &enabled,
+	}
 	b.showAudienceRule(s)
 	b.Warnings = append(b.Warnings, warnOfAPI(s)...)
 	b.apiKeySettings = apiKeySettingsOf(s)
@@ -110,21 +112,25 @@ func apiRow(s *state.API) row[apiBody] {
 		}
 	}
 	for _, x := range s.GetResources() {
-		b.Resources = append(b.Resources, apiResource{x.GetMethod(), x.GetPath(), append([]string{}, x.GetScopes()...), x.GetPublic(), x.GetMcpMethod(), x.GetMcpName(), x.GetTool()})
+		b.Resources = append(b.Resources, apiResource{
+			x.GetMethod(), x.GetPath(), append([]string{}, x.GetScopes()...), x.GetPublic(), x.GetMcpMethod(), x.GetMcpName(), x.GetTool(),
+		})
 	}
 	return row[apiBody]{s.GetName(), b, toSeconds(s.GetCreatedAt()), s.GetGeneration(), ""}
 }
 
 func (b *apiBody) toRecord(tenant, name string) *state.API {
 	s := &state.API{
-		Tenant: tenant, Name: name, Kind: b.Kind, Scopes: b.Scopes, Version: b.Version, Context: b.Context, Disabled: b.Enabled != nil && !*b.Enabled,
-		EveryKeyManager: b.KeyManagers == nil, KeyManagers: b.refs, Audience: b.Audience,
+		Tenant: tenant, Name: name, Kind: b.Kind, Scopes: b.Scopes, Version: b.Version, Context: b.Context,
+		Disabled: b.Enabled != nil && !*b.Enabled, EveryKeyManager: b.KeyManagers == nil, KeyManagers: b.refs, Audience: b.Audience,
 	}
 	b.storeAudienceRule(s)
 	s.KeysOff = b.keysOff()
 	s.KeyHeader = b.KeyHeader
 	for _, x := range b.Resources {
-		s.Resources = append(s.Resources, &state.APIResource{Method: x.Method, Path: x.Path, Scopes: x.Scopes, Public: x.Public, McpMethod: x.MCPMethod, McpName: x.MCPName, Tool: x.Tool})
+		s.Resources = append(s.Resources, &state.APIResource{
+			Method: x.Method, Path: x.Path, Scopes: x.Scopes, Public: x.Public, McpMethod: x.MCPMethod, McpName: x.MCPName, Tool: x.Tool,
+		})
 	}
 	return s
 }
@@ -141,7 +147,8 @@ func checkAPI(r *request, name string, in *apiBody) error {
 	}
 	if in.Context != "" {
 		unversioned := strings.ReplaceAll(in.Context, "{version}", "")
-		if err := (&match.Resource{Path: strings.ReplaceAll(in.Context, "{version}", "v")}).Check(); err != nil || strings.ContainsAny(unversioned, "{}*") {
+		sample := &match.Resource{Path: strings.ReplaceAll(in.Context, "{version}", "v")}
+		if sample.Check() != nil || strings.ContainsAny(unversioned, "{}*") {
 			return invalidField("context", "the path below which the API is served, such as /orders or /orders/{version}")
 		}
 	}

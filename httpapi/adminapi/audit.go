@@ -24,8 +24,14 @@ const (
 
 func (a *api) auditEndpoints() []endpoint {
 	return []endpoint{
-		{method: "GET", path: "/admin/v1/audit", tenanted: true, offersStale: true, query: append([]string{"limit", "cursor"}, auditFilters...), serve: a.listAudit},
-		{method: "GET", path: "/admin/v1/audit/export", tenanted: true, stream: true, timeout: snapshotTimeout, query: auditFilters, serve: a.exportAudit},
+		{
+			method: "GET", path: "/admin/v1/audit", tenanted: true, offersStale: true,
+			query: append([]string{"limit", "cursor"}, auditFilters...), serve: a.listAudit,
+		},
+		{
+			method: "GET", path: "/admin/v1/audit/export", tenanted: true, stream: true, timeout: snapshotTimeout,
+			query: auditFilters, serve: a.exportAudit,
+		},
 	}
 }
 

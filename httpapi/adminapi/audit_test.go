@@ -169,8 +169,8 @@ func TestAuditHoldsNoSecret(t *testing.T) {
 	assert.Equal(t, 6, strings.Count(log, "\n"), log)
 }
 
-// TestFloodOfFailedLoginsUsesFewAuditRows checks that failed authentications are audited, and that a flood of them uses few rows
-// and hides no other events.
+// TestFloodOfFailedLoginsUsesFewAuditRows checks that failed authentications are audited, and that a flood of them
+// uses few rows and hides no other events.
 func TestFloodOfFailedLoginsUsesFewAuditRows(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)

@@ -119,8 +119,8 @@ func TestRotateSecretKeepsTheOneBefore(t *testing.T) {
 	}
 }
 
-// TestConcurrentClientUpdatesAreNotLost checks that a stale ETag gives 412, and that an update without an ETag is recomputed after a
-// concurrent change.
+// TestConcurrentClientUpdatesAreNotLost checks that a stale ETag gives 412, and that an update without an ETag is
+// recomputed after a concurrent change.
 func TestConcurrentClientUpdatesAreNotLost(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)

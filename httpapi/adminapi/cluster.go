@@ -23,7 +23,10 @@ const membershipTimeout = 45 * time.Second
 func (a *api) clusterEndpoints() []endpoint {
 	return []endpoint{
 		{method: "GET", path: clusterPath + "/status", stale: true, serve: a.getStatus},
-		{method: "GET", path: clusterPath + "/metrics", stale: true, stream: true, timeout: 2 * maxMetricsEvents * time.Second, query: []string{"events"}, serve: a.clusterMetrics},
+		{
+			method: "GET", path: clusterPath + "/metrics", stale: true, stream: true,
+			timeout: 2 * maxMetricsEvents * time.Second, query: []string{"events"}, serve: a.clusterMetrics,
+		},
 		{method: "POST", path: clusterPath + "/passes", stale: true, serve: a.createPass},
 		{method: "GET", path: clusterPath + "/members", stale: true, query: []string{"limit", "cursor"}, serve: a.listMembers},
 		{method: "POST", path: clusterPath + "/members", idempotent: true, serve: a.admitMember},

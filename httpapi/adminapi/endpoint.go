@@ -1,6 +1,7 @@
 package adminapi
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -50,10 +51,7 @@ const viewTimeout = 3 * time.Second
 const appliedIndex = "X-Keyraft-Applied-Index"
 
 func (a *api) buildRoute(e endpoint) httpapi.Route {
-	timeout := e.timeout
-	if timeout == 0 {
-		timeout = a.WriteTimeout
-	}
+	timeout := cmp.Or(e.timeout, a.WriteTimeout)
 	return httpapi.Route{
 		Method: e.method, Path: e.path, Tenanted: e.tenanted, Class: httpapi.Admin, Timeout: timeout,
 		NoView: true, // serve obtains the view, with its own timeout

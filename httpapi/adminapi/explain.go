@@ -215,7 +215,9 @@ func (q *explainQuery) checkAPIRules(v *state.View, c *verify.Claims, bound bool
 	if bound {
 		e = e.withDetail("it is bound to a key or a certificate, and is accepted only with proof of possession")
 	}
-	check := match.AudienceCheck{Tenant: q.tenant, API: q.api, Gateway: q.Audience, Manager: q.manager, ClientID: c.ClientID, Audience: c.Audience}
+	check := match.AudienceCheck{
+		Tenant: q.tenant, API: q.api, Gateway: q.Audience, Manager: q.manager, ClientID: c.ClientID, Audience: c.Audience,
+	}
 	if !q.rules.AcceptsAudience(check) {
 		return q.explainRefusal(gateway.WrongAudience).withDetail("the token's aud is %q", c.Audience)
 	}

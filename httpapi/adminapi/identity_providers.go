@@ -1,6 +1,7 @@
 package adminapi
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/valyala/fasthttp"
@@ -129,9 +130,11 @@ func (a *api) checkProvider(r *request, name string, in *providerBody) error {
 		return err
 	}
 	p := &state.IdentityProvider{
-		Tenant: r.tenant, Name: name, Id: seal.NewSecret().Reveal()[:22], Kind: in.Kind, DisplayName: in.DisplayName, Disabled: in.Enabled != nil && !*in.Enabled, Order: in.Order,
-		Issuer: in.Issuer, ClientId: in.ClientID, Scope: in.Scope, Clients: in.Clients, Provision: in.Provision, LinkEmail: in.LinkEmail, TrustEmail: in.TrustEmail,
-		SubjectClaim: in.SubjectClaim, UsernameClaim: in.UsernameClaim, RolesClaim: in.RolesClaim, RoleMapping: mappingRecords(in.RoleMapping), ClaimMapping: mappingRecords(in.ClaimMapping),
+		Tenant: r.tenant, Name: name, Id: seal.NewSecret().Reveal()[:22], Kind: in.Kind, DisplayName: in.DisplayName,
+		Disabled: in.Enabled != nil && !*in.Enabled, Order: in.Order, Issuer: in.Issuer, ClientId: in.ClientID,
+		Scope: in.Scope, Clients: in.Clients, Provision: in.Provision, LinkEmail: in.LinkEmail, TrustEmail: in.TrustEmail,
+		SubjectClaim: in.SubjectClaim, UsernameClaim: in.UsernameClaim, RolesClaim: in.RolesClaim,
+		RoleMapping: mappingRecords(in.RoleMapping), ClaimMapping: mappingRecords(in.ClaimMapping),
 	}
 	if in.TrustAuthTime || in.KeepAccounts {
 		if r.view.Counters().Level < 2 { // older nodes cannot read these fields
@@ -139,9 +142,7 @@ func (a *api) checkProvider(r *request, name string, in *providerBody) error {
 		}
 		p.TrustAuthTime = in.TrustAuthTime
 	}
-	if p.Kind == "" {
-		p.Kind = federation.KindOIDC
-	}
+	p.Kind = cmp.Or(p.Kind, federation.KindOIDC)
 	switch text := saml.MetadataText([]byte(in.Metadata)); {
 	case strings.HasPrefix(text, "<"):
 		e, err := federation.ReadProvider(text, in.Issuer, a.Now().Unix())
@@ -169,10 +170,11 @@ func (a *api) checkProvider(r *request, name string, in *providerBody) error {
 func providerBodyOf(p *state.IdentityProvider) providerBody {
 	enabled := !p.GetDisabled()
 	b := providerBody{
-		Kind: p.GetKind(), DisplayName: p.GetDisplayName(), Enabled: &enabled, Order: p.GetOrder(), Issuer: p.GetIssuer(), ClientID: p.GetClientId(), Scope: p.GetScope(),
-		Metadata: p.GetMetadataUri(), Clients: p.GetClients(), Provision: p.GetProvision(), LinkEmail: p.GetLinkEmail(), TrustEmail: p.GetTrustEmail(),
-		SubjectClaim: p.GetSubjectClaim(), UsernameClaim: p.GetUsernameClaim(), RolesClaim: p.GetRolesClaim(), RoleMapping: mappingsOf(p.GetRoleMapping()), ClaimMapping: mappingsOf(p.GetClaimMapping()),
-		TrustAuthTime: p.GetTrustAuthTime(), Confidential: p.GetClientSecret() != "",
+		Kind: p.GetKind(), DisplayName: p.GetDisplayName(), Enabled: &enabled, Order: p.GetOrder(), Issuer: p.GetIssuer(),
+		ClientID: p.GetClientId(), Scope: p.GetScope(), Metadata: p.GetMetadataUri(), Clients: p.GetClients(),
+		Provision: p.GetProvision(), LinkEmail: p.GetLinkEmail(), TrustEmail: p.GetTrustEmail(), SubjectClaim: p.GetSubjectClaim(),
+		UsernameClaim: p.GetUsernameClaim(), RolesClaim: p.GetRolesClaim(), RoleMapping: mappingsOf(p.GetRoleMapping()),
+		ClaimMapping: mappingsOf(p.GetClaimMapping()), TrustAuthTime: p.GetTrustAuthTime(), Confidential: p.GetClientSecret() != "",
 	}
 	if len(p.GetMetadata()) > 0 {
 		b.Metadata = string(p.GetMetadata())

@@ -184,8 +184,9 @@ func (r *request) checkBoundClaimsLevel(hasClaims bool) error {
 // The error is a *validation.FieldError.
 func (b *issuerBody) toRecord(tenant, issuer string, now int64) (*state.TrustedIssuer, error) {
 	i := &state.TrustedIssuer{
-		Tenant: tenant, Issuer: issuer, Kind: cmp.Or(b.Kind, grants.KindJWT), Disabled: b.Enabled != nil && !*b.Enabled, JwksUri: b.JWKSURI, Audiences: b.Audiences,
-		SubjectClaim: b.SubjectClaim, MapToUser: b.MapToUser, Clients: b.Clients, Scopes: b.Scopes, MaxLife: int64(b.MaxLifetime), TokenExchange: b.TokenExchange,
+		Tenant: tenant, Issuer: issuer, Kind: cmp.Or(b.Kind, grants.KindJWT), Disabled: b.Enabled != nil && !*b.Enabled,
+		JwksUri: b.JWKSURI, Audiences: b.Audiences, SubjectClaim: b.SubjectClaim, MapToUser: b.MapToUser,
+		Clients: b.Clients, Scopes: b.Scopes, MaxLife: int64(b.MaxLifetime), TokenExchange: b.TokenExchange,
 		RolesClaim: b.RolesClaim, ClaimMapping: mappingRecords(b.ClaimMapping), RoleMapping: mappingRecords(b.RoleMapping),
 		BoundClaims: b.BoundClaims.ToRecords(), ClientId: b.ClientID, SharesSubjectsWith: b.SharesWith,
 	}
@@ -244,9 +245,10 @@ func mappingsOf(all []*state.ClaimMapping) (out []claimMapping) {
 func issuerBodyOf(i *state.TrustedIssuer) issuerBody {
 	enabled := !i.GetDisabled()
 	b := issuerBody{
-		Kind: i.GetKind(), Metadata: i.GetMetadataUri(), RolesClaim: i.GetRolesClaim(), ClaimMapping: mappingsOf(i.GetClaimMapping()), RoleMapping: mappingsOf(i.GetRoleMapping()),
-		Enabled: &enabled, JWKS: i.GetJwks(), JWKSURI: i.GetJwksUri(), Audiences: i.GetAudiences(), SubjectClaim: i.GetSubjectClaim(),
-		MapToUser: i.GetMapToUser(), Clients: i.GetClients(), Scopes: i.GetScopes(), MaxLifetime: clients.Seconds(i.GetMaxLife()), TokenExchange: i.GetTokenExchange(),
+		Kind: i.GetKind(), Metadata: i.GetMetadataUri(), RolesClaim: i.GetRolesClaim(), ClaimMapping: mappingsOf(i.GetClaimMapping()),
+		RoleMapping: mappingsOf(i.GetRoleMapping()), Enabled: &enabled, JWKS: i.GetJwks(), JWKSURI: i.GetJwksUri(),
+		Audiences: i.GetAudiences(), SubjectClaim: i.GetSubjectClaim(), MapToUser: i.GetMapToUser(), Clients: i.GetClients(),
+		Scopes: i.GetScopes(), MaxLifetime: clients.Seconds(i.GetMaxLife()), TokenExchange: i.GetTokenExchange(),
 		BoundClaims: clients.BoundClaimsOf(i.GetBoundClaims()), ClientID: i.GetClientId(), SharesWith: i.GetSharesSubjectsWith(),
 	}
 	if i.GetKind() != grants.KindSAML {

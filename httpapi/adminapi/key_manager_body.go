@@ -79,8 +79,9 @@ const secretSet = `{"set":true}`
 func (b *keyManagerBody) keyManager(tenant, name string) (*state.KeyManager, error) {
 	e, on := b.Endpoints, b.TokenType != keymanagers.TokensExchanged
 	m := &state.KeyManager{
-		Tenant: tenant, Name: name, DisplayName: b.DisplayName, Description: b.Description, Type: b.Type, Disabled: !isTrue(b.Enabled, true), Global: b.Global,
-		Issuer: b.Issuer, FurtherIssuers: b.FurtherIssuers, Alias: b.Alias, WellKnownUrl: b.WellKnownURL,
+		Tenant: tenant, Name: name, DisplayName: b.DisplayName, Description: b.Description,
+		Type: b.Type, Disabled: !isTrue(b.Enabled, true), Global: b.Global, Issuer: b.Issuer,
+		FurtherIssuers: b.FurtherIssuers, Alias: b.Alias, WellKnownUrl: b.WellKnownURL,
 		Endpoints: &state.KeyManagerEndpoints{
 			Token: e.Token, Authorize: e.Authorize, Introspect: e.Introspect, Revoke: e.Revoke, Userinfo: e.Userinfo, Register: e.Register,
 			Scopes: e.Scopes, Jwks: e.JWKS, DisplayToken: e.DisplayToken, DisplayRevoke: e.DisplayRevoke,
@@ -179,16 +180,18 @@ func (a *api) keyManagerBodyOf(m *state.KeyManager) keyManagerBody {
 	client, scopes := vendor.ClaimNames()
 	e := m.GetEndpoints()
 	b := keyManagerBody{
-		DisplayName: m.GetDisplayName(), Description: m.GetDescription(), Type: m.GetType(), Enabled: ptrTo(!m.GetDisabled()),
+		DisplayName: m.GetDisplayName(), Description: m.GetDescription(), Type: m.GetType(), Enabled: new(!m.GetDisabled()),
 		Issuer: m.GetIssuer(), FurtherIssuers: m.GetFurtherIssuers(), Alias: m.GetAlias(), WellKnownURL: m.GetWellKnownUrl(),
 		Endpoints: keyManagerURLs{keymanagers.Endpoints{
 			Token: e.GetToken(), Authorize: e.GetAuthorize(), Introspect: e.GetIntrospect(), Revoke: e.GetRevoke(),
 			Userinfo: e.GetUserinfo(), Register: e.GetRegister(), Scopes: e.GetScopes(), JWKS: e.GetJwks(),
 		}, e.GetDisplayToken(), e.GetDisplayRevoke()},
 		GrantTypes: m.GetGrantTypes(), ConsumerKeyClaim: cmp.Or(m.GetConsumerKeyClaim(), client), ScopesClaim: cmp.Or(m.GetScopesClaim(), scopes),
-		SelfValidateJWT: ptrTo(!m.GetIntrospect()), Registration: ptrTo(m.GetRegistration()), TokenGeneration: ptrTo(m.GetTokenGeneration()), OutOfBand: ptrTo(m.GetOutOfBand()),
-		TokenType: cmp.Or(m.GetTokenType(), keymanagers.TokensDirect), Permissions: &permissions{cmp.Or(m.GetPermission(), keymanagers.PermissionPublic), m.GetRoles()},
-		Global: m.GetGlobal(),
+		SelfValidateJWT: new(!m.GetIntrospect()), Registration: new(m.GetRegistration()),
+		TokenGeneration: new(m.GetTokenGeneration()), OutOfBand: new(m.GetOutOfBand()),
+		TokenType:   cmp.Or(m.GetTokenType(), keymanagers.TokensDirect),
+		Permissions: &permissions{cmp.Or(m.GetPermission(), keymanagers.PermissionPublic), m.GetRoles()},
+		Global:      m.GetGlobal(),
 	}
 	if m.GetCertificatesKind() != "" {
 		b.Certificates = &keySource{m.GetCertificatesKind(), m.GetCertificates()}
@@ -201,7 +204,7 @@ func (a *api) keyManagerBodyOf(m *state.KeyManager) keyManagerBody {
 		if h.GetKind() != keymanagers.HandlingJWT {
 			value = access.QuoteJSON(h.GetValue())
 		}
-		b.TokenHandling = append(b.TokenHandling, tokenHandling{ptrTo(h.GetOrder()), h.GetKind(), value})
+		b.TokenHandling = append(b.TokenHandling, tokenHandling{new(h.GetOrder()), h.GetKind(), value})
 	}
 	for _, s := range m.GetConnection() {
 		if b.Connection == nil {
@@ -221,8 +224,6 @@ func (a *api) keyManagerBodyOf(m *state.KeyManager) keyManagerBody {
 	}
 	return b
 }
-
-func ptrTo[T any](v T) *T { return &v }
 
 // settingJSON encodes a key manager's setting with the JSON type declared in fields. A secret is replaced by
 // a placeholder.

@@ -84,8 +84,8 @@ func TestCheckKeyManager(t *testing.T) {
 	w.expectProblem(404, "not_found", "", "POST", "/admin/v1/key-managers/none/check", "")
 }
 
-// TestKeyManagerLockoutNeedsConfirmation checks that a preview lists the users who would lose access, and that an affected administrator
-// must confirm the change.
+// TestKeyManagerLockoutNeedsConfirmation checks that a preview lists the users who would lose access, and that an
+// affected administrator must confirm the change.
 func TestKeyManagerLockoutNeedsConfirmation(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
@@ -121,8 +121,10 @@ func TestKeyManagerInWSO2FormatIsAccepted(t *testing.T) {
 	w.expectJSON(201, "POST", "/admin/v1/roles", `{"name":"clerk"}`)
 	got := w.expectJSON(201, "POST", "/admin/v1/key-managers", `{"id":"8d26","name":"acme","displayName":"Acme","type":"acme","issuer":"https://a.example","enabled":true,
 		"endpoints":[{"name":"token_endpoint","value":"https://a.example/token"}],"introspectionEndpoint":"https://a.example/introspect",
-		"certificates":{"type":"JWKS","value":"https://a.example/jwks"},"availableGrantTypes":["password"],"enableTokenGeneration":false,"enableSelfValidationJWT":true,
-		"consumerKeyClaim":"cid","scopesClaim":"scp","claimMapping":[{"remoteClaim":"a","localClaim":"b"}],"tokenType":"DIRECT","enableTokenHashing":false,"allowedOrganizations":["ALL"],
+"certificates":{"type":"JWKS","value":"https://a.example/jwks"}, "availableGrantTypes":["password"],
+"enableTokenGeneration":false, "enableSelfValidationJWT":true, "consumerKeyClaim":"cid",
+"scopesClaim":"scp", "claimMapping":[{"remoteClaim":"a","localClaim":"b"}], "tokenType":"DIRECT",
+"enableTokenHashing":false, "allowedOrganizations":["ALL"],
 		"tokenValidation":[{"id":1,"enable":true,"type":"REFERENCE","value":"[0-9a-f]{8}-[0-9a-f]{4}"},{"id":2,"enable":false,"type":"CUSTOM","value":".*"},{"id":3,"enable":true,"type":"JWT","value":{"body":{"iss":"https://b.example"}}}],
 		"permissions":{"permissionType":"ALLOW","roles":["clerk"]},
 		"additionalProperties":{"client_id":"x","self_validate_jwt":true,"constraints":{"access_token_lifetime":{"type":"RANGE","value":{"min":60,"max":3600}}}}}`)

@@ -36,8 +36,9 @@ func (a *api) keyManagers(path string) *collection[keyManagerBody] {
 		return row[keyManagerBody]{m.GetName(), a.keyManagerBodyOf(m), toSeconds(m.GetCreatedAt()), m.GetGeneration(), ""}
 	}
 	return &collection[keyManagerBody]{
-		path: path, list: "key managers", noun: "key manager", apiScope: path == keyManagersPath, title: func(in *keyManagerBody) string { return in.DisplayName },
-		deleteQuery: []string{"force"}, updateQuery: []string{confirmLockout}, renameFields: wso2.RenameKeyManager,
+		path: path, list: "key managers", noun: "key manager", apiScope: path == keyManagersPath,
+		title: func(in *keyManagerBody) string { return in.DisplayName }, deleteQuery: []string{"force"},
+		updateQuery: []string{confirmLockout}, renameFields: wso2.RenameKeyManager,
 		rows: func(v *state.View, tenant string) []row[keyManagerBody] {
 			return rowsOf(a.KeyManagers.List(v, tenant), line)
 		},
@@ -130,7 +131,9 @@ func (a *api) listConnectors(r *request) error {
 	lines := []connectorLine{}
 	for _, v := range a.KeyManagers.Vendors() {
 		client, scopes := v.ClaimNames()
-		lines = append(lines, connectorLine{v.Type, v.DisplayName, access.NonNil(v.Connection), access.NonNil(v.Application), v.Abilities(), client, scopes})
+		lines = append(lines, connectorLine{
+			v.Type, v.DisplayName, access.NonNil(v.Connection), access.NonNil(v.Application), v.Abilities(), client, scopes,
+		})
 	}
 	return r.writeTranslated(fasthttp.StatusOK, lines, "display_name", "label", "help")
 }

@@ -36,7 +36,8 @@ var vendor = keymanagers.Vendor{
 
 const acme = `{"name":"acme","type":"acme","issuer":"https://idp.acme.example","endpoints":{"token":"https://idp.acme.example/token","jwks":"https://idp.acme.example/jwks"},
 	"connection":{"client_id":"keyraft","client_secret":"wrench-7","pages":3,"strict":true},"permissions":{"kind":"allow","roles":["clerk"]},
-	"token_handling":[{"kind":"reference","value":"acme_"},{"kind":"jwt","value":{"tid":"7"}}],"claim_mappings":[{"remote":"dept","local":"department"}],
+"token_handling":[{"kind":"reference","value":"acme_"},{"kind":"jwt","value":{"tid":"7"}}],
+"claim_mappings":[{"remote":"dept","local":"department"}],
 	"constraints":{"access_token_lifetime":{"kind":"max","values":[3600]}}}`
 
 func TestKeyManagerLifeCycle(t *testing.T) {
@@ -144,8 +145,8 @@ func TestResidentKeyManagerAllowsFewChanges(t *testing.T) {
 	w.expectProblem(409, "built_in", "name", "DELETE", at, "")
 }
 
-// TestOnlyOperatorsChangeAGlobalKeyManager checks that all tenants can use a global key manager, but only cluster operators can
-// change it.
+// TestOnlyOperatorsChangeAGlobalKeyManager checks that all tenants can use a global key manager, but only cluster
+// operators can change it.
 func TestOnlyOperatorsChangeAGlobalKeyManager(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)

@@ -18,7 +18,10 @@ const rotateTimeout = 25 * time.Second
 func (a *api) keyEndpoints() []endpoint {
 	return []endpoint{
 		{method: "GET", path: "/admin/v1/keys", tenanted: true, offersStale: true, query: []string{"limit", "cursor"}, serve: a.listKeys},
-		{method: "POST", path: "/admin/v1/keys/rotate", tenanted: true, idempotent: true, query: []string{"wait", "timeout"}, timeout: rotateTimeout + maxReceiptTimeout + 2*time.Second, serve: a.rotateKey},
+		{
+			method: "POST", path: "/admin/v1/keys/rotate", tenanted: true, idempotent: true,
+			query: []string{"wait", "timeout"}, timeout: rotateTimeout + maxReceiptTimeout + 2*time.Second, serve: a.rotateKey,
+		},
 		{method: "GET", path: "/admin/v1/signers", tenanted: true, offersStale: true, query: []string{"limit", "cursor"}, serve: a.listSigners},
 	}
 }

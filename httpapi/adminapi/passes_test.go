@@ -17,8 +17,8 @@ import (
 	"github.com/keyraft/keyraft/internal/net/member"
 )
 
-// TestPassOpensOnlyTheWatchEndpoint checks that callers who may view the cluster can get a pass. It is valid only for the watch
-// endpoint, from the nodes' own pages, until it or its admin token expires.
+// TestPassOpensOnlyTheWatchEndpoint checks that callers who may view the cluster can get a pass. It is valid only
+// for the watch endpoint, from the nodes' own pages, until it or its admin token expires.
 func TestPassOpensOnlyTheWatchEndpoint(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
@@ -129,8 +129,8 @@ func TestMetricsStreamEndsWhenItsTokenIsRevoked(t *testing.T) {
 	}
 }
 
-// TestPassHoldersCannotCrowdOutOperators checks that operators can still watch when pass holders use all streams available
-// to passes.
+// TestPassHoldersCannotCrowdOutOperators checks that operators can still watch when pass holders use all streams
+// available to passes.
 func TestPassHoldersCannotCrowdOutOperators(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)

@@ -39,7 +39,10 @@ func passwordHelpSettings(v *state.View) map[string]setter {
 		}
 	}
 	return map[string]setter{
-		"disable_forgot_password": atLevel(valueSetter(func(s *state.TenantSettings, on bool) error { s.DisableForgotPassword = on; return nil })),
+		"disable_forgot_password": atLevel(valueSetter(func(s *state.TenantSettings, on bool) error {
+			s.DisableForgotPassword = on
+			return nil
+		})),
 		"password_help_text": atLevel(valueSetter(func(s *state.TenantSettings, text string) error {
 			s.PasswordHelpText = text
 			if !isHelpText(text) {

@@ -25,10 +25,22 @@ func (a *api) pendingChangeEndpoints() []endpoint {
 		{method: "GET", path: pendingChangesPath, tenanted: true, query: []string{"limit", "cursor"}, serve: a.listPendingChanges},
 		{method: "POST", path: pendingChangePath + "/retry", tenanted: true, timeout: 20 * time.Second, serve: a.retryPendingChange},
 		{method: "DELETE", path: pendingChangePath, tenanted: true, serve: a.dropPendingChange},
-		{method: "GET", path: reconcilePath, tenanted: true, timeout: reconcileTimeout, serve: func(r *request) error { return a.reconcileClients(r, false) }},
-		{method: "POST", path: reconcilePath, tenanted: true, timeout: reconcileTimeout, serve: func(r *request) error { return a.reconcileClients(r, true) }},
-		{method: "GET", path: remoteScopesPath, tenanted: true, timeout: reconcileTimeout, serve: func(r *request) error { return a.syncScopes(r, false) }},
-		{method: "POST", path: remoteScopesPath, tenanted: true, timeout: reconcileTimeout, serve: func(r *request) error { return a.syncScopes(r, true) }},
+		{
+			method: "GET", path: reconcilePath, tenanted: true, timeout: reconcileTimeout,
+			serve: func(r *request) error { return a.reconcileClients(r, false) },
+		},
+		{
+			method: "POST", path: reconcilePath, tenanted: true, timeout: reconcileTimeout,
+			serve: func(r *request) error { return a.reconcileClients(r, true) },
+		},
+		{
+			method: "GET", path: remoteScopesPath, tenanted: true, timeout: reconcileTimeout,
+			serve: func(r *request) error { return a.syncScopes(r, false) },
+		},
+		{
+			method: "POST", path: remoteScopesPath, tenanted: true, timeout: reconcileTimeout,
+			serve: func(r *request) error { return a.syncScopes(r, true) },
+		},
 	}
 }
 

@@ -60,7 +60,10 @@ type revocationCounts struct {
 }
 
 func (a *api) newImpact(r *request, limit int) *revocationImpact {
-	return &revocationImpact{r: r, limit: limit, Clients: nameCount{Names: []string{}, seen: map[string]bool{}}, Users: nameCount{Names: []string{}, seen: map[string]bool{}}}
+	return &revocationImpact{
+		r: r, limit: limit, Clients: nameCount{Names: []string{}, seen: map[string]bool{}},
+		Users: nameCount{Names: []string{}, seen: map[string]bool{}},
+	}
 }
 
 // countFound counts the users, clients, sessions and grants that revoking t will affect. n holds the records
@@ -118,7 +121,8 @@ func (x *revocationImpact) addUser(id string) {
 func (x *revocationImpact) addFamily(f *state.RefreshFamily) {
 	by, v := f.GetAuthorization(), x.r.view
 	if f.GetExpiresAt() <= v.Clock()/1000 || tokens.IsRevoked(v, x.r.tenant, &verify.Claims{
-		Grant: f.GetId(), Root: by.GetRoot(), ClientID: by.GetClientId(), Subject: by.GetSubject(), Head: f.GetHead(), IssuedAt: f.GetCreatedAt() / 1000,
+		Grant: f.GetId(), Root: by.GetRoot(), ClientID: by.GetClientId(),
+		Subject: by.GetSubject(), Head: f.GetHead(), IssuedAt: f.GetCreatedAt() / 1000,
 	}) {
 		return
 	}
@@ -281,7 +285,9 @@ func (a *api) previewClaims(r *request) error {
 	if err := httpapi.DecodeJSON(r.RequestCtx, in); err != nil {
 		return err
 	}
-	row := &state.KeyManager{Type: in.Type, ConsumerKeyClaim: in.ConsumerKeyClaim, ScopesClaim: in.ScopesClaim, ClaimMappings: mappingRecords(in.ClaimMappings)}
+	row := &state.KeyManager{
+		Type: in.Type, ConsumerKeyClaim: in.ConsumerKeyClaim, ScopesClaim: in.ScopesClaim, ClaimMappings: mappingRecords(in.ClaimMappings),
+	}
 	form := keymanagers.PublishedManager(row, nil, a.KeyManagers.ClaimsOf)
 	rules := form.BuildRules()
 	if len(rules.Invalid) > 0 {

@@ -34,7 +34,8 @@ func (a *api) realmEndpoints() []endpoint {
 	line := func(s *state.KerberosRealm) row[realmBody] {
 		enabled := !s.GetDisabled()
 		return row[realmBody]{Name: s.GetName(), Created: toSeconds(s.GetCreatedAt()), Generation: s.GetGeneration(), Body: realmBody{
-			Enabled: &enabled, Services: append([]string{}, s.GetServices()...), Keys: append([]string{}, s.GetKeys()...), Trusted: s.GetTrustedRealms(), UserStore: s.GetUserStore(), SPNEGO: s.GetSpnego(), DomainSID: s.GetDomainSid(),
+			Enabled: &enabled, Services: append([]string{}, s.GetServices()...), Keys: append([]string{}, s.GetKeys()...),
+			Trusted: s.GetTrustedRealms(), UserStore: s.GetUserStore(), SPNEGO: s.GetSpnego(), DomainSID: s.GetDomainSid(),
 			RoleMapping: mappingBody(s.GetRoleMapping()), ClockSkew: clients.Seconds(s.GetClockSkew()),
 		}}
 	}
@@ -68,8 +69,9 @@ func (a *api) checkRealm(r *request, name string, in *realmBody) error {
 		}
 	}
 	in.record = &state.KerberosRealm{
-		Tenant: r.tenant, Name: name, Disabled: in.Enabled != nil && !*in.Enabled, Services: in.Services, UserStore: in.UserStore, Spnego: in.SPNEGO,
-		DomainSid: in.DomainSID, RoleMapping: recordMapping(in.RoleMapping), ClockSkew: int64(in.ClockSkew), TrustedRealms: in.Trusted,
+		Tenant: r.tenant, Name: name, Disabled: in.Enabled != nil && !*in.Enabled, Services: in.Services,
+		UserStore: in.UserStore, Spnego: in.SPNEGO, DomainSid: in.DomainSID,
+		RoleMapping: recordMapping(in.RoleMapping), ClockSkew: int64(in.ClockSkew), TrustedRealms: in.Trusted,
 	}
 	old, _ := r.view.KerberosRealm(r.tenant, name)
 	return a.Realms.PrepareRealm(r.view, old, in.record, keytab)

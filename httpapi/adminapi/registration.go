@@ -26,7 +26,10 @@ const (
 func (a *api) registrationEndpoints() []endpoint {
 	return []endpoint{
 		{method: "POST", path: initialTokensPath, tenanted: true, idempotent: true, serve: a.createInitialToken},
-		{method: "GET", path: initialTokensPath, tenanted: true, offersStale: true, query: []string{"limit", "cursor", "search"}, serve: a.listInitialTokens},
+		{
+			method: "GET", path: initialTokensPath, tenanted: true, offersStale: true,
+			query: []string{"limit", "cursor", "search"}, serve: a.listInitialTokens,
+		},
 		{method: "DELETE", path: initialTokensPath + "/{id}", tenanted: true, idempotent: true, serve: a.deleteInitialToken},
 		{method: "GET", path: registrationPolicyPath, tenanted: true, offersStale: true, serve: a.getRegistrationPolicy},
 		{method: "PUT", path: registrationPolicyPath, tenanted: true, idempotent: true, serve: a.putRegistrationPolicy},
@@ -125,7 +128,8 @@ const maxPolicyItems = 256
 func policyOf(t *state.Tenant) registrationPolicy {
 	p := t.GetSettings().GetRegistration()
 	return registrationPolicy{
-		GrantTypes: append([]string{}, p.GetGrantTypes()...), Scopes: append([]string{}, p.GetScopes()...), MaxClients: p.GetMaxClients(), MaxPerAddress: p.GetMaxPerAddress(), UnusedLifetime: clients.Seconds(p.GetUnusedLifetime()),
+		GrantTypes: append([]string{}, p.GetGrantTypes()...), Scopes: append([]string{}, p.GetScopes()...),
+		MaxClients: p.GetMaxClients(), MaxPerAddress: p.GetMaxPerAddress(), UnusedLifetime: clients.Seconds(p.GetUnusedLifetime()),
 		Open: p.GetOpen(), AudienceIsEndpoint: p.GetAssertionAudienceTokenEndpoint(),
 		AllowedOrigins:   append([]string{}, p.GetAllowedOrigins()...),
 		StatementIssuers: clients.StatementIssuersOf(p), RequireStatement: p.GetRequireStatement(),
@@ -197,7 +201,8 @@ func (a *api) putRegistrationPolicy(r *request) error {
 			next.Settings = &state.TenantSettings{}
 		}
 		policy := &state.RegistrationPolicy{
-			GrantTypes: in.GrantTypes, Scopes: in.Scopes, MaxClients: in.MaxClients, MaxPerAddress: in.MaxPerAddress, UnusedLifetime: int64(in.UnusedLifetime), Open: in.Open, AssertionAudienceTokenEndpoint: in.AudienceIsEndpoint,
+			GrantTypes: in.GrantTypes, Scopes: in.Scopes, MaxClients: in.MaxClients, MaxPerAddress: in.MaxPerAddress,
+			UnusedLifetime: int64(in.UnusedLifetime), Open: in.Open, AssertionAudienceTokenEndpoint: in.AudienceIsEndpoint,
 			StatementIssuers: issuers, RequireStatement: in.RequireStatement, AllowedOrigins: in.AllowedOrigins,
 		}
 		next.Settings.Registration = policy

@@ -88,14 +88,19 @@ func (g *collection[T]) buildEndpoints(a *api) []endpoint {
 	}
 	all := []endpoint{
 		{method: "POST", path: g.path, tenanted: true, idempotent: true, serve: with(g.handleCreate)},
-		{method: "GET", path: g.path, tenanted: true, offersStale: true, query: []string{"limit", "cursor", "search"}, apiScope: g.apiScope, serve: with(g.handleList)},
+		{
+			method: "GET", path: g.path, tenanted: true, offersStale: true, query: []string{"limit", "cursor", "search"},
+			apiScope: g.apiScope, serve: with(g.handleList),
+		},
 		{method: "GET", path: itemPath, tenanted: true, offersStale: true, serve: with(g.handleGet)},
 		{method: "PUT", path: itemPath, tenanted: true, idempotent: true, query: g.updateQuery, serve: with(g.handlePut)},
 		{method: "PATCH", path: itemPath, tenanted: true, idempotent: true, query: g.updateQuery, serve: with(g.handlePatch)},
 		{method: "DELETE", path: itemPath, tenanted: true, idempotent: true, query: g.deleteQuery, serve: with(g.handleDelete)},
 	}
 	if g.uses != nil && g.form == nil { // compatibility APIs have no usage endpoint
-		usage := endpoint{method: "GET", path: itemPath + "/usage", tenanted: true, offersStale: true, timeout: checkTimeout, serve: with(g.handleUsage)}
+		usage := endpoint{
+			method: "GET", path: itemPath + "/usage", tenanted: true, offersStale: true, timeout: checkTimeout, serve: with(g.handleUsage),
+		}
 		all = append(all, usage)
 	}
 	return all
@@ -192,12 +197,15 @@ func (g *collection[T]) decodeFields(r *request, members map[string]json.RawMess
 
 func (g *collection[T]) handleList(a *api, r *request) error {
 	place := func(l row[T]) string { return l.Name }
-	p, err := readPage(a, r, g.list, access.Listing[row[T]]{Read: access.SliceReader(g.rows(r.view, r.tenant), place), Cursor: place, Names: func(l row[T]) []string {
+	names := func(l row[T]) []string {
 		if g.title == nil {
 			return []string{l.Name}
 		}
 		return []string{l.Name, g.title(&l.Body)}
-	}})
+	}
+	p, err := readPage(a, r, g.list, access.Listing[row[T]]{
+		Read: access.SliceReader(g.rows(r.view, r.tenant), place), Cursor: place, Names: names,
+	})
 	if err != nil {
 		return err
 	}
@@ -247,7 +255,9 @@ func (g *collection[T]) handlePatch(a *api, r *request) error {
 // changeRow updates the resource named in the URL path. If onto is not nil, it is called to merge the
 // request's fields with the stored resource. changeRow retries after a concurrent update, unless If-Match
 // names a version.
-func (g *collection[T]) changeRow(a *api, r *request, onto func(row[T], map[string]json.RawMessage) (map[string]json.RawMessage, error)) error {
+func (g *collection[T]) changeRow(
+	a *api, r *request, onto func(row[T], map[string]json.RawMessage) (map[string]json.RawMessage, error),
+) error {
 	sent, err := g.readFields(r)
 	if err != nil {
 		return err
@@ -287,7 +297,8 @@ func (g *collection[T]) changeRow(a *api, r *request, onto func(row[T], map[stri
 		switch {
 		case err == nil:
 			return g.writeRow(a, r, fasthttp.StatusOK, line.Name)
-		case !errors.Is(err, command.Stale) && !(errors.Is(err, command.Exists) && cond.Expect == 0): // Exists: a built-in entry got its first row concurrently
+			// Exists: a built-in entry got its first row concurrently
+		case !errors.Is(err, command.Stale) && !(errors.Is(err, command.Exists) && cond.Expect == 0):
 			return err
 		}
 		if err := a.prepareRetry(r, cond, attempt, err); err != nil {

@@ -27,7 +27,10 @@ const (
 
 func (a *api) revocationEndpoints() []endpoint {
 	return []endpoint{
-		{method: "POST", path: "/admin/v1/revocations", tenanted: true, idempotent: true, revokes: true, query: []string{"wait", "timeout", "force"}, timeout: a.WriteTimeout + maxReceiptTimeout + 2*time.Second, serve: a.handleRevoke},
+		{
+			method: "POST", path: "/admin/v1/revocations", tenanted: true, idempotent: true, revokes: true,
+			query: []string{"wait", "timeout", "force"}, timeout: a.WriteTimeout + maxReceiptTimeout + 2*time.Second, serve: a.handleRevoke,
+		},
 		{method: "POST", path: "/admin/v1/explain", tenanted: true, apiScope: true, serve: a.handleExplain},
 	}
 }
@@ -204,7 +207,8 @@ func (a *api) revokeExternal(ctx context.Context, r *request, t *tokens.Target) 
 	published := keymanagers.PublishedManager(m, nil, a.KeyManagers.ClaimsOf)
 	rules := published.BuildRules().Match // unreadable keys do not affect the issuer
 	c := &command.Revoke{
-		Tenant: r.tenant, Issuer: rules.RevocationIssuer(), IssuedBefore: t.IssuedBefore, ExpiresAt: r.Time().Add(keymanagers.LongestTokens).Unix(),
+		Tenant: r.tenant, Issuer: rules.RevocationIssuer(), IssuedBefore: t.IssuedBefore,
+		ExpiresAt: r.Time().Add(keymanagers.LongestTokens).Unix(),
 	}
 	switch {
 	case t.Token != "":

@@ -87,8 +87,8 @@ func TestInvalidRevocationsWriteNothing(t *testing.T) {
 	w.expectProblem(404, "not_found", "subject", "POST", "/admin/v1/revocations", `{"subject":"*"}`) // exact match alone
 }
 
-// TestRevokingTheActiveKeyActivatesItsSuccessor checks that revoking the active signing key activates its successor in the same call and
-// invalidates the old key's tokens.
+// TestRevokingTheActiveKeyActivatesItsSuccessor checks that revoking the active signing key activates its successor
+// in the same call and invalidates the old key's tokens.
 func TestRevokingTheActiveKeyActivatesItsSuccessor(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)

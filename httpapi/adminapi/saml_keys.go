@@ -21,7 +21,9 @@ type samlKey struct {
 
 func (a *api) samlKeyEndpoints() []endpoint {
 	return []endpoint{
-		{method: "GET", path: "/admin/v1/saml-keys", tenanted: true, offersStale: true, query: []string{"limit", "cursor"}, serve: a.listSAMLKeys},
+		{
+			method: "GET", path: "/admin/v1/saml-keys", tenanted: true, offersStale: true, query: []string{"limit", "cursor"}, serve: a.listSAMLKeys,
+		},
 		{method: "POST", path: "/admin/v1/saml-keys/rotate", tenanted: true, timeout: rotateTimeout, serve: a.rotateSAMLKey},
 	}
 }

@@ -64,7 +64,8 @@ func scopeCollection() *collection[scopeBody] {
 		check: checkScope,
 		put: func(tenant string, in *row[scopeBody], expect uint64) command.Command {
 			return &command.PutScope{Expect: expect, Scope: &state.Scope{Tenant: tenant, Name: in.Name, DisplayName: in.Body.DisplayName,
-				Description: in.Body.Description, Roles: in.Body.Roles, Includes: in.Body.Includes, Claims: in.Body.Claims, AssignedOnly: in.Body.AssignedOnly}}
+				Description: in.Body.Description, Roles: in.Body.Roles, Includes: in.Body.Includes, Claims: in.Body.Claims,
+				AssignedOnly: in.Body.AssignedOnly}}
 		},
 		remove: func(r *request, name string, expect uint64) (command.Command, error) {
 			return &command.DeleteScope{Tenant: r.tenant, Name: name, Expect: expect}, nil

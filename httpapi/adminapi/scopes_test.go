@@ -64,7 +64,8 @@ func TestServerFieldsOfScopesCannotBeSet(t *testing.T) {
 	}
 }
 
-// TestNamesWithASlashAreEncodedInPaths checks that such a name appears in a path as "~" followed by its base64url encoding.
+// TestNamesWithASlashAreEncodedInPaths checks that such a name appears in a path as "~" followed by its base64url
+// encoding.
 func TestNamesWithASlashAreEncodedInPaths(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)

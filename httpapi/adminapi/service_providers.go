@@ -25,7 +25,9 @@ type applicationBody struct {
 
 // nameFormats maps the API's short names to SAML NameID formats.
 func nameFormats() map[string]string {
-	return map[string]string{"persistent": saml.NamePersistent, "transient": saml.NameTransient, "email": saml.NameEmail, "username": saml.NameUnspecified}
+	return map[string]string{
+		"persistent": saml.NamePersistent, "transient": saml.NameTransient, "email": saml.NameEmail, "username": saml.NameUnspecified,
+	}
 }
 
 // applicationEndpoints returns the endpoints that manage a tenant's SAML service providers, keyed by entity
@@ -83,8 +85,9 @@ func (a *api) checkApplication(r *request, entity string, in *applicationBody) e
 		return err
 	}
 	p := &state.ServiceProvider{
-		Tenant: r.tenant, EntityId: entity, DisplayName: in.DisplayName, Disabled: in.Enabled != nil && !*in.Enabled, Metadata: []byte(text), ClaimMapping: mappingRecords(in.ClaimMapping),
-		Encrypt: in.Encrypt, SignedRequests: in.SignedRequests, Roles: in.Roles, NameFormat: nameFormats()[in.NameFormat],
+		Tenant: r.tenant, EntityId: entity, DisplayName: in.DisplayName, Disabled: in.Enabled != nil && !*in.Enabled,
+		Metadata: []byte(text), ClaimMapping: mappingRecords(in.ClaimMapping), Encrypt: in.Encrypt,
+		SignedRequests: in.SignedRequests, Roles: in.Roles, NameFormat: nameFormats()[in.NameFormat],
 	}
 	in.record = p
 	switch {
@@ -101,8 +104,9 @@ func (a *api) checkApplication(r *request, entity string, in *applicationBody) e
 func applicationBodyOf(p *state.ServiceProvider) applicationBody {
 	enabled := !p.GetDisabled()
 	b := applicationBody{
-		DisplayName: p.GetDisplayName(), Enabled: &enabled, Metadata: string(p.GetMetadata()), ClaimMapping: mappingsOf(p.GetClaimMapping()), Encrypt: p.GetEncrypt(),
-		SignedRequests: p.GetSignedRequests(), Roles: p.GetRoles(),
+		DisplayName: p.GetDisplayName(), Enabled: &enabled,
+		Metadata: string(p.GetMetadata()), ClaimMapping: mappingsOf(p.GetClaimMapping()),
+		Encrypt: p.GetEncrypt(), SignedRequests: p.GetSignedRequests(), Roles: p.GetRoles(),
 	}
 	for short, format := range nameFormats() {
 		if format == p.GetNameFormat() {

@@ -30,7 +30,10 @@ const (
 func (a *api) snapshotEndpoints() []endpoint {
 	return []endpoint{
 		{method: "GET", path: clusterPath + "/snapshot", stream: true, timeout: snapshotTimeout, serve: a.saveSnapshot},
-		{method: "POST", path: clusterPath + "/snapshot", stream: true, timeout: snapshotTimeout, query: []string{"foreign", "keep_refresh", "exact", "dry_run"}, serve: a.restoreSnapshot},
+		{
+			method: "POST", path: clusterPath + "/snapshot", stream: true, timeout: snapshotTimeout,
+			query: []string{"foreign", "keep_refresh", "exact", "dry_run"}, serve: a.restoreSnapshot,
+		},
 	}
 }
 

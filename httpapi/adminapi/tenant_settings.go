@@ -35,8 +35,11 @@ func settingSetters() map[string]setter {
 
 		"require_pushed_authorization_requests": valueSetter(func(s *state.TenantSettings, on bool) error { s.RequirePar = on; return nil }),
 		"require_pkce":                          valueSetter(func(s *state.TenantSettings, on bool) error { s.RequirePkce = on; return nil }),
-		"require_signed_request_object":         valueSetter(func(s *state.TenantSettings, on bool) error { s.RequireRequestObject = on; return nil }),
-		"dpop_bound_access_tokens":              valueSetter(func(s *state.TenantSettings, on bool) error { s.DpopBound = on; return nil }),
+		"require_signed_request_object": valueSetter(func(s *state.TenantSettings, on bool) error {
+			s.RequireRequestObject = on
+			return nil
+		}),
+		"dpop_bound_access_tokens": valueSetter(func(s *state.TenantSettings, on bool) error { s.DpopBound = on; return nil }),
 
 		"wso2_compatibility": valueSetter(func(s *state.TenantSettings, on bool) error { s.Wso2Compatibility = on; return nil }),
 		"session_management": valueSetter(func(s *state.TenantSettings, on bool) error { s.SessionManagement = on; return nil }),
@@ -157,7 +160,8 @@ func checkFiniteLifetimes(s *state.TenantSettings) error {
 		field string
 		life  int64
 	}{
-		{"access_token_lifetime", s.GetAccessTokenLifetime()}, {"user_access_token_lifetime", s.GetUserAccessTokenLifetime()}, {"refresh_token_lifetime", s.GetRefreshTokenLifetime()},
+		{"access_token_lifetime", s.GetAccessTokenLifetime()}, {"user_access_token_lifetime", s.GetUserAccessTokenLifetime()},
+		{"refresh_token_lifetime", s.GetRefreshTokenLifetime()},
 	} {
 		if m.life == state.Never {
 			return invalidField(m.field, "-1 is a token that never expires, for which the cluster's operator must set allow_never_expires; name a lifetime in seconds, or null for the default")
@@ -279,13 +283,17 @@ type settingsLine struct {
 
 func settingsOf(s *state.TenantSettings) settingsLine {
 	line := settingsLine{
-		AccessTokenLifetime: lifetimeToJSON(s.GetAccessTokenLifetime()), UserTokenLifetime: lifetimeToJSON(s.GetUserAccessTokenLifetime()), RefreshTokenLifetime: lifetimeToJSON(s.GetRefreshTokenLifetime()),
-		RefreshIdleLifetime: s.GetRefreshIdleLifetime(), IDTokenLifetime: s.GetIdTokenLifetime(),
-		NarrowScopes: s.GetNarrowScopes(), RefuseUnknownScopes: s.GetRefuseUnknownScopes(), AllowNeverExpires: s.GetAllowNeverExpires(),
-		ScopePatterns: s.GetScopePatterns(), GrantTypes: s.GetGrantTypes(), DetailsTypes: s.GetDetailsTypes(),
-		SigningAlg: s.GetSigningAlg(), AccessTokenClaims: clients.ClaimRulesFrom(s.GetAccessTokenClaims()), passwordLine: passwordsOf(s.GetPasswords()),
-		RequirePAR: s.GetRequirePar(), RequirePKCE: s.GetRequirePkce(), RequireRequestObject: s.GetRequireRequestObject(), DPoPBound: s.GetDpopBound(), WSO2Compatibility: s.GetWso2Compatibility(), OperatesCluster: s.GetOperatesCluster(),
-		MaxApplications: s.GetMaxApplications(), MaxApplicationKeys: s.GetMaxApplicationKeys(), DefaultAudience: s.GetDefaultAudience(), SessionManagement: s.GetSessionManagement(),
+		AccessTokenLifetime:  lifetimeToJSON(s.GetAccessTokenLifetime()),
+		UserTokenLifetime:    lifetimeToJSON(s.GetUserAccessTokenLifetime()),
+		RefreshTokenLifetime: lifetimeToJSON(s.GetRefreshTokenLifetime()), RefreshIdleLifetime: s.GetRefreshIdleLifetime(),
+		IDTokenLifetime: s.GetIdTokenLifetime(), NarrowScopes: s.GetNarrowScopes(), RefuseUnknownScopes: s.GetRefuseUnknownScopes(),
+		AllowNeverExpires: s.GetAllowNeverExpires(), ScopePatterns: s.GetScopePatterns(), GrantTypes: s.GetGrantTypes(),
+		DetailsTypes: s.GetDetailsTypes(), SigningAlg: s.GetSigningAlg(),
+		AccessTokenClaims: clients.ClaimRulesFrom(s.GetAccessTokenClaims()), passwordLine: passwordsOf(s.GetPasswords()),
+		RequirePAR: s.GetRequirePar(), RequirePKCE: s.GetRequirePkce(), RequireRequestObject: s.GetRequireRequestObject(),
+		DPoPBound: s.GetDpopBound(), WSO2Compatibility: s.GetWso2Compatibility(), OperatesCluster: s.GetOperatesCluster(),
+		MaxApplications: s.GetMaxApplications(), MaxApplicationKeys: s.GetMaxApplicationKeys(),
+		DefaultAudience: s.GetDefaultAudience(), SessionManagement: s.GetSessionManagement(),
 	}
 	line.passwordHelpLine = passwordHelpOf(s)
 	line.ClientDocuments = clients.DescribeDocumentPolicy(s.GetDocumentHosts())
@@ -308,8 +316,12 @@ type defaultsLine struct {
 func (a *api) defaultSettings(v *state.View) *defaultsLine {
 	p := a.Users.PolicyFor(v, "")
 	return &defaultsLine{
-		AccessTokenLifetime: tokens.DefaultLifetime, RefreshTokenLifetime: grants.DefaultRefreshLifetime, RefreshGrace: grants.DefaultRefreshGrace, IDTokenLifetime: tokens.DefaultIDTokenLifetime,
-		passwordLine: passwordLine{MinLength: uint32(p.MinLength), MaxLength: uint32(p.MaxLength), Failures: p.Failures, Window: int64(p.Window / time.Second), Lock: int64(p.Lock / time.Second)},
+		AccessTokenLifetime: tokens.DefaultLifetime, RefreshTokenLifetime: grants.DefaultRefreshLifetime,
+		RefreshGrace: grants.DefaultRefreshGrace, IDTokenLifetime: tokens.DefaultIDTokenLifetime,
+		passwordLine: passwordLine{
+			MinLength: uint32(p.MinLength), MaxLength: uint32(p.MaxLength), Failures: p.Failures,
+			Window: int64(p.Window / time.Second), Lock: int64(p.Lock / time.Second),
+		},
 	}
 }
 

@@ -32,7 +32,10 @@ func (a *api) tenantEndpoints() []endpoint {
 		{method: "GET", path: tenantsPath, offersStale: true, query: []string{"limit", "cursor", "search"}, serve: a.listTenants},
 		{method: "GET", path: itemPath, tenanted: true, ownTenant: true, offersStale: true, serve: a.getTenant},
 		{method: "PUT", path: itemPath, idempotent: true, query: []string{confirmLockout}, serve: a.putTenant},
-		{method: "PATCH", path: itemPath, tenanted: true, ownTenant: true, idempotent: true, query: []string{confirmLockout}, serve: a.patchTenant},
+		{
+			method: "PATCH", path: itemPath, tenanted: true, ownTenant: true, idempotent: true,
+			query: []string{confirmLockout}, serve: a.patchTenant,
+		},
 		{method: "DELETE", path: itemPath, idempotent: true, query: []string{"force", "abandon"}, serve: a.deleteTenant},
 		{method: "POST", path: itemPath + "/suspend", idempotent: true, query: []string{confirmLockout}, serve: a.enableTenant(false)},
 		{method: "POST", path: itemPath + "/resume", idempotent: true, serve: a.enableTenant(true)},
@@ -90,9 +93,9 @@ func tenantOf(v *state.View, t *state.Tenant) tenantLine {
 	cluster, _ := v.Cluster()
 	set := settingsOf(t.GetSettings())
 	line := tenantLine{
-		ID: t.GetId(), DisplayName: t.GetDisplayName(), Enabled: !t.GetDisabled(), State: tenantActive, Issuer: tokens.IssuerOf(cluster, t.GetId()),
-		Hosts: append([]string{}, t.GetHosts()...), Branding: brandingOf(t.GetBranding()), CreatedAt: toSeconds(t.GetCreatedAt()),
-		Generation: t.GetGeneration(), Settings: set, settingsLine: set,
+		ID: t.GetId(), DisplayName: t.GetDisplayName(), Enabled: !t.GetDisabled(), State: tenantActive,
+		Issuer: tokens.IssuerOf(cluster, t.GetId()), Hosts: append([]string{}, t.GetHosts()...), Branding: brandingOf(t.GetBranding()),
+		CreatedAt: toSeconds(t.GetCreatedAt()), Generation: t.GetGeneration(), Settings: set, settingsLine: set,
 	}
 	if t.GetDisabled() {
 		line.State = tenantSuspended
@@ -311,7 +314,9 @@ func (a *api) deleteTenant(r *request) error {
 		return err
 	}
 	tokensEnd := a.Revoker.TokensEnd(r.view, id)
-	err = a.Propose.Commit(r.ctx, &command.DeleteTenant{Id: id, Expect: cond.NamedGeneration(), Force: force, Abandon: abandon, TokensEnd: tokensEnd})
+	err = a.Propose.Commit(r.ctx, &command.DeleteTenant{
+		Id: id, Expect: cond.NamedGeneration(), Force: force, Abandon: abandon, TokensEnd: tokensEnd,
+	})
 	switch {
 	case errors.Is(err, command.Stale):
 		return errChanged

@@ -75,8 +75,8 @@ func TestInvalidTenantsAreRefused(t *testing.T) {
 	w.expectProblem(409, "taken", "hosts", "POST", "/admin/v1/tenants", `{"id":"new","hosts":["login.globex.example"]}`)
 }
 
-// TestTenantsArePatchedAndReplaced checks that PATCH changes the given fields, PUT replaces all fields, and both honor the
-// ETag.
+// TestTenantsArePatchedAndReplaced checks that PATCH changes the given fields, PUT replaces all fields, and both
+// honor the ETag.
 func TestTenantsArePatchedAndReplaced(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
@@ -100,8 +100,8 @@ func TestTenantsArePatchedAndReplaced(t *testing.T) {
 	w.expectProblem(404, "not_found", "", "PATCH", "/admin/v1/tenants/nobodys", `{}`)
 }
 
-// TestTenantReportsReadOnlyDefaults checks that a single tenant's response reports the defaults for unset settings, and that
-// they are read-only.
+// TestTenantReportsReadOnlyDefaults checks that a single tenant's response reports the defaults for unset settings,
+// and that they are read-only.
 func TestTenantReportsReadOnlyDefaults(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
@@ -115,8 +115,8 @@ func TestTenantReportsReadOnlyDefaults(t *testing.T) {
 	w.expectProblem(400, "invalid_request", "defaults", "PATCH", "/admin/v1/tenants/acme", `{"defaults":{}}`)
 }
 
-// TestTenantAdministratorChangesOnlyTenantSettings checks that a tenant administrator can change only tenant-level settings, and
-// only under the tenant's path.
+// TestTenantAdministratorChangesOnlyTenantSettings checks that a tenant administrator can change only tenant-level
+// settings, and only under the tenant's path.
 func TestTenantAdministratorChangesOnlyTenantSettings(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
@@ -138,8 +138,8 @@ func TestTenantAdministratorChangesOnlyTenantSettings(t *testing.T) {
 	w.expectProblem(404, "not_found", "", "GET", "/t/acme/admin/v1/tenants/globex", "")
 }
 
-// TestSuspendedTenantRejectsItsCallers checks that a suspended tenant rejects its own callers, stays readable for operators, and
-// can be resumed.
+// TestSuspendedTenantRejectsItsCallers checks that a suspended tenant rejects its own callers, stays readable for
+// operators, and can be resumed.
 func TestSuspendedTenantRejectsItsCallers(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
@@ -156,8 +156,8 @@ func TestSuspendedTenantRejectsItsCallers(t *testing.T) {
 	}
 }
 
-// TestTenantAdminTokenLifeCycle checks that tenant admin tokens can be created, listed, used in their tenant and revoked,
-// and are shown only once.
+// TestTenantAdminTokenLifeCycle checks that tenant admin tokens can be created, listed, used in their tenant and
+// revoked, and are shown only once.
 func TestTenantAdminTokenLifeCycle(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)

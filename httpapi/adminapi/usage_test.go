@@ -14,8 +14,8 @@ import (
 
 func toJSON(v any) string { raw, _ := json.Marshal(v); return string(raw) }
 
-// TestKeyManagerUsageIsListedPerTenant checks that a key manager's usage can be queried before deletion. For a global key
-// manager, a tenant sees only its own usage.
+// TestKeyManagerUsageIsListedPerTenant checks that a key manager's usage can be queried before deletion. For a
+// global key manager, a tenant sees only its own usage.
 func TestKeyManagerUsageIsListedPerTenant(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)

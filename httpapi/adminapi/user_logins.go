@@ -15,11 +15,20 @@ import (
 func (a *api) userLoginEndpoints() []endpoint {
 	const itemPath = usersPath + "/{id}"
 	return []endpoint{
-		{method: "GET", path: itemPath + "/sessions", tenanted: true, offersStale: true, query: []string{"limit", "cursor"}, serve: a.listSessions},
+		{
+			method: "GET", path: itemPath + "/sessions", tenanted: true, offersStale: true,
+			query: []string{"limit", "cursor"}, serve: a.listSessions,
+		},
 		{method: "DELETE", path: itemPath + "/sessions/{sid}", tenanted: true, serve: a.endSession},
-		{method: "GET", path: itemPath + "/consents", tenanted: true, offersStale: true, query: []string{"limit", "cursor"}, serve: a.listConsents},
+		{
+			method: "GET", path: itemPath + "/consents", tenanted: true, offersStale: true,
+			query: []string{"limit", "cursor"}, serve: a.listConsents,
+		},
 		{method: "DELETE", path: itemPath + "/consents/{client}", tenanted: true, serve: a.forgetConsent},
-		{method: "GET", path: itemPath + "/credentials", tenanted: true, offersStale: true, query: []string{"limit", "cursor"}, serve: a.listCredentials},
+		{
+			method: "GET", path: itemPath + "/credentials", tenanted: true, offersStale: true,
+			query: []string{"limit", "cursor"}, serve: a.listCredentials,
+		},
 		{method: "DELETE", path: itemPath + "/credentials/{credential}", tenanted: true, serve: a.deleteCredential},
 	}
 }
@@ -57,7 +66,10 @@ type credential struct {
 // listUserRows sends one page of the sessions or consents of the user named in the URL path. kind names the
 // list, for the pagination cursor. ids returns the record IDs. read loads one record, or returns nil to omit
 // it.
-func listUserRows[T any](a *api, r *request, kind string, ids func(u *state.User, after string, limit int) ([]string, error), read func(u *state.User, id string) (*T, error)) error {
+func listUserRows[T any](
+	a *api, r *request, kind string, ids func(u *state.User, after string, limit int) ([]string, error),
+	read func(u *state.User, id string) (*T, error),
+) error {
 	u, err := a.currentUser(r)
 	if err != nil {
 		return err
@@ -138,7 +150,10 @@ func (a *api) listConsents(r *request) error {
 		if err != nil {
 			return nil, err
 		}
-		return &consent{ClientID: client, Scopes: append([]string{}, c.GetScopes()...), Claims: c.GetClaims(), Resources: c.GetResources(), GrantedAt: c.GetGrantedAt() / 1000}, nil
+		return &consent{
+			ClientID: client, Scopes: append([]string{}, c.GetScopes()...), Claims: c.GetClaims(),
+			Resources: c.GetResources(), GrantedAt: c.GetGrantedAt() / 1000,
+		}, nil
 	})
 }
 
@@ -165,7 +180,9 @@ func (a *api) listCredentials(r *request) error {
 	}
 	var all []credential
 	for _, c := range rows {
-		all = append(all, credential{ID: c.GetId(), Kind: c.GetKind(), Name: c.GetName(), CreatedAt: c.GetCreatedAt() / 1000, UsedAt: c.GetUsedAt() / 1000})
+		all = append(all, credential{
+			ID: c.GetId(), Kind: c.GetKind(), Name: c.GetName(), CreatedAt: c.GetCreatedAt() / 1000, UsedAt: c.GetUsedAt() / 1000,
+		})
 	}
 	p, err := pageOf(a, r, "credentials of "+u.GetId(), all, func(c *credential) string { return c.ID })
 	if err != nil {

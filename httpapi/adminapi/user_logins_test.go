@@ -26,8 +26,8 @@ func items(answer map[string]any) []any {
 	return list
 }
 
-// TestUserSessionsAreListedAndEnded checks that an administrator can page through active sessions and end one. A session is
-// not accessible through another user or tenant.
+// TestUserSessionsAreListedAndEnded checks that an administrator can page through active sessions and end one. A
+// session is not accessible through another user or tenant.
 func TestUserSessionsAreListedAndEnded(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)

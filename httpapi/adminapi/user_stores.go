@@ -86,8 +86,9 @@ func (a *api) checkUserStore(r *request, name string, in *storeBody) error {
 		Tenant: r.tenant, Name: name, DisplayName: in.DisplayName, Type: in.Type, Disabled: in.Enabled != nil && !*in.Enabled, Order: in.Order,
 		Urls: in.URLs, StartTls: in.StartTLS, ServerName: in.ServerName, BindDn: in.BindDN, UserBase: in.UserBase, UserFilter: in.UserFilter,
 		LoginAttributes: in.Login, IdAttribute: in.ID, GroupBase: in.GroupBase, GroupFilter: in.GroupFilter, GroupNameAttribute: in.GroupName,
-		MemberAttribute: in.Member, Nesting: in.Nesting, TrustEmail: in.TrustEmail, Timeout: int64(in.Timeout) * 1000, Connections: in.Connections,
-		ClaimMapping: recordMapping(in.ClaimMapping), RoleMapping: recordMapping(in.RoleMapping), PasswordChangeUrl: in.PasswordChangeURL,
+		MemberAttribute: in.Member, Nesting: in.Nesting, TrustEmail: in.TrustEmail,
+		Timeout: int64(in.Timeout) * 1000, Connections: in.Connections, ClaimMapping: recordMapping(in.ClaimMapping),
+		RoleMapping: recordMapping(in.RoleMapping), PasswordChangeUrl: in.PasswordChangeURL,
 	}
 	for rest := []byte(in.PEM); len(rest) > 0; {
 		block, after := pem.Decode(rest)
@@ -143,9 +144,10 @@ func mappingBody(list []*state.ClaimMapping) []claimMapping {
 func storeBodyOf(s *state.UserStore) storeBody {
 	enabled := !s.GetDisabled()
 	b := storeBody{
-		DisplayName: s.GetDisplayName(), Type: s.GetType(), Enabled: &enabled, Order: s.GetOrder(), URLs: s.GetUrls(), StartTLS: s.GetStartTls(), ServerName: s.GetServerName(),
-		BindDN: s.GetBindDn(), UserBase: s.GetUserBase(), UserFilter: s.GetUserFilter(), Login: s.GetLoginAttributes(), ID: s.GetIdAttribute(),
-		GroupBase: s.GetGroupBase(), GroupFilter: s.GetGroupFilter(), GroupName: s.GetGroupNameAttribute(), Member: s.GetMemberAttribute(), Nesting: s.GetNesting(),
+		DisplayName: s.GetDisplayName(), Type: s.GetType(), Enabled: &enabled, Order: s.GetOrder(), URLs: s.GetUrls(),
+		StartTLS: s.GetStartTls(), ServerName: s.GetServerName(), BindDN: s.GetBindDn(), UserBase: s.GetUserBase(),
+		UserFilter: s.GetUserFilter(), Login: s.GetLoginAttributes(), ID: s.GetIdAttribute(), GroupBase: s.GetGroupBase(),
+		GroupFilter: s.GetGroupFilter(), GroupName: s.GetGroupNameAttribute(), Member: s.GetMemberAttribute(), Nesting: s.GetNesting(),
 		ClaimMapping: mappingBody(s.GetClaimMapping()), RoleMapping: mappingBody(s.GetRoleMapping()), TrustEmail: s.GetTrustEmail(),
 		Timeout: clients.Seconds(s.GetTimeout() / 1000), Connections: s.GetConnections(), PasswordChangeURL: s.GetPasswordChangeUrl(),
 	}

@@ -28,7 +28,10 @@ const oldHashes = "old_password_hash"
 func (a *api) userEndpoints() []endpoint {
 	return []endpoint{
 		{method: "POST", path: usersPath, tenanted: true, idempotent: true, serve: a.createUser},
-		{method: "GET", path: usersPath, tenanted: true, offersStale: true, query: []string{"limit", "cursor", "search", "order", "username", "locked", oldHashes}, serve: a.listUsers},
+		{
+			method: "GET", path: usersPath, tenanted: true, offersStale: true,
+			query: []string{"limit", "cursor", "search", "order", "username", "locked", oldHashes}, serve: a.listUsers,
+		},
 		{method: "GET", path: usersPath + "/{id}", tenanted: true, offersStale: true, serve: a.getUser},
 		{method: "PUT", path: usersPath + "/{id}", tenanted: true, idempotent: true, query: []string{confirmLockout}, serve: a.putUser},
 		{method: "PATCH", path: usersPath + "/{id}", tenanted: true, idempotent: true, query: []string{confirmLockout}, serve: a.patchUser},
@@ -69,9 +72,11 @@ func (a *api) userOf(r *request, u *state.User) *user {
 	}
 	return &user{
 		Warnings: warnings,
-		ID:       u.GetId(), Profile: *identity.ProfileOf(u), HasPassword: u.GetPassword() != "", OldHash: a.Users.HasOldHash(u), UserStore: store,
-		ProviderRoles: slices.DeleteFunc(slices.Clone(u.GetStoreRoles()), func(role string) bool { return slices.Contains(u.GetMappedRoles(), role) }),
-		CreatedAt:     u.GetCreatedAt() / 1000, UpdatedAt: u.GetUpdatedAt() / 1000, Generation: u.GetGeneration(),
+		ID:       u.GetId(), Profile: *identity.ProfileOf(u), HasPassword: u.GetPassword() != "",
+		OldHash: a.Users.HasOldHash(u), UserStore: store,
+		ProviderRoles: slices.DeleteFunc(slices.Clone(u.GetStoreRoles()),
+			func(role string) bool { return slices.Contains(u.GetMappedRoles(), role) }),
+		CreatedAt: u.GetCreatedAt() / 1000, UpdatedAt: u.GetUpdatedAt() / 1000, Generation: u.GetGeneration(),
 	}
 }
 

@@ -53,8 +53,8 @@ func TestUserLifeCycle(t *testing.T) {
 	w.expectProblem(404, "not_found", "", "DELETE", at, "")
 }
 
-// TestLockedUsersShowTheEndOfTheLock checks that an administrator can see which accounts are locked by failed logins, and until
-// when.
+// TestLockedUsersShowTheEndOfTheLock checks that an administrator can see which accounts are locked by failed
+// logins, and until when.
 func TestLockedUsersShowTheEndOfTheLock(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
@@ -192,8 +192,8 @@ func TestUsersAreListed(t *testing.T) {
 	}
 }
 
-// TestImportedHashesAreFlaggedButNeverReturned checks that an imported password hash is never returned, and that the list shows
-// which users still have one.
+// TestImportedHashesAreFlaggedButNeverReturned checks that an imported password hash is never returned, and that
+// the list shows which users still have one.
 func TestImportedHashesAreFlaggedButNeverReturned(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)

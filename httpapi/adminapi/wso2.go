@@ -83,7 +83,10 @@ func (a *api) wso2StoreScope(r *request, old *state.Scope, in *wso2.Scope, expec
 		}
 	}
 	// Validate everything except the roles first, so that a rejected scope creates no roles.
-	body := &scopeBody{DisplayName: in.DisplayName, Description: in.Description, Includes: old.GetIncludes(), Claims: old.GetClaims(), AssignedOnly: old.GetAssignedOnly()}
+	body := &scopeBody{
+		DisplayName: in.DisplayName, Description: in.Description, Includes: old.GetIncludes(),
+		Claims: old.GetClaims(), AssignedOnly: old.GetAssignedOnly(),
+	}
 	if err := checkScope(r, in.Name, body); err != nil {
 		return err
 	}
@@ -106,11 +109,7 @@ func (a *api) wso2StoreScope(r *request, old *state.Scope, in *wso2.Scope, expec
 	if err := checkScope(r, in.Name, body); err != nil {
 		return err
 	}
-	result, err := a.Propose(r.ctx, scopeCollection().put(r.tenant, &row[scopeBody]{Name: in.Name, Body: *body}, expect))
-	if err != nil {
-		return err
-	}
-	return result.Err()
+	return a.Propose.Commit(r.ctx, scopeCollection().put(r.tenant, &row[scopeBody]{Name: in.Name, Body: *body}, expect))
 }
 
 // wso2KeyManagersPath serves our key managers in the format of WSO2 API Manager's admin API, for existing

@@ -46,7 +46,10 @@ type application struct {
 }
 
 func (b *application) toInput() *applications.Input {
-	return &applications.Input{Name: b.Name, Description: b.Description, Attributes: b.Attributes, Groups: b.Groups, Tenants: b.Tenants, Owner: b.Owner, AccessTokenFormat: b.Format, DefaultAudience: b.Audience}
+	return &applications.Input{
+		Name: b.Name, Description: b.Description, Attributes: b.Attributes, Groups: b.Groups, Tenants: b.Tenants,
+		Owner: b.Owner, AccessTokenFormat: b.Format, DefaultAudience: b.Audience,
+	}
 }
 
 type shareLine struct {
@@ -346,11 +349,7 @@ func (a *api) runIfMatch(r *request, change func(context.Context, *state.View, *
 }
 
 func (a *api) deleteApplication(r *request) error {
-	if err := a.runIfMatch(r, a.Applications.Delete); err != nil {
-		return err
-	}
-	r.SetStatusCode(fasthttp.StatusNoContent)
-	return nil
+	return httpapi.NoContentOr(r.RequestCtx, a.runIfMatch(r, a.Applications.Delete))
 }
 
 // acceptApplication accepts an application that another tenant has offered to share.
@@ -404,7 +403,9 @@ func (a *api) listKeyManagers(r *request) error {
 		line := managerLine{
 			Name: m.GetName(), DisplayName: m.GetDisplayName(), Description: m.GetDescription(), Type: m.GetType(), Issuer: m.GetIssuer(),
 			GrantTypes: m.GetGrantTypes(), Registration: m.GetRegistration(), TokenGeneration: m.GetTokenGeneration(), OutOfBand: m.GetOutOfBand(),
-			Endpoints:   keymanagers.Endpoints{Token: e.GetToken(), Authorize: e.GetAuthorize(), Revoke: e.GetRevoke(), Userinfo: e.GetUserinfo(), JWKS: e.GetJwks()},
+			Endpoints: keymanagers.Endpoints{
+				Token: e.GetToken(), Authorize: e.GetAuthorize(), Revoke: e.GetRevoke(), Userinfo: e.GetUserinfo(), JWKS: e.GetJwks(),
+			},
 			Application: slices.Clone(vendor.Application), Abilities: vendor.Abilities(),
 		}
 		if e.GetDisplayToken() != "" {

@@ -10,6 +10,7 @@
 package devapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -82,9 +83,7 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 	if d.APIKeys == nil || d.Receipt == nil {
 		return nil, errors.New("devapi: Deps needs APIKeys and Receipt")
 	}
-	if d.WriteTimeout == 0 {
-		d.WriteTimeout = 5 * time.Second
-	}
+	d.WriteTimeout = cmp.Or(d.WriteTimeout, 5*time.Second)
 	a := &api{Deps: d, newKeys: window.Window{Duration: time.Hour}}
 	var routes []httpapi.Route
 	endpoints := slices.Concat(a.applicationEndpoints(), a.keyEndpoints(), a.apiKeyEndpoints(), a.catalogueEndpoints(), a.wso2Endpoints())

@@ -73,8 +73,9 @@ type keyLine struct {
 
 func lineOf(k *state.ApplicationKey) keyLine {
 	return keyLine{
-		ID: k.GetId(), KeyManager: k.GetKeyManager(), KeyType: k.GetKeyType(), State: k.GetState(), Step: k.GetStep(), Error: l10n.Stored(k.GetError()),
-		Mapped: k.GetMapped(), Managed: k.GetManaged(), SecretExpiresAt: k.GetSecretExpiresAt(), GrantTypes: access.NonNil(k.GetGrantTypes()), RedirectURIs: access.NonNil(k.GetRedirectUris()),
+		ID: k.GetId(), KeyManager: k.GetKeyManager(), KeyType: k.GetKeyType(), State: k.GetState(), Step: k.GetStep(),
+		Error: l10n.Stored(k.GetError()), Mapped: k.GetMapped(), Managed: k.GetManaged(), SecretExpiresAt: k.GetSecretExpiresAt(),
+		GrantTypes: access.NonNil(k.GetGrantTypes()), RedirectURIs: access.NonNil(k.GetRedirectUris()),
 		Scopes: access.NonNil(k.GetScopes()), Properties: access.PropertiesOf(k), ConsumerKey: access.ConsumerKeyOf(k),
 		CreatedAt: k.GetCreatedAt() / 1000, UpdatedAt: k.GetUpdatedAt() / 1000,
 	}
@@ -152,7 +153,8 @@ func (a *api) mapKeys(r *request) error {
 		return err
 	}
 	mapped, err := a.Applications.MapKey(r.ctx, r.view, r.developer, r.applicationID(),
-		&applications.KeyInput{KeyManager: in.KeyManager, KeyType: in.KeyType, Managed: in.Managed}, in.ConsumerKey, seal.Secret(in.ConsumerSecret))
+		&applications.KeyInput{KeyManager: in.KeyManager, KeyType: in.KeyType, Managed: in.Managed},
+		in.ConsumerKey, seal.Secret(in.ConsumerSecret))
 	if err != nil {
 		return err
 	}

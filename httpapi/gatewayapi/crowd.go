@@ -9,7 +9,8 @@ import (
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 )
 
-// If this node fails, its gateways should reach the other nodes at a rate of one for each spreadPerGateway. Fewer than smallCrowd gateways may come at once.
+// If this node fails, its gateways should reach the other nodes at a rate of one for each spreadPerGateway. Fewer
+// than smallCrowd gateways may come at once.
 const (
 	spreadPerGateway = time.Millisecond
 	smallCrowd       = 100

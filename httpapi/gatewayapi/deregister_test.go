@@ -13,8 +13,8 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
-// TestReceiptsSkipADeregisteredProcess checks that receipts stop waiting for a gateway process that has deregistered, and for
-// no other process.
+// TestReceiptsSkipADeregisteredProcess checks that receipts stop waiting for a gateway process that has
+// deregistered, and for no other process.
 func TestReceiptsSkipADeregisteredProcess(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {

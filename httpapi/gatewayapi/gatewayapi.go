@@ -112,18 +112,36 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 	a := &api{Deps: d, auth: &authenticator{d.View, d.Shared, d.Now, d.Operators, d.ClientCAs}, deltas: newDeltaCache()}
 	wso2Data := wso2.GatewayData{Claims: a.Claims}
 	return httpapi.SetDefaultPower(authz.Read, []httpapi.Route{
-		{Method: "GET", Path: "/gateway/v1/revocations", Class: httpapi.Gateway, NoView: true, Poll: true, Timeout: maxWait + 5*time.Second, Serve: a.handleRevocations},
-		{Method: "GET", Path: "/gateway/v1/events", Class: httpapi.Gateway, NoView: true, Poll: true, Timeout: maxWait + 5*time.Second, Serve: a.handleEvents},
-		{Method: "GET", Path: "/gateway/v1/revocations/snapshot", Class: httpapi.Gateway, NoView: true, Stream: true, Timeout: snapshotTimeout, Serve: a.withCaller(a.handleSnapshot)},
+		{
+			Method: "GET", Path: "/gateway/v1/revocations", Class: httpapi.Gateway, NoView: true, Poll: true,
+			Timeout: maxWait + 5*time.Second, Serve: a.handleRevocations,
+		},
+		{
+			Method: "GET", Path: "/gateway/v1/events", Class: httpapi.Gateway, NoView: true, Poll: true,
+			Timeout: maxWait + 5*time.Second, Serve: a.handleEvents,
+		},
+		{
+			Method: "GET", Path: "/gateway/v1/revocations/snapshot", Class: httpapi.Gateway, NoView: true,
+			Stream: true, Timeout: snapshotTimeout, Serve: a.withCaller(a.handleSnapshot),
+		},
 		{Method: "DELETE", Path: "/gateway/v1/instances", Class: httpapi.Gateway, NoView: true, Serve: a.handleDeregister},
 		{Method: "GET", Path: "/gateway/v1/jwks", Class: httpapi.Gateway, NoView: true, Serve: a.withCaller(a.handleJWKS)},
 		{Method: "GET", Path: "/gateway/v1/members", Class: httpapi.Gateway, NoView: true, Serve: a.withCaller(a.handleMembers)},
 		{Method: "GET", Path: "/gateway/v1/key-managers", Class: httpapi.Gateway, NoView: true, Serve: a.withCaller(a.handleKeyManagers)},
 		{Method: "GET", Path: "/gateway/v1/apis", Class: httpapi.Gateway, NoView: true, Serve: a.withCaller(a.handleAPIs)},
-		{Method: "POST", Path: "/gateway/v1/introspect", Class: httpapi.Gateway, NoView: true, Timeout: upstreamTimeout, Serve: a.withKeyManager(a.handleIntrospect)},
-		{Method: "POST", Path: "/gateway/v1/key-managers/refresh", Class: httpapi.Gateway, NoView: true, Timeout: upstreamTimeout, Serve: a.withKeyManager(a.handleRefresh)},
+		{
+			Method: "POST", Path: "/gateway/v1/introspect", Class: httpapi.Gateway, NoView: true,
+			Timeout: upstreamTimeout, Serve: a.withKeyManager(a.handleIntrospect),
+		},
+		{
+			Method: "POST", Path: "/gateway/v1/key-managers/refresh", Class: httpapi.Gateway, NoView: true,
+			Timeout: upstreamTimeout, Serve: a.withKeyManager(a.handleRefresh),
+		},
 		{Method: "GET", Path: wso2Path + "keymanagers", Class: httpapi.Gateway, NoView: true, Serve: a.withWSO2Caller(wso2Data.KeyManagers)},
-		{Method: "GET", Path: wso2Path + "revokedjwt", Class: httpapi.Gateway, NoView: true, Stream: true, Timeout: snapshotTimeout, Serve: a.withWSO2Caller(a.wso2RevokedJWT)},
+		{
+			Method: "GET", Path: wso2Path + "revokedjwt", Class: httpapi.Gateway, NoView: true, Stream: true,
+			Timeout: snapshotTimeout, Serve: a.withWSO2Caller(a.wso2RevokedJWT),
+		},
 		{Method: "GET", Path: wso2Path + "apis", Class: httpapi.Gateway, NoView: true, Serve: a.withWSO2Caller(wso2Data.APIs)},
 		{Method: "GET", Path: wso2Path + "scopes", Class: httpapi.Gateway, NoView: true, Serve: a.withWSO2Caller(wso2Data.Scopes)},
 		{Method: "POST", Path: wso2Path + "notify", Class: httpapi.Gateway, NoView: true, Revokes: true, Serve: a.withNotifier(a.handleNotify)},

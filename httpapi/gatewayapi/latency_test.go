@@ -11,8 +11,8 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
-// TestDeliveryTimeIsRecordedOncePerGateway checks that an event's delivery time is recorded once for each gateway that receives it from this
-// node.
+// TestDeliveryTimeIsRecordedOncePerGateway checks that an event's delivery time is recorded once for each gateway
+// that receives it from this node.
 func TestDeliveryTimeIsRecordedOncePerGateway(t *testing.T) {
 	t.Parallel()
 	var mu sync.Mutex
@@ -36,8 +36,8 @@ func TestDeliveryTimeIsRecordedOncePerGateway(t *testing.T) {
 	}
 }
 
-// TestDelayedShortPollDoesNotLowerThePosition checks that a delayed short poll does not lower the position reported by a concurrent long
-// poll. A poll that arrives alone does, because the gateway has restarted.
+// TestDelayedShortPollDoesNotLowerThePosition checks that a delayed short poll does not lower the position reported
+// by a concurrent long poll. A poll that arrives alone does, because the gateway has restarted.
 func TestDelayedShortPollDoesNotLowerThePosition(t *testing.T) {
 	t.Parallel()
 	n := startServer(newTestEnv(t), options{})

@@ -72,7 +72,8 @@ func (a *api) handleNotify(c *fasthttp.RequestCtx, v *state.View, manager *state
 	}
 	ctx := authz.WithPrincipal(httpapi.Context(c), authz.Principal{Power: authz.Notify, Tenant: r.GetTenant(), Issuer: r.GetIssuer()})
 	ctx = audit.WithOrigin(ctx, audit.Origin{
-		Tenant: r.GetTenant(), Actor: "key manager " + manager.GetName(), Address: httpapi.ClientIP(c), Request: httpapi.RequestID(c), Counted: true,
+		Tenant: r.GetTenant(), Actor: "key manager " + manager.GetName(),
+		Address: httpapi.ClientIP(c), Request: httpapi.RequestID(c), Counted: true,
 	})
 	err = a.Propose.Commit(ctx, r)
 	return a.writeNotifyResult(c, err)

@@ -74,7 +74,8 @@ func TestDeltaHoldsTheMembersOfTheContract(t *testing.T) {
 	assert.Equal(t, seq, some.Head, "kinds that nothing is of")
 }
 
-// TestRestoreRevocationIncludesItsRange checks that a restore's blanket revocation includes the range of tokens it covers.
+// TestRestoreRevocationIncludesItsRange checks that a restore's blanket revocation includes the range of tokens it
+// covers.
 func TestRestoreRevocationIncludesItsRange(t *testing.T) {
 	t.Parallel()
 	n := startServer(newTestEnv(t), options{})
@@ -161,8 +162,8 @@ func TestSinceIsStrict(t *testing.T) {
 	}
 }
 
-// TestNodeBehindTheGatewayAsksTheLeader checks that a node that is behind the caller contacts the leader, and reports an error if it
-// cannot.
+// TestNodeBehindTheGatewayAsksTheLeader checks that a node that is behind the caller contacts the leader, and
+// reports an error if it cannot.
 func TestNodeBehindTheGatewayAsksTheLeader(t *testing.T) {
 	t.Parallel()
 	n := startServer(newTestEnv(t), options{})
@@ -203,8 +204,8 @@ func TestAGatewayThatSawAnEventFirstIsNotAhead(t *testing.T) {
 	assert.Equal(t, seq, mustParseDelta(t, n.get(cred, fmt.Sprintf("%s?since=%d", pollPath, seq))).Head)
 }
 
-// TestUnconfirmedNodeSendsNoEmptyDelta checks that a node that has not confirmed its state since startup returns 409, not an empty
-// delta.
+// TestUnconfirmedNodeSendsNoEmptyDelta checks that a node that has not confirmed its state since startup returns
+// 409, not an empty delta.
 func TestUnconfirmedNodeSendsNoEmptyDelta(t *testing.T) {
 	t.Parallel()
 	n := startServer(newTestEnv(t), options{})
@@ -222,8 +223,8 @@ func TestUnconfirmedNodeSendsNoEmptyDelta(t *testing.T) {
 	assert.Equal(t, 503, resp.status, "a credential that can't be looked up")
 }
 
-// TestPositionBelowTheFloorIsGone checks that a position below the floor gives 410 with an error code, and the floor itself
-// gives a delta. A different epoch gives 409 with the current epoch.
+// TestPositionBelowTheFloorIsGone checks that a position below the floor gives 410 with an error code, and the
+// floor itself gives a delta. A different epoch gives 409 with the current epoch.
 func TestPositionBelowTheFloorIsGone(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
@@ -465,7 +466,8 @@ func TestPagesAreTruncatedAndGoOn(t *testing.T) {
 	assert.Equal(t, n.fsm.View().Head(), since)
 }
 
-// TestPollsPerCredentialAreLimited checks that wait times are clamped and that concurrent polls per credential are limited.
+// TestPollsPerCredentialAreLimited checks that wait times are clamped and that concurrent polls per credential are
+// limited.
 func TestPollsPerCredentialAreLimited(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {

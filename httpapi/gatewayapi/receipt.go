@@ -92,7 +92,9 @@ const (
 // recorded process has confirmed it, has signed off or has provably closed. The receipt lists those that have
 // confirmed and those that are missing, and it returns early if none of the missing ones can be expected. The
 // optional progress callback receives the partial lists.
-func (p *Pollers) AwaitReceipt(ctx context.Context, r Revocation, timeout time.Duration, progress func([]Confirmation)) (receipt []Confirmation, complete bool) {
+func (p *Pollers) AwaitReceipt(
+	ctx context.Context, r Revocation, timeout time.Duration, progress func([]Confirmation),
+) (receipt []Confirmation, complete bool) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	b := &receiptBuilder{pollers: p, revocation: r, lines: []Confirmation{}, delays: make(map[string]int64)}

@@ -106,8 +106,8 @@ func TestReceiptWithoutGatewaysIsCompleteAtOnce(t *testing.T) {
 	})
 }
 
-// TestReceiptWaitsOnlyForFailClosedSilentGateways checks that a receipt waits for a silent fail-closed gateway up to its staleness limit.
-// A fail-open gateway is immediately reported as not reached.
+// TestReceiptWaitsOnlyForFailClosedSilentGateways checks that a receipt waits for a silent fail-closed gateway up
+// to its staleness limit. A fail-open gateway is immediately reported as not reached.
 func TestReceiptWaitsOnlyForFailClosedSilentGateways(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
@@ -167,8 +167,8 @@ func TestReceiptAsksTheOtherNodes(t *testing.T) {
 	})
 }
 
-// TestReceiptWaitsForAGatewayBehindACutLink cuts the link between the receipt's node and a gateway's node for a minute. The
-// receipt must wait for that gateway through a third node.
+// TestReceiptWaitsForAGatewayBehindACutLink cuts the link between the receipt's node and a gateway's node for a
+// minute. The receipt must wait for that gateway through a third node.
 func TestReceiptWaitsForAGatewayBehindACutLink(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {

@@ -75,7 +75,9 @@ func (h *agentHandler) authenticateAgent(c *fasthttp.RequestCtx, v *state.View) 
 	if err := h.clients.ConsumeAssertion(httpapi.Context(c), &auth); err != nil {
 		return nil, err
 	}
-	origin := audit.Origin{Tenant: auth.Client.GetTenant(), Actor: "client " + auth.Client.GetId(), Address: httpapi.ClientIP(c), Request: httpapi.RequestID(c)}
+	origin := audit.Origin{
+		Tenant: auth.Client.GetTenant(), Actor: "client " + auth.Client.GetId(), Address: httpapi.ClientIP(c), Request: httpapi.RequestID(c),
+	}
 	return &agentRequest{audit.WithOrigin(httpapi.Context(c), origin), form, auth}, nil
 }
 

@@ -46,12 +46,15 @@ type authorizeMetadata struct {
 
 func newAuthorizeMetadata(issuer string, tenant *state.Tenant, p PagesMetadata) authorizeMetadata {
 	m := authorizeMetadata{
-		Authorize: oauth.EndpointURL(issuer, p.AuthorizePath), PAR: oauth.EndpointURL(issuer, PARPath), EndSession: oauth.EndpointURL(issuer, p.LogoutPath),
-		ResponseTypes: authorize.ResponseTypes(tenant), RequestObjects: true, RequestObjectAlgs: clients.AssertionAlgs(), ResponseAlgs: tokens.SigningAlgs(),
+		Authorize: oauth.EndpointURL(issuer, p.AuthorizePath), PAR: oauth.EndpointURL(issuer, PARPath),
+		EndSession: oauth.EndpointURL(issuer, p.LogoutPath), ResponseTypes: authorize.ResponseTypes(tenant),
+		RequestObjects: true, RequestObjectAlgs: clients.AssertionAlgs(), ResponseAlgs: tokens.SigningAlgs(),
 		RequirePAR: tenant.GetSettings().GetRequirePar(), RequireObjects: tenant.GetSettings().GetRequireRequestObject(),
 		DetailsTypes:  tenant.GetSettings().GetDetailsTypes(),
 		ResponseModes: authorize.ResponseModes(), Challenges: []string{"S256"}, IssuerInResponse: true,
-		Prompts: authorize.PromptValues(), ACRValues: []string{authorize.ACRPassword, authorize.ACRFactors}, ClaimTypes: []string{"normal"}, BackchannelLogout: true, BackchannelSession: true, FrontchannelLogout: true, FrontchannelSession: true, Locales: p.Locales,
+		Prompts: authorize.PromptValues(), ACRValues: []string{authorize.ACRPassword, authorize.ACRFactors},
+		ClaimTypes: []string{"normal"}, BackchannelLogout: true, BackchannelSession: true,
+		FrontchannelLogout: true, FrontchannelSession: true, Locales: p.Locales,
 	}
 	m.ClientDocuments = len(tenant.GetSettings().GetDocumentHosts()) > 0
 	if tenant.GetSettings().GetSessionManagement() {

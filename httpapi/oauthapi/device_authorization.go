@@ -30,7 +30,8 @@ type decoupledMetadata struct {
 
 func newDecoupledMetadata(issuer string) decoupledMetadata {
 	return decoupledMetadata{
-		DeviceAuthorization: oauth.EndpointURL(issuer, DeviceAuthorizationPath), Backchannel: oauth.EndpointURL(issuer, BackchannelPath), BackchannelModes: []string{"poll"},
+		DeviceAuthorization: oauth.EndpointURL(issuer, DeviceAuthorizationPath),
+		Backchannel:         oauth.EndpointURL(issuer, BackchannelPath), BackchannelModes: []string{"poll"},
 		BackchannelAlgs: clients.AssertionAlgs(),
 	}
 }

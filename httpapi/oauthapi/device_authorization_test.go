@@ -210,8 +210,8 @@ func TestADeviceGetsItsTokens(t *testing.T) {
 	h.do(t, "POST", oauthapi.TokenPath, "grant_type=refresh_token&client_id=tv&refresh_token="+last).expectStatus(t, 400, "invalid_grant")
 }
 
-// TestDeviceTokenCarriesDetailsAndResources checks that authorization_details and resources reach the token (RFC 9396, RFC
-// 8707).
+// TestDeviceTokenCarriesDetailsAndResources checks that authorization_details and resources reach the token (RFC
+// 9396, RFC 8707).
 func TestDeviceTokenCarriesDetailsAndResources(t *testing.T) {
 	t.Parallel()
 	h := newDeviceEnv(t)
@@ -318,8 +318,8 @@ func TestDevicePollReportsEachState(t *testing.T) {
 	h.poll(late).expectStatus(t, 400, "invalid_grant")
 }
 
-// TestDevicePollsAreLimitedAcrossNodes checks that an early poll gets slow_down on any node. Only one of a hundred concurrent
-// polls across three nodes gets tokens.
+// TestDevicePollsAreLimitedAcrossNodes checks that an early poll gets slow_down on any node. Only one of a hundred
+// concurrent polls across three nodes gets tokens.
 func TestDevicePollsAreLimitedAcrossNodes(t *testing.T) {
 	t.Parallel()
 	h := newDeviceEnv(t)

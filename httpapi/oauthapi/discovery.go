@@ -29,7 +29,10 @@ type discovery struct {
 
 func newDiscovery(d *Deps) *discovery {
 	seconds := strconv.FormatInt(int64(d.JWKSCache/time.Second), 10)
-	return &discovery{keys: d.Keys, view: d.View, grants: d.Grants, cache: "public, max-age=" + seconds, certs: d.ClientCerts, registers: d.Registry != nil, pages: d.Pages}
+	return &discovery{
+		keys: d.Keys, view: d.View, grants: d.Grants, cache: "public, max-age=" + seconds, certs: d.ClientCerts,
+		registers: d.Registry != nil, pages: d.Pages,
+	}
 }
 
 // viewWithTenant returns a view of the replicated state that contains the tenant with this ID. If v lacks the
@@ -125,13 +128,15 @@ func (p *discovery) handleMetadata(c *fasthttp.RequestCtx, v *state.View) error 
 	}
 	c.Response.Header.Set(fasthttp.HeaderCacheControl, p.cache)
 	return httpapi.WriteJSON(c, fasthttp.StatusOK, &metadata{
-		Registration: registration, Issuer: issuer, Token: oauth.EndpointURL(issuer, TokenPath), Introspect: oauth.EndpointURL(issuer, IntrospectPath), Revoke: oauth.EndpointURL(issuer, RevokePath), JWKS: oauth.EndpointURL(issuer, JWKSPath),
+		Registration: registration, Issuer: issuer, Token: oauth.EndpointURL(issuer, TokenPath),
+		Introspect: oauth.EndpointURL(issuer, IntrospectPath),
+		Revoke:     oauth.EndpointURL(issuer, RevokePath), JWKS: oauth.EndpointURL(issuer, JWKSPath),
 		Grants:  allowed,
 		Methods: methods, AssertionAlgs: algs,
 		IntrospectMethods: append(proved, "Bearer"), IntrospectAlgs: algs,
 		RevokeMethods: methods, RevokeAlgs: algs,
-		SubjectTypes: []string{"public", tokens.SubjectPairwise}, IDTokenAlgs: tokens.SigningAlgs(), DPoPAlgs: verify.ProofAlgs(), CertificateBound: p.certs,
-		RequestURI: true, RequestURINamed: true,
+		SubjectTypes: []string{"public", tokens.SubjectPairwise}, IDTokenAlgs: tokens.SigningAlgs(),
+		DPoPAlgs: verify.ProofAlgs(), CertificateBound: p.certs, RequestURI: true, RequestURINamed: true,
 		openIDMetadata:    newOpenIDMetadata(issuer, allowed),
 		idJAGMetadata:     newIDJAGMetadata(allowed),
 		authorizeMetadata: newAuthorizeMetadata(issuer, t, p.pages),

@@ -233,8 +233,8 @@ func TestProofNotUsedUpByARefusedGrant(t *testing.T) {
 	n := start(t)
 	secret := n.createClient(t, orders)
 	for range 3 {
-		resp := n.do(t, "POST", oauthapi.TokenPath, tokenForm+"&scope=admin", "Authorization",
-			basicAuth("orders", secret), "DPoP", n.newProof(t, testproof.New(t), nil))
+		resp := n.do(t, "POST", oauthapi.TokenPath, tokenForm+"&scope=admin",
+			"Authorization", basicAuth("orders", secret), "DPoP", n.newProof(t, testproof.New(t), nil))
 		resp.expectStatus(t, 400, "invalid_scope")
 	}
 	assert.Zero(t, n.svc.DPoP.CacheSize())

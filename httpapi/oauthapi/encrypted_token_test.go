@@ -32,8 +32,8 @@ func encryptionKey(t *testing.T) (*ecdsa.PrivateKey, []byte) {
 	return key, jwks
 }
 
-// TestOnlyTheResourceServerDecryptsItsTokens checks that only the resource server can read a token encrypted for it (RFC 9068
-// §4). The inner token works normally. The server rejects requests about the outer token, which it cannot
+// TestOnlyTheResourceServerDecryptsItsTokens checks that only the resource server can read a token encrypted for it
+// (RFC 9068 §4). The inner token works normally. The server rejects requests about the outer token, which it cannot
 // decrypt.
 func TestOnlyTheResourceServerDecryptsItsTokens(t *testing.T) {
 	t.Parallel()

@@ -78,7 +78,9 @@ func withBothChallenges(err error) error {
 
 // authenticateCaller identifies the caller of introspection: a gateway, an operator or a confidential client.
 // It rejects public clients. The second result is set only if the caller is a client.
-func (h *introspect) authenticateCaller(c *fasthttp.RequestCtx, v *state.View, form *httpapi.Values) (tokens.Caller, clients.Authenticated, error) {
+func (h *introspect) authenticateCaller(
+	c *fasthttp.RequestCtx, v *state.View, form *httpapi.Values,
+) (tokens.Caller, clients.Authenticated, error) {
 	r := clientCredentials(c, form)
 	r.Linearizable = true
 	hasFormCredentials := r.Secret != "" || r.Assertion != "" || r.AssertionType != ""

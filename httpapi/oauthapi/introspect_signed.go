@@ -1,6 +1,7 @@
 package oauthapi
 
 import (
+	"cmp"
 	"encoding/json"
 	"time"
 
@@ -45,10 +46,7 @@ func (s *signedIntrospection) writeResponse(c *fasthttp.RequestCtx, v *state.Vie
 	if err != nil {
 		return err
 	}
-	alg := client.GetIntrospectionAlg()
-	if alg == "" {
-		alg = tokens.DefaultIDTokenAlg // RFC 9701 §6
-	}
+	alg := cmp.Or(client.GetIntrospectionAlg(), tokens.DefaultIDTokenAlg) // RFC 9701 §6
 	out, err := s.minter.AppendSigned(httpapi.Context(c), nil, v, client.GetTenant(), alg, signedType, payload)
 	if err != nil {
 		return err

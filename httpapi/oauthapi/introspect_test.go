@@ -114,8 +114,8 @@ func TestInvalidIntrospectionRequestsAreRefused(t *testing.T) {
 	}
 }
 
-// TestRevokedTokenIsInactiveOnEveryNode checks that a token is inactive on every node, including a lagging one, once revocation
-// returns 2xx.
+// TestRevokedTokenIsInactiveOnEveryNode checks that a token is inactive on every node, including a lagging one,
+// once revocation returns 2xx.
 func TestRevokedTokenIsInactiveOnEveryNode(t *testing.T) {
 	t.Parallel()
 	forEachTokenFormat(t, func(t *testing.T, n *node, id, secret string) {
@@ -177,7 +177,8 @@ func TestRevokingARefreshTokenEndsItsGrant(t *testing.T) {
 	}
 }
 
-// TestRevocationCoversTheSecondECDSASignature checks that revocation also covers the token's second valid ECDSA signature.
+// TestRevocationCoversTheSecondECDSASignature checks that revocation also covers the token's second valid ECDSA
+// signature.
 func TestRevocationCoversTheSecondECDSASignature(t *testing.T) {
 	t.Parallel()
 	n := start(t)

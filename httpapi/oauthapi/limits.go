@@ -1,6 +1,7 @@
 package oauthapi
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/valyala/fasthttp"
@@ -37,9 +38,7 @@ type rateLimiter struct {
 }
 
 func newRateLimiter(limit, otherwise int, now func() time.Time) *rateLimiter {
-	if limit == 0 {
-		limit = otherwise
-	}
+	limit = cmp.Or(limit, otherwise)
 	return &rateLimiter{perMinute: limit, window: window.Window{Duration: time.Minute}, now: now}
 }
 

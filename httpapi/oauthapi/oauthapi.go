@@ -11,6 +11,7 @@ package oauthapi
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/x509"
 	"errors"
 	"time"
@@ -81,9 +82,7 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 	if lacksService || lacksPage || len(d.Grants) == 0 {
 		return nil, errors.New("oauthapi: every field of Deps is required except JWKSCache, Registry, ClientCerts and Limits")
 	}
-	if d.JWKSCache == 0 {
-		d.JWKSCache = tokens.DefaultJWKSCache
-	}
+	d.JWKSCache = cmp.Or(d.JWKSCache, tokens.DefaultJWKSCache)
 	if d.JWKSCache < time.Second {
 		return nil, errors.New("oauthapi: JWKSCache must be a second or more")
 	}
@@ -100,21 +99,41 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 	return httpapi.SetDefaultPower(authz.Protocol, enableCORS(d.View, append(routes, []httpapi.Route{
 		// A grant requests a fresher view if it needs one (grants.Grant.Freshness).
 		{Method: "POST", Path: TokenPath, Tenanted: true, Class: httpapi.OAuth, Read: state.Local, Serve: token.serve, Unavailable: keepPolling},
-		{Method: "POST", Path: wso2TokenPath, Tenanted: true, Class: httpapi.OAuth, Read: state.Local, Serve: requireWSO2(token.serve), Unavailable: keepPolling},
-		{Method: "POST", Path: IntrospectPath, Tenanted: true, Class: httpapi.OAuth, Read: state.Linearizable, Serve: (&introspect{d.Clients, d.Introspector, d.Bearer, d.Certified, signed, newRateLimiter(d.Limits.Guesses, defaultGuesses, d.Now)}).serve},
+		{
+			Method: "POST", Path: wso2TokenPath, Tenanted: true, Class: httpapi.OAuth, Read: state.Local,
+			Serve: requireWSO2(token.serve), Unavailable: keepPolling,
+		},
+		{
+			Method: "POST", Path: IntrospectPath, Tenanted: true, Class: httpapi.OAuth, Read: state.Linearizable, Serve: (&introspect{
+				d.Clients, d.Introspector, d.Bearer, d.Certified, signed, newRateLimiter(d.Limits.Guesses, defaultGuesses, d.Now),
+			}).serve,
+		},
 		// Linearizable, so that a token just issued by another node is known here.
 		{Method: "POST", Path: RevokePath, Tenanted: true, Class: httpapi.OAuth, Read: state.Linearizable, Revokes: true, Serve: revoked.serve},
-		{Method: "POST", Path: wso2RevokePath, Tenanted: true, Class: httpapi.OAuth, Read: state.Linearizable, Revokes: true, Serve: requireWSO2(revoked.serve)},
-		{Method: "POST", Path: PARPath, Tenanted: true, Class: httpapi.OAuth, Read: state.Linearizable, Serve: (&par{d.Clients, d.Engine, d.Proofs, d.Keys, d.Pages.AuthorizePath, newRateLimiter(d.Limits.Pushed, defaultPushed, d.Now)}).serve},
+		{
+			Method: "POST", Path: wso2RevokePath, Tenanted: true, Class: httpapi.OAuth, Read: state.Linearizable,
+			Revokes: true, Serve: requireWSO2(revoked.serve),
+		},
+		{
+			Method: "POST", Path: PARPath, Tenanted: true, Class: httpapi.OAuth, Read: state.Linearizable, Serve: (&par{
+				d.Clients, d.Engine, d.Proofs, d.Keys, d.Pages.AuthorizePath, newRateLimiter(d.Limits.Pushed, defaultPushed, d.Now),
+			}).serve,
+		},
 		{Method: "GET", Path: UserinfoPath, Tenanted: true, Class: httpapi.OAuth, Read: state.Linearizable, Serve: info.serve},
 		{Method: "POST", Path: UserinfoPath, Tenanted: true, Class: httpapi.OAuth, Read: state.Linearizable, Serve: info.serve},
 		{Method: "GET", Path: JWKSPath, Tenanted: true, Class: httpapi.OAuth, Read: state.Local, Serve: published.handleJWKS},
 		// RFC 8414 §3.1, §5 puts the well-known part before the issuer's path; OpenID Connect
 		// Discovery §4 behind it.
-		{Method: "GET", Path: OpenIDPath, Aliases: []string{OpenIDPath + "/t/{tenant}"}, Tenanted: true, Class: httpapi.OAuth, Read: state.Local, Serve: published.handleMetadata},
+		{
+			Method: "GET", Path: OpenIDPath, Aliases: []string{OpenIDPath + "/t/{tenant}"}, Tenanted: true,
+			Class: httpapi.OAuth, Read: state.Local, Serve: published.handleMetadata,
+		},
 		{Method: "GET", Path: wso2TokenOpenIDPath, Tenanted: true, Class: httpapi.OAuth, Read: state.Local, Serve: published.handleMetadata},
 		{Method: "GET", Path: wso2OpenIDPath, Tenanted: true, Class: httpapi.OAuth, Read: state.Local, Serve: published.handleMetadata},
-		{Method: "GET", Path: MetadataPath, Aliases: []string{MetadataPath + "/t/{tenant}"}, Tenanted: true, Class: httpapi.OAuth, Read: state.Local, Serve: published.handleMetadata},
+		{
+			Method: "GET", Path: MetadataPath, Aliases: []string{MetadataPath + "/t/{tenant}"}, Tenanted: true,
+			Class: httpapi.OAuth, Read: state.Local, Serve: published.handleMetadata,
+		},
 	}...))), nil
 }
 

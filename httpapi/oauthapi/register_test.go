@@ -60,7 +60,8 @@ func TestAClientRegistersItself(t *testing.T) {
 	resp.expectStatus(t, 201, "")
 	for name, want := range map[string]any{
 		"client_name": "App", "scope": "openid email", "token_endpoint_auth_method": "client_secret_basic", "client_secret_expires_at": 0.0,
-		"self_registered": true, "unknown": nil, "registration_client_uri": issuer + oauthapi.RegisterPath + "/" + resp.json["client_id"].(string),
+		"self_registered": true, "unknown": nil,
+		"registration_client_uri": issuer + oauthapi.RegisterPath + "/" + resp.json["client_id"].(string),
 	} {
 		assert.Equal(t, want, resp.json[name], name)
 	}
@@ -88,15 +89,16 @@ func TestUnauthorizedRegistrationsAreRefused(t *testing.T) {
 	}
 	n.do(t, "POST", oauthapi.RegisterPath+"?access_token="+good, webApp, "Content-Type", "application/json").
 		expectStatus(t, 401, "invalid_token")
-	n.do(t, "POST", oauthapi.RegisterPath, webApp, "Content-Type", "application/json", "Authorization",
-		basicAuth("x", good)).expectStatus(t, 401, "invalid_token")
+	n.do(t, "POST", oauthapi.RegisterPath, webApp, "Content-Type", "application/json",
+		"Authorization", basicAuth("x", good)).expectStatus(t, 401, "invalid_token")
 	n.sendMetadata(t, "POST", "/t/acme"+oauthapi.RegisterPath, acme, webApp).expectStatus(t, 201, "")
 	n.advanceClock(2 * time.Hour)
 	n.sendMetadata(t, "POST", oauthapi.RegisterPath, good, webApp).expectStatus(t, 401, "invalid_token")
 	assert.Empty(t, n.view().ListClients("default", "", 10))
 }
 
-// TestConcurrentRegistrationsRespectTheTokensUses sends 20 concurrent registrations to three nodes with a token that allows three uses.
+// TestConcurrentRegistrationsRespectTheTokensUses sends 20 concurrent registrations to three nodes with a token
+// that allows three uses.
 func TestConcurrentRegistrationsRespectTheTokensUses(t *testing.T) {
 	t.Parallel()
 	n := start(t)
@@ -340,7 +342,8 @@ func TestOversizedRegistrationIsRefusedUnread(t *testing.T) {
 	assert.Empty(t, n.view().ListClients("default", "", 1), "a client was made")
 }
 
-// TestRegistrationsPerTenantAreLimited checks the tenant's client limit, and that a rejection does not consume a token use.
+// TestRegistrationsPerTenantAreLimited checks the tenant's client limit, and that a rejection does not consume a
+// token use.
 func TestRegistrationsPerTenantAreLimited(t *testing.T) {
 	t.Parallel()
 	n := start(t)
@@ -355,8 +358,8 @@ func TestRegistrationsPerTenantAreLimited(t *testing.T) {
 	n.mustRegister(t, token, webApp)
 }
 
-// TestRegistrationsPerAddressAreLimited checks that valid and invalid registrations, with or without a token, count toward
-// the per-address limit. Unauthorized requests do not count, and tenants are counted separately.
+// TestRegistrationsPerAddressAreLimited checks that valid and invalid registrations, with or without a token, count
+// toward the per-address limit. Unauthorized requests do not count, and tenants are counted separately.
 func TestRegistrationsPerAddressAreLimited(t *testing.T) {
 	t.Parallel()
 	n := start(t)
@@ -404,8 +407,8 @@ func TestUnusedOpenRegistrationsAreDeleted(t *testing.T) {
 	n.advanceClock(2 * time.Minute)
 	n.runExpiry(t)
 	n.sendMetadata(t, "GET", unused.path, unused.token, "").expectStatus(t, 401, "invalid_token")
-	n.do(t, "POST", oauthapi.TokenPath, "grant_type=client_credentials", "Authorization",
-		basicAuth(unused.id, unused.secret)).expectStatus(t, 401, "invalid_client")
+	n.do(t, "POST", oauthapi.TokenPath, "grant_type=client_credentials",
+		"Authorization", basicAuth(unused.id, unused.secret)).expectStatus(t, 401, "invalid_client")
 	for _, c := range []dynamicClient{used, vouched, adopted} {
 		n.token(t, c.id, c.secret, "")
 	}

@@ -29,8 +29,8 @@ func newClientCert(t *testing.T) (thumbprint, header string) {
 	return clientcert.Thumbprint(der), ":" + base64.StdEncoding.EncodeToString(der) + ":"
 }
 
-// TestCertificateBoundTokensNeedTheirCertificate tests certificate-bound tokens in issuance, introspection, userinfo and refresh
-// (RFC 8705 §3).
+// TestCertificateBoundTokensNeedTheirCertificate tests certificate-bound tokens in issuance, introspection,
+// userinfo and refresh (RFC 8705 §3).
 func TestCertificateBoundTokensNeedTheirCertificate(t *testing.T) {
 	t.Parallel()
 	p := newUserEnv(t, func(r *clients.Registration) { r.AuthMethod, r.GrantTypes, r.TLSBound = "none", r.GrantTypes[:2], true })
@@ -76,8 +76,8 @@ func TestACertificateBindsNothingByItself(t *testing.T) {
 		c.Proxies, c.ClientCerts = httpapi.Proxies{netip.MustParsePrefix("0.0.0.0/0")}, &httpapi.ClientCerts{Header: "Client-Cert"}
 	})
 	_, cert := newClientCert(t)
-	resp := p.do(t, "POST", oauthapi.TokenPath, codeForm+p.newCode("openid", "", ""), "Authorization",
-		basicAuth("web", p.secret), "Client-Cert", cert)
+	resp := p.do(t, "POST", oauthapi.TokenPath, codeForm+p.newCode("openid", "", ""),
+		"Authorization", basicAuth("web", p.secret), "Client-Cert", cert)
 	resp.expectStatus(t, 200, "")
 	token, _ := resp.json["access_token"].(string)
 	p.userinfo(token).expectStatus(t, 200, "")

@@ -238,8 +238,8 @@ func startWithRemoteRegistry(t *testing.T) *node {
 	return n
 }
 
-// TestLaggingNodeFindsNewClientsAndSecrets checks that a lagging node finds clients, secrets and permissions added on another node. A
-// write based on a stale record must be reevaluated.
+// TestLaggingNodeFindsNewClientsAndSecrets checks that a lagging node finds clients, secrets and permissions added
+// on another node. A write based on a stale record must be reevaluated.
 func TestLaggingNodeFindsNewClientsAndSecrets(t *testing.T) {
 	t.Parallel()
 	n := startWithRemoteRegistry(t)
@@ -324,8 +324,8 @@ func TestOnlyWritesFailWithoutAQuorum(t *testing.T) {
 	}
 }
 
-// TestNodePausedWhileSigningWithholdsTheToken checks that a node withholds a signed token if it can no longer confirm that its
-// state is fresh.
+// TestNodePausedWhileSigningWithholdsTheToken checks that a node withholds a signed token if it can no longer
+// confirm that its state is fresh.
 func TestNodePausedWhileSigningWithholdsTheToken(t *testing.T) {
 	t.Parallel()
 	n := start(t)

@@ -140,7 +140,9 @@ func (h *userinfo) findUser(v *state.View, client *state.Client, s *tokens.Subje
 
 // writeResponse sends the user's claims as JSON, or as a signed and/or encrypted JWT if the client registered
 // for that (OpenID Connect Core §5.3.2).
-func (h *userinfo) writeResponse(c *fasthttp.RequestCtx, v *state.View, client *state.Client, s *tokens.Subject, claims []identity.Claim) error {
+func (h *userinfo) writeResponse(
+	c *fasthttp.RequestCtx, v *state.View, client *state.Client, s *tokens.Subject, claims []identity.Claim,
+) error {
 	fields := make(map[string]json.RawMessage, len(claims)+3)
 	for _, claim := range claims {
 		fields[claim.Name] = claim.JSON

@@ -144,7 +144,8 @@ func claimNames(claims map[string]any) string {
 	return strings.Join(out, " ")
 }
 
-// TestUserinfoReturnsTheClaimsOfEachScope checks the claims returned for each scope, with GET and POST and both token formats.
+// TestUserinfoReturnsTheClaimsOfEachScope checks the claims returned for each scope, with GET and POST and both
+// token formats.
 func TestUserinfoReturnsTheClaimsOfEachScope(t *testing.T) {
 	t.Parallel()
 	for _, format := range []string{"jwt", "opaque"} {
@@ -233,8 +234,8 @@ func TestUserinfoRefusesDisabledAndDeletedUsers(t *testing.T) {
 	}
 }
 
-// TestPairwiseUserinfoMatchesTheIDToken checks that userinfo returns the same sub as the ID token, and rejects tokens from the
-// client's previous sector.
+// TestPairwiseUserinfoMatchesTheIDToken checks that userinfo returns the same sub as the ID token, and rejects
+// tokens from the client's previous sector.
 func TestPairwiseUserinfoMatchesTheIDToken(t *testing.T) {
 	t.Parallel()
 	p := newUserEnv(t, func(r *clients.Registration) { r.SubjectType = "pairwise" })
@@ -408,8 +409,8 @@ func TestFailedEncryptionKeyFetchConsumesNoCode(t *testing.T) {
 	expectRefusal(fresh)
 }
 
-// TestSignedUserinfoIsNoAccessToken checks that a signed userinfo response is not an access token (RFC 8725 §3.11) and has
-// no exp claim.
+// TestSignedUserinfoIsNoAccessToken checks that a signed userinfo response is not an access token (RFC 8725 §3.11)
+// and has no exp claim.
 func TestSignedUserinfoIsNoAccessToken(t *testing.T) {
 	t.Parallel()
 	p := newUserEnv(t, func(r *clients.Registration) { r.UserinfoAlg = "EdDSA" })
@@ -474,8 +475,8 @@ func TestIntrospectionIsSignedOnRequest(t *testing.T) {
 	assert.NotContains(t, resp.header.Get("Content-Type"), "jwt", "without credentials")
 }
 
-// TestAdvertisedValuesCanBeRegistered checks that clients can register the values that discovery advertises (OpenID Connect
-// Discovery §3).
+// TestAdvertisedValuesCanBeRegistered checks that clients can register the values that discovery advertises (OpenID
+// Connect Discovery §3).
 func TestAdvertisedValuesCanBeRegistered(t *testing.T) {
 	t.Parallel()
 	p := newUserEnv(t, nil)

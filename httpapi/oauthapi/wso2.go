@@ -97,7 +97,9 @@ func (h *register) createByAdmin(users *grants.Pipeline) func(c *fasthttp.Reques
 		}
 		reg.Scope, reg.SkipConsent = "openid profile email "+oauth.ScopeApplications, true
 		reg.Author.Name = "user " + user.GetId()
-		ctx = audit.WithOrigin(ctx, audit.Origin{Tenant: tenant, Actor: "user " + user.GetUsername(), ActorID: user.GetId(), Address: httpapi.ClientIP(c), Request: httpapi.RequestID(c)})
+		ctx = audit.WithOrigin(ctx, audit.Origin{
+			Tenant: tenant, Actor: "user " + user.GetUsername(), ActorID: user.GetId(), Address: httpapi.ClientIP(c), Request: httpapi.RequestID(c),
+		})
 		client, err := h.registry.Create(ctx, v, tenant, reg)
 		if err != nil {
 			return registrationError(err)

@@ -84,25 +84,28 @@ func (d *Deps) checkReadiness(requireLeader, verbose bool) (int, report) {
 // Routes returns the health endpoints for the API address. It includes /metrics if metrics is true.
 func Routes(d Deps, metrics bool) []httpapi.Route {
 	out := []httpapi.Route{
-		{Method: "GET", Path: "/livez", AnyHost: true, Class: httpapi.Ops, NoView: true, Serve: func(c *fasthttp.RequestCtx, _ *state.View) error {
-			return httpapi.WriteJSON(c, http.StatusOK, report{Status: "live"})
-		}},
-		{Method: "GET", Path: "/readyz", AnyHost: true, Class: httpapi.Ops, NoView: true, Serve: func(c *fasthttp.RequestCtx, _ *state.View) error {
-			q := c.QueryArgs()
-			status, r := d.checkReadiness(string(q.Peek("require")) == "leader", q.Has("verbose"))
-			if status != http.StatusOK {
-				c.Response.Header.Set("Retry-After", "1")
-			}
-			return httpapi.WriteJSON(c, status, r)
-		}},
+		{Method: "GET", Path: "/livez", AnyHost: true, Class: httpapi.Ops, NoView: true,
+			Serve: func(c *fasthttp.RequestCtx, _ *state.View) error {
+				return httpapi.WriteJSON(c, http.StatusOK, report{Status: "live"})
+			}},
+		{Method: "GET", Path: "/readyz", AnyHost: true, Class: httpapi.Ops, NoView: true,
+			Serve: func(c *fasthttp.RequestCtx, _ *state.View) error {
+				q := c.QueryArgs()
+				status, r := d.checkReadiness(string(q.Peek("require")) == "leader", q.Has("verbose"))
+				if status != http.StatusOK {
+					c.Response.Header.Set("Retry-After", "1")
+				}
+				return httpapi.WriteJSON(c, status, r)
+			}},
 	}
 	out = append(out, httpapi.Route{Method: "GET", Path: "/cluster/v1/port", Class: httpapi.Ops, NoView: true, Serve: d.handleClusterPort})
 	if metrics {
 		serve := fasthttpadaptor.NewFastHTTPHandler(promhttp.HandlerFor(d.Metrics, promhttp.HandlerOpts{}))
-		out = append(out, httpapi.Route{Method: "GET", Path: "/metrics", Class: httpapi.Ops, NoView: true, Serve: func(c *fasthttp.RequestCtx, _ *state.View) error {
-			serve(c)
-			return nil
-		}})
+		out = append(out, httpapi.Route{Method: "GET", Path: "/metrics", Class: httpapi.Ops, NoView: true,
+			Serve: func(c *fasthttp.RequestCtx, _ *state.View) error {
+				serve(c)
+				return nil
+			}})
 	}
 	return httpapi.SetDefaultPower(authz.Read, out)
 }

@@ -80,7 +80,9 @@ type (
 
 // accountRoutes returns the routes of the pages where users manage their own account. It builds each one with
 // route. All of them use linearizable reads.
-func (p *pages) accountRoutes(route func(method, path string, read state.Freshness, serve func(*pageRequest) error) httpapi.Route) []httpapi.Route {
+func (p *pages) accountRoutes(
+	route func(method, path string, read state.Freshness, serve func(*pageRequest) error) httpapi.Route,
+) []httpapi.Route {
 	return []httpapi.Route{
 		route("GET", AccountPath, state.Linearizable, withUser(AccountPath, anyAge, p.handleAccount)),
 		route("POST", sessionsPath, state.Linearizable, withUserForm(AccountPath, anyAge, p.endSessions)),
@@ -167,7 +169,9 @@ func (x *pageRequest) requireUserForm(page string, maxAge int64) (authorize.Curr
 
 // auditOrigin describes this request and its actor for the audit log.
 func (x *pageRequest) auditOrigin(actor string) audit.Origin {
-	return audit.Origin{Tenant: x.tenant, Actor: actor, Address: httpapi.ClientIP(x.RequestCtx), Request: string(x.Response.Header.Peek("X-Request-Id"))}
+	return audit.Origin{
+		Tenant: x.tenant, Actor: actor, Address: httpapi.ClientIP(x.RequestCtx), Request: string(x.Response.Header.Peek("X-Request-Id")),
+	}
 }
 
 // csrfToken returns the token that binds a form to a session and a browser. It is derived from the browser's
@@ -194,7 +198,8 @@ func (p *pages) handleAccount(x *pageRequest, login authorize.CurrentLogin) erro
 	if c, ok := x.view.Client(x.tenant, oauth.PortalClient); ok && !c.GetDisabled() {
 		m.Portal = x.tenantPath("/portal")
 	}
-	err := errors.Join(x.listSessions(m, login), x.listConsents(m, login.User), x.listAgents(m, login.User), x.listFactors(m, login.User), x.listLinkedAccounts(m, login.User))
+	err := errors.Join(x.listSessions(m, login), x.listConsents(m, login.User), x.listAgents(m, login.User),
+		x.listFactors(m, login.User), x.listLinkedAccounts(m, login.User))
 	if err != nil {
 		return err
 	}
@@ -215,7 +220,8 @@ func (x *pageRequest) listSessions(m *accountPage, login authorize.CurrentLogin)
 	slices.SortStableFunc(rows, func(a, b *state.Session) int { return cmp.Compare(b.GetAuthTime(), a.GetAuthTime()) })
 	for _, s := range rows {
 		m.Sessions = append(m.Sessions, sessionLine{
-			ID: s.GetId(), Agent: agentName(s.GetUserAgent()), Address: s.GetAddress(), Since: formatTime(cmp.Or(s.GetAuthTime()*1000, s.GetCreatedAt())), Here: isCurrent(s),
+			ID: s.GetId(), Agent: agentName(s.GetUserAgent()), Address: s.GetAddress(),
+			Since: formatTime(cmp.Or(s.GetAuthTime()*1000, s.GetCreatedAt())), Here: isCurrent(s),
 		})
 	}
 	m.SessionsNext, m.Later = page.Next, m.Later || after != ""
@@ -243,7 +249,8 @@ func (x *pageRequest) listConsents(m *accountPage, user *state.User) error {
 			name = clientLabel(client)
 		}
 		m.Consents = append(m.Consents, consentLine{
-			ID: id, Name: name, Since: formatTime(c.GetGrantedAt()), Scopes: x.describeScopes(strings.Join(c.GetScopes(), " ")), Claims: x.describeClaims(c.GetClaims()), Resources: c.GetResources(),
+			ID: id, Name: name, Since: formatTime(c.GetGrantedAt()), Scopes: x.describeScopes(strings.Join(c.GetScopes(), " ")),
+			Claims: x.describeClaims(c.GetClaims()), Resources: c.GetResources(),
 		})
 	}
 	return nil

@@ -121,7 +121,8 @@ func (x *pageRequest) offerPasskey(login authorize.CurrentLogin, errKey string) 
 
 // addPasskey handles POST /account/passkey, which registers the passkey that the browser created.
 func (p *pages) addPasskey(x *pageRequest, login authorize.CurrentLogin) error {
-	err := p.Factors.Register(x.ctx, x.view, login.User, x.browserID(), x.form.Get("ceremony"), x.form.Get("answer"), x.form.Get("name"), false)
+	err := p.Factors.Register(x.ctx, x.view, login.User, x.browserID(), x.form.Get("ceremony"),
+		x.form.Get("answer"), x.form.Get("name"), false)
 	var field *validation.FieldError
 	switch {
 	case errors.As(err, &field):
@@ -234,8 +235,8 @@ func (p *pages) showPassword(x *pageRequest, login authorize.CurrentLogin) error
 
 func (x *pageRequest) renderPassword(login authorize.CurrentLogin, errKey string) error {
 	return x.renderPage(fasthttp.StatusOK, "password", "", &passwordPage{
-		Action: x.tenantPath(passwordPath), Back: x.tenantPath(AccountPath), Token: x.csrfToken(login.Session), Wrong: errKey, User: login.User.GetUsername(),
-		HasPassword: login.User.GetPassword() != "", Rules: x.passwordRules(),
+		Action: x.tenantPath(passwordPath), Back: x.tenantPath(AccountPath), Token: x.csrfToken(login.Session),
+		Wrong: errKey, User: login.User.GetUsername(), HasPassword: login.User.GetPassword() != "", Rules: x.passwordRules(),
 	})
 }
 

@@ -17,10 +17,11 @@ func TestASessionIsKnownByTheNameOfItsBrowser(t *testing.T) {
 		"Mozilla/5.0 (iPhone; CPU iPhone OS 18_5 like Mac OS X) AppleWebKit/605.1.15 (KHTML, like Gecko) CriOS/142.0.0.0 Mobile/15E148 Safari/604.1": "Chrome, iPhone",
 		"Mozilla/5.0 (Linux; Android 10; K) AppleWebKit/537.36 (KHTML, like Gecko) SamsungBrowser/28.0 Chrome/130.0.0.0 Mobile Safari/537.36":        "Samsung Internet, Android",
 		"Mozilla/5.0 (X11; CrOS x86_64 14541.0.0) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/142.0.0.0 Safari/537.36 OPR/124.0.0.0":               "Opera, ChromeOS",
-		"Mozilla/5.0 (compatible; MSIE 10.0; Windows NT 6.2)":                                                                                        "Mozilla/5.0 (compatible; MSIE 10.0; Windows NT 6.2)",
-		"Mozilla/5.0 (Plan 9) Firefox/1": "Firefox",
-		"curl/8.5.0":                     "curl/8.5.0",
-		"":                               "",
+
+		"Mozilla/5.0 (compatible; MSIE 10.0; Windows NT 6.2)": "Mozilla/5.0 (compatible; MSIE 10.0; Windows NT 6.2)",
+		"Mozilla/5.0 (Plan 9) Firefox/1":                      "Firefox",
+		"curl/8.5.0":                                          "curl/8.5.0",
+		"":                                                    "",
 	} {
 		assert.Equal(t, want, agentName(agent), agent)
 	}

@@ -93,8 +93,10 @@ func (x *pageRequest) showNextStep(r *state.AuthorizationRequest, login authoriz
 		return x.showApproval(r, login, flow)
 	}
 	return x.renderPage(fasthttp.StatusOK, "consent", originOf(r.GetRedirectUri()), &consentPage{
-		Action: x.tenantPath(consentPath), Flow: flow, Client: clientName(client), Unapproved: !client.IsVetted(), SelfRegistered: client.GetSelfRegistered(), Shared: client.GetSharedBy() != "", About: x.clientLinksOf(r),
-		User: login.User.GetUsername(), Scopes: x.describeScopes(r.GetScope()), Claims: x.describeClaims(authorize.ConsentClaims(x.view, r, login.User)), Resources: r.GetResources(),
+		Action: x.tenantPath(consentPath), Flow: flow, Client: clientName(client), Unapproved: !client.IsVetted(),
+		SelfRegistered: client.GetSelfRegistered(), Shared: client.GetSharedBy() != "", About: x.clientLinksOf(r),
+		User: login.User.GetUsername(), Scopes: x.describeScopes(r.GetScope()),
+		Claims: x.describeClaims(authorize.ConsentClaims(x.view, r, login.User)), Resources: r.GetResources(),
 		Details: formatDetails(r.GetDetails()), Where: describeDestination(r.GetRedirectUri()), Facts: x.clientFactsOf(r, login.User),
 	})
 }
@@ -124,7 +126,8 @@ func (x *pageRequest) renderLogin(r *state.AuthorizationRequest, errKey string) 
 		return err
 	}
 	return x.renderPage(fasthttp.StatusOK, "login", originOf(r.GetRedirectUri()), &loginPage{
-		Action: x.tenantPath(loginPath), Flow: flow, Client: x.requesterName(r), Hint: r.GetLoginHint(), Wrong: errKey, About: x.clientLinksOf(r), Own: r.GetPage() != "" || r.GetClientId() == "",
+		Action: x.tenantPath(loginPath), Flow: flow, Client: x.requesterName(r), Hint: r.GetLoginHint(), Wrong: errKey,
+		About: x.clientLinksOf(r), Own: r.GetPage() != "" || r.GetClientId() == "",
 		Passkey: x.newPasskeyForm(passkeyPath, flow, ceremony), Providers: x.providerLinks(r, flow), ChangeURL: x.passwordChangeURL,
 		Help: x.loginHelp(flow),
 	})

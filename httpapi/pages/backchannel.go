@@ -60,7 +60,9 @@ func (x *pageRequest) renderBackchannel(r *state.AuthorizationRequest, login aut
 	return x.renderPage(fasthttp.StatusOK, "ask", "", x.backchannelPage(r, login, b, flow))
 }
 
-func (x *pageRequest) backchannelPage(r *state.AuthorizationRequest, login authorize.CurrentLogin, b *state.BackchannelRequest, flow string) *approvalPage {
+func (x *pageRequest) backchannelPage(
+	r *state.AuthorizationRequest, login authorize.CurrentLogin, b *state.BackchannelRequest, flow string,
+) *approvalPage {
 	m := x.newApprovalPage(r, login, flow)
 	m.Action, m.Message = x.tenantPath(pending.RequestsPath), b.GetBindingMessage()
 	return m

@@ -1,6 +1,7 @@
 package pages
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"strings"
@@ -26,9 +27,7 @@ func (x *pageRequest) tenantBrand() *brand {
 		return nil
 	}
 	out := &brand{Name: b.GetName(), Logo: b.GetLogoUri()}
-	if out.Name == "" {
-		out.Name = t.GetDisplayName()
-	}
+	out.Name = cmp.Or(out.Name, t.GetDisplayName())
 	if style := styleOf(b); style != "" {
 		out.Style = x.tenantPath(brandingPath) + "?v=" + styleVersion(style)
 	}

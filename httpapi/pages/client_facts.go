@@ -37,7 +37,8 @@ func (x *pageRequest) clientFactsOf(r *state.AuthorizationRequest, user *state.U
 	}
 	if a := client.GetAgent(); a != nil {
 		facts.Agent = &agentFacts{
-			Purpose: a.GetPurpose(), Until: formatTime(a.GetExpiresAt() * 1000), OfOther: a.GetOwner() != user.GetId(), StartsAgents: client.MayStartAgents(),
+			Purpose: a.GetPurpose(), Until: formatTime(a.GetExpiresAt() * 1000),
+			OfOther: a.GetOwner() != user.GetId(), StartsAgents: client.MayStartAgents(),
 		}
 	}
 	for _, resource := range r.GetResources() {
@@ -70,7 +71,10 @@ func (x *pageRequest) storeConsent(r *state.AuthorizationRequest, user *state.Us
 		Tenant: x.tenant, User: user.GetId(), ClientId: r.GetClientId(), Scopes: strings.Fields(r.GetScope()), Resources: r.GetResources(),
 		Claims: authorize.ConsentClaims(x.view, r, user), Approvals: authorize.ConsentApprovals(x.view, r),
 	}
-	by := audit.Origin{Tenant: x.tenant, Actor: "user " + user.GetUsername(), ActorID: user.GetId(), Address: httpapi.ClientIP(x.RequestCtx), Request: httpapi.RequestID(x.RequestCtx)}
+	by := audit.Origin{
+		Tenant: x.tenant, Actor: "user " + user.GetUsername(), ActorID: user.GetId(),
+		Address: httpapi.ClientIP(x.RequestCtx), Request: httpapi.RequestID(x.RequestCtx),
+	}
 	v, err := x.p.Engine.StoreClient(audit.WithOrigin(x.ctx, by), x.view, r, user)
 	if err != nil {
 		return err

@@ -48,7 +48,9 @@ func (p *pages) withTenantLimit(serve func(*pageRequest) error) func(*pageReques
 
 // federationRoutes returns the routes for external logins, account linking and SAML. The function plain
 // builds one route from a page handler.
-func (p *pages) federationRoutes(plain func(method, path string, read state.Freshness, serve func(*pageRequest) error) httpapi.Route) []httpapi.Route {
+func (p *pages) federationRoutes(
+	plain func(method, path string, read state.Freshness, serve func(*pageRequest) error) httpapi.Route,
+) []httpapi.Route {
 	route := func(method, path string, read state.Freshness, serve func(*pageRequest) error) httpapi.Route {
 		return plain(method, path, read, p.withTenantLimit(serve))
 	}
@@ -115,9 +117,7 @@ func (x *pageRequest) redirectToProvider(redirect *federation.Redirect) error {
 // identifies the login and selects one of three names. This allows a few concurrent logins and keeps the
 // Cookie header small.
 func stateCookie(id string) string {
-	if id == "" {
-		id = "_"
-	}
+	id = cmp.Or(id, "_")
 	return stateCookiePrefix + string('0'+id[len(id)-1]%3)
 }
 
@@ -127,7 +127,8 @@ func (p *pages) handleCallback(x *pageRequest) error {
 	id := x.form.Get("state")
 	cookie := stateCookie(id)
 	a, err := p.Federation.FinishOIDCLogin(x.ctx, x.view, x.tenant, x.readCookie(cookie), federation.Callback{
-		Provider: httpapi.PathParam(x.RequestCtx, "provider"), State: id, Code: x.form.Get("code"), Issuer: x.form.Get("iss"), Error: x.form.Get("error"),
+		Provider: httpapi.PathParam(x.RequestCtx, "provider"), State: id,
+		Code: x.form.Get("code"), Issuer: x.form.Get("iss"), Error: x.form.Get("error"),
 	})
 	return x.finishExternalLogin(cookie, a, err)
 }

@@ -106,7 +106,8 @@ func (x *pageRequest) showSetUp(r *state.AuthorizationRequest, user *state.User,
 		return err
 	}
 	return x.renderPage(fasthttp.StatusOK, "setup", originOf(r.GetRedirectUri()), &setupPage{
-		Action: x.tenantPath(setupPath), Flow: flow, Client: x.requesterName(r), Wrong: errKey, Value: e.Value, Secret: e.Secret(), QR: image, AppLink: appLinkOf(e),
+		Action: x.tenantPath(setupPath), Flow: flow, Client: x.requesterName(r),
+		Wrong: errKey, Value: e.Value, Secret: e.Secret(), QR: image, AppLink: appLinkOf(e),
 		Passkey: x.newPasskeyForm(setupPath, flow, ceremony),
 	})
 }

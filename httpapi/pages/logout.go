@@ -43,8 +43,9 @@ func (p *pages) handleLogout(x *pageRequest) error {
 		x.readCookie(flowCookie) != "" && x.form.Get("browser") == browserOf(x.readCookie(flowCookie))
 	if s != nil && !params.hinted && !confirmed {
 		return x.renderPage(fasthttp.StatusOK, "logout", originOf(params.returnURL), &logoutPage{
-			Action: x.tenantPath(LogoutPath), Browser: x.browserID(), Back: x.form.Get("post_logout_redirect_uri"), Hint: x.form.Get("id_token_hint"),
-			ClientID: x.form.Get("client_id"), State: x.form.Get("state"), Ticket: x.form.Get(portalTicket), Stay: x.tenantPath(AccountPath),
+			Action: x.tenantPath(LogoutPath), Browser: x.browserID(), Back: x.form.Get("post_logout_redirect_uri"),
+			Hint: x.form.Get("id_token_hint"), ClientID: x.form.Get("client_id"), State: x.form.Get("state"),
+			Ticket: x.form.Get(portalTicket), Stay: x.tenantPath(AccountPath),
 		})
 	}
 	return x.signOut(s, logoutPlan{returnURL: params.returnURL, linkOnly: params.linkOnly})
@@ -62,7 +63,8 @@ var errBackendLogout = oauth.InvalidRequest.With("the session has not ended, bec
 // isServerGet reports whether the request is a GET from a client's backend rather than from a browser. It
 // assumes so if the request has no Sec-Fetch-Site header and its Accept header lacks text/html.
 func (x *pageRequest) isServerGet() bool {
-	return x.IsGet() && len(x.Request.Header.Peek("Sec-Fetch-Site")) == 0 && !bytes.Contains(x.Request.Header.Peek(fasthttp.HeaderAccept), []byte("text/html"))
+	return x.IsGet() && len(x.Request.Header.Peek("Sec-Fetch-Site")) == 0 &&
+		!bytes.Contains(x.Request.Header.Peek(fasthttp.HeaderAccept), []byte("text/html"))
 }
 
 // hasSession reports whether the tenant has a session with this ID.

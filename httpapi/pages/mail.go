@@ -39,7 +39,9 @@ type (
 )
 
 // mailRoutes returns the routes for forgotten passwords and address verification.
-func (p *pages) mailRoutes(route func(method, path string, read state.Freshness, serve func(*pageRequest) error) httpapi.Route) []httpapi.Route {
+func (p *pages) mailRoutes(
+	route func(method, path string, read state.Freshness, serve func(*pageRequest) error) httpapi.Route,
+) []httpapi.Route {
 	return []httpapi.Route{
 		route("GET", forgotPath, state.Local, p.showForgot),
 		route("POST", forgotPath, state.Linearizable, p.requestReset),

@@ -34,7 +34,8 @@ func (x *pageRequest) mayNegotiate(r *state.AuthorizationRequest, login authoriz
 	return identity.SPNEGOEnabled(x.view, x.tenant) && x.readCookie(negotiatedCookie) == "" && isNavigation(x)
 }
 
-// isNavigation reports whether the request is a top-level page load rather than an image, frame or script. A request without Sec-Fetch-Dest counts as a page load.
+// isNavigation reports whether the request is a top-level page load rather than an image, frame or script. A
+// request without Sec-Fetch-Dest counts as a page load.
 func isNavigation(x *pageRequest) bool {
 	to := string(x.Request.Header.Peek("Sec-Fetch-Dest"))
 	return to == "" || to == "document"

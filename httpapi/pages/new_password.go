@@ -61,8 +61,8 @@ func (x *pageRequest) renderNewPassword(r *state.AuthorizationRequest, user *sta
 		return err
 	}
 	return x.renderPage(fasthttp.StatusOK, "new_password", originOf(r.GetRedirectUri()), &newPasswordPage{
-		Action: x.tenantPath(newPasswordPath), Name: "flow", Value: flow, Why: "new_password.must", Client: x.requesterName(r), User: user.GetUsername(),
-		Rules: x.passwordRules(), Wrong: errKey, Cancel: r.GetPage() == "" && r.GetClientId() != "",
+		Action: x.tenantPath(newPasswordPath), Name: "flow", Value: flow, Why: "new_password.must", Client: x.requesterName(r),
+		User: user.GetUsername(), Rules: x.passwordRules(), Wrong: errKey, Cancel: r.GetPage() == "" && r.GetClientId() != "",
 	})
 }
 

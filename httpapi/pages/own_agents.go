@@ -25,7 +25,8 @@ func (x *pageRequest) listAgents(m *accountPage, user *state.User) error {
 			continue
 		}
 		m.Agents = append(m.Agents, agentLine{
-			ID: c.GetId(), Name: clientName(c), Purpose: a.GetPurpose(), Until: formatTime(a.GetExpiresAt() * 1000), Stopped: formatTime(a.GetStoppedAt()),
+			ID: c.GetId(), Name: clientName(c), Purpose: a.GetPurpose(),
+			Until: formatTime(a.GetExpiresAt() * 1000), Stopped: formatTime(a.GetStoppedAt()),
 			Scopes: x.describeScopes(strings.Join(c.GetScopes(), " ")),
 		})
 	}

@@ -83,7 +83,8 @@ type pages struct {
 
 // Routes validates d and returns the routes of all pages.
 func Routes(d Deps) ([]httpapi.Route, error) {
-	if validation.AnyNil(d.Clients, d.Engine, d.View, d.Keys, d.Users, d.Sessions, d.Consents, d.Browsers, d.Factors, d.Resets, d.Pending, d.Federation, d.Realms, d.Mail, d.LogoutTickets) {
+	if validation.AnyNil(d.Clients, d.Engine, d.View, d.Keys, d.Users, d.Sessions, d.Consents, d.Browsers,
+		d.Factors, d.Resets, d.Pending, d.Federation, d.Realms, d.Mail, d.LogoutTickets) {
 		return nil, errors.New("pages: every field of Deps is required")
 	}
 	render, err := newRenderer()

@@ -9,8 +9,8 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
-// TestTranslatedRefusalsKeepNamesAndNumbers checks that translated errors keep their names and numbers. Untranslated errors
-// are shown unchanged and marked as English.
+// TestTranslatedRefusalsKeepNamesAndNumbers checks that translated errors keep their names and numbers.
+// Untranslated errors are shown unchanged and marked as English.
 func TestTranslatedRefusalsKeepNamesAndNumbers(t *testing.T) {
 	t.Parallel()
 	r, err := newRenderer()

@@ -202,9 +202,7 @@ func (x *pageRequest) describeScopes(list string) []scope {
 		text := x.p.render.catalogues[x.lang]["scope."+name]
 		if own, ok := x.view.Scope(x.tenant, name); ok && own.GetDisplayName()+own.GetDescription() != "" {
 			text = own.GetDisplayName()
-			if text == "" {
-				text = own.GetDescription()
-			}
+			text = cmp.Or(text, own.GetDescription())
 		}
 		out = append(out, scope{name, text})
 	}

@@ -142,7 +142,8 @@ func TestPagesEscape(t *testing.T) {
 	}
 }
 
-// TestCataloguesHoldExactlyTheUsedKeys checks that all languages have the same keys, and that no key is unused or missing.
+// TestCataloguesHoldExactlyTheUsedKeys checks that all languages have the same keys, and that no key is unused or
+// missing.
 func TestCataloguesHoldExactlyTheUsedKeys(t *testing.T) {
 	t.Parallel()
 	r, err := newRenderer()
@@ -210,8 +211,8 @@ func TestOriginIsDerivedFromAURI(t *testing.T) {
 	}
 }
 
-// TestAssetsExistAndHaveAMediaType checks that each asset has a media type that works with nosniff, and that pages refer only to
-// existing assets.
+// TestAssetsExistAndHaveAMediaType checks that each asset has a media type that works with nosniff, and that pages
+// refer only to existing assets.
 func TestAssetsExistAndHaveAMediaType(t *testing.T) {
 	t.Parallel()
 	r, err := newRenderer()

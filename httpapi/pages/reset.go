@@ -48,7 +48,8 @@ func (x *pageRequest) renderReset(errKey string) error {
 		return err
 	}
 	return x.renderPage(fasthttp.StatusOK, "new_password", "", &newPasswordPage{
-		Action: x.tenantPath(ResetPath), Name: "page", Value: x.form.Get("page"), Why: "new_password.link", User: user.GetUsername(), Rules: x.passwordRules(), Wrong: errKey,
+		Action: x.tenantPath(ResetPath), Name: "page", Value: x.form.Get("page"),
+		Why: "new_password.link", User: user.GetUsername(), Rules: x.passwordRules(), Wrong: errKey,
 		First: user.GetPassword() == "",
 	})
 }

@@ -167,7 +167,8 @@ func (p *Portal) handleIndex(c *fasthttp.RequestCtx, _ *state.View) error {
 	nodes := strings.Join(p.nodeOrigins(c), " ")
 	httpapi.SetPageHeaders(&c.Response.Header)
 	httpapi.IsolateWindow(&c.Response.Header)
-	c.Response.Header.Set("Content-Security-Policy", "default-src 'none'; script-src 'self'; style-src 'self' 'nonce-"+nonce+"'; img-src 'self' data:; font-src 'self'; connect-src "+strings.TrimSpace("'self' "+nodes)+"; form-action 'self'; frame-ancestors 'none'; base-uri 'none'; object-src 'none'")
+	c.Response.Header.Set("Content-Security-Policy",
+		"default-src 'none'; script-src 'self'; style-src 'self' 'nonce-"+nonce+"'; img-src 'self' data:; font-src 'self'; connect-src "+strings.TrimSpace("'self' "+nodes)+"; form-action 'self'; frame-ancestors 'none'; base-uri 'none'; object-src 'none'")
 	body := bytes.ReplaceAll(p.files.index, []byte(noncePlaceholder), []byte(nonce))
 	c.SetContentType("text/html; charset=utf-8")
 	body = bytes.ReplaceAll(body, []byte(nodesPlaceholder), []byte(html.EscapeString(nodes)))

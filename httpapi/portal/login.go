@@ -75,8 +75,8 @@ func (p *Portal) handleLogin(c *fasthttp.RequestCtx, v *state.View) error {
 	setCookie(c, flowCookie, sealed, issuer)
 	challenge := sha256.Sum256([]byte(f.Verifier))
 	ask := url.Values{
-		"response_type": {"code"}, "client_id": {oauth.PortalClient}, "redirect_uri": {oauth.EndpointURL(issuer, Path) + "/callback"}, "state": {f.State},
-		"code_challenge": {base64.RawURLEncoding.EncodeToString(challenge[:])}, "code_challenge_method": {"S256"},
+		"response_type": {"code"}, "client_id": {oauth.PortalClient}, "redirect_uri": {oauth.EndpointURL(issuer, Path) + "/callback"},
+		"state": {f.State}, "code_challenge": {base64.RawURLEncoding.EncodeToString(challenge[:])}, "code_challenge_method": {"S256"},
 	}
 	if query.Has("again") {
 		ask.Set("max_age", "0")
@@ -121,7 +121,10 @@ func (p *Portal) handleCallback(c *fasthttp.RequestCtx, v *state.View) error {
 	case query.Get("error") != "":
 		return fail("login_failed")
 	}
-	s, err := p.requestTokens(c, v, tenant, form{"grant_type": {string(oauth.GrantAuthorizationCode)}, "code": {query.Get("code")}, "redirect_uri": {oauth.EndpointURL(issuer, Path) + "/callback"}, "code_verifier": {f.Verifier}})
+	s, err := p.requestTokens(c, v, tenant, form{
+		"grant_type": {string(oauth.GrantAuthorizationCode)}, "code": {query.Get("code")},
+		"redirect_uri": {oauth.EndpointURL(issuer, Path) + "/callback"}, "code_verifier": {f.Verifier},
+	})
 	if refusal, ok := errors.AsType[*oauth.Error](err); ok && refusal.Status() < 500 {
 		return fail("login_failed")
 	}
@@ -191,9 +194,10 @@ func (p *Portal) ensureClient(ctx context.Context, v *state.View, tenant, issuer
 		return nil
 	}
 	reg := &clients.Registration{
-		ClientID: oauth.PortalClient, ClientName: "Keyraft portal", AuthMethod: string(oauth.AuthNone), SkipConsent: true, AccessTokenFormat: "jwt",
-		GrantTypes: []string{string(oauth.GrantAuthorizationCode), string(oauth.GrantRefreshToken)}, ResponseTypes: []string{"code"},
-		RedirectURIs: []string{callback}, Scope: scope, OnlyRoles: old.GetOnlyRoles(), Author: clients.Author{Name: "keyraft"},
+		ClientID: oauth.PortalClient, ClientName: "Keyraft portal", AuthMethod: string(oauth.AuthNone), SkipConsent: true,
+		AccessTokenFormat: "jwt", GrantTypes: []string{string(oauth.GrantAuthorizationCode), string(oauth.GrantRefreshToken)},
+		ResponseTypes: []string{"code"}, RedirectURIs: []string{callback}, Scope: scope, OnlyRoles: old.GetOnlyRoles(),
+		Author: clients.Author{Name: "keyraft"},
 	}
 	var err error
 	switch {

@@ -75,7 +75,9 @@ func New(d Deps) (*Portal, error) {
 
 // Routes returns the portal's routes.
 func (p *Portal) Routes() []httpapi.Route {
-	route := func(method, path string, class httpapi.Class, read state.Freshness, serve func(*fasthttp.RequestCtx, *state.View) error) httpapi.Route {
+	route := func(
+		method, path string, class httpapi.Class, read state.Freshness, serve func(*fasthttp.RequestCtx, *state.View) error,
+	) httpapi.Route {
 		return httpapi.Route{Method: method, Path: Path + path, Tenanted: true, Class: class, Read: read, Serve: serve}
 	}
 	routes := []httpapi.Route{
@@ -93,7 +95,9 @@ func (p *Portal) Routes() []httpapi.Route {
 		httpapi.Route{Method: "GET", Path: Path, TrailingSlash: true, Tenanted: true, Class: httpapi.Page, NoView: true, Serve: p.handleEntry})
 	// The portal is a single-page application, so every page path serves index.html.
 	for _, path := range []string{"/{a}", "/{a}/{b}", "/{a}/{b}/{c}", "/{a}/{b}/{c}/{d}"} {
-		routes = append(routes, httpapi.Route{Method: "GET", Path: Path + path, Tenanted: true, Class: httpapi.Page, NoView: true, Serve: p.handleIndex})
+		routes = append(routes, httpapi.Route{
+			Method: "GET", Path: Path + path, Tenanted: true, Class: httpapi.Page, NoView: true, Serve: p.handleIndex,
+		})
 	}
 	return httpapi.SetDefaultPower(authz.Protocol, routes)
 }

@@ -1,6 +1,7 @@
 package portal
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"slices"
@@ -102,9 +103,7 @@ func (p *Portal) sessionOf(c *fasthttp.RequestCtx, v *state.View) (*session, err
 // saveSession extends the session's idle timeout and stores it in the encrypted cookie.
 func (p *Portal) saveSession(c *fasthttp.RequestCtx, v *state.View, tenant, issuer string, s *session) error {
 	now := p.Now().Unix()
-	if s.Since == 0 {
-		s.Since = now
-	}
+	s.Since = cmp.Or(s.Since, now)
 	s.Until = min(now+idleTimeout, s.Since+sessionLifetime)
 	plain, err := json.Marshal(s)
 	if err != nil {
@@ -179,12 +178,14 @@ func (p *Portal) describeSession(c *fasthttp.RequestCtx, v *state.View, s *sessi
 		return w, nil
 	}
 	w.ExpiresIn = max(0, s.Ends-p.Now().Unix())
-	if t, err := verify.Parse(s.Access); err == nil && t.Claims.Principal() == verify.PrincipalUser { // no signature check: the token comes from our sealed cookie
+	// no signature check: the token comes from our sealed cookie
+	if t, err := verify.Parse(s.Access); err == nil && t.Claims.Principal() == verify.PrincipalUser {
 		if tokens.IsRevoked(v, w.Tenant, &t.Claims) {
 			return sessionInfo{Tenant: w.Tenant}, nil
 		}
 		w.Subject = t.Claims.Subject
-		w.Cluster = w.Tenant == tokens.DefaultTenant && slices.Contains(w.Scopes, oauth.ScopeCluster) && grants.IsOperator(v, oauth.PortalClient, w.Subject)
+		w.Cluster = w.Tenant == tokens.DefaultTenant && slices.Contains(w.Scopes, oauth.ScopeCluster) &&
+			grants.IsOperator(v, oauth.PortalClient, w.Subject)
 		if user, err := v.User(w.Tenant, w.Subject); err == nil {
 			w.Name, w.Groups = user.GetUsername(), user.GetGroups()
 		}

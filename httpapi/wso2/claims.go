@@ -16,7 +16,8 @@ import (
 
 // claimNames pairs WSO2's names of user claims with the OpenID Connect names.
 var claimNames = []struct{ wso2, openid string }{
-	{"username", "preferred_username"}, {"userid", "sub"}, {"emailaddress", "email"}, {"fullname", "name"}, {"givenname", "given_name"}, {"lastname", "family_name"},
+	{"username", "preferred_username"}, {"userid", "sub"}, {"emailaddress", "email"},
+	{"fullname", "name"}, {"givenname", "given_name"}, {"lastname", "family_name"},
 	{"telephone", "phone_number"}, {"local", "locale"}, {"role", "roles"}, {"groups", "groups"},
 }
 
@@ -60,8 +61,9 @@ func UserClaims(r *AdminRequest) error {
 
 func claimsOf(v *state.View, u *state.User, dialect string) []claim {
 	known := map[string]string{
-		"preferred_username": u.GetUsername(), "sub": u.GetId(), "email": identity.VerifiedEmail(u), "name": u.GetName(), "given_name": u.GetGivenName(), "family_name": u.GetFamilyName(),
-		"phone_number": u.GetPhoneNumber(), "locale": u.GetLocale(), "roles": joinNames(keymanagers.RolesOf(v, u)), "groups": joinNames(u.GetGroups()),
+		"preferred_username": u.GetUsername(), "sub": u.GetId(), "email": identity.VerifiedEmail(u), "name": u.GetName(),
+		"given_name": u.GetGivenName(), "family_name": u.GetFamilyName(), "phone_number": u.GetPhoneNumber(),
+		"locale": u.GetLocale(), "roles": joinNames(keymanagers.RolesOf(v, u)), "groups": joinNames(u.GetGroups()),
 	}
 	list := []claim{}
 	add := func(wso2, openid, value string) {

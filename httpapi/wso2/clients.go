@@ -114,9 +114,10 @@ func (r *AdminRequest) writeClient(status int, c *clients.Registered, owner stri
 		kind = "Default"
 	}
 	return r.writeJSON(status, client{
-		ID: c.ClientID, Secret: c.Secret(), Name: cmp.Or(c.SoftwareID, c.ClientName), DisplayName: c.ClientName, RedirectURIs: access.NonNil(c.RedirectURIs), GrantTypes: c.GrantTypes,
-		Scopes: strings.Fields(c.Scope), Owner: owner, TokenType: kind, TokenLife: c.AccessTokenLifetime, UserTokenLife: c.UserTokenLifetime,
-		RefreshLife: c.RefreshLifetime, IDTokenLife: c.IDTokenLifetime, PKCE: c.RequirePKCE, Plain: c.PlainPKCE, Public: c.AuthMethod == string(oauth.AuthNone),
+		ID: c.ClientID, Secret: c.Secret(), Name: cmp.Or(c.SoftwareID, c.ClientName), DisplayName: c.ClientName,
+		RedirectURIs: access.NonNil(c.RedirectURIs), GrantTypes: c.GrantTypes, Scopes: strings.Fields(c.Scope), Owner: owner,
+		TokenType: kind, TokenLife: c.AccessTokenLifetime, UserTokenLife: c.UserTokenLifetime, RefreshLife: c.RefreshLifetime,
+		IDTokenLife: c.IDTokenLifetime, PKCE: c.RequirePKCE, Plain: c.PlainPKCE, Public: c.AuthMethod == string(oauth.AuthNone),
 	})
 }
 

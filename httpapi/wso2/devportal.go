@@ -42,7 +42,8 @@ type DeveloperRequest struct {
 // errorCodes maps our error codes to WSO2's numeric codes. Other errors use the HTTP status as their code.
 var errorCodes = map[string]int{
 	applications.CodeForbidden: 902013, applications.CodeExists: 901408, applications.CodeNotSupported: 901405,
-	"key_manager_refuses": 902003, "no_such_client": 902003, "key_manager_unreachable": 902004, "key_manager_failed": 902004, "key_manager_busy": 902004,
+	"key_manager_refuses": 902003, "no_such_client": 902003, "key_manager_unreachable": 902004,
+	"key_manager_failed": 902004, "key_manager_busy": 902004,
 }
 
 // AddErrorFields adds WSO2's error fields to an RFC 9457 problem. It returns other errors unchanged.
@@ -52,7 +53,8 @@ func AddErrorFields(err error) error {
 		return err
 	}
 	return httpapi.NewProblemWith(p.Status, "", "", p.Detail, map[string]any{
-		"code": cmp.Or(errorCodes[p.Code], p.Status), "message": fasthttp.StatusMessage(p.Status), "description": p.Detail.String(), "moreInfo": "", "error": []any{},
+		"code": cmp.Or(errorCodes[p.Code], p.Status), "message": fasthttp.StatusMessage(p.Status),
+		"description": p.Detail.String(), "moreInfo": "", "error": []any{},
 	})
 }
 
@@ -175,7 +177,10 @@ func (in *application) toInput(shared []string) (*applications.Input, error) {
 	if !ok {
 		return nil, access.InvalidField("tokenType", "JWT, or OAUTH for opaque tokens")
 	}
-	return &applications.Input{Name: in.Name, Description: in.Description, Groups: in.Groups, Attributes: in.Attributes, Tenants: shared, Owner: in.Owner, AccessTokenFormat: format}, nil
+	return &applications.Input{
+		Name: in.Name, Description: in.Description, Groups: in.Groups, Attributes: in.Attributes, Tenants: shared,
+		Owner: in.Owner, AccessTokenFormat: format,
+	}, nil
 }
 
 // PutApplication replaces an application, keeping the fields that WSO2's format lacks.
@@ -370,7 +375,8 @@ func GenerateToken(r *DeveloperRequest) error {
 		return err
 	}
 	return r.writeJSON(fasthttp.StatusOK, map[string]any{
-		"accessToken": token.AccessToken.Reveal(), "tokenScopes": access.NonNil(strings.Fields(token.Scope)), "validityTime": int64(token.ExpiresIn.Seconds()),
+		"accessToken": token.AccessToken.Reveal(), "tokenScopes": access.NonNil(strings.Fields(token.Scope)),
+		"validityTime": int64(token.ExpiresIn.Seconds()),
 	})
 }
 

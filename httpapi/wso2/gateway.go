@@ -2,6 +2,7 @@ package wso2
 
 import (
 	"bufio"
+	"cmp"
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/json"
@@ -56,7 +57,8 @@ func (d GatewayData) KeyManagers(c *fasthttp.RequestCtx, v *state.View, tenants 
 			uuidOf(tenant, match.Resident), residentName, "default", !t.GetDisabled() && !own.GetDisabled(), oauth.WSO2Domain(tenant), "DIRECT",
 			map[string]any{
 				"issuer": issuer, "self_validate_jwt": true, "certificate_type": "JWKS", "certificate_value": oauth.EndpointURL(issuer, "/oauth2/jwks"),
-				"consumer_key_claim": "client_id", "scopes_claim": "scope", "token_endpoint": oauth.EndpointURL(issuer, "/oauth2/token"), "revoke_endpoint": oauth.EndpointURL(issuer, "/oauth2/revoke"),
+				"consumer_key_claim": "client_id", "scopes_claim": "scope", "token_endpoint": oauth.EndpointURL(issuer, "/oauth2/token"),
+				"revoke_endpoint": oauth.EndpointURL(issuer, "/oauth2/revoke"),
 			},
 		})
 		for _, m := range v.KeyManagers(tenant) {
@@ -83,12 +85,14 @@ func gatewayManagerOf(m *state.KeyManager, tenant string, claims keymanagers.Cla
 		handling = append(handling, map[string]any{"id": i + 1, "enable": true, "type": strings.ToUpper(h.Kind), "value": h.Value})
 	}
 	return gatewayManager{
-		uuidOf(m.GetTenant(), m.GetName(), fmt.Sprint(m.GetId())), m.GetName(), TypeName(m.GetType()), form.Enabled, oauth.WSO2Domain(tenant), strings.ToUpper(form.TokenType),
+		uuidOf(m.GetTenant(), m.GetName(), fmt.Sprint(m.GetId())), m.GetName(), TypeName(m.GetType()),
+		form.Enabled, oauth.WSO2Domain(tenant), strings.ToUpper(form.TokenType),
 		map[string]any{
 			"issuer": m.GetIssuer(), "self_validate_jwt": form.SelfValidateJWT, "certificate_type": kind, "certificate_value": certificates,
-			"consumer_key_claim": form.ConsumerKeyClaim, "scopes_claim": form.ScopesClaim, "claim_mappings": mappings, "token_format_string": handling,
-			"validation_enable": true, "grant_types": append([]string{}, m.GetGrantTypes()...),
-			"enable_oauth_app_creation": m.GetRegistration(), "enable_map_oauth_consumer_apps": m.GetOutOfBand(), "enable_token_generation": m.GetTokenGeneration(),
+			"consumer_key_claim": form.ConsumerKeyClaim, "scopes_claim": form.ScopesClaim, "claim_mappings": mappings,
+			"token_format_string": handling, "validation_enable": true,
+			"grant_types": append([]string{}, m.GetGrantTypes()...), "enable_oauth_app_creation": m.GetRegistration(),
+			"enable_map_oauth_consumer_apps": m.GetOutOfBand(), "enable_token_generation": m.GetTokenGeneration(),
 			"token_endpoint": m.GetEndpoints().GetToken(), "revoke_endpoint": m.GetEndpoints().GetRevoke(),
 		},
 	}
@@ -142,10 +146,7 @@ func WriteRevoked(to io.Writer, v *state.View, tenants map[string]bool, now int6
 			if err != nil || e.GetIssuedAfter() != 0 || !tenants[e.GetTenant()] {
 				return
 			}
-			at := e.GetIssuedBefore() * 1000
-			if at == 0 {
-				at = now
-			}
+			at := cmp.Or(e.GetIssuedBefore()*1000, now)
 			var line []byte
 			if line, err = json.Marshal(list.line(e, at)); err == nil {
 				_, err = out.WriteString(comma + string(line))
@@ -199,7 +200,9 @@ func (d GatewayData) APIs(c *fasthttp.RequestCtx, v *state.View, tenants []strin
 }
 
 func gatewayAPIOf(f wire.API) gatewayAPI {
-	api := gatewayAPI{uuidOf(f.Tenant, "api", f.Name), f.Name, f.Version, f.Context, "PUBLISHED", oauth.WSO2Domain(f.Tenant), f.KeyManagers, []urlTemplate{}}
+	api := gatewayAPI{
+		uuidOf(f.Tenant, "api", f.Name), f.Name, f.Version, f.Context, "PUBLISHED", oauth.WSO2Domain(f.Tenant), f.KeyManagers, []urlTemplate{},
+	}
 	if f.KeyManagers == nil {
 		api.KeyManagers = []string{"all"}
 	}

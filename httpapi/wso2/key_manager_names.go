@@ -18,23 +18,26 @@ var keyManagerNames = map[string]string{
 	"displayName": "display_name", "wellKnownEndpoint": "well_known_url", "availableGrantTypes": "grant_types",
 	"enableTokenGeneration": "token_generation", "enableMapOAuthConsumerApps": "out_of_band", "enableOAuthAppCreation": "registration",
 	"enableSelfValidationJWT": "self_validate_jwt", "self_validate_JWT": "self_validate_jwt",
-	"consumerKeyClaim": "consumer_key_claim", "client_id_claim": "consumer_key_claim", "scopesClaim": "scopes_claim", "scope_claim": "scopes_claim",
-	"claimMapping": "claim_mappings", "tokenValidation": "token_handling", "tokenType": "token_type", "invocation": "token_type", "audience_alias": "alias",
+	"consumerKeyClaim": "consumer_key_claim", "client_id_claim": "consumer_key_claim", "scopesClaim": "scopes_claim",
+	"scope_claim": "scopes_claim", "claimMapping": "claim_mappings", "tokenValidation": "token_handling",
+	"tokenType": "token_type", "invocation": "token_type", "audience_alias": "alias",
 }
 
 // endpointNames maps WSO2's endpoint names, used as top-level fields or in a list, to ours.
 var endpointNames = map[string]string{
-	"introspectionEndpoint": "introspect", "clientRegistrationEndpoint": "register", "tokenEndpoint": "token", "displayTokenEndpoint": "display_token",
-	"revokeEndpoint": "revoke", "displayRevokeEndpoint": "display_revoke", "userInfoEndpoint": "userinfo", "authorizeEndpoint": "authorize", "scopeManagementEndpoint": "scopes",
+	"introspectionEndpoint": "introspect", "clientRegistrationEndpoint": "register", "tokenEndpoint": "token",
+	"displayTokenEndpoint": "display_token", "revokeEndpoint": "revoke", "displayRevokeEndpoint": "display_revoke",
+	"userInfoEndpoint": "userinfo", "authorizeEndpoint": "authorize", "scopeManagementEndpoint": "scopes",
 
-	"introspection_endpoint": "introspect", "client_registration_endpoint": "register", "token_endpoint": "token", "display_token_endpoint": "display_token",
-	"revoke_endpoint": "revoke", "display_revoke_endpoint": "display_revoke", "userinfo_endpoint": "userinfo", "authorize_endpoint": "authorize", "scope_management_endpoint": "scopes",
+	"introspection_endpoint": "introspect", "client_registration_endpoint": "register", "token_endpoint": "token",
+	"display_token_endpoint": "display_token", "revoke_endpoint": "revoke", "display_revoke_endpoint": "display_revoke",
+	"userinfo_endpoint": "userinfo", "authorize_endpoint": "authorize", "scope_management_endpoint": "scopes",
 }
 
 // typeNames maps WSO2's connector types to ours.
 var typeNames = map[string]string{
-	"default": "resident", "KeyCloak": "keycloak", "WSO2-IS": "wso2is", "WSO2-IS-7": "wso2is7", "Okta": "okta", "AzureAD": "entra", "Forgerock": "forgerock",
-	"Auth0": "auth0", "PingFederate": "pingfederate", "Custom": "plugin",
+	"default": "resident", "KeyCloak": "keycloak", "WSO2-IS": "wso2is", "WSO2-IS-7": "wso2is7", "Okta": "okta",
+	"AzureAD": "entra", "Forgerock": "forgerock", "Auth0": "auth0", "PingFederate": "pingfederate", "Custom": "plugin",
 }
 
 // ignoredFields are accepted in a key manager and discarded. They are WSO2 settings that are fixed in

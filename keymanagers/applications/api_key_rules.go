@@ -160,7 +160,9 @@ func (s *APIKeys) buildRecord(v *state.View, dev *Developer, application string,
 		return nil, err
 	}
 	scopes, err := applicant.chooseScopes(api, in)
-	return &state.APIKey{Tenant: dev.Tenant, Application: application, Api: in.API, Name: in.Name, Scopes: scopes, Networks: networks, Lifetime: in.Lifetime}, err
+	return &state.APIKey{
+		Tenant: dev.Tenant, Application: application, Api: in.API, Name: in.Name, Scopes: scopes, Networks: networks, Lifetime: in.Lifetime,
+	}, err
 }
 
 // parseNetworks returns the networks in CIDR notation, without duplicates.

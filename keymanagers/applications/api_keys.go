@@ -60,7 +60,8 @@ func (s *APIKeys) Regenerate(ctx context.Context, v *state.View, dev *Developer,
 		return nil, err
 	}
 	k, err := s.buildRecord(v, dev, application, &APIKeyInput{
-		Name: old.GetName(), API: old.GetApi(), Scopes: append([]string{}, old.GetScopes()...), Networks: old.GetNetworks(), Lifetime: old.GetLifetime(), withheld: old.GetWithheld(),
+		Name: old.GetName(), API: old.GetApi(), Scopes: append([]string{}, old.GetScopes()...),
+		Networks: old.GetNetworks(), Lifetime: old.GetLifetime(), withheld: old.GetWithheld(),
 	})
 	if err != nil {
 		return nil, err
@@ -233,7 +234,8 @@ func hashOf(k *state.APIKey) match.APIKeyHash {
 func PublishedAPIKey(k *state.APIKey) *match.APIKey {
 	out := &match.APIKey{
 		Hash: hashOf(k), Tenant: k.GetTenant(), Application: k.GetApplication(), API: k.GetApi(), Binding: k.GetBinding(),
-		Scope: strings.Join(k.GrantedScopes(), " "), Suspended: k.GetSuspended(), CreatedAt: k.GetCreatedAt() / 1000, ExpiresAt: k.GetExpiresAt(), Head: k.GetHead(),
+		Scope: strings.Join(k.GrantedScopes(), " "), Suspended: k.GetSuspended(),
+		CreatedAt: k.GetCreatedAt() / 1000, ExpiresAt: k.GetExpiresAt(), Head: k.GetHead(),
 	}
 	for _, text := range k.GetNetworks() {
 		network, _ := netip.ParsePrefix(text) // an invalid network contains no address

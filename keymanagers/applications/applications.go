@@ -86,7 +86,9 @@ func (s *Service) Run(ctx context.Context) {
 
 // runInBackground runs work in the background, within the tenant's concurrency quota. `limit` is the timeout
 // of the work, and `wait` is how long the call blocks. ended is false if the work is still running.
-func (s *Service) runInBackground(ctx context.Context, tenant string, wait, limit time.Duration, work func(context.Context)) (ended bool, err error) {
+func (s *Service) runInBackground(
+	ctx context.Context, tenant string, wait, limit time.Duration, work func(context.Context),
+) (ended bool, err error) {
 	waitCtx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	leave, err := s.queue.AcquireSlot(waitCtx, tenant, 1)
@@ -343,17 +345,12 @@ func (s *Service) Update(ctx context.Context, v *state.View, dev *Developer, id 
 	if err := s.applyInput(v, dev, old, app, in); err != nil {
 		return err
 	}
-	if expect == 0 {
-		expect = old.GetGeneration()
-	}
+	expect = cmp.Or(expect, old.GetGeneration())
 	return s.put(ctx, &command.PutApplication{Application: app, Expect: expect})
 }
 
 func (s *Service) put(ctx context.Context, c *command.PutApplication) error {
-	result, err := s.cfg.Propose(ctx, c)
-	if err == nil {
-		err = result.Err()
-	}
+	err := s.cfg.Propose.Commit(ctx, c)
 	switch {
 	case errors.Is(err, command.Invalid):
 		return validation.Errorf("tenants", "one of the tenants does not exist or is suspended")
@@ -463,10 +460,7 @@ func (s *Service) decideShare(ctx context.Context, v *state.View, dev *Developer
 		return &Refused{CodeConflict, l10n.New("the application belongs to your own tenant; there is no share to accept")}
 	}
 	decide := &command.DecideShare{Owner: app.GetTenant(), Application: id, Tenant: dev.Tenant, State: decision, Expect: expect}
-	result, err := s.cfg.Propose(ctx, decide)
-	if err == nil {
-		err = result.Err()
-	}
+	err = s.cfg.Propose.Commit(ctx, decide)
 	if errors.Is(err, command.NotReady) {
 		return &Refused{CodeConflict, l10n.Format("this tenant has ended its share of the application; ask the tenant %s to share it again, then accept it", app.GetTenant())}
 	}
@@ -488,10 +482,7 @@ func (s *Service) Delete(ctx context.Context, v *state.View, dev *Developer, id 
 		return s.decideShare(ctx, v, dev, id, state.ShareEnded, expect)
 	}
 	byDeveloper := !dev.Admin && v.Counters().Level >= vettingLevel
-	result, err := s.cfg.Propose(ctx, &command.DeleteApplication{Tenant: dev.Tenant, Id: id, Expect: expect, ByDeveloper: byDeveloper})
-	if err == nil {
-		err = result.Err()
-	}
+	err = s.cfg.Propose.Commit(ctx, &command.DeleteApplication{Tenant: dev.Tenant, Id: id, Expect: expect, ByDeveloper: byDeveloper})
 	if errors.Is(err, command.NotReady) {
 		return errFull
 	}

@@ -395,7 +395,8 @@ func TestKeysStayConsistentUnderRandomFaults(t *testing.T) {
 	}
 }
 
-// TestReconcileTakesNoNewKeyForAnOrphan checks that a key created while clients are being listed is not reported as an orphan.
+// TestReconcileTakesNoNewKeyForAnOrphan checks that a key created while clients are being listed is not reported as
+// an orphan.
 func TestReconcileTakesNoNewKeyForAnOrphan(t *testing.T) {
 	t.Parallel()
 	s, ctx := newTestEnv(t), t.Context()

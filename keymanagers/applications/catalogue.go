@@ -122,7 +122,8 @@ func (c *Catalogue) Describe(api *state.API) (CatalogueEntry, error) {
 	published := keymanagers.PublishedAPI(api)
 	e := CatalogueEntry{
 		Name: api.GetName(), Kind: api.GetKind(), Version: api.GetVersion(), Context: published.Context, Audience: api.GetAudience(),
-		KeyManagers: c.acceptedManagers(api), SelfService: c.admitsNewApplication(api), Scopes: []CatalogueScope{}, Operations: []CatalogueOperation{},
+		KeyManagers: c.acceptedManagers(api), SelfService: c.admitsNewApplication(api),
+		Scopes: []CatalogueScope{}, Operations: []CatalogueOperation{},
 	}
 	for _, r := range published.Resources {
 		e.Operations = append(e.Operations, CatalogueOperation{Method: r.Method, Target: r.Path, Scopes: r.Scopes, Public: r.Public})
@@ -148,7 +149,9 @@ func (c *Catalogue) Describe(api *state.API) (CatalogueEntry, error) {
 		}
 		scope, _ := c.v.Scope(c.dev.Tenant, name)
 		restricted = restricted || scope.GetAssignedOnly() && !c.dev.Admin
-		e.Scopes = append(e.Scopes, CatalogueScope{Name: name, DisplayName: scope.GetDisplayName(), Description: scope.GetDescription(), Restricted: restricted})
+		e.Scopes = append(e.Scopes, CatalogueScope{
+			Name: name, DisplayName: scope.GetDisplayName(), Description: scope.GetDescription(), Restricted: restricted,
+		})
 	}
 	return e, nil
 }

@@ -82,7 +82,8 @@ func (s *Service) RunCompare(ctx context.Context) error {
 		next.onlyHere, next.onlyThere = next.onlyHere+onlyHere, next.onlyThere+onlyThere
 		if err != nil || len(found) > 0 {
 			s.cfg.Log.Warn("a key manager and the keys here differ; see keyraft application reconcile",
-				slog.String("tenant", m.GetTenant()), slog.String("key_manager", m.GetName()), slog.Int("only_here", onlyHere), slog.Int("only_there", onlyThere), slog.Any("error", err))
+				slog.String("tenant", m.GetTenant()), slog.String("key_manager", m.GetName()), slog.Int("only_here",
+					onlyHere), slog.Int("only_there", onlyThere), slog.Any("error", err))
 		}
 		return ctx.Err() == nil
 	})

@@ -213,7 +213,10 @@ func (s *Service) AddSecret(ctx context.Context, v *state.View, dev *Developer, 
 	})
 }
 
-func (s *Service) issueSecret(ctx context.Context, v *state.View, dev *Developer, r readyKey, generate func(context.Context, keymanagers.Client) (keymanagers.Client, error)) (*Key, error) {
+func (s *Service) issueSecret(
+	ctx context.Context, v *state.View, dev *Developer, r readyKey,
+	generate func(context.Context, keymanagers.Client) (keymanagers.Client, error),
+) (*Key, error) {
 	if err := mayObtainCredentials(ctx, v, dev, r.key); err != nil {
 		return nil, err
 	}
@@ -260,7 +263,9 @@ func (s *Service) issueSecret(ctx context.Context, v *state.View, dev *Developer
 
 // ListSecrets lists the client secrets of an application's OAuth client, without their values. The client's
 // key manager must support multiple secrets.
-func (s *Service) ListSecrets(ctx context.Context, v *state.View, dev *Developer, application, id string) ([]keymanagers.SecretInfo, error) {
+func (s *Service) ListSecrets(
+	ctx context.Context, v *state.View, dev *Developer, application, id string,
+) ([]keymanagers.SecretInfo, error) {
 	r, err := s.secretKeeperFor(v, dev, application, id)
 	if err != nil {
 		return nil, err
@@ -316,7 +321,9 @@ func (s *Service) secretKeeperFor(v *state.View, dev *Developer, application, id
 
 // Token obtains an access token that a developer can use to test an application. id is the ID of an
 // application key, the record of one of the application's OAuth clients.
-func (s *Service) Token(ctx context.Context, v *state.View, dev *Developer, application, id string, scopes []string) (keymanagers.Token, error) {
+func (s *Service) Token(
+	ctx context.Context, v *state.View, dev *Developer, application, id string, scopes []string,
+) (keymanagers.Token, error) {
 	if err := checkTokens("scopes", scopes); err != nil {
 		return keymanagers.Token{}, err
 	}
@@ -328,7 +335,9 @@ func (s *Service) Token(ctx context.Context, v *state.View, dev *Developer, appl
 		return keymanagers.Token{}, err
 	}
 	if !r.manager.GetTokenGeneration() {
-		return keymanagers.Token{}, &Refused{CodeNotSupported, l10n.Format("an administrator has disabled test tokens for the key manager %q; use its token endpoint %s", r.manager.GetName(), r.manager.GetEndpoints().GetToken())}
+		return keymanagers.Token{}, &Refused{
+			CodeNotSupported, l10n.Format("an administrator has disabled test tokens for the key manager %q; use its token endpoint %s", r.manager.GetName(), r.manager.GetEndpoints().GetToken()),
+		}
 	}
 	issuer, ok := r.connector.(keymanagers.TokenIssuer)
 	if !ok {
@@ -351,7 +360,9 @@ func (s *Service) Token(ctx context.Context, v *state.View, dev *Developer, appl
 // MapKey links an OAuth client that already exists at a key manager to an application, and returns the link
 // (an application key). consumerKey is the client ID. secret must be the client's secret; only an
 // administrator may omit it. Deleting the link later does not delete the client.
-func (s *Service) MapKey(ctx context.Context, v *state.View, dev *Developer, application string, in *KeyInput, consumerKey string, secret seal.Secret) (*Key, error) {
+func (s *Service) MapKey(
+	ctx context.Context, v *state.View, dev *Developer, application string, in *KeyInput, consumerKey string, secret seal.Secret,
+) (*Key, error) {
 	app, m, err := s.loadAppAndManager(v, dev, application, in.KeyManager)
 	if err != nil {
 		return nil, err
@@ -418,7 +429,9 @@ func (s *Service) MapKey(ctx context.Context, v *state.View, dev *Developer, app
 	}
 	// Adopt last, so that a rejected key leaves the client unchanged.
 	if err := adoptClient(ctx, connector, client); err != nil {
-		deletion := &command.DeleteApplicationKey{Tenant: k.GetTenant(), Application: k.GetApplication(), Id: k.GetId(), Expect: stored.GetGeneration()}
+		deletion := &command.DeleteApplicationKey{
+			Tenant: k.GetTenant(), Application: k.GetApplication(), Id: k.GetId(), Expect: stored.GetGeneration(),
+		}
 		_, undone := s.proposeWithNewKey(shortCtx, deletion)
 		return nil, errors.Join(err, undone)
 	}
@@ -436,7 +449,9 @@ func adoptClient(ctx context.Context, connector keymanagers.Connector, c keymana
 
 // confirmClient checks that a client exists and that its secret is correct, if necessary by requesting a
 // token. With allowUnverified, it also accepts a client whose secret the server cannot check.
-func confirmClient(ctx context.Context, connector keymanagers.Connector, c keymanagers.Client, allowUnverified bool) (keymanagers.Client, error) {
+func confirmClient(
+	ctx context.Context, connector keymanagers.Connector, c keymanagers.Client, allowUnverified bool,
+) (keymanagers.Client, error) {
 	if verifier, ok := connector.(keymanagers.Verifier); ok {
 		if err := verifier.Verify(ctx, c); err != nil {
 			return keymanagers.Client{}, asSecretFieldError(err)
@@ -477,7 +492,9 @@ func asSecretFieldError(err error) error {
 
 // DeleteKey deletes an application key and its OAuth client, unless the client was imported. The key's tokens
 // are rejected at once. pending is set if the key manager has not deleted the client yet.
-func (s *Service) DeleteKey(ctx context.Context, v *state.View, dev *Developer, application, id string) (pending *state.PendingChange, err error) {
+func (s *Service) DeleteKey(
+	ctx context.Context, v *state.View, dev *Developer, application, id string,
+) (pending *state.PendingChange, err error) {
 	if _, err := s.getForUpdate(v, dev, application); err != nil {
 		return nil, err
 	}
@@ -511,7 +528,9 @@ func (s *Service) DeleteKey(ctx context.Context, v *state.View, dev *Developer, 
 
 // CleanUp removes an application key (OAuth client) whose creation did not finish. It is safe to repeat. If
 // the deletion at the key manager is still queued, CleanUp returns that queue entry.
-func (s *Service) CleanUp(ctx context.Context, v *state.View, dev *Developer, application, id string) (pending *state.PendingChange, err error) {
+func (s *Service) CleanUp(
+	ctx context.Context, v *state.View, dev *Developer, application, id string,
+) (pending *state.PendingChange, err error) {
 	k, err := s.Key(v, dev, application, id)
 	if err != nil {
 		if e, ok := v.PendingChange(dev.Tenant, application, id); ok && errors.Is(err, command.NotFound) {

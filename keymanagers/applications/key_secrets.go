@@ -44,7 +44,9 @@ func (k *keySecrets) copyFromUpdate(connector keymanagers.Connector, key *state.
 // Keyraft out, so the write ignores the caller's deadline and permissions. storeManagement returns the
 // updated record for the caller's next write. After a concurrent update or a failure, which it logs, it
 // returns k.
-func (s *Service) storeManagement(ctx context.Context, v *state.View, k *state.ApplicationKey, sent *keySecrets, returned map[string]string) *state.ApplicationKey {
+func (s *Service) storeManagement(
+	ctx context.Context, v *state.View, k *state.ApplicationKey, sent *keySecrets, returned map[string]string,
+) *state.ApplicationKey {
 	if sent.moved || len(returned) == 0 || maps.Equal(sent.Management, returned) {
 		return k
 	}
@@ -69,7 +71,9 @@ func (s *Service) storeManagement(ctx context.Context, v *state.View, k *state.A
 // replaceManagement replaces the credentials that Keyraft uses to manage k's OAuth client at its key manager,
 // such as an RFC 7592 token. It stores `rotated` only if the current credentials still equal `old`. It
 // returns the updated record, or k if nothing changed.
-func (s *Service) replaceManagement(ctx context.Context, v *state.View, k *state.ApplicationKey, old, rotated map[string]string) (*state.ApplicationKey, error) {
+func (s *Service) replaceManagement(
+	ctx context.Context, v *state.View, k *state.ApplicationKey, old, rotated map[string]string,
+) (*state.ApplicationKey, error) {
 	secrets, err := s.open(v, k)
 	if err != nil || secrets.moved || !maps.Equal(secrets.Management, old) {
 		return k, err
@@ -94,7 +98,9 @@ func (s *Service) reloadKey(ctx context.Context, k *state.ApplicationKey) (*stat
 // fillUnsent completes `in`, an update of the application key k, with the current values of omitted fields:
 // grant types, redirect URIs and scopes. For an OAuth client that was created elsewhere and linked to k, it
 // also fills in Settings. Reading those may update k's record, so use the returned record in place of k.
-func (s *Service) fillUnsent(ctx context.Context, v *state.View, connector keymanagers.Connector, k *state.ApplicationKey, in *KeyInput) (*state.ApplicationKey, error) {
+func (s *Service) fillUnsent(
+	ctx context.Context, v *state.View, connector keymanagers.Connector, k *state.ApplicationKey, in *KeyInput,
+) (*state.ApplicationKey, error) {
 	if k.GetMapped() {
 		in.existing = k.GetRedirectUris()
 	}
@@ -128,7 +134,9 @@ func (s *Service) fillUnsent(ctx context.Context, v *state.View, connector keyma
 // secretFromUpdate returns the client secret from client, a key manager's response to a client update. It
 // returns "" unless the secret is known to be new. Key managers also return existing secrets,
 // which a developer who only imported the client must not see.
-func secretFromUpdate(connector keymanagers.Connector, k *state.ApplicationKey, before *keySecrets, client *keymanagers.Client) seal.Secret {
+func secretFromUpdate(
+	connector keymanagers.Connector, k *state.ApplicationKey, before *keySecrets, client *keymanagers.Client,
+) seal.Secret {
 	if k.GetKeyManagerId() == 0 { // the built-in key manager returns only new secrets
 		return client.Secret
 	}

@@ -121,7 +121,9 @@ func (s *Service) usableManager(v *state.View, dev *Developer, name string) (*st
 
 // loadAppAndManager returns the given application and key manager. It returns an error unless the developer
 // may change the application and use the key manager.
-func (s *Service) loadAppAndManager(v *state.View, dev *Developer, application, manager string) (*state.Application, *state.KeyManager, error) {
+func (s *Service) loadAppAndManager(
+	v *state.View, dev *Developer, application, manager string,
+) (*state.Application, *state.KeyManager, error) {
 	app, err := s.getForUpdate(v, dev, application)
 	if err != nil {
 		return nil, nil, err
@@ -237,7 +239,9 @@ func (s *Service) GenerateKey(ctx context.Context, v *state.View, dev *Developer
 
 // resolveExistingKey handles a request to generate an application key that already has a record, as in a
 // retry. It returns the key to respond with, or nil, nil if the OAuth client must still be created.
-func (s *Service) resolveExistingKey(ctx context.Context, v *state.View, connector keymanagers.Connector, k *state.ApplicationKey) (*Key, error) {
+func (s *Service) resolveExistingKey(
+	ctx context.Context, v *state.View, connector keymanagers.Connector, k *state.ApplicationKey,
+) (*Key, error) {
 	switch {
 	case s.markInterrupted(k).GetState() == state.KeyPending && !hasClient(k):
 		return &Key{ApplicationKey: k}, nil
@@ -300,7 +304,10 @@ func (s *Service) markSecretShown(ctx context.Context, v *state.View, k *Key) (*
 
 // storePendingKey stores an application key (an application's OAuth client at key manager m) in the pending
 // state. Call it before asking m to create the client. old is the record of an earlier attempt, or nil.
-func (s *Service) storePendingKey(ctx context.Context, v *state.View, dev *Developer, app *state.Application, m *state.KeyManager, old *state.ApplicationKey, in *KeyInput, settings keymanagers.Settings) (*state.ApplicationKey, error) {
+func (s *Service) storePendingKey(
+	ctx context.Context, v *state.View, dev *Developer, app *state.Application, m *state.KeyManager,
+	old *state.ApplicationKey, in *KeyInput, settings keymanagers.Settings,
+) (*state.ApplicationKey, error) {
 	k := &state.ApplicationKey{Tenant: app.GetTenant(), Application: app.GetId(), Id: newID(ctx, "k", "application key"),
 		KeyManager: m.GetName(), KeyManagerId: managerID(m), KeyType: in.KeyType}
 	if old != nil {
@@ -336,7 +343,9 @@ func (in *KeyInput) applyTo(k *state.ApplicationKey, settings keymanagers.Settin
 
 // runStep runs work, which sets up the OAuth client k at key manager m, and returns its result. If work takes
 // longer than requestTimeout, runStep returns k unchanged and work continues in the background.
-func (s *Service) runStep(ctx context.Context, v *state.View, m *state.KeyManager, k *state.ApplicationKey, work func(context.Context) (*Key, error)) (*Key, error) {
+func (s *Service) runStep(
+	ctx context.Context, v *state.View, m *state.KeyManager, k *state.ApplicationKey, work func(context.Context) (*Key, error),
+) (*Key, error) {
 	type outcome struct {
 		key *Key
 		err error
@@ -361,7 +370,9 @@ func (s *Service) runStep(ctx context.Context, v *state.View, m *state.KeyManage
 
 // register creates an OAuth client for app at key manager m. It saves the new client's ID and credentials, or
 // the failure, in k, the local record of that client.
-func (s *Service) register(ctx context.Context, v *state.View, app *state.Application, m *state.KeyManager, connector keymanagers.Connector, k *state.ApplicationKey) (*Key, error) {
+func (s *Service) register(
+	ctx context.Context, v *state.View, app *state.Application, m *state.KeyManager, connector keymanagers.Connector, k *state.ApplicationKey,
+) (*Key, error) {
 	secrets, err := s.open(v, k)
 	if err != nil {
 		return nil, err
@@ -567,8 +578,8 @@ func clientOf(title string, k *state.ApplicationKey, secrets *keySecrets) keyman
 	}
 	c := keymanagers.Client{
 		ID: k.GetConsumerKey(), Secret: seal.Secret(secrets.Secret), Name: k.GetClientName(), Title: title, Application: k.GetApplication(),
-		GrantTypes: k.GetGrantTypes(), RedirectURIs: k.GetRedirectUris(), Scopes: k.GetScopes(), Settings: keymanagers.Settings{}, Management: secrets.Management,
-		VettedBy: k.GetVettedBy(), Mapped: k.GetMapped(),
+		GrantTypes: k.GetGrantTypes(), RedirectURIs: k.GetRedirectUris(), Scopes: k.GetScopes(),
+		Settings: keymanagers.Settings{}, Management: secrets.Management, VettedBy: k.GetVettedBy(), Mapped: k.GetMapped(),
 	}
 	for _, s := range k.GetSettings() {
 		c.Settings[s.GetName()] = s.GetValues()

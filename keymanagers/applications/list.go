@@ -52,7 +52,9 @@ func (dev *Developer) CursorOf(app *state.Application) string {
 }
 
 // listAccessible returns a page of the applications that the developer owns or shares through a group.
-func (s *Service) listAccessible(v *state.View, dev *Developer, after string, limit int) (page []*state.Application, next string, err error) {
+func (s *Service) listAccessible(
+	v *state.View, dev *Developer, after string, limit int,
+) (page []*state.Application, next string, err error) {
 	var holders []string
 	if dev.Owner != "" {
 		holders = append(holders, state.HeldByOwner(dev.Owner))

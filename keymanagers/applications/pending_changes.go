@@ -89,7 +89,10 @@ func (s *Service) ManagerName(v *state.View, e *state.PendingChange) string {
 func (s *Service) tryPending(ctx context.Context, v *state.View, e *state.PendingChange) (answered bool) {
 	err := s.do(ctx, v, e)
 	if err == nil {
-		_, _ = s.proposeWithNewKey(ctx, &command.DeletePendingChange{Tenant: e.GetTenant(), Application: e.GetApplication(), KeyId: e.GetKeyId(), Expect: e.GetGeneration()}) // on failure the change is harmlessly repeated
+		// on failure the change is harmlessly repeated
+		_, _ = s.proposeWithNewKey(ctx, &command.DeletePendingChange{
+			Tenant: e.GetTenant(), Application: e.GetApplication(), KeyId: e.GetKeyId(), Expect: e.GetGeneration(),
+		})
 		return true
 	}
 	if ctx.Err() != nil { // canceled locally; not the key manager's fault

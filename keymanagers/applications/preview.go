@@ -20,8 +20,12 @@ import (
 
 // check validates a request to create or update an application's OAuth client before key manager m is called,
 // so bad input leaves no partial client there. It returns the effective settings and all errors, joined.
-func (s *Service) check(v *state.View, dev *Developer, app *state.Application, m *state.KeyManager, in *KeyInput) (keymanagers.Settings, error) {
-	errs := []error{cmp.Or(keymanagers.CheckNameList("grant_types", in.GrantTypes, maxApplicationName), checkTokens("grant_types", in.GrantTypes))}
+func (s *Service) check(
+	v *state.View, dev *Developer, app *state.Application, m *state.KeyManager, in *KeyInput,
+) (keymanagers.Settings, error) {
+	errs := []error{
+		cmp.Or(keymanagers.CheckNameList("grant_types", in.GrantTypes, maxApplicationName), checkTokens("grant_types", in.GrantTypes)),
+	}
 	if in.KeyType != Production && in.KeyType != Sandbox {
 		errs = append(errs, validation.Errorf("key_type", "%s or %s", Production, Sandbox))
 	}
@@ -120,7 +124,10 @@ func (s *Service) PreviewKey(ctx context.Context, v *state.View, dev *Developer,
 		if err != nil {
 			return nil, err
 		}
-		want := keymanagers.Client{Title: app.GetName(), Application: app.GetId(), GrantTypes: in.GrantTypes, RedirectURIs: in.RedirectURIs, Scopes: in.Scopes, Settings: settings}
+		want := keymanagers.Client{
+			Title: app.GetName(), Application: app.GetId(), GrantTypes: in.GrantTypes, RedirectURIs: in.RedirectURIs,
+			Scopes: in.Scopes, Settings: settings,
+		}
 		if i := keyOf(keys, m, in.KeyType); i >= 0 {
 			want.ID = keys[i].GetConsumerKey()
 		}

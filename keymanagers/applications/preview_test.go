@@ -13,8 +13,8 @@ import (
 	"github.com/keyraft/keyraft/keymanagers/applications"
 )
 
-// TestPreviewReportsErrorsWithoutCallingTheServer checks that a preview reports a key manager's options and each line's errors
-// without calling it. Creating the key must fail with the same first error.
+// TestPreviewReportsErrorsWithoutCallingTheServer checks that a preview reports a key manager's options and each
+// line's errors without calling it. Creating the key must fail with the same first error.
 func TestPreviewReportsErrorsWithoutCallingTheServer(t *testing.T) {
 	t.Parallel()
 	s := newTestEnv(t)

@@ -39,7 +39,9 @@ const maxCompared = 100_000
 // a key manager. If repair is true, it makes two repairs. It deletes clients that this cluster created but
 // has no record of, and it marks records without a client as failed. complete is false if the key manager
 // cannot list clients.
-func (s *Service) ReconcileKeys(ctx context.Context, v *state.View, tenant, manager string, repair bool) (found []Difference, complete bool, err error) {
+func (s *Service) ReconcileKeys(
+	ctx context.Context, v *state.View, tenant, manager string, repair bool,
+) (found []Difference, complete bool, err error) {
 	m, ok := s.cfg.Registry.Get(v, tenant, manager)
 	if !ok {
 		return nil, false, command.NotFound
@@ -76,7 +78,9 @@ func (s *Service) ReconcileKeys(ctx context.Context, v *state.View, tenant, mana
 			return found, complete, &KeyError{m.GetName(), k, err}
 		}
 		if !exists {
-			d := Difference{Only: OnlyHere, Application: k.GetApplication(), Key: k.GetId(), ConsumerKey: k.GetConsumerKey(), ClientName: k.GetClientName()}
+			d := Difference{
+				Only: OnlyHere, Application: k.GetApplication(), Key: k.GetId(), ConsumerKey: k.GetConsumerKey(), ClientName: k.GetClientName(),
+			}
 			if repair {
 				d.recordRepair(s.markClientLost(ctx, k))
 			}
@@ -136,7 +140,9 @@ func (s *Service) clientExists(ctx context.Context, v *state.View, connector key
 // listClients returns the IDs of all OAuth clients at a key manager. complete is false if the connector
 // cannot list clients. strays are the clients that this cluster created but that have no record in keys.
 // marker is the tag that this cluster puts into the name of each client it creates.
-func listClients(ctx context.Context, connector keymanagers.Connector, marker string, keys map[string]*state.ApplicationKey) (ids map[string]bool, strays []keymanagers.Client, complete bool, err error) {
+func listClients(
+	ctx context.Context, connector keymanagers.Connector, marker string, keys map[string]*state.ApplicationKey,
+) (ids map[string]bool, strays []keymanagers.Client, complete bool, err error) {
 	lister, ok := connector.(keymanagers.Lister)
 	if !ok {
 		return nil, nil, false, nil

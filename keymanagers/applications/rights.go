@@ -65,7 +65,9 @@ func mayObtainCredentials(ctx context.Context, v *state.View, dev *Developer, k 
 
 // mayAdopt returns an error if the developer may not attach the existing OAuth client c to app. If c has a
 // scope that is not allowed for the developer or for app's owner, only an administrator may attach it.
-func mayAdopt(ctx context.Context, v *state.View, dev *Developer, app *state.Application, connector keymanagers.Connector, c *keymanagers.Client) error {
+func mayAdopt(
+	ctx context.Context, v *state.View, dev *Developer, app *state.Application, connector keymanagers.Connector, c *keymanagers.Client,
+) error {
 	if _, adopts := connector.(keymanagers.Adopter); !adopts {
 		return nil
 	}
@@ -149,7 +151,9 @@ func scopesOf(vendor *keymanagers.Vendor, own []string, settings keymanagers.Set
 // checkPrivileges returns a *validation.FieldError if the developer requests scopes or client settings that are reserved
 // for administrators of key manager m, and is not one of them. The key manager cannot check this itself,
 // because every request reaches it with Keyraft's credentials.
-func checkPrivileges(dev *Developer, m *state.KeyManager, vendor *keymanagers.Vendor, scopes []string, settings keymanagers.Settings) error {
+func checkPrivileges(
+	dev *Developer, m *state.KeyManager, vendor *keymanagers.Vendor, scopes []string, settings keymanagers.Settings,
+) error {
 	if isAdminOf(dev, m) {
 		return nil
 	}

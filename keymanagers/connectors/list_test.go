@@ -13,8 +13,8 @@ import (
 	"github.com/keyraft/keyraft/keymanagers/connectors/plugin"
 )
 
-// TestConnectorFieldsAreDocumented checks that each connector field is documented, because forms are generated from them, and
-// that secrets are marked.
+// TestConnectorFieldsAreDocumented checks that each connector field is documented, because forms are generated from
+// them, and that secrets are marked.
 func TestConnectorFieldsAreDocumented(t *testing.T) {
 	t.Parallel()
 	kinds := []string{"text", "url", "select", "multiple", "flag", "number"}

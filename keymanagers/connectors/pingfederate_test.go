@@ -122,8 +122,8 @@ func TestPingFederateContract(t *testing.T) {
 	})
 }
 
-// TestPingFederateNoScopesMeansNone checks that a new client without scopes is restricted. PingFederate gives an unrestricted
-// client every common scope, including those that need a role in Keyraft.
+// TestPingFederateNoScopesMeansNone checks that a new client without scopes is restricted. PingFederate gives an
+// unrestricted client every common scope, including those that need a role in Keyraft.
 func TestPingFederateNoScopesMeansNone(t *testing.T) {
 	t.Parallel()
 	s, url := startPingFederate(t)

@@ -76,7 +76,8 @@ func (o *OAuth) readForm(w http.ResponseWriter, r *http.Request) (client string,
 		w.Header().Set("WWW-Authenticate", `Basic realm="stand-in"`)
 		// Echo the secret, as some careless servers do.
 		_, secret, _ := r.BasicAuth()
-		WriteError(w, http.StatusUnauthorized, "invalid_client", "Client authentication failed for "+client+" with "+secret+r.PostFormValue("client_secret"))
+		WriteError(w, http.StatusUnauthorized, "invalid_client",
+			"Client authentication failed for "+client+" with "+secret+r.PostFormValue("client_secret"))
 	}
 	return client, ok
 }

@@ -30,8 +30,14 @@ func Vendor() keymanagers.Vendor {
 			{Name: "audience", Label: "Management API", Kind: "url", Required: true, Help: "Its identifier, as https://TENANT.REGION.auth0.com/api/v2/"},
 		},
 		Application: []keymanagers.Field{
-			{Name: "app_type", Label: "Application type", Kind: "select", Values: []string{"regular_web", "native", "spa", "non_interactive"}, Help: "Default: non_interactive if client credentials is the only grant, otherwise regular_web"},
-			{Name: "token_endpoint_auth_method", Label: "Client authentication", Kind: "select", Default: []string{"client_secret_post"}, Values: []string{"client_secret_basic", "client_secret_post", "none"}},
+			{
+				Name: "app_type", Label: "Application type", Kind: "select",
+				Values: []string{"regular_web", "native", "spa", "non_interactive"}, Help: "Default: non_interactive if client credentials is the only grant, otherwise regular_web",
+			},
+			{
+				Name: "token_endpoint_auth_method", Label: "Client authentication", Kind: "select",
+				Default: []string{"client_secret_post"}, Values: []string{"client_secret_basic", "client_secret_post", "none"},
+			},
 			{Name: "audience_of_api", Label: "API", Kind: "text", Help: "The identifier of the API at Auth0 that the application calls; needed for client credentials"},
 		},
 		PrivilegedField: privilegedField,
@@ -79,7 +85,9 @@ func New(cfg keymanagers.Config) (keymanagers.Connector, error) {
 	if c.server.Endpoints.Token == "" {
 		return nil, validation.Errorf("endpoints.token", "it is missing; import https://TENANT.REGION.auth0.com/.well-known/openid-configuration")
 	}
-	login := oidc.Login{ID: cfg.Settings.Get("client_id"), Secret: seal.Secret(cfg.Settings.Get("client_secret")), Method: "client_secret_post"}
+	login := oidc.Login{
+		ID: cfg.Settings.Get("client_id"), Secret: seal.Secret(cfg.Settings.Get("client_secret")), Method: "client_secret_post",
+	}
 	c.access = c.server.TokenAuth(login, nil, url.Values{"audience": {audience}})
 	return c, nil
 }
@@ -167,7 +175,9 @@ func (c *Connector) put(ctx context.Context, method, path string, want keymanage
 }
 
 func (m *client) toClient() keymanagers.Client {
-	out := keymanagers.Client{ID: m.ID, Secret: m.Secret, Name: m.Name, GrantTypes: m.GrantTypes, RedirectURIs: m.Callbacks, Settings: keymanagers.Settings{}}
+	out := keymanagers.Client{
+		ID: m.ID, Secret: m.Secret, Name: m.Name, GrantTypes: m.GrantTypes, RedirectURIs: m.Callbacks, Settings: keymanagers.Settings{},
+	}
 	if m.Type != "" {
 		out.Settings["app_type"] = []string{m.Type}
 	}

@@ -257,7 +257,9 @@ func (c *Connector) AddSecret(ctx context.Context, client keymanagers.Client) (k
 	return newClient, err
 }
 
-func (c *Connector) changeSecret(ctx context.Context, client keymanagers.Client, make func(v *state.View, expect uint64) (*clients.Registered, error)) (keymanagers.Client, error) {
+func (c *Connector) changeSecret(
+	ctx context.Context, client keymanagers.Client, make func(v *state.View, expect uint64) (*clients.Registered, error),
+) (keymanagers.Client, error) {
 	current, err := c.findOwnedClient(ctx, client)
 	if err != nil {
 		return keymanagers.Client{}, err
@@ -357,6 +359,7 @@ func (c *Connector) List(ctx context.Context, fn func(keymanagers.Client) error)
 func toClient(r *clients.Registered) keymanagers.Client {
 	return keymanagers.Client{
 		ID: r.ClientID, Secret: seal.Secret(r.Secret()), Title: r.ClientName, Application: r.Application,
-		GrantTypes: slices.Clone(r.GrantTypes), RedirectURIs: r.RedirectURIs, Scopes: strings.Fields(r.Scope), Settings: settingsOf(&r.Registration),
+		GrantTypes: slices.Clone(r.GrantTypes), RedirectURIs: r.RedirectURIs,
+		Scopes: strings.Fields(r.Scope), Settings: settingsOf(&r.Registration),
 	}
 }

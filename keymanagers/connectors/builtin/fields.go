@@ -48,12 +48,16 @@ func applicationFields() []keymanagers.Field {
 		flag(plainPKCE, "Allow plain PKCE", "For old clients without S256, if the tenant has WSO2 compatibility"),
 		flag(public, "Public client", "For applications that can't keep a secret: mobile, desktop and browser ones"),
 		{Name: method, Label: "Client authentication", Kind: keymanagers.KindSelect, Help: "How the application authenticates; default: with its secret", Values: []string{
-			string(oauth.AuthSecretBasic), string(oauth.AuthSecretPost), string(oauth.AuthSecretJWT), string(oauth.AuthPrivateKeyJWT), string(oauth.AuthNone)}},
+			string(oauth.AuthSecretBasic), string(oauth.AuthSecretPost), string(oauth.AuthSecretJWT),
+			string(oauth.AuthPrivateKeyJWT), string(oauth.AuthNone)}},
 		{Name: jwksURI, Label: "Key set URL", Kind: keymanagers.KindURL, Help: "The application's public keys, for private_key_jwt"},
 		{Name: jwks, Label: "Key set", Kind: keymanagers.KindText, Help: "The public keys as JSON, for applications without a key set URL"},
 		{Name: format, Label: "Access token format", Kind: keymanagers.KindSelect, Values: []string{"jwt", "opaque"}},
 		{Name: afterLogout, Label: "Post-logout redirect URIs", Kind: keymanagers.KindURL, Multiple: true},
-		{Name: requestedAud, Label: "APIs that tokens may be for", Kind: keymanagers.KindURL, Multiple: true, Help: "Resource indicators (RFC 8707)"},
+		{
+			Name: requestedAud, Label: "APIs that tokens may be for", Kind: keymanagers.KindURL, Multiple: true,
+			Help: "Resource indicators (RFC 8707)",
+		},
 	}
 }
 
@@ -69,8 +73,11 @@ func (cfg Config) defaultSettings(v *state.View, tenant string, input keymanager
 	}
 	t, _ := v.Tenant(tenant)
 	own, user, refresh, id := cfg.Lifetimes(t, &state.Client{
-		AccessTokenLifetime: life(clientTokenLife), UserAccessTokenLifetime: life(userTokenLife), RefreshTokenLifetime: life(refreshLife), IdTokenLifetime: life(idTokenLife)})
-	out := keymanagers.Settings{requirePKCE: {"false"}, plainPKCE: {"false"}, public: {"false"}, method: {string(oauth.AuthSecretBasic)}, format: {"jwt"}}
+		AccessTokenLifetime: life(clientTokenLife), UserAccessTokenLifetime: life(userTokenLife),
+		RefreshTokenLifetime: life(refreshLife), IdTokenLifetime: life(idTokenLife)})
+	out := keymanagers.Settings{
+		requirePKCE: {"false"}, plainPKCE: {"false"}, public: {"false"}, method: {string(oauth.AuthSecretBasic)}, format: {"jwt"},
+	}
 	if input.Get(public) == "true" {
 		out[method] = []string{string(oauth.AuthNone)}
 	}
@@ -94,7 +101,8 @@ func describe(reg *clients.Registration, c keymanagers.Client) error {
 		reg.ClientName = c.Title
 	}
 	for name, at := range map[string]**clients.Seconds{
-		clientTokenLife: &reg.AccessTokenLifetime, userTokenLife: &reg.UserTokenLifetime, refreshLife: &reg.RefreshLifetime, idTokenLife: &reg.IDTokenLifetime,
+		clientTokenLife: &reg.AccessTokenLifetime, userTokenLife: &reg.UserTokenLifetime,
+		refreshLife: &reg.RefreshLifetime, idTokenLife: &reg.IDTokenLifetime,
 	} {
 		*at = nil
 		if n, err := strconv.ParseInt(s.Get(name), 10, 64); err == nil {
@@ -160,7 +168,8 @@ func settingsOf(reg *clients.Registration) keymanagers.Settings {
 		}
 	}
 	for name, life := range map[string]*clients.Seconds{
-		clientTokenLife: reg.AccessTokenLifetime, userTokenLife: reg.UserTokenLifetime, refreshLife: reg.RefreshLifetime, idTokenLife: reg.IDTokenLifetime,
+		clientTokenLife: reg.AccessTokenLifetime, userTokenLife: reg.UserTokenLifetime,
+		refreshLife: reg.RefreshLifetime, idTokenLife: reg.IDTokenLifetime,
 	} {
 		if life != nil {
 			put(name, strconv.FormatInt(int64(*life), 10))

@@ -32,17 +32,25 @@ func Vendor() keymanagers.Vendor {
 		Connection: []keymanagers.Field{
 			{Name: "azure_ad_client_id", Label: "Application (client) ID", Kind: "text", Required: true, Help: "An application registration with the Graph permission Application.ReadWrite.OwnedBy (of the type application) and an administrator's consent"},
 			{Name: "azure_ad_client_secret", Label: "Client secret", Kind: "text", Required: true, Secret: true},
-			{Name: "azure_ad_requested_access_token_version", Label: "Access token version", Kind: "select", Values: []string{"v1.0", "v2.0"}, Fixed: true, Help: "Left empty it follows from the issuer. v1.0 tokens have the issuer https://sts.windows.net/TENANT/ and the client in appid; v2.0 tokens https://login.microsoftonline.com/TENANT/v2.0 and azp"},
-			{Name: "microsoft_graph_api_endpoint", Label: "Microsoft Graph", Kind: "url", Default: []string{"https://graph.microsoft.com"}, Help: "National clouds have their own"},
+			{
+				Name: "azure_ad_requested_access_token_version", Label: "Access token version", Kind: "select",
+				Values: []string{"v1.0", "v2.0"}, Fixed: true, Help: "Left empty it follows from the issuer. v1.0 tokens have the issuer https://sts.windows.net/TENANT/ and the client in appid; v2.0 tokens https://login.microsoftonline.com/TENANT/v2.0 and azp",
+			},
+			{
+				Name: "microsoft_graph_api_endpoint", Label: "Microsoft Graph", Kind: "url",
+				Default: []string{"https://graph.microsoft.com"}, Help: "National clouds have their own",
+			},
 			{Name: "polling_initial_delay_ms", Label: "First wait for Graph, ms", Kind: "number", Default: []string{"500"}},
 			{Name: "polling_max_wait_time_ms", Label: "Longest wait for Graph, ms", Kind: "number", Default: []string{"5000"}},
 		},
 		ScopesClaim: "scp",
 		// v1.0 tokens name the client in appid. A service has roles instead of scp. sub differs for each API, but oid does not.
-		FurtherClaims: keymanagers.FurtherClaims{Client: []string{"azp", "appid"}, Subject: []string{"oid"}, Scope: []string{"roles"}, NeedsClient: true},
-		Recognises:    regexp.MustCompile(`^https://(login\.microsoftonline\.(com|us)|login\.partner\.microsoftonline\.cn|sts\.windows\.net)/`).MatchString,
-		Prototype:     (*Connector)(nil),
-		New:           New,
+		FurtherClaims: keymanagers.FurtherClaims{
+			Client: []string{"azp", "appid"}, Subject: []string{"oid"}, Scope: []string{"roles"}, NeedsClient: true,
+		},
+		Recognises: regexp.MustCompile(`^https://(login\.microsoftonline\.(com|us)|login\.partner\.microsoftonline\.cn|sts\.windows\.net)/`).MatchString,
+		Prototype:  (*Connector)(nil),
+		New:        New,
 	}
 }
 
@@ -133,7 +141,8 @@ func (c *Connector) do(ctx context.Context, method, path string, body, out any) 
 // upsert creates or updates the object at path. It is idempotent.
 func (c *Connector) upsert(ctx context.Context, path string, body any) error {
 	return c.server.HTTP.Do(ctx, keymanagers.Call{
-		Method: http.MethodPatch, URL: c.graph + path, Auth: c.access, JSON: body, Repeatable: true, Header: map[string]string{"Prefer": "create-if-missing"},
+		Method: http.MethodPatch, URL: c.graph + path, Auth: c.access, JSON: body,
+		Repeatable: true, Header: map[string]string{"Prefer": "create-if-missing"},
 	}, nil)
 }
 
@@ -314,7 +323,10 @@ func (c *Connector) Token(ctx context.Context, client keymanagers.Client, _ []st
 // List calls fn for each application that Keyraft created.
 func (c *Connector) List(ctx context.Context, fn func(keymanagers.Client) error) error {
 	query := url.Values{"$filter": {"tags/any(t:t eq '" + mark + "')"}, "$select": {"appId,displayName"}, "$count": {"true"}, "$top": {"100"}}
-	call := keymanagers.Call{Method: http.MethodGet, URL: c.graph + "/applications?" + query.Encode(), Auth: c.access, Header: map[string]string{"ConsistencyLevel": "eventual"}}
+	call := keymanagers.Call{
+		Method: http.MethodGet, URL: c.graph + "/applications?" + query.Encode(), Auth: c.access,
+		Header: map[string]string{"ConsistencyLevel": "eventual"},
+	}
 	return c.server.HTTP.ReadPages(ctx, call, func(body []byte) (string, error) {
 		var page struct {
 			Value []application `json:"value"`

@@ -37,8 +37,14 @@ func isPrivilegedScope(_ keymanagers.Settings, scope string) bool {
 
 func applicationFields() []keymanagers.Field {
 	return []keymanagers.Field{
-		{Name: "token_endpoint_auth_method", Label: "Client authentication", Kind: "select", Default: []string{"client_secret_basic"}, Values: []string{"client_secret_basic", "client_secret_post", "client_secret_jwt", "private_key_jwt"}},
-		{Name: "application_type", Label: "Application type", Kind: "select", Default: []string{"web"}, Values: []string{"web", "native"}, Fixed: true},
+		{
+			Name: "token_endpoint_auth_method", Label: "Client authentication", Kind: "select", Default: []string{"client_secret_basic"},
+			Values: []string{"client_secret_basic", "client_secret_post", "client_secret_jwt", "private_key_jwt"},
+		},
+		{
+			Name: "application_type", Label: "Application type", Kind: "select", Default: []string{"web"},
+			Values: []string{"web", "native"}, Fixed: true,
+		},
 		{Name: "access_token_lifetime", Label: "Access tokens, seconds", Kind: "number", Help: "0: the server's default"},
 		{Name: "refresh_token_lifetime", Label: "Refresh tokens, seconds", Kind: "number", Help: "0: the server's default"},
 		{Name: "authorization_code_lifetime", Label: "Codes, seconds", Kind: "number", Help: "0: the server's default"},

@@ -37,8 +37,14 @@ func Vendor() keymanagers.Vendor {
 
 func applicationFields() []keymanagers.Field {
 	return []keymanagers.Field{
-		{Name: "token_endpoint_auth_method", Label: "Client authentication", Kind: "select", Default: []string{"client_secret_basic"}, Values: []string{"client_secret_basic", "client_secret_post", "client_secret_jwt", "private_key_jwt", "tls_client_auth", "none"}},
-		{Name: "subject_type", Label: "Subject", Kind: "select", Default: []string{"public"}, Values: []string{"public", "pairwise"}, Help: "pairwise: each application sees a different id for the same user"},
+		{
+			Name: "token_endpoint_auth_method", Label: "Client authentication", Kind: "select", Default: []string{"client_secret_basic"},
+			Values: []string{"client_secret_basic", "client_secret_post", "client_secret_jwt", "private_key_jwt", "tls_client_auth", "none"},
+		},
+		{
+			Name: "subject_type", Label: "Subject", Kind: "select", Default: []string{"public"},
+			Values: []string{"public", "pairwise"}, Help: "pairwise: each application sees a different id for the same user",
+		},
 		{Name: "tls_client_certificate_bound_access_tokens", Label: "Bind tokens to the client's certificate", Kind: "flag", Default: []string{"false"}},
 		{Name: "jwks_uri", Label: "Key set URL", Kind: "url", Help: "The application's public keys, for private_key_jwt"},
 	}

@@ -70,10 +70,11 @@ const bound = "tls.client.certificate.bound.access.tokens"
 func describe(c keymanagers.Client) *representation {
 	method := c.Settings.Get("token_endpoint_auth_method")
 	r := &representation{
-		ClientID: c.ID, Name: c.Name, Public: method == "none", Authenticator: authenticators[method], RedirectURIs: append([]string{}, c.RedirectURIs...),
-		Code: slices.Contains(c.GrantTypes, "authorization_code"), Implicit: slices.Contains(c.GrantTypes, "implicit"),
-		Password: slices.Contains(c.GrantTypes, "password"), Credentials: slices.Contains(c.GrantTypes, "client_credentials"),
-		Attributes: map[string]string{},
+		ClientID: c.ID, Name: c.Name, Public: method == "none", Authenticator: authenticators[method],
+		RedirectURIs: append([]string{}, c.RedirectURIs...), Code: slices.Contains(c.GrantTypes, "authorization_code"),
+		Implicit: slices.Contains(c.GrantTypes, "implicit"), Password: slices.Contains(c.GrantTypes, "password"),
+		Credentials: slices.Contains(c.GrantTypes, "client_credentials"),
+		Attributes:  map[string]string{},
 	}
 	for grant, attribute := range grants {
 		r.Attributes[attribute] = formatBool(slices.Contains(c.GrantTypes, grant))
@@ -95,7 +96,9 @@ func formatBool(v bool) string {
 }
 
 func (r *representation) toClient() keymanagers.Client {
-	c := keymanagers.Client{ID: r.ClientID, Secret: r.Secret, Name: r.Name, RedirectURIs: r.RedirectURIs, Scopes: r.Optional, Settings: keymanagers.Settings{}}
+	c := keymanagers.Client{
+		ID: r.ClientID, Secret: r.Secret, Name: r.Name, RedirectURIs: r.RedirectURIs, Scopes: r.Optional, Settings: keymanagers.Settings{},
+	}
 	for _, g := range []struct {
 		name string
 		has  bool

@@ -166,7 +166,8 @@ func (c *Connector) PutScope(ctx context.Context, name, description string, role
 	if err != nil && len(roles) > 0 {
 		undo, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTime)
 		defer cancel()
-		_ = c.do(undo, http.MethodDelete, "/client-scopes/"+url.PathEscape(s.ID), nil, nil) // if this fails, the scope is still excluded from tokens
+		// if this fails, the scope is still excluded from tokens
+		_ = c.do(undo, http.MethodDelete, "/client-scopes/"+url.PathEscape(s.ID), nil, nil)
 	}
 	return err
 }

@@ -41,7 +41,10 @@ func Vendor() keymanagers.Vendor {
 // ApplicationFields returns the client settings that a developer may set at any standard server.
 func ApplicationFields() []keymanagers.Field {
 	return []keymanagers.Field{
-		{Name: "token_endpoint_auth_method", Label: "Client authentication", Kind: "select", Default: []string{"client_secret_basic"}, Values: []string{"client_secret_basic", "client_secret_post", "private_key_jwt", "none"}, Help: "How the application authenticates; none is for applications that can't keep a secret"},
+		{
+			Name: "token_endpoint_auth_method", Label: "Client authentication", Kind: "select", Default: []string{"client_secret_basic"},
+			Values: []string{"client_secret_basic", "client_secret_post", "private_key_jwt", "none"}, Help: "How the application authenticates; none is for applications that can't keep a secret",
+		},
 		{Name: "application_type", Label: "Application type", Kind: "select", Default: []string{"web"}, Values: []string{"web", "native"}},
 		{Name: "jwks_uri", Label: "Key set URL", Kind: "url", Help: "The application's public keys, for private_key_jwt"},
 	}

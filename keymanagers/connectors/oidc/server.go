@@ -79,7 +79,9 @@ func (s *Server) Token(ctx context.Context, l Login, scopes []string, extra url.
 	if answer.AccessToken == "" {
 		return keymanagers.Token{}, s.HTTP.BadResponse("its token endpoint answered without an access_token")
 	}
-	return keymanagers.Token{AccessToken: answer.AccessToken, Type: answer.TokenType, ExpiresIn: answer.ExpiresIn.Duration(), Scope: answer.Scope}, nil
+	return keymanagers.Token{
+		AccessToken: answer.AccessToken, Type: answer.TokenType, ExpiresIn: answer.ExpiresIn.Duration(), Scope: answer.Scope,
+	}, nil
 }
 
 // IntrospectToken sends a token to the introspection endpoint (RFC 7662).

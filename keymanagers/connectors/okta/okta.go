@@ -40,9 +40,18 @@ func Vendor() keymanagers.Vendor {
 
 func applicationFields() []keymanagers.Field {
 	return []keymanagers.Field{
-		{Name: "application_type", Label: "Application type", Kind: "select", Values: []string{"web", "native", "service", "browser"}, Fixed: true, Help: "Default: service if client credentials is the only grant, otherwise web"},
-		{Name: "response_types", Label: "Response types", Kind: "multiple", Multiple: true, Values: []string{"code", "token", "id_token"}, Help: "Default: derived from the grant types"},
-		{Name: "token_endpoint_auth_method", Label: "Client authentication", Kind: "select", Default: []string{"client_secret_basic"}, Values: []string{"client_secret_basic", "client_secret_post", "client_secret_jwt"}},
+		{
+			Name: "application_type", Label: "Application type", Kind: "select",
+			Values: []string{"web", "native", "service", "browser"}, Fixed: true, Help: "Default: service if client credentials is the only grant, otherwise web",
+		},
+		{
+			Name: "response_types", Label: "Response types", Kind: "multiple", Multiple: true,
+			Values: []string{"code", "token", "id_token"}, Help: "Default: derived from the grant types",
+		},
+		{
+			Name: "token_endpoint_auth_method", Label: "Client authentication", Kind: "select",
+			Default: []string{"client_secret_basic"}, Values: []string{"client_secret_basic", "client_secret_post", "client_secret_jwt"},
+		},
 	}
 }
 

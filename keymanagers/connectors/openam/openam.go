@@ -31,7 +31,10 @@ func Vendor() keymanagers.Vendor {
 			{Name: "password", Label: "Password", Kind: "text", Required: true, Secret: true},
 		},
 		Application: []keymanagers.Field{
-			{Name: "token_endpoint_auth_method", Label: "Client authentication", Kind: "select", Default: []string{"client_secret_basic"}, Values: []string{"client_secret_basic", "client_secret_post"}},
+			{
+				Name: "token_endpoint_auth_method", Label: "Client authentication", Kind: "select",
+				Default: []string{"client_secret_basic"}, Values: []string{"client_secret_basic", "client_secret_post"},
+			},
 			{Name: "access_token_lifetime", Label: "Access tokens, seconds", Kind: "number", Help: "0: the realm's default"},
 			{Name: "refresh_token_lifetime", Label: "Refresh tokens, seconds", Kind: "number", Help: "0: the realm's default"},
 			{Name: "authorization_code_lifetime", Label: "Codes, seconds", Kind: "number", Help: "0: the realm's default"},
@@ -100,7 +103,9 @@ func (c *Connector) sessionCookie(ctx context.Context, staleHeader string) (stri
 	}
 	call := keymanagers.Call{
 		Method: http.MethodPost, URL: c.api + "/authenticate", JSON: struct{}{}, Repeatable: true,
-		Header: map[string]string{"X-OpenAM-Username": c.user, "X-OpenAM-Password": c.password, "Accept-API-Version": "protocol=1.0,resource=2.0"},
+		Header: map[string]string{
+			"X-OpenAM-Username": c.user, "X-OpenAM-Password": c.password, "Accept-API-Version": "protocol=1.0,resource=2.0",
+		},
 	}
 	if err := c.Server.HTTP.Do(ctx, call, &resp); err != nil {
 		return "", err

@@ -105,7 +105,9 @@ func (c *Connector) Create(ctx context.Context, want keymanagers.Client) (keyman
 	return c.put(ctx, method, current, want, true)
 }
 
-func (c *Connector) put(ctx context.Context, method string, current oidc.Metadata, want keymanagers.Client, secret bool) (keymanagers.Client, error) {
+func (c *Connector) put(
+	ctx context.Context, method string, current oidc.Metadata, want keymanagers.Client, secret bool,
+) (keymanagers.Client, error) {
 	if want.Name != "" {
 		current["name"], current["description"] = want.Name, "Made by Keyraft"
 	}
@@ -131,7 +133,8 @@ func (c *Connector) put(ctx context.Context, method string, current oidc.Metadat
 
 func toClient(m oidc.Metadata) keymanagers.Client {
 	return keymanagers.Client{
-		ID: m.GetString("clientId"), Name: m.GetString("name"), GrantTypes: m.List("grantTypes"), RedirectURIs: m.List("redirectUris"), Scopes: m.List("restrictedScopes"),
+		ID: m.GetString("clientId"), Name: m.GetString("name"), GrantTypes: m.List("grantTypes"),
+		RedirectURIs: m.List("redirectUris"), Scopes: m.List("restrictedScopes"),
 		Settings: keymanagers.Settings{"bypassApprovalPage": {cmp.Or(m.GetString("bypassApprovalPage"), "false")}},
 	}
 }

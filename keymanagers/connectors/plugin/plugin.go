@@ -91,7 +91,9 @@ const pluginField = "plugin"
 func (h *Host) Vendor() keymanagers.Vendor {
 	v := keymanagers.Vendor{
 		Type: "plugin", DisplayName: "Connector of your own", Prototype: connector{}, New: h.newConnector, Foreign: true,
-		Connection: []keymanagers.Field{{Name: pluginField, Label: "Plug-in", Kind: "select", Required: true, Fixed: true, Help: "Named by the operator of the nodes in connector_plugins"}},
+		Connection: []keymanagers.Field{
+			{Name: pluginField, Label: "Plug-in", Kind: "select", Required: true, Fixed: true, Help: "Named by the operator of the nodes in connector_plugins"},
+		},
 	}
 	var abilities []string
 	for _, l := range h.all {
@@ -143,7 +145,8 @@ func (h *Host) newConnector(cfg keymanagers.Config) (keymanagers.Connector, erro
 	connection := &sdk.Connection{Name: cfg.Name, Issuer: cfg.Issuer, Settings: toSDKSettings(cfg.Settings)}
 	c := connector{at: h.all[i].processFor(cfg.Tenant), connection: connection}
 	for _, at := range [][2]string{
-		{"token", e.Token}, {"authorize", e.Authorize}, {"introspect", e.Introspect}, {"revoke", e.Revoke}, {"userinfo", e.Userinfo}, {"register", e.Register}, {"scopes", e.Scopes}, {"jwks", e.JWKS},
+		{"token", e.Token}, {"authorize", e.Authorize}, {"introspect", e.Introspect}, {"revoke", e.Revoke},
+		{"userinfo", e.Userinfo}, {"register", e.Register}, {"scopes", e.Scopes}, {"jwks", e.JWKS},
 	} {
 		if at[1] != "" {
 			c.connection.Endpoints = append(c.connection.Endpoints, &sdk.Setting{Name: at[0], Values: at[1:]})
@@ -167,7 +170,8 @@ func toSDKSettings(from keymanagers.Settings) []*sdk.Setting {
 
 func (c connector) newRequest(client keymanagers.Client) *sdk.ClientRequest {
 	r := &sdk.Client{
-		Id: client.ID, Secret: client.Secret.Reveal(), Name: client.Name, GrantTypes: client.GrantTypes, RedirectUris: client.RedirectURIs, Scopes: client.Scopes, Settings: toSDKSettings(client.Settings),
+		Id: client.ID, Secret: client.Secret.Reveal(), Name: client.Name, GrantTypes: client.GrantTypes,
+		RedirectUris: client.RedirectURIs, Scopes: client.Scopes, Settings: toSDKSettings(client.Settings),
 	}
 	for name, value := range client.Management {
 		r.Management = append(r.Management, &sdk.Setting{Name: name, Values: []string{value}})
@@ -185,8 +189,8 @@ func fromSDKClient(r *sdk.Client, err error) (keymanagers.Client, error) {
 		return keymanagers.Client{}, err
 	}
 	c := keymanagers.Client{
-		ID: r.GetId(), Secret: seal.Secret(r.GetSecret()), Name: r.GetName(), GrantTypes: r.GetGrantTypes(), RedirectURIs: r.GetRedirectUris(), Scopes: r.GetScopes(),
-		Settings: keymanagers.Settings{}, Management: map[string]string{},
+		ID: r.GetId(), Secret: seal.Secret(r.GetSecret()), Name: r.GetName(), GrantTypes: r.GetGrantTypes(),
+		RedirectURIs: r.GetRedirectUris(), Scopes: r.GetScopes(), Settings: keymanagers.Settings{}, Management: map[string]string{},
 	}
 	for _, s := range r.GetSettings() {
 		c.Settings[s.GetName()] = s.GetValues()
@@ -249,7 +253,8 @@ func (c connector) Token(ctx context.Context, client keymanagers.Client, scopes 
 		return keymanagers.Token{}, err
 	}
 	return keymanagers.Token{
-		AccessToken: seal.Secret(t.GetAccessToken()), Type: t.GetTokenType(), ExpiresIn: time.Duration(min(max(t.GetExpiresIn(), 0), 366*86400)) * time.Second, Scope: t.GetScope(),
+		AccessToken: seal.Secret(t.GetAccessToken()), Type: t.GetTokenType(),
+		ExpiresIn: time.Duration(min(max(t.GetExpiresIn(), 0), 366*86400)) * time.Second, Scope: t.GetScope(),
 	}, nil
 }
 
@@ -262,7 +267,9 @@ func (a introspect) IntrospectToken(ctx context.Context, token string) (keymanag
 	out := keymanagers.Introspection{Active: true}
 	if json.Unmarshal(info.GetClaims(), &out.Claims) != nil {
 		detail := l10n.New("the claims of its introspection response are not a JSON object")
-		return keymanagers.Introspection{}, &keymanagers.Error{KeyManager: a.c.connection.GetName(), Kind: keymanagers.ErrBadResponse, Detail: detail}
+		return keymanagers.Introspection{}, &keymanagers.Error{
+			KeyManager: a.c.connection.GetName(), Kind: keymanagers.ErrBadResponse, Detail: detail,
+		}
 	}
 	return out, nil
 }

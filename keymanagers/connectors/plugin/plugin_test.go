@@ -67,7 +67,8 @@ func load(t *testing.T, programs ...Program) *Host {
 	return h
 }
 
-// TestMisbehavingPluginIsKilled checks that a misbehaving plug-in is killed and that the caller gets a descriptive error.
+// TestMisbehavingPluginIsKilled checks that a misbehaving plug-in is killed and that the caller gets a descriptive
+// error.
 func TestMisbehavingPluginIsKilled(t *testing.T) {
 	t.Setenv("KEYRAFT_TEST_SECRET", "of the node")
 	own, err := os.Executable()
@@ -150,8 +151,8 @@ func TestParsePrograms(t *testing.T) {
 	}
 }
 
-// TestMissingPluginErrorExplainsTheSetup checks that the connector type exists without plug-ins, and that its error explains how to
-// configure them.
+// TestMissingPluginErrorExplainsTheSetup checks that the connector type exists without plug-ins, and that its error
+// explains how to configure them.
 func TestMissingPluginErrorExplainsTheSetup(t *testing.T) {
 	t.Parallel()
 	h := load(t)

@@ -96,8 +96,9 @@ func (p *process) acquireService() (sdk.ConnectorClient, error) {
 	cmd := exec.Command(p.Path) // the checksum is checked first
 	cmd.Dir = filepath.Dir(p.Path)
 	p.client = plugin.NewClient(&plugin.ClientConfig{
-		HandshakeConfig: sdk.HandshakeConfig(), Plugins: plugin.PluginSet{sdk.Name: &sdk.Bridge{}}, AllowedProtocols: []plugin.Protocol{plugin.ProtocolGRPC},
-		Cmd: cmd, SkipHostEnv: true, // keep the node's secrets out of its environment
+		HandshakeConfig: sdk.HandshakeConfig(), Plugins: plugin.PluginSet{sdk.Name: &sdk.Bridge{}},
+		AllowedProtocols: []plugin.Protocol{plugin.ProtocolGRPC},
+		Cmd:              cmd, SkipHostEnv: true, // keep the node's secrets out of its environment
 		SecureConfig: &plugin.SecureConfig{Checksum: p.SHA256, Hash: sha256.New()}, AutoMTLS: true,
 		StartTimeout: startLimit, Logger: hclog.NewNullLogger(),
 	})
@@ -155,7 +156,9 @@ type rpcMethod[In, Out any] func(sdk.ConnectorClient, context.Context, *In, ...g
 
 // callPlugin makes one plug-in call and kills the process on a timeout. It redacts secrets from the plug-in's
 // error message.
-func callPlugin[In, Out any](ctx context.Context, p *process, manager string, secrets []string, call rpcMethod[In, Out], in *In) (*Out, error) {
+func callPlugin[In, Out any](
+	ctx context.Context, p *process, manager string, secrets []string, call rpcMethod[In, Out], in *In,
+) (*Out, error) {
 	failure := &keymanagers.Error{KeyManager: manager, Call: "plug-in " + p.Name, Kind: keymanagers.ErrUnreachable}
 	defer p.done()
 	service, err := p.acquireService()

@@ -18,8 +18,14 @@ func Vendor5() keymanagers.Vendor {
 		Connection: []keymanagers.Field{
 			{Name: "Username", Label: "User", Kind: "text", Required: true, Help: "An administrator of the tenant, as admin or admin@example.com"},
 			{Name: "Password", Label: "Password", Kind: "text", Required: true, Secret: true},
-			{Name: "km_admin_as_app_owner", Label: "This user owns the clients", Kind: "flag", Default: []string{"true"}, Help: "Otherwise the server decides; it refuses owners that it doesn't know"},
-			{Name: "enable_application_scopes", Label: "Send the scopes of each application", Kind: "flag", Default: []string{"false"}, Help: "Needs a server that knows application_scopes"},
+			{
+				Name: "km_admin_as_app_owner", Label: "This user owns the clients", Kind: "flag", Default: []string{"true"},
+				Help: "Otherwise the server decides; it refuses owners that it doesn't know",
+			},
+			{
+				Name: "enable_application_scopes", Label: "Send the scopes of each application", Kind: "flag",
+				Default: []string{"false"}, Help: "Needs a server that knows application_scopes",
+			},
 		},
 		Application: applicationFields("pkceMandatory", "pkceSupportPlain", "bypassClientCredentials"),
 		Prototype:   (*connector5)(nil),

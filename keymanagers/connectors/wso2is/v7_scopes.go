@@ -42,7 +42,9 @@ func (c *connector7) resourceURL(ctx context.Context, create bool) (string, erro
 		return "", nil
 	}
 	var resp struct{ ID string }
-	body := map[string]any{"name": resource, "identifier": resource, "description": "Scopes that Keyraft keeps", "requiresAuthorization": true, "scopes": []scope{}}
+	body := map[string]any{
+		"name": resource, "identifier": resource, "description": "Scopes that Keyraft keeps", "requiresAuthorization": true, "scopes": []scope{},
+	}
 	if err := c.do(ctx, http.MethodPost, c.resources, body, &resp); err != nil {
 		return "", err
 	}
