@@ -1,6 +1,7 @@
 package connectors_test
 
 import (
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -23,7 +24,7 @@ func TestConnectorFieldsAreDocumented(t *testing.T) {
 		assert.NotEmpty(t, v.Type)
 		assert.False(t, types[v.Type])
 		assert.NotEmpty(t, v.DisplayName)
-		require.NotNil(t, v.Prototype)
+		require.NotNil(t, reflect.TypeOf(v.Prototype), v.Type) // the prototype itself is a nil pointer
 		assert.NotNil(t, v.New)
 		types[v.Type] = true
 		for _, form := range [][]keymanagers.Field{v.Connection, v.Application} {
