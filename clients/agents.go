@@ -34,7 +34,8 @@ func (s *AgentSettings) check(isNew bool, now int64) error {
 			return fieldErrorf(m[0], "1 to %d bytes of UTF-8 without control characters are needed", maxText)
 		}
 	}
-	if s.ExpiresAt <= 0 || s.ExpiresAt > maxAgentEnd || isNew && s.ExpiresAt <= now {
+	startsExpired := isNew && s.ExpiresAt <= now
+	if s.ExpiresAt <= 0 || s.ExpiresAt > maxAgentEnd || startsExpired {
 		return fieldErrorf("expires_at", "a time in the future is needed, in Unix seconds or as in 2030-01-31T12:00:00Z")
 	}
 	return nil

@@ -35,7 +35,8 @@ type Request struct {
 
 // HasCredential reports whether the request carries a secret or an assertion.
 func (r *Request) HasCredential() bool {
-	return len(r.Authorization) > 0 || r.Secret != "" || r.Assertion != "" || r.AssertionType != ""
+	return len(r.Authorization) > 0 || r.Secret != "" ||
+		r.Assertion != "" || r.AssertionType != ""
 }
 
 // String returns a text that is safe to log because it omits the credentials.
@@ -79,7 +80,9 @@ type Authenticator struct {
 
 // NewAuthenticator returns an Authenticator, or an error if cfg lacks a required field.
 func NewAuthenticator(cfg AuthenticatorConfig) (*Authenticator, error) {
-	if cfg.Propose == nil || cfg.View == nil || !cfg.Keys.isConfigured() || cfg.Now == nil || cfg.Issuer == nil || cfg.TokenPath == "" {
+	isComplete := cfg.Propose != nil && cfg.View != nil && cfg.Keys.isConfigured() &&
+		cfg.Now != nil && cfg.Issuer != nil && cfg.TokenPath != ""
+	if !isComplete {
 		return nil, errors.New("clients: AuthenticatorConfig needs Propose, View, Keys, Now, Issuer and TokenPath")
 	}
 	return &Authenticator{cfg: cfg}, nil
@@ -191,7 +194,8 @@ func (a *Authenticator) ConsumeAssertion(ctx context.Context, p *Authenticated) 
 		return nil
 	}
 	claims := &p.assertion.Claims
-	use := &command.Consume{Tenant: p.tenant, ValueKind: consumedAssertion, Id: claims.Issuer + "\x00" + claims.JTI, ExpiresAt: claims.Expires + assertionSkew}
+	id := claims.Issuer + "\x00" + claims.JTI
+	use := &command.Consume{Tenant: p.tenant, ValueKind: consumedAssertion, Id: id, ExpiresAt: claims.Expires + assertionSkew}
 	if err := a.consumeJTI(ctx, p.View, use); err != nil {
 		return err
 	}
@@ -230,7 +234,9 @@ func recordsDiffer(old, fresh *state.View, tenant, id string, client *state.Clie
 func (r *Request) parseCredentials() (credentials, error) {
 	basic, secret := len(r.Authorization) > 0, r.Secret != ""
 	assertion := r.Assertion != "" || r.AssertionType != ""
-	if basic && secret || basic && assertion || secret && assertion {
+	hasSeveralMethods := basic && (secret || assertion) ||
+		secret && assertion
+	if hasSeveralMethods {
 		return credentials{}, oauth.InvalidRequest.With("use one way of client authentication only: the Authorization header, client_secret or client_assertion")
 	}
 	switch {
@@ -261,7 +267,8 @@ func (a *Authenticator) verifyCredentials(ctx context.Context, v *state.View, r 
 		if takesSecretEitherWay(client) {
 			method = oauth.AuthMethod(client.GetAuthMethod())
 		}
-		if err == nil && !ok && client.GetAuthMethod() == string(method) && hasSlowHash(client) {
+		isMismatch := err == nil && !ok
+		if isMismatch && client.GetAuthMethod() == string(method) && hasSlowHash(client) {
 			ok, err = a.verifySlowHash(ctx, v, client, c, now)
 		}
 	case oauth.AuthPrivateKeyJWT, oauth.AuthSecretJWT:
@@ -278,7 +285,8 @@ func (a *Authenticator) verifyCredentials(ctx context.Context, v *state.View, r 
 		return err
 	}
 	// The registration's method counts, not the request's.
-	if !ok || !isEnabled(v, client) && !isStoppedAgent(v, client) || client.GetAuthMethod() != string(method) {
+	mayAuthenticate := ok && (isEnabled(v, client) || isStoppedAgent(v, client))
+	if !mayAuthenticate || client.GetAuthMethod() != string(method) {
 		return errRefused
 	}
 	err = a.checkAgentRuns(v, client)
@@ -291,7 +299,8 @@ func (a *Authenticator) verifyCredentials(ctx context.Context, v *state.View, r 
 // isEnabled reports whether the client and its tenant are enabled, and the tenant allows the client's document.
 func isEnabled(v *state.View, client *state.Client) bool {
 	tenant, found := v.Tenant(client.GetTenant())
-	return found && !tenant.GetDisabled() && !client.GetDisabled() && (!client.HasDocument() || tenant.AllowsDocument(client.GetId()))
+	return found && !tenant.GetDisabled() && !client.GetDisabled() &&
+		(!client.HasDocument() || tenant.AllowsDocument(client.GetId()))
 }
 
 // takesSecretEitherWay reports whether the client may use both client_secret_basic and client_secret_post. A
@@ -299,5 +308,6 @@ func isEnabled(v *state.View, client *state.Client) bool {
 // OAuth libraries have different defaults.
 func takesSecretEitherWay(client *state.Client) bool {
 	method := oauth.AuthMethod(client.GetAuthMethod())
-	return (method == oauth.AuthSecretBasic || method == oauth.AuthSecretPost) && (client.GetSecretPostAllowed() || client.BelongsToApplication())
+	return (method == oauth.AuthSecretBasic || method == oauth.AuthSecretPost) &&
+		(client.GetSecretPostAllowed() || client.BelongsToApplication())
 }

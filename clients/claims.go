@@ -36,7 +36,12 @@ func validClaimSource(source string) bool {
 // ValidClaimName reports whether name is valid for a custom token claim: 1 to maxClaimName printable ASCII
 // characters, without spaces, double quotes or backslashes.
 func ValidClaimName(name string) bool {
-	return name != "" && len(name) <= maxClaimName && !strings.ContainsFunc(name, func(c rune) bool { return c <= ' ' || c >= 0x7f || c == '"' || c == '\\' })
+	return name != "" && len(name) <= maxClaimName && !strings.ContainsFunc(name, isUnsafeInName)
+}
+
+// isUnsafeInName reports whether c is a space, a quote, a backslash or not printable ASCII.
+func isUnsafeInName(c rune) bool {
+	return c <= ' ' || c >= 0x7f || strings.ContainsRune(`"\`, c)
 }
 
 // CheckClaims validates all claim rules of a client or tenant. The error is a *validation.FieldError.

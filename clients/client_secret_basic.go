@@ -41,7 +41,8 @@ type BasicAuth struct {
 // ID. Each part is form-decoded once and must be UTF-8 without control characters.
 func ParseBasic(header []byte) (basic BasicAuth, ok bool) {
 	scheme, text, found := bytes.Cut(header, []byte(" "))
-	if !found || !bytes.EqualFold(scheme, []byte("Basic")) || len(text) > maxHeader || bytes.ContainsAny(text, "\r\n") {
+	isBasic := found && bytes.EqualFold(scheme, []byte("Basic"))
+	if !isBasic || len(text) > maxHeader || bytes.ContainsAny(text, "\r\n") {
 		return BasicAuth{}, false
 	}
 	var stack [256]byte // most headers fit

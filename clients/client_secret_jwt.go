@@ -53,7 +53,8 @@ func normalizeSecrets(c *state.Client) bool {
 func (a *Authenticator) verifyMAC(_ context.Context, v *state.View, client *state.Client, t *verify.Token) (bool, error) {
 	now := max(a.cfg.Now().UnixMilli(), v.Clock())
 	for _, s := range client.GetSecrets() {
-		if len(s.GetSealed()) == 0 || a.cfg.Keys.Open == nil || s.GetExpiresAt() != 0 && s.GetExpiresAt() <= now {
+		isExpired := s.GetExpiresAt() != 0 && s.GetExpiresAt() <= now
+		if len(s.GetSealed()) == 0 || a.cfg.Keys.Open == nil || isExpired {
 			continue
 		}
 		secret, err := a.cfg.Keys.Open(v, secretLabel(client, s), string(s.GetSealed()))

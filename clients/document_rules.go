@@ -36,7 +36,8 @@ func IsURLID(id string) bool { return strings.HasPrefix(id, "https://") }
 func checkURLID(id string) error {
 	const field = "client_id"
 	u, ok := parseAbsoluteURI(id)
-	if !ok || !IsURLID(id) || len(id) > maxURLID || !plainAuthority(u) || strings.ContainsAny(id, "\"<>^`{|}") {
+	isPlainURL := ok && IsURLID(id) && plainAuthority(u)
+	if !isPlainURL || len(id) > maxURLID || strings.ContainsAny(id, "\"<>^`{|}") {
 		return fieldErrorf(field, "an https URL of at most %d bytes is needed, without user information (@) and fragment (#)", maxURLID)
 	}
 	if u.Path == "" || u.Path == "/" {
@@ -67,7 +68,8 @@ func ParseDocumentPolicy(v *state.View, raw json.RawMessage) ([]string, error) {
 		host = strings.ToLower(host)
 		name := strings.TrimPrefix(host, "*.")
 		u, err := url.Parse("https://" + name)
-		if err != nil || u.Host != name || len(name) > maxDomain || !plainAuthority(u) {
+		isHost := err == nil && u.Host == name
+		if !isHost || len(name) > maxDomain || !plainAuthority(u) {
 			return nil, fieldErrorf(field, "%.128q is not a host; write it without scheme and path, such as app.example, app.example:8443 or *.app.example", host)
 		}
 		if !slices.Contains(hosts, host) {
@@ -315,7 +317,8 @@ func completeDocumentClient(c, old *state.Client) {
 // changes. Keys are not part of it, because clients rotate them regularly.
 func digestForConsent(c *state.Client) []byte {
 	h := sha256.New()
-	for _, part := range append([]string{c.GetName(), c.GetAuthMethod(), c.GetSubjectType()}, slices.Sorted(slices.Values(c.GetRedirectUris()))...) {
+	redirectURIs := slices.Sorted(slices.Values(c.GetRedirectUris()))
+	for _, part := range append([]string{c.GetName(), c.GetAuthMethod(), c.GetSubjectType()}, redirectURIs...) {
 		_, _ = fmt.Fprintf(h, "%d:%s", len(part), part) // writes to a hash cannot fail
 	}
 	return h.Sum(nil)
@@ -337,8 +340,9 @@ func checkURLClient(c, old *state.Client) error {
 	before, after := reflect.ValueOf(FromClient(old).Registration), reflect.ValueOf(FromClient(c).Registration)
 	for i, f := range clientFields() {
 		was, is := before.Field(i), after.Field(i)
+		staysEmpty := is.Kind() == reflect.Slice && was.Len()+is.Len() == 0
 		// Storing a key set again may change its JSON, and that must not keep an administrator from disabling the client.
-		if !f.self || f.name == "jwks" || is.Kind() == reflect.Slice && was.Len()+is.Len() == 0 {
+		if !f.self || f.name == "jwks" || staysEmpty {
 			continue
 		}
 		if !reflect.DeepEqual(was.Interface(), is.Interface()) {
@@ -366,5 +370,6 @@ func IsLocalRedirect(uri string) bool {
 	}
 	host := strings.ToLower(u.Hostname())
 	address, _ := netip.ParseAddr(host)
-	return host == "localhost" || strings.HasSuffix(host, ".localhost") || address.Unmap().IsLoopback() || address.IsUnspecified()
+	return host == "localhost" || strings.HasSuffix(host, ".localhost") ||
+		address.Unmap().IsLoopback() || address.IsUnspecified()
 }

@@ -142,7 +142,9 @@ func (d *Documents) admitClient(v *state.View, tenant, id string) (Found, error)
 	// The ID is the aud of ID tokens and the iss of assertions, so it must not name another party (§10.1).
 	_, trusted := v.TrustedIssuer(tenant, id)
 	_, managed := v.KeyManagerOf(tenant, id)
-	if trusted || managed || oauth.SameAudience(id, issuer) || oauth.SameAudience(id, t.GetSettings().GetDefaultAudience()) || len(v.APINames(tenant, oauth.NormalizeAudience(id))) > 0 {
+	isIssuer := trusted || managed || oauth.SameAudience(id, issuer)
+	isAPI := oauth.SameAudience(id, t.GetSettings().GetDefaultAudience()) || len(v.APINames(tenant, oauth.NormalizeAudience(id))) > 0
+	if isIssuer || isAPI {
 		return Found{}, oauth.InvalidClient.With("client_id is the address of an issuer or of an API here; publish the client's document at another URL")
 	}
 	return Found{row, v}, nil
@@ -288,7 +290,8 @@ func (a *Authenticator) StoreDocumentClient(ctx context.Context, v *state.View, 
 
 // mayHaveDocument reports whether the credentials could be those of a client by document.
 func (a *Authenticator) mayHaveDocument(c *credentials) bool {
-	return a.documents != nil && IsURLID(c.id) && (c.method == oauth.AuthNone || c.method == oauth.AuthPrivateKeyJWT)
+	return a.documents != nil && IsURLID(c.id) &&
+		(c.method == oauth.AuthNone || c.method == oauth.AuthPrivateKeyJWT)
 }
 
 // authenticateByURL verifies the credentials of a client whose ID is a URL against its current document.
@@ -305,7 +308,8 @@ func (a *Authenticator) authenticateByURL(ctx context.Context, v *state.View, r 
 		return Authenticated{}, err
 	}
 	// Each accepted assertion is a write, and anybody can publish a key.
-	if now := a.cfg.Now(); c.assertion != nil && found.Client.GetGeneration() == 0 &&
+	isStranger := c.assertion != nil && found.Client.GetGeneration() == 0
+	if now := a.cfg.Now(); isStranger &&
 		(d.assertions.Add(now, "", d.address(ctx)) > maxAssertionsPerAddress || d.assertions.Add(now, r.Tenant, "") > maxAssertionsPerTenant) {
 		return Authenticated{}, errDocumentBusy
 	}

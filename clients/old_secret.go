@@ -75,7 +75,8 @@ func (a *Authenticator) verifySlowHash(ctx context.Context, v *state.View, clien
 // protection against guessing. A copy of a shared client changes only with its original.
 func (a *Authenticator) replaceSlowHash(ctx context.Context, v *state.View, client *state.Client, i int, secret string) {
 	key, version, err := a.cfg.Keys.Newest(v)
-	if err != nil || len(secret) < minSecret || client.GetSharedBy() != "" || client.GetDisabled() {
+	isReadOnly := client.GetSharedBy() != "" || client.GetDisabled()
+	if err != nil || len(secret) < minSecret || isReadOnly {
 		return
 	}
 	next := proto.CloneOf(client)

@@ -55,7 +55,7 @@ func (r *Registration) checkResponses() error {
 			return fieldErrorf("response_types", "no response type uses the grant type %s; add one or remove the grant type", g)
 		}
 	}
-	if r.hasGrant(oauth.GrantCIBA) && r.BackchannelDelivery != "" && r.BackchannelDelivery != deliveryPoll || !r.hasGrant(oauth.GrantCIBA) && r.BackchannelDelivery != "" {
+	if r.BackchannelDelivery != "" && (!r.hasGrant(oauth.GrantCIBA) || r.BackchannelDelivery != deliveryPoll) {
 		return fieldErrorf("backchannel_token_delivery_mode", "must be poll, and requires the grant type %s", oauth.GrantCIBA)
 	}
 	return nil
@@ -72,13 +72,16 @@ func (r *Registration) checkSubject() error {
 	const field = "sector_identifier_uri"
 	if r.SectorIdentifierURI != "" {
 		u, ok := parseAbsoluteURI(r.SectorIdentifierURI)
-		if !ok || u.Scheme != "https" && (u.Scheme != "http" || !isLoopback(u.Hostname())) || !plainAuthority(u) {
+		isSecure := ok &&
+			(u.Scheme == "https" || u.Scheme == "http" && isLoopback(u.Hostname()))
+		if !isSecure || !plainAuthority(u) {
 			return fieldErrorf(field, "an https URL, or http on loopback, of at most %d bytes is needed", maxURI)
 		}
 		return nil
 	}
 	hosts := redirectHosts(r.RedirectURIs)
-	if r.SubjectType == subjectPairwise && (len(hosts) > 1 || len(hosts) == 1 && hosts[0] == "") {
+	lacksCommonHost := len(hosts) > 1 || len(hosts) == 1 && hosts[0] == ""
+	if r.SubjectType == subjectPairwise && lacksCommonHost {
 		return fieldErrorf(field, "required for subject_type pairwise, because the redirect URIs do not share one host")
 	}
 	return nil
@@ -125,7 +128,8 @@ func (r *Registration) checkLogout() error {
 			return fieldErrorf(m.field, "an https URL, or http on loopback, of at most %d bytes is needed, without fragment", maxURI)
 		}
 	}
-	if r.FrontchannelLogoutURI != "" && !slices.ContainsFunc(r.RedirectURIs, func(s string) bool { return originOf(s) == originOf(r.FrontchannelLogoutURI) }) {
+	hasLogoutOrigin := func(s string) bool { return originOf(s) == originOf(r.FrontchannelLogoutURI) }
+	if r.FrontchannelLogoutURI != "" && !slices.ContainsFunc(r.RedirectURIs, hasLogoutOrigin) {
 		return fieldErrorf("frontchannel_logout_uri", "it must have scheme, host and port of one of the redirect_uris (OpenID Connect Front-Channel Logout §2)")
 	}
 	if r.FrontchannelLogoutSession && r.FrontchannelLogoutURI == "" {
@@ -235,7 +239,7 @@ func CheckDetailsTypes(types []string) error {
 
 // notToken reports whether s is invalid as an item of a space-separated list.
 func notToken(s string) bool {
-	return s == "" || len(s) > maxText || strings.ContainsFunc(s, func(c rune) bool { return c <= ' ' || c >= 0x7f || c == '"' || c == '\\' })
+	return s == "" || len(s) > maxText || strings.ContainsFunc(s, isUnsafeInName)
 }
 
 // checkBinding validates the tls_client_auth names (RFC 8705 §2.1.2) and the token binding settings.
@@ -265,12 +269,13 @@ func (r *Registration) checkBinding() error {
 		}
 	}
 	public := r.AuthMethod == string(oauth.AuthNone)
+	needsRotation := public && !r.DPoPBound && !r.TLSBound
 	switch {
 	case r.AuthMethod == string(oauth.AuthTLS) && names == 0:
 		return fieldErrorf("tls_client_auth_subject_dn", "tls_client_auth needs one of tls_client_auth_subject_dn, _san_dns, _san_uri, _san_ip and _san_email")
 	case r.DPoPBound && r.TLSBound:
 		return fieldErrorf("dpop_bound_access_tokens", "tokens are bound to a DPoP key or to a certificate, not to both")
-	case r.RefreshRotation != nil && !*r.RefreshRotation && public && !r.DPoPBound && !r.TLSBound:
+	case r.RefreshRotation != nil && !*r.RefreshRotation && needsRotation:
 		return fieldErrorf("refresh_token_rotation", "a public client's refresh tokens rotate, unless dpop_bound_access_tokens or tls_client_certificate_bound_access_tokens is set (RFC 9700 §4.14.2)")
 	}
 	return nil

@@ -34,13 +34,16 @@ func (r *Registry) PreviewRegistration(v *state.View, tenant string, old *state.
 	case old == nil && taken && reg.ClientID != "":
 		p.Problems = append(p.Problems, metadataError("client_id", l10n.New("a client with this id is already registered; choose another id")))
 	}
-	rules := append(whole.rulesFor(old, r.cfg.Grants), func() error { return named.checkCopy(old) }, func() error { return checkImported(v, whole.AuthMethod, has) }, func() error {
-		_, err := r.buildClient(v, tenant, old, &named) // repeats the first problem, or finds a remaining one
-		return err
-	})
+	rules := append(whole.rulesFor(old, r.cfg.Grants),
+		func() error { return named.checkCopy(old) },
+		func() error { return checkImported(v, whole.AuthMethod, has) },
+		func() error {
+			_, err := r.buildClient(v, tenant, old, &named) // repeats the first problem, or finds a remaining one
+			return err
+		})
 	for _, rule := range rules {
 		err := rule()
-		if broken := new(validation.FieldError); errors.As(err, &broken) {
+		if broken, ok := errors.AsType[*validation.FieldError](err); ok {
 			if !slices.ContainsFunc(p.Problems, func(known *validation.FieldError) bool { return known.Error() == broken.Error() }) {
 				p.Problems = append(p.Problems, broken)
 			}

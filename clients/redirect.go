@@ -105,7 +105,8 @@ func plainAuthority(u *url.URL) bool {
 		}
 	}
 	_, port, given := strings.Cut(u.Host[len(host):], ":")
-	return host != "" && u.Opaque == "" && (!given || validPort(port)) && !strings.Contains(u.Host, "%")
+	return host != "" && u.Opaque == "" &&
+		(!given || validPort(port)) && !strings.Contains(u.Host, "%")
 }
 
 func validPort(s string) bool {
@@ -117,7 +118,8 @@ func validPort(s string) bool {
 // zoned forms, which parsers interpret differently.
 func isLoopback(host string) bool {
 	a, err := netip.ParseAddr(host)
-	return err == nil && a.IsLoopback() && !a.Is4In6() && a.Zone() == "" && a.String() == host
+	return err == nil && a.IsLoopback() &&
+		!a.Is4In6() && a.Zone() == "" && a.String() == host
 }
 
 // isLoopbackHost reports whether host is localhost or a canonical loopback IP literal.

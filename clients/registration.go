@@ -31,7 +31,7 @@ type Registration struct {
 	AuthMethod          string          `json:"token_endpoint_auth_method,omitempty" store:"AuthMethod" self:"true"`
 	AuthSigningAlg      string          `json:"token_endpoint_auth_signing_alg,omitempty" store:"AssertionAlg" self:"true"`
 	SecretPostAllowed   bool            `json:"client_secret_post_allowed,omitempty" store:"SecretPostAllowed"`                     // in addition to client_secret_basic
-	AudienceIsEndpoint  bool            `json:"assertion_audience_token_endpoint,omitempty" store:"AssertionAudienceTokenEndpoint"` // old clients; JWT-19
+	AudienceIsEndpoint  bool            `json:"assertion_audience_token_endpoint,omitempty" store:"AssertionAudienceTokenEndpoint"` // for old clients
 	JWKS                json.RawMessage `json:"jwks,omitempty" store:"-" self:"true"`
 	JWKSURI             string          `json:"jwks_uri,omitempty" store:"JwksUri" self:"true"` // where its keys are fetched from
 	GrantTypes          []string        `json:"grant_types" store:"GrantTypes" self:"true"`     // not omitted when empty, because empty is not the default
@@ -68,7 +68,7 @@ type Registration struct {
 	UserinfoEncryptedAlg string   `json:"userinfo_encrypted_response_alg,omitempty" store:"UserinfoEncryptedAlg" self:"true" rule:"jwe_alg"`
 	UserinfoEncryptedEnc string   `json:"userinfo_encrypted_response_enc,omitempty" store:"UserinfoEncryptedEnc" self:"true" rule:"jwe_enc"`
 	RequestObjectAlg     string   `json:"request_object_signing_alg,omitempty" store:"RequestObjectAlg" self:"true" rule:"client_alg"`
-	RequestURIs          []string `json:"request_uris,omitempty" store:"RequestUris" self:"true"`                                             // where its request objects may be fetched from
+	RequestURIs          []string `json:"request_uris,omitempty" store:"RequestUris" self:"true"`                                             // of its request objects
 	AuthorizationAlg     string   `json:"authorization_signed_response_alg,omitempty" store:"AuthorizationAlg" self:"true" rule:"server_alg"` // JARM
 	IntrospectionAlg     string   `json:"introspection_signed_response_alg,omitempty" store:"IntrospectionAlg" self:"true" rule:"server_alg"` // RFC 9701
 	DefaultMaxAge        *Seconds `json:"default_max_age,omitempty" store:"DefaultMaxAge" self:"true"`
@@ -90,7 +90,7 @@ type Registration struct {
 	BackchannelRequestAlg string `json:"backchannel_authentication_request_signing_alg,omitempty" store:"BackchannelRequestAlg" self:"true" rule:"client_alg"`
 
 	RequirePKCE          bool     `json:"require_pkce,omitempty" store:"RequirePkce" self:"true"` // always for public clients
-	PlainPKCE            bool     `json:"pkce_plain_allowed,omitempty" store:"PkcePlainAllowed"`  // old clients; TOK-19
+	PlainPKCE            bool     `json:"pkce_plain_allowed,omitempty" store:"PkcePlainAllowed"`  // for old clients
 	RequirePAR           bool     `json:"require_pushed_authorization_requests,omitempty" store:"RequirePar" self:"true"`
 	RequireRequestObject bool     `json:"require_signed_request_object,omitempty" store:"RequireRequestObject" self:"true"`
 	DPoPBound            bool     `json:"dpop_bound_access_tokens,omitempty" store:"DpopBound" self:"true"`

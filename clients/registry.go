@@ -49,7 +49,9 @@ type Registry struct {
 
 // NewRegistry returns a Registry, or an error if cfg lacks a required field.
 func NewRegistry(cfg RegistryConfig) (*Registry, error) {
-	if cfg.Propose == nil || cfg.View == nil || !cfg.Keys.isConfigured() || cfg.Now == nil || cfg.Issuer == nil || len(cfg.Grants) == 0 {
+	isComplete := cfg.Propose != nil && cfg.View != nil && cfg.Keys.isConfigured() &&
+		cfg.Now != nil && cfg.Issuer != nil && len(cfg.Grants) > 0
+	if !isComplete {
 		return nil, errors.New("clients: RegistryConfig needs Propose, View, Keys, Now, Issuer and Grants")
 	}
 	if cfg.Stored == nil {

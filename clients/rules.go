@@ -51,7 +51,8 @@ func (r *Registration) DropInapplicable() {
 	if method == oauth.AuthNone {
 		r.ExchangeSubjects = nil
 	}
-	r.ExchangeAudiences = slices.DeleteFunc(slices.Clone(r.ExchangeAudiences), func(a string) bool { return !oauth.HasAudience(r.Resources, a) })
+	isUnlisted := func(a string) bool { return !oauth.HasAudience(r.Resources, a) }
+	r.ExchangeAudiences = slices.DeleteFunc(slices.Clone(r.ExchangeAudiences), isUnlisted)
 	if !r.hasGrant(oauth.GrantCIBA) {
 		r.BackchannelDelivery = ""
 		r.BackchannelRequestAlg = ""
@@ -78,17 +79,17 @@ func (r *Registration) rulesFor(old *state.Client, served []oauth.GrantType) []f
 	if old.GetSharedBy() == "" && !old.HasDocument() {
 		return rules
 	}
-	var known []validation.FieldError
+	var oldProblems []string
 	before := FromClient(old).withDefaults()
 	for _, rule := range before.allRules(served) {
-		if broken := new(validation.FieldError); errors.As(rule(), &broken) {
-			known = append(known, *broken)
+		if fieldErr, ok := errors.AsType[*validation.FieldError](rule()); ok {
+			oldProblems = append(oldProblems, fieldErr.Error())
 		}
 	}
 	for i, rule := range rules {
 		rules[i] = func() error {
 			err := rule()
-			if broken := new(validation.FieldError); errors.As(err, &broken) && slices.ContainsFunc(known, func(e validation.FieldError) bool { return e.Error() == broken.Error() }) {
+			if fieldErr, ok := errors.AsType[*validation.FieldError](err); ok && slices.Contains(oldProblems, fieldErr.Error()) {
 				return nil
 			}
 			return err
@@ -123,8 +124,9 @@ func (r *Registration) checkID() error {
 	}
 	for i := range len(id) {
 		b := id[i]
-		letter := 'a' <= b|0x20 && b|0x20 <= 'z' || '0' <= b && b <= '9'
-		if !letter && (i == 0 || strings.IndexByte("-._~:@", b) < 0) {
+		isLetter, isDigit := 'a' <= b|0x20 && b|0x20 <= 'z', '0' <= b && b <= '9'
+		isInnerSymbol := i > 0 && strings.IndexByte("-._~:@", b) >= 0
+		if !isLetter && !isDigit && !isInnerSymbol {
 			return fieldErrorf("client_id", "letters, digits and - . _ ~ : @ are allowed, starting with a letter or digit")
 		}
 	}
@@ -206,7 +208,8 @@ func (r *Registration) checkGrants(served []oauth.GrantType) error {
 func (r *Registration) checkURIs() error {
 	for _, m := range r.valuesWithRule("link") {
 		u, ok := parseAbsoluteURI(m.value)
-		if m.value != "" && (!ok || u.Host == "" || u.Scheme != "https" && u.Scheme != "http") {
+		isHTTP := ok && (u.Scheme == "https" || u.Scheme == "http")
+		if m.value != "" && (!isHTTP || u.Host == "") {
 			return fieldErrorf(m.field, "an http or https URL of at most %d bytes is needed", maxURI)
 		}
 	}
@@ -223,7 +226,8 @@ func parseAbsoluteURI(s string) (*url.URL, bool) {
 		}
 	}
 	u, err := url.Parse(s)
-	return u, err == nil && u.IsAbs() && u.User == nil && !strings.Contains(s, "#")
+	return u, err == nil && u.IsAbs() &&
+		u.User == nil && !strings.Contains(s, "#")
 }
 
 // checkResources validates the client's resources. Each must be a URI or API name usable in aud.

@@ -114,7 +114,8 @@ func checkImported(v *state.View, method string, has Secret) error {
 	case !hasSecret(method):
 		return fieldErrorf(field, "the client has no secret: it uses %s", method)
 	case has.SHA256 == "":
-		if len(has.Text) < minSecret || len(has.Text) > maxSecret || strings.ContainsFunc(has.Text, func(r rune) bool { return r <= ' ' || r > '~' }) {
+		isInvisible := func(r rune) bool { return r <= ' ' || r > '~' }
+		if len(has.Text) < minSecret || len(has.Text) > maxSecret || strings.ContainsFunc(has.Text, isInvisible) {
 			return fieldErrorf(field, "must be %d to %d visible ASCII characters and machine-generated; omit it to generate a secret", minSecret, maxSecret)
 		}
 	case has.Text != "":

@@ -204,7 +204,8 @@ func IsInitialToken(text string) bool { return strings.HasPrefix(text, initialPr
 func (r *Registry) initialToken(v *state.View, tenant, token string) (*state.InitialAccessToken, error) {
 	id, _, found := strings.Cut(strings.TrimPrefix(token, initialPrefix), ".")
 	row, ok := v.InitialAccessToken(tenant, id)
-	if !found || !ok || len(token) > maxSecret || !strings.HasPrefix(token, initialPrefix) {
+	isWellFormed := found && len(token) <= maxSecret && strings.HasPrefix(token, initialPrefix)
+	if !isWellFormed || !ok {
 		return nil, errToken
 	}
 	key, err := r.cfg.Keys.Version(v, row.GetHashKey())
@@ -404,7 +405,8 @@ func (r *Registry) buildSelfClient(ctx context.Context, v *state.View, t *state.
 	}
 	policy := t.GetSettings().GetRegistration()
 	// A scope can become assigned_only after the policy has listed it.
-	scopes := slices.DeleteFunc(append(openIDScopes(), policy.GetScopes()...), func(name string) bool { return isAssignedOnly(v, tenant, name) })
+	needsAssignment := func(name string) bool { return isAssignedOnly(v, tenant, name) }
+	scopes := slices.DeleteFunc(append(openIDScopes(), policy.GetScopes()...), needsAssignment)
 	reg, err := RegistrationOf(whole)
 	if err != nil {
 		return nil, err

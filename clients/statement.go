@@ -62,7 +62,8 @@ func (r *Registry) StatementIssuers(list []StatementIssuer) ([]*state.StatementI
 			return nil, fieldErrorf(field, "%.128q is listed twice", in.Issuer)
 		case in.Alg != "" && !slices.Contains(verify.SupportedAlgs(), in.Alg):
 			return nil, fieldErrorf(field, "alg of %.128q: one of %v", in.Issuer, verify.SupportedAlgs())
-		case len(in.SoftwareIDs) > maxSoftwareIDs || slices.ContainsFunc(in.SoftwareIDs, func(s string) bool { return s == "" || !isPlainText(s) }):
+		case len(in.SoftwareIDs) > maxSoftwareIDs,
+			slices.ContainsFunc(in.SoftwareIDs, func(s string) bool { return s == "" || !isPlainText(s) }):
 			return nil, fieldErrorf(field, "software_ids of %.128q: at most %d non-empty strings", in.Issuer, maxSoftwareIDs)
 		}
 		row := &state.StatementIssuer{Issuer: in.Issuer, JwksUri: in.JWKSURI, Alg: in.Alg, SoftwareIds: in.SoftwareIDs, BoundClaims: in.BoundClaims.ToRecords()}

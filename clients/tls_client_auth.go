@@ -76,5 +76,6 @@ func certMatchesClient(c *state.Client, cert *x509.Certificate) bool {
 func sameMailbox(a, b string) bool {
 	local, host, ok := strings.Cut(a, "@")
 	local2, host2, ok2 := strings.Cut(b, "@")
-	return ok && ok2 && local == local2 && strings.EqualFold(host, host2)
+	return ok && ok2 &&
+		local == local2 && strings.EqualFold(host, host2)
 }

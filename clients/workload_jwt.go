@@ -37,7 +37,8 @@ func (a *Authenticator) AcceptWorkloads(w WorkloadVerifier) { a.workloads = w }
 // system. Such a JWT has different iss and sub claims. An assertion that the client signed itself has the
 // client's ID in both.
 func (a *Authenticator) mayBeWorkload(c *credentials) bool {
-	return a.workloads != nil && c.assertion != nil && c.method == oauth.AuthPrivateKeyJWT && c.assertion.Claims.Issuer != c.assertion.Claims.Subject
+	return a.workloads != nil && c.assertion != nil && c.method == oauth.AuthPrivateKeyJWT &&
+		c.assertion.Claims.Issuer != c.assertion.Claims.Subject
 }
 
 // authenticateWorkload authenticates a client by a JWT from a trusted external issuer, such as a CI system.

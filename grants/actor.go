@@ -42,7 +42,8 @@ func buildActClaim(in *Input, s, a *presentedToken) ([]byte, error) {
 	if in.Client.GetAgent() != nil {
 		return agentActClaim(in, s, next, depth)
 	}
-	if a == nil && (in.Client.GetExchangeImpersonation() && in.Client.IsVetted() || s.client == in.Client.GetId()) {
+	mayImpersonate := in.Client.GetExchangeImpersonation() && in.Client.IsVetted()
+	if a == nil && (mayImpersonate || s.client == in.Client.GetId()) {
 		next = before
 		depth--
 	}
@@ -84,7 +85,8 @@ func checkMayAct(in *Input, s *presentedToken, next *actor, a *presentedToken) e
 	for name, value := range named {
 		var want string
 		is, known := map[string]string{"sub": next.Subject, "iss": issuer, "client_id": client}[name]
-		if !known || json.Unmarshal(value, &want) != nil || want == "" || want != is {
+		isComparable := known && json.Unmarshal(value, &want) == nil && want != ""
+		if !isComparable || want != is {
 			return refused // a field that cannot be compared matches no actor
 		}
 	}
@@ -114,7 +116,8 @@ func parseActor(raw []byte, issuer string, depth int) (*actor, int, error) {
 	if a.Issuer == "" { // with an empty iss, another issuer could name an actor of this server
 		a.Issuer = issuer
 	}
-	if a.Subject == "" && a.ClientID == "" || len(a.Subject) > maxSubject || len(a.ClientID) > maxSubject || len(a.Issuer) > maxIssuer {
+	isTooLong := len(a.Subject) > maxSubject || len(a.ClientID) > maxSubject || len(a.Issuer) > maxIssuer
+	if a.Subject == "" && a.ClientID == "" || isTooLong {
 		return nil, 0, errChain
 	}
 	var err error

@@ -42,7 +42,8 @@ func limitToAgent(client *state.Client, expires int64) int64 {
 // continuesDelegation reports whether client is an agent, and s is an access token of that agent or its parent.
 func continuesDelegation(client *state.Client, s *presentedToken) bool {
 	agent := client.GetAgent()
-	return agent != nil && s.local != nil && !s.isIDToken && (s.client == client.GetId() || s.client == agent.Parent())
+	return agent != nil && s.local != nil && !s.isIDToken &&
+		(s.client == client.GetId() || s.client == agent.Parent())
 }
 
 // isHandedToAgent reports whether an agent may exchange the access token s, although s is not addressed to it.
@@ -58,14 +59,16 @@ func isHandedToAgent(in *Input, s *presentedToken) bool {
 	}
 	var named actor // checkMayAct compares the other fields
 	raw, err := jsonField(s.raw, "may_act")
-	return err == nil && json.Unmarshal(raw, &named) == nil && (named.Subject == client.GetId() || named.ClientID == client.GetId())
+	return err == nil && json.Unmarshal(raw, &named) == nil &&
+		(named.Subject == client.GetId() || named.ClientID == client.GetId())
 }
 
 // isPlainTokenOfOwner reports whether s is a token of the agent's owner that names no API. Only a top-level agent
 // that an administrator has approved may exchange it. Children get their tokens through their parent.
 func isPlainTokenOfOwner(in *Input, s *presentedToken) bool {
 	agent := in.Client.GetAgent()
-	return agent.Parent() == "" && in.Client.IsVetted() && s.subject == agent.GetOwner() && slices.Equal(s.local.Audience, []string{in.Issuer})
+	return agent.Parent() == "" && in.Client.IsVetted() &&
+		s.subject == agent.GetOwner() && slices.Equal(s.local.Audience, []string{in.Issuer})
 }
 
 // agentActClaim returns the act claim for an exchange by an agent. next is the new actor, whose Act holds the
@@ -124,7 +127,8 @@ func narrowForAgents(in *Input, s, actor *presentedToken, out *Decision) error {
 		return nil
 	}
 	// An administrator chooses the owner. That choice must not give the agent the owner's rights in Keyraft itself.
-	forOwner := agent != nil && in.Client.IsVetted() && out.Authorization.GetUser() == agent.GetOwner() && !hasOwnScope(out.Scope)
+	forOwner := agent != nil && in.Client.IsVetted() &&
+		out.Authorization.GetUser() == agent.GetOwner() && !hasOwnScope(out.Scope)
 	inherited := continuesDelegation(in.Client, s) && (agent.Parent() != "" || out.Authorization.GetUser() == "")
 	out.skipsConsent = forOwner || inherited
 	if len(chain) > 0 {

@@ -78,7 +78,8 @@ func subjectKind(as oauth.TokenType) func(c *verify.Claims) (verify.Kind, bool) 
 		if as == oauth.TypeAccessToken {
 			return kind, kind == verify.AccessToken
 		}
-		return kind, kind == verify.Unknown || kind == verify.IDToken || kind == verify.AccessToken && as == oauth.TypeJWT
+		return kind, kind == verify.Unknown || kind == verify.IDToken ||
+			kind == verify.AccessToken && as == oauth.TypeJWT
 	}
 }
 
@@ -246,7 +247,9 @@ func (a *assertions) resolveSubject(in *Input, out *assertion, code oauth.Code) 
 		return code.With("its subject is the e-mail address in the claim email, which the issuer has not verified (email_verified)")
 	}
 	for _, m := range out.issuer.GetClaimMapping() {
-		if value, ok := claims[m.GetRemote()]; ok && string(value) != "null" && !oauth.ReservedClaim(strings.ToLower(m.GetLocal())) && !isUnverifiedEmail(out.issuer, claims, m.GetRemote()) {
+		value, ok := claims[m.GetRemote()]
+		hasValue := ok && string(value) != "null"
+		if hasValue && !oauth.ReservedClaim(strings.ToLower(m.GetLocal())) && !isUnverifiedEmail(out.issuer, claims, m.GetRemote()) {
 			out.mappedClaims = append(out.mappedClaims, &state.Attribute{Name: m.GetLocal(), Json: value})
 		}
 	}
@@ -321,7 +324,8 @@ func errUnknownSubject(code oauth.Code) error {
 }
 
 func isValidSubject(s string) bool {
-	return s != "" && len(s) <= maxSubject && utf8.ValidString(s) && !strings.ContainsFunc(s, func(c rune) bool { return c < ' ' || c == 0x7f })
+	return s != "" && len(s) <= maxSubject && utf8.ValidString(s) &&
+		!strings.ContainsFunc(s, func(c rune) bool { return c < ' ' || c == 0x7f })
 }
 
 // usedID returns the ID under which a used assertion is recorded: a hash of the parts.
@@ -341,7 +345,8 @@ func usedID(parts ...string) string {
 func (x *assertion) grantedScope(in *Input) (string, error) {
 	user := x.holder(in)
 	in.assertedUser = user
-	rules := policy{v: in.View, tenant: in.Tenant, client: in.Client, user: user, drop: in.Tenant.GetSettings().GetNarrowScopes(), offer: x.offer}
+	narrows := in.Tenant.GetSettings().GetNarrowScopes()
+	rules := policy{v: in.View, tenant: in.Tenant, client: in.Client, user: user, drop: narrows, offer: x.offer}
 	scope, err := rules.narrowScope(in.Scope)
 	if err != nil {
 		return "", err

@@ -202,11 +202,14 @@ func (x *tokenRequest) applyDefaultAudience(policy *audiencePolicy, who holder) 
 // resources, the issuer, and a default audience that does not come from the client's application.
 func (x *tokenRequest) checkConsented(policy *audiencePolicy, target string) error {
 	d := &x.out
-	if d.user == nil || policy.client.IsVetted() || policy.isListed(target) ||
-		oauth.HasAudience(d.consentedResources, target) || oauth.HasAudience(d.Authorization.GetResources(), target) {
+	if d.user == nil || policy.client.IsVetted() || policy.isListed(target) {
 		return nil
 	}
-	if audience, from := policy.defaultAudience(""); from != fromApplication && oauth.SameAudience(audience, target) || oauth.SameAudience(policy.issuer, target) {
+	if oauth.HasAudience(d.consentedResources, target) || oauth.HasAudience(d.Authorization.GetResources(), target) {
+		return nil
+	}
+	audience, from := policy.defaultAudience("")
+	if from != fromApplication && oauth.SameAudience(audience, target) || oauth.SameAudience(policy.issuer, target) {
 		return nil
 	}
 	return oauth.InvalidTarget.Withf("the user has not consented to %.200s; name it as resource in the authorization request", target)

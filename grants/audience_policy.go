@@ -96,7 +96,7 @@ func (p *audiencePolicy) checkTarget(target string, who holder, granted bool) er
 		return err
 	case verdict == refused:
 		return errAPIRule(target)
-	case verdict == admitted || granted || p.isListed(target) || p.isDefault(target):
+	case verdict == admitted, granted, p.isListed(target), p.isDefault(target):
 		return nil
 	}
 	return errUnknownTarget(target)

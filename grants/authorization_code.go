@@ -122,6 +122,9 @@ func verifyPKCE(challenge, verifier string) error {
 // IsVerifier reports whether s is a well-formed code_verifier or plain code_challenge (RFC 7636 §4.1, §4.2).
 func IsVerifier(s string) bool {
 	return len(s) >= 43 && len(s) <= 128 && !strings.ContainsFunc(s, func(r rune) bool {
-		return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && !strings.ContainsRune("-._~", r)
+		isAlphanumeric := 'a' <= r && r <= 'z' ||
+			'A' <= r && r <= 'Z' ||
+			'0' <= r && r <= '9'
+		return !isAlphanumeric && !strings.ContainsRune("-._~", r)
 	})
 }

@@ -79,7 +79,7 @@ func (p *Pipeline) verifySignedRequest(ctx context.Context, start *validStart, t
 		return nil, refusal
 	}
 	switch c := &t.Claims; {
-	case c.IssuedAt == 0 || c.NotBefore == 0 || c.JTI == "" || len(c.JTI) > maxSignedRequestJTI:
+	case c.IssuedAt == 0, c.NotBefore == 0, c.JTI == "" || len(c.JTI) > maxSignedRequestJTI:
 		return nil, bad.Withf("a signed CIBA request needs iat, nbf and a unique jti of at most %d bytes (CIBA Core §7.1.1)", maxSignedRequestJTI)
 	case c.Expires-c.NotBefore > objectLife:
 		return nil, bad.With("a signed CIBA request may be valid for one hour at most, from nbf to exp")
@@ -98,7 +98,8 @@ func (p *Pipeline) consumeSignedRequest(ctx context.Context, tenant string, para
 	if c == nil {
 		return nil
 	}
-	use := &command.Consume{Tenant: tenant, ValueKind: signedRequestKind, Id: c.Issuer + "\x00" + c.JTI, ExpiresAt: c.Expires + signedRequestMargin}
+	id := c.Issuer + "\x00" + c.JTI
+	use := &command.Consume{Tenant: tenant, ValueKind: signedRequestKind, Id: id, ExpiresAt: c.Expires + signedRequestMargin}
 	result, err := p.cfg.Propose(ctx, use)
 	if err != nil {
 		return fmt.Errorf("use a signed CIBA request: %w", err)

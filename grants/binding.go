@@ -26,7 +26,8 @@ func (p *Pipeline) tokenBinding(v *state.View, tenant *state.Tenant, client *sta
 		return b, nil
 	case x.dpopProof.JKT == "":
 		var err error
-		x.dpopProof, err = p.cfg.Proofs.Read(v, tenant.GetId(), req.Proof, verify.ProofExpect{Method: "POST", URL: oauth.EndpointURL(issuer, p.cfg.TokenPath)})
+		expect := verify.ProofExpect{Method: "POST", URL: oauth.EndpointURL(issuer, p.cfg.TokenPath)}
+		x.dpopProof, err = p.cfg.Proofs.Read(v, tenant.GetId(), req.Proof, expect)
 		if err != nil {
 			return Binding{}, err
 		}

@@ -35,7 +35,8 @@ func (clientCredentials) Authorize(_ context.Context, in *Input, out *Decision) 
 	}
 	if w := in.workload; w != nil { // the limits of a trusted issuer apply to every use of its JWTs
 		drop := in.Scope == "" || in.Tenant.GetSettings().GetNarrowScopes()
-		if scope, err = limitScope(scope, drop, func(item string) bool { return len(w.Scopes) == 0 || slices.Contains(w.Scopes, item) }); err != nil {
+		workloadMayHave := func(item string) bool { return len(w.Scopes) == 0 || slices.Contains(w.Scopes, item) }
+		if scope, err = limitScope(scope, drop, workloadMayHave); err != nil {
 			return err
 		}
 	}
@@ -87,7 +88,8 @@ func withheldScopes(in *Input) func(item string) bool {
 		if isUserOnlyScope(item) || len(scope.GetRoles()) == 0 {
 			return isUserOnlyScope(item)
 		}
-		if shared || nobodys || in.Client.GetSelfRegistered() && !in.Client.IsVetted() {
+		isStranger := in.Client.GetSelfRegistered() && !in.Client.IsVetted()
+		if shared || nobodys || isStranger {
 			return true
 		}
 		has := in.View.OwnerHasRole

@@ -25,7 +25,8 @@ func ParseDetails(tenant *state.Tenant, client *state.Client, text string) ([]by
 		return nil, nil
 	}
 	var list []json.RawMessage
-	if len(text) > maxDetailsSize || !identity.StrictJSON([]byte(text), maxDetailsDepth) || json.Unmarshal([]byte(text), &list) != nil || len(list) == 0 || len(list) > maxDetails {
+	isArray := len(text) <= maxDetailsSize && identity.StrictJSON([]byte(text), maxDetailsDepth) && json.Unmarshal([]byte(text), &list) == nil
+	if !isArray || len(list) == 0 || len(list) > maxDetails {
 		return nil, oauth.InvalidAuthorizationDetails.Withf("authorization_details must be a JSON array of 1 to %d objects, at most %d bytes and %d levels, without duplicate names", maxDetails, maxDetailsSize, maxDetailsDepth)
 	}
 	for _, one := range list {

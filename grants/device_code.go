@@ -138,7 +138,8 @@ func (g deviceCode) Authorize(ctx context.Context, in *Input, out *Decision) err
 	// A recreated client with the same id is a different client. But the row of a client by document
 	// may have been created by the approval of this request.
 	storedLater := d.GetUnstoredClient() != nil && in.Client.HasDocument()
-	if d == nil || d.GetClientId() != in.Client.GetId() || in.Client.GetCreatedAt() > d.GetCreatedAt() && !storedLater {
+	isRecreated := in.Client.GetCreatedAt() > d.GetCreatedAt() && !storedLater
+	if d == nil || d.GetClientId() != in.Client.GetId() || isRecreated {
 		return errDevice
 	}
 	if d.GetJkt() != "" && d.GetJkt() != in.Binding.JKT {

@@ -241,13 +241,18 @@ func (c *Config) trustedIssuers() *assertions {
 }
 
 func (c *Config) check() error {
-	if c.Clients == nil || c.Keys == nil || c.Minter == nil || c.Opaque == nil || c.View == nil || c.Now == nil {
+	canIssue := c.Clients != nil && c.Keys != nil && c.Minter != nil &&
+		c.Opaque != nil && c.View != nil && c.Now != nil
+	if !canIssue {
 		return errors.New("grants: Config needs Clients, Keys, Minter, Opaque, View and Now")
 	}
-	if c.Propose == nil || c.Refresh == nil || c.Sealer == nil || c.Proofs == nil || c.Pending == nil || c.TokenPath == "" {
+	canRedeem := c.Propose != nil && c.Refresh != nil && c.Sealer != nil &&
+		c.Proofs != nil && c.Pending != nil && c.TokenPath != ""
+	if !canRedeem {
 		return errors.New("grants: Config needs Propose, Refresh, Boxes, Proofs, Pending and TokenPath")
 	}
-	if c.Check == nil || c.RefreshUser == nil || c.Ticket == nil || c.NTLM == nil || c.Introspector == nil {
+	canAuthenticate := c.Check != nil && c.Ticket != nil && c.NTLM != nil
+	if !canAuthenticate || c.RefreshUser == nil || c.Introspector == nil {
 		return errors.New("grants: Config needs Check, RefreshUser, Ticket, NTLM and Introspector")
 	}
 	return nil

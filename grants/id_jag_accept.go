@@ -73,13 +73,13 @@ func (g jwtBearer) authorizeIDJAG(in *Input, x *assertion, out *Decision) (err e
 func checkIDJAG(in *Input, x *assertion) error {
 	c := x.claims
 	switch {
-	case c.Issuer == "" || c.Subject == "" || c.JTI == "" || c.IssuedAt == 0:
+	case c.Issuer == "", c.Subject == "", c.JTI == "", c.IssuedAt == 0:
 		return oauth.InvalidGrant.With("an ID-JAG needs the claims iss, sub, jti and iat; have its issuer add them")
 	case len(c.Audience) != 1 || c.Audience[0] != in.Issuer:
 		return oauth.InvalidGrant.Withf("the aud of an ID-JAG must be %q and nothing else; ask its issuer for that audience", in.Issuer)
 	case c.ClientID != in.Client.GetId():
 		return oauth.InvalidGrant.With("the client_id claim of the ID-JAG does not name this client; ask its issuer for an ID-JAG for this client")
-	case in.withoutClient || in.isPublic() && c.JKT == "" && !isNamedByIssuer(in, x):
+	case in.withoutClient, in.isPublic() && c.JKT == "" && !isNamedByIssuer(in, x):
 		return oauth.InvalidGrant.With("a public client can present an ID-JAG only if it is bound to a DPoP key, or if the trusted issuer lists the client; otherwise register the client with a secret or a key")
 	case x.user != nil && in.View.SessionsAfter(x.user) >= c.IssuedAt*1000:
 		return errIDJAGRevoked

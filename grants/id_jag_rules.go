@@ -214,7 +214,8 @@ func CheckCrossAppRule(v *state.View, r *state.CrossAppRule) error {
 			return validation.Errorf("scopes", "%.64q is not a valid scope", s)
 		}
 	}
-	if err := cmp.Or(checkNames("scopes", r.GetScopes()), checkNames("authorization_details_types", r.GetDetailsTypes())); err != nil || r.GetDisabled() {
+	err := cmp.Or(checkNames("scopes", r.GetScopes()), checkNames("authorization_details_types", r.GetDetailsTypes()))
+	if err != nil || r.GetDisabled() {
 		return err
 	}
 	return checkRuleReferences(v, r)
@@ -237,7 +238,9 @@ func checkRuleReferences(v *state.View, r *state.CrossAppRule) error {
 // Keyraft never calls the URL and servers under development use it.
 func isIssuerURL(s string) bool {
 	u, err := url.Parse(s)
-	return err == nil && (u.Scheme == "https" || u.Scheme == "http") && u.Host != "" && u.User == nil && !strings.Contains(s, "?") && oauth.ValidAudience(s)
+	return err == nil && (u.Scheme == "https" || u.Scheme == "http") &&
+		u.Host != "" && u.User == nil &&
+		!strings.Contains(s, "?") && oauth.ValidAudience(s)
 }
 
 func isValidResource(s string) bool { return oauth.ValidAudience(s) && isResourceURI(s) }

@@ -109,7 +109,8 @@ func checkClientMapping(i *state.TrustedIssuer) error {
 func CheckIssuerClients(v *state.View, i *state.TrustedIssuer) error {
 	old, _ := v.TrustedIssuer(i.GetTenant(), i.GetIssuer())
 	check := func(field, id string) error {
-		if id == "" || id == old.GetClientId() || slices.ContainsFunc(old.GetClientMapping(), func(r *state.ClientRule) bool { return r.GetClientId() == id }) {
+		mapsToClient := func(r *state.ClientRule) bool { return r.GetClientId() == id }
+		if id == "" || id == old.GetClientId() || slices.ContainsFunc(old.GetClientMapping(), mapsToClient) {
 			return nil // an issuer stays editable after its client was deleted
 		}
 		client, ok := v.Client(i.GetTenant(), id)
@@ -149,7 +150,8 @@ func checkBound(i *state.TrustedIssuer) error {
 // limit which customers are trusted. It returns that issuer's description in this unsafe case, otherwise nil.
 func OpenIssuer(i *state.TrustedIssuer) *oauth.SharedIssuer {
 	shared, ok := oauth.SharedIssuerOf(i.GetIssuer())
-	if !ok || slices.ContainsFunc(i.GetBoundClaims(), func(b *state.BoundClaim) bool { return shared.RestrictsOwner(b.GetName(), b.GetPatterns()) }) {
+	restrictsOwner := func(b *state.BoundClaim) bool { return shared.RestrictsOwner(b.GetName(), b.GetPatterns()) }
+	if !ok || slices.ContainsFunc(i.GetBoundClaims(), restrictsOwner) {
 		return nil
 	}
 	return shared
@@ -180,7 +182,7 @@ func checkIssuerRoles(i *state.TrustedIssuer) error {
 		return validation.Errorf("role_mapping", "at most %d", maxIssuerItems)
 	}
 	for _, m := range i.GetRoleMapping() {
-		if m.GetRemote() == "" || m.GetLocal() == "" || len(m.GetRemote()) > maxIssuer || len(m.GetLocal()) > maxIssuer {
+		if m.GetRemote() == "" || m.GetLocal() == "" || max(len(m.GetRemote()), len(m.GetLocal())) > maxIssuer {
 			return validation.Errorf("role_mapping", "each names a remote and a local role")
 		}
 	}
@@ -192,7 +194,8 @@ func checkNames(field string, list []string) error {
 		return validation.Errorf(field, "at most %d", maxIssuerItems)
 	}
 	for n, s := range list {
-		if s == "" || len(s) > maxIssuer || strings.ContainsFunc(s, func(c rune) bool { return c <= ' ' || c == 0x7f }) || slices.Contains(list[:n], s) {
+		isMalformed := s == "" || len(s) > maxIssuer || strings.ContainsFunc(s, func(c rune) bool { return c <= ' ' || c == 0x7f })
+		if isMalformed || slices.Contains(list[:n], s) {
 			return validation.Errorf(field, "each entry must be unique and have 1 to %d bytes without spaces", maxIssuer)
 		}
 	}

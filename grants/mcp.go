@@ -20,7 +20,8 @@ type mcpOffer struct {
 // targets. If these are MCP servers, a client that registered itself may also have their scopes and
 // offline_access. The user's roles apply as usual. An empty request then yields the server-wide scopes.
 func NarrowScopeFor(v *state.View, tenant *state.Tenant, client *state.Client, user *state.User, asked string, targets []string) (string, error) {
-	p := policy{v: v, tenant: tenant, client: client, user: user, drop: tenant.GetSettings().GetNarrowScopes(), offer: findOffer(v, client, targets)}
+	drop := tenant.GetSettings().GetNarrowScopes()
+	p := policy{v: v, tenant: tenant, client: client, user: user, drop: drop, offer: findOffer(v, client, targets)}
 	scope, err := p.narrowScope(p.dropOfflineAccess(asked, targets))
 	if err != nil || p.offer == nil {
 		return scope, err
@@ -47,7 +48,8 @@ func NarrowScopeFor(v *state.View, tenant *state.Tenant, client *state.Client, u
 // dropOfflineAccess removes offline_access from a request for an MCP server if the client may not have it. MCP
 // clients add this scope by themselves when discovery lists it, so it must not make the sign-in fail.
 func (p *policy) dropOfflineAccess(asked string, targets []string) string {
-	if len(targets) != 1 || !hasScope(asked, "offline_access") || p.clientMayHave("offline_access") || findMCPScopes(p.v, p.tenant.GetId(), targets[0]) == nil {
+	asksInVain := len(targets) == 1 && hasScope(asked, "offline_access") && !p.clientMayHave("offline_access")
+	if !asksInVain || findMCPScopes(p.v, p.tenant.GetId(), targets[0]) == nil {
 		return asked
 	}
 	rest := slices.DeleteFunc(strings.Split(asked, " "), func(item string) bool { return item == "offline_access" })

@@ -165,7 +165,8 @@ func (p *policy) clientMayHave(item string) bool {
 	if strings.HasPrefix(item, oauth.OwnScopes) && !p.client.IsVetted() {
 		return false // an unvetted client must not reach this server's API scopes through an including scope
 	}
-	return slices.ContainsFunc(p.client.GetScopes(), func(wide string) bool { return p.v.ScopeImplies(p.tenant.GetId(), wide, item) }) || p.allowsUnregistered(item)
+	includesItem := func(wide string) bool { return p.v.ScopeImplies(p.tenant.GetId(), wide, item) }
+	return slices.ContainsFunc(p.client.GetScopes(), includesItem) || p.allowsUnregistered(item)
 }
 
 // allowsUnregistered reports whether the client may use a scope that the tenant has not defined, such as
@@ -173,7 +174,10 @@ func (p *policy) clientMayHave(item string) bool {
 // The result is false for self-registered clients and clients shared by another tenant. It is also false for
 // standard, tenant-defined and Keyraft API scopes.
 func (p *policy) allowsUnregistered(item string) bool {
-	if !p.tenant.GetSettings().GetWso2Compatibility() || p.client.GetSelfRegistered() || p.client.GetSharedBy() != "" || oauth.IsStandardScope(item) || strings.HasPrefix(item, oauth.OwnScopes) {
+	if !p.tenant.GetSettings().GetWso2Compatibility() || p.client.GetSelfRegistered() || p.client.GetSharedBy() != "" {
+		return false
+	}
+	if oauth.IsStandardScope(item) || strings.HasPrefix(item, oauth.OwnScopes) {
 		return false
 	}
 	if _, registered := p.v.Scope(p.tenant.GetId(), item); registered {
@@ -224,9 +228,12 @@ func (p *policy) userMayHave(item string) bool {
 	// Both the client and the user must have the including scope.
 	wider := func(wide string) bool {
 		s, ok := p.v.Scope(p.tenant.GetId(), wide)
-		return ok && wide != item && p.hasRequiredRole(item, s.GetRoles()) && p.v.ScopeImplies(p.tenant.GetId(), wide, item)
+		return ok && wide != item &&
+			p.hasRequiredRole(item, s.GetRoles()) && p.v.ScopeImplies(p.tenant.GetId(), wide, item)
 	}
-	if registered && (slices.ContainsFunc(p.client.GetScopes(), wider) || p.offer != nil && slices.ContainsFunc(p.offer.all, wider)) {
+	isIncluded := registered &&
+		(slices.ContainsFunc(p.client.GetScopes(), wider) || p.offer != nil && slices.ContainsFunc(p.offer.all, wider))
+	if isIncluded {
 		return true
 	}
 	if p.tenant.GetSettings().GetKnownScopesOnly() { // a pattern must not void the scope's roles

@@ -35,7 +35,8 @@ func (p *Pipeline) mintIDToken(ctx context.Context, v *state.View, tenant *state
 	if a.GetUser() == "" || !hasScope(d.Scope, "openid") {
 		return nil
 	}
-	extra, err := p.requestedClaims(v, tenant, client, d, func(r *identity.ClaimsRequest) []identity.RequestedClaim { return IDTokenClaims(client, r) })
+	forIDToken := func(r *identity.ClaimsRequest) []identity.RequestedClaim { return IDTokenClaims(client, r) }
+	extra, err := p.requestedClaims(v, tenant, client, d, forIDToken)
 	if err != nil {
 		return err
 	}

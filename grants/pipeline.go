@@ -110,7 +110,9 @@ func (p *Pipeline) serve(ctx context.Context, v *state.View, grant Grant, req *R
 	tenant, _ := v.Tenant(client.GetTenant())
 	err = p.authorizeAndMint(ctx, v, tenant, client, grant, req, x, out)
 	changed := isStaleDecision(err)
-	if err == nil || !changed && !(dependsOnRecord(err) && !f.IsLinearizable()) {
+	mayBeOutdated := err != nil &&
+		(changed || dependsOnRecord(err) && !f.IsLinearizable())
+	if !mayBeOutdated {
 		return err
 	}
 	fresh, viewErr := p.cfg.View(ctx, state.Linearizable)

@@ -58,7 +58,8 @@ func (p *Pipeline) commitGrant(ctx context.Context, v *state.View, tenant *state
 			return err
 		}
 	}
-	if c.ValueKind == "" && c.Family == nil && a.GetSession() == "" && a.GetSector() == "" {
+	recordsLogin := a.GetSession() != "" || a.GetSector() != ""
+	if c.ValueKind == "" && c.Family == nil && !recordsLogin {
 		return nil
 	}
 	result, err := p.cfg.Propose(ctx, c)
@@ -154,7 +155,8 @@ func rotatesRefreshTokens(t *state.Tenant, c *state.Client, b Binding) bool {
 	case s != nil && s.RefreshRotation != nil:
 		return s.GetRefreshRotation() || method == oauth.AuthNone && !bound
 	}
-	return !bound && method != oauth.AuthPrivateKeyJWT && method != oauth.AuthTLS && method != oauth.AuthSelfSignedTLS
+	provesKey := method == oauth.AuthPrivateKeyJWT || method == oauth.AuthTLS || method == oauth.AuthSelfSignedTLS
+	return !bound && !provesKey
 }
 
 func refreshIdle(t *state.Tenant, c *state.Client) int64 {

@@ -58,14 +58,17 @@ func (g refreshToken) Authorize(_ context.Context, in *Input, out *Decision) err
 	if err != nil {
 		return err
 	}
-	// A restored snapshot does not know about later rotations, so a replaced token would be valid again (R15;
-	// TOK-26). The operator can choose to accept that risk.
+	// A restored snapshot does not know about later rotations, so a replaced token would be valid again.
+	// The operator can choose to accept that risk.
 	if in.View.FamilyPredatesRestore(f) {
 		return errRefresh
 	}
 	a := f.GetAuthorization()
 	// A recreated client with the same id is a different client.
-	if a.GetClientId() != in.Client.GetId() || in.Client.GetCreatedAt() > f.GetCreatedAt() || a.GetJkt() != "" && a.GetJkt() != in.Binding.JKT || a.GetX5T() != "" && a.GetX5T() != in.Binding.X5T {
+	isOtherClient := a.GetClientId() != in.Client.GetId() || in.Client.GetCreatedAt() > f.GetCreatedAt()
+	isOtherKey := a.GetJkt() != "" && a.GetJkt() != in.Binding.JKT
+	isOtherCert := a.GetX5T() != "" && a.GetX5T() != in.Binding.X5T
+	if isOtherClient || isOtherKey || isOtherCert {
 		return errRefresh
 	}
 	if isFamilyRevoked(in, f) {

@@ -55,7 +55,8 @@ func (g samlBearer) Authorize(ctx context.Context, in *Input, out *Decision) err
 
 func (g samlBearer) verifyWithoutClient(ctx context.Context, v *state.View, tenant string, form Form) (*assertion, error) {
 	// Reading XML is costly. A caller without credentials may cause that work only where it can succeed.
-	if !slices.ContainsFunc(v.TrustedIssuers(tenant), func(i *state.TrustedIssuer) bool { return i.GetKind() == KindSAML && namesClient(v, i) }) {
+	isSAMLWithClient := func(i *state.TrustedIssuer) bool { return i.GetKind() == KindSAML && namesClient(v, i) }
+	if !slices.ContainsFunc(v.TrustedIssuers(tenant), isSAMLWithClient) {
 		return nil, nil
 	}
 	return g.verifyAssertion(ctx, v, tenant, form.Get("assertion"))

@@ -112,7 +112,8 @@ func (g tokenExchange) Authorize(ctx context.Context, in *Input, out *Decision) 
 }
 
 func (g tokenExchange) verifyWithoutClient(ctx context.Context, v *state.View, tenant string, form Form) (*assertion, error) {
-	use := jwtUse{findIssuer: (*state.View).TrustedIssuer, fits: subjectKind(oauth.TokenType(form.Get("subject_token_type"))), code: oauth.InvalidRequest}
+	fits := subjectKind(oauth.TokenType(form.Get("subject_token_type")))
+	use := jwtUse{findIssuer: (*state.View).TrustedIssuer, fits: fits, code: oauth.InvalidRequest}
 	return g.assertions.verifyIfClientNamed(ctx, v, tenant, form.Get("subject_token"), use)
 }
 
@@ -169,7 +170,9 @@ func (g tokenExchange) readPresented(ctx context.Context, in *Input, role string
 		return nil, err
 	}
 	if s.local != nil {
-		if s.local.Tenant != in.Tenant.GetId() || !mayExchange(in.Client, s) && (role != "subject" || !isHandedToAgent(in, s)) {
+		canExchange := s.local.Tenant == in.Tenant.GetId() &&
+			(mayExchange(in.Client, s) || role == "subject" && isHandedToAgent(in, s))
+		if !canExchange {
 			return nil, errNotExchangeable(role)
 		}
 		if err := checkPossession(s.local.Bound, s.local.JKT, s.local.X5T, in, oauth.InvalidRequest); err != nil {

@@ -162,7 +162,9 @@ func (p *Pipeline) checkSession(v *state.View, user *state.User, a *state.Author
 		return nil
 	}
 	session, err := v.Session(a.GetTenant(), a.GetSession())
-	if errors.Is(err, state.ErrNotFound) || err == nil && (v.HasSessionEnded(session, user) || v.PredatesRestore(session.GetCreatedAt()) || session.GetExpiresAt() <= max(p.cfg.Now().Unix(), v.Clock()/1000)) {
+	hasEnded := err == nil && (v.HasSessionEnded(session, user) || v.PredatesRestore(session.GetCreatedAt()) ||
+		session.GetExpiresAt() <= max(p.cfg.Now().Unix(), v.Clock()/1000))
+	if hasEnded || errors.Is(err, state.ErrNotFound) {
 		return errUserDenied
 	}
 	if a.GetProvider() == "" { // an ID token names only the session
@@ -176,7 +178,8 @@ func (p *Pipeline) checkSession(v *state.View, user *state.User, a *state.Author
 func (p *Pipeline) checkConsent(v *state.View, client *state.Client, d *Decision, seen *command.Decided) error {
 	a, scope := d.Authorization, d.Scope
 	// Even an empty scope needs consent if the client is not vetted, or if the user has not seen the client.
-	if client.SkipsConsent() || d.skipsConsent || scope == "" && !d.PreAuthenticated && client.IsVetted() {
+	hasNothingToApprove := scope == "" && !d.PreAuthenticated && client.IsVetted()
+	if client.SkipsConsent() || d.skipsConsent || hasNothingToApprove {
 		return nil
 	}
 	consent, err := v.ValidConsent(a.GetTenant(), a.GetUser(), client.GetId())

@@ -3,6 +3,7 @@ package identity
 import (
 	"errors"
 	"strings"
+	"unicode"
 
 	"github.com/keyraft/keyraft/fsm/state"
 )
@@ -28,7 +29,8 @@ func FoldAddress(address string) string {
 // isDotted reports whether s consists of parts between dots, each of ASCII letters, digits and symbols.
 func isDotted(s, symbols string) bool {
 	isOther := func(r rune) bool {
-		return !('a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9' || strings.ContainsRune(symbols, r))
+		isAlphanumeric := r <= unicode.MaxASCII && (unicode.IsLetter(r) || unicode.IsDigit(r))
+		return !isAlphanumeric && !strings.ContainsRune(symbols, r)
 	}
 	for part := range strings.SplitSeq(s, ".") {
 		if part == "" || strings.ContainsFunc(part, isOther) {

@@ -45,7 +45,7 @@ func (k *browserCookie) indexOf(user *state.User) int {
 func (b *Browsers) read(v *state.View, tenant, cookie string) (browserCookie, error) {
 	plain, err := b.Open(v, browserLabel, cookie)
 	k := browserCookie{Tenant: tenant}
-	if err != nil || plain == nil || json.Unmarshal(plain, &k) != nil || k.Tenant != tenant {
+	if err != nil || json.Unmarshal(plain, &k) != nil || k.Tenant != tenant {
 		return browserCookie{Tenant: tenant}, err
 	}
 	return k, nil

@@ -149,7 +149,8 @@ func strictValue(d *json.Decoder, depth int) bool {
 		if open == '{' {
 			name, err := d.Token()
 			text, ok := name.(string)
-			if err != nil || !ok || slices.Contains(names, text) || len(names) > maxRequestedClaims {
+			isName := err == nil && ok
+			if !isName || slices.Contains(names, text) || len(names) > maxRequestedClaims {
 				return false
 			}
 			names = append(names, text)

@@ -32,7 +32,8 @@ func (c *Consents) AddConsent(ctx context.Context, allowed *state.Consent) error
 			return err
 		}
 		expect := old.GetGeneration()
-		if old, err = v.ValidConsent(allowed.GetTenant(), allowed.GetUser(), allowed.GetClientId()); err != nil && !errors.Is(err, state.ErrNotFound) {
+		old, err = v.ValidConsent(allowed.GetTenant(), allowed.GetUser(), allowed.GetClientId())
+		if err != nil && !errors.Is(err, state.ErrNotFound) {
 			return err
 		}
 		next := &state.Consent{
@@ -40,7 +41,9 @@ func (c *Consents) AddConsent(ctx context.Context, allowed *state.Consent) error
 			Resources: mergeUnique(old.GetResources(), allowed.GetResources()), Claims: mergeUnique(old.GetClaims(), allowed.GetClaims()),
 			Approvals: mergeApprovals(old.GetApprovals(), allowed.GetApprovals()),
 		}
-		if old != nil && slices.Equal(next.GetApprovals(), old.GetApprovals()) && len(next.GetScopes()) == len(old.GetScopes()) && len(next.GetResources()) == len(old.GetResources()) && len(next.GetClaims()) == len(old.GetClaims()) {
+		addsNothing := len(next.GetScopes()) == len(old.GetScopes()) && len(next.GetResources()) == len(old.GetResources()) &&
+			len(next.GetClaims()) == len(old.GetClaims())
+		if old != nil && addsNothing && slices.Equal(next.GetApprovals(), old.GetApprovals()) {
 			return nil // it was allowed before
 		}
 		if !next.FitsLimits() { // too large: drop the older consent; the user is asked again when needed

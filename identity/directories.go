@@ -224,7 +224,8 @@ func (u *Users) RefreshUser(ctx context.Context, v *state.View, user *state.User
 	if user.GetStore() == "" {
 		return user, nil
 	}
-	if slices.ContainsFunc(v.KerberosRealms(user.GetTenant()), func(r *state.KerberosRealm) bool { return r.GetId() == user.GetStore() && !r.GetDisabled() }) {
+	isEnabledHome := func(r *state.KerberosRealm) bool { return r.GetId() == user.GetStore() && !r.GetDisabled() }
+	if slices.ContainsFunc(v.KerberosRealms(user.GetTenant()), isEnabledHome) {
 		return user, nil // a realm provides user data only in tickets
 	}
 	if p, ok := v.IdentityProviderByID(user.GetTenant(), user.GetStore()); ok && !p.GetDisabled() {
@@ -234,7 +235,8 @@ func (u *Users) RefreshUser(ctx context.Context, v *state.View, user *state.User
 	if !ok || u.cfg.Directories == nil {
 		return nil, errUserDenied
 	}
-	now, err := (&directoryStore{u, s}).queryUser(ctx, v, func(d *directory.Directory) (*directory.Entry, error) { return d.ByID(ctx, user.GetStoreUser()) })
+	byID := func(d *directory.Directory) (*directory.Entry, error) { return d.ByID(ctx, user.GetStoreUser()) }
+	now, err := (&directoryStore{u, s}).queryUser(ctx, v, byID)
 	switch {
 	case errors.Is(err, errUnknownUser) || errors.Is(err, errBadCredentials):
 		return nil, errUserDenied

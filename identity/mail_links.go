@@ -120,7 +120,10 @@ func (s *Resets) openMailLink(v *state.View, tenant, token string) (*mailLink, *
 	}
 	expired := link.Issued/1000+link.Kind.lifetime() <= s.nowSeconds(v)
 	// A restore brings back the state from before a link was used.
-	if expired || v.PredatesRestore(link.Issued) || user.GetDisabled() || user.GetStore() != "" || string(link.State) != string(linkState(v, user)) {
+	if expired || v.PredatesRestore(link.Issued) {
+		return nil, nil, errReset
+	}
+	if user.GetDisabled() || user.GetStore() != "" || string(link.State) != string(linkState(v, user)) {
 		return nil, nil, errReset
 	}
 	return link, user, nil

@@ -30,9 +30,11 @@ func FoldName(name string) (string, error) {
 			folded, err = precis.UsernameCaseMapped.String(again)
 		}
 	}
-	if err != nil || folded == "" || len(folded) > maxUsername || strings.ContainsFunc(folded, func(r rune) bool {
+	isInvisible := func(r rune) bool {
 		return unicode.In(r, unicode.Cc, unicode.Cf, unicode.Zl, unicode.Zp, unicode.Bidi_Control)
-	}) {
+	}
+	hasValidLength := folded != "" && len(folded) <= maxUsername
+	if err != nil || !hasValidLength || strings.ContainsFunc(folded, isInvisible) {
 		return "", validation.Errorf("username", "only letters, digits and symbols are allowed, without spaces, control or invisible characters (RFC 8265)")
 	}
 	if strings.HasPrefix(folded, ".") || strings.HasSuffix(folded, ".") {
@@ -74,9 +76,12 @@ func oneScript(name string) bool {
 		}
 	}
 	if other != nil {
-		return !latin && !east && !kana && !hangul && !bopomofo
+		hasSyllables := kana || hangul || bopomofo
+		return !latin && !east && !hasSyllables
 	}
-	return !(kana && hangul || kana && bopomofo || hangul && bopomofo)
+	mixesLanguages := kana && (hangul || bopomofo) ||
+		hangul && bopomofo
+	return !mixesLanguages
 }
 
 func scriptOf(r rune) *unicode.RangeTable {

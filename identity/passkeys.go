@@ -123,7 +123,7 @@ func (f *Factors) openCeremony(v *state.View, label, browser, value string) (*ce
 		return nil, err
 	}
 	c := &ceremony{}
-	if plain == nil || json.Unmarshal(plain, c) != nil || c.Browser != browser || c.Ends <= f.clusterNow(v).Unix() {
+	if json.Unmarshal(plain, c) != nil || c.Browser != browser || c.Ends <= f.clusterNow(v).Unix() {
 		return nil, errCeremony
 	}
 	return c, nil

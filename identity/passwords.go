@@ -131,8 +131,9 @@ func (u *Users) recheckUser(v *state.View, checked *state.User) (*state.User, er
 		return nil, err
 	case user.GetDisabled():
 		return nil, nil
-	case user.GetPassword() != checked.GetPassword() &&
-		(!u.HasOldHash(checked) || user.GetPassword() == "" || user.GetPasswordChangedAt() != checked.GetPasswordChangedAt()):
+	case user.GetPassword() == checked.GetPassword():
+		return user, nil
+	case !u.HasOldHash(checked) || user.GetPassword() == "" || user.GetPasswordChangedAt() != checked.GetPasswordChangedAt():
 		return nil, nil
 	}
 	return user, nil

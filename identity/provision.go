@@ -86,7 +86,7 @@ func (u *Users) ProvisionUser(ctx context.Context, v *state.View, p *ExternalUse
 		switch {
 		case err == nil:
 			return row, nil
-		case errors.Is(err, command.Conflict) || errors.Is(err, command.Stale) || errors.Is(err, command.Exists) || errors.Is(err, command.NotFound):
+		case errors.Is(err, command.Conflict), errors.Is(err, command.Stale), errors.Is(err, command.Exists), errors.Is(err, command.NotFound):
 			err = nil // another node was quicker
 		}
 		if err != nil {

@@ -66,7 +66,9 @@ func (r *Realms) Accept(ctx context.Context, v *state.View, tenant, realm string
 	now := r.Users.clusterNow(v)
 	refused := errors.New("no realm of this name is set up")
 	for _, row := range v.KerberosRealms(tenant) {
-		if row.GetDisabled() || realm != "" && row.GetName() != realm || realm == "" && !row.GetSpnego() {
+		isWanted := realm != "" && row.GetName() == realm ||
+			realm == "" && row.GetSpnego()
+		if row.GetDisabled() || !isWanted {
 			continue
 		}
 		if row.GetKeytab() == "" {
@@ -191,7 +193,8 @@ func (r *Realms) userForTicket(ctx context.Context, v *state.View, row *state.Ke
 func (u *Users) lookupDomainUser(ctx context.Context, v *state.View, s *state.UserStore, name, sid string) (*state.User, error) {
 	return (&directoryStore{u, s}).queryUser(ctx, v, func(d *directory.Directory) (*directory.Entry, error) {
 		e, err := d.ByName(ctx, name)
-		if err == nil && sid != "" && e.SID != "" && e.SID != sid {
+		canCompare := err == nil && sid != "" && e.SID != ""
+		if canCompare && e.SID != sid {
 			return nil, fmt.Errorf("%w: the ticket belongs to another account that had this name", directory.ErrRefused)
 		}
 		return e, err

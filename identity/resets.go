@@ -129,7 +129,8 @@ func (s *Resets) UserForToken(v *state.View, tenant, token string) (*state.User,
 	old := v.PredatesRestore((user.GetResetUntil() - ResetLifetime) * 1000)
 	_, stamp, hasStamp := strings.Cut(secret, ".") // a token from an older node has none
 	revoked := hasStamp && stamp != computeStamp(v, user)
-	if good != 1 || old || revoked || user.GetDisabled() || user.GetResetUntil() <= s.nowSeconds(v) {
+	hasEnded := old || revoked || user.GetResetUntil() <= s.nowSeconds(v)
+	if good != 1 || hasEnded || user.GetDisabled() {
 		return nil, errReset
 	}
 	return user, nil
@@ -181,7 +182,8 @@ func (s *Resets) SealToken(v *state.View, tenant, token, browser string) (string
 func (s *Resets) OpenToken(v *state.View, tenant, value, browser string) (string, error) {
 	plain, err := s.Open(v, resetLabel, value)
 	var p resetPage
-	if err != nil || plain == nil || json.Unmarshal(plain, &p) != nil || p.Tenant != tenant || p.Browser != browser {
+	isReadable := err == nil && json.Unmarshal(plain, &p) == nil
+	if !isReadable || p.Tenant != tenant || p.Browser != browser {
 		return "", err
 	}
 	return p.Token, nil

@@ -36,7 +36,9 @@ type Sessions struct{ cfg SessionsConfig }
 
 // NewSessions returns a Sessions, or an error if cfg lacks a required field.
 func NewSessions(cfg SessionsConfig) (*Sessions, error) {
-	if cfg.Propose == nil || cfg.View == nil || cfg.Now == nil || cfg.Seal == nil || cfg.Open == nil || cfg.Hashes == nil {
+	isComplete := cfg.Propose != nil && cfg.View != nil && cfg.Now != nil &&
+		cfg.Seal != nil && cfg.Open != nil && cfg.Hashes != nil
+	if !isComplete {
 		return nil, errors.New("identity: SessionsConfig needs Propose, View, Now, Seal, Open and Hashes")
 	}
 	if cfg.Lifetime == 0 {

@@ -82,7 +82,8 @@ func (d *Directories) PrepareStore(v *state.View, old, s *state.UserStore, passw
 // isPageURL reports whether s is a short https URL that the login page can link to.
 func isPageURL(s string) bool {
 	u, err := url.Parse(s)
-	return err == nil && u.Scheme == "https" && u.Host != "" && u.User == nil && isPlainText(s)
+	return err == nil && u.Scheme == "https" && u.Host != "" &&
+		u.User == nil && isPlainText(s)
 }
 
 func (d *Directories) boundSecrets() destination.Secrets {

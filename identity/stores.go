@@ -205,7 +205,8 @@ func (b builtin) verifyPassword(ctx context.Context, v *state.View, name, passwo
 		folded = randomID() // never matches, and costs the same as any wrong password
 	}
 	right, fresh, err := b.cfg.Passwords.Verify(ctx, b.tenant, stored, folded)
-	if err == nil && !right && unusual && b.cfg.Passwords.NeedsRehash(stored) {
+	isMismatch := err == nil && !right
+	if isMismatch && unusual && b.cfg.Passwords.NeedsRehash(stored) {
 		right, fresh, err = b.verifyAsTyped(ctx, b.tenant, stored, password, folded)
 	}
 	switch {

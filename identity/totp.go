@@ -23,7 +23,7 @@ import (
 const (
 	totpStep   = 30
 	totpDigits = 6
-	totpSecret = 20 // bytes, RFC 4226 §4 R6
+	totpSecret = 20 // bytes, RFC 4226 §4
 	// A clock may be one step off, either way (RFC 6238 §6).
 	totpDrift = 1
 )
@@ -134,7 +134,8 @@ func (f *Factors) newEnrolment(v *state.View, user *state.User, secret []byte, v
 	text := base32.StdEncoding.WithPadding(base32.NoPadding).EncodeToString(secret)
 	// Authenticators read %20 and not +.
 	query := strings.ReplaceAll(url.Values{"secret": {text}, "issuer": {host}}.Encode(), "+", "%20")
-	return &Enrolment{Value: value, text: text, uri: "otpauth://totp/" + url.PathEscape(host) + ":" + url.PathEscape(user.GetUsername()) + "?" + query}, nil
+	uri := "otpauth://totp/" + url.PathEscape(host) + ":" + url.PathEscape(user.GetUsername()) + "?" + query
+	return &Enrolment{Value: value, text: text, uri: uri}, nil
 }
 
 // ResumeTOTP restores an unfinished TOTP setup, so the user can retry after a wrong code. value is the
@@ -153,7 +154,8 @@ func (f *Factors) openEnrolment(v *state.View, user *state.User, browser, value 
 		return nil, err
 	}
 	e := &enrolment{}
-	if plain == nil || json.Unmarshal(plain, e) != nil || e.Browser != browser || len(e.Secret) != totpSecret || e.Ends <= f.clusterNow(v).Unix() {
+	hasSecret := json.Unmarshal(plain, e) == nil && len(e.Secret) == totpSecret
+	if !hasSecret || e.Browser != browser || e.Ends <= f.clusterNow(v).Unix() {
 		return nil, oauth.InvalidRequest.With("this page belongs to another browser or has expired; set the authenticator up again")
 	}
 	return e, nil

@@ -60,7 +60,9 @@ type Users struct {
 
 // NewUsers validates cfg and returns a Users.
 func NewUsers(cfg UsersConfig) (*Users, error) {
-	if cfg.Propose == nil || cfg.View == nil || cfg.Passwords == nil || cfg.Now == nil || cfg.TokensEnd == nil {
+	isComplete := cfg.Propose != nil && cfg.View != nil && cfg.Passwords != nil &&
+		cfg.Now != nil && cfg.TokensEnd != nil
+	if !isComplete {
 		return nil, errors.New("identity: UsersConfig needs Propose, View, Passwords, Now and TokensEnd")
 	}
 	cfg.Policy.setDefaults()
@@ -210,7 +212,8 @@ func (p *Profile) toRecord(old *state.User) (*state.User, error) {
 }
 
 func badEmail(s string) bool {
-	return s != "" && (strings.Count(s, "@") != 1 || strings.HasPrefix(s, "@") || strings.HasSuffix(s, "@") || strings.ContainsAny(s, " \t"))
+	lacksTwoParts := strings.Count(s, "@") != 1 || strings.HasPrefix(s, "@") || strings.HasSuffix(s, "@")
+	return s != "" && (lacksTwoParts || strings.ContainsAny(s, " \t"))
 }
 
 // IsCustomClaim reports whether name is allowed as a custom claim in a user record.

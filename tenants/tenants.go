@@ -30,8 +30,8 @@ const (
 // CheckName validates a display name. It rejects invisible and bidirectional control characters,
 // surrounding spaces and names that are too long.
 func CheckName(field, text string) error {
-	if !utf8.ValidString(text) || utf8.RuneCountInString(text) > maxName || strings.TrimSpace(text) != text ||
-		strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) }) {
+	isPrintable := utf8.ValidString(text) && !strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) })
+	if !isPrintable || utf8.RuneCountInString(text) > maxName || strings.TrimSpace(text) != text {
 		return validation.Errorf(field, "a name of printable characters is needed, without spaces at its ends, and not too long")
 	}
 	return nil
@@ -70,7 +70,8 @@ func isHostName(name string) bool {
 		return false
 	}
 	for label := range strings.SplitSeq(name, ".") {
-		if label == "" || len(label) > 63 || label[0] == '-' || label[len(label)-1] == '-' || strings.Trim(label, "abcdefghijklmnopqrstuvwxyz0123456789-") != "" {
+		isWellFormed := strings.Trim(label, "-") == label && strings.Trim(label, "abcdefghijklmnopqrstuvwxyz0123456789-") == ""
+		if label == "" || len(label) > 63 || !isWellFormed {
 			return false
 		}
 	}
@@ -108,7 +109,9 @@ func logoOrigin(uri string) string {
 		return ""
 	}
 	u, err := url.Parse(uri)
-	if err != nil || u.Scheme != "https" || u.User != nil || u.Fragment != "" || u.Opaque != "" || !isHostName(strings.ToLower(u.Hostname())) || strings.Trim(u.Port(), "0123456789") != "" {
+	isPlainHTTPS := err == nil && u.Scheme == "https" &&
+		u.User == nil && u.Fragment == "" && u.Opaque == ""
+	if !isPlainHTTPS || !isHostName(strings.ToLower(u.Hostname())) || strings.Trim(u.Port(), "0123456789") != "" {
 		return ""
 	}
 	return "https://" + u.Host

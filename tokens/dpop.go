@@ -54,7 +54,9 @@ type DPoPVerifier struct {
 // NewDPoPVerifier returns a DPoP proof verifier with an empty replay cache. It puts a random instance ID in
 // its nonces, so that it can reject nonces issued before a restart.
 func NewDPoPVerifier(cfg DPoPConfig) (*DPoPVerifier, error) {
-	if cfg.Node == "" || cfg.Shared == nil || cfg.Now == nil || cfg.Ask == nil {
+	isComplete := cfg.Node != "" && cfg.Shared != nil && cfg.Now != nil &&
+		cfg.Ask != nil
+	if !isComplete {
 		return nil, errors.New("tokens: DPoPConfig needs Node, Shared, Now and Ask")
 	}
 	p := &DPoPVerifier{cfg: cfg, sealer: NewSealer(cfg.Shared, KeyNonce), used: verify.NewReplayCache(cfg.Limit)}

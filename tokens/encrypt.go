@@ -47,7 +47,8 @@ func EncryptTo(dst []byte, key verify.EncryptionKey, alg, enc, cty string, inner
 	if cty != "" {
 		opts.WithContentType(jose.ContentType(cty))
 	}
-	e, err := jose.NewEncrypter(jose.ContentEncryption(enc), jose.Recipient{Algorithm: jose.KeyAlgorithm(alg), Key: key.Public, KeyID: key.ID}, &opts)
+	recipient := jose.Recipient{Algorithm: jose.KeyAlgorithm(alg), Key: key.Public, KeyID: key.ID}
+	e, err := jose.NewEncrypter(jose.ContentEncryption(enc), recipient, &opts)
 	if err != nil {
 		return dst, fmt.Errorf("encrypt for the client: %w", err)
 	}

@@ -34,7 +34,8 @@ func (i *Introspector) AccessToken(v *state.View, token string) (*TokenInfo, err
 // expired or revoked token, any other JWT, or a missing or disabled client.
 func (i *Introspector) VerifyIDToken(v *state.View, tenant, token string) (*TokenInfo, error) {
 	c, err := i.cfg.Signing.ownIDToken(v, tenant, token)
-	if c == nil || err != nil || nowUnix(i.cfg.Now, v) >= c.Expires || c.IssuedAt == 0 {
+	isLive := c != nil && nowUnix(i.cfg.Now, v) < c.Expires && c.IssuedAt != 0
+	if err != nil || !isLive {
 		return nil, err
 	}
 	if ok, err := openLogin(NewSealer(i.cfg.Shared, KeyCode), v, tenant, c); !ok {

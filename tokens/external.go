@@ -111,7 +111,8 @@ func (s *signer) appendExternal(ctx context.Context, l *fairshare.Queue, dst []b
 
 // checkAvailable returns an error if the key is in a device that is known to be down.
 func (s *signer) checkAvailable() error {
-	if e := s.external; e != nil && s.rsa == nil && (e.signer == nil || e.signer.Describe().Err != nil) {
+	isExternal := s.external != nil && s.rsa == nil
+	if isExternal && (s.external.signer == nil || s.external.signer.Describe().Err != nil) {
 		return errSignerDown
 	}
 	return nil

@@ -23,7 +23,8 @@ const (
 // seconds.
 func ExternalSubjectRecord(tenant, subject string, now int64) *command.Consume {
 	period := now / externalSubjectPeriod
-	return &command.Consume{Tenant: tenant, ValueKind: externalSubjectKind, Id: externalSubjectID(subject, period), ExpiresAt: (period + 2) * externalSubjectPeriod}
+	expiresAt := (period + 2) * externalSubjectPeriod
+	return &command.Consume{Tenant: tenant, ValueKind: externalSubjectKind, Id: externalSubjectID(subject, period), ExpiresAt: expiresAt}
 }
 
 func externalSubjectID(subject string, period int64) string {

@@ -42,7 +42,8 @@ func (s *SigningKeys) ownIDToken(v *state.View, tenant, token string) (*TokenInf
 	c := &t.Claims
 	// Check the token as of its issue time, so expired tokens pass.
 	of, ours := TenantOf(v, c.Issuer)
-	if !ours || of != tenant || t.Check(verify.Expect{Type: idTokenType, Issuer: c.Issuer, Now: c.IssuedAt}) != nil || c.Subject == "" || len(c.Audience) != 1 {
+	isOwnIDToken := ours && of == tenant && t.Check(verify.Expect{Type: idTokenType, Issuer: c.Issuer, Now: c.IssuedAt}) == nil
+	if !isOwnIDToken || c.Subject == "" || len(c.Audience) != 1 {
 		return nil, nil
 	}
 	if c.ClientID != "" { // an access token may have the typ JWT, too

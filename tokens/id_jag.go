@@ -102,7 +102,8 @@ func OpenIDJAGOrigin(sealer *Sealer, v *state.View, tenant string, c *verify.Cla
 	}
 	t, hasTenant := v.Tenant(tenant)
 	client, hasClient := v.Client(tenant, origin.Client)
-	if !hasTenant || t.GetDisabled() || !hasClient || client.GetDisabled() {
+	isTenantGone := !hasTenant || t.GetDisabled()
+	if isTenantGone || !hasClient || client.GetDisabled() {
 		return nil, nil
 	}
 	if IsRevoked(v, tenant, origin.Claims(v, tenant, c)) {

@@ -61,7 +61,8 @@ func loginLabel(tenant string) string { return "ID token\x00" + tenant }
 // ID token reads them to check revocation and limit the scope. Pass the session's ID if the token has no sid
 // claim, and otherwise "". sealer must use the cluster key KeyCode.
 func SealLogin(sealer *Sealer, v *state.View, tenant, grant, scope, session string, derivedFrom ...string) (string, error) {
-	plain, err := json.Marshal(sealedLogin{Epoch: v.Epoch(), Head: v.Head(), Grant: grant, Scope: scope, Session: session, DerivedFrom: derivedFrom})
+	login := sealedLogin{Epoch: v.Epoch(), Head: v.Head(), Grant: grant, Scope: scope, Session: session, DerivedFrom: derivedFrom}
+	plain, err := json.Marshal(login)
 	if err != nil {
 		return "", err
 	}

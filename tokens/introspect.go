@@ -42,7 +42,8 @@ func (c *Caller) canSee(h *ownToken) bool {
 		return true
 	}
 	return slices.ContainsFunc(h.claims.Audience, func(a string) bool {
-		return c.Client.IsAudience(a) || c.Client.GetIntrospectAudience() && vetted && oauth.HasAudience(c.Client.GetResources(), a)
+		return c.Client.IsAudience(a) ||
+			c.Client.GetIntrospectAudience() && vetted && oauth.HasAudience(c.Client.GetResources(), a)
 	})
 }
 
@@ -143,7 +144,8 @@ func NewIntrospector(cfg IntrospectorConfig) (*Introspector, error) {
 // include all committed writes, so that a revoked token is never active (I2).
 func (i *Introspector) Introspect(v *state.View, caller *Caller, token string) (Introspection, error) {
 	h, made, err := i.recognizeToken(v, token)
-	if err != nil || h == nil || !caller.canSee(h) || !i.isActive(v, h) {
+	isFound := err == nil && h != nil
+	if !isFound || !caller.canSee(h) || !i.isActive(v, h) {
 		return Introspection{Foreign: !made}, err
 	}
 	c := &h.claims

@@ -44,7 +44,9 @@ type KeyJobConfig struct {
 }
 
 func (c KeyJobConfig) withDefaults() (KeyJobConfig, error) {
-	if c.View == nil || c.Propose == nil || c.Ring == nil || c.Now == nil {
+	isComplete := c.View != nil && c.Propose != nil && c.Ring != nil &&
+		c.Now != nil
+	if !isComplete {
 		return c, errors.New("tokens: KeyJobConfig needs View, Propose, Ring and Now")
 	}
 	if c.Rotation < 0 || c.Lead < 0 || c.CacheFor < 0 {
@@ -399,7 +401,9 @@ func (j *KeyJob) ensureSuccessor(ctx context.Context, tenant, alg, signer string
 		keys := v.SigningKeys(tenant)
 		next := keyWith(keys, alg, keyNext)
 		newest := findNewestKey(keys, alg)
-		fits := (next != nil || made && newest != nil && newest.GetId() != activeBefore) && (signer == "" || signer == SignerName(newest))
+		hasNewKey := made && newest != nil && newest.GetId() != activeBefore
+		fits := (next != nil || hasNewKey) &&
+			(signer == "" || signer == SignerName(newest))
 		if fits && next != nil {
 			if fits, err = j.isUsable(ctx, next); err != nil {
 				return nil, nil, err

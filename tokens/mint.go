@@ -159,7 +159,10 @@ func (m *Minter) appendPayload(dst []byte, issuer string, v *state.View, c *Clai
 	if c.Application != "" {
 		dst = appendString(append(dst, `,"app":`...), c.Application)
 	}
-	if c.JKT != "" || c.X5T != "" || c.AuthTime != 0 || c.Act != nil || c.Details != nil || c.Userinfo != nil || c.Extra != nil || c.WSO2 {
+	hasOptionalClaims := c.JKT != "" || c.X5T != "" || c.AuthTime != 0 ||
+		c.Act != nil || c.Details != nil || c.Userinfo != nil ||
+		c.Extra != nil || c.WSO2
+	if hasOptionalClaims {
 		dst = appendOptionalClaims(dst, c)
 	}
 	return append(dst, '}')

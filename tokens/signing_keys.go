@@ -170,7 +170,8 @@ func (s *SigningKeys) activeSigner(set *keySet, alg string) (*signer, error) {
 // ensureSigner returns the tenant's active key for alg, and creates the key if the tenant has none yet.
 func (s *SigningKeys) ensureSigner(ctx context.Context, set *keySet, tenant, alg string) (*signer, error) {
 	key, err := s.activeSigner(set, alg)
-	if err == nil || s.EnsureKey == nil || !errors.Is(err, ErrNoKey) || algIndex(alg) < 0 {
+	isMissing := err != nil && errors.Is(err, ErrNoKey)
+	if !isMissing || s.EnsureKey == nil || algIndex(alg) < 0 {
 		return key, translateNoKey(err)
 	}
 	later, err := s.EnsureKey(ctx, tenant, alg)

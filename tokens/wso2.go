@@ -36,7 +36,8 @@ func appendWSO2(dst []byte, ofClient bool, jkt, x5t string) []byte {
 func (r *Revoker) TokenOwner(v *state.View, client *state.Client, token string) (user string, ok bool, err error) {
 	if !IsRefresh(token) {
 		h, err := r.tokens.findToken(v, token)
-		if err != nil || h == nil || h.tenant != client.GetTenant() || h.claims.ClientID != client.GetId() || !r.tokens.isActive(v, h) {
+		isOwnToken := h != nil && h.tenant == client.GetTenant() && h.claims.ClientID == client.GetId()
+		if err != nil || !isOwnToken || !r.tokens.isActive(v, h) {
 			return "", false, err
 		}
 		user, err = r.tokens.lookupUsername(v, h)

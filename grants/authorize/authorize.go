@@ -53,7 +53,11 @@ type Engine struct {
 
 // New validates the configuration and returns an Engine.
 func New(cfg Config) (*Engine, error) {
-	if cfg.Propose == nil || cfg.View == nil || cfg.Keys == nil || cfg.Sealer == nil || cfg.Now == nil || cfg.Subjects == nil || cfg.Minter == nil || cfg.Pipeline == nil || cfg.ClientKeys == nil || cfg.FetchObject == nil {
+	isComplete := cfg.Propose != nil && cfg.View != nil && cfg.Keys != nil &&
+		cfg.Sealer != nil && cfg.Now != nil && cfg.Subjects != nil &&
+		cfg.Minter != nil && cfg.Pipeline != nil && cfg.ClientKeys != nil &&
+		cfg.FetchObject != nil
+	if !isComplete {
 		return nil, errors.New("authorize: every field of Config except Documents is required")
 	}
 	return &Engine{cfg, fairshare.New(maxFetching, 0)}, nil

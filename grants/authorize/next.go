@@ -60,12 +60,13 @@ func (e *Engine) Next(v *state.View, r *state.AuthorizationRequest, who CurrentL
 		return e.nextWithoutClient(v, r, who)
 	}
 	client := v.ClientOf(r)
-	if !isClientOf(v, r, client) || client.GetAgent().HasEnded(e.nowUnix(v)) || r.GetEpoch() != v.Epoch() ||
-		e.nowUnix(v) >= r.GetStartedAt()+FlowLifetime {
+	isExpired := r.GetEpoch() != v.Epoch() || e.nowUnix(v) >= r.GetStartedAt()+FlowLifetime
+	if !isClientOf(v, r, client) || client.GetAgent().HasEnded(e.nowUnix(v)) || isExpired {
 		return 0, &Failure{Err: oauth.InvalidRequest.With("this login has taken too long, or its client is gone; start again at the application")}
 	}
 	// The portal's client is exempt, because its redirect URI changes with the host that a user opens.
-	if uri := r.GetRedirectUri(); uri != "" && client.GetId() != oauth.PortalClient && !clients.RedirectMatches(client.GetRedirectUris(), uri) {
+	uri := r.GetRedirectUri()
+	if uri != "" && client.GetId() != oauth.PortalClient && !clients.RedirectMatches(client.GetRedirectUris(), uri) {
 		return 0, &Failure{Err: oauth.InvalidRequest.With("redirect_uri does not exactly match one that the client has registered")}
 	}
 	quiet := slices.Contains(r.GetPrompt(), "none")
@@ -141,7 +142,8 @@ func (e *Engine) checkLogin(v *state.View, client *state.Client, r *state.Author
 		return Login, oauth.LoginRequired.With("the client asked for a fresh login"), nil
 	}
 	// max_age=0 equals prompt=login (OpenID Connect Core §3.1.2.1), even within the same second.
-	if r.GetMaxAge() >= 0 && !fresh && (r.GetMaxAge() == 0 || e.nowUnix(v)-s.GetAuthTime() > r.GetMaxAge()) {
+	isTooOld := r.GetMaxAge() == 0 || r.GetMaxAge() > 0 && e.nowUnix(v)-s.GetAuthTime() > r.GetMaxAge()
+	if isTooOld && !fresh {
 		return Login, oauth.LoginRequired.With("the login is older than max_age"), nil
 	}
 	if client.GetRequireAuthTime() && s.GetAuthTime() == 0 {
@@ -339,7 +341,15 @@ func (e *Engine) issueCodeAndTokens(ctx context.Context, v *state.View, r *state
 		}
 		params = append(params, [2]string{"code", code})
 	}
-	only := map[[2]bool]grants.Front{{true, false}: grants.FrontToken, {false, true}: grants.FrontID, {true, true}: grants.FrontBoth}[[2]bool{hasResponseType(r, "token"), hasResponseType(r, "id_token")}]
+	var only grants.Front
+	switch hasToken, hasID := hasResponseType(r, "token"), hasResponseType(r, "id_token"); {
+	case hasToken && hasID:
+		only = grants.FrontBoth
+	case hasToken:
+		only = grants.FrontToken
+	case hasID:
+		only = grants.FrontID
+	}
 	if only == 0 {
 		return params, nil
 	}
@@ -451,8 +461,10 @@ func (e *Engine) openPushed(v *state.View, client *state.Client, uri string) (*s
 	if err != nil {
 		return nil, err
 	}
-	if r == nil || r.GetClientId() != client.GetId() || !isClientOf(v, r, client) || r.GetEpoch() != v.Epoch() ||
-		e.nowUnix(v) >= r.GetStartedAt()+PushedLifetime || tokens.ClientRevokedSince(v, client, r.GetHead(), r.GetStartedAt()) || !clients.RedirectMatches(client.GetRedirectUris(), r.GetRedirectUri()) {
+	isUsable := r != nil && r.GetClientId() == client.GetId() && isClientOf(v, r, client) &&
+		r.GetEpoch() == v.Epoch() && e.nowUnix(v) < r.GetStartedAt()+PushedLifetime &&
+		!tokens.ClientRevokedSince(v, client, r.GetHead(), r.GetStartedAt())
+	if !isUsable || !clients.RedirectMatches(client.GetRedirectUris(), r.GetRedirectUri()) {
 		return nil, refused
 	}
 	// Report reuse before the user signs in. consumePushed makes the final check.

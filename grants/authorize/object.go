@@ -1,6 +1,7 @@
 package authorize
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/json"
@@ -62,7 +63,8 @@ func (e *Engine) objectFailure(v *state.View, tenant *state.Tenant, client *stat
 // may be unsigned unless the client must sign (OpenID Connect Core §6.1, §6.2).
 func (e *Engine) openObject(ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, text string, fetched bool) (Form, *oauth.Error, error) {
 	bad := oauth.InvalidRequestObject
-	if payload, ok := unsignedPayload(text); ok && fetched && client.GetRequestObjectAlg() == "" && !grants.RequiresRequestObject(tenant, client) {
+	mayBeUnsigned := fetched && client.GetRequestObjectAlg() == "" && !grants.RequiresRequestObject(tenant, client)
+	if payload, ok := unsignedPayload(text); ok && mayBeUnsigned {
 		return objectForm(payload, client)
 	}
 	t, err := verify.Parse(text)
@@ -151,7 +153,7 @@ func unsignedPayload(text string) (string, bool) {
 	var said struct {
 		Alg string `json:"alg"`
 	}
-	return string(payload), err1 == nil && err2 == nil && json.Unmarshal(header, &said) == nil && said.Alg == "none"
+	return string(payload), cmp.Or(err1, err2) == nil && json.Unmarshal(header, &said) == nil && said.Alg == "none"
 }
 
 // isUnsigned reports whether a JWT has an empty signature part.

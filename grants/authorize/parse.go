@@ -78,7 +78,8 @@ func (e *Engine) Parse(ctx context.Context, v *state.View, tenant string, form F
 		return nil, err
 	}
 	t, _ := v.Tenant(tenant)
-	if client == nil || client.GetDisabled() || client.GetAgent().HasEnded(e.nowUnix(v)) || t == nil || t.GetDisabled() {
+	isClientGone := client == nil || client.GetDisabled() || client.GetAgent().HasEnded(e.nowUnix(v))
+	if isClientGone || t == nil || t.GetDisabled() {
 		return nil, &Failure{Err: oauth.InvalidRequest.With("there is no such client here, or it is disabled")}
 	}
 	if uri := form.Get("request_uri"); uri != "" {
@@ -176,7 +177,8 @@ func parseRedirectURI(r *state.AuthorizationRequest, tenant *state.Tenant, clien
 		return oauth.InvalidRequest.With("redirect_uri does not exactly match one that the client has registered")
 	case asked != "":
 		r.RedirectUri, r.RedirectUriGiven = asked, true
-	case len(client.GetRedirectUris()) != 1 || grants.RequiresPAR(tenant, client) /* FAPI 2.0 §5.3.2.2 */ || slices.Contains(strings.Fields(form.Get("scope")), "openid"):
+	case len(client.GetRedirectUris()) != 1, grants.RequiresPAR(tenant, client), // FAPI 2.0 §5.3.2.2
+		slices.Contains(strings.Fields(form.Get("scope")), "openid"):
 		return oauth.InvalidRequest.With("redirect_uri is missing")
 	default:
 		r.RedirectUri = client.GetRedirectUris()[0]
@@ -202,7 +204,8 @@ func parseResponseType(r *state.AuthorizationRequest, tenant *state.Tenant, clie
 	if !slices.Contains(ResponseTypes(tenant), r.ResponseType) {
 		return oauth.UnsupportedResponseType.Withf("response_type must be one of: %s", strings.Join(ResponseTypes(tenant), ", "))
 	}
-	if registered := client.GetResponseTypes(); !slices.Contains(registered, r.ResponseType) && (len(registered) > 0 || r.ResponseType != "code") {
+	registered := client.GetResponseTypes()
+	if !slices.Contains(registered, r.ResponseType) && (len(registered) > 0 || r.ResponseType != "code") {
 		return oauth.UnauthorizedClient.With("the client is not registered for this response_type")
 	}
 	for _, needed := range [...]struct {
@@ -244,7 +247,8 @@ func parseResponseMode(r *state.AuthorizationRequest, asked string, front bool) 
 // accepted only for legacy WSO2 clients, and its challenge is converted to S256.
 func parsePKCE(r *state.AuthorizationRequest, tenant *state.Tenant, client *state.Client, form Form) *oauth.Error {
 	challenge, method := form.Get("code_challenge"), form.Get("code_challenge_method")
-	if challenge != "" && (method == "plain" || method == "") && client.GetPkcePlainAllowed() && tenant.GetSettings().GetWso2Compatibility() {
+	isPlain := challenge != "" && (method == "plain" || method == "")
+	if isPlain && client.GetPkcePlainAllowed() && tenant.GetSettings().GetWso2Compatibility() {
 		if !grants.IsVerifier(challenge) {
 			return oauth.InvalidRequest.With("code_challenge must be 43 to 128 letters, digits and - . _ ~ (RFC 7636 §4.2)")
 		}

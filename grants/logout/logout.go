@@ -109,7 +109,10 @@ type delivery struct {
 
 // New validates the configuration and returns a Notifier.
 func New(cfg Config) (*Notifier, error) {
-	if cfg.View == nil || cfg.Minter == nil || cfg.Keys == nil || cfg.Subjects == nil || cfg.ClientKeys == nil || cfg.Post == nil || cfg.Now == nil {
+	isComplete := cfg.View != nil && cfg.Minter != nil && cfg.Keys != nil &&
+		cfg.Subjects != nil && cfg.ClientKeys != nil && cfg.Post != nil &&
+		cfg.Now != nil
+	if !isComplete {
 		return nil, errors.New("logout: Config needs View, Minter, Keys, Subjects, Post and Now")
 	}
 	if cfg.Log == nil {

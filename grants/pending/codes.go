@@ -18,8 +18,7 @@ import (
 const alphabet = "BCDFGHJKLMNPQRSTVWXZ"
 
 // userCodeLength is the number of letters in a user code, which gives 20^10 (about 2^43) codes. Together with
-// the tenant's rate limit on guesses, this keeps the chance of guessing a code below 2^-32 (RFC 8628 §5.1;
-// TOK-41).
+// the tenant's rate limit on guesses, this keeps the chance of guessing a code below 2^-32 (RFC 8628 §5.1).
 const userCodeLength = 10
 
 // Rate limits for user code lookups within attemptWindow.

@@ -70,7 +70,9 @@ type Requests struct {
 
 // New validates the configuration and returns a Requests service.
 func New(cfg Config) (*Requests, error) {
-	if cfg.Node == "" || cfg.Propose == nil || cfg.View == nil || cfg.Shared == nil || cfg.Now == nil {
+	isComplete := cfg.Node != "" && cfg.Propose != nil && cfg.View != nil &&
+		cfg.Shared != nil && cfg.Now != nil
+	if !isComplete {
 		return nil, errors.New("pending: every field of Config is required")
 	}
 	return &Requests{

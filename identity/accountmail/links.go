@@ -128,7 +128,8 @@ func (s *Service) RequestVerification(ctx context.Context, v *state.View, user *
 	if err != nil {
 		return err
 	}
-	err = s.queueLink(ctx, v, user, draft{kind: string(identity.LinkVerification), to: address, issuer: issuer, language: languageOf(ctx, user)})
+	mail := draft{kind: string(identity.LinkVerification), to: address, issuer: issuer, language: languageOf(ctx, user)}
+	err = s.queueLink(ctx, v, user, mail)
 	if err != nil {
 		return err
 	}
@@ -201,7 +202,8 @@ func (s *Service) answerReset(ctx context.Context, r resetRequest) error {
 		if checkRecipient(user, identity.LinkPasswordReset) != nil {
 			continue
 		}
-		err := s.queueLink(ctx, v, user, draft{kind: string(identity.LinkPasswordReset), to: user.GetEmail(), issuer: r.issuer, language: languageOf(ctx, user)})
+		mail := draft{kind: string(identity.LinkPasswordReset), to: user.GetEmail(), issuer: r.issuer, language: languageOf(ctx, user)}
+		err := s.queueLink(ctx, v, user, mail)
 		if errors.Is(err, ErrLimit) {
 			continue
 		}

@@ -187,7 +187,10 @@ func validAttribute(name string) bool {
 // parseServer parses and validates one LDAP server URL.
 func (d *Directory) parseServer(raw string) (*server, error) {
 	u, err := url.Parse(raw)
-	if err != nil || u.Hostname() == "" || u.Scheme != "ldap" && u.Scheme != "ldaps" || u.User != nil || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.Fragment != "" {
+	isLDAP := err == nil && (u.Scheme == "ldap" || u.Scheme == "ldaps")
+	isServerURL := isLDAP && u.Hostname() != "" && u.User == nil &&
+		strings.Trim(u.Path, "/") == "" && u.RawQuery == "" && u.Fragment == ""
+	if !isServerURL {
 		return nil, validation.Errorf("urls", "%.100q is not a URL such as ldaps://dc1.example.com:636", raw)
 	}
 	s := &server{url: raw, name: d.cfg.ServerName, tls: u.Scheme == "ldaps"}

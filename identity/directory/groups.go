@@ -102,7 +102,8 @@ func (d *Directory) findGroups(ctx context.Context, items string) ([]Group, erro
 		return nil, nil
 	}
 	var out []Group
-	err := d.searchPaged(ctx, d.cfg.GroupBase, "(&"+d.cfg.GroupFilter+"(|"+items+"))", []string{d.cfg.GroupName}, MaxGroups+1, func(e *ldap.Entry) {
+	filter := "(&" + d.cfg.GroupFilter + "(|" + items + "))"
+	err := d.searchPaged(ctx, d.cfg.GroupBase, filter, []string{d.cfg.GroupName}, MaxGroups+1, func(e *ldap.Entry) {
 		if name := e.GetEqualFoldAttributeValue(d.cfg.GroupName); name != "" {
 			out = append(out, Group{e.DN, name})
 		}

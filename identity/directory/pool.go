@@ -240,7 +240,7 @@ func isServerFailure(err error) bool {
 	switch {
 	case errors.As(err, &own):
 		return true
-	case err == nil || errors.Is(err, ErrUnknownUser) || errors.Is(err, ErrRefused) || errors.Is(err, ErrMustChange) || errors.Is(err, ldap.ErrSizeLimitExceeded):
+	case err == nil, errors.Is(err, ErrUnknownUser), errors.Is(err, ErrRefused), errors.Is(err, ErrMustChange), errors.Is(err, ldap.ErrSizeLimitExceeded):
 		return false
 	case !errors.As(err, &ldapErr):
 		return true

@@ -33,7 +33,8 @@ func statusAttributes() []string {
 // bind authenticates the connection c as dn. It returns ErrMustChange if the password is right but the server
 // demands a new one. Servers report that in three ways, and two of them are a successful bind.
 func (d *Directory) bind(c *conn, dn, password string) error {
-	result, err := c.SimpleBind(&ldap.SimpleBindRequest{Username: dn, Password: password, Controls: []ldap.Control{ldap.NewControlBeheraPasswordPolicy()}})
+	controls := []ldap.Control{ldap.NewControlBeheraPasswordPolicy()}
+	result, err := c.SimpleBind(&ldap.SimpleBindRequest{Username: dn, Password: password, Controls: controls})
 	switch {
 	case result == nil || err != nil && !ldap.IsErrorWithCode(err, ldap.LDAPResultInvalidCredentials):
 		return err

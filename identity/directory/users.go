@@ -186,7 +186,7 @@ func (d *Directory) findUser(ctx context.Context, filter string) (*ldap.Entry, e
 		return nil
 	})
 	var ldapErr *ldap.Error
-	if err != nil && !errors.Is(err, ErrUnknownUser) && !errors.Is(err, ErrUnavailable) && errors.As(err, &ldapErr) {
+	if !errors.Is(err, ErrUnknownUser) && !errors.Is(err, ErrUnavailable) && errors.As(err, &ldapErr) {
 		return nil, fmt.Errorf("%w: the search was refused: %s", ErrUnavailable, resultOf(err)) // caused by the store's settings
 	}
 	return found, err

@@ -66,7 +66,8 @@ func IsSecretAttribute(attribute string) bool {
 func textValues(e *ldap.Entry, name string) (out []string) {
 	for _, a := range e.Attributes {
 		option, ok := strings.CutPrefix(strings.ToLower(a.Name), strings.ToLower(name))
-		if !ok || option != "" && option != ";binary" && !strings.HasPrefix(option, ";range=") {
+		isKnownOption := option == "" || option == ";binary" || strings.HasPrefix(option, ";range=")
+		if !ok || !isKnownOption {
 			continue
 		}
 		for _, raw := range a.ByteValues {

@@ -219,7 +219,8 @@ func (l *Broker) mapUser(a *ExternalLogin) *identity.ExternalUser {
 		*member, _ = first(names[name])
 	}
 	_, source := first(names["email"])
-	out.EmailVerified = out.Email != "" && (p.GetTrustEmail() || a.verified && source == "email")
+	isVouchedFor := p.GetTrustEmail() || a.verified && source == "email"
+	out.EmailVerified = out.Email != "" && isVouchedFor
 	username, source := first(names["preferred_username"])
 	if claim := p.GetUsernameClaim(); claim != "" {
 		username, source = textOf(a.claims[claim]), claim

@@ -87,8 +87,11 @@ func (l *Broker) reportFailure(p *state.IdentityProvider, err error) {
 
 // New returns a Broker, or an error if cfg lacks a required field.
 func New(cfg Config) (*Broker, error) {
-	if cfg.Propose == nil || cfg.View == nil || cfg.Now == nil || cfg.Users == nil || cfg.Keys == nil || cfg.Issuer == nil ||
-		cfg.Seal == nil || cfg.Open == nil || cfg.OpenKept == nil || cfg.Outbound == nil || cfg.Failed == nil {
+	isComplete := cfg.Propose != nil && cfg.View != nil && cfg.Now != nil &&
+		cfg.Users != nil && cfg.Keys != nil && cfg.Issuer != nil &&
+		cfg.Seal != nil && cfg.Open != nil && cfg.OpenKept != nil &&
+		cfg.Outbound != nil && cfg.Failed != nil
+	if !isComplete {
 		return nil, errors.New("federation: all fields of Config except KeySkipped are required")
 	}
 	l := &Broker{cfg: cfg}
@@ -183,17 +186,27 @@ func randomToken() string {
 // errLoginState is the single error for a provider callback that is forged, expired or from another browser.
 var errLoginState = oauth.InvalidRequest.With("this login was not begun in this browser, has been used, or has taken too long; start again at the application")
 
-// openLoginState decrypts value, the state that the browser kept during a login at an external provider. id
-// identifies the expected login. It fails if the state has expired, belongs to another login, or names a
-// disabled provider.
-func (l *Broker) openLoginState(v *state.View, tenant, value, id string) (*loginState, error) {
-	plain, err := l.cfg.Open(v, loginStateLabel, value)
+// openState decrypts the state that the browser kept during a login or logout at a provider.
+func (l *Broker) openState(v *state.View, label, tenant, value, id string) (*loginState, error) {
+	plain, err := l.cfg.Open(v, label, value)
 	if err != nil {
 		return nil, err
 	}
 	k := new(loginState)
-	if plain == nil || json.Unmarshal(plain, k) != nil || k.Tenant != tenant || k.ID != id || l.nowSeconds(v) >= k.Ends {
+	isExpected := json.Unmarshal(plain, k) == nil && k.Tenant == tenant && k.ID == id
+	if !isExpected || l.nowSeconds(v) >= k.Ends {
 		return nil, errLoginState
+	}
+	return k, nil
+}
+
+// openLoginState decrypts value, the state that the browser kept during a login at an external provider. id
+// identifies the expected login. It fails if the state has expired, belongs to another login, or names a
+// disabled provider.
+func (l *Broker) openLoginState(v *state.View, tenant, value, id string) (*loginState, error) {
+	k, err := l.openState(v, loginStateLabel, tenant, value, id)
+	if err != nil {
+		return nil, err
 	}
 	p, ok := v.IdentityProviderByID(tenant, k.Provider)
 	if !ok || p.GetDisabled() { // changed during the login

@@ -36,7 +36,8 @@ func (l *Broker) Check(ctx context.Context, v *state.View, p *state.IdentityProv
 	}
 	if p.GetKind() == KindSAML {
 		out := append(l.CheckSAML(ctx, p.GetIssuer(), p.GetMetadataUri(), p.GetMetadata(), nil), l.lastLogin(p)...)
-		return append(out, Finding{l10n.New("registration"), true, l10n.Format("the provider must know this server as %s, and send its responses to %s", oauth.EndpointURL(issuer, saml.MetadataPath), oauth.EndpointURL(issuer, ConsumerPath)), l10n.Format("give it the metadata at %s", oauth.EndpointURL(issuer, saml.MetadataPath))}), nil
+		metadataURL := oauth.EndpointURL(issuer, saml.MetadataPath)
+		return append(out, Finding{l10n.New("registration"), true, l10n.Format("the provider must know this server as %s, and send its responses to %s", metadataURL, oauth.EndpointURL(issuer, ConsumerPath)), l10n.Format("give it the metadata at %s", metadataURL)}), nil
 	}
 	out := append(l.checkOIDC(ctx, v, p), l.lastLogin(p)...)
 	return append(out, Finding{l10n.New("registration"), true, l10n.Format("the provider must have the client %q with the redirect URI %s", p.GetClientId(), oauth.EndpointURL(issuer, CallbackPath)+p.GetName()), l10n.New("sign in through this provider once to test the client and its secret")}), nil

@@ -67,7 +67,9 @@ func (m *Message) verifyRequest(lookup func(issuer string) (*signingPolicy, erro
 	switch {
 	case err != nil:
 		return nil, oauth.InvalidRequest.Withf("the application's request is not accepted: %s", err)
-	case r.IssuedAt > now+providerClockSkew || r.IssuedAt != 0 && r.IssuedAt < now-ssoRequestLifetime || r.Ends != 0 && r.Ends+providerClockSkew <= now:
+	case r.IssuedAt > now+providerClockSkew,
+		r.IssuedAt != 0 && r.IssuedAt < now-ssoRequestLifetime,
+		r.Ends != 0 && r.Ends+providerClockSkew <= now:
 		return nil, oauth.InvalidRequest.With("the application's request is too old or dated in the future; start again there")
 	}
 	return r, nil
@@ -145,7 +147,8 @@ func (l *Broker) ParseSSORequest(v *state.View, tenant string, m *Message) (*SSO
 		return nil, err
 	}
 	i := slices.IndexFunc(p.role.Consumers, func(at saml.Endpoint) bool {
-		return at.Binding == saml.BindingPost && (r.Consumer == "" || at.Location == r.Consumer) && (r.ConsumerIndex < 0 || at.Index == r.ConsumerIndex)
+		return at.Binding == saml.BindingPost && (r.Consumer == "" || at.Location == r.Consumer) &&
+			(r.ConsumerIndex < 0 || at.Index == r.ConsumerIndex)
 	})
 	if i < 0 || r.Binding != "" && r.Binding != saml.BindingPost {
 		return nil, oauth.InvalidRequest.With("the application requests a response address or binding that its metadata does not list for POST")
@@ -185,7 +188,7 @@ func (l *Broker) OpenRequest(v *state.View, tenant, value string) (*SSORequest, 
 		return nil, err
 	}
 	w := new(SSORequest)
-	if plain == nil || json.Unmarshal(plain, w) != nil || w.Tenant != tenant || l.nowSeconds(v) >= w.At+ssoRequestLifetime {
+	if json.Unmarshal(plain, w) != nil || w.Tenant != tenant || l.nowSeconds(v) >= w.At+ssoRequestLifetime {
 		return nil, oauth.InvalidRequest.With("this login has taken too long; start again at the application")
 	}
 	return w, nil

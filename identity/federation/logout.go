@@ -115,7 +115,8 @@ func (l *Broker) ParseLogoutRequest(ctx context.Context, v *state.View, tenant s
 // SessionIndex if any, must be those that the sending application received at login.
 func matchesSession(s *state.Session, r *saml.Request) bool {
 	return slices.ContainsFunc(s.GetApplications(), func(a *state.SessionApplication) bool {
-		return a.GetEntityId() == r.Issuer && a.GetName() == r.Subject.Value && (len(r.Sessions) == 0 || slices.Contains(r.Sessions, sessionIndex(s, r.Issuer)))
+		return a.GetEntityId() == r.Issuer && a.GetName() == r.Subject.Value &&
+			(len(r.Sessions) == 0 || slices.Contains(r.Sessions, sessionIndex(s, r.Issuer)))
 	})
 }
 
@@ -203,6 +204,7 @@ func (l *Broker) ParseLogoutToken(ctx context.Context, v *state.View, tenant, pr
 	}
 	user, err := l.userBySubject(v, p, sub)
 	return &LogoutRequest{User: user, Matches: func(s *state.Session) bool {
-		return s.GetIdentityProvider() == p.GetId() && s.GetProviderSubject() == sub && (sid == "" || s.GetProviderSession() == sid) && s.GetAuthTime() <= t.Claims.IssuedAt+providerClockSkew
+		return s.GetIdentityProvider() == p.GetId() && s.GetProviderSubject() == sub &&
+			(sid == "" || s.GetProviderSession() == sid) && s.GetAuthTime() <= t.Claims.IssuedAt+providerClockSkew
 	}}, err
 }

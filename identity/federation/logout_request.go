@@ -61,7 +61,8 @@ func (l *Broker) LogoutMessages(ctx context.Context, v *state.View, s *state.Ses
 		p, err := findServiceProvider(v, s.GetTenant(), a.GetEntityId(), l.nowSeconds(v))
 		var to *Redirect
 		if err == nil {
-			r := &saml.LogoutRequest{ID: saml.NewID(), Subject: saml.Name{Value: a.GetName(), Format: a.GetFormat()}, Session: sessionIndex(s, a.GetEntityId())}
+			subject := saml.Name{Value: a.GetName(), Format: a.GetFormat()}
+			r := &saml.LogoutRequest{ID: saml.NewID(), Subject: subject, Session: sessionIndex(s, a.GetEntityId())}
 			to, err = l.logoutRedirect(ctx, v, s.GetTenant(), p.role.SLO, r, logoutRelay)
 		}
 		if err != nil {
@@ -178,7 +179,8 @@ func (l *Broker) endSAML(ctx context.Context, v *state.View, p *state.IdentityPr
 	if err != nil {
 		return nil, err
 	}
-	r := &saml.LogoutRequest{ID: id, Subject: saml.Name{Value: s.GetProviderSubject(), Format: s.GetProviderName()}, Session: s.GetProviderSession()}
+	subject := saml.Name{Value: s.GetProviderSubject(), Format: s.GetProviderName()}
+	r := &saml.LogoutRequest{ID: id, Subject: subject, Session: s.GetProviderSession()}
 	return l.logoutRedirect(ctx, v, s.GetTenant(), e.IDP.SLO, r, id)
 }
 
@@ -228,13 +230,9 @@ const providerLogoutLabel = "logout at a provider"
 // identity provider. value is the encrypted logout state that the browser kept. relay is the state parameter
 // or RelayState that the provider sent back. It must equal the ID stored inside value.
 func (l *Broker) FinishProviderLogout(v *state.View, tenant, value, relay string) (string, error) {
-	plain, err := l.cfg.Open(v, providerLogoutLabel, value)
+	k, err := l.openState(v, providerLogoutLabel, tenant, value, relay)
 	if err != nil {
 		return "", err
-	}
-	k := new(loginState)
-	if plain == nil || json.Unmarshal(plain, k) != nil || k.Tenant != tenant || k.ID != relay || l.nowSeconds(v) >= k.Ends {
-		return "", errLoginState
 	}
 	return k.Flow, nil
 }

@@ -154,7 +154,8 @@ func (l *Broker) FinishOIDCLogin(ctx context.Context, v *state.View, tenant, val
 	if err != nil {
 		return nil, l.unavailableError(p, err)
 	}
-	if a.Issuer != "" && a.Issuer != d.Issuer || a.Issuer == "" && d.SendsIss {
+	isOtherIssuer := a.Issuer != "" && a.Issuer != d.Issuer
+	if isOtherIssuer || a.Issuer == "" && d.SendsIss {
 		return nil, errLoginState // RFC 9207 §2.4
 	}
 	switch {
@@ -218,7 +219,8 @@ func (l *Broker) redeemCode(ctx context.Context, v *state.View, p *state.Identit
 		pair := url.QueryEscape(p.GetClientId()) + ":" + url.QueryEscape(string(plain)) // RFC 6749 §2.3.1
 		header.Set("Authorization", "Basic "+base64.StdEncoding.EncodeToString([]byte(pair)))
 	}
-	answer, err := l.cfg.Outbound.Call(ctx, outbound.Request{Method: http.MethodPost, URL: d.Token, Header: header, Body: []byte(form.Encode()), Limit: maxResponse})
+	req := outbound.Request{Method: http.MethodPost, URL: d.Token, Header: header, Body: []byte(form.Encode()), Limit: maxResponse}
+	answer, err := l.cfg.Outbound.Call(ctx, req)
 	if err != nil {
 		return nil, fmt.Errorf("redeem the code: %w", err)
 	}
@@ -274,7 +276,7 @@ func (l *Broker) checkIDToken(ctx context.Context, p *state.IdentityProvider, d 
 	switch {
 	case subtle.ConstantTimeCompare([]byte(textOf(t.fields["nonce"])), []byte(k.Nonce)) != 1:
 		return nil, errors.New("its ID token belongs to another login: the nonce differs")
-	case azp != "" && azp != p.GetClientId() || azp == "" && len(t.Claims.Audience) > 1:
+	case azp != "" && azp != p.GetClientId(), azp == "" && len(t.Claims.Audience) > 1:
 		return nil, errors.New("its ID token was made for another client (azp)")
 	case t.Claims.Subject == "":
 		return nil, errors.New("its ID token has no sub")

@@ -82,7 +82,8 @@ func checkNames(p *state.IdentityProvider) error {
 	for _, m := range p.GetClaimMapping() {
 		name := m.GetLocal()
 		member := name == "" || name == "preferred_username" // checkPairs refuses an empty one
-		if !member && (oauth.ReservedClaim(strings.ToLower(name)) && !identity.IsMappableField(name) || !identity.CanMapClaim(name)) {
+		isForbidden := oauth.ReservedClaim(strings.ToLower(name)) && !identity.IsMappableField(name) || !identity.CanMapClaim(name)
+		if !member && isForbidden {
 			return validation.Errorf("claim_mapping", "%.64q can't be set by a provider; name one of email, name, given_name, family_name, phone_number, locale, preferred_username, or a claim of your own; roles come from roles_claim", name)
 		}
 	}
@@ -94,7 +95,7 @@ func checkPairs(field string, all []*state.ClaimMapping) error {
 		return validation.Errorf(field, "at most %d", maxNames)
 	}
 	for _, m := range all {
-		if m.GetRemote() == "" || m.GetLocal() == "" || len(m.GetRemote()) > maxName || len(m.GetLocal()) > maxName {
+		if m.GetRemote() == "" || m.GetLocal() == "" || max(len(m.GetRemote()), len(m.GetLocal())) > maxName {
 			return validation.Errorf(field, "each entry needs remote and local, of at most %d bytes", maxName)
 		}
 	}
@@ -102,9 +103,8 @@ func checkPairs(field string, all []*state.ClaimMapping) error {
 }
 
 func urlName(s string) bool {
-	return s != "" && len(s) <= 64 && strings.Trim(s, ".") != "" && !strings.ContainsFunc(s, func(r rune) bool {
-		return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && r != '.' && r != '-' && r != '_'
-	})
+	const alphabet = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_"
+	return len(s) <= 64 && strings.Trim(s, ".") != "" && strings.Trim(s, alphabet) == ""
 }
 
 // ReadProvider parses SAML metadata. If entity is "", it uses the document's only entity. now is in Unix
@@ -127,7 +127,9 @@ func (l *Broker) CheckApplication(p *state.ServiceProvider, role *saml.Role) err
 		}
 		post++
 		u, err := url.Parse(at.Location)
-		if err != nil || u.Host == "" || u.User != nil || u.Scheme != "https" && (u.Scheme != "http" || !isLoopback(u.Hostname())) {
+		isSecure := err == nil &&
+			(u.Scheme == "https" || u.Scheme == "http" && isLoopback(u.Hostname()))
+		if !isSecure || u.Host == "" || u.User != nil {
 			return validation.Errorf("metadata", "its AssertionConsumerService %.200q is not an https URL", at.Location)
 		}
 	}

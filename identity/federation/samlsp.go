@@ -87,7 +87,8 @@ func (l *Broker) FinishSAMLLogin(ctx context.Context, v *state.View, tenant, val
 	if err != nil {
 		return nil, l.rejectResponse(p, err)
 	}
-	result, err := l.cfg.Propose(ctx, &command.Consume{Tenant: tenant, ValueKind: saml.ConsumedKind, Id: a.UsedID(), ExpiresAt: ends + providerClockSkew})
+	consume := &command.Consume{Tenant: tenant, ValueKind: saml.ConsumedKind, Id: a.UsedID(), ExpiresAt: ends + providerClockSkew}
+	result, err := l.cfg.Propose(ctx, consume)
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("consume an assertion: %w", err)
@@ -136,7 +137,8 @@ func (l *Broker) open(ctx context.Context, v *state.View, p *state.IdentityProvi
 	if err != nil {
 		return nil, 0, err
 	}
-	if o.Destination != "" && o.Destination != oauth.EndpointURL(issuer, ConsumerPath) || o.InResponseTo != "" && o.InResponseTo != k.ID {
+	isMisdirected := o.Destination != "" && o.Destination != oauth.EndpointURL(issuer, ConsumerPath)
+	if isMisdirected || o.InResponseTo != "" && o.InResponseTo != k.ID {
 		return nil, 0, errors.New("the response was sent to another address, or answers another request")
 	}
 	if c, _ := v.Cluster(); c.GetRestoredAt() != 0 && o.Assertion.IssuedAt*1000 <= c.GetRestoredAt() {
@@ -179,7 +181,8 @@ func (l *Broker) SAMLMetadata(ctx context.Context, v *state.View, tenant string)
 		return nil, err
 	}
 	both := func(path string) []saml.Endpoint {
-		return []saml.Endpoint{{Binding: saml.BindingRedirect, Location: oauth.EndpointURL(issuer, path)}, {Binding: saml.BindingPost, Location: oauth.EndpointURL(issuer, path)}}
+		location := oauth.EndpointURL(issuer, path)
+		return []saml.Endpoint{{Binding: saml.BindingRedirect, Location: location}, {Binding: saml.BindingPost, Location: location}}
 	}
 	var own [][]byte // the active and the next certificate
 	for _, k := range l.cfg.Keys.List(v, tenant) {

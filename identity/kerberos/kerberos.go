@@ -87,7 +87,8 @@ func (s *Service) hasName(name string) bool {
 // principalName returns the name of a single-component user principal. It rejects services, machine accounts
 // and names with separator characters.
 func principalName(parts []string) (string, error) {
-	if len(parts) != 1 || parts[0] == "" || len(parts[0]) > 256 || strings.ContainsAny(parts[0], "@/\\\x00") || strings.HasSuffix(parts[0], "$") {
+	isOneName := len(parts) == 1 && parts[0] != "" && len(parts[0]) <= 256
+	if !isOneName || strings.ContainsAny(parts[0], "@/\\\x00") || strings.HasSuffix(parts[0], "$") {
 		return "", newRefusal("the ticket's client is not a user: it is a service or a machine, or its name has a forbidden character")
 	}
 	return parts[0], nil

@@ -130,7 +130,8 @@ func readKey(raw []byte) (k Key, err error) {
 	}
 	var parts, kind uint16
 	var short uint8
-	if !s.ReadUint16(&parts) || parts == 0 || parts > 8 || !text(&k.Realm) {
+	hasParts := s.ReadUint16(&parts) && parts > 0 && parts <= 8
+	if !hasParts || !text(&k.Realm) {
 		return k, errKeytab
 	}
 	names := make([]string, parts)
@@ -141,7 +142,8 @@ func readKey(raw []byte) (k Key, err error) {
 	}
 	k.Principal = strings.Join(names, "/")
 	var value cryptobyte.String
-	if !s.Skip(8) || !s.ReadUint8(&short) || !s.ReadUint16(&kind) || !s.ReadUint16LengthPrefixed(&value) {
+	hasHeader := s.Skip(8) && s.ReadUint8(&short) && s.ReadUint16(&kind)
+	if !hasHeader || !s.ReadUint16LengthPrefixed(&value) {
 		return k, errKeytab
 	}
 	k.Type = int32(kind)

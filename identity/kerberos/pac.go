@@ -49,7 +49,8 @@ var errPAC = newRefusal("its PAC is malformed")
 func readPAC(data []byte, verify func(kind int32, sum, data []byte) bool) (*PAC, error) {
 	r := reader{data: data}
 	count, version := r.readUint32(), r.readUint32()
-	if r.bad || version != 0 || count == 0 || count > maxBuffers {
+	isOutOfRange := count == 0 || count > maxBuffers
+	if r.bad || version != 0 || isOutOfRange {
 		return nil, errPAC
 	}
 	buffers := map[uint32][]byte{}
@@ -58,7 +59,8 @@ func readPAC(data []byte, verify func(kind int32, sum, data []byte) bool) (*PAC,
 		kind := r.readUint32()
 		size := uint64(r.readUint32())
 		at := r.readUint64()
-		if r.bad || at > uint64(len(data)) || size > uint64(len(data))-at || buffers[kind] != nil {
+		isOutOfBounds := at > uint64(len(data)) || size > uint64(len(data))-at
+		if r.bad || isOutOfBounds || buffers[kind] != nil {
 			return nil, errPAC
 		}
 		buffers[kind] = data[at : at+size : at+size]
@@ -293,7 +295,8 @@ func (r *reader) readSID(there uint32) string {
 	r.align()
 	parts := r.readUint32()
 	head := r.readBytes(8)
-	if r.bad || parts == 0 || parts > 15 || uint32(head[1]) != parts {
+	isOutOfRange := parts == 0 || parts > 15
+	if r.bad || isOutOfRange || uint32(head[1]) != parts {
 		r.bad = true
 		return ""
 	}

@@ -72,7 +72,10 @@ func parseNegTokenInit(message []byte) ([]byte, error) {
 	token := cryptobyte.String(nil)
 	tag := func(n uint8) casn1.Tag { return casn1.Tag(n).ContextSpecific().Constructed() }
 	var tagged cryptobyte.String
-	if !s.ReadASN1(&choice, tag(0)) || !s.Empty() || !choice.ReadASN1(&seq, casn1.SEQUENCE) || !choice.Empty() || !seq.ReadASN1(&tagged, tag(0)) || !tagged.ReadASN1(&list, casn1.SEQUENCE) {
+	hasMechanisms := s.ReadASN1(&choice, tag(0)) && s.Empty() &&
+		choice.ReadASN1(&seq, casn1.SEQUENCE) && choice.Empty() &&
+		seq.ReadASN1(&tagged, tag(0)) && tagged.ReadASN1(&list, casn1.SEQUENCE)
+	if !hasMechanisms {
 		return nil, malformed
 	}
 	var first asn1.ObjectIdentifier
@@ -82,7 +85,8 @@ func parseNegTokenInit(message []byte) ([]byte, error) {
 	if !slices.ContainsFunc([]asn1.ObjectIdentifier{oidKerberos, oidLegacy}, first.Equal) {
 		return nil, errNTLM // the other mechanism that browsers offer
 	}
-	if !seq.SkipOptionalASN1(tag(1)) || !seq.ReadASN1(&tagged, tag(2)) || !tagged.ReadASN1(&token, casn1.OCTET_STRING) || !tagged.Empty() {
+	hasToken := seq.SkipOptionalASN1(tag(1)) && seq.ReadASN1(&tagged, tag(2)) && tagged.ReadASN1(&token, casn1.OCTET_STRING)
+	if !hasToken || !tagged.Empty() {
 		return nil, malformed
 	}
 	// A mechListMIC only follows a negotiation (RFC 4178 §5), so none is expected.

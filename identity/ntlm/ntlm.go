@@ -244,7 +244,9 @@ func (a *Response) verifyMIC(first, second, session []byte) bool {
 // decodeName decodes a UTF-16 name and reports whether it is safe to pass to ntlm_auth and a directory.
 func decodeName(raw []byte) (string, bool) {
 	s := decodeUTF16(raw)
-	return s, len(raw)%2 == 0 && len(s) <= 256 && utf8.ValidString(s) && !strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r == 0x7f || r == utf8.RuneError || strings.ContainsRune(`/\`, r) })
+	isForbidden := func(r rune) bool { return r < ' ' || r == utf8.RuneError || strings.ContainsRune("/\\\x7f", r) }
+	isText := len(raw)%2 == 0 && utf8.ValidString(s)
+	return s, isText && len(s) <= 256 && !strings.ContainsFunc(s, isForbidden)
 }
 
 func encodeUTF16(s string) []byte {

@@ -95,7 +95,8 @@ func checkElementOrder(e *etree.Element) error {
 		if c.Tag == "Signature" {
 			space = nsSignature
 		}
-		if !isElement(c, space, c.Tag) || place < last || place == last && place != statement {
+		isRepeated := place == last && place != statement
+		if !isElement(c, space, c.Tag) || place < last || isRepeated {
 			return l10n.Errorf("the assertion has a misplaced %.40s element", c.Tag)
 		}
 		last = place

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"regexp"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -152,7 +153,7 @@ func (x *inspector) checkAttribute(a xml.Attr) error {
 	switch {
 	case !isPlainName(a.Name):
 		return l10n.NewError("an attribute has a name that parsers may read differently")
-	case a.Name.Space == "xmlns" && (a.Name.Local == "xml" || a.Name.Local == "xmlns" || a.Value == ""):
+	case a.Name.Space == "xmlns" && (slices.Contains([]string{"xml", "xmlns"}, a.Name.Local) || a.Value == ""):
 		return l10n.NewError("it declares a namespace that can't be declared")
 	case a.Name.Space == "xmlns", a.Name.Space == "" && a.Name.Local == "xmlns":
 		// Canonical forms of relative namespace URIs differ between libraries.

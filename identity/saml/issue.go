@@ -164,8 +164,10 @@ func encryptAssertion(a *etree.Element, to *rsa.PublicKey) (*etree.Element, erro
 	addElement(data, "xenc:EncryptionMethod", "", "Algorithm", encAES256GCM)
 	info := addElement(data, "ds:KeyInfo", "", "xmlns:ds", nsSignature)
 	sealed := addElement(info, "xenc:EncryptedKey", "")
-	addElement(addElement(sealed, "xenc:EncryptionMethod", "", "Algorithm", encOAEP), "ds:DigestMethod", "", "Algorithm", "http://www.w3.org/2000/09/xmldsig#sha1")
+	method := addElement(sealed, "xenc:EncryptionMethod", "", "Algorithm", encOAEP)
+	addElement(method, "ds:DigestMethod", "", "Algorithm", "http://www.w3.org/2000/09/xmldsig#sha1")
 	addElement(addElement(sealed, "xenc:CipherData", ""), "xenc:CipherValue", base64.StdEncoding.EncodeToString(sealedKey))
-	addElement(addElement(data, "xenc:CipherData", ""), "xenc:CipherValue", base64.StdEncoding.EncodeToString(gcm.Seal(nonce, nonce, plain, nil)))
+	ciphertext := gcm.Seal(nonce, nonce, plain, nil)
+	addElement(addElement(data, "xenc:CipherData", ""), "xenc:CipherValue", base64.StdEncoding.EncodeToString(ciphertext))
 	return e, nil
 }

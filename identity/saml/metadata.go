@@ -191,7 +191,8 @@ func readEndpoints(e *etree.Element, tag string) []Endpoint {
 
 func webAddress(s string) bool {
 	u, err := url.Parse(s)
-	return err == nil && (u.Scheme == "https" || u.Scheme == "http") && u.Host != ""
+	return err == nil && (u.Scheme == "https" || u.Scheme == "http") &&
+		u.Host != ""
 }
 
 // maxCertificates limits a provider's certificates in SAML metadata, to keep signature checks cheap.

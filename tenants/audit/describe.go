@@ -31,7 +31,8 @@ func describeCommand(v *state.View, c command.Command) row {
 	if record == nil || c.Kind() == command.KindReplaceKeys { // it carries several records
 		record = m
 	}
-	r.Tenant, r.Target = stringField(record, "tenant"), firstStringField(record, "id", "name", "issuer", "entity_id", "username", "target", "client_id", "key_id", "user")
+	r.Tenant = stringField(record, "tenant")
+	r.Target = firstStringField(record, "id", "name", "issuer", "entity_id", "username", "target", "client_id", "key_id", "user")
 	if strings.HasPrefix(kind, "tenant") { // a tenant has no log before its creation or after its deletion
 		r.Tenant = ""
 	}
@@ -229,7 +230,8 @@ func redactedFields(m protoreflect.Message) map[string]any {
 
 // isSecretField reports whether the named field holds a secret, such as a password or a token.
 func isSecretField(name protoreflect.Name) bool {
-	return name == "keytab" || name == "phc" || strings.HasSuffix(string(name), "password") || strings.HasSuffix(string(name), "secret") || strings.HasSuffix(string(name), "_token")
+	return name == "keytab" || name == "phc" ||
+		strings.HasSuffix(string(name), "password") || strings.HasSuffix(string(name), "secret") || strings.HasSuffix(string(name), "_token")
 }
 
 func redactedValue(f protoreflect.FieldDescriptor, value protoreflect.Value) any {

@@ -59,7 +59,9 @@ func (t *Trimmer) trimTenant(ctx context.Context, v *state.View, tenant string, 
 			at := struct {
 				Time float64 `json:"time"`
 			}{}
-			if json.Unmarshal(line, &at) != nil || at.Time >= before || seq >= head.GetSeq() || seq == head.GetTrimmed()+1 && at.Time >= due {
+			isOld := json.Unmarshal(line, &at) == nil && at.Time < before
+			isTooEarly := seq == head.GetTrimmed()+1 && at.Time >= due
+			if !isOld || isTooEarly || seq >= head.GetSeq() {
 				return false
 			}
 			old = seq

@@ -154,7 +154,8 @@ func (p Principal) checkEffects(effects Effect, tenant string) error {
 		default:
 			denied = errPower
 		}
-		login = login || rule.login || p.Power&Cluster != 0 && effect&(Upkeep|Step) == 0
+		isOperatorChange := p.Power&Cluster != 0 && effect&(Upkeep|Step) == 0
+		login = login || rule.login || isOperatorChange
 	}
 	// Cluster operators need a recent login for almost any change, because it could give them more power.
 	if login && p.Person && !p.Recent {

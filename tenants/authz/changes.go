@@ -125,9 +125,11 @@ func userEffects(old, next *state.User, expect uint64) Effect {
 	isNewAddress := old != nil && old.GetEmail() != next.GetEmail() // invitations go to unverified addresses too
 	email := isNewAddress || next.GetEmailVerified() && !old.GetEmailVerified()
 	phone := next.GetPhoneNumberVerified() && (!old.GetPhoneNumberVerified() || old.GetPhoneNumber() != next.GetPhoneNumber())
-	name := old != nil && (old.GetKey() != next.GetKey() || old.GetUsername() != next.GetUsername()) // trusted issuers match the exact spelling
+	name := old != nil && (old.GetKey() != next.GetKey() || old.GetUsername() != next.GetUsername()) // issuers match the exact spelling
 	directory := old.GetStore() != next.GetStore() || old.GetStoreUser() != next.GetStoreUser()
-	if email || phone || name || directory || old.GetSecondFactor() && !next.GetSecondFactor() {
+	changesIdentity := email || phone || name
+	dropsFactor := old.GetSecondFactor() && !next.GetSecondFactor()
+	if changesIdentity || directory || dropsFactor {
 		effects |= Factors
 	}
 	return effects
@@ -201,7 +203,8 @@ func clientChange(view func() *state.View, c command.Command) change {
 func applicationEffects(old, next *state.Application, expect uint64) Effect {
 	effects := OwnApplications
 	newGroup := func(group string) bool { return !slices.Contains(old.GetGroups(), group) }
-	if old != nil && !isStale(old, expect) && (old.GetOwner() != next.GetOwner() || slices.ContainsFunc(next.GetGroups(), newGroup)) {
+	addsPeople := old.GetOwner() != next.GetOwner() || slices.ContainsFunc(next.GetGroups(), newGroup)
+	if old != nil && !isStale(old, expect) && addsPeople {
 		effects |= Secrets
 	}
 	for _, share := range next.GetShares() {
@@ -224,10 +227,11 @@ func clientEffects(old, next *state.Client, expect uint64) Effect {
 	}
 	if old == nil {
 		own := func(scope string) bool { return strings.HasPrefix(scope, oauth.OwnScopes) }
-		privileged := next.GetSkipConsent() || next.GetIntrospectAny() || next.GetIntrospectAudience() || next.GetExchangeImpersonation() ||
-			len(next.GetExchangeSubjects())+len(next.GetExchangeAudiences())+len(next.GetAccessTokenClaims()) > 0
+		privileged := next.GetSkipConsent() || next.GetIntrospectAny() || next.GetIntrospectAudience() ||
+			next.GetExchangeImpersonation() || len(next.GetExchangeSubjects())+len(next.GetExchangeAudiences())+len(next.GetAccessTokenClaims()) > 0
 		approved := next.GetVetting().GetBy() != "" && (HasUserGrant(next.GetGrantTypes()) || len(next.GetScopes())+len(next.GetResources()) > 0)
-		if next.GetApplication() != "" && !approved && !privileged && !slices.ContainsFunc(next.GetScopes(), own) {
+		isOrdinary := !approved && !privileged && !slices.ContainsFunc(next.GetScopes(), own)
+		if next.GetApplication() != "" && isOrdinary {
 			return OwnApplications
 		}
 		return Register
