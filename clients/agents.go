@@ -158,8 +158,8 @@ type ChildRequest struct {
 // StartChild creates an agent below parent, which must have authenticated on v. The child has the parent's owner,
 // and never the scopes of Keyraft's own APIs. It returns the child with its secret, and its end in Unix seconds.
 // Refusals are *oauth.Error.
-func (r *Registry) StartChild(ctx context.Context, v *state.View, parent *state.Client, ask *ChildRequest) (*Registered, int64, error) {
-	c, err := buildChild(parent, ask, r.nowUnix(v))
+func (r *Registry) StartChild(ctx context.Context, v *state.View, parent *state.Client, req *ChildRequest) (*Registered, int64, error) {
+	c, err := buildChild(parent, req, r.nowUnix(v))
 	if err != nil {
 		return nil, 0, err
 	}
@@ -173,7 +173,7 @@ func (r *Registry) StartChild(ctx context.Context, v *state.View, parent *state.
 		return nil, 0, err
 	}
 	end := c.GetAgent().GetExpiresAt()
-	made, err := r.store(ctx, &command.PutAgent{Client: c, ParentGeneration: parent.GetGeneration()}, secret)
+	child, err := r.store(ctx, &command.PutAgent{Client: c, ParentGeneration: parent.GetGeneration()}, secret)
 	switch {
 	case errors.Is(err, command.NotReady):
 		err = oauth.InvalidRequest.Withf("the tree has %d running agents, or its owner has %d agents; stop one first", state.MaxDescendants, state.MaxAgentsOfOwner)
@@ -184,31 +184,31 @@ func (r *Registry) StartChild(ctx context.Context, v *state.View, parent *state.
 	case errors.Is(err, command.Stale):
 		err = oauth.TemporarilyUnavailable.With("the client is being changed at the same time; try again").WithRetryAfter(1)
 	}
-	return made, end, err
+	return child, end, err
 }
 
 // buildChild returns the record of a new child agent, without its ID and secret. It copies only the listed
 // settings, so a setting that is added later gives children no rights. now is in Unix seconds.
-func buildChild(parent *state.Client, ask *ChildRequest, now int64) (*state.Client, error) {
+func buildChild(parent *state.Client, req *ChildRequest, now int64) (*state.Client, error) {
 	grants := slices.DeleteFunc(agentGrants(), func(g string) bool { return !slices.Contains(parent.GetGrantTypes(), g) })
 	if !parent.MayStartAgents() || len(grants) == 0 {
 		return nil, oauth.UnauthorizedClient.Withf("the client may not start agents: it must be an agent that an administrator registered with may_start_agents, and have fewer than %d ancestors", state.MaxAgentDepth)
 	}
-	above := parent.GetAgent()
-	s := AgentSettings{Name: ask.Name, Purpose: ask.Purpose, ExpiresAt: above.GetExpiresAt()}
+	parentAgent := parent.GetAgent()
+	s := AgentSettings{Name: req.Name, Purpose: req.Purpose, ExpiresAt: parentAgent.GetExpiresAt()}
 	if s.Name == "" {
 		s.Name = parent.GetName()
 	}
 	if s.Purpose == "" {
-		s.Purpose = above.GetPurpose()
+		s.Purpose = parentAgent.GetPurpose()
 	}
-	if ask.Lifetime > 0 && ask.Lifetime < s.ExpiresAt-now {
-		s.ExpiresAt = now + ask.Lifetime
+	if req.Lifetime > 0 && req.Lifetime < s.ExpiresAt-now {
+		s.ExpiresAt = now + req.Lifetime
 	}
 	if err := s.check(true, now); err != nil {
 		return nil, oauth.InvalidRequest.Withf("%s", err)
 	}
-	scopes, resources, err := narrowForChild(parent, ask)
+	scopes, resources, err := narrowForChild(parent, req)
 	if err != nil {
 		return nil, err
 	}
@@ -219,7 +219,7 @@ func buildChild(parent *state.Client, ask *ChildRequest, now int64) (*state.Clie
 		AccessTokenFormat: parent.GetAccessTokenFormat(), AccessTokenTyp: parent.GetAccessTokenTyp(), AccessTokenProfile: parent.GetAccessTokenProfile(),
 		SigningAlg: parent.GetSigningAlg(), AccessTokenLifetime: parent.GetAccessTokenLifetime(), UserAccessTokenLifetime: parent.GetUserAccessTokenLifetime(),
 		Agent: &state.Agent{
-			Owner: above.GetOwner(), Purpose: s.Purpose, ExpiresAt: s.ExpiresAt, Ancestors: append(slices.Clone(above.GetAncestors()), parent.GetId()),
+			Owner: parentAgent.GetOwner(), Purpose: s.Purpose, ExpiresAt: s.ExpiresAt, Ancestors: append(slices.Clone(parentAgent.GetAncestors()), parent.GetId()),
 		},
 	}
 	if parent.GetAccessTokenEncryptedAlg() != "" {
@@ -232,9 +232,9 @@ func buildChild(parent *state.Client, ask *ChildRequest, now int64) (*state.Clie
 
 // narrowForChild returns the scopes and resources of a new child agent. It returns invalid_scope or
 // invalid_target if the request names one that the parent cannot pass on.
-func narrowForChild(parent *state.Client, ask *ChildRequest) (scopes, resources []string, err error) {
+func narrowForChild(parent *state.Client, req *ChildRequest) (scopes, resources []string, err error) {
 	scopes = slices.DeleteFunc(slices.Clone(parent.GetScopes()), func(s string) bool { return strings.HasPrefix(s, oauth.OwnScopes) })
-	if asked := strings.Fields(ask.Scope); len(asked) > 0 {
+	if asked := strings.Fields(req.Scope); len(asked) > 0 {
 		if i := slices.IndexFunc(asked, func(s string) bool { return !slices.Contains(scopes, s) }); i >= 0 {
 			return nil, nil, oauth.InvalidScope.Withf("the agent cannot pass on the scope %.100s; ask for less", asked[i])
 		}
@@ -244,13 +244,13 @@ func narrowForChild(parent *state.Client, ask *ChildRequest) (scopes, resources 
 		return nil, nil, oauth.InvalidScope.With("the agent has no scope that it can pass on; ask the tenant's administrator")
 	}
 	resources = slices.Clone(parent.GetResources())
-	if len(ask.Resources) == 0 {
+	if len(req.Resources) == 0 {
 		return scopes, resources, nil
 	}
-	if i := slices.IndexFunc(ask.Resources, func(r string) bool { return !oauth.HasAudience(resources, r) }); i >= 0 {
-		return nil, nil, oauth.InvalidTarget.Withf("%.200s is not among the agent's resources; ask for less", ask.Resources[i])
+	if i := slices.IndexFunc(req.Resources, func(r string) bool { return !oauth.HasAudience(resources, r) }); i >= 0 {
+		return nil, nil, oauth.InvalidTarget.Withf("%.200s is not among the agent's resources; ask for less", req.Resources[i])
 	}
-	return scopes, slices.DeleteFunc(resources, func(r string) bool { return !oauth.HasAudience(ask.Resources, r) }), nil
+	return scopes, slices.DeleteFunc(resources, func(r string) bool { return !oauth.HasAudience(req.Resources, r) }), nil
 }
 
 // StopAgent stops an agent and its descendants, and revokes their tokens and all tokens derived from those. It

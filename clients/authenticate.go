@@ -168,11 +168,11 @@ func (a *Authenticator) Reauthenticate(ctx context.Context, v *state.View, r *Re
 		return err
 	}
 	if p.Workload != nil {
-		again, err := a.verifyWorkload(ctx, v, r, claimed.assertion)
+		verified, err := a.verifyWorkload(ctx, v, r, claimed.assertion)
 		if err != nil {
 			return err
 		}
-		p.Client, p.View, p.Workload = again.Client, v, again.Workload
+		p.Client, p.View, p.Workload = verified.Client, v, verified.Workload
 		return nil
 	}
 	client, _ := v.Client(r.Tenant, claimed.id)

@@ -53,8 +53,9 @@ func TestParseBasic(t *testing.T) {
 			t.Parallel()
 			got, ok := ParseBasic([]byte(tt.header))
 			require.NotEqual(t, tt.refused, ok, "taken")
-			if ok && (got.ID != tt.id || got.Secret != tt.secret) {
-				t.Errorf("got %q and %q", got.ID, got.Secret)
+			if ok {
+				assert.Equal(t, tt.id, got.ID)
+				assert.Equal(t, tt.secret, got.Secret)
 			}
 		})
 	}
@@ -73,8 +74,11 @@ func FuzzParseBasic(f *testing.F) {
 		// Credentials encoded according to the RFC survive a round trip.
 		made := basicHeader(url.QueryEscape(wantID) + ":" + url.QueryEscape(wantSecret))
 		got, ok := ParseBasic([]byte(made))
-		if ok && (got.ID != wantID || got.Secret != wantSecret && isPrintable(wantSecret)) { // otherwise the secret is read as sent
-			t.Errorf("%q and %q came back as %q and %q", wantID, wantSecret, got.ID, got.Secret)
+		if ok {
+			assert.Equal(t, wantID, got.ID)
+		}
+		if ok && isPrintable(wantSecret) { // otherwise the secret is read as sent
+			assert.Equal(t, wantSecret, got.Secret)
 		}
 	})
 }

@@ -30,11 +30,11 @@ func (c *ClaimValues) UnmarshalJSON(data []byte) error {
 		list = []json.RawMessage{data}
 	}
 	*c = nil
-	for _, one := range list {
-		text := string(one)
+	for _, item := range list {
+		text := string(item)
 		switch {
 		case strings.HasPrefix(text, `"`):
-			if err := json.Unmarshal(one, &text); err != nil {
+			if err := json.Unmarshal(item, &text); err != nil {
 				return err
 			}
 		case text == "null" || strings.HasPrefix(text, "{") || strings.HasPrefix(text, "["):
@@ -72,13 +72,13 @@ func CheckBoundClaims(field string, all []*state.BoundClaim) error {
 	if len(all) > maxBoundClaims {
 		return fieldErrorf(field, "at most %d claims", maxBoundClaims)
 	}
-	unfit := func(s string) bool {
+	isInvalid := func(s string) bool {
 		return s == "" || len(s) > maxClaimPattern || strings.ContainsFunc(s, func(c rune) bool { return c < ' ' || c == 0x7f })
 	}
 	for _, b := range all {
 		name, patterns := b.GetName(), b.GetPatterns()
 		switch {
-		case unfit(name):
+		case isInvalid(name):
 			return fieldErrorf(field, "a claim name must have 1 to %d bytes without control characters", maxClaimPattern)
 		case strings.HasPrefix(name, "/") && slices.Contains(strings.Split(name[1:], "/"), ""):
 			return fieldErrorf(field, "%.100q is not a path to a nested claim; write it like /kubernetes.io/namespace", name)
@@ -86,7 +86,7 @@ func CheckBoundClaims(field string, all []*state.BoundClaim) error {
 			return fieldErrorf(field, "%.100q needs 1 to %d values", name, maxClaimPatterns)
 		}
 		for i, p := range patterns {
-			if unfit(p) || slices.Contains(patterns[:i], p) {
+			if isInvalid(p) || slices.Contains(patterns[:i], p) {
 				return fieldErrorf(field, "each value of %.100q must be unique and have 1 to %d bytes without control characters", name, maxClaimPattern)
 			}
 		}

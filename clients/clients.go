@@ -48,8 +48,8 @@ func (k Keys) isConfigured() bool { return k.Newest != nil && k.Version != nil }
 // WrapViewError converts a failure to read up-to-date state into the OAuth error temporarily_unavailable. If
 // err is nil or already an *oauth.Error, it is returned unchanged.
 func WrapViewError(err error) error {
-	var answer *oauth.Error
-	if err == nil || errors.As(err, &answer) {
+	var oauthErr *oauth.Error
+	if err == nil || errors.As(err, &oauthErr) {
 		return err
 	}
 	return fmt.Errorf("%w: %w", oauth.TemporarilyUnavailable.With("this node cannot confirm that its state is up to date; try again or use another node").WithRetryAfter(1), err)

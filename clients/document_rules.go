@@ -129,10 +129,10 @@ func parseDocument(id string, body []byte) (document, error) {
 		return nil, errNoDocument
 	}
 	maps.DeleteFunc(d, func(_ string, raw json.RawMessage) bool { return string(raw) == "null" })
-	switch named, ok := jsonString(d["client_id"]); {
+	switch statedID, ok := jsonString(d["client_id"]); {
 	case !ok:
 		return nil, errNoDocument
-	case named != id:
+	case statedID != id:
 		return nil, errOtherClient
 	}
 	if scope, _ := jsonString(d["scope"]); scope == "" {
@@ -187,15 +187,15 @@ func (d document) checkNoSecrets() error {
 // chooseAuthMethod sets token_endpoint_auth_method. A client that offers private_key_jwt must use it (§5).
 func (d document) chooseAuthMethod() error {
 	const field = "token_endpoint_auth_method"
-	named, ok := jsonString(d[field])
+	statedMethod, ok := jsonString(d[field])
 	if d[field] != nil && !ok {
 		return fieldErrorf(field, "the value has the wrong type for this field")
 	}
-	offered, err := d.readList("token_endpoint_auth_methods_supported", cmp.Or(named, string(oauth.AuthNone)))
+	offered, err := d.readList("token_endpoint_auth_methods_supported", cmp.Or(statedMethod, string(oauth.AuthNone)))
 	switch {
 	case err != nil:
 		return err
-	case named != "" && !slices.Contains(offered, named):
+	case statedMethod != "" && !slices.Contains(offered, statedMethod):
 		return fieldErrorf(field, "it must be one of token_endpoint_auth_methods_supported")
 	case slices.ContainsFunc(offered, func(method string) bool { return strings.HasPrefix(method, "client_secret_") }):
 		return fieldErrorf(field, "a client by document has no secret; use none or private_key_jwt")
@@ -249,8 +249,8 @@ func (d document) keepUsableRedirects() error {
 	var kept []string
 	var refusal error
 	for _, uri := range declared {
-		one := Registration{ApplicationType: kind, RedirectURIs: []string{uri}}
-		if err := one.checkRedirect(0); err != nil {
+		candidate := Registration{ApplicationType: kind, RedirectURIs: []string{uri}}
+		if err := candidate.checkRedirect(0); err != nil {
 			refusal = cmp.Or(refusal, err)
 		} else if !slices.Contains(kept, uri) {
 			kept = append(kept, uri)
@@ -339,13 +339,13 @@ func checkURLClient(c, old *state.Client) error {
 	}
 	before, after := reflect.ValueOf(FromClient(old).Registration), reflect.ValueOf(FromClient(c).Registration)
 	for i, f := range clientFields() {
-		was, is := before.Field(i), after.Field(i)
-		staysEmpty := is.Kind() == reflect.Slice && was.Len()+is.Len() == 0
+		oldValue, newValue := before.Field(i), after.Field(i)
+		staysEmpty := newValue.Kind() == reflect.Slice && oldValue.Len()+newValue.Len() == 0
 		// Storing a key set again may change its JSON, and that must not keep an administrator from disabling the client.
 		if !f.self || f.name == "jwks" || staysEmpty {
 			continue
 		}
-		if !reflect.DeepEqual(was.Interface(), is.Interface()) {
+		if !reflect.DeepEqual(oldValue.Interface(), newValue.Interface()) {
 			return fieldErrorf(f.name, "the client's document decides this field; leave it unchanged")
 		}
 	}

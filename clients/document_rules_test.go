@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/state"
 )
@@ -23,7 +24,7 @@ var urlIDs = map[string]bool{
 	"https://app.example/" + strings.Repeat("c", maxURLID): false,
 }
 
-func TestURLsAsClientIDs(t *testing.T) {
+func TestURLClientIDsAreValidated(t *testing.T) {
 	t.Parallel()
 	for id, valid := range urlIDs {
 		err := checkURLID(id)
@@ -40,13 +41,13 @@ func FuzzCheckURLID(f *testing.F) {
 		if checkURLID(id) != nil {
 			return
 		}
-		if u, err := url.Parse(id); err != nil || !strings.EqualFold(u.Host, state.DocumentHost(id)) {
-			t.Errorf("%q has the host %q for the policy", id, state.DocumentHost(id))
-		}
+		u, err := url.Parse(id)
+		require.NoError(t, err)
+		assert.Equal(t, strings.ToLower(u.Host), strings.ToLower(state.DocumentHost(id)), "the host of %q for the policy", id)
 	})
 }
 
-func TestHostsOfThePolicy(t *testing.T) {
+func TestDocumentPolicyHostsAreValidated(t *testing.T) {
 	t.Parallel()
 	tenant := &state.Tenant{Settings: &state.TenantSettings{DocumentHosts: []string{"a.example", "b.example:443", "*.c.example", "[::1]"}}}
 	for host, want := range map[string]bool{
@@ -71,8 +72,8 @@ func FuzzParseDocument(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if method, _ := jsonString(d["token_endpoint_auth_method"]); method != "none" && method != "private_key_jwt" || d["skip_consent"] != nil {
-			t.Errorf("%s", d)
-		}
+		method, _ := jsonString(d["token_endpoint_auth_method"])
+		assert.Contains(t, []string{"none", "private_key_jwt"}, method)
+		assert.Nil(t, d["skip_consent"])
 	})
 }

@@ -78,32 +78,32 @@ func (d *Documents) Find(ctx context.Context, v *state.View, tenant, id string) 
 }
 
 // find fetches a client's document, or takes it from the cache, and updates the client's row if it has one.
-func (d *Documents) find(ctx context.Context, v *state.View, ask httpcache.Request) (Found, error) {
-	stored, err := d.admitClient(v, ask.Tenant, ask.URL)
+func (d *Documents) find(ctx context.Context, v *state.View, req httpcache.Request) (Found, error) {
+	stored, err := d.admitClient(v, req.Tenant, req.URL)
 	if err != nil || stored.Client == nil { // v may be outdated
-		stored, err = d.admitLatest(ctx, ask.Tenant, ask.URL)
+		stored, err = d.admitLatest(ctx, req.Tenant, req.URL)
 	}
 	if err != nil || stored.Client != nil && !stored.Client.HasDocument() {
 		return stored, err
 	}
-	ask.Address = d.address(ctx)
-	ask.Known = stored.Client != nil
-	if at := time.UnixMilli(stored.Client.GetDocument().GetFetchedAt()); at.After(ask.NotBefore) {
-		ask.NotBefore = at
+	req.Address = d.address(ctx)
+	req.Known = stored.Client != nil
+	if at := time.UnixMilli(stored.Client.GetDocument().GetFetchedAt()); at.After(req.NotBefore) {
+		req.NotBefore = at
 	}
-	fetched, fetchErr := d.cache.Get(ctx, ask)
-	if fetchErr != nil && !(ask.Known && errors.Is(fetchErr, errOtherClient)) {
+	fetched, fetchErr := d.cache.Get(ctx, req)
+	if fetchErr != nil && !(req.Known && errors.Is(fetchErr, errOtherClient)) {
 		return Found{}, explainDocumentError(fetchErr)
 	}
 	for range maxDocumentRaces {
 		// The fetch may have taken seconds, and the policy or the row may have changed meanwhile.
-		if stored, err = d.admitLatest(ctx, ask.Tenant, ask.URL); err != nil || stored.Client != nil && !stored.Client.HasDocument() {
+		if stored, err = d.admitLatest(ctx, req.Tenant, req.URL); err != nil || stored.Client != nil && !stored.Client.HasDocument() {
 			return stored, err
 		}
 		if fetchErr != nil {
 			err = cmp.Or(d.revokeClient(ctx, stored.Client), explainDocumentError(fetchErr))
 		} else {
-			stored, err = d.applyDocument(ctx, stored, ask, fetched)
+			stored, err = d.applyDocument(ctx, stored, req, fetched)
 		}
 		if !errors.Is(err, command.Stale) {
 			return stored, err
@@ -168,14 +168,14 @@ func explainDocumentError(err error) error {
 
 // applyDocument returns the client that a fetched document describes, and updates its row if that differs. The
 // error wraps command.Stale if another request has changed the row.
-func (d *Documents) applyDocument(ctx context.Context, stored Found, ask httpcache.Request, fetched httpcache.Document) (Found, error) {
+func (d *Documents) applyDocument(ctx context.Context, stored Found, req httpcache.Request, fetched httpcache.Document) (Found, error) {
 	old, v := stored.Client, stored.View
-	members, err := parseDocument(ask.URL, fetched.Body)
+	members, err := parseDocument(req.URL, fetched.Body)
 	if err != nil {
 		return Found{}, explainDocumentError(err)
 	}
-	tenant, _ := v.Tenant(ask.Tenant)
-	next, err := d.registry.buildDocumentClient(ctx, v, tenant, ask.URL, old, members)
+	tenant, _ := v.Tenant(req.Tenant)
+	next, err := d.registry.buildDocumentClient(ctx, v, tenant, req.URL, old, members)
 	if err != nil {
 		return Found{}, explainDocumentError(err)
 	}
@@ -185,22 +185,22 @@ func (d *Documents) applyDocument(ctx context.Context, stored Found, ask httpcac
 	}
 	// Another node has stored a newer version while this node was fetching. Comparing with NotBefore keeps a
 	// wrong time in the row from freezing the client.
-	if at := next.GetDocument().GetFetchedAt(); at > fetched.FetchedAt.UnixMilli() && at > ask.NotBefore.UnixMilli() {
+	if at := next.GetDocument().GetFetchedAt(); at > fetched.FetchedAt.UnixMilli() && at > req.NotBefore.UnixMilli() {
 		return stored, nil
 	}
 	next.Document.FetchedAt = fetched.FetchedAt.UnixMilli()
 	if old == nil {
 		return Found{next, v}, nil
 	}
-	if d.changed.Add(d.registry.cfg.Now(), ask.Tenant, ask.URL) > maxChangesPerClient {
+	if d.changed.Add(d.registry.cfg.Now(), req.Tenant, req.URL) > maxChangesPerClient {
 		return Found{}, errDocumentBusy
 	}
 	// Without this revocation, a stolen refresh token would work as soon as the client no longer needs its key.
-	weaker := old.GetAuthMethod() != string(oauth.AuthNone) && next.GetAuthMethod() == string(oauth.AuthNone)
-	if err := d.putClient(ctx, &command.PutDocumentClient{Client: next, Expect: old.GetGeneration(), Revoke: weaker}); err != nil {
+	isWeaker := old.GetAuthMethod() != string(oauth.AuthNone) && next.GetAuthMethod() == string(oauth.AuthNone)
+	if err := d.putClient(ctx, &command.PutDocumentClient{Client: next, Expect: old.GetGeneration(), Revoke: isWeaker}); err != nil {
 		return Found{}, err
 	}
-	if stored, err = d.admitLatest(ctx, ask.Tenant, ask.URL); err == nil && stored.Client == nil {
+	if stored, err = d.admitLatest(ctx, req.Tenant, req.URL); err == nil && stored.Client == nil {
 		err = command.Stale // deleted meanwhile
 	}
 	return stored, err
@@ -238,9 +238,9 @@ func (d *Documents) putClient(ctx context.Context, c *command.PutDocumentClient)
 // CopyUnstored that the user saw. If the document has changed since, StoreClient returns invalid_request. It
 // returns access_denied if the tenant has too many such clients.
 func (d *Documents) StoreClient(ctx context.Context, v *state.View, shown *state.Client, user string) error {
-	ask := httpcache.Request{Tenant: shown.GetTenant(), URL: shown.GetId(), NotBefore: time.UnixMilli(shown.GetDocument().GetFetchedAt())}
+	req := httpcache.Request{Tenant: shown.GetTenant(), URL: shown.GetId(), NotBefore: time.UnixMilli(shown.GetDocument().GetFetchedAt())}
 	for range maxDocumentRaces {
-		found, err := d.find(ctx, v, ask)
+		found, err := d.find(ctx, v, req)
 		now := d.registry.cfg.Now()
 		switch {
 		case err != nil:
@@ -249,10 +249,10 @@ func (d *Documents) StoreClient(ctx context.Context, v *state.View, shown *state
 			return errDocumentChanged
 		case found.Client.GetGeneration() != 0:
 			return nil
-		case d.created.Add(now, ask.Tenant, user) > maxNewPerUser:
+		case d.created.Add(now, req.Tenant, user) > maxNewPerUser:
 			return oauth.TemporarilyUnavailable.With("you have allowed too many new applications; try again in an hour").WithStatus(http.StatusTooManyRequests)
 		}
-		tenant, _ := found.View.Tenant(ask.Tenant)
+		tenant, _ := found.View.Tenant(req.Tenant)
 		found.Client.UnusedUntil = now.Add(unusedDocumentLifetime).Unix()
 		limit := cmp.Or(tenant.GetSettings().GetRegistration().GetMaxClients(), defaultMaxSelfRegistered)
 		if err := d.putClient(ctx, &command.PutDocumentClient{Client: found.Client, Limit: limit}); !errors.Is(err, command.Stale) {
@@ -269,14 +269,14 @@ func CopyUnstored(c *state.Client, redirectURI string) *state.Client {
 	if !c.HasDocument() || c.GetGeneration() != 0 {
 		return nil
 	}
-	small := &state.Client{
+	summary := &state.Client{
 		Tenant: c.GetTenant(), Id: c.GetId(), Name: c.GetName(), SelfRegistered: true, Document: c.GetDocument(), Scopes: c.GetScopes(),
 		PolicyUri: c.GetPolicyUri(), TosUri: c.GetTosUri(), SubjectType: c.GetSubjectType(), DefaultMaxAge: c.GetDefaultMaxAge(), RequireAuthTime: c.GetRequireAuthTime(),
 	}
 	if redirectURI != "" {
-		small.RedirectUris = []string{redirectURI}
+		summary.RedirectUris = []string{redirectURI}
 	}
-	return small
+	return summary
 }
 
 // AcceptDocuments lets clients by document authenticate. Call it before the Authenticator is used.

@@ -8,7 +8,7 @@ import (
 
 // checkExchange validates the token exchange settings against the client's grant types and resources.
 func (r *Registration) checkExchange() error {
-	may := slices.Contains(r.GrantTypes, string(oauth.GrantTokenExchange))
+	canExchange := slices.Contains(r.GrantTypes, string(oauth.GrantTokenExchange))
 	for _, m := range [...]struct {
 		field string
 		set   bool
@@ -17,7 +17,7 @@ func (r *Registration) checkExchange() error {
 		{"token_exchange_audiences", len(r.ExchangeAudiences) > 0},
 		{"token_exchange_impersonation", r.ExchangeImpersonation},
 	} {
-		if m.set && !may {
+		if m.set && !canExchange {
 			return fieldErrorf(m.field, "requires the grant type %s; add it to grant_types, or omit this field", oauth.GrantTokenExchange)
 		}
 	}

@@ -40,7 +40,7 @@ func (r *Registration) hasSigningKeys() bool { return r.hasJWKS() || r.JWKSURI !
 
 // checkOutboundURLs checks that the server may send requests to each URL newly added to client c.
 func (r *Registry) checkOutboundURLs(c, old *state.Client) error {
-	judge := func(field, uri string) error {
+	checkURL := func(field, uri string) error {
 		if r.cfg.OutboundURL == nil {
 			return fieldErrorf(field, "this server does not fetch URLs")
 		}
@@ -50,12 +50,12 @@ func (r *Registry) checkOutboundURLs(c, old *state.Client) error {
 		return nil
 	}
 	if uri := c.GetJwksUri(); uri != "" && uri != old.GetJwksUri() {
-		if err := judge("jwks_uri", uri); err != nil {
+		if err := checkURL("jwks_uri", uri); err != nil {
 			return err
 		}
 	}
 	if uri := c.GetBackchannelLogoutUri(); uri != "" && uri != old.GetBackchannelLogoutUri() {
-		if err := judge("backchannel_logout_uri", uri); err != nil {
+		if err := checkURL("backchannel_logout_uri", uri); err != nil {
 			return err
 		}
 	}
@@ -68,7 +68,7 @@ func (r *Registry) checkOutboundURLs(c, old *state.Client) error {
 		if slices.Contains(old.GetRequestUris(), uri) {
 			continue
 		}
-		if err := judge("request_uris", u.String()); err != nil {
+		if err := checkURL("request_uris", u.String()); err != nil {
 			return err
 		}
 	}

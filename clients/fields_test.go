@@ -12,17 +12,18 @@ import (
 	"github.com/keyraft/keyraft/internal/validation"
 )
 
-// TestFieldTags checks that every field of Registration is stored and documented, and that its
+// TestEveryRegistrationFieldIsStoredDocumentedAndChecked checks that every field of Registration is stored and documented, and that its
 // rule rejects an invalid value.
-func TestFieldTags(t *testing.T) {
+func TestEveryRegistrationFieldIsStoredDocumentedAndChecked(t *testing.T) {
 	t.Parallel()
 	_, schema, _ := bytes.Cut(docs.OpenAPI, []byte("&client-fields"))
 	schema, _, _ = bytes.Cut(schema, []byte("\n\n"))
 	used := map[string]bool{}
 	for i, f := range clientFields() {
 		store := reflect.TypeFor[Registration]().Field(i).Tag.Get("store")
-		if store != "-" && (f.stored == nil || used[store]) {
-			t.Errorf("%s: store tag %q must name an unused field of state.Client", f.name, store)
+		if store != "-" {
+			assert.NotNil(t, f.stored, "%s: store tag %q names no field of state.Client", f.name, store)
+			assert.False(t, used[store], "%s: store tag %q is used twice", f.name, store)
 		}
 		used[store] = true
 		if f.name != "-" && !bytes.Contains(schema, []byte(" "+f.name+":")) {

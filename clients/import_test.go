@@ -2,7 +2,6 @@ package clients_test
 
 import (
 	"encoding/base64"
-	"errors"
 	"strings"
 	"testing"
 
@@ -20,8 +19,8 @@ const (
 	wso2Digest = "afd69c851339d37155003a0f7453a13a7f9c01a91249ee36020ca3b4f1d2d27d"
 )
 
-// TestImport checks that an imported client keeps its secret, even if only the hash is known.
-func TestImport(t *testing.T) {
+// TestImportedClientKeepsItsSecret checks that an imported client keeps its secret, even if only the hash is known.
+func TestImportedClientKeepsItsSecret(t *testing.T) {
 	t.Parallel()
 	k := newRegistryEnv(t)
 	for id, has := range map[string]clients.Secret{
@@ -84,9 +83,10 @@ func TestSecretInTheForm(t *testing.T) {
 		"none":  {clients.Request{ID: "lax"}, false},
 	} {
 		tt.r.Tenant = "default"
-		if _, err := k.auth.Authenticate(t.Context(), k.view(), &tt.r); (err == nil) != tt.ok ||
-			err != nil && !errors.Is(err, oauth.InvalidClient) {
-			t.Errorf("%s: %v", name, err)
+		if _, err := k.auth.Authenticate(t.Context(), k.view(), &tt.r); tt.ok {
+			assert.NoError(t, err, name)
+		} else {
+			assert.ErrorIs(t, err, oauth.InvalidClient, name)
 		}
 	}
 }

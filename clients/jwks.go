@@ -84,14 +84,14 @@ func (r *Registration) normalizeJWKS() ([]byte, error) {
 	}
 	set := r.jwkSet()
 	// A key without "use" may both sign and encrypt, so it is stored unchanged.
-	more := r.needsEncryptionKey() || slices.ContainsFunc(set.Keys, func(k jwk) bool { return k.Use == "enc" || len(k.Chain) > 0 })
+	keepsDocument := r.needsEncryptionKey() || slices.ContainsFunc(set.Keys, func(k jwk) bool { return k.Use == "enc" || len(k.Chain) > 0 })
 	parsed, err := verify.ImportJWKS(r.JWKS)
 	switch {
 	// A certificate's key may be of any type that TLS accepts.
-	case errors.Is(err, verify.ErrNoKey) && more && !r.needsSigningKey():
+	case errors.Is(err, verify.ErrNoKey) && keepsDocument && !r.needsSigningKey():
 	case err != nil:
 		return nil, fieldErrorf("jwks", "%v", err)
-	case !more && len(parsed.Skipped) == 0: // a skipped key stays in the record, so that its warning stays
+	case !keepsDocument && len(parsed.Skipped) == 0: // a skipped key stays in the record, so that its warning stays
 		return verify.AppendJWKS(nil, parsed.Keys), nil
 	}
 	return json.Marshal(set)

@@ -21,16 +21,16 @@ const (
 )
 
 // checkSlowHash validates the slow hash of an imported secret.
-func checkSlowHash(v *state.View, method string, has Secret) error {
+func checkSlowHash(v *state.View, method string, imported Secret) error {
 	const field = "client_secret_hash"
 	switch {
-	case has.Text != "" || has.SHA256 != "":
+	case imported.Text != "" || imported.SHA256 != "":
 		return fieldErrorf(field, "client_secret is given too; keep one of them")
 	case !hasSecret(method):
 		return fieldErrorf(field, "the client has no secret: it uses %s", method)
 	case method == string(oauth.AuthSecretJWT):
 		return fieldErrorf(field, "client_secret_jwt needs the secret itself; send client_secret, or omit both to generate a new one")
-	case seal.CheckSecretHash(has.SlowHash) != nil:
+	case seal.CheckSecretHash(imported.SlowHash) != nil:
 		return fieldErrorf(field, "must be a bcrypt hash with a cost of at most 13, or a PHC string of PBKDF2 with 1000 to 1500000 iterations; for other hashes, omit it to generate a secret")
 	case v.Counters().Level < oldSecretLevel:
 		return fieldErrorf(field, "some nodes do not know this field yet; upgrade all nodes first")
@@ -57,11 +57,11 @@ func (a *Authenticator) verifySlowHash(ctx context.Context, v *state.View, clien
 			if secret == "" || len(secret) > maxSecret {
 				continue
 			}
-			right, err := a.cfg.VerifySlowHash(ctx, client.GetTenant(), s.GetPhc(), secret)
+			isCorrect, err := a.cfg.VerifySlowHash(ctx, client.GetTenant(), s.GetPhc(), secret)
 			if err != nil {
 				return false, err
 			}
-			if right {
+			if isCorrect {
 				a.replaceSlowHash(ctx, v, client, i, secret)
 				return true, nil
 			}

@@ -2,7 +2,6 @@ package clients
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -15,7 +14,7 @@ import (
 
 const encJWKS = `{"keys":[{"kty":"EC","crv":"P-256","use":"enc","kid":"e1","x":"f83OJ3D2xF1Bg8vub9tLe1gHMzV76e8Tus9uPHvRVEU","y":"x_FEzRu9m36HLN_tue659LNpXW6pCyStikYjKIWI5a0"}]}`
 
-// TestOpenIDRegistrationRules tests REG-03 and the registration rules of the OpenID specifications.
+// TestOpenIDRegistrationRules tests the registration rules of the OpenID specifications.
 func TestOpenIDRegistrationRules(t *testing.T) {
 	t.Parallel()
 	const code = `"redirect_uris":["https://a.example/cb"],`
@@ -72,16 +71,18 @@ func TestOpenIDRegistrationRules(t *testing.T) {
 			require.NoError(t, json.Unmarshal([]byte(`{`+tt.json+`,"client_id":"a"}`), &r))
 			_, err := r.toClient("default", nil, served)
 			var field *validation.FieldError
-			if errors.As(err, &field) != (tt.field != "") || field != nil && field.Field != tt.field {
-				t.Errorf("error %v, want one of member %q", err, tt.field)
+			if tt.field == "" {
+				assert.NotErrorAs(t, err, &field)
+			} else if assert.ErrorAs(t, err, &field) {
+				assert.Equal(t, tt.field, field.Field)
 			}
 		})
 	}
 }
 
-// TestWhatIsTakenIsShown checks that a registration is returned with defaults filled in, and that the result
+// TestRegisteredMetadataIsReadBack checks that a registration is returned with defaults filled in, and that the result
 // is itself a valid registration (RFC 7591 §3.2.1).
-func TestWhatIsTakenIsShown(t *testing.T) {
+func TestRegisteredMetadataIsReadBack(t *testing.T) {
 	t.Parallel()
 	for in, want := range map[string]string{
 		`{"client_id":"a","redirect_uris":["https://a.example/cb"],"token_endpoint_auth_method":"none"}`: `"require_pkce":true`,
@@ -107,7 +108,7 @@ func TestWhatIsTakenIsShown(t *testing.T) {
 	}
 }
 
-func TestDistinguishedNames(t *testing.T) {
+func TestDistinguishedNamesAreParsedStrictly(t *testing.T) {
 	t.Parallel()
 	same := func(a, b string) bool {
 		x, ok := parseDN(a)

@@ -22,30 +22,30 @@ type Preview struct {
 const placeholderID = "cAAAAAAAAAAAAAAAA"
 
 // PreviewRegistration reports all problems in reg without storing anything. old is the client to update, or
-// nil for a new client. `has` is an optional client secret imported from another server.
-func (r *Registry) PreviewRegistration(v *state.View, tenant string, old *state.Client, reg *Registration, has Secret) (*Preview, error) {
-	named := *reg
-	named.ClientID = cmp.Or(reg.ClientID, old.GetId(), placeholderID)
-	whole := named.withDefaults()
-	p := &Preview{Problems: []*validation.FieldError{}, Warnings: whole.collectWarnings()}
-	switch _, taken := v.Client(tenant, named.ClientID); {
-	case old != nil && named.ClientID != old.GetId():
+// nil for a new client. imported is an optional client secret imported from another server.
+func (r *Registry) PreviewRegistration(v *state.View, tenant string, old *state.Client, reg *Registration, imported Secret) (*Preview, error) {
+	draft := *reg
+	draft.ClientID = cmp.Or(reg.ClientID, old.GetId(), placeholderID)
+	effective := draft.withDefaults()
+	p := &Preview{Problems: []*validation.FieldError{}, Warnings: effective.collectWarnings()}
+	switch _, taken := v.Client(tenant, draft.ClientID); {
+	case old != nil && draft.ClientID != old.GetId():
 		p.Problems = append(p.Problems, metadataError("client_id", l10n.New("an id never changes; register a new client")))
 	case old == nil && taken && reg.ClientID != "":
 		p.Problems = append(p.Problems, metadataError("client_id", l10n.New("a client with this id is already registered; choose another id")))
 	}
-	rules := append(whole.rulesFor(old, r.cfg.Grants),
-		func() error { return named.checkCopy(old) },
-		func() error { return checkImported(v, whole.AuthMethod, has) },
+	rules := append(effective.rulesFor(old, r.cfg.Grants),
+		func() error { return draft.checkCopy(old) },
+		func() error { return checkImported(v, effective.AuthMethod, imported) },
 		func() error {
-			_, err := r.buildClient(v, tenant, old, &named) // repeats the first problem, or finds a remaining one
+			_, err := r.buildClient(v, tenant, old, &draft) // repeats the first problem, or finds a remaining one
 			return err
 		})
 	for _, rule := range rules {
 		err := rule()
-		if broken, ok := errors.AsType[*validation.FieldError](err); ok {
-			if !slices.ContainsFunc(p.Problems, func(known *validation.FieldError) bool { return known.Error() == broken.Error() }) {
-				p.Problems = append(p.Problems, broken)
+		if fieldErr, ok := errors.AsType[*validation.FieldError](err); ok {
+			if !slices.ContainsFunc(p.Problems, func(known *validation.FieldError) bool { return known.Error() == fieldErr.Error() }) {
+				p.Problems = append(p.Problems, fieldErr)
 			}
 		} else if err != nil {
 			return nil, err

@@ -20,9 +20,9 @@ import (
 	"github.com/keyraft/keyraft/internal/validation"
 )
 
-// TestPreviewTellsAllThatIsWrong checks that a preview reports every violation with its field and line, and
+// TestPreviewListsEveryProblem checks that a preview reports every violation with its field and line, and
 // registers nothing. A real registration reports only the first violation.
-func TestPreviewTellsAllThatIsWrong(t *testing.T) {
+func TestPreviewListsEveryProblem(t *testing.T) {
 	t.Parallel()
 	k := newRegistryEnv(t)
 	view := k.view
@@ -63,9 +63,9 @@ func TestPreviewTellsAllThatIsWrong(t *testing.T) {
 	}
 }
 
-// TestPreviewAgrees checks that a create or update succeeds if its preview has no errors, and otherwise fails
+// TestPreviewAgreesWithTheWrite checks that a create or update succeeds if its preview has no errors, and otherwise fails
 // with an error that the preview lists.
-func TestPreviewAgrees(t *testing.T) {
+func TestPreviewAgreesWithTheWrite(t *testing.T) {
 	t.Parallel()
 	k := newRegistryEnv(t)
 	random := rand.New(rand.NewPCG(1, 2))
@@ -111,8 +111,9 @@ func TestPreviewAgrees(t *testing.T) {
 		case err != nil && !errors.As(err, &first):
 			t.Fatal(err)
 		}
-		if (err == nil) != (len(p.Problems) == 0) || first != nil && !slices.Contains(fieldNames(p.Problems), first.Field) {
-			t.Errorf("%s of %q: %v, but the preview says %q", in, old.GetId(), err, fieldNames(p.Problems))
+		assert.Equal(t, err == nil, len(p.Problems) == 0, "%s of %q: %v, but the preview says %q", in, old.GetId(), err, fieldNames(p.Problems))
+		if first != nil {
+			assert.Contains(t, fieldNames(p.Problems), first.Field, "%s of %q", in, old.GetId())
 		}
 	}
 }

@@ -67,18 +67,18 @@ func (a *Authenticator) verifyAssertion(ctx context.Context, v *state.View, clie
 		verifies = a.verifyMAC
 	}
 	ok, err := verifies(ctx, v, client, c.assertion)
-	refused := oauth.InvalidClient
+	errCode := oauth.InvalidClient
 	switch alg := client.GetAssertionAlg(); {
 	case err != nil:
 		return err
 	case !ok || !isEnabled(v, client) && !isStoppedAgent(v, client):
 		return errRefused
 	case client.GetAuthMethod() != string(c.method): // the registration's method counts
-		return refused.Withf("the client is registered for %s, not for %s; use that method, or change token_endpoint_auth_method", client.GetAuthMethod(), c.method)
+		return errCode.Withf("the client is registered for %s, not for %s; use that method, or change token_endpoint_auth_method", client.GetAuthMethod(), c.method)
 	case alg != "" && alg != c.assertion.Header.Alg:
-		return refused.Withf("the client assertion must be signed with %s, the client's token_endpoint_auth_signing_alg", alg)
+		return errCode.Withf("the client assertion must be signed with %s, the client's token_endpoint_auth_signing_alg", alg)
 	case c.formID != "" && c.formID != c.id:
-		return refused.With("client_id differs from sub of the client assertion; send the client's id in both")
+		return errCode.With("client_id differs from sub of the client assertion; send the client's id in both")
 	}
 	if err := a.checkAssertionClaims(v, client, c.assertion); err != nil {
 		return err
@@ -93,25 +93,25 @@ func (a *Authenticator) checkAssertionClaims(v *state.View, client *state.Client
 	if err != nil {
 		return err
 	}
-	c, refused := &t.Claims, oauth.InvalidClient
+	c, errCode := &t.Claims, oauth.InvalidClient
 	forEndpoint := len(c.Audience) == 1 && a.isEndpointAudience(client, issuer, c.Audience[0])
 	switch {
 	case c.Issuer != client.GetId():
-		return refused.With("iss of the client assertion must be the client's id, like sub (RFC 7523 §3)")
+		return errCode.With("iss of the client assertion must be the client's id, like sub (RFC 7523 §3)")
 	case !matchesKind(c, verify.ClientAssertion):
-		return refused.Withf("the client assertion was made for another use: it is marked as %s", c.StatedKind())
+		return errCode.Withf("the client assertion was made for another use: it is marked as %s", c.StatedKind())
 	case c.JTI == "" || len(c.JTI) > maxJTI:
-		return refused.Withf("the client assertion needs a unique jti of at most %d bytes", maxJTI)
+		return errCode.Withf("the client assertion needs a unique jti of at most %d bytes", maxJTI)
 	case forEndpoint && !allowsEndpointAudience(v, client):
-		return refused.Withf("aud of the client assertion is the token endpoint, but must be the issuer %s; change aud, or ask the administrator for assertion_audience_token_endpoint", issuer)
+		return errCode.Withf("aud of the client assertion is the token endpoint, but must be the issuer %s; change aud, or ask the administrator for assertion_audience_token_endpoint", issuer)
 	case !forEndpoint && (len(c.Audience) != 1 || c.Audience[0] != issuer):
-		return refused.Withf("aud of the client assertion must be the issuer %s and nothing else", issuer)
+		return errCode.Withf("aud of the client assertion must be the issuer %s and nothing else", issuer)
 	case IssuedBeforeRestore(v, c.IssuedAt, maxAssertionLife):
-		return refused.With("the client assertion may have been used before the last restore of this cluster; sign a new one, with iat")
+		return errCode.With("the client assertion may have been used before the last restore of this cluster; sign a new one, with iat")
 	}
 	now := max(a.cfg.Now().Unix(), v.Clock()/1000)
 	if err := t.Check(verify.Expect{Now: now, Skew: assertionSkew, MaxLife: maxAssertionLife}); err != nil {
-		return refused.Withf("the client assertion is not valid: %v", err)
+		return errCode.Withf("the client assertion is not valid: %v", err)
 	}
 	return nil
 }

@@ -4,13 +4,13 @@ import (
 	"crypto/rand"
 	"crypto/rsa"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"testing"
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/clients"
@@ -43,8 +43,10 @@ func TestAssertionsOfKeysWithoutAlg(t *testing.T) {
 			}).Serialize()
 			require.NoError(t, err)
 			err = k.authenticate(clients.Request{Assertion: text, AssertionType: oauth.ClientAssertionJWT})
-			if (err == nil) != (alg == want) || err != nil && !errors.Is(err, oauth.InvalidClient) {
-				t.Errorf("registered %q, signed with %s: %v", registered, alg, err)
+			if alg == want {
+				assert.NoError(t, err, "registered %q, signed with %s", registered, alg)
+			} else {
+				assert.ErrorIs(t, err, oauth.InvalidClient, "registered %q, signed with %s", registered, alg)
 			}
 		}
 	}

@@ -2,7 +2,6 @@ package clients
 
 import (
 	"encoding/json"
-	"errors"
 	"strings"
 	"testing"
 
@@ -90,8 +89,10 @@ func TestRegistrationRules(t *testing.T) {
 			require.NoError(t, json.Unmarshal([]byte(tt.json), &r))
 			_, err := r.toClient("default", nil, served)
 			var field *validation.FieldError
-			if errors.As(err, &field) != (tt.field != "") || field != nil && field.Field != tt.field {
-				t.Errorf("error %v, want one of member %q", err, tt.field)
+			if tt.field == "" {
+				assert.NotErrorAs(t, err, &field)
+			} else if assert.ErrorAs(t, err, &field) {
+				assert.Equal(t, tt.field, field.Field)
 			}
 		})
 	}
@@ -126,9 +127,9 @@ func TestRegistrationDefaults(t *testing.T) {
 		var r Registration
 		require.NoError(t, json.Unmarshal([]byte(tt.json), &r))
 		c, err := r.toClient("default", nil, served)
-		if err != nil || c.GetAuthMethod() != tt.method || strings.Join(c.GetGrantTypes(), " ") != tt.grants {
-			t.Errorf("%s: %v, %q, %q", tt.name, err, c.GetAuthMethod(), c.GetGrantTypes())
-		}
+		assert.NoError(t, err, tt.name)
+		assert.Equal(t, tt.method, c.GetAuthMethod(), tt.name)
+		assert.Equal(t, tt.grants, strings.Join(c.GetGrantTypes(), " "), tt.name)
 	}
 }
 

@@ -66,21 +66,21 @@ func (r *Registry) Create(ctx context.Context, v *state.View, tenant string, reg
 	return r.ImportClient(ctx, v, tenant, reg, Secret{})
 }
 
-// ImportClient registers a client that is migrated from another server. `has` is the client's existing
+// ImportClient registers a client that is migrated from another server. imported is the client's existing
 // secret, if any. Without it, a new secret is generated if the client's authentication method needs one.
-func (r *Registry) ImportClient(ctx context.Context, v *state.View, tenant string, reg *Registration, has Secret) (*Registered, error) {
+func (r *Registry) ImportClient(ctx context.Context, v *state.View, tenant string, reg *Registration, imported Secret) (*Registered, error) {
 	m, err := r.cfg.Keys.newGenerator(ctx, v)
 	if err != nil {
 		return nil, err
 	}
-	m.imported = has
-	named := *reg
-	if named.ClientID == "" {
-		named.ClientID = m.id()
+	m.imported = imported
+	draft := *reg
+	if draft.ClientID == "" {
+		draft.ClientID = m.id()
 	}
-	c, err := r.buildClient(v, tenant, nil, &named)
+	c, err := r.buildClient(v, tenant, nil, &draft)
 	if err == nil {
-		err = checkImported(v, c.GetAuthMethod(), has)
+		err = checkImported(v, c.GetAuthMethod(), imported)
 	}
 	if err != nil {
 		return nil, err
@@ -128,17 +128,17 @@ func (r *Registry) Update(ctx context.Context, v *state.View, tenant, id string,
 	if err != nil {
 		return nil, err
 	}
-	named := *reg
-	if named.ClientID == "" {
-		named.ClientID = id
+	draft := *reg
+	if draft.ClientID == "" {
+		draft.ClientID = id
 	}
-	if named.ClientID != id {
+	if draft.ClientID != id {
 		return nil, fieldErrorf("client_id", "an id never changes; register a new client")
 	}
-	if err := named.checkCopy(old); err != nil {
+	if err := draft.checkCopy(old); err != nil {
 		return nil, err
 	}
-	c, err := r.buildClient(v, tenant, old, &named)
+	c, err := r.buildClient(v, tenant, old, &draft)
 	if err != nil {
 		return nil, err
 	}

@@ -147,7 +147,7 @@ func TestSecretUnderAnIdempotencyKey(t *testing.T) {
 	assert.ErrorIs(t, err, command.Stale, "a retry after the secret was rotated away")
 }
 
-func TestSecretsHide(t *testing.T) {
+func TestSecretsAreRedacted(t *testing.T) {
 	t.Parallel()
 	k := newRegistryEnv(t)
 	r := k.create(t, post)
@@ -157,10 +157,9 @@ func TestSecretsHide(t *testing.T) {
 		assert.NotContains(t, text, r.Secret())
 	}
 	shown, err := r.MarshalWithSecret()
-	if err != nil || !strings.Contains(string(shown), `"client_secret":"`+r.Secret()+`"`) ||
-		!strings.Contains(string(shown), `"client_id":"orders"`) {
-		t.Errorf("the answer that hands it out is %d bytes without it, %v", len(shown), err)
-	}
+	require.NoError(t, err)
+	assert.Contains(t, string(shown), `"client_secret":"`+r.Secret()+`"`)
+	assert.Contains(t, string(shown), `"client_id":"orders"`)
 }
 
 func TestUpdate(t *testing.T) {
@@ -228,9 +227,9 @@ func TestRefusalIsCheckedOnceMore(t *testing.T) {
 	assert.Zero(t, k.reads.Load())
 }
 
-// TestCostIsTheSame checks that an unknown client causes as many allocations as a wrong secret.
+// TestRefusalsCostTheSame checks that an unknown client causes as many allocations as a wrong secret.
 // Timings are compared in loadtest, on an idle machine.
-func TestCostIsTheSame(t *testing.T) {
+func TestRefusalsCostTheSame(t *testing.T) {
 	k := newRegistryEnv(t)
 	k.create(t, post)
 	v := k.view()

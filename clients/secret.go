@@ -99,26 +99,26 @@ func (m generator) newSecret(now time.Time) (string, *state.SecretHash) {
 // could be found by brute force. WSO2 secrets have 28 characters.
 const minSecret = 20
 
-func checkImported(v *state.View, method string, has Secret) error {
-	if has.SlowHash != "" {
-		return checkSlowHash(v, method, has)
+func checkImported(v *state.View, method string, imported Secret) error {
+	if imported.SlowHash != "" {
+		return checkSlowHash(v, method, imported)
 	}
 	field := "client_secret"
-	if has.SHA256 != "" {
+	if imported.SHA256 != "" {
 		field = "client_secret_sha256"
 	}
-	digest, err := hex.DecodeString(has.SHA256)
+	digest, err := hex.DecodeString(imported.SHA256)
 	switch {
-	case has == Secret{}:
+	case imported == Secret{}:
 		return nil
 	case !hasSecret(method):
 		return fieldErrorf(field, "the client has no secret: it uses %s", method)
-	case has.SHA256 == "":
+	case imported.SHA256 == "":
 		isInvisible := func(r rune) bool { return r <= ' ' || r > '~' }
-		if len(has.Text) < minSecret || len(has.Text) > maxSecret || strings.ContainsFunc(has.Text, isInvisible) {
+		if len(imported.Text) < minSecret || len(imported.Text) > maxSecret || strings.ContainsFunc(imported.Text, isInvisible) {
 			return fieldErrorf(field, "must be %d to %d visible ASCII characters and machine-generated; omit it to generate a secret", minSecret, maxSecret)
 		}
-	case has.Text != "":
+	case imported.Text != "":
 		return fieldErrorf(field, "client_secret is given too; keep one of them")
 	case method == string(oauth.AuthSecretJWT):
 		return fieldErrorf(field, "client_secret_jwt needs the secret itself; send client_secret, or omit both to generate a new one")

@@ -53,14 +53,14 @@ func TestClientSecretJWT(t *testing.T) {
 	require.NotEmpty(t, row.GetSealed(), "the secret is not kept sealed")
 	assert.NotContains(t, string(row.GetSealed()), made.Secret(), "the secret is not kept sealed")
 	for name, r := range map[string]clients.Request{
-		"a replay":                       asserts(k.macAssertion(t, jose.HS256, "mac", made.Secret(), "1")),
-		"another secret":                 asserts(k.macAssertion(t, jose.HS256, "mac", strings.Repeat("x", 43), "2")),
-		"another client's":               asserts(k.macAssertion(t, jose.HS256, "mac", hashed.Secret(), "3")),
-		"HS384":                          asserts(k.macAssertion(t, jose.HS384, "mac", made.Secret()+"12345", "4")),
-		"a hashed secret":                asserts(k.macAssertion(t, jose.HS256, "basic", hashed.Secret(), "5")),
-		"the secret itself":              {ID: "mac", Secret: made.Secret()},
-		"an unknown client":              asserts(k.macAssertion(t, jose.HS256, "nobody", made.Secret(), "6")),
-		"the id and nothing else TOK-10": {ID: "mac"},
+		"a replay":                asserts(k.macAssertion(t, jose.HS256, "mac", made.Secret(), "1")),
+		"another secret":          asserts(k.macAssertion(t, jose.HS256, "mac", strings.Repeat("x", 43), "2")),
+		"another client's":        asserts(k.macAssertion(t, jose.HS256, "mac", hashed.Secret(), "3")),
+		"HS384":                   asserts(k.macAssertion(t, jose.HS384, "mac", made.Secret()+"12345", "4")),
+		"a hashed secret":         asserts(k.macAssertion(t, jose.HS256, "basic", hashed.Secret(), "5")),
+		"the secret itself":       {ID: "mac", Secret: made.Secret()},
+		"an unknown client":       asserts(k.macAssertion(t, jose.HS256, "nobody", made.Secret(), "6")),
+		"the id and nothing else": {ID: "mac"},
 	} {
 		assert.ErrorIs(t, k.authenticate(r), oauth.InvalidClient, name)
 	}

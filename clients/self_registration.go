@@ -214,8 +214,8 @@ func (r *Registry) initialToken(v *state.View, tenant, token string) (*state.Ini
 	}
 	hash := seal.Hash(key, []byte(token))
 	t, _ := v.Tenant(tenant)
-	over := row.GetExpiresAt() <= max(r.cfg.Now().Unix(), v.Clock()/1000)
-	if subtle.ConstantTimeCompare(hash[:], row.GetHash()) != 1 || over || t.GetDisabled() {
+	isExpired := row.GetExpiresAt() <= max(r.cfg.Now().Unix(), v.Clock()/1000)
+	if subtle.ConstantTimeCompare(hash[:], row.GetHash()) != 1 || isExpired || t.GetDisabled() {
 		return nil, errToken
 	}
 	return row, nil
@@ -387,31 +387,31 @@ func (r *Registry) selfClient(ctx context.Context, v *state.View, tenant, id str
 // buildSelfClient is selfClient for members to which the software statement, if any, was already applied.
 func (r *Registry) buildSelfClient(ctx context.Context, v *state.View, t *state.Tenant, id string, old *state.Client, statement string, members map[string]json.RawMessage) (*state.Client, error) {
 	tenant := t.GetId()
-	whole := map[string]json.RawMessage{}
+	merged := map[string]json.RawMessage{}
 	if old != nil {
 		kept, err := json.Marshal(FromClient(old).Registration)
 		if err != nil {
 			return nil, err
 		}
-		if err := json.Unmarshal(kept, &whole); err != nil {
+		if err := json.Unmarshal(kept, &merged); err != nil {
 			return nil, err
 		}
 	}
 	for _, name := range selfRegistrableFields() {
-		delete(whole, name)
+		delete(merged, name)
 		if raw, ok := members[name]; ok && string(raw) != "null" {
-			whole[name] = raw
+			merged[name] = raw
 		}
 	}
 	policy := t.GetSettings().GetRegistration()
 	// A scope can become assigned_only after the policy has listed it.
 	needsAssignment := func(name string) bool { return isAssignedOnly(v, tenant, name) }
 	scopes := slices.DeleteFunc(append(openIDScopes(), policy.GetScopes()...), needsAssignment)
-	reg, err := RegistrationOf(whole)
+	reg, err := RegistrationOf(merged)
 	if err != nil {
 		return nil, err
 	}
-	if _, ok := whole["scope"]; !ok || asksOnlyForMCPScopes(v, tenant, reg.Scope, scopes, old) {
+	if _, ok := merged["scope"]; !ok || asksOnlyForMCPScopes(v, tenant, reg.Scope, scopes, old) {
 		reg.Scope = strings.Join(scopes, " ")
 	}
 	if err := reg.applyRegistrationPolicy(old, policy, scopes); err != nil {
@@ -443,9 +443,9 @@ func (r *Registry) buildSelfClient(ctx context.Context, v *state.View, t *state.
 func RegistrationOf(members map[string]json.RawMessage) (*Registration, error) {
 	reg := new(Registration)
 	for name, raw := range members {
-		one, err := json.Marshal(map[string]json.RawMessage{name: raw})
+		member, err := json.Marshal(map[string]json.RawMessage{name: raw})
 		if err == nil {
-			err = json.Unmarshal(one, reg)
+			err = json.Unmarshal(member, reg)
 		}
 		if err != nil {
 			return nil, fieldErrorf(name, "the value has the wrong type for this field")
@@ -501,10 +501,10 @@ func (r *Registration) applyRegistrationPolicy(old *state.Client, policy *state.
 }
 
 // splitAllowed filters the grant types or scopes that a client asks for. It keeps a value if it is in
-// `allowed` or in `had`, the values that the client already has. It drops all others.
-func splitAllowed(asked, allowed, had []string) (kept, dropped []string) {
+// `allowed` or in previous, the values that the client already has. It drops all others.
+func splitAllowed(asked, allowed, previous []string) (kept, dropped []string) {
 	for _, value := range asked {
-		if slices.Contains(allowed, value) || slices.Contains(had, value) {
+		if slices.Contains(allowed, value) || slices.Contains(previous, value) {
 			kept = append(kept, value)
 		} else {
 			dropped = append(dropped, value)

@@ -9,7 +9,6 @@ import (
 	"encoding/asn1"
 	"encoding/base64"
 	"encoding/json"
-	"errors"
 	"math/big"
 	"net"
 	"net/url"
@@ -209,8 +208,10 @@ func TestSelfSignedTLSClientAuth(t *testing.T) {
 			k.jwksByURL.Delete(at)
 		}
 		k.advanceClock(step.ahead)
-		if err := asks(step.cert); (err == nil) != step.good || err != nil && !errors.Is(err, oauth.InvalidClient) {
-			t.Errorf("at jwks_uri: %s: %v", step.name, err)
+		if err := asks(step.cert); step.good {
+			assert.NoError(t, err, step.name)
+		} else {
+			assert.ErrorIs(t, err, oauth.InvalidClient, step.name)
 		}
 	}
 	k.advanceClock(366 * 24 * time.Hour)
@@ -218,9 +219,9 @@ func TestSelfSignedTLSClientAuth(t *testing.T) {
 	assert.ErrorIs(t, err, oauth.InvalidClient, "after its end")
 }
 
-// TestACertificateIsNoPassForOtherMethods checks that a certificate neither replaces a client's secret nor
+// TestCertificateDoesNotReplaceOtherMethods checks that a certificate neither replaces a client's secret nor
 // makes a public client confidential.
-func TestACertificateIsNoPassForOtherMethods(t *testing.T) {
+func TestCertificateDoesNotReplaceOtherMethods(t *testing.T) {
 	k := newRegistryEnv(t)
 	cert := newTestCA(t, k.now()).cert
 	made := k.create(t, clients.Registration{ClientID: "secret"})

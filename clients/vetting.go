@@ -72,7 +72,7 @@ func currentVetting(old *state.Client) *state.Vetting {
 // addsPrivilege reports whether an update gives a client a privilege that needs an administrator's approval.
 // An administrator who grants such a privilege implicitly approves the client.
 func addsPrivilege(old, next *state.Client) bool {
-	more := func(now, before []string) bool {
+	addsItem := func(now, before []string) bool {
 		return slices.ContainsFunc(now, func(s string) bool { return !slices.Contains(before, s) })
 	}
 	rules := func(c *state.Client) (out []string) {
@@ -82,15 +82,15 @@ func addsPrivilege(old, next *state.Client) bool {
 		return out
 	}
 	adminScopes := slices.DeleteFunc(slices.Clone(next.GetScopes()), func(scope string) bool { return !oauth.IsAdminScope(scope) })
-	return more(adminScopes, old.GetScopes()) ||
+	return addsItem(adminScopes, old.GetScopes()) ||
 		next.GetSkipConsent() && !old.GetSkipConsent() ||
 		next.GetIntrospectAny() && !old.GetIntrospectAny() ||
 		next.GetIntrospectAudience() && !old.GetIntrospectAudience() && !old.GetIntrospectAny() ||
 		next.GetExchangeImpersonation() && !old.GetExchangeImpersonation() ||
-		more(next.GetAllowedOrigins(), old.GetAllowedOrigins()) ||
-		more(next.GetExchangeSubjects(), old.GetExchangeSubjects()) ||
-		more(next.GetExchangeAudiences(), old.GetExchangeAudiences()) ||
-		more(rules(next), rules(old))
+		addsItem(next.GetAllowedOrigins(), old.GetAllowedOrigins()) ||
+		addsItem(next.GetExchangeSubjects(), old.GetExchangeSubjects()) ||
+		addsItem(next.GetExchangeAudiences(), old.GetExchangeAudiences()) ||
+		addsItem(rules(next), rules(old))
 }
 
 // addsAssignedScope reports whether an update adds a scope that works only for approved clients.
@@ -130,7 +130,7 @@ func (r *Registration) privilegedFields() []string {
 // ApproveBy marks the client as approved (r.Vetted) if an administrator's JSON merge patch sets a field that
 // needs approval. It does nothing if the patch sets "vetted" explicitly.
 func (r *Registration) ApproveBy(patch map[string]json.RawMessage) error {
-	if _, named := patch["vetted"]; named {
+	if _, isSet := patch["vetted"]; isSet {
 		return nil
 	}
 	r.Vetted = nil
@@ -139,8 +139,8 @@ func (r *Registration) ApproveBy(patch map[string]json.RawMessage) error {
 		return err
 	}
 	if len(given.privilegedFields()) > 0 {
-		yes := true
-		r.Vetted = &yes
+		isVetted := true
+		r.Vetted = &isVetted
 	}
 	return nil
 }

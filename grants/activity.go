@@ -184,17 +184,17 @@ func (a *Activity) add(key activityKey, t *IssuedToken) {
 		a.agents[key] = element
 	}
 	a.order.MoveToFront(element)
-	of := element.Value.(*agentActivity)
+	entry := element.Value.(*agentActivity)
 	if t.ClientID == key.ID {
-		of.last = t
+		entry.last = t
 	}
 	added := t.estimateBytes()
-	if len(of.recent) == maxRecentTokens {
-		added -= of.recent[0].estimateBytes()
-		of.recent = slices.Delete(of.recent, 0, 1)
+	if len(entry.recent) == maxRecentTokens {
+		added -= entry.recent[0].estimateBytes()
+		entry.recent = slices.Delete(entry.recent, 0, 1)
 	}
-	of.recent = append(of.recent, t)
-	of.bytes += added
+	entry.recent = append(entry.recent, t)
+	entry.bytes += added
 	a.bytes += added
 	for a.bytes > maxActivityBytes {
 		idle := a.order.Remove(a.order.Back()).(*agentActivity)
@@ -203,23 +203,23 @@ func (a *Activity) add(key activityKey, t *IssuedToken) {
 	}
 }
 
-// Report returns what this node remembers of the agents in q.
-func (a *Activity) Report(q *ActivityQuery) *ActivityReport {
+// Report returns what this node remembers of the agents in query.
+func (a *Activity) Report(query *ActivityQuery) *ActivityReport {
 	r := &ActivityReport{Last: map[string]*IssuedToken{}}
 	a.mu.Lock()
-	for _, agent := range q.Agents {
-		element := a.agents[activityKey{q.Tenant, agent}]
+	for _, agent := range query.Agents {
+		element := a.agents[activityKey{query.Tenant, agent}]
 		if element == nil {
 			continue
 		}
-		of := element.Value.(*agentActivity)
-		if of.last != nil {
-			last := *of.last
+		entry := element.Value.(*agentActivity)
+		if entry.last != nil {
+			last := *entry.last
 			last.DerivedFrom = nil // keeps the report for a thousand agents small
 			r.Last[agent.ID] = &last
 		}
-		if q.Recent {
-			r.Recent = append(r.Recent, of.recent...)
+		if query.Recent {
+			r.Recent = append(r.Recent, entry.recent...)
 		}
 	}
 	a.mu.Unlock()

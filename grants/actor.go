@@ -24,10 +24,10 @@ var errChain = errors.New("the act claim does not follow RFC 8693 §4.1, or the 
 // It keeps earlier actors and adds the subject of actor token a. Without an actor token it adds the client,
 // unless the client presents its own token or may impersonate.
 func buildActClaim(in *Input, s, a *presentedToken) ([]byte, error) {
-	bad := func(err error) error { return oauth.InvalidRequest.With("subject_token: " + err.Error()) }
+	refuse := func(err error) error { return oauth.InvalidRequest.With("subject_token: " + err.Error()) }
 	before, depth, err := parseActor(s.act, s.issuer, 0)
 	if err != nil {
-		return nil, bad(err)
+		return nil, refuse(err)
 	}
 	next := &actor{Subject: in.Client.GetId(), Act: before}
 	if a != nil {
@@ -51,7 +51,7 @@ func buildActClaim(in *Input, s, a *presentedToken) ([]byte, error) {
 	case next == nil:
 		return nil, nil
 	case depth >= maxActors:
-		return nil, bad(errChain)
+		return nil, refuse(errChain)
 	}
 	return json.Marshal(next)
 }
@@ -59,22 +59,22 @@ func buildActClaim(in *Input, s, a *presentedToken) ([]byte, error) {
 // checkMayAct rejects a token exchange if the subject token s has a may_act claim that does not match next,
 // the party that will act for the subject. `a` is the request's actor_token, or nil if there is none.
 func checkMayAct(in *Input, s *presentedToken, next *actor, a *presentedToken) error {
-	refused := oauth.InvalidRequest.With("the may_act claim of subject_token names a different actor")
+	refusal := oauth.InvalidRequest.With("the may_act claim of subject_token names a different actor")
 	raw, err := jsonField(s.raw, "may_act")
 	if err != nil {
-		return refused
+		return refusal
 	}
 	if raw == nil {
 		return nil
 	}
-	named := map[string]json.RawMessage{}
-	if json.Unmarshal(raw, &named) != nil || len(named) == 0 {
-		return refused
+	mayAct := map[string]json.RawMessage{}
+	if json.Unmarshal(raw, &mayAct) != nil || len(mayAct) == 0 {
+		return refusal
 	}
 	issuer, client := next.Issuer, in.Client.GetId()
 	// Without iss, may_act refers to this server or to the subject token's issuer, never to a third party.
-	if named["iss"] == nil && issuer != "" && issuer != s.issuer {
-		return refused
+	if mayAct["iss"] == nil && issuer != "" && issuer != s.issuer {
+		return refusal
 	}
 	if issuer == "" {
 		issuer = in.Issuer
@@ -82,12 +82,12 @@ func checkMayAct(in *Input, s *presentedToken, next *actor, a *presentedToken) e
 	if a != nil {
 		client = a.client
 	}
-	for name, value := range named {
+	for name, value := range mayAct {
 		var want string
-		is, known := map[string]string{"sub": next.Subject, "iss": issuer, "client_id": client}[name]
+		actual, known := map[string]string{"sub": next.Subject, "iss": issuer, "client_id": client}[name]
 		isComparable := known && json.Unmarshal(value, &want) == nil && want != ""
-		if !isComparable || want != is {
-			return refused // a field that cannot be compared matches no actor
+		if !isComparable || want != actual {
+			return refusal // a field that cannot be compared matches no actor
 		}
 	}
 	return nil

@@ -20,9 +20,9 @@ import (
 	"github.com/keyraft/keyraft/tokens"
 )
 
-// TestAClientOfAnOldNameInheritsNothing checks that a client registered with a deleted client's ID inherits
+// TestRecreatedClientInheritsNothing checks that a client registered with a deleted client's ID inherits
 // no refresh tokens or consents.
-func TestAClientOfAnOldNameInheritsNothing(t *testing.T) {
+func TestRecreatedClientInheritsNothing(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.createClient("app", func(*clients.Registration) {})
@@ -124,9 +124,9 @@ func TestARevocationReachesIDTokens(t *testing.T) {
 
 type loginResult struct{ code, refresh string }
 
-// TestAnAssertionGivesNothingTwiceDuringARestore replays a client assertion, first used after the backup,
+// TestAssertionCannotBeReplayedDuringRestore replays a client assertion, first used after the backup,
 // during the restore. The resulting token is based on the old state and must already be revoked when issued.
-func TestAnAssertionGivesNothingTwiceDuringARestore(t *testing.T) {
+func TestAssertionCannotBeReplayedDuringRestore(t *testing.T) {
 	t.Parallel()
 	var w *testEnv
 	var backup []byte
@@ -166,9 +166,9 @@ func TestAnAssertionGivesNothingTwiceDuringARestore(t *testing.T) {
 	w.expectError("an assertion of before the restore", out, err, oauth.InvalidClient)
 }
 
-// TestATicketIsForgottenByNoRestore checks that a ticket used after a backup cannot be replayed during
+// TestTicketCannotBeReplayedAfterRestore checks that a ticket used after a backup cannot be replayed during
 // or after the restore.
-func TestATicketIsForgottenByNoRestore(t *testing.T) {
+func TestTicketCannotBeReplayedAfterRestore(t *testing.T) {
 	t.Parallel()
 	for _, during := range []bool{false, true} {
 		var w *testEnv
@@ -204,9 +204,9 @@ func TestATicketIsForgottenByNoRestore(t *testing.T) {
 	}
 }
 
-// TestASubjectThatIsNobodyHereHasNoRoles checks that an external subject without a local user gets no scope
+// TestExternalSubjectHasNoLocalRoles checks that an external subject without a local user gets no scope
 // that requires a role.
-func TestASubjectThatIsNobodyHereHasNoRoles(t *testing.T) {
+func TestExternalSubjectHasNoLocalRoles(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.createClient("app", func(*clients.Registration) {})

@@ -57,10 +57,10 @@ func isHandedToAgent(in *Input, s *presentedToken) bool {
 	if continuesDelegation(client, s) || isPlainTokenOfOwner(in, s) {
 		return true
 	}
-	var named actor // checkMayAct compares the other fields
+	var mayAct actor // checkMayAct compares the other fields
 	raw, err := jsonField(s.raw, "may_act")
-	return err == nil && json.Unmarshal(raw, &named) == nil &&
-		(named.Subject == client.GetId() || named.ClientID == client.GetId())
+	return err == nil && json.Unmarshal(raw, &mayAct) == nil &&
+		(mayAct.Subject == client.GetId() || mayAct.ClientID == client.GetId())
 }
 
 // isPlainTokenOfOwner reports whether s is a token of the agent's owner that names no API. Only a top-level agent

@@ -137,12 +137,12 @@ func (a *assertions) verifyJWT(ctx context.Context, v *state.View, tenant string
 	if !signed {
 		return nil, use.code.With("no key of its issuer has signed it; look at its kid and alg")
 	}
-	own, err := a.ownIssuer(v, tenant)
+	ownIssuer, err := a.ownIssuer(v, tenant)
 	if err != nil {
 		return nil, err
 	}
 	life := firstPositive(issuer.GetMaxLife(), defaultAssertionLife)
-	audiences := append([]string{own, oauth.EndpointURL(own, a.tokenPath)}, issuer.GetAudiences()...)
+	audiences := append([]string{ownIssuer, oauth.EndpointURL(ownIssuer, a.tokenPath)}, issuer.GetAudiences()...)
 	switch err := t.Check(verify.Expect{Audience: audiences, Now: now, Skew: assertionSkew, MaxLife: life}); {
 	case errors.Is(err, verify.ErrLifetime):
 		return nil, use.code.Withf("%v; shorten the token's life, or ask the tenant's administrator to raise the issuer's max_lifetime", err)
@@ -281,8 +281,8 @@ func (a *assertions) resolveSubject(in *Input, out *assertion, code oauth.Code) 
 // address must not identify a user (OpenID Connect Core §5.7). SAML has no standard verification flag, so a
 // mapped attribute counts as verified by default.
 func isUnverifiedEmail(issuer *state.TrustedIssuer, claims map[string]json.RawMessage, claim string) bool {
-	flag, there := claims["email_verified"]
-	if claim != "email" || !there && issuer.GetKind() == KindSAML {
+	flag, ok := claims["email_verified"]
+	if claim != "email" || !ok && issuer.GetKind() == KindSAML {
 		return false
 	}
 	return string(flag) != "true" && string(flag) != `"true"`
@@ -351,10 +351,10 @@ func (x *assertion) grantedScope(in *Input) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	most := x.issuer.GetScopes()
+	issuerScopes := x.issuer.GetScopes()
 	drop := in.Scope == "" || in.Tenant.GetSettings().GetNarrowScopes()
 	return limitScope(scope, drop, func(item string) bool {
-		return item != "offline_access" && (len(most) == 0 || slices.Contains(most, item))
+		return item != "offline_access" && (len(issuerScopes) == 0 || slices.Contains(issuerScopes, item))
 	})
 }
 
@@ -372,11 +372,11 @@ func (x *assertion) holder(in *Input) *state.User {
 
 // limitScope returns the space-separated scopes that the callback allows. Any other scope causes
 // invalid_scope, or is omitted if drop is true.
-func limitScope(scope string, drop bool, may func(string) bool) (string, error) {
+func limitScope(scope string, drop bool, isAllowed func(string) bool) (string, error) {
 	var kept []string
 	for _, item := range strings.Fields(scope) {
 		switch {
-		case may(item):
+		case isAllowed(item):
 			kept = append(kept, item)
 		case !drop:
 			return "", oauth.InvalidScope.Withf("the scope %.100s exceeds this grant; request fewer scopes", item)

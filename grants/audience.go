@@ -116,27 +116,27 @@ func narrowAudience(in *Input, allowed []string) ([]string, error) {
 func (x *tokenRequest) decideAudience() error {
 	d := &x.out
 	policy := x.in.audiencePolicy()
-	who := holder{user: d.user}
-	if who.user == nil {
-		who.user = x.in.assertedUser
+	tokenHolder := holder{user: d.user}
+	if tokenHolder.user == nil {
+		tokenHolder.user = x.in.assertedUser
 	}
-	who.isClient = who.user == nil
+	tokenHolder.isClient = tokenHolder.user == nil
 	if len(d.Audience) == 0 {
-		return x.applyDefaultAudience(&policy, who)
+		return x.applyDefaultAudience(&policy, tokenHolder)
 	}
 	// The rules of token exchange have already decided which audiences the client may pass on.
 	exchanged := d.IssuedTokenType != ""
 	if exchanged {
 		policy.root, _ = policy.v.Client(policy.tenant.GetId(), d.RootClient)
 	}
-	passesOnWorkload := exchanged && who.isClient && d.SubjectClient == ""
+	passesOnWorkload := exchanged && tokenHolder.isClient && d.SubjectClient == ""
 	var kept []string
 	var refusal error
 	for i, target := range d.Audience {
 		if passesOnWorkload {
-			who = d.workloadFor(target)
+			tokenHolder = d.workloadFor(target)
 		}
-		err := policy.checkTarget(target, who, exchanged)
+		err := policy.checkTarget(target, tokenHolder, exchanged)
 		if err == nil && !exchanged {
 			err = x.checkConsented(&policy, target)
 		}
@@ -169,25 +169,25 @@ func (d *Decision) workloadFor(target string) holder {
 }
 
 // applyDefaultAudience sets the access token's audience when neither the request nor the grant names one. It
-// uses the default of the client, its application or the tenant, and checks that the token's subject (who)
+// uses the default of the client, its application or the tenant, and checks that the token's subject (tokenHolder)
 // may have that audience.
-func (x *tokenRequest) applyDefaultAudience(policy *audiencePolicy, who holder) error {
+func (x *tokenRequest) applyDefaultAudience(policy *audiencePolicy, tokenHolder holder) error {
 	audience, from := policy.defaultAudience(x.out.Scope)
 	var err error
 	switch from {
 	case fromServer:
 		if audience != policy.issuer { // the recipient of encrypted tokens
-			err = policy.checkTarget(audience, who, true)
+			err = policy.checkTarget(audience, tokenHolder, true)
 		}
 	case fromClient:
-		err = policy.checkTarget(audience, who, false)
+		err = policy.checkTarget(audience, tokenHolder, false)
 	case fromApplication:
-		if err = policy.checkTarget(audience, who, false); err == nil {
+		if err = policy.checkTarget(audience, tokenHolder, false); err == nil {
 			err = x.checkConsented(policy, audience)
 		}
 	case fromTenant:
 		// A tenant's default must not keep people from signing in to applications that do not call the API.
-		if err = policy.checkTarget(audience, who, false); isRefusal(err) {
+		if err = policy.checkTarget(audience, tokenHolder, false); isRefusal(err) {
 			audience = policy.issuer
 			err = nil
 		}

@@ -83,14 +83,14 @@ func (p *audiencePolicy) parseTargets(form Form) ([]string, error) {
 	return targets, nil
 }
 
-// checkTarget returns invalid_target unless the client may get a token for the audience target. who is the
+// checkTarget returns invalid_target unless the client may get a token for the audience target. tokenHolder is the
 // token's subject. granted means that the client is already allowed this audience, as in a token exchange.
 // The rules of APIs with this audience then still apply.
-func (p *audiencePolicy) checkTarget(target string, who holder, granted bool) error {
+func (p *audiencePolicy) checkTarget(target string, tokenHolder holder, granted bool) error {
 	if p.isIssuerDisplaced(target) {
 		return nil
 	}
-	verdict, err := p.askAPIs(target, who, p.isAssigned(target))
+	verdict, err := p.askAPIs(target, tokenHolder, p.isAssigned(target))
 	switch {
 	case err != nil:
 		return err
@@ -141,19 +141,19 @@ const (
 	refused
 )
 
-// askAPIs decides whether the client may get a token for the audience `target` on behalf of `who`. Each API
+// askAPIs decides whether the client may get a token for the audience `target` on behalf of tokenHolder. Each API
 // with that audience may have an access rule (audience_access) that lists the allowed roles and applications.
 // All of these rules must allow the request, because all of these APIs would accept the token. assigned means
 // that an administrator allowed the client to request this audience.
-func (p *audiencePolicy) askAPIs(target string, who holder, assigned bool) (result verdict, err error) {
+func (p *audiencePolicy) askAPIs(target string, tokenHolder holder, assigned bool) (result verdict, err error) {
 	p.v.EachAudienceRule(p.tenant.GetId(), oauth.NormalizeAudience(target), func(rule *state.AudienceRule) bool {
 		if rule.GetAccess() == nil {
 			return true
 		}
 		var ok bool
-		ok, err = p.admits(rule.GetAccess(), who, assigned)
+		ok, err = p.admits(rule.GetAccess(), tokenHolder, assigned)
 		if !ok && err == nil {
-			ok, err = p.admitsRoot(rule.GetAccess(), who, target)
+			ok, err = p.admitsRoot(rule.GetAccess(), tokenHolder, target)
 		}
 		if !ok {
 			result = refused
@@ -170,16 +170,16 @@ func (p *audiencePolicy) askAPIs(target string, who holder, assigned bool) (resu
 // application's owner. assigned means that an administrator gave the client the API's audience; that is
 // enough unless the token has a user and the rule lists roles. Roles are not checked while the subject is
 // unknown.
-func (p *audiencePolicy) admits(access *state.AudienceAccess, who holder, assigned bool) (bool, error) {
+func (p *audiencePolicy) admits(access *state.AudienceAccess, tokenHolder holder, assigned bool) (bool, error) {
 	c, roles := p.client, access.GetRoles()
 	switch {
 	case access.AdmitsApplication(c.GetSharedBy(), c.GetApplication()):
 		return true, nil
 	case len(roles) == 0:
 		return assigned, nil
-	case who.user != nil:
-		return p.v.HasRole(p.tenant.GetId(), who.user, roles...), nil
-	case !who.isClient || assigned:
+	case tokenHolder.user != nil:
+		return p.v.HasRole(p.tenant.GetId(), tokenHolder.user, roles...), nil
+	case !tokenHolder.isClient || assigned:
 		return true, nil
 	case c.GetApplication() == "" || c.GetSharedBy() != "":
 		return false, nil
@@ -189,12 +189,12 @@ func (p *audiencePolicy) admits(access *state.AudienceAccess, who holder, assign
 
 // admitsRoot reports whether the rule admits an exchanged token by the client of the first token. Gateways know
 // only that client and the last one, so those in between do not count. It never replaces a user's role.
-func (p *audiencePolicy) admitsRoot(access *state.AudienceAccess, who holder, target string) (bool, error) {
-	if p.root == nil || who.user != nil && len(access.GetRoles()) > 0 {
+func (p *audiencePolicy) admitsRoot(access *state.AudienceAccess, tokenHolder holder, target string) (bool, error) {
+	if p.root == nil || tokenHolder.user != nil && len(access.GetRoles()) > 0 {
 		return false, nil
 	}
 	first := audiencePolicy{v: p.v, tenant: p.tenant, client: p.root}
-	return first.admits(access, who, first.isAssigned(target))
+	return first.admits(access, tokenHolder, first.isAssigned(target))
 }
 
 func isRefusal(err error) bool { return errors.Is(err, oauth.InvalidTarget) }

@@ -31,10 +31,10 @@ type backchannelParams struct {
 // parameters of an unsigned one. Parameters beside a signed request are ignored. A client with a
 // backchannel_authentication_request_signing_alg must sign. An invalid request gets invalid_request (§13).
 func (p *Pipeline) resolveSignedRequest(ctx context.Context, start *validStart, form Form) (backchannelParams, error) {
-	client, bad := start.auth.Client, oauth.InvalidRequest
+	client, errCode := start.auth.Client, oauth.InvalidRequest
 	text := form.Get("request")
 	if text == "" && client.GetBackchannelRequestAlg() != "" {
-		return backchannelParams{}, bad.With("this client must sign its CIBA requests; send the parameters as a JWT in request (CIBA Core §7.1.1)")
+		return backchannelParams{}, errCode.With("this client must sign its CIBA requests; send the parameters as a JWT in request (CIBA Core §7.1.1)")
 	}
 	if text == "" {
 		return backchannelParams{Form: form}, nil
@@ -43,46 +43,46 @@ func (p *Pipeline) resolveSignedRequest(ctx context.Context, start *validStart, 
 	if err != nil {
 		return backchannelParams{}, err
 	}
-	inside, ok := ParseObjectParams(t.Claims.Raw)
+	objectParams, ok := ParseObjectParams(t.Claims.Raw)
 	switch {
 	case !ok:
-		return backchannelParams{}, bad.With("the request object contains a parameter of the wrong type")
-	case inside.Get("request") != "" || inside.Get("request_uri") != "":
-		return backchannelParams{}, bad.With("request and request_uri are not allowed in a request object (RFC 9101 §4)")
-	case inside.Get("response_type") != "" || inside.Get("redirect_uri") != "": // a browser may have seen such an object
-		return backchannelParams{}, bad.With("the JWT is an authorization request; sign a CIBA request, without response_type and redirect_uri")
-	case inside.Get("client_id") != "" && inside.Get("client_id") != client.GetId():
-		return backchannelParams{}, bad.With("client_id of the request object must be that of the request")
+		return backchannelParams{}, errCode.With("the request object contains a parameter of the wrong type")
+	case objectParams.Get("request") != "" || objectParams.Get("request_uri") != "":
+		return backchannelParams{}, errCode.With("request and request_uri are not allowed in a request object (RFC 9101 §4)")
+	case objectParams.Get("response_type") != "" || objectParams.Get("redirect_uri") != "": // a browser may have seen such an object
+		return backchannelParams{}, errCode.With("the JWT is an authorization request; sign a CIBA request, without response_type and redirect_uri")
+	case objectParams.Get("client_id") != "" && objectParams.Get("client_id") != client.GetId():
+		return backchannelParams{}, errCode.With("client_id of the request object must be that of the request")
 	}
-	return backchannelParams{Form: inside, signed: &t.Claims}, nil
+	return backchannelParams{Form: objectParams, signed: &t.Claims}, nil
 }
 
 // verifySignedRequest checks the signature and the JWT claims of a signed CIBA request.
 func (p *Pipeline) verifySignedRequest(ctx context.Context, start *validStart, text string) (*verify.Token, error) {
-	client, v, bad := start.auth.Client, start.auth.View, oauth.InvalidRequest
+	client, v, errCode := start.auth.Client, start.auth.View, oauth.InvalidRequest
 	t, err := verify.Parse(text)
 	if err != nil {
-		return nil, bad.With("the request object is not a signed JWT in a supported form (RFC 9101 §4)")
+		return nil, errCode.With("the request object is not a signed JWT in a supported form (RFC 9101 §4)")
 	}
 	set, err := p.cfg.Clients.KeySet(ctx, client, t.Header.KeyID)
 	if errors.Is(err, verify.ErrNoSet) {
-		return nil, bad.With("the client has no keys to check its request object with, or they can't be fetched now")
+		return nil, errCode.With("the client has no keys to check its request object with, or they can't be fetched now")
 	}
 	if err != nil {
 		return nil, err
 	}
 	alg := client.GetBackchannelRequestAlg()
 	if key, err := set.Verify(t, alg); err != nil || alg != "" && alg != key.Alg {
-		return nil, bad.With("the CIBA request is not signed by a key of the client, or not with its backchannel_authentication_request_signing_alg")
+		return nil, errCode.With("the CIBA request is not signed by a key of the client, or not with its backchannel_authentication_request_signing_alg")
 	}
-	if refusal := CheckObjectClaims(t, client.GetId(), start.issuer, max(p.cfg.Now().Unix(), v.Clock()/1000), bad); refusal != nil {
+	if refusal := CheckObjectClaims(t, client.GetId(), start.issuer, max(p.cfg.Now().Unix(), v.Clock()/1000), errCode); refusal != nil {
 		return nil, refusal
 	}
 	switch c := &t.Claims; {
 	case c.IssuedAt == 0, c.NotBefore == 0, c.JTI == "" || len(c.JTI) > maxSignedRequestJTI:
-		return nil, bad.Withf("a signed CIBA request needs iat, nbf and a unique jti of at most %d bytes (CIBA Core §7.1.1)", maxSignedRequestJTI)
+		return nil, errCode.Withf("a signed CIBA request needs iat, nbf and a unique jti of at most %d bytes (CIBA Core §7.1.1)", maxSignedRequestJTI)
 	case c.Expires-c.NotBefore > objectLife:
-		return nil, bad.With("a signed CIBA request may be valid for one hour at most, from nbf to exp")
+		return nil, errCode.With("a signed CIBA request may be valid for one hour at most, from nbf to exp")
 	case clients.IssuedBeforeRestore(v, c.IssuedAt, objectLife):
 		return nil, errSignedRequestUsed
 	}

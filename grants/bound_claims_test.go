@@ -8,8 +8,8 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
-// TestBoundClaims checks that bound claims are enforced wherever a trusted issuer's token is accepted.
-func TestBoundClaims(t *testing.T) {
+// TestBoundClaimsAreEnforcedEverywhere checks that bound claims are enforced wherever a trusted issuer's token is accepted.
+func TestBoundClaimsAreEnforcedEverywhere(t *testing.T) {
 	t.Parallel()
 	w := newExchangeEnv(t)
 	w.putTrustedIssuer(func(i *state.TrustedIssuer) {
@@ -38,8 +38,8 @@ func TestBoundClaims(t *testing.T) {
 	}
 }
 
-// TestBoundAttributes checks that bound claims are enforced for SAML issuers.
-func TestBoundAttributes(t *testing.T) {
+// TestBoundClaimsAreEnforcedForSAML checks that bound claims are enforced for SAML issuers.
+func TestBoundClaimsAreEnforcedForSAML(t *testing.T) {
 	t.Parallel()
 	w := newAssertionEnv(t)
 	w.trustSAML(func(i *state.TrustedIssuer) {
@@ -77,7 +77,7 @@ func TestKindsOfForeignTokens(t *testing.T) {
 		check := func(place string, fits bool, grant string, code oauth.Code, pairs ...string) {
 			out, err := w.requestToken("front", grant, pairs...)
 			if !fits {
-				w.expectError("MISS-P17 "+tt.name+" as "+place, out, err, code)
+				w.expectError(tt.name+" as "+place, out, err, code)
 			} else if err != nil {
 				t.Errorf("%s as %s: %v", tt.name, place, err)
 			}

@@ -60,20 +60,20 @@ func (c *certificates) verify(ctx context.Context, i *state.TrustedIssuer, m *sa
 	if i.GetMetadataUri() == "" {
 		return m.Open(saml.PublicKeys(i.GetCertificates()), decrypt)
 	}
-	for again := false; ; again = true {
-		keys, err := c.fetchKeys(ctx, i.GetTenant(), i.GetMetadataUri(), again)
+	for isRetry := false; ; isRetry = true {
+		keys, err := c.fetchKeys(ctx, i.GetTenant(), i.GetMetadataUri(), isRetry)
 		if err != nil {
 			return nil, err
 		}
 		opened, err := m.Open(keys, decrypt)
-		if !errors.Is(err, saml.ErrSignature) || again {
+		if !errors.Is(err, saml.ErrSignature) || isRetry {
 			return opened, err
 		}
 	}
 }
 
-func (c *certificates) fetchKeys(ctx context.Context, tenant, url string, again bool) ([]crypto.PublicKey, error) {
-	document, err := c.remote.GetDocument(ctx, tenant, url, func([]byte) bool { return !again })
+func (c *certificates) fetchKeys(ctx context.Context, tenant, url string, isRetry bool) ([]crypto.PublicKey, error) {
+	document, err := c.remote.GetDocument(ctx, tenant, url, func([]byte) bool { return !isRetry })
 	if errors.Is(err, verify.ErrNoSet) {
 		return nil, errFetch
 	}

@@ -68,9 +68,9 @@ func (p *Pipeline) userClaims(v *state.View, tenant *state.Tenant, client *state
 // client's rules take precedence, but apply only if an administrator approved the client. Missing values and
 // reserved claims are omitted.
 func accessClaims(v *state.View, tenant *state.Tenant, client *state.Client, user *state.User) []tokens.Claim {
-	var own []*state.ClaimRule
+	var ownRules []*state.ClaimRule
 	if client.IsVetted() {
-		own = client.GetAccessTokenClaims()
+		ownRules = client.GetAccessTokenClaims()
 	}
 	var out []tokens.Claim
 	add := func(rule *state.ClaimRule) {
@@ -82,11 +82,11 @@ func accessClaims(v *state.View, tenant *state.Tenant, client *state.Client, use
 		}
 	}
 	for _, rule := range tenant.GetSettings().GetAccessTokenClaims() {
-		if !slices.ContainsFunc(own, func(o *state.ClaimRule) bool { return o.GetClaim() == rule.GetClaim() }) {
+		if !slices.ContainsFunc(ownRules, func(o *state.ClaimRule) bool { return o.GetClaim() == rule.GetClaim() }) {
 			add(rule)
 		}
 	}
-	for _, rule := range own {
+	for _, rule := range ownRules {
 		add(rule)
 	}
 	return out
@@ -99,10 +99,10 @@ func TenantClaims(v *state.View, tenant *state.Tenant, user *state.User, scope s
 	if len(rules) == 0 {
 		return nil
 	}
-	brought := identity.ScopeClaims(v, tenant.GetId(), scope)
+	scopeClaims := identity.ScopeClaims(v, tenant.GetId(), scope)
 	var names []string
 	for _, rule := range rules {
-		if !isReleasedByScope(rule, brought) && !oauth.ReservedClaim(strings.ToLower(rule.GetClaim())) && claimValue(v, user, rule.GetSource()) != nil {
+		if !isReleasedByScope(rule, scopeClaims) && !oauth.ReservedClaim(strings.ToLower(rule.GetClaim())) && claimValue(v, user, rule.GetSource()) != nil {
 			names = append(names, rule.GetClaim())
 		}
 	}
@@ -110,10 +110,10 @@ func TenantClaims(v *state.View, tenant *state.Tenant, user *state.User, scope s
 }
 
 // isReleasedByScope reports whether a custom claim rule is redundant, because the granted scopes already
-// provide the same claim. The parameter `brought` lists the claims that those scopes provide.
-func isReleasedByScope(rule *state.ClaimRule, brought []string) bool {
+// provide the same claim. The parameter scopeClaims lists the claims that those scopes provide.
+func isReleasedByScope(rule *state.ClaimRule, scopeClaims []string) bool {
 	claim, source := rule.GetClaim(), rule.GetSource()
-	return slices.Contains(brought, claim) && (source == claim || source == clients.AttributeSource+claim)
+	return slices.Contains(scopeClaims, claim) && (source == claim || source == clients.AttributeSource+claim)
 }
 
 // claimValue returns the JSON value of the user field or attribute named by source, or nil if it is not set.

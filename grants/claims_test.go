@@ -55,8 +55,8 @@ func TestAccessClaims(t *testing.T) {
 	}
 }
 
-// TestClaimRules checks that a claim rule cannot name a protected claim.
-func TestClaimRules(t *testing.T) {
+// TestClaimRuleCannotNameProtectedClaim checks that a claim rule cannot name a protected claim.
+func TestClaimRuleCannotNameProtectedClaim(t *testing.T) {
 	t.Parallel()
 	err := clients.CheckClaims([]clients.ClaimRule{{Claim: "office", Source: "attribute:office"}, {Claim: "roles", Source: "roles"}})
 	assert.NoError(t, err)

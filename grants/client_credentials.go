@@ -73,8 +73,8 @@ func MayHaveWithoutUser(v *state.View, tenant *state.Tenant, client *state.Clien
 // gets it only after approval. The administrative scopes always need approval.
 func withheldScopes(in *Input) func(item string) bool {
 	shared, application := in.Client.GetSharedBy() != "", in.Client.GetApplication()
-	nobodys := !shared && application == ""
-	if nobodys && in.Client.IsVetted() {
+	isOwnerless := !shared && application == ""
+	if isOwnerless && in.Client.IsVetted() {
 		return isUserOnlyScope
 	}
 	return func(item string) bool {
@@ -89,15 +89,15 @@ func withheldScopes(in *Input) func(item string) bool {
 			return isUserOnlyScope(item)
 		}
 		isStranger := in.Client.GetSelfRegistered() && !in.Client.IsVetted()
-		if shared || nobodys || isStranger {
+		if shared || isOwnerless || isStranger {
 			return true
 		}
-		has := in.View.OwnerHasRole
+		ownerHasRole := in.View.OwnerHasRole
 		if strings.HasPrefix(item, oauth.OwnScopes) {
-			has = in.View.OwnerHasGrantedRole
+			ownerHasRole = in.View.OwnerHasGrantedRole
 		}
-		may, err := has(in.Tenant.GetId(), application, scope.GetRoles())
-		return err != nil || !may
+		hasRole, err := ownerHasRole(in.Tenant.GetId(), application, scope.GetRoles())
+		return err != nil || !hasRole
 	}
 }
 

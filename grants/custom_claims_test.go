@@ -116,9 +116,9 @@ func TestTooManyCustomClaims(t *testing.T) {
 	}
 }
 
-// TestWhatCustomClaimsCostInTheState checks that custom claims add their JSON plus three bytes to an opaque
+// TestCustomClaimsAreStoredCompactly checks that custom claims add their JSON plus three bytes to an opaque
 // token's row, and nothing if there is no rule.
-func TestWhatCustomClaimsCostInTheState(t *testing.T) {
+func TestCustomClaimsAreStoredCompactly(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.putUser(func(u *state.User) { u.Entitlements = []string{"gold", "early access"} })
@@ -134,7 +134,6 @@ func TestWhatCustomClaimsCostInTheState(t *testing.T) {
 	const claims = `{"ent":["gold","early access"]}`
 	bare := proto.CloneOf(rows["with"])
 	bare.Claims = nil
-	if cost := proto.Size(rows["with"]) - proto.Size(bare); string(rows["with"].GetClaims()) != claims || cost != len(claims)+3 {
-		t.Errorf("%s costs %d bytes, want %s and %d", rows["with"].GetClaims(), cost, claims, len(claims)+3)
-	}
+	assert.Equal(t, claims, string(rows["with"].GetClaims()))
+	assert.Equal(t, len(claims)+3, proto.Size(rows["with"])-proto.Size(bare), "bytes that the claims add")
 }

@@ -29,8 +29,8 @@ func ParseDetails(tenant *state.Tenant, client *state.Client, text string) ([]by
 	if !isArray || len(list) == 0 || len(list) > maxDetails {
 		return nil, oauth.InvalidAuthorizationDetails.Withf("authorization_details must be a JSON array of 1 to %d objects, at most %d bytes and %d levels, without duplicate names", maxDetails, maxDetailsSize, maxDetailsDepth)
 	}
-	for _, one := range list {
-		kind := detailsType(one)
+	for _, detail := range list {
+		kind := detailsType(detail)
 		if kind == "" {
 			return nil, oauth.InvalidAuthorizationDetails.With("each of authorization_details must be an object with a type")
 		}
@@ -46,10 +46,10 @@ func ParseDetails(tenant *state.Tenant, client *state.Client, text string) ([]by
 }
 
 // detailsType returns the type field of an authorization_details object, or "" if it is missing or invalid.
-func detailsType(one json.RawMessage) string {
+func detailsType(detail json.RawMessage) string {
 	var object map[string]json.RawMessage // a struct would match names case-insensitively
 	var kind string
-	if json.Unmarshal(one, &object) != nil || json.Unmarshal(object["type"], &kind) != nil {
+	if json.Unmarshal(detail, &object) != nil || json.Unmarshal(object["type"], &kind) != nil {
 		return ""
 	}
 	return kind
@@ -62,17 +62,17 @@ func narrowDetails(in *Input, granted []byte) ([]byte, error) {
 	if err != nil || asked == nil {
 		return granted, err
 	}
-	var had, want []json.RawMessage
+	var previous, want []json.RawMessage
 	if len(granted) > 0 {
-		if err := json.Unmarshal(granted, &had); err != nil {
+		if err := json.Unmarshal(granted, &previous); err != nil {
 			return nil, err
 		}
 	}
 	if err := json.Unmarshal(asked, &want); err != nil {
 		return nil, err
 	}
-	for _, one := range want {
-		if !slices.ContainsFunc(had, func(h json.RawMessage) bool { return bytes.Equal(h, one) }) {
+	for _, detail := range want {
+		if !slices.ContainsFunc(previous, func(h json.RawMessage) bool { return bytes.Equal(h, detail) }) {
 			return nil, oauth.InvalidAuthorizationDetails.With("authorization_details asks for more than was granted; ask for some of its objects as they are, or leave it out")
 		}
 	}

@@ -19,23 +19,23 @@ const (
 )
 
 // IssueImplicit issues tokens at the authorization endpoint, with the same checks as any other grant, and
-// stores them in out. `only` selects an access token, an ID token or both. The ID token gets hashes of the
+// stores them in out. tokenKinds selects an access token, an ID token or both. The ID token gets hashes of the
 // authorization code and of clientState, the request's state parameter.
-func (p *Pipeline) IssueImplicit(ctx context.Context, v *state.View, a *state.Authorization, only Front, code, clientState string, out *Response) error {
+func (p *Pipeline) IssueImplicit(ctx context.Context, v *state.View, a *state.Authorization, tokenKinds Front, code, clientState string, out *Response) error {
 	tenant, _ := v.Tenant(a.GetTenant())
 	client, _ := v.Client(a.GetTenant(), a.GetClientId())
-	err := p.issueImplicit(ctx, v, tenant, client, a, only, code, clientState, out)
+	err := p.issueImplicit(ctx, v, tenant, client, a, tokenKinds, code, clientState, out)
 	if p.cfg.Observe != nil {
 		p.cfg.Observe(oauth.GrantImplicit, resultOf(err))
 	}
 	return err
 }
 
-func (p *Pipeline) issueImplicit(ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, a *state.Authorization, only Front, code, clientState string, out *Response) error {
+func (p *Pipeline) issueImplicit(ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, a *state.Authorization, tokenKinds Front, code, clientState string, out *Response) error {
 	if err := checkAllowed(tenant, client, oauth.GrantImplicit); err != nil {
 		return err
 	}
-	if only != FrontID && (requiresDPoP(tenant, client) || client.GetTlsBound()) {
+	if tokenKinds != FrontID && (requiresDPoP(tenant, client) || client.GetTlsBound()) {
 		return oauth.UnauthorizedClient.With("the client's tokens must be bound to a key, which is not possible at the authorization endpoint; use response_type=code")
 	}
 	issuer, err := p.cfg.Keys.Issuer(v, tenant.GetId())
@@ -46,7 +46,7 @@ func (p *Pipeline) issueImplicit(ctx context.Context, v *state.View, tenant *sta
 	x := &tokenRequest{in: Input{View: v, Tenant: tenant, Client: client, Issuer: issuer, Audience: audience}}
 	x.out = Decision{
 		Subject: a.GetSubject(), Scope: a.GetScope(), Audience: audience, Grant: a.GetGrant(),
-		Authorization: a, Details: a.GetDetails(), Nonce: a.GetNonce(), Code: code, State: clientState, Only: only, head: v.Head(),
+		Authorization: a, Details: a.GetDetails(), Nonce: a.GetNonce(), Code: code, State: clientState, Only: tokenKinds, head: v.Head(),
 	}
 	if err := p.checkAuthorization(ctx, v, tenant, client, &x.out, &x.seen); err != nil {
 		return err

@@ -2,7 +2,6 @@ package grants
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -63,8 +62,8 @@ func (f form) Get(name string) string {
 }
 func (f form) All(name string) []string { return f[name] }
 
-// TestTargets checks the validation of requested resources and audiences.
-func TestTargets(t *testing.T) {
+// TestRequestedTargetsAreValidated checks the validation of requested resources and audiences.
+func TestRequestedTargetsAreValidated(t *testing.T) {
 	t.Parallel()
 	registered := []string{"https://a.example", "https://b.example/x", "orders-api"}
 	v := testnode.New(t, testnode.Options{}).LocalView()
@@ -138,9 +137,8 @@ func TestEveryGrantPassesTheGate(t *testing.T) {
 			p := &Pipeline{}
 			err := p.authorizeAndMint(context.Background(), nil, tt.tenant, tt.client, spyGrant{g, &asked},
 				&Request{Form: form{}}, new(tokenRequest), new(Response))
-			if !errors.Is(err, tt.want) || asked {
-				t.Errorf("%s, %s: error %v, want %v; asked: %v", g.Type(), tt.name, err, tt.want, asked)
-			}
+			assert.ErrorIs(t, err, tt.want, "%s, %s", g.Type(), tt.name)
+			assert.False(t, asked, "%s, %s: the grant was called", g.Type(), tt.name)
 		}
 		if err := checkAllowed(tenant, client, g.Type()); err != nil {
 			t.Errorf("%s: the gate refuses a client that may: %v", g.Type(), err)

@@ -97,8 +97,8 @@ func isNamedByIssuer(in *Input, x *assertion) bool {
 // findIDJAGSource returns the links for a token that is made from the ID-JAG of another tenant of
 // this cluster. It refuses the ID-JAG if that tenant has revoked it. It returns nil for other issuers.
 func (g jwtBearer) findIDJAGSource(in *Input, c *verify.Claims) ([]string, error) {
-	provider, ours := tokens.TenantOf(in.View, c.Issuer)
-	if !ours {
+	provider, isOwn := tokens.TenantOf(in.View, c.Issuer)
+	if !isOwn {
 		return nil, nil
 	}
 	if provider == in.Tenant.GetId() { // draft §9.3
@@ -174,10 +174,10 @@ func parseResourceClaim(claim []byte) ([]string, bool) {
 func narrowIDJAGScope(in *Input, x *assertion) (string, error) {
 	in.assertedUser = x.holder(in) // the rules of APIs need it even if there is no scope
 	asked := cmp.Or(in.Scope, strings.Join(scopeItems(x.claims.Scope), " "))
-	one := *in
+	input := *in
 	return narrowToAllowed(asked, nil, true, isUserOnlyScope, func(item string) bool {
-		one.Scope = item
-		granted, err := x.grantedScope(&one)
+		input.Scope = item
+		granted, err := x.grantedScope(&input)
 		return err == nil && granted == item && coversScope(x.claims.Scope, item, in)
 	})
 }

@@ -203,8 +203,8 @@ func (p *Pipeline) buildIDJAGClaims(in *Input, d *Decision, access *crossAppAcce
 // linkIDJAG prepares an ID-JAG for another tenant of this cluster, so that the end of its origin
 // also ends the tokens made from it. It replaces c.ID. It costs one write an hour for each link.
 func (p *Pipeline) linkIDJAG(ctx context.Context, in *Input, d *Decision, c *tokens.IDJAGClaims) (err error) {
-	receiver, ours := tokens.TenantOf(in.View, c.Audience)
-	if !ours {
+	receiver, isOwn := tokens.TenantOf(in.View, c.Audience)
+	if !isOwn {
 		return nil
 	}
 	// A tenant must not cause events in a tenant that does not trust it.

@@ -97,8 +97,8 @@ func admitsUser(v *state.View, r *state.CrossAppRule, user *state.User) bool {
 }
 
 func isOwnAudience(v *state.View, r *state.CrossAppRule) bool {
-	tenant, ours := tokens.TenantOf(v, oauth.NormalizeAudience(r.GetAudience()))
-	return ours && tenant == r.GetTenant()
+	tenant, isOwn := tokens.TenantOf(v, oauth.NormalizeAudience(r.GetAudience()))
+	return isOwn && tenant == r.GetTenant()
 }
 
 // chooseResources returns the requested resources in the spelling of the rules. If the request names none, it

@@ -30,14 +30,14 @@ const (
 	KindSAML = "saml"
 )
 
-// CheckIssuer validates a trusted issuer's record. own is the tenant's own issuer identifier, and url
+// CheckIssuer validates a trusted issuer's record. ownIssuer is the tenant's own issuer identifier, and url
 // validates the URLs to fetch keys from. The error is a *validation.FieldError.
-func CheckIssuer(i *state.TrustedIssuer, own string, url func(string) error) error {
+func CheckIssuer(i *state.TrustedIssuer, ownIssuer string, url func(string) error) error {
 	iss := i.GetIssuer()
 	switch {
 	case !isValidIssuer(iss):
 		return validation.Errorf("issuer", "must exactly match the iss of its tokens: 1 to %d bytes of printable ASCII without spaces", maxIssuer)
-	case iss == own:
+	case iss == ownIssuer:
 		return validation.Errorf("issuer", "it is this server; its own tokens need no trust")
 	case i.GetKind() != KindJWT && i.GetKind() != KindSAML:
 		return validation.Errorf("kind", "%s or %s", KindJWT, KindSAML)
@@ -45,7 +45,7 @@ func CheckIssuer(i *state.TrustedIssuer, own string, url func(string) error) err
 		return validation.Errorf("max_lifetime", "0 to %d seconds; 0 is %d", maxAssertionLife, defaultAssertionLife)
 	case i.GetSubjectClaim() != "" && !isValidClaimName(i, i.GetSubjectClaim()):
 		return validation.Errorf("subject_claim", "the name of a claim or attribute, of at most 100 bytes")
-	case i.GetSharesSubjectsWith() != "" && (!isValidIssuer(i.GetSharesSubjectsWith()) || i.GetSharesSubjectsWith() == own):
+	case i.GetSharesSubjectsWith() != "" && (!isValidIssuer(i.GetSharesSubjectsWith()) || i.GetSharesSubjectsWith() == ownIssuer):
 		return validation.Errorf("shares_subjects_with", "the identifier of another issuer, but not of this server")
 	case i.GetKind() == KindSAML && i.GetTokenExchange():
 		return validation.Errorf("token_exchange", "SAML assertions cannot be exchanged; use the grant %s", oauth.GrantSAML2Bearer)

@@ -87,8 +87,8 @@ func TestAssertionOfAnIssuersOwnName(t *testing.T) {
 	}
 }
 
-// TestAttacksOnAssertions checks that each attack returns invalid_grant and consumes nothing.
-func TestAttacksOnAssertions(t *testing.T) {
+// TestForgedJWTAssertionsAreRefused checks that each attack returns invalid_grant and consumes nothing.
+func TestForgedJWTAssertionsAreRefused(t *testing.T) {
 	t.Parallel()
 	w := newAssertionEnv(t)
 	evil, now := newIDP(t, w.idp.issuer), w.Now().Unix()
@@ -165,8 +165,9 @@ func TestAttacksOnAssertions(t *testing.T) {
 	for name, text := range rows {
 		out, err := w.requestJWTBearer(text)
 		w.expectError(name, out, err, oauth.InvalidGrant)
-		if err != nil && (strings.Contains(err.Error(), parts[2]) || strings.Contains(err.Error(), "alice")) {
-			t.Errorf("%s: the error tells what was in it: %v", name, err)
+		if err != nil {
+			assert.NotContains(t, err.Error(), parts[2], name)
+			assert.NotContains(t, err.Error(), "alice", name)
 		}
 	}
 	_, err := w.requestJWTBearer("")
@@ -327,8 +328,8 @@ func TestKeysOfAnIssuerAtAURL(t *testing.T) {
 	}
 }
 
-// TestKeysInPEM checks that certificates are used only while valid, and only with their key's algorithm.
-func TestKeysInPEM(t *testing.T) {
+// TestPEMCertificatesAreUsedOnlyWhileValid checks that certificates are used only while valid, and only with their key's algorithm.
+func TestPEMCertificatesAreUsedOnlyWhileValid(t *testing.T) {
 	t.Parallel()
 	w := newAssertionEnv(t)
 	der := must(x509.MarshalPKIXPublicKey(w.idp.key.PublicKey()))(t)
@@ -399,8 +400,8 @@ func FuzzAssertion(f *testing.F) {
 	w.expectClaims(w.requestJWTBearer(good))
 	f.Fuzz(func(t *testing.T, text string) {
 		_, err := w.requestJWTBearer(text)
-		if err == nil || !errors.Is(err, oauth.InvalidGrant) && !errors.Is(err, oauth.InvalidRequest) {
-			t.Errorf("%q: %v", text, err)
+		if !errors.Is(err, oauth.InvalidRequest) {
+			assert.ErrorIs(t, err, oauth.InvalidGrant, "%q", text)
 		}
 		_, err = w.requestExchange("app", text)
 		assert.ErrorIs(t, err, oauth.InvalidRequest, "%q as an access token", text)

@@ -21,9 +21,9 @@ func (w *testEnv) setTenantSettings(s *state.TenantSettings) {
 	w.updateTenant(func(t *state.Tenant) { t.Settings = s })
 }
 
-// TestLifetimes checks that client settings override tenant settings, and that the user token lifetime
+// TestClientLifetimesOverrideTheTenants checks that client settings override tenant settings, and that the user token lifetime
 // overrides the general lifetime.
-func TestLifetimes(t *testing.T) {
+func TestClientLifetimesOverrideTheTenants(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name      string
@@ -62,10 +62,10 @@ func TestLifetimes(t *testing.T) {
 	}
 }
 
-// TestNeverExpires checks that an unlimited lifetime needs the tenant's permission, and that the error says
+// TestUnlimitedLifetimeNeedsTenantPermission checks that an unlimited lifetime needs the tenant's permission, and that the error says
 // who can grant it. Such tokens are issued, stored and revoked normally. Removing the permission affects
 // later tokens.
-func TestNeverExpires(t *testing.T) {
+func TestUnlimitedLifetimeNeedsTenantPermission(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	never := clients.Seconds(clients.NeverExpires)

@@ -54,8 +54,8 @@ func IsOperator(v *state.View, client, subject string) bool {
 	if err != nil || user.GetDisabled() || c.GetDisabled() { // err also covers a deleted user
 		return false
 	}
-	_, refused := NarrowScope(v, t, c, user, oauth.ScopeCluster)
-	return refused == nil
+	_, refusal := NarrowScope(v, t, c, user, oauth.ScopeCluster)
+	return refusal == nil
 }
 
 func (p policy) narrowScope(asked string) (string, error) {

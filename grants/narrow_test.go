@@ -1,7 +1,6 @@
 package grants
 
 import (
-	"errors"
 	"regexp"
 	"strings"
 	"testing"
@@ -37,7 +36,7 @@ func newScopeView(t *testing.T) *state.View {
 	return n.FSM.View()
 }
 
-func TestNarrowOfAUser(t *testing.T) {
+func TestScopeIsNarrowedForTheUser(t *testing.T) {
 	t.Parallel()
 	v := newScopeView(t)
 	clerk := &state.User{Tenant: "default", Roles: []string{"clerk", "former"}}
@@ -93,17 +92,19 @@ func TestNarrowOfAUser(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			tenant := &state.Tenant{Id: "default", Settings: tt.settings}
 			got, err := NarrowScope(v, tenant, &state.Client{Tenant: "default", Scopes: strings.Fields(tt.client)}, tt.user, tt.asked)
-			if tt.refused != errors.Is(err, oauth.InvalidScope) || !tt.refused && err != nil {
-				t.Fatalf("error %v, refused should be %t", err, tt.refused)
+			if tt.refused {
+				require.ErrorIs(t, err, oauth.InvalidScope)
+			} else {
+				require.NoError(t, err)
 			}
 			assert.Equal(t, tt.want, got)
 		})
 	}
 }
 
-// TestFreeScopes checks that with WSO2 compatibility, a scope pattern only waives the need for clients to be
+// TestScopePatternWaivesOnlyClientRegistration checks that with WSO2 compatibility, a scope pattern only waives the need for clients to be
 // registered for the scope.
-func TestFreeScopes(t *testing.T) {
+func TestScopePatternWaivesOnlyClientRegistration(t *testing.T) {
 	t.Parallel()
 	v := newScopeView(t)
 	for _, tt := range []struct {
@@ -134,14 +135,17 @@ func TestFreeScopes(t *testing.T) {
 	}
 }
 
-// TestScopePatterns checks that patterns use RE2, match the whole scope, and are limited in length and
+// TestScopePatternsAreAnchoredAndBounded checks that patterns use RE2, match the whole scope, and are limited in length and
 // compiled size.
-func TestScopePatterns(t *testing.T) {
+func TestScopePatternsAreAnchoredAndBounded(t *testing.T) {
 	t.Parallel()
 	for pattern, matches := range map[string]string{"device_.*": "device_1", "a|bc": "bc", "^x$": "x", "(a+)+": "aaa"} {
 		r, err := oauth.ScopePattern(pattern)
-		if err != nil || !r.MatchString(matches) || r.MatchString("!"+matches) || r.MatchString(matches+"!") && pattern != "device_.*" {
-			t.Errorf("%s: %v", pattern, err)
+		require.NoError(t, err, pattern)
+		assert.Regexp(t, r, matches)
+		assert.NotRegexp(t, r, "!"+matches)
+		if pattern != "device_.*" {
+			assert.NotRegexp(t, r, matches+"!")
 		}
 	}
 	for _, bad := range []string{
@@ -171,8 +175,10 @@ func TestTheTenantAllowsGrants(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			tenant := &state.Tenant{Id: "default", Settings: &state.TenantSettings{GrantTypes: tt.allowed}}
-			if err := checkAllowed(tenant, client, tt.grant); (err == nil) != tt.want || err != nil && !errors.Is(err, oauth.UnauthorizedClient) {
-				t.Errorf("error %v", err)
+			if err := checkAllowed(tenant, client, tt.grant); tt.want {
+				assert.NoError(t, err)
+			} else {
+				assert.ErrorIs(t, err, oauth.UnauthorizedClient)
 			}
 		})
 	}

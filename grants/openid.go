@@ -117,14 +117,14 @@ func (p *Pipeline) userinfoClaimNames(v *state.View, tenant *state.Tenant, clien
 
 // requestedClaims returns the user claims that the client asked for and may receive (OpenID Connect Core
 // §5.5). If the client needs consent, each claim must be covered by a granted scope or the user's consent.
-// The callback `of` selects the id_token or userinfo part of the claims parameter.
-func (p *Pipeline) requestedClaims(v *state.View, tenant *state.Tenant, client *state.Client, d *Decision, of func(*identity.ClaimsRequest) []identity.RequestedClaim) ([]identity.Claim, error) {
+// The callback selectClaims selects the id_token or userinfo part of the claims parameter.
+func (p *Pipeline) requestedClaims(v *state.View, tenant *state.Tenant, client *state.Client, d *Decision, selectClaims func(*identity.ClaimsRequest) []identity.RequestedClaim) ([]identity.Claim, error) {
 	a := d.Authorization
 	if a.GetUser() == "" || len(a.GetClaims())+len(client.GetIdTokenClaims()) == 0 {
 		return nil, nil
 	}
 	request, err := identity.ParseClaimsRequest(a.GetClaims())
-	if err != nil || len(of(request)) == 0 {
+	if err != nil || len(selectClaims(request)) == 0 {
 		return nil, err
 	}
 	user, err := v.User(tenant.GetId(), a.GetUser())
@@ -143,7 +143,7 @@ func (p *Pipeline) requestedClaims(v *state.View, tenant *state.Tenant, client *
 		consented = consent.GetClaims()
 	}
 	byScope := identity.ScopeClaims(v, tenant.GetId(), d.Scope)
-	return identity.PickClaims(v, user, of(request), func(name string) bool {
+	return identity.PickClaims(v, user, selectClaims(request), func(name string) bool {
 		return client.SkipsConsent() || slices.Contains(byScope, name) || slices.Contains(consented, name)
 	}), nil
 }

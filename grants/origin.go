@@ -147,7 +147,7 @@ func (x *assertion) localSubject() string { return cmp.Or(x.user.GetId(), x.sub)
 // checkOutsideIssuer refuses an issuer that is a tenant of this cluster. Of all that a tenant signs, only an ID-JAG
 // takes its origin along to another one. Anything else would yield tokens even after it was revoked.
 func checkOutsideIssuer(v *state.View, issuer string, code oauth.Code) error {
-	if id, ours := tokens.TenantOf(v, issuer); ours && v.HasTenant(id) {
+	if id, isOwn := tokens.TenantOf(v, issuer); isOwn && v.HasTenant(id) {
 		return code.With("its issuer is a tenant of this cluster; ask that tenant for an ID-JAG instead")
 	}
 	return nil

@@ -55,5 +55,5 @@ func TestPasswordGrantAsksForNoSecondFactor(t *testing.T) {
 	w.allowPassword()
 	w.putUser(func(u *state.User) { u.SecondFactor = true })
 	_, err := w.requestToken("app", "password", "username", "alice", "password", phrase)
-	w.expectError("WEB-09", nil, err, oauth.InvalidGrant)
+	w.expectError("a user who needs a second factor", nil, err, oauth.InvalidGrant)
 }

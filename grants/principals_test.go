@@ -63,8 +63,8 @@ func (w *testEnv) assertPrincipal(name, token string, want verify.Principal) {
 	require.NoError(w.t, err, name)
 	require.NotNil(w.t, s, name)
 	require.Equal(w.t, want, s.Principal, name)
-	if user, err := w.svc.Introspector.UserOf(v, s); user != nil || err != nil {
-		w.t.Errorf("%s: it is taken for the token of the user %s, %v", name, user.GetUsername(), err)
-	}
+	user, err := w.svc.Introspector.UserOf(v, s)
+	assert.NoError(w.t, err, name)
+	assert.Nil(w.t, user, "%s: the token is taken for a user's", name)
 	assert.Empty(w.t, must(w.svc.Introspector.Introspect(v, &tokens.Caller{}, token))(w.t).Username, name)
 }

@@ -129,10 +129,10 @@ func refreshLifetime(t *state.Tenant, c *state.Client) int64 {
 	return life
 }
 
-// TokenLifetimes returns a client's effective token lifetimes in seconds. own is for access tokens that
+// TokenLifetimes returns a client's effective token lifetimes in seconds. clientToken is for access tokens that
 // represent the client itself, and user is for those that represent a user. refresh and id are for refresh
 // tokens and ID tokens.
-func TokenLifetimes(t *state.Tenant, c *state.Client) (own, user, refresh, id int64) {
+func TokenLifetimes(t *state.Tenant, c *state.Client) (clientToken, user, refresh, id int64) {
 	return tokens.AccessLifetime(t, c), tokens.UserLifetime(t, c), refreshLifetime(t, c), idTokenLifetime(t, c)
 }
 

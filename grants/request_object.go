@@ -17,24 +17,24 @@ const (
 
 // CheckObjectClaims checks the type, issuer, audience and times of a request object (RFC 9101 §4) or a signed
 // CIBA request (CIBA Core §7.1.1). The caller must have verified the signature. now is in Unix seconds. The
-// result is nil, or an error with the code bad.
-func CheckObjectClaims(t *verify.Token, clientID, issuer string, now int64, bad oauth.Code) *oauth.Error {
+// result is nil, or an error with the code errCode.
+func CheckObjectClaims(t *verify.Token, clientID, issuer string, now int64, errCode oauth.Code) *oauth.Error {
 	c := &t.Claims
 	switch {
 	case c.Type != "" && !strings.EqualFold(strings.TrimPrefix(c.Type, "application/"), objectType):
-		return bad.Withf("typ of the request object must be %s, or missing", objectType)
+		return errCode.Withf("typ of the request object must be %s, or missing", objectType)
 	case c.StatedKind() != verify.Unknown && c.StatedKind() != verify.RequestObject:
-		return bad.Withf("it is not a request object: it is marked as %s", c.StatedKind())
+		return errCode.Withf("it is not a request object: it is marked as %s", c.StatedKind())
 	case c.Issuer != clientID:
-		return bad.With("iss of the request object must be the client_id")
+		return errCode.With("iss of the request object must be the client_id")
 	case c.Subject == clientID:
-		return bad.With("sub is not allowed in a request object: the object could be mistaken for a client assertion (RFC 9101 §10.8)")
+		return errCode.With("sub is not allowed in a request object: the object could be mistaken for a client assertion (RFC 9101 §10.8)")
 	}
 	if err := t.Check(verify.Expect{Audience: []string{issuer}, Now: now, MaxLife: objectLife}); err != nil {
-		return bad.Withf("the request object is not valid: %v", err)
+		return errCode.Withf("the request object is not valid: %v", err)
 	}
 	if c.NotBefore != 0 && c.NotBefore < now-objectLife {
-		return bad.With("nbf of the request object is more than an hour ago; sign a new one")
+		return errCode.With("nbf of the request object is more than an hour ago; sign a new one")
 	}
 	return nil
 }

@@ -8,9 +8,9 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 )
 
-// TestWhoseRefreshTokensRotate checks that a public client's refresh tokens rotate regardless of tenant
+// TestRefreshRotationDependsOnClientAndTenant checks that a public client's refresh tokens rotate regardless of tenant
 // settings, unless they are key-bound (RFC 9700 §4.14.2).
-func TestWhoseRefreshTokensRotate(t *testing.T) {
+func TestRefreshRotationDependsOnClientAndTenant(t *testing.T) {
 	t.Parallel()
 	yes, no := true, false
 	for _, tt := range []struct {

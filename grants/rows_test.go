@@ -9,9 +9,9 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
-// TestAnAssertionOfBeforeARestore checks that only assertions issued after a restore are accepted. The
+// TestAssertionFromBeforeRestoreIsRefused checks that only assertions issued after a restore are accepted. The
 // backup may lack the record that an older one was used.
-func TestAnAssertionOfBeforeARestore(t *testing.T) {
+func TestAssertionFromBeforeRestoreIsRefused(t *testing.T) {
 	t.Parallel()
 	w := newAssertionEnv(t)
 	w.putTrustedIssuer(func(i *state.TrustedIssuer) { i.OneTime = true })
@@ -27,9 +27,9 @@ func TestAnAssertionOfBeforeARestore(t *testing.T) {
 	w.expectClaims(w.requestJWTBearer(w.signAssertion("jti", "later")))
 }
 
-// TestAnIDTokenIsItsClients checks that permission to exchange tokens addressed to a client does not
+// TestIDTokenIsBoundToItsClient checks that permission to exchange tokens addressed to a client does not
 // cover that client's ID tokens.
-func TestAnIDTokenIsItsClients(t *testing.T) {
+func TestIDTokenIsBoundToItsClient(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.createClient("app", func(*clients.Registration) {})

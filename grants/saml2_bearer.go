@@ -78,13 +78,13 @@ func (g samlBearer) verifyAssertion(ctx context.Context, v *state.View, tenant, 
 	}
 	now := max(g.now().Unix(), v.Clock()/1000)
 	life := firstPositive(x.issuer.GetMaxLife(), defaultAssertionLife)
-	own, err := g.ownIssuer(v, tenant)
+	ownIssuer, err := g.ownIssuer(v, tenant)
 	if err != nil {
 		return nil, err
 	}
-	endpoint := oauth.EndpointURL(own, g.tokenPath)
+	endpoint := oauth.EndpointURL(ownIssuer, g.tokenPath)
 	ends, err := a.Check(saml.Expect{
-		Audience: append([]string{own, endpoint, oauth.EndpointURL(own, saml.MetadataPath)}, x.issuer.GetAudiences()...), Recipient: endpoint, Now: now, Skew: assertionSkew, MaxLife: life,
+		Audience: append([]string{ownIssuer, endpoint, oauth.EndpointURL(ownIssuer, saml.MetadataPath)}, x.issuer.GetAudiences()...), Recipient: endpoint, Now: now, Skew: assertionSkew, MaxLife: life,
 	})
 	if err != nil {
 		return nil, oauth.InvalidGrant.With(err.Error())
@@ -108,11 +108,11 @@ func (g samlBearer) verifyAssertion(ctx context.Context, v *state.View, tenant, 
 // open parses a SAML assertion, finds its trusted issuer and verifies the signature. It returns a new
 // internal assertion record with only the issuer filled in, and the verified SAML assertion.
 func (g samlBearer) open(ctx context.Context, v *state.View, tenant string, data []byte) (*assertion, *saml.Assertion, error) {
-	leave, err := g.queue.AcquireSlot(ctx, tenant, 1)
+	release, err := g.queue.AcquireSlot(ctx, tenant, 1)
 	if err != nil {
 		return nil, nil, err
 	}
-	defer leave()
+	defer release()
 	m, err := saml.Read(data)
 	if err != nil {
 		return nil, nil, oauth.InvalidGrant.With(err.Error())
@@ -133,8 +133,7 @@ func (g samlBearer) open(ctx context.Context, v *state.View, tenant string, data
 		decrypt = &saml.Decrypter{Keys: keys}
 	}
 	opened, err := g.certificates.verify(ctx, issuer, m, decrypt)
-	var refusal *oauth.Error
-	if errors.As(err, &refusal) {
+	if _, ok := errors.AsType[*oauth.Error](err); ok {
 		return nil, nil, err
 	}
 	if err != nil {

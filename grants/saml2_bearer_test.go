@@ -110,9 +110,9 @@ func TestSAMLAssertionOfAUser(t *testing.T) {
 	w.expectClaims(w.requestSAMLBearer(w.samlAssertion(func(g *saml.Grant) { g.Audience = testnode.Issuer + "/oauth2/token" })))
 }
 
-// TestSAMLRoles checks that an issuer's roles grant scopes, but that a matching role name never grants admin
+// TestSAMLRolesGrantScopesButNeverAdmin checks that an issuer's roles grant scopes, but that a matching role name never grants admin
 // access.
-func TestSAMLRoles(t *testing.T) {
+func TestSAMLRolesGrantScopesButNeverAdmin(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.createClient("app", func(r *clients.Registration) { r.Scope = "read buy keyraft:admin" })
@@ -167,8 +167,8 @@ func TestBearerAssertions(t *testing.T) {
 	assert.Equal(t, "u1", w.expectClaims(w.requestSAMLBearer(w.samlAssertion(nameless)))["sub"])
 }
 
-// TestSAMLRollOver checks that both certificates are valid while an issuer's metadata publishes both.
-func TestSAMLRollOver(t *testing.T) {
+// TestBothSAMLCertificatesWorkDuringRollover checks that both certificates are valid while an issuer's metadata publishes both.
+func TestBothSAMLCertificatesWorkDuringRollover(t *testing.T) {
 	t.Parallel()
 	w := newAssertionEnv(t)
 	w.trustSAML(func(i *state.TrustedIssuer) { i.Certificates, i.MetadataUri = nil, "https://idp.example/metadata" })
@@ -215,8 +215,8 @@ func encodePadded(raw []byte) string {
 	return base64.URLEncoding.EncodeToString(raw)
 }
 
-// TestAssertions checks that each attack returns invalid_grant. Package saml tests malformed documents.
-func TestAssertions(t *testing.T) {
+// TestForgedSAMLAssertionsAreRefused checks that each attack returns invalid_grant. Package saml tests malformed documents.
+func TestForgedSAMLAssertionsAreRefused(t *testing.T) {
 	t.Parallel()
 	w := newAssertionEnv(t)
 	w.trustSAML(func(*state.TrustedIssuer) {})

@@ -21,11 +21,11 @@ func narrowToAllowed(asked string, allowed []string, drop bool, never, free func
 	if strings.Count(asked, " ") >= maxScopes {
 		return "", oauth.InvalidScope.Withf("scope has more than %d items; ask for fewer", maxScopes)
 	}
-	same := true
-	for rest, more := asked, true; more; {
+	isUnchanged := true
+	for rest, hasMore := asked, true; hasMore; {
 		var item string
 		start := len(asked) - len(rest)
-		item, rest, more = strings.Cut(rest, " ")
+		item, rest, hasMore = strings.Cut(rest, " ")
 		if !oauth.ValidScope(item) {
 			return "", oauth.InvalidScope.With("scope must be a list of names separated by single spaces, of printable ASCII without quotes and backslashes")
 		}
@@ -33,12 +33,12 @@ func narrowToAllowed(asked string, allowed []string, drop bool, never, free func
 			if !drop {
 				return "", oauth.InvalidScope.Withf("the client may not have the scope %.100s; ask for less or register it", item)
 			}
-			same = false
+			isUnchanged = false
 		} else if hasScope(asked[:max(start-1, 0)], item) {
-			same = false
+			isUnchanged = false
 		}
 	}
-	if same {
+	if isUnchanged {
 		return asked, nil
 	}
 	var kept []string
@@ -59,9 +59,9 @@ func isScopeAllowed(item string, allowed []string, free func(string) bool) bool 
 
 // hasScope reports whether the space-separated list contains item.
 func hasScope(list, item string) bool {
-	for rest, more := list, list != ""; more; {
+	for rest, hasMore := list, list != ""; hasMore; {
 		var have string
-		have, rest, more = strings.Cut(rest, " ")
+		have, rest, hasMore = strings.Cut(rest, " ")
 		if have == item {
 			return true
 		}

@@ -126,9 +126,9 @@ func presentsTrustedJWT(in *Input) bool {
 	if err != nil || in.Form.Get("actor_token") != "" {
 		return false
 	}
-	_, own := tokens.TenantOf(in.View, t.Claims.Issuer)
+	_, isOwn := tokens.TenantOf(in.View, t.Claims.Issuer)
 	_, trusted := in.View.TrustedIssuer(in.Tenant.GetId(), issuerOf(&t.Claims))
-	return trusted && !own
+	return trusted && !isOwn
 }
 
 // findOneTimeToken returns the record that marks the subject token or the actor token as used. The record is
@@ -190,22 +190,22 @@ func errNotExchangeable(role string) error {
 }
 
 func (g tokenExchange) read(ctx context.Context, in *Input, role, text string, kind oauth.TokenType) (*presentedToken, error) {
-	var ours bool
+	var isOwn bool
 	login := kind == oauth.TypeIDToken
 	switch kind {
 	case oauth.TypeAccessToken:
 		t, err := verify.Parse(text)
-		ours = err != nil || g.tokens.IsOwnIssuer(in.View, t.Claims.Issuer) // an opaque token can only be local
+		isOwn = err != nil || g.tokens.IsOwnIssuer(in.View, t.Claims.Issuer) // an opaque token can only be local
 	case oauth.TypeIDToken, oauth.TypeJWT:
 		t, err := verify.Parse(text)
 		if err != nil {
 			return nil, errNotExchangeable(role)
 		}
-		ours = g.tokens.IsOwnIssuer(in.View, t.Claims.Issuer)
+		isOwn = g.tokens.IsOwnIssuer(in.View, t.Claims.Issuer)
 	default:
 		return nil, oauth.InvalidRequest.Withf("%s_token_type must be that of an access_token, an id_token or a jwt (RFC 8693 §3)", role)
 	}
-	if !ours {
+	if !isOwn {
 		return g.readExternal(ctx, in, role, text, kind)
 	}
 	var found *tokens.TokenInfo
@@ -304,11 +304,11 @@ func (g tokenExchange) checkActor(in *Input, actor *presentedToken) error {
 // token on. role is "subject" or "actor" and names the token in errors.
 func (g tokenExchange) resolvePrincipal(in *Input, s *presentedToken, role string) (user *state.User, client string, err error) {
 	if !s.isIDToken && s.local.Principal() == verify.PrincipalClient {
-		of, ok := in.View.Client(in.Tenant.GetId(), s.subject)
-		if !ok || of.GetDisabled() {
+		subjectClient, ok := in.View.Client(in.Tenant.GetId(), s.subject)
+		if !ok || subjectClient.GetDisabled() {
 			return nil, "", errNotExchangeable(role)
 		}
-		return nil, of.GetId(), nil
+		return nil, subjectClient.GetId(), nil
 	}
 	if !s.isIDToken && s.local.Principal() == verify.PrincipalWorkload { // the client must get a new assertion from the issuer
 		if role == "subject" && continuesDelegation(in.Client, s) {
@@ -396,15 +396,15 @@ func coversScope(scope, item string, in *Input) bool {
 // exchangedAudience returns the audience of an exchanged token, by default that of the subject token. A
 // requested audience must be in the subject token or among the client's exchange audiences.
 func exchangedAudience(in *Input, s *presentedToken) ([]string, error) {
-	var own []string
+	var ownAudiences []string
 	if s.local != nil && !s.isIDToken {
-		own = s.local.Audience
+		ownAudiences = s.local.Audience
 	}
 	if in.Audience == nil {
-		return own, nil
+		return ownAudiences, nil
 	}
 	for _, a := range in.Audience {
-		if !oauth.HasAudience(own, a) && !(oauth.HasAudience(in.Client.GetExchangeAudiences(), a) && in.Client.IsVetted()) {
+		if !oauth.HasAudience(ownAudiences, a) && !(oauth.HasAudience(in.Client.GetExchangeAudiences(), a) && in.Client.IsVetted()) {
 			return nil, oauth.InvalidTarget.Withf("%.200s is neither an audience of the subject token nor one that the client may exchange tokens for", a)
 		}
 	}

@@ -49,9 +49,9 @@ func actOf(claims map[string]any) string {
 	return string(raw)
 }
 
-// TestDelegation checks that the token records a chain of two services acting for a user (RFC 8693 §1.1,
+// TestDelegationRecordsTheActorChain checks that the token records a chain of two services acting for a user (RFC 8693 §1.1,
 // §4.1).
-func TestDelegation(t *testing.T) {
+func TestDelegationRecordsTheActorChain(t *testing.T) {
 	t.Parallel()
 	w := newExchangeEnv(t)
 	login := w.login("app", "read write", "resource", api)
@@ -85,8 +85,8 @@ func TestDelegation(t *testing.T) {
 	assert.Equal(t, root["jti"], a.Root)
 }
 
-// TestActorTokens checks that the actor token's subject becomes the actor.
-func TestActorTokens(t *testing.T) {
+// TestActorTokenSubjectBecomesTheActor checks that the actor token's subject becomes the actor.
+func TestActorTokenSubjectBecomesTheActor(t *testing.T) {
 	t.Parallel()
 	w := newExchangeEnv(t)
 	w.createClient("support", func(r *clients.Registration) { r.ExchangeSubjects = []string{api} })
@@ -119,9 +119,9 @@ func TestActorTokens(t *testing.T) {
 	w.expectError("an actor who is disabled", out, err, oauth.InvalidRequest)
 }
 
-// TestImpersonation checks that a client must be registered for impersonation, and that earlier actors are
+// TestImpersonationNeedsRegistration checks that a client must be registered for impersonation, and that earlier actors are
 // preserved.
-func TestImpersonation(t *testing.T) {
+func TestImpersonationNeedsRegistration(t *testing.T) {
 	t.Parallel()
 	w := newExchangeEnv(t)
 	w.createClient("mask", func(r *clients.Registration) {
@@ -140,9 +140,9 @@ func TestImpersonation(t *testing.T) {
 	assert.Nil(t, w.expectClaims(w.requestExchange("app", string(login.Token), "scope", "read"))["act"])
 }
 
-// TestBadSubjectTokens checks that an invalid subject token always gives invalid_request, never a token for
+// TestInvalidSubjectTokensAreRefused checks that an invalid subject token always gives invalid_request, never a token for
 // the client itself.
-func TestBadSubjectTokens(t *testing.T) {
+func TestInvalidSubjectTokensAreRefused(t *testing.T) {
 	t.Parallel()
 	w := newExchangeEnv(t)
 	login := w.login("app", "openid read offline_access", "resource", api)
@@ -176,7 +176,7 @@ func TestBadSubjectTokens(t *testing.T) {
 		"a JWT of another service": typed(w.signAssertion("aud", "https://other.example"), plainJWT),
 	} {
 		out, err := w.requestToken("front", exchange, pairs...)
-		w.expectError("TOK-43 "+name, out, err, oauth.InvalidRequest)
+		w.expectError(name, out, err, oauth.InvalidRequest)
 	}
 	// A token that was issued to somebody else, for somebody else.
 	back := must(w.requestExchange("front", good, "audience", orders))(t)
@@ -215,8 +215,8 @@ func TestATokenOfAnotherTenantIsNotExchanged(t *testing.T) {
 	}
 }
 
-// TestNothingIsWidened checks that an exchange never grants more than the subject token has.
-func TestNothingIsWidened(t *testing.T) {
+// TestExchangeNeverWidensTheSubjectToken checks that an exchange never grants more than the subject token has.
+func TestExchangeNeverWidensTheSubjectToken(t *testing.T) {
 	t.Parallel()
 	w := newExchangeEnv(t)
 	w.updateClient("app", func(c *state.Client) { c.AccessTokenLifetime, c.UserAccessTokenLifetime = 100, 100 })
@@ -243,7 +243,7 @@ func TestNothingIsWidened(t *testing.T) {
 		"a resource":         {[]string{"resource", "https://evil.example"}, oauth.InvalidTarget},
 	} {
 		out, err := w.requestExchange("front", string(login.Token), tt.pairs...)
-		w.expectError("TOK-44 "+name, out, err, tt.want)
+		w.expectError(name, out, err, tt.want)
 	}
 	// An audience that is the client's resource, but not one to exchange for.
 	out, err = w.requestExchange("app", string(login.Token), "audience", orders)
@@ -276,8 +276,8 @@ func TestExchangesWithoutActorAreLimited(t *testing.T) {
 	}
 }
 
-// TestTheChainEnds checks that the depth of the act claim is limited.
-func TestTheChainEnds(t *testing.T) {
+// TestActorChainDepthIsLimited checks that the depth of the act claim is limited.
+func TestActorChainDepthIsLimited(t *testing.T) {
 	t.Parallel()
 	w := newExchangeEnv(t)
 	w.createClient("odd", func(r *clients.Registration) { r.ExchangeSubjects = []string{api} })
@@ -305,8 +305,8 @@ func TestTheChainEnds(t *testing.T) {
 	assert.Equal(t, `{"act":{"iss":"https://idp.example","sub":"robot"},"sub":"front"}`, actOf(c))
 }
 
-// TestMayAct checks that the may_act claim is enforced (RFC 8693 §4.4).
-func TestMayAct(t *testing.T) {
+// TestMayActClaimIsEnforced checks that the may_act claim is enforced (RFC 8693 §4.4).
+func TestMayActClaimIsEnforced(t *testing.T) {
 	t.Parallel()
 	w := newExchangeEnv(t)
 	ask := func(may any, pairs ...string) (*grants.Response, error) {
@@ -346,9 +346,9 @@ func TestMayAct(t *testing.T) {
 	w.expectError("an impersonator whom may_act does not name", out, err, oauth.InvalidRequest)
 }
 
-// TestRevokingTheRootTakesTheTree checks that exchanged tokens are revoked with their root token, whether by
+// TestRevokingRootTokenRevokesExchangedTokens checks that exchanged tokens are revoked with their root token, whether by
 // the client, by an operator, or with the whole grant.
-func TestRevokingTheRootTakesTheTree(t *testing.T) {
+func TestRevokingRootTokenRevokesExchangedTokens(t *testing.T) {
 	t.Parallel()
 	for name, revoke := range map[string]func(w *testEnv, root *grants.Response, claims map[string]any) error{
 		"the client revokes it": func(w *testEnv, root *grants.Response, _ map[string]any) error {
@@ -401,8 +401,11 @@ func TestRevokingTheRootTakesTheTree(t *testing.T) {
 			out, err = w.requestExchange("back", string(first.Token))
 			w.expectError("its child", out, err, oauth.InvalidRequest)
 			all := strings.Contains(name, "disabled") || strings.HasSuffix(name, "client's") // that is revoked
-			if ofUser := name == "the user is disabled"; !all && !w.isActive(other.Token) || (ofUser || !all) && !w.isActive(kept.Token) {
-				t.Error("a token of another tree went with it")
+			if !all {
+				assert.True(t, w.isActive(other.Token), "a token of another tree was revoked too")
+			}
+			if !all || name == "the user is disabled" {
+				assert.True(t, w.isActive(kept.Token), "an unrelated token was revoked too")
 			}
 		})
 	}
@@ -424,9 +427,9 @@ func TestBoundTokensStayBound(t *testing.T) {
 	w.useDPoPKey(key)
 	out, err := w.requestExchange("front", string(login.Token))
 	c := w.expectClaims(out, err)
-	if cnf, _ := c["cnf"].(map[string]any); cnf["jkt"] != key.Thumbprint || !out.DPoP {
-		t.Errorf("bound to %v", c["cnf"])
-	}
+	cnf, _ := c["cnf"].(map[string]any)
+	assert.Equal(t, key.Thumbprint, cnf["jkt"])
+	assert.True(t, out.DPoP, "the token type is not DPoP")
 	w.useDPoPKey(nil)
 	plain := w.login("app", "read", "resource", api)
 	w.useDPoPKey(other) // the client may bind what was a bearer token
@@ -547,9 +550,9 @@ func TestTheTreeOfAClientsOwnToken(t *testing.T) {
 	w.expectError("of a client that is disabled", out, err, oauth.InvalidRequest)
 }
 
-// TestSubjectsStay checks that an exchange preserves a pairwise subject, which still identifies the same
+// TestExchangePreservesPairwiseSubject checks that an exchange preserves a pairwise subject, which still identifies the same
 // user.
-func TestSubjectsStay(t *testing.T) {
+func TestExchangePreservesPairwiseSubject(t *testing.T) {
 	t.Parallel()
 	w := newExchangeEnv(t)
 	w.createClient("pair", func(r *clients.Registration) { r.SubjectType = "pairwise" })
@@ -585,8 +588,8 @@ func TestDetailsStayWithTheirClient(t *testing.T) {
 	w.expectError("details that nobody has seen", nil, err, oauth.InvalidAuthorizationDetails)
 }
 
-// TestWhoMayExchange checks that a client can exchange tokens only if an operator allows it.
-func TestWhoMayExchange(t *testing.T) {
+// TestExchangeNeedsOperatorPermission checks that a client can exchange tokens only if an operator allows it.
+func TestExchangeNeedsOperatorPermission(t *testing.T) {
 	t.Parallel()
 	w := newExchangeEnv(t)
 	w.createClient("plain", func(r *clients.Registration) { r.GrantTypes = []string{"client_credentials"} })

@@ -56,7 +56,7 @@ func (p *Pipeline) checkAuthorization(ctx context.Context, v *state.View, tenant
 	}
 	// A password lockout does not affect grants for which the user has already authenticated, wherever the
 	// wrong passwords were entered.
-	if begun := a.GetSession() != "" || a.GetAtBrowser() || d.PreAuthenticated; p.cfg.Locked != nil && !begun {
+	if hasLogin := a.GetSession() != "" || a.GetAtBrowser() || d.PreAuthenticated; p.cfg.Locked != nil && !hasLogin {
 		locked, err := p.cfg.Locked(v, tenant.GetId(), user.GetId())
 		if err != nil {
 			return err
@@ -130,8 +130,8 @@ func downgradeOffline(v *state.View, tenant *state.Tenant, client *state.Client,
 // checkSubjectClient checks a token exchange whose subject token represents a client, d.SubjectClient. It
 // returns invalid_grant if that client is now disabled or deleted.
 func checkSubjectClient(v *state.View, tenant *state.Tenant, d *Decision) error {
-	of, ok := v.Client(tenant.GetId(), d.SubjectClient)
-	if !ok || of.GetDisabled() {
+	subjectClient, ok := v.Client(tenant.GetId(), d.SubjectClient)
+	if !ok || subjectClient.GetDisabled() {
 		return oauth.InvalidGrant.With("the client that is the token's subject is disabled or deleted; ask its owner")
 	}
 	return nil

@@ -88,8 +88,8 @@ func TestAWorkloadGetsItsTokenAgain(t *testing.T) {
 	})
 }
 
-// TestOneTime checks that one_time goes by the jti and covers every use of a JWT.
-func TestOneTime(t *testing.T) {
+// TestOneTimeCoversEveryUseOfAJWT checks that one_time goes by the jti and covers every use of a JWT.
+func TestOneTimeCoversEveryUseOfAJWT(t *testing.T) {
 	t.Parallel()
 	forEachWay(t, func(t *testing.T, w *testEnv, first workloadWay) {
 		w.putTrustedIssuer(func(i *state.TrustedIssuer) { i.OneTime = true })
@@ -144,8 +144,8 @@ func TestTheRulesOfAnIssuerHoldInEveryWay(t *testing.T) {
 	})
 }
 
-// TestClientMapping checks that one issuer's workloads get different clients, and never each other's.
-func TestClientMapping(t *testing.T) {
+// TestWorkloadsGetOnlyTheirMappedClient checks that one issuer's workloads get different clients, and never each other's.
+func TestWorkloadsGetOnlyTheirMappedClient(t *testing.T) {
 	t.Parallel()
 	forEachWay(t, func(t *testing.T, w *testEnv, way workloadWay) {
 		w.createWorkloadClient("billing")
@@ -218,9 +218,9 @@ func TestAUsersJWTAuthenticatesNoClient(t *testing.T) {
 	w.expectError("map_to_user", out, err, oauth.InvalidClient)
 }
 
-// TestSAMLAssertions checks that a SAML assertion needs no client beside it, and that neither
+// TestSAMLAssertionNeedsNoClientAndLimitsLifetime checks that a SAML assertion needs no client beside it, and that neither
 // token outlives the assertion.
-func TestSAMLAssertions(t *testing.T) {
+func TestSAMLAssertionNeedsNoClientAndLimitsLifetime(t *testing.T) {
 	t.Parallel()
 	w := newWorkloadEnv(t)
 	w.trustSAML(func(i *state.TrustedIssuer) { i.MapToUser = true })

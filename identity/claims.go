@@ -68,21 +68,21 @@ func UserClaims(v *state.View, u *state.User, names []string) []Claim {
 // markUnverifiedEmail adds email_verified=false if claims contains an unverified email address. Clients must
 // not treat that address as the user's identity (OpenID Connect Core §5.7).
 func markUnverifiedEmail(u *state.User, claims []Claim) []Claim {
-	has := func(name string) bool {
+	hasClaim := func(name string) bool {
 		return slices.ContainsFunc(claims, func(c Claim) bool { return c.Name == name })
 	}
-	if u.GetEmailVerified() || !has("email") || has("email_verified") {
+	if u.GetEmailVerified() || !hasClaim("email") || hasClaim("email_verified") {
 		return claims
 	}
 	return append(claims, Claim{"email_verified", jsonOf(false)})
 }
 
-// PickClaims returns the user's values for the requested claims. It omits a claim if may(name) is false, or
+// PickClaims returns the user's values for the requested claims. It omits a claim if isAllowed(name) is false, or
 // if the user's value is missing or is not among the requested values.
-func PickClaims(v *state.View, u *state.User, asked []RequestedClaim, may func(name string) bool) []Claim {
+func PickClaims(v *state.View, u *state.User, asked []RequestedClaim, isAllowed func(name string) bool) []Claim {
 	var out []Claim
 	for i := range asked {
-		if !may(asked[i].Name) {
+		if !isAllowed(asked[i].Name) {
 			continue
 		}
 		if value := claimValue(v, u, asked[i].Name); value != nil && asked[i].acceptsValue(value) {
@@ -202,11 +202,11 @@ func jsonText(text string) []byte {
 	return jsonOf(text)
 }
 
-func jsonFlag(known, on bool) []byte {
+func jsonFlag(known, isSet bool) []byte {
 	if !known {
 		return nil
 	}
-	return jsonOf(on)
+	return jsonOf(isSet)
 }
 
 // jsonOf returns the JSON encoding of a value whose encoding cannot fail.

@@ -43,7 +43,7 @@ func ParseClaimsRequest(text []byte) (*ClaimsRequest, error) {
 	if json.Unmarshal(text, &answers) != nil || answers == nil {
 		return nil, errClaims
 	}
-	for name, into := range map[string]*[]RequestedClaim{"userinfo": &r.Userinfo, "id_token": &r.IDToken} {
+	for name, target := range map[string]*[]RequestedClaim{"userinfo": &r.Userinfo, "id_token": &r.IDToken} {
 		if answers[name] == nil || isNull(answers[name]) {
 			continue
 		}
@@ -51,7 +51,7 @@ func ParseClaimsRequest(text []byte) (*ClaimsRequest, error) {
 		if err != nil {
 			return nil, err
 		}
-		*into = list
+		*target = list
 	}
 	return r, nil
 }
@@ -63,26 +63,26 @@ func parseRequestedClaims(text []byte) ([]RequestedClaim, error) {
 	}
 	list := make([]RequestedClaim, 0, len(members))
 	for name, value := range members {
-		one := RequestedClaim{Name: name}
+		claim := RequestedClaim{Name: name}
 		if name == "" || len(name) > maxText {
 			return nil, errClaims
 		}
 		if !isNull(value) {
-			var how map[string]json.RawMessage
-			if json.Unmarshal(value, &how) != nil {
+			var options map[string]json.RawMessage
+			if json.Unmarshal(value, &options) != nil {
 				return nil, errClaims
 			}
-			if v := how["essential"]; v != nil && json.Unmarshal(v, &one.Essential) != nil {
+			if v := options["essential"]; v != nil && json.Unmarshal(v, &claim.Essential) != nil {
 				return nil, errClaims
 			}
-			if v := how["values"]; v != nil && json.Unmarshal(v, &one.Values) != nil {
+			if v := options["values"]; v != nil && json.Unmarshal(v, &claim.Values) != nil {
 				return nil, errClaims
 			}
-			if v := how["value"]; v != nil {
-				one.Values = append(one.Values, v)
+			if v := options["value"]; v != nil {
+				claim.Values = append(claim.Values, v)
 			}
 		}
-		list = append(list, one)
+		list = append(list, claim)
 	}
 	slices.SortFunc(list, func(a, b RequestedClaim) int { return bytes.Compare([]byte(a.Name), []byte(b.Name)) })
 	return list, nil

@@ -66,14 +66,14 @@ func (c *Consents) AddConsent(ctx context.Context, allowed *state.Consent) error
 const maxApprovals = 256
 
 // mergeApprovals returns the newest approvals of both lists.
-func mergeApprovals(have, more []string) []string {
-	all := mergeUnique(have, more)
+func mergeApprovals(have, additions []string) []string {
+	all := mergeUnique(have, additions)
 	return all[max(0, len(all)-maxApprovals):]
 }
 
-func mergeUnique(have, more []string) []string {
+func mergeUnique(have, additions []string) []string {
 	out := slices.Clone(have)
-	for _, s := range more {
+	for _, s := range additions {
 		if !slices.Contains(out, s) {
 			out = append(out, s)
 		}

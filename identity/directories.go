@@ -52,7 +52,7 @@ func (d *Directories) forStore(v *state.View, s *state.UserStore) (*cachedDirect
 	if err != nil {
 		return nil, err
 	}
-	made, err := directory.New(*cfg)
+	dir, err := directory.New(*cfg)
 	if err != nil {
 		return nil, fmt.Errorf("user store %s: %w", s.GetName(), err)
 	}
@@ -69,7 +69,7 @@ func (d *Directories) forStore(v *state.View, s *state.UserStore) (*cachedDirect
 			delete(d.known, id)
 		}
 	}
-	d.known[s.GetId()] = &cachedDirectory{tenant: s.GetTenant(), generation: s.GetGeneration(), Directory: made}
+	d.known[s.GetId()] = &cachedDirectory{tenant: s.GetTenant(), generation: s.GetGeneration(), Directory: dir}
 	return d.known[s.GetId()], nil
 }
 
@@ -104,13 +104,13 @@ func (d *Directories) buildConfig(v *state.View, s *state.UserStore) (*directory
 
 // logAvailability logs once when a directory becomes unavailable and once when it recovers.
 func (d *Directories) logAvailability(s *state.UserStore, o *cachedDirectory, err error) {
-	silent := errors.Is(err, directory.ErrUnavailable)
+	isDown := errors.Is(err, directory.ErrUnavailable)
 	d.mu.Lock()
-	changed := o.unavailable != silent
-	o.unavailable = silent
+	changed := o.unavailable != isDown
+	o.unavailable = isDown
 	d.mu.Unlock()
 	switch {
-	case changed && silent:
+	case changed && isDown:
 		d.Log.Warn("a user store is unavailable; its users can't sign in, but other stores are not affected", "tenant", s.GetTenant(), "store", s.GetName(), "err", err)
 	case changed:
 		d.Log.Info("the user store is available again", "tenant", s.GetTenant(), "store", s.GetName())

@@ -2,7 +2,6 @@ package identity_test
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"testing"
 	"time"
@@ -105,9 +104,9 @@ func (w *testEnv) assertLoginFails(name, password string, browser string) string
 	w.t.Helper()
 	u, err := w.check(name, password, browser)
 	var refusal *oauth.Error
-	if u != nil || !errors.As(err, &refusal) || !errors.Is(err, oauth.InvalidGrant) {
-		w.t.Fatalf("login of %q: user %v, error %v; want invalid_grant", name, u != nil, err)
-	}
+	require.Nil(w.t, u, "login of %q", name)
+	require.ErrorAs(w.t, err, &refusal, "login of %q", name)
+	require.ErrorIs(w.t, err, oauth.InvalidGrant, "login of %q", name)
 	return err.Error()
 }
 

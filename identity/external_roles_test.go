@@ -12,9 +12,9 @@ import (
 	"github.com/keyraft/keyraft/identity"
 )
 
-// TestRolesSaid tests the formats in which external providers send groups. AD FS and SAML send a single group
+// TestExternalRolesAreReadInEveryFormat tests the formats in which external providers send groups. AD FS and SAML send a single group
 // as a string, not a list.
-func TestRolesSaid(t *testing.T) {
+func TestExternalRolesAreReadInEveryFormat(t *testing.T) {
 	t.Parallel()
 	const ops = "CN=Ops,OU=Groups,DC=corp,DC=example"
 	mapping := []*state.ClaimMapping{{Remote: ops, Local: "operator"}, {Remote: "buyer", Local: "buyer"}}

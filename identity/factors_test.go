@@ -140,9 +140,9 @@ func TestOneOfManyAtOnce(t *testing.T) {
 	assert.Equal(t, 1, good)
 }
 
-// TestGuessesLock checks that wrong codes lock both TOTP and recovery codes, even on a stale view. A
+// TestWrongCodesLockTOTPAndRecovery checks that wrong codes lock both TOTP and recovery codes, even on a stale view. A
 // correct password does not unlock them, and further failures do not extend the lock.
-func TestGuessesLock(t *testing.T) {
+func TestWrongCodesLockTOTPAndRecovery(t *testing.T) {
 	t.Parallel()
 	f := newFactorEnv(t)
 	secret := f.enrollTOTP(f.user)
@@ -165,9 +165,9 @@ func TestGuessesLock(t *testing.T) {
 	f.assertCodeAccepted(codes[0])
 }
 
-// TestRecoveryCodes checks that each code works once, in any common formatting, until the set is replaced.
+// TestEachRecoveryCodeWorksOnce checks that each code works once, in any common formatting, until the set is replaced.
 // Removing the last factor removes the codes.
-func TestRecoveryCodes(t *testing.T) {
+func TestEachRecoveryCodeWorksOnce(t *testing.T) {
 	t.Parallel()
 	f := newFactorEnv(t)
 	secret := f.enrollTOTP(f.user)
@@ -188,9 +188,8 @@ func TestRecoveryCodes(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, rows, 2)
 	for _, row := range rows { // stored rows contain neither secret nor code
-		if stored := string(row.GetSealed()); strings.Contains(stored, string(secret)) || strings.Contains(stored, second[1][:5]) {
-			t.Errorf("row %s holds a secret", row.GetKind())
-		}
+		assert.NotContains(t, string(row.GetSealed()), string(secret), row.GetKind())
+		assert.NotContains(t, string(row.GetSealed()), second[1][:5], row.GetKind())
 	}
 	have, _ = f.ListEnrolled(f.view(), f.user)
 	require.NoError(t, f.Remove(t.Context(), f.view(), f.user, have.TOTP.GetId()))
@@ -201,9 +200,9 @@ func TestRecoveryCodes(t *testing.T) {
 	f.assertCodeRejected("a code without a factor", second[1])
 }
 
-// TestEnrolmentIsOfItsBrowser checks that a TOTP secret is stored only after the same browser and user
+// TestEnrolmentIsBoundToItsBrowser checks that a TOTP secret is stored only after the same browser and user
 // confirm it in time. A new secret replaces the old.
-func TestEnrolmentIsOfItsBrowser(t *testing.T) {
+func TestEnrolmentIsBoundToItsBrowser(t *testing.T) {
 	t.Parallel()
 	f := newFactorEnv(t)
 	bob := f.mustCreateUser("bob")
@@ -246,9 +245,9 @@ func TestEnrolmentIsOfItsBrowser(t *testing.T) {
 	assert.NotNil(t, have.TOTP, "no authenticator is there")
 }
 
-// TestFactorNeeded checks that a second factor is required if an administrator demands it or the user
+// TestFactorIsNeededIfDemandedOrEnrolled checks that a second factor is required if an administrator demands it or the user
 // has enrolled one. Recovery codes alone do not count.
-func TestFactorNeeded(t *testing.T) {
+func TestFactorIsNeededIfDemandedOrEnrolled(t *testing.T) {
 	t.Parallel()
 	f := newFactorEnv(t)
 	needed := func(user *state.User, amr ...string) bool {
@@ -269,9 +268,9 @@ func TestFactorNeeded(t *testing.T) {
 	assert.False(t, needed(bob, "mfa"), "an administrator's wish does not count")
 }
 
-// TestStepUp checks that a step-up changes the session's secret and authentication time but not its ID.
+// TestStepUpReplacesSecretAndKeepsSessionID checks that a step-up changes the session's secret and authentication time but not its ID.
 // The old cookie becomes invalid.
-func TestStepUp(t *testing.T) {
+func TestStepUpReplacesSecretAndKeepsSessionID(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	s := newTestSessions(t, w.Node)
@@ -303,8 +302,8 @@ func TestStepUp(t *testing.T) {
 	assert.ErrorIs(t, err, oauth.InvalidGrant, "a proof for a session that has ended")
 }
 
-// TestEndOthers checks that ending the other sessions keeps the caller's session.
-func TestEndOthers(t *testing.T) {
+// TestEndingOtherSessionsKeepsTheCallers checks that ending the other sessions keeps the caller's session.
+func TestEndingOtherSessionsKeepsTheCallers(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	s := newTestSessions(t, w.Node)
@@ -329,8 +328,8 @@ func TestEndOthers(t *testing.T) {
 	assert.Empty(t, page.Sessions, "a session of long ago is listed")
 }
 
-// TestForgetAConsent checks that revoking a consent revokes only that client's grants for that user.
-func TestForgetAConsent(t *testing.T) {
+// TestRevokingConsentEndsOnlyItsGrants checks that revoking a consent revokes only that client's grants for that user.
+func TestRevokingConsentEndsOnlyItsGrants(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	alice, bob := w.mustCreateUser("alice"), w.mustCreateUser("bob")

@@ -83,8 +83,8 @@ func numberedName(name, id string, n int) string {
 	}
 	sum := sha256.Sum256(fmt.Appendf(nil, "name of a person\x00%s\x00%d", id, n))
 	number := fmt.Sprintf("-%08d", binary.BigEndian.Uint32(sum[:])%100_000_000)
-	if most := maxUsername - len(number); len(name) > most {
-		for name = name[:most]; !utf8.ValidString(name); {
+	if limit := maxUsername - len(number); len(name) > limit {
+		for name = name[:limit]; !utf8.ValidString(name); {
 			name = name[:len(name)-1]
 		}
 	}

@@ -42,7 +42,7 @@ func ParseTOTPSecret(text string) ([]byte, error) {
 // Idempotency-Key completes the work.
 func (f *Factors) ImportUser(ctx context.Context, v *state.View, tenant string, p *Profile, id, totp string) (*state.User, error) {
 	u := f.cfg.Users
-	whole, err := p.toRecord(nil)
+	record, err := p.toRecord(nil)
 	if err != nil {
 		return nil, err
 	}
@@ -55,7 +55,7 @@ func (f *Factors) ImportUser(ctx context.Context, v *state.View, tenant string, 
 	if id != "" && !IsImportableID(id) {
 		return nil, validation.Errorf("imported.id", "must be a UUID in lower case; omit it to give the user a new id")
 	}
-	if _, err := u.applyPassword(ctx, v, tenant, whole, p); err != nil {
+	if _, err := u.applyPassword(ctx, v, tenant, record, p); err != nil {
 		return nil, err
 	}
 	hasLogins := false
@@ -64,42 +64,42 @@ func (f *Factors) ImportUser(ctx context.Context, v *state.View, tenant string, 
 	} else if hasLogins, err = hasOldLogins(v, tenant, id); err != nil {
 		return nil, err
 	}
-	whole.Tenant = tenant
-	whole.Id = id
+	record.Tenant = tenant
+	record.Id = id
 	if secret == nil && !hasLogins {
-		return u.put(ctx, whole, 0, false)
+		return u.put(ctx, record, 0, false)
 	}
 	// The user is disabled until the old logins have ended, so that they never become valid again.
-	bare := &state.User{Tenant: tenant, Id: id, Username: whole.GetUsername(), Key: whole.GetKey(), Disabled: hasLogins}
-	made, err := u.put(ctx, proto.CloneOf(bare), 0, false)
+	bare := &state.User{Tenant: tenant, Id: id, Username: record.GetUsername(), Key: record.GetKey(), Disabled: hasLogins}
+	created, err := u.put(ctx, proto.CloneOf(bare), 0, false)
 	if err != nil {
 		return nil, err
 	}
-	bare.Generation = made.GetGeneration()
-	bare.SessionsHead = made.GetSessionsHead()
-	bare.CreatedAt = made.GetCreatedAt()
-	bare.UpdatedAt = made.GetCreatedAt()
-	if hasLogins && made.GetSessionsAfter() != 0 { // an earlier attempt has ended them
+	bare.Generation = created.GetGeneration()
+	bare.SessionsHead = created.GetSessionsHead()
+	bare.CreatedAt = created.GetCreatedAt()
+	bare.UpdatedAt = created.GetCreatedAt()
+	if hasLogins && created.GetSessionsAfter() != 0 { // an earlier attempt has ended them
 		bare.Disabled = false
-		bare.SessionsAfter = made.GetSessionsAfter()
-		bare.UpdatedAt = made.GetUpdatedAt()
+		bare.SessionsAfter = created.GetSessionsAfter()
+		bare.UpdatedAt = created.GetUpdatedAt()
 	}
-	if !proto.Equal(bare, made) { // an earlier attempt has finished
-		return made, nil
+	if !proto.Equal(bare, created) { // an earlier attempt has finished
+		return created, nil
 	}
 	ctx = command.WithoutKey(ctx)
 	if bare.GetDisabled() {
 		bare.Disabled = false
-		if made, err = u.put(ctx, bare, made.GetGeneration(), true); err != nil {
+		if created, err = u.put(ctx, bare, created.GetGeneration(), true); err != nil {
 			return nil, err
 		}
 	}
 	if secret != nil {
-		if err := f.importTOTP(ctx, made, secret); err != nil {
+		if err := f.importTOTP(ctx, created, secret); err != nil {
 			return nil, err
 		}
 	}
-	return u.put(ctx, whole, made.GetGeneration(), false)
+	return u.put(ctx, record, created.GetGeneration(), false)
 }
 
 // hasOldLogins reports whether a deleted user with this ID has left sessions or refresh tokens.
@@ -132,8 +132,8 @@ func (f *Factors) importTOTP(ctx context.Context, user *state.User, secret []byt
 
 // verifyAsTyped checks a password that is not normalized against an imported hash, because other servers hash
 // the text as it was typed. fresh is a hash of folded, the normalized password.
-func (u *Users) verifyAsTyped(ctx context.Context, tenant, stored, typed, folded string) (right bool, fresh string, err error) {
-	if right, _, err = u.cfg.Passwords.Verify(ctx, tenant, stored, typed); err != nil || !right {
+func (u *Users) verifyAsTyped(ctx context.Context, tenant, stored, typed, folded string) (isCorrect bool, fresh string, err error) {
+	if isCorrect, _, err = u.cfg.Passwords.Verify(ctx, tenant, stored, typed); err != nil || !isCorrect {
 		return false, "", err
 	}
 	fresh, err = u.cfg.Passwords.Hash(ctx, tenant, folded)

@@ -25,9 +25,9 @@ func FoldName(name string) (string, error) {
 	folded, err := precis.UsernameCaseMapped.String(name)
 	if err == nil {
 		// Folding must be idempotent, or two names could collide later.
-		var again string
-		if again, err = precis.UsernameCaseMapped.String(folded); err == nil && again != folded {
-			folded, err = precis.UsernameCaseMapped.String(again)
+		var refolded string
+		if refolded, err = precis.UsernameCaseMapped.String(folded); err == nil && refolded != folded {
+			folded, err = precis.UsernameCaseMapped.String(refolded)
 		}
 	}
 	isInvisible := func(r rune) bool {

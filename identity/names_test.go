@@ -1,7 +1,6 @@
 package identity
 
 import (
-	"errors"
 	"strings"
 	"testing"
 
@@ -51,8 +50,9 @@ func TestFoldName(t *testing.T) {
 			t.Parallel()
 			got, err := FoldName(tt.in)
 			var field *validation.FieldError
-			if tt.want == "" && (!errors.As(err, &field) || field.Field != "username") {
-				t.Fatalf("folded to %q with error %v, want a refusal that names username", got, err)
+			if tt.want == "" {
+				require.ErrorAs(t, err, &field, "folded to %q", got)
+				require.Equal(t, "username", field.Field)
 			}
 			assert.Equal(t, tt.want, got, "%v", err)
 		})

@@ -114,7 +114,7 @@ func (n *NTLM) buildChallenge(c *challenge, sealed string) *ntlm.Challenge {
 
 // verifyResponse verifies an NTLM response against its challenge, the domain and the user store.
 func (n *NTLM) verifyResponse(ctx context.Context, v *state.View, client *state.Client, issuer string, a *ntlm.Response) (*TicketLogin, error) {
-	refused := func(format string, args ...any) (*TicketLogin, error) {
+	refuse := func(format string, args ...any) (*TicketLogin, error) {
 		return nil, &ntlm.Refusal{Why: l10n.Format(format, args...)}
 	}
 	plain, err := n.Open(v, challengeLabel, a.State)
@@ -123,31 +123,31 @@ func (n *NTLM) verifyResponse(ctx context.Context, v *state.View, client *state.
 	}
 	var c challenge
 	if plain == nil || json.Unmarshal(plain, &c) != nil {
-		return refused("the challenge was not issued by this cluster")
+		return refuse("the challenge was not issued by this cluster")
 	}
 	ends := time.UnixMilli(c.Made).Add(challengeLife)
 	host := hostOf(issuer)
-	_, wanted, named := strings.Cut(a.Target, "/")
+	_, wanted, hasHost := strings.Cut(a.Target, "/")
 	switch {
 	case c.Client != client.GetId() || c.Created != client.GetCreatedAt():
-		return refused("the challenge was given to another client")
+		return refuse("the challenge was given to another client")
 	case n.Users.clusterNow(v).After(ends):
-		return refused("the challenge is older than a minute")
+		return refuse("the challenge is older than a minute")
 	case predatesRestore(v, time.UnixMilli(c.Made), 0):
-		return refused("the challenge was given before the last restore of this cluster")
-	case named && !strings.EqualFold(wanted, host):
-		return refused("the client meant another service, %s: this may be a relay attack", a.Target)
+		return refuse("the challenge was given before the last restore of this cluster")
+	case hasHost && !strings.EqualFold(wanted, host):
+		return refuse("the client meant another service, %s: this may be a relay attack", a.Target)
 	}
 	s, ok := v.UserStore(client.GetTenant(), a.Domain)
 	if !ok {
-		return refused("no user store has the domain's name")
+		return refuse("no user store has the domain's name")
 	}
 	if err := n.Domain.Verify(ctx, client.GetTenant(), n.buildChallenge(&c, a.State), a); err != nil {
 		return nil, err
 	}
 	user, err := n.Users.lookupDomainUser(ctx, v, s, a.User, "")
 	if errors.Is(err, errUnknownUser) || errors.Is(err, errBadCredentials) {
-		return refused("the user store rejects the user")
+		return refuse("the user store rejects the user")
 	}
 	if errors.Is(err, ErrTooManyGroups) {
 		return nil, err

@@ -2,7 +2,6 @@ package identity_test
 
 import (
 	"context"
-	"strings"
 	"testing"
 	"time"
 
@@ -51,9 +50,8 @@ func TestOldHashIsRenewed(t *testing.T) {
 		got, err := w.check("bob", "wso2carbon", "")
 		require.NoError(t, err)
 		now := w.mustGetUser(made.GetId())
-		if !strings.HasPrefix(now.GetPassword(), "$argon2id$") || got.GetGeneration() != now.GetGeneration() {
-			t.Errorf("after a login the hash is %q, of generation %d; the login has %d", now.GetPassword(), now.GetGeneration(), got.GetGeneration())
-		}
+		assert.Regexp(t, `^\$argon2id\$`, now.GetPassword())
+		assert.Equal(t, now.GetGeneration(), got.GetGeneration())
 		assert.Equal(t, made.GetPasswordChangedAt(), now.GetPasswordChangedAt(), "it counts as a new password")
 		assert.Equal(t, made.GetSessionsAfter(), now.GetSessionsAfter(), "it counts as a new password")
 		w.assertLoginSucceeds("bob", "wso2carbon", "")
@@ -116,9 +114,9 @@ func TestOldHashOfDash(t *testing.T) {
 	w.assertLoginFails("bob", "\x07", "")
 }
 
-// TestNamesOfWSO2 checks that WSO2's username prefixes and suffixes are stripped unless they are part of the
+// TestWSO2NameAffixesAreStripped checks that WSO2's username prefixes and suffixes are stripped unless they are part of the
 // name.
-func TestNamesOfWSO2(t *testing.T) {
+func TestWSO2NameAffixesAreStripped(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.mustCreateUser("ann")

@@ -147,12 +147,12 @@ func (f *Factors) BeginRegistration(v *state.View, user *state.User, browser str
 	return f.sealCeremony(v, registrationLabel(user), browser, options.Response, data)
 }
 
-// Register verifies the browser's WebAuthn response (answer) and stores the passkey under name. value is the
+// Register verifies the browser's WebAuthn response and stores the passkey under name. value is the
 // single-use encrypted state from BeginRegistration, and browser must be the same as in that call. If `first`
 // is true, the passkey must be the user's first second factor, or the error is command.Stale. Other
 // errors: oauth.InvalidGrant for an invalid response or another user's passkey, oauth.InvalidRequest for a
 // different browser, *validation.FieldError for an invalid name.
-func (f *Factors) Register(ctx context.Context, v *state.View, user *state.User, browser, value, answer, name string, first bool) error {
+func (f *Factors) Register(ctx context.Context, v *state.View, user *state.User, browser, value, response, name string, first bool) error {
 	if len(name) > maxPasskeyName || !isPlainText(name) {
 		return validation.Errorf("name", "at most %d bytes without control characters", maxPasskeyName)
 	}
@@ -168,10 +168,10 @@ func (f *Factors) Register(ctx context.Context, v *state.View, user *state.User,
 	if err != nil {
 		return err
 	}
-	if party == nil || len(answer) > maxCeremony {
+	if party == nil || len(response) > maxCeremony {
 		return errPasskey
 	}
-	parsed, err := protocol.ParseCredentialCreationResponseBytes([]byte(answer))
+	parsed, err := protocol.ParseCredentialCreationResponseBytes([]byte(response))
 	if err != nil {
 		return errPasskey
 	}
@@ -191,8 +191,8 @@ func (f *Factors) Register(ctx context.Context, v *state.View, user *state.User,
 		},
 		Challenge: c.Data.Challenge, ChallengeEndsAt: c.Ends + 1, First: first,
 	})
-	for _, refused := range []command.Reject{command.Conflict, command.Exists, command.AlreadyUsed, command.AlreadyExpired} {
-		if errors.Is(err, refused) {
+	for _, reject := range []command.Reject{command.Conflict, command.Exists, command.AlreadyUsed, command.AlreadyExpired} {
+		if errors.Is(err, reject) {
 			return errPasskey
 		}
 	}
@@ -217,10 +217,10 @@ func (f *Factors) BeginLogin(v *state.View, tenant, browser string) (*Ceremony, 
 	return f.sealCeremony(v, loginLabel(tenant, ""), browser, options.Response, data)
 }
 
-// FinishLogin completes a passkey login, which counts as two factors, and returns the user. answer is the
+// FinishLogin completes a passkey login, which counts as two factors, and returns the user. response is the
 // WebAuthn response. value is the single-use encrypted state from BeginLogin, and browser must identify the
 // browser that got it. Errors: invalid_grant for a rejected passkey, invalid_request for a wrong browser.
-func (f *Factors) FinishLogin(ctx context.Context, v *state.View, tenant, browser, value, answer string) (*state.User, error) {
+func (f *Factors) FinishLogin(ctx context.Context, v *state.View, tenant, browser, value, response string) (*state.User, error) {
 	c, err := f.openCeremony(v, loginLabel(tenant, ""), browser, value)
 	if err != nil {
 		return nil, err
@@ -229,23 +229,23 @@ func (f *Factors) FinishLogin(ctx context.Context, v *state.View, tenant, browse
 	if err != nil {
 		return nil, err
 	}
-	parsed, err := parseAssertion(party, answer)
+	parsed, err := parseAssertion(party, response)
 	if err != nil {
 		return nil, err
 	}
-	var broken error // an internal error, kept apart from the library's errors
+	var internalErr error // an internal error, kept apart from the library's errors
 	found, key, err := party.ValidatePasskeyLogin(func(rawID, handle []byte) (webauthn.User, error) {
 		var h *webAuthnUser
-		if h, broken = f.passkeyOwner(v, tenant, rawID); broken != nil {
-			return nil, broken
+		if h, internalErr = f.passkeyOwner(v, tenant, rawID); internalErr != nil {
+			return nil, internalErr
 		}
 		if h == nil || h.user.GetId() != string(handle) {
 			return nil, errPasskey
 		}
 		return h, nil
 	}, c.Data, parsed)
-	if broken != nil {
-		return nil, broken
+	if internalErr != nil {
+		return nil, internalErr
 	}
 	if err != nil {
 		return nil, errPasskey
@@ -281,11 +281,11 @@ func (f *Factors) passkeyOwner(v *state.View, tenant string, rawID []byte) (*web
 
 // parseAssertion parses the browser's WebAuthn response to a passkey login. It always fails if party, the
 // WebAuthn relying party, is nil.
-func parseAssertion(party *webauthn.WebAuthn, answer string) (*protocol.ParsedCredentialAssertionData, error) {
-	if party == nil || len(answer) > maxCeremony {
+func parseAssertion(party *webauthn.WebAuthn, response string) (*protocol.ParsedCredentialAssertionData, error) {
+	if party == nil || len(response) > maxCeremony {
 		return nil, errPasskey
 	}
-	parsed, err := protocol.ParseCredentialRequestResponseBytes([]byte(answer))
+	parsed, err := protocol.ParseCredentialRequestResponseBytes([]byte(response))
 	if err != nil {
 		return nil, errPasskey
 	}
@@ -310,10 +310,10 @@ func (f *Factors) BeginFactor(v *state.View, user *state.User, browser string) (
 	return f.sealCeremony(v, loginLabel(user.GetTenant(), user.GetId()), browser, options.Response, data)
 }
 
-// CheckPasskey verifies a passkey as the user's second factor. answer is the browser's WebAuthn response.
+// CheckPasskey verifies a passkey as the user's second factor. response is the browser's WebAuthn response.
 // value is the single-use encrypted state from BeginFactor, and browser is the browser ID that was passed to
 // it. The error is invalid_grant for a rejected passkey, and invalid_request for another browser's state.
-func (f *Factors) CheckPasskey(ctx context.Context, v *state.View, user *state.User, browser, value, answer string) error {
+func (f *Factors) CheckPasskey(ctx context.Context, v *state.View, user *state.User, browser, value, response string) error {
 	c, err := f.openCeremony(v, loginLabel(user.GetTenant(), user.GetId()), browser, value)
 	if err != nil {
 		return err
@@ -322,7 +322,7 @@ func (f *Factors) CheckPasskey(ctx context.Context, v *state.View, user *state.U
 	if err != nil {
 		return err
 	}
-	parsed, err := parseAssertion(party, answer)
+	parsed, err := parseAssertion(party, response)
 	if err != nil {
 		return err
 	}

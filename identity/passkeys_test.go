@@ -77,8 +77,8 @@ func TestPasskeyAloneAndAsAFactor(t *testing.T) {
 	assert.NoError(t, err)
 }
 
-// TestForgedLogins checks that all forged passkey responses are rejected with the same message.
-func TestForgedLogins(t *testing.T) {
+// TestForgedPasskeyLoginsAreRefusedAlike checks that all forged passkey responses are rejected with the same message.
+func TestForgedPasskeyLoginsAreRefusedAlike(t *testing.T) {
 	t.Parallel()
 	f := newFactorEnv(t)
 	a := &testfactor.Authenticator{Origin: origin, Counts: true}
@@ -108,8 +108,7 @@ func TestForgedLogins(t *testing.T) {
 	var text string
 	for why, forge := range forged {
 		user, err := f.loginWithPasskey(a, forge)
-		if user != nil && err == nil || !errors.Is(err, oauth.InvalidGrant) {
-			t.Errorf("%s: %v", why, err)
+		if !assert.ErrorIs(t, err, oauth.InvalidGrant, "%s: signed in as %q", why, user.GetId()) {
 			continue
 		}
 		if text == "" {
@@ -133,9 +132,9 @@ func TestForgedLogins(t *testing.T) {
 	assert.ErrorIs(t, err, oauth.InvalidGrant, "a disabled user")
 }
 
-// TestChallengesAreOfOneBrowserOnce checks that a response is accepted once, before it expires, and only
+// TestPasskeyChallengeWorksOnceInItsBrowser checks that a response is accepted once, before it expires, and only
 // for the browser and page that got the challenge.
-func TestChallengesAreOfOneBrowserOnce(t *testing.T) {
+func TestPasskeyChallengeWorksOnceInItsBrowser(t *testing.T) {
 	t.Parallel()
 	f := newFactorEnv(t)
 	a := &testfactor.Authenticator{Origin: origin}
@@ -161,9 +160,9 @@ func TestChallengesAreOfOneBrowserOnce(t *testing.T) {
 	assert.ErrorIs(t, err, oauth.InvalidRequest, "after its time")
 }
 
-// TestForgedRegistrations checks that forged registrations are not stored, and that a passkey belongs to
+// TestForgedPasskeysAreNotStored checks that forged registrations are not stored, and that a passkey belongs to
 // one user.
-func TestForgedRegistrations(t *testing.T) {
+func TestForgedPasskeysAreNotStored(t *testing.T) {
 	t.Parallel()
 	f := newFactorEnv(t)
 	bob := f.mustCreateUser("bob")

@@ -66,7 +66,7 @@ func (u *Users) Check(ctx context.Context, v *state.View, tenant, username, pass
 		}
 	}
 	user := result.user
-	right := user != nil && !user.GetDisabled()
+	isCorrect := user != nil && !user.GetDisabled()
 	// Reread the state to see concurrent failed attempts and changes to the user.
 	if v, err = u.cfg.View(ctx, state.Linearizable); err != nil {
 		return nil, err
@@ -78,25 +78,25 @@ func (u *Users) Check(ctx context.Context, v *state.View, tenant, username, pass
 	if result.blocked != nil && !lock.locked {
 		return nil, result.blocked
 	}
-	if right {
+	if isCorrect {
 		if user, err = u.recheckUser(v, user); err != nil {
 			return nil, err
 		}
-		right = user != nil
+		isCorrect = user != nil
 	}
-	if lock.locked || !right && result.isInconclusive() {
+	if lock.locked || !isCorrect && result.isInconclusive() {
 		// Do a dummy write of the same cost that neither sets nor extends a lock.
-		account, right = lockedAccount, false
+		account, isCorrect = lockedAccount, false
 	}
-	if !right || lock.counted && !isAddressOfOther(v, account, username, user) {
-		if err := u.RecordAttempt(ctx, v, tenant, account, class, right); err != nil {
+	if !isCorrect || lock.counted && !isAddressOfOther(v, account, username, user) {
+		if err := u.RecordAttempt(ctx, v, tenant, account, class, isCorrect); err != nil {
 			return nil, err
 		}
 	}
 	switch {
-	case right && result.fresh != "" && u.HasOldHash(user):
+	case isCorrect && result.fresh != "" && u.HasOldHash(user):
 		return u.upgradeHash(ctx, user, result.fresh)
-	case right:
+	case isCorrect:
 		return user, nil
 	case result.down != nil:
 		return nil, errDirectory
@@ -114,7 +114,7 @@ func (u *Users) upgradeHash(ctx context.Context, user *state.User, fresh string)
 	row := proto.CloneOf(user)
 	row.Password = fresh
 	renewed, err := u.put(ctx, row, user.GetGeneration(), false)
-	if refused := command.Accepted; errors.As(err, &refused) {
+	if reject := command.Accepted; errors.As(err, &reject) {
 		return user, nil
 	}
 	return renewed, err
@@ -207,12 +207,12 @@ func (u *Users) lockStatus(v *state.View, tenant, user, class string) (lockState
 	return lockState{locked: a.GetLockedUntil() > u.clusterNow(v).UnixMilli(), counted: true}, nil
 }
 
-// RecordAttempt records a user's authentication attempt for account lockout. right is true if the attempt
+// RecordAttempt records a user's authentication attempt for account lockout. isCorrect is true if the attempt
 // succeeded. A user has several failure counters, such as one per known browser; class selects the counter.
-func (u *Users) RecordAttempt(ctx context.Context, v *state.View, tenant, user, class string, right bool) error {
+func (u *Users) RecordAttempt(ctx context.Context, v *state.View, tenant, user, class string, isCorrect bool) error {
 	p := u.PolicyFor(v, tenant)
 	err := u.cfg.Propose.Commit(ctx, &command.RecordAttempt{
-		Tenant: tenant, User: user, Class: class, Ok: right,
+		Tenant: tenant, User: user, Class: class, Ok: isCorrect,
 		Limit: p.Failures, Window: p.Window.Milliseconds(), Lock: p.Lock.Milliseconds(),
 	})
 	if err != nil {

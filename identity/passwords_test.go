@@ -2,7 +2,6 @@ package identity_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -16,7 +15,7 @@ import (
 	"github.com/keyraft/keyraft/internal/validation"
 )
 
-func TestPolicy(t *testing.T) {
+func TestWeakPasswordsAreRefused(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	for _, tt := range []struct{ name, user, password, rule string }{
@@ -32,22 +31,21 @@ func TestPolicy(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			_, err := w.users.Create(context.Background(), tenant, &identity.Profile{Username: tt.user, Password: tt.password})
 			var field *validation.FieldError
-			switch {
-			case tt.rule == "" && err != nil:
-				t.Errorf("refused: %v", err)
-			case tt.rule != "" && (!errors.As(err, &field) || field.Field != "password" || !strings.Contains(field.Detail.String(), tt.rule)):
-				t.Errorf("error %v, want one of the password that names %q", err, tt.rule)
+			if tt.rule == "" {
+				assert.NoError(t, err)
+				return
 			}
-			if err != nil && strings.Contains(err.Error(), tt.password) {
-				t.Error("the error holds the password")
-			}
+			require.ErrorAs(t, err, &field)
+			assert.Equal(t, "password", field.Field)
+			assert.Contains(t, field.Detail.String(), tt.rule)
+			assert.NotContains(t, err.Error(), tt.password)
 		})
 	}
 }
 
-// TestCheckAccounts checks that all spellings of a name identify one account, and that every failure gives
+// TestPasswordCheckFoldsNamesAndFailsUniformly checks that all spellings of a name identify one account, and that every failure gives
 // the same error and one write.
-func TestCheckAccounts(t *testing.T) {
+func TestPasswordCheckFoldsNamesAndFailsUniformly(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.mustCreateUser("Bob")
@@ -93,7 +91,7 @@ func mustID(w *testEnv, key string) string {
 	return u.GetId()
 }
 
-func TestLockout(t *testing.T) {
+func TestWrongPasswordsLockTheAccount(t *testing.T) {
 	t.Parallel()
 	t.Run("writings of one name count together", func(t *testing.T) {
 		t.Parallel()

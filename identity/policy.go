@@ -49,23 +49,23 @@ func (p *Policy) setDefaults() {
 func (u *Users) PolicyFor(v *state.View, tenant string) Policy {
 	p := u.cfg.Policy
 	t, _ := v.Tenant(tenant) // an unknown tenant gets the defaults
-	own := t.GetSettings().GetPasswords()
-	if own.GetMinLength() != 0 {
-		p.MinLength = int(own.GetMinLength())
+	settings := t.GetSettings().GetPasswords()
+	if settings.GetMinLength() != 0 {
+		p.MinLength = int(settings.GetMinLength())
 	}
-	if own.GetMaxLength() != 0 {
-		p.MaxLength = int(own.GetMaxLength())
+	if settings.GetMaxLength() != 0 {
+		p.MaxLength = int(settings.GetMaxLength())
 	}
-	if own.GetFailures() != 0 {
-		p.Failures = own.GetFailures()
+	if settings.GetFailures() != 0 {
+		p.Failures = settings.GetFailures()
 	}
-	if own.GetWindow() != 0 {
-		p.Window = time.Duration(own.GetWindow()) * time.Second
+	if settings.GetWindow() != 0 {
+		p.Window = time.Duration(settings.GetWindow()) * time.Second
 	}
-	if own.GetLock() != 0 {
-		p.Lock = time.Duration(own.GetLock()) * time.Second
+	if settings.GetLock() != 0 {
+		p.Lock = time.Duration(settings.GetLock()) * time.Second
 	}
-	p.Refused = own.GetRefused()
+	p.Refused = settings.GetRefused()
 	return p
 }
 
@@ -95,7 +95,7 @@ func FoldPolicy(p *state.PasswordPolicy) error {
 			return validation.Errorf(m.field, "%d to %d are allowed; null is the default", m.least, m.most)
 		}
 	}
-	if least, most := p.GetMinLength(), p.GetMaxLength(); most != 0 && most < least {
+	if minLength, maxLength := p.GetMinLength(), p.GetMaxLength(); maxLength != 0 && maxLength < minLength {
 		return validation.Errorf("password_max_length", "it is less than password_min_length")
 	}
 	if len(p.GetRefused()) > maxRefused {
@@ -220,11 +220,11 @@ func (u *Users) setHash(row *state.User, hash string) {
 // overloaded.
 func (u *Users) ChangePassword(ctx context.Context, v *state.View, user *state.User, password string) (*state.User, error) {
 	if folded, err := foldPassword(password); err == nil && user.GetPassword() != "" {
-		same, _, err := u.cfg.Passwords.Verify(ctx, user.GetTenant(), user.GetPassword(), folded)
+		isSame, _, err := u.cfg.Passwords.Verify(ctx, user.GetTenant(), user.GetPassword(), folded)
 		if err != nil {
 			return nil, err
 		}
-		if same {
+		if isSame {
 			return nil, passwordRuleError(RuleSame, "it is the same as the current password; choose another")
 		}
 	}

@@ -62,8 +62,9 @@ func TestTenantPolicyOfPasswords(t *testing.T) {
 		}
 		var field *validation.FieldError
 		errors.As(err, &field)
-		if (err == nil) != (tt.rule == "") || field != nil && field.Rule != tt.rule {
-			t.Errorf("%s: %v, want the rule %q", tt.name, err, tt.rule)
+		assert.Equal(t, tt.rule == "", err == nil, "%s: got %v, want the rule %q", tt.name, err, tt.rule)
+		if field != nil {
+			assert.Equal(t, tt.rule, field.Rule, tt.name)
 		}
 	}
 }
@@ -96,9 +97,9 @@ func TestTenantPolicyOfLockout(t *testing.T) {
 	w.assertLoginSucceeds("bob", testPassword, "")
 }
 
-// TestPolicyBounds checks that settings that would weaken passwords or lock users out are rejected with the
+// TestUnsafePasswordPoliciesAreRefused checks that settings that would weaken passwords or lock users out are rejected with the
 // field's name.
-func TestPolicyBounds(t *testing.T) {
+func TestUnsafePasswordPoliciesAreRefused(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
 		name, field string
@@ -128,8 +129,9 @@ func TestPolicyBounds(t *testing.T) {
 		err := identity.FoldPolicy(p)
 		var field *validation.FieldError
 		errors.As(err, &field)
-		if (err == nil) != (tt.field == "") || field != nil && field.Field != tt.field {
-			t.Errorf("%s: %v, want an error of %q", tt.name, err, tt.field)
+		assert.Equal(t, tt.field == "", err == nil, "%s: got %v, want an error of %q", tt.name, err, tt.field)
+		if field != nil {
+			assert.Equal(t, tt.field, field.Field, tt.name)
 		}
 	}
 }

@@ -125,20 +125,20 @@ func (p *ExternalUser) toRecord(old *state.User, id, username string, level uint
 	}
 	next := *before
 	next.Username = username
-	fitting := func(s string) string {
+	validText := func(s string) string {
 		if s = strings.TrimSpace(s); !isPlainText(s) {
 			return ""
 		}
 		return s
 	}
-	next.Name = fitting(p.Name)
-	next.GivenName = fitting(p.GivenName)
-	next.FamilyName = fitting(p.FamilyName)
-	next.PhoneNumber, next.Locale = fitting(p.PhoneNumber), fitting(p.Locale)
+	next.Name = validText(p.Name)
+	next.GivenName = validText(p.GivenName)
+	next.FamilyName = validText(p.FamilyName)
+	next.PhoneNumber, next.Locale = validText(p.PhoneNumber), validText(p.Locale)
 	if next.PhoneNumber != before.PhoneNumber {
 		next.PhoneVerified = false
 	}
-	if next.Email = fitting(p.Email); badEmail(next.Email) {
+	if next.Email = validText(p.Email); badEmail(next.Email) {
 		next.Email = ""
 	}
 	next.EmailVerified = p.EmailVerified && next.Email != ""
@@ -206,17 +206,17 @@ const maxClaim = 4 << 10
 
 // withClaims merges claims from an external store into a user's existing claims. Null removes a claim.
 // Reserved claims and claims beyond the size limits are dropped.
-func withClaims(before, said map[string]json.RawMessage) map[string]json.RawMessage {
-	out := make(map[string]json.RawMessage, len(before)+len(said))
+func withClaims(before, objectClaims map[string]json.RawMessage) map[string]json.RawMessage {
+	out := make(map[string]json.RawMessage, len(before)+len(objectClaims))
 	size := 0
 	for name, value := range before {
-		if _, again := said[name]; !again {
+		if _, isDuplicate := objectClaims[name]; !isDuplicate {
 			out[name] = value
 			size += len(name) + len(value)
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(said)) {
-		value := said[name]
+	for _, name := range slices.Sorted(maps.Keys(objectClaims)) {
+		value := objectClaims[name]
 		if string(value) == "null" || len(value) > maxClaim || !IsCustomClaim(name) {
 			continue
 		}
@@ -236,13 +236,13 @@ func normalizeNames(names []string) []string {
 	return slices.Compact(out)
 }
 
-// splitBySource splits a user's roles or groups into local ones (own) and those from an external store
+// splitBySource splits a user's roles or groups into local ones and those from an external store
 // (given). `have` lists the user's stored names. `before` lists what the external store supplied last time,
 // and `now` what it supplies this time.
-func splitBySource(have, before, now []string) (own, given []string) {
-	own = slices.DeleteFunc(slices.Clone(have), func(s string) bool { return slices.Contains(before, s) })
-	given = slices.DeleteFunc(now, func(s string) bool { return slices.Contains(own, s) })
-	return own, given
+func splitBySource(have, before, now []string) (local, given []string) {
+	local = slices.DeleteFunc(slices.Clone(have), func(s string) bool { return slices.Contains(before, s) })
+	given = slices.DeleteFunc(now, func(s string) bool { return slices.Contains(local, s) })
+	return local, given
 }
 
 // memberNames lists the user fields that a claim mapping can fill. Any other target is a custom claim.

@@ -42,8 +42,8 @@ func (r *Realms) CheckRealm(ctx context.Context, v *state.View, row *state.Kerbe
 	if !ok {
 		return append(out, directory.Step{Step: l10n.New("user store"), Detail: l10n.Format("%s is gone", row.GetUserStore()), Fix: l10n.New("set user_store")}), nil
 	}
-	more, err := r.Users.cfg.Directories.CheckStore(ctx, v, s, principal)
-	return append(out, more...), err
+	storeSteps, err := r.Users.cfg.Directories.CheckStore(ctx, v, s, principal)
+	return append(out, storeSteps...), err
 }
 
 // guestStep returns the diagnostic result for a Kerberos realm that has no service principals configured. The

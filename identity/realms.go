@@ -64,7 +64,7 @@ var errTicket = oauth.InvalidGrant.With("the Kerberos ticket is not accepted her
 // enabled. v should be linearizable. Errors: invalid_grant, temporarily_unavailable.
 func (r *Realms) Accept(ctx context.Context, v *state.View, tenant, realm string, token []byte) (*TicketLogin, error) {
 	now := r.Users.clusterNow(v)
-	refused := errors.New("no realm of this name is set up")
+	refusal := errors.New("no realm of this name is set up")
 	for _, row := range v.KerberosRealms(tenant) {
 		isWanted := realm != "" && row.GetName() == realm ||
 			realm == "" && row.GetSpnego()
@@ -72,7 +72,7 @@ func (r *Realms) Accept(ctx context.Context, v *state.View, tenant, realm string
 			continue
 		}
 		if row.GetKeytab() == "" {
-			refused = errors.New("the realm has no keytab: its users sign in with tickets for a realm that trusts it")
+			refusal = errors.New("the realm has no keytab: its users sign in with tickets for a realm that trusts it")
 			continue
 		}
 		service, err := r.buildService(v, row)
@@ -81,11 +81,11 @@ func (r *Realms) Accept(ctx context.Context, v *state.View, tenant, realm string
 		}
 		ticket, err := service.Accept(token, now)
 		if err != nil {
-			refused = err
+			refusal = err
 			continue
 		}
 		if predatesRestore(v, ticket.Made, service.Skew) {
-			refused = errors.New("its authenticator may have been used before the last restore of this cluster")
+			refusal = errors.New("its authenticator may have been used before the last restore of this cluster")
 			break
 		}
 		home, _ := v.KerberosRealm(tenant, ticket.Realm) // buildService found it in this view
@@ -95,7 +95,7 @@ func (r *Realms) Accept(ctx context.Context, v *state.View, tenant, realm string
 		}
 		return &TicketLogin{User: user, Realm: row.GetId(), Kind: ticketKind, ID: ticket.ID, Until: ticket.Until.Unix() + 1, AuthTime: max(min(ticket.AuthTime.Unix(), now.Unix()), 0)}, nil
 	}
-	r.Log.Info("a Kerberos ticket was refused", "tenant", tenant, "realm", realm, "why", refused)
+	r.Log.Info("a Kerberos ticket was refused", "tenant", tenant, "realm", realm, "why", refusal)
 	return nil, errTicket
 }
 
@@ -106,10 +106,10 @@ func (u *Users) clusterNow(v *state.View) time.Time {
 
 // predatesRestore reports whether a single-use value was created before the last restore from backup,
 // allowing for clock skew. The restore may have lost the record that the value was used.
-func predatesRestore(v *state.View, made time.Time, skew time.Duration) bool {
+func predatesRestore(v *state.View, createdAt time.Time, skew time.Duration) bool {
 	cluster, _ := v.Cluster()
 	restored := cluster.GetRestoredAt()
-	return restored != 0 && made.UnixMilli() <= restored+skew.Milliseconds()
+	return restored != 0 && createdAt.UnixMilli() <= restored+skew.Milliseconds()
 }
 
 // buildService returns the Kerberos service that verifies a realm's tickets.

@@ -67,9 +67,9 @@ func (f *Factors) matchRecoveryCode(v *state.View, c *state.Credential, code str
 	}
 	found, stored := false, c.GetSealed()
 	for i := 0; (i+1)*sha256.Size <= len(stored); i++ {
-		one := stored[i*sha256.Size : (i+1)*sha256.Size]
+		storedHash := stored[i*sha256.Size : (i+1)*sha256.Size]
 		for _, h := range hashes {
-			if subtle.ConstantTimeCompare(h[:], one) == 1 && c.GetCounter()&(1<<i) == 0 {
+			if subtle.ConstantTimeCompare(h[:], storedHash) == 1 && c.GetCounter()&(1<<i) == 0 {
 				found = true
 				proof.Id = c.GetId()
 				proof.Counter = uint64(i)

@@ -121,16 +121,16 @@ func (s *Resets) UserForToken(v *state.View, tenant, token string) (*state.User,
 	if err != nil {
 		return nil, err
 	}
-	good := 0
+	matches := 0
 	for i := range hashes {
-		good |= subtle.ConstantTimeCompare(hashes[i][:], user.GetResetHash())
+		matches |= subtle.ConstantTimeCompare(hashes[i][:], user.GetResetHash())
 	}
 	// A restore brings back a link that was used since its backup.
 	old := v.PredatesRestore((user.GetResetUntil() - ResetLifetime) * 1000)
 	_, stamp, hasStamp := strings.Cut(secret, ".") // a token from an older node has none
 	revoked := hasStamp && stamp != computeStamp(v, user)
 	hasEnded := old || revoked || user.GetResetUntil() <= s.nowSeconds(v)
-	if good != 1 || hasEnded || user.GetDisabled() {
+	if matches != 1 || hasEnded || user.GetDisabled() {
 		return nil, errReset
 	}
 	return user, nil

@@ -35,9 +35,9 @@ func (w *testEnv) mustCreateResetToken(r *identity.Resets, id string) string {
 	return reset.Token
 }
 
-// TestResetLinks checks that a link works once, for an hour, for its own user and tenant. A newer link,
+// TestResetLinkWorksOnceForItsUser checks that a link works once, for an hour, for its own user and tenant. A newer link,
 // a new password or an account lock invalidates it.
-func TestResetLinks(t *testing.T) {
+func TestResetLinkWorksOnceForItsUser(t *testing.T) {
 	t.Parallel()
 	const next = "a newer phrase of mine"
 	w := newTestEnv(t)
@@ -192,14 +192,15 @@ func FuzzResetTokens(f *testing.F) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, said string) {
-		if user, err := r.UserForToken(v, tenant, said); err == nil && (said != token || user.GetId() != id) {
-			t.Errorf("%q is held by %s", said, user.GetId())
-		} else if err != nil && !errors.Is(err, oauth.InvalidGrant) {
-			t.Errorf("%q: %v", said, err)
+		if user, err := r.UserForToken(v, tenant, said); err == nil {
+			assert.Equal(t, token, said)
+			assert.Equal(t, id, user.GetId())
+		} else {
+			assert.ErrorIs(t, err, oauth.InvalidGrant)
 		}
-		if got, err := r.OpenToken(v, tenant, said, testBrowser); err != nil || got != "" && got != token {
-			t.Errorf("%q carries something, %v", said, err)
-		}
+		got, err := r.OpenToken(v, tenant, said, testBrowser)
+		assert.NoError(t, err)
+		assert.Contains(t, []string{"", token}, got)
 	})
 }
 
@@ -228,9 +229,9 @@ func TestTwoUsesOfALinkAtOnce(t *testing.T) {
 	}
 }
 
-// TestAPageOfALinkIsOfOneBrowser checks that the reset page's URL does not contain the token and works
+// TestResetPageIsBoundToItsBrowser checks that the reset page's URL does not contain the token and works
 // only in the browser that opened the link.
-func TestAPageOfALinkIsOfOneBrowser(t *testing.T) {
+func TestResetPageIsBoundToItsBrowser(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	r := w.newResets()
@@ -255,8 +256,8 @@ func TestAPageOfALinkIsOfOneBrowser(t *testing.T) {
 	}
 }
 
-// TestSessionsByPages checks that pagination returns each of a user's sessions once, and no other user's.
-func TestSessionsByPages(t *testing.T) {
+// TestPagingListsEachSessionOnce checks that pagination returns each of a user's sessions once, and no other user's.
+func TestPagingListsEachSessionOnce(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	s := newTestSessions(t, w.Node)

@@ -27,9 +27,9 @@ func newTestSessions(t *testing.T, n *testnode.Node) *identity.Sessions {
 	return s
 }
 
-// TestSessions checks that a cookie is valid only in its tenant, until the session idles out or ends, or the
+// TestSessionIsValidInItsTenantUntilItEnds checks that a cookie is valid only in its tenant, until the session idles out or ends, or the
 // user's logins are revoked.
-func TestSessions(t *testing.T) {
+func TestSessionIsValidInItsTenantUntilItEnds(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	s := newTestSessions(t, w.Node)

@@ -56,10 +56,10 @@ func (s *Sessions) issueCookie(ctx context.Context, row *state.Session, user *st
 	if err != nil {
 		return BrowserSession{}, err
 	}
-	made, err := v.Session(row.GetTenant(), row.GetId())
+	session, err := v.Session(row.GetTenant(), row.GetId())
 	if err != nil {
 		return BrowserSession{}, fmt.Errorf("read the session back: %w", err)
 	}
 	value, err := s.seal(v, &cookie{row.GetTenant(), row.GetId(), secret, now})
-	return BrowserSession{Session: made, User: user, Cookie: value}, err
+	return BrowserSession{Session: session, User: user, Cookie: value}, err
 }

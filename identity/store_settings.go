@@ -133,12 +133,12 @@ func (d *Directories) newDirectory(v *state.View, s *state.UserStore) (*director
 
 // CheckStore tests a directory's configuration and returns a report. username is an optional user to look up.
 func (d *Directories) CheckStore(ctx context.Context, v *state.View, s *state.UserStore, username string) ([]directory.Step, error) {
-	made, err := d.newDirectory(v, s)
+	dir, err := d.newDirectory(v, s)
 	if err != nil {
 		return nil, err
 	}
-	defer made.Close()
-	report := made.Check(ctx, username)
+	defer dir.Close()
+	report := dir.Check(ctx, username)
 	for _, m := range s.GetClaimMapping() {
 		if directory.IsPhotoAttribute(m.GetRemote()) {
 			report = append(report, directory.Step{
@@ -150,7 +150,7 @@ func (d *Directories) CheckStore(ctx context.Context, v *state.View, s *state.Us
 	if username == "" {
 		return report, nil
 	}
-	if entry, err := made.ByName(ctx, username); err == nil { // the report already explains an error
+	if entry, err := dir.ByName(ctx, username); err == nil { // the report already explains an error
 		report = append(report, checkRecord(v, s, entry)...)
 	}
 	return report, nil

@@ -46,9 +46,9 @@ func domainOf(v *state.View, tenant, username string) (*state.UserStore, string)
 // storesFor returns the user stores to search, in order, and username without its domain. If username
 // includes a domain, only that domain's store is returned. Otherwise the built-in store comes first.
 func (u *Users) storesFor(v *state.View, tenant, username string) ([]store, string) {
-	alone := []store{builtin{u, tenant, findByLogin}}
+	localStores := []store{builtin{u, tenant, findByLogin}}
 	if u.cfg.Directories == nil {
-		return alone, username
+		return localStores, username
 	}
 	if s, name := domainOf(v, tenant, username); s != nil {
 		return []store{&directoryStore{u, s}}, name
@@ -60,7 +60,7 @@ func (u *Users) storesFor(v *state.View, tenant, username string) ([]store, stri
 		}
 	}
 	if len(out) == 1 {
-		return alone, username
+		return localStores, username
 	}
 	if FoldAddress(username) != "" { // last, so that an address never hides a name in a directory
 		out = append(out, builtin{u, tenant, findByLogin})
@@ -100,9 +100,9 @@ func findByName(v *state.View, tenant, username string) (*state.User, error) {
 // may be an email address in the tenant's domain.
 func TrimWSO2Name(v *state.View, tenant, name string) (string, error) {
 	bare := strings.TrimPrefix(name, "PRIMARY/")
-	for _, whole := range []string{name, bare} {
-		if _, err := findByName(v, tenant, whole); err == nil || !errors.Is(err, state.ErrNotFound) {
-			return whole, err
+	for _, candidate := range []string{name, bare} {
+		if _, err := findByName(v, tenant, candidate); err == nil || !errors.Is(err, state.ErrNotFound) {
+			return candidate, err
 		}
 	}
 	return strings.TrimSuffix(bare, "@"+oauth.WSO2Domain(tenant)), nil
@@ -200,21 +200,21 @@ func (b builtin) verifyPassword(ctx context.Context, v *state.View, name, passwo
 		stored = user.GetPassword()
 	}
 	folded, err := foldPassword(password)
-	unusual := err == nil && folded != password
+	differsAsTyped := err == nil && folded != password
 	if err != nil {
 		folded = randomID() // never matches, and costs the same as any wrong password
 	}
-	right, fresh, err := b.cfg.Passwords.Verify(ctx, b.tenant, stored, folded)
-	isMismatch := err == nil && !right
-	if isMismatch && unusual && b.cfg.Passwords.NeedsRehash(stored) {
-		right, fresh, err = b.verifyAsTyped(ctx, b.tenant, stored, password, folded)
+	isCorrect, fresh, err := b.cfg.Passwords.Verify(ctx, b.tenant, stored, folded)
+	isMismatch := err == nil && !isCorrect
+	if isMismatch && differsAsTyped && b.cfg.Passwords.NeedsRehash(stored) {
+		isCorrect, fresh, err = b.verifyAsTyped(ctx, b.tenant, stored, password, folded)
 	}
 	switch {
 	case err != nil:
 		return passwordMatch{}, err
 	case !known:
 		return passwordMatch{}, errUnknownUser
-	case !right || user.GetPassword() == "":
+	case !isCorrect || user.GetPassword() == "":
 		return passwordMatch{}, errBadCredentials
 	}
 	return passwordMatch{user, fresh}, nil

@@ -45,8 +45,8 @@ func stepOf(secret []byte, code string, now int64, last uint64) (step uint64, ok
 		if at <= 0 {
 			continue
 		}
-		same := subtle.ConstantTimeCompare([]byte(hotpCode(secret, uint64(at))), []byte(code)) == 1
-		if same && uint64(at) > last && !ok {
+		matches := subtle.ConstantTimeCompare([]byte(hotpCode(secret, uint64(at))), []byte(code)) == 1
+		if matches && uint64(at) > last && !ok {
 			step, ok = uint64(at), true
 		}
 	}
@@ -200,16 +200,16 @@ func (f *Factors) CheckCode(ctx context.Context, v *state.View, user *state.User
 		return err
 	}
 	proof := &command.UseCredential{Tenant: user.GetTenant(), User: user.GetId(), Attempts: classFactor}
-	var right bool
+	var isCorrect bool
 	if code = normalizeCode(code); isTOTP(code) {
-		right, err = f.matchTOTP(v, user, have.TOTP, code, proof)
+		isCorrect, err = f.matchTOTP(v, user, have.TOTP, code, proof)
 	} else {
-		right, err = f.matchRecoveryCode(v, have.Recovery, code, proof)
+		isCorrect, err = f.matchRecoveryCode(v, have.Recovery, code, proof)
 	}
 	if err != nil {
 		return err
 	}
-	if lock.locked || !right {
+	if lock.locked || !isCorrect {
 		return f.recordFailure(ctx, v, user, lock.locked)
 	}
 	return f.useCredential(ctx, proof)

@@ -40,7 +40,7 @@ func (u *Users) LockoutKeysByName(ctx context.Context, v *state.View, tenant, us
 	if err != nil {
 		return nil, err
 	}
-	var down error
+	var storeErr error
 	stores, name := u.storesFor(v, tenant, username)
 	for _, s := range stores {
 		r, ok := s.(*directoryStore)
@@ -52,7 +52,7 @@ func (u *Users) LockoutKeysByName(ctx context.Context, v *state.View, tenant, us
 			return append(lockoutKeysOf(r.row, names), typed), nil
 		}
 		if !errors.Is(err, directory.ErrUnknownUser) {
-			down = errDirectory
+			storeErr = errDirectory
 		}
 	}
 	counters, err := v.AttemptClasses(tenant, typed, "", 1)
@@ -62,7 +62,7 @@ func (u *Users) LockoutKeysByName(ctx context.Context, v *state.View, tenant, us
 	case len(counters) > 0:
 		return []string{typed}, nil
 	}
-	return nil, down
+	return nil, storeErr
 }
 
 // queryNames runs a query for a user's login names against the directory of the store s.

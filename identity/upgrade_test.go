@@ -23,8 +23,9 @@ func TestUserChangesBeforeMailLevel(t *testing.T) {
 	_, err := r.ResetPassword(t.Context(), w.view(), tenant, token, testPassword)
 	require.NoError(t, err)
 	for _, c := range w.proposed {
-		if put, ok := c.(*command.PutUser); ok && (put.GetUser().GetEmailKey() != "" || put.GetUser().GetLinkVersion() != 0) {
-			t.Errorf("a change has a field of the next level: %v", put)
+		if put, ok := c.(*command.PutUser); ok {
+			assert.Empty(t, put.GetUser().GetEmailKey(), "a field of the next level")
+			assert.Zero(t, put.GetUser().GetLinkVersion(), "a field of the next level")
 		}
 	}
 }

@@ -205,8 +205,8 @@ func (p *Profile) toRecord(old *state.User) (*state.User, error) {
 	u.SecondFactor = p.SecondFactor
 	u.MustChangePassword = p.MustChange
 	// A store's role or group that an administrator removes and adds again counts as locally assigned.
-	gone := func(name string) bool { return !slices.Contains(p.Roles, name) }
-	u.StoreRoles, u.MappedRoles = slices.DeleteFunc(u.StoreRoles, gone), slices.DeleteFunc(u.MappedRoles, gone)
+	isRemoved := func(name string) bool { return !slices.Contains(p.Roles, name) }
+	u.StoreRoles, u.MappedRoles = slices.DeleteFunc(u.StoreRoles, isRemoved), slices.DeleteFunc(u.MappedRoles, isRemoved)
 	u.StoreGroups = slices.DeleteFunc(u.StoreGroups, func(name string) bool { return !slices.Contains(p.Groups, name) })
 	return u, nil
 }
@@ -268,16 +268,16 @@ func (u *Users) Create(ctx context.Context, tenant string, p *Profile) (*state.U
 	}
 	ids := userIDs(ctx, v)
 	row.Tenant, row.Id = tenant, ids[0]
-	made, err := u.put(ctx, row, 0, false)
+	created, err := u.put(ctx, row, 0, false)
 	for _, id := range ids[1:] {
 		if !errors.Is(err, errGone) {
 			break
 		}
 		if v, err = u.cfg.View(ctx, state.Local); err == nil {
-			made, err = u.getUser(v, tenant, id)
+			created, err = u.getUser(v, tenant, id)
 		}
 	}
-	return made, err
+	return created, err
 }
 
 // Update replaces a user's profile. Disabling the user or setting a password ends all their logins. expect is
@@ -362,15 +362,15 @@ func (u *Users) put(ctx context.Context, row *state.User, expect uint64, endLogi
 		change.RevokeUntil = u.cfg.TokensEnd(v, row.GetTenant())
 	}
 	err = u.cfg.Propose.Commit(ctx, change)
-	refused := err
+	putErr := err
 	// This node has applied the command, so the local view includes it.
-	if v, err = u.cfg.View(ctx, state.Stale); err == nil && expect == 0 && errors.Is(refused, command.Conflict) {
+	if v, err = u.cfg.View(ctx, state.Stale); err == nil && expect == 0 && errors.Is(putErr, command.Conflict) {
 		if _, taken := v.Client(row.GetTenant(), row.GetId()); taken {
 			return nil, errClientHasID
 		}
 	}
-	if refused != nil {
-		return nil, fmt.Errorf("store user %q: %w", row.GetUsername(), refused)
+	if putErr != nil {
+		return nil, fmt.Errorf("store user %q: %w", row.GetUsername(), putErr)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read user %q back: %w", row.GetUsername(), err)

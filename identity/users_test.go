@@ -28,10 +28,10 @@ func TestCreate(t *testing.T) {
 	}
 	u, err := w.users.Create(ctx, tenant, full)
 	require.NoError(t, err)
-	if len(u.GetId()) != 22 || u.GetKey() != "alice" || !strings.HasPrefix(u.GetPassword(), "$argon2id$") ||
-		strings.Contains(u.GetPassword(), testPassword) {
-		t.Errorf("id %q, key %q, password stored as %.20q", u.GetId(), u.GetKey(), u.GetPassword())
-	}
+	assert.Len(t, u.GetId(), 22)
+	assert.Equal(t, "alice", u.GetKey())
+	assert.Regexp(t, `^\$argon2id\$`, u.GetPassword())
+	assert.NotContains(t, u.GetPassword(), testPassword)
 	back, err := json.Marshal(identity.ProfileOf(u))
 	require.NoError(t, err)
 	assert.False(t, bytes.Contains(back, []byte("argon2")), "the profile shows the password: %s", back)
@@ -48,8 +48,8 @@ func TestCreate(t *testing.T) {
 	assert.NoError(t, err, "two users may share a mail address")
 }
 
-// TestCreateOnce checks that repeated calls with one idempotency key create one user.
-func TestCreateOnce(t *testing.T) {
+// TestIdempotencyKeyCreatesOneUser checks that repeated calls with one idempotency key create one user.
+func TestIdempotencyKeyCreatesOneUser(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	ctx := command.WithKey(context.Background(), command.Key{1, 2, 3}, [8]byte{4})
@@ -116,9 +116,8 @@ func TestUpdate(t *testing.T) {
 			head := w.view().Head()
 			u, err := w.users.Update(ctx, w.view(), tenant, old.GetId(), &tt.p, old.GetGeneration())
 			require.NoError(t, err)
-			if ended := u.GetSessionsAfter() != 0; ended != tt.ends || (w.view().Head() > head) != tt.ends {
-				t.Errorf("sessions end %v, head %d after %d; want an end: %v", ended, w.view().Head(), head, tt.ends)
-			}
+			assert.Equal(t, tt.ends, u.GetSessionsAfter() != 0, "whether the sessions end")
+			assert.Equal(t, tt.ends, w.view().Head() > head, "whether the tokens are revoked")
 			assert.Equal(t, tt.p.Password != "", u.GetPassword() != old.GetPassword(), "the password changed")
 			_, err = w.users.Update(ctx, w.view(), tenant, old.GetId(), &tt.p, old.GetGeneration())
 			assert.ErrorIs(t, err, command.Stale, "a change of what has changed")

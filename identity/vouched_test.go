@@ -42,9 +42,8 @@ func TestNamesAreTheirOwners(t *testing.T) {
 			w.mustProvision(identity.ExternalUser{Store: "p1", ID: "first " + strings.ToLower(p.Username), Username: strings.ToLower(p.Username)})
 		}
 		first := w.mustProvision(p)
-		if first.GetKey() == "" || strings.EqualFold(first.GetUsername(), p.Username) {
-			t.Errorf("a name %s: %q", name, first.GetUsername())
-		}
+		assert.NotEmpty(t, first.GetKey(), name)
+		assert.False(t, strings.EqualFold(first.GetUsername(), p.Username), "%s: got the name %q, want another", name, first.GetUsername())
 		again := w.mustProvision(p)
 		assert.Equal(t, first.GetId(), again.GetId(), "a name %s at the next login", name)
 		assert.Equal(t, first.GetUsername(), again.GetUsername(), "a name %s at the next login", name)
@@ -54,8 +53,8 @@ func TestNamesAreTheirOwners(t *testing.T) {
 	assert.Equal(t, builtin.GetGeneration(), now.GetGeneration(), "the built-in user has changed")
 }
 
-// TestRolesOfOthers checks which roles of an external user count as granted by an administrator.
-func TestRolesOfOthers(t *testing.T) {
+// TestGrantedRolesAreToldFromExternalOnes checks which roles of an external user count as granted by an administrator.
+func TestGrantedRolesAreToldFromExternalOnes(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	for _, role := range []string{"ops", "clerk"} {
@@ -129,9 +128,9 @@ func TestClaimsThatNoRecordHolds(t *testing.T) {
 	assert.Contains(t, u.GetRoles(), "given here 199", "a role that was given here is gone")
 }
 
-// TestUnverifiedAddresses checks that an unverified email address is released only together with
+// TestUnverifiedEmailIsReleasedOnlyWithItsFlag checks that an unverified email address is released only together with
 // email_verified.
-func TestUnverifiedAddresses(t *testing.T) {
+func TestUnverifiedEmailIsReleasedOnlyWithItsFlag(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	u := &state.User{Tenant: tenant, Email: "ceo@corp.example"}

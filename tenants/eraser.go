@@ -61,7 +61,7 @@ func (e *Eraser) eraseTenant(ctx context.Context, v *state.View, id string) erro
 		return err
 	}
 	var rows [][]byte
-	for after, more := []byte(nil), true; more; more = after != nil {
+	for after, hasMore := []byte(nil), true; hasMore; hasMore = after != nil {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
@@ -108,12 +108,12 @@ func (e *Eraser) externalClientsDone(ctx context.Context, id string) (bool, erro
 		return len(applications) == 0, err
 	}
 	t, _ := v.Tenant(id)
-	over := t.GetDeletion().GetAbandoned() || v.Clock()-t.GetDeletion().GetBeganAt() > keyManagerTimeout.Milliseconds()
-	if !over && slices.ContainsFunc(pending, func(one *state.PendingChange) bool { return !one.GetGivenUp() }) {
+	isAbandoned := t.GetDeletion().GetAbandoned() || v.Clock()-t.GetDeletion().GetBeganAt() > keyManagerTimeout.Milliseconds()
+	if !isAbandoned && slices.ContainsFunc(pending, func(client *state.PendingChange) bool { return !client.GetGivenUp() }) {
 		return false, nil
 	}
-	for _, one := range pending {
-		_, err := e.Propose(ctx, &command.DeletePendingChange{Tenant: id, Application: one.GetApplication(), KeyId: one.GetKeyId()})
+	for _, client := range pending {
+		_, err := e.Propose(ctx, &command.DeletePendingChange{Tenant: id, Application: client.GetApplication(), KeyId: client.GetKeyId()})
 		if err != nil { // a change that completed in the meantime is not an error
 			return false, err
 		}

@@ -43,14 +43,14 @@ func FoldHosts(hosts []string, base string) ([]string, error) {
 	if len(hosts) > MaxHosts {
 		return nil, validation.Errorf("hosts", "at most 16 names")
 	}
-	own, _ := url.Parse(base)
+	baseURL, _ := url.Parse(base)
 	out := make([]string, 0, len(hosts))
 	for _, name := range hosts {
 		name = strings.ToLower(name)
 		switch {
 		case !isHostName(name):
 			return nil, validation.Errorf("hosts", "each must be a full DNS name such as login.acme.example, without scheme, port and path; write non-ASCII names in their xn-- form")
-		case own != nil && name == strings.ToLower(own.Hostname()):
+		case baseURL != nil && name == strings.ToLower(baseURL.Hostname()):
 			return nil, validation.Errorf("hosts", "%s is the host of this cluster's own issuer; choose another", name)
 		case slices.Contains(out, name):
 			return nil, validation.Errorf("hosts", "a host name is listed twice")

@@ -102,11 +102,11 @@ func (k *ClusterKeys) versionsOf(v *state.View, name string) *keyVersions {
 		}
 	}
 	rows := v.ClusterKeys(name)
-	made := &keyVersions{epoch: v.Epoch(), index: v.Index(), rows: rows, opened: make([]atomic.Pointer[seal.Key], len(rows))}
+	versions := &keyVersions{epoch: v.Epoch(), index: v.Index(), rows: rows, opened: make([]atomic.Pointer[seal.Key], len(rows))}
 	if recent != nil {
-		recent.Store(made)
+		recent.Store(versions)
 	}
-	return made
+	return versions
 }
 
 // openVersion returns the decrypted key of versions.rows[i].

@@ -141,9 +141,9 @@ func (p *DPoPVerifier) ConsumeProof(ctx context.Context, s *PresentedProof) erro
 	} else {
 		ctx, cancel := context.WithTimeout(ctx, nonceIssuerTimeout)
 		defer cancel()
-		answer, err := p.cfg.Ask(ctx, s.nonce.node, TopicProofs, s.encodeQuery())
-		if err == nil && len(answer) == 1 { // otherwise the node is down or incompatible, and the result stays unknown
-			verdict = answer[0]
+		reply, err := p.cfg.Ask(ctx, s.nonce.node, TopicProofs, s.encodeQuery())
+		if err == nil && len(reply) == 1 { // otherwise the node is down or incompatible, and the result stays unknown
+			verdict = reply[0]
 		}
 	}
 	switch verdict {
@@ -192,22 +192,22 @@ const querySize = 1 + 8 + 8 + 8 + len(verify.ProofID{})
 const queryVersion = 1
 
 func (s *PresentedProof) encodeQuery() []byte {
-	q := append(make([]byte, 0, querySize), queryVersion)
-	q = append(q, s.nonce.start[:]...)
-	q = binary.BigEndian.AppendUint64(q, uint64(s.nonce.issuedAt))
-	q = binary.BigEndian.AppendUint64(q, uint64(s.until))
-	return append(q, s.id[:]...)
+	query := append(make([]byte, 0, querySize), queryVersion)
+	query = append(query, s.nonce.start[:]...)
+	query = binary.BigEndian.AppendUint64(query, uint64(s.nonce.issuedAt))
+	query = binary.BigEndian.AppendUint64(query, uint64(s.until))
+	return append(query, s.id[:]...)
 }
 
 // HandleQuery marks a DPoP proof as used, at the request of another node. Nodes send this request to the node
 // that issued the proof's nonce. The response is one status byte.
-func (p *DPoPVerifier) HandleQuery(_ context.Context, _ string, q []byte) ([]byte, error) {
-	if len(q) != querySize || q[0] != queryVersion {
-		return nil, fmt.Errorf("a DPoP replay query of %d bytes has an unsupported version", len(q))
+func (p *DPoPVerifier) HandleQuery(_ context.Context, _ string, query []byte) ([]byte, error) {
+	if len(query) != querySize || query[0] != queryVersion {
+		return nil, fmt.Errorf("a DPoP replay query of %d bytes has an unsupported version", len(query))
 	}
 	s := PresentedProof{
-		until: int64(binary.BigEndian.Uint64(q[17:])), id: verify.ProofID(q[25:]),
-		nonce: nonce{int64(binary.BigEndian.Uint64(q[9:])), [8]byte(q[1:9]), p.cfg.Node},
+		until: int64(binary.BigEndian.Uint64(query[17:])), id: verify.ProofID(query[25:]),
+		nonce: nonce{int64(binary.BigEndian.Uint64(query[9:])), [8]byte(query[1:9]), p.cfg.Node},
 	}
 	return []byte{p.consumeLocal(&s)}, nil
 }

@@ -215,8 +215,10 @@ func TestNonce(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			err := tt.try(t, newProofCluster(t, "n1", "n2"))
-			if tt.err == "" && err != nil || tt.err != "" && !errors.Is(err, tt.err) {
-				t.Errorf("error %v, want %q", err, tt.err)
+			if tt.err == "" {
+				assert.NoError(t, err)
+			} else {
+				assert.ErrorIs(t, err, tt.err)
 			}
 		})
 	}

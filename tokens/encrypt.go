@@ -78,10 +78,10 @@ func IsEncrypted(token string) bool {
 		return false
 	}
 	raw, err := base64.RawURLEncoding.DecodeString(header)
-	var said struct {
+	var fields struct {
 		Enc string `json:"enc"`
 	}
-	return err == nil && json.Unmarshal(raw, &said) == nil && said.Enc != ""
+	return err == nil && json.Unmarshal(raw, &fields) == nil && fields.Enc != ""
 }
 
 // ErrEncrypted is returned for a request about an encrypted token. The resource server must decrypt it and

@@ -104,9 +104,9 @@ func (s *signer) appendExternal(ctx context.Context, l *fairshare.Queue, dst []b
 	case s.rsa == nil:
 		return dst, errSignerDown
 	}
-	own := *s
-	own.external = nil
-	return own.appendSignature(ctx, l, dst, start, end)
+	clone := *s
+	clone.external = nil
+	return clone.appendSignature(ctx, l, dst, start, end)
 }
 
 // checkAvailable returns an error if the key is in a device that is known to be down.

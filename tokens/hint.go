@@ -41,20 +41,20 @@ func (s *SigningKeys) ownIDToken(v *state.View, tenant, token string) (*TokenInf
 	}
 	c := &t.Claims
 	// Check the token as of its issue time, so expired tokens pass.
-	of, ours := TenantOf(v, c.Issuer)
-	isOwnIDToken := ours && of == tenant && t.Check(verify.Expect{Type: idTokenType, Issuer: c.Issuer, Now: c.IssuedAt}) == nil
+	issuerTenant, isOwn := TenantOf(v, c.Issuer)
+	isOwnIDToken := isOwn && issuerTenant == tenant && t.Check(verify.Expect{Type: idTokenType, Issuer: c.Issuer, Now: c.IssuedAt}) == nil
 	if !isOwnIDToken || c.Subject == "" || len(c.Audience) != 1 {
 		return nil, nil
 	}
 	if c.ClientID != "" { // an access token may have the typ JWT, too
 		return nil, nil
 	}
-	var said map[string]json.RawMessage // a struct would also match a user claim named "SID"
-	if json.Unmarshal([]byte(c.Raw), &said) != nil || said["events"] != nil {
+	var fields map[string]json.RawMessage // a struct would also match a user claim named "SID"
+	if json.Unmarshal([]byte(c.Raw), &fields) != nil || fields["events"] != nil {
 		return nil, nil
 	}
 	var sid string
-	if decodeOptionalString(said["sid"], &sid) != nil {
+	if decodeOptionalString(fields["sid"], &sid) != nil {
 		return nil, nil
 	}
 	return &TokenInfo{Tenant: tenant, Claims: *c, SessionID: sid}, nil

@@ -143,10 +143,10 @@ func NewIntrospector(cfg IntrospectorConfig) (*Introspector, error) {
 // unknown or hidden from the caller is inactive. An error means that the check itself failed. v should
 // include all committed writes, so that a revoked token is never active (I2).
 func (i *Introspector) Introspect(v *state.View, caller *Caller, token string) (Introspection, error) {
-	h, made, err := i.recognizeToken(v, token)
+	h, isOwn, err := i.recognizeToken(v, token)
 	isFound := err == nil && h != nil
 	if !isFound || !caller.canSee(h) || !i.isActive(v, h) {
-		return Introspection{Foreign: !made}, err
+		return Introspection{Foreign: !isOwn}, err
 	}
 	c := &h.claims
 	a := Introspection{
@@ -239,8 +239,8 @@ func (i *Introspector) findToken(v *state.View, token string) (*ownToken, error)
 }
 
 // recognizeToken verifies that this cluster issued token. h holds the token's data, and is nil unless the
-// token is authentic and unexpired. made is true if this cluster issued the token, even if it has expired.
-func (i *Introspector) recognizeToken(v *state.View, token string) (h *ownToken, made bool, err error) {
+// token is authentic and unexpired. isOwn is true if this cluster issued the token, even if it has expired.
+func (i *Introspector) recognizeToken(v *state.View, token string) (h *ownToken, isOwn bool, err error) {
 	if _, ok := v.Cluster(); !ok {
 		return nil, false, nil
 	}
@@ -260,12 +260,12 @@ func (i *Introspector) recognizeToken(v *state.View, token string) (h *ownToken,
 	g := &cacheEntry{digest: digest, epoch: v.Epoch()}
 	var ok bool
 	if IsOpaque(token) {
-		made, ok, err = i.findOpaque(v, token, now, g)
+		isOwn, ok, err = i.findOpaque(v, token, now, g)
 	} else {
-		made, ok, err = i.findJWT(v, token, now, g)
+		isOwn, ok, err = i.findJWT(v, token, now, g)
 	}
 	if err != nil || !ok {
-		return nil, made, err
+		return nil, isOwn, err
 	}
 	if g.token.claims.More {
 		g.token.login = loginOf(g.token.claims.Raw)
@@ -297,7 +297,7 @@ func (i *Introspector) isEntryCurrent(v *state.View, g *cacheEntry) (bool, error
 	return set == g.set, err
 }
 
-func (i *Introspector) findJWT(v *state.View, token string, now int64, g *cacheEntry) (made, good bool, err error) {
+func (i *Introspector) findJWT(v *state.View, token string, now int64, g *cacheEntry) (isOwn, isValid bool, err error) {
 	t, err := verify.Parse(token)
 	if err != nil {
 		return false, false, nil // a bad token is inactive, never an error
@@ -321,12 +321,12 @@ func (i *Introspector) findJWT(v *state.View, token string, now int64, g *cacheE
 	return true, true, nil
 }
 
-// findOpaque loads an opaque token's stored claims into g. made is true if this cluster issued the token.
-// good is true if the token is also stored and has not expired.
-func (i *Introspector) findOpaque(v *state.View, token string, now int64, g *cacheEntry) (made, good bool, err error) {
-	minute, made, err := opaqueMinute(i.cfg.Shared, v, token)
-	if err != nil || !made || uint64(max(now, 0)) >= minute*60 {
-		return made, false, err
+// findOpaque loads an opaque token's stored claims into g. isOwn is true if this cluster issued the token.
+// isValid is true if the token is also stored and has not expired.
+func (i *Introspector) findOpaque(v *state.View, token string, now int64, g *cacheEntry) (isOwn, isValid bool, err error) {
+	minute, isOwn, err := opaqueMinute(i.cfg.Shared, v, token)
+	if err != nil || !isOwn || uint64(max(now, 0)) >= minute*60 {
+		return isOwn, false, err
 	}
 	var row *state.OpaqueToken
 	var failed error

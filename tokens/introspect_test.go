@@ -53,8 +53,8 @@ func forEachTokenFormat(t *testing.T, run func(t *testing.T, k *tokenEnv, token 
 	}
 }
 
-// TestWhoMaySee checks that an unauthorized caller gets the inactive response.
-func TestWhoMaySee(t *testing.T) {
+// TestUnauthorizedCallerSeesInactiveToken checks that an unauthorized caller gets the inactive response.
+func TestUnauthorizedCallerSeesInactiveToken(t *testing.T) {
 	t.Parallel()
 	forEachTokenFormat(t, func(t *testing.T, k *tokenEnv, token func() string) {
 		tests := []struct {
@@ -100,7 +100,7 @@ func TestWhoMaySee(t *testing.T) {
 	})
 }
 
-func TestAnswerIsWhole(t *testing.T) {
+func TestIntrospectionResponseIsComplete(t *testing.T) {
 	t.Parallel()
 	forEachTokenFormat(t, func(t *testing.T, k *tokenEnv, token func() string) {
 		a, err := k.intro.Introspect(k.view(), &tokens.Caller{}, token())
@@ -123,9 +123,9 @@ func TestAnswerIsWhole(t *testing.T) {
 	})
 }
 
-// TestRevocationCovers checks that each kind of revocation covers earlier tokens but not later ones, even
+// TestRevocationCoversOnlyEarlierTokens checks that each kind of revocation covers earlier tokens but not later ones, even
 // within the same second.
-func TestRevocationCovers(t *testing.T) {
+func TestRevocationCoversOnlyEarlierTokens(t *testing.T) {
 	t.Parallel()
 	forEachTokenFormat(t, func(t *testing.T, k *tokenEnv, token func() string) {
 		for _, target := range []tokens.Target{{ClientID: "orders"}, {Subject: "orders"}, {Application: "shop"}} {
@@ -194,9 +194,9 @@ func TestARememberedTokenIsDecidedAnew(t *testing.T) {
 	})
 }
 
-// TestForeignTokens checks that keys are looked up by issuer and then kid, never globally. Former issuer URLs
+// TestKeysAreLookedUpByIssuerThenKid checks that keys are looked up by issuer and then kid, never globally. Former issuer URLs
 // are still recognized.
-func TestForeignTokens(t *testing.T) {
+func TestKeysAreLookedUpByIssuerThenKid(t *testing.T) {
 	t.Parallel()
 	k := newTokenEnv(t, tokens.KeyJobConfig{})
 	k.addKeys(t, "ES256")

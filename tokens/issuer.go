@@ -121,8 +121,8 @@ func TenantOf(v *state.View, issuer string) (string, bool) {
 func tenantBelow(base, issuer string) (string, bool) {
 	const below = "/t/"
 	if root, token := strings.CutSuffix(base, oauth.TokenIssuer); token {
-		inner, named := strings.CutSuffix(issuer, oauth.TokenIssuer)
-		if !named {
+		inner, hasSuffix := strings.CutSuffix(issuer, oauth.TokenIssuer)
+		if !hasSuffix {
 			return "", false
 		}
 		base, issuer = root, inner

@@ -11,9 +11,9 @@ import (
 	"github.com/keyraft/keyraft/tokens"
 )
 
-// TestIssuersOfTenants checks that current, former and host-based issuer URLs map to tenants by exact match.
+// TestIssuerURLsMapToTenantsExactly checks that current, former and host-based issuer URLs map to tenants by exact match.
 // The Host header only selects among registered hosts.
-func TestIssuersOfTenants(t *testing.T) {
+func TestIssuerURLsMapToTenantsExactly(t *testing.T) {
 	t.Parallel()
 	n := testnode.New(t, testnode.Options{})
 	_, ok := tokens.TenantOf(n.FSM.View(), "")
@@ -30,8 +30,10 @@ func TestIssuersOfTenants(t *testing.T) {
 		"https://a.example:9443evil": "", "": "", "https://b.example": "", "http://login.acme.example:9443": "", "https://login.acme.example:9443/": "",
 		"https://LOGIN.acme.example:9443": "", "https://login.acme.example:443": "", "https://login.acme.example:9443/t/acme": "",
 	} {
-		if got, ok := tokens.TenantOf(v, issuer); ok != (want != "") || ok && got != want {
-			t.Errorf("issuer %q is of tenant %q (%v), want %q", issuer, got, ok, want)
+		got, ok := tokens.TenantOf(v, issuer)
+		assert.Equal(t, want != "", ok, "whether %q has a tenant", issuer)
+		if ok {
+			assert.Equal(t, want, got, issuer)
 		}
 	}
 	for host, want := range map[string]string{
@@ -42,8 +44,10 @@ func TestIssuersOfTenants(t *testing.T) {
 		"a.example:9443": "", "evil.example": "", "[::1]:80": "", "": "",
 	} {
 		at := tokens.TenantHostOf(v, []byte(host))
-		if (at != nil) != (want != "") || at != nil && *at != (state.TenantHost{Tenant: want, Issuer: "https://login.acme.example:9443"}) {
-			t.Errorf("Host %q leads to %+v, want %q", host, at, want)
+		if want == "" {
+			assert.Nil(t, at, host)
+		} else {
+			assert.Equal(t, &state.TenantHost{Tenant: want, Issuer: "https://login.acme.example:9443"}, at, host)
 		}
 	}
 }

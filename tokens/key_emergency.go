@@ -93,10 +93,10 @@ func (j *KeyJob) generateLike(ctx context.Context, v *state.View, old *state.Sig
 
 // generateInShare is generateAt, after waiting for the tenant's turn.
 func (j *KeyJob) generateInShare(ctx context.Context, v *state.View, tenant, alg string, at placement) (*state.SigningKey, error) {
-	leave, err := cmp.Or(j.queues[at.signer], j.queues[""]).AcquireSlot(ctx, tenant, 1)
+	release, err := cmp.Or(j.queues[at.signer], j.queues[""]).AcquireSlot(ctx, tenant, 1)
 	if err != nil {
 		return nil, err
 	}
-	defer leave()
+	defer release()
 	return j.generateAt(ctx, v, tenant, alg, at)
 }

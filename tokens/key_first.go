@@ -66,17 +66,17 @@ func (f *keyCreations) do(ctx context.Context, tenant, alg string, create func()
 			return context.Cause(ctx)
 		}
 	}
-	mine := &keyCreation{done: make(chan struct{}), err: context.Canceled}
-	f.made[key] = mine
+	creation := &keyCreation{done: make(chan struct{}), err: context.Canceled}
+	f.made[key] = creation
 	f.mu.Unlock()
 	defer func() {
 		f.mu.Lock()
 		delete(f.made, key)
 		f.mu.Unlock()
-		close(mine.done)
+		close(creation.done)
 	}()
-	mine.err = create()
-	return mine.err
+	creation.err = create()
+	return creation.err
 }
 
 // newGenerationQueues returns a queue for each device, and one under "" for the keys that the node generates. A
@@ -99,11 +99,11 @@ func (j *KeyJob) addInShare(ctx context.Context, v *state.View, tenant, alg, sig
 	if err != nil {
 		return err
 	}
-	leave, err := cmp.Or(j.queues[at.signer], j.queues[""]).AcquireSlot(ctx, tenant, 1)
+	release, err := cmp.Or(j.queues[at.signer], j.queues[""]).AcquireSlot(ctx, tenant, 1)
 	if err != nil {
 		return err
 	}
-	defer leave()
+	defer release()
 	return j.add(ctx, v, tenant, alg, signer)
 }
 

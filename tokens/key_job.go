@@ -205,11 +205,11 @@ func (j *KeyJob) advanceRotation(ctx context.Context, v *state.View, tenant, alg
 // to create a new key. Otherwise the step is to start signing with next.
 func (j *KeyJob) stepAt(active, next *state.SigningKey) int64 {
 	due := active.GetSignsFrom() + j.cfg.Rotation.Milliseconds()
-	ahead := due - j.cfg.Lead.Milliseconds()
+	publishAt := due - j.cfg.Lead.Milliseconds()
 	switch {
 	case next == nil:
-		return ahead
-	case next.GetCreatedAt() < ahead:
+		return publishAt
+	case next.GetCreatedAt() < publishAt:
 		// An early successor comes from a manual rotation. It signs as soon as it has been published long
 		// enough.
 		return next.GetSignsFrom()
@@ -390,7 +390,7 @@ func errConcurrentRotation() error {
 // at once and the returned key is nil. It replaces a successor that has the wrong signer or cannot sign.
 func (j *KeyJob) ensureSuccessor(ctx context.Context, tenant, alg, signer string) (*state.View, *state.SigningKey, error) {
 	activeBefore := "" // this key is no successor, even if the new key was rejected
-	for made := false; ; made = true {
+	for hasCreated := false; ; hasCreated = true {
 		v, err := j.cfg.View(ctx, state.Linearizable)
 		if err != nil {
 			return nil, nil, fmt.Errorf("read the signing keys: %w", err)
@@ -401,7 +401,7 @@ func (j *KeyJob) ensureSuccessor(ctx context.Context, tenant, alg, signer string
 		keys := v.SigningKeys(tenant)
 		next := keyWith(keys, alg, keyNext)
 		newest := findNewestKey(keys, alg)
-		hasNewKey := made && newest != nil && newest.GetId() != activeBefore
+		hasNewKey := hasCreated && newest != nil && newest.GetId() != activeBefore
 		fits := (next != nil || hasNewKey) &&
 			(signer == "" || signer == SignerName(newest))
 		if fits && next != nil {
@@ -412,7 +412,7 @@ func (j *KeyJob) ensureSuccessor(ctx context.Context, tenant, alg, signer string
 		if fits {
 			return v, next, nil
 		}
-		if made {
+		if hasCreated {
 			return nil, nil, oauth.TemporarilyUnavailable.With("the new key is not there yet; try again").WithRetryAfter(1)
 		}
 		activeBefore = keyWith(keys, alg, keyActive).GetId()

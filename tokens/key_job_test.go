@@ -73,9 +73,9 @@ func TestFreshNodeCanSignFirst(t *testing.T) {
 	}
 }
 
-// TestKeyLife follows a scheduled rotation. A key is published before it signs, stays valid for its tokens
+// TestKeyIsPublishedBeforeAndAfterItSigns follows a scheduled rotation. A key is published before it signs, stays valid for its tokens
 // after retirement, and is then removed.
-func TestKeyLife(t *testing.T) {
+func TestKeyIsPublishedBeforeAndAfterItSigns(t *testing.T) {
 	t.Parallel()
 	const day = 24 * time.Hour
 	k := newTokenEnv(t, tokens.KeyJobConfig{Rotation: 30 * day, Lead: 2 * day})
@@ -136,9 +136,9 @@ func TestRotateByCall(t *testing.T) {
 	assert.ErrorIs(t, err, oauth.InvalidRequest, "an unknown tenant")
 }
 
-// TestEmergencyRotation checks that the old key's tokens are rejected immediately, whatever head they claim,
+// TestEmergencyRotationRejectsOldTokensAtOnce checks that the old key's tokens are rejected immediately, whatever head they claim,
 // and that the new key signs immediately.
-func TestEmergencyRotation(t *testing.T) {
+func TestEmergencyRotationRejectsOldTokensAtOnce(t *testing.T) {
 	t.Parallel()
 	k := newTokenEnv(t, tokens.KeyJobConfig{})
 	k.addClient(t, &state.Client{Id: "orders"})
@@ -247,9 +247,9 @@ func TestFirstKeyWhenItIsNeeded(t *testing.T) {
 	}
 }
 
-// TestKeyJobRests checks that the job does not scan all tenants every second, but still runs when work is
+// TestKeyJobScansOnlyWhenWorkIsDue checks that the job does not scan all tenants every second, but still runs when work is
 // due.
-func TestKeyJobRests(t *testing.T) {
+func TestKeyJobScansOnlyWhenWorkIsDue(t *testing.T) {
 	t.Parallel()
 	const day = 24 * time.Hour
 	k := newTokenEnv(t, tokens.KeyJobConfig{Rotation: 30 * day, Lead: 2 * day})

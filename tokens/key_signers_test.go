@@ -103,8 +103,9 @@ func TestSlowDeviceDelaysNoOtherRotation(t *testing.T) {
 func TestSignersWaitForUpgrade(t *testing.T) {
 	t.Parallel()
 	n := testnode.New(t, testnode.Options{FeatureLevel: 1, Before: func(c command.Command) error {
-		if put, ok := c.(*command.PutSigningKey); ok && (put.GetFollows() != "" || put.GetKey().GetSigner() != "") {
-			t.Error("a command has a field of level 2")
+		if put, ok := c.(*command.PutSigningKey); ok {
+			assert.Empty(t, put.GetFollows(), "a field of level 2")
+			assert.Empty(t, put.GetKey().GetSigner(), "a field of level 2")
 		}
 		return nil
 	}})

@@ -25,21 +25,21 @@ type tenantLifetime struct {
 func (l *maxLifetimeCache) forTenant(v *state.View, tenant string) int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	was, _ := l.seen.Load(tenant)
-	if was.view == nil {
-		was.longest = v.LongestTenantLifetime(tenant)
+	previous, _ := l.seen.Load(tenant)
+	if previous.view == nil {
+		previous.longest = v.LongestTenantLifetime(tenant)
 	} else {
 		t, _ := v.Tenant(tenant)
-		was.longest = max(was.longest, state.LongestLifetime(t, nil))
-		v.ClientsSince(was.view, tenant, func(c *state.Client) { was.longest = max(was.longest, state.LongestLifetime(t, c)) })
+		previous.longest = max(previous.longest, state.LongestLifetime(t, nil))
+		v.ClientsSince(previous.view, tenant, func(c *state.Client) { previous.longest = max(previous.longest, state.LongestLifetime(t, c)) })
 	}
 	if _, ok := v.Tenant(tenant); !ok {
-		return was.longest // do not cache unknown tenants, which could exhaust memory
+		return previous.longest // do not cache unknown tenants, which could exhaust memory
 	}
-	if was.view == nil || v.Index() > was.view.Index() {
-		was.view = v
+	if previous.view == nil || v.Index() > previous.view.Index() {
+		previous.view = v
 	}
-	l.seen.Store(tenant, was)
+	l.seen.Store(tenant, previous)
 	l.seen.Sweep(v.HasTenant) // the entry of a deleted tenant keeps an old view in memory
-	return was.longest
+	return previous.longest
 }

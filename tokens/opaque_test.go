@@ -29,9 +29,9 @@ func (k *tokenEnv) isActive(t testing.TB, token string) bool {
 	return a.Active
 }
 
-// TestOneSpelling checks that only the exact token is accepted, and that variants are rejected without a
+// TestOpaqueTokenVariantsAreRefused checks that only the exact token is accepted, and that variants are rejected without a
 // table lookup.
-func TestOneSpelling(t *testing.T) {
+func TestOpaqueTokenVariantsAreRefused(t *testing.T) {
 	t.Parallel()
 	k := newTokenEnv(t, tokens.KeyJobConfig{})
 	token := k.mustIssueOpaque(t, k.addClient(t, &state.Client{Id: "orders"}))

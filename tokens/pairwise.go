@@ -62,9 +62,9 @@ func (s *Subjects) ForClient(v *state.View, client *state.Client, user string) (
 // sectorOf returns the host of the client's sector_identifier_uri or redirect URIs (OpenID Connect Core
 // §8.1). A client with neither, or with a loopback host, gets its own sector.
 func sectorOf(client *state.Client) (string, error) {
-	own := "client " + client.GetId() // cannot collide with a host name
-	if client.HasDocument() {         // a document can list anybody's redirect URIs
-		return own, nil
+	clientSector := "client " + client.GetId() // cannot collide with a host name
+	if client.HasDocument() {                  // a document can list anybody's redirect URIs
+		return clientSector, nil
 	}
 	uris := client.GetRedirectUris()
 	if uri := client.GetSectorIdentifierUri(); uri != "" {
@@ -78,7 +78,7 @@ func sectorOf(client *state.Client) (string, error) {
 		}
 		host := strings.ToLower(u.Hostname())
 		if isLoopback(host) {
-			host = own
+			host = clientSector
 		}
 		if sector != "" && sector != host {
 			return "", fmt.Errorf("client %q is registered for pairwise subjects, but its redirect URIs are of several hosts: set sector_identifier_uri", client.GetId())
@@ -86,7 +86,7 @@ func sectorOf(client *state.Client) (string, error) {
 		sector = host
 	}
 	if sector == "" {
-		return own, nil
+		return clientSector, nil
 	}
 	return sector, nil
 }

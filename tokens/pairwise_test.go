@@ -10,9 +10,9 @@ import (
 	"github.com/keyraft/keyraft/tokens"
 )
 
-// TestSubjects checks that pairwise subjects are equal within a sector, differ between sectors, and do not
+// TestPairwiseSubjectsDifferBySector checks that pairwise subjects are equal within a sector, differ between sectors, and do not
 // reveal the user (OpenID Connect Core §8).
-func TestSubjects(t *testing.T) {
+func TestPairwiseSubjectsDifferBySector(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	subjects, err := tokens.NewSubjects(tokens.NewClusterKeys(w.ring))

@@ -256,14 +256,14 @@ func (t *Target) Check() error {
 func (t *Target) kindAndValue() (kind, target string, err error) {
 	count := 0
 	member := ""
-	everything := ""
+	wildcard := ""
 	if t.All {
-		everything = ResidentKeyManager // the built-in key manager issues all of the tenant's tokens
+		wildcard = ResidentKeyManager // the built-in key manager issues all of the tenant's tokens
 	}
 	for _, m := range [...]struct{ kind, member, value string }{
 		{verify.KindToken, "token", t.Token}, {verify.KindClient, "client_id", t.ClientID}, {verify.KindSubject, "subject", t.Subject},
 		{verify.KindApplication, "application", t.Application}, {verify.KindKey, "key_id", t.KeyID}, {verify.KindRoot, "root", t.Root},
-		{verify.KindKeyManager, "all", everything},
+		{verify.KindKeyManager, "all", wildcard},
 		{verify.KindAPIKey, "api_key", t.APIKey}, {verify.KindSession, "session", t.Session},
 	} {
 		if m.value != "" {

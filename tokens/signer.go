@@ -137,14 +137,14 @@ func newRSAQueue() *fairshare.Queue {
 }
 
 func (s *signer) signRSA(ctx context.Context, l *fairshare.Queue, digest [32]byte) ([]byte, error) {
-	leave, err := l.AcquireSlotFor(ctx, s.tenant, fairshare.CallerOf(ctx), 1)
+	release, err := l.AcquireSlotFor(ctx, s.tenant, fairshare.CallerOf(ctx), 1)
 	if errors.Is(err, fairshare.ErrFull) {
 		return nil, oauth.TemporarilyUnavailable.With("too many RSA signatures are queued; try again, or register the client for ES256").WithRetryAfter(1)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("wait for an RSA signature: %w", err)
 	}
-	defer leave()
+	defer release()
 	var sig []byte
 	if s.pss {
 		sig, err = rsa.SignPSS(rand.Reader, s.rsa, crypto.SHA256, digest[:], &rsa.PSSOptions{SaltLength: rsa.PSSSaltLengthEqualsHash})

@@ -40,7 +40,7 @@ func NewSigningKeys(ring *seal.Keyring) *SigningKeys {
 
 // RSALoad returns the number of RSA signatures in progress or queued on this node, and the total number
 // refused.
-func (s *SigningKeys) RSALoad() (queued int, refused uint64) {
+func (s *SigningKeys) RSALoad() (queued int, refusals uint64) {
 	return s.rsaQueue.Load()
 }
 
@@ -79,14 +79,14 @@ func (s *SigningKeys) keySetOf(v *state.View, tenant string) (*keySet, error) {
 		have.currentAt.Store(v.Index())
 		return have, nil
 	}
-	made, err := newKeySet(v, tenant, cluster, generation)
+	newSet, err := newKeySet(v, tenant, cluster, generation)
 	if err != nil {
 		return nil, err
 	}
 	if _, ok := v.Tenant(tenant); !ok {
-		return made, nil // do not cache unknown tenants, which could exhaust memory
+		return newSet, nil // do not cache unknown tenants, which could exhaust memory
 	}
-	return s.cacheKeySet(tenant, made), nil
+	return s.cacheKeySet(tenant, newSet), nil
 }
 
 func newKeySet(v *state.View, tenant string, cluster *state.Cluster, generation uint64) (*keySet, error) {
@@ -120,34 +120,34 @@ func newKeySet(v *state.View, tenant string, cluster *state.Cluster, generation 
 	return set, nil
 }
 
-// cacheKeySet caches `made` as the tenant's signing keys, unless a newer set is cached. It always returns
-// `made`. It first copies the private keys that are still active from the cached set, to avoid decrypting
+// cacheKeySet caches newSet as the tenant's signing keys, unless a newer set is cached. It always returns
+// newSet. It first copies the private keys that are still active from the cached set, to avoid decrypting
 // them again.
-func (s *SigningKeys) cacheKeySet(tenant string, made *keySet) *keySet {
+func (s *SigningKeys) cacheKeySet(tenant string, newSet *keySet) *keySet {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	all := *s.sets.Load()
 	have := all[tenant]
 	if have != nil {
-		for i := range made.active {
-			if made.active[i] == nil || have.active[i] == nil || made.active[i].GetId() != have.active[i].GetId() {
+		for i := range newSet.active {
+			if newSet.active[i] == nil || have.active[i] == nil || newSet.active[i].GetId() != have.active[i].GetId() {
 				continue
 			}
 			if opened := have.signers[i].Load(); opened != nil {
-				made.signers[i].Store(opened)
+				newSet.signers[i].Store(opened)
 			}
 		}
-		if have.epoch > made.epoch || have.epoch == made.epoch && have.generation > made.generation {
-			return made // older than the cached set; use it for this request only
+		if have.epoch > newSet.epoch || have.epoch == newSet.epoch && have.generation > newSet.generation {
+			return newSet // older than the cached set; use it for this request only
 		}
 	}
 	next := make(map[string]*keySet, len(all)+1)
 	for name, set := range all {
 		next[name] = set
 	}
-	next[tenant] = made
+	next[tenant] = newSet
 	s.sets.Store(&next)
-	return made
+	return newSet
 }
 
 // activeSigner returns the set's active private key for alg, decrypting it on first use.
@@ -174,11 +174,11 @@ func (s *SigningKeys) ensureSigner(ctx context.Context, set *keySet, tenant, alg
 	if !isMissing || s.EnsureKey == nil || algIndex(alg) < 0 {
 		return key, translateNoKey(err)
 	}
-	later, err := s.EnsureKey(ctx, tenant, alg)
+	newView, err := s.EnsureKey(ctx, tenant, alg)
 	if err != nil {
 		return nil, translateNoKey(err)
 	}
-	if set, err = s.keySetOf(later, tenant); err == nil {
+	if set, err = s.keySetOf(newView, tenant); err == nil {
 		key, err = s.activeSigner(set, alg)
 	}
 	return key, translateNoKey(err)
@@ -206,8 +206,8 @@ func (s *SigningKeys) Issuer(v *state.View, tenant string) (string, error) {
 // issuerFor returns the tenant's issuer URL for the current request. A request to a tenant's custom host
 // name, which v records, gets that host's issuer. Other requests get the tenant's standard issuer.
 func (s *keySet) issuerFor(v *state.View, tenant string) string {
-	if here := v.HostIssuer(tenant); here != "" {
-		return here
+	if hostIssuer := v.HostIssuer(tenant); hostIssuer != "" {
+		return hostIssuer
 	}
 	return s.issuer
 }

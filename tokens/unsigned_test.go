@@ -42,7 +42,6 @@ func newUnsignedMintFunc(t testing.TB) func() {
 	return func() { buf = m.appendUnsigned(buf[:0], "https://sts.example", v, key, c) }
 }
 
-// TestMintAllocatesNothingBesideTheSignature checks the allocation part of goal F3.
 func TestMintAllocatesNothingBesideTheSignature(t *testing.T) {
 	assert.Zero(t, testing.AllocsPerRun(1000, newUnsignedMintFunc(t)))
 }

@@ -66,7 +66,7 @@ func (c *tokenCache) findEntry(d *digest) *cacheEntry {
 
 func (c *tokenCache) storeEntry(g *cacheEntry) {
 	p := c.bucketFor(&g.digest)
-	if was := p[0].Swap(g); was != nil && was.digest != g.digest {
-		p[1].Store(was)
+	if previous := p[0].Swap(g); previous != nil && previous.digest != g.digest {
+		p[1].Store(previous)
 	}
 }

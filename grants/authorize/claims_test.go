@@ -46,9 +46,10 @@ func TestClaimsParameter(t *testing.T) {
 		r := &state.AuthorizationRequest{AcrValues: defaults[:1:1]}
 		refusal := parseJSONParams(r, nil, nil, claimsForm(tt.claims))
 		assert.Equal(t, tt.refused, refusal != nil, "%s: %v", tt.name, refusal)
-		if refusal == nil && (r.GetHintSubject() != tt.subject || strings.Join(r.GetAcrValues(), " ") != tt.acr ||
-			string(r.GetClaims()) != tt.claims) {
-			t.Errorf("%s: %v", tt.name, r)
+		if refusal == nil {
+			assert.Equal(t, tt.subject, r.GetHintSubject(), tt.name)
+			assert.Equal(t, tt.acr, strings.Join(r.GetAcrValues(), " "), tt.name)
+			assert.Equal(t, tt.claims, string(r.GetClaims()), tt.name)
 		}
 	}
 	assert.Equal(t, []string{"1"}, defaults)

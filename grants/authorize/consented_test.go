@@ -26,9 +26,9 @@ func (w *testEnv) putConsent(scopes ...string) {
 	})
 }
 
-// TestWhatWasJustAllowedIsNotAskedAgain checks that a consent just given satisfies a client that always
+// TestFreshConsentIsNotAskedAgain checks that a consent just given satisfies a client that always
 // prompts. This applies only to that request, while the consent is unchanged.
-func TestWhatWasJustAllowedIsNotAskedAgain(t *testing.T) {
+func TestFreshConsentIsNotAskedAgain(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.MustPropose(t, &command.PutClient{Client: &state.Client{

@@ -21,9 +21,9 @@ func (w *testEnv) setTenantSettings(s *state.TenantSettings) {
 	})
 }
 
-// TestWhatATenantDemands checks that tenant-wide requirements apply to a client whose registration has none
+// TestTenantRequirementsApplyToEveryClient checks that tenant-wide requirements apply to a client whose registration has none
 // of them.
-func TestWhatATenantDemands(t *testing.T) {
+func TestTenantRequirementsApplyToEveryClient(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.MustPropose(t, &command.PutClient{Client: &state.Client{
@@ -64,9 +64,9 @@ func TestWhatATenantDemands(t *testing.T) {
 	assert.NoError(t, err, "a signed one")
 }
 
-// TestPlainChallenge checks that the PKCE method "plain" must be enabled for both client and tenant, and
+// TestPlainPKCENeedsClientAndTenantPermission checks that the PKCE method "plain" must be enabled for both client and tenant, and
 // still requires the correct verifier.
-func TestPlainChallenge(t *testing.T) {
+func TestPlainPKCENeedsClientAndTenantPermission(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.MustPropose(t, &command.PutClient{Client: &state.Client{
@@ -83,7 +83,7 @@ func TestPlainChallenge(t *testing.T) {
 	w.assertError("of another client", parse("spa", verifier, "plain"), oauth.InvalidRequest)
 	w.assertError("no challenge", parse("old", "", "plain"), oauth.InvalidRequest)
 	for _, bad := range []string{"x", verifier[:42], strings.Repeat("v", 129), verifier + "=", verifier + " ", verifier + "é"} {
-		w.assertError("TOK-17 "+bad, parse("old", bad, "plain"), oauth.InvalidRequest)
+		w.assertError(bad, parse("old", bad, "plain"), oauth.InvalidRequest)
 	}
 	code := w.mustGetCode("client_id", "old", "scope", "openid", "code_challenge", verifier, "code_challenge_method", "")
 	_, err := w.redeem("old", code, "code_verifier", verifier+"x")

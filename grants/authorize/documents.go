@@ -56,7 +56,7 @@ func (e *Engine) StoreClient(ctx context.Context, v *state.View, r *state.Author
 
 // needsNewApproval reports whether the user must consent to r, even if the stored consent has all of its scopes
 // and resources.
-func needsNewApproval(v *state.View, client *state.Client, r *state.AuthorizationRequest, who CurrentLogin) (bool, error) {
+func needsNewApproval(v *state.View, client *state.Client, r *state.AuthorizationRequest, login CurrentLogin) (bool, error) {
 	// A client by document has a well-known ID. Any local program could use a remembered consent (RFC 8252 §8.6).
 	if client.HasDocument() && client.GetAuthMethod() == string(oauth.AuthNone) && clients.IsLocalRedirect(r.GetRedirectUri()) {
 		return true, nil
@@ -65,7 +65,7 @@ func needsNewApproval(v *state.View, client *state.Client, r *state.Authorizatio
 	if len(approvals) == 0 {
 		return false, nil
 	}
-	c, err := v.ValidConsent(r.GetTenant(), who.User.GetId(), r.GetClientId())
+	c, err := v.ValidConsent(r.GetTenant(), login.User.GetId(), r.GetClientId())
 	if errors.Is(err, state.ErrNotFound) {
 		return true, nil
 	}

@@ -66,9 +66,9 @@ func TestFactorAtTheGate(t *testing.T) {
 	must(w.refresh("spa", string(two.Refresh)))(t)
 }
 
-// TestAFactorThatIsGoneCountsNoMore checks that a deleted factor is no longer required, unless the client
+// TestRemovedFactorNoLongerCounts checks that a deleted factor is no longer required, unless the client
 // requests a second factor.
-func TestAFactorThatIsGoneCountsNoMore(t *testing.T) {
+func TestRemovedFactorNoLongerCounts(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.enrollTOTP()
@@ -79,9 +79,9 @@ func TestAFactorThatIsGoneCountsNoMore(t *testing.T) {
 	assert.Equal(t, authorize.Done, w.mustNextStep(r, w.signInWith("pop", "mfa")), "after two factors")
 }
 
-// TestOwnPages checks that changing login methods requires recent authentication, with the second factor
+// TestChangingLoginMethodsNeedsRecentLogin checks that changing login methods requires recent authentication, with the second factor
 // if the user has one.
-func TestOwnPages(t *testing.T) {
+func TestChangingLoginMethodsNeedsRecentLogin(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	own := func(maxAge int64, who authorize.CurrentLogin) authorize.Step {

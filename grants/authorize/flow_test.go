@@ -123,9 +123,8 @@ func (w *testEnv) mustGetCode(pairs ...string) string {
 	require.Equal(w.t, authorize.Done, must(w.svc.Engine.Next(v, r, w.who))(w.t))
 	a := must(w.svc.Engine.FinishRequest(w.t.Context(), v, r, w.who))(w.t)
 	u := must(url.Parse(a.RedirectURL()))(w.t)
-	if q := u.Query(); q.Get("iss") != testnode.Issuer || q.Get("state") != "s&t" {
-		w.t.Errorf("answer %s has another iss or state", a.RedirectURL())
-	}
+	assert.Equal(w.t, testnode.Issuer, u.Query().Get("iss"))
+	assert.Equal(w.t, "s&t", u.Query().Get("state"))
 	return u.Query().Get("code")
 }
 
@@ -156,9 +155,9 @@ func (w *testEnv) assertError(what string, err error, code oauth.Code) {
 	assert.ErrorIs(w.t, err, code, what)
 }
 
-// TestWhatARequestMayAsk checks request validation. Errors go to the client only if the redirect URI is
+// TestRequestParametersAreValidated checks request validation. Errors go to the client only if the redirect URI is
 // verified, and otherwise to the user.
-func TestWhatARequestMayAsk(t *testing.T) {
+func TestRequestParametersAreValidated(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	tests := []struct {
@@ -220,9 +219,9 @@ func TestWhatARequestMayAsk(t *testing.T) {
 	}
 }
 
-// TestWhatItsUserMustDo checks that an earlier login does not satisfy a request for a fresh login, and that
+// TestNextChoosesTheLoginStep checks that an earlier login does not satisfy a request for a fresh login, and that
 // prompt=none never shows a page.
-func TestWhatItsUserMustDo(t *testing.T) {
+func TestNextChoosesTheLoginStep(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.MustPropose(t, &command.PutClient{
@@ -265,8 +264,11 @@ func TestWhatItsUserMustDo(t *testing.T) {
 	}
 	for _, tt := range tests {
 		step, err := next(tt.who, tt.pairs...)
-		if step != tt.step || tt.code != "" && !errors.Is(err, tt.code) || tt.code == "" && err != nil {
-			t.Errorf("%s: step %d, %v", tt.name, step, err)
+		assert.Equal(t, tt.step, step, tt.name)
+		if tt.code == "" {
+			assert.NoError(t, err, tt.name)
+		} else {
+			assert.ErrorIs(t, err, tt.code, tt.name)
 		}
 	}
 }
@@ -290,8 +292,8 @@ func TestAFlowBelongsToItsBrowser(t *testing.T) {
 	}
 }
 
-// TestPushedRequests checks that a pushed request can be used once, by its own client, before it expires.
-func TestPushedRequests(t *testing.T) {
+// TestPushedRequestWorksOnceForItsClient checks that a pushed request can be used once, by its own client, before it expires.
+func TestPushedRequestWorksOnceForItsClient(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	v := w.FSM.View()
@@ -318,9 +320,9 @@ func TestPushedRequests(t *testing.T) {
 	w.assertError("exactly after expires_in", err, oauth.InvalidRequestURI)
 }
 
-// TestCodes checks that a rejected request does not consume the code. A code gives tokens once, and a second
+// TestCodeWorksOnceAndReuseRevokes checks that a rejected request does not consume the code. A code gives tokens once, and a second
 // use revokes them.
-func TestCodes(t *testing.T) {
+func TestCodeWorksOnceAndReuseRevokes(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	code := w.mustGetCode()
@@ -359,8 +361,8 @@ func TestCodes(t *testing.T) {
 	w.assertError("a code whose time is over", err, oauth.InvalidGrant)
 }
 
-// TestACodeIsOfItsClientsLife checks that a client recreated with the same ID cannot redeem an older code.
-func TestACodeIsOfItsClientsLife(t *testing.T) {
+// TestCodeIsInvalidForRecreatedClient checks that a client recreated with the same ID cannot redeem an older code.
+func TestCodeIsInvalidForRecreatedClient(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	code := w.mustGetCode()
@@ -374,11 +376,11 @@ func TestACodeIsOfItsClientsLife(t *testing.T) {
 		},
 	})
 	_, err := w.redeem("spa", code)
-	w.assertError("TOK-20", err, oauth.InvalidGrant)
+	w.assertError("a code of the earlier client", err, oauth.InvalidGrant)
 }
 
-// TestPKCEDowngrade checks that a verifier is rejected for a code that has no challenge.
-func TestPKCEDowngrade(t *testing.T) {
+// TestVerifierWithoutChallengeIsRefused checks that a verifier is rejected for a code that has no challenge.
+func TestVerifierWithoutChallengeIsRefused(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	v := w.FSM.View()
@@ -386,7 +388,7 @@ func TestPKCEDowngrade(t *testing.T) {
 	r.Challenge = "" // like a confidential client without PKCE
 	a := must(w.svc.Engine.FinishRequest(t.Context(), v, r, w.who))(t)
 	_, err := w.redeem("spa", a.Params[0][1])
-	w.assertError("TOK-18", err, oauth.InvalidRequest)
+	w.assertError("a verifier without a challenge", err, oauth.InvalidRequest)
 }
 
 // TestRefresh tests the refresh grant through the token pipeline.
@@ -435,8 +437,8 @@ func TestRefreshAfterTheUserHasChanged(t *testing.T) {
 	w.assertError("all logins ended", err, oauth.InvalidGrant)
 }
 
-// TestCodeOfADisabledUser checks that a disabled user's code cannot be redeemed.
-func TestCodeOfADisabledUser(t *testing.T) {
+// TestCodeOfDisabledUserIsRefused checks that a disabled user's code cannot be redeemed.
+func TestCodeOfDisabledUserIsRefused(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	code := w.mustGetCode()
@@ -444,7 +446,7 @@ func TestCodeOfADisabledUser(t *testing.T) {
 	user.Disabled = true
 	w.MustPropose(t, &command.PutUser{User: user, Expect: user.GetGeneration()})
 	_, err := w.redeem("spa", code)
-	w.assertError("TOK-31", err, oauth.InvalidGrant)
+	w.assertError("a code of a disabled user", err, oauth.InvalidGrant)
 }
 
 // TestConsentIsHeldToItsScope checks that a scope is not granted if consent was withdrawn or never given.

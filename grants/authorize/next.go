@@ -52,12 +52,12 @@ const FlowLifetime = 3600
 // Next returns the step that the user must complete next. v must be fresh enough to contain the current
 // session and consent. It returns a *Failure if the flow has expired, or if prompt=none forbids a required
 // page.
-func (e *Engine) Next(v *state.View, r *state.AuthorizationRequest, who CurrentLogin) (Step, error) {
+func (e *Engine) Next(v *state.View, r *state.AuthorizationRequest, login CurrentLogin) (Step, error) {
 	if r.GetPage() != "" {
-		return e.nextForPage(v, r, who)
+		return e.nextForPage(v, r, login)
 	}
 	if r.GetWaiting() != "" && r.GetClientId() == "" {
-		return e.nextWithoutClient(v, r, who)
+		return e.nextWithoutClient(v, r, login)
 	}
 	client := v.ClientOf(r)
 	isExpired := r.GetEpoch() != v.Epoch() || e.nowUnix(v) >= r.GetStartedAt()+FlowLifetime
@@ -69,18 +69,18 @@ func (e *Engine) Next(v *state.View, r *state.AuthorizationRequest, who CurrentL
 	if uri != "" && client.GetId() != oauth.PortalClient && !clients.RedirectMatches(client.GetRedirectUris(), uri) {
 		return 0, &Failure{Err: oauth.InvalidRequest.With("redirect_uri does not exactly match one that the client has registered")}
 	}
-	quiet := slices.Contains(r.GetPrompt(), "none")
-	step, refusal, err := e.checkLogin(v, client, r, who)
+	isSilent := slices.Contains(r.GetPrompt(), "none")
+	step, refusal, err := e.checkLogin(v, client, r, login)
 	if err != nil {
 		return 0, err
 	}
 	if step != 0 {
-		if quiet {
+		if isSilent {
 			return 0, &Failure{Err: refusal, Request: r}
 		}
 		return step, nil
 	}
-	if !grants.AdmitsUser(v, client, who.User) {
+	if !grants.AdmitsUser(v, client, login.User) {
 		return 0, &Failure{Err: grants.RefuseUser(oauth.AccessDenied), Request: r}
 	}
 	tenant, _ := v.Tenant(r.GetTenant())
@@ -88,14 +88,14 @@ func (e *Engine) Next(v *state.View, r *state.AuthorizationRequest, who CurrentL
 	if r.GetScopeGiven() {
 		asked = r.GetScope()
 	}
-	if err := narrowScope(v, tenant, client, who.User, r, asked); err != nil {
+	if err := narrowScope(v, tenant, client, login.User, r, asked); err != nil {
 		return 0, err
 	}
-	needed, err := e.needsConsent(v, client, r, who)
+	needed, err := e.needsConsent(v, client, r, login)
 	switch {
 	case err != nil:
 		return 0, err
-	case needed && quiet:
+	case needed && isSilent:
 		return 0, &Failure{Err: oauth.ConsentRequired.With("the user has to consent to this client first"), Request: r}
 	case needed && r.GetWaiting() != "":
 		return Page, nil
@@ -132,8 +132,8 @@ func (e *Engine) AcceptsAuthTime(v *state.View, r *state.AuthorizationRequest, a
 
 // checkLogin returns the login step that the user must still complete, or 0 if the session is sufficient. The
 // *oauth.Error is what the client gets instead of that step if it sent prompt=none.
-func (e *Engine) checkLogin(v *state.View, client *state.Client, r *state.AuthorizationRequest, who CurrentLogin) (Step, *oauth.Error, error) {
-	s := who.Session
+func (e *Engine) checkLogin(v *state.View, client *state.Client, r *state.AuthorizationRequest, login CurrentLogin) (Step, *oauth.Error, error) {
+	s := login.Session
 	if s == nil {
 		return Login, oauth.LoginRequired.With("nobody is signed in"), nil
 	}
@@ -150,14 +150,14 @@ func (e *Engine) checkLogin(v *state.View, client *state.Client, r *state.Author
 		return Login, oauth.LoginRequired.With("the client needs to know when the user signed in"), nil
 	}
 	if r.GetHintSubject() != "" {
-		if sub, err := e.cfg.Subjects.ForClient(v, client, who.User.GetId()); err != nil || sub.Subject != r.GetHintSubject() {
+		if sub, err := e.cfg.Subjects.ForClient(v, client, login.User.GetId()); err != nil || sub.Subject != r.GetHintSubject() {
 			return Login, oauth.LoginRequired.With("the signed-in user does not match id_token_hint"), nil
 		}
 	}
-	if identity.MustChange(who.User, s.GetAmr()) { // the login page requires a new password
+	if identity.MustChange(login.User, s.GetAmr()) { // the login page requires a new password
 		return Login, oauth.LoginRequired.With("the user must set a new password"), nil
 	}
-	needed, err := identity.FactorNeeded(v, who.User, s.GetAmr())
+	needed, err := identity.FactorNeeded(v, login.User, s.GetAmr())
 	if err != nil {
 		return 0, nil, err
 	}
@@ -175,12 +175,12 @@ func NeedsStepUp(r *state.AuthorizationRequest, amr []string) bool {
 
 // needsConsent reports whether the consent page must be shown. A stored consent is enough unless the request
 // has prompt=consent.
-func (e *Engine) needsConsent(v *state.View, client *state.Client, r *state.AuthorizationRequest, who CurrentLogin) (bool, error) {
+func (e *Engine) needsConsent(v *state.View, client *state.Client, r *state.AuthorizationRequest, login CurrentLogin) (bool, error) {
 	if client.HasDocument() && client.GetGeneration() == 0 { // only a consent creates its row
 		return true, nil
 	}
 	if r.GetConsentedAt() != 0 {
-		return e.exceedsStoredConsent(v, r, who)
+		return e.exceedsStoredConsent(v, r, login)
 	}
 	if slices.Contains(r.GetPrompt(), "consent") {
 		return true, nil
@@ -188,7 +188,7 @@ func (e *Engine) needsConsent(v *state.View, client *state.Client, r *state.Auth
 	if client.SkipsConsent() {
 		return false, nil
 	}
-	if needed, err := needsNewApproval(v, client, r, who); needed || err != nil {
+	if needed, err := needsNewApproval(v, client, r, login); needed || err != nil {
 		return needed, err
 	}
 	if len(r.GetDetails()) > 0 { // authorization details need consent every time (RFC 9396 §11.2)
@@ -199,7 +199,7 @@ func (e *Engine) needsConsent(v *state.View, client *state.Client, r *state.Auth
 	if r.GetScope() == "" && len(r.GetResources()) == 0 && client.IsVetted() {
 		return false, nil
 	}
-	return e.exceedsStoredConsent(v, r, who)
+	return e.exceedsStoredConsent(v, r, login)
 }
 
 // MarkConsented stores in r the time of the consent that the user just gave. If that consent is revoked
@@ -215,8 +215,8 @@ func (e *Engine) MarkConsented(v *state.View, r *state.AuthorizationRequest, use
 
 // exceedsStoredConsent reports whether the request needs scopes, resources or claims that the user's stored
 // consent does not cover.
-func (e *Engine) exceedsStoredConsent(v *state.View, r *state.AuthorizationRequest, who CurrentLogin) (bool, error) {
-	c, err := v.ValidConsent(r.GetTenant(), who.User.GetId(), r.GetClientId())
+func (e *Engine) exceedsStoredConsent(v *state.View, r *state.AuthorizationRequest, login CurrentLogin) (bool, error) {
+	c, err := v.ValidConsent(r.GetTenant(), login.User.GetId(), r.GetClientId())
 	if errors.Is(err, state.ErrNotFound) {
 		return true, nil
 	}
@@ -228,7 +228,7 @@ func (e *Engine) exceedsStoredConsent(v *state.View, r *state.AuthorizationReque
 	}
 	isNew := func(resource string) bool { return !oauth.HasAudience(c.GetResources(), resource) }
 	return !containsAll(c.GetScopes(), strings.Fields(r.GetScope())) || slices.ContainsFunc(r.GetResources(), isNew) ||
-		!containsAll(c.GetClaims(), ConsentClaims(v, r, who.User)), nil
+		!containsAll(c.GetClaims(), ConsentClaims(v, r, login.User)), nil
 }
 
 // ConsentClaims returns the sorted names of the user's claims that need consent in addition to the scopes.
@@ -249,11 +249,11 @@ func requestedClaims(v *state.View, r *state.AuthorizationRequest, user *state.U
 	if err != nil || !slices.Contains(strings.Fields(r.GetScope()), "openid") {
 		return nil
 	}
-	brought := identity.ScopeClaims(v, r.GetTenant(), r.GetScope())
+	scopeClaims := identity.ScopeClaims(v, r.GetTenant(), r.GetScope())
 	client := v.ClientOf(r)
 	var names []string
 	for _, asked := range slices.Concat(request.Userinfo, grants.IDTokenClaims(client, request)) {
-		if !slices.Contains(brought, asked.Name) && !slices.Contains(names, asked.Name) {
+		if !slices.Contains(scopeClaims, asked.Name) && !slices.Contains(names, asked.Name) {
 			names = append(names, asked.Name)
 		}
 	}
@@ -262,21 +262,21 @@ func requestedClaims(v *state.View, r *state.AuthorizationRequest, user *state.U
 
 // MarkShown stores a digest of the consent page's content and user in the request. This binds the user's
 // decision to what the page displayed.
-func MarkShown(v *state.View, r *state.AuthorizationRequest, who CurrentLogin) {
-	r.Shown = consentDigest(v, r, who)
+func MarkShown(v *state.View, r *state.AuthorizationRequest, login CurrentLogin) {
+	r.Shown = consentDigest(v, r, login)
 }
 
 // WasShown reports whether the consent page that the user submitted still matches the authorization request
 // r. The user, scopes and claims must be the same as when the page was shown. They differ if, for example,
 // another user has since signed in from another tab, or the client's default scopes have grown.
-func WasShown(v *state.View, r *state.AuthorizationRequest, who CurrentLogin) bool {
-	return subtle.ConstantTimeCompare(r.GetShown(), consentDigest(v, r, who)) == 1
+func WasShown(v *state.View, r *state.AuthorizationRequest, login CurrentLogin) bool {
+	return subtle.ConstantTimeCompare(r.GetShown(), consentDigest(v, r, login)) == 1
 }
 
-func consentDigest(v *state.View, r *state.AuthorizationRequest, who CurrentLogin) []byte {
+func consentDigest(v *state.View, r *state.AuthorizationRequest, login CurrentLogin) []byte {
 	h := sha256.New()
 	_, _ = h.Write(v.ClientOf(r).GetDocument().GetDigest()) // empty for other clients
-	for _, part := range append([]string{who.Session.GetId(), who.User.GetId(), r.GetScope()}, ConsentClaims(v, r, who.User)...) {
+	for _, part := range append([]string{login.Session.GetId(), login.User.GetId(), r.GetScope()}, ConsentClaims(v, r, login.User)...) {
 		_, _ = fmt.Fprintf(h, "%d:%s", len(part), part) // writes to a hash cannot fail
 	}
 	return h.Sum(nil)
@@ -288,7 +288,7 @@ func containsAll(have, want []string) bool {
 
 // FinishRequest builds the successful authorization response after the user has completed all steps. If r is
 // a pushed authorization request, it marks r as used (RFC 9126 §4).
-func (e *Engine) FinishRequest(ctx context.Context, v *state.View, r *state.AuthorizationRequest, who CurrentLogin) (*Response, error) {
+func (e *Engine) FinishRequest(ctx context.Context, v *state.View, r *state.AuthorizationRequest, login CurrentLogin) (*Response, error) {
 	client, ok := v.Client(r.GetTenant(), r.GetClientId())
 	if !ok || r.GetWaiting() != "" {
 		return nil, &Failure{Err: oauth.InvalidRequest.With("the client is gone; start again at the application")}
@@ -301,19 +301,18 @@ func (e *Engine) FinishRequest(ctx context.Context, v *state.View, r *state.Auth
 			return nil, err
 		}
 	}
-	a, err := e.newAuthorization(v, client, r, who)
+	a, err := e.newAuthorization(v, client, r, login)
 	if err != nil {
 		return nil, err
 	}
 	params, err := e.issueCodeAndTokens(ctx, v, r, client, a)
-	var refusal *oauth.Error
-	if errors.As(err, &refusal) {
+	if refusal, ok := errors.AsType[*oauth.Error](err); ok {
 		return nil, &Failure{Err: refusal, Request: r}
 	}
 	if err != nil {
 		return nil, err
 	}
-	if params, err = e.appendSessionState(params, v, r, who); err != nil {
+	if params, err = e.appendSessionState(params, v, r, login); err != nil {
 		return nil, err
 	}
 	return e.buildResponse(ctx, v, r, params...)
@@ -326,11 +325,11 @@ func (e *Engine) issueCodeAndTokens(ctx context.Context, v *state.View, r *state
 	var params [][2]string
 	code := ""
 	if hasResponseType(r, "code") {
-		own := proto.CloneOf(a)
-		own.Grant = tokens.NewGrantID()
+		codeAuth := proto.CloneOf(a)
+		codeAuth.Grant = tokens.NewGrantID()
 		c := &state.AuthorizationCode{
-			Id: own.Grant, ExpiresAt: e.nowUnix(v) + grants.CodeLifetime, ClientCreatedAt: client.GetCreatedAt(), Epoch: v.Epoch(), Challenge: r.GetChallenge(),
-			Offline: slices.Contains(strings.Fields(r.GetScope()), "offline_access"), Authorization: own,
+			Id: codeAuth.Grant, ExpiresAt: e.nowUnix(v) + grants.CodeLifetime, ClientCreatedAt: client.GetCreatedAt(), Epoch: v.Epoch(), Challenge: r.GetChallenge(),
+			Offline: slices.Contains(strings.Fields(r.GetScope()), "offline_access"), Authorization: codeAuth,
 		}
 		if r.GetRedirectUriGiven() {
 			c.RedirectUri = r.GetRedirectUri()
@@ -341,28 +340,28 @@ func (e *Engine) issueCodeAndTokens(ctx context.Context, v *state.View, r *state
 		}
 		params = append(params, [2]string{"code", code})
 	}
-	var only grants.Front
+	var tokenKinds grants.Front
 	switch hasToken, hasID := hasResponseType(r, "token"), hasResponseType(r, "id_token"); {
 	case hasToken && hasID:
-		only = grants.FrontBoth
+		tokenKinds = grants.FrontBoth
 	case hasToken:
-		only = grants.FrontToken
+		tokenKinds = grants.FrontToken
 	case hasID:
-		only = grants.FrontID
+		tokenKinds = grants.FrontID
 	}
-	if only == 0 {
+	if tokenKinds == 0 {
 		return params, nil
 	}
 	a.Grant, a.Jkt = tokens.NewGrantID(), ""
 	out := &grants.Response{}
-	if err := e.cfg.Pipeline.IssueImplicit(ctx, v, a, only, code, r.GetState(), out); err != nil {
+	if err := e.cfg.Pipeline.IssueImplicit(ctx, v, a, tokenKinds, code, r.GetState(), out); err != nil {
 		return nil, err
 	}
-	if only != grants.FrontID {
+	if tokenKinds != grants.FrontID {
 		params = append(params, [2]string{"access_token", string(out.Token)}, [2]string{"token_type", "Bearer"},
 			[2]string{"expires_in", strconv.FormatInt(out.ExpiresIn, 10)}, [2]string{"scope", out.Scope})
 	}
-	if only != grants.FrontToken {
+	if tokenKinds != grants.FrontToken {
 		params = append(params, [2]string{"id_token", string(out.ID)})
 	}
 	return params, nil
@@ -452,10 +451,10 @@ func (e *Engine) SealPushed(v *state.View, r *state.AuthorizationRequest) (strin
 
 // openPushed returns the pushed request for a request_uri. Other parameters from the browser are ignored.
 func (e *Engine) openPushed(v *state.View, client *state.Client, uri string) (*state.AuthorizationRequest, error) {
-	refused := &Failure{Err: oauth.InvalidRequestURI.With("request_uri was not pushed by this client or has expired; push the request again")}
+	refusal := &Failure{Err: oauth.InvalidRequestURI.With("request_uri was not pushed by this client or has expired; push the request again")}
 	sealed, ok := strings.CutPrefix(uri, requestURIPrefix)
 	if !ok {
-		return nil, refused
+		return nil, refusal
 	}
 	r, err := e.open(v, pushedLabel(client.GetTenant()), sealed)
 	if err != nil {
@@ -465,7 +464,7 @@ func (e *Engine) openPushed(v *state.View, client *state.Client, uri string) (*s
 		r.GetEpoch() == v.Epoch() && e.nowUnix(v) < r.GetStartedAt()+PushedLifetime &&
 		!tokens.ClientRevokedSince(v, client, r.GetHead(), r.GetStartedAt())
 	if !isUsable || !clients.RedirectMatches(client.GetRedirectUris(), r.GetRedirectUri()) {
-		return nil, refused
+		return nil, refusal
 	}
 	// Report reuse before the user signs in. consumePushed makes the final check.
 	if _, err := v.ConsumedValue(r.GetTenant(), pushedKind, r.GetPushed()); err == nil {

@@ -32,14 +32,14 @@ func (e *Engine) resolveRequestObject(ctx context.Context, v *state.View, tenant
 		}
 		return form, nil
 	}
-	inside, refusal, err := e.openObject(ctx, v, tenant, client, text, uri != "")
+	objectParams, refusal, err := e.openObject(ctx, v, tenant, client, text, uri != "")
 	if err != nil {
 		return nil, err
 	}
 	if refusal != nil {
 		return nil, e.objectFailure(v, tenant, client, form, refusal)
 	}
-	return inside, nil
+	return objectParams, nil
 }
 
 // objectFailure builds the Failure for an invalid request object. It allows a redirect only if form has a
@@ -62,7 +62,7 @@ func (e *Engine) objectFailure(v *state.View, tenant *state.Tenant, client *stat
 // fetched if the object came over TLS from a URL that the client registered. Such an object needs no exp, and
 // may be unsigned unless the client must sign (OpenID Connect Core §6.1, §6.2).
 func (e *Engine) openObject(ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, text string, fetched bool) (Form, *oauth.Error, error) {
-	bad := oauth.InvalidRequestObject
+	errCode := oauth.InvalidRequestObject
 	mayBeUnsigned := fetched && client.GetRequestObjectAlg() == "" && !grants.RequiresRequestObject(tenant, client)
 	if payload, ok := unsignedPayload(text); ok && mayBeUnsigned {
 		return objectForm(payload, client)
@@ -72,18 +72,18 @@ func (e *Engine) openObject(ctx context.Context, v *state.View, tenant *state.Te
 		if isUnsigned(text) && client.GetRequestObjectAlg() == "" {
 			return nil, oauth.RequestNotSupported.With("request objects must be signed by a key of the client; alg none is accepted only for objects fetched from its request_uris"), nil
 		}
-		return nil, bad.With("the request object is not a signed JWT in a supported form (RFC 9101 §4)"), nil
+		return nil, errCode.With("the request object is not a signed JWT in a supported form (RFC 9101 §4)"), nil
 	}
 	set, err := e.cfg.ClientKeys(ctx, client, t.Header.KeyID)
 	if errors.Is(err, verify.ErrNoSet) {
-		return nil, bad.With("the client has no keys to check its request object with, or they can't be fetched now"), nil
+		return nil, errCode.With("the client has no keys to check its request object with, or they can't be fetched now"), nil
 	}
 	if err != nil {
 		return nil, nil, err
 	}
 	key, err := set.Verify(t, client.GetRequestObjectAlg())
 	if err != nil || client.GetRequestObjectAlg() != "" && client.GetRequestObjectAlg() != key.Alg {
-		return nil, bad.With("the request object is not signed by a key of the client, or not with its request_object_signing_alg"), nil
+		return nil, errCode.With("the request object is not signed by a key of the client, or not with its request_object_signing_alg"), nil
 	}
 	issuer, err := e.cfg.Keys.Issuer(v, client.GetTenant())
 	if err != nil {
@@ -93,11 +93,11 @@ func (e *Engine) openObject(ctx context.Context, v *state.View, tenant *state.Te
 	if fetched && c.Expires == 0 {
 		c.Expires = now + 1
 	}
-	if refusal := grants.CheckObjectClaims(t, client.GetId(), issuer, now, bad); refusal != nil {
+	if refusal := grants.CheckObjectClaims(t, client.GetId(), issuer, now, errCode); refusal != nil {
 		return nil, refusal, nil
 	}
 	if c.NotBefore == 0 && grants.RequiresRequestObject(tenant, client) {
-		return nil, bad.With("nbf of the request object is missing; it is required for a client that must sign its requests (FAPI 2.0 Message Signing §5.3.1)"), nil
+		return nil, errCode.With("nbf of the request object is missing; it is required for a client that must sign its requests (FAPI 2.0 Message Signing §5.3.1)"), nil
 	}
 	return objectForm(c.Raw, client)
 }
@@ -106,15 +106,15 @@ func (e *Engine) openObject(ctx context.Context, v *state.View, tenant *state.Te
 // a parameter of the wrong type, a nested request object or a wrong client_id. The final error is always nil;
 // it exists so that callers can return the results directly.
 func objectForm(payload string, client *state.Client) (Form, *oauth.Error, error) {
-	bad := oauth.InvalidRequestObject
+	errCode := oauth.InvalidRequestObject
 	form, ok := grants.ParseObjectParams(payload)
 	switch {
 	case !ok:
-		return nil, bad.With("the request object contains a parameter of the wrong type"), nil
+		return nil, errCode.With("the request object contains a parameter of the wrong type"), nil
 	case form.Get("request") != "" || form.Get("request_uri") != "":
-		return nil, bad.With("request and request_uri are not allowed in a request object (RFC 9101 §4)"), nil
+		return nil, errCode.With("request and request_uri are not allowed in a request object (RFC 9101 §4)"), nil
 	case form.Get("client_id") != client.GetId():
-		return nil, bad.With("client_id of the request object must be that of the request"), nil
+		return nil, errCode.With("client_id of the request object must be that of the request"), nil
 	}
 	return form, nil, nil
 }
@@ -129,11 +129,11 @@ func (e *Engine) fetchObject(ctx context.Context, client *state.Client, uri stri
 	if !slices.Contains(client.GetRequestUris(), uri) {
 		return "", oauth.InvalidRequestURI.With("request_uri is neither a pushed request nor one of the client's registered request_uris")
 	}
-	leave, err := e.fetching.AcquireSlot(ctx, client.GetTenant(), 1)
+	release, err := e.fetching.AcquireSlot(ctx, client.GetTenant(), 1)
 	if err != nil {
 		return "", oauth.TemporarilyUnavailable.With("too many request objects are being fetched; try again shortly")
 	}
-	defer leave()
+	defer release()
 	at, _, _ := strings.Cut(uri, "#") // the fragment only distinguishes versions for caches
 	body, err := e.cfg.FetchObject(ctx, at, verify.MaxSize)
 	if err != nil {
@@ -150,10 +150,10 @@ func unsignedPayload(text string) (string, bool) {
 	}
 	header, err1 := base64.RawURLEncoding.Strict().DecodeString(parts[0])
 	payload, err2 := base64.RawURLEncoding.Strict().DecodeString(parts[1])
-	var said struct {
+	var fields struct {
 		Alg string `json:"alg"`
 	}
-	return string(payload), cmp.Or(err1, err2) == nil && json.Unmarshal(header, &said) == nil && said.Alg == "none"
+	return string(payload), cmp.Or(err1, err2) == nil && json.Unmarshal(header, &fields) == nil && fields.Alg == "none"
 }
 
 // isUnsigned reports whether a JWT has an empty signature part.

@@ -82,9 +82,12 @@ func FuzzRequestObject(f *testing.F) {
 		assert.LessOrEqual(t, end, now+3700)
 		assert.False(t, has("request", "x"))
 		assert.False(t, has("request_uri", "urn:x"))
-		if text, _ := said["state"].(string); r.GetState() == "outside" && text != "outside" ||
-			!clients.RedirectMatches([]string{callback}, r.GetRedirectUri()) || slices.Contains(r.GetPrompt(), "none") && !has("prompt", "none") {
-			t.Errorf("of %s came %v", payload, r)
+		if r.GetState() == "outside" {
+			assert.Equal(t, "outside", said["state"], "state was taken from outside %s", payload)
+		}
+		assert.True(t, clients.RedirectMatches([]string{callback}, r.GetRedirectUri()), "unregistered redirect URI %q", r.GetRedirectUri())
+		if slices.Contains(r.GetPrompt(), "none") {
+			assert.True(t, has("prompt", "none"), "prompt was taken from outside %s", payload)
 		}
 	})
 }

@@ -7,9 +7,9 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/json"
-	"errors"
 	"maps"
 	"net/url"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -85,9 +85,9 @@ func (w *testEnv) putSigningClient(t testing.TB, s *signer, change func(*state.C
 	w.MustPropose(t, &command.PutClient{Client: c})
 }
 
-// TestRequestObjects checks that only signed parameters are used. An incorrectly signed object must not cause
+// TestOnlySignedParametersOfRequestObjectCount checks that only signed parameters are used. An incorrectly signed object must not cause
 // a redirect to its own URI.
-func TestRequestObjects(t *testing.T) {
+func TestOnlySignedParametersOfRequestObjectCount(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	key, other := newSigner(t), newSigner(t)
@@ -156,8 +156,9 @@ func TestRequestObjects(t *testing.T) {
 	for _, tt := range tests {
 		_, err := w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default", tt.form)
 		var failure *authorize.Failure
-		if !errors.As(err, &failure) || !errors.Is(err, tt.code) || (failure.Request != nil) != tt.told {
-			t.Errorf("%s: %v (told %v)", tt.name, err, failure != nil && failure.Request != nil)
+		assert.ErrorIs(t, err, tt.code, tt.name)
+		if assert.ErrorAs(t, err, &failure, tt.name) {
+			assert.Equal(t, tt.told, failure.Request != nil, "%s: whether the error goes to the client", tt.name)
 		}
 	}
 	r = must(w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default",
@@ -181,9 +182,9 @@ func TestClientsThatMustSign(t *testing.T) {
 	w.assertError("a plain pushed one", err, oauth.InvalidRequest)
 }
 
-// TestSignedAnswers checks that signed responses, including errors, have an issuer, audience and expiry in
+// TestSignedResponsesHaveIssuerAudienceAndExpiry checks that signed responses, including errors, have an issuer, audience and expiry in
 // every response mode.
-func TestSignedAnswers(t *testing.T) {
+func TestSignedResponsesHaveIssuerAudienceAndExpiry(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	v := w.FSM.View()
@@ -208,9 +209,8 @@ func TestSignedAnswers(t *testing.T) {
 	} {
 		r := must(w.svc.Engine.Parse(t.Context(), v, "default", validRequest("response_mode", mode)))(t)
 		answer := must(w.svc.Engine.FinishRequest(t.Context(), v, r, w.who))(t)
-		if !strings.HasPrefix(answer.RedirectURL(), begins) || len(answer.Params) != 1 {
-			t.Errorf("%s: %s", mode, answer.RedirectURL())
-		}
+		assert.Regexp(t, "^"+regexp.QuoteMeta(begins), answer.RedirectURL(), mode)
+		assert.Len(t, answer.Params, 1, mode)
 		code, _ := read(answer.Params[0][1])["code"].(string)
 		_, err := w.redeem("spa", code)
 		assert.NoError(t, err, mode)

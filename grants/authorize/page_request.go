@@ -17,15 +17,15 @@ func (e *Engine) NewPageRequest(v *state.View, tenant, page string, maxAge int64
 
 // nextForPage returns the next login step for a user who opens one of Keyraft's own pages. If the login is
 // too old, the user must authenticate again. Users with a second factor must use it.
-func (e *Engine) nextForPage(v *state.View, r *state.AuthorizationRequest, who CurrentLogin) (Step, error) {
+func (e *Engine) nextForPage(v *state.View, r *state.AuthorizationRequest, login CurrentLogin) (Step, error) {
 	if r.GetEpoch() != v.Epoch() || e.nowUnix(v) >= r.GetStartedAt()+FlowLifetime {
 		return 0, &Failure{Err: oauth.InvalidRequest.With("this login has taken too long; open the page again")}
 	}
-	s := who.Session
-	if s == nil || identity.MustChange(who.User, s.GetAmr()) {
+	s := login.Session
+	if s == nil || identity.MustChange(login.User, s.GetAmr()) {
 		return Login, nil
 	}
-	needed, err := identity.FactorNeeded(v, who.User, s.GetAmr())
+	needed, err := identity.FactorNeeded(v, login.User, s.GetAmr())
 	if err != nil {
 		return 0, err
 	}
@@ -39,7 +39,7 @@ func (e *Engine) nextForPage(v *state.View, r *state.AuthorizationRequest, who C
 		return Done, nil
 	}
 	if slices.Contains(s.GetAmr(), identity.AMRFactors) {
-		since, err := identity.FactorSince(v, who.User)
+		since, err := identity.FactorSince(v, login.User)
 		if err != nil {
 			return 0, err
 		}

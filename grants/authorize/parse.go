@@ -106,8 +106,7 @@ func (e *Engine) Push(ctx context.Context, v *state.View, client *state.Client, 
 		return nil, oauth.InvalidRequest.With("client_id does not match the authenticated client")
 	}
 	r, err := e.parse(ctx, v, t, client, form)
-	var failure *Failure
-	if errors.As(err, &failure) {
+	if failure, ok := errors.AsType[*Failure](err); ok {
 		return nil, failure.Err // a pushed request has no browser to redirect
 	}
 	return r, err
@@ -150,21 +149,21 @@ func (e *Engine) parse(ctx context.Context, v *state.View, tenant *state.Tenant,
 		return nil, err
 	}
 	if hint := form.Get("id_token_hint"); hint != "" {
-		said, err := e.cfg.Keys.ParseHint(v, r.GetTenant(), hint)
+		hinted, err := e.cfg.Keys.ParseHint(v, r.GetTenant(), hint)
 		if err != nil {
 			return nil, err
 		}
 		// An invalid hint is ignored.
-		if said == nil || said.ClientID != client.GetId() {
+		if hinted == nil || hinted.ClientID != client.GetId() {
 			if slices.Contains(r.Prompt, "none") {
 				return nil, &Failure{Err: oauth.LoginRequired.With("id_token_hint is not an ID token that this server issued to the client"), Request: r}
 			}
 			return r, nil
 		}
-		if r.HintSubject != "" && r.HintSubject != said.Subject {
+		if r.HintSubject != "" && r.HintSubject != hinted.Subject {
 			return nil, &Failure{Err: oauth.LoginRequired.With("claims and id_token_hint identify different users"), Request: r}
 		}
-		r.HintSubject = said.Subject
+		r.HintSubject = hinted.Subject
 	}
 	return r, nil
 }
@@ -225,12 +224,12 @@ func parseResponseType(r *state.AuthorizationRequest, tenant *state.Tenant, clie
 // parseResponseMode validates the requested response_mode and sets it in r; on an error, r keeps its default
 // mode. front is true if the response carries tokens, which must not go in the query.
 func parseResponseMode(r *state.AuthorizationRequest, asked string, front bool) *oauth.Error {
-	usual := r.ResponseMode
+	defaultMode := r.ResponseMode
 	switch {
 	case asked == "":
 		return nil
 	case asked == "jwt":
-		r.ResponseMode = usual + signedSuffix
+		r.ResponseMode = defaultMode + signedSuffix
 		return nil
 	case !isKnownMode(asked):
 		return oauth.InvalidRequest.Withf("response_mode must be one of: %s", strings.Join(ResponseModes(), ", "))

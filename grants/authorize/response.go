@@ -44,11 +44,11 @@ func (e *Engine) buildResponse(ctx context.Context, v *state.View, r *state.Auth
 
 // sign packs the response parameters into one signed JWT parameter (JARM §2.1).
 func (e *Engine) sign(ctx context.Context, v *state.View, r *state.AuthorizationRequest, params [][2]string) ([][2]string, error) {
-	said := map[string]any{"aud": r.GetClientId(), "exp": e.nowUnix(v) + responseLifetime, "iat": e.nowUnix(v)}
+	claims := map[string]any{"aud": r.GetClientId(), "exp": e.nowUnix(v) + responseLifetime, "iat": e.nowUnix(v)}
 	for _, p := range params {
-		said[p[0]] = p[1]
+		claims[p[0]] = p[1]
 	}
-	payload, err := json.Marshal(said)
+	payload, err := json.Marshal(claims)
 	if err != nil {
 		return nil, err
 	}

@@ -56,9 +56,9 @@ func alteredEncodings(value string) map[string]string {
 	return out
 }
 
-// TestOneSpellingAlone checks that codes and refresh tokens are accepted only as issued, not in another
+// TestReencodedCodesAndRefreshTokensAreRefused checks that codes and refresh tokens are accepted only as issued, not in another
 // encoding of the same bytes.
-func TestOneSpellingAlone(t *testing.T) {
+func TestReencodedCodesAndRefreshTokensAreRefused(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	code := w.mustGetCode()
@@ -74,9 +74,9 @@ func TestOneSpellingAlone(t *testing.T) {
 	must(w.refresh("spa", refresh))(t)
 }
 
-// TestWhatARedemptionMustRepeat checks that the redirect URI, or its absence, must match
+// TestRedemptionMustMatchTheRequest checks that the redirect URI, or its absence, must match
 // exactly. The verifier must be well-formed and not the challenge itself.
-func TestWhatARedemptionMustRepeat(t *testing.T) {
+func TestRedemptionMustMatchTheRequest(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	code := w.mustGetCode()
@@ -84,18 +84,18 @@ func TestWhatARedemptionMustRepeat(t *testing.T) {
 		"https://app.example/CB", "https://app.example/c%62", "HTTPS://app.example/cb", callback + "?", callback + "#", "http://127.0.0.1/cb",
 	} {
 		_, err := w.redeem("spa", code, "redirect_uri", other)
-		w.assertError("TOK-16 "+other, err, oauth.InvalidGrant)
+		w.assertError(other, err, oauth.InvalidGrant)
 	}
 	for _, bad := range []string{
 		verifier[:42], strings.Repeat("v", 129), verifier + "=", verifier + "\n", verifier + " ",
 		verifier[:50] + "+" + verifier[51:], verifier[:50] + "é",
 	} {
 		_, err := w.redeem("spa", code, "code_verifier", bad)
-		w.assertError("TOK-17 "+bad, err, oauth.InvalidRequest)
+		w.assertError(bad, err, oauth.InvalidRequest)
 	}
 	for _, wrong := range []string{pkceChallenge(), strings.ToUpper(verifier), verifier + "x", verifier[1:]} {
 		_, err := w.redeem("spa", code, "code_verifier", wrong)
-		w.assertError("TOK-19 "+wrong, err, oauth.InvalidGrant)
+		w.assertError(wrong, err, oauth.InvalidGrant)
 	}
 	must(w.redeem("spa", code))(t) // nothing was used up
 	w.MustPropose(t, &command.PutClient{Client: &state.Client{
@@ -108,7 +108,7 @@ func TestWhatARedemptionMustRepeat(t *testing.T) {
 	must(w.redeem("one", without, "redirect_uri", ""))(t)
 	for _, method := range []string{"none", "S256 ", "sha256", "plain"} {
 		_, err := w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default", validRequest("code_challenge_method", method))
-		w.assertError("TOK-19 "+method, err, oauth.InvalidRequest)
+		w.assertError(method, err, oauth.InvalidRequest)
 	}
 }
 
@@ -142,9 +142,9 @@ func TestNothingCrossesTenants(t *testing.T) {
 	w.assertError("a pushed request", err, oauth.InvalidRequestURI)
 }
 
-// TestWhatARefreshMayNotWiden checks that a refresh for a resource that was not granted fails and leaves
+// TestRefreshCannotWidenTheGrant checks that a refresh for a resource that was not granted fails and leaves
 // the family unchanged.
-func TestWhatARefreshMayNotWiden(t *testing.T) {
+func TestRefreshCannotWidenTheGrant(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.updateClient("spa", func(c *state.Client) { c.Resources = []string{"https://a.example", "https://b.example"} })
@@ -197,9 +197,11 @@ func TestEveryAnswerNamesItsIssuer(t *testing.T) {
 		for what, a := range map[string]*authorize.Response{"code": good, "error": bad} {
 			iss, times := of(a, "iss")
 			state, _ := of(a, "state")
-			if value, _ := of(a, what); iss != testnode.Issuer || times != 1 || state != "s&t" || value == "" {
-				t.Errorf("%s, %s: iss %q %d times, state %q: %v", mode, what, iss, times, state, a.Params)
-			}
+			value, _ := of(a, what)
+			assert.NotEmpty(t, value, "%s, %s", mode, what)
+			assert.Equal(t, testnode.Issuer, iss, "%s, %s", mode, what)
+			assert.Equal(t, 1, times, "%s, %s: number of iss parameters", mode, what)
+			assert.Equal(t, "s&t", state, "%s, %s", mode, what)
 		}
 	}
 }
@@ -213,9 +215,9 @@ func TestNoPageForAStepUp(t *testing.T) {
 	w.assertError("a step up", err, oauth.InteractionRequired)
 }
 
-// TestAPushedRequestIsOfItsClientsLife checks that a pushed request is invalid after its client is
+// TestPushedRequestEndsWithItsClient checks that a pushed request is invalid after its client is
 // recreated, its redirect URI is removed, or a backup is restored.
-func TestAPushedRequestIsOfItsClientsLife(t *testing.T) {
+func TestPushedRequestEndsWithItsClient(t *testing.T) {
 	t.Parallel()
 	for name, happens := range map[string]func(w *testEnv, backup []byte){
 		"the client was made anew": func(w *testEnv, _ []byte) {
@@ -240,9 +242,9 @@ func TestAPushedRequestIsOfItsClientsLife(t *testing.T) {
 		flow := must(w.svc.Engine.Parse(t.Context(), v, "default", validRequest()))(t)
 		must(w.svc.Engine.Parse(t.Context(), v, "default", form{"client_id": {"spa"}, "request_uri": {uri}}))(t)
 		happens(w, backup)
-		if _, err := w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default",
-			form{"client_id": {"spa"}, "request_uri": {uri}}); !errors.Is(err, oauth.InvalidRequestURI) && !errors.Is(err, oauth.InvalidRequest) {
-			t.Errorf("%s: the pushed request: %v", name, err)
+		params := form{"client_id": {"spa"}, "request_uri": {uri}}
+		if _, err := w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default", params); !errors.Is(err, oauth.InvalidRequest) {
+			assert.ErrorIs(t, err, oauth.InvalidRequestURI, name)
 		}
 		if name == "its address is gone" { // a flow that has started may finish
 			continue
@@ -324,9 +326,9 @@ func TestConsentCoversWhatIsAsked(t *testing.T) {
 	}
 }
 
-// TestWhatAClientMustDo checks the per-client requirements for PAR, signed requests and PKCE, also for
+// TestClientRequirementsAreEnforced checks the per-client requirements for PAR, signed requests and PKCE, also for
 // confidential clients. Client and tenant must be enabled.
-func TestWhatAClientMustDo(t *testing.T) {
+func TestClientRequirementsAreEnforced(t *testing.T) {
 	t.Parallel()
 	w, key := newTestEnv(t), newSigner(t)
 	w.putSigningClient(t, key, nil)

@@ -11,9 +11,9 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
-// TestWhatIsTakenAwayIsNotGivenAgain checks that older codes and refresh tokens do not grant a scope that was
+// TestWithdrawnAccessIsNotIssuedAgain checks that older codes and refresh tokens do not grant a scope that was
 // removed from the client.
-func TestWhatIsTakenAwayIsNotGivenAgain(t *testing.T) {
+func TestWithdrawnAccessIsNotIssuedAgain(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	code := w.mustGetCode()

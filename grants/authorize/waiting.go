@@ -24,48 +24,48 @@ func (e *Engine) BeginApproval(v *state.View, tenant, page string) *state.Author
 
 // nextWithoutClient returns the next login step for a user who opens the device or CIBA approval page. The
 // user has not yet selected a request to approve, so the OAuth client is unknown.
-func (e *Engine) nextWithoutClient(v *state.View, r *state.AuthorizationRequest, who CurrentLogin) (Step, error) {
-	step, err := e.nextForPage(v, r, who)
+func (e *Engine) nextWithoutClient(v *state.View, r *state.AuthorizationRequest, login CurrentLogin) (Step, error) {
+	step, err := e.nextForPage(v, r, login)
 	if step == Done {
 		step = Page
 	}
 	return step, err
 }
 
-// AttachDevice prepares the login flow r, in which the user `who` approves the device request d. It copies
+// AttachDevice prepares the login flow r, in which the user approves the device request d. It copies
 // d's client, user code and requested access into r. hash is the key under which d is stored.
-func (e *Engine) AttachDevice(v *state.View, r *state.AuthorizationRequest, who CurrentLogin, d *state.DeviceRequest, hash []byte) error {
+func (e *Engine) AttachDevice(v *state.View, r *state.AuthorizationRequest, login CurrentLogin, d *state.DeviceRequest, hash []byte) error {
 	r.Id, r.UserCode = base64.RawURLEncoding.EncodeToString(hash), d.GetUserCode()
 	r.Scope = d.GetScope()
 	r.ScopeGiven = d.GetScopeGiven()
 	r.Resources = d.GetResources()
 	r.Details = d.GetDetails()
 	r.UnstoredClient = d.GetUnstoredClient()
-	return e.attachClient(v, r, who, d.GetClientId(), d.GetCreatedAt())
+	return e.attachClient(v, r, login, d.GetClientId(), d.GetCreatedAt())
 }
 
 // AttachBackchannel copies the client, scope and other parameters of the CIBA request b into r. The login and
 // consent pages then use r to ask the user for approval.
-func (e *Engine) AttachBackchannel(v *state.View, r *state.AuthorizationRequest, who CurrentLogin, b *state.BackchannelRequest) error {
+func (e *Engine) AttachBackchannel(v *state.View, r *state.AuthorizationRequest, login CurrentLogin, b *state.BackchannelRequest) error {
 	r.Id = b.GetId()
 	r.Scope = b.GetScope()
 	r.ScopeGiven = true
 	r.Resources = b.GetResources()
 	r.Details = b.GetDetails()
 	r.AcrValues = strings.Fields(b.GetAcrValues())
-	return e.attachClient(v, r, who, b.GetClientId(), b.GetCreatedAt())
+	return e.attachClient(v, r, login, b.GetClientId(), b.GetCreatedAt())
 }
 
 // attachClient prepares r, the request in which a user approves a device or CIBA login. It records the client
 // with this id, and the current user so that no other user can complete r. It fails if the client no longer
 // exists or was created after `since`, the start of the device or CIBA flow.
-func (e *Engine) attachClient(v *state.View, r *state.AuthorizationRequest, who CurrentLogin, id string, since int64) error {
+func (e *Engine) attachClient(v *state.View, r *state.AuthorizationRequest, login CurrentLogin, id string, since int64) error {
 	r.ClientId = id
 	client := v.ClientOf(r)
 	if client == nil || client.GetCreatedAt() > since && r.GetUnstoredClient() == nil {
 		return &Failure{Err: oauth.InvalidRequest.With("the client that asked is gone; start again at the device")}
 	}
-	sub, err := e.cfg.Subjects.ForClient(v, client, who.User.GetId())
+	sub, err := e.cfg.Subjects.ForClient(v, client, login.User.GetId())
 	if err != nil {
 		return err
 	}
@@ -82,28 +82,28 @@ func (e *Engine) attachClient(v *state.View, r *state.AuthorizationRequest, who 
 
 // ApproveRequest returns the authorization, with a new grant id, for a request whose user has completed all
 // steps.
-func (e *Engine) ApproveRequest(v *state.View, r *state.AuthorizationRequest, who CurrentLogin) (*state.Authorization, error) {
+func (e *Engine) ApproveRequest(v *state.View, r *state.AuthorizationRequest, login CurrentLogin) (*state.Authorization, error) {
 	client, ok := v.Client(r.GetTenant(), r.GetClientId())
 	if !ok {
 		return nil, &Failure{Err: oauth.InvalidRequest.With("the client is gone; start again at the application")}
 	}
-	a, err := e.newAuthorization(v, client, r, who)
+	a, err := e.newAuthorization(v, client, r, login)
 	if err == nil {
 		a.Grant = tokens.NewGrantID()
 	}
 	return a, err
 }
 
-func (e *Engine) newAuthorization(v *state.View, client *state.Client, r *state.AuthorizationRequest, who CurrentLogin) (*state.Authorization, error) {
-	sub, err := e.cfg.Subjects.ForClient(v, client, who.User.GetId())
+func (e *Engine) newAuthorization(v *state.View, client *state.Client, r *state.AuthorizationRequest, login CurrentLogin) (*state.Authorization, error) {
+	sub, err := e.cfg.Subjects.ForClient(v, client, login.User.GetId())
 	if err != nil {
 		return nil, err
 	}
 	a := &state.Authorization{
-		Tenant: r.GetTenant(), ClientId: r.GetClientId(), User: who.User.GetId(), Subject: sub.Subject, Sector: sub.Sector,
-		Session: who.Session.GetId(), AuthTime: who.Session.GetAuthTime(), Acr: who.Session.GetAcr(), Amr: who.Session.GetAmr(),
+		Tenant: r.GetTenant(), ClientId: r.GetClientId(), User: login.User.GetId(), Subject: sub.Subject, Sector: sub.Sector,
+		Session: login.Session.GetId(), AuthTime: login.Session.GetAuthTime(), Acr: login.Session.GetAcr(), Amr: login.Session.GetAmr(),
 		Scope: r.GetScope(), Resources: r.GetResources(), Nonce: r.GetNonce(), Claims: r.GetClaims(), Details: r.GetDetails(), Jkt: r.GetJkt(),
 	}
-	a.SetProvider(v, who.Session.GetIdentityProvider())
+	a.SetProvider(v, login.Session.GetIdentityProvider())
 	return a, nil
 }

@@ -231,11 +231,11 @@ func (n *Notifier) Run(ctx context.Context) {
 	calls := fairshare.New(maxActivePerTenant, maxQueued)
 	for d, ok := n.next(); ok; d, ok = n.next() {
 		all.Go(func() {
-			leave, err := calls.AcquireSlot(ctx, d.tenant, 1)
+			release, err := calls.AcquireSlot(ctx, d.tenant, 1)
 			if err != nil {
 				return // ctx has ended
 			}
-			defer leave()
+			defer release()
 			attempt := d // a copy: the loop reads d again when it starts its next iteration
 			pause := n.attemptDelivery(ctx, &attempt)
 			n.done(attempt, pause)

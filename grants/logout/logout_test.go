@@ -89,9 +89,9 @@ func startNotifier(
 	return notifier, keys, func() { cancel(); <-ended }
 }
 
-// TestLogoutTokens checks that each subscribed client of a session gets a logout token that is invalid for
+// TestEachSubscribedClientGetsALogoutToken checks that each subscribed client of a session gets a logout token that is invalid for
 // other uses, and that failed deliveries are retried.
-func TestLogoutTokens(t *testing.T) {
+func TestEachSubscribedClientGetsALogoutToken(t *testing.T) {
 	t.Parallel()
 	n := testnode.New(t, testnode.Options{})
 	app := newFakeApp(t, 1)
@@ -112,11 +112,15 @@ func TestLogoutTokens(t *testing.T) {
 	}
 	require.NoError(t, json.Unmarshal([]byte(read.Claims.Raw), &said))
 	c := &read.Claims
-	if c.Type != "logout+jwt" || c.Issuer != testnode.Issuer || len(c.Audience) != 1 || c.Audience[0] != "web" || said.Sub != "u1" ||
-		said.Sid != "s1" || said.Nonce != "" ||
-		c.Expires-c.IssuedAt > 120 || c.JTI == "" || said.Events["http://schemas.openid.net/event/backchannel-logout"] == nil {
-		t.Errorf("%s %s", c.Type, c.Raw)
-	}
+	assert.Equal(t, "logout+jwt", c.Type)
+	assert.Equal(t, testnode.Issuer, c.Issuer)
+	assert.Equal(t, []string{"web"}, c.Audience)
+	assert.Equal(t, "u1", said.Sub)
+	assert.Equal(t, "s1", said.Sid)
+	assert.Empty(t, said.Nonce)
+	assert.LessOrEqual(t, c.Expires-c.IssuedAt, int64(120))
+	assert.NotEmpty(t, c.JTI)
+	assert.NotNil(t, said.Events["http://schemas.openid.net/event/backchannel-logout"])
 	hint, err := keys.ParseHint(n.FSM.View(), "default", token)
 	assert.Nil(t, hint, "a logout token passes for an ID token")
 	assert.NoError(t, err, "a logout token passes for an ID token")

@@ -87,8 +87,8 @@ func (r *Requests) reserveLookup(ctx context.Context, tenant, user string) error
 	if err != nil {
 		return err
 	}
-	for _, who := range []string{allUsers, user} {
-		lookups, err := findLookups(v, tenant, who)
+	for _, subject := range []string{allUsers, user} {
+		lookups, err := findLookups(v, tenant, subject)
 		if err != nil {
 			return err
 		}
@@ -111,18 +111,18 @@ func (r *Requests) reserveLookup(ctx context.Context, tenant, user string) error
 }
 
 // findLookups returns the rate limit counter for entering device flow user codes, or nil if there is none.
-// who is a user, or allUsers for the tenant-wide counter.
-func findLookups(v *state.View, tenant, who string) (*state.Attempts, error) {
-	a, err := v.FailedAttempts(tenant, who, attemptClass)
+// subject is a user, or allUsers for the tenant-wide counter.
+func findLookups(v *state.View, tenant, subject string) (*state.Attempts, error) {
+	a, err := v.FailedAttempts(tenant, subject, attemptClass)
 	if errors.Is(err, state.ErrNotFound) {
 		return nil, nil
 	}
 	return a, err
 }
 
-func (r *Requests) recordAttempt(ctx context.Context, tenant, who string, limit uint32) error {
+func (r *Requests) recordAttempt(ctx context.Context, tenant, subject string, limit uint32) error {
 	result, err := r.cfg.Propose(ctx, &command.RecordAttempt{
-		Tenant: tenant, User: who, Class: attemptClass, Limit: limit, Window: attemptWindow.Milliseconds(), Lock: attemptWindow.Milliseconds(),
+		Tenant: tenant, User: subject, Class: attemptClass, Limit: limit, Window: attemptWindow.Milliseconds(), Lock: attemptWindow.Milliseconds(),
 	})
 	if err == nil {
 		err = result.Err()

@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestCanonical checks that user codes ignore case and punctuation, but reject wrong letters.
-func TestCanonical(t *testing.T) {
+// TestUserCodesIgnoreCaseAndPunctuation checks that user codes ignore case and punctuation, but reject wrong letters.
+func TestUserCodesIgnoreCaseAndPunctuation(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
 		typed, want string
@@ -35,8 +35,9 @@ func TestCanonical(t *testing.T) {
 	}
 	for _, tt := range tests {
 		got, ok := NormalizeUserCode(tt.typed)
-		if ok != tt.ok || ok && got != tt.want {
-			t.Errorf("%q: %q %v, want %q %v", tt.typed, got, ok, tt.want, tt.ok)
+		assert.Equal(t, tt.ok, ok, "whether %q is accepted", tt.typed)
+		if ok {
+			assert.Equal(t, tt.want, got, tt.typed)
 		}
 	}
 	assert.Equal(t, "BCDFG-HJKLM", FormatUserCode("BCDFGHJKLM"))
@@ -59,9 +60,9 @@ func FuzzCanonical(f *testing.F) {
 	})
 }
 
-// TestUserCodes checks that letters are evenly distributed, and that the chance of guessing a pending code is
+// TestUserCodesAreHardToGuess checks that letters are evenly distributed, and that the chance of guessing a pending code is
 // below 1 in 2^32 (RFC 8628 §5.1).
-func TestUserCodes(t *testing.T) {
+func TestUserCodesAreHardToGuess(t *testing.T) {
 	t.Parallel()
 	const codes = 4000
 	counts := map[rune]int{}

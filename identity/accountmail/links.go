@@ -222,12 +222,12 @@ func findAccounts(v *state.View, tenant, login string) ([]*state.User, error) {
 		return nil, err
 	}
 	key, _ := identity.FoldName(login) // "" matches no user
-	named, err := v.UserByName(tenant, key)
+	byName, err := v.UserByName(tenant, key)
 	if errors.Is(err, state.ErrNotFound) {
 		return users, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	return append(slices.DeleteFunc(users, func(u *state.User) bool { return u.GetId() == named.GetId() }), named), nil
+	return append(slices.DeleteFunc(users, func(u *state.User) bool { return u.GetId() == byName.GetId() }), byName), nil
 }

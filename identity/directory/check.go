@@ -35,27 +35,27 @@ const (
 // to look up. It does not use pooled connections.
 func (d *Directory) Check(ctx context.Context, name string) []Step {
 	var out []Step
-	good := -1
+	workingIndex := -1
 	for i, s := range d.servers {
 		steps, ok := d.checkServer(ctx, s)
 		out = append(out, steps...)
-		if ok && good < 0 {
-			good = i
+		if ok && workingIndex < 0 {
+			workingIndex = i
 		}
 	}
-	if good < 0 {
+	if workingIndex < 0 {
 		return out
 	}
-	one := &Directory{cfg: d.cfg, ids: d.ids, members: d.members, base: d.base, slots: make(chan struct{}, 1), waiting: make(chan struct{}, 1)}
-	s := d.servers[good]
-	one.servers = []*server{{url: s.url, address: s.address, name: s.name, tls: s.tls, startTLS: s.startTLS}}
-	defer one.Close()
-	out = append(out, one.checkUsers(ctx))
+	probe := &Directory{cfg: d.cfg, ids: d.ids, members: d.members, base: d.base, slots: make(chan struct{}, 1), waiting: make(chan struct{}, 1)}
+	s := d.servers[workingIndex]
+	probe.servers = []*server{{url: s.url, address: s.address, name: s.name, tls: s.tls, startTLS: s.startTLS}}
+	defer probe.Close()
+	out = append(out, probe.checkUsers(ctx))
 	if d.cfg.GroupBase != "" {
-		out = append(out, one.checkGroups(ctx))
+		out = append(out, probe.checkGroups(ctx))
 	}
 	if name != "" {
-		out = append(out, one.checkPerson(ctx, name)...)
+		out = append(out, probe.checkPerson(ctx, name)...)
 	}
 	return out
 }
@@ -67,32 +67,31 @@ func (d *Directory) checkServer(ctx context.Context, s *server) ([]Step, bool) {
 	c, err := d.openConn(ctx, s, search, time.Now().Add(d.cfg.Timeout))
 	if err != nil {
 		detail, fix := explainConnectError(err, s)
-		var own *bindError
-		if errors.As(err, &own) {
+		if _, ok := errors.AsType[*bindError](err); ok {
 			step = l10n.Format("bind at %s", s.url)
 		}
 		return []Step{{step, false, detail, fix}}, false
 	}
 	defer func() { _ = c.Close() }()
-	how := l10n.Format("over TLS, with a certificate for %s", s.name)
+	transport := l10n.Format("over TLS, with a certificate for %s", s.name)
 	if !s.tls && !s.startTLS {
-		how = l10n.New("in clear text, on this machine")
+		transport = l10n.New("in clear text, on this machine")
 	}
-	who := l10n.Format("as %s", d.cfg.BindDN)
+	account := l10n.Format("as %s", d.cfg.BindDN)
 	if d.cfg.BindDN == "" {
-		who = l10n.New("without an account")
+		account = l10n.New("without an account")
 	}
-	out := []Step{{step, true, l10n.Format("%s, %s", how, who), l10n.Text{}}}
+	out := []Step{{step, true, l10n.Format("%s, %s", transport, account), l10n.Text{}}}
 	c.resetLimits(time.Now().Add(d.cfg.Timeout))
 	root, err := c.Search(&ldap.SearchRequest{Scope: ldap.ScopeBaseObject, Filter: "(objectClass=*)", Attributes: []string{"currentTime"}})
 	if err != nil || len(root.Entries) != 1 || root.Entries[0].GetAttributeValue("currentTime") == "" {
 		return out, true // only Active Directory reports its time
 	}
-	theirs, err := time.Parse("20060102150405.0Z", root.Entries[0].GetAttributeValue("currentTime"))
+	serverTime, err := time.Parse("20060102150405.0Z", root.Entries[0].GetAttributeValue("currentTime"))
 	if err != nil {
 		return out, true
 	}
-	skew := d.cfg.Now().Sub(theirs).Round(time.Second)
+	skew := d.cfg.Now().Sub(serverTime).Round(time.Second)
 	clock := Step{l10n.Format("clock of %s", s.url), skew.Abs() < maxSkew, l10n.Format("this node's clock is %s ahead of it", skew), l10n.Text{}}
 	if !clock.OK {
 		clock.Fix = l10n.New("synchronize both with one time server, or tickets and expiry dates are checked incorrectly")
@@ -133,7 +132,7 @@ func (d *Directory) checkGroups(ctx context.Context) Step {
 // Each item of needed lists alternatives. step is the title of the result. field names the setting to fix if
 // base does not exist.
 func (d *Directory) count(ctx context.Context, step, field, base, filter string, needed [][]string) Step {
-	n, whole := 0, 0
+	n, usableCount := 0, 0
 	var names []string
 	for _, alternatives := range needed {
 		names = append(names, strings.Join(alternatives, "/"))
@@ -154,7 +153,7 @@ func (d *Directory) count(ctx context.Context, step, field, base, filter string,
 					return
 				}
 			}
-			whole++
+			usableCount++
 		})
 	}
 	switch {
@@ -162,10 +161,10 @@ func (d *Directory) count(ctx context.Context, step, field, base, filter string,
 		return Step{l10n.New(step), false, l10n.Format("the search failed: %s", resultOf(err)), l10n.Format("let %s read %s", d.cfg.BindDN, base)}
 	case n == 0:
 		return Step{l10n.New(step), false, l10n.Format("nothing below %s matches %s", base, filter), l10n.New("change the filter to match the entries, or let the account see them")}
-	case whole == 0:
+	case usableCount == 0:
 		return Step{l10n.New(step), false, l10n.Format("%d entries were found, but none has %s", n, strings.Join(names, ", ")), l10n.New("configure attributes that the entries have, or let the account read them")}
-	case whole < n:
-		return Step{l10n.New(step), true, l10n.Format("%d of %d entries below %s; the others lack one of %s", whole, n, base, strings.Join(names, ", ")), l10n.New("configure attributes that the entries have, or let the account read them")}
+	case usableCount < n:
+		return Step{l10n.New(step), true, l10n.Format("%d of %d entries below %s; the others lack one of %s", usableCount, n, base, strings.Join(names, ", ")), l10n.New("configure attributes that the entries have, or let the account read them")}
 	case n >= sampleSize:
 		return Step{l10n.New(step), true, l10n.Format("at least %d below %s", n, base), l10n.Text{}}
 	}
@@ -246,8 +245,8 @@ var adReasons = [...]struct{ code, text string }{
 }
 
 func explainRefusal(err error) (detail, fix l10n.Text) {
-	var own *bindError
-	if !errors.As(err, &own) {
+	var bindErr *bindError
+	if !errors.As(err, &bindErr) {
 		return l10n.FromError(err), l10n.New("look at urls and start_tls: ldaps:// is TLS from the start, start_tls is for ldap://")
 	}
 	if errors.Is(err, ErrMustChange) {
@@ -257,11 +256,11 @@ func explainRefusal(err error) (detail, fix l10n.Text) {
 		return l10n.New("the directory accepts passwords only over TLS"), l10n.New("use ldaps:// in urls, or set start_tls")
 	}
 	for _, r := range adReasons {
-		if strings.Contains(own.Error(), r.code) {
+		if strings.Contains(bindErr.Error(), r.code) {
 			return l10n.Format("the directory refuses bind_dn: %s", l10n.New(r.text)), l10n.New("set bind_dn and bind_password to an account that may read the users")
 		}
 	}
-	return l10n.Format("the directory refuses bind_dn or its password: %s", resultOf(own.error)), l10n.New("set bind_dn (a whole distinguished name) and bind_password again")
+	return l10n.Format("the directory refuses bind_dn or its password: %s", resultOf(bindErr.error)), l10n.New("set bind_dn (a whole distinguished name) and bind_password again")
 }
 
 func certNames(c *x509.Certificate) string {

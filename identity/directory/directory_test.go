@@ -122,8 +122,8 @@ func TestOpenLDAP(t *testing.T) {
 	assert.NoError(t, err, "StartTLS")
 }
 
-// TestServersThatFail checks failover to another server, and that a recovered server is used again.
-func TestServersThatFail(t *testing.T) {
+// TestFailsOverAndReturnsToRecoveredServer checks failover to another server, and that a recovered server is used again.
+func TestFailsOverAndReturnsToRecoveredServer(t *testing.T) {
 	testsuite.Join(t, "directories")
 	t.Parallel()
 	one, two := testpeer.StartLDAP(t, 0), testpeer.StartLDAP(t, 0)
@@ -154,8 +154,8 @@ func TestServersThatFail(t *testing.T) {
 	login("one is back")
 }
 
-// TestCertificates checks that no password is sent to a server whose certificate does not verify.
-func TestCertificates(t *testing.T) {
+// TestNoPasswordGoesToUnverifiedServer checks that no password is sent to a server whose certificate does not verify.
+func TestNoPasswordGoesToUnverifiedServer(t *testing.T) {
 	testsuite.Join(t, "directories")
 	t.Parallel()
 	s := testpeer.StartLDAP(t, 0)
@@ -176,9 +176,9 @@ func TestCertificates(t *testing.T) {
 	assert.Equal(t, "start_tls", field.Field, "plain LDAP over the network")
 }
 
-// TestHostileServers checks that calls to a malicious or hanging server return in time, and fail
+// TestCallsToHostileServerReturnInTime checks that calls to a malicious or hanging server return in time, and fail
 // immediately when capacity is exhausted.
-func TestHostileServers(t *testing.T) {
+func TestCallsToHostileServerReturnInTime(t *testing.T) {
 	t.Parallel()
 	for name, serve := range map[string]func(net.Conn){
 		"one that says nothing": func(c net.Conn) { _, _ = io.Copy(io.Discard, c) },
@@ -211,9 +211,8 @@ func TestHostileServers(t *testing.T) {
 			var callers sync.WaitGroup
 			for range 40 {
 				callers.Go(func() {
-					if _, err := d.VerifyPassword(t.Context(), "alice", testPassword); !errors.Is(err, directory.ErrUnavailable) &&
-						!errors.Is(err, directory.ErrBusy) {
-						t.Errorf("%v", err)
+					if _, err := d.VerifyPassword(t.Context(), "alice", testPassword); !errors.Is(err, directory.ErrBusy) {
+						assert.ErrorIs(t, err, directory.ErrUnavailable)
 					}
 				})
 			}

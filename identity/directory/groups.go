@@ -38,8 +38,8 @@ func (d *Directory) resolveGroups(ctx context.Context, user *ldap.Entry, nesting
 	filters := []string{d.memberFilter(user.DN) + d.posixFilter(user) + primaryGroupFilter(user)}
 	for level := 0; level <= max(nesting, 0); level++ {
 		var next []string
-		for some := range slices.Chunk(filters, membersPerFilter) {
-			found, err := d.findGroups(ctx, strings.Join(some, ""))
+		for chunk := range slices.Chunk(filters, membersPerFilter) {
+			found, err := d.findGroups(ctx, strings.Join(chunk, ""))
 			if err != nil {
 				return nil, err
 			}
@@ -115,11 +115,11 @@ func (d *Directory) findGroups(ctx context.Context, items string) ([]Group, erro
 }
 
 // searchPaged runs a paged search and calls fn for each entry, up to the given limit.
-func (d *Directory) searchPaged(ctx context.Context, base, filter string, attributes []string, most int, fn func(*ldap.Entry)) error {
+func (d *Directory) searchPaged(ctx context.Context, base, filter string, attributes []string, limit int, fn func(*ldap.Entry)) error {
 	var all []*ldap.Entry
 	err := d.do(ctx, search, func(c *conn, deadline time.Time) error {
 		all = nil // discard partial results from a failed server
-		for page := ldap.NewControlPaging(uint32(min(pageSize, most))); ; {
+		for page := ldap.NewControlPaging(uint32(min(pageSize, limit))); ; {
 			c.resetLimits(deadline)
 			result, err := c.Search(&ldap.SearchRequest{
 				BaseDN: base, Scope: ldap.ScopeWholeSubtree, TimeLimit: secondsUntil(deadline), Filter: filter, Attributes: attributes, Controls: []ldap.Control{page},
@@ -133,7 +133,7 @@ func (d *Directory) searchPaged(ctx context.Context, base, filter string, attrib
 				return nil
 			}
 			page.SetCookie(next.Cookie)
-			if len(all) >= most || len(result.Entries) == 0 {
+			if len(all) >= limit || len(result.Entries) == 0 {
 				return abandonPaging(c, page, base, filter)
 			}
 		}
@@ -141,7 +141,7 @@ func (d *Directory) searchPaged(ctx context.Context, base, filter string, attrib
 	if err != nil && !errors.Is(err, ErrUnavailable) && !errors.Is(err, ErrBusy) {
 		return fmt.Errorf("%w: the search was refused: %s", ErrUnavailable, resultOf(err))
 	}
-	for _, e := range all[:min(most, len(all))] {
+	for _, e := range all[:min(limit, len(all))] {
 		fn(e)
 	}
 	return err

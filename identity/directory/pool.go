@@ -81,10 +81,10 @@ func (l *limitedConn) Read(p []byte) (int, error) {
 // call is an LDAP operation that has exclusive use of a connection while it runs.
 type call func(c *conn, deadline time.Time) error
 
-// do runs the LDAP operation ask on the first server that responds, and returns its error unchanged. u
+// do runs the LDAP operation on the first server that responds, and returns its error unchanged. u
 // selects the connection pool: for searches or for password checks. do returns ErrUnavailable if no server
 // responds.
-func (d *Directory) do(ctx context.Context, u connUse, ask call) error {
+func (d *Directory) do(ctx context.Context, u connUse, operation call) error {
 	done, err := d.acquireSlot(ctx)
 	if err != nil {
 		return err
@@ -95,7 +95,7 @@ func (d *Directory) do(ctx context.Context, u connUse, ask call) error {
 		if !s.allowCall(d.cfg.Now()) {
 			continue
 		}
-		err := d.callServer(ctx, s, u, ask)
+		err := d.callServer(ctx, s, u, operation)
 		if !isServerFailure(err) {
 			s.recordSuccess()
 			return err
@@ -136,7 +136,7 @@ func (d *Directory) acquireSlot(ctx context.Context) (done func(), err error) {
 }
 
 // callServer runs an operation on an idle connection to s, or on a new connection if none is usable.
-func (d *Directory) callServer(ctx context.Context, s *server, u connUse, ask call) error {
+func (d *Directory) callServer(ctx context.Context, s *server, u connUse, operation call) error {
 	deadline := time.Now().Add(d.cfg.Timeout)
 	if end, ok := ctx.Deadline(); ok && end.Before(deadline) {
 		deadline = end
@@ -147,7 +147,7 @@ func (d *Directory) callServer(ctx context.Context, s *server, u connUse, ask ca
 			continue
 		}
 		asked := time.Now()
-		err := d.callOnConn(s, u, c, deadline, ask)
+		err := d.callOnConn(s, u, c, deadline, operation)
 		// A quick failure means that the idle connection was closed, not that the server is down.
 		if !isServerFailure(err) || time.Since(asked) > probeTime {
 			return err
@@ -157,13 +157,13 @@ func (d *Directory) callServer(ctx context.Context, s *server, u connUse, ask ca
 	if err != nil {
 		return err
 	}
-	return d.callOnConn(s, u, c, deadline, ask)
+	return d.callOnConn(s, u, c, deadline, operation)
 }
 
-// callOnConn runs the LDAP operation `ask` on connection c. Unless the connection or server failed, it then
+// callOnConn runs the LDAP operation on connection c. Unless the connection or server failed, it then
 // returns c to the pool of server s that u selects.
-func (d *Directory) callOnConn(s *server, u connUse, c *conn, deadline time.Time, ask call) error {
-	err := ask(c, deadline)
+func (d *Directory) callOnConn(s *server, u connUse, c *conn, deadline time.Time, operation call) error {
+	err := operation(c, deadline)
 	if isServerFailure(err) {
 		_ = c.Close()
 		return err
@@ -194,16 +194,16 @@ func (d *Directory) openConn(ctx context.Context, s *server, u connUse, deadline
 	}
 	bound := &limitedConn{Conn: plain}
 	bound.left.Store(responseLimit)
-	var over net.Conn = bound
+	var transport net.Conn = bound
 	if s.tls {
 		client := tls.Client(bound, d.tlsConfig(s))
 		if err := client.HandshakeContext(ctx); err != nil {
 			_ = plain.Close()
 			return nil, fmt.Errorf("TLS: %w", err)
 		}
-		over = client
+		transport = client
 	}
-	c := &conn{Conn: ldap.NewConn(over, s.tls), limit: bound}
+	c := &conn{Conn: ldap.NewConn(transport, s.tls), limit: bound}
 	c.Start()
 	c.resetLimits(deadline)
 	if s.startTLS {
@@ -235,10 +235,10 @@ func (d *Directory) tlsConfig(s *server) *tls.Config {
 
 // isServerFailure reports whether err is a connection or server failure rather than a normal LDAP result.
 func isServerFailure(err error) bool {
-	var own *bindError
+	var bindErr *bindError
 	var ldapErr *ldap.Error
 	switch {
-	case errors.As(err, &own):
+	case errors.As(err, &bindErr):
 		return true
 	case err == nil, errors.Is(err, ErrUnknownUser), errors.Is(err, ErrRefused), errors.Is(err, ErrMustChange), errors.Is(err, ldap.ErrSizeLimitExceeded):
 		return false

@@ -82,8 +82,8 @@ func ldapTime(offset time.Duration) string {
 	return time.Now().Add(offset).UTC().Format("20060102150405Z")
 }
 
-// TestMISSE2MISSE8OpenLDAP checks password policies, account dates and kinds of groups in a real slapd.
-func TestMISSE2MISSE8OpenLDAP(t *testing.T) {
+// TestOpenLDAPPoliciesDatesAndGroupsAreRead checks password policies, account dates and kinds of groups in a real slapd.
+func TestOpenLDAPPoliciesDatesAndGroupsAreRead(t *testing.T) {
 	testsuite.Join(t, "directories")
 	t.Parallel()
 	s := testpeer.StartLDAP(t, 0)
@@ -211,8 +211,8 @@ objectClasses: ( 2.16.840.1.113730.3.8.4.4 NAME 'ipaUserGroup' SUP groupOfNames 
 	assert.ErrorIs(t, err, directory.ErrRefused, "a refresh of an expired account")
 }
 
-// TestBinaryValues checks the text forms of binary attributes.
-func TestBinaryValues(t *testing.T) {
+// TestBinaryAttributesAreRenderedAsText checks the text forms of binary attributes.
+func TestBinaryAttributesAreRenderedAsText(t *testing.T) {
 	t.Parallel()
 	const guid = "\xae\x4f\x1d\xf8\xec\x7d\xd0\x11\xa7\x65\x00\xa0\xc9\x1e\x6b\xf6"
 	for _, row := range []struct{ attribute, raw, want string }{

@@ -54,8 +54,7 @@ func (d *Directory) VerifyPassword(ctx context.Context, name, password string) (
 // resultOf returns the name of an error's LDAP result code. It omits the server's message, which may contain
 // a user name.
 func resultOf(err error) string {
-	var ldapErr *ldap.Error
-	if errors.As(err, &ldapErr) {
+	if ldapErr, ok := errors.AsType[*ldap.Error](err); ok {
 		return ldap.LDAPResultCodeMap[ldapErr.ResultCode]
 	}
 	return "no result"

@@ -144,12 +144,12 @@ func (l *Broker) LinkAccount(ctx context.Context, user *state.User, a *ExternalL
 
 func (l *Broker) storeLink(ctx context.Context, user *state.User, a *ExternalLogin) error {
 	p := a.Provider
-	what, err := json.Marshal(linkedAccount{Provider: p.GetId(), Subject: a.externalID})
+	account, err := json.Marshal(linkedAccount{Provider: p.GetId(), Subject: a.externalID})
 	if err != nil {
 		return err
 	}
 	result, err := l.cfg.Propose(ctx, &command.PutCredential{Credential: &state.Credential{
-		Tenant: user.GetTenant(), User: user.GetId(), Id: linkID(p.GetId(), a.externalID), Kind: state.KindExternal, Name: p.GetName(), Public: what,
+		Tenant: user.GetTenant(), User: user.GetId(), Id: linkID(p.GetId(), a.externalID), Kind: state.KindExternal, Name: p.GetName(), Public: account,
 	}})
 	if err == nil && result.Reject != command.Exists {
 		err = result.Err()

@@ -56,8 +56,8 @@ func attributeValues(value json.RawMessage) []string {
 	if json.Unmarshal(value, &list) == nil {
 		return list
 	}
-	if one := textOf(value); one != "" {
-		return []string{one}
+	if text := textOf(value); text != "" {
+		return []string{text}
 	}
 	return []string{string(value)}
 }

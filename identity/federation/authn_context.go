@@ -43,18 +43,18 @@ func acceptedClasses(asked *saml.RequestedContext) (out []string) {
 	all := authnClasses()
 	weakest := math.MaxInt
 	strongest := -1
-	var named []string
+	var classes []string
 	for _, name := range asked.Classes {
 		i := slices.IndexFunc(all, func(c authnClass) bool { return c.name == name })
-		if i >= 0 && !slices.Contains(named, name) {
-			named = append(named, name)
+		if i >= 0 && !slices.Contains(classes, name) {
+			classes = append(classes, name)
 			weakest = min(weakest, all[i].strength)
 			strongest = max(strongest, all[i].strength)
 		}
 	}
 	// An application may compare only the name, so a class that it named comes before an equally good class.
 	if asked.Comparison == "exact" || asked.Comparison == "minimum" {
-		out = slices.Clone(named)
+		out = slices.Clone(classes)
 	}
 	for _, c := range all {
 		fits := false

@@ -262,18 +262,18 @@ func (l *Broker) newExternalLogin(p *state.IdentityProvider, k *loginState, clai
 const authTolerance = 2
 
 // setAuthTime records when the user authenticated at the provider, and sets a.Fresh if that was during this
-// login. "at" is the reported time. "made" is the issue time of the provider's message, used to correct clock
+// login. "at" is the reported time. issuedAt is the issue time of the provider's message, used to correct clock
 // skew. Times are Unix seconds. A time in the future is ignored.
-func (a *ExternalLogin) setAuthTime(k *loginState, now, at, made int64) {
+func (a *ExternalLogin) setAuthTime(k *loginState, now, at, issuedAt int64) {
 	left := k.Ends - providerTimeout
 	switch {
 	case at <= 0 && a.Provider.GetTrustAuthTime():
 		a.AuthTime, a.Fresh = now, true
 		return
-	case at <= 0 || at > made+authTolerance:
+	case at <= 0 || at > issuedAt+authTolerance:
 		return
 	}
-	behind := min(max(now-made, -providerClockSkew), providerClockSkew)
+	behind := min(max(now-issuedAt, -providerClockSkew), providerClockSkew)
 	a.AuthTime = min(at+behind, now)
 	if a.AuthTime >= left-authTolerance {
 		a.AuthTime, a.Fresh = max(a.AuthTime, left), true
@@ -283,11 +283,11 @@ func (a *ExternalLogin) setAuthTime(k *loginState, now, at, made int64) {
 // ReportMissingAuthTime reports to the operator that a login failed because the provider sent no
 // authentication time. A retry by the user would not help.
 func (l *Broker) ReportMissingAuthTime(a *ExternalLogin) {
-	why := "it does not say when the user signed in (auth_time), and a new login was needed"
+	reason := "it does not say when the user signed in (auth_time), and a new login was needed"
 	if a.Provider.GetKind() == KindSAML {
-		why = "it does not say when the user signed in (AuthnInstant), and a new login was needed"
+		reason = "it does not say when the user signed in (AuthnInstant), and a new login was needed"
 	}
-	l.reportFailure(a.Provider, errors.New(why+"; have it add that, or see trust_auth_time"))
+	l.reportFailure(a.Provider, errors.New(reason+"; have it add that, or see trust_auth_time"))
 }
 
 // unavailableError reports err to the operator and returns a generic temporarily_unavailable error for the

@@ -110,15 +110,15 @@ func (l *Broker) checkSecret(v *state.View, p *state.IdentityProvider, tokenEndp
 // failure) and diagnostic results: whether the URL was reachable and whether the provider's clock is right.
 func (l *Broker) read(ctx context.Context, at string) ([]byte, []Finding) {
 	began := l.cfg.Now()
-	answer, err := l.cfg.Outbound.Call(ctx, outbound.Request{Method: http.MethodGet, URL: at, Limit: saml.MaxMetadata})
+	resp, err := l.cfg.Outbound.Call(ctx, outbound.Request{Method: http.MethodGet, URL: at, Limit: saml.MaxMetadata})
 	switch {
 	case err != nil:
 		return nil, []Finding{{l10n.New("reach"), false, l10n.Format("%s: %v", at, err), l10n.New("check the address and any firewalls; a private address must be in outbound_allow")}}
-	case answer.Status != http.StatusOK:
-		return nil, []Finding{{l10n.New("reach"), false, l10n.Format("%s answers %d", at, answer.Status), l10n.New("look at the address; redirects are not followed")}}
+	case resp.Status != http.StatusOK:
+		return nil, []Finding{{l10n.New("reach"), false, l10n.Format("%s answers %d", at, resp.Status), l10n.New("look at the address; redirects are not followed")}}
 	}
 	out := []Finding{{l10n.New("reach"), true, l10n.Format("%s answers", at), l10n.Text{}}}
-	if date, err := http.ParseTime(answer.Header.Get("Date")); err == nil {
+	if date, err := http.ParseTime(resp.Header.Get("Date")); err == nil {
 		// The Date header has whole seconds and should lie between the request's start and now.
 		off := date.Sub(began)
 		if off < -providerClockSkew*time.Second || off > providerClockSkew*time.Second+l.cfg.Now().Sub(began) {
@@ -127,7 +127,7 @@ func (l *Broker) read(ctx context.Context, at string) ([]byte, []Finding) {
 			out = append(out, Finding{l10n.New("clock"), true, l10n.New("its clock is right"), l10n.Text{}})
 		}
 	}
-	return answer.Body, out
+	return resp.Body, out
 }
 
 // CheckSAML checks a SAML issuer's metadata and signing certificates. If uri is set, it downloads the

@@ -8,9 +8,9 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
-// TestDocuments checks that provider metadata is refetched when old, or earlier if it may have changed. If
+// TestMetadataIsRefetchedAndOutlastsAnOutage checks that provider metadata is refetched when old, or earlier if it may have changed. If
 // fetching fails, the cached copy is used for a day.
-func TestDocuments(t *testing.T) {
+func TestMetadataIsRefetchedAndOutlastsAnOutage(t *testing.T) {
 	t.Parallel()
 	now, reads, down := time.Unix(1_800_000_000, 0), 0, false
 	d := documentCache{now: func() time.Time { return now }}

@@ -135,11 +135,11 @@ func (l *Broker) ParseSSORequest(v *state.View, tenant string, m *Message) (*SSO
 	if err != nil {
 		return nil, err
 	}
-	own, err := l.cfg.Issuer(v, tenant)
+	ownIssuer, err := l.cfg.Issuer(v, tenant)
 	if err != nil {
 		return nil, err
 	}
-	if r.Logout || r.Destination != "" && r.Destination != oauth.EndpointURL(own, SSOPath) {
+	if r.Logout || r.Destination != "" && r.Destination != oauth.EndpointURL(ownIssuer, SSOPath) {
 		return nil, oauth.InvalidRequest.With("this is not an AuthnRequest for this address")
 	}
 	p, err := findServiceProvider(v, tenant, r.Issuer, now)
@@ -201,18 +201,18 @@ func (l *Broker) FailSSO(ctx context.Context, v *state.View, w *SSORequest, stat
 	if err != nil {
 		return nil, err
 	}
-	own, err := l.EntityID(v, w.Tenant)
+	entityID, err := l.EntityID(v, w.Tenant)
 	if err != nil {
 		return nil, err
 	}
-	data, err := signer.ErrorResponse(own, w.Consumer, w.ID, status, l.nowSeconds(v))
+	data, err := signer.ErrorResponse(entityID, w.Consumer, w.ID, status, l.nowSeconds(v))
 	return &Redirect{URL: w.Consumer, Form: postFields("SAMLResponse", data, w.Relay)}, err
 }
 
 // AnswerSSO returns the SAML response that signs user in to the application that sent request w. It returns
 // access_denied if the user has none of the application's required roles. The SAML response reports a failure
 // if w asks for a different user or authentication context than session s has.
-func (l *Broker) AnswerSSO(ctx context.Context, v *state.View, w *SSORequest, s *state.Session, user *state.User, has func(role string) bool) (*Redirect, error) {
+func (l *Broker) AnswerSSO(ctx context.Context, v *state.View, w *SSORequest, s *state.Session, user *state.User, hasRole func(role string) bool) (*Redirect, error) {
 	class := w.contextClass(s.GetAmr())
 	if class == "" {
 		return l.FailSSO(ctx, v, w, saml.StatusNoAuthnContext)
@@ -225,14 +225,14 @@ func (l *Broker) AnswerSSO(ctx context.Context, v *state.View, w *SSORequest, s 
 	if err != nil {
 		return nil, err
 	}
-	if len(p.GetRoles()) > 0 && !slices.ContainsFunc(p.GetRoles(), has) {
+	if len(p.GetRoles()) > 0 && !slices.ContainsFunc(p.GetRoles(), hasRole) {
 		return nil, oauth.AccessDenied.With("your account may not use this application; ask the administrator")
 	}
 	signer, err := l.cfg.Keys.EnsureSigner(ctx, v, w.Tenant)
 	if err != nil {
 		return nil, err
 	}
-	own, err := l.EntityID(v, w.Tenant)
+	entityID, err := l.EntityID(v, w.Tenant)
 	if err != nil {
 		return nil, err
 	}
@@ -244,7 +244,7 @@ func (l *Broker) AnswerSSO(ctx context.Context, v *state.View, w *SSORequest, s 
 		return nil, err
 	}
 	g := &saml.Grant{
-		Issuer: own, Audience: w.Provider, Recipient: w.Consumer, InResponseTo: w.ID, Subject: name, Now: now, Life: assertionLife,
+		Issuer: entityID, Audience: w.Provider, Recipient: w.Consumer, InResponseTo: w.ID, Subject: name, Now: now, Life: assertionLife,
 		Login:      saml.Login{At: authInstant(s), Ends: s.GetExpiresAt(), Session: sessionIndex(s, w.Provider), Class: class},
 		Attributes: userAttributes(v, p.ServiceProvider, user),
 	}
@@ -267,9 +267,9 @@ func encryptedTo(signer *saml.Signer, g *saml.Grant, p *samlApplication, now int
 }
 
 // pairwiseID derives an opaque ID that differs for each SAML application (entity), so applications cannot
-// correlate users. what is "subject", "transient" or "session", and secret is the user ID or session ID to hide.
-func pairwiseID(what, secret, entity string) string {
-	sum := sha256.Sum256([]byte("saml " + what + "\x00" + secret + "\x00" + entity))
+// correlate users. purpose is "subject", "transient" or "session", and secret is the user ID or session ID to hide.
+func pairwiseID(purpose, secret, entity string) string {
+	sum := sha256.Sum256([]byte("saml " + purpose + "\x00" + secret + "\x00" + entity))
 	return base64.RawURLEncoding.EncodeToString(sum[:])
 }
 

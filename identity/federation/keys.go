@@ -93,14 +93,14 @@ func (k *Keys) List(v *state.View, tenant string) (out []Key) {
 		if row.GetCreatedAt() < t.GetCreatedAt() || row.GetStatus() == revoked {
 			continue
 		}
-		one := Key{State: Next, Certificate: row.GetPublicPart(), CreatedAt: row.GetCreatedAt(), SignsFrom: row.GetCreatedAt(), row: row}
+		entry := Key{State: Next, Certificate: row.GetPublicPart(), CreatedAt: row.GetCreatedAt(), SignsFrom: row.GetCreatedAt(), row: row}
 		if row.GetStatus() == Next {
-			one.SignsFrom += publishAhead
+			entry.SignsFrom += publishAhead
 		}
-		if row.GetStatus() != Next || one.SignsFrom <= v.Clock() {
+		if row.GetStatus() != Next || entry.SignsFrom <= v.Clock() {
 			active = len(out)
 		}
-		out = append(out, one)
+		out = append(out, entry)
 	}
 	for i := range out[:active+1] {
 		out[i].State = Retired
@@ -113,9 +113,9 @@ func (k *Keys) List(v *state.View, tenant string) (out []Key) {
 
 // ActiveSigner returns the signer for a tenant's active SAML key, or ErrNoKey.
 func (k *Keys) ActiveSigner(v *state.View, tenant string) (*saml.Signer, error) {
-	for _, one := range k.List(v, tenant) {
-		if one.State == Active {
-			return k.open(tenant, one.row)
+	for _, entry := range k.List(v, tenant) {
+		if entry.State == Active {
+			return k.open(tenant, entry.row)
 		}
 	}
 	return nil, ErrNoKey
@@ -146,8 +146,8 @@ const maxDecryptionKeys = 3
 func (k *Keys) DecryptionKeys(v *state.View, tenant string) ([]*rsa.PrivateKey, error) {
 	all := k.List(v, tenant)
 	var out []*rsa.PrivateKey
-	for _, one := range all[max(len(all)-maxDecryptionKeys, 0):] {
-		s, err := k.open(tenant, one.row)
+	for _, entry := range all[max(len(all)-maxDecryptionKeys, 0):] {
+		s, err := k.open(tenant, entry.row)
 		if err != nil {
 			return nil, err
 		}
@@ -185,11 +185,11 @@ func (k *Keys) RotateKey(ctx context.Context, v *state.View, tenant string, emer
 
 // GenerateReplacement generates a SAML key for an emergency rotation, and does not store it.
 func (k *Keys) GenerateReplacement(ctx context.Context, v *state.View, tenant string) (*state.ClusterKey, error) {
-	leave, err := k.Making.AcquireSlot(ctx, tenant, 1)
+	release, err := k.Making.AcquireSlot(ctx, tenant, 1)
 	if err != nil {
 		return nil, l10n.Errorf("create a SAML key for tenant %q: %w", tenant, err)
 	}
-	defer leave()
+	defer release()
 	return k.generateKey(tenant, nextVersion(v, tenant))
 }
 
@@ -204,11 +204,11 @@ func nextVersion(v *state.View, tenant string) uint32 {
 // add generates and stores the tenant's next SAML key with the given status, unless another node does so
 // concurrently. If the argument "first" is true, it adds a key only if the tenant has none.
 func (k *Keys) add(ctx context.Context, v *state.View, tenant, status string, first bool) error {
-	leave, err := k.Making.AcquireSlot(ctx, tenant, 1)
+	release, err := k.Making.AcquireSlot(ctx, tenant, 1)
 	if err != nil {
 		return l10n.Errorf("create a SAML key for tenant %q: %w", tenant, err)
 	}
-	defer leave()
+	defer release()
 	if first {
 		if v, err = k.View(ctx, state.Linearizable); err != nil {
 			return err
@@ -217,17 +217,17 @@ func (k *Keys) add(ctx context.Context, v *state.View, tenant, status string, fi
 			return nil
 		}
 	}
-	made, err := k.generateKey(tenant, nextVersion(v, tenant))
+	newKey, err := k.generateKey(tenant, nextVersion(v, tenant))
 	if err != nil {
 		return err
 	}
-	made.Status = status
+	newKey.Status = status
 	if first {
 		// On a busy node, key generation can outlast the request. Store the key anyway, so that a retry
 		// finds it. Propose applies its own timeout.
 		ctx = context.WithoutCancel(ctx)
 	}
-	result, err := k.Propose(ctx, &command.PutClusterKey{Key: made, NewVersion: true})
+	result, err := k.Propose(ctx, &command.PutClusterKey{Key: newKey, NewVersion: true})
 	if err == nil && result.Reject != command.Exists {
 		err = result.Err()
 	}

@@ -52,13 +52,13 @@ type LogoutRequest struct {
 // request must match the session s. It does not end any session.
 func (l *Broker) ParseLogoutRequest(ctx context.Context, v *state.View, tenant string, m *Message, s *state.Session) (*LogoutRequest, error) {
 	now := l.nowSeconds(v)
-	var back []saml.Endpoint
-	var by *state.IdentityProvider
+	var endpoints []saml.Endpoint
+	var provider *state.IdentityProvider
 	r, err := m.verifyRequest(func(issuer string) (*signingPolicy, error) {
 		var keys [][]byte
 		app, unknown := findServiceProvider(v, tenant, issuer, now)
 		if unknown == nil {
-			keys, back = app.role.Signing, app.role.SLO
+			keys, endpoints = app.role.Signing, app.role.SLO
 		}
 		for _, p := range v.IdentityProviders(tenant) { // one server may be both
 			if p.GetIssuer() != issuer || p.GetKind() != KindSAML || p.GetDisabled() {
@@ -68,11 +68,11 @@ func (l *Broker) ParseLogoutRequest(ctx context.Context, v *state.View, tenant s
 			if err != nil {
 				return nil, l.unavailableError(p, err)
 			}
-			by = p
+			provider = p
 			keys = slices.Concat(keys, e.IDP.Signing)
-			back = e.IDP.SLO
+			endpoints = e.IDP.SLO
 		}
-		if by == nil && unknown != nil {
+		if provider == nil && unknown != nil {
 			return nil, unknown
 		}
 		return &signingPolicy{certificates: keys, required: true}, nil
@@ -80,14 +80,14 @@ func (l *Broker) ParseLogoutRequest(ctx context.Context, v *state.View, tenant s
 	if err != nil {
 		return nil, err
 	}
-	own, err := l.cfg.Issuer(v, tenant)
+	ownIssuer, err := l.cfg.Issuer(v, tenant)
 	if err != nil {
 		return nil, err
 	}
-	if !r.Logout || r.Destination != "" && r.Destination != oauth.EndpointURL(own, LogoutPath) {
+	if !r.Logout || r.Destination != "" && r.Destination != oauth.EndpointURL(ownIssuer, LogoutPath) {
 		return nil, errNoLogout
 	}
-	e := &LogoutRequest{By: r.Issuer, Here: s != nil, Answer: answerTo(r, back)}
+	e := &LogoutRequest{By: r.Issuer, Here: s != nil, Answer: answerTo(r, endpoints)}
 	if e.Answer != nil {
 		e.Answer.Tenant = tenant
 		e.Answer.Relay = m.Relay
@@ -96,18 +96,18 @@ func (l *Broker) ParseLogoutRequest(ctx context.Context, v *state.View, tenant s
 	if s != nil && matchesSession(s, r) {
 		return e, nil
 	}
-	if by == nil {
+	if provider == nil {
 		if s != nil {
 			return nil, errNoLogout
 		}
 		return e, nil
 	}
 	e.Matches = func(s *state.Session) bool {
-		return s.GetIdentityProvider() == by.GetId() && s.GetProviderSubject() == r.Subject.Value && s.GetAuthTime() <= r.IssuedAt+providerClockSkew &&
+		return s.GetIdentityProvider() == provider.GetId() && s.GetProviderSubject() == r.Subject.Value && s.GetAuthTime() <= r.IssuedAt+providerClockSkew &&
 			(len(r.Sessions) == 0 || slices.Contains(r.Sessions, s.GetProviderSession()))
 	}
 	e.Here = s != nil && e.Matches(s)
-	e.User, err = l.userBySubject(v, by, r.Subject.Value)
+	e.User, err = l.userBySubject(v, provider, r.Subject.Value)
 	return e, err
 }
 
@@ -120,13 +120,13 @@ func matchesSession(s *state.Session, r *saml.Request) bool {
 	})
 }
 
-// answerTo returns where and how to send the response to the SAML LogoutRequest r. back lists the sender's
+// answerTo returns where and how to send the response to the SAML LogoutRequest r. endpoints lists the sender's
 // logout endpoints. It prefers HTTP-Redirect to HTTP-POST, and returns nil if no endpoint has either binding.
-func answerTo(r *saml.Request, back []saml.Endpoint) *SSORequest {
-	at, byGet := saml.FindEndpoint(back, saml.BindingRedirect)
+func answerTo(r *saml.Request, endpoints []saml.Endpoint) *SSORequest {
+	at, byGet := saml.FindEndpoint(endpoints, saml.BindingRedirect)
 	if !byGet {
 		var ok bool
-		if at, ok = saml.FindEndpoint(back, saml.BindingPost); !ok {
+		if at, ok = saml.FindEndpoint(endpoints, saml.BindingPost); !ok {
 			return nil
 		}
 	}
@@ -140,11 +140,11 @@ func (l *Broker) AnswerLogout(ctx context.Context, v *state.View, w *SSORequest)
 	if err != nil {
 		return nil, err
 	}
-	own, err := l.EntityID(v, w.Tenant)
+	entityID, err := l.EntityID(v, w.Tenant)
 	if err != nil {
 		return nil, err
 	}
-	m := &saml.LogoutResponse{Issuer: own, Destination: w.Consumer, InResponseTo: w.ID, Now: l.nowSeconds(v), Partial: w.Partial}
+	m := &saml.LogoutResponse{Issuer: entityID, Destination: w.Consumer, InResponseTo: w.ID, Now: l.nowSeconds(v), Partial: w.Partial}
 	if w.ByGet {
 		to, err := signer.RedirectURL(w.Consumer, "SAMLResponse", m, w.Relay)
 		return &Redirect{URL: to}, err

@@ -142,19 +142,19 @@ func (l *Broker) logoutRedirect(ctx context.Context, v *state.View, tenant strin
 }
 
 // BeginProviderLogout returns a redirect that logs the user out at the session's external identity provider.
-// `back` is the URL to open afterwards. hint is the provider's encrypted ID token, if any. The redirect is
+// returnURL is the URL to open afterwards. hint is the provider's encrypted ID token, if any. The redirect is
 // nil if the session has no provider or the provider cannot be notified. Local logout then proceeds anyway.
-func (l *Broker) BeginProviderLogout(ctx context.Context, v *state.View, s *state.Session, back, hint string) (*Redirect, error) {
+func (l *Broker) BeginProviderLogout(ctx context.Context, v *state.View, s *state.Session, returnURL, hint string) (*Redirect, error) {
 	p, ok := v.IdentityProviderByID(s.GetTenant(), s.GetIdentityProvider())
 	if !ok || p.GetDisabled() {
 		return nil, nil //nolint:nilnil // as it says
 	}
-	k := &loginState{Tenant: s.GetTenant(), Provider: p.GetId(), ID: "_" + randomToken(), Flow: back, Ends: l.nowSeconds(v) + providerTimeout}
-	tell := l.endOIDC
+	k := &loginState{Tenant: s.GetTenant(), Provider: p.GetId(), ID: "_" + randomToken(), Flow: returnURL, Ends: l.nowSeconds(v) + providerTimeout}
+	endSession := l.endOIDC
 	if p.GetKind() == KindSAML {
-		tell = l.endSAML
+		endSession = l.endSAML
 	}
-	to, err := tell(ctx, v, p, s, k.ID, hint)
+	to, err := endSession(ctx, v, p, s, k.ID, hint)
 	if err != nil {
 		l.reportFailure(p, err)
 		return nil, nil //nolint:nilnil // as it says
@@ -207,20 +207,20 @@ func (l *Broker) endOIDC(ctx context.Context, v *state.View, p *state.IdentityPr
 	if err != nil {
 		return nil, err
 	}
-	q := u.Query()
-	q.Set("client_id", p.GetClientId())
-	q.Set("post_logout_redirect_uri", oauth.EndpointURL(issuer, PostLogoutPath))
-	q.Set("state", id)
+	query := u.Query()
+	query.Set("client_id", p.GetClientId())
+	query.Set("post_logout_redirect_uri", oauth.EndpointURL(issuer, PostLogoutPath))
+	query.Set("state", id)
 	if hint != "" {
 		token, err := l.cfg.Open(v, hintLabel(p), hint)
 		if err != nil {
 			return nil, err
 		}
 		if t, err := verify.Parse(string(token)); token != nil && err == nil && t.Claims.Subject == s.GetProviderSubject() {
-			q.Set("id_token_hint", string(token))
+			query.Set("id_token_hint", string(token))
 		}
 	}
-	u.RawQuery = q.Encode()
+	u.RawQuery = query.Encode()
 	return &Redirect{URL: u.String()}, nil
 }
 

@@ -94,17 +94,17 @@ func (l *Broker) beginOIDCLogin(ctx context.Context, v *state.View, p *state.Ide
 	}
 	k.Nonce, k.Verifier = randomToken(), randomToken()+randomToken()
 	challenge := sha256.Sum256([]byte(k.Verifier))
-	q := u.Query()
+	query := u.Query()
 	for name, value := range map[string]string{
 		"response_type": "code", "client_id": p.GetClientId(), "redirect_uri": callback, "scope": scopeOf(p), "state": k.ID, "nonce": k.Nonce,
 		"code_challenge": base64.RawURLEncoding.EncodeToString(challenge[:]), "code_challenge_method": "S256", "login_hint": opts.Hint,
 	} {
 		if value != "" {
-			q.Set(name, value)
+			query.Set(name, value)
 		}
 	}
 	if prompt := promptOf(p, opts); prompt != "" {
-		q.Set("prompt", prompt)
+		query.Set("prompt", prompt)
 	}
 	age := opts.MaxAge
 	switch {
@@ -113,8 +113,8 @@ func (l *Broker) beginOIDCLogin(ctx context.Context, v *state.View, p *state.Ide
 	case age < 0:
 		age = anyAge
 	}
-	q.Set("max_age", strconv.FormatInt(age, 10)) // obliges the provider to send auth_time
-	u.RawQuery = q.Encode()
+	query.Set("max_age", strconv.FormatInt(age, 10)) // obliges the provider to send auth_time
+	u.RawQuery = query.Encode()
 	return &Redirect{URL: u.String()}, nil
 }
 
@@ -220,13 +220,13 @@ func (l *Broker) redeemCode(ctx context.Context, v *state.View, p *state.Identit
 		header.Set("Authorization", "Basic "+base64.StdEncoding.EncodeToString([]byte(pair)))
 	}
 	req := outbound.Request{Method: http.MethodPost, URL: d.Token, Header: header, Body: []byte(form.Encode()), Limit: maxResponse}
-	answer, err := l.cfg.Outbound.Call(ctx, req)
+	resp, err := l.cfg.Outbound.Call(ctx, req)
 	if err != nil {
 		return nil, fmt.Errorf("redeem the code: %w", err)
 	}
 	var got tokenResponse
-	if json.Unmarshal(answer.Body, &got) != nil || answer.Status != http.StatusOK || got.ID == "" {
-		return nil, fmt.Errorf("its token endpoint answers %d %.60q and no ID token; compare client_id, secret and redirect URI", answer.Status, got.Error)
+	if json.Unmarshal(resp.Body, &got) != nil || resp.Status != http.StatusOK || got.ID == "" {
+		return nil, fmt.Errorf("its token endpoint answers %d %.60q and no ID token; compare client_id, secret and redirect URI", resp.Status, got.Error)
 	}
 	return &got, nil
 }
@@ -290,28 +290,28 @@ func (l *Broker) mergeUserinfo(ctx context.Context, d *discovery, access string,
 	if d.Userinfo == "" || access == "" {
 		return nil
 	}
-	answer, err := l.cfg.Outbound.Call(ctx, outbound.Request{
+	resp, err := l.cfg.Outbound.Call(ctx, outbound.Request{
 		Method: http.MethodGet, URL: d.Userinfo, Header: http.Header{"Authorization": {"Bearer " + access}, "Accept": {"application/json"}}, Limit: maxResponse, Repeatable: true,
 	})
 	if err != nil {
 		return fmt.Errorf("read its userinfo: %w", err)
 	}
 	info := map[string]json.RawMessage{}
-	if answer.Status != http.StatusOK || json.Unmarshal(answer.Body, &info) != nil {
-		return fmt.Errorf("its userinfo answers %d and no JSON", answer.Status)
+	if resp.Status != http.StatusOK || json.Unmarshal(resp.Body, &info) != nil {
+		return fmt.Errorf("its userinfo answers %d and no JSON", resp.Status)
 	}
 	if textOf(info["sub"]) != textOf(claims["sub"]) {
 		return errors.New("its userinfo describes another user")
 	}
 	delete(info, "auth_time") // trusted only from the ID token
 	// email_verified applies only to the email address in the same document.
-	if email, there := claims["email"]; !there {
+	if email, ok := claims["email"]; !ok {
 		delete(claims, "email_verified")
 	} else if textOf(email) != textOf(info["email"]) {
 		delete(info, "email_verified")
 	}
 	for name, value := range info {
-		if _, there := claims[name]; !there {
+		if _, ok := claims[name]; !ok {
 			claims[name] = value
 		}
 	}

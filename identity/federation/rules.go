@@ -21,9 +21,9 @@ const (
 	maxNames = 100
 )
 
-// CheckProvider validates an identity provider record. own is Keyraft's own issuer URL, which the provider
+// CheckProvider validates an identity provider record. ownIssuer is Keyraft's own issuer URL, which the provider
 // must not use. The error is a *validation.FieldError.
-func (l *Broker) CheckProvider(p *state.IdentityProvider, own string) error {
+func (l *Broker) CheckProvider(p *state.IdentityProvider, ownIssuer string) error {
 	at := p.GetMetadataUri()
 	switch {
 	case !urlName(p.GetName()):
@@ -32,7 +32,7 @@ func (l *Broker) CheckProvider(p *state.IdentityProvider, own string) error {
 		return validation.Errorf("kind", "%s or %s", KindOIDC, KindSAML)
 	case p.GetIssuer() == "" || len(p.GetIssuer()) > maxName || strings.ContainsAny(p.GetIssuer(), " \t\r\n"):
 		return validation.Errorf("issuer", "must be the issuer of its ID tokens, or its SAML entity id")
-	case p.GetIssuer() == own:
+	case p.GetIssuer() == ownIssuer:
 		return validation.Errorf("issuer", "it is this server")
 	case len(p.GetDisplayName()) > maxName:
 		return validation.Errorf("display_name", "at most %d bytes", maxName)

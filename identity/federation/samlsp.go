@@ -180,22 +180,22 @@ func (l *Broker) SAMLMetadata(ctx context.Context, v *state.View, tenant string)
 	if err != nil {
 		return nil, err
 	}
-	both := func(path string) []saml.Endpoint {
+	endpointsAt := func(path string) []saml.Endpoint {
 		location := oauth.EndpointURL(issuer, path)
 		return []saml.Endpoint{{Binding: saml.BindingRedirect, Location: location}, {Binding: saml.BindingPost, Location: location}}
 	}
-	var own [][]byte // the active and the next certificate
+	var certs [][]byte // the active and the next certificate
 	for _, k := range l.cfg.Keys.List(v, tenant) {
 		if k.State != Retired {
-			own = append(own, k.Certificate)
+			certs = append(certs, k.Certificate)
 		}
 	}
 	return saml.WriteMetadata(&saml.Entity{
 		ID:  oauth.EndpointURL(issuer, saml.MetadataPath),
-		IDP: &saml.Role{Signing: own, SSO: both(SSOPath), SLO: both(LogoutPath), NameFormats: []string{saml.NamePersistent, saml.NameTransient, saml.NameEmail}},
+		IDP: &saml.Role{Signing: certs, SSO: endpointsAt(SSOPath), SLO: endpointsAt(LogoutPath), NameFormats: []string{saml.NamePersistent, saml.NameTransient, saml.NameEmail}},
 		SP: &saml.Role{
-			Signing: own, Encryption: own[len(own)-1:], NameFormats: []string{saml.NamePersistent, saml.NameEmail, saml.NameUnspecified}, SignedRequests: true, SignedAssertions: true,
-			SLO:       both(LogoutPath),
+			Signing: certs, Encryption: certs[len(certs)-1:], NameFormats: []string{saml.NamePersistent, saml.NameEmail, saml.NameUnspecified}, SignedRequests: true, SignedAssertions: true,
+			SLO:       endpointsAt(LogoutPath),
 			Consumers: []saml.Endpoint{{Binding: saml.BindingPost, Location: oauth.EndpointURL(issuer, ConsumerPath)}},
 		},
 	})

@@ -8,9 +8,9 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 )
 
-// TestSignedIn checks how a provider's authentication time maps to the local clock, and whether it
+// TestProviderAuthTimeMapsToLocalClock checks how a provider's authentication time maps to the local clock, and whether it
 // counts as part of this login.
-func TestSignedIn(t *testing.T) {
+func TestProviderAuthTimeMapsToLocalClock(t *testing.T) {
 	t.Parallel()
 	const now, left = 1_800_000_000, 1_800_000_000 - 30
 	for name, c := range map[string]struct {
@@ -34,14 +34,13 @@ func TestSignedIn(t *testing.T) {
 	} {
 		a := &ExternalLogin{Provider: &state.IdentityProvider{TrustAuthTime: c.trust}}
 		a.setAuthTime(&loginState{Ends: left + providerTimeout}, now, c.at, c.made)
-		if a.AuthTime != c.want || a.Fresh != c.fresh {
-			t.Errorf("%s: at %d, fresh %v; want %d, %v (now %d)", name, a.AuthTime, a.Fresh, c.want, c.fresh, int64(now))
-		}
+		assert.Equal(t, c.want, a.AuthTime, name)
+		assert.Equal(t, c.fresh, a.Fresh, name)
 	}
 }
 
-// TestPromptOf checks the prompt value for each provider. Google shows an error page for prompt=login.
-func TestPromptOf(t *testing.T) {
+// TestPromptDependsOnProvider checks the prompt value for each provider. Google shows an error page for prompt=login.
+func TestPromptDependsOnProvider(t *testing.T) {
 	t.Parallel()
 	for issuer, want := range map[string][3]string{
 		"https://accounts.google.com": {"", "select_account", "select_account"},
@@ -53,8 +52,8 @@ func TestPromptOf(t *testing.T) {
 	}
 }
 
-// TestClaimMapping checks that a claim mapping that would break logins cannot be saved.
-func TestClaimMapping(t *testing.T) {
+// TestHarmfulClaimMappingIsRefused checks that a claim mapping that would break logins cannot be saved.
+func TestHarmfulClaimMappingIsRefused(t *testing.T) {
 	t.Parallel()
 	for local, want := range map[string]bool{
 		"preferred_username": true, "email": true, "phone_number": true, "department": true,

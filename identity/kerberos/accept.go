@@ -58,9 +58,9 @@ func (s *Service) open(message []byte, now time.Time) (t *Ticket, err error) {
 	if err != nil {
 		return nil, err
 	}
-	made := req.Authenticator.CTime.Add(time.Duration(req.Authenticator.Cusec) * time.Microsecond)
+	createdAt := req.Authenticator.CTime.Add(time.Duration(req.Authenticator.Cusec) * time.Microsecond)
 	id := sha256.Sum256(req.EncryptedAuthenticator.Cipher)
-	t = &Ticket{Name: name, Realm: part.CRealm, Service: service, ID: base64.RawURLEncoding.EncodeToString(id[:]), Made: made, AuthTime: part.AuthTime, Until: made.Add(s.allowedSkew()), MutualRequired: types.IsFlagSet(&req.APOptions, flags.APOptionMutualRequired)}
+	t = &Ticket{Name: name, Realm: part.CRealm, Service: service, ID: base64.RawURLEncoding.EncodeToString(id[:]), Made: createdAt, AuthTime: part.AuthTime, Until: createdAt.Add(s.allowedSkew()), MutualRequired: types.IsFlagSet(&req.APOptions, flags.APOptionMutualRequired)}
 	if t.PAC, err = s.verifyPAC(part, key); err != nil {
 		t.NoPAC = l10n.FromError(err)
 	}
@@ -118,12 +118,12 @@ func (s *Service) validateTicket(part *messages.EncTicketPart, auth *types.Authe
 	if begins.IsZero() {
 		begins = part.AuthTime
 	}
-	made := auth.CTime.Add(time.Duration(auth.Cusec) * time.Microsecond)
-	switch apart := now.Sub(made); {
+	createdAt := auth.CTime.Add(time.Duration(auth.Cusec) * time.Microsecond)
+	switch offset := now.Sub(createdAt); {
 	case now.Sub(part.EndTime) > s.allowedSkew():
 		return newRefusal("the ticket has expired")
-	case apart.Abs() > s.allowedSkew():
-		return newRefusal("the client's clock is %s apart from this node's; synchronize both with one time server", apart.Round(time.Second).Abs())
+	case offset.Abs() > s.allowedSkew():
+		return newRefusal("the client's clock is %s apart from this node's; synchronize both with one time server", offset.Round(time.Second).Abs())
 	case types.IsFlagSet(&part.Flags, flags.Invalid), begins.Sub(now) > s.allowedSkew():
 		return newRefusal("the ticket is not valid yet")
 	case !auth.CName.Equal(part.CName) || auth.CRealm != part.CRealm:

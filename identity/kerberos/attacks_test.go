@@ -30,9 +30,9 @@ func assertErrorContains(t *testing.T, name, want string, err error) {
 	assert.ErrorContains(t, err, want, name)
 }
 
-// TestNamesThatAreNoPersons checks that principal names with an embedded realm or several components are
+// TestNonUserPrincipalsAreRefused checks that principal names with an embedded realm or several components are
 // rejected.
-func TestNamesThatAreNoPersons(t *testing.T) {
+func TestNonUserPrincipalsAreRefused(t *testing.T) {
 	t.Parallel()
 	s, svc, now := newTestService(t)
 	for _, name := range []string{"bob/admin", "bob@EVIL.COM", "DESK17$", "bob\x00", `CORP\bob`, "", strings.Repeat("b", 300)} {
@@ -41,9 +41,9 @@ func TestNamesThatAreNoPersons(t *testing.T) {
 	}
 }
 
-// TestTrusts checks that users of another realm are accepted, under their full name, only if it and all
+// TestForeignUserNeedsEveryRealmTrusted checks that users of another realm are accepted, under their full name, only if it and all
 // transited realms are trusted.
-func TestTrusts(t *testing.T) {
+func TestForeignUserNeedsEveryRealmTrusted(t *testing.T) {
 	t.Parallel()
 	s, svc, now := newTestService(t)
 	guest := mustDecodeToken(t, svc.TokenOf(t, "SALES.COM", "bob", now))
@@ -82,8 +82,8 @@ func TestTrusts(t *testing.T) {
 	assertErrorContains(t, "a domain whose ticket has no PAC", "compare them", err)
 }
 
-// TestPaths tests the examples of RFC 4120 §3.3.3.2 and invalid transit paths.
-func TestPaths(t *testing.T) {
+// TestTransitPathsAreDecoded tests the examples of RFC 4120 §3.3.3.2 and invalid transit paths.
+func TestTransitPathsAreDecoded(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ transited, client, want string }{
 		{"", "A.COM", ""},
@@ -97,15 +97,17 @@ func TestPaths(t *testing.T) {
 		{strings.Repeat("A,", 40), "A.ORG", "refused"},
 	} {
 		got, err := kerberos.TransitedRealms(c.transited, c.client, "LOGIN.EXAMPLE.COM")
-		if said := strings.Join(got, " "); err != nil && c.want != "refused" || err == nil && said != c.want {
-			t.Errorf("%q from %s: %q, %v, want %q", c.transited, c.client, said, err, c.want)
+		path := strings.Join(got, " ")
+		if err != nil {
+			path = "refused"
 		}
+		assert.Equal(t, c.want, path, "%q from %s: %v", c.transited, c.client, err)
 	}
 }
 
-// TestOldAndEarly checks that RC4 is rejected with a specific error even if a key exists, as is a ticket
+// TestRC4AndNotYetValidTicketsAreRefused checks that RC4 is rejected with a specific error even if a key exists, as is a ticket
 // that is not yet valid.
-func TestOldAndEarly(t *testing.T) {
+func TestRC4AndNotYetValidTicketsAreRefused(t *testing.T) {
 	t.Parallel()
 	s, svc, now := newTestService(t)
 	message, err := kerberos.Unwrap(mustDecodeToken(t, svc.Token(t, "alice", now)))
@@ -124,8 +126,8 @@ func TestOldAndEarly(t *testing.T) {
 	}
 }
 
-// TestNegotiation checks that only an initial SPNEGO message that lists Kerberos first is accepted.
-func TestNegotiation(t *testing.T) {
+// TestSPNEGOMustListKerberosFirst checks that only an initial SPNEGO message that lists Kerberos first is accepted.
+func TestSPNEGOMustListKerberosFirst(t *testing.T) {
 	t.Parallel()
 	s, svc, now := newTestService(t)
 	good := mustDecodeToken(t, svc.Token(t, "alice", now)) // Kerberos alone

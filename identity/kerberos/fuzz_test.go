@@ -4,10 +4,10 @@ import (
 	"encoding/base64"
 	"errors"
 	"os"
-	"slices"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/identity/kerberos"
@@ -39,8 +39,11 @@ func FuzzTokens(f *testing.F) {
 				t.Errorf("%v is no refusal", err)
 			}
 		}
-		if one != nil && one.Name != "alice" || two != nil && two.Name != "alice" {
-			t.Errorf("somebody else: %+v, %+v", one, two)
+		if one != nil {
+			assert.Equal(t, "alice", one.Name)
+		}
+		if two != nil {
+			assert.Equal(t, "alice", two.Name)
 		}
 	})
 }
@@ -55,8 +58,9 @@ func FuzzPAC(f *testing.F) {
 	require.Contains(f, p.Groups, p.Domain+"-513")
 	f.Add(seed)
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if p, err := kerberos.ReadPAC(data); err == nil && (p.SID == "" || len(p.Groups) > 20_000) {
-			t.Errorf("%+v", p)
+		if p, err := kerberos.ReadPAC(data); err == nil {
+			assert.NotEmpty(t, p.SID)
+			assert.LessOrEqual(t, len(p.Groups), 20_000)
 		}
 	})
 }
@@ -69,8 +73,9 @@ func FuzzPaths(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, transited, client, service string) {
 		path, err := kerberos.TransitedRealms(transited, client, service)
-		if err == nil && (slices.Contains(path, client) || slices.Contains(path, service)) {
-			t.Errorf("%q from %q to %q is %q", transited, client, service, path)
+		if err == nil {
+			assert.NotContains(t, path, client)
+			assert.NotContains(t, path, service)
 		}
 	})
 }

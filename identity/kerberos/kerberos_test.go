@@ -86,8 +86,8 @@ func TestTicketsOfMIT(t *testing.T) {
 	}
 }
 
-// TestKeytabs checks that invalid keytabs are rejected.
-func TestKeytabs(t *testing.T) {
+// TestInvalidKeytabsAreRefused checks that invalid keytabs are rejected.
+func TestInvalidKeytabsAreRefused(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct{ data, want string }{
 		"nothing":          {"", "format"},

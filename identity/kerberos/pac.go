@@ -147,12 +147,12 @@ func (p *PAC) readLogon(data []byte) error {
 	resourceAt := r.readUint32()
 	resources := r.readUint32()
 	resourcesAt := r.readUint32()
-	for _, there := range names[:6] {
-		r.skipString(there)
+	for _, isPresent := range names[:6] {
+		r.skipString(isPresent)
 	}
 	members := r.readRIDs(groupsAt, groups)
-	for _, there := range names[6:] {
-		r.skipString(there)
+	for _, isPresent := range names[6:] {
+		r.skipString(isPresent)
 	}
 	p.Domain = r.readSID(domainAt)
 	others := r.readSIDs(extraAt, extra)
@@ -229,25 +229,25 @@ func (r *reader) readStringHeaders(n int) []bool {
 	return out
 }
 
-// skipString skips a string in NDR, the Windows RPC encoding. `there` says whether the string is present; if
+// skipString skips a string in NDR, the Windows RPC encoding. isPresent says whether the string is present; if
 // it is false, nothing is skipped.
-func (r *reader) skipString(there bool) {
-	if !there {
+func (r *reader) skipString(isPresent bool) {
+	if !isPresent {
 		return
 	}
 	r.align()
-	most := r.readUint32()
+	capacity := r.readUint32()
 	from := r.readUint32()
 	length := r.readUint32()
-	if from != 0 || length > most {
+	if from != 0 || length > capacity {
 		r.bad = true
 	}
 	r.skip(2 * uint64(length))
 }
 
-// readRIDs reads count relative IDs (RIDs) of groups. there is the list's encoded pointer; 0 means no list.
-func (r *reader) readRIDs(there, count uint32) []uint32 {
-	if there == 0 {
+// readRIDs reads count relative IDs (RIDs) of groups. pointer is the list's encoded pointer; 0 means no list.
+func (r *reader) readRIDs(pointer, count uint32) []uint32 {
+	if pointer == 0 {
 		return nil
 	}
 	r.align()
@@ -262,10 +262,10 @@ func (r *reader) readRIDs(there, count uint32) []uint32 {
 	return out
 }
 
-// readSIDs reads a list of `count` Windows security identifiers (SIDs) from a Kerberos PAC. `there` is the
+// readSIDs reads a list of `count` Windows security identifiers (SIDs) from a Kerberos PAC. pointer is the
 // pointer field that refers to the list. If it is 0, the list is absent and readSIDs returns nil.
-func (r *reader) readSIDs(there, count uint32) []string {
-	if there == 0 {
+func (r *reader) readSIDs(pointer, count uint32) []string {
+	if pointer == 0 {
 		return nil
 	}
 	r.align()
@@ -286,10 +286,10 @@ func (r *reader) readSIDs(there, count uint32) []string {
 	return out
 }
 
-// readSID reads a Windows security identifier (MS-DTYP §2.4.2.2). The parameter `there` is the NDR pointer to
+// readSID reads a Windows security identifier (MS-DTYP §2.4.2.2). The parameter pointer is the NDR pointer to
 // the SID. If it is 0, the SID is absent and readSID returns "".
-func (r *reader) readSID(there uint32) string {
-	if there == 0 {
+func (r *reader) readSID(pointer uint32) string {
+	if pointer == 0 {
 		return ""
 	}
 	r.align()

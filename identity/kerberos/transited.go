@@ -92,22 +92,22 @@ func splitTransited(transited string) []string {
 
 // realmsBetween returns the realms on the path between two realms. One must be a descendant of the other.
 func realmsBetween(from, to string) ([]string, error) {
-	down := len(from) < len(to)
+	isDownward := len(from) < len(to)
 	low, high := from, to
-	if down {
+	if isDownward {
 		low, high = to, from
 	}
 	var out []string
 	for at := low; at != high; {
-		_, above, ok := strings.Cut(at, ".")
+		_, parent, ok := strings.Cut(at, ".")
 		if !ok || !strings.HasSuffix(low, "."+high) || len(out) > maxTransited {
 			return nil, newRefusal("the ticket does not say through which realms it came from %.100q to %.100q", from, to)
 		}
-		if at = above; at != high {
+		if at = parent; at != high {
 			out = append(out, at)
 		}
 	}
-	if down {
+	if isDownward {
 		slices.Reverse(out)
 	}
 	return out, nil

@@ -68,11 +68,11 @@ func (d *Domain) requestSessionKey(ctx context.Context, tenant string, nonce [8]
 		return nil, err
 	}
 	if output["Authenticated"] != "Yes" {
-		why := output["Authentication-Error"]
-		if isDomainFailure(why) {
-			return nil, fmt.Errorf("%w: %s", ErrUnavailable, why)
+		reason := output["Authentication-Error"]
+		if isDomainFailure(reason) {
+			return nil, fmt.Errorf("%w: %s", ErrUnavailable, reason)
 		}
-		return nil, newRefusal("the domain refuses it: %.200s", why)
+		return nil, newRefusal("the domain refuses it: %.200s", reason)
 	}
 	key, err := hex.DecodeString(output["User-Session-Key"])
 	if err != nil || len(key) != 16 || bytes.Equal(key, make([]byte, 16)) {
@@ -83,13 +83,13 @@ func (d *Domain) requestSessionKey(ctx context.Context, tenant string, nonce [8]
 
 // isDomainFailure reports whether an ntlm_auth error means that winbindd or the domain controller is
 // unavailable.
-func isDomainFailure(why string) bool {
+func isDomainFailure(reason string) bool {
 	for _, part := range []string{"winbind", "logon servers", "NT_STATUS_NO_LOGON_SERVERS", "trust relationship", "domain controller", "timed out"} {
-		if strings.Contains(why, part) {
+		if strings.Contains(reason, part) {
 			return true
 		}
 	}
-	return why == ""
+	return reason == ""
 }
 
 // run executes Samba's ntlm_auth helper with question as its standard input. It returns the "name: value"
@@ -97,14 +97,14 @@ func isDomainFailure(why string) bool {
 func (d *Domain) run(ctx context.Context, tenant, question string) (map[string]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, helperTimeout)
 	defer cancel()
-	leave, err := d.queue.AcquireSlot(ctx, tenant, 1)
+	release, err := d.queue.AcquireSlot(ctx, tenant, 1)
 	if errors.Is(err, fairshare.ErrFull) {
 		return nil, fmt.Errorf("%w: %d requests are waiting already", ErrUnavailable, maxWaiting)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: timed out waiting for other requests", ErrUnavailable)
 	}
-	defer leave()
+	defer release()
 	var output, stderr bytes.Buffer
 	cmd := exec.CommandContext(ctx, d.command[0], append(d.command[1:len(d.command):len(d.command)], "--helper-protocol=ntlm-server-1")...)
 	cmd.Stdin = strings.NewReader(question)
@@ -142,8 +142,7 @@ func (l *limited) Write(p []byte) (int, error) {
 func (d *Domain) Check(ctx context.Context, tenant, domain string) error {
 	nobody := &Response{Domain: domain, User: "keyraft-check", response: make([]byte, proof+blobHead+4)}
 	_, err := d.requestSessionKey(ctx, tenant, [8]byte{}, nobody)
-	var refusal *Refusal
-	if errors.As(err, &refusal) {
+	if _, ok := errors.AsType[*Refusal](err); ok {
 		return nil
 	}
 	return err

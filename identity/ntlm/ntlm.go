@@ -149,21 +149,21 @@ func ReadResponse(message []byte) (*Response, error) {
 	if Kind(message) != 3 || len(message) < payload || len(message) > MaxToken {
 		return nil, newRefusal("the response is malformed, or has no signature")
 	}
-	var bad bool
+	var isMalformed bool
 	field := func(at int) []byte {
 		size, from := uint64(binary.LittleEndian.Uint16(message[at:])), uint64(binary.LittleEndian.Uint32(message[at+4:]))
 		if size == 0 {
 			return nil
 		}
 		if from < payload || from+size > uint64(len(message)) {
-			bad = true
+			isMalformed = true
 			return nil
 		}
 		return message[from : from+size]
 	}
 	a := &Response{response: field(20), key: field(52), raw: message}
 	domain, user := field(28), field(36)
-	if bad || binary.LittleEndian.Uint32(message[60:])&flagUnicode == 0 {
+	if isMalformed || binary.LittleEndian.Uint32(message[60:])&flagUnicode == 0 {
 		return nil, newRefusal("the response is malformed, or has no signature")
 	}
 	if len(user) == 0 || len(a.response) == 0 {

@@ -37,8 +37,8 @@ func runSambaHandshake(t testing.TB, options ...string) (*ntlm.Challenge, []byte
 	return c, mustDecodeBase64(t, client.AuthenticateMessage(t, base64.StdEncoding.EncodeToString(second)))
 }
 
-// TestAnswersOfSamba checks that a real client's response echoes all state in the challenge.
-func TestAnswersOfSamba(t *testing.T) {
+// TestSambaResponseEchoesTheChallengeState checks that a real client's response echoes all state in the challenge.
+func TestSambaResponseEchoesTheChallengeState(t *testing.T) {
 	testsuite.Join(t, "directories")
 	t.Parallel()
 	c, answer := runSambaHandshake(t)
@@ -52,8 +52,8 @@ func TestAnswersOfSamba(t *testing.T) {
 	assert.ErrorContains(t, err, "NTLMv1")
 }
 
-// TestHelpersThatFail checks that a faulty helper gives a timely error and never authenticates a user.
-func TestHelpersThatFail(t *testing.T) {
+// TestFaultyHelperAuthenticatesNobody checks that a faulty helper gives a timely error and never authenticates a user.
+func TestFaultyHelperAuthenticatesNobody(t *testing.T) {
 	testsuite.Join(t, "directories")
 	t.Parallel()
 	c, answer := runSambaHandshake(t)
@@ -83,8 +83,8 @@ func TestHelpersThatFail(t *testing.T) {
 				all.Go(func() {
 					err := d.Verify(ctx, "a", c, a)
 					var refusal *ntlm.Refusal
-					if !errors.Is(err, ntlm.ErrUnavailable) && (tt.down || !errors.As(err, &refusal)) {
-						t.Errorf("%v", err)
+					if tt.down || !errors.As(err, &refusal) {
+						assert.ErrorIs(t, err, ntlm.ErrUnavailable)
 					}
 				})
 			}
@@ -106,8 +106,9 @@ func FuzzMessages(f *testing.F) {
 		if second, err := (&ntlm.Challenge{First: first, Domain: "LAB", State: "s"}).Marshal(); err == nil && ntlm.Kind(second) != 0 {
 			t.Error("a challenge passes for a client's message")
 		}
-		if a, err := ntlm.ReadResponse(third); err == nil && (a.User == "" || strings.ContainsAny(a.Domain+a.User, "\x00\r\n/\\")) {
-			t.Errorf("%+v", a)
+		if a, err := ntlm.ReadResponse(third); err == nil {
+			assert.NotEmpty(t, a.User)
+			assert.False(t, strings.ContainsAny(a.Domain+a.User, "\x00\r\n/\\"), "a separator in %q or %q", a.Domain, a.User)
 		}
 	})
 }

@@ -107,8 +107,8 @@ func checkElementOrder(e *etree.Element) error {
 func (a *Assertion) readSubject(e *etree.Element) error {
 	subject := orEmpty(findChild(e, nsAssertion, "Subject"))
 	id := findChild(subject, nsAssertion, "NameID")
-	value, whole := elementText(id)
-	if !whole {
+	value, isPlain := elementText(id)
+	if !isPlain {
 		return l10n.NewError("the NameID of the assertion is not plain text")
 	}
 	a.Subject = Name{Value: value, Format: attr(id, "Format"), Qualifier: attr(id, "NameQualifier"), SPQualifier: attr(id, "SPNameQualifier")}
@@ -117,14 +117,14 @@ func (a *Assertion) readSubject(e *etree.Element) error {
 			continue
 		}
 		data := findChild(c, nsAssertion, "SubjectConfirmationData")
-		one := Confirmation{Recipient: attr(data, "Recipient"), InResponseTo: attr(data, "InResponseTo"), HasData: data != nil}
+		confirmation := Confirmation{Recipient: attr(data, "Recipient"), InResponseTo: attr(data, "InResponseTo"), HasData: data != nil}
 		var err1, err2 error
-		one.NotBefore, err1 = parseTime(data, "NotBefore")
-		one.Ends, err2 = parseTime(data, "NotOnOrAfter")
+		confirmation.NotBefore, err1 = parseTime(data, "NotBefore")
+		confirmation.Ends, err2 = parseTime(data, "NotOnOrAfter")
 		if err := errors.Join(err1, err2); err != nil {
 			return err
 		}
-		a.Confirmed = append(a.Confirmed, one)
+		a.Confirmed = append(a.Confirmed, confirmation)
 	}
 	return nil
 }
@@ -153,11 +153,11 @@ func (a *Assertion) readConditions(e *etree.Element) (err error) {
 	for _, c := range conditions.ChildElements() {
 		switch {
 		case isElement(c, nsAssertion, "AudienceRestriction"):
-			var one []string
+			var audiences []string
 			for _, audience := range findChildren(c, nsAssertion, "Audience") {
-				one = append(one, trimmedText(audience))
+				audiences = append(audiences, trimmedText(audience))
 			}
-			a.Audiences = append(a.Audiences, one)
+			a.Audiences = append(a.Audiences, audiences)
 		case isElement(c, nsAssertion, "OneTimeUse"), isElement(c, nsAssertion, "ProxyRestriction"):
 		default:
 			return l10n.Errorf("the assertion has a condition that is unknown here: %.40s", c.Tag)
@@ -192,21 +192,21 @@ func (a *Assertion) readAttributes(e *etree.Element) error {
 			return l10n.NewError("an attribute is encrypted by itself; encrypt the whole assertion instead")
 		}
 		for _, c := range findChildren(s, nsAssertion, "Attribute") {
-			one := Attribute{Name: attr(c, "Name"), Friendly: attr(c, "FriendlyName")}
+			attribute := Attribute{Name: attr(c, "Name"), Friendly: attr(c, "FriendlyName")}
 			for _, v := range findChildren(c, nsAssertion, "AttributeValue") {
 				if inner := v.ChildElements(); len(inner) == 1 && isElement(inner[0], nsAssertion, "NameID") {
 					v = inner[0] // the form of eduPersonTargetedID
 				}
-				value, whole := elementText(v)
+				value, isPlain := elementText(v)
 				if values++; values > maxValues || len(value) > maxText {
 					return l10n.Errorf("it has more than %d attribute values, or one of more than %d bytes", maxValues, maxText)
 				}
-				if whole {
-					one.Values = append(one.Values, value)
+				if isPlain {
+					attribute.Values = append(attribute.Values, value)
 				}
 			}
-			if one.Name != "" && len(one.Values) > 0 {
-				a.Attributes = append(a.Attributes, one)
+			if attribute.Name != "" && len(attribute.Values) > 0 {
+				a.Attributes = append(a.Attributes, attribute)
 			}
 		}
 	}

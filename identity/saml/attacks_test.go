@@ -48,9 +48,9 @@ func withNewRootID(xml string) string {
 	return strings.Replace(xml, idPart.FindString(xml), ` ID="_evil"`, 1)
 }
 
-// TestWrapping tries the eight signature wrapping attacks of "On Breaking SAML" and
+// TestSignatureWrappingIsRefused tries the eight signature wrapping attacks of "On Breaking SAML" and
 // variants, each with an unsigned assertion for admin.
-func TestWrapping(t *testing.T) {
+func TestSignatureWrappingIsRefused(t *testing.T) {
 	t.Parallel()
 	p := splitResponse(t)
 	_, err := verifyMessage([]byte(p.response), expect())
@@ -105,10 +105,10 @@ func TestWrapping(t *testing.T) {
 
 func (responseParts) assertionOf(response string) string { return assertionPart.FindString(response) }
 
-// TestSignatures tests signatures with a wrong reference, transform or algorithm. Each change also invalidates the
+// TestMalformedSignaturesAreRefused tests signatures with a wrong reference, transform or algorithm. Each change also invalidates the
 // signature value, so the test matches the specific error
 // message.
-func TestSignatures(t *testing.T) {
+func TestMalformedSignaturesAreRefused(t *testing.T) {
 	t.Parallel()
 	p := splitResponse(t)
 	const enveloped = `<ds:Transform Algorithm="http://www.w3.org/2000/09/xmldsig#enveloped-signature"></ds:Transform>`
@@ -138,9 +138,9 @@ func TestSignatures(t *testing.T) {
 	assert.Error(t, err, "a response is good by the certificate that it brings")
 }
 
-// TestDocuments checks that XML that parsers could interpret differently is rejected
+// TestAmbiguousXMLIsRefused checks that XML that parsers could interpret differently is rejected
 // before use.
-func TestDocuments(t *testing.T) {
+func TestAmbiguousXMLIsRefused(t *testing.T) {
 	t.Parallel()
 	p := splitResponse(t)
 	good := p.response
@@ -186,8 +186,8 @@ func TestDocuments(t *testing.T) {
 	assert.Equal(t, "alice", a.Subject.Value, "a name with CDATA")
 }
 
-// TestEncryption tests attacks on encrypted assertions.
-func TestEncryption(t *testing.T) {
+// TestAttacksOnEncryptedAssertionsFail tests attacks on encrypted assertions.
+func TestAttacksOnEncryptedAssertionsFail(t *testing.T) {
 	t.Parallel()
 	sealed := string(must(trustedSigner().SignResponse(testGrant(), &trustedSigner().Key.PublicKey))(t))
 	outer := signaturePart.FindString(sealed) // it covers the encrypted assertion

@@ -36,30 +36,30 @@ func (a *Assertion) Check(e Expect) (ends int64, err error) {
 	if len(a.Confirmed) == 0 {
 		return 0, l10n.NewError("it has no SubjectConfirmation with the method bearer")
 	}
-	var refused error
+	var refusal error
 	for _, c := range a.Confirmed {
 		if ends, err = a.checkConfirmation(c, e); err == nil {
 			return ends, nil
 		}
-		if refused == nil {
-			refused = err
+		if refusal == nil {
+			refusal = err
 		}
 	}
-	return 0, refused
+	return 0, refusal
 }
 
 // checkAudience requires at least one AudienceRestriction, and an expected audience in each of them.
 func (a *Assertion) checkAudience(e *Expect) error {
-	ours, also := e.Audience, ""
+	accepted, hint := e.Audience, ""
 	if e.InResponseTo == "" { // a trusted issuer's record can name more
-		also = ", or add its current audience to audiences"
+		hint = ", or add its current audience to audiences"
 	}
 	if len(a.Audiences) == 0 {
-		return l10n.Errorf("it has no AudienceRestriction; set the issuer's audience to %.200s", ours[0])
+		return l10n.Errorf("it has no AudienceRestriction; set the issuer's audience to %.200s", accepted[0])
 	}
-	for _, one := range a.Audiences {
-		if !slices.ContainsFunc(one, func(s string) bool { return slices.Contains(ours, s) }) {
-			return l10n.Errorf("it is meant for the audience %.200q; set the issuer's audience to %.200s%s", one, ours[0], also)
+	for _, audiences := range a.Audiences {
+		if !slices.ContainsFunc(audiences, func(s string) bool { return slices.Contains(accepted, s) }) {
+			return l10n.Errorf("it is meant for the audience %.200q; set the issuer's audience to %.200s%s", audiences, accepted[0], hint)
 		}
 	}
 	return nil

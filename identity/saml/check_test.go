@@ -13,9 +13,9 @@ import (
 	"github.com/keyraft/keyraft/identity/saml"
 )
 
-// TestWhatIsSaid tests correctly signed assertions with a wrong recipient, time or subject. Each is
+// TestWrongRecipientTimeOrSubjectIsRefused tests correctly signed assertions with a wrong recipient, time or subject. Each is
 // a modified valid assertion.
-func TestWhatIsSaid(t *testing.T) {
+func TestWrongRecipientTimeOrSubjectIsRefused(t *testing.T) {
 	t.Parallel()
 	good := string(must(trustedSigner().SignAssertion(testGrant()))(t))
 	good = strings.Replace(good, signaturePart.FindString(good), "", 1)
@@ -62,8 +62,8 @@ func TestWhatIsSaid(t *testing.T) {
 	}
 }
 
-// TestSmallKeys checks that a registered certificate with a weak key verifies no signature.
-func TestSmallKeys(t *testing.T) {
+// TestWeakKeysVerifyNothing checks that a registered certificate with a weak key verifies no signature.
+func TestWeakKeysVerifyNothing(t *testing.T) {
 	t.Parallel()
 	key := must(rsa.GenerateKey(rand.Reader, 1024))(t)
 	small := &saml.Signer{Key: key, Certificate: trustedSigner().Certificate}
@@ -72,8 +72,8 @@ func TestSmallKeys(t *testing.T) {
 	assert.Error(t, err, "a key of 1024 bits counts")
 }
 
-// TestLogoutAnswers checks that only the signed content of a logout response is trusted.
-func TestLogoutAnswers(t *testing.T) {
+// TestOnlySignedLogoutContentIsTrusted checks that only the signed content of a logout response is trusted.
+func TestOnlySignedLogoutContentIsTrusted(t *testing.T) {
 	t.Parallel()
 	keys := []crypto.PublicKey{trustedSigner().Key.Public()}
 	read := func(s *saml.Signer, m *saml.LogoutResponse) (*saml.LogoutAnswer, error) {

@@ -26,12 +26,12 @@ var ErrNoSubject = l10n.NewError("the assertion has no NameID; let the provider 
 // under its friendly name if that is free. Multiple values become a list.
 func (a *Assertion) Claims() map[string]json.RawMessage {
 	values := map[string][]string{}
-	for _, one := range a.Attributes {
-		values[one.Name] = append(values[one.Name], one.Values...)
+	for _, attribute := range a.Attributes {
+		values[attribute.Name] = append(values[attribute.Name], attribute.Values...)
 	}
-	for _, one := range a.Attributes {
-		if _, taken := values[one.Friendly]; !taken && one.Friendly != "" {
-			values[one.Friendly] = one.Values
+	for _, attribute := range a.Attributes {
+		if _, taken := values[attribute.Friendly]; !taken && attribute.Friendly != "" {
+			values[attribute.Friendly] = attribute.Values
 		}
 	}
 	delete(values, "sub") // an attribute never passes for the NameID

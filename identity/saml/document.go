@@ -225,8 +225,8 @@ func attr(e *etree.Element, key string) string {
 	return ""
 }
 
-// elementText returns the text of e. whole is false if e contains anything other than text.
-func elementText(e *etree.Element) (value string, whole bool) {
+// elementText returns the text of e. isPlain is false if e contains anything other than text.
+func elementText(e *etree.Element) (value string, isPlain bool) {
 	if e == nil {
 		return "", true
 	}

@@ -37,7 +37,10 @@ func newSigner(t testing.TB) *saml.Signer {
 }
 
 // The tests share these keys, because they are slow to generate and never modified.
-var trustedSigner, attackerSigner = sync.OnceValue(func() *saml.Signer { return newSigner(&testing.B{}) }), sync.OnceValue(func() *saml.Signer { return newSigner(&testing.B{}) })
+var (
+	trustedSigner  = sync.OnceValue(func() *saml.Signer { return newSigner(&testing.B{}) })
+	attackerSigner = sync.OnceValue(func() *saml.Signer { return newSigner(&testing.B{}) })
+)
 
 func testGrant(changes ...func(*saml.Grant)) *saml.Grant {
 	g := &saml.Grant{

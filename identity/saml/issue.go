@@ -82,9 +82,9 @@ func (s *Signer) buildAssertion(g *Grant) (*etree.Element, error) {
 	}
 	if len(g.Attributes) > 0 {
 		statement := addElement(a, "saml:AttributeStatement", "")
-		for _, one := range g.Attributes {
-			c := addElement(statement, "saml:Attribute", "", "Name", one.Name, "FriendlyName", one.Friendly, "NameFormat", attributeFormat(one.Name))
-			for _, v := range one.Values {
+		for _, attribute := range g.Attributes {
+			c := addElement(statement, "saml:Attribute", "", "Name", attribute.Name, "FriendlyName", attribute.Friendly, "NameFormat", attributeFormat(attribute.Name))
+			for _, v := range attribute.Values {
 				addElement(c, "saml:AttributeValue", v)
 			}
 		}

@@ -176,14 +176,14 @@ func readEndpoints(e *etree.Element, tag string) []Endpoint {
 		if err != nil {
 			index = -1
 		}
-		one := Endpoint{Binding: attr(c, "Binding"), Location: attr(c, "Location"), Response: attr(c, "ResponseLocation"), Index: index}
-		if !webAddress(one.Location) || one.Response != "" && !webAddress(one.Response) {
+		endpoint := Endpoint{Binding: attr(c, "Binding"), Location: attr(c, "Location"), Response: attr(c, "ResponseLocation"), Index: index}
+		if !webAddress(endpoint.Location) || endpoint.Response != "" && !webAddress(endpoint.Response) {
 			continue
 		}
 		if isTrue(attr(c, "isDefault")) {
-			out = append([]Endpoint{one}, out...)
+			out = append([]Endpoint{endpoint}, out...)
 		} else {
-			out = append(out, one)
+			out = append(out, endpoint)
 		}
 	}
 	return out

@@ -18,8 +18,8 @@ func testEntity(id string) *saml.Entity {
 	}}
 }
 
-// TestMetadata checks the validation of provider metadata.
-func TestMetadata(t *testing.T) {
+// TestProviderMetadataIsValidated checks the validation of provider metadata.
+func TestProviderMetadataIsValidated(t *testing.T) {
 	t.Parallel()
 	good := string(must(saml.WriteMetadata(testEntity(idp)))(t))
 	two := `<EntitiesDescriptor xmlns="urn:oasis:names:tc:SAML:2.0:metadata">` + good + strings.ReplaceAll(good, idp, "https://other.example") + `</EntitiesDescriptor>`
@@ -39,11 +39,12 @@ func TestMetadata(t *testing.T) {
 		{"a web page", "<html/>", idp, "not SAML 2.0 metadata"},
 	} {
 		e, err := saml.ReadMetadata([]byte(row.xml), row.id, now)
-		switch {
-		case row.says == "" && (err != nil || e.ID != idp || len(e.IDP.Signing) != 1 || len(e.IDP.SSO) != 1):
-			t.Errorf("%s: %v %v", row.name, e, err)
-		case row.says != "" && (err == nil || !strings.Contains(err.Error(), row.says)):
-			t.Errorf("%s: %v, want %q", row.name, err, row.says)
+		if row.says != "" {
+			assert.ErrorContains(t, err, row.says, row.name)
+		} else if assert.NoError(t, err, row.name) {
+			assert.Equal(t, idp, e.ID, row.name)
+			assert.Len(t, e.IDP.Signing, 1, row.name)
+			assert.Len(t, e.IDP.SSO, 1, row.name)
 		}
 	}
 	e, err := saml.ReadMetadata([]byte(strings.ReplaceAll(good, ` use="encryption"`, "")), idp, now)

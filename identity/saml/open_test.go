@@ -13,8 +13,8 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
 
-// TestWhatWeIssueWeTake round-trips a bare assertion, a response, and an encrypted assertion.
-func TestWhatWeIssueWeTake(t *testing.T) {
+// TestIssuedAssertionsAreAccepted round-trips a bare assertion, a response, and an encrypted assertion.
+func TestIssuedAssertionsAreAccepted(t *testing.T) {
 	t.Parallel()
 	for name, data := range map[string][]byte{
 		"an assertion": must(trustedSigner().SignAssertion(testGrant()))(t),

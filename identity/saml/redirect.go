@@ -85,7 +85,7 @@ func VerifyQuery(raw, parameter string, keys []crypto.PublicKey) error {
 	parts := map[string]string{}
 	for part := range strings.SplitSeq(raw, "&") {
 		name, _, _ := strings.Cut(part, "=")
-		if _, twice := parts[name]; twice {
+		if _, isDuplicate := parts[name]; isDuplicate {
 			return l10n.NewError("a parameter of the message appears twice")
 		}
 		parts[name] = part

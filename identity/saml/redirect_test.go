@@ -19,8 +19,8 @@ func testAuthnRequest() *saml.AuthnRequest {
 	return &saml.AuthnRequest{ID: "_1", Issuer: "https://app.example", Destination: endpoint, Consumer: "https://app.example/acs", Now: now}
 }
 
-// TestRedirects checks that the redirect signature covers all the bytes exactly as received.
-func TestRedirects(t *testing.T) {
+// TestRedirectSignatureCoversReceivedBytes checks that the redirect signature covers all the bytes exactly as received.
+func TestRedirectSignatureCoversReceivedBytes(t *testing.T) {
 	t.Parallel()
 	to := must(trustedSigner().RedirectURL(endpoint, "SAMLRequest", testAuthnRequest(), "a b"))(t)
 	_, raw, _ := strings.Cut(to, "?")
@@ -91,8 +91,9 @@ func FuzzRequest(f *testing.F) {
 	keys := []crypto.PublicKey{trustedSigner().Key.Public()}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if c, err := saml.ReadLogoutAnswer(data); err == nil {
-			if signed, err := c.Open(keys); err == nil && (signed.Issuer != idp || signed.Ended) {
-				t.Errorf("believed: %+v", signed)
+			if signed, err := c.Open(keys); err == nil {
+				assert.Equal(t, idp, signed.Issuer)
+				assert.False(t, signed.Ended, "a forged status was believed")
 			}
 		}
 		r, err := saml.ReadRequest(data)

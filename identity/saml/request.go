@@ -110,8 +110,8 @@ func (r *Request) readContext(root *etree.Element) error {
 
 func (r *Request) readLogout(root *etree.Element) (err error) {
 	id := findChild(root, nsAssertion, "NameID")
-	value, whole := elementText(id)
-	if id == nil || !whole || value == "" {
+	value, isPlain := elementText(id)
+	if id == nil || !isPlain || value == "" {
 		return l10n.NewError("the LogoutRequest has no NameID")
 	}
 	r.Subject = Name{Value: value, Format: attr(id, "Format"), Qualifier: attr(id, "NameQualifier"), SPQualifier: attr(id, "SPNameQualifier")}

@@ -123,15 +123,15 @@ func verify(e *etree.Element, keys []crypto.PublicKey) (_ *etree.Element, err er
 			err = ErrSignature
 		}
 	}()
-	around, err := etreeutils.NSBuildParentContext(e)
+	namespaces, err := etreeutils.NSBuildParentContext(e)
 	if err != nil {
 		return nil, ErrSignature
 	}
-	alone, err := etreeutils.NSDetatch(around, e)
+	detached, err := etreeutils.NSDetatch(namespaces, e)
 	if err != nil {
 		return nil, ErrSignature
 	}
-	s := signatureOf(alone)
+	s := signatureOf(detached)
 	if s == nil {
 		return nil, l10n.NewError("it is not signed")
 	}
@@ -149,7 +149,7 @@ func verify(e *etree.Element, keys []crypto.PublicKey) (_ *etree.Element, err er
 			continue
 		}
 		value.SetText(base64.StdEncoding.EncodeToString(encoded))
-		if signed, err := validate(alone, key); err == nil {
+		if signed, err := validate(detached, key); err == nil {
 			return signed, nil
 		}
 	}
@@ -159,9 +159,9 @@ func verify(e *etree.Element, keys []crypto.PublicKey) (_ *etree.Element, err er
 // validate verifies the XML signature of e with key and returns the signed element. The XML signature library
 // needs a certificate, so it gets a dummy that holds only the key.
 func validate(e *etree.Element, key crypto.PublicKey) (*etree.Element, error) {
-	always := &x509.Certificate{PublicKey: key, NotAfter: time.Unix(1, 0)}
+	cert := &x509.Certificate{PublicKey: key, NotAfter: time.Unix(1, 0)}
 	c := dsig.ValidationContext{
-		CertificateStore: &dsig.MemoryX509CertificateStore{Roots: []*x509.Certificate{always}},
+		CertificateStore: &dsig.MemoryX509CertificateStore{Roots: []*x509.Certificate{cert}},
 		IdAttribute:      dsig.DefaultIdAttr, Clock: dsig.NewFakeClockAt(time.Unix(0, 0)),
 	}
 	signed, err := c.Validate(e)

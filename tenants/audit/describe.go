@@ -58,7 +58,7 @@ func describeCommand(v *state.View, c command.Command) row {
 		r.After = redactedFields(record)
 	}
 	for name, value := range r.Before { // keep only the fields that changed
-		if other, there := r.After[name]; there && reflect.DeepEqual(value, other) {
+		if other, ok := r.After[name]; ok && reflect.DeepEqual(value, other) {
 			delete(r.Before, name)
 			delete(r.After, name)
 		}
@@ -147,7 +147,7 @@ func storedRecord(v *state.View, kind, tenant, id string, c protoreflect.Message
 	case "client", "document client":
 		return messageIfFound(v.Client(tenant, id))
 	case "agent":
-		if _, whole := c.Interface().(*state.Client); whole { // a stop names the agent, but carries no record
+		if _, isClient := c.Interface().(*state.Client); isClient { // a stop names the agent, but carries no record
 			return messageIfFound(v.Client(tenant, id))
 		}
 	case "tenant":

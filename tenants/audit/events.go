@@ -202,14 +202,14 @@ func accountOf(v *state.View, tenant, id string) string {
 // Run writes the counted events to the audit log until ctx is done. It writes every flushInterval, but only
 // once a minute during a flood.
 func (r *Events) Run(ctx context.Context) {
-	every := time.NewTicker(flushInterval)
-	defer every.Stop()
+	ticker := time.NewTicker(flushInterval)
+	defer ticker.Stop()
 	began, left := time.Now(), maxEarlyRows
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-every.C:
+		case <-ticker.C:
 		}
 		minuteOver := time.Since(began) >= window
 		r.flushSignIns(ctx, minuteOver)
@@ -255,12 +255,12 @@ func (r *Events) flushCounts(ctx context.Context) {
 				rest += count
 				continue
 			}
-			one := row{Tenant: e.Tenant, Actor: e.Actor, Action: e.Action, Kind: e.Kind, Target: e.Target, Address: e.Address, Count: count}
-			rows[e.Tenant] = append(rows[e.Tenant], one.encodeLine())
+			record := row{Tenant: e.Tenant, Actor: e.Actor, Action: e.Action, Kind: e.Kind, Target: e.Target, Address: e.Address, Count: count}
+			rows[e.Tenant] = append(rows[e.Tenant], record.encodeLine())
 		}
 		if rest > 0 {
-			more := row{Actor: "several", Action: action, Kind: "others", Count: rest}
-			rows[state.GlobalTenant] = append(rows[state.GlobalTenant], more.encodeLine())
+			overflow := row{Actor: "several", Action: action, Kind: "others", Count: rest}
+			rows[state.GlobalTenant] = append(rows[state.GlobalTenant], overflow.encodeLine())
 		}
 	}
 	for tenant, lines := range rows {

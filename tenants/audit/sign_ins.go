@@ -127,14 +127,14 @@ func (r *Events) ProposeSession(ctx context.Context, v *state.View, c *command.P
 		}
 		return result, err
 	}
-	one := s.toRow()
+	record := s.toRow()
 	if amr := session.GetAmr(); len(amr) > 0 {
-		one.After["amr"] = amr
+		record.After["amr"] = amr
 	}
 	if provider, ok := v.IdentityProviderByID(s.Tenant, session.GetIdentityProvider()); ok {
-		one.After["identity_provider"] = provider.GetName()
+		record.After["identity_provider"] = provider.GetName()
 	}
-	audited, err := command.WithAudit(chainOf(s.Tenant), one.encodeLine(), c)
+	audited, err := command.WithAudit(chainOf(s.Tenant), record.encodeLine(), c)
 	if err != nil {
 		return command.Result{}, err
 	}
@@ -148,8 +148,8 @@ func (r *Events) QueueSignIn(s SignIn) {
 		r.signIns.count(chainOf(s.Tenant))
 		return
 	}
-	one := s.toRow()
-	r.signIns.queue(chainOf(s.Tenant), one.encodeLine())
+	record := s.toRow()
+	r.signIns.queue(chainOf(s.Tenant), record.encodeLine())
 }
 
 // flushSignIns writes the queued rows about sign-ins. With totals, it also writes the counts.

@@ -57,29 +57,29 @@ func Verify(in io.Reader) (*Verified, error) {
 			continue
 		}
 		out.Rows++
-		wrong := func(why string) error { return &TamperedError{out.Rows, out.Last + 1, why} }
+		tamperedError := func(why string) error { return &TamperedError{out.Rows, out.Last + 1, why} }
 		body, hash := cutHash(line)
 		if body == nil {
-			return nil, wrong("it does not end with its hash")
+			return nil, tamperedError("it does not end with its hash")
 		}
 		if sum := sha256.Sum256(body); hex.EncodeToString(sum[:]) != hash {
-			return nil, wrong("its hash does not match its content")
+			return nil, tamperedError("its hash does not match its content")
 		}
 		l := link{}
 		if err := json.Unmarshal(body, &l); err != nil {
-			return nil, wrong("it is not a JSON object")
+			return nil, tamperedError("it is not a JSON object")
 		}
 		switch {
 		case out.Rows == 1:
 			if out.First = l.Seq; l.Seq > 1 {
 				missing = fmt.Sprint(l.Seq-1, l.Prev)
 			} else if l.Prev != "" {
-				return nil, wrong("the first row refers to a previous row")
+				return nil, tamperedError("the first row refers to a previous row")
 			}
 		case l.Seq != out.Last+1:
-			return nil, wrong(fmt.Sprintf("found row %d in its place", l.Seq))
+			return nil, tamperedError(fmt.Sprintf("found row %d in its place", l.Seq))
 		case l.Prev != out.Hash:
-			return nil, wrong("it does not link to the previous row")
+			return nil, tamperedError("it does not link to the previous row")
 		}
 		if l.Action == "trim" && l.Kind == "audit" && fmt.Sprint(l.After.LastSeq, l.After.LastHash) == missing {
 			missing = ""

@@ -2,7 +2,6 @@ package authz_test
 
 import (
 	"context"
-	"errors"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -39,9 +38,9 @@ func TestEveryKindDeclaresItsEffects(t *testing.T) {
 	assert.GreaterOrEqual(t, kinds, 60)
 }
 
-// TestTheRuleHangsOnWhatChanges checks that a user without a recent login can only make changes that grant no
+// TestRuleDependsOnChangedFields checks that a user without a recent login can only make changes that grant no
 // rights, regardless of the command.
-func TestTheRuleHangsOnWhatChanges(t *testing.T) {
+func TestRuleDependsOnChangedFields(t *testing.T) {
 	t.Parallel()
 	n := testnode.New(t, testnode.Options{})
 	user := &state.User{Tenant: "default", Id: "u1", Username: "alice", Key: "alice"}
@@ -137,8 +136,10 @@ func TestTheRuleHangsOnWhatChanges(t *testing.T) {
 		"a revocation":          {&command.Revoke{Tenant: "default", TargetKind: "client", Target: "web"}, false},
 	} {
 		err := authz.Check(authz.WithPrincipal(t.Context(), old), n.FSM.View, tt.command)
-		if refused := errors.Is(err, oauth.InsufficientUserAuthentication); refused != tt.login || !refused && err != nil {
-			t.Errorf("%s with an old login: %v", name, err)
+		if tt.login {
+			assert.ErrorIs(t, err, oauth.InsufficientUserAuthentication, "%s with an old login", name)
+		} else {
+			assert.NoError(t, err, "%s with an old login", name)
 		}
 		err = authz.Check(authz.WithPrincipal(t.Context(), recent), n.FSM.View, tt.command)
 		assert.NoError(t, err, "%s with a recent login", name)
@@ -196,9 +197,9 @@ func TestAGatewayChangesNothing(t *testing.T) {
 			continue
 		}
 		upkeep := authz.Check(gateway, n.FSM.View, c) == nil
-		if _, told := c.(*command.Revoke); upkeep && told || authz.Check(notifier, n.FSM.View, c) == nil != upkeep {
-			t.Errorf("%T: a gateway or a key manager may do it", c)
-		}
+		_, isRevoke := c.(*command.Revoke)
+		assert.False(t, upkeep && isRevoke, "a gateway may revoke")
+		assert.Equal(t, upkeep, authz.Check(notifier, n.FSM.View, c) == nil, "whether a key manager may propose %T", c)
 	}
 	err := authz.Check(notifier, n.FSM.View, &command.Revoke{Tenant: "default", Issuer: "km/7"})
 	assert.NoError(t, err, "its own tokens")

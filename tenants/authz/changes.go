@@ -47,14 +47,14 @@ func changeOf(view func() *state.View, c command.Command) change {
 	case *command.DeleteInitialAccessToken:
 		return change{c.GetTenant(), Withdraw}
 	}
-	if made := identityChange(view, c); made.effects != 0 {
-		return made
+	if result := identityChange(view, c); result.effects != 0 {
+		return result
 	}
-	if made := clientChange(view, c); made.effects != 0 {
-		return made
+	if result := clientChange(view, c); result.effects != 0 {
+		return result
 	}
-	if made := trustChange(view, c); made.effects != 0 {
-		return made
+	if result := trustChange(view, c); result.effects != 0 {
+		return result
 	}
 	return clusterChange(view, c)
 }
@@ -86,11 +86,11 @@ func identityChange(view func() *state.View, c command.Command) change {
 		return change{c.GetTenant(), Roles}
 	case *command.PutScope:
 		next := c.GetScope()
-		old, there := view().Scope(next.GetTenant(), next.GetName())
+		old, exists := view().Scope(next.GetTenant(), next.GetName())
 		// A new scope without roles is open to everyone. That adds no rights if the tenant already allows
 		// unregistered scopes.
 		tenant, _ := view().Tenant(next.GetTenant())
-		if !there && len(next.GetRoles())+len(next.GetIncludes())+len(next.GetClaims()) == 0 && !tenant.GetSettings().GetRefuseUnknownScopes() {
+		if !exists && len(next.GetRoles())+len(next.GetIncludes())+len(next.GetClaims()) == 0 && !tenant.GetSettings().GetRefuseUnknownScopes() {
 			return change{next.GetTenant(), Describe}
 		}
 		return change{next.GetTenant(), effectIfChanged(old, next, c.GetExpect(), Roles)}
@@ -208,10 +208,10 @@ func applicationEffects(old, next *state.Application, expect uint64) Effect {
 		effects |= Secrets
 	}
 	for _, share := range next.GetShares() {
-		had := func(s *state.ApplicationShare) bool {
+		wasShared := func(s *state.ApplicationShare) bool {
 			return s.GetTenant() == share.GetTenant() && s.GetState() == share.GetState()
 		}
-		if share.GetState() == state.ShareActive && !slices.ContainsFunc(old.GetShares(), had) {
+		if share.GetState() == state.ShareActive && !slices.ContainsFunc(old.GetShares(), wasShared) {
 			return effects | Tenants
 		}
 	}
@@ -226,11 +226,11 @@ func clientEffects(old, next *state.Client, expect uint64) Effect {
 		return Describe
 	}
 	if old == nil {
-		own := func(scope string) bool { return strings.HasPrefix(scope, oauth.OwnScopes) }
+		isOwnScope := func(scope string) bool { return strings.HasPrefix(scope, oauth.OwnScopes) }
 		privileged := next.GetSkipConsent() || next.GetIntrospectAny() || next.GetIntrospectAudience() ||
 			next.GetExchangeImpersonation() || len(next.GetExchangeSubjects())+len(next.GetExchangeAudiences())+len(next.GetAccessTokenClaims()) > 0
 		approved := next.GetVetting().GetBy() != "" && (HasUserGrant(next.GetGrantTypes()) || len(next.GetScopes())+len(next.GetResources()) > 0)
-		isOrdinary := !approved && !privileged && !slices.ContainsFunc(next.GetScopes(), own)
+		isOrdinary := !approved && !privileged && !slices.ContainsFunc(next.GetScopes(), isOwnScope)
 		if next.GetApplication() != "" && isOrdinary {
 			return OwnApplications
 		}
@@ -373,8 +373,8 @@ func clusterChange(view func() *state.View, c command.Command) change {
 		return change{"", ClusterKeys}
 	case *command.PutTenant:
 		next := c.GetTenant()
-		old, there := view().Tenant(next.GetId())
-		if !there {
+		old, exists := view().Tenant(next.GetId())
+		if !exists {
 			return change{"", Tenants}
 		}
 		return change{next.GetId(), tenantEffects(old, next, c.GetExpect())}

@@ -1,7 +1,6 @@
 package authz_test
 
 import (
-	"errors"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -15,9 +14,9 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testnode"
 )
 
-// TestIndirectWaysToPower checks that a user needs a recent login for changes that look harmless but grant
+// TestIndirectEscalationNeedsRecentLogin checks that a user needs a recent login for changes that look harmless but grant
 // privileges.
-func TestIndirectWaysToPower(t *testing.T) {
+func TestIndirectEscalationNeedsRecentLogin(t *testing.T) {
 	t.Parallel()
 	n := testnode.New(t, testnode.Options{})
 	const tenantID = "default"
@@ -83,8 +82,10 @@ func TestIndirectWaysToPower(t *testing.T) {
 		"a scope": {&command.PutScope{Scope: &state.Scope{Tenant: tenantID, Name: "pay"}}, false},
 	} {
 		err := authz.Check(old, n.FSM.View, tt.command)
-		if refused := errors.Is(err, oauth.InsufficientUserAuthentication); refused != tt.login || !refused && err != nil {
-			t.Errorf("%s with an old login: %v", name, err)
+		if tt.login {
+			assert.ErrorIs(t, err, oauth.InsufficientUserAuthentication, "%s with an old login", name)
+		} else {
+			assert.NoError(t, err, "%s with an old login", name)
 		}
 	}
 

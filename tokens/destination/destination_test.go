@@ -1,7 +1,6 @@
 package destination_test
 
 import (
-	"errors"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -27,8 +26,11 @@ func TestSecretsStayWithTheirDestination(t *testing.T) {
 	opened := func(label string, to destination.Set, sealed string, want error) {
 		t.Helper()
 		secret, err := secrets.Open(v, label, to, sealed)
-		if !errors.Is(err, want) || want == nil && string(secret) != "wrench" || want != nil && secret != nil {
-			t.Errorf("for %q: %q, %v; want %v", to, secret, err, want)
+		assert.ErrorIs(t, err, want, "for %q", to)
+		if want == nil {
+			assert.Equal(t, "wrench", string(secret), "for %q", to)
+		} else {
+			assert.Nil(t, secret, "for %q", to)
 		}
 	}
 	opened("bind password", both, sealed, nil)
@@ -48,13 +50,11 @@ func TestSecretsStayWithTheirDestination(t *testing.T) {
 	old, err := boxes.Seal(v, "bind password", []byte("wrench"))
 	require.NoError(t, err)
 	opened("bind password", both, old, nil)
-	if _, err := secrets.Rebind(v, "bind password", both, destination.Set{"ldaps://thief.example:636"},
-		old); !errors.Is(err, destination.ErrMoved) {
-		t.Errorf("an old value for another server: %v", err)
-	}
-	if isBound, err := secrets.IsBound(v, "bind password", old); isBound || err != nil {
-		t.Errorf("an old value: %t, %v", isBound, err)
-	}
+	_, err = secrets.Rebind(v, "bind password", both, destination.Set{"ldaps://thief.example:636"}, old)
+	assert.ErrorIs(t, err, destination.ErrMoved, "an old value for another server")
+	isBound, err := secrets.IsBound(v, "bind password", old)
+	require.NoError(t, err)
+	assert.False(t, isBound, "an old value counts as bound")
 	old, err = secrets.Rebind(v, "bind password", both, both, old)
 	require.NoError(t, err)
 	opened("bind password", destination.Set{"ldaps://thief.example:636"}, old, destination.ErrMoved)

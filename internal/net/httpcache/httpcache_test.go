@@ -90,7 +90,7 @@ var lifetimes = map[string]time.Duration{
 	"Expires: 0": 0,
 }
 
-func TestLifetimes(t *testing.T) {
+func TestLifetimeFollowsCacheHeaders(t *testing.T) {
 	for header, want := range lifetimes {
 		assert.Equal(t, want, readFreshness(headerOf(header), time.Now()).lifetime, "%q", header)
 	}
@@ -101,9 +101,11 @@ func FuzzReadFreshness(f *testing.F) {
 		f.Add(header)
 	}
 	f.Fuzz(func(t *testing.T, header string) {
-		if got := readFreshness(headerOf(header), time.Now()); got.lifetime < 0 || got.lifetime > maxLifetime ||
-			got.noStore && got.lifetime != 0 {
-			t.Errorf("%+v", got)
+		got := readFreshness(headerOf(header), time.Now())
+		assert.GreaterOrEqual(t, got.lifetime, time.Duration(0))
+		assert.LessOrEqual(t, got.lifetime, maxLifetime)
+		if got.noStore {
+			assert.Zero(t, got.lifetime)
 		}
 	})
 }
@@ -239,8 +241,8 @@ func TestSlowDocumentsShareAFetchAndDelayNoOtherTenant(t *testing.T) {
 	})
 }
 
-// TestADocumentThatNeverEnds checks that the deadline also covers a body that has begun.
-func TestADocumentThatNeverEnds(t *testing.T) {
+// TestDeadlineCoversAnEndlessBody checks that the deadline also covers a body that has begun.
+func TestDeadlineCoversAnEndlessBody(t *testing.T) {
 	site := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = w.Write([]byte(`{"client_id":`))
 		w.(http.Flusher).Flush()
