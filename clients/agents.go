@@ -66,7 +66,9 @@ func (r *Registration) withAgentGrants() *Registration {
 //
 // The result has a secret if this call made one. Besides the errors of Registry, it returns command.Disabled for
 // a disabled owner, and command.NotReady if the owner has too many agents.
-func (r *Registry) PutAgent(ctx context.Context, v *state.View, tenant string, old *state.Client, reg *Registration, s AgentSettings) (*Registered, error) {
+func (r *Registry) PutAgent(
+	ctx context.Context, v *state.View, tenant string, old *state.Client, reg *Registration, s AgentSettings,
+) (*Registered, error) {
 	if err := s.check(old.GetAgent() == nil, r.nowUnix(v)); err != nil {
 		return nil, err
 	}
@@ -105,7 +107,9 @@ func (r *Registry) PutAgent(ctx context.Context, v *state.View, tenant string, o
 }
 
 // buildAgentClient returns the client record for PutAgent.
-func (r *Registry) buildAgentClient(v *state.View, m generator, tenant string, old *state.Client, reg *Registration) (*state.Client, error) {
+func (r *Registry) buildAgentClient(
+	v *state.View, m generator, tenant string, old *state.Client, reg *Registration,
+) (*state.Client, error) {
 	switch {
 	case old.GetSharedBy() != "" || len(old.GetSharedWith()) > 0:
 		return nil, fieldErrorf("client_id", "a client that tenants share cannot be an agent; register another client")
@@ -216,10 +220,13 @@ func buildChild(parent *state.Client, req *ChildRequest, now int64) (*state.Clie
 		Tenant: parent.GetTenant(), Name: s.Name, AuthMethod: string(oauth.AuthSecretBasic), SecretPostAllowed: true,
 		Scopes: scopes, GrantTypes: grants, Resources: resources, DefaultAudience: parent.GetDefaultAudience(),
 		Application: parent.GetApplication(), Vetting: currentVetting(parent), DpopBound: parent.GetDpopBound(), TlsBound: parent.GetTlsBound(),
-		AccessTokenFormat: parent.GetAccessTokenFormat(), AccessTokenTyp: parent.GetAccessTokenTyp(), AccessTokenProfile: parent.GetAccessTokenProfile(),
-		SigningAlg: parent.GetSigningAlg(), AccessTokenLifetime: parent.GetAccessTokenLifetime(), UserAccessTokenLifetime: parent.GetUserAccessTokenLifetime(),
+		AccessTokenFormat: parent.GetAccessTokenFormat(), AccessTokenTyp: parent.GetAccessTokenTyp(),
+		AccessTokenProfile: parent.GetAccessTokenProfile(),
+		SigningAlg:         parent.GetSigningAlg(), AccessTokenLifetime: parent.GetAccessTokenLifetime(),
+		UserAccessTokenLifetime: parent.GetUserAccessTokenLifetime(),
 		Agent: &state.Agent{
-			Owner: parentAgent.GetOwner(), Purpose: s.Purpose, ExpiresAt: s.ExpiresAt, Ancestors: append(slices.Clone(parentAgent.GetAncestors()), parent.GetId()),
+			Owner: parentAgent.GetOwner(), Purpose: s.Purpose, ExpiresAt: s.ExpiresAt,
+			Ancestors: append(slices.Clone(parentAgent.GetAncestors()), parent.GetId()),
 		},
 	}
 	if parent.GetAccessTokenEncryptedAlg() != "" {

@@ -266,7 +266,9 @@ func (d document) keepUsableRedirects() error {
 
 // buildDocumentClient returns the client record for a document. The tenant's registration policy applies, as
 // for a client that registers itself. old is the stored client, or nil; an administrator's settings stay.
-func (r *Registry) buildDocumentClient(ctx context.Context, v *state.View, tenant *state.Tenant, id string, old *state.Client, d document) (*state.Client, error) {
+func (r *Registry) buildDocumentClient(
+	ctx context.Context, v *state.View, tenant *state.Tenant, id string, old *state.Client, d document,
+) (*state.Client, error) {
 	base := &state.Client{Tenant: tenant.GetId(), Id: id, SelfRegistered: true}
 	if old != nil {
 		base = proto.CloneOf(old)

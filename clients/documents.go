@@ -54,7 +54,8 @@ func NewDocuments(registry *Registry, fetch httpcache.Fetch, address func(contex
 	}
 	return &Documents{
 		registry: registry, cache: httpcache.New(fetch, validate, registry.cfg.Now), address: address,
-		created: window.Window{Duration: time.Hour}, changed: window.Window{Duration: time.Minute}, assertions: window.Window{Duration: time.Minute},
+		created: window.Window{Duration: time.Hour}, changed: window.Window{Duration: time.Minute},
+		assertions: window.Window{Duration: time.Minute},
 	}
 }
 
@@ -271,7 +272,8 @@ func CopyUnstored(c *state.Client, redirectURI string) *state.Client {
 	}
 	summary := &state.Client{
 		Tenant: c.GetTenant(), Id: c.GetId(), Name: c.GetName(), SelfRegistered: true, Document: c.GetDocument(), Scopes: c.GetScopes(),
-		PolicyUri: c.GetPolicyUri(), TosUri: c.GetTosUri(), SubjectType: c.GetSubjectType(), DefaultMaxAge: c.GetDefaultMaxAge(), RequireAuthTime: c.GetRequireAuthTime(),
+		PolicyUri: c.GetPolicyUri(), TosUri: c.GetTosUri(), SubjectType: c.GetSubjectType(),
+		DefaultMaxAge: c.GetDefaultMaxAge(), RequireAuthTime: c.GetRequireAuthTime(),
 	}
 	if redirectURI != "" {
 		summary.RedirectUris = []string{redirectURI}

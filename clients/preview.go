@@ -23,7 +23,9 @@ const placeholderID = "cAAAAAAAAAAAAAAAA"
 
 // PreviewRegistration reports all problems in reg without storing anything. old is the client to update, or
 // nil for a new client. imported is an optional client secret imported from another server.
-func (r *Registry) PreviewRegistration(v *state.View, tenant string, old *state.Client, reg *Registration, imported Secret) (*Preview, error) {
+func (r *Registry) PreviewRegistration(
+	v *state.View, tenant string, old *state.Client, reg *Registration, imported Secret,
+) (*Preview, error) {
 	draft := *reg
 	draft.ClientID = cmp.Or(reg.ClientID, old.GetId(), placeholderID)
 	effective := draft.withDefaults()

@@ -68,7 +68,9 @@ func (r *Registry) Create(ctx context.Context, v *state.View, tenant string, reg
 
 // ImportClient registers a client that is migrated from another server. imported is the client's existing
 // secret, if any. Without it, a new secret is generated if the client's authentication method needs one.
-func (r *Registry) ImportClient(ctx context.Context, v *state.View, tenant string, reg *Registration, imported Secret) (*Registered, error) {
+func (r *Registry) ImportClient(
+	ctx context.Context, v *state.View, tenant string, reg *Registration, imported Secret,
+) (*Registered, error) {
 	m, err := r.cfg.Keys.newGenerator(ctx, v)
 	if err != nil {
 		return nil, err
@@ -192,7 +194,9 @@ const UntilNext time.Duration = -1
 
 // RotateSecret generates and returns a new client secret. keep is how long the previous secret stays valid;
 // older secrets are dropped. A nonzero expect must match the client record's version.
-func (r *Registry) RotateSecret(ctx context.Context, v *state.View, tenant, id string, keep time.Duration, expect uint64) (*Registered, error) {
+func (r *Registry) RotateSecret(
+	ctx context.Context, v *state.View, tenant, id string, keep time.Duration, expect uint64,
+) (*Registered, error) {
 	return r.issueSecret(ctx, v, tenant, id, keep, time.Time{}, expect)
 }
 
@@ -202,7 +206,9 @@ func (r *Registry) AddSecret(ctx context.Context, v *state.View, tenant, id stri
 	return r.issueSecret(ctx, v, tenant, id, UntilNext, until, expect)
 }
 
-func (r *Registry) issueSecret(ctx context.Context, v *state.View, tenant, id string, keep time.Duration, until time.Time, expect uint64) (*Registered, error) {
+func (r *Registry) issueSecret(
+	ctx context.Context, v *state.View, tenant, id string, keep time.Duration, until time.Time, expect uint64,
+) (*Registered, error) {
 	old, err := clientForUpdate(v, tenant, id, &expect)
 	if err != nil {
 		return nil, err

@@ -100,12 +100,14 @@ func (r *Registration) rulesFor(old *state.Client, served []oauth.GrantType) []f
 
 func (r *Registration) allRules(served []oauth.GrantType) []func() error {
 	rules := []func() error{
-		r.checkID, r.checkTexts, r.checkFetched, r.checkMethod, func() error { return r.checkGrants(served) }, r.checkResponses, r.checkSubject, r.checkURIs, r.checkRedirects,
+		r.checkID, r.checkTexts, r.checkFetched, r.checkMethod, func() error { return r.checkGrants(served) },
+		r.checkResponses, r.checkSubject, r.checkURIs, r.checkRedirects,
 	}
 	for i := range min(len(r.RedirectURIs), maxItems) {
 		rules = append(rules, func() error { return r.checkRedirect(i) })
 	}
-	return append(rules, r.checkResources, r.checkDefaultAudience, r.checkTyp, r.checkIDTokenClaims, r.checkExchange, r.checkTokens, r.checkLogout, r.checkAlgs, r.checkBinding)
+	return append(rules, r.checkResources, r.checkDefaultAudience, r.checkTyp, r.checkIDTokenClaims,
+		r.checkExchange, r.checkTokens, r.checkLogout, r.checkAlgs, r.checkBinding)
 }
 
 func fieldErrorf(field, format string, args ...any) error {

@@ -96,7 +96,8 @@ func (r *Registry) NewInitialToken(ctx context.Context, v *state.View, tenant st
 	token := initialPrefix + id + "." + base64.RawURLEncoding.EncodeToString(secret[:])
 	hash := seal.Hash(m.hash, []byte(token))
 	err = r.cfg.Propose.Commit(ctx, &command.PutInitialAccessToken{Token: &state.InitialAccessToken{
-		Tenant: tenant, Id: id, Hash: hash[:], HashKey: m.version, ExpiresAt: r.cfg.Now().Add(ttl).Unix(), UsesLeft: uint32(uses), Unlimited: uses == 0,
+		Tenant: tenant, Id: id, Hash: hash[:], HashKey: m.version, ExpiresAt: r.cfg.Now().Add(ttl).Unix(),
+		UsesLeft: uint32(uses), Unlimited: uses == 0,
 	}})
 	if err != nil {
 		return nil, fmt.Errorf("store an initial access token: %w", err)
@@ -122,7 +123,9 @@ func (r *Registry) DeleteInitialToken(ctx context.Context, tenant, id string) er
 
 // Register performs dynamic client registration with an initial access token and JSON metadata fields. v must
 // be up to date. Errors: *validation.FieldError, invalid_token, ErrFull, software statement and Raft errors.
-func (r *Registry) Register(ctx context.Context, v *state.View, tenant, initial string, members map[string]json.RawMessage) (*SelfRegistered, error) {
+func (r *Registry) Register(
+	ctx context.Context, v *state.View, tenant, initial string, members map[string]json.RawMessage,
+) (*SelfRegistered, error) {
 	row, err := r.authorizeRegistration(v, tenant, initial)
 	if err != nil {
 		return nil, err
@@ -270,7 +273,9 @@ func (r *Registry) ReadOwn(v *state.View, tenant, id, token string) (*SelfRegist
 
 // UpdateOwn lets a client replace its own registration (RFC 7592 §2.2). It returns a new registration access
 // token and invalidates the presented token.
-func (r *Registry) UpdateOwn(ctx context.Context, v *state.View, tenant, id, token string, members map[string]json.RawMessage) (*SelfRegistered, error) {
+func (r *Registry) UpdateOwn(
+	ctx context.Context, v *state.View, tenant, id, token string, members map[string]json.RawMessage,
+) (*SelfRegistered, error) {
 	old, err := r.clientByToken(v, tenant, id, token)
 	if err != nil {
 		return nil, err
@@ -372,7 +377,9 @@ func jsonString(raw json.RawMessage) (s string, ok bool) {
 // selfClient builds a client record from members, the metadata of a dynamic client registration request. old
 // is the client being updated, or nil; settings that only an administrator may change are copied from it. The
 // tenant's registration policy limits the result.
-func (r *Registry) selfClient(ctx context.Context, v *state.View, tenant, id string, old *state.Client, members map[string]json.RawMessage) (*state.Client, error) {
+func (r *Registry) selfClient(
+	ctx context.Context, v *state.View, tenant, id string, old *state.Client, members map[string]json.RawMessage,
+) (*state.Client, error) {
 	t, ok := v.Tenant(tenant)
 	if !ok {
 		return nil, errToken
@@ -385,7 +392,9 @@ func (r *Registry) selfClient(ctx context.Context, v *state.View, tenant, id str
 }
 
 // buildSelfClient is selfClient for members to which the software statement, if any, was already applied.
-func (r *Registry) buildSelfClient(ctx context.Context, v *state.View, t *state.Tenant, id string, old *state.Client, statement string, members map[string]json.RawMessage) (*state.Client, error) {
+func (r *Registry) buildSelfClient(
+	ctx context.Context, v *state.View, t *state.Tenant, id string, old *state.Client, statement string, members map[string]json.RawMessage,
+) (*state.Client, error) {
 	tenant := t.GetId()
 	merged := map[string]json.RawMessage{}
 	if old != nil {

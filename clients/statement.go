@@ -41,7 +41,9 @@ type StatementIssuer struct {
 func StatementIssuersOf(p *state.RegistrationPolicy) []StatementIssuer {
 	out := make([]StatementIssuer, 0, len(p.GetStatementIssuers()))
 	for _, i := range p.GetStatementIssuers() {
-		out = append(out, StatementIssuer{i.GetIssuer(), i.GetJwks(), i.GetJwksUri(), i.GetAlg(), i.GetSoftwareIds(), BoundClaimsOf(i.GetBoundClaims())})
+		out = append(out, StatementIssuer{
+			i.GetIssuer(), i.GetJwks(), i.GetJwksUri(), i.GetAlg(), i.GetSoftwareIds(), BoundClaimsOf(i.GetBoundClaims()),
+		})
 	}
 	return out
 }
@@ -66,7 +68,9 @@ func (r *Registry) StatementIssuers(list []StatementIssuer) ([]*state.StatementI
 			slices.ContainsFunc(in.SoftwareIDs, func(s string) bool { return s == "" || !isPlainText(s) }):
 			return nil, fieldErrorf(field, "software_ids of %.128q: at most %d non-empty strings", in.Issuer, maxSoftwareIDs)
 		}
-		row := &state.StatementIssuer{Issuer: in.Issuer, JwksUri: in.JWKSURI, Alg: in.Alg, SoftwareIds: in.SoftwareIDs, BoundClaims: in.BoundClaims.ToRecords()}
+		row := &state.StatementIssuer{
+			Issuer: in.Issuer, JwksUri: in.JWKSURI, Alg: in.Alg, SoftwareIds: in.SoftwareIDs, BoundClaims: in.BoundClaims.ToRecords(),
+		}
 		if err := CheckBoundClaims(field, row.GetBoundClaims()); err != nil {
 			return nil, err
 		}
@@ -102,7 +106,9 @@ func (r *Registry) statementKeys(in *StatementIssuer) ([]byte, error) {
 
 // applyStatement returns the software statement and the request metadata overridden by its claims (RFC 7591
 // §2.3). An update without a new statement uses the stored statement.
-func (r *Registry) applyStatement(ctx context.Context, v *state.View, t *state.Tenant, old *state.Client, members map[string]json.RawMessage) (string, map[string]json.RawMessage, error) {
+func (r *Registry) applyStatement(
+	ctx context.Context, v *state.View, t *state.Tenant, old *state.Client, members map[string]json.RawMessage,
+) (string, map[string]json.RawMessage, error) {
 	raw, given := members[statementMember]
 	kept := old.GetSoftwareStatement()
 	var claims map[string]json.RawMessage
@@ -141,7 +147,9 @@ func (r *Registry) applyStatement(ctx context.Context, v *state.View, t *state.T
 // verifyStatement verifies a software statement (RFC 8725) and returns its claims. It checks the issuer,
 // signature, algorithm, type and software_id, plus aud and times if present. The statement must also have the
 // claim values that the tenant requires for that issuer.
-func (r *Registry) verifyStatement(ctx context.Context, v *state.View, tenant *state.Tenant, raw json.RawMessage) (map[string]json.RawMessage, error) {
+func (r *Registry) verifyStatement(
+	ctx context.Context, v *state.View, tenant *state.Tenant, raw json.RawMessage,
+) (map[string]json.RawMessage, error) {
 	invalid, unapproved := oauth.InvalidSoftwareStatement, oauth.UnapprovedSoftwareStatement
 	s, ok := jsonString(raw)
 	if !ok || len(s) > maxStatement {

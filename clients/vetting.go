@@ -200,10 +200,13 @@ func WaitingFor(v *state.View, c *state.Client) *Waiting {
 // the client and shares it (see state.FieldAccess and state.FieldPrivilege).
 func copyMembers() []string {
 	return []string{
-		"vetted", "only_roles", "scope", "grant_types", "response_types", "authorization_details_types", "redirect_uris", "post_logout_redirect_uris", "request_uris",
+		"vetted", "only_roles", "scope", "grant_types", "response_types", "authorization_details_types",
+		"redirect_uris", "post_logout_redirect_uris", "request_uris",
 		"initiate_login_uri", "frontchannel_logout_uri", "backchannel_logout_uri", "subject_type", "sector_identifier_uri", "allowed_origins",
-		"resources", "default_audience", "access_token_typ", "id_token_claims", "skip_consent", "introspection", "token_exchange_subjects", "token_exchange_audiences", "token_exchange_impersonation", "access_token_claims",
-		"access_token_lifetime", "user_access_token_lifetime", "id_token_lifetime", "refresh_token_lifetime", "refresh_token_idle_lifetime", "refresh_grace", "refresh_token_rotation",
+		"resources", "default_audience", "access_token_typ", "id_token_claims", "skip_consent", "introspection",
+		"token_exchange_subjects", "token_exchange_audiences", "token_exchange_impersonation", "access_token_claims",
+		"access_token_lifetime", "user_access_token_lifetime", "id_token_lifetime", "refresh_token_lifetime",
+		"refresh_token_idle_lifetime", "refresh_grace", "refresh_token_rotation",
 	}
 }
 

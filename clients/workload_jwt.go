@@ -44,7 +44,9 @@ func (a *Authenticator) mayBeWorkload(c *credentials) bool {
 // authenticateWorkload authenticates a client by a JWT from a trusted external issuer, such as a CI system.
 // found is false if the JWT's issuer is unknown or has no setting that maps its tokens to a client. It reads
 // the latest state, so that changes to the issuer's settings apply at once.
-func (a *Authenticator) authenticateWorkload(ctx context.Context, v *state.View, r *Request, t *verify.Token) (auth Authenticated, found bool, err error) {
+func (a *Authenticator) authenticateWorkload(
+	ctx context.Context, v *state.View, r *Request, t *verify.Token,
+) (auth Authenticated, found bool, err error) {
 	if !r.Linearizable {
 		if v, err = a.cfg.View(ctx, state.Linearizable); err != nil {
 			return Authenticated{}, false, WrapViewError(err)

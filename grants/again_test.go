@@ -274,9 +274,9 @@ func TestNoTokenIsTooLongToBeRevoked(t *testing.T) {
 	assert.True(t, w.isActive(out.Token), "four of them")
 }
 
-// TestATicketIsNoLogin checks that the login time is the time of authentication at the KDC, because
+// TestKerberosLoginTimeComesFromTheKDC checks that the login time is the time of authentication at the KDC, because
 // service tickets are issued without the user.
-func TestATicketIsNoLogin(t *testing.T) {
+func TestKerberosLoginTimeComesFromTheKDC(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.createClient("app", func(*clients.Registration) {})

@@ -52,7 +52,8 @@ func (p *Pipeline) StartBackchannel(ctx context.Context, v *state.View, req *Sta
 		return nil, oauth.InvalidScope.With("scope must include openid, and the client must be allowed to request it")
 	}
 	b := &state.BackchannelRequest{
-		Tenant: client.GetTenant(), ClientId: client.GetId(), ClientGeneration: client.GetGeneration(), Scope: start.scope, Details: start.details,
+		Tenant: client.GetTenant(), ClientId: client.GetId(), ClientGeneration: client.GetGeneration(),
+		Scope: start.scope, Details: start.details,
 		BindingMessage: form.Get("binding_message"), AcrValues: form.Get("acr_values"),
 	}
 	if !isValidBindingMessage(b.BindingMessage) {

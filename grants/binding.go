@@ -12,7 +12,9 @@ import (
 // tokenBinding returns the thumbprints of the DPoP key (RFC 9449 §5) and client certificate (RFC 8705 §3) to
 // which the new tokens are bound. It fails if a required proof or certificate is missing. It
 // verifies the DPoP proof and saves it in x, but does not mark the proof as used.
-func (p *Pipeline) tokenBinding(v *state.View, tenant *state.Tenant, client *state.Client, issuer string, req *Request, x *tokenRequest) (Binding, error) {
+func (p *Pipeline) tokenBinding(
+	v *state.View, tenant *state.Tenant, client *state.Client, issuer string, req *Request, x *tokenRequest,
+) (Binding, error) {
 	var b Binding
 	if client.GetTlsBound() {
 		if b.X5T = clients.CertThumbprint(req.Credentials.Certificate); b.X5T == "" {

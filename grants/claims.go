@@ -102,7 +102,8 @@ func TenantClaims(v *state.View, tenant *state.Tenant, user *state.User, scope s
 	scopeClaims := identity.ScopeClaims(v, tenant.GetId(), scope)
 	var names []string
 	for _, rule := range rules {
-		if !isReleasedByScope(rule, scopeClaims) && !oauth.ReservedClaim(strings.ToLower(rule.GetClaim())) && claimValue(v, user, rule.GetSource()) != nil {
+		if !isReleasedByScope(rule, scopeClaims) && !oauth.ReservedClaim(strings.ToLower(rule.GetClaim())) &&
+			claimValue(v, user, rule.GetSource()) != nil {
 			names = append(names, rule.GetClaim())
 		}
 	}

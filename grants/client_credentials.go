@@ -49,7 +49,8 @@ func (clientCredentials) Authorize(_ context.Context, in *Input, out *Decision) 
 func narrowWithoutUser(in *Input) (string, error) {
 	withheld := withheldScopes(in)
 	never := func(item string) bool { return withheld(item) || !in.View.KnowsScope(in.Tenant, item) }
-	scope, err := narrowToAllowed(in.Scope, in.Client.GetScopes(), in.Tenant.GetSettings().GetNarrowScopes(), never, unregisteredScopeFilter(in))
+	scope, err := narrowToAllowed(in.Scope, in.Client.GetScopes(), in.Tenant.GetSettings().GetNarrowScopes(),
+		never, unregisteredScopeFilter(in))
 	if err != nil {
 		for _, item := range in.Client.GetScopes() {
 			if !in.View.KnowsScope(in.Tenant, item) && hasScope(in.Scope, item) {
@@ -63,7 +64,8 @@ func narrowWithoutUser(in *Input) (string, error) {
 // MayHaveWithoutUser reports whether the client may get the scope in a token that has no user, such as a
 // client credentials token.
 func MayHaveWithoutUser(v *state.View, tenant *state.Tenant, client *state.Client, scope string) bool {
-	return slices.Contains(client.GetScopes(), scope) && v.KnowsScope(tenant, scope) && !withheldScopes(&Input{View: v, Tenant: tenant, Client: client})(scope)
+	return slices.Contains(client.GetScopes(), scope) && v.KnowsScope(tenant, scope) &&
+		!withheldScopes(&Input{View: v, Tenant: tenant, Client: client})(scope)
 }
 
 // withheldScopes returns a function that reports whether the client credentials grant must deny a scope.

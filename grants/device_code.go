@@ -55,14 +55,16 @@ func (p *Pipeline) StartDevice(ctx context.Context, v *state.View, req *StartReq
 	}
 	d := &state.DeviceRequest{
 		Tenant: client.GetTenant(), ClientId: client.GetId(), ClientGeneration: client.GetGeneration(), Scope: start.scope, Resources: resources,
-		ScopeGiven: req.Form.Get("scope") != "", Details: start.details, Jkt: jkt, Address: req.Address, UnstoredClient: clients.CopyUnstored(client, ""),
+		ScopeGiven: req.Form.Get("scope") != "", Details: start.details, Jkt: jkt, Address: req.Address,
+		UnstoredClient: clients.CopyUnstored(client, ""),
 	}
 	code, err := p.cfg.Pending.StartDevice(ctx, v, d)
 	if err != nil {
 		return nil, err
 	}
 	return &StartedDevice{
-		DeviceCode: code, UserCode: pending.FormatUserCode(d.GetUserCode()), Issuer: start.issuer, ExpiresIn: pending.DeviceLifetime, Interval: d.GetInterval(),
+		DeviceCode: code, UserCode: pending.FormatUserCode(d.GetUserCode()), Issuer: start.issuer,
+		ExpiresIn: pending.DeviceLifetime, Interval: d.GetInterval(),
 	}, nil
 }
 
@@ -75,7 +77,9 @@ type validStart struct {
 
 // validateStart checks a request that starts a device or CIBA flow. It authenticates the client and validates
 // the grant type, scope and authorization details. It does not mark a client assertion (RFC 7523) as used.
-func (p *Pipeline) validateStart(ctx context.Context, v *state.View, req *StartRequest, grant oauth.GrantType) (start validStart, err error) {
+func (p *Pipeline) validateStart(
+	ctx context.Context, v *state.View, req *StartRequest, grant oauth.GrantType,
+) (start validStart, err error) {
 	req.Credentials.Linearizable = true
 	proved, err := p.cfg.Clients.Authenticate(ctx, v, &req.Credentials)
 	if err != nil {

@@ -31,7 +31,8 @@ func (p *Pipeline) recipientKey(ctx context.Context, v *state.View, client *stat
 	}
 	key, err := verify.FindEncryptionKey(keys, client.GetAccessTokenEncryptedAlg())
 	if err != nil {
-		return verify.EncryptionKey{}, oauth.InvalidTarget.Withf("the resource server %.120s has no key for %s any more; its owner must register one", server.GetId(), client.GetAccessTokenEncryptedAlg())
+		return verify.EncryptionKey{}, oauth.InvalidTarget.Withf("the resource server %.120s has no key for %s any more; its owner must register one",
+			server.GetId(), client.GetAccessTokenEncryptedAlg())
 	}
 	return key, nil
 }
@@ -42,7 +43,8 @@ func (p *Pipeline) mintEncrypted(ctx context.Context, v *state.View, client *sta
 	if err != nil {
 		return err
 	}
-	out.Token, err = tokens.EncryptTo(out.Token[:0], x.recipientKey, client.GetAccessTokenEncryptedAlg(), client.GetAccessTokenEncryptedEnc(), "JWT", signed)
+	out.Token, err = tokens.EncryptTo(out.Token[:0], x.recipientKey, client.GetAccessTokenEncryptedAlg(),
+		client.GetAccessTokenEncryptedEnc(), "JWT", signed)
 	return err
 }
 

@@ -21,7 +21,9 @@ const (
 // IssueImplicit issues tokens at the authorization endpoint, with the same checks as any other grant, and
 // stores them in out. tokenKinds selects an access token, an ID token or both. The ID token gets hashes of the
 // authorization code and of clientState, the request's state parameter.
-func (p *Pipeline) IssueImplicit(ctx context.Context, v *state.View, a *state.Authorization, tokenKinds Front, code, clientState string, out *Response) error {
+func (p *Pipeline) IssueImplicit(
+	ctx context.Context, v *state.View, a *state.Authorization, tokenKinds Front, code, clientState string, out *Response,
+) error {
 	tenant, _ := v.Tenant(a.GetTenant())
 	client, _ := v.Client(a.GetTenant(), a.GetClientId())
 	err := p.issueImplicit(ctx, v, tenant, client, a, tokenKinds, code, clientState, out)
@@ -31,7 +33,10 @@ func (p *Pipeline) IssueImplicit(ctx context.Context, v *state.View, a *state.Au
 	return err
 }
 
-func (p *Pipeline) issueImplicit(ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, a *state.Authorization, tokenKinds Front, code, clientState string, out *Response) error {
+func (p *Pipeline) issueImplicit(
+	ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, a *state.Authorization,
+	tokenKinds Front, code, clientState string, out *Response,
+) error {
 	if err := checkAllowed(tenant, client, oauth.GrantImplicit); err != nil {
 		return err
 	}

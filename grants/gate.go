@@ -13,7 +13,8 @@ func CheckAllowed(tenant *state.Tenant, client *state.Client, grant oauth.GrantT
 	return checkAllowed(tenant, client, grant)
 }
 
-// checkAllowed verifies that the tenant and the client exist, are enabled and allow the grant type. It runs before every attempt to authorize a token request.
+// checkAllowed verifies that the tenant and the client exist, are enabled and allow the grant type. It runs before
+// every attempt to authorize a token request.
 func checkAllowed(tenant *state.Tenant, client *state.Client, grant oauth.GrantType) error {
 	switch {
 	case tenant == nil || tenant.GetDisabled():

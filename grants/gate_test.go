@@ -222,9 +222,9 @@ func TestEveryGrantPassesTheWholeGate(t *testing.T) {
 	}
 }
 
-// TestGuessesElsewhereRefuseNothing checks that failed logins in one browser block none of the user's codes
+// TestFailedLoginsElsewhereBlockNoGrant checks that failed logins in one browser block none of the user's codes
 // or tokens. Failures by unauthenticated callers block no grant started in a browser.
-func TestGuessesElsewhereRefuseNothing(t *testing.T) {
+func TestFailedLoginsElsewhereBlockNoGrant(t *testing.T) {
 	t.Parallel()
 	for g, ways := range grantCases() {
 		for name, how := range ways {

@@ -74,7 +74,8 @@ func (g idJAGExchange) readIDToken(in *Input, text string, out *Decision) error 
 		return err
 	}
 	out.Authorization = &state.Authorization{
-		User: user.GetId(), Subject: found.Subject, Session: found.SessionID, AuthTime: found.AuthTime, Acr: found.ACR, Amr: found.AMR, Act: found.Act,
+		User: user.GetId(), Subject: found.Subject, Session: found.SessionID, AuthTime: found.AuthTime,
+		Acr: found.ACR, Amr: found.AMR, Act: found.Act,
 	}
 	out.Subject = found.Subject
 	out.Grant = found.Grant
@@ -211,7 +212,9 @@ func (p *Pipeline) linkIDJAG(ctx context.Context, in *Input, d *Decision, c *tok
 	if _, trusted := in.View.TrustedIssuer(receiver, in.Issuer); !trusted {
 		return nil
 	}
-	origin := tokens.IDJAGOrigin{Head: in.View.Head(), User: d.user.GetId(), Client: in.Client.GetId(), Grant: d.Grant, DerivedFrom: d.DerivedFrom}
+	origin := tokens.IDJAGOrigin{
+		Head: in.View.Head(), User: d.user.GetId(), Client: in.Client.GetId(), Grant: d.Grant, DerivedFrom: d.DerivedFrom,
+	}
 	if c.ID, err = tokens.SealIDJAGOrigin(p.cfg.Sealer, in.View, c.Tenant, origin); err != nil {
 		return err
 	}

@@ -202,7 +202,8 @@ func CheckCrossAppRule(v *state.View, r *state.CrossAppRule) error {
 		return validation.Errorf("audience", "give the issuer identifier of the other authorization server: an https URL without query and fragment")
 	case isOwnAudience(v, r):
 		return validation.Errorf("audience", "it is this tenant's own issuer; an ID-JAG is always for another server or tenant")
-	case len(r.GetAudienceClientId()) > maxRuleClientID || strings.ContainsFunc(r.GetAudienceClientId(), func(c rune) bool { return c < ' ' || c > '~' }):
+	case len(r.GetAudienceClientId()) > maxRuleClientID ||
+		strings.ContainsFunc(r.GetAudienceClientId(), func(c rune) bool { return c < ' ' || c > '~' }):
 		return validation.Errorf("audience_client_id", "at most %d bytes of printable ASCII", maxRuleClientID)
 	case r.GetAllUsers() == (len(r.GetRoles())+len(r.GetGroups()) > 0):
 		return validation.Errorf("all_users", "say whom the rule covers: either set all_users, or name roles or groups")

@@ -19,7 +19,9 @@ type mcpOffer struct {
 // NarrowScopeFor is NarrowScope for a request that a user approves, and whose tokens are for the audiences in
 // targets. If these are MCP servers, a client that registered itself may also have their scopes and
 // offline_access. The user's roles apply as usual. An empty request then yields the server-wide scopes.
-func NarrowScopeFor(v *state.View, tenant *state.Tenant, client *state.Client, user *state.User, asked string, targets []string) (string, error) {
+func NarrowScopeFor(
+	v *state.View, tenant *state.Tenant, client *state.Client, user *state.User, asked string, targets []string,
+) (string, error) {
 	drop := tenant.GetSettings().GetNarrowScopes()
 	p := policy{v: v, tenant: tenant, client: client, user: user, drop: drop, offer: findOffer(v, client, targets)}
 	scope, err := p.narrowScope(p.dropOfflineAccess(asked, targets))

@@ -31,7 +31,9 @@ func NarrowScope(v *state.View, tenant *state.Tenant, client *state.Client, user
 
 // remainingScope returns the part of a previously granted scope that the client and the user may still have.
 // audience is that of the new token. It returns invalid_scope if nothing remains.
-func remainingScope(v *state.View, tenant *state.Tenant, client *state.Client, user *state.User, granted string, audience []string) (string, error) {
+func remainingScope(
+	v *state.View, tenant *state.Tenant, client *state.Client, user *state.User, granted string, audience []string,
+) (string, error) {
 	if granted == "" {
 		return "", nil
 	}

@@ -12,7 +12,9 @@ import (
 
 // prepareIDTokenKeys ensures that the keys to sign and encrypt the ID token are available. It runs early, so
 // that a missing key does not use up a single-use code.
-func (p *Pipeline) prepareIDTokenKeys(ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, x *tokenRequest) error {
+func (p *Pipeline) prepareIDTokenKeys(
+	ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, x *tokenRequest,
+) error {
 	d := &x.out
 	if d.Authorization == nil || !hasScope(d.Scope, "openid") {
 		return nil
@@ -29,7 +31,9 @@ func (p *Pipeline) prepareIDTokenKeys(ctx context.Context, v *state.View, tenant
 // mintIDToken adds an ID token to out if the grant has the openid scope (OpenID Connect Core §3.1.3.3). A refreshed
 // ID token describes the original login (§12.2). User claims named in the "claims" parameter are included. Claims
 // implied by a scope, such as profile, are added only if the client cannot call userinfo (§5.4).
-func (p *Pipeline) mintIDToken(ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, x *tokenRequest, out *Response) error {
+func (p *Pipeline) mintIDToken(
+	ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, x *tokenRequest, out *Response,
+) error {
 	d := &x.out
 	a := d.Authorization
 	if a.GetUser() == "" || !hasScope(d.Scope, "openid") {
@@ -65,7 +69,8 @@ func (p *Pipeline) mintIDToken(ctx context.Context, v *state.View, tenant *state
 	}
 	now := x.claims.IssuedAt
 	c := &tokens.IDClaims{
-		Tenant: tenant.GetId(), Subject: d.Subject, ClientID: client.GetId(), IssuedAt: now, Expires: d.limitExpiry(now + idTokenLifetime(tenant, client)),
+		Tenant: tenant.GetId(), Subject: d.Subject, ClientID: client.GetId(), IssuedAt: now,
+		Expires:  d.limitExpiry(now + idTokenLifetime(tenant, client)),
 		AuthTime: a.GetAuthTime(), Nonce: d.Nonce, ACR: a.GetAcr(), AMR: a.GetAmr(), SessionID: sid,
 		AccessToken: string(out.Token), Code: d.Code, State: d.State, ID: id, Alg: client.GetIdTokenAlg(),
 	}
@@ -118,7 +123,10 @@ func (p *Pipeline) userinfoClaimNames(v *state.View, tenant *state.Tenant, clien
 // requestedClaims returns the user claims that the client asked for and may receive (OpenID Connect Core
 // §5.5). If the client needs consent, each claim must be covered by a granted scope or the user's consent.
 // The callback selectClaims selects the id_token or userinfo part of the claims parameter.
-func (p *Pipeline) requestedClaims(v *state.View, tenant *state.Tenant, client *state.Client, d *Decision, selectClaims func(*identity.ClaimsRequest) []identity.RequestedClaim) ([]identity.Claim, error) {
+func (p *Pipeline) requestedClaims(
+	v *state.View, tenant *state.Tenant, client *state.Client, d *Decision,
+	selectClaims func(*identity.ClaimsRequest) []identity.RequestedClaim,
+) ([]identity.Claim, error) {
 	a := d.Authorization
 	if a.GetUser() == "" || len(a.GetClaims())+len(client.GetIdTokenClaims()) == 0 {
 		return nil, nil

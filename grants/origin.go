@@ -92,7 +92,8 @@ func findOrigin(in *Input, d *Decision) (origin state.Origin, err error) {
 func (p *Pipeline) linkOutsiders(ctx context.Context, in *Input, d *Decision, grant oauth.GrantType) error {
 	presented := in.assertions
 	if w := in.workload; w != nil {
-		presented = append(slices.Clip(presented), &assertion{issuer: w.Issuer, claims: w.Claims, issuedAt: w.Claims.IssuedAt, expires: w.Expires})
+		presented = append(slices.Clip(presented),
+			&assertion{issuer: w.Issuer, claims: w.Claims, issuedAt: w.Claims.IssuedAt, expires: w.Expires})
 		d.Until = d.limitExpiry(w.Expires) // the revocation of an issuer lasts only as long as its tokens
 	}
 	level := in.View.Counters().Level
@@ -162,7 +163,8 @@ func isStopped(in *Input, x *assertion, issuer string) bool {
 		_, revoked := in.View.IsRevoked(in.Tenant.GetId(), "", state.LinkKind, link, 0, issuedAt)
 		return revoked
 	}
-	return isRevoked(state.StopLink(x.localSubject())) || x.claims != nil && isRevoked(state.SourceLink(issuer, verify.KindToken, x.claims.TokenID()))
+	return isRevoked(state.StopLink(x.localSubject())) ||
+		x.claims != nil && isRevoked(state.SourceLink(issuer, verify.KindToken, x.claims.TokenID()))
 }
 
 // recordLinkedIssuers tells the state machine that the tenant links tokens to these issuers. Each node writes

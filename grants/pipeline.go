@@ -155,7 +155,9 @@ func dependsOnRecord(err error) bool {
 // authorizeAndMint runs the checks common to all grant types, calls grant.Authorize and creates the tokens.
 // It marks a client assertion as used just before creating the tokens. A rejected request therefore does not
 // use up the assertion, and no assertion is accepted twice.
-func (p *Pipeline) authorizeAndMint(ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, grant Grant, req *Request, x *tokenRequest, out *Response) error {
+func (p *Pipeline) authorizeAndMint(
+	ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, grant Grant, req *Request, x *tokenRequest, out *Response,
+) error {
 	if err := checkAllowed(tenant, client, grant.Type()); err != nil {
 		return err
 	}
@@ -215,7 +217,9 @@ func (p *Pipeline) authorizeAndMint(ctx context.Context, v *state.View, tenant *
 
 // prepareMint decides the audience, and loads the keys and custom claims needed to create the tokens. It runs
 // early, so that a failure does not use up a single-use code.
-func (p *Pipeline) prepareMint(ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, x *tokenRequest) (err error) {
+func (p *Pipeline) prepareMint(
+	ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, x *tokenRequest,
+) (err error) {
 	if err := p.applyAgentRules(v, client, &x.out); err != nil {
 		return err
 	}
@@ -244,7 +248,9 @@ func (p *Pipeline) checkDevice(v *state.View, tenant *state.Tenant, client *stat
 	return p.cfg.Keys.CheckDevice(v, tenant.GetId(), cmp.Or(client.GetSigningAlg(), tenant.GetSettings().GetSigningAlg()))
 }
 
-func (p *Pipeline) mintTokens(ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, x *tokenRequest, out *Response) error {
+func (p *Pipeline) mintTokens(
+	ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, x *tokenRequest, out *Response,
+) error {
 	d, now := &x.out, p.cfg.Now().Unix()
 	if err := p.markClientUsed(ctx, client); err != nil {
 		return err

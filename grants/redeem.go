@@ -23,7 +23,9 @@ const (
 // commitGrant stores the effects of a token request in one write. It marks the code or assertion as used and
 // stores the new refresh token, or it rotates an existing refresh token. The client credentials grant writes
 // nothing. The error command.Stale means that a concurrent change prevented the write; the caller can retry.
-func (p *Pipeline) commitGrant(ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, x *tokenRequest, out *Response) error {
+func (p *Pipeline) commitGrant(
+	ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, x *tokenRequest, out *Response,
+) error {
 	d := &x.out
 	out.Refresh, out.ID = out.Refresh[:0], out.ID[:0]
 	if d.Authorization == nil {
@@ -89,7 +91,9 @@ func redeemError(r command.Reject) error {
 }
 
 // newRefreshFamily builds the record of a new refresh token family and writes its first token to out.
-func (p *Pipeline) newRefreshFamily(v *state.View, tenant *state.Tenant, client *state.Client, x *tokenRequest, out *Response) (*state.RefreshFamily, error) {
+func (p *Pipeline) newRefreshFamily(
+	v *state.View, tenant *state.Tenant, client *state.Client, x *tokenRequest, out *Response,
+) (*state.RefreshFamily, error) {
 	d := &x.out
 	token, hash, err := p.cfg.Refresh.AppendToken(out.Refresh[:0], v, d.Grant, 1)
 	if err != nil {

@@ -110,7 +110,9 @@ func isFamilyRevoked(in *Input, f *state.RefreshFamily) bool {
 
 // rotateRefreshToken issues the next refresh token of the family. Within the grace period, it returns the
 // successor that was already issued.
-func (p *Pipeline) rotateRefreshToken(ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, x *tokenRequest, out *Response) error {
+func (p *Pipeline) rotateRefreshToken(
+	ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, x *tokenRequest, out *Response,
+) error {
 	r := x.out.Rotated
 	f := r.family
 	if f.GetFixed() {

@@ -91,7 +91,8 @@ func ParseObjectParams(payload string) (Form, bool) {
 func isKnownParam(name string) bool {
 	switch name {
 	case "client_id", "redirect_uri", "response_type", "response_mode", "scope", "state", "nonce", "code_challenge", "code_challenge_method",
-		"prompt", "max_age", "login_hint", "id_token_hint", "ui_locales", "acr_values", "resource", "audience", "dpop_jkt", "request", "request_uri",
+		"prompt", "max_age", "login_hint", "id_token_hint", "ui_locales", "acr_values", "resource", "audience",
+		"dpop_jkt", "request", "request_uri",
 		"binding_message", "requested_expiry", "login_hint_token":
 		return true
 	}

@@ -84,7 +84,8 @@ func (g samlBearer) verifyAssertion(ctx context.Context, v *state.View, tenant, 
 	}
 	endpoint := oauth.EndpointURL(ownIssuer, g.tokenPath)
 	ends, err := a.Check(saml.Expect{
-		Audience: append([]string{ownIssuer, endpoint, oauth.EndpointURL(ownIssuer, saml.MetadataPath)}, x.issuer.GetAudiences()...), Recipient: endpoint, Now: now, Skew: assertionSkew, MaxLife: life,
+		Audience:  append([]string{ownIssuer, endpoint, oauth.EndpointURL(ownIssuer, saml.MetadataPath)}, x.issuer.GetAudiences()...),
+		Recipient: endpoint, Now: now, Skew: assertionSkew, MaxLife: life,
 	})
 	if err != nil {
 		return nil, oauth.InvalidGrant.With(err.Error())

@@ -240,7 +240,9 @@ func (g tokenExchange) readExternal(ctx context.Context, in *Input, role, text s
 	if err != nil {
 		return nil, errNotExchangeable(role)
 	}
-	return &presentedToken{subject: x.subject, issuer: x.issuer.GetIssuer(), raw: x.claims.Raw, act: act, expires: x.claims.Expires, external: x}, nil
+	return &presentedToken{
+		subject: x.subject, issuer: x.issuer.GetIssuer(), raw: x.claims.Raw, act: act, expires: x.claims.Expires, external: x,
+	}, nil
 }
 
 // findExchangeIssuer looks up an issuer that the tenant trusts, for a token exchange. It searches the trusted

@@ -12,10 +12,13 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
-// checkAuthorization checks that a grant's user, session, consent and assertion issuer still allow new tokens. It removes scopes that are no longer allowed from d. It saves the
+// checkAuthorization checks that a grant's user, session, consent and assertion issuer still allow new tokens. It
+// removes scopes that are no longer allowed from d. It saves the
 // versions of the checked records in *seen, to detect concurrent changes. The client credentials grant skips
 // the checks.
-func (p *Pipeline) checkAuthorization(ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, d *Decision, seen *command.Decided) error {
+func (p *Pipeline) checkAuthorization(
+	ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, d *Decision, seen *command.Decided,
+) error {
 	*seen = command.Decided{Client: client.GetGeneration(), Tenant: tenant.GetGeneration()}
 	a := d.Authorization
 	if a == nil {

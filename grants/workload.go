@@ -148,10 +148,13 @@ func (x *assertion) findOwner(v *state.View, wanted string) (*state.Client, erro
 
 // asClientAssertion holds the validation rules for a trusted issuer's JWT that authenticates a client (RFC
 // 7521 §4.2).
-var asClientAssertion = jwtUse{findIssuer: (*state.View).TrustedIssuer, code: oauth.InvalidClient, fits: func(c *verify.Claims) (verify.Kind, bool) {
-	kind := c.StatedKind()
-	return kind, kind == verify.Unknown || kind == verify.ClientAssertion
-}}
+var asClientAssertion = jwtUse{
+	findIssuer: (*state.View).TrustedIssuer, code: oauth.InvalidClient,
+	fits: func(c *verify.Claims) (verify.Kind, bool) {
+		kind := c.StatedKind()
+		return kind, kind == verify.Unknown || kind == verify.ClientAssertion
+	},
+}
 
 // IsTrusted implements clients.WorkloadVerifier.
 func (*assertions) IsTrusted(v *state.View, tenant string, t *verify.Token) bool {
@@ -162,7 +165,9 @@ func (*assertions) IsTrusted(v *state.View, tenant string, t *verify.Token) bool
 // VerifyWorkload authenticates a client by a JWT from a trusted issuer, such as a Kubernetes service account
 // token. It returns the client that the JWT is assigned to, which must have the ID clientID unless that is
 // empty. It implements clients.WorkloadVerifier.
-func (a *assertions) VerifyWorkload(ctx context.Context, v *state.View, tenant, clientID string, t *verify.Token) (*clients.Workload, error) {
+func (a *assertions) VerifyWorkload(
+	ctx context.Context, v *state.View, tenant, clientID string, t *verify.Token,
+) (*clients.Workload, error) {
 	const code = oauth.InvalidClient
 	x, err := a.verifyJWT(ctx, v, tenant, t, asClientAssertion)
 	switch {

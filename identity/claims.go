@@ -110,7 +110,8 @@ func claimValue(v *state.View, u *state.User, name string) []byte {
 		return jsonOf(u.GetUpdatedAt() / 1000)
 	case "email": // may be unverified, because email_verified accompanies it
 		return jsonText(u.GetEmail())
-	case "roles", "groups", "entitlements", "name", "given_name", "family_name", "locale", "email_verified", "phone_number", "phone_number_verified":
+	case "roles", "groups", "entitlements", "name", "given_name", "family_name", "locale", "email_verified",
+		"phone_number", "phone_number_verified":
 		return FieldJSON(v, u, name)
 	}
 	if slices.Contains(reservedClaims, name) {

@@ -37,7 +37,8 @@ func (c *Consents) AddConsent(ctx context.Context, allowed *state.Consent) error
 			return err
 		}
 		next := &state.Consent{
-			Tenant: allowed.GetTenant(), User: allowed.GetUser(), ClientId: allowed.GetClientId(), Scopes: mergeUnique(old.GetScopes(), allowed.GetScopes()),
+			Tenant: allowed.GetTenant(), User: allowed.GetUser(), ClientId: allowed.GetClientId(),
+			Scopes:    mergeUnique(old.GetScopes(), allowed.GetScopes()),
 			Resources: mergeUnique(old.GetResources(), allowed.GetResources()), Claims: mergeUnique(old.GetClaims(), allowed.GetClaims()),
 			Approvals: mergeApprovals(old.GetApprovals(), allowed.GetApprovals()),
 		}

@@ -77,8 +77,10 @@ func (d *Directories) forStore(v *state.View, s *state.UserStore) (*cachedDirect
 func (d *Directories) buildConfig(v *state.View, s *state.UserStore) (*directory.Config, error) {
 	cfg := &directory.Config{
 		Type: s.GetType(), URLs: s.GetUrls(), StartTLS: s.GetStartTls(), ServerName: s.GetServerName(), BindDN: s.GetBindDn(),
-		UserBase: s.GetUserBase(), UserFilter: s.GetUserFilter(), Login: s.GetLoginAttributes(), ID: s.GetIdAttribute(), Attributes: attributesOf(s),
-		GroupBase: s.GetGroupBase(), GroupFilter: s.GetGroupFilter(), GroupName: s.GetGroupNameAttribute(), Member: s.GetMemberAttribute(), Nesting: int(s.GetNesting()),
+		UserBase: s.GetUserBase(), UserFilter: s.GetUserFilter(), Login: s.GetLoginAttributes(),
+		ID: s.GetIdAttribute(), Attributes: attributesOf(s),
+		GroupBase: s.GetGroupBase(), GroupFilter: s.GetGroupFilter(), GroupName: s.GetGroupNameAttribute(),
+		Member: s.GetMemberAttribute(), Nesting: int(s.GetNesting()),
 		Timeout: time.Duration(s.GetTimeout()) * time.Millisecond, Connections: int(s.GetConnections()), Dial: d.Dial,
 	}
 	if len(s.GetAuthorities()) > 0 {
@@ -150,7 +152,9 @@ func (r *directoryStore) verifyPassword(ctx context.Context, v *state.View, name
 }
 
 // queryUser runs a directory query and creates or updates the local user record from the result.
-func (r *directoryStore) queryUser(ctx context.Context, v *state.View, question func(*directory.Directory) (*directory.Entry, error)) (*state.User, error) {
+func (r *directoryStore) queryUser(
+	ctx context.Context, v *state.View, question func(*directory.Directory) (*directory.Entry, error),
+) (*state.User, error) {
 	if r.row.GetDisabled() || r.cfg.Directories == nil {
 		return nil, errUnknownUser
 	}
@@ -170,7 +174,8 @@ func (r *directoryStore) queryUser(ctx context.Context, v *state.View, question 
 	case errors.Is(err, directory.ErrMustChange):
 		return nil, &PasswordChangeError{URL: r.row.GetPasswordChangeUrl()}
 	case errors.Is(err, directory.ErrTooManyGroups):
-		r.cfg.Directories.Log.Warn("a user can't sign in, because they are in too many groups; narrow group_base or group_filter", "tenant", r.row.GetTenant(), "store", r.row.GetName(), "limit", directory.MaxGroups)
+		r.cfg.Directories.Log.Warn("a user can't sign in, because they are in too many groups; narrow group_base or group_filter",
+			"tenant", r.row.GetTenant(), "store", r.row.GetName(), "limit", directory.MaxGroups)
 		return nil, ErrTooManyGroups
 	case err != nil:
 		return nil, err

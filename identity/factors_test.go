@@ -116,8 +116,8 @@ func (f *factorEnv) unlock() {
 	require.NoError(f.t, f.users.Unlock(f.t.Context(), tenant, f.user.GetId()))
 }
 
-// TestOneOfManyAtOnce checks that only one of many concurrent uses of a code succeeds.
-func TestOneOfManyAtOnce(t *testing.T) {
+// TestOnlyOneConcurrentUseOfACodeSucceeds checks that only one of many concurrent uses of a code succeeds.
+func TestOnlyOneConcurrentUseOfACodeSucceeds(t *testing.T) {
 	t.Parallel()
 	f := newFactorEnv(t)
 	code := f.totpCode(f.enrollTOTP(f.user), 1)

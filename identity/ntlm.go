@@ -113,7 +113,9 @@ func (n *NTLM) buildChallenge(c *challenge, sealed string) *ntlm.Challenge {
 }
 
 // verifyResponse verifies an NTLM response against its challenge, the domain and the user store.
-func (n *NTLM) verifyResponse(ctx context.Context, v *state.View, client *state.Client, issuer string, a *ntlm.Response) (*TicketLogin, error) {
+func (n *NTLM) verifyResponse(
+	ctx context.Context, v *state.View, client *state.Client, issuer string, a *ntlm.Response,
+) (*TicketLogin, error) {
 	refuse := func(format string, args ...any) (*TicketLogin, error) {
 		return nil, &ntlm.Refusal{Why: l10n.Format(format, args...)}
 	}

@@ -104,9 +104,9 @@ func TestPasswordHashRules(t *testing.T) {
 	assert.Equal(t, u.GetGeneration(), w.mustGetUser(u.GetId()).GetGeneration(), "an argon2id hash was renewed")
 }
 
-// TestOldHashOfDash checks that an invalid password never matches an imported hash, even the hash of a very
+// TestInvalidPasswordNeverMatchesImportedHash checks that an invalid password never matches an imported hash, even the hash of a very
 // short password.
-func TestOldHashOfDash(t *testing.T) {
+func TestInvalidPasswordNeverMatchesImportedHash(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.mustCreateWithHash("bob", "$sha256$MDEyMzQ1Njc4OWFiY2RlZg$3mqiANXQ0ZUuqs+B2GI4gCvIuBjhBJSfgxXhOK6gK6o")

@@ -208,9 +208,9 @@ func TestForgedPasskeysAreNotStored(t *testing.T) {
 	assert.ErrorIs(t, f.Remove(t.Context(), f.view(), f.user, bobs), command.NotFound, "removing another user's")
 }
 
-// TestAnAddressHasNoPasskeys checks that passkeys are unavailable if the issuer's host is an IP address. A
+// TestIPAddressIssuerHasNoPasskeys checks that passkeys are unavailable if the issuer's host is an IP address. A
 // relying party must be a domain (WebAuthn L2 §5.1.2).
-func TestAnAddressHasNoPasskeys(t *testing.T) {
+func TestIPAddressIssuerHasNoPasskeys(t *testing.T) {
 	t.Parallel()
 	f := newFactorEnv(t)
 	f.issuer = "http://127.0.0.1:8080"

@@ -73,7 +73,8 @@ func (u *Users) ProvisionUser(ctx context.Context, v *state.View, p *ExternalUse
 		}
 		next, err := p.toRecord(old, id, name, v.Counters().Level)
 		if errors.Is(err, ErrTooManyGroups) {
-			u.cfg.Log.Warn("a user can't sign in, because their store gives them too many roles or groups", "tenant", p.Tenant, "user", name, "roles", len(p.Roles), "groups", len(p.Groups), "limit", maxStoreNames)
+			u.cfg.Log.Warn("a user can't sign in, because their store gives them too many roles or groups",
+				"tenant", p.Tenant, "user", name, "roles", len(p.Roles), "groups", len(p.Groups), "limit", maxStoreNames)
 		}
 		if err != nil {
 			return nil, err
@@ -175,7 +176,8 @@ func (p *ExternalUser) toRecord(old *state.User, id, username string, level uint
 func (p *ExternalUser) droppedClaims(row *state.User) (out []string) {
 	for _, m := range [...]struct{ name, given, kept string }{
 		{"email", p.Email, row.GetEmail()}, {"name", p.Name, row.GetName()}, {"given_name", p.GivenName, row.GetGivenName()},
-		{"family_name", p.FamilyName, row.GetFamilyName()}, {"phone_number", p.PhoneNumber, row.GetPhoneNumber()}, {"locale", p.Locale, row.GetLocale()},
+		{"family_name", p.FamilyName, row.GetFamilyName()}, {"phone_number", p.PhoneNumber, row.GetPhoneNumber()},
+		{"locale", p.Locale, row.GetLocale()},
 	} {
 		if strings.TrimSpace(m.given) != "" && m.kept == "" {
 			out = append(out, m.name)
@@ -279,9 +281,13 @@ func attributesOf(s *state.UserStore) []string {
 // userFromEntry converts an LDAP entry to an ExternalUser. The group "staff" of the store "CORP" becomes the
 // tenant group CORP/staff, if that exists. The store's role_mapping maps groups to roles.
 func userFromEntry(v *state.View, s *state.UserStore, e *directory.Entry) *ExternalUser {
-	p := &ExternalUser{Tenant: s.GetTenant(), Store: s.GetId(), ID: e.ID, Username: s.GetName() + "/" + e.Name, EmailVerified: s.GetTrustEmail(), Mapped: true, Claims: map[string]json.RawMessage{}}
+	p := &ExternalUser{
+		Tenant: s.GetTenant(), Store: s.GetId(), ID: e.ID, Username: s.GetName() + "/" + e.Name,
+		EmailVerified: s.GetTrustEmail(), Mapped: true, Claims: map[string]json.RawMessage{},
+	}
 	members := map[string]*string{
-		"email": &p.Email, "name": &p.Name, "given_name": &p.GivenName, "family_name": &p.FamilyName, "phone_number": &p.PhoneNumber, "locale": &p.Locale,
+		"email": &p.Email, "name": &p.Name, "given_name": &p.GivenName, "family_name": &p.FamilyName,
+		"phone_number": &p.PhoneNumber, "locale": &p.Locale,
 	}
 	for _, m := range mappingOf(s) {
 		values := e.Attributes[m.GetRemote()]

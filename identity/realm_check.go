@@ -16,7 +16,9 @@ import (
 // CheckRealm tests the configuration of the Kerberos realm in row and returns the result of each check.
 // issuer is the tenant's issuer URL, whose host the keytab must cover. ticket is an optional base64 ticket to
 // test; it is not consumed. principal is an optional user to look up in the realm's user store.
-func (r *Realms) CheckRealm(ctx context.Context, v *state.View, row *state.KerberosRealm, issuer, ticket, principal string) ([]directory.Step, error) {
+func (r *Realms) CheckRealm(
+	ctx context.Context, v *state.View, row *state.KerberosRealm, issuer, ticket, principal string,
+) ([]directory.Step, error) {
 	out := []directory.Step{guestStep(v, row)}
 	if row.GetKeytab() != "" {
 		service, err := r.buildService(v, row)
@@ -40,7 +42,9 @@ func (r *Realms) CheckRealm(ctx context.Context, v *state.View, row *state.Kerbe
 	}
 	s, ok := v.UserStore(row.GetTenant(), row.GetUserStore())
 	if !ok {
-		return append(out, directory.Step{Step: l10n.New("user store"), Detail: l10n.Format("%s is gone", row.GetUserStore()), Fix: l10n.New("set user_store")}), nil
+		return append(out, directory.Step{
+			Step: l10n.New("user store"), Detail: l10n.Format("%s is gone", row.GetUserStore()), Fix: l10n.New("set user_store"),
+		}), nil
 	}
 	storeSteps, err := r.Users.cfg.Directories.CheckStore(ctx, v, s, principal)
 	return append(out, storeSteps...), err
@@ -54,7 +58,9 @@ func guestStep(v *state.View, row *state.KerberosRealm) directory.Step {
 			return directory.Step{Step: l10n.New("services"), OK: true, Detail: l10n.Format("its users sign in with tickets for the services of %s", other.GetName())}
 		}
 	}
-	return directory.Step{Step: l10n.New("services"), Detail: l10n.New("it has none, and no realm with services trusts it"), Fix: l10n.New("add it to trusted_realms of another realm, or give it services and a keytab")}
+	return directory.Step{
+		Step: l10n.New("services"), Detail: l10n.New("it has none, and no realm with services trusts it"), Fix: l10n.New("add it to trusted_realms of another realm, or give it services and a keytab"),
+	}
 }
 
 // trustStep checks whether users of the named trusted realm are accepted.
@@ -62,7 +68,9 @@ func trustStep(s *kerberos.Service, name string) directory.Step {
 	domain, ok := s.Trusted[name]
 	switch {
 	case !ok:
-		return directory.Step{Step: l10n.Format("trust in %s", name), Detail: l10n.New("that realm is gone or disabled here"), Fix: l10n.New("create it again, or remove it from trusted_realms")}
+		return directory.Step{
+			Step: l10n.Format("trust in %s", name), Detail: l10n.New("that realm is gone or disabled here"), Fix: l10n.New("create it again, or remove it from trusted_realms"),
+		}
 	case domain == "":
 		return directory.Step{Step: l10n.Format("trust in %s", name), OK: true, Detail: l10n.New("its users are accepted, except Active Directory users, because it has no domain_sid")}
 	}
@@ -103,16 +111,23 @@ func (r *Realms) clockStep(v *state.View) directory.Step {
 	now := r.Users.cfg.Now()
 	behind := time.UnixMilli(v.Clock()).Sub(now)
 	if behind < kerberos.DefaultSkew {
-		return directory.Step{Step: l10n.New("clock"), OK: true, Detail: l10n.Format("the time here is %s; tickets tolerate 5 minutes of clock skew", now.UTC().Format(time.RFC3339))}
+		return directory.Step{
+			Step: l10n.New("clock"), OK: true, Detail: l10n.Format("the time here is %s; tickets tolerate 5 minutes of clock skew", now.UTC().Format(time.RFC3339)),
+		}
 	}
-	return directory.Step{Step: l10n.New("clock"), Detail: l10n.Format("this node's clock is %s behind the cluster's", behind.Round(time.Second)), Fix: l10n.New("synchronize it with a time server")}
+	return directory.Step{
+		Step: l10n.New("clock"), Detail: l10n.Format("this node's clock is %s behind the cluster's", behind.Round(time.Second)),
+		Fix: l10n.New("synchronize it with a time server"),
+	}
 }
 
 // ticketStep tests a Kerberos ticket and reports its principal and groups, or why it was rejected.
 func (r *Realms) ticketStep(v *state.View, s *kerberos.Service, ticket string) directory.Step {
 	raw, err := base64.StdEncoding.DecodeString(ticket)
 	if err != nil {
-		return directory.Step{Step: l10n.New("ticket"), Detail: l10n.New("the ticket is not valid base64"), Fix: l10n.New("send the GSS-API token, as in Authorization: Negotiate")}
+		return directory.Step{
+			Step: l10n.New("ticket"), Detail: l10n.New("the ticket is not valid base64"), Fix: l10n.New("send the GSS-API token, as in Authorization: Negotiate"),
+		}
 	}
 	got, err := s.Accept(raw, r.Users.clusterNow(v))
 	if err != nil {
@@ -122,7 +137,9 @@ func (r *Realms) ticketStep(v *state.View, s *kerberos.Service, ticket string) d
 	if got.PAC != nil {
 		groups = l10n.Format("groups %s", strings.Join(got.PAC.Groups, ", "))
 	}
-	return directory.Step{Step: l10n.New("ticket"), OK: true, Detail: l10n.Format("%s@%s for %s, %s", got.Name, got.Realm, got.Service, groups)}
+	return directory.Step{
+		Step: l10n.New("ticket"), OK: true, Detail: l10n.Format("%s@%s for %s, %s", got.Name, got.Realm, got.Service, groups),
+	}
 }
 
 // hostOf returns the host of an issuer URL, without the port.

@@ -93,7 +93,10 @@ func (r *Realms) Accept(ctx context.Context, v *state.View, tenant, realm string
 		if err != nil {
 			return nil, err
 		}
-		return &TicketLogin{User: user, Realm: row.GetId(), Kind: ticketKind, ID: ticket.ID, Until: ticket.Until.Unix() + 1, AuthTime: max(min(ticket.AuthTime.Unix(), now.Unix()), 0)}, nil
+		return &TicketLogin{
+			User: user, Realm: row.GetId(), Kind: ticketKind, ID: ticket.ID, Until: ticket.Until.Unix() + 1,
+			AuthTime: max(min(ticket.AuthTime.Unix(), now.Unix()), 0),
+		}, nil
 	}
 	r.Log.Info("a Kerberos ticket was refused", "tenant", tenant, "realm", realm, "why", refusal)
 	return nil, errTicket
@@ -118,7 +121,10 @@ func (r *Realms) buildService(v *state.View, row *state.KerberosRealm) (*kerbero
 	if err != nil {
 		return nil, err
 	}
-	s := &kerberos.Service{Realm: row.GetName(), Names: row.GetServices(), Keys: keys, Domain: row.GetDomainSid(), Skew: time.Duration(row.GetClockSkew()) * time.Second}
+	s := &kerberos.Service{
+		Realm: row.GetName(), Names: row.GetServices(), Keys: keys, Domain: row.GetDomainSid(),
+		Skew: time.Duration(row.GetClockSkew()) * time.Second,
+	}
 	if s.Skew == 0 {
 		s.Skew = kerberos.DefaultSkew
 	}
@@ -204,7 +210,10 @@ func (u *Users) lookupDomainUser(ctx context.Context, v *state.View, s *state.Us
 // principalOf returns the user that a Kerberos ticket identifies, with roles mapped from the ticket's groups.
 // It is used for realms that have no LDAP directory in which to look up the user.
 func principalOf(row *state.KerberosRealm, t *kerberos.Ticket) *ExternalUser {
-	p := &ExternalUser{Tenant: row.GetTenant(), Store: row.GetId(), ID: t.Name, Username: row.GetName() + "/" + t.Name, Mapped: true, Claims: map[string]json.RawMessage{}}
+	p := &ExternalUser{
+		Tenant: row.GetTenant(), Store: row.GetId(), ID: t.Name, Username: row.GetName() + "/" + t.Name,
+		Mapped: true, Claims: map[string]json.RawMessage{},
+	}
 	if t.PAC == nil {
 		return p
 	}

@@ -15,13 +15,17 @@ import (
 // StepUp updates a session after the user authenticates again, and returns a new cookie value. The sid and
 // its tokens remain; the secret, auth_time, acr and amr change. The old cookie becomes invalid. It
 // returns invalid_grant if the session or user changed concurrently.
-func (s *Sessions) StepUp(ctx context.Context, v *state.View, session *state.Session, user *state.User, a Authentication) (BrowserSession, error) {
+func (s *Sessions) StepUp(
+	ctx context.Context, v *state.View, session *state.Session, user *state.User, a Authentication,
+) (BrowserSession, error) {
 	return s.storeLogin(ctx, v, "step up a session", proto.CloneOf(session), user, a, s.nowSeconds(v))
 }
 
 // storeLogin updates the session `row` with the login a and a new secret, saves it and issues the session
 // cookie. action is the prefix for error messages.
-func (s *Sessions) storeLogin(ctx context.Context, v *state.View, action string, row *state.Session, user *state.User, a Authentication, now int64) (BrowserSession, error) {
+func (s *Sessions) storeLogin(
+	ctx context.Context, v *state.View, action string, row *state.Session, user *state.User, a Authentication, now int64,
+) (BrowserSession, error) {
 	secret := make([]byte, 32)
 	rand.Read(secret) // never fails: crypto/rand ends the process instead
 	hashes, err := s.cfg.Hashes(v, secret)
@@ -50,7 +54,9 @@ func (s *Sessions) storeLogin(ctx context.Context, v *state.View, action string,
 }
 
 // issueCookie reads back the newly stored session `row` and returns it with the value for its browser cookie.
-func (s *Sessions) issueCookie(ctx context.Context, row *state.Session, user *state.User, secret []byte, now int64) (BrowserSession, error) {
+func (s *Sessions) issueCookie(
+	ctx context.Context, row *state.Session, user *state.User, secret []byte, now int64,
+) (BrowserSession, error) {
 	// This node has applied the command, so the local view includes it.
 	v, err := s.cfg.View(ctx, state.Stale)
 	if err != nil {

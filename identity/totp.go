@@ -183,8 +183,10 @@ func (f *Factors) ConfirmTOTP(ctx context.Context, v *state.View, user *state.Us
 		return err
 	}
 	return f.put(ctx, &command.PutCredential{
-		Credential: &state.Credential{Tenant: user.GetTenant(), User: user.GetId(), Id: randomID(), Kind: state.KindTOTP, Sealed: []byte(sealed), Counter: step},
-		Replaces:   have.TOTP.GetId(), First: first,
+		Credential: &state.Credential{
+			Tenant: user.GetTenant(), User: user.GetId(), Id: randomID(), Kind: state.KindTOTP, Sealed: []byte(sealed), Counter: step,
+		},
+		Replaces: have.TOTP.GetId(), First: first,
 	})
 }
 

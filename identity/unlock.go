@@ -66,7 +66,9 @@ func (u *Users) LockoutKeysByName(ctx context.Context, v *state.View, tenant, us
 }
 
 // queryNames runs a query for a user's login names against the directory of the store s.
-func (u *Users) queryNames(v *state.View, s *state.UserStore, query func(*directory.Directory) (directory.Names, error)) (directory.Names, error) {
+func (u *Users) queryNames(
+	v *state.View, s *state.UserStore, query func(*directory.Directory) (directory.Names, error),
+) (directory.Names, error) {
 	if u.cfg.Directories == nil {
 		return directory.Names{}, directory.ErrUnknownUser
 	}

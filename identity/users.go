@@ -150,7 +150,8 @@ const (
 var reservedClaims = []string{
 	"iss", "sub", "aud", "exp", "nbf", "iat", "jti", "client_id", "azp", "scope", "ev", "gid", "root", "app", "cnf", "act", "may_act",
 	"auth_time", "acr", "amr", "nonce", "sid", "at_hash", "c_hash", "s_hash", "email", "email_verified", "name", "given_name",
-	"family_name", "phone_number", "phone_number_verified", "locale", "preferred_username", "roles", "groups", "entitlements", "updated_at", "userinfo_claims", "login_scope",
+	"family_name", "phone_number", "phone_number_verified", "locale", "preferred_username", "roles",
+	"groups", "entitlements", "updated_at", "userinfo_claims", "login_scope",
 	"token_use",
 }
 
@@ -162,7 +163,8 @@ func (p *Profile) toRecord(old *state.User) (*state.User, error) {
 		return nil, err
 	}
 	for _, m := range [...]struct{ field, value string }{
-		{"email", p.Email}, {"name", p.Name}, {"given_name", p.GivenName}, {"family_name", p.FamilyName}, {"phone_number", p.PhoneNumber}, {"locale", p.Locale},
+		{"email", p.Email}, {"name", p.Name}, {"given_name", p.GivenName}, {"family_name", p.FamilyName},
+		{"phone_number", p.PhoneNumber}, {"locale", p.Locale},
 	} {
 		if !isPlainText(m.value) {
 			return nil, validation.Errorf(m.field, "at most %d bytes of UTF-8 without control characters", maxText)

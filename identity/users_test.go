@@ -153,9 +153,9 @@ func TestUpdate(t *testing.T) {
 	})
 }
 
-// TestAKeyThatIsUsedAgain checks that a retry with an Idempotency-Key returns the same user, even on the next
+// TestIdempotencyKeyReturnsSameUserUntilItExpires checks that a retry with an Idempotency-Key returns the same user, even on the next
 // day. After the result expires, the key creates a new user and never reuses a deleted user's ID.
-func TestAKeyThatIsUsedAgain(t *testing.T) {
+func TestIdempotencyKeyReturnsSameUserUntilItExpires(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	// shortly before a period ends

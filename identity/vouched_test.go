@@ -25,9 +25,9 @@ func (w *testEnv) mustProvision(p identity.ExternalUser) *state.User {
 	return user
 }
 
-// TestNamesAreTheirOwners checks that an external user cannot take another account's name in any case
+// TestExternalUserCannotTakeAnotherName checks that an external user cannot take another account's name in any case
 // or script, and that a login never renames another user.
-func TestNamesAreTheirOwners(t *testing.T) {
+func TestExternalUserCannotTakeAnotherName(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	builtin := w.mustCreateUser("corp/root")
@@ -92,8 +92,8 @@ func TestGrantedRolesAreToldFromExternalOnes(t *testing.T) {
 	want("after the mapping", w.mustProvision(ada), true, false)
 }
 
-// TestClaimsThatNoRecordHolds checks that external claims that cannot be stored do not block a login.
-func TestClaimsThatNoRecordHolds(t *testing.T) {
+// TestUnstorableClaimsDoNotBlockLogin checks that external claims that cannot be stored do not block a login.
+func TestUnstorableClaimsDoNotBlockLogin(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	p := identity.ExternalUser{Store: "p1", ID: "1", Username: "corp/ada", Claims: map[string]json.RawMessage{

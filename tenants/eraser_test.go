@@ -85,8 +85,8 @@ func TestTheEraserWaitsForAWeek(t *testing.T) {
 	assert.Equal(t, 2, e.abandoned)
 }
 
-// TestTheEraserGoesOnWithoutHope checks that the eraser does not wait for abandoned pending changes.
-func TestTheEraserGoesOnWithoutHope(t *testing.T) {
+// TestEraserDoesNotWaitForAbandonedChanges checks that the eraser does not wait for abandoned pending changes.
+func TestEraserDoesNotWaitForAbandonedChanges(t *testing.T) {
 	t.Parallel()
 	e := newTestEnv(t, 1, 1)
 	e.MustPropose(t, &command.DeleteTenant{Id: "acme", Force: true})
@@ -103,9 +103,9 @@ func TestTheEraserGoesOnWithoutHope(t *testing.T) {
 	}
 }
 
-// TestMoreClientsThanCanBeOwed checks that clients beyond the limit on pending changes are processed later,
+// TestClientsBeyondPendingLimitAreErasedLater checks that clients beyond the limit on pending changes are processed later,
 // not skipped.
-func TestMoreClientsThanCanBeOwed(t *testing.T) {
+func TestClientsBeyondPendingLimitAreErasedLater(t *testing.T) {
 	t.Parallel()
 	const applications, managers = 26, 100
 	e := newTestEnv(t, applications, managers)

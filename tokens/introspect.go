@@ -346,7 +346,8 @@ func (i *Introspector) findOpaque(v *state.View, token string, now int64, g *cac
 		Issuer: row.GetIssuer(), Subject: row.GetSubject(), ClientID: row.GetClientId(), JTI: row.GetId(),
 		Audience: row.GetAudience(), Scope: row.GetScope(), IssuedAt: row.GetIssuedAt(), Expires: row.GetExpiresAt(),
 		Own: true, Epoch: row.GetEpoch(), Head: row.GetHead(),
-		Grant: row.GetGrant(), Root: row.GetRoot(), RootClient: row.GetRootClient(), Application: row.GetApplication(), JKT: row.GetJkt(), X5T: row.GetX5T(),
+		Grant: row.GetGrant(), Root: row.GetRoot(), RootClient: row.GetRootClient(), Application: row.GetApplication(),
+		JKT: row.GetJkt(), X5T: row.GetX5T(),
 		Bound: row.GetJkt() != "" || row.GetX5T() != "", DerivedFrom: row.GetDerivedFrom(),
 	}, Login{
 		AuthTime: row.GetAuthTime(), ACR: row.GetAcr(), AMR: row.GetAmr(), Act: row.GetAct(), Details: row.GetDetails(),

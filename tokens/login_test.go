@@ -12,9 +12,9 @@ import (
 	"github.com/keyraft/keyraft/tokens"
 )
 
-// TestWhatATokenSaysOfItsUser checks that introspection returns the login claims for both token formats, and
+// TestIntrospectionReturnsLoginClaims checks that introspection returns the login claims for both token formats, and
 // never reports a bound token as a bearer token (RFC 9449 §7.2).
-func TestWhatATokenSaysOfItsUser(t *testing.T) {
+func TestIntrospectionReturnsLoginClaims(t *testing.T) {
 	t.Parallel()
 	k := newTokenEnv(t, tokens.KeyJobConfig{})
 	k.addKeys(t, "ES256")

@@ -56,7 +56,9 @@ type proposal struct {
 // AppendToken creates an opaque token, waits until it is committed, and appends it to dst. The error wraps
 // command.Stale if the client or tenant changed since v, and command.EpochChanged after a restore. The caller
 // should then authorize the request again.
-func (o *Opaque) AppendToken(ctx context.Context, dst []byte, v *state.View, t *state.Tenant, client *state.Client, c *Claims) ([]byte, error) {
+func (o *Opaque) AppendToken(
+	ctx context.Context, dst []byte, v *state.View, t *state.Tenant, client *state.Client, c *Claims,
+) ([]byte, error) {
 	set, err := o.minter.keys.keySetOf(v, c.Tenant)
 	if err != nil {
 		return dst, err
@@ -83,7 +85,8 @@ func (o *Opaque) AppendToken(ctx context.Context, dst []byte, v *state.View, t *
 	p.token = state.OpaqueToken{
 		Tenant: c.Tenant, Id: id, ClientId: c.ClientID, Subject: c.Subject, Scope: c.Scope,
 		Audience: append(p.audience[:0], c.Audience...), IssuedAt: c.IssuedAt, ExpiresAt: c.Expires,
-		Epoch: v.Epoch(), Head: v.Head(), Grant: grant, Root: c.Root, RootClient: c.RootClient, Application: c.Application, Issuer: set.issuerFor(v, c.Tenant),
+		Epoch: v.Epoch(), Head: v.Head(), Grant: grant, Root: c.Root, RootClient: c.RootClient,
+		Application: c.Application, Issuer: set.issuerFor(v, c.Tenant),
 		Jkt: c.JKT, X5T: c.X5T, AuthTime: c.AuthTime, Acr: c.ACR, Amr: c.AMR, Act: c.Act, Details: c.Details, UserinfoClaims: c.Userinfo,
 		Claims: appendObject(nil, c.Extra), DerivedFrom: c.DerivedFrom,
 	}

@@ -30,7 +30,8 @@ func DPoPChallenge(code oauth.Code) string {
 // withDPoPChallenge turns a DPoP error into the 401 response with a challenge that a resource server must
 // send.
 func withDPoPChallenge(err error) error {
-	if refusal, ok := errors.AsType[*oauth.Error](err); ok && (refusal.Code() == oauth.InvalidDPoPProof || refusal.Code() == oauth.UseDPoPNonce) {
+	refusal, ok := errors.AsType[*oauth.Error](err)
+	if ok && (refusal.Code() == oauth.InvalidDPoPProof || refusal.Code() == oauth.UseDPoPNonce) {
 		return refusal.WithStatus(401).WithChallenge(DPoPChallenge(refusal.Code()))
 	}
 	return err

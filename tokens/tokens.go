@@ -73,7 +73,8 @@ func AccessLifetime(t *state.Tenant, c *state.Client) int64 {
 
 // UserLifetime returns the lifetime of the access tokens that the client gets for a user, in seconds.
 func UserLifetime(t *state.Tenant, c *state.Client) int64 {
-	return firstLifetime(t, c.GetUserAccessTokenLifetime(), c.GetAccessTokenLifetime(), t.GetSettings().GetUserAccessTokenLifetime(), t.GetSettings().GetAccessTokenLifetime())
+	return firstLifetime(t, c.GetUserAccessTokenLifetime(), c.GetAccessTokenLifetime(),
+		t.GetSettings().GetUserAccessTokenLifetime(), t.GetSettings().GetAccessTokenLifetime())
 }
 
 // firstLifetime returns the first positive token lifetime in set, or DefaultLifetime. The result is

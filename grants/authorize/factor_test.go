@@ -38,9 +38,9 @@ func (w *testEnv) mustNextStep(r *state.AuthorizationRequest, who authorize.Curr
 	return must(w.svc.Engine.Next(w.FSM.View(), r, who))(w.t)
 }
 
-// TestFactorAtTheGate checks that once a user has a second factor, no grant completes a login made
+// TestNoGrantCompletesLoginWithoutSecondFactor checks that once a user has a second factor, no grant completes a login made
 // without it. Older refresh tokens still work, unless an administrator requires two factors.
-func TestFactorAtTheGate(t *testing.T) {
+func TestNoGrantCompletesLoginWithoutSecondFactor(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	before := must(w.redeem("spa", w.mustGetCode()))(t)
@@ -110,9 +110,9 @@ func TestChangingLoginMethodsNeedsRecentLogin(t *testing.T) {
 	w.assertError("a page of long ago", err, oauth.InvalidRequest)
 }
 
-// TestTheFirstOfTwoProofs checks that a completed first factor is valid for ten minutes, unless the user is
+// TestFirstFactorIsValidForTenMinutes checks that a completed first factor is valid for ten minutes, unless the user is
 // blocked or the user's logins are revoked.
-func TestTheFirstOfTwoProofs(t *testing.T) {
+func TestFirstFactorIsValidForTenMinutes(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	r := w.svc.Engine.NewPageRequest(w.FSM.View(), "default", "/account", -1)

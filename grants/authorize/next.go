@@ -132,7 +132,9 @@ func (e *Engine) AcceptsAuthTime(v *state.View, r *state.AuthorizationRequest, a
 
 // checkLogin returns the login step that the user must still complete, or 0 if the session is sufficient. The
 // *oauth.Error is what the client gets instead of that step if it sent prompt=none.
-func (e *Engine) checkLogin(v *state.View, client *state.Client, r *state.AuthorizationRequest, login CurrentLogin) (Step, *oauth.Error, error) {
+func (e *Engine) checkLogin(
+	v *state.View, client *state.Client, r *state.AuthorizationRequest, login CurrentLogin,
+) (Step, *oauth.Error, error) {
 	s := login.Session
 	if s == nil {
 		return Login, oauth.LoginRequired.With("nobody is signed in"), nil
@@ -170,7 +172,8 @@ func (e *Engine) checkLogin(v *state.View, client *state.Client, r *state.Author
 // NeedsStepUp reports whether acr_values requires two factors and amr lacks them (RFC 9470). Any one of the
 // listed acr values satisfies the request (OpenID Connect Core §3.1.2.1).
 func NeedsStepUp(r *state.AuthorizationRequest, amr []string) bool {
-	return slices.Contains(r.GetAcrValues(), ACRFactors) && !slices.Contains(r.GetAcrValues(), ACRPassword) && !slices.Contains(amr, identity.AMRFactors)
+	return slices.Contains(r.GetAcrValues(), ACRFactors) && !slices.Contains(r.GetAcrValues(), ACRPassword) &&
+		!slices.Contains(amr, identity.AMRFactors)
 }
 
 // needsConsent reports whether the consent page must be shown. A stored consent is enough unless the request
@@ -321,14 +324,17 @@ func (e *Engine) FinishRequest(ctx context.Context, v *state.View, r *state.Auth
 // issueCodeAndTokens creates the code and tokens that response_type requests, and returns them as name/value
 // pairs for the response. The code and the tokens get separate grant IDs, so revoking one does not affect the
 // other.
-func (e *Engine) issueCodeAndTokens(ctx context.Context, v *state.View, r *state.AuthorizationRequest, client *state.Client, a *state.Authorization) ([][2]string, error) {
+func (e *Engine) issueCodeAndTokens(
+	ctx context.Context, v *state.View, r *state.AuthorizationRequest, client *state.Client, a *state.Authorization,
+) ([][2]string, error) {
 	var params [][2]string
 	code := ""
 	if hasResponseType(r, "code") {
 		codeAuth := proto.CloneOf(a)
 		codeAuth.Grant = tokens.NewGrantID()
 		c := &state.AuthorizationCode{
-			Id: codeAuth.Grant, ExpiresAt: e.nowUnix(v) + grants.CodeLifetime, ClientCreatedAt: client.GetCreatedAt(), Epoch: v.Epoch(), Challenge: r.GetChallenge(),
+			Id: codeAuth.Grant, ExpiresAt: e.nowUnix(v) + grants.CodeLifetime, ClientCreatedAt: client.GetCreatedAt(),
+			Epoch: v.Epoch(), Challenge: r.GetChallenge(),
 			Offline: slices.Contains(strings.Fields(r.GetScope()), "offline_access"), Authorization: codeAuth,
 		}
 		if r.GetRedirectUriGiven() {

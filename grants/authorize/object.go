@@ -18,7 +18,9 @@ import (
 // resolveRequestObject returns the parameters of the request object (RFC 9101), or the given form if there is
 // no object. Parameters outside the object are ignored (§6.3). Errors are redirected to the client
 // only if the outer form has a valid redirect URI.
-func (e *Engine) resolveRequestObject(ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, form Form) (Form, error) {
+func (e *Engine) resolveRequestObject(
+	ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, form Form,
+) (Form, error) {
 	text, uri := form.Get("request"), form.Get("request_uri")
 	if uri != "" {
 		var refusal *oauth.Error
@@ -61,7 +63,9 @@ func (e *Engine) objectFailure(v *state.View, tenant *state.Tenant, client *stat
 // openObject validates a request object and returns its parameters, or an *oauth.Error if it is invalid. Set
 // fetched if the object came over TLS from a URL that the client registered. Such an object needs no exp, and
 // may be unsigned unless the client must sign (OpenID Connect Core §6.1, §6.2).
-func (e *Engine) openObject(ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, text string, fetched bool) (Form, *oauth.Error, error) {
+func (e *Engine) openObject(
+	ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, text string, fetched bool,
+) (Form, *oauth.Error, error) {
 	errCode := oauth.InvalidRequestObject
 	mayBeUnsigned := fetched && client.GetRequestObjectAlg() == "" && !grants.RequiresRequestObject(tenant, client)
 	if payload, ok := unsignedPayload(text); ok && mayBeUnsigned {

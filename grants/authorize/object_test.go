@@ -225,9 +225,9 @@ func TestSignedResponsesHaveIssuerAudienceAndExpiry(t *testing.T) {
 	assert.Equal(t, "invalid_scope", said["error"])
 }
 
-// TestTokensInTheAddress checks that front-channel tokens must be enabled for tenant and client, never appear
+// TestFrontChannelTokensNeedPermissionAndAreBound checks that front-channel tokens must be enabled for tenant and client, never appear
 // in a query, and are bound by nonce and hashes.
-func TestTokensInTheAddress(t *testing.T) {
+func TestFrontChannelTokensNeedPermissionAndAreBound(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	front := &state.Client{

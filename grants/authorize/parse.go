@@ -35,7 +35,9 @@ const (
 
 // ResponseModes returns the supported response_mode values.
 func ResponseModes() []string {
-	return []string{modeQuery, modeFragment, modeFormPost, "jwt", modeQuery + signedSuffix, modeFragment + signedSuffix, modeFormPost + signedSuffix}
+	return []string{
+		modeQuery, modeFragment, modeFormPost, "jwt", modeQuery + signedSuffix, modeFragment + signedSuffix, modeFormPost + signedSuffix,
+	}
 }
 
 // isKnownMode reports whether mode is a supported response mode other than the shorthand "jwt".
@@ -120,7 +122,9 @@ func (e *Engine) newRequest(v *state.View, tenant string, client *state.Client) 
 	}
 }
 
-func (e *Engine) parse(ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, form Form) (*state.AuthorizationRequest, error) {
+func (e *Engine) parse(
+	ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, form Form,
+) (*state.AuthorizationRequest, error) {
 	form, err := e.resolveRequestObject(ctx, v, tenant, client, form)
 	if err != nil {
 		return nil, err
@@ -235,7 +239,8 @@ func parseResponseMode(r *state.AuthorizationRequest, asked string, front bool) 
 		return oauth.InvalidRequest.Withf("response_mode must be one of: %s", strings.Join(ResponseModes(), ", "))
 	case front && strings.HasPrefix(asked, modeQuery):
 		return oauth.InvalidRequest.With("tokens cannot be returned in the query, because servers log it; use another response_mode")
-	case strings.HasPrefix(asked, modeFormPost) && !strings.HasPrefix(r.RedirectUri, "https://") && !strings.HasPrefix(r.RedirectUri, "http://"):
+	case strings.HasPrefix(asked, modeFormPost) && !strings.HasPrefix(r.RedirectUri, "https://") &&
+		!strings.HasPrefix(r.RedirectUri, "http://"):
 		return oauth.InvalidRequest.With("response_mode=form_post needs an http or https redirect URI; with a custom scheme, use query or fragment")
 	}
 	r.ResponseMode = asked
@@ -273,7 +278,9 @@ func parsePKCE(r *state.AuthorizationRequest, tenant *state.Tenant, client *stat
 
 // parseResources validates the resource and audience parameters. Before it refuses one, it looks in the latest
 // state, because the API may just have been registered at another node.
-func (e *Engine) parseResources(ctx context.Context, v *state.View, r *state.AuthorizationRequest, tenant *state.Tenant, client *state.Client, form Form) error {
+func (e *Engine) parseResources(
+	ctx context.Context, v *state.View, r *state.AuthorizationRequest, tenant *state.Tenant, client *state.Client, form Form,
+) error {
 	issuer, err := e.cfg.Keys.Issuer(v, tenant.GetId())
 	if err != nil {
 		return err
@@ -293,7 +300,9 @@ func (e *Engine) parseResources(ctx context.Context, v *state.View, r *state.Aut
 
 // narrowScope sets the request's scope to the requested scopes that the client and, if known, the user may
 // have. It also refuses resources that the user may not have.
-func narrowScope(v *state.View, tenant *state.Tenant, client *state.Client, user *state.User, r *state.AuthorizationRequest, asked string) error {
+func narrowScope(
+	v *state.View, tenant *state.Tenant, client *state.Client, user *state.User, r *state.AuthorizationRequest, asked string,
+) error {
 	scope, err := grants.NarrowScopeFor(v, tenant, client, user, asked, r.GetResources())
 	if err == nil && user != nil {
 		err = grants.CheckUserTargets(v, tenant, client, user, r.GetResources())

@@ -206,8 +206,8 @@ func TestEveryAnswerNamesItsIssuer(t *testing.T) {
 	}
 }
 
-// TestNoPageForAStepUp tests prompt=none for a request that would need a second factor.
-func TestNoPageForAStepUp(t *testing.T) {
+// TestPromptNoneShowsNoStepUpPage tests prompt=none for a request that would need a second factor.
+func TestPromptNoneShowsNoStepUpPage(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	r := must(w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default", validRequest("prompt", "none", "acr_values", authorize.ACRFactors)))(t)
@@ -367,9 +367,9 @@ func TestClientRequirementsAreEnforced(t *testing.T) {
 	w.assertError("a suspended tenant", err, oauth.InvalidRequest)
 }
 
-// TestACodeIsOfItsHistory checks that codes from before a restore are invalid, because the record of their
+// TestCodeFromBeforeRestoreIsInvalid checks that codes from before a restore are invalid, because the record of their
 // use may be lost.
-func TestACodeIsOfItsHistory(t *testing.T) {
+func TestCodeFromBeforeRestoreIsInvalid(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.signInAgain()

@@ -21,7 +21,9 @@ func sessionStateLabel(tenant string) string { return "session state\x00" + tena
 
 // appendSessionState adds session_state to the parameters of a successful OpenID Connect response. It adds
 // nothing if the tenant has session management off, or if the redirect URI has no web origin.
-func (e *Engine) appendSessionState(params [][2]string, v *state.View, r *state.AuthorizationRequest, login CurrentLogin) ([][2]string, error) {
+func (e *Engine) appendSessionState(
+	params [][2]string, v *state.View, r *state.AuthorizationRequest, login CurrentLogin,
+) ([][2]string, error) {
 	tenant, _ := v.Tenant(r.GetTenant())
 	origin := oauth.Origin(r.GetRedirectUri())
 	if !tenant.GetSettings().GetSessionManagement() || origin == "" || !slices.Contains(strings.Fields(r.GetScope()), "openid") {

@@ -52,9 +52,9 @@ func TestOfflineAccessThatIsTakenAway(t *testing.T) {
 	w.assertError("one that has ended with its session", err, oauth.InvalidGrant)
 }
 
-// TestTheGateIsAskedWhereTokensAreGiven checks that no front-channel token is issued if the tenant disables
+// TestImplicitGrantDisabledDuringLoginIssuesNothing checks that no front-channel token is issued if the tenant disables
 // the implicit grant during the login.
-func TestTheGateIsAskedWhereTokensAreGiven(t *testing.T) {
+func TestImplicitGrantDisabledDuringLoginIssuesNothing(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	allow := func(types ...string) {

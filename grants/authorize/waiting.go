@@ -19,7 +19,9 @@ const (
 // after the login. The flow always asks for consent, because only the user can confirm the device
 // (RFC 8628 §5.4).
 func (e *Engine) BeginApproval(v *state.View, tenant, page string) *state.AuthorizationRequest {
-	return &state.AuthorizationRequest{Tenant: tenant, Waiting: page, Epoch: v.Epoch(), StartedAt: e.nowUnix(v), MaxAge: -1, Prompt: []string{"consent"}}
+	return &state.AuthorizationRequest{
+		Tenant: tenant, Waiting: page, Epoch: v.Epoch(), StartedAt: e.nowUnix(v), MaxAge: -1, Prompt: []string{"consent"},
+	}
 }
 
 // nextWithoutClient returns the next login step for a user who opens the device or CIBA approval page. The
@@ -94,7 +96,9 @@ func (e *Engine) ApproveRequest(v *state.View, r *state.AuthorizationRequest, lo
 	return a, err
 }
 
-func (e *Engine) newAuthorization(v *state.View, client *state.Client, r *state.AuthorizationRequest, login CurrentLogin) (*state.Authorization, error) {
+func (e *Engine) newAuthorization(
+	v *state.View, client *state.Client, r *state.AuthorizationRequest, login CurrentLogin,
+) (*state.Authorization, error) {
 	sub, err := e.cfg.Subjects.ForClient(v, client, login.User.GetId())
 	if err != nil {
 		return nil, err

@@ -122,7 +122,8 @@ func findLookups(v *state.View, tenant, subject string) (*state.Attempts, error)
 
 func (r *Requests) recordAttempt(ctx context.Context, tenant, subject string, limit uint32) error {
 	result, err := r.cfg.Propose(ctx, &command.RecordAttempt{
-		Tenant: tenant, User: subject, Class: attemptClass, Limit: limit, Window: attemptWindow.Milliseconds(), Lock: attemptWindow.Milliseconds(),
+		Tenant: tenant, User: subject, Class: attemptClass, Limit: limit, Window: attemptWindow.Milliseconds(),
+		Lock: attemptWindow.Milliseconds(),
 	})
 	if err == nil {
 		err = result.Err()

@@ -173,7 +173,9 @@ func (s *Service) RequestReset(ctx context.Context, v *state.View, tenant, login
 		login = ""
 	}
 	// The strings may point into the request's buffer, which the HTTP server reuses.
-	r := resetRequest{tenant: strings.Clone(tenant), login: strings.Clone(login), issuer: issuer, ip: strings.Clone(ip), language: languageOf(ctx, nil)}
+	r := resetRequest{
+		tenant: strings.Clone(tenant), login: strings.Clone(login), issuer: issuer, ip: strings.Clone(ip), language: languageOf(ctx, nil),
+	}
 	if s.byIP.Add(s.cfg.Now(), r.tenant, r.ip) <= maxPerIP {
 		select {
 		case s.resets <- r:
@@ -210,7 +212,9 @@ func (s *Service) answerReset(ctx context.Context, r resetRequest) error {
 		if err != nil {
 			return err
 		}
-		s.cfg.Count(audit.Event{Tenant: r.tenant, Action: "send", Kind: auditKind(identity.LinkPasswordReset), Target: user.GetUsername(), Address: r.ip})
+		s.cfg.Count(audit.Event{
+			Tenant: r.tenant, Action: "send", Kind: auditKind(identity.LinkPasswordReset), Target: user.GetUsername(), Address: r.ip,
+		})
 	}
 	return nil
 }

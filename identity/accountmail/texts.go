@@ -94,5 +94,7 @@ func (s *Service) compose(d draft) mailer.Message {
 		host = cmp.Or(u.Hostname(), host)
 	}
 	fill := strings.NewReplacer("{host}", host, "{issuer}", d.issuer, "{link}", d.link, "{time}", d.time.UTC().Format("2006-01-02 15:04 UTC"))
-	return mailer.Message{Tenant: d.tenant, To: d.to, Subject: fill.Replace(text.Subject), Body: fill.Replace(body) + "\n", Language: d.language}
+	return mailer.Message{
+		Tenant: d.tenant, To: d.to, Subject: fill.Replace(text.Subject), Body: fill.Replace(body) + "\n", Language: d.language,
+	}
 }

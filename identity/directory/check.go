@@ -46,7 +46,9 @@ func (d *Directory) Check(ctx context.Context, name string) []Step {
 	if workingIndex < 0 {
 		return out
 	}
-	probe := &Directory{cfg: d.cfg, ids: d.ids, members: d.members, base: d.base, slots: make(chan struct{}, 1), waiting: make(chan struct{}, 1)}
+	probe := &Directory{
+		cfg: d.cfg, ids: d.ids, members: d.members, base: d.base, slots: make(chan struct{}, 1), waiting: make(chan struct{}, 1),
+	}
 	s := d.servers[workingIndex]
 	probe.servers = []*server{{url: s.url, address: s.address, name: s.name, tls: s.tls, startTLS: s.startTLS}}
 	defer probe.Close()
@@ -162,9 +164,15 @@ func (d *Directory) count(ctx context.Context, step, field, base, filter string,
 	case n == 0:
 		return Step{l10n.New(step), false, l10n.Format("nothing below %s matches %s", base, filter), l10n.New("change the filter to match the entries, or let the account see them")}
 	case usableCount == 0:
-		return Step{l10n.New(step), false, l10n.Format("%d entries were found, but none has %s", n, strings.Join(names, ", ")), l10n.New("configure attributes that the entries have, or let the account read them")}
+		return Step{
+			l10n.New(step), false, l10n.Format("%d entries were found, but none has %s", n, strings.Join(names, ", ")),
+			l10n.New("configure attributes that the entries have, or let the account read them"),
+		}
 	case usableCount < n:
-		return Step{l10n.New(step), true, l10n.Format("%d of %d entries below %s; the others lack one of %s", usableCount, n, base, strings.Join(names, ", ")), l10n.New("configure attributes that the entries have, or let the account read them")}
+		return Step{
+			l10n.New(step), true, l10n.Format("%d of %d entries below %s; the others lack one of %s", usableCount, n, base, strings.Join(names, ", ")),
+			l10n.New("configure attributes that the entries have, or let the account read them"),
+		}
 	case n >= sampleSize:
 		return Step{l10n.New(step), true, l10n.Format("at least %d below %s", n, base), l10n.Text{}}
 	}
@@ -182,7 +190,9 @@ func (d *Directory) checkPerson(ctx context.Context, name string) []Step {
 	}
 	switch {
 	case errors.Is(err, ErrUnknownUser):
-		return []Step{{step, false, l10n.New("no user or more than one user has this name"), l10n.Format("look at user_base, user_filter and login_attributes (%s)", strings.Join(d.cfg.Login, ", "))}}
+		return []Step{
+			{step, false, l10n.New("no user or more than one user has this name"), l10n.Format("look at user_base, user_filter and login_attributes (%s)", strings.Join(d.cfg.Login, ", "))},
+		}
 	case errors.Is(err, ErrRefused):
 		return []Step{{step, false, l10n.FromError(err), l10n.New("enable the account in the directory")}}
 	case errors.Is(err, ErrTooManyGroups):
@@ -226,7 +236,8 @@ func explainConnectError(err error, s *server) (detail, fix l10n.Text) {
 	case errors.As(err, &authority):
 		return l10n.New("the certificate was issued by an authority that this server doesn't know"), l10n.New("put that authority's certificate into certificates, as PEM")
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
-		return l10n.Format("the certificate is valid from %s to %s, and the time here is %s", invalid.Cert.NotBefore.Format(time.RFC3339), invalid.Cert.NotAfter.Format(time.RFC3339), time.Now().Format(time.RFC3339)),
+		return l10n.Format("the certificate is valid from %s to %s, and the time here is %s",
+				invalid.Cert.NotBefore.Format(time.RFC3339), invalid.Cert.NotAfter.Format(time.RFC3339), time.Now().Format(time.RFC3339)),
 			l10n.New("renew the certificate, or set this node's clock")
 	case errors.As(err, &dns):
 		return l10n.Format("the name %s does not resolve to an address", dns.Name), l10n.New("look at the name in urls, and at this node's DNS")

@@ -119,7 +119,10 @@ func New(cfg Config) (*Directory, error) {
 	}
 	p := presetFor(&cfg)
 	cfg.setDefaults(p)
-	d := &Directory{cfg: cfg, ids: p.ids, members: p.members, slots: make(chan struct{}, cfg.Connections), waiting: make(chan struct{}, cfg.Connections*waitersPerSlot)}
+	d := &Directory{
+		cfg: cfg, ids: p.ids, members: p.members, slots: make(chan struct{}, cfg.Connections),
+		waiting: make(chan struct{}, cfg.Connections*waitersPerSlot),
+	}
 	var err error
 	if d.base, err = ldap.ParseDN(cfg.UserBase); err != nil || len(d.base.RDNs) == 0 {
 		return nil, validation.Errorf("user_base", "a distinguished name such as ou=people,dc=example,dc=com is needed")
@@ -137,7 +140,10 @@ func New(cfg Config) (*Directory, error) {
 	for _, a := range [...]struct {
 		field string
 		names []string
-	}{{"login_attributes", cfg.Login}, {"id_attribute", d.ids}, {"group_name_attribute", []string{cfg.GroupName}}, {"member_attribute", d.members}, {"claim_mapping", cfg.Attributes}} {
+	}{
+		{"login_attributes", cfg.Login}, {"id_attribute", d.ids}, {"group_name_attribute", []string{cfg.GroupName}},
+		{"member_attribute", d.members}, {"claim_mapping", cfg.Attributes},
+	} {
 		if slices.ContainsFunc(a.names, func(name string) bool { return !validAttribute(name) }) {
 			return nil, validation.Errorf(a.field, "an attribute name must consist of letters, digits and hyphens")
 		}

@@ -122,7 +122,8 @@ func (d *Directory) searchPaged(ctx context.Context, base, filter string, attrib
 		for page := ldap.NewControlPaging(uint32(min(pageSize, limit))); ; {
 			c.resetLimits(deadline)
 			result, err := c.Search(&ldap.SearchRequest{
-				BaseDN: base, Scope: ldap.ScopeWholeSubtree, TimeLimit: secondsUntil(deadline), Filter: filter, Attributes: attributes, Controls: []ldap.Control{page},
+				BaseDN: base, Scope: ldap.ScopeWholeSubtree, TimeLimit: secondsUntil(deadline), Filter: filter,
+				Attributes: attributes, Controls: []ldap.Control{page},
 			})
 			if err != nil {
 				return err
@@ -150,7 +151,9 @@ func (d *Directory) searchPaged(ctx context.Context, base, filter string, attrib
 // abandonPaging cancels the rest of a paged search (RFC 2696 §3). It ignores a refusal by the server.
 func abandonPaging(c *conn, page *ldap.ControlPaging, base, filter string) error {
 	page.PagingSize = 0
-	_, err := c.Search(&ldap.SearchRequest{BaseDN: base, Scope: ldap.ScopeWholeSubtree, Filter: filter, Attributes: []string{"1.1"}, Controls: []ldap.Control{page}})
+	_, err := c.Search(&ldap.SearchRequest{
+		BaseDN: base, Scope: ldap.ScopeWholeSubtree, Filter: filter, Attributes: []string{"1.1"}, Controls: []ldap.Control{page},
+	})
 	if isServerFailure(err) {
 		return err
 	}

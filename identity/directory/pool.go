@@ -240,7 +240,8 @@ func isServerFailure(err error) bool {
 	switch {
 	case errors.As(err, &bindErr):
 		return true
-	case err == nil, errors.Is(err, ErrUnknownUser), errors.Is(err, ErrRefused), errors.Is(err, ErrMustChange), errors.Is(err, ldap.ErrSizeLimitExceeded):
+	case err == nil, errors.Is(err, ErrUnknownUser), errors.Is(err, ErrRefused), errors.Is(err, ErrMustChange),
+		errors.Is(err, ldap.ErrSizeLimitExceeded):
 		return false
 	case !errors.As(err, &ldapErr):
 		return true

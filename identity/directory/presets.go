@@ -81,7 +81,8 @@ func (d *Directory) detectType(ctx context.Context) (kind string) {
 	_ = d.do(ctx, search, func(c *conn, deadline time.Time) error { // the result is only advice
 		c.resetLimits(deadline)
 		result, err := c.Search(&ldap.SearchRequest{
-			Scope: ldap.ScopeBaseObject, Filter: "(objectClass=*)", Attributes: []string{"vendorName", "objectClass", "forestFunctionality", "ipaDomainLevel"},
+			Scope: ldap.ScopeBaseObject, Filter: "(objectClass=*)",
+			Attributes: []string{"vendorName", "objectClass", "forestFunctionality", "ipaDomainLevel"},
 		})
 		if err != nil || len(result.Entries) != 1 {
 			return err

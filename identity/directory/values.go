@@ -55,7 +55,8 @@ func IsPhotoAttribute(attribute string) bool {
 // IsSecretAttribute reports whether the attribute is known to hold a password, a password hash or a key.
 func IsSecretAttribute(attribute string) bool {
 	switch baseName(attribute) {
-	case "userpassword", "authpassword", "unicodepwd", "unixuserpassword", "sambantpassword", "sambalmpassword", "ipanthash", "krbprincipalkey", "userpkcs12":
+	case "userpassword", "authpassword", "unicodepwd", "unixuserpassword", "sambantpassword", "sambalmpassword",
+		"ipanthash", "krbprincipalkey", "userpkcs12":
 		return true
 	}
 	return false

@@ -149,7 +149,8 @@ func (l *Broker) storeLink(ctx context.Context, user *state.User, a *ExternalLog
 		return err
 	}
 	result, err := l.cfg.Propose(ctx, &command.PutCredential{Credential: &state.Credential{
-		Tenant: user.GetTenant(), User: user.GetId(), Id: linkID(p.GetId(), a.externalID), Kind: state.KindExternal, Name: p.GetName(), Public: account,
+		Tenant: user.GetTenant(), User: user.GetId(), Id: linkID(p.GetId(), a.externalID), Kind: state.KindExternal,
+		Name: p.GetName(), Public: account,
 	}})
 	if err == nil && result.Reject != command.Exists {
 		err = result.Err()
@@ -184,9 +185,13 @@ func (l *Broker) UnlinkAccount(ctx context.Context, v *state.View, user *state.U
 func claimAliases() map[string][]string {
 	const ws, oid = "http://schemas.xmlsoap.org/ws/2005/05/identity/claims/", "urn:oid:"
 	return map[string][]string{
-		"email": {"email", "mail", oid + "0.9.2342.19200300.100.1.3", ws + "emailaddress"}, "name": {"name", "displayName", oid + "2.16.840.1.113730.3.1.241"},
-		"given_name": {"given_name", "givenName", "firstName", oid + "2.5.4.42", ws + "givenname"}, "family_name": {"family_name", "sn", "lastName", oid + "2.5.4.4", ws + "surname"},
-		"phone_number": {"phone_number"}, "locale": {"locale", "preferredLanguage"}, "preferred_username": {"preferred_username", "uid", oid + "0.9.2342.19200300.100.1.1", "username"},
+		"email":              {"email", "mail", oid + "0.9.2342.19200300.100.1.3", ws + "emailaddress"},
+		"name":               {"name", "displayName", oid + "2.16.840.1.113730.3.1.241"},
+		"given_name":         {"given_name", "givenName", "firstName", oid + "2.5.4.42", ws + "givenname"},
+		"family_name":        {"family_name", "sn", "lastName", oid + "2.5.4.4", ws + "surname"},
+		"phone_number":       {"phone_number"},
+		"locale":             {"locale", "preferredLanguage"},
+		"preferred_username": {"preferred_username", "uid", oid + "0.9.2342.19200300.100.1.1", "username"},
 	}
 }
 
@@ -195,7 +200,8 @@ func (l *Broker) mapUser(a *ExternalLogin) *identity.ExternalUser {
 	p, names := a.Provider, claimAliases()
 	out := &identity.ExternalUser{Tenant: p.GetTenant(), Store: p.GetId(), ID: a.externalID, Claims: map[string]json.RawMessage{}}
 	members := map[string]*string{
-		"email": &out.Email, "name": &out.Name, "given_name": &out.GivenName, "family_name": &out.FamilyName, "phone_number": &out.PhoneNumber, "locale": &out.Locale,
+		"email": &out.Email, "name": &out.Name, "given_name": &out.GivenName, "family_name": &out.FamilyName,
+		"phone_number": &out.PhoneNumber, "locale": &out.Locale,
 	}
 	for _, m := range p.GetClaimMapping() {
 		if members[m.GetLocal()] != nil || m.GetLocal() == "preferred_username" {

@@ -158,7 +158,9 @@ func (l *Broker) BeginLogin(ctx context.Context, v *state.View, tenant, provider
 	if !ok || !isOffered(p, opts.Client) {
 		return nil, oauth.InvalidRequest.With("this provider is not available for this login; choose another way to sign in")
 	}
-	k := &loginState{Tenant: tenant, Provider: p.GetId(), ID: "_" + randomToken(), Flow: flow, Link: opts.Link, Ends: l.nowSeconds(v) + providerTimeout}
+	k := &loginState{
+		Tenant: tenant, Provider: p.GetId(), ID: "_" + randomToken(), Flow: flow, Link: opts.Link, Ends: l.nowSeconds(v) + providerTimeout,
+	}
 	begin := l.beginOIDCLogin
 	if p.GetKind() == KindSAML {
 		begin = l.beginSAMLLogin

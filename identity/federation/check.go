@@ -37,10 +37,18 @@ func (l *Broker) Check(ctx context.Context, v *state.View, p *state.IdentityProv
 	if p.GetKind() == KindSAML {
 		out := append(l.CheckSAML(ctx, p.GetIssuer(), p.GetMetadataUri(), p.GetMetadata(), nil), l.lastLogin(p)...)
 		metadataURL := oauth.EndpointURL(issuer, saml.MetadataPath)
-		return append(out, Finding{l10n.New("registration"), true, l10n.Format("the provider must know this server as %s, and send its responses to %s", metadataURL, oauth.EndpointURL(issuer, ConsumerPath)), l10n.Format("give it the metadata at %s", metadataURL)}), nil
+		return append(out, Finding{
+			l10n.New("registration"), true,
+			l10n.Format("the provider must know this server as %s, and send its responses to %s", metadataURL, oauth.EndpointURL(issuer, ConsumerPath)),
+			l10n.Format("give it the metadata at %s", metadataURL),
+		}), nil
 	}
 	out := append(l.checkOIDC(ctx, v, p), l.lastLogin(p)...)
-	return append(out, Finding{l10n.New("registration"), true, l10n.Format("the provider must have the client %q with the redirect URI %s", p.GetClientId(), oauth.EndpointURL(issuer, CallbackPath)+p.GetName()), l10n.New("sign in through this provider once to test the client and its secret")}), nil
+	return append(out, Finding{
+		l10n.New("registration"), true,
+		l10n.Format("the provider must have the client %q with the redirect URI %s", p.GetClientId(), oauth.EndpointURL(issuer, CallbackPath)+p.GetName()),
+		l10n.New("sign in through this provider once to test the client and its secret"),
+	}), nil
 }
 
 // lastLogin returns a finding for the configuration check if the last login through identity provider p on
@@ -50,7 +58,10 @@ func (l *Broker) lastLogin(p *state.IdentityProvider) []Finding {
 	if !ok {
 		return nil
 	}
-	return []Finding{{l10n.New("login"), false, l10n.Format("the last login through this node failed %s ago: %s", l.cfg.Now().Sub(f.at).Round(time.Second), f.why), l10n.New("fix the problem and sign in again; a successful login clears this finding")}}
+	return []Finding{
+		{l10n.New("login"), false, l10n.Format("the last login through this node failed %s ago: %s", l.cfg.Now().Sub(f.at).Round(time.Second), f.why),
+			l10n.New("fix the problem and sign in again; a successful login clears this finding")},
+	}
 }
 
 func (l *Broker) checkOIDC(ctx context.Context, v *state.View, p *state.IdentityProvider) []Finding {
@@ -62,9 +73,13 @@ func (l *Broker) checkOIDC(ctx context.Context, v *state.View, p *state.Identity
 	d := new(discovery)
 	switch err := outbound.DecodeDocument(data, d); {
 	case err != nil:
-		return append(out, Finding{l10n.New("discovery"), false, l10n.FromError(outbound.Explain(at, err)), l10n.New("give the issuer of an OpenID provider")})
+		return append(out, Finding{
+			l10n.New("discovery"), false, l10n.FromError(outbound.Explain(at, err)), l10n.New("give the issuer of an OpenID provider"),
+		})
 	case d.Issuer != p.GetIssuer():
-		return append(out, Finding{l10n.New("discovery"), false, l10n.Format("its issuer is %.200q", d.Issuer), l10n.New("register it under exactly that issuer")})
+		return append(out, Finding{
+			l10n.New("discovery"), false, l10n.Format("its issuer is %.200q", d.Issuer), l10n.New("register it under exactly that issuer"),
+		})
 	case d.Authorization == "" || d.Token == "" || d.JWKS == "":
 		return append(out, Finding{l10n.New("discovery"), false, l10n.New("authorization_endpoint, token_endpoint or jwks_uri is missing"), l10n.New("ask its operator")})
 	}
@@ -85,7 +100,9 @@ func (l *Broker) CheckKeySet(ctx context.Context, url string, document []byte) [
 		set, err = verify.ReadJWKS(document)
 	}
 	if err != nil {
-		return []Finding{{l10n.New("keys"), false, l10n.FromError(outbound.Explain(cmp.Or(url, "jwks"), err)), l10n.New("without keys no token can be checked; ask the issuer's operator")}}
+		return []Finding{
+			{l10n.New("keys"), false, l10n.FromError(outbound.Explain(cmp.Or(url, "jwks"), err)), l10n.New("without keys no token can be checked; ask the issuer's operator")},
+		}
 	}
 	out := []Finding{{l10n.New("keys"), true, l10n.New("its keys can be read"), l10n.Text{}}}
 	for _, key := range set.Skipped {
@@ -122,7 +139,9 @@ func (l *Broker) read(ctx context.Context, at string) ([]byte, []Finding) {
 		// The Date header has whole seconds and should lie between the request's start and now.
 		off := date.Sub(began)
 		if off < -providerClockSkew*time.Second || off > providerClockSkew*time.Second+l.cfg.Now().Sub(began) {
-			out = append(out, Finding{l10n.New("clock"), false, l10n.Format("its clock differs from this node's by %s", off.Round(time.Second)), l10n.New("set both by NTP; logins fail beyond 60 seconds")})
+			out = append(out, Finding{
+				l10n.New("clock"), false, l10n.Format("its clock differs from this node's by %s", off.Round(time.Second)), l10n.New("set both by NTP; logins fail beyond 60 seconds"),
+			})
 		} else {
 			out = append(out, Finding{l10n.New("clock"), true, l10n.New("its clock is right"), l10n.Text{}})
 		}
@@ -146,7 +165,9 @@ func (l *Broker) CheckSAML(ctx context.Context, issuer, uri string, metadata []b
 		case err != nil:
 			return append(out, Finding{l10n.New("metadata"), false, l10n.FromError(err), l10n.New("give the metadata of the provider whose entity id is registered")})
 		case e.IDP == nil:
-			return append(out, Finding{l10n.New("metadata"), false, l10n.New("it describes no identity provider"), l10n.New("give the metadata of the provider's IdP role")})
+			return append(out, Finding{
+				l10n.New("metadata"), false, l10n.New("it describes no identity provider"), l10n.New("give the metadata of the provider's IdP role"),
+			})
 		}
 		out = append(out, Finding{l10n.New("metadata"), true, l10n.New("the metadata matches the provider"), l10n.Text{}})
 		certificates = e.IDP.Signing
@@ -164,11 +185,16 @@ func (l *Broker) CheckServiceProvider(v *state.View, p *state.ServiceProvider) (
 	now := l.cfg.Now()
 	e, err := saml.ReadMetadata(p.GetMetadata(), p.GetEntityId(), now.Unix())
 	if err != nil || e.SP == nil {
-		return []Finding{{l10n.New("metadata"), false, l10n.Format("its metadata is no longer valid: %v", err), l10n.New("send its current metadata")}}, nil
+		return []Finding{
+			{l10n.New("metadata"), false, l10n.Format("its metadata is no longer valid: %v", err), l10n.New("send its current metadata")},
+		}, nil
 	}
 	out := []Finding{{l10n.New("metadata"), true, l10n.New("the metadata matches the application"), l10n.Text{}}}
 	if len(e.SP.Signing) == 0 {
-		out = append(out, Finding{l10n.New("certificate"), !p.GetSignedRequests() && !e.SP.SignedRequests, l10n.New("it has no signing certificate, so it can't request or confirm a logout"), l10n.New("turn on signing there, and send its new metadata")})
+		out = append(out, Finding{
+			l10n.New("certificate"), !p.GetSignedRequests() && !e.SP.SignedRequests,
+			l10n.New("it has no signing certificate, so it can't request or confirm a logout"), l10n.New("turn on signing there, and send its new metadata"),
+		})
 	} else {
 		out = append(out, l.checkCertificates(e.SP.Signing, now)...)
 	}
@@ -182,7 +208,11 @@ func (l *Broker) CheckServiceProvider(v *state.View, p *state.ServiceProvider) (
 			logout.Detail, logout.Fix = l10n.New("it accepts no logout requests by redirect or POST: users who sign out here stay signed in there"), l10n.New("turn single logout on there, and send its new metadata")
 		}
 	}
-	return append(out, logout, Finding{l10n.New("registration"), true, l10n.Format("the application must know this server as %s, and send users to %s", issuer+saml.MetadataPath, issuer+SSOPath), l10n.Format("give it the metadata at %s", issuer+saml.MetadataPath)}), nil
+	return append(out, logout, Finding{
+		l10n.New("registration"), true,
+		l10n.Format("the application must know this server as %s, and send users to %s", issuer+saml.MetadataPath, issuer+SSOPath),
+		l10n.Format("give it the metadata at %s", issuer+saml.MetadataPath),
+	}), nil
 }
 
 // checkCertificates reports the dates of a SAML partner's certificates. An expired certificate is only a
@@ -196,17 +226,29 @@ func (l *Broker) checkCertificates(all [][]byte, now time.Time) (out []Finding) 
 		name := l10n.Format("the certificate %.100q", c.Subject)
 		switch {
 		case now.After(c.NotAfter):
-			out = append(out, Finding{l10n.New("certificate"), true, l10n.Format("%s has expired on %s", name, c.NotAfter.UTC().Format(time.DateOnly)), l10n.New("its key is still accepted; ask the partner for a new certificate, and remove this one if the key is no longer used")})
+			out = append(out, Finding{
+				l10n.New("certificate"), true, l10n.Format("%s has expired on %s", name, c.NotAfter.UTC().Format(time.DateOnly)),
+				l10n.New("its key is still accepted; ask the partner for a new certificate, and remove this one if the key is no longer used"),
+			})
 		case now.Before(c.NotBefore):
-			out = append(out, Finding{l10n.New("certificate"), true, l10n.Format("%s is valid from %s", name, c.NotBefore.UTC().Format(time.DateOnly)), l10n.Text{}})
+			out = append(out, Finding{
+				l10n.New("certificate"), true, l10n.Format("%s is valid from %s", name, c.NotBefore.UTC().Format(time.DateOnly)), l10n.Text{},
+			})
 		case now.Add(expiryWarning).After(c.NotAfter):
-			out = append(out, Finding{l10n.New("certificate"), true, l10n.Format("%s expires on %s", name, c.NotAfter.UTC().Format(time.DateOnly)), l10n.New("ask the provider for its next one now")})
+			out = append(out, Finding{
+				l10n.New("certificate"), true, l10n.Format("%s expires on %s", name, c.NotAfter.UTC().Format(time.DateOnly)),
+				l10n.New("ask the provider for its next one now"),
+			})
 		default:
-			out = append(out, Finding{l10n.New("certificate"), true, l10n.Format("%s is valid until %s", name, c.NotAfter.UTC().Format(time.DateOnly)), l10n.Text{}})
+			out = append(out, Finding{
+				l10n.New("certificate"), true, l10n.Format("%s is valid until %s", name, c.NotAfter.UTC().Format(time.DateOnly)), l10n.Text{},
+			})
 		}
 	}
 	if len(out) == 0 {
-		out = append(out, Finding{l10n.New("certificates"), false, l10n.New("it has no signing certificate, so all its signatures are rejected"), l10n.New("register the provider's new certificate, or its metadata by address")})
+		out = append(out, Finding{
+			l10n.New("certificates"), false, l10n.New("it has no signing certificate, so all its signatures are rejected"), l10n.New("register the provider's new certificate, or its metadata by address"),
+		})
 	}
 	return out
 }

@@ -157,7 +157,8 @@ func (l *Broker) ParseSSORequest(v *state.View, tenant string, m *Message) (*SSO
 		return nil, oauth.InvalidRequest.Withf("the NameID in the request is longer than %d bytes", maxName)
 	}
 	w := &SSORequest{
-		Tenant: tenant, Provider: r.Issuer, ID: r.ID, Consumer: p.role.Consumers[i].Location, Relay: m.Relay, At: now, Force: r.Force, Passive: r.Passive,
+		Tenant: tenant, Provider: r.Issuer, ID: r.ID, Consumer: p.role.Consumers[i].Location, Relay: m.Relay,
+		At: now, Force: r.Force, Passive: r.Passive,
 		Classes: acceptedClasses(r.Context), Subject: r.Subject.Value,
 	}
 	var offered bool
@@ -212,7 +213,9 @@ func (l *Broker) FailSSO(ctx context.Context, v *state.View, w *SSORequest, stat
 // AnswerSSO returns the SAML response that signs user in to the application that sent request w. It returns
 // access_denied if the user has none of the application's required roles. The SAML response reports a failure
 // if w asks for a different user or authentication context than session s has.
-func (l *Broker) AnswerSSO(ctx context.Context, v *state.View, w *SSORequest, s *state.Session, user *state.User, hasRole func(role string) bool) (*Redirect, error) {
+func (l *Broker) AnswerSSO(
+	ctx context.Context, v *state.View, w *SSORequest, s *state.Session, user *state.User, hasRole func(role string) bool,
+) (*Redirect, error) {
 	class := w.contextClass(s.GetAmr())
 	if class == "" {
 		return l.FailSSO(ctx, v, w, saml.StatusNoAuthnContext)

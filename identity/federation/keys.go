@@ -260,7 +260,8 @@ func (k *Keys) generateKey(tenant string, version uint32) (*state.ClusterKey, er
 	now := k.Now()
 	c := &x509.Certificate{
 		SerialNumber: big.NewInt(now.UnixNano()), Subject: pkix.Name{CommonName: "Keyraft SAML", OrganizationalUnit: []string{tenant}},
-		NotBefore: now.Add(-time.Hour), NotAfter: now.AddDate(keyLife, 0, 0), KeyUsage: x509.KeyUsageDigitalSignature | x509.KeyUsageKeyEncipherment,
+		NotBefore: now.Add(-time.Hour), NotAfter: now.AddDate(keyLife, 0, 0),
+		KeyUsage: x509.KeyUsageDigitalSignature | x509.KeyUsageKeyEncipherment,
 	}
 	certificate, err := x509.CreateCertificate(rand.Reader, c, c, &private.PublicKey, private)
 	if err != nil {

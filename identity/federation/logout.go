@@ -50,7 +50,9 @@ type LogoutRequest struct {
 
 // ParseLogoutRequest verifies a signed SAML LogoutRequest from an application or provider. An application's
 // request must match the session s. It does not end any session.
-func (l *Broker) ParseLogoutRequest(ctx context.Context, v *state.View, tenant string, m *Message, s *state.Session) (*LogoutRequest, error) {
+func (l *Broker) ParseLogoutRequest(
+	ctx context.Context, v *state.View, tenant string, m *Message, s *state.Session,
+) (*LogoutRequest, error) {
 	now := l.nowSeconds(v)
 	var endpoints []saml.Endpoint
 	var provider *state.IdentityProvider
@@ -103,7 +105,8 @@ func (l *Broker) ParseLogoutRequest(ctx context.Context, v *state.View, tenant s
 		return e, nil
 	}
 	e.Matches = func(s *state.Session) bool {
-		return s.GetIdentityProvider() == provider.GetId() && s.GetProviderSubject() == r.Subject.Value && s.GetAuthTime() <= r.IssuedAt+providerClockSkew &&
+		return s.GetIdentityProvider() == provider.GetId() && s.GetProviderSubject() == r.Subject.Value &&
+			s.GetAuthTime() <= r.IssuedAt+providerClockSkew &&
 			(len(r.Sessions) == 0 || slices.Contains(r.Sessions, s.GetProviderSession()))
 	}
 	e.Here = s != nil && e.Matches(s)

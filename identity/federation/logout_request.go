@@ -117,7 +117,9 @@ func verifyLogoutResponse(v *state.View, tenant string, m *Message, now int64) e
 
 // logoutRedirect signs a LogoutRequest for one of the given endpoints, preferring the redirect binding to
 // POST. It returns nil if neither binding is available.
-func (l *Broker) logoutRedirect(ctx context.Context, v *state.View, tenant string, all []saml.Endpoint, r *saml.LogoutRequest, relay string) (*Redirect, error) {
+func (l *Broker) logoutRedirect(
+	ctx context.Context, v *state.View, tenant string, all []saml.Endpoint, r *saml.LogoutRequest, relay string,
+) (*Redirect, error) {
 	at, byGet := saml.FindEndpoint(all, saml.BindingRedirect)
 	if !byGet {
 		var ok bool
@@ -149,7 +151,9 @@ func (l *Broker) BeginProviderLogout(ctx context.Context, v *state.View, s *stat
 	if !ok || p.GetDisabled() {
 		return nil, nil //nolint:nilnil // as it says
 	}
-	k := &loginState{Tenant: s.GetTenant(), Provider: p.GetId(), ID: "_" + randomToken(), Flow: returnURL, Ends: l.nowSeconds(v) + providerTimeout}
+	k := &loginState{
+		Tenant: s.GetTenant(), Provider: p.GetId(), ID: "_" + randomToken(), Flow: returnURL, Ends: l.nowSeconds(v) + providerTimeout,
+	}
 	endSession := l.endOIDC
 	if p.GetKind() == KindSAML {
 		endSession = l.endSAML
@@ -194,7 +198,9 @@ func hintLabel(p *state.IdentityProvider) string {
 // endOIDC returns a redirect to the provider's end_session_endpoint (OpenID Connect RP-Initiated Logout §2),
 // or nil if it has none. id is sent as the state parameter. hint is the encrypted ID token to send as
 // id_token_hint, or "".
-func (l *Broker) endOIDC(ctx context.Context, v *state.View, p *state.IdentityProvider, s *state.Session, id, hint string) (*Redirect, error) {
+func (l *Broker) endOIDC(
+	ctx context.Context, v *state.View, p *state.IdentityProvider, s *state.Session, id, hint string,
+) (*Redirect, error) {
 	d, err := l.loadDiscovery(ctx, p)
 	if err != nil || d.EndSession == "" {
 		return nil, err

@@ -68,7 +68,8 @@ func nameFor(p *samlApplication, asked string, s *state.Session, user *state.Use
 // MatchesUser reports whether the signed-in user is the Subject of the request (SAML core §3.4.1.4). Every
 // user matches a request without a Subject.
 func (w *SSORequest) MatchesUser(s *state.Session, user *state.User) bool {
-	if w.Subject == "" || w.Subject == pairwiseID("subject", user.GetId(), w.Provider) || w.Subject == pairwiseID("transient", s.GetId(), w.Provider) {
+	if w.Subject == "" || w.Subject == pairwiseID("subject", user.GetId(), w.Provider) ||
+		w.Subject == pairwiseID("transient", s.GetId(), w.Provider) {
 		return true
 	}
 	return strings.EqualFold(w.Subject, user.GetUsername()) || strings.EqualFold(w.Subject, identity.VerifiedEmail(user))

@@ -79,7 +79,9 @@ func (l *Broker) callbackURL(v *state.View, p *state.IdentityProvider) (string, 
 	return oauth.EndpointURL(issuer, CallbackPath) + p.GetName(), err
 }
 
-func (l *Broker) beginOIDCLogin(ctx context.Context, v *state.View, p *state.IdentityProvider, k *loginState, opts LoginOptions) (*Redirect, error) {
+func (l *Broker) beginOIDCLogin(
+	ctx context.Context, v *state.View, p *state.IdentityProvider, k *loginState, opts LoginOptions,
+) (*Redirect, error) {
 	d, err := l.loadDiscovery(ctx, p)
 	if err != nil {
 		return nil, l.unavailableError(p, err)
@@ -196,7 +198,9 @@ type tokenResponse struct {
 
 // redeemCode exchanges an authorization code at the provider's token endpoint, with a client authentication
 // method that the provider supports.
-func (l *Broker) redeemCode(ctx context.Context, v *state.View, p *state.IdentityProvider, d *discovery, k *loginState, code string) (*tokenResponse, error) {
+func (l *Broker) redeemCode(
+	ctx context.Context, v *state.View, p *state.IdentityProvider, d *discovery, k *loginState, code string,
+) (*tokenResponse, error) {
 	callback, err := l.callbackURL(v, p)
 	if err != nil {
 		return nil, err
@@ -267,7 +271,9 @@ func (l *Broker) verifyToken(ctx context.Context, p *state.IdentityProvider, d *
 // checkIDToken verifies an external provider's ID token and returns its claims (OpenID Connect Core
 // §3.1.3.7). The token must have a sub, and its nonce must equal k.Nonce. azp must be Keyraft's client ID at
 // the provider. azp may be missing only if the token has a single audience.
-func (l *Broker) checkIDToken(ctx context.Context, p *state.IdentityProvider, d *discovery, k *loginState, text string, now int64) (map[string]json.RawMessage, error) {
+func (l *Broker) checkIDToken(
+	ctx context.Context, p *state.IdentityProvider, d *discovery, k *loginState, text string, now int64,
+) (map[string]json.RawMessage, error) {
 	t, err := l.verifyToken(ctx, p, d, text, now)
 	if err != nil {
 		return nil, err
@@ -291,7 +297,8 @@ func (l *Broker) mergeUserinfo(ctx context.Context, d *discovery, access string,
 		return nil
 	}
 	resp, err := l.cfg.Outbound.Call(ctx, outbound.Request{
-		Method: http.MethodGet, URL: d.Userinfo, Header: http.Header{"Authorization": {"Bearer " + access}, "Accept": {"application/json"}}, Limit: maxResponse, Repeatable: true,
+		Method: http.MethodGet, URL: d.Userinfo, Header: http.Header{"Authorization": {"Bearer " + access}, "Accept": {"application/json"}},
+		Limit: maxResponse, Repeatable: true,
 	})
 	if err != nil {
 		return fmt.Errorf("read its userinfo: %w", err)

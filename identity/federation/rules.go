@@ -68,7 +68,10 @@ func checkNames(p *state.IdentityProvider) error {
 	for _, m := range []struct {
 		field string
 		list  []string
-	}{{"clients", p.GetClients()}, {"subject_claim", []string{p.GetSubjectClaim()}}, {"username_claim", []string{p.GetUsernameClaim()}}, {"roles_claim", []string{p.GetRolesClaim()}}} {
+	}{
+		{"clients", p.GetClients()}, {"subject_claim", []string{p.GetSubjectClaim()}},
+		{"username_claim", []string{p.GetUsernameClaim()}}, {"roles_claim", []string{p.GetRolesClaim()}},
+	} {
 		if len(m.list) > maxNames || slices.ContainsFunc(m.list, func(s string) bool { return len(s) > maxName }) {
 			return validation.Errorf(m.field, "at most %d names of %d bytes", maxNames, maxName)
 		}

@@ -45,7 +45,9 @@ func (l *Broker) EntityID(v *state.View, tenant string) (string, error) {
 	return oauth.EndpointURL(issuer, saml.MetadataPath), err
 }
 
-func (l *Broker) beginSAMLLogin(ctx context.Context, v *state.View, p *state.IdentityProvider, k *loginState, opts LoginOptions) (*Redirect, error) {
+func (l *Broker) beginSAMLLogin(
+	ctx context.Context, v *state.View, p *state.IdentityProvider, k *loginState, opts LoginOptions,
+) (*Redirect, error) {
 	e, err := l.loadMetadata(ctx, p, freshDocument)
 	if err != nil {
 		return nil, l.unavailableError(p, err)
@@ -58,7 +60,10 @@ func (l *Broker) beginSAMLLogin(ctx context.Context, v *state.View, p *state.Ide
 	if err != nil {
 		return nil, err
 	}
-	r := &saml.AuthnRequest{ID: k.ID, Issuer: oauth.EndpointURL(issuer, saml.MetadataPath), Consumer: oauth.EndpointURL(issuer, ConsumerPath), Now: l.nowSeconds(v), Force: opts.Fresh || opts.MaxAge >= 0}
+	r := &saml.AuthnRequest{
+		ID: k.ID, Issuer: oauth.EndpointURL(issuer, saml.MetadataPath), Consumer: oauth.EndpointURL(issuer, ConsumerPath),
+		Now: l.nowSeconds(v), Force: opts.Fresh || opts.MaxAge >= 0,
+	}
 	if at, ok := saml.FindEndpoint(e.IDP.SSO, saml.BindingRedirect); ok {
 		r.Destination = at.Location
 		to, err := signer.RedirectURL(at.Location, "SAMLRequest", r, k.ID)
@@ -73,7 +78,8 @@ func (l *Broker) beginSAMLLogin(ctx context.Context, v *state.View, p *state.Ide
 	return &Redirect{URL: at.Location, Form: postFields("SAMLRequest", data, k.ID)}, err
 }
 
-// FinishSAMLLogin verifies a provider's SAML response, marks its assertion as used and returns the login. value is the browser's encrypted login state; relay is the RelayState.
+// FinishSAMLLogin verifies a provider's SAML response, marks its assertion as used and returns the login. value is
+// the browser's encrypted login state; relay is the RelayState.
 func (l *Broker) FinishSAMLLogin(ctx context.Context, v *state.View, tenant, value, relay, response string) (*ExternalLogin, error) {
 	k, err := l.openLoginState(v, tenant, value, relay)
 	if err != nil {
@@ -112,7 +118,9 @@ func (l *Broker) FinishSAMLLogin(ctx context.Context, v *state.View, tenant, val
 	return out, nil
 }
 
-func (l *Broker) open(ctx context.Context, v *state.View, p *state.IdentityProvider, k *loginState, response string) (*saml.Assertion, int64, error) {
+func (l *Broker) open(
+	ctx context.Context, v *state.View, p *state.IdentityProvider, k *loginState, response string,
+) (*saml.Assertion, int64, error) {
 	data, err := saml.DecodePost(response)
 	if err != nil {
 		return nil, 0, errors.New("SAMLResponse is not base64")
@@ -145,7 +153,8 @@ func (l *Broker) open(ctx context.Context, v *state.View, p *state.IdentityProvi
 		return nil, 0, errors.New("it may have been used before the last restore of this cluster; sign in again")
 	}
 	ends, err := o.Assertion.Check(saml.Expect{
-		Audience: []string{oauth.EndpointURL(issuer, saml.MetadataPath)}, Recipient: oauth.EndpointURL(issuer, ConsumerPath), InResponseTo: k.ID, Now: now, Skew: providerClockSkew, MaxLife: maxLogin,
+		Audience: []string{oauth.EndpointURL(issuer, saml.MetadataPath)}, Recipient: oauth.EndpointURL(issuer, ConsumerPath),
+		InResponseTo: k.ID, Now: now, Skew: providerClockSkew, MaxLife: maxLogin,
 	})
 	return o.Assertion, ends, err
 }
@@ -191,10 +200,14 @@ func (l *Broker) SAMLMetadata(ctx context.Context, v *state.View, tenant string)
 		}
 	}
 	return saml.WriteMetadata(&saml.Entity{
-		ID:  oauth.EndpointURL(issuer, saml.MetadataPath),
-		IDP: &saml.Role{Signing: certs, SSO: endpointsAt(SSOPath), SLO: endpointsAt(LogoutPath), NameFormats: []string{saml.NamePersistent, saml.NameTransient, saml.NameEmail}},
+		ID: oauth.EndpointURL(issuer, saml.MetadataPath),
+		IDP: &saml.Role{
+			Signing: certs, SSO: endpointsAt(SSOPath), SLO: endpointsAt(LogoutPath),
+			NameFormats: []string{saml.NamePersistent, saml.NameTransient, saml.NameEmail},
+		},
 		SP: &saml.Role{
-			Signing: certs, Encryption: certs[len(certs)-1:], NameFormats: []string{saml.NamePersistent, saml.NameEmail, saml.NameUnspecified}, SignedRequests: true, SignedAssertions: true,
+			Signing: certs, Encryption: certs[len(certs)-1:],
+			NameFormats: []string{saml.NamePersistent, saml.NameEmail, saml.NameUnspecified}, SignedRequests: true, SignedAssertions: true,
 			SLO:       endpointsAt(LogoutPath),
 			Consumers: []saml.Endpoint{{Binding: saml.BindingPost, Location: oauth.EndpointURL(issuer, ConsumerPath)}},
 		},

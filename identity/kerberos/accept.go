@@ -60,7 +60,11 @@ func (s *Service) open(message []byte, now time.Time) (t *Ticket, err error) {
 	}
 	createdAt := req.Authenticator.CTime.Add(time.Duration(req.Authenticator.Cusec) * time.Microsecond)
 	id := sha256.Sum256(req.EncryptedAuthenticator.Cipher)
-	t = &Ticket{Name: name, Realm: part.CRealm, Service: service, ID: base64.RawURLEncoding.EncodeToString(id[:]), Made: createdAt, AuthTime: part.AuthTime, Until: createdAt.Add(s.allowedSkew()), MutualRequired: types.IsFlagSet(&req.APOptions, flags.APOptionMutualRequired)}
+	t = &Ticket{
+		Name: name, Realm: part.CRealm, Service: service, ID: base64.RawURLEncoding.EncodeToString(id[:]),
+		Made: createdAt, AuthTime: part.AuthTime, Until: createdAt.Add(s.allowedSkew()),
+		MutualRequired: types.IsFlagSet(&req.APOptions, flags.APOptionMutualRequired),
+	}
 	if t.PAC, err = s.verifyPAC(part, key); err != nil {
 		t.NoPAC = l10n.FromError(err)
 	}

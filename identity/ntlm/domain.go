@@ -84,7 +84,9 @@ func (d *Domain) requestSessionKey(ctx context.Context, tenant string, nonce [8]
 // isDomainFailure reports whether an ntlm_auth error means that winbindd or the domain controller is
 // unavailable.
 func isDomainFailure(reason string) bool {
-	for _, part := range []string{"winbind", "logon servers", "NT_STATUS_NO_LOGON_SERVERS", "trust relationship", "domain controller", "timed out"} {
+	for _, part := range []string{
+		"winbind", "logon servers", "NT_STATUS_NO_LOGON_SERVERS", "trust relationship", "domain controller", "timed out",
+	} {
 		if strings.Contains(reason, part) {
 			return true
 		}

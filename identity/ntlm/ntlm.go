@@ -105,7 +105,10 @@ func (c *Challenge) Marshal() ([]byte, error) {
 	for _, p := range []struct {
 		kind  uint16
 		value []byte
-	}{{pairDomain, domain}, {pairComputer, encodeUTF16("KEYRAFT")}, {pairTree, encodeUTF16(c.State)}, {pairTime, binary.LittleEndian.AppendUint64(nil, toFileTime(c.Made))}, {pairEnd, nil}} {
+	}{
+		{pairDomain, domain}, {pairComputer, encodeUTF16("KEYRAFT")}, {pairTree, encodeUTF16(c.State)},
+		{pairTime, binary.LittleEndian.AppendUint64(nil, toFileTime(c.Made))}, {pairEnd, nil},
+	} {
 		info = binary.LittleEndian.AppendUint16(info, p.kind)
 		info = binary.LittleEndian.AppendUint16(info, uint16(len(p.value)))
 		info = append(info, p.value...)

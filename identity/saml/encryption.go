@@ -87,7 +87,8 @@ func (d *Decrypter) decryptAssertion(e *etree.Element) (*etree.Element, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !isElement(root, nsAssertion, "Assertion") || len(findAll(root, nsAssertion, "Assertion"))+len(findAll(root, nsAssertion, "EncryptedAssertion")) != 1 {
+	if !isElement(root, nsAssertion, "Assertion") ||
+		len(findAll(root, nsAssertion, "Assertion"))+len(findAll(root, nsAssertion, "EncryptedAssertion")) != 1 {
 		return nil, l10n.NewError("the encrypted content is not exactly one assertion")
 	}
 	return root, checkSignatures(root)

@@ -48,7 +48,8 @@ func addElement(e *etree.Element, tag, value string, attrs ...string) *etree.Ele
 func newMessage(tag, id, issuer, destination string, now int64) *etree.Element {
 	e := etree.NewElement("samlp:" + tag)
 	for _, a := range [][2]string{
-		{"xmlns:samlp", nsProtocol}, {"xmlns:saml", nsAssertion}, {"ID", id}, {"Version", "2.0"}, {"IssueInstant", formatTime(now)}, {"Destination", destination},
+		{"xmlns:samlp", nsProtocol}, {"xmlns:saml", nsAssertion}, {"ID", id}, {"Version", "2.0"},
+		{"IssueInstant", formatTime(now)}, {"Destination", destination},
 	} {
 		if a[1] != "" {
 			e.CreateAttr(a[0], a[1])
@@ -61,16 +62,19 @@ func newMessage(tag, id, issuer, destination string, now int64) *etree.Element {
 // buildAssertion builds and signs the standalone Assertion element for g.
 func (s *Signer) buildAssertion(g *Grant) (*etree.Element, error) {
 	a := etree.NewElement("saml:Assertion")
-	for _, at := range [][2]string{{"xmlns:saml", nsAssertion}, {"ID", NewID()}, {"Version", "2.0"}, {"IssueInstant", formatTime(g.Now)}} {
+	for _, at := range [][2]string{{"xmlns:saml", nsAssertion}, {"ID", NewID()}, {"Version", "2.0"},
+		{"IssueInstant", formatTime(g.Now)}} {
 		a.CreateAttr(at[0], at[1])
 	}
 	addElement(a, "saml:Issuer", g.Issuer)
 	subject := addElement(a, "saml:Subject", "")
 	if g.Subject.Value != "" {
-		addElement(subject, "saml:NameID", g.Subject.Value, "Format", g.Subject.Format, "NameQualifier", g.Subject.Qualifier, "SPNameQualifier", g.Subject.SPQualifier)
+		addElement(subject, "saml:NameID", g.Subject.Value, "Format", g.Subject.Format,
+			"NameQualifier", g.Subject.Qualifier, "SPNameQualifier", g.Subject.SPQualifier)
 	}
 	confirmation := addElement(subject, "saml:SubjectConfirmation", "", "Method", bearer)
-	addElement(confirmation, "saml:SubjectConfirmationData", "", "NotOnOrAfter", formatTime(g.Now+g.Life), "Recipient", g.Recipient, "InResponseTo", g.InResponseTo)
+	addElement(confirmation, "saml:SubjectConfirmationData", "", "NotOnOrAfter", formatTime(g.Now+g.Life),
+		"Recipient", g.Recipient, "InResponseTo", g.InResponseTo)
 	conditions := addElement(a, "saml:Conditions", "", "NotBefore", formatTime(g.Now), "NotOnOrAfter", formatTime(g.Now+g.Life))
 	addElement(addElement(conditions, "saml:AudienceRestriction", ""), "saml:Audience", g.Audience)
 	if g.Login.At != 0 {
@@ -83,7 +87,8 @@ func (s *Signer) buildAssertion(g *Grant) (*etree.Element, error) {
 	if len(g.Attributes) > 0 {
 		statement := addElement(a, "saml:AttributeStatement", "")
 		for _, attribute := range g.Attributes {
-			c := addElement(statement, "saml:Attribute", "", "Name", attribute.Name, "FriendlyName", attribute.Friendly, "NameFormat", attributeFormat(attribute.Name))
+			c := addElement(statement, "saml:Attribute", "", "Name", attribute.Name,
+				"FriendlyName", attribute.Friendly, "NameFormat", attributeFormat(attribute.Name))
 			for _, v := range attribute.Values {
 				addElement(c, "saml:AttributeValue", v)
 			}

@@ -19,7 +19,8 @@ type LogoutRequest struct {
 func (r *LogoutRequest) toElement() *etree.Element {
 	e := newMessage("LogoutRequest", r.ID, r.Issuer, r.Destination, r.Now)
 	e.CreateAttr("NotOnOrAfter", formatTime(r.Now+300))
-	addElement(e, "saml:NameID", r.Subject.Value, "Format", r.Subject.Format, "NameQualifier", r.Subject.Qualifier, "SPNameQualifier", r.Subject.SPQualifier)
+	addElement(e, "saml:NameID", r.Subject.Value, "Format", r.Subject.Format,
+		"NameQualifier", r.Subject.Qualifier, "SPNameQualifier", r.Subject.SPQualifier)
 	if r.Session != "" {
 		addElement(e, "samlp:SessionIndex", r.Session)
 	}

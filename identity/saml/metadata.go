@@ -129,7 +129,10 @@ func readRole(entity *etree.Element, tag string) (*Role, error) {
 	if e == nil || !strings.Contains(" "+attr(e, "protocolSupportEnumeration")+" ", " "+nsProtocol+" ") {
 		return nil, nil //nolint:nilnil // that it has not this role is no error
 	}
-	r := &Role{SignedRequests: isTrue(attr(e, "WantAuthnRequestsSigned")) || isTrue(attr(e, "AuthnRequestsSigned")), SignedAssertions: isTrue(attr(e, "WantAssertionsSigned"))}
+	r := &Role{
+		SignedRequests:   isTrue(attr(e, "WantAuthnRequestsSigned")) || isTrue(attr(e, "AuthnRequestsSigned")),
+		SignedAssertions: isTrue(attr(e, "WantAssertionsSigned")),
+	}
 	certificates := 0
 	for _, k := range findChildren(e, nsMetadata, "KeyDescriptor") {
 		use := attr(k, "use")
@@ -219,17 +222,20 @@ func WriteMetadata(e *Entity) ([]byte, error) {
 	root.CreateAttr("xmlns", nsMetadata)
 	root.CreateAttr("entityID", e.ID)
 	if e.IDP != nil {
-		d := addElement(root, "IDPSSODescriptor", "", "protocolSupportEnumeration", nsProtocol, "WantAuthnRequestsSigned", strconv.FormatBool(e.IDP.SignedRequests))
+		d := addElement(root, "IDPSSODescriptor", "", "protocolSupportEnumeration", nsProtocol,
+			"WantAuthnRequestsSigned", strconv.FormatBool(e.IDP.SignedRequests))
 		writeRole(d, e.IDP)
 		for _, at := range e.IDP.SSO {
 			addElement(d, "SingleSignOnService", "", "Binding", at.Binding, "Location", at.Location)
 		}
 	}
 	if e.SP != nil {
-		d := addElement(root, "SPSSODescriptor", "", "protocolSupportEnumeration", nsProtocol, "AuthnRequestsSigned", strconv.FormatBool(e.SP.SignedRequests), "WantAssertionsSigned", strconv.FormatBool(e.SP.SignedAssertions))
+		d := addElement(root, "SPSSODescriptor", "", "protocolSupportEnumeration", nsProtocol,
+			"AuthnRequestsSigned", strconv.FormatBool(e.SP.SignedRequests), "WantAssertionsSigned", strconv.FormatBool(e.SP.SignedAssertions))
 		writeRole(d, e.SP)
 		for _, at := range e.SP.Consumers {
-			addElement(d, "AssertionConsumerService", "", "Binding", at.Binding, "Location", at.Location, "index", strconv.Itoa(at.Index), "isDefault", strconv.FormatBool(at.Index == 0))
+			addElement(d, "AssertionConsumerService", "", "Binding", at.Binding, "Location", at.Location,
+				"index", strconv.Itoa(at.Index), "isDefault", strconv.FormatBool(at.Index == 0))
 		}
 	}
 	return write(root)

@@ -63,7 +63,8 @@ func checkResponse(root *etree.Element) error {
 	}
 	for _, c := range root.ChildElements() {
 		switch {
-		case isElement(c, nsAssertion, "Issuer"), isElement(c, nsSignature, "Signature"), isElement(c, nsProtocol, "Extensions"), isElement(c, nsProtocol, "Status"),
+		case isElement(c, nsAssertion, "Issuer"), isElement(c, nsSignature, "Signature"),
+			isElement(c, nsProtocol, "Extensions"), isElement(c, nsProtocol, "Status"),
 			isElement(c, nsAssertion, "Assertion"), isElement(c, nsAssertion, "EncryptedAssertion"):
 		default:
 			return l10n.Errorf("the response has a misplaced %.40s element", c.Tag)

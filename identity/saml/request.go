@@ -58,7 +58,8 @@ func ReadRequest(data []byte) (*Request, error) {
 
 func readRequest(root *etree.Element) (*Request, error) {
 	r := &Request{
-		root: root, Logout: isElement(root, nsProtocol, "LogoutRequest"), ID: attr(root, "ID"), Destination: attr(root, "Destination"), ConsumerIndex: -1,
+		root: root, Logout: isElement(root, nsProtocol, "LogoutRequest"), ID: attr(root, "ID"),
+		Destination: attr(root, "Destination"), ConsumerIndex: -1,
 		Issuer: trimmedText(findChild(root, nsAssertion, "Issuer")),
 	}
 	if !r.Logout && !isElement(root, nsProtocol, "AuthnRequest") || attr(root, "Version") != "2.0" {

@@ -210,7 +210,10 @@ func RecordAction(ctx context.Context, propose command.Propose, action, kind, ta
 	if !ok {
 		origin.Actor = Server
 	}
-	r := row{Tenant: origin.Tenant, Actor: origin.Actor, ActorID: origin.ActorID, Client: origin.Client, Address: origin.Address, Request: origin.Request, Action: action, Kind: kind, Target: target}
+	r := row{
+		Tenant: origin.Tenant, Actor: origin.Actor, ActorID: origin.ActorID, Client: origin.Client,
+		Address: origin.Address, Request: origin.Request, Action: action, Kind: kind, Target: target,
+	}
 	plain := command.WithoutKey(context.WithValue(ctx, originKey{}, nil)) // do not audit the audit row itself
 	result, err := propose(plain, &command.AppendAudit{Tenant: chainOf(origin.Tenant), Rows: [][]byte{r.encodeLine()}})
 	if err != nil {

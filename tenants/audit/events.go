@@ -97,7 +97,9 @@ func (r *Events) firstToday(e Event) bool {
 
 // ObserveCommand counts the security event, if any, that the applied command c represents, such as a failed
 // login. v is the state after c was applied. addressOf returns the caller's network address.
-func (r *Events) ObserveCommand(ctx context.Context, v *state.View, c command.Command, result command.Result, addressOf func(context.Context) string) {
+func (r *Events) ObserveCommand(
+	ctx context.Context, v *state.View, c command.Command, result command.Result, addressOf func(context.Context) string,
+) {
 	switch c.(type) { // the most frequent commands are no events, so skip the lookups below
 	case *command.IssueOpaque, *command.Consume:
 		return

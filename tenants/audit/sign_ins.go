@@ -34,7 +34,10 @@ type SignIn struct {
 
 // SignInOf describes a sign-in of the user.
 func SignInOf(user *state.User, address, via string) SignIn {
-	return SignIn{Tenant: user.GetTenant(), Actor: "user " + user.GetUsername(), ActorID: user.GetId(), Target: user.GetUsername(), Address: address, Via: via}
+	return SignIn{
+		Tenant: user.GetTenant(), Actor: "user " + user.GetUsername(), ActorID: user.GetId(),
+		Target: user.GetUsername(), Address: address, Via: via,
+	}
 }
 
 func (s *SignIn) toRow() row {
@@ -113,7 +116,9 @@ func (l *signIns) takeRows(totals bool) map[string][][]byte {
 
 // ProposeSession proposes the session of a user who has just signed in. The audit row travels in the same
 // command, so the sign-in needs no further write. propose must not audit the command again.
-func (r *Events) ProposeSession(ctx context.Context, v *state.View, c *command.PutSession, propose command.Propose) (command.Result, error) {
+func (r *Events) ProposeSession(
+	ctx context.Context, v *state.View, c *command.PutSession, propose command.Propose,
+) (command.Result, error) {
 	session := c.GetSession()
 	user, err := v.User(session.GetTenant(), session.GetUser())
 	if err != nil { // the state machine decides whether the user exists

@@ -210,9 +210,9 @@ func TestAGatewayChangesNothing(t *testing.T) {
 	}
 }
 
-// TestWorkOfTheServer checks that work outside a request needs no authorization, and that work which outlives
+// TestOnlyWorkOutsideARequestSkipsAuthorization checks that work outside a request needs no authorization, and that work which outlives
 // its request keeps the request's principal.
-func TestWorkOfTheServer(t *testing.T) {
+func TestOnlyWorkOutsideARequestSkipsAuthorization(t *testing.T) {
 	t.Parallel()
 	request := authz.WithPrincipal(t.Context(), authz.Principal{Power: authz.Read})
 	for name, tt := range map[string]struct {

@@ -110,7 +110,8 @@ func userEffects(old, next *state.User, expect uint64) Effect {
 	if old.GetPassword() != next.GetPassword() || len(next.GetResetHash()) > 0 && string(old.GetResetHash()) != string(next.GetResetHash()) {
 		effects |= Passwords
 	}
-	if !slices.Equal(old.GetRoles(), next.GetRoles()) || !slices.Equal(old.GetGroups(), next.GetGroups()) || !slices.Equal(old.GetEntitlements(), next.GetEntitlements()) {
+	if !slices.Equal(old.GetRoles(), next.GetRoles()) || !slices.Equal(old.GetGroups(), next.GetGroups()) ||
+		!slices.Equal(old.GetEntitlements(), next.GetEntitlements()) {
 		effects |= Roles
 	}
 	if slices.Contains(changedFields(old, next), "attributes") { // APIs may authorize by these claims
@@ -384,7 +385,8 @@ func clusterChange(view func() *state.View, c command.Command) change {
 		return change{"", AdminTokens}
 	case *command.PutGateway, *command.DeleteGateway, *command.WriteOffGatewayInstance:
 		return change{"", Gateways}
-	case *command.PutJoinToken, *command.Join, *command.PutNode, *command.RemoveNode, *command.Bootstrap, *command.SetIssuer, *command.SetFeatureLevel,
+	case *command.PutJoinToken, *command.Join, *command.PutNode, *command.RemoveNode, *command.Bootstrap,
+		*command.SetIssuer, *command.SetFeatureLevel,
 		*command.ResetClock:
 		return change{"", Members}
 	case *command.TermStart, *command.ClockAdvance, *command.Expire, *command.TrimAudit:
