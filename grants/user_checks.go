@@ -13,9 +13,8 @@ import (
 )
 
 // checkAuthorization checks that a grant's user, session, consent and assertion issuer still allow new tokens. It
-// removes scopes that are no longer allowed from d. It saves the
-// versions of the checked records in *seen, to detect concurrent changes. The client credentials grant skips
-// the checks.
+// removes scopes that are no longer allowed from d. It saves the versions of the checked records in *seen, to detect
+// concurrent changes. The client credentials grant skips the checks.
 func (p *Pipeline) checkAuthorization(
 	ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, d *Decision, seen *command.Decided,
 ) error {

@@ -98,7 +98,7 @@ func (u *Users) Check(ctx context.Context, v *state.View, tenant, username, pass
 		return u.upgradeHash(ctx, user, result.fresh)
 	case isCorrect:
 		return user, nil
-	case result.down != nil:
+	case result.storeErr != nil:
 		return nil, errDirectory
 	}
 	return nil, errCheck

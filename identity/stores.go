@@ -131,15 +131,15 @@ type passwordMatch struct {
 // passwordResult is the outcome of checking a password against the user stores.
 type passwordResult struct {
 	passwordMatch
-	wrong bool  // a store knows the name and rejected the password
-	down  error // why a store was unavailable
+	isRejected bool  // a store knows the name and rejected the password
+	storeErr   error // why a store was unavailable
 	// blocked says why the user can't sign in although the password is right.
 	blocked error
 }
 
 // isInconclusive reports whether the password could not be checked: one user store, such as an LDAP
 // directory, was unavailable, and no other user store rejected the password.
-func (p passwordResult) isInconclusive() bool { return p.down != nil && !p.wrong }
+func (p passwordResult) isInconclusive() bool { return p.storeErr != nil && !p.isRejected }
 
 // verifyInStores checks a password at the first user store, such as an LDAP directory, that knows the name.
 // After a wrong password, it still queries the remaining stores with a random name, so that timing does not
@@ -161,11 +161,11 @@ func verifyInStores(ctx context.Context, v *state.View, stores []store, name, pa
 		case err == nil || errors.Is(err, errUnknownUser):
 			continue
 		case errors.Is(err, errBadCredentials):
-			p.wrong = p.wrong || !taken
+			p.isRejected = p.isRejected || !taken
 		case ctx.Err() != nil || s.isBuiltin():
 			return p, err
 		default:
-			p.down = err
+			p.storeErr = err
 			if !s.ownsName(v, name) {
 				continue
 			}

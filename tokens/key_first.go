@@ -42,8 +42,8 @@ func (j *KeyJob) EnsureKey(ctx context.Context, tenant, alg string) (*state.View
 // keyCreations tracks the signing keys that are being generated, so that concurrent requests for the same
 // missing key wait for one result.
 type keyCreations struct {
-	mu   sync.Mutex
-	made map[string]*keyCreation // by tenant and algorithm
+	mu      sync.Mutex
+	running map[string]*keyCreation // by tenant and algorithm
 }
 
 // maxKeyCreations limits the number of queued key generations.
@@ -57,7 +57,7 @@ type keyCreation struct {
 func (f *keyCreations) do(ctx context.Context, tenant, alg string, create func() error) error {
 	key := tenant + "/" + alg
 	f.mu.Lock()
-	if other := f.made[key]; other != nil {
+	if other := f.running[key]; other != nil {
 		f.mu.Unlock()
 		select {
 		case <-other.done:
@@ -67,11 +67,11 @@ func (f *keyCreations) do(ctx context.Context, tenant, alg string, create func()
 		}
 	}
 	creation := &keyCreation{done: make(chan struct{}), err: context.Canceled}
-	f.made[key] = creation
+	f.running[key] = creation
 	f.mu.Unlock()
 	defer func() {
 		f.mu.Lock()
-		delete(f.made, key)
+		delete(f.running, key)
 		f.mu.Unlock()
 		close(creation.done)
 	}()

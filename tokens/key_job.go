@@ -97,7 +97,7 @@ func NewKeyJob(cfg KeyJobConfig) (*KeyJob, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &KeyJob{cfg: cfg, first: keyCreations{made: make(map[string]*keyCreation)}, queues: newGenerationQueues(cfg.Signers)}, nil
+	return &KeyJob{cfg: cfg, first: keyCreations{running: make(map[string]*keyCreation)}, queues: newGenerationQueues(cfg.Signers)}, nil
 }
 
 // Run performs all key maintenance that is due and returns. It creates missing keys (fast algorithms first),

@@ -58,7 +58,7 @@ func (r *Requests) PollDevice(ctx context.Context, d *state.DeviceRequest, hash 
 // is stored, or ErrUnknown. To stop guessing, it returns ErrTooMany after too many tries in ten minutes.
 // Tries are counted per user and tenant across the cluster, and per address on each node.
 func (r *Requests) DeviceByUserCode(ctx context.Context, tenant, code, user, address string) (*state.DeviceRequest, []byte, error) {
-	if r.wrong.Count(r.cfg.Now(), "", address) >= maxWrong {
+	if r.wrongCodes.Count(r.cfg.Now(), "", address) >= maxWrong {
 		return nil, nil, ErrTooMany
 	}
 	if err := r.reserveLookup(ctx, tenant, user); err != nil {
@@ -77,7 +77,7 @@ func (r *Requests) DeviceByUserCode(ctx context.Context, tenant, code, user, add
 		return nil, nil, err
 	}
 	if err != nil || r.IsExpired(v, d) {
-		r.wrong.Add(r.cfg.Now(), "", address)
+		r.wrongCodes.Add(r.cfg.Now(), "", address)
 		if err := r.recordAttempt(ctx, tenant, allUsers, maxWrongOfTenant); err != nil {
 			return nil, nil, err
 		}

@@ -62,10 +62,10 @@ type Config struct {
 
 // Requests stores and finds device and CIBA requests, and records the user's approval or denial.
 type Requests struct {
-	cfg    Config
-	polls  polls
-	starts window.Window // new requests per address
-	wrong  window.Window // wrong user codes per address
+	cfg        Config
+	polls      polls
+	starts     window.Window // new requests per address
+	wrongCodes window.Window // wrong user codes per address
 }
 
 // New validates the configuration and returns a Requests service.
@@ -76,9 +76,9 @@ func New(cfg Config) (*Requests, error) {
 		return nil, errors.New("pending: every field of Config is required")
 	}
 	return &Requests{
-		cfg:    cfg,
-		starts: window.Window{Duration: time.Minute},
-		wrong:  window.Window{Duration: attemptWindow},
+		cfg:        cfg,
+		starts:     window.Window{Duration: time.Minute},
+		wrongCodes: window.Window{Duration: attemptWindow},
 	}, nil
 }
 

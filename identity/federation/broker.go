@@ -75,8 +75,8 @@ type Broker struct {
 
 // failure is an identity provider's last login error, kept in memory for the configuration check.
 type failure struct {
-	at  time.Time
-	why l10n.Text
+	at     time.Time
+	reason l10n.Text
 }
 
 // reportFailure saves a provider's error for the configuration check and calls the Config.Failed hook.

@@ -59,7 +59,7 @@ func (l *Broker) lastLogin(p *state.IdentityProvider) []Finding {
 		return nil
 	}
 	return []Finding{
-		{l10n.New("login"), false, l10n.Format("the last login through this node failed %s ago: %s", l.cfg.Now().Sub(f.at).Round(time.Second), f.why),
+		{l10n.New("login"), false, l10n.Format("the last login through this node failed %s ago: %s", l.cfg.Now().Sub(f.at).Round(time.Second), f.reason),
 			l10n.New("fix the problem and sign in again; a successful login clears this finding")},
 	}
 }

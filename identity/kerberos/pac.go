@@ -50,7 +50,7 @@ func readPAC(data []byte, verify func(kind int32, sum, data []byte) bool) (*PAC,
 	r := reader{data: data}
 	count, version := r.readUint32(), r.readUint32()
 	isOutOfRange := count == 0 || count > maxBuffers
-	if r.bad || version != 0 || isOutOfRange {
+	if r.isMalformed || version != 0 || isOutOfRange {
 		return nil, errPAC
 	}
 	buffers := map[uint32][]byte{}
@@ -60,7 +60,7 @@ func readPAC(data []byte, verify func(kind int32, sum, data []byte) bool) (*PAC,
 		size := uint64(r.readUint32())
 		at := r.readUint64()
 		isOutOfBounds := at > uint64(len(data)) || size > uint64(len(data))-at
-		if r.bad || isOutOfBounds || buffers[kind] != nil {
+		if r.isMalformed || isOutOfBounds || buffers[kind] != nil {
 			return nil, errPAC
 		}
 		buffers[kind] = data[at : at+size : at+size]
@@ -101,7 +101,7 @@ func (p *PAC) readClient(data []byte) error {
 	r := reader{data: data}
 	p.authTime = fileTime(r.readUint64())
 	name := r.readBytes(uint64(r.readUint16()))
-	if r.bad || len(name)%2 != 0 {
+	if r.isMalformed || len(name)%2 != 0 {
 		return errPAC
 	}
 	p.client = decodeUTF16(name)
@@ -128,7 +128,7 @@ func (p *PAC) readLogon(data []byte) error {
 	r := reader{data: data}
 	head := r.readBytes(8)
 	r.skip(8 + 4) // a second header and the pointer to the structure
-	if r.bad || head[0] != 1 || head[1] != 0x10 {
+	if r.isMalformed || head[0] != 1 || head[1] != 0x10 {
 		return errPAC // PACs are always little-endian
 	}
 	r.skip(6 * 8) // timestamps
@@ -158,7 +158,7 @@ func (p *PAC) readLogon(data []byte) error {
 	others := r.readSIDs(extraAt, extra)
 	resource := r.readSID(resourceAt)
 	local := r.readRIDs(resourcesAt, resources)
-	if r.bad || p.Domain == "" {
+	if r.isMalformed || p.Domain == "" {
 		return errPAC
 	}
 	p.SID = fmt.Sprintf("%s-%d", p.Domain, user)
@@ -178,14 +178,14 @@ func (p *PAC) readLogon(data []byte) error {
 
 // reader reads little-endian values. After a read past the end, all reads return zero.
 type reader struct {
-	data []byte
-	at   int
-	bad  bool
+	data        []byte
+	at          int
+	isMalformed bool
 }
 
 func (r *reader) readBytes(n uint64) []byte {
-	if r.bad || n > uint64(len(r.data)-r.at) {
-		r.bad = true
+	if r.isMalformed || n > uint64(len(r.data)-r.at) {
+		r.isMalformed = true
 		return nil
 	}
 	out := r.data[r.at : r.at+int(n)]
@@ -240,7 +240,7 @@ func (r *reader) skipString(isPresent bool) {
 	from := r.readUint32()
 	length := r.readUint32()
 	if from != 0 || length > capacity {
-		r.bad = true
+		r.isMalformed = true
 	}
 	r.skip(2 * uint64(length))
 }
@@ -252,10 +252,10 @@ func (r *reader) readRIDs(pointer, count uint32) []uint32 {
 	}
 	r.align()
 	if n := r.readUint32(); n != count || n > maxMembers {
-		r.bad = true
+		r.isMalformed = true
 	}
 	var out []uint32
-	for i := uint32(0); i < count && !r.bad; i++ {
+	for i := uint32(0); i < count && !r.isMalformed; i++ {
 		out = append(out, r.readUint32())
 		r.skip(4)
 	}
@@ -270,10 +270,10 @@ func (r *reader) readSIDs(pointer, count uint32) []string {
 	}
 	r.align()
 	if n := r.readUint32(); n != count || n > maxMembers {
-		r.bad = true
+		r.isMalformed = true
 	}
 	var pointers []uint32
-	for i := uint32(0); i < count && !r.bad; i++ {
+	for i := uint32(0); i < count && !r.isMalformed; i++ {
 		pointers = append(pointers, r.readUint32())
 		r.skip(4)
 	}
@@ -296,8 +296,8 @@ func (r *reader) readSID(pointer uint32) string {
 	parts := r.readUint32()
 	head := r.readBytes(8)
 	isOutOfRange := parts == 0 || parts > 15
-	if r.bad || isOutOfRange || uint32(head[1]) != parts {
-		r.bad = true
+	if r.isMalformed || isOutOfRange || uint32(head[1]) != parts {
+		r.isMalformed = true
 		return ""
 	}
 	var authority uint64

@@ -46,7 +46,7 @@ func (d *Domain) Verify(ctx context.Context, tenant string, c *Challenge, a *Res
 	if err != nil {
 		return err
 	}
-	if a.made != toFileTime(c.Made) {
+	if a.timestamp != toFileTime(c.Made) {
 		return newRefusal("the response repeats another challenge's time")
 	}
 	session, err := d.requestSessionKey(ctx, tenant, c.Nonce, a)

@@ -134,10 +134,10 @@ type Response struct {
 	State        string // of the challenge
 	Target       string // the intended service, such as HTTP/login.example.com, or ""
 
-	made     uint64
-	response []byte
-	key      []byte // the encrypted session key, if the client chose one
-	raw      []byte
+	timestamp uint64
+	response  []byte
+	key       []byte // the encrypted session key, if the client chose one
+	raw       []byte
 }
 
 const (
@@ -213,7 +213,7 @@ func (a *Response) readAVPairs(data []byte) error {
 			a.Target = decodeUTF16(value)
 		case pairTime:
 			if size == 8 {
-				a.made = binary.LittleEndian.Uint64(value)
+				a.timestamp = binary.LittleEndian.Uint64(value)
 			}
 		}
 	}
