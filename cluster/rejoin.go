@@ -129,7 +129,7 @@ func (p *rejoinPlan) setDataAside(dir string) error {
 			return err
 		}
 	}
-	if err := moveAside(dir, p.Folder, stateDir, snapshotsDir, logFile); err != nil {
+	if err := moveAside(dir, p.Folder, stateDir, snapshotsDir, logFile, logFile+logstore.StampSuffix); err != nil {
 		return err
 	}
 	p.Moved = true

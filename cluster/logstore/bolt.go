@@ -19,6 +19,9 @@ import (
 	"github.com/keyraft/keyraft/storage"
 )
 
+// firstTransaction is the ID with which bbolt creates a file.
+const firstTransaction = 1
+
 // boltEngine is raft-boltdb with checksums for the term and the vote, and a stamp after each write.
 type boltEngine struct {
 	*raftboltdb.BoltStore
@@ -134,7 +137,7 @@ func openBolt(path string, salvage bool) (*boltEngine, error) {
 		if err != nil {
 			return err
 		}
-		e.stampFile, _ = os.OpenFile(path+stampSuffix, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+		e.stampFile, _ = os.OpenFile(path+StampSuffix, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 		if err := catchPanics(func() error { e.advanceStamp(); return nil }); err != nil { // New has committed once
 			return errors.Join(err, e.Close())
 		}
@@ -146,10 +149,13 @@ func openBolt(path string, salvage bool) (*boltEngine, error) {
 	return e, nil
 }
 
-// verifyStamp compares the log with its stamp, if that is of the log's last transaction.
+// verifyStamp compares the log with its stamp, unless that is older than the log's last transaction.
 func verifyStamp(path string, s stamp, transaction uint64) error {
-	if s.transaction != transaction {
+	switch {
+	case s.transaction < transaction, transaction == firstTransaction: // the caller knows whether the log may be new
 		return nil
+	case s.transaction > transaction: // a stamp is written only after the sync
+		return fmt.Errorf("%w: it has lost its last writes", errDamaged)
 	}
 	return withFile(func(open openFile) error {
 		options := &bbolt.Options{ReadOnly: true, Timeout: lockWait, OpenFile: open}
@@ -165,10 +171,9 @@ func verifyStamp(path string, s stamp, transaction uint64) error {
 // verifyPages reads every used page of a bbolt file to detect damage, and returns the ID of its last transaction. It
 // writes nothing, so the next start finds the same damage.
 func verifyPages(path string, salvage bool) (transaction uint64, err error) {
-	const ofNewFile = 1
 	info, err := os.Stat(path)
 	if errors.Is(err, os.ErrNotExist) || err == nil && info.Size() == 0 {
-		return ofNewFile, nil
+		return firstTransaction, nil
 	}
 	file, err := os.Open(path)
 	if err != nil {
@@ -189,7 +194,7 @@ func verifyPages(path string, salvage bool) (transaction uint64, err error) {
 			pages := pageReader{file: file, salvage: salvage, size: size, seen: make([]bool, uint64(tx.Size())/size)}
 			_, err := pages.checkTree(uint64(tx.Cursor().Bucket().Root()), nil, true)
 			transaction = uint64(tx.ID())
-			if err != nil || salvage || transaction <= ofNewFile {
+			if err != nil || salvage || transaction <= firstTransaction {
 				return err
 			}
 			if tx.Bucket([]byte("logs")) == nil || tx.Bucket([]byte("conf")) == nil { // raft-boltdb would create it anew

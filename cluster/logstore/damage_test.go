@@ -92,6 +92,7 @@ func TestACrashInsideAnAppendKeepsOlderEntries(t *testing.T) {
 	s := openStore(t, path, Options{})
 	appendEach(t, s, 1, 5, 1)
 	require.NoError(t, s.LogStore().DeleteRange(1, 2))
+	oldStamp := readFile(t, path+StampSuffix)
 	oldMeta := readFile(t, path)[:2*os.Getpagesize()] // bbolt writes a meta page only after it has synced the data
 	require.NoError(t, s.LogStore().StoreLogs(newLogEntries(6, 100, 1)))
 	for name, test := range map[string]struct {
@@ -114,6 +115,7 @@ func TestACrashInsideAnAppendKeepsOlderEntries(t *testing.T) {
 		crashed := copyStore(t, path)
 		file := readFile(t, crashed)
 		test.tear(file)
+		overwrite(t, crashed+StampSuffix, oldStamp)
 		require.NoError(t, os.WriteFile(crashed, file, 0o600))
 		again := openStore(t, crashed, Options{})
 		assertLog(t, again.LogStore(), 3, test.last)
@@ -264,7 +266,7 @@ func TestNoFlippedBitLosesAnEntryOrAVote(t *testing.T) {
 			file := bytes.Clone(good)
 			file[at] ^= mask
 			overwrite(t, damaged, file)
-			overwrite(t, damaged+stampSuffix, readFile(t, path+stampSuffix))
+			overwrite(t, damaged+StampSuffix, readFile(t, path+StampSuffix))
 			vote, entries, err := readAll(damaged, Options{})
 			if IsLocked(err) || err == nil && !reflect.DeepEqual([]any{vote, entries}, []any{wantVote, wantEntries}) {
 				t.Fatalf("byte %d ^ %d: got %d entries and the vote %v (%v), want a refusal or all 52 and %v", at, mask, len(entries), vote, err, wantVote)
@@ -311,7 +313,7 @@ func TestAWriteDoesNotHideALostEntry(t *testing.T) {
 		t.Errorf("a write gives %v, want %v", err, errDamaged)
 	}
 	path = copyStore(t, path)
-	require.NoError(t, os.Remove(path+stampSuffix)) // as if the power had failed, too
+	require.NoError(t, os.Remove(path+StampSuffix)) // as if the power had failed, too
 	for range 2 {
 		if _, _, err := readAll(path, Options{}); !IsDamaged(err) {
 			t.Errorf("a start gives %v, want %v", err, errDamaged)
@@ -366,4 +368,41 @@ func TestOlderReleasesShareTheTerm(t *testing.T) {
 		assert.Equal(t, want, got, "%T", writer)
 		assert.NoError(t, err, "%T", writer)
 	}
+}
+
+func TestAStartFindsALogThatWasSetBack(t *testing.T) {
+	t.Parallel()
+	path := logPath(t)
+	s := openStore(t, path, Options{})
+	appendEach(t, s, 1, 2, 1)
+	older := copyStore(t, path)
+	appendEach(t, s, 3, 3, 1)
+	overwrite(t, older+StampSuffix, readFile(t, path+StampSuffix))
+	assert.ErrorIs(t, openAndVerify(t, older, 1, 3), errDamaged)
+}
+
+func TestADamagedStampIsIgnored(t *testing.T) {
+	t.Parallel()
+	path := logPath(t)
+	appendEach(t, openStore(t, path, Options{}), 1, 2, 1)
+	for at := range readFile(t, path+StampSuffix) {
+		copied, content := copyStore(t, path), readFile(t, path+StampSuffix)
+		content[at] ^= 0x40
+		overwrite(t, copied+StampSuffix, content)
+		assert.NoError(t, openAndVerify(t, copied, 1, 2), "byte %d", at)
+	}
+}
+
+func TestAStartFindsAHiddenVoteWithoutAStamp(t *testing.T) {
+	t.Parallel()
+	path := logPath(t)
+	require.NoError(t, openStore(t, path, Options{}).WriteVote(Vote{Term: 2, VoteTerm: 2, Candidate: []byte("n2")}))
+	path = copyStore(t, path)
+	require.NoError(t, os.Remove(path+StampSuffix))
+	file := readFile(t, path)
+	page := file[bytes.Index(file, []byte(keyTerm))-4*headerSize:] // a header and three elements precede the first key
+	binary.NativeEndian.PutUint16(page[10:], 1)
+	overwrite(t, path, file)
+	_, _, err := readAll(path, Options{})
+	assert.ErrorIs(t, err, errDamaged)
 }

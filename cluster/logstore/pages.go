@@ -75,11 +75,7 @@ func (r pageReader) checkTree(id uint64, first []byte, top bool) (last []byte, e
 	if known := kind == leafPage || kind == branchPage; !known || count == 0 && !mayBeEmpty {
 		return nil, fmt.Errorf("%w: page %d has a bad header", errDamaged, id)
 	}
-	firstKeyAt := order.Uint32(page[headerSize:])
-	if kind == leafPage {
-		firstKeyAt = order.Uint32(page[headerSize+4:])
-	}
-	if int(firstKeyAt) != count*headerSize && !r.salvage { // the keys begin right after the elements
+	if !r.hasAllElements(page) {
 		return nil, fmt.Errorf("%w: page %d has lost elements", errDamaged, id)
 	}
 	for i := 1; i <= count && err == nil; i++ {
@@ -100,9 +96,26 @@ func (r pageReader) checkTree(id uint64, first []byte, top bool) (last []byte, e
 		}
 		last = key
 		value := data[len(key):][:order.Uint32(fields[8:])]
-		if top && order.Uint64(value) != 0 { // otherwise the bucket has no page of its own
+		switch {
+		case !top:
+		case order.Uint64(value) != 0:
 			_, err = r.checkTree(order.Uint64(value), nil, false)
+		case !r.hasAllElements(value[headerSize:]): // a small bucket's page lies in its value
+			err = fmt.Errorf("%w: a bucket has lost elements", errDamaged)
 		}
 	}
 	return last, err
+}
+
+// hasAllElements checks a page's count against its first key, which begins right after the elements.
+func (r pageReader) hasAllElements(page []byte) bool {
+	order := binary.NativeEndian
+	count, first := int(order.Uint16(page[10:])), page[headerSize:]
+	if r.salvage || count == 0 && len(first) == 0 {
+		return true
+	}
+	if order.Uint16(page[8:]) == leafPage {
+		first = first[4:]
+	}
+	return int(order.Uint32(first)) == count*headerSize
 }

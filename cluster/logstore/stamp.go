@@ -11,8 +11,8 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 )
 
-// stampSuffix turns the name of the log into that of the file with its stamp.
-const stampSuffix = ".stamp"
+// StampSuffix turns the name of the log into that of the file with its stamp.
+const StampSuffix = ".stamp"
 
 // stamp says what the log held after one transaction. bbolt's data pages have no checksums, so without it, a damaged
 // pointer could lead to an earlier version of a page, and pass for a shorter log or a missing vote.
@@ -24,12 +24,13 @@ type stamp struct {
 }
 
 func (s stamp) encode() []byte {
-	return withChecksum(nil, binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(nil, s.transaction), s.sum))
+	content := binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(nil, s.transaction), s.sum)
+	return binary.BigEndian.AppendUint32(content, crc32.ChecksumIEEE(content))
 }
 
 // readStamp returns the stamp beside the log at path. ok is false if there is no intact one.
 func readStamp(path string) (s stamp, ok bool) {
-	content, err := os.ReadFile(path + stampSuffix)
+	content, err := os.ReadFile(path + StampSuffix)
 	if err != nil || len(content) < 12 {
 		return s, false
 	}

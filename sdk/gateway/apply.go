@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -223,7 +224,7 @@ func (g *Gateway) setKeys(doc *wire.Keys) error {
 		g.counts.badAnswers.Add(1)
 		return fmt.Errorf("keys: %w", err)
 	}
-	if coversMore(keys.covers, next.keys.covers) {
+	if coversMore(keys.covers, cmp.Or(next.keys.covers, next.keys.only)) {
 		// The gateway lacks the revocations of the new tenants, and their receipts do not wait for it yet.
 		g.setAdmission(unrecorded)
 		g.recordedAs.Store(nil)
