@@ -126,7 +126,8 @@ func (k *Keys) Run(ctx context.Context) error {
 			}
 			defer leave()
 			if err := k.syncKeySet(ctx, v, url, managers, false); err != nil && ctx.Err() == nil {
-				k.cfg.Log.Warn("can't fetch the keys of a key manager; the last known keys stay in use", "key_manager", managers[0].GetName(), "tenant", managers[0].GetTenant(), "url", url, "err", err)
+				k.cfg.Log.Warn("can't fetch the keys of a key manager; the last known keys stay in use",
+					"key_manager", managers[0].GetName(), "tenant", managers[0].GetTenant(), "url", url, "err", err)
 			}
 		})
 	}
