@@ -1,6 +1,8 @@
 package server
 
 import (
+	"cmp"
+
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/keyraft/keyraft/httpapi/gatewayapi"
@@ -54,9 +56,7 @@ func (g *gatewayMetrics) Collect(to chan<- prometheus.Metric) {
 		groups[i.Gateway] = w
 	}
 	for id, w := range groups {
-		if id == "" {
-			id = "operator"
-		}
+		id = cmp.Or(id, "operator")
 		to <- prometheus.MustNewConstMetric(descPollers, prometheus.GaugeValue, float64(w.count), id)
 		to <- prometheus.MustNewConstMetric(descPollerAge, prometheus.GaugeValue, w.age, id)
 		to <- prometheus.MustNewConstMetric(descPollerLag, prometheus.GaugeValue, w.lag, id)

@@ -7,6 +7,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -70,9 +71,7 @@ type client struct {
 // instead of creating a second one.
 func (h *hydra) Create(ctx context.Context, r *plugin.ClientRequest) (*plugin.Client, error) {
 	want := toHydraClient(r.GetClient())
-	if want.ID == "" {
-		want.ID = want.Name
-	}
+	want.ID = cmp.Or(want.ID, want.Name)
 	client, err := h.callClientAPI(ctx, r, http.MethodPost, "/admin/clients", want)
 	if status.Code(err) == codes.AlreadyExists {
 		r.Client.Id = want.ID

@@ -175,9 +175,7 @@ func (c *Config) fillTimes() error {
 		{"opaque TTL", &c.OpaqueTTL, 5 * time.Second, time.Second, time.Minute},
 		{"foreign TTL", &c.ForeignTTL, 30 * time.Second, time.Second, 30 * time.Second},
 	} {
-		if *d.value == 0 {
-			*d.value = d.preset
-		}
+		*d.value = cmp.Or(*d.value, d.preset)
 		if *d.value < d.low || *d.value > d.top {
 			return fmt.Errorf("gateway: %s is %v; it must be from %v to %v", d.name, *d.value, d.low, d.top)
 		}

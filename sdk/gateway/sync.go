@@ -127,10 +127,8 @@ func (g *Gateway) reportProblem(node string, err error) {
 }
 
 func sleepFor(ctx context.Context, wait time.Duration) {
-	t := time.NewTimer(wait)
-	defer t.Stop()
 	select {
-	case <-t.C:
+	case <-time.After(wait):
 	case <-ctx.Done():
 	}
 }

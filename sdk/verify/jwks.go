@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"cmp"
 	"crypto/ecdsa"
 	"crypto/ed25519"
 	"crypto/elliptic"
@@ -131,17 +132,13 @@ func (j *jwk) key() (k Key, isSupported bool, err error) {
 }
 
 func (k *Key) defaultAlg(alg string) {
-	if k.Alg == "" {
-		k.Alg = alg
-	}
+	k.Alg = cmp.Or(k.Alg, alg)
 }
 
 // parseEC returns the JWK's EC public key and checks that it lies on curve. If the algorithm name *alg is
 // empty, parseEC sets it to `usual`, the curve's default algorithm.
 func (j *jwk) parseEC(curve elliptic.Curve, alg *string, usual string) (*ecdsa.PublicKey, error) {
-	if *alg == "" {
-		*alg = usual
-	}
+	*alg = cmp.Or(*alg, usual)
 	size := (curve.Params().BitSize + 7) / 8
 	x, err := decodeFixed(j.x, size)
 	if err != nil {

@@ -1,6 +1,9 @@
 package verify
 
-import "sync/atomic"
+import (
+	"maps"
+	"sync/atomic"
+)
 
 // maxKeySets limits the number of parsed sets that KeySets caches.
 const maxKeySets = 1024
@@ -30,9 +33,7 @@ func (k *KeySets) ParseCached(jwks []byte) (*KeySet, error) {
 	}
 	next := make(map[string]*KeySet, len(cache)+1)
 	if len(cache) < maxKeySets {
-		for text, cachedSet := range cache {
-			next[text] = cachedSet
-		}
+		maps.Copy(next, cache)
 	}
 	next[string(jwks)] = set
 	k.cache.Store(&next) // a concurrent addition may be lost; it is parsed again later

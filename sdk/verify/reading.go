@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/json"
+	"maps"
 	"slices"
 	"strings"
 
@@ -183,9 +184,7 @@ func (r *ClaimMapping) renameClaims(c *Claims, all map[string]json.RawMessage) (
 	for _, m := range r.Renamed {
 		delete(all, m.Remote)
 	}
-	for name, raw := range values {
-		all[name] = raw
-	}
+	maps.Copy(all, values)
 	if raw, ok := all["sub"]; ok && json.Unmarshal(raw, &subject) != nil {
 		return "", l10n.Errorf("%w: the claim that is mapped to sub is not a string", ErrMalformed)
 	}

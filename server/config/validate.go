@@ -362,9 +362,7 @@ func (k *checker) listen(key, addr string) bool {
 // needed is true, it rejects wildcards such as 0.0.0.0. key and advertiseKey are setting names for errors.
 func (k *checker) checkAdvertiseAddr(key, addr, advertiseKey, advertise string, needed bool) {
 	isExplicit := advertise != "" && advertise != addr
-	if advertise == "" {
-		advertise = addr
-	}
+	advertise = cmp.Or(advertise, addr)
 	host, err := splitAddr(advertise)
 	switch {
 	case err != nil:

@@ -82,11 +82,9 @@ func (g *guard) stop(refused *gateway.Refusal) {
 	g.stopped <- refused
 	g.interrupt(refused)
 	// A write to a blocked HTTP/2 or TLS connection can outlast its deadline. recheck lets nothing new pass.
-	limit := time.NewTimer(clientGrace + cancelTimeout)
-	defer limit.Stop()
 	select {
 	case <-g.done:
-	case <-limit.C:
+	case <-time.After(clientGrace + cancelTimeout):
 	}
 }
 

@@ -47,10 +47,8 @@ func (c *Controller) PaceRefusal(ctx context.Context) {
 	if delay <= 0 {
 		return
 	}
-	timer := time.NewTimer(delay)
-	defer timer.Stop()
 	select {
-	case <-timer.C:
+	case <-time.After(delay):
 	case <-ctx.Done():
 	}
 }

@@ -111,10 +111,8 @@ func (p *Pool) isDone() bool {
 
 // sleepUnlessClosed waits for d. It returns false if the pool is closed first.
 func (p *Pool) sleepUnlessClosed(d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
 	select {
-	case <-timer.C:
+	case <-time.After(d):
 		return true
 	case <-p.done:
 		return false

@@ -16,6 +16,7 @@
 package gossip
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
@@ -241,9 +242,7 @@ func resolveAddr(addr string) (netip.Addr, int, error) {
 	if err != nil {
 		return netip.Addr{}, 0, fmt.Errorf("%q has no port from 0 to 65535", addr)
 	}
-	if host == "" {
-		host = "0.0.0.0"
-	}
+	host = cmp.Or(host, "0.0.0.0")
 	ips, err := lookupHost(host)
 	if err != nil {
 		return netip.Addr{}, 0, err
