@@ -58,7 +58,9 @@ func (k *idempotencyEnv) joinToken(ctx context.Context, ttl time.Duration, nonVo
 	case err != nil:
 		return "", time.Time{}, err
 	case r.Reject == command.KeyReused:
-		return "", time.Time{}, &member.RefusedError{Kind: member.Unusable, Code: access.KeyReused, Reason: l10n.New("the key was used for another request")}
+		return "", time.Time{}, &member.RefusedError{
+			Kind: member.Unusable, Code: access.KeyReused, Reason: l10n.New("the key was used for another request"),
+		}
 	}
 	return "krj1_" + hex.EncodeToString(hash[:]), expires, r.Err()
 }
