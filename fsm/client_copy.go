@@ -20,9 +20,9 @@ import (
 //
 // The copy's creation time is now (Unix milliseconds), not c's. Consents older than a client are ignored, so
 // the copy does not inherit the consents that users gave to a deleted client with the same ID.
-func newCopyOf(c *state.Client, tenant string, accepted bool, newItems int64) *state.Client {
+func newCopyOf(c *state.Client, tenant string, accepted bool, now int64) *state.Client {
 	next := &state.Client{
-		Tenant: tenant, Id: c.GetId(), SharedBy: c.GetTenant(), CreatedAt: newItems, UpdatedAt: c.GetUpdatedAt(), Vetting: &state.Vetting{},
+		Tenant: tenant, Id: c.GetId(), SharedBy: c.GetTenant(), CreatedAt: now, UpdatedAt: c.GetUpdatedAt(), Vetting: &state.Vetting{},
 	}
 	next.CopyFields(c, state.FieldOfOwner, state.FieldAccess)
 	eachAccessList(func(f protoreflect.FieldDescriptor) {

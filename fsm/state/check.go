@@ -20,10 +20,10 @@ func (v *View) CheckMemory() error {
 	if err := v.largeTables.checkEqual(fresh.largeTables); err != nil {
 		return err
 	}
-	here, ok := v.tree.Root().Iterator(), fresh.tree.Root().Iterator()
+	memory, store := v.tree.Root().Iterator(), fresh.tree.Root().Iterator()
 	for {
-		key, mem, more := here.Next()
-		want, row, moreRows := ok.Next()
+		key, mem, more := memory.Next()
+		want, row, moreRows := store.Next()
 		switch {
 		case more != moreRows || !bytes.Equal(key, want):
 			return fmt.Errorf("memory goes on with key %q, the store with %q", key, want)

@@ -25,7 +25,7 @@ const (
 )
 
 // RevocableKinds lists every kind of token, session and request that a revocation must invalidate.
-// TestEverythingEnds tests each kind.
+// TestRevocationInvalidatesEveryKind tests each kind.
 func RevocableKinds() []RevocableKind {
 	return []RevocableKind{
 		{"access token", 0, EndsByEvent},

@@ -29,7 +29,7 @@ func TestFullHashingPoolSendsRetryAfter(t *testing.T) {
 }
 
 // TestScanningFindsNothingAndWritesNothing checks that guessed tokens are found inactive by their
-// format, tag or signature, without a write or cache entry. The TestOpaque tests in package tokens check that
+// format, tag or signature, without a write or cache entry. The tests of package tokens check that
 // no lookup happens.
 func TestScanningFindsNothingAndWritesNothing(t *testing.T) {
 	t.Parallel()

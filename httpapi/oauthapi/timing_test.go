@@ -17,7 +17,7 @@ import (
 
 // TestTimingRevealsNoClientOrSecret checks that rejections take equally long for an unknown client and for secrets
 // that differ early or late. It needs several seconds on an idle machine, so it has a suite of its own.
-// TestCostIsTheSame in package clients always checks that the work is equal.
+// TestRefusalsCostTheSame in package clients always checks that the work is equal.
 //
 // The classes are sampled in random order, so drift affects all equally. They are compared by the probability
 // that one's sample is slower than another's (Mann-Whitney), which is 0.5 for equal classes. The standard

@@ -103,15 +103,15 @@ func (s *Server) readCheck(attributes *authv3.AttributeContext, in *inputs) {
 // that no value from the client remains.
 func buildOK(who *gateway.Identity) *authv3.CheckResponse {
 	all := identityHeaders(who)
-	ok := &authv3.OkHttpResponse{Headers: make([]*corev3.HeaderValueOption, 0, len(all))}
+	allowed := &authv3.OkHttpResponse{Headers: make([]*corev3.HeaderValueOption, 0, len(all))}
 	for _, h := range all {
 		if h.value == "" {
-			ok.HeadersToRemove = append(ok.HeadersToRemove, strings.ToLower(h.name))
+			allowed.HeadersToRemove = append(allowed.HeadersToRemove, strings.ToLower(h.name))
 			continue
 		}
-		ok.Headers = append(ok.Headers, buildHeaderOption(h))
+		allowed.Headers = append(allowed.Headers, buildHeaderOption(h))
 	}
-	return &authv3.CheckResponse{Status: status.New(codes.OK, "").Proto(), HttpResponse: &authv3.CheckResponse_OkResponse{OkResponse: ok}}
+	return &authv3.CheckResponse{Status: status.New(codes.OK, "").Proto(), HttpResponse: &authv3.CheckResponse_OkResponse{OkResponse: allowed}}
 }
 
 // buildDenied returns the response that makes Envoy send a refusal to the client.
