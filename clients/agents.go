@@ -1,6 +1,7 @@
 package clients
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -200,12 +201,8 @@ func buildChild(parent *state.Client, req *ChildRequest, now int64) (*state.Clie
 	}
 	parentAgent := parent.GetAgent()
 	s := AgentSettings{Name: req.Name, Purpose: req.Purpose, ExpiresAt: parentAgent.GetExpiresAt()}
-	if s.Name == "" {
-		s.Name = parent.GetName()
-	}
-	if s.Purpose == "" {
-		s.Purpose = parentAgent.GetPurpose()
-	}
+	s.Name = cmp.Or(s.Name, parent.GetName())
+	s.Purpose = cmp.Or(s.Purpose, parentAgent.GetPurpose())
 	if req.Lifetime > 0 && req.Lifetime < s.ExpiresAt-now {
 		s.ExpiresAt = now + req.Lifetime
 	}

@@ -206,11 +206,9 @@ func FromClient(c *state.Client) *Registered {
 		r.Introspection = introspectOwn
 	}
 	if c.RefreshGrace != nil {
-		grace := Seconds(c.GetRefreshGrace())
-		r.RefreshGrace = &grace
+		r.RefreshGrace = new(Seconds(c.GetRefreshGrace()))
 	}
-	vetted := c.IsVetted()
-	r.Vetted = &vetted
+	r.Vetted = new(c.IsVetted())
 	out := &Registered{
 		Registration: r, IssuedAt: c.GetCreatedAt() / 1000, UpdatedAt: c.GetUpdatedAt() / 1000, Generation: c.GetGeneration(),
 		SelfRegistered: c.GetSelfRegistered(), ByDocument: c.HasDocument(), SoftwareStatement: c.GetSoftwareStatement(),
@@ -258,8 +256,7 @@ func optionalSeconds(n int64) *Seconds {
 	if n == state.Never {
 		n = NeverExpires
 	}
-	s := Seconds(n)
-	return &s
+	return new(Seconds(n))
 }
 
 // NeverExpires is the API value for an unlimited lifetime. Records store state.Never instead.

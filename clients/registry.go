@@ -1,6 +1,7 @@
 package clients
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -131,9 +132,7 @@ func (r *Registry) Update(ctx context.Context, v *state.View, tenant, id string,
 		return nil, err
 	}
 	draft := *reg
-	if draft.ClientID == "" {
-		draft.ClientID = id
-	}
+	draft.ClientID = cmp.Or(draft.ClientID, id)
 	if draft.ClientID != id {
 		return nil, fieldErrorf("client_id", "an id never changes; register a new client")
 	}

@@ -148,10 +148,7 @@ func (r *Registry) Register(
 	token := m.registrationToken(c)
 	t, _ := v.Tenant(tenant)
 	policy := t.GetSettings().GetRegistration()
-	limit := policy.GetMaxClients()
-	if limit == 0 {
-		limit = defaultMaxSelfRegistered
-	}
+	limit := cmp.Or(policy.GetMaxClients(), defaultMaxSelfRegistered)
 	if row == nil { // open registration, without an initial access token
 		c.UnusedUntil = r.cfg.Now().Unix() + int64(cmp.Or(time.Duration(policy.GetUnusedLifetime())*time.Second, defaultUnused)/time.Second)
 	}
@@ -181,10 +178,7 @@ func (r *Registry) AdmitRegistration(v *state.View, tenant, initial, address str
 		return err
 	}
 	t, _ := v.Tenant(tenant)
-	limit := int(t.GetSettings().GetRegistration().GetMaxPerAddress())
-	if limit == 0 {
-		limit = defaultMaxPerAddress
-	}
+	limit := cmp.Or(int(t.GetSettings().GetRegistration().GetMaxPerAddress()), defaultMaxPerAddress)
 	if r.perAddress.Add(r.cfg.Now(), tenant, address) > limit {
 		return ErrTooMany
 	}

@@ -1,6 +1,7 @@
 package clients
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/keyraft/keyraft/fsm/state"
@@ -66,10 +67,7 @@ func checkRecipientKey(v *state.View, c *state.Client) error {
 // EncryptionRecipient returns the ID of the client (the resource server) whose key encrypts the access tokens
 // of c. The default is c itself.
 func EncryptionRecipient(c *state.Client) string {
-	if id := c.GetAccessTokenEncryptedFor(); id != "" {
-		return id
-	}
-	return c.GetId()
+	return cmp.Or(c.GetAccessTokenEncryptedFor(), c.GetId())
 }
 
 // ServesAudience reports whether every audience value is either c's client ID or one of the resource

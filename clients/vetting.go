@@ -139,8 +139,7 @@ func (r *Registration) ApproveBy(patch map[string]json.RawMessage) error {
 		return err
 	}
 	if len(given.privilegedFields()) > 0 {
-		isVetted := true
-		r.Vetted = &isVetted
+		r.Vetted = new(true)
 	}
 	return nil
 }

@@ -22,8 +22,7 @@ func (m *membership) announceLoop(ctx context.Context) {
 		moved := m.group.leadership.nextChange()
 		wait := announceEvery
 		if err := m.announceOnce(ctx); err != nil && ctx.Err() == nil {
-			var refused *member.RefusedError
-			if errors.As(err, &refused) {
+			if refused, ok := errors.AsType[*member.RefusedError](err); ok {
 				m.log.Warn("the leader refuses this node", "reason", refused.Reason)
 			} else {
 				wait = 100 * time.Millisecond

@@ -191,8 +191,7 @@ func (n *Node) Remove(ctx context.Context, id string, force bool) error {
 	}
 	req := &peer.ChangeRequest{Kind: changeRemove, NodeId: id, Force: force}
 	err := n.membership.requestChange(ctx, req)
-	var refused *member.RefusedError
-	if !errors.As(err, &refused) || refused.Code != codeIsLeader {
+	if refused, ok := errors.AsType[*member.RefusedError](err); !ok || refused.Code != codeIsLeader {
 		return err
 	}
 	if err := n.membership.requestChange(ctx, &peer.ChangeRequest{Kind: changeTransfer}); err != nil {

@@ -1,6 +1,7 @@
 package grants
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 
@@ -76,9 +77,7 @@ func checkMayAct(in *Input, s *presentedToken, next *actor, a *presentedToken) e
 	if mayAct["iss"] == nil && issuer != "" && issuer != s.issuer {
 		return refusal
 	}
-	if issuer == "" {
-		issuer = in.Issuer
-	}
+	issuer = cmp.Or(issuer, in.Issuer)
 	if a != nil {
 		client = a.client
 	}

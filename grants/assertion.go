@@ -1,6 +1,7 @@
 package grants
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/base64"
@@ -236,10 +237,7 @@ func (a *assertions) resolveSubject(in *Input, out *assertion, code oauth.Code) 
 	}
 	in.assertions = append(in.assertions, out)
 	claims := out.fields
-	claim := out.issuer.GetSubjectClaim()
-	if claim == "" {
-		claim = "sub"
-	}
+	claim := cmp.Or(out.issuer.GetSubjectClaim(), "sub")
 	if json.Unmarshal(claims[claim], &out.subject) != nil || !isValidSubject(out.subject) {
 		return code.Withf("its %.100s is missing, longer than %d bytes, or contains control characters", claim, maxSubject)
 	}

@@ -1,6 +1,7 @@
 package grants
 
 import (
+	"cmp"
 	"net/url"
 	"slices"
 	"strings"
@@ -231,8 +232,6 @@ func usesPlainTyp(in *Input, audience []string) bool {
 			return true
 		})
 	}
-	if typ == "" {
-		typ = in.Client.GetAccessTokenTyp()
-	}
+	typ = cmp.Or(typ, in.Client.GetAccessTokenTyp())
 	return typ == oauth.TypJWT
 }

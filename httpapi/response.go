@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"strconv"
 
 	"github.com/valyala/fasthttp"
@@ -221,9 +222,7 @@ func (s *Server) writeOAuth(c *fasthttp.RequestCtx, r *request, e *oauth.Error, 
 
 func writeProblem(c *fasthttp.RequestCtx, r *request, p *problem) {
 	doc := make(map[string]any, 8+len(p.extensions))
-	for name, value := range p.extensions {
-		doc[name] = value
-	}
+	maps.Copy(doc, p.extensions)
 	doc["type"] = "about:blank"
 	if p.code != "" {
 		doc["type"] = "urn:keyraft:error:" + p.code

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -165,9 +166,7 @@ func New(cfg Config) (*Server, error) {
 		return nil, err
 	}
 	s := &Server{cfg: cfg, limits: limits, router: table, log: cfg.Logger, ids: newIDGenerator()}
-	if s.log == nil {
-		s.log = slog.New(slog.DiscardHandler)
-	}
+	s.log = cmp.Or(s.log, slog.New(slog.DiscardHandler))
 	s.admission = admission.New(cfg.Admission)
 	s.callers = admission.NewCallers()
 	s.pool = &sync.Pool{New: func() any { return new(request) }}

@@ -1,6 +1,7 @@
 package identity
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/json"
@@ -54,10 +55,7 @@ func (h *webAuthnUser) WebAuthnName() string                       { return h.us
 func (h *webAuthnUser) WebAuthnCredentials() []webauthn.Credential { return h.keys }
 
 func (h *webAuthnUser) WebAuthnDisplayName() string {
-	if h.user.GetName() != "" {
-		return h.user.GetName()
-	}
-	return h.user.GetUsername()
+	return cmp.Or(h.user.GetName(), h.user.GetUsername())
 }
 
 func (f *Factors) loadWebAuthnUser(v *state.View, user *state.User) (*webAuthnUser, error) {

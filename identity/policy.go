@@ -1,6 +1,7 @@
 package identity
 
 import (
+	"cmp"
 	"context"
 	_ "embed"
 	"errors"
@@ -28,21 +29,11 @@ type Policy struct {
 }
 
 func (p *Policy) setDefaults() {
-	if p.MinLength == 0 {
-		p.MinLength = 10
-	}
-	if p.MaxLength == 0 {
-		p.MaxLength = maxPassword
-	}
-	if p.Failures == 0 {
-		p.Failures = 10
-	}
-	if p.Window == 0 {
-		p.Window = 15 * time.Minute
-	}
-	if p.Lock == 0 {
-		p.Lock = 15 * time.Minute
-	}
+	p.MinLength = cmp.Or(p.MinLength, 10)
+	p.MaxLength = cmp.Or(p.MaxLength, maxPassword)
+	p.Failures = cmp.Or(p.Failures, 10)
+	p.Window = cmp.Or(p.Window, 15*time.Minute)
+	p.Lock = cmp.Or(p.Lock, 15*time.Minute)
 }
 
 // PolicyFor returns the password policy with the tenant's overrides applied.
@@ -56,9 +47,7 @@ func (u *Users) PolicyFor(v *state.View, tenant string) Policy {
 	if settings.GetMaxLength() != 0 {
 		p.MaxLength = int(settings.GetMaxLength())
 	}
-	if settings.GetFailures() != 0 {
-		p.Failures = settings.GetFailures()
-	}
+	p.Failures = cmp.Or(settings.GetFailures(), p.Failures)
 	if settings.GetWindow() != 0 {
 		p.Window = time.Duration(settings.GetWindow()) * time.Second
 	}

@@ -1,6 +1,7 @@
 package identity
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -125,9 +126,7 @@ func (r *Realms) buildService(v *state.View, row *state.KerberosRealm) (*kerbero
 		Realm: row.GetName(), Names: row.GetServices(), Keys: keys, Domain: row.GetDomainSid(),
 		Skew: time.Duration(row.GetClockSkew()) * time.Second,
 	}
-	if s.Skew == 0 {
-		s.Skew = kerberos.DefaultSkew
-	}
+	s.Skew = cmp.Or(s.Skew, kerberos.DefaultSkew)
 	s.Trusted = map[string]string{}
 	for _, name := range row.GetTrustedRealms() {
 		if other, ok := v.KerberosRealm(row.GetTenant(), name); ok && !other.GetDisabled() {

@@ -1,6 +1,7 @@
 package identity
 
 import (
+	"cmp"
 	"context"
 	"crypto/subtle"
 	"encoding/json"
@@ -41,12 +42,8 @@ func NewSessions(cfg SessionsConfig) (*Sessions, error) {
 	if !isComplete {
 		return nil, errors.New("identity: SessionsConfig needs Propose, View, Now, Seal, Open and Hashes")
 	}
-	if cfg.Lifetime == 0 {
-		cfg.Lifetime = state.SessionLifetime * time.Second
-	}
-	if cfg.Idle == 0 {
-		cfg.Idle = 2 * time.Hour
-	}
+	cfg.Lifetime = cmp.Or(cfg.Lifetime, state.SessionLifetime*time.Second)
+	cfg.Idle = cmp.Or(cfg.Idle, 2*time.Hour)
 	return &Sessions{cfg}, nil
 }
 

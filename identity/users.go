@@ -1,6 +1,7 @@
 package identity
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -66,9 +67,7 @@ func NewUsers(cfg UsersConfig) (*Users, error) {
 		return nil, errors.New("identity: UsersConfig needs Propose, View, Passwords, Now and TokensEnd")
 	}
 	cfg.Policy.setDefaults()
-	if cfg.Log == nil {
-		cfg.Log = slog.New(slog.DiscardHandler)
-	}
+	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
 	return &Users{cfg: cfg, dummy: cfg.Passwords.NewDummyHash()}, nil
 }
 
@@ -303,9 +302,7 @@ func (u *Users) Update(ctx context.Context, v *state.View, tenant, id string, p 
 	if row.GetEmail() != old.GetEmail() || row.GetEmailVerified() != old.GetEmailVerified() {
 		endLinks(v, row)
 	}
-	if expect == 0 {
-		expect = old.GetGeneration()
-	}
+	expect = cmp.Or(expect, old.GetGeneration())
 	return u.put(ctx, row, expect, given)
 }
 

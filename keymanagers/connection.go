@@ -1,6 +1,7 @@
 package keymanagers
 
 import (
+	"cmp"
 	"maps"
 	"regexp"
 	"slices"
@@ -104,10 +105,7 @@ func (r *Registry) admitSetting(v *state.View, old, m *state.KeyManager, f Field
 }
 
 func (f Field) displayLabel() string {
-	if f.Label != "" {
-		return f.Label
-	}
-	return f.Name
+	return cmp.Or(f.Label, f.Name)
 }
 
 func (f Field) requiredHint() l10n.Text {

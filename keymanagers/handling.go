@@ -2,6 +2,7 @@ package keymanagers
 
 import (
 	"encoding/json"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -107,9 +108,7 @@ func (o option) findOverlap(with option, budget *int) (l10n.Text, error) {
 		return l10n.Format("%s", example), err
 	case o.claims != nil && with.claims != nil:
 		both := map[string]any{}
-		for name, value := range with.claims {
-			both[name] = value
-		}
+		maps.Copy(both, with.claims)
 		for name, value := range o.claims {
 			if other, ok := both[name]; ok && other != value {
 				return l10n.Text{}, nil

@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
@@ -37,9 +38,7 @@ type certFiles struct {
 
 // loadCertFiles reads a certificate and its key from PEM files. log may be nil.
 func loadCertFiles(cert, key string, log *slog.Logger) (*certFiles, error) {
-	if log == nil {
-		log = slog.New(slog.DiscardHandler)
-	}
+	log = cmp.Or(log, slog.New(slog.DiscardHandler))
 	f := &certFiles{cert: cert, key: key, log: log, now: time.Now}
 	f.checked.Store(new(f.now()))
 	return f, f.readFiles()

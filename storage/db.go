@@ -60,18 +60,10 @@ func (o Options) withDefaults() Options {
 	if o.Latch == nil {
 		o.Latch = NewLatch(o.Fatal)
 	}
-	if o.Stall == 0 {
-		o.Stall = defaultStall
-	}
-	if o.CacheBytes == 0 {
-		o.CacheBytes = defaultCacheBytes
-	}
-	if o.MemTableBytes == 0 {
-		o.MemTableBytes = defaultMemTableBytes
-	}
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.Stall = cmp.Or(o.Stall, defaultStall)
+	o.CacheBytes = cmp.Or(o.CacheBytes, defaultCacheBytes)
+	o.MemTableBytes = cmp.Or(o.MemTableBytes, defaultMemTableBytes)
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	return o
 }
 

@@ -1,6 +1,7 @@
 package tokens
 
 import (
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
@@ -34,9 +35,7 @@ func EncryptJWE(dst, jwks []byte, alg, enc, cty string, inner []byte) ([]byte, e
 // EncryptTo encrypts the plaintext inner with the public key and appends the compact JWE (RFC 7516) to dst.
 // alg, enc and cty are the JWE header values. An empty enc means DefaultEncryption.
 func EncryptTo(dst []byte, key verify.EncryptionKey, alg, enc, cty string, inner []byte) ([]byte, error) {
-	if enc == "" {
-		enc = DefaultEncryption
-	}
+	enc = cmp.Or(enc, DefaultEncryption)
 	if err := checkEncryptionAlg(alg); err != nil {
 		return dst, err
 	}

@@ -98,10 +98,7 @@ func (m *Minter) AppendIDToken(ctx context.Context, dst []byte, v *state.View, c
 	if err != nil {
 		return dst, err
 	}
-	alg := c.Alg
-	if alg == "" {
-		alg = DefaultIDTokenAlg
-	}
+	alg := cmp.Or(c.Alg, DefaultIDTokenAlg)
 	buf := m.pool.Get().(*[]byte)
 	defer m.pool.Put(buf)
 	b := appendString(append((*buf)[:0], `{"iss":`...), set.issuerFor(v, c.Tenant))
@@ -175,9 +172,7 @@ func (m *Minter) EnsureSigner(ctx context.Context, v *state.View, tenant, alg st
 	if err != nil {
 		return err
 	}
-	if alg == "" {
-		alg = DefaultIDTokenAlg
-	}
+	alg = cmp.Or(alg, DefaultIDTokenAlg)
 	key, err := m.keys.ensureSigner(ctx, set, tenant, alg)
 	if err != nil {
 		return err

@@ -24,9 +24,7 @@ func (j *KeyJob) EnsureKey(ctx context.Context, tenant, alg string) (*state.View
 		return nil, fmt.Errorf("read the signing keys: %w", err)
 	}
 	t, ok := v.Tenant(tenant)
-	if alg == "" {
-		alg = tenantAlg(t)
-	}
+	alg = cmp.Or(alg, tenantAlg(t))
 	if !ok || t.GetDisabled() || algIndex(alg) < 0 {
 		return nil, ErrNoKey
 	}
@@ -109,10 +107,7 @@ func (j *KeyJob) addInShare(ctx context.Context, v *state.View, tenant, alg, sig
 
 // tenantAlg returns the tenant's default signing algorithm for access tokens.
 func tenantAlg(t *state.Tenant) string {
-	if alg := t.GetSettings().GetSigningAlg(); alg != "" {
-		return alg
-	}
-	return DefaultAlg
+	return cmp.Or(t.GetSettings().GetSigningAlg(), DefaultAlg)
 }
 
 // needsKey reports whether the tenant should have a signing key for alg.

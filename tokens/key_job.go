@@ -55,15 +55,9 @@ func (c KeyJobConfig) withDefaults() (KeyJobConfig, error) {
 	if c.RSAKeys == nil {
 		c.RSAKeys = GenerateRSAKey
 	}
-	if c.Rotation == 0 {
-		c.Rotation = 90 * 24 * time.Hour
-	}
-	if c.CacheFor == 0 {
-		c.CacheFor = DefaultJWKSCache
-	}
-	if c.Lead == 0 {
-		c.Lead = min(7*24*time.Hour, c.Rotation/2)
-	}
+	c.Rotation = cmp.Or(c.Rotation, 90*24*time.Hour)
+	c.CacheFor = cmp.Or(c.CacheFor, DefaultJWKSCache)
+	c.Lead = cmp.Or(c.Lead, min(7*24*time.Hour, c.Rotation/2))
 	c.Lead = max(c.Lead, c.minPublication())
 	if c.Lead >= c.Rotation {
 		return c, fmt.Errorf("signing keys rotate every %s, but a successor must be published for %s first; rotate less often or shorten the JWKS cache time", c.Rotation, c.Lead)

@@ -1,6 +1,7 @@
 package tokens
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/subtle"
@@ -77,10 +78,7 @@ func (o *Opaque) AppendToken(
 	if c.IssuedID != nil {
 		*c.IssuedID = id
 	}
-	grant := c.Grant
-	if grant == "" {
-		grant = id
-	}
+	grant := cmp.Or(c.Grant, id)
 	p := &proposal{hash: seal.Hash(hashKey, dst[start:])}
 	p.token = state.OpaqueToken{
 		Tenant: c.Tenant, Id: id, ClientId: c.ClientID, Subject: c.Subject, Scope: c.Scope,

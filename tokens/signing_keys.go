@@ -1,9 +1,11 @@
 package tokens
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"sync"
 	"sync/atomic"
 
@@ -142,9 +144,7 @@ func (s *SigningKeys) cacheKeySet(tenant string, newSet *keySet) *keySet {
 		}
 	}
 	next := make(map[string]*keySet, len(all)+1)
-	for name, set := range all {
-		next[name] = set
-	}
+	maps.Copy(next, all)
 	next[tenant] = newSet
 	s.sets.Store(&next)
 	return newSet
@@ -206,10 +206,7 @@ func (s *SigningKeys) Issuer(v *state.View, tenant string) (string, error) {
 // issuerFor returns the tenant's issuer URL for the current request. A request to a tenant's custom host
 // name, which v records, gets that host's issuer. Other requests get the tenant's standard issuer.
 func (s *keySet) issuerFor(v *state.View, tenant string) string {
-	if hostIssuer := v.HostIssuer(tenant); hostIssuer != "" {
-		return hostIssuer
-	}
-	return s.issuer
+	return cmp.Or(v.HostIssuer(tenant), s.issuer)
 }
 
 // CheckReady returns an error unless this node can sign with the tenant's default algorithm. It is part of
@@ -220,10 +217,7 @@ func (s *SigningKeys) CheckReady(v *state.View, tenant string) error {
 		return err
 	}
 	t, _ := v.Tenant(tenant)
-	alg := t.GetSettings().GetSigningAlg()
-	if alg == "" {
-		alg = DefaultAlg
-	}
+	alg := cmp.Or(t.GetSettings().GetSigningAlg(), DefaultAlg)
 	_, err = s.activeSigner(set, alg)
 	return err
 }

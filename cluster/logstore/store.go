@@ -24,6 +24,7 @@
 package logstore
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -70,12 +71,8 @@ func (o Options) withDefaults() (Options, error) {
 	if o.Latch == nil {
 		o.Latch = storage.NewLatch(o.Fatal)
 	}
-	if o.Stall == 0 {
-		o.Stall = defaultStall
-	}
-	if o.CacheEntries == 0 {
-		o.CacheEntries = defaultCache
-	}
+	o.Stall = cmp.Or(o.Stall, defaultStall)
+	o.CacheEntries = cmp.Or(o.CacheEntries, defaultCache)
 	if o.Observe == nil {
 		o.Observe = func(string, time.Duration) {}
 	}

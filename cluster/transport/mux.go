@@ -13,6 +13,7 @@
 package transport
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -145,9 +146,7 @@ func (c *Config) applyDefaults() error {
 	if len(cert.Certificate) < 2 {
 		return errors.New("transport: the node's certificate comes without its authority's; a joining node could not verify it")
 	}
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	if c.HandshakeTimeout <= 0 {
 		c.HandshakeTimeout = defaultHandshake
 	}

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -115,9 +116,7 @@ func NewRaft(layer raft.StreamLayer, cfg RaftConfig) (*RaftTransport, error) {
 	if cfg.MaxPool < 0 || cfg.MaxPool > 64 {
 		return nil, errors.New("raft transport: MaxPool must be from 1 to 64")
 	}
-	if cfg.MaxPool == 0 {
-		cfg.MaxPool = 3
-	}
+	cfg.MaxPool = cmp.Or(cfg.MaxPool, 3)
 	if cfg.Timeout <= 0 {
 		cfg.Timeout = 10 * time.Second
 	}

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"fmt"
 
 	"google.golang.org/protobuf/proto"
@@ -68,9 +69,7 @@ func (b *Batch) UserBySubject(tenant, subject string) (*User, error) {
 	if err != nil {
 		return nil, err
 	}
-	if id == "" {
-		id = subject
-	}
+	id = cmp.Or(id, subject)
 	return b.User(tenant, id)
 }
 

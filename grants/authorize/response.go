@@ -1,6 +1,7 @@
 package authorize
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"net/url"
@@ -53,10 +54,7 @@ func (e *Engine) sign(ctx context.Context, v *state.View, r *state.Authorization
 		return nil, err
 	}
 	client, _ := v.Client(r.GetTenant(), r.GetClientId())
-	alg := client.GetAuthorizationAlg()
-	if alg == "" {
-		alg = tokens.DefaultIDTokenAlg // JARM §4: RS256
-	}
+	alg := cmp.Or(client.GetAuthorizationAlg(), tokens.DefaultIDTokenAlg) // JARM §4: RS256
 	signed, err := e.cfg.Minter.AppendSigned(ctx, nil, v, r.GetTenant(), alg, responseJWTType, payload)
 	return [][2]string{{"response", string(signed)}}, err
 }

@@ -6,6 +6,7 @@
 package logout
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/base64"
@@ -115,9 +116,7 @@ func New(cfg Config) (*Notifier, error) {
 	if !isComplete {
 		return nil, errors.New("logout: Config needs View, Minter, Keys, Subjects, Post and Now")
 	}
-	if cfg.Log == nil {
-		cfg.Log = slog.New(slog.DiscardHandler)
-	}
+	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
 	n := &Notifier{cfg: cfg, queues: map[address]*clientQueue{}, held: map[string]int{}}
 	n.ready = sync.NewCond(&n.mu)
 	return n, nil
@@ -299,10 +298,7 @@ func (n *Notifier) token(ctx context.Context, v *state.View, client *state.Clien
 	if err != nil {
 		return nil, err
 	}
-	alg := client.GetIdTokenAlg()
-	if alg == "" {
-		alg = tokens.DefaultIDTokenAlg
-	}
+	alg := cmp.Or(client.GetIdTokenAlg(), tokens.DefaultIDTokenAlg)
 	var keys []byte
 	if encryption := client.GetIdTokenEncryptedAlg(); encryption != "" {
 		if keys, err = n.cfg.ClientKeys(ctx, client, encryption); err != nil {

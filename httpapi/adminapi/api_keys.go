@@ -55,8 +55,7 @@ type apiKeySettings struct {
 }
 
 func apiKeySettingsOf(s *state.API) apiKeySettings {
-	accepts := !s.GetKeysOff()
-	return apiKeySettings{AcceptsKeys: &accepts, KeyHeader: s.GetKeyHeader()}
+	return apiKeySettings{AcceptsKeys: new(!s.GetKeysOff()), KeyHeader: s.GetKeyHeader()}
 }
 
 func (b *apiKeySettings) keysOff() bool { return b.AcceptsKeys != nil && !*b.AcceptsKeys }

@@ -350,8 +350,7 @@ func (a *api) publishedManager(r *request, m *match.Manager) (*wire.Manager, err
 	}
 	row, _ := r.view.KeyManager(r.tenant, m.Name)
 	previous, _ := r.view.KeyManagerKeys(m.Tenant, m.Name)
-	form := keymanagers.PublishedManager(row, previous, a.KeyManagers.ClaimsOf)
-	return &form, nil
+	return new(keymanagers.PublishedManager(row, previous, a.KeyManagers.ClaimsOf)), nil
 }
 
 // findRevocation returns the kind and event number of a revocation that applies to the token with claims c,

@@ -252,8 +252,7 @@ func issuerBodyOf(i *state.TrustedIssuer) issuerBody {
 		BoundClaims: clients.BoundClaimsOf(i.GetBoundClaims()), ClientID: i.GetClientId(), SharesWith: i.GetSharesSubjectsWith(),
 	}
 	if i.GetKind() != grants.KindSAML {
-		oneTime := i.GetOneTime()
-		b.OneTime = &oneTime
+		b.OneTime = new(i.GetOneTime())
 	}
 	for _, rule := range i.GetClientMapping() {
 		b.ClientMapping = append(b.ClientMapping, clientRule{rule.GetClientId(), clients.BoundClaimsOf(rule.GetBoundClaims())})

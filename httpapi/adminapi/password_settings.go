@@ -1,6 +1,7 @@
 package adminapi
 
 import (
+	"cmp"
 	"encoding/json"
 
 	"github.com/keyraft/keyraft/fsm/state"
@@ -42,9 +43,7 @@ func lockoutDurationSetter(put func(*state.PasswordPolicy, int64)) setter {
 }
 
 func updatePolicy(s *state.TenantSettings, put func(*state.PasswordPolicy)) error {
-	if s.Passwords == nil {
-		s.Passwords = &state.PasswordPolicy{}
-	}
+	s.Passwords = cmp.Or(s.Passwords, &state.PasswordPolicy{})
 	put(s.Passwords)
 	return nil
 }

@@ -1,6 +1,7 @@
 package adminapi
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"slices"
@@ -48,8 +49,7 @@ type initialTokenLine struct {
 func initialTokenOf(t *state.InitialAccessToken) initialTokenLine {
 	line := initialTokenLine{ID: t.GetId(), CreatedAt: toSeconds(t.GetCreatedAt()), ExpiresAt: t.GetExpiresAt()}
 	if !t.GetUnlimited() {
-		uses := int64(t.GetUsesLeft())
-		line.Uses = &uses
+		line.Uses = new(int64(t.GetUsesLeft()))
 	}
 	return line
 }
@@ -197,9 +197,7 @@ func (a *api) putRegistrationPolicy(r *request) error {
 			return err
 		}
 		next := proto.CloneOf(old)
-		if next.Settings == nil {
-			next.Settings = &state.TenantSettings{}
-		}
+		next.Settings = cmp.Or(next.Settings, &state.TenantSettings{})
 		policy := &state.RegistrationPolicy{
 			GrantTypes: in.GrantTypes, Scopes: in.Scopes, MaxClients: in.MaxClients, MaxPerAddress: in.MaxPerAddress,
 			UnusedLifetime: int64(in.UnusedLifetime), Open: in.Open, AssertionAudienceTokenEndpoint: in.AudienceIsEndpoint,

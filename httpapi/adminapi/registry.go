@@ -1,6 +1,7 @@
 package adminapi
 
 import (
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -75,10 +76,7 @@ func (l row[T]) MarshalJSON() ([]byte, error) {
 }
 
 func keyOf(key string) string {
-	if key == "" {
-		return "name"
-	}
-	return key
+	return cmp.Or(key, "name")
 }
 
 func (g *collection[T]) buildEndpoints(a *api) []endpoint {

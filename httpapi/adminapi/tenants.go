@@ -1,6 +1,7 @@
 package adminapi
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"slices"
@@ -259,9 +260,7 @@ func (a *api) changeTenant(r *request, change func(t *state.Tenant) error) error
 			return err
 		}
 		next := proto.CloneOf(t)
-		if next.Settings == nil {
-			next.Settings = &state.TenantSettings{}
-		}
+		next.Settings = cmp.Or(next.Settings, &state.TenantSettings{})
 		if err := change(next); err != nil {
 			return err
 		}

@@ -408,12 +408,8 @@ func (a *api) listKeyManagers(r *request) error {
 			},
 			Application: slices.Clone(vendor.Application), Abilities: vendor.Abilities(),
 		}
-		if e.GetDisplayToken() != "" {
-			line.Endpoints.Token = e.GetDisplayToken()
-		}
-		if e.GetDisplayRevoke() != "" {
-			line.Endpoints.Revoke = e.GetDisplayRevoke()
-		}
+		line.Endpoints.Token = cmp.Or(e.GetDisplayToken(), line.Endpoints.Token)
+		line.Endpoints.Revoke = cmp.Or(e.GetDisplayRevoke(), line.Endpoints.Revoke)
 		if line.Application == nil {
 			line.Application = []keymanagers.Field{}
 		}

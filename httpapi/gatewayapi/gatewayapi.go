@@ -18,6 +18,7 @@
 package gatewayapi
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"errors"
@@ -100,9 +101,7 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 	if d.MaxPolls < 0 || d.PageItems < 0 || d.PageBytes < 0 {
 		return nil, errors.New("gatewayapi: a limit is negative; leave it 0 for its default")
 	}
-	if d.Log == nil {
-		d.Log = slog.New(slog.DiscardHandler)
-	}
+	d.Log = cmp.Or(d.Log, slog.New(slog.DiscardHandler))
 	setDefault(&d.MaxPolls, 1024)
 	setDefault(&d.PageItems, 8192)
 	setDefault(&d.PageBytes, 4<<20)

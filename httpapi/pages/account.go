@@ -265,8 +265,7 @@ func (x *pageRequest) listFactors(m *accountPage, user *state.User) error {
 		return factorLine{ID: c.GetId(), Name: c.GetName(), Added: formatTime(c.GetCreatedAt()), Used: formatTime(c.GetUsedAt())}
 	}
 	if factors.TOTP != nil {
-		item := line(factors.TOTP)
-		m.Authenticator = &item
+		m.Authenticator = new(line(factors.TOTP))
 	}
 	for _, c := range factors.Passkeys {
 		m.Passkeys = append(m.Passkeys, line(c))

@@ -2,6 +2,7 @@ package pages
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"slices"
@@ -180,10 +181,7 @@ func formatDetails(list []byte) []string {
 }
 
 func clientName(c *state.Client) string {
-	if c.GetName() != "" {
-		return c.GetName()
-	}
-	return c.GetId()
+	return cmp.Or(c.GetName(), c.GetId())
 }
 
 // openFlow decrypts the authorization request in the "flow" parameter. It fails if another browser started

@@ -62,10 +62,7 @@ func (x *pageRequest) serviceProviderName(page string) string {
 		return "" // the error is reported when the page is opened
 	}
 	p, _ := x.view.ServiceProvider(x.tenant, w.Provider)
-	if name := p.GetDisplayName(); name != "" {
-		return name
-	}
-	return w.Provider
+	return cmp.Or(p.GetDisplayName(), w.Provider)
 }
 
 // sendSAMLResponse handles GET /saml/continue. It sends the service provider an assertion, after a login if

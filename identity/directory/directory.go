@@ -171,9 +171,7 @@ func (c *Config) setDefaults(p preset) {
 	if len(c.Login) == 0 {
 		c.Login = p.login
 	}
-	if c.Nesting == 0 {
-		c.Nesting = defaultNesting
-	}
+	c.Nesting = cmp.Or(c.Nesting, defaultNesting)
 	c.Nesting = min(c.Nesting, maxNesting)
 	if c.Timeout <= 0 {
 		c.Timeout = defaultTimeout
@@ -200,9 +198,7 @@ func (d *Directory) parseServer(raw string) (*server, error) {
 		return nil, validation.Errorf("urls", "%.100q is not a URL such as ldaps://dc1.example.com:636", raw)
 	}
 	s := &server{url: raw, name: d.cfg.ServerName, tls: u.Scheme == "ldaps"}
-	if s.name == "" {
-		s.name = u.Hostname()
-	}
+	s.name = cmp.Or(s.name, u.Hostname())
 	port := u.Port()
 	if port == "" {
 		port = map[bool]string{true: ldap.DefaultLdapsPort, false: ldap.DefaultLdapPort}[s.tls]

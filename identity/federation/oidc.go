@@ -1,6 +1,7 @@
 package federation
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"crypto/subtle"
@@ -132,10 +133,7 @@ func promptOf(p *state.IdentityProvider, opts LoginOptions) string {
 }
 
 func scopeOf(p *state.IdentityProvider) string {
-	if p.GetScope() == "" {
-		return "openid profile email"
-	}
-	return p.GetScope()
+	return cmp.Or(p.GetScope(), "openid profile email")
 }
 
 // Callback holds the parameters of an OpenID Connect provider's authorization response.

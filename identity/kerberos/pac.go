@@ -1,6 +1,7 @@
 package kerberos
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -21,9 +22,7 @@ type PAC struct {
 
 // filterGroups drops groups outside the given domain, because other administrators control them.
 func (p *PAC) filterGroups(domain string) {
-	if domain == "" {
-		domain = p.Domain
-	}
+	domain = cmp.Or(domain, p.Domain)
 	p.Groups = slices.DeleteFunc(p.Groups, func(sid string) bool { return !strings.HasPrefix(sid, domain+"-") })
 }
 

@@ -1,6 +1,7 @@
 package kerberos
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 )
@@ -54,10 +55,7 @@ func parseTransited(transited, client, service string) ([]string, error) {
 			name = part + last
 		}
 		if gap {
-			from := last
-			if from == "" {
-				from = client
-			}
+			from := cmp.Or(last, client)
 			all, err := realmsBetween(from, name)
 			if err != nil {
 				return nil, err

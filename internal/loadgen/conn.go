@@ -2,6 +2,7 @@ package loadgen
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -47,9 +48,7 @@ func parseServer(text string, conf *tls.Config) (server, error) {
 		}
 		s.tls = conf.Clone()
 		s.tls.NextProtos = []string{"http/1.1"}
-		if s.tls.ServerName == "" {
-			s.tls.ServerName = u.Hostname()
-		}
+		s.tls.ServerName = cmp.Or(s.tls.ServerName, u.Hostname())
 	}
 	if u.Port() == "" {
 		s.addr = net.JoinHostPort(u.Hostname(), port)
@@ -226,8 +225,7 @@ func (c *conn) sendOnce(e endpoint, form []byte) response {
 
 // kindOf classifies a connection error as KindTimeout or KindBroken.
 func kindOf(err error) string {
-	var timeout net.Error
-	if errors.As(err, &timeout) && timeout.Timeout() {
+	if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() {
 		return KindTimeout
 	}
 	return KindBroken

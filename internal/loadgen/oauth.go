@@ -2,6 +2,7 @@ package loadgen
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/base64"
@@ -9,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/url"
 	"strconv"
 	"strings"
@@ -146,14 +148,10 @@ func (t Target) buildLoad(m Mix) (*oauthLoad, error) {
 	}
 	o.prefix = append(o.prefix, "token="...)
 	form.Set("grant_type", "client_credentials")
-	for name, values := range t.Form {
-		form[name] = values
-	}
+	maps.Copy(form, t.Form)
 	o.form = []byte(form.Encode())
 	at := func(path, usual string) endpoint {
-		if path == "" {
-			path = usual
-		}
+		path = cmp.Or(path, usual)
 		return newEndpoint(o.servers, path, authorization)
 	}
 	o.token = at(t.Token, "/oauth2/token")

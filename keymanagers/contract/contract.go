@@ -10,6 +10,7 @@ package contract
 import (
 	"context"
 	"errors"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -74,9 +75,7 @@ func (x *suite) newConnector(t *testing.T, with keymanagers.Settings, attempt ti
 	cfg.Name = "under-test"
 	settings := keymanagers.Settings{}
 	for _, from := range []keymanagers.Settings{cfg.Settings, with} {
-		for name, values := range from {
-			settings[name] = values
-		}
+		maps.Copy(settings, from)
 	}
 	for name := range settings {
 		if !slices.ContainsFunc(x.Vendor.Connection, func(f keymanagers.Field) bool { return f.Name == name }) {

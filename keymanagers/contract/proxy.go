@@ -3,6 +3,7 @@ package contract
 import (
 	"context"
 	"io"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -164,9 +165,7 @@ func withManagement(old, answer keymanagers.Client) keymanagers.Client {
 func mergeSettings(base, over keymanagers.Settings) keymanagers.Settings {
 	out := keymanagers.Settings{}
 	for _, from := range []keymanagers.Settings{base, over} {
-		for name, values := range from {
-			out[name] = values
-		}
+		maps.Copy(out, from)
 	}
 	return out
 }

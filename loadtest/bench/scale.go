@@ -349,9 +349,7 @@ func (s *testbed) sweepRevocations(ctx context.Context) (func(context.Context, i
 			return nil, err
 		}
 		gateway, err := s.measureGateway(ctx, v, jwt, n)
-		for name, value := range gateway {
-			f[name] = value
-		}
+		maps.Copy(f, gateway)
 		return f, err
 	}, nil
 }

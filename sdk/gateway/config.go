@@ -151,9 +151,7 @@ func (c *Config) applyDefaults() error {
 	if len(c.APIKeyHeaders) == 0 {
 		c.APIKeyHeaders = []string{match.HeaderAPIKey, match.HeaderXAPIKey}
 	}
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	if c.Dial == nil {
 		c.Dial = (&net.Dialer{Timeout: dialTimeout}).DialContext
 	}

@@ -35,6 +35,7 @@
 package forwardauth
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -123,9 +124,7 @@ func New(cfg Config) (*Server, error) {
 	if cfg.ErrorProfile != "" && cfg.ErrorProfile != "none" && cfg.ErrorProfile != ProfileWSO2 {
 		return nil, fmt.Errorf("forwardauth: unknown error profile %q; use %q", cfg.ErrorProfile, ProfileWSO2)
 	}
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	m, err := newMetrics(cfg.Status, cfg.Collectors)
 	if err != nil {
 		return nil, err

@@ -163,9 +163,7 @@ func WrapCommand(ctx context.Context, view func() *state.View, c command.Command
 	}
 	v := view()
 	r := describeCommand(v, c)
-	if r.Tenant == "" {
-		r.Tenant = origin.Tenant
-	}
+	r.Tenant = cmp.Or(r.Tenant, origin.Tenant)
 	r.Actor = origin.Actor
 	r.ActorID = origin.ActorID
 	r.Client = origin.Client
@@ -192,10 +190,7 @@ func isRoutine(c command.Command) bool {
 // chainOf returns the name of the audit log for a tenant. Cluster-wide actions (tenant "") go to the log of
 // the tenant "default", whose administrators operate the cluster.
 func chainOf(tenant string) string {
-	if tenant == "" {
-		return state.GlobalTenant
-	}
-	return tenant
+	return cmp.Or(tenant, state.GlobalTenant)
 }
 
 // RecordCall writes an audit row with the HTTP method and path of the request in ctx.

@@ -1,6 +1,7 @@
 package authz
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -252,10 +253,7 @@ func clientEffects(old, next *state.Client, expect uint64) Effect {
 	if effects == 0 && next.GetApplication() != "" {
 		return OwnApplications
 	}
-	if effects == 0 {
-		return Describe
-	}
-	return effects
+	return cmp.Or(effects, Describe)
 }
 
 // HasUserGrant reports whether grants contains a grant type other than client_credentials.

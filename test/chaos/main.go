@@ -11,6 +11,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -127,9 +128,7 @@ func chooseSchedules(o *options) (func(round int) schedule, error) {
 	if o.seed == 0 {
 		o.seed = 1000 * (1 + rand.Uint64N(1e9))
 	}
-	if o.duration == 0 {
-		o.duration = 5 * time.Minute
-	}
+	o.duration = cmp.Or(o.duration, 5*time.Minute)
 	chosen, err := chooseKinds(strings.FieldsFunc(o.only, func(r rune) bool { return r == ',' }), o.old != "")
 	return func(round int) schedule { return generateSchedule(o.seed+uint64(round), chosen) }, err
 }

@@ -123,9 +123,7 @@ func Start(cfg Config) (*Pool, error) {
 	if err != nil {
 		return nil, err
 	}
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	ring, err := newKeys(cfg.Keys)
 	if err != nil {
 		return nil, err
@@ -226,9 +224,7 @@ func (p *Pool) listen(c *memberlist.Config, ip netip.Addr, port int) error {
 	c.Transport = bound
 	c.BindAddr, c.BindPort = ip.String(), bound.GetAutoBindPort()
 	c.AdvertisePort = c.BindPort
-	if advertised != 0 {
-		c.AdvertisePort = advertised
-	}
+	c.AdvertisePort = cmp.Or(advertised, c.AdvertisePort)
 	return nil
 }
 

@@ -1,6 +1,7 @@
 package builtin
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"strconv"
@@ -97,17 +98,14 @@ func describe(reg *clients.Registration, c keymanagers.Client) error {
 	reg.GrantTypes = c.GrantTypes
 	reg.RedirectURIs = c.RedirectURIs
 	reg.Scope = strings.Join(c.Scopes, " ")
-	if c.Title != "" {
-		reg.ClientName = c.Title
-	}
+	reg.ClientName = cmp.Or(c.Title, reg.ClientName)
 	for name, at := range map[string]**clients.Seconds{
 		clientTokenLife: &reg.AccessTokenLifetime, userTokenLife: &reg.UserTokenLifetime,
 		refreshLife: &reg.RefreshLifetime, idTokenLife: &reg.IDTokenLifetime,
 	} {
 		*at = nil
 		if n, err := strconv.ParseInt(s.Get(name), 10, 64); err == nil {
-			life := clients.Seconds(n)
-			*at = &life
+			*at = new(clients.Seconds(n))
 		}
 	}
 	reg.RequirePKCE = s.Get(requirePKCE) == "true"

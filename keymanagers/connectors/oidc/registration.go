@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
+	"maps"
 	"net/http"
 
 	"github.com/keyraft/keyraft/keymanagers"
@@ -45,9 +46,7 @@ func (r *Registration) EnsureClient(ctx context.Context, want keymanagers.Client
 func (r *Registration) CreateClient(ctx context.Context, want keymanagers.Client, extra Metadata) (keymanagers.Client, error) {
 	ask := Metadata{}
 	ask.Describe(want, r.Fields)
-	for name, value := range extra {
-		ask[name] = value
-	}
+	maps.Copy(ask, extra)
 	return r.toClient(r.send(ctx, http.MethodPost, r.URL, "", ask))
 }
 

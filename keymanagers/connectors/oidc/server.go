@@ -2,6 +2,7 @@ package oidc
 
 import (
 	"context"
+	"maps"
 	"math"
 	"net/http"
 	"net/url"
@@ -64,9 +65,7 @@ func (s *Server) Token(ctx context.Context, l Login, scopes []string, extra url.
 	if len(scopes) > 0 {
 		form.Set("scope", strings.Join(scopes, " "))
 	}
-	for name, values := range extra {
-		form[name] = values
-	}
+	maps.Copy(form, extra)
 	var answer struct {
 		AccessToken seal.Secret `json:"access_token"`
 		TokenType   string      `json:"token_type"`

@@ -8,6 +8,7 @@
 package testcluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -201,10 +202,7 @@ func (n *Node) tryStart(change func(*cluster.Config)) error {
 	fatal := make(chan error, 16)
 	ended := new(atomic.Bool)
 	done := make(chan struct{})
-	bind := n.addr
-	if bind == "" {
-		bind = "127.0.0.1:0"
-	}
+	bind := cmp.Or(n.addr, "127.0.0.1:0")
 	cfg := cluster.Config{
 		DataDir: n.Dir, NodeID: n.Name, BindAddr: bind, APIAddr: "http://" + n.Name + ".test",
 		Keyring: n.c.keys, HeartbeatTimeout: n.c.opts.Heartbeat, ElectionTimeout: n.c.opts.Heartbeat,

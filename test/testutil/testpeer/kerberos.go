@@ -1,6 +1,7 @@
 package testpeer
 
 import (
+	"cmp"
 	"encoding/base64"
 	"fmt"
 	"net/http"
@@ -33,9 +34,7 @@ func StartKDC(t testing.TB, realm string) *KDC {
 	t.Helper()
 	krb5kdc, kdb5 := testsuite.Program(t, "krb5kdc", "krb5-kdc"), testsuite.Program(t, "kdb5_util", "krb5-kdc")
 	testsuite.Program(t, "kadmin.local", "krb5-admin-server")
-	if realm == "" {
-		realm = Realm
-	}
+	realm = cmp.Or(realm, Realm)
 	k := &KDC{Realm: realm, dir: shortTempDir(t)}
 	port := freePort(t)
 	k.addr = fmt.Sprintf("127.0.0.1:%d", port)

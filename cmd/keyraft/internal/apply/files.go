@@ -199,8 +199,7 @@ func splitExport(n *yaml.Node) []*yaml.Node {
 
 func (f *Folder) addSyntaxProblem(name string, err error) {
 	reason := ""
-	var load *yaml.LoadError
-	if errors.As(err, &load) {
+	if load, ok := errors.AsType[*yaml.LoadError](err); ok {
 		name += ":" + strconv.Itoa(max(load.Mark.Line, 1))
 		if !strings.Contains(load.Message, "'") { // quoted parts come from the file and may be secret
 			reason = ": " + load.Message

@@ -131,8 +131,7 @@ func (a *api) explainConnError(err error) error {
 	case errors.Is(err, context.DeadlineExceeded), errors.As(err, &timeout) && timeout.Timeout():
 		return fmt.Errorf("%s did not respond in time; try again, or use another node with --addr", a.node)
 	}
-	var wrapped *url.Error
-	if errors.As(err, &wrapped) {
+	if wrapped, ok := errors.AsType[*url.Error](err); ok {
 		err = wrapped.Err // the wrapper repeats the method and URL
 	}
 	return fmt.Errorf("cannot reach %s: %w; check --addr or KEYRAFT_ADDR", a.node, err)

@@ -270,8 +270,7 @@ func (f *benchFlags) initialTokens(r *benchRun) (int, error) {
 // GetDocument fetches path from the first node under test. It returns nil, nil for a 4xx response.
 func (r *benchRun) GetDocument(ctx context.Context, path string) ([]byte, error) {
 	body, err := r.nodes[0].call(ctx, request{method: "GET", path: path, basic: true})
-	var refusal *apiError
-	if errors.As(err, &refusal) && refusal.status/100 == 4 {
+	if refusal, ok := errors.AsType[*apiError](err); ok && refusal.status/100 == 4 {
 		return nil, nil
 	}
 	return body, err

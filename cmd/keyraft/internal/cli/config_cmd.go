@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -213,10 +214,7 @@ func showSettings(out printer, settings config.Settings, origin bool) error {
 	var b strings.Builder
 	t := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	for _, s := range settings {
-		value := oneLine(s.Value)
-		if value == "" {
-			value = "-"
-		}
+		value := cmp.Or(oneLine(s.Value), "-")
 		if origin {
 			_, _ = fmt.Fprintf(t, "%s\t%s\t%s\n", s.Key, value, oneLine(s.Where)) // writes to memory cannot fail
 		} else {

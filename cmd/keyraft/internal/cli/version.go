@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"runtime"
 	"runtime/debug"
 
@@ -49,12 +50,8 @@ func (c console) readVersion() version {
 	if !ok {
 		return v
 	}
-	if info.Main.Version != "" {
-		v.Version = info.Main.Version
-	}
-	if c.Version != "" {
-		v.Version = c.Version
-	}
+	v.Version = cmp.Or(info.Main.Version, v.Version)
+	v.Version = cmp.Or(c.Version, v.Version)
 	for _, s := range info.Settings {
 		switch s.Key {
 		case "vcs.revision":
