@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"maps"
 	"slices"
 	"strings"
 
@@ -231,13 +232,7 @@ func (r *Registration) checkCopy(old *state.Client) error {
 	if err != nil {
 		return err
 	}
-	names := make([]string, 0, len(before)+len(after))
-	for name := range before {
-		names = append(names, name)
-	}
-	for name := range after {
-		names = append(names, name)
-	}
+	names := slices.AppendSeq(slices.Collect(maps.Keys(before)), maps.Keys(after))
 	slices.Sort(names)
 	for _, name := range names {
 		if !slices.Contains(copyMembers(), name) && !bytes.Equal(before[name], after[name]) {

@@ -17,6 +17,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
+	"github.com/keyraft/keyraft/storage"
 )
 
 // Names of the cryptographic keys that all nodes share and that this package uses.
@@ -86,7 +87,7 @@ func (n *Node) createCluster() error {
 	if err != nil {
 		return err
 	}
-	if err := writeFile(filepath.Join(n.cfg.DataDir, bootstrapFile), raw); err != nil {
+	if err := storage.WriteFile(filepath.Join(n.cfg.DataDir, bootstrapFile), raw); err != nil {
 		return err
 	}
 	return n.id.save(n.cfg.DataDir)

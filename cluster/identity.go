@@ -13,6 +13,7 @@ import (
 
 	"github.com/keyraft/keyraft/cluster/ca"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
+	"github.com/keyraft/keyraft/storage"
 )
 
 // identity holds this node's ID, certificate and encrypted private key. It is stored as node.json in the data
@@ -113,27 +114,7 @@ func (id *identity) save(dir string) error {
 	if err != nil {
 		return err
 	}
-	return writeFile(filepath.Join(dir, identityFile), raw)
-}
-
-// writeFile atomically writes and syncs a file with mode 0600.
-func writeFile(path string, data []byte) error {
-	f, err := os.OpenFile(path+".tmp", os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(data)
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(path+".tmp", path); err != nil {
-		return err
-	}
-	dir, err := os.Open(filepath.Dir(path))
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
+	return storage.WriteFile(filepath.Join(dir, identityFile), raw)
 }
 
 // issuedCertificate is a new node certificate with its serial number as the node's record stores it.

@@ -64,7 +64,7 @@ func (p *rejoinPlan) save(dir string) error {
 	if err != nil {
 		return err
 	}
-	return writeFile(filepath.Join(dir, rejoinFile), raw)
+	return storage.WriteFile(filepath.Join(dir, rejoinFile), raw)
 }
 
 // loadRejoinPlan returns the stored plan, or nil if there is none. A damaged plan starts anew.
@@ -152,7 +152,7 @@ func newSetAsideFolder(dir string) (string, error) {
 	}
 	id, err := os.ReadFile(filepath.Join(dir, identityFile))
 	if err == nil {
-		err = errors.Join(writeFile(filepath.Join(to, identityFile), id), storage.SyncDir(base))
+		err = errors.Join(storage.WriteFile(filepath.Join(to, identityFile), id), storage.SyncDir(base))
 	}
 	if err != nil {
 		return "", errors.Join(err, os.RemoveAll(to)) // it holds no data yet

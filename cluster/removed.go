@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"sync/atomic"
 	"time"
+
+	"github.com/keyraft/keyraft/storage"
 )
 
 // The interval and timeout with which a node that has lost contact asks its peers whether it was removed from
@@ -48,7 +50,7 @@ func (r *removal) noteRemoved() {
 		return
 	}
 	r.spawnTracked(func() {
-		if err := writeFile(filepath.Join(r.cfg.DataDir, removedFile), []byte(r.id.certSerial())); err != nil {
+		if err := storage.WriteFile(filepath.Join(r.cfg.DataDir, removedFile), []byte(r.id.certSerial())); err != nil {
 			r.log.Warn("this node was removed, but could not record the removal for its next start", "error", err)
 		}
 		go r.cfg.Removed() // it may call Close, which waits for this goroutine

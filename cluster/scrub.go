@@ -224,7 +224,7 @@ func (sc *scrubber) keepIdentityFile(good []byte) ([]byte, error) {
 		return raw, nil
 	}
 	sc.noteRepair(identityFile + " was deleted or damaged, so this node writes the file again")
-	return good, writeFile(path, good)
+	return good, storage.WriteFile(path, good)
 }
 
 // keepNewestSnapshot takes a snapshot if the newest one was deleted. The next start needs that snapshot.

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/keyraft/keyraft/storage"
 )
 
 const (
@@ -124,7 +126,7 @@ func (l *locator) savePeersFile(ctx context.Context, addrs []string) {
 	for _, addr := range all {
 		text += addr + "\n"
 	}
-	if err := writeFile(filepath.Join(l.cfg.DataDir, peersFile), []byte(text)); err != nil {
+	if err := storage.WriteFile(filepath.Join(l.cfg.DataDir, peersFile), []byte(text)); err != nil {
 		l.log.Warn("the addresses of the other members could not be saved", "error", err)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/keyraft/keyraft/fsm"
+	"github.com/keyraft/keyraft/storage"
 )
 
 // The files in the folder of one snapshot. Raft writes the first two.
@@ -53,7 +54,7 @@ func (k *summedSink) Close() error {
 	}
 	k.summed = true
 	if sum, err := k.store.sumMeta(k.ID()); err == nil {
-		_ = writeFile(filepath.Join(k.store.dir, k.ID(), snapshotSum), []byte(sum)) // the snapshot works without it
+		_ = storage.WriteFile(filepath.Join(k.store.dir, k.ID(), snapshotSum), []byte(sum)) // the snapshot works without it
 	}
 	return nil
 }

@@ -14,12 +14,7 @@ import (
 const maxLifetime = state.Never
 
 func validLifetimes(seconds ...int64) bool {
-	for _, n := range seconds {
-		if n < 0 || n > maxLifetime {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(seconds, func(n int64) bool { return n < 0 || n > maxLifetime })
 }
 
 // maxPart is the maximum length in bytes of a string in a storage key. A key has at most three
@@ -28,12 +23,7 @@ func validLifetimes(seconds ...int64) bool {
 const maxPart = 1024
 
 func fitsKey(parts ...string) bool {
-	for _, p := range parts {
-		if len(p) > maxPart {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(parts, func(p string) bool { return len(p) > maxPart })
 }
 
 // validIDs reports whether each ID is set, and fits into a storage key.

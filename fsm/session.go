@@ -26,12 +26,7 @@ func validSession(m *state.Session) bool {
 		m.GetAcr(), m.GetUserAgent(), m.GetAddress(), m.GetIdentityProvider(), m.GetProviderSubject(),
 		m.GetProviderSession(), m.GetProviderName(),
 	}, m.GetAmr()...)
-	for _, text := range texts {
-		if len(text) > maxSessionText {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(texts, func(text string) bool { return len(text) > maxSessionText })
 }
 
 // putSession creates a login session, or replaces its secret after a repeated login. It fails if the user

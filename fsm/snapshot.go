@@ -21,10 +21,9 @@ import (
 //	row:     key length (4, never 0) | key | value length (4) | value
 //	trailer: 0 (4) | count of rows (8) | HighwayHash-256 (32)
 const (
-	snapMagic   = "KRSNAP\x01\x00"
-	trailerSize = 4 + 8 + 32
-	maxKey      = 4 << 10
-	maxValue    = 1 << 20
+	snapMagic = "KRSNAP\x01\x00"
+	maxKey    = 4 << 10
+	maxValue  = 1 << 20
 )
 
 var snapKey = []byte("keyraft snapshot stream checksum") // fixed and public; only detects corruption

@@ -254,3 +254,11 @@ func writeError(c *fasthttp.RequestCtx, status int, contentType string, body any
 }
 
 func typeName(v any) string { return fmt.Sprintf("%T", v) }
+
+// SeeOther sends a 303 redirect, which the browser follows with GET.
+func SeeOther(c *fasthttp.RequestCtx, to string) {
+	c.Response.Header.Set(fasthttp.HeaderCacheControl, "no-store")
+	c.Response.Header.Set(fasthttp.HeaderReferrerPolicy, "same-origin")
+	c.Response.Header.Set(fasthttp.HeaderLocation, to)
+	c.SetStatusCode(fasthttp.StatusSeeOther)
+}

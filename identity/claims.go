@@ -174,12 +174,7 @@ func AttributeJSON(u *state.User, name string) []byte {
 
 // rolesOf returns the sorted registered roles that a user has directly or through a group.
 func rolesOf(v *state.View, u *state.User) []string {
-	all := slices.DeleteFunc(slices.Clone(u.GetRoles()), func(role string) bool { return !v.HoldsRole(u, role) })
-	for _, name := range u.GetGroups() {
-		if g, ok := v.Group(u.GetTenant(), name); ok {
-			all = append(all, g.GetRoles()...)
-		}
-	}
+	all := v.RolesOf(u)
 	slices.Sort(all)
 	return slices.DeleteFunc(slices.Compact(all), func(name string) bool { _, ok := v.Role(u.GetTenant(), name); return !ok })
 }

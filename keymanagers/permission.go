@@ -36,14 +36,3 @@ func (*Registry) CheckPermission(m *state.KeyManager) error {
 	}
 	return CheckNameList("permissions.roles", m.GetRoles(), 255)
 }
-
-// RolesOf returns the roles that a user has directly or through a group.
-func RolesOf(v *state.View, u *state.User) []string {
-	all := slices.DeleteFunc(slices.Clone(u.GetRoles()), func(role string) bool { return !v.HoldsRole(u, role) })
-	for _, name := range u.GetGroups() {
-		if g, ok := v.Group(u.GetTenant(), name); ok {
-			all = append(all, g.GetRoles()...)
-		}
-	}
-	return all
-}

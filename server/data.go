@@ -59,29 +59,12 @@ func readJSON(path string, into any) error {
 	return nil
 }
 
-// writePrivate atomically writes a file with mode 0600. It syncs the file and its folder, because this may be
-// the only copy of the data.
-func writePrivate(path string, data []byte) error {
-	temp, err := os.OpenFile(path+".tmp", os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = temp.Write(data)
-	if err := errors.Join(err, temp.Sync(), temp.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(path+".tmp", path); err != nil {
-		return err
-	}
-	return storage.SyncDir(filepath.Dir(path))
-}
-
 func writeJSON(path string, v any) error {
 	raw, err := json.MarshalIndent(v, "", "  ")
 	if err != nil {
 		return err
 	}
-	return writePrivate(path, append(raw, '\n'))
+	return storage.WriteFile(path, append(raw, '\n'))
 }
 
 // loadSavedAddrs reads the node's saved ID and addresses, and generates an ID if there is none. A new ID is
@@ -195,7 +178,7 @@ func sealingKeys(ctx context.Context, cfg *config.Config, log *slog.Logger) (key
 		return nil, "", nil
 	}
 	text := "# Keyraft sealing key. It decrypts every secret in the data folder. Keep a backup in a separate place.\n" + seal.GenerateKey().Encode() + "\n"
-	if err := writePrivate(path, []byte(text)); err != nil {
+	if err := storage.WriteFile(path, []byte(text)); err != nil {
 		return nil, "", fmt.Errorf("save the sealing key: %w", err)
 	}
 	keys, err = seal.ParseKeyring([]byte(text))
@@ -228,7 +211,7 @@ func saveAdminToken(dir string, keys *seal.Keyring, token string) error {
 	if err != nil {
 		return err
 	}
-	return writePrivate(filepath.Join(dir, adminFile), sealed)
+	return storage.WriteFile(filepath.Join(dir, adminFile), sealed)
 }
 
 // loadAdminToken reads and decrypts the admin token saved in dir. It returns "" if there is none.
@@ -263,7 +246,7 @@ func firstAdminToken(cfg *config.Config, kept string, log *slog.Logger) (token s
 		if token == "" {
 			token = seal.NewSecret().Reveal()
 		}
-		if err := writePrivate(cfg.AdminTokenFile, []byte(token+"\n")); err != nil {
+		if err := storage.WriteFile(cfg.AdminTokenFile, []byte(token+"\n")); err != nil {
 			return "", config.NewError("admin_token_file", "can't be written: "+err.Error(), "name a file in a folder that this user may write")
 		}
 		return token, nil

@@ -308,7 +308,7 @@ func (s *Server) planFirstStart(c *cluster.Config) error {
 			return err
 		}
 		c.Join = &cluster.JoinPlan{Token: token, Find: findMember(s.cfg.Join), SaveSealKeys: func(text string) error {
-			return writePrivate(filepath.Join(s.cfg.Data, sealKeyFile), []byte(text))
+			return storage.WriteFile(filepath.Join(s.cfg.Data, sealKeyFile), []byte(text))
 		}}
 		c.Join.CheckBothWays = s.cfg.Hooks.Listen == nil
 		c.Join.MemberHost = joinHost(s.cfg.Join)

@@ -18,6 +18,7 @@ import (
 
 	"github.com/keyraft/keyraft/internal/crypto/tickets"
 	"github.com/keyraft/keyraft/server/config"
+	"github.com/keyraft/keyraft/storage"
 )
 
 // openTLS prepares the API's certificate and session tickets. It does nothing for plain HTTP.
@@ -92,8 +93,8 @@ func loadDevCertificate(cfg *config.Config) (*tls.Certificate, error) {
 		return nil, err
 	}
 	return newCert, errors.Join(
-		writePrivate(keyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})),
-		writePrivate(certFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: newCert.Certificate[0]})),
+		storage.WriteFile(keyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})),
+		storage.WriteFile(certFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: newCert.Certificate[0]})),
 	)
 }
 

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 
 	"github.com/cockroachdb/errors/oserror"
 	"github.com/cockroachdb/pebble/v2"
@@ -200,3 +202,20 @@ func (w *tableWriter) abortTable() {
 
 // SyncDir flushes a directory to disk, so that a rename in it survives a power failure.
 func SyncDir(dir string) error { return syncDir(vfs.Default, dir) }
+
+// WriteFile atomically writes a file with mode 0600. It syncs the file and its folder, because this may be
+// the only copy of the data.
+func WriteFile(path string, data []byte) error {
+	temp, err := os.OpenFile(path+".tmp", os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = temp.Write(data)
+	if err := errors.Join(err, temp.Sync(), temp.Close()); err != nil {
+		return err
+	}
+	if err := os.Rename(path+".tmp", path); err != nil {
+		return err
+	}
+	return SyncDir(filepath.Dir(path))
+}

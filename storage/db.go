@@ -388,11 +388,9 @@ func (d *DB) closeTimeout() <-chan struct{} {
 			return
 		case <-d.faults.latch.Done():
 		}
-		wait := time.NewTimer(d.opts.Stall)
-		defer wait.Stop()
 		select {
 		case <-d.end:
-		case <-wait.C:
+		case <-time.After(d.opts.Stall):
 			close(given)
 		}
 	}()

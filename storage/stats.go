@@ -10,10 +10,7 @@ type Stats struct {
 	Level0Files      int64
 	ReadAmp          int
 	CompactionDebt   uint64 // bytes that compactions still have to move
-	Flushes          int64
-	Compactions      int64
 	OpenSnapshots    int
-	OpenIterators    int64
 	WriteStalls      uint64
 	SlowDiskOps      uint64 // writes and syncs that took over a second
 	BackgroundErrors uint64
@@ -35,10 +32,7 @@ func (d *DB) Stats() Stats {
 		Level0Files:      m.Levels[0].TablesCount,
 		ReadAmp:          m.ReadAmp(),
 		CompactionDebt:   m.Compact.EstimatedDebt,
-		Flushes:          m.Flush.Count,
-		Compactions:      m.Compact.Count,
 		OpenSnapshots:    m.Snapshots.Count,
-		OpenIterators:    m.TableIters,
 		WriteStalls:      d.counters.writeStalls.Load(),
 		SlowDiskOps:      d.counters.diskSlow.Load(),
 		BackgroundErrors: d.counters.backgroundErrors.Load(),

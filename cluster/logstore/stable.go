@@ -47,10 +47,8 @@ func (s *Store) blockIfBroken(err error) error {
 	if err == nil || s.opts.Latch.Err() == nil {
 		return err
 	}
-	wait := time.NewTimer(s.halt)
-	defer wait.Stop()
 	select {
-	case <-wait.C:
+	case <-time.After(s.halt):
 	case <-s.end:
 		runtime.Goexit()
 	}

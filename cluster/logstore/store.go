@@ -193,13 +193,10 @@ func (s *Store) observeDuration(op string, start time.Time) { s.opts.Observe(op,
 
 // Stats describes the file of the Raft log. The file never shrinks, but its free pages are reused.
 type Stats struct {
-	FileBytes    int64
-	FreePages    int
-	PendingPages int // become free when open read transactions end
-	FreeBytes    int64
-	OpenReads    int
-	FirstIndex   uint64
-	LastIndex    uint64
+	FileBytes  int64
+	FreeBytes  int64
+	FirstIndex uint64
+	LastIndex  uint64
 }
 
 // Size returns the size of the bbolt file, in bytes.
@@ -225,11 +222,8 @@ func (s *Store) Stats() (Stats, error) {
 	if err != nil {
 		return Stats{}, err
 	}
-	b := s.engine.Stats()
-	return Stats{
-		FileBytes: size, FreePages: b.FreePageN, PendingPages: b.PendingPageN, FreeBytes: int64(b.FreeAlloc),
-		OpenReads: b.OpenTxN, FirstIndex: first, LastIndex: last,
-	}, nil
+	free := int64(s.engine.Stats().FreeAlloc)
+	return Stats{FileBytes: size, FreeBytes: free, FirstIndex: first, LastIndex: last}, nil
 }
 
 // Err returns the error that broke the store, or nil.
@@ -254,12 +248,10 @@ func (s *Store) Close() error {
 		return err
 	case <-s.opts.Latch.Done():
 	}
-	wait := time.NewTimer(s.opts.Stall)
-	defer wait.Stop()
 	select {
 	case err := <-closed:
 		return errors.Join(s.opts.Latch.Err(), err)
-	case <-wait.C:
+	case <-time.After(s.opts.Stall):
 		return s.opts.Latch.Err()
 	}
 }

@@ -153,17 +153,6 @@ func applicationKeys(scan scanner, tenant, application string) ([]*ApplicationKe
 	return out, err
 }
 
-// ConsumerKeyOf finds the application key (an application's link to an OAuth client) for the client ID
-// consumerKey at the key manager with ID manager. It returns the key's ID as "tenant/application/key", or
-// storage.ErrNotFound. tenant matters only for the built-in key manager, which is Keyraft itself.
-func (v *View) ConsumerKeyOf(manager uint64, tenant, consumerKey string) (string, error) {
-	raw, err := v.db.Get(consumerKeyKey(manager, tenant, consumerKey))
-	if err != nil {
-		return "", err
-	}
-	return strings.Clone(string(raw)), nil
-}
-
 func consumerKeyKey(manager uint64, tenant, consumerKey string) []byte {
 	if manager != 0 {
 		tenant = ""

@@ -15,12 +15,7 @@ func (a *API) mcpScopes() *MCPScopes {
 	if !a.IsMCP() {
 		return nil
 	}
-	all := slices.Clone(a.GetScopes())
-	for _, r := range a.GetResources() {
-		all = append(all, r.GetScopes()...)
-	}
-	slices.Sort(all)
-	return &MCPScopes{ServerWide: a.GetScopes(), All: slices.Compact(all)}
+	return &MCPScopes{ServerWide: a.GetScopes(), All: a.AllScopes()}
 }
 
 // IsMCPScope reports whether a rule of one of the tenant's enabled MCP servers names one of the scopes. It reads
@@ -33,4 +28,14 @@ func (v *View) IsMCPScope(tenant string, scopes ...string) bool {
 		return found
 	})
 	return found
+}
+
+// AllScopes returns the scopes that the API and its resources name, sorted.
+func (a *API) AllScopes() []string {
+	all := slices.Clone(a.GetScopes())
+	for _, r := range a.GetResources() {
+		all = append(all, r.GetScopes()...)
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
 }

@@ -216,3 +216,14 @@ func (b *Batch) PutGroup(g *Group) { b.put(storage.Key(tableGroups, g.GetTenant(
 
 // DeleteGroup removes one group.
 func (b *Batch) DeleteGroup(tenant, name string) { b.delete(storage.Key(tableGroups, tenant, name)) }
+
+// RolesOf returns the roles that a user has directly or through a group.
+func (v *View) RolesOf(u *User) []string {
+	all := slices.DeleteFunc(slices.Clone(u.GetRoles()), func(role string) bool { return !v.HoldsRole(u, role) })
+	for _, name := range u.GetGroups() {
+		if g, ok := v.Group(u.GetTenant(), name); ok {
+			all = append(all, g.GetRoles()...)
+		}
+	}
+	return all
+}

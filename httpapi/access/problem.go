@@ -1,7 +1,9 @@
 package access
 
 import (
+	"context"
 	"errors"
+	"time"
 
 	"github.com/valyala/fasthttp"
 
@@ -136,4 +138,18 @@ var refusalStatus = [...]int{
 	member.NotFound:    fasthttp.StatusNotFound,
 	member.Unusable:    fasthttp.StatusUnprocessableEntity,
 	member.Unavailable: fasthttp.StatusServiceUnavailable,
+}
+
+// viewTimeout limits the wait for current state, so the client gets an error before it times out.
+const viewTimeout = 3 * time.Second
+
+// AwaitView returns a view of the given freshness, or an error that is fit for the client.
+func AwaitView(ctx context.Context, view state.ViewFunc, f state.Freshness) (*state.View, error) {
+	ctx, cancel := context.WithTimeout(ctx, viewTimeout)
+	defer cancel()
+	v, err := view(ctx, f)
+	if err != nil && ResponseError(err) == nil { // the cause goes only to this node's log and metrics
+		return nil, oauth.TemporarilyUnavailable.With("this node cannot confirm that its state is up to date: no leader is reachable; try again shortly or use another node").WithRetryAfter(1)
+	}
+	return v, err
 }

@@ -104,7 +104,7 @@ func (a *api) describeAgents(
 
 // writeChangedAgent sends the agent that this request has just written. secret is its new secret, or "".
 func (a *api) writeChangedAgent(r *request, status int, id, secret string) (err error) {
-	if r.view, err = a.viewOf(r.ctx, state.Stale); err != nil { // this node has applied the write
+	if r.view, err = access.AwaitView(r.ctx, a.View, state.Stale); err != nil { // this node has applied the write
 		return err
 	}
 	c, _ := r.view.Client(r.tenant, id)

@@ -45,9 +45,6 @@ type request struct {
 	query  httpapi.Values
 }
 
-// viewTimeout limits the wait for current state, so the client gets an error before it times out.
-const viewTimeout = 3 * time.Second
-
 const appliedIndex = "X-Keyraft-Applied-Index"
 
 func (a *api) buildRoute(e endpoint) httpapi.Route {
@@ -88,7 +85,7 @@ func (a *api) serve(e *endpoint, r *request) error {
 	if e.stale || e.offersStale && r.query.Get("consistency") == "stale" {
 		freshness = state.Stale
 	}
-	if r.view, err = a.viewOf(r.ctx, freshness); err != nil {
+	if r.view, err = access.AwaitView(r.ctx, a.View, freshness); err != nil {
 		return err
 	}
 	if r.caller, err = a.authenticateCaller(r, presented, freshness.IsLinearizable(), e.acceptedScopes()...); err != nil {
@@ -106,16 +103,6 @@ func (a *api) serve(e *endpoint, r *request) error {
 		r.Response.Header.Set(appliedIndex, strconv.FormatUint(r.view.Index(), 10))
 	}
 	return e.serve(r)
-}
-
-func (a *api) viewOf(ctx context.Context, f state.Freshness) (*state.View, error) {
-	ctx, cancel := context.WithTimeout(ctx, viewTimeout)
-	defer cancel()
-	v, err := a.View(ctx, f)
-	if err != nil && access.ResponseError(err) == nil { // the cause goes only to this node's log and metrics
-		return nil, oauth.TemporarilyUnavailable.With("this node cannot confirm that its state is up to date: no leader is reachable; try again shortly or use another node").WithRetryAfter(1)
-	}
-	return v, err
 }
 
 // parseQuery parses the query and rejects parameters that the endpoint does not declare. This catches typos
@@ -170,7 +157,7 @@ func (r *request) checkTenantAccess(e *endpoint) error {
 // refreshView replaces r.view with a view of the cluster state that includes all committed writes. Handlers
 // use it, for example, to retry after a conflict.
 func (a *api) refreshView(r *request) error {
-	v, err := a.viewOf(r.ctx, state.Linearizable)
+	v, err := access.AwaitView(r.ctx, a.View, state.Linearizable)
 	if err == nil {
 		r.view = v
 	}

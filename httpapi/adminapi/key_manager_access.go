@@ -8,7 +8,6 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/internal/l10n"
-	"github.com/keyraft/keyraft/keymanagers"
 )
 
 const (
@@ -61,7 +60,7 @@ func (a *api) previewPermissions(r *request) error {
 				out.LosesAccess = append(out.LosesAccess, u.GetUsername())
 			}
 			out.AdminLockedOut = out.AdminLockedOut || self.GetId() == u.GetId() ||
-				r.caller.Operator && slices.Contains(keymanagers.RolesOf(r.view, u), adminRole)
+				r.caller.Operator && slices.Contains(r.view.RolesOf(u), adminRole)
 		}
 		if len(page) < userBatchSize || r.ctx.Err() != nil {
 			break
@@ -75,7 +74,7 @@ func (a *api) previewPermissions(r *request) error {
 }
 
 func (a *api) losesAccess(v *state.View, u *state.User, before, after *state.KeyManager) bool {
-	roles := keymanagers.RolesOf(v, u)
+	roles := v.RolesOf(u)
 	return a.KeyManagers.AllowsRoles(before, roles) && !a.KeyManagers.AllowsRoles(after, roles)
 }
 
@@ -105,8 +104,8 @@ func (a *api) checkUserLockout(r *request, before, after *state.User) error {
 	if self == nil || self.GetId() != before.GetId() {
 		return nil
 	}
-	staysAdmin := !after.GetDisabled() && slices.Contains(keymanagers.RolesOf(r.view, after), adminRole)
-	if staysAdmin || !slices.Contains(keymanagers.RolesOf(r.view, before), adminRole) {
+	staysAdmin := !after.GetDisabled() && slices.Contains(r.view.RolesOf(after), adminRole)
+	if staysAdmin || !slices.Contains(r.view.RolesOf(before), adminRole) {
 		return nil
 	}
 	return r.requireConfirmation("roles", adminLockoutMessage)
@@ -119,11 +118,11 @@ const adminLockoutMessage = "you would no longer be able to administer this tena
 func (a *api) checkGroupLockout(r *request, group string, roles []string) error {
 	self := r.callingUser()
 	isMember := slices.Contains(self.GetGroups(), group)
-	if !isMember || slices.Contains(roles, adminRole) || !slices.Contains(keymanagers.RolesOf(r.view, self), adminRole) {
+	if !isMember || slices.Contains(roles, adminRole) || !slices.Contains(r.view.RolesOf(self), adminRole) {
 		return nil
 	}
 	others := slices.DeleteFunc(slices.Clone(self.GetGroups()), func(g string) bool { return g == group })
-	if slices.Contains(keymanagers.RolesOf(r.view, &state.User{Tenant: r.tenant, Roles: self.GetRoles(), Groups: others}), adminRole) {
+	if slices.Contains(r.view.RolesOf(&state.User{Tenant: r.tenant, Roles: self.GetRoles(), Groups: others}), adminRole) {
 		return nil
 	}
 	return r.requireConfirmation("roles", adminLockoutMessage)

@@ -10,6 +10,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/verify"
 	"github.com/keyraft/keyraft/tokens"
@@ -101,7 +102,7 @@ func (a *api) watchRoute() httpapi.Route {
 		Method: "POST", Path: clusterPath + "/watch", Class: httpapi.Admin, NoView: true,
 		Serve: func(c *fasthttp.RequestCtx, _ *state.View) error {
 			r := &request{RequestCtx: c, ctx: httpapi.Context(c)}
-			v, err := a.viewOf(r.ctx, state.Stale)
+			v, err := access.AwaitView(r.ctx, a.View, state.Stale)
 			if err != nil {
 				return err
 			}

@@ -22,7 +22,7 @@ func (a *api) authenticateCaller(r *request, presented *tokens.Presented, fresh 
 		return caller, err
 	}
 	if !fresh {
-		v, err := a.viewOf(r.ctx, state.Linearizable)
+		v, err := access.AwaitView(r.ctx, a.View, state.Linearizable)
 		if err != nil {
 			return nil, err
 		}

@@ -36,7 +36,7 @@ func (a *api) realmEndpoints() []endpoint {
 		return row[realmBody]{Name: s.GetName(), Created: toSeconds(s.GetCreatedAt()), Generation: s.GetGeneration(), Body: realmBody{
 			Enabled: &enabled, Services: append([]string{}, s.GetServices()...), Keys: append([]string{}, s.GetKeys()...),
 			Trusted: s.GetTrustedRealms(), UserStore: s.GetUserStore(), SPNEGO: s.GetSpnego(), DomainSID: s.GetDomainSid(),
-			RoleMapping: mappingBody(s.GetRoleMapping()), ClockSkew: clients.Seconds(s.GetClockSkew()),
+			RoleMapping: mappingsOf(s.GetRoleMapping()), ClockSkew: clients.Seconds(s.GetClockSkew()),
 		}}
 	}
 	g := &collection[realmBody]{
@@ -71,7 +71,7 @@ func (a *api) checkRealm(r *request, name string, in *realmBody) error {
 	in.record = &state.KerberosRealm{
 		Tenant: r.tenant, Name: name, Disabled: in.Enabled != nil && !*in.Enabled, Services: in.Services,
 		UserStore: in.UserStore, Spnego: in.SPNEGO, DomainSid: in.DomainSID,
-		RoleMapping: recordMapping(in.RoleMapping), ClockSkew: int64(in.ClockSkew), TrustedRealms: in.Trusted,
+		RoleMapping: mappingRecords(in.RoleMapping), ClockSkew: int64(in.ClockSkew), TrustedRealms: in.Trusted,
 	}
 	old, _ := r.view.KerberosRealm(r.tenant, name)
 	return a.Realms.PrepareRealm(r.view, old, in.record, keytab)

@@ -218,12 +218,7 @@ func (r *request) applySettings(tenant string, s *state.TenantSettings, patch ma
 			return nil
 		})
 	}
-	var names []string
-	for name := range patch {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	for _, name := range names {
+	for _, name := range slices.Sorted(maps.Keys(patch)) {
 		put, ok := known[name]
 		switch {
 		case !ok && (name == "allow_never_expires" || name == "operates_cluster"):

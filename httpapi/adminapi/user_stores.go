@@ -87,8 +87,8 @@ func (a *api) checkUserStore(r *request, name string, in *storeBody) error {
 		Urls: in.URLs, StartTls: in.StartTLS, ServerName: in.ServerName, BindDn: in.BindDN, UserBase: in.UserBase, UserFilter: in.UserFilter,
 		LoginAttributes: in.Login, IdAttribute: in.ID, GroupBase: in.GroupBase, GroupFilter: in.GroupFilter, GroupNameAttribute: in.GroupName,
 		MemberAttribute: in.Member, Nesting: in.Nesting, TrustEmail: in.TrustEmail,
-		Timeout: int64(in.Timeout) * 1000, Connections: in.Connections, ClaimMapping: recordMapping(in.ClaimMapping),
-		RoleMapping: recordMapping(in.RoleMapping), PasswordChangeUrl: in.PasswordChangeURL,
+		Timeout: int64(in.Timeout) * 1000, Connections: in.Connections, ClaimMapping: mappingRecords(in.ClaimMapping),
+		RoleMapping: mappingRecords(in.RoleMapping), PasswordChangeUrl: in.PasswordChangeURL,
 	}
 	for rest := []byte(in.PEM); len(rest) > 0; {
 		block, after := pem.Decode(rest)
@@ -125,22 +125,6 @@ func isValidStoreName(name string) bool {
 	return name != "" && len(name) <= 64
 }
 
-func recordMapping(list []claimMapping) []*state.ClaimMapping {
-	var out []*state.ClaimMapping
-	for _, m := range list {
-		out = append(out, &state.ClaimMapping{Remote: m.Remote, Local: m.Local})
-	}
-	return out
-}
-
-func mappingBody(list []*state.ClaimMapping) []claimMapping {
-	var out []claimMapping
-	for _, m := range list {
-		out = append(out, claimMapping{m.GetRemote(), m.GetLocal()})
-	}
-	return out
-}
-
 func storeBodyOf(s *state.UserStore) storeBody {
 	enabled := !s.GetDisabled()
 	b := storeBody{
@@ -148,7 +132,7 @@ func storeBodyOf(s *state.UserStore) storeBody {
 		StartTLS: s.GetStartTls(), ServerName: s.GetServerName(), BindDN: s.GetBindDn(), UserBase: s.GetUserBase(),
 		UserFilter: s.GetUserFilter(), Login: s.GetLoginAttributes(), ID: s.GetIdAttribute(), GroupBase: s.GetGroupBase(),
 		GroupFilter: s.GetGroupFilter(), GroupName: s.GetGroupNameAttribute(), Member: s.GetMemberAttribute(), Nesting: s.GetNesting(),
-		ClaimMapping: mappingBody(s.GetClaimMapping()), RoleMapping: mappingBody(s.GetRoleMapping()), TrustEmail: s.GetTrustEmail(),
+		ClaimMapping: mappingsOf(s.GetClaimMapping()), RoleMapping: mappingsOf(s.GetRoleMapping()), TrustEmail: s.GetTrustEmail(),
 		Timeout: clients.Seconds(s.GetTimeout() / 1000), Connections: s.GetConnections(), PasswordChangeURL: s.GetPasswordChangeUrl(),
 	}
 	for _, der := range s.GetAuthorities() {

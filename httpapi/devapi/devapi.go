@@ -115,19 +115,6 @@ type request struct {
 
 var errToken = oauth.InvalidToken.Withf("the token is unknown or expired; use an access token with the scope %s", oauth.ScopeApplications)
 
-// viewTimeout limits the wait for current state, so the client gets an error before it times out.
-const viewTimeout = 3 * time.Second
-
-func (a *api) viewOf(ctx context.Context) (*state.View, error) {
-	ctx, cancel := context.WithTimeout(ctx, viewTimeout)
-	defer cancel()
-	v, err := a.View(ctx, state.Linearizable)
-	if err != nil && access.ResponseError(err) == nil {
-		return nil, oauth.TemporarilyUnavailable.With("this node cannot confirm that its state is up to date: no leader is reachable; try again shortly or use another node").WithRetryAfter(1)
-	}
-	return v, err
-}
-
 func (a *api) serve(e *endpoint, c *fasthttp.RequestCtx) error {
 	r := &request{RequestCtx: c, ctx: httpapi.Context(c)}
 	presented, err := access.PresentedToken(c)
@@ -187,7 +174,7 @@ func (a *api) developerOf(v *state.View, tenant string, c *access.Caller) (*appl
 	}
 	d.Owner = user.GetId()
 	d.Groups = user.GetGroups()
-	d.Roles = keymanagers.RolesOf(v, user)
+	d.Roles = v.RolesOf(user)
 	return d, nil
 }
 
@@ -212,3 +199,7 @@ func (r *request) ifMatch(generation uint64) (expect uint64, err error) {
 
 // maxAttempts limits how often a change is tried when it conflicts with concurrent updates.
 const maxAttempts = 3
+
+func (a *api) viewOf(ctx context.Context) (*state.View, error) {
+	return access.AwaitView(ctx, a.View, state.Linearizable)
+}

@@ -219,12 +219,7 @@ func (x *pageRequest) allowsCrossSitePost() bool {
 }
 
 // redirectTo sends a 303 redirect, which the browser follows with GET.
-func (x *pageRequest) redirectTo(to string) {
-	x.Response.Header.Set(fasthttp.HeaderCacheControl, "no-store")
-	x.Response.Header.Set(fasthttp.HeaderReferrerPolicy, "same-origin")
-	x.Response.Header.Set(fasthttp.HeaderLocation, to)
-	x.SetStatusCode(fasthttp.StatusSeeOther)
-}
+func (x *pageRequest) redirectTo(to string) { httpapi.SeeOther(x.RequestCtx, to) }
 
 // errResponded stops a handler after a failed check has written the response, such as a login page.
 var errResponded = errors.New("pages: the response is already written")

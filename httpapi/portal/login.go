@@ -57,7 +57,7 @@ func (p *Portal) handleLogin(c *fasthttp.RequestCtx, v *state.View) error {
 				moved.Set(name, query.Get(name))
 			}
 		}
-		redirectTo(c, oauth.EndpointURL(issuer, Path)+"/login?"+moved.Encode())
+		httpapi.SeeOther(c, oauth.EndpointURL(issuer, Path)+"/login?"+moved.Encode())
 		return nil
 	}
 	if err := p.ensureClient(httpapi.Context(c), v, tenant, issuer); err != nil {
@@ -84,7 +84,7 @@ func (p *Portal) handleLogin(c *fasthttp.RequestCtx, v *state.View) error {
 	if locale := query.Get("locale"); locale != "" {
 		ask.Set("ui_locales", locale)
 	}
-	redirectTo(c, oauth.EndpointURL(issuer, authorizePath)+"?"+ask.Encode())
+	httpapi.SeeOther(c, oauth.EndpointURL(issuer, authorizePath)+"?"+ask.Encode())
 	return nil
 }
 
@@ -106,7 +106,7 @@ func (p *Portal) handleCallback(c *fasthttp.RequestCtx, v *state.View) error {
 	}
 	setCookie(c, flowCookie, "", issuer)
 	fail := func(word string) error {
-		redirectTo(c, oauth.EndpointURL(issuer, Path)+"?"+url.Values{"error": {word}}.Encode())
+		httpapi.SeeOther(c, oauth.EndpointURL(issuer, Path)+"?"+url.Values{"error": {word}}.Encode())
 		return nil
 	}
 	switch {
@@ -134,7 +134,7 @@ func (p *Portal) handleCallback(c *fasthttp.RequestCtx, v *state.View) error {
 	if err := p.saveSession(c, v, tenant, issuer, s); err != nil {
 		return err
 	}
-	redirectTo(c, oauth.EndpointURL(issuer, Path)+f.To)
+	httpapi.SeeOther(c, oauth.EndpointURL(issuer, Path)+f.To)
 	return nil
 }
 
@@ -229,12 +229,4 @@ func randomString() string {
 	var raw [32]byte
 	_, _ = rand.Read(raw[:]) // never fails (crypto/rand)
 	return base64.RawURLEncoding.EncodeToString(raw[:])
-}
-
-// redirectTo sends a 303 redirect, which the browser follows with GET.
-func redirectTo(c *fasthttp.RequestCtx, to string) {
-	c.Response.Header.Set(fasthttp.HeaderCacheControl, "no-store")
-	c.Response.Header.Set(fasthttp.HeaderReferrerPolicy, "same-origin")
-	c.Response.Header.Set(fasthttp.HeaderLocation, to)
-	c.SetStatusCode(fasthttp.StatusSeeOther)
 }

@@ -109,6 +109,6 @@ func (p *Portal) handleEntry(c *fasthttp.RequestCtx, v *state.View) error {
 		return p.handleIndex(c, v)
 	}
 	httpapi.SetPageHeaders(&c.Response.Header)
-	redirectTo(c, httpapi.TenantPrefix(c)+Path)
+	httpapi.SeeOther(c, httpapi.TenantPrefix(c)+Path)
 	return nil
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/identity"
-	"github.com/keyraft/keyraft/keymanagers"
 )
 
 // claimNames pairs WSO2's names of user claims with the OpenID Connect names.
@@ -63,7 +62,7 @@ func claimsOf(v *state.View, u *state.User, dialect string) []claim {
 	known := map[string]string{
 		"preferred_username": u.GetUsername(), "sub": u.GetId(), "email": identity.VerifiedEmail(u), "name": u.GetName(),
 		"given_name": u.GetGivenName(), "family_name": u.GetFamilyName(), "phone_number": u.GetPhoneNumber(),
-		"locale": u.GetLocale(), "roles": joinNames(keymanagers.RolesOf(v, u)), "groups": joinNames(u.GetGroups()),
+		"locale": u.GetLocale(), "roles": joinNames(v.RolesOf(u)), "groups": joinNames(u.GetGroups()),
 	}
 	list := []claim{}
 	add := func(wso2, openid, value string) {

@@ -63,7 +63,6 @@ func (s *Service) open(message []byte, now time.Time) (t *Ticket, err error) {
 	t = &Ticket{
 		Name: name, Realm: part.CRealm, Service: service, ID: base64.RawURLEncoding.EncodeToString(id[:]),
 		Made: createdAt, AuthTime: part.AuthTime, Until: createdAt.Add(s.allowedSkew()),
-		MutualRequired: types.IsFlagSet(&req.APOptions, flags.APOptionMutualRequired),
 	}
 	if t.PAC, err = s.verifyPAC(part, key); err != nil {
 		t.NoPAC = l10n.FromError(err)

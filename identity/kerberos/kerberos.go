@@ -57,13 +57,12 @@ type Ticket struct {
 	Realm   string // the user's realm
 	Service string
 	// ID identifies the authenticator. The caller must consume it before Until, by the cluster's clock.
-	ID             string
-	Until          time.Time
-	Made           time.Time // the authenticator's time, by the client's clock
-	AuthTime       time.Time // when the user authenticated to the KDC
-	PAC            *PAC      // nil if missing or unverified
-	NoPAC          l10n.Text // why PAC is nil, for the operator's log
-	MutualRequired bool      // the client requests mutual authentication, which is not supported
+	ID       string
+	Until    time.Time
+	Made     time.Time // the authenticator's time, by the client's clock
+	AuthTime time.Time // when the user authenticated to the KDC
+	PAC      *PAC      // nil if missing or unverified
+	NoPAC    l10n.Text // why PAC is nil, for the operator's log
 }
 
 // Accept verifies a Kerberos or SPNEGO token at the given time and returns its ticket.

@@ -23,7 +23,6 @@ const (
 	nsMetadata  = "urn:oasis:names:tc:SAML:2.0:metadata"
 	nsSignature = "http://www.w3.org/2000/09/xmldsig#"
 	nsEncrypted = "http://www.w3.org/2001/04/xmlenc#"
-	nsSchema    = "http://www.w3.org/2001/XMLSchema-instance"
 )
 
 // URIs used in SAML messages.

@@ -1,6 +1,7 @@
 package oauth
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -30,31 +31,19 @@ func SameAudience(a, b string) bool {
 
 // HasAudience reports whether list contains audience, compared by SameAudience.
 func HasAudience(list []string, audience string) bool {
-	for _, item := range list {
-		if item == audience {
-			return true
-		}
+	if slices.Contains(list, audience) {
+		return true
 	}
 	if len(list) == 0 {
 		return false
 	}
 	normal := NormalizeAudience(audience)
-	for _, item := range list {
-		if NormalizeAudience(item) == normal {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(list, func(item string) bool { return NormalizeAudience(item) == normal })
 }
 
 // ShareAudience reports whether the two lists have an audience in common, compared by SameAudience.
 func ShareAudience(a, b []string) bool {
-	for _, audience := range a {
-		if HasAudience(b, audience) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(a, func(audience string) bool { return HasAudience(b, audience) })
 }
 
 // NormalizeAudience returns the form in which audiences are compared. A name that is not a URL is returned

@@ -27,7 +27,6 @@ const (
 	GrantCIBA              GrantType = "urn:openid:params:grant-type:ciba"
 	GrantKerberos          GrantType = "kerberos" // WSO2's name
 	GrantNTLM              GrantType = "iwa:ntlm" // WSO2's name
-	GrantUMATicket         GrantType = "urn:ietf:params:oauth:grant-type:uma-ticket"
 )
 
 // AuthMethod is a client authentication method, as in token_endpoint_auth_method (RFC 7591 §2, OpenID Connect
@@ -58,8 +57,6 @@ const (
 	TypeRefreshToken TokenType = "urn:ietf:params:oauth:token-type:refresh_token"
 	TypeIDToken      TokenType = "urn:ietf:params:oauth:token-type:id_token"
 	TypeJWT          TokenType = "urn:ietf:params:oauth:token-type:jwt"
-	TypeSAML1        TokenType = "urn:ietf:params:oauth:token-type:saml1"
-	TypeSAML2        TokenType = "urn:ietf:params:oauth:token-type:saml2"
 )
 
 // Values of client_assertion_type.

@@ -97,7 +97,7 @@ func (p *KeyApplicant) checkScope(scope string) error {
 // OfferedScopes returns the scopes that the API names and that a key of the application may have, sorted.
 func (p *KeyApplicant) OfferedScopes(api *state.API) ([]string, error) {
 	offered := []string{}
-	for _, scope := range scopesOfAPI(api) {
+	for _, scope := range api.AllScopes() {
 		err := p.checkScope(scope)
 		if err == nil {
 			offered = append(offered, scope)
@@ -128,7 +128,7 @@ func (p *KeyApplicant) chooseScopes(api *state.API, in *APIKeyInput) (scopes []s
 			return nil, err
 		}
 	}
-	return scopes, checkOffered(p.v, p.dev, p.app, subtract(scopes, scopesOfAPI(api)))
+	return scopes, checkOffered(p.v, p.dev, p.app, subtract(scopes, api.AllScopes()))
 }
 
 // buildRecord validates the settings of a new API key and returns its record, without the key.

@@ -456,10 +456,7 @@ func (s *Service) recordFailure(ctx context.Context, m *state.KeyManager, k *sta
 const maxError = 1000
 
 func truncateError(text string) string {
-	if len(text) > maxError {
-		text = text[:maxError]
-	}
-	return strings.ToValidUTF8(text, "")
+	return strings.ToValidUTF8(text[:min(len(text), maxError)], "")
 }
 
 // storeKey writes an application key if the stored version equals expect. It retries until ctx ends, to

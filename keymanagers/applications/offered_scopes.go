@@ -36,7 +36,7 @@ func checkOffered(v *state.View, dev *Developer, app *state.Application, scopes 
 		}
 		for _, api := range apis {
 			if after = api.GetName(); !api.GetDisabled() && admitsDeveloper(api.GetAudienceAccess(), dev, app) {
-				named := scopesOfAPI(api)
+				named := api.AllScopes()
 				missing = slices.DeleteFunc(missing, func(name string) bool { return slices.Contains(named, name) })
 			}
 		}
@@ -57,16 +57,6 @@ func isAboutUser(scope *state.Scope) bool {
 func admitsDeveloper(access *state.AudienceAccess, dev *Developer, app *state.Application) bool {
 	hasRole := func(role string) bool { return slices.Contains(dev.Roles, role) }
 	return access.AdmitsApplication("", app.GetId()) || slices.ContainsFunc(access.GetRoles(), hasRole)
-}
-
-// scopesOfAPI returns the scopes that an API names, sorted.
-func scopesOfAPI(api *state.API) []string {
-	named := slices.Clone(api.GetScopes())
-	for _, r := range api.GetResources() {
-		named = append(named, r.GetScopes()...)
-	}
-	slices.Sort(named)
-	return slices.Compact(named)
 }
 
 // checkAddedScopes is checkOffered for the scopes that a request adds to a key. What an administrator gave the key

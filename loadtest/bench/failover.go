@@ -220,10 +220,8 @@ func (t *threeNodes) measureHandover(ctx context.Context) (f loadgen.Metrics, er
 
 // sleepContext waits for the given duration or until ctx is done.
 func sleepContext(ctx context.Context, long time.Duration) error {
-	timer := time.NewTimer(long)
-	defer timer.Stop()
 	select {
-	case <-timer.C:
+	case <-time.After(long):
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()

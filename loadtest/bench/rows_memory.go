@@ -266,10 +266,8 @@ func medianMillis(d []time.Duration) float64 {
 
 // idleMemory lets a node idle and then returns its resident memory as "rss_mib" and "peak_mib".
 func (s *testbed) idleMemory(ctx context.Context, v *runningServer) (loadgen.Metrics, error) {
-	timer := time.NewTimer(s.o.idleTime())
-	defer timer.Stop()
 	select {
-	case <-timer.C:
+	case <-time.After(s.o.idleTime()):
 	case <-v.proc.Done():
 		return nil, fmt.Errorf("the node ended: %s", v.proc.LogTail(5))
 	case <-ctx.Done():

@@ -103,7 +103,6 @@ func (g *Gateway) knowsRevokedAPIKey(v *view, tenant, id string) bool {
 	return false
 }
 
-// newAPIKeyRefusal returns the Refusal of an API key for a reason.
 func newAPIKeyRefusal(reason Reason) *Refusal {
 	r := &Refusal{Reason: reason, Status: http.StatusUnauthorized, Code: codeInvalidToken}
 	switch reason {

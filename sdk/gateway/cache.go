@@ -137,7 +137,6 @@ func (c *cache) evictNext() {
 	}
 }
 
-// removeEntry removes e from the cache.
 func (c *cache) removeEntry(e *entry) {
 	b := c.bucketFor(e.id)
 	for i := range b {

@@ -78,9 +78,6 @@ type TLS struct {
 	KeyFile  string `key:"key_file" help:"PEM file with the private key of the TLS certificate in cert_file."`
 }
 
-// IsEnabled reports whether a certificate is configured.
-func (t TLS) IsEnabled() bool { return t.CertFile != "" || t.KeyFile != "" }
-
 // ServerTLS configures the API's server certificate and mutual TLS for clients (RFC 8705).
 type ServerTLS struct {
 	CertFile          string `key:"cert_file" help:"PEM file with the server's TLS certificate and its chain."`

@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -423,12 +424,7 @@ func (h *history) restoreBackup() {
 }
 
 func (w *world) hasBrokenDisk() bool {
-	for _, n := range w.nodes {
-		if n.current().disk.isBroken() {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(w.nodes, func(n *node) bool { return n.current().disk.isBroken() })
 }
 
 // replaceNode removes a member. A node with a new ID and an empty folder then joins from the same address.

@@ -176,12 +176,10 @@ func (p *Process) Terminate(timeout time.Duration) int {
 // Wait waits for the process to exit and returns its exit code, or -1 if a signal killed it. It fails after
 // the timeout.
 func (p *Process) Wait(timeout time.Duration) (int, error) {
-	timer := time.NewTimer(timeout)
-	defer timer.Stop()
 	select {
 	case <-p.ended:
 		return p.code, nil
-	case <-timer.C:
+	case <-time.After(timeout):
 		return 0, fmt.Errorf("it still runs after %s: %s", timeout, p.LogTail(5))
 	}
 }

@@ -26,7 +26,6 @@ type resourceKind struct {
 	more     func(cmd *cobra.Command, members map[string]any) error // copies the extra flags into the request body
 }
 
-// commandName returns the name of the resource's command.
 func (g resourceKind) commandName() string { return cmp.Or(g.use, g.noun) }
 
 // resourceFlag is a flag that sets one field of a resource to a string or a list of strings.
