@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 )
 
-// The limits of the comparison of clocks, in milliseconds (docs/adr/0070).
+// The limits of the comparison of clocks, in milliseconds (ADR 70).
 const (
 	// clockTolerance is how far two clocks may differ and still agree.
 	clockTolerance = 5_000
