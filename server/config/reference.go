@@ -80,7 +80,7 @@ func (f Field) describeLimits() string {
 func ReferencePage() string {
 	var b strings.Builder
 	b.WriteString("# Configuration\n\n" +
-		"This page lists every setting of a node and of the gateway. The command `keyraft config reference` generates this page.\n\n" +
+		"These are all the settings of a node and of the gateway, as `keyraft config reference` prints them.\n\n" +
 		"A flag overrides an environment variable, which overrides the YAML file, which overrides the default.\n" +
 		"Name the YAML file with `--config` or `KEYRAFT_CONFIG` (for a gateway, `KEYRAFT_GATEWAY_CONFIG`).\n" +
 		"`keyraft config example` prints an example configuration file. `keyraft config show --origin` shows where each setting's value comes from.\n" +

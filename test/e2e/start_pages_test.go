@@ -19,7 +19,7 @@ import (
 
 // The reader does not type these steps into the second terminal.
 const (
-	tutorialBuild = "git clone https://github.com/keyraft/keyraft\ncd keyraft\nmake build"
+	tutorialBuild = "make build"
 	tutorialStart = "keyraft server --dev"
 	tutorialStop  = "Press Ctrl-C in the first terminal"
 )
