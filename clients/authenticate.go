@@ -42,7 +42,7 @@ func (r *Request) HasCredential() bool {
 // String returns a text that is safe to log because it omits the credentials.
 func (r Request) String() string { return "credentials of client " + r.ID + " " + hiddenSecret }
 
-// AuthenticatorConfig configures OAuth client authentication. Only ClientCAs, Remote, OldAudience, Proven
+// AuthenticatorConfig configures OAuth client authentication. Only ClientCAs, Remote, OnEndpointAudience, Proven
 // and VerifySlowHash are optional.
 type AuthenticatorConfig struct {
 	Propose command.Propose
@@ -61,8 +61,8 @@ type AuthenticatorConfig struct {
 	ClientCAs func() *x509.CertPool
 	// Remote fetches the key sets of clients that have a jwks_uri. Nil disables fetching.
 	Remote *verify.RemoteSets
-	// OldAudience, if set, is called for each accepted assertion whose audience is the token endpoint.
-	OldAudience func(ctx context.Context, client *state.Client)
+	// OnEndpointAudience, if set, is called for each accepted assertion whose audience is the token endpoint.
+	OnEndpointAudience func(ctx context.Context, client *state.Client)
 	// Proven, if set, is called for each client that has presented a valid secret or assertion.
 	Proven func(ctx context.Context, client *state.Client, bySecret bool)
 	// VerifySlowHash checks a secret against an imported bcrypt or PBKDF2 hash. If nil, no such hash matches.
@@ -199,13 +199,13 @@ func (a *Authenticator) ConsumeAssertion(ctx context.Context, p *Authenticated) 
 	if err := a.consumeJTI(ctx, p.View, use); err != nil {
 		return err
 	}
-	if a.cfg.OldAudience != nil && allowsEndpointAudience(p.View, p.Client) {
+	if a.cfg.OnEndpointAudience != nil && allowsEndpointAudience(p.View, p.Client) {
 		issuer, err := a.cfg.Issuer(p.View, p.tenant)
 		if err != nil {
 			return err
 		}
 		if p.assertion.Claims.Audience[0] != issuer {
-			a.cfg.OldAudience(ctx, p.Client)
+			a.cfg.OnEndpointAudience(ctx, p.Client)
 		}
 	}
 	p.assertion = nil

@@ -32,7 +32,7 @@ type assertions struct {
 	now          func() time.Time
 	tokenPath    string
 	ownIssuer    func(v *state.View, tenant string) (string, error)
-	onOpenIssuer func(tenant, issuer string) // optional; see Config.IssuerOpen
+	onOpenIssuer func(tenant, issuer string) // optional; see Config.OnOpenIssuer
 
 	isRevoked func(v *state.View, tenant string, claims *verify.Claims) bool // optional; see Config.IsRevokedExternal
 }
@@ -40,7 +40,7 @@ type assertions struct {
 func newAssertions(cfg *Config) *assertions {
 	return &assertions{
 		keys: &issuerKeys{remote: verify.RemoteSets{Fetch: cfg.Fetch, Failed: cfg.KeysFailed, Skipped: cfg.KeySkipped, Now: cfg.Now}},
-		now:  cfg.Now, tokenPath: cfg.TokenPath, ownIssuer: cfg.Keys.Issuer, onOpenIssuer: cfg.IssuerOpen, isRevoked: cfg.IsRevokedExternal,
+		now:  cfg.Now, tokenPath: cfg.TokenPath, ownIssuer: cfg.Keys.Issuer, onOpenIssuer: cfg.OnOpenIssuer, isRevoked: cfg.IsRevokedExternal,
 	}
 }
 

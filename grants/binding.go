@@ -41,9 +41,9 @@ func (p *Pipeline) tokenBinding(
 // useProof records the DPoP proof as used. It runs after the grant has accepted the request, so unauthorized
 // callers cannot fill the replay cache.
 func (p *Pipeline) useProof(ctx context.Context, x *tokenRequest) error {
-	if x.dpopProof.JKT == "" || x.used {
+	if x.dpopProof.JKT == "" || x.proofConsumed {
 		return nil
 	}
-	x.used = true
+	x.proofConsumed = true
 	return p.cfg.Proofs.ConsumeProof(ctx, &x.dpopProof)
 }

@@ -53,7 +53,7 @@ func (p *Pipeline) issueImplicit(
 		Subject: a.GetSubject(), Scope: a.GetScope(), Audience: audience, Grant: a.GetGrant(),
 		Authorization: a, Details: a.GetDetails(), Nonce: a.GetNonce(), Code: code, State: clientState, Only: tokenKinds, head: v.Head(),
 	}
-	if err := p.checkAuthorization(ctx, v, tenant, client, &x.out, &x.seen); err != nil {
+	if err := p.checkAuthorization(ctx, v, tenant, client, &x.out, &x.basis); err != nil {
 		return err
 	}
 	if err := x.checkOnlyRoles(v, client); err != nil {

@@ -216,9 +216,9 @@ type Config struct {
 	FetchMetadata Fetch
 	// SAMLKeys returns a tenant's keys for decrypting SAML assertions.
 	SAMLKeys func(v *state.View, tenant string) ([]*rsa.PrivateKey, error)
-	// IssuerOpen, if set, is called on each use of a multi-customer issuer that is not restricted by
+	// OnOpenIssuer, if set, is called on each use of a multi-customer issuer that is not restricted by
 	// bound_claims.
-	IssuerOpen func(tenant, issuer string)
+	OnOpenIssuer func(tenant, issuer string)
 	// KeysFailed, if set, receives the reason why fetching keys failed, for logging. The client does not see
 	// the reason.
 	KeysFailed func(url string, err error)

@@ -21,7 +21,7 @@ func (p *Pipeline) prepareIDTokenKeys(
 	}
 	if alg := client.GetIdTokenEncryptedAlg(); alg != "" {
 		var err error
-		if x.encryptTo, err = p.cfg.Clients.EncryptionKeys(ctx, client, alg); err != nil {
+		if x.clientKeys, err = p.cfg.Clients.EncryptionKeys(ctx, client, alg); err != nil {
 			return err
 		}
 	}
@@ -83,7 +83,7 @@ func (p *Pipeline) mintIDToken(
 	}
 	signed, err := p.cfg.Minter.AppendIDToken(ctx, nil, v, c)
 	if err == nil {
-		out.ID, err = tokens.EncryptJWE(out.ID[:0], x.encryptTo, client.GetIdTokenEncryptedAlg(), client.GetIdTokenEncryptedEnc(), "JWT", signed)
+		out.ID, err = tokens.EncryptJWE(out.ID[:0], x.clientKeys, client.GetIdTokenEncryptedAlg(), client.GetIdTokenEncryptedEnc(), "JWT", signed)
 	}
 	return err
 }

@@ -18,33 +18,33 @@ func TestPasswordGrant(t *testing.T) {
 	w := newTestEnv(t)
 	w.createClient("app", func(*clients.Registration) {})
 	w.createClient("other", func(r *clients.Registration) { r.GrantTypes = []string{"client_credentials"} })
-	ask := func(client, name, secret string, pairs ...string) error {
+	signIn := func(client, name, secret string, pairs ...string) error {
 		_, err := w.requestToken(client, "password", append([]string{"username", name, "password", secret}, pairs...)...)
 		return err
 	}
-	w.expectError("a tenant that does not allow it", nil, ask("app", "alice", phrase), oauth.UnauthorizedClient)
+	w.expectError("a tenant that does not allow it", nil, signIn("app", "alice", phrase), oauth.UnauthorizedClient)
 	w.allowPassword()
-	w.expectError("a client that is not registered for it", nil, ask("other", "alice", phrase), oauth.UnauthorizedClient)
+	w.expectError("a client that is not registered for it", nil, signIn("other", "alice", phrase), oauth.UnauthorizedClient)
 	out, err := w.requestToken("app", "password", "username", "alice", "password", phrase, "scope", "openid read")
-	c := w.expectClaims(out, err)
-	assert.Equal(t, "u1", c["sub"])
-	assert.Equal(t, "openid read", c["scope"])
+	claims := w.expectClaims(out, err)
+	assert.Equal(t, "u1", claims["sub"])
+	assert.Equal(t, "openid read", claims["scope"])
 	require.NotEmpty(t, out.Refresh)
 	assert.NotEmpty(t, out.ID)
 	w.expectClaims(w.requestToken("app", "refresh_token", "refresh_token", string(out.Refresh)))
-	w.expectError("no password", nil, ask("app", "alice", ""), oauth.InvalidRequest)
-	w.expectError("no name", nil, ask("app", "", phrase), oauth.InvalidRequest)
-	w.expectError("a scope that it may not have", nil, ask("app", "alice", phrase, "scope", "admin"), oauth.InvalidScope)
-	wrong, nobody := ask("app", "alice", "wrong"), ask("app", "mallory", phrase)
-	require.Error(t, wrong)
-	require.Error(t, nobody)
-	assert.Equal(t, nobody.Error(), wrong.Error())
+	w.expectError("no password", nil, signIn("app", "alice", ""), oauth.InvalidRequest)
+	w.expectError("no name", nil, signIn("app", "", phrase), oauth.InvalidRequest)
+	w.expectError("a scope that it may not have", nil, signIn("app", "alice", phrase, "scope", "admin"), oauth.InvalidScope)
+	wrongPasswordErr, unknownUserErr := signIn("app", "alice", "wrong"), signIn("app", "mallory", phrase)
+	require.Error(t, wrongPasswordErr)
+	require.Error(t, unknownUserErr)
+	assert.Equal(t, unknownUserErr.Error(), wrongPasswordErr.Error())
 	for range 2 {
-		w.expectError("a wrong password", nil, ask("app", "alice", "wrong"), oauth.InvalidGrant)
+		w.expectError("a wrong password", nil, signIn("app", "alice", "wrong"), oauth.InvalidGrant)
 	}
-	locked := ask("app", "alice", phrase)
-	require.Error(t, locked)
-	assert.Equal(t, wrong.Error(), locked.Error())
+	lockedErr := signIn("app", "alice", phrase)
+	require.Error(t, lockedErr)
+	assert.Equal(t, wrongPasswordErr.Error(), lockedErr.Error())
 }
 
 // TestPasswordGrantAsksForNoSecondFactor checks that the password grant cannot bypass a second factor.

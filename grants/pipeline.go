@@ -25,20 +25,19 @@ type Pipeline struct {
 
 // tokenRequest holds the working state of one token request. Values are pooled.
 type tokenRequest struct {
-	in              Input
-	out             Decision
+	in              Input    // what the grant is given
+	out             Decision // what the grant has decided
 	claims          tokens.Claims
-	extra           []tokens.Claim       // custom claims of the token
+	customClaims    []tokens.Claim
 	recipientKey    verify.EncryptionKey // key for encrypting the access token, if any
-	defaultAudience [1]string            // the default audience
+	defaultAudience [1]string            // backs out.Audience without an allocation
 	auth            clients.Authenticated
 	withoutClient   bool                  // auth.Client was derived from the grant's assertion
 	dpopProof       tokens.PresentedProof // JKT is empty until the proof has been verified
-	used            bool                  // the DPoP proof has been consumed
-	seen            command.Decided
-	issuedID        string // jti of the new token; set only if an agent takes part
-
-	encryptTo []byte // key set of the client, for its ID token
+	proofConsumed   bool                  // so that a retry does not take dpopProof for a replay
+	basis           command.Decided       // the state that out relies on; a write fails if it has changed
+	issuedID        string                // jti of the new token; set only if an agent takes part
+	clientKeys      []byte                // key set of the client, for encrypting its ID token
 }
 
 // New validates the configuration and returns a Pipeline.
@@ -91,14 +90,14 @@ func (p *Pipeline) findGrant(name string) (Grant, error) {
 // serve authenticates the client and processes its token request. It retries once with up-to-date state after
 // a concurrent change, or if outdated state may have caused a rejection.
 func (p *Pipeline) serve(ctx context.Context, v *state.View, grant Grant, req *Request, x *tokenRequest, out *Response) error {
-	f := grant.Freshness()
-	if f != state.Local {
-		fresh, err := p.cfg.View(ctx, f)
+	freshness := grant.Freshness()
+	if freshness != state.Local {
+		fresh, err := p.cfg.View(ctx, freshness)
 		if err != nil {
 			return clients.WrapViewError(err)
 		}
 		v = fresh
-		req.Credentials.Linearizable = f.IsLinearizable()
+		req.Credentials.Linearizable = freshness.IsLinearizable()
 	}
 	var err error
 	if x.auth, err = p.cfg.Clients.Authenticate(ctx, v, &req.Credentials); err != nil {
@@ -110,9 +109,8 @@ func (p *Pipeline) serve(ctx context.Context, v *state.View, grant Grant, req *R
 	tenant, _ := v.Tenant(client.GetTenant())
 	err = p.authorizeAndMint(ctx, v, tenant, client, grant, req, x, out)
 	changed := isStaleDecision(err)
-	mayBeOutdated := err != nil &&
-		(changed || dependsOnRecord(err) && !f.IsLinearizable())
-	if !mayBeOutdated {
+	mayBeOutdated := err != nil && dependsOnRecord(err) && !freshness.IsLinearizable()
+	if !changed && !mayBeOutdated {
 		return err
 	}
 	fresh, viewErr := p.cfg.View(ctx, state.Linearizable)
@@ -125,6 +123,7 @@ func (p *Pipeline) serve(ctx context.Context, v *state.View, grant Grant, req *R
 	if !changed && freshTenant == tenant && freshClient.GetGeneration() == client.GetGeneration() {
 		return err
 	}
+	// The client may have lost its credentials in the newer state, so it is authenticated again.
 	if x.withoutClient {
 		err = findClientOfAssertion(ctx, fresh, grant, req, x, errNoClient)
 	} else {
@@ -153,8 +152,6 @@ func dependsOnRecord(err error) bool {
 }
 
 // authorizeAndMint runs the checks common to all grant types, calls grant.Authorize and creates the tokens.
-// It marks a client assertion as used just before creating the tokens. A rejected request therefore does not
-// use up the assertion, and no assertion is accepted twice.
 func (p *Pipeline) authorizeAndMint(
 	ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, grant Grant, req *Request, x *tokenRequest, out *Response,
 ) error {
@@ -185,7 +182,8 @@ func (p *Pipeline) authorizeAndMint(
 	if err := cmp.Or(p.storeDocumentClient(ctx, &x.in, &x.out), p.linkOutsiders(ctx, &x.in, &x.out, grant.Type())); err != nil {
 		return err
 	}
-	if err := p.checkAuthorization(ctx, v, tenant, client, &x.out, &x.seen); err != nil {
+	// These rules hold whatever the grant has decided, so that no grant can forget one.
+	if err := p.checkAuthorization(ctx, v, tenant, client, &x.out, &x.basis); err != nil {
 		return err
 	}
 	if err := x.checkOnlyRoles(v, client); err != nil {
@@ -203,6 +201,7 @@ func (p *Pipeline) authorizeAndMint(
 	if err := p.prepareMint(ctx, v, tenant, client, x); err != nil {
 		return err
 	}
+	// The request is granted. Only now may it use up its proof, its assertion and its code or refresh token.
 	if err := p.useProof(ctx, x); err != nil {
 		return err
 	}
@@ -229,25 +228,26 @@ func (p *Pipeline) prepareMint(
 	if err := x.decideAudience(); err != nil {
 		return err
 	}
-	if err := p.checkDevice(v, tenant, client, x); err != nil {
+	if err := p.checkSigner(v, tenant, client, x); err != nil {
 		return err
 	}
-	if x.extra, err = p.customClaims(v, tenant, client, &x.out); err != nil || client.GetAccessTokenEncryptedAlg() == "" {
+	if x.customClaims, err = p.customClaims(v, tenant, client, &x.out); err != nil || client.GetAccessTokenEncryptedAlg() == "" {
 		return err
 	}
 	x.recipientKey, err = p.recipientKey(ctx, v, client, x.out.Audience)
 	return err
 }
 
-// checkDevice refuses a request for a user's access token if the key's device is down. The user's code or
+// checkSigner refuses a request for a user's access token if the external signer is down. The user's code or
 // refresh token then stays valid.
-func (p *Pipeline) checkDevice(v *state.View, tenant *state.Tenant, client *state.Client, x *tokenRequest) error {
+func (p *Pipeline) checkSigner(v *state.View, tenant *state.Tenant, client *state.Client, x *tokenRequest) error {
 	if x.out.Authorization == nil || client.GetAccessTokenFormat() == formatOpaque {
 		return nil
 	}
 	return p.cfg.Keys.CheckDevice(v, tenant.GetId(), cmp.Or(client.GetSigningAlg(), tenant.GetSettings().GetSigningAlg()))
 }
 
+// mintTokens writes the access token and the ID token to out, as far as the decision asks for them.
 func (p *Pipeline) mintTokens(
 	ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, x *tokenRequest, out *Response,
 ) error {
@@ -255,19 +255,19 @@ func (p *Pipeline) mintTokens(
 	if err := p.markClientUsed(ctx, client); err != nil {
 		return err
 	}
-	life := tokens.AccessLifetime(tenant, client)
+	lifetime := tokens.AccessLifetime(tenant, client)
 	if d.Authorization != nil {
-		life = tokens.UserLifetime(tenant, client)
+		lifetime = tokens.UserLifetime(tenant, client)
 	}
 	if d.Until != 0 {
-		if life = min(life, d.Until-now); life < 1 {
+		if lifetime = min(lifetime, d.Until-now); lifetime < 1 {
 			return oauth.InvalidRequest.With("the presented token has expired in the meantime; get a new one")
 		}
 	}
 	x.claims = tokens.Claims{
 		Tenant: tenant.GetId(), Subject: d.Subject, ClientID: client.GetId(), Scope: d.Scope, Audience: d.Audience,
 		Grant: d.Grant, Root: d.Root, RootClient: d.RootClient, DerivedFrom: d.DerivedFrom, Application: client.GetApplication(),
-		IssuedAt: now, Expires: now + life, Alg: client.GetSigningAlg(),
+		IssuedAt: now, Expires: now + lifetime, Alg: client.GetSigningAlg(),
 	}
 	if x.claims.Alg == "" {
 		x.claims.Alg = tenant.GetSettings().GetSigningAlg()
@@ -284,7 +284,7 @@ func (p *Pipeline) mintTokens(
 	x.claims.Details = d.Details
 	out.Details = d.Details
 	out.Resources = d.reportedResources()
-	x.claims.Extra = x.extra
+	x.claims.Extra = x.customClaims
 	if d.agent != nil {
 		x.claims.IssuedID = &x.issuedID
 	}
@@ -315,7 +315,7 @@ func (p *Pipeline) mintTokens(
 	if x.issuedID != "" {
 		p.cfg.Activity.record(v, x, p.cfg.Now())
 	}
-	out.ExpiresIn, out.Scope = life, d.Scope
+	out.ExpiresIn, out.Scope = lifetime, d.Scope
 	out.DPoP, out.IssuedTokenType = x.claims.JKT != "", d.IssuedTokenType
 	return nil
 }

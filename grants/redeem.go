@@ -49,7 +49,7 @@ func (p *Pipeline) commitGrant(
 	a.Grant, a.Scope = d.Grant, d.Scope
 	c := &command.Redeem{
 		ValueKind: d.Use.Kind, ValueId: d.Use.ID, ValueExpiresAt: d.Use.ExpiresAt, RevokeOnReuse: d.Use.RevokeOnReuse,
-		Authorization: a, Decided: &x.seen,
+		Authorization: a, Decided: &x.basis,
 	}
 	if d.Refresh && slices.Contains(client.GetGrantTypes(), string(oauth.GrantRefreshToken)) {
 		if client.GetAuthMethod() == string(oauth.AuthNone) { // bind a public client's refresh token to its key (RFC 9449 §5)

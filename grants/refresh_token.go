@@ -51,7 +51,7 @@ func (g refreshToken) Authorize(_ context.Context, in *Input, out *Decision) err
 	if id == "" {
 		return errRefresh
 	}
-	f, err := in.View.RefreshFamily(in.Tenant.GetId(), id)
+	family, err := in.View.RefreshFamily(in.Tenant.GetId(), id)
 	if errors.Is(err, state.ErrNotFound) {
 		return errRefresh
 	}
@@ -60,41 +60,41 @@ func (g refreshToken) Authorize(_ context.Context, in *Input, out *Decision) err
 	}
 	// A restored snapshot does not know about later rotations, so a replaced token would be valid again.
 	// The operator can choose to accept that risk.
-	if in.View.FamilyPredatesRestore(f) {
+	if in.View.FamilyPredatesRestore(family) {
 		return errRefresh
 	}
-	a := f.GetAuthorization()
+	auth := family.GetAuthorization()
 	// A recreated client with the same id is a different client.
-	isOtherClient := a.GetClientId() != in.Client.GetId() || in.Client.GetCreatedAt() > f.GetCreatedAt()
-	isOtherKey := a.GetJkt() != "" && a.GetJkt() != in.Binding.JKT
-	isOtherCert := a.GetX5T() != "" && a.GetX5T() != in.Binding.X5T
+	isOtherClient := auth.GetClientId() != in.Client.GetId() || in.Client.GetCreatedAt() > family.GetCreatedAt()
+	isOtherKey := auth.GetJkt() != "" && auth.GetJkt() != in.Binding.JKT
+	isOtherCert := auth.GetX5T() != "" && auth.GetX5T() != in.Binding.X5T
 	if isOtherClient || isOtherKey || isOtherCert {
 		return errRefresh
 	}
-	if isFamilyRevoked(in, f) {
+	if isFamilyRevoked(in, family) {
 		return errRefresh
 	}
-	hash, err := g.tokens.Hash(in.View, f, token)
+	// The hash is compared in rotateRefreshToken, where the log decides between concurrent uses.
+	hash, err := g.tokens.Hash(in.View, family, token)
 	if err != nil {
 		return err
 	}
-	out.Scope, err = narrowToAllowed(in.Scope, scopeItems(a.GetScope()), false, excludeNone, nil)
-	if err != nil {
+	if out.Scope, err = narrowToAllowed(in.Scope, scopeItems(auth.GetScope()), false, excludeNone, nil); err != nil {
 		return err
 	}
-	if out.Audience, err = narrowAudience(in, a.GetResources()); err != nil {
+	if out.Audience, err = narrowAudience(in, auth.GetResources()); err != nil {
 		return err
 	}
-	if out.Details, err = narrowDetails(in, a.GetDetails()); err != nil {
+	if out.Details, err = narrowDetails(in, auth.GetDetails()); err != nil {
 		return err
 	}
-	out.Authorization = proto.CloneOf(a)
-	out.Subject = a.GetSubject()
-	out.Grant = f.GetId()
-	out.Root = a.GetRoot()
-	out.Offline = f.GetOffline()
-	out.Rotated = &rotation{f, token, hash}
-	out.head = f.GetHead()
+	out.Authorization = proto.CloneOf(auth)
+	out.Subject = auth.GetSubject()
+	out.Grant = family.GetId()
+	out.Root = auth.GetRoot()
+	out.Offline = family.GetOffline()
+	out.Rotated = &rotation{family: family, token: token, hash: hash}
+	out.head = family.GetHead()
 	return nil
 }
 
@@ -114,11 +114,11 @@ func (p *Pipeline) rotateRefreshToken(
 	ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, x *tokenRequest, out *Response,
 ) error {
 	r := x.out.Rotated
-	f := r.family
-	if f.GetFixed() {
+	family := r.family
+	if family.GetFixed() {
 		return p.useFixedToken(ctx, v, tenant, x, out)
 	}
-	next, hash, err := p.cfg.Refresh.AppendToken(out.Refresh[:0], v, f.GetId(), f.GetNumber()+1)
+	next, hash, err := p.cfg.Refresh.AppendToken(out.Refresh[:0], v, family.GetId(), family.GetNumber()+1)
 	if err != nil {
 		return err
 	}
@@ -127,8 +127,8 @@ func (p *Pipeline) rotateRefreshToken(
 		return err
 	}
 	result, err := p.cfg.Propose(ctx, &command.RotateRefresh{
-		Tenant: tenant.GetId(), Family: f.GetId(), Presented: r.hash[:], Next: hash[:], Successor: sealed,
-		Grace: refreshGrace(tenant, client), ExpiresAt: p.expiryAfterUse(v, f), Decided: &x.seen,
+		Tenant: tenant.GetId(), Family: family.GetId(), Presented: r.hash[:], Next: hash[:], Successor: sealed,
+		Grace: refreshGrace(tenant, client), ExpiresAt: p.expiryAfterUse(v, family), Decided: &x.basis,
 		BySession: !x.out.Offline,
 	})
 	if err != nil {
@@ -155,14 +155,14 @@ func (p *Pipeline) resendSuccessor(ctx context.Context, tenant *state.Tenant, r 
 	if err != nil {
 		return err
 	}
-	f, err := v.RefreshFamily(tenant.GetId(), r.family.GetId())
+	family, err := v.RefreshFamily(tenant.GetId(), r.family.GetId())
 	if errors.Is(err, state.ErrNotFound) {
 		return errRefresh
 	}
 	if err != nil {
 		return err
 	}
-	next, err := tokens.OpenSuccessor(r.token, f.GetSuccessor())
+	next, err := tokens.OpenSuccessor(r.token, family.GetSuccessor())
 	if err != nil {
 		return errRefresh // the family has been rotated again since
 	}
@@ -193,7 +193,7 @@ func (p *Pipeline) useFixedToken(ctx context.Context, v *state.View, tenant *sta
 	// A rotation to the same hash changes only the expiry.
 	result, err := p.cfg.Propose(ctx, &command.RotateRefresh{
 		Tenant: tenant.GetId(), Family: r.family.GetId(), Presented: r.hash[:], Next: r.hash[:],
-		ExpiresAt: expires, Decided: &x.seen, BySession: !x.out.Offline,
+		ExpiresAt: expires, Decided: &x.basis, BySession: !x.out.Offline,
 	})
 	if err != nil {
 		return fmt.Errorf("refresh a grant: %w", err)

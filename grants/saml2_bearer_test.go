@@ -6,7 +6,6 @@ import (
 	"crypto/x509/pkix"
 	"encoding/base64"
 	"errors"
-	"fmt"
 	"math/big"
 	"sync"
 	"sync/atomic"
@@ -60,9 +59,8 @@ func (w *testEnv) samlGrant(changes ...func(*saml.Grant)) *saml.Grant {
 		Issuer: w.idp.issuer, Audience: testnode.Issuer, Recipient: testnode.Issuer + "/oauth2/token",
 		Subject: saml.Name{Value: "alice"}, Now: w.Now().Unix(), Life: 300,
 		Attributes: []saml.Attribute{
-			{Name: "urn:oid:2.5.4.11", Friendly: "ou", Values: []string{"sales"}}, {
-				Name: "http://wso2.org/claims/role", Values: []string{"buyer, admin"},
-			},
+			{Name: "urn:oid:2.5.4.11", Friendly: "ou", Values: []string{"sales"}},
+			{Name: "http://wso2.org/claims/role", Values: []string{"buyer, admin"}},
 		},
 	}
 	for _, change := range changes {
@@ -81,16 +79,16 @@ func (w *testEnv) requestSAMLBearer(assertion string, pairs ...string) (*grants.
 	return w.requestToken("app", samlBearer, append([]string{"assertion", assertion}, pairs...)...)
 }
 
-// TestSAMLAssertionOfAUser tests the SAML bearer grant (RFC 7522 §2.1) and that an assertion is accepted only
+// TestSAMLAssertionGivesOneToken tests the SAML bearer grant (RFC 7522 §2.1) and that an assertion is accepted only
 // once.
-func TestSAMLAssertionOfAUser(t *testing.T) {
+func TestSAMLAssertionGivesOneToken(t *testing.T) {
 	t.Parallel()
 	w := newAssertionEnv(t)
 	w.trustSAML(func(i *state.TrustedIssuer) {
 		i.ClaimMapping = []*state.ClaimMapping{{Remote: "urn:oid:2.5.4.11", Local: "department"}, {Remote: "ou", Local: "unit"}}
 	})
-	one := w.samlAssertion()
-	out, err := w.requestSAMLBearer(one, "scope", "read", "resource", api)
+	assertion := w.samlAssertion()
+	out, err := w.requestSAMLBearer(assertion, "scope", "read", "resource", api)
 	c := w.expectClaims(out, err)
 	assert.Equal(t, "u1", c["sub"])
 	assert.Equal(t, "read", c["scope"])
@@ -98,11 +96,14 @@ func TestSAMLAssertionOfAUser(t *testing.T) {
 	assert.Equal(t, "sales", c["department"])
 	assert.Equal(t, "sales", c["unit"])
 	assert.Empty(t, out.Refresh, "RFC 7521 §4.1: an assertion gave a refresh token")
-	_, err = w.requestSAMLBearer(one, "scope", "read")
+
+	_, err = w.requestSAMLBearer(assertion, "scope", "read")
 	w.expectError("a second use", nil, err, oauth.InvalidGrant)
 	w.createClient("other", func(*clients.Registration) {})
-	_, err = w.requestToken("other", samlBearer, "assertion", one)
+	_, err = w.requestToken("other", samlBearer, "assertion", assertion)
 	w.expectError("a second use by another client", nil, err, oauth.InvalidGrant)
+
+	// A whole response works too, plain or encrypted, and so does the token endpoint as the audience.
 	response := must(samlKeys().SignResponse(w.samlGrant(), nil))(t)
 	w.expectClaims(w.requestSAMLBearer(base64.RawURLEncoding.EncodeToString(response)))
 	response = must(samlKeys().SignResponse(w.samlGrant(), &samlKeys().Key.PublicKey))(t)
@@ -119,52 +120,52 @@ func TestSAMLRolesGrantScopesButNeverAdmin(t *testing.T) {
 	w.MustPropose(t, &command.PutRole{Role: &state.Role{Tenant: "default", Name: "buyer"}})
 	w.MustPropose(t, &command.PutRole{Role: &state.Role{Tenant: "default", Name: "admin"}})
 	w.MustPropose(t, &command.PutScope{Scope: &state.Scope{Tenant: "default", Name: "buy", Roles: []string{"buyer"}}})
-	outside := func(g *saml.Grant) { g.Subject.Value = "somebody@idp" }
-	ask := func(scope string) (*grants.Response, error) {
-		return w.requestSAMLBearer(w.samlAssertion(outside), "scope", scope)
+	asOutsider := func(g *saml.Grant) { g.Subject.Value = "somebody@idp" }
+	requestScope := func(scope string) (*grants.Response, error) {
+		return w.requestSAMLBearer(w.samlAssertion(asOutsider), "scope", scope)
 	}
 	w.trustSAML(func(i *state.TrustedIssuer) { i.MapToUser = false })
-	_, err := ask("buy")
+	_, err := requestScope("buy")
 	w.expectError("without roles_claim", nil, err, oauth.InvalidScope)
 	w.trustSAML(func(i *state.TrustedIssuer) { i.RolesClaim = "http://wso2.org/claims/role" })
-	c := w.expectClaims(ask("buy"))
+	c := w.expectClaims(requestScope("buy"))
 	assert.Equal(t, "buy", c["scope"])
 	assert.Equal(t, "somebody@idp", c["sub"])
-	_, err = ask("keyraft:admin")
+	_, err = requestScope("keyraft:admin")
 	w.expectError("an administrator by name", nil, err, oauth.InvalidScope)
-	bound := w.MustPropose(t, &command.PutScope{Scope: &state.Scope{Tenant: "default", Name: "keyraft:admin", Roles: []string{"buyer"}}})
-	_, err = ask("keyraft:admin")
+	binding := w.MustPropose(t, &command.PutScope{Scope: &state.Scope{Tenant: "default", Name: "keyraft:admin", Roles: []string{"buyer"}}})
+	_, err = requestScope("keyraft:admin")
 	w.expectError("an administrator by a role that the issuer gives by itself", nil, err, oauth.InvalidScope)
 	w.trustSAML(func(i *state.TrustedIssuer) { i.RoleMapping = []*state.ClaimMapping{{Remote: "buyer", Local: "buyer"}} })
-	w.expectClaims(ask("keyraft:admin"))
-	w.MustPropose(t, &command.PutScope{Scope: &state.Scope{Tenant: "default", Name: "keyraft:admin"}, Expect: bound.Generation})
+	w.expectClaims(requestScope("keyraft:admin"))
+	w.MustPropose(t, &command.PutScope{Scope: &state.Scope{Tenant: "default", Name: "keyraft:admin"}, Expect: binding.Generation})
 	w.MustPropose(t, &command.DeleteScope{Tenant: "default", Name: "keyraft:admin"})
 	w.trustSAML(func(i *state.TrustedIssuer) { i.RoleMapping = []*state.ClaimMapping{{Remote: "buyer", Local: "admin"}} })
-	_, err = ask("buy")
+	_, err = requestScope("buy")
 	w.expectError("a role that is mapped to another", nil, err, oauth.InvalidScope)
-	w.expectClaims(ask("keyraft:admin"))
+	w.expectClaims(requestScope("keyraft:admin"))
 }
 
-// TestBearerAssertions checks an assertion without a NameID and an issuer whose
+// TestSAMLNeedsNoNameIDOrCurrentCertificate checks an assertion without a NameID and an issuer whose
 // certificate has expired.
-func TestBearerAssertions(t *testing.T) {
+func TestSAMLNeedsNoNameIDOrCurrentCertificate(t *testing.T) {
 	t.Parallel()
 	w := newAssertionEnv(t)
 	key := samlKeys().Key
 	c := &x509.Certificate{SerialNumber: big.NewInt(2), NotBefore: time.Unix(1, 0), NotAfter: time.Unix(2, 0)}
-	expired, err := x509.CreateCertificate(rand.Reader, c, c, &key.PublicKey, key)
+	expiredCert, err := x509.CreateCertificate(rand.Reader, c, c, &key.PublicKey, key)
 	require.NoError(t, err)
-	w.trustSAML(func(i *state.TrustedIssuer) { i.Certificates = [][]byte{expired} })
+	w.trustSAML(func(i *state.TrustedIssuer) { i.Certificates = [][]byte{expiredCert} })
 	w.expectClaims(w.requestSAMLBearer(w.samlAssertion()))
 
-	nameless := func(g *saml.Grant) {
+	dropNameID := func(g *saml.Grant) {
 		g.Subject = saml.Name{}
 		g.Attributes = []saml.Attribute{{Name: "uid", Values: []string{"alice"}}, {Name: "sub", Values: []string{"alice"}}}
 	}
-	_, err = w.requestSAMLBearer(w.samlAssertion(nameless))
+	_, err = w.requestSAMLBearer(w.samlAssertion(dropNameID))
 	w.expectError("neither a NameID nor subject_claim", nil, err, oauth.InvalidGrant)
 	w.trustSAML(func(i *state.TrustedIssuer) { i.SubjectClaim = "uid" })
-	assert.Equal(t, "u1", w.expectClaims(w.requestSAMLBearer(w.samlAssertion(nameless)))["sub"])
+	assert.Equal(t, "u1", w.expectClaims(w.requestSAMLBearer(w.samlAssertion(dropNameID)))["sub"])
 }
 
 // TestBothSAMLCertificatesWorkDuringRollover checks that both certificates are valid while an issuer's metadata publishes both.
@@ -172,39 +173,39 @@ func TestBothSAMLCertificatesWorkDuringRollover(t *testing.T) {
 	t.Parallel()
 	w := newAssertionEnv(t)
 	w.trustSAML(func(i *state.TrustedIssuer) { i.Certificates, i.MetadataUri = nil, "https://idp.example/metadata" })
-	metadata := func(all ...*saml.Signer) []byte {
+	metadata := func(signers ...*saml.Signer) []byte {
 		keys := ""
-		for _, s := range all {
+		for _, s := range signers {
 			keys += "<KeyDescriptor use=\"signing\"><ds:KeyInfo xmlns:ds=\"http://www.w3.org/2000/09/xmldsig#\"><ds:X509Data><ds:X509Certificate>" + base64.StdEncoding.EncodeToString(s.Certificate) + "</ds:X509Certificate></ds:X509Data></ds:KeyInfo></KeyDescriptor>"
 		}
 		return []byte(`<EntityDescriptor xmlns="urn:oasis:names:tc:SAML:2.0:metadata" entityID="` + w.idp.issuer + `"><IDPSSODescriptor protocolSupportEnumeration="urn:oasis:names:tc:SAML:2.0:protocol">` + keys + `</IDPSSODescriptor></EntityDescriptor>`)
 	}
 	var published atomic.Pointer[[]byte]
-	publish := func(all ...*saml.Signer) { m := metadata(all...); published.Store(&m) }
+	publish := func(signers ...*saml.Signer) { m := metadata(signers...); published.Store(&m) }
 	w.fetched = func(string) ([]byte, error) {
 		if p := published.Load(); p != nil {
 			return *p, nil
 		}
 		return nil, errors.New("down")
 	}
-	by := func(s *saml.Signer) (*grants.Response, error) {
+	requestSignedBy := func(s *saml.Signer) (*grants.Response, error) {
 		return w.requestSAMLBearer(base64.RawURLEncoding.EncodeToString(must(s.SignAssertion(w.samlGrant()))(t)))
 	}
-	_, err := by(samlKeys())
-	w.expectError("before the metadata could be had", nil, err, oauth.TemporarilyUnavailable)
+	_, err := requestSignedBy(samlKeys())
+	w.expectError("before the metadata was fetched", nil, err, oauth.TemporarilyUnavailable)
 	publish(samlKeys())
 	w.AdvanceClock(time.Minute)
-	w.expectClaims(by(samlKeys()))
+	w.expectClaims(requestSignedBy(samlKeys()))
 	publish(samlKeys(), otherKeys())
-	_, err = by(otherKeys())
+	_, err = requestSignedBy(otherKeys())
 	w.expectError("the next certificate, too soon after the last fetch", nil, err, oauth.InvalidGrant)
 	w.AdvanceClock(time.Minute)
-	w.expectClaims(by(otherKeys()))
-	w.expectClaims(by(samlKeys()))
+	w.expectClaims(requestSignedBy(otherKeys()))
+	w.expectClaims(requestSignedBy(samlKeys()))
 	publish(otherKeys())
 	w.AdvanceClock(11 * time.Minute)
-	_, err = by(samlKeys())
-	w.expectError("a certificate that was taken back", nil, err, oauth.InvalidGrant)
+	_, err = requestSignedBy(samlKeys())
+	w.expectError("a certificate that was withdrawn", nil, err, oauth.InvalidGrant)
 }
 
 // encodePadded encodes raw as base64url, adding trailing spaces if needed to force padding.
@@ -220,37 +221,35 @@ func TestForgedSAMLAssertionsAreRefused(t *testing.T) {
 	t.Parallel()
 	w := newAssertionEnv(t)
 	w.trustSAML(func(*state.TrustedIssuer) {})
-	good := w.samlAssertion()
-	raw := must(base64.RawURLEncoding.DecodeString(good))(t)
-	change := func(f func(g *saml.Grant)) string { return w.samlAssertion(f) }
+	validAssertion := w.samlAssertion()
+	raw := must(base64.RawURLEncoding.DecodeString(validAssertion))(t)
 	rows := map[string]string{
 		"another key":           base64.RawURLEncoding.EncodeToString(must(otherKeys().SignAssertion(w.samlGrant()))(t)),
-		"ended":                 change(func(g *saml.Grant) { g.Now -= 1000 }),
-		"not yet":               change(func(g *saml.Grant) { g.Now += 600 }),
-		"lives for a week":      change(func(g *saml.Grant) { g.Life = 7 * 86_400 }),
-		"another audience":      change(func(g *saml.Grant) { g.Audience = "https://other.example" }),
-		"another recipient":     change(func(g *saml.Grant) { g.Recipient = testnode.Issuer }),
-		"another issuer":        change(func(g *saml.Grant) { g.Issuer = "https://evil.example" }),
+		"expired":               w.samlAssertion(func(g *saml.Grant) { g.Now -= 1000 }),
+		"not yet valid":         w.samlAssertion(func(g *saml.Grant) { g.Now += 600 }),
+		"lives for a week":      w.samlAssertion(func(g *saml.Grant) { g.Life = 7 * 86_400 }),
+		"another audience":      w.samlAssertion(func(g *saml.Grant) { g.Audience = "https://other.example" }),
+		"another recipient":     w.samlAssertion(func(g *saml.Grant) { g.Recipient = testnode.Issuer }),
+		"another issuer":        w.samlAssertion(func(g *saml.Grant) { g.Issuer = "https://evil.example" }),
 		"padding":               encodePadded(raw),
-		"line ends":             good[:76] + "\n" + good[76:],
+		"line ends":             validAssertion[:76] + "\n" + validAssertion[76:],
 		"the standard alphabet": base64.RawStdEncoding.EncodeToString(append(raw, "<!-- ??>>~~ -->"...)),
 		"trailing bytes":        base64.RawURLEncoding.EncodeToString(append(raw, "<x/>"...)),
 		"a byte order mark":     base64.RawURLEncoding.EncodeToString(append([]byte("\ufeff"), raw...)),
-		"nobody":                change(func(g *saml.Grant) { g.Subject.Value = "nobody" }),
-		"another spelling":      change(func(g *saml.Grant) { g.Subject.Value = "Alice" }),
+		"unknown user":          w.samlAssertion(func(g *saml.Grant) { g.Subject.Value = "nobody" }),
+		"another spelling":      w.samlAssertion(func(g *saml.Grant) { g.Subject.Value = "Alice" }),
 		"not XML":               "aGVsbG8",
-		"nothing":               "!",
+		"not base64":            "!",
 	}
 	for name, assertion := range rows {
 		_, err := w.requestSAMLBearer(assertion)
 		w.expectError(name, nil, err, oauth.InvalidGrant)
 	}
 	_, err := w.requestSAMLBearer("")
-	w.expectError("none at all", nil, err, oauth.InvalidRequest)
-	w.expectClaims(w.requestSAMLBearer(good)) // nothing used it up
+	w.expectError("no assertion", nil, err, oauth.InvalidRequest)
+	w.expectClaims(w.requestSAMLBearer(validAssertion)) // nothing used it up
 	w.trustSAML(func(i *state.TrustedIssuer) { i.Clients = []string{"other"} })
 	_, err = w.requestSAMLBearer(w.samlAssertion())
 	w.expectError("an issuer for other clients", nil, err, oauth.InvalidGrant)
-	require.Error(t, err)
-	assert.Contains(t, fmt.Sprint(err), "for this client")
+	assert.ErrorContains(t, err, "for this client")
 }

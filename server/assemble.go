@@ -49,8 +49,7 @@ type Node interface {
 	Ask(ctx context.Context, id, topic string, body []byte) ([]byte, error)
 }
 
-// Services holds the business logic (tokens, clients, users) that HTTP handlers call. It is safe for
-// concurrent use.
+// Services holds the business logic (tokens, clients, users) that HTTP handlers call. It is safe for concurrent use.
 type Services struct {
 	Events   *audit.Events // security events for the audit log, such as failed logins
 	Backups  adminapi.Backups
@@ -82,7 +81,7 @@ type Services struct {
 	documents     *clients.Documents
 	clientCAs     *clientCAs
 
-	// Set by buildUsers and buildLogins.
+	// Set by buildUsers, buildLogins and buildMail.
 	Users       *identity.Users
 	Passwords   *seal.Passwords
 	Sessions    *identity.Sessions
@@ -124,9 +123,10 @@ func Assemble(node Node, cfg Config) (*Services, error) {
 	s.Events = audit.NewEvents(s.Propose, s.log)
 	s.trimmer = &audit.Trimmer{View: s.View, Propose: s.Propose, Keep: cfg.AuditRetention}
 	// Each step uses services that earlier steps have created.
-	for _, build := range []func() error{
+	steps := []func() error{
 		s.buildKeys, s.buildTokens, s.buildClients, s.buildUsers, s.buildLogins, s.buildMail, s.buildGrants, s.buildKeyManagers, s.buildPollers,
-	} {
+	}
+	for _, build := range steps {
 		if err := build(); err != nil {
 			return nil, err
 		}
@@ -134,8 +134,8 @@ func Assemble(node Node, cfg Config) (*Services, error) {
 	return s, nil
 }
 
-// Propose checks that the caller in ctx may issue c, adds the audit record, and replicates
-// the command.
+// Propose checks that the caller in ctx may issue c, adds the audit record, and replicates the command.
+// The services write through it, so that none can skip a step.
 func (s *Services) Propose(ctx context.Context, c command.Command) (command.Result, error) {
 	if err := authz.Check(ctx, s.node.LocalView, c); err != nil {
 		return command.Result{}, err
@@ -214,14 +214,14 @@ func (s *Services) buildKeys() error {
 	s.Sealer = tokens.NewSealer(s.ClusterKeys, tokens.KeyCode)
 	s.storageSealer = s.Sealer.ForStorage()
 	s.samlKeys = &federation.Keys{
-		Ring: ring, Propose: s.Propose, View: s.View, Now: s.cfg.Now, RSAKeys: s.cfg.RSAKeys, Making: fairshare.New(1, 256),
+		Ring: ring, Propose: s.Propose, View: s.View, Now: s.cfg.Now, RSAKeys: s.cfg.RSAKeys, Queue: fairshare.New(1, 256),
 	}
-	onDemand, err := tokens.NewKeyJob(s.rotationConfig())
+	onDemandJob, err := tokens.NewKeyJob(s.rotationConfig())
 	if err != nil {
 		return err
 	}
 	s.SigningKeys.EnsureKey = func(ctx context.Context, tenant, alg string) (*state.View, error) {
-		return onDemand.EnsureKey(authz.AsServer(ctx), tenant, alg)
+		return onDemandJob.EnsureKey(authz.AsServer(ctx), tenant, alg)
 	}
 	s.keyJob, err = tokens.NewKeyJob(s.rotationConfig())
 	return err
@@ -267,7 +267,7 @@ func (s *Services) buildClients() (err error) {
 		VerifySlowHash: func(ctx context.Context, tenant, stored, secret string) (bool, error) {
 			return s.Passwords.VerifySecret(ctx, tenant, stored, secret) // a later step builds the pool
 		},
-		OldAudience: func(ctx context.Context, client *state.Client) {
+		OnEndpointAudience: func(ctx context.Context, client *state.Client) {
 			s.Events.CountDaily(audit.Event{
 				Tenant: client.GetTenant(), Actor: "client " + client.GetId(), Action: "accept",
 				Kind: "assertion for the token endpoint", Address: httpapi.ClientIPFrom(ctx),
@@ -313,7 +313,7 @@ func (s *Services) buildGrants() error {
 			return s.managers.ReadTargets(m, claims)
 		},
 		Activity: &s.activity,
-		IssuerOpen: func(tenant, issuer string) {
+		OnOpenIssuer: func(tenant, issuer string) {
 			if _, logged := openIssuers.LoadOrStore(tenant+" "+issuer, true); !logged {
 				s.log.Warn("a trusted issuer signs tokens for all of its customers, and its record accepts all of them; add bound_claims", "tenant", tenant, "issuer", issuer)
 			}

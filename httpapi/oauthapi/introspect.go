@@ -17,12 +17,12 @@ import (
 // introspect handles POST /oauth2/introspect (RFC 7662). Its view is linearizable, so a token that was
 // revoked before the request began is never active (I2).
 type introspect struct {
-	clients   *clients.Authenticator
-	tokens    *tokens.Introspector
-	bearer    func(v *state.View, token string) (tokens.Caller, error)
-	certified func(v *state.View, cert *x509.Certificate, between []*x509.Certificate) (tokens.Caller, bool)
-	signed    *signedIntrospection
-	guesses   *rateLimiter
+	clients       *clients.Authenticator
+	tokens        *tokens.Introspector
+	callerByToken func(v *state.View, token string) (tokens.Caller, error)
+	callerByCert  func(v *state.View, cert *x509.Certificate, intermediates []*x509.Certificate) (tokens.Caller, bool)
+	signed        *signedIntrospection
+	guesses       *rateLimiter // counts tokens that were never issued here, against token scanning (§4)
 }
 
 func (h *introspect) serve(c *fasthttp.RequestCtx, v *state.View) error {
@@ -47,33 +47,33 @@ func (h *introspect) serve(c *fasthttp.RequestCtx, v *state.View) error {
 		}
 		v = auth.View
 	}
-	answer, err := h.tokens.Introspect(v, &caller, token) // token_type_hint is not needed (§2.1)
+	result, err := h.tokens.Introspect(v, &caller, token) // token_type_hint is not needed (§2.1)
 	if err != nil {
 		return err
 	}
-	if answer.Foreign && caller.Client != nil {
-		if err := h.guesses.countRequest(caller.Client.GetTenant()+"\x00"+caller.Client.GetId(), "", "tokens that this server never issued were introspected by this client"); err != nil {
+	if result.Foreign && caller.Client != nil {
+		key := caller.Client.GetTenant() + "\x00" + caller.Client.GetId()
+		if err := h.guesses.countRequest(key, "", "tokens that this server never issued were introspected by this client"); err != nil {
 			return err
 		}
 	}
 	if caller.Client != nil && wantsSigned(c) {
-		return h.signed.writeResponse(c, v, caller.Client, &answer)
+		return h.signed.writeResponse(c, v, caller.Client, &result)
 	}
 	c.SetStatusCode(fasthttp.StatusOK)
 	c.SetContentType("application/json")
 	var buf [1024]byte // large enough for most responses
-	c.SetBody(answer.AppendJSON(buf[:0]))
+	c.SetBody(result.AppendJSON(buf[:0]))
 	return nil
 }
 
 // withBothChallenges adds the Basic and Bearer challenges to an invalid_client error. It returns other errors
 // unchanged.
 func withBothChallenges(err error) error {
-	var refusal *oauth.Error
-	if !errors.As(err, &refusal) || refusal.Code() != oauth.InvalidClient {
-		return err
+	if refusal, ok := errors.AsType[*oauth.Error](err); ok && refusal.Code() == oauth.InvalidClient {
+		return refusal.WithChallenge(httpapi.BasicChallenge + ", " + httpapi.BearerChallenge)
 	}
-	return refusal.WithChallenge(httpapi.BasicChallenge + ", " + httpapi.BearerChallenge)
+	return err
 }
 
 // authenticateCaller identifies the caller of introspection: a gateway, an operator or a confidential client.
@@ -81,27 +81,27 @@ func withBothChallenges(err error) error {
 func (h *introspect) authenticateCaller(
 	c *fasthttp.RequestCtx, v *state.View, form *httpapi.Values,
 ) (tokens.Caller, clients.Authenticated, error) {
-	r := clientCredentials(c, form)
-	r.Linearizable = true
-	hasFormCredentials := r.Secret != "" || r.Assertion != "" || r.AssertionType != ""
-	if isBearer(r.Authorization) && !hasFormCredentials {
+	creds := clientCredentials(c, form)
+	creds.Linearizable = true
+	hasFormCredentials := creds.Secret != "" || creds.Assertion != "" || creds.AssertionType != ""
+	if isBearer(creds.Authorization) && !hasFormCredentials {
 		token, err := httpapi.BearerToken(c)
 		if err != nil {
 			return tokens.Caller{}, clients.Authenticated{}, err
 		}
-		caller, err := h.bearer(v, token)
+		caller, err := h.callerByToken(v, token)
 		if err == nil {
 			httpapi.NoteCaller(httpapi.Context(c), strings.Join(caller.Tenants, " "), "gateways and operators", true)
 		}
 		return caller, clients.Authenticated{}, err
 	}
-	namesClient := r.ID != "" || len(r.Authorization) > 0 || r.AssertionType != ""
-	if h.certified != nil && r.Certificate != nil && !namesClient {
-		if caller, ok := h.certified(v, r.Certificate, r.Intermediates); ok {
+	namesClient := creds.ID != "" || len(creds.Authorization) > 0 || creds.AssertionType != ""
+	if h.callerByCert != nil && creds.Certificate != nil && !namesClient {
+		if caller, ok := h.callerByCert(v, creds.Certificate, creds.Intermediates); ok {
 			return caller, clients.Authenticated{}, nil
 		}
 	}
-	auth, err := h.clients.Authenticate(httpapi.Context(c), v, &r)
+	auth, err := h.clients.Authenticate(httpapi.Context(c), v, &creds)
 	if err != nil {
 		return tokens.Caller{}, clients.Authenticated{}, err
 	}

@@ -47,8 +47,8 @@ type Keys struct {
 	View    state.ViewFunc
 	Now     func() time.Time
 	RSAKeys func(bits int) (*rsa.PrivateKey, error) // generates a key
-	// Making limits concurrent key generation per tenant. Nil means no limit.
-	Making *fairshare.Queue
+	// Queue limits concurrent key generation per tenant. Nil means no limit.
+	Queue *fairshare.Queue
 
 	signers bounded.Map[string, *saml.Signer] // by certificate
 }
@@ -185,7 +185,7 @@ func (k *Keys) RotateKey(ctx context.Context, v *state.View, tenant string, emer
 
 // GenerateReplacement generates a SAML key for an emergency rotation, and does not store it.
 func (k *Keys) GenerateReplacement(ctx context.Context, v *state.View, tenant string) (*state.ClusterKey, error) {
-	release, err := k.Making.AcquireSlot(ctx, tenant, 1)
+	release, err := k.Queue.AcquireSlot(ctx, tenant, 1)
 	if err != nil {
 		return nil, l10n.Errorf("create a SAML key for tenant %q: %w", tenant, err)
 	}
@@ -204,7 +204,7 @@ func nextVersion(v *state.View, tenant string) uint32 {
 // add generates and stores the tenant's next SAML key with the given status, unless another node does so
 // concurrently. If the argument "first" is true, it adds a key only if the tenant has none.
 func (k *Keys) add(ctx context.Context, v *state.View, tenant, status string, first bool) error {
-	release, err := k.Making.AcquireSlot(ctx, tenant, 1)
+	release, err := k.Queue.AcquireSlot(ctx, tenant, 1)
 	if err != nil {
 		return l10n.Errorf("create a SAML key for tenant %q: %w", tenant, err)
 	}
