@@ -132,6 +132,7 @@ portal: ## rebuild the web portal from its sources (needs npm)
 .PHONY: docs
 docs: build/docs-tools/installed ## build the manual as a searchable site in build/site, and check its links (needs Python with venv)
 	build/docs-tools/bin/zensical build --clean --strict
+	@rm -f build/site/docs.go # or "go test ./..." would find a package there
 	@echo "To read it: python3 -m http.server --bind 127.0.0.1 --directory build/site"
 
 build/docs-tools/installed: tools/docs/requirements.txt
