@@ -3,14 +3,15 @@ package retryafter
 import (
 	"net/http"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
+
+	"github.com/keyraft/keyraft/test/testutil/faketime"
 )
 
 func TestParseReadsSecondsAndDates(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) { // the clock stands at the start of the year 2000
+	faketime.RunInProcess(t, func(t *testing.T) { // the clock stands at the start of the year 2000
 		for value, want := range map[string]time.Duration{
 			"0":                             0,
 			"120":                           2 * time.Minute,
