@@ -2,7 +2,9 @@ package adminapi
 
 import (
 	"fmt"
+
 	"github.com/valyala/fasthttp"
+
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/tokens"
