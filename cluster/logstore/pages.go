@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/fnv"
 	"io"
+	"slices"
 )
 
 // The layout of version 2 of bbolt's file format. Sizes and offsets are in bytes.
@@ -59,7 +60,7 @@ func (r pageReader) readPage(id uint64) ([]byte, error) {
 		}
 		last = id + uint64(binary.NativeEndian.Uint32(page[12:]))
 	}
-	return page[:len(page):len(page)], nil
+	return slices.Clip(page), nil
 }
 
 // checkTree checks the pages under id and returns their last key. The keys must ascend, and begin with first unless
@@ -69,6 +70,11 @@ func (r pageReader) checkTree(id uint64, first []byte, top bool) (last []byte, e
 	if err != nil {
 		return nil, err
 	}
+	return r.checkPage(page, id, first, top)
+}
+
+// checkPage is checkTree for a page that has been read. The slice's capacity must end with the page.
+func (r pageReader) checkPage(page []byte, id uint64, first []byte, top bool) (last []byte, err error) {
 	order := binary.NativeEndian
 	kind, count := order.Uint16(page[8:]), int(order.Uint16(page[10:]))
 	mayBeEmpty := kind == leafPage && first == nil
@@ -95,13 +101,13 @@ func (r pageReader) checkTree(id uint64, first []byte, top bool) (last []byte, e
 			continue
 		}
 		last = key
-		value := data[len(key):][:order.Uint32(fields[8:])]
+		value := slices.Clip(data[len(key):][:order.Uint32(fields[8:])])
 		switch {
 		case !top:
 		case order.Uint64(value) != 0:
 			_, err = r.checkTree(order.Uint64(value), nil, false)
-		case !r.hasAllElements(value[headerSize:]): // a small bucket's page lies in its value
-			err = fmt.Errorf("%w: a bucket has lost elements", errDamaged)
+		default: // a small bucket's page lies in its value
+			_, err = r.checkPage(value[headerSize:], id, nil, false)
 		}
 	}
 	return last, err
