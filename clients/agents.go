@@ -92,14 +92,13 @@ func (r *Registry) PutAgent(
 	if err := checkAgentChange(v, old, c); err != nil {
 		return nil, err
 	}
-	secret := ""
-	switch {
-	case !hasSecret(c.GetAuthMethod()):
-		c.Secrets = nil
-	case !normalizeSecrets(c):
-		if secret, err = r.newSecret(v, m, c); err != nil {
-			return nil, err
-		}
+	var change SecretChange
+	if reg != nil {
+		change = reg.SecretChange
+	}
+	secret, err := r.changeSecrets(v, m, c, change)
+	if err != nil {
+		return nil, err
 	}
 	if len(c.GetScopes()) == 0 && len(old.GetScopes()) > 0 {
 		return nil, metadataError("scope", l10n.New("an agent without scopes may ask for all those of OpenID Connect; keep one scope, or stop the agent"))
@@ -126,9 +125,6 @@ func (r *Registry) buildAgentClient(
 	reg = reg.withAgentGrants()
 	if reg.ClientID == "" {
 		reg.ClientID = m.id()
-	}
-	if reg.AuthMethod == "" { // the libraries of agents differ in where they send the secret
-		reg.SecretPostAllowed = true
 	}
 	return r.buildClient(v, tenant, nil, reg)
 }

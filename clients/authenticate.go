@@ -35,15 +35,15 @@ type Request struct {
 
 // HasCredential reports whether the request carries a secret or an assertion.
 func (r *Request) HasCredential() bool {
-	return len(r.Authorization) > 0 || r.Secret != "" ||
+	return r.hasHeaderCredential() || r.Secret != "" ||
 		r.Assertion != "" || r.AssertionType != ""
 }
 
 // String returns a text that is safe to log because it omits the credentials.
 func (r Request) String() string { return "credentials of client " + r.ID + " " + hiddenSecret }
 
-// AuthenticatorConfig configures OAuth client authentication. Only ClientCAs, Remote, OnEndpointAudience, Proven
-// and VerifySlowHash are optional.
+// AuthenticatorConfig configures OAuth client authentication. Only ClientCAs, Remote, OnEndpointAudience, Proven,
+// Refused and VerifySlowHash are optional.
 type AuthenticatorConfig struct {
 	Propose command.Propose
 	View    state.ViewFunc
@@ -65,6 +65,8 @@ type AuthenticatorConfig struct {
 	OnEndpointAudience func(ctx context.Context, client *state.Client)
 	// Proven, if set, is called for each client that has presented a valid secret or assertion.
 	Proven func(ctx context.Context, client *state.Client, bySecret bool)
+	// Refused, if set, is called when a stored client is refused although it has proved its secret or key.
+	Refused func(ctx context.Context, client *state.Client, cause string)
 	// VerifySlowHash checks a secret against an imported bcrypt or PBKDF2 hash. If nil, no such hash matches.
 	VerifySlowHash func(ctx context.Context, tenant, stored, secret string) (bool, error)
 }
@@ -88,19 +90,26 @@ func NewAuthenticator(cfg AuthenticatorConfig) (*Authenticator, error) {
 	return &Authenticator{cfg: cfg}, nil
 }
 
-// errRefused is the single error for an unknown client, wrong secret, wrong method, wrong signature, or
-// disabled client or tenant. It does not reveal the cause. More specific errors are returned only after the
-// signature of a client assertion has been verified, or to an agent whose credentials are valid.
+// errRefused is the single error for an unknown client, wrong secret, wrong signature, or disabled client or
+// tenant. It does not reveal the cause. Only a caller that has proved the client's secret or key gets a more
+// specific error.
 var errRefused = oauth.InvalidClient.With("client authentication failed; check the client's id, its registered authentication method and its credentials")
+
+var errSeveralMethods = oauth.InvalidRequest.With("use one way of client authentication only: the Authorization header, client_secret or client_assertion")
+
+func errOtherMethod(client *state.Client, used oauth.AuthMethod) error {
+	return oauth.InvalidClient.Withf("the client is registered for %s, not for %s; use that method, or change token_endpoint_auth_method", client.GetAuthMethod(), used)
+}
 
 // credentials holds the unverified client ID and credential that a request presents.
 type credentials struct {
 	method    oauth.AuthMethod // the mechanism; checked against the registration
 	id        string
-	formID    string // client_id in the form, beside an assertion
+	formID    string // client_id in the form, beside an assertion or a Basic header
 	secret    string
 	rawSecret string // the Basic secret without form decoding, if that differs from secret
 	assertion *verify.Token
+	sentTwice bool // the secret is in both header and form
 	malformed bool // the method is known, but the credential is malformed
 }
 
@@ -139,7 +148,8 @@ func (a *Authenticator) Authenticate(ctx context.Context, v *state.View, r *Requ
 		return a.authenticateByURL(ctx, v, r, &claimed)
 	}
 	err = a.verifyCredentials(ctx, v, r, client, &claimed)
-	if err != nil && errors.Is(err, oauth.InvalidClient) && !r.Linearizable {
+	isRefused := err != nil && (errors.Is(err, oauth.InvalidClient) || errors.Is(err, errSeveralMethods))
+	if isRefused && !r.Linearizable {
 		fresh, viewErr := a.cfg.View(ctx, state.Linearizable)
 		if viewErr != nil {
 			return Authenticated{}, WrapViewError(viewErr)
@@ -154,7 +164,7 @@ func (a *Authenticator) Authenticate(ctx context.Context, v *state.View, r *Requ
 		return Authenticated{}, err
 	}
 	if a.cfg.Proven != nil && claimed.method != oauth.AuthNone { // anybody can name a public client
-		a.cfg.Proven(ctx, client, claimed.method == oauth.AuthSecretBasic || claimed.method == oauth.AuthSecretPost)
+		a.cfg.Proven(ctx, client, sendsSecret(claimed.method))
 	}
 	return Authenticated{Client: client, View: v, tenant: r.Tenant, assertion: claimed.assertion}, nil
 }
@@ -232,14 +242,13 @@ func recordsDiffer(old, fresh *state.View, tenant, id string, client *state.Clie
 // parseCredentials extracts the credentials of the request's single authentication method. A
 // malformed credential never falls back to another method.
 func (r *Request) parseCredentials() (credentials, error) {
-	basic, secret := len(r.Authorization) > 0, r.Secret != ""
+	basic, secret := r.hasHeaderCredential(), r.Secret != ""
 	assertion := r.Assertion != "" || r.AssertionType != ""
-	hasSeveralMethods := basic && (secret || assertion) ||
-		secret && assertion
-	if hasSeveralMethods {
-		return credentials{}, oauth.InvalidRequest.With("use one way of client authentication only: the Authorization header, client_secret or client_assertion")
-	}
 	switch {
+	case assertion && (basic || secret):
+		return credentials{}, errSeveralMethods
+	case basic && secret:
+		return r.repeatedCredentials()
 	case basic:
 		return r.basicCredentials(), nil
 	case secret:
@@ -254,39 +263,41 @@ func (r *Request) parseCredentials() (credentials, error) {
 // verifyCredentials returns invalid_client unless the credentials c are valid for the client. client is nil
 // for an unknown ID; the check then takes equally long, so timing does not reveal which IDs exist.
 func (a *Authenticator) verifyCredentials(ctx context.Context, v *state.View, r *Request, client *state.Client, c *credentials) error {
-	var ok bool
 	var err error
-	method := c.method
-	switch method {
-	case oauth.AuthSecretBasic, oauth.AuthSecretPost:
-		now := max(a.cfg.Now().UnixMilli(), v.Clock())
-		ok, err = a.cfg.Keys.check(v, client, c.secret, now)
-		if err == nil && !ok && c.rawSecret != "" { // only an imported secret can contain + or %
-			ok, err = a.cfg.Keys.check(v, client, c.rawSecret, now)
-		}
-		if takesSecretEitherWay(client) {
-			method = oauth.AuthMethod(client.GetAuthMethod())
-		}
-		isMismatch := err == nil && !ok
-		if isMismatch && client.GetAuthMethod() == string(method) && hasSlowHash(client) {
-			ok, err = a.verifySlowHash(ctx, v, client, c, now)
-		}
-	case oauth.AuthPrivateKeyJWT, oauth.AuthSecretJWT:
-		return a.verifyAssertion(ctx, v, client, c)
-	case oauth.AuthNone:
-		ok = client != nil
-		// A certificate is ignored unless the client uses an mTLS method.
-		if m := oauth.AuthMethod(client.GetAuthMethod()); r.Certificate != nil && (m == oauth.AuthTLS || m == oauth.AuthSelfSignedTLS) {
-			method = m
-			ok, err = a.verifyCertificate(ctx, v, client, r)
-		}
+	switch {
+	case sendsSecret(c.method):
+		err = a.verifySecret(ctx, v, client, c)
+	case c.assertion != nil:
+		err = a.verifyAssertion(ctx, v, client, c)
+	default:
+		err = a.verifyNamedClient(ctx, v, r, client)
 	}
 	if err != nil {
-		return err
+		a.reportCause(ctx, client, err)
 	}
-	// The registration's method counts, not the request's.
-	mayAuthenticate := ok && (isEnabled(v, client) || isStoppedAgent(v, client))
-	if !mayAuthenticate || client.GetAuthMethod() != string(method) {
+	return err
+}
+
+// reportCause passes on the cause of a refusal, because many programs show their user only the status.
+func (a *Authenticator) reportCause(ctx context.Context, client *state.Client, err error) {
+	refusal, ok := errors.AsType[*oauth.Error](err)
+	namesCause := ok && refusal.Code() == oauth.InvalidClient && refusal != errRefused
+	if namesCause && a.cfg.Refused != nil && client.GetGeneration() != 0 {
+		a.cfg.Refused(ctx, client, refusal.Description())
+	}
+}
+
+// verifyNamedClient checks a request that has only the client's ID, and perhaps a certificate.
+func (a *Authenticator) verifyNamedClient(ctx context.Context, v *state.View, r *Request, client *state.Client) (err error) {
+	method := oauth.AuthMethod(client.GetAuthMethod())
+	ok := method == oauth.AuthNone
+	// A certificate is ignored unless the client uses an mTLS method.
+	if r.Certificate != nil && (method == oauth.AuthTLS || method == oauth.AuthSelfSignedTLS) {
+		if ok, err = a.verifyCertificate(ctx, v, client, r); err != nil {
+			return err
+		}
+	}
+	if !ok || !mayLearnCause(v, client) {
 		return errRefused
 	}
 	err = a.checkAgentRuns(v, client)
@@ -303,11 +314,7 @@ func isEnabled(v *state.View, client *state.Client) bool {
 		(!client.HasDocument() || tenant.AllowsDocument(client.GetId()))
 }
 
-// takesSecretEitherWay reports whether the client may use both client_secret_basic and client_secret_post. A
-// client can be configured to allow both. The clients of developers' applications always allow both, because
-// OAuth libraries have different defaults.
-func takesSecretEitherWay(client *state.Client) bool {
-	method := oauth.AuthMethod(client.GetAuthMethod())
-	return (method == oauth.AuthSecretBasic || method == oauth.AuthSecretPost) &&
-		(client.GetSecretPostAllowed() || client.BelongsToApplication())
+// mayLearnCause reports whether a client with the right credentials gets more than the general refusal.
+func mayLearnCause(v *state.View, client *state.Client) bool {
+	return isEnabled(v, client) || isStoppedAgent(v, client)
 }

@@ -12,20 +12,38 @@ import (
 // maxHeader is the maximum size of a Basic header in bytes. It fits a fully percent-encoded ID and secret.
 const maxHeader = 4096
 
-// basicCredentials reads client_secret_basic credentials (RFC 6749 §2.3.1, RFC 7617). A client_id in the form
-// must match the ID in the header.
+// basicCredentials reads client_secret_basic credentials (RFC 6749 §2.3.1, RFC 7617).
 func (r *Request) basicCredentials() credentials {
 	c := credentials{method: oauth.AuthSecretBasic}
 	basic, ok := ParseBasic(r.Authorization)
-	if !ok || r.ID != "" && r.ID != basic.ID {
+	if !ok {
 		c.malformed = true
 		return c
 	}
 	c.id, c.secret = basic.ID, basic.Secret
+	c.formID = r.ID
 	if basic.RawSecret != basic.Secret {
 		c.rawSecret = basic.RawSecret
 	}
 	return c
+}
+
+// hasHeaderCredential reports whether the Authorization header tries to authenticate the client. An access token
+// does not (RFC 6749 §2.3), and some programs leave their old one on the request that renews it.
+func (r *Request) hasHeaderCredential() bool {
+	scheme, _, _ := bytes.Cut(r.Authorization, []byte(" "))
+	return len(r.Authorization) > 0 && !bytes.EqualFold(scheme, []byte("Bearer")) && !bytes.EqualFold(scheme, []byte("DPoP"))
+}
+
+// repeatedCredentials reads a request with a secret in both header and form. Unless the two agree, it returns
+// invalid_request.
+func (r *Request) repeatedCredentials() (credentials, error) {
+	c := r.basicCredentials()
+	isSameSecret := r.Secret == c.secret || r.Secret == c.rawSecret
+	if !isSameSecret || r.ID != "" && r.ID != c.id {
+		return credentials{}, errSeveralMethods
+	}
+	return credentials{method: c.method, id: c.id, secret: r.Secret, sentTwice: true}, nil
 }
 
 // BasicAuth holds the credentials of a Basic Authorization header.

@@ -49,21 +49,24 @@ func normalizeSecrets(c *state.Client) bool {
 	return len(c.GetSecrets()) > 0
 }
 
-// verifyMAC verifies a client_secret_jwt assertion with the client's unexpired secrets.
+// verifyMAC verifies a client_secret_jwt assertion with the client's secrets. An expired one gets invalid_client.
 func (a *Authenticator) verifyMAC(_ context.Context, v *state.View, client *state.Client, t *verify.Token) (bool, error) {
 	now := max(a.cfg.Now().UnixMilli(), v.Clock())
 	for _, s := range client.GetSecrets() {
-		isExpired := s.GetExpiresAt() != 0 && s.GetExpiresAt() <= now
-		if len(s.GetSealed()) == 0 || a.cfg.Keys.Open == nil || isExpired {
+		if len(s.GetSealed()) == 0 || a.cfg.Keys.Open == nil {
 			continue
 		}
 		secret, err := a.cfg.Keys.Open(v, secretLabel(client, s), string(s.GetSealed()))
 		if err != nil {
 			return false, err
 		}
-		if secret != nil && t.VerifyMAC(secret) {
-			return true, nil
+		if secret == nil || !t.VerifyMAC(secret) {
+			continue
 		}
+		if hasExpired(s, now) {
+			return false, errSecretExpired
+		}
+		return true, nil
 	}
 	return false, nil
 }

@@ -12,8 +12,8 @@
 // Units: lifetimes are seconds; timestamps in records are Unix milliseconds.
 //
 // Errors: *validation.FieldError names an invalid registration field. Failed authentication returns an *oauth.Error with
-// the same text for all causes. command.Reject and proposal errors are wrapped. No error contains a secret or
-// an assertion.
+// the same text for all causes, until the caller has proved its secret or key. command.Reject and proposal errors
+// are wrapped. No error contains a secret or an assertion.
 //
 // Registry and Authenticator are safe for concurrent use.
 //

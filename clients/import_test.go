@@ -52,9 +52,6 @@ func TestImportedClientKeepsItsSecret(t *testing.T) {
 		"a public client": {
 			reg: clients.Registration{AuthMethod: "none"}, has: clients.Secret{SHA256: wso2Digest}, field: "client_secret_sha256",
 		},
-		"post beside post": {
-			reg: clients.Registration{AuthMethod: "client_secret_post", SecretPostAllowed: true}, field: "client_secret_post_allowed",
-		},
 	} {
 		_, err := k.registry.ImportClient(t.Context(), k.view(), "default", &bad.reg, bad.has)
 		var field *validation.FieldError
@@ -68,8 +65,8 @@ func TestImportedClientKeepsItsSecret(t *testing.T) {
 func TestSecretInTheForm(t *testing.T) {
 	t.Parallel()
 	k := newRegistryEnv(t)
-	strict := k.create(t, clients.Registration{ClientID: "strict"})
-	lax := k.create(t, clients.Registration{ClientID: "lax", SecretPostAllowed: true})
+	strict := k.create(t, clients.Registration{ClientID: "strict", AuthMethod: "client_secret_basic"})
+	lax := k.create(t, clients.Registration{ClientID: "lax"})
 	for name, tt := range map[string]struct {
 		r  clients.Request
 		ok bool

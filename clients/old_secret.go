@@ -46,11 +46,11 @@ func hasSlowHash(c *state.Client) bool {
 // verifySlowHash reports whether the presented secret matches an unexpired slow hash of the client. After a
 // match, it replaces that hash with the usual keyed hash (ADR 98).
 func (a *Authenticator) verifySlowHash(ctx context.Context, v *state.View, client *state.Client, c *credentials, now int64) (bool, error) {
-	if a.cfg.VerifySlowHash == nil || !isEnabled(v, client) && !isStoppedAgent(v, client) {
+	if a.cfg.VerifySlowHash == nil || !mayLearnCause(v, client) {
 		return false, nil
 	}
 	for i, s := range client.GetSecrets() {
-		if s.GetPhc() == "" || s.GetExpiresAt() != 0 && s.GetExpiresAt() <= now {
+		if s.GetPhc() == "" || hasExpired(s, now) {
 			continue
 		}
 		for _, secret := range [...]string{c.secret, c.rawSecret} {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/l10n"
@@ -28,6 +29,7 @@ func (r *Registry) PreviewRegistration(
 ) (*Preview, error) {
 	draft := *reg
 	draft.ClientID = cmp.Or(reg.ClientID, old.GetId(), placeholderID)
+	draft.SecretChange.Chosen = cmp.Or(imported, reg.SecretChange.Chosen)
 	effective := draft.withDefaults()
 	p := &Preview{Problems: []*validation.FieldError{}, Warnings: effective.collectWarnings()}
 	switch _, taken := v.Client(tenant, draft.ClientID); {
@@ -38,7 +40,7 @@ func (r *Registry) PreviewRegistration(
 	}
 	rules := append(effective.rulesFor(old, r.cfg.Grants),
 		func() error { return draft.checkCopy(old) },
-		func() error { return checkImported(v, effective.AuthMethod, imported) },
+		func() error { return draft.SecretChange.check(v, old, effective.AuthMethod, r.nowUnix(v)) },
 		func() error {
 			_, err := r.buildClient(v, tenant, old, &draft) // repeats the first problem, or finds a remaining one
 			return err
@@ -90,9 +92,10 @@ func unvettedWarning(setting string) l10n.Text {
 	return l10n.Format("vetted: no administrator has approved this client, so %s has no effect; look at its redirect URIs and scopes, then set vetted to true", setting)
 }
 
-// Describe converts a stored client to its API form, with the warnings that depend on the tenant's scopes.
-func Describe(v *state.View, c *state.Client) *Registered {
+// Describe converts a stored client to its API form, with what depends on the time and on the tenant's scopes.
+func Describe(v *state.View, c *state.Client, now time.Time) *Registered {
 	out := FromClient(c)
+	out.describeSecrets(c, max(now.UnixMilli(), v.Clock()))
 	if hasSlowHash(c) {
 		w := l10n.New("client_secret: the secret still has the slow hash of another server; its first use replaces the hash, unless the secret has fewer than 20 characters")
 		out.Warnings = append(out.Warnings, w.String())

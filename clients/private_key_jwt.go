@@ -69,12 +69,14 @@ func (a *Authenticator) verifyAssertion(ctx context.Context, v *state.View, clie
 	ok, err := verifies(ctx, v, client, c.assertion)
 	errCode := oauth.InvalidClient
 	switch alg := client.GetAssertionAlg(); {
+	case errors.Is(err, errCode) && !mayLearnCause(v, client):
+		return errRefused
 	case err != nil:
 		return err
-	case !ok || !isEnabled(v, client) && !isStoppedAgent(v, client):
+	case !ok || !mayLearnCause(v, client):
 		return errRefused
 	case client.GetAuthMethod() != string(c.method): // the registration's method counts
-		return errCode.Withf("the client is registered for %s, not for %s; use that method, or change token_endpoint_auth_method", client.GetAuthMethod(), c.method)
+		return errOtherMethod(client, c.method)
 	case alg != "" && alg != c.assertion.Header.Alg:
 		return errCode.Withf("the client assertion must be signed with %s, the client's token_endpoint_auth_signing_alg", alg)
 	case c.formID != "" && c.formID != c.id:
@@ -143,7 +145,8 @@ func IssuedBeforeRestore(v *state.View, issuedAt, life int64) bool {
 }
 
 // verifySignature reports whether the private_key_jwt assertion t is signed with one of the client's keys. It
-// returns false without an error if the client's JWKS cannot be fetched.
+// returns false without an error if the client's JWKS cannot be fetched, and invalid_client if the right key has
+// signed with the wrong algorithm.
 func (a *Authenticator) verifySignature(ctx context.Context, _ *state.View, client *state.Client, t *verify.Token) (bool, error) {
 	set, err := a.KeySet(ctx, client, t.Header.KeyID)
 	if errors.Is(err, verify.ErrNoSet) {
@@ -152,8 +155,13 @@ func (a *Authenticator) verifySignature(ctx context.Context, _ *state.View, clie
 	if err != nil {
 		return false, err
 	}
-	_, err = set.Verify(t, client.GetAssertionAlg())
-	return err == nil, nil
+	if _, err = set.Verify(t, client.GetAssertionAlg()); err == nil {
+		return true, nil
+	}
+	if expected := set.ExpectedAlg(t, client.GetAssertionAlg()); expected != "" {
+		return false, oauth.InvalidClient.Withf("the client assertion is signed with %s, but its key is registered for %s; sign with that, or change the key's alg, which defaults to token_endpoint_auth_signing_alg", t.Header.Alg, expected)
+	}
+	return false, nil
 }
 
 // consumeJTI records the assertion's jti in the replicated state until the assertion expires. No node then

@@ -30,7 +30,8 @@ type Registration struct {
 
 	AuthMethod          string          `json:"token_endpoint_auth_method,omitempty" store:"AuthMethod" self:"true"`
 	AuthSigningAlg      string          `json:"token_endpoint_auth_signing_alg,omitempty" store:"AssertionAlg" self:"true"`
-	SecretPostAllowed   bool            `json:"client_secret_post_allowed,omitempty" store:"SecretPostAllowed"`                     // in addition to client_secret_basic
+	SecretPostAllowed   *bool           `json:"client_secret_post_allowed,omitempty" store:"-"`                                     // nil: unless a method was chosen
+	SecretTwiceAllowed  bool            `json:"client_secret_twice_allowed,omitempty" store:"SecretTwiceAllowed"`                   // for imported clients
 	AudienceIsEndpoint  bool            `json:"assertion_audience_token_endpoint,omitempty" store:"AssertionAudienceTokenEndpoint"` // for old clients
 	JWKS                json.RawMessage `json:"jwks,omitempty" store:"-" self:"true"`
 	JWKSURI             string          `json:"jwks_uri,omitempty" store:"JwksUri" self:"true"` // where its keys are fetched from
@@ -133,6 +134,8 @@ type Registration struct {
 	Vetted *bool `json:"vetted,omitempty" store:"-"`
 	// Author is the caller that requests the change. It is not an API field.
 	Author Author `json:"-" store:"-"`
+	// SecretChange is what an administrator wants done with the client's secrets. It is never read back.
+	SecretChange SecretChange `json:"-" store:"-"`
 }
 
 // Registered is the response to creating or reading a client (RFC 7591 §3.2.1). It contains the secret only
@@ -142,6 +145,12 @@ type Registered struct {
 	IssuedAt   int64  `json:"client_id_issued_at"` // seconds
 	UpdatedAt  int64  `json:"updated_at"`          // seconds
 	Generation uint64 `json:"generation"`          // the ETag, for conditional updates
+	// SecretExpiresAt is the end of the current secret in Unix seconds, or 0 for none.
+	SecretExpiresAt int64 `json:"client_secret_expires_at,omitempty"`
+	// PreviousSecretValid is true while the secret from before the last rotation works too. Without
+	// PreviousSecretExpiresAt, it does so until the next rotation.
+	PreviousSecretValid     bool  `json:"previous_secret_valid,omitempty"`
+	PreviousSecretExpiresAt int64 `json:"previous_secret_expires_at,omitempty"`
 	// SelfRegistered is true if the client used dynamic registration (RFC 7591).
 	SelfRegistered bool `json:"self_registered,omitempty"`
 	// ByDocument is true if the client comes from the Client ID Metadata Document at its ID.
@@ -172,7 +181,7 @@ func (r Registered) String() string { return "client " + r.ClientID + " " + hidd
 func (r *Registered) Secret() string { return r.secret }
 
 // MarshalWithSecret encodes r as JSON. If r has a new secret, it adds client_secret and
-// client_secret_expires_at, which normal encoding omits.
+// always has client_secret_expires_at.
 func (r *Registered) MarshalWithSecret() ([]byte, error) {
 	if r.secret == "" {
 		return json.Marshal(r)
@@ -181,7 +190,7 @@ func (r *Registered) MarshalWithSecret() ([]byte, error) {
 		*Registered
 		Secret    string `json:"client_secret"`
 		ExpiresAt int64  `json:"client_secret_expires_at"` // 0: never (RFC 7591 §3.2.1)
-	}{r, r.secret, 0})
+	}{r, r.secret, r.SecretExpiresAt})
 }
 
 // FromClient converts a stored client to its API form.
@@ -205,6 +214,9 @@ func FromClient(c *state.Client) *Registered {
 	default:
 		r.Introspection = introspectOwn
 	}
+	if c.GetSecretPostAllowed() {
+		r.SecretPostAllowed = new(true)
+	}
 	if c.RefreshGrace != nil {
 		r.RefreshGrace = new(Seconds(c.GetRefreshGrace()))
 	}
@@ -213,6 +225,7 @@ func FromClient(c *state.Client) *Registered {
 		Registration: r, IssuedAt: c.GetCreatedAt() / 1000, UpdatedAt: c.GetUpdatedAt() / 1000, Generation: c.GetGeneration(),
 		SelfRegistered: c.GetSelfRegistered(), ByDocument: c.HasDocument(), SoftwareStatement: c.GetSoftwareStatement(),
 		VettedBy: c.GetVetting().GetBy(), VettedAt: c.GetVetting().GetAt() / 1000, SharedBy: c.GetSharedBy(),
+		SecretExpiresAt: SecretExpiry(c),
 	}
 	for _, w := range r.collectWarnings() {
 		out.Warnings = append(out.Warnings, w.Detail.String())
@@ -294,6 +307,7 @@ func (r *Registration) toClient(tenant string, old *state.Client, served []oauth
 	d.copyToRecord(c)
 	c.Tenant = tenant
 	c.Disabled = d.Enabled != nil && !*d.Enabled
+	c.SecretPostAllowed = *d.SecretPostAllowed
 	c.Jwks = jwks
 	c.Scopes = scopes
 	c.IntrospectAny = d.Introspection == introspectAny
@@ -307,9 +321,7 @@ func (r *Registration) toClient(tenant string, old *state.Client, served []oauth
 // or client_credentials for a confidential client without redirect URIs.
 func (r *Registration) withDefaults() Registration {
 	d := *r
-	if d.AuthMethod == "" {
-		d.AuthMethod = string(oauth.AuthSecretBasic)
-	}
+	d.defaultAuthMethod()
 	if d.GrantTypes == nil && len(d.RedirectURIs) > 0 {
 		d.GrantTypes = []string{string(oauth.GrantAuthorizationCode)}
 	}

@@ -64,7 +64,7 @@ func NewRegistry(cfg RegistryConfig) (*Registry, error) {
 // Create registers a client in the tenant and generates a client_id if reg has none. The result contains the
 // new secret if the authentication method uses one.
 func (r *Registry) Create(ctx context.Context, v *state.View, tenant string, reg *Registration) (*Registered, error) {
-	return r.ImportClient(ctx, v, tenant, reg, Secret{})
+	return r.ImportClient(ctx, v, tenant, reg, reg.SecretChange.Chosen)
 }
 
 // ImportClient registers a client that is migrated from another server. imported is the client's existing
@@ -76,25 +76,20 @@ func (r *Registry) ImportClient(
 	if err != nil {
 		return nil, err
 	}
-	m.imported = imported
 	draft := *reg
+	draft.SecretChange.Chosen = imported
 	if draft.ClientID == "" {
 		draft.ClientID = m.id()
 	}
 	c, err := r.buildClient(v, tenant, nil, &draft)
-	if err == nil {
-		err = checkImported(v, c.GetAuthMethod(), imported)
-	}
 	if err != nil {
 		return nil, err
 	}
-	secret := ""
-	if hasSecret(c.GetAuthMethod()) {
-		if secret, err = r.newSecret(v, m, c); err != nil {
-			return nil, err
-		}
+	secret, err := r.changeSecrets(v, m, c, draft.SecretChange)
+	if err != nil {
+		return nil, err
 	}
-	return r.put(ctx, c, 0, secret)
+	return r.put(ctx, c, 0, cmp.Or(secret, imported.Text))
 }
 
 // buildClient validates reg against all rules and policies and returns the client record. old is nil for a
@@ -144,6 +139,9 @@ func (r *Registry) Update(ctx context.Context, v *state.View, tenant, id string,
 		return nil, err
 	}
 	if old.GetSharedBy() != "" {
+		if err := draft.SecretChange.check(v, old, old.GetAuthMethod(), r.nowUnix(v)); err != nil {
+			return nil, err
+		}
 		changed := proto.CloneOf(old)
 		changed.CopyFields(c, state.FieldAccess, state.FieldPrivilege)
 		changed.Vetting = c.GetVetting()
@@ -153,18 +151,20 @@ func (r *Registry) Update(ctx context.Context, v *state.View, tenant, id string,
 		return nil, err
 	}
 	c.UnusedUntil = 0 // an operator edited it, so it no longer expires when unused
-	secret := ""
-	switch {
-	case !hasSecret(c.GetAuthMethod()):
-		c.Secrets = nil
-	case !normalizeSecrets(c):
-		m, err := r.cfg.Keys.newGenerator(ctx, v)
-		if err != nil {
-			return nil, err
-		}
-		if secret, err = r.newSecret(v, m, c); err != nil {
-			return nil, err
-		}
+	return r.putWithSecrets(ctx, v, c, draft.SecretChange, expect)
+}
+
+// putWithSecrets applies a change to the secrets of c, and stores c as put does.
+func (r *Registry) putWithSecrets(
+	ctx context.Context, v *state.View, c *state.Client, change SecretChange, expect uint64,
+) (*Registered, error) {
+	m, err := r.cfg.Keys.newGenerator(ctx, v)
+	if err != nil {
+		return nil, err
+	}
+	secret, err := r.changeSecrets(v, m, c, change)
+	if err != nil {
+		return nil, err
 	}
 	return r.put(ctx, c, expect, secret)
 }
@@ -196,45 +196,33 @@ const UntilNext time.Duration = -1
 func (r *Registry) RotateSecret(
 	ctx context.Context, v *state.View, tenant, id string, keep time.Duration, expect uint64,
 ) (*Registered, error) {
-	return r.issueSecret(ctx, v, tenant, id, keep, time.Time{}, expect)
+	change := SecretChange{Generate: true}
+	if keep != UntilNext {
+		change.Keep = &keep
+	}
+	return r.UpdateSecrets(ctx, v, tenant, id, change, expect)
 }
 
 // AddSecret adds a client secret with the given expiry time (zero means never). If the client already has two
 // secrets, the older is dropped. A nonzero expect must match the client record's version.
 func (r *Registry) AddSecret(ctx context.Context, v *state.View, tenant, id string, until time.Time, expect uint64) (*Registered, error) {
-	return r.issueSecret(ctx, v, tenant, id, UntilNext, until, expect)
+	change := SecretChange{Generate: true}
+	if !until.IsZero() {
+		change.ExpiresAt = new(max(until.Unix(), r.nowUnix(v)+1)) // rounding must not put it in the past
+	}
+	return r.UpdateSecrets(ctx, v, tenant, id, change, expect)
 }
 
-func (r *Registry) issueSecret(
-	ctx context.Context, v *state.View, tenant, id string, keep time.Duration, until time.Time, expect uint64,
+// UpdateSecrets changes a client's secrets and nothing else. The result has the secret if this call generated it.
+// A nonzero expect must match the client record's version.
+func (r *Registry) UpdateSecrets(
+	ctx context.Context, v *state.View, tenant, id string, change SecretChange, expect uint64,
 ) (*Registered, error) {
 	old, err := clientForUpdate(v, tenant, id, &expect)
 	if err != nil {
 		return nil, err
 	}
-	if !hasSecret(old.GetAuthMethod()) {
-		return nil, fieldErrorf("token_endpoint_auth_method", "the client has no secret: it uses %s", old.GetAuthMethod())
-	}
-	m, err := r.cfg.Keys.newGenerator(ctx, v)
-	if err != nil {
-		return nil, err
-	}
-	c := proto.CloneOf(old)
-	secret, err := r.newSecret(v, m, c)
-	if err != nil {
-		return nil, err
-	}
-	if !until.IsZero() {
-		c.Secrets[0].ExpiresAt = until.UnixMilli()
-	}
-	if len(old.GetSecrets()) > 0 && keep != 0 {
-		previous := proto.CloneOf(old.GetSecrets()[0])
-		if keep > 0 {
-			previous.ExpiresAt = r.cfg.Now().Add(keep).UnixMilli()
-		}
-		c.Secrets = append(c.Secrets, previous)
-	}
-	return r.put(ctx, c, expect, secret)
+	return r.putWithSecrets(ctx, v, proto.CloneOf(old), change, expect)
 }
 
 // DropSecret deletes a client secret by ID. It refuses to delete the last secret; disable or delete the
@@ -345,7 +333,7 @@ func (r *Registry) store(ctx context.Context, write clientWrite, secret string) 
 			return nil, l10n.Errorf("the secret created with this Idempotency-Key is no longer the client's; rotate with a new key: %w", command.Stale)
 		}
 	}
-	out := Describe(v, stored)
+	out := Describe(v, stored, r.cfg.Now())
 	out.secret = secret
 	return out, nil
 }

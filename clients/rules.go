@@ -41,7 +41,6 @@ const (
 // grant types or resources. Otherwise they would block updates by callers who cannot edit them.
 func (r *Registration) DropInapplicable() {
 	method := oauth.AuthMethod(r.AuthMethod)
-	r.SecretPostAllowed = r.SecretPostAllowed && (method == "" || method == oauth.AuthSecretBasic)
 	r.AudienceIsEndpoint = r.AudienceIsEndpoint && (method == oauth.AuthPrivateKeyJWT || method == oauth.AuthSecretJWT)
 	if !r.hasGrant(oauth.GrantTokenExchange) {
 		r.ExchangeSubjects = nil
@@ -179,8 +178,6 @@ func (r *Registration) checkMethod() error {
 	switch {
 	case !asserts && r.AuthSigningAlg != "":
 		return fieldErrorf("token_endpoint_auth_signing_alg", "it is for private_key_jwt and client_secret_jwt only; leave it out")
-	case r.SecretPostAllowed && r.AuthMethod != string(oauth.AuthSecretBasic):
-		return fieldErrorf("client_secret_post_allowed", "it is for client_secret_basic only; leave it out")
 	case !asserts && r.AudienceIsEndpoint:
 		return fieldErrorf("assertion_audience_token_endpoint", "it is for private_key_jwt and client_secret_jwt only; leave it out")
 	case r.AuthMethod == string(oauth.AuthPrivateKeyJWT) && r.AuthSigningAlg != "" && !slices.Contains(AssertionAlgs(), r.AuthSigningAlg):

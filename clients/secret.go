@@ -1,7 +1,6 @@
 package clients
 
 import (
-	"cmp"
 	"context"
 	"crypto/hmac"
 	"crypto/sha256"
@@ -37,15 +36,31 @@ type generator struct {
 	version  uint32
 	key      command.Key
 	derived  bool
-	imported Secret // the existing secret of an imported client
+	imported Secret // a secret to use instead of a generated one
 }
 
-// Secret is a client secret imported from another server: the text, its unsalted SHA-256 in hex as WSO2
+// Secret is a client secret from a secret store or another server: the text, its unsalted SHA-256 in hex as WSO2
 // stores it, or a hash that seal.CheckSecretHash accepts. The zero value means no secret.
 type Secret struct{ Text, SHA256, SlowHash string }
 
 // String hides the secret.
 func (Secret) String() string { return hiddenSecret }
+
+// digest returns the SHA-256 of a secret that is not given as a slow hash.
+func (s Secret) digest() [sha256.Size]byte {
+	digest := sha256.Sum256([]byte(s.Text))
+	if s.SHA256 != "" {
+		_, _ = hex.Decode(digest[:], []byte(s.SHA256)) // validated by checkImported
+	}
+	return digest
+}
+
+// slowHashID returns the ID for a secret that is given as a slow hash. By it, the hash is recognized even after its
+// first use has replaced it. The hash's salt keeps the ID from helping anybody to guess.
+func (s Secret) slowHashID() string {
+	sum := sha256.Sum256([]byte(s.SlowHash))
+	return base64.RawURLEncoding.EncodeToString(sum[:12])
+}
 
 func (k Keys) newGenerator(ctx context.Context, v *state.View) (generator, error) {
 	hash, version, err := k.Newest(v)
@@ -77,22 +92,21 @@ func (m generator) id() string {
 // newSecret returns a client secret and the hash record to store. It uses the imported secret in m if there
 // is one, and otherwise generates one. The secret is "" if only its hash was imported.
 func (m generator) newSecret(now time.Time) (string, *state.SecretHash) {
-	b := m.bytes("client secret")
-	text := cmp.Or(m.imported.Text, base64.RawURLEncoding.EncodeToString(b[:]))
-	digest := sha256.Sum256([]byte(text))
-	if m.imported.SHA256 != "" {
-		text = ""
-		_, _ = hex.Decode(digest[:], []byte(m.imported.SHA256)) // validated by checkImported
+	secret := m.imported
+	if secret == (Secret{}) {
+		b := m.bytes("client secret")
+		secret.Text = base64.RawURLEncoding.EncodeToString(b[:])
 	}
+	digest := secret.digest()
 	name := m.bytes("client secret id")
 	hash := seal.HashDigest(m.hash, &digest)
 	row := &state.SecretHash{Id: base64.RawURLEncoding.EncodeToString(name[:6]), KeyVersion: m.version, CreatedAt: now.UnixMilli()}
 	if m.imported.SlowHash != "" {
-		row.Phc = m.imported.SlowHash
+		row.Id, row.Phc = secret.slowHashID(), secret.SlowHash
 		return "", row
 	}
 	row.Hash = hash[:]
-	return text, row
+	return secret.Text, row
 }
 
 // minSecret is the minimum length of an imported secret. Secrets are stored with a fast hash, so a short one
@@ -132,33 +146,55 @@ func checkImported(v *state.View, method string, imported Secret) error {
 // that the secret it returns is still stored.
 func (k Keys) containsSecret(v *state.View, c *state.Client, secret string) (bool, error) {
 	for _, s := range c.GetSecrets() {
-		key, err := k.Version(v, s.GetKeyVersion())
-		if err != nil {
-			return false, err
-		}
-		hash := seal.Hash(key, []byte(secret))
-		if subtle.ConstantTimeCompare(hash[:], s.GetHash()) == 1 {
-			return true, nil
+		if isSame, err := k.isStoredAs(v, Secret{Text: secret}, s); isSame || err != nil {
+			return isSame, err
 		}
 	}
 	return false, nil
 }
 
-// check reports whether secret matches an unexpired secret of c. To prevent timing attacks, it does the same
-// work even if c is nil or has no secrets. It does not allocate.
-func (k Keys) check(v *state.View, c *state.Client, secret string, now int64) (bool, error) {
-	if len(secret) > maxSecret {
+// isStoredAs reports whether row is the record of the secret.
+func (k Keys) isStoredAs(v *state.View, secret Secret, row *state.SecretHash) (bool, error) {
+	switch {
+	case secret.SlowHash != "":
+		return row.GetPhc() == secret.SlowHash || row.GetId() == secret.slowHashID(), nil
+	case secret == Secret{}, len(row.GetHash()) == 0:
 		return false, nil
+	}
+	key, err := k.Version(v, row.GetKeyVersion())
+	if err != nil {
+		return false, err
+	}
+	hash := seal.HashDigest(key, new(secret.digest()))
+	return subtle.ConstantTimeCompare(hash[:], row.GetHash()) == 1, nil
+}
+
+// hasExpired reports whether the secret has ended at now, in Unix milliseconds.
+func hasExpired(s *state.SecretHash, now int64) bool {
+	return s.GetExpiresAt() != 0 && s.GetExpiresAt() <= now
+}
+
+// check reports whether secret is an unexpired secret of c.
+func (k Keys) check(v *state.View, c *state.Client, secret string, now int64) (bool, error) {
+	isLive, _, err := k.match(v, c, secret, now)
+	return isLive, err
+}
+
+// match reports whether secret is an unexpired secret of c, and whether it is one of its secrets at all. To prevent
+// timing attacks, it does the same work even if c is nil or has no secrets. It does not allocate.
+func (k Keys) match(v *state.View, c *state.Client, secret string, now int64) (isLive, isKnown bool, err error) {
+	if secret == "" || len(secret) > maxSecret {
+		return false, false, nil
 	}
 	newest, _, err := k.Newest(v)
 	if err != nil {
-		return false, err
+		return false, false, err
 	}
 	var buf [maxSecret]byte
 	given := buf[:copy(buf[:], secret)]
 	digest := sha256.Sum256(given)
 	var none [32]byte
-	match := 0
+	liveMatch, anyMatch := 0, 0
 	for i := range maxSecrets {
 		key := newest
 		stored := none[:]
@@ -166,17 +202,19 @@ func (k Keys) check(v *state.View, c *state.Client, secret string, now int64) (b
 		if secrets := c.GetSecrets(); i < len(secrets) && len(secrets[i].GetHash()) == len(none) {
 			s := secrets[i]
 			if key, err = k.Version(v, s.GetKeyVersion()); err != nil {
-				return false, fmt.Errorf("check a client secret: %w", err)
+				return false, false, fmt.Errorf("check a client secret: %w", err)
 			}
 			stored = s.GetHash()
-			if s.GetExpiresAt() == 0 || now < s.GetExpiresAt() {
+			if !hasExpired(s, now) {
 				live = 1
 			}
 		}
 		hash := seal.HashDigest(key, &digest)
-		match |= subtle.ConstantTimeCompare(hash[:], stored) & live
+		equal := subtle.ConstantTimeCompare(hash[:], stored)
+		liveMatch |= equal & live
+		anyMatch |= equal
 	}
-	return match == 1 && secret != "", nil
+	return liveMatch == 1, anyMatch == 1, nil
 }
 
 // maxSecret is the maximum length of a presented secret. Generated secrets have 43 bytes.

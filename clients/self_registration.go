@@ -52,8 +52,8 @@ func (s *SelfRegistered) Marshal(uri string) ([]byte, error) {
 		URI       string `json:"registration_client_uri"`
 	}
 	a := answer{Registered: s.Registered, Secret: s.secret, Token: s.Token, URI: uri}
-	if s.secret != "" {
-		a.ExpiresAt = new(int64)
+	if s.secret != "" || s.SecretExpiresAt != 0 {
+		a.ExpiresAt = &s.SecretExpiresAt
 	}
 	return json.Marshal(a)
 }
@@ -288,14 +288,9 @@ func (r *Registry) UpdateOwn(
 	if err != nil {
 		return nil, err
 	}
-	secret := ""
-	switch {
-	case !hasSecret(c.GetAuthMethod()):
-		c.Secrets = nil
-	case !normalizeSecrets(c):
-		if secret, err = r.newSecret(v, m, c); err != nil {
-			return nil, err
-		}
+	secret, err := r.changeSecrets(v, m, c, SecretChange{})
+	if err != nil {
+		return nil, err
 	}
 	next := m.registrationToken(c)
 	if err := r.cfg.Propose.Commit(ctx, &command.PutClient{Client: c, Expect: old.GetGeneration()}); err != nil {

@@ -2749,6 +2749,26 @@ paths:
         '404': {$ref: '#/components/responses/O404'}
         '500': {$ref: '#/components/responses/O500'}
         '503': {$ref: '#/components/responses/O503'}
+  /.well-known/jwks.json:
+    get:
+      operationId: wellKnownJwks
+      tags: [OAuth]
+      summary: Get the public signing keys (RFC 7517)
+      x-keyraft-tenanted: true
+      security: []
+      responses:
+        '200':
+          description: The active, next and retired keys
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/MaxAge'}
+          content:
+            application/jwk-set+json:
+              schema: {$ref: '#/components/schemas/JWKSet'}
+        '400': {$ref: '#/components/responses/O400'}
+        '404': {$ref: '#/components/responses/O404'}
+        '500': {$ref: '#/components/responses/O500'}
+        '503': {$ref: '#/components/responses/O503'}
   /.well-known/oauth-authorization-server:
     get:
       operationId: metadata
@@ -4111,7 +4131,7 @@ paths:
       summary: Rotate a client's secret
       description: |-
         The previous secret stays valid until the next rotation, or for the duration `keep`, which may be 0. Any older
-        secret is removed.
+        secret is removed. A secret that the request chooses is not shown, and sending the current one rotates nothing.
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
       parameters:
@@ -11946,9 +11966,10 @@ components:
           client_id: {type: string, maxLength: 512, description: 'A name of at most 120 characters. An administrator may also choose an https URL with a path'}
           client_name: {type: string, maxLength: 256}
           enabled: {type: boolean}
-          token_endpoint_auth_method: {type: string, enum: [client_secret_basic, client_secret_post, client_secret_jwt, private_key_jwt, tls_client_auth, self_signed_tls_client_auth, workload_jwt, none], description: "Defaults to client_secret_basic. A workload_jwt client has no credentials of its own, and the JWTs of a trusted issuer authenticate it"}
+          token_endpoint_auth_method: {type: string, enum: [client_secret_basic, client_secret_post, client_secret_jwt, private_key_jwt, tls_client_auth, self_signed_tls_client_auth, workload_jwt, none], description: "Defaults to client_secret_basic with client_secret_post_allowed. A workload_jwt client has no credentials of its own, and the JWTs of a trusted issuer authenticate it"}
           token_endpoint_auth_signing_alg: {type: string, enum: [ES256, ES384, ES512, EdDSA, Ed25519, PS256, PS384, PS512, RS256, RS384, RS512, HS256], description: Signing algorithm for client assertions. It applies to keys in jwks or at jwks_uri that have no alg. RSA keys default to RS256}
-          client_secret_post_allowed: {type: boolean, description: Lets a client_secret_basic client also send its secret in the form. Use it for applications migrated from a server that allowed this}
+          client_secret_post_allowed: {type: boolean, description: Lets a client_secret_basic client also send its secret in the form. It is true for a client without a chosen method. A request that names a method without this member turns it off}
+          client_secret_twice_allowed: {type: boolean, description: Accepts a request with the same secret in both header and form. Use it for applications migrated from a server that allowed this}
           assertion_audience_token_endpoint: {type: boolean, description: Lets assertions use the token endpoint as their audience instead of the issuer}
           jwks: {type: object, description: 'Public keys for private_key_jwt, request objects and encryption. Keys can have certificates in x5c'}
           grant_types: {type: array, items: {type: string}, description: Grant types from the discovery document}
@@ -12031,9 +12052,13 @@ components:
           software_id: {type: string}
           software_version: {type: string}
           vetted: {type: boolean, description: 'Whether an administrator has approved the client. `skip_consent`, `introspection`, `token_exchange_*` and `access_token_claims` take effect only for approved clients. Users see a warning for other clients. An administrator approves a client by registering it or setting one of these fields'}
-        client_secret: {type: string, minLength: 20, maxLength: 128, writeOnly: true, description: 'The existing secret of a client migrated from another server. Accepted only on creation. If omitted, a secret is generated'}
-        client_secret_sha256: {type: string, pattern: '^[0-9A-Fa-f]{64}$', writeOnly: true, description: Alternative to client_secret if the other server stored only an unsalted SHA-256 hash. Does not work with client_secret_jwt}
-        client_secret_hash: {type: string, maxLength: 256, writeOnly: true, description: Alternative to client_secret if the other server stored a bcrypt or PBKDF2 hash. The first use of the secret replaces the hash. Does not work with client_secret_jwt}
+        client_secret: &chosen-secret {type: string, minLength: 20, maxLength: 128, writeOnly: true, description: 'A secret from a secret store or another server, instead of a generated one. If it differs from the current secret, that one becomes the previous secret'}
+        client_secret_sha256: &secret-sha256 {type: string, pattern: '^[0-9A-Fa-f]{64}$', writeOnly: true, description: Alternative to client_secret if the other server stored only an unsalted SHA-256 hash. Does not work with client_secret_jwt}
+        client_secret_hash: &secret-hash {type: string, maxLength: 256, writeOnly: true, description: Alternative to client_secret if the other server stored a bcrypt or PBKDF2 hash. The first use of the secret replaces the hash. Does not work with client_secret_jwt}
+        client_secret_expires_at: &secret-end {oneOf: [{type: number}, {type: string}], description: 'The end of the current secret, in Unix seconds or as an RFC 3339 time. 0 means never. If omitted, a secret keeps its end, and a new one has none'}
+        previous_secret_keep: &secret-keep {oneOf: [{type: integer}, {type: string}], writeOnly: true, description: 'The duration from now for which the previous secret stays valid at most. 0 ends it now'}
+        previous_secret_valid: {description: 'Read-only. An update may repeat the value that a GET returns'}
+        previous_secret_expires_at: {description: 'Read-only. An update may repeat the value that a GET returns'}
         client_id_issued_at: {description: 'Read-only. An update may repeat the value that a GET returns'}
         updated_at: {description: 'Read-only. An update may repeat the value that a GET returns'}
         generation: {description: 'Read-only. An update may repeat the value that a GET returns'}
@@ -12072,6 +12097,9 @@ components:
           software_statement: {type: string, description: The software statement that the client registered with}
           unknown_scopes: {type: array, items: {type: string}, description: Scopes of the client that no token gets until the tenant registers them}
           warnings: {type: array, items: {type: string}, description: Warnings about risky settings that were accepted}
+        client_secret_expires_at: {type: integer, format: int64, description: 'The end of the current secret. If it is 0 or missing, the secret never expires'}
+        previous_secret_valid: {type: boolean, description: The secret from before the last rotation still works}
+        previous_secret_expires_at: {type: integer, format: int64, description: 'Its end. Without one, it works until the next rotation'}
         vetted_by: {type: string, description: 'The administrator who approved the client, as named in the audit log'}
         vetted_at: {type: integer, format: int64}
         shared_by: {type: string, description: "The owning tenant, if this client is a shared copy. The owner manages names, keys and secrets. This tenant controls the client's destinations and permissions"}
@@ -12227,12 +12255,16 @@ components:
       properties:
         <<: *admin-client-fields
         client_secret: {type: string, format: password, description: Included only in the response that creates the secret}
-        client_secret_expires_at: {type: integer, format: int64, description: '0 means that the secret never expires'}
     AgentRequest:
       type: object
       required: [owner, purpose, expires_at]
       properties:
         <<: *client-fields
+        client_secret: *chosen-secret
+        client_secret_sha256: *secret-sha256
+        client_secret_hash: *secret-hash
+        client_secret_expires_at: *secret-end
+        previous_secret_keep: *secret-keep
         name: {type: string, maxLength: 256, description: Defaults to the client_name or the client_id}
         owner: {type: string, description: The ID or name of a user}
         purpose: {type: string, maxLength: 256}
@@ -12571,6 +12603,10 @@ components:
     RotateSecretRequest:
       type: object
       properties:
+        client_secret: *chosen-secret
+        client_secret_sha256: *secret-sha256
+        client_secret_hash: *secret-hash
+        client_secret_expires_at: *secret-end
         keep: {$ref: '#/components/schemas/Duration'}
       additionalProperties: false
     APIKeyRequest:

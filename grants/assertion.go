@@ -132,6 +132,9 @@ func (a *assertions) verifyJWT(ctx context.Context, v *state.View, tenant string
 	}
 	now := max(a.now().Unix(), v.Clock()/1000)
 	signed, err := a.keys.hasSigned(ctx, issuer, t, now)
+	if expected, ok := errors.AsType[otherAlgError](err); ok {
+		return nil, use.code.Withf("it is signed with %s, but its issuer's key is registered for %s; sign with that, or give the issuer a key set in which the key has the other alg", t.Header.Alg, string(expected))
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -45,10 +45,17 @@ func (clientCredentials) Authorize(_ context.Context, in *Input, out *Decision) 
 	return nil
 }
 
-// narrowWithoutUser returns the part of the requested scope that the client may have for itself.
+// narrowWithoutUser returns the part of the requested scope that the client may have for itself. Programs
+// often ask for openid in every grant, so the client's scopes that need a user are left out, not refused (RFC 6749 §3.3).
 func narrowWithoutUser(in *Input) (string, error) {
 	withheld := withheldScopes(in)
-	never := func(item string) bool { return withheld(item) || !in.View.KnowsScope(in.Tenant, item) }
+	asksForUser := hasScope(in.Scope, "openid") || hasScope(in.Scope, "offline_access")
+	never := func(item string) bool {
+		if asksForUser && isUserOnlyScope(item) {
+			return !slices.Contains(in.Client.GetScopes(), item)
+		}
+		return withheld(item) || !in.View.KnowsScope(in.Tenant, item)
+	}
 	scope, err := narrowToAllowed(in.Scope, in.Client.GetScopes(), in.Tenant.GetSettings().GetNarrowScopes(),
 		never, unregisteredScopeFilter(in))
 	if err != nil {
@@ -57,6 +64,9 @@ func narrowWithoutUser(in *Input) (string, error) {
 				return "", errUnknownScope(item)
 			}
 		}
+	}
+	if asksForUser {
+		scope = joinScopes(strings.Fields(scope), isUserOnlyScope)
 	}
 	return scope, err
 }

@@ -23,14 +23,23 @@ type issuerKeys struct {
 
 var errFetch = oauth.TemporarilyUnavailable.With("the keys of the token's issuer can't be fetched now; try again in a minute").WithRetryAfter(30)
 
-// hasSigned reports whether a key of the issuer has signed the token. now is in Unix seconds.
+// hasSigned reports whether a key of the issuer has signed the token. now is in Unix seconds. The error is an
+// otherAlgError if the key is right, but the algorithm is not.
 func (k *issuerKeys) hasSigned(ctx context.Context, i *state.TrustedIssuer, t *verify.Token, now int64) (bool, error) {
 	var set *verify.KeySet
 	var err error
 	switch {
 	case len(i.GetCertificates()) > 0:
 		keys, err := namedKeys(i.GetCertificates(), t.Header.KeyID, now)
-		return slices.ContainsFunc(keys, func(key verify.Key) bool { return t.Verify(key) == nil }), err
+		if slices.ContainsFunc(keys, func(key verify.Key) bool { return t.Verify(key) == nil }) {
+			return true, nil
+		}
+		for _, key := range keys {
+			if alg := key.ExpectedAlg(t); alg != "" {
+				return false, otherAlgError(alg)
+			}
+		}
+		return false, err
 	case len(i.GetJwks()) > 0:
 		set, err = k.known.ParseCached(i.GetJwks())
 	default:
@@ -41,9 +50,19 @@ func (k *issuerKeys) hasSigned(ctx context.Context, i *state.TrustedIssuer, t *v
 	if err != nil {
 		return false, err
 	}
-	_, err = set.Verify(t, "")
-	return err == nil, nil
+	if _, err = set.Verify(t, ""); err == nil {
+		return true, nil
+	}
+	if alg := set.ExpectedAlg(t, ""); alg != "" {
+		return false, otherAlgError(alg)
+	}
+	return false, nil
 }
+
+// otherAlgError is the algorithm with which a key should have signed.
+type otherAlgError string
+
+func (e otherAlgError) Error() string { return "the key is registered for " + string(e) }
 
 // namedKeys parses DER certificates and public keys, which have no key ids, and assigns kid to each. It skips
 // certificates that are not valid at the time now.

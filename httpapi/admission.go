@@ -69,6 +69,9 @@ func (s *Server) credentialOf(c *fasthttp.RequestCtx) admission.Credential {
 			id = rawFormValue(c.PostBody(), "client_id=")
 		}
 	}
+	if id != nil { // the form says it all, and a stray access token in the header changes with each renewal
+		return s.callers.Hash(nil, id, secret)
+	}
 	return s.callers.Hash(c.Request.Header.Peek(fasthttp.HeaderAuthorization), id, secret)
 }
 

@@ -90,6 +90,9 @@ var lineBreaks = strings.NewReplacer("%0D", "", "%0d", "", "%0A", "", "%0a", "")
 // requireFormBody returns an error if the body is not a URL-encoded form or the request has a query string.
 func requireFormBody(c *fasthttp.RequestCtx) error {
 	if !isFormType(c.Request.Header.ContentType()) {
+		if bytes.Contains(c.Request.Header.ContentType(), []byte("json")) {
+			return oauth.InvalidRequest.With("this endpoint does not read JSON; send the parameters as a form of the type application/x-www-form-urlencoded")
+		}
 		return oauth.InvalidRequest.With("the body must be of the type application/x-www-form-urlencoded, in UTF-8")
 	}
 	if len(queryOf(c)) != 0 {

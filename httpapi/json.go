@@ -52,8 +52,9 @@ func decodeJSON(body []byte, into any) error {
 	case err == nil:
 		return nil
 	case errors.As(err, &kind):
+		field := jsonFieldPath(reflect.TypeOf(into), kind.Field)
 		jsonType, _, _ := strings.Cut(kind.Value, " ") // "number 1e400" quotes what was sent
-		return badJSON(jsonFieldPath(kind.Field), "the value has the type %s; %s", jsonType, l10n.New(describeExpectedType(kind.Type)))
+		return badJSON(field, "the value has the type %s; %s", jsonType, l10n.New(describeExpectedType(kind.Type)))
 	default: // from a custom UnmarshalJSON, whose message may quote the value
 		if p, ok := errors.AsType[*problem](err); ok {
 			return p
@@ -202,9 +203,16 @@ func (c *jsonChecker) checkNumber(path []byte, text string) error {
 }
 
 // jsonFieldPath removes the names of embedded Go structs from the dotted field path in an encoding/json
-// error. It treats every name that starts with a capital letter as such a struct.
-func jsonFieldPath(path string) string {
-	names := slices.DeleteFunc(strings.Split(path, "."), func(name string) bool { return name != "" && name[0] >= 'A' && name[0] <= 'Z' })
+// error about a value of type t. Such a name starts with a capital letter, or is that of a struct that t embeds.
+func jsonFieldPath(t reflect.Type, path string) string {
+	var fields []reflect.StructField
+	if t = derefType(t); t != nil && t.Kind() == reflect.Struct {
+		fields = reflect.VisibleFields(t)
+	}
+	names := slices.DeleteFunc(strings.Split(path, "."), func(name string) bool {
+		isExported := name != "" && name[0] >= 'A' && name[0] <= 'Z'
+		return isExported || slices.ContainsFunc(fields, func(f reflect.StructField) bool { return f.Anonymous && f.Name == name })
+	})
 	return strings.Join(names, ".")
 }
 

@@ -264,6 +264,7 @@ func (s *Services) buildClients() (err error) {
 		Proven: func(ctx context.Context, client *state.Client, bySecret bool) {
 			httpapi.NoteCaller(ctx, client.GetTenant(), client.GetId(), bySecret)
 		},
+		Refused: s.newRefusalReporter(),
 		VerifySlowHash: func(ctx context.Context, tenant, stored, secret string) (bool, error) {
 			return s.Passwords.VerifySecret(ctx, tenant, stored, secret) // a later step builds the pool
 		},

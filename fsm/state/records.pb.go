@@ -1190,6 +1190,7 @@ type Client struct {
 	AccessTokenProfile                string                 `protobuf:"bytes,120,opt,name=access_token_profile,json=accessTokenProfile,proto3" json:"access_token_profile,omitempty"`                 // claims in addition to RFC 9068: "" or wso2
 	PkcePlainAllowed                  bool                   `protobuf:"varint,121,opt,name=pkce_plain_allowed,json=pkcePlainAllowed,proto3" json:"pkce_plain_allowed,omitempty"`                      // it may send its code_verifier as the code_challenge
 	SecretPostAllowed                 bool                   `protobuf:"varint,130,opt,name=secret_post_allowed,json=secretPostAllowed,proto3" json:"secret_post_allowed,omitempty"`                   // with client_secret_basic: also accept the secret in the form
+	SecretTwiceAllowed                bool                   `protobuf:"varint,930,opt,name=secret_twice_allowed,json=secretTwiceAllowed,proto3" json:"secret_twice_allowed,omitempty"`                // one request may have the secret in both header and form
 	AllowedOrigins                    []string               `protobuf:"bytes,300,rep,name=allowed_origins,json=allowedOrigins,proto3" json:"allowed_origins,omitempty"`                               // CORS origins besides those of redirect_uris; level 2
 	DefaultAudience                   string                 `protobuf:"bytes,320,opt,name=default_audience,json=defaultAudience,proto3" json:"default_audience,omitempty"`                            // aud if a request names none; level 2
 	AccessTokenTyp                    string                 `protobuf:"bytes,321,opt,name=access_token_typ,json=accessTokenTyp,proto3" json:"access_token_typ,omitempty"`                             // typ header: "" or at+jwt, JWT; level 2
@@ -1885,6 +1886,13 @@ func (x *Client) GetPkcePlainAllowed() bool {
 func (x *Client) GetSecretPostAllowed() bool {
 	if x != nil {
 		return x.SecretPostAllowed
+	}
+	return false
+}
+
+func (x *Client) GetSecretTwiceAllowed() bool {
+	if x != nil {
+		return x.SecretTwiceAllowed
 	}
 	return false
 }
@@ -3238,7 +3246,7 @@ const file_fsm_state_records_proto_rawDesc = "" +
 	"created_at\x18\x05 \x01(\x03R\tcreatedAt\x12\x1d\n" +
 	"\n" +
 	"expires_at\x18\x06 \x01(\x03R\texpiresAt\x12\x16\n" +
-	"\x06sealed\x18\a \x01(\fR\x06sealed\"\xef&\n" +
+	"\x06sealed\x18\a \x01(\fR\x06sealed\"\xa8'\n" +
 	"\x06Client\x12\x1c\n" +
 	"\x06tenant\x18\x01 \x01(\tB\x04\x90\xb5\x18\x01R\x06tenant\x12\x14\n" +
 	"\x02id\x18\x02 \x01(\tB\x04\x90\xb5\x18\x01R\x02id\x12\x18\n" +
@@ -3348,7 +3356,8 @@ const file_fsm_state_records_proto_rawDesc = "" +
 	"\x05agent\x18\x92\x04 \x01(\v2\x17.keyraft.state.v1.AgentB\x04\x90\xb5\x18\x01R\x05agent\x126\n" +
 	"\x14access_token_profile\x18x \x01(\tB\x04\x90\xb5\x18\x02R\x12accessTokenProfile\x122\n" +
 	"\x12pkce_plain_allowed\x18y \x01(\bB\x04\x90\xb5\x18\x02R\x10pkcePlainAllowed\x125\n" +
-	"\x13secret_post_allowed\x18\x82\x01 \x01(\bB\x04\x90\xb5\x18\x02R\x11secretPostAllowed\x12.\n" +
+	"\x13secret_post_allowed\x18\x82\x01 \x01(\bB\x04\x90\xb5\x18\x02R\x11secretPostAllowed\x127\n" +
+	"\x14secret_twice_allowed\x18\xa2\a \x01(\bB\x04\x90\xb5\x18\x02R\x12secretTwiceAllowed\x12.\n" +
 	"\x0fallowed_origins\x18\xac\x02 \x03(\tB\x04\x90\xb5\x18\x04R\x0eallowedOrigins\x120\n" +
 	"\x10default_audience\x18\xc0\x02 \x01(\tB\x04\x90\xb5\x18\x04R\x0fdefaultAudience\x12/\n" +
 	"\x10access_token_typ\x18\xc1\x02 \x01(\tB\x04\x90\xb5\x18\x04R\x0eaccessTokenTyp\x120\n" +

@@ -69,7 +69,7 @@ func (a *api) describeAgent(r *request, c *state.Client, last *grants.IssuedToke
 	out := &agentView{
 		ID: c.GetId(), Name: c.GetName(), Status: "active", Owner: agent.GetOwner(), OwnerName: r.usernameOf(agent.GetOwner()),
 		Purpose: agent.GetPurpose(), ExpiresAt: agent.GetExpiresAt(), Parent: agent.Parent(), MayStartAgents: !agent.GetChildless(),
-		StoppedAt: toSeconds(agent.GetStoppedAt()), StopReason: agent.GetStopReason(), Registered: *clients.Describe(r.view, c),
+		StoppedAt: toSeconds(agent.GetStoppedAt()), StopReason: agent.GetStopReason(), Registered: *clients.Describe(r.view, c, a.Now()),
 	}
 	switch {
 	case c.GetDisabled():

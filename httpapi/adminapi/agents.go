@@ -60,7 +60,7 @@ type agentMembers struct {
 
 // agentBody is the request body that creates or changes an agent.
 type agentBody struct {
-	clients.Registration
+	clientBody
 	agentMembers
 }
 
@@ -77,7 +77,7 @@ func (r *request) readAgentBody() (*agentBody, access.Document, error) {
 		delete(patch, name)
 	}
 	body.Author.Name = r.caller.ID
-	return body, patch, nil
+	return body, patch, body.readSecretChange()
 }
 
 // parseInstant parses a JSON value that holds Unix seconds, as a number or a string, or an RFC 3339 time. It

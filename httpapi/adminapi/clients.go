@@ -32,23 +32,12 @@ func (a *api) clientEndpoints() []endpoint {
 	}
 }
 
-type newClient struct {
-	clients.Registration
-	Secret string `json:"client_secret"`        // for a client imported from another server
-	SHA256 string `json:"client_secret_sha256"` // alternative if that server stored only a hash
-	Hash   string `json:"client_secret_hash"`   // the same, for bcrypt or PBKDF2
-}
-
-func (c *newClient) importedSecret() clients.Secret {
-	return clients.Secret{Text: c.Secret, SHA256: c.SHA256, SlowHash: c.Hash}
-}
-
 func (a *api) createClient(r *request) error {
-	in := new(newClient)
-	if err := httpapi.DecodeJSON(r.RequestCtx, in); err != nil {
+	reg, err := r.decodeClient()
+	if err != nil {
 		return err
 	}
-	client, err := a.importClient(r, &in.Registration, in.importedSecret())
+	client, err := a.importClient(r, reg, reg.SecretChange.Chosen)
 	if err != nil {
 		return err
 	}
@@ -113,7 +102,7 @@ func (a *api) listClients(r *request) error {
 		},
 	}, func(found state.ClientName) *clients.Registered {
 		c, _ := r.view.Client(r.tenant, found.ID) // exists, because the view is the same
-		return clients.Describe(r.view, c)
+		return clients.Describe(r.view, c, r.now())
 	})
 }
 
@@ -135,7 +124,7 @@ func (r *request) pathClient() (*clients.Registered, error) {
 	if !ok {
 		return nil, notFound("there is no such client")
 	}
-	return clients.Describe(r.view, c), nil
+	return clients.Describe(r.view, c, r.now()), nil
 }
 
 func (a *api) getClient(r *request) error {
@@ -153,15 +142,15 @@ func (r *request) dropReadOnlyOfClient() error {
 	if err != nil {
 		return err
 	}
-	return access.DropReadOnly(r.RequestCtx, c, c.Registration)
+	return access.DropReadOnly(r.RequestCtx, c, clientBody{})
 }
 
 func (a *api) putClient(r *request) error {
 	if err := r.dropReadOnlyOfClient(); err != nil {
 		return err
 	}
-	reg := new(clients.Registration)
-	if err := httpapi.DecodeJSON(r.RequestCtx, reg); err != nil {
+	reg, err := r.decodeClient()
+	if err != nil {
 		return err
 	}
 	reg.Author.Name = r.caller.ID
@@ -191,9 +180,16 @@ func (a *api) patchClient(r *request) error {
 // patchedClient applies a JSON merge patch to the client registration old and stores the result in `into`. It
 // records the calling administrator as the author of the change.
 func (r *request) patchedClient(old *clients.Registration, patch map[string]json.RawMessage, into *clients.Registration) error {
-	if err := r.decodePatched(old, patch, into); err != nil {
+	var body clientBody
+	if err := r.decodePatched(old, patch, &body); err != nil {
 		return err
 	}
+	body.SecretExpiresAt = patch["client_secret_expires_at"] // merging drops null, which removes the end
+	if err := body.readSecretChange(); err != nil {
+		return err
+	}
+	*into = body.Registration
+	into.ChooseMethodBy(patch)
 	into.Author.Name = r.caller.ID
 	return into.ApproveBy(patch)
 }
@@ -215,12 +211,12 @@ func (r *request) decodePatched(old any, patch map[string]json.RawMessage, into 
 
 // previewClient validates a new client and reports its problems without registering it.
 func (a *api) previewClient(r *request) error {
-	in := new(newClient)
-	if err := httpapi.DecodeJSON(r.RequestCtx, in); err != nil {
+	reg, err := r.decodeClient()
+	if err != nil {
 		return err
 	}
-	in.Author.MayChooseURL = true
-	return a.writeClientPreview(r, nil, &in.Registration, in.importedSecret())
+	reg.Author.MayChooseURL = true
+	return a.writeClientPreview(r, nil, reg)
 }
 
 // previewChange validates a merge patch for an existing client without applying it.
@@ -241,11 +237,11 @@ func (a *api) previewChange(r *request) error {
 		return err
 	}
 	old, _ := r.view.Client(r.tenant, c.ClientID)
-	return a.writeClientPreview(r, old, reg, clients.Secret{})
+	return a.writeClientPreview(r, old, reg)
 }
 
-func (a *api) writeClientPreview(r *request, old *state.Client, reg *clients.Registration, current clients.Secret) error {
-	found, err := a.Clients.PreviewRegistration(r.view, r.tenant, old, reg, current)
+func (a *api) writeClientPreview(r *request, old *state.Client, reg *clients.Registration) error {
+	found, err := a.Clients.PreviewRegistration(r.view, r.tenant, old, reg, reg.SecretChange.Chosen)
 	if err != nil {
 		return err
 	}
@@ -347,20 +343,4 @@ func (a *api) deleteClient(r *request) error {
 		return errChanged
 	}
 	return httpapi.NoContentOr(r.RequestCtx, err)
-}
-
-func (a *api) rotateClientSecret(r *request) error {
-	var in struct {
-		Keep json.RawMessage `json:"keep"` // how long the old secret stays valid; 0 ends it now; default: until the next rotation
-	}
-	if err := r.decodeOptional(&in); err != nil {
-		return err
-	}
-	keep, err := decodeDuration("keep", in.Keep, clients.UntilNext)
-	if err != nil {
-		return err
-	}
-	return a.changeClient(r, func(c *clients.Registered, expect uint64) (*clients.Registered, error) {
-		return a.Clients.RotateSecret(r.ctx, r.view, r.tenant, c.ClientID, keep, expect)
-	})
 }

@@ -43,6 +43,7 @@ type request struct {
 	caller *access.Caller
 	tenant string
 	query  httpapi.Values
+	now    func() time.Time
 }
 
 const appliedIndex = "X-Keyraft-Applied-Index"
@@ -54,7 +55,7 @@ func (a *api) buildRoute(e endpoint) httpapi.Route {
 		NoView: true, // serve obtains the view, with its own timeout
 		Stream: e.stream, Revokes: e.revokes,
 		Serve: func(c *fasthttp.RequestCtx, _ *state.View) error {
-			return access.MapError(a.serve(&e, &request{RequestCtx: c, ctx: httpapi.Context(c), tenant: httpapi.TenantID(c)}))
+			return access.MapError(a.serve(&e, &request{RequestCtx: c, ctx: httpapi.Context(c), tenant: httpapi.TenantID(c), now: a.Now}))
 		},
 	}
 }

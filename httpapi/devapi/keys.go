@@ -6,6 +6,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
@@ -71,10 +72,16 @@ type keyLine struct {
 	UpdatedAt       int64          `json:"updated_at"`
 }
 
-func lineOf(k *state.ApplicationKey) keyLine {
+func (r *request) lineOf(k *state.ApplicationKey) keyLine {
+	expiry := k.GetSecretExpiresAt()
+	// An administrator can change the secret at the client itself.
+	client, _ := r.view.Client(k.GetTenant(), k.GetConsumerKey())
+	if k.GetKeyManagerId() == 0 && client.GetApplication() == k.GetApplication() {
+		expiry = clients.SecretExpiry(client)
+	}
 	return keyLine{
 		ID: k.GetId(), KeyManager: k.GetKeyManager(), KeyType: k.GetKeyType(), State: k.GetState(), Step: k.GetStep(),
-		Error: l10n.Stored(k.GetError()), Mapped: k.GetMapped(), Managed: k.GetManaged(), SecretExpiresAt: k.GetSecretExpiresAt(),
+		Error: l10n.Stored(k.GetError()), Mapped: k.GetMapped(), Managed: k.GetManaged(), SecretExpiresAt: expiry,
 		GrantTypes: access.NonNil(k.GetGrantTypes()), RedirectURIs: access.NonNil(k.GetRedirectUris()),
 		Scopes: access.NonNil(k.GetScopes()), Properties: access.PropertiesOf(k), ConsumerKey: access.ConsumerKeyOf(k),
 		CreatedAt: k.GetCreatedAt() / 1000, UpdatedAt: k.GetUpdatedAt() / 1000,
@@ -85,8 +92,11 @@ func lineOf(k *state.ApplicationKey) keyLine {
 // one. It uses status 202 instead if the authorization server has not finished creating or changing the
 // client.
 func (r *request) writeKey(status int, k *applications.Key) error {
-	l := lineOf(k.ApplicationKey)
+	l := r.lineOf(k.ApplicationKey)
 	l.ConsumerSecret = k.Secret.Reveal()
+	if l.ConsumerSecret != "" { // the request's view still has the secret before it
+		l.SecretExpiresAt = k.GetSecretExpiresAt()
+	}
 	if l.State == state.KeyPending {
 		status = fasthttp.StatusAccepted
 		r.Response.Header.Set(fasthttp.HeaderRetryAfter, "5")
@@ -101,7 +111,7 @@ func (a *api) listKeys(r *request) error {
 	}
 	p := access.Page[keyLine]{Items: []keyLine{}}
 	for _, k := range found {
-		p.Items = append(p.Items, lineOf(k))
+		p.Items = append(p.Items, r.lineOf(k))
 	}
 	return r.writeTranslated(fasthttp.StatusOK, p, "error")
 }
@@ -169,7 +179,7 @@ func (a *api) getKey(r *request) error {
 	if err != nil {
 		return err
 	}
-	return r.writeTranslated(fasthttp.StatusOK, lineOf(k), "error")
+	return r.writeTranslated(fasthttp.StatusOK, r.lineOf(k), "error")
 }
 
 func (a *api) putKey(r *request) error {
@@ -177,7 +187,7 @@ func (a *api) putKey(r *request) error {
 	if err != nil {
 		return err
 	}
-	if err := access.DropReadOnly(r.RequestCtx, lineOf(current), keyBody{}); err != nil {
+	if err := access.DropReadOnly(r.RequestCtx, r.lineOf(current), keyBody{}); err != nil {
 		return err
 	}
 	in, err := r.decodeKeyInput()

@@ -25,7 +25,7 @@ func enableCORS(view state.ViewFunc, routes []httpapi.Route) []httpapi.Route {
 	for i := range routes {
 		route := &routes[i]
 		switch route.Path {
-		case JWKSPath, OpenIDPath, MetadataPath, wso2OpenIDPath, wso2TokenOpenIDPath:
+		case JWKSPath, guessedJWKSPath, OpenIDPath, MetadataPath, wso2OpenIDPath, wso2TokenOpenIDPath:
 			route.AnyOrigin = true
 		case TokenPath, RevokePath, PARPath, UserinfoPath, DeviceAuthorizationPath, wso2TokenPath, wso2RevokePath, wso2DevicePath,
 			RegisterPath, RegisterPath + "/{client_id}":

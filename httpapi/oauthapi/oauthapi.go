@@ -41,6 +41,9 @@ const (
 	JWKSPath       = "/oauth2/jwks"
 	OpenIDPath     = "/.well-known/openid-configuration"
 	MetadataPath   = "/.well-known/oauth-authorization-server"
+
+	// guessedJWKSPath is where programs that read no metadata look for the keys.
+	guessedJWKSPath = "/.well-known/jwks.json"
 )
 
 // Deps holds the services and settings that the OAuth endpoints use.
@@ -122,6 +125,7 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 		{Method: "GET", Path: UserinfoPath, Tenanted: true, Class: httpapi.OAuth, Read: state.Linearizable, Serve: info.serve},
 		{Method: "POST", Path: UserinfoPath, Tenanted: true, Class: httpapi.OAuth, Read: state.Linearizable, Serve: info.serve},
 		{Method: "GET", Path: JWKSPath, Tenanted: true, Class: httpapi.OAuth, Read: state.Local, Serve: published.handleJWKS},
+		{Method: "GET", Path: guessedJWKSPath, Tenanted: true, Class: httpapi.OAuth, Read: state.Local, Serve: published.handleJWKS},
 		// RFC 8414 §3.1, §5 puts the well-known part before the issuer's path; OpenID Connect
 		// Discovery §4 behind it.
 		{

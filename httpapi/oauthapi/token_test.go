@@ -63,6 +63,7 @@ func TestInvalidTokenRequestsAreRefused(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	secret := n.createClient(t, orders)
+	strict := n.createClient(t, clients.Registration{ClientID: "strict", AuthMethod: "client_secret_basic"})
 	posted := n.createClient(t, clients.Registration{ClientID: "poster", AuthMethod: "client_secret_post", Scope: "read"})
 	keys := newKeyPair(t)
 	n.createClient(t, clients.Registration{ClientID: "signer", AuthMethod: "private_key_jwt", JWKS: keys.jwks})
@@ -101,7 +102,7 @@ func TestInvalidTokenRequestsAreRefused(t *testing.T) {
 		{"Basic and an assertion", "POST", oauthapi.TokenPath, tokenForm + assertion, auth, 400, "invalid_request"},
 		{"a secret and an assertion", "POST", oauthapi.TokenPath, form(good) + assertion, nil, 400, "invalid_request"},
 		{"Basic of one client, client_id of another", "POST", oauthapi.TokenPath, form("client_id=poster"), auth, 401, "invalid_client"},
-		{"post by a client of basic", "POST", oauthapi.TokenPath, form("client_id=orders&client_secret=" + secret), nil, 401, "invalid_client"},
+		{"post by a client of basic", "POST", oauthapi.TokenPath, form("client_id=strict&client_secret=" + strict), nil, 401, "invalid_client"},
 		{"basic by a client of post", "POST", oauthapi.TokenPath, tokenForm,
 			[]string{"Authorization", basicAuth("poster", posted)}, 401, "invalid_client"},
 		{"a secret by a client of private_key_jwt", "POST", oauthapi.TokenPath, form("client_id=signer&client_secret=x"), nil, 401, "invalid_client"},

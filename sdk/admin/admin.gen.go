@@ -214,11 +214,17 @@ type Agent struct {
 	// ClientSecret Included only in the response that creates the secret
 	ClientSecret string `json:"client_secret,omitzero"`
 
-	// ClientSecretPostAllowed Lets a client_secret_basic client also send its secret in the form. Use it for applications migrated from a server that allowed this
-	ClientSecretPostAllowed *bool    `json:"client_secret_post_allowed,omitzero"`
-	ClientURI               string   `json:"client_uri,omitzero"`
-	Contacts                []string `json:"contacts,omitzero"`
-	DefaultAcrValues        []string `json:"default_acr_values,omitzero"`
+	// ClientSecretExpiresAt The end of the current secret. If it is 0 or missing, the secret never expires
+	ClientSecretExpiresAt *int64 `json:"client_secret_expires_at,omitzero"`
+
+	// ClientSecretPostAllowed Lets a client_secret_basic client also send its secret in the form. It is true for a client without a chosen method. A request that names a method without this member turns it off
+	ClientSecretPostAllowed *bool `json:"client_secret_post_allowed,omitzero"`
+
+	// ClientSecretTwiceAllowed Accepts a request with the same secret in both header and form. Use it for applications migrated from a server that allowed this
+	ClientSecretTwiceAllowed *bool    `json:"client_secret_twice_allowed,omitzero"`
+	ClientURI                string   `json:"client_uri,omitzero"`
+	Contacts                 []string `json:"contacts,omitzero"`
+	DefaultAcrValues         []string `json:"default_acr_values,omitzero"`
 
 	// DefaultAudience The aud of access tokens if a request names no resource or audience. It overrides the defaults of the application and the tenant
 	DefaultAudience                   string `json:"default_audience,omitzero"`
@@ -281,8 +287,14 @@ type Agent struct {
 	PKCEPlainAllowed       *bool    `json:"pkce_plain_allowed,omitzero"`
 	PolicyURI              string   `json:"policy_uri,omitzero"`
 	PostLogoutRedirectUris []string `json:"post_logout_redirect_uris,omitzero"`
-	Purpose                string   `json:"purpose"`
-	RedirectUris           []string `json:"redirect_uris,omitzero"`
+
+	// PreviousSecretExpiresAt Its end. Without one, it works until the next rotation
+	PreviousSecretExpiresAt *int64 `json:"previous_secret_expires_at,omitzero"`
+
+	// PreviousSecretValid The secret from before the last rotation still works
+	PreviousSecretValid *bool    `json:"previous_secret_valid,omitzero"`
+	Purpose             string   `json:"purpose"`
+	RedirectUris        []string `json:"redirect_uris,omitzero"`
 
 	// RefreshGrace Seconds during which the previous refresh token can be used again. 0 disables reuse
 	RefreshGrace             *int `json:"refresh_grace,omitzero"`
@@ -340,7 +352,7 @@ type Agent struct {
 	TLSClientAuthSubjectDn                string `json:"tls_client_auth_subject_dn,omitzero"`
 	TLSClientCertificateBoundAccessTokens *bool  `json:"tls_client_certificate_bound_access_tokens,omitzero"`
 
-	// TokenEndpointAuthMethod Defaults to client_secret_basic. A workload_jwt client has no credentials of its own, and the JWTs of a trusted issuer authenticate it
+	// TokenEndpointAuthMethod Defaults to client_secret_basic with client_secret_post_allowed. A workload_jwt client has no credentials of its own, and the JWTs of a trusted issuer authenticate it
 	TokenEndpointAuthMethod string `json:"token_endpoint_auth_method,omitzero"`
 
 	// TokenEndpointAuthSigningAlg Signing algorithm for client assertions. It applies to keys in jwks or at jwks_uri that have no alg. RSA keys default to RS256
@@ -436,11 +448,26 @@ type AgentRequest struct {
 	ClientID   string `json:"client_id,omitzero"`
 	ClientName string `json:"client_name,omitzero"`
 
-	// ClientSecretPostAllowed Lets a client_secret_basic client also send its secret in the form. Use it for applications migrated from a server that allowed this
-	ClientSecretPostAllowed *bool    `json:"client_secret_post_allowed,omitzero"`
-	ClientURI               string   `json:"client_uri,omitzero"`
-	Contacts                []string `json:"contacts,omitzero"`
-	DefaultAcrValues        []string `json:"default_acr_values,omitzero"`
+	// ClientSecret A secret from a secret store or another server, instead of a generated one. If it differs from the current secret, that one becomes the previous secret
+	ClientSecret string `json:"client_secret,omitzero"`
+
+	// ClientSecretExpiresAt The end of the current secret, in Unix seconds or as an RFC 3339 time. 0 means never. If omitted, a secret keeps its end, and a new one has none
+	ClientSecretExpiresAt any `json:"client_secret_expires_at,omitzero"`
+
+	// ClientSecretHash Alternative to client_secret if the other server stored a bcrypt or PBKDF2 hash. The first use of the secret replaces the hash. Does not work with client_secret_jwt
+	ClientSecretHash string `json:"client_secret_hash,omitzero"`
+
+	// ClientSecretPostAllowed Lets a client_secret_basic client also send its secret in the form. It is true for a client without a chosen method. A request that names a method without this member turns it off
+	ClientSecretPostAllowed *bool `json:"client_secret_post_allowed,omitzero"`
+
+	// ClientSecretSha256 Alternative to client_secret if the other server stored only an unsalted SHA-256 hash. Does not work with client_secret_jwt
+	ClientSecretSha256 string `json:"client_secret_sha256,omitzero"`
+
+	// ClientSecretTwiceAllowed Accepts a request with the same secret in both header and form. Use it for applications migrated from a server that allowed this
+	ClientSecretTwiceAllowed *bool    `json:"client_secret_twice_allowed,omitzero"`
+	ClientURI                string   `json:"client_uri,omitzero"`
+	Contacts                 []string `json:"contacts,omitzero"`
+	DefaultAcrValues         []string `json:"default_acr_values,omitzero"`
 
 	// DefaultAudience The aud of access tokens if a request names no resource or audience. It overrides the defaults of the application and the tenant
 	DefaultAudience string `json:"default_audience,omitzero"`
@@ -500,8 +527,11 @@ type AgentRequest struct {
 	PKCEPlainAllowed       *bool    `json:"pkce_plain_allowed,omitzero"`
 	PolicyURI              string   `json:"policy_uri,omitzero"`
 	PostLogoutRedirectUris []string `json:"post_logout_redirect_uris,omitzero"`
-	Purpose                string   `json:"purpose"`
-	RedirectUris           []string `json:"redirect_uris,omitzero"`
+
+	// PreviousSecretKeep The duration from now for which the previous secret stays valid at most. 0 ends it now
+	PreviousSecretKeep any      `json:"previous_secret_keep,omitzero"`
+	Purpose            string   `json:"purpose"`
+	RedirectUris       []string `json:"redirect_uris,omitzero"`
 
 	// RefreshGrace Whole seconds (at least 1), or a Go duration such as `"10m"`. Responses use seconds.
 	RefreshGrace Lifetime `json:"refresh_grace,omitzero"`
@@ -551,7 +581,7 @@ type AgentRequest struct {
 	TLSClientAuthSubjectDn                string `json:"tls_client_auth_subject_dn,omitzero"`
 	TLSClientCertificateBoundAccessTokens *bool  `json:"tls_client_certificate_bound_access_tokens,omitzero"`
 
-	// TokenEndpointAuthMethod Defaults to client_secret_basic. A workload_jwt client has no credentials of its own, and the JWTs of a trusted issuer authenticate it
+	// TokenEndpointAuthMethod Defaults to client_secret_basic with client_secret_post_allowed. A workload_jwt client has no credentials of its own, and the JWTs of a trusted issuer authenticate it
 	TokenEndpointAuthMethod string `json:"token_endpoint_auth_method,omitzero"`
 
 	// TokenEndpointAuthSigningAlg Signing algorithm for client assertions. It applies to keys in jwks or at jwks_uri that have no alg. RSA keys default to RS256
@@ -797,11 +827,17 @@ type Client struct {
 	ClientIDMetadataDocument *bool  `json:"client_id_metadata_document,omitzero"`
 	ClientName               string `json:"client_name,omitzero"`
 
-	// ClientSecretPostAllowed Lets a client_secret_basic client also send its secret in the form. Use it for applications migrated from a server that allowed this
-	ClientSecretPostAllowed *bool    `json:"client_secret_post_allowed,omitzero"`
-	ClientURI               string   `json:"client_uri,omitzero"`
-	Contacts                []string `json:"contacts,omitzero"`
-	DefaultAcrValues        []string `json:"default_acr_values,omitzero"`
+	// ClientSecretExpiresAt The end of the current secret. If it is 0 or missing, the secret never expires
+	ClientSecretExpiresAt *int64 `json:"client_secret_expires_at,omitzero"`
+
+	// ClientSecretPostAllowed Lets a client_secret_basic client also send its secret in the form. It is true for a client without a chosen method. A request that names a method without this member turns it off
+	ClientSecretPostAllowed *bool `json:"client_secret_post_allowed,omitzero"`
+
+	// ClientSecretTwiceAllowed Accepts a request with the same secret in both header and form. Use it for applications migrated from a server that allowed this
+	ClientSecretTwiceAllowed *bool    `json:"client_secret_twice_allowed,omitzero"`
+	ClientURI                string   `json:"client_uri,omitzero"`
+	Contacts                 []string `json:"contacts,omitzero"`
+	DefaultAcrValues         []string `json:"default_acr_values,omitzero"`
 
 	// DefaultAudience The aud of access tokens if a request names no resource or audience. It overrides the defaults of the application and the tenant
 	DefaultAudience                   string `json:"default_audience,omitzero"`
@@ -848,7 +884,13 @@ type Client struct {
 	PKCEPlainAllowed       *bool    `json:"pkce_plain_allowed,omitzero"`
 	PolicyURI              string   `json:"policy_uri,omitzero"`
 	PostLogoutRedirectUris []string `json:"post_logout_redirect_uris,omitzero"`
-	RedirectUris           []string `json:"redirect_uris,omitzero"`
+
+	// PreviousSecretExpiresAt Its end. Without one, it works until the next rotation
+	PreviousSecretExpiresAt *int64 `json:"previous_secret_expires_at,omitzero"`
+
+	// PreviousSecretValid The secret from before the last rotation still works
+	PreviousSecretValid *bool    `json:"previous_secret_valid,omitzero"`
+	RedirectUris        []string `json:"redirect_uris,omitzero"`
 
 	// RefreshGrace Seconds during which the previous refresh token can be used again. 0 disables reuse
 	RefreshGrace             *int `json:"refresh_grace,omitzero"`
@@ -903,7 +945,7 @@ type Client struct {
 	TLSClientAuthSubjectDn                string `json:"tls_client_auth_subject_dn,omitzero"`
 	TLSClientCertificateBoundAccessTokens *bool  `json:"tls_client_certificate_bound_access_tokens,omitzero"`
 
-	// TokenEndpointAuthMethod Defaults to client_secret_basic. A workload_jwt client has no credentials of its own, and the JWTs of a trusted issuer authenticate it
+	// TokenEndpointAuthMethod Defaults to client_secret_basic with client_secret_post_allowed. A workload_jwt client has no credentials of its own, and the JWTs of a trusted issuer authenticate it
 	TokenEndpointAuthMethod string `json:"token_endpoint_auth_method,omitzero"`
 
 	// TokenEndpointAuthSigningAlg Signing algorithm for client assertions. It applies to keys in jwks or at jwks_uri that have no alg. RSA keys default to RS256
@@ -1008,20 +1050,26 @@ type ClientRegistration struct {
 	ClientIDMetadataDocument any    `json:"client_id_metadata_document,omitzero"`
 	ClientName               string `json:"client_name,omitzero"`
 
-	// ClientSecret The existing secret of a client migrated from another server. Accepted only on creation. If omitted, a secret is generated
+	// ClientSecret A secret from a secret store or another server, instead of a generated one. If it differs from the current secret, that one becomes the previous secret
 	ClientSecret string `json:"client_secret,omitzero"`
+
+	// ClientSecretExpiresAt The end of the current secret, in Unix seconds or as an RFC 3339 time. 0 means never. If omitted, a secret keeps its end, and a new one has none
+	ClientSecretExpiresAt any `json:"client_secret_expires_at,omitzero"`
 
 	// ClientSecretHash Alternative to client_secret if the other server stored a bcrypt or PBKDF2 hash. The first use of the secret replaces the hash. Does not work with client_secret_jwt
 	ClientSecretHash string `json:"client_secret_hash,omitzero"`
 
-	// ClientSecretPostAllowed Lets a client_secret_basic client also send its secret in the form. Use it for applications migrated from a server that allowed this
+	// ClientSecretPostAllowed Lets a client_secret_basic client also send its secret in the form. It is true for a client without a chosen method. A request that names a method without this member turns it off
 	ClientSecretPostAllowed *bool `json:"client_secret_post_allowed,omitzero"`
 
 	// ClientSecretSha256 Alternative to client_secret if the other server stored only an unsalted SHA-256 hash. Does not work with client_secret_jwt
-	ClientSecretSha256 string   `json:"client_secret_sha256,omitzero"`
-	ClientURI          string   `json:"client_uri,omitzero"`
-	Contacts           []string `json:"contacts,omitzero"`
-	DefaultAcrValues   []string `json:"default_acr_values,omitzero"`
+	ClientSecretSha256 string `json:"client_secret_sha256,omitzero"`
+
+	// ClientSecretTwiceAllowed Accepts a request with the same secret in both header and form. Use it for applications migrated from a server that allowed this
+	ClientSecretTwiceAllowed *bool    `json:"client_secret_twice_allowed,omitzero"`
+	ClientURI                string   `json:"client_uri,omitzero"`
+	Contacts                 []string `json:"contacts,omitzero"`
+	DefaultAcrValues         []string `json:"default_acr_values,omitzero"`
 
 	// DefaultAudience The aud of access tokens if a request names no resource or audience. It overrides the defaults of the application and the tenant
 	DefaultAudience string `json:"default_audience,omitzero"`
@@ -1072,7 +1120,16 @@ type ClientRegistration struct {
 	PKCEPlainAllowed       *bool    `json:"pkce_plain_allowed,omitzero"`
 	PolicyURI              string   `json:"policy_uri,omitzero"`
 	PostLogoutRedirectUris []string `json:"post_logout_redirect_uris,omitzero"`
-	RedirectUris           []string `json:"redirect_uris,omitzero"`
+
+	// PreviousSecretExpiresAt Read-only. An update may repeat the value that a GET returns
+	PreviousSecretExpiresAt any `json:"previous_secret_expires_at,omitzero"`
+
+	// PreviousSecretKeep The duration from now for which the previous secret stays valid at most. 0 ends it now
+	PreviousSecretKeep any `json:"previous_secret_keep,omitzero"`
+
+	// PreviousSecretValid Read-only. An update may repeat the value that a GET returns
+	PreviousSecretValid any      `json:"previous_secret_valid,omitzero"`
+	RedirectUris        []string `json:"redirect_uris,omitzero"`
 
 	// RefreshGrace Whole seconds (at least 1), or a Go duration such as `"10m"`. Responses use seconds.
 	RefreshGrace Lifetime `json:"refresh_grace,omitzero"`
@@ -1131,7 +1188,7 @@ type ClientRegistration struct {
 	TLSClientAuthSubjectDn                string `json:"tls_client_auth_subject_dn,omitzero"`
 	TLSClientCertificateBoundAccessTokens *bool  `json:"tls_client_certificate_bound_access_tokens,omitzero"`
 
-	// TokenEndpointAuthMethod Defaults to client_secret_basic. A workload_jwt client has no credentials of its own, and the JWTs of a trusted issuer authenticate it
+	// TokenEndpointAuthMethod Defaults to client_secret_basic with client_secret_post_allowed. A workload_jwt client has no credentials of its own, and the JWTs of a trusted issuer authenticate it
 	TokenEndpointAuthMethod string `json:"token_endpoint_auth_method,omitzero"`
 
 	// TokenEndpointAuthSigningAlg Signing algorithm for client assertions. It applies to keys in jwks or at jwks_uri that have no alg. RSA keys default to RS256
@@ -1239,14 +1296,17 @@ type ClientWithSecret struct {
 	// ClientSecret Included only in the response that creates the secret
 	ClientSecret string `json:"client_secret,omitzero"`
 
-	// ClientSecretExpiresAt 0 means that the secret never expires
+	// ClientSecretExpiresAt The end of the current secret. If it is 0 or missing, the secret never expires
 	ClientSecretExpiresAt *int64 `json:"client_secret_expires_at,omitzero"`
 
-	// ClientSecretPostAllowed Lets a client_secret_basic client also send its secret in the form. Use it for applications migrated from a server that allowed this
-	ClientSecretPostAllowed *bool    `json:"client_secret_post_allowed,omitzero"`
-	ClientURI               string   `json:"client_uri,omitzero"`
-	Contacts                []string `json:"contacts,omitzero"`
-	DefaultAcrValues        []string `json:"default_acr_values,omitzero"`
+	// ClientSecretPostAllowed Lets a client_secret_basic client also send its secret in the form. It is true for a client without a chosen method. A request that names a method without this member turns it off
+	ClientSecretPostAllowed *bool `json:"client_secret_post_allowed,omitzero"`
+
+	// ClientSecretTwiceAllowed Accepts a request with the same secret in both header and form. Use it for applications migrated from a server that allowed this
+	ClientSecretTwiceAllowed *bool    `json:"client_secret_twice_allowed,omitzero"`
+	ClientURI                string   `json:"client_uri,omitzero"`
+	Contacts                 []string `json:"contacts,omitzero"`
+	DefaultAcrValues         []string `json:"default_acr_values,omitzero"`
 
 	// DefaultAudience The aud of access tokens if a request names no resource or audience. It overrides the defaults of the application and the tenant
 	DefaultAudience                   string `json:"default_audience,omitzero"`
@@ -1293,7 +1353,13 @@ type ClientWithSecret struct {
 	PKCEPlainAllowed       *bool    `json:"pkce_plain_allowed,omitzero"`
 	PolicyURI              string   `json:"policy_uri,omitzero"`
 	PostLogoutRedirectUris []string `json:"post_logout_redirect_uris,omitzero"`
-	RedirectUris           []string `json:"redirect_uris,omitzero"`
+
+	// PreviousSecretExpiresAt Its end. Without one, it works until the next rotation
+	PreviousSecretExpiresAt *int64 `json:"previous_secret_expires_at,omitzero"`
+
+	// PreviousSecretValid The secret from before the last rotation still works
+	PreviousSecretValid *bool    `json:"previous_secret_valid,omitzero"`
+	RedirectUris        []string `json:"redirect_uris,omitzero"`
 
 	// RefreshGrace Seconds during which the previous refresh token can be used again. 0 disables reuse
 	RefreshGrace             *int `json:"refresh_grace,omitzero"`
@@ -1348,7 +1414,7 @@ type ClientWithSecret struct {
 	TLSClientAuthSubjectDn                string `json:"tls_client_auth_subject_dn,omitzero"`
 	TLSClientCertificateBoundAccessTokens *bool  `json:"tls_client_certificate_bound_access_tokens,omitzero"`
 
-	// TokenEndpointAuthMethod Defaults to client_secret_basic. A workload_jwt client has no credentials of its own, and the JWTs of a trusted issuer authenticate it
+	// TokenEndpointAuthMethod Defaults to client_secret_basic with client_secret_post_allowed. A workload_jwt client has no credentials of its own, and the JWTs of a trusted issuer authenticate it
 	TokenEndpointAuthMethod string `json:"token_endpoint_auth_method,omitzero"`
 
 	// TokenEndpointAuthSigningAlg Signing algorithm for client assertions. It applies to keys in jwks or at jwks_uri that have no alg. RSA keys default to RS256
@@ -2725,6 +2791,18 @@ type RotateKeyRequest struct {
 
 // RotateSecretRequest defines model for RotateSecretRequest.
 type RotateSecretRequest struct {
+	// ClientSecret A secret from a secret store or another server, instead of a generated one. If it differs from the current secret, that one becomes the previous secret
+	ClientSecret string `json:"client_secret,omitzero"`
+
+	// ClientSecretExpiresAt The end of the current secret, in Unix seconds or as an RFC 3339 time. 0 means never. If omitted, a secret keeps its end, and a new one has none
+	ClientSecretExpiresAt any `json:"client_secret_expires_at,omitzero"`
+
+	// ClientSecretHash Alternative to client_secret if the other server stored a bcrypt or PBKDF2 hash. The first use of the secret replaces the hash. Does not work with client_secret_jwt
+	ClientSecretHash string `json:"client_secret_hash,omitzero"`
+
+	// ClientSecretSha256 Alternative to client_secret if the other server stored only an unsalted SHA-256 hash. Does not work with client_secret_jwt
+	ClientSecretSha256 string `json:"client_secret_sha256,omitzero"`
+
 	// Keep Seconds, or a Go duration such as `"10m"`
 	Keep Duration `json:"keep,omitzero"`
 }

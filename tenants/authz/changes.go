@@ -473,7 +473,7 @@ var (
 	)
 	clientSecrets = newFieldSet(
 		"auth_method", "secrets", "jwks", "jwks_uri", "assertion_alg", "registration_token", "registration_token_key", "secret_post_allowed",
-		"tls_subject_dn", "tls_san_dns", "tls_san_uri", "tls_san_ip", "tls_san_email",
+		"tls_subject_dn", "tls_san_dns", "tls_san_uri", "tls_san_ip", "tls_san_email", "secret_twice_allowed",
 	)
 	clientAddresses = newFieldSet(
 		"redirect_uris", "post_logout_redirect_uris", "request_uris", "sector_identifier_uri", "initiate_login_uri",

@@ -304,7 +304,9 @@ func (h *openAPISuite) checkOAuth() {
 		h.check(apiCall{method: "POST", path: path, body: "", auth: basic, status: 400, code: "invalid_request"})
 	}
 	gate := []string{"Content_Length", "1"}
-	for _, path := range []string{"/oauth2/jwks", "/.well-known/openid-configuration", "/.well-known/oauth-authorization-server"} {
+	for _, path := range []string{
+		"/oauth2/jwks", "/.well-known/jwks.json", "/.well-known/openid-configuration", "/.well-known/oauth-authorization-server",
+	} {
 		h.check(apiCall{method: "GET", path: path, status: 200})
 		h.check(apiCall{method: "GET", path: path, header: gate, status: 400})
 	}

@@ -126,7 +126,9 @@ type stored struct {
 	etag      string
 	secret    string // the member of a secret that is stored, but not shown; "" for none
 	newSecret bool   // the response carried a client secret
-	admitted  []any  // for an API: the applications of its audience_access, as the server stores them
+
+	hasEndlessOverlap bool  // a client's previous secret is valid, and has no end
+	admitted          []any // for an API: the applications of its audience_access, as the server stores them
 }
 
 // read returns an object, or nil if it does not exist.
@@ -167,6 +169,7 @@ func (c *cluster) decodeStored(ctx context.Context, t target, answer Response) (
 		return nil, nil
 	}
 	found := &stored{name: t.name, etag: answer.ETag, secret: t.kind.findSecret(raw), newSecret: raw["client_secret"] != nil}
+	found.hasEndlessOverlap = raw["previous_secret_valid"] == true && raw["previous_secret_expires_at"] == nil
 	found.admitted = slices.Clone(admittedApplications(t, raw))
 	if name, ok := raw[t.kind.key].(string); ok {
 		found.name = name

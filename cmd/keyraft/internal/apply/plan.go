@@ -195,6 +195,7 @@ func (p *Plan) planChanges(s *Step) {
 		if s.live.name != d.name { // the server ignores case, and --prune would take the two names for two objects
 			p.problems.add(d.locate(""), "name: the cluster spells this name %s; use the same spelling", formatValue(s.live.name))
 		}
+		s.chooseAuthMethod()
 		s.Changes = s.compareWith(s.live)
 		p.chooseSecrets(s)
 		// A tenant's administrators can write marks. A forged one could hide that they have changed the address of a
@@ -231,11 +232,9 @@ func (p *Plan) chooseSecrets(s *Step) {
 		isMissing := secret.path[0] == "connection" && connection[secret.path[len(secret.path)-1]] == nil
 		isMissing = isMissing || s.kind.storedSecret != nil && s.live.secret == ""
 		switch {
-		case isWanted && s.kind.name == kindClient:
-			s.addNote("%s is used only to create a client, so the client keeps its secret; 'keyraft client rotate-secret' makes a new one", secret.member())
 		case isWanted || isMissing:
 			s.send = append(s.send, secret)
-		case !p.owns(s) && s.kind.name != kindClient:
+		case !p.owns(s):
 			s.addNote("%s stays as it is stored; --update-secrets would replace it", secret.member())
 		}
 	}

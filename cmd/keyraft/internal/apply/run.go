@@ -65,6 +65,9 @@ func (p *Plan) runStep(ctx context.Context, s *Step) error {
 	if result.newSecret && len(s.send) == 0 {
 		s.addNote("the server has generated a secret, which is not shown; 'keyraft client rotate-secret' prints a new one")
 	}
+	if result.hasEndlessOverlap && len(s.send) > 0 {
+		s.addNote("the previous secret stays valid until the next rotation; previous_secret_keep limits that")
+	}
 	s.Done = true
 	return p.saveRecord(ctx, s, result, sent)
 }
@@ -133,6 +136,9 @@ func (s *Step) buildPatch(changes []Change, send []*secretRef) object {
 	members := maps.Clone(s.doc.options)
 	for _, c := range changes {
 		members[c.top] = s.doc.spec[c.top]
+	}
+	if end, ok := s.doc.spec[secretEndMember]; ok && len(send) > 0 { // a new secret does not inherit the end of the old one
+		members[secretEndMember] = end
 	}
 	patch, _ := buildBody(members, send, true).(object)
 	return patch

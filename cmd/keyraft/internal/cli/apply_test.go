@@ -20,6 +20,7 @@ func TestApply(t *testing.T) {
 	node.shortenOpenAPI(t)
 	for name, check := range map[string]func(*applyEnv){
 		"example": checkApplyExample, "members": checkApplyMembers, "mistakes": checkApplyMistakes, "owners": checkApplyOwners,
+		"rotation": checkApplyRotation, "method": checkApplyAuthMethod,
 		"prune": checkApplyPrune, "secrets": checkApplySecrets, "conflicts": checkApplyConflicts, "halfway": checkApplyHalfway,
 		"permissions": checkApplyPermissions, "agents": checkApplyAgents, "applications": checkApplyLateApplication,
 		"addresses": checkApplyAddresses, "circles": checkApplyCircles, "numbers": checkApplyNumbers,
@@ -196,6 +197,49 @@ func checkApplyLateApplication(e *applyEnv) {
 	e.apply(2, joinDocuments(ownerA, api), "--prune").says(`--prune would delete "Late"`).wroteNothing()
 }
 
+func checkApplyRotation(e *applyEnv) {
+	file := func(version, keep string) string {
+		return joinDocuments(ownerA, "{kind: Client, name: app, spec: {client_secret: {env: APP_SECRET, version: "+version+"}, "+
+			"client_secret_expires_at: 2130-01-31T12:00:00Z, previous_secret_keep: "+keep+"}}")
+	}
+	expect := func(status int, secret string) {
+		e.t.Helper()
+		node := apitest.NewClient(e.t, e.node.URL, apitest.BasicAuth("app", secret))
+		node.Await(status, "POST", "/t/for-rotation/oauth2/token", "grant_type=client_credentials")
+	}
+	first, second := secretMark+"-the-first-long-secret", secretMark+"-the-second-long-secret"
+	e.with("APP_SECRET", first).apply(0, file("1", "1h"))
+	e = e.with("APP_SECRET", second)
+	e.apply(0, file("1", "1h")).wroteNothing()
+	expect(401, second)
+
+	e.apply(0, file("2", "1h"))
+	e.apply(0, file("2", "1h")).wroteNothing() // so the new secret has the file's end
+	e.apply(0, file("2", "1h"), "--update-secrets")
+	expect(200, first)
+	expect(200, second)
+
+	e.apply(0, file("3", "0"))
+	expect(401, first)
+	expect(200, second)
+}
+
+func checkApplyAuthMethod(e *applyEnv) {
+	allowsForm := func() bool {
+		return e.Expect(200, "GET", "clients/app", nil).JSON["client_secret_post_allowed"] == true
+	}
+	const chosen = "{kind: Client, name: app, spec: {token_endpoint_auth_method: client_secret_basic}}"
+	e.apply(0, "{kind: Client, name: app}")
+	exported := e.run(0, "export", "--kind", "Client", "--tenant", "for-method").out
+	e.Expect(204, "DELETE", "clients/app", nil)
+	e.apply(0, exported)
+	e.apply(0, exported).wroteNothing()
+	assert.True(e.t, allowsForm())
+	e.apply(0, chosen)
+	e.apply(0, chosen).wroteNothing()
+	assert.False(e.t, allowsForm())
+}
+
 func checkApplySecrets(e *applyEnv) {
 	files := func(host, version, name string) string {
 		return joinDocuments(ownerA,
@@ -220,7 +264,7 @@ func checkApplySecrets(e *applyEnv) {
 	e.apply(1, files("b.example", "1", "Two")).says("a.yaml:3:", "raise its version")
 	without.apply(2, files("b.example", "2", "Two")).says("LDAP_PASSWORD is missing").wroteNothing()
 	e.with("SHOP_BACKEND_SECRET", secretMark+"-another-long-secret").apply(0, files("b.example", "2", "Two")).
-		says("the client keeps its secret", "Applied 1 of 1")
+		says("the previous secret stays valid", "Applied 2 of 2")
 	e.apply(0, files("b.example", "2", "Two")).wroteNothing()
 	e.apply(2, strings.Replace(files("b.example", "2", "Two"), "CORP", "corp", 1), "--prune").says(`spells this name "CORP"`).wroteNothing()
 

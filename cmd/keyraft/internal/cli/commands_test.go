@@ -511,6 +511,17 @@ func TestCommandsSendRequestsAndPrintResponses(t *testing.T) {
 			target: "/admin/v1/clients/orders/secret", sends: `{"keep":"0"}`, answer: `{"client_id":"orders","client_secret":"n3w"}`, shows: []string{"n3w"},
 		},
 		{
+			name: "rotate to a chosen secret", args: "client rotate-secret orders --secret-file - --keep 1h --secret-expires 2030-01-31T12:00:00Z",
+			stdin: "from-the-store\n", method: "POST", target: "/admin/v1/clients/orders/secret",
+			sends:  `{"client_secret":"from-the-store","client_secret_expires_at":1896091200,"keep":"1h"}`,
+			answer: `{"client_id":"orders","previous_secret_expires_at":1795566317}`, shows: []string{"2026-11-25T00:25:17Z"},
+		},
+		{
+			name: "end the previous secret", args: "client update orders --keep 0 --secret-expires never", method: "PATCH",
+			target: "/admin/v1/clients/orders", sends: `{"client_secret_expires_at":0,"previous_secret_keep":"0"}`,
+			answer: `{"client_id":"orders"}`, shows: []string{"orders"},
+		},
+		{
 			name: "limit a client to roles", args: "client update orders --only-role staff", method: "PATCH",
 			target: "/admin/v1/clients/orders", sends: `{"only_roles":["staff"]}`, answer: `{"client_id":"orders"}`, shows: []string{"orders"},
 		},

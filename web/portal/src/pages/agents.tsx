@@ -10,6 +10,7 @@ import { MissingScopes } from '../parts/missing'
 import { Danger, Dialog, Failure, Listing, Loading, Once, Page, Rows, Section, State, Submit, useAct, Warnings } from '../parts/parts'
 import { Receipt } from '../parts/receipt'
 import { useWork } from '../parts/work'
+import { localTime, secondsOf } from '../parts/time'
 import { moment, useText, type Text as Texts } from '../text/text'
 
 type Agent = components['schemas']['Agent']
@@ -97,10 +98,6 @@ const All = () => {
     </Page>
   )
 }
-
-/** localTime writes Unix seconds as the value of a datetime-local input. secondsOf reads such a value. */
-const localTime = (seconds: number) => new Date(seconds * 1000 - new Date(seconds * 1000).getTimezoneOffset() * 60_000).toISOString().slice(0, 16)
-const secondsOf = (text: string) => Math.floor(new Date(text).getTime() / 1000) || 0
 
 const New = ({ opened, onClose }: { opened: boolean; onClose: () => void }) => {
   const t = useText()

@@ -4,6 +4,7 @@ import { useState } from 'react'
 import { Link, Route, Switch as Routes, useLocation } from 'wouter'
 import { call, segmentOf } from '../api/client'
 import { Callbacks, written } from '../parts/callbacks'
+import { ClientSecret } from '../parts/client-secret'
 import { Addresses, Examples, firstRequest, useOwnServer } from '../parts/examples'
 import { numberOf, useForm, words } from '../parts/form'
 import { MissingScopes } from '../parts/missing'
@@ -14,11 +15,10 @@ import { moment, useText } from '../text/text'
 
 const lists = ['clients'] as const
 
-// The kind of client determines its authentication method and its grants (RFC 6749 §2.1). A secret may also be sent
-// in the form, because that is the default of some libraries, such as openid-client.
+// The kind of client determines its authentication method and its grants (RFC 6749 §2.1). Without a method, it has a secret.
 const kinds = {
-  service: { grant_types: ['client_credentials'], token_endpoint_auth_method: 'client_secret_basic', client_secret_post_allowed: true },
-  web: { grant_types: ['authorization_code', 'refresh_token'], token_endpoint_auth_method: 'client_secret_basic', client_secret_post_allowed: true },
+  service: { grant_types: ['client_credentials'] },
+  web: { grant_types: ['authorization_code', 'refresh_token'] },
   spa: { grant_types: ['authorization_code', 'refresh_token'], token_endpoint_auth_method: 'none' },
 } as const
 type Kind = keyof typeof kinds
@@ -101,11 +101,9 @@ const New = ({ opened, onClose }: { opened: boolean; onClose: () => void }) => {
 const One = ({ id }: { id: string }) => {
   const t = useText()
   const [, go] = useLocation()
-  const [secret, setSecret] = useState<string>()
   const client = useQuery({ queryKey: ['clients', id], queryFn: ({ signal }) => call('get', '/admin/v1/clients/{id}', { path: { id }, signal }) })
   const change = useAct((enabled: boolean) => call('patch', '/admin/v1/clients/{id}', { path: { id }, body: { enabled } }), lists)
   const vet = useAct((vetted: boolean) => call('patch', '/admin/v1/clients/{id}', { path: { id }, match: vetted ? `"${client.data?.generation}"` : undefined, body: { vetted } }), lists)
-  const rotate = useAct(() => call('post', '/admin/v1/clients/{id}/secret', { path: { id } }), lists, (c) => setSecret(c.client_secret))
   const server = useOwnServer()
   if (client.isPending) return <Loading />
   if (client.isError) return <Page title={id}><Failure error={client.error} /></Page>
@@ -117,22 +115,21 @@ const One = ({ id }: { id: string }) => {
         <Stack>
           <Group justify="space-between">
             <Switch label={t('common.enabled')} description={t('clients.disable_help')} checked={change.isPending ? change.variables : c.enabled} onChange={(e) => change.mutate(e.currentTarget.checked)} />
-            <Group>{hasSecret && <Button variant="light" loading={rotate.isPending} onClick={() => rotate.mutate()}>{t('clients.rotate')}</Button>}<RevokeThese of={{ client_id: c.client_id }} /></Group>
+            <RevokeThese of={{ client_id: c.client_id }} />
           </Group>
-          {hasSecret && <Text size="sm" c="dimmed">{t('clients.rotate_help')}</Text>}
           {c.client_id_metadata_document ? <Text size="sm">{t('documents.client')}</Text> : <Switch label={t('clients.vetted')} description={t('clients.vetted_help')} checked={vet.isPending ? vet.variables : Boolean(c.vetted)} onChange={(e) => vet.mutate(e.currentTarget.checked)} />}
           {c.vetted_by && <Text size="sm" c="dimmed">{t('clients.vetted_by', { who: c.vetted_by, when: moment(t, c.vetted_at) })}</Text>}
           {c.waiting && <><Text size="sm">{t('clients.waiting', { tenant: c.shared_by ?? '' })}</Text><Copyable label="JSON" value={JSON.stringify(c.waiting, null, 2)} /></>}
-          <Failure error={change.error ?? vet.error ?? rotate.error} />
+          <Failure error={change.error ?? vet.error} />
           <Warnings of={c.warnings} />
         </Stack>
       </Section>
+      {hasSecret && <ClientSecret client={c} />}
       <Settings id={id} now={c} key={c.generation} />
       {server && <Addresses server={server} client={forExamples(c)} />}
       {server && !c.client_id_metadata_document && <Examples server={server} client={forExamples(c)} />}
       <Section title={t('clients.raw')}><Copyable label="JSON" value={JSON.stringify(c, null, 2)} /></Section>
       <Group><Danger label={t('common.delete')} title={c.client_id} text={t('clients.delete_help')} word={c.client_id} act={() => call('delete', '/admin/v1/clients/{id}', { path: { id } })} changes={lists} done={() => go('/clients')} /></Group>
-      {secret && <Once title={t('clients.secret')} values={[{ label: t('clients.secret'), value: secret }]} onClose={() => setSecret(undefined)} />}
     </Page>
   )
 }

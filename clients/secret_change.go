@@ -1,0 +1,125 @@
+package clients
+
+import (
+	"time"
+
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/l10n"
+)
+
+// SecretChange describes the secrets that a client should have (ADR 121). Its zero value changes nothing. Unless it
+// generates a secret, applying it again changes nothing either.
+type SecretChange struct {
+	// Chosen becomes the current secret, unless it is that already. The current one then becomes the previous one.
+	Chosen Secret
+	// Generate asks for a new secret if none is chosen.
+	Generate bool
+	// ExpiresAt is the end of the current secret in Unix seconds, or 0 for none. With nil, a secret keeps its end,
+	// and a new one has none.
+	ExpiresAt *int64
+	// Keep limits how long from now the previous secret stays valid. It never extends that time.
+	Keep *time.Duration
+}
+
+// maxSecretEnd is the year 2200 in Unix seconds. A larger number was probably meant as milliseconds.
+const maxSecretEnd = 7_258_118_400
+
+// SecretExpiry returns the end of the client's current secret in Unix seconds, or 0 if there is none.
+func SecretExpiry(c *state.Client) int64 { return currentSecret(c).GetExpiresAt() / 1000 }
+
+func currentSecret(c *state.Client) *state.SecretHash {
+	if len(c.GetSecrets()) == 0 {
+		return nil
+	}
+	return c.GetSecrets()[0]
+}
+
+var errSecretEnd = fieldErrorf("client_secret_expires_at", "a time in the future is needed, in Unix seconds or as in 2030-01-31T12:00:00Z")
+
+// check validates the change for the client c, which will use method. now is in Unix seconds. A new client may bring
+// a secret that has expired, so that an import does not revive it.
+func (s *SecretChange) check(v *state.View, c *state.Client, method string, now int64) error {
+	movesEnd := s.ExpiresAt != nil && *s.ExpiresAt != SecretExpiry(c)
+	changesSecrets := s.Chosen != Secret{} || s.Keep != nil || movesEnd
+	switch {
+	case changesSecrets && c.GetSharedBy() != "":
+		return fieldErrorf("client_secret", "the client belongs to the tenant %s, and only that tenant can change this field; leave it unchanged, or stop sharing the application", c.GetSharedBy())
+	case s.Generate && !hasSecret(method):
+		return fieldErrorf("token_endpoint_auth_method", "the client has no secret: it uses %s", method)
+	case !movesEnd || *s.ExpiresAt == 0:
+	case !hasSecret(method):
+		return fieldErrorf("client_secret_expires_at", "the client has no secret: it uses %s", method)
+	case *s.ExpiresAt < 0, *s.ExpiresAt > maxSecretEnd, *s.ExpiresAt <= now && c.GetGeneration() != 0:
+		return errSecretEnd
+	}
+	return checkImported(v, method, s.Chosen)
+}
+
+// changeSecrets applies a change to c, and gives c a secret if its method needs one. It returns the secret only if
+// it has generated it.
+func (r *Registry) changeSecrets(v *state.View, m generator, c *state.Client, change SecretChange) (string, error) {
+	if err := change.check(v, c, c.GetAuthMethod(), r.nowUnix(v)); err != nil {
+		return "", err
+	}
+	if !hasSecret(c.GetAuthMethod()) {
+		c.Secrets = nil
+		return "", nil
+	}
+	before := currentSecret(c)
+	generated, err := r.rotateIfNeeded(v, m, c, change)
+	if err != nil {
+		return "", err
+	}
+	now, current := max(r.cfg.Now().UnixMilli(), v.Clock()), currentSecret(c)
+	if change.ExpiresAt != nil && *change.ExpiresAt != SecretExpiry(c) {
+		current.ExpiresAt = *change.ExpiresAt * 1000
+	}
+	if before != nil && current != before && hasExpired(current, now) { // the caller has repeated the old secret's end
+		return "", errSecretEnd
+	}
+	if change.Keep != nil && len(c.GetSecrets()) > 1 {
+		if end := now + change.Keep.Milliseconds(); end <= now {
+			c.Secrets = c.GetSecrets()[:1]
+		} else if !hasExpired(c.GetSecrets()[1], end) {
+			c.Secrets[1].ExpiresAt = end
+		}
+	}
+	return generated, nil
+}
+
+// rotateIfNeeded gives c a new current secret if the change asks for one, or if c has none that its method can use.
+func (r *Registry) rotateIfNeeded(v *state.View, m generator, c *state.Client, change SecretChange) (generated string, err error) {
+	before, isUsable := currentSecret(c), normalizeSecrets(c)
+	isChosen := change.Chosen != Secret{}
+	isCurrent, err := r.cfg.Keys.isStoredAs(v, change.Chosen, before)
+	isWanted := (isChosen || change.Generate) && !isCurrent
+	if err != nil || isUsable && !isWanted {
+		return "", err
+	}
+	m.imported = change.Chosen
+	secret, err := r.newSecret(v, m, c)
+	switch {
+	case err != nil:
+		return "", err
+	case isUsable:
+		c.Secrets = append(c.Secrets, before)
+	case isCurrent: // the same secret, now sealed for client_secret_jwt
+		c.Secrets[0].ExpiresAt = before.GetExpiresAt()
+	}
+	if isChosen {
+		return "", nil
+	}
+	return secret, nil
+}
+
+// describeSecrets says which secrets of c work at now, in Unix milliseconds.
+func (r *Registered) describeSecrets(c *state.Client, now int64) {
+	if secrets := c.GetSecrets(); len(secrets) > 1 && !hasExpired(secrets[1], now) {
+		r.PreviousSecretValid = true
+		r.PreviousSecretExpiresAt = secrets[1].GetExpiresAt() / 1000
+	}
+	if hasExpired(currentSecret(c), now) {
+		warning := l10n.New("client_secret: the secret has expired; rotate it, or change client_secret_expires_at")
+		r.Warnings = append(r.Warnings, warning.String())
+	}
+}
