@@ -47,6 +47,7 @@ nav:
   - APIs:
       - guides/apis/apis.md
       - guides/apis/scopes.md
+      - guides/apis/claims.md
       - guides/apis/audiences.md
       - guides/apis/gateway.md
       - guides/apis/reverse-proxy.md

@@ -214,13 +214,15 @@ func buildChild(parent *state.Client, req *ChildRequest, now int64) (*state.Clie
 		Scopes: scopes, GrantTypes: grants, Resources: resources, DefaultAudience: parent.GetDefaultAudience(),
 		Application: parent.GetApplication(), Vetting: currentVetting(parent), DpopBound: parent.GetDpopBound(), TlsBound: parent.GetTlsBound(),
 		AccessTokenFormat: parent.GetAccessTokenFormat(), AccessTokenTyp: parent.GetAccessTokenTyp(),
-		AccessTokenProfile: parent.GetAccessTokenProfile(),
-		SigningAlg:         parent.GetSigningAlg(), AccessTokenLifetime: parent.GetAccessTokenLifetime(),
+		SigningAlg: parent.GetSigningAlg(), AccessTokenLifetime: parent.GetAccessTokenLifetime(),
 		UserAccessTokenLifetime: parent.GetUserAccessTokenLifetime(),
 		Agent: &state.Agent{
 			Owner: parentAgent.GetOwner(), Purpose: s.Purpose, ExpiresAt: s.ExpiresAt,
 			Ancestors: append(slices.Clone(parentAgent.GetAncestors()), parent.GetId()),
 		},
+	}
+	if parent.GetAccessTokenProfile() == ProfileWSO2 { // Keycloak's consists of claim rules, which no child inherits
+		c.AccessTokenProfile = ProfileWSO2
 	}
 	if parent.GetAccessTokenEncryptedAlg() != "" {
 		c.AccessTokenEncryptedAlg = parent.GetAccessTokenEncryptedAlg()

@@ -13,6 +13,8 @@ import (
 // and id_token_claims.
 const tokenSettingsLevel = 2
 
+const maxIDTokenClaims = 30
+
 // CheckDefaultAudience validates the default_audience of a client, an application or a tenant, which may be
 // empty. The error is a *validation.FieldError.
 func CheckDefaultAudience(audience string) error {
@@ -43,8 +45,8 @@ func (r *Registration) checkTyp() error { return CheckTyp(r.AccessTokenTyp) }
 
 func (r *Registration) checkIDTokenClaims() error {
 	const field = "id_token_claims"
-	if len(r.IDTokenClaims) > maxClaimRules {
-		return fieldErrorf(field, "at most %d claims", maxClaimRules)
+	if len(r.IDTokenClaims) > maxIDTokenClaims {
+		return fieldErrorf(field, "at most %d claims", maxIDTokenClaims)
 	}
 	for i, name := range r.IDTokenClaims {
 		switch {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -145,7 +146,8 @@ func (d *Documents) admitClient(v *state.View, tenant, id string) (Found, error)
 	_, managed := v.KeyManagerOf(tenant, id)
 	isIssuer := trusted || managed || oauth.SameAudience(id, issuer)
 	isAPI := oauth.SameAudience(id, t.GetSettings().GetDefaultAudience()) || len(v.APINames(tenant, oauth.NormalizeAudience(id))) > 0
-	if isIssuer || isAPI {
+	bringsID := func(s *state.Scope) bool { return oauth.HasAudience(s.GetAudiences(), id) }
+	if isIssuer || isAPI || slices.ContainsFunc(v.Scopes(tenant), bringsID) {
 		return Found{}, oauth.InvalidClient.With("client_id is the address of an issuer or of an API here; publish the client's document at another URL")
 	}
 	return Found{row, v}, nil

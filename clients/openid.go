@@ -195,7 +195,7 @@ func (r *Registration) checkAlgs() error {
 	if err := CheckDetailsTypes(r.DetailsTypes); err != nil {
 		return err
 	}
-	return CheckClaims(r.AccessTokenClaims)
+	return r.checkClaimSettings()
 }
 
 // checkEncryption validates the encryption settings and checks that the client has matching keys.

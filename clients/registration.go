@@ -50,7 +50,7 @@ type Registration struct {
 	RefreshLifetime     *Seconds        `json:"refresh_token_lifetime,omitempty" store:"RefreshTokenLifetime"`
 	RefreshGrace        *Seconds        `json:"refresh_grace,omitempty" store:"-"` // 0: none
 	SigningAlg          string          `json:"access_token_signed_response_alg,omitempty" store:"SigningAlg" rule:"server_alg"`
-	AccessTokenProfile  string          `json:"access_token_profile,omitempty" store:"AccessTokenProfile"` // "wso2" adds the claims that WSO2 servers issue
+	AccessTokenProfile  string          `json:"access_token_profile,omitempty" store:"AccessTokenProfile"` // adds the claims of "wso2" or "keycloak"
 
 	// JWE encryption of access tokens (RFC 9068 §4). The key belongs to the client named by
 	// AccessTokenEncryptedFor (the resource server), or by default to this client.
@@ -117,8 +117,14 @@ type Registration struct {
 	// redirect URIs. It applies only to vetted clients.
 	AllowedOrigins []string `json:"allowed_origins,omitempty" store:"AllowedOrigins"`
 
-	// AccessTokenClaims adds user data to access tokens. It applies only to vetted clients.
-	AccessTokenClaims []ClaimRule `json:"access_token_claims,omitempty" store:"-"`
+	// ClaimRules adds claims to tokens, and AccessTokenClaims holds further rules for access tokens. Only such rules
+	// read Roles, Groups and Attributes. All of these, and ExtraAudiences, apply only to vetted clients.
+	ClaimRules        []ClaimRule                `json:"claim_rules,omitempty" store:"-"`
+	AccessTokenClaims []ClaimRule                `json:"access_token_claims,omitempty" store:"-"`
+	Roles             []string                   `json:"roles,omitempty" store:"Roles"`
+	Groups            []string                   `json:"groups,omitempty" store:"Groups"`
+	Attributes        map[string]json.RawMessage `json:"attributes,omitempty" store:"-"`
+	ExtraAudiences    []string                   `json:"extra_audiences,omitempty" store:"ExtraAudiences"` // added to the default audience
 
 	ClientURI       string   `json:"client_uri,omitempty" store:"Uri" self:"true" rule:"link"`
 	LogoURI         string   `json:"logo_uri,omitempty" store:"LogoUri" self:"true" rule:"link"`
@@ -129,7 +135,7 @@ type Registration struct {
 	SoftwareVersion string   `json:"software_version,omitempty" store:"SoftwareVersion" self:"true" rule:"text"`
 
 	// Vetted means that an administrator has approved the client. Without approval, users see a warning, and
-	// skip_consent, introspection, token_exchange_* and access_token_claims have no effect. Nil keeps the
+	// skip_consent, introspection, token_exchange_* and claim rules have no effect. Nil keeps the
 	// current value or derives it from Author.
 	Vetted *bool `json:"vetted,omitempty" store:"-"`
 	// Author is the caller that requests the change. It is not an API field.
@@ -200,6 +206,8 @@ func FromClient(c *state.Client) *Registered {
 		Enabled:           &enabled,
 		Scope:             strings.Join(c.GetScopes(), " "),
 		AccessTokenClaims: ClaimRulesFrom(c.GetAccessTokenClaims()),
+		ClaimRules:        ClaimRulesFrom(c.GetClaimRules()),
+		Attributes:        attributesFrom(c.GetAttributes()),
 	}
 	r.copyFromRecord(c)
 	r.GrantTypes = append([]string{}, r.GrantTypes...) // never null in JSON
@@ -314,6 +322,8 @@ func (r *Registration) toClient(tenant string, old *state.Client, served []oauth
 	c.IntrospectAudience = d.Introspection == introspectAudience
 	c.RefreshGrace = (*int64)(d.RefreshGrace)
 	c.AccessTokenClaims = ClaimRulesTo(d.AccessTokenClaims)
+	c.ClaimRules = ClaimRulesTo(d.ClaimRules)
+	c.Attributes = attributesTo(d.Attributes)
 	return c, nil
 }
 

@@ -25,6 +25,8 @@ const (
 	// ProfileWSO2 is the access_token_profile that adds WSO2's claims to those of RFC 9068: aut, azp,
 	// binding_type and binding_ref.
 	ProfileWSO2 = "wso2"
+	// ProfileKeycloak is the access_token_profile whose claim rules give tokens the form of Keycloak's.
+	ProfileKeycloak = "keycloak"
 
 	maxID       = 120         // bytes; the ID appears in every token
 	maxText     = 256         // bytes of a name
@@ -256,9 +258,9 @@ func (r *Registration) checkTokens() error {
 		return fieldErrorf("access_token_format", "must be jwt or opaque")
 	}
 	switch r.AccessTokenProfile {
-	case "", ProfileWSO2:
+	case "", ProfileWSO2, ProfileKeycloak:
 	default:
-		return fieldErrorf("access_token_profile", "must be wso2 or omitted")
+		return fieldErrorf("access_token_profile", "must be wso2, keycloak or omitted")
 	}
 	switch r.Introspection {
 	case "", introspectOwn, introspectAudience, introspectAny:

@@ -29,7 +29,7 @@ func checkTenantPolicy(v *state.View, c, old *state.Client) error {
 	if err := checkTokenSettingsLevel(v, c); err != nil {
 		return err
 	}
-	if err := checkOnlyRoles(v, c, old); err != nil {
+	if err := cmp.Or(checkOnlyRoles(v, c, old), checkClaimReferences(v, c, old)); err != nil {
 		return err
 	}
 	return checkRecipientKey(v, c)

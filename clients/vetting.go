@@ -73,15 +73,6 @@ func currentVetting(old *state.Client) *state.Vetting {
 // addsPrivilege reports whether an update gives a client a privilege that needs an administrator's approval.
 // An administrator who grants such a privilege implicitly approves the client.
 func addsPrivilege(old, next *state.Client) bool {
-	addsItem := func(now, before []string) bool {
-		return slices.ContainsFunc(now, func(s string) bool { return !slices.Contains(before, s) })
-	}
-	rules := func(c *state.Client) (out []string) {
-		for _, rule := range c.GetAccessTokenClaims() {
-			out = append(out, rule.GetClaim()+"\x00"+rule.GetSource())
-		}
-		return out
-	}
 	adminScopes := slices.DeleteFunc(slices.Clone(next.GetScopes()), func(scope string) bool { return !oauth.IsAdminScope(scope) })
 	return addsItem(adminScopes, old.GetScopes()) ||
 		next.GetSkipConsent() && !old.GetSkipConsent() ||
@@ -91,7 +82,7 @@ func addsPrivilege(old, next *state.Client) bool {
 		addsItem(next.GetAllowedOrigins(), old.GetAllowedOrigins()) ||
 		addsItem(next.GetExchangeSubjects(), old.GetExchangeSubjects()) ||
 		addsItem(next.GetExchangeAudiences(), old.GetExchangeAudiences()) ||
-		addsItem(rules(next), rules(old))
+		addsClaims(old, next)
 }
 
 // addsAssignedScope reports whether an update adds a scope that works only for approved clients.
@@ -120,6 +111,12 @@ func (r *Registration) privilegedFields() []string {
 		{"token_exchange_audiences", len(r.ExchangeAudiences) > 0},
 		{"token_exchange_impersonation", r.ExchangeImpersonation},
 		{"access_token_claims", len(r.AccessTokenClaims) > 0},
+		{"claim_rules", len(r.ClaimRules) > 0},
+		{"roles", len(r.Roles) > 0},
+		{"groups", len(r.Groups) > 0},
+		{"attributes", len(r.Attributes) > 0},
+		{"extra_audiences", len(r.ExtraAudiences) > 0},
+		{"access_token_profile", r.AccessTokenProfile == ProfileKeycloak},
 	} {
 		if m.set {
 			names = append(names, m.name)
@@ -205,6 +202,7 @@ func copyMembers() []string {
 		"initiate_login_uri", "frontchannel_logout_uri", "backchannel_logout_uri", "subject_type", "sector_identifier_uri", "allowed_origins",
 		"resources", "default_audience", "access_token_typ", "id_token_claims", "skip_consent", "introspection",
 		"token_exchange_subjects", "token_exchange_audiences", "token_exchange_impersonation", "access_token_claims",
+		"claim_rules", "roles", "groups", "attributes", "extra_audiences",
 		"access_token_lifetime", "user_access_token_lifetime", "id_token_lifetime", "refresh_token_lifetime",
 		"refresh_token_idle_lifetime", "refresh_grace", "refresh_token_rotation",
 	}

@@ -4091,6 +4091,39 @@ paths:
         '415': {$ref: '#/components/responses/P415'}
         '500': {$ref: '#/components/responses/P500'}
         '503': {$ref: '#/components/responses/P503'}
+  /admin/v1/clients/{id}/token-preview:
+    post:
+      operationId: previewTokens
+      tags: [Clients]
+      summary: Show the claims that a client would get
+      description: |-
+        Issues no token. It assumes that the user consents, and answers 400 if the scope or the user would be refused.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/ClientIdOrUrl'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/TokenPreviewRequest'}
+      responses:
+        '200':
+          description: The claims
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/TokenPreview'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '413': {$ref: '#/components/responses/P413'}
+        '415': {$ref: '#/components/responses/P415'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
   /admin/v1/clients/{id}/preview:
     post:
       operationId: previewClientChange
@@ -12027,7 +12060,7 @@ components:
           backchannel_authentication_request_signing_alg: {type: string, enum: [ES256, ES384, ES512, EdDSA, Ed25519, PS256, PS384, PS512, RS256, RS384, RS512], description: 'If set, the client must sign its CIBA requests with this algorithm'}
           require_pkce: {type: boolean, description: Always true for public clients}
           pkce_plain_allowed: {type: boolean, description: Allows the `code_challenge_method` `plain` if the tenant has `wso2_compatibility`}
-          access_token_profile: {type: string, enum: [wso2], description: "Adds WSO2's claims `aut`, `azp`, `binding_type` and `binding_ref` to the client's access tokens"}
+          access_token_profile: {type: string, enum: [wso2, keycloak], description: "Adds WSO2's claims, such as `aut`, or Keycloak's, such as `realm_access`"}
           require_pushed_authorization_requests: {type: boolean}
           require_signed_request_object: {type: boolean}
           dpop_bound_access_tokens: {type: boolean}
@@ -12041,7 +12074,12 @@ components:
           token_exchange_subjects: {type: array, maxItems: 64, items: {type: string}, description: 'Audiences whose tokens the client can exchange, in addition to its own tokens and tokens that name its client_id'}
           token_exchange_audiences: {type: array, maxItems: 64, items: {type: string}, description: The client's resources that it can request in a token exchange}
           token_exchange_impersonation: {type: boolean, description: An exchange without an actor token issues a token that names no actor}
-          access_token_claims: {type: array, maxItems: 30, items: {$ref: '#/components/schemas/ClaimRule'}, description: Rules that add user data to access tokens as claims}
+          claim_rules: {type: array, maxItems: 100, items: {$ref: '#/components/schemas/ClaimRule'}, description: 'Rules that add claims to tokens, userinfo and introspection'}
+          access_token_claims: {type: array, maxItems: 100, items: {$ref: '#/components/schemas/ClaimRule'}, description: 'Further claim rules, without `targets`'}
+          roles: {type: array, maxItems: 256, items: {type: string}, description: Roles of the client itself. Only claim rules read them}
+          groups: {type: array, maxItems: 256, items: {type: string}, description: Groups of the client itself. Only claim rules read them}
+          attributes: {type: object, additionalProperties: true, description: Values of any JSON type that claim rules can read}
+          extra_audiences: {type: array, maxItems: 16, items: {type: string}, description: Those of its `resources` that are added to `aud` if a request names none}
           refresh_token_rotation: {type: boolean, description: 'Replaces refresh tokens on each use. The default is the setting of the tenant'}
           refresh_token_idle_lifetime: {$ref: '#/components/schemas/Lifetime'}
           client_uri: {type: string}
@@ -12051,7 +12089,7 @@ components:
           contacts: {type: array, items: {type: string}}
           software_id: {type: string}
           software_version: {type: string}
-          vetted: {type: boolean, description: 'Whether an administrator has approved the client. `skip_consent`, `introspection`, `token_exchange_*` and `access_token_claims` take effect only for approved clients. Users see a warning for other clients. An administrator approves a client by registering it or setting one of these fields'}
+          vetted: {type: boolean, description: 'Whether an administrator has approved the client. `skip_consent`, `introspection`, `token_exchange_*` and the client''s claim rules take effect only for approved clients. Users see a warning for other clients. An administrator approves a client by registering it or setting one of these fields'}
         client_secret: &chosen-secret {type: string, minLength: 20, maxLength: 128, writeOnly: true, description: 'A secret from a secret store or another server, instead of a generated one. If it differs from the current secret, that one becomes the previous secret'}
         client_secret_sha256: &secret-sha256 {type: string, pattern: '^[0-9A-Fa-f]{64}$', writeOnly: true, description: Alternative to client_secret if the other server stored only an unsalted SHA-256 hash. Does not work with client_secret_jwt}
         client_secret_hash: &secret-hash {type: string, maxLength: 256, writeOnly: true, description: Alternative to client_secret if the other server stored a bcrypt or PBKDF2 hash. The first use of the secret replaces the hash. Does not work with client_secret_jwt}
@@ -12947,11 +12985,36 @@ components:
         - {type: array, maxItems: 64, items: {type: string}}
     ClaimRule:
       type: object
-      required: [claim, source]
+      description: Has either a source or a value
+      required: [claim]
       additionalProperties: false
       properties:
-        claim: {type: string, minLength: 1, maxLength: 100, description: The claim name. Reserved claims such as `sub` are not allowed}
-        source: {type: string, maxLength: 110, description: 'roles, groups, entitlements, username, email, email_verified, name, given_name, family_name, phone_number, phone_number_verified, locale, or `attribute:` and a name'}
+        claim: {type: string, minLength: 1, description: 'The name. Dots nest, unless written as `\.` or part of a URL. Reserved claims such as `sub` are not allowed'}
+        source: {type: string, maxLength: 120, description: 'roles, groups, `attribute:NAME`, each also after `client:`; sub, client_id, entitlements, username, email, any_email, email_verified, name, given_name, family_name, phone_number, phone_number_verified, locale, `keycloak:realm_roles`, `keycloak:client_roles` or `keycloak:resource_access`'}
+        value: {description: A fixed value of any JSON type}
+        targets: {type: array, items: {type: string, enum: [access_token, id_token, userinfo, introspection]}, description: 'The default is the access token, whose claims introspection always shows'}
+        scope: {type: string, description: The rule applies only to tokens with this scope}
+        for: {type: string, enum: [users, clients, workloads], description: The rule applies only to tokens with this kind of subject}
+        only: {type: array, items: {type: string}, description: Keeps only these values}
+        strip_prefix: {type: string, description: 'Keeps only the values with this prefix, and removes it'}
+        last_segment: {type: boolean, description: Keeps what follows the last slash of each value}
+        prefix: {type: string, description: Is put before each value}
+        type: {type: string, enum: [string, boolean, integer, number, json], description: 'Converts each value, and drops those that do not fit'}
+        list: {type: boolean, description: 'true always gives a list, and false the first value'}
+    TokenPreviewRequest:
+      type: object
+      additionalProperties: false
+      properties:
+        user: {type: string, description: 'The ID of a user, or `@` and a name. If omitted, the client acts for itself'}
+        scope: {type: string}
+    TokenPreview:
+      type: object
+      required: [access_token, introspection]
+      properties:
+        access_token: {type: object, additionalProperties: true}
+        id_token: {type: object, additionalProperties: true}
+        userinfo: {type: object, additionalProperties: true}
+        introspection: {type: object, additionalProperties: true}
     RegistryPatch:
       type: object
       description: The fields to update. null resets a field to its default
@@ -12967,6 +13030,8 @@ components:
         includes: {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 255}, description: Other scopes that this scope implies}
         claims: {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 255}, description: Claims that this scope gives access to}
         assigned_only: {type: boolean, description: Only clients that an administrator has registered or approved get the scope}
+        claim_rules: {type: array, maxItems: 100, items: {$ref: '#/components/schemas/ClaimRule'}, description: Rules for tokens that have the scope}
+        audiences: {type: array, maxItems: 16, items: {type: string}, description: "Added to `aud` if a request names none, unless an API's `audience_access` refuses"}
         created_at: {description: 'Read-only. An update may repeat the value that a GET returns'}
     Scope:
       type: object
@@ -12979,6 +13044,8 @@ components:
         includes: {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 255}, description: Other scopes that this scope implies}
         claims: {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 255}, description: Claims that this scope gives access to}
         assigned_only: {type: boolean, description: Only clients that an administrator has registered or approved get the scope}
+        claim_rules: {type: array, maxItems: 100, items: {$ref: '#/components/schemas/ClaimRule'}, description: Rules for tokens that have the scope}
+        audiences: {type: array, maxItems: 16, items: {type: string}, description: "Added to `aud` if a request names none, unless an API's `audience_access` refuses"}
         created_at: {type: integer, format: int64}
     ScopeList:
       type: object
@@ -13957,6 +14024,7 @@ components:
       properties:
         name: {type: string, minLength: 1, maxLength: 255}
         description: {type: string, maxLength: 2000}
+        keycloak_name: {type: string, maxLength: 255, description: 'Its name for the claim sources `keycloak:*`, as ROLE or CLIENT/ROLE'}
         created_at: {description: 'Read-only. An update may repeat the value that a GET returns'}
     Role:
       type: object
@@ -13964,6 +14032,7 @@ components:
       properties:
         name: {type: string, minLength: 1, maxLength: 255}
         description: {type: string, maxLength: 2000}
+        keycloak_name: {type: string, maxLength: 255, description: 'Its name for the claim sources `keycloak:*`, as ROLE or CLIENT/ROLE'}
         created_at: {type: integer, format: int64}
     RoleList:
       type: object
@@ -14028,7 +14097,8 @@ components:
         session_management: {type: boolean, nullable: true, description: 'Enables `session_state` and the `check_session_iframe` of OpenID Connect Session Management'}
         client_id_metadata_documents: {$ref: '#/components/schemas/ClientDocumentPolicy'}
         operates_cluster: {type: boolean, nullable: true, description: "Lets the tenant's administrators operate the whole cluster with the scope `keyraft:cluster`. Applies only to the default tenant. Only operators can change it"}
-        access_token_claims: {type: array, nullable: true, maxItems: 30, items: {$ref: '#/components/schemas/ClaimRule'}}
+        claim_rules: {type: array, nullable: true, maxItems: 100, items: {$ref: '#/components/schemas/ClaimRule'}}
+        access_token_claims: {type: array, nullable: true, maxItems: 100, items: {$ref: '#/components/schemas/ClaimRule'}}
         scope_patterns: {type: array, nullable: true, maxItems: 50, items: {type: string, maxLength: 200}, description: RE2 patterns for the whole names of scopes that need no registration}
         authorization_details_types: {type: array, nullable: true, maxItems: 50, items: {type: string, maxLength: 200}, description: The authorization_details types (RFC 9396) that the tenant's resources support. Each client also lists its own types}
         grant_types: {type: array, nullable: true, maxItems: 50, items: {type: string, maxLength: 100}, description: 'Allowed grant types. If omitted, the default grant types are allowed'}
@@ -14074,7 +14144,8 @@ components:
         session_management: {type: boolean, nullable: true, description: 'Enables `session_state` and the `check_session_iframe` of OpenID Connect Session Management'}
         client_id_metadata_documents: {$ref: '#/components/schemas/ClientDocumentPolicy'}
         operates_cluster: {type: boolean, nullable: true, description: "Lets the tenant's administrators operate the whole cluster with the scope `keyraft:cluster`. Applies only to the default tenant. Only operators can change it"}
-        access_token_claims: {type: array, nullable: true, maxItems: 30, items: {$ref: '#/components/schemas/ClaimRule'}}
+        claim_rules: {type: array, nullable: true, maxItems: 100, items: {$ref: '#/components/schemas/ClaimRule'}}
+        access_token_claims: {type: array, nullable: true, maxItems: 100, items: {$ref: '#/components/schemas/ClaimRule'}}
         scope_patterns: {type: array, nullable: true, maxItems: 50, items: {type: string, maxLength: 200}, description: RE2 patterns for the whole names of scopes that need no registration}
         authorization_details_types: {type: array, nullable: true, maxItems: 50, items: {type: string, maxLength: 200}, description: The authorization_details types (RFC 9396) that the tenant's resources support. Each client also lists its own types}
         grant_types: {type: array, nullable: true, maxItems: 50, items: {type: string, maxLength: 100}, description: 'Allowed grant types. If omitted, the default grant types are allowed'}
@@ -14127,7 +14198,8 @@ components:
         session_management: {type: boolean, nullable: true, description: 'Enables `session_state` and the `check_session_iframe` of OpenID Connect Session Management'}
         client_id_metadata_documents: {$ref: '#/components/schemas/ClientDocumentPolicy'}
         operates_cluster: {type: boolean, nullable: true, description: "Lets the tenant's administrators operate the whole cluster with the scope `keyraft:cluster`. Applies only to the default tenant. Only operators can change it"}
-        access_token_claims: {type: array, nullable: true, maxItems: 30, items: {$ref: '#/components/schemas/ClaimRule'}}
+        claim_rules: {type: array, nullable: true, maxItems: 100, items: {$ref: '#/components/schemas/ClaimRule'}}
+        access_token_claims: {type: array, nullable: true, maxItems: 100, items: {$ref: '#/components/schemas/ClaimRule'}}
         scope_patterns: {type: array, nullable: true, maxItems: 50, items: {type: string, maxLength: 200}, description: RE2 patterns for the whole names of scopes that need no registration}
         authorization_details_types: {type: array, nullable: true, maxItems: 50, items: {type: string, maxLength: 200}, description: The authorization_details types (RFC 9396) that the tenant's resources support. Each client also lists its own types}
         grant_types: {type: array, nullable: true, maxItems: 50, items: {type: string, maxLength: 100}, description: 'Allowed grant types. If omitted, the default grant types are allowed'}
@@ -14166,7 +14238,8 @@ components:
         session_management: {type: boolean}
         client_id_metadata_documents: {$ref: '#/components/schemas/ClientDocumentPolicy'}
         operates_cluster: {type: boolean}
-        access_token_claims: {type: array, maxItems: 30, items: {$ref: '#/components/schemas/ClaimRule'}, description: Rules that add user data to access tokens as claims}
+        claim_rules: {type: array, maxItems: 100, items: {$ref: '#/components/schemas/ClaimRule'}, description: 'Rules that add claims to tokens, userinfo and introspection'}
+        access_token_claims: {type: array, maxItems: 100, items: {$ref: '#/components/schemas/ClaimRule'}, description: 'Further claim rules, without `targets`'}
         scope_patterns: {type: array, items: {type: string}}
         grant_types: {type: array, items: {type: string}}
         password_min_length: {type: integer, description: In characters. Omitted if the default applies}
@@ -14240,7 +14313,8 @@ components:
         session_management: {type: boolean}
         client_id_metadata_documents: {$ref: '#/components/schemas/ClientDocumentPolicy'}
         operates_cluster: {type: boolean}
-        access_token_claims: {type: array, maxItems: 30, items: {$ref: '#/components/schemas/ClaimRule'}, description: Rules that add user data to access tokens as claims}
+        claim_rules: {type: array, maxItems: 100, items: {$ref: '#/components/schemas/ClaimRule'}, description: 'Rules that add claims to tokens, userinfo and introspection'}
+        access_token_claims: {type: array, maxItems: 100, items: {$ref: '#/components/schemas/ClaimRule'}, description: 'Further claim rules, without `targets`'}
         scope_patterns: {type: array, items: {type: string}}
         grant_types: {type: array, items: {type: string}}
         password_min_length: {type: integer, description: In characters. Omitted if the default applies}

@@ -47,6 +47,7 @@ func ruleOf(f protoreflect.FieldDescriptor) fieldRule {
 		return takeBoth
 	case "User.roles", "User.groups", "User.entitlements", "Group.roles", "Scope.includes", "Application.groups", "Application.shares",
 		"Client.shared_with", "Client.exchange_subjects", "Client.allowed_origins", "TenantSettings.scope_patterns",
+		"Client.roles", "Client.groups", "Client.extra_audiences", "Scope.audiences",
 		"Consent.scopes", "Consent.resources", "Consent.claims":
 		return takeCommon
 	case "Client.scopes", "Client.only_roles", "Client.redirect_uris", "Client.post_logout_redirect_uris", "Scope.roles", "ServiceProvider.roles",

@@ -195,7 +195,45 @@ func (x *tokenRequest) applyDefaultAudience(policy *audiencePolicy, tokenHolder 
 	}
 	x.defaultAudience[0] = audience
 	x.out.Audience = x.defaultAudience[:]
-	return err
+	if err != nil {
+		return err
+	}
+	return x.addAudiences(policy, tokenHolder, from != fromClient && audience == policy.issuer)
+}
+
+// addAudiences adds the client's extra_audiences and those of the granted scopes to the default audience, or
+// replaces it if it is only a fallback. It leaves out what an API's rule refuses. A token for Keyraft's own APIs gets
+// none, because their servers could use it here.
+func (x *tokenRequest) addAudiences(policy *audiencePolicy, tokenHolder holder, isFallback bool) error {
+	d, client := &x.out, policy.client
+	var offered []string
+	for _, target := range client.GetExtraAudiences() {
+		if client.IsVetted() && policy.isListed(target) {
+			offered = append(offered, target)
+		}
+	}
+	for name := range strings.SplitSeq(d.Scope, " ") {
+		scope, _ := policy.v.Scope(policy.tenant.GetId(), name)
+		offered = append(offered, scope.GetAudiences()...)
+	}
+	if len(offered) == 0 || hasOwnScope(d.Scope) {
+		return nil
+	}
+	for _, target := range offered {
+		switch err := policy.checkTarget(target, tokenHolder, true); {
+		case isRefusal(err), !canDecrypt(policy.v, client, target):
+		case err != nil:
+			return err
+		case isFallback:
+			d.Audience, isFallback = []string{target}, false
+		case !oauth.HasAudience(d.Audience, target):
+			d.Audience = append(d.Audience, target)
+		}
+	}
+	if len(d.Audience) > maxTargets {
+		return oauth.InvalidScope.Withf("the token would have more than %d audiences; ask for fewer scopes, or name a resource", maxTargets)
+	}
+	return nil
 }
 
 // checkConsented returns invalid_target if a client requests a user's token for an audience (target) that the

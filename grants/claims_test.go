@@ -8,6 +8,8 @@ import (
 
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/grants/claims"
+	"github.com/keyraft/keyraft/sdk/verify"
 )
 
 func TestAccessClaims(t *testing.T) {
@@ -47,7 +49,11 @@ func TestAccessClaims(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			tenant := &state.Tenant{Id: "default", Settings: &state.TenantSettings{AccessTokenClaims: rules(tt.tenant)}}
 			var got []string
-			for _, m := range accessClaims(v, tenant, &state.Client{AccessTokenClaims: rules(tt.client), SelfRegistered: tt.self}, user) {
+			client := &state.Client{AccessTokenClaims: rules(tt.client), SelfRegistered: tt.self}
+			token := claims.Token{View: v, Tenant: tenant, Client: client, Principal: verify.PrincipalUser, User: user, Consented: []string{"x"}}
+			members, err := token.AccessToken(nil)
+			assert.NoError(t, err)
+			for _, m := range members {
 				got = append(got, m.Name+"="+string(m.JSON))
 			}
 			assert.Equal(t, tt.want, strings.Join(got, " "))

@@ -37,6 +37,15 @@ func (p *Pipeline) recipientKey(ctx context.Context, v *state.View, client *stat
 	return key, nil
 }
 
+// canDecrypt reports whether the server of an audience can read the client's access tokens.
+func canDecrypt(v *state.View, client *state.Client, audience string) bool {
+	if client.GetAccessTokenEncryptedAlg() == "" {
+		return true
+	}
+	server, _ := v.Client(client.GetTenant(), clients.EncryptionRecipient(client))
+	return clients.ServesAudience(server, []string{audience})
+}
+
 // mintEncrypted creates the access token as a signed JWT nested in a JWE (RFC 7519 §11.2, RFC 9068 §4).
 func (p *Pipeline) mintEncrypted(ctx context.Context, v *state.View, client *state.Client, x *tokenRequest, out *Response) error {
 	signed, err := p.cfg.Minter.AppendJWT(ctx, nil, v, &x.claims)

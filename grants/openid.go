@@ -2,7 +2,6 @@ package grants
 
 import (
 	"context"
-	"errors"
 	"slices"
 
 	"github.com/keyraft/keyraft/fsm/state"
@@ -29,32 +28,14 @@ func (p *Pipeline) prepareIDTokenKeys(
 }
 
 // mintIDToken adds an ID token to out if the grant has the openid scope (OpenID Connect Core §3.1.3.3). A refreshed
-// ID token describes the original login (§12.2). User claims named in the "claims" parameter are included. Claims
-// implied by a scope, such as profile, are added only if the client cannot call userinfo (§5.4).
+// ID token describes the original login (§12.2).
 func (p *Pipeline) mintIDToken(
 	ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, x *tokenRequest, out *Response,
 ) error {
 	d := &x.out
 	a := d.Authorization
-	if a.GetUser() == "" || !hasScope(d.Scope, "openid") {
+	if !d.isLogin() {
 		return nil
-	}
-	forIDToken := func(r *identity.ClaimsRequest) []identity.RequestedClaim { return IDTokenClaims(client, r) }
-	extra, err := p.requestedClaims(v, tenant, client, d, forIDToken)
-	if err != nil {
-		return err
-	}
-	// Without an access token or a code, the client cannot call userinfo (OpenID Connect Core §5.4).
-	if d.Only == FrontID && d.Code == "" {
-		user, err := v.User(tenant.GetId(), a.GetUser())
-		if err != nil {
-			return err
-		}
-		for _, claim := range identity.UserClaims(v, user, identity.ScopeClaims(v, tenant.GetId(), d.Scope)) {
-			if !slices.ContainsFunc(extra, func(c identity.Claim) bool { return c.Name == claim.Name }) {
-				extra = append(extra, claim)
-			}
-		}
 	}
 	var sid, sealedSID string
 	// A shared client can have a logout URI in one tenant, and id_token_omit_sid from its owner.
@@ -67,16 +48,8 @@ func (p *Pipeline) mintIDToken(
 	if err != nil {
 		return err
 	}
-	now := x.claims.IssuedAt
-	c := &tokens.IDClaims{
-		Tenant: tenant.GetId(), Subject: d.Subject, ClientID: client.GetId(), IssuedAt: now,
-		Expires:  d.limitExpiry(now + idTokenLifetime(tenant, client)),
-		AuthTime: a.GetAuthTime(), Nonce: d.Nonce, ACR: a.GetAcr(), AMR: a.GetAmr(), SessionID: sid,
-		AccessToken: string(out.Token), Code: d.Code, State: d.State, ID: id, Alg: client.GetIdTokenAlg(),
-	}
-	for _, claim := range extra {
-		c.Extra = append(c.Extra, tokens.Claim(claim))
-	}
+	c := x.describeIDToken()
+	c.SessionID, c.AccessToken, c.ID = sid, string(out.Token), id
 	if client.GetIdTokenEncryptedAlg() == "" {
 		out.ID, err = p.cfg.Minter.AppendIDToken(ctx, out.ID[:0], v, c)
 		return err
@@ -86,6 +59,20 @@ func (p *Pipeline) mintIDToken(
 		out.ID, err = tokens.EncryptJWE(out.ID[:0], x.clientKeys, client.GetIdTokenEncryptedAlg(), client.GetIdTokenEncryptedEnc(), "JWT", signed)
 	}
 	return err
+}
+
+// isLogin reports whether the decision is about a user and has the scope openid.
+func (d *Decision) isLogin() bool { return d.user != nil && hasScope(d.Scope, "openid") }
+
+// describeIDToken returns the claims of the ID token, without those that tie it to its session and access token.
+func (x *tokenRequest) describeIDToken() *tokens.IDClaims {
+	d, a, now := &x.out, x.out.Authorization, x.claims.IssuedAt
+	return &tokens.IDClaims{
+		Tenant: x.in.Tenant.GetId(), Subject: d.Subject, ClientID: x.in.Client.GetId(), IssuedAt: now,
+		Expires:  d.limitExpiry(now + idTokenLifetime(x.in.Tenant, x.in.Client)),
+		AuthTime: a.GetAuthTime(), Nonce: d.Nonce, ACR: a.GetAcr(), AMR: a.GetAmr(),
+		Code: d.Code, State: d.State, Alg: x.in.Client.GetIdTokenAlg(), Extra: x.idClaims,
+	}
 }
 
 // IDTokenClaims lists the user claims requested for the client's ID token. It combines those in the OpenID
@@ -100,58 +87,27 @@ func IDTokenClaims(client *state.Client, request *identity.ClaimsRequest) []iden
 	return asked
 }
 
-// userinfoClaimNames returns the names of the individually requested userinfo claims that the scope does not
-// cover. The access token carries these names to the userinfo endpoint.
-func (p *Pipeline) userinfoClaimNames(v *state.View, tenant *state.Tenant, client *state.Client, d *Decision) ([]string, error) {
-	if !hasScope(d.Scope, "openid") {
-		return nil, nil
-	}
-	claims, err := p.requestedClaims(v, tenant, client, d, func(r *identity.ClaimsRequest) []identity.RequestedClaim { return r.Userinfo })
+// releaseClaims returns the user's claims that the client asked for in its ID token and may have (OpenID Connect
+// Core §5.5). It notes those for userinfo in x, unless a scope covers them. If the client needs consent, a granted
+// scope or the user's consent must cover each claim.
+func (x *tokenRequest) releaseClaims() ([]identity.Claim, error) {
+	v, client, d := x.in.View, x.in.Client, &x.out
+	request, err := identity.ParseClaimsRequest(d.Authorization.GetClaims())
 	if err != nil {
 		return nil, err
 	}
-	byScope := identity.ScopeClaims(v, tenant.GetId(), d.Scope)
-	var names []string
-	for _, c := range claims {
-		if !slices.Contains(byScope, c.Name) {
-			names = append(names, c.Name)
+	byScope := identity.ScopeClaims(v, client.GetTenant(), d.Scope)
+	isAllowed := func(name string) bool {
+		return client.SkipsConsent() || slices.Contains(byScope, name) || slices.Contains(d.consentedClaims, name)
+	}
+	for _, claim := range identity.PickClaims(v, d.user, request.Userinfo, isAllowed) {
+		if !slices.Contains(byScope, claim.Name) {
+			x.userinfoClaims = append(x.userinfoClaims, claim.Name)
 		}
 	}
-	return names, nil
-}
-
-// requestedClaims returns the user claims that the client asked for and may receive (OpenID Connect Core
-// §5.5). If the client needs consent, each claim must be covered by a granted scope or the user's consent.
-// The callback selectClaims selects the id_token or userinfo part of the claims parameter.
-func (p *Pipeline) requestedClaims(
-	v *state.View, tenant *state.Tenant, client *state.Client, d *Decision,
-	selectClaims func(*identity.ClaimsRequest) []identity.RequestedClaim,
-) ([]identity.Claim, error) {
-	a := d.Authorization
-	if a.GetUser() == "" || len(a.GetClaims())+len(client.GetIdTokenClaims()) == 0 {
-		return nil, nil
+	released := identity.PickClaims(v, d.user, IDTokenClaims(client, request), isAllowed)
+	if d.Only == FrontID && d.Code == "" { // without an access token or a code, the client cannot call userinfo (§5.4)
+		released = append(released, identity.UserClaims(v, d.user, byScope)...)
 	}
-	request, err := identity.ParseClaimsRequest(a.GetClaims())
-	if err != nil || len(selectClaims(request)) == 0 {
-		return nil, err
-	}
-	user, err := v.User(tenant.GetId(), a.GetUser())
-	if errors.Is(err, state.ErrNotFound) {
-		return nil, errUserDenied
-	}
-	if err != nil {
-		return nil, err
-	}
-	var consented []string
-	if !client.SkipsConsent() {
-		consent, err := v.ValidConsent(tenant.GetId(), a.GetUser(), client.GetId())
-		if err != nil && !errors.Is(err, state.ErrNotFound) {
-			return nil, err
-		}
-		consented = consent.GetClaims()
-	}
-	byScope := identity.ScopeClaims(v, tenant.GetId(), d.Scope)
-	return identity.PickClaims(v, user, selectClaims(request), func(name string) bool {
-		return client.SkipsConsent() || slices.Contains(byScope, name) || slices.Contains(consented, name)
-	}), nil
+	return released, nil
 }

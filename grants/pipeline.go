@@ -29,6 +29,8 @@ type tokenRequest struct {
 	out             Decision // what the grant has decided
 	claims          tokens.Claims
 	customClaims    []tokens.Claim
+	idClaims        []tokens.Claim       // custom claims of the ID token
+	userinfoClaims  []string             // see tokens.Claims.Userinfo
 	recipientKey    verify.EncryptionKey // key for encrypting the access token, if any
 	defaultAudience [1]string            // backs out.Audience without an allocation
 	auth            clients.Authenticated
@@ -219,23 +221,30 @@ func (p *Pipeline) authorizeAndMint(
 func (p *Pipeline) prepareMint(
 	ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, x *tokenRequest,
 ) (err error) {
-	if err := p.applyAgentRules(v, client, &x.out); err != nil {
+	if err := p.prepareClaims(x); err != nil {
 		return err
 	}
 	if err := p.prepareIDTokenKeys(ctx, v, tenant, client, x); err != nil || x.out.Only == FrontID {
 		return err
 	}
-	if err := x.decideAudience(); err != nil {
-		return err
-	}
-	if err := p.checkSigner(v, tenant, client, x); err != nil {
-		return err
-	}
-	if x.customClaims, err = p.customClaims(v, tenant, client, &x.out); err != nil || client.GetAccessTokenEncryptedAlg() == "" {
+	if err := p.checkSigner(v, tenant, client, x); err != nil || client.GetAccessTokenEncryptedAlg() == "" {
 		return err
 	}
 	x.recipientKey, err = p.recipientKey(ctx, v, client, x.out.Audience)
 	return err
+}
+
+// prepareClaims decides the actor, the audience and the custom claims. It changes no state.
+func (p *Pipeline) prepareClaims(x *tokenRequest) error {
+	if err := p.applyAgentRules(x.in.View, x.in.Client, &x.out); err != nil {
+		return err
+	}
+	if x.out.Only != FrontID {
+		if err := x.decideAudience(); err != nil {
+			return err
+		}
+	}
+	return x.decideClaims()
 }
 
 // checkSigner refuses a request for a user's access token if the external signer is down. The user's code or
@@ -247,14 +256,9 @@ func (p *Pipeline) checkSigner(v *state.View, tenant *state.Tenant, client *stat
 	return p.cfg.Keys.CheckDevice(v, tenant.GetId(), cmp.Or(client.GetSigningAlg(), tenant.GetSettings().GetSigningAlg()))
 }
 
-// mintTokens writes the access token and the ID token to out, as far as the decision asks for them.
-func (p *Pipeline) mintTokens(
-	ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, x *tokenRequest, out *Response,
-) error {
+// fillClaims sets the claims of the access token from the decision.
+func (p *Pipeline) fillClaims(tenant *state.Tenant, client *state.Client, x *tokenRequest) error {
 	d, now := &x.out, p.cfg.Now().Unix()
-	if err := p.markClientUsed(ctx, client); err != nil {
-		return err
-	}
 	lifetime := tokens.AccessLifetime(tenant, client)
 	if d.Authorization != nil {
 		lifetime = tokens.UserLifetime(tenant, client)
@@ -282,16 +286,27 @@ func (p *Pipeline) mintTokens(
 		x.claims.Act = a.GetAct()
 	}
 	x.claims.Details = d.Details
-	out.Details = d.Details
-	out.Resources = d.reportedResources()
-	x.claims.Extra = x.customClaims
+	x.claims.Extra, x.claims.Userinfo = x.customClaims, x.userinfoClaims
 	if d.agent != nil {
 		x.claims.IssuedID = &x.issuedID
 	}
-	var err error
-	if x.claims.Userinfo, err = p.userinfoClaimNames(v, tenant, client, d); err != nil {
+	return nil
+}
+
+// mintTokens writes the access token and the ID token to out, as far as the decision asks for them.
+func (p *Pipeline) mintTokens(
+	ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, x *tokenRequest, out *Response,
+) error {
+	d := &x.out
+	if err := p.markClientUsed(ctx, client); err != nil {
 		return err
 	}
+	err := p.fillClaims(tenant, client, x)
+	if err != nil {
+		return err
+	}
+	out.Details = d.Details
+	out.Resources = d.reportedResources()
 	switch {
 	case d.Only == FrontID:
 		out.Token = out.Token[:0]
@@ -315,7 +330,7 @@ func (p *Pipeline) mintTokens(
 	if x.issuedID != "" {
 		p.cfg.Activity.record(v, x, p.cfg.Now())
 	}
-	out.ExpiresIn, out.Scope = lifetime, d.Scope
+	out.ExpiresIn, out.Scope = x.claims.Expires-x.claims.IssuedAt, d.Scope
 	out.DPoP, out.IssuedTokenType = x.claims.JKT != "", d.IssuedTokenType
 	return nil
 }

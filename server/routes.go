@@ -115,7 +115,7 @@ func (s *Services) OAuthDeps() oauthapi.Deps {
 func (s *Services) AdminDeps(operations adminapi.Cluster, origins func(*state.View) []string) adminapi.Deps {
 	return adminapi.Deps{
 		View: s.View, Propose: s.Propose, Now: s.cfg.Now, WriteTimeout: s.cfg.WriteTimeout, Cluster: operations,
-		Origins: origins, Backups: &s.Backups,
+		Origins: origins, Backups: &s.Backups, Pipeline: s.Pipeline,
 		Clients: s.Clients, Revoker: s.Revoker, Introspector: s.Introspector, Signing: s.SigningKeys,
 		Shared: s.ClusterKeys, Proofs: s.DPoP, Rotation: s.rotationConfig(),
 		Users: s.Users, Sessions: s.Sessions, Consents: s.Consents, Factors: s.Factors, Resets: s.resets,

@@ -101,7 +101,16 @@ func (m *Minter) AppendIDToken(ctx context.Context, dst []byte, v *state.View, c
 	alg := cmp.Or(c.Alg, DefaultIDTokenAlg)
 	buf := m.pool.Get().(*[]byte)
 	defer m.pool.Put(buf)
-	b := appendString(append((*buf)[:0], `{"iss":`...), set.issuerFor(v, c.Tenant))
+	b := c.AppendPayload((*buf)[:0], set.issuerFor(v, c.Tenant))
+	defer clear(b) // it holds the user's claims
+	*buf = b
+	return m.appendSigned(ctx, dst, set, c.Tenant, alg, idTokenType, b)
+}
+
+// AppendPayload appends the ID token's claims as a JSON object.
+func (c *IDClaims) AppendPayload(dst []byte, issuer string) []byte {
+	alg := cmp.Or(c.Alg, DefaultIDTokenAlg)
+	b := appendString(append(dst, `{"iss":`...), issuer)
 	b = appendString(append(b, `,"sub":`...), c.Subject)
 	b = appendString(append(b, `,"aud":`...), c.ClientID)
 	b = strconv.AppendInt(append(b, `,"exp":`...), c.Expires, 10)
@@ -118,10 +127,7 @@ func (m *Minter) AppendIDToken(ctx context.Context, dst []byte, v *state.View, c
 		}
 	}
 	b = appendList(b, "amr", c.AMR)
-	b = append(appendClaims(b, c.Extra), '}')
-	defer clear(b) // it holds the user's claims
-	*buf = b
-	return m.appendSigned(ctx, dst, set, c.Tenant, alg, idTokenType, b)
+	return append(appendClaims(b, c.Extra), '}')
 }
 
 // halfHash returns the left half of the value's hash in base64url, as used in at_hash. alg selects the hash
@@ -196,8 +202,8 @@ func appendList(dst []byte, name string, list []string) []byte {
 	return dst
 }
 
-// appendObject appends the claims as a JSON object, or nothing if there are none.
-func appendObject(dst []byte, members []Claim) []byte {
+// AppendObject appends the claims as a JSON object, or nothing if there are none.
+func AppendObject(dst []byte, members []Claim) []byte {
 	if len(members) == 0 {
 		return dst
 	}

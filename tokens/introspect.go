@@ -73,6 +73,8 @@ type Introspection struct {
 
 	// Foreign is set if this cluster never issued the token. It is not part of the response.
 	Foreign bool
+	// Tenant is the tenant of an active token. It is not part of the response either.
+	Tenant string
 }
 
 // AppendJSON appends the response as JSON. All inactive responses are identical.
@@ -149,16 +151,10 @@ func (i *Introspector) Introspect(v *state.View, caller *Caller, token string) (
 		return Introspection{Foreign: !isOwn}, err
 	}
 	c := &h.claims
-	a := Introspection{
-		Active: true, Scope: c.Scope, ClientID: c.ClientID, Subject: c.Subject, Issuer: c.Issuer, ID: c.JTI,
-		Audience: c.Audience, Expires: c.Expires, IssuedAt: c.IssuedAt, JKT: c.JKT, X5T: c.X5T, Login: h.login,
-		Principal: c.Principal(),
-	}
+	a := h.describe(v)
 	if a.Username, err = i.lookupUsername(v, h); err != nil {
 		return Introspection{}, err
 	}
-	tenant, _ := v.Tenant(h.tenant)
-	a.WSO2 = tenant.GetSettings().GetWso2Compatibility()
 	if caller.isPrivileged() {
 		a.Detailed = true
 		a.Grant = c.Grant
@@ -170,6 +166,17 @@ func (i *Introspector) Introspect(v *state.View, caller *Caller, token string) (
 		a.Head = c.Head
 	}
 	return a, nil
+}
+
+// describe returns what every caller learns of an active token, except the username.
+func (h *ownToken) describe(v *state.View) Introspection {
+	c := &h.claims
+	tenant, _ := v.Tenant(h.tenant)
+	return Introspection{
+		Active: true, Scope: c.Scope, ClientID: c.ClientID, Subject: c.Subject, Issuer: c.Issuer, ID: c.JTI,
+		Audience: c.Audience, Expires: c.Expires, IssuedAt: c.IssuedAt, JKT: c.JKT, X5T: c.X5T, Login: h.login,
+		Principal: c.Principal(), Tenant: h.tenant, WSO2: tenant.GetSettings().GetWso2Compatibility(),
+	}
 }
 
 // lookupUsername returns the name of the token's user. It returns "" for a pairwise subject, which must not

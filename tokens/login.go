@@ -22,6 +22,12 @@ type Login struct {
 	custom   []byte // custom claims as a JSON object
 }
 
+// CustomClaims returns the custom claims as a JSON object, or nothing. The caller must not change it.
+func (l *Login) CustomClaims() []byte { return l.custom }
+
+// SetCustomClaims replaces the custom claims.
+func (l *Login) SetCustomClaims(claims []Claim) { l.custom = AppendObject(nil, claims) }
+
 // appendFields appends the non-empty claims as JSON fields, each preceded by a comma.
 func (l *Login) appendFields(dst []byte) []byte {
 	if l.AuthTime != 0 {
@@ -59,19 +65,23 @@ func loginOf(payload string) Login {
 	return Login{m.AuthTime, m.ACR, m.AMR, m.Act, m.Details, m.Userinfo, customOf(payload)}
 }
 
-// customOf returns the payload's non-reserved claims as a JSON object sorted by name, or nil if there are
+// customOf returns the payload's custom claims as a JSON object sorted by name, or nil if there are
 // none.
 func customOf(payload string) []byte {
 	var all map[string]json.RawMessage
 	if json.Unmarshal([]byte(payload), &all) != nil {
 		return nil
 	}
-	maps.DeleteFunc(all, func(name string, _ json.RawMessage) bool { return oauth.ReservedClaim(strings.ToLower(name)) })
+	isWSO2 := all["aut"] != nil
+	maps.DeleteFunc(all, func(name string, _ json.RawMessage) bool {
+		isFromRule := name == "typ" || name == "azp" && !isWSO2
+		return !isFromRule && oauth.ReservedClaim(strings.ToLower(name))
+	})
 	var members []Claim
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		members = append(members, Claim{name, all[name]})
 	}
-	return appendObject(nil, members)
+	return AppendObject(nil, members)
 }
 
 // appendConfirmation appends the cnf claim for a DPoP key (jkt) or certificate (x5t) thumbprint, if any.

@@ -86,7 +86,7 @@ func (o *Opaque) AppendToken(
 		Epoch: v.Epoch(), Head: v.Head(), Grant: grant, Root: c.Root, RootClient: c.RootClient,
 		Application: c.Application, Issuer: set.issuerFor(v, c.Tenant),
 		Jkt: c.JKT, X5T: c.X5T, AuthTime: c.AuthTime, Acr: c.ACR, Amr: c.AMR, Act: c.Act, Details: c.Details, UserinfoClaims: c.Userinfo,
-		Claims: appendObject(nil, c.Extra), DerivedFrom: c.DerivedFrom,
+		Claims: AppendObject(nil, c.Extra), DerivedFrom: c.DerivedFrom,
 	}
 	p.command = command.IssueOpaque{
 		Hash: p.hash[:], Token: &p.token, ClientGeneration: client.GetGeneration(), TenantGeneration: t.GetGeneration(),

@@ -64,6 +64,8 @@ func (c *Client) ExceedsParent(parent *Client) string {
 		{"resources", adds(c.GetResources(), parent.GetResources())},
 		{"default_audience", c.GetDefaultAudience() != "" && c.GetDefaultAudience() != parent.GetDefaultAudience()},
 		{"application", c.GetApplication() != parent.GetApplication()},
+		{"roles", adds(c.GetRoles(), parent.GetRoles())},
+		{"groups", adds(c.GetGroups(), parent.GetGroups())},
 		{"skip_consent", c.GetSkipConsent() && !parent.GetSkipConsent()},
 		{"introspection", c.GetIntrospectAny() && !parent.GetIntrospectAny()},
 		{"introspection", c.GetIntrospectAudience() && !parent.GetIntrospectAudience()},

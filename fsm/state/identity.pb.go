@@ -1019,6 +1019,7 @@ type Role struct {
 	Description   string                 `protobuf:"bytes,3,opt,name=description,proto3" json:"description,omitempty"`
 	CreatedAt     int64                  `protobuf:"varint,4,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
 	Generation    uint64                 `protobuf:"varint,5,opt,name=generation,proto3" json:"generation,omitempty"`
+	KeycloakName  string                 `protobuf:"bytes,900,opt,name=keycloak_name,json=keycloakName,proto3" json:"keycloak_name,omitempty"` // its name for the claim sources keycloak:*. Level 5
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1086,6 +1087,13 @@ func (x *Role) GetGeneration() uint64 {
 		return x.Generation
 	}
 	return 0
+}
+
+func (x *Role) GetKeycloakName() string {
+	if x != nil {
+		return x.KeycloakName
+	}
+	return ""
 }
 
 // Group is a named set of users. Its members inherit its roles. Level 1.
@@ -1184,6 +1192,8 @@ type Scope struct {
 	Includes      []string               `protobuf:"bytes,6,rep,name=includes,proto3" json:"includes,omitempty"`                                // scopes that this scope implies
 	Claims        []string               `protobuf:"bytes,7,rep,name=claims,proto3" json:"claims,omitempty"`                                    // claims that this scope releases (OpenID Connect Core §5.4)
 	AssignedOnly  bool                   `protobuf:"varint,890,opt,name=assigned_only,json=assignedOnly,proto3" json:"assigned_only,omitempty"` // only for clients to which an administrator has given it. Level 5
+	ClaimRules    []*ClaimRule           `protobuf:"bytes,900,rep,name=claim_rules,json=claimRules,proto3" json:"claim_rules,omitempty"`        // level 5
+	Audiences     []string               `protobuf:"bytes,901,rep,name=audiences,proto3" json:"audiences,omitempty"`                            // added to aud if a request names none. Level 5
 	CreatedAt     int64                  `protobuf:"varint,8,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
 	Generation    uint64                 `protobuf:"varint,9,opt,name=generation,proto3" json:"generation,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1276,6 +1286,20 @@ func (x *Scope) GetAssignedOnly() bool {
 	return false
 }
 
+func (x *Scope) GetClaimRules() []*ClaimRule {
+	if x != nil {
+		return x.ClaimRules
+	}
+	return nil
+}
+
+func (x *Scope) GetAudiences() []string {
+	if x != nil {
+		return x.Audiences
+	}
+	return nil
+}
+
 func (x *Scope) GetCreatedAt() int64 {
 	if x != nil {
 		return x.CreatedAt
@@ -1288,6 +1312,147 @@ func (x *Scope) GetGeneration() uint64 {
 		return x.Generation
 	}
 	return 0
+}
+
+// ClaimRule is the stored form of clients.ClaimRule. The fields from 900 on belong to level 5.
+type ClaimRule struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Claim         string                 `protobuf:"bytes,1,opt,name=claim,proto3" json:"claim,omitempty"` // the outermost name; a dot in it is literal
+	Source        string                 `protobuf:"bytes,2,opt,name=source,proto3" json:"source,omitempty"`
+	Path          []string               `protobuf:"bytes,900,rep,name=path,proto3" json:"path,omitempty"`       // the names below claim
+	Value         string                 `protobuf:"bytes,901,opt,name=value,proto3" json:"value,omitempty"`     // JSON, in place of a source
+	Targets       []string               `protobuf:"bytes,902,rep,name=targets,proto3" json:"targets,omitempty"` // empty: the access token
+	Scope         string                 `protobuf:"bytes,903,opt,name=scope,proto3" json:"scope,omitempty"`
+	Subjects      string                 `protobuf:"bytes,904,opt,name=subjects,proto3" json:"subjects,omitempty"` // "for" in the admin API
+	Only          []string               `protobuf:"bytes,905,rep,name=only,proto3" json:"only,omitempty"`
+	StripPrefix   string                 `protobuf:"bytes,906,opt,name=strip_prefix,json=stripPrefix,proto3" json:"strip_prefix,omitempty"`
+	LastSegment   bool                   `protobuf:"varint,907,opt,name=last_segment,json=lastSegment,proto3" json:"last_segment,omitempty"`
+	Prefix        string                 `protobuf:"bytes,908,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	Type          string                 `protobuf:"bytes,909,opt,name=type,proto3" json:"type,omitempty"`
+	List          *bool                  `protobuf:"varint,910,opt,name=list,proto3,oneof" json:"list,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ClaimRule) Reset() {
+	*x = ClaimRule{}
+	mi := &file_fsm_state_identity_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClaimRule) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClaimRule) ProtoMessage() {}
+
+func (x *ClaimRule) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_state_identity_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClaimRule.ProtoReflect.Descriptor instead.
+func (*ClaimRule) Descriptor() ([]byte, []int) {
+	return file_fsm_state_identity_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *ClaimRule) GetClaim() string {
+	if x != nil {
+		return x.Claim
+	}
+	return ""
+}
+
+func (x *ClaimRule) GetSource() string {
+	if x != nil {
+		return x.Source
+	}
+	return ""
+}
+
+func (x *ClaimRule) GetPath() []string {
+	if x != nil {
+		return x.Path
+	}
+	return nil
+}
+
+func (x *ClaimRule) GetValue() string {
+	if x != nil {
+		return x.Value
+	}
+	return ""
+}
+
+func (x *ClaimRule) GetTargets() []string {
+	if x != nil {
+		return x.Targets
+	}
+	return nil
+}
+
+func (x *ClaimRule) GetScope() string {
+	if x != nil {
+		return x.Scope
+	}
+	return ""
+}
+
+func (x *ClaimRule) GetSubjects() string {
+	if x != nil {
+		return x.Subjects
+	}
+	return ""
+}
+
+func (x *ClaimRule) GetOnly() []string {
+	if x != nil {
+		return x.Only
+	}
+	return nil
+}
+
+func (x *ClaimRule) GetStripPrefix() string {
+	if x != nil {
+		return x.StripPrefix
+	}
+	return ""
+}
+
+func (x *ClaimRule) GetLastSegment() bool {
+	if x != nil {
+		return x.LastSegment
+	}
+	return false
+}
+
+func (x *ClaimRule) GetPrefix() string {
+	if x != nil {
+		return x.Prefix
+	}
+	return ""
+}
+
+func (x *ClaimRule) GetType() string {
+	if x != nil {
+		return x.Type
+	}
+	return ""
+}
+
+func (x *ClaimRule) GetList() bool {
+	if x != nil && x.List != nil {
+		return *x.List
+	}
+	return false
 }
 
 var File_fsm_state_identity_proto protoreflect.FileDescriptor
@@ -1416,7 +1581,7 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"generation\x18\a \x01(\x04R\n" +
 	"generation\x12\x16\n" +
 	"\x06claims\x18\b \x03(\tR\x06claims\x12\x1d\n" +
-	"\tapprovals\x18\xf4\x03 \x03(\tR\tapprovals\"\x93\x01\n" +
+	"\tapprovals\x18\xf4\x03 \x03(\tR\tapprovals\"\xb9\x01\n" +
 	"\x04Role\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12 \n" +
@@ -1425,7 +1590,8 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"created_at\x18\x04 \x01(\x03R\tcreatedAt\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x05 \x01(\x04R\n" +
-	"generation\"\xaa\x01\n" +
+	"generation\x12$\n" +
+	"\rkeycloak_name\x18\x84\a \x01(\tR\fkeycloakName\"\xaa\x01\n" +
 	"\x05Group\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12 \n" +
@@ -1435,7 +1601,7 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"created_at\x18\x05 \x01(\x03R\tcreatedAt\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x06 \x01(\x04R\n" +
-	"generation\"\xa7\x02\n" +
+	"generation\"\x85\x03\n" +
 	"\x05Scope\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12!\n" +
@@ -1444,12 +1610,30 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"\x05roles\x18\x05 \x03(\tR\x05roles\x12\x1a\n" +
 	"\bincludes\x18\x06 \x03(\tR\bincludes\x12\x16\n" +
 	"\x06claims\x18\a \x03(\tR\x06claims\x12$\n" +
-	"\rassigned_only\x18\xfa\x06 \x01(\bR\fassignedOnly\x12\x1d\n" +
+	"\rassigned_only\x18\xfa\x06 \x01(\bR\fassignedOnly\x12=\n" +
+	"\vclaim_rules\x18\x84\a \x03(\v2\x1b.keyraft.state.v1.ClaimRuleR\n" +
+	"claimRules\x12\x1d\n" +
+	"\taudiences\x18\x85\a \x03(\tR\taudiences\x12\x1d\n" +
 	"\n" +
 	"created_at\x18\b \x01(\x03R\tcreatedAt\x12\x1e\n" +
 	"\n" +
 	"generation\x18\t \x01(\x04R\n" +
-	"generationB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
+	"generation\"\xe2\x02\n" +
+	"\tClaimRule\x12\x14\n" +
+	"\x05claim\x18\x01 \x01(\tR\x05claim\x12\x16\n" +
+	"\x06source\x18\x02 \x01(\tR\x06source\x12\x13\n" +
+	"\x04path\x18\x84\a \x03(\tR\x04path\x12\x15\n" +
+	"\x05value\x18\x85\a \x01(\tR\x05value\x12\x19\n" +
+	"\atargets\x18\x86\a \x03(\tR\atargets\x12\x15\n" +
+	"\x05scope\x18\x87\a \x01(\tR\x05scope\x12\x1b\n" +
+	"\bsubjects\x18\x88\a \x01(\tR\bsubjects\x12\x13\n" +
+	"\x04only\x18\x89\a \x03(\tR\x04only\x12\"\n" +
+	"\fstrip_prefix\x18\x8a\a \x01(\tR\vstripPrefix\x12\"\n" +
+	"\flast_segment\x18\x8b\a \x01(\bR\vlastSegment\x12\x17\n" +
+	"\x06prefix\x18\x8c\a \x01(\tR\x06prefix\x12\x13\n" +
+	"\x04type\x18\x8d\a \x01(\tR\x04type\x12\x18\n" +
+	"\x04list\x18\x8e\a \x01(\bH\x00R\x04list\x88\x01\x01B\a\n" +
+	"\x05_listB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
 
 var (
 	file_fsm_state_identity_proto_rawDescOnce sync.Once
@@ -1463,7 +1647,7 @@ func file_fsm_state_identity_proto_rawDescGZIP() []byte {
 	return file_fsm_state_identity_proto_rawDescData
 }
 
-var file_fsm_state_identity_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_fsm_state_identity_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_fsm_state_identity_proto_goTypes = []any{
 	(*Attribute)(nil),          // 0: keyraft.state.v1.Attribute
 	(*User)(nil),               // 1: keyraft.state.v1.User
@@ -1476,16 +1660,18 @@ var file_fsm_state_identity_proto_goTypes = []any{
 	(*Role)(nil),               // 8: keyraft.state.v1.Role
 	(*Group)(nil),              // 9: keyraft.state.v1.Group
 	(*Scope)(nil),              // 10: keyraft.state.v1.Scope
+	(*ClaimRule)(nil),          // 11: keyraft.state.v1.ClaimRule
 }
 var file_fsm_state_identity_proto_depIdxs = []int32{
-	0, // 0: keyraft.state.v1.User.attributes:type_name -> keyraft.state.v1.Attribute
-	2, // 1: keyraft.state.v1.User.mapped_by:type_name -> keyraft.state.v1.MappingRule
-	6, // 2: keyraft.state.v1.Session.applications:type_name -> keyraft.state.v1.SessionApplication
-	3, // [3:3] is the sub-list for method output_type
-	3, // [3:3] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	0,  // 0: keyraft.state.v1.User.attributes:type_name -> keyraft.state.v1.Attribute
+	2,  // 1: keyraft.state.v1.User.mapped_by:type_name -> keyraft.state.v1.MappingRule
+	6,  // 2: keyraft.state.v1.Session.applications:type_name -> keyraft.state.v1.SessionApplication
+	11, // 3: keyraft.state.v1.Scope.claim_rules:type_name -> keyraft.state.v1.ClaimRule
+	4,  // [4:4] is the sub-list for method output_type
+	4,  // [4:4] is the sub-list for method input_type
+	4,  // [4:4] is the sub-list for extension type_name
+	4,  // [4:4] is the sub-list for extension extendee
+	0,  // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_fsm_state_identity_proto_init() }
@@ -1493,13 +1679,14 @@ func file_fsm_state_identity_proto_init() {
 	if File_fsm_state_identity_proto != nil {
 		return
 	}
+	file_fsm_state_identity_proto_msgTypes[11].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_state_identity_proto_rawDesc), len(file_fsm_state_identity_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -583,6 +583,7 @@ type TenantSettings struct {
 	KnownScopesOnly         bool                   `protobuf:"varint,880,opt,name=known_scopes_only,json=knownScopesOnly,proto3" json:"known_scopes_only,omitempty"`            // the same for all grants, API keys and rules; set together with it from level 5
 	AllowNeverExpires       bool                   `protobuf:"varint,12,opt,name=allow_never_expires,json=allowNeverExpires,proto3" json:"allow_never_expires,omitempty"`       // allow tokens that never expire; only an operator can set it
 	AccessTokenClaims       []*ClaimRule           `protobuf:"bytes,13,rep,name=access_token_claims,json=accessTokenClaims,proto3" json:"access_token_claims,omitempty"`
+	ClaimRules              []*ClaimRule           `protobuf:"bytes,900,rep,name=claim_rules,json=claimRules,proto3" json:"claim_rules,omitempty"`      // level 5
 	DetailsTypes            []string               `protobuf:"bytes,14,rep,name=details_types,json=detailsTypes,proto3" json:"details_types,omitempty"` // authorization_details types (RFC 9396) that the tenant's resources support
 	RequirePar              bool                   `protobuf:"varint,15,opt,name=require_par,json=requirePar,proto3" json:"require_par,omitempty"`      // for every client (RFC 9126)
 	RequirePkce             bool                   `protobuf:"varint,16,opt,name=require_pkce,json=requirePkce,proto3" json:"require_pkce,omitempty"`
@@ -729,6 +730,13 @@ func (x *TenantSettings) GetAllowNeverExpires() bool {
 func (x *TenantSettings) GetAccessTokenClaims() []*ClaimRule {
 	if x != nil {
 		return x.AccessTokenClaims
+	}
+	return nil
+}
+
+func (x *TenantSettings) GetClaimRules() []*ClaimRule {
+	if x != nil {
+		return x.ClaimRules
 	}
 	return nil
 }
@@ -945,59 +953,6 @@ func (x *PasswordPolicy) GetLock() int64 {
 	return 0
 }
 
-// ClaimRule copies a user's field or attribute into an access token claim. Level 1.
-type ClaimRule struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Claim         string                 `protobuf:"bytes,1,opt,name=claim,proto3" json:"claim,omitempty"`
-	Source        string                 `protobuf:"bytes,2,opt,name=source,proto3" json:"source,omitempty"` // a user field, or "attribute:" followed by a name
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ClaimRule) Reset() {
-	*x = ClaimRule{}
-	mi := &file_fsm_state_records_proto_msgTypes[7]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ClaimRule) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ClaimRule) ProtoMessage() {}
-
-func (x *ClaimRule) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[7]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ClaimRule.ProtoReflect.Descriptor instead.
-func (*ClaimRule) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{7}
-}
-
-func (x *ClaimRule) GetClaim() string {
-	if x != nil {
-		return x.Claim
-	}
-	return ""
-}
-
-func (x *ClaimRule) GetSource() string {
-	if x != nil {
-		return x.Source
-	}
-	return ""
-}
-
 // SecretHash is a stored client secret. A generated secret is stored as a keyed hash, and a
 // user-chosen secret as an argon2id PHC string. Level 1.
 type SecretHash struct {
@@ -1015,7 +970,7 @@ type SecretHash struct {
 
 func (x *SecretHash) Reset() {
 	*x = SecretHash{}
-	mi := &file_fsm_state_records_proto_msgTypes[8]
+	mi := &file_fsm_state_records_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1027,7 +982,7 @@ func (x *SecretHash) String() string {
 func (*SecretHash) ProtoMessage() {}
 
 func (x *SecretHash) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[8]
+	mi := &file_fsm_state_records_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1040,7 +995,7 @@ func (x *SecretHash) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretHash.ProtoReflect.Descriptor instead.
 func (*SecretHash) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{8}
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *SecretHash) GetId() string {
@@ -1177,6 +1132,11 @@ type Client struct {
 	ExchangeAudiences                 []string               `protobuf:"bytes,81,rep,name=exchange_audiences,json=exchangeAudiences,proto3" json:"exchange_audiences,omitempty"`              // subset of resources that it may request in a token exchange
 	ExchangeImpersonation             bool                   `protobuf:"varint,82,opt,name=exchange_impersonation,json=exchangeImpersonation,proto3" json:"exchange_impersonation,omitempty"` // add no act claim if there is no actor token
 	AccessTokenClaims                 []*ClaimRule           `protobuf:"bytes,90,rep,name=access_token_claims,json=accessTokenClaims,proto3" json:"access_token_claims,omitempty"`
+	ClaimRules                        []*ClaimRule           `protobuf:"bytes,900,rep,name=claim_rules,json=claimRules,proto3" json:"claim_rules,omitempty"` // level 5, like the next four
+	Roles                             []string               `protobuf:"bytes,901,rep,name=roles,proto3" json:"roles,omitempty"`                             // only claim rules read roles, groups and attributes
+	Groups                            []string               `protobuf:"bytes,902,rep,name=groups,proto3" json:"groups,omitempty"`
+	Attributes                        []*Attribute           `protobuf:"bytes,903,rep,name=attributes,proto3" json:"attributes,omitempty"`
+	ExtraAudiences                    []string               `protobuf:"bytes,904,rep,name=extra_audiences,json=extraAudiences,proto3" json:"extra_audiences,omitempty"`                               // added to aud if a request names none
 	JwksUri                           string                 `protobuf:"bytes,91,opt,name=jwks_uri,json=jwksUri,proto3" json:"jwks_uri,omitempty"`                                                     // URL of its public keys
 	RequestUris                       []string               `protobuf:"bytes,92,rep,name=request_uris,json=requestUris,proto3" json:"request_uris,omitempty"`                                         // allowed URLs of its request objects
 	SoftwareStatement                 string                 `protobuf:"bytes,93,opt,name=software_statement,json=softwareStatement,proto3" json:"software_statement,omitempty"`                       // presented at registration (RFC 7591 §2.3)
@@ -1187,7 +1147,7 @@ type Client struct {
 	SharedBy                          string                 `protobuf:"bytes,110,opt,name=shared_by,json=sharedBy,proto3" json:"shared_by,omitempty"`                                                 // in a copy: the tenant that owns the original client
 	SharedWith                        []string               `protobuf:"bytes,111,rep,name=shared_with,json=sharedWith,proto3" json:"shared_with,omitempty"`                                           // tenants that have a copy
 	Agent                             *Agent                 `protobuf:"bytes,530,opt,name=agent,proto3" json:"agent,omitempty"`                                                                       // set if the client is an agent; level 2
-	AccessTokenProfile                string                 `protobuf:"bytes,120,opt,name=access_token_profile,json=accessTokenProfile,proto3" json:"access_token_profile,omitempty"`                 // claims in addition to RFC 9068: "" or wso2
+	AccessTokenProfile                string                 `protobuf:"bytes,120,opt,name=access_token_profile,json=accessTokenProfile,proto3" json:"access_token_profile,omitempty"`                 // claims in addition to RFC 9068: "", wso2 or keycloak
 	PkcePlainAllowed                  bool                   `protobuf:"varint,121,opt,name=pkce_plain_allowed,json=pkcePlainAllowed,proto3" json:"pkce_plain_allowed,omitempty"`                      // it may send its code_verifier as the code_challenge
 	SecretPostAllowed                 bool                   `protobuf:"varint,130,opt,name=secret_post_allowed,json=secretPostAllowed,proto3" json:"secret_post_allowed,omitempty"`                   // with client_secret_basic: also accept the secret in the form
 	SecretTwiceAllowed                bool                   `protobuf:"varint,930,opt,name=secret_twice_allowed,json=secretTwiceAllowed,proto3" json:"secret_twice_allowed,omitempty"`                // one request may have the secret in both header and form
@@ -1204,7 +1164,7 @@ type Client struct {
 
 func (x *Client) Reset() {
 	*x = Client{}
-	mi := &file_fsm_state_records_proto_msgTypes[9]
+	mi := &file_fsm_state_records_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1216,7 +1176,7 @@ func (x *Client) String() string {
 func (*Client) ProtoMessage() {}
 
 func (x *Client) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[9]
+	mi := &file_fsm_state_records_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1229,7 +1189,7 @@ func (x *Client) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Client.ProtoReflect.Descriptor instead.
 func (*Client) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{9}
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Client) GetTenant() string {
@@ -1799,6 +1759,41 @@ func (x *Client) GetAccessTokenClaims() []*ClaimRule {
 	return nil
 }
 
+func (x *Client) GetClaimRules() []*ClaimRule {
+	if x != nil {
+		return x.ClaimRules
+	}
+	return nil
+}
+
+func (x *Client) GetRoles() []string {
+	if x != nil {
+		return x.Roles
+	}
+	return nil
+}
+
+func (x *Client) GetGroups() []string {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
+func (x *Client) GetAttributes() []*Attribute {
+	if x != nil {
+		return x.Attributes
+	}
+	return nil
+}
+
+func (x *Client) GetExtraAudiences() []string {
+	if x != nil {
+		return x.ExtraAudiences
+	}
+	return nil
+}
+
 func (x *Client) GetJwksUri() string {
 	if x != nil {
 		return x.JwksUri
@@ -1957,7 +1952,7 @@ type Vetting struct {
 
 func (x *Vetting) Reset() {
 	*x = Vetting{}
-	mi := &file_fsm_state_records_proto_msgTypes[10]
+	mi := &file_fsm_state_records_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1969,7 +1964,7 @@ func (x *Vetting) String() string {
 func (*Vetting) ProtoMessage() {}
 
 func (x *Vetting) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[10]
+	mi := &file_fsm_state_records_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1982,7 +1977,7 @@ func (x *Vetting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Vetting.ProtoReflect.Descriptor instead.
 func (*Vetting) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{10}
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Vetting) GetBy() string {
@@ -2036,7 +2031,7 @@ type OpaqueToken struct {
 
 func (x *OpaqueToken) Reset() {
 	*x = OpaqueToken{}
-	mi := &file_fsm_state_records_proto_msgTypes[11]
+	mi := &file_fsm_state_records_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2048,7 +2043,7 @@ func (x *OpaqueToken) String() string {
 func (*OpaqueToken) ProtoMessage() {}
 
 func (x *OpaqueToken) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[11]
+	mi := &file_fsm_state_records_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2061,7 +2056,7 @@ func (x *OpaqueToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpaqueToken.ProtoReflect.Descriptor instead.
 func (*OpaqueToken) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{11}
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *OpaqueToken) GetTenant() string {
@@ -2273,7 +2268,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_fsm_state_records_proto_msgTypes[12]
+	mi := &file_fsm_state_records_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2285,7 +2280,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[12]
+	mi := &file_fsm_state_records_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2298,7 +2293,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{12}
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Event) GetSeq() uint64 {
@@ -2393,7 +2388,7 @@ type SigningKey struct {
 
 func (x *SigningKey) Reset() {
 	*x = SigningKey{}
-	mi := &file_fsm_state_records_proto_msgTypes[13]
+	mi := &file_fsm_state_records_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2405,7 +2400,7 @@ func (x *SigningKey) String() string {
 func (*SigningKey) ProtoMessage() {}
 
 func (x *SigningKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[13]
+	mi := &file_fsm_state_records_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2418,7 +2413,7 @@ func (x *SigningKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SigningKey.ProtoReflect.Descriptor instead.
 func (*SigningKey) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{13}
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *SigningKey) GetTenant() string {
@@ -2528,7 +2523,7 @@ type ClusterKey struct {
 
 func (x *ClusterKey) Reset() {
 	*x = ClusterKey{}
-	mi := &file_fsm_state_records_proto_msgTypes[14]
+	mi := &file_fsm_state_records_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2540,7 +2535,7 @@ func (x *ClusterKey) String() string {
 func (*ClusterKey) ProtoMessage() {}
 
 func (x *ClusterKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[14]
+	mi := &file_fsm_state_records_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2553,7 +2548,7 @@ func (x *ClusterKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterKey.ProtoReflect.Descriptor instead.
 func (*ClusterKey) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{14}
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ClusterKey) GetName() string {
@@ -2622,7 +2617,7 @@ type Node struct {
 
 func (x *Node) Reset() {
 	*x = Node{}
-	mi := &file_fsm_state_records_proto_msgTypes[15]
+	mi := &file_fsm_state_records_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2634,7 +2629,7 @@ func (x *Node) String() string {
 func (*Node) ProtoMessage() {}
 
 func (x *Node) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[15]
+	mi := &file_fsm_state_records_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2647,7 +2642,7 @@ func (x *Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Node.ProtoReflect.Descriptor instead.
 func (*Node) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{15}
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Node) GetId() string {
@@ -2769,7 +2764,7 @@ type JoinToken struct {
 
 func (x *JoinToken) Reset() {
 	*x = JoinToken{}
-	mi := &file_fsm_state_records_proto_msgTypes[16]
+	mi := &file_fsm_state_records_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2781,7 +2776,7 @@ func (x *JoinToken) String() string {
 func (*JoinToken) ProtoMessage() {}
 
 func (x *JoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[16]
+	mi := &file_fsm_state_records_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2794,7 +2789,7 @@ func (x *JoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinToken.ProtoReflect.Descriptor instead.
 func (*JoinToken) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{16}
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *JoinToken) GetExpiresAt() int64 {
@@ -2848,7 +2843,7 @@ type Gateway struct {
 
 func (x *Gateway) Reset() {
 	*x = Gateway{}
-	mi := &file_fsm_state_records_proto_msgTypes[17]
+	mi := &file_fsm_state_records_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2860,7 +2855,7 @@ func (x *Gateway) String() string {
 func (*Gateway) ProtoMessage() {}
 
 func (x *Gateway) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[17]
+	mi := &file_fsm_state_records_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2873,7 +2868,7 @@ func (x *Gateway) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gateway.ProtoReflect.Descriptor instead.
 func (*Gateway) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{17}
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Gateway) GetId() string {
@@ -2939,7 +2934,7 @@ type AdminToken struct {
 
 func (x *AdminToken) Reset() {
 	*x = AdminToken{}
-	mi := &file_fsm_state_records_proto_msgTypes[18]
+	mi := &file_fsm_state_records_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2951,7 +2946,7 @@ func (x *AdminToken) String() string {
 func (*AdminToken) ProtoMessage() {}
 
 func (x *AdminToken) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[18]
+	mi := &file_fsm_state_records_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2964,7 +2959,7 @@ func (x *AdminToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdminToken.ProtoReflect.Descriptor instead.
 func (*AdminToken) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{18}
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *AdminToken) GetId() string {
@@ -3013,7 +3008,7 @@ type Consumed struct {
 
 func (x *Consumed) Reset() {
 	*x = Consumed{}
-	mi := &file_fsm_state_records_proto_msgTypes[19]
+	mi := &file_fsm_state_records_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3025,7 +3020,7 @@ func (x *Consumed) String() string {
 func (*Consumed) ProtoMessage() {}
 
 func (x *Consumed) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[19]
+	mi := &file_fsm_state_records_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3038,7 +3033,7 @@ func (x *Consumed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Consumed.ProtoReflect.Descriptor instead.
 func (*Consumed) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{19}
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Consumed) GetExpiresAt() int64 {
@@ -3067,7 +3062,7 @@ type Answered struct {
 
 func (x *Answered) Reset() {
 	*x = Answered{}
-	mi := &file_fsm_state_records_proto_msgTypes[20]
+	mi := &file_fsm_state_records_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3079,7 +3074,7 @@ func (x *Answered) String() string {
 func (*Answered) ProtoMessage() {}
 
 func (x *Answered) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[20]
+	mi := &file_fsm_state_records_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3092,7 +3087,7 @@ func (x *Answered) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answered.ProtoReflect.Descriptor instead.
 func (*Answered) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{20}
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Answered) GetBody() []byte {
@@ -3120,7 +3115,7 @@ var File_fsm_state_records_proto protoreflect.FileDescriptor
 
 const file_fsm_state_records_proto_rawDesc = "" +
 	"\n" +
-	"\x17fsm/state/records.proto\x12\x10keyraft.state.v1\x1a\x19fsm/state/documents.proto\x1a\x16fsm/state/agents.proto\x1a\x17fsm/state/options.proto\x1a\x17fsm/state/tenants.proto\"\xa2\x03\n" +
+	"\x17fsm/state/records.proto\x12\x10keyraft.state.v1\x1a\x19fsm/state/documents.proto\x1a\x16fsm/state/agents.proto\x1a\x18fsm/state/identity.proto\x1a\x17fsm/state/options.proto\x1a\x17fsm/state/tenants.proto\"\xa2\x03\n" +
 	"\aCluster\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
 	"\n" +
@@ -3182,7 +3177,7 @@ const file_fsm_state_records_proto_rawDesc = "" +
 	"\bjwks_uri\x18\x03 \x01(\tR\ajwksUri\x12\x10\n" +
 	"\x03alg\x18\x04 \x01(\tR\x03alg\x12!\n" +
 	"\fsoftware_ids\x18\x05 \x03(\tR\vsoftwareIds\x12@\n" +
-	"\fbound_claims\x18\xf0\x01 \x03(\v2\x1c.keyraft.state.v1.BoundClaimR\vboundClaims\"\x9b\f\n" +
+	"\fbound_claims\x18\xf0\x01 \x03(\v2\x1c.keyraft.state.v1.BoundClaimR\vboundClaims\"\xda\f\n" +
 	"\x0eTenantSettings\x12\x1f\n" +
 	"\vsigning_alg\x18\x01 \x01(\tR\n" +
 	"signingAlg\x122\n" +
@@ -3200,7 +3195,9 @@ const file_fsm_state_records_proto_rawDesc = "" +
 	"\x15refuse_unknown_scopes\x18\v \x01(\bR\x13refuseUnknownScopes\x12+\n" +
 	"\x11known_scopes_only\x18\xf0\x06 \x01(\bR\x0fknownScopesOnly\x12.\n" +
 	"\x13allow_never_expires\x18\f \x01(\bR\x11allowNeverExpires\x12K\n" +
-	"\x13access_token_claims\x18\r \x03(\v2\x1b.keyraft.state.v1.ClaimRuleR\x11accessTokenClaims\x12#\n" +
+	"\x13access_token_claims\x18\r \x03(\v2\x1b.keyraft.state.v1.ClaimRuleR\x11accessTokenClaims\x12=\n" +
+	"\vclaim_rules\x18\x84\a \x03(\v2\x1b.keyraft.state.v1.ClaimRuleR\n" +
+	"claimRules\x12#\n" +
 	"\rdetails_types\x18\x0e \x03(\tR\fdetailsTypes\x12\x1f\n" +
 	"\vrequire_par\x18\x0f \x01(\bR\n" +
 	"requirePar\x12!\n" +
@@ -3231,10 +3228,7 @@ const file_fsm_state_records_proto_rawDesc = "" +
 	"\arefused\x18\x03 \x03(\tR\arefused\x12\x1a\n" +
 	"\bfailures\x18\x04 \x01(\rR\bfailures\x12\x16\n" +
 	"\x06window\x18\x05 \x01(\x03R\x06window\x12\x12\n" +
-	"\x04lock\x18\x06 \x01(\x03R\x04lock\"9\n" +
-	"\tClaimRule\x12\x14\n" +
-	"\x05claim\x18\x01 \x01(\tR\x05claim\x12\x16\n" +
-	"\x06source\x18\x02 \x01(\tR\x06source\"\xb9\x01\n" +
+	"\x04lock\x18\x06 \x01(\x03R\x04lock\"\xb9\x01\n" +
 	"\n" +
 	"SecretHash\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
@@ -3246,7 +3240,7 @@ const file_fsm_state_records_proto_rawDesc = "" +
 	"created_at\x18\x05 \x01(\x03R\tcreatedAt\x12\x1d\n" +
 	"\n" +
 	"expires_at\x18\x06 \x01(\x03R\texpiresAt\x12\x16\n" +
-	"\x06sealed\x18\a \x01(\fR\x06sealed\"\xa8'\n" +
+	"\x06sealed\x18\a \x01(\fR\x06sealed\"\x9d)\n" +
 	"\x06Client\x12\x1c\n" +
 	"\x06tenant\x18\x01 \x01(\tB\x04\x90\xb5\x18\x01R\x06tenant\x12\x14\n" +
 	"\x02id\x18\x02 \x01(\tB\x04\x90\xb5\x18\x01R\x02id\x12\x18\n" +
@@ -3342,7 +3336,15 @@ const file_fsm_state_records_proto_rawDesc = "" +
 	"\x11exchange_subjects\x18P \x03(\tB\x04\x90\xb5\x18\x04R\x10exchangeSubjects\x123\n" +
 	"\x12exchange_audiences\x18Q \x03(\tB\x04\x90\xb5\x18\x04R\x11exchangeAudiences\x12;\n" +
 	"\x16exchange_impersonation\x18R \x01(\bB\x04\x90\xb5\x18\x04R\x15exchangeImpersonation\x12Q\n" +
-	"\x13access_token_claims\x18Z \x03(\v2\x1b.keyraft.state.v1.ClaimRuleB\x04\x90\xb5\x18\x04R\x11accessTokenClaims\x12\x1f\n" +
+	"\x13access_token_claims\x18Z \x03(\v2\x1b.keyraft.state.v1.ClaimRuleB\x04\x90\xb5\x18\x04R\x11accessTokenClaims\x12C\n" +
+	"\vclaim_rules\x18\x84\a \x03(\v2\x1b.keyraft.state.v1.ClaimRuleB\x04\x90\xb5\x18\x04R\n" +
+	"claimRules\x12\x1b\n" +
+	"\x05roles\x18\x85\a \x03(\tB\x04\x90\xb5\x18\x04R\x05roles\x12\x1d\n" +
+	"\x06groups\x18\x86\a \x03(\tB\x04\x90\xb5\x18\x04R\x06groups\x12B\n" +
+	"\n" +
+	"attributes\x18\x87\a \x03(\v2\x1b.keyraft.state.v1.AttributeB\x04\x90\xb5\x18\x04R\n" +
+	"attributes\x12.\n" +
+	"\x0fextra_audiences\x18\x88\a \x03(\tB\x04\x90\xb5\x18\x04R\x0eextraAudiences\x12\x1f\n" +
 	"\bjwks_uri\x18[ \x01(\tB\x04\x90\xb5\x18\x02R\ajwksUri\x12'\n" +
 	"\frequest_uris\x18\\ \x03(\tB\x04\x90\xb5\x18\x03R\vrequestUris\x123\n" +
 	"\x12software_statement\x18] \x01(\tB\x04\x90\xb5\x18\x02R\x11softwareStatement\x12'\n" +
@@ -3522,7 +3524,7 @@ func file_fsm_state_records_proto_rawDescGZIP() []byte {
 	return file_fsm_state_records_proto_rawDescData
 }
 
-var file_fsm_state_records_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_fsm_state_records_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_fsm_state_records_proto_goTypes = []any{
 	(*Cluster)(nil),            // 0: keyraft.state.v1.Cluster
 	(*LostHistory)(nil),        // 1: keyraft.state.v1.LostHistory
@@ -3531,46 +3533,50 @@ var file_fsm_state_records_proto_goTypes = []any{
 	(*StatementIssuer)(nil),    // 4: keyraft.state.v1.StatementIssuer
 	(*TenantSettings)(nil),     // 5: keyraft.state.v1.TenantSettings
 	(*PasswordPolicy)(nil),     // 6: keyraft.state.v1.PasswordPolicy
-	(*ClaimRule)(nil),          // 7: keyraft.state.v1.ClaimRule
-	(*SecretHash)(nil),         // 8: keyraft.state.v1.SecretHash
-	(*Client)(nil),             // 9: keyraft.state.v1.Client
-	(*Vetting)(nil),            // 10: keyraft.state.v1.Vetting
-	(*OpaqueToken)(nil),        // 11: keyraft.state.v1.OpaqueToken
-	(*Event)(nil),              // 12: keyraft.state.v1.Event
-	(*SigningKey)(nil),         // 13: keyraft.state.v1.SigningKey
-	(*ClusterKey)(nil),         // 14: keyraft.state.v1.ClusterKey
-	(*Node)(nil),               // 15: keyraft.state.v1.Node
-	(*JoinToken)(nil),          // 16: keyraft.state.v1.JoinToken
-	(*Gateway)(nil),            // 17: keyraft.state.v1.Gateway
-	(*AdminToken)(nil),         // 18: keyraft.state.v1.AdminToken
-	(*Consumed)(nil),           // 19: keyraft.state.v1.Consumed
-	(*Answered)(nil),           // 20: keyraft.state.v1.Answered
-	(*Branding)(nil),           // 21: keyraft.state.v1.Branding
-	(*TenantDeletion)(nil),     // 22: keyraft.state.v1.TenantDeletion
-	(*BoundClaim)(nil),         // 23: keyraft.state.v1.BoundClaim
+	(*SecretHash)(nil),         // 7: keyraft.state.v1.SecretHash
+	(*Client)(nil),             // 8: keyraft.state.v1.Client
+	(*Vetting)(nil),            // 9: keyraft.state.v1.Vetting
+	(*OpaqueToken)(nil),        // 10: keyraft.state.v1.OpaqueToken
+	(*Event)(nil),              // 11: keyraft.state.v1.Event
+	(*SigningKey)(nil),         // 12: keyraft.state.v1.SigningKey
+	(*ClusterKey)(nil),         // 13: keyraft.state.v1.ClusterKey
+	(*Node)(nil),               // 14: keyraft.state.v1.Node
+	(*JoinToken)(nil),          // 15: keyraft.state.v1.JoinToken
+	(*Gateway)(nil),            // 16: keyraft.state.v1.Gateway
+	(*AdminToken)(nil),         // 17: keyraft.state.v1.AdminToken
+	(*Consumed)(nil),           // 18: keyraft.state.v1.Consumed
+	(*Answered)(nil),           // 19: keyraft.state.v1.Answered
+	(*Branding)(nil),           // 20: keyraft.state.v1.Branding
+	(*TenantDeletion)(nil),     // 21: keyraft.state.v1.TenantDeletion
+	(*BoundClaim)(nil),         // 22: keyraft.state.v1.BoundClaim
+	(*ClaimRule)(nil),          // 23: keyraft.state.v1.ClaimRule
 	(*ClientDocument)(nil),     // 24: keyraft.state.v1.ClientDocument
-	(*Agent)(nil),              // 25: keyraft.state.v1.Agent
+	(*Attribute)(nil),          // 25: keyraft.state.v1.Attribute
+	(*Agent)(nil),              // 26: keyraft.state.v1.Agent
 }
 var file_fsm_state_records_proto_depIdxs = []int32{
 	1,  // 0: keyraft.state.v1.Cluster.lost_history:type_name -> keyraft.state.v1.LostHistory
 	5,  // 1: keyraft.state.v1.Tenant.settings:type_name -> keyraft.state.v1.TenantSettings
-	21, // 2: keyraft.state.v1.Tenant.branding:type_name -> keyraft.state.v1.Branding
-	22, // 3: keyraft.state.v1.Tenant.deletion:type_name -> keyraft.state.v1.TenantDeletion
+	20, // 2: keyraft.state.v1.Tenant.branding:type_name -> keyraft.state.v1.Branding
+	21, // 3: keyraft.state.v1.Tenant.deletion:type_name -> keyraft.state.v1.TenantDeletion
 	4,  // 4: keyraft.state.v1.RegistrationPolicy.statement_issuers:type_name -> keyraft.state.v1.StatementIssuer
-	23, // 5: keyraft.state.v1.StatementIssuer.bound_claims:type_name -> keyraft.state.v1.BoundClaim
-	7,  // 6: keyraft.state.v1.TenantSettings.access_token_claims:type_name -> keyraft.state.v1.ClaimRule
-	3,  // 7: keyraft.state.v1.TenantSettings.registration:type_name -> keyraft.state.v1.RegistrationPolicy
-	6,  // 8: keyraft.state.v1.TenantSettings.passwords:type_name -> keyraft.state.v1.PasswordPolicy
-	8,  // 9: keyraft.state.v1.Client.secrets:type_name -> keyraft.state.v1.SecretHash
-	24, // 10: keyraft.state.v1.Client.document:type_name -> keyraft.state.v1.ClientDocument
-	7,  // 11: keyraft.state.v1.Client.access_token_claims:type_name -> keyraft.state.v1.ClaimRule
-	25, // 12: keyraft.state.v1.Client.agent:type_name -> keyraft.state.v1.Agent
-	10, // 13: keyraft.state.v1.Client.vetting:type_name -> keyraft.state.v1.Vetting
-	14, // [14:14] is the sub-list for method output_type
-	14, // [14:14] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	22, // 5: keyraft.state.v1.StatementIssuer.bound_claims:type_name -> keyraft.state.v1.BoundClaim
+	23, // 6: keyraft.state.v1.TenantSettings.access_token_claims:type_name -> keyraft.state.v1.ClaimRule
+	23, // 7: keyraft.state.v1.TenantSettings.claim_rules:type_name -> keyraft.state.v1.ClaimRule
+	3,  // 8: keyraft.state.v1.TenantSettings.registration:type_name -> keyraft.state.v1.RegistrationPolicy
+	6,  // 9: keyraft.state.v1.TenantSettings.passwords:type_name -> keyraft.state.v1.PasswordPolicy
+	7,  // 10: keyraft.state.v1.Client.secrets:type_name -> keyraft.state.v1.SecretHash
+	24, // 11: keyraft.state.v1.Client.document:type_name -> keyraft.state.v1.ClientDocument
+	23, // 12: keyraft.state.v1.Client.access_token_claims:type_name -> keyraft.state.v1.ClaimRule
+	23, // 13: keyraft.state.v1.Client.claim_rules:type_name -> keyraft.state.v1.ClaimRule
+	25, // 14: keyraft.state.v1.Client.attributes:type_name -> keyraft.state.v1.Attribute
+	26, // 15: keyraft.state.v1.Client.agent:type_name -> keyraft.state.v1.Agent
+	9,  // 16: keyraft.state.v1.Client.vetting:type_name -> keyraft.state.v1.Vetting
+	17, // [17:17] is the sub-list for method output_type
+	17, // [17:17] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_fsm_state_records_proto_init() }
@@ -3580,17 +3586,18 @@ func file_fsm_state_records_proto_init() {
 	}
 	file_fsm_state_documents_proto_init()
 	file_fsm_state_agents_proto_init()
+	file_fsm_state_identity_proto_init()
 	file_fsm_state_options_proto_init()
 	file_fsm_state_tenants_proto_init()
 	file_fsm_state_records_proto_msgTypes[5].OneofWrappers = []any{}
-	file_fsm_state_records_proto_msgTypes[9].OneofWrappers = []any{}
+	file_fsm_state_records_proto_msgTypes[8].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_state_records_proto_rawDesc), len(file_fsm_state_records_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   21,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -337,6 +337,11 @@ func (r Rules) holdersOf(matches func(audience string) bool) (users []Ref, err e
 	if tenant, _ := r.v.Tenant(r.tenant); matches(tenant.GetSettings().GetDefaultAudience()) {
 		users = append(users, Ref{"tenant", r.tenant})
 	}
+	for _, scope := range r.v.Scopes(r.tenant) {
+		if slices.ContainsFunc(scope.GetAudiences(), matches) {
+			users = append(users, Ref{RefScope, scope.GetName()})
+		}
+	}
 	const size = 1000
 	for page := r.v.ListClients(r.tenant, "", size); len(page) > 0; page = r.v.ListClients(r.tenant, page[len(page)-1].GetId(), size) {
 		for _, c := range page {

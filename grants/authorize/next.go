@@ -16,8 +16,10 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants"
+	"github.com/keyraft/keyraft/grants/claims"
 	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/sdk/verify"
 	"github.com/keyraft/keyraft/tokens"
 )
 
@@ -236,12 +238,13 @@ func (e *Engine) exceedsStoredConsent(v *state.View, r *state.AuthorizationReque
 
 // ConsentClaims returns the sorted names of the user's claims that need consent in addition to the scopes.
 // These are the claims requested by name (OpenID Connect Core §5.5) and the client's id_token_claims. If no
-// administrator has approved the client, they also include the claims that the tenant adds to access tokens.
+// administrator has approved the client, they also include those that claim rules add.
 func ConsentClaims(v *state.View, r *state.AuthorizationRequest, user *state.User) []string {
 	names := requestedClaims(v, r, user)
 	if client := v.ClientOf(r); client != nil && !client.IsVetted() {
 		tenant, _ := v.Tenant(r.GetTenant())
-		names = append(names, grants.TenantClaims(v, tenant, user, r.GetScope())...)
+		token := claims.Token{View: v, Tenant: tenant, Client: client, Scope: r.GetScope(), Principal: verify.PrincipalUser, User: user}
+		names = append(names, token.NeedingConsent()...)
 	}
 	slices.Sort(names)
 	return slices.Compact(names)

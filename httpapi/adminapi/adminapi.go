@@ -48,6 +48,7 @@ type Deps struct {
 	View        state.ViewFunc
 	Propose     command.Propose
 	Clients     *clients.Registry
+	Pipeline    *grants.Pipeline // previews tokens
 	KeyManagers *keymanagers.Registry
 	// RefreshKeys, if set, fetches an external key manager's keys again when a token has an unknown kid.
 	RefreshKeys func(ctx context.Context, tenant, name string) error

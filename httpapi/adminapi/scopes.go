@@ -1,9 +1,11 @@
 package adminapi
 
 import (
+	"cmp"
 	"slices"
 	"unicode/utf8"
 
+	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -22,11 +24,21 @@ type scopeBody struct {
 	Includes    []string `json:"includes,omitempty"`
 	Claims      []string `json:"claims,omitempty"`
 
-	AssignedOnly bool `json:"assigned_only,omitempty"`
+	AssignedOnly bool                `json:"assigned_only,omitempty"`
+	ClaimRules   []clients.ClaimRule `json:"claim_rules,omitempty"`
+	Audiences    []string            `json:"audiences,omitempty"`
+}
+
+func scopeBodyOf(s *state.Scope) scopeBody {
+	return scopeBody{
+		DisplayName: s.GetDisplayName(), Description: s.GetDescription(), Roles: s.GetRoles(), Includes: s.GetIncludes(), Claims: s.GetClaims(),
+		AssignedOnly: s.GetAssignedOnly(), ClaimRules: clients.ClaimRulesFrom(s.GetClaimRules()), Audiences: s.GetAudiences(),
+	}
 }
 
 type roleBody struct {
-	Description string `json:"description,omitempty"`
+	Description  string `json:"description,omitempty"`
+	KeycloakName string `json:"keycloak_name,omitempty"`
 }
 
 type groupBody struct {
@@ -49,8 +61,7 @@ func rowsOf[R, T any](all []R, line func(R) row[T]) []row[T] {
 
 func scopeCollection() *collection[scopeBody] {
 	line := func(s *state.Scope) row[scopeBody] {
-		body := scopeBody{s.GetDisplayName(), s.GetDescription(), s.GetRoles(), s.GetIncludes(), s.GetClaims(), s.GetAssignedOnly()}
-		return row[scopeBody]{s.GetName(), body, toSeconds(s.GetCreatedAt()), s.GetGeneration(), ""}
+		return row[scopeBody]{s.GetName(), scopeBodyOf(s), toSeconds(s.GetCreatedAt()), s.GetGeneration(), ""}
 	}
 	return &collection[scopeBody]{
 		path: "/admin/v1/scopes", list: "scopes", noun: "scope", apiScope: true,
@@ -65,7 +76,7 @@ func scopeCollection() *collection[scopeBody] {
 		put: func(tenant string, in *row[scopeBody], expect uint64) command.Command {
 			return &command.PutScope{Expect: expect, Scope: &state.Scope{Tenant: tenant, Name: in.Name, DisplayName: in.Body.DisplayName,
 				Description: in.Body.Description, Roles: in.Body.Roles, Includes: in.Body.Includes, Claims: in.Body.Claims,
-				AssignedOnly: in.Body.AssignedOnly}}
+				AssignedOnly: in.Body.AssignedOnly, ClaimRules: clients.ClaimRulesTo(in.Body.ClaimRules), Audiences: in.Body.Audiences}}
 		},
 		remove: func(r *request, name string, expect uint64) (command.Command, error) {
 			return &command.DeleteScope{Tenant: r.tenant, Name: name, Expect: expect}, nil
@@ -75,7 +86,7 @@ func scopeCollection() *collection[scopeBody] {
 
 func roleCollection() *collection[roleBody] {
 	line := func(s *state.Role) row[roleBody] {
-		return row[roleBody]{s.GetName(), roleBody{s.GetDescription()}, toSeconds(s.GetCreatedAt()), s.GetGeneration(), ""}
+		return row[roleBody]{s.GetName(), roleBody{s.GetDescription(), s.GetKeycloakName()}, toSeconds(s.GetCreatedAt()), s.GetGeneration(), ""}
 	}
 	return &collection[roleBody]{
 		path: "/admin/v1/roles", list: "roles", noun: "role", deleteQuery: []string{"force"},
@@ -84,9 +95,15 @@ func roleCollection() *collection[roleBody] {
 			s, ok := v.Role(tenant, name)
 			return line(s), ok
 		},
-		check: func(_ *request, name string, in *roleBody) error { return checkTexts(name, "", in.Description) },
+		check: func(_ *request, name string, in *roleBody) error {
+			if checkTexts(in.KeycloakName, "", "") != nil {
+				return invalidField("keycloak_name", "1 to 255 bytes without control characters")
+			}
+			return checkTexts(name, "", in.Description)
+		},
 		put: func(tenant string, in *row[roleBody], expect uint64) command.Command {
-			return &command.PutRole{Expect: expect, Role: &state.Role{Tenant: tenant, Name: in.Name, Description: in.Body.Description}}
+			role := &state.Role{Tenant: tenant, Name: in.Name, Description: in.Body.Description, KeycloakName: in.Body.KeycloakName}
+			return &command.PutRole{Expect: expect, Role: role}
 		},
 		remove: func(r *request, name string, expect uint64) (command.Command, error) {
 			if name == adminRole { // its users would stay administrators, because the role needs no registration
@@ -149,7 +166,7 @@ func checkScope(r *request, name string, in *scopeBody) error {
 			return invalidField("includes", "one of them is or includes this scope; a scope can't include itself")
 		}
 	}
-	return nil
+	return cmp.Or(clients.CheckClaims(in.ClaimRules), clients.CheckAudiences("audiences", in.Audiences))
 }
 
 // checkTexts validates the name, display name and description of a resource.

@@ -63,16 +63,14 @@ func settingSetters() map[string]setter {
 			s.ScopePatterns = patterns
 			return checkPatterns(patterns)
 		}),
-		"access_token_claims": func(s *state.TenantSettings, field string, raw json.RawMessage) error {
-			var rules []clients.ClaimRule
-			if raw != nil {
-				if err := strictRules(raw, &rules); err != nil {
-					return invalidField(field, `a list of {"claim": ..., "source": ...} is needed`)
-				}
-			}
+		"access_token_claims": rulesSetter(func(s *state.TenantSettings, rules []clients.ClaimRule) error {
 			s.AccessTokenClaims = clients.ClaimRulesTo(rules)
+			return clients.CheckAccessTokenClaims(rules)
+		}),
+		"claim_rules": rulesSetter(func(s *state.TenantSettings, rules []clients.ClaimRule) error {
+			s.ClaimRules = clients.ClaimRulesTo(rules)
 			return clients.CheckClaims(rules)
-		},
+		}),
 		"authorization_details_types": valueSetter(func(s *state.TenantSettings, types []string) error {
 			s.DetailsTypes = types
 			return clients.CheckDetailsTypes(types)
@@ -91,11 +89,17 @@ func settingSetters() map[string]setter {
 	}
 }
 
-// strictRules decodes claim rules from JSON and rejects unknown fields.
-func strictRules(raw []byte, into *[]clients.ClaimRule) error {
-	d := json.NewDecoder(bytes.NewReader(raw))
-	d.DisallowUnknownFields()
-	return d.Decode(into)
+// rulesSetter is valueSetter for claim rules, in which it rejects unknown fields.
+func rulesSetter(put func(*state.TenantSettings, []clients.ClaimRule) error) setter {
+	return func(s *state.TenantSettings, field string, raw json.RawMessage) error {
+		var rules []clients.ClaimRule
+		d := json.NewDecoder(bytes.NewReader(raw))
+		d.DisallowUnknownFields()
+		if raw != nil && d.Decode(&rules) != nil {
+			return invalidField(field, `a list of {"claim": ..., "source": ...} is needed`)
+		}
+		return put(s, rules)
+	}
 }
 
 func valueOrZero(n *int64) int64 {
@@ -272,6 +276,7 @@ type settingsLine struct {
 	DefaultAudience   string              `json:"default_audience,omitempty"`
 	SigningAlg        string              `json:"access_token_signed_response_alg,omitempty"`
 	AccessTokenClaims []clients.ClaimRule `json:"access_token_claims,omitempty"`
+	ClaimRules        []clients.ClaimRule `json:"claim_rules,omitempty"`
 	passwordLine
 	passwordHelpLine
 }
@@ -283,7 +288,7 @@ func settingsOf(s *state.TenantSettings) settingsLine {
 		RefreshTokenLifetime: lifetimeToJSON(s.GetRefreshTokenLifetime()), RefreshIdleLifetime: s.GetRefreshIdleLifetime(),
 		IDTokenLifetime: s.GetIdTokenLifetime(), NarrowScopes: s.GetNarrowScopes(), RefuseUnknownScopes: s.GetRefuseUnknownScopes(),
 		AllowNeverExpires: s.GetAllowNeverExpires(), ScopePatterns: s.GetScopePatterns(), GrantTypes: s.GetGrantTypes(),
-		DetailsTypes: s.GetDetailsTypes(), SigningAlg: s.GetSigningAlg(),
+		DetailsTypes: s.GetDetailsTypes(), SigningAlg: s.GetSigningAlg(), ClaimRules: clients.ClaimRulesFrom(s.GetClaimRules()),
 		AccessTokenClaims: clients.ClaimRulesFrom(s.GetAccessTokenClaims()), passwordLine: passwordsOf(s.GetPasswords()),
 		RequirePAR: s.GetRequirePar(), RequirePKCE: s.GetRequirePkce(), RequireRequestObject: s.GetRequireRequestObject(),
 		DPoPBound: s.GetDpopBound(), WSO2Compatibility: s.GetWso2Compatibility(), OperatesCluster: s.GetOperatesCluster(),

@@ -9,6 +9,7 @@ import (
 
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/grants/claims"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/tokens"
@@ -48,6 +49,9 @@ func (h *introspect) serve(c *fasthttp.RequestCtx, v *state.View) error {
 		v = auth.View
 	}
 	result, err := h.tokens.Introspect(v, &caller, token) // token_type_hint is not needed (§2.1)
+	if err == nil {
+		err = claims.CompleteIntrospection(v, &result)
+	}
 	if err != nil {
 		return err
 	}

@@ -10,8 +10,8 @@ import (
 
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/grants/claims"
 	"github.com/keyraft/keyraft/httpapi"
-	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/tokens"
 )
@@ -56,13 +56,12 @@ func (h *userinfo) serve(c *fasthttp.RequestCtx, v *state.View) error {
 	if err != nil {
 		return err
 	}
-	names := identity.ScopeClaims(v, s.Tenant, s.Scope)
-	for _, name := range s.Userinfo {
-		if !slices.Contains(names, name) {
-			names = append(names, name)
-		}
+	tenant, _ := v.Tenant(s.Tenant)
+	token := claims.Token{View: v, Tenant: tenant, Client: client, Scope: s.Scope, Subject: s.Subject, Principal: s.Principal, User: user}
+	if err := token.LoadConsent(); err != nil {
+		return err
 	}
-	return h.writeResponse(c, v, client, s, identity.UserClaims(v, user, names))
+	return h.writeResponse(c, v, client, s, token.Userinfo(s.Userinfo))
 }
 
 const scopeOpenID = "openid"
@@ -141,10 +140,10 @@ func (h *userinfo) findUser(v *state.View, client *state.Client, s *tokens.Subje
 // writeResponse sends the user's claims as JSON, or as a signed and/or encrypted JWT if the client registered
 // for that (OpenID Connect Core §5.3.2).
 func (h *userinfo) writeResponse(
-	c *fasthttp.RequestCtx, v *state.View, client *state.Client, s *tokens.Subject, claims []identity.Claim,
+	c *fasthttp.RequestCtx, v *state.View, client *state.Client, s *tokens.Subject, members []tokens.Claim,
 ) error {
-	fields := make(map[string]json.RawMessage, len(claims)+3)
-	for _, claim := range claims {
+	fields := make(map[string]json.RawMessage, len(members)+3)
+	for _, claim := range members {
 		fields[claim.Name] = claim.JSON
 	}
 	texts := map[string]string{"sub": s.Subject}

@@ -50,7 +50,8 @@ func errAssignedOnly(scope string) error {
 
 // isAboutUser reports whether a scope releases a user's data, about which that user decides.
 func isAboutUser(scope *state.Scope) bool {
-	return oauth.IsStandardScope(scope.GetName()) || len(scope.GetClaims()) > 0 && len(scope.GetIncludes()) == 0
+	givesMore := len(scope.GetIncludes())+len(scope.GetClaimRules())+len(scope.GetAudiences()) > 0
+	return oauth.IsStandardScope(scope.GetName()) || len(scope.GetClaims()) > 0 && !givesMore
 }
 
 // admitsDeveloper reports whether the rule names the application or one of the developer's roles, or admits all.

@@ -164,7 +164,7 @@ type AdmitRequest struct {
 
 // Agent defines model for Agent.
 type Agent struct {
-	// AccessTokenClaims Rules that add user data to access tokens as claims
+	// AccessTokenClaims Further claim rules, without `targets`
 	AccessTokenClaims []ClaimRule `json:"access_token_claims,omitzero"`
 
 	// AccessTokenEncryptedFor client_id of the resource server whose jwks has the encryption key. Defaults to this client
@@ -178,7 +178,7 @@ type Agent struct {
 	// AccessTokenLifetime -1 means that the token never expires
 	AccessTokenLifetime *int `json:"access_token_lifetime,omitzero"`
 
-	// AccessTokenProfile Adds WSO2's claims `aut`, `azp`, `binding_type` and `binding_ref` to the client's access tokens
+	// AccessTokenProfile Adds WSO2's claims, such as `aut`, or Keycloak's, such as `realm_access`
 	AccessTokenProfile           string `json:"access_token_profile,omitzero"`
 	AccessTokenSignedResponseAlg string `json:"access_token_signed_response_alg,omitzero"`
 
@@ -191,8 +191,11 @@ type Agent struct {
 	ApplicationType string   `json:"application_type,omitzero"`
 
 	// AssertionAudienceTokenEndpoint Lets assertions use the token endpoint as their audience instead of the issuer
-	AssertionAudienceTokenEndpoint *bool    `json:"assertion_audience_token_endpoint,omitzero"`
-	AuthorizationDetailsTypes      []string `json:"authorization_details_types,omitzero"`
+	AssertionAudienceTokenEndpoint *bool `json:"assertion_audience_token_endpoint,omitzero"`
+
+	// Attributes Values of any JSON type that claim rules can read
+	Attributes                map[string]any `json:"attributes,omitzero"`
+	AuthorizationDetailsTypes []string       `json:"authorization_details_types,omitzero"`
 
 	// AuthorizationSignedResponseAlg Signing algorithm for authorization responses (JARM)
 	AuthorizationSignedResponseAlg string `json:"authorization_signed_response_alg,omitzero"`
@@ -202,6 +205,9 @@ type Agent struct {
 	BackchannelLogoutSessionRequired           *bool  `json:"backchannel_logout_session_required,omitzero"`
 	BackchannelLogoutURI                       string `json:"backchannel_logout_uri,omitzero"`
 	BackchannelTokenDeliveryMode               string `json:"backchannel_token_delivery_mode,omitzero"`
+
+	// ClaimRules Rules that add claims to tokens, userinfo and introspection
+	ClaimRules []ClaimRule `json:"claim_rules,omitzero"`
 
 	// ClientID A name of at most 120 characters. An administrator may also choose an https URL with a path
 	ClientID         string `json:"client_id"`
@@ -227,19 +233,25 @@ type Agent struct {
 	DefaultAcrValues         []string `json:"default_acr_values,omitzero"`
 
 	// DefaultAudience The aud of access tokens if a request names no resource or audience. It overrides the defaults of the application and the tenant
-	DefaultAudience                   string `json:"default_audience,omitzero"`
-	DefaultMaxAge                     *int   `json:"default_max_age,omitzero"`
-	DpopBoundAccessTokens             *bool  `json:"dpop_bound_access_tokens,omitzero"`
-	Enabled                           bool   `json:"enabled"`
-	ExpiresAt                         int64  `json:"expires_at"`
-	FrontchannelLogoutSessionRequired *bool  `json:"frontchannel_logout_session_required,omitzero"`
-	FrontchannelLogoutURI             string `json:"frontchannel_logout_uri,omitzero"`
+	DefaultAudience       string `json:"default_audience,omitzero"`
+	DefaultMaxAge         *int   `json:"default_max_age,omitzero"`
+	DpopBoundAccessTokens *bool  `json:"dpop_bound_access_tokens,omitzero"`
+	Enabled               bool   `json:"enabled"`
+	ExpiresAt             int64  `json:"expires_at"`
+
+	// ExtraAudiences Those of its `resources` that are added to `aud` if a request names none
+	ExtraAudiences                    []string `json:"extra_audiences,omitzero"`
+	FrontchannelLogoutSessionRequired *bool    `json:"frontchannel_logout_session_required,omitzero"`
+	FrontchannelLogoutURI             string   `json:"frontchannel_logout_uri,omitzero"`
 
 	// Generation The version number in the ETag
 	Generation int64 `json:"generation"`
 
 	// GrantTypes Grant types from the discovery document
 	GrantTypes []string `json:"grant_types,omitzero"`
+
+	// Groups Groups of the client itself. Only claim rules read them
+	Groups []string `json:"groups,omitzero"`
 
 	// ID The same as client_id
 	ID string `json:"id"`
@@ -321,7 +333,10 @@ type Agent struct {
 	// Resources Values that the client can send as resource or audience
 	Resources     []string `json:"resources,omitzero"`
 	ResponseTypes []string `json:"response_types,omitzero"`
-	Scope         string   `json:"scope,omitzero"`
+
+	// Roles Roles of the client itself. Only claim rules read them
+	Roles []string `json:"roles,omitzero"`
+	Scope string   `json:"scope,omitzero"`
 
 	// SectorIdentifierURI The host of this URI identifies the client when pairwise subjects are calculated
 	SectorIdentifierURI string `json:"sector_identifier_uri,omitzero"`
@@ -380,7 +395,7 @@ type Agent struct {
 	// UserinfoSignedResponseAlg Defaults to plain JSON
 	UserinfoSignedResponseAlg string `json:"userinfo_signed_response_alg,omitzero"`
 
-	// Vetted Whether an administrator has approved the client. `skip_consent`, `introspection`, `token_exchange_*` and `access_token_claims` take effect only for approved clients. Users see a warning for other clients. An administrator approves a client by registering it or setting one of these fields
+	// Vetted Whether an administrator has approved the client. `skip_consent`, `introspection`, `token_exchange_*` and the client's claim rules take effect only for approved clients. Users see a warning for other clients. An administrator approves a client by registering it or setting one of these fields
 	Vetted   *bool  `json:"vetted,omitzero"`
 	VettedAt *int64 `json:"vetted_at,omitzero"`
 
@@ -405,7 +420,7 @@ type AgentPatch map[string]any
 
 // AgentRequest defines model for AgentRequest.
 type AgentRequest struct {
-	// AccessTokenClaims Rules that add user data to access tokens as claims
+	// AccessTokenClaims Further claim rules, without `targets`
 	AccessTokenClaims []ClaimRule `json:"access_token_claims,omitzero"`
 
 	// AccessTokenEncryptedFor client_id of the resource server whose jwks has the encryption key. Defaults to this client
@@ -419,7 +434,7 @@ type AgentRequest struct {
 	// AccessTokenLifetime A Lifetime, or -1 for no expiry. -1 requires that a cluster operator has set `allow_never_expires` for the tenant
 	AccessTokenLifetime EndlessLifetime `json:"access_token_lifetime,omitzero"`
 
-	// AccessTokenProfile Adds WSO2's claims `aut`, `azp`, `binding_type` and `binding_ref` to the client's access tokens
+	// AccessTokenProfile Adds WSO2's claims, such as `aut`, or Keycloak's, such as `realm_access`
 	AccessTokenProfile           string `json:"access_token_profile,omitzero"`
 	AccessTokenSignedResponseAlg string `json:"access_token_signed_response_alg,omitzero"`
 
@@ -432,8 +447,11 @@ type AgentRequest struct {
 	ApplicationType string   `json:"application_type,omitzero"`
 
 	// AssertionAudienceTokenEndpoint Lets assertions use the token endpoint as their audience instead of the issuer
-	AssertionAudienceTokenEndpoint *bool    `json:"assertion_audience_token_endpoint,omitzero"`
-	AuthorizationDetailsTypes      []string `json:"authorization_details_types,omitzero"`
+	AssertionAudienceTokenEndpoint *bool `json:"assertion_audience_token_endpoint,omitzero"`
+
+	// Attributes Values of any JSON type that claim rules can read
+	Attributes                map[string]any `json:"attributes,omitzero"`
+	AuthorizationDetailsTypes []string       `json:"authorization_details_types,omitzero"`
 
 	// AuthorizationSignedResponseAlg Signing algorithm for authorization responses (JARM)
 	AuthorizationSignedResponseAlg string `json:"authorization_signed_response_alg,omitzero"`
@@ -443,6 +461,9 @@ type AgentRequest struct {
 	BackchannelLogoutSessionRequired           *bool  `json:"backchannel_logout_session_required,omitzero"`
 	BackchannelLogoutURI                       string `json:"backchannel_logout_uri,omitzero"`
 	BackchannelTokenDeliveryMode               string `json:"backchannel_token_delivery_mode,omitzero"`
+
+	// ClaimRules Rules that add claims to tokens, userinfo and introspection
+	ClaimRules []ClaimRule `json:"claim_rules,omitzero"`
 
 	// ClientID A name of at most 120 characters. An administrator may also choose an https URL with a path
 	ClientID   string `json:"client_id,omitzero"`
@@ -478,12 +499,18 @@ type AgentRequest struct {
 	Enabled               *bool    `json:"enabled,omitzero"`
 
 	// ExpiresAt The end, in Unix seconds or as an RFC 3339 time. No token outlives it
-	ExpiresAt                         any    `json:"expires_at"`
-	FrontchannelLogoutSessionRequired *bool  `json:"frontchannel_logout_session_required,omitzero"`
-	FrontchannelLogoutURI             string `json:"frontchannel_logout_uri,omitzero"`
+	ExpiresAt any `json:"expires_at"`
+
+	// ExtraAudiences Those of its `resources` that are added to `aud` if a request names none
+	ExtraAudiences                    []string `json:"extra_audiences,omitzero"`
+	FrontchannelLogoutSessionRequired *bool    `json:"frontchannel_logout_session_required,omitzero"`
+	FrontchannelLogoutURI             string   `json:"frontchannel_logout_uri,omitzero"`
 
 	// GrantTypes Grant types from the discovery document
 	GrantTypes []string `json:"grant_types,omitzero"`
+
+	// Groups Groups of the client itself. Only claim rules read them
+	Groups []string `json:"groups,omitzero"`
 
 	// IDTokenClaims User claims that ID tokens carry, too, such as email or groups. The user must consent to them, as with the claims parameter
 	IDTokenClaims               []string `json:"id_token_claims,omitzero"`
@@ -560,7 +587,10 @@ type AgentRequest struct {
 	// Resources Values that the client can send as resource or audience
 	Resources     []string `json:"resources,omitzero"`
 	ResponseTypes []string `json:"response_types,omitzero"`
-	Scope         string   `json:"scope,omitzero"`
+
+	// Roles Roles of the client itself. Only claim rules read them
+	Roles []string `json:"roles,omitzero"`
+	Scope string   `json:"scope,omitzero"`
 
 	// SectorIdentifierURI The host of this URI identifies the client when pairwise subjects are calculated
 	SectorIdentifierURI string `json:"sector_identifier_uri,omitzero"`
@@ -605,7 +635,7 @@ type AgentRequest struct {
 	// UserinfoSignedResponseAlg Defaults to plain JSON
 	UserinfoSignedResponseAlg string `json:"userinfo_signed_response_alg,omitzero"`
 
-	// Vetted Whether an administrator has approved the client. `skip_consent`, `introspection`, `token_exchange_*` and `access_token_claims` take effect only for approved clients. Users see a warning for other clients. An administrator approves a client by registering it or setting one of these fields
+	// Vetted Whether an administrator has approved the client. `skip_consent`, `introspection`, `token_exchange_*` and the client's claim rules take effect only for approved clients. Users see a warning for other clients. An administrator approves a client by registering it or setting one of these fields
 	Vetted *bool `json:"vetted,omitzero"`
 }
 
@@ -747,13 +777,43 @@ type ClaimMapping struct {
 	Remote string `json:"remote"`
 }
 
-// ClaimRule defines model for ClaimRule.
+// ClaimRule Has either a source or a value
 type ClaimRule struct {
-	// Claim The claim name. Reserved claims such as `sub` are not allowed
+	// Claim The name. Dots nest, unless written as `\.` or part of a URL. Reserved claims such as `sub` are not allowed
 	Claim string `json:"claim"`
 
-	// Source roles, groups, entitlements, username, email, email_verified, name, given_name, family_name, phone_number, phone_number_verified, locale, or `attribute:` and a name
-	Source string `json:"source"`
+	// For The rule applies only to tokens with this kind of subject
+	For string `json:"for,omitzero"`
+
+	// LastSegment Keeps what follows the last slash of each value
+	LastSegment *bool `json:"last_segment,omitzero"`
+
+	// List true always gives a list, and false the first value
+	List *bool `json:"list,omitzero"`
+
+	// Only Keeps only these values
+	Only []string `json:"only,omitzero"`
+
+	// Prefix Is put before each value
+	Prefix string `json:"prefix,omitzero"`
+
+	// Scope The rule applies only to tokens with this scope
+	Scope string `json:"scope,omitzero"`
+
+	// Source roles, groups, `attribute:NAME`, each also after `client:`; sub, client_id, entitlements, username, email, any_email, email_verified, name, given_name, family_name, phone_number, phone_number_verified, locale, `keycloak:realm_roles`, `keycloak:client_roles` or `keycloak:resource_access`
+	Source string `json:"source,omitzero"`
+
+	// StripPrefix Keeps only the values with this prefix, and removes it
+	StripPrefix string `json:"strip_prefix,omitzero"`
+
+	// Targets The default is the access token, whose claims introspection always shows
+	Targets []string `json:"targets,omitzero"`
+
+	// Type Converts each value, and drops those that do not fit
+	Type string `json:"type,omitzero"`
+
+	// Value A fixed value of any JSON type
+	Value any `json:"value,omitzero"`
 }
 
 // ClaimsPreview defines model for ClaimsPreview.
@@ -780,7 +840,7 @@ type ClaimsPreviewRequest struct {
 
 // Client defines model for Client.
 type Client struct {
-	// AccessTokenClaims Rules that add user data to access tokens as claims
+	// AccessTokenClaims Further claim rules, without `targets`
 	AccessTokenClaims []ClaimRule `json:"access_token_claims,omitzero"`
 
 	// AccessTokenEncryptedFor client_id of the resource server whose jwks has the encryption key. Defaults to this client
@@ -794,7 +854,7 @@ type Client struct {
 	// AccessTokenLifetime -1 means that the token never expires
 	AccessTokenLifetime *int `json:"access_token_lifetime,omitzero"`
 
-	// AccessTokenProfile Adds WSO2's claims `aut`, `azp`, `binding_type` and `binding_ref` to the client's access tokens
+	// AccessTokenProfile Adds WSO2's claims, such as `aut`, or Keycloak's, such as `realm_access`
 	AccessTokenProfile           string `json:"access_token_profile,omitzero"`
 	AccessTokenSignedResponseAlg string `json:"access_token_signed_response_alg,omitzero"`
 
@@ -807,8 +867,11 @@ type Client struct {
 	ApplicationType string   `json:"application_type,omitzero"`
 
 	// AssertionAudienceTokenEndpoint Lets assertions use the token endpoint as their audience instead of the issuer
-	AssertionAudienceTokenEndpoint *bool    `json:"assertion_audience_token_endpoint,omitzero"`
-	AuthorizationDetailsTypes      []string `json:"authorization_details_types,omitzero"`
+	AssertionAudienceTokenEndpoint *bool `json:"assertion_audience_token_endpoint,omitzero"`
+
+	// Attributes Values of any JSON type that claim rules can read
+	Attributes                map[string]any `json:"attributes,omitzero"`
+	AuthorizationDetailsTypes []string       `json:"authorization_details_types,omitzero"`
 
 	// AuthorizationSignedResponseAlg Signing algorithm for authorization responses (JARM)
 	AuthorizationSignedResponseAlg string `json:"authorization_signed_response_alg,omitzero"`
@@ -818,6 +881,9 @@ type Client struct {
 	BackchannelLogoutSessionRequired           *bool  `json:"backchannel_logout_session_required,omitzero"`
 	BackchannelLogoutURI                       string `json:"backchannel_logout_uri,omitzero"`
 	BackchannelTokenDeliveryMode               string `json:"backchannel_token_delivery_mode,omitzero"`
+
+	// ClaimRules Rules that add claims to tokens, userinfo and introspection
+	ClaimRules []ClaimRule `json:"claim_rules,omitzero"`
 
 	// ClientID A name of at most 120 characters. An administrator may also choose an https URL with a path
 	ClientID         string `json:"client_id"`
@@ -840,18 +906,24 @@ type Client struct {
 	DefaultAcrValues         []string `json:"default_acr_values,omitzero"`
 
 	// DefaultAudience The aud of access tokens if a request names no resource or audience. It overrides the defaults of the application and the tenant
-	DefaultAudience                   string `json:"default_audience,omitzero"`
-	DefaultMaxAge                     *int   `json:"default_max_age,omitzero"`
-	DpopBoundAccessTokens             *bool  `json:"dpop_bound_access_tokens,omitzero"`
-	Enabled                           bool   `json:"enabled"`
-	FrontchannelLogoutSessionRequired *bool  `json:"frontchannel_logout_session_required,omitzero"`
-	FrontchannelLogoutURI             string `json:"frontchannel_logout_uri,omitzero"`
+	DefaultAudience       string `json:"default_audience,omitzero"`
+	DefaultMaxAge         *int   `json:"default_max_age,omitzero"`
+	DpopBoundAccessTokens *bool  `json:"dpop_bound_access_tokens,omitzero"`
+	Enabled               bool   `json:"enabled"`
+
+	// ExtraAudiences Those of its `resources` that are added to `aud` if a request names none
+	ExtraAudiences                    []string `json:"extra_audiences,omitzero"`
+	FrontchannelLogoutSessionRequired *bool    `json:"frontchannel_logout_session_required,omitzero"`
+	FrontchannelLogoutURI             string   `json:"frontchannel_logout_uri,omitzero"`
 
 	// Generation The version number in the ETag
 	Generation int64 `json:"generation"`
 
 	// GrantTypes Grant types from the discovery document
 	GrantTypes []string `json:"grant_types,omitzero"`
+
+	// Groups Groups of the client itself. Only claim rules read them
+	Groups []string `json:"groups,omitzero"`
 
 	// IDTokenClaims User claims that ID tokens carry, too, such as email or groups. The user must consent to them, as with the claims parameter
 	IDTokenClaims               []string `json:"id_token_claims,omitzero"`
@@ -917,7 +989,10 @@ type Client struct {
 	// Resources Values that the client can send as resource or audience
 	Resources     []string `json:"resources,omitzero"`
 	ResponseTypes []string `json:"response_types,omitzero"`
-	Scope         string   `json:"scope,omitzero"`
+
+	// Roles Roles of the client itself. Only claim rules read them
+	Roles []string `json:"roles,omitzero"`
+	Scope string   `json:"scope,omitzero"`
 
 	// SectorIdentifierURI The host of this URI identifies the client when pairwise subjects are calculated
 	SectorIdentifierURI string `json:"sector_identifier_uri,omitzero"`
@@ -973,7 +1048,7 @@ type Client struct {
 	// UserinfoSignedResponseAlg Defaults to plain JSON
 	UserinfoSignedResponseAlg string `json:"userinfo_signed_response_alg,omitzero"`
 
-	// Vetted Whether an administrator has approved the client. `skip_consent`, `introspection`, `token_exchange_*` and `access_token_claims` take effect only for approved clients. Users see a warning for other clients. An administrator approves a client by registering it or setting one of these fields
+	// Vetted Whether an administrator has approved the client. `skip_consent`, `introspection`, `token_exchange_*` and the client's claim rules take effect only for approved clients. Users see a warning for other clients. An administrator approves a client by registering it or setting one of these fields
 	Vetted   *bool  `json:"vetted,omitzero"`
 	VettedAt *int64 `json:"vetted_at,omitzero"`
 
@@ -1001,7 +1076,7 @@ type ClientPatch map[string]any
 
 // ClientRegistration defines model for ClientRegistration.
 type ClientRegistration struct {
-	// AccessTokenClaims Rules that add user data to access tokens as claims
+	// AccessTokenClaims Further claim rules, without `targets`
 	AccessTokenClaims []ClaimRule `json:"access_token_claims,omitzero"`
 
 	// AccessTokenEncryptedFor client_id of the resource server whose jwks has the encryption key. Defaults to this client
@@ -1015,7 +1090,7 @@ type ClientRegistration struct {
 	// AccessTokenLifetime A Lifetime, or -1 for no expiry. -1 requires that a cluster operator has set `allow_never_expires` for the tenant
 	AccessTokenLifetime EndlessLifetime `json:"access_token_lifetime,omitzero"`
 
-	// AccessTokenProfile Adds WSO2's claims `aut`, `azp`, `binding_type` and `binding_ref` to the client's access tokens
+	// AccessTokenProfile Adds WSO2's claims, such as `aut`, or Keycloak's, such as `realm_access`
 	AccessTokenProfile           string `json:"access_token_profile,omitzero"`
 	AccessTokenSignedResponseAlg string `json:"access_token_signed_response_alg,omitzero"`
 
@@ -1028,8 +1103,11 @@ type ClientRegistration struct {
 	ApplicationType string   `json:"application_type,omitzero"`
 
 	// AssertionAudienceTokenEndpoint Lets assertions use the token endpoint as their audience instead of the issuer
-	AssertionAudienceTokenEndpoint *bool    `json:"assertion_audience_token_endpoint,omitzero"`
-	AuthorizationDetailsTypes      []string `json:"authorization_details_types,omitzero"`
+	AssertionAudienceTokenEndpoint *bool `json:"assertion_audience_token_endpoint,omitzero"`
+
+	// Attributes Values of any JSON type that claim rules can read
+	Attributes                map[string]any `json:"attributes,omitzero"`
+	AuthorizationDetailsTypes []string       `json:"authorization_details_types,omitzero"`
 
 	// AuthorizationSignedResponseAlg Signing algorithm for authorization responses (JARM)
 	AuthorizationSignedResponseAlg string `json:"authorization_signed_response_alg,omitzero"`
@@ -1039,6 +1117,9 @@ type ClientRegistration struct {
 	BackchannelLogoutSessionRequired           *bool  `json:"backchannel_logout_session_required,omitzero"`
 	BackchannelLogoutURI                       string `json:"backchannel_logout_uri,omitzero"`
 	BackchannelTokenDeliveryMode               string `json:"backchannel_token_delivery_mode,omitzero"`
+
+	// ClaimRules Rules that add claims to tokens, userinfo and introspection
+	ClaimRules []ClaimRule `json:"claim_rules,omitzero"`
 
 	// ClientID A name of at most 120 characters. An administrator may also choose an https URL with a path
 	ClientID string `json:"client_id,omitzero"`
@@ -1075,9 +1156,12 @@ type ClientRegistration struct {
 	DefaultAudience string `json:"default_audience,omitzero"`
 
 	// DefaultMaxAge Whole seconds (at least 1), or a Go duration such as `"10m"`. Responses use seconds.
-	DefaultMaxAge                     Lifetime `json:"default_max_age,omitzero"`
-	DpopBoundAccessTokens             *bool    `json:"dpop_bound_access_tokens,omitzero"`
-	Enabled                           *bool    `json:"enabled,omitzero"`
+	DefaultMaxAge         Lifetime `json:"default_max_age,omitzero"`
+	DpopBoundAccessTokens *bool    `json:"dpop_bound_access_tokens,omitzero"`
+	Enabled               *bool    `json:"enabled,omitzero"`
+
+	// ExtraAudiences Those of its `resources` that are added to `aud` if a request names none
+	ExtraAudiences                    []string `json:"extra_audiences,omitzero"`
 	FrontchannelLogoutSessionRequired *bool    `json:"frontchannel_logout_session_required,omitzero"`
 	FrontchannelLogoutURI             string   `json:"frontchannel_logout_uri,omitzero"`
 
@@ -1086,6 +1170,9 @@ type ClientRegistration struct {
 
 	// GrantTypes Grant types from the discovery document
 	GrantTypes []string `json:"grant_types,omitzero"`
+
+	// Groups Groups of the client itself. Only claim rules read them
+	Groups []string `json:"groups,omitzero"`
 
 	// IDTokenClaims User claims that ID tokens carry, too, such as email or groups. The user must consent to them, as with the claims parameter
 	IDTokenClaims               []string `json:"id_token_claims,omitzero"`
@@ -1158,7 +1245,10 @@ type ClientRegistration struct {
 	// Resources Values that the client can send as resource or audience
 	Resources     []string `json:"resources,omitzero"`
 	ResponseTypes []string `json:"response_types,omitzero"`
-	Scope         string   `json:"scope,omitzero"`
+
+	// Roles Roles of the client itself. Only claim rules read them
+	Roles []string `json:"roles,omitzero"`
+	Scope string   `json:"scope,omitzero"`
 
 	// SectorIdentifierURI The host of this URI identifies the client when pairwise subjects are calculated
 	SectorIdentifierURI string `json:"sector_identifier_uri,omitzero"`
@@ -1218,7 +1308,7 @@ type ClientRegistration struct {
 	// UserinfoSignedResponseAlg Defaults to plain JSON
 	UserinfoSignedResponseAlg string `json:"userinfo_signed_response_alg,omitzero"`
 
-	// Vetted Whether an administrator has approved the client. `skip_consent`, `introspection`, `token_exchange_*` and `access_token_claims` take effect only for approved clients. Users see a warning for other clients. An administrator approves a client by registering it or setting one of these fields
+	// Vetted Whether an administrator has approved the client. `skip_consent`, `introspection`, `token_exchange_*` and the client's claim rules take effect only for approved clients. Users see a warning for other clients. An administrator approves a client by registering it or setting one of these fields
 	Vetted *bool `json:"vetted,omitzero"`
 
 	// VettedAt Read-only. An update may repeat the value that a GET returns
@@ -1246,7 +1336,7 @@ type ClientRule struct {
 
 // ClientWithSecret defines model for ClientWithSecret.
 type ClientWithSecret struct {
-	// AccessTokenClaims Rules that add user data to access tokens as claims
+	// AccessTokenClaims Further claim rules, without `targets`
 	AccessTokenClaims []ClaimRule `json:"access_token_claims,omitzero"`
 
 	// AccessTokenEncryptedFor client_id of the resource server whose jwks has the encryption key. Defaults to this client
@@ -1260,7 +1350,7 @@ type ClientWithSecret struct {
 	// AccessTokenLifetime -1 means that the token never expires
 	AccessTokenLifetime *int `json:"access_token_lifetime,omitzero"`
 
-	// AccessTokenProfile Adds WSO2's claims `aut`, `azp`, `binding_type` and `binding_ref` to the client's access tokens
+	// AccessTokenProfile Adds WSO2's claims, such as `aut`, or Keycloak's, such as `realm_access`
 	AccessTokenProfile           string `json:"access_token_profile,omitzero"`
 	AccessTokenSignedResponseAlg string `json:"access_token_signed_response_alg,omitzero"`
 
@@ -1273,8 +1363,11 @@ type ClientWithSecret struct {
 	ApplicationType string   `json:"application_type,omitzero"`
 
 	// AssertionAudienceTokenEndpoint Lets assertions use the token endpoint as their audience instead of the issuer
-	AssertionAudienceTokenEndpoint *bool    `json:"assertion_audience_token_endpoint,omitzero"`
-	AuthorizationDetailsTypes      []string `json:"authorization_details_types,omitzero"`
+	AssertionAudienceTokenEndpoint *bool `json:"assertion_audience_token_endpoint,omitzero"`
+
+	// Attributes Values of any JSON type that claim rules can read
+	Attributes                map[string]any `json:"attributes,omitzero"`
+	AuthorizationDetailsTypes []string       `json:"authorization_details_types,omitzero"`
 
 	// AuthorizationSignedResponseAlg Signing algorithm for authorization responses (JARM)
 	AuthorizationSignedResponseAlg string `json:"authorization_signed_response_alg,omitzero"`
@@ -1284,6 +1377,9 @@ type ClientWithSecret struct {
 	BackchannelLogoutSessionRequired           *bool  `json:"backchannel_logout_session_required,omitzero"`
 	BackchannelLogoutURI                       string `json:"backchannel_logout_uri,omitzero"`
 	BackchannelTokenDeliveryMode               string `json:"backchannel_token_delivery_mode,omitzero"`
+
+	// ClaimRules Rules that add claims to tokens, userinfo and introspection
+	ClaimRules []ClaimRule `json:"claim_rules,omitzero"`
 
 	// ClientID A name of at most 120 characters. An administrator may also choose an https URL with a path
 	ClientID         string `json:"client_id"`
@@ -1309,18 +1405,24 @@ type ClientWithSecret struct {
 	DefaultAcrValues         []string `json:"default_acr_values,omitzero"`
 
 	// DefaultAudience The aud of access tokens if a request names no resource or audience. It overrides the defaults of the application and the tenant
-	DefaultAudience                   string `json:"default_audience,omitzero"`
-	DefaultMaxAge                     *int   `json:"default_max_age,omitzero"`
-	DpopBoundAccessTokens             *bool  `json:"dpop_bound_access_tokens,omitzero"`
-	Enabled                           bool   `json:"enabled"`
-	FrontchannelLogoutSessionRequired *bool  `json:"frontchannel_logout_session_required,omitzero"`
-	FrontchannelLogoutURI             string `json:"frontchannel_logout_uri,omitzero"`
+	DefaultAudience       string `json:"default_audience,omitzero"`
+	DefaultMaxAge         *int   `json:"default_max_age,omitzero"`
+	DpopBoundAccessTokens *bool  `json:"dpop_bound_access_tokens,omitzero"`
+	Enabled               bool   `json:"enabled"`
+
+	// ExtraAudiences Those of its `resources` that are added to `aud` if a request names none
+	ExtraAudiences                    []string `json:"extra_audiences,omitzero"`
+	FrontchannelLogoutSessionRequired *bool    `json:"frontchannel_logout_session_required,omitzero"`
+	FrontchannelLogoutURI             string   `json:"frontchannel_logout_uri,omitzero"`
 
 	// Generation The version number in the ETag
 	Generation int64 `json:"generation"`
 
 	// GrantTypes Grant types from the discovery document
 	GrantTypes []string `json:"grant_types,omitzero"`
+
+	// Groups Groups of the client itself. Only claim rules read them
+	Groups []string `json:"groups,omitzero"`
 
 	// IDTokenClaims User claims that ID tokens carry, too, such as email or groups. The user must consent to them, as with the claims parameter
 	IDTokenClaims               []string `json:"id_token_claims,omitzero"`
@@ -1386,7 +1488,10 @@ type ClientWithSecret struct {
 	// Resources Values that the client can send as resource or audience
 	Resources     []string `json:"resources,omitzero"`
 	ResponseTypes []string `json:"response_types,omitzero"`
-	Scope         string   `json:"scope,omitzero"`
+
+	// Roles Roles of the client itself. Only claim rules read them
+	Roles []string `json:"roles,omitzero"`
+	Scope string   `json:"scope,omitzero"`
 
 	// SectorIdentifierURI The host of this URI identifies the client when pairwise subjects are calculated
 	SectorIdentifierURI string `json:"sector_identifier_uri,omitzero"`
@@ -1442,7 +1547,7 @@ type ClientWithSecret struct {
 	// UserinfoSignedResponseAlg Defaults to plain JSON
 	UserinfoSignedResponseAlg string `json:"userinfo_signed_response_alg,omitzero"`
 
-	// Vetted Whether an administrator has approved the client. `skip_consent`, `introspection`, `token_exchange_*` and `access_token_claims` take effect only for approved clients. Users see a warning for other clients. An administrator approves a client by registering it or setting one of these fields
+	// Vetted Whether an administrator has approved the client. `skip_consent`, `introspection`, `token_exchange_*` and the client's claim rules take effect only for approved clients. Users see a warning for other clients. An administrator approves a client by registering it or setting one of these fields
 	Vetted   *bool  `json:"vetted,omitzero"`
 	VettedAt *int64 `json:"vetted_at,omitzero"`
 
@@ -2757,7 +2862,10 @@ type RevocationRequest struct {
 type Role struct {
 	CreatedAt   int64  `json:"created_at"`
 	Description string `json:"description,omitzero"`
-	Name        string `json:"name"`
+
+	// KeycloakName Its name for the claim sources `keycloak:*`, as ROLE or CLIENT/ROLE
+	KeycloakName string `json:"keycloak_name,omitzero"`
+	Name         string `json:"name"`
 }
 
 // RoleList defines model for RoleList.
@@ -2771,7 +2879,10 @@ type RoleMembers struct {
 	// CreatedAt Read-only. An update may repeat the value that a GET returns
 	CreatedAt   any    `json:"created_at,omitzero"`
 	Description string `json:"description,omitzero"`
-	Name        string `json:"name,omitzero"`
+
+	// KeycloakName Its name for the claim sources `keycloak:*`, as ROLE or CLIENT/ROLE
+	KeycloakName string `json:"keycloak_name,omitzero"`
+	Name         string `json:"name,omitzero"`
 }
 
 // RotateGossipRequest defines model for RotateGossipRequest.
@@ -2844,6 +2955,12 @@ type Scope struct {
 	// AssignedOnly Only clients that an administrator has registered or approved get the scope
 	AssignedOnly *bool `json:"assigned_only,omitzero"`
 
+	// Audiences Added to `aud` if a request names none, unless an API's `audience_access` refuses
+	Audiences []string `json:"audiences,omitzero"`
+
+	// ClaimRules Rules for tokens that have the scope
+	ClaimRules []ClaimRule `json:"claim_rules,omitzero"`
+
 	// Claims Claims that this scope gives access to
 	Claims      []string `json:"claims,omitzero"`
 	CreatedAt   int64    `json:"created_at"`
@@ -2868,6 +2985,12 @@ type ScopeList struct {
 type ScopeMembers struct {
 	// AssignedOnly Only clients that an administrator has registered or approved get the scope
 	AssignedOnly *bool `json:"assigned_only,omitzero"`
+
+	// Audiences Added to `aud` if a request names none, unless an API's `audience_access` refuses
+	Audiences []string `json:"audiences,omitzero"`
+
+	// ClaimRules Rules for tokens that have the scope
+	ClaimRules []ClaimRule `json:"claim_rules,omitzero"`
 
 	// Claims Claims that this scope gives access to
 	Claims []string `json:"claims,omitzero"`
@@ -3082,7 +3205,7 @@ type StopRequest struct {
 
 // Tenant defines model for Tenant.
 type Tenant struct {
-	// AccessTokenClaims Rules that add user data to access tokens as claims
+	// AccessTokenClaims Further claim rules, without `targets`
 	AccessTokenClaims []ClaimRule `json:"access_token_claims,omitzero"`
 
 	// AccessTokenLifetime In seconds. Omitted if the default applies. -1 means no expiry
@@ -3093,6 +3216,9 @@ type Tenant struct {
 
 	// Branding The appearance of the tenant's pages
 	Branding Branding `json:"branding,omitzero"`
+
+	// ClaimRules Rules that add claims to tokens, userinfo and introspection
+	ClaimRules []ClaimRule `json:"claim_rules,omitzero"`
 
 	// ClientIDMetadataDocuments The hosts from which the tenant accepts Client ID Metadata Documents: `off` (the default), `all`, or a list such as `["app.example", "*.partner.example"]`. Removing a host revokes the tokens of its clients
 	ClientIDMetadataDocuments ClientDocumentPolicy `json:"client_id_metadata_documents,omitzero"`
@@ -3216,7 +3342,8 @@ type TenantChange struct {
 	AuthorizationDetailsTypes []string `json:"authorization_details_types,omitzero"`
 
 	// Branding The appearance of the tenant's pages
-	Branding Branding `json:"branding,omitzero"`
+	Branding   Branding    `json:"branding,omitzero"`
+	ClaimRules []ClaimRule `json:"claim_rules,omitzero"`
 
 	// ClientIDMetadataDocuments The hosts from which the tenant accepts Client ID Metadata Documents: `off` (the default), `all`, or a list such as `["app.example", "*.partner.example"]`. Removing a host revokes the tokens of its clients
 	ClientIDMetadataDocuments ClientDocumentPolicy `json:"client_id_metadata_documents,omitzero"`
@@ -3357,7 +3484,8 @@ type TenantCreation struct {
 	AuthorizationDetailsTypes []string `json:"authorization_details_types,omitzero"`
 
 	// Branding The appearance of the tenant's pages
-	Branding Branding `json:"branding,omitzero"`
+	Branding   Branding    `json:"branding,omitzero"`
+	ClaimRules []ClaimRule `json:"claim_rules,omitzero"`
 
 	// ClientIDMetadataDocuments The hosts from which the tenant accepts Client ID Metadata Documents: `off` (the default), `all`, or a list such as `["app.example", "*.partner.example"]`. Removing a host revokes the tokens of its clients
 	ClientIDMetadataDocuments ClientDocumentPolicy `json:"client_id_metadata_documents,omitzero"`
@@ -3483,7 +3611,8 @@ type TenantSettings struct {
 	AllowNeverExpires *bool `json:"allow_never_expires,omitzero"`
 
 	// AuthorizationDetailsTypes The authorization_details types (RFC 9396) that the tenant's resources support. Each client also lists its own types
-	AuthorizationDetailsTypes []string `json:"authorization_details_types,omitzero"`
+	AuthorizationDetailsTypes []string    `json:"authorization_details_types,omitzero"`
+	ClaimRules                []ClaimRule `json:"claim_rules,omitzero"`
 
 	// ClientIDMetadataDocuments The hosts from which the tenant accepts Client ID Metadata Documents: `off` (the default), `all`, or a list such as `["app.example", "*.partner.example"]`. Removing a host revokes the tokens of its clients
 	ClientIDMetadataDocuments ClientDocumentPolicy `json:"client_id_metadata_documents,omitzero"`
@@ -3578,7 +3707,7 @@ type TenantSettings struct {
 
 // TenantSettingsNow defines model for TenantSettingsNow.
 type TenantSettingsNow struct {
-	// AccessTokenClaims Rules that add user data to access tokens as claims
+	// AccessTokenClaims Further claim rules, without `targets`
 	AccessTokenClaims []ClaimRule `json:"access_token_claims,omitzero"`
 
 	// AccessTokenLifetime In seconds. Omitted if the default applies. -1 means no expiry
@@ -3586,6 +3715,9 @@ type TenantSettingsNow struct {
 	AccessTokenSignedResponseAlg string   `json:"access_token_signed_response_alg,omitzero"`
 	AllowNeverExpires            *bool    `json:"allow_never_expires,omitzero"`
 	AuthorizationDetailsTypes    []string `json:"authorization_details_types,omitzero"`
+
+	// ClaimRules Rules that add claims to tokens, userinfo and introspection
+	ClaimRules []ClaimRule `json:"claim_rules,omitzero"`
 
 	// ClientIDMetadataDocuments The hosts from which the tenant accepts Client ID Metadata Documents: `off` (the default), `all`, or a list such as `["app.example", "*.partner.example"]`. Removing a host revokes the tokens of its clients
 	ClientIDMetadataDocuments ClientDocumentPolicy `json:"client_id_metadata_documents,omitzero"`
@@ -3691,6 +3823,22 @@ type TenantTokenRequest struct {
 // TestMailRequest defines model for TestMailRequest.
 type TestMailRequest struct {
 	To string `json:"to"`
+}
+
+// TokenPreview defines model for TokenPreview.
+type TokenPreview struct {
+	AccessToken   map[string]any `json:"access_token"`
+	IDToken       map[string]any `json:"id_token,omitzero"`
+	Introspection map[string]any `json:"introspection"`
+	Userinfo      map[string]any `json:"userinfo,omitzero"`
+}
+
+// TokenPreviewRequest defines model for TokenPreviewRequest.
+type TokenPreviewRequest struct {
+	Scope string `json:"scope,omitzero"`
+
+	// User The ID of a user, or `@` and a name. If omitted, the client acts for itself
+	User string `json:"user,omitzero"`
 }
 
 // TransferRequest defines model for TransferRequest.
@@ -5051,6 +5199,13 @@ func RotateClientSecret(id string, body RotateSecretRequest) Call[ClientWithSecr
 	segment0 := escapeClientID(id)
 	req := Request{Method: "POST", Path: "/admin/v1/clients/" + segment0 + "/secret", Body: body}
 	return Call[ClientWithSecret]{req}
+}
+
+// PreviewTokens is POST /admin/v1/clients/{id}/token-preview: Show the claims that a client would get.
+func PreviewTokens(id string, body TokenPreviewRequest) Call[TokenPreview] {
+	segment0 := escapeClientID(id)
+	req := Request{Method: "POST", Path: "/admin/v1/clients/" + segment0 + "/token-preview", Body: body}
+	return Call[TokenPreview]{req}
 }
 
 // GetChecksum is GET /admin/v1/cluster/checksum: Get the checksum of all tables on this node.

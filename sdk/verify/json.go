@@ -28,6 +28,12 @@ type scanner struct {
 	why   l10n.Text
 }
 
+// IsReadableValue reports whether Parse accepts the JSON text as a value inside depth objects and arrays.
+func IsReadableValue(text string, depth int) bool {
+	s := scanner{text: text, depth: min(depth, maxDepth)}
+	return s.readDocument(s.skipValue)
+}
+
 // fail records the first failure reason and returns false.
 func (s *scanner) fail(reason string) bool { return s.failWith(l10n.New(reason)) }
 

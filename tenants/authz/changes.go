@@ -91,7 +91,8 @@ func identityChange(view func() *state.View, c command.Command) change {
 		// A new scope without roles is open to everyone. That adds no rights if the tenant already allows
 		// unregistered scopes.
 		tenant, _ := view().Tenant(next.GetTenant())
-		if !exists && len(next.GetRoles())+len(next.GetIncludes())+len(next.GetClaims()) == 0 && !tenant.GetSettings().GetRefuseUnknownScopes() {
+		isBare := len(next.GetRoles())+len(next.GetIncludes())+len(next.GetClaims())+len(next.GetClaimRules())+len(next.GetAudiences()) == 0
+		if !exists && isBare && !tenant.GetSettings().GetRefuseUnknownScopes() {
 			return change{next.GetTenant(), Describe}
 		}
 		return change{next.GetTenant(), effectIfChanged(old, next, c.GetExpect(), Roles)}
@@ -230,7 +231,7 @@ func clientEffects(old, next *state.Client, expect uint64) Effect {
 	if old == nil {
 		isOwnScope := func(scope string) bool { return strings.HasPrefix(scope, oauth.OwnScopes) }
 		privileged := next.GetSkipConsent() || next.GetIntrospectAny() || next.GetIntrospectAudience() ||
-			next.GetExchangeImpersonation() || len(next.GetExchangeSubjects())+len(next.GetExchangeAudiences())+len(next.GetAccessTokenClaims()) > 0
+			next.GetExchangeImpersonation() || len(next.GetExchangeSubjects())+len(next.GetExchangeAudiences()) > 0 || shapesClaims(next)
 		approved := next.GetVetting().GetBy() != "" && (HasUserGrant(next.GetGrantTypes()) || len(next.GetScopes())+len(next.GetResources()) > 0)
 		isOrdinary := !approved && !privileged && !slices.ContainsFunc(next.GetScopes(), isOwnScope)
 		if next.GetApplication() != "" && isOrdinary {
@@ -254,6 +255,12 @@ func clientEffects(old, next *state.Client, expect uint64) Effect {
 		return OwnApplications
 	}
 	return cmp.Or(effects, Describe)
+}
+
+// shapesClaims reports whether a client has settings that add claims to its tokens.
+func shapesClaims(c *state.Client) bool {
+	rules := len(c.GetAccessTokenClaims()) + len(c.GetClaimRules()) + len(c.GetExtraAudiences())
+	return rules+len(c.GetRoles())+len(c.GetGroups())+len(c.GetAttributes()) > 0 || c.GetAccessTokenProfile() == "keycloak"
 }
 
 // HasUserGrant reports whether grants contains a grant type other than client_credentials.

@@ -344,6 +344,8 @@ func (h *openAPISuite) checkClients() {
 	h.checkAdmin("POST", "clients/orders/preview", map[string]any{"redirect_uris": []string{"http://shop.example/cb"}}, 200)
 	h.checkAdmin("POST", "clients/orders/preview", map[string]any{"colour": "red"}, 400)
 	h.checkAdmin("POST", "clients/nobody/preview", map[string]any{}, 404)
+	h.checkAdmin("POST", "clients/orders/token-preview", map[string]any{}, 200)
+	h.checkAdmin("POST", "clients/nobody/token-preview", map[string]any{}, 404)
 	h.checkAdmin("POST", "registrations/preview", map[string]any{"client_id": "orders", "grant_types": []string{"implicit"}}, 200)
 	h.checkAdmin("POST", "registrations/preview", map[string]any{"colour": "red"}, 400)
 	h.checkAdmin("POST", "clients/orders/secret", nil, 200)

@@ -79,10 +79,30 @@ func appendChanges(changes []Change, top, path string, want, have any) []Change 
 		return changes
 	}
 	// null selects the default, which may be true. So it never equals a value that the server shows.
-	if want == nil && have != nil || !isSame(want, have) {
+	isReset := want == nil && have != nil
+	if isReset || !isSame(want, have) || changesClaimType(top, want, have) {
 		changes = append(changes, Change{Member: path, From: have, To: buildBody(want, nil, false), top: top})
 	}
 	return changes
+}
+
+// changesClaimType reports whether two values of the member top, which isSame accepts, give different claims. In a
+// token, "3", 3 and [3] are not the same.
+func changesClaimType(top string, want, have any) bool {
+	want = buildBody(want, nil, false)
+	switch top {
+	case "attributes":
+		return have != nil && !reflect.DeepEqual(want, have)
+	case "claim_rules", "access_token_claims":
+		wanted, _ := want.([]any)
+		stored, _ := have.([]any)
+		return !slices.EqualFunc(wanted, stored, func(a, b any) bool {
+			x, _ := a.(object)
+			y, _ := b.(object)
+			return x["list"] == y["list"] && reflect.DeepEqual(x["value"], y["value"])
+		})
+	}
+	return false
 }
 
 // isSame reports whether the server would store want as have. Responses leave out most empty values, give

@@ -117,7 +117,7 @@ var kinds = []*kind{
 	{
 		name: kindClient, noun: "client", path: "/admin/v1/clients", schema: "ClientRegistration", key: "client_id",
 		zeroCounts: []string{"refresh_grace", "refresh_token_rotation"},
-		references: []reference{{"access_token_encrypted_for", kindClient}, {"only_roles", kindRole}},
+		references: []reference{{"access_token_encrypted_for", kindClient}, {"only_roles", kindRole}, {"roles", kindRole}, {"groups", kindGroup}},
 	},
 	{
 		name: kindAgent, noun: "agent", path: "/admin/v1/agents", schema: "AgentRequest", key: "client_id",
@@ -126,7 +126,9 @@ var kinds = []*kind{
 			"client_name": "write name instead",
 		},
 		zeroCounts: []string{"refresh_grace", "refresh_token_rotation"},
-		references: []reference{{"owner", kindUser}, {"access_token_encrypted_for", kindClient}, {"only_roles", kindRole}},
+		references: []reference{
+			{"owner", kindUser}, {"access_token_encrypted_for", kindClient}, {"only_roles", kindRole}, {"roles", kindRole}, {"groups", kindGroup},
+		},
 	},
 	{
 		name: "UserStore", noun: "user store", path: "/admin/v1/user-stores", schema: "UserStoreMembers", key: "name",

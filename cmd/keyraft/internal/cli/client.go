@@ -32,7 +32,8 @@ type clientFlags struct {
 	tokenFormat, tokenLifetime, tokenAlg     string
 	introspection, tokenTyp, defaultAudience string
 	grants, redirects, resources, set        []string
-	claims, idTokenClaims, onlyRoles         []string
+	idTokenClaims, onlyRoles, roles, groups  []string
+	profile                                  string
 	enabled                                  bool
 	secret                                   secretFlags
 }
@@ -55,7 +56,10 @@ func (f *clientFlags) add(cmd *cobra.Command) {
 	fl.StringSliceVar(&f.grants, "grant", nil, "grant types, such as client_credentials (grant_types)")
 	fl.StringSliceVar(&f.redirects, "redirect-uri", nil, "redirect URIs (redirect_uris)")
 	fl.StringSliceVar(&f.resources, "resource", nil, "APIs for which the client may request tokens, RFC 8707 (resources)")
-	fl.StringArrayVar(&f.claims, "token-claim", nil, "user claim to add to access tokens, as claim=source (roles=roles, office=attribute:office); replaces the whole existing list (access_token_claims)")
+	addClaimFlags(cmd, "access_token_claims")
+	fl.StringSliceVar(&f.roles, "role", nil, "roles of the client itself, for claims (roles)")
+	fl.StringSliceVar(&f.groups, "group", nil, "groups of the client itself, for claims (groups)")
+	fl.StringVar(&f.profile, "token-profile", "", "keycloak or wso2: add the claims that such servers issue (access_token_profile)")
 	fl.StringArrayVar(&f.set, "set", nil, "any other field, as field=JSON")
 	fl.BoolVar(&f.enabled, "enabled", true, "whether the client is enabled")
 	f.secret.add(cmd)
@@ -79,6 +83,7 @@ func (f *clientFlags) requestFields(cmd *cobra.Command, c console) (map[string]a
 		{"token-alg", "access_token_signed_response_alg", f.tokenAlg}, {"grant", "grant_types", f.grants},
 		{"token-typ", "access_token_typ", f.tokenTyp}, {"default-audience", "default_audience", f.defaultAudience},
 		{"id-token-claim", "id_token_claims", f.idTokenClaims}, {"only-role", "only_roles", f.onlyRoles},
+		{"role", "roles", f.roles}, {"group", "groups", f.groups}, {"token-profile", "access_token_profile", f.profile},
 		{"redirect-uri", "redirect_uris", f.redirects}, {"resource", "resources", f.resources}, {"enabled", "enabled", f.enabled},
 	})
 	if f.tokenLifetime != "" {
@@ -104,7 +109,7 @@ func (f *clientFlags) requestFields(cmd *cobra.Command, c console) (map[string]a
 		}
 		m["jwks"] = json.RawMessage(text)
 	}
-	if err := setClaims(m, f.claims); err != nil {
+	if err := setClaims(cmd, m, "access_token_claims"); err != nil {
 		return nil, err
 	}
 	return m, setFields(m, f.set, "software_version=10")
@@ -123,22 +128,6 @@ func setChangedFields(cmd *cobra.Command, body map[string]any, fields []flagFiel
 			body[f.field] = f.value
 		}
 	}
-}
-
-// setClaims parses claim=source pairs and stores them in m as access_token_claims.
-func setClaims(m map[string]any, pairs []string) error {
-	var rules []admin.ClaimRule
-	for _, pair := range pairs {
-		claim, source, ok := strings.Cut(pair, "=")
-		if !ok {
-			return usage.Errorf("--token-claim %q is not claim=source; write roles=roles or office=attribute:office", pair)
-		}
-		rules = append(rules, admin.ClaimRule{Claim: claim, Source: source})
-	}
-	if rules != nil {
-		m["access_token_claims"] = rules
-	}
-	return nil
 }
 
 // setFields parses field=JSON pairs into m. Error messages show example as a valid pair.
@@ -271,7 +260,7 @@ func newClientVetCommand(dial dialer) *cobra.Command {
 		Short: "Approve a client that was not created by an administrator",
 		Long: `Approve a client that a developer created, that registered itself, or that another tenant
 shares with this one. Review its redirect URIs and scopes first. After approval, users see
-no warning, and skip_consent, introspection, token_exchange_* and access_token_claims take
+no warning, and skip_consent, introspection, token_exchange_* and its claim rules take
 effect. The approval is withdrawn if the developer extends the client's access, or changes
 its name, logo or links. With --generation, you approve only the version that you reviewed.`,
 		Example: "  keyraft client vet orders\n  keyraft client vet orders --undo",

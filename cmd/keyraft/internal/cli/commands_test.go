@@ -194,6 +194,15 @@ func TestCommandsSendRequestsAndPrintResponses(t *testing.T) {
 		{name: "client claims", args: "client update orders --token-claim roles=roles --token-claim office=attribute:office --set access_token_encrypted_response_alg=ECDH-ES", method: "PATCH", target: "/admin/v1/clients/orders",
 			sends: `{"access_token_claims":[{"claim":"roles","source":"roles"},{"claim":"office","source":"attribute:office"}],"access_token_encrypted_response_alg":"ECDH-ES"}`, answer: clientResponse, shows: []string{"orders"}},
 		{
+			name: "client fixed claims", args: "client update orders --fixed-claim a=false --fixed-claim b=text --role clerk", method: "PATCH",
+			target: "/admin/v1/clients/orders", answer: clientResponse, shows: []string{"orders"},
+			sends: `{"access_token_claims":[{"claim":"a","value":false},{"claim":"b","value":"text"}],"roles":["clerk"]}`,
+		},
+		{
+			name: "token preview", args: "token preview orders --user @alice", method: "POST", target: "/admin/v1/clients/orders/token-preview",
+			sends: `{"user":"@alice"}`, answer: `{"access_token":{"policy":"readonly"},"introspection":{}}`, shows: []string{"readonly"},
+		},
+		{
 			name: "client replace", args: "client update orders --replace --file -", stdin: `{"client_name":"x"}`,
 			method: "PUT", target: "/admin/v1/clients/orders", sends: `{"client_name":"x"}`, answer: clientResponse, shows: []string{"orders"},
 		},

@@ -44,15 +44,17 @@ func newScopeCommand(c console, dial dialer) *cobra.Command {
 			{"role", "roles", "users need one of these roles; if empty, all users are allowed", true},
 			{"include", "includes", "scopes that it implies", true},
 			{"claim", "claims", "claims that the scope releases", true},
+			{"audience", "audiences", "audiences that it adds to a token if the request names none", true},
 		},
 		flags: func(cmd *cobra.Command) {
 			cmd.Flags().Bool("assigned-only", false, "only for clients to which an administrator gives it (assigned_only)")
+			addClaimFlags(cmd, "claim_rules")
 		},
 		more: func(cmd *cobra.Command, members map[string]any) (err error) {
 			if cmd.Flags().Changed("assigned-only") {
 				members["assigned_only"], err = cmd.Flags().GetBool("assigned-only")
 			}
-			return err
+			return cmp.Or(err, setClaims(cmd, members, "claim_rules"))
 		},
 		columns:  []column{{"NAME", "name", nil}, {"ROLES", "roles", nil}, {"INCLUDES", "includes", nil}, {"DESCRIPTION", "description", nil}},
 		hasUsage: true,
@@ -64,7 +66,10 @@ func newScopeCommand(c console, dial dialer) *cobra.Command {
 func newRoleCommand(c console, dial dialer) *cobra.Command {
 	return resourceKind{
 		noun: "role", path: "/admin/v1/roles", example: "clerk --description \"Takes orders\"",
-		fields:    []resourceFlag{{"description", "description", "description of the role", false}},
+		fields: []resourceFlag{
+			{"description", "description", "description of the role", false},
+			{"keycloak-name", "keycloak_name", "its name in tokens of Keycloak's form, as ROLE or CLIENT/ROLE", false},
+		},
 		columns:   []column{{"NAME", "name", nil}, {"DESCRIPTION", "description", nil}},
 		forceHelp: "delete the role even if it is in use; a scope that requires it stays restricted",
 		warning:   "Users get no new tokens with the scopes that require this role. Access tokens that they already have stay valid until they expire.",

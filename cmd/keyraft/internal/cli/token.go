@@ -24,7 +24,7 @@ import (
 func newTokenCommand(c console, dial dialer) *cobra.Command {
 	cmd := newParentCommand("token", "Issue, inspect and revoke tokens", "  keyraft token inspect \"$TOKEN\"",
 		newTokenIssueCommand(c, dial), newTokenIntrospectCommand(c, dial), newTokenRevokeCommand(c, dial),
-		newTokenInspectCommand(c, dial), newTokenExplainCommand(c, dial))
+		newTokenInspectCommand(c, dial), newTokenExplainCommand(c, dial), newTokenPreviewCommand(dial))
 	addClientFlags(cmd)
 	return cmd
 }

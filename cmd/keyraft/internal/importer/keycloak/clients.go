@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -365,7 +366,7 @@ func (k *converter) convertMappers(r *importer.Row, c *realmClient, forUsers boo
 		case m.ProtocolMapper == "oidc-audience-mapper" && inToken:
 			audiences = append(audiences, cmp.Or(m.Config["included.client.audience"], m.Config["included.custom.audience"]))
 		case m.ProtocolMapper == "oidc-usersessionmodel-note-mapper" && namesClient:
-		case rule.Source != "" && !forUsers, slices.Contains(rules, rule):
+		case rule.Source != "" && !forUsers, slices.ContainsFunc(rules, func(o clients.ClaimRule) bool { return reflect.DeepEqual(o, rule) }):
 		case rule.Source == "roles" && !c.FullScopeAllowed:
 			r.NoteGap("the claim with roles, because the client may see only some roles", "add the claim roles to access_token_claims if it may see all")
 		case inToken && !strings.Contains(rule.Claim, ".") && clients.CheckClaims(append(slices.Clone(rules), rule)) == nil:

@@ -1,0 +1,63 @@
+package cli
+
+import (
+	"encoding/json"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/sdk/admin"
+)
+
+// addClaimFlags adds the flags that setClaims reads. field names the list that they replace.
+func addClaimFlags(cmd *cobra.Command, field string) {
+	cmd.Flags().StringArray("token-claim", nil, "claim for access tokens, as claim=source (roles=roles, office=attribute:office); replaces the whole existing list ("+field+")")
+	cmd.Flags().StringArray("fixed-claim", nil, "claim for access tokens, as claim=value, in JSON or else as text; replaces the same list ("+field+")")
+}
+
+// setClaims stores the rules of --token-claim and --fixed-claim, if there are any, in body[field].
+func setClaims(cmd *cobra.Command, body map[string]any, field string) error {
+	var rules []admin.ClaimRule
+	sourced, _ := cmd.Flags().GetStringArray("token-claim") // both are declared by addClaimFlags
+	fixed, _ := cmd.Flags().GetStringArray("fixed-claim")
+	for _, pair := range sourced {
+		claim, source, ok := strings.Cut(pair, "=")
+		if !ok {
+			return usage.Errorf("--token-claim %q is not claim=source; write roles=roles or office=attribute:office", pair)
+		}
+		rules = append(rules, admin.ClaimRule{Claim: claim, Source: source})
+	}
+	for _, pair := range fixed {
+		claim, text, ok := strings.Cut(pair, "=")
+		if !ok {
+			return usage.Errorf("--fixed-claim %q is not claim=value; write policy=readonly or level=3", pair)
+		}
+		rule := admin.ClaimRule{Claim: claim, Value: text}
+		if json.Valid([]byte(text)) {
+			rule.Value = json.RawMessage(text)
+		}
+		rules = append(rules, rule)
+	}
+	if rules != nil {
+		body[field] = rules
+	}
+	return nil
+}
+
+// newTokenPreviewCommand builds "keyraft token preview", which shows the effect of claim rules.
+func newTokenPreviewCommand(dial dialer) *cobra.Command {
+	var body admin.TokenPreviewRequest
+	cmd := &cobra.Command{
+		Use:     "preview CLIENT",
+		Short:   "Show the claims that a client would get, without issuing a token",
+		Example: "  keyraft token preview orders\n  keyraft token preview wiki --user @alice --scope \"openid profile\"",
+		Args:    requireArgs("CLIENT"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return dial.run(cmd, admin.PreviewTokens(args[0], body), func(a *api, answer json.RawMessage) error { return a.out.printJSON(answer) })
+		},
+	}
+	cmd.Flags().StringVar(&body.User, "user", "", "ID or @NAME of the user who signs in; if omitted, the client acts for itself")
+	cmd.Flags().StringVar(&body.Scope, "scope", "", "scopes that the client requests, separated by spaces")
+	return cmd
+}

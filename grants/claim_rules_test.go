@@ -1,0 +1,138 @@
+package grants_test
+
+import (
+	"encoding/json"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/clients"
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+)
+
+func parseRules(t testing.TB, text string) (rules []clients.ClaimRule) {
+	t.Helper()
+	require.NoError(t, json.Unmarshal([]byte("["+text+"]"), &rules))
+	return rules
+}
+
+func TestClaimRulesShapeValues(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	roles := []string{"clerk", "shop/buy", "https://a.example/read"}
+	for _, name := range roles {
+		w.MustPropose(t, &command.PutRole{Role: &state.Role{Tenant: "default", Name: name}})
+	}
+	w.MustPropose(t, &command.PutGroup{Group: &state.Group{Tenant: "default", Name: "staff/sales"}})
+	w.putUser(func(u *state.User) {
+		u.Roles, u.Groups = roles, []string{"staff/sales"}
+		for name, value := range map[string]string{"no": `"False"`, "n": `["7","x",8]`, "doc": `"{\"a\":1}"`, "twice": `{"a":1,"a":2}`} {
+			u.Attributes = append(u.Attributes, &state.Attribute{Name: name, Json: []byte(value)})
+		}
+	})
+	for i, tt := range []struct{ rules, want string }{
+		{`{"claim":"x","value":false}`, `false`},
+		{`{"claim":"x","source":"attribute:no","type":"boolean"}`, `false`},
+		{`{"claim":"x","source":"attribute:no","type":"number"}`, `null`},
+		{`{"claim":"x","source":"attribute:no","list":true}`, `["False"]`},
+		{`{"claim":"x","source":"attribute:n","type":"integer"}`, `[7,8]`},
+		{`{"claim":"x","source":"attribute:n","type":"string"}`, `["7","x","8"]`},
+		{`{"claim":"x","source":"attribute:n","list":false}`, `"7"`},
+		{`{"claim":"x","source":"attribute:twice"}`, `null`},
+		{`{"claim":"x","source":"attribute:doc","type":"json"},{"claim":"x.b\\.c.d","value":2}`, `{"a":1,"b.c":{"d":2}}`},
+		{`{"claim":"x.a","source":"attribute:missing"}`, `null`},
+		{`{"claim":"x","source":"groups","prefix":"/"}`, `["/staff/sales"]`},
+		{`{"claim":"x","source":"groups","last_segment":true}`, `["sales"]`},
+		{`{"claim":"x","source":"roles","strip_prefix":"shop/","prefix":"ROLE_"}`, `["ROLE_buy"]`},
+		{`{"claim":"x","source":"roles","only":["clerk"]},{"claim":"x","value":["clerk","all"]}`, `["clerk","all"]`},
+		{`{"claim":"x","source":"keycloak:client_roles","last_segment":true}`, `["read","buy"]`},
+		{`{"claim":"x","source":"keycloak:resource_access"}`, `{"https://a.example":{"roles":["read"]},"shop":{"roles":["buy"]}}`},
+		{`{"claim":"x","source":"keycloak:resource_access","only":["clerk"]}`, `null`},
+		{`{"claim":"x","value":1,"scope":"read"},{"claim":"x","value":2,"scope":"write"},{"claim":"x","value":3,"for":"clients"}`, `1`},
+	} {
+		id := "client" + strconv.Itoa(i)
+		w.createClient(id, func(r *clients.Registration) { r.ClaimRules = parseRules(t, tt.rules) })
+		response := w.mustIntrospect(w.login(id, "read").Token)
+		assert.Equal(t, true, response["active"], tt.rules)
+		assert.JSONEq(t, tt.want, string(must(json.Marshal(response["x"]))(t)), tt.rules)
+	}
+}
+
+func TestEveryGrantAppliesClaimRules(t *testing.T) {
+	t.Parallel()
+	for grant, cases := range grantCases() {
+		for name, c := range cases {
+			for _, format := range []string{"jwt", "opaque"} {
+				t.Run(string(grant)+"/"+name+"/"+format, func(t *testing.T) {
+					w := newTestEnv(t)
+					w.allowPassword()
+					w.createClient("app", func(r *clients.Registration) {
+						r.AccessTokenFormat, r.ExchangeSubjects = format, []string{api}
+						r.Attributes = map[string]json.RawMessage{"team": []byte(`"blue"`)}
+						r.ClaimRules = parseRules(t, `{"claim":"a.fixed","value":true},{"claim":"a.team","source":"client:attribute:team"},
+							{"claim":"own","source":"attribute:team"},{"claim":"user","source":"username"}`)
+					})
+					got := w.mustIntrospect(must(w.requestToken("app", string(grant), c.make(w)...))(t).Token)
+					assert.Equal(t, map[string]any{"fixed": true, "team": "blue"}, got["a"])
+					assert.Equal(t, c.user, got["user"] != nil)
+					assert.Equal(t, !c.user && !c.issuer, got["own"] != nil, "the client is the subject")
+				})
+			}
+		}
+	}
+}
+
+func TestExchangedTokenHasTheAttributesOfItsSubject(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	for _, id := range []string{"first", "second"} {
+		w.createClient(id, func(r *clients.Registration) {
+			r.ExchangeSubjects, r.Attributes = []string{api}, map[string]json.RawMessage{"team": []byte(strconv.Quote(id))}
+			r.ClaimRules = parseRules(t, `{"claim":"team","source":"attribute:team"}`)
+		})
+	}
+	token := must(w.requestToken("first", "client_credentials", "resource", api))(t).Token
+	assert.Equal(t, "first", w.expectClaims(w.requestExchange("second", string(token)))["team"])
+}
+
+func TestAssertedRolesNeedARuleForWorkloads(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	w.MustPropose(t, &command.PutRole{Role: &state.Role{Tenant: "default", Name: "clerk"}})
+	w.putTrustedIssuer(func(i *state.TrustedIssuer) { i.MapToUser, i.RolesClaim = false, "jobs" })
+	w.createClient("app", func(r *clients.Registration) {
+		r.ClaimRules = parseRules(t, `{"claim":"roles","source":"roles"},{"claim":"asserted","source":"roles","for":"workloads"}`)
+	})
+	got := w.expectClaims(w.requestToken("app", jwtBearer, "assertion", w.signAssertion("sub", "build-17", "jobs", []string{"clerk"})))
+	assert.NotContains(t, got, "roles")
+	assert.Equal(t, []any{"clerk"}, got["asserted"])
+}
+
+// BenchmarkFixedClaims reports the cost of a token with five fixed claims, relative to one without. It alternates
+// between them and compares medians, so that other load on the machine matters little.
+func BenchmarkFixedClaims(b *testing.B) {
+	w := newTestEnv(b)
+	w.createClient("none", func(*clients.Registration) {})
+	w.createClient("five", func(r *clients.Registration) {
+		r.ClaimRules = parseRules(b, `{"claim":"policy","value":"readwrite"},{"claim":"level","value":3},{"claim":"paid","value":true},
+			{"claim":"principal.name","value":"root"},{"claim":"principal.roles","value":["service","catalog"]}`)
+	})
+	times := map[string][]time.Duration{}
+	for b.Loop() {
+		for _, client := range []string{"none", "five"} {
+			start := time.Now()
+			_, err := w.requestToken(client, "client_credentials", "scope", "read")
+			times[client] = append(times[client], time.Since(start))
+			require.NoError(b, err)
+		}
+	}
+	median := func(client string) float64 { return float64(slices.Sorted(slices.Values(times[client]))[b.N/2]) }
+	b.ReportMetric(median("none"), "ns/none")
+	b.ReportMetric(median("five"), "ns/five")
+	b.ReportMetric(median("five")/median("none"), "five/none")
+}

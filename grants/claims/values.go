@@ -1,0 +1,149 @@
+package claims
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/keyraft/keyraft/clients"
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/identity"
+	"github.com/keyraft/keyraft/sdk/verify"
+)
+
+// readsSubject reports whether a source reads the record of the token's subject.
+func readsSubject(source string) bool {
+	isInToken := source == clients.SourceSubject || source == clients.SourceClientID
+	return source != "" && !isInToken && !strings.HasPrefix(source, clients.ClientSource)
+}
+
+// valueOf returns the JSON that a rule gives, or "" if there is none.
+func (t *Token) valueOf(rule *state.ClaimRule) string {
+	if rule.GetValue() != "" {
+		return rule.GetValue()
+	}
+	value := t.read(rule)
+	isKeycloak := strings.HasPrefix(rule.GetSource(), keycloakSources)
+	if value == "" || !isKeycloak && !clients.HasSteps(rule) {
+		return value
+	}
+	items := splitList(value)
+	if only := rule.GetOnly(); len(only) > 0 {
+		items = slices.DeleteFunc(items, func(item string) bool { return !slices.Contains(only, unquote(item)) })
+	}
+	if rule.GetSource() == clients.SourceResourceAccess {
+		return t.resourceAccess(items, rule.GetPrefix())
+	}
+	if isKeycloak {
+		items = t.keycloakRoles(items, rule.GetSource())
+	}
+	var kept []string
+	for _, item := range items {
+		if item = convert(rename(item, rule), rule.GetType()); item != "" {
+			kept = append(kept, item)
+		}
+	}
+	switch {
+	case len(kept) == 0:
+		return ""
+	case rule.GetList(), rule.List == nil && value[0] == '[':
+		return joinList(kept)
+	}
+	return kept[0]
+}
+
+// read returns the JSON of a rule's source, or "" if there is none.
+func (t *Token) read(rule *state.ClaimRule) string {
+	source := strings.TrimPrefix(rule.GetSource(), clients.ClientSource)
+	switch source {
+	case clients.SourceSubject:
+		return quote(t.Subject)
+	case clients.SourceClientID:
+		return quote(t.Client.GetId())
+	}
+	holder := t.holderFor(rule)
+	switch name, isAttribute := strings.CutPrefix(source, clients.AttributeSource); {
+	case holder == nil:
+		return ""
+	case isAttribute: // another server may have supplied it, and a token that nobody can read cannot be revoked
+		return validOrEmpty(string(identity.AttributeJSON(holder, name)))
+	case source == clients.SourceAnyEmail && holder.GetEmail() != "":
+		return quote(holder.GetEmail())
+	case strings.HasPrefix(source, keycloakSources):
+		source = "roles"
+	}
+	return string(identity.FieldJSON(t.View, holder, source))
+}
+
+// holderFor returns the record that a rule reads, or nil if there is none.
+func (t *Token) holderFor(rule *state.ClaimRule) *state.User {
+	switch {
+	case strings.HasPrefix(rule.GetSource(), clients.ClientSource):
+		return holderOf(t.Client)
+	case t.Principal == verify.PrincipalClient: // after an exchange, it is not the client that gets the token
+		subject, _ := t.View.Client(t.Tenant.GetId(), t.Subject)
+		return holderOf(subject)
+	case t.Principal == verify.PrincipalWorkload && rule.GetSubjects() != clients.ForWorkloads: // its issuer chooses the roles
+		return nil
+	}
+	return t.User
+}
+
+// holderOf presents an approved client as a user, so that one reader serves both. The result must not leave this
+// package, because a client's roles give it no rights in Keyraft.
+func holderOf(c *state.Client) *state.User {
+	if c == nil || !c.IsVetted() {
+		return nil
+	}
+	return &state.User{Tenant: c.GetTenant(), Roles: c.GetRoles(), Groups: c.GetGroups(), Attributes: c.GetAttributes()}
+}
+
+// rename applies strip_prefix, last_segment and prefix to a JSON value. It returns "" to drop the value.
+func rename(item string, rule *state.ClaimRule) string {
+	if rule.GetStripPrefix() == "" && !rule.GetLastSegment() && rule.GetPrefix() == "" {
+		return item
+	}
+	text, hasPrefix := strings.CutPrefix(unquote(item), rule.GetStripPrefix())
+	if rule.GetLastSegment() {
+		text = text[strings.LastIndexByte(text, '/')+1:]
+	}
+	if !hasPrefix || text == "" || item == "null" {
+		return ""
+	}
+	return quote(rule.GetPrefix() + text)
+}
+
+// convert returns a JSON value as the given type, or "" if it is none of that type.
+func convert(item, kind string) string {
+	if item == "" || item == "null" {
+		return ""
+	}
+	switch text := unquote(item); kind {
+	case "":
+		return item
+	case "string":
+		return quote(text)
+	case "boolean":
+		if text = strings.ToLower(text); text == "true" || text == "false" {
+			return text
+		}
+	case "integer":
+		if n, err := strconv.ParseInt(text, 10, 64); err == nil {
+			return strconv.FormatInt(n, 10)
+		}
+	case "number":
+		if _, err := strconv.ParseFloat(text, 64); err == nil {
+			return validOrEmpty(text)
+		}
+	case "json":
+		return validOrEmpty(text)
+	}
+	return ""
+}
+
+func validOrEmpty(value string) string {
+	if !clients.ValidClaimValue(value) {
+		return ""
+	}
+	return strings.TrimSpace(value)
+}
