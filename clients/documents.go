@@ -142,7 +142,7 @@ func (d *Documents) admitClient(v *state.View, tenant, id string) (Found, error)
 		return Found{}, err
 	}
 	// The ID is the aud of ID tokens and the iss of assertions, so it must not name another party (§10.1).
-	_, trusted := v.TrustedIssuer(tenant, id)
+	trusted := v.HasTrustedIssuer(tenant, id)
 	_, managed := v.KeyManagerOf(tenant, id)
 	isIssuer := trusted || managed || oauth.SameAudience(id, issuer)
 	isAPI := oauth.SameAudience(id, t.GetSettings().GetDefaultAudience()) || len(v.APINames(tenant, oauth.NormalizeAudience(id))) > 0

@@ -6951,8 +6951,8 @@ paths:
       tags: [Trusted issuers]
       summary: Check a trusted issuer
       description: |-
-        Checks whether tokens of the issuer's other customers would be accepted (`bound_claims`). For a SAML issuer,
-        also checks that the metadata is readable and the certificates are valid.
+        Fetches the keys or metadata as a token request does, and checks `bound_claims` and the issuer's clients.
+        A step with both `ok` and `fix` has not failed, but could not be verified or needs attention.
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
       parameters:
@@ -13952,7 +13952,12 @@ components:
       type: object
       additionalProperties: false
       properties:
-        issuer: {type: string, minLength: 1, maxLength: 512, description: The exact iss value of the issuer's tokens. Required on creation}
+        name: {type: string, minLength: 1, maxLength: 512, description: 'Identifies the record, and defaults to `issuer`. JWT issuers with the same `issuer` need names of up to 64 letters, digits, dots, hyphens and underscores'}
+        issuer: {type: string, minLength: 1, maxLength: 512, description: "The exact iss value of the issuer's tokens. Defaults to `name`, and cannot change"}
+        ca_certificates: {type: string, maxLength: 65536, description: "CA certificates in PEM format. They replace the system's CAs when the issuer's documents are fetched"}
+        bearer_token_file: {type: string, description: 'A file on the nodes with a token for fetching the keys. The node setting `issuer_token_files` must allow it for this tenant and URL, and names the CAs'}
+        bearer_token: {type: string, format: password, writeOnly: true, description: 'A token for fetching the keys. Stored sealed and never returned. If omitted, the stored token is kept, and an empty one removes it. Send it again with another URL or CA'}
+        has_bearer_token: {type: boolean, description: Read-only. True if a bearer token is stored. An update ignores it}
         kind: {type: string, enum: [jwt, saml], description: The assertion format. Defaults to jwt}
         enabled: {type: boolean, description: "If false, the issuer's assertions are rejected"}
         certificates:
@@ -13982,8 +13987,12 @@ components:
         created_at: {description: 'Read-only. An update may repeat the value that a GET returns'}
     TrustedIssuer:
       type: object
-      required: [issuer, enabled, created_at]
+      required: [name, issuer, enabled, created_at]
       properties:
+        name: {type: string, minLength: 1, maxLength: 512}
+        ca_certificates: {type: string, maxLength: 65536, description: "CA certificates in PEM format. They replace the system's CAs when the issuer's documents are fetched"}
+        bearer_token_file: {type: string, description: 'A file on the nodes with a token for fetching the keys. The node setting `issuer_token_files` must allow it for this tenant and URL, and names the CAs'}
+        has_bearer_token: {type: boolean, description: True if a bearer token is stored}
         issuer: {type: string, minLength: 1, maxLength: 512}
         kind: {type: string, enum: [jwt, saml], description: The assertion format. Defaults to jwt}
         enabled: {type: boolean, description: "If false, the issuer's assertions are rejected"}

@@ -18,7 +18,7 @@ const (
 func (s step) putTrustedIssuer(c *command.PutTrustedIssuer) (command.Result, error) {
 	next := c.GetIssuer()
 	texts := []string{
-		next.GetJwksUri(), next.GetSubjectClaim(),
+		next.GetJwksUri(), next.GetSubjectClaim(), next.GetName(), next.GetBearerTokenFile(),
 		next.GetKind(), next.GetMetadataUri(), next.GetRolesClaim(), next.GetSharesSubjectsWith(),
 	}
 	if r := s.checkCommonFields(next.GetTenant(), next.GetIssuer(), texts...); r != command.Accepted {
@@ -35,9 +35,12 @@ func (s step) putTrustedIssuer(c *command.PutTrustedIssuer) (command.Result, err
 	if !validBoundClaims(next.GetBoundClaims()) || !validClientMapping(next) {
 		return reject(command.Invalid)
 	}
-	old, ok := s.TrustedIssuer(next.GetTenant(), next.GetIssuer())
+	old, ok := s.TrustedIssuer(next.GetTenant(), next.RecordName())
 	if r := checkGeneration(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
+	}
+	if ok && old.GetIssuer() != next.GetIssuer() { // the new issuer would take over the old one's subjects
+		return reject(command.Invalid)
 	}
 	if !ok && len(s.TrustedIssuers(next.GetTenant())) >= maxIssuers {
 		return reject(command.NotReady)
@@ -136,8 +139,8 @@ func validClientMapping(i *state.TrustedIssuer) bool {
 
 // keysFit reports whether a trusted issuer's keys, certificates and mappings are within the size limits.
 func keysFit(i *state.TrustedIssuer) bool {
-	size := len(i.GetJwks())
-	for _, c := range i.GetCertificates() {
+	size := len(i.GetJwks()) + len(i.GetBearerToken())
+	for _, c := range slices.Concat(i.GetCertificates(), i.GetCaCertificates()) {
 		size += len(c)
 	}
 	longestList := max(len(i.GetCertificates()), len(i.GetClaimMapping()), len(i.GetRoleMapping()))

@@ -127,3 +127,27 @@ func TestAGrantFailsIfItsIssuerChanged(t *testing.T) {
 		})
 	}
 }
+
+func TestARestoreKeepsRecordsOfOneIssuerApart(t *testing.T) {
+	t.Parallel()
+	n := newFilledNode(t)
+	record := func(name, issuer, token string) *state.TrustedIssuer {
+		return &state.TrustedIssuer{Tenant: "default", Name: name, Issuer: issuer, Kind: "jwt", BearerToken: token}
+	}
+	const issuer = "https://cluster.example"
+	n.must(&command.PutTrustedIssuer{Issuer: record("east", issuer, "old")})
+	n.must(&command.PutTrustedIssuer{Issuer: record("west", issuer, "")})
+	backup := n.snapshot()
+	east, _ := n.View().TrustedIssuer("default", "east")
+	n.must(&command.PutTrustedIssuer{Issuer: record("east", issuer, "new"), Expect: east.GetGeneration()})
+	n.must(&command.DeleteTrustedIssuer{Tenant: "default", Issuer: "west"})
+	n.must(&command.PutTrustedIssuer{Issuer: record("north", issuer, "")})
+	n.restoreWith(t, backup, nil)
+
+	records := n.View().TrustedIssuersOf("default", issuer)
+	require.Len(t, records, 2)
+	assert.False(t, records[0].GetDisabled())
+	assert.Equal(t, "new", records[0].GetBearerToken())
+	assert.Equal(t, "west", records[1].GetName())
+	assert.True(t, records[1].GetDisabled())
+}

@@ -152,7 +152,7 @@ func (s step) revokeTrustedIssuer(i *state.TrustedIssuer) error {
 	if i.GetUpdatedAt() != i.GetCreatedAt() { // before the last change, its tokens may have lived longer
 		end = max(end, state.RevocationExpiry(i.GetUpdatedAt()/1000, state.MaxAssertionLifetime))
 	}
-	s.recordRevocation(&state.Event{Tenant: i.GetTenant(), Kind: state.LinkKind, Target: state.IssuerLink(i.GetIssuer()), ExpiresAt: end})
+	s.recordRevocation(&state.Event{Tenant: i.GetTenant(), Kind: state.LinkKind, Target: state.IssuerLink(i.RecordName()), ExpiresAt: end})
 	return nil
 }
 
@@ -199,8 +199,7 @@ func (s step) tenantsUsing(m *state.KeyManager, tenant string) []string {
 	for _, t := range s.Tenants() {
 		// The check in memory saves three disk reads for each tenant that cannot exchange such tokens.
 		trusted := slices.ContainsFunc(m.AllIssuers(), func(issuer string) bool {
-			_, ok := s.TrustedIssuer(t.GetId(), issuer)
-			return ok
+			return s.HasTrustedIssuer(t.GetId(), issuer)
 		})
 		if t.GetDeletion() == nil && (m.AllowsExchange() || trusted) {
 			all = append(all, t.GetId())
@@ -220,7 +219,7 @@ func (s step) revokeLink(tenants []string, issuer, link string, until int64) (se
 		if err != nil {
 			return 0, err
 		}
-		if _, trusted := s.TrustedIssuer(tenant, issuer); linked || trusted && s.atLevel(state.OriginLevel) {
+		if linked || s.HasTrustedIssuer(tenant, issuer) && s.atLevel(state.OriginLevel) {
 			seq = s.recordRevocation(&state.Event{Tenant: tenant, Kind: state.LinkKind, Target: link, ExpiresAt: until})
 		}
 	}

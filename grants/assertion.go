@@ -39,7 +39,7 @@ type assertions struct {
 
 func newAssertions(cfg *Config) *assertions {
 	return &assertions{
-		keys: &issuerKeys{remote: verify.RemoteSets{Fetch: cfg.Fetch, Failed: cfg.KeysFailed, Skipped: cfg.KeySkipped, Now: cfg.Now}},
+		keys: &issuerKeys{access: cfg.IssuerAccess, remote: verify.RemoteSets{Failed: cfg.KeysFailed, Skipped: cfg.KeySkipped, Now: cfg.Now}},
 		now:  cfg.Now, tokenPath: cfg.TokenPath, ownIssuer: cfg.Keys.Issuer, onOpenIssuer: cfg.OnOpenIssuer, isRevoked: cfg.IsRevokedExternal,
 	}
 }
@@ -84,8 +84,8 @@ func subjectKind(as oauth.TokenType) func(c *verify.Claims) (verify.Kind, bool) 
 	}
 }
 
-// issuerLookup finds an issuer among those that a tenant trusts for a particular purpose.
-type issuerLookup func(v *state.View, tenant, issuer string) (*state.TrustedIssuer, bool)
+// issuerLookup finds the records for an iss among those that a tenant trusts for a particular purpose.
+type issuerLookup func(v *state.View, tenant, issuer string) []*state.TrustedIssuer
 
 // jwtUse holds the validation settings for one use of an external issuer's JWT: as an authorization grant, as
 // a client assertion, or as input to a token exchange.
@@ -126,20 +126,17 @@ func issuerOf(c *verify.Claims) string {
 // It checks the issuer, token type, signature, audience, times and revocation, and the claim values that the
 // issuer's bound_claims setting requires.
 func (a *assertions) verifyJWT(ctx context.Context, v *state.View, tenant string, t *verify.Token, use jwtUse) (*assertion, error) {
-	issuer, err := findJWTIssuer(v, tenant, &t.Claims, use)
+	records, err := findJWTIssuers(v, tenant, &t.Claims, use)
 	if err != nil {
 		return nil, err
 	}
 	now := max(a.now().Unix(), v.Clock()/1000)
-	signed, err := a.keys.hasSigned(ctx, issuer, t, now)
+	issuer, err := a.keys.findSigner(ctx, v, records, t, now, use.code)
 	if expected, ok := errors.AsType[otherAlgError](err); ok {
 		return nil, use.code.Withf("it is signed with %s, but its issuer's key is registered for %s; sign with that, or give the issuer a key set in which the key has the other alg", t.Header.Alg, string(expected))
 	}
 	if err != nil {
 		return nil, err
-	}
-	if !signed {
-		return nil, use.code.With("no key of its issuer has signed it; look at its kid and alg")
 	}
 	ownIssuer, err := a.ownIssuer(v, tenant)
 	if err != nil {
@@ -168,15 +165,15 @@ func (a *assertions) verifyJWT(ctx context.Context, v *state.View, tenant string
 	return x, x.limitToOneUse(v, life, use.code)
 }
 
-// findJWTIssuer returns the trusted issuer that the claims of an unverified JWT name. It fails if the issuer
+// findJWTIssuers returns the records of the issuer that an unverified JWT names. It fails if the issuer
 // is unknown or disabled. It also fails if `use` does not accept this kind of JWT, such as an ID token.
-func findJWTIssuer(v *state.View, tenant string, c *verify.Claims, use jwtUse) (*state.TrustedIssuer, error) {
+func findJWTIssuers(v *state.View, tenant string, c *verify.Claims, use jwtUse) ([]*state.TrustedIssuer, error) {
 	name := issuerOf(c)
 	if name == "" {
 		return nil, errNoIssuer(use.code)
 	}
-	issuer, ok := use.findIssuer(v, tenant, name)
-	if !ok || issuer.GetDisabled() || issuer.GetKind() != KindJWT {
+	records := slices.DeleteFunc(use.findIssuer(v, tenant, name), takesNoJWTs)
+	if len(records) == 0 {
 		return nil, use.code.With("its issuer is not trusted here; ask the tenant's administrator")
 	}
 	if kind, ok := use.fits(c); !ok {
@@ -189,10 +186,12 @@ func findJWTIssuer(v *state.View, tenant string, c *verify.Claims, use jwtUse) (
 		return nil, use.code.With("it is a client authentication assertion and cannot be used as a grant (RFC 7523 §3)")
 	}
 	if c.IsIDJAG() {
-		return issuer, nil
+		return records, nil
 	}
-	return issuer, checkOutsideIssuer(v, name, use.code)
+	return records, checkOutsideIssuer(v, name, use.code)
 }
+
+func takesNoJWTs(i *state.TrustedIssuer) bool { return i.GetDisabled() || i.GetKind() != KindJWT }
 
 func errNoIssuer(code oauth.Code) error {
 	return code.With("the JWT has no iss claim, so its issuer is unknown; configure the issuer to name itself (in Nomad, set oidc_issuer)")
@@ -210,6 +209,7 @@ func (x *assertion) limitToOneUse(v *state.View, life int64, code oauth.Code) er
 	case clients.IssuedBeforeRestore(v, x.claims.IssuedAt, life):
 		return code.With("it may have been used before the last restore of this cluster; get a new one")
 	}
+	// By iss and not by record, so that a used JWT stays used when its issuer gets a record with another name.
 	x.use = OneTime{Kind: grantAssertion, ID: usedID(x.issuer.GetIssuer(), "jti", x.claims.JTI), ExpiresAt: x.expires + assertionSkew}
 	return nil
 }

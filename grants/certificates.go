@@ -17,27 +17,36 @@ import (
 
 // certificates provides the signing keys of trusted SAML issuers, from their records or from their metadata
 // URLs. It is safe for concurrent use.
-type certificates struct{ remote verify.RemoteSets }
+type certificates struct {
+	access *IssuerAccess
+	remote verify.RemoteSets
+}
 
-// newCertificates creates the source of public keys for SAML issuers. It converts fetched metadata to a JWK
-// set, so the JWKS caching rules apply to it too.
 func newCertificates(cfg *Config) *certificates {
-	c := &certificates{verify.RemoteSets{Now: cfg.Now, Failed: cfg.KeysFailed}}
-	if cfg.FetchMetadata != nil {
-		c.remote.Fetch = func(ctx context.Context, url string, _ int64) ([]byte, error) {
-			data, err := cfg.FetchMetadata(ctx, url, saml.MaxMetadata)
+	return &certificates{cfg.IssuerAccess, verify.RemoteSets{Now: cfg.Now, Failed: cfg.KeysFailed}}
+}
+
+// metadataSource converts the fetched metadata of i to a JWK set, so the JWKS caching rules apply to it too.
+func (c *certificates) metadataSource(v *state.View, i *state.TrustedIssuer) verify.Source {
+	source := verify.Source{Tenant: i.GetTenant(), URL: i.GetMetadataUri(), Variant: usedID(i.GetIssuer(), accessVariant(i))}
+	if c.access != nil {
+		source.Fetch = func(ctx context.Context, _ string, _ int64) ([]byte, error) {
+			resp, err := c.access.FetchMetadata(ctx, v, i)
 			if err != nil {
 				return nil, err
 			}
-			return metadataToJWKS(data, cfg.Now())
+			return metadataToJWKS(resp.Body, i.GetIssuer(), c.remote.Now())
 		}
 	}
-	return c
+	return source
 }
 
-// metadataToJWKS returns the signing keys in SAML identity provider metadata as a JWK set.
-func metadataToJWKS(metadata []byte, now time.Time) ([]byte, error) {
-	entity, err := saml.ReadMetadata(metadata, "", now.Unix())
+// metadataToJWKS returns the signing keys in SAML metadata as a JWK set: those of issuer, or else of the only entity.
+func metadataToJWKS(metadata []byte, issuer string, now time.Time) ([]byte, error) {
+	entity, err := saml.ReadMetadata(metadata, issuer, now.Unix())
+	if err != nil {
+		entity, err = saml.ReadMetadata(metadata, "", now.Unix())
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -56,12 +65,14 @@ func metadataToJWKS(metadata []byte, now time.Time) ([]byte, error) {
 
 // verify verifies and decrypts a SAML message with its issuer's keys. If the signature does not match, it
 // refetches the metadata, subject to a rate limit, in case the certificate has changed.
-func (c *certificates) verify(ctx context.Context, i *state.TrustedIssuer, m *saml.Message, decrypt *saml.Decrypter) (*saml.Opened, error) {
+func (c *certificates) verify(
+	ctx context.Context, v *state.View, i *state.TrustedIssuer, m *saml.Message, decrypt *saml.Decrypter,
+) (*saml.Opened, error) {
 	if i.GetMetadataUri() == "" {
 		return m.Open(saml.PublicKeys(i.GetCertificates()), decrypt)
 	}
 	for isRetry := false; ; isRetry = true {
-		keys, err := c.fetchKeys(ctx, i.GetTenant(), i.GetMetadataUri(), isRetry)
+		keys, err := c.fetchKeys(ctx, c.metadataSource(v, i), isRetry)
 		if err != nil {
 			return nil, err
 		}
@@ -72,8 +83,8 @@ func (c *certificates) verify(ctx context.Context, i *state.TrustedIssuer, m *sa
 	}
 }
 
-func (c *certificates) fetchKeys(ctx context.Context, tenant, url string, isRetry bool) ([]crypto.PublicKey, error) {
-	document, err := c.remote.GetDocument(ctx, tenant, url, func([]byte) bool { return !isRetry })
+func (c *certificates) fetchKeys(ctx context.Context, source verify.Source, isRetry bool) ([]crypto.PublicKey, error) {
+	document, err := c.remote.GetDocumentFrom(ctx, source, func([]byte) bool { return !isRetry })
 	if errors.Is(err, verify.ErrNoSet) {
 		return nil, errFetch
 	}

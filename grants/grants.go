@@ -170,7 +170,7 @@ type Response struct {
 	Resources []string // the granted resources; set only when an ID-JAG is issued or accepted
 }
 
-// Config configures the processing of token requests. Observe, Locked, Subject, Fetch, FetchMetadata,
+// Config configures the processing of token requests. Observe, Locked, Subject, IssuerAccess,
 // SAMLKeys, KeysFailed and Grants are optional.
 type Config struct {
 	Clients *clients.Authenticator
@@ -210,10 +210,8 @@ type Config struct {
 	ReadExternal func(m *state.KeyManager, claims *verify.Claims) (issuer string, read verify.Claims)
 	// Activity, if set, remembers the latest tokens of agents.
 	Activity *Activity
-	// Fetch downloads the key sets of trusted issuers. If nil, JWKS URLs are not supported.
-	Fetch Fetch
-	// FetchMetadata downloads the SAML metadata of trusted issuers. If nil, metadata URLs are not supported.
-	FetchMetadata Fetch
+	// IssuerAccess downloads the key sets and SAML metadata of trusted issuers. If nil, only stored keys work.
+	IssuerAccess *IssuerAccess
 	// SAMLKeys returns a tenant's keys for decrypting SAML assertions.
 	SAMLKeys func(v *state.View, tenant string) ([]*rsa.PrivateKey, error)
 	// OnOpenIssuer, if set, is called on each use of a multi-customer issuer that is not restricted by

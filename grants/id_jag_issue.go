@@ -209,7 +209,7 @@ func (p *Pipeline) linkIDJAG(ctx context.Context, in *Input, d *Decision, c *tok
 		return nil
 	}
 	// A tenant must not cause events in a tenant that does not trust it.
-	if _, trusted := in.View.TrustedIssuer(receiver, in.Issuer); !trusted {
+	if !in.View.HasTrustedIssuer(receiver, in.Issuer) {
 		return nil
 	}
 	origin := tokens.IDJAGOrigin{

@@ -107,7 +107,7 @@ func checkClientMapping(i *state.TrustedIssuer) error {
 // client must exist and be approved by an administrator, unless the stored issuer already names it. The error
 // is a *validation.FieldError.
 func CheckIssuerClients(v *state.View, i *state.TrustedIssuer) error {
-	old, _ := v.TrustedIssuer(i.GetTenant(), i.GetIssuer())
+	old, _ := v.TrustedIssuer(i.GetTenant(), i.RecordName())
 	check := func(field, id string) error {
 		mapsToClient := func(r *state.ClientRule) bool { return r.GetClientId() == id }
 		if id == "" || id == old.GetClientId() || slices.ContainsFunc(old.GetClientMapping(), mapsToClient) {

@@ -12,10 +12,10 @@ import (
 // maxDiscovery is the maximum size of an issuer's discovery document, in bytes.
 const maxDiscovery = 256 << 10
 
-// DiscoverKeys returns the jwks_uri that an issuer publishes in its discovery document. It tries the location
+// discoverKeys returns the jwks_uri that an issuer publishes in its discovery document. It tries the location
 // of OpenID Connect Discovery §4, then the location of RFC 8414 §3.1. The document must name exactly this
 // issuer (RFC 8414 §3.3). The error is a *validation.FieldError.
-func DiscoverKeys(ctx context.Context, fetch Fetch, issuer string) (string, error) {
+func discoverKeys(ctx context.Context, fetch Fetch, issuer string) (string, error) {
 	u, err := url.Parse(issuer)
 	if err != nil {
 		return "", validation.Errorf("jwks_uri", "give the issuer's keys in exactly one of jwks, jwks_uri and pem")
@@ -26,7 +26,7 @@ func DiscoverKeys(ctx context.Context, fetch Fetch, issuer string) (string, erro
 		other := u.Scheme + "://" + u.Host + "/.well-known/oauth-authorization-server" + strings.TrimSuffix(u.EscapedPath(), "/")
 		var otherErr error
 		if data, otherErr = fetch(ctx, other, maxDiscovery); otherErr != nil {
-			return "", validation.Errorf("jwks_uri", "the issuer's keys are not given, and %s cannot be read: %v; give jwks_uri, jwks or pem", at, err)
+			return "", validation.Errorf("jwks_uri", "the issuer's keys are not given, and its discovery document cannot be read: %v; give jwks_uri, jwks or pem", err)
 		}
 		at = other
 	}

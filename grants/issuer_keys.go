@@ -1,10 +1,13 @@
 package grants
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -17,20 +20,110 @@ type Fetch func(ctx context.Context, url string, limit int64) ([]byte, error)
 // issuerKeys provides the keys of trusted JWT issuers, from their records or from their JWKS URLs. It is safe
 // for concurrent use.
 type issuerKeys struct {
+	access *IssuerAccess
 	known  verify.KeySets // cached by JWKS text
 	remote verify.RemoteSets
 }
 
 var errFetch = oauth.TemporarilyUnavailable.With("the keys of the token's issuer can't be fetched now; try again in a minute").WithRetryAfter(30)
 
-// hasSigned reports whether a key of the issuer has signed the token. now is in Unix seconds. The error is an
-// otherAlgError if the key is right, but the algorithm is not.
-func (k *issuerKeys) hasSigned(ctx context.Context, i *state.TrustedIssuer, t *verify.Token, now int64) (bool, error) {
-	var set *verify.KeySet
-	var err error
+// rivalWait is how long a verified token waits for the keys of other records with its iss. One cluster that is
+// down must not stop the others.
+const rivalWait = time.Second
+
+// loadedKeys is the result of loading a record's key set. set is nil if the record has PEM keys.
+type loadedKeys struct {
+	record *state.TrustedIssuer
+	set    *verify.KeySet
+	err    error
+}
+
+// findSigner returns the one among the records of an iss whose key has signed the token. now is in Unix seconds.
+// If none or several have the key, the error has the given code (ADR 124).
+func (k *issuerKeys) findSigner(
+	ctx context.Context, v *state.View, records []*state.TrustedIssuer, t *verify.Token, now int64, code oauth.Code,
+) (*state.TrustedIssuer, error) {
+	var likely, others []*state.TrustedIssuer // so that one cluster's tokens don't keep refetching the others' keys
+	for _, i := range records {
+		if len(records) > 1 && k.remote.Lacks(k.access.keySource(v, i), t.Header.KeyID) {
+			others = append(others, i)
+		} else {
+			likely = append(likely, i)
+		}
+	}
+	var failure error
+	for _, group := range [...][]*state.TrustedIssuer{likely, others} {
+		signers, err := k.listSigners(ctx, v, group, t, now)
+		switch {
+		case len(signers) == 1:
+			return signers[0], nil
+		case len(signers) > 1:
+			return nil, code.With("several trusted issuers have the key that signed it; ask the tenant's administrator to check them")
+		}
+		failure = cmp.Or(failure, err)
+	}
+	if failure != nil {
+		return nil, failure
+	}
+	return nil, code.With("no key of its issuer has signed it; look at its kid and alg")
+}
+
+// listSigners returns the records whose keys have signed the token, and the first error of the others.
+func (k *issuerKeys) listSigners(
+	ctx context.Context, v *state.View, records []*state.TrustedIssuer, t *verify.Token, now int64,
+) (signers []*state.TrustedIssuer, failure error) {
+	results := make(chan loadedKeys, len(records))
+	for _, i := range records {
+		if len(records) == 1 || i.GetJwksUri() == "" {
+			results <- k.load(ctx, v, i, t.Header.KeyID)
+			continue
+		}
+		// The fetch has its own time limit and may outlive the request, whose memory is then used again.
+		kid := strings.Clone(t.Header.KeyID)
+		go func() { results <- k.load(context.Background(), v, i, kid) }()
+	}
+	var patience <-chan time.Time
+	for range records {
+		if len(signers) > 0 && patience == nil {
+			patience = time.After(rivalWait)
+		}
+		select {
+		case keys := <-results:
+			signed, err := keys.hasSigned(t, now)
+			if failure = cmp.Or(failure, err); signed {
+				signers = append(signers, keys.record)
+			}
+		case <-patience:
+			return signers, failure
+		case <-ctx.Done():
+			return nil, errFetch
+		}
+	}
+	return signers, failure
+}
+
+func (k *issuerKeys) load(ctx context.Context, v *state.View, i *state.TrustedIssuer, kid string) loadedKeys {
+	keys := loadedKeys{record: i}
 	switch {
 	case len(i.GetCertificates()) > 0:
-		keys, err := namedKeys(i.GetCertificates(), t.Header.KeyID, now)
+	case len(i.GetJwks()) > 0:
+		keys.set, keys.err = k.known.ParseCached(i.GetJwks())
+	default:
+		if keys.set, keys.err = k.remote.GetKeySetFrom(ctx, k.access.keySource(v, i), kid); errors.Is(keys.err, verify.ErrNoSet) {
+			keys.err = errFetch
+		}
+	}
+	return keys
+}
+
+// hasSigned reports whether one of the keys has signed the token. now is in Unix seconds. The error is an
+// otherAlgError if the key is right, but the algorithm is not.
+func (l loadedKeys) hasSigned(t *verify.Token, now int64) (bool, error) {
+	if l.err != nil {
+		return false, l.err
+	}
+	if l.set == nil {
+		keys, err := namedKeys(l.record.GetCertificates(), t.Header.KeyID, now)
 		if slices.ContainsFunc(keys, func(key verify.Key) bool { return t.Verify(key) == nil }) {
 			return true, nil
 		}
@@ -40,20 +133,11 @@ func (k *issuerKeys) hasSigned(ctx context.Context, i *state.TrustedIssuer, t *v
 			}
 		}
 		return false, err
-	case len(i.GetJwks()) > 0:
-		set, err = k.known.ParseCached(i.GetJwks())
-	default:
-		if set, err = k.remote.GetKeySet(ctx, i.GetTenant(), i.GetJwksUri(), t.Header.KeyID); errors.Is(err, verify.ErrNoSet) {
-			err = errFetch
-		}
 	}
-	if err != nil {
-		return false, err
-	}
-	if _, err = set.Verify(t, ""); err == nil {
+	if _, err := l.set.Verify(t, ""); err == nil {
 		return true, nil
 	}
-	if alg := set.ExpectedAlg(t, ""); alg != "" {
+	if alg := l.set.ExpectedAlg(t, ""); alg != "" {
 		return false, otherAlgError(alg)
 	}
 	return false, nil

@@ -13,7 +13,7 @@ import (
 const grantAssertion = "grant assertion"
 
 // asGrant holds the validation rules for a JWT that is presented as an authorization grant (RFC 7523 §2.1).
-var asGrant = jwtUse{findIssuer: (*state.View).TrustedIssuer, fits: grantKind, code: oauth.InvalidGrant}
+var asGrant = jwtUse{findIssuer: (*state.View).TrustedIssuersOf, fits: grantKind, code: oauth.InvalidGrant}
 
 // jwtBearer implements the JWT bearer grant (RFC 7523 §2.1). It accepts an assertion of a trusted issuer for as
 // long as the assertion is valid, unless the issuer is one_time. It issues no refresh token; the client must

@@ -114,7 +114,7 @@ func (p *Pipeline) linkOutsiders(ctx context.Context, in *Input, d *Decision, gr
 		}
 		d.links = append(d.links, links...)
 		for _, name := range [...]string{x.issuer.GetIssuer(), issuer} {
-			if _, trusted := in.View.TrustedIssuer(in.Tenant.GetId(), name); !trusted || level < state.OriginLevel {
+			if !in.View.HasTrustedIssuer(in.Tenant.GetId(), name) || level < state.OriginLevel {
 				unknown = append(unknown, name)
 			}
 		}
@@ -125,7 +125,7 @@ func (p *Pipeline) linkOutsiders(ctx context.Context, in *Input, d *Decision, gr
 // buildLinks returns the links for a third party's token, and the issuer under which the token is revoked.
 func (p *Pipeline) buildLinks(in *Input, x *assertion) (issuer string, links []string) {
 	issuer = x.issuer.GetIssuer()
-	links = []string{state.IssuerLink(issuer)}
+	links = []string{state.IssuerLink(x.issuer.RecordName())}
 	if x.claims == nil { // a SAML assertion
 		return issuer, links
 	}

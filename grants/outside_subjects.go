@@ -19,7 +19,7 @@ import (
 // belongs to the assertion's issuer, or is free. Otherwise it is qualified by the issuer's name, so that two
 // outsiders never yield the same sub (ADR 109). It fails if the sub is that of a local user or client.
 func (x *assertion) chooseSubject(v *state.View, code oauth.Code) error {
-	tenant, issuer := x.issuer.GetTenant(), x.issuer.GetIssuer()
+	tenant, issuer := x.issuer.GetTenant(), x.issuer.RecordName()
 	x.sub = x.subject
 	if err := checkNotLocal(v, tenant, x.sub, code); err != nil || v.Counters().Level < state.OriginLevel {
 		return err
@@ -63,7 +63,7 @@ func checkNotLocal(v *state.View, tenant, subject string, code oauth.Code) error
 func (x *assertion) isReserved(v *state.View) bool {
 	tenant := x.issuer.GetTenant()
 	return !bindsSubject(x.issuer, x.subject) && slices.ContainsFunc(v.TrustedIssuers(tenant), func(other *state.TrustedIssuer) bool {
-		if other.GetMapToUser() || v.ShareSubjects(tenant, other.GetIssuer(), x.issuer.GetIssuer()) {
+		if other.GetMapToUser() || v.ShareSubjects(tenant, other.RecordName(), x.issuer.RecordName()) {
 			return false
 		}
 		return bindsSubject(other, x.subject)
@@ -92,7 +92,7 @@ func (p *Pipeline) claimSubject(ctx context.Context, in *Input, x *assertion) er
 		return nil
 	}
 	tenant := in.Tenant.GetId()
-	var c command.Command = &command.ClaimSubject{Tenant: tenant, Subject: x.sub, Issuer: x.issuer.GetIssuer()}
+	var c command.Command = &command.ClaimSubject{Tenant: tenant, Subject: x.sub, Issuer: x.issuer.RecordName()}
 	if in.View.Counters().Level < state.OriginLevel {
 		note := tokens.ExternalSubjectRecord(tenant, x.sub, p.nowUnix(in.View))
 		if known, err := in.View.IsConsumed(tenant, note.GetValueKind(), note.GetId()); known || err != nil {

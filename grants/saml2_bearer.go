@@ -133,7 +133,7 @@ func (g samlBearer) open(ctx context.Context, v *state.View, tenant string, data
 		}
 		decrypt = &saml.Decrypter{Keys: keys}
 	}
-	opened, err := g.certificates.verify(ctx, issuer, m, decrypt)
+	opened, err := g.certificates.verify(ctx, v, issuer, m, decrypt)
 	if _, ok := errors.AsType[*oauth.Error](err); ok {
 		return nil, nil, err
 	}

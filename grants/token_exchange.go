@@ -113,7 +113,7 @@ func (g tokenExchange) Authorize(ctx context.Context, in *Input, out *Decision) 
 
 func (g tokenExchange) verifyWithoutClient(ctx context.Context, v *state.View, tenant string, form Form) (*assertion, error) {
 	fits := subjectKind(oauth.TokenType(form.Get("subject_token_type")))
-	use := jwtUse{findIssuer: (*state.View).TrustedIssuer, fits: fits, code: oauth.InvalidRequest}
+	use := jwtUse{findIssuer: (*state.View).TrustedIssuersOf, fits: fits, code: oauth.InvalidRequest}
 	return g.assertions.verifyIfClientNamed(ctx, v, tenant, form.Get("subject_token"), use)
 }
 
@@ -127,7 +127,7 @@ func presentsTrustedJWT(in *Input) bool {
 		return false
 	}
 	_, isOwn := tokens.TenantOf(in.View, t.Claims.Issuer)
-	_, trusted := in.View.TrustedIssuer(in.Tenant.GetId(), issuerOf(&t.Claims))
+	trusted := in.View.HasTrustedIssuer(in.Tenant.GetId(), issuerOf(&t.Claims))
 	return trusted && !isOwn
 }
 
@@ -241,19 +241,20 @@ func (g tokenExchange) readExternal(ctx context.Context, in *Input, role, text s
 		return nil, errNotExchangeable(role)
 	}
 	return &presentedToken{
-		subject: x.subject, issuer: x.issuer.GetIssuer(), raw: x.claims.Raw, act: act, expires: x.claims.Expires, external: x,
+		subject: x.subject, issuer: x.issuer.RecordName(), raw: x.claims.Raw, act: act, expires: x.claims.Expires, external: x,
 	}, nil
 }
 
 // findExchangeIssuer looks up an issuer that the tenant trusts, for a token exchange. It searches the trusted
 // issuers first, then the external key managers that allow token exchange.
-func findExchangeIssuer(v *state.View, tenant, issuer string) (*state.TrustedIssuer, bool) {
-	if i, ok := v.TrustedIssuer(tenant, issuer); ok {
-		return i, true
+func findExchangeIssuer(v *state.View, tenant, issuer string) []*state.TrustedIssuer {
+	if records := v.TrustedIssuersOf(tenant, issuer); records != nil {
+		return records
 	}
+	_, isRecordName := v.TrustedIssuer(tenant, issuer) // the key manager would get that record's subjects
 	m, ok := v.KeyManagerOf(tenant, issuer)
-	if !ok || !m.AllowsExchange() {
-		return nil, false
+	if !ok || !m.AllowsExchange() || isRecordName {
+		return nil
 	}
 	out := &state.TrustedIssuer{
 		Tenant: tenant, Issuer: issuer, Kind: KindJWT, Disabled: m.GetDisabled(), TokenExchange: true, MaxLife: maxAssertionLife,
@@ -273,7 +274,7 @@ func findExchangeIssuer(v *state.View, tenant, issuer string) (*state.TrustedIss
 			out.RolesClaim = c.GetRemote()
 		}
 	}
-	return out, true
+	return []*state.TrustedIssuer{out}
 }
 
 // mayExchange reports whether the client may exchange a token. It may exchange its own tokens, tokens that

@@ -153,7 +153,7 @@ func checkAssertingIssuer(tenant *state.Tenant, d *Decision, seen *command.Decid
 		return oauth.InvalidGrant.With("the issuer of the assertion is not trusted here")
 	}
 	seen.Issuer = d.AssertedBy.GetGeneration()
-	d.Authorization.Issuer = d.AssertedBy.GetIssuer()
+	d.Authorization.Issuer = d.AssertedBy.RecordName()
 	return nil
 }
 

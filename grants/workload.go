@@ -71,7 +71,7 @@ func (a *assertions) verifyIfClientNamed(ctx context.Context, v *state.View, ten
 	if name == "" {
 		return nil, errNoIssuer(use.code)
 	}
-	if issuer, ok := v.TrustedIssuer(tenant, name); !ok || !namesClient(v, issuer) {
+	if !slices.ContainsFunc(v.TrustedIssuersOf(tenant, name), func(i *state.TrustedIssuer) bool { return namesClient(v, i) }) {
 		return nil, nil
 	}
 	return a.verifyJWT(ctx, v, tenant, t, use)
@@ -149,7 +149,7 @@ func (x *assertion) findOwner(v *state.View, wanted string) (*state.Client, erro
 // asClientAssertion holds the validation rules for a trusted issuer's JWT that authenticates a client (RFC
 // 7521 §4.2).
 var asClientAssertion = jwtUse{
-	findIssuer: (*state.View).TrustedIssuer, code: oauth.InvalidClient,
+	findIssuer: (*state.View).TrustedIssuersOf, code: oauth.InvalidClient,
 	fits: func(c *verify.Claims) (verify.Kind, bool) {
 		kind := c.StatedKind()
 		return kind, kind == verify.Unknown || kind == verify.ClientAssertion
@@ -158,8 +158,9 @@ var asClientAssertion = jwtUse{
 
 // IsTrusted implements clients.WorkloadVerifier.
 func (*assertions) IsTrusted(v *state.View, tenant string, t *verify.Token) bool {
-	issuer, ok := v.TrustedIssuer(tenant, issuerOf(&t.Claims))
-	return ok && (issuer.GetClientId() != "" || len(issuer.GetClientMapping()) > 0)
+	return slices.ContainsFunc(v.TrustedIssuersOf(tenant, issuerOf(&t.Claims)), func(i *state.TrustedIssuer) bool {
+		return i.GetClientId() != "" || len(i.GetClientMapping()) > 0
+	})
 }
 
 // VerifyWorkload authenticates a client by a JWT from a trusted issuer, such as a Kubernetes service account

@@ -79,21 +79,10 @@ func checkPatterns(out *report, m *state.KeyManager) {
 	}
 }
 
+// get fetches a document by the same rules as discovery and the refresh of keys.
 func (r *Registry) get(ctx context.Context, url string, limit int64) (*outbound.Response, error) {
-	ctx, cancel := context.WithTimeout(ctx, checkTime)
-	defer cancel()
-	header := http.Header{"Accept": {"application/json"}}
-	resp, err := r.cfg.Outbound.Call(ctx, outbound.Request{Method: http.MethodGet, URL: url, Header: header, Limit: limit})
-	switch {
-	case errors.Is(err, context.DeadlineExceeded):
-		err = l10n.Errorf("no answer within %s", checkTime)
-	case err == nil && resp.Status != http.StatusOK:
-		err = l10n.Errorf("the server answered with status %d", resp.Status)
-	}
-	if err != nil {
-		return nil, outbound.Explain(url, err)
-	}
-	return resp, nil
+	resp, err := r.cfg.Outbound.GetDocument(ctx, outbound.JSON, url, limit, outbound.Access{})
+	return resp, outbound.Explain(url, err)
 }
 
 // checkDiscovery reports in out whether m's settings match the server's current discovery document. It
@@ -101,7 +90,7 @@ func (r *Registry) get(ctx context.Context, url string, limit int64) (*outbound.
 func (r *Registry) checkDiscovery(ctx context.Context, out *report, m *state.KeyManager) *outbound.Response {
 	const step = "discovery"
 	if m.GetWellKnownUrl() == "" {
-		out.addOK(step, "no well_known_url is set, so nothing is compared")
+		out.addNote(step, "set well_known_url to have the issuer and the endpoints verified", "no well_known_url is set, so nothing is compared")
 		return nil
 	}
 	resp, err := r.get(ctx, m.GetWellKnownUrl(), maxMetadata)
@@ -162,19 +151,22 @@ func (r *Registry) checkKeySet(
 		if m.GetCertificatesKind() == CertificatesPEM {
 			checkCertificate(out, m, now)
 		} else {
-			out.addOK(step, "none are needed: each token is introspected")
+			out.addNote(step, "introspection was not tried; send one of its tokens through a gateway", "none are needed: each token is introspected")
 		}
 		return seen
 	}
 	resp, err := r.get(ctx, url, maxKeySet)
 	if err != nil {
-		out.addProblem(step, "look at certificates or endpoints.jwks, and whether this server may reach it", "%s: %v", url, err)
+		out.addProblem(step, "look at certificates or endpoints.jwks, and whether this server may reach it", "%v", err)
 		return seen
 	}
 	set, err := verify.ReadJWKS(resp.Body)
 	if err != nil {
 		out.addProblem(step, "ask the server's administrator for keys of ES256, ES384, ES512, EdDSA, RS256 or PS256", "%v", err)
 		return resp
+	}
+	if m.AllowsExchange() && len(resp.Body) > verify.MaxRemoteSet {
+		out.addProblem(step, "ask the server's administrator to remove old keys", "a token exchange reads at most %d bytes of keys, and these are more", verify.MaxRemoteSet)
 	}
 	var algs []string
 	for _, k := range set.Keys {
@@ -203,7 +195,7 @@ func checkCertificate(out *report, m *state.KeyManager, now time.Time) {
 	case key.Certificate != nil && key.Certificate.NotAfter.Sub(now) < expiryWarning:
 		out.addProblem(step, "get the next certificate, or use a key set (jwks), which updates automatically", "the certificate expires on %s", key.Certificate.NotAfter.Format(time.DateOnly))
 	default:
-		out.addOK(step, "a certificate or key for %s", key.Alg)
+		out.addNote(step, "this stored copy was not compared with the server; a key set (jwks) follows a change of keys", "a certificate or key for %s", key.Alg)
 	}
 }
 

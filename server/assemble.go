@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"time"
 
@@ -33,6 +34,7 @@ import (
 	"github.com/keyraft/keyraft/tenants/audit"
 	"github.com/keyraft/keyraft/tenants/authz"
 	"github.com/keyraft/keyraft/tokens"
+	"github.com/keyraft/keyraft/tokens/destination"
 )
 
 // Node gives the services read and write access to the replicated state. cluster.Node implements and
@@ -51,15 +53,16 @@ type Node interface {
 
 // Services holds the business logic (tokens, clients, users) that HTTP handlers call. It is safe for concurrent use.
 type Services struct {
-	Events   *audit.Events // security events for the audit log, such as failed logins
-	Backups  adminapi.Backups
-	cfg      Config
-	node     Node
-	log      *slog.Logger
-	outbound *outbound.Client
-	trimmer  *audit.Trimmer
-	metrics  *requestMetrics
-	writes   writeMetrics
+	Events       *audit.Events // security events for the audit log, such as failed logins
+	Backups      adminapi.Backups
+	cfg          Config
+	node         Node
+	log          *slog.Logger
+	outbound     *outbound.Client
+	issuerAccess *grants.IssuerAccess
+	trimmer      *audit.Trimmer
+	metrics      *requestMetrics
+	writes       writeMetrics
 
 	// Set by buildKeys and buildTokens.
 	ClusterKeys   *tokens.ClusterKeys
@@ -119,7 +122,13 @@ func Assemble(node Node, cfg Config) (*Services, error) {
 		return nil, err
 	}
 	s := &Services{cfg: cfg, node: node, log: cfg.log, metrics: newRequestMetrics(grants.SupportedTypes())}
-	s.outbound = outbound.New(outbound.Config{Allow: networks, Loopback: cfg.Dev, RootCAs: cfg.OutboundCAs})
+	proxy, err := cfg.ForwardProxy()
+	if err != nil {
+		return nil, err
+	}
+	s.outbound = outbound.New(outbound.Config{
+		Allow: networks, Loopback: cfg.Dev, RootCAs: cfg.OutboundCAs, Proxy: proxy, ProxyHosts: cfg.OutboundProxyHosts,
+	})
 	s.Events = audit.NewEvents(s.Propose, s.log)
 	s.trimmer = &audit.Trimmer{View: s.View, Propose: s.Propose, Keep: cfg.AuditRetention}
 	// Each step uses services that earlier steps have created.
@@ -300,13 +309,19 @@ func (s *Services) buildGrants() error {
 	if err != nil {
 		return err
 	}
+	s.issuerAccess = &grants.IssuerAccess{
+		Outbound: s.outbound, Replacement: s.cfg.Fetch, Secrets: destination.Secrets{Sealer: s.storageSealer.Seal, Opener: s.storageSealer.Open},
+	}
+	if s.issuerAccess.TokenFiles, err = outbound.ParseTokenFiles(s.cfg.IssuerTokenFiles); err != nil {
+		return fmt.Errorf("issuer_token_files %w", err)
+	}
 	var openIssuers bounded.Map[string, bool] // issuers for which the warning was already logged
 	cfg := grants.Config{
 		Propose: s.Propose, View: s.View, Now: s.cfg.Now, Observe: s.metrics.observeToken, TokenPath: oauthapi.TokenPath,
 		Clients: s.authenticator, Keys: s.SigningKeys, Minter: s.Minter, Opaque: opaque, Refresh: tokens.NewRefreshTokens(s.ClusterKeys),
 		Sealer: s.Sealer, Proofs: s.DPoP, Pending: s.Pending, Subject: s.subjects.ForClient, Introspector: s.Introspector,
 		Locked: s.Users.IsLocked, Check: s.checkPassword, RefreshUser: s.Users.RefreshUser, Ticket: s.acceptTicket, NTLM: s.ntlm.Accept,
-		Fetch: s.chooseFetch(s.outbound.Get), FetchMetadata: s.chooseFetch(s.outbound.GetXML), SAMLKeys: s.samlKeys.DecryptionKeys,
+		IssuerAccess: s.issuerAccess, SAMLKeys: s.samlKeys.DecryptionKeys,
 		IsRevokedExternal: func(v *state.View, tenant string, claims *verify.Claims) bool {
 			return s.managers.IsRevoked(v, tenant, claims) // buildKeyManagers runs later
 		},

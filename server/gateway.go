@@ -51,6 +51,11 @@ func RunGateway(ctx context.Context, cfg config.Gateway, process Process) error 
 	var proxy *forwardauth.ProxyConfig
 	if cfg.ProxyListen != "" {
 		proxy = &forwardauth.ProxyConfig{Gateway: g, MaxBody: int64(cfg.ProxyMaxBody)}
+		forwardProxy, err := cfg.ForwardProxy()
+		if err != nil {
+			return err
+		}
+		proxy.ForwardProxy = forwardProxy.ForRequest
 		if proxy.Upstreams, err = cfg.Upstreams(); err != nil {
 			return err
 		}
@@ -169,6 +174,11 @@ func NewGateway(cfg config.Gateway, log *slog.Logger) (*gateway.Gateway, error) 
 		MaxStaleness: cfg.MaxStaleness, CacheBytes: int64(cfg.DecisionCache), ContextRemoved: cfg.ContextRemoved,
 		Audience: cfg.Audience, Skew: cfg.ClockSkew, Logger: log,
 	}
+	forwardProxy, err := cfg.ForwardProxy()
+	if err != nil {
+		return nil, err
+	}
+	c.Proxy = forwardProxy.ForRequest
 	c.TrustMCPHeaders = cfg.TrustMCPHeaders
 	c.APIKeyHeaders = cfg.APIKeyHeader
 	for _, n := range cfg.Nodes {

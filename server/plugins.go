@@ -14,6 +14,13 @@ func (s *Server) startPlugins(ctx context.Context) error {
 	if err != nil {
 		return config.NewError("connector_plugins", err.Error(), "write NAME=/PATH@sha256:HEX, as sha256sum prints it")
 	}
+	proxy, err := s.cfg.ForwardProxy()
+	if err != nil {
+		return err
+	}
+	for i := range programs {
+		programs[i].Env = proxy.Environ()
+	}
 	host, errs := plugin.Load(ctx, programs)
 	for _, err := range errs {
 		s.log.Error("a connector plug-in failed to start and is skipped; fix it and restart this node", "err", err)

@@ -121,7 +121,7 @@ func (s *Services) AdminDeps(operations adminapi.Cluster, origins func(*state.Vi
 		Users: s.Users, Sessions: s.Sessions, Consents: s.Consents, Factors: s.Factors, Resets: s.resets,
 		ResetPath: pages.ResetPath, Mail: s.Mail,
 		AgentActivity: s.collectActivity, Federation: s.broker, Directories: s.directories, Realms: s.realms, NTLM: s.ntlm,
-		OutboundURL: s.outbound.Check, Fetch: s.chooseFetch(s.outbound.Get), KeyManagers: s.managers,
+		OutboundURL: s.outbound.Check, IssuerAccess: s.issuerAccess, KeyManagers: s.managers,
 		Applications: s.apps, RefreshKeys: s.managerKeys.RequestRefresh,
 		Gateways: adminapi.Gateways{Instances: s.pollers.AllInstances, Receipt: s.pollers.AwaitReceipt},
 	}

@@ -40,6 +40,7 @@ func sharedSettings(c *config.Config) map[string]string {
 		"raft.heartbeat_timeout": c.Raft.HeartbeatTimeout.String(),
 		"raft.election_timeout":  c.Raft.ElectionTimeout.String(),
 		"smtp":                   describeSMTP(c.SMTP),
+		"issuer_token_files":     "[" + strings.Join(slices.Sorted(slices.Values(c.IssuerTokenFiles)), ", ") + "]",
 		"outbound_allow":         "[" + strings.Join(slices.Sorted(slices.Values(c.OutboundAllow)), " ") + "]",
 	}
 }

@@ -932,6 +932,10 @@ type TrustedIssuer struct {
 	ClientId           string                 `protobuf:"bytes,341,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`                                 // the client that its tokens belong to (ADR 60). level 2
 	ClientMapping      []*ClientRule          `protobuf:"bytes,342,rep,name=client_mapping,json=clientMapping,proto3" json:"client_mapping,omitempty"`                  // other clients for some of its tokens; the first match counts. level 2
 	SharesSubjectsWith string                 `protobuf:"bytes,720,opt,name=shares_subjects_with,json=sharesSubjectsWith,proto3" json:"shares_subjects_with,omitempty"` // another issuer at which each of its subjects means the same; level 4
+	Name               string                 `protobuf:"bytes,960,opt,name=name,proto3" json:"name,omitempty"`                                                         // tells records with one issuer apart; "" is the issuer. level 5
+	CaCertificates     [][]byte               `protobuf:"bytes,961,rep,name=ca_certificates,json=caCertificates,proto3" json:"ca_certificates,omitempty"`               // DER; they replace the system's CAs for its URLs. level 5
+	BearerToken        string                 `protobuf:"bytes,962,opt,name=bearer_token,json=bearerToken,proto3" json:"bearer_token,omitempty"`                        // sealed; for fetching its keys. level 5
+	BearerTokenFile    string                 `protobuf:"bytes,963,opt,name=bearer_token_file,json=bearerTokenFile,proto3" json:"bearer_token_file,omitempty"`          // instead of bearer_token; a node must allow it. level 5
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -1144,6 +1148,34 @@ func (x *TrustedIssuer) GetClientMapping() []*ClientRule {
 func (x *TrustedIssuer) GetSharesSubjectsWith() string {
 	if x != nil {
 		return x.SharesSubjectsWith
+	}
+	return ""
+}
+
+func (x *TrustedIssuer) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *TrustedIssuer) GetCaCertificates() [][]byte {
+	if x != nil {
+		return x.CaCertificates
+	}
+	return nil
+}
+
+func (x *TrustedIssuer) GetBearerToken() string {
+	if x != nil {
+		return x.BearerToken
+	}
+	return ""
+}
+
+func (x *TrustedIssuer) GetBearerTokenFile() string {
+	if x != nil {
+		return x.BearerTokenFile
 	}
 	return ""
 }
@@ -1992,7 +2024,7 @@ const file_fsm_state_grants_proto_rawDesc = "" +
 	"parameters\x18\x03 \x01(\fR\n" +
 	"parameters\x12\x1d\n" +
 	"\n" +
-	"expires_at\x18\x04 \x01(\x03R\texpiresAt\"\xb8\a\n" +
+	"expires_at\x18\x04 \x01(\x03R\texpiresAt\"\xc8\b\n" +
 	"\rTrustedIssuer\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x16\n" +
 	"\x06issuer\x18\x02 \x01(\tR\x06issuer\x12\x12\n" +
@@ -2025,7 +2057,11 @@ const file_fsm_state_grants_proto_rawDesc = "" +
 	"\bone_time\x18\xd4\x02 \x01(\bR\aoneTime\x12\x1c\n" +
 	"\tclient_id\x18\xd5\x02 \x01(\tR\bclientId\x12D\n" +
 	"\x0eclient_mapping\x18\xd6\x02 \x03(\v2\x1c.keyraft.state.v1.ClientRuleR\rclientMapping\x121\n" +
-	"\x14shares_subjects_with\x18\xd0\x05 \x01(\tR\x12sharesSubjectsWith\"j\n" +
+	"\x14shares_subjects_with\x18\xd0\x05 \x01(\tR\x12sharesSubjectsWith\x12\x13\n" +
+	"\x04name\x18\xc0\a \x01(\tR\x04name\x12(\n" +
+	"\x0fca_certificates\x18\xc1\a \x03(\fR\x0ecaCertificates\x12\"\n" +
+	"\fbearer_token\x18\xc2\a \x01(\tR\vbearerToken\x12+\n" +
+	"\x11bearer_token_file\x18\xc3\a \x01(\tR\x0fbearerTokenFile\"j\n" +
 	"\n" +
 	"ClientRule\x12\x1b\n" +
 	"\tclient_id\x18\x01 \x01(\tR\bclientId\x12?\n" +

@@ -10,7 +10,7 @@ import (
 
 // A subject is unique only within its issuer (RFC 7519 §4.1.2), but all tokens of a tenant have the same iss. So
 // a sub that stands for somebody without an account here belongs to the issuer that first asserted it, until an
-// administrator gives it to another.
+// administrator gives it to another. A trusted issuer goes by its RecordName here.
 
 // IssuerOfSubject returns the outside issuer that a sub belongs to, or "". It reads from disk.
 func (v *View) IssuerOfSubject(tenant, subject string) (string, error) {
@@ -56,7 +56,7 @@ func (v *View) QualifiedSubject(tenant, issuer, subject string) string {
 // OutsideIssuers returns the identifiers of the tenant's trusted issuers and of its key managers.
 func (v *View) OutsideIssuers(tenant string) (issuers []string) {
 	for _, i := range v.TrustedIssuers(tenant) {
-		issuers = append(issuers, i.GetIssuer())
+		issuers = append(issuers, i.RecordName())
 	}
 	for _, m := range v.KeyManagers(tenant) {
 		if m.GetIssuer() != "" {

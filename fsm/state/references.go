@@ -59,7 +59,7 @@ func describeRule(record proto.Message) (Ref, []reference) {
 		}
 		return Ref{"cross_app_rule", r.GetName()}, []reference{{"roles", RefRole, r.GetRoles()}, {"groups", RefGroup, r.GetGroups()}}
 	case *TrustedIssuer:
-		return Ref{RefIssuer, r.GetIssuer()}, []reference{mappedRoles(r.GetRoleMapping()), {"scopes", RefScope, r.GetScopes()}}
+		return Ref{RefIssuer, r.RecordName()}, []reference{mappedRoles(r.GetRoleMapping()), {"scopes", RefScope, r.GetScopes()}}
 	case *IdentityProvider:
 		return Ref{"identity_provider", r.GetName()}, []reference{mappedRoles(r.GetRoleMapping())}
 	case *UserStore:
@@ -251,7 +251,8 @@ func (r Rules) CheckDeletion(target Ref) (err error) {
 		users, err = r.heldBackBy(target.Name)
 	case target.Kind == RefIssuer && r.has(target):
 		// A key manager with the same issuer would exchange its tokens without its rules.
-		if m, _ := r.v.KeyManagerOf(r.tenant, target.Name); m.AllowsExchange() {
+		record, _ := r.v.TrustedIssuer(r.tenant, target.Name)
+		if m, _ := r.v.KeyManagerOf(r.tenant, record.GetIssuer()); m.AllowsExchange() {
 			ref, _ := describeRule(m)
 			users = []Ref{ref}
 		}

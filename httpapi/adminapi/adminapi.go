@@ -66,8 +66,8 @@ type Deps struct {
 	Resets     *identity.Resets
 	Federation *federation.Broker
 	Mail       *accountmail.Service
-	// Fetch, if set, downloads the discovery documents of trusted issuers.
-	Fetch grants.Fetch
+	// IssuerAccess downloads the documents of trusted issuers.
+	IssuerAccess *grants.IssuerAccess
 	// ResetPath is the path of password reset links, relative to a tenant's issuer.
 	ResetPath    string
 	Revoker      *tokens.Revoker
@@ -148,8 +148,8 @@ func (d *Deps) check() error {
 	case validation.AnyNil(d.View, d.Propose, d.Clients, d.Revoker, d.Introspector, d.Signing, d.Shared,
 		d.Proofs, d.Now, d.Users, d.Sessions, d.Consents, d.Factors, d.Resets) || d.ResetPath == "":
 		return errors.New("adminapi: Deps needs View, Propose, Clients, Revoker, Introspector, Signing, Shared, Proofs, Now, Users, Sessions, Consents, Factors, Resets and ResetPath")
-	case validation.AnyNil(d.OutboundURL, d.KeyManagers, d.Applications, d.Directories, d.Federation, d.Realms, d.NTLM):
-		return errors.New("adminapi: Deps needs OutboundURL, KeyManagers, Applications, Directories, Outside, Realms and NTLM")
+	case validation.AnyNil(d.OutboundURL, d.IssuerAccess, d.KeyManagers, d.Applications, d.Directories, d.Federation, d.Realms, d.NTLM):
+		return errors.New("adminapi: Deps needs OutboundURL, IssuerAccess, KeyManagers, Applications, Directories, Outside, Realms and NTLM")
 	case d.Mail == nil:
 		return errors.New("adminapi: Deps needs Mail")
 	case d.Backups == nil || d.Origins == nil:

@@ -185,7 +185,7 @@ func (a *api) findExternalSubjects(r *request, user *state.User, typed string) (
 func (a *api) stopExternalTree(ctx context.Context, r *request, claims *verify.Claims) (tokens.Revoked, error) {
 	issuer := grants.IssuerOf(claims)
 	m, managed := r.view.KeyManagerOf(r.tenant, issuer)
-	if _, trusted := r.view.TrustedIssuer(r.tenant, issuer); !managed && !trusted {
+	if !managed && !r.view.HasTrustedIssuer(r.tenant, issuer) {
 		return tokens.Revoked{}, invalidField("token", "its issuer is neither a key manager nor a trusted issuer of this tenant, so there is nothing to stop")
 	}
 	if managed {

@@ -8,11 +8,9 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/identity/federation"
 	"github.com/keyraft/keyraft/identity/saml"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // providerBody is the JSON form of an external identity provider.
@@ -67,7 +65,7 @@ func (a *api) providerEndpoints() []endpoint {
 		},
 	}
 	return append(g.buildEndpoints(a),
-		endpoint{method: "POST", path: path + "/{id}/check", tenanted: true, serve: func(r *request) error {
+		endpoint{method: "POST", path: path + "/{id}/check", tenanted: true, timeout: checkTimeout, serve: func(r *request) error {
 			name, err := r.pathName()
 			if err != nil {
 				return err
@@ -78,41 +76,7 @@ func (a *api) providerEndpoints() []endpoint {
 			}
 			found, err := a.Federation.Check(r.ctx, r.view, p)
 			return r.writeFindings(found, err)
-		}},
-		endpoint{method: "POST", path: "/admin/v1/trusted-issuers/{id}/check", tenanted: true, serve: func(r *request) error {
-			name, err := r.pathName()
-			if err != nil {
-				return err
-			}
-			i, ok := r.view.TrustedIssuer(r.tenant, name)
-			switch {
-			case !ok:
-				return notFound("there is no such trusted issuer")
-			case i.GetKind() == grants.KindSAML:
-				found := a.Federation.CheckSAML(r.ctx, i.GetIssuer(), i.GetMetadataUri(), nil, i.GetCertificates())
-				return r.writeFindings(append(found, boundClaimsFinding(i)), nil)
-			}
-			found := []federation.Finding{boundClaimsFinding(i)}
-			if len(i.GetCertificates()) == 0 {
-				found = append(found, a.Federation.CheckKeySet(r.ctx, i.GetJwksUri(), i.GetJwks())...)
-			}
-			return r.writeFindings(found, nil)
 		}})
-}
-
-// boundClaimsFinding returns the check result for a trusted issuer's bound_claims. The check fails if the
-// issuer signs tokens for many customers and no condition limits which customers are accepted.
-func boundClaimsFinding(i *state.TrustedIssuer) federation.Finding {
-	f := federation.Finding{Step: l10n.New("conditions on claims"), OK: true, Detail: l10n.New("all tokens of this issuer are accepted")}
-	switch shared := grants.OpenIssuer(i); {
-	case shared != nil:
-		f.OK = false
-		f.Detail = l10n.New("this issuer signs tokens for all of its customers, and all of them are accepted; public clients can't use them until there is a condition")
-		f.Fix = l10n.Format("add a condition on one of these claims to bound_claims: %s, %s", shared.Owners[0].Name, shared.OtherOwners())
-	case len(i.GetBoundClaims()) > 0:
-		f.Detail = l10n.New("only tokens that meet bound_claims are accepted")
-	}
-	return f
 }
 
 func (r *request) writeFindings(all []federation.Finding, err error) error {

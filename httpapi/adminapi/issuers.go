@@ -22,6 +22,7 @@ import (
 // issuerBody is the JSON form of a trusted issuer. A JWT issuer's keys are in exactly one of jwks, jwks_uri
 // and pem; without any of them, jwks_uri is discovered. A SAML issuer's keys are in certificates or metadata.
 type issuerBody struct {
+	Issuer        string          `json:"issuer,omitempty"`
 	Kind          string          `json:"kind,omitempty"`
 	Enabled       *bool           `json:"enabled,omitempty"`
 	Certificates  stringList      `json:"certificates,omitempty"` // each entry has one or more PEM certificates
@@ -46,6 +47,13 @@ type issuerBody struct {
 	OneTime       *bool        `json:"one_time,omitempty"`
 	ClientID      string       `json:"client_id,omitempty"`
 	ClientMapping []clientRule `json:"client_mapping,omitempty"`
+
+	CACertificates  string  `json:"ca_certificates,omitempty"`
+	BearerToken     *string `json:"bearer_token,omitempty"`     // write-only; nil keeps the stored one
+	HasBearerToken  bool    `json:"has_bearer_token,omitempty"` // read-only
+	BearerTokenFile string  `json:"bearer_token_file,omitempty"`
+
+	record *state.TrustedIssuer // built from the fields during validation
 }
 
 // clientRule assigns a trusted issuer's JWTs to the OAuth client ClientID if their claims match BoundClaims.
@@ -72,22 +80,28 @@ type claimMapping struct {
 	Local  string `json:"local"`
 }
 
-// issuerEndpoints returns the endpoints that manage a tenant's trusted issuers, keyed by issuer identifier.
+// issuerEndpoints returns the endpoints that manage a tenant's trusted issuers. A record's name defaults to its issuer.
 func (a *api) issuerEndpoints() []endpoint {
 	line := func(i *state.TrustedIssuer) row[issuerBody] {
-		return row[issuerBody]{i.GetIssuer(), issuerBodyOf(i), toSeconds(i.GetCreatedAt()), i.GetGeneration(), "issuer"}
+		return row[issuerBody]{i.RecordName(), issuerBodyOf(i), toSeconds(i.GetCreatedAt()), i.GetGeneration(), ""}
 	}
 	g := &collection[issuerBody]{
-		path: "/admin/v1/trusted-issuers", list: "trusted issuers", noun: "trusted issuer", key: "issuer",
+		path: "/admin/v1/trusted-issuers", list: "trusted issuers", noun: "trusted issuer", defaultKey: "issuer",
+		title: func(in *issuerBody) string { return in.Issuer },
+		renameFields: func(members map[string]json.RawMessage) error {
+			if string(members["bearer_token"]) == "null" { // a merge patch would drop it, and so keep the token
+				members["bearer_token"] = json.RawMessage(`""`)
+			}
+			return nil
+		},
 		rows: func(v *state.View, tenant string) []row[issuerBody] { return rowsOf(v.TrustedIssuers(tenant), line) },
 		row: func(v *state.View, tenant, issuer string) (row[issuerBody], bool) {
 			i, ok := v.TrustedIssuer(tenant, issuer)
 			return line(i), ok
 		},
 		check: a.checkIssuer,
-		put: func(tenant string, in *row[issuerBody], expect uint64) command.Command {
-			i, _ := in.Body.toRecord(tenant, in.Name, 0) // already validated
-			return &command.PutTrustedIssuer{Issuer: i, Expect: expect}
+		put: func(_ string, in *row[issuerBody], expect uint64) command.Command {
+			return &command.PutTrustedIssuer{Issuer: in.Body.record, Expect: expect}
 		},
 		remove: func(r *request, issuer string, expect uint64) (command.Command, error) {
 			return &command.DeleteTrustedIssuer{Tenant: r.tenant, Issuer: issuer, Expect: expect}, nil
@@ -96,7 +110,7 @@ func (a *api) issuerEndpoints() []endpoint {
 	return append(g.buildEndpoints(a), endpoint{
 		method: "POST", path: g.path + "/{id}/subjects", tenanted: true, idempotent: true, query: []string{"wait", "timeout"},
 		timeout: a.WriteTimeout + maxReceiptTimeout + 2*time.Second, serve: a.assignSubject,
-	})
+	}, endpoint{method: "POST", path: g.path + "/{id}/check", tenanted: true, timeout: checkTimeout, serve: a.tryIssuer})
 }
 
 // assignSubject handles POST /admin/v1/trusted-issuers/{id}/subjects. It answers as a revocation does.
@@ -123,7 +137,15 @@ func (a *api) assignSubject(r *request) error {
 	})
 }
 
-func (a *api) checkIssuer(r *request, issuer string, in *issuerBody) error {
+func (a *api) checkIssuer(r *request, name string, in *issuerBody) error {
+	old, exists := r.view.TrustedIssuer(r.tenant, name)
+	issuer := cmp.Or(in.Issuer, old.GetIssuer(), name)
+	switch {
+	case r.IsPost(): // if the name is taken, the command says so
+		in.BearerToken = cmp.Or(in.BearerToken, new(""))
+	case exists && issuer != old.GetIssuer():
+		return invalidField("issuer", "the issuer of a record cannot change; create a new one")
+	}
 	own, err := a.Signing.Issuer(r.view, r.tenant)
 	if err != nil {
 		return err
@@ -135,13 +157,16 @@ func (a *api) checkIssuer(r *request, issuer string, in *issuerBody) error {
 		return err
 	}
 	i, err := in.toRecord(r.tenant, issuer, a.Now().Unix())
+	if name != issuer {
+		i.Name = name
+	}
 	needsLevel2 := i.GetOneTime() || i.GetClientId() != "" || len(i.GetClientMapping()) > 0
 	if err == nil && needsLevel2 && r.view.Counters().Level < 2 {
 		return conflictError("not_ready", "", "a member of this cluster still runs an older version; finish the upgrade, then set one_time, client_id or client_mapping")
 	}
 	if err == nil {
-		err = a.checkIssuerRecord(r, i, own)
-		in.JWKSURI = i.GetJwksUri()
+		err = a.checkIssuerRecord(r, i, own, in.BearerToken)
+		in.record = i
 	}
 	if invalid, ok := errors.AsType[*validation.FieldError](err); ok { // some rules are shared with clients, but their error code is not
 		return invalidField(invalid.Field, "%s", invalid.Detail)
@@ -149,11 +174,11 @@ func (a *api) checkIssuer(r *request, issuer string, in *issuerBody) error {
 	return err
 }
 
-// checkIssuerRecord validates a trusted issuer's record. own is the tenant's own issuer. If a JWT issuer has no
+// checkIssuerRecord validates a record and seals its token. own is the tenant's own issuer. If a JWT issuer has no
 // keys, it sets the jwks_uri from the issuer's discovery document. The error is a *validation.FieldError.
-func (a *api) checkIssuerRecord(r *request, i *state.TrustedIssuer, own string) error {
+func (a *api) checkIssuerRecord(r *request, i *state.TrustedIssuer, own string, token *string) error {
 	hasKeys := i.GetJwksUri() != "" || len(i.GetJwks()) > 0 || len(i.GetCertificates()) > 0
-	canDiscover := i.GetKind() == grants.KindJWT && a.Fetch != nil && strings.HasPrefix(i.GetIssuer(), "http")
+	canDiscover := i.GetKind() == grants.KindJWT && strings.HasPrefix(i.GetIssuer(), "http")
 	discover := !hasKeys && canDiscover
 	if discover {
 		i.JwksUri = i.GetIssuer() // stands in for the address, so that nothing is fetched for an invalid record
@@ -161,14 +186,13 @@ func (a *api) checkIssuerRecord(r *request, i *state.TrustedIssuer, own string) 
 	if err := grants.CheckIssuer(i, own, a.OutboundURL); err != nil {
 		return err
 	}
-	err := grants.CheckIssuerClients(r.view, i)
-	if err != nil || !discover {
+	if err := cmp.Or(grants.CheckIssuerName(r.view, i), grants.CheckIssuerClients(r.view, i)); err != nil {
 		return err
 	}
-	if i.JwksUri, err = grants.DiscoverKeys(r.ctx, a.Fetch, i.GetIssuer()); err != nil {
+	if err := a.IssuerAccess.Prepare(r.ctx, r.view, i, token, discover); err != nil {
 		return err
 	}
-	return grants.CheckIssuer(i, own, a.OutboundURL)
+	return cmp.Or(grants.CheckIssuer(i, own, a.OutboundURL), grants.CheckNamesakes(r.view, i, a.Now().Unix()))
 }
 
 // checkBoundClaimsLevel rejects a request that sets a trusted issuer's bound_claims (required claim values)
@@ -188,7 +212,7 @@ func (b *issuerBody) toRecord(tenant, issuer string, now int64) (*state.TrustedI
 		JwksUri: b.JWKSURI, Audiences: b.Audiences, SubjectClaim: b.SubjectClaim, MapToUser: b.MapToUser,
 		Clients: b.Clients, Scopes: b.Scopes, MaxLife: int64(b.MaxLifetime), TokenExchange: b.TokenExchange,
 		RolesClaim: b.RolesClaim, ClaimMapping: mappingRecords(b.ClaimMapping), RoleMapping: mappingRecords(b.RoleMapping),
-		BoundClaims: b.BoundClaims.ToRecords(), ClientId: b.ClientID, SharesSubjectsWith: b.SharesWith,
+		BoundClaims: b.BoundClaims.ToRecords(), ClientId: b.ClientID, SharesSubjectsWith: b.SharesWith, BearerTokenFile: b.BearerTokenFile,
 	}
 	for _, rule := range b.ClientMapping {
 		i.ClientMapping = append(i.ClientMapping, &state.ClientRule{ClientId: rule.ClientID, BoundClaims: rule.BoundClaims.ToRecords()})
@@ -211,6 +235,11 @@ func (b *issuerBody) toRecord(tenant, issuer string, now int64) (*state.TrustedI
 		text = strings.Join(b.Certificates, "\n")
 	}
 	var err error
+	if b.CACertificates != "" {
+		if i.CaCertificates, err = grants.ParseCAs(b.CACertificates); err != nil {
+			return i, err
+		}
+	}
 	if text != "" {
 		if i.Certificates, err = grants.ParsePEM(text); err != nil {
 			return i, err
@@ -250,6 +279,8 @@ func issuerBodyOf(i *state.TrustedIssuer) issuerBody {
 		Audiences: i.GetAudiences(), SubjectClaim: i.GetSubjectClaim(), MapToUser: i.GetMapToUser(), Clients: i.GetClients(),
 		Scopes: i.GetScopes(), MaxLifetime: clients.Seconds(i.GetMaxLife()), TokenExchange: i.GetTokenExchange(),
 		BoundClaims: clients.BoundClaimsOf(i.GetBoundClaims()), ClientID: i.GetClientId(), SharesWith: i.GetSharesSubjectsWith(),
+		Issuer: i.GetIssuer(), CACertificates: grants.FormatPEM(i.GetCaCertificates()),
+		HasBearerToken: i.GetBearerToken() != "", BearerTokenFile: i.GetBearerTokenFile(),
 	}
 	if i.GetKind() != grants.KindSAML {
 		b.OneTime = new(i.GetOneTime())

@@ -47,7 +47,7 @@ func TestTrustedIssuersAreStoredAndValidated(t *testing.T) {
 	require.NotEmpty(t, resp.header.Get("Etag"))
 	got := w.expectJSON(200, "GET", at, "")
 	assert.Equal(t, iss, got["issuer"])
-	assert.Nil(t, got["name"])
+	assert.Equal(t, "https://idp.example", got["name"])
 	assert.Equal(t, true, got["enabled"])
 	assert.Equal(t, 600.0, got["max_lifetime"])
 	assert.NotNil(t, got["jwks"])

@@ -80,7 +80,7 @@ func TestCheckKeyManager(t *testing.T) {
 		assert.Contains(t, string(resp.body), part, part)
 	}
 	w.expectJSON(200, "PATCH", "/admin/v1/key-managers/acme", `{"endpoints":{"jwks":"`+server.URL+`/away"},"connection":{"client_secret":"x"}}`)
-	assert.Contains(t, string(w.call("POST", "/admin/v1/key-managers/acme/check", "").body), "status 302", "a redirect")
+	assert.Contains(t, string(w.call("POST", "/admin/v1/key-managers/acme/check", "").body), "302 Found", "a redirect")
 	w.expectProblem(404, "not_found", "", "POST", "/admin/v1/key-managers/none/check", "")
 }
 

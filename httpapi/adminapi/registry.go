@@ -23,6 +23,7 @@ import (
 type collection[T any] struct {
 	path, list, noun string
 	key              string                                         // the JSON field that holds the name; "" means "name"
+	defaultKey       string                                         // the field of T that gives the name if key is missing; optional
 	deleteQuery      []string                                       // query parameters of DELETE
 	updateQuery      []string                                       // query parameters of PUT and PATCH
 	apiScope         bool                                           // oauth.ScopeAPIs is sufficient for listing
@@ -135,16 +136,21 @@ func (g *collection[T]) handleCreate(a *api, r *request) error {
 	}
 	var name string
 	key := keyOf(g.key)
+	if g.defaultKey != "" && members[key] == nil {
+		key = g.defaultKey
+	}
 	if err := json.Unmarshal(members[key], &name); err != nil || name == "" {
 		return invalidField(key, "the name of the %s is needed", l10n.New(g.noun))
 	}
-	delete(members, key)
+	delete(members, keyOf(g.key))
 	in, err := g.decodeFields(r, members, name)
 	if err != nil {
 		return err
 	}
 	err = a.Propose.Commit(r.ctx, g.put(r.tenant, &row[T]{Name: name, Body: *in}, 0))
 	switch {
+	case errors.Is(err, command.Exists) && key == g.defaultKey:
+		return conflictError("exists", key, "this %s already exists; change it with PUT or PATCH, or give the new one a name", l10n.New(g.noun))
 	case errors.Is(err, command.Exists):
 		return conflictError("exists", key, "a %s with this name already exists; change it with PUT or PATCH", l10n.New(g.noun))
 	case errors.Is(err, command.NotReady):

@@ -160,7 +160,7 @@ func (r *request) checkHostsFree(cluster *state.Cluster, t *state.Tenant) error 
 			if m, taken := r.view.KeyManagerOf(t.GetId(), issuer); taken {
 				return conflictError("taken", "hosts", "%s hosts the issuer of the key manager %s; change the key manager, or choose another host", host, m.GetName())
 			}
-			if _, taken := r.view.TrustedIssuer(t.GetId(), issuer); taken {
+			if r.view.HasTrustedIssuer(t.GetId(), issuer) {
 				return conflictError("taken", "hosts", "%s hosts the trusted issuer %s; delete the issuer, or choose another host", host, issuer)
 			}
 		}

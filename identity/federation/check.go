@@ -1,11 +1,10 @@
 package federation
 
 import (
-	"cmp"
 	"context"
 	"crypto/x509"
 	"net/http"
-	"strings"
+	"slices"
 	"time"
 
 	"github.com/keyraft/keyraft/fsm/state"
@@ -16,7 +15,8 @@ import (
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
-// Finding is the result of one step of a configuration check, written for an administrator.
+// Finding is the result of one step of a configuration check, written for an administrator. A step with both OK
+// and Fix has not failed, but is untested or needs attention.
 type Finding struct {
 	Step   l10n.Text `json:"step"`
 	OK     bool      `json:"ok"`
@@ -35,7 +35,7 @@ func (l *Broker) Check(ctx context.Context, v *state.View, p *state.IdentityProv
 		return nil, err
 	}
 	if p.GetKind() == KindSAML {
-		out := append(l.CheckSAML(ctx, p.GetIssuer(), p.GetMetadataUri(), p.GetMetadata(), nil), l.lastLogin(p)...)
+		out := slices.Concat(CheckEnabled(p.GetDisabled()), l.checkSAMLProvider(ctx, p), l.lastLogin(p))
 		metadataURL := oauth.EndpointURL(issuer, saml.MetadataPath)
 		return append(out, Finding{
 			l10n.New("registration"), true,
@@ -43,7 +43,7 @@ func (l *Broker) Check(ctx context.Context, v *state.View, p *state.IdentityProv
 			l10n.Format("give it the metadata at %s", metadataURL),
 		}), nil
 	}
-	out := append(l.checkOIDC(ctx, v, p), l.lastLogin(p)...)
+	out := slices.Concat(CheckEnabled(p.GetDisabled()), l.checkOIDC(ctx, v, p), l.lastLogin(p))
 	return append(out, Finding{
 		l10n.New("registration"), true,
 		l10n.Format("the provider must have the client %q with the redirect URI %s", p.GetClientId(), oauth.EndpointURL(issuer, CallbackPath)+p.GetName()),
@@ -64,45 +64,38 @@ func (l *Broker) lastLogin(p *state.IdentityProvider) []Finding {
 	}
 }
 
+// CheckEnabled returns a finding if a provider or an issuer is disabled.
+func CheckEnabled(isDisabled bool) []Finding {
+	if !isDisabled {
+		return nil
+	}
+	return []Finding{{l10n.New("enabled"), false, l10n.New("none of its tokens is accepted"), l10n.New("set enabled to true")}}
+}
+
 func (l *Broker) checkOIDC(ctx context.Context, v *state.View, p *state.IdentityProvider) []Finding {
-	at := strings.TrimSuffix(p.GetIssuer(), "/") + "/.well-known/openid-configuration"
-	data, out := l.read(ctx, at)
+	data, out := l.read(configurationOf(p), func() (*outbound.Response, error) { return l.fetchDiscovery(ctx, p) })
 	if data == nil {
 		return out
 	}
-	d := new(discovery)
-	switch err := outbound.DecodeDocument(data, d); {
-	case err != nil:
-		return append(out, Finding{
-			l10n.New("discovery"), false, l10n.FromError(outbound.Explain(at, err)), l10n.New("give the issuer of an OpenID provider"),
-		})
-	case d.Issuer != p.GetIssuer():
-		return append(out, Finding{
-			l10n.New("discovery"), false, l10n.Format("its issuer is %.200q", d.Issuer), l10n.New("register it under exactly that issuer"),
-		})
-	case d.Authorization == "" || d.Token == "" || d.JWKS == "":
-		return append(out, Finding{l10n.New("discovery"), false, l10n.New("authorization_endpoint, token_endpoint or jwks_uri is missing"), l10n.New("ask its operator")})
+	d, err := readDiscovery(p, data)
+	if err != nil {
+		return append(out, Finding{l10n.New("discovery"), false, l10n.FromError(err), l10n.New("give the issuer of an OpenID provider")})
 	}
 	out = append(out, Finding{l10n.New("discovery"), true, l10n.New("its issuer matches the registered issuer"), l10n.Text{}})
-	out = append(out, l.checkSecret(v, p, d.Token)...)
-	return append(out, l.CheckKeySet(ctx, d.JWKS, nil)...)
+	for _, at := range []string{d.Authorization, d.Token, d.Userinfo} {
+		if err := l.cfg.Outbound.Check(at); at != "" && err != nil {
+			out = append(out, Finding{l10n.New("endpoints"), false, l10n.Format("%.200q: %v", at, err), l10n.New("ask its operator")})
+		}
+	}
+	_, set, err := verify.Source{URL: d.JWKS, Fetch: l.keySets.Fetch}.Download(ctx)
+	return slices.Concat(out, l.checkSecret(v, p, d.Token), DescribeKeySet(set, outbound.Explain(d.JWKS, err)))
 }
 
-// CheckKeySet checks the JWK set at url, or the given document if url is empty. It returns one finding for the
-// set, and one for each key that is skipped.
-func (l *Broker) CheckKeySet(ctx context.Context, url string, document []byte) []Finding {
-	var set verify.JWKS
-	var err error
-	if url != "" {
-		document, err = l.cfg.Outbound.Get(ctx, url, maxResponse)
-	}
-	if err == nil {
-		set, err = verify.ReadJWKS(document)
-	}
+// DescribeKeySet reports the result of loading a JWK set. It returns one finding for the set, and then one for
+// each key that is skipped.
+func DescribeKeySet(set verify.JWKS, err error) []Finding {
 	if err != nil {
-		return []Finding{
-			{l10n.New("keys"), false, l10n.FromError(outbound.Explain(cmp.Or(url, "jwks"), err)), l10n.New("without keys no token can be checked; ask the issuer's operator")},
-		}
+		return []Finding{{l10n.New("keys"), false, l10n.FromError(err), l10n.New("without keys no token can be checked; ask the issuer's operator")}}
 	}
 	out := []Finding{{l10n.New("keys"), true, l10n.New("its keys can be read"), l10n.Text{}}}
 	for _, key := range set.Skipped {
@@ -120,19 +113,16 @@ func (l *Broker) checkSecret(v *state.View, p *state.IdentityProvider, tokenEndp
 	if _, err := l.openSecret(v, p, tokenEndpoint); err != nil {
 		return []Finding{{l10n.New("client secret"), false, l10n.FromError(err), l10n.New("ask the provider's operator whether the endpoint has moved, then send client_secret again")}}
 	}
-	return []Finding{{l10n.New("client secret"), true, l10n.New("it was given for this token endpoint"), l10n.Text{}}}
+	return []Finding{{l10n.New("client secret"), true, l10n.New("it was given for this token endpoint"), l10n.New("only a login shows whether the provider accepts it")}}
 }
 
-// read fetches a document from an identity provider, bypassing the cache. It returns the body (nil on
-// failure) and diagnostic results: whether the URL was reachable and whether the provider's clock is right.
-func (l *Broker) read(ctx context.Context, at string) ([]byte, []Finding) {
+// read calls fetch, which must be what fills the cache for real requests. It returns the body (nil on failure)
+// and diagnostic results: whether the URL was reachable and whether the provider's clock is right.
+func (l *Broker) read(at string, fetch func() (*outbound.Response, error)) ([]byte, []Finding) {
 	began := l.cfg.Now()
-	resp, err := l.cfg.Outbound.Call(ctx, outbound.Request{Method: http.MethodGet, URL: at, Limit: saml.MaxMetadata})
-	switch {
-	case err != nil:
-		return nil, []Finding{{l10n.New("reach"), false, l10n.Format("%s: %v", at, err), l10n.New("check the address and any firewalls; a private address must be in outbound_allow")}}
-	case resp.Status != http.StatusOK:
-		return nil, []Finding{{l10n.New("reach"), false, l10n.Format("%s answers %d", at, resp.Status), l10n.New("look at the address; redirects are not followed")}}
+	resp, err := fetch()
+	if err != nil {
+		return nil, []Finding{{l10n.New("reach"), false, l10n.FromError(err), l10n.New("check the address and any firewalls; a private address must be in outbound_allow")}}
 	}
 	out := []Finding{{l10n.New("reach"), true, l10n.Format("%s answers", at), l10n.Text{}}}
 	if date, err := http.ParseTime(resp.Header.Get("Date")); err == nil {
@@ -149,18 +139,44 @@ func (l *Broker) read(ctx context.Context, at string) ([]byte, []Finding) {
 	return resp.Body, out
 }
 
-// CheckSAML checks a SAML issuer's metadata and signing certificates. If uri is set, it downloads the
-// metadata from there. The certificates argument is used only if there is no metadata.
-func (l *Broker) CheckSAML(ctx context.Context, issuer, uri string, metadata []byte, certificates [][]byte) []Finding {
-	var out []Finding
-	if uri != "" {
-		if metadata, out = l.read(ctx, uri); metadata == nil {
+func (l *Broker) checkSAMLProvider(ctx context.Context, p *state.IdentityProvider) (out []Finding) {
+	metadata := p.GetMetadata()
+	if at := p.GetMetadataUri(); at != "" {
+		if metadata, out = l.read(at, func() (*outbound.Response, error) { return l.fetchMetadata(ctx, at) }); metadata == nil {
 			return out
 		}
 	}
+	e, err := l.readMetadata(p, metadata)
+	if err != nil {
+		return append(out, Finding{l10n.New("metadata"), false, l10n.FromError(err), l10n.New("give the metadata of the provider whose entity id is registered")})
+	}
+	return slices.Concat(out, describeMetadata(p.GetMetadataUri()), l.checkCertificates(e.IDP.Signing, l.cfg.Now()))
+}
+
+// describeMetadata reports valid metadata that came from uri, or from the record if uri is "".
+func describeMetadata(uri string) []Finding {
+	if uri != "" {
+		return []Finding{{l10n.New("metadata"), true, l10n.New("the metadata matches the provider"), l10n.Text{}}}
+	}
+	return []Finding{{
+		l10n.New("metadata"), true, l10n.New("not verified: the keys are a stored copy, and the issuer may have changed its own"),
+		l10n.New("give the address of its metadata, so that a change of keys is followed"),
+	}}
+}
+
+// CheckSAMLIssuer checks the metadata and signing certificates of a trusted issuer. fetch downloads its metadata.
+func (l *Broker) CheckSAMLIssuer(
+	ctx context.Context, v *state.View, i *state.TrustedIssuer,
+	fetch func(context.Context, *state.View, *state.TrustedIssuer) (*outbound.Response, error),
+) (out []Finding) {
 	now := l.cfg.Now()
-	if metadata != nil {
-		e, err := saml.ReadMetadata(metadata, issuer, now.Unix())
+	certificates := i.GetCertificates()
+	if at := i.GetMetadataUri(); at != "" {
+		var metadata []byte
+		if metadata, out = l.read(at, func() (*outbound.Response, error) { return fetch(ctx, v, i) }); metadata == nil {
+			return out
+		}
+		e, err := saml.ReadMetadata(metadata, i.GetIssuer(), now.Unix())
 		switch {
 		case err != nil:
 			return append(out, Finding{l10n.New("metadata"), false, l10n.FromError(err), l10n.New("give the metadata of the provider whose entity id is registered")})
@@ -169,10 +185,9 @@ func (l *Broker) CheckSAML(ctx context.Context, issuer, uri string, metadata []b
 				l10n.New("metadata"), false, l10n.New("it describes no identity provider"), l10n.New("give the metadata of the provider's IdP role"),
 			})
 		}
-		out = append(out, Finding{l10n.New("metadata"), true, l10n.New("the metadata matches the provider"), l10n.Text{}})
 		certificates = e.IDP.Signing
 	}
-	return append(out, l.checkCertificates(certificates, now)...)
+	return slices.Concat(out, describeMetadata(i.GetMetadataUri()), l.checkCertificates(certificates, now))
 }
 
 // CheckServiceProvider checks a SAML application's metadata, certificates and logout support. The findings
@@ -189,7 +204,7 @@ func (l *Broker) CheckServiceProvider(v *state.View, p *state.ServiceProvider) (
 			{l10n.New("metadata"), false, l10n.Format("its metadata is no longer valid: %v", err), l10n.New("send its current metadata")},
 		}, nil
 	}
-	out := []Finding{{l10n.New("metadata"), true, l10n.New("the metadata matches the application"), l10n.Text{}}}
+	out := []Finding{{l10n.New("metadata"), true, l10n.New("the stored metadata is valid, but was not compared with the application"), l10n.New("send it again whenever the application changes its keys or addresses")}}
 	if len(e.SP.Signing) == 0 {
 		out = append(out, Finding{
 			l10n.New("certificate"), !p.GetSignedRequests() && !e.SP.SignedRequests,

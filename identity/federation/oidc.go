@@ -16,6 +16,7 @@ import (
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/net/outbound"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/verify"
@@ -48,11 +49,16 @@ type discovery struct {
 // registered issuer, to prevent impersonation (OpenID Connect Discovery §4.3).
 func (l *Broker) loadDiscovery(ctx context.Context, p *state.IdentityProvider) (*discovery, error) {
 	at := configurationOf(p)
-	data, err := l.documents.get(ctx, at, freshDocument, func() ([]byte, error) { return l.cfg.Outbound.Get(ctx, at, maxResponse) })
+	data, err := l.documents.get(ctx, at, freshDocument, func() ([]byte, error) { return outbound.BodyOf(l.fetchDiscovery(ctx, p)) })
 	if err != nil {
-		return nil, outbound.Explain(at, err)
+		return nil, err
 	}
 	return readDiscovery(p, data)
+}
+
+func (l *Broker) fetchDiscovery(ctx context.Context, p *state.IdentityProvider) (*outbound.Response, error) {
+	resp, err := l.cfg.Outbound.GetDocument(ctx, outbound.JSON, configurationOf(p), maxResponse, outbound.Access{})
+	return resp, outbound.Explain(configurationOf(p), err)
 }
 
 func configurationOf(p *state.IdentityProvider) string {
@@ -66,9 +72,9 @@ func readDiscovery(p *state.IdentityProvider, data []byte) (*discovery, error) {
 	}
 	switch {
 	case d.Issuer != p.GetIssuer():
-		return nil, fmt.Errorf("%s has the issuer %.200q, not %.200q; register the provider under the issuer that it publishes", at, d.Issuer, p.GetIssuer())
+		return nil, l10n.Errorf("%s has the issuer %.200q, not %.200q; register the provider under the issuer that it publishes", at, d.Issuer, p.GetIssuer())
 	case d.Authorization == "" || d.Token == "" || d.JWKS == "":
-		return nil, fmt.Errorf("%s lacks authorization_endpoint, token_endpoint or jwks_uri", at)
+		return nil, l10n.Errorf("%s lacks authorization_endpoint, token_endpoint or jwks_uri", at)
 	}
 	return d, nil
 }

@@ -158,6 +158,10 @@ func isLoopback(host string) bool {
 
 // FetchMetadata downloads SAML metadata from a URL, without the cache.
 func (l *Broker) FetchMetadata(ctx context.Context, at string) ([]byte, error) {
-	data, err := l.cfg.Outbound.GetXML(ctx, at, saml.MaxMetadata)
-	return data, outbound.Explain(at, err)
+	return outbound.BodyOf(l.fetchMetadata(ctx, at))
+}
+
+func (l *Broker) fetchMetadata(ctx context.Context, at string) (*outbound.Response, error) {
+	resp, err := l.cfg.Outbound.GetDocument(ctx, outbound.XML, at, saml.MaxMetadata, outbound.Access{})
+	return resp, outbound.Explain(at, err)
 }

@@ -9,22 +9,26 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity/saml"
-	"github.com/keyraft/keyraft/internal/net/outbound"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
 // loadMetadata returns a SAML provider's validated metadata. Metadata from a URL is fetched again if the
 // cached copy is older than the given duration.
 func (l *Broker) loadMetadata(ctx context.Context, p *state.IdentityProvider, fresh time.Duration) (*saml.Entity, error) {
-	data, now := p.GetMetadata(), l.cfg.Now().Unix()
+	data := p.GetMetadata()
 	if at := p.GetMetadataUri(); at != "" {
 		var err error
-		fetch := func() ([]byte, error) { return l.cfg.Outbound.GetXML(ctx, at, saml.MaxMetadata) }
+		fetch := func() ([]byte, error) { return l.FetchMetadata(ctx, at) }
 		if data, err = l.documents.get(ctx, at, fresh, fetch); err != nil {
-			return nil, outbound.Explain(at, err)
+			return nil, err
 		}
 	}
-	e, err := saml.ReadMetadata(data, p.GetIssuer(), now)
+	return l.readMetadata(p, data)
+}
+
+// readMetadata parses a provider's metadata, and requires all that a login needs.
+func (l *Broker) readMetadata(p *state.IdentityProvider, data []byte) (*saml.Entity, error) {
+	e, err := saml.ReadMetadata(data, p.GetIssuer(), l.cfg.Now().Unix())
 	if err != nil {
 		return nil, fmt.Errorf("its metadata is invalid: %w", err)
 	}

@@ -62,9 +62,9 @@ func (l *Broker) SetClientSecret(ctx context.Context, v *state.View, old, p *sta
 
 // discoverNow fetches a discovery document without the cache, so that a failure does not affect logins.
 func (l *Broker) discoverNow(ctx context.Context, p *state.IdentityProvider) (*discovery, error) {
-	data, err := l.cfg.Outbound.Get(ctx, configurationOf(p), maxResponse)
+	data, err := outbound.BodyOf(l.fetchDiscovery(ctx, p))
 	if err != nil {
-		return nil, outbound.Explain(configurationOf(p), err)
+		return nil, err
 	}
 	return readDiscovery(p, data)
 }

@@ -55,6 +55,7 @@ func newClient(cfg *Config, process *process) (*client, error) {
 	return &client{
 		http: &http.Client{
 			Transport: &http.Transport{
+				Proxy:                  cfg.Proxy,
 				DialContext:            cfg.Dial,
 				TLSClientConfig:        tlsConfig,
 				TLSHandshakeTimeout:    2 * dialTimeout,

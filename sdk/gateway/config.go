@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"net/http"
 	"net/url"
 	"strings"
 	"time"
@@ -94,6 +95,8 @@ type Config struct {
 	TLS *tls.Config
 	// Dial, if set, opens the connections to nodes instead of TCP. Dial must limit its own duration.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
+	// Proxy, if set, chooses the forward proxy for a request to a node, as http.ProxyFromEnvironment does.
+	Proxy func(*http.Request) (*url.URL, error)
 	// Gossip, if set, speeds up the delivery of changes and discovers more nodes. See the subpackage gossip.
 	Gossip Gossip
 

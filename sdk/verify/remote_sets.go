@@ -19,9 +19,10 @@ const (
 	staleKeys = time.Hour
 	// coolDown is the minimum time between two fetches of one key set.
 	coolDown = 30 * time.Second
-	// maxFetched limits the number of cached sets, and maxSet limits the bytes of one set.
+	// maxFetched limits the number of cached sets.
 	maxFetched = 1024
-	maxSet     = 64 << 10
+	// MaxRemoteSet limits the bytes of one fetched set.
+	MaxRemoteSet = 64 << 10
 	// maxTenantFetches limits one tenant's concurrent fetches, and maxWaitingFetches the queue of all tenants.
 	maxTenantFetches  = 32
 	maxWaitingFetches = 256
@@ -36,7 +37,7 @@ var ErrNoSet = l10n.NewError("the key set can't be fetched now")
 // the previous one. Each tenant gets a fair share of the fetches and of the cache (ADR 50). It is safe for
 // concurrent use.
 type RemoteSets struct {
-	// Fetch downloads the document at url, up to limit bytes. If nil, every lookup fails.
+	// Fetch downloads the document at url, up to limit bytes. If nil, every lookup without a Source fails.
 	Fetch func(ctx context.Context, url string, limit int64) ([]byte, error)
 	Now   func() time.Time
 	// Failed, if set, receives the reason why a fetch failed, for logging. Callers get only ErrNoSet.
@@ -57,10 +58,46 @@ type fetchedSet struct {
 	skips              *SkipReporter // used only by the fetch that is under way
 }
 
+// Source is a place from which a tenant gets a key set.
+type Source struct {
+	Tenant, URL string
+	// Fetch downloads the document at url, up to limit bytes.
+	Fetch func(ctx context.Context, url string, limit int64) ([]byte, error)
+	// Variant tells apart the sources of one URL whose Fetch differs, for example in the CAs that it trusts.
+	Variant string
+}
+
+func (s Source) cacheKey() fetchcache.Key {
+	if s.Variant == "" {
+		return fetchcache.Key{Tenant: s.Tenant, URL: s.URL}
+	}
+	return fetchcache.Key{Tenant: s.Tenant, URL: s.URL + " " + s.Variant}
+}
+
+// Download fetches and reads the set exactly as RemoteSets does, but without the cache.
+func (s Source) Download(ctx context.Context) (document []byte, set JWKS, err error) {
+	if document, err = s.Fetch(ctx, s.URL, MaxRemoteSet); err == nil {
+		set, err = ReadJWKS(document)
+	}
+	return document, set, err
+}
+
+// Lacks reports whether the source was asked lately and had no key for kid. It never fetches or waits.
+func (r *RemoteSets) Lacks(source Source, kid string) bool {
+	s, _, _ := r.sets.Begin(source.cacheKey(), func(fetchedSet, bool) bool { return false })
+	isRecent := !s.triedAt.IsZero() && r.Now().Sub(s.triedAt) < freshKeys
+	return isRecent && (s.set == nil || len(s.set.findCandidates(kid)) == 0)
+}
+
 // GetKeySet returns the key set at url. It refetches the set if it is old or lacks kid, at most once per
 // cool-down period. It returns ErrNoSet or the context's error on failure.
 func (r *RemoteSets) GetKeySet(ctx context.Context, tenant, url, kid string) (*KeySet, error) {
-	s, err := r.findOrFetch(ctx, tenant, url, true, func(s fetchedSet) bool {
+	return r.GetKeySetFrom(ctx, Source{Tenant: tenant, URL: url, Fetch: r.Fetch}, kid)
+}
+
+// GetKeySetFrom is GetKeySet for a source with its own Fetch.
+func (r *RemoteSets) GetKeySetFrom(ctx context.Context, source Source, kid string) (*KeySet, error) {
+	s, err := r.findOrFetch(ctx, source, true, func(s fetchedSet) bool {
 		return s.set != nil && len(s.set.findCandidates(kid)) > 0
 	})
 	if err != nil || s.set == nil {
@@ -73,18 +110,23 @@ func (r *RemoteSets) GetKeySet(ctx context.Context, tenant, url, kid string) (*K
 // cached copy has the key that the caller needs. If it does not, or the copy is old, GetDocument fetches the
 // JWKS again, subject to a rate limit.
 func (r *RemoteSets) GetDocument(ctx context.Context, tenant, url string, holds func(document []byte) bool) ([]byte, error) {
-	s, err := r.findOrFetch(ctx, tenant, url, false, func(s fetchedSet) bool { return holds(s.document) })
+	return r.GetDocumentFrom(ctx, Source{Tenant: tenant, URL: url, Fetch: r.Fetch}, holds)
+}
+
+// GetDocumentFrom is GetDocument for a source with its own Fetch.
+func (r *RemoteSets) GetDocumentFrom(ctx context.Context, source Source, holds func(document []byte) bool) ([]byte, error) {
+	s, err := r.findOrFetch(ctx, source, false, func(s fetchedSet) bool { return holds(s.document) })
 	if err != nil {
 		return nil, err
 	}
 	return s.document, nil
 }
 
-// findOrFetch returns the cached JWKS for url. It fetches the set again, within a rate limit, if the set is
+// findOrFetch returns the cached JWKS of source. It fetches the set again, within a rate limit, if the set is
 // old or the callback `fits` rejects it. `verifies` is true if the caller needs the set to verify
 // signatures. A fetched set without a signature key is then reported to the r.Failed callback.
-func (r *RemoteSets) findOrFetch(ctx context.Context, tenant, url string, verifies bool, fits func(fetchedSet) bool) (fetchedSet, error) {
-	if r.Fetch == nil {
+func (r *RemoteSets) findOrFetch(ctx context.Context, source Source, verifies bool, fits func(fetchedSet) bool) (fetchedSet, error) {
+	if source.Fetch == nil {
 		return fetchedSet{}, ErrNoSet
 	}
 	r.setup.Do(func() {
@@ -97,16 +139,16 @@ func (r *RemoteSets) findOrFetch(ctx context.Context, tenant, url string, verifi
 		isCoolingDown := !s.triedAt.IsZero() && now.Sub(s.triedAt) < coolDown
 		return s.isYounger(freshKeys, now) && fits(s) || isCoolingDown
 	}
-	s, err := r.sets.Get(ctx, fetchcache.Key{Tenant: tenant, URL: url}, isCurrent, func(s fetchedSet) (fetchedSet, error) {
+	s, err := r.sets.Get(ctx, source.cacheKey(), isCurrent, func(s fetchedSet) (fetchedSet, error) {
 		defer func() { now = r.Now() }() // the old set has aged meanwhile
 		wait, cancel := context.WithTimeout(ctx, maxFetchWait)
 		defer cancel()
-		release, err := r.queue.AcquireSlot(wait, tenant, 1)
+		release, err := r.queue.AcquireSlot(wait, source.Tenant, 1)
 		if err != nil {
 			return s, ErrNoSet // no cool-down begins, so the next caller may try at once
 		}
 		defer release()
-		return r.fetchSet(context.WithoutCancel(ctx), url, s, verifies), nil // others wait for it; Fetch has its own timeout
+		return r.fetchSet(context.WithoutCancel(ctx), source, s, verifies), nil // others wait for it; Fetch has its own timeout
 	})
 	if err != nil && !errors.Is(err, ErrNoSet) {
 		return fetchedSet{}, l10n.Errorf("wait for a key set: %w", err)
@@ -122,14 +164,10 @@ func (s fetchedSet) isYounger(age time.Duration, now time.Time) bool {
 }
 
 // fetchSet returns the entry that follows s. It keeps the keys of s if the fetch fails.
-func (r *RemoteSets) fetchSet(ctx context.Context, url string, s fetchedSet, verifies bool) fetchedSet {
+func (r *RemoteSets) fetchSet(ctx context.Context, source Source, s fetchedSet, verifies bool) fetchedSet {
 	s.triedAt = r.Now()
 	s.skips = cmp.Or(s.skips, new(SkipReporter))
-	body, err := r.Fetch(ctx, url, maxSet)
-	var parsed JWKS
-	if err == nil {
-		parsed, err = ReadJWKS(body)
-	}
+	body, parsed, err := source.Download(ctx)
 	var set *KeySet
 	if err == nil {
 		set, err = NewKeySet(parsed.Keys)
@@ -137,14 +175,14 @@ func (r *RemoteSets) fetchSet(ctx context.Context, url string, s fetchedSet, ver
 	isValid := err == nil || errors.Is(err, ErrNoKey)
 	hasFailed := !isValid || err != nil && verifies
 	if hasFailed && r.Failed != nil {
-		r.Failed(url, err)
+		r.Failed(source.URL, err)
 	}
 	if !isValid {
 		return s
 	}
 	if r.Skipped != nil {
 		for _, key := range s.skips.FindNew(parsed.Skipped) {
-			r.Skipped(url, key)
+			r.Skipped(source.URL, key)
 		}
 	}
 	s.document, s.set, s.fetchedAt = body, set, r.Now()

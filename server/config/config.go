@@ -58,6 +58,12 @@ type Config struct {
 
 	OutboundAllow []string `key:"outbound_allow" help:"Non-public networks (CIDR) that outgoing requests may reach. Keyraft never connects to link-local addresses. In dev mode, outgoing requests may always reach loopback addresses."`
 
+	OutboundProxy      Secret   `key:"outbound_proxy" help:"Forward proxy for outgoing HTTPS requests, as http://USER:PASSWORD@HOST:PORT or with https. The default is the variable HTTPS_PROXY, and the value none turns the proxy off. Traffic between nodes, LDAP and mail never use it."`
+	OutboundNoProxy    []string `key:"outbound_no_proxy" help:"Domains, addresses and networks (CIDR) that are reached without the forward proxy. The default is the variable NO_PROXY."`
+	OutboundProxyHosts []string `key:"outbound_proxy_hosts" help:"Hosts that the forward proxy gets by name, each as NAME, *.DOMAIN or *. For any other, the node resolves the name and gives the proxy an allowed address. List only names that you trust, unless the proxy itself refuses private and link-local addresses."`
+
+	IssuerTokenFiles []string `key:"issuer_token_files" help:"Token files that trusted issuers may name in bearer_token_file, each as 'TENANT FILE URL' or 'TENANT FILE URL CA_FILE'. The node reads the files for each fetch, and sends the token only to exactly that URL."`
+
 	ConnectorPlugins []string `key:"connector_plugins" help:"Plug-in programs that connect Keyraft to other authorization servers, each as NAME=/PATH@sha256:HEX. The node starts no plug-in that is missing from this list."`
 
 	TLS     ServerTLS `key:"tls" help:"These settings configure the API's TLS certificate and the use of client certificates."`
@@ -187,6 +193,9 @@ type Gateway struct {
 	ProxyListen  string   `key:"proxy_listen" help:"Address on which the gateway serves clients as a reverse proxy. It checks each request, and passes it to an upstream without the token. If empty, there is no such listener."`
 	Upstream     []string `key:"upstream" help:"Backends of the reverse proxy, each as NAME=URL with the name of an API. A single URL without a name serves the tenant's only MCP server. A path in the URL replaces the API's base path."`
 	ProxyMaxBody Bytes    `key:"proxy_max_body" default:"4MiB" min:"64KiB" max:"1GiB" help:"Largest body of a request that the reverse proxy passes to an MCP server. The proxy holds the body in memory to check it."`
+
+	OutboundProxy   Secret   `key:"outbound_proxy" help:"Forward proxy for HTTPS requests to nodes and upstreams, as http://USER:PASSWORD@HOST:PORT or with https. The default is the variable HTTPS_PROXY, and the value none turns the proxy off."`
+	OutboundNoProxy []string `key:"outbound_no_proxy" help:"Domains, addresses and networks (CIDR) that are reached without the forward proxy. The default is the variable NO_PROXY."`
 
 	TrustMCPHeaders bool `key:"trust_mcp_headers" help:"Set to true if the MCP servers behind your own proxy check the scopes of each call themselves. Without trust_mcp_headers, a POST of a client older than MCP 2026-07-28 needs the scopes of all rules, because the gateway cannot see which tool it calls."`
 

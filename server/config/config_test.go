@@ -220,6 +220,8 @@ func TestInvalidServerSettingsAreRefused(t *testing.T) {
 		{"the sealing key in place of a name", map[string]string{"seal-key-env": "c2VjcmV0+/=="}, "seal.key_env"},
 		{"a key that signs before all have seen it", map[string]string{"keys-publication-lead": "10m"}, "keys.publication_lead"},
 		{"rotation faster than publication", map[string]string{"keys-rotation-period": "30m"}, "keys.rotation_period"},
+		{"a wildcard inside a label", map[string]string{"outbound-proxy-hosts": "*example.com"}, "outbound_proxy_hosts"},
+		{"a token file without a URL", map[string]string{"issuer-token-files": "default /run/token"}, "issuer_token_files"},
 		{"a network that is none", map[string]string{"outbound-allow": "10.0.0.1"}, "outbound_allow"},
 		{"a proxy that is no network", map[string]string{"proxy-trusted": "proxy.example"}, "proxy.trusted"},
 		{"certificates named by nobody", map[string]string{"proxy-client-cert-header": "Client-Cert"}, "proxy.trusted"},
@@ -439,4 +441,28 @@ func TestValuesAreParsedWithUnits(t *testing.T) {
 		assert.Equal(t, tt.want, got, "%q", tt.text)
 	}
 	assert.Equal(t, "1536", config.Bytes(1536).String())
+}
+
+func TestTheUsualProxyVariablesAreDefaults(t *testing.T) {
+	t.Parallel()
+	sources := config.Sources{
+		Flags: map[string]string{"dev": "true"},
+		Env:   env(map[string]string{"https_proxy": "http://u:hunter2@proxy:3128", "NO_PROXY": ".corp, 10.0.0.0/8,"}),
+	}
+	c, settings, err := config.Load(sources)
+	require.NoError(t, err)
+	assert.Equal(t, "http://u:hunter2@proxy:3128", c.OutboundProxy.Reveal())
+	assert.Equal(t, []string{".corp", "10.0.0.0/8"}, c.OutboundNoProxy)
+	assert.NotContains(t, fmt.Sprint(settings), "hunter2")
+
+	sources.File = write(t, "outbound_proxy: none\n")
+	c, _, err = config.Load(sources)
+	require.NoError(t, err)
+	proxy, err := c.ForwardProxy()
+	require.NoError(t, err)
+	assert.Nil(t, proxy)
+
+	_, _, err = config.LoadGateway(config.Sources{Env: env(map[string]string{"HTTPS_PROXY": "ftp://u:hunter2@proxy"})})
+	require.ErrorContains(t, err, "HTTPS_PROXY")
+	assert.NotContains(t, err.Error(), "hunter2")
 }

@@ -121,6 +121,9 @@ func load(dst reflect.Value, s schema, src Sources) (Settings, Errors) {
 		if st.Default != "" {
 			take(st.Default, FromDefault, string(FromDefault))
 		}
+		if name, text := findCommonVariable(src, st.Key); text != "" {
+			take(text, FromEnv, "environment "+name)
+		}
 		if v, ok := inFile[st.Key]; ok {
 			field.Set(v.value)
 			out.Origin, out.Where = FromFile, v.where

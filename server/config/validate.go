@@ -108,11 +108,7 @@ func (c Config) Validate() error {
 		k.addError("storage.full_space", fmt.Sprintf("is %s, which is more than storage.low_space (%s)", c.Storage.FullSpace, c.Storage.LowSpace),
 			"lower full_space, or raise low_space", "storage.low_space")
 	}
-	for i, network := range c.OutboundAllow {
-		if _, err := netip.ParsePrefix(network); err != nil {
-			k.addError("outbound_allow", fmt.Sprintf("item %d, %q, is not a network", i+1, truncateLine(network)), "write it as 10.0.0.0/8 or fd00::/8")
-		}
-	}
+	c.validateOutbound(k)
 	return k.err()
 }
 
@@ -272,6 +268,7 @@ func (c Config) validateTimes(k *checker) {
 // Validate checks the gateway's settings and the rules between them.
 func (g Gateway) Validate() error {
 	k := &checker{}
+	k.checkForwardProxy(g.OutboundProxy)
 	if len(g.Nodes) == 0 {
 		k.addError("nodes", "is missing", "give the URL of one or more nodes, such as --nodes http://127.0.0.1:9763")
 	}

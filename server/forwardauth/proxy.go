@@ -46,6 +46,8 @@ type ProxyConfig struct {
 	Upstreams map[string]*url.URL
 	// MaxBody limits the body of a request to an MCP server, in bytes. Default 4 MiB.
 	MaxBody int64
+	// ForwardProxy, if set, chooses the forward proxy for a request to a backend.
+	ForwardProxy func(*http.Request) (*url.URL, error)
 }
 
 // proxy checks the requests of clients and passes the accepted ones to a backend.
@@ -80,7 +82,7 @@ func newProxy(s *Server, cfg ProxyConfig) (*proxy, error) {
 	})
 	p.transport = &http.Transport{
 		DialContext: (&net.Dialer{Timeout: readTimeout}).DialContext, TLSHandshakeTimeout: readTimeout, ForceAttemptHTTP2: true,
-		MaxIdleConnsPerHost: maxIdle, DisableCompression: true,
+		MaxIdleConnsPerHost: maxIdle, DisableCompression: true, Proxy: cfg.ForwardProxy,
 		IdleConnTimeout: 4 * time.Second, // Node.js and uvicorn close idle connections after five seconds
 	}
 	p.http = &http.Server{

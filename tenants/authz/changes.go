@@ -275,7 +275,7 @@ func trustChange(view func() *state.View, c command.Command) change {
 	switch c := c.(type) {
 	case *command.PutTrustedIssuer:
 		next := c.GetIssuer()
-		old, _ := view().TrustedIssuer(next.GetTenant(), next.GetIssuer())
+		old, _ := view().TrustedIssuer(next.GetTenant(), next.RecordName())
 		return change{next.GetTenant(), effectIfChanged(old, next, c.GetExpect(), Trust)}
 	case *command.AssignSubject:
 		return change{c.GetTenant(), Trust}

@@ -7,7 +7,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"time"
 )
@@ -67,22 +66,34 @@ func (c *Client) Call(ctx context.Context, r Request) (*Response, error) {
 	if err != nil {
 		return nil, err
 	}
+	return newResponse(resp, body), nil
+}
+
+func newResponse(resp *http.Response, body []byte) *Response {
 	answer := &Response{Status: resp.StatusCode, Header: resp.Header, Body: body}
 	if resp.TLS != nil && len(resp.TLS.PeerCertificates) > 0 {
 		answer.CertificateExpiry = resp.TLS.PeerCertificates[0].NotAfter
 	}
-	return answer, nil
+	return answer
 }
 
 // Close closes idle connections. It does not affect running requests.
 func (c *Client) Close() { c.pooled.CloseIdleConnections() }
 
 func classifyError(ctx context.Context, err error) error {
-	switch {
-	case errors.Is(err, ErrAddress):
-		return ErrAddress
-	case ctx.Err() != nil:
+	if ctx.Err() != nil && !errors.Is(err, ErrAddress) {
 		return ctx.Err()
+	}
+	return classifyFailure(err)
+}
+
+// classifyFailure turns the error of a transport into ErrAddress or ErrUnreachable.
+func classifyFailure(err error) error {
+	if errors.Is(err, ErrAddress) {
+		return ErrAddress
+	}
+	if proxyErr, ok := errors.AsType[*explained](err); ok {
+		return proxyErr
 	}
 	if certErr := (x509.CertificateInvalidError{}); errors.As(err, &certErr) && certErr.Reason == x509.Expired {
 		return fmt.Errorf("%w: its certificate has expired, or is not valid yet", ErrUnreachable)
@@ -93,9 +104,8 @@ func classifyError(ctx context.Context, err error) error {
 // newTransport returns a transport that connects only to allowed addresses. If keep is true, it reuses
 // connections. It closes idle connections after 30 seconds, so that DNS changes take effect.
 func (c *Client) newTransport(keep bool) *http.Transport {
-	dialer := &net.Dialer{Timeout: timeout, Control: c.checkDialAddress}
 	t := &http.Transport{
-		DialContext: dialer.DialContext, TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: c.cfg.RootCAs},
+		DialContext: c.dialHTTP, TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: c.cfg.RootCAs},
 		TLSHandshakeTimeout: timeout, DisableCompression: true, MaxResponseHeaderBytes: maxHeaders,
 		TLSNextProto:      map[string]func(string, *tls.Conn) http.RoundTripper{}, // HTTP/1.1 only, for a smaller attack surface
 		DisableKeepAlives: !keep,

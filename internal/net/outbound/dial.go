@@ -6,7 +6,7 @@ import (
 	"net"
 )
 
-// Dial opens a TCP connection to host:port for protocols other than HTTP. It returns ErrAddress if the
+// Dial opens a TCP connection to host:port without the forward proxy. It returns ErrAddress if the
 // address is not allowed.
 func (c *Client) Dial(ctx context.Context, address string) (net.Conn, error) {
 	conn, err := (&net.Dialer{Timeout: timeout, Control: c.checkDialAddress}).DialContext(ctx, "tcp", address)

@@ -35,6 +35,8 @@ func (e *responseError) describe() l10n.Text {
 		return l10n.Format("the server answered %d %s; try again later", status, http.StatusText(status))
 	case status >= http.StatusMultipleChoices && status < http.StatusBadRequest:
 		return l10n.Format("the server answered %d %s; redirects are not followed, so give the final address", status, http.StatusText(status))
+	case status == http.StatusUnauthorized || status == http.StatusForbidden:
+		return l10n.Format("the server answered %d %s; check the address, and whether it needs a valid credential", status, http.StatusText(status))
 	case status != http.StatusOK:
 		return l10n.Format("the server answered %d %s; check the address", status, http.StatusText(status))
 	case e.compressed:

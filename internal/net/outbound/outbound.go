@@ -3,7 +3,7 @@
 // which defeats DNS rebinding.
 //
 // Only public addresses and the networks in outbound_allow are reachable. Link-local addresses, used by cloud
-// metadata services, never are. The client uses no proxy from the environment, follows no redirects
+// metadata services, never are. These rules also hold behind a forward proxy. The client follows no redirects
 // and accepts no compression. Each fetch has a deadline and a size limit. Errors never include
 // response content.
 //
@@ -14,8 +14,8 @@ import (
 	"bytes"
 	"context"
 	"crypto/x509"
-	"errors"
 	"io"
+	"net"
 	"net/http"
 	"net/netip"
 	"net/url"
@@ -48,6 +48,9 @@ type Config struct {
 	Allow    []netip.Prefix // allowed non-public networks
 	Loopback bool           // allow loopback addresses, also over plain HTTP; for --dev
 	RootCAs  *x509.CertPool // defaults to the system roots
+	Proxy    *Proxy
+	// ProxyHosts lists the names that the proxy may resolve, each as NAME, *.DOMAIN or *.
+	ProxyHosts []string
 }
 
 // Client sends requests to external servers, but only to allowed addresses.
@@ -55,6 +58,7 @@ type Client struct {
 	cfg           Config
 	http          http.Client
 	fresh, pooled *http.Transport
+	lookup        func(ctx context.Context, network, host string) ([]netip.Addr, error) // for connections through the proxy
 }
 
 // ParseNetworks parses the CIDR list of the outbound_allow setting.
@@ -72,7 +76,7 @@ func ParseNetworks(list []string) ([]netip.Prefix, error) {
 
 // New returns a Client with the given configuration.
 func New(cfg Config) *Client {
-	c := &Client{cfg: cfg}
+	c := &Client{cfg: cfg, lookup: net.DefaultResolver.LookupNetIP}
 	c.fresh, c.pooled = c.newTransport(false), c.newTransport(true)
 	c.http = http.Client{
 		Timeout:       timeout,
@@ -115,31 +119,58 @@ func (c *Client) Check(raw string) error {
 	return nil
 }
 
+// Format is the kind of document that a fetch asks for and accepts.
+type Format struct {
+	accept string
+	takes  func(contentType string) bool
+}
+
+// The formats of documents.
+var (
+	JSON = Format{"application/jwk-set+json, application/json", isJSON}
+	JWT  = Format{"application/oauth-authz-req+jwt, application/jwt, application/jose", isJWT}
+	XML  = Format{"application/samlmetadata+xml, application/xml, text/xml", isXML}
+)
+
+// Access holds what a private server needs. Both fields are optional.
+type Access struct {
+	RootCAs     *x509.CertPool // replaces Config.RootCAs for the server, but not for the proxy
+	BearerToken string
+}
+
 // Get fetches the JSON document at a URL, up to limit bytes.
 func (c *Client) Get(ctx context.Context, raw string, limit int64) ([]byte, error) {
-	return c.get(ctx, raw, limit, "application/jwk-set+json, application/json", isJSON)
+	return BodyOf(c.GetDocument(ctx, JSON, raw, limit, Access{}))
 }
 
 // GetJWT fetches a JWT request object, up to limit bytes (RFC 9101 §5.2.3, OpenID Connect Core §6.2).
 func (c *Client) GetJWT(ctx context.Context, raw string, limit int64) ([]byte, error) {
-	return c.get(ctx, raw, limit, "application/oauth-authz-req+jwt, application/jwt, application/jose", isJWT)
+	return BodyOf(c.GetDocument(ctx, JWT, raw, limit, Access{}))
 }
 
-// GetXML fetches an XML document such as SAML metadata, up to limit bytes.
-func (c *Client) GetXML(ctx context.Context, raw string, limit int64) ([]byte, error) {
-	return c.get(ctx, raw, limit, "application/samlmetadata+xml, application/xml, text/xml", isXML)
+// BodyOf reduces the result of GetDocument to the document.
+func BodyOf(resp *Response, err error) ([]byte, error) {
+	if err != nil {
+		return nil, err
+	}
+	return resp.Body, nil
 }
 
-func (c *Client) get(ctx context.Context, raw string, limit int64, accept string, takes func(contentType string) bool) ([]byte, error) {
-	resp, err := c.do(ctx, http.MethodGet, raw, nil, accept)
+// GetDocument fetches a document of up to limit bytes, with its headers. Any status but 200 is an error.
+func (c *Client) GetDocument(ctx context.Context, format Format, raw string, limit int64, access Access) (*Response, error) {
+	resp, err := c.do(ctx, http.MethodGet, raw, nil, format.accept, access)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = resp.Body.Close() }()
-	if resp.StatusCode != http.StatusOK || resp.Header.Get("Content-Encoding") != "" || !takes(resp.Header.Get("Content-Type")) {
+	if resp.StatusCode != http.StatusOK || resp.Header.Get("Content-Encoding") != "" || !format.takes(resp.Header.Get("Content-Type")) {
 		return nil, newResponseError(resp)
 	}
-	return readBody(ctx, resp, limit)
+	body, err := readBody(ctx, resp, limit)
+	if err != nil {
+		return nil, err
+	}
+	return newResponse(resp, body), nil
 }
 
 // readBody reads a body of at most limit bytes, and removes its byte order mark. ctx must be the request's
@@ -165,7 +196,7 @@ func trimByteOrderMark(body []byte) []byte { return bytes.TrimPrefix(body, []byt
 
 // PostForm posts a form and returns an error unless the status is 200 or 204. It ignores the response body.
 func (c *Client) PostForm(ctx context.Context, raw string, form url.Values) error {
-	resp, err := c.do(ctx, http.MethodPost, raw, form, "*/*")
+	resp, err := c.do(ctx, http.MethodPost, raw, form, "*/*", Access{})
 	if err != nil {
 		return err
 	}
@@ -177,7 +208,7 @@ func (c *Client) PostForm(ctx context.Context, raw string, form url.Values) erro
 }
 
 // do sends one request and returns the response, whatever its status. The caller must close the body.
-func (c *Client) do(ctx context.Context, method, raw string, form url.Values, accept string) (*http.Response, error) {
+func (c *Client) do(ctx context.Context, method, raw string, form url.Values, accept string, access Access) (*http.Response, error) {
 	if err := c.Check(raw); err != nil {
 		return nil, err
 	}
@@ -194,12 +225,18 @@ func (c *Client) do(ctx context.Context, method, raw string, form url.Values, ac
 	if form != nil {
 		req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	}
-	resp, err := c.http.Do(req)
-	switch {
-	case errors.Is(err, ErrAddress):
-		return nil, ErrAddress
-	case err != nil:
-		return nil, ErrUnreachable
+	if access.BearerToken != "" {
+		req.Header.Set("Authorization", "Bearer "+access.BearerToken)
+	}
+	client := c.http
+	if access.RootCAs != nil {
+		transport := c.newTransport(false)
+		transport.TLSClientConfig.RootCAs = access.RootCAs
+		client.Transport = transport
+	}
+	resp, err := client.Do(req)
+	if err != nil {
+		return nil, classifyFailure(err)
 	}
 	return resp, nil
 }

@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -37,7 +38,8 @@ const (
 type Program struct {
 	Name   string
 	Path   string
-	SHA256 []byte // a file with another checksum is not started
+	SHA256 []byte   // a file with another checksum is not started
+	Env    []string // "NAME=value"; it inherits no variable of the node
 }
 
 var form = regexp.MustCompile(`^([a-z][a-z0-9-]{0,31})=(/[^,@]+)@sha256:([0-9a-f]{64})$`)
@@ -94,6 +96,7 @@ func (p *process) acquireService() (sdk.ConnectorClient, error) {
 	}
 	p.since = time.Now()
 	cmd := exec.Command(p.Path) // the checksum is checked first
+	cmd.Env = slices.Clone(p.Env)
 	cmd.Dir = filepath.Dir(p.Path)
 	p.client = plugin.NewClient(&plugin.ClientConfig{
 		HandshakeConfig: sdk.HandshakeConfig(), Plugins: plugin.PluginSet{sdk.Name: &sdk.Bridge{}},

@@ -159,6 +159,9 @@ func (e *Export) addCandidates(ctx context.Context, all []*candidate) error {
 			if secret := c.kind.findSecret(c.raw); secret != "" {
 				members[secret] = object{"set": true}
 			}
+			if c.kind.name == kindIssuer && members["issuer"] == c.name { // the default
+				delete(members, "issuer")
+			}
 			e.addDocument(c.target, members)
 		}
 	}

@@ -39,6 +39,7 @@ const (
 	kindClient      = "Client"
 	kindAgent       = "Agent"
 	kindRealm       = "KerberosRealm"
+	kindIssuer      = "TrustedIssuer"
 	kindUser        = "User" // only the target of a reference
 )
 
@@ -153,9 +154,11 @@ var kinds = []*kind{
 		references: []reference{{"roles", kindRole}},
 	},
 	{
-		name: "TrustedIssuer", noun: "trusted issuer", path: "/admin/v1/trusted-issuers", schema: "TrustedIssuerMembers", key: "issuer",
-		references: []reference{{"client_id", kindClient}, {"client_mapping.client_id", kindClient}, {"scopes", kindScope}, mappedRoles},
-		textMember: "bound_claims",
+		name: kindIssuer, noun: "trusted issuer", path: "/admin/v1/trusted-issuers", schema: "TrustedIssuerMembers", key: "name",
+		storedSecret: func(response object) string { return secretIf(response["has_bearer_token"] == true, "bearer_token") },
+		addresses:    []string{"jwks_uri", "metadata", "ca_certificates"},
+		references:   []reference{{"client_id", kindClient}, {"client_mapping.client_id", kindClient}, {"scopes", kindScope}, mappedRoles},
+		textMember:   "bound_claims",
 	},
 	{
 		name: "CrossAppRule", noun: "cross-app rule", path: "/admin/v1/cross-app-rules", schema: "CrossAppRuleMembers", key: "name",

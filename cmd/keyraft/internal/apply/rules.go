@@ -51,7 +51,7 @@ func (p *Plan) previewAPI(ctx context.Context, s *Step) error {
 
 // previewDeletion finds the objects that will still depend on the one that s deletes, also outside the files.
 func (p *Plan) previewDeletion(ctx context.Context, s *Step, earlier []*Step) error {
-	if !slices.Contains([]string{kindScope, kindRole, kindGroup, kindAPI, "TrustedIssuer"}, s.kind.name) {
+	if !slices.Contains([]string{kindScope, kindRole, kindGroup, kindAPI, kindIssuer}, s.kind.name) {
 		return nil
 	}
 	kind := strings.ToLower(strings.ReplaceAll(s.kind.noun, " ", "_"))

@@ -15,9 +15,11 @@ import (
 // assertions a tenant accepts.
 func newTrustedIssuerCommand(c console, dial dialer) *cobra.Command {
 	g := resourceKind{
-		noun: "trusted issuer", use: "trusted-issuer", key: "issuer", path: "/admin/v1/trusted-issuers",
-		example: "https://idp.example --jwks-uri https://idp.example/jwks --map-to-user\n  keyraft trusted-issuer create https://adfs.example --kind saml --metadata https://adfs.example/metadata.xml\n  keyraft trusted-issuer create https://token.actions.githubusercontent.com --client-id deployer --bound-claim repository=acme/web --bound-claim ref=refs/heads/main",
+		noun: "trusted issuer", use: "trusted-issuer", path: "/admin/v1/trusted-issuers",
+		example: "https://idp.example --jwks-uri https://idp.example/jwks --map-to-user\n  keyraft trusted-issuer create https://adfs.example --kind saml --metadata https://adfs.example/metadata.xml\n  keyraft trusted-issuer create https://token.actions.githubusercontent.com --client-id deployer --bound-claim repository=acme/web --bound-claim ref=refs/heads/main\n  keyraft trusted-issuer create east --issuer https://kubernetes.default.svc.cluster.local --jwks-uri https://east.example:6443/openid/v1/jwks --ca-file ca.crt --bearer-token-file east.token",
 		fields: []resourceFlag{
+			{"issuer", "issuer", "iss of its tokens, which several records may share; defaults to NAME", false},
+			{"node-token-file", "bearer_token_file", "file on the nodes with a token for fetching the keys; issuer_token_files must allow it", false},
 			{"jwks-uri", "jwks_uri", "URL of the issuer's JWKS; by default it is read from the issuer's discovery document", false},
 			{"client-id", "client_id", "client that the issuer's tokens belong to; they then need no client credentials", false},
 			{"audience", "audiences", "accepted audiences, in addition to Keyraft's issuer and token endpoint", true},
@@ -30,8 +32,8 @@ func newTrustedIssuerCommand(c console, dial dialer) *cobra.Command {
 			{"max-lifetime", "max_lifetime", "maximum lifetime of the issuer's tokens, such as 10m", false},
 		},
 		columns: []column{
-			{"ISSUER", "issuer", nil}, {"ENABLED", "enabled", nil}, {"JWKS URI", "jwks_uri", nil}, {"CLIENTS", "clients", nil},
-			{"EXCHANGE", "token_exchange", nil},
+			{"NAME", "name", nil}, {"ISSUER", "issuer", nil}, {"ENABLED", "enabled", nil}, {"JWKS URI", "jwks_uri", nil},
+			{"CLIENTS", "clients", nil}, {"EXCHANGE", "token_exchange", nil},
 		},
 		warning: "Its tokens will be refused, and the access tokens that were issued for them will be revoked.",
 		flags:   addIssuerFlags, more: setIssuerFields,
@@ -58,6 +60,8 @@ func addIssuerFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.String("jwks-file", "", "file with its JWK set (jwks)")
 	f.String("pem-file", "", "file with its certificates or public keys (pem)")
+	f.String("ca-file", "", "file with the CAs of the server that has its keys; an empty file removes them (ca_certificates)")
+	f.String("bearer-token-file", "", "file with a token for fetching its keys, which is stored sealed; an empty file removes it (bearer_token)")
 	f.StringSlice("claim", nil, "REMOTE=LOCAL: copy a claim from the issuer's tokens into Keyraft's tokens (claim_mapping)")
 	f.String("metadata", "", "SAML metadata of the issuer: its https address, or a file (metadata)")
 	f.StringArray("bound-claim", nil, "NAME=VALUE: require this claim value; * matches any text; repeat a NAME to allow several values; in an update, NAME= removes the condition (bound_claims)")
@@ -85,10 +89,11 @@ func setIssuerFields(cmd *cobra.Command, members map[string]any) error {
 	if ways > 1 {
 		return usage.Errorf("give its keys by one of --jwks-uri, --jwks-file, --pem-file and --metadata")
 	}
-	switches := map[string]string{
+	typed := map[string]string{
 		"map-to-user": "map_to_user", "token-exchange": "token_exchange", "one-time": "one_time", "enabled": "enabled",
+		"ca-file": "ca_certificates", "bearer-token-file": "bearer_token",
 	}
-	if err := setTypedFields(cmd, members, switches); err != nil {
+	if err := setTypedFields(cmd, members, typed); err != nil {
 		return err
 	}
 	if err := boundClaims(cmd, members); err != nil {

@@ -1,4 +1,4 @@
-import { Anchor, Button, Checkbox, Group, NativeSelect, SimpleGrid, Stack, Switch, TagsInput, Textarea, TextInput } from '@mantine/core'
+import { Anchor, Button, Checkbox, Group, NativeSelect, PasswordInput, SimpleGrid, Stack, Switch, TagsInput, Textarea, TextInput } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import { Link, Route, Switch as Routes, useLocation } from 'wouter'
 import { call } from '../api/client'
@@ -26,8 +26,8 @@ const All = () => {
   const t = useText()
   return (
     <Page title={t('issuers.title')} intro={t('issuers.intro')} actions={<Button component={Link} href="/issuers/new">{t('issuers.new')}</Button>}>
-      <Listing of={lists} ask={(page, signal) => call('get', '/admin/v1/trusted-issuers', { query: page, signal })} search={t('common.search_names')} rowKey={(i) => i.issuer} empty={t('issuers.empty')} columns={[
-        { head: t('issuers.issuer'), cell: (i) => <Anchor component={Link} href={`/issuers/${idOf(i.issuer)}`}>{i.issuer}</Anchor> },
+      <Listing of={lists} ask={(page, signal) => call('get', '/admin/v1/trusted-issuers', { query: page, signal })} search={t('common.search_names')} rowKey={(i) => i.name} empty={t('issuers.empty')} columns={[
+        { head: t('issuers.issuer'), cell: (i) => <Anchor component={Link} href={`/issuers/${idOf(i.name)}`}>{i.name === i.issuer ? i.name : `${i.name} (${i.issuer})`}</Anchor> },
         { head: t('providers.kind'), cell: (i) => t(`issuers.kind.${i.kind ?? 'jwt'}`) },
         { head: t('clients.scope'), cell: (i) => (i.scopes ?? []).join(' ') },
         { head: t('common.status'), cell: (i) => <State on={i.enabled} /> },
@@ -50,26 +50,30 @@ const Edit = ({ now, exists }: { now: Partial<Issuer>; exists?: boolean }) => {
     issuer: now.issuer ?? '', kind: now.kind ?? 'jwt', enabled: now.enabled ?? true, jwks_uri: now.jwks_uri ?? '', pem: now.pem ?? '', metadata: now.metadata ?? '', certificates: [now.certificates ?? []].flat().join('\n'),
     token_exchange: now.token_exchange ?? false, map_to_user: now.map_to_user ?? false, subject_claim: now.subject_claim ?? '', audiences: now.audiences ?? [], clients: now.clients ?? [], scopes: now.scopes ?? [],
     max_lifetime: now.max_lifetime ? String(now.max_lifetime) : '', roles_claim: now.roles_claim ?? '', role_mapping: pairsToText(now.role_mapping), claim_mapping: pairsToText(now.claim_mapping), bound_claims: boundToText(now.bound_claims),
+    name: now.name ?? '', ca_certificates: now.ca_certificates ?? '', bearer_token: '', remove_token: false, bearer_token_file: now.bearer_token_file ?? '',
     one_time: now.one_time ?? false, shares_subjects_with: now.shares_subjects_with ?? '', client_id: now.client_id ?? '', client_mapping: clientRulesToText(now.client_mapping),
   })
   const v = form.values
   const saml = v.kind === 'saml'
-  const path = { id: idOf(v.issuer) }
+  const name = (!saml && v.name) || v.issuer
+  const path = { id: idOf(name) }
   const body = () => {
     const filled = {
       ...(saml ? { metadata: v.metadata, certificates: v.certificates } : { jwks_uri: v.jwks_uri, pem: v.pem, subject_claim: v.subject_claim, one_time: v.one_time }),
+      ca_certificates: v.ca_certificates, bearer_token_file: v.bearer_token_file,
       client_id: v.client_id, shares_subjects_with: v.shares_subjects_with, roles_claim: v.roles_claim, max_lifetime: Number(v.max_lifetime) || v.max_lifetime,
     }
     return {
       kind: v.kind, enabled: v.enabled, token_exchange: v.token_exchange, map_to_user: v.map_to_user, audiences: v.audiences, clients: v.clients, scopes: v.scopes, role_mapping: pairsOf(v.role_mapping), claim_mapping: pairsOf(v.claim_mapping),
       bound_claims: boundOf(v.bound_claims, now.bound_claims) as Issuer['bound_claims'], client_mapping: clientRulesOf(v.client_mapping) as Issuer['client_mapping'],
+      ...(v.bearer_token || v.remove_token ? { bearer_token: v.remove_token ? '' : v.bearer_token } : {}),
       // An omitted field gets its default. Sending null resets a field to its default.
       ...Object.fromEntries(Object.entries(filled).filter(([, value]) => value || exists).map(([name, value]) => [name, value || null])),
     }
   }
-  const save = useAct(() => (exists ? call('patch', '/admin/v1/trusted-issuers/{id}', { path, body: body() }) : call('post', '/admin/v1/trusted-issuers', { body: { ...body(), issuer: v.issuer } })), lists, () => go(`/issuers/${path.id}`))
+  const save = useAct(() => (exists ? call('patch', '/admin/v1/trusted-issuers/{id}', { path, body: body() }) : call('post', '/admin/v1/trusted-issuers', { body: { ...body(), issuer: v.issuer, ...(name === v.issuer ? {} : { name }) } })), lists, () => go(`/issuers/${path.id}`))
   return (
-    <Page title={exists ? v.issuer : t('issuers.new')} intro={t('issuers.intro')} actions={<Button component={Link} href="/issuers" variant="default">{t('common.back')}</Button>}>
+    <Page title={exists ? name : t('issuers.new')} intro={t('issuers.intro')} actions={<Button component={Link} href="/issuers" variant="default">{t('common.back')}</Button>}>
       {exists && <Check intro={t('issuers.check_help')} act={() => call('post', '/admin/v1/trusted-issuers/{id}/check', { path })} />}
       <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
         <Stack>
@@ -86,11 +90,20 @@ const Edit = ({ now, exists }: { now: Partial<Issuer>; exists?: boolean }) => {
                 </>
               ) : (
                 <>
+                  <TextInput label={t('issuers.name')} description={t('issuers.name_help')} disabled={exists} {...form.text('name')} />
                   <TextInput label={t('issuers.keys_at')} description={t('issuers.keys_at_help')} type="url" {...form.text('jwks_uri')} />
                   <Textarea label={t('issuers.pem')} autosize minRows={2} maxRows={8} {...form.text('pem')} />
                 </>
               )}
               <Switch label={t('common.enabled')} description={t('issuers.enabled_help')} {...form.flag('enabled')} />
+            </Stack>
+          </Section>
+          <Section title={t('issuers.private')} intro={t('issuers.private_help')}>
+            <Stack>
+              <Textarea label={t('issuers.cas')} autosize minRows={2} maxRows={8} {...form.text('ca_certificates')} />
+              <PasswordInput label={t('issuers.token')} description={now.has_bearer_token ? t('issuers.token_kept') : undefined} autoComplete="new-password" disabled={v.remove_token} {...form.text('bearer_token')} />
+              {now.has_bearer_token && <Checkbox label={t('issuers.token_remove')} {...form.flag('remove_token')} />}
+              <TextInput label={t('issuers.token_file')} description={t('issuers.token_file_help')} {...form.text('bearer_token_file')} />
             </Stack>
           </Section>
           <Section title={t('issuers.gives')}>
@@ -123,7 +136,7 @@ const Edit = ({ now, exists }: { now: Partial<Issuer>; exists?: boolean }) => {
           <Submit error={form.rest} busy={save.isPending} />
         </Stack>
       </form>
-      {exists && <Group><Danger label={t('common.delete')} title={v.issuer} text={t('issuers.delete_help')} act={() => call('delete', '/admin/v1/trusted-issuers/{id}', { path })} changes={lists} done={() => go('/issuers')} /></Group>}
+      {exists && <Group><Danger label={t('common.delete')} title={name} text={t('issuers.delete_help')} act={() => call('delete', '/admin/v1/trusted-issuers/{id}', { path })} changes={lists} done={() => go('/issuers')} /></Group>}
     </Page>
   )
 }

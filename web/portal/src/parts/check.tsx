@@ -18,8 +18,8 @@ export const Check = ({ intro, act, children }: { intro: string; act: () => Prom
       <Failure error={check.error} />
       {check.data && (
         <List role="status" listStyleType="none">
-          {check.data.map((s) => (
-            <List.Item key={s.step}><Text span size="sm" fw={600}>{mark(s)} {s.step}</Text> <Text span size="sm">{s.detail}</Text>{s.fix && <Text size="sm" c="dimmed">{s.fix}</Text>}</List.Item>
+          {check.data.map((s, n) => (
+            <List.Item key={n}><Text span size="sm" fw={600}>{mark(s)} {s.step}</Text> <Text span size="sm">{s.detail}</Text>{s.fix && <Text size="sm" c="dimmed">{s.fix}</Text>}</List.Item>
           ))}
         </List>
       )}

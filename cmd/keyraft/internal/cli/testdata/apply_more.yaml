@@ -110,6 +110,13 @@ spec:
   client_id: editor
   bound_claims: {repository: shop/*, run_attempt: 1}
 ---
+kind: TrustedIssuer
+name: east
+spec:
+  issuer: https://kubernetes.default.svc.cluster.local
+  jwks_uri: https://east.example:6443/openid/v1/jwks
+  bearer_token: {file: okta.key}
+---
 kind: CrossAppRule
 name: chat
 spec: {client_id: editor, audience: "https://auth.chat.example", all_users: true}
