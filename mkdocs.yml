@@ -88,7 +88,9 @@ nav:
       - integrations/mod-auth-mellon.md
       - integrations/nginx.md
       - integrations/nimbus.md
+      - integrations/kubernetes.md
       - integrations/nomad.md
+      - integrations/squid.md
       - integrations/oauth2-proxy.md
       - integrations/postgresql.md
       - integrations/pysaml2.md

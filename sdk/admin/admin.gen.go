@@ -3852,11 +3852,17 @@ type TrustedIssuer struct {
 	// Audiences Accepted aud values in addition to Keyraft's issuer and token endpoint
 	Audiences []string `json:"audiences,omitzero"`
 
+	// BearerTokenFile A file on the nodes with a token for fetching the keys. The node setting `issuer_token_files` must allow it for this tenant and URL, and names the CAs
+	BearerTokenFile string `json:"bearer_token_file,omitzero"`
+
 	// BoundClaims Conditions on the claims of the issuer's tokens. Each listed claim must match one of its listed values. In a
 	// value, `*` matches any text without `/` or `:`. If `*` is the whole last segment, as in `acme/*`, it matches all
 	// remaining text. A name that starts with `/` is the path to a nested claim, such as `/kubernetes.io/namespace`.
 	// Required if many customers share the issuer, as with GitHub Actions.
 	BoundClaims BoundClaims `json:"bound_claims,omitzero"`
+
+	// CaCertificates CA certificates in PEM format. They replace the system's CAs when the issuer's documents are fetched
+	CaCertificates string `json:"ca_certificates,omitzero"`
 
 	// Certificates Signing certificates of a SAML issuer in PEM format. Alternative to metadata. Several certificates can be valid at the same time
 	Certificates any            `json:"certificates,omitzero"`
@@ -3873,8 +3879,11 @@ type TrustedIssuer struct {
 	CreatedAt int64    `json:"created_at"`
 
 	// Enabled If false, the issuer's assertions are rejected
-	Enabled bool   `json:"enabled"`
-	Issuer  string `json:"issuer"`
+	Enabled bool `json:"enabled"`
+
+	// HasBearerToken True if a bearer token is stored
+	HasBearerToken *bool  `json:"has_bearer_token,omitzero"`
+	Issuer         string `json:"issuer"`
 
 	// JWKS The issuer's public keys. Set at most one of `jwks`, `jwks_uri` and `pem`. Without any of them, Keyraft reads `jwks_uri` from the issuer's discovery document
 	JWKS map[string]any `json:"jwks,omitzero"`
@@ -3893,6 +3902,7 @@ type TrustedIssuer struct {
 
 	// Metadata The issuer's SAML metadata document or its HTTPS URL. From a document, Keyraft stores the certificates
 	Metadata string `json:"metadata,omitzero"`
+	Name     string `json:"name"`
 
 	// OneTime Accepts each JWT only once, by its jti. A JWT without a jti is then rejected. Defaults to false. A SAML assertion is always accepted only once
 	OneTime *bool `json:"one_time,omitzero"`
@@ -3930,11 +3940,20 @@ type TrustedIssuerMembers struct {
 	// Audiences Accepted aud values in addition to Keyraft's issuer and token endpoint
 	Audiences []string `json:"audiences,omitzero"`
 
+	// BearerToken A token for fetching the keys. Stored sealed and never returned. If omitted, the stored token is kept, and an empty one removes it. Send it again with another URL or CA
+	BearerToken string `json:"bearer_token,omitzero"`
+
+	// BearerTokenFile A file on the nodes with a token for fetching the keys. The node setting `issuer_token_files` must allow it for this tenant and URL, and names the CAs
+	BearerTokenFile string `json:"bearer_token_file,omitzero"`
+
 	// BoundClaims Conditions on the claims of the issuer's tokens. Each listed claim must match one of its listed values. In a
 	// value, `*` matches any text without `/` or `:`. If `*` is the whole last segment, as in `acme/*`, it matches all
 	// remaining text. A name that starts with `/` is the path to a nested claim, such as `/kubernetes.io/namespace`.
 	// Required if many customers share the issuer, as with GitHub Actions.
 	BoundClaims BoundClaims `json:"bound_claims,omitzero"`
+
+	// CaCertificates CA certificates in PEM format. They replace the system's CAs when the issuer's documents are fetched
+	CaCertificates string `json:"ca_certificates,omitzero"`
 
 	// Certificates Signing certificates of a SAML issuer in PEM format. Alternative to metadata. Several certificates can be valid at the same time
 	Certificates any            `json:"certificates,omitzero"`
@@ -3955,7 +3974,10 @@ type TrustedIssuerMembers struct {
 	// Enabled If false, the issuer's assertions are rejected
 	Enabled *bool `json:"enabled,omitzero"`
 
-	// Issuer The exact iss value of the issuer's tokens. Required on creation
+	// HasBearerToken Read-only. True if a bearer token is stored. An update ignores it
+	HasBearerToken *bool `json:"has_bearer_token,omitzero"`
+
+	// Issuer The exact iss value of the issuer's tokens. Defaults to `name`, and cannot change
 	Issuer string `json:"issuer,omitzero"`
 
 	// JWKS The issuer's public keys. Set at most one of `jwks`, `jwks_uri` and `pem`. Without any of them, Keyraft reads `jwks_uri` from the issuer's discovery document
@@ -3975,6 +3997,9 @@ type TrustedIssuerMembers struct {
 
 	// Metadata The issuer's SAML metadata document or its HTTPS URL. From a document, Keyraft stores the certificates
 	Metadata string `json:"metadata,omitzero"`
+
+	// Name Identifies the record, and defaults to `issuer`. JWT issuers with the same `issuer` need names of up to 64 letters, digits, dots, hyphens and underscores
+	Name string `json:"name,omitzero"`
 
 	// OneTime Accepts each JWT only once, by its jti. A JWT without a jti is then rejected. Defaults to false. A SAML assertion is always accepted only once
 	OneTime *bool `json:"one_time,omitzero"`
