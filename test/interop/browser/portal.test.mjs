@@ -346,6 +346,23 @@ test('an application changes over to a new secret in peace, and the old one is e
   assert.deepEqual([await ask(second), await ask(third)], [401, 200])
 })
 
+test('a client gets a chosen secret with an end, and its previous one is ended', async (t) => {
+  const client = await admin('POST', '/clients', { grant_types: ['client_credentials'] })
+  const chosen = 'a-secret-from-the-secret-store'
+  const ask = async (client_secret) => (await fetch(`${address}/oauth2/token`, { method: 'POST', body: new URLSearchParams({ grant_type: 'client_credentials', client_id: client.client_id, client_secret }) })).status
+  const window = await byAccount(t, boss)
+  await window.goto(`${address}/portal/clients/${client.client_id}`)
+  await window.getByRole('button', { name: 'New secret' }).click()
+  await window.getByLabel('Secret from your secret store').fill(chosen)
+  await window.getByLabel('Valid until').fill('2130-01-31T12:00')
+  await window.getByRole('dialog').getByRole('button', { name: 'Save' }).click()
+  await window.getByText(/The current secret is valid until .*2130/).waitFor()
+  assert.deepEqual([await ask(client.client_secret), await ask(chosen)], [200, 200])
+  await window.getByRole('button', { name: 'End the previous secret' }).click()
+  await window.getByText('The previous secret still works').waitFor({ state: 'detached' })
+  assert.deepEqual([await ask(client.client_secret), await ask(chosen)], [401, 200])
+})
+
 test('a client that is there becomes a key, with its own secret alone; what a key manager has half made is cleaned up', async (t) => {
   const broken = await slowServer(t)
   broken.broken = true
