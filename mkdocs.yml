@@ -86,6 +86,7 @@ nav:
       - integrations/kafka.md
       - integrations/keycloak.md
       - integrations/mod-auth-mellon.md
+      - integrations/msal.md
       - integrations/nginx.md
       - integrations/nimbus.md
       - integrations/kubernetes.md
@@ -93,6 +94,7 @@ nav:
       - integrations/squid.md
       - integrations/oauth2-proxy.md
       - integrations/postgresql.md
+      - integrations/pyiceberg.md
       - integrations/pysaml2.md
       - integrations/quarkus.md
       - integrations/rabbitmq.md
