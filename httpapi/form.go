@@ -187,20 +187,37 @@ func decodeValues(raw []byte, twice *[]string) (Values, error) {
 		}
 		at := len(out)
 		var ok bool
-		if out, ok = appendDecoded(out, name); ok {
-			if isDuplicate(out[:at], out[at:len(out)-1]) && twice != nil {
-				*twice = append(*twice, string(out[at:len(out)-1]))
-			} else if isDuplicate(out[:at], out[at:len(out)-1]) {
-				return Values{}, oauth.InvalidRequest.Withf("the parameter %s is repeated", truncateName(out[at:len(out)-1]))
-			}
-			out, ok = appendDecoded(out, value)
-		}
-		if !ok {
+		if out, ok = appendDecoded(out, name); !ok {
 			return Values{}, oauth.InvalidRequest.With("a parameter holds a malformed percent escape, a control character or bytes that are not UTF-8")
+		}
+		name = out[at : len(out)-1]
+		if isDuplicate(out[:at], name) {
+			if twice == nil {
+				return Values{}, oauth.InvalidRequest.Withf("the parameter %s is repeated", truncateName(name))
+			}
+			*twice = append(*twice, string(name))
+		}
+		if out, ok = appendDecoded(out, trimTokenFile(name, value)); !ok {
+			return Values{}, oauth.InvalidRequest.Withf("the parameter %s holds a line break or another control character, a malformed percent escape, or bytes that are not UTF-8", truncateName(name))
 		}
 	}
 	// out is never modified after this point, so it need not be copied.
 	return Values{unsafe.String(unsafe.SliceData(out), len(out))}, nil
+}
+
+// trimTokenFile removes the line breaks at the end of a URL-encoded value, if the parameter is one that workloads
+// fill from a file.
+func trimTokenFile(name, value []byte) []byte {
+	switch string(name) {
+	case "assertion", "client_assertion", "subject_token", "actor_token":
+		for end := len(value) - 3; end >= 0; end -= 3 {
+			if !equalFoldASCII(value[end:], "%0a") && !equalFoldASCII(value[end:], "%0d") {
+				break
+			}
+			value = value[:end]
+		}
+	}
+	return value
 }
 
 // appendDecoded appends the URL-decoded src and a NUL to dst. It reports whether src was valid.

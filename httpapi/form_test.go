@@ -42,6 +42,8 @@ func TestValidFormsAreParsed(t *testing.T) {
 		{"charset in quotes", urlencoded + `;charset="utf-8"`, "a=b", map[string]string{"a": "b"}},
 		{"the type in capitals", strings.ToUpper(urlencoded), "a=b", map[string]string{"a": "b"}},
 		{"a tab in a password", urlencoded, "password=a%09b", map[string]string{"password": "a\tb"}},
+		{"tokens from files", urlencoded, "subject_token=a%0A&assertion=b%0d%0a&client_assertion=c%0A%0A&actor_token=%0A",
+			map[string]string{"subject_token": "a", "assertion": "b", "client_assertion": "c", "actor_token": ""}},
 		{"no body", urlencoded, "", nil},
 	}
 	for _, tt := range tests {
@@ -122,6 +124,15 @@ func TestFormDecoderTreatsAllPositionsAlike(t *testing.T) {
 	}
 }
 
+func TestAMalformedValueIsNamedButNotShown(t *testing.T) {
+	t.Parallel()
+	for name, value := range map[string]string{"client_secret": "hunter2%0A", "assertion": "hunter2%0Ab"} {
+		_, err := parseValues([]byte("a=b&" + name + "=" + value))
+		require.ErrorContains(t, err, "the parameter "+name+" holds a line break")
+		assert.NotContains(t, err.Error(), "hunter2")
+	}
+}
+
 func TestResourceParameterMayRepeat(t *testing.T) {
 	t.Parallel()
 	form, err := ParseForm(formCtx(urlencoded, "", "resource=a&audience=x&resource=b&resource=&audience=y"))
@@ -132,7 +143,7 @@ func TestResourceParameterMayRepeat(t *testing.T) {
 
 // FuzzForm checks that accepted input agrees with net/url, is valid UTF-8 and contains no NUL.
 func FuzzForm(f *testing.F) {
-	for _, seed := range []string{"a=b", "a=%zz", "a=%00", "resource=a&resource=b", "a=%c3%a9&&c", "=", "a;b=c", "%", "a=+%2b"} {
+	for _, seed := range []string{"a=b", "a=%zz", "a=%00", "resource=a&resource=b", "a=%c3%a9&&c", "=", "a;b=c", "%", "a=+%2b", "assertion=a%0A"} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, body string) {
@@ -148,7 +159,7 @@ func FuzzForm(f *testing.F) {
 		want, err := url.ParseQuery(body)
 		require.NoError(t, err, "%q", body)
 		for name, values := range want {
-			if got.Get(name) != firstNonEmpty(values) && len(values) == 1 {
+			if got.Get(name) != strings.TrimRight(firstNonEmpty(values), "\r\n") && len(values) == 1 {
 				t.Errorf("%q: %q is %q, net/url says %q", body, name, got.Get(name), values)
 			}
 		}
