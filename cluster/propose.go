@@ -91,7 +91,7 @@ var errNotApplied = errors.New("committed, but not applied here")
 // their write from this node's state, and would answer with the old data if this node has not applied it.
 func isAnsweredByResult(c command.Command) bool {
 	switch c.Kind() {
-	case command.KindIssueOpaque, command.KindConsume, command.KindRedeem, command.KindRotateRefresh:
+	case command.KindIssueOpaque, command.KindConsume, command.KindRedeem, command.KindRotateRefresh, command.KindConfirmRefresh:
 		return true
 	}
 	return false

@@ -12123,7 +12123,7 @@ components:
           access_token_lifetime: {type: integer, minimum: -1, description: '-1 means that the token never expires'}
           user_access_token_lifetime: {type: integer, minimum: -1, description: '-1 means that the token never expires'}
           refresh_token_lifetime: {type: integer, minimum: -1, description: '-1 means that the token never expires'}
-          refresh_grace: {type: integer, minimum: 0, maximum: 600, description: Seconds during which the previous refresh token can be used again. 0 disables reuse}
+          refresh_grace: {type: integer, minimum: 0, maximum: 600, description: Seconds during which a replaced refresh token can be used again. 0 disables reuse}
           default_max_age: {type: integer, minimum: 1}
           id_token_lifetime: {type: integer, minimum: 1}
           refresh_token_idle_lifetime: {type: integer, minimum: 1}

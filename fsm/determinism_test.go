@@ -326,12 +326,16 @@ func (d commandGen) grant(tenant, id string) command.Command {
 	}
 	family := d.pick("family", "g1", "g2")
 	token := func() []byte { return digest(d.pick("refresh token", "1", "2", "3")) }
-	switch rapid.IntRange(0, 3).Draw(d.T, "grant command") {
+	switch rapid.IntRange(0, 4).Draw(d.T, "grant command") {
 	case 0:
 		return &command.EndGrant{Tenant: tenant, ClientId: id, Grant: family}
 	case 1:
 		return &command.RotateRefresh{Tenant: tenant, Family: family, Presented: token(), Next: token(), Successor: []byte("s"),
-			Grace: rapid.Int64Range(-1, 60_000).Draw(d.T, "grace"), ExpiresAt: d.expiry(), Decided: decided, BySession: d.flag("by session")}
+			Grace: rapid.Int64Range(-1, 60_000).Draw(d.T, "grace"), ExpiresAt: d.expiry(), Decided: decided, BySession: d.flag("by session"),
+			Provisional: d.flag("provisional")}
+	case 2:
+		return &command.ConfirmRefresh{Tenant: tenant, Family: family, Number: rapid.Uint64Range(1, 3).Draw(d.T, "number"),
+			Grace: rapid.Int64Range(-1, 60_000).Draw(d.T, "grace")}
 	default:
 		c := &command.Redeem{ValueKind: d.pick("value kind", "", "code"), ValueId: id, ValueExpiresAt: d.expiry(),
 			RevokeOnReuse: d.flag("revoke"), Decided: decided,

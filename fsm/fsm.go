@@ -364,6 +364,8 @@ func (s step) run(c command.Command) (command.Result, error) {
 		return s.redeemGrant(c)
 	case *command.RotateRefresh:
 		return s.rotateRefresh(c)
+	case *command.ConfirmRefresh:
+		return s.confirmRefresh(c)
 	case *command.EndGrant:
 		return s.endGrantCommand(c)
 	case *command.StartDevice:

@@ -213,6 +213,11 @@ func goldenCases() []goldenCase {
 		{name: "rotate_refresh_by_session", after: "bootstrap put_client redeem", make: &command.RotateRefresh{Tenant: "default", Family: "g1",
 			Presented: digest("refresh 1"), Next: digest("refresh 2"), ExpiresAt: seconds(4000), BySession: true,
 			Decided: &command.Decided{Client: 2, Tenant: 1}}},
+		{name: "rotate_refresh_provisional", after: "bootstrap put_client redeem rotate_refresh", make: &command.RotateRefresh{
+			Tenant: "default", Family: "g1", Presented: digest("refresh 2"), Next: digest("refresh 3"), Successor: []byte("sealed 3"),
+			ExpiresAt: seconds(4000), Decided: &command.Decided{Client: 2, Tenant: 1}, Provisional: true}},
+		{name: "confirm_refresh", after: "bootstrap put_client redeem rotate_refresh rotate_refresh_provisional",
+			make: &command.ConfirmRefresh{Tenant: "default", Family: "g1", Number: 3, Grace: 10_000}},
 		{name: "put_native_client", after: "bootstrap",
 			make: &command.PutClient{Client: &state.Client{Tenant: "default", Id: "native", AuthMethod: "none",
 				GrantTypes: []string{"authorization_code"}, RedirectUris: []string{"com.example.app:/cb", "https://app.example/cb"}}}},

@@ -173,7 +173,8 @@ func (s step) raiseLongestLifetime(tenant *state.Tenant, client *state.Client, f
 }
 
 // rotateRefresh replaces a refresh token with a new one. Reusing an old token revokes the whole family (RFC
-// 9700 §4.14.2). During a grace period, reusing the previous token only returns command.InGrace.
+// 9700 §4.14.2). During a grace period, reusing the previous token only returns command.InGrace. A provisional
+// command leaves the verdict on an old token to its node, and returns command.Conflict.
 func (s step) rotateRefresh(c *command.RotateRefresh) (command.Result, error) {
 	validHashes := len(c.GetPresented()) == 32 && len(c.GetNext()) == 32
 	validTimes := c.GetGrace() >= 0 && c.GetGrace() <= 1000*maxLifetime && validTime(c.GetExpiresAt())
@@ -195,6 +196,8 @@ func (s step) rotateRefresh(c *command.RotateRefresh) (command.Result, error) {
 	case bytes.Equal(f.GetHash(), c.GetPresented()):
 	case bytes.Equal(f.GetHash(), c.GetNext()) && bytes.Equal(f.GetPrevious(), c.GetPresented()):
 		return command.Result{Generation: f.GetGeneration()}, nil // a retry of the same proposal
+	case c.GetProvisional():
+		return reject(command.Conflict)
 	case bytes.Equal(f.GetPrevious(), c.GetPresented()) && s.now < f.GetGraceUntil():
 		return reject(command.InGrace)
 	default:
@@ -216,7 +219,12 @@ func (s step) rotateRefresh(c *command.RotateRefresh) (command.Result, error) {
 	next.Hash = c.GetNext()
 	next.Successor = c.GetSuccessor()
 	next.GraceUntil = s.now + c.GetGrace()
-	if c.GetGrace() == 0 {
+	next.Unconfirmed, next.ConfirmedBy = c.GetProvisional(), nil
+	switch {
+	case c.GetGrace() != 0:
+	case c.GetProvisional():
+		next.GraceUntil = 0 // the successor stays until it is confirmed
+	default:
 		next.Successor = nil
 	}
 	next.ExpiresAt, next.Generation = c.GetExpiresAt(), s.index
@@ -226,8 +234,39 @@ func (s step) rotateRefresh(c *command.RotateRefresh) (command.Result, error) {
 	if s.hasExpired(next.GetExpiresAt()) {
 		return reject(command.AlreadyExpired)
 	}
+	if c.GetProvisional() && s.now < f.GetGraceUntil() {
+		s.KeepPreviousToken(f)
+	}
 	s.PutFamily(f, next)
 	return command.Result{Generation: s.index}, nil
+}
+
+// confirmRefresh records that the current token of a family is handed out. It returns command.AlreadyUsed if
+// another request has confirmed or used that token.
+func (s step) confirmRefresh(c *command.ConfirmRefresh) (command.Result, error) {
+	if !fitsKey(c.GetTenant(), c.GetFamily()) || c.GetGrace() < 0 || c.GetGrace() > 1000*maxLifetime {
+		return reject(command.Invalid)
+	}
+	f, err := s.RefreshFamily(c.GetTenant(), c.GetFamily())
+	switch {
+	case err != nil:
+		return command.Result{}, err
+	case f == nil:
+		return reject(command.NotFound)
+	case bytes.Equal(f.GetConfirmedBy(), s.key[:]):
+		return command.Result{}, nil // a retry of the same proposal
+	case f.GetNumber() != c.GetNumber() || !f.GetUnconfirmed():
+		return reject(command.AlreadyUsed)
+	}
+	f.Unconfirmed, f.ConfirmedBy = false, bytes.Clone(s.key[:])
+	if c.GetGrace() != 0 {
+		f.GraceUntil = s.now + c.GetGrace()
+	}
+	if f.GetGraceUntil() == 0 {
+		f.Successor = nil
+	}
+	s.PutFamily(f, f) // its expiry and indexes stay
+	return command.Result{}, nil
 }
 
 // endGrantCommand validates an EndGrant command, deletes the grant's refresh token family and revokes its

@@ -134,6 +134,25 @@ func TestReuseAfterTheGraceRevokesTheFamily(t *testing.T) {
 	assert.Nil(t, n.family(t))
 }
 
+func TestOnlyTheFirstConfirmationOfTheCurrentTokenCounts(t *testing.T) {
+	t.Parallel()
+	n, redeem := newNodeWithCode(t)
+	n.must(redeem)
+	rotation := rotateCommand(redeem.Decided, "r1", "r2", 0)
+	rotation.Provisional = true
+	n.must(rotation)
+	n.mustReject(&command.ConfirmRefresh{Tenant: "default", Family: "g1", Number: 1}, command.AlreadyUsed)
+	require.True(t, n.family(t).GetUnconfirmed())
+
+	confirmation := &command.ConfirmRefresh{Tenant: "default", Family: "g1", Number: 2}
+	proposal := mustEncode(t, confirmation, key("first"), [8]byte{}, false)
+	for range 2 {
+		require.Equal(t, command.Accepted, n.applyRaw(entry(n.header(), proposal))[0].Reject)
+	}
+	n.mustReject(confirmation, command.AlreadyUsed)
+	assert.Empty(t, n.family(t).GetSuccessor(), "without a grace period, nobody needs it any more")
+}
+
 // TestFamiliesExpire checks that a family and its indexes are deleted at its final expiry.
 func TestFamiliesExpire(t *testing.T) {
 	t.Parallel()

@@ -172,25 +172,28 @@ func TestTicketCannotBeReplayedAfterRestore(t *testing.T) {
 	t.Parallel()
 	for _, during := range []bool{false, true} {
 		var w *testEnv
-		var backup []byte
+		var useAndRestore func()
 		restore := false
 		w = newTestEnvWithHook(t, func(c command.Command) {
 			if _, ok := c.(*command.Redeem); ok && restore {
 				restore = false
-				w.Restore(t, backup)
+				useAndRestore()
 			}
 		})
 		w.createClient("app", func(*clients.Registration) {})
 		svc := w.createRealm()
-		backup = w.Backup(t)
+		backup := w.Backup(t)
 		w.AdvanceClock(time.Minute)
 		ask := func(ticket string) (*grants.Response, error) {
 			return w.requestToken("app", string(oauth.GrantKerberos), "kerberos_realm", svc.Realm, "kerberos_token", ticket, "scope", "read")
 		}
 		ticket := svc.Token(t, "carol", w.Now())
-		w.expectClaims(ask(ticket))
-		if restore = during; !during {
+		useAndRestore = func() {
+			w.expectClaims(ask(ticket))
 			w.Restore(t, backup)
+		}
+		if restore = during; !during {
+			useAndRestore()
 		}
 		out, err := ask(ticket)
 		require.False(t, restore, "nothing was restored")

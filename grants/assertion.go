@@ -58,6 +58,7 @@ type assertion struct {
 	sub          string      // as a new token names it, unless it is a local user; see chooseSubject
 	ownsSub      bool        // sub is recorded for its issuer
 	user         *state.User // the subject's local user; nil unless the issuer maps subjects to users
+	client       string      // the request's client, if that is the subject; see mayNameClient
 	mappedClaims []*state.Attribute
 	roles        []string // roles from the issuer, for a subject that is not a local user
 
@@ -78,6 +79,9 @@ func subjectKind(as oauth.TokenType) func(c *verify.Claims) (verify.Kind, bool) 
 		kind := c.Kind()
 		if as == oauth.TypeAccessToken {
 			return kind, kind == verify.AccessToken
+		}
+		if kind == verify.ClientAssertion && as == oauth.TypeJWT { // it may name its client; see readExternal
+			return kind, c.StatedKind() == verify.Unknown
 		}
 		return kind, kind == verify.Unknown || kind == verify.IDToken ||
 			kind == verify.AccessToken && as == oauth.TypeJWT
@@ -162,6 +166,9 @@ func (a *assertions) verifyJWT(ctx context.Context, v *state.View, tenant string
 	if err := x.checkBoundClaims(use.code); err != nil {
 		return nil, err
 	}
+	if err := x.checkNotClientAssertion(v, use.code); err != nil {
+		return nil, err
+	}
 	return x, x.limitToOneUse(v, life, use.code)
 }
 
@@ -181,9 +188,6 @@ func findJWTIssuers(v *state.View, tenant string, c *verify.Claims, use jwtUse) 
 			return nil, use.code.With("it is not marked as an access token; send it with the type urn:ietf:params:oauth:token-type:jwt")
 		}
 		return nil, use.code.Withf("it was made for another use: it is marked as %s", kind)
-	}
-	if _, client := v.Client(tenant, name); client && c.Subject == name {
-		return nil, use.code.With("it is a client authentication assertion and cannot be used as a grant (RFC 7523 §3)")
 	}
 	if c.IsIDJAG() {
 		return records, nil
@@ -232,8 +236,8 @@ func checkPossession(bound bool, jkt, x5t string, in *Input, code oauth.Code) er
 }
 
 // resolveSubject sets the subject, user, roles and mapped claims in out from the claims of a JWT assertion.
-// Unless the issuer maps subjects to users, it rejects a subject that matches a local user or client, to
-// prevent impersonation. Validation errors use the given OAuth error code.
+// Unless the issuer maps subjects to users, it rejects a subject that matches a local user or another
+// client, to prevent impersonation. Validation errors use the given OAuth error code.
 func (a *assertions) resolveSubject(in *Input, out *assertion, code oauth.Code) error {
 	if err := a.checkClient(in, out, code); err != nil {
 		return err
@@ -257,6 +261,10 @@ func (a *assertions) resolveSubject(in *Input, out *assertion, code oauth.Code) 
 	tenant := in.Tenant.GetId()
 	if claim := out.issuer.GetRolesClaim(); claim != "" && !isUnverifiedEmail(out.issuer, claims, claim) {
 		out.roles = identity.MapExternalRoles(claims[claim], out.issuer.GetRoleMapping())
+	}
+	if out.subject == in.Client.GetId() && out.mayNameClient(in.View, out.subject) {
+		out.client, out.sub, out.ownsSub = out.subject, out.subject, true
+		return nil
 	}
 	if !out.issuer.GetMapToUser() {
 		return out.chooseSubject(in.View, code)
@@ -344,11 +352,7 @@ func usedID(parts ...string) string {
 // grantedScope narrows the requested scope to what the client, the user and the assertion's issuer allow. If
 // the assertion's subject is not a local user, its roles are those that the issuer asserted.
 func (x *assertion) grantedScope(in *Input) (string, error) {
-	user := x.holder(in)
-	in.assertedUser = user
-	narrows := in.Tenant.GetSettings().GetNarrowScopes()
-	rules := policy{v: in.View, tenant: in.Tenant, client: in.Client, user: user, drop: narrows, offer: x.offer}
-	scope, err := rules.narrowScope(in.Scope)
+	scope, err := x.subjectScope(in)
 	if err != nil {
 		return "", err
 	}
@@ -357,6 +361,22 @@ func (x *assertion) grantedScope(in *Input) (string, error) {
 	return limitScope(scope, drop, func(item string) bool {
 		return item != "offline_access" && (len(issuerScopes) == 0 || slices.Contains(issuerScopes, item))
 	})
+}
+
+// subjectScope narrows the requested scope to what the client may have for the assertion's subject.
+func (x *assertion) subjectScope(in *Input) (string, error) {
+	narrows := in.Tenant.GetSettings().GetNarrowScopes()
+	if x.client == "" {
+		in.assertedUser = x.holder(in)
+		rules := policy{v: in.View, tenant: in.Tenant, client: in.Client, user: in.assertedUser, drop: narrows, offer: x.offer}
+		return rules.narrowScope(in.Scope)
+	}
+	scope, err := narrowWithoutUser(in)
+	if err != nil || mayActForItself(in.Tenant, in.Client) {
+		return scope, err
+	}
+	// Such a client was given Keyraft's own scopes for the administrators who use it.
+	return limitScope(scope, narrows || in.Scope == "", func(item string) bool { return !hasOwnScope(item) })
 }
 
 // holder returns the assertion's local user. If there is none, it returns a user with the asserted roles.

@@ -125,19 +125,24 @@ func (x *tokenRequest) decideAudience() error {
 	if len(d.Audience) == 0 {
 		return x.applyDefaultAudience(&policy, tokenHolder)
 	}
-	// The rules of token exchange have already decided which audiences the client may pass on.
-	exchanged := d.IssuedTokenType != ""
+	// The rules of token exchange have already decided which audiences the client may pass on. A renewal passes
+	// nothing on.
+	exchanged := d.IssuedTokenType != "" && d.Authorization != nil
 	if exchanged {
 		policy.root, _ = policy.v.Client(policy.tenant.GetId(), d.RootClient)
 	}
 	passesOnWorkload := exchanged && tokenHolder.isClient && d.SubjectClient == ""
+	var defaults []string
+	if d.IssuedTokenType != "" && !exchanged {
+		defaults = x.listDefaultAudiences(&policy, tokenHolder)
+	}
 	var kept []string
 	var refusal error
 	for i, target := range d.Audience {
 		if passesOnWorkload {
 			tokenHolder = d.workloadFor(target)
 		}
-		err := policy.checkTarget(target, tokenHolder, exchanged)
+		err := policy.checkTarget(target, tokenHolder, exchanged || oauth.HasAudience(defaults, target))
 		if err == nil && !exchanged {
 			err = x.checkConsented(&policy, target)
 		}
@@ -157,6 +162,17 @@ func (x *tokenRequest) decideAudience() error {
 	}
 	d.Audience = kept
 	return nil
+}
+
+// listDefaultAudiences returns the audiences that the token would get if the grant had named none. A renewed token
+// keeps these even if its client cannot ask for them.
+func (x *tokenRequest) listDefaultAudiences(policy *audiencePolicy, tokenHolder holder) (defaults []string) {
+	named := x.out.Audience
+	if x.applyDefaultAudience(policy, tokenHolder) == nil {
+		defaults = x.out.Audience
+	}
+	x.out.Audience = named
+	return defaults
 }
 
 // workloadFor returns the holder of a workload's token that an agent exchanges. Its roles are no longer known. They

@@ -87,7 +87,7 @@ func (p *audiencePolicy) parseTargets(form Form) ([]string, error) {
 // token's subject. granted means that the client is already allowed this audience, as in a token exchange.
 // The rules of APIs with this audience then still apply.
 func (p *audiencePolicy) checkTarget(target string, tokenHolder holder, granted bool) error {
-	if p.isIssuerDisplaced(target) {
+	if p.isOwnIssuer(target) {
 		return nil
 	}
 	verdict, err := p.askAPIs(target, tokenHolder, p.isAssigned(target))
@@ -102,20 +102,19 @@ func (p *audiencePolicy) checkTarget(target string, tokenHolder holder, granted 
 	return errUnknownTarget(target)
 }
 
-// isIssuerDisplaced reports whether the requested audience, target, is the tenant's issuer URL although the
-// client has a configured default audience. Such a request is allowed, because the issuer URL would be the
-// audience if no default were configured.
-func (p *audiencePolicy) isIssuerDisplaced(target string) bool {
+// isOwnIssuer reports whether the requested audience, target, is the tenant's issuer URL and the client may ask for
+// it. That is so if the issuer is its default audience, or if a configured default has taken that place.
+func (p *audiencePolicy) isOwnIssuer(target string) bool {
 	if !oauth.SameAudience(target, p.issuer) {
 		return false
 	}
-	_, from := p.defaultAudience("")
-	return from != fromServer
+	audience, from := p.defaultAudience("")
+	return from != fromServer || audience == p.issuer
 }
 
 func (p *audiencePolicy) isDefault(target string) bool {
-	audience, from := p.defaultAudience("")
-	return from != fromServer && oauth.SameAudience(audience, target)
+	audience, _ := p.defaultAudience("")
+	return oauth.SameAudience(audience, target)
 }
 
 func (p *audiencePolicy) isListed(target string) bool {

@@ -127,7 +127,7 @@ func TestCustomClaimsAreStoredCompactly(t *testing.T) {
 		w.createClient(name, func(r *clients.Registration) { r.AccessTokenFormat, r.AccessTokenClaims = "opaque", rules })
 		w.login(name, "read")
 		w.mu.Lock()
-		rows[name] = w.writes[len(w.writes)-1].(*command.IssueOpaque).GetToken()
+		rows[name] = w.writes[len(w.writes)-2].(*command.IssueOpaque).GetToken()
 		w.mu.Unlock()
 	}
 	assert.Zero(t, len(rows["without"].GetClaims()))

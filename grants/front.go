@@ -65,8 +65,5 @@ func (p *Pipeline) issueImplicit(
 	if err := p.prepareMint(ctx, v, tenant, client, x); err != nil {
 		return err
 	}
-	if err := p.commitGrant(ctx, v, tenant, client, x, out); err != nil {
-		return err
-	}
-	return p.mintTokens(ctx, v, tenant, client, x, out)
+	return p.mintAndCommit(ctx, x, out)
 }

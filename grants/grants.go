@@ -2,7 +2,7 @@
 // audiences.
 //
 // Every token request passes through one pipeline. It authenticates the client, checks that tenant and client
-// allow the grant type, calls the grant, consumes one-time values and mints the tokens. A grant therefore
+// allow the grant type, calls the grant, mints the tokens and consumes one-time values. A grant therefore
 // cannot skip a check or mint tokens itself.
 //
 // Each grant declares how fresh its view of the state must be. If a row changes between decision and commit,
@@ -109,7 +109,7 @@ type Decision struct {
 	Code, State      string               // hashed into the ID token
 	Only             Front                // set at the authorization endpoint; zero means all tokens
 	IssuedTokenType  oauth.TokenType      // RFC 8693 §2.2.1
-	// SubjectClient is set if the token derives from a client's own token. It is that client's id.
+	// SubjectClient is set if the token derives from a client's own token or assertion. It is that client's id.
 	SubjectClient string
 	// PreAuthenticated means that the subject authenticated earlier or elsewhere. No login page was shown,
 	// and a password lockout does not apply.

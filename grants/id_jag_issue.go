@@ -150,7 +150,10 @@ func (p *Pipeline) issueIDJAG(ctx context.Context, x *tokenRequest, out *Respons
 	// Without a session and a refresh token, commitGrant only records a pairwise subject.
 	d.Rotated = nil
 	d.Authorization.Session = ""
-	if err := p.commitGrant(ctx, in.View, in.Tenant, in.Client, x, out); err != nil {
+	if err := p.prepareGrant(ctx, x, out); err != nil {
+		return err
+	}
+	if err := p.commitGrant(ctx, x, out); err != nil {
 		return err
 	}
 	if err := p.linkIDJAG(ctx, in, d, claims); err != nil {

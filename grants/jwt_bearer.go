@@ -70,6 +70,7 @@ func (x *assertion) authorize(in *Input, out *Decision, subject SubjectFunc) (er
 	}
 	out.Subject = out.Authorization.GetSubject()
 	out.AssertedBy = x.issuer
+	out.SubjectClient = x.client
 	out.PreAuthenticated = true
 	out.Use = x.use
 	out.Until = x.expires // RFC 7521 §4.1

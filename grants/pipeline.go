@@ -21,6 +21,8 @@ type Pipeline struct {
 	grants map[string]Grant
 	pool   *sync.Pool // *tokenRequest
 	linked linkedIssuers
+
+	unconfirmed chan *command.ConfirmRefresh // see RepeatConfirmations
 }
 
 // tokenRequest holds the working state of one token request. Values are pooled.
@@ -58,6 +60,7 @@ func New(cfg Config) (*Pipeline, error) {
 		}
 		p.grants[string(g.Type())] = g
 	}
+	p.unconfirmed = make(chan *command.ConfirmRefresh, maxUnconfirmed)
 	p.pool = &sync.Pool{New: func() any { return new(tokenRequest) }}
 	return p, nil
 }
@@ -157,6 +160,10 @@ func dependsOnRecord(err error) bool {
 func (p *Pipeline) authorizeAndMint(
 	ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, grant Grant, req *Request, x *tokenRequest, out *Response,
 ) error {
+	grant, err := p.detectRenewal(v, tenant, grant, req.Form, x)
+	if err != nil {
+		return err
+	}
 	if err := checkAllowed(tenant, client, grant.Type()); err != nil {
 		return err
 	}
@@ -210,14 +217,11 @@ func (p *Pipeline) authorizeAndMint(
 	if err := p.cfg.Clients.ConsumeAssertion(ctx, &x.auth); err != nil {
 		return err
 	}
-	if err := p.commitGrant(ctx, v, tenant, client, x, out); err != nil {
-		return err
-	}
-	return p.mintTokens(ctx, v, tenant, client, x, out)
+	return p.mintAndCommit(ctx, x, out)
 }
 
 // prepareMint decides the audience, and loads the keys and custom claims needed to create the tokens. It runs
-// early, so that a failure does not use up a single-use code.
+// early, so that a failure does not use up a DPoP proof or a client assertion.
 func (p *Pipeline) prepareMint(
 	ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, x *tokenRequest,
 ) (err error) {
@@ -227,8 +231,8 @@ func (p *Pipeline) prepareMint(
 	if err := p.prepareIDTokenKeys(ctx, v, tenant, client, x); err != nil || x.out.Only == FrontID {
 		return err
 	}
-	if err := p.checkSigner(v, tenant, client, x); err != nil || client.GetAccessTokenEncryptedAlg() == "" {
-		return err
+	if client.GetAccessTokenEncryptedAlg() == "" {
+		return nil
 	}
 	x.recipientKey, err = p.recipientKey(ctx, v, client, x.out.Audience)
 	return err
@@ -247,20 +251,11 @@ func (p *Pipeline) prepareClaims(x *tokenRequest) error {
 	return x.decideClaims()
 }
 
-// checkSigner refuses a request for a user's access token if the external signer is down. The user's code or
-// refresh token then stays valid.
-func (p *Pipeline) checkSigner(v *state.View, tenant *state.Tenant, client *state.Client, x *tokenRequest) error {
-	if x.out.Authorization == nil || client.GetAccessTokenFormat() == formatOpaque {
-		return nil
-	}
-	return p.cfg.Keys.CheckDevice(v, tenant.GetId(), cmp.Or(client.GetSigningAlg(), tenant.GetSettings().GetSigningAlg()))
-}
-
 // fillClaims sets the claims of the access token from the decision.
 func (p *Pipeline) fillClaims(tenant *state.Tenant, client *state.Client, x *tokenRequest) error {
 	d, now := &x.out, p.cfg.Now().Unix()
 	lifetime := tokens.AccessLifetime(tenant, client)
-	if d.Authorization != nil {
+	if d.Authorization != nil && d.SubjectClient != client.GetId() {
 		lifetime = tokens.UserLifetime(tenant, client)
 	}
 	if d.Until != 0 {
@@ -326,9 +321,6 @@ func (p *Pipeline) mintTokens(
 	// Check freshness again: a node that was paused while signing must not return the token.
 	if _, err := p.cfg.View(ctx, state.Local); err != nil {
 		return clients.WrapViewError(err)
-	}
-	if x.issuedID != "" {
-		p.cfg.Activity.record(v, x, p.cfg.Now())
 	}
 	out.ExpiresIn, out.Scope = x.claims.Expires-x.claims.IssuedAt, d.Scope
 	out.DPoP, out.IssuedTokenType = x.claims.JKT != "", d.IssuedTokenType

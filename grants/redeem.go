@@ -1,7 +1,9 @@
 package grants
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -20,12 +22,29 @@ const (
 	DefaultRefreshGrace    = 10          // period in which a retry returns the same successor
 )
 
-// commitGrant stores the effects of a token request in one write. It marks the code or assertion as used and
-// stores the new refresh token, or it rotates an existing refresh token. The client credentials grant writes
-// nothing. The error command.Stale means that a concurrent change prevented the write; the caller can retry.
-func (p *Pipeline) commitGrant(
-	ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, x *tokenRequest, out *Response,
-) error {
+// mintAndCommit creates the tokens of a granted request, and then uses up its code or refresh token. In this
+// order, a signer or a node that fails leaves the client with a grant that it can present again (ADR 123).
+func (p *Pipeline) mintAndCommit(ctx context.Context, x *tokenRequest, out *Response) error {
+	in := &x.in
+	if err := p.prepareGrant(ctx, x, out); err != nil {
+		return err
+	}
+	if err := p.mintTokens(ctx, in.View, in.Tenant, in.Client, x, out); err != nil {
+		return err
+	}
+	if err := p.commitGrant(ctx, x, out); err != nil {
+		out.Token, out.Refresh, out.ID = out.Token[:0], out.Refresh[:0], out.ID[:0]
+		return err
+	}
+	if x.issuedID != "" {
+		p.cfg.Activity.record(in.View, x, p.cfg.Now())
+	}
+	return nil
+}
+
+// prepareGrant gives a new grant its ID. It also deals with a code or refresh token that is known to be used, so
+// that a thief is noticed even while no token can be minted.
+func (p *Pipeline) prepareGrant(ctx context.Context, x *tokenRequest, out *Response) error {
 	d := &x.out
 	out.Refresh, out.ID = out.Refresh[:0], out.ID[:0]
 	if d.Authorization == nil {
@@ -37,26 +56,42 @@ func (p *Pipeline) commitGrant(
 		}
 	}
 	if d.Rotated != nil {
-		return p.rotateRefreshToken(ctx, v, tenant, client, x, out)
+		return p.checkRefreshToken(ctx, x.in.View, d.Rotated)
 	}
-	a := proto.CloneOf(d.Authorization)
-	if d.Grant == "" {
+	if d.Grant == "" && d.SubjectClient == "" { // a client's own token has its jti as gid
 		d.Grant = tokens.NewGrantID()
-		if a.GetUser() == "" { // an external subject without a local account
+		if d.Authorization.GetUser() == "" { // an external subject without a local account
 			d.Grant = verify.WorkloadGrant(d.Grant)
 		}
 	}
-	a.Grant, a.Scope = d.Grant, d.Scope
-	c := &command.Redeem{
-		ValueKind: d.Use.Kind, ValueId: d.Use.ID, ValueExpiresAt: d.Use.ExpiresAt, RevokeOnReuse: d.Use.RevokeOnReuse,
-		Authorization: a, Decided: &x.basis,
+	if d.Use.Kind == "" {
+		return nil
 	}
+	if used, err := x.in.View.IsConsumed(x.in.Tenant.GetId(), d.Use.Kind, d.Use.ID); err != nil || !used {
+		return err
+	}
+	return p.refuseUsedValue(ctx, x)
+}
+
+// commitGrant stores the effects of a token request. It marks the code or assertion as used and stores the new
+// refresh token in one write, or it rotates an existing refresh token. The client credentials grant writes
+// nothing. The error command.Stale means that a concurrent change prevented the write; the caller can retry.
+func (p *Pipeline) commitGrant(ctx context.Context, x *tokenRequest, out *Response) error {
+	d, client := &x.out, x.in.Client
+	if d.Authorization == nil {
+		return nil
+	}
+	if d.Rotated != nil {
+		return p.useRefreshToken(ctx, x, out)
+	}
+	c := x.newRedeem()
+	a := c.GetAuthorization()
 	if d.Refresh && slices.Contains(client.GetGrantTypes(), string(oauth.GrantRefreshToken)) {
 		if client.GetAuthMethod() == string(oauth.AuthNone) { // bind a public client's refresh token to its key (RFC 9449 §5)
 			a.Jkt, a.X5T = x.in.Binding.JKT, x.in.Binding.X5T
 		}
 		var err error
-		if c.Family, err = p.newRefreshFamily(v, tenant, client, x, out); err != nil {
+		if c.Family, err = p.newRefreshFamily(x.in.View, x.in.Tenant, client, x, out); err != nil {
 			return err
 		}
 	}
@@ -65,13 +100,41 @@ func (p *Pipeline) commitGrant(
 		return nil
 	}
 	result, err := p.cfg.Propose(ctx, c)
-	if err != nil {
+	switch {
+	case errors.Is(err, command.ErrOutcomeUnknown) && c.ValueKind != "":
+		return oauth.OutcomeUnknown.With("the grant works only once, and may have been used up; start again with a new one").WithRetryAfter(1)
+	case err != nil:
 		return fmt.Errorf("redeem a grant: %w", err)
-	}
-	if result.Reject == command.AlreadyUsed && d.IssuedTokenType != "" { // RFC 8693 §2.2.2
-		return oauth.InvalidRequest.With("the presented token was used before, and its issuer's tokens are accepted only once (one_time); get a new one")
+	case result.Reject == command.AlreadyUsed:
+		return p.refuseUsedValue(ctx, x)
 	}
 	return redeemError(result.Reject)
+}
+
+func (x *tokenRequest) newRedeem() *command.Redeem {
+	d := &x.out
+	a := proto.CloneOf(d.Authorization)
+	a.Grant, a.Scope = cmp.Or(d.Grant, d.SubjectClient), d.Scope // the command needs an ID even if it stores no grant
+	return &command.Redeem{ValueKind: d.Use.Kind, ValueId: d.Use.ID, ValueExpiresAt: d.Use.ExpiresAt, Authorization: a, Decided: &x.basis}
+}
+
+// refuseUsedValue returns the error for a one-time value that was used before, and revokes the tokens of a code
+// (RFC 6749 §4.1.2). The revocation is a write of its own, because a redemption that the network has held up may
+// arrive after the client's retry has succeeded.
+func (p *Pipeline) refuseUsedValue(ctx context.Context, x *tokenRequest) error {
+	if x.out.IssuedTokenType != "" { // RFC 8693 §2.2.2
+		return oauth.InvalidRequest.With("the presented token was used before, and its issuer's tokens are accepted only once (one_time); get a new one")
+	}
+	if !x.out.Use.RevokeOnReuse {
+		return redeemError(command.AlreadyUsed)
+	}
+	c := x.newRedeem()
+	c.RevokeOnReuse = true
+	result, err := p.cfg.Propose(ctx, c)
+	if err != nil {
+		return fmt.Errorf("revoke the tokens of a reused code: %w", err)
+	}
+	return cmp.Or(redeemError(result.Reject), redeemError(command.AlreadyUsed))
 }
 
 func redeemError(r command.Reject) error {

@@ -31,7 +31,7 @@ func (tokenExchange) Freshness() state.Freshness { return state.Linearizable }
 type presentedToken struct {
 	subject string // its sub
 	issuer  string // empty for this server
-	client  string // client it was issued to; empty for external tokens
+	client  string // client it was issued to; empty for an external token, unless that names the client
 	raw     string // JWT payload
 	act     []byte // existing act claim
 	expires int64  // seconds
@@ -233,6 +233,9 @@ func (g tokenExchange) readExternal(ctx context.Context, in *Input, role, text s
 	if err != nil {
 		return nil, err
 	}
+	if x.client == "" && x.claims.Kind() == verify.ClientAssertion {
+		return nil, oauth.InvalidRequest.Withf("it was made for another use: it is marked as %s", verify.ClientAssertion)
+	}
 	if !x.issuer.GetTokenExchange() {
 		return nil, oauth.InvalidRequest.Withf("the issuer of %s_token is not trusted for token exchange; ask the tenant's administrator", role)
 	}
@@ -242,6 +245,7 @@ func (g tokenExchange) readExternal(ctx context.Context, in *Input, role, text s
 	}
 	return &presentedToken{
 		subject: x.subject, issuer: x.issuer.RecordName(), raw: x.claims.Raw, act: act, expires: x.claims.Expires, external: x,
+		client: x.client,
 	}, nil
 }
 
@@ -338,6 +342,7 @@ func (g tokenExchange) resolvePrincipal(in *Input, s *presentedToken, role strin
 func (g tokenExchange) setAuthorization(in *Input, s *presentedToken, out *Decision) (*state.User, error) {
 	if s.external != nil {
 		out.AssertedBy = s.external.issuer
+		out.SubjectClient = s.external.client
 		var err error
 		if out.Details, err = narrowDetails(in, nil); err != nil {
 			return nil, err
@@ -397,8 +402,13 @@ func coversScope(scope, item string, in *Input) bool {
 }
 
 // exchangedAudience returns the audience of an exchanged token, by default that of the subject token. A
-// requested audience must be in the subject token or among the client's exchange audiences.
+// requested audience must be in the subject token or among the client's exchange audiences. A workload
+// that presents its own JWT passes nothing on, so it has the same choice as with the JWT bearer grant.
 func exchangedAudience(in *Input, s *presentedToken) ([]string, error) {
+	isWorkload := s.external != nil && s.external.user == nil && presentsTrustedJWT(in)
+	if isWorkload && in.Client.GetAgent() == nil {
+		return in.Audience, nil
+	}
 	var ownAudiences []string
 	if s.local != nil && !s.isIDToken {
 		ownAudiences = s.local.Audience
@@ -406,7 +416,11 @@ func exchangedAudience(in *Input, s *presentedToken) ([]string, error) {
 	if in.Audience == nil {
 		return ownAudiences, nil
 	}
+	policy := in.audiencePolicy()
 	for _, a := range in.Audience {
+		if ownAudiences == nil && policy.isDefault(a) { // the token would get it without asking
+			continue
+		}
 		if !oauth.HasAudience(ownAudiences, a) && !(oauth.HasAudience(in.Client.GetExchangeAudiences(), a) && in.Client.IsVetted()) {
 			return nil, oauth.InvalidTarget.Withf("%.200s is neither an audience of the subject token nor one that the client may exchange tokens for", a)
 		}

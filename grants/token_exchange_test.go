@@ -262,12 +262,12 @@ func TestExchangesWithoutActorAreLimited(t *testing.T) {
 	t.Parallel()
 	for level, want := range map[uint32]int{1: 70, 2: 64} { // the signing key takes one entry
 		w := newTestEnvAtLevel(t, level, func(command.Command) {})
-		w.createClient("app", func(*clients.Registration) {})
+		w.createClient("app", func(r *clients.Registration) { r.ExchangeAudiences = []string{api} })
 		out, err := w.requestToken("app", "client_credentials", "scope", "read")
 		require.NoError(t, err)
 		count := 0
 		for ; count < 70; count++ {
-			if out, err = w.requestExchange("app", string(out.Token)); err != nil {
+			if out, err = w.requestExchange("app", string(out.Token), "audience", api); err != nil {
 				w.expectError("a long chain", out, err, oauth.InvalidRequest)
 				break
 			}
@@ -594,7 +594,7 @@ func TestExchangeNeedsOperatorPermission(t *testing.T) {
 	w := newExchangeEnv(t)
 	w.createClient("plain", func(r *clients.Registration) { r.GrantTypes = []string{"client_credentials"} })
 	own := must(w.requestToken("plain", "client_credentials", "scope", "read"))(t)
-	out, err := w.requestExchange("plain", string(own.Token))
+	out, err := w.requestExchange("plain", string(own.Token), "audience", api)
 	w.expectError("a client that is not registered for it", out, err, oauth.UnauthorizedClient)
 	for field, r := range map[string]*clients.Registration{
 		"token_exchange_subjects":      {ClientID: "x", AuthMethod: "none", GrantTypes: []string{exchange}, ExchangeSubjects: []string{api}},

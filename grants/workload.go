@@ -126,6 +126,26 @@ func (x *assertion) allowsClient(id string) bool {
 	return len(x.issuer.GetClients()) == 0 || slices.Contains(x.issuer.GetClients(), id)
 }
 
+// mayNameClient reports whether the assertion may have the client with this ID as its subject, and so get the
+// client's own token (RFC 7521 §6.2). It may if it belongs to that client, since it could authenticate it too.
+func (x *assertion) mayNameClient(v *state.View, id string) bool {
+	isForUser := x.issuer.GetMapToUser() || x.claims != nil && x.claims.IsIDJAG()
+	if isForUser || OpenIssuer(x.issuer) != nil {
+		return false
+	}
+	owner, err := x.findOwner(v, id)
+	return err == nil && owner != nil
+}
+
+// checkNotClientAssertion refuses a JWT whose iss and sub are a client's ID, unless it belongs to that client.
+func (x *assertion) checkNotClientAssertion(v *state.View, code oauth.Code) error {
+	id := x.claims.Subject
+	if _, isClient := v.Client(x.issuer.GetTenant(), id); !isClient || id != issuerOf(x.claims) || x.mayNameClient(v, id) {
+		return nil
+	}
+	return code.With("it is a client authentication assertion (RFC 7523 §3); send it as client_assertion, or ask the tenant's administrator to set that client as the issuer's client_id")
+}
+
 var errNotOwned = oauth.InvalidClient.With("the token belongs to no client, or not to this client_id; ask the tenant's administrator to look at the issuer's client_id and client_mapping")
 
 // findOwner returns the client that the trusted issuer's settings assign to a verified assertion, or nil. If

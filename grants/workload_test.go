@@ -2,6 +2,7 @@ package grants_test
 
 import (
 	"net/url"
+	"slices"
 	"testing"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/test/testutil/testnode"
 )
 
 // newWorkloadEnv trusts an issuer of workloads. Its tokens belong to the client "jobs", which has no secret.
@@ -232,4 +234,54 @@ func TestSAMLAssertionNeedsNoClientAndLimitsLifetime(t *testing.T) {
 	assert.Equal(t, ends, decodePayload(t, string(out.ID))["exp"])
 	out, err = w.requestWithoutSecret(samlBearer, "assertion", assertion)
 	w.expectError("a replay", out, err, oauth.InvalidGrant)
+}
+
+func TestAWorkloadHasTheSameAudiencesInEveryWay(t *testing.T) {
+	t.Parallel()
+	w := newWorkloadEnv(t)
+	for name, way := range workloadWays {
+		for _, audience := range []string{testnode.Issuer, api} {
+			claims := w.expectClaims(way.send(w, w.signAssertion("sub", "job"), "audience", audience))
+			assert.Equal(t, audience, claims["aud"], name)
+		}
+		out, err := way.send(w, w.signAssertion("sub", "job"), "audience", "https://other.example")
+		w.expectError(name, out, err, oauth.InvalidTarget)
+	}
+}
+
+func TestAnIssuerMayNameOnlyItsOwnClient(t *testing.T) {
+	t.Parallel()
+	for _, issuer := range []string{"jobs", "https://platform.example"} {
+		for _, name := range []string{"as a grant", "in an exchange"} {
+			t.Run(issuer+" "+name, func(t *testing.T) {
+				t.Parallel()
+				w, way := newTestEnv(t), workloadWays[name]
+				w.createWorkloadClient("jobs")
+				w.createClient("other", func(*clients.Registration) {})
+				w.idp.issuer = issuer
+				w.putTrustedIssuer(func(i *state.TrustedIssuer) {
+					i.MapToUser, i.ClientId, i.Scopes, i.OneTime = false, "jobs", []string{"read"}, true
+				})
+				jwt := w.signAssertion("sub", "jobs")
+				issued := must(way.send(w, jwt))(t)
+				claims := decodePayload(t, string(issued.Token))
+				assert.Equal(t, "jobs", claims["sub"])
+				assert.Equal(t, claims["jti"], claims["gid"], "the mark of a client's own token")
+				assert.NotContains(t, claims, "act")
+				assert.Equal(t, "read", issued.Scope)
+				assert.EqualValues(t, 300, issued.ExpiresIn)
+
+				out, err := way.send(w, jwt)
+				w.expectError("a second use", out, err, way.refused)
+				out, err = way.send(w, w.signAssertion("sub", "other"))
+				w.expectError("another client as the subject", out, err, way.refused)
+				for _, subject := range []string{"jobs", "other"} {
+					out, err = w.requestToken("other", way.grant, append(slices.Clip(way.params), w.signAssertion("sub", subject))...)
+					w.expectError("sent by another client", out, err, way.refused)
+				}
+				w.putTrustedIssuer(func(i *state.TrustedIssuer) { i.Disabled = true })
+				assert.Nil(t, must(w.svc.Introspector.AccessToken(w.FSM.View(), string(issued.Token)))(t), "it ends with its issuer")
+			})
+		}
+	}
 }

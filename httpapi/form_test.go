@@ -143,9 +143,10 @@ func TestResourceParameterMayRepeat(t *testing.T) {
 
 // FuzzForm checks that accepted input agrees with net/url, is valid UTF-8 and contains no NUL.
 func FuzzForm(f *testing.F) {
-	for _, seed := range []string{"a=b", "a=%zz", "a=%00", "resource=a&resource=b", "a=%c3%a9&&c", "=", "a;b=c", "%", "a=+%2b", "assertion=a%0A"} {
+	for _, seed := range []string{"a=b", "a=%zz", "a=%00", "resource=a&resource=b", "a=%c3%a9&&c", "=", "a;b=c", "%", "a=+%2b"} {
 		f.Add(seed)
 	}
+	f.Add("assertion=a%0A")
 	f.Fuzz(func(t *testing.T, body string) {
 		got, err := parseValues([]byte(body))
 		if err != nil {

@@ -384,6 +384,7 @@ func (s *Server) Run(ctx context.Context) error {
 	background.Go(func() { s.services.Mail.Run(opsCtx) })
 	background.Go(func() { s.services.apps.Run(opsCtx) })
 	background.Go(func() { s.services.Events.Run(opsCtx) })
+	background.Go(func() { s.services.Pipeline.RepeatConfirmations(opsCtx) })
 	background.Go(func() { s.rows.Run(opsCtx) })
 	background.Go(func() { s.settings.Run(opsCtx) })
 	background.Go(func() {

@@ -30,6 +30,20 @@ func (i *Introspector) AccessToken(v *state.View, token string) (*TokenInfo, err
 	return &TokenInfo{Tenant: h.tenant, Claims: h.claims, Login: h.login}, nil
 }
 
+// ExpiredJWT is AccessToken for a JWT that has expired. Such a token proves nothing, since its revocation may be
+// forgotten; use it only to learn what it held.
+func (i *Introspector) ExpiredJWT(v *state.View, token string) (*TokenInfo, error) {
+	t, err := verify.Parse(token)
+	if err != nil || t.Claims.Expires > nowUnix(i.cfg.Now, v) {
+		return nil, nil //nolint:nilnil // as in AccessToken
+	}
+	found := &cacheEntry{}
+	if _, ok, err := i.findJWT(v, token, t.Claims.IssuedAt, found); err != nil || !ok || !i.isActive(v, &found.token) {
+		return nil, err
+	}
+	return &TokenInfo{Tenant: found.token.tenant, Claims: found.token.claims, Login: loginOf(t.Claims.Raw)}, nil
+}
+
 // VerifyIDToken returns the claims of an ID token that the tenant issued. It returns nil for a forged,
 // expired or revoked token, any other JWT, or a missing or disabled client.
 func (i *Introspector) VerifyIDToken(v *state.View, tenant, token string) (*TokenInfo, error) {

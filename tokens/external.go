@@ -118,26 +118,6 @@ func (s *signer) checkAvailable() error {
 	return nil
 }
 
-// CheckDevice returns temporarily_unavailable if the tenant's active key for alg ("" means DefaultAlg) is in a
-// device that is known to be down. Call it before using up a single-use code. It creates no key.
-func (s *SigningKeys) CheckDevice(v *state.View, tenant, alg string) error {
-	set, err := s.keySetOf(v, tenant)
-	if err != nil || !set.usesDevice {
-		return err
-	}
-	if alg == "" {
-		alg = DefaultAlg
-	}
-	if i := algIndex(alg); i < 0 || !isInDevice(set.active[i]) {
-		return nil
-	}
-	key, err := s.activeSigner(set, alg)
-	if err != nil {
-		return err
-	}
-	return key.checkAvailable()
-}
-
 // ListMissingSigners returns the names of the signers that an active or next key needs and that this node
 // lacks. It reads the keys of all tenants.
 func (s *SigningKeys) ListMissingSigners(v *state.View) map[string]bool {

@@ -172,7 +172,7 @@ func (m *Minter) appendSigned(ctx context.Context, dst []byte, set *keySet, tena
 }
 
 // EnsureSigner returns an error unless this node can sign with alg ("" means DefaultIDTokenAlg) for the
-// tenant. Call it before redeeming a single-use code, so that a missing key does not waste the code.
+// tenant. It creates a missing key.
 func (m *Minter) EnsureSigner(ctx context.Context, v *state.View, tenant, alg string) error {
 	set, err := m.keys.keySetOf(v, tenant)
 	if err != nil {

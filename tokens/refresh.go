@@ -58,7 +58,7 @@ func (r *RefreshTokens) AppendToken(dst []byte, v *state.View, family string, nu
 	if err1 != nil || err2 != nil {
 		return dst, [32]byte{}, fmt.Errorf("create a refresh token: %w", cmp.Or(err1, err2))
 	}
-	binary.BigEndian.PutUint32(raw[familySize:], uint32(number)) // for debugging only; validation uses the hash
+	binary.BigEndian.PutUint32(raw[familySize:], uint32(number))
 	rand.Read(raw[familySize+4 : refreshBody])
 	tag := seal.ComputeTag(tagKey, refreshTagLabel, raw[:refreshBody])
 	copy(raw[refreshBody:], tag[:])
@@ -93,6 +93,15 @@ func (r *RefreshTokens) FamilyID(v *state.View, token string) (string, error) {
 		return "", err
 	}
 	return base64.RawURLEncoding.EncodeToString(raw[:familySize]), nil
+}
+
+// RefreshNumber returns the position of a refresh token in its family, or 0 if it is malformed. It verifies nothing.
+func RefreshNumber(token string) uint64 {
+	raw, err := base64.RawURLEncoding.DecodeString(strings.TrimPrefix(token, refreshPrefix))
+	if err != nil || len(raw) != refreshSize {
+		return 0
+	}
+	return uint64(binary.BigEndian.Uint32(raw[familySize:]))
 }
 
 // Hash returns the keyed hash of a refresh token. It tries each version of the hashing key, and returns the

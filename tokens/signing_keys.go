@@ -58,8 +58,6 @@ type keySet struct {
 	jwks    []byte
 	active  [algCount]*state.SigningKey
 	signers [algCount]atomic.Pointer[signer]
-
-	usesDevice bool // an active key is in a device
 }
 
 // keySetOf returns the tenant's signing keys as they are in v, even if newer keys are cached. A request thus
@@ -102,7 +100,6 @@ func newKeySet(v *state.View, tenant string, cluster *state.Cluster, generation 
 		case keyActive:
 			if i := algIndex(row.GetAlg()); i >= 0 {
 				set.active[i] = row
-				set.usesDevice = set.usesDevice || isInDevice(row)
 			}
 		case keyNext, keyRetired:
 		default:

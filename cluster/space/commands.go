@@ -25,6 +25,8 @@ func worstLevelFor(c command.Command) Level {
 		return lowIf(c.GetValueKind() == clientAssertionKind)
 	case *command.UseClient: // a registered client needs this write once, for its first JWT
 		return Low
+	case *command.ConfirmRefresh: // without it, a thief's replay would pass for a retry
+		return Low
 	case *command.PutClient: // disabling revokes
 		return lowIf(c.GetClient().GetDisabled())
 	case *command.PutDocumentClient:

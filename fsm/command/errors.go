@@ -25,7 +25,7 @@ func StoresResult(c Command) bool {
 func KindStoresResult(k Kind) bool {
 	switch k {
 	case KindIssueOpaque, KindConsume, KindRevoke, KindTermStart, KindClockAdvance, KindExpire, KindJoin, KindSetFeatureLevel,
-		KindPutGatewayInstance, KindReportLostHistory,
+		KindPutGatewayInstance, KindReportLostHistory, KindConfirmRefresh,
 		KindPutSession, KindEndSession, KindDeleteConsent, KindRedeem, KindRotateRefresh, KindEndGrant, KindRecordAttempt,
 		KindStartDevice, KindDecideDevice, KindPollDevice, KindStartBackchannel, KindDecideBackchannel,
 		KindPollBackchannel, KindUseClient, KindClaimSubject:

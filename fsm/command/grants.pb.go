@@ -199,16 +199,19 @@ func (x *Redeem) GetRevokeOnReuse() bool {
 
 // RotateRefresh replaces the presented refresh token with the next token.
 type RotateRefresh struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Family        string                 `protobuf:"bytes,2,opt,name=family,proto3" json:"family,omitempty"`
-	Presented     []byte                 `protobuf:"bytes,3,opt,name=presented,proto3" json:"presented,omitempty"`                   // keyed hash
-	Next          []byte                 `protobuf:"bytes,4,opt,name=next,proto3" json:"next,omitempty"`                             // keyed hash
-	Successor     []byte                 `protobuf:"bytes,5,opt,name=successor,proto3" json:"successor,omitempty"`                   // the next token, sealed with the presented token
-	Grace         int64                  `protobuf:"varint,6,opt,name=grace,proto3" json:"grace,omitempty"`                          // milliseconds
-	ExpiresAt     int64                  `protobuf:"varint,7,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"` // seconds: the family expires then unless it is used again
-	Decided       *Decided               `protobuf:"bytes,8,opt,name=decided,proto3" json:"decided,omitempty"`
-	BySession     bool                   `protobuf:"varint,9,opt,name=by_session,json=bySession,proto3" json:"by_session,omitempty"` // bind the family to its session from now on, even if it started as offline
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Tenant    string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Family    string                 `protobuf:"bytes,2,opt,name=family,proto3" json:"family,omitempty"`
+	Presented []byte                 `protobuf:"bytes,3,opt,name=presented,proto3" json:"presented,omitempty"`                   // keyed hash
+	Next      []byte                 `protobuf:"bytes,4,opt,name=next,proto3" json:"next,omitempty"`                             // keyed hash
+	Successor []byte                 `protobuf:"bytes,5,opt,name=successor,proto3" json:"successor,omitempty"`                   // the next token, sealed with the presented token
+	Grace     int64                  `protobuf:"varint,6,opt,name=grace,proto3" json:"grace,omitempty"`                          // milliseconds
+	ExpiresAt int64                  `protobuf:"varint,7,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"` // seconds: the family expires then unless it is used again
+	Decided   *Decided               `protobuf:"bytes,8,opt,name=decided,proto3" json:"decided,omitempty"`
+	BySession bool                   `protobuf:"varint,9,opt,name=by_session,json=bySession,proto3" json:"by_session,omitempty"` // bind the family to its session from now on, even if it started as offline
+	// The rotation awaits a ConfirmRefresh. If the presented token is no longer current, the command is rejected
+	// as Conflict and revokes nothing, because it may arrive long after its request has failed. Level 5.
+	Provisional   bool `protobuf:"varint,950,opt,name=provisional,proto3" json:"provisional,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -306,6 +309,83 @@ func (x *RotateRefresh) GetBySession() bool {
 	return false
 }
 
+func (x *RotateRefresh) GetProvisional() bool {
+	if x != nil {
+		return x.Provisional
+	}
+	return false
+}
+
+// ConfirmRefresh records that a node hands out the current token of a family (ADR 123). Only the first
+// confirmation of a token is accepted.
+type ConfirmRefresh struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Family        string                 `protobuf:"bytes,2,opt,name=family,proto3" json:"family,omitempty"`
+	Number        uint64                 `protobuf:"varint,3,opt,name=number,proto3" json:"number,omitempty"` // of the token
+	Grace         int64                  `protobuf:"varint,4,opt,name=grace,proto3" json:"grace,omitempty"`   // milliseconds: the previous token's grace period starts anew; 0: it stays
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConfirmRefresh) Reset() {
+	*x = ConfirmRefresh{}
+	mi := &file_fsm_command_grants_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConfirmRefresh) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConfirmRefresh) ProtoMessage() {}
+
+func (x *ConfirmRefresh) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_command_grants_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConfirmRefresh.ProtoReflect.Descriptor instead.
+func (*ConfirmRefresh) Descriptor() ([]byte, []int) {
+	return file_fsm_command_grants_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *ConfirmRefresh) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *ConfirmRefresh) GetFamily() string {
+	if x != nil {
+		return x.Family
+	}
+	return ""
+}
+
+func (x *ConfirmRefresh) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *ConfirmRefresh) GetGrace() int64 {
+	if x != nil {
+		return x.Grace
+	}
+	return 0
+}
+
 // EndGrant deletes a refresh token family and revokes the tokens issued from it.
 type EndGrant struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -318,7 +398,7 @@ type EndGrant struct {
 
 func (x *EndGrant) Reset() {
 	*x = EndGrant{}
-	mi := &file_fsm_command_grants_proto_msgTypes[3]
+	mi := &file_fsm_command_grants_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -330,7 +410,7 @@ func (x *EndGrant) String() string {
 func (*EndGrant) ProtoMessage() {}
 
 func (x *EndGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_grants_proto_msgTypes[3]
+	mi := &file_fsm_command_grants_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -343,7 +423,7 @@ func (x *EndGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndGrant.ProtoReflect.Descriptor instead.
 func (*EndGrant) Descriptor() ([]byte, []int) {
-	return file_fsm_command_grants_proto_rawDescGZIP(), []int{3}
+	return file_fsm_command_grants_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *EndGrant) GetTenant() string {
@@ -386,7 +466,7 @@ const file_fsm_command_grants_proto_rawDesc = "" +
 	"\rauthorization\x18\x04 \x01(\v2\x1f.keyraft.state.v1.AuthorizationR\rauthorization\x127\n" +
 	"\x06family\x18\x05 \x01(\v2\x1f.keyraft.state.v1.RefreshFamilyR\x06family\x125\n" +
 	"\adecided\x18\x06 \x01(\v2\x1b.keyraft.command.v1.DecidedR\adecided\x12&\n" +
-	"\x0frevoke_on_reuse\x18\a \x01(\bR\rrevokeOnReuse:\x04\x88\xb5\x182\"\xa0\x02\n" +
+	"\x0frevoke_on_reuse\x18\a \x01(\bR\rrevokeOnReuse:\x04\x88\xb5\x182\"\xc3\x02\n" +
 	"\rRotateRefresh\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x16\n" +
 	"\x06family\x18\x02 \x01(\tR\x06family\x12\x1c\n" +
@@ -398,7 +478,13 @@ const file_fsm_command_grants_proto_rawDesc = "" +
 	"expires_at\x18\a \x01(\x03R\texpiresAt\x125\n" +
 	"\adecided\x18\b \x01(\v2\x1b.keyraft.command.v1.DecidedR\adecided\x12\x1d\n" +
 	"\n" +
-	"by_session\x18\t \x01(\bR\tbySession:\x04\x88\xb5\x183\"[\n" +
+	"by_session\x18\t \x01(\bR\tbySession\x12!\n" +
+	"\vprovisional\x18\xb6\a \x01(\bR\vprovisional:\x04\x88\xb5\x183\"u\n" +
+	"\x0eConfirmRefresh\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x16\n" +
+	"\x06family\x18\x02 \x01(\tR\x06family\x12\x16\n" +
+	"\x06number\x18\x03 \x01(\x04R\x06number\x12\x14\n" +
+	"\x05grace\x18\x04 \x01(\x03R\x05grace:\x05\x88\xb5\x18\xfb\x01\"[\n" +
 	"\bEndGrant\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x14\n" +
 	"\x05grant\x18\x02 \x01(\tR\x05grant\x12\x1b\n" +
@@ -416,18 +502,19 @@ func file_fsm_command_grants_proto_rawDescGZIP() []byte {
 	return file_fsm_command_grants_proto_rawDescData
 }
 
-var file_fsm_command_grants_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_fsm_command_grants_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_fsm_command_grants_proto_goTypes = []any{
 	(*Decided)(nil),             // 0: keyraft.command.v1.Decided
 	(*Redeem)(nil),              // 1: keyraft.command.v1.Redeem
 	(*RotateRefresh)(nil),       // 2: keyraft.command.v1.RotateRefresh
-	(*EndGrant)(nil),            // 3: keyraft.command.v1.EndGrant
-	(*state.Authorization)(nil), // 4: keyraft.state.v1.Authorization
-	(*state.RefreshFamily)(nil), // 5: keyraft.state.v1.RefreshFamily
+	(*ConfirmRefresh)(nil),      // 3: keyraft.command.v1.ConfirmRefresh
+	(*EndGrant)(nil),            // 4: keyraft.command.v1.EndGrant
+	(*state.Authorization)(nil), // 5: keyraft.state.v1.Authorization
+	(*state.RefreshFamily)(nil), // 6: keyraft.state.v1.RefreshFamily
 }
 var file_fsm_command_grants_proto_depIdxs = []int32{
-	4, // 0: keyraft.command.v1.Redeem.authorization:type_name -> keyraft.state.v1.Authorization
-	5, // 1: keyraft.command.v1.Redeem.family:type_name -> keyraft.state.v1.RefreshFamily
+	5, // 0: keyraft.command.v1.Redeem.authorization:type_name -> keyraft.state.v1.Authorization
+	6, // 1: keyraft.command.v1.Redeem.family:type_name -> keyraft.state.v1.RefreshFamily
 	0, // 2: keyraft.command.v1.Redeem.decided:type_name -> keyraft.command.v1.Decided
 	0, // 3: keyraft.command.v1.RotateRefresh.decided:type_name -> keyraft.command.v1.Decided
 	4, // [4:4] is the sub-list for method output_type
@@ -449,7 +536,7 @@ func file_fsm_command_grants_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_command_grants_proto_rawDesc), len(file_fsm_command_grants_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   4,
+			NumMessages:   5,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -105,6 +105,7 @@ const (
 	KindReportLostHistory        Kind = 222
 	KindReplaceKeys              Kind = 240
 	KindAssignSubject            Kind = 250
+	KindConfirmRefresh           Kind = 251
 )
 
 func (*Bootstrap) Kind() Kind                { return KindBootstrap }
@@ -208,6 +209,7 @@ func (*WriteOffGatewayInstance) Kind() Kind  { return KindWriteOffGatewayInstanc
 func (*ReportLostHistory) Kind() Kind        { return KindReportLostHistory }
 func (*ReplaceKeys) Kind() Kind              { return KindReplaceKeys }
 func (*AssignSubject) Kind() Kind            { return KindAssignSubject }
+func (*ConfirmRefresh) Kind() Kind           { return KindConfirmRefresh }
 
 // newPayload returns an empty command of kind k, or nil if k is unknown.
 func newPayload(k Kind) Command {
@@ -414,6 +416,8 @@ func newPayload(k Kind) Command {
 		return &ReplaceKeys{}
 	case KindAssignSubject:
 		return &AssignSubject{}
+	case KindConfirmRefresh:
+		return &ConfirmRefresh{}
 	}
 	return nil
 }

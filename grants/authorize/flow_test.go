@@ -413,6 +413,7 @@ func TestRefresh(t *testing.T) {
 	third := must(w.refresh("spa", second))(t)
 	assert.Equal(t, "openid offline_access read", third.Scope, "the grant has changed")
 	assert.NotEmpty(t, third.ID, "the grant has changed")
+	w.AdvanceClock(grants.DefaultRefreshGrace * time.Second)
 	_, err = w.refresh("spa", first)
 	w.assertError("a token of two rotations ago", err, oauth.InvalidGrant)
 	_, err = w.refresh("spa", string(third.Refresh))

@@ -101,7 +101,7 @@ func (r *Events) ObserveCommand(
 	ctx context.Context, v *state.View, c command.Command, result command.Result, addressOf func(context.Context) string,
 ) {
 	switch c.(type) { // the most frequent commands are no events, so skip the lookups below
-	case *command.IssueOpaque, *command.Consume:
+	case *command.IssueOpaque, *command.Consume, *command.ConfirmRefresh:
 		return
 	case *command.RotateRefresh, *command.Redeem:
 		if result.Reject == command.Accepted {

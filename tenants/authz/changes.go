@@ -24,7 +24,7 @@ type change struct {
 func changeOf(view func() *state.View, c command.Command) change {
 	switch c := c.(type) {
 	case *command.IssueOpaque, *command.Consume, *command.ClaimSubject, *command.Redeem, *command.RotateRefresh, *command.RecordAttempt,
-		*command.PutSession, *command.JoinSession, *command.PutConsent, *command.UseCredential,
+		*command.PutSession, *command.JoinSession, *command.PutConsent, *command.UseCredential, *command.ConfirmRefresh,
 		*command.StartDevice, *command.DecideDevice, *command.PollDevice,
 		*command.StartBackchannel, *command.DecideBackchannel, *command.PollBackchannel:
 		return change{"", Step}

@@ -178,7 +178,7 @@ func TestLoginsOnThreeNodes(t *testing.T) {
 		require.NotEmpty(t, first.ID)
 		second := v.refresh(t, v.nextNode(), first.Refresh)
 		assert.Equal(t, 200, second.status, "%+v", second)
-		cost("a refresh", map[string]int{"RotateRefresh": 1})
+		cost("a refresh", map[string]int{"RotateRefresh": 1, "ConfirmRefresh": 1})
 		code = v.signIn(t)
 		cost("a request of somebody who is signed in", nil)
 		v.redeem(t, v.nextNode(), code)

@@ -66,12 +66,12 @@ func singleUseModel(ends, had bool) porcupine.Model {
 	}
 }
 
-// rotationModel models a refresh token family. Within the grace period, the previous token returns the same
-// successor. Without a grace period, or two rotations later, it revokes the family.
+// rotationModel models a refresh token family. Within the grace period, every replaced token returns the current
+// one. Without a grace period, it revokes the family.
 func rotationModel(first string, grace bool) porcupine.Model {
 	type chain struct {
-		before, now string
-		ended       bool
+		now   string
+		ended bool
 	}
 	return porcupine.Model{
 		Init: func() any { return chain{now: first} },
@@ -83,14 +83,14 @@ func rotationModel(first string, grace bool) porcupine.Model {
 					return false, c
 				}
 				if show == c.now {
-					return true, chain{before: show, now: g.next}
+					return true, chain{now: g.next}
 				}
-				return grace && show == c.before && g.next == c.now, c
+				return grace && g.next == c.now, c
 			case refused:
 				if c.ended {
 					return true, c
 				}
-				return show != c.now && !(grace && show == c.before), chain{ended: true}
+				return show != c.now && !grace, chain{ended: true}
 			case active:
 				return !c.ended, c
 			case inactive:
@@ -384,7 +384,7 @@ func (v *loginClient) preparePushedRequest(t *testing.T) (string, func(*node) at
 }
 
 // TestOneSuccessorWhileTheLeaderDies presents one refresh token 200 times concurrently while the leader
-// is killed. All must get the same successor. A token from two rotations ago must revoke the family.
+// is killed. All must get the same successor. An earlier generation must get the current token.
 func TestOneSuccessorWhileTheLeaderDies(t *testing.T) {
 	t.Parallel()
 	w, nodes := startQuickCluster(t)
@@ -414,10 +414,8 @@ func TestOneSuccessorWhileTheLeaderDies(t *testing.T) {
 		}
 		last := r.replayOnAllNodes(token, show(t, token))[0]
 		r.introspectOnAllNodes(t, token, last.access)
-		a := r.replayOnAllNodes(first, show(t, first))[0]
-		assert.Equal(t, refused, a.outcome, "a token of three rotations ago ends with %d", a.outcome)
-		for _, a := range r.replayOnAllNodes(last.next, show(t, last.next)) {
-			assert.Equal(t, refused, a.outcome, "after the reuse the newest token ends with %d", a.outcome)
+		for _, a := range r.replayOnAllNodes(first, show(t, first)) {
+			assert.Equal(t, last.next, a.next, "a token of three rotations ago")
 		}
 		r.introspectOnAllNodes(t, token, last.access)
 		r.check(t, rotationModel(first, true))
@@ -468,7 +466,8 @@ func TestModelsRejectInvalidHistories(t *testing.T) {
 		{"a second branch", rotationModel("1", true), []step{show("1", won, "2"), show("1", won, "x")}, false},
 		{"no window", rotationModel("1", false), []step{show("1", won, "2"), show("1", won, "2")}, false},
 		{"a refusal within the window", rotationModel("1", true), []step{show("1", won, "2"), show("1", refused)}, false},
-		{"a token of two rotations ago", rotationModel("1", true), []step{show("1", won, "2"), show("2", won, "3"), show("1", won, "2")}, false},
+		{"an old token catches up", rotationModel("1", true), []step{show("1", won, "2"), show("2", won, "3"), show("1", won, "3")}, true},
+		{"a replaced successor", rotationModel("1", true), []step{show("1", won, "2"), show("2", won, "3"), show("1", won, "2")}, false},
 		{"a reuse that ends nothing", rotationModel("1", false), []step{show("1", won, "2"), show("1", refused), show("2", won, "3")}, false},
 		{"a reuse that ends all", rotationModel("1", false),
 			[]step{show("1", won, "2"), show("1", refused), show("2", refused), look(inactive)}, true},

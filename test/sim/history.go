@@ -36,6 +36,11 @@ func (w *world) runHistory(number int) {
 	})
 	w.logf("=== history %d: %s", number, strings.Join(names, " + "))
 	done := make(chan struct{})
+	user := &login{}
+	if h.dice.chance(35) {
+		user = h.signIn()
+		h.spawn(func(h *history) { h.keepRefreshing(user, done) })
+	}
 	for range callers {
 		h.spawn(func(h *history) { h.sendRequests(done) })
 	}
@@ -52,8 +57,12 @@ func (w *world) runHistory(number int) {
 	h.heal()
 	close(done)
 	h.pending.Wait()
+	keepsLogins := !h.model.isRestoring()
 	h.settle(number%compareEvery == 0 || number == w.plan.Histories)
 	h.checkTokens(firstToken)
+	if keepsLogins {
+		h.checkLogin(user)
+	}
 	h.writeOffDead()
 	w.change(func() { w.result.Histories++ })
 }
@@ -91,14 +100,19 @@ func (h *history) spawn(act func(*history)) {
 
 func (h *history) pause(low, high time.Duration) { time.Sleep(h.dice.between(low, high)) }
 
-// sendRequests sends random requests until done is closed. The pauses grow, so a long history stays cheap.
+// sendRequests sends random requests until done is closed.
 func (h *history) sendRequests(done <-chan struct{}) {
-	for pace := 20 * time.Millisecond; ; pace = min(2*pace, 30*time.Minute) {
+	h.repeat(done, 20*time.Millisecond, func() { h.sendRandom(h.anyNode()) })
+}
+
+// repeat calls act until done is closed. The pauses grow from pace, so a long history stays cheap.
+func (h *history) repeat(done <-chan struct{}, pace time.Duration, act func()) {
+	for ; ; pace = min(2*pace, 30*time.Minute) {
 		select {
 		case <-done:
 			return
 		case <-time.After(h.dice.between(0, pace)):
-			h.sendRandom(h.anyNode())
+			act()
 		}
 	}
 }

@@ -65,6 +65,7 @@ type model struct {
 	tokens     []*token
 	assertions []*assertion
 	signer     *client       // sends the assertions
+	app        *client       // refreshes a user's tokens
 	rotations  []*revocation // emergency rotations of the signing key
 	restores   []*restore
 	numbers    map[uint64]bool // sequence numbers of revocations

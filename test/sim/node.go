@@ -147,6 +147,7 @@ func (p *process) configure() server.Config {
 	c.APIAddr = n.apiAddr()
 	c.NonVoter = !n.voter
 	c.RSAKeys = testkey.GenerateRSA
+	c.PasswordCost = testkey.PasswordCost
 	c.Raft.HeartbeatTimeout = n.timeout
 	c.Raft.ElectionTimeout = n.timeout
 	c.Stderr = &logWriter{world: n.world, name: n.name, muted: &p.dead}

@@ -110,6 +110,7 @@ type answer struct {
 	Credential string `json:"credential"`
 	Secret     string `json:"client_secret"`
 	Token      string `json:"access_token"`
+	Refresh    string `json:"refresh_token"`
 	ExpiresIn  int    `json:"expires_in"`
 	Active     bool   `json:"active"`
 	Enabled    bool   `json:"enabled"`

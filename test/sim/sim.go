@@ -127,6 +127,7 @@ func (w *world) createCluster(d *dice) {
 	if w.model.signer == nil {
 		w.fail("progress", "a healthy cluster did not create a client")
 	}
+	h.prepareLogins()
 	h.settle(true)
 }
 

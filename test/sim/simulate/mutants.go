@@ -43,6 +43,8 @@ func listMutants() []mutant {
 			"age > r.cfg.StalenessBound {", "age > r.cfg.StalenessBound && !DEFECT {"}},
 		{"used-twice", "the state machine accepts a used one-time value", edit{"fsm/client.go",
 			"if string(old.GetProposal()) == string(s.key[:]) {", "if string(old.GetProposal()) == string(s.key[:]) || DEFECT {"}},
+		{"false-alarm", "the retry of a refresh that got a 503 counts as reuse", edit{"grants/rotation.go",
+			"if !isInGrace && !isUnanswered {", "if !isInGrace && (!isUnanswered || DEFECT) {"}},
 		{"new-key", "a retried proposal gets a new idempotency key", edit{"cluster/propose.go",
 			"u = newUnit(tenant, epoch, count, envelopes)", "if DEFECT { envelopes = changeKey(envelopes) }; u = newUnit(tenant, epoch, count, envelopes)"}},
 		{"local-clock", "the state machine reads the node's clock", edit{"fsm/fsm.go",
