@@ -81,7 +81,9 @@ nav:
       - integrations/caddy.md
       - integrations/dovecot.md
       - integrations/envoy.md
+      - integrations/google-auth.md
       - integrations/haproxy.md
+      - integrations/iceberg.md
       - integrations/istio.md
       - integrations/kafka.md
       - integrations/keycloak.md

@@ -271,8 +271,10 @@ type RefreshFamily struct {
 	Offline       bool                   `protobuf:"varint,11,opt,name=offline,proto3" json:"offline,omitempty"`                        // outlives the session (offline_access)
 	Fixed         bool                   `protobuf:"varint,12,opt,name=fixed,proto3" json:"fixed,omitempty"`                            // the token stays the same (no rotation)
 	Generation    uint64                 `protobuf:"varint,13,opt,name=generation,proto3" json:"generation,omitempty"`
-	Idle          int64                  `protobuf:"varint,14,opt,name=idle,proto3" json:"idle,omitempty"` // idle lifetime in seconds
-	Head          uint64                 `protobuf:"varint,15,opt,name=head,proto3" json:"head,omitempty"` // head of the event log at grant time; a revocation with a later seq applies
+	Idle          int64                  `protobuf:"varint,14,opt,name=idle,proto3" json:"idle,omitempty"`                                  // idle lifetime in seconds
+	Head          uint64                 `protobuf:"varint,15,opt,name=head,proto3" json:"head,omitempty"`                                  // head of the event log at grant time; a revocation with a later seq applies
+	Unconfirmed   bool                   `protobuf:"varint,950,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`                   // the current token may have reached nobody, so the previous one still returns it; level 5
+	ConfirmedBy   []byte                 `protobuf:"bytes,951,opt,name=confirmed_by,json=confirmedBy,proto3" json:"confirmed_by,omitempty"` // key of the proposal that confirmed the current token; level 5
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -410,6 +412,20 @@ func (x *RefreshFamily) GetHead() uint64 {
 		return x.Head
 	}
 	return 0
+}
+
+func (x *RefreshFamily) GetUnconfirmed() bool {
+	if x != nil {
+		return x.Unconfirmed
+	}
+	return false
+}
+
+func (x *RefreshFamily) GetConfirmedBy() []byte {
+	if x != nil {
+		return x.ConfirmedBy
+	}
+	return nil
 }
 
 // DeviceRequest is a device authorization request (RFC 8628). Its key is the keyed hash of the
@@ -1935,7 +1951,7 @@ const file_fsm_state_grants_proto_rawDesc = "" +
 	"\n" +
 	"at_browser\x18\x16 \x01(\bR\tatBrowser\x12\x1b\n" +
 	"\bprovider\x18\xd0\x05 \x01(\tR\bprovider\x12\x13\n" +
-	"\x04head\x18\xde\x06 \x01(\x04R\x04head\"\xbc\x03\n" +
+	"\x04head\x18\xde\x06 \x01(\x04R\x04head\"\x83\x04\n" +
 	"\rRefreshFamily\x12E\n" +
 	"\rauthorization\x18\x01 \x01(\v2\x1f.keyraft.state.v1.AuthorizationR\rauthorization\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x16\n" +
@@ -1957,7 +1973,9 @@ const file_fsm_state_grants_proto_rawDesc = "" +
 	"generation\x18\r \x01(\x04R\n" +
 	"generation\x12\x12\n" +
 	"\x04idle\x18\x0e \x01(\x03R\x04idle\x12\x12\n" +
-	"\x04head\x18\x0f \x01(\x04R\x04head\"\xc9\x05\n" +
+	"\x04head\x18\x0f \x01(\x04R\x04head\x12!\n" +
+	"\vunconfirmed\x18\xb6\a \x01(\bR\vunconfirmed\x12\"\n" +
+	"\fconfirmed_by\x18\xb7\a \x01(\fR\vconfirmedBy\"\xc9\x05\n" +
 	"\rDeviceRequest\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1b\n" +
 	"\tclient_id\x18\x02 \x01(\tR\bclientId\x12\x1b\n" +

@@ -3002,6 +3002,8 @@ type Consumed struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	ExpiresAt     int64                  `protobuf:"varint,1,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"` // seconds
 	Proposal      []byte                 `protobuf:"bytes,2,opt,name=proposal,proto3" json:"proposal,omitempty"`
+	Successor     []byte                 `protobuf:"bytes,950,opt,name=successor,proto3" json:"successor,omitempty"`                      // of an earlier refresh token, as in RefreshFamily; level 5
+	GraceUntil    int64                  `protobuf:"varint,951,opt,name=grace_until,json=graceUntil,proto3" json:"grace_until,omitempty"` // of an earlier refresh token, in milliseconds; level 5
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3048,6 +3050,20 @@ func (x *Consumed) GetProposal() []byte {
 		return x.Proposal
 	}
 	return nil
+}
+
+func (x *Consumed) GetSuccessor() []byte {
+	if x != nil {
+		return x.Successor
+	}
+	return nil
+}
+
+func (x *Consumed) GetGraceUntil() int64 {
+	if x != nil {
+		return x.GraceUntil
+	}
+	return 0
 }
 
 // Answered is the stored result of a command with an idempotency key. Level 1.
@@ -3501,11 +3517,14 @@ const file_fsm_state_records_proto_rawDesc = "" +
 	"created_at\x18\x03 \x01(\x03R\tcreatedAt\x12\x1d\n" +
 	"\n" +
 	"expires_at\x18\x04 \x01(\x03R\texpiresAt\x12\x12\n" +
-	"\x04name\x18\x05 \x01(\tR\x04name\"E\n" +
+	"\x04name\x18\x05 \x01(\tR\x04name\"\x86\x01\n" +
 	"\bConsumed\x12\x1d\n" +
 	"\n" +
 	"expires_at\x18\x01 \x01(\x03R\texpiresAt\x12\x1a\n" +
-	"\bproposal\x18\x02 \x01(\fR\bproposal\"U\n" +
+	"\bproposal\x18\x02 \x01(\fR\bproposal\x12\x1d\n" +
+	"\tsuccessor\x18\xb6\a \x01(\fR\tsuccessor\x12 \n" +
+	"\vgrace_until\x18\xb7\a \x01(\x03R\n" +
+	"graceUntil\"U\n" +
 	"\bAnswered\x12\x12\n" +
 	"\x04body\x18\x01 \x01(\fR\x04body\x12\x16\n" +
 	"\x06result\x18\x02 \x01(\fR\x06result\x12\x1d\n" +

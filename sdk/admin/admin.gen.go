@@ -308,7 +308,7 @@ type Agent struct {
 	Purpose             string   `json:"purpose"`
 	RedirectUris        []string `json:"redirect_uris,omitzero"`
 
-	// RefreshGrace Seconds during which the previous refresh token can be used again. 0 disables reuse
+	// RefreshGrace Seconds during which a replaced refresh token can be used again. 0 disables reuse
 	RefreshGrace             *int `json:"refresh_grace,omitzero"`
 	RefreshTokenIdleLifetime *int `json:"refresh_token_idle_lifetime,omitzero"`
 
@@ -964,7 +964,7 @@ type Client struct {
 	PreviousSecretValid *bool    `json:"previous_secret_valid,omitzero"`
 	RedirectUris        []string `json:"redirect_uris,omitzero"`
 
-	// RefreshGrace Seconds during which the previous refresh token can be used again. 0 disables reuse
+	// RefreshGrace Seconds during which a replaced refresh token can be used again. 0 disables reuse
 	RefreshGrace             *int `json:"refresh_grace,omitzero"`
 	RefreshTokenIdleLifetime *int `json:"refresh_token_idle_lifetime,omitzero"`
 
@@ -1463,7 +1463,7 @@ type ClientWithSecret struct {
 	PreviousSecretValid *bool    `json:"previous_secret_valid,omitzero"`
 	RedirectUris        []string `json:"redirect_uris,omitzero"`
 
-	// RefreshGrace Seconds during which the previous refresh token can be used again. 0 disables reuse
+	// RefreshGrace Seconds during which a replaced refresh token can be used again. 0 disables reuse
 	RefreshGrace             *int `json:"refresh_grace,omitzero"`
 	RefreshTokenIdleLifetime *int `json:"refresh_token_idle_lifetime,omitzero"`
 
