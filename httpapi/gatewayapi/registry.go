@@ -43,10 +43,7 @@ func (a *api) fillRegistryEvent(l *state.Log, e *state.Event, item *wire.Event) 
 		if row == nil || err != nil {
 			return err
 		}
-		var ok bool
-		if item.Data, ok = wire.EncodeData(keymanagers.PublishedAPI(row)); !ok {
-			item.Data, _ = wire.EncodeData(wire.API{Tenant: row.GetTenant(), Name: row.GetName()})
-		}
+		item.Data, _ = wire.EncodeAPI(keymanagers.PublishedAPI(row))
 		return nil
 	}
 	tenant := e.GetTenant()

@@ -91,16 +91,27 @@ func ExplainRefused(reason Reason, keyManager, scope string, api *match.API) Exp
 		e.Detail = l10n.Format("the API requires a token with the audience %s", strings.Join(api.Audience, " or "))
 	case reason == InsufficientScope && api.MCP != nil:
 		e.Detail = l10n.Format("the client must ask for all of these scopes: %s", strings.ReplaceAll(scope, " ", ", "))
+	case reason == InsufficientScope && isScopeSet(api, scope):
+		e.Detail = l10n.Format("the resource accepts a token with all of these scopes: %s", strings.ReplaceAll(scope, " ", ", "))
 	case reason == InsufficientScope && scope != "":
 		e.Detail = l10n.Format("the resource requires one of these scopes: %s", strings.ReplaceAll(scope, " ", ", "))
 	}
 	return e
 }
 
-// WithKeyScopes corrects the Explanation for an API key that lacks scopes at an MCP server. Such a server needs
-// all the listed scopes, and other APIs need one. api may be nil.
+// isScopeSet reports whether one of the API's resources requires the space-separated scopes together.
+func isScopeSet(api *match.API, scope string) bool {
+	names := strings.Fields(scope)
+	return slices.ContainsFunc(api.Resources, func(r match.Resource) bool {
+		return slices.ContainsFunc(r.ScopeSets, func(set []string) bool { return slices.Equal(set, names) })
+	})
+}
+
+// WithKeyScopes corrects the Explanation for an API key that needs all the listed scopes and not only one, as at an
+// MCP server. api may be nil.
 func (e Explanation) WithKeyScopes(api *match.API) Explanation {
-	if e.Reason == InsufficientScope && api != nil && api.MCP != nil {
+	needsAll := api != nil && (api.MCP != nil || isScopeSet(api, e.Scope))
+	if e.Reason == InsufficientScope && needsAll {
 		e.Detail = l10n.Format("the API key must have all of these scopes: %s", strings.ReplaceAll(e.Scope, " ", ", "))
 	}
 	return e

@@ -153,8 +153,7 @@ func (c *change) applyAPI(e *wire.Event, log *slog.Logger) {
 		c.GoneAPIs = append(c.GoneAPIs, [2]string{e.Tenant, e.Target})
 		return
 	}
-	var in wire.API
-	err := json.Unmarshal(e.Data, &in)
+	in, err := wire.ParseAPI(e.Data)
 	matchesEvent := in.Name == e.Target && in.Tenant == e.Tenant
 	if err != nil || !matchesEvent || len(in.KeyManagerIDs) != len(in.KeyManagers) {
 		log.Error("a node sent an invalid API definition; all tokens are refused for this API", "tenant", e.Tenant, "name", e.Target)
@@ -193,15 +192,13 @@ func (k *keyring) registryEvents(yield func(*wire.Event) bool) {
 			Audience: a.Audience, Context: a.Context,
 		}
 		for _, r := range a.Resources {
-			out.Resources = append(out.Resources, wire.Resource{Method: r.Method, Path: r.Path, Scopes: r.Scopes, Public: r.Public})
+			out.Resources = append(out.Resources, wire.Resource(r))
 		}
 		out.CopyMCPRules(a)
 		out.Keys = a.Keys
 		out.RequireSubscription(a.Subscription)
-		data, ok := wire.EncodeData(out)
-		if !ok {
-			data, _ = wire.EncodeData(wire.API{Tenant: a.Tenant, Name: a.Name})
-		}
+		out.MarkExtended()
+		data, _ := wire.EncodeAPI(out)
 		return put(wire.Event{Tenant: a.Tenant, Kind: wire.KindAPI, Target: a.Name, Data: data})
 	})
 }

@@ -11,10 +11,16 @@ import (
 // Resource defines the scopes required for a method and path of an API.
 type Resource struct {
 	Method string   // "" or *: any
-	Path   string   // such as /orders/{id} or /orders/*, relative to the API's context
+	Path   string   // such as /orders/{id}, /orders/{id}:cancel or /orders/*, relative to the API's context
 	Scopes []string // a token needs any one of these; empty: no scope required
 	Public bool     // a request needs no token
+
+	ScopeSets [][]string // instead of Scopes: a token needs all scopes of any one set
+	Closed    bool       // every request is refused, even if a wider resource would allow it
 }
+
+// closedResource is reported as UnknownResource. Unlike that verdict, it overrules what another reading of the request allows.
+const closedResource Verdict = "closed"
 
 const (
 	maxPath     = 1000
@@ -32,11 +38,11 @@ func (r *Resource) Check() error {
 	}
 	for rest := r.Path; rest != ""; {
 		var segment string
-		if segment, rest = cutSegment(rest); segment == "*" || isName(segment) {
+		if segment, rest = cutSegment(rest); segment == "*" {
 			continue
 		}
-		if strings.ContainsAny(segment, "{}*") {
-			return l10n.NewError("each path segment must be a literal, {name} for any value, or * (at the end: for all that follows)")
+		if strings.Contains(segment, "}{") || strings.ContainsAny(parameter.ReplaceAllLiteralString(segment, ""), "{}*") {
+			return l10n.NewError("a path segment has text and parameters, as in {id} or {name}.{ext}, or is * (at the end: for all that follows)")
 		}
 	}
 	return nil
@@ -80,13 +86,13 @@ type Request struct {
 // use, because a gateway usually serves only a few of the registered APIs.
 type routes struct {
 	once    sync.Once
-	context string     // decoded, without a slash at its end
-	top     *node      // tree of the path segments as written
-	folded  *node      // the same in lower case
-	upper   bool       // a path has a capital letter
-	public  bool       // a resource is public
-	methods []string   // the methods that resources name
-	all     [][]string // the scopes of every resource, for requests without a URL
+	context string   // decoded, without a slash at its end
+	top     *node    // tree of the path segments as written
+	folded  *node    // the same in lower case
+	upper   bool     // a path has a capital letter
+	public  bool     // a resource is public
+	methods []string // the methods that resources name
+	partial bool     // a path has a partial segment
 	mcp     mcpRoutes
 }
 
@@ -96,6 +102,8 @@ type node struct {
 	name *node            // {id}
 	here []Resource       // the path ends here
 	rest []Resource       // *: this path and everything below it
+
+	partials []*partial // {id}:cancel
 }
 
 func (a *API) routeTree() *routes {
@@ -115,9 +123,7 @@ func (a *API) routeTree() *routes {
 			if r.Method != "" && r.Method != "*" && !slices.Contains(t.methods, r.Method) {
 				t.methods = append(t.methods, r.Method)
 			}
-			if len(r.Scopes) > 0 && !r.Public {
-				t.all = append(t.all, r.Scopes)
-			}
+			t.partial = t.partial || HasPartialSegment(r.Path)
 		}
 	})
 	return a.routes
@@ -135,10 +141,10 @@ func (n *node) add(path string, r Resource) {
 			n.name = &node{}
 		}
 		n.name.add(rest, r)
+	case strings.Contains(shapeOf(segment), anyValue):
+		n.addPartial(shapeOf(segment)).add(rest, r)
 	default:
-		if plain, ok := decodePath(segment); ok { // decoded like a request path
-			segment = plain
-		}
+		segment = shapeOf(segment)
 		if n.next[segment] == nil {
 			if n.next == nil {
 				n.next = make(map[string]*node)
@@ -149,9 +155,9 @@ func (n *node) add(path string, r Resource) {
 	}
 }
 
-// findResource returns the most specific resource for a method and path: literals before {name}, and {name}
-// before *. It visits each node at most once.
-func (n *node) findResource(method, path string) *Resource {
+// findResource returns the most specific resource for a method and path: literals, then partial segments, then
+// {name}, then *. It visits each node at most once.
+func (n *node) findResource(who caller, method, path string) *Resource {
 	segment, rest := cutSegment(path)
 	if segment == "" {
 		if r := pickByMethod(n.here, method); r != nil {
@@ -160,12 +166,17 @@ func (n *node) findResource(method, path string) *Resource {
 		return pickByMethod(n.rest, method)
 	}
 	if next := n.next[segment]; next != nil {
-		if r := next.findResource(method, rest); r != nil {
+		if r := next.findResource(who, method, rest); r != nil {
+			return r
+		}
+	}
+	if len(n.partials) > 0 {
+		if r := n.findPartial(who, method, segment, rest); r != nil {
 			return r
 		}
 	}
 	if n.name != nil && segment != emptyOther {
-		if r := n.name.findResource(method, rest); r != nil {
+		if r := n.name.findResource(who, method, rest); r != nil {
 			return r
 		}
 	}
@@ -202,18 +213,43 @@ type caller struct {
 }
 
 // mayUse reports whether the caller may access the API resource r. Anyone may access a public resource.
-// Others need a token with one of r's scopes, if r lists any. A CORS preflight needs no token, unless r is
+// Others need a token with one of r's scopes or sets, if r lists any. A CORS preflight needs no token, unless r is
 // for the method OPTIONS.
 func (c caller) mayUse(r *Resource) bool {
 	switch {
-	case r.Public:
+	case r.Public && !r.Closed:
 		return true
 	case c.preflight:
 		return r.Method != "OPTIONS" // a rule that names OPTIONS applies to preflights too
-	case c.anonymous:
+	case c.anonymous, r.Closed:
+		return false
+	case len(r.ScopeSets) > 0 && !slices.ContainsFunc(r.ScopeSets, c.hasAll):
 		return false
 	}
 	return len(r.Scopes) == 0 || anyScope(c.scope, r.Scopes)
+}
+
+func (c caller) hasAll(set []string) bool { return len(set) > 0 && c.countMissing(set) == 0 }
+
+func (c caller) countMissing(set []string) (count int) {
+	for _, name := range set {
+		if !hasScope(c.scope, name) {
+			count++
+		}
+	}
+	return count
+}
+
+// refuseAt returns the verdict for a resource that the caller may not use. A challenge has room for one set of scopes
+// (RFC 6750 §3), so it gets the one of which the caller lacks least.
+func (c caller) refuseAt(r *Resource) (needs []string, v Verdict) {
+	switch {
+	case r.Closed:
+		return nil, closedResource
+	case len(r.ScopeSets) > 0:
+		return slices.MinFunc(r.ScopeSets, func(a, b []string) int { return c.countMissing(a) - c.countMissing(b) }), InsufficientScope
+	}
+	return r.Scopes, InsufficientScope
 }
 
 // CheckScopes checks whether a token with the space-separated scope may make the request r to this API. It
@@ -241,9 +277,12 @@ func (a *API) checkResources(scope string, r Request) (needs []string, v Verdict
 	}
 	t := a.routeTree()
 	if r.URL == "" {
-		for _, item := range t.all {
-			if !anyScope(scope, item) {
-				return item, InsufficientScope
+		who := caller{scope: scope}
+		for i := range a.Resources {
+			if resource := &a.Resources[i]; resource.Closed {
+				return nil, UnknownResource
+			} else if !who.mayUse(resource) {
+				return who.refuseAt(resource)
 			}
 		}
 		return nil, Allowed
@@ -281,6 +320,22 @@ func (a *API) AllowsPreflight(r Request) bool {
 // insufficient, needs lists the scopes that would give access.
 func (t *routes) checkURL(who caller, r Request) (needs []string, v Verdict) {
 	raw := pathOf(r.URL)
+	needs, v = t.checkReadings(who, r, raw)
+	if v == closedResource {
+		return nil, UnknownResource
+	}
+	mayHideDelimiter := t.partial && strings.Contains(raw, "%")
+	if v == Allowed && mayHideDelimiter && encodedDelimiter.MatchString(raw) {
+		// To a backend that routes before it decodes, 5%3Acancel is a value of {id}, and not {id}:cancel.
+		_, other := t.checkReadings(who, r, encodedDelimiter.ReplaceAllLiteralString(raw, "\ufffd"))
+		if other != Allowed && other != UnknownResource {
+			return nil, AmbiguousPath
+		}
+	}
+	return needs, v
+}
+
+func (t *routes) checkReadings(who caller, r Request, raw string) (needs []string, v Verdict) {
 	if path, ok := cleanPath(raw); ok {
 		return t.checkPath(who, r, path)
 	}
@@ -325,7 +380,7 @@ func (t *routes) checkAllMethods(who caller, path string) (needs []string, v Ver
 	}
 	for _, method := range t.methods {
 		switch scopes, verdict := t.checkMethod(who, method, path); {
-		case verdict == InsufficientScope:
+		case verdict == InsufficientScope, verdict == closedResource:
 			return scopes, verdict
 		case verdict == Allowed && v == UnknownResource:
 			v = Allowed
@@ -338,17 +393,17 @@ func (t *routes) checkAllMethods(who caller, path string) (needs []string, v Ver
 // InsufficientScope, needs lists the scopes that the route requires. A path that matches a wildcard route is
 // also checked in lower case, because some backends ignore case.
 func (t *routes) checkMethod(who caller, method, path string) (needs []string, v Verdict) {
-	r := t.top.findResource(method, path)
+	r := t.top.findResource(who, method, path)
 	switch {
 	case r == nil:
 		return nil, UnknownResource
 	case !who.mayUse(r):
-		return r.Scopes, InsufficientScope
+		return who.refuseAt(r)
 	case !t.upper && !hasUpper(path), !strings.ContainsAny(r.Path, "{*"):
 		return nil, Allowed
 	}
-	if r = t.folded.findResource(method, foldCase(path)); r != nil && !who.mayUse(r) {
-		return r.Scopes, InsufficientScope
+	if r = t.folded.findResource(who, method, foldCase(path)); r != nil && !who.mayUse(r) {
+		return who.refuseAt(r)
 	}
 	return nil, Allowed
 }

@@ -147,7 +147,8 @@ func TestAnUnknownMethodIsAnyMethod(t *testing.T) {
 func TestResourceCheck(t *testing.T) {
 	t.Parallel()
 	for path, ok := range map[string]bool{
-		"/": true, "/a/{id}/b": true, "/a/*": true, "/*/b": true, "": false, "a": false, "/a*": false, "/{id}.json": false, "/a/../b": false,
+		"/": true, "/a/{id}/b": true, "/a/*": true, "/*/b": true, "": false, "a": false, "/a*": false, "/{id}.json": true, "/a/../b": false,
+		"/{a}{b}": false, "/{a}:{": false, "/{a}*": false, "/{a/b}": false,
 		"/a//b": false, "/a?x": false, "/{}": false, "/" + strings.Repeat("a/", 60): false,
 	} {
 		err := (&match.Resource{Path: path}).Check()

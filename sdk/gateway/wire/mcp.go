@@ -26,7 +26,6 @@ func (a *API) addMCPRules(out *match.API) {
 	if a.MCP == nil {
 		return
 	}
-	out.Disabled = !a.MCP.Enabled || a.KeyManagers != nil && len(a.KeyManagers) == 0
 	out.Scopes = a.MCP.Scopes
 	out.MCP = &match.MCPServer{}
 	for _, r := range a.MCP.Rules {

@@ -76,6 +76,7 @@ type API struct {
 	Keys match.APIKeyRule `json:"api_keys,omitzero"`
 
 	Subscription *Subscription `json:"subscription,omitempty"`
+	Extended     *Extended     `json:"extended,omitempty"`
 }
 
 // Resource lists the scopes for one method and path of an API. A token needs any one of them.
@@ -84,6 +85,9 @@ type Resource struct {
 	Path   string   `json:"path"`
 	Scopes []string `json:"scopes"`
 	Public bool     `json:"public,omitempty"` // a request needs no token
+
+	ScopeSets [][]string `json:"scope_sets,omitempty"` // instead of Scopes: a token needs all scopes of any one set
+	Closed    bool       `json:"closed,omitempty"`     // every request is refused
 }
 
 // KeyManagers lists the key managers that an API accepts. Nil means all, and is encoded as "all" in JSON.

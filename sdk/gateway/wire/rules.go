@@ -47,12 +47,12 @@ func (m *Manager) BuildRules() ManagerRules {
 // disabled.
 func (a *API) BuildRules() *match.API {
 	out := &match.API{
-		Tenant: a.Tenant, Name: a.Name, Disabled: !a.Enabled || a.KeyManagers != nil && len(a.KeyManagers) == 0,
+		Tenant: a.Tenant, Name: a.Name, Disabled: !a.isEnabled() || a.KeyManagers != nil && len(a.KeyManagers) == 0,
 		KeyManagers: a.KeyManagers, IDs: a.KeyManagerIDs, Audience: a.Audience, Context: a.Context,
 	}
 	out.Keys = a.Keys
 	for _, r := range a.Resources {
-		out.Resources = append(out.Resources, match.Resource{Method: r.Method, Path: r.Path, Scopes: r.Scopes, Public: r.Public})
+		out.Resources = append(out.Resources, match.Resource(r))
 	}
 	a.addMCPRules(out)
 	a.addSubscription(out)

@@ -28,7 +28,6 @@ func (a *API) RequireSubscription(rule *match.SubscriptionRule) {
 
 func (a *API) addSubscription(out *match.API) {
 	if a.Subscription != nil {
-		out.Disabled = !a.Subscription.Enabled || a.KeyManagers != nil && len(a.KeyManagers) == 0
 		out.Subscription = &a.Subscription.SubscriptionRule
 	}
 }

@@ -1,0 +1,111 @@
+package match
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// anyValue stands for a parameter in the shape of a segment. No valid path has control characters.
+const anyValue = "\x03"
+
+var (
+	parameter = regexp.MustCompile(`\{[^{}*/]+\}`)
+	// encodedDelimiter matches the escapes of ! $ & ' ( ) + , : = and @, which differ from these characters (RFC 3986 §2.2).
+	encodedDelimiter = regexp.MustCompile(`(?i)%(2[146-9bc]|3[ad]|40)`)
+)
+
+// shapeOf decodes a segment like a request's path, and drops the names of its parameters.
+func shapeOf(segment string) string {
+	if segment == "*" || isName(segment) {
+		return anyValue
+	}
+	if strings.Contains(segment, "{") {
+		segment = parameter.ReplaceAllLiteralString(segment, anyValue)
+	}
+	if plain, ok := decodePath(segment); ok {
+		return plain
+	}
+	return segment
+}
+
+// Shape returns a key that is the same for all valid resource paths that match the same requests.
+func Shape(path string) string {
+	segments := strings.Split(path, "/")
+	for i, segment := range segments {
+		segments[i] = shapeOf(segment)
+	}
+	if strings.HasSuffix(path, "/*") {
+		segments[len(segments)-1] = anyValue + anyValue
+	}
+	return strings.TrimSuffix(strings.Join(segments, "/"), "/")
+}
+
+// HasPartialSegment reports whether a resource's path has a parameter beside other text, as in /{id}:cancel.
+func HasPartialSegment(path string) bool {
+	for segment := range strings.SplitSeq(path, "/") {
+		if strings.Contains(segment, "{") && !isName(segment) {
+			return true
+		}
+	}
+	return false
+}
+
+// partial is a branch of the route tree for a segment such as {name}.{ext}.
+type partial struct {
+	shape string
+	texts []string // before, between and after the parameters
+	node
+}
+
+// addPartial returns the node for a shape. It keeps each shape ahead of those that match more than it does.
+func (n *node) addPartial(shape string) *node {
+	branch := &partial{shape: shape, texts: strings.Split(shape, anyValue)}
+	i, found := slices.BinarySearchFunc(n.partials, branch, func(a, b *partial) int {
+		return cmp.Or(len(b.shape)-len(a.shape), len(a.texts)-len(b.texts), strings.Compare(a.shape, b.shape))
+	})
+	if !found {
+		n.partials = slices.Insert(n.partials, i, branch)
+	}
+	return &n.partials[i].node
+}
+
+// matches reports whether segment has the texts in order, with at least one byte for each parameter.
+func (p *partial) matches(segment string) bool {
+	last := len(p.texts) - 1
+	rest, begins := strings.CutPrefix(segment, p.texts[0])
+	rest, ends := strings.CutSuffix(rest, p.texts[last])
+	if !begins || !ends {
+		return false
+	}
+	for _, text := range p.texts[1:last] {
+		if rest != "" {
+			_, rest, _ = strings.Cut(rest[1:], text)
+		}
+	}
+	return rest != ""
+}
+
+// findPartial is findResource for the partial segments. {name}.json is a special case of {name}.{ext}, and replaces
+// it. But backends differ on whether a.b:cancel is {name}.{ext} or {id}:cancel, so there a refusal by either counts.
+func (n *node) findPartial(who caller, method, segment, rest string) (found *Resource) {
+	closer := make([]string, 0, 8)
+	for _, branch := range n.partials {
+		if !branch.matches(segment) || slices.ContainsFunc(closer, branch.matches) {
+			continue
+		}
+		resource := branch.findResource(who, method, rest)
+		if resource == nil {
+			continue
+		}
+		if !who.mayUse(resource) {
+			return resource
+		}
+		found = resource
+		if len(closer) < cap(closer) { // bounds the work; a forgotten shape only makes more rules apply
+			closer = append(closer, branch.shape)
+		}
+	}
+	return found
+}
