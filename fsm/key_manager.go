@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"slices"
+
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -198,7 +200,11 @@ func (s step) putAPI(c *command.PutAPI) (command.Result, error) {
 	if r := s.checkCommonFields(next.GetTenant(), next.GetName(), next.GetVersion(), next.GetContext()); r != command.Accepted {
 		return reject(r)
 	}
-	tooLarge := proto.Size(next) > maxAPI || len(next.GetKeyManagers()) > maxNames
+	limit := maxAPI
+	if c.GetLarge() {
+		limit = command.MaxLargeAPI
+	}
+	tooLarge := proto.Size(next) > limit || len(next.GetKeyManagers()) > maxNames
 	if tooLarge || !validLists(next.GetAudience(), next.GetNormalAudience(), next.GetScopes()) {
 		return reject(command.Invalid)
 	}
@@ -214,6 +220,9 @@ func (s step) putAPI(c *command.PutAPI) (command.Result, error) {
 			return reject(command.Conflict)
 		}
 	}
+	if r := s.createScopes(next.GetTenant(), c.GetNewScopes(), c.GetNewRoles()); r != command.Accepted {
+		return reject(r)
+	}
 	next.Generation = s.index
 	next.CreatedAt = s.creationTime(old, old != nil)
 	next.UpdatedAt = s.now
@@ -224,6 +233,44 @@ func (s step) putAPI(c *command.PutAPI) (command.Result, error) {
 	s.stampAccess(old, next, s.Head()+1)
 	s.PutAPI(old, next)
 	return command.Result{Generation: s.index, Seq: s.emitChanged(next.GetTenant(), eventAPI, next.GetName())}, nil
+}
+
+// createScopes creates all of an API's new scopes and their roles, or nothing.
+func (s step) createScopes(tenant string, scopes []*state.Scope, roles []string) command.Reject {
+	if len(scopes)+len(roles) == 0 {
+		return command.Accepted
+	}
+	if len(s.Scopes(tenant))+len(scopes) > maxRegistered || len(s.Roles(tenant))+len(roles) > maxRegistered {
+		return command.NotReady
+	}
+	for _, name := range roles {
+		if !validIDs(name) {
+			return command.Invalid
+		}
+		if _, exists := s.Role(tenant, name); exists {
+			return command.Stale
+		}
+	}
+	isMissing := func(role string) bool { return !slices.Contains(roles, role) && !s.rolesExist(tenant, []string{role}) }
+	for _, scope := range scopes {
+		verdict := s.checkCommonFields(tenant, scope.GetName(), scope.GetDisplayName(), scope.GetDescription())
+		if verdict != command.Accepted || !validLists(scope.GetRoles()) {
+			return command.Invalid
+		}
+		if _, exists := s.Scope(tenant, scope.GetName()); exists || slices.ContainsFunc(scope.GetRoles(), isMissing) {
+			return command.Stale
+		}
+	}
+	for _, name := range roles {
+		s.PutRole(&state.Role{Tenant: tenant, Name: name, Generation: s.index, CreatedAt: s.now})
+	}
+	for _, scope := range scopes {
+		s.PutScope(&state.Scope{ // only the fields that were checked
+			Tenant: tenant, Name: scope.GetName(), DisplayName: scope.GetDisplayName(), Description: scope.GetDescription(),
+			Roles: scope.GetRoles(), AssignedOnly: scope.GetAssignedOnly(), Generation: s.index, CreatedAt: s.now,
+		})
+	}
+	return command.Accepted
 }
 
 // deleteAPI removes an API. Gateways then reject all tokens for it.

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -88,4 +89,35 @@ func TestOnlyTheLastAPIThatGuardsAnAudienceMustStay(t *testing.T) {
 	}
 	n.must(&command.DeleteAPI{Tenant: "default", Name: "v1"})
 	n.mustReject(&command.DeleteAPI{Tenant: "default", Name: "v2"}, command.Conflict)
+}
+
+func TestAnAPIAndItsNewScopesAreStoredTogether(t *testing.T) {
+	t.Parallel()
+	n := newLatestLevelNode(t)
+	n.refuseUnknownScopes()
+	n.must(&command.PutScope{Scope: &state.Scope{Tenant: "default", Name: "old"}})
+	put := func(change func(*command.PutAPI)) command.Reject {
+		resource := &state.APIResource{Path: "/", ScopeSets: []*state.ScopeSet{{Scopes: []string{"old", "pay"}}}}
+		c := &command.PutAPI{
+			Api:       &state.API{Tenant: "default", Name: "bank", EveryKeyManager: true, Resources: []*state.APIResource{resource}},
+			NewScopes: []*state.Scope{{Name: "pay", Roles: []string{"clerk"}}}, NewRoles: []string{"clerk"},
+		}
+		change(c)
+		return n.do(c)[0].Reject
+	}
+	text := strings.Repeat("a", command.MaxLargeAPI-1000)
+	for name, change := range map[string]func(*command.PutAPI){
+		"a missing scope":   func(c *command.PutAPI) { c.NewScopes = nil },
+		"a missing role":    func(c *command.PutAPI) { c.NewRoles = nil },
+		"an existing scope": func(c *command.PutAPI) { c.NewScopes = append(c.NewScopes, &state.Scope{Name: "old"}) },
+		"another version":   func(c *command.PutAPI) { c.Expect = 7 },
+		"not marked large":  func(c *command.PutAPI) { c.Api.Description = text },
+	} {
+		assert.NotEqual(t, command.Accepted, put(change), name)
+		assert.Len(t, n.View().Scopes("default"), 1, name)
+		assert.Empty(t, n.View().Roles("default"), name)
+	}
+	require.Equal(t, command.Accepted, put(func(c *command.PutAPI) { c.Api.Description, c.Large = text, true }))
+	n.restoreWith(t, n.snapshot(), nil)
+	assert.Equal(t, command.Conflict, n.do(&command.DeleteScope{Tenant: "default", Name: "pay"})[0].Reject)
 }

@@ -121,6 +121,10 @@ func (s step) updateSubscribers(c command.Command) error {
 		*command.PutIdentityProvider, *command.DeleteIdentityProvider, *command.PutUserStore, *command.DeleteUserStore,
 		*command.PutKerberosRealm, *command.DeleteKerberosRealm:
 		return s.publishOwners(tenantOf(c), "")
+	case *command.PutAPI:
+		if len(c.GetNewRoles()) > 0 {
+			return s.publishOwners(c.GetApi().GetTenant(), "")
+		}
 	case *command.DeleteTenant: // its events are erased with it, so only a snapshot is sure to reach every gateway
 		filter, err := s.SubscriberFilter(c.GetId())
 		if filter != nil {

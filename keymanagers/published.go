@@ -91,6 +91,7 @@ func PublishedAPI(a *state.API) wire.API {
 			RolesHead: a.GetRolesHead(), ApplicationsHead: a.GetApplicationsHead(),
 		})
 	}
+	out.MarkExtended()
 	return out
 }
 
@@ -116,6 +117,7 @@ func publishedOperations(a *state.API) wire.API {
 	for _, r := range a.GetResources() {
 		out.Resources = append(out.Resources, wire.Resource{
 			Method: cmp.Or(r.GetMethod(), "*"), Path: r.GetPath(), Scopes: append([]string{}, r.GetScopes()...), Public: r.GetPublic(),
+			ScopeSets: r.ListScopeSets(), Closed: r.GetClosed(),
 		})
 	}
 	if a.IsMCP() {

@@ -19,7 +19,9 @@ const (
 
 	// MaxCommand is the maximum size of a command payload in bytes. It fits a client with its JWKS.
 	MaxCommand = 128 << 10
-	// MaxEntry is the maximum size of a Raft entry in bytes, as recommended by raft.
+	// MaxLargeAPI is the maximum size in bytes of a PutAPI that has Large set. Its record fits a row of a snapshot.
+	MaxLargeAPI = 960 << 10
+	// MaxEntry is the size in bytes up to which commands share a Raft entry, as recommended by raft.
 	MaxEntry = 512 << 10
 	// MaxCommands is the maximum number of commands in one entry.
 	MaxCommands = 1024
@@ -82,11 +84,23 @@ func Encode(c Command, key Key, body [8]byte, remember bool) ([]byte, error) {
 		}
 	}
 	size := len(out) - envelopeSize
-	if size > MaxCommand {
-		return nil, fmt.Errorf("command kind %d has %d bytes; at most %d are allowed: send less in one request", c.Kind(), size, MaxCommand)
+	kind := c.Kind()
+	if audited, ok := c.(*Audited); ok {
+		kind = Kind(audited.GetOf())
+	}
+	if size > maxPayload(kind) {
+		return nil, fmt.Errorf("command kind %d has %d bytes; at most %d are allowed: send less in one request", c.Kind(), size, maxPayload(kind))
 	}
 	binary.BigEndian.PutUint32(out[28:], uint32(size))
 	return out, nil
+}
+
+// maxPayload returns the size limit of a command in bytes, with its audit row.
+func maxPayload(k Kind) int {
+	if k == KindPutAPI || k == KindAudited {
+		return MaxLargeAPI + MaxCommand
+	}
+	return MaxCommand
 }
 
 // AppendHeader appends the header of a Raft log entry to dst. The caller must then append count commands.
@@ -140,7 +154,7 @@ func CutEnvelope(data []byte) (Envelope, []byte, error) {
 		return Envelope{}, nil, fmt.Errorf("%w: %d bytes are too few for an envelope", ErrEntry, len(data))
 	}
 	size := binary.BigEndian.Uint32(data[28:])
-	if size > MaxCommand || int(size) > len(data)-envelopeSize {
+	if size > uint32(maxPayload(Kind(binary.BigEndian.Uint16(data)))) || int(size) > len(data)-envelopeSize {
 		return Envelope{}, nil, fmt.Errorf("%w: a command claims %d bytes of %d", ErrEntry, size, len(data)-envelopeSize)
 	}
 	if data[3]&^flagRemember != 0 && data[3] != flagRemember|flagBrief {

@@ -196,9 +196,13 @@ func (x *PutKeyManagerKeys) GetKeys() *state.KeyManagerKeys {
 // PutAPI creates an API if expect is 0. Otherwise it replaces the record, which must have the
 // generation expect.
 type PutAPI struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Api           *state.API             `protobuf:"bytes,1,opt,name=api,proto3" json:"api,omitempty"`
-	Expect        uint64                 `protobuf:"varint,2,opt,name=expect,proto3" json:"expect,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Api    *state.API             `protobuf:"bytes,1,opt,name=api,proto3" json:"api,omitempty"`
+	Expect uint64                 `protobuf:"varint,2,opt,name=expect,proto3" json:"expect,omitempty"`
+	// These are created with the API. If one exists, the command is rejected as Stale. Level 5.
+	NewScopes     []*state.Scope `protobuf:"bytes,920,rep,name=new_scopes,json=newScopes,proto3" json:"new_scopes,omitempty"`
+	NewRoles      []string       `protobuf:"bytes,921,rep,name=new_roles,json=newRoles,proto3" json:"new_roles,omitempty"`
+	Large         bool           `protobuf:"varint,922,opt,name=large,proto3" json:"large,omitempty"` // the record may have MaxLargeAPI bytes. Level 5
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -245,6 +249,27 @@ func (x *PutAPI) GetExpect() uint64 {
 		return x.Expect
 	}
 	return 0
+}
+
+func (x *PutAPI) GetNewScopes() []*state.Scope {
+	if x != nil {
+		return x.NewScopes
+	}
+	return nil
+}
+
+func (x *PutAPI) GetNewRoles() []string {
+	if x != nil {
+		return x.NewRoles
+	}
+	return nil
+}
+
+func (x *PutAPI) GetLarge() bool {
+	if x != nil {
+		return x.Large
+	}
+	return false
 }
 
 // DeleteAPI deletes an API. Its generation must equal expect, unless expect is 0.
@@ -312,7 +337,7 @@ var File_fsm_command_keymanagers_proto protoreflect.FileDescriptor
 
 const file_fsm_command_keymanagers_proto_rawDesc = "" +
 	"\n" +
-	"\x1dfsm/command/keymanagers.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x1bfsm/state/keymanagers.proto\"l\n" +
+	"\x1dfsm/command/keymanagers.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x18fsm/state/identity.proto\x1a\x1bfsm/state/keymanagers.proto\"l\n" +
 	"\rPutKeyManager\x12=\n" +
 	"\vkey_manager\x18\x01 \x01(\v2\x1c.keyraft.state.v1.KeyManagerR\n" +
 	"keyManager\x12\x16\n" +
@@ -323,10 +348,14 @@ const file_fsm_command_keymanagers_proto_rawDesc = "" +
 	"\x06expect\x18\x03 \x01(\x04R\x06expect\x12\x14\n" +
 	"\x05force\x18\x04 \x01(\bR\x05force:\x04\x88\xb5\x18G\"O\n" +
 	"\x11PutKeyManagerKeys\x124\n" +
-	"\x04keys\x18\x01 \x01(\v2 .keyraft.state.v1.KeyManagerKeysR\x04keys:\x04\x88\xb5\x18H\"O\n" +
+	"\x04keys\x18\x01 \x01(\v2 .keyraft.state.v1.KeyManagerKeysR\x04keys:\x04\x88\xb5\x18H\"\xbd\x01\n" +
 	"\x06PutAPI\x12'\n" +
 	"\x03api\x18\x01 \x01(\v2\x15.keyraft.state.v1.APIR\x03api\x12\x16\n" +
-	"\x06expect\x18\x02 \x01(\x04R\x06expect:\x04\x88\xb5\x18I\"U\n" +
+	"\x06expect\x18\x02 \x01(\x04R\x06expect\x127\n" +
+	"\n" +
+	"new_scopes\x18\x98\a \x03(\v2\x17.keyraft.state.v1.ScopeR\tnewScopes\x12\x1c\n" +
+	"\tnew_roles\x18\x99\a \x03(\tR\bnewRoles\x12\x15\n" +
+	"\x05large\x18\x9a\a \x01(\bR\x05large:\x04\x88\xb5\x18I\"U\n" +
 	"\tDeleteAPI\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
@@ -354,16 +383,18 @@ var file_fsm_command_keymanagers_proto_goTypes = []any{
 	(*state.KeyManager)(nil),     // 5: keyraft.state.v1.KeyManager
 	(*state.KeyManagerKeys)(nil), // 6: keyraft.state.v1.KeyManagerKeys
 	(*state.API)(nil),            // 7: keyraft.state.v1.API
+	(*state.Scope)(nil),          // 8: keyraft.state.v1.Scope
 }
 var file_fsm_command_keymanagers_proto_depIdxs = []int32{
 	5, // 0: keyraft.command.v1.PutKeyManager.key_manager:type_name -> keyraft.state.v1.KeyManager
 	6, // 1: keyraft.command.v1.PutKeyManagerKeys.keys:type_name -> keyraft.state.v1.KeyManagerKeys
 	7, // 2: keyraft.command.v1.PutAPI.api:type_name -> keyraft.state.v1.API
-	3, // [3:3] is the sub-list for method output_type
-	3, // [3:3] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	8, // 3: keyraft.command.v1.PutAPI.new_scopes:type_name -> keyraft.state.v1.Scope
+	4, // [4:4] is the sub-list for method output_type
+	4, // [4:4] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_fsm_command_keymanagers_proto_init() }

@@ -10,8 +10,9 @@ import (
 type RuleChange struct {
 	Tenant string
 
-	written proto.Message
-	deleted state.Ref
+	written   proto.Message
+	newScopes []string // created with the written record
+	deleted   state.Ref
 }
 
 // RuleChangeOf returns what c does to references. ok is false if c cannot break any.
@@ -26,7 +27,11 @@ func RuleChangeOf(c Command) (change RuleChange, ok bool) {
 	case *PutGroup:
 		return writeOf(c.GetGroup()), true
 	case *PutAPI:
-		return writeOf(c.GetApi()), true
+		change = writeOf(c.GetApi())
+		for _, scope := range c.GetNewScopes() {
+			change.newScopes = append(change.newScopes, scope.GetName())
+		}
+		return change, true
 	case *PutKeyManager:
 		return writeOf(c.GetKeyManager()), true
 	case *PutServiceProvider:
@@ -72,7 +77,7 @@ func deletionOf(tenant, kind, name string) RuleChange {
 // rules of its tenant. Any other error is a failed read.
 func (c RuleChange) Check(rules state.Rules) error {
 	if c.written != nil {
-		return rules.CheckWrite(c.written)
+		return rules.CheckWrite(c.written, c.newScopes...)
 	}
 	return rules.CheckDeletion(c.deleted)
 }

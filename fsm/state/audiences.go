@@ -41,9 +41,10 @@ func (v *View) ApplicationAudience(c *Client) string {
 }
 
 // AcceptsOwnTokens reports whether the API is enabled and accepts tokens of the built-in key manager.
-func (a *API) AcceptsOwnTokens() bool { return !a.GetDisabled() && a.namesBuiltIn() }
+func (a *API) AcceptsOwnTokens() bool { return !a.GetDisabled() && a.NamesBuiltIn() }
 
-func (a *API) namesBuiltIn() bool {
+// NamesBuiltIn reports whether the built-in key manager is among those of the API.
+func (a *API) NamesBuiltIn() bool {
 	builtIn := func(ref *KeyManagerRef) bool { return ref.GetId() == 0 }
 	return a.GetEveryKeyManager() || slices.ContainsFunc(a.GetKeyManagers(), builtIn)
 }

@@ -729,6 +729,9 @@ type API struct {
 	KeyHeader        string                 `protobuf:"bytes,552,opt,name=key_header,json=keyHeader,proto3" json:"key_header,omitempty"`                       // header that holds an API key; "": the gateway decides; level 2
 	RolesHead        uint64                 `protobuf:"varint,890,opt,name=roles_head,json=rolesHead,proto3" json:"roles_head,omitempty"`                      // event from which tokens were checked against the present roles; 0: gateways get no rule. Level 5
 	ApplicationsHead uint64                 `protobuf:"varint,891,opt,name=applications_head,json=applicationsHead,proto3" json:"applications_head,omitempty"` // event that last withdrew an application. Level 5
+	Description      string                 `protobuf:"bytes,920,opt,name=description,proto3" json:"description,omitempty"`                                    // for the catalogue. Level 5
+	Address          string                 `protobuf:"bytes,921,opt,name=address,proto3" json:"address,omitempty"`                                            // URL at which developers call the API. Level 5
+	LastImport       *APIImport             `protobuf:"bytes,922,opt,name=last_import,json=lastImport,proto3" json:"last_import,omitempty"`                    // Level 5
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -917,6 +920,125 @@ func (x *API) GetApplicationsHead() uint64 {
 	return 0
 }
 
+func (x *API) GetDescription() string {
+	if x != nil {
+		return x.Description
+	}
+	return ""
+}
+
+func (x *API) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *API) GetLastImport() *APIImport {
+	if x != nil {
+		return x.LastImport
+	}
+	return nil
+}
+
+// APIImport is what the next import of an API's document needs to know of the last. Level 5.
+type APIImport struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Baseline      []byte                 `protobuf:"bytes,1,opt,name=baseline,proto3" json:"baseline,omitempty"` // hashes of what the document said; see apiimport.Merge
+	Schemes       []*ClaimMapping        `protobuf:"bytes,2,rep,name=schemes,proto3" json:"schemes,omitempty"`   // from a security scheme to the scope that stands in for it
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *APIImport) Reset() {
+	*x = APIImport{}
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *APIImport) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*APIImport) ProtoMessage() {}
+
+func (x *APIImport) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use APIImport.ProtoReflect.Descriptor instead.
+func (*APIImport) Descriptor() ([]byte, []int) {
+	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *APIImport) GetBaseline() []byte {
+	if x != nil {
+		return x.Baseline
+	}
+	return nil
+}
+
+func (x *APIImport) GetSchemes() []*ClaimMapping {
+	if x != nil {
+		return x.Schemes
+	}
+	return nil
+}
+
+// ScopeSet lists scopes that a token needs together. Level 5.
+type ScopeSet struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Scopes        []string               `protobuf:"bytes,1,rep,name=scopes,proto3" json:"scopes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ScopeSet) Reset() {
+	*x = ScopeSet{}
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ScopeSet) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ScopeSet) ProtoMessage() {}
+
+func (x *ScopeSet) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ScopeSet.ProtoReflect.Descriptor instead.
+func (*ScopeSet) Descriptor() ([]byte, []int) {
+	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *ScopeSet) GetScopes() []string {
+	if x != nil {
+		return x.Scopes
+	}
+	return nil
+}
+
 // Subscriber holds what gateways need of a client or an application to enforce an AudienceAccess. Level 5.
 type Subscriber struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -931,7 +1053,7 @@ type Subscriber struct {
 
 func (x *Subscriber) Reset() {
 	*x = Subscriber{}
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[7]
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -943,7 +1065,7 @@ func (x *Subscriber) String() string {
 func (*Subscriber) ProtoMessage() {}
 
 func (x *Subscriber) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[7]
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -956,7 +1078,7 @@ func (x *Subscriber) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Subscriber.ProtoReflect.Descriptor instead.
 func (*Subscriber) Descriptor() ([]byte, []int) {
-	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{7}
+	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Subscriber) GetTenant() string {
@@ -1007,7 +1129,7 @@ type SubscriberFilter struct {
 
 func (x *SubscriberFilter) Reset() {
 	*x = SubscriberFilter{}
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[8]
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1019,7 +1141,7 @@ func (x *SubscriberFilter) String() string {
 func (*SubscriberFilter) ProtoMessage() {}
 
 func (x *SubscriberFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[8]
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1032,7 +1154,7 @@ func (x *SubscriberFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubscriberFilter.ProtoReflect.Descriptor instead.
 func (*SubscriberFilter) Descriptor() ([]byte, []int) {
-	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{8}
+	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *SubscriberFilter) GetTenant() string {
@@ -1068,7 +1190,7 @@ type AudienceAccess struct {
 
 func (x *AudienceAccess) Reset() {
 	*x = AudienceAccess{}
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[9]
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1080,7 +1202,7 @@ func (x *AudienceAccess) String() string {
 func (*AudienceAccess) ProtoMessage() {}
 
 func (x *AudienceAccess) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[9]
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1093,7 +1215,7 @@ func (x *AudienceAccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AudienceAccess.ProtoReflect.Descriptor instead.
 func (*AudienceAccess) Descriptor() ([]byte, []int) {
-	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{9}
+	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *AudienceAccess) GetAll() bool {
@@ -1132,7 +1254,7 @@ type AudienceRule struct {
 
 func (x *AudienceRule) Reset() {
 	*x = AudienceRule{}
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[10]
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1144,7 +1266,7 @@ func (x *AudienceRule) String() string {
 func (*AudienceRule) ProtoMessage() {}
 
 func (x *AudienceRule) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[10]
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1157,7 +1279,7 @@ func (x *AudienceRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AudienceRule.ProtoReflect.Descriptor instead.
 func (*AudienceRule) Descriptor() ([]byte, []int) {
-	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{10}
+	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *AudienceRule) GetAccess() *AudienceAccess {
@@ -1206,7 +1328,7 @@ type MCPScopes struct {
 
 func (x *MCPScopes) Reset() {
 	*x = MCPScopes{}
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[11]
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1218,7 +1340,7 @@ func (x *MCPScopes) String() string {
 func (*MCPScopes) ProtoMessage() {}
 
 func (x *MCPScopes) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[11]
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1231,7 +1353,7 @@ func (x *MCPScopes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MCPScopes.ProtoReflect.Descriptor instead.
 func (*MCPScopes) Descriptor() ([]byte, []int) {
-	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{11}
+	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *MCPScopes) GetServerWide() []string {
@@ -1260,7 +1382,7 @@ type KeyManagerRef struct {
 
 func (x *KeyManagerRef) Reset() {
 	*x = KeyManagerRef{}
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[12]
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1272,7 +1394,7 @@ func (x *KeyManagerRef) String() string {
 func (*KeyManagerRef) ProtoMessage() {}
 
 func (x *KeyManagerRef) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[12]
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1285,7 +1407,7 @@ func (x *KeyManagerRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyManagerRef.ProtoReflect.Descriptor instead.
 func (*KeyManagerRef) Descriptor() ([]byte, []int) {
-	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{12}
+	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *KeyManagerRef) GetName() string {
@@ -1312,13 +1434,15 @@ type APIResource struct {
 	McpName       string                 `protobuf:"bytes,511,opt,name=mcp_name,json=mcpName,proto3" json:"mcp_name,omitempty"`       // with mcp_method; "": any. Level 2.
 	Tool          string                 `protobuf:"bytes,512,opt,name=tool,proto3" json:"tool,omitempty"`                            // short for the mcp_method tools/call with this mcp_name. Level 2.
 	Public        bool                   `protobuf:"varint,360,opt,name=public,proto3" json:"public,omitempty"`                       // a request needs no token. Level 2.
+	ScopeSets     []*ScopeSet            `protobuf:"bytes,920,rep,name=scope_sets,json=scopeSets,proto3" json:"scope_sets,omitempty"` // instead of scopes: a token needs any one set. Level 5.
+	Closed        bool                   `protobuf:"varint,921,opt,name=closed,proto3" json:"closed,omitempty"`                       // every request is refused. Level 5.
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *APIResource) Reset() {
 	*x = APIResource{}
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[13]
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1330,7 +1454,7 @@ func (x *APIResource) String() string {
 func (*APIResource) ProtoMessage() {}
 
 func (x *APIResource) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[13]
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1343,7 +1467,7 @@ func (x *APIResource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use APIResource.ProtoReflect.Descriptor instead.
 func (*APIResource) Descriptor() ([]byte, []int) {
-	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{13}
+	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *APIResource) GetMethod() string {
@@ -1391,6 +1515,20 @@ func (x *APIResource) GetTool() string {
 func (x *APIResource) GetPublic() bool {
 	if x != nil {
 		return x.Public
+	}
+	return false
+}
+
+func (x *APIResource) GetScopeSets() []*ScopeSet {
+	if x != nil {
+		return x.ScopeSets
+	}
+	return nil
+}
+
+func (x *APIResource) GetClosed() bool {
+	if x != nil {
+		return x.Closed
 	}
 	return false
 }
@@ -1480,7 +1618,7 @@ const file_fsm_state_keymanagers_proto_rawDesc = "" +
 	"\x02id\x18\x03 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04jwks\x18\x04 \x01(\fR\x04jwks\x12\x1d\n" +
 	"\n" +
-	"fetched_at\x18\x05 \x01(\x03R\tfetchedAt\"\xa2\x06\n" +
+	"fetched_at\x18\x05 \x01(\x03R\tfetchedAt\"\x9f\a\n" +
 	"\x03API\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -1511,7 +1649,16 @@ const file_fsm_state_keymanagers_proto_rawDesc = "" +
 	"key_header\x18\xa8\x04 \x01(\tR\tkeyHeader\x12\x1e\n" +
 	"\n" +
 	"roles_head\x18\xfa\x06 \x01(\x04R\trolesHead\x12,\n" +
-	"\x11applications_head\x18\xfb\x06 \x01(\x04R\x10applicationsHead\"\x8e\x01\n" +
+	"\x11applications_head\x18\xfb\x06 \x01(\x04R\x10applicationsHead\x12!\n" +
+	"\vdescription\x18\x98\a \x01(\tR\vdescription\x12\x19\n" +
+	"\aaddress\x18\x99\a \x01(\tR\aaddress\x12=\n" +
+	"\vlast_import\x18\x9a\a \x01(\v2\x1b.keyraft.state.v1.APIImportR\n" +
+	"lastImport\"a\n" +
+	"\tAPIImport\x12\x1a\n" +
+	"\bbaseline\x18\x01 \x01(\fR\bbaseline\x128\n" +
+	"\aschemes\x18\x02 \x03(\v2\x1e.keyraft.state.v1.ClaimMappingR\aschemes\"\"\n" +
+	"\bScopeSet\x12\x16\n" +
+	"\x06scopes\x18\x01 \x03(\tR\x06scopes\"\x8e\x01\n" +
 	"\n" +
 	"Subscriber\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
@@ -1539,7 +1686,7 @@ const file_fsm_state_keymanagers_proto_rawDesc = "" +
 	"\x03all\x18\x02 \x03(\tR\x03all\"3\n" +
 	"\rKeyManagerRef\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\x04R\x02id\"\xbb\x01\n" +
+	"\x02id\x18\x02 \x01(\x04R\x02id\"\x90\x02\n" +
 	"\vAPIResource\x12\x16\n" +
 	"\x06method\x18\x01 \x01(\tR\x06method\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x16\n" +
@@ -1548,7 +1695,10 @@ const file_fsm_state_keymanagers_proto_rawDesc = "" +
 	"mcp_method\x18\xfe\x03 \x01(\tR\tmcpMethod\x12\x1a\n" +
 	"\bmcp_name\x18\xff\x03 \x01(\tR\amcpName\x12\x13\n" +
 	"\x04tool\x18\x80\x04 \x01(\tR\x04tool\x12\x17\n" +
-	"\x06public\x18\xe8\x02 \x01(\bR\x06publicB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
+	"\x06public\x18\xe8\x02 \x01(\bR\x06public\x12:\n" +
+	"\n" +
+	"scope_sets\x18\x98\a \x03(\v2\x1a.keyraft.state.v1.ScopeSetR\tscopeSets\x12\x17\n" +
+	"\x06closed\x18\x99\a \x01(\bR\x06closedB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
 
 var (
 	file_fsm_state_keymanagers_proto_rawDescOnce sync.Once
@@ -1562,7 +1712,7 @@ func file_fsm_state_keymanagers_proto_rawDescGZIP() []byte {
 	return file_fsm_state_keymanagers_proto_rawDescData
 }
 
-var file_fsm_state_keymanagers_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_fsm_state_keymanagers_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_fsm_state_keymanagers_proto_goTypes = []any{
 	(*KeyManager)(nil),          // 0: keyraft.state.v1.KeyManager
 	(*KeyManagerEndpoints)(nil), // 1: keyraft.state.v1.KeyManagerEndpoints
@@ -1571,31 +1721,36 @@ var file_fsm_state_keymanagers_proto_goTypes = []any{
 	(*FieldConstraint)(nil),     // 4: keyraft.state.v1.FieldConstraint
 	(*KeyManagerKeys)(nil),      // 5: keyraft.state.v1.KeyManagerKeys
 	(*API)(nil),                 // 6: keyraft.state.v1.API
-	(*Subscriber)(nil),          // 7: keyraft.state.v1.Subscriber
-	(*SubscriberFilter)(nil),    // 8: keyraft.state.v1.SubscriberFilter
-	(*AudienceAccess)(nil),      // 9: keyraft.state.v1.AudienceAccess
-	(*AudienceRule)(nil),        // 10: keyraft.state.v1.AudienceRule
-	(*MCPScopes)(nil),           // 11: keyraft.state.v1.MCPScopes
-	(*KeyManagerRef)(nil),       // 12: keyraft.state.v1.KeyManagerRef
-	(*APIResource)(nil),         // 13: keyraft.state.v1.APIResource
-	(*ClaimMapping)(nil),        // 14: keyraft.state.v1.ClaimMapping
+	(*APIImport)(nil),           // 7: keyraft.state.v1.APIImport
+	(*ScopeSet)(nil),            // 8: keyraft.state.v1.ScopeSet
+	(*Subscriber)(nil),          // 9: keyraft.state.v1.Subscriber
+	(*SubscriberFilter)(nil),    // 10: keyraft.state.v1.SubscriberFilter
+	(*AudienceAccess)(nil),      // 11: keyraft.state.v1.AudienceAccess
+	(*AudienceRule)(nil),        // 12: keyraft.state.v1.AudienceRule
+	(*MCPScopes)(nil),           // 13: keyraft.state.v1.MCPScopes
+	(*KeyManagerRef)(nil),       // 14: keyraft.state.v1.KeyManagerRef
+	(*APIResource)(nil),         // 15: keyraft.state.v1.APIResource
+	(*ClaimMapping)(nil),        // 16: keyraft.state.v1.ClaimMapping
 }
 var file_fsm_state_keymanagers_proto_depIdxs = []int32{
 	1,  // 0: keyraft.state.v1.KeyManager.endpoints:type_name -> keyraft.state.v1.KeyManagerEndpoints
-	14, // 1: keyraft.state.v1.KeyManager.claim_mappings:type_name -> keyraft.state.v1.ClaimMapping
+	16, // 1: keyraft.state.v1.KeyManager.claim_mappings:type_name -> keyraft.state.v1.ClaimMapping
 	2,  // 2: keyraft.state.v1.KeyManager.token_handling:type_name -> keyraft.state.v1.TokenHandling
 	3,  // 3: keyraft.state.v1.KeyManager.connection:type_name -> keyraft.state.v1.ConnectorSetting
 	4,  // 4: keyraft.state.v1.KeyManager.constraints:type_name -> keyraft.state.v1.FieldConstraint
-	12, // 5: keyraft.state.v1.API.key_managers:type_name -> keyraft.state.v1.KeyManagerRef
-	13, // 6: keyraft.state.v1.API.resources:type_name -> keyraft.state.v1.APIResource
-	9,  // 7: keyraft.state.v1.API.audience_access:type_name -> keyraft.state.v1.AudienceAccess
-	9,  // 8: keyraft.state.v1.AudienceRule.access:type_name -> keyraft.state.v1.AudienceAccess
-	11, // 9: keyraft.state.v1.AudienceRule.mcp:type_name -> keyraft.state.v1.MCPScopes
-	10, // [10:10] is the sub-list for method output_type
-	10, // [10:10] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	14, // 5: keyraft.state.v1.API.key_managers:type_name -> keyraft.state.v1.KeyManagerRef
+	15, // 6: keyraft.state.v1.API.resources:type_name -> keyraft.state.v1.APIResource
+	11, // 7: keyraft.state.v1.API.audience_access:type_name -> keyraft.state.v1.AudienceAccess
+	7,  // 8: keyraft.state.v1.API.last_import:type_name -> keyraft.state.v1.APIImport
+	16, // 9: keyraft.state.v1.APIImport.schemes:type_name -> keyraft.state.v1.ClaimMapping
+	11, // 10: keyraft.state.v1.AudienceRule.access:type_name -> keyraft.state.v1.AudienceAccess
+	13, // 11: keyraft.state.v1.AudienceRule.mcp:type_name -> keyraft.state.v1.MCPScopes
+	8,  // 12: keyraft.state.v1.APIResource.scope_sets:type_name -> keyraft.state.v1.ScopeSet
+	13, // [13:13] is the sub-list for method output_type
+	13, // [13:13] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_fsm_state_keymanagers_proto_init() }
@@ -1610,7 +1765,7 @@ func file_fsm_state_keymanagers_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_state_keymanagers_proto_rawDesc), len(file_fsm_state_keymanagers_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   14,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -34,8 +34,20 @@ func (v *View) IsMCPScope(tenant string, scopes ...string) bool {
 func (a *API) AllScopes() []string {
 	all := slices.Clone(a.GetScopes())
 	for _, r := range a.GetResources() {
-		all = append(all, r.GetScopes()...)
+		all = append(all, r.allScopes()...)
 	}
 	slices.Sort(all)
 	return slices.Compact(all)
+}
+
+func (r *APIResource) allScopes() []string {
+	return slices.Concat(append(r.ListScopeSets(), r.GetScopes())...)
+}
+
+// ListScopeSets returns the resource's scope sets as plain lists.
+func (r *APIResource) ListScopeSets() (sets [][]string) {
+	for _, set := range r.GetScopeSets() {
+		sets = append(sets, set.GetScopes())
+	}
+	return sets
 }

@@ -74,12 +74,12 @@ func describeRule(record proto.Message) (Ref, []reference) {
 
 func (a *API) references() []reference {
 	all := []reference{{"audience_access.roles", RefRole, a.GetAudienceAccess().GetRoles()}}
-	if !a.namesBuiltIn() { // its scopes are those of other key managers
+	if !a.NamesBuiltIn() { // its scopes are those of other key managers
 		return all
 	}
 	all = append(all, reference{"scopes", RefScope, a.GetScopes()})
 	for _, r := range a.GetResources() {
-		all = append(all, reference{"resources", RefScope, r.GetScopes()})
+		all = append(all, reference{"resources", RefScope, r.allScopes()})
 	}
 	return all
 }
@@ -183,11 +183,12 @@ func (r Rules) has(ref Ref) (found bool) {
 
 // CheckWrite returns a *MissingError if a record names what the tenant does not have. Any other error is a failed
 // read. The names in the stored version may stay, so that a rule that an upgrade, a restore or a forced deletion
-// has left incomplete can still be changed or disabled.
-func (r Rules) CheckWrite(record proto.Message) error {
+// has left incomplete can still be changed or disabled. newScopes are created with the record.
+func (r Rules) CheckWrite(record proto.Message, newScopes ...string) error {
+	created := []reference{{kind: RefScope, names: newScopes}}
 	self, references := describeRule(record)
 	tenant, ok := r.v.Tenant(r.tenant)
-	if !ok || r.findMissing(tenant, references, nil) == nil {
+	if !ok || r.findMissing(tenant, references, created) == nil {
 		return nil
 	}
 	var stored []reference
@@ -203,7 +204,7 @@ func (r Rules) CheckWrite(record proto.Message) error {
 	if err != nil {
 		return err
 	}
-	return r.findMissing(tenant, references, stored)
+	return r.findMissing(tenant, references, append(created, stored...))
 }
 
 func (r Rules) findMissing(tenant *Tenant, references, excused []reference) error {

@@ -18,6 +18,8 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -104,16 +106,40 @@ func (r *row) encodeLine() []byte {
 	r.Target = truncateString(r.Target)
 	r.Address = truncateString(r.Address)
 	out, err := json.Marshal(r)
-	if err == nil && len(out) > maxRow {
-		truncateFields(r.Before)
-		truncateFields(r.After)
-		out, err = json.Marshal(r)
+	for _, limit := range []int{maxRow / 2, maxValue} {
+		if err == nil && len(out) > maxRow {
+			r.dropUnchangedItems()
+			truncateFields(r.Before, limit)
+			truncateFields(r.After, limit)
+			out, err = json.Marshal(r)
+		}
 	}
 	if err != nil || len(out) > maxRow { // still too large after truncation
 		r.Before, r.After = nil, map[string]any{"left_out": "the change is too large to be told"}
 		out, _ = json.Marshal(r) // cannot fail: only strings are left
 	}
 	return escapeControls(out)
+}
+
+// dropUnchangedItems replaces a list that has changed, such as "resources", by "resources_removed" in Before and
+// "resources_added" in After. One changed item among thousands would otherwise be cut off.
+func (r *row) dropUnchangedItems() {
+	for _, name := range slices.Collect(maps.Keys(r.Before)) {
+		before, wasList := r.Before[name].([]any)
+		if after, isList := r.After[name].([]any); wasList && isList {
+			delete(r.Before, name)
+			delete(r.After, name)
+			r.Before[name+"_removed"], r.After[name+"_added"] = subtract(before, after), subtract(after, before)
+		}
+	}
+}
+
+func subtract(list, others []any) []any {
+	known := map[string]bool{}
+	for _, item := range others {
+		known[fmt.Sprintf("%#v", item)] = true
+	}
+	return slices.DeleteFunc(slices.Clone(list), func(item any) bool { return known[fmt.Sprintf("%#v", item)] })
 }
 
 func truncateString(s string) string {
@@ -123,11 +149,11 @@ func truncateString(s string) string {
 	return s
 }
 
-// truncateFields shortens each value in members whose JSON exceeds maxValue bytes. The replacement is a
+// truncateFields shortens each value in members whose JSON exceeds limit bytes. The replacement is a
 // string with the value's size and first bytes.
-func truncateFields(members map[string]any) {
+func truncateFields(members map[string]any, limit int) {
 	for name, value := range members {
-		if text, err := json.Marshal(value); err == nil && len(text) > maxValue {
+		if text, err := json.Marshal(value); err == nil && len(text) > limit {
 			members[name] = fmt.Sprintf("%d bytes that begin with %s", len(text), truncateString(strings.ToValidUTF8(string(text[:100]), "")))
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"fmt"
+	"maps"
 	"reflect"
 	"strings"
 	"unicode"
@@ -56,6 +57,10 @@ func describeCommand(v *state.View, c command.Command) row {
 	}
 	if action != "delete" {
 		r.After = redactedFields(record)
+	}
+	if put, ok := c.(*command.PutAPI); ok {
+		created := &command.PutAPI{NewScopes: put.GetNewScopes(), NewRoles: put.GetNewRoles()}
+		maps.Copy(r.After, redactedFields(created.ProtoReflect()))
 	}
 	for name, value := range r.Before { // keep only the fields that changed
 		if other, ok := r.After[name]; ok && reflect.DeepEqual(value, other) {

@@ -329,6 +329,9 @@ func trustChange(view func() *state.View, c command.Command) change {
 		}
 		return change{c.GetTenant(), Trust}
 	case *command.PutAPI:
+		if len(c.GetNewScopes())+len(c.GetNewRoles()) > 0 {
+			return change{c.GetApi().GetTenant(), GuardedAPIs | Roles}
+		}
 		return change{c.GetApi().GetTenant(), GuardedAPIs}
 	case *command.DeleteAPI:
 		return change{c.GetTenant(), GuardedAPIs}
