@@ -112,6 +112,9 @@ type Route struct {
 	// timeouts for them. Other routes get the whole body, up to Limits.Body, from c.PostBody. A streamed
 	// response is written after Serve returns, when Context is already cancelled.
 	Stream bool
+	// MaxBody, in bytes, lets a route take more than Limits.Body. Its handler must call ReadLargeBody once it has
+	// authenticated the caller, and before it uses the body.
+	MaxBody int
 
 	// Unavailable, if set, is called before a request is answered with 429 or 503. It may return the error to
 	// send instead, or nil.

@@ -33,14 +33,17 @@ func DecodeJSON(c *fasthttp.RequestCtx, into any) error {
 	if !isMediaType(media, "application/json") && !isMediaType(media, "application/merge-patch+json") {
 		return NewProblem(fasthttp.StatusUnsupportedMediaType, "unsupported_media_type", "", "send the body as application/json in UTF-8")
 	}
-	return decodeJSON(c.PostBody(), into)
+	if takesLargeBody(c) {
+		return decodeJSON(c.PostBody(), into, 8*maxJSONMembers)
+	}
+	return decodeJSON(c.PostBody(), into, maxJSONMembers)
 }
 
-func decodeJSON(body []byte, into any) error {
+func decodeJSON(body []byte, into any, maxMembers int) error {
 	if len(bytes.TrimLeft(body, " \t\r\n")) == 0 {
 		return badJSON("", "the body is empty; send a JSON document")
 	}
-	if err := checkJSON(body, reflect.TypeOf(into)); err != nil {
+	if err := checkJSON(body, reflect.TypeOf(into), maxMembers); err != nil {
 		return err
 	}
 	if string(bytes.Trim(body, " \t\r\n")) == "null" {
@@ -73,7 +76,7 @@ const (
 
 // checkJSON checks body before it is decoded into the type t. Package jsontext checks the syntax; the limits
 // and the rules for field names are ours.
-func checkJSON(body []byte, t reflect.Type) error {
+func checkJSON(body []byte, t reflect.Type, maxMembers int) error {
 	if !utf8.Valid(body) {
 		return badJSON("", "the body is not valid UTF-8")
 	}
@@ -81,7 +84,7 @@ func checkJSON(body []byte, t reflect.Type) error {
 		return badJSON("", "the body starts with a byte order mark; leave it out")
 	}
 	// checkMembers finds duplicates itself, because it also refuses those in another letter case.
-	c := jsonChecker{Decoder: jsontext.NewDecoder(bytes.NewBuffer(body), jsontext.AllowDuplicateNames(true)), body: body}
+	c := jsonChecker{Decoder: jsontext.NewDecoder(bytes.NewBuffer(body), jsontext.AllowDuplicateNames(true)), body: body, members: maxMembers}
 	if err := c.checkValue(make([]byte, 0, maxJSONDepth*(maxJSONName+1)), t); err != nil {
 		return err
 	}
@@ -96,7 +99,7 @@ func checkJSON(body []byte, t reflect.Type) error {
 type jsonChecker struct {
 	*jsontext.Decoder
 	body    []byte
-	members int
+	members int // how many more are allowed
 }
 
 // next returns the next token. It rewords the decoder's errors, which quote the body.
@@ -159,9 +162,9 @@ func (c *jsonChecker) checkMembers(path []byte, t reflect.Type) error {
 		if fields == nil {
 			fieldType, ok = elementOf(t, reflect.Map), true
 		}
-		c.members++
+		c.members--
 		switch {
-		case c.members > maxJSONMembers:
+		case c.members < 0:
 			return badJSON(string(field), "the body has too many fields")
 		case len(name) > maxJSONName:
 			return badJSON(string(path), "a field name is too long") // do not echo the long name in the response

@@ -89,7 +89,7 @@ func TestDecodeJSON(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			var into document
-			err := decodeJSON([]byte(tt.body), &into)
+			err := decodeJSON([]byte(tt.body), &into, maxJSONMembers)
 			if tt.detail == "" {
 				require.NoError(t, err, "refused")
 				return
@@ -145,7 +145,7 @@ func FuzzDecodeJSON(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
 		var into document
-		if err := decodeJSON(body, &into); err != nil {
+		if err := decodeJSON(body, &into, maxJSONMembers); err != nil {
 			var p *problem
 			require.ErrorAs(t, err, &p)
 			require.Equal(t, 400, p.status)
@@ -154,7 +154,8 @@ func FuzzDecodeJSON(f *testing.F) {
 		require.True(t, json.Valid(body), "%q is no JSON", body)
 		again, err := json.Marshal(into)
 		require.NoError(t, err, "%q does not encode", body)
-		if err := decodeJSON(again, new(document)); err != nil && !strings.Contains(err.Error(), "too many") && len(again) < 64<<10 {
+		err = decodeJSON(again, new(document), maxJSONMembers)
+		if err != nil && !strings.Contains(err.Error(), "too many") && len(again) < 64<<10 {
 			t.Fatalf("%q became %q, which is refused: %v", body, again, err)
 		}
 	})

@@ -58,6 +58,8 @@ func (s *Server) serve(c *fasthttp.RequestCtx, r *request) {
 	if route.Stream {
 		_ = c.SetReadDeadline(r.deadline.deadline)
 		_ = c.SetWriteDeadline(r.deadline.deadline)
+	} else if route.MaxBody > 0 && (r.headers.chunked || r.headers.size > int64(s.limits.Body)) {
+		defer s.endLargeBody(c, r)
 	} else if v := s.readBody(c, r); v.status != 0 {
 		s.rejectRequest(c, r, v)
 		return
@@ -131,7 +133,7 @@ func (s *Server) admitRequest(h *fasthttp.RequestHeader, r *request) rejection {
 			return rejection{status: 400, detail: "a segment of the path is not UTF-8"}
 		}
 	}
-	if r.isBodyHidden(h) || !r.match.route.Stream && r.headers.size > int64(s.limits.Body) {
+	if r.isBodyHidden(h) || !r.match.route.Stream && r.headers.size > int64(s.bodyLimit(r)) {
 		return rejection{status: 413, detail: "the request body is too large"}
 	}
 	return rejection{}
@@ -184,7 +186,7 @@ func (s *Server) readBody(c *fasthttp.RequestCtx, r *request) rejection {
 	body := r.body[:0]
 	defer func() { r.body = body }()
 	for {
-		if len(body) > s.limits.Body {
+		if len(body) > s.bodyLimit(r) {
 			return rejection{status: 413, detail: "the request body is too large"}
 		}
 		if len(body) == cap(body) {
@@ -206,7 +208,7 @@ func (s *Server) readBody(c *fasthttp.RequestCtx, r *request) rejection {
 			return rejection{status: 400, detail: "the request body is cut short"}
 		}
 	}
-	if len(body) > s.limits.Body {
+	if len(body) > s.bodyLimit(r) {
 		return rejection{status: 413, detail: "the request body is too large"}
 	}
 	c.Request.SetBodyRaw(body)
