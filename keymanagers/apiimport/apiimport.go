@@ -1,0 +1,144 @@
+// Package apiimport converts OpenAPI 2 and 3 documents, and the api.yaml of WSO2's apictl, to the rules of an API
+// (ADR 120). It reads no files and makes no requests. What it cannot convert, it closes or reports.
+package apiimport
+
+import (
+	"cmp"
+	"net/url"
+	"regexp"
+	"strings"
+
+	"github.com/keyraft/keyraft/internal/l10n"
+	"github.com/keyraft/keyraft/sdk/match"
+)
+
+const (
+	// MaxDocument limits the bytes of a document.
+	MaxDocument = 24 << 20
+	// MaxOperations limits the operations of an API.
+	MaxOperations = 5000
+
+	maxName  = 255  // bytes
+	maxText  = 2000 // bytes
+	maxList  = 100  // scopes of a set, sets of an operation, roles of a scope
+	maxNotes = 500
+)
+
+// Definition holds the parts of an API that a document can set.
+type Definition struct {
+	// Settings has the names of the admin API. "" is the default, and a list has one item in each line. A setting that
+	// the document's format cannot express is missing.
+	Settings  map[string]string
+	Resources []match.Resource
+}
+
+// Result is a converted document.
+type Result struct {
+	Definition
+	Scopes map[string]Scope // what the document says about its scopes
+	Notes  []Note
+}
+
+// Scope describes a scope of the document.
+type Scope struct {
+	DisplayName, Description string
+	Roles                    []string
+}
+
+// Note reports something that was not converted exactly. As an error, it says why a document is refused.
+type Note struct {
+	Line    int       `json:"line,omitempty"`
+	Place   string    `json:"place,omitempty"` // such as paths./orders.get.security[0]
+	Detail  l10n.Text `json:"detail"`
+	Further int       `json:"further,omitempty"` // how many more places have the same detail
+}
+
+// Message returns the note with its place.
+func (n *Note) Message() l10n.Text {
+	if n.Place == "" {
+		return l10n.Format("line %d: %s", n.Line, n.Detail)
+	}
+	return l10n.Format("line %d, %s: %s", n.Line, n.Place, n.Detail)
+}
+
+func (n *Note) Error() string { return n.Message().String() }
+
+// converter holds the state of one conversion.
+type converter struct {
+	*reader
+	Result
+	standIns   map[string]string
+	schemes    value // the security schemes of an OpenAPI document
+	isWSO2     bool
+	operations []operation
+}
+
+// Convert reads a document in JSON or YAML. Errors are of the type *Note.
+//
+// Once it knows the name that the document suggests for the API, it calls standInsFor. The result maps security schemes
+// that gateways cannot check, such as Basic, to the scope that a token needs in their place, or to "" for any token.
+func Convert(document string, standInsFor func(name string) map[string]string) (*Result, error) {
+	c := &converter{reader: newReader(document), Result: Result{Scopes: map[string]Scope{}}}
+	switch root := c.root; {
+	case root.has("openapi"), root.has("swagger"):
+		c.standIns = standInsFor(nameOf(root.get("info").get("title").text()))
+		c.convertOpenAPI()
+	case root.has("data") && strings.EqualFold(root.get("type").text(), "api"):
+		c.standIns = standInsFor(root.get("data").get("name").text())
+		c.convertProject(root.get("data"))
+	default:
+		root.fail(l10n.New("this is neither an OpenAPI document nor an api.yaml of apictl 4; of an older project, import its swagger.yaml"))
+	}
+	c.combineOperations()
+	if c.err != nil {
+		return nil, c.err
+	}
+	c.Notes = c.notes
+	return &c.Result, nil
+}
+
+var (
+	notInName    = regexp.MustCompile(`[^\pL\pN._]+`)
+	notInVersion = regexp.MustCompile(`[^!-.0-~]+`)
+)
+
+// nameOf turns a title into a name that fits a proxy's configuration.
+func nameOf(title string) string {
+	return strings.Trim(notInName.ReplaceAllString(strings.ToLower(shorten(title, maxName)), "-"), "-")
+}
+
+func versionOf(v value) string { return notInVersion.ReplaceAllString(shorten(v.text(), maxName), "-") }
+
+// descriptionOf shortens a description to what the catalogue holds.
+func descriptionOf(v value) string {
+	if len(v.text()) > maxText {
+		v.note(l10n.Format("the description is cut off after %d bytes", maxText))
+	}
+	return shorten(v.text(), maxText)
+}
+
+func shorten(text string, limit int) string {
+	if text = strings.TrimSpace(text); len(text) <= limit {
+		return text
+	}
+	return strings.ToValidUTF8(text[:limit-len("…")], "") + "…"
+}
+
+// IsAddress reports whether text is a web address that the catalogue may show. It can hold no credentials.
+func IsAddress(text string) bool {
+	u, err := url.Parse(text)
+	isWeb := err == nil && (u.Scheme == "https" || u.Scheme == "http")
+	isPlain := len(text) <= maxText && !strings.ContainsAny(text, "?# ")
+	return isWeb && isPlain &&
+		u.Hostname() != "" && u.User == nil
+}
+
+// checkContext returns a base path without a slash at its end, and fails if no API can have it.
+func checkContext(at value, path string) string {
+	path = strings.TrimSuffix("/"+strings.TrimPrefix(path, "/"), "/")
+	sample := match.Resource{Path: cmp.Or(strings.ReplaceAll(path, "{version}", "v"), "/")}
+	if sample.Check() != nil || strings.ContainsAny(sample.Path, "{}*") {
+		at.fail(l10n.New("the base path must be a plain path, such as /orders/v1"))
+	}
+	return path
+}

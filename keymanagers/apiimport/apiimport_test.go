@@ -1,0 +1,247 @@
+package apiimport
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/sdk/match"
+)
+
+const head = `openapi: 3.1.0
+components:
+  securitySchemes: {o: {type: oauth2}, id: {type: openIdConnect}, jwt: {type: http, scheme: Bearer}, key: {type: apiKey},
+    basic: {type: http, scheme: basic}, near: {$ref: '#/components/securitySchemes/o'}}
+`
+
+const project = `type: api
+data:
+  name: Pizza
+  context: /pizza
+  version: 1.10
+  lifeCycleStatus: BLOCKED
+  visibility: RESTRICTED
+  keyManagers: [Resident Key Manager, okta]
+  endpointConfig: {production_endpoints: {url: 'https://backend.example'}}
+  scopes: [{scope: {name: bake, displayName: Bake, bindings: [cook]}}]
+  operations:
+    - {verb: GET, target: '/menu?day={day}', authType: None}
+    - {verb: POST, target: /*, authType: Application User, scopes: [bake, order]}
+`
+
+func convert(document string) (*Result, error) {
+	return Convert(document, func(string) map[string]string { return map[string]string{"basic": "legacy"} })
+}
+
+func mustConvert(t *testing.T, document string) *Result {
+	t.Helper()
+	result, err := convert(document)
+	require.NoError(t, err, document)
+	return result
+}
+
+func (d Definition) summarize() string {
+	var lines []string
+	for _, r := range d.Resources {
+		lines = append(lines, r.Method+" "+r.Path+": "+describe(r))
+	}
+	return strings.Join(lines, "; ")
+}
+
+func TestSecurityRequirementsKeepTheirMeaning(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		operation, want string
+		isNoted         bool
+	}{
+		{"", "root", false},
+		{"security: [o: [b, a]]", "a + b", false},
+		{"security: [o: [a], id: [b]]", "a, b", false},
+		{"security: [{o: [a], id: [b]}, near: [c]]", "a + b, c", false},
+		{"security: [o: [a, b], o: [a]]", "a", false},
+		{"security: [o: [a], jwt: []]", "any valid token", false},
+		{"security: [jwt: [boss]]", "boss", false},
+		{"security: [{basic: [], o: [a]}]", "a + legacy", false},
+		{"<<: {security: [o: [a]]}", "a", false},
+		{"x-scope: a", "a + root", false},
+		{"security: []", "no token needed", true},
+		{"security: [o: [a], {}]", "no token needed", true},
+		{"security: [key: [], o: [a]]", "a", true},
+		{"security: [{key: [], o: [a]}]", "closed to all", true},
+		{"security: [o: [a b]]", "closed to all", true},
+		{"$ref: 'https://example.com/operation'", "closed to all", true},
+		{"securty: [o: [a]]", "root", true},
+		{"x-required-roles: [a]", "root", true},
+		{"x-auth-type: None", "root", true},
+	} {
+		got := mustConvert(t, head+"security: [o: [root]]\npaths: {/a: {get: {"+tt.operation+"}}}")
+		assert.Equal(t, "GET /a: "+tt.want, got.summarize(), tt.operation)
+		assert.Equal(t, tt.isNoted, len(got.Notes) > 0, tt.operation)
+	}
+	elsewhere := strings.Replace(head, "'#/", "'other.yaml#/", 1)
+	assert.Equal(t, "GET /a: closed to all", mustConvert(t, elsewhere+"paths: {/a: {get: {security: [near: []]}}}").summarize())
+}
+
+func TestPathTemplatesAreConverted(t *testing.T) {
+	t.Parallel()
+	for path, want := range map[string]string{
+		"/{id}:cancel": "/{id}:cancel", "/{name}.{ext}": "/{name}.{ext}", "/{a}{b}": "/{a}", "/a{.ext}": "/a.{ext}", "/a{?q}": "/a",
+		"/a b": "/a%20b", "/a#b": "/a", "/{proxy+}": "/{path}/*", "/{name=shelves/*}:move": "/shelves/{id}:move",
+		"/{+name}:move": "/{name}:move", `/{id:\d{3}}`: "/{id}", "/*": "/%2A", "/:id": "/%3Aid",
+	} {
+		assert.Equal(t, "GET "+want+": any valid token", mustConvert(t, head+"paths: {'"+path+"': {get: {}}}").summarize())
+	}
+}
+
+func TestNoRequestFallsToAWeakerOperation(t *testing.T) {
+	t.Parallel()
+	const items = "servers: [url: /v1]\nx-a: &a {get: {security: [o: [a]]}}\nx-b: &b {get: {security: [o: [b]]}}\n"
+	for paths, want := range map[string]string{
+		"'/{x}': *a, '/{y}/': *b":                            "GET /{x}: a + b",
+		"'/x?acl': *a, /x: *b":                               "GET /x: a + b",
+		"'/x?acl': *a":                                       "GET /x: closed to all",
+		"'/{+x}:end': *a, '/{y+}': *b":                       "GET /{x}:end: a; GET /{path}/*: a + b",
+		"/x: {$ref: /etc/passwd}":                            " /x: closed to all",
+		"/x: *a, /y: {$ref: '#/paths/~1x'}":                  "GET /x: a; GET /y: a",
+		"/x: {$ref: '#/x-a', servers: [url: /v1/more]}":      "GET /more/x: a",
+		"/x: {$ref: '#/x-a', servers: [url: 'http://h/v2']}": "GET /x: closed to all",
+	} {
+		assert.Equal(t, want, mustConvert(t, head+items+"paths: {"+paths+"}").summarize(), paths)
+	}
+}
+
+func TestTheFirstServerGivesAddressAndContext(t *testing.T) {
+	t.Parallel()
+	for document, want := range map[string][2]string{
+		"swagger: 2.0\nhost: h\nbasePath: /v1/\nschemes: [http, https]":             {"https://h/v1", "/v1"},
+		head + "servers: [{url: 'https://{h}/{h}', variables: {h: {default: eu}}}]": {"https://eu/eu", "/eu"},
+		head + "servers: [url: 'https://me:secret@h/v1?key=secret', url: /v2]":      {"https://h/v1", "/v1"},
+		head + "servers: [url: 'javascript://h/v1']":                                {"", "/v1"},
+		head + "servers: [url: /]":                                                  {"", ""},
+	} {
+		got := mustConvert(t, document+"\npaths: {/a: {get: {}}}").Settings
+		assert.Equal(t, want, [2]string{got["address"], got["context"]}, document)
+	}
+}
+
+func TestJSONMayUseAllItsEscapes(t *testing.T) {
+	t.Parallel()
+	got := mustConvert(t, "\ufeff"+`{"swagger":"2.0","info":{"description":"\ud83d\ude00"},"paths":{"\/a":{"get":{}}}}`)
+	assert.Equal(t, "\U0001F600", got.Settings["description"])
+	assert.Equal(t, "GET /a: any valid token", got.summarize())
+}
+
+func TestAProjectKeepsItsRestrictions(t *testing.T) {
+	t.Parallel()
+	got := mustConvert(t, project)
+	assert.Equal(t, "GET /menu: no token needed; POST /*: bake, order", got.summarize())
+	assert.Equal(t, map[string]string{
+		"version": "1.10", "context": "/pizza/{version}", "enabled": "false", "api_keys": "false", "key_managers": "resident\nokta",
+		"address": "", "audience": "", "description": "",
+	}, got.Settings)
+	assert.Equal(t, Scope{DisplayName: "Bake", Roles: []string{"cook"}}, got.Scopes["bake"])
+	for _, place := range []string{"data.visibility", "data.operations[1].authType"} {
+		assert.Contains(t, fmt.Sprint(got.Notes), place)
+	}
+	got = mustConvert(t, project+"  securityScheme: [oauth2, mutualssl, mutualssl_mandatory]")
+	assert.Equal(t, "GET /menu: closed to all; POST /*: closed to all", got.summarize())
+}
+
+var badDocuments = map[string]string{
+	"":                       "line 1: this is neither",
+	"a: b\n c: d":            "line 2: this is not valid YAML",
+	"{\"a\":\n{\"b\": tru}}": "line 2, /a/b: this is not valid JSON",
+	`{"a":1`:                 "this is not valid JSON",
+	`{"a":1} {}`:             "a second document",
+	head + "---\n" + head:    "a second document",
+	"openapi: 4.0.0":         "line 1, openapi:",
+
+	head + "paths: {}":                                        "line 5, paths: the document has no operations",
+	head + "paths: {a: {get: {}}}":                            "line 5, paths.a: a path must",
+	head + "paths: {'/{a': {get: {}}}":                        "line 5, paths./{a.get:",
+	head + "paths: {/../a: {get: {}}}":                        "line 5, paths./../a.get:",
+	head + "paths: {/a: {get: {}, security: []}}":             "paths./a.security: a path has no such member",
+	head + "paths: {/a: {get: {},\n get: {}}}":                "line 6, paths./a.get: the field appears twice",
+	head + "paths: {/a: {get: {security: null}}}":             "get.security: a value is missing",
+	head + "paths: {/a: {get: {security: [null]}}}":           "get.security[0]: a value is missing",
+	head + "paths: {/a: {get: {security: {}}}}":               "get.security: this must be a list",
+	head + "paths: {/a: {get: {security: [o: a]}}}":           "get.security[0].o: this must be a list",
+	head + "paths: {/a: {get: {security: [x: []]}}}":          "get.security[0].x: the document does not define",
+	head + "paths: {/a: {$ref: '#/paths/~1a'}}":               "paths./a: the references form a loop",
+	head + "paths: {/a: {$ref: '#/none'}}":                    "paths./a.$ref: the document has no object",
+	head + "paths: &p {<<: *p}":                               "line 5",
+	strings.Replace(project, "verb: GET", "verb: PUBLISH", 1): "line 12, data.operations[0].verb:",
+}
+
+func TestABadDocumentNamesThePlace(t *testing.T) {
+	t.Parallel()
+	for document, want := range badDocuments {
+		_, err := convert(document)
+		assert.ErrorContains(t, err, want, document)
+	}
+}
+
+func TestBombsAreBounded(t *testing.T) {
+	t.Parallel()
+	laughs := head + "x-0: &n0 {get: {}}\n"
+	for i := range 20 {
+		laughs += fmt.Sprintf("x-%d: &n%[1]d {<<: [%s]}\n", i+1, strings.Repeat(fmt.Sprintf("*n%d ,", i), 9))
+	}
+	assert.Equal(t, "GET /a: any valid token", mustConvert(t, laughs+"paths: {/a: *n20}").summarize())
+	wide := fmt.Sprintf("x-r: &r {o: [%s]}\npaths: {/a: {get: {security: [%s]}}}", strings.Repeat("a,", 5000), strings.Repeat("*r ,", 5000))
+	for want, document := range map[string]string{
+		"too many values": head + wide,
+		"too large":       "[" + strings.Repeat("a,", maxValues/2) + "]",
+		"not valid YAML":  strings.Repeat("[", 100_000),
+		"not valid JSON":  strings.Repeat(`{"a":`, 100_000),
+	} {
+		_, err := convert(document)
+		assert.ErrorContains(t, err, want)
+	}
+}
+
+func TestMergeKeepsWhatWasSetByHand(t *testing.T) {
+	t.Parallel()
+	withScope := func(scope string) Definition {
+		d := Definition{Settings: map[string]string{"version": scope}, Resources: []match.Resource{{Path: "/other"}}}
+		if scope != "" {
+			d.Resources = append(d.Resources, match.Resource{Path: "/a", Scopes: []string{scope}})
+		}
+		return d
+	}
+	for _, tt := range []struct{ last, stored, document, want, action string }{
+		{"", "", "a", "a", "add"}, {"a", "a", "b", "b", "change"}, {"a", "a", "", "", "remove"},
+		{"", "own", "", "own", "keep"}, {"a", "own", "b", "own", "keep"}, {"a", "own", "", "own", "keep"}, {"a", "", "a", "", "keep"},
+	} {
+		in := Import{Stored: withScope(tt.stored), Document: withScope(tt.document)}
+		in.Baseline = Merge(Import{Stored: withScope(""), Document: withScope(tt.last)}).Baseline
+		got := Merge(in)
+		assert.Equal(t, withScope(tt.want), got.Definition, "%+v", tt)
+		assert.Contains(t, got.Changes, Change{tt.action, "operation", "* /a", tt.stored, tt.document})
+		again := Merge(Import{Stored: got.Definition, Document: in.Document, Baseline: got.Baseline})
+		assert.Equal(t, got.Definition, again.Definition, "%+v again", tt)
+		in.Overwrite = true
+		assert.Equal(t, in.Document.Resources, Merge(in).Resources, "%+v overwritten", tt)
+	}
+}
+
+func FuzzConvert(f *testing.F) {
+	for document := range badDocuments {
+		f.Add(document)
+	}
+	f.Add(project)
+	f.Add(head + "servers: [url: 'http://h/v1']\npaths: {'/{a=b/*}:c': {get: {security: [o: [a, b], key: []]}}}")
+	f.Fuzz(func(t *testing.T, document string) {
+		got, err := convert(document)
+		if err != nil {
+			return
+		}
+		assert.NotEmpty(t, got.Resources)
+		for _, r := range got.Resources {
+			assert.NoError(t, r.Check())
+		}
+	})
+}

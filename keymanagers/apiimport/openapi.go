@@ -1,0 +1,259 @@
+package apiimport
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/keyraft/keyraft/internal/l10n"
+	"github.com/keyraft/keyraft/sdk/match"
+)
+
+// The members that are converted, or that have no bearing on access.
+var (
+	rootMembers = strings.Fields(`openapi swagger info servers host basePath schemes paths security securityDefinitions components
+		definitions parameters responses consumes produces tags externalDocs webhooks jsonSchemaDialect $self x-wso2-security`)
+	pathMembers      = strings.Fields("$ref summary description servers parameters")
+	operationMembers = strings.Fields(`$ref security servers summary description operationId tags externalDocs parameters requestBody
+		responses callbacks deprecated consumes produces schemes x-scope`)
+	methods = strings.Fields("get put post delete options head patch trace query")
+)
+
+var (
+	knownVersion    = regexp.MustCompile(`^(2(\.0)?|3\.[0-2](\..*)?)$`)
+	accessExtension = regexp.MustCompile(`(?i)auth|secur|scope|permission|role|polic|acl|access|admin|internal|private|throttl|limit`)
+	serverURL       = regexp.MustCompile(`^(?:([^/]*//)(?:[^/?#]*@)?([^/?#]*))?([^?#]*)`) // scheme, host, path
+	serverVariable  = regexp.MustCompile(`\{[^{}]*\}`)
+)
+
+func (c *converter) convertOpenAPI() {
+	root, info := c.root, c.root.get("info")
+	version := root.get("openapi")
+	c.schemes = root.get("components").get("securitySchemes")
+	if !root.has("openapi") {
+		version, c.schemes = root.get("swagger"), root.get("securityDefinitions")
+	}
+	if !knownVersion.MatchString(version.text()) {
+		version.fail(l10n.New("the import reads the OpenAPI versions 2.0 and 3.0 to 3.2"))
+	}
+	for name, member := range root.members() {
+		c.isWSO2 = c.isWSO2 || strings.HasPrefix(name, "x-wso2-")
+		noteUnknown(name, member, rootMembers)
+	}
+	address, base := c.findServer()
+	c.Settings = map[string]string{
+		"version": versionOf(info.get("version")), "address": address, "context": base,
+		"description": cmp.Or(descriptionOf(info.get("description")), descriptionOf(info.get("summary"))),
+	}
+	if root.has("x-wso2-basePath") { // the servers may then be the backend
+		c.Settings["context"], c.Settings["address"] = c.contextInWSO2(root.get("x-wso2-basePath")), ""
+	}
+	c.readScopes()
+	for _, paths := range []value{root.get("paths"), root.get("x-ms-paths")} {
+		for path, item := range paths.members() {
+			if !strings.HasPrefix(path, "x-") {
+				c.convertPathItem(item, base, c.convertPath(item, path))
+			}
+		}
+	}
+	if len(c.operations) == 0 { // an API without resources allows every path
+		root.get("paths").fail(l10n.New("the document has no operations"))
+	}
+}
+
+// noteUnknown reports a member that may be a mistyped restriction, or one for another gateway.
+func noteUnknown(name string, member value, known []string) {
+	if !slices.Contains(known, name) && (!strings.HasPrefix(name, "x-") || accessExtension.MatchString(name)) {
+		member.note(l10n.Format("%.100s is not converted; if it limits access, set that limit yourself", name))
+	}
+}
+
+// findServer returns the API's address, which may be "", and its base path.
+func (c *converter) findServer() (address, base string) {
+	at := c.root.get("host")
+	if c.root.has("openapi") {
+		at = c.root.get("servers")
+		address, base = readServers(at)
+	} else if base = checkContext(c.root.get("basePath"), c.root.get("basePath").text()); at.text() != "" {
+		address = "https://" + at.text() + base
+		if schemes := c.root.get("schemes").texts(); len(schemes) > 0 && !slices.Contains(schemes, "https") {
+			address = schemes[0] + "://" + at.text() + base
+		}
+	}
+	if address != "" && !IsAddress(address) {
+		at.note(l10n.New("this is no address for the catalogue; set one with --address"))
+		address = ""
+	}
+	return address, base
+}
+
+// readServers returns the address and base path of the first server in a list.
+func readServers(list value) (address, base string) {
+	for i, server := range list.items() {
+		text := serverVariable.ReplaceAllStringFunc(server.get("url").text(), func(variable string) string {
+			if definition := server.get("variables").get(strings.Trim(variable, "{}")); definition.has("default") {
+				return definition.get("default").text()
+			}
+			return variable
+		})
+		parts := serverURL.FindStringSubmatch(text)
+		if i > 0 {
+			if strings.Trim(parts[3], "/") != strings.Trim(base, "/") {
+				server.note(l10n.New("this server has another base path than the first, which is the one that counts"))
+			}
+			continue
+		}
+		if base = checkContext(server.get("url"), strings.TrimPrefix(parts[3], ".")); parts[1] != "" {
+			address = parts[1] + parts[2] + base
+		}
+	}
+	return address, base
+}
+
+func (c *converter) readScopes() {
+	for _, scheme := range c.schemes.members() {
+		scheme, _ = scheme.resolve()
+		flows := []value{scheme} // as in version 2
+		for name, flow := range scheme.get("flows").members() {
+			if !strings.HasPrefix(name, "x-") {
+				flows = append(flows, flow)
+			}
+		}
+		for _, flow := range flows {
+			if scopes := flow.get("scopes"); scopes.isObject() {
+				for name, description := range scopes.members() {
+					if !description.isObject() { // an extension
+						c.addScope(description, name, Scope{Description: descriptionOf(description)})
+					}
+				}
+			}
+			for name, roles := range flow.get("x-scopes-bindings").members() {
+				c.addScope(roles, name, Scope{Roles: rolesOf(roles)})
+			}
+		}
+	}
+	for _, scope := range c.root.get("x-wso2-security").get("apim").get("x-wso2-scopes").items() {
+		name := scope.get("key").text()
+		c.addScope(scope, name, Scope{Description: descriptionOf(scope.get("description")), Roles: rolesOf(scope.get("roles"))})
+	}
+}
+
+func (c *converter) addScope(at value, name string, scope Scope) {
+	scope.Description = cmp.Or(c.Scopes[name].Description, scope.Description)
+	scope.Roles = slices.Compact(slices.Sorted(slices.Values(append(scope.Roles, c.Scopes[name].Roles...))))
+	if c.Scopes[name] = scope; len(scope.Roles) > maxList {
+		at.fail(l10n.New("at most 100 names"))
+	}
+}
+
+func (c *converter) convertPathItem(item value, base string, path template) {
+	item, isWhole := item.resolve()
+	if !isWhole {
+		c.addOperation(operation{at: item, template: path})
+	}
+	convert := func(method string, at value) {
+		o := operation{at: at, method: strings.ToUpper(method), template: path}
+		at, isWhole := at.required().resolve()
+		if isWhole {
+			o.rule = c.findRule(at)
+		}
+		servers := at.get("servers")
+		if len(servers.items()) == 0 {
+			servers = item.get("servers")
+		}
+		switch _, ownBase := readServers(servers); {
+		case len(servers.items()) == 0:
+		case match.IsBelow(ownBase, base):
+			o.path = ownBase[len(base):] + o.path
+		default:
+			servers.note(l10n.New("this server lies outside the API's base path, so the operation is closed"))
+			o.rule = rule{}
+		}
+		c.addOperation(o)
+	}
+	for name, member := range item.members() {
+		switch {
+		case slices.Contains(methods, name):
+			convert(name, member)
+		case name == "x-amazon-apigateway-any-method":
+			convert("", member)
+		case name == "additionalOperations":
+			for method, at := range member.members() {
+				convert(method, at)
+			}
+		case strings.HasPrefix(name, "x-"), slices.Contains(pathMembers, name):
+			noteUnknown(name, member, pathMembers)
+		default:
+			member.fail(l10n.New("a path has no such member; write methods in lower case, and security inside each of them"))
+		}
+	}
+}
+
+// findRule returns the rule of an operation.
+func (c *converter) findRule(at value) (r rule) {
+	isExempt := c.isWSO2 && strings.EqualFold(at.get("x-auth-type").text(), "None")
+	switch {
+	case isExempt:
+		r = public
+	case at.has("security"):
+		r = c.convertSecurity(at.get("security"))
+	case c.root.has("security"):
+		r = c.convertSecurity(c.root.get("security"))
+	default: // OpenAPI reads this as public, but many documents just do not describe their security
+		at.note(l10n.New("the document names no security for this operation, so it needs a valid token"))
+		r = anyToken
+	}
+	if scope := at.get("x-scope"); !isExempt && scope.isList() {
+		r = r.and(scope, allOf(scope, scope.texts()...))
+	} else if !isExempt && scope.text() != "" {
+		r = r.and(scope, allOf(scope, scope.text()))
+	}
+	if tls := c.root.get("x-wso2-mutual-ssl"); tls.text() == "mandatory" {
+		r = r.and(tls, c.requireStandIn(tls, "mutualssl"))
+	}
+	for name, member := range at.members() {
+		if name == "x-auth-type" && c.isWSO2 {
+			noteAuthType(member)
+		} else {
+			noteUnknown(name, member, operationMembers)
+		}
+	}
+	return r
+}
+
+// convertSecurity converts a list of Security Requirement Objects (OpenAPI 3.1 §4.8.30). A request must meet one of
+// them, with all of its schemes and scopes.
+func (c *converter) convertSecurity(list value) (r rule) {
+	requirements := list.required().items()
+	if len(requirements) == 0 {
+		return public
+	}
+	for _, requirement := range requirements {
+		all := public
+		for name, scopes := range requirement.required().members() {
+			all = all.and(scopes, c.convertScheme(scopes, name)).and(scopes, allOf(scopes, scopes.required().texts()...))
+		}
+		r = r.or(requirement, all)
+	}
+	return r
+}
+
+func (c *converter) convertScheme(at value, name string) rule {
+	if _, hasStandIn := c.standIns[name]; hasStandIn {
+		return c.requireStandIn(at, name)
+	}
+	if !c.schemes.has(name) {
+		at.fail(l10n.New("the document does not define this security scheme; define it, or say with --scheme which scope stands in for it"))
+	}
+	scheme, _ := c.schemes.get(name).resolve()
+	says := func(member, text string) bool { return strings.EqualFold(scheme.get(member).text(), text) }
+	switch {
+	case says("type", "oauth2"), says("type", "openIdConnect"), says("type", "http") && says("scheme", "bearer"):
+		return anyToken
+	case says("type", "apiKey") && says("in", "header") && says("name", "Authorization"): // version 2 has no other way to say it
+		scheme.note(l10n.New("a key in the Authorization header is taken to be an access token"))
+		return anyToken
+	}
+	return c.requireStandIn(at, name)
+}

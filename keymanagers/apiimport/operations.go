@@ -1,0 +1,218 @@
+package apiimport
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/keyraft/keyraft/internal/l10n"
+	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/sdk/match"
+)
+
+// rule says who may call an operation. The zero value admits nobody.
+type rule struct {
+	public bool
+	sets   [][]string // a token needs all scopes of one
+}
+
+var (
+	public   = rule{public: true}
+	anyToken = rule{sets: [][]string{{}}}
+)
+
+// allOf returns the rule that requires all of the scopes.
+func allOf(at value, scopes ...string) rule {
+	for _, scope := range scopes {
+		if !oauth.ValidScope(scope) || len(scope) > maxName {
+			at.note(l10n.Format("no token can have the scope %.100q, so this requirement admits nobody", scope))
+			return rule{}
+		}
+	}
+	return simplify(at, [][]string{scopes})
+}
+
+func (r rule) or(at value, other rule) rule {
+	if r.public || other.public {
+		return public
+	}
+	return simplify(at, slices.Concat(r.sets, other.sets))
+}
+
+func (r rule) and(at value, other rule) rule {
+	switch {
+	case r.public:
+		return other
+	case other.public:
+		return r
+	}
+	var sets [][]string
+	for _, a := range r.sets {
+		for _, b := range other.sets {
+			sets = append(sets, slices.Concat(a, b))
+		}
+	}
+	return simplify(at, sets)
+}
+
+// simplify sorts the sets, so that the document's order makes no difference, and drops each that contains another.
+func simplify(at value, sets [][]string) (out rule) {
+	for i, set := range sets {
+		sets[i] = slices.Compact(slices.Sorted(slices.Values(set)))
+	}
+	slices.SortFunc(sets, func(a, b []string) int { return cmp.Or(len(a)-len(b), slices.Compare(a, b)) })
+	for _, set := range sets {
+		isMissing := func(scope string) bool { _, found := slices.BinarySearch(set, scope); return !found }
+		if !slices.ContainsFunc(out.sets, func(smaller []string) bool { return !slices.ContainsFunc(smaller, isMissing) }) {
+			out.sets = append(out.sets, set)
+		}
+		if len(out.sets) > maxList || len(set) > maxList {
+			at.fail(l10n.Format("an operation can have at most %d alternatives, with as many scopes in each", maxList))
+		}
+		if !at.spend(1 + len(set)) {
+			return rule{}
+		}
+	}
+	return out
+}
+
+// requireStandIn returns the rule for a security scheme that gateways cannot check.
+func (c *converter) requireStandIn(at value, scheme string) rule {
+	scope, found := c.standIns[scheme]
+	if !found {
+		at.note(l10n.Format("gateways cannot check the scheme %.100s, so it admits nobody; to accept tokens and Keyraft's API keys in its place, import with --scheme %.100s=SCOPE", scheme, scheme))
+		return rule{}
+	}
+	return allOf(at, strings.Fields(scope)...)
+}
+
+type operation struct {
+	at     value
+	method string // "": any
+	template
+	rule
+}
+
+// template is a converted path.
+type template struct {
+	path       string
+	isNarrower bool // it may miss requests that the document's path matches
+	isWider    bool // it matches requests that the document's path does not
+}
+
+var (
+	// The forms of RFC 6570, WSO2 and Google's HTTP rules, beside OpenAPI's {name}.
+	queryVariables = regexp.MustCompile(`(\{[?&][^{}]*\}|[?&][^=&{}]+=\{[^{}]+\})+$`)
+	restVariable   = regexp.MustCompile(`/\{(\w+\+|\*\*?\w+|\w+=\*\*)\}$`)
+	namedSegments  = regexp.MustCompile(`\{[\w.]+=((?:[\w.-]+|\*)(?:/(?:[\w.-]+|\*))*)\}`)
+	oddVariable    = regexp.MustCompile(`\{[^{}]*[+*:=/?#;%\\](?:[^{}]|\{[^{}]*\})*\}`)
+	variableRun    = regexp.MustCompile(`(\{[^{}]+\})(\{[^{}]+\})+`)
+	// foreignSyntax matches the beginning of what other routers take for a parameter.
+	foreignSyntax = regexp.MustCompile(`/[:<\[(]|\*`)
+	notRouted     = regexp.MustCompile(`\?.*|;[^/]*`)
+	slashes       = regexp.MustCompile(`//+`)
+)
+
+func (c *converter) convertPath(at value, path string) (t template) {
+	if !strings.HasPrefix(path, "/") || len(path) > maxText {
+		at.fail(l10n.New("a path must begin with / and have at most 1000 bytes"))
+		return t
+	}
+	path = strings.ReplaceAll(queryVariables.ReplaceAllString(path, ""), "{.", ".{")
+	path = namedSegments.ReplaceAllStringFunc(path, func(variable string) string {
+		return strings.ReplaceAll(namedSegments.FindStringSubmatch(variable)[1], "*", "{id}")
+	})
+	rest := ""
+	if restVariable.MatchString(path) {
+		path, rest = restVariable.ReplaceAllString(path, ""), "/{path}/*"
+	} else if c.isWSO2 && strings.HasSuffix(path, "/*") {
+		path, rest = strings.TrimSuffix(path, "/*"), "/*"
+	}
+	path = oddVariable.ReplaceAllStringFunc(path, func(variable string) string {
+		at.note(l10n.New("this parameter matches any one segment, and no value with a slash"))
+		t.isNarrower = true
+		name, _, _ := strings.Cut(nameOf(variable), "-")
+		return "{" + cmp.Or(name, "id") + "}"
+	})
+	path, _, _ = strings.Cut(variableRun.ReplaceAllString(path, "$1"), "#") // clients send no fragment
+	if plain := slashes.ReplaceAllString(notRouted.ReplaceAllString(path, ""), "/"); plain != path {
+		at.note(l10n.New("rules cannot depend on a query, a semicolon or an empty segment, so this is closed unless the document has the plain path too"))
+		path, t.isWider = plain, true
+	}
+	path = foreignSyntax.ReplaceAllStringFunc(path, func(text string) string {
+		at.note(l10n.Format("%s matches only itself in OpenAPI; write a parameter as {id}, and the rest of a path as {path+}", text))
+		t.isNarrower = true
+		return fmt.Sprintf("%s%%%X", text[:len(text)-1], text[len(text)-1])
+	})
+	t.path = strings.ReplaceAll(path, " ", "%20") + rest
+	return t
+}
+
+func (c *converter) addOperation(o operation) {
+	if err := (&match.Resource{Method: o.method, Path: o.path}).Check(); err != nil {
+		o.at.fail(l10n.FromError(err))
+	}
+	if len(c.operations) == MaxOperations {
+		o.at.fail(l10n.Format("an API can have at most %d operations; split the document", MaxOperations))
+	}
+	if o.public {
+		o.at.note(l10n.New("the document makes this operation public, so it needs no token"))
+	}
+	// Operations can share a rule, but each stores it.
+	if o.at.spend(len(fmt.Sprint(o.sets)) / 4) {
+		c.operations = append(c.operations, o)
+	}
+}
+
+// combineOperations sets c.Resources. A request that may be meant for several operations must satisfy them all.
+func (c *converter) combineOperations() {
+	var distinct []operation
+	positions := map[string]int{}
+	for _, o := range c.operations {
+		key := keyOf(o.method, o.path)
+		if i, found := positions[key]; !found {
+			positions[key], distinct = len(distinct), append(distinct, o)
+		} else if c.err == nil {
+			o.at.note(l10n.New("this operation matches the same requests as an earlier one, so these must meet the requirements of both"))
+			distinct[i].rule, distinct[i].isWider = distinct[i].and(o.at, o.rule), distinct[i].isWider && o.isWider
+		}
+	}
+	for _, o := range distinct {
+		if o.isWider {
+			o.rule = rule{}
+		}
+		if strings.HasSuffix(o.path, "/*") {
+			o.rule = c.tightenWildcard(o)
+		}
+		c.Resources = append(c.Resources, o.toResource())
+	}
+}
+
+// tightenWildcard adds the rules of the narrowed paths to that of a wildcard which would get the requests they miss.
+func (c *converter) tightenWildcard(wildcard operation) rule {
+	prefixOf := func(path string) string { return path[:strings.IndexAny(path+"{", "{*%")] }
+	for _, o := range c.operations {
+		sharesMethod := o.method == wildcard.method || o.method == "" || wildcard.method == ""
+		if !o.isNarrower || !sharesMethod || !o.at.spend(1) {
+			continue
+		}
+		if a, b := prefixOf(o.path), prefixOf(wildcard.path); strings.HasPrefix(a, b) || strings.HasPrefix(b, a) {
+			wildcard.at.note(l10n.New("this also gets requests for paths that were not converted exactly, so it has their requirements too"))
+			wildcard.rule = wildcard.and(o.at, o.rule)
+		}
+	}
+	return wildcard.rule
+}
+
+// toResource uses scope sets only where it must, because older gateways do not know them.
+func (o operation) toResource() match.Resource {
+	out := match.Resource{Method: o.method, Path: o.path, Public: o.public, Closed: !o.public && len(o.sets) == 0}
+	if slices.ContainsFunc(o.sets, func(set []string) bool { return len(set) > 1 }) {
+		out.ScopeSets = o.sets
+	} else {
+		out.Scopes = slices.Concat(o.sets...)
+	}
+	return out
+}

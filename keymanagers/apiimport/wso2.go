@@ -1,0 +1,166 @@
+package apiimport
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/keyraft/keyraft/internal/l10n"
+	"github.com/keyraft/keyraft/sdk/match"
+)
+
+// projectMembers lists the members of api.yaml that are converted, or that have no bearing on access.
+var projectMembers = strings.Fields(`name description context version type lifeCycleStatus securityScheme scopes operations keyManagers
+	audiences advertiseInfo id provider tags categories businessInformation createdTime lastUpdatedTime lastUpdatedTimestamp hasThumbnail
+	cacheTimeout responseCachingEnabled isRevision revisionId revisionedApiId enableStore transport endpointImplementationType
+	gatewayVendor gatewayType organizationId additionalProperties additionalPropertiesMap websubSubscriptionConfiguration
+	displayName subscriptionAvailability subtypeConfiguration workflowStatus target verb authType usedProductIds`)
+
+// convertProject converts the member data of apictl's api.yaml.
+func (c *converter) convertProject(data value) {
+	c.isWSO2 = true
+	if !slices.Contains([]string{"", "HTTP", "SOAP", "SOAPTOREST"}, data.get("type").text()) {
+		data.get("type").fail(l10n.New("only an API with HTTP methods and paths can be imported"))
+	}
+	c.readProjectSettings(data)
+	for _, entry := range data.get("scopes").items() {
+		scope := entry.get("scope").required()
+		c.addScope(scope, scope.get("name").text(), Scope{
+			DisplayName: shorten(scope.get("displayName").text(), maxName), Description: descriptionOf(scope.get("description")),
+			Roles: rolesOf(scope.get("bindings")),
+		})
+	}
+	transport, credential := c.readProjectSchemes(data.get("securityScheme"))
+	for _, at := range data.get("operations").items() {
+		target := at.get("target")
+		o := operation{at: at, method: strings.ToUpper(at.get("verb").text()), template: c.convertPath(target, target.text()), rule: transport}
+		if !slices.Contains(methods, strings.ToLower(o.method)) {
+			at.get("verb").fail(l10n.New("this must be an HTTP method"))
+		}
+		if !strings.EqualFold(at.get("authType").text(), "None") {
+			o.rule = o.and(at, credential).and(at, anyOf(at.get("scopes")))
+		}
+		noteAuthType(at.get("authType"))
+		noteProjectMembers(at)
+		c.addOperation(o)
+	}
+	if len(c.operations) == 0 {
+		data.get("operations").fail(l10n.New("the file lists no operations; import the project's Definitions/swagger.yaml"))
+	}
+	data.note(l10n.New("WSO2 admits only subscribed applications, which the file does not list; limit them with audience and audience_access"))
+	noteProjectMembers(data)
+}
+
+func (c *converter) readProjectSettings(data value) {
+	c.Settings = map[string]string{
+		"version": versionOf(data.get("version").required()), "description": descriptionOf(data.get("description")),
+		"address": "", "enabled": "", "api_keys": "", "key_managers": "", "audience": "",
+	}
+	c.Settings["context"] = c.contextInWSO2(data.get("context").required())
+	// endpointConfig names the backend, which developers must not call directly.
+	if address := data.get("advertiseInfo").get("apiExternalProductionEndpoint").text(); IsAddress(address) {
+		c.Settings["address"] = address
+	}
+	switch status := data.get("lifeCycleStatus"); strings.ToUpper(status.text()) {
+	case "", "PUBLISHED":
+	case "CREATED", "PROTOTYPED", "DEPRECATED":
+		status.note(l10n.New("there is no such state here, so the API is treated as published"))
+	default:
+		c.Settings["enabled"] = "false"
+	}
+	if names := data.get("keyManagers").texts(); !slices.Contains(names, "all") {
+		if i := slices.Index(names, "Resident Key Manager"); i >= 0 {
+			names[i] = match.Resident
+		}
+		c.Settings["key_managers"] = strings.Join(names, "\n")
+	}
+	if audiences := data.get("audiences").texts(); !slices.Contains(audiences, "all") {
+		c.Settings["audience"] = strings.Join(audiences, "\n")
+	}
+}
+
+// contextInWSO2 returns the path at which a WSO2 gateway serves an API. It appends the version, unless that is in it.
+func (c *converter) contextInWSO2(at value) string {
+	context, version := checkContext(at, at.text()), c.Settings["version"]
+	if strings.Contains(context, "{version}") || strings.Contains(context+"/", "/"+version+"/") || version == "" {
+		return context
+	}
+	return context + "/{version}"
+}
+
+// readProjectSchemes returns what every request needs, and what those for a protected operation need too.
+func (c *converter) readProjectSchemes(list value) (transport, credential rule) {
+	names := list.texts()
+	if transport = public; slices.Contains(names, "mutualssl_mandatory") {
+		transport = c.requireStandIn(list, "mutualssl")
+	}
+	if !slices.Contains(names, "api_key") {
+		c.Settings["api_keys"] = "false"
+	}
+	if len(names) == 0 || slices.Contains(names, "oauth2") {
+		credential = anyToken
+	}
+	for _, name := range names {
+		if name != "oauth2" && !strings.HasSuffix(name, "_mandatory") && !strings.HasSuffix(name, "_optional") {
+			credential = credential.or(list, c.requireStandIn(list, name))
+		}
+	}
+	return transport, credential
+}
+
+// anyOf returns the rule for an operation's scopes, of which WSO2 requires one.
+func anyOf(list value) (r rule) {
+	scopes := list.texts()
+	if len(scopes) == 0 {
+		return anyToken
+	}
+	for _, scope := range scopes {
+		r = r.or(list, allOf(list, scope))
+	}
+	return r
+}
+
+// rolesOf reads a list of roles, or a text with commas between them.
+func rolesOf(v value) (roles []string) {
+	items := []value{v}
+	if v.isList() {
+		items = v.items()
+	}
+	for _, item := range items {
+		for role := range strings.SplitSeq(item.text(), ",") {
+			if role = strings.TrimSpace(role); role != "" {
+				roles = append(roles, role)
+			}
+		}
+	}
+	return roles
+}
+
+func noteAuthType(v value) {
+	if !slices.Contains([]string{"", "none", "any", "application & application user"}, strings.ToLower(v.text())) {
+		v.note(l10n.New("rules do not tell the tokens of users from those of applications; require a scope that only one of them gets"))
+	}
+}
+
+func noteProjectMembers(v value) {
+	for name, member := range v.members() {
+		if !slices.Contains(projectMembers, name) && !isUnset(member, 1) {
+			noteUnknown(name, member, nil)
+		}
+	}
+}
+
+// isUnset reports whether a value, down to the given depth, says only what WSO2 writes for an unused feature.
+func isUnset(v value, depth int) bool {
+	var parts []value
+	switch {
+	case v.isList():
+		parts = v.items()
+	case v.isObject():
+		for _, member := range v.members() {
+			parts = append(parts, member)
+		}
+	default:
+		return slices.Contains([]string{"", "false", "NONE", "PUBLIC", "Unlimited", "Authorization", "ApiKey"}, v.text())
+	}
+	return !slices.ContainsFunc(parts, func(part value) bool { return depth == 0 || !isUnset(part, depth-1) })
+}
