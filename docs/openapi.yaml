@@ -13,7 +13,8 @@ info:
     **Request validation.** Paths must match exactly, without a trailing slash. The server returns 400 for header
     names with an underscore, folded header lines, and a repeated `Host`, `Authorization` or `Content-Length`
     header. It also returns 400 if a request has both `Content-Length` and `Transfer-Encoding`. A body larger than
-    `limits.body` gets 413. Headers larger than `limits.header` get 431, and the server closes the connection. Every
+    `limits.body` gets 413, except that an API can have 4 MiB and its import 32 MiB.
+    Headers larger than `limits.header` get 431, and the server closes the connection. Every
     `GET` route also accepts `HEAD`. An unsupported method gets 405 with an `Allow` header.
 
     **Errors.** OAuth endpoints return errors as defined in RFC 6749 §5.2. Browser endpoints return an HTML page.
@@ -6318,6 +6319,42 @@ paths:
         '404': {$ref: '#/components/responses/P404'}
         '500': {$ref: '#/components/responses/P500'}
         '503': {$ref: '#/components/responses/P503'}
+  /admin/v1/api-imports:
+    post:
+      operationId: importAPI
+      tags: [APIs]
+      summary: Create or update an API from its document
+      description: |-
+        Reads OpenAPI 2 and 3, and the api.yaml of apictl 4. The API and its missing scopes are stored together or not at all.
+        Only administrators can import a document with new scopes. References to other files are never followed.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/APIImport'}
+      responses:
+        '200':
+          description: The differences, and what was not converted
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/APIImportReport'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '409': {$ref: '#/components/responses/P409'}
+        '413': {$ref: '#/components/responses/P413'}
+        '415': {$ref: '#/components/responses/P415'}
+        '422': {$ref: '#/components/responses/P422'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
   /admin/v1/apis/{id}:
     get:
       operationId: getAPI
@@ -11725,6 +11762,11 @@ components:
                   rules: {type: array, items: {$ref: '#/components/schemas/APIResource'}}
               key_managers: {description: '"all", or a list of names'}
               key_manager_ids: {type: array, items: {type: integer, format: int64}, description: 'IDs of the key managers in `key_managers`, in the same order'}
+              extended:
+                type: object
+                description: 'Set if a resource has `scope_sets`, `closed` or a segment such as {id}:cancel. Its `enabled` replaces all others, which are false'
+                properties:
+                  enabled: {type: boolean}
               subscription:
                 type: object
                 description: Set if the API admits only some callers. Its `enabled` replaces the other two, which are false
@@ -12715,6 +12757,8 @@ components:
         kind: {type: string, enum: [mcp]}
         version: {type: string}
         context: {type: string, description: The base path}
+        description: {type: string, maxLength: 2000, description: Plain text for the catalogue}
+        address: {type: string, maxLength: 2000, description: The URL at which developers call the API}
         audience: {type: array, items: {type: string}, description: A token must have one of these audiences}
         key_managers: {type: array, items: {type: string}, description: Key managers that the API accepts and the caller may use}
         self_service: {type: boolean, description: True if the API admits a new application of the caller}
@@ -12738,6 +12782,7 @@ components:
               target: {type: string, description: 'A path, or the name of an MCP tool, prompt or resource'}
               scopes: {type: array, items: {type: string}, description: A token needs one of these scopes. An MCP method needs all of them}
               public: {type: boolean, description: True if the operation needs no token}
+              scope_sets: {$ref: '#/components/schemas/ScopeSets'}
     OfferedAPIList:
       type: object
       required: [items]
@@ -13321,9 +13366,63 @@ components:
         mcp_method: {type: string, maxLength: 255, description: 'An MCP method. A token needs all scopes of such a rule, and the server-wide scopes'}
         mcp_name: {type: string, maxLength: 1000, description: 'The tool, prompt or resource URI. A * at the end matches the rest. If omitted, the rule applies to all names without a closer rule'}
         method: {type: string, maxLength: 20, description: The HTTP method. Omit it or use * to match any method}
-        path: {type: string, minLength: 1, maxLength: 1000, description: 'A path pattern such as /orders/{id}. /orders/* matches all paths under /orders'}
+        path: {type: string, minLength: 1, maxLength: 1000, description: 'A path pattern such as /orders/{id} or /orders/{id}:cancel. /orders/* matches all paths under /orders'}
         scopes: {type: array, nullable: true, maxItems: 100, items: {type: string}, description: 'A token needs one of these scopes. If omitted, no scope is required'}
         public: {type: boolean, description: 'If true, a request needs no token. A public resource cannot have scopes'}
+        scope_sets: {$ref: '#/components/schemas/ScopeSets'}
+        closed: {type: boolean, description: 'If true, every request is refused, even if a wider resource would allow it'}
+    ScopeSets:
+      description: Instead of `scopes`. A token needs all scopes of any one set
+      type: array
+      maxItems: 100
+      items: {type: array, minItems: 1, maxItems: 100, items: {type: string}}
+    APIImport:
+      type: object
+      additionalProperties: false
+      required: [document]
+      properties:
+        document: {type: string, description: 'The text of the file, in JSON or YAML, up to 24 MiB'}
+        name: {type: string, maxLength: 255, description: "The API to create or update. By default, it is made from the document's title"}
+        context: {type: string, description: Replaces the document's base path}
+        address: {type: string, description: Replaces the document's address}
+        audience: {type: array, maxItems: 100, items: {type: string}}
+        key_managers: {type: array, maxItems: 100, items: {type: string}}
+        schemes:
+          type: object
+          description: 'The scope that a token needs in place of a security scheme, or "" for any token. Later imports remember it, until it is set to null'
+          additionalProperties: {type: string, nullable: true}
+        self_service: {type: boolean, description: 'If true, new scopes are not `assigned_only`'}
+        overwrite: {type: boolean, description: 'If true, the document also replaces what was changed by hand'}
+        dry_run: {type: boolean, description: 'If true, nothing is stored'}
+    APIChange:
+      type: object
+      required: [action, kind, name]
+      properties:
+        action: {type: string, enum: [add, change, remove, keep], description: 'With keep, `before` was set by hand and stays'}
+        kind: {type: string, enum: [setting, operation, scope, role]}
+        name: {type: string}
+        before: {type: string}
+        after: {type: string}
+    APIImportReport:
+      type: object
+      required: [name, result, dry_run, operations, changes, notes]
+      properties:
+        name: {type: string}
+        result: {type: string, enum: [created, updated, unchanged]}
+        dry_run: {type: boolean}
+        operations: {type: integer, description: How many the API has afterwards}
+        changes: {type: array, items: {$ref: '#/components/schemas/APIChange'}}
+        notes:
+          type: array
+          description: What was not converted exactly
+          items:
+            type: object
+            required: [detail]
+            properties:
+              line: {type: integer}
+              place: {type: string}
+              detail: {type: string}
+              further: {type: integer, description: How many more places have the same detail}
     AudienceAccess:
       description: 'Who may get tokens for the audience: every client (`all`, the default), only clients with the audience in their `resources` (`listed`), or roles and applications. APIs from older releases have `unset`, with which gateways admit every client'
       oneOf:
@@ -13342,6 +13441,8 @@ components:
         name: {type: string, minLength: 1, maxLength: 255, description: Required on creation}
         version: {type: string, maxLength: 255}
         context: {type: string, maxLength: 1000, description: "The base path of the API. {version} is replaced with the API's version"}
+        description: {type: string, maxLength: 2000, description: Plain text for the catalogue}
+        address: {type: string, maxLength: 2000, description: The URL at which developers call the API}
         key_managers:
           description: 'Key managers whose tokens the API accepts: "all" (default) or a list of names'
           oneOf:
@@ -13352,7 +13453,7 @@ components:
           oneOf:
             - {type: string, minLength: 1, maxLength: 255}
             - {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 255}}
-        resources: {type: array, maxItems: 1000, items: {$ref: '#/components/schemas/APIResource'}, description: 'If the list is not empty, requests that match no resource are rejected'}
+        resources: {type: array, maxItems: 5000, items: {$ref: '#/components/schemas/APIResource'}, description: 'If the list is not empty, requests that match no resource are rejected'}
         enabled: {type: boolean, description: 'If false, all tokens are rejected for this API'}
         audience_access: {$ref: '#/components/schemas/AudienceAccess'}
         api_keys: {type: boolean, description: Whether the API accepts API keys. Defaults to true}
@@ -13369,13 +13470,15 @@ components:
         name: {type: string, minLength: 1, maxLength: 255}
         version: {type: string, maxLength: 255}
         context: {type: string, maxLength: 1000, description: "The base path of the API. {version} is replaced with the API's version"}
+        description: {type: string, maxLength: 2000, description: Plain text for the catalogue}
+        address: {type: string, maxLength: 2000, description: The URL at which developers call the API}
         key_managers:
           description: 'Key managers whose tokens the API accepts: "all" (default) or a list of names'
           oneOf:
             - {type: string, enum: [all]}
             - {type: array, minItems: 1, maxItems: 100, items: {type: string, minLength: 1, maxLength: 255}}
         audience: {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 255}, description: 'A token needs one of these audiences. If omitted, the audience setting of the gateway decides'}
-        resources: {type: array, maxItems: 1000, items: {$ref: '#/components/schemas/APIResource'}, description: 'If the list is not empty, requests that match no resource are rejected'}
+        resources: {type: array, maxItems: 5000, items: {$ref: '#/components/schemas/APIResource'}, description: 'If the list is not empty, requests that match no resource are rejected'}
         enabled: {type: boolean, description: 'If false, all tokens are rejected for this API'}
         audience_access: {$ref: '#/components/schemas/AudienceAccess'}
         api_keys: {type: boolean, description: Whether the API accepts API keys. Defaults to true}

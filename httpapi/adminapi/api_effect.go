@@ -2,13 +2,13 @@ package adminapi
 
 import (
 	"fmt"
-	"net/url"
 	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/l10n"
+	"github.com/keyraft/keyraft/sdk/match"
 )
 
 // Methods against which those of a rule are checked for typing errors. Extensions may define others.
@@ -60,31 +60,18 @@ func checkRulesMatch(a *state.API) error {
 		if foreignParameter.MatchString(x.GetPath()) {
 			return invalidField(field, "this path would match only literally; write a parameter as {id}, or percent-encode the segment's first character")
 		}
-		shape := shapeOf(x.GetPath())
+		shape := match.Shape(x.GetPath())
 		if slices.Contains(shapes[shape], x.GetMethod()) {
 			return invalidField(field, "this method and path appear twice")
 		}
 		shapes[shape] = append(shapes[shape], x.GetMethod())
 	}
 	for i, x := range a.GetResources() {
-		if suggestion := withoutContext(a, x); suggestion != "" && shapes["/*"] != nil && shapes[shapeOf(suggestion)] == nil {
+		if suggestion := withoutContext(a, x); suggestion != "" && shapes[match.Shape("/*")] != nil && shapes[match.Shape(suggestion)] == nil {
 			return invalidField(fmt.Sprintf("resources[%d]", i), "paths are relative to the context, so write %s; if the context really appears twice, add a resource for that path too", suggestion)
 		}
 	}
 	return nil
-}
-
-// shapeOf returns a text that is the same for all paths that match the same requests.
-func shapeOf(path string) string {
-	segments := strings.Split(path, "/")
-	for i, segment := range segments {
-		if strings.HasPrefix(segment, "{") || segment == "*" && i < len(segments)-1 {
-			segments[i] = "{}"
-		} else if plain, err := url.PathUnescape(segment); err == nil && segment != "*" {
-			segments[i] = url.PathEscape(plain)
-		}
-	}
-	return strings.TrimSuffix(strings.Join(segments, "/"), "/")
 }
 
 // withoutContext returns the rest of a resource's path if it begins with the API's context, and "" otherwise.

@@ -10,7 +10,6 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/keymanagers"
-	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/sdk/match"
 )
 
@@ -96,6 +95,9 @@ func (in *apiBody) checkMCPRules() error {
 		if err := checkMCPScopes(field+".scopes", x.Scopes, all); err != nil {
 			return err
 		}
+		if x.ScopeSets != nil || x.Closed && x.isMCPRule() {
+			return invalidField(field, "an MCP server has no scope_sets, and only its paths can be closed; use scopes")
+		}
 		if !x.isMCPRule() {
 			continue
 		}
@@ -144,9 +146,6 @@ func (in *apiBody) checkPublishedMCP(tenant, name string) error {
 		return nil
 	}
 	form := keymanagers.PublishedAPI(in.toRecord(tenant, name))
-	if _, ok := wire.EncodeData(form); !ok {
-		return invalidField("resources", "the API definition is larger than 256 KiB; combine paths by ending them in *")
-	}
 	api := form.BuildRules()
 	api.Disabled = false
 	if _, err := new(match.Table).WithChange(match.Change{APIs: []*match.API{api}}); err != nil {

@@ -1,22 +1,31 @@
 package adminapi
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/keymanagers/apiimport"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/sdk/match"
 )
 
 const (
 	apisPath     = "/admin/v1/apis"
-	maxResources = 1000
+	maxResources = apiimport.MaxOperations
+	maxAPIBody   = 4 << 20 // bytes
+	// partialSegmentLevel is the cluster feature level from which a path can have a segment such as {id}:cancel.
+	partialSegmentLevel = 5
 	// publicResourceLevel is the cluster feature level from which a resource can be public.
 	publicResourceLevel = 2
 )
@@ -27,6 +36,8 @@ type apiBody struct {
 	Scopes      []string         `json:"scopes,omitempty"`
 	Version     string           `json:"version,omitempty"`
 	Context     string           `json:"context,omitempty"`
+	Description string           `json:"description,omitempty"`
+	Address     string           `json:"address,omitempty"`
 	KeyManagers wire.KeyManagers `json:"key_managers"`
 	Audience    stringList       `json:"audience,omitempty"`
 	Access      *audienceAccess  `json:"audience_access,omitempty"`
@@ -36,7 +47,8 @@ type apiBody struct {
 	Warnings    []string         `json:"warnings,omitempty"` // read-only
 	apiKeySettings
 
-	refs []*state.KeyManagerRef // KeyManagers, resolved during validation
+	refs       []*state.KeyManagerRef // KeyManagers, resolved during validation
+	lastImport *state.APIImport       // taken from the stored API during validation, unless it is set
 }
 
 type apiResource struct {
@@ -44,6 +56,9 @@ type apiResource struct {
 	Path   string   `json:"path,omitempty"`
 	Scopes []string `json:"scopes"`
 	Public bool     `json:"public,omitempty"`
+
+	ScopeSets [][]string `json:"scope_sets,omitempty"`
+	Closed    bool       `json:"closed,omitempty"`
 
 	MCPMethod string `json:"mcp_method,omitempty"`
 	MCPName   string `json:"mcp_name,omitempty"`
@@ -61,7 +76,7 @@ func (a *api) apiEndpoints() []endpoint {
 		},
 		check: checkAPI,
 		put: func(tenant string, in *row[apiBody], expect uint64) command.Command {
-			return &command.PutAPI{Expect: expect, Api: in.Body.toRecord(tenant, in.Name)}
+			return newPutAPI(in.Body.toRecord(tenant, in.Name), expect)
 		},
 		remove: func(r *request, name string, expect uint64) (command.Command, error) {
 			return &command.DeleteAPI{Tenant: r.tenant, Name: name, Expect: expect}, nil
@@ -70,6 +85,9 @@ func (a *api) apiEndpoints() []endpoint {
 	endpoints := g.buildEndpoints(a)
 	for i, e := range endpoints {
 		endpoints[i].apiScope = true
+		if e.method != "GET" && e.method != "DELETE" {
+			endpoints[i].maxBody = maxAPIBody
+		}
 		if e.method == "GET" && e.path == apisPath {
 			endpoints[i].serve = a.listAPIs
 			continue
@@ -83,7 +101,7 @@ func (a *api) apiEndpoints() []endpoint {
 			return e.serve(r)
 		}
 	}
-	return endpoints
+	return append(endpoints, a.apiImportEndpoint())
 }
 
 func (a *api) listAPIs(r *request) error {
@@ -101,6 +119,7 @@ func apiRow(s *state.API) row[apiBody] {
 	enabled := !s.GetDisabled()
 	b := apiBody{
 		Kind: s.GetKind(), Scopes: s.GetScopes(), Version: s.GetVersion(), Context: s.GetContext(), Audience: s.GetAudience(), Enabled: &enabled,
+		Description: s.GetDescription(), Address: s.GetAddress(),
 	}
 	b.showAudienceRule(s)
 	b.Warnings = append(b.Warnings, warnOfAPI(s)...)
@@ -113,7 +132,8 @@ func apiRow(s *state.API) row[apiBody] {
 	}
 	for _, x := range s.GetResources() {
 		b.Resources = append(b.Resources, apiResource{
-			x.GetMethod(), x.GetPath(), append([]string{}, x.GetScopes()...), x.GetPublic(), x.GetMcpMethod(), x.GetMcpName(), x.GetTool(),
+			x.GetMethod(), x.GetPath(), append([]string{}, x.GetScopes()...), x.GetPublic(), x.ListScopeSets(), x.GetClosed(),
+			x.GetMcpMethod(), x.GetMcpName(), x.GetTool(),
 		})
 	}
 	return row[apiBody]{s.GetName(), b, toSeconds(s.GetCreatedAt()), s.GetGeneration(), ""}
@@ -123,21 +143,30 @@ func (b *apiBody) toRecord(tenant, name string) *state.API {
 	s := &state.API{
 		Tenant: tenant, Name: name, Kind: b.Kind, Scopes: b.Scopes, Version: b.Version, Context: b.Context,
 		Disabled: b.Enabled != nil && !*b.Enabled, EveryKeyManager: b.KeyManagers == nil, KeyManagers: b.refs, Audience: b.Audience,
+		Description: b.Description, Address: b.Address, LastImport: b.lastImport,
 	}
 	b.storeAudienceRule(s)
 	s.KeysOff = b.keysOff()
 	s.KeyHeader = b.KeyHeader
 	for _, x := range b.Resources {
+		var sets []*state.ScopeSet
+		for _, set := range x.ScopeSets {
+			sets = append(sets, &state.ScopeSet{Scopes: set})
+		}
 		s.Resources = append(s.Resources, &state.APIResource{
 			Method: x.Method, Path: x.Path, Scopes: x.Scopes, Public: x.Public, McpMethod: x.MCPMethod, McpName: x.MCPName, Tool: x.Tool,
+			ScopeSets: sets, Closed: x.Closed,
 		})
 	}
 	return s
 }
 
 func checkAPI(r *request, name string, in *apiBody) error {
-	if err := checkTexts(name, "", ""); err != nil {
+	if err := checkTexts(name, "", in.Description); err != nil {
 		return err
+	}
+	if in.Address != "" && !apiimport.IsAddress(in.Address) {
+		return invalidField("address", "an https or http URL without user, query and fragment")
 	}
 	if len(in.Version) > maxNameLength || strings.ContainsFunc(in.Version, func(c rune) bool { return c <= ' ' || c == '/' || c > '~' }) {
 		return invalidField("version", "at most 255 visible ASCII characters without a slash")
@@ -167,11 +196,16 @@ func checkAPI(r *request, name string, in *apiBody) error {
 	if err := in.checkResources(r.view); err != nil {
 		return err
 	}
+	old, _ := r.view.API(r.tenant, name)
+	in.lastImport = cmp.Or(in.lastImport, old.GetLastImport())
+	record := in.toRecord(r.tenant, name)
 	if r.view.Counters().Level >= audienceRuleLevel {
-		old, _ := r.view.API(r.tenant, name)
-		if err := checkEffect(old, in.toRecord(r.tenant, name)); err != nil {
+		if err := checkEffect(old, record); err != nil {
 			return err
 		}
+	}
+	if err := checkAPISize(newPutAPI(record, 0)); err != nil {
+		return err
 	}
 	return in.checkPublishedMCP(r.tenant, name)
 }
@@ -240,12 +274,46 @@ func (in *apiBody) checkResources(v *state.View) error {
 		if x.Public && v.Counters().Level < publicResourceLevel {
 			return invalidField(field+".public", "public resources need feature level 2; upgrade all nodes first")
 		}
-		if len(x.Scopes) > maxListed || slices.ContainsFunc(x.Scopes, func(s string) bool { return !oauth.ValidScope(s) }) {
-			return invalidField(field+".scopes", "at most 100 scopes, of printable ASCII without spaces, quotes and backslashes")
+		if match.HasPartialSegment(x.Path) && v.Counters().Level < partialSegmentLevel {
+			return conflictError("not_ready", field, "a member of this cluster still runs an older version; finish the upgrade, then set this field")
+		}
+		if err := x.checkScopes(field); err != nil {
+			return err
 		}
 	}
-	if _, ok := wire.EncodeData(in); !ok {
-		return invalidField("resources", "the API definition is larger than 256 KiB; combine paths by ending them in *")
+	return nil
+}
+
+func (x *apiResource) checkScopes(field string) error {
+	isInvalid := func(scopes []string) bool {
+		return len(scopes) > maxListed || slices.ContainsFunc(scopes, func(s string) bool { return !oauth.ValidScope(s) })
+	}
+	isBadSet := func(set []string) bool { return len(set) == 0 || isInvalid(set) }
+	hasSets, hasPlainRule := len(x.ScopeSets) > 0, x.Public || len(x.Scopes) > 0
+	switch {
+	case isInvalid(x.Scopes):
+		return invalidField(field+".scopes", "at most 100 scopes, of printable ASCII without spaces, quotes and backslashes")
+	case len(x.ScopeSets) > maxListed || slices.ContainsFunc(x.ScopeSets, isBadSet):
+		return invalidField(field+".scope_sets", "at most 100 sets, each with 1 to 100 scopes of printable ASCII without spaces, quotes and backslashes")
+	case hasSets && hasPlainRule, x.Closed && (hasSets || hasPlainRule):
+		return invalidField(field, "give only one of scopes, scope_sets, public and closed")
+	}
+	return nil
+}
+
+// newPutAPI returns the command that stores an API. It sets Large only if needed, because older nodes do not know it.
+func newPutAPI(record *state.API, expect uint64) *command.PutAPI {
+	const auditRow = 32 << 10
+	return &command.PutAPI{Api: record, Expect: expect, Large: proto.Size(record) > command.MaxCommand-auditRow}
+}
+
+// checkAPISize refuses an API that would not fit the log, or an event for gateways.
+func checkAPISize(c *command.PutAPI) error {
+	record := proto.CloneOf(c.GetApi())
+	// The state machine fills these in.
+	record.RolesHead, record.ApplicationsHead, record.KeyBinding = math.MaxUint64, math.MaxUint64, math.MaxUint64
+	if _, fits := wire.EncodeAPI(keymanagers.PublishedAPI(record)); !fits || proto.Size(c) > command.MaxLargeAPI {
+		return invalidField("resources", "the API definition is too large; split the API, or combine paths by ending them in *")
 	}
 	return nil
 }

@@ -26,6 +26,7 @@ type endpoint struct {
 	offersStale  bool // accepts ?consistency=stale
 	anyClock     bool // also works while the cluster time is wrong
 	stream       bool
+	maxBody      int           // see httpapi.Route.MaxBody
 	timeout      time.Duration // for the whole request; 0 uses the write timeout
 	query        []string      // allowed query parameters
 	idempotent   bool          // its commands use the request's Idempotency-Key
@@ -53,7 +54,7 @@ func (a *api) buildRoute(e endpoint) httpapi.Route {
 	return httpapi.Route{
 		Method: e.method, Path: e.path, Tenanted: e.tenanted, Class: httpapi.Admin, Timeout: timeout,
 		NoView: true, // serve obtains the view, with its own timeout
-		Stream: e.stream, Revokes: e.revokes,
+		Stream: e.stream, Revokes: e.revokes, MaxBody: e.maxBody,
 		Serve: func(c *fasthttp.RequestCtx, _ *state.View) error {
 			return access.MapError(a.serve(&e, &request{RequestCtx: c, ctx: httpapi.Context(c), tenant: httpapi.TenantID(c), now: a.Now}))
 		},
@@ -95,6 +96,9 @@ func (a *api) serve(e *endpoint, r *request) error {
 	callers := a.newAuthenticator()
 	r.ctx = callers.WithCaller(r.ctx, r.RequestCtx, r.tenant, r.caller)
 	if err := r.checkTenantAccess(e); err != nil {
+		return err
+	}
+	if err := httpapi.ReadLargeBody(r.RequestCtx); err != nil {
 		return err
 	}
 	if err := r.useIdempotencyKey(e); err != nil {

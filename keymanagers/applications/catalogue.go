@@ -94,6 +94,8 @@ type CatalogueEntry struct {
 	Kind        string               `json:"kind,omitempty"`
 	Version     string               `json:"version,omitempty"`
 	Context     string               `json:"context,omitempty"`
+	Description string               `json:"description,omitempty"`
+	Address     string               `json:"address,omitempty"`
 	Audience    []string             `json:"audience,omitempty"`
 	KeyManagers []string             `json:"key_managers"`
 	SelfService bool                 `json:"self_service"` // the API admits a new application of the developer
@@ -115,6 +117,8 @@ type CatalogueOperation struct {
 	Target string   `json:"target"` // a path, or the name of an MCP tool, prompt or resource; "*" is any
 	Scopes []string `json:"scopes"`
 	Public bool     `json:"public,omitempty"`
+
+	ScopeSets [][]string `json:"scope_sets,omitempty"`
 }
 
 // Describe returns the entry for an API that Shows has accepted. It fails only if the store cannot be read.
@@ -123,10 +127,15 @@ func (c *Catalogue) Describe(api *state.API) (CatalogueEntry, error) {
 	e := CatalogueEntry{
 		Name: api.GetName(), Kind: api.GetKind(), Version: api.GetVersion(), Context: published.Context, Audience: api.GetAudience(),
 		KeyManagers: c.acceptedManagers(api), SelfService: c.admitsNewApplication(api),
+		Description: api.GetDescription(), Address: api.GetAddress(),
 		Scopes: []CatalogueScope{}, Operations: []CatalogueOperation{},
 	}
 	for _, r := range published.Resources {
-		e.Operations = append(e.Operations, CatalogueOperation{Method: r.Method, Target: r.Path, Scopes: r.Scopes, Public: r.Public})
+		if !r.Closed {
+			e.Operations = append(e.Operations, CatalogueOperation{
+				Method: r.Method, Target: r.Path, Scopes: r.Scopes, Public: r.Public, ScopeSets: r.ScopeSets,
+			})
+		}
 	}
 	if mcp := published.MCP; mcp != nil {
 		if len(mcp.Scopes) > 0 {
@@ -136,12 +145,7 @@ func (c *Catalogue) Describe(api *state.API) (CatalogueEntry, error) {
 			e.Operations = append(e.Operations, CatalogueOperation{Method: r.Method, Target: cmp.Or(r.Name, "*"), Scopes: r.Scopes})
 		}
 	}
-	var names []string
-	for _, o := range e.Operations {
-		names = append(names, o.Scopes...)
-	}
-	slices.Sort(names)
-	for _, name := range slices.Compact(names) {
+	for _, name := range api.AllScopes() {
 		err := checkScopes(c.v, c.dev, nil, &KeyInput{Scopes: []string{name}})
 		_, restricted := errors.AsType[*validation.FieldError](err)
 		if err != nil && !restricted {

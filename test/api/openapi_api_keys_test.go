@@ -8,6 +8,8 @@ func (h *openAPISuite) checkAPIKeys() {
 		})
 	}
 	h.checkAdmin("POST", "apis", map[string]any{"name": "keyed", "context": "/keyed", "api_keys": true, "api_key_header": "X-Shop-Key"}, 201)
+	h.checkAdmin("POST", "api-imports", map[string]any{"document": tasksDocument, "name": "keyed-tasks"}, 200)
+	h.checkAdmin("POST", "api-imports", map[string]any{"document": "{"}, 400)
 	at := "/" + dev("POST", "", map[string]any{"name": "Keyed"}, 201).Field("id")
 	for query, status := range map[string]int{"search=keyed": 200, "limit=x": 400} {
 		h.check(apiCall{method: "GET", path: "/devportal/v1/apis?" + query, auth: "Bearer " + h.node.AdminToken(), status: status})

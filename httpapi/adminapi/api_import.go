@@ -1,0 +1,310 @@
+package adminapi
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/valyala/fasthttp"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/internal/l10n"
+	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/keymanagers/apiimport"
+	"github.com/keyraft/keyraft/sdk/match"
+	"github.com/keyraft/keyraft/tenants/authz"
+)
+
+type apiImportBody struct {
+	Document    string             `json:"document"`
+	Name        string             `json:"name"`
+	Context     string             `json:"context"`
+	Address     string             `json:"address"`
+	Audience    []string           `json:"audience"`
+	KeyManagers []string           `json:"key_managers"`
+	Schemes     map[string]*string `json:"schemes"` // null forgets a stand-in
+	SelfService bool               `json:"self_service"`
+	Overwrite   bool               `json:"overwrite"`
+	DryRun      bool               `json:"dry_run"`
+}
+
+type apiImportReport struct {
+	Name       string             `json:"name"`
+	Result     string             `json:"result"` // created, updated or unchanged
+	DryRun     bool               `json:"dry_run"`
+	Operations int                `json:"operations"`
+	Changes    []apiimport.Change `json:"changes"`
+	Notes      []apiimport.Note   `json:"notes"`
+}
+
+// apiImport is one attempt to import a document.
+type apiImport struct {
+	*request
+	in       *apiImportBody
+	old      *state.API // nil for a new API
+	standIns map[string]string
+	document *apiimport.Result
+	put      *command.PutAPI
+	report   apiImportReport
+}
+
+func (a *api) apiImportEndpoint() endpoint {
+	return endpoint{
+		method: "POST", path: "/admin/v1/api-imports", tenanted: true, idempotent: true, apiScope: true,
+		maxBody: apiimport.MaxDocument * 4 / 3, timeout: time.Minute, serve: a.importAPI,
+	}
+}
+
+// importAPI creates or updates an API and its new scopes from a document, in one command (ADR 120).
+func (a *api) importAPI(r *request) error {
+	var in apiImportBody
+	if err := httpapi.DecodeJSON(r.RequestCtx, &in); err != nil {
+		return err
+	}
+	for attempt := 1; ; attempt++ {
+		x := &apiImport{request: r, in: &in}
+		for _, step := range []func() error{x.convert, x.planAPI, x.planScopes} {
+			if err := step(); err != nil {
+				return err
+			}
+		}
+		err := a.commitImport(x)
+		isOvertaken := errors.Is(err, command.Stale) || errors.Is(err, command.Exists)
+		switch {
+		case err == nil:
+			return r.writeTranslated(fasthttp.StatusOK, x.report, "detail")
+		case errors.Is(err, command.NotReady):
+			return conflictError("conflict", "", "the tenant has no room for the document's scopes and roles; delete some first")
+		case !isOvertaken || attempt == maxAttempts:
+			return err
+		}
+		if err := a.refreshView(r); err != nil {
+			return err
+		}
+	}
+}
+
+func (a *api) commitImport(x *apiImport) error {
+	if len(x.put.GetNewScopes()) > 0 && errors.Is(authz.CheckEffectsIn(x.ctx, x.tenant, authz.Roles), oauth.InsufficientScope) {
+		return oauth.InsufficientScope.Withf("the document has new scopes, such as %s; ask an administrator to import it or to create them", x.put.GetNewScopes()[0].GetName())
+	}
+	if x.in.DryRun || x.report.Result == "unchanged" {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(x.ctx, a.WriteTimeout)
+	defer cancel()
+	return a.Propose.Commit(ctx, x.put)
+}
+
+// convert reads the document and the stored API.
+func (x *apiImport) convert() (err error) {
+	var unreadable error
+	x.standIns = map[string]string{}
+	x.document, err = apiimport.Convert(x.in.Document, func(name string) map[string]string {
+		x.report.Name = cmp.Or(x.in.Name, name)
+		if unreadable = checkTexts(x.report.Name, "", ""); unreadable == nil {
+			x.old, unreadable = x.view.API(x.tenant, x.report.Name)
+		}
+		for _, scheme := range x.old.GetLastImport().GetSchemes() {
+			x.standIns[scheme.GetRemote()] = scheme.GetLocal()
+		}
+		for scheme, scope := range x.in.Schemes {
+			if delete(x.standIns, scheme); scope != nil {
+				x.standIns[scheme] = *scope
+			}
+		}
+		return x.standIns
+	})
+	switch {
+	case err != nil:
+		return invalidField("document", "%s", err)
+	case x.report.Name == "":
+		return invalidField("name", "the document has no title; give the API a name")
+	case len(x.standIns) > maxListed:
+		return invalidField("schemes", "at most 100 names")
+	case x.old.IsMCP():
+		return conflictError("exists", "name", "an MCP server has this name; choose another")
+	case errors.Is(unreadable, state.ErrNotFound):
+		return nil
+	}
+	return unreadable
+}
+
+// planAPI merges the document into the API, and validates the result like that of any other request.
+func (x *apiImport) planAPI() error {
+	if err := cmp.Or(checkList("audience", x.in.Audience), checkList("key_managers", x.in.KeyManagers)); err != nil {
+		return err
+	}
+	var body apiBody
+	if x.old != nil {
+		body = apiRow(x.old).Body
+	}
+	before := body
+	merged := apiimport.Merge(apiimport.Import{
+		Stored: body.toDefinition(), Document: x.document.Definition, Baseline: x.old.GetLastImport().GetBaseline(), Overwrite: x.in.Overwrite,
+		Chosen: map[string]string{
+			"context": x.in.Context, "address": x.in.Address,
+			"audience": strings.Join(x.in.Audience, "\n"), "key_managers": strings.Join(x.in.KeyManagers, "\n"),
+		},
+	})
+	body.setDefinition(merged.Definition)
+	body.lastImport = &state.APIImport{Baseline: merged.Baseline}
+	for _, scheme := range slices.Sorted(maps.Keys(x.standIns)) {
+		body.lastImport.Schemes = append(body.lastImport.Schemes, &state.ClaimMapping{Remote: scheme, Local: x.standIns[scheme]})
+	}
+	if err := checkAPI(x.request, x.report.Name, &body); err != nil {
+		return body.nameOperation(err)
+	}
+	record := body.toRecord(x.tenant, x.report.Name)
+	x.put = newPutAPI(record, x.old.GetGeneration())
+	x.report.Result, x.report.DryRun, x.report.Operations = "created", x.in.DryRun, len(body.Resources)
+	x.report.Changes = append([]apiimport.Change{}, merged.Changes...)
+	x.report.Notes = append([]apiimport.Note{}, x.document.Notes...)
+	if x.old != nil {
+		before.refs, before.lastImport = x.old.GetKeyManagers(), x.old.GetLastImport()
+		if x.report.Result = "updated"; proto.Equal(record, before.toRecord(x.tenant, x.report.Name)) {
+			x.report.Result = "unchanged"
+		}
+	}
+	for _, warning := range warnOfAPI(record) {
+		x.note(l10n.Stored(warning))
+	}
+	return nil
+}
+
+func (x *apiImport) note(detail l10n.Text) {
+	x.report.Notes = append(x.report.Notes, apiimport.Note{Detail: detail})
+}
+
+// nameOperation replaces the index in an error about a resource, which says nothing to the author of a document.
+func (b *apiBody) nameOperation(err error) error {
+	problem, _ := httpapi.AsProblem(err)
+	var i int
+	if count, _ := fmt.Sscanf(problem.Detail.String(), "resources[%d]", &i); count == 0 || problem.Status != fasthttp.StatusBadRequest {
+		return err
+	}
+	return invalidField("document", "%s %s: %s", b.Resources[i].Method, b.Resources[i].Path, problem.Detail)
+}
+
+// planScopes adds the scopes that the API needs and the tenant lacks. It changes no scope that exists.
+func (x *apiImport) planScopes() error {
+	if !x.put.GetApi().NamesBuiltIn() { // its scopes are those of other key managers
+		return nil
+	}
+	tenant, _ := x.view.Tenant(x.tenant)
+	usedBefore := x.old.AllScopes()
+	var shared []string
+	for _, name := range x.put.GetApi().AllScopes() {
+		wanted := x.document.Scopes[name]
+		stored, isRegistered := x.view.Scope(x.tenant, name)
+		// A record for a scope that needs none would take it from the clients of other APIs.
+		needsNoRecord := oauth.IsBuiltInScope(name) || len(wanted.Roles) == 0 && x.view.AllowsUnregistered(tenant, name)
+		switch _, wasUsed := slices.BinarySearch(usedBefore, name); {
+		case !isRegistered && !needsNoRecord:
+			if err := x.planScope(name, wanted); err != nil {
+				return err
+			}
+		case len(wanted.Roles) > 0 && !slices.Equal(wanted.Roles, slices.Sorted(slices.Values(stored.GetRoles()))):
+			x.note(l10n.Format("the document limits the scope %s to the roles %s, but it exists with other rules, which stay", name, strings.Join(wanted.Roles, ", ")))
+		case !wasUsed:
+			shared = append(shared, name)
+		}
+	}
+	if len(shared) > 0 {
+		x.note(l10n.Format("these scopes exist already; whoever has them can use them at this API, and its developers can ask for those without restrictions: %s", strings.Join(shared, ", ")))
+	}
+	if len(x.put.GetNewScopes()) > 0 && x.old != nil {
+		x.report.Result = "updated"
+	}
+	return checkAPISize(x.put)
+}
+
+func (x *apiImport) planScope(name string, wanted apiimport.Scope) error {
+	for _, role := range wanted.Roles {
+		if err := x.planRole(role); err != nil {
+			return err
+		}
+	}
+	scope := &state.Scope{
+		Name: name, DisplayName: wanted.DisplayName, Description: wanted.Description, Roles: wanted.Roles,
+		AssignedOnly: len(wanted.Roles) == 0 && !x.in.SelfService,
+	}
+	change := apiimport.Change{Action: "add", Kind: "scope", Name: name, After: "self_service"}
+	if scope.GetAssignedOnly() {
+		change.After = "assigned_only"
+	} else if len(wanted.Roles) > 0 {
+		change.After = "roles " + strings.Join(wanted.Roles, ", ")
+	}
+	x.put.NewScopes, x.report.Changes = append(x.put.NewScopes, scope), append(x.report.Changes, change)
+	return nil
+}
+
+// planRole adds a missing role, unless that would give more than the new scopes to users who already carry its name.
+func (x *apiImport) planRole(name string) error {
+	if checkTexts(name, "", "") != nil || len(x.put.GetNewRoles()) > maxListed {
+		return invalidField("document", "the role %.100q cannot be created: its name is not valid, or the document has too many new roles", name)
+	}
+	if _, exists := x.view.Role(x.tenant, name); exists || slices.Contains(x.put.GetNewRoles(), name) {
+		return nil
+	}
+	role := state.Ref{Kind: state.RefRole, Name: name}
+	rules, err := x.view.Rules(x.tenant).UsersOf(role)
+	if err != nil {
+		return err
+	}
+	if len(rules) > 0 || name == oauth.RoleDeveloper {
+		return &state.MissingError{Field: "document", Missing: []state.Ref{role}}
+	}
+	x.put.NewRoles = append(x.put.NewRoles, name)
+	x.report.Changes = append(x.report.Changes, apiimport.Change{Action: "add", Kind: "role", Name: name})
+	return nil
+}
+
+func (b *apiBody) toDefinition() apiimport.Definition {
+	d := apiimport.Definition{Settings: map[string]string{
+		"version": b.Version, "context": b.Context, "description": b.Description, "address": b.Address, "enabled": "", "api_keys": "",
+		"audience": strings.Join(b.Audience, "\n"), "key_managers": strings.Join(b.KeyManagers, "\n"),
+	}}
+	if b.Enabled != nil && !*b.Enabled {
+		d.Settings["enabled"] = "false"
+	}
+	if b.keysOff() {
+		d.Settings["api_keys"] = "false"
+	}
+	for _, r := range b.Resources {
+		d.Resources = append(d.Resources, match.Resource{
+			Method: r.Method, Path: r.Path, Scopes: r.Scopes, Public: r.Public, ScopeSets: r.ScopeSets, Closed: r.Closed,
+		})
+	}
+	return d
+}
+
+func (b *apiBody) setDefinition(d apiimport.Definition) {
+	settings := d.Settings
+	b.Version, b.Context, b.Description, b.Address = settings["version"], settings["context"], settings["description"], settings["address"]
+	b.Enabled, b.AcceptsKeys = new(settings["enabled"] == ""), new(settings["api_keys"] == "")
+	if audience := settings["audience"]; audience != strings.Join(b.Audience, "\n") {
+		b.Audience = strings.FieldsFunc(audience, func(c rune) bool { return c == '\n' })
+	}
+	switch names := settings["key_managers"]; names {
+	case strings.Join(b.KeyManagers, "\n"):
+	case "", "all":
+		b.KeyManagers = nil
+	default:
+		b.KeyManagers = strings.Split(names, "\n")
+	}
+	b.Resources = nil
+	for _, r := range d.Resources {
+		b.Resources = append(b.Resources, apiResource{
+			Method: r.Method, Path: r.Path, Scopes: r.Scopes, Public: r.Public, ScopeSets: r.ScopeSets, Closed: r.Closed,
+		})
+	}
+}

@@ -1,0 +1,136 @@
+package api
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/keyraft/keyraft/sdk/gateway"
+	"github.com/keyraft/keyraft/test/testutil/apitest"
+)
+
+const (
+	apiImports    = "/admin/v1/api-imports"
+	tasksDocument = `openapi: 3.0.3
+info: {title: Tasks, version: 1, description: Runs tasks.}
+servers: [url: 'https://tasks.example/v1']
+components: {securitySchemes: {o: {type: oauth2, flows: {implicit: {scopes: {run: Start a task}}}}, key: {type: apiKey}}}
+paths:
+  /{id}: {post: {security: [o: [run]]}}
+  /{id}:cancel: {post: {security: [o: [run, stop], o: [boss]]}}
+  /purge: {post: {security: [key: []]}}
+`
+)
+
+func newImportFixture(t *testing.T) *gatewayFixture {
+	b := newGatewayFixture(t)
+	b.Await(200, "PATCH", "/admin/v1/tenants/default", object{"refuse_unknown_scopes": true})
+	return b
+}
+
+func (b *gatewayFixture) expectAtTasks(want gateway.Reason, path, scope string) {
+	b.t.Helper()
+	request := gateway.Request{API: "tasks", Method: "POST", URL: "/v1" + path, Token: b.partners["acme"].Token("k1", object{"scp": scope})}
+	b.awaitReason(want, request)
+	b.checkDecision(scope+" at "+path, request, want)
+}
+
+func TestGatewaysEnforceAnImportedDocument(t *testing.T) {
+	t.Parallel()
+	b := newImportFixture(t)
+	b.Await(200, "POST", apiImports, object{"document": tasksDocument})
+	for range 2 { // the second time from the cache file
+		b.expectAtTasks("", "/5", "run")
+		b.expectAtTasks("", "/5:cancel", "stop run")
+		b.expectAtTasks("", "/5:cancel", "boss")
+		b.expectAtTasks(gateway.InsufficientScope, "/5:cancel", "run")
+		b.expectAtTasks(gateway.UnknownResource, "/purge", "run stop boss")
+		b.close()
+		b.startGateway()
+	}
+	assert.Equal(t, true, b.Await(200, "GET", "/admin/v1/scopes/stop", nil).JSON["assigned_only"])
+	b.createMachine("worker", object{"scope": "stop"}).Await(200, "POST", "/oauth2/token", "grant_type=client_credentials&scope=stop")
+	catalogue := b.Await(200, "GET", "/devportal/v1/apis", nil).Body
+	for _, want := range []string{"Runs tasks.", "https://tasks.example/v1", "Start a task", `[["boss"],["run","stop"]]`} {
+		assert.Contains(t, catalogue, want)
+	}
+	assert.Contains(t, b.Await(200, "GET", "/admin/v1/audit?limit=100", nil).Body, "new_scopes")
+}
+
+func TestARefusedImportAndADryRunStoreNothing(t *testing.T) {
+	t.Parallel()
+	b := newImportFixture(t)
+	assert.Equal(t, "created", b.Await(200, "POST", apiImports, object{"document": tasksDocument, "dry_run": true}).Field("result"))
+	refusal := b.Await(400, "POST", apiImports, object{"document": tasksDocument + "  /last: {get: {security: 5}}"})
+	assert.Contains(t, refusal.Field("detail"), "line 9, paths./last.get.security")
+	b.Await(400, "POST", apiImports, object{"document": tasksDocument, "key_managers": []string{"nobody"}})
+	withRole := strings.Replace(tasksDocument, "{scopes:", "{x-scopes-bindings: {run: 'clerk,developer'}, scopes:", 1)
+	assert.Contains(t, b.Await(400, "POST", apiImports, object{"document": withRole}).Field("detail"), "developer")
+	for _, path := range []string{"apis/tasks", "scopes/boss", "roles/clerk"} {
+		b.Await(404, "GET", "/admin/v1/"+path, nil)
+	}
+}
+
+func TestAnImportBindsOnlyNewScopesToRoles(t *testing.T) {
+	t.Parallel()
+	b := newImportFixture(t)
+	b.create("scopes", object{"name": "stop"})
+	document := strings.Replace(tasksDocument, "{scopes:", "{x-scopes-bindings: {run: clerk, stop: head}, scopes:", 1)
+	assert.Contains(t, b.Await(200, "POST", apiImports, object{"document": document}).Body, "limits the scope stop to the roles head")
+	assert.Equal(t, []any{"clerk"}, b.Await(200, "GET", "/admin/v1/scopes/run", nil).JSON["roles"])
+	assert.Nil(t, b.Await(200, "GET", "/admin/v1/scopes/stop", nil).JSON["roles"])
+}
+
+func TestUnclearRulesOfAResourceAreRefused(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	for _, rule := range []string{
+		`"scope_sets":[[]]`, `"scope_sets":[["a"]],"scopes":["b"]`, `"scope_sets":[["a"]],"public":true`, `"closed":true,"public":true`,
+		`"scopes":[]},{"path":"/{other}%3Acancel"`,
+	} {
+		refusal := s.Await(400, "POST", "/admin/v1/apis", `{"name":"a","resources":[{"path":"/{id}:cancel",`+rule+`}]}`)
+		assert.Contains(t, refusal.Field("field"), "resources[", rule)
+	}
+}
+
+const longScope = "https://auth.tasks.example/scopes/"
+
+func newLargeDocument() string {
+	var document strings.Builder
+	document.WriteString(tasksDocument)
+	for i := range 2000 {
+		fmt.Fprintf(&document, "  /projects/{project}/locations/{location}/collection%d/{id}:cancel:\n", i)
+		fmt.Fprintf(&document, "    post: {security: [o: ['%sall'], o: ['%[1]srun', '%[1]sarea%d']]}\n", longScope, i)
+	}
+	return document.String()
+}
+
+func TestAnAPICanHaveThousandsOfOperations(t *testing.T) {
+	t.Parallel()
+	b := newImportFixture(t)
+	b.Await(200, "POST", apiImports, object{"document": newLargeDocument()})
+	const last = "/projects/p/locations/l/collection1999/5:cancel"
+	for range 2 { // the second time from the cache file
+		b.expectAtTasks("", last, longScope+"run "+longScope+"area1999")
+		b.expectAtTasks(gateway.InsufficientScope, last, longScope+"run "+longScope+"area1998")
+		b.close()
+		b.startGateway()
+	}
+	stored := b.Await(200, "GET", "/admin/v1/apis/tasks", nil).Body
+	b.Await(200, "PUT", "/admin/v1/apis/tasks", strings.Replace(stored, "collection1500", "renamed", 1))
+	assert.Contains(t, b.Await(200, "GET", "/admin/v1/audit?limit=100", nil).Body, "/renamed/")
+	b.Await(200, "PATCH", "/admin/v1/apis/tasks", object{"enabled": false})
+	b.expectAtTasks(gateway.APIDisabled, last, longScope+"all")
+}
+
+func TestEveryNodeTakesALargeImport(t *testing.T) {
+	t.Parallel()
+	nodes := apitest.StartCluster(t)
+	for i, node := range nodes {
+		name := fmt.Sprint("tasks", i)
+		node.Await(200, "POST", apiImports, object{"document": newLargeDocument(), "name": name})
+		assert.Len(t, nodes[(i+1)%len(nodes)].Await(200, "GET", "/admin/v1/apis/"+name, nil).JSON["resources"], 2003)
+	}
+}
