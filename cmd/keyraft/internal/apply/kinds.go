@@ -113,6 +113,7 @@ var kinds = []*kind{
 		zeroCounts: []string{"api_keys"},
 		references: []reference{
 			{"audience_access.roles", kindRole}, {"key_managers", kindKeyManager}, {"scopes", kindScope}, {"resources.scopes", kindScope},
+			{"resources.scope_sets", kindScope},
 		},
 	},
 	{

@@ -11,7 +11,7 @@ import (
 
 // newAPICommand builds "keyraft api", which manages the APIs that gateways protect.
 func newAPICommand(c console, dial dialer) *cobra.Command {
-	return resourceKind{
+	cmd := resourceKind{
 		noun: "API", use: "api", path: "/admin/v1/apis",
 		example: "orders --context /orders --key-manager resident --key-manager okta --resource \"GET /{id}=orders:read\"",
 		fields: []resourceFlag{
@@ -19,6 +19,8 @@ func newAPICommand(c console, dial dialer) *cobra.Command {
 			{"scope", "scopes", "scopes that every request to an MCP server requires", true},
 			{"version", "version", "API version; replaces {version} in the context", false},
 			{"context", "context", "base path of the API", false},
+			{"description", "description", "text for the catalogue", false},
+			{"address", "address", "URL at which developers call the API, for the catalogue", false},
 			{"audience", "audience", "accepted token audiences; if empty, the gateway's audience setting decides", true},
 			{"api-key-header", "api_key_header", "header that holds an API key; by default, the gateway reads ApiKey and X-API-Key", false},
 			{"token-typ", "access_token_typ", "typ header of tokens for the audience: at+jwt, or JWT if the API accepts nothing else; such an API must check aud", false},
@@ -30,14 +32,17 @@ func newAPICommand(c console, dial dialer) *cobra.Command {
 		warning: "Gateways will refuse every token for this API.",
 		flags:   addAPIFlags, more: setAPIFields,
 	}.buildCommand(c, dial)
+	cmd.AddCommand(newAPIImportCommand(c, dial))
+	return cmd
 }
 
 func addAPIFlags(cmd *cobra.Command) {
 	addMCPFlags(cmd)
 	f := cmd.Flags()
 	f.StringSlice("key-manager", nil, "key managers whose tokens the API accepts; the default is all (key_managers)")
-	f.StringArray("resource", nil, `"METHOD PATH=SCOPE,SCOPE": a resource that requires one of the scopes; PATH is relative to the context; * matches any method; may be repeated (resources)`)
-	f.StringArray("public", nil, `"METHOD PATH": a resource that needs no token; may be repeated; --public and --resource together replace all resources (resources)`)
+	f.StringArray("resource", nil, `"METHOD PATH=SCOPE,SCOPE": a resource that requires one of the scopes, where "A + B" requires both; PATH is relative to the context; * matches any method; may be repeated (resources)`)
+	f.StringArray("public", nil, `"METHOD PATH": a resource that needs no token; may be repeated; --public, --closed and --resource together replace all resources (resources)`)
+	f.StringArray("closed", nil, `"METHOD PATH": a resource that refuses every request; may be repeated (resources)`)
 	f.StringSlice("audience-access", nil, "who may get tokens for the audience: all (the default), listed, or a list of role:NAME and application:ID (audience_access)")
 	f.Bool("api-keys", true, "set to false to refuse API keys for this API (api_keys)")
 	f.Bool("enabled", true, "set to false to refuse every token for this API (enabled)")
@@ -67,7 +72,7 @@ func setAPIFields(cmd *cobra.Command, members map[string]any) error {
 			return err
 		}
 	}
-	if !slices.ContainsFunc([]string{"resource", "public", "tool", "mcp-rule"}, f.Changed) {
+	if !slices.ContainsFunc([]string{"resource", "public", "closed", "tool", "mcp-rule"}, f.Changed) {
 		return nil
 	}
 	values, err := f.GetStringArray("resource")
@@ -81,25 +86,37 @@ func setAPIFields(cmd *cobra.Command, members map[string]any) error {
 		if !ok || !strings.HasPrefix(path, "/") {
 			return usage.Errorf("--resource %q is not \"METHOD PATH=SCOPE,SCOPE\", such as \"GET /{id}=orders:read\"", text)
 		}
-		needs := []string{}
-		if scopes != "" {
-			needs = strings.Split(scopes, ",")
-		}
-		resources = append(resources, map[string]any{"method": method, "path": path, "scopes": needs})
+		resources = append(resources, newResource(method, path, scopes))
 	}
-	public, err := f.GetStringArray("public")
-	if err != nil {
-		return err
-	}
-	for _, text := range public {
-		method, path, ok := strings.Cut(strings.TrimSpace(text), " ")
-		if !ok || !strings.HasPrefix(path, "/") || strings.Contains(path, "=") {
-			return usage.Errorf("--public %q is not \"METHOD PATH\", such as \"GET /health\"", text)
+	for _, flag := range []string{"public", "closed"} {
+		if values, err = f.GetStringArray(flag); err != nil {
+			return err
 		}
-		resources = append(resources, map[string]any{"method": method, "path": path, "scopes": []string{}, "public": true})
+		for _, text := range values {
+			method, path, ok := strings.Cut(strings.TrimSpace(text), " ")
+			if !ok || !strings.HasPrefix(path, "/") || strings.Contains(path, "=") {
+				return usage.Errorf("--%s %q is not \"METHOD PATH\", such as \"GET /health\"", flag, text)
+			}
+			resources = append(resources, map[string]any{"method": method, "path": path, "scopes": []string{}, flag: true})
+		}
 	}
 	members["resources"], err = appendMCPRules(cmd, resources)
 	return err
+}
+
+// newResource returns the JSON form of a resource whose scopes are written like "read + write,admin".
+func newResource(method, path, scopes string) map[string]any {
+	resource := map[string]any{"method": method, "path": path, "scopes": []string{}}
+	if strings.Contains(scopes, " + ") {
+		var sets [][]string
+		for set := range strings.SplitSeq(scopes, ",") {
+			sets = append(sets, strings.Split(strings.TrimSpace(set), " + "))
+		}
+		resource["scope_sets"] = sets
+	} else if scopes != "" {
+		resource["scopes"] = strings.Split(scopes, ",")
+	}
+	return resource
 }
 
 // parseAudienceAccess converts the values of --audience-access to the JSON field audience_access. The result

@@ -1,0 +1,124 @@
+package cli
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/keymanagers/apiimport"
+	"github.com/keyraft/keyraft/sdk/admin"
+)
+
+func newAPIImportCommand(c console, dial dialer) *cobra.Command {
+	var body admin.APIImport
+	var schemes []string
+	cmd := &cobra.Command{
+		Use:   "import FILE",
+		Short: "Create or update an API from an OpenAPI document or apictl's api.yaml",
+		Long: `Create or update an API from an OpenAPI 2 or 3 document in JSON or YAML, or from the
+api.yaml of an apictl project. Missing scopes are created with it. The command prints each
+difference and what it could not convert. Whatever you have changed by hand stays.`,
+		Example: "  keyraft api import openapi.yaml --dry-run\n  keyraft api import openapi.yaml --name orders --scheme api_key=orders:read",
+		Args:    requireArgs("FILE"),
+		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
+			out, err := newPrinter(cmd, c.Out)
+			if err != nil {
+				return err
+			}
+			if body.Document, err = readAPIDocument(args[0]); err != nil {
+				return err
+			}
+			body.Schemes = map[string]*string{}
+			for _, text := range schemes {
+				scheme, scope, hasScope := strings.Cut(text, "=")
+				if body.Schemes[scheme] = nil; hasScope {
+					body.Schemes[scheme] = &scope
+				}
+			}
+			answer, err := api.send(cmd.Context(), admin.ImportAPI(body))
+			if err != nil {
+				return fmt.Errorf("%s: %w", args[0], err)
+			}
+			return printAPIImport(out, answer)
+		}),
+	}
+	f := cmd.Flags()
+	f.StringVar(&body.Name, "name", "", "name of the API; by default, it is made from the document's title")
+	f.StringVar(&body.Context, "context", "", "base path of the API, instead of the document's")
+	f.StringVar(&body.Address, "address", "", "URL that the catalogue shows, instead of the document's")
+	f.StringSliceVar(&body.Audience, "audience", nil, "accepted token audiences")
+	f.StringSliceVar(&body.KeyManagers, "key-manager", nil, "key managers whose tokens the API accepts")
+	f.StringArrayVar(&schemes, "scheme", nil, `"NAME=SCOPE": accept a token with this scope in place of a security scheme, also in later imports; "NAME=" accepts any token, and "NAME" undoes it; may be repeated`)
+	body.SelfService = f.Bool("self-service", false, "let developers choose the new scopes; by default, only administrators can give them to a client")
+	body.Overwrite = f.Bool("overwrite", false, "also replace the operations and settings that were changed by hand")
+	body.DryRun = f.Bool("dry-run", false, "show the differences and change nothing")
+	return cmd
+}
+
+// readAPIDocument reads a file, or the api.yaml in a project's folder.
+func readAPIDocument(path string) (string, error) {
+	if info, err := os.Stat(path); err == nil && info.IsDir() {
+		path = filepath.Join(path, "api.yaml")
+	}
+	text, err := usage.ReadFile(path, apiimport.MaxDocument)
+	number := 0
+	for line := range bytes.Lines(text) {
+		if number++; !utf8.Valid(line) || bytes.IndexByte(line, 0) >= 0 {
+			return "", usage.Errorf("%s: line %d is not text in UTF-8; convert or unpack the file", path, number)
+		}
+	}
+	return string(text), err
+}
+
+func printAPIImport(out printer, answer json.RawMessage) error {
+	if out.json {
+		return out.printJSON(answer)
+	}
+	var report admin.APIImportReport
+	if err := json.Unmarshal(answer, &report); err != nil {
+		return fmt.Errorf("read the report: %w", err)
+	}
+	var lines []string
+	for _, change := range report.Changes {
+		lines = append(lines, oneLine(formatAPIChange(change)))
+	}
+	for _, note := range report.Notes {
+		text := note.Detail
+		if note.Further != nil {
+			note.Place += fmt.Sprintf(" and %d more", *note.Further)
+		}
+		if note.Line != nil {
+			text = fmt.Sprintf("line %d, %s: %s", *note.Line, note.Place, text)
+		}
+		lines = append(lines, "note: "+oneLine(text))
+	}
+	if report.DryRun {
+		report.Result = "would be " + report.Result
+	}
+	lines = append(lines, fmt.Sprintf("API %s %s; operations: %d\n", oneLine(report.Name), report.Result, report.Operations))
+	return out.write(strings.Join(lines, "\n"))
+}
+
+func formatAPIChange(change admin.APIChange) string {
+	name, before, after := change.Kind+" "+change.Name, change.Before, change.After
+	if change.Kind == "setting" && change.Name == "description" {
+		before, after = fmt.Sprintf("%.80s", before), fmt.Sprintf("%.80s", after)
+	}
+	switch change.Action {
+	case "add":
+		return strings.TrimSuffix("+ "+name+": "+after, ": ")
+	case "remove":
+		return "- " + name + ": " + before
+	case "keep":
+		return fmt.Sprintf("! %s: kept as set by hand (%s); the document has: %s", name, cmp.Or(before, "removed"), cmp.Or(after, "nothing"))
+	}
+	return "~ " + name + ": " + before + " -> " + after
+}
