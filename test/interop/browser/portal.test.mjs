@@ -219,6 +219,29 @@ test('the roles of a scope are changed, and who would delete it hears first what
   await window.getByRole('dialog').getByText(`APIs that use it: 1: ${scope}`).waitFor()
 })
 
+test('an uploaded document becomes an API, whose form keeps the rules that it does not show', async (t) => {
+  const name = `tasks-${Date.now()}`
+  const paths = Object.fromEntries(Array.from({ length: 2000 }, (_, i) => [`/kind${i}/{id}:cancel`, { post: { security: [i ? { o: ['run', 'stop'] } : { key: [] }] } }]))
+  const document = { swagger: '2.0', info: { title: name, description: 'Runs tasks.' }, host: 'tasks.example', securityDefinitions: { o: { type: 'oauth2' }, key: { type: 'apiKey' } }, paths }
+  const window = await byAccount(t, boss)
+  const upload = (text) => window.locator('input[type=file]').setInputFiles({ name: 'tasks.json', mimeType: 'application/json', buffer: Buffer.from(text) })
+  await open(window, 'APIs')
+  await window.getByRole('link', { name: 'Import a document' }).click()
+  await upload('{"swagger":\n}')
+  await window.getByText(/line \d.*not valid JSON/).waitFor()
+  await upload(JSON.stringify(document))
+  await window.getByText('gateways cannot check the scheme key').waitFor()
+  await assert.rejects(admin('GET', `/apis/${name}`), /404/)
+  await window.getByRole('button', { name: 'Import', exact: true }).click()
+  await window.getByLabel('Find an operation').fill('kind1999')
+  assert.equal(await window.getByLabel('Scopes', { exact: true }).inputValue(), 'run + stop')
+  const imported = await admin('GET', `/apis/${name}`)
+  await Promise.all([window.waitForResponse((r) => r.request().method() === 'PUT' && r.ok()), window.getByRole('button', { name: 'Save' }).click()])
+  assert.deepEqual(await admin('GET', `/apis/${name}`), imported)
+  await window.goto(`${address}/portal/catalogue?api=${name}`)
+  await window.getByText('Runs tasks.').waitFor()
+})
+
 test('a token that was decoded is held against an API, and stands in no address', async (t) => {
   const name = `birds-${Date.now()}`
   await registerScopes('sing', 'fly')

@@ -1,10 +1,10 @@
-import { ActionIcon, Anchor, Button, Checkbox, Group, NativeSelect, SimpleGrid, Stack, Switch, TagsInput, Text, TextInput } from '@mantine/core'
+import { ActionIcon, Anchor, Button, Checkbox, Group, NativeSelect, SimpleGrid, Stack, Switch, TagsInput, Text, Textarea, TextInput } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
 import { Link, Route, Switch as Routes, useLocation } from 'wouter'
 import { call } from '../api/client'
 import type { components } from '../api/schema'
-import { entryPage } from '../parts/catalogue'
+import { alternativesOf, entryPage } from '../parts/catalogue'
 import { methods, useForm, words } from '../parts/form'
 import { idOf } from '../parts/mapping'
 import { MissingNames, replaceWord } from '../parts/missing'
@@ -14,6 +14,7 @@ import { Danger, Failure, Listing, Loading, Page, Section, State, Submit, useAct
 import { useRights } from '../parts/session'
 import { TypSelect, type Typ } from '../parts/typ'
 import { useText } from '../text/text'
+import { APIImport } from './api-import'
 import { MCPServer } from './mcp'
 
 const lists = ['apis'] as const
@@ -23,6 +24,7 @@ const APIs = () => (
   <Routes>
     <Route path="/apis/new"><Edit now={{ name: '', key_managers: 'all', enabled: true }} /></Route>
     <Route path="/apis/new/mcp"><MCPServer /></Route>
+    <Route path="/apis/new/import"><APIImport /></Route>
     <Route path="/apis/:id">{({ id }) => <One id={decodeURIComponent(id)} />}</Route>
     <Route><All /></Route>
   </Routes>
@@ -33,7 +35,7 @@ const All = () => {
   const t = useText()
   const { admin } = useRights()
   return (
-    <Page title={t('apis.title')} intro={t('apis.intro')} actions={<><Button component={Link} href="/apis/new/mcp" variant="light">{t('mcp.new')}</Button><Button component={Link} href="/apis/new">{t('apis.new')}</Button></>}>
+    <Page title={t('apis.title')} intro={t('apis.intro')} actions={<><Button component={Link} href="/apis/new/import" variant="light">{t('import.title')}</Button><Button component={Link} href="/apis/new/mcp" variant="light">{t('mcp.new')}</Button><Button component={Link} href="/apis/new">{t('apis.new')}</Button></>}>
       <Listing of={['apis']} ask={(page, signal) => call('get', '/admin/v1/apis', { query: page, signal })} search={t('common.search_names')} rowKey={(a) => a.name} empty={t('apis.empty')} columns={[
         { head: t('common.name'), cell: (a) => <Anchor component={Link} href={`/apis/${idOf(a.name)}`}>{a.name}</Anchor> },
         { head: t('apis.context'), cell: (a) => (a.kind === 'mcp' ? `${t('mcp.server')}: ${a.audience?.[0]}` : (a.context ?? '')) },
@@ -57,6 +59,16 @@ const One = ({ id }: { id: string }) => {
 /** pathFor suggests a base path for a new API. */
 const pathFor = (name: string) => (/^\w[\w.-]*$/.test(name) ? `/${name}` : '')
 
+const mostShown = 50 // operations in the form
+
+/** setsOf reads scopes such as "read + write admin", where + joins those that a token needs together. */
+const setsOf = (text: string) => (text.match(/\S+(\s+\+\s+\S+)*/g) ?? []).map((set) => words(set).filter((_, i) => i % 2 === 0))
+
+const ruleOf = (r: { scopes: string; public: boolean; closed: boolean }) => {
+  const sets = r.public || r.closed ? [] : setsOf(r.scopes)
+  return sets.some((set) => set.length > 1) ? { scope_sets: sets } : { scopes: sets.flat(), public: r.public || undefined, closed: r.closed || undefined }
+}
+
 const Edit = ({ now, exists }: { now: Pick<API, 'name' | 'key_managers' | 'enabled'> & Partial<API>; exists?: boolean }) => {
   const t = useText()
   const [, go] = useLocation()
@@ -66,24 +78,30 @@ const Edit = ({ now, exists }: { now: Pick<API, 'name' | 'key_managers' | 'enabl
   const form = useForm({
     audience_access: typeof rule === 'string' ? rule : ('some' as const), roles: admitted.roles ?? [], applications: admitted.applications ?? [], access_token_typ: (now.access_token_typ ?? '') as Typ,
     name: now.name, context: now.context ?? '', version: now.version ?? '', enabled: now.enabled, all: typeof now.key_managers === 'string', key_managers: typeof now.key_managers === 'string' ? [] : now.key_managers,
-    audience: now.audience ?? [], resources: (now.resources ?? []).map((r) => ({ method: r.method || '*', path: r.path ?? '', scopes: (r.scopes ?? []).join(' '), public: r.public ?? false })),
-    api_keys: now.api_keys ?? true, api_key_header: now.api_key_header ?? '',
+    audience: now.audience ?? [], resources: (now.resources ?? []).map((r) => ({ method: r.method || '*', path: r.path ?? '', scopes: alternativesOf(r).join(' '), public: r.public ?? false, closed: r.closed ?? false })),
+    api_keys: now.api_keys ?? true, api_key_header: now.api_key_header ?? '', description: now.description ?? '', address: now.address ?? '',
   })
   const v = form.values
   const resource = (i: number, change: Partial<(typeof v.resources)[number]>) => form.set('resources', v.resources.map((r, at) => (at === i ? { ...r, ...change } : r)))
-  const scopes = v.resources.flatMap((r) => (r.public ? [] : words(r.scopes)))
+  const [search, setSearch] = useState('')
+  const [edited, setEdited] = useState<number>() // it stays visible while its path changes
+  const rows = v.resources.map((r, i) => ({ r, i }))
+  const found = rows.filter(({ r }) => r.path.includes(search)).slice(0, mostShown)
+  const shown = rows.filter((row) => row.i === edited || found.includes(row))
+  const scopes = [...new Set(shown.flatMap(({ r }) => (r.public || r.closed ? [] : setsOf(r.scopes).flat())))]
   const [added, setAdded] = useState<number>() // the operation that gets the focus
   const add = () => {
     setAdded(v.resources.length)
-    form.set('resources', [...v.resources, { method: 'GET', path: v.resources.length ? '' : '/*', scopes: '', public: false }])
+    setEdited(v.resources.length)
+    form.set('resources', [...v.resources, { method: 'GET', path: v.resources.length ? '' : '/*', scopes: '', public: false, closed: false }])
   }
   const save = useAct(
     () => {
       const body = {
         name: v.name, context: v.context || undefined, version: v.version || undefined, enabled: v.enabled, key_managers: v.all ? ('all' as const) : v.key_managers, audience: v.audience,
         audience_access: v.audience_access === 'some' ? { roles: v.roles, applications: v.applications } : v.audience_access, access_token_typ: v.access_token_typ || undefined,
-        api_keys: v.api_keys, api_key_header: v.api_key_header || undefined,
-        resources: v.resources.map((r) => ({ method: r.method === '*' ? undefined : r.method, path: r.path, scopes: r.public ? [] : words(r.scopes), public: r.public || undefined })),
+        api_keys: v.api_keys, api_key_header: v.api_key_header || undefined, description: v.description || undefined, address: v.address || undefined,
+        resources: v.resources.map((r) => ({ method: r.method === '*' ? undefined : r.method, path: r.path, ...ruleOf(r) })),
       }
       return exists ? call('put', '/admin/v1/apis/{id}', { path: { id: idOf(v.name) }, body }) : call('post', '/admin/v1/apis', { body })
     },
@@ -99,7 +117,7 @@ const Edit = ({ now, exists }: { now: Pick<API, 'name' | 'key_managers' | 'enabl
     form.set('name', name)
   }
   return (
-    <Page title={exists ? now.name : t('apis.new')} intro={t('apis.intro')} actions={<>{exists && <Button component={Link} href={`/explain?${new URLSearchParams({ api: now.name })}`} variant="light">{t('apis.try')}</Button>}<Button component={Link} href="/apis" variant="default">{t('common.back')}</Button></>}>
+    <Page title={exists ? now.name : t('apis.new')} intro={t('apis.intro')} actions={<>{exists && <Button component={Link} href={`/apis/new/import?${new URLSearchParams({ name: now.name })}`} variant="light">{t('import.title')}</Button>}{exists && <Button component={Link} href={`/explain?${new URLSearchParams({ api: now.name })}`} variant="light">{t('apis.try')}</Button>}<Button component={Link} href="/apis" variant="default">{t('common.back')}</Button></>}>
       {exists && now.enabled && developer && <NextStep text={t('next.key')} label={t('catalogue.get_key')} to={`${entryPage(now.name)}&key`} />}
       {now.warnings && <Warnings of={now.warnings} />}
       <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
@@ -116,12 +134,14 @@ const Edit = ({ now, exists }: { now: Pick<API, 'name' | 'key_managers' | 'enabl
           </Section>
           <Section title={t('apis.resources')} intro={t('apis.resources_help')}>
             <Stack>
-              {v.resources.map((r, i) => (
-                <Group key={i} align="flex-end" wrap="wrap">
-                  <NativeSelect label={t('apis.method')} data={['*', ...methods]} value={r.method} onChange={(e) => resource(i, { method: e.currentTarget.value })} />
+              {(search || rows.length > mostShown) && <TextInput type="search" label={t('apis.find')} description={t('apis.shown', { shown: shown.length, count: rows.length })} value={search} onChange={(e) => setSearch(e.currentTarget.value)} />}
+              {shown.map(({ r, i }) => (
+                <Group key={i} onFocus={() => setEdited(i)} align="flex-end" wrap="wrap">
+                  <NativeSelect label={t('apis.method')} data={[...new Set(['*', ...methods, r.method])]} value={r.method} onChange={(e) => resource(i, { method: e.currentTarget.value })} />
                   <TextInput label={t('apis.path')} placeholder="/{id}" required autoFocus={i === added && i > 0} value={r.path} onChange={(e) => resource(i, { path: e.currentTarget.value })} style={{ flex: 1, minWidth: 160 }} />
-                  <TextInput label={t('apis.scopes')} placeholder="orders:read" autoFocus={i === added && i === 0} disabled={r.public} value={r.public ? '' : r.scopes} onChange={(e) => resource(i, { scopes: e.currentTarget.value })} style={{ flex: 1, minWidth: 160 }} />
-                  <Checkbox label={t('apis.public')} checked={r.public} onChange={(e) => resource(i, { public: e.currentTarget.checked })} pb={8} />
+                  <TextInput label={t('apis.scopes')} placeholder="orders:read" autoFocus={i === added && i === 0} disabled={r.public || r.closed} value={r.public || r.closed ? '' : r.scopes} onChange={(e) => resource(i, { scopes: e.currentTarget.value })} style={{ flex: 1, minWidth: 160 }} />
+                  <Checkbox label={t('apis.public')} checked={r.public} onChange={(e) => resource(i, { public: e.currentTarget.checked, closed: false })} pb={8} />
+                  <Checkbox label={t('apis.closed')} checked={r.closed} onChange={(e) => resource(i, { closed: e.currentTarget.checked, public: false })} pb={8} />
                   <ActionIcon variant="subtle" color="red" size="lg" aria-label={`${t('common.delete')}: ${r.method} ${r.path}`} onClick={() => form.set('resources', v.resources.filter((_, at) => at !== i))}>×</ActionIcon>
                 </Group>
               ))}
@@ -145,6 +165,12 @@ const Edit = ({ now, exists }: { now: Pick<API, 'name' | 'key_managers' | 'enabl
             <Stack>
               <Switch label={t('api_keys.accept')} description={t('api_keys.accept_help')} {...form.flag('api_keys')} />
               {v.api_keys && <TextInput label={t('api_keys.header')} description={t('api_keys.header_help')} {...form.text('api_key_header')} />}
+            </Stack>
+          </Section>
+          <Section title={t('apis.for_developers')}>
+            <Stack>
+              <Textarea label={t('common.description')} rows={4} {...form.text('description')} />
+              <TextInput label={t('apis.address')} placeholder="https://api.example.com/orders" {...form.text('address')} />
             </Stack>
           </Section>
           <Submit error={form.rest} busy={save.isPending} />

@@ -2,7 +2,7 @@ import { Alert, Anchor, Button, Group, SimpleGrid, Stack, Text, TextInput } from
 import { useState } from 'react'
 import { Link, useLocation, useSearch } from 'wouter'
 import { call } from '../api/client'
-import { entryPage, useEntry, type Entry } from '../parts/catalogue'
+import { alternativesOf, entryPage, useEntry, type Entry } from '../parts/catalogue'
 import { useForm } from '../parts/form'
 import { Copyable, Dialog, Empty, Failure, Listing, Loading, Page, Rows, Section, Submit, useAct } from '../parts/parts'
 import { useRights } from '../parts/session'
@@ -25,7 +25,7 @@ const All = () => {
   return (
     <Page title={t('catalogue.title')} intro={t('catalogue.intro')}>
       <Listing of={['apis', 'catalogue', 'list']} ask={(page, signal) => call('get', '/devportal/v1/apis', { query: page, signal })} search={t('common.search_names')} rowKey={(a) => a.name} empty={empty} columns={[
-        { head: t('common.name'), cell: (a) => <Anchor component={Link} href={entryPage(a.name)}>{a.name}</Anchor> },
+        { head: t('common.name'), cell: (a) => <div><Anchor component={Link} href={entryPage(a.name)}>{a.name}</Anchor>{a.description && <Text size="sm" c="dimmed" lineClamp={2} maw={480}>{a.description}</Text>}</div> },
         { head: t('cluster.version'), cell: (a) => a.version ?? '' },
         { head: t('apis.context'), cell: (a) => (a.kind === 'mcp' ? `${t('mcp.server')}: ${a.audience?.[0]}` : (a.context ?? '')) },
         { head: t('apis.scopes'), cell: (a) => a.scopes.slice(0, mostScopes).map((s) => s.name).join(', ') + (a.scopes.length > mostScopes ? ' …' : '') },
@@ -45,10 +45,12 @@ const One = ({ name, wantsKey }: { name: string; wantsKey: boolean }) => {
   const open = api.self_service && api.key_managers.length > 0
   return (
     <Page title={api.name} intro={api.version && `${t('cluster.version')} ${api.version}`} actions={<>{open && <Button onClick={() => setAsking(true)}>{t('catalogue.get_key')}</Button>}{back}</>}>
+      {api.description && <Text style={{ whiteSpace: 'pre-line', overflowWrap: 'anywhere' }}>{api.description}</Text>}
       {!open && <Alert variant="light" role="note">{t('catalogue.closed')} <Anchor component={Link} href="/applications" size="sm" c="inherit" underline="always">{t('catalogue.your_applications')}</Anchor></Alert>}
-      {(api.context || api.audience) && (
+      {(api.context || api.audience || api.address) && (
         <Section title={t('managers.about')} intro={api.audience && t('catalogue.audience_help')}>
           <SimpleGrid cols={{ base: 1, md: 2 }}>
+            {api.address && <Copyable label={t('apis.address')} value={api.address} />}
             {api.audience && <Copyable label={t('catalogue.audience')} value={api.audience[0]} />}
             {api.context && <Copyable label={t('apis.context')} value={api.context} />}
           </SimpleGrid>
@@ -68,7 +70,7 @@ const One = ({ name, wantsKey }: { name: string; wantsKey: boolean }) => {
           <Rows rows={api.operations} rowKey={(o) => `${o.method} ${o.target}`} columns={[
             { head: t('apis.method'), cell: (o) => o.method },
             { head: t(api.kind === 'mcp' ? 'common.name' : 'apis.path'), cell: (o) => o.target },
-            { head: t('apis.scopes'), cell: (o) => (o.public ? t('apis.public') : o.scopes.join(', ') || '–') },
+            { head: t('apis.scopes'), cell: (o) => (o.public ? t('apis.public') : alternativesOf(o).join(', ') || '–') },
           ]} />
         </Section>
       )}

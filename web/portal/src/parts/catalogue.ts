@@ -18,3 +18,6 @@ export const useCatalogueScopes = () => useQuery({
 
 /** entryPage returns the path of an API's page in the catalogue. */
 export const entryPage = (name: string) => `/catalogue?${new URLSearchParams({ api: name })}`
+
+/** alternativesOf returns the ways to satisfy an operation, such as "read + write" and "admin". */
+export const alternativesOf = (operation: { scopes?: string[] | null; scope_sets?: string[][] }) => operation.scope_sets?.map((set) => set.join(' + ')) ?? operation.scopes ?? []

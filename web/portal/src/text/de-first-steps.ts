@@ -36,7 +36,7 @@ export const firstSteps = {
   'catalogue.access': 'Zugriff',
   'catalogue.available': 'für Sie verfügbar',
   'catalogue.restricted': 'braucht eine Rolle, die Sie nicht haben',
-  'catalogue.one_scope': 'Ein Token braucht einen der Scopes einer Operation.',
+  'catalogue.one_scope': 'Ein Token braucht einen der Scopes einer Operation, wobei „read + write“ beide verlangt.',
   'catalogue.all_scopes': 'Ein Token braucht alle Scopes einer MCP-Methode.',
   'catalogue.application_help': 'Der Name Ihres Programms, das {api} aufruft.',
   'catalogue.existing': 'Oder fügen Sie die Scopes einem vorhandenen Schlüssel hinzu:',

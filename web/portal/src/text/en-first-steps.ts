@@ -36,7 +36,7 @@ export const firstSteps = {
   'catalogue.access': 'Access',
   'catalogue.available': 'available to you',
   'catalogue.restricted': 'needs a role that you don’t have',
-  'catalogue.one_scope': 'A token needs one of the scopes of an operation.',
+  'catalogue.one_scope': 'A token needs one of the scopes of an operation, where “read + write” means both.',
   'catalogue.all_scopes': 'A token needs all scopes of an MCP method.',
   'catalogue.application_help': 'The name of your program that calls {api}.',
   'catalogue.existing': 'Or add the scopes to a key that you already have:',

@@ -1,0 +1,78 @@
+import { Button, Checkbox, FileInput, Group, List, SimpleGrid, Stack, TagsInput, Text, TextInput } from '@mantine/core'
+import { useState } from 'react'
+import { Link, useLocation, useSearch } from 'wouter'
+import { call } from '../api/client'
+import type { components } from '../api/schema'
+import { useForm } from '../parts/form'
+import { idOf } from '../parts/mapping'
+import { NamesInput } from '../parts/names'
+import { Failure, Page, Rows, Section, Submit, useAct } from '../parts/parts'
+import { useText } from '../text/text'
+
+type Import = components['schemas']['APIImport']
+
+/** schemeOf splits NAME=SCOPE. A name alone undoes an earlier choice. */
+const schemeOf = (text: string) => {
+  const [name, ...scope] = text.split('=')
+  return [name, scope.length ? scope.join('=') : null] as const
+}
+
+/** APIImport creates or updates an API from a document, after a preview. ?name=orders names the API. */
+export const APIImport = () => {
+  const t = useText()
+  const [, go] = useLocation()
+  const [file, setFile] = useState<File | null>(null)
+  const form = useForm({
+    name: new URLSearchParams(useSearch()).get('name') ?? '', context: '', schemes: [] as string[], key_managers: [] as string[], self_service: false, overwrite: false,
+  })
+  const settings = JSON.stringify(form.values)
+  const preview = useAct(async (file: File) => {
+    const body: Import = { ...form.values, schemes: Object.fromEntries(form.values.schemes.map(schemeOf)), document: await file.text() }
+    return { file, settings, body, report: await call('post', '/admin/v1/api-imports', { body: { ...body, dry_run: true } }) }
+  }, [])
+  const save = useAct((body: Import) => call('post', '/admin/v1/api-imports', { body }), ['apis', 'scopes', 'roles'], (report) => go(`/apis/${idOf(report.name)}`))
+  // Only what the user has seen can be imported.
+  const seen = preview.data?.file === file && preview.data?.settings === settings ? preview.data : undefined
+  return (
+    <Page title={t('import.title')} intro={t('import.intro')} actions={<Button component={Link} href="/apis" variant="default">{t('common.back')}</Button>}>
+      <Section>
+        <form onSubmit={(e) => { e.preventDefault(); if (file) preview.mutate(file) }}>
+          <Stack>
+            <FileInput label={t('import.file')} accept=".json,.yaml,.yml" required value={file} onChange={(chosen) => { setFile(chosen); if (chosen) preview.mutate(chosen) }} />
+            <SimpleGrid cols={{ base: 1, sm: 2 }}>
+              <TextInput label={t('common.name')} placeholder={t('import.from_document')} {...form.text('name')} />
+              <TextInput label={t('apis.context')} placeholder={t('import.from_document')} {...form.text('context')} />
+            </SimpleGrid>
+            <NamesInput of="key-managers" label={t('managers.title')} {...form.pick('key_managers')} />
+            <TagsInput label={t('import.schemes')} description={t('import.schemes_help')} {...form.pick('schemes')} />
+            <Checkbox label={t('import.self_service')} {...form.flag('self_service')} />
+            <Checkbox label={t('import.overwrite')} {...form.flag('overwrite')} />
+            {file && !seen && <Submit error={preview.error} busy={preview.isPending} label={t('import.preview')} />}
+          </Stack>
+        </form>
+      </Section>
+      {seen && (
+        <Section title={seen.report.name}>
+          <Stack>
+            <Text role="status">{t(`import.${seen.report.result}`, { count: seen.report.operations })}</Text>
+            {seen.report.notes.length > 0 && (
+              <List size="sm" style={{ overflowWrap: 'anywhere' }}>
+                {seen.report.notes.map((n, i) => <List.Item key={i}>{n.line && `${t('import.line', { line: n.line })}, ${n.place}${n.further ? ` (+${n.further})` : ''}: `}{n.detail}</List.Item>)}
+              </List>
+            )}
+            <Failure error={save.error} />
+            {seen.report.result !== 'unchanged' && <Group><Button loading={save.isPending} onClick={() => save.mutate(seen.body)}>{t('import.confirm')}</Button></Group>}
+            {seen.report.changes.length > 0 && (
+              <Rows rows={seen.report.changes} rowKey={(c) => `${c.kind} ${c.name}`} columns={[
+                { head: t('import.action'), cell: (c) => t(`import.${c.action}`) },
+                { head: t('common.name'), cell: (c) => (c.kind === 'scope' || c.kind === 'role' ? t(`import.${c.kind}`, { name: c.name }) : c.name) },
+                { head: t('import.before'), cell: (c) => c.before ?? '–' },
+                { head: t('import.after'), cell: (c) => c.after ?? '–' },
+              ]} />
+            )}
+          </Stack>
+        </Section>
+      )}
+    </Page>
+  )
+}
