@@ -11,6 +11,9 @@ type API struct {
 	// AccessTokenTyp The typ header of access tokens for the audience. It overrides the setting of the client. With JWT, an API that does not check aud also accepts ID tokens
 	AccessTokenTyp string `json:"access_token_typ,omitzero"`
 
+	// Address The URL at which developers call the API
+	Address string `json:"address,omitzero"`
+
 	// APIKeyHeader The only header that may hold an API key. By default, gateways read ApiKey and X-API-Key
 	APIKeyHeader string `json:"api_key_header,omitzero"`
 
@@ -26,6 +29,9 @@ type API struct {
 	// Context The base path of the API. {version} is replaced with the API's version
 	Context   string `json:"context,omitzero"`
 	CreatedAt int64  `json:"created_at"`
+
+	// Description Plain text for the catalogue
+	Description string `json:"description,omitzero"`
 
 	// Enabled If false, all tokens are rejected for this API
 	Enabled bool `json:"enabled"`
@@ -46,6 +52,66 @@ type API struct {
 
 	// Warnings Read-only. Settings that are risky or have no effect
 	Warnings []string `json:"warnings,omitzero"`
+}
+
+// APIChange defines model for APIChange.
+type APIChange struct {
+	// Action With keep, `before` was set by hand and stays
+	Action string `json:"action"`
+	After  string `json:"after,omitzero"`
+	Before string `json:"before,omitzero"`
+	Kind   string `json:"kind"`
+	Name   string `json:"name"`
+}
+
+// APIImport defines model for APIImport.
+type APIImport struct {
+	// Address Replaces the document's address
+	Address  string   `json:"address,omitzero"`
+	Audience []string `json:"audience,omitzero"`
+
+	// Context Replaces the document's base path
+	Context string `json:"context,omitzero"`
+
+	// Document The text of the file, in JSON or YAML, up to 24 MiB
+	Document string `json:"document"`
+
+	// DryRun If true, nothing is stored
+	DryRun      *bool    `json:"dry_run,omitzero"`
+	KeyManagers []string `json:"key_managers,omitzero"`
+
+	// Name The API to create or update. By default, it is made from the document's title
+	Name string `json:"name,omitzero"`
+
+	// Overwrite If true, the document also replaces what was changed by hand
+	Overwrite *bool `json:"overwrite,omitzero"`
+
+	// Schemes The scope that a token needs in place of a security scheme, or "" for any token. Later imports remember it, until it is set to null
+	Schemes map[string]*string `json:"schemes,omitzero"`
+
+	// SelfService If true, new scopes are not `assigned_only`
+	SelfService *bool `json:"self_service,omitzero"`
+}
+
+// APIImportReport defines model for APIImportReport.
+type APIImportReport struct {
+	Changes []APIChange `json:"changes"`
+	DryRun  bool        `json:"dry_run"`
+	Name    string      `json:"name"`
+
+	// Notes What was not converted exactly
+	Notes []struct {
+		Detail string `json:"detail"`
+
+		// Further How many more places have the same detail
+		Further *int   `json:"further,omitzero"`
+		Line    *int   `json:"line,omitzero"`
+		Place   string `json:"place,omitzero"`
+	} `json:"notes"`
+
+	// Operations How many the API has afterwards
+	Operations int    `json:"operations"`
+	Result     string `json:"result"`
 }
 
 // APIKey defines model for APIKey.
@@ -87,6 +153,9 @@ type APIMembers struct {
 	// AccessTokenTyp The typ header of access tokens for the audience. It overrides the setting of the client. With JWT, an API that does not check aud also accepts ID tokens
 	AccessTokenTyp string `json:"access_token_typ,omitzero"`
 
+	// Address The URL at which developers call the API
+	Address string `json:"address,omitzero"`
+
 	// APIKeyHeader The only header that may hold an API key. By default, gateways read ApiKey and X-API-Key
 	APIKeyHeader string `json:"api_key_header,omitzero"`
 
@@ -104,6 +173,9 @@ type APIMembers struct {
 
 	// CreatedAt Read-only. An update may repeat the value that a GET returns
 	CreatedAt any `json:"created_at,omitzero"`
+
+	// Description Plain text for the catalogue
+	Description string `json:"description,omitzero"`
 
 	// Enabled If false, all tokens are rejected for this API
 	Enabled *bool `json:"enabled,omitzero"`
@@ -130,6 +202,9 @@ type APIMembers struct {
 
 // APIResource Either `path` with an optional `method`, or for an MCP server `tool`, or `mcp_method` with an optional `mcp_name`
 type APIResource struct {
+	// Closed If true, every request is refused, even if a wider resource would allow it
+	Closed *bool `json:"closed,omitzero"`
+
 	// MCPMethod An MCP method. A token needs all scopes of such a rule, and the server-wide scopes
 	MCPMethod string `json:"mcp_method,omitzero"`
 
@@ -139,11 +214,14 @@ type APIResource struct {
 	// Method The HTTP method. Omit it or use * to match any method
 	Method string `json:"method,omitzero"`
 
-	// Path A path pattern such as /orders/{id}. /orders/* matches all paths under /orders
+	// Path A path pattern such as /orders/{id} or /orders/{id}:cancel. /orders/* matches all paths under /orders
 	Path string `json:"path,omitzero"`
 
 	// Public If true, a request needs no token. A public resource cannot have scopes
 	Public *bool `json:"public,omitzero"`
+
+	// ScopeSets Instead of `scopes`. A token needs all scopes of any one set
+	ScopeSets ScopeSets `json:"scope_sets,omitzero"`
 
 	// Scopes A token needs one of these scopes. If omitted, no scope is required
 	Scopes []string `json:"scopes,omitzero"`
@@ -3008,6 +3086,9 @@ type ScopeMembers struct {
 	Roles []string `json:"roles,omitzero"`
 }
 
+// ScopeSets Instead of `scopes`. A token needs all scopes of any one set
+type ScopeSets = [][]string
+
 // ScopesThere defines model for ScopesThere.
 type ScopesThere struct {
 	Items []struct {
@@ -5069,6 +5150,12 @@ func GetAgentTree(id string) Call[AgentTree] {
 	segment0 := EscapeName(id)
 	req := Request{Method: "GET", Path: "/admin/v1/agents/" + segment0 + "/tree"}
 	return Call[AgentTree]{req}
+}
+
+// ImportAPI is POST /admin/v1/api-imports: Create or update an API from its document.
+func ImportAPI(body APIImport) Call[APIImportReport] {
+	req := Request{Method: "POST", Path: "/admin/v1/api-imports", Body: body}
+	return Call[APIImportReport]{req}
 }
 
 // ListAPIKeys is GET /admin/v1/api-keys: List the API keys of all of the tenant's applications.
