@@ -113,6 +113,21 @@ func TestAssertedRolesNeedARuleForWorkloads(t *testing.T) {
 	assert.Equal(t, []any{"clerk"}, got["asserted"])
 }
 
+func TestAnAccessTokenVouchesOnlyForTheVerifiedAddress(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	w.putUser(func(u *state.User) {
+		u.Email, u.EmailVerified = "alice@example.com", true
+		u.Attributes = []*state.Attribute{{Name: "alias", Json: []byte(`"boss@example.com"`)}}
+	})
+	for id, source := range map[string]string{"own": "email", "other": "attribute:alias"} {
+		w.createClient(id, func(r *clients.Registration) {
+			r.AccessTokenProfile, r.ClaimRules = clients.ProfileKeycloak, []clients.ClaimRule{{Claim: "email", Source: source}}
+		})
+		assert.Equal(t, id == "own", w.mustIntrospect(w.login(id, "read").Token)["email_verified"], id)
+	}
+}
+
 // BenchmarkFixedClaims reports the cost of a token with five fixed claims, relative to one without. It alternates
 // between them and compares medians, so that other load on the machine matters little.
 func BenchmarkFixedClaims(b *testing.B) {

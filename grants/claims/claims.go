@@ -33,7 +33,9 @@ type Token struct {
 // which a rule wins. It returns invalid_request if they are too large. Without any, it does not allocate.
 func (t *Token) AccessToken(asserted []*state.Attribute) ([]tokens.Claim, error) {
 	var root node
-	t.apply(&root, t.rulesFor(clients.InAccessToken))
+	rules := t.rulesFor(clients.InAccessToken)
+	t.apply(&root, rules)
+	t.limitProofs(&root, rules)
 	for _, a := range asserted {
 		if root.find(a.GetName()) == nil && !oauth.ReservedClaim(strings.ToLower(a.GetName())) {
 			root.child(a.GetName()).value = string(a.GetJson())
@@ -68,7 +70,9 @@ func (t *Token) Userinfo(named []string) []tokens.Claim {
 // Introspection adds the claims that only introspection shows to a response. The token's own claims stay.
 func (t *Token) Introspection(response *tokens.Introspection) {
 	var root node
-	t.apply(&root, t.rulesFor(clients.InIntrospection))
+	rules := t.rulesFor(clients.InIntrospection)
+	t.apply(&root, rules)
+	t.limitProofs(&root, rules)
 	if len(root.children) == 0 {
 		return
 	}
@@ -247,13 +251,19 @@ func (t *Token) addReleased(root *node, released []identity.Claim, target string
 			root.child(claim.Name).value = string(claim.JSON)
 		}
 	}
-	// The user's proof must not vouch for another address or number that a rule has put there.
-	for _, field := range [...][2]string{{"email", t.User.GetEmail()}, {"phone_number", t.User.GetPhoneNumber()}} {
-		claim, proof := root.find(field[0]), root.find(field[0]+"_verified")
+	t.limitProofs(root, rules)
+}
+
+// limitProofs keeps the user's proof from vouching for another address or number that a rule has put there.
+func (t *Token) limitProofs(root *node, rules []*state.ClaimRule) {
+	for _, field := range [...]struct{ claim, proof, value string }{
+		{"email", "email_verified", t.User.GetEmail()}, {"phone_number", "phone_number_verified", t.User.GetPhoneNumber()},
+	} {
+		claim, proof := root.find(field.claim), root.find(field.proof)
 		isChosen := func(rule *state.ClaimRule) bool {
 			return rule.GetClaim() == proof.name && rule.GetSource() != proof.name
 		}
-		isOther := claim != nil && claim.value != quote(field[1])
+		isOther := claim != nil && claim.value != quote(field.value)
 		if isOther && proof != nil && !slices.ContainsFunc(rules, isChosen) {
 			proof.merge("false")
 		}
