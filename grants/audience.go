@@ -237,7 +237,7 @@ func (x *tokenRequest) addAudiences(policy *audiencePolicy, tokenHolder holder, 
 	}
 	for _, target := range offered {
 		switch err := policy.checkTarget(target, tokenHolder, true); {
-		case isRefusal(err), !canDecrypt(policy.v, client, target):
+		case isRefusal(err), !canDecrypt(policy.v, client, target), policy.isKeptByAncestor(target):
 		case err != nil:
 			return err
 		case isFallback:

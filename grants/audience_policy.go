@@ -121,6 +121,16 @@ func (p *audiencePolicy) isListed(target string) bool {
 	return oauth.HasAudience(p.client.GetResources(), target)
 }
 
+// isKeptByAncestor reports whether target is a resource that an agent above the client has not passed on.
+func (p *audiencePolicy) isKeptByAncestor(target string) bool {
+	for _, id := range p.client.GetAgent().GetAncestors() {
+		if ancestor, _ := p.v.Client(p.tenant.GetId(), id); oauth.HasAudience(ancestor.GetResources(), target) {
+			return !p.isListed(target)
+		}
+	}
+	return false
+}
+
 // isAssigned reports whether an administrator allowed the client to use the audience `target`. The target
 // must be the client's default audience or one of its assigned resources.
 func (p *audiencePolicy) isAssigned(target string) bool {

@@ -128,6 +128,43 @@ func TestAnAccessTokenVouchesOnlyForTheVerifiedAddress(t *testing.T) {
 	}
 }
 
+// startChild makes the client "parent" an agent, and returns the ID of a new child.
+func (w *testEnv) startChild(request *clients.ChildRequest) string {
+	w.t.Helper()
+	parent, _ := w.FSM.View().Client("default", "parent")
+	settings := clients.AgentSettings{Name: "parent", Owner: w.userID, Purpose: "Sorts orders", ExpiresAt: w.Now().Unix() + 3600}
+	must(w.svc.Clients.PutAgent(w.t.Context(), w.FSM.View(), "default", parent, nil, settings))(w.t)
+	parent, _ = w.FSM.View().Client("default", "parent")
+	child, _, err := w.svc.Clients.StartChild(w.t.Context(), w.FSM.View(), parent, request)
+	require.NoError(w.t, err)
+	w.secrets[child.ClientID] = child.Secret()
+	return child.ClientID
+}
+
+func TestAChildAgentDoesNotEscapeTheClaimRulesOfItsParent(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	rules := clients.ClaimRulesTo(parseRules(t, `{"claim":"policy","value":"readwrite"},{"claim":"region","value":"eu"}`))
+	w.MustPropose(t, &command.PutScope{Scope: &state.Scope{Tenant: "default", Name: "lake", ClaimRules: rules}})
+	w.createClient("parent", func(r *clients.Registration) {
+		r.Scope, r.ClaimRules = "lake", parseRules(t, `{"claim":"policy","value":"readonly"}`)
+	})
+	got := w.expectClaims(w.requestToken(w.startChild(&clients.ChildRequest{}), "client_credentials", "scope", "lake"))
+	assert.NotContains(t, got, "policy")
+	assert.Equal(t, "eu", got["region"])
+}
+
+func TestAScopeBringsAChildAgentNoResourceThatItsParentKept(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	w.MustPropose(t, &command.PutScope{Scope: &state.Scope{Tenant: "default", Name: "lake", Audiences: []string{api, orders}}})
+	w.createClient("parent", func(r *clients.Registration) { r.Scope = "lake" })
+	child := w.startChild(&clients.ChildRequest{Resources: []string{api}})
+	audience := w.expectClaims(w.requestToken(child, "client_credentials", "scope", "lake"))["aud"]
+	assert.Contains(t, audience, api)
+	assert.NotContains(t, audience, orders)
+}
+
 // BenchmarkFixedClaims reports the cost of a token with five fixed claims, relative to one without. It alternates
 // between them and compares medians, so that other load on the machine matters little.
 func BenchmarkFixedClaims(b *testing.B) {

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
@@ -172,7 +174,21 @@ func (t *Token) rulesFor(target string) []*state.ClaimRule {
 	if len(rules) == 0 {
 		return own
 	}
-	return append(rules, own...)
+	return append(t.dropOverruled(rules, target), own...)
+}
+
+// dropOverruled removes the rules for whose claims an ancestor of the agent has a different rule. An agent could
+// otherwise escape a narrower rule by starting a child, which inherits none.
+func (t *Token) dropOverruled(rules []*state.ClaimRule, target string) []*state.ClaimRule {
+	for _, id := range t.Client.GetAgent().GetAncestors() {
+		ancestor, _ := t.View.Client(t.Tenant.GetId(), id)
+		for _, stronger := range t.appendMatching(nil, target, ancestor.GetAccessTokenClaims(), ancestor.GetClaimRules()) {
+			rules = slices.DeleteFunc(rules, func(rule *state.ClaimRule) bool {
+				return (clients.CoversClaim(stronger, rule) || clients.CoversClaim(rule, stronger)) && !proto.Equal(rule, stronger)
+			})
+		}
+	}
+	return rules
 }
 
 func dropCovered(defaults, stronger []*state.ClaimRule) []*state.ClaimRule {
