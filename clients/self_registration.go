@@ -292,6 +292,9 @@ func (r *Registry) UpdateOwn(
 	if err != nil {
 		return nil, err
 	}
+	if SecretExpiry(c) != SecretExpiry(old) { // even a method without a secret is a way to a new one
+		return nil, fieldErrorf("token_endpoint_auth_method", "the client's secret has an expiry, which this change would remove; keep the method, or ask the operator")
+	}
 	next := m.registrationToken(c)
 	if err := r.cfg.Propose.Commit(ctx, &command.PutClient{Client: c, Expect: old.GetGeneration()}); err != nil {
 		return nil, fmt.Errorf("store client %q: %w", id, err)

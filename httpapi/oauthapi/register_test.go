@@ -52,6 +52,25 @@ func (n *node) mustRegister(t testing.TB, token, body string) dynamicClient {
 
 const webApp = `{"redirect_uris":["https://app.example/cb"],"client_name":"App"}`
 
+func TestAClientCannotEscapeTheExpiryOfItsSecret(t *testing.T) {
+	t.Parallel()
+	n := start(t)
+	c := n.mustRegister(t, n.mustCreateInitialToken(t, "default", 1), webApp)
+	end := time.Date(2100, 1, 1, 0, 0, 0, 0, time.UTC).Unix()
+	_, err := n.svc.Clients.UpdateSecrets(t.Context(), n.view(), "default", c.id, clients.SecretChange{ExpiresAt: &end}, 0)
+	require.NoError(t, err)
+	switchTo := func(method string) *response {
+		return n.sendMetadata(t, "PUT", c.path, c.token,
+			`{"client_id":"`+c.id+`","redirect_uris":["https://app.example/cb"],"token_endpoint_auth_method":"`+method+`"}`)
+	}
+	for _, method := range []string{"none", "client_secret_jwt"} {
+		refusal := switchTo(method)
+		refusal.expectStatus(t, 400, "invalid_client_metadata")
+		assert.Contains(t, refusal.text, "has an expiry", method)
+	}
+	assert.EqualValues(t, end, switchTo("client_secret_post").json["client_secret_expires_at"])
+}
+
 func TestAClientRegistersItself(t *testing.T) {
 	t.Parallel()
 	n := start(t)
