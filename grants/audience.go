@@ -232,6 +232,9 @@ func (x *tokenRequest) addAudiences(policy *audiencePolicy, tokenHolder holder, 
 		scope, _ := policy.v.Scope(policy.tenant.GetId(), name)
 		offered = append(offered, scope.GetAudiences()...)
 	}
+	if d.passesOn {
+		offered = slices.DeleteFunc(offered, func(target string) bool { return !mayExchangeFor(client, target) })
+	}
 	if len(offered) == 0 || hasOwnScope(d.Scope) {
 		return nil
 	}

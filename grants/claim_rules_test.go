@@ -13,6 +13,7 @@ import (
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/oauth"
 )
 
 func parseRules(t testing.TB, text string) (rules []clients.ClaimRule) {
@@ -163,6 +164,27 @@ func TestAScopeBringsAChildAgentNoResourceThatItsParentKept(t *testing.T) {
 	audience := w.expectClaims(w.requestToken(child, "client_credentials", "scope", "lake"))["aud"]
 	assert.Contains(t, audience, api)
 	assert.NotContains(t, audience, orders)
+}
+
+func TestAnExchangeAddsOnlyAudiencesThatItCouldAskFor(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	w.MustPropose(t, &command.PutScope{Scope: &state.Scope{Tenant: "default", Name: "lake", Audiences: []string{api, "lakekeeper"}}})
+	w.createClient("app", func(r *clients.Registration) {
+		r.Scope, r.ExtraAudiences, r.ExchangeAudiences = "openid lake", []string{orders}, []string{api}
+	})
+	audienceFor := func(token string, kind oauth.TokenType) any {
+		return w.expectClaims(w.requestToken("app", exchange, "subject_token", token, "subject_token_type", string(kind), "scope", "lake"))["aud"]
+	}
+	assert.Equal(t, api, audienceFor(string(w.login("app", "openid lake").ID), oauth.TypeIDToken))
+	w.putTrustedIssuer(func(i *state.TrustedIssuer) { i.MapToUser = true })
+	assert.Equal(t, api, audienceFor(w.signAssertion(), oauth.TypeJWT))
+
+	w.putTrustedIssuer(func(i *state.TrustedIssuer) { i.MapToUser = false })
+	all := []any{api, orders, "lakekeeper"}
+	assert.ElementsMatch(t, all, audienceFor(w.signAssertion("sub", "build-17"), oauth.TypeJWT))
+	bearer := w.expectClaims(w.requestToken("app", jwtBearer, "assertion", w.signAssertion("sub", "build-17"), "scope", "lake"))
+	assert.ElementsMatch(t, all, bearer["aud"])
 }
 
 // BenchmarkFixedClaims reports the cost of a token with five fixed claims, relative to one without. It alternates

@@ -127,6 +127,7 @@ type Decision struct {
 	outsideActor *assertion
 
 	skipsConsent     bool // an administrator decided in place of the user, or an agent continues a delegation
+	passesOn         bool // an exchange to which token_exchange_audiences applies
 	fromIDJAG        bool // the grant is an ID-JAG
 	reportsResources bool // the response lists the audience as resource
 

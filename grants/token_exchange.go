@@ -77,6 +77,7 @@ func (g tokenExchange) Authorize(ctx context.Context, in *Input, out *Decision) 
 	if out.Audience, err = exchangedAudience(in, s); err != nil {
 		return err
 	}
+	out.passesOn = !isOwnWorkloadJWT(in, s)
 	if err := narrowForAgents(in, s, actor, out); err != nil {
 		return err
 	}
@@ -405,8 +406,7 @@ func coversScope(scope, item string, in *Input) bool {
 // requested audience must be in the subject token or among the client's exchange audiences. A workload
 // that presents its own JWT passes nothing on, so it has the same choice as with the JWT bearer grant.
 func exchangedAudience(in *Input, s *presentedToken) ([]string, error) {
-	isWorkload := s.external != nil && s.external.user == nil && presentsTrustedJWT(in)
-	if isWorkload && in.Client.GetAgent() == nil {
+	if isOwnWorkloadJWT(in, s) {
 		return in.Audience, nil
 	}
 	var ownAudiences []string
@@ -421,9 +421,20 @@ func exchangedAudience(in *Input, s *presentedToken) ([]string, error) {
 		if ownAudiences == nil && policy.isDefault(a) { // the token would get it without asking
 			continue
 		}
-		if !oauth.HasAudience(ownAudiences, a) && !(oauth.HasAudience(in.Client.GetExchangeAudiences(), a) && in.Client.IsVetted()) {
+		if !oauth.HasAudience(ownAudiences, a) && !mayExchangeFor(in.Client, a) {
 			return nil, oauth.InvalidTarget.Withf("%.200s is neither an audience of the subject token nor one that the client may exchange tokens for", a)
 		}
 	}
 	return in.Audience, nil
+}
+
+// isOwnWorkloadJWT reports whether the subject token s is a workload's JWT that no actor or agent passes on.
+func isOwnWorkloadJWT(in *Input, s *presentedToken) bool {
+	isWorkload := s.external != nil && s.external.user == nil && presentsTrustedJWT(in)
+	return isWorkload && in.Client.GetAgent() == nil
+}
+
+// mayExchangeFor reports whether the client may exchange a token for an audience that this token lacks.
+func mayExchangeFor(client *state.Client, target string) bool {
+	return client.IsVetted() && oauth.HasAudience(client.GetExchangeAudiences(), target)
 }
