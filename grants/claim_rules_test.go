@@ -187,6 +187,19 @@ func TestAnExchangeAddsOnlyAudiencesThatItCouldAskFor(t *testing.T) {
 	assert.ElementsMatch(t, all, bearer["aud"])
 }
 
+func TestAnUnapprovedClientDoesNotEscapeItsClaimRules(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	rules := clients.ClaimRulesTo(parseRules(t, `{"claim":"policy","value":"readwrite"},{"claim":"region","value":"eu"}`))
+	w.updateTenant(func(tenant *state.Tenant) { tenant.Settings = &state.TenantSettings{ClaimRules: rules} })
+	w.createClient("app", func(r *clients.Registration) {
+		r.Vetted, r.ClaimRules = new(false), parseRules(t, `{"claim":"policy","value":"readonly"}`)
+	})
+	got := w.expectClaims(w.requestToken("app", "client_credentials", "scope", "read"))
+	assert.NotContains(t, got, "policy")
+	assert.Equal(t, "eu", got["region"])
+}
+
 // BenchmarkFixedClaims reports the cost of a token with five fixed claims, relative to one without. It alternates
 // between them and compares medians, so that other load on the machine matters little.
 func BenchmarkFixedClaims(b *testing.B) {

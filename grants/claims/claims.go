@@ -177,16 +177,21 @@ func (t *Token) rulesFor(target string) []*state.ClaimRule {
 	return append(t.dropOverruled(rules, target), own...)
 }
 
-// dropOverruled removes the rules for whose claims an ancestor of the agent has a different rule. An agent could
-// otherwise escape a narrower rule by starting a child, which inherits none.
+// dropOverruled removes the rules for whose claims an ancestor of the agent, or the unapproved client, has a different
+// rule. A client could otherwise escape a narrower rule by starting a child, or by an edit that ends its approval.
 func (t *Token) dropOverruled(rules []*state.ClaimRule, target string) []*state.ClaimRule {
+	var limits []*state.ClaimRule
+	if !t.Client.IsVetted() {
+		limits = t.appendMatching(limits, target, t.Client.GetAccessTokenClaims(), t.Client.GetClaimRules())
+	}
 	for _, id := range t.Client.GetAgent().GetAncestors() {
 		ancestor, _ := t.View.Client(t.Tenant.GetId(), id)
-		for _, stronger := range t.appendMatching(nil, target, ancestor.GetAccessTokenClaims(), ancestor.GetClaimRules()) {
-			rules = slices.DeleteFunc(rules, func(rule *state.ClaimRule) bool {
-				return (clients.CoversClaim(stronger, rule) || clients.CoversClaim(rule, stronger)) && !proto.Equal(rule, stronger)
-			})
-		}
+		limits = t.appendMatching(limits, target, ancestor.GetAccessTokenClaims(), ancestor.GetClaimRules())
+	}
+	for _, stronger := range limits {
+		rules = slices.DeleteFunc(rules, func(rule *state.ClaimRule) bool {
+			return (clients.CoversClaim(stronger, rule) || clients.CoversClaim(rule, stronger)) && !proto.Equal(rule, stronger)
+		})
 	}
 	return rules
 }
