@@ -10,6 +10,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants/claims"
 	"github.com/keyraft/keyraft/sdk/verify"
+	"github.com/keyraft/keyraft/tokens"
 )
 
 func TestAccessClaims(t *testing.T) {
@@ -60,6 +61,35 @@ func TestAccessClaims(t *testing.T) {
 			assert.Equal(t, tt.want, strings.Join(got, " "))
 		})
 	}
+}
+
+func TestAProofAndAnAddressFromDifferentSourcesMustAgree(t *testing.T) {
+	t.Parallel()
+	const own, other = `"alice@example.com"`, `"boss@example.com"`
+	user := &state.User{Email: "alice@example.com", EmailVerified: true}
+	token := claims.Token{View: newScopeView(t), Tenant: &state.Tenant{Id: "default"}, Principal: verify.PrincipalUser, User: user}
+	introspect := func(rule *state.ClaimRule, issued ...tokens.Claim) string {
+		rule.Targets = []string{clients.InIntrospection}
+		token.Client = &state.Client{ClaimRules: []*state.ClaimRule{rule}}
+		var response tokens.Introspection
+		response.SetCustomClaims(issued)
+		token.Introspection(&response)
+		return string(response.CustomClaims())
+	}
+	proof := tokens.Claim{Name: "email_verified", JSON: []byte("true")}
+	for address, want := range map[string]string{own: `"email_verified":true`, other: `"email_verified":false`} {
+		email := tokens.Claim{Name: "email", JSON: []byte(address)}
+		assert.Contains(t, introspect(&state.ClaimRule{Claim: "email", Value: address}, proof), want)
+		assert.Contains(t, introspect(&state.ClaimRule{Claim: "email_verified", Source: "email_verified"}, email), want)
+		assert.Contains(t, introspect(&state.ClaimRule{Claim: "x", Value: "1"}, email, proof), `"email_verified":true`, "issued together")
+
+		token.Client = &state.Client{ClaimRules: []*state.ClaimRule{{Claim: "email_verified", Source: "email_verified"}}}
+		members, err := token.AccessToken([]*state.Attribute{{Name: "email", Json: email.JSON}})
+		assert.NoError(t, err)
+		assert.Contains(t, string(tokens.AppendObject(nil, members)), want, "asserted by an issuer")
+	}
+	user.Email, user.EmailVerified = "new@example.com", false
+	assert.Contains(t, introspect(&state.ClaimRule{Claim: "email", Source: clients.SourceAnyEmail}, proof), `"email_verified":false`)
 }
 
 // TestClaimRuleCannotNameProtectedClaim checks that a claim rule cannot name a protected claim.

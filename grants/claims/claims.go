@@ -37,12 +37,12 @@ func (t *Token) AccessToken(asserted []*state.Attribute) ([]tokens.Claim, error)
 	var root node
 	rules := t.rulesFor(clients.InAccessToken)
 	t.apply(&root, rules)
-	t.limitProofs(&root, rules)
 	for _, a := range asserted {
 		if root.find(a.GetName()) == nil && !oauth.ReservedClaim(strings.ToLower(a.GetName())) {
 			root.child(a.GetName()).value = string(a.GetJson())
 		}
 	}
+	t.limitProofs(&root, rules)
 	claims := root.encode()
 	return claims, checkSize(claims)
 }
@@ -69,18 +69,19 @@ func (t *Token) Userinfo(named []string) []tokens.Claim {
 	return root.encode()
 }
 
-// Introspection adds the claims that only introspection shows to a response. The token's own claims stay.
+// Introspection adds the claims that only introspection shows to a response. The token's own claims stay,
+// except for a proof that would vouch for an added address or number.
 func (t *Token) Introspection(response *tokens.Introspection) {
 	var root node
 	rules := t.rulesFor(clients.InIntrospection)
 	t.apply(&root, rules)
-	t.limitProofs(&root, rules)
 	if len(root.children) == 0 {
 		return
 	}
 	if own := response.CustomClaims(); len(own) > 0 {
 		root.merge(string(own))
 	}
+	t.limitProofs(&root, rules)
 	response.SetCustomClaims(root.encode())
 }
 
@@ -275,17 +276,28 @@ func (t *Token) addReleased(root *node, released []identity.Claim, target string
 	t.limitProofs(root, rules)
 }
 
-// limitProofs keeps the user's proof from vouching for another address or number that a rule has put there.
+// limitProofs keeps a proof from vouching for any address or number but the user's verified one, if a rule has
+// brought the two together. Call it when root is complete.
 func (t *Token) limitProofs(root *node, rules []*state.ClaimRule) {
-	for _, field := range [...]struct{ claim, proof, value string }{
-		{"email", "email_verified", t.User.GetEmail()}, {"phone_number", "phone_number_verified", t.User.GetPhoneNumber()},
+	for _, field := range [...]struct {
+		claim, proof, value string
+		isVerified          bool
+	}{
+		{"email", "email_verified", t.User.GetEmail(), t.User.GetEmailVerified()},
+		{"phone_number", "phone_number_verified", t.User.GetPhoneNumber(), t.User.GetPhoneNumberVerified()},
 	} {
 		claim, proof := root.find(field.claim), root.find(field.proof)
+		if claim == nil || proof == nil {
+			continue
+		}
+		writesEither := func(rule *state.ClaimRule) bool {
+			return (rule.GetClaim() == claim.name || rule.GetClaim() == proof.name) && t.valueOf(rule) != ""
+		}
 		isChosen := func(rule *state.ClaimRule) bool {
 			return rule.GetClaim() == proof.name && rule.GetSource() != proof.name
 		}
-		isOther := claim != nil && claim.value != quote(field.value)
-		if isOther && proof != nil && !slices.ContainsFunc(rules, isChosen) {
+		isWrong := claim.value != quote(field.value) || !field.isVerified && unquote(proof.value) == "true"
+		if isWrong && slices.ContainsFunc(rules, writesEither) && !slices.ContainsFunc(rules, isChosen) {
 			proof.merge("false")
 		}
 	}
