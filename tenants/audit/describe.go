@@ -57,6 +57,7 @@ func describeCommand(v *state.View, c command.Command) row {
 	}
 	if action != "delete" {
 		r.After = redactedFields(record)
+		markReplacedSecrets(r.After, before, record)
 	}
 	if put, ok := c.(*command.PutAPI); ok {
 		created := &command.PutAPI{NewScopes: put.GetNewScopes(), NewRoles: put.GetNewRoles()}
@@ -231,6 +232,20 @@ func redactedFields(m protoreflect.Message) map[string]any {
 		return true
 	})
 	return out
+}
+
+// markReplacedSecrets notes in after which secrets differ between old, which may be nil, and next. They would
+// otherwise read "set" on both sides, and count as unchanged.
+func markReplacedSecrets(after map[string]any, old proto.Message, next protoreflect.Message) {
+	if old == nil || old.ProtoReflect().Descriptor() != next.Descriptor() {
+		return
+	}
+	old.ProtoReflect().Range(func(f protoreflect.FieldDescriptor, value protoreflect.Value) bool {
+		if isSecretField(f.Name()) && next.Has(f) && !value.Equal(next.Get(f)) {
+			after[string(f.Name())] = "replaced"
+		}
+		return true
+	})
 }
 
 // isSecretField reports whether the named field holds a secret, such as a password or a token.

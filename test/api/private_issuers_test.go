@@ -110,6 +110,19 @@ func TestAnIssuersTokenGoesOnlyWhereItWasSavedFor(t *testing.T) {
 	s.presentPodJWT(503, s.podJWT(east.key))
 }
 
+func TestTheAuditLogShowsThatAnIssuersTokenWasReplaced(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	at := s.trustCluster(startPrivateIssuer(t, testproof.New(t)).record("east"))
+	const mark = `"bearer_token":"replaced"`
+	s.Expect(200, "PATCH", at, `{"token_exchange":false}`)
+	assert.NotContains(t, s.Expect(200, "GET", "/admin/v1/audit", nil).Body, mark)
+	s.Expect(200, "PATCH", at, `{"bearer_token":"the-second-token"}`)
+	log := s.Expect(200, "GET", "/admin/v1/audit", nil).Body
+	assert.Contains(t, log, mark)
+	assert.NotContains(t, log, "the-second-token")
+}
+
 func TestDiscoveryDoesNotChooseAnotherServerForAToken(t *testing.T) {
 	t.Parallel()
 	s, east := newFixture(t), startPrivateIssuer(t, testproof.New(t))
