@@ -174,7 +174,8 @@ func TestAnExchangeAddsOnlyAudiencesThatItCouldAskFor(t *testing.T) {
 		r.Scope, r.ExtraAudiences, r.ExchangeAudiences = "openid lake", []string{orders}, []string{api}
 	})
 	audienceFor := func(token string, kind oauth.TokenType) any {
-		return w.expectClaims(w.requestToken("app", exchange, "subject_token", token, "subject_token_type", string(kind), "scope", "lake"))["aud"]
+		pairs := []string{"subject_token", token, "subject_token_type", string(kind), "scope", "lake"}
+		return w.expectClaims(w.requestToken("app", exchange, pairs...))["aud"]
 	}
 	assert.Equal(t, api, audienceFor(string(w.login("app", "openid lake").ID), oauth.TypeIDToken))
 	w.putTrustedIssuer(func(i *state.TrustedIssuer) { i.MapToUser = true })

@@ -44,7 +44,7 @@ func TestAccessClaims(t *testing.T) {
 		{name: "an attribute is its JSON", client: "office=attribute:office", want: `office={"floor":3}`},
 		{name: "what the user has not is left out", tenant: "a=attribute:none b=phone_number c=phone_number_verified d=attribute:broken e=nonsense", want: ""},
 		{name: "the client's rule wins", tenant: "x=email y=username", client: "x=username", want: `y="alice" x="alice"`},
-		{name: "a client that registered itself helps itself to nothing", tenant: "x=username", client: "z=username", self: true, want: `x="alice"`},
+		{name: "a self-registered client helps itself to nothing", tenant: "x=username", client: "z=username", self: true, want: `x="alice"`},
 		{name: "an unapproved client gets neither its rule nor the default", tenant: "x=username", client: "x=roles", self: true, want: ""},
 		{name: "a protected claim is left out, whatever the record says", tenant: "sub=email cnf=attribute:office ISS=email", client: "scope=username", want: ""},
 	} {
