@@ -65,7 +65,7 @@ func checkMayAct(in *Input, s *presentedToken, next *actor, a *presentedToken) e
 	if err != nil {
 		return refusal
 	}
-	if raw == nil {
+	if raw == nil || string(raw) == "null" {
 		return nil
 	}
 	mayAct := map[string]json.RawMessage{}
@@ -96,7 +96,7 @@ func checkMayAct(in *Input, s *presentedToken, next *actor, a *presentedToken) e
 // already in the chain, and the int result is the new total. issuer is the default for an actor without iss.
 // Only iss, sub, client_id and act are kept.
 func parseActor(raw []byte, issuer string, depth int) (*actor, int, error) {
-	if raw == nil {
+	if raw == nil || string(raw) == "null" {
 		return nil, depth, nil
 	}
 	if depth >= maxActors {

@@ -292,10 +292,12 @@ func TestActorChainDepthIsLimited(t *testing.T) {
 		token = string(out.Token)
 	}
 	assert.Equal(t, 8, links)
+	w.expectClaims(w.requestToken("front", exchange,
+		"subject_token", w.signAssertion("act", json.RawMessage("null")), "subject_token_type", plainJWT))
 	nested := strings.Repeat(`{"sub":"x","act":`, 1000) + `{}` + strings.Repeat("}", 1000)
 	for name, act := range map[string]any{
 		"deep": json.RawMessage(nested), "a text": "x", "a list": []string{}, "nobody": map[string]any{},
-		"null": json.RawMessage("null"), "a number": map[string]any{"sub": 7},
+		"a number": map[string]any{"sub": 7},
 	} {
 		out, err := w.requestToken("front", exchange, "subject_token", w.signAssertion("act", act), "subject_token_type", plainJWT)
 		w.expectError("an act claim that is "+name, out, err, oauth.InvalidRequest)
@@ -314,13 +316,14 @@ func TestMayActClaimIsEnforced(t *testing.T) {
 			append([]string{"subject_token", w.signAssertion("may_act", may), "subject_token_type", plainJWT}, pairs...)...)
 	}
 	w.expectClaims(ask(map[string]string{"sub": "front"}))
+	w.expectClaims(ask(json.RawMessage("null")))
 	w.expectClaims(ask(map[string]string{"sub": "front", "iss": "https://sts.example", "client_id": "front"}))
 	for name, may := range map[string]any{
 		"someone else":          map[string]string{"sub": "back"},
 		"another issuer's":      map[string]string{"sub": "front", "iss": "https://idp.example"},
 		"what can't be checked": map[string]string{"sub": "front", "email": "front@example.com"},
 		"nobody":                map[string]string{}, "a text": "front", "a list": []string{"front"},
-		"null": json.RawMessage("null"), "a number": map[string]any{"sub": 1},
+		"a number": map[string]any{"sub": 1},
 	} {
 		out, err := ask(may)
 		w.expectError("may_act names "+name, out, err, oauth.InvalidRequest)

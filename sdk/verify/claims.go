@@ -57,9 +57,14 @@ type Claims struct {
 	hasEvent bool
 }
 
-// readClaims parses a JWT payload into c and reports whether it is well-formed.
+// readClaims parses a JWT payload into c and reports whether it is well-formed. A null claim counts as missing,
+// because some issuers write every claim that they know. A date must not be null: JavaScript writes NaN that way.
 func (s *scanner) readClaims(c *Claims) bool {
 	return s.readObject(func(name string) bool {
+		if s.peek() == 'n' && !isDateClaim(name) {
+			c.More = true
+			return s.checkCase(name, claimNames) && s.skipValue()
+		}
 		switch name {
 		case "iss":
 			return s.readNonEmpty(&c.Issuer)
@@ -99,6 +104,8 @@ func (s *scanner) readClaims(c *Claims) bool {
 		}
 	})
 }
+
+func isDateClaim(name string) bool { return name == "exp" || name == "nbf" || name == "iat" }
 
 // readDate reads a NumericDate (RFC 7519 §2), which may have a fraction or an exponent. It rounds down to
 // whole seconds, so a token never outlives its exp. It returns false outside 1970 to 2242.
@@ -165,10 +172,10 @@ func (s *scanner) readScope(c *Claims) bool {
 func (s *scanner) readConfirmation(c *Claims) bool {
 	c.Bound = true
 	return s.readObject(func(name string) bool {
-		switch name {
-		case "jkt":
+		switch isSet := s.peek() != 'n'; {
+		case name == "jkt" && isSet:
 			return s.readNonEmpty(&c.JKT)
-		case "x5t#S256":
+		case name == "x5t#S256" && isSet:
 			return s.readNonEmpty(&c.X5T)
 		default:
 			return s.checkCase(name, []string{"jkt", "x5t#S256"}) && s.skipValue()

@@ -179,7 +179,11 @@ func marksOf(c *Claims) (m marks) {
 	}
 	s.readObject(func(name string) bool {
 		next := s.peek()
-		m.claims |= markerClaims[name]
+		mark := markerClaims[name]
+		if next == 'n' { // a null claim must not make another kind of token pass as an access token
+			mark &^= hasScope | hasClient | hasAccessMark | hasActive | hasSubject | hasParty
+		}
+		m.claims |= mark
 		switch name {
 		case "typ", "token_use", "tokenName", "token_type":
 			if next == '"' { // other types are unrelated custom claims

@@ -185,6 +185,7 @@ func (r *ClaimMapping) renameClaims(c *Claims, all map[string]json.RawMessage) (
 		delete(all, m.Remote)
 	}
 	maps.Copy(all, values)
+	subject = c.Subject // a mapping that gives sub another name must not leave the token without a subject
 	if raw, ok := all["sub"]; ok && json.Unmarshal(raw, &subject) != nil {
 		return "", l10n.Errorf("%w: the claim that is mapped to sub is not a string", ErrMalformed)
 	}

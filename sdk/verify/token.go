@@ -165,6 +165,9 @@ func decode(header, payload string) (string, string, error) {
 // readHeader parses the JOSE header into h. It returns false if it is invalid or its alg is not accepted.
 func (s *scanner) readHeader(h *Header, accepts func(alg string) bool) bool {
 	ok := s.readObject(func(name string) bool {
+		if s.peek() == 'n' && name != "crit" && name != "b64" {
+			return s.checkCase(name, headerNames) && s.skipValue()
+		}
 		switch name {
 		case "alg":
 			return s.readNonEmpty(&h.Alg)

@@ -135,7 +135,6 @@ func TestMalformedTokensAreRefused(t *testing.T) {
 		{"aud an object", h, without(`"https://api.example"`, `{"https://api.example":1}`)},
 		{"sub empty", h, without(`"alice"`, `""`)},
 		{"sub a number", h, without(`"alice"`, `1`)},
-		{"jti null", h, without(`"n1-b2-3"`, `null`)},
 		{"cnf a string", h, claims(`"cnf":"jkt"`)},
 		{"cnf with an empty jkt", h, claims(`"cnf":{"jkt":""}`)},
 		{"cnf with JKT", h, claims(`"cnf":{"JKT":"a"}`)},
@@ -201,6 +200,9 @@ func TestUnusualValidTokensAreAccepted(t *testing.T) {
 			func(c *verify.Claims) bool { return c.Grant == "" && c.Application == "" && c.Root == "" }},
 		{"bound to a DPoP key and a certificate", h, more(`"cnf":{"jkt":"thumb","x5t#S256":"print"}`),
 			func(c *verify.Claims) bool { return c.Bound && c.JKT == "thumb" && c.X5T == "print" }},
+		{"null members", `{"alg":"ES256","typ":"at+jwt","kid":"k1","cty":null}`, more(`"cnf":null`),
+			func(c *verify.Claims) bool { return !c.Bound }},
+		{"a null key stays bound", h, more(`"cnf":{"jkt":null}`), func(c *verify.Claims) bool { return c.Bound && c.JKT == "" }},
 		{"bound to something unknown stays bound", h, more(`"cnf":{"kid":"x"}`),
 			func(c *verify.Claims) bool { return c.Bound && c.JKT == "" && c.X5T == "" }},
 	}
@@ -366,4 +368,21 @@ func FuzzParse(f *testing.F) {
 		require.Equal(t, got.Claims.Subject, seen.Subject)
 		require.Equal(t, got.Claims.Expires, int64(seen.Expires))
 	})
+}
+
+func TestNullClaimsDoNotMakeAnAccessToken(t *testing.T) {
+	t.Parallel()
+	claims, err := verify.ParseClaims(`{"sub":"ann","aud":"app","nonce":"n","scope":null,"client_id":null,"jti":null}`)
+	require.NoError(t, err)
+	assert.Equal(t, verify.IDToken, claims.Kind())
+}
+
+func TestRenamingSubKeepsTheSubject(t *testing.T) {
+	t.Parallel()
+	claims, err := verify.ParseClaims(`{"sub":"ann"}`)
+	require.NoError(t, err)
+	mapping := verify.ClaimMapping{Renamed: []verify.Rename{{Remote: "sub", Local: "http://wso2.org/claims/enduser"}}}
+	subject, err := mapping.Apply(claims)
+	require.NoError(t, err)
+	assert.Equal(t, "ann", subject)
 }
