@@ -74,11 +74,10 @@ func (a *api) applicationEndpoints() []endpoint {
 func (a *api) checkApplication(r *request, entity string, in *applicationBody) error {
 	text := saml.MetadataText([]byte(in.Metadata))
 	if text != "" && !strings.HasPrefix(text, "<") {
-		data, err := a.Federation.FetchMetadata(r.ctx, text)
-		if err != nil {
+		var err error
+		if text, err = a.Federation.FetchEntity(r.ctx, text, entity); err != nil {
 			return invalidField("metadata", "%s", err)
 		}
-		text = saml.MetadataText(data)
 	}
 	e, err := federation.ReadProvider(text, entity, a.Now().Unix())
 	if err != nil {

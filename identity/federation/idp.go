@@ -118,6 +118,10 @@ func findServiceProvider(v *state.View, tenant, entity string, now int64) (*saml
 	if err != nil || e.SP == nil {
 		return nil, oauth.InvalidRequest.With("this application's metadata is no longer valid; its administrator must register new metadata")
 	}
+	// Metadata often lists a plain http twin of each address, and a logout names the user.
+	if secure := slices.DeleteFunc(slices.Clone(e.SP.SLO), isInsecure); len(secure) > 0 {
+		e.SP.SLO = secure
+	}
 	return &samlApplication{p, e.SP}, nil
 }
 
@@ -147,7 +151,7 @@ func (l *Broker) ParseSSORequest(v *state.View, tenant string, m *Message) (*SSO
 		return nil, err
 	}
 	i := slices.IndexFunc(p.role.Consumers, func(at saml.Endpoint) bool {
-		return at.Binding == saml.BindingPost && (r.Consumer == "" || at.Location == r.Consumer) &&
+		return isUsableConsumer(at) && (r.Consumer == "" || at.Location == r.Consumer) &&
 			(r.ConsumerIndex < 0 || at.Index == r.ConsumerIndex)
 	})
 	if i < 0 || r.Binding != "" && r.Binding != saml.BindingPost {

@@ -120,25 +120,27 @@ func ReadProvider(metadata, entity string, now int64) (*saml.Entity, error) {
 	return e, nil
 }
 
-// CheckApplication validates a SAML application record. Its assertion consumer URLs must use https, or http
-// on loopback. The error is a *validation.FieldError.
-func (l *Broker) CheckApplication(p *state.ServiceProvider, role *saml.Role) error {
-	post := 0
-	for _, at := range role.Consumers {
-		if at.Binding != saml.BindingPost {
-			continue
-		}
-		post++
-		u, err := url.Parse(at.Location)
-		isSecure := err == nil &&
-			(u.Scheme == "https" || u.Scheme == "http" && isLoopback(u.Hostname()))
-		if !isSecure || u.Host == "" || u.User != nil {
-			return validation.Errorf("metadata", "its AssertionConsumerService %.200q is not an https URL", at.Location)
-		}
+// isUsableConsumer reports whether assertions may be sent to an endpoint.
+func isUsableConsumer(at saml.Endpoint) bool {
+	return at.Binding == saml.BindingPost && !isInsecure(at)
+}
+
+func isInsecure(at saml.Endpoint) bool {
+	u, err := url.Parse(at.Location)
+	if err != nil || u.User != nil {
+		return true
 	}
-	switch {
-	case post == 0:
+	return u.Scheme != "https" && !isLoopback(u.Hostname())
+}
+
+// CheckApplication validates a SAML application record. One of its assertion consumer URLs must use https, or http
+// on loopback; the others are never used. The error is a *validation.FieldError.
+func (l *Broker) CheckApplication(p *state.ServiceProvider, role *saml.Role) error {
+	switch first, ok := saml.FindEndpoint(role.Consumers, saml.BindingPost); {
+	case !ok:
 		return validation.Errorf("metadata", "it names no AssertionConsumerService for HTTP-POST, the binding used for responses")
+	case !slices.ContainsFunc(role.Consumers, isUsableConsumer):
+		return validation.Errorf("metadata", "its AssertionConsumerService %.200q is not an https URL", first.Location)
 	case len(p.GetDisplayName()) > maxName:
 		return validation.Errorf("display_name", "at most %d bytes", maxName)
 	case p.GetSignedRequests() && len(role.Signing) == 0:
@@ -164,4 +166,13 @@ func (l *Broker) FetchMetadata(ctx context.Context, at string) ([]byte, error) {
 func (l *Broker) fetchMetadata(ctx context.Context, at string) (*outbound.Response, error) {
 	resp, err := l.cfg.Outbound.GetDocument(ctx, outbound.XML, at, saml.MaxMetadata, outbound.Access{})
 	return resp, outbound.Explain(at, err)
+}
+
+// FetchEntity downloads the SAML metadata of an entity from its own or its federation's URL, without the cache.
+func (l *Broker) FetchEntity(ctx context.Context, at, entity string) (string, error) {
+	data, err := outbound.BodyOf(l.cfg.Outbound.GetDocument(ctx, outbound.XML, at, saml.MaxFederation, outbound.Access{}))
+	if err != nil {
+		return "", outbound.Explain(at, err)
+	}
+	return saml.ExtractEntity(data, entity)
 }

@@ -105,7 +105,7 @@ func ReadMetadata(data []byte, id string, now int64) (*Entity, error) {
 	if out.ID == "" {
 		return nil, l10n.NewError("it has no entityID")
 	}
-	for _, e := range []*etree.Element{root, found[0]} {
+	for e := found[0]; e != nil; e = e.Parent() {
 		ends, err := parseTime(e, "validUntil")
 		if err != nil {
 			return nil, err

@@ -72,3 +72,37 @@ func FuzzMetadata(f *testing.F) {
 		}
 	})
 }
+
+const nestedFederation = `<?xml version="1.0"?><m:EntitiesDescriptor
+	xmlns:m="urn:oasis:names:tc:SAML:2.0:metadata"><m:EntitiesDescriptor/><m:EntityDescriptor entityID="a"/>
+	<m:EntitiesDescriptor validUntil="2001-01-01T00:00:00Z"><m:EntityDescriptor entityID="old"/></m:EntitiesDescriptor>
+	<m:EntityDescriptor entityID="twin"><m:EntityDescriptor entityID="smuggled"/></m:EntityDescriptor>
+	<m:EntityDescriptor entityID="twin"/></m:EntitiesDescriptor>`
+
+func TestExtractedEntityKeepsItsNamespacesAndItsEnd(t *testing.T) {
+	t.Parallel()
+	for id, refusal := range map[string]string{"a": "", "old": "expired", "twin": "several", "": "several", "smuggled": "no provider"} {
+		text, err := saml.ExtractEntity([]byte(nestedFederation), id)
+		if err == nil {
+			_, err = saml.ReadMetadata([]byte(text), "", now)
+		}
+		if refusal == "" {
+			assert.NoError(t, err, id)
+		} else {
+			assert.ErrorContains(t, err, refusal, id)
+		}
+	}
+}
+
+// FuzzExtractEntity checks that the extracted part says the same about an entity as the whole file.
+func FuzzExtractEntity(f *testing.F) {
+	f.Add([]byte(nestedFederation), "a")
+	f.Add([]byte(nestedFederation[:150]), "old")
+	f.Fuzz(func(t *testing.T, data []byte, id string) {
+		text, err := saml.ExtractEntity(data, id)
+		whole, wholeErr := saml.ReadMetadata(data, id, now)
+		if err == nil && wholeErr == nil {
+			assert.Equal(t, whole, must(saml.ReadMetadata([]byte(text), id, now))(t))
+		}
+	})
+}

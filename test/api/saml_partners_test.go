@@ -3,6 +3,7 @@ package api
 import (
 	"encoding/base64"
 	"encoding/binary"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -297,4 +298,31 @@ func TestUnusualSAMLMessagesAreAccepted(t *testing.T) {
 	assert.Equal(t, 400, signIn(nameless, nil).Status, "neither a NameID nor subject_claim")
 	s.patch("identity-providers/corp", 200, `{"subject_claim":"employee"}`)
 	assert.Equal(t, "corp/e17", nameIn(t, signIn(nameless, nil)).Value, "no NameID, but subject_claim")
+}
+
+func TestApplicationComesFromAFederationsFile(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	var file strings.Builder
+	file.WriteString(`<EntitiesDescriptor xmlns="urn:oasis:names:tc:SAML:2.0:metadata">`)
+	for i := range 6000 {
+		fmt.Fprintf(&file, `<EntityDescriptor entityID="urn:app%d">
+			<SPSSODescriptor protocolSupportEnumeration="urn:oasis:names:tc:SAML:2.0:protocol">
+			<AssertionConsumerService Binding=%q Location="http://app.example/acs" index="0" isDefault="true"/>
+			<AssertionConsumerService Binding=%[2]q Location="https://app.example/acs" index="1"/>
+			</SPSSODescriptor></EntityDescriptor>`, i, saml.BindingPost)
+	}
+	file.WriteString(`</EntitiesDescriptor>`)
+	path := filepath.Join(t.TempDir(), "federation.xml")
+	require.NoError(t, os.WriteFile(path, []byte(file.String()), 0o600))
+	site := httptest.NewServer(http.FileServer(http.Dir(filepath.Dir(path))))
+	t.Cleanup(site.Close)
+	s.expectCLI(0, "service-provider", "create", "urn:app7", "--metadata", path)
+	s.expectCLI(0, "service-provider", "create", "urn:app8", "--metadata", site.URL+"/federation.xml")
+
+	app := &testsaml.Server{ID: "urn:app7"}
+	assert.Contains(t, responseIn(t, s.signIn(s.askSAML(app, ""))), `Destination="https://app.example/acs"`)
+	for _, choice := range []string{`AssertionConsumerServiceURL="http://app.example/acs"`, `AssertionConsumerServiceIndex="0"`} {
+		assert.Equal(t, 400, s.Open(t, unsignedRedirect(t, authnRequest(app, choice, ""))).Status, choice)
+	}
 }

@@ -46,7 +46,8 @@ func newIdentityProviderCommand(c console, dial dialer) *cobra.Command {
 			f.StringArray("role", nil, "REMOTE=ROLE (role_mapping)")
 		},
 		more: func(cmd *cobra.Command, members map[string]any) error {
-			if err := setMetadataField(cmd, members); err != nil {
+			entity, _ := members["issuer"].(string)
+			if err := setMetadataField(cmd, entity, members); err != nil {
 				return err
 			}
 			return setTypedFields(cmd, members, map[string]string{
@@ -83,7 +84,7 @@ func newServiceProviderCommand(c console, dial dialer) *cobra.Command {
 			f.StringArray("claim", nil, "ATTRIBUTE=CLAIM: user attribute to send (claim_mapping)")
 		},
 		more: func(cmd *cobra.Command, members map[string]any) error {
-			if err := setMetadataField(cmd, members); err != nil {
+			if err := setMetadataField(cmd, cmd.Flags().Arg(0), members); err != nil {
 				return err
 			}
 			return setTypedFields(cmd, members, map[string]string{
@@ -96,8 +97,8 @@ func newServiceProviderCommand(c console, dial dialer) *cobra.Command {
 	return cmd
 }
 
-// setMetadataField copies --metadata into the request body: a URL as it is, or the contents of a file.
-func setMetadataField(cmd *cobra.Command, members map[string]any) error {
+// setMetadataField copies --metadata into the request body: a URL as it is, or what a file says about entity.
+func setMetadataField(cmd *cobra.Command, entity string, members map[string]any) error {
 	if !cmd.Flags().Changed("metadata") {
 		return nil
 	}
@@ -107,10 +108,12 @@ func setMetadataField(cmd *cobra.Command, members map[string]any) error {
 	}
 	if !strings.HasPrefix(value, "https://") && !strings.HasPrefix(value, "http://") {
 		text, err := os.ReadFile(value)
+		if err == nil {
+			value, err = saml.ExtractEntity(text, entity)
+		}
 		if err != nil {
 			return usage.Errorf("--metadata: %v", err)
 		}
-		value = saml.MetadataText(text)
 	}
 	members["metadata"] = value
 	return nil

@@ -201,7 +201,7 @@ func issuerKeys(cmd *cobra.Command, flag, member string, members map[string]any)
 		return err
 	}
 	if flag == "metadata" {
-		return setMetadataField(cmd, members)
+		return setMetadataField(cmd, cmd.Flags().Arg(0), members)
 	}
 	text, err := os.ReadFile(file)
 	if err != nil {

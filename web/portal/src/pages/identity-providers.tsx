@@ -6,6 +6,7 @@ import type { components } from '../api/schema'
 import { Check } from '../parts/check'
 import { useForm } from '../parts/form'
 import { idOf, pairsOf, pairsToText } from '../parts/mapping'
+import { extractEntity } from '../parts/metadata'
 import { Copyable, Danger, Failure, Listing, Loading, Page, Section, State, Submit, useAct } from '../parts/parts'
 import { useText } from '../text/text'
 
@@ -73,7 +74,7 @@ const EditProvider = ({ now, exists }: { now: Partial<Provider>; exists?: boolea
   const body = () => ({
     kind: v.kind, display_name: v.display_name, enabled: v.enabled, provision: v.provision, link_email: v.link_email, trust_auth_time: v.trust_auth_time, role_mapping: pairsOf(v.role_mapping), claim_mapping: pairsOf(v.claim_mapping),
     ...(v.keep_accounts && { keep_accounts: true }), ...(v.roles_claim && { roles_claim: v.roles_claim }), ...(v.issuer && { issuer: v.issuer }),
-    ...(saml ? { metadata: v.metadata } : { client_id: v.client_id, ...(v.client_secret && { client_secret: v.client_secret }) }),
+    ...(saml ? { metadata: extractEntity(v.metadata, v.issuer) } : { client_id: v.client_id, ...(v.client_secret && { client_secret: v.client_secret }) }),
   })
   const save = useAct(() => (exists ? call('patch', '/admin/v1/identity-providers/{id}', { path, body: body() }) : call('post', '/admin/v1/identity-providers', { body: { ...body(), name: v.name } })), lists, () => go(`${at}/provider/${idOf(v.name)}`))
   return (
@@ -132,7 +133,7 @@ const EditService = ({ now, exists }: { now: Partial<Service>; exists?: boolean 
   })
   const v = form.values
   const path = { id: idOf(v.entity_id) }
-  const body = () => ({ ...v, entity_id: undefined, claim_mapping: pairsOf(v.claim_mapping), name_format: v.name_format === 'automatic' ? undefined : v.name_format })
+  const body = () => ({ ...v, entity_id: undefined, metadata: extractEntity(v.metadata, v.entity_id), claim_mapping: pairsOf(v.claim_mapping), name_format: v.name_format === 'automatic' ? undefined : v.name_format })
   const save = useAct(() => (exists ? call('patch', '/admin/v1/service-providers/{id}', { path, body: { ...body(), name_format: body().name_format ?? null } }) : call('post', '/admin/v1/service-providers', { body: { ...body(), entity_id: v.entity_id || undefined } })), lists, () => go(at))
   return (
     <Page title={exists ? v.display_name || v.entity_id : t('providers.new_service')} intro={t('providers.services_help')} actions={back(t('common.back'))}>

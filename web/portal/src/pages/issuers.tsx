@@ -6,6 +6,7 @@ import type { components } from '../api/schema'
 import { Check } from '../parts/check'
 import { useForm } from '../parts/form'
 import { boundOf, boundToText, clientRulesOf, clientRulesToText, idOf, pairsOf, pairsToText } from '../parts/mapping'
+import { extractEntity } from '../parts/metadata'
 import { NamesInput } from '../parts/names'
 import { Danger, Failure, Listing, Loading, Page, Section, State, Submit, useAct } from '../parts/parts'
 import { useText } from '../text/text'
@@ -59,7 +60,7 @@ const Edit = ({ now, exists }: { now: Partial<Issuer>; exists?: boolean }) => {
   const path = { id: idOf(name) }
   const body = () => {
     const filled = {
-      ...(saml ? { metadata: v.metadata, certificates: v.certificates } : { jwks_uri: v.jwks_uri, pem: v.pem, subject_claim: v.subject_claim, one_time: v.one_time }),
+      ...(saml ? { metadata: extractEntity(v.metadata, v.issuer), certificates: v.certificates } : { jwks_uri: v.jwks_uri, pem: v.pem, subject_claim: v.subject_claim, one_time: v.one_time }),
       ca_certificates: v.ca_certificates, bearer_token_file: v.bearer_token_file,
       client_id: v.client_id, shares_subjects_with: v.shares_subjects_with, roles_claim: v.roles_claim, max_lifetime: Number(v.max_lifetime) || v.max_lifetime,
     }
