@@ -98,6 +98,7 @@ func findBuiltinByName(v *state.View, tenant, name string) (*state.User, error) 
 // that nobody can take over a name by verifying an address. The lockout and the password check must both use
 // it. Otherwise guesses at one user's password would count for another user.
 func findByLogin(v *state.View, tenant, login string) (*state.User, error) {
+	login = strings.TrimSpace(login)
 	user, err := findByName(v, tenant, login)
 	if errors.Is(err, state.ErrNotFound) {
 		return findByAddress(v, tenant, login)

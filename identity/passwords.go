@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -50,6 +51,7 @@ func (u *Users) Check(ctx context.Context, v *state.View, tenant, username, pass
 		}
 	}
 	class := classOf(browser)
+	username = strings.TrimSpace(username) // phones add a space after a completed word
 	stores, name := u.storesFor(v, tenant, username)
 	account, err := u.lockoutKey(v, tenant, username)
 	if err != nil {

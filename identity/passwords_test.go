@@ -73,7 +73,7 @@ func TestPasswordCheckFoldsNamesAndFailsUniformly(t *testing.T) {
 	for _, tt := range []struct{ cause, name, password string }{
 		{"unknown", "nobody", testPassword}, {"disabled", "disabled", testPassword}, {"without a password", "without", testPassword},
 		{"locked, the right password", "locked", testPassword}, {"locked, a wrong password", "locked", "another phrase"},
-		{"a name that can't be", "bob\u200b", testPassword}, {"a space behind", "bob ", testPassword},
+		{"a name that can't be", "bob\u200b", testPassword}, {"locked, a space behind", "locked ", testPassword},
 		{"another domain", `DOM\bob`, testPassword}, {"a mail address", "bob@dom", testPassword},
 		{"no password", "bob", ""}, {"a NUL", "bob", testPassword + "\x00"}, {"64 KiB", "bob", strings.Repeat("x", 64<<10)},
 	} {

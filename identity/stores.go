@@ -99,6 +99,7 @@ func findByName(v *state.View, tenant, username string) (*state.User, error) {
 // PRIMARY/ann@carbon.super becomes ann. It does not shorten the name of an existing user, because that name
 // may be an email address in the tenant's domain.
 func TrimWSO2Name(v *state.View, tenant, name string) (string, error) {
+	name = strings.TrimSpace(name)
 	bare := strings.TrimPrefix(name, "PRIMARY/")
 	for _, candidate := range []string{name, bare} {
 		if _, err := findByName(v, tenant, candidate); err == nil || !errors.Is(err, state.ErrNotFound) {
