@@ -18,12 +18,16 @@ type mcpOffer struct {
 
 // NarrowScopeFor is NarrowScope for a request that a user approves, and whose tokens are for the audiences in
 // targets. If these are MCP servers, a client that registered itself may also have their scopes and
-// offline_access. The user's roles apply as usual. An empty request then yields the server-wide scopes.
+// offline_access. An empty request then yields the server-wide scopes. For any client, scopes that the user may
+// not have are left out of a token for MCP servers.
 func NarrowScopeFor(
 	v *state.View, tenant *state.Tenant, client *state.Client, user *state.User, asked string, targets []string,
 ) (string, error) {
 	drop := tenant.GetSettings().GetNarrowScopes()
 	p := policy{v: v, tenant: tenant, client: client, user: user, drop: drop, offer: findOffer(v, client, targets)}
+	// An MCP client ends its whole session on invalid_scope. With a narrower token, only the guarded call fails.
+	isOtherAPI := func(target string) bool { return findMCPScopes(v, tenant.GetId(), target) == nil }
+	p.dropForUser = len(targets) > 0 && !slices.ContainsFunc(targets, isOtherAPI)
 	scope, err := p.narrowScope(p.dropOfflineAccess(asked, targets))
 	if err != nil || p.offer == nil {
 		return scope, err

@@ -83,7 +83,7 @@ func (p policy) narrowScope(asked string) (string, error) {
 		}
 		if p.userMayHave(item) {
 			kept = append(kept, item)
-		} else if !p.drop {
+		} else if !p.drop && !p.dropForUser {
 			return "", oauth.InvalidScope.Withf("the user may not have the scope %.100s; ask for less, or ask the tenant's administrator for a role that it needs", item)
 		}
 	}
@@ -120,6 +120,8 @@ type policy struct {
 	user   *state.User // nil if not known yet
 	drop   bool        // omit forbidden scopes instead of failing
 	offer  *mcpOffer   // nil unless the token is only for MCP servers
+
+	dropForUser bool // like drop, but only for scopes that the client may have
 }
 
 // defaultScope returns the scope that is granted when the request has none.

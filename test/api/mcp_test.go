@@ -168,7 +168,12 @@ func TestMCPScopesOfSelfRegisteredClients(t *testing.T) {
 	client.Await(200, "POST", "/oauth2/device_authorization", newForm("scope", "orders:read", "resource", mcp))
 	client.Await(400, "POST", "/oauth2/device_authorization", newForm("scope", "orders:read"))
 
-	params, _ := authorize(id, "orders:read orders:write", mcp)
+	params, _ := authorize(id, "orders:read staff", mcp)
+	narrowed := client.Await(200, "POST", "/oauth2/token",
+		newForm("grant_type", "authorization_code", "code", params.Get("code"), "redirect_uri", callback, "code_verifier", verifier))
+	assert.Equal(t, "orders:read", narrowed.Field("scope"), "the user lacks the role for staff")
+
+	params, _ = authorize(id, "orders:read orders:write", mcp)
 	s.Await(200, "PATCH", "/admin/v1/apis/shop", `{"resources":[]}`)
 	got := client.Await(200, "POST", "/oauth2/token",
 		newForm("grant_type", "authorization_code", "code", params.Get("code"), "redirect_uri", callback, "code_verifier", verifier))
