@@ -62,8 +62,33 @@ func decodeJSON(body []byte, into any, maxMembers int) error {
 		if p, ok := errors.AsType[*problem](err); ok {
 			return p
 		}
-		return badJSON("", "a value has the wrong format for its field")
+		return badJSON(findRefused(body, "", reflect.TypeOf(into)), "a value has the wrong format for its field")
 	}
+}
+
+// findRefused returns the path of the innermost value in data that its part of the type t does not accept. It is
+// needed because encoding/json does not say where a custom decoder failed. path is that of data itself.
+func findRefused(data []byte, path string, t reflect.Type) string {
+	refuses := func(part reflect.Type, value []byte) bool {
+		return part != nil && json.Unmarshal(value, reflect.New(part).Interface()) != nil
+	}
+	var members map[string]json.RawMessage
+	var elements []json.RawMessage
+	if json.Unmarshal(data, &members) != nil && json.Unmarshal(data, &elements) != nil {
+		return path
+	}
+	fields := fieldsOf(t)
+	for _, name := range slices.Sorted(maps.Keys(members)) {
+		if part := cmp.Or(fields[name], elementOf(t, reflect.Map)); refuses(part, members[name]) {
+			return findRefused(members[name], strings.TrimPrefix(path+"."+name, "."), part)
+		}
+	}
+	for i, element := range elements {
+		if part := elementOf(t, reflect.Slice, reflect.Array); refuses(part, element) {
+			return findRefused(element, fmt.Sprintf("%s[%d]", path, i), part)
+		}
+	}
+	return path
 }
 
 // Limits on a JSON document.

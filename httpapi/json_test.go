@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -170,4 +171,15 @@ func BenchmarkForm(b *testing.B) {
 			b.Fatal(err)
 		}
 	}
+}
+
+func TestRefusalOfACustomDecoderNamesItsPlace(t *testing.T) {
+	t.Parallel()
+	var into struct {
+		Rules []map[string]time.Time `json:"rules"`
+	}
+	var refusal *problem
+	require.ErrorAs(t, decodeJSON([]byte(`{"rules":[{},{"from":null,"to":"hidden"}]}`), &into), &refusal)
+	assert.Equal(t, "rules[1].to", refusal.field)
+	assert.NotContains(t, refusal.Error(), "hidden")
 }

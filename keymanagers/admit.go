@@ -101,19 +101,33 @@ func checkResident(_ *state.View, old, m *state.KeyManager) error {
 		return validation.Errorf("global", "every tenant has its own built-in key manager")
 	case m.GetIssuer() != "" && m.GetIssuer() != old.GetIssuer():
 		return validation.Errorf("issuer", "the built-in key manager always uses the tenant's issuer")
-	case hasExternalSettings(m):
-		return validation.Errorf("", "the built-in key manager allows changes only to display_name, description, enabled, grant_types, permissions, constraints, registration, token_generation and out_of_band")
+	case findExternalSetting(m) != "":
+		return validation.Errorf(findExternalSetting(m), "the built-in key manager allows changes only to display_name, description, enabled, grant_types, permissions, constraints, registration, token_generation and out_of_band")
 	}
 	proto.Reset(m)
 	proto.Merge(m, own)
 	return nil
 }
 
-// hasExternalSettings reports whether m sets something that only a third-party key manager can have.
-func hasExternalSettings(m *state.KeyManager) bool {
-	return len(m.GetTokenHandling()) > 0 || len(m.GetClaimMappings()) > 0 || m.GetTokenType() != TokensDirect ||
-		len(m.GetConnection()) > 0 || m.GetIntrospect() ||
-		len(m.GetFurtherIssuers()) > 0 || m.GetAlias() != ""
+// findExternalSetting returns a field of m that only a third-party key manager can have, or "".
+func findExternalSetting(m *state.KeyManager) string {
+	switch {
+	case len(m.GetTokenHandling()) > 0:
+		return "token_handling"
+	case len(m.GetClaimMappings()) > 0:
+		return "claim_mappings"
+	case m.GetTokenType() != TokensDirect:
+		return "token_type"
+	case len(m.GetConnection()) > 0:
+		return "connection"
+	case m.GetIntrospect():
+		return "self_validate_jwt"
+	case len(m.GetFurtherIssuers()) > 0:
+		return "further_issuers"
+	case m.GetAlias() != "":
+		return "alias"
+	}
+	return ""
 }
 
 func (r *Registry) checkNames(_ *state.View, old, m *state.KeyManager) error {

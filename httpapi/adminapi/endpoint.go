@@ -45,6 +45,8 @@ type request struct {
 	tenant string
 	query  httpapi.Values
 	now    func() time.Time
+
+	warnings []l10n.Text // about parts of the body that were ignored
 }
 
 const appliedIndex = "X-Keyraft-Applied-Index"

@@ -1,6 +1,7 @@
 package adminapi
 
 import (
+	"cmp"
 	"encoding/json"
 	"slices"
 	"time"
@@ -38,7 +39,7 @@ func (a *api) keyManagers(path string) *collection[keyManagerBody] {
 	return &collection[keyManagerBody]{
 		path: path, list: "key managers", noun: "key manager", apiScope: path == keyManagersPath,
 		title: func(in *keyManagerBody) string { return in.DisplayName }, deleteQuery: []string{"force"},
-		updateQuery: []string{confirmLockout}, renameFields: wso2.RenameKeyManager,
+		updateQuery: []string{confirmLockout}, renameFields: a.renameKeyManager,
 		rows: func(v *state.View, tenant string) []row[keyManagerBody] {
 			return rowsOf(a.KeyManagers.List(v, tenant), line)
 		},
@@ -56,6 +57,16 @@ func (a *api) keyManagers(path string) *collection[keyManagerBody] {
 	}
 }
 
+// renameKeyManager converts members from WSO2's format, and notes in r what it has ignored.
+func (a *api) renameKeyManager(r *request, members map[string]json.RawMessage) (err error) {
+	name, _ := r.pathName() // the handler reports a bad name
+	stored, _ := a.KeyManagers.Get(r.view, r.tenant, name)
+	r.warnings, err = wso2.RenameKeyManager(members, func(kind string) (keymanagers.Vendor, bool) {
+		return a.KeyManagers.Vendor(cmp.Or(kind, stored.GetType()))
+	})
+	return err
+}
+
 // checkTimeout limits requests that call an external server or scan all users.
 const checkTimeout = 40 * time.Second
 
@@ -68,6 +79,10 @@ func (a *api) checkKeyManager(r *request, name string, in *keyManagerBody) error
 		} else if err := r.mayChangeGlobal(old); err != nil {
 			return err
 		}
+	}
+	// With the same type, this may be a repeated request, which only the state machine can tell.
+	if old != nil && r.IsPost() && old.GetType() != in.Type {
+		return invalidField("name", "a key manager of the type %s has this name; choose another name", old.GetType())
 	}
 	if in.Global != old.GetGlobal() || in.Global {
 		if r.caller.Tenant != "" {
@@ -148,7 +163,7 @@ func (a *api) discoverKeyManager(r *request) error {
 	}
 	url, _ := access.DecodeString(typed["url"])
 	delete(typed, "url")
-	if err := wso2.RenameKeyManager(typed); err != nil {
+	if err := a.renameKeyManager(r, typed); err != nil {
 		return err
 	}
 	kind, _ := access.DecodeString(typed["type"])
@@ -168,7 +183,7 @@ func (a *api) discoverKeyManager(r *request) error {
 		return err
 	}
 	out["recognised"] = access.QuoteJSON(found.Recognised)
-	if out["warnings"], err = json.Marshal(access.NonNil(found.Warnings)); err != nil {
+	if out["warnings"], err = json.Marshal(access.NonNil(append(found.Warnings, r.warnings...))); err != nil {
 		return err
 	}
 	return r.writeTranslated(fasthttp.StatusOK, out, "warnings")

@@ -88,7 +88,7 @@ func TestKeyManagersNameWhatIsWrong(t *testing.T) {
 	tests := []struct{ name, from, to, field string }{
 		{"an unknown type", `"type":"acme"`, `"type":"x"`, "type"},
 		{"a name with a space", `"name":"acme"`, `"name":"a b"`, "name"},
-		{"the name of the built-in one", `"name":"acme"`, `"name":"resident"`, "type"},
+		{"the name of the built-in one", `"name":"acme"`, `"name":"resident"`, "name"},
 		{"no issuer", `"issuer":"https://idp.acme.example",`, ``, "issuer"},
 		{"no keys", `,"jwks":"https://idp.acme.example/jwks"`, ``, "certificates"},
 		{"what the connector needs", `"token":"https://idp.acme.example/token",`, ``, "endpoints.token"},
@@ -132,7 +132,7 @@ func TestResidentKeyManagerAllowsFewChanges(t *testing.T) {
 	assert.NotNil(t, got["issuer"])
 	w.expectProblem(409, "built_in", "name", "DELETE", at, "")
 	w.expectProblem(400, "invalid_request", "issuer", "PATCH", at, `{"issuer":"https://other.example"}`)
-	w.expectProblem(400, "invalid_request", "", "PATCH", at, `{"alias":"x"}`)
+	w.expectProblem(400, "invalid_request", "alias", "PATCH", at, `{"alias":"x"}`)
 	changed := w.expectJSON(200, "PATCH", at, `{"display_name":"Ours","permissions":{"kind":"deny","roles":["guest"]}}`)
 	assert.Equal(t, "Ours", changed["display_name"])
 	assert.Equal(t, got["issuer"], changed["issuer"])

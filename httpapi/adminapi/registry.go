@@ -22,12 +22,12 @@ import (
 // roles. T is the JSON form of the resource, without the fields that the server sets.
 type collection[T any] struct {
 	path, list, noun string
-	key              string                                         // the JSON field that holds the name; "" means "name"
-	defaultKey       string                                         // the field of T that gives the name if key is missing; optional
-	deleteQuery      []string                                       // query parameters of DELETE
-	updateQuery      []string                                       // query parameters of PUT and PATCH
-	apiScope         bool                                           // oauth.ScopeAPIs is sufficient for listing
-	renameFields     func(members map[string]json.RawMessage) error // resolves field aliases; optional
+	key              string                                       // the JSON field that holds the name; "" means "name"
+	defaultKey       string                                       // the field of T that gives the name if key is missing; optional
+	deleteQuery      []string                                     // query parameters of DELETE
+	updateQuery      []string                                     // query parameters of PUT and PATCH
+	apiScope         bool                                         // oauth.ScopeAPIs is sufficient for listing
+	renameFields     func(r *request, sent access.Document) error // resolves field aliases; optional
 	rows             func(v *state.View, tenant string) []row[T]
 	title            func(in *T) string // display name, which searches also match; optional
 	row              func(v *state.View, tenant, name string) (row[T], bool)
@@ -168,7 +168,7 @@ func (g *collection[T]) readFields(r *request) (map[string]json.RawMessage, erro
 	if err := httpapi.DecodeJSON(r.RequestCtx, &members); err != nil || g.renameFields == nil {
 		return members, err
 	}
-	return members, g.renameFields(members)
+	return members, g.renameFields(r, members)
 }
 
 // writeRow responds with the latest version of the named resource, as JSON with an ETag.
@@ -181,7 +181,18 @@ func (g *collection[T]) writeRow(a *api, r *request, status int, name string) er
 		return conflictError("gone", "name", "the resource has been deleted in the meantime")
 	}
 	r.Response.Header.Set(fasthttp.HeaderETag, entityTag(line.Generation))
-	return r.writeJSON(status, g.formatRow(line))
+	if len(r.warnings) == 0 {
+		return r.writeJSON(status, g.formatRow(line))
+	}
+	document, err := access.DocumentOf(g.formatRow(line))
+	if err != nil {
+		return err
+	}
+	response := map[string]any{"warnings": r.warnings}
+	for name, value := range document {
+		response[name] = value
+	}
+	return r.writeTranslated(status, response, "warnings")
 }
 
 // decodeFields strictly decodes the JSON fields in members into a T and validates the result. name is the

@@ -2,6 +2,7 @@ package wso2
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"maps"
@@ -9,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/keyraft/keyraft/httpapi/access"
+	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/keymanagers"
 )
 
@@ -40,19 +42,60 @@ var typeNames = map[string]string{
 	"AzureAD": "entra", "Forgerock": "forgerock", "Auth0": "auth0", "PingFederate": "pingfederate", "Custom": "plugin",
 }
 
+// similarTypes maps WSO2's connector types that have no counterpart to the nearest of ours.
+var similarTypes = map[string]string{"CustomKeyManager": "oidc", "other": "oidc", "fsKeyManager": "wso2is7"}
+
+// ourType returns our name for a connector type. Scripts differ in their letter case.
+func ourType(kind string) string {
+	for name, ourName := range typeNames {
+		if strings.EqualFold(name, kind) {
+			return ourName
+		}
+	}
+	return cmp.Or(similarTypes[kind], kind)
+}
+
 // ignoredFields are accepted in a key manager and discarded. They are WSO2 settings that are fixed in
 // Keyraft, and informational fields of a discovery response.
-var ignoredFields = []string{"id", "enableTokenEncryption", "enableTokenHashing", "enableProvisionedAppValidation", "recognised", "warnings"}
+var ignoredFields = []string{
+	"id", "isUsed", "enableTokenEncryption", "enableTokenHashing", "enableProvisionedAppValidation", "recognised", "warnings",
+}
 
 type jsonObject = map[string]json.RawMessage
 
-// RenameKeyManager converts the WSO2 field names and values in a key manager document to ours, in place.
-func RenameKeyManager(m jsonObject) error {
+// conversion turns one key manager document into our format.
+type conversion struct {
+	vendorOf func(kind string) (keymanagers.Vendor, bool)
+	warnings []l10n.Text
+}
+
+// RenameKeyManager converts the WSO2 field names and values in a key manager document to ours, in place. It
+// removes what has no meaning here, and returns a warning for each such part. vendorOf finds the connector of a
+// type, which is "" if the document names none.
+func RenameKeyManager(m jsonObject, vendorOf func(kind string) (keymanagers.Vendor, bool)) ([]l10n.Text, error) {
+	c := conversion{vendorOf: vendorOf}
+	for _, step := range []func(jsonObject) error{
+		renameMembers, c.renameType, renameEndpoints, renameCertificates, renamePermissions, renameMappings,
+		c.renameHandling, c.renameProperties,
+	} {
+		if err := step(m); err != nil {
+			return nil, err
+		}
+	}
+	return c.warnings, nil
+}
+
+// isBlank reports whether a value is one that WSO2's forms send for a field that was left empty.
+func isBlank(raw json.RawMessage) bool {
+	return slices.Contains([]string{"", "null", `""`, "[]", "{}"}, string(bytes.Join(bytes.Fields(raw), nil)))
+}
+
+func renameMembers(m jsonObject) error {
 	for _, name := range ignoredFields {
 		delete(m, name)
 	}
 	if raw, ok := m["allowedOrganizations"]; ok { // tenants have no organizations
-		if string(bytes.Join(bytes.Fields(raw), nil)) != `["ALL"]` {
+		if !isBlank(raw) && string(bytes.Join(bytes.Fields(raw), nil)) != `["ALL"]` {
 			return access.InvalidField("allowedOrganizations", "only ALL is supported; use permissions to choose the roles that may get keys")
 		}
 		delete(m, "allowedOrganizations")
@@ -64,18 +107,22 @@ func RenameKeyManager(m jsonObject) error {
 			}
 		}
 	}
-	if kind, ok := access.DecodeString(m["type"]); ok && typeNames[kind] != "" {
-		m["type"] = access.QuoteJSON(typeNames[kind])
-	} else if kind == "tokenExchange" {
-		m["type"], m["token_type"] = access.QuoteJSON("oidc"), access.QuoteJSON(keymanagers.TokensExchanged)
-	}
 	if mode, ok := access.DecodeString(m["token_type"]); ok {
 		m["token_type"] = access.QuoteJSON(strings.ToLower(mode))
 	}
-	steps := []func(jsonObject) error{renameEndpoints, renameCertificates, renamePermissions, renameMappings, renameHandling, renameProperties}
-	for _, step := range steps {
-		if err := step(m); err != nil {
-			return err
+	return nil
+}
+
+func (c *conversion) renameType(m jsonObject) error {
+	kind, _ := access.DecodeString(m["type"])
+	switch _, isOurs := c.vendorOf(kind); {
+	case kind == "" || isOurs:
+	case kind == "tokenExchange":
+		m["type"], m["token_type"] = access.QuoteJSON("oidc"), access.QuoteJSON(keymanagers.TokensExchanged)
+	default:
+		m["type"] = access.QuoteJSON(ourType(kind))
+		if similarTypes[kind] != "" {
+			c.warnings = append(c.warnings, l10n.Format("type: there is no connector %s here, so %s is used", kind, ourType(kind)))
 		}
 	}
 	return nil
@@ -96,7 +143,7 @@ func renameEndpoints(m jsonObject) error {
 	var list []struct{ Name, Value string }
 	switch raw := m["endpoints"]; {
 	case raw == nil:
-	case json.Unmarshal(raw, &list) == nil && string(raw) != "null":
+	case json.Unmarshal(raw, &list) == nil:
 		for _, e := range list {
 			ourName, ok := endpointNames[e.Name]
 			if !ok {
@@ -104,14 +151,17 @@ func renameEndpoints(m jsonObject) error {
 			}
 			endpoints[ourName] = access.QuoteJSON(e.Value)
 		}
-	case json.Unmarshal(raw, &endpoints) != nil || endpoints == nil:
+	case json.Unmarshal(raw, &endpoints) != nil:
 		return nil // the decoder reports the error later
 	}
 	flat := false
 	for _, name := range slices.Sorted(maps.Keys(m)) {
 		if ourName, ok := endpointNames[name]; ok {
-			if err := renameField(endpoints, name, ourName, m[name]); err != nil {
-				return err
+			switch listed := endpoints[ourName]; { // WSO2's own responses have both forms
+			case isBlank(listed):
+				endpoints[ourName] = m[name]
+			case !isBlank(m[name]) && !access.SameValue(listed, m[name]):
+				return access.InvalidField(name, "this field is an alias of %s; send only one of them", ourName)
 			}
 			delete(m, name)
 			flat = true
@@ -139,6 +189,10 @@ func nestedObject(m jsonObject, name string) (object jsonObject, store func() er
 
 func renameCertificates(m jsonObject) error {
 	object, store := nestedObject(m, "certificates")
+	if object["type"] != nil && object["value"] != nil && isBlank(object["value"]) {
+		m["certificates"] = json.RawMessage("null")
+		return nil
+	}
 	kind, ok := access.DecodeString(object["type"])
 	if !ok {
 		return nil
@@ -181,7 +235,9 @@ func objectList(m jsonObject, name string) (list []jsonObject) {
 
 func renameMappings(m jsonObject) (err error) {
 	const name = "claim_mappings"
-	list := objectList(m, name)
+	list := slices.DeleteFunc(objectList(m, name), func(c jsonObject) bool {
+		return c["remoteClaim"] != nil && isBlank(c["remoteClaim"]) && isBlank(c["localClaim"])
+	})
 	for _, c := range list {
 		for from, to := range map[string]string{"remoteClaim": "remote", "localClaim": "local"} {
 			if value, ok := c[from]; ok {
@@ -200,14 +256,26 @@ func renameMappings(m jsonObject) (err error) {
 // renameHandling converts WSO2's rules for recognizing a key manager's tokens to Keyraft's format, in m.
 // WSO2's rule type "reference" becomes "custom". Both hold a pattern, but Keyraft matches it against the
 // whole token, while WSO2 accepts a partial match.
-func renameHandling(m jsonObject) (err error) {
+func (c *conversion) renameHandling(m jsonObject) (err error) {
 	const name = "token_handling"
 	list := objectList(m, name)
 	rules := []jsonObject{}
-	for _, h := range list {
+	for i, h := range list {
 		kind, isWSO2 := access.DecodeString(h["type"])
 		if isWSO2 {
 			if string(h["enable"]) == "false" {
+				continue
+			}
+			if parts, store := nestedObject(h, "value"); parts != nil {
+				maps.DeleteFunc(parts, func(part string, raw json.RawMessage) bool {
+					return (part == "header" || part == "body") && isBlank(raw)
+				})
+				if err := store(); err != nil {
+					return err
+				}
+			}
+			if isBlank(h["value"]) {
+				c.warnings = append(c.warnings, l10n.Format("tokenValidation[%d]: the rule is empty, so it is ignored; JWTs are recognised by their issuer", i))
 				continue
 			}
 			delete(h, "enable")
@@ -228,10 +296,13 @@ func renameHandling(m jsonObject) (err error) {
 }
 
 // renameProperties rewrites a key manager's JSON in place from WSO2's format to Keyraft's. It moves
-// constraints and self_validate_jwt from additionalProperties to the top level, and renames the remaining
-// object to connection.
-func renameProperties(m jsonObject) error {
+// constraints and self_validate_jwt from additionalProperties to the top level, and the settings that the
+// connector knows to connection.
+func (c *conversion) renameProperties(m jsonObject) error {
 	const name = "additionalProperties"
+	if isBlank(m[name]) {
+		delete(m, name)
+	}
 	object, _ := nestedObject(m, name)
 	if object == nil {
 		return nil
@@ -256,6 +327,7 @@ func renameProperties(m jsonObject) error {
 			return err
 		}
 	}
+	c.dropUnknownSettings(m, object)
 	if len(object) == 0 {
 		return nil
 	}
@@ -264,6 +336,19 @@ func renameProperties(m jsonObject) error {
 		return err
 	}
 	return renameField(m, name, "connection", fields)
+}
+
+// dropUnknownSettings removes the settings that the connector of m lacks, as WSO2's connectors ignore them too.
+func (c *conversion) dropUnknownSettings(m, settings jsonObject) {
+	kind, _ := access.DecodeString(m["type"])
+	vendor, ok := c.vendorOf(kind)
+	for _, name := range slices.Sorted(maps.Keys(settings)) {
+		if ok && !slices.ContainsFunc(vendor.Connection, func(f keymanagers.Field) bool { return f.Name == name }) {
+			delete(settings, name)
+			warning := l10n.Format("additionalProperties.%s: the connector %s has no such setting, so it is ignored", access.SanitizeName(name), vendor.Type)
+			c.warnings = append(c.warnings, warning)
+		}
+	}
 }
 
 // limitsOf converts WSO2's field constraints, {field: {type, value: {min, max, pattern, allowed}}}, to our

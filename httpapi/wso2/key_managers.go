@@ -2,7 +2,6 @@ package wso2
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"errors"
 	"io"
@@ -119,5 +118,5 @@ func ParseDiscovery(c *fasthttp.RequestCtx) (url, kind string, err error) {
 		}
 		form[part.FormName()] = string(value)
 	}
-	return form["url"], cmp.Or(typeNames[form["type"]], form["type"]), nil
+	return form["url"], ourType(form["type"]), nil
 }

@@ -3,6 +3,7 @@ package wso2is
 import (
 	"cmp"
 	"context"
+	"regexp"
 	"strings"
 
 	"github.com/keyraft/keyraft/internal/validation"
@@ -46,10 +47,13 @@ var (
 	_ keymanagers.Prober         = (*connector5)(nil)
 )
 
+// serverPattern finds the server in a registration URL. API Manager is also used with the server's general one.
+var serverPattern = regexp.MustCompile(`^(.+?)/(?:keymanager-operations|api/identity|oauth2/dcr)/`)
+
 // newConnector5 returns a WSO2 connector. It derives the server's base URL from cfg.Endpoints.Register.
 func newConnector5(cfg keymanagers.Config) (keymanagers.Connector, error) {
-	base, _, ok := strings.Cut(cfg.Endpoints.Register, "/keymanager-operations/")
-	if !ok {
+	base := serverPattern.FindStringSubmatch(cfg.Endpoints.Register)
+	if base == nil {
 		return nil, validation.Errorf("endpoints.register", "it must be https://HOST:9443/keymanager-operations/dcr/register, with /t/TENANT after the host for another tenant than carbon.super")
 	}
 	adapt := func(m oidc.Metadata) {
@@ -64,7 +68,7 @@ func newConnector5(cfg keymanagers.Config) (keymanagers.Connector, error) {
 	}
 	return &connector5{
 		connector: newConnector(cfg, Vendor5().Application, adapt),
-		scopes:    cmp.Or(cfg.Endpoints.Scopes, base+"/api/identity/oauth2/v1.0/scopes"),
+		scopes:    cmp.Or(cfg.Endpoints.Scopes, base[1]+"/api/identity/oauth2/v1.0/scopes"),
 	}, nil
 }
 
