@@ -237,7 +237,7 @@ func (d document) keepUsableGrants() error {
 	return nil
 }
 
-// keepUsableRedirects removes the redirect URIs that a client could not register here. A request for such a
+// keepUsableRedirects removes the redirect URIs that a client could not register in any tenant. A request for such a
 // URI then fails, but the client can use its other URIs.
 func (d document) keepUsableRedirects() error {
 	const field = "redirect_uris"
@@ -246,22 +246,14 @@ func (d document) keepUsableRedirects() error {
 		return err
 	}
 	kind, _ := jsonString(d["application_type"])
-	var kept []string
-	var refusal error
-	for _, uri := range declared {
-		candidate := Registration{ApplicationType: kind, RedirectURIs: []string{uri}}
-		if err := candidate.checkRedirect(0); err != nil {
-			refusal = cmp.Or(refusal, err)
-		} else if !slices.Contains(kept, uri) {
-			kept = append(kept, uri)
-		}
-	}
-	if len(kept) == 0 {
+	if len(declared) == 0 {
 		delete(d, field)
-		return refusal
+		return nil
 	}
-	d.set(field, kept)
-	return nil
+	candidate := Registration{ApplicationType: kind, RedirectURIs: declared, schemes: schemesOf(declared)}
+	candidate.dropUnusableRedirects()
+	d.set(field, candidate.RedirectURIs)
+	return candidate.checkRedirect(0)
 }
 
 // buildDocumentClient returns the client record for a document. The tenant's registration policy applies, as

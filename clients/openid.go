@@ -119,7 +119,7 @@ func (r *Registration) checkLogout() error {
 		return fieldErrorf(post, "at most %d", maxItems)
 	}
 	for i, s := range r.PostLogoutRedirectURIs {
-		if err := checkRedirectTarget(indexedField(post, i), s); err != nil {
+		if err := checkRedirectTarget(indexedField(post, i), s, r.schemes...); err != nil {
 			return err
 		}
 	}

@@ -30,6 +30,7 @@ func (r *Registry) PreviewRegistration(
 	draft := *reg
 	draft.ClientID = cmp.Or(reg.ClientID, old.GetId(), placeholderID)
 	draft.SecretChange.Chosen = cmp.Or(imported, reg.SecretChange.Chosen)
+	draft.allowSchemes(v, tenant, old)
 	effective := draft.withDefaults()
 	p := &Preview{Problems: []*validation.FieldError{}, Warnings: effective.collectWarnings()}
 	switch _, taken := v.Client(tenant, draft.ClientID); {

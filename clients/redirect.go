@@ -41,7 +41,7 @@ func (r *Registration) checkRedirects() error {
 // Registration §2).
 func (r *Registration) checkRedirect(i int) error {
 	s, field := r.RedirectURIs[i], indexedField("redirect_uris", i)
-	if err := checkRedirectTarget(field, s); err != nil {
+	if err := checkRedirectTarget(field, s, r.schemes...); err != nil {
 		return err
 	}
 	switch {
@@ -55,6 +55,47 @@ func (r *Registration) checkRedirect(i int) error {
 	return nil
 }
 
+// dropUnusableRedirects removes the addresses that cannot be registered here, because a program sends the same list
+// to all servers (RFC 7591 §3.2.1). A list that is too long or has no usable address stays, and fails its check.
+func (r *Registration) dropUnusableRedirects() {
+	r.RedirectURIs = keepUsable(r.RedirectURIs, func(uri string) error {
+		single := *r
+		single.RedirectURIs = []string{uri}
+		return single.checkRedirect(0)
+	})
+	r.PostLogoutRedirectURIs = keepUsable(r.PostLogoutRedirectURIs, func(uri string) error {
+		return checkRedirectTarget("", uri, r.schemes...)
+	})
+}
+
+func keepUsable(uris []string, check func(uri string) error) []string {
+	if len(uris) > maxItems {
+		return uris
+	}
+	var kept []string
+	for _, uri := range trimAnyPort(uris) {
+		if !slices.Contains(kept, uri) && check(uri) == nil {
+			kept = append(kept, uri)
+		}
+	}
+	if kept == nil {
+		return uris
+	}
+	return kept
+}
+
+// trimAnyPort returns uris without the port * in loopback addresses, whose port is free anyway (RFC 8252 §7.3).
+func trimAnyPort(uris []string) []string {
+	uris = slices.Clone(uris)
+	for i, uri := range uris {
+		origin, rest, _ := strings.Cut(uri, ":*")
+		if parsed, ok := parseLoopback(origin + rest); ok && origin == "http://"+parsed.host && rest == parsed.rest {
+			uris[i] = origin + rest
+		}
+	}
+	return uris
+}
+
 // indexedField returns the name of a list item for errors, such as "redirect_uris[2]".
 func indexedField(field string, i int) string { return fmt.Sprintf("%s[%d]", field, i) }
 
@@ -63,7 +104,8 @@ func (r *Registration) hasGrant(g oauth.GrantType) bool {
 }
 
 // checkRedirectTarget checks that a browser may safely be redirected to s after authorization or logout.
-func checkRedirectTarget(field, s string) error {
+// schemes lists the private-use schemes that need no dot.
+func checkRedirectTarget(field, s string, schemes ...string) error {
 	if !strings.Contains(s, ":") {
 		return fieldErrorf(field, "write the whole address, such as https://app.example/callback")
 	}
@@ -84,8 +126,11 @@ func checkRedirectTarget(field, s string) error {
 			return fieldErrorf(field, "write https://; http is for 127.0.0.1, [::1] and localhost only (RFC 8252 §7.3)")
 		}
 	default:
-		if !strings.Contains(u.Scheme, ".") || len(u.Scheme) > maxDomain {
+		if !isAppScheme(u.Scheme) {
 			return fieldErrorf(field, "write https://, http:// on loopback, or a private-use scheme: your domain name reversed, with a dot and at most %d characters (RFC 8252 §7.1)", maxDomain)
+		}
+		if !isSchemeAllowed(u.Scheme, schemes) {
+			return fieldErrorf(field, "use your domain name reversed as the scheme (RFC 8252 §7.1), or ask an administrator to add %s to the tenant's redirect_schemes", u.Scheme)
 		}
 	}
 	return nil

@@ -2,6 +2,7 @@ package clients
 
 import (
 	"net/url"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -130,5 +131,21 @@ func FuzzRedirectMatches(f *testing.F) {
 		assert.Equal(t, b.EscapedPath(), a.EscapedPath())
 		assert.Equal(t, b.RawQuery, a.RawQuery)
 		assert.Empty(t, b.Fragment)
+	})
+}
+
+// FuzzTrimAnyPort checks that only the port of a loopback address is ever removed.
+func FuzzTrimAnyPort(f *testing.F) {
+	for _, seed := range []string{
+		"http://localhost:*/cb", "http://[::1]:*", "http://local:*host/cb", "http://localhost:*:80/", "http://localhost/a:*",
+		"http://localhost:*@evil.example/", "https://app.example:*/cb", "http://127.0.0.1:*1/",
+	} {
+		f.Add(seed)
+	}
+	anyPort := regexp.MustCompile(`^http://(localhost|\[?127[0-9.]+\]?|\[::1\]):\*($|[/?])`)
+	f.Fuzz(func(t *testing.T, uri string) {
+		if trimAnyPort([]string{uri})[0] != uri {
+			assert.Regexp(t, anyPort, uri)
+		}
 	})
 }

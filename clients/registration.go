@@ -142,6 +142,8 @@ type Registration struct {
 	Author Author `json:"-" store:"-"`
 	// SecretChange is what an administrator wants done with the client's secrets. It is never read back.
 	SecretChange SecretChange `json:"-" store:"-"`
+	// schemes lists the schemes without a dot that redirect URIs may have. allowSchemes sets it.
+	schemes []string `json:"-" store:"-"`
 }
 
 // Registered is the response to creating or reading a client (RFC 7591 §3.2.1). It contains the secret only
@@ -341,6 +343,7 @@ func (r *Registration) withDefaults() Registration {
 	if d.ResponseTypes == nil && slices.Contains(d.GrantTypes, string(oauth.GrantAuthorizationCode)) {
 		d.ResponseTypes = []string{responseCode}
 	}
+	d.RedirectURIs, d.PostLogoutRedirectURIs = trimAnyPort(d.RedirectURIs), trimAnyPort(d.PostLogoutRedirectURIs)
 	d.IDTokenEncryptedEnc = defaultEnc(d.IDTokenEncryptedAlg, d.IDTokenEncryptedEnc)
 	d.AccessTokenEncryptedEnc = defaultEnc(d.AccessTokenEncryptedAlg, d.AccessTokenEncryptedEnc)
 	d.UserinfoEncryptedEnc = defaultEnc(d.UserinfoEncryptedAlg, d.UserinfoEncryptedEnc)

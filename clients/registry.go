@@ -95,6 +95,7 @@ func (r *Registry) ImportClient(
 // buildClient validates reg against all rules and policies and returns the client record. old is nil for a
 // new client.
 func (r *Registry) buildClient(v *state.View, tenant string, old *state.Client, reg *Registration) (*state.Client, error) {
+	reg.allowSchemes(v, tenant, old)
 	c, err := reg.toClient(tenant, old, r.cfg.Grants)
 	if err == nil {
 		err = r.checkOutboundURLs(c, old)
@@ -150,7 +151,6 @@ func (r *Registry) Update(ctx context.Context, v *state.View, tenant, id string,
 	if err := checkAgentChange(v, old, c); err != nil {
 		return nil, err
 	}
-	c.UnusedUntil = 0 // an operator edited it, so it no longer expires when unused
 	return r.putWithSecrets(ctx, v, c, draft.SecretChange, expect)
 }
 
@@ -294,6 +294,7 @@ func clientForUpdate(v *state.View, tenant, id string, expect *uint64) (*state.C
 // put stores client c through Raft if the record's version equals expect, and returns the stored client.
 // secret is the newly generated secret to include in the result, or "".
 func (r *Registry) put(ctx context.Context, c *state.Client, expect uint64, secret string) (*Registered, error) {
+	c.UnusedUntil = 0 // somebody looks after it, so it no longer expires when unused
 	return r.store(ctx, &command.PutClient{Client: c, Expect: expect}, secret)
 }
 

@@ -32,6 +32,11 @@ const (
 	MaxInitialUses = 1_000_000
 )
 
+// UnusedLifetime returns for how many seconds a tenant keeps an idle client that anybody could have registered.
+func UnusedLifetime(t *state.Tenant) int64 {
+	return cmp.Or(t.GetSettings().GetRegistration().GetUnusedLifetime(), int64(defaultUnused/time.Second))
+}
+
 // SelfRegistered is the response to a dynamic client registration or update (RFC 7591 §3.2.1, RFC 7592 §3).
 type SelfRegistered struct {
 	*Registered
@@ -150,7 +155,7 @@ func (r *Registry) Register(
 	policy := t.GetSettings().GetRegistration()
 	limit := cmp.Or(policy.GetMaxClients(), defaultMaxSelfRegistered)
 	if row == nil { // open registration, without an initial access token
-		c.UnusedUntil = r.cfg.Now().Unix() + int64(cmp.Or(time.Duration(policy.GetUnusedLifetime())*time.Second, defaultUnused)/time.Second)
+		c.UnusedUntil = r.cfg.Now().Unix() + UnusedLifetime(t)
 	}
 	var hash [32]byte // all zeros for open registration
 	copy(hash[:], row.GetHash())
@@ -418,6 +423,8 @@ func (r *Registry) buildSelfClient(
 	if err := reg.applyRegistrationPolicy(old, policy, scopes); err != nil {
 		return nil, err
 	}
+	reg.allowSchemes(v, tenant, nil)
+	reg.dropUnusableRedirects()
 	reg.ClientID = id
 	if reg.AuthMethod == string(oauth.AuthWorkloadJWT) && old.GetAuthMethod() != reg.AuthMethod {
 		return nil, fieldErrorf("token_endpoint_auth_method", "one of %s is needed", strings.Join(AuthMethods(), ", "))
@@ -473,18 +480,15 @@ func (r *Registration) applyRegistrationPolicy(old *state.Client, policy *state.
 	asked := r.withDefaults().GrantTypes
 	kept, dropped := splitAllowed(asked, grants, old.GetGrantTypes())
 	if len(dropped) > 0 {
-		// A client cannot get its first token with refresh_token alone.
-		if !slices.ContainsFunc(kept, func(g string) bool { return g != string(oauth.GrantRefreshToken) }) {
+		if !slices.ContainsFunc(kept, givesFirstToken) {
+			if r.GrantTypes != nil {
+				return fieldErrorf("grant_types", "%.64q is not allowed for self-registered clients; ask the operator to add it to grant_types of the registration policy", dropped[0])
+			}
 			return fieldErrorf("grant_types", "%.64q is not allowed for self-registered clients; send redirect_uris to use authorization_code, or ask the operator", dropped[0])
 		}
 		r.GrantTypes = kept
-		r.ResponseTypes = slices.DeleteFunc(r.ResponseTypes, func(t string) bool {
-			return slices.ContainsFunc(responseTypes()[t], func(g oauth.GrantType) bool { return slices.Contains(dropped, string(g)) })
-		})
-		if len(r.ResponseTypes) == 0 {
-			r.ResponseTypes = nil // the default follows from the grant types
-		}
 	}
+	r.dropUnusableResponses(kept, len(dropped) > 0)
 	names, err := oauth.SplitScope(r.Scope)
 	if err != nil {
 		return nil //nolint:nilerr // toClient reports a malformed scope
@@ -499,6 +503,25 @@ func (r *Registration) applyRegistrationPolicy(old *state.Client, policy *state.
 		r.Scope = strings.Join(kept, " ")
 	}
 	return nil
+}
+
+func givesFirstToken(grant string) bool { return grant != string(oauth.GrantRefreshToken) }
+
+// dropUnusableResponses removes the response types that do not work with the client's grants (RFC 7591 §2.1).
+// narrowed tells that the policy has removed a grant type.
+func (r *Registration) dropUnusableResponses(grants []string, narrowed bool) {
+	lacks := func(g oauth.GrantType) bool { return !slices.Contains(grants, string(g)) }
+	var kept []string // if it stays nil, the default follows from the grant types
+	for _, name := range r.ResponseTypes {
+		if needed, ok := responseTypes()[name]; ok && !slices.ContainsFunc(needed, lacks) {
+			kept = append(kept, name)
+		}
+	}
+	hasOtherWay := r.GrantTypes != nil && slices.ContainsFunc(grants, givesFirstToken)
+	needsNone := hasOtherWay && lacks(oauth.GrantAuthorizationCode) && lacks(oauth.GrantImplicit)
+	if len(kept) > 0 || needsNone || narrowed {
+		r.ResponseTypes = kept
+	}
 }
 
 // splitAllowed filters the grant types or scopes that a client asks for. It keeps a value if it is in

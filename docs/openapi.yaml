@@ -11875,6 +11875,7 @@ components:
       type: object
       required: [id, name, type]
       properties:
+        warnings: {type: array, items: {type: string}, description: The parts of a request in WSO2's format that were ignored}
         id: {type: string}
         name: {type: string}
         displayName: {type: string}
@@ -12302,7 +12303,7 @@ components:
         max_clients: {type: integer, minimum: 0, description: Maximum number of self-registered clients. 0 means 1000}
         unused_lifetime:
           oneOf: [{type: integer, minimum: 0}, {type: string}]
-          description: A client that registered without an initial access token is deleted after this time, unless it has obtained a token. Use seconds or a duration such as 240h. 0 means 30 days
+          description: A client that registered without an initial access token is deleted once it has obtained no token for this long, and has none that is still valid. Use seconds or a duration such as 240h. 0 means 30 days
         max_per_address: {type: integer, minimum: 0, description: 'Maximum registrations per IP address, hour and node. 0 means 100'}
         allowed_origins: {type: array, items: {type: string}, description: Web origins whose pages may register clients (CORS)}
         open: {type: boolean, description: Allows anyone to register without an initial access token}
@@ -13263,6 +13264,7 @@ components:
       type: object
       required: [name, type, enabled, global, created_at]
       properties:
+        warnings: {type: array, items: {type: string}, description: The parts of a request in WSO2's format that were ignored}
         name: {type: string, minLength: 1, maxLength: 100}
         display_name: {type: string, maxLength: 100}
         description: {type: string, maxLength: 1000}
@@ -14211,6 +14213,7 @@ components:
         operates_cluster: {type: boolean, nullable: true, description: "Lets the tenant's administrators operate the whole cluster with the scope `keyraft:cluster`. Applies only to the default tenant. Only operators can change it"}
         claim_rules: {type: array, nullable: true, maxItems: 100, items: {$ref: '#/components/schemas/ClaimRule'}}
         access_token_claims: {type: array, nullable: true, maxItems: 100, items: {$ref: '#/components/schemas/ClaimRule'}}
+        redirect_schemes: {type: array, nullable: true, maxItems: 64, items: {type: string}, description: 'Schemes without a dot that redirect URIs may have, such as cursor'}
         scope_patterns: {type: array, nullable: true, maxItems: 50, items: {type: string, maxLength: 200}, description: RE2 patterns for the whole names of scopes that need no registration}
         authorization_details_types: {type: array, nullable: true, maxItems: 50, items: {type: string, maxLength: 200}, description: The authorization_details types (RFC 9396) that the tenant's resources support. Each client also lists its own types}
         grant_types: {type: array, nullable: true, maxItems: 50, items: {type: string, maxLength: 100}, description: 'Allowed grant types. If omitted, the default grant types are allowed'}
@@ -14258,6 +14261,7 @@ components:
         operates_cluster: {type: boolean, nullable: true, description: "Lets the tenant's administrators operate the whole cluster with the scope `keyraft:cluster`. Applies only to the default tenant. Only operators can change it"}
         claim_rules: {type: array, nullable: true, maxItems: 100, items: {$ref: '#/components/schemas/ClaimRule'}}
         access_token_claims: {type: array, nullable: true, maxItems: 100, items: {$ref: '#/components/schemas/ClaimRule'}}
+        redirect_schemes: {type: array, nullable: true, maxItems: 64, items: {type: string}, description: 'Schemes without a dot that redirect URIs may have, such as cursor'}
         scope_patterns: {type: array, nullable: true, maxItems: 50, items: {type: string, maxLength: 200}, description: RE2 patterns for the whole names of scopes that need no registration}
         authorization_details_types: {type: array, nullable: true, maxItems: 50, items: {type: string, maxLength: 200}, description: The authorization_details types (RFC 9396) that the tenant's resources support. Each client also lists its own types}
         grant_types: {type: array, nullable: true, maxItems: 50, items: {type: string, maxLength: 100}, description: 'Allowed grant types. If omitted, the default grant types are allowed'}
@@ -14312,6 +14316,7 @@ components:
         operates_cluster: {type: boolean, nullable: true, description: "Lets the tenant's administrators operate the whole cluster with the scope `keyraft:cluster`. Applies only to the default tenant. Only operators can change it"}
         claim_rules: {type: array, nullable: true, maxItems: 100, items: {$ref: '#/components/schemas/ClaimRule'}}
         access_token_claims: {type: array, nullable: true, maxItems: 100, items: {$ref: '#/components/schemas/ClaimRule'}}
+        redirect_schemes: {type: array, nullable: true, maxItems: 64, items: {type: string}, description: 'Schemes without a dot that redirect URIs may have, such as cursor'}
         scope_patterns: {type: array, nullable: true, maxItems: 50, items: {type: string, maxLength: 200}, description: RE2 patterns for the whole names of scopes that need no registration}
         authorization_details_types: {type: array, nullable: true, maxItems: 50, items: {type: string, maxLength: 200}, description: The authorization_details types (RFC 9396) that the tenant's resources support. Each client also lists its own types}
         grant_types: {type: array, nullable: true, maxItems: 50, items: {type: string, maxLength: 100}, description: 'Allowed grant types. If omitted, the default grant types are allowed'}
@@ -14352,6 +14357,7 @@ components:
         operates_cluster: {type: boolean}
         claim_rules: {type: array, maxItems: 100, items: {$ref: '#/components/schemas/ClaimRule'}, description: 'Rules that add claims to tokens, userinfo and introspection'}
         access_token_claims: {type: array, maxItems: 100, items: {$ref: '#/components/schemas/ClaimRule'}, description: 'Further claim rules, without `targets`'}
+        redirect_schemes: {type: array, items: {type: string}}
         scope_patterns: {type: array, items: {type: string}}
         grant_types: {type: array, items: {type: string}}
         password_min_length: {type: integer, description: In characters. Omitted if the default applies}
@@ -14427,6 +14433,7 @@ components:
         operates_cluster: {type: boolean}
         claim_rules: {type: array, maxItems: 100, items: {$ref: '#/components/schemas/ClaimRule'}, description: 'Rules that add claims to tokens, userinfo and introspection'}
         access_token_claims: {type: array, maxItems: 100, items: {$ref: '#/components/schemas/ClaimRule'}, description: 'Further claim rules, without `targets`'}
+        redirect_schemes: {type: array, items: {type: string}}
         scope_patterns: {type: array, items: {type: string}}
         grant_types: {type: array, items: {type: string}}
         password_min_length: {type: integer, description: In characters. Omitted if the default applies}

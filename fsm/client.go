@@ -85,7 +85,7 @@ func (s step) storeClient(c *command.PutClient) (command.Result, error) {
 	next.SharedBy, next.SharedWith = "", old.GetSharedWith() // only the application controls sharing
 	if ok {
 		next.CreatedAt = old.GetCreatedAt()
-		next.UnusedUntil = min(next.GetUnusedUntil(), old.GetUnusedUntil()) // the client may have been used since the command was prepared
+		carryLease(old, next)
 	}
 	application := ""
 	if len(next.GetSharedWith()) > 0 {

@@ -169,7 +169,7 @@ func (d commandGen) registration(tenant, id string) command.Command {
 		return &command.PutInitialAccessToken{Token: &state.InitialAccessToken{Tenant: tenant, Id: token, Hash: hash,
 			ExpiresAt: d.expiry(), UsesLeft: rapid.Uint32Range(0, 2).Draw(d.T, "uses"), Unlimited: d.flag("unlimited")}}
 	case 3:
-		return &command.UseClient{Tenant: tenant, Id: id}
+		return &command.UseClient{Tenant: tenant, Id: id, Until: d.expiry()}
 	default:
 		return &command.RegisterClient{Token: token, Hash: hash, Limit: rapid.Uint64Range(0, 2).Draw(d.T, "limit"),
 			Client: &state.Client{Tenant: tenant, Id: id, SelfRegistered: true, Disabled: d.flag("disabled"), UnusedUntil: d.expiry()}}
@@ -413,6 +413,7 @@ func (d commandGen) login(tenant string) command.Command {
 		return &command.EndSession{Tenant: tenant, Id: id}
 	case 2:
 		return &command.PutConsent{
+			Prune:   d.flag("prune"),
 			Consent: &state.Consent{Tenant: tenant, User: owner, ClientId: d.id(), Scopes: []string{"read"}}, Expect: d.generation(),
 		}
 	case 3:

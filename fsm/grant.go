@@ -141,6 +141,9 @@ func (s step) redeemGrant(c *command.Redeem) (command.Result, error) {
 		f.Generation = s.index
 		s.PutFamily(nil, f)
 		s.raiseLongestLifetime(tenant, client, f)
+		if err := s.addToLease(f); err != nil {
+			return command.Result{}, err
+		}
 	}
 	return command.Result{Generation: s.index}, nil
 }

@@ -84,10 +84,10 @@ func (s step) registerClient(c *command.RegisterClient) (command.Result, error) 
 	return r, nil
 }
 
-// useClient records a self-registered client's first use, so that it is not deleted as unused. The
+// useClient postpones or cancels the deletion of a self-registered client. The
 // version number of the client record does not change.
 func (s step) useClient(c *command.UseClient) (command.Result, error) {
-	if !fitsKey(c.GetTenant(), c.GetId()) {
+	if !fitsKey(c.GetTenant(), c.GetId()) || !validTime(c.GetUntil()) {
 		return reject(command.Invalid)
 	}
 	old, ok := s.Client(c.GetTenant(), c.GetId())
@@ -98,9 +98,51 @@ func (s step) useClient(c *command.UseClient) (command.Result, error) {
 		return command.Result{}, nil
 	}
 	used := cloneOf(old)
-	used.UnusedUntil = 0
+	used.UnusedUntil = c.GetUntil()
+	switch {
+	case c.GetUntil() == 0:
+		used.Lease = nil
+	case old.GetLease() == nil:
+		used.Lease = &state.ClientLease{}
+	case c.GetUntil() <= old.GetUnusedUntil(): // earlier tokens rely on the later time
+		return command.Result{}, nil
+	}
 	s.PutClient(used)
 	return command.Result{}, nil
+}
+
+// carryLease decides when next expires. The client may have been used since the update from old was prepared.
+func carryLease(old, next *state.Client) {
+	if old.GetLease() != nil && next.GetUnusedUntil() != 0 {
+		next.UnusedUntil, next.Lease = old.GetUnusedUntil(), old.GetLease()
+		return
+	}
+	next.UnusedUntil, next.Lease = min(next.GetUnusedUntil(), old.GetUnusedUntil()), nil
+}
+
+// maxLeaseFamilies limits the refresh token families that a client's record lists.
+const maxLeaseFamilies = 8
+
+// addToLease keeps a client that expires for as long as its new refresh token family f lives. A family that no
+// longer fits into the list keeps the client until its absolute end, even if it is revoked earlier.
+func (s step) addToLease(f *state.RefreshFamily) error {
+	client, _ := s.Client(f.GetAuthorization().GetTenant(), f.GetAuthorization().GetClientId())
+	if client.GetLease() == nil {
+		return nil
+	}
+	client = cloneOf(client)
+	families := append(client.Lease.Families, f.GetId())
+	if len(families) > maxLeaseFamilies {
+		oldest, err := s.RefreshFamily(client.GetTenant(), families[0])
+		if err != nil {
+			return err
+		}
+		client.UnusedUntil = min(max(client.GetUnusedUntil(), oldest.GetEndsAt()), maxClock/1000)
+		families = families[1:]
+	}
+	client.Lease.Families = families
+	s.PutClient(client)
+	return nil
 }
 
 // countRegistered adjusts the tenant's count of self-registered clients.

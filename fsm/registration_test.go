@@ -218,3 +218,23 @@ func TestClientsAreIndexedByScheme(t *testing.T) {
 	long.RedirectUris = []string{strings.Repeat("a", 2*maxPart) + ".b:/"}
 	n.mustReject(&command.PutClient{Client: long}, command.Invalid)
 }
+
+func TestLeaseNeverShrinksUntilTheClientIsAdopted(t *testing.T) {
+	n := newBootedNode(t)
+	n.must(initialToken(10))
+	generation := n.must(&command.RegisterClient{Token: "t1", Hash: digest("initial"), Client: unusedFor("own", 600), Limit: 9}).Generation
+	n.must(&command.UseClient{Tenant: "default", Id: "own", Until: seconds(900)})
+	n.must(&command.UseClient{Tenant: "default", Id: "own", Until: seconds(700)})
+	n.mustReject(&command.UseClient{Tenant: "default", Id: "own", Until: -1}, command.Invalid)
+	n.must(&command.PutClient{Client: unusedFor("own", 600), Expect: generation}) // as it was read before its use
+	client, _ := n.View().Client("default", "own")
+	assert.Equal(t, seconds(900), client.GetUnusedUntil())
+
+	adopted := cloneOf(client)
+	adopted.UnusedUntil = 0
+	n.must(&command.PutClient{Client: adopted, Expect: client.GetGeneration()})
+	n.must(&command.UseClient{Tenant: "default", Id: "own", Until: seconds(1000)})
+	client, _ = n.View().Client("default", "own")
+	assert.Zero(t, client.GetUnusedUntil())
+	assert.Nil(t, client.GetLease())
+}

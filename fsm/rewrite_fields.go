@@ -27,7 +27,7 @@ func ruleOf(f protoreflect.FieldDescriptor) fieldRule {
 	switch f.Name() {
 	case "generation", "created_at", "updated_at", "used_at", "granted_at", "fetched_at", "counter", "unused_until", "key_binding",
 		"longest_lifetime", "longest_access_lifetime", "sessions_after", "sessions_head", "link_version",
-		"password_changed_at", "key", "email_key",
+		"password_changed_at", "key", "email_key", "lease",
 		"roles_head", "applications_head", "last_import":
 		return keepQuietly
 	case "display_name", "description":
@@ -48,7 +48,7 @@ func ruleOf(f protoreflect.FieldDescriptor) fieldRule {
 	case "User.roles", "User.groups", "User.entitlements", "Group.roles", "Scope.includes", "Application.groups", "Application.shares",
 		"Client.shared_with", "Client.exchange_subjects", "Client.allowed_origins", "TenantSettings.scope_patterns",
 		"Client.roles", "Client.groups", "Client.extra_audiences", "Scope.audiences",
-		"Consent.scopes", "Consent.resources", "Consent.claims":
+		"Consent.scopes", "Consent.resources", "Consent.claims", "TenantSettings.redirect_schemes":
 		return takeCommon
 	case "Client.scopes", "Client.only_roles", "Client.redirect_uris", "Client.post_logout_redirect_uris", "Scope.roles", "ServiceProvider.roles",
 		"TrustedIssuer.clients", "TrustedIssuer.scopes", "IdentityProvider.clients", "CrossAppRule.scopes",

@@ -171,7 +171,10 @@ func (s step) putConsent(c *command.PutConsent) (command.Result, error) {
 	}
 	next.GrantedAt, next.Generation = s.now, s.index
 	s.PutConsent(next)
-	return command.Result{Generation: s.index}, nil
+	if c.GetPrune() {
+		err = s.PruneConsents(next.GetTenant(), next.GetUser())
+	}
+	return command.Result{Generation: s.index}, err
 }
 
 // deleteConsent deletes a user's consent for a client, and revokes the tokens that came from it. It deletes

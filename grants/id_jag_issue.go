@@ -159,7 +159,7 @@ func (p *Pipeline) issueIDJAG(ctx context.Context, x *tokenRequest, out *Respons
 	if err := p.linkIDJAG(ctx, in, d, claims); err != nil {
 		return err
 	}
-	if err := p.markClientUsed(ctx, in.Client); err != nil {
+	if err := p.markClientUsed(ctx, in, d); err != nil {
 		return err
 	}
 	if out.Token, err = p.cfg.Minter.AppendIDJAG(ctx, out.Token[:0], in.View, claims); err != nil {

@@ -50,6 +50,7 @@ func (p *Pipeline) mintIDToken(
 	}
 	c := x.describeIDToken()
 	c.SessionID, c.AccessToken, c.ID = sid, string(out.Token), id
+	v = tokens.AtLoginIssuer(v, tenant.GetId(), a.GetLoginIssuer())
 	if client.GetIdTokenEncryptedAlg() == "" {
 		out.ID, err = p.cfg.Minter.AppendIDToken(ctx, out.ID[:0], v, c)
 		return err

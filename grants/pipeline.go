@@ -293,7 +293,7 @@ func (p *Pipeline) mintTokens(
 	ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, x *tokenRequest, out *Response,
 ) error {
 	d := &x.out
-	if err := p.markClientUsed(ctx, client); err != nil {
+	if err := p.markClientUsed(ctx, &x.in, d); err != nil {
 		return err
 	}
 	err := p.fillClaims(tenant, client, x)

@@ -86,6 +86,7 @@ func (p *Pipeline) commitGrant(ctx context.Context, x *tokenRequest, out *Respon
 	}
 	c := x.newRedeem()
 	a := c.GetAuthorization()
+	a.LoginIssuer = cmp.Or(a.GetLoginIssuer(), tokens.LoginIssuer(x.in.View, x.in.Tenant.GetId()))
 	if d.Refresh && slices.Contains(client.GetGrantTypes(), string(oauth.GrantRefreshToken)) {
 		if client.GetAuthMethod() == string(oauth.AuthNone) { // bind a public client's refresh token to its key (RFC 9449 §5)
 			a.Jkt, a.X5T = x.in.Binding.JKT, x.in.Binding.X5T

@@ -179,7 +179,7 @@ func TestRefusalOfACustomDecoderNamesItsPlace(t *testing.T) {
 		Rules []map[string]time.Time `json:"rules"`
 	}
 	var refusal *problem
-	require.ErrorAs(t, decodeJSON([]byte(`{"rules":[{},{"from":null,"to":"hidden"}]}`), &into), &refusal)
+	require.ErrorAs(t, decodeJSON([]byte(`{"rules":[{},{"from":null,"to":"hidden"}]}`), &into, maxJSONMembers), &refusal)
 	assert.Equal(t, "rules[1].to", refusal.field)
 	assert.NotContains(t, refusal.Error(), "hidden")
 }

@@ -55,6 +55,7 @@ type Authentication struct {
 	Earlier            bool
 	AuthTime           int64
 	UserAgent, Address string // shown in the user's session list
+	Issuer             string // the tenant's issuer at which the user signed in, if it has several
 	// For an external login: the provider's ID, its subject and session ID, and the subject's name format.
 	Provider, ProviderSubject, ProviderSession, ProviderName string
 }
@@ -101,6 +102,7 @@ type BrowserSession struct {
 func (s *Sessions) Start(ctx context.Context, v *state.View, tenant string, user *state.User, a Authentication) (BrowserSession, error) {
 	now := s.nowSeconds(v)
 	row := &state.Session{Tenant: tenant, Id: randomID(), User: user.GetId(), ExpiresAt: now + int64(s.cfg.Lifetime/time.Second)}
+	row.LoginIssuer = a.Issuer
 	return s.storeLogin(ctx, v, "start a session", row, user, a, now)
 }
 

@@ -2,6 +2,7 @@ package tokens
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"strings"
 
@@ -93,6 +94,29 @@ func TenantHostOf(v *state.View, host []byte) *state.TenantHost {
 	}
 	cluster, _ := v.Cluster()
 	return &state.TenantHost{Tenant: tenant, Issuer: issuerAt(cluster.GetIssuer(), string(name))}
+}
+
+// loginIssuerLevel is the feature level from which grants and sessions record their issuer.
+const loginIssuerLevel = 5
+
+// LoginIssuer returns the issuer of the current request, to be stored with a login. It returns "" if the tenant
+// has only one.
+func LoginIssuer(v *state.View, tenant string) string {
+	if t, _ := v.Tenant(tenant); len(t.GetHosts()) == 0 || v.Counters().Level < loginIssuerLevel {
+		return ""
+	}
+	cluster, _ := v.Cluster()
+	return cmp.Or(v.HostIssuer(tenant), IssuerOf(cluster, tenant))
+}
+
+// AtLoginIssuer returns a view whose tokens have the issuer that LoginIssuer once gave, because a client compares
+// iss with the one at which its login began (OpenID Connect Core §3.1.3.7, §12.2). It returns v if that issuer is
+// no longer the tenant's.
+func AtLoginIssuer(v *state.View, tenant, issuer string) *state.View {
+	if owner, ok := TenantOf(v, issuer); !ok || owner != tenant {
+		return v
+	}
+	return v.ForHost(&state.TenantHost{Tenant: tenant, Issuer: issuer})
 }
 
 // TenantOf returns the tenant whose current or former issuer identifier exactly equals issuer.

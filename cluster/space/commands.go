@@ -23,7 +23,7 @@ func worstLevelFor(c command.Command) Level {
 		return Full
 	case *command.Consume: // a client with private_key_jwt needs this write to revoke a token or to get a JWT
 		return lowIf(c.GetValueKind() == clientAssertionKind)
-	case *command.UseClient: // a registered client needs this write once, for its first JWT
+	case *command.UseClient: // a self-registered client needs this write now and then to get a JWT
 		return Low
 	case *command.ConfirmRefresh: // without it, a thief's replay would pass for a retry
 		return Low

@@ -192,12 +192,12 @@ func (x *RegisterClient) GetLimit() uint64 {
 	return 0
 }
 
-// UseClient marks a self-registered client as used, so that it does not expire (see
-// Client.unused_until).
+// UseClient postpones the deletion of a self-registered client (see Client.unused_until).
 type UseClient struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	Id            string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
+	Until         int64                  `protobuf:"varint,940,opt,name=until,proto3" json:"until,omitempty"` // seconds; 0: the client never expires. Level 5
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -246,6 +246,13 @@ func (x *UseClient) GetId() string {
 	return ""
 }
 
+func (x *UseClient) GetUntil() int64 {
+	if x != nil {
+		return x.Until
+	}
+	return 0
+}
+
 var File_fsm_command_registration_proto protoreflect.FileDescriptor
 
 const file_fsm_command_registration_proto_rawDesc = "" +
@@ -260,10 +267,11 @@ const file_fsm_command_registration_proto_rawDesc = "" +
 	"\x05token\x18\x01 \x01(\tR\x05token\x12\x12\n" +
 	"\x04hash\x18\x02 \x01(\fR\x04hash\x120\n" +
 	"\x06client\x18\x03 \x01(\v2\x18.keyraft.state.v1.ClientR\x06client\x12\x14\n" +
-	"\x05limit\x18\x04 \x01(\x04R\x05limit:\x04\x88\xb5\x18B\"9\n" +
+	"\x05limit\x18\x04 \x01(\x04R\x05limit:\x04\x88\xb5\x18B\"P\n" +
 	"\tUseClient\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\tR\x02id:\x04\x88\xb5\x18DB(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
+	"\x02id\x18\x02 \x01(\tR\x02id\x12\x15\n" +
+	"\x05until\x18\xac\a \x01(\x03R\x05until:\x04\x88\xb5\x18DB(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
 
 var (
 	file_fsm_command_registration_proto_rawDescOnce sync.Once

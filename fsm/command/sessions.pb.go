@@ -205,6 +205,7 @@ type PutConsent struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Consent       *state.Consent         `protobuf:"bytes,1,opt,name=consent,proto3" json:"consent,omitempty"`
 	Expect        uint64                 `protobuf:"varint,2,opt,name=expect,proto3" json:"expect,omitempty"` // generation of the consent to replace; 0: create
+	Prune         bool                   `protobuf:"varint,940,opt,name=prune,proto3" json:"prune,omitempty"` // also delete the user's consents for clients that are gone; level 5
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -251,6 +252,13 @@ func (x *PutConsent) GetExpect() uint64 {
 		return x.Expect
 	}
 	return 0
+}
+
+func (x *PutConsent) GetPrune() bool {
+	if x != nil {
+		return x.Prune
+	}
+	return false
 }
 
 // DeleteConsent revokes a user's consent for a client, and the listed refresh token families. The
@@ -581,11 +589,12 @@ const file_fsm_command_sessions_proto_rawDesc = "" +
 	"\vJoinSession\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12F\n" +
-	"\vapplication\x18\x03 \x01(\v2$.keyraft.state.v1.SessionApplicationR\vapplication:\x04\x88\xb5\x18/\"_\n" +
+	"\vapplication\x18\x03 \x01(\v2$.keyraft.state.v1.SessionApplicationR\vapplication:\x04\x88\xb5\x18/\"v\n" +
 	"\n" +
 	"PutConsent\x123\n" +
 	"\aconsent\x18\x01 \x01(\v2\x19.keyraft.state.v1.ConsentR\aconsent\x12\x16\n" +
-	"\x06expect\x18\x02 \x01(\x04R\x06expect:\x04\x88\xb5\x18*\"z\n" +
+	"\x06expect\x18\x02 \x01(\x04R\x06expect\x12\x15\n" +
+	"\x05prune\x18\xac\a \x01(\bR\x05prune:\x04\x88\xb5\x18*\"z\n" +
 	"\rDeleteConsent\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x1b\n" +

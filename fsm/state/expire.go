@@ -67,10 +67,7 @@ func (b *Batch) expireRow(key []byte, now int64) error {
 	case *Session:
 		b.DeleteSession(r)
 	case *Client:
-		b.DeleteClient(r.GetTenant(), r.GetId())
-		if n := b.RegistrationCount(r.GetTenant()); r.IsCountedAsRegistered() && n > 0 {
-			b.PutRegistrations(r.GetTenant(), &Registrations{Clients: n - 1})
-		}
+		return b.expireClient(key, r, now)
 	case *DeviceRequest:
 		b.delete(key)
 		if r.GetStatus() == StatusPending {

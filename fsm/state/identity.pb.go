@@ -680,6 +680,7 @@ type Session struct {
 	ProviderName     string                 `protobuf:"bytes,16,opt,name=provider_name,json=providerName,proto3" json:"provider_name,omitempty"`             // format of provider_subject
 	Applications     []*SessionApplication  `protobuf:"bytes,17,rep,name=applications,proto3" json:"applications,omitempty"`                                 // SAML service providers that the session signed in to, newest last; level 1
 	Head             uint64                 `protobuf:"varint,720,opt,name=head,proto3" json:"head,omitempty"`                                               // head of the event log at the start; a revocation with a later seq applies; level 4
+	LoginIssuer      string                 `protobuf:"bytes,940,opt,name=login_issuer,json=loginIssuer,proto3" json:"login_issuer,omitempty"`               // iss of its logout tokens, if the tenant has several issuers; level 5
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -838,6 +839,13 @@ func (x *Session) GetHead() uint64 {
 		return x.Head
 	}
 	return 0
+}
+
+func (x *Session) GetLoginIssuer() string {
+	if x != nil {
+		return x.LoginIssuer
+	}
+	return ""
 }
 
 // SessionApplication is a SAML service provider that a session signed in to, with the user's
@@ -1539,7 +1547,7 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"\tconfirmed\x18\v \x01(\bR\tconfirmed\x12\x1e\n" +
 	"\n" +
 	"generation\x18\f \x01(\x04R\n" +
-	"generation\"\xbc\x04\n" +
+	"generation\"\xe0\x04\n" +
 	"\aSession\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x12\n" +
@@ -1564,7 +1572,8 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"\x10provider_session\x18\x0f \x01(\tR\x0fproviderSession\x12#\n" +
 	"\rprovider_name\x18\x10 \x01(\tR\fproviderName\x12H\n" +
 	"\fapplications\x18\x11 \x03(\v2$.keyraft.state.v1.SessionApplicationR\fapplications\x12\x13\n" +
-	"\x04head\x18\xd0\x05 \x01(\x04R\x04head\"]\n" +
+	"\x04head\x18\xd0\x05 \x01(\x04R\x04head\x12\"\n" +
+	"\flogin_issuer\x18\xac\a \x01(\tR\vloginIssuer\"]\n" +
 	"\x12SessionApplication\x12\x1b\n" +
 	"\tentity_id\x18\x01 \x01(\tR\bentityId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +

@@ -481,6 +481,51 @@ func (x *RegistrationPolicy) GetAllowedOrigins() []string {
 	return nil
 }
 
+// ClientLease says what keeps a client beyond its unused_until (ADR 122). Level 5.
+type ClientLease struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Families      []string               `protobuf:"bytes,1,rep,name=families,proto3" json:"families,omitempty"` // its newest refresh token families; it stays while one of them lives
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ClientLease) Reset() {
+	*x = ClientLease{}
+	mi := &file_fsm_state_records_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClientLease) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClientLease) ProtoMessage() {}
+
+func (x *ClientLease) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_state_records_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClientLease.ProtoReflect.Descriptor instead.
+func (*ClientLease) Descriptor() ([]byte, []int) {
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *ClientLease) GetFamilies() []string {
+	if x != nil {
+		return x.Families
+	}
+	return nil
+}
+
 // StatementIssuer is an issuer whose software statements (RFC 7591 §2.3) a tenant trusts. Level
 // 1.
 type StatementIssuer struct {
@@ -497,7 +542,7 @@ type StatementIssuer struct {
 
 func (x *StatementIssuer) Reset() {
 	*x = StatementIssuer{}
-	mi := &file_fsm_state_records_proto_msgTypes[4]
+	mi := &file_fsm_state_records_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -509,7 +554,7 @@ func (x *StatementIssuer) String() string {
 func (*StatementIssuer) ProtoMessage() {}
 
 func (x *StatementIssuer) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[4]
+	mi := &file_fsm_state_records_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -522,7 +567,7 @@ func (x *StatementIssuer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatementIssuer.ProtoReflect.Descriptor instead.
 func (*StatementIssuer) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{4}
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *StatementIssuer) GetIssuer() string {
@@ -598,6 +643,7 @@ type TenantSettings struct {
 	Wso2Compatibility       bool                   `protobuf:"varint,60,opt,name=wso2_compatibility,json=wso2Compatibility,proto3" json:"wso2_compatibility,omitempty"`                // enable behavior that only clients written for WSO2 servers need
 	OperatesCluster         bool                   `protobuf:"varint,61,opt,name=operates_cluster,json=operatesCluster,proto3" json:"operates_cluster,omitempty"`                      // default tenant only: its administrators are cluster operators
 	DocumentHosts           []string               `protobuf:"bytes,500,rep,name=document_hosts,json=documentHosts,proto3" json:"document_hosts,omitempty"`                            // hosts whose Client ID Metadata Documents are accepted; "*": all; empty: none. Level 2
+	RedirectSchemes         []string               `protobuf:"bytes,940,rep,name=redirect_schemes,json=redirectSchemes,proto3" json:"redirect_schemes,omitempty"`                      // schemes without a dot that redirect URIs may have. Level 5
 	SessionManagement       bool                   `protobuf:"varint,400,opt,name=session_management,json=sessionManagement,proto3" json:"session_management,omitempty"`               // OpenID Connect Session Management. Level 2
 	PasswordHelpUrl         string                 `protobuf:"bytes,600,opt,name=password_help_url,json=passwordHelpUrl,proto3" json:"password_help_url,omitempty"`                    // page that helps with a forgotten password. Level 3
 	PasswordHelpText        string                 `protobuf:"bytes,601,opt,name=password_help_text,json=passwordHelpText,proto3" json:"password_help_text,omitempty"`                 // text that helps with a forgotten password. Level 3
@@ -608,7 +654,7 @@ type TenantSettings struct {
 
 func (x *TenantSettings) Reset() {
 	*x = TenantSettings{}
-	mi := &file_fsm_state_records_proto_msgTypes[5]
+	mi := &file_fsm_state_records_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -620,7 +666,7 @@ func (x *TenantSettings) String() string {
 func (*TenantSettings) ProtoMessage() {}
 
 func (x *TenantSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[5]
+	mi := &file_fsm_state_records_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -633,7 +679,7 @@ func (x *TenantSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantSettings.ProtoReflect.Descriptor instead.
 func (*TenantSettings) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{5}
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *TenantSettings) GetSigningAlg() string {
@@ -839,6 +885,13 @@ func (x *TenantSettings) GetDocumentHosts() []string {
 	return nil
 }
 
+func (x *TenantSettings) GetRedirectSchemes() []string {
+	if x != nil {
+		return x.RedirectSchemes
+	}
+	return nil
+}
+
 func (x *TenantSettings) GetSessionManagement() bool {
 	if x != nil {
 		return x.SessionManagement
@@ -883,7 +936,7 @@ type PasswordPolicy struct {
 
 func (x *PasswordPolicy) Reset() {
 	*x = PasswordPolicy{}
-	mi := &file_fsm_state_records_proto_msgTypes[6]
+	mi := &file_fsm_state_records_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -895,7 +948,7 @@ func (x *PasswordPolicy) String() string {
 func (*PasswordPolicy) ProtoMessage() {}
 
 func (x *PasswordPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[6]
+	mi := &file_fsm_state_records_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -908,7 +961,7 @@ func (x *PasswordPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PasswordPolicy.ProtoReflect.Descriptor instead.
 func (*PasswordPolicy) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{6}
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *PasswordPolicy) GetMinLength() uint32 {
@@ -970,7 +1023,7 @@ type SecretHash struct {
 
 func (x *SecretHash) Reset() {
 	*x = SecretHash{}
-	mi := &file_fsm_state_records_proto_msgTypes[7]
+	mi := &file_fsm_state_records_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -982,7 +1035,7 @@ func (x *SecretHash) String() string {
 func (*SecretHash) ProtoMessage() {}
 
 func (x *SecretHash) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[7]
+	mi := &file_fsm_state_records_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -995,7 +1048,7 @@ func (x *SecretHash) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretHash.ProtoReflect.Descriptor instead.
 func (*SecretHash) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{7}
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SecretHash) GetId() string {
@@ -1140,7 +1193,8 @@ type Client struct {
 	JwksUri                           string                 `protobuf:"bytes,91,opt,name=jwks_uri,json=jwksUri,proto3" json:"jwks_uri,omitempty"`                                                     // URL of its public keys
 	RequestUris                       []string               `protobuf:"bytes,92,rep,name=request_uris,json=requestUris,proto3" json:"request_uris,omitempty"`                                         // allowed URLs of its request objects
 	SoftwareStatement                 string                 `protobuf:"bytes,93,opt,name=software_statement,json=softwareStatement,proto3" json:"software_statement,omitempty"`                       // presented at registration (RFC 7591 §2.3)
-	UnusedUntil                       int64                  `protobuf:"varint,94,opt,name=unused_until,json=unusedUntil,proto3" json:"unused_until,omitempty"`                                        // seconds: deleted at this time if never used; 0: never
+	UnusedUntil                       int64                  `protobuf:"varint,94,opt,name=unused_until,json=unusedUntil,proto3" json:"unused_until,omitempty"`                                        // seconds: deleted at this time unless it is used; 0: never
+	Lease                             *ClientLease           `protobuf:"bytes,940,opt,name=lease,proto3" json:"lease,omitempty"`                                                                       // set once a client that expires has had a token; level 5
 	AccessTokenEncryptedAlg           string                 `protobuf:"bytes,96,opt,name=access_token_encrypted_alg,json=accessTokenEncryptedAlg,proto3" json:"access_token_encrypted_alg,omitempty"` // JWE algorithm for its access tokens
 	AccessTokenEncryptedEnc           string                 `protobuf:"bytes,97,opt,name=access_token_encrypted_enc,json=accessTokenEncryptedEnc,proto3" json:"access_token_encrypted_enc,omitempty"`
 	AccessTokenEncryptedFor           string                 `protobuf:"bytes,98,opt,name=access_token_encrypted_for,json=accessTokenEncryptedFor,proto3" json:"access_token_encrypted_for,omitempty"` // client id of the resource server to encrypt to; "": this client
@@ -1164,7 +1218,7 @@ type Client struct {
 
 func (x *Client) Reset() {
 	*x = Client{}
-	mi := &file_fsm_state_records_proto_msgTypes[8]
+	mi := &file_fsm_state_records_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1176,7 +1230,7 @@ func (x *Client) String() string {
 func (*Client) ProtoMessage() {}
 
 func (x *Client) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[8]
+	mi := &file_fsm_state_records_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1189,7 +1243,7 @@ func (x *Client) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Client.ProtoReflect.Descriptor instead.
 func (*Client) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{8}
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Client) GetTenant() string {
@@ -1822,6 +1876,13 @@ func (x *Client) GetUnusedUntil() int64 {
 	return 0
 }
 
+func (x *Client) GetLease() *ClientLease {
+	if x != nil {
+		return x.Lease
+	}
+	return nil
+}
+
 func (x *Client) GetAccessTokenEncryptedAlg() string {
 	if x != nil {
 		return x.AccessTokenEncryptedAlg
@@ -1952,7 +2013,7 @@ type Vetting struct {
 
 func (x *Vetting) Reset() {
 	*x = Vetting{}
-	mi := &file_fsm_state_records_proto_msgTypes[9]
+	mi := &file_fsm_state_records_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1964,7 +2025,7 @@ func (x *Vetting) String() string {
 func (*Vetting) ProtoMessage() {}
 
 func (x *Vetting) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[9]
+	mi := &file_fsm_state_records_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1977,7 +2038,7 @@ func (x *Vetting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Vetting.ProtoReflect.Descriptor instead.
 func (*Vetting) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{9}
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Vetting) GetBy() string {
@@ -2031,7 +2092,7 @@ type OpaqueToken struct {
 
 func (x *OpaqueToken) Reset() {
 	*x = OpaqueToken{}
-	mi := &file_fsm_state_records_proto_msgTypes[10]
+	mi := &file_fsm_state_records_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2043,7 +2104,7 @@ func (x *OpaqueToken) String() string {
 func (*OpaqueToken) ProtoMessage() {}
 
 func (x *OpaqueToken) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[10]
+	mi := &file_fsm_state_records_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2056,7 +2117,7 @@ func (x *OpaqueToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpaqueToken.ProtoReflect.Descriptor instead.
 func (*OpaqueToken) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{10}
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *OpaqueToken) GetTenant() string {
@@ -2268,7 +2329,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_fsm_state_records_proto_msgTypes[11]
+	mi := &file_fsm_state_records_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2280,7 +2341,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[11]
+	mi := &file_fsm_state_records_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2293,7 +2354,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{11}
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Event) GetSeq() uint64 {
@@ -2388,7 +2449,7 @@ type SigningKey struct {
 
 func (x *SigningKey) Reset() {
 	*x = SigningKey{}
-	mi := &file_fsm_state_records_proto_msgTypes[12]
+	mi := &file_fsm_state_records_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2400,7 +2461,7 @@ func (x *SigningKey) String() string {
 func (*SigningKey) ProtoMessage() {}
 
 func (x *SigningKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[12]
+	mi := &file_fsm_state_records_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2413,7 +2474,7 @@ func (x *SigningKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SigningKey.ProtoReflect.Descriptor instead.
 func (*SigningKey) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{12}
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *SigningKey) GetTenant() string {
@@ -2523,7 +2584,7 @@ type ClusterKey struct {
 
 func (x *ClusterKey) Reset() {
 	*x = ClusterKey{}
-	mi := &file_fsm_state_records_proto_msgTypes[13]
+	mi := &file_fsm_state_records_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2535,7 +2596,7 @@ func (x *ClusterKey) String() string {
 func (*ClusterKey) ProtoMessage() {}
 
 func (x *ClusterKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[13]
+	mi := &file_fsm_state_records_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2548,7 +2609,7 @@ func (x *ClusterKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterKey.ProtoReflect.Descriptor instead.
 func (*ClusterKey) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{13}
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ClusterKey) GetName() string {
@@ -2617,7 +2678,7 @@ type Node struct {
 
 func (x *Node) Reset() {
 	*x = Node{}
-	mi := &file_fsm_state_records_proto_msgTypes[14]
+	mi := &file_fsm_state_records_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2629,7 +2690,7 @@ func (x *Node) String() string {
 func (*Node) ProtoMessage() {}
 
 func (x *Node) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[14]
+	mi := &file_fsm_state_records_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2642,7 +2703,7 @@ func (x *Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Node.ProtoReflect.Descriptor instead.
 func (*Node) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{14}
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Node) GetId() string {
@@ -2764,7 +2825,7 @@ type JoinToken struct {
 
 func (x *JoinToken) Reset() {
 	*x = JoinToken{}
-	mi := &file_fsm_state_records_proto_msgTypes[15]
+	mi := &file_fsm_state_records_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2776,7 +2837,7 @@ func (x *JoinToken) String() string {
 func (*JoinToken) ProtoMessage() {}
 
 func (x *JoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[15]
+	mi := &file_fsm_state_records_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2789,7 +2850,7 @@ func (x *JoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinToken.ProtoReflect.Descriptor instead.
 func (*JoinToken) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{15}
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *JoinToken) GetExpiresAt() int64 {
@@ -2843,7 +2904,7 @@ type Gateway struct {
 
 func (x *Gateway) Reset() {
 	*x = Gateway{}
-	mi := &file_fsm_state_records_proto_msgTypes[16]
+	mi := &file_fsm_state_records_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2855,7 +2916,7 @@ func (x *Gateway) String() string {
 func (*Gateway) ProtoMessage() {}
 
 func (x *Gateway) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[16]
+	mi := &file_fsm_state_records_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2868,7 +2929,7 @@ func (x *Gateway) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gateway.ProtoReflect.Descriptor instead.
 func (*Gateway) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{16}
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Gateway) GetId() string {
@@ -2934,7 +2995,7 @@ type AdminToken struct {
 
 func (x *AdminToken) Reset() {
 	*x = AdminToken{}
-	mi := &file_fsm_state_records_proto_msgTypes[17]
+	mi := &file_fsm_state_records_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2946,7 +3007,7 @@ func (x *AdminToken) String() string {
 func (*AdminToken) ProtoMessage() {}
 
 func (x *AdminToken) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[17]
+	mi := &file_fsm_state_records_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2959,7 +3020,7 @@ func (x *AdminToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdminToken.ProtoReflect.Descriptor instead.
 func (*AdminToken) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{17}
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *AdminToken) GetId() string {
@@ -3010,7 +3071,7 @@ type Consumed struct {
 
 func (x *Consumed) Reset() {
 	*x = Consumed{}
-	mi := &file_fsm_state_records_proto_msgTypes[18]
+	mi := &file_fsm_state_records_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3022,7 +3083,7 @@ func (x *Consumed) String() string {
 func (*Consumed) ProtoMessage() {}
 
 func (x *Consumed) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[18]
+	mi := &file_fsm_state_records_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3035,7 +3096,7 @@ func (x *Consumed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Consumed.ProtoReflect.Descriptor instead.
 func (*Consumed) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{18}
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Consumed) GetExpiresAt() int64 {
@@ -3078,7 +3139,7 @@ type Answered struct {
 
 func (x *Answered) Reset() {
 	*x = Answered{}
-	mi := &file_fsm_state_records_proto_msgTypes[19]
+	mi := &file_fsm_state_records_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3090,7 +3151,7 @@ func (x *Answered) String() string {
 func (*Answered) ProtoMessage() {}
 
 func (x *Answered) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[19]
+	mi := &file_fsm_state_records_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3103,7 +3164,7 @@ func (x *Answered) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answered.ProtoReflect.Descriptor instead.
 func (*Answered) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{19}
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Answered) GetBody() []byte {
@@ -3186,14 +3247,16 @@ const file_fsm_state_records_proto_rawDesc = "" +
 	"\x11statement_issuers\x18\a \x03(\v2!.keyraft.state.v1.StatementIssuerR\x10statementIssuers\x12+\n" +
 	"\x11require_statement\x18\b \x01(\bR\x10requireStatement\x12'\n" +
 	"\x0funused_lifetime\x18\t \x01(\x03R\x0eunusedLifetime\x12(\n" +
-	"\x0fallowed_origins\x18\xac\x02 \x03(\tR\x0eallowedOrigins\"\xcf\x01\n" +
+	"\x0fallowed_origins\x18\xac\x02 \x03(\tR\x0eallowedOrigins\")\n" +
+	"\vClientLease\x12\x1a\n" +
+	"\bfamilies\x18\x01 \x03(\tR\bfamilies\"\xcf\x01\n" +
 	"\x0fStatementIssuer\x12\x16\n" +
 	"\x06issuer\x18\x01 \x01(\tR\x06issuer\x12\x12\n" +
 	"\x04jwks\x18\x02 \x01(\fR\x04jwks\x12\x19\n" +
 	"\bjwks_uri\x18\x03 \x01(\tR\ajwksUri\x12\x10\n" +
 	"\x03alg\x18\x04 \x01(\tR\x03alg\x12!\n" +
 	"\fsoftware_ids\x18\x05 \x03(\tR\vsoftwareIds\x12@\n" +
-	"\fbound_claims\x18\xf0\x01 \x03(\v2\x1c.keyraft.state.v1.BoundClaimR\vboundClaims\"\xda\f\n" +
+	"\fbound_claims\x18\xf0\x01 \x03(\v2\x1c.keyraft.state.v1.BoundClaimR\vboundClaims\"\x86\r\n" +
 	"\x0eTenantSettings\x12\x1f\n" +
 	"\vsigning_alg\x18\x01 \x01(\tR\n" +
 	"signingAlg\x122\n" +
@@ -3229,7 +3292,8 @@ const file_fsm_state_records_proto_rawDesc = "" +
 	"\x14max_application_keys\x183 \x01(\rR\x12maxApplicationKeys\x12-\n" +
 	"\x12wso2_compatibility\x18< \x01(\bR\x11wso2Compatibility\x12)\n" +
 	"\x10operates_cluster\x18= \x01(\bR\x0foperatesCluster\x12&\n" +
-	"\x0edocument_hosts\x18\xf4\x03 \x03(\tR\rdocumentHosts\x12.\n" +
+	"\x0edocument_hosts\x18\xf4\x03 \x03(\tR\rdocumentHosts\x12*\n" +
+	"\x10redirect_schemes\x18\xac\a \x03(\tR\x0fredirectSchemes\x12.\n" +
 	"\x12session_management\x18\x90\x03 \x01(\bR\x11sessionManagement\x12+\n" +
 	"\x11password_help_url\x18\xd8\x04 \x01(\tR\x0fpasswordHelpUrl\x12-\n" +
 	"\x12password_help_text\x18\xd9\x04 \x01(\tR\x10passwordHelpText\x127\n" +
@@ -3256,7 +3320,7 @@ const file_fsm_state_records_proto_rawDesc = "" +
 	"created_at\x18\x05 \x01(\x03R\tcreatedAt\x12\x1d\n" +
 	"\n" +
 	"expires_at\x18\x06 \x01(\x03R\texpiresAt\x12\x16\n" +
-	"\x06sealed\x18\a \x01(\fR\x06sealed\"\x9d)\n" +
+	"\x06sealed\x18\a \x01(\fR\x06sealed\"\xd9)\n" +
 	"\x06Client\x12\x1c\n" +
 	"\x06tenant\x18\x01 \x01(\tB\x04\x90\xb5\x18\x01R\x06tenant\x12\x14\n" +
 	"\x02id\x18\x02 \x01(\tB\x04\x90\xb5\x18\x01R\x02id\x12\x18\n" +
@@ -3364,7 +3428,8 @@ const file_fsm_state_records_proto_rawDesc = "" +
 	"\bjwks_uri\x18[ \x01(\tB\x04\x90\xb5\x18\x02R\ajwksUri\x12'\n" +
 	"\frequest_uris\x18\\ \x03(\tB\x04\x90\xb5\x18\x03R\vrequestUris\x123\n" +
 	"\x12software_statement\x18] \x01(\tB\x04\x90\xb5\x18\x02R\x11softwareStatement\x12'\n" +
-	"\funused_until\x18^ \x01(\x03B\x04\x90\xb5\x18\x01R\vunusedUntil\x12A\n" +
+	"\funused_until\x18^ \x01(\x03B\x04\x90\xb5\x18\x01R\vunusedUntil\x12:\n" +
+	"\x05lease\x18\xac\a \x01(\v2\x1d.keyraft.state.v1.ClientLeaseB\x04\x90\xb5\x18\x01R\x05lease\x12A\n" +
 	"\x1aaccess_token_encrypted_alg\x18` \x01(\tB\x04\x90\xb5\x18\x02R\x17accessTokenEncryptedAlg\x12A\n" +
 	"\x1aaccess_token_encrypted_enc\x18a \x01(\tB\x04\x90\xb5\x18\x02R\x17accessTokenEncryptedEnc\x12A\n" +
 	"\x1aaccess_token_encrypted_for\x18b \x01(\tB\x04\x90\xb5\x18\x02R\x17accessTokenEncryptedFor\x12!\n" +
@@ -3543,59 +3608,61 @@ func file_fsm_state_records_proto_rawDescGZIP() []byte {
 	return file_fsm_state_records_proto_rawDescData
 }
 
-var file_fsm_state_records_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_fsm_state_records_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_fsm_state_records_proto_goTypes = []any{
 	(*Cluster)(nil),            // 0: keyraft.state.v1.Cluster
 	(*LostHistory)(nil),        // 1: keyraft.state.v1.LostHistory
 	(*Tenant)(nil),             // 2: keyraft.state.v1.Tenant
 	(*RegistrationPolicy)(nil), // 3: keyraft.state.v1.RegistrationPolicy
-	(*StatementIssuer)(nil),    // 4: keyraft.state.v1.StatementIssuer
-	(*TenantSettings)(nil),     // 5: keyraft.state.v1.TenantSettings
-	(*PasswordPolicy)(nil),     // 6: keyraft.state.v1.PasswordPolicy
-	(*SecretHash)(nil),         // 7: keyraft.state.v1.SecretHash
-	(*Client)(nil),             // 8: keyraft.state.v1.Client
-	(*Vetting)(nil),            // 9: keyraft.state.v1.Vetting
-	(*OpaqueToken)(nil),        // 10: keyraft.state.v1.OpaqueToken
-	(*Event)(nil),              // 11: keyraft.state.v1.Event
-	(*SigningKey)(nil),         // 12: keyraft.state.v1.SigningKey
-	(*ClusterKey)(nil),         // 13: keyraft.state.v1.ClusterKey
-	(*Node)(nil),               // 14: keyraft.state.v1.Node
-	(*JoinToken)(nil),          // 15: keyraft.state.v1.JoinToken
-	(*Gateway)(nil),            // 16: keyraft.state.v1.Gateway
-	(*AdminToken)(nil),         // 17: keyraft.state.v1.AdminToken
-	(*Consumed)(nil),           // 18: keyraft.state.v1.Consumed
-	(*Answered)(nil),           // 19: keyraft.state.v1.Answered
-	(*Branding)(nil),           // 20: keyraft.state.v1.Branding
-	(*TenantDeletion)(nil),     // 21: keyraft.state.v1.TenantDeletion
-	(*BoundClaim)(nil),         // 22: keyraft.state.v1.BoundClaim
-	(*ClaimRule)(nil),          // 23: keyraft.state.v1.ClaimRule
-	(*ClientDocument)(nil),     // 24: keyraft.state.v1.ClientDocument
-	(*Attribute)(nil),          // 25: keyraft.state.v1.Attribute
-	(*Agent)(nil),              // 26: keyraft.state.v1.Agent
+	(*ClientLease)(nil),        // 4: keyraft.state.v1.ClientLease
+	(*StatementIssuer)(nil),    // 5: keyraft.state.v1.StatementIssuer
+	(*TenantSettings)(nil),     // 6: keyraft.state.v1.TenantSettings
+	(*PasswordPolicy)(nil),     // 7: keyraft.state.v1.PasswordPolicy
+	(*SecretHash)(nil),         // 8: keyraft.state.v1.SecretHash
+	(*Client)(nil),             // 9: keyraft.state.v1.Client
+	(*Vetting)(nil),            // 10: keyraft.state.v1.Vetting
+	(*OpaqueToken)(nil),        // 11: keyraft.state.v1.OpaqueToken
+	(*Event)(nil),              // 12: keyraft.state.v1.Event
+	(*SigningKey)(nil),         // 13: keyraft.state.v1.SigningKey
+	(*ClusterKey)(nil),         // 14: keyraft.state.v1.ClusterKey
+	(*Node)(nil),               // 15: keyraft.state.v1.Node
+	(*JoinToken)(nil),          // 16: keyraft.state.v1.JoinToken
+	(*Gateway)(nil),            // 17: keyraft.state.v1.Gateway
+	(*AdminToken)(nil),         // 18: keyraft.state.v1.AdminToken
+	(*Consumed)(nil),           // 19: keyraft.state.v1.Consumed
+	(*Answered)(nil),           // 20: keyraft.state.v1.Answered
+	(*Branding)(nil),           // 21: keyraft.state.v1.Branding
+	(*TenantDeletion)(nil),     // 22: keyraft.state.v1.TenantDeletion
+	(*BoundClaim)(nil),         // 23: keyraft.state.v1.BoundClaim
+	(*ClaimRule)(nil),          // 24: keyraft.state.v1.ClaimRule
+	(*ClientDocument)(nil),     // 25: keyraft.state.v1.ClientDocument
+	(*Attribute)(nil),          // 26: keyraft.state.v1.Attribute
+	(*Agent)(nil),              // 27: keyraft.state.v1.Agent
 }
 var file_fsm_state_records_proto_depIdxs = []int32{
 	1,  // 0: keyraft.state.v1.Cluster.lost_history:type_name -> keyraft.state.v1.LostHistory
-	5,  // 1: keyraft.state.v1.Tenant.settings:type_name -> keyraft.state.v1.TenantSettings
-	20, // 2: keyraft.state.v1.Tenant.branding:type_name -> keyraft.state.v1.Branding
-	21, // 3: keyraft.state.v1.Tenant.deletion:type_name -> keyraft.state.v1.TenantDeletion
-	4,  // 4: keyraft.state.v1.RegistrationPolicy.statement_issuers:type_name -> keyraft.state.v1.StatementIssuer
-	22, // 5: keyraft.state.v1.StatementIssuer.bound_claims:type_name -> keyraft.state.v1.BoundClaim
-	23, // 6: keyraft.state.v1.TenantSettings.access_token_claims:type_name -> keyraft.state.v1.ClaimRule
-	23, // 7: keyraft.state.v1.TenantSettings.claim_rules:type_name -> keyraft.state.v1.ClaimRule
+	6,  // 1: keyraft.state.v1.Tenant.settings:type_name -> keyraft.state.v1.TenantSettings
+	21, // 2: keyraft.state.v1.Tenant.branding:type_name -> keyraft.state.v1.Branding
+	22, // 3: keyraft.state.v1.Tenant.deletion:type_name -> keyraft.state.v1.TenantDeletion
+	5,  // 4: keyraft.state.v1.RegistrationPolicy.statement_issuers:type_name -> keyraft.state.v1.StatementIssuer
+	23, // 5: keyraft.state.v1.StatementIssuer.bound_claims:type_name -> keyraft.state.v1.BoundClaim
+	24, // 6: keyraft.state.v1.TenantSettings.access_token_claims:type_name -> keyraft.state.v1.ClaimRule
+	24, // 7: keyraft.state.v1.TenantSettings.claim_rules:type_name -> keyraft.state.v1.ClaimRule
 	3,  // 8: keyraft.state.v1.TenantSettings.registration:type_name -> keyraft.state.v1.RegistrationPolicy
-	6,  // 9: keyraft.state.v1.TenantSettings.passwords:type_name -> keyraft.state.v1.PasswordPolicy
-	7,  // 10: keyraft.state.v1.Client.secrets:type_name -> keyraft.state.v1.SecretHash
-	24, // 11: keyraft.state.v1.Client.document:type_name -> keyraft.state.v1.ClientDocument
-	23, // 12: keyraft.state.v1.Client.access_token_claims:type_name -> keyraft.state.v1.ClaimRule
-	23, // 13: keyraft.state.v1.Client.claim_rules:type_name -> keyraft.state.v1.ClaimRule
-	25, // 14: keyraft.state.v1.Client.attributes:type_name -> keyraft.state.v1.Attribute
-	26, // 15: keyraft.state.v1.Client.agent:type_name -> keyraft.state.v1.Agent
-	9,  // 16: keyraft.state.v1.Client.vetting:type_name -> keyraft.state.v1.Vetting
-	17, // [17:17] is the sub-list for method output_type
-	17, // [17:17] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	7,  // 9: keyraft.state.v1.TenantSettings.passwords:type_name -> keyraft.state.v1.PasswordPolicy
+	8,  // 10: keyraft.state.v1.Client.secrets:type_name -> keyraft.state.v1.SecretHash
+	25, // 11: keyraft.state.v1.Client.document:type_name -> keyraft.state.v1.ClientDocument
+	24, // 12: keyraft.state.v1.Client.access_token_claims:type_name -> keyraft.state.v1.ClaimRule
+	24, // 13: keyraft.state.v1.Client.claim_rules:type_name -> keyraft.state.v1.ClaimRule
+	26, // 14: keyraft.state.v1.Client.attributes:type_name -> keyraft.state.v1.Attribute
+	4,  // 15: keyraft.state.v1.Client.lease:type_name -> keyraft.state.v1.ClientLease
+	27, // 16: keyraft.state.v1.Client.agent:type_name -> keyraft.state.v1.Agent
+	10, // 17: keyraft.state.v1.Client.vetting:type_name -> keyraft.state.v1.Vetting
+	18, // [18:18] is the sub-list for method output_type
+	18, // [18:18] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_fsm_state_records_proto_init() }
@@ -3608,15 +3675,15 @@ func file_fsm_state_records_proto_init() {
 	file_fsm_state_identity_proto_init()
 	file_fsm_state_options_proto_init()
 	file_fsm_state_tenants_proto_init()
-	file_fsm_state_records_proto_msgTypes[5].OneofWrappers = []any{}
-	file_fsm_state_records_proto_msgTypes[8].OneofWrappers = []any{}
+	file_fsm_state_records_proto_msgTypes[6].OneofWrappers = []any{}
+	file_fsm_state_records_proto_msgTypes[9].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_state_records_proto_rawDesc), len(file_fsm_state_records_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   20,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

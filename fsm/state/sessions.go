@@ -1,6 +1,7 @@
 package state
 
 import (
+	"errors"
 	"fmt"
 	"math"
 
@@ -32,9 +33,41 @@ func (v *View) UserByPasskey(tenant, passkey string) (string, error) {
 	return string(id), err
 }
 
-// ConsentsOf returns a page of the IDs of the clients that a user has given consent to.
+// ConsentsOf returns a page of the IDs of the clients that a user has given consent to. It leaves out clients
+// that were deleted since.
 func (v *View) ConsentsOf(tenant, user, after string, limit int) ([]string, error) {
-	return v.lastParts(tableConsents, after, limit, tenant, user)
+	var current []string
+	for {
+		ids, err := v.lastParts(tableConsents, after, limit-len(current), tenant, user)
+		if err != nil || len(ids) == 0 {
+			return current, err
+		}
+		for _, id := range ids {
+			if _, ok := v.Client(tenant, id); !ok {
+				continue
+			}
+			if _, err := v.ValidConsent(tenant, user, id); err == nil {
+				current = append(current, id)
+			} else if !errors.Is(err, ErrNotFound) {
+				return nil, err
+			}
+		}
+		after = ids[len(ids)-1]
+	}
+}
+
+// maxPrunedConsents limits the work of one PruneConsents.
+const maxPrunedConsents = 4096
+
+// PruneConsents removes a user's consents for clients that no longer exist.
+func (b *Batch) PruneConsents(tenant, user string) error {
+	ids, err := lastParts(b.w.Scan, tableConsents, "", maxPrunedConsents, tenant, user)
+	for _, id := range ids {
+		if _, ok := b.Client(tenant, id); !ok {
+			b.DeleteConsent(tenant, user, id)
+		}
+	}
+	return err
 }
 
 func credentialsOf(scan scanner, tenant, user string) ([]*Credential, error) {

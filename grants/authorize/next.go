@@ -71,6 +71,10 @@ func (e *Engine) Next(v *state.View, r *state.AuthorizationRequest, login Curren
 	if uri != "" && client.GetId() != oauth.PortalClient && !clients.RedirectMatches(client.GetRedirectUris(), uri) {
 		return 0, &Failure{Err: oauth.InvalidRequest.With("redirect_uri does not exactly match one that the client has registered")}
 	}
+	tenant, _ := v.Tenant(r.GetTenant())
+	if !clients.AllowsScheme(tenant, uri) {
+		return 0, &Failure{Err: errScheme}
+	}
 	isSilent := slices.Contains(r.GetPrompt(), "none")
 	step, refusal, err := e.checkLogin(v, client, r, login)
 	if err != nil {
@@ -85,7 +89,6 @@ func (e *Engine) Next(v *state.View, r *state.AuthorizationRequest, login Curren
 	if !grants.AdmitsUser(v, client, login.User) {
 		return 0, &Failure{Err: grants.RefuseUser(oauth.AccessDenied), Request: r}
 	}
-	tenant, _ := v.Tenant(r.GetTenant())
 	asked := ""
 	if r.GetScopeGiven() {
 		asked = r.GetScope()
@@ -335,6 +338,7 @@ func (e *Engine) issueCodeAndTokens(
 	if hasResponseType(r, "code") {
 		codeAuth := proto.CloneOf(a)
 		codeAuth.Grant = tokens.NewGrantID()
+		codeAuth.LoginIssuer = tokens.LoginIssuer(v, r.GetTenant())
 		c := &state.AuthorizationCode{
 			Id: codeAuth.Grant, ExpiresAt: e.nowUnix(v) + grants.CodeLifetime, ClientCreatedAt: client.GetCreatedAt(),
 			Epoch: v.Epoch(), Challenge: r.GetChallenge(),

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -25,12 +26,12 @@ func (e *Engine) resolveRequestObject(
 	if uri != "" {
 		var refusal *oauth.Error
 		if text, refusal = e.fetchObject(ctx, client, uri); refusal != nil {
-			return nil, e.objectFailure(v, tenant, client, form, refusal)
+			return nil, e.refuseUnparsed(v, tenant, client, form, refusal)
 		}
 	}
 	if text == "" {
 		if grants.RequiresRequestObject(tenant, client) {
-			return nil, e.objectFailure(v, tenant, client, form, oauth.InvalidRequest.With("this client must send its request as a signed request object (RFC 9101)"))
+			return nil, e.refuseUnparsed(v, tenant, client, form, oauth.InvalidRequest.With("this client must send its request as a signed request object (RFC 9101)"))
 		}
 		return form, nil
 	}
@@ -39,14 +40,14 @@ func (e *Engine) resolveRequestObject(
 		return nil, err
 	}
 	if refusal != nil {
-		return nil, e.objectFailure(v, tenant, client, form, refusal)
+		return nil, e.refuseUnparsed(v, tenant, client, form, refusal)
 	}
 	return objectParams, nil
 }
 
-// objectFailure builds the Failure for an invalid request object. It allows a redirect only if form has a
-// valid redirect URI.
-func (e *Engine) objectFailure(v *state.View, tenant *state.Tenant, client *state.Client, form Form, refusal *oauth.Error) *Failure {
+// refuseUnparsed builds the Failure for a request that came in the wrong way, or with an invalid request object.
+// It allows a redirect only if form has a valid redirect URI.
+func (e *Engine) refuseUnparsed(v *state.View, tenant *state.Tenant, client *state.Client, form Form, refusal *oauth.Error) *Failure {
 	r := e.newRequest(v, tenant.GetId(), client)
 	if form.Get("redirect_uri") == "" || parseRedirectURI(r, tenant, client, form) != nil {
 		return &Failure{Err: refusal}
@@ -54,9 +55,8 @@ func (e *Engine) objectFailure(v *state.View, tenant *state.Tenant, client *stat
 	if s := form.Get("state"); len(s) <= maxState {
 		r.State = s
 	}
-	if mode := form.Get("response_mode"); isKnownMode(mode) {
-		r.ResponseMode = mode
-	}
+	r.UnstoredClient = clients.CopyUnstored(client, r.GetRedirectUri())
+	_ = parseResponseType(r, tenant, client, form) // only for the response mode; the first refusal counts
 	return &Failure{Err: refusal, Request: r}
 }
 

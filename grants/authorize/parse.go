@@ -86,14 +86,14 @@ func (e *Engine) Parse(ctx context.Context, v *state.View, tenant string, form F
 	}
 	if uri := form.Get("request_uri"); uri != "" {
 		if form.Get("request") != "" {
-			return nil, &Failure{Err: oauth.InvalidRequest.With("request and request_uri exclude each other (RFC 9101 §5)")}
+			return nil, e.refuseUnparsed(v, t, client, form, oauth.InvalidRequest.With("request and request_uri exclude each other (RFC 9101 §5)"))
 		}
 		if strings.HasPrefix(uri, requestURIPrefix) {
 			return e.openPushed(v, client, uri)
 		}
 	}
 	if grants.RequiresPAR(t, client) {
-		return nil, &Failure{Err: oauth.InvalidRequest.With("this client must push its request to the PAR endpoint first (RFC 9126)")}
+		return nil, e.refuseUnparsed(v, t, client, form, oauth.InvalidRequest.With("this client must push its request to the PAR endpoint first (RFC 9126)"))
 	}
 	return e.parse(ctx, v, t, client, form)
 }
@@ -172,6 +172,8 @@ func (e *Engine) parse(
 	return r, nil
 }
 
+var errScheme = oauth.InvalidRequest.With("the scheme of redirect_uri is not allowed here; ask an administrator to add it to the tenant's redirect_schemes")
+
 // parseRedirectURI validates redirect_uri, or selects the client's only registered URI.
 func parseRedirectURI(r *state.AuthorizationRequest, tenant *state.Tenant, client *state.Client, form Form) *oauth.Error {
 	asked := form.Get("redirect_uri")
@@ -185,6 +187,9 @@ func parseRedirectURI(r *state.AuthorizationRequest, tenant *state.Tenant, clien
 		return oauth.InvalidRequest.With("redirect_uri is missing")
 	default:
 		r.RedirectUri = client.GetRedirectUris()[0]
+	}
+	if !clients.AllowsScheme(tenant, r.GetRedirectUri()) {
+		return errScheme
 	}
 	return nil
 }

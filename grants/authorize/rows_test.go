@@ -340,7 +340,7 @@ func TestClientRequirementsAreEnforced(t *testing.T) {
 		told   bool
 	}{
 		{"a plain request of a client that must push", func(c *state.Client) { c.RequirePar = true },
-			validRequest("client_id", "signed", "scope", "openid"), false},
+			validRequest("client_id", "signed", "scope", "openid"), true},
 		{"a signed one", func(c *state.Client) { c.RequirePar = true }, form{"client_id": {"signed"}, "request": {object}}, false},
 		{"no PKCE of one that must use it", func(c *state.Client) { c.RequirePkce, c.AuthMethod = true, "client_secret_basic" },
 			validRequest("client_id", "signed", "scope", "openid", "code_challenge", "", "code_challenge_method", ""), true},

@@ -124,6 +124,7 @@ func New(cfg Config) (*Notifier, error) {
 
 // NotifyLogout queues logout notifications for the clients of an ended session. It does not block.
 func (n *Notifier) NotifyLogout(v *state.View, s *state.Session, clients []string) {
+	v = tokens.AtLoginIssuer(v, s.GetTenant(), s.GetLoginIssuer())
 	for _, id := range clients {
 		if c, ok := v.Client(s.GetTenant(), id); !ok || c.GetBackchannelLogoutUri() == "" {
 			continue

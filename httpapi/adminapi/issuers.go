@@ -88,7 +88,7 @@ func (a *api) issuerEndpoints() []endpoint {
 	g := &collection[issuerBody]{
 		path: "/admin/v1/trusted-issuers", list: "trusted issuers", noun: "trusted issuer", defaultKey: "issuer",
 		title: func(in *issuerBody) string { return in.Issuer },
-		renameFields: func(members map[string]json.RawMessage) error {
+		renameFields: func(_ *request, members map[string]json.RawMessage) error {
 			if string(members["bearer_token"]) == "null" { // a merge patch would drop it, and so keep the token
 				members["bearer_token"] = json.RawMessage(`""`)
 			}

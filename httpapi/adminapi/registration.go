@@ -107,7 +107,7 @@ type registrationPolicy struct {
 	MaxClients uint64   `json:"max_clients"` // 0: 1000
 	// MaxPerAddress limits the registrations per IP address, hour and node. 0 means 100.
 	MaxPerAddress uint32 `json:"max_per_address"`
-	// UnusedLifetime is how long a client from open registration is kept if it never obtains a token. 0 means
+	// UnusedLifetime is how long a client from open registration is kept without obtaining a token. 0 means
 	// 30 days.
 	UnusedLifetime clients.Seconds `json:"unused_lifetime"`
 	// Open lets anybody register, without an initial access token.

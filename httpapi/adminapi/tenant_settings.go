@@ -59,6 +59,10 @@ func settingSetters() map[string]setter {
 			s.DefaultAudience = audience
 			return clients.CheckDefaultAudience(audience)
 		}),
+		"redirect_schemes": valueSetter(func(s *state.TenantSettings, schemes []string) error {
+			s.RedirectSchemes = schemes
+			return clients.CheckRedirectSchemes(schemes)
+		}),
 		"scope_patterns": valueSetter(func(s *state.TenantSettings, patterns []string) error {
 			s.ScopePatterns = patterns
 			return checkPatterns(patterns)
@@ -259,6 +263,7 @@ type settingsLine struct {
 	RefuseUnknownScopes  bool     `json:"refuse_unknown_scopes"`
 	AllowNeverExpires    bool     `json:"allow_never_expires"`
 	ScopePatterns        []string `json:"scope_patterns,omitempty"`
+	RedirectSchemes      []string `json:"redirect_schemes,omitempty"`
 	GrantTypes           []string `json:"grant_types,omitempty"`
 	DetailsTypes         []string `json:"authorization_details_types,omitempty"`
 	RefreshRotation      *bool    `json:"refresh_token_rotation,omitempty"`
@@ -297,6 +302,7 @@ func settingsOf(s *state.TenantSettings) settingsLine {
 	}
 	line.passwordHelpLine = passwordHelpOf(s)
 	line.ClientDocuments = clients.DescribeDocumentPolicy(s.GetDocumentHosts())
+	line.RedirectSchemes = s.GetRedirectSchemes()
 	if s != nil {
 		line.RefreshGrace, line.RefreshRotation = s.RefreshGrace, s.RefreshRotation
 	}

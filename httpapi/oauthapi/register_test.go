@@ -433,6 +433,28 @@ func TestUnusedOpenRegistrationsAreDeleted(t *testing.T) {
 	}
 }
 
+func TestIdleRegistrationFreesItsPlace(t *testing.T) {
+	t.Parallel()
+	n := start(t)
+	n.must(t, &command.PutTenant{Expect: tenantGeneration(n),
+		Tenant: &state.Tenant{Id: "default", Settings: &state.TenantSettings{Registration: &state.RegistrationPolicy{
+			Open: true, MaxClients: 1, UnusedLifetime: 60, GrantTypes: []string{"client_credentials"}}}}})
+	client := n.mustRegister(t, "", `{}`)
+	for range 3 {
+		n.token(t, client.id, client.secret, "")
+		n.advanceClock(time.Minute)
+		before := n.view()
+		n.token(t, client.id, client.secret, "")
+		assert.Same(t, before, n.view(), "the second token caused a write")
+		n.advanceClock(59 * time.Minute) // idle, but its token lives
+		n.runExpiry(t)
+	}
+	n.advanceClock(10 * time.Minute)
+	n.runExpiry(t)
+	n.sendMetadata(t, "GET", client.path, client.token, "").expectStatus(t, 401, "invalid_token")
+	n.mustRegister(t, "", `{}`)
+}
+
 // runExpiry deletes expired rows, as the leader does periodically.
 func (n *node) runExpiry(t testing.TB) {
 	t.Helper()

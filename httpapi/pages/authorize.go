@@ -16,6 +16,7 @@ import (
 	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/internal/i18n"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/tokens"
 )
 
 // handleAuthorize handles GET and POST /oauth2/authorize (RFC 6749 §3.1).
@@ -309,6 +310,7 @@ func (x *pageRequest) signIn(user *state.User, a identity.Authentication) (*stat
 	if old.Session != nil && old.User.GetId() == user.GetId() {
 		s, err = x.p.Sessions.StepUp(x.ctx, x.view, old.Session, user, a)
 	} else {
+		a.Issuer = tokens.LoginIssuer(x.view, x.tenant)
 		s, err = x.p.Sessions.Start(x.ctx, x.view, x.tenant, user, a)
 		if err == nil && old.Session != nil {
 			err = x.p.Sessions.EndSession(x.ctx, x.tenant, old.Session.GetId())

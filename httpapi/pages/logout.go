@@ -247,7 +247,7 @@ func (x *pageRequest) parseLogoutParams(s *state.Session) (logoutParams, error) 
 		}
 	}
 	client, ok := x.view.Client(x.tenant, clientID)
-	if !ok || !clients.RedirectMatches(client.GetPostLogoutRedirectUris(), uri) {
+	if !ok || !clients.AllowsLogoutRedirect(x.view, client, uri) {
 		return logoutParams{}, oauth.InvalidRequest.With("post_logout_redirect_uri is not registered for the client that client_id or id_token_hint names")
 	}
 	if state := x.form.Get("state"); state != "" {
@@ -274,7 +274,7 @@ func (x *pageRequest) findSessionClient(s *state.Session, uri string) (string, e
 		return "", err
 	}
 	for _, id := range ids {
-		if c, _ := x.view.Client(x.tenant, id); clients.RedirectMatches(c.GetPostLogoutRedirectUris(), uri) {
+		if c, _ := x.view.Client(x.tenant, id); clients.AllowsLogoutRedirect(x.view, c, uri) {
 			return id, nil
 		}
 	}

@@ -2470,6 +2470,9 @@ type KeyManager struct {
 	// Type The connector type. It cannot be changed
 	Type string `json:"type"`
 
+	// Warnings The parts of a request in WSO2's format that were ignored
+	Warnings []string `json:"warnings,omitzero"`
+
 	// WellKnownURL URL of the discovery document
 	WellKnownURL string `json:"well_known_url,omitzero"`
 }
@@ -2818,7 +2821,7 @@ type RegistrationPolicyRequest struct {
 	// StatementIssuers Trusted issuers of software statements (RFC 7591 §2.3)
 	StatementIssuers []StatementIssuer `json:"statement_issuers,omitzero"`
 
-	// UnusedLifetime A client that registered without an initial access token is deleted after this time, unless it has obtained a token. Use seconds or a duration such as 240h. 0 means 30 days
+	// UnusedLifetime A client that registered without an initial access token is deleted once it has obtained no token for this long, and has none that is still valid. Use seconds or a duration such as 240h. 0 means 30 days
 	UnusedLifetime any `json:"unused_lifetime,omitzero"`
 }
 
@@ -3382,6 +3385,7 @@ type Tenant struct {
 	// PasswordMinLength In characters. Omitted if the default applies
 	PasswordMinLength *int     `json:"password_min_length,omitzero"`
 	PasswordRefused   []string `json:"password_refused,omitzero"`
+	RedirectSchemes   []string `json:"redirect_schemes,omitzero"`
 
 	// RefreshGrace In seconds. Omitted if the default applies
 	RefreshGrace *int64 `json:"refresh_grace,omitzero"`
@@ -3506,6 +3510,9 @@ type TenantChange struct {
 
 	// PasswordRefused Passwords to reject in addition to the most common passwords. They are compared after normalization
 	PasswordRefused []string `json:"password_refused,omitzero"`
+
+	// RedirectSchemes Schemes without a dot that redirect URIs may have, such as cursor
+	RedirectSchemes []string `json:"redirect_schemes,omitzero"`
 
 	// RefreshGrace Seconds, or a duration such as `24h`. null selects the default
 	RefreshGrace any `json:"refresh_grace,omitzero"`
@@ -3634,6 +3641,9 @@ type TenantCreation struct {
 	// PasswordRefused Passwords to reject in addition to the most common passwords. They are compared after normalization
 	PasswordRefused []string `json:"password_refused,omitzero"`
 
+	// RedirectSchemes Schemes without a dot that redirect URIs may have, such as cursor
+	RedirectSchemes []string `json:"redirect_schemes,omitzero"`
+
 	// RefreshGrace Seconds, or a duration such as `24h`. null selects the default
 	RefreshGrace any `json:"refresh_grace,omitzero"`
 
@@ -3749,6 +3759,9 @@ type TenantSettings struct {
 	// PasswordRefused Passwords to reject in addition to the most common passwords. They are compared after normalization
 	PasswordRefused []string `json:"password_refused,omitzero"`
 
+	// RedirectSchemes Schemes without a dot that redirect URIs may have, such as cursor
+	RedirectSchemes []string `json:"redirect_schemes,omitzero"`
+
 	// RefreshGrace Seconds, or a duration such as `24h`. null selects the default
 	RefreshGrace any `json:"refresh_grace,omitzero"`
 
@@ -3843,6 +3856,7 @@ type TenantSettingsNow struct {
 	// PasswordMinLength In characters. Omitted if the default applies
 	PasswordMinLength *int     `json:"password_min_length,omitzero"`
 	PasswordRefused   []string `json:"password_refused,omitzero"`
+	RedirectSchemes   []string `json:"redirect_schemes,omitzero"`
 
 	// RefreshGrace In seconds. Omitted if the default applies
 	RefreshGrace *int64 `json:"refresh_grace,omitzero"`

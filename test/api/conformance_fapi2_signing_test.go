@@ -154,11 +154,11 @@ func TestConformanceFAPI2MessageSigning(t *testing.T) {
 				map[string]any{"no proof": true})
 			assert.Equal(s.t, 400, got.Status, "%v", got.JSON)
 			assert.Equal(s.t, "invalid_request", got.JSON["error"])
-			for _, q := range []url.Values{s.jarmParams(), {"client_id": {s.id}, "request": {s.requestObject(s.jarmParams(), nil)}}} {
-				page := s.openAuthorize(q)
-				assert.Equal(s.t, 400, page.Status)
-				assert.Nil(s.t, page.ExternalURL)
-			}
+			refusal, err := verify.Parse(s.openAuthorize(s.jarmParams()).RedirectQuery(s.t).Get("response"))
+			require.NoError(s.t, err)
+			assert.Contains(s.t, refusal.Claims.Raw, `"error":"invalid_request"`)
+			page := s.openAuthorize(url.Values{"client_id": {s.id}, "request": {s.requestObject(s.jarmParams(), nil)}})
+			assert.Equal(s.t, 400, page.Status)
 		}},
 		{"FAPI 2.0 Message Signing §5.5: a signed answer of introspection", func(s signingParty) {
 			token := fmt.Sprint(s.runSignedFlow(nil)["access_token"])

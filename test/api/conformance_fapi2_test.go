@@ -189,9 +189,7 @@ func TestConformanceFAPI2(t *testing.T) {
 		}},
 		{"par: refusals", fapiPushes},
 		{"ensure-unsigned-authorization-request-without-using-par-fails, state outside is not used", func(f *fapiParty) {
-			page := f.openAuthorize(f.pkceParams())
-			assert.Nil(f.t, page.ExternalURL)
-			assert.Equal(f.t, 400, page.Status)
+			assert.Equal(f.t, "invalid_request", f.openAuthorize(f.pkceParams()).RedirectQuery(f.t).Get("error"))
 			q := f.pkceParams()
 			outside := f.requestURIParams(f.pushRequest(q))
 			outside.Set("state", "outside")

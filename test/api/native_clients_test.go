@@ -87,3 +87,62 @@ func TestLogoutWithAHintThatCannotBeVerified(t *testing.T) {
 		assert.NotContains(t, p.Text, "data-next", name)
 	}
 }
+
+func TestAppSchemesNeedTheTenantsPermission(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	const app, tenant, web = "cursor://editor.example/callback", "/admin/v1/tenants/default", "/admin/v1/clients/web"
+	s.Await(200, "PUT", "/admin/v1/registration-policy", `{"open":true}`)
+	register := func(status int, uris ...string) Response {
+		return s.As("").Await(status, "POST", "/oauth2/register", object{"redirect_uris": uris})
+	}
+	change := object{"redirect_uris": []string{callback, app}, "post_logout_redirect_uris": []string{app}, "skip_consent": true}
+	assert.Contains(t, register(400, app).Body, "redirect_schemes")
+	assert.Equal(t, []any{callback}, register(201, app, "javascript:alert(1)", callback, callback).JSON["redirect_uris"])
+	s.Expect(400, "PATCH", web, change)
+	for _, scheme := range []string{"javascript", "JavaScript", "data", "file", "http", "cursor://", "*", ""} {
+		assert.Equal(t, "redirect_schemes", s.Expect(400, "PATCH", tenant, object{"redirect_schemes": []string{scheme}}).Field("field"))
+	}
+
+	s.Await(200, "PATCH", tenant, `{"redirect_schemes":["cursor"]}`)
+	assert.Equal(t, []any{app}, register(201, app, "oc://ios.example").JSON["redirect_uris"])
+	s.Await(200, "PATCH", web, change)
+	code := s.signIn(s.Open(t, authorizePath("redirect_uri", app))).RedirectQuery(t).Get("code")
+	tokens := s.webToken(200, "grant_type", "authorization_code", "code", code, "redirect_uri", app, "code_verifier", verifier)
+
+	s.Await(200, "PATCH", tenant, `{"redirect_schemes":null}`)
+	assert.Equal(t, 400, s.Open(t, authorizePath("redirect_uri", app)).Status)
+	logout := newForm("id_token_hint", tokens["id_token"].(string), "post_logout_redirect_uri", app)
+	assert.Nil(t, s.Open(t, "/oauth2/logout?"+logout.Encode()).ExternalURL)
+	s.Await(200, "PATCH", web, `{"enabled":false}`)
+}
+
+func TestDeviceClientMayNameAnUnusedResponseType(t *testing.T) {
+	t.Parallel()
+	admin := adminOf(t, apitest.StartDev(t))
+	const grants = `"grant_types":["urn:ietf:params:oauth:grant-type:device_code","refresh_token"]`
+	const body = `{"redirect_uris":["http://localhost:3334/cb"],"token_endpoint_auth_method":"none","response_types":["code"],` + grants + `}`
+	admin.Await(200, "PUT", "/admin/v1/registration-policy", `{"open":true}`)
+	assert.Contains(t, admin.As("").Await(400, "POST", "/oauth2/register", body).Body, "grant_types of the registration policy")
+	admin.Await(200, "PUT", "/admin/v1/registration-policy", `{"open":true,`+grants+`}`)
+	assert.Empty(t, admin.As("").Await(201, "POST", "/oauth2/register", body).JSON["response_types"])
+}
+
+func TestDocumentWithAnyPortAndAnAppScheme(t *testing.T) {
+	t.Parallel()
+	w := newDocumentWorld(t)
+	w.setPolicy(`"all"`)
+	id := w.publish("/native.json", `{"redirect_uris":["http://localhost:*/callback","cursor://editor.example/cb"]}`)
+	w.allow(w.ask(id, "redirect_uri", "http://localhost:51004/callback"))
+	assert.Equal(t, 400, w.ask(id, "redirect_uri", "cursor://editor.example/cb").Status)
+	w.Await(200, "PATCH", "/admin/v1/tenants/default", `{"redirect_schemes":["cursor"]}`)
+	w.allow(w.ask(id, "redirect_uri", "cursor://editor.example/cb"))
+}
+
+func TestSpacesAroundTheUserNameAreIgnored(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.Await(200, "PATCH", "/admin/v1/clients/web", `{"skip_consent":true}`)
+	page := s.SubmitForm(t, s.Open(t, authorizePath()), "username", " alice ", "password", phrase)
+	assert.NotEmpty(t, callbackParams(t, page).Get("code"))
+}

@@ -57,8 +57,7 @@ func (n *node) browserScripts(p plan) (usual []object, override object) {
 
 	const fapi = "fapi2-security-profile-final-"
 	set(fapi, "user-rejects-authentication", script(authorize, task("Cancel", own, false, command{"click", "name", "cancel"}), done))
-	set(fapi, `ensure-unsigned-authorization-request-without-using-par-fails par-attempt-to-use-request_uri-for-different-client
-		par-attempt-to-use-expired-request_uri`, errorPage)
+	set(fapi, "par-attempt-to-use-request_uri-for-different-client par-attempt-to-use-expired-request_uri", errorPage)
 	firstVisit := script(authorize, task("Look at the page", own, false, command{"wait", "name", "username", 10}))
 	firstVisit["match-limit"] = 1
 	set(fapi, "par-ensure-reused-request-uri-prior-to-auth-completion-succeeds", firstVisit, signIn)

@@ -115,8 +115,8 @@ their own registration.
     allowed_origins             web origins whose pages may register clients (CORS)
     max_clients                 limit of self-registered clients in the tenant; 0 means 1000
     max_per_address             limit of registrations per address, hour and node; 0 means 100
-    unused_lifetime             time after which a client from open registration is deleted
-                                if it has obtained no token; 0 means 30 days
+    unused_lifetime             idle time after which a client from open registration is deleted
+                                if it has no live token; 0 means 30 days
     statement_issuers           trusted issuers of software statements:
                                 [{"issuer": "...", "jwks_uri": "https://...", "alg": "PS256"}]
     require_software_statement  reject registrations without a software statement

@@ -43,11 +43,11 @@ const Form = ({ now }: { now: Tenant }) => {
   const flags = (names: readonly (keyof Tenant)[]) => Object.fromEntries(names.map((n) => [n, Boolean(now[n])]))
   const allowed = now.client_id_metadata_documents ?? 'off'
   const [documents, setDocuments] = useState<'off' | 'listed' | 'all'>(Array.isArray(allowed) ? 'listed' : allowed)
-  const form = useForm<Record<string, string | boolean>>({ client_id_metadata_documents: Array.isArray(allowed) ? allowed.join('\n') : '', ...text([...times, ...numbers, ...texts]), ...flags([...demands, ...scopes, ...others, 'disable_forgot_password']) })
+  const form = useForm<Record<string, string | boolean>>({ client_id_metadata_documents: Array.isArray(allowed) ? allowed.join('\n') : '', redirect_schemes: (now.redirect_schemes ?? []).join(' '), ...text([...times, ...numbers, ...texts]), ...flags([...demands, ...scopes, ...others, 'disable_forgot_password']) })
   const save = useAct(() => {
     const body = Object.fromEntries(Object.entries(form.values).map(([name, v]) => [name, typeof v === 'boolean' ? v : v === '' ? null : (texts as readonly string[]).includes(name) ? v.trim() : numberOf(v)]))
     const hosts = words(String(form.values.client_id_metadata_documents))
-    return call('patch', '/admin/v1/tenants/{id}', { path: { id: now.id }, body: { ...body, client_id_metadata_documents: documents === 'listed' ? hosts : documents } })
+    return call('patch', '/admin/v1/tenants/{id}', { path: { id: now.id }, body: { ...body, redirect_schemes: words(String(form.values.redirect_schemes)), client_id_metadata_documents: documents === 'listed' ? hosts : documents } })
   }, lists)
   const preset = (name: string) => {
     if (name === 'refresh_idle_lifetime') return t('policy.default_idle')
@@ -75,7 +75,7 @@ const Form = ({ now }: { now: Tenant }) => {
             {documents === 'listed' && <Textarea label={t('documents.hosts')} description={t('documents.hosts_help')} rows={3} {...form.text('client_id_metadata_documents')} />}
           </Stack>
         </Section>
-        <Section title={t('policy.others')}><Stack gap="sm">{others.map(box)}</Stack></Section>
+        <Section title={t('policy.others')}><Stack gap="sm">{others.map(box)}<TextInput label={t('policy.redirect_schemes')} description={t('policy.redirect_schemes_help')} {...form.text('redirect_schemes')} /></Stack></Section>
         <Section title={t('mail.forgotten')} intro={t('mail.forgotten_help')}>
           <Stack gap="sm">
             <TextInput label={t('mail.help_url')} {...form.text('password_help_url')} />

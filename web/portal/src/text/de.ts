@@ -398,6 +398,8 @@ export const de: Record<string, string> = {
   'policy.narrow_scopes_help': 'Wer mehr Scopes will, als Client oder Benutzer haben dürfen, bekommt die erlaubten.',
   'policy.refuse_unknown_scopes': 'Nicht registrierte Scopes ablehnen',
   'policy.refuse_unknown_scopes_help': 'Tokens und API-Schlüssel haben nur Scopes, die registriert oder üblich sind oder zu einem Muster passen. Sonst steht ein vertippter Scope allen offen.',
+  'policy.redirect_schemes': 'Schemas von Apps',
+  'policy.redirect_schemes_help': 'Schemas ohne Punkt, die Redirect-URIs haben dürfen, etwa cursor. Trennen Sie sie mit Leerzeichen.',
   'policy.others': 'Kompatibilität',
   'policy.wso2_compatibility': 'WSO2-Clients unterstützen',
   'policy.wso2_compatibility_help': 'Programme für Server von WSO2 finden die Pfade und Antworten, die sie kennen.',

@@ -400,6 +400,8 @@ export const en = {
   'policy.narrow_scopes_help': 'A request for too many scopes gets the allowed ones, instead of an error.',
   'policy.refuse_unknown_scopes': 'Refuse scopes that are not registered',
   'policy.refuse_unknown_scopes_help': 'Tokens and API keys get only scopes that are registered, are standard, or match a pattern. Without this, a mistyped scope is open to everybody.',
+  'policy.redirect_schemes': 'App schemes',
+  'policy.redirect_schemes_help': 'Schemes without a dot that redirect URIs may have, such as cursor. Separate them with spaces.',
   'policy.others': 'Compatibility',
   'policy.wso2_compatibility': 'Support WSO2 clients',
   'policy.wso2_compatibility_help': 'Keyraft also serves the paths and response formats of WSO2’s servers.',
