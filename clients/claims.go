@@ -41,6 +41,9 @@ const (
 	InIntrospection = "introspection"
 )
 
+// InAudience is the target of the rule that fills aud. It writes no claim, but offers audiences to the audience policy.
+const InAudience = "aud"
+
 // The kinds of subject to which a ClaimRule can be limited.
 const (
 	ForUsers     = "users"
@@ -58,6 +61,7 @@ const (
 	SourceRealmRoles     = "keycloak:realm_roles"
 	SourceClientRoles    = "keycloak:client_roles"
 	SourceResourceAccess = "keycloak:resource_access"
+	SourceRoleClients    = "keycloak:role_clients" // the other clients whose roles the subject has
 )
 
 // MaxClaimBytes limits the custom claims of a token, in bytes of JSON. A JWT must fit the 8 KiB header limit of
@@ -72,7 +76,9 @@ const (
 )
 
 var (
-	listSources = []string{"roles", "groups", "entitlements", "client:roles", "client:groups", SourceRealmRoles, SourceClientRoles}
+	listSources = []string{
+		"roles", "groups", "entitlements", "client:roles", "client:groups", SourceRealmRoles, SourceClientRoles, SourceRoleClients,
+	}
 	// claimSources lists all sources but the attributes.
 	claimSources = append([]string{
 		SourceSubject, SourceClientID, "username", "email", SourceAnyEmail, "email_verified", "name", "given_name", "family_name",
@@ -236,10 +242,13 @@ func reshapes(r *state.ClaimRule) bool {
 }
 
 // SetsReservedClaim reports whether a rule would write a protocol claim, or into one. A rule may add azp and
-// Keycloak's typ, but only with their true values.
+// Keycloak's typ, but only with their true values. It may also offer the clients of roles as audiences.
 func SetsReservedClaim(r *state.ClaimRule) bool {
 	switch {
 	case len(r.GetPath()) > 0:
+	case r.GetClaim() == "aud":
+		isPlain := len(r.GetTargets()) == 0 && r.GetPrefix() == "" && !reshapes(r)
+		return r.GetSource() != SourceRoleClients || !isPlain
 	case r.GetClaim() == "azp":
 		return r.GetSource() != SourceClientID || HasSteps(r)
 	case r.GetClaim() == "typ" && r.GetValue() == `"Bearer"`:
@@ -252,6 +261,9 @@ func SetsReservedClaim(r *state.ClaimRule) bool {
 
 // HasTarget reports whether a rule writes to the target, such as InIDToken.
 func HasTarget(r *state.ClaimRule, target string) bool {
+	if r.GetClaim() == "aud" {
+		return target == InAudience
+	}
 	return len(r.GetTargets()) == 0 && target == InAccessToken || slices.Contains(r.GetTargets(), target)
 }
 

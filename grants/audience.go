@@ -217,7 +217,7 @@ func (x *tokenRequest) applyDefaultAudience(policy *audiencePolicy, tokenHolder 
 	return x.addAudiences(policy, tokenHolder, from != fromClient && audience == policy.issuer)
 }
 
-// addAudiences adds the client's extra_audiences and those of the granted scopes to the default audience, or
+// addAudiences adds the client's extra_audiences and those of scopes and roles to the default audience, or
 // replaces it if it is only a fallback. It leaves out what an API's rule refuses. A token for Keyraft's own APIs gets
 // none, because their servers could use it here.
 func (x *tokenRequest) addAudiences(policy *audiencePolicy, tokenHolder holder, isFallback bool) error {
@@ -232,6 +232,8 @@ func (x *tokenRequest) addAudiences(policy *audiencePolicy, tokenHolder holder, 
 		scope, _ := policy.v.Scope(policy.tenant.GetId(), name)
 		offered = append(offered, scope.GetAudiences()...)
 	}
+	token := x.describeToken()
+	offered = append(offered, token.Audiences()...)
 	if d.passesOn {
 		offered = slices.DeleteFunc(offered, func(target string) bool { return !mayExchangeFor(client, target) })
 	}

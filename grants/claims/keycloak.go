@@ -6,6 +6,7 @@ import (
 
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/oauth"
 )
 
 // keycloakSources begins the sources that divide roles into those of the realm and those of clients.
@@ -61,9 +62,27 @@ func (t *Token) keycloakRoles(roles []string, source string) (picked []string) {
 			picked = append(picked, quote(name))
 		case client != "" && source == clients.SourceClientRoles:
 			picked = append(picked, quote(client+"/"+name))
+		case client != "" && client != t.Client.GetId() && source == clients.SourceRoleClients:
+			picked = append(picked, quote(client))
 		}
 	}
 	return picked
+}
+
+// Audiences returns the audiences that rules take from the subject's roles, as Keycloak's "audience resolve" mapper does.
+// Only approved clients get any. The caller must still ask the rules of the APIs.
+func (t *Token) Audiences() (audiences []string) {
+	if !t.Client.IsVetted() {
+		return nil
+	}
+	for _, rule := range t.rulesFor(clients.InAudience) {
+		for _, item := range splitList(cmp.Or(t.valueOf(rule), "[]")) {
+			if audience := unquote(item); oauth.ValidAudience(audience) {
+				audiences = append(audiences, audience)
+			}
+		}
+	}
+	return audiences
 }
 
 // resourceAccess returns the roles of clients as the JSON {CLIENT: {"roles": [...]}}, or "" if there are none.
