@@ -105,6 +105,13 @@ type Registration struct {
 	RefreshRotation      *bool    `json:"refresh_token_rotation,omitempty" store:"RefreshRotation"`               // nil: the tenant decides
 	RefreshIdleLifetime  *Seconds `json:"refresh_token_idle_lifetime,omitempty" store:"RefreshIdleLifetime"`
 
+	// These replace the two lifetimes of refresh tokens for a grant with the scope offline_access.
+	OfflineLifetime     *Seconds `json:"offline_token_lifetime,omitempty" store:"OfflineTokenLifetime"`
+	OfflineIdleLifetime *Seconds `json:"offline_token_idle_lifetime,omitempty" store:"OfflineIdleLifetime"`
+
+	// DefaultScopes names those of Scope that every grant gets. If there are any, the others must be requested.
+	DefaultScopes []string `json:"default_scopes,omitempty" store:"DefaultScopes"`
+
 	// Token exchange permissions (RFC 8693). They also require the grant type.
 	ExchangeSubjects      []string `json:"token_exchange_subjects,omitempty" store:"ExchangeSubjects"`           // audiences of other clients' tokens that it may present
 	ExchangeAudiences     []string `json:"token_exchange_audiences,omitempty" store:"ExchangeAudiences"`         // the subset of Resources that it may request

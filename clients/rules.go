@@ -267,6 +267,9 @@ func (r *Registration) checkTokens() error {
 	default:
 		return fieldErrorf("introspection", "must be own, audience or any")
 	}
+	if names, err := oauth.SplitScope(strings.Join(r.DefaultScopes, " ")); err != nil || !slices.Equal(names, r.DefaultScopes) {
+		return fieldErrorf("default_scopes", "a list of at most 256 different names of scopes")
+	}
 	if g := r.RefreshGrace; g != nil && (*g < 0 || *g > maxGrace) {
 		return fieldErrorf("refresh_grace", "0 to %d seconds, as a number or such as \"10s\"; leave it out for the default", maxGrace)
 	}
@@ -280,6 +283,8 @@ func (r *Registration) checkTokens() error {
 		{"user_access_token_lifetime", r.UserTokenLifetime, maxLifetime, true},
 		{"refresh_token_lifetime", r.RefreshLifetime, maxRefresh, true},
 		{"refresh_token_idle_lifetime", r.RefreshIdleLifetime, maxRefresh, false},
+		{"offline_token_lifetime", r.OfflineLifetime, maxRefresh, false},
+		{"offline_token_idle_lifetime", r.OfflineIdleLifetime, maxRefresh, false},
 		{"id_token_lifetime", r.IDTokenLifetime, maxLifetime, false},
 		{"default_max_age", r.DefaultMaxAge, maxRefresh, false},
 	} {

@@ -205,6 +205,7 @@ func copyMembers() []string {
 		"claim_rules", "roles", "groups", "attributes", "extra_audiences",
 		"access_token_lifetime", "user_access_token_lifetime", "id_token_lifetime", "refresh_token_lifetime",
 		"refresh_token_idle_lifetime", "refresh_grace", "refresh_token_rotation",
+		"offline_token_lifetime", "offline_token_idle_lifetime", "default_scopes",
 	}
 }
 

@@ -12125,6 +12125,9 @@ components:
           extra_audiences: {type: array, maxItems: 16, items: {type: string}, description: Those of its `resources` that are added to `aud` if a request names none}
           refresh_token_rotation: {type: boolean, description: 'Replaces refresh tokens on each use. The default is the setting of the tenant'}
           refresh_token_idle_lifetime: {$ref: '#/components/schemas/Lifetime'}
+          offline_token_lifetime: {$ref: '#/components/schemas/Lifetime'}
+          offline_token_idle_lifetime: {$ref: '#/components/schemas/Lifetime'}
+          default_scopes: {type: array, maxItems: 256, items: {type: string}, description: 'Those of `scope` that every grant gets. If there are any, the others must be requested'}
           client_uri: {type: string}
           logo_uri: {type: string}
           policy_uri: {type: string}
@@ -12170,6 +12173,8 @@ components:
           default_max_age: {type: integer, minimum: 1}
           id_token_lifetime: {type: integer, minimum: 1}
           refresh_token_idle_lifetime: {type: integer, minimum: 1}
+          offline_token_lifetime: {type: integer, minimum: 1}
+          offline_token_idle_lifetime: {type: integer, minimum: 1}
           client_id_issued_at: {type: integer, format: int64}
           updated_at: {type: integer, format: int64}
           generation: {type: integer, format: int64, description: The version number in the ETag}
@@ -13036,7 +13041,7 @@ components:
       additionalProperties: false
       properties:
         claim: {type: string, minLength: 1, description: 'The name. Dots nest, unless written as `\.` or part of a URL. Reserved claims such as `sub` are not allowed'}
-        source: {type: string, maxLength: 120, description: 'roles, groups, `attribute:NAME`, each also after `client:`; sub, client_id, entitlements, username, email, any_email, email_verified, name, given_name, family_name, phone_number, phone_number_verified, locale, `keycloak:realm_roles`, `keycloak:client_roles` or `keycloak:resource_access`'}
+        source: {type: string, maxLength: 120, description: 'roles, groups, `attribute:NAME`, each also after `client:`; sub, client_id, entitlements, username, email, any_email, email_verified, name, given_name, family_name, phone_number, phone_number_verified, locale, `keycloak:role_clients`, `keycloak:realm_roles`, `keycloak:client_roles` or `keycloak:resource_access`'}
         value: {description: A fixed value of any JSON type}
         targets: {type: array, items: {type: string, enum: [access_token, id_token, userinfo, introspection]}, description: 'The default is the access token, whose claims introspection always shows'}
         scope: {type: string, description: The rule applies only to tokens with this scope}

@@ -34,7 +34,8 @@ func ruleOf(f protoreflect.FieldDescriptor) fieldRule {
 		return takeOlder
 	case "disabled", "keys_off", "require_par", "require_pkce", "assigned_only", "refuse_unknown_scopes", "known_scopes_only":
 		return takeEither
-	case "access_token_lifetime", "user_access_token_lifetime", "refresh_token_lifetime", "refresh_idle_lifetime", "id_token_lifetime":
+	case "access_token_lifetime", "user_access_token_lifetime", "refresh_token_lifetime", "refresh_idle_lifetime", "id_token_lifetime",
+		"offline_token_lifetime", "offline_idle_lifetime":
 		return takeShortest
 	}
 	switch f.Parent().Name() + "." + f.Name() {

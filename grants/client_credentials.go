@@ -41,7 +41,10 @@ func (clientCredentials) Authorize(_ context.Context, in *Input, out *Decision) 
 		}
 	}
 	out.Subject = in.Client.GetId() // RFC 9068 §2.2: sub is the client when no user is involved
-	out.Scope = scope
+	out.Scope = addDefaultScopes(in.Client, scope, func(item string) bool {
+		isTrusted := in.workload == nil || len(in.workload.Scopes) == 0 || slices.Contains(in.workload.Scopes, item)
+		return isTrusted && MayHaveWithoutUser(in.View, in.Tenant, in.Client, item)
+	})
 	return nil
 }
 
@@ -54,7 +57,8 @@ func narrowWithoutUser(in *Input) (string, error) {
 		if asksForUser && isUserOnlyScope(item) {
 			return !slices.Contains(in.Client.GetScopes(), item)
 		}
-		return withheld(item) || !in.View.KnowsScope(in.Tenant, item)
+		isUnasked := in.Scope == "" && needsRequest(in.Client, item)
+		return isUnasked || withheld(item) || !in.View.KnowsScope(in.Tenant, item)
 	}
 	scope, err := narrowToAllowed(in.Scope, in.Client.GetScopes(), in.Tenant.GetSettings().GetNarrowScopes(),
 		never, unregisteredScopeFilter(in))

@@ -50,7 +50,7 @@ func (g kerberosTicket) Authorize(ctx context.Context, in *Input, out *Decision)
 // Kerberos or NTLM. A lockout after wrong passwords does not apply to such logins.
 func authorizeWindowsLogin(in *Input, out *Decision, login *identity.TicketLogin, subject SubjectFunc) (err error) {
 	user := login.User
-	if out.Scope, err = NarrowScope(in.View, in.Tenant, in.Client, user, in.Scope); err != nil {
+	if out.Scope, err = NarrowScopeFor(in.View, in.Tenant, in.Client, user, in.Scope, nil); err != nil {
 		return err
 	}
 	a := &state.Authorization{User: user.GetId(), AuthTime: login.AuthTime, Acr: ACRPassword, Amr: []string{identity.AMRWindows}}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
@@ -172,4 +173,28 @@ func TestBoundRefreshTokenSurvivesALostResponse(t *testing.T) {
 	w.useDPoPKey(key)
 	out, err := w.requestToken("fapi", "refresh_token", "refresh_token", token)
 	w.expectError("a token that was idle for its idle lifetime", out, err, oauth.InvalidGrant)
+}
+
+func TestOnlyOfflineTokensGetTheOfflineLifetimes(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	w.createClient("sync", func(r *clients.Registration) {
+		r.RefreshIdleLifetime, r.RefreshLifetime = new(clients.Seconds(100)), new(clients.Seconds(200))
+		r.OfflineIdleLifetime, r.OfflineLifetime = new(clients.Seconds(400)), new(clients.Seconds(700))
+	})
+	refresh := func(out *grants.Response) (*grants.Response, error) {
+		return w.requestToken("sync", "refresh_token", "refresh_token", string(out.Refresh))
+	}
+	online, used, unused := w.login("sync", "read"), w.login("sync", "read offline_access"), w.login("sync", "read offline_access")
+	w.AdvanceClock(150 * time.Second)
+	out, err := refresh(online)
+	w.expectError("an idle token without offline_access", out, err, oauth.InvalidGrant)
+	used = must(refresh(used))(t)
+	w.AdvanceClock(300 * time.Second)
+	out, err = refresh(unused)
+	w.expectError("an idle offline token", out, err, oauth.InvalidGrant)
+	used = must(refresh(used))(t)
+	w.AdvanceClock(300 * time.Second)
+	out, err = refresh(used)
+	w.expectError("an offline token after its lifetime", out, err, oauth.InvalidGrant)
 }

@@ -29,6 +29,9 @@ func NarrowScopeFor(
 	isOtherAPI := func(target string) bool { return findMCPScopes(v, tenant.GetId(), target) == nil }
 	p.dropForUser = len(targets) > 0 && !slices.ContainsFunc(targets, isOtherAPI)
 	scope, err := p.narrowScope(p.dropOfflineAccess(asked, targets))
+	if err == nil && user != nil { // a scope that is added before the login would count as requested after it
+		scope = addDefaultScopes(client, scope, func(item string) bool { return p.clientMayHave(item) && p.userMayHave(item) })
+	}
 	if err != nil || p.offer == nil {
 		return scope, err
 	}

@@ -131,11 +131,28 @@ func (p *policy) defaultScope() string {
 		if isUserOnlyScope(item) || slices.Contains(kept, item) || p.isOutOfReach(item) {
 			continue
 		}
-		if p.userMayHave(item) {
+		if !needsRequest(p.client, item) && p.userMayHave(item) {
 			kept = append(kept, item)
 		}
 	}
 	return strings.Join(kept, " ")
+}
+
+// needsRequest reports whether the client has default scopes, and item is not among them.
+func needsRequest(client *state.Client, item string) bool {
+	return len(client.GetDefaultScopes()) > 0 && !slices.Contains(client.GetDefaultScopes(), item)
+}
+
+// addDefaultScopes adds the client's default scopes to the scope of a new grant, as far as mayHave allows. A refresh or an
+// exchange must not call it, because these can only narrow what was granted.
+func addDefaultScopes(client *state.Client, scope string, mayHave func(string) bool) string {
+	for _, item := range client.GetDefaultScopes() {
+		isWanted := slices.Contains(client.GetScopes(), item) && !isUserOnlyScope(item) && !hasScope(scope, item)
+		if isWanted && strings.Count(scope, " ") < maxScopes-1 && mayHave(item) {
+			scope = strings.TrimPrefix(scope+" "+item, " ")
+		}
+	}
+	return scope
 }
 
 // lacksAssignment reports whether only an administrator can give the scope to a client, and none has approved this

@@ -45,7 +45,7 @@ func (g password) Authorize(ctx context.Context, in *Input, out *Decision) error
 	if err != nil {
 		return err
 	}
-	if out.Scope, err = NarrowScope(in.View, in.Tenant, in.Client, user, in.Scope); err != nil {
+	if out.Scope, err = NarrowScopeFor(in.View, in.Tenant, in.Client, user, in.Scope, nil); err != nil {
 		return err
 	}
 	a := &state.Authorization{User: user.GetId(), AuthTime: g.now(in.View), Acr: ACRPassword, Amr: []string{identity.AMRPassword}}

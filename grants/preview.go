@@ -68,7 +68,7 @@ func (p *Pipeline) assumeLogin(x *tokenRequest, user *state.User) (err error) {
 		return err
 	}
 	d.user, d.Subject, d.Grant = user, d.Authorization.GetSubject(), tokens.NewGrantID()
-	if d.Scope, err = NarrowScope(in.View, in.Tenant, in.Client, user, in.Scope); err != nil {
+	if d.Scope, err = NarrowScopeFor(in.View, in.Tenant, in.Client, user, in.Scope, nil); err != nil {
 		return err
 	}
 	if d.Audience, err = ParseTargets(in.View, in.Tenant, in.Client, in.Issuer, in.Form); err != nil {

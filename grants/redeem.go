@@ -165,9 +165,13 @@ func (p *Pipeline) newRefreshFamily(
 	}
 	out.Refresh = token
 	now := p.nowUnix(v)
+	lifetime, idle := refreshLifetime(tenant, client), refreshIdle(tenant, client)
+	if hasScope(d.Scope, "offline_access") {
+		lifetime, idle = firstPositive(client.GetOfflineTokenLifetime(), lifetime), firstPositive(client.GetOfflineIdleLifetime(), idle)
+	}
 	f := &state.RefreshFamily{
-		Id: d.Grant, Hash: hash[:], Head: v.Head(), Offline: d.Offline, Idle: refreshIdle(tenant, client),
-		EndsAt: limitToAgent(client, now+refreshLifetime(tenant, client)), Fixed: !rotatesRefreshTokens(tenant, client, x.in.Binding),
+		Id: d.Grant, Hash: hash[:], Head: v.Head(), Offline: d.Offline, Idle: idle,
+		EndsAt: limitToAgent(client, now+lifetime), Fixed: !rotatesRefreshTokens(tenant, client, x.in.Binding),
 	}
 	f.ExpiresAt = f.EndsAt
 	if f.Idle != 0 {

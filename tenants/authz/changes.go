@@ -479,6 +479,7 @@ var (
 		"tenant", "id", "name", "generation", "created_at", "updated_at", "longest_lifetime", "sessions_head", // row metadata
 		"display_name", "description", "order", "uri", "logo_uri", "policy_uri", "tos_uri", "contacts", "software_id", "software_version",
 		"access_token_format", "access_token_lifetime", "user_access_token_lifetime", "refresh_token_lifetime", "refresh_idle_lifetime",
+		"offline_token_lifetime", "offline_idle_lifetime",
 		"refresh_grace", "id_token_lifetime", "signing_alg", "max_applications", "max_application_keys", "unused_until",
 	)
 	clientSecrets = newFieldSet(

@@ -148,11 +148,15 @@ const settingsOf = (c: Client) => ({
   client_name: c.client_name ?? '', redirect_uris: c.redirect_uris ?? [], allowed_origins: c.allowed_origins ?? [], scope: c.scope ?? '', only_roles: c.only_roles ?? [],
   default_audience: c.default_audience ?? '', access_token_typ: (c.access_token_typ ?? '') as Typ, id_token_claims: (c.id_token_claims ?? []).join(' '),
   access_token_format: c.access_token_format ?? 'jwt', access_token_lifetime: c.access_token_lifetime ? String(c.access_token_lifetime) : '',
+  default_scopes: (c.default_scopes ?? []).join(' '),
+  offline_token_lifetime: String(c.offline_token_lifetime ?? ''), offline_token_idle_lifetime: String(c.offline_token_idle_lifetime ?? ''),
 })
 const patch = (v: ReturnType<typeof settingsOf>) => ({
   client_name: v.client_name || null, redirect_uris: written(v.redirect_uris), allowed_origins: v.allowed_origins.length ? v.allowed_origins : null, scope: v.scope.trim() || null, access_token_format: v.access_token_format,
   default_audience: v.default_audience.trim() || null, access_token_typ: v.access_token_typ || null, id_token_claims: words(v.id_token_claims),
   access_token_lifetime: v.access_token_lifetime ? numberOf(v.access_token_lifetime) : null, only_roles: v.only_roles,
+  default_scopes: words(v.default_scopes), offline_token_lifetime: v.offline_token_lifetime ? numberOf(v.offline_token_lifetime) : null,
+  offline_token_idle_lifetime: v.offline_token_idle_lifetime ? numberOf(v.offline_token_idle_lifetime) : null,
 })
 
 const Settings = ({ id, now }: { id: string; now: Client }) => {
@@ -172,6 +176,9 @@ const Settings = ({ id, now }: { id: string; now: Client }) => {
             </div>
             <NativeSelect label={t('clients.format')} data={['jwt', 'opaque']} value={v.access_token_format} onChange={(e) => form.set('access_token_format', e.currentTarget.value as 'jwt')} />
             <TextInput label={t('clients.lifetime')} inputMode="numeric" placeholder={t('common.default')} {...form.text('access_token_lifetime')} />
+            <TextInput label={t('clients.offline_lifetime')} inputMode="numeric" placeholder={t('common.default')} {...form.text('offline_token_lifetime')} />
+            <TextInput label={t('clients.offline_idle')} inputMode="numeric" placeholder={t('common.default')} {...form.text('offline_token_idle_lifetime')} />
+            <TextInput label={t('clients.default_scopes')} description={t('clients.default_scopes_help')} {...form.text('default_scopes')} />
             <TextInput label={t('audience.default')} description={t('audience.default_help')} {...form.text('default_audience')} />
             <TypSelect value={v.access_token_typ} onChange={(typ) => form.set('access_token_typ', typ)} error={form.errorOf('access_token_typ')} />
             <TextInput label={t('clients.id_token_claims')} description={t('clients.id_token_claims_help')} {...form.text('id_token_claims')} />
