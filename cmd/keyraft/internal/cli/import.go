@@ -53,10 +53,10 @@ is 1 if a row differs or was refused.`,
 			}
 			run := newImporter(api, dryRun)
 			if clients != "" {
-				err = run.ImportFile(cmd.Context(), clients, importer.KindClient, converter.ReadClients)
+				err = run.ImportFile(cmd.Context(), clients, importer.KindClient, converter.ReadClients, wso2.HarmlessColumns())
 			}
 			if users != "" && err == nil {
-				err = run.ImportFile(cmd.Context(), users, importer.KindUser, converter.ReadUsers)
+				err = run.ImportFile(cmd.Context(), users, importer.KindUser, converter.ReadUsers, wso2.HarmlessColumns())
 			}
 			return cmp.Or(err, printReport(api.out, run.Report(), printDetails))
 		},

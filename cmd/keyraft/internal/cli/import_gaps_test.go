@@ -34,7 +34,7 @@ func TestDryRunNamesWhatIsLost(t *testing.T) {
 			"paths below its audiences", "response types", "skip_logout_consent", "lifespans of access tokens", "signing keys", "global lifespans",
 		}},
 		{"keycloak", keycloakExport, []string{
-			"without an audience mapper", `tokens have only "orders"`, "all its audiences",
+			"without an audience mapper", `the audience "My API"`,
 			`"https://a.example/request" in request_uris`, `"https://b.example/*" in request_uris`, "algorithm of its request objects",
 		}},
 	} {

@@ -46,7 +46,7 @@ func testOddKeycloakRealm(t *testing.T, o *apitest.Client) {
 
 	dryRun := runMigration(t, o, 1, "keycloak", folder, "--tenant", "odd", "--dry-run")
 	first := runMigration(t, o, 1, "keycloak", folder, "--tenant", "odd")
-	const want = "map[client:map[created:3 refused:4] group:map[created:2] identity provider:map[refused:2] user:map[created:2 refused:2]]"
+	const want = "map[client:map[created:3 refused:4] group:map[created:2] identity provider:map[refused:2] role:map[created:6] scope:map[created:5] user:map[created:2 refused:2]]"
 	assert.Equal(t, want, fmt.Sprint(first.Count), "%v", dryRun)
 	assert.Equal(t, fmt.Sprint(first), fmt.Sprint(dryRun))
 	expectGaps(t, first, map[string][]string{

@@ -108,14 +108,14 @@ func TestImportKeycloakExport(t *testing.T) {
 	dryRun := runMigration(t, o, 1, "keycloak", folder, "--dry-run")
 	expectFields(t, o, "roles", "!clerk")
 	first := runMigration(t, o, 1, "keycloak", folder)
-	const want = "map[client:map[created:10 refused:2] group:map[created:3] identity provider:map[created:1 refused:1] role:map[created:7] scope:map[created:4 refused:1] user:map[created:11]]"
+	const want = "map[client:map[created:10 refused:2] group:map[created:3] identity provider:map[created:1 refused:1] role:map[created:12] scope:map[created:11 refused:1] user:map[created:11]]"
 	assert.Equal(t, want, fmt.Sprint(first.Count), "%v", dryRun.Count)
 	assert.Equal(t, want, fmt.Sprint(dryRun.Count))
 	expectGaps(t, first, map[string][]string{
 		"shop/admin": {"own rights"}, "root": {"administer Keycloak"}, "odd": {"lost second factor"},
 		"weak": {"--new-secrets"}, "github": {"github"},
-		"web": {"wildcard", "intranet.example", "plan"}, "anywhere": {`"*"`, "authorization_code"},
-		"paused": {"disabled"}, "spa": {"PKCE", "some roles"},
+		"web": {"wildcard", "intranet.example"}, "anywhere": {`"*"`, "authorization_code"},
+		"paused": {"disabled"}, "spa": {"PKCE"},
 	})
 
 	token := func(client, form string) apitest.Response {
@@ -130,19 +130,20 @@ func TestImportKeycloakExport(t *testing.T) {
 
 	t.Run("clients keep their secrets and gain nothing", func(t *testing.T) {
 		for client, want := range map[string]string{
-			"billing": "200 true", "reports": "200 false", "retired": "401 false", "paused": "400 false", "weak": "401 false",
+			"billing": "200 true", "reports": "400 false", "retired": "401 false", "paused": "400 false", "weak": "401 false",
 		} {
-			w := token(client, "grant_type=client_credentials")
-			got := fmt.Sprint(w.Status, strings.Contains(w.Body, "orders:write"))
+			w := token(client, "grant_type=client_credentials&scope=orders:write")
+			got := fmt.Sprint(w.Status, strings.Contains(w.Body, `"scope":"orders:write`))
 			assert.Equal(t, want, got, "%s: %d", client, w.Status)
-			assert.NotContains(t, w.Body, "shop:manage", client)
-			assert.NotContains(t, w.Body, "keyraft:admin", client)
+			for _, scope := range []string{"shop:manage", "keyraft:admin"} {
+				assert.NotEqual(t, 200, token(client, "grant_type=client_credentials&scope="+scope).Status, "%s asks for %s", client, scope)
+			}
 		}
 		expectFields(t, o, "clients/web", `"redirect_uris":["https://shop.example/app/","https://shop.example/callback"]`, `"require_pkce":true`, "!keyraft:admin",
-			`{"claim":"office","source":"attribute:office"}`, `"allowed_origins":["https://cdn.shop.example"]`, `"backchannel_logout_uri":"https://shop.example/logout"`)
+			`{"claim":"office","source":"attribute:office"`, `"allowed_origins":["https://cdn.shop.example"]`, `"backchannel_logout_uri":"https://shop.example/logout"`)
 		expectFields(t, o, "scopes/catalog", `"assigned_only":true`)
 		expectFields(t, o, "clients/billing", `"access_token_lifetime":120`, `"default_audience":"https://orders.example"`)
-		expectFields(t, o, "clients/spa", "!skip_consent", `!"source":"roles"`)
+		expectFields(t, o, "clients/spa", "!skip_consent", `"only":["offline_access"]`)
 		expectFields(t, o, "clients/signed", "private_key_jwt", "https://signed.example/jwks")
 		expectFields(t, o, "clients", "!admin-cli")
 	})
@@ -164,7 +165,8 @@ func TestImportKeycloakExport(t *testing.T) {
 		got := fmt.Sprint(login("zoe", zoe+"!", "openid").Status, login("zoe", zoe, "openid").Status, login("zoe", zoe, "openid").Status)
 		assert.Equal(t, "400 200 200", got, "zoe")
 		expectFields(t, o, "users?old_password_hash=true", `"off"`, `!"ann"`, `!"bob"`, `!"cat"`, `!"dan"`, `!"zoe"`)
-		expectFields(t, o, "users/"+ids["ann"], `"roles":["clerk","manager","offline_access","orders/read","orders/write"]`, `"office":"Oslo"`, `"locale":"de"`)
+		expectFields(t, o, "users/"+ids["ann"], `"clerk","default-roles-shop","manager","offline_access","orders/read","orders/write"`,
+			`"office":"Oslo"`, `"locale":"de"`)
 		expectFields(t, o, "users/"+ids["root"], `"roles":["shop/admin"]`, `"groups":["owners"]`)
 		expectFields(t, o, "groups", `"name":"staff/sales","roles":["clerk","orders/read"]`, `!"admin"`)
 		expectFields(t, o, "users/"+ids["new"], `"must_change_password":true`, `"second_factor":true`)
@@ -188,7 +190,7 @@ func TestImportKeycloakExport(t *testing.T) {
 		o.Expect(204, "DELETE", "/admin/v1/users/"+ids["eve"], nil)
 		o.Expect(200, "PATCH", "/admin/v1/users/"+ids["bob"], `{"enabled":false}`)
 		again := runMigration(t, o, 1, "keycloak", filepath.Join(folder, "shop-realm.json"))
-		want := strings.Replace(strings.ReplaceAll(want, "created", "exists"), "exists:11", "created:1 differs:1 exists:9", 1)
+		want := strings.Replace(strings.ReplaceAll(want, "created", "exists"), "user:map[exists:11", "user:map[created:1 differs:1 exists:9", 1)
 		assert.Equal(t, want, fmt.Sprint(again.Count), "a second run")
 		expectFields(t, o, "users/"+ids["bob"], `"enabled":false`)
 		assert.False(t, isSignedIn(browser.Open(t, "/account")), "the session of the deleted user is valid again")

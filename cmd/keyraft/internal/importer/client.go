@@ -16,6 +16,7 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/admin"
 )
@@ -138,7 +139,7 @@ func (r *Row) KeepOrigins(origins []string) []string {
 // fitClient asks the server what is wrong with a client, and leaves out addresses and descriptions until the
 // server accepts it. Any other problem refuses the client, because leaving out a restriction would give it more
 // rights. exists tells whether the tenant has a client with this ID.
-func (m *Migration) fitClient(ctx context.Context, r *Row, exists bool) error {
+func (m *Importer) fitClient(ctx context.Context, r *Row, exists bool) error {
 	if r.Name == oauth.PortalClient {
 		r.Refuse("its ID belongs to this server's portal", fixClientID)
 	}
@@ -168,8 +169,12 @@ func (m *Migration) fitClient(ctx context.Context, r *Row, exists bool) error {
 const fixClientID = "give it another ID in the export and in the application"
 
 // previewClient asks the server for the problems of the row's client.
-func (m *Migration) previewClient(ctx context.Context, r *Row, exists bool) ([]admin.FieldRemark, error) {
+func (m *Importer) previewClient(ctx context.Context, r *Row, exists bool) ([]admin.FieldRemark, error) {
 	body := maps.Clone(r.Body)
+	if m.DryRun { // it has not created them
+		delete(body, "roles")
+		delete(body, "groups")
+	}
 	if exists {
 		delete(body, "client_id") // its only problem would be that it exists
 	}
@@ -192,7 +197,7 @@ func isOptionalList(field string) bool {
 
 // dropRefusedItems removes the items of a list that the server refuses. The problem names only the list, so the
 // items are added one at a time.
-func (m *Migration) dropRefusedItems(ctx context.Context, r *Row, exists bool, problem admin.FieldRemark) error {
+func (m *Importer) dropRefusedItems(ctx context.Context, r *Row, exists bool, problem admin.FieldRemark) error {
 	field := problem.Field
 	list, _ := r.Body[field].([]string)
 	kept := []string{}
@@ -304,4 +309,16 @@ func IsSafeCallback(address string) bool {
 		return u.Hostname() == "localhost" || err == nil && ip.IsLoopback()
 	}
 	return u.Scheme == "https" || strings.Contains(u.Scheme, ".")
+}
+
+// NeedsAllowedScheme reports whether an address is a valid redirect URI only if the tenant's redirect_schemes has its scheme.
+func NeedsAllowedScheme(address string) bool {
+	u, err := url.Parse(address)
+	return err == nil && !IsSafeCallback(address) && clients.CheckRedirectSchemes([]string{u.Scheme}) == nil
+}
+
+// AllowSecretAnywhere lets a client send its secret in the header, in the form or in both, as its old server did.
+func (r *Row) AllowSecretAnywhere() {
+	r.Body["client_secret_post_allowed"] = true
+	r.Body["client_secret_twice_allowed"] = true
 }

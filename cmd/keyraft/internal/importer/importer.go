@@ -11,6 +11,7 @@ import (
 	"iter"
 	"net/http"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -75,8 +76,9 @@ type Importer struct {
 }
 
 // ImportFile imports a file of clients or users; kind says which. read converts the file to import rows. The
-// import stops if the cluster is unreachable or rejects the caller. Running it again resumes it.
-func (m *Importer) ImportFile(ctx context.Context, path, kind string, read func(*Table, func(*Row))) error {
+// import stops if the cluster is unreachable or rejects the caller. Running it again resumes it. The report names
+// the columns that are neither read nor harmless.
+func (m *Importer) ImportFile(ctx context.Context, path, kind string, read func(*Table, func(*Row)), harmless Harmless) error {
 	f, err := os.Open(path)
 	if err != nil {
 		return usage.Errorf("%v; name a readable file", err)
@@ -102,6 +104,9 @@ func (m *Importer) ImportFile(ctx context.Context, path, kind string, read func(
 	}, func(r *Row) string { return fmt.Sprintf("line %d of %s", r.Line, path) })
 	if err == nil && t.Err != nil {
 		return fmt.Errorf("%s: %w", path, t.Err)
+	}
+	for _, gap := range t.ListGaps(harmless) {
+		m.rows = append(m.rows, &Row{Kind: kindServer, Name: filepath.Base(path), Details: []string{gap.What + ": " + gap.Fix}})
 	}
 	return err
 }
@@ -208,6 +213,18 @@ func (m *Importer) createRecord(ctx context.Context, r *Row) error {
 			}
 		}
 		r.Body["roles"] = kept
+	}
+	if redirects, _ := r.Body["redirect_uris"].([]string); slices.ContainsFunc(redirects, NeedsAllowedScheme) {
+		err := m.fitClient(ctx, r, true)
+		for _, gap := range r.Gaps {
+			r.NoteChange("%s: %s", gap.What, gap.Fix)
+		}
+		if r.Gaps = nil; err != nil && !isRowError(err) {
+			return err
+		}
+		if r.Result != "" {
+			return nil
+		}
 	}
 	answer, err := m.Send(ctx, NewCreation(r.Kind, r.Body))
 	var client admin.ClientWithSecret
@@ -359,7 +376,7 @@ func SameValue(x, y any) bool {
 	a, _ := json.Marshal(x) // were decoded from JSON
 	b, _ := json.Marshal(y)
 	empty := func(text []byte) bool {
-		return slices.Contains([]string{"null", `""`, "[]", "false"}, string(text))
+		return slices.Contains([]string{"null", `""`, "[]", "{}", "false"}, string(text))
 	}
 	return string(a) == string(b) || empty(a) && empty(b)
 }

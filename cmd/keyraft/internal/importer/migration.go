@@ -81,19 +81,30 @@ const FixSource = "correct it in the export and import again, or create it by ha
 // real run.
 type Migration struct {
 	*Importer
-	newSecrets bool // a client whose secret cannot come along gets a new one
+	newSecrets bool         // a client whose secret cannot come along gets a new one
+	noted      map[Gap]bool // about the whole export
 }
 
 // NewMigration returns a migration that takes over base. With newSecrets, it also imports the clients whose secret
 // cannot come along.
 func NewMigration(base *Importer, newSecrets bool) *Migration {
-	base.migration = &Migration{Importer: base, newSecrets: newSecrets}
+	base.migration = &Migration{Importer: base, newSecrets: newSecrets, noted: map[Gap]bool{}}
 	return base.migration
 }
 
-// NoteServerGap reports something about the whole export. name is the realm or the file.
+// NoteServerGap reports something about the whole export, once. name is the realm or the file.
 func (m *Migration) NoteServerGap(name, what, fix string) {
-	m.rows = append(m.rows, &Row{Kind: kindServer, Name: name, Gaps: []Gap{{what, fix}}})
+	if gap := newGap(what, fix); !m.noted[gap] {
+		m.noted[gap] = true
+		m.rows = append(m.rows, &Row{Kind: kindServer, Name: name, Gaps: []Gap{gap}})
+	}
+}
+
+// NoteServerGaps calls NoteServerGap for each gap.
+func (m *Migration) NoteServerGaps(name string, gaps []Gap) {
+	for _, gap := range gaps {
+		m.NoteServerGap(name, gap.What, gap.Fix)
+	}
 }
 
 // ImportRows imports rows of one kind and sets their results. It refuses a row whose name an earlier row has.

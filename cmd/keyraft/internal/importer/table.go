@@ -22,13 +22,15 @@ const (
 )
 
 // Table reads a database export in CSV or in the tab-separated format of "mysql --batch". The first row holds
-// the column names, which are case-insensitive. Unused columns are ignored.
+// the column names, which are case-insensitive. It remembers which columns were read.
 type Table struct {
 	csv     *csv.Reader   // nil for tab-separated input
 	tabs    *bufio.Reader // nil for CSV input
 	source  *rowReader
 	columns map[string]int
-	width   int // number of columns in tab-separated input
+	names   []string // of the columns, in upper case
+	members Members  // the columns; the value is not blank if that of some row is not
+	width   int      // number of columns in tab-separated input
 	row     []string
 	Line    int
 	RowErr  error // parse error of the current row only
@@ -45,7 +47,7 @@ func ReadTable(r io.Reader) (*Table, error) {
 	}
 	first, _ := head.Peek(head.Size())
 	first, _, _ = bytes.Cut(first, []byte("\n"))
-	t := &Table{source: source, columns: map[string]int{}}
+	t := &Table{source: source, columns: map[string]int{}, members: Members{}}
 	if bytes.Contains(first, []byte("\t")) {
 		t.tabs = head
 	} else {
@@ -59,7 +61,10 @@ func ReadTable(r io.Reader) (*Table, error) {
 		return nil, fmt.Errorf("it has more than %d columns", MaxColumns)
 	}
 	for i, name := range t.row {
-		t.columns[strings.ToUpper(strings.TrimSpace(name))] = i
+		name = strings.ToUpper(strings.TrimSpace(name))
+		t.columns[name] = i
+		t.names = append(t.names, name)
+		t.members[name] = &member{repeated: t.members[name] != nil}
 	}
 	return t, nil
 }
@@ -101,8 +106,16 @@ func (t *Table) Next() bool {
 	if t.csv != nil {
 		t.Line, _ = t.csv.FieldPos(0)
 	}
+	for i, name := range t.names {
+		if column := t.members[name]; column.value == nil && t.cell(i) != "" {
+			column.value = []byte("true")
+		}
+	}
 	return true
 }
+
+// ListGaps returns the gaps of the columns, after the last row. See Members.ListGaps.
+func (t *Table) ListGaps(harmless Harmless) []Gap { return t.members.ListGaps("the column", harmless) }
 
 // readTabRow reads a tab-separated row. Quotes are ordinary characters, so a quote in a user's name cannot
 // swallow the following rows.
@@ -133,7 +146,15 @@ func (t *Table) stop() { t.stopped = true }
 // Get returns a column of the current row, or "" if the column is NULL or missing.
 func (t *Table) Get(column string) string {
 	i, ok := t.columns[column]
-	if !ok || i >= len(t.row) {
+	if !ok {
+		return ""
+	}
+	t.members[column].read = true
+	return t.cell(i)
+}
+
+func (t *Table) cell(i int) string {
+	if i >= len(t.row) {
 		return ""
 	}
 	text := strings.TrimSpace(t.row[i])

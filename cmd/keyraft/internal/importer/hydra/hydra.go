@@ -27,6 +27,7 @@ type Export struct {
 	clients []hydraClient
 	partial bool              // the last page says that another one follows
 	hashes  map[string]string // by client ID
+	gaps    []importer.Gap    // of the files around the clients
 }
 
 // ReadExport reads the clients at path. secrets names a CSV file with the hashes of their secrets, or is empty.
@@ -48,29 +49,46 @@ func ReadExport(path, secrets string) (*Export, error) {
 }
 
 // hydraClient is a client in Hydra's admin API. Most of its fields have the names of RFC 7591.
-type hydraClient map[string]any
+type hydraClient struct{ importer.Members }
 
-func (c hydraClient) getText(field string) string {
-	text, _ := c[field].(string)
-	return text
+// harmlessMembers lists what a client can lose. The lifespans belong to grants that are reported themselves, and the
+// secret and its algorithm stay unread only if the client authenticates in another way.
+var harmlessMembers = importer.Harmless{
+	"created_at", "updated_at", "registration_client_uri", "implicit_grant_*", "jwt_bearer_grant_*", "password_grant_*",
+	"client_secret", "client_secret_expires_at=0", "token_endpoint_auth_signing_alg",
 }
 
+func (c hydraClient) getText(field string) string { return importer.Read[string](c.Members, field) }
+
 func (c hydraClient) getList(field string) []string {
-	items, _ := c[field].([]any)
 	list := []string{}
-	for _, item := range items {
-		if text, ok := item.(string); ok && !slices.Contains(list, text) {
-			list = append(list, text)
+	for _, item := range importer.Read[[]string](c.Members, field) {
+		if !slices.Contains(list, item) {
+			list = append(list, item)
 		}
 	}
 	return list
 }
 
+// lifespan is a duration such as "1h30m".
+type lifespan time.Duration
+
+// UnmarshalText fails for a text that is no duration, so that the report names its member.
+func (l *lifespan) UnmarshalText(text []byte) error {
+	duration, err := time.ParseDuration(string(text))
+	*l = lifespan(duration)
+	return err
+}
+
+func (c hydraClient) getDuration(token, grant string) time.Duration {
+	return time.Duration(importer.Read[lifespan](c.Members, grant+"_grant_"+token+"_token_lifespan"))
+}
+
 // getLifespan returns the shortest of the named lifespans in seconds, or 0 if none is set.
 func (c hydraClient) getLifespan(token string, grants ...string) (seconds int64) {
 	for _, grant := range grants {
-		d, err := time.ParseDuration(c.getText(grant + "_grant_" + token + "_token_lifespan"))
-		if err != nil || d <= 0 {
+		d := c.getDuration(token, grant)
+		if d <= 0 {
 			continue
 		}
 		if n := max(1, int64(d/time.Second)); seconds == 0 || n < seconds {
@@ -85,23 +103,25 @@ func (c hydraClient) getLifespan(token string, grants ...string) (seconds int64)
 func parseClients(text []byte) (*Export, error) {
 	h := &Export{}
 	for values := json.NewDecoder(bytes.NewReader(bytes.TrimPrefix(text, []byte("\ufeff")))); ; {
-		var value any
+		var value json.RawMessage
 		if err := values.Decode(&value); errors.Is(err, io.EOF) {
 			break
 		} else if err != nil {
 			return nil, fmt.Errorf("it is not JSON: %w", err)
 		}
-		items, isList := value.([]any)
-		object, _ := value.(map[string]any)
-		h.partial = object["is_last_page"] == false
-		if _, isPage := object["items"]; isPage {
-			items, _ = object["items"].([]any)
-		} else if !isList {
-			items = []any{value}
+		items := []json.RawMessage{value}
+		var page importer.Members
+		if json.Unmarshal(value, &page) != nil {
+			_ = json.Unmarshal(bytes.Clone(value), &items) // anything but a list fails as a client below
+		}
+		h.partial = page.Text("is_last_page") == "false"
+		if page["items"] != nil {
+			items = importer.Read[[]json.RawMessage](page, "items")
+			h.gaps = append(h.gaps, page.ListGaps("a page's member", importer.Harmless{"next_page_token"})...)
 		}
 		for _, item := range items {
-			client, _ := item.(map[string]any)
-			if hydraClient(client).getText("client_id") == "" {
+			var client hydraClient
+			if json.Unmarshal(item, &client) != nil || client.getText("client_id") == "" {
 				return nil, fmt.Errorf("entry %d has no client_id", len(h.clients)+1)
 			}
 			h.clients = append(h.clients, client)
@@ -146,6 +166,7 @@ func (h *Export) Migrate(ctx context.Context, m *importer.Migration) error {
 	if err != nil {
 		return err
 	}
+	m.NoteServerGaps("Hydra", h.gaps)
 	if h.partial {
 		m.NoteServerGap("Hydra", "the file ends with a page that is not the last", "export the other pages with --page-token, and import them too")
 	}
@@ -155,6 +176,7 @@ func (h *Export) Migrate(ctx context.Context, m *importer.Migration) error {
 	m.NoteServerGap("Hydra", "an empty aud: a token without a requested audience gets the tenant's default audience, or else the issuer", importer.FixAudience)
 	m.NoteServerGap("Hydra", "tokens, consents, signing keys and older, rotated secrets", "clients get new tokens with their newest secret; let gateways accept both servers meanwhile")
 	m.NoteServerGap("Hydra", "the global lifespans and token strategy, which are not in the export", "compare them with the tenant's settings")
+	m.NoteServerGap("Hydra", "an empty scope: a request that names none gets all scopes of its client", "let applications name their scopes, or set their default_scopes")
 	var rows []*importer.Row
 	forUsers := false
 	for _, c := range h.clients {
@@ -205,7 +227,7 @@ func (h *Export) convertClient(m *importer.Migration, c hydraClient, scopes map[
 	method := cmp.Or(c.getText("token_endpoint_auth_method"), string(oauth.AuthSecretBasic))
 	r := &importer.Row{Name: c.getText("client_id")}
 	r.Body = map[string]any{
-		"client_id": r.Name, "enabled": true, "token_endpoint_auth_method": method, "skip_consent": c["skip_consent"] == true,
+		"client_id": r.Name, "enabled": true, "token_endpoint_auth_method": method, "skip_consent": c.IsOn("skip_consent"),
 	}
 	textFields := []string{
 		"client_name", "client_uri", "logo_uri", "policy_uri", "tos_uri", "jwks_uri", "sector_identifier_uri",
@@ -218,14 +240,14 @@ func (h *Export) convertClient(m *importer.Migration, c hydraClient, scopes map[
 		r.Body[field] = c.getList(field)
 	}
 	for _, channel := range []string{"frontchannel_logout_", "backchannel_logout_"} {
-		r.Body[channel+"session_required"] = c[channel+"session_required"] == true && c.getText(channel+"uri") != ""
+		r.Body[channel+"session_required"] = c.IsOn(channel+"session_required") && c.getText(channel+"uri") != ""
 	}
 	for _, field := range []string{"userinfo_signed_response_alg", "request_object_signing_alg"} {
 		if alg := c.getText(field); alg != "" && alg != "none" {
 			r.Body[field] = alg
 		}
 	}
-	if keys, _ := c["jwks"].(map[string]any); !importer.SameValue(keys["keys"], nil) { // Hydra writes {} for no keys
+	if keys := importer.Read[map[string]any](c.Members, "jwks"); !importer.SameValue(keys["keys"], nil) { // Hydra writes {} for no keys
 		r.Body["jwks"] = keys
 	} else if c.getText("jwks_uri") == "" {
 		// Hydra takes no request objects from a client without keys. Its command line still sets the algorithm.
@@ -234,7 +256,7 @@ func (h *Export) convertClient(m *importer.Migration, c hydraClient, scopes map[
 	if c.getText("subject_type") == "pairwise" {
 		r.NotePairwise()
 	}
-	if !importer.SameValue(c["metadata"], nil) && !importer.SameValue(c["metadata"], struct{}{}) || c.getText("owner") != "" {
+	if metadata := importer.Read[any](c.Members, "metadata"); c.getText("owner") != "" || !importer.SameValue(metadata, nil) {
 		r.NoteGap("its owner and metadata are left out", "keep them elsewhere if you need them")
 	}
 	r.SetTexts(map[string]string{"access_token_format": c.getText("access_token_strategy")})
@@ -254,12 +276,15 @@ func (h *Export) convertClient(m *importer.Migration, c hydraClient, scopes map[
 	r.SetLifetime("user_access_token_lifetime", c.getLifespan("access", userGrants...), importer.MaxAccessLifetime)
 	r.SetLifetime("id_token_lifetime", c.getLifespan("id", userGrants...), importer.MaxAccessLifetime)
 	r.SetLifetime("refresh_token_lifetime", c.getLifespan("refresh", userGrants...), importer.MaxRefreshLifetime)
-	if slices.ContainsFunc(userGrants, func(g string) bool { return strings.HasPrefix(c.getText(g+"_grant_refresh_token_lifespan"), "-") }) {
+	if slices.ContainsFunc(userGrants, func(g string) bool { return c.getDuration("refresh", g) < 0 }) {
 		r.NoteGap("refresh tokens that never expire", "set the client's refresh_token_lifetime, and let the application handle their end")
 	}
 	switch oauth.AuthMethod(method) {
 	case oauth.AuthSecretBasic, oauth.AuthSecretPost:
 		h.convertSecret(m, r, c.getText("client_secret"))
+		if ends := importer.Read[int64](c.Members, "client_secret_expires_at"); ends > 0 {
+			r.Body["client_secret_expires_at"] = ends
+		}
 	case oauth.AuthPrivateKeyJWT:
 		r.Body["token_endpoint_auth_signing_alg"] = cmp.Or(c.getText("token_endpoint_auth_signing_alg"), "RS256")
 		r.Body["assertion_audience_token_endpoint"] = true // the audience that Hydra asks for
@@ -267,6 +292,7 @@ func (h *Export) convertClient(m *importer.Migration, c hydraClient, scopes map[
 	default:
 		r.Refuse(fmt.Sprintf("it authenticates with %.64q", method), "register it by hand")
 	}
+	r.AccountFor(c.Members, "the member", harmlessMembers)
 	return r
 }
 
@@ -278,7 +304,7 @@ func (c hydraClient) noteLostSettings(r *importer.Row) {
 	if slices.ContainsFunc(c.getList("response_types"), func(t string) bool { return t != "code" }) {
 		r.NoteGap("its response types other than code", "change the application to response_type=code")
 	}
-	if c["skip_logout_consent"] == true {
+	if c.IsOn("skip_logout_consent") {
 		r.NoteGap("skip_logout_consent is left out", "let the application send id_token_hint when it signs a user out")
 	}
 	for _, token := range []string{"access", "id", "refresh"} {

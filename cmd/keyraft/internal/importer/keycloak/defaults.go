@@ -3,111 +3,230 @@ package keycloak
 import (
 	"cmp"
 	"encoding/json"
+	"slices"
+	"strconv"
 	"strings"
+
+	"github.com/keyraft/keyraft/cmd/keyraft/internal/importer"
 )
 
 // An export names every setting, but people also write realm files by hand. This file fills in what such a file
-// leaves out, and accepts the short forms that Keycloak accepts.
+// leaves out, and reads the names of old versions.
 
-// UnmarshalJSON reads a realm and fills in its defaults.
-func (r *Realm) UnmarshalJSON(text []byte) error {
-	type plain Realm
-	*r = Realm{
-		Enabled: true, LoginWithEmailAllowed: true, DefaultDefaultClientScopes: []string{"profile", "email"},
-		DefaultOptionalClientScopes: []string{"address", "phone"},
+// SetDefaults sets what Keycloak assumes for a realm.
+func (r *Realm) SetDefaults() {
+	r.Enabled, r.LoginWithEmailAllowed, r.DefaultSignatureAlgorithm = true, true, "RS256"
+	r.BrowserFlow, r.DirectGrantFlow = "browser", "direct grant"
+}
+
+// SetDefaults enables the client.
+func (c *realmClient) SetDefaults() { c.Enabled = true }
+
+// SetDefaults enables the provider.
+func (p *realmProvider) SetDefaults() { p.Enabled = true }
+
+// SetDefaults chooses OpenID Connect.
+func (s *realmScope) SetDefaults() { s.Protocol = openIDConnect }
+
+// upgrade gives the realm the form in which a current Keycloak would export it.
+func (r *Realm) upgrade() {
+	for name, lifetime := range map[string]struct {
+		field    *int64
+		standard int64
+	}{
+		"accessTokenLifespan":             {&r.AccessTokenLifespan, 300},
+		"ssoSessionIdleTimeout":           {&r.SSOSessionIdleTimeout, 1800},
+		"ssoSessionMaxLifespan":           {&r.SSOSessionMaxLifespan, 36_000},
+		"offlineSessionIdleTimeout":       {&r.OfflineSessionIdleTimeout, 30 * 86_400},
+		"offlineSessionMaxLifespan":       {&r.OfflineSessionMaxLifespan, 60 * 86_400},
+		"clientSessionIdleTimeout":        {&r.ClientSessionIdleTimeout, 0},
+		"clientSessionMaxLifespan":        {&r.ClientSessionMaxLifespan, 0},
+		"clientOfflineSessionIdleTimeout": {&r.ClientOfflineSessionIdleTimeout, 0},
+		"clientOfflineSessionMaxLifespan": {&r.ClientOfflineSessionMaxLifespan, 0},
+	} {
+		seconds, _ := strconv.ParseInt(r.Attributes.Text(name), 10, 64) // some versions repeat it as an attribute
+		*lifetime.field = cmp.Or(shortest(*lifetime.field, seconds), lifetime.standard)
 	}
-	if err := json.Unmarshal(text, (*plain)(r)); err != nil {
-		return err
+	r.OfflineSessionMaxLifespanEnabled = r.Attributes.IsOn("offlineSessionMaxLifespanEnabled") || r.OfflineSessionMaxLifespanEnabled
+	for i := range r.OAuthClients {
+		r.OAuthClients[i].ConsentRequired, r.OAuthClients[i].FullScopeAllowed = true, new(false)
 	}
-	r.DefaultRole.Name = cmp.Or(r.DefaultRole.Name, "default-roles-"+strings.ToLower(r.Realm))
-	for i := range r.ClientScopes {
-		r.ClientScopes[i].Protocol = cmp.Or(r.ClientScopes[i].Protocol, "openid-connect")
+	for _, c := range slices.Concat(r.Applications, r.OAuthClients) {
+		c.ClientID = cmp.Or(c.Name, c.ClientID)
+		r.Clients = append(r.Clients, c)
 	}
 	for i := range r.Clients {
-		if c := &r.Clients[i]; c.DefaultClientScopes == nil && c.OptionalClientScopes == nil {
-			c.DefaultClientScopes = r.DefaultDefaultClientScopes
-			c.OptionalClientScopes = r.DefaultOptionalClientScopes
-		}
+		c := &r.Clients[i]
+		// Authorization services turn the service account on, but then it gets no role for them.
+		c.managesResources = c.ServiceAccountsEnabled && c.AuthorizationServicesEnabled
+		c.ServiceAccountsEnabled = c.ServiceAccountsEnabled || c.AuthorizationServicesEnabled
+		directOnly := c.DirectGrantsOnly != nil && *c.DirectGrantsOnly
+		c.StandardFlowEnabled = cmp.Or(c.StandardFlowEnabled, new(len(c.RedirectURIs) > 0 && !directOnly))
+		c.DirectAccessGrantsEnabled = cmp.Or(c.DirectAccessGrantsEnabled, &directOnly)
+		c.FullScopeAllowed = cmp.Or(c.FullScopeAllowed, new(!c.ConsentRequired))
 	}
-	return nil
+	r.Roles.Client = preferNewer(r.Roles.Client, r.Roles.Application, r.Rest, "roles.application")
+	r.ClientScopeMappings = preferNewer(r.ClientScopeMappings, r.ApplicationScopeMappings, r.Rest, "applicationScopeMappings")
+	for i, path := range r.DefaultGroups {
+		r.DefaultGroups[i] = absoluteGroupPath(path)
+	}
+	for i := range r.Users {
+		r.Users[i].upgrade()
+	}
 }
 
-// UnmarshalJSON reads a client and fills in its defaults. Some of them depend on other members.
-func (c *realmClient) UnmarshalJSON(text []byte) error {
-	type plain realmClient
-	var given plain
-	if err := json.Unmarshal(text, &given); err != nil {
-		return err
+// preferNewer chooses between a member and its old name. If there are both, it leaves the old one to the report.
+func preferNewer[T any](newer, older map[string]T, rest importer.Members, oldName string) map[string]T {
+	if newer == nil {
+		return older
 	}
-	*c = realmClient{Enabled: true, StandardFlowEnabled: len(given.RedirectURIs) > 0, FullScopeAllowed: !given.ConsentRequired}
-	return json.Unmarshal(text, (*plain)(c))
+	if len(older) > 0 {
+		rest.Set(oldName, "ignored")
+	}
+	return newer
 }
 
-// UnmarshalJSON reads a user. A user without the member enabled is disabled, as in Keycloak.
-func (u *realmUser) UnmarshalJSON(text []byte) error {
-	type plain realmUser
-	err := json.Unmarshal(text, (*plain)(u))
+func (u *realmUser) upgrade() {
+	u.Username, u.Email = strings.ToLower(u.Username), strings.ToLower(u.Email)
+	u.ClientRoles = preferNewer(u.ClientRoles, u.ApplicationRoles, u.Rest, "applicationRoles")
 	for i, path := range u.Groups {
 		u.Groups[i] = absoluteGroupPath(path)
 	}
-	return err
+	for i := range u.Credentials {
+		c := &u.Credentials[i]
+		if c.HashedSaltedValue == "" || c.SecretData != "" {
+			continue
+		}
+		c.SecretData = string(encode(map[string]string{"value": c.HashedSaltedValue, "salt": c.Salt}))
+		c.CredentialData = string(encode(map[string]any{
+			"algorithm": c.Algorithm, "hashIterations": c.HashIterations, "subType": c.Type, "digits": c.Digits, "period": c.Period,
+		}))
+		if c.Type == "totp" {
+			c.Type = "otp"
+		}
+	}
 }
 
-// UnmarshalJSON reads an identity provider, which is enabled by default.
-func (p *realmProvider) UnmarshalJSON(text []byte) error {
-	type plain realmProvider
-	*p = realmProvider{Enabled: true}
-	return json.Unmarshal(text, (*plain)(p))
+// encode returns the JSON of a value that consists of texts, numbers and booleans.
+func encode(value any) json.RawMessage {
+	text, _ := json.Marshal(value) // such a value always encodes
+	return text
 }
 
 func absoluteGroupPath(path string) string { return "/" + strings.TrimPrefix(path, "/") }
 
-// settings holds attributes or the configuration of a mapper or provider.
-type settings map[string]string
-
-// UnmarshalJSON also accepts numbers and booleans as values.
-func (s *settings) UnmarshalJSON(text []byte) error {
-	var values map[string]json.RawMessage
-	err := json.Unmarshal(text, &values)
-	*s = settings{}
-	for name, value := range values {
-		(*s)[name] = jsonAsText(value)
+// addBuiltins adds the scopes and roles that Keycloak creates if the file does not have them.
+func (r *Realm) addBuiltins() {
+	isDefined := func(name string) bool { return r.findScope(name) != nil }
+	if r.Attributes.IsOn("CreateDefaultClientScopes") || r.ClientScopes == nil {
+		r.ClientScopes = append(r.ClientScopes, slices.DeleteFunc(builtinScopes(), func(s realmScope) bool { return isDefined(s.Name) })...)
+		r.DefaultDefaultClientScopes = append(r.DefaultDefaultClientScopes, "profile", "email", "roles", "web-origins", "acr", "basic")
+		r.DefaultOptionalClientScopes = append(r.DefaultOptionalClientScopes, "address", "phone", "microprofile-jwt")
 	}
-	return err
+	if r.DefaultDefaultClientScopes == nil && r.DefaultOptionalClientScopes == nil {
+		r.DefaultOptionalClientScopes = slices.DeleteFunc([]string{"profile", "email", "address", "phone"}, isDefined)
+	}
+	if r.findScope(offlineAccess) == nil {
+		r.ClientScopes = append(r.ClientScopes, realmScope{Name: offlineAccess, Protocol: openIDConnect})
+		r.DefaultOptionalClientScopes = append(r.DefaultOptionalClientScopes, offlineAccess)
+	}
+	// Keycloak asks for the role before it issues an offline token, with or without this mapping.
+	r.ScopeMappings = append(r.ScopeMappings, realmScopeMapping{ClientScope: offlineAccess, Roles: []string{offlineAccess}})
+	for i := range r.Clients {
+		if c := &r.Clients[i]; c.DefaultClientScopes == nil && c.OptionalClientScopes == nil {
+			c.DefaultClientScopes, c.OptionalClientScopes = r.DefaultDefaultClientScopes, r.DefaultOptionalClientScopes
+		}
+	}
+	r.addBuiltinRoles()
 }
 
-// attributeValues holds the values of a user's attribute.
-type attributeValues []string
-
-// UnmarshalJSON also accepts a single value in place of a list.
-func (v *attributeValues) UnmarshalJSON(text []byte) error {
-	if text[0] != '[' && string(text) != "null" {
-		*v = attributeValues{jsonAsText(text)}
-		return nil
+func (r *Realm) addBuiltinRoles() {
+	// define returns the index of a realm role, and whether the file lacked it.
+	define := func(name string) (int, bool) {
+		if i := slices.IndexFunc(r.Roles.Realm, func(role realmRole) bool { return role.Name == name }); i >= 0 {
+			return i, false
+		}
+		r.Roles.Realm = append(r.Roles.Realm, realmRole{Name: name})
+		return len(r.Roles.Realm) - 1, true
 	}
-	var values []json.RawMessage
-	if err := json.Unmarshal(text, &values); err != nil {
-		return err
+	if _, isNew := define(offlineAccess); isNew {
+		r.DefaultRoles = append(r.DefaultRoles, offlineAccess)
 	}
-	*v = nil
-	for _, value := range values {
-		*v = append(*v, jsonAsText(value))
+	// Keycloak looks for this role after it has created those that users name.
+	const uma = "uma_authorization"
+	if _, isNew := define(uma); isNew && !slices.ContainsFunc(r.Users, func(u realmUser) bool { return slices.Contains(u.RealmRoles, uma) }) {
+		r.DefaultRoles = append(r.DefaultRoles, uma)
 	}
-	return nil
+	r.DefaultRole.Name = cmp.Or(r.DefaultRole.Name, "default-roles-"+strings.ToLower(r.Realm))
+	i, _ := define(r.DefaultRole.Name)
+	defaults := &r.Roles.Realm[i].Composites
+	defaults.Realm = append(defaults.Realm, r.DefaultRoles...)
+	for _, c := range r.Clients {
+		defaults.Client = appendAt(defaults.Client, c.ClientID, c.DefaultRoles...)
+	}
+	if !slices.ContainsFunc(r.Clients, func(c realmClient) bool { return c.ClientID == "account" }) {
+		defaults.Client = appendAt(defaults.Client, "account", "view-profile", "manage-account")
+		manager := realmRole{Name: "manage-account"}
+		manager.Composites.Client = map[string][]string{"account": {"manage-account-links"}}
+		r.Roles.Client = appendAt(r.Roles.Client, "account", manager)
+	}
 }
 
-// jsonAsText returns the content of a JSON string, "" for null, and the JSON text of any other value.
-func jsonAsText(value json.RawMessage) (text string) {
-	if json.Unmarshal(value, &text) != nil {
-		return string(value)
+// appendAt appends to a list in a map, which may be nil.
+func appendAt[T any](lists map[string][]T, key string, items ...T) map[string][]T {
+	if lists == nil {
+		lists = map[string][]T{}
 	}
-	return text
+	if len(items) > 0 {
+		lists[key] = append(lists[key], items...)
+	}
+	return lists
 }
 
-// defineUsedRoles adds the roles that users or groups have but the file does not define.
+// builtinScopes returns the client scopes of a new realm in Keycloak 26, with the mappers that need a rule here.
+func builtinScopes() []realmScope {
+	mapper := func(kind, claim string, settings ...string) realmMapper {
+		m := realmMapper{Name: claim, ProtocolMapper: kind, Config: importer.Members{}}
+		for _, setting := range append(settings, "claim.name="+claim, "access.token.claim=true") {
+			name, value, _ := strings.Cut(setting, "=")
+			m.Config.Set(name, value)
+		}
+		return m
+	}
+	const inID, list, boolean = "id.token.claim=true", "multivalued=true", "jsonType.label=boolean"
+	attribute := func(claim, name string, settings ...string) realmMapper {
+		return mapper(attributeMapper, claim, append(settings, inID, "user.attribute="+name)...)
+	}
+	scope := func(name string, isShown bool, mappers ...realmMapper) realmScope {
+		s := realmScope{Name: name, Protocol: openIDConnect, ProtocolMappers: mappers, Attributes: importer.Members{}}
+		s.Attributes.Set("include.in.token.scope", strconv.FormatBool(isShown))
+		return s
+	}
+	profile := []realmMapper{
+		mapper(nameMapper, "name", inID), attribute("preferred_username", "username"), attribute("given_name", "firstName"),
+		attribute("family_name", "lastName"), attribute("middle_name", "middleName"),
+	}
+	for _, name := range []string{"nickname", "profile", "picture", "website", "gender", "birthdate", "zoneinfo", "locale"} {
+		profile = append(profile, attribute(name, name))
+	}
+	return []realmScope{
+		scope("profile", true, profile...),
+		scope("email", true, attribute("email", "email"),
+			mapper(propertyMapper, "email_verified", inID, boolean, "user.attribute=emailVerified")),
+		scope("address", true, mapper(addressMapper, "address", inID)),
+		scope("phone", true, attribute("phone_number", "phoneNumber"), attribute("phone_number_verified", "phoneNumberVerified", boolean)),
+		scope("microprofile-jwt", true, attribute("upn", "username"), mapper(realmRoleMapper, "groups", inID, list)),
+		scope("roles", false, mapper(realmRoleMapper, "realm_access.roles", list),
+			mapper(clientRoleMapper, "resource_access.${client_id}.roles", list), mapper(roleAudienceMapper, "aud")),
+		scope("web-origins", false, mapper(originsMapper, "allowed-origins")), scope("acr", false), scope("basic", false),
+	}
+}
+
+// defineUsedRoles records which roles somebody has, and adds those that the file does not define.
 func (k *converter) defineUsedRoles() {
 	define := func(refs []roleRef) {
-		for _, ref := range refs {
+		for _, ref := range k.expandRoles(refs) {
+			k.held[ref] = true
 			if k.definitions[ref] == nil {
 				k.definitions[ref] = &realmRole{Name: ref.name}
 			}
@@ -118,5 +237,10 @@ func (k *converter) defineUsedRoles() {
 	}
 	for i := range k.realm.Users {
 		define(refsOf(k.realm.Users[i].RealmRoles, k.realm.Users[i].ClientRoles))
+	}
+	for i := range k.realm.Clients {
+		if c := &k.realm.Clients[i]; c.ServiceAccountsEnabled {
+			define(k.allRolesOf(k.serviceAccountOf(c)))
+		}
 	}
 }

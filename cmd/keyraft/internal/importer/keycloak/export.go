@@ -2,9 +2,9 @@ package keycloak
 
 import (
 	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -15,27 +15,23 @@ import (
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
 )
 
-// Realm holds the parts of a Keycloak realm export that the import reads. A users file has the same
-// form, with only the realm's name and users. Field names match the JSON without regard to case.
+// Realm holds the parts of a Keycloak realm export that the import converts; see importer.Decode. A users file has the
+// same form, with only the realm's name and users.
 type Realm struct {
-	Realm                            string
-	Enabled                          bool
-	VerifyEmail                      bool
-	LoginWithEmailAllowed            bool
-	RegistrationAllowed              bool
-	DefaultSignatureAlgorithm        string
-	PasswordPolicy                   string
-	BrowserFlow                      string
-	AccessTokenLifespan              int64 // seconds, like the following
-	SSOSessionIdleTimeout            int64
-	SSOSessionMaxLifespan            int64
-	OfflineSessionIdleTimeout        int64
-	OfflineSessionMaxLifespan        int64
-	OfflineSessionMaxLifespanEnabled bool
+	Realm, DefaultSignatureAlgorithm, PasswordPolicy, BrowserFlow, DirectGrantFlow string
+
+	Enabled, VerifyEmail, LoginWithEmailAllowed, RegistrationAllowed, BruteForceProtected, RevokeRefreshToken bool
+
+	AccessTokenLifespan                                              int64 // seconds, like the following
+	SSOSessionIdleTimeout, SSOSessionMaxLifespan                     int64
+	ClientSessionIdleTimeout, ClientSessionMaxLifespan               int64
+	OfflineSessionIdleTimeout, OfflineSessionMaxLifespan             int64
+	ClientOfflineSessionIdleTimeout, ClientOfflineSessionMaxLifespan int64
+	OfflineSessionMaxLifespanEnabled                                 bool
 
 	Roles struct {
-		Realm  []realmRole
-		Client map[string][]realmRole
+		Realm               []realmRole
+		Client, Application map[string][]realmRole
 	}
 	DefaultDefaultClientScopes, DefaultOptionalClientScopes []string // for clients that name no scopes
 
@@ -50,67 +46,83 @@ type Realm struct {
 	IdentityProviders       []realmProvider
 	IdentityProviderMappers []struct{ IdentityProviderAlias string }
 	AuthenticationFlows     []realmFlow
+	RequiredActions         []struct{ Enabled, DefaultAction bool }
 	Components              map[string][]struct{ Name, ProviderID string }
-	ClientPolicies          struct{ Policies []struct{} }
-	SMTPServer              struct{ Host string }
-	Organizations           []struct{}
-	FederatedUsers          []struct{}
+	ClientPolicies          struct{ Policies []importer.Members }
+	SMTPServer              importer.Members
+	Organizations           []importer.Members
+	FederatedUsers          []importer.Members
+
+	// The names in old versions. Realm.upgrade moves their content.
+	Applications, OAuthClients []realmClient
+	ApplicationScopeMappings   map[string][]realmScopeMapping
+	DefaultRoles               []string
+
+	Attributes, Rest importer.Members
 }
 
 type realmRole struct {
 	Name, Description string
 	Composites        struct {
-		Realm  []string
-		Client map[string][]string
+		Realm               []string
+		Client, Application map[string][]string
 	}
+	Rest importer.Members
 }
 
 type realmGroup struct {
-	Name, Path  string
-	RealmRoles  []string
-	ClientRoles map[string][]string
-	Attributes  map[string]attributeValues
-	SubGroups   []realmGroup
+	Name, Path              string
+	RealmRoles              []string
+	ClientRoles, Attributes map[string][]string
+	SubGroups               []realmGroup
+	Rest                    importer.Members
 }
 
 type realmScope struct {
 	Name, Description, Protocol string
-	Attributes                  settings
 	ProtocolMappers             []realmMapper
+	Attributes, Rest            importer.Members
 }
 
+// realmScopeMapping names roles that the tokens of a client, or those with a scope, may show.
 type realmScopeMapping struct {
-	ClientScope string // empty if the mapping is about a client
-	Roles       []string
+	Client, ClientScope string // one of them
+	Roles               []string
 }
 
 type realmMapper struct {
-	Name, ProtocolMapper string
-	Config               settings
+	Name, Protocol, ProtocolMapper string
+	Config                         importer.Members
 }
 
 type realmClient struct {
 	ClientID, Name, Protocol, RootURL, BaseURL string
 	ClientAuthenticatorType, Secret            string
 
-	Enabled, PublicClient, BearerOnly, ConsentRequired, FullScopeAllowed, FrontchannelLogout bool
+	Enabled, PublicClient, BearerOnly, ConsentRequired, FrontchannelLogout bool
 
-	StandardFlowEnabled, ImplicitFlowEnabled, DirectAccessGrantsEnabled, ServiceAccountsEnabled, AuthorizationServicesEnabled bool
+	ImplicitFlowEnabled, ServiceAccountsEnabled, AuthorizationServicesEnabled bool
 
-	RedirectURIs, WebOrigins, DefaultClientScopes, OptionalClientScopes []string
-	Attributes, AuthenticationFlowBindingOverrides                      settings
-	ProtocolMappers                                                     []realmMapper
+	// The defaults of these depend on other members.
+	StandardFlowEnabled, DirectAccessGrantsEnabled, DirectGrantsOnly, FullScopeAllowed *bool
+
+	RedirectURIs, WebOrigins, DefaultClientScopes, OptionalClientScopes, DefaultRoles []string
+	AuthenticationFlowBindingOverrides                                                map[string]string
+	ProtocolMappers                                                                   []realmMapper
+	Attributes, Rest                                                                  importer.Members
+
+	managesResources bool // a service account that Keycloak creates gets the role uma_protection
 }
 
 type realmUser struct {
-	ID, Username, Email, FirstName, LastName string
-	ServiceAccountClientID, FederationLink   string
-	Enabled, EmailVerified                   bool
-	RealmRoles, Groups, RequiredActions      []string
-	ClientRoles                              map[string][]string
-	Attributes                               map[string]attributeValues
-	Credentials                              []realmCredential
-	FederatedIdentities                      []struct{ IdentityProvider, UserID string }
+	ID, Username, Email, FirstName, LastName  string
+	ServiceAccountClientID, FederationLink    string
+	Enabled, EmailVerified                    bool // a user is disabled by default, as in Keycloak
+	RealmRoles, Groups, RequiredActions       []string
+	ClientRoles, ApplicationRoles, Attributes map[string][]string
+	Credentials                               []realmCredential
+	FederatedIdentities                       []struct{ IdentityProvider, UserID string }
+	Rest                                      importer.Members
 }
 
 // realmCredential is a password or a second factor. SecretData and CredentialData are JSON texts.
@@ -118,13 +130,17 @@ type realmUser struct {
 type realmCredential struct {
 	Type, SecretData, CredentialData, Value string
 	Temporary                               bool
+
+	// Before Keycloak 8, these took the place of the JSON texts.
+	HashedSaltedValue, Salt, Algorithm string
+	HashIterations, Digits, Period     int64
 }
 
 type realmProvider struct {
 	Alias, DisplayName, ProviderID                      string
 	FirstBrokerLoginFlowAlias, PostBrokerLoginFlowAlias string
 	Enabled, TrustEmail, LinkOnly                       bool
-	Config                                              settings
+	Config, Rest                                        importer.Members
 }
 
 type realmFlow struct {
@@ -188,6 +204,7 @@ func readRealmWithUsers(path, name string) (*Realm, error) {
 		if more.Realm == realm.Realm { // shop-federated-users-0.json may belong to the realm shop-federated
 			realm.Users = append(realm.Users, more.Users...)
 			realm.FederatedUsers = append(realm.FederatedUsers, more.FederatedUsers...)
+			maps.Copy(realm.Rest, more.Rest)
 		}
 	}
 	return realm, nil
@@ -209,10 +226,10 @@ func readRealmFile(path, name string) (*Realm, error) {
 func parseRealm(text []byte, name string) (*Realm, error) {
 	realms := make([]Realm, 1)
 	var into any = &realms[0]
-	if text = bytes.TrimLeft(text, "\ufeff \t\r\n"); bytes.HasPrefix(text, []byte("[")) {
+	if text = bytes.Trim(text, "\ufeff \t\r\n"); bytes.HasPrefix(text, []byte("[")) {
 		into = &realms
 	}
-	if err := json.Unmarshal(text, into); err != nil {
+	if err := importer.Decode(text, into); err != nil {
 		return nil, fmt.Errorf("it is not a realm export of Keycloak: %w", err)
 	}
 	names := make([]string, len(realms))
@@ -223,6 +240,8 @@ func parseRealm(text []byte, name string) (*Realm, error) {
 	if err != nil {
 		return nil, err
 	}
+	realms[i].upgrade()
+	realms[i].addBuiltins()
 	return &realms[i], nil
 }
 

@@ -12,7 +12,6 @@ import (
 	"unicode"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/importer"
-	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
@@ -21,6 +20,9 @@ type roleRef struct{ client, name string }
 
 // offlineAccess is both the scope for offline tokens and the realm role that Keycloak requires for it.
 const offlineAccess = "offline_access"
+
+// openIDConnect is the protocol of the clients, scopes and mappers that can come along.
+const openIDConnect = "openid-connect"
 
 // Limits of the admin API for roles, groups and scopes.
 const (
@@ -34,11 +36,17 @@ type converter struct {
 	*importer.Migration
 	realm       *Realm
 	definitions map[roleRef]*realmRole
-	groupRoles  map[string][]roleRef // by path, with the roles of parent groups
+	groupRoles  map[string][]roleRef     // by path, with the roles of parent groups
+	lineages    map[string][]*realmGroup // by path: the group, then its parents
+	readers     map[string][]realmMapper // by the name of the user attribute that they copy
+	held        map[roleRef]bool         // by a user, a group or a service account
 	accounts    map[string]*realmUser
 	needsFactor bool // the login flow requires a second factor from everybody
 	// limitsOffline is true if some user lacks the role offline_access. Only then must the scope require it.
 	limitsOffline bool
+	usesOffline   bool // some user has that role
+	// hasNamesakes is true if a role of the tenant would look like one of the realm in tokens.
+	hasNamesakes bool
 
 	roles                     map[roleRef]*importer.Row
 	groups, scopes, providers map[string]*importer.Row // by path, name and alias
@@ -48,7 +56,7 @@ func newConverter(m *importer.Migration, realm *Realm) *converter {
 	k := &converter{
 		Migration: m, realm: realm, definitions: map[roleRef]*realmRole{}, groupRoles: map[string][]roleRef{}, accounts: map[string]*realmUser{},
 		roles: map[roleRef]*importer.Row{}, groups: map[string]*importer.Row{}, scopes: map[string]*importer.Row{},
-		providers: map[string]*importer.Row{},
+		providers: map[string]*importer.Row{}, lineages: map[string][]*realmGroup{}, readers: realm.listReaders(), held: map[roleRef]bool{},
 	}
 	for i, role := range realm.Roles.Realm {
 		k.definitions[roleRef{"", role.Name}] = &realm.Roles.Realm[i]
@@ -59,14 +67,16 @@ func newConverter(m *importer.Migration, realm *Realm) *converter {
 		}
 	}
 	k.collectGroups("", nil, realm.Groups)
-	k.defineUsedRoles()
 	for i := range realm.Users {
 		if u := &realm.Users[i]; u.ServiceAccountClientID != "" {
 			k.accounts[u.ServiceAccountClientID] = u
-		} else if !k.limitsOffline {
-			k.limitsOffline = !slices.Contains(k.allRolesOf(u), roleRef{"", offlineAccess})
+		} else if slices.Contains(k.allRolesOf(u), roleRef{"", offlineAccess}) {
+			k.usesOffline = true
+		} else {
+			k.limitsOffline = true
 		}
 	}
+	k.defineUsedRoles()
 	return k
 }
 
@@ -93,6 +103,7 @@ func (r *Realm) Migrate(ctx context.Context, m *importer.Migration) error {
 // checkRealm reports the realm's settings that stay behind.
 func (k *converter) checkRealm() {
 	realm := k.realm
+	hasDefaultAction := slices.Contains(realm.RequiredActions, struct{ Enabled, DefaultAction bool }{true, true})
 	for _, gap := range []struct {
 		applies   bool
 		what, fix string
@@ -100,15 +111,21 @@ func (k *converter) checkRealm() {
 		{!realm.Enabled, "the realm is disabled, so its clients, users and identity providers are disabled", "enable the realm and export it again"},
 		{len(realm.Users) == len(k.accounts), "the export has no users", "if the realm has users, export it with 'kc.sh export'; the admin console leaves them out"},
 		{true, "sessions, refresh tokens, consents and signing keys", "users sign in again; let gateways accept both servers meanwhile"},
-		{true, "the claims realm_access and resource_access", "let APIs read the claim roles, where a client role is CLIENT/ROLE"},
-		{true, "the aud that Keycloak takes from a user's client roles: without an audience mapper, a token gets the tenant's default audience, or else the issuer", importer.FixAudience},
-		{true, "what Keycloak's own scopes add to access tokens, except the user name, email address, realm roles and audiences", "add the claims that APIs read to access_token_claims"},
+		{true, "an empty aud: without an audience mapper or client roles, a token gets the tenant's default audience, or else the issuer", importer.FixAudience},
+		{true, `the values of "acr" and "updated_at", which this server sets itself`, "let applications accept this server's values"},
+		{true, "the idle limit of the login page's session, which is 2 hours here, and the lifetime of pushed requests, which is 90 seconds", "lower a client's default_max_age if its users must sign in more often"},
+		{!realm.RevokeRefreshToken, "reusable refresh tokens: here each use replaces the token", "let applications store the new token, or turn refresh_token_rotation off"},
+		{!realm.OfflineSessionMaxLifespanEnabled, "offline tokens without a maximum lifetime: here they end after a year", "raise a client's offline_token_lifetime if that is too short"},
+		{realm.BruteForceProtected, "the settings of brute force detection", "set lockout_failures, lockout_window and lockout_time with 'keyraft tenant set'"},
+		{hasDefaultAction, "the required actions for new users", "set must_change_password or second_factor when you create a user"},
+		{true, "the mappers of client scopes become claim rules of the clients that have the scope now", "give a new client claim_rules, or the token profile keycloak"},
+		{true, "empty claims: a token leaves out an empty text, list or object", "let applications accept a missing claim"},
 		{true, "themes", "set the tenant's branding"},
 		{realm.PasswordPolicy != "", "the password policy", "set password_min_length and password_refused with 'keyraft tenant set'"},
 		{realm.RegistrationAllowed, "users cannot register themselves", "create users through the admin API"},
 		{k.hasDefaultRights(), "the default roles and groups for new users; imported users keep theirs", "name the roles and groups when you create a user"},
-		{hasGroupAttributes(realm.Groups), "the attributes of groups", "set them as claims of the members, if tokens need them"},
-		{realm.SMTPServer.Host != "", "the mail server", "configure it in the settings of the nodes"},
+		{hasGroupAttributes(realm.Groups), "the attributes of groups: members get a copy of those that go into tokens", "change the claims of a user who joins or leaves such a group"},
+		{realm.SMTPServer.Text("host") != "", "the mail server", "configure it in the settings of the nodes"},
 		{len(realm.ClientPolicies.Policies) > 0, "client policies", "set the same rules, such as require_pkce, with 'keyraft tenant set'"},
 		{len(realm.Organizations) > 0, "organizations", "use groups or tenants"},
 		{len(realm.FederatedUsers) > 0, "the data that Keycloak keeps about users of other stores", "assign their roles here, or map them from the directory"},
@@ -117,16 +134,28 @@ func (k *converter) checkRealm() {
 			k.NoteServerGap(realm.Realm, gap.what, gap.fix)
 		}
 	}
-	for _, store := range realm.Components["org.keycloak.storage.UserStorageProvider"] {
-		k.NoteServerGap(realm.Realm, fmt.Sprintf("the user federation %.64q (%.32s)", store.Name, store.ProviderID), "connect the directory with 'keyraft user-store create'")
+	for _, kind := range slices.Sorted(maps.Keys(realm.Components)) {
+		for _, component := range realm.Components[kind] {
+			switch kind[strings.LastIndex(kind, ".")+1:] {
+			case "KeyProvider", "ClientRegistrationPolicy": // keys are reported above, and registration stays as the tenant has it
+			case "UserStorageProvider":
+				k.NoteServerGap(realm.Realm, fmt.Sprintf("the user federation %.64q (%.32s)", component.Name, component.ProviderID),
+					"connect the directory with 'keyraft user-store create'")
+			default:
+				k.NoteServerGap(realm.Realm, fmt.Sprintf("the component %.64q (%.100s)", component.ProviderID, kind), "check what it does in Keycloak, and set the same by hand")
+			}
+		}
 	}
 	k.checkFlow(realm.BrowserFlow, true, map[string]bool{})
+	k.checkFlow(realm.DirectGrantFlow, true, map[string]bool{})
+	k.NoteServerGaps(realm.Realm, realm.Rest.ListGaps("the member", harmlessInRealm))
+	k.NoteServerGaps(realm.Realm, realm.Attributes.ListGaps("the attribute", harmlessInRealm))
 }
 
 // hasDefaultRights reports whether Keycloak gives each new user a group, or a role that is not built in.
 func (k *converter) hasDefaultRights() bool {
 	roles := k.expandRoles([]roleRef{{"", k.realm.DefaultRole.Name}})
-	isCustom := func(ref roleRef) bool { return !k.isBuiltinRole(ref) && ref.name != offlineAccess }
+	isCustom := func(ref roleRef) bool { return !k.isBuiltinRole(ref) }
 	return len(k.realm.DefaultGroups) > 0 || slices.ContainsFunc(roles, isCustom)
 }
 
@@ -149,11 +178,11 @@ func (k *converter) checkFlow(alias string, always bool, seen map[string]bool) {
 		switch step.Authenticator {
 		case "":
 			k.checkFlow(step.FlowAlias, always && step.Requirement != "CONDITIONAL", seen)
-		case "auth-otp-form", "webauthn-authenticator":
-			k.needsFactor = k.needsFactor || always
+		case "auth-otp-form", "webauthn-authenticator", "direct-grant-validate-otp":
+			k.needsFactor = k.needsFactor || always && step.Requirement != "OPTIONAL" // as conditions were written before Keycloak 8
 		case "auth-cookie", "identity-provider-redirector", "organization", "auth-username-password-form",
 			"auth-username-form", "auth-password-form", "conditional-user-configured", "conditional-credential",
-			"auth-recovery-authn-code-form":
+			"auth-recovery-authn-code-form", "direct-grant-validate-username", "direct-grant-validate-password":
 		default:
 			k.NoteServerGap(k.realm.Realm, fmt.Sprintf("the step %.64s of the login flow", step.Authenticator), "check whom it stops; set second_factor or enabled for those users before they sign in")
 		}
@@ -164,8 +193,8 @@ func refsOf(realm []string, clients map[string][]string) (refs []roleRef) {
 	for _, name := range realm {
 		refs = append(refs, roleRef{"", name})
 	}
-	for client, names := range clients {
-		for _, name := range names {
+	for _, client := range slices.Sorted(maps.Keys(clients)) {
+		for _, name := range clients[client] {
 			refs = append(refs, roleRef{client, name})
 		}
 	}
@@ -181,6 +210,9 @@ func (k *converter) expandRoles(refs []roleRef) (all []roleRef) {
 			all = append(all, ref)
 			if role := k.definitions[ref]; role != nil {
 				next = append(next, refsOf(role.Composites.Realm, role.Composites.Client)...)
+				if role.Composites.Client == nil {
+					next = append(next, refsOf(nil, role.Composites.Application)...)
+				}
 			}
 		}
 	}
@@ -218,13 +250,12 @@ func (k *converter) isBuiltinClient(id string) bool {
 	return k.isAdminClient(id) || slices.Contains(builtins, id)
 }
 
-// isBuiltinRole reports whether a role has a meaning only inside Keycloak.
+// isBuiltinRole reports whether a role is one that Keycloak defines. It comes along only if tokens show it.
 func (k *converter) isBuiltinRole(ref roleRef) bool {
 	if ref.client != "" {
 		return k.isBuiltinClient(ref.client) || ref.name == "uma_protection"
 	}
-	isHeldByAll := ref.name == offlineAccess && !k.limitsOffline
-	return ref.name == "uma_authorization" || ref.name == k.realm.DefaultRole.Name || isHeldByAll
+	return ref.name == "uma_authorization" || ref.name == k.realm.DefaultRole.Name || ref.name == offlineAccess
 }
 
 // convertRoles names the realm's roles. A role gets the realm's name as a prefix if its own name already gives
@@ -243,16 +274,21 @@ func (k *converter) convertRoles(ctx context.Context) (rows []*importer.Row, err
 	for _, ref := range slices.SortedFunc(maps.Keys(k.definitions), func(x, y roleRef) int {
 		return cmp.Or(strings.Compare(x.client, y.client), strings.Compare(x.name, y.name))
 	}) {
-		if k.isBuiltinRole(ref) {
+		if k.isAdminClient(ref.client) || k.isBuiltinRole(ref) && !k.held[ref] {
 			continue
 		}
 		r := &importer.Row{Name: ref.name}
 		if ref.client != "" {
 			r.Name = ref.client + "/" + ref.name
 		}
+		inTokens := r.Name
+		if ref.client == "" && strings.Contains(ref.name, "/") {
+			inTokens = "/" + ref.name
+		}
 		taken, err := isTaken(r.Name)
 		if err == nil && taken {
-			r.NoteGap(fmt.Sprintf("the name %.100s, because a role of this name has its own rights here", r.Name), "let APIs accept the new name")
+			r.NoteGap(fmt.Sprintf("the name %.100s, because a role of this name has its own rights here", r.Name), "use the new name when you assign it; tokens keep the old one")
+			k.hasNamesakes = k.hasNamesakes || r.Name != "admin" // administrators can give themselves any role anyway
 			r.Name = k.realm.Realm + "/" + r.Name
 			taken, err = isTaken(r.Name)
 		}
@@ -263,6 +299,13 @@ func (k *converter) convertRoles(ctx context.Context) (rows []*importer.Row, err
 			r.Refuse("a role of this name has its own rights here", "assign it by hand where you intend that")
 		}
 		r.Body = map[string]any{"name": r.Name, "description": strings.TrimSpace(cleanDescription(k.definitions[ref].Description) + " " + mark)}
+		if inTokens != r.Name {
+			r.Body["keycloak_name"] = inTokens
+		}
+		if ref.client != "" && strings.Contains(ref.name, "/") {
+			r.Refuse("the slash in its name would make it the role of another client in tokens", "rename it in Keycloak")
+		}
+		r.AccountFor(k.definitions[ref].Rest, "the member", harmlessInRole)
 		checkNameAndRoles(r, nil)
 		k.roles[ref] = r
 		rows = append(rows, r)
@@ -299,6 +342,7 @@ func (k *converter) collectGroups(parent string, inherited []roleRef, groups []r
 		} else {
 			k.groupRoles[path] = refs
 		}
+		k.lineages[path] = append([]*realmGroup{&g}, k.lineages[parent]...)
 		k.collectGroups(path, refs, g.SubGroups)
 	}
 }
@@ -309,6 +353,7 @@ func (k *converter) convertGroups() (rows []*importer.Row) {
 		roles := k.nameRoles(k.groupRoles[path])
 		r.Body = map[string]any{"name": r.Name, "roles": roles}
 		checkNameAndRoles(r, roles)
+		r.AccountFor(k.lineages[path][0].Rest, "the member", harmlessInGroup)
 		k.groups[path] = r
 		rows = append(rows, r)
 	}
@@ -320,19 +365,35 @@ func isStandardScope(name string) bool {
 	return slices.Contains([]string{"openid", "profile", "email", "phone", "address", offlineAccess}, name)
 }
 
-// isTechnicalScope reports whether a client scope only switches a feature of Keycloak on.
-func isTechnicalScope(name string) bool {
-	return slices.Contains([]string{"roles", "web-origins", "acr", "basic", "service_account", "microprofile-jwt", "organization"}, name)
+// isOutOfUse reports whether the scope is offline_access, and no user can get it. The clients then lose it, because a
+// required role would take it from the tenant's other users too.
+func (k *converter) isOutOfUse(scope string) bool {
+	return scope == offlineAccess && k.limitsOffline && !k.usesOffline
+}
+
+// isHidden reports whether Keycloak leaves the scope's name out of tokens.
+func (s *realmScope) isHidden() bool { return s.Attributes.Text("include.in.token.scope") == "false" }
+
+func (r *Realm) findScope(name string) *realmScope {
+	if i := slices.IndexFunc(r.ClientScopes, func(s realmScope) bool { return s.Name == name }); i >= 0 {
+		return &r.ClientScopes[i]
+	}
+	return nil
 }
 
 // requiredRolesOf returns the roles of which a user needs one to get a scope. None means that everybody gets it.
-func (k *converter) requiredRolesOf(scope string) (refs []roleRef) {
+func (k *converter) requiredRolesOf(scope string) []roleRef {
 	if scope == offlineAccess && !k.limitsOffline {
 		return nil
 	}
+	return k.mappedRolesOf("", scope)
+}
+
+// mappedRolesOf returns the roles in the scope mappings of a client or of a scope. One of the two is "".
+func (k *converter) mappedRolesOf(clientID, scope string) (refs []roleRef) {
 	add := func(client string, mappings []realmScopeMapping) {
 		for _, m := range mappings {
-			if m.ClientScope != scope {
+			if m.Client != clientID || m.ClientScope != scope {
 				continue
 			}
 			for _, name := range m.Roles {
@@ -350,14 +411,33 @@ func (k *converter) requiredRolesOf(scope string) (refs []roleRef) {
 func (k *converter) convertScopes() (rows []*importer.Row) {
 	for _, s := range k.realm.ClientScopes {
 		required := k.requiredRolesOf(s.Name)
-		needsNoRecord := isTechnicalScope(s.Name) || isStandardScope(s.Name) && len(required) == 0
-		if s.Protocol != "openid-connect" || needsNoRecord {
+		if s.Protocol != openIDConnect { // it serves only clients that are refused
+			continue
+		}
+		if k.isOutOfUse(s.Name) {
+			k.NoteServerGap(k.realm.Realm, "the scope offline_access, because no user has its role", "add it to the clients that need offline tokens")
 			continue
 		}
 		r := &importer.Row{Name: s.Name}
+		var audiences []string
+		if !isStandardScope(s.Name) { // every client of the tenant can have those
+			audiences = audiencesOf(s.ProtocolMappers)
+		}
+		if s.isHidden() {
+			r.NoteGap("Keycloak leaves its name out of tokens; here they have it if it is requested or requires a role", "make sure that no API takes the name for a right")
+		}
+		r.AccountFor(s.Rest, "the member", harmlessInScope)
+		r.AccountFor(s.Attributes, "the attribute", harmlessInScope)
+		if isStandardScope(s.Name) && len(required) == 0 { // it needs no record
+			for _, gap := range r.Gaps {
+				k.NoteServerGap(k.realm.Realm, fmt.Sprintf("the scope %q: %s", s.Name, gap.What), gap.Fix)
+			}
+			continue
+		}
 		roles := k.nameRoles(required)
 		r.Body = map[string]any{
-			"name": s.Name, "description": cleanDescription(s.Description), "roles": roles, "includes": []string{}, "claims": claimsOfScope(s),
+			"name": s.Name, "description": cleanDescription(s.Description), "roles": roles, "audiences": audiences,
+			"includes": []string{}, "claims": []string{}, "claim_rules": []string{}, // a scope of the tenant that has any of these differs
 		}
 		r.Body["assigned_only"] = !isStandardScope(s.Name) // in Keycloak, a client has only the scopes that were assigned to it
 		switch {
@@ -367,7 +447,7 @@ func (k *converter) convertScopes() (rows []*importer.Row) {
 			r.Refuse("its name is not printable ASCII without spaces, quotes and backslashes", "rename it in Keycloak")
 		case len(required) > 0 && len(roles) == 0:
 			r.Refuse("none of the roles that it requires comes along", "create it by hand with other roles, and add it to its clients")
-		case s.Attributes["is.dynamic.scope"] == "true":
+		case s.Attributes.Text("is.dynamic.scope") == "true":
 			r.Refuse("it is a dynamic scope", "define each value as a scope, or use authorization_details")
 		case s.Name == offlineAccess:
 			r.NoteGap("some users lack the role offline_access, so the scope requires this role in the whole tenant", "give the role to the tenant's other users, or delete the scope's definition")
@@ -377,20 +457,6 @@ func (k *converter) convertScopes() (rows []*importer.Row) {
 		rows = append(rows, r)
 	}
 	return rows
-}
-
-// claimsOfScope returns the user attributes that a scope releases under their own names.
-func claimsOfScope(s realmScope) []string {
-	var claims []string
-	for _, m := range s.ProtocolMappers {
-		name := m.Config["claim.name"]
-		releasesAttribute := m.ProtocolMapper == attributeMapper && name == m.Config["user.attribute"] &&
-			m.Config["userinfo.token.claim"] == "true"
-		if releasesAttribute && identity.IsCustomClaim(name) {
-			claims = append(claims, name)
-		}
-	}
-	return importer.SortedSet(claims)
 }
 
 func (k *converter) convertProviders() (rows []*importer.Row) {
@@ -411,27 +477,28 @@ func (k *converter) convertProvider(p realmProvider) *importer.Row {
 	}
 	switch p.ProviderID {
 	case "oidc", "keycloak-oidc", "google":
-		issuer := p.Config["issuer"]
+		issuer := p.Config.Text("issuer")
 		if p.ProviderID == "google" {
 			issuer = "https://accounts.google.com"
 		}
-		scope := importer.SortedSet(append(strings.Fields(cmp.Or(p.Config["defaultScope"], "profile email")), "openid"))
+		scope := importer.SortedSet(append(strings.Fields(cmp.Or(p.Config.Text("defaultScope"), "profile email")), "openid"))
 		r.SetTexts(map[string]string{
-			"kind": "oidc", "issuer": issuer, "client_id": p.Config["clientId"], "client_secret": p.Config["clientSecret"],
+			"kind": "oidc", "issuer": issuer, "client_id": p.Config.Text("clientId"), "client_secret": p.Config.Text("clientSecret"),
 			"scope": strings.Join(scope, " "),
 		})
 		switch {
 		case issuer == "":
 			r.Refuse("it has no issuer", "enter the issuer in Keycloak and export again")
-		case importer.IsMasked(p.Config["clientSecret"]):
+		case importer.IsMasked(p.Config.Text("clientSecret")):
 			r.Refuse("the export contains a mask or a placeholder in place of its secret", "make an export that has the secrets")
-		case strings.HasSuffix(p.Config["clientAuthMethod"], "_jwt"):
+		case strings.HasSuffix(p.Config.Text("clientAuthMethod"), "_jwt"):
 			r.Refuse("Keycloak authenticates there with a JWT", byHand)
 		}
 		r.NoteGap("the provider knows only Keycloak's redirect URI", "register ISSUER/login/callback/NAME there")
 	case "saml":
-		r.SetTexts(map[string]string{"kind": "saml", "issuer": p.Config["idpEntityId"], "metadata": p.Config["metadataDescriptorUrl"]})
-		if p.Config["idpEntityId"] == "" || p.Config["metadataDescriptorUrl"] == "" || cmp.Or(p.Config["principalType"], "SUBJECT") != "SUBJECT" {
+		r.SetTexts(map[string]string{"kind": "saml", "issuer": p.Config.Text("idpEntityId"), "metadata": p.Config.Text("metadataDescriptorUrl")})
+		usesNameID := cmp.Or(p.Config.Text("principalType"), "SUBJECT") == "SUBJECT"
+		if p.Config.Text("idpEntityId") == "" || p.Config.Text("metadataDescriptorUrl") == "" || !usesNameID {
 			r.Refuse("a SAML provider needs its entity ID, a metadata URL and the principal type Subject NameID", byHand)
 		}
 		r.NoteGap("the provider knows only Keycloak's metadata", "register ISSUER/saml/metadata there, with the same NameID for each user")
@@ -439,7 +506,7 @@ func (k *converter) convertProvider(p realmProvider) *importer.Row {
 		r.Refuse(fmt.Sprintf("the type %.32s is not OpenID Connect or SAML", p.ProviderID), "use the provider's OpenID Connect endpoint, if it has one")
 	}
 	checkProviderNames(r)
-	filtersUsers := p.Config["hostedDomain"] != "" || p.Config["filteredByClaim"] == "true"
+	filtersUsers := p.Config.Text("hostedDomain") != "" || p.Config.Text("filteredByClaim") == "true"
 	if p.LinkOnly || p.PostBrokerLoginFlowAlias != "" || filtersUsers {
 		r.Body["enabled"] = false
 		r.NoteGap("its limits on who may sign in, so it is disabled", "enable it if everybody at the provider may sign in")
@@ -451,6 +518,8 @@ func (k *converter) convertProvider(p realmProvider) *importer.Row {
 	if slices.ContainsFunc(k.realm.IdentityProviderMappers, isOwnMapper) {
 		r.NoteGap("its mappers; imported users keep the roles that they have now", "set roles_claim, role_mapping and claim_mapping for new users")
 	}
+	r.AccountFor(p.Rest, "the member", harmlessInProvider)
+	r.AccountFor(p.Config, "the setting", harmlessInProvider)
 	return r
 }
 

@@ -50,7 +50,7 @@ func TestKeycloakRestrictionsStay(t *testing.T) {
 			c.Secret = "${vault.secret-of-the-web-shop}"
 		}, "", "refused"},
 		"an expired secret": {func(_ *Realm, _ *realmUser, c *realmClient) {
-			c.Attributes["client.secret.expiration.time"] = "9"
+			c.Attributes.Set("client.secret.expiration.time", "9")
 		}, "", "refused"},
 		"a flow of its own": {func(_ *Realm, _ *realmUser, c *realmClient) {
 			c.AuthenticationFlowBindingOverrides["browser"] = "x"
@@ -77,7 +77,9 @@ func TestKeycloakRestrictionsStay(t *testing.T) {
 }
 
 func FuzzKeycloakRealm(f *testing.F) {
-	for _, name := range []string{"export/shop-users-0.json", "handwritten.json"} {
+	for _, name := range []string{
+		"export/shop-users-0.json", "handwritten.json", "realms/mappers.json", "realms/scopes.json", "realms/legacy.json",
+	} {
 		text, err := os.ReadFile("testdata/" + name)
 		require.NoError(f, err)
 		f.Add(text)

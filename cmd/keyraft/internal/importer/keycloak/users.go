@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/importer"
 	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/identity/federation"
@@ -27,7 +28,11 @@ func (k *converter) convertUsers() (rows []*importer.Row) {
 	keys := map[string]bool{}
 	for i := range k.realm.Users {
 		u := &k.realm.Users[i]
-		if u.ServiceAccountClientID != "" {
+		if id := u.ServiceAccountClientID; id != "" {
+			hasClient := slices.ContainsFunc(k.realm.Clients, func(c realmClient) bool { return c.ClientID == id })
+			if !hasClient || k.accounts[id] != u {
+				k.NoteServerGap(k.realm.Realm, fmt.Sprintf("the service account %.100q, whose client is missing or has another", u.Username), importer.FixSource)
+			}
 			continue
 		}
 		r := k.convertUser(u)
@@ -54,7 +59,8 @@ func (k *converter) convertUser(u *realmUser) *importer.Row {
 	}
 	k.convertRequiredActions(r, u, p)
 	k.convertMemberships(r, u, p)
-	convertAttributes(r, u, p)
+	k.convertAttributes(r, u, p)
+	r.AccountFor(u.Rest, "the member", harmlessInUser)
 	imported := map[string]any{}
 	if identity.IsImportableID(u.ID) {
 		imported["id"] = u.ID
@@ -117,9 +123,7 @@ func (k *converter) mayRestrict(attribute string) bool {
 	if _, standard := identity.StandardScopes(); slices.Contains(standard, attribute) {
 		return false
 	}
-	reads := func(m realmMapper) bool { return m.Config["user.attribute"] == attribute }
-	return slices.ContainsFunc(k.realm.Clients, func(c realmClient) bool { return slices.ContainsFunc(c.ProtocolMappers, reads) }) ||
-		slices.ContainsFunc(k.realm.ClientScopes, func(s realmScope) bool { return slices.ContainsFunc(s.ProtocolMappers, reads) })
+	return len(k.readers[attribute])+len(k.readers[strings.TrimPrefix(attribute, reservedPrefix)]) > 0
 }
 
 // convertRequiredActions keeps the conditions that Keycloak puts before a user's next login.
@@ -156,27 +160,96 @@ func (k *converter) convertMemberships(r *importer.Row, u *realmUser, p *identit
 	}
 	p.Groups = importer.SortedSet(p.Groups)
 	p.Roles = k.nameRoles(refs)
-	k.noteAdminRoles(r, k.allRolesOf(u))
+	roles := k.allRolesOf(u)
+	k.noteAdminRoles(r, roles)
+	owners, size := map[string]bool{}, 0
+	for _, ref := range roles {
+		owners[ref.client] = true
+		size += len(ref.name) + len(`"",`)
+	}
+	if len(owners) >= maxAudiences || size > clients.MaxClaimBytes/2 {
+		r.NoteGap("its many roles may not fit into a token, which has at most 16 audiences and 4 KiB of claims", "try 'keyraft token preview', and limit the roles with only in the clients' claim_rules")
+	}
 }
 
-func convertAttributes(r *importer.Row, u *realmUser, p *identity.Profile) {
+// maxAudiences is the server's limit for one token.
+const maxAudiences = 16
+
+// reservedPrefix goes before the name of an attribute that has another meaning here.
+const reservedPrefix = "keycloak_"
+
+func storedNameOf(attribute string) string {
+	if !identity.IsCustomClaim(attribute) || attribute == "address" || strings.HasPrefix(attribute, reservedPrefix) {
+		return reservedPrefix + attribute
+	}
+	return attribute
+}
+
+func (m realmMapper) aggregates() bool { return m.Config.IsOn("aggregate.attrs") }
+
+// resolveAttributes returns a user's attributes, with those that mappers take from the user's groups.
+func (k *converter) resolveAttributes(u *realmUser) map[string][]string {
+	attributes := map[string][]string{}
+	maps.Copy(attributes, u.Attributes)
+	for _, path := range u.Groups {
+		for _, group := range k.lineages[path] {
+			for name, values := range group.Attributes {
+				switch {
+				case len(k.readers[name]) == 0:
+				case k.isAggregated(name):
+					attributes[name] = importer.SortedSet(slices.Concat(attributes[name], values))
+				case len(attributes[name]) == 0:
+					attributes[name] = values
+				}
+			}
+		}
+	}
+	return attributes
+}
+
+// isAggregated reports whether all mappers of an attribute join the values of a user and the user's groups.
+func (k *converter) isAggregated(attribute string) bool {
+	return !slices.ContainsFunc(k.readers[attribute], func(m realmMapper) bool { return !m.aggregates() })
+}
+
+func (k *converter) convertAttributes(r *importer.Row, u *realmUser, p *identity.Profile) {
 	_, standard := identity.StandardScopes()
 	p.Claims = map[string]json.RawMessage{}
-	for _, name := range slices.Sorted(maps.Keys(u.Attributes)) {
-		switch values := u.Attributes[name]; {
+	attributes := k.resolveAttributes(u)
+	for _, name := range slices.Sorted(maps.Keys(attributes)) {
+		values, stored := attributes[name], storedNameOf(name)
+		k.checkValues(r, name, values)
+		switch {
 		case len(values) == 0:
 		case name == "locale":
 			p.Locale = values[0]
 		case name == "phoneNumber":
 			p.PhoneNumber = values[0]
-			p.PhoneVerified = slices.Equal(u.Attributes["phoneNumberVerified"], attributeValues{"true"})
-		case name == "phoneNumberVerified":
-		case !identity.IsCustomClaim(name) || name == "address": // an address is an object here
-			r.NoteGap(fmt.Sprintf("the attribute %.64q, whose name is reserved", name), "store it under another name")
-		case len(values) == 1 || slices.Contains(standard, name):
-			p.Claims[name], _ = json.Marshal(values[0]) // a string always encodes
+			p.PhoneVerified = slices.Equal(attributes["phoneNumberVerified"], []string{"true"})
+		case len(values) == 1 || slices.Contains(standard, stored):
+			p.Claims[stored], _ = json.Marshal(values[0]) // a string always encodes
 		default:
-			p.Claims[name], _ = json.Marshal(values)
+			p.Claims[stored], _ = json.Marshal(values)
+			continue
+		}
+		if len(values) > 1 {
+			r.NoteGap(fmt.Sprintf("all values of the attribute %.64q but the first", name), "store them under another name")
+		}
+	}
+}
+
+// checkValues reports the claims for which Keycloak has to guess a value of this attribute.
+func (k *converter) checkValues(r *importer.Row, attribute string, values []string) {
+	isNoBoolean := func(value string) bool {
+		return !strings.EqualFold(value, "true") && !strings.EqualFold(value, "false")
+	}
+	for _, m := range k.readers[attribute] {
+		claim := m.Config.Text("claim.name")
+		if m.Config.Text("jsonType.label") == "boolean" && slices.ContainsFunc(values, isNoBoolean) {
+			r.NoteGap(fmt.Sprintf("the claim %.100q, whose attribute is neither true nor false", claim), "correct the attribute")
+		}
+		if len(values) > 1 && !m.Config.IsOn("multivalued") {
+			r.NoteGap(fmt.Sprintf("the claim %.100q has the first of several values; Keycloak picks any", claim), "keep one value")
 		}
 	}
 }

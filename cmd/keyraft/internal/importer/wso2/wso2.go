@@ -28,6 +28,12 @@ type Converter struct {
 	SkipConsent bool   // no client needs consent
 }
 
+// HarmlessColumns returns the columns of WSO2's tables that only serve its own bookkeeping.
+func HarmlessColumns() importer.Harmless { return importer.Harmless{"ID", "UM_ID", "UM_CHANGED_TIME"} }
+
+// defaultRefreshLifetime is the lifetime of refresh tokens that WSO2 servers come with, in seconds. Ours is longer.
+const defaultRefreshLifetime = 86_400
+
 // Check verifies that the server supports the format given by --password-hash.
 func (w *Converter) Check() error {
 	w.Hash = strings.ReplaceAll(w.Hash, ",", "$")
@@ -103,6 +109,12 @@ func (w *Converter) convertClient(t *importer.Table) *importer.Row {
 	if r.Result == "" {
 		w.convertGrants(r, strings.Fields(t.Get("GRANT_TYPES")), w.convertCallbacks(r, t.Get("CALLBACK_URL")))
 	}
+	kept, _ := r.Body["grant_types"].([]string)
+	isOpen := r.Body["refresh_token_lifetime"] == nil && !strings.HasPrefix(t.Get("REFRESH_TOKEN_EXPIRE_TIME"), "-")
+	if isOpen && slices.Contains(kept, string(oauth.GrantRefreshToken)) {
+		r.Body["refresh_token_lifetime"] = defaultRefreshLifetime
+		r.NoteChange("refresh_token_lifetime: the file has none, so it is WSO2's default of one day")
+	}
 	if strings.Contains(t.Get("OAUTH_VERSION"), "1.0") {
 		r.MarkRefused("it is an application of OAuth 1.0a")
 	}
@@ -115,7 +127,9 @@ func (w *Converter) convertClient(t *importer.Table) *importer.Row {
 func (w *Converter) convertLifetime(r *importer.Row, text, member string, limit int64) {
 	n, err := strconv.ParseInt(text, 10, 64)
 	switch {
+	case text == "" || text == "0" || text == "N/A":
 	case err != nil || n == 0:
+		r.NoteChange("%s: %.32q is no number of seconds; the default applies", member, text)
 	case n < 0:
 		r.NoteChange("%s: an unlimited lifetime is not supported; the tenant's default applies", member)
 	case n > limit:
@@ -136,7 +150,7 @@ func (w *Converter) convertAuthMethod(r *importer.Row, t *importer.Table) {
 	}
 	switch oauth.AuthMethod(method) {
 	case "":
-		r.Body["client_secret_post_allowed"] = true
+		r.AllowSecretAnywhere()
 	case oauth.AuthSecretBasic, oauth.AuthSecretPost, oauth.AuthSecretJWT:
 		r.Body["token_endpoint_auth_method"] = method
 	default:
@@ -178,10 +192,13 @@ func (w *Converter) convertCallbacks(r *importer.Row, text string) []string {
 		switch {
 		case pattern && strings.ContainsAny(address, `*+[](){}^$\`):
 			r.NoteChange("the callback %.200q is a pattern, and was left out: only exact URLs are supported", address)
-		case !importer.IsSafeCallback(address):
-			r.NoteChange("the callback %.200q was left out: it must use https, http on a loopback host, or a scheme with a dot", address)
+		case !importer.IsSafeCallback(address) && !importer.NeedsAllowedScheme(address):
+			r.NoteChange("the callback %.200q was left out: it must use https, http on a loopback host, or the scheme of an app", address)
 		case !slices.Contains(kept, address):
 			kept = append(kept, address)
+			if importer.NeedsAllowedScheme(address) {
+				r.NoteChange("the callback %.200q comes along only if its scheme is in the tenant's redirect_schemes", address)
+			}
 		}
 	}
 	if pattern && len(kept) > 0 {
@@ -234,6 +251,9 @@ func (w *Converter) ReadUsers(t *importer.Table, emit func(*importer.Row)) {
 					last.Roles = append(last.Roles, role)
 				}
 			}
+			if r.Body["enabled"] == false {
+				last.Body["enabled"] = false
+			}
 			for _, detail := range r.Details {
 				last.NoteChange("%s", detail)
 			}
@@ -252,7 +272,7 @@ func (w *Converter) ReadUsers(t *importer.Table, emit func(*importer.Row)) {
 func (w *Converter) convertUser(t *importer.Table) *importer.Row {
 	r := &importer.Row{Name: t.Get("UM_USER_NAME")}
 	r.Body = map[string]any{"username": r.Name, "enabled": true, "must_change_password": t.GetBool("UM_REQUIRE_CHANGE")}
-	if t.GetBool("ACCOUNT_LOCKED") || t.GetBool("ACCOUNT_DISABLED") {
+	if locked, disabled := t.GetBool("ACCOUNT_LOCKED"), t.GetBool("ACCOUNT_DISABLED"); locked || disabled {
 		r.Body["enabled"] = false
 		r.NoteChange("the account is disabled, as it was locked or disabled")
 	}
