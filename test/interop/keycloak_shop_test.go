@@ -177,7 +177,7 @@ func TestWriteKeycloakExport(t *testing.T) {
 	s.call(http.MethodPost, "/partial-export?exportClients=true&exportGroupsAndRoles=true", nil, &partial)
 	exportDir, to := t.TempDir(), "../../cmd/keyraft/internal/importer/keycloak/testdata"
 	s.export("--realm", "shop", "--dir", exportDir, "--users-per-file", "10")
-	require.NoError(t, os.RemoveAll(to))
+	require.NoError(t, os.RemoveAll(filepath.Join(to, "export")))
 	require.NoError(t, os.MkdirAll(filepath.Join(to, "export"), 0o750))
 	writeWithoutKeys(t, filepath.Join(to, "partial.json"), partial)
 	files, err := os.ReadDir(exportDir)
