@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -412,10 +413,18 @@ func (c *comparison) compareClaims(what string, theirs, ours map[string]any, rep
 	}
 }
 
+// introspectionLine matches a line of the report that is only about introspection, and captures the outermost claim.
+var introspectionLine = regexp.MustCompile(`introspection shows the claim "([^".]*)[^"]*"`)
+
 // expectReported fails unless the report quotes the claim, or the client, role or scope in which the servers differ.
 func (c *comparison) expectReported(what, side, fact, report string) {
 	if scope, ok := strings.CutPrefix(fact, `"scope" `); ok && strings.Contains(c.report["scope "+strings.Trim(scope, `"`)], "name out of") {
 		report += scope
+	}
+	if strings.HasSuffix(what, "introspection") {
+		report = introspectionLine.ReplaceAllString(report, `"$1"`)
+	} else {
+		report = introspectionLine.ReplaceAllString(report, "")
 	}
 	for name := range strings.FieldsSeq(fact) {
 		if name[0] == '"' && strings.Contains(report, name) {

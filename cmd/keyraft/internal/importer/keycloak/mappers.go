@@ -204,7 +204,10 @@ func (p *mapping) convertMapper(m realmMapper, scope string) {
 		p.noteLost(m)
 		return
 	}
-	if rule.Claim != "" && slices.Contains(rule.Targets, accessToken) && !slices.Contains(rule.Targets, introspection) {
+	// Keycloak's introspection runs the mappers anew, for the default scopes and those that the token names.
+	isForgotten := scope != "" && p.realm.findScope(scope).isHidden() && !slices.Contains(p.client.DefaultClientScopes, scope)
+	isIntrospected := slices.Contains(rule.Targets, introspection) && !isForgotten
+	if rule.Claim != "" && slices.Contains(rule.Targets, accessToken) && !isIntrospected {
 		p.noteIntrospected(rule)
 	}
 	p.row.AccountFor(m.Config, fmt.Sprintf("in the mapper %.64q, the setting", m.Name), harmlessInMapper)
