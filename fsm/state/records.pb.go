@@ -1174,6 +1174,9 @@ type Client struct {
 	SkipConsent                       bool                   `protobuf:"varint,67,opt,name=skip_consent,json=skipConsent,proto3" json:"skip_consent,omitempty"`                                 // for first-party clients
 	RefreshRotation                   *bool                  `protobuf:"varint,68,opt,name=refresh_rotation,json=refreshRotation,proto3,oneof" json:"refresh_rotation,omitempty"`               // unset: rotate
 	RefreshIdleLifetime               int64                  `protobuf:"varint,69,opt,name=refresh_idle_lifetime,json=refreshIdleLifetime,proto3" json:"refresh_idle_lifetime,omitempty"`       // seconds
+	OfflineTokenLifetime              int64                  `protobuf:"varint,910,opt,name=offline_token_lifetime,json=offlineTokenLifetime,proto3" json:"offline_token_lifetime,omitempty"`   // seconds, with offline_access; 0: as without. Level 5
+	OfflineIdleLifetime               int64                  `protobuf:"varint,911,opt,name=offline_idle_lifetime,json=offlineIdleLifetime,proto3" json:"offline_idle_lifetime,omitempty"`      // the same for refresh_idle_lifetime. Level 5
+	DefaultScopes                     []string               `protobuf:"bytes,912,rep,name=default_scopes,json=defaultScopes,proto3" json:"default_scopes,omitempty"`                           // those of scopes that need no request. Level 5
 	IdTokenLifetime                   int64                  `protobuf:"varint,70,opt,name=id_token_lifetime,json=idTokenLifetime,proto3" json:"id_token_lifetime,omitempty"`                   // seconds
 	BackchannelDelivery               string                 `protobuf:"bytes,71,opt,name=backchannel_delivery,json=backchannelDelivery,proto3" json:"backchannel_delivery,omitempty"`          // CIBA: "" or poll
 	BackchannelRequestAlg             string                 `protobuf:"bytes,400,opt,name=backchannel_request_alg,json=backchannelRequestAlg,proto3" json:"backchannel_request_alg,omitempty"` // if set, CIBA requests must be signed with it. Level 2
@@ -1734,6 +1737,27 @@ func (x *Client) GetRefreshIdleLifetime() int64 {
 		return x.RefreshIdleLifetime
 	}
 	return 0
+}
+
+func (x *Client) GetOfflineTokenLifetime() int64 {
+	if x != nil {
+		return x.OfflineTokenLifetime
+	}
+	return 0
+}
+
+func (x *Client) GetOfflineIdleLifetime() int64 {
+	if x != nil {
+		return x.OfflineIdleLifetime
+	}
+	return 0
+}
+
+func (x *Client) GetDefaultScopes() []string {
+	if x != nil {
+		return x.DefaultScopes
+	}
+	return nil
 }
 
 func (x *Client) GetIdTokenLifetime() int64 {
@@ -3320,7 +3344,7 @@ const file_fsm_state_records_proto_rawDesc = "" +
 	"created_at\x18\x05 \x01(\x03R\tcreatedAt\x12\x1d\n" +
 	"\n" +
 	"expires_at\x18\x06 \x01(\x03R\texpiresAt\x12\x16\n" +
-	"\x06sealed\x18\a \x01(\fR\x06sealed\"\xd9)\n" +
+	"\x06sealed\x18\a \x01(\fR\x06sealed\"\xff*\n" +
 	"\x06Client\x12\x1c\n" +
 	"\x06tenant\x18\x01 \x01(\tB\x04\x90\xb5\x18\x01R\x06tenant\x12\x14\n" +
 	"\x02id\x18\x02 \x01(\tB\x04\x90\xb5\x18\x01R\x02id\x12\x18\n" +
@@ -3405,7 +3429,10 @@ const file_fsm_state_records_proto_rawDesc = "" +
 	"\frequire_pkce\x18B \x01(\bB\x04\x90\xb5\x18\x02R\vrequirePkce\x12'\n" +
 	"\fskip_consent\x18C \x01(\bB\x04\x90\xb5\x18\x04R\vskipConsent\x124\n" +
 	"\x10refresh_rotation\x18D \x01(\bB\x04\x90\xb5\x18\x04H\x01R\x0frefreshRotation\x88\x01\x01\x128\n" +
-	"\x15refresh_idle_lifetime\x18E \x01(\x03B\x04\x90\xb5\x18\x04R\x13refreshIdleLifetime\x120\n" +
+	"\x15refresh_idle_lifetime\x18E \x01(\x03B\x04\x90\xb5\x18\x04R\x13refreshIdleLifetime\x12;\n" +
+	"\x16offline_token_lifetime\x18\x8e\a \x01(\x03B\x04\x90\xb5\x18\x04R\x14offlineTokenLifetime\x129\n" +
+	"\x15offline_idle_lifetime\x18\x8f\a \x01(\x03B\x04\x90\xb5\x18\x04R\x13offlineIdleLifetime\x12,\n" +
+	"\x0edefault_scopes\x18\x90\a \x03(\tB\x04\x90\xb5\x18\x04R\rdefaultScopes\x120\n" +
 	"\x11id_token_lifetime\x18F \x01(\x03B\x04\x90\xb5\x18\x04R\x0fidTokenLifetime\x127\n" +
 	"\x14backchannel_delivery\x18G \x01(\tB\x04\x90\xb5\x18\x02R\x13backchannelDelivery\x12=\n" +
 	"\x17backchannel_request_alg\x18\x90\x03 \x01(\tB\x04\x90\xb5\x18\x02R\x15backchannelRequestAlg\x12C\n" +

@@ -311,11 +311,14 @@ type Agent struct {
 	DefaultAcrValues         []string `json:"default_acr_values,omitzero"`
 
 	// DefaultAudience The aud of access tokens if a request names no resource or audience. It overrides the defaults of the application and the tenant
-	DefaultAudience       string `json:"default_audience,omitzero"`
-	DefaultMaxAge         *int   `json:"default_max_age,omitzero"`
-	DpopBoundAccessTokens *bool  `json:"dpop_bound_access_tokens,omitzero"`
-	Enabled               bool   `json:"enabled"`
-	ExpiresAt             int64  `json:"expires_at"`
+	DefaultAudience string `json:"default_audience,omitzero"`
+	DefaultMaxAge   *int   `json:"default_max_age,omitzero"`
+
+	// DefaultScopes Those of `scope` that every grant gets. If there are any, the others must be requested
+	DefaultScopes         []string `json:"default_scopes,omitzero"`
+	DpopBoundAccessTokens *bool    `json:"dpop_bound_access_tokens,omitzero"`
+	Enabled               bool     `json:"enabled"`
+	ExpiresAt             int64    `json:"expires_at"`
 
 	// ExtraAudiences Those of its `resources` that are added to `aud` if a request names none
 	ExtraAudiences                    []string `json:"extra_audiences,omitzero"`
@@ -358,10 +361,12 @@ type Agent struct {
 	JWKSURI string `json:"jwks_uri,omitzero"`
 
 	// LastToken A token that a node remembers in memory. A long scope or audience is shortened
-	LastToken      AgentToken `json:"last_token,omitzero"`
-	LogoURI        string     `json:"logo_uri,omitzero"`
-	MayStartAgents bool       `json:"may_start_agents"`
-	Name           string     `json:"name"`
+	LastToken                AgentToken `json:"last_token,omitzero"`
+	LogoURI                  string     `json:"logo_uri,omitzero"`
+	MayStartAgents           bool       `json:"may_start_agents"`
+	Name                     string     `json:"name"`
+	OfflineTokenIdleLifetime *int       `json:"offline_token_idle_lifetime,omitzero"`
+	OfflineTokenLifetime     *int       `json:"offline_token_lifetime,omitzero"`
 
 	// OnlyRoles A user needs one of these roles to get tokens through the client. If omitted, no role is required
 	OnlyRoles []string `json:"only_roles,omitzero"`
@@ -572,7 +577,10 @@ type AgentRequest struct {
 	DefaultAudience string `json:"default_audience,omitzero"`
 
 	// DefaultMaxAge Whole seconds (at least 1), or a Go duration such as `"10m"`. Responses use seconds.
-	DefaultMaxAge         Lifetime `json:"default_max_age,omitzero"`
+	DefaultMaxAge Lifetime `json:"default_max_age,omitzero"`
+
+	// DefaultScopes Those of `scope` that every grant gets. If there are any, the others must be requested
+	DefaultScopes         []string `json:"default_scopes,omitzero"`
 	DpopBoundAccessTokens *bool    `json:"dpop_bound_access_tokens,omitzero"`
 	Enabled               *bool    `json:"enabled,omitzero"`
 
@@ -621,6 +629,12 @@ type AgentRequest struct {
 
 	// Name Defaults to the client_name or the client_id
 	Name string `json:"name,omitzero"`
+
+	// OfflineTokenIdleLifetime Whole seconds (at least 1), or a Go duration such as `"10m"`. Responses use seconds.
+	OfflineTokenIdleLifetime Lifetime `json:"offline_token_idle_lifetime,omitzero"`
+
+	// OfflineTokenLifetime Whole seconds (at least 1), or a Go duration such as `"10m"`. Responses use seconds.
+	OfflineTokenLifetime Lifetime `json:"offline_token_lifetime,omitzero"`
 
 	// OnlyRoles A user needs one of these roles to get tokens through the client. If omitted, no role is required
 	OnlyRoles []string `json:"only_roles,omitzero"`
@@ -878,7 +892,7 @@ type ClaimRule struct {
 	// Scope The rule applies only to tokens with this scope
 	Scope string `json:"scope,omitzero"`
 
-	// Source roles, groups, `attribute:NAME`, each also after `client:`; sub, client_id, entitlements, username, email, any_email, email_verified, name, given_name, family_name, phone_number, phone_number_verified, locale, `keycloak:realm_roles`, `keycloak:client_roles` or `keycloak:resource_access`
+	// Source roles, groups, `attribute:NAME`, each also after `client:`; sub, client_id, entitlements, username, email, any_email, email_verified, name, given_name, family_name, phone_number, phone_number_verified, locale, `keycloak:role_clients`, `keycloak:realm_roles`, `keycloak:client_roles` or `keycloak:resource_access`
 	Source string `json:"source,omitzero"`
 
 	// StripPrefix Keeps only the values with this prefix, and removes it
@@ -984,10 +998,13 @@ type Client struct {
 	DefaultAcrValues         []string `json:"default_acr_values,omitzero"`
 
 	// DefaultAudience The aud of access tokens if a request names no resource or audience. It overrides the defaults of the application and the tenant
-	DefaultAudience       string `json:"default_audience,omitzero"`
-	DefaultMaxAge         *int   `json:"default_max_age,omitzero"`
-	DpopBoundAccessTokens *bool  `json:"dpop_bound_access_tokens,omitzero"`
-	Enabled               bool   `json:"enabled"`
+	DefaultAudience string `json:"default_audience,omitzero"`
+	DefaultMaxAge   *int   `json:"default_max_age,omitzero"`
+
+	// DefaultScopes Those of `scope` that every grant gets. If there are any, the others must be requested
+	DefaultScopes         []string `json:"default_scopes,omitzero"`
+	DpopBoundAccessTokens *bool    `json:"dpop_bound_access_tokens,omitzero"`
+	Enabled               bool     `json:"enabled"`
 
 	// ExtraAudiences Those of its `resources` that are added to `aud` if a request names none
 	ExtraAudiences                    []string `json:"extra_audiences,omitzero"`
@@ -1024,8 +1041,10 @@ type Client struct {
 	JWKS map[string]any `json:"jwks,omitzero"`
 
 	// JWKSURI HTTPS URL of the client's keys. Alternative to jwks
-	JWKSURI string `json:"jwks_uri,omitzero"`
-	LogoURI string `json:"logo_uri,omitzero"`
+	JWKSURI                  string `json:"jwks_uri,omitzero"`
+	LogoURI                  string `json:"logo_uri,omitzero"`
+	OfflineTokenIdleLifetime *int   `json:"offline_token_idle_lifetime,omitzero"`
+	OfflineTokenLifetime     *int   `json:"offline_token_lifetime,omitzero"`
 
 	// OnlyRoles A user needs one of these roles to get tokens through the client. If omitted, no role is required
 	OnlyRoles []string `json:"only_roles,omitzero"`
@@ -1234,7 +1253,10 @@ type ClientRegistration struct {
 	DefaultAudience string `json:"default_audience,omitzero"`
 
 	// DefaultMaxAge Whole seconds (at least 1), or a Go duration such as `"10m"`. Responses use seconds.
-	DefaultMaxAge         Lifetime `json:"default_max_age,omitzero"`
+	DefaultMaxAge Lifetime `json:"default_max_age,omitzero"`
+
+	// DefaultScopes Those of `scope` that every grant gets. If there are any, the others must be requested
+	DefaultScopes         []string `json:"default_scopes,omitzero"`
 	DpopBoundAccessTokens *bool    `json:"dpop_bound_access_tokens,omitzero"`
 	Enabled               *bool    `json:"enabled,omitzero"`
 
@@ -1277,6 +1299,12 @@ type ClientRegistration struct {
 	// JWKSURI HTTPS URL of the client's keys. Alternative to jwks
 	JWKSURI string `json:"jwks_uri,omitzero"`
 	LogoURI string `json:"logo_uri,omitzero"`
+
+	// OfflineTokenIdleLifetime Whole seconds (at least 1), or a Go duration such as `"10m"`. Responses use seconds.
+	OfflineTokenIdleLifetime Lifetime `json:"offline_token_idle_lifetime,omitzero"`
+
+	// OfflineTokenLifetime Whole seconds (at least 1), or a Go duration such as `"10m"`. Responses use seconds.
+	OfflineTokenLifetime Lifetime `json:"offline_token_lifetime,omitzero"`
 
 	// OnlyRoles A user needs one of these roles to get tokens through the client. If omitted, no role is required
 	OnlyRoles []string `json:"only_roles,omitzero"`
@@ -1483,10 +1511,13 @@ type ClientWithSecret struct {
 	DefaultAcrValues         []string `json:"default_acr_values,omitzero"`
 
 	// DefaultAudience The aud of access tokens if a request names no resource or audience. It overrides the defaults of the application and the tenant
-	DefaultAudience       string `json:"default_audience,omitzero"`
-	DefaultMaxAge         *int   `json:"default_max_age,omitzero"`
-	DpopBoundAccessTokens *bool  `json:"dpop_bound_access_tokens,omitzero"`
-	Enabled               bool   `json:"enabled"`
+	DefaultAudience string `json:"default_audience,omitzero"`
+	DefaultMaxAge   *int   `json:"default_max_age,omitzero"`
+
+	// DefaultScopes Those of `scope` that every grant gets. If there are any, the others must be requested
+	DefaultScopes         []string `json:"default_scopes,omitzero"`
+	DpopBoundAccessTokens *bool    `json:"dpop_bound_access_tokens,omitzero"`
+	Enabled               bool     `json:"enabled"`
 
 	// ExtraAudiences Those of its `resources` that are added to `aud` if a request names none
 	ExtraAudiences                    []string `json:"extra_audiences,omitzero"`
@@ -1523,8 +1554,10 @@ type ClientWithSecret struct {
 	JWKS map[string]any `json:"jwks,omitzero"`
 
 	// JWKSURI HTTPS URL of the client's keys. Alternative to jwks
-	JWKSURI string `json:"jwks_uri,omitzero"`
-	LogoURI string `json:"logo_uri,omitzero"`
+	JWKSURI                  string `json:"jwks_uri,omitzero"`
+	LogoURI                  string `json:"logo_uri,omitzero"`
+	OfflineTokenIdleLifetime *int   `json:"offline_token_idle_lifetime,omitzero"`
+	OfflineTokenLifetime     *int   `json:"offline_token_lifetime,omitzero"`
 
 	// OnlyRoles A user needs one of these roles to get tokens through the client. If omitted, no role is required
 	OnlyRoles []string `json:"only_roles,omitzero"`
