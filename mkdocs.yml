@@ -55,6 +55,7 @@ nav:
       - guides/apis/go-sdk.md
       - guides/apis/api-keys.md
       - guides/apis/mcp.md
+      - guides/apis/models.md
       - guides/apis/add-a-key-manager.md
       - guides/apis/connectors.md
   - Users:

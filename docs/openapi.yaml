@@ -13464,7 +13464,7 @@ components:
         enabled: {type: boolean, description: 'If false, all tokens are rejected for this API'}
         audience_access: {$ref: '#/components/schemas/AudienceAccess'}
         api_keys: {type: boolean, description: Whether the API accepts API keys. Defaults to true}
-        api_key_header: {type: string, description: 'The only header that may hold an API key. By default, gateways read ApiKey and X-API-Key'}
+        api_key_header: {type: string, description: 'The only headers that may hold an API key, up to eight with commas between them. By default, gateways read Authorization (as Bearer), ApiKey and X-API-Key'}
         access_token_typ: {type: string, enum: [at+jwt, JWT], description: 'The typ header of access tokens for the audience. It overrides the setting of the client. With JWT, an API that does not check aud also accepts ID tokens'}
         warnings: {type: array, items: {type: string}, description: Read-only. Settings that are risky or have no effect}
         created_at: {description: 'Read-only. An update may repeat the value that a GET returns'}
@@ -13489,7 +13489,7 @@ components:
         enabled: {type: boolean, description: 'If false, all tokens are rejected for this API'}
         audience_access: {$ref: '#/components/schemas/AudienceAccess'}
         api_keys: {type: boolean, description: Whether the API accepts API keys. Defaults to true}
-        api_key_header: {type: string, description: 'The only header that may hold an API key. By default, gateways read ApiKey and X-API-Key'}
+        api_key_header: {type: string, description: 'The only headers that may hold an API key, up to eight with commas between them. By default, gateways read Authorization (as Bearer), ApiKey and X-API-Key'}
         access_token_typ: {type: string, enum: [at+jwt, JWT], description: 'The typ header of access tokens for the audience. It overrides the setting of the client. With JWT, an API that does not check aud also accepts ID tokens'}
         warnings: {type: array, items: {type: string}, description: Read-only. Settings that are risky or have no effect}
         created_at: {type: integer, format: int64}

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -50,13 +51,7 @@ func RunGateway(ctx context.Context, cfg config.Gateway, process Process) error 
 	}
 	var proxy *forwardauth.ProxyConfig
 	if cfg.ProxyListen != "" {
-		proxy = &forwardauth.ProxyConfig{Gateway: g, MaxBody: int64(cfg.ProxyMaxBody)}
-		forwardProxy, err := cfg.ForwardProxy()
-		if err != nil {
-			return err
-		}
-		proxy.ForwardProxy = forwardProxy.ForRequest
-		if proxy.Upstreams, err = cfg.Upstreams(); err != nil {
+		if proxy, err = newProxyConfig(cfg, g, log); err != nil {
 			return err
 		}
 	}
@@ -115,6 +110,27 @@ func RunGateway(ctx context.Context, cfg config.Gateway, process Process) error 
 		return err
 	}
 	return errors.Join(err, shutdownErr)
+}
+
+func newProxyConfig(cfg config.Gateway, g *gateway.Gateway, log *slog.Logger) (*forwardauth.ProxyConfig, error) {
+	upstreams, err := cfg.Upstreams()
+	if err != nil {
+		return nil, err
+	}
+	forwardProxy, err := cfg.ForwardProxy()
+	if err != nil {
+		return nil, err
+	}
+	credentials := map[string]*forwardauth.Credential{}
+	for name, source := range cfg.UpstreamCredentials() {
+		if credentials[name], err = forwardauth.LoadCredential(source.File, source.Header, log); err != nil {
+			problem := fmt.Sprintf("the file for %s is unusable: %v", cmp.Or(name, "the upstream"), err)
+			return nil, config.NewError("upstream_credential_file", problem, "name a readable file that holds only the backend's key")
+		}
+	}
+	return &forwardauth.ProxyConfig{
+		Gateway: g, Upstreams: upstreams, Credentials: credentials, MaxBody: int64(cfg.ProxyMaxBody), ForwardProxy: forwardProxy.ForRequest,
+	}, nil
 }
 
 // startGatewayListeners opens all configured addresses, serves them and prints the ready line. Each listener

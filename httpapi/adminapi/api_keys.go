@@ -67,9 +67,12 @@ var (
 )
 
 func (b *apiKeySettings) checkKeySettings(v *state.View) error {
+	const maxHeaders = 8
+	names := match.SplitHeaders(b.KeyHeader)
+	isUnfit := func(name string) bool { return !keyHeaderName.MatchString(name) || reservedHeader.MatchString(name) }
 	switch {
-	case b.KeyHeader != "" && (!keyHeaderName.MatchString(b.KeyHeader) || reservedHeader.MatchString(b.KeyHeader)):
-		return invalidField("api_key_header", "name a header without another meaning, in up to 64 letters, digits and hyphens, such as X-Shop-Key")
+	case b.KeyHeader != "" && (len(names) > maxHeaders || slices.ContainsFunc(names, isUnfit)):
+		return invalidField("api_key_header", "name a header without another meaning, in up to 64 letters, digits and hyphens, such as X-Shop-Key; separate up to %d with commas", maxHeaders)
 	case (b.KeyHeader != "" || b.keysOff()) && v.Counters().Level < applications.APIKeyLevel:
 		return conflictError("not_ready", "api_keys", "a member of this cluster still runs an older version; finish the upgrade, then set api_keys or api_key_header")
 	}

@@ -172,7 +172,7 @@ func (a *api) issueAPIKey(r *request, status int, create func(context.Context) (
 	api, _ := r.view.API(key.GetTenant(), key.GetApi())
 	out := newAPIKey{
 		APIKeyInfo: applications.DescribeAPIKey(r.view, key.APIKey, a.Callers.Now()),
-		Key:        key.Text.Reveal(), Header: cmp.Or(api.GetKeyHeader(), match.HeaderAPIKey),
+		Key:        key.Text.Reveal(), Header: cmp.Or(match.SplitHeaders(api.GetKeyHeader())[0], match.HeaderAPIKey),
 	}
 	if confirmed := a.awaitReceipt(r, key.Result, start, cmp.Or(timeout, deliveryTimeout)); timeout != 0 {
 		out.receipt = confirmed

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/keyraft/keyraft/internal/l10n"
@@ -29,14 +30,27 @@ func (g *Gateway) APIKeyHeaders(tenant, api string) []string {
 	keys := g.view.Load().keys
 	tenant, _ = g.resolveTenant(keys, tenant)
 	if a := keys.table.API(tenant, api); a != nil && a.Keys.Header != "" {
-		return []string{a.Keys.Header}
+		return match.SplitHeaders(a.Keys.Header)
 	}
 	return g.cfg.APIKeyHeaders
 }
 
-// UsesAPIKey reports whether the request is decided by its API key. If the request has an access token too,
+// takeBearerKey turns a bearer token that is an API key into the request's key, if the API reads keys from
+// Authorization. A client that only repeats its key there is not refused for that.
+func (g *Gateway) takeBearerKey(r *Request) {
+	if !match.LooksLikeAPIKey(r.Token) || r.Scheme != "" && !strings.EqualFold(r.Scheme, "Bearer") {
+		return
+	}
+	isAuthorization := func(name string) bool { return strings.EqualFold(name, "Authorization") }
+	if r.Token == r.APIKey || slices.ContainsFunc(g.APIKeyHeaders(r.Tenant, r.API), isAuthorization) {
+		r.APIKey = r.Token
+		r.Token = ""
+	}
+}
+
+// usesAPIKey reports whether the request is decided by its API key. If the request has an access token too,
 // only the token counts.
-func (r *Request) UsesAPIKey() bool { return r.APIKey != "" && checkTokenPresent(r) != nil }
+func (r *Request) usesAPIKey() bool { return r.APIKey != "" && checkTokenPresent(r) != nil }
 
 // decideAPIKey checks the request's API key, and returns an entry with its identity or a refusal. It never
 // contacts a node and caches nothing, so invalid keys use up no resources.

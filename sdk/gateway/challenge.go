@@ -1,6 +1,8 @@
 package gateway
 
 import (
+	"encoding/json"
+	"net/http"
 	"strings"
 
 	"github.com/keyraft/keyraft/sdk/verify"
@@ -23,6 +25,42 @@ func (r *Refusal) Challenge() string {
 		v += `, resource_metadata=` + quoteString(r.ResourceMetadata)
 	}
 	return v
+}
+
+// Body returns the refusal as JSON, in the form that the client libraries of OpenAI and Anthropic both read:
+//
+//	{"type":"error","error":{"type":"authentication_error","code":"revoked","message":"…"}}
+//
+// OAuth and MCP clients act on the status and the Challenge instead.
+func (r *Refusal) Body() []byte {
+	type detail struct {
+		Type    string `json:"type"`
+		Code    Reason `json:"code"`
+		Message string `json:"message"`
+	}
+	kind := "api_error"
+	switch r.Status {
+	case http.StatusUnauthorized:
+		kind = "authentication_error"
+	case http.StatusForbidden:
+		kind = "permission_error"
+	case http.StatusNotFound:
+		kind = "not_found_error"
+	}
+	body, _ := json.Marshal(struct { // strings always marshal
+		Type  string `json:"type"`
+		Error detail `json:"error"`
+	}{"error", detail{kind, r.Reason, r.Message}})
+	return append(body, '\n')
+}
+
+// Respond sends the refusal to the client, with its status, Challenge and Body.
+func (r *Refusal) Respond(w http.ResponseWriter) {
+	w.Header().Set("WWW-Authenticate", r.Challenge())
+	w.Header().Set("Content-Type", "application/json")
+	w.Header().Set("Cache-Control", "no-store")
+	w.WriteHeader(r.Status)
+	_, _ = w.Write(r.Body()) // the client has gone
 }
 
 // quoteString returns s as a quoted-string (RFC 9110 §5.6.4). It replaces bytes outside printable ASCII with

@@ -72,7 +72,7 @@ type Config struct {
 	// gateway does not see needs the scopes of all rules, unless it has the headers of MCP 2026-07-28 or later.
 	TrustMCPHeaders bool
 	// APIKeyHeaders names the headers that may hold an API key, unless the API names its own. The default is
-	// ApiKey and X-API-Key. See Gateway.APIKeyHeaders.
+	// Authorization (with the scheme Bearer), ApiKey and X-API-Key. See Gateway.APIKeyHeaders.
 	APIKeyHeaders []string
 	// Skew is the allowed clock difference. Default 60 s, maximum 10 min.
 	Skew time.Duration
@@ -152,7 +152,7 @@ func (c *Config) applyDefaults() error {
 		return errors.New("gateway: the instance may have 64 letters, digits, '-', '_' and '.'")
 	}
 	if len(c.APIKeyHeaders) == 0 {
-		c.APIKeyHeaders = []string{match.HeaderAPIKey, match.HeaderXAPIKey}
+		c.APIKeyHeaders = []string{"Authorization", match.HeaderAPIKey, match.HeaderXAPIKey}
 	}
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	if c.Dial == nil {

@@ -85,8 +85,7 @@ func ExampleGateway_Validate() {
 			who, err := g.Validate(r.Context(), gateway.Request{Scheme: scheme, Token: token, API: api, Method: r.Method, URL: r.URL.String()})
 			var refused *gateway.Refusal
 			if errors.As(err, &refused) {
-				w.Header().Set("WWW-Authenticate", fmt.Sprintf("Bearer error=%q", refused.Code))
-				http.Error(w, refused.Message, refused.Status)
+				refused.Respond(w)
 				return
 			}
 			log.Printf("%s may read: %v", who, who.HasScope("orders:read"))

@@ -40,7 +40,7 @@ func (g *Gateway) Explain(ctx context.Context, r Request) Explanation {
 	if e == g.anonymous {
 		return ExplainAnonymous()
 	}
-	if r.UsesAPIKey() {
+	if r.usesAPIKey() {
 		return explainAPIKeyDecision(refusal).WithKeyScopes(api)
 	}
 	if refusal == nil {
@@ -143,7 +143,8 @@ func (g *Gateway) decideSafely(ctx context.Context, r *Request) (e *entry, refus
 			e, refusal = nil, newRefusal(Internal)
 		}
 	}()
-	if r.UsesAPIKey() {
+	g.takeBearerKey(r)
+	if r.usesAPIKey() {
 		return g.decideAPIKey(r)
 	}
 	return g.decideRequest(ctx, r)

@@ -12,12 +12,12 @@ import (
 // for a public resource and a CORS preflight. The other fields enable further checks.
 type Request struct {
 	Scheme string // Authorization scheme: Bearer (the default) or DPoP
-	Token  string
+	Token  string // an access token, or an API key that came in its place
 	API    string // name of the requested API
 	Tenant string // tenant of the API and key managers; default Config.Tenant
 	Method string // HTTP method, for resource matching and DPoP
 	URL    string // the URL that the client requested; a path is enough except for DPoP
-	// APIKey is the value of a header that Gateway.APIKeyHeaders names. It is ignored if the request has a token.
+	// APIKey is the value of another header that Gateway.APIKeyHeaders names. It is ignored if the request has a token.
 	APIKey string
 	// ClientAddress is the client's IP address, from a source that the client cannot forge. Without it, an API
 	// key that is limited to networks is rejected.

@@ -147,7 +147,7 @@ func (g *Gateway) resolveToken(ctx context.Context, u *resolvedRequest, v *view)
 	}
 	if match.LooksLikeAPIKey(u.Token) { // it must not be introspected at a third party
 		refusal := newRefusal(WrongType)
-		refusal.Message = "this is an API key; send it in the API's key header, such as ApiKey"
+		refusal.Message = "this is an API key; send it in the API's key header, or as Bearer if api_key_header includes Authorization"
 		return nil, nil, refusal
 	}
 	return g.verify(ctx, id, &miss, v)

@@ -25,7 +25,7 @@ const (
 	apiKeyIDLength = 24
 )
 
-// The headers that hold an API key unless the API or the gateway names another. WSO2 uses the first.
+// The headers that hold an API key, beside Authorization, unless the API or the gateway names others. WSO2 uses the first.
 const (
 	HeaderAPIKey  = "ApiKey"
 	HeaderXAPIKey = "X-API-Key"
@@ -104,7 +104,16 @@ type APIKeyRule struct {
 	// Binding is a number that each key of the API has too. A later API with the same name has another number.
 	Binding uint64 `json:"binding,omitempty"`
 	Off     bool   `json:"off,omitempty"`
-	Header  string `json:"header,omitempty"` // "": the gateway decides
+	Header  string `json:"header,omitempty"` // see SplitHeaders; "": the gateway decides
+}
+
+// SplitHeaders returns the names in a list such as "Authorization, X-Shop-Key". There is at least one, which may be empty.
+func SplitHeaders(list string) []string {
+	names := strings.Split(list, ",")
+	for i, name := range names {
+		names[i] = strings.TrimPrefix(name, " ")
+	}
+	return names
 }
 
 // APIKey describes an API key to gateways. Times are Unix seconds.

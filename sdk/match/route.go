@@ -149,6 +149,26 @@ func (r Route) PublicLocation(location string) string {
 	return path
 }
 
+// FindOutside resolves a URL by which the upstream names itself, under its own or the registered origin. It
+// returns the upstream's URL if no path below the API's context leads there, and otherwise nil.
+func (r Route) FindOutside(location string) *url.URL {
+	target, err := r.UpstreamURL().Parse(location)
+	if err != nil || !oauth.IsHTTPURL(target) {
+		return nil
+	}
+	base := r.base()
+	if !isSameServer(target, r.Upstream) {
+		if !oauth.SameAudience(target.Scheme+"://"+target.Host, r.Origin) {
+			return nil
+		}
+		base = r.context()
+	}
+	if IsBelow(target.EscapedPath(), base) {
+		return nil
+	}
+	return &url.URL{Scheme: r.Upstream.Scheme, Host: r.Upstream.Host, Path: target.Path, RawPath: target.RawPath, RawQuery: target.RawQuery}
+}
+
 // UpstreamURL returns a new URL, without a query, for the request to the upstream.
 func (r Route) UpstreamURL() *url.URL {
 	return &url.URL{Scheme: r.Upstream.Scheme, Host: r.Upstream.Host, Path: decodeAll(r.UpstreamPath), RawPath: r.UpstreamPath}

@@ -197,6 +197,9 @@ type Gateway struct {
 	OutboundProxy   Secret   `key:"outbound_proxy" help:"Forward proxy for HTTPS requests to nodes and upstreams, as http://USER:PASSWORD@HOST:PORT or with https. The default is the variable HTTPS_PROXY, and the value none turns the proxy off."`
 	OutboundNoProxy []string `key:"outbound_no_proxy" help:"Domains, addresses and networks (CIDR) that are reached without the forward proxy. The default is the variable NO_PROXY."`
 
+	UpstreamCredentialFile   []string `key:"upstream_credential_file" help:"Files with the keys that backends demand, each as NAME=FILE with the name of an upstream. The reverse proxy reads the file for each request, so a new key needs no restart."`
+	UpstreamCredentialHeader []string `key:"upstream_credential_header" help:"Headers in which backends expect their keys, each as NAME=HEADER, such as claude=X-API-Key. The default is Authorization, with the scheme Bearer unless the file begins with another."`
+
 	TrustMCPHeaders bool `key:"trust_mcp_headers" help:"Set to true if the MCP servers behind your own proxy check the scopes of each call themselves. Without trust_mcp_headers, a POST of a client older than MCP 2026-07-28 needs the scopes of all rules, because the gateway cannot see which tool it calls."`
 
 	Audience   []string      `key:"audience" help:"Audiences of this gateway. A token's aud must contain one of them, unless the API has its own audience. If empty, only tokens that are meant for no particular recipient are accepted. * accepts every audience."`
@@ -216,11 +219,11 @@ type Gateway struct {
 	ContextRemoved bool          `key:"context_removed" help:"Set to true if the proxy removes the API's base path (its context) before it calls the gateway. Without context_removed, the gateway rejects paths outside the API's base path."`
 	TenantHeader   string        `key:"tenant_header" help:"Header in which a multi-tenant proxy passes the tenant of the requested API. The proxy must overwrite the tenant header in client requests. Without tenant_header, the gateway reads no tenant from any header."`
 	ForeignTTL     time.Duration `key:"foreign_ttl" default:"30s" min:"1s" max:"30s" help:"How long a third-party server's introspection result is cached. Revoking a token invalidates its cached result immediately."`
-	ErrorProfile   string        `key:"error_profile" default:"none" oneof:"none wso2" help:"Format of error responses. The profile wso2 sends WSO2's error codes (900900 and up) in the X-Keyraft-Code header and in the body. The profile none sends no body."`
+	ErrorProfile   string        `key:"error_profile" default:"json" oneof:"json none wso2" help:"Format of error responses. The profile json sends the reason and a message in the body. The profile wso2 sends WSO2's error codes (900900 and up) in the X-Keyraft-Code header and in the body. The profile none sends no body."`
 
 	ClientCertHeader string `key:"client_cert_header" help:"Header in which the proxy passes the client certificate, such as Client-Cert (RFC 9440). The proxy must overwrite the certificate header in client requests. Without client_cert_header, the gateway rejects certificate-bound tokens."`
 
-	APIKeyHeader        []string `key:"api_key_header" help:"Headers that may hold an API key, unless the API names its own header. If empty, the gateway reads ApiKey and X-API-Key."`
+	APIKeyHeader        []string `key:"api_key_header" help:"Headers that may hold an API key, unless the API names its own. If empty, the gateway reads Authorization (with the scheme Bearer), ApiKey and X-API-Key."`
 	ClientAddressHeader string   `key:"client_address_header" default:"X-Forwarded-For" help:"Header in which the proxy passes the client's IP address, for API keys that are limited to networks. The proxy must overwrite the header, or add the address at its end."`
 	TrustedHops         int      `key:"trusted_hops" default:"1" min:"1" max:"16" help:"Number of your proxies that each add an address to client_address_header. The gateway counts this many entries from the right."`
 

@@ -1,8 +1,12 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"net/url"
+	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -34,9 +38,66 @@ func (g Gateway) Upstreams() (map[string]*url.URL, error) {
 
 func isUpstreamURL(u *url.URL) bool { return oauth.IsHTTPURL(u) && u.User == nil }
 
+// UpstreamCredential says where the reverse proxy finds the key of a backend, and in which header it sends it.
+type UpstreamCredential struct{ File, Header string }
+
+// managedHeader matches the headers that the proxy or HTTP itself sets.
+var managedHeader = regexp.MustCompile(`(?i)^(?:(?:x-keyraft|x-forwarded|content|mcp)-.*|host|connection|upgrade|te|trailer|.*-encoding)$`)
+
+// UpstreamCredentials returns the credentials under the names of Upstreams. The settings must be valid.
+func (g Gateway) UpstreamCredentials() map[string]UpstreamCredential {
+	return g.readUpstreamCredentials(&checker{})
+}
+
+func (g Gateway) readUpstreamCredentials(k *checker) map[string]UpstreamCredential {
+	const fileKey, headerKey = "upstream_credential_file", "upstream_credential_header"
+	files := g.assignToUpstreams(k, fileKey, g.UpstreamCredentialFile)
+	headers := g.assignToUpstreams(k, headerKey, g.UpstreamCredentialHeader)
+	for name, header := range headers {
+		if files[name] == "" {
+			k.addError(headerKey, "names an upstream without a credential", "set "+fileKey+" for it too")
+		}
+		if !headerName.MatchString(header) || managedHeader.MatchString(header) {
+			k.addError(headerKey, "names no header that can hold a key", "give only the header's name, such as orders=X-API-Key")
+		}
+	}
+	all := map[string]UpstreamCredential{}
+	for name, file := range files {
+		all[name] = UpstreamCredential{File: file, Header: cmp.Or(headers[name], "Authorization")}
+	}
+	return all
+}
+
+// assignToUpstreams parses items of the form NAME=VALUE. If there is only one upstream, its name is optional.
+// Errors do not quote the items, because somebody may have put the key itself there.
+func (g Gateway) assignToUpstreams(k *checker, key string, items []string) map[string]string {
+	upstreams, err := g.Upstreams()
+	if err != nil {
+		return nil // validateProxy reports it
+	}
+	values := map[string]string{}
+	for i, item := range items {
+		name, value, named := strings.Cut(item, "=")
+		if !named && len(upstreams) == 1 {
+			name = slices.Collect(maps.Keys(upstreams))[0]
+			value = item
+		}
+		switch {
+		case upstreams[name] == nil || value == "":
+			k.addError(key, fmt.Sprintf("item %d lacks the name of an upstream, or a value", i+1), "write it as NAME=VALUE, with a name from upstream")
+		case values[name] != "":
+			k.addError(key, fmt.Sprintf("item %d names the same upstream as an earlier item", i+1), "remove one of them")
+		default:
+			values[name] = value
+		}
+	}
+	return values
+}
+
 // validateProxy checks the settings of the gateway's reverse proxy.
 func (g Gateway) validateProxy(k *checker) {
 	const example = "write it as orders=http://127.0.0.1:3000, with the name of the API"
+	g.readUpstreamCredentials(k)
 	switch _, err := g.Upstreams(); {
 	case err != nil:
 		k.addError("upstream", err.Error(), example)

@@ -29,6 +29,42 @@ func TestProxySettingsAreValidated(t *testing.T) {
 	}
 }
 
+func TestUpstreamCredentialsAreValidated(t *testing.T) {
+	const two = "a=http://a,b=http://b"
+	for _, tt := range []struct{ upstream, file, header, want string }{
+		{two, "a=f,b=g", "b=X-API-Key", ""},
+		{"http://a", "f", "api-key", ""},
+		{"a=http://a", "f", "", ""},
+		{two, "hidden", "", "item 1 lacks the name"},
+		{two, "c=hidden", "", "item 1 lacks the name"},
+		{two, "a=f,a=g", "", "item 2 names the same"},
+		{two, "a=f", "b=X-Key", "without a credential"},
+		{two, "a=f", "a=X-Key: hidden", "names no header"},
+		{two, "a=f", "a=X-Keyraft-Subject", "names no header"},
+	} {
+		_, _, err := LoadGateway(Sources{Flags: map[string]string{
+			"nodes": "http://n:1", "credential-file": "c", "proxy-listen": ":8080", "upstream": tt.upstream,
+			"upstream-credential-file": tt.file, "upstream-credential-header": tt.header,
+		}})
+		if tt.want == "" {
+			assert.NoError(t, err, "%+v", tt)
+		} else if assert.ErrorContains(t, err, tt.want) {
+			assert.NotContains(t, err.Error(), "hidden")
+		}
+	}
+}
+
+func FuzzUpstreamCredentials(f *testing.F) {
+	f.Add("a=key=file")
+	f.Add("a")
+	f.Fuzz(func(t *testing.T, item string) {
+		settings := Gateway{Upstream: []string{"a=http://a", "b=http://b"}, UpstreamCredentialFile: []string{item}}
+		for name, credential := range settings.UpstreamCredentials() {
+			assert.Equal(t, item, name+"="+credential.File)
+		}
+	})
+}
+
 func FuzzUpstreams(f *testing.F) {
 	f.Add("a=http://a:1/mcp")
 	f.Add("=://=")

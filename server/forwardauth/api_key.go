@@ -66,14 +66,10 @@ func (s *Server) addAPIKey(in *inputs, r *gateway.Request) (problem string) {
 	if in.keys.count > len(in.keys.all) {
 		return "the request has too many headers with API keys; send one"
 	}
+	const twoKeys = "the request has more than one API key; send one"
 	names := s.cfg.APIKeyHeaders(r.Tenant, r.API)
 	counts := func(name string) bool {
 		return slices.ContainsFunc(names, func(known string) bool { return strings.EqualFold(name, known) })
-	}
-	if strings.EqualFold(r.Scheme, "Bearer") && match.LooksLikeAPIKey(r.Token) && counts("Authorization") {
-		r.APIKey = r.Token
-		r.Scheme = ""
-		r.Token = ""
 	}
 	for _, h := range in.keys.all[:in.keys.count] {
 		switch {
@@ -81,8 +77,11 @@ func (s *Server) addAPIKey(in *inputs, r *gateway.Request) (problem string) {
 		case r.APIKey == "" || r.APIKey == foreignKey:
 			r.APIKey = h.value
 		case r.APIKey != h.value:
-			return "the request has more than one API key; send one"
+			return twoKeys
 		}
+	}
+	if match.LooksLikeAPIKey(r.Token) && match.LooksLikeAPIKey(r.APIKey) && r.Token != r.APIKey {
+		return twoKeys
 	}
 	r.ClientAddress = in.address
 	return ""

@@ -29,6 +29,13 @@ const BadRequest gateway.Reason = "bad_request"
 // ShuttingDown is the reason for a request that the reverse proxy ends because the gateway stops.
 const ShuttingDown gateway.Reason = "shutting_down"
 
+// The reasons for which the reverse proxy cannot serve a request that it has accepted.
+const (
+	UpstreamDown         gateway.Reason = "upstream_down"
+	UpstreamUnauthorized gateway.Reason = "upstream_unauthorized" // the backend refuses the gateway's Credential
+	UnknownSession       gateway.Reason = "unknown_session"       // of MCP's HTTP+SSE transport
+)
+
 // retryAfter is the Retry-After value of a 503, in seconds. A gateway polls more often than that.
 const retryAfter = "1"
 
@@ -55,6 +62,7 @@ func newShutdownRefusal() *gateway.Refusal {
 func (s *Server) decide(in *inputs) (*gateway.Identity, *gateway.Refusal) {
 	start := time.Now()
 	who, refused := s.validateSafely(in, start)
+	s.logRequest(in, who, refused)
 	if refused != nil {
 		s.metrics.observeRefusal(refused.Reason, time.Since(start))
 		return nil, refused
@@ -134,7 +142,7 @@ func (s *Server) buildRefusal(r *gateway.Refusal, fromBrowser bool) refusalRespo
 			header{"Access-Control-Allow-Origin", "*"},
 			header{"Access-Control-Expose-Headers", "WWW-Authenticate, Retry-After, " + headerReason})
 	}
-	s.addFault(&out, r.Reason)
+	s.addBody(&out, r)
 	return out
 }
 

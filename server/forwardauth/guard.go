@@ -53,12 +53,12 @@ type guard struct {
 
 // startGuard starts to watch the token of an accepted request. Call finish before the handler returns. The
 // error is a *gateway.Refusal.
-func (p *proxy) startGuard(w http.ResponseWriter, r *http.Request, route gateway.Route, request gateway.Request) (*guard, error) {
+func (p *proxy) startGuard(w http.ResponseWriter, r *http.Request, backend upstream, request gateway.Request) (*guard, error) {
 	g := &guard{
 		proxy: p, client: http.NewResponseController(w), request: request, done: make(chan struct{}), stopped: make(chan *gateway.Refusal, 1),
 	}
 	g.ctx, g.cancel = context.WithCancelCause(r.Context())
-	g.upstream = upstream{p.transport, route}
+	g.upstream = backend
 	var err error
 	if g.release, err = p.Gateway.Watch(g.ctx, request, g.stop); err != nil {
 		g.cancel(nil)
@@ -230,12 +230,16 @@ func (g *guard) watchResponse(response *http.Response) error {
 	if listens || g.request.MCP.IsSubscription() {
 		g.cutAfter(g.proxy.server.running)
 	}
-	extensible := response.ContentLength < 0 && response.Header.Get("Content-Encoding") == ""
 	hasEnding := listens || len(g.request.MCP.RequestIDs()) > 0
-	if g.isMCP() && extensible && hasEnding {
+	if g.isMCP() && isEditable(response) && hasEnding {
 		response.Body = &mcpStream{ReadCloser: response.Body, guard: g, tail: "\n\n"}
 	}
 	return g.recheck()
+}
+
+// isEditable reports whether the proxy can add or replace text in the body.
+func isEditable(response *http.Response) bool {
+	return response.ContentLength < 0 && response.Header.Get("Content-Encoding") == ""
 }
 
 func isEventStream(mediaType string) bool {

@@ -2,13 +2,16 @@ package forwardauth
 
 import (
 	"encoding/json"
-	"strings"
 
 	"github.com/keyraft/keyraft/sdk/gateway"
 )
 
-// ProfileWSO2 adds WSO2's error code and body to each rejection, for clients that depend on them.
-const ProfileWSO2 = "wso2"
+// The values of Config.ErrorProfile.
+const (
+	ProfileJSON = "json" // see gateway.Refusal.Body
+	ProfileWSO2 = "wso2" // WSO2's error code and body, for clients that depend on them
+	ProfileNone = "none" // no body
+)
 
 const headerCode = "X-Keyraft-Code"
 
@@ -39,22 +42,24 @@ func wso2FaultOf(reason gateway.Reason) wso2Fault {
 		return wso2Fault{"900908", "Resource forbidden", "The API key may not be used for this API or from this address"}
 	case gateway.InsufficientScope:
 		return wso2Fault{"900910", "The access token does not allow you to access the requested resource", "Ask for a token with the scope that the resource needs"}
-	case gateway.NotSynced, gateway.Stale, gateway.Unreachable, gateway.Internal, gateway.ProofsFull, ShuttingDown:
+	case gateway.NotSynced, gateway.Stale, gateway.Unreachable, gateway.Internal, gateway.ProofsFull, ShuttingDown,
+		UpstreamDown, UpstreamUnauthorized:
 		return wso2Fault{"900900", "Unclassified Authentication Failure", "Try again shortly"}
 	}
 	return wso2Fault{"900901", "Invalid Credentials", "Make sure you have provided the correct security credentials"}
 }
 
-// addFault adds the WSO2 error code and body to a rejection if ProfileWSO2 is configured.
-func (s *Server) addFault(r *refusalResponse, reason gateway.Reason) {
-	if !strings.EqualFold(s.cfg.ErrorProfile, ProfileWSO2) {
+// addBody gives a response the body of the configured error profile.
+func (s *Server) addBody(out *refusalResponse, refused *gateway.Refusal) {
+	switch s.cfg.ErrorProfile {
+	case ProfileNone:
 		return
+	case ProfileWSO2:
+		fault := wso2FaultOf(refused.Reason)
+		out.body, _ = json.Marshal(fault) // strings always marshal
+		out.headers = append(out.headers, header{headerCode, fault.Code})
+	default:
+		out.body = refused.Body()
 	}
-	fault := wso2FaultOf(reason)
-	body, err := json.Marshal(fault)
-	if err != nil {
-		return // unreachable: strings always marshal
-	}
-	r.headers = append(r.headers, header{headerCode, fault.Code}, header{"Content-Type", "application/json"})
-	r.body = body
+	out.headers = append(out.headers, header{"Content-Type", "application/json"})
 }

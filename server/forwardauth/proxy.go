@@ -44,6 +44,8 @@ type ProxyConfig struct {
 	// Upstreams maps API names to the URLs of their backends. If the only name is "", the API is the tenant's
 	// only MCP server. A path in the URL replaces the API's context.
 	Upstreams map[string]*url.URL
+	// Credentials holds the keys of the backends that need one, under the names of Upstreams.
+	Credentials map[string]*Credential
 	// MaxBody limits the body of a request to an MCP server, in bytes. Default 4 MiB.
 	MaxBody int64
 	// ForwardProxy, if set, chooses the forward proxy for a request to a backend.
@@ -58,6 +60,7 @@ type proxy struct {
 	removed   []string // headers that no backend gets
 	http      *http.Server
 	transport *http.Transport
+	endpoints sseEndpoints
 	abandoned atomic.Int64    // bytes of the calls that are watched without a client
 	open      atomic.Int64    // guarded requests; http.Server forgets those with an upgrade
 	serving   context.Context // ends when the time for a drain is over
@@ -140,11 +143,13 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	route, err := p.Gateway.FindRoute(p.Upstreams, r.Host, path)
+	in := p.readRequest(r, route.Origin)
 	if err != nil {
+		p.server.logRequest(in, nil, asRefusal(err))
 		p.writeRefusal(w, r, asRefusal(err))
 		return
 	}
-	in := p.readRequest(r, route)
+	in.values[inAPI] = route.API.Name
 	isMCP := route.API.MCP != nil
 	if isMCP && !p.readBody(w, r, in) {
 		return
@@ -166,15 +171,15 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // readRequest collects what the decision depends on. The peer is a client, so no header may name the API, the
-// URL, the tenant or a certificate.
-func (p *proxy) readRequest(r *http.Request, route gateway.Route) *inputs {
+// URL, the tenant or a certificate. origin is the registered one, or empty.
+func (p *proxy) readRequest(r *http.Request, origin string) *inputs {
 	in := &inputs{}
 	for name, values := range r.Header {
 		for _, value := range values {
 			readHeader(p.server, in, name, value)
 		}
 	}
-	scheme, host, registered := strings.Cut(route.Origin, "://")
+	scheme, host, registered := strings.Cut(origin, "://")
 	if !registered {
 		scheme = "http"
 		if r.TLS != nil {
@@ -182,8 +187,8 @@ func (p *proxy) readRequest(r *http.Request, route gateway.Route) *inputs {
 		}
 		host = strings.ToLower(r.Host)
 	}
-	in.setTarget(r.Method, scheme, host, route.Path)
-	in.values[inAPI] = route.API.Name
+	in.setTarget(r.Method, scheme, host, r.URL.EscapedPath())
+	in.values[inAPI] = ""
 	in.values[inTenant] = ""
 	in.values[inCertificate] = ""
 	if in.mayHaveAPIKey() {
@@ -202,10 +207,14 @@ func (p *proxy) readBody(w http.ResponseWriter, r *http.Request, in *inputs) boo
 	_, err := body.ReadFrom(io.LimitReader(limited, smallBody))
 	if err == nil && body.Len() == smallBody {
 		if refused := p.checkToken(r.Context(), in); refused != nil {
+			p.server.logRequest(in, nil, refused)
 			p.writeRefusal(w, r, refused)
 			return false
 		}
 		_, err = body.ReadFrom(limited)
+	}
+	if err != nil {
+		p.server.logRequest(in, nil, newBadRequest("the body is unreadable"))
 	}
 	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
 		writeRPCError(w, http.StatusRequestEntityTooLarge, codeInvalidRequest, fmt.Sprintf("the body is larger than %d bytes; send less, or raise the gateway's proxy_max_body", p.MaxBody))
@@ -243,7 +252,16 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route gateway.Ro
 		request.Token = ""
 		request.APIKey = ""
 	}
-	guard, err := p.startGuard(w, r, route, request)
+	endpoint, refused := p.endpoints.find(r, route, who)
+	if refused != nil {
+		p.writeRefusal(w, r, refused)
+		return
+	}
+	backend := upstream{p.transport, route}
+	if credential := p.findCredential(route); credential != nil && mayCarryCredential(&request, who) {
+		backend.transport = credentialTransport{p.transport, credential}
+	}
+	guard, err := p.startGuard(w, r, backend, request)
 	if err != nil {
 		p.writeRefusal(w, r, asRefusal(err))
 		return
@@ -256,11 +274,15 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route gateway.Ro
 		}
 	}()
 	reverse := httputil.ReverseProxy{
-		Transport: guard.upstream, ErrorLog: p.http.ErrorLog, ModifyResponse: guard.watchResponse,
+		Transport: guard.upstream, ErrorLog: p.http.ErrorLog,
+		ModifyResponse: func(response *http.Response) error {
+			p.endpoints.watch(response, route, who)
+			return guard.watchResponse(response)
+		},
 		Rewrite: func(pr *httputil.ProxyRequest) {
 			target := route.UpstreamURL()
 			target.RawQuery = pr.Out.URL.RawQuery
-			pr.Out.URL = target
+			pr.Out.URL = cmp.Or(endpoint, target)
 			pr.Out.Host = "" // local MCP servers accept only their own host, as a defense against DNS rebinding
 			p.replaceHeaders(pr.Out, route, who)
 			pr.SetXForwarded()
@@ -276,15 +298,33 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route gateway.Ro
 				p.writeRefusal(w, r, refused)
 				return
 			}
-			if r.Context().Err() == nil {
-				p.server.cfg.Logger.Warn("an upstream does not answer", "api", route.API.Name, "error", err)
-			}
-			http.Error(w, "the API's server does not answer; try again later", http.StatusBadGateway)
+			p.writeUpstreamError(w, r, route, err)
 		},
 	}
 	reverse.ServeHTTP(w, r.WithContext(guard.ctx))
 	aborted = false
 	guard.endUpload(r.Body)
+}
+
+// findCredential returns the key of the route's backend, or nil.
+func (p *proxy) findCredential(route gateway.Route) *Credential {
+	if len(p.names) == 0 {
+		return p.Credentials[""]
+	}
+	return p.Credentials[route.API.Name]
+}
+
+func (p *proxy) writeUpstreamError(w http.ResponseWriter, r *http.Request, route gateway.Route, err error) {
+	failure := &gateway.Refusal{Reason: UpstreamDown, Status: http.StatusBadGateway, Message: "the API's server does not answer; try again later"}
+	switch {
+	case errors.Is(err, errCredentialRefused):
+		failure.Reason = UpstreamUnauthorized
+		failure.Message = "the API's server refuses the gateway's own credential; tell the gateway's operator"
+		p.server.cfg.Logger.Warn("an upstream refuses its credential", "api", route.API.Name, "error", err)
+	case r.Context().Err() == nil:
+		p.server.cfg.Logger.Warn("an upstream does not answer", "api", route.API.Name, "error", err)
+	}
+	p.writeRefusal(w, r, failure)
 }
 
 // resetConnection aborts a response in HTTP/1.0, where an orderly close means that the body is complete. nginx
@@ -306,12 +346,20 @@ func resetConnection(client *http.ResponseController) {
 // replaceHeaders removes the client's credentials and every header that a backend might trust, and adds the identity.
 func (p *proxy) replaceHeaders(out *http.Request, route gateway.Route, who *gateway.Identity) {
 	removed := slices.Concat(p.removed, p.Gateway.APIKeyHeaders("", route.API.Name))
-	for name := range out.Header {
+	if credential := p.findCredential(route); credential != nil {
+		removed = append(removed, credential.header)
+	}
+	// Some clients repeat their key in a vendor's header.
+	holdsKey := func(value string) bool { return match.LooksLikeAPIKey(strings.TrimPrefix(value, "Bearer ")) }
+	for name, values := range out.Header {
 		plain := strings.ToLower(strings.ReplaceAll(name, "_", "-"))
 		isRemoved := slices.ContainsFunc(removed, func(known string) bool {
 			return strings.EqualFold(known, plain) || strings.EqualFold(known, name)
 		})
-		if isRemoved || strings.HasPrefix(plain, "x-keyraft-") || strings.HasPrefix(plain, "x-forwarded-") {
+		isTrusted := strings.HasPrefix(plain, "x-keyraft-") || strings.HasPrefix(plain, "x-forwarded-")
+		// The backend must see the MCP headers that selected the rule.
+		isKey := slices.ContainsFunc(values, holdsKey) && !match.IsMCPHeader(name)
+		if isRemoved || isTrusted || isKey {
 			delete(out.Header, name)
 		}
 	}
@@ -335,24 +383,25 @@ func asRefusal(err error) *gateway.Refusal {
 	return newInternalRefusal()
 }
 
-// writeRefusal sends a refusal to the client. No other proxy reads the status, so it can be 400 or 404 too.
+// writeRefusal sends a refusal to the client. No other proxy reads the status, so it can be 400, 404 or 502 too.
 func (p *proxy) writeRefusal(w http.ResponseWriter, r *http.Request, refused *gateway.Refusal) {
+	if refused.Reason == gateway.UnknownAPI {
+		refused = &gateway.Refusal{Reason: refused.Reason, Status: http.StatusNotFound, Message: refused.Message}
+	}
 	response := p.server.buildRefusal(refused, r.Header.Get("Origin") != "")
 	for _, h := range response.headers {
 		w.Header().Set(h.name, h.value)
 	}
-	switch {
-	case refused.Reason == gateway.BadMCPRequest:
+	if refused.Reason == gateway.BadMCPRequest {
 		writeRPCError(w, http.StatusBadRequest, codeHeaderMismatch, refused.Message)
-	case refused.Reason == gateway.UnknownAPI:
-		w.Header().Del("WWW-Authenticate")
-		http.Error(w, refused.Message, http.StatusNotFound)
-	case response.body == nil:
-		http.Error(w, refused.Message, response.status)
-	default:
-		w.WriteHeader(response.status)
-		_, _ = w.Write(response.body) // the client has gone
+		return
 	}
+	if refused.Status == http.StatusNotFound || refused.Status == http.StatusBadGateway { // another token would not help
+		w.Header().Del("WWW-Authenticate")
+		response.status = refused.Status
+	}
+	w.WriteHeader(response.status)
+	_, _ = w.Write(response.body) // the client has gone
 }
 
 func writeRPCError(w http.ResponseWriter, status, code int, message string) {

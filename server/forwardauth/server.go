@@ -43,6 +43,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -78,14 +79,14 @@ type Config struct {
 	// TenantHeader optionally names the header in which the proxy sends the API's tenant. The proxy must
 	// overwrite any client value, because the tenant selects the trusted issuers.
 	TenantHeader string
-	// APIKeyHeaders is Gateway.APIKeyHeaders. If it is nil, API keys are ignored.
+	// APIKeyHeaders is Gateway.APIKeyHeaders. If it is nil, only Authorization is read.
 	APIKeyHeaders func(tenant, api string) []string
 	// ClientAddressHeader names the header to which the proxy adds the client's address. The default is
 	// X-Forwarded-For. TrustedHops is the number of proxies that add to it; the default is 1. The address
 	// matters only for API keys that are limited to networks. ServeProxy counts itself as the last proxy.
 	ClientAddressHeader string
 	TrustedHops         int
-	// ErrorProfile is ProfileWSO2, or "none" (the default) for rejections without a body.
+	// ErrorProfile selects the body of refusals: ProfileJSON (the default), ProfileWSO2 or ProfileNone.
 	ErrorProfile string
 	// CheckPreflights makes CORS preflights need a token, like other requests. By default preflights pass,
 	// and refusals carry the CORS headers that let a browser read them.
@@ -121,8 +122,8 @@ func New(cfg Config) (*Server, error) {
 	if cfg.Validate == nil || cfg.Status == nil {
 		return nil, errors.New("forwardauth: Config.Validate and Config.Status are required")
 	}
-	if cfg.ErrorProfile != "" && cfg.ErrorProfile != "none" && cfg.ErrorProfile != ProfileWSO2 {
-		return nil, fmt.Errorf("forwardauth: unknown error profile %q; use %q", cfg.ErrorProfile, ProfileWSO2)
+	if !slices.Contains([]string{"", ProfileJSON, ProfileWSO2, ProfileNone}, cfg.ErrorProfile) {
+		return nil, fmt.Errorf("forwardauth: unknown error profile %q; use json, wso2 or none", cfg.ErrorProfile)
 	}
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	m, err := newMetrics(cfg.Status, cfg.Collectors)

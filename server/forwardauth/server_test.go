@@ -172,7 +172,9 @@ func TestValidate(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			resp, body := f.sendRaw(t, get("/validate", tt.headers...))
 			assert.Equal(t, tt.status, resp.StatusCode, "%q", body)
-			assert.Empty(t, body)
+			if tt.reason != "" {
+				assert.Contains(t, body, `"code":"`+tt.reason+`"`)
+			}
 			h := resp.Header
 			assert.Equal(t, tt.reason, h.Get("X-Keyraft-Reason"))
 			for _, name := range []string{
@@ -227,7 +229,7 @@ func TestMethodAndOverrideAreBothValidated(t *testing.T) {
 }
 
 // TestEveryMethodIsAnsweredAlike checks that the method does not matter: nginx and Traefik send GET, and
-// Envoy sends the original method. The request body is ignored and the response has none.
+// Envoy sends the original method. The request body is ignored.
 func TestEveryMethodIsAnsweredAlike(t *testing.T) {
 	t.Parallel()
 	f := start(t)
@@ -245,7 +247,7 @@ func TestEveryMethodIsAnsweredAlike(t *testing.T) {
 			resp, body := f.sendRaw(t, raw)
 			subject := resp.Header.Get("X-Keyraft-Subject")
 			assert.Equal(t, tt.status, resp.StatusCode, "%s with %s: %q %v", method, tt.token, body, resp.Header)
-			assert.Empty(t, body, "%s with %s", method, tt.token)
+			assert.Equal(t, tt.status == 204 || method == "HEAD", body == "", "%s with %s", method, tt.token)
 			assert.Equal(t, tt.reason, resp.Header.Get("X-Keyraft-Reason"), "%s with %s", method, tt.token)
 			assert.Equal(t, tt.status == 204, subject == "alice", "%s with %s: %d", method, tt.token, tt.status)
 			if (resp.Header.Get("WWW-Authenticate") == "") != (tt.status == 204) {

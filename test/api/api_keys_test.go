@@ -90,6 +90,10 @@ func (b *apiKeyFixture) checkKey(name string, r gateway.Request, want gateway.Re
 	assert.Equal(b.t, want, got, "%s: %s", name, explanation.Body)
 	assert.Equal(b.t, 200, explanation.Status, "%s: %s", name, explanation.Body)
 	assert.Equal(b.t, string(want), explanation.Field("reason"), name)
+	r.Token = r.APIKey
+	r.APIKey = ""
+	assert.Equal(b.t, want, b.reason(r), "%s, as a bearer token", name)
+	assert.Equal(b.t, explanation.Field("rule"), b.g.Explain(b.t.Context(), r).Rule, "%s, as a bearer token", name)
 }
 
 func TestAPIKeyFromCreationToRevocation(t *testing.T) {
@@ -144,7 +148,10 @@ func TestAPIKeyAtTheListeners(t *testing.T) {
 	t.Parallel()
 	b := newAPIKeyFixture(t)
 	b.listen()
-	b.Await(200, "PATCH", "/admin/v1/apis/other", object{"api_key_header": "X-Shop-Key"})
+	b.Await(200, "PATCH", "/admin/v1/apis/other", object{"api_key_header": "X-Shop-Key, api-key"})
+	for _, list := range []string{"X-Shop-Key,", "X-Shop-Key,Cookie", "a,b,c,d,e,f,g,h,i"} {
+		b.Expect(400, "PATCH", "/admin/v1/apis/other", object{"api_key_header": list})
+	}
 	id, free := b.newKey(&b.Client, b.app, object{"api": "orders"})
 	_, own := b.newKey(&b.Client, b.app, object{"api": "other"})
 	_, bound := b.newKey(&b.Client, b.app, object{"api": "orders", "networks": []string{"192.0.2.0/24"}})
@@ -157,6 +164,14 @@ func TestAPIKeyAtTheListeners(t *testing.T) {
 		{"WSO2's header", "orders", []string{"ApiKey", free.APIKey}, ""},
 		{"the usual header", "orders", []string{"X-API-Key", free.APIKey}, ""},
 		{"the API's header", "other", []string{"X-Shop-Key", own.APIKey}, ""},
+		{"the API's second header", "other", []string{"Api-Key", own.APIKey}, ""},
+		{"as Bearer", "orders", []string{"Authorization", "bearer " + free.APIKey}, ""},
+		{"as DPoP", "orders", []string{"Authorization", "DPoP " + free.APIKey}, gateway.WrongType},
+		{"as Bearer, which the API does not list", "other", []string{"Authorization", "Bearer " + own.APIKey}, gateway.WrongType},
+		{"repeated as Bearer", "other", []string{"Authorization", "Bearer " + own.APIKey, "Api-Key", own.APIKey}, ""},
+		{"as Bearer beside a backend's key", "orders", []string{"Authorization", "Bearer " + free.APIKey, "X-API-Key", "x"}, ""},
+		{"as Bearer beside another key", "orders", []string{"Authorization", "Bearer " + free.APIKey, "ApiKey", bound.APIKey}, "bad_request"},
+		{"as Bearer inside the network", "orders", []string{"Authorization", "Bearer " + bound.APIKey, "X-Forwarded-For", "192.0.2.7"}, ""},
 		{"not the API's header", "other", []string{"ApiKey", own.APIKey}, "no_token"},
 		{"in the query", "orders", []string{"X-Forwarded-Uri", "/orders/1?apikey=" + free.APIKey}, "no_token"},
 		{"two keys", "orders", []string{"ApiKey", free.APIKey, "X-API-Key", bound.APIKey}, "bad_request"},

@@ -48,6 +48,7 @@ type mcpFixture struct {
 	credential    string      // file of the gateway
 	events        chan string // what the backend sends on an event stream
 	stop          func()
+	logFile       string // of the gateway
 
 	handler atomic.Pointer[http.HandlerFunc] // replaces the backend
 }
@@ -87,10 +88,14 @@ func newMCPFixture(t *testing.T, more ...string) *mcpFixture {
 	cfg, _, err := config.LoadGateway(config.Sources{Flags: flags})
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(context.Background())
+	f.logFile = filepath.Join(t.TempDir(), "log")
+	log, err := os.Create(f.logFile)
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = log.Close() })
 	out, in := io.Pipe()
 	done := make(chan error, 1)
 	go func() {
-		done <- server.RunGateway(ctx, cfg, server.Process{Stdout: in})
+		done <- server.RunGateway(ctx, cfg, server.Process{Stdout: in, Stderr: log})
 		_ = in.Close()
 	}()
 	f.stop = cancel

@@ -22,7 +22,6 @@ func newAPICommand(c console, dial dialer) *cobra.Command {
 			{"description", "description", "text for the catalogue", false},
 			{"address", "address", "URL at which developers call the API, for the catalogue", false},
 			{"audience", "audience", "accepted token audiences; if empty, the gateway's audience setting decides", true},
-			{"api-key-header", "api_key_header", "header that holds an API key; by default, the gateway reads ApiKey and X-API-Key", false},
 			{"token-typ", "access_token_typ", "typ header of tokens for the audience: at+jwt, or JWT if the API accepts nothing else; such an API must check aud", false},
 		},
 		columns: []column{
@@ -44,6 +43,7 @@ func addAPIFlags(cmd *cobra.Command) {
 	f.StringArray("public", nil, `"METHOD PATH": a resource that needs no token; may be repeated; --public, --closed and --resource together replace all resources (resources)`)
 	f.StringArray("closed", nil, `"METHOD PATH": a resource that refuses every request; may be repeated (resources)`)
 	f.StringSlice("audience-access", nil, "who may get tokens for the audience: all (the default), listed, or a list of role:NAME and application:ID (audience_access)")
+	f.StringSlice("api-key-header", nil, "headers that may hold an API key; by default, Authorization, ApiKey and X-API-Key (api_key_header)")
 	f.Bool("api-keys", true, "set to false to refuse API keys for this API (api_keys)")
 	f.Bool("enabled", true, "set to false to refuse every token for this API (enabled)")
 }
@@ -62,6 +62,13 @@ func setAPIFields(cmd *cobra.Command, members map[string]any) error {
 		if members["key_managers"] = names; len(names) == 1 && names[0] == "all" {
 			members["key_managers"] = "all"
 		}
+	}
+	if f.Changed("api-key-header") {
+		names, err := f.GetStringSlice("api-key-header")
+		if err != nil {
+			return err
+		}
+		members["api_key_header"] = strings.Join(names, ",")
 	}
 	if f.Changed("audience-access") {
 		values, err := f.GetStringSlice("audience-access")

@@ -412,6 +412,11 @@ func TestCommandsSendRequestsAndPrintResponses(t *testing.T) {
 			target: "/admin/v1/explain", sends: `{"api":"shop","token":"abc","tool":"delete"}`, answer: `{"accepted":true,"rule":"issuer"}`, shows: []string{"accepted"},
 		},
 		{
+			name: "api with key headers", args: "api update orders --api-key-header A,B --api-key-header C",
+			method: "PATCH", target: "/admin/v1/apis/~b3JkZXJz",
+			sends: `{"api_key_header":"A,B,C"}`, status: 200, answer: `{"name":"orders"}`, shows: []string{"orders"},
+		},
+		{
 			name: "api with a rule", args: "api update orders --audience-access role:staff,application:a1 --token-typ JWT",
 			method: "PATCH", target: "/admin/v1/apis/~b3JkZXJz",
 			sends: `{"access_token_typ":"JWT","audience_access":{"applications":["a1"],"roles":["staff"]}}`, status: 200, answer: `{"name":"orders","warnings":["make the API check aud"]}`, shows: []string{"make the API check aud"},

@@ -25,6 +25,6 @@ export const apiKeys = {
   'api_keys.accept': 'API-Schlüssel annehmen',
   'api_keys.accept_help': 'Anwendungen, die Tokens für diese API erhalten dürfen, dürfen auch Schlüssel dafür haben.',
   'api_keys.header': 'Header für den Schlüssel',
-  'api_keys.header_help': 'Ohne Angabe lesen Gateways ApiKey und X-API-Key.',
+  'api_keys.header_help': 'Trennen Sie mehrere durch Kommas. Ohne Angabe lesen Gateways Authorization (als Bearer), ApiKey und X-API-Key.',
   'api_keys.address': 'IP-Adresse des Aufrufers',
 }

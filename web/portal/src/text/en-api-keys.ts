@@ -24,7 +24,7 @@ export const apiKeys = {
   'api_keys.curl': 'Example request (replace the host name)',
   'api_keys.accept': 'Accept API keys',
   'api_keys.accept_help': 'Applications that may get tokens for this API may also have keys for it.',
-  'api_keys.header': 'Header for the key',
-  'api_keys.header_help': 'By default, gateways read ApiKey and X-API-Key.',
+  'api_keys.header': 'Headers for the key',
+  'api_keys.header_help': 'Separate them with commas. By default, gateways read Authorization (as Bearer), ApiKey and X-API-Key.',
   'api_keys.address': 'IP address of the caller',
 }

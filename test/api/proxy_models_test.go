@@ -1,0 +1,169 @@
+package api
+
+import (
+	"bufio"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+
+	"github.com/keyraft/keyraft/sdk/gateway"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
+)
+
+func (f *mcpFixture) readLog(t *testing.T) string {
+	log, err := os.ReadFile(f.logFile)
+	require.NoError(t, err)
+	return string(log)
+}
+
+func TestEveryListenerTakesABearerKeyAndLogsItsID(t *testing.T) {
+	t.Parallel()
+	f := newMCPFixture(t, "api-key-header", "", "log-level", "debug")
+	key, at := f.createKey("chat", object{"api": "shop"})
+	conn, err := grpc.NewClient(f.addr["ext_authz_grpc_listen"], grpc.WithTransportCredentials(insecure.NewCredentials()))
+	require.NoError(t, err)
+	defer conn.Close()
+	target := "/mcp/" + key + "?password=hidden"
+	header := []string{"Authorization", "Bearer " + key, "X-Keyraft-Api", "shop", "X-Forwarded-Method", "GET", "X-Forwarded-Uri", target}
+	header = append(header, "Host", mcpHost)
+	askAll := func() []Response {
+		return []Response{
+			f.at(t, "proxy_listen").Send("GET", target, nil, header...), f.at(t, "listen").Send("GET", "/validate", nil, header...),
+			f.at(t, "ext_authz_listen").Send("GET", target, nil, header...), checkByGRPC(t, conn, "GET", target, header...),
+		}
+	}
+	for i, response := range askAll() {
+		assert.Less(t, response.Status, 300, "listener %d: %s", i, response.Body)
+	}
+	stream := f.openStream(t, "/mcp", "Authorization", "Bearer "+key)
+	f.revoke(t, key)
+	expectStreamEnd(t, stream)
+	const want = `{"type":"error","error":{"type":"authentication_error","code":"revoked","message":"the API key was revoked; create a new one"}}`
+	for i, response := range askAll() {
+		expectChallenge(t, "a revoked key", response, 401, "resource_metadata")
+		assert.Equal(t, "application/json", response.Header.Get("Content-Type"), "listener %d", i)
+		assert.JSONEq(t, want, response.Body, "listener %d", i)
+	}
+	assert.Contains(t, f.at(t, "proxy_listen").Expect(404, "GET", "/nowhere", nil, header...).Body, `"not_found_error"`)
+
+	log, id := f.readLog(t), "api_key_id="+path.Base(at)
+	assert.Equal(t, 5, strings.Count(log, id+" application="), log)
+	assert.Equal(t, 4, strings.Count(log, id+" reason=revoked"), log)
+	assert.Contains(t, log, "path=/nowhere "+id+" reason=unknown_api")
+	assert.NotContains(t, log, key)
+	assert.NotContains(t, log, "hidden")
+}
+
+func TestAGoProgramRefusesLikeTheGateway(t *testing.T) {
+	response := httptest.NewRecorder()
+	(&gateway.Refusal{Reason: gateway.InsufficientScope, Status: 403, Scope: "read", Message: "ask for more"}).Respond(response)
+	assert.Equal(t, 403, response.Code)
+	assert.Contains(t, response.Header().Get("WWW-Authenticate"), `scope="read"`)
+	assert.Contains(t, response.Body.String(), `{"type":"permission_error","code":"insufficient_scope","message":"ask for more"}`)
+}
+
+func TestOnlyItsUpstreamSeesACredential(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "key")
+	write := func(content string) { require.NoError(t, os.WriteFile(file, []byte(content), 0o600)) }
+	write("sk-hidden-1\n")
+	f := newMCPFixture(t, "api-key-header", "", "log-level", "debug",
+		"upstream-credential-file", "inner="+file+",shop="+file, "upstream-credential-header", "shop=x-vendor-key")
+	key, _ := f.createKey("chat", object{"api": "inner"})
+	const models = "/plain/inner/models"
+	proxy := f.at(t, "proxy_listen")
+	received := func(token, method, target string, header ...string) string {
+		return proxy.As("Bearer "+token).Expect(200, method, target, nil, header...).Field("header")
+	}
+
+	got := received(key, "GET", models, "X-Goog-Api-Key", key, "Connection", "Authorization")
+	assert.Contains(t, got, `"Authorization":["Bearer sk-hidden-1"]`)
+	assert.NotContains(t, got, key)
+	got = received(f.issue("orders:read", mcp), "GET", "/mcp", "Host", mcpHost, "X-Vendor-Key", "forged", "X_Vendor_Key", "forged")
+	assert.Contains(t, got, `"X-Vendor-Key":["sk-hidden-1"]`)
+	assert.NotContains(t, got, "forged")
+	assert.NotContains(t, received(f.issue("other:use", mcp+"/plain"), "GET", "/plain/a"), "hidden", "another API on the same server")
+	assert.NotContains(t, received(key, "TRACE", models), "hidden")
+	assert.NotContains(t, received(key, "POST", models, "X-HTTP-Method-Override", "trace"), "hidden")
+	assert.NotContains(t, received("", "OPTIONS", models, "Origin", "https://a.example", "Access-Control-Request-Method", "GET"), "hidden")
+
+	for _, content := range []string{"Basic hidden-2", "", "hidden\nlines"} {
+		write(content)
+		assert.Contains(t, received(key, "GET", models), `"Authorization":["Basic hidden-2"]`, "after writing %q", content)
+	}
+	for _, tt := range []struct {
+		status, want   int
+		encoding, body string
+	}{
+		{429, 429, "", "no Basic ********"}, {307, 307, "", "no Basic"},
+		{401, 502, "", "upstream_unauthorized"}, {500, 502, "br", "api_error"},
+	} {
+		f.serve(t, func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("X-Seen", r.Header.Get("Authorization"))
+			w.Header().Set("Content-Encoding", tt.encoding)
+			w.WriteHeader(tt.status)
+			_, _ = fmt.Fprint(w, "no ", r.Header.Get("Authorization"))
+		})
+		response := proxy.As("Bearer "+key).Expect(tt.want, "GET", models, nil)
+		assert.Contains(t, response.Body, tt.body)
+		assert.NotContains(t, fmt.Sprint(response.Header, response.Body), "hidden")
+		assert.Empty(t, response.Header.Get("WWW-Authenticate"))
+	}
+	log := f.readLog(t)
+	assert.Equal(t, 1, strings.Count(log, "the last key stays in use"))
+	assert.Contains(t, log, "an upstream refuses its credential")
+	assert.NotContains(t, log, "hidden")
+}
+
+func TestMessagesReachTheEndpointOfAnSSEServer(t *testing.T) {
+	t.Parallel()
+	f := newMCPFixture(t)
+	owner := f.at(t, "proxy_listen").As("Bearer " + f.issue("orders:read", mcp))
+	stranger, _ := f.createKey("stranger", object{"api": "shop"})
+	connect := func(announced string) (endpoint string, leave func()) {
+		f.serve(t, func(w http.ResponseWriter, r *http.Request) {
+			if r.Method == http.MethodPost {
+				_, _ = fmt.Fprint(w, r.RequestURI)
+				return
+			}
+			sendEvent(w, "event: endpoint\r\ndata: "+announced+"\r\n\r\n")
+			<-r.Context().Done()
+		})
+		response, err := (&http.Client{Timeout: testwait.Patience}).Do(owner.NewRequest("GET", "/mcp", nil, "Host", mcpHost))
+		require.NoError(t, err)
+		leave = func() { _ = response.Body.Close() }
+		t.Cleanup(leave)
+		_, err = fmt.Fscanf(bufio.NewReader(response.Body), "event: endpoint\ndata: %s\n", &endpoint)
+		require.NoError(t, err)
+		return endpoint, leave
+	}
+	for announced, want := range map[string]string{
+		"/messages/?id=1": "/messages/?id=1", "message?id=2": "/message?id=2", f.backend + "/m?id=3": "/m?id=3",
+		"https://" + mcpHost + "/m?id=4": "/m?id=4", "/shop/m?id=5": "/shop/m?id=5", "?id=6": "/shop?id=6",
+	} {
+		endpoint, _ := connect(announced)
+		assert.Equal(t, want, owner.Send("POST", endpoint, listTools, "Host", mcpHost).Body, announced)
+	}
+	endpoint, _ := connect("https://elsewhere.example/m")
+	assert.Equal(t, "https://elsewhere.example/m", endpoint)
+
+	endpoint, leave := connect("/messages?id=7")
+	assert.Equal(t, "/messages?id=7", owner.Send("POST", endpoint+"&id=1", listTools, "Host", mcpHost).Body)
+	expectChallenge(t, "a guarded tool", owner.Send("POST", endpoint, deleteOrder, "Host", mcpHost), 403, "orders:admin")
+	f.at(t, "proxy_listen").Expect(404, "POST", endpoint, listTools, "Host", mcpHost, "ApiKey", stranger)
+	owner.Expect(404, "POST", "/messages?id=7", listTools, "Host", mcpHost)
+	leave()
+	testwait.Until(t, "the endpoint ends with its stream", func() bool {
+		return owner.Send("POST", endpoint, listTools, "Host", mcpHost).Status == 404
+	})
+}
