@@ -84,11 +84,14 @@ nav:
       - integrations/dovecot.md
       - integrations/envoy.md
       - integrations/google-auth.md
+      - integrations/fastmcp.md
       - integrations/haproxy.md
       - integrations/iceberg.md
       - integrations/istio.md
       - integrations/kafka.md
       - integrations/keycloak.md
+      - integrations/mcp-go.md
+      - integrations/mcp-python.md
       - integrations/mod-auth-mellon.md
       - integrations/msal.md
       - integrations/nginx.md
@@ -97,6 +100,7 @@ nav:
       - integrations/nomad.md
       - integrations/squid.md
       - integrations/oauth2-proxy.md
+      - integrations/openai.md
       - integrations/postgresql.md
       - integrations/pyiceberg.md
       - integrations/pysaml2.md

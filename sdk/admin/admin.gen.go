@@ -14,7 +14,7 @@ type API struct {
 	// Address The URL at which developers call the API
 	Address string `json:"address,omitzero"`
 
-	// APIKeyHeader The only header that may hold an API key. By default, gateways read ApiKey and X-API-Key
+	// APIKeyHeader The only headers that may hold an API key, up to eight with commas between them. By default, gateways read Authorization (as Bearer), ApiKey and X-API-Key
 	APIKeyHeader string `json:"api_key_header,omitzero"`
 
 	// APIKeys Whether the API accepts API keys. Defaults to true
@@ -156,7 +156,7 @@ type APIMembers struct {
 	// Address The URL at which developers call the API
 	Address string `json:"address,omitzero"`
 
-	// APIKeyHeader The only header that may hold an API key. By default, gateways read ApiKey and X-API-Key
+	// APIKeyHeader The only headers that may hold an API key, up to eight with commas between them. By default, gateways read Authorization (as Bearer), ApiKey and X-API-Key
 	APIKeyHeader string `json:"api_key_header,omitzero"`
 
 	// APIKeys Whether the API accepts API keys. Defaults to true

@@ -1,0 +1,67 @@
+package integrations
+
+import (
+	"net/http"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/test/testutil/testsuite"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
+	"github.com/keyraft/keyraft/tools/proc"
+)
+
+// startHealthy is start for a server that listens before it is ready. It waits for a 200 from path.
+func (g *guide) startHealthy(heading string, port int, path string) *proc.Process {
+	server := g.start(heading, port)
+	testwait.Within(g.t, patience, path+" answers 200", func() bool {
+		return send(g.t, "GET", "http://"+g.addr(port)+path, "").status == http.StatusOK
+	})
+	return server
+}
+
+func TestGuideOpenAI(t *testing.T) {
+	testsuite.Join(t, "platforms")
+	g := openGuide(t, "openai", 8000, 8080)
+	g.setVersion("3.76.1, 2.25.0, b9222")
+	g.installConda("llama.cpp", "9222=cpu_mkl_h261e0c4_0")
+	const packages = "openai==3.76.1 anthropic==2.25.0 gguf==0.19.0"
+	g.setenv("PYTHONPATH", g.installOnce("python3", "python3 -m pip install -q --no-compile --target . "+packages))
+	g.setenv("LLAMA_ARG_THREADS", "1") // several threads spin while they wait for each other on a busy machine
+	script, err := filepath.Abs("testdata/llama/make_model.py")
+	require.NoError(t, err)
+	g.runScript("python3 " + script)
+	g.startKeyraft()
+	g.run("Set up Keyraft")
+	model := g.startHealthy("Start the model server", 8000, "/health")
+	g.startHealthy("Start the gateway", 9768, "/readyz")
+	const answer = "^[a-z]{20}$"
+
+	g.check("both libraries get an answer", func(t *testing.T) {
+		assert.Regexp(t, answer, g.run("Ask with openai"))
+		assert.Regexp(t, answer, g.run("Ask with anthropic"))
+	})
+	g.check("server demands its own key", func(t *testing.T) {
+		key := g.runScript("cat chat.key")
+		assert.Equal(t, http.StatusUnauthorized, send(t, "POST", "http://"+g.addr(8000)+"/v1/chat/completions", key).status)
+		g.writeFile("llama.key", "a-wrong-key")
+		_, err := g.tryScript(g.commands("Ask with openai"))
+		assert.ErrorContains(t, err, "refuses the gateway's own credential")
+	})
+	g.check("both keys rotated", func(t *testing.T) {
+		model.Kill()
+		g.startHealthy("Start the model server", 8000, "/health")
+		g.run("Replace a key")
+		assert.Regexp(t, answer, g.run("Ask with openai"))
+	})
+	g.check("revoked key explained", func(t *testing.T) {
+		g.runScript("cp old.key chat.key")
+		for _, library := range []string{"openai", "anthropic"} {
+			_, err := g.tryScript(g.commands("Ask with " + library))
+			require.Error(t, err)
+			assert.Regexp(t, library+".AuthenticationError: .*the API key was revoked; create a new one", err.Error())
+		}
+	})
+}
