@@ -85,6 +85,17 @@ func TestSecurityRequirementsKeepTheirMeaning(t *testing.T) {
 	assert.Equal(t, "GET /a: closed to all", mustConvert(t, elsewhere+"paths: {/a: {get: {security: [near: []]}}}").summarize())
 }
 
+func TestNoTokenPassesForASignatureOrCertificate(t *testing.T) {
+	t.Parallel()
+	for _, restriction := range []string{
+		"x-wso2-mutual-ssl: Mandatory",
+		"security: [iam: []]\n" +
+			"securityDefinitions: {iam: {type: apiKey, in: header, name: Authorization, x-amazon-apigateway-authtype: awsSigv4}}",
+	} {
+		assert.Equal(t, "GET /a: closed to all", mustConvert(t, "swagger: 2.0\npaths: {/a: {get: {}}}\n"+restriction).summarize(), restriction)
+	}
+}
+
 func TestPathTemplatesAreConverted(t *testing.T) {
 	t.Parallel()
 	for path, want := range map[string]string{
@@ -102,6 +113,8 @@ func TestNoRequestFallsToAWeakerOperation(t *testing.T) {
 	for paths, want := range map[string]string{
 		"'/{x}': *a, '/{y}/': *b":                            "GET /{x}: a + b",
 		"'/x?acl': *a, /x: *b":                               "GET /x: a + b",
+		"'/x/{*y}': *a, '/{z}': *b":                          "GET /x/{path}/*: a; GET /{z}: b; GET /x: closed to all",
+		"'/x/{y=**}': *a, /x: *b":                            "GET /x/{path}/*: a; GET /x: b",
 		"'/x?acl': *a":                                       "GET /x: closed to all",
 		"'/{+x}:end': *a, '/{y+}': *b":                       "GET /{x}:end: a; GET /{path}/*: a + b",
 		"/x: {$ref: /etc/passwd}":                            " /x: closed to all",

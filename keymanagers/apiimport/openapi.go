@@ -209,7 +209,7 @@ func (c *converter) findRule(at value) (r rule) {
 	} else if !isExempt && scope.text() != "" {
 		r = r.and(scope, allOf(scope, scope.text()))
 	}
-	if tls := c.root.get("x-wso2-mutual-ssl"); tls.text() == "mandatory" {
+	if tls := c.root.get("x-wso2-mutual-ssl"); tls.text() != "" && !strings.EqualFold(tls.text(), "optional") {
 		r = r.and(tls, c.requireStandIn(tls, "mutualssl"))
 	}
 	for name, member := range at.members() {
@@ -251,6 +251,7 @@ func (c *converter) convertScheme(at value, name string) rule {
 	switch {
 	case says("type", "oauth2"), says("type", "openIdConnect"), says("type", "http") && says("scheme", "bearer"):
 		return anyToken
+	case says("x-amazon-apigateway-authtype", "awsSigv4"): // written as a key in Authorization, but IAM policies decide
 	case says("type", "apiKey") && says("in", "header") && says("name", "Authorization"): // version 2 has no other way to say it
 		scheme.note(l10n.New("a key in the Authorization header is taken to be an access token"))
 		return anyToken

@@ -100,7 +100,11 @@ type template struct {
 	path       string
 	isNarrower bool // it may miss requests that the document's path matches
 	isWider    bool // it matches requests that the document's path does not
+	mayBeBare  bool // the document's last parameter may stand for no segment at all
 }
+
+// restSegments matches one segment or more.
+const restSegments = "/{path}/*"
 
 var (
 	// The forms of RFC 6570, WSO2 and Google's HTTP rules, beside OpenAPI's {name}.
@@ -126,7 +130,8 @@ func (c *converter) convertPath(at value, path string) (t template) {
 	})
 	rest := ""
 	if restVariable.MatchString(path) {
-		path, rest = restVariable.ReplaceAllString(path, ""), "/{path}/*"
+		t.mayBeBare = !strings.HasSuffix(path, "+}")
+		path, rest = restVariable.ReplaceAllString(path, ""), restSegments
 	} else if c.isWSO2 && strings.HasSuffix(path, "/*") {
 		path, rest = strings.TrimSuffix(path, "/*"), "/*"
 	}
@@ -187,6 +192,24 @@ func (c *converter) combineOperations() {
 			o.rule = c.tightenWildcard(o)
 		}
 		c.Resources = append(c.Resources, o.toResource())
+	}
+	c.closeBarePaths(positions)
+}
+
+// closeBarePaths closes /admin for a protected /admin/{*rest}, unless it is among the known keys. Spring and ASP.NET route
+// it to that operation and others do not, so neither its rule nor that of a wider path is safe.
+func (c *converter) closeBarePaths(known map[string]int) {
+	for _, o := range c.operations {
+		if !o.mayBeBare || o.public {
+			continue
+		}
+		path := cmp.Or(strings.TrimSuffix(o.path, restSegments), "/")
+		_, hasMethod := known[keyOf(o.method, path)]
+		if _, hasAny := known[keyOf("", path)]; !hasMethod && !hasAny {
+			o.at.note(l10n.New("this path is closed without its last parameter; to open it, list it in the document"))
+			known[keyOf(o.method, path)] = len(c.Resources)
+			c.Resources = append(c.Resources, match.Resource{Method: o.method, Path: path, Closed: true})
+		}
 	}
 }
 
