@@ -2,6 +2,7 @@ import { Anchor, Button, Checkbox, Stack, TagsInput, Text, Textarea, TextInput }
 import { useState } from 'react'
 import { call } from '../api/client'
 import type { components } from '../api/schema'
+import { RulesInput, rulesOf, rulesText } from '../parts/claim-rules'
 import { sure, useForm } from '../parts/form'
 import { idOf } from '../parts/mapping'
 import { NamesInput } from '../parts/names'
@@ -57,9 +58,12 @@ export default Access
 
 const Scope = ({ now, onClose }: { now?: Schemas['Scope']; onClose: () => void }) => {
   const t = useText()
-  const form = useForm({ name: now?.name ?? '', display_name: now?.display_name ?? '', description: now?.description ?? '', roles: now?.roles ?? [], includes: now?.includes ?? [], claims: now?.claims ?? [], assigned_only: now?.assigned_only ?? false })
+  const form = useForm({ name: now?.name ?? '', display_name: now?.display_name ?? '', description: now?.description ?? '', roles: now?.roles ?? [], includes: now?.includes ?? [], claims: now?.claims ?? [], assigned_only: now?.assigned_only ?? false, audiences: now?.audiences ?? [], claim_rules: rulesText(now?.claim_rules) })
   const { name, ...rest } = form.values
-  const save = useAct(() => (now ? call('patch', '/admin/v1/scopes/{id}', { path: { id: idOf(name) }, body: rest }) : call('post', '/admin/v1/scopes', { body: form.values })), lists, onClose)
+  const save = useAct(async () => {
+    const body = { ...rest, claim_rules: rulesOf(t, rest.claim_rules) }
+    return now ? call('patch', '/admin/v1/scopes/{id}', { path: { id: idOf(name) }, body }) : call('post', '/admin/v1/scopes', { body: { name, ...body } })
+  }, lists, onClose)
   return (
     <Dialog opened title={now?.name ?? t('access.new_scope')} onClose={onClose}>
       <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
@@ -70,6 +74,8 @@ const Scope = ({ now, onClose }: { now?: Schemas['Scope']; onClose: () => void }
           <NamesInput of="roles" label={t('access.needs')} placeholder={rest.roles.length ? '' : t('access.everyone')} {...form.pick('roles')} />
           <NamesInput of="scopes" label={t('access.includes')} {...form.pick('includes')} />
           <TagsInput label={t('access.claims')} description={t('access.claims_help')} {...form.pick('claims')} />
+          <RulesInput {...form.pick('claim_rules')} />
+          <TagsInput label={t('rules.audiences')} {...form.pick('audiences')} />
           <Checkbox label={t('access.assigned_only')} checked={rest.assigned_only} onChange={(e) => form.set('assigned_only', e.currentTarget.checked)} />
           <Submit error={form.rest} busy={save.isPending} label={now ? undefined : t('common.create')} />
         </Stack>
@@ -80,7 +86,7 @@ const Scope = ({ now, onClose }: { now?: Schemas['Scope']; onClose: () => void }
 
 const Role = ({ now, onClose }: { now?: Schemas['Role']; onClose: () => void }) => {
   const t = useText()
-  const form = useForm({ name: now?.name ?? '', description: now?.description ?? '' })
+  const form = useForm({ name: now?.name ?? '', description: now?.description ?? '', keycloak_name: now?.keycloak_name ?? '' })
   const { name, ...rest } = form.values
   const save = useAct(() => (now ? call('patch', '/admin/v1/roles/{id}', { path: { id: idOf(name) }, body: rest }) : call('post', '/admin/v1/roles', { body: form.values })), lists, onClose)
   return (
@@ -89,6 +95,7 @@ const Role = ({ now, onClose }: { now?: Schemas['Role']; onClose: () => void }) 
         <Stack>
           {!now && <TextInput label={t('common.name')} required data-autofocus {...form.text('name')} />}
           <Textarea label={t('common.description')} autosize {...form.text('description')} />
+          <TextInput label={t('rules.keycloak_name')} {...form.text('keycloak_name')} />
           {now && <Text size="sm" c="dimmed">{t('access.role_help')}</Text>}
           <Submit error={form.rest} busy={save.isPending} label={now ? undefined : t('common.create')} />
         </Stack>

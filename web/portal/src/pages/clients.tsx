@@ -5,6 +5,7 @@ import { Link, Route, Switch as Routes, useLocation } from 'wouter'
 import { call, segmentOf } from '../api/client'
 import { Callbacks, written } from '../parts/callbacks'
 import { ClientSecret } from '../parts/client-secret'
+import { ClientClaims, TokenPreview } from '../parts/claim-rules'
 import { Addresses, Examples, firstRequest, useOwnServer } from '../parts/examples'
 import { numberOf, useForm, words } from '../parts/form'
 import { MissingScopes } from '../parts/missing'
@@ -126,6 +127,8 @@ const One = ({ id }: { id: string }) => {
       </Section>
       {hasSecret && <ClientSecret client={c} />}
       <Settings id={id} now={c} key={c.generation} />
+      {!c.client_id_metadata_document && <ClientClaims now={c} key={`claims ${c.generation}`} />}
+      <TokenPreview id={id} key={`preview ${c.generation}`} />
       {server && <Addresses server={server} client={forExamples(c)} />}
       {server && !c.client_id_metadata_document && <Examples server={server} client={forExamples(c)} />}
       <Section title={t('clients.raw')}><Copyable label="JSON" value={JSON.stringify(c, null, 2)} /></Section>

@@ -2,6 +2,7 @@ import { Checkbox, NativeSelect, SimpleGrid, Stack, Textarea, TextInput } from '
 import { useQuery } from '@tanstack/react-query'
 import { useContext, useState } from 'react'
 import { call } from '../api/client'
+import { RulesInput, rulesOf, rulesText } from '../parts/claim-rules'
 import { numberOf, useForm, words } from '../parts/form'
 import { Failure, Loading, Page, Section, Submit, useAct } from '../parts/parts'
 import { SessionContext } from '../parts/session'
@@ -44,10 +45,12 @@ const Form = ({ now }: { now: Tenant }) => {
   const allowed = now.client_id_metadata_documents ?? 'off'
   const [documents, setDocuments] = useState<'off' | 'listed' | 'all'>(Array.isArray(allowed) ? 'listed' : allowed)
   const form = useForm<Record<string, string | boolean>>({ client_id_metadata_documents: Array.isArray(allowed) ? allowed.join('\n') : '', redirect_schemes: (now.redirect_schemes ?? []).join(' '), ...text([...times, ...numbers, ...texts]), ...flags([...demands, ...scopes, ...others, 'disable_forgot_password']) })
-  const save = useAct(() => {
+  const rules = useForm({ claim_rules: rulesText(now.claim_rules), access_token_claims: rulesText(now.access_token_claims) })
+  const save = useAct(async () => {
     const body = Object.fromEntries(Object.entries(form.values).map(([name, v]) => [name, typeof v === 'boolean' ? v : v === '' ? null : (texts as readonly string[]).includes(name) ? v.trim() : numberOf(v)]))
     const hosts = words(String(form.values.client_id_metadata_documents))
-    return call('patch', '/admin/v1/tenants/{id}', { path: { id: now.id }, body: { ...body, redirect_schemes: words(String(form.values.redirect_schemes)), client_id_metadata_documents: documents === 'listed' ? hosts : documents } })
+    const claims = Object.fromEntries(Object.entries(rules.values).map(([name, v]) => [name, rulesOf(t, v, name)]))
+    return call('patch', '/admin/v1/tenants/{id}', { path: { id: now.id }, body: { ...body, ...claims, redirect_schemes: words(String(form.values.redirect_schemes)), client_id_metadata_documents: documents === 'listed' ? hosts : documents } })
   }, lists)
   const preset = (name: string) => {
     if (name === 'refresh_idle_lifetime') return t('policy.default_idle')
@@ -60,11 +63,17 @@ const Form = ({ now }: { now: Tenant }) => {
   const field = (name: string) => <TextInput key={name} label={t(`policy.${name}` as Key)} description={preset(name)} inputMode="numeric" {...form.text(name)} />
   const box = (name: string) => <Checkbox key={name} label={t(`policy.${name}` as Key)} description={t(`policy.${name}_help` as Key)} {...form.flag(name)} />
   return (
-    <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
+    <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: (error) => { form.setProblem(error); rules.setProblem(error) } }) }}>
       <Stack>
         <Section title={t('policy.lifetimes')}><SimpleGrid cols={{ base: 1, sm: 2 }}>{times.map(field)}</SimpleGrid></Section>
         <Section title={t('policy.demands')}><Stack gap="sm">{demands.map(box)}</Stack></Section>
         <Section title={t('policy.scopes')}><Stack gap="sm">{scopes.map(box)}<TextInput label={t('audience.default')} description={t('audience.default_help')} placeholder={now.issuer} {...form.text('default_audience')} /></Stack></Section>
+        <Section title={t('rules.title')}>
+          <Stack gap="sm">
+            <RulesInput {...rules.pick('claim_rules')} />
+            {now.access_token_claims && <Textarea label={t('rules.further')} autosize {...rules.text('access_token_claims')} />}
+          </Stack>
+        </Section>
         <Section title={t('documents.title')}>
           <Stack gap="sm">
             <NativeSelect
@@ -84,7 +93,7 @@ const Form = ({ now }: { now: Tenant }) => {
           </Stack>
         </Section>
         <Section title={t('policy.passwords')}><SimpleGrid cols={{ base: 1, sm: 2 }}>{numbers.map(field)}</SimpleGrid></Section>
-        <Submit error={form.rest} busy={save.isPending} />
+        <Submit error={rules.rest && form.rest} busy={save.isPending} />
       </Stack>
     </form>
   )

@@ -1,5 +1,6 @@
 import { agents } from './de-agents'
 import { apiKeys } from './de-api-keys'
+import { claimRules } from './de-claim-rules'
 import { crossApp } from './de-cross-app'
 import { documents } from './de-documents'
 import { operations } from './de-operations'
@@ -18,6 +19,7 @@ export const de: Record<string, string> = {
   ...identity,
   ...mail,
   ...mcp,
+  ...claimRules,
 
   'app.name': 'Keyraft',
   'app.skip': 'Zum Inhalt springen',

@@ -1,5 +1,6 @@
 import { agents } from './en-agents'
 import { apiKeys } from './en-api-keys'
+import { claimRules } from './en-claim-rules'
 import { crossApp } from './en-cross-app'
 import { documents } from './en-documents'
 import { operations } from './en-operations'
@@ -20,6 +21,7 @@ export const en = {
   ...identity,
   ...mail,
   ...mcp,
+  ...claimRules,
 
   'app.name': 'Keyraft',
   'app.skip': 'Skip to the content',
