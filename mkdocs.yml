@@ -106,6 +106,7 @@ nav:
       - integrations/pysaml2.md
       - integrations/quarkus.md
       - integrations/rabbitmq.md
+      - integrations/minio.md
       - integrations/samba-ad.md
       - integrations/shibboleth-sp.md
       - integrations/simplesamlphp.md
