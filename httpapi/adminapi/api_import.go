@@ -163,6 +163,9 @@ func (x *apiImport) planAPI() error {
 	if err := checkAPI(x.request, x.report.Name, &body); err != nil {
 		return body.nameOperation(err)
 	}
+	if err := x.checkSameManagers(body.refs); err != nil {
+		return err
+	}
 	record := body.toRecord(x.tenant, x.report.Name)
 	x.put = newPutAPI(record, x.old.GetGeneration())
 	x.report.Result, x.report.DryRun, x.report.Operations = "created", x.in.DryRun, len(body.Resources)
@@ -176,6 +179,19 @@ func (x *apiImport) planAPI() error {
 	}
 	for _, warning := range warnOfAPI(record) {
 		x.note(l10n.Stored(warning))
+	}
+	return nil
+}
+
+// checkSameManagers refuses to pass the trust in a deleted key manager on to its namesake, unless the request names it.
+func (x *apiImport) checkSameManagers(refs []*state.KeyManagerRef) error {
+	for _, old := range x.old.GetKeyManagers() {
+		isNamesake := func(ref *state.KeyManagerRef) bool {
+			return ref.GetName() == old.GetName() && ref.GetId() != old.GetId()
+		}
+		if slices.ContainsFunc(refs, isNamesake) && !slices.Contains(x.in.KeyManagers, old.GetName()) {
+			return invalidField("key_managers", "the key manager %s was deleted and created again; to trust the new one, name it in key_managers", old.GetName())
+		}
 	}
 	return nil
 }

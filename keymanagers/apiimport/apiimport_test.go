@@ -117,6 +117,11 @@ func TestNoRequestFallsToAWeakerOperation(t *testing.T) {
 		"'/x/{y=**}': *a, /x: *b":                            "GET /x/{path}/*: a; GET /x: b",
 		"'/x?acl': *a":                                       "GET /x: closed to all",
 		"'/{+x}:end': *a, '/{y+}': *b":                       "GET /{x}:end: a; GET /{path}/*: a + b",
+		`'/u/{id:\d+}': {get: {security: []}}, '/{y+}': *b`:  "GET /u/{id}: b; GET /{path}/*: b",
+		`'/u/{id:\d+}': *a, /u/me: *b, '/v/{y}': *b`:         "GET /u/{id}: a; GET /u/me: b; GET /v/{y}: b",
+		"'/u/:id': *a, '/{x}/{y}': *b":                       "GET /u/%3Aid: a; GET /{x}/{y}: a + b",
+		"'/u/:id': *a, /u/me: *b, '/{x}': *b":                "GET /u/%3Aid: a; GET /u/me: b; GET /{x}: b",
+		"'/u/{+id}': *a, '/{x}/{y}/{z}': *b":                 "GET /u/{id}: a; GET /{x}/{y}/{z}: a + b",
 		"/x: {$ref: /etc/passwd}":                            " /x: closed to all",
 		"/x: *a, /y: {$ref: '#/paths/~1x'}":                  "GET /x: a; GET /y: a",
 		"/x: {$ref: '#/x-a', servers: [url: /v1/more]}":      "GET /more/x: a",
@@ -161,6 +166,12 @@ func TestAProjectKeepsItsRestrictions(t *testing.T) {
 	}
 	got = mustConvert(t, project+"  securityScheme: [oauth2, mutualssl, mutualssl_mandatory]")
 	assert.Equal(t, "GET /menu: closed to all; POST /*: closed to all", got.summarize())
+}
+
+func TestALimitToHTTPSIsReported(t *testing.T) {
+	t.Parallel()
+	assert.Contains(t, fmt.Sprint(mustConvert(t, project+"  transport: [https]").Notes), "data.transport")
+	assert.NotContains(t, fmt.Sprint(mustConvert(t, project+"  transport: [http, https]").Notes), "data.transport")
 }
 
 var badDocuments = map[string]string{

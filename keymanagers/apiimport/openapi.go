@@ -165,7 +165,7 @@ func (c *converter) convertPathItem(item value, base string, path template) {
 		switch _, ownBase := readServers(servers); {
 		case len(servers.items()) == 0:
 		case match.IsBelow(ownBase, base):
-			o.path = ownBase[len(base):] + o.path
+			o.path, o.meant = ownBase[len(base):]+o.path, ownBase[len(base):]+o.meant
 		default:
 			servers.note(l10n.New("this server lies outside the API's base path, so the operation is closed"))
 			o.rule = rule{}

@@ -97,10 +97,12 @@ type operation struct {
 
 // template is a converted path.
 type template struct {
-	path       string
-	isNarrower bool // it may miss requests that the document's path matches
-	isWider    bool // it matches requests that the document's path does not
-	mayBeBare  bool // the document's last parameter may stand for no segment at all
+	path          string
+	isNarrower    bool   // it may miss requests that the document's path matches
+	isWider       bool   // it matches requests that the document's path does not
+	mayBeBare     bool   // the document's last parameter may stand for no segment at all
+	isConstrained bool   // a parameter has lost the pattern that limits its values
+	meant         string // a path for all requests that the document's path may stand for
 }
 
 // restSegments matches one segment or more.
@@ -135,9 +137,11 @@ func (c *converter) convertPath(at value, path string) (t template) {
 	} else if c.isWSO2 && strings.HasSuffix(path, "/*") {
 		path, rest = strings.TrimSuffix(path, "/*"), "/*"
 	}
+	t.meant = widenPath(path + rest)
 	path = oddVariable.ReplaceAllStringFunc(path, func(variable string) string {
 		at.note(l10n.New("this parameter matches any one segment, and no value with a slash"))
 		t.isNarrower = true
+		t.isConstrained = t.isConstrained || strings.ContainsAny(variable, ":=")
 		name, _, _ := strings.Cut(nameOf(variable), "-")
 		return "{" + cmp.Or(name, "id") + "}"
 	})
@@ -182,9 +186,15 @@ func (c *converter) combineOperations() {
 		} else if c.err == nil {
 			o.at.note(l10n.New("this operation matches the same requests as an earlier one, so these must meet the requirements of both"))
 			distinct[i].rule, distinct[i].isWider = distinct[i].and(o.at, o.rule), distinct[i].isWider && o.isWider
+			distinct[i].isConstrained = distinct[i].isConstrained || o.isConstrained
 		}
 	}
+	meanings := make([]pattern, len(c.operations))
+	for i, o := range c.operations {
+		meanings[i] = parsePattern(o.meant)
+	}
 	for _, o := range distinct {
+		o.rule = c.tightenOverlap(o, meanings)
 		if o.isWider {
 			o.rule = rule{}
 		}
@@ -217,8 +227,7 @@ func (c *converter) closeBarePaths(known map[string]int) {
 func (c *converter) tightenWildcard(wildcard operation) rule {
 	prefixOf := func(path string) string { return path[:strings.IndexAny(path+"{", "{*%")] }
 	for _, o := range c.operations {
-		sharesMethod := o.method == wildcard.method || o.method == "" || wildcard.method == ""
-		if !o.isNarrower || !sharesMethod || !o.at.spend(1) {
+		if !o.isNarrower || !o.sharesMethod(&wildcard) || !o.at.spend(1) {
 			continue
 		}
 		if a, b := prefixOf(o.path), prefixOf(wildcard.path); strings.HasPrefix(a, b) || strings.HasPrefix(b, a) {

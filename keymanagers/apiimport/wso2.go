@@ -22,6 +22,9 @@ func (c *converter) convertProject(data value) {
 		data.get("type").fail(l10n.New("only an API with HTTP methods and paths can be imported"))
 	}
 	c.readProjectSettings(data)
+	if protocols := data.get("transport").texts(); len(protocols) > 0 && !slices.Contains(protocols, "http") {
+		noteUnknown("transport", data.get("transport"), nil)
+	}
 	for _, entry := range data.get("scopes").items() {
 		scope := entry.get("scope").required()
 		c.addScope(scope, scope.get("name").text(), Scope{

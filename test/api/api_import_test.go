@@ -134,3 +134,14 @@ func TestEveryNodeTakesALargeImport(t *testing.T) {
 		assert.Len(t, nodes[(i+1)%len(nodes)].Await(200, "GET", "/admin/v1/apis/"+name, nil).JSON["resources"], 2003)
 	}
 }
+
+func TestAnImportTrustsARecreatedKeyManagerOnlyIfAsked(t *testing.T) {
+	t.Parallel()
+	b := newImportFixture(t)
+	named := object{"document": tasksDocument, "key_managers": []string{"acme"}}
+	b.Await(200, "POST", apiImports, named)
+	b.Await(204, "DELETE", "/admin/v1/key-managers/acme?force=true", nil)
+	b.create("key-managers", b.partners["acme"].KeyManager(object{"order": 1, "kind": "reference", "value": "acme_"}))
+	assert.Contains(t, b.Await(400, "POST", apiImports, object{"document": tasksDocument}).Field("detail"), "created again")
+	assert.Equal(t, "updated", b.Await(200, "POST", apiImports, named).Field("result"))
+}
