@@ -8,6 +8,8 @@ import (
 	"io/fs"
 	"log/slog"
 	"net/http"
+	"net/http/httptrace"
+	"net/textproto"
 	"os"
 	"slices"
 	"strings"
@@ -87,14 +89,13 @@ func (c *Credential) readValue() string {
 	return value
 }
 
-// mayCarryCredential reports whether an accepted request gets the backend's key. Anybody can send a preflight to
-// any path, and the answer to TRACE repeats the request's headers (RFC 9110 §9.3.8).
+// mayCarryCredential reports whether an accepted request gets the backend's key. Strangers must not spend it,
+// and the answer to TRACE repeats the request's headers (RFC 9110 §9.3.8).
 func mayCarryCredential(r *gateway.Request, who *gateway.Identity) bool {
 	isTrace := func(method string) bool {
 		return strings.EqualFold(method, "TRACE") || strings.EqualFold(method, "TRACK")
 	}
-	isPreflight := r.Preflight && who.Anonymous
-	return !isPreflight && !isTrace(r.Method) && !isTrace(r.MethodOverride)
+	return !who.Anonymous && !isTrace(r.Method) && !isTrace(r.MethodOverride)
 }
 
 // credentialTransport adds a Credential to requests, and keeps it out of the responses.
@@ -107,7 +108,13 @@ type credentialTransport struct {
 // would take it for a verdict on its own.
 func (t credentialTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	value := t.credential.readValue()
-	r = r.Clone(r.Context())
+	secret := value[strings.LastIndexByte(value, ' ')+1:]
+	// This hook runs before that of ReverseProxy, which sends the same headers to the client.
+	trace := &httptrace.ClientTrace{Got1xxResponse: func(_ int, header textproto.MIMEHeader) error {
+		maskHeader(http.Header(header), secret)
+		return nil
+	}}
+	r = r.Clone(httptrace.WithClientTrace(r.Context(), trace))
 	r.Header.Set(t.credential.header, value)
 	r.Header.Set("Accept-Encoding", "identity") // for hideSecret
 	response, err := t.next.RoundTrip(r)
@@ -118,20 +125,19 @@ func (t credentialTransport) RoundTrip(r *http.Request) (*http.Response, error) 
 		_ = response.Body.Close()
 		return nil, errCredentialRefused
 	}
-	if err := hideSecret(response, value[strings.LastIndexByte(value, ' ')+1:]); err != nil {
+	if err := hideSecret(response, secret); err != nil {
 		return nil, err
 	}
 	return response, nil
 }
 
-// hideSecret masks a secret in the headers of a response, and in the body of a redirect or an error. Other
+// hideSecret masks a secret in the headers and trailers of a response, and in the body of a redirect or an error. Other
 // bodies are the API's data, and must stream unchanged. After an error, the body is closed.
 func hideSecret(response *http.Response, secret string) error {
 	mask := strings.Repeat("*", len(secret)) // Content-Length stays true
-	for _, values := range response.Header {
-		for i, value := range values {
-			values[i] = strings.ReplaceAll(value, secret, mask)
-		}
+	maskHeader(response.Header, secret)
+	if response.StatusCode != http.StatusSwitchingProtocols { // that body must stay writable
+		response.Body = &trailerMask{response.Body, response, secret}
 	}
 	if response.StatusCode < http.StatusMultipleChoices {
 		return nil
@@ -147,4 +153,28 @@ func hideSecret(response *http.Response, secret string) error {
 	}
 	response.Body = io.NopCloser(bytes.NewReader(bytes.ReplaceAll(body, []byte(secret), []byte(mask))))
 	return nil
+}
+
+func maskHeader(header http.Header, secret string) {
+	mask := strings.Repeat("*", len(secret))
+	for _, values := range header {
+		for i, value := range values {
+			values[i] = strings.ReplaceAll(value, secret, mask)
+		}
+	}
+}
+
+// trailerMask is a body that masks a secret in the trailers, which arrive with its end.
+type trailerMask struct {
+	io.ReadCloser
+	response *http.Response
+	secret   string
+}
+
+func (m *trailerMask) Read(into []byte) (int, error) {
+	n, err := m.ReadCloser.Read(into)
+	if err == io.EOF {
+		maskHeader(m.response.Trailer, m.secret)
+	}
+	return n, err
 }
