@@ -28,6 +28,10 @@ type member struct {
 type Harmless []string
 
 func (h Harmless) covers(name, value string) bool {
+	var compact bytes.Buffer
+	if json.Compact(&compact, []byte(value)) == nil { // exports differ in the spaces of their lists
+		value = compact.String()
+	}
 	return slices.ContainsFunc(h, func(entry string) bool {
 		pattern, only, hasValue := strings.Cut(entry, "=")
 		prefix, isPrefix := strings.CutSuffix(pattern, "*")

@@ -16,9 +16,9 @@ var (
 		"maxFailureWaitSeconds", "minimumQuickLoginWaitSeconds", "quickLoginCheckMilliSeconds", "waitIncrementSeconds",
 		"registrationFlow", "registrationEmailAsUsername", "organizationsEnabled", "parRequestUriLifespan",
 		// The details of what is reported for each client or user that has it.
-		"accessTokenLifespanForImplicitFlow", "ciba*", "dockerAuthenticationFlow", "otpPolicy*", "webAuthnPolicy*", "requiredCredentials",
+		"accessTokenLifespanForImplicitFlow", "ciba*", "dockerAuthenticationFlow", "otpPolicy*", "requiredCredentials",
 		// This server has its own pages, links, TLS and audit log.
-		"sslRequired", "browserSecurityHeaders", "_browser_header.*", "accessCodeLifespanLogin", "accessCodeLifespanUserAction",
+		"sslRequired", "browserSecurityHeaders", "_browser_header.*", "accessCodeLifespanLogin=1800", "accessCodeLifespanUserAction=300",
 		"actionTokenGeneratedByAdminLifespan=43200", "actionTokenGeneratedByUserLifespan=300", "resetPasswordAllowed=true",
 		"eventsEnabled", "eventsListeners", "enabledEventTypes", "adminEventsEnabled", "adminEventsDetailsEnabled",
 		// Defaults.
@@ -27,6 +27,11 @@ var (
 		"duplicateEmailsAllowed=false", "editUsernameAllowed=false", "userManagedAccessAllowed=false", "adminPermissionsEnabled=false",
 		"scimApiEnabled=false", "verifiableCredentialsEnabled=false", "userProfileEnabled=false",
 		"clientAuthenticationFlow=clients", "firstBrokerLoginFlow=first broker login", "resetCredentialsFlow=reset credentials",
+		// The defaults of both WebAuthn policies, and the server's name in them.
+		"webAuthnPolicy*=not specified", "webAuthnPolicy*=false", "webAuthnPolicy*=0", `webAuthnPolicy*=["ES256","RS256"]`,
+		`webAuthnPolicy*=["ES256"]`, "webAuthnPolicy*=ES256", "webAuthnPolicyRpEntityName*", "webAuthnPolicyPasswordlessRpEntityName",
+		"webAuthnPolicyPasswordlessResidentKey=required", "webAuthnPolicyPasswordlessRequireResidentKey=Yes",
+		"webAuthnPolicyPasswordlessUserVerificationRequirement=required",
 	}
 	harmlessInRole  = importer.Harmless{"id", "containerId", "clientRole", "composite", "scopeParamRequired=false"}
 	harmlessInGroup = importer.Harmless{"id", "parentId", "subGroupCount", "description", "access"}

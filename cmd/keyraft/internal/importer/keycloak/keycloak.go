@@ -421,7 +421,7 @@ func (k *converter) convertScopes() (rows []*importer.Row) {
 		r := &importer.Row{Name: s.Name}
 		var audiences []string
 		if !isStandardScope(s.Name) { // every client of the tenant can have those
-			audiences = audiencesOf(s.ProtocolMappers)
+			audiences = k.audiencesOf(s.Name)
 		}
 		if s.isHidden() {
 			r.NoteGap("Keycloak leaves its name out of tokens; here they have it if it is requested or requires a role", "make sure that no API takes the name for a right")

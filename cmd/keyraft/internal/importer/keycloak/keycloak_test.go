@@ -76,6 +76,36 @@ func TestKeycloakRestrictionsStay(t *testing.T) {
 	}
 }
 
+func TestAScopeGivesALightweightTokenNoFurtherAudience(t *testing.T) {
+	t.Parallel()
+	realm, err := parseRealm([]byte(`{"realm":"a","clientScopes":[{"name":"s","protocol":"openid-connect","protocolMappers":[
+		{"protocolMapper":"oidc-audience-mapper","config":{"included.custom.audience":"full","access.token.claim":"true"}},
+		{"protocolMapper":"oidc-audience-mapper",
+			"config":{"included.custom.audience":"both","access.token.claim":"true","lightweight.claim":"true"}}]}],
+		"clients":[{"clientId":"c","optionalClientScopes":["s"],"attributes":{"client.use.lightweight.access.token.enabled":"true"}}]}`), "")
+	require.NoError(t, err)
+	k := newConverter(importer.NewMigration(&importer.Importer{}, false), realm)
+	assert.Equal(t, []string{"both"}, k.audiencesOf("s"))
+	k.realm.Clients = nil
+	assert.Equal(t, []string{"both", "full"}, k.audiencesOf("s"))
+}
+
+func TestStricterLoginSettingsAreReported(t *testing.T) {
+	t.Parallel()
+	for name, values := range map[string][2]string{ // the default, and a stricter value
+		"accessCodeLifespanLogin":                   {"1800", "60"},
+		"accessCodeLifespanUserAction":              {"300", "60"},
+		"webAuthnPolicyUserVerificationRequirement": {`"not specified"`, `"required"`},
+		"webAuthnPolicySignatureAlgorithms":         {`[ "ES256", "RS256" ]`, `["ES512"]`},
+	} {
+		for gaps, value := range values {
+			realm, err := parseRealm(fmt.Appendf(nil, `{"realm":"a",%q:%s}`, name, value), "")
+			require.NoError(t, err)
+			assert.Len(t, realm.Rest.ListGaps("the member", harmlessInRealm), gaps, "%s: %s", name, value)
+		}
+	}
+}
+
 func FuzzKeycloakRealm(f *testing.F) {
 	for _, name := range []string{
 		"export/shop-users-0.json", "handwritten.json", "realms/mappers.json", "realms/scopes.json", "realms/legacy.json",

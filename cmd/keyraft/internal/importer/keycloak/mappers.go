@@ -157,7 +157,7 @@ func (p *mapping) convertMapper(m realmMapper, scope string) {
 	if cmp.Or(m.Protocol, openIDConnect) != openIDConnect { // Keycloak skips it too
 		return
 	}
-	targets := m.listTargets(p.client.isOn("client.use.lightweight.access.token.enabled"))
+	targets := m.listTargets(p.client.isLightweight())
 	rule := clients.ClaimRule{Claim: convertClaimName(m.Config.Text("claim.name")), Scope: scope, Targets: targets}
 	switch m.ProtocolMapper {
 	case attributeMapper, propertyMapper:
@@ -441,11 +441,30 @@ func (m realmMapper) audience() string {
 	return cmp.Or(m.Config.Text("included.client.audience"), m.Config.Text("included.custom.audience"))
 }
 
-// audiencesOf returns the valid audiences that mappers add to access tokens.
-func audiencesOf(mappers []realmMapper) []string {
+func (c *realmClient) isLightweight() bool {
+	return c.isOn("client.use.lightweight.access.token.enabled")
+}
+
+// audiencesOf returns the audiences that a scope adds for all of its clients, since here it cannot tell them apart.
+func (k *converter) audiencesOf(scope string) []string {
+	mappers := k.realm.findScope(scope).ProtocolMappers
+	audiences := listAudiences(mappers, false)
+	isLightweightUser := func(c realmClient) bool {
+		return c.isLightweight() && slices.Contains(slices.Concat(c.DefaultClientScopes, c.OptionalClientScopes), scope)
+	}
+	if !slices.ContainsFunc(k.realm.Clients, isLightweightUser) {
+		return audiences
+	}
+	kept := listAudiences(mappers, true)
+	return slices.DeleteFunc(audiences, func(audience string) bool { return !slices.Contains(kept, audience) })
+}
+
+// listAudiences returns the valid audiences that mappers add to access tokens.
+func listAudiences(mappers []realmMapper, isLightweight bool) []string {
 	var audiences []string
 	for _, m := range mappers {
-		if m.ProtocolMapper == audienceMapper && slices.Contains(m.listTargets(false), accessToken) && oauth.ValidAudience(m.audience()) {
+		if m.ProtocolMapper == audienceMapper && slices.Contains(m.listTargets(isLightweight), accessToken) &&
+			oauth.ValidAudience(m.audience()) {
 			audiences = append(audiences, m.audience())
 		}
 	}
@@ -463,6 +482,9 @@ func (p *mapping) convertAudienceMapper(m realmMapper, rule clients.ClaimRule) {
 		p.audiences = append(p.audiences, audience)
 	case inToken && isStandardScope(rule.Scope):
 		p.row.NoteGap(fmt.Sprintf("the audience %.200q of the scope %s, which all clients share here", audience, rule.Scope), importer.FixAudience)
+	case inToken && !slices.Contains(p.audiencesOf(rule.Scope), audience):
+		what := fmt.Sprintf("the audience %.200q of the scope %s, in which lightweight and full tokens differ", audience, rule.Scope)
+		p.row.NoteGap(what, importer.FixAudience)
 	case !inToken && slices.Contains(rule.Targets, introspection):
 		p.row.NoteGap(fmt.Sprintf("the audience %.200q for introspection alone", audience), importer.FixAudience)
 	}
