@@ -171,8 +171,14 @@ func checkClaims(field string, rules []ClaimRule) error {
 		if err := cmp.Or(checkClaimName(field, rule), checkClaimValue(field, rule), checkClaimOptions(field, rule)); err != nil {
 			return err
 		}
-		if slices.ContainsFunc(stored[:i], func(other *state.ClaimRule) bool { return collide(other, rule) }) {
+		if only := rules[i].Only; only != nil && len(only) == 0 { // once stored, it would let every value pass
+			return fieldErrorf(field, "only is empty in the rule for %s; name a value, or remove the rule", rules[i].Claim)
+		}
+		switch other := slices.IndexFunc(stored[:i], func(other *state.ClaimRule) bool { return collide(other, rule) }); {
+		case other >= 0 && rules[other].Claim == rules[i].Claim:
 			return fieldErrorf(field, "the claim %s is listed twice", rules[i].Claim)
+		case other >= 0:
+			return fieldErrorf(field, "the claims %s and %s would overwrite each other; rename one", rules[other].Claim, rules[i].Claim)
 		}
 		if rule.GetValue() != "" {
 			fixed += len(`,"":`) + len(rules[i].Claim) + len(rule.GetValue())
@@ -186,6 +192,8 @@ func checkClaims(field string, rules []ClaimRule) error {
 
 func checkClaimName(field string, r *state.ClaimRule) error {
 	switch {
+	case len(r.GetPath()) > 0 && slices.Contains(pathOf(r), ""):
+		return fieldErrorf(field, "a dot nests a claim, so it needs a name on each side; put a backslash before a dot that belongs to a name")
 	case slices.ContainsFunc(pathOf(r), func(name string) bool { return !ValidClaimName(name) }):
 		return fieldErrorf(field, "a claim name must have 1 to %d printable ASCII characters without spaces, quotes or backslashes", maxClaimName)
 	case len(pathOf(r)) > maxClaimDepth:

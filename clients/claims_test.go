@@ -22,7 +22,8 @@ func TestInvalidClaimRulesAreRefused(t *testing.T) {
 		{`{"claim":"azp.a","source":"client_id"}`, "reserved"},
 		{`{"claim":"typ","value":"Bearer","targets":["id_token"]}`, "reserved"},
 		{`{"claim":"typ","value":"ID"}`, "reserved"},
-		{`{"claim":"a..b","value":1}`, "a claim name"},
+		{`{"claim":"a..b","value":1}`, "each side"},
+		{`{"claim":"a","source":"roles","only":[]}`, "only is empty"},
 		{`{"claim":"a\\","value":1}`, "a claim name"},
 		{`{"claim":"a.b.c.d.e.f","value":1}`, "levels deep"},
 		{`{"claim":"a","value":null}`, "other than null"},
@@ -37,7 +38,7 @@ func TestInvalidClaimRulesAreRefused(t *testing.T) {
 		{`{"claim":"a","value":1,"scope":"a b"}`, "scope"},
 		{`{"claim":"a","source":"name","type":"date"}`, "type"},
 		{`{"claim":"a","source":"keycloak:resource_access","list":true}`, "no steps"},
-		{`{"claim":"a.b","value":1},{"claim":"a","source":"roles"}`, "twice"},
+		{`{"claim":"a.b","value":1},{"claim":"a","source":"roles"}`, "a.b and a would overwrite"},
 		{`{"claim":"a","value":1},{"claim":"a","source":"roles"}`, "twice"},
 	} {
 		var rules []ClaimRule
