@@ -99,7 +99,8 @@ func changesClaimType(top string, want, have any) bool {
 		return !slices.EqualFunc(wanted, stored, func(a, b any) bool {
 			x, _ := a.(object)
 			y, _ := b.(object)
-			return x["list"] == y["list"] && reflect.DeepEqual(x["value"], y["value"])
+			hasSameFilter := (x["only"] == nil) == (y["only"] == nil) // so that the server gets to refuse an empty one
+			return hasSameFilter && x["list"] == y["list"] && reflect.DeepEqual(x["value"], y["value"])
 		})
 	}
 	return false

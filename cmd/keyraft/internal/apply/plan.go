@@ -238,6 +238,10 @@ func (p *Plan) chooseSecrets(s *Step) {
 			s.addNote("%s stays as it is stored; --update-secrets would replace it", secret.member())
 		}
 	}
+	const expiry = "client_secret_expires_at"
+	if len(s.send) > 0 && s.live.members[expiry] != nil && s.doc.spec[expiry] == nil {
+		s.addNote("the present secret expires, but a new one will not; %s gives it an end", expiry)
+	}
 }
 
 // checkOwner refuses to touch an object of another folder.

@@ -285,15 +285,32 @@ func (p *Plan) previewClient(ctx context.Context, s *Step) error {
 func (p *Plan) dependsOnEarlierStep(s *Step, member string) bool {
 	needed := kindTenant + "/" + s.tenant
 	members := s.finalMembers()
-	if seconds, _ := parseSeconds(members[member]); seconds != -1 { // -1 needs the tenant's allow_never_expires
-		recipient, _ := members["access_token_encrypted_for"].(string)
-		if member != "access_token_encrypted_for" {
-			return false
-		}
+	member, _, _ = strings.Cut(member, "[")
+	switch seconds, _ := parseSeconds(members[member]); {
+	case member == "roles":
+		return p.createsAny(s.tenant, kindRole, members[member])
+	case member == "groups":
+		return p.createsAny(s.tenant, kindGroup, members[member])
+	case strings.HasSuffix(member, "redirect_uris"):
+		tenant := p.described[identity{s.tenant, needed}]
+		return tenant != nil && slices.ContainsFunc(tenant.Changes, func(c Change) bool { return c.Member == "redirect_schemes" })
+	case member == "access_token_encrypted_for":
+		recipient, _ := members[member].(string)
 		needed = kindClient + "/" + recipient
+	case seconds != -1: // -1 needs the tenant's allow_never_expires
+		return false
 	}
 	other := p.described[identity{s.tenant, needed}]
 	return other != nil && other.IsChange()
+}
+
+// createsAny reports whether the plan creates an object of the kind with one of the names in a list.
+func (p *Plan) createsAny(tenant, kind string, list any) bool {
+	names, _ := list.([]any)
+	return slices.ContainsFunc(names, func(name any) bool {
+		step := p.described[identity{tenant, fmt.Sprintf("%s/%v", kind, name)}]
+		return step != nil && step.Action == Create
+	})
 }
 
 // canPostpone reports whether the document sets the member, and no other member is postponed yet.

@@ -60,14 +60,16 @@ func (c Change) describe() string {
 
 // describeListChange returns one line for each entry that is added or removed.
 func describeListChange(member string, before, after []any) string {
+	top := member[strings.LastIndexByte(member, '.')+1:]
+	isKept := func(v, old any) bool { return isSame(v, old) && !changesClaimType(top, []any{v}, []any{old}) }
 	var lines []string
 	for _, old := range before {
-		if !slices.ContainsFunc(after, func(v any) bool { return isSame(v, old) }) {
+		if !slices.ContainsFunc(after, func(v any) bool { return isKept(v, old) }) {
 			lines = append(lines, "remove "+formatShort(old)+" from "+member)
 		}
 	}
 	for _, v := range after {
-		if !slices.ContainsFunc(before, func(old any) bool { return isSame(v, old) }) {
+		if !slices.ContainsFunc(before, func(old any) bool { return isKept(v, old) }) {
 			lines = append(lines, "add "+formatShort(v)+" to "+member)
 		}
 	}

@@ -20,7 +20,7 @@ func TestApply(t *testing.T) {
 	node.shortenOpenAPI(t)
 	for name, check := range map[string]func(*applyEnv){
 		"example": checkApplyExample, "members": checkApplyMembers, "mistakes": checkApplyMistakes, "owners": checkApplyOwners,
-		"rotation": checkApplyRotation, "method": checkApplyAuthMethod,
+		"rotation": checkApplyRotation, "method": checkApplyAuthMethod, "needs": checkApplyClientWithItsNeeds,
 		"prune": checkApplyPrune, "secrets": checkApplySecrets, "conflicts": checkApplyConflicts, "halfway": checkApplyHalfway,
 		"permissions": checkApplyPermissions, "agents": checkApplyAgents, "applications": checkApplyLateApplication,
 		"addresses": checkApplyAddresses, "circles": checkApplyCircles, "numbers": checkApplyNumbers,
@@ -222,6 +222,23 @@ func checkApplyRotation(e *applyEnv) {
 	e.apply(0, file("3", "0"))
 	expect(401, first)
 	expect(200, second)
+
+	endless := joinDocuments(ownerA, "{kind: Client, name: app, spec: {client_secret: {env: APP_SECRET, version: 4}}}")
+	e.with("APP_SECRET", first).apply(0, endless).says("a new one will not")
+}
+
+func checkApplyClientWithItsNeeds(e *applyEnv) {
+	file := func(rule string) string {
+		return joinDocuments("{kind: Tenant, name: for-needs, spec: {redirect_schemes: [oc]}}",
+			"{kind: Role, name: clerk}", "{kind: Group, name: staff}",
+			"{kind: Client, name: phone, spec: {token_endpoint_auth_method: none, redirect_uris: ['oc://ios.example']}}",
+			"{kind: Client, name: job, spec: {groups: [staff]}}",
+			"{kind: Client, name: app, spec: {roles: [clerk], claim_rules: [{claim: a, source: roles"+rule+"}]}}")
+	}
+	e.apply(0, file(""))
+	e.apply(0, file("")).wroteNothing()
+	e.apply(2, file(", only: []")).says("only is empty").wroteNothing()
+	e.apply(0, file(", list: false")).says("from claim_rules", "to claim_rules")
 }
 
 func checkApplyAuthMethod(e *applyEnv) {
