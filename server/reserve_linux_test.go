@@ -84,7 +84,7 @@ func TestARealDiskFills(t *testing.T) {
 	second := opaque.Await(200, "POST", "/oauth2/token", grant).Field("access_token")
 	user := admin.Await(201, "POST", "/admin/v1/users", `{"username":"ada","password":"a long enough phrase 42"}`).Field("id")
 	admin.Await(200, "PATCH", "/admin/v1/tenants/default", `{"grant_types":["client_credentials","password","refresh_token"]}`)
-	made := admin.Await(201, "POST", "/admin/v1/clients", `{"client_id":"app","grant_types":["password","refresh_token"]}`)
+	made := admin.Await(201, "POST", "/admin/v1/clients", `{"client_id":"app","grant_types":["password","refresh_token"],"refresh_grace":0}`)
 	app := admin.As(apitest.BasicAuth("app", made.Field("client_secret")))
 	const login = "grant_type=password&username=ada&password=a+long+enough+phrase+42"
 	refresh := func(token string) string { return "grant_type=refresh_token&refresh_token=" + token }
