@@ -169,6 +169,10 @@ type Response struct {
 	Details         []byte // authorization_details, JSON
 
 	Resources []string // the granted resources; set only when an ID-JAG is issued or accepted
+
+	// Final is true if the request has used up a code, an assertion or a refresh token. The client must then get
+	// this response, since its retry would count as reuse.
+	Final bool
 }
 
 // Config configures the processing of token requests. Observe, Locked, Subject, IssuerAccess,

@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -32,6 +33,7 @@ func (p *Pipeline) mintAndCommit(ctx context.Context, x *tokenRequest, out *Resp
 	if err := p.mintTokens(ctx, in.View, in.Tenant, in.Client, x, out); err != nil {
 		return err
 	}
+	out.Final = x.out.Rotated != nil || x.out.Use.Kind != ""
 	if err := p.commitGrant(ctx, x, out); err != nil {
 		out.Token, out.Refresh, out.ID = out.Token[:0], out.Refresh[:0], out.ID[:0]
 		return err
@@ -77,6 +79,11 @@ func (p *Pipeline) prepareGrant(ctx context.Context, x *tokenRequest, out *Respo
 // refresh token in one write, or it rotates an existing refresh token. The client credentials grant writes
 // nothing. The error command.Stale means that a concurrent change prevented the write; the caller can retry.
 func (p *Pipeline) commitGrant(ctx context.Context, x *tokenRequest, out *Response) error {
+	if out.Final { // the last chance to notice that the node was stale, or its clock wrong, when it signed
+		if _, err := p.cfg.View(ctx, state.Local); err != nil {
+			return clients.WrapViewError(err)
+		}
+	}
 	d, client := &x.out, x.in.Client
 	if d.Authorization == nil {
 		return nil

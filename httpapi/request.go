@@ -21,7 +21,8 @@ import (
 // request holds the server's own state for one HTTP request. Values are pooled. A value is not reused if Done
 // was called on its context, because a goroutine may still hold that context.
 type request struct {
-	hasLargeBody bool // it has an item in server.largeBodies
+	hasLargeBody    bool // it has an item in server.largeBodies
+	needsFreshState bool // see callHandler
 
 	server   *Server
 	proxies  Proxies

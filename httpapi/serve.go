@@ -158,16 +158,25 @@ func (s *Server) callHandler(c *fasthttp.RequestCtx, r *request, route *Route) e
 		}
 		local = freshness == state.Local
 	}
+	r.needsFreshState = local
 	if err := route.Serve(c, view); err != nil {
 		return err
 	}
-	if local && s.cfg.Fresh != nil {
+	if r.needsFreshState && s.cfg.Fresh != nil {
 		if err := s.cfg.Fresh(); err != nil {
 			c.Response.ResetBody()
 			return &viewError{err}
 		}
 	}
 	return nil
+}
+
+// KeepResponse sends the response even if the node's state is stale by the time the handler returns. It is for a
+// handler that has checked the state itself, and then made a write that the client cannot repeat.
+func KeepResponse(c *fasthttp.RequestCtx) {
+	if r := requestOf(c); r != nil {
+		r.needsFreshState = false
+	}
 }
 
 // viewError wraps a failure to read the state. The response is 503 unless err has its own status.

@@ -62,6 +62,9 @@ func (t *token) serve(c *fasthttp.RequestCtx, v *state.View) error {
 	if err := t.pipeline.Token(httpapi.Context(c), v, &w.req, &w.answer); err != nil {
 		return err
 	}
+	if w.answer.Final {
+		httpapi.KeepResponse(c)
+	}
 	w.body = appendTokenResponse(w.body[:0], &w.answer)
 	c.SetStatusCode(fasthttp.StatusOK)
 	c.SetContentType("application/json")
