@@ -128,7 +128,7 @@ func (r *rewrite) run() error {
 		return errors.New("this cluster was restored from another backup, and its state does not descend from this one, so the two cannot be merged; " +
 			"restore it with --exact (?exact=true), after a --dry-run to see which withdrawn access that gives back")
 	}
-	r.SetClock(r.now)
+	r.SetClock(r.now + 1) // what is created next must be younger than the restore, even while the cluster time stands still
 	r.SetEpoch(max(r.backup.Epoch(), r.running.Epoch()) + 1)
 	r.SkipTo(max(r.backup.Head(), r.running.Head(), r.plan.Head) + HeadMargin)
 	if err := r.raiseLevel(uint32(r.running.Counters().Level)); err != nil {

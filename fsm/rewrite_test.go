@@ -76,7 +76,8 @@ func TestABackupRestoresIntoItsOwnCluster(t *testing.T) {
 	assert.NoError(t, v.CheckMemory())
 	assert.Equal(t, old.Epoch()+1, v.Epoch())
 	assert.Equal(t, p.Index, v.Index())
-	assert.Equal(t, p.Clock, v.Clock())
+	assert.Equal(t, p.Clock+1, v.Clock())
+	assert.False(t, v.PredatesRestore(v.Clock()), "a login right after the restore")
 	// Every reassigned sequence number is above all earlier ones (I5).
 	for _, e := range n.events() {
 		if e.GetSeq() > taken.Head && e.GetSeq() <= p.Head+HeadMargin {
