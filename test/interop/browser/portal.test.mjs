@@ -223,7 +223,7 @@ test('an uploaded document becomes an API, whose form keeps the rules that it do
   const name = `tasks-${Date.now()}`
   const paths = Object.fromEntries(Array.from({ length: 2000 }, (_, i) => [`/kind${i}/{id}:cancel`, { post: { security: [i ? { o: ['run', 'stop'] } : { key: [] }] } }]))
   const document = { swagger: '2.0', info: { title: name, description: 'Runs tasks.' }, host: 'tasks.example', securityDefinitions: { o: { type: 'oauth2' }, key: { type: 'apiKey' } }, paths }
-  const window = await byAccount(t, boss)
+  const window = await byAccount(t, boss, { allowed: /status of 400/ }) // for the broken file
   const upload = (text) => window.locator('input[type=file]').setInputFiles({ name: 'tasks.json', mimeType: 'application/json', buffer: Buffer.from(text) })
   await open(window, 'APIs')
   await window.getByRole('link', { name: 'Import a document' }).click()

@@ -125,10 +125,10 @@ scenario('scope-step-up', async ({ open }) => {
 })
 
 scenario('scope-retry-limit', async ({ open }) => {
-  // This user never gets orders:admin. Keyraft says so at the sign-in, and so no loop can start.
+  // This user never gets orders:admin. The sign-in succeeds without it, so only this call fails.
   const session = await open({ metadata: withoutRefresh, user: await root.newUser() })
   const count = root.received.length
-  await assert.rejects(session.call('delete_order'), /the user may not have the scope orders:admin/)
+  await assert.rejects(session.call('delete_order'), /403 after trying upscoping|Unauthorized/)
   assert.equal(session.signIns.length, 2)
   assert.equal(root.received.length, count, 'a request has passed the gateway')
   assert.equal((await session.callWithoutUser('list_orders')).tool, 'list_orders')
