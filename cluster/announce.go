@@ -6,9 +6,10 @@ import (
 	"fmt"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/keyraft/keyraft/cluster/peer"
 	"github.com/keyraft/keyraft/fsm/command"
-	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/net/member"
 )
 
@@ -58,7 +59,8 @@ func (m *membership) announceOnce(ctx context.Context) error {
 	want.ApiAddr, want.ClusterAddr = m.cfg.APIAddr, addr
 	want.GossipAddr, want.GatewayGossipAddr = m.gossiper.pools.listenAddrs()
 	want.FeatureLevel, want.Version = command.Level, m.cfg.Version
-	if sameNode(row, want) {
+	want.Region = m.publishedRegion()
+	if proto.Equal(row, want) {
 		return nil
 	}
 	r, err := m.writer.propose(ctx, &command.PutNode{Node: want})
@@ -68,9 +70,15 @@ func (m *membership) announceOnce(ctx context.Context) error {
 	return r.Err()
 }
 
-func sameNode(a, b *state.Node) bool {
-	return a.GetApiAddr() == b.GetApiAddr() && a.GetClusterAddr() == b.GetClusterAddr() && a.GetGossipAddr() == b.GetGossipAddr() &&
-		a.GetGatewayGossipAddr() == b.GetGatewayGossipAddr() && a.GetFeatureLevel() == b.GetFeatureLevel() && a.GetVersion() == b.GetVersion()
+// placementLevel is the feature level from which members have regions and predecessors.
+const placementLevel = 5
+
+// publishedRegion returns this node's region, or "" while older members could not read it.
+func (e *env) publishedRegion() string {
+	if e.fsm.View().Counters().Level < placementLevel {
+		return ""
+	}
+	return e.cfg.Region
 }
 
 // enterCluster asks the leader to add this node to the raft configuration. A new or moved node knows no

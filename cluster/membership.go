@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/cluster/peer"
 	"github.com/keyraft/keyraft/cluster/transport"
@@ -451,11 +452,4 @@ func (n *Node) TransferLeader(ctx context.Context, id string) error {
 	return n.membership.requestChange(ctx, &peer.ChangeRequest{Kind: changeTransfer, NodeId: id})
 }
 
-func cloneNode(r *state.Node) *state.Node {
-	return &state.Node{
-		Id: r.GetId(), ApiAddr: r.GetApiAddr(), ClusterAddr: r.GetClusterAddr(), GossipAddr: r.GetGossipAddr(),
-		GatewayGossipAddr: r.GetGatewayGossipAddr(), NonVoter: r.GetNonVoter(), Generation: r.GetGeneration(),
-		PublicKey: r.GetPublicKey(), Serial: r.GetSerial(), PreviousSerial: r.GetPreviousSerial(), JoinedAt: r.GetJoinedAt(),
-		FeatureLevel: r.GetFeatureLevel(), Version: r.GetVersion(),
-	}
-}
+func cloneNode(r *state.Node) *state.Node { return proto.CloneOf(r) }

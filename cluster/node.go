@@ -44,6 +44,7 @@ import (
 type Config struct {
 	DataDir string
 	NodeID  string
+	Region  string // optional
 
 	BindAddr          string // cluster port; port 0 picks one
 	AdvertiseAddr     string // address that peers dial; default BindAddr

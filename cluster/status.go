@@ -28,7 +28,7 @@ func (n *Node) Status() member.Status {
 		Head: v.Head(), Epoch: v.Epoch(), FeatureLevel: v.Counters().Level, ClusterID: n.id.ClusterID,
 		Version: n.cfg.Version, Queued: n.batcher.queue.queuedCommands() + n.forwarder.queue.queuedCommands(),
 		ClockMillis: n.cfg.Now().UnixMilli(), LastContact: n.group.lastContact(),
-		Chain: fmt.Sprintf("%x", v.Applied().Chain),
+		Chain: fmt.Sprintf("%x", v.Applied().Chain), Region: n.cfg.Region,
 	}
 	err := n.CheckReady()
 	s.Healthy = err == nil
@@ -99,6 +99,7 @@ func (g *group) listMembers(ctx context.Context) ([]member.Node, error) {
 		m := member.Node{
 			ID: r.GetId(), Role: "unknown", Suffrage: suffrage[r.GetId()], State: "unreachable", APIAddr: r.GetApiAddr(),
 			ClusterAddr: cmp.Or(r.GetClusterAddr(), addr[r.GetId()]), GossipAddr: r.GetGossipAddr(), LastContact: -1, Version: r.GetVersion(),
+			Region: r.GetRegion(),
 		}
 		if m.Suffrage == "" {
 			m.Suffrage, m.State = "nonvoter", "joining"

@@ -11688,6 +11688,7 @@ components:
               api_addr: {type: string}
               gossip_addr: {type: string, description: The node's address in the gateway gossip pool}
               voter: {type: boolean}
+              region: {type: string}
     GatewayKeyManagers:
       type: object
       required: [epoch, head, items]
@@ -14533,6 +14534,10 @@ components:
         voters: {type: integer, description: Number of voters. Omitted if the leader does not answer}
         missing_voters: {type: array, items: {type: string}, description: The voters that do not answer the leader}
         spare_voters: {type: integer, description: 'How many more voters may fail. At 0, the next failure stops all writes'}
+        dead_voters: {type: array, items: {type: string}, description: Silent members that have no vote until they return}
+        region: {type: string, description: The region of this node}
+        leader_regions: {type: array, items: {type: string}, description: 'The regions that should hold the leader, the best first'}
+        critical_regions: {type: array, items: {type: string}, description: 'Each region whose loss would end the quorum, given the voters that answer now. Omitted if no voter has a region, or if the leader does not answer'}
         cluster_id: {type: string}
         version: {type: string}
         queued_writes: {type: integer}
@@ -14587,6 +14592,7 @@ components:
         suffrage: {type: string, enum: [voter, nonvoter]}
         state: {type: string, enum: [ready, not_ready, unreachable, joining]}
         reason: {type: string}
+        region: {type: string}
         api_addr: {type: string}
         cluster_addr: {type: string}
         gossip_addr: {type: string}

@@ -200,6 +200,9 @@ func (s step) joinNode(c *command.Join) (command.Result, error) {
 	if len(c.GetHash()) != 32 || !validIDs(n.GetId()) || len(n.GetPublicKey()) != 32 {
 		return reject(command.Invalid)
 	}
+	if cas := s.ClusterKeys("ca"); c.GetCaVersion() != 0 && len(cas) > 0 && cas[len(cas)-1].GetVersion() != c.GetCaVersion() {
+		return reject(command.Stale) // the node would not trust the new CA, and the rotation would wait for it for ever
+	}
 	t, ok := s.JoinToken([32]byte(c.GetHash()))
 	switch {
 	case !ok:

@@ -244,7 +244,7 @@ func (s *Server) apiAddr() string {
 // startNode starts the cluster node, bootstrapping or joining if the data folder is empty.
 func (s *Server) startNode(ctx context.Context) error {
 	c := cluster.Config{
-		DataDir: s.cfg.Data, NodeID: s.cfg.NodeID,
+		DataDir: s.cfg.Data, NodeID: s.cfg.NodeID, Region: s.cfg.Region,
 		BindAddr: samePort(s.cfg.ClusterAddr, s.addrs.ClusterAddr), AdvertiseAddr: s.cfg.ClusterAdvertise, APIAddr: s.apiAddr(),
 		GossipAddr:          samePort(s.cfg.GossipAddr, s.addrs.GossipAddr),
 		GatewayGossipAddr:   samePort(s.cfg.GatewayGossipAddr, s.addrs.GatewayGossip),

@@ -1109,6 +1109,7 @@ type Join struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Hash          []byte                 `protobuf:"bytes,1,opt,name=hash,proto3" json:"hash,omitempty"`
 	Node          *state.Node            `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
+	CaVersion     uint32                 `protobuf:"varint,1060,opt,name=ca_version,json=caVersion,proto3" json:"ca_version,omitempty"` // the CA that signed the node's certificate, which must be the newest; 0: any. Level 5
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1155,6 +1156,13 @@ func (x *Join) GetNode() *state.Node {
 		return x.Node
 	}
 	return nil
+}
+
+func (x *Join) GetCaVersion() uint32 {
+	if x != nil {
+		return x.CaVersion
+	}
+	return 0
 }
 
 type PutNode struct {
@@ -1525,10 +1533,12 @@ const file_fsm_command_commands_proto_rawDesc = "" +
 	"newVersion:\x04\x88\xb5\x18\x0f\"[\n" +
 	"\fPutJoinToken\x12\x12\n" +
 	"\x04hash\x18\x01 \x01(\fR\x04hash\x121\n" +
-	"\x05token\x18\x02 \x01(\v2\x1b.keyraft.state.v1.JoinTokenR\x05token:\x04\x88\xb5\x18\x10\"L\n" +
+	"\x05token\x18\x02 \x01(\v2\x1b.keyraft.state.v1.JoinTokenR\x05token:\x04\x88\xb5\x18\x10\"l\n" +
 	"\x04Join\x12\x12\n" +
 	"\x04hash\x18\x01 \x01(\fR\x04hash\x12*\n" +
-	"\x04node\x18\x02 \x01(\v2\x16.keyraft.state.v1.NodeR\x04node:\x04\x88\xb5\x18\x11\";\n" +
+	"\x04node\x18\x02 \x01(\v2\x16.keyraft.state.v1.NodeR\x04node\x12\x1e\n" +
+	"\n" +
+	"ca_version\x18\xa4\b \x01(\rR\tcaVersion:\x04\x88\xb5\x18\x11\";\n" +
 	"\aPutNode\x12*\n" +
 	"\x04node\x18\x01 \x01(\v2\x16.keyraft.state.v1.NodeR\x04node:\x04\x88\xb5\x18\x12\"\"\n" +
 	"\n" +

@@ -53,6 +53,9 @@ func (a *api) readStatus(ctx context.Context) member.Status {
 	if warning := s.Quorum.Warning(); warning != "" {
 		s.Warnings = append(s.Warnings, warning)
 	}
+	if s.Quorum != nil {
+		s.Warnings = append(s.Warnings, s.Advice...)
+	}
 	if a.Cluster.Warnings != nil {
 		s.Warnings = append(s.Warnings, a.Cluster.Warnings()...)
 	}

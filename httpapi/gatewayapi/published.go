@@ -97,6 +97,7 @@ func (a *api) handleMembers(c *fasthttp.RequestCtx, v *state.View, _ *caller) er
 		APIAddr    string `json:"api_addr"`
 		GossipAddr string `json:"gossip_addr"` // address of the gateways' gossip pool, or ""
 		Voter      bool   `json:"voter"`
+		Region     string `json:"region,omitempty"`
 	}
 	cluster, _ := v.Cluster()
 	answer := struct {
@@ -105,7 +106,7 @@ func (a *api) handleMembers(c *fasthttp.RequestCtx, v *state.View, _ *caller) er
 	}{cluster.GetId(), []node{}}
 	for _, n := range v.Nodes() {
 		if !n.GetRemoved() {
-			answer.Items = append(answer.Items, node{n.GetId(), n.GetApiAddr(), n.GetGatewayGossipAddr(), !n.GetNonVoter()})
+			answer.Items = append(answer.Items, node{n.GetId(), n.GetApiAddr(), n.GetGatewayGossipAddr(), !n.GetNonVoter(), n.GetRegion()})
 		}
 	}
 	return httpapi.WriteJSON(c, fasthttp.StatusOK, answer)

@@ -2651,6 +2651,7 @@ type Member struct {
 	// LastContactMs Milliseconds since the last contact with the leader, or with any node if the member is unreachable. -1 if no running node knows
 	LastContactMs  int64  `json:"last_contact_ms"`
 	Reason         string `json:"reason,omitzero"`
+	Region         string `json:"region,omitzero"`
 	RevocationHead *int64 `json:"revocation_head,omitzero"`
 	Role           string `json:"role"`
 	State          string `json:"state"`
@@ -3275,25 +3276,37 @@ type Status struct {
 	AppliedIndex int64 `json:"applied_index"`
 
 	// Chain Hash chain over all entries. It is equal on nodes with the same applied index
-	Chain        string `json:"chain,omitzero"`
-	ClockMs      *int64 `json:"clock_ms,omitzero"`
-	ClusterID    string `json:"cluster_id"`
-	CommitIndex  int64  `json:"commit_index"`
-	Epoch        int64  `json:"epoch"`
-	FeatureLevel int    `json:"feature_level"`
-	Healthy      bool   `json:"healthy"`
+	Chain       string `json:"chain,omitzero"`
+	ClockMs     *int64 `json:"clock_ms,omitzero"`
+	ClusterID   string `json:"cluster_id"`
+	CommitIndex int64  `json:"commit_index"`
+
+	// CriticalRegions Each region whose loss would end the quorum, given the voters that answer now. Omitted if no voter has a region, or if the leader does not answer
+	CriticalRegions []string `json:"critical_regions,omitzero"`
+
+	// DeadVoters Silent members that have no vote until they return
+	DeadVoters   []string `json:"dead_voters,omitzero"`
+	Epoch        int64    `json:"epoch"`
+	FeatureLevel int      `json:"feature_level"`
+	Healthy      bool     `json:"healthy"`
 
 	// LastContactMs Milliseconds since the last contact with the leader. 0 on the leader, -1 if there was no contact yet
 	LastContactMs *int64 `json:"last_contact_ms,omitzero"`
 	LastIndex     *int64 `json:"last_index,omitzero"`
 	LeaderID      string `json:"leader_id"`
 
+	// LeaderRegions The regions that should hold the leader, the best first
+	LeaderRegions []string `json:"leader_regions,omitzero"`
+
 	// MissingVoters The voters that do not answer the leader
-	MissingVoters  []string `json:"missing_voters,omitzero"`
-	NodeID         string   `json:"node_id"`
-	QueuedWrites   *int     `json:"queued_writes,omitzero"`
-	Reason         string   `json:"reason,omitzero"`
-	RevocationHead int64    `json:"revocation_head"`
+	MissingVoters []string `json:"missing_voters,omitzero"`
+	NodeID        string   `json:"node_id"`
+	QueuedWrites  *int     `json:"queued_writes,omitzero"`
+	Reason        string   `json:"reason,omitzero"`
+
+	// Region The region of this node
+	Region         string `json:"region,omitzero"`
+	RevocationHead int64  `json:"revocation_head"`
 
 	// SpareVoters How many more voters may fail. At 0, the next failure stops all writes
 	SpareVoters *int   `json:"spare_voters,omitzero"`

@@ -33,6 +33,8 @@ type Config struct {
 	Peers          []string `key:"peers" help:"API addresses (host:port) of nodes that form a cluster by themselves, instead of bootstrap and join. A node with an empty data folder asks a ready peer for a join token. The first peer creates the cluster, but only when all other peers report an empty data folder. Give every node the same list, the same sealing key and the same join_secret_file. A member admits only nodes that answer at a listed address. It reads the list from its configuration file again for each new node."`
 	JoinSecretFile string   `key:"join_secret_file" help:"File with a random secret of at least 22 characters, which all peers share. It lets a listed peer join, and can do nothing else. To replace it, change the file on every node; no restart is needed."`
 
+	Region string `key:"region" help:"Region of this node, such as eu-west: 1 to 63 lowercase letters, digits or hyphens. Nodes that can fail or be cut off together share a region. See docs/operate/regions.md."`
+
 	APIAddr          string `key:"api_addr" default:"127.0.0.1:9763" help:"Address of the HTTP API. Port 0 picks a free port. With TLS, the default API address is 127.0.0.1:9443."`
 	APIAdvertise     string `key:"api_advertise_addr" help:"host:port at which other nodes and gateways reach the API. The default is the value of api_addr. Port 0 stands for the port that the process listens on."`
 	ClusterAddr      string `key:"cluster_addr" default:"127.0.0.1:9764" help:"Listen address for traffic between nodes (TLS 1.3). In dev mode, the default is a free port."`

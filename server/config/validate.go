@@ -97,6 +97,7 @@ func (c Config) Validate() error {
 	c.validateIssuer(k)
 	c.validateStart(k)
 	c.validatePeers(k)
+	k.checkRegion("region", c.Region)
 	c.validateAddresses(k)
 	k.checkTLS(TLS{c.TLS.CertFile, c.TLS.KeyFile})
 	c.validateProxy(k)

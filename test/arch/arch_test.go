@@ -117,7 +117,7 @@ var allowedImports = map[string][]string{
 	"internal/crypto/tickets":    {},
 	"internal/limit/window":      {},
 	"internal/limit/bounded":     {},
-	"server/config":              {"internal/oauth", "internal/crypto/signers", "internal/net/outbound"},
+	"server/config":              {"internal/oauth", "internal/crypto/signers", "internal/net/outbound", "internal/net/member"},
 	"cmd/keyraft/internal/apply": {"server/config", "internal/oauth"},
 	"test/arch":                  {},
 	"test/testutil/testcluster":  {"*"},

@@ -23,6 +23,9 @@ type Status struct {
 	LastContact int64    `json:"last_contact_ms"`
 	Chain       string   `json:"chain"` // hex hash; equal on all nodes at the same applied index (I4)
 
+	Region        string   `json:"region,omitempty"`
+	LeaderRegions []string `json:"leader_regions,omitempty"`
+
 	*Quorum // set only by the admin API, and only if the leader answers
 }
 
@@ -33,6 +36,7 @@ type Node struct {
 	Suffrage     string `json:"suffrage"` // voter, nonvoter
 	State        string `json:"state"`    // ready, not_ready, unreachable, removed, joining
 	Reason       string `json:"reason,omitempty"`
+	Region       string `json:"region,omitempty"`
 	APIAddr      string `json:"api_addr"`
 	ClusterAddr  string `json:"cluster_addr"`
 	GossipAddr   string `json:"gossip_addr"`

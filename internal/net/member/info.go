@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"strings"
 )
 
 // The kinds of cluster member: a Raft node, or a gateway that validates tokens.
@@ -23,12 +24,18 @@ const (
 	fixed      = 1 + 1 + 4 + 3*8 // version, kind, level, epoch, head, instance
 )
 
+// IsRegion reports whether name can label a region: 1 to 63 of a-z, 0-9 and the hyphen.
+func IsRegion(name string) bool {
+	return name != "" && len(name) <= 63 && strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789-") == ""
+}
+
 // Info is the record that a member publishes about itself by gossip. All fields are untrusted hints.
 type Info struct {
 	ID          string // node or gateway id, 1 to 64 bytes
 	Kind        string // KindNode or KindGateway
 	APIAddr     string // host:port or URL of its API; may be empty
 	ClusterAddr string // host:port of its cluster port; empty for a gateway
+	Region      string // may be empty
 	Level       uint32 // highest feature level that it understands
 	Epoch, Head uint64 // position in the event log
 	Instance    uint64 // random per process, to detect restarts
@@ -36,6 +43,7 @@ type Info struct {
 
 // Encode returns the binary form of i: a format version byte, a Kind byte and the big-endian numeric fields,
 // then the length-prefixed ID, APIAddr and ClusterAddr. It fails if i is invalid or exceeds MaxEncoded bytes.
+// A Region follows in the same way, but only if it fits: gateways also find it in the member list.
 func (i Info) Encode() ([]byte, error) {
 	var kind byte
 	switch i.Kind {
@@ -61,6 +69,9 @@ func (i Info) Encode() ([]byte, error) {
 	for _, s := range []string{i.ID, i.APIAddr, i.ClusterAddr} {
 		b = append(b, byte(len(s)))
 		b = append(b, s...)
+	}
+	if i.Region != "" && len(b)+1+len(i.Region) <= MaxEncoded {
+		b = append(append(b, byte(len(i.Region))), i.Region...)
 	}
 	return b, nil
 }
@@ -96,6 +107,9 @@ func Decode(b []byte) (Info, error) {
 		}
 		*s, b = string(b[1:1+int(b[0])]), b[1+int(b[0]):]
 	}
+	if len(b) > 1 && len(b) == 1+int(b[0]) {
+		i.Region, b = string(b[1:]), nil
+	}
 	if len(b) != 0 {
 		return Info{}, errors.New("member record has bytes after its end")
 	}
@@ -110,6 +124,9 @@ func Decode(b []byte) (Info, error) {
 func (i Info) check() error {
 	if i.ID == "" || len(i.ID) > maxID {
 		return fmt.Errorf("member id has %d bytes, want 1 to %d", len(i.ID), maxID)
+	}
+	if i.Region != "" && !IsRegion(i.Region) {
+		return errors.New("member record has an invalid region")
 	}
 	for _, s := range []string{i.ID, i.APIAddr, i.ClusterAddr} {
 		for _, c := range []byte(s) {

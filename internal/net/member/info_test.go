@@ -30,6 +30,19 @@ func TestEncodeGolden(t *testing.T) {
 	assert.Equal(t, sampleInfo(), decoded)
 }
 
+func TestTheRegionTravelsIfItFits(t *testing.T) {
+	t.Parallel()
+	for addr, want := range map[string]string{"10.0.0.1:8443": "eu-west", strings.Repeat("a", 150): ""} {
+		info := sampleInfo()
+		info.APIAddr, info.Region = addr, "eu-west"
+		encoded, err := info.Encode()
+		require.NoError(t, err)
+		decoded, err := member.Decode(encoded)
+		require.NoError(t, err)
+		assert.Equal(t, want, decoded.Region)
+	}
+}
+
 func TestEncodeRefusesInvalidRecords(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
@@ -68,6 +81,7 @@ func FuzzDecode(f *testing.F) {
 	f.Add(encoding)
 	f.Add(encoding[:len(encoding)-1])
 	f.Add(append(bytes.Clone(encoding), 0))
+	f.Add(append(bytes.Clone(encoding), 2, 'e', 'u'))
 	f.Add([]byte{})
 	f.Add(bytes.Repeat([]byte{0xff}, 199))
 	f.Fuzz(func(t *testing.T, b []byte) {

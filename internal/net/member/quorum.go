@@ -10,6 +10,12 @@ type Quorum struct {
 	Voters  int      `json:"voters"`
 	Missing []string `json:"missing_voters,omitempty"` // IDs of the voters that do not answer the leader
 	Spare   int      `json:"spare_voters"`             // 0: the next failure stops all writes
+	// Dead lists the silent members that have no vote until they return. Voters does not count them.
+	Dead []string `json:"dead_voters,omitempty"`
+	// CriticalRegions lists each region whose loss would end the quorum now. It is nil if no voter has a region.
+	CriticalRegions []string `json:"critical_regions,omitzero"`
+	// Advice holds warnings about the placement of the voters.
+	Advice []string `json:"-"`
 }
 
 // Warning returns the warning for a cluster that cannot lose another voter, or "". A cluster of one voter

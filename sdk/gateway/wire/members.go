@@ -18,6 +18,7 @@ type Member struct {
 	ID         string
 	APIAddr    string
 	GossipAddr string
+	Region     string // "" if the node has none
 }
 
 // AppendJSON appends the member list as JSON.
@@ -33,6 +34,9 @@ func (m *Members) AppendJSON(dst []byte) []byte {
 		dst = appendString(dst, n.ID)
 		dst = appendField(dst, "api_addr", n.APIAddr)
 		dst = appendField(dst, "gossip_addr", n.GossipAddr)
+		if n.Region != "" {
+			dst = appendField(dst, "region", n.Region)
+		}
 		dst = append(dst, '}')
 	}
 	return append(dst, `]}`...)
@@ -59,6 +63,7 @@ func memberDecoder(m *Member) decoder {
 		err := object(fields{
 			"id":                  text(&m.ID, MaxName),
 			"api_addr":            text(&m.APIAddr, MaxText),
+			"region":              text(&m.Region, MaxName),
 			"gossip_addr":         text(&m.GossipAddr, MaxText),
 			"gateway_gossip_addr": text(&poolAddr, MaxText),
 		}, "id")(dec)
