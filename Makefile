@@ -49,18 +49,18 @@ RUNBENCH = KEYRAFT_COMMIT=$$(git rev-parse --short HEAD 2>/dev/null) $(GO) run .
 .PHONY: bin/bench
 bin/bench: build
 	$(GO) build -o bin/ceiling ./loadtest/ceiling
-	$(GO) test -c -o bin/ ./tokens ./cluster/logstore ./sdk/gateway ./fsm ./server
+	$(GO) test -c -o bin/ ./cluster/logstore ./sdk/gateway ./fsm ./server
 
-bench: bin/bench ## run all benchmarks and write build/bench.json; BASE=binary compares two builds instead
+bench: $(if $(BASE),build,bin/bench) ## run all benchmarks and write build/bench.json; BASE=binary compares two builds instead
 ifdef BASE
-	$(RUNBENCH) -base $(BASE) -out build/compare.json $(BENCH)
+	$(RUNBENCH) -base $(BASE) -rounds 3 -for 800ms -out build/compare.json $(BENCH)
 else
 	$(RUNBENCH) $(BENCH)
 endif
 
-performance: build ## measure what the performance page and the README show, and write both; needs Node.js and OpenSSL 3
+performance: build ## measure what the performance page and the README show, and write both; needs Node.js, Maven and OpenSSL 3
 	$(GO) test -c -o bin/ ./sdk/gateway
-	KEYRAFT_REQUIRE=all $(RUNBENCH) -page -for 1500ms $(BENCH)
+	KEYRAFT_REQUIRE=all $(RUNBENCH) -page -peers all -for 1500ms $(BENCH)
 
 scale: bin/bench ## measure rate, latency and memory with growing numbers of clients, tokens, revocations, gateways, connections
 	$(RUNBENCH) -scale build/scale.json $(BENCH)

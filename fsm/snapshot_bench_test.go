@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"bytes"
-	"context"
 	"encoding/binary"
 	"flag"
 	"fmt"
@@ -14,11 +13,6 @@ import (
 	"sync"
 	"testing"
 	"time"
-
-	"github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/objstorage/objstorageprovider"
-	"github.com/cockroachdb/pebble/v2/sstable"
-	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -74,7 +68,7 @@ func reportPerRow(b *testing.B, rows int, cpu func(int)) {
 	cpu(rows)
 }
 
-// BenchmarkSnapshotStream measures writing a snapshot. Its baseline is BenchmarkBareIteration.
+// BenchmarkSnapshotStream measures writing a snapshot.
 func BenchmarkSnapshotStream(b *testing.B) {
 	n, stream := newLargeNode(b)
 	_, rows, err := InspectSnapshot(bytes.NewReader(stream))
@@ -96,58 +90,7 @@ func BenchmarkSnapshotStream(b *testing.B) {
 	b.ReportMetric(float64(len(stream))/float64(rows)-8, "B/row") // two lengths
 }
 
-// BenchmarkBareIteration reads every row of the same store with Pebble alone.
-func BenchmarkBareIteration(b *testing.B) {
-	n, _ := newLargeNode(b)
-	name, err := currentStore(n.dir)
-	if err == nil {
-		err = n.Close()
-	}
-	if err != nil {
-		b.Fatal(err)
-	}
-	const memTable = 16 << 20
-	cache := pebble.NewCache(16<<20 + 4*memTable) // as storage has
-	defer cache.Unref()
-	db, err := pebble.Open(filepath.Join(n.dir, name),
-		&pebble.Options{Cache: cache, MemTableSize: memTable, ReadOnly: true, Logger: discardLogger{}})
-	if err != nil {
-		b.Fatal(err)
-	}
-	defer func() { _ = db.Close() }() // only read
-	rows, size := 0, 0
-	end := gobench.MeasureCPU(b)
-	for b.Loop() {
-		it, err := db.NewIter(nil)
-		if err != nil {
-			b.Fatal(err)
-		}
-		rows = 0
-		for ok := it.First(); ok; ok = it.Next() {
-			value, err := it.ValueAndErr()
-			if err != nil {
-				b.Fatal(err)
-			}
-			rows, size = rows+1, size+len(value)
-		}
-		if err := it.Close(); err != nil {
-			b.Fatal(err)
-		}
-	}
-	if rows < *benchRows || size == 0 {
-		b.Fatalf("%d rows", rows)
-	}
-	reportPerRow(b, rows, end)
-}
-
-// discardLogger is a Pebble logger that discards messages.
-type discardLogger struct{}
-
-func (discardLogger) Infof(string, ...any)              {}
-func (discardLogger) Errorf(string, ...any)             {}
-func (discardLogger) Fatalf(format string, args ...any) { panic(fmt.Sprintf(format, args...)) }
-
-// BenchmarkRestoreStream measures restoring a snapshot. Its baseline is BenchmarkBareBuild.
+// BenchmarkRestoreStream measures restoring a snapshot.
 func BenchmarkRestoreStream(b *testing.B) {
 	n, stream := newLargeNode(b)
 	_, rows, err := InspectSnapshot(bytes.NewReader(stream))
@@ -159,66 +102,6 @@ func BenchmarkRestoreStream(b *testing.B) {
 		n.mustRestore(bytes.NewReader(stream))
 	}
 	reportPerRow(b, int(rows), end)
-}
-
-// BenchmarkBareBuild only writes the same rows to SSTables and ingests them into an empty Pebble store.
-func BenchmarkBareBuild(b *testing.B) {
-	_, stream := newLargeNode(b)
-	in, err := newReader(bytes.NewReader(stream))
-	if err != nil {
-		b.Fatal(err)
-	}
-	var rows [][2][]byte
-	if err := in.eachRow(func(k, v []byte) error { rows = append(rows, [2][]byte{bytes.Clone(k), bytes.Clone(v)}); return nil }); err != nil {
-		b.Fatal(err)
-	}
-	dir := filepath.Join(b.TempDir(), "bare")
-	end := gobench.MeasureCPU(b)
-	for b.Loop() {
-		if err := bareBuild(dir, rows); err != nil {
-			b.Fatal(err)
-		}
-		if err := os.RemoveAll(dir); err != nil { // as a restore removes the store before
-			b.Fatal(err)
-		}
-	}
-	reportPerRow(b, len(rows), end)
-}
-
-func bareBuild(dir string, rows [][2][]byte) error {
-	db, err := pebble.Open(dir, &pebble.Options{DisableWAL: true, Logger: discardLogger{}, FormatMajorVersion: pebble.FormatTableFormatV6})
-	if err != nil {
-		return err
-	}
-	var paths []string
-	const tableBytes = 64 << 20
-	for at := 0; at < len(rows) && err == nil; {
-		path := filepath.Join(dir, fmt.Sprintf("bare-%d.sst", len(paths)))
-		paths = append(paths, path)
-		at, err = bareTable(path, rows, at, tableBytes)
-	}
-	if err == nil {
-		err = db.Ingest(context.Background(), paths)
-	}
-	if closeErr := db.Close(); err == nil {
-		err = closeErr
-	}
-	return err
-}
-
-// bareTable writes an SSTable of about limit bytes and returns the index of the next row.
-func bareTable(path string, rows [][2][]byte, at int, limit uint64) (next int, err error) {
-	f, err := vfs.Default.Create(path, vfs.WriteCategoryUnspecified)
-	if err != nil {
-		return 0, err
-	}
-	w := sstable.NewWriter(objstorageprovider.NewFileWritable(f), sstable.WriterOptions{TableFormat: sstable.TableFormatPebblev6})
-	for ; at < len(rows) && w.Raw().EstimatedSize() < limit; at++ {
-		if err := w.Set(rows[at][0], rows[at][1]); err != nil {
-			return 0, err
-		}
-	}
-	return at, w.Close()
 }
 
 // BenchmarkApplyAlone applies an entry of 64 opaque tokens every 2 ms and reports the p99 latency.

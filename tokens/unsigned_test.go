@@ -2,12 +2,10 @@ package tokens
 
 import (
 	"context"
-	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/rsa"
-	"crypto/sha256"
 	"encoding/json"
 	"math/big"
 	"testing"
@@ -44,37 +42,6 @@ func newUnsignedMintFunc(t testing.TB) func() {
 
 func TestMintAllocatesNothingBesideTheSignature(t *testing.T) {
 	assert.Zero(t, testing.AllocsPerRun(1000, newUnsignedMintFunc(t)))
-}
-
-func BenchmarkMintWithoutSignature(b *testing.B) {
-	run := newUnsignedMintFunc(b)
-	b.ReportAllocs()
-	for b.Loop() {
-		run()
-	}
-}
-
-func BenchmarkSignatureAlone(b *testing.B) {
-	s := benchSigner(b)
-	digest := sha256.Sum256([]byte("x"))
-	b.ReportAllocs()
-	for b.Loop() {
-		if _, err := ecdsa.SignASN1(rand.Reader, s.ec, digest[:]); err != nil {
-			b.Fatal(err)
-		}
-	}
-}
-
-// BenchmarkSignatureServed measures the deterministic signature used for ES256 tokens.
-func BenchmarkSignatureServed(b *testing.B) {
-	s := benchSigner(b)
-	digest := sha256.Sum256([]byte("x"))
-	b.ReportAllocs()
-	for b.Loop() {
-		if _, err := s.ec.Sign(nil, digest[:], crypto.SHA256); err != nil {
-			b.Fatal(err)
-		}
-	}
 }
 
 // TestRawECDSA checks the fixed-width signature encoding against math/big, including short r and s values.

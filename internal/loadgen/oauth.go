@@ -268,7 +268,7 @@ func (w *oauthWorker) Do(n uint64) Outcome {
 	}
 	resp := w.conn.roundTrip(w.introspect, w.body)
 	kind := resp.errorKind()
-	if kind == "" && !isActive(resp.body) {
+	if kind == "" && !IsActive(resp.body) {
 		kind = KindInactive
 	}
 	return Outcome{op, kind}
@@ -282,7 +282,7 @@ func (w *oauthWorker) issueToken(keep bool) (kind string) {
 		return kind
 	}
 	if !keep {
-		if !bytes.Contains(resp.body, []byte(`"access_token"`)) {
+		if !HasToken(resp.body) {
 			return KindNoToken
 		}
 		return ""
@@ -333,8 +333,8 @@ func sanitizeCode(code string) string {
 	return code[:min(len(code), 40)]
 }
 
-// isActive reports whether a response contains "active":true, without decoding all of it.
-func isActive(answer []byte) bool {
+// IsActive reports whether a response contains "active":true, without decoding all of it.
+func IsActive(answer []byte) bool {
 	_, rest, _ := bytes.Cut(answer, []byte(`"active"`))
 	rest = bytes.TrimLeft(rest, " \t\r\n")
 	return len(rest) > 0 && rest[0] == ':' && bytes.HasPrefix(bytes.TrimLeft(rest[1:], " \t\r\n"), []byte("true"))

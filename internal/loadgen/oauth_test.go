@@ -368,7 +368,7 @@ func FuzzActive(f *testing.F) {
 			return // the response is deliberately not fully decoded
 		}
 		if v, ok := doc["active"].(bool); ok && strings.Count(string(answer), `"active"`) == 1 {
-			assert.Equal(t, v, isActive(answer), "%s", answer)
+			assert.Equal(t, v, IsActive(answer), "%s", answer)
 		}
 	})
 }

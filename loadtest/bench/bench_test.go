@@ -35,7 +35,7 @@ func TestEachFigureIsMadeOfRows(t *testing.T) {
 			assert.True(t, rows[row], "%s needs %s, which does not exist", f.name, row)
 			seen[row] = maps.Clone(sampleClusterResults)
 			for _, name := range []string{
-				"cpu_us", "rate", "allocs", "each_bytes", "p99_us", "rss_mib", "idle_mib", "peak_mib", "ready_ms",
+				"cpu_us", "rate", "each_bytes", "p99_us", "rss_mib", "idle_mib", "peak_mib", "ready_ms",
 				"list_tenants_us", "list_clients_us", "snapshot_ms",
 			} {
 				seen[row][name] = float64(i + 1) // distinct per row, so no difference is 0
@@ -43,9 +43,7 @@ func TestEachFigureIsMadeOfRows(t *testing.T) {
 		}
 		// Each result must declare the rows it uses.
 		assert.Positive(t, f.value(seen), "value of %s", f.name)
-		if f.limit != "0" {
-			assert.Positive(t, f.bound(seen), "limit of %s", f.name)
-		}
+		assert.Positive(t, f.bound(seen), "limit of %s", f.name)
 	}
 	for row := range rows {
 		assert.True(t, used[row], "no figure needs %s", row)

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"text/tabwriter"
 	"time"
 
@@ -27,11 +28,11 @@ type comparison struct {
 // allComparisons returns the metrics that `make bench BASE=…` compares.
 func allComparisons() []comparison {
 	var out []comparison
-	for _, row := range []string{
+	for _, row := range append([]string{
 		"jwt_client_credentials_es256", "jwt_client_credentials_eddsa", "jwt_client_credentials_rs256",
 		"opaque_issue_1voter", "introspect_linearizable", "code_login", "refresh_rotate", "revoke",
 		"introspect_leader", "introspect_follower", "opaque_issue_3voters",
-	} {
+	}, rowNames(new(testbed).trafficSetups())...) {
 		out = append(out, comparison{row, row, "cpu_us", "µs CPU"})
 	}
 	for _, row := range []string{"opaque_issue_1voter", "revoke", "opaque_issue_3voters"} {
@@ -40,6 +41,7 @@ func allComparisons() []comparison {
 	for _, row := range []string{"write_single_p50", "write_single_p50_3voters", "write_single_p50_follower"} {
 		out = append(out, comparison{row, row, "p50_us", "µs"})
 	}
+	out = append(out, comparison{"idle_cluster", "idle_cluster", "core_percent", "% of a core"})
 	return append(out, comparison{"delta_100_gateways", "delta_100_gateways", "delivery_us", "µs CPU/delivery"})
 }
 
@@ -84,27 +86,44 @@ func compareBuilds(ctx context.Context, o options) (err error) {
 		Machine: loadgen.Machine(), Commit: buildCommit(), Base: filepath.Base(o.base), Rounds: o.rounds,
 		Small: o.small, LeftOut: map[string]string{},
 	}
-	for _, row := range rows {
+	for _, group := range groupRows(rows) {
 		if ctx.Err() != nil {
 			break
 		}
 		begun := time.Now()
-		err = errors.Join(err, compareRow(ctx, o, row, table, d.LeftOut))
-		fmt.Fprintf(os.Stderr, "%s took %s\n", row, time.Since(begun).Round(time.Second))
+		err = errors.Join(err, compareRows(ctx, o, group, table, d.LeftOut))
+		fmt.Fprintf(os.Stderr, "%s took %s\n", strings.Join(group, ", "), time.Since(begun).Round(time.Second))
 		d.Results = compareRounds(table, allComparisons())
 		err = errors.Join(err, save(o.out, d))
 	}
 	return errors.Join(err, ctx.Err(), d.printTable(os.Stdout))
 }
 
+func isListRow(row string) bool { return slices.Contains(rowNames(new(testbed).listSetups()), row) }
+
+// groupRows returns the groups of benchmarks that share their servers. Only the lists do, because their data
+// takes long to create.
+func groupRows(rows []string) (groups [][]string) {
+	for i, row := range rows {
+		if i == 0 || !isListRow(row) || !isListRow(rows[i-1]) {
+			groups = append(groups, nil)
+		}
+		groups[len(groups)-1] = append(groups[len(groups)-1], row)
+	}
+	return groups
+}
+
 // cutIntoTurns returns the options for one turn of a benchmark, and the number of turns in a round.
 // The speed of a shared machine changes within seconds, so the builds alternate in short turns.
 func cutIntoTurns(o options, row string) (each options, turns int) {
-	switch row {
-	case "delta_100_gateways": // a turn would hold only four revocations
+	if isListRow(row) { // a search without an index can outlast a turn
 		return o, 1
-	case "jwt_client_credentials_rs256", "introspect_linearizable", "introspect_leader":
-		// One RS256 token for each connection can take a whole turn. Each turn of introspections first issues
+	}
+	switch row {
+	case "delta_100_gateways", "idle_cluster": // too little happens in a turn
+		return o, 1
+	case "jwt_client_credentials_rs256", "token_reuse_rs256", "proxy_mcp_100kb", "introspect_linearizable", "introspect_leader":
+		// One slow request for each connection can take a whole turn. Each turn of introspections first issues
 		// its tokens, and the node needs a moment to finish those writes.
 		o.turn *= 5
 	}
@@ -116,37 +135,46 @@ func cutIntoTurns(o options, row string) (each options, turns int) {
 	return o, turns
 }
 
-// compareRow runs all rounds of a benchmark and adds the results to table. Only its
+// compareRows runs all rounds of a group of benchmarks and adds the results to table. Only its
 // servers run meanwhile. It records in leftOut why a benchmark has no results.
-func compareRow(ctx context.Context, o options, row string, table *loadgen.Table, leftOut map[string]string) (err error) {
-	o, turns := cutIntoTurns(o, row)
-	old := o
-	old.bin = o.base
-	var prepared []loadgen.Row
-	for i, build := range []options{o, old} {
+func compareRows(ctx context.Context, o options, rows []string, table *loadgen.Table, leftOut map[string]string) (err error) {
+	o, turns := cutIntoTurns(o, rows[0])
+	prepared := map[string][]loadgen.Row{}
+	for _, build := range []options{o, o.forBase()} {
 		s, setupErr := newTestbed(build)
 		if setupErr != nil {
-			return errors.Join(err, setupErr)
+			return setupErr
 		}
 		defer func() { err = errors.Join(err, s.stop()) }()
-		name := row
-		if i == 1 {
-			name = baseRowName(row)
+		for _, setup := range s.rowSetups() {
+			name := setup.row
+			if !slices.Contains(rows, name) {
+				continue
+			}
+			if build.isBase {
+				name = baseRowName(name)
+			}
+			run, setupErr := setup.prepare(ctx)
+			if setupErr != nil {
+				leftOut[name] = setupErr.Error()
+				return fmt.Errorf("%s: %w", name, setupErr)
+			}
+			prepared[setup.row] = append(prepared[setup.row], loadgen.Row{Name: name, Run: run})
 		}
-		setups := s.rowSetups()
-		setup := setups[slices.IndexFunc(setups, func(m rowSetup) bool { return m.row == row })]
-		run, setupErr := setup.prepare(ctx)
-		if setupErr != nil {
-			leftOut[name] = setupErr.Error()
-			return fmt.Errorf("%s: %w", name, setupErr)
-		}
-		prepared = append(prepared, loadgen.Row{Name: name, Run: run})
 	}
 	for n := 0; n < o.rounds && ctx.Err() == nil; n++ {
-		fmt.Fprintf(os.Stderr, "round %d of %d: %s\n", n+1, o.rounds, row)
-		err = errors.Join(err, runInTurns(ctx, prepared, n, turns, table.Rounds[n]))
+		for _, row := range rows {
+			fmt.Fprintf(os.Stderr, "round %d of %d: %s\n", n+1, o.rounds, row)
+			err = errors.Join(err, runInTurns(ctx, prepared[row], n, turns, table.Rounds[n]))
+		}
 	}
 	return err
+}
+
+// forBase returns the options for measuring the -base build.
+func (o options) forBase() options {
+	o.bin, o.isBase = o.base, true
+	return o
 }
 
 // runInTurns runs each benchmark `turns` times, alternating the order: A B C, C B A, A B C. rows[0] starts if

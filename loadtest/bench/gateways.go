@@ -315,41 +315,26 @@ func (t *threeNodes) streamAt(
 func toMillis(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
 
 // prepareStream registers the given number of gateways, or `small` gateways if the -small flag is set. It
-// returns their credentials and a benchmark that sends them perSecond revocations per second.
-func (t *threeNodes) prepareStream(ctx context.Context, gateways, small int, perSecond float64) ([]proc.GatewayCredential, runner, error) {
+// returns a benchmark that sends them perSecond revocations per second.
+func (t *threeNodes) prepareStream(ctx context.Context, gateways, small int, perSecond float64) (runner, error) {
 	if t.s.o.small {
 		gateways = small
 	}
 	if err := t.start(ctx); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	credentials, err := t.register(ctx, gateways)
-	return credentials, func(ctx context.Context) (loadgen.Metrics, error) {
+	return func(ctx context.Context) (loadgen.Metrics, error) {
 		return t.streamRevocations(ctx, credentials, perSecond)
 	}, err
 }
 
-// prepareDelta prepares the benchmark for the CPU cost of notifying many gateways. "added_us" is the extra
-// cost per delivery, compared with the same revocations without gateways.
+// prepareDelta prepares the benchmark for the CPU cost of notifying many gateways.
 func (t *threeNodes) prepareDelta(ctx context.Context) (runner, error) {
-	const perSecond = 20
-	credentials, stream, err := t.prepareStream(ctx, 100, 10, perSecond)
-	return func(ctx context.Context) (loadgen.Metrics, error) {
-		alone, err := t.streamRevocations(ctx, nil, perSecond)
-		if err != nil {
-			return nil, err
-		}
-		f, err := stream(ctx)
-		if err != nil {
-			return nil, err
-		}
-		f["added_us"] = (f["cpu_us"] - alone["cpu_us"]) / float64(len(credentials))
-		return f, nil
-	}, err
+	return t.prepareStream(ctx, 100, 10, 20)
 }
 
 // preparePropagation prepares the benchmark for the time that revocations take to reach the gateways.
 func (t *threeNodes) preparePropagation(ctx context.Context) (runner, error) {
-	_, stream, err := t.prepareStream(ctx, 20, 5, 50)
-	return stream, err
+	return t.prepareStream(ctx, 20, 5, 50)
 }

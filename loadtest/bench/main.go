@@ -30,6 +30,7 @@ func main() { os.Exit(run()) }
 type options struct {
 	bin, ceiling  string // programs
 	base          string // another build of keyraft, to compare bin with
+	isBase        bool   // bin is that other build, and may lack features
 	tests         string // folder of test programs
 	data, out     string
 	rounds        int
@@ -74,14 +75,7 @@ func run() int {
 	if o.from != "" {
 		return exitCode(publishPage(o.from, "."))
 	}
-	programs := []string{o.bin, o.testBinary("gateway")}
-	if !o.page {
-		programs = append(programs, o.ceiling, o.testBinary("tokens"), o.testBinary("logstore"), o.testBinary("fsm"), o.testBinary("server"))
-	}
-	if o.base != "" {
-		programs = append(programs, o.base)
-	}
-	for _, program := range programs {
+	for _, program := range o.neededPrograms() {
 		if _, err := os.Stat(program); err != nil {
 			fmt.Fprintf(os.Stderr, "bench: %v; run 'make bench', which builds it\n", err)
 			return 2
@@ -103,6 +97,16 @@ func run() int {
 		return 1
 	}
 	return exitCode(err)
+}
+
+func (o options) neededPrograms() []string {
+	switch {
+	case o.base != "":
+		return []string{o.bin, o.base}
+	case o.page:
+		return []string{o.bin, o.testBinary("gateway")}
+	}
+	return []string{o.bin, o.ceiling, o.testBinary("gateway"), o.testBinary("logstore"), o.testBinary("fsm"), o.testBinary("server")}
 }
 
 func (o options) isValid() bool {

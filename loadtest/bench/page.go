@@ -30,18 +30,16 @@ const (
 	endMarker   = "<!-- /bench -->"
 )
 
-// The benchmarks that the page and the README show. Those in pageStartRows run only once, because
-// they are slow and already start their node several times.
+// The benchmarks that the text of the page and the README need. Those in pageClusterRows go by the clock, so
+// they run when the other servers have stopped. Those in pageStartRows run only once, because they are slow and
+// already start their node several times.
 var (
 	pageLoadRows = []string{
-		"jwt_client_credentials_es256", "peer_oidc_provider_es256", "peer_zitadel_es256",
-		"jwt_client_credentials_rs256", "peer_oidc_provider_rs256", opensslRow,
-		"opaque_issue_1voter", "peer_oidc_provider_opaque", "peer_zitadel_opaque",
-		"introspect_linearizable", "peer_oidc_provider_introspect", "peer_zitadel_introspect",
-		"refresh_rotate", "validate_uncached", "validate_cached",
-		"propagation_p99", "write_single_p50_3voters", "opaque_issue_3voters", "failover_writes",
+		es256Row, "peer_oidc_provider_es256", "jwt_client_credentials_rs256", opensslRow,
+		"opaque_issue_1voter", "introspect_linearizable", "refresh_rotate", "validate_uncached", "validate_cached",
 	}
-	pageStartRows = []string{"node_idle", "node_crowded"}
+	pageClusterRows = []string{"propagation_p99", "write_single_p50_3voters", "opaque_issue_3voters", "failover_writes"}
+	pageStartRows   = []string{"node_idle", "node_crowded"}
 )
 
 // page holds the results from which the performance page and the README's figures are written.
@@ -57,7 +55,14 @@ type page struct {
 // measurePage runs the benchmarks that the page shows, saves their results in the -data folder and publishes them.
 func measurePage(ctx context.Context, o options) error {
 	p := page{Machine: loadgen.Machine(), Commit: buildCommit(), Rounds: o.rounds, Small: o.small, Medians: round{}}
-	if err := p.measureRows(ctx, o, pageLoadRows); err != nil {
+	rows := slices.Clone(pageLoadRows)
+	for _, metric := range peerMetrics(o) {
+		rows = append(rows, metric.needs...)
+	}
+	if err := p.measureRows(ctx, o, rows); err != nil {
+		return err
+	}
+	if err := p.measureRows(ctx, o, pageClusterRows); err != nil {
 		return err
 	}
 	o.rounds = 1

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/keyraft/keyraft/internal/loadgen"
+	"github.com/keyraft/keyraft/loadtest/peers"
 )
 
 // pageFigures formats results for the page's template and plots.
@@ -33,6 +34,29 @@ func (f *pageFigures) PerCore(row string) string { return formatGrouped(f.perCor
 // Ratio formats the quotient of what PerCore prints for row and for peer.
 func (f *pageFigures) Ratio(row, peer string) string {
 	return fmt.Sprintf("%.1f", f.perCore(row)/f.perCore(peer))
+}
+
+// PeerTable formats the comparison with the other servers as Markdown.
+func (f *pageFigures) PeerTable() string {
+	table := "| Request | Keyraft |"
+	for _, p := range peers.All() {
+		table += " " + p.Title + " |"
+	}
+	table += "\n|---|---:|" + strings.Repeat("---:|", len(peers.All()))
+	for _, w := range peerWorkloads() {
+		if f.Medians[w.row] == nil {
+			continue
+		}
+		table += fmt.Sprintf("\n| %s | **%s** |", w.title, f.PerCore(w.row))
+		for _, p := range peers.All() {
+			cell := "not measured"
+			if row := peerRow(p, w); f.Medians[row] != nil {
+				cell = fmt.Sprintf("%s (%s×)", f.PerCore(row), f.Ratio(w.row, row))
+			}
+			table += " " + cell + " |"
+		}
+	}
+	return table
 }
 
 // Value formats a metric without its unit.

@@ -3,7 +3,6 @@ package main
 import (
 	"encoding/json"
 	"encoding/xml"
-	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -50,10 +49,9 @@ func TestPageAndReadmeShowThePublishedResults(t *testing.T) {
 	}
 }
 
-func TestPageNeedsExactlyTheRowsThatItMeasures(t *testing.T) {
+func TestPageNeedsEachRowThatItMeasures(t *testing.T) {
 	t.Parallel()
-	rows := slices.Concat(pageLoadRows, pageStartRows)
-	assert.ElementsMatch(t, rows, slices.Collect(maps.Keys(publishedResults(t).Medians)))
+	rows := slices.Concat(pageLoadRows, pageClusterRows, pageStartRows)
 	setups := (&testbed{}).rowSetups()
 	for _, row := range rows {
 		assert.True(t, slices.ContainsFunc(setups, func(m rowSetup) bool { return m.row == row }), "there is no benchmark %s", row)
@@ -107,4 +105,14 @@ func TestFormatGroupedSeparatesThousands(t *testing.T) {
 	for v, want := range map[float64]string{0.125: "0.125", 999: "999", 1000: "1,000", 1234567: "1,234,567"} {
 		assert.Equal(t, want, formatGrouped(v))
 	}
+}
+
+func TestPeerTableShowsWhatWasMeasured(t *testing.T) {
+	t.Parallel()
+	f := pageFigures{page: &page{Medians: round{"private_key_jwt": {"cpu_us": 200}, "peer_keycloak_private_key_jwt": {"cpu_us": 4000}}}}
+	assert.Equal(t, []string{
+		"| Request | Keyraft | oidc-provider (Node.js) | zitadel/oidc example (Go) | Keycloak (Java) |",
+		"|---|---:|---:|---:|---:|",
+		"| ES256 JWT for `private_key_jwt` | **5,000** | not measured | not measured | 250 (20.0×) |",
+	}, strings.Split(f.PeerTable(), "\n"))
 }

@@ -67,20 +67,14 @@ func allMetrics(o options) []metricSpec {
 		ofCeiling,
 		us("jwt_client_credentials_eddsa", "bare + sig", 0, addMetrics(cpuMetric("bare"), cpuMetric("sig_eddsa")), "bare", "sig_eddsa"),
 		us("jwt_client_credentials_rs256", "bare + sig", 0, addMetrics(cpuMetric("bare"), cpuMetric("sig_rs256")), "bare", "sig_rs256"),
-		// At most 4% of the time of a signature.
-		us("jwt_mint", "4 % of sig", 1, func(r round) float64 { return 0.04 * r["sig_alone"]["cpu_us"] }, "sig_alone"),
 		{ // the lower of the two limits
 			name: "opaque_issue_1voter", unit: "1/s", limit: "min(10 x sync, 0.35 x ceiling)", floor: 1,
 			needs: []string{"opaque_issue_1voter", "sync", "ceiling_opaque"}, value: rateMetric("opaque_issue_1voter"),
 			bound: func(r round) float64 { return min(10*r["sync"]["rate"], 0.35*r["ceiling_opaque"]["rate"]) },
 		},
 		us("introspect_linearizable", "bare", 0.45, cpuMetric("bare"), "bare"),
-		us("ceiling_es256", "bare + sig", 0, addMetrics(cpuMetric("bare"), cpuMetric("sig_es256")), "bare", "sig_es256"),
-		us("ceiling_eddsa", "bare + sig", 0, addMetrics(cpuMetric("bare"), cpuMetric("sig_eddsa")), "bare", "sig_eddsa"),
-		us("ceiling_rs256", "bare + sig", 0, addMetrics(cpuMetric("bare"), cpuMetric("sig_rs256")), "bare", "sig_rs256"),
-		us("ceiling_opaque", "bare", 0, cpuMetric("bare"), "bare"),
-		us("ceiling_introspect", "bare", 0, cpuMetric("bare"), "bare"),
 	},
+		trafficMetrics(),
 		loginMetrics(),
 		clusterMetrics(),
 		peerMetrics(o),
@@ -164,9 +158,9 @@ type rowSetup struct {
 
 func (s *testbed) rowSetups() []rowSetup {
 	issue := loadgen.Mix{Issue: 1}
-	ceiling := func(alg, format string, l load) func(context.Context) (runner, error) {
+	ceiling := func(format string, l load) func(context.Context) (runner, error) {
 		return func(ctx context.Context) (runner, error) {
-			v, err := s.startCeiling(ctx, alg, format)
+			v, err := s.startCeiling(ctx, format)
 			if err != nil {
 				return nil, err
 			}
@@ -195,27 +189,23 @@ func (s *testbed) rowSetups() []rowSetup {
 	}
 	opaque := opaqueClient("opaque")
 	return slices.Concat([]rowSetup{
-		{"bare", ceiling("ES256", "jwt", load{token: "/bare", mix: issue})},
+		{"bare", ceiling("jwt", load{token: "/bare", mix: issue})},
 		{"sig_es256", signature("ES256")},
 		{"sig_eddsa", signature("EdDSA")},
 		{"sig_rs256", signature("RS256")},
 		{"sync", func(context.Context) (runner, error) {
 			return func(context.Context) (loadgen.Metrics, error) { return loadgen.Sync(s.dir, s.o.long/4) }, nil
 		}},
-		{"ceiling_es256", ceiling("ES256", "jwt", load{mix: issue})},
+		{"ceiling_es256", ceiling("jwt", load{mix: issue})},
 		{"jwt_client_credentials_es256", node(jwtClient("ES256", "ES256"), load{mix: issue})},
-		{"ceiling_eddsa", ceiling("EdDSA", "jwt", load{mix: issue})},
 		{"jwt_client_credentials_eddsa", node(jwtClient("EdDSA", "EdDSA"), load{mix: issue})},
-		{"ceiling_rs256", ceiling("RS256", "jwt", load{mix: issue})},
 		{"jwt_client_credentials_rs256", node(jwtClient("RS256", "RS256"), load{mix: issue})},
 		{opensslRow, s.prepareOpenSSL},
-		{"sig_alone", s.prepareGoBenchmark("tokens", "BenchmarkSignatureAlone")},
-		{"jwt_mint", s.prepareGoBenchmark("tokens", "BenchmarkMintWithoutSignature")},
-		{"ceiling_opaque", ceiling("ES256", "opaque", load{mix: issue, connections: writeConnections})},
+		{"ceiling_opaque", ceiling("opaque", load{mix: issue, connections: writeConnections})},
 		{"opaque_issue_1voter", node(opaque, load{mix: issue, connections: writeConnections})},
-		{"ceiling_introspect", ceiling("ES256", "opaque", load{mix: loadgen.Mix{Introspect: 1}, tokens: 1000})},
 		{"introspect_linearizable", node(opaque, load{mix: loadgen.Mix{Introspect: 1}, tokens: 1000})},
 	},
+		s.trafficSetups(),
 		s.loginSetups(),
 		s.clusterSetups(),
 		s.peerSetups(),

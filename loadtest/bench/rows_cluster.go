@@ -35,12 +35,6 @@ func clusterMetrics() []metricSpec {
 			return min(syncs*r["sync"]["rate"], ceiling*r["ceiling_opaque"]["rate"])
 		}
 	}
-	rounds := func(row string) metricSpec {
-		return metricSpec{
-			name: row + "_rounds", unit: "rounds/request", limit: "1 to 16 requests", floor: 1, needs: []string{row},
-			value: rowMetric(row, "rounds"), bound: constantMetric(1.0 / 16), less: true,
-		}
-	}
 	share := func(row, what, unit string) metricSpec {
 		return metricSpec{
 			name: row + "_" + what, unit: unit, limit: "all of them", floor: 1, needs: []string{row},
@@ -84,20 +78,15 @@ func clusterMetrics() []metricSpec {
 		},
 		single("write_single_p50_3voters"),
 		single("write_single_p50_follower"),
-		// CPU of the queried node only. The _all_nodes metrics include the other nodes.
+		// CPU of the queried node only.
 		cpuOf("introspect_leader", "introspect_leader", "own_us", "µs CPU", 0.45),
-		cpuOf("introspect_leader_all_nodes", "introspect_leader", "cpu_us", "µs CPU", 0),
-		rounds("introspect_leader"),
 		cpuOf("introspect_follower", "introspect_follower", "own_us", "µs CPU", 0),
-		cpuOf("introspect_follower_all_nodes", "introspect_follower", "cpu_us", "µs CPU", 0),
-		rounds("introspect_follower"),
 		{
 			name: "revoke", unit: "1/s", limit: "min(10 x sync, 0.35 x ceiling)",
 			needs: []string{"revoke", "sync", "ceiling_opaque"}, value: rateMetric("revoke"), bound: committed(10, 0.35),
 		},
 		cpuOf("revoke_cpu", "revoke", "cpu_us", "µs CPU", 0),
 		cpuOf("delta_100_gateways", "delta_100_gateways", "delivery_us", "µs CPU/delivery", 0),
-		cpuOf("delta_100_gateways_added", "delta_100_gateways", "added_us", "µs CPU/delivery", 0),
 		{
 			name: "propagation_p99", unit: "ms", limit: "3 x commit p99 + 50 ms", floor: 1, needs: []string{"propagation_p99"},
 			value: rowMetric("propagation_p99", "reach_p99_ms"), less: true,
@@ -109,6 +98,7 @@ func clusterMetrics() []metricSpec {
 			value: rowMetric("propagation_tree_p99", "reach_p99_ms"), less: true,
 			bound: func(r round) float64 { return 1.5 * r["propagation_p99"]["reach_p99_ms"] },
 		},
+		costMetric("idle_cluster", "% of a core", "4 %", 1, rowMetric("idle_cluster", "core_percent"), constantMetric(4), "idle_cluster"),
 		failover, worst,
 		share("failover_writes", "kept", "of writes"),
 		share("failover_writes", "served", "of JWTs"),
@@ -131,6 +121,11 @@ func (s *testbed) clusterSetups() []rowSetup {
 			return func(ctx context.Context) (loadgen.Metrics, error) { return s.bareApply(ctx, voters) }, nil
 		}
 	}
+	introspect := func(at targetRole) func(context.Context) (runner, error) {
+		return three(func(ctx context.Context) (loadgen.Metrics, error) {
+			return t.measureLoad(ctx, load{client: t.opaque, mix: loadgen.Mix{Introspect: 1}, tokens: 1000}, at)
+		})
+	}
 	issue := loadgen.Mix{Issue: 1}
 	return []rowSetup{
 		{"opaque_issue_3voters", three(func(ctx context.Context) (loadgen.Metrics, error) {
@@ -145,8 +140,9 @@ func (s *testbed) clusterSetups() []rowSetup {
 		{"write_single_p50_follower", three(func(ctx context.Context) (loadgen.Metrics, error) {
 			return t.measureLoad(ctx, load{client: t.opaque, mix: issue, connections: 1}, atFollower)
 		})},
-		{"introspect_leader", three(func(ctx context.Context) (loadgen.Metrics, error) { return t.measureIntrospect(ctx, atLeader) })},
-		{"introspect_follower", three(func(ctx context.Context) (loadgen.Metrics, error) { return t.measureIntrospect(ctx, atFollower) })},
+		{"introspect_leader", introspect(atLeader)},
+		{"introspect_follower", introspect(atFollower)},
+		{"idle_cluster", s.prepareIdleCluster},
 		{"revoke", s.prepareRevoke},
 		{"delta_100_gateways", t.prepareDelta},
 		{"propagation_p99", t.preparePropagation},
@@ -155,6 +151,21 @@ func (s *testbed) clusterSetups() []rowSetup {
 		{"failover_writes", three(t.measureFailover)},
 		{"failover_lan", s.prepareLANFailover},
 	}
+}
+
+// prepareIdleCluster prepares three nodes that get no request. Their CPU time is added up.
+func (s *testbed) prepareIdleCluster(ctx context.Context) (runner, error) {
+	t := &threeNodes{s: s, name: "idle-three"}
+	if err := t.start(ctx); err != nil {
+		return nil, err
+	}
+	rest := func(ctx context.Context) error { return sleepContext(ctx, s.o.idleTime()/2) }
+	return func(ctx context.Context) (loadgen.Metrics, error) {
+		return t.retryOnElection(ctx, atLeader, func(nodes []*proc.Node) (loadgen.Metrics, error) {
+			cpu, elapsed, err := measureCPU(func() error { return rest(ctx) }, t.serversOf(nodes...)...)
+			return loadgen.Metrics{"core_percent": 100 * cpu.Seconds() / elapsed.Seconds()}, err
+		})
+	}, rest(ctx)
 }
 
 // prepareLANFailover leaves the benchmark out of a smoke test, which must also pass on a busy machine.

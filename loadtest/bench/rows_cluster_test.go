@@ -17,7 +17,7 @@ import (
 
 // sampleClusterResults holds the results that cluster rows report besides rate and CPU time.
 var sampleClusterResults = loadgen.Metrics{
-	"p50_us": 1, "p99_us": 1, "own_us": 1, "added_us": 1, "rounds": 1, "delivery_us": 1, "reach_p99_ms": 1, "commit_p99_ms": 1,
+	"p50_us": 1, "p99_us": 1, "own_us": 1, "core_percent": 1, "delivery_us": 1, "reach_p99_ms": 1, "commit_p99_ms": 1,
 	"resume_ms": 1, "kept": 1, "served": 1, "gap_ms": 1, "jwt_gain": 1, "sig_gain": 1,
 	"peak_rate": 1, "peak_p99_us": 1, "answered_rate": 1, "refusal_us": 1, "recovery_ms": 1,
 }

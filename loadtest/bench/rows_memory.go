@@ -1,17 +1,12 @@
 package main
 
 import (
-	"bytes"
 	"context"
-	"errors"
 	"fmt"
-	"io"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/keyraft/keyraft/internal/loadgen"
@@ -55,35 +50,21 @@ func costMetric(name, unit, limit string, floor float64, value, bound func(round
 	return metricSpec{name: name, unit: unit, limit: limit, floor: floor, needs: needs, value: value, bound: bound, less: true}
 }
 
-// memoryMetrics returns the metrics for allocations, gateway validation, node memory, snapshots and startup.
+// memoryMetrics returns the metrics for gateway validation, node memory, snapshots and startup.
 func memoryMetrics(o options) []metricSpec {
 	// Scale the memory limit for a million clients to the actual number.
 	limitMiB := 400 * float64(o.clientCount()) / manyClients
 	ns := func(row string) func(round) float64 { return scaleMetric(1000, cpuMetric(row)) }
 	return []metricSpec{
-		costMetric("allocations_jwt_es256", "allocations", "sig + 5", 1,
-			rowMetric("allocs_jwt_es256", "allocs"), func(r round) float64 { return r["sig_served"]["allocs"] + 5 },
-			"sig_served", "allocs_jwt_es256"),
-		costMetric("allocations_jwt_eddsa", "allocations", "5", 1,
-			rowMetric("allocs_jwt_eddsa", "allocs"), constantMetric(5), "allocs_jwt_eddsa"),
 		// At most 1.25 x and 7 x the reference, with a million revocations.
 		costMetric("gateway_validate_uncached", "µs CPU", "raw verification", 1/1.25,
 			cpuMetric("validate_uncached"), cpuMetric("raw_verify"), "raw_verify", "validate_uncached"),
-		costMetric("gateway_validate_uncached_allocations", "allocations", "20", 1,
-			rowMetric("validate_uncached", "allocs"), constantMetric(20), "validate_uncached"),
 		costMetric("gateway_validate_cached", "ns CPU", "hash of the token", 1.0/7,
 			ns("validate_cached"), ns("token_hash"), "token_hash", "validate_cached"),
-		costMetric("gateway_validate_cached_allocations", "allocations", "0", 1,
-			rowMetric("validate_cached", "allocs"), constantMetric(0), "validate_cached"),
 		// For one of 100,000 APIs, including a resource's scope check.
 		costMetric("gateway_validate_100_key_managers", "ns CPU", "with one", 0.8,
 			ns("validate_100_key_managers"), ns("validate_key_manager"), "validate_key_manager", "validate_100_key_managers"),
 		costMetric("revocation_bytes_each", "B", "64 B", 1, rowMetric("revocation_bytes", "each_bytes"), constantMetric(64), "revocation_bytes"),
-		// At most 3 x, 2 x and 3 x the reference.
-		costMetric("snapshot_rows", "ns CPU/row", "bare iteration", 1.0/3,
-			ns("snapshot_stream"), ns("bare_iteration"), "bare_iteration", "snapshot_stream"),
-		costMetric("restore_rows", "ns CPU/row", "bare SST + ingest", 1.0/2,
-			ns("restore_stream"), ns("bare_build"), "bare_build", "restore_stream"),
 		costMetric("snapshot_apply_p99", "µs", "without a snapshot", 1.0/3,
 			rowMetric("apply_beside_snapshot", "p99_us"), rowMetric("apply_alone", "p99_us"), "apply_alone", "apply_beside_snapshot"),
 		costMetric("rss_idle", "MiB", "80 MiB", 1, rowMetric("node_idle", "rss_mib"), constantMetric(80), "node_idle"),
@@ -111,117 +92,19 @@ func (s *testbed) memorySetups() []rowSetup {
 		}
 	}
 	return []rowSetup{
-		{"sig_served", s.prepareGoBenchmark("tokens", "BenchmarkSignatureServed")},
-		{"allocs_jwt_es256", s.prepareAllocations("ES256")},
-		{"allocs_jwt_eddsa", s.prepareAllocations("EdDSA")},
-		{"raw_verify", s.prepareGoBenchmark("gateway", "BenchmarkRawVerify")},
-		{"validate_uncached", s.prepareGoBenchmark("gateway", "BenchmarkValidateUncached")},
-		{"token_hash", s.prepareGoBenchmark("gateway", "BenchmarkTokenHash")},
-		{"validate_cached", s.prepareGoBenchmark("gateway", "BenchmarkValidateCachedHot")},
-		{"validate_key_manager", s.prepareGoBenchmark("gateway", "BenchmarkValidateOneKeyManager")},
-		{"validate_100_key_managers", s.prepareGoBenchmark("gateway", "BenchmarkValidateHundredKeyManagers")},
-		{"revocation_bytes", s.prepareGoBenchmark("gateway", "BenchmarkRevocationBytes")},
-		{"bare_iteration", s.prepareGoBenchmark("fsm", "BenchmarkBareIteration", rows...)},
-		{"snapshot_stream", s.prepareGoBenchmark("fsm", "BenchmarkSnapshotStream", rows...)},
-		{"bare_build", s.prepareGoBenchmark("fsm", "BenchmarkBareBuild", rows...)},
-		{"restore_stream", s.prepareGoBenchmark("fsm", "BenchmarkRestoreStream", rows...)},
+		{"raw_verify", s.prepareGatewayBenchmark("BenchmarkRawVerify")},
+		{"validate_uncached", s.prepareGatewayBenchmark("BenchmarkValidateUncached")},
+		{"token_hash", s.prepareGatewayBenchmark("BenchmarkTokenHash")},
+		{"validate_cached", s.prepareGatewayBenchmark("BenchmarkValidateCachedHot")},
+		{"validate_key_manager", s.prepareGatewayBenchmark("BenchmarkValidateOneKeyManager")},
+		{"validate_100_key_managers", s.prepareGatewayBenchmark("BenchmarkValidateHundredKeyManagers")},
+		{"revocation_bytes", s.prepareGatewayBenchmark("BenchmarkRevocationBytes")},
 		{"apply_alone", apply("BenchmarkApplyAlone")},
 		{"apply_beside_snapshot", apply("BenchmarkApplyBesideSnapshot")},
 		{"node_idle", s.prepareEmptyStart},
 		{"node_loaded", s.prepareLoadedMemory},
 		{"node_crowded", s.prepareFullStart},
 	}
-}
-
-// prepareAllocations prepares a benchmark that counts a node's allocations per token request, including its
-// background work.
-func (s *testbed) prepareAllocations(alg string) func(context.Context) (runner, error) {
-	return func(ctx context.Context) (runner, error) {
-		v, err := s.defaultNode(ctx)
-		if err != nil {
-			return nil, err
-		}
-		c, err := v.register(ctx, jwtClient("allocations "+alg, alg))
-		if err != nil {
-			return nil, err
-		}
-		l := load{server: v, client: c, mix: loadgen.Mix{Issue: 1}}
-		return func(ctx context.Context) (loadgen.Metrics, error) {
-			first, err := v.scrapeCounts(ctx)
-			if err != nil {
-				return nil, err
-			}
-			begun, err := v.scrapeCounts(ctx) // the difference is the cost of one scrape
-			if err != nil {
-				return nil, err
-			}
-			f, err := s.measureLoad(ctx, l)
-			if err != nil {
-				return nil, err
-			}
-			ended, err := v.scrapeCounts(ctx)
-			if err != nil {
-				return nil, err
-			}
-			requests := ended.requests - begun.requests
-			if requests < 1 {
-				return nil, errors.New("the node counted no token request")
-			}
-			f["allocs"] = (ended.mallocs - begun.mallocs - (begun.mallocs - first.mallocs)) / requests
-			return f, nil
-		}, nil
-	}
-}
-
-// counts holds a node's allocation and token request counters.
-type counts struct{ mallocs, requests float64 }
-
-// scrapeCounts reads the counters from the node's /metrics.
-func (v *runningServer) scrapeCounts(ctx context.Context) (counts, error) {
-	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
-	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, v.ready.URL+"/metrics", nil)
-	if err != nil {
-		return counts{}, err
-	}
-	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return counts{}, err
-	}
-	defer func() { _ = resp.Body.Close() }() // only read
-	text, err := io.ReadAll(resp.Body)
-	if err != nil {
-		return counts{}, err
-	}
-	return readCounts(text)
-}
-
-// readCounts extracts the allocation and token request counters from Prometheus text output.
-func readCounts(text []byte) (c counts, err error) {
-	found := false
-	for line := range bytes.Lines(text) {
-		name, value, ok := strings.Cut(strings.TrimSpace(string(line)), " ")
-		if !ok {
-			continue
-		}
-		into := &c.requests
-		switch {
-		case name == "go_memstats_mallocs_total":
-			into, found = &c.mallocs, true
-		case strings.HasPrefix(name, "keyraft_token_requests_total{"):
-		default:
-			continue
-		}
-		n, err := strconv.ParseFloat(value, 64)
-		if err != nil {
-			return c, fmt.Errorf("the metric %s is not a number: %w", name, err)
-		}
-		*into += n
-	}
-	if !found {
-		return c, errors.New("the node's /metrics has no go_memstats_mallocs_total")
-	}
-	return c, nil
 }
 
 // startInFolder starts a node on the data folder dir and waits until it is ready.

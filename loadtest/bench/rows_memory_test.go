@@ -50,31 +50,6 @@ func TestZeroCostMeetsEveryLimit(t *testing.T) {
 	}
 }
 
-func TestReadCounts(t *testing.T) {
-	t.Parallel()
-	page := "# HELP go_memstats_mallocs_total x\ngo_memstats_mallocs_total 1.5e+06\ngo_memstats_mallocs_total_other 7\n" +
-		"keyraft_token_requests_total{grant=\"client_credentials\",result=\"ok\"} 40\nkeyraft_token_requests_total{grant=\"x\",result=\"error\"} 2\n"
-	c, err := readCounts([]byte(page))
-	require.NoError(t, err)
-	assert.Equal(t, 1.5e6, c.mallocs)
-	assert.EqualValues(t, 42, c.requests)
-	for _, page := range []string{"", "keyraft_token_requests_total{} 1\n", "go_memstats_mallocs_total x\n"} {
-		c, err := readCounts([]byte(page))
-		assert.Error(t, err, "%q gives %+v", page, c)
-	}
-}
-
-// FuzzReadCounts checks that any input yields counts or an error.
-func FuzzReadCounts(f *testing.F) {
-	f.Add([]byte("go_memstats_mallocs_total 1\nkeyraft_token_requests_total{} 2"))
-	f.Add([]byte("go_memstats_mallocs_total NaN x"))
-	f.Fuzz(func(t *testing.T, page []byte) {
-		if _, err := readCounts(page); err == nil {
-			assert.Contains(t, string(page), "go_memstats_mallocs_total")
-		}
-	})
-}
-
 // TestMedianOfEvenCountIsTheSlowerSample checks that the median of an even number of samples is the slower of the middle two.
 func TestMedianOfEvenCountIsTheSlowerSample(t *testing.T) {
 	t.Parallel()

@@ -19,6 +19,7 @@ var errSkipped = errors.New("left out")
 // peerWorkload is a kind of request on which other servers are compared, with Keyraft's matching benchmark.
 type peerWorkload struct {
 	workload    peers.Workload
+	title       string
 	suffix      string // of the metric's name
 	row         string
 	manyWriters bool // use writeConnections connections
@@ -26,10 +27,11 @@ type peerWorkload struct {
 
 func peerWorkloads() []peerWorkload {
 	return []peerWorkload{
-		{peers.JWTES256, "es256", "jwt_client_credentials_es256", false},
-		{peers.JWTRS256, "rs256", "jwt_client_credentials_rs256", false},
-		{peers.Opaque, "opaque", "opaque_issue_1voter", true},
-		{peers.Introspect, "introspect", "introspect_linearizable", false},
+		{peers.JWTES256, "ES256 JWT", "es256", "jwt_client_credentials_es256", false},
+		{peers.JWTRS256, "RS256 JWT", "rs256", "jwt_client_credentials_rs256", false},
+		{peers.PrivateKeyJWT, "ES256 JWT for `private_key_jwt`", "private_key_jwt", "private_key_jwt", false},
+		{peers.Opaque, "Opaque token", "opaque", "opaque_issue_1voter", true},
+		{peers.Introspect, "Introspection", "introspect", "introspect_linearizable", false},
 	}
 }
 
@@ -177,7 +179,7 @@ func (p *peerServer) run(ctx context.Context, c peerWorkload, warmup time.Durati
 }
 
 func (p *peerServer) runLoad(ctx context.Context, c peerWorkload, warmup, long time.Duration) (loadgen.Metrics, error) {
-	request, err := p.running.RequestFor(ctx, c.workload) // introspection gets a new token
+	next, err := p.running.RequestsFor(ctx, c.workload) // introspection gets a new token
 	if err != nil {
 		return nil, err
 	}
@@ -185,10 +187,14 @@ func (p *peerServer) runLoad(ctx context.Context, c peerWorkload, warmup, long t
 	if c.manyWriters {
 		connections = writeConnections
 	}
-	workers, err := loadgen.Fixed{
-		URL: request.URL, Authorization: request.Header.Get("Authorization"), Forms: [][]byte{request.Body},
-		Active: c.workload == peers.Introspect,
-	}.NewWorkers(ctx, connections)
+	check := loadgen.HasToken
+	if c.workload == peers.Introspect {
+		check = loadgen.IsActive
+	}
+	workers, err := loadgen.Script{Server: p.running.URL, Request: func(uint64) loadgen.Request {
+		r := next()
+		return loadgen.Request{Path: strings.TrimPrefix(r.URL, p.running.URL), Header: r.Header, Body: r.Body, Check: check}
+	}}.NewWorkers(ctx, connections)
 	if err != nil {
 		return nil, err
 	}

@@ -18,8 +18,8 @@ func TestPeersThatCantRunAreLeftOut(t *testing.T) {
 	s := &testbed{o: options{peers: "all", data: t.TempDir(), only: regexp.MustCompile("^peer_")}, leftOut: map[string]string{}}
 	t.Setenv("KEYRAFT_REQUIRE", "")
 	makers := s.peerSetups()
-	// four of oidc-provider, three each of the others
-	assert.Len(t, makers, 10)
+	// five of oidc-provider, four of Keycloak, three of zitadel/oidc
+	assert.Len(t, makers, 12)
 	for _, m := range makers {
 		_, err := m.prepare(t.Context())
 		assert.ErrorIs(t, err, errSkipped, m.row)

@@ -9,7 +9,7 @@ import (
 	"crypto/rsa"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/base64"
+	"crypto/x509/pkix"
 	"encoding/pem"
 	"errors"
 	"fmt"
@@ -46,7 +46,7 @@ func tlsMetrics() []metricSpec {
 }
 
 func (s *testbed) tlsSetups() []rowSetup {
-	p256 := s.newTLSServers("p256", func() (crypto.Signer, error) { return ecdsa.GenerateKey(elliptic.P256(), rand.Reader) })
+	p256 := s.newTLSServers("p256", newP256Key)
 	rsa2048 := s.newTLSServers("rsa", func() (crypto.Signer, error) {
 		if s.o.small {
 			return nil, fmt.Errorf("%w: a smoke test uses only the ECDSA certificate", errSkipped)
@@ -65,6 +65,8 @@ func (s *testbed) tlsSetups() []rowSetup {
 		{"jwt_two_cores", s.prepareTwoCores},
 	}
 }
+
+func newP256Key() (crypto.Signer, error) { return ecdsa.GenerateKey(elliptic.P256(), rand.Reader) }
 
 // tlsServers holds a cluster and a bare server that present the same certificate.
 type tlsServers struct {
@@ -93,6 +95,7 @@ func (s *testbed) newTLSServers(name string, newKey func() (crypto.Signer, error
 func (t *tlsServers) writeCertificate(key crypto.Signer) (*tls.Config, error) {
 	template := &x509.Certificate{
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().AddDate(0, 1, 0), IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
+		Subject: pkix.Name{CommonName: t.name}, IsCA: true, BasicConstraintsValid: true,
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
@@ -109,6 +112,24 @@ func (t *tlsServers) writeCertificate(key crypto.Signer) (*tls.Config, error) {
 		os.WriteFile(t.certFile, cert, 0o600),
 		os.WriteFile(t.keyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}), 0o600),
 	)
+}
+
+// issueClientCertificate returns a certificate for the DNS name, whose CA is the servers' certificate.
+func (t *tlsServers) issueClientCertificate(name string) (tls.Certificate, error) {
+	ca, err := tls.LoadX509KeyPair(t.certFile, t.keyFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	key, err := newP256Key()
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	template := &x509.Certificate{
+		NotBefore: ca.Leaf.NotBefore, NotAfter: ca.Leaf.NotAfter, DNSNames: []string{name},
+		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+	}
+	der, err := x509.CreateCertificate(rand.Reader, template, ca.Leaf, key.Public(), ca.PrivateKey)
+	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, err
 }
 
 // prepareBare returns the setup of the baseline: Go's handshake and a fixed response.
@@ -161,8 +182,7 @@ func (t *tlsServers) prepareNode(resume bool) func(context.Context) (runner, err
 		if err := t.startNodes(ctx); err != nil {
 			return nil, err
 		}
-		client := t.nodes.jwt
-		basic := "Basic " + base64.StdEncoding.EncodeToString([]byte(client.ID+":"+client.Secret))
+		basic := basicHeader(t.nodes.jwt).Get("Authorization")
 		return func(ctx context.Context) (loadgen.Metrics, error) {
 			nodes, err := t.nodes.orderNodes(ctx, atFollower)
 			if err != nil {

@@ -261,16 +261,7 @@ func (s *testbed) sweepClients(ctx context.Context) (func(context.Context, int) 
 			return nil, err
 		}
 		count = n
-		f := loadgen.Fixed{URL: v.ready.URL + "/oauth2/token"}
-		for _, c := range asking[max(0, len(asking)-activeClients):] {
-			form := url.Values{"grant_type": {"client_credentials"}, "client_id": {c.id}, "client_secret": {c.secret}}
-			f.Forms = append(f.Forms, []byte(form.Encode()))
-		}
-		workers, err := f.NewWorkers(ctx, s.o.connections)
-		if err != nil {
-			return nil, err
-		}
-		return s.runWorkers(ctx, v, workers)
+		return s.measureCallers(ctx, v, tokenPath, asking[max(0, len(asking)-activeClients):])
 	}, nil
 }
 
@@ -280,6 +271,21 @@ func resultsOf(r *loadgen.Result, err error) (loadgen.Metrics, error) {
 		return nil, err
 	}
 	return r.ToMetrics(), nil
+}
+
+// measureCallers measures token requests by clients that take turns.
+func (s *testbed) measureCallers(ctx context.Context, v *runningServer, path string, callers []filledClient) (loadgen.Metrics, error) {
+	var requests []loadgen.Request
+	for _, c := range callers {
+		form := url.Values{"grant_type": {"client_credentials"}, "client_id": {c.id}, "client_secret": {c.secret}}
+		requests = append(requests, loadgen.Request{Path: path, Body: []byte(form.Encode()), Check: loadgen.HasToken})
+	}
+	script := loadgen.Script{Server: v.ready.URL, Request: func(n uint64) loadgen.Request { return requests[n%uint64(len(requests))] }}
+	workers, err := script.NewWorkers(ctx, s.o.connections)
+	if err != nil {
+		return nil, err
+	}
+	return s.runWorkers(ctx, v, workers)
 }
 
 // runWorkers uses workers to send token requests to the node v, and returns the measured results.

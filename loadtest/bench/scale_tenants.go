@@ -96,16 +96,7 @@ func (s *testbed) measureTenants(ctx context.Context, v *runningServer, callers 
 	if err != nil {
 		return nil, err
 	}
-	f := loadgen.Fixed{URL: v.ready.URL + "/t/" + tenantID(0) + "/oauth2/token"}
-	for _, c := range callers {
-		form := url.Values{"grant_type": {"client_credentials"}, "client_id": {c.id}, "client_secret": {c.secret}}
-		f.Forms = append(f.Forms, []byte(form.Encode()))
-	}
-	workers, err := f.NewWorkers(ctx, s.o.connections)
-	if err != nil {
-		return nil, err
-	}
-	figures, err := s.runWorkers(ctx, v, workers)
+	figures, err := s.measureCallers(ctx, v, "/t/"+tenantID(0)+tokenPath, callers)
 	if err != nil {
 		return nil, err
 	}

@@ -41,6 +41,7 @@ type testbed struct {
 type runningServer struct {
 	proc    *proc.Process
 	ready   proc.Ready
+	api     proc.API // with the admin token
 	client  proc.Client
 	startup time.Duration // from the start of the process until it reported ready
 }
@@ -89,7 +90,7 @@ func newTestbed(o options) (*testbed, error) {
 // stop ends the servers and removes their data.
 func (s *testbed) stop() error {
 	for _, v := range s.servers {
-		v.proc.Terminate(stopTimeout)
+		v.proc.Kill() // nobody needs its data
 	}
 	for _, end := range s.cleanups {
 		end()
@@ -123,6 +124,7 @@ func (s *testbed) start(ctx context.Context, name, bin string, args ...string) (
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	v.client = proc.Client{ID: v.ready.ClientID, Secret: v.ready.ClientSecret}
+	v.api = proc.API{Base: v.ready.URL, Token: v.ready.AdminToken, HTTP: proc.NewHTTP()}
 	v.startup = time.Since(begun)
 	return v, nil
 }
@@ -140,23 +142,21 @@ func (s *testbed) namedNode(ctx context.Context, name string) (*runningServer, e
 	return s.startNode(ctx, name)
 }
 
-// startCeiling returns a minimal token server for the signing algorithm and token format, and starts it on
+// startCeiling returns a minimal token server for the token format, and starts it on
 // first use. Its speed is the upper bound against which Keyraft is compared.
-func (s *testbed) startCeiling(ctx context.Context, alg, format string) (*runningServer, error) {
-	name := "ceiling-" + alg + "-" + format
+func (s *testbed) startCeiling(ctx context.Context, format string) (*runningServer, error) {
+	name := "ceiling-" + format
 	if v := s.servers[name]; v != nil {
 		return v, nil
 	}
-	return s.start(ctx, name, s.o.ceiling, "-alg", alg, "-format", format)
+	return s.start(ctx, name, s.o.ceiling, "-format", format)
 }
 
 // register creates a client with the given metadata on the node.
 func (v *runningServer) register(ctx context.Context, members map[string]any) (proc.Client, error) {
-	api := proc.API{Base: v.ready.URL, Token: v.ready.AdminToken, HTTP: proc.NewHTTP()}
-	defer api.HTTP.CloseIdleConnections()
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
-	return api.CreateClient(ctx, members)
+	return v.api.CreateClient(ctx, members)
 }
 
 // load describes the requests that a benchmark sends to a server.
@@ -281,12 +281,12 @@ func (s *testbed) runProgramOn(ctx context.Context, cores []int, bin string, arg
 	return out.Bytes(), cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime(), pinned
 }
 
-// prepareGoBenchmark returns the setup function for the named Go benchmark in package pkg. The benchmark runs
+// prepareGatewayBenchmark returns the setup function for the named Go benchmark in sdk/gateway. The benchmark runs
 // on the CPU core that is reserved for the servers under test.
-func (s *testbed) prepareGoBenchmark(pkg, name string, args ...string) func(context.Context) (runner, error) {
+func (s *testbed) prepareGatewayBenchmark(name string) func(context.Context) (runner, error) {
 	return func(context.Context) (runner, error) {
 		return func(ctx context.Context) (loadgen.Metrics, error) {
-			return s.goBenchmark(ctx, []int{s.serverCore}, s.o.long/2, pkg, name, args...)
+			return s.goBenchmark(ctx, []int{s.serverCore}, s.o.long/2, "gateway", name)
 		}, nil
 	}
 }
@@ -322,8 +322,7 @@ func (s *testbed) goBenchmark(
 		f["cpu_us"] = ns / 1000
 	}
 	figureByUnit := map[string]string{
-		"allocs/op": "allocs", "ns/row": "wall_ns_row", "B/row": "row_bytes", "B/revocation": "each_bytes",
-		"p50-us": "p50_us", "p99-us": "p99_us", "rss-bytes": "rss_bytes",
+		"B/revocation": "each_bytes", "p50-us": "p50_us", "p99-us": "p99_us", "rss-bytes": "rss_bytes",
 	}
 	for unit, figure := range figureByUnit {
 		if v, ok := reported[unit]; ok {

@@ -57,7 +57,7 @@ func (t *threeNodes) start(ctx context.Context) error {
 
 // trackNode registers a node for cleanup and pins it to the servers' core.
 func (t *threeNodes) trackNode(n *proc.Node) error {
-	t.s.servers[t.name+"-"+n.Name] = &runningServer{proc: n.Proc, ready: n.Ready}
+	t.s.servers[t.name+"-"+n.Name] = &runningServer{proc: n.Proc, ready: n.Ready, api: n.API}
 	return t.s.pinProcess(n.Proc.PID())
 }
 
@@ -165,37 +165,5 @@ func (t *threeNodes) measureLoad(ctx context.Context, l load, first targetRole) 
 	return t.retryOnElection(ctx, first, func(nodes []*proc.Node) (loadgen.Metrics, error) {
 		l.server, l.others = t.serversOf(nodes[0])[0], t.serversOf(nodes[1:]...)
 		return t.s.measureLoad(ctx, l)
-	})
-}
-
-// measureIntrospect measures token introspection on one node, the leader or a follower as `first` selects.
-// The metric "rounds" in the result is the number of Raft read-index checks per response. On a follower, each
-// check is a request to the leader.
-func (t *threeNodes) measureIntrospect(ctx context.Context, first targetRole) (loadgen.Metrics, error) {
-	return t.retryOnElection(ctx, first, func(nodes []*proc.Node) (loadgen.Metrics, error) {
-		node := nodes[0]
-		before, err := scrapeMetrics(ctx, node)
-		if err != nil {
-			return nil, err
-		}
-		f, err := t.s.measureLoad(ctx, load{
-			server: t.serversOf(node)[0], others: t.serversOf(nodes[1:]...),
-			client: t.opaque, mix: loadgen.Mix{Introspect: 1}, tokens: 1000,
-		})
-		if err != nil {
-			return nil, err
-		}
-		after, err := scrapeMetrics(ctx, node)
-		if err != nil {
-			return nil, err
-		}
-		const rounds = "keyraft_read_index_rounds_total"
-		answers := `keyraft_http_requests_total{method="POST",route="/oauth2/introspect",status="200"}`
-		n := after[answers] - before[answers]
-		if n <= 0 || after[rounds] <= before[rounds] {
-			return nil, fmt.Errorf("%s counted %v introspections and %v rounds", node.Name, n, after[rounds]-before[rounds])
-		}
-		f["rounds"] = (after[rounds] - before[rounds]) / n
-		return f, nil
 	})
 }

@@ -3,7 +3,6 @@
 //
 //	GET or POST /bare        a constant 300-byte response: the limit of the HTTP library
 //	POST /oauth2/token       form, client lookup, secret, then a JWT or an opaque token
-//	POST /oauth2/introspect  form, client lookup, secret, token hash, one map lookup
 //
 // Like a node, it prints a ready line, with a generated client. With -sign, it only measures the CPU time of
 // a signature.

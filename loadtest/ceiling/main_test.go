@@ -34,22 +34,21 @@ func serve(t *testing.T, alg string, opaque bool) (*server, string) {
 	return s, "http://" + ln.Addr().String()
 }
 
-// TestCeilingServesTheLoadGenerator issues both token formats and introspects the opaque tokens.
+// TestCeilingServesTheLoadGenerator issues both token formats.
 func TestCeilingServesTheLoadGenerator(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name   string
 		opaque bool
 		form   bool
-		mix    loadgen.Mix
 	}{
-		{"jwt", false, true, loadgen.Mix{Issue: 1}},
-		{"jwt", false, false, loadgen.Mix{Issue: 1}},
-		{"opaque", true, true, loadgen.Mix{Issue: 1, Introspect: 3}},
+		{"jwt", false, true},
+		{"jwt", false, false},
+		{"opaque", true, true},
 	} {
 		s, url := serve(t, "EdDSA", tt.opaque)
 		target := loadgen.Target{Servers: []string{url}, Client: loadgen.Credentials{ID: s.id, Secret: s.secret, Form: tt.form}}
-		workers, err := target.NewWorkers(t.Context(), 2, tt.mix, 10)
+		workers, err := target.NewWorkers(t.Context(), 2, loadgen.Mix{Issue: 1}, 10)
 		require.NoError(t, err)
 		for n := range uint64(40) {
 			require.Empty(t, workers[n%2].Do(n).Kind, "%s, operation %d", tt.name, n)
@@ -58,7 +57,7 @@ func TestCeilingServesTheLoadGenerator(t *testing.T) {
 			w.Close()
 		}
 		target.Client.Secret += "x"
-		_, err = target.NewWorkers(t.Context(), 1, tt.mix, 1)
+		_, err = target.NewWorkers(t.Context(), 1, loadgen.Mix{Issue: 1}, 1)
 		assert.ErrorContains(t, err, "401 invalid_client", "a wrong secret")
 	}
 }

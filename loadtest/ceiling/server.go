@@ -26,14 +26,13 @@ type server struct {
 	bare       []byte
 	pool       sync.Pool // *work
 
-	mu     sync.RWMutex
+	mu     sync.Mutex
 	tokens map[[32]byte]int64  // expiry by opaque token hash
 	ring   [maxTokens][32]byte // the newest ones
 	next   int
 }
 
-// maxTokens is how many of the newest opaque tokens the server remembers. It is enough for the introspection
-// benchmark.
+// maxTokens is how many of the newest opaque tokens the server remembers.
 const maxTokens = 1 << 16
 
 func newServer(s signer, opaque bool, clients int) (*server, error) {
@@ -61,7 +60,7 @@ func (s *server) handle(c *fasthttp.RequestCtx) {
 	case "/bare":
 		c.SetBody(s.bare)
 		return
-	case "/oauth2/token", "/oauth2/introspect":
+	case "/oauth2/token":
 	default:
 		c.Error(`{"error":"not_found"}`, fasthttp.StatusNotFound)
 		return
@@ -75,14 +74,11 @@ func (s *server) handle(c *fasthttp.RequestCtx) {
 	}
 	w := s.pool.Get().(*work)
 	defer s.pool.Put(w)
-	switch {
-	case string(c.Path()) == "/oauth2/introspect":
-		s.handleIntrospect(c, w, form.Peek("token"))
-	case string(form.Peek("grant_type")) != "client_credentials":
+	if string(form.Peek("grant_type")) != "client_credentials" {
 		c.Error(`{"error":"unsupported_grant_type"}`, fasthttp.StatusBadRequest)
-	default:
-		s.handleToken(c, w, id)
+		return
 	}
+	s.handleToken(c, w, id)
 }
 
 // authenticateClient verifies the client's Basic or form credentials and returns its id and the result.
@@ -131,17 +127,4 @@ func (s *server) storeToken(hash [32]byte, expires int64) {
 	delete(s.tokens, s.ring[s.next])
 	s.ring[s.next], s.next = hash, (s.next+1)%maxTokens
 	s.tokens[hash] = expires
-}
-
-func (s *server) handleIntrospect(c *fasthttp.RequestCtx, w *work, token []byte) {
-	s.mu.RLock()
-	expires, known := s.tokens[seal.Hash(&s.key, token)]
-	s.mu.RUnlock()
-	if !known || expires <= time.Now().Unix() {
-		c.SetBodyString(`{"active":false}`)
-		return
-	}
-	w.body = append(w.body[:0], `{"active":true,"iss":"https://ceiling.example","aud":"https://ceiling.example/api","scope":"read write","token_type":"Bearer","exp":`...)
-	w.body = strconv.AppendInt(w.body, expires, 10)
-	c.SetBody(append(w.body, '}'))
 }

@@ -27,17 +27,20 @@ func NewKeycloak() *Peer {
 	const realm = "/realms/bench/protocol/openid-connect/token"
 	return &Peer{
 		Name:       "keycloak",
+		Title:      "Keycloak (Java)",
 		Version:    keycloakVersion,
-		Workloads:  []Workload{JWTES256, JWTRS256, Introspect},
+		Workloads:  []Workload{JWTES256, JWTRS256, PrivateKeyJWT, Introspect},
 		Warmup:     45 * time.Second,
+		issuerPath: "/realms/bench",
 		programs:   []string{"java", "mvn", "taskset"},
 		startLimit: 10 * time.Minute, // setup takes 40 s of CPU time, or minutes on a busy core
 		prepare:    prepareKeycloak,
 		command:    keycloakCommand,
 		ready:      keycloakReady,
 		issue: map[Workload]issue{
-			JWTES256: {path: realm, client: "bench-es256"},
-			JWTRS256: {path: realm, client: "bench-rs256"},
+			JWTES256:      {path: realm, client: "bench-es256"},
+			JWTRS256:      {path: realm, client: "bench-rs256"},
+			PrivateKeyJWT: {path: realm, client: "bench-key", signed: true},
 		},
 		introspect: introspect{path: realm + "/introspect", token: JWTES256},
 	}

@@ -13,8 +13,9 @@ func newOIDCProvider() *Peer {
 	const client, token = "bench", "/token"
 	return &Peer{
 		Name:       "oidc-provider",
+		Title:      "oidc-provider (Node.js)",
 		Version:    "9.13.3",
-		Workloads:  []Workload{JWTES256, JWTRS256, Opaque, Introspect},
+		Workloads:  []Workload{JWTES256, JWTRS256, PrivateKeyJWT, Opaque, Introspect},
 		Warmup:     5 * time.Second,
 		programs:   []string{"node", "npm", "taskset"},
 		startLimit: time.Minute,
@@ -36,9 +37,10 @@ func newOIDCProvider() *Peer {
 		},
 		ready: readyLine,
 		issue: map[Workload]issue{
-			JWTES256: {path: token, client: client, resource: "urn:keyraft:bench:es256"},
-			JWTRS256: {path: token, client: client, resource: "urn:keyraft:bench:rs256"},
-			Opaque:   {path: token, client: client},
+			JWTES256:      {path: token, client: client, resource: "urn:keyraft:bench:es256"},
+			JWTRS256:      {path: token, client: client, resource: "urn:keyraft:bench:rs256"},
+			PrivateKeyJWT: {path: token, client: "bench-key", resource: "urn:keyraft:bench:es256", signed: true},
+			Opaque:        {path: token, client: client},
 		},
 		introspect: introspect{path: "/token/introspection", token: Opaque},
 	}

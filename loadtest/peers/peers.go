@@ -12,6 +12,7 @@ package peers
 import (
 	"context"
 	"crypto/rand"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -20,9 +21,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/keyraft/keyraft/internal/crypto/seal"
+	"github.com/keyraft/keyraft/loadtest/clientkey"
 	"github.com/keyraft/keyraft/tools/proc"
 )
 
@@ -36,6 +39,8 @@ const (
 	JWTRS256   Workload = "jwt_rs256" // RSA with 2048 bits
 	Opaque     Workload = "opaque_issue"
 	Introspect Workload = "introspect"
+	// PrivateKeyJWT is like JWTES256, but the client signs an ES256 assertion for each request (RFC 7523 §2.2).
+	PrivateKeyJWT Workload = "private_key_jwt"
 )
 
 // Folders holds the source, installation and data folders of the third-party servers to benchmark.
@@ -52,11 +57,13 @@ type Folders struct {
 // Peer describes a third-party server to benchmark. Its fields must not be modified.
 type Peer struct {
 	Name      string
+	Title     string // for readers
 	Version   string // of the measured library or server
 	Workloads []Workload
 	// Warmup is how long the peer must run a workload on one core before JIT compilation settles.
 	Warmup time.Duration
 
+	issuerPath string   // of its issuer URL
 	programs   []string // that must be in PATH
 	startLimit time.Duration
 	prepare    func(ctx context.Context, f Folders) error
@@ -71,6 +78,7 @@ type Peer struct {
 // issue describes the client credentials request to send to a third-party server in a benchmark.
 type issue struct {
 	path, client, resource string
+	signed                 bool // the client uses its key instead of its secret
 }
 
 // introspect describes how a benchmark calls a third-party server's introspection endpoint. The token field
@@ -116,6 +124,7 @@ type Running struct {
 	process *proc.Process
 	api     proc.API
 	secret  seal.Secret
+	key     *clientkey.Key
 }
 
 // Start starts a prepared peer and waits until it is ready. It pins the peer to the given CPU core, unless
@@ -128,7 +137,14 @@ func (p *Peer) Start(ctx context.Context, f Folders, core int) (*Running, error)
 		return nil, fmt.Errorf("start %s: %w", p.Name, err)
 	}
 	secret := seal.Secret(rand.Text())
-	spec.Env = append(spec.Env, "PEER_CLIENT_SECRET="+secret.Reveal())
+	key := clientkey.New()
+	jwks, err := json.Marshal(key.JWKS())
+	if err != nil {
+		return nil, err
+	}
+	// Keycloak pastes a variable into the text of its realm, where the key set is a JSON string.
+	escaped := strings.ReplaceAll(string(jwks), `"`, `\"`)
+	spec.Env = append(spec.Env, "PEER_CLIENT_SECRET="+secret.Reveal(), "PEER_CLIENT_JWKS="+string(jwks), "PEER_CLIENT_JWKS_ESCAPED="+escaped)
 	spec.Log = filepath.Join(f.Cache, p.Name, "log-"+rand.Text()[:8])
 	if core >= 0 {
 		// taskset execs the server, so the PID stays the same.
@@ -144,7 +160,8 @@ func (p *Peer) Start(ctx context.Context, f Folders, core int) (*Running, error)
 		process.Kill()
 		return nil, fmt.Errorf("start %s: %w; see %s and %s.out", p.Name, err, spec.Log, spec.Log)
 	}
-	return &Running{Peer: p, URL: at, Log: spec.Log, process: process, secret: secret, api: proc.API{Base: at, HTTP: proc.NewHTTP()}}, nil
+	api := proc.API{Base: at, HTTP: proc.NewHTTP()}
+	return &Running{Peer: p, URL: at, Log: spec.Log, process: process, secret: secret, key: key, api: api}, nil
 }
 
 // ClientSecret returns the secret shared by all OAuth clients of this running third-party server.
@@ -170,19 +187,19 @@ type Request struct {
 // String returns the method and URL, without the secret.
 func (r Request) String() string { return r.Method + " " + r.URL }
 
-// RequestFor builds the HTTP request for a benchmark workload. Call it before each round, because an
+// RequestsFor returns a function that builds the next request of a workload. Call it before each round, because an
 // introspection request contains a token that expires after five minutes. The oidc-provider server may drop
 // the token even earlier, so check the responses for "active":true.
-func (r *Running) RequestFor(ctx context.Context, w Workload) (Request, error) {
+func (r *Running) RequestsFor(ctx context.Context, w Workload) (func() Request, error) {
 	if !slices.Contains(r.Peer.Workloads, w) {
-		return Request{}, fmt.Errorf("%s does not serve %s", r.Peer.Name, w)
+		return nil, fmt.Errorf("%s does not serve %s", r.Peer.Name, w)
 	}
 	if w != Introspect {
-		return r.newFormRequest(r.Peer.issue[w].path, r.tokenForm(r.Peer.issue[w])), nil
+		return func() Request { return r.newFormRequest(r.Peer.issue[w].path, r.tokenForm(r.Peer.issue[w])) }, nil
 	}
 	token, err := r.Token(ctx, r.Peer.introspect.token)
 	if err != nil {
-		return Request{}, err
+		return nil, err
 	}
 	client := r.Peer.issue[r.Peer.introspect.token].client
 	form := url.Values{"token": {token}}
@@ -195,7 +212,7 @@ func (r *Running) RequestFor(ctx context.Context, w Workload) (Request, error) {
 		header := http.Request{Header: request.Header}
 		header.SetBasicAuth(url.QueryEscape(client), url.QueryEscape(r.secret.Reveal()))
 	}
-	return request, nil
+	return func() Request { return request }, nil
 }
 
 func (r *Running) newFormRequest(path string, form url.Values) Request {
@@ -212,8 +229,11 @@ func (r *Running) tokenForm(i issue) url.Values {
 		"grant_type":    {"client_credentials"},
 		"client_id":     {i.client},
 		"client_secret": {r.secret.Reveal()},
-		"scope":         {"read"},
 	}
+	if i.signed {
+		form = r.key.NewTokenForm(i.client, r.URL+r.Peer.issuerPath)
+	}
+	form.Set("scope", "read")
 	if i.resource != "" {
 		form.Set("resource", i.resource)
 	}

@@ -118,9 +118,9 @@ func checkProcess(t *testing.T, r *peers.Running, core int) {
 }
 
 func checkWorkload(ctx context.Context, t *testing.T, r *peers.Running, w peers.Workload) {
-	request, err := r.RequestFor(ctx, w)
+	next, err := r.RequestsFor(ctx, w)
 	require.NoError(t, err)
-	for range 3 { // the same request again and again, as a load generator sends it
+	for range 3 { // again and again, as a load generator asks
 		var answer struct {
 			AccessToken string `json:"access_token"`
 			TokenType   string `json:"token_type"`
@@ -128,7 +128,7 @@ func checkWorkload(ctx context.Context, t *testing.T, r *peers.Running, w peers.
 			ExpiresIn   int    `json:"expires_in"`
 			Active      bool   `json:"active"`
 		}
-		decode(t, send(ctx, t, request), &answer)
+		decode(t, send(ctx, t, next()), &answer)
 		if w == peers.Introspect {
 			require.True(t, answer.Active)
 			require.Equal(t, "read", answer.Scope)
@@ -139,7 +139,7 @@ func checkWorkload(ctx context.Context, t *testing.T, r *peers.Running, w peers.
 		assert.GreaterOrEqual(t, answer.ExpiresIn, 298)
 		assert.LessOrEqual(t, answer.ExpiresIn, 300)
 		switch w {
-		case peers.JWTES256:
+		case peers.JWTES256, peers.PrivateKeyJWT:
 			checkJWT(ctx, t, r, answer.AccessToken, jose.ES256)
 		case peers.JWTRS256:
 			checkJWT(ctx, t, r, answer.AccessToken, jose.RS256)
@@ -175,17 +175,21 @@ func checkJWT(ctx context.Context, t *testing.T, r *peers.Running, token string,
 	}
 }
 
-// checkWrongSecret checks that the peer verifies secrets. Otherwise it would do less work than Keyraft.
+// checkWrongSecret checks that the peer verifies secrets and refuses replays. Otherwise it would do less work than Keyraft.
 func checkWrongSecret(ctx context.Context, t *testing.T, r *peers.Running) {
 	t.Helper()
 	for _, w := range r.Peer.Workloads {
-		request, err := r.RequestFor(ctx, w)
+		next, err := r.RequestsFor(ctx, w)
 		require.NoError(t, err)
+		request := next()
 		name := []byte("client_secret=")
 		at := bytes.Index(request.Body, name)
-		if at < 0 { // in the header
+		switch {
+		case w == peers.PrivateKeyJWT:
+			send(ctx, t, request) // uses the assertion up
+		case at < 0: // in the header
 			request.Header.Set("Authorization", "Basic eDp5")
-		} else {
+		default:
 			request.Body[at+len(name)] ^= 1
 		}
 		resp := do(ctx, t, request)

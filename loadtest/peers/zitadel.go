@@ -15,6 +15,7 @@ func newZitadel() *Peer {
 	const token = "/oauth/token"
 	return &Peer{
 		Name:       "zitadel-oidc",
+		Title:      "zitadel/oidc example (Go)",
 		Version:    "3.51.17",
 		Workloads:  []Workload{JWTES256, Opaque, Introspect},
 		Warmup:     time.Second,

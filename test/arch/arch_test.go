@@ -141,7 +141,8 @@ var allowedImports = map[string][]string{
 	"internal/loadgen":           {"*"},
 	"loadtest/bench":             {"*"},
 	"loadtest/k6run":             {"internal/loadgen", "tools/proc"},
-	"loadtest/peers":             {"tools/proc", "internal/crypto/seal"},
+	"loadtest/peers":             {"tools/proc", "internal/crypto/seal", "loadtest/clientkey"},
+	"loadtest/clientkey":         {},
 	// External signers. Only keyraft-signer links native, so that keyraft stays static.
 	"internal/crypto/signers":        {"internal/crypto/signers/wire", "internal/limit/fairshare"},
 	"internal/crypto/signers/wire":   {},

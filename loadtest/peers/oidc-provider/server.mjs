@@ -1,5 +1,5 @@
 // oidc-provider as make bench measures it (see docs/internals/benchmarks.md).
-// One confidential client; the secret comes by the environment, the
+// One client has a secret and one a key; both come by the environment. The
 // signing keys are made at the start. It prints one JSON line when it is ready.
 import * as crypto from 'node:crypto';
 import * as http from 'node:http';
@@ -28,16 +28,17 @@ function signingKey(type, options, alg) {
 
 // Everything that a token server for machines doesn't need is off.
 const configuration = {
-  clients: [{
-    client_id: clientID,
-    client_secret: clientSecret,
-    token_endpoint_auth_method: 'client_secret_post',
+  clients: [
+    { client_id: clientID, client_secret: clientSecret, token_endpoint_auth_method: 'client_secret_post' },
+    { client_id: 'bench-key', jwks: JSON.parse(process.env.PEER_CLIENT_JWKS), token_endpoint_auth_method: 'private_key_jwt' },
+  ].map((client) => ({
+    ...client,
     grant_types: ['client_credentials'],
     response_types: [],
     redirect_uris: [],
     scope: 'read',
     id_token_signed_response_alg: 'ES256',
-  }],
+  })),
   jwks: {
     keys: [
       signingKey('ec', { namedCurve: 'P-256' }, 'ES256'),
