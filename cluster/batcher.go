@@ -20,8 +20,12 @@ var (
 	errEpochChanged = errors.New("gone")     // based on a state that a restore has replaced
 )
 
-// inFlight is the maximum number of uncommitted log entries. Only full entries overlap; see awaitTurn.
+// inFlight is the maximum number of uncommitted log entries. See awaitTurn for when they overlap.
 const inFlight = 4
+
+// wanPace is how long a log entry or a query for the read index waits for the previous one with Config.WAN. The
+// time of a far commit is spent on the line, where several have room.
+const wanPace = 20 * time.Millisecond
 
 // enqueueWait limits the wait for raft to accept an entry.
 const enqueueWait = time.Second
@@ -115,11 +119,16 @@ func (b *batcher) run(ctx context.Context) {
 
 // awaitTurn waits until the previous entry, if there is one, has finished, or the queued commands fill the
 // next. Every entry costs each node two disk syncs, so the commands that arrive meanwhile should share one. Like
-// Nagle's algorithm (RFC 896), this needs no timer and never delays a lone write. It returns false if ctx ends
-// first.
+// Nagle's algorithm (RFC 896), this never delays a lone write. It returns false if ctx ends first.
 func (b *batcher) awaitTurn(ctx context.Context, previous <-chan struct{}) bool {
+	var paced <-chan time.Time
+	if b.cfg.WAN {
+		paced = time.After(wanPace)
+	}
 	for previous != nil && !b.queue.fillsEntry() {
 		select {
+		case <-paced:
+			return true
 		case <-previous:
 			return true
 		case <-ctx.Done():

@@ -71,6 +71,7 @@ type Config struct {
 	ElectionTimeout  time.Duration // 0: 1 s
 	StalenessBound   time.Duration // maximum age of the state for local reads; 0: 5 s
 	WriteTimeout     time.Duration // for one proposal, including retries; 0: 5 s
+	WAN              bool          // the nodes are far apart, so reads and writes do not wait for earlier ones to finish
 
 	Storage    storage.Options
 	Reserve    space.Reserve // needs Disk

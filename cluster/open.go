@@ -165,11 +165,8 @@ func (n *Node) openPort() error {
 		return err
 	}
 	n.group.peers = newPeers(n.group.mux, &n.group.addrs)
-	// Disable pipelining. In raft v1.8.0, the pipeline deadlocks if a connection breaks with three appends in
-	// flight. The follower then receives only heartbeats for the rest of the term. One append carries 64
-	// entries.
 	n.group.transport, err = transport.NewRaft(n.group.mux.RaftLayer(), transport.RaftConfig{
-		Logger: raftLogger(n.log), MaxInFlight: 1, Route: n.locator.routeRaft, Ballot: n.integrity.mayVoteFor,
+		Logger: raftLogger(n.log), Route: n.locator.routeRaft, Ballot: n.integrity.mayVoteFor,
 		LeaderTimeout: n.integrity.rejoinLeaderTimeout, Room: n.space.AdmitFromLeader,
 	})
 	return err
@@ -193,6 +190,7 @@ func (n *Node) raftConfig() *raft.Config {
 	c.CommitTimeout = n.cfg.CommitTimeout // no request waits for it; see commits.go
 	// Use no buffer: at shutdown, raft never completes buffered futures, so their callers would hang.
 	c.BatchApplyCh = false
+	c.MaxAppendEntries = transport.MaxAppendEntries
 	c.NoLegacyTelemetry = true
 	c.NoSnapshotRestoreOnStart = true // reconcileStores decides
 	c.ShutdownOnRemove = false        // a removed node reports its removal, then exits

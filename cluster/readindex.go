@@ -103,10 +103,16 @@ func (r *reader) runRounds() {
 			return
 		}
 		r.mu.Unlock()
-		now.readResult = r.runRound()
 		r.metrics.readRounds.Inc()
 		r.metrics.reads.Add(float64(waiting))
-		close(now.done)
+		switch {
+		case r.group.isLeader():
+			r.runRound(now, r.confirmLead)
+		case r.cfg.WAN && r.spawnTracked(func() { r.runRound(now, r.askLeader) }):
+			restUntil(r.ctx, now.done, wanPace)
+		default:
+			r.runRound(now, r.askLeader)
+		}
 	}
 }
 
@@ -131,19 +137,16 @@ func (r *reader) runGatherer(ctx context.Context) {
 	g.run()
 }
 
-func (r *reader) runRound() readResult {
+func (r *reader) runRound(shared *round, readIndex func(context.Context) (uint64, error)) {
 	ctx, cancel := context.WithTimeout(r.ctx, roundTimeout)
 	defer cancel()
-	sent := r.progress.sinceStart()
-	index, err := r.readIndex(ctx)
-	return readResult{index: index, sent: sent, err: err}
+	shared.sent = r.progress.sinceStart()
+	shared.index, shared.err = readIndex(ctx)
+	close(shared.done)
 }
 
-// readIndex asks the leader (possibly this node) which log index a linearizable read must wait for.
-func (r *reader) readIndex(ctx context.Context) (uint64, error) {
-	if r.group.isLeader() {
-		return r.confirmLead(ctx)
-	}
+// askLeader returns the log index that a linearizable read at a follower must wait for.
+func (r *reader) askLeader(ctx context.Context) (uint64, error) {
 	client, id, err := r.group.leaderClient()
 	if err != nil {
 		return 0, err

@@ -22,7 +22,8 @@ type notices struct {
 type follower struct {
 	id      raft.ServerID
 	target  raft.ServerAddress        // see routeTo
-	matched raft.AppendEntriesRequest // names the last entry that the node has stored; zero if that is unknown
+	pipe    *pipeline                 // nil unless the last append went through one
+	matched raft.AppendEntriesRequest // names the last entry that is at the node or in pipe; zero if that is unknown
 	told    uint64                    // highest commit index that was sent to the node
 	wanted  uint64                    // highest index that somebody waits for at the node
 	sending bool                      // a goroutine runs sendNotices
@@ -54,27 +55,37 @@ func (t *RaftTransport) AnnounceCommitToAll(index uint64) {
 func (t *RaftTransport) appendAndTrack(
 	id raft.ServerID, target raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) error {
-	matched := raft.AppendEntriesRequest{
-		RPCHeader: req.RPCHeader, Term: req.Term, PrevLogEntry: req.PrevLogEntry, PrevLogTerm: req.PrevLogTerm,
-	}
-	if n := len(req.Entries); n > 0 {
-		matched.PrevLogEntry = req.Entries[n-1].Index
-		matched.PrevLogTerm = req.Entries[n-1].Term
-	}
-	if matched.PrevLogEntry == 0 { // a heartbeat says nothing about the log
+	if req.PrevLogEntry == 0 && len(req.Entries) == 0 { // a heartbeat says nothing about the log
 		return t.NetworkTransport.AppendEntries(id, target, req, resp)
 	}
 	f := t.notices.beginAppend(id, req.Term)
-	err := t.NetworkTransport.AppendEntries(id, target, req, resp)
+	for _, part := range splitAppend(req) {
+		if err := t.NetworkTransport.AppendEntries(id, target, part, resp); err != nil || !resp.Success {
+			return err
+		}
+	}
+	t.endAppend(f, target, nil, req)
+	return nil
+}
+
+// endAppend records that the follower has stored req, or gets it through pipe before any later notice.
+func (t *RaftTransport) endAppend(f *follower, target raft.ServerAddress, pipe *pipeline, req *raft.AppendEntriesRequest) {
 	t.notices.mu.Lock()
 	defer t.notices.mu.Unlock()
-	if err == nil && resp.Success {
-		f.target = target
-		f.matched = matched
-		f.told = min(req.LeaderCommitIndex, matched.PrevLogEntry)
-		t.startNotices(f)
+	f.target, f.pipe = target, pipe
+	f.matched = emptyAppendAfter(req)
+	f.told = min(req.LeaderCommitIndex, f.matched.PrevLogEntry)
+	t.startNotices(f)
+}
+
+// matchedIndex returns the index of the last entry that the node id has got, or 0 if that is unknown.
+func (n *notices) matchedIndex(id raft.ServerID) uint64 {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if f := n.followers[id]; f != nil {
+		return f.matched.PrevLogEntry
 	}
-	return err
+	return 0
 }
 
 // beginAppend returns the record of the node id. The node gets no notice until an append has succeeded.
@@ -138,13 +149,17 @@ func (t *RaftTransport) sendNotices(f *follower) {
 		t.notices.mu.Lock()
 		q := f.matched
 		q.LeaderCommitIndex = t.commitToAnnounce(f)
-		target := f.target
+		target, pipe := f.target, f.pipe
 		f.told = max(f.told, q.LeaderCommitIndex)
 		f.sending = q.LeaderCommitIndex != 0
 		t.notices.mu.Unlock()
-		if q.LeaderCommitIndex == 0 {
+		switch {
+		case q.LeaderCommitIndex == 0:
 			return
+		case pipe != nil:
+			_, _ = pipe.send(&q)
+		default:
+			_ = t.side.AppendEntries(f.id, target, &q, &raft.AppendEntriesResponse{})
 		}
-		_ = t.side.AppendEntries(f.id, target, &q, &raft.AppendEntriesResponse{})
 	}
 }

@@ -27,21 +27,25 @@ type bareNode struct {
 	*raft.Raft
 	id    raft.ServerID
 	trans *transport.RaftTransport
-	full  atomic.Bool // the node refuses entries
+	full  atomic.Bool // the node refuses all entries, not only appends of more than 2 MiB
 }
 
 // startBareNodes starts a leader, a second voter and a non-voter. Raft's own timers never fire in them. The
 // voter's transport has no raft attached, so that it behaves like the transport of an older version.
-func startBareNodes(t *testing.T) (leader, voter, nonVoter *bareNode) {
+func startBareNodes(t *testing.T, changes ...func(*transport.Config)) (leader, voter, nonVoter *bareNode) {
 	t.Helper()
 	cluster := newCluster(t, "c1")
 	nodes := []*bareNode{{id: "n1"}, {id: "n2"}, {id: "n3"}}
 	var members raft.Configuration
 	for _, n := range nodes {
+		cfg := cluster.config(t, string(n.id))
+		for _, change := range changes {
+			change(&cfg)
+		}
 		var err error
-		n.trans, err = transport.NewRaft(listen(t, cluster.config(t, string(n.id))).RaftLayer(), transport.RaftConfig{
-			MaxInFlight: 1, Room: func(uint64) error {
-				if n.full.Load() {
+		n.trans, err = transport.NewRaft(listen(t, cfg).RaftLayer(), transport.RaftConfig{
+			Room: func(size uint64) error {
+				if n.full.Load() || size > 2<<20 {
 					return io.ErrShortWrite
 				}
 				return nil

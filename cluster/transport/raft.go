@@ -53,8 +53,6 @@ type RaftConfig struct {
 	MaxPool int
 	// Timeout limits each RPC and is scaled by size for snapshots; 0 means 10 s.
 	Timeout time.Duration
-	// MaxInFlight is the maximum number of pipelined appends per follower; 0 means 2, raft's default.
-	MaxInFlight int
 	// Addresses, when set, turns a server id into its present address.
 	Addresses raft.ServerAddressProvider
 	// Route, when set, chooses the address for each RPC. The peer must then prove the expected node ID.
@@ -86,7 +84,8 @@ type RaftTransport struct {
 	side    *raft.NetworkTransport
 	notices notices
 
-	contacts contacts
+	contacts  contacts
+	distances distances
 
 	route      Route
 	ballot     Ballot
@@ -128,7 +127,7 @@ func NewRaft(layer raft.StreamLayer, cfg RaftConfig) (*RaftTransport, error) {
 		Logger:                  cfg.Logger,
 		Stream:                  layer,
 		MaxPool:                 cfg.MaxPool,
-		MaxRPCsInFlight:         cfg.MaxInFlight,
+		MaxRPCsInFlight:         pipelineDepth,
 		Timeout:                 cfg.Timeout,
 		MsgpackUseNewTimeFormat: true,
 	}

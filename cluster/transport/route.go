@@ -48,20 +48,13 @@ func (t *RaftTransport) AppendEntries(
 	if err != nil {
 		return err
 	}
+	sent := time.Now()
 	if err := t.appendAndTrack(id, at, req, resp); err != nil {
 		return err
 	}
+	t.distances.note(id, at, time.Since(sent))
 	t.contacts.note(string(id))
 	return nil
-}
-
-// AppendEntriesPipeline opens a pipeline to the node id.
-func (t *RaftTransport) AppendEntriesPipeline(id raft.ServerID, at raft.ServerAddress) (raft.AppendPipeline, error) {
-	at, err := t.routeTo(id, at)
-	if err != nil {
-		return nil, err
-	}
-	return t.NetworkTransport.AppendEntriesPipeline(id, at)
 }
 
 // RequestVote asks the node id for its vote.

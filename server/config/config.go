@@ -56,7 +56,7 @@ type Config struct {
 	WriteTimeout    time.Duration `key:"write_timeout" default:"5s" min:"100ms" max:"1m" help:"How long a write waits for a quorum before it fails with 503."`
 	ShutdownTimeout time.Duration `key:"shutdown_timeout" default:"15s" min:"1s" max:"10m" help:"Time that a node has after SIGTERM to finish its requests and transfer leadership."`
 
-	Timing string `key:"timing" default:"safe" oneof:"safe lan" help:"Profile for the Raft timeouts. The profile safe tolerates slow disks and busy machines, and replaces a failed leader in about two seconds. The profile lan replaces a failed leader in less than a second, and needs a local network and fast disks. Use the same profile on every node."`
+	Timing string `key:"timing" default:"safe" oneof:"safe lan wan" help:"Profile for the Raft timeouts. The profile safe tolerates slow disks and busy machines, and replaces a failed leader in about two seconds. The profile lan replaces a failed leader in less than a second, and needs a local network and fast disks. The profile wan is for nodes in several regions: it saves round trips, and doubles the Raft timeouts, write_timeout and staleness_bound. Use the same profile on every node."`
 
 	OutboundAllow []string `key:"outbound_allow" help:"Non-public networks (CIDR) that outgoing requests may reach. Keyraft never connects to link-local addresses. In dev mode, outgoing requests may always reach loopback addresses."`
 
@@ -77,7 +77,7 @@ type Config struct {
 	Keys    Keys      `key:"keys" help:"Signing keys."`
 	Limits  Limits    `key:"limits" help:"Limits of the API listener."`
 	Storage Storage   `key:"storage" help:"The data folder."`
-	Raft    Raft      `key:"raft" help:"Settings of the Raft consensus protocol. The defaults suit a local network. If the nodes are in different regions, raise heartbeat_timeout and election_timeout on every node."`
+	Raft    Raft      `key:"raft" help:"Settings of the Raft consensus protocol. The defaults suit a local network. If the nodes are in different regions, set timing to wan."`
 }
 
 // TLS holds the paths of a listener's PEM certificate and key.
@@ -171,8 +171,8 @@ type Storage struct {
 
 // Raft configures the Raft timeouts and log compaction.
 type Raft struct {
-	HeartbeatTimeout time.Duration `key:"heartbeat_timeout" default:"1s" min:"50ms" max:"1m" help:"How long a follower waits without contact from the leader before it starts an election. With timing set to lan, the default is 200ms."`
-	ElectionTimeout  time.Duration `key:"election_timeout" default:"1s" min:"50ms" max:"1m" help:"How long a node waits for votes in an election. election_timeout must be at least heartbeat_timeout. With timing set to lan, the default is 200ms."`
+	HeartbeatTimeout time.Duration `key:"heartbeat_timeout" default:"1s" min:"50ms" max:"1m" help:"How long a follower waits without contact from the leader before it starts an election. With timing set to lan, the default is 200ms, and with wan 2s."`
+	ElectionTimeout  time.Duration `key:"election_timeout" default:"1s" min:"50ms" max:"1m" help:"How long a node waits for votes in an election. election_timeout must be at least heartbeat_timeout. With timing set to lan, the default is 200ms, and with wan 2s."`
 	SnapshotLog      Bytes         `key:"snapshot_log" default:"64MiB" min:"1MiB" max:"1TiB" help:"Amount of new Raft log data that triggers a snapshot. If the database is more than twice as large as snapshot_log, the log may grow to half the database's size instead."`
 	TrailingLogs     int           `key:"trailing_logs" default:"4096" min:"0" max:"100000000" help:"Number of log entries kept after a snapshot, so that a slow follower can catch up without the snapshot."`
 }

@@ -18,6 +18,7 @@ func TestTimingProfiles(t *testing.T) {
 	}{
 		{"node_id: a\n", time.Second, time.Second},
 		{"timing: safe\n", time.Second, time.Second},
+		{"timing: wan\n", 2 * time.Second, 2 * time.Second},
 		{"timing: lan\n", 200 * time.Millisecond, 200 * time.Millisecond},
 		{"timing: lan\nraft: {election_timeout: 1s}\n", 200 * time.Millisecond, time.Second},
 		{"timing: lan\nraft: {heartbeat_timeout: 100ms}\n", 100 * time.Millisecond, 200 * time.Millisecond},
@@ -30,7 +31,7 @@ func TestTimingProfiles(t *testing.T) {
 		assert.Equal(t, c.heartbeat.String(), shown, "%q", c.file)
 	}
 	for file, want := range map[string]string{
-		"timing: wan\n": "lan",
+		"timing: far\n": "lan",
 		"timing: lan\nraft: {heartbeat_timeout: 300ms}\n": "200ms is shorter than raft.heartbeat_timeout 300ms",
 	} {
 		_, _, err := config.Load(config.Sources{File: write(t, file)})
