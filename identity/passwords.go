@@ -39,8 +39,8 @@ func classOf(browser string) string {
 	return classKnown + browser
 }
 
-// Check verifies a user name and password against the tenant's user stores and returns the user. v should be
-// up to date. browser is the ID from Browsers.BrowserID, or "". A failure counts toward the lockout, even for
+// Check verifies a user name and password against the tenant's user stores and returns the user. v may be
+// outdated if it has no directories. browser is the ID from Browsers.BrowserID, or "". A failure counts toward the lockout, even for
 // an unknown name, so timing does not reveal which names exist. Errors: invalid_grant with one text for all
 // causes, temporarily_unavailable if a relevant directory is down, seal.ErrBusy. A right password may give
 // *PasswordChangeError or ErrTooManyGroups, which do not count toward the lockout.
@@ -53,6 +53,7 @@ func (u *Users) Check(ctx context.Context, v *state.View, tenant, username, pass
 	class := classOf(browser)
 	username = strings.TrimSpace(username) // phones add a space after a completed word
 	stores, name := u.storesFor(v, tenant, username)
+	checked, _ := u.FindByName(v, tenant, username) // lockoutKey reports the error
 	account, err := u.lockoutKey(v, tenant, username)
 	if err != nil {
 		return nil, err
@@ -70,8 +71,12 @@ func (u *Users) Check(ctx context.Context, v *state.View, tenant, username, pass
 	user := result.user
 	isCorrect := user != nil && !user.GetDisabled()
 	// Reread the state to see concurrent failed attempts and changes to the user.
+	hadDirectories := len(v.UserStores(tenant)) > 0
 	if v, err = u.cfg.View(ctx, state.Linearizable); err != nil {
 		return nil, err
+	}
+	if !hadDirectories && u.wasOutdated(checked, v, tenant, username) {
+		return u.Check(ctx, v, tenant, username, password, browser)
 	}
 	lock, err := u.lockStatus(v, tenant, account, class)
 	if err != nil {
@@ -104,6 +109,14 @@ func (u *Users) Check(ctx context.Context, v *state.View, tenant, username, pass
 		return nil, errDirectory
 	}
 	return nil, errCheck
+}
+
+// wasOutdated reports whether a password check of the built-in user checked, who may be nil, could end differently
+// in the newer view v.
+func (u *Users) wasOutdated(checked *state.User, v *state.View, tenant, username string) bool {
+	now, _ := u.FindByName(v, tenant, username)
+	isSame := checked.GetId() == now.GetId() && checked.GetPassword() == now.GetPassword() && checked.GetDisabled() == now.GetDisabled()
+	return !isSame || len(v.UserStores(tenant)) > 0
 }
 
 // lockedAccount is the key of a dummy account. Login attempts on a locked account are recorded under it, so

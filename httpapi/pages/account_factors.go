@@ -272,7 +272,7 @@ func (p *pages) changePassword(x *pageRequest, login authorize.CurrentLogin) err
 	case err != nil:
 		return err
 	}
-	if x.view, err = p.View(x.ctx, state.Linearizable); err != nil {
+	if err := x.renewView(); err != nil {
 		return err
 	}
 	how := identity.Authentication{AMR: login.Session.GetAmr(), ACR: login.Session.GetAcr()}

@@ -29,7 +29,7 @@ func (p *pages) handleAuthorize(x *pageRequest) error {
 		return err
 	}
 	// Parse may have found the client only in a fresher view.
-	if x.view, err = p.View(x.ctx, state.Linearizable); err != nil {
+	if err := x.renewView(); err != nil {
 		return err
 	}
 	x.lang = i18n.Language(r.GetUiLocales(), string(x.Request.Header.Peek(fasthttp.HeaderAcceptLanguage)))
@@ -199,9 +199,21 @@ func (x *pageRequest) openFlow() (*state.AuthorizationRequest, error) {
 	return r, err
 }
 
+// openLogin is openFlow for the login form. The password check ends with a linearizable read, so the request
+// needs one before it only if it does not get that far, or sends the password to a directory.
+func (x *pageRequest) openLogin() (*state.AuthorizationRequest, error) {
+	if r, err := x.openFlow(); err == nil && x.form.Get("cancel") == "" && len(x.view.UserStores(x.tenant)) == 0 {
+		return r, nil
+	}
+	if err := x.readView(state.Linearizable); err != nil {
+		return nil, err
+	}
+	return x.openFlow()
+}
+
 // handleLogin handles POST /login, which checks a username and password.
 func (p *pages) handleLogin(x *pageRequest) error {
-	r, err := x.openFlow()
+	r, err := x.openLogin()
 	if err != nil {
 		return err
 	}
@@ -214,6 +226,9 @@ func (p *pages) handleLogin(x *pageRequest) error {
 		return err
 	}
 	user, err := p.Users.Check(x.ctx, x.view, x.tenant, username, x.form.Get("password"), browser)
+	if err := x.renewView(); err != nil {
+		return err
+	}
 	if errors.Is(err, oauth.InvalidGrant) {
 		r.LoginHint = truncateString(username, 256)
 		return x.showRefusedLogin(r, err)
@@ -327,8 +342,7 @@ func (x *pageRequest) signIn(user *state.User, a identity.Authentication) (*stat
 	if known != "" {
 		x.setCookie(knownCookie, known)
 	}
-	x.view, err = x.p.View(x.ctx, state.Linearizable)
-	return s.Session, err
+	return s.Session, x.renewView()
 }
 
 func truncateString(s string, limit int) string {
@@ -363,7 +377,7 @@ func (p *pages) handleConsent(x *pageRequest) error {
 	if err := x.storeConsent(r, login.User); err != nil {
 		return err
 	}
-	if x.view, err = p.View(x.ctx, state.Linearizable); err != nil {
+	if err := x.renewView(); err != nil {
 		return err
 	}
 	if err := p.Engine.MarkConsented(x.view, r, login.User); err != nil {

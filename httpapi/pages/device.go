@@ -57,7 +57,7 @@ func (x *pageRequest) lookUpDevice(r *state.AuthorizationRequest, login authoriz
 	case err != nil:
 		return err
 	}
-	if x.view, err = x.p.View(x.ctx, state.Linearizable); err != nil { // the view must contain the device's client
+	if err := x.renewView(); err != nil { // the view must contain the device's client
 		return err
 	}
 	if err := x.p.Engine.AttachDevice(x.view, r, login, d, hash); err != nil {

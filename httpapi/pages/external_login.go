@@ -172,7 +172,7 @@ func (x *pageRequest) finishExternalLogin(cookie string, a *federation.ExternalL
 	if err != nil {
 		return err
 	}
-	if x.view, err = x.p.View(x.ctx, state.Linearizable); err != nil { // the user may have just been created
+	if err := x.renewView(); err != nil { // the user may have just been created
 		return err
 	}
 	if user.GetDisabled() {

@@ -239,7 +239,7 @@ func (p *pages) setUp(x *pageRequest) error {
 		}
 		return x.showSetUp(r, user, e, "totp.wrong")
 	case errors.Is(err, oauth.InvalidRequest), errors.Is(err, command.Stale):
-		if x.view, err = p.View(x.ctx, state.Linearizable); err != nil {
+		if err := x.renewView(); err != nil {
 			return err
 		}
 		return x.renderFactor(r, user, "") // offer a new secret, or ask for a factor that was added concurrently

@@ -107,7 +107,7 @@ func (p *pages) newPassword(x *pageRequest) error {
 	if err != nil {
 		return err
 	}
-	if x.view, err = p.View(x.ctx, state.Linearizable); err != nil {
+	if err := x.renewView(); err != nil {
 		return err
 	}
 	return x.continueLogin(r, changed, amr)

@@ -99,7 +99,7 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 		// Linearizable, because another node may have just written the session or consent.
 		route("GET", AuthorizePath, state.Linearizable, p.handleAuthorize),
 		route("POST", AuthorizePath, state.Linearizable, p.handleAuthorize),
-		route("POST", loginPath, state.Linearizable, p.handleLogin),
+		route("POST", loginPath, state.Local, p.handleLogin), // see openLogin
 		route("GET", continuePath, state.Linearizable, p.handleContinue),
 		route("GET", negotiatePath, state.Linearizable, p.handleNegotiate),
 		route("POST", newPasswordPath, state.Linearizable, p.newPassword),
@@ -141,6 +141,18 @@ type pageRequest struct {
 
 	enrolled     *state.User // has just set up a first second factor, and gets recovery codes before the next step
 	loggedOutFor string      // ID of the client that asked for the logout
+}
+
+// renewView lets x.view include all that the request has read or written so far. It does not ask the leader,
+// because one linearizable read is enough for a request.
+func (x *pageRequest) renewView() error { return x.readView(state.Local) }
+
+func (x *pageRequest) readView(freshness state.Freshness) error {
+	v, err := x.p.View(x.ctx, freshness)
+	if err == nil {
+		x.view = v
+	}
+	return err
 }
 
 // wrapHandler adapts a page handler to a route. It parses the request, and turns errors into an error page or
