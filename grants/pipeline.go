@@ -22,7 +22,7 @@ type Pipeline struct {
 	pool   *sync.Pool // *tokenRequest
 	linked linkedIssuers
 
-	unconfirmed chan *command.ConfirmRefresh // see RepeatConfirmations
+	unconfirmed chan *command.ConfirmRefresh // see SendConfirmations
 }
 
 // tokenRequest holds the working state of one token request. Values are pooled.
@@ -41,6 +41,8 @@ type tokenRequest struct {
 	proofConsumed   bool                  // so that a retry does not take dpopProof for a replay
 	basis           command.Decided       // the state that out relies on; a write fails if it has changed
 	issuedID        string                // jti of the new token; set only if an agent takes part
+	arrivedAt       int64                 // Unix milliseconds of a refresh; slow writes do not shorten its grace period
+	rotatedTo       uint64                // number of the refresh token that this request has created; 0: none
 	clientKeys      []byte                // key set of the client, for encrypting its ID token
 }
 
@@ -110,6 +112,12 @@ func (p *Pipeline) serve(ctx context.Context, v *state.View, grant Grant, req *R
 			return err
 		}
 	}
+	if grant.Type() == oauth.GrantRefreshToken {
+		if err := p.rotateEarly(ctx, grant, req, x); err != nil {
+			return err
+		}
+		freshness = state.Linearizable
+	}
 	client, v := x.auth.Client, x.auth.View
 	tenant, _ := v.Tenant(client.GetTenant())
 	err = p.authorizeAndMint(ctx, v, tenant, client, grant, req, x, out)
@@ -156,9 +164,25 @@ func dependsOnRecord(err error) bool {
 		errors.Is(err, oauth.InvalidScope) || errors.Is(err, oauth.InvalidTarget)
 }
 
-// authorizeAndMint runs the checks common to all grant types, calls grant.Authorize and creates the tokens.
+// authorizeAndMint decides the request and creates the tokens.
 func (p *Pipeline) authorizeAndMint(
 	ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, grant Grant, req *Request, x *tokenRequest, out *Response,
+) error {
+	if err := p.authorize(ctx, v, tenant, client, grant, req, x); err != nil {
+		return err
+	}
+	if x.out.IssuedTokenType == oauth.TypeIDJAG {
+		return p.issueIDJAG(ctx, x, out)
+	}
+	if err := p.useCredentials(ctx, x); err != nil {
+		return err
+	}
+	return p.mintAndCommit(ctx, x, out)
+}
+
+// authorize runs the checks common to all grant types and grant.Authorize, and leaves the decision in x.
+func (p *Pipeline) authorize(
+	ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, grant Grant, req *Request, x *tokenRequest,
 ) error {
 	grant, err := p.detectRenewal(v, tenant, grant, req.Form, x)
 	if err != nil {
@@ -202,22 +226,18 @@ func (p *Pipeline) authorizeAndMint(
 		return err
 	}
 	if x.out.IssuedTokenType == oauth.TypeIDJAG {
-		if err := p.applyAgentRules(v, client, &x.out); err != nil {
-			return err
-		}
-		return p.issueIDJAG(ctx, x, out)
+		return p.applyAgentRules(v, client, &x.out)
 	}
-	if err := p.prepareMint(ctx, v, tenant, client, x); err != nil {
-		return err
-	}
-	// The request is granted. Only now may it use up its proof, its assertion and its code or refresh token.
+	return p.prepareMint(ctx, v, tenant, client, x)
+}
+
+// useCredentials uses up the DPoP proof and the client assertion of a request that is granted. A second call
+// does nothing.
+func (p *Pipeline) useCredentials(ctx context.Context, x *tokenRequest) error {
 	if err := p.useProof(ctx, x); err != nil {
 		return err
 	}
-	if err := p.cfg.Clients.ConsumeAssertion(ctx, &x.auth); err != nil {
-		return err
-	}
-	return p.mintAndCommit(ctx, x, out)
+	return p.cfg.Clients.ConsumeAssertion(ctx, &x.auth)
 }
 
 // prepareMint decides the audience, and loads the keys and custom claims needed to create the tokens. It runs

@@ -58,7 +58,7 @@ func (p *Pipeline) prepareGrant(ctx context.Context, x *tokenRequest, out *Respo
 		}
 	}
 	if d.Rotated != nil {
-		return p.checkRefreshToken(ctx, x.in.View, d.Rotated)
+		return p.checkRefreshToken(ctx, x.in.View, x)
 	}
 	if d.Grant == "" && d.SubjectClient == "" { // a client's own token has its jti as gid
 		d.Grant = tokens.NewGrantID()

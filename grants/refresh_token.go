@@ -20,8 +20,9 @@ type refreshToken struct {
 
 func (refreshToken) Type() oauth.GrantType { return oauth.GrantRefreshToken }
 
-// Freshness returns Linearizable, so that all earlier revocations and permission changes apply.
-func (refreshToken) Freshness() state.Freshness { return state.Linearizable }
+// Freshness returns Local, which is enough to begin with. Pipeline.rotateEarly then brings the state up to date, so
+// that all earlier revocations and permission changes apply.
+func (refreshToken) Freshness() state.Freshness { return state.Local }
 
 // errRefresh is the single error for a refresh token that is unknown, forged, expired, issued to another
 // client or bound to another key. It does not reveal the cause.

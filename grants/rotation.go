@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/keyraft/keyraft/clients"
@@ -21,9 +22,9 @@ import (
 const (
 	// maxGenerations limits how far a replaced token is followed to the current one. Each step reads a row.
 	maxGenerations = 256
-	// maxUnconfirmed limits the confirmations that wait for the end of an outage. Only the requests in flight at
-	// its start leave one.
+	// maxUnconfirmed limits the confirmations that wait for SendConfirmations, and maxConfirming those in flight.
 	maxUnconfirmed = 1 << 14
+	maxConfirming  = 1 << 10
 )
 
 // rotation holds a presented refresh token and the record of its family (its chain of rotated tokens).
@@ -32,20 +33,53 @@ type rotation struct {
 	token  string // as presented
 	hash   [32]byte
 
-	arrivedAt int64  // Unix milliseconds; slow writes do not shorten the request's grace period
-	current   []byte // the family's current token, if the presented one has been replaced
+	current []byte // the family's current token, if the presented one has been replaced
 }
 
 func (r *rotation) tenant() string { return r.family.GetAuthorization().GetTenant() }
 
-// checkRefreshToken returns invalid_grant unless the presented token is the current one or may be retried. For a
-// retry, it sets r.current. For any other replaced token, it revokes the family.
-func (p *Pipeline) checkRefreshToken(ctx context.Context, v *state.View, r *rotation) error {
-	if r.arrivedAt == 0 {
-		r.arrivedAt = max(p.cfg.Now().UnixMilli(), v.Clock())
+// rotateEarly authenticates the client of a refresh again, on a linearizable view. If this node's own state allows
+// the refresh, it first replaces the token, because a write that is applied here serves as that read too. The
+// request is then decided as usual. Should it fail, the rotation stays unconfirmed and has no effect (ADR 136).
+func (p *Pipeline) rotateEarly(ctx context.Context, grant Grant, req *Request, x *tokenRequest) error {
+	v, client := x.auth.View, x.auth.Client
+	x.arrivedAt = max(p.cfg.Now().UnixMilli(), v.Clock())
+	tenant, _ := v.Tenant(client.GetTenant())
+	var written command.Result
+	switch err := p.authorize(ctx, v, tenant, client, grant, req, x); {
+	case errors.Is(err, oauth.TemporarilyUnavailable):
+		return err
+	case err == nil && x.mayRotateEarly():
+		if err := p.useCredentials(ctx, x); err != nil {
+			return err
+		}
+		if _, written, err = p.rotate(ctx, x); err != nil {
+			return refreshError(written, err)
+		}
 	}
+	fresh, err := p.cfg.View(ctx, state.Local)
+	if err != nil || written.Index == 0 || fresh.Index() < written.Index {
+		if fresh, err = p.cfg.View(ctx, state.Linearizable); err != nil {
+			return clients.WrapViewError(err)
+		}
+	}
+	req.Credentials.Linearizable = true
+	return p.cfg.Clients.Reauthenticate(ctx, fresh, &req.Credentials, &x.auth)
+}
+
+// mayRotateEarly reports whether the refresh needs a write that does no harm if the state behind it was outdated.
+func (x *tokenRequest) mayRotateEarly() bool {
+	r := x.out.Rotated
+	isCurrent := bytes.Equal(r.hash[:], r.family.GetHash()) && x.arrivedAt/1000 < r.family.GetExpiresAt()
+	return isCurrent && x.out.Offline == r.family.GetOffline() && x.in.View.Counters().Level >= state.ConfirmLevel
+}
+
+// checkRefreshToken returns invalid_grant unless the presented token is the current one or may be retried. For a
+// retry, it finds the current one. For any other replaced token, it revokes the family.
+func (p *Pipeline) checkRefreshToken(ctx context.Context, v *state.View, x *tokenRequest) error {
+	r := x.out.Rotated
 	switch {
-	case r.arrivedAt/1000 >= r.family.GetExpiresAt():
+	case x.arrivedAt/1000 >= r.family.GetExpiresAt():
 		return errRefresh
 	case bytes.Equal(r.hash[:], r.family.GetHash()):
 		return nil
@@ -56,7 +90,7 @@ func (p *Pipeline) checkRefreshToken(ctx context.Context, v *state.View, r *rota
 	if err != nil {
 		return err
 	}
-	isInGrace := sealed != nil && r.arrivedAt < graceUntil
+	isInGrace := sealed != nil && x.arrivedAt < graceUntil
 	isUnanswered := r.family.GetUnconfirmed() && bytes.Equal(r.hash[:], r.family.GetPrevious())
 	if !isInGrace && !isUnanswered {
 		if err := p.reportReuse(ctx, r); err != nil {
@@ -102,39 +136,50 @@ func (r *rotation) findCurrent(v *state.View) error {
 // useRefreshToken rotates a token that has passed checkRefreshToken, unless another request has done so. It writes
 // the family's current token to out.
 func (p *Pipeline) useRefreshToken(ctx context.Context, x *tokenRequest, out *Response) error {
-	r, v := x.out.Rotated, x.in.View
+	r := x.out.Rotated
 	if r.current != nil {
-		return p.resendCurrent(ctx, x, out)
+		return p.sendCurrent(ctx, x, out)
 	}
-	c := &command.RotateRefresh{
-		Tenant: r.tenant(), Family: r.family.GetId(), Presented: r.hash[:], Next: r.hash[:],
-		ExpiresAt: p.expiryAfterUse(v, r.family), Decided: &x.basis, BySession: !x.out.Offline,
-	}
-	if r.family.GetFixed() { // the client keeps its token (RFC 6749 §6), so only the idle lifetime needs a write
-		if c.GetExpiresAt() <= r.family.GetExpiresAt() {
-			return nil
-		}
-		return refreshError(p.cfg.Propose(ctx, c))
-	}
-	number := r.family.GetNumber() + 1
-	next, hash, err := p.cfg.Refresh.AppendToken(out.Refresh[:0], v, r.family.GetId(), number)
-	if err != nil {
-		return err
-	}
-	if c.Successor, err = tokens.SealSuccessor(r.token, next); err != nil {
-		return err
-	}
-	out.Refresh, c.Next = next, hash[:]
-	c.Grace = refreshGrace(x.in.Tenant, x.in.Client)
-	c.Provisional = v.Counters().Level >= state.ConfirmLevel
-	result, err := p.cfg.Propose(ctx, c)
+	next, result, err := p.rotate(ctx, x)
 	if err == nil && (result.Reject == command.Conflict || result.Reject == command.InGrace) {
 		return p.followWinner(ctx, x, out)
 	}
-	if err := refreshError(result, err); err != nil || !c.GetProvisional() {
+	out.Refresh = append(out.Refresh[:0], next...)
+	if err := refreshError(result, err); err != nil || next == nil || x.in.View.Counters().Level < state.ConfirmLevel {
 		return err
 	}
-	return p.confirmRotation(ctx, x, number, 0)
+	return p.confirmRotation(ctx, x, x.rotatedTo)
+}
+
+// rotate replaces the presented token, and returns its successor. If the client keeps its token (RFC 6749 §6), there
+// is none, and only the idle lifetime may need a write. The result is zero if nothing was written.
+func (p *Pipeline) rotate(ctx context.Context, x *tokenRequest) (next []byte, result command.Result, err error) {
+	r, v := x.out.Rotated, x.in.View
+	c := &command.RotateRefresh{
+		Tenant: r.tenant(), Family: r.family.GetId(), Presented: r.hash[:], Next: r.hash[:],
+		ExpiresAt: expiryAfterUse(r.family, x.arrivedAt/1000), Decided: &x.basis, BySession: !x.out.Offline,
+	}
+	if r.family.GetFixed() {
+		if c.GetExpiresAt() > r.family.GetExpiresAt() {
+			result, err = p.cfg.Propose(ctx, c)
+		}
+		return nil, result, err
+	}
+	number := r.family.GetNumber() + 1
+	next, hash, err := p.cfg.Refresh.AppendToken(nil, v, r.family.GetId(), number)
+	if err != nil {
+		return nil, result, err
+	}
+	if c.Successor, err = tokens.SealSuccessor(r.token, next); err != nil {
+		return nil, result, err
+	}
+	c.Next = hash[:]
+	c.Grace = refreshGrace(x.in.Tenant, x.in.Client)
+	c.Provisional = v.Counters().Level >= state.ConfirmLevel
+	if result, err = p.cfg.Propose(ctx, c); err == nil && result.Reject == command.Accepted {
+		x.rotatedTo = number
+	}
+	return next, result, err
 }
 
 // followWinner handles a request whose token was current when it was checked, but which another request has
@@ -154,52 +199,73 @@ func (p *Pipeline) followWinner(ctx context.Context, x *tokenRequest, out *Respo
 	case err != nil:
 		return err
 	}
-	if err := p.checkRefreshToken(ctx, v, r); err != nil {
+	if err := p.checkRefreshToken(ctx, v, x); err != nil {
 		return err
 	}
-	return p.resendCurrent(ctx, x, out)
+	return p.sendCurrent(ctx, x, out)
 }
 
-// resendCurrent answers a retry with the family's current token, so that a family never branches. If nobody has
-// got that token yet, the grace period starts now: other processes may have waited for the same outage to end.
-func (p *Pipeline) resendCurrent(ctx context.Context, x *tokenRequest, out *Response) error {
+// sendCurrent answers with the family's current token, so that a family never branches.
+func (p *Pipeline) sendCurrent(ctx context.Context, x *tokenRequest, out *Response) error {
 	r := x.out.Rotated
 	out.Refresh = append(out.Refresh[:0], r.current...)
 	if !r.family.GetUnconfirmed() {
 		return nil
 	}
-	return p.confirmRotation(ctx, x, r.family.GetNumber(), refreshGrace(x.in.Tenant, x.in.Client))
+	return p.confirmRotation(ctx, x, r.family.GetNumber())
 }
 
 // confirmRotation records that the token with this number is handed out. It must be the request's last step: if the
-// write may have succeeded, so must the request. newGrace is in milliseconds; see command.ConfirmRefresh.
-func (p *Pipeline) confirmRotation(ctx context.Context, x *tokenRequest, number uint64, newGrace int64) error {
-	r := x.out.Rotated
-	result, err := p.cfg.Propose(ctx, &command.ConfirmRefresh{Tenant: r.tenant(), Family: r.family.GetId(), Number: number, Grace: newGrace})
+// write may have succeeded, so must the request.
+func (p *Pipeline) confirmRotation(ctx context.Context, x *tokenRequest, number uint64) error {
+	r, grace := x.out.Rotated, refreshGrace(x.in.Tenant, x.in.Client)
+	c := &command.ConfirmRefresh{Tenant: r.tenant(), Family: r.family.GetId(), Number: number}
+	switch {
+	case number != x.rotatedTo: // a retry starts the grace period: other processes may have waited for the same outage to end
+		c.Grace = grace
+	case p.cfg.ConfirmLater && grace != 0 && p.confirmLater(c):
+		return nil
+	}
+	result, err := p.cfg.Propose(ctx, c)
 	switch {
 	case errors.Is(err, command.ErrOutcomeUnknown):
-		select {
-		case p.unconfirmed <- &command.ConfirmRefresh{Tenant: r.tenant(), Family: r.family.GetId(), Number: number}:
-		default: // the first use of the new token has the same effect
-		}
+		c.Grace = 0
+		p.confirmLater(c) // failing that, the first use of the new token has the same effect
 		return nil
 	case err != nil || result.Reject != command.AlreadyUsed:
 		return refreshError(result, err)
-	case refreshGrace(x.in.Tenant, x.in.Client) == 0: // only one request may get the token
+	case grace == 0: // only one request may get the token
 		return p.reportReuse(ctx, r)
 	}
 	return nil
 }
 
-// RepeatConfirmations proposes the confirmations whose outcome was unknown until they are committed. It returns
-// when ctx ends.
-func (p *Pipeline) RepeatConfirmations(ctx context.Context) {
+// confirmLater leaves c to SendConfirmations. It returns false if too many are waiting.
+func (p *Pipeline) confirmLater(c *command.ConfirmRefresh) bool {
+	select {
+	case p.unconfirmed <- c:
+		return true
+	default:
+		return false
+	}
+}
+
+// SendConfirmations proposes the confirmations that their requests did not wait for, until they are committed. It
+// returns when ctx ends.
+func (p *Pipeline) SendConfirmations(ctx context.Context) {
+	var senders sync.WaitGroup
+	defer senders.Wait()
+	slots := make(chan struct{}, maxConfirming)
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case c := <-p.unconfirmed:
-			p.proposeUntilCommitted(ctx, c)
+			slots <- struct{}{}
+			senders.Go(func() {
+				p.proposeUntilCommitted(ctx, c)
+				<-slots
+			})
 		}
 	}
 }
@@ -235,9 +301,9 @@ func refreshError(result command.Result, err error) error {
 }
 
 // expiryAfterUse returns when a refresh token family expires if it is used now, in Unix seconds.
-func (p *Pipeline) expiryAfterUse(v *state.View, f *state.RefreshFamily) int64 {
+func expiryAfterUse(f *state.RefreshFamily, now int64) int64 {
 	if f.GetIdle() == 0 {
 		return f.GetEndsAt()
 	}
-	return min(f.GetEndsAt(), p.nowUnix(v)+f.GetIdle())
+	return min(f.GetEndsAt(), now+f.GetIdle())
 }

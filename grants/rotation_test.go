@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"testing"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/test/testutil/testkey"
 	"github.com/keyraft/keyraft/test/testutil/testserver"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // newRefreshEnv returns a node and the first refresh token of the client "app". grace is in seconds.
@@ -195,4 +197,54 @@ func TestRefreshWorksBeforeAllNodesCanConfirm(t *testing.T) {
 	assert.Equal(t, second, w.mustRefresh(first))
 	w.AdvanceClock(time.Minute)
 	w.expectReuseToRevoke(first, second)
+}
+
+func TestARefreshNeedsNoReadFromTheLeader(t *testing.T) {
+	t.Parallel()
+	w, first := newRefreshEnv(t, 10)
+	reads := w.Reads.Load()
+	w.mustRefresh(first)
+	assert.Equal(t, reads, w.Reads.Load())
+}
+
+func TestARefreshSeesWhatWasCommittedBeforeItsWrite(t *testing.T) {
+	t.Parallel()
+	w, first := newRefreshEnv(t, 10)
+	revokeFirst := func(cfg *grants.Config) {
+		propose := cfg.Propose
+		cfg.Propose = func(ctx context.Context, c command.Command) (command.Result, error) {
+			w.MustPropose(t, &command.Revoke{Tenant: "default", TargetKind: "client", Target: "app", ExpiresAt: w.Now().Unix() + 7200})
+			return propose(ctx, c)
+		}
+	}
+	w.atFaultyNode(revokeFirst, func() {
+		_, err := w.tryRefresh(first)
+		assert.ErrorIs(t, err, oauth.InvalidGrant)
+	})
+}
+
+func TestAConfirmationAfterTheResponseStillDetectsTheft(t *testing.T) {
+	t.Parallel()
+	w, first := newRefreshEnv(t, 10)
+	w.atFaultyNode(func(cfg *grants.Config) { cfg.ConfirmLater = true }, func() {
+		before := w.LocalView().Index()
+		second := w.mustRefresh(first)
+		require.Equal(t, before+1, w.LocalView().Index(), "writes before the response")
+
+		var background sync.WaitGroup
+		t.Cleanup(background.Wait)
+		pipeline := w.svc.Pipeline
+		background.Go(func() { pipeline.SendConfirmations(t.Context()) })
+		testwait.Until(t, "the confirmation", func() bool { return w.LocalView().Index() > before+1 })
+		w.AdvanceClock(11 * time.Second)
+		w.expectReuseToRevoke(first, second)
+	})
+}
+
+func TestWithoutGraceTheConfirmationPrecedesTheResponse(t *testing.T) {
+	t.Parallel()
+	w, first := newRefreshEnv(t, 0)
+	w.atFaultyNode(func(cfg *grants.Config) { cfg.ConfirmLater = true }, func() {
+		w.expectReuseToRevoke(first, w.mustRefresh(first))
+	})
 }

@@ -317,7 +317,8 @@ func (s *Services) buildGrants() error {
 	}
 	var openIssuers bounded.Map[string, bool] // issuers for which the warning was already logged
 	cfg := grants.Config{
-		Propose: s.Propose, View: s.View, Now: s.cfg.Now, Observe: s.metrics.observeToken, TokenPath: oauthapi.TokenPath,
+		ConfirmLater: s.cfg.IsWAN(),
+		Propose:      s.Propose, View: s.View, Now: s.cfg.Now, Observe: s.metrics.observeToken, TokenPath: oauthapi.TokenPath,
 		Clients: s.authenticator, Keys: s.SigningKeys, Minter: s.Minter, Opaque: opaque, Refresh: tokens.NewRefreshTokens(s.ClusterKeys),
 		Sealer: s.Sealer, Proofs: s.DPoP, Pending: s.Pending, Subject: s.subjects.ForClient, Introspector: s.Introspector,
 		Locked: s.Users.IsLocked, Check: s.checkPassword, RefreshUser: s.Users.RefreshUser, Ticket: s.acceptTicket, NTLM: s.ntlm.Accept,

@@ -250,7 +250,7 @@ func (s *Server) startNode(ctx context.Context) error {
 		GatewayGossipAddr:   samePort(s.cfg.GatewayGossipAddr, s.addrs.GatewayGossip),
 		GossipAdvertiseAddr: s.cfg.GossipAdvertise, GatewayGossipAdvertiseAddr: s.cfg.GatewayGossipAdvertise,
 		Keyring: s.keys, ShareSealKeys: s.share, NonVoter: s.cfg.NonVoter,
-		HeartbeatTimeout: s.cfg.Raft.HeartbeatTimeout, ElectionTimeout: s.cfg.Raft.ElectionTimeout,
+		HeartbeatTimeout: s.cfg.Raft.HeartbeatTimeout, ElectionTimeout: s.cfg.Raft.ElectionTimeout, WAN: s.cfg.IsWAN(),
 		StalenessBound: s.cfg.StalenessBound, WriteTimeout: s.cfg.WriteTimeout,
 		Storage:     storage.Options{CacheBytes: int64(s.cfg.Storage.Cache), Stall: s.cfg.Storage.StallLimit},
 		SnapshotLog: int64(s.cfg.Raft.SnapshotLog), TrailingLogs: uint64(s.cfg.Raft.TrailingLogs),
@@ -384,7 +384,7 @@ func (s *Server) Run(ctx context.Context) error {
 	background.Go(func() { s.services.Mail.Run(opsCtx) })
 	background.Go(func() { s.services.apps.Run(opsCtx) })
 	background.Go(func() { s.services.Events.Run(opsCtx) })
-	background.Go(func() { s.services.Pipeline.RepeatConfirmations(opsCtx) })
+	background.Go(func() { s.services.Pipeline.SendConfirmations(opsCtx) })
 	background.Go(func() { s.rows.Run(opsCtx) })
 	background.Go(func() { s.settings.Run(opsCtx) })
 	background.Go(func() {

@@ -58,7 +58,7 @@ func startRefreshCluster(t *testing.T, kind command.Kind, cut func(*refreshClust
 	})
 	require.NoError(t, err)
 	var background sync.WaitGroup
-	background.Go(func() { c.failing.Pipeline.RepeatConfirmations(t.Context()) })
+	background.Go(func() { c.failing.Pipeline.SendConfirmations(t.Context()) })
 	t.Cleanup(background.Wait)
 
 	const phrase = "a long phrase of mine"
