@@ -69,7 +69,8 @@ func TestOldHashOfTwoLogins(t *testing.T) {
 	w.during = func() { w.assertLoginSucceeds("bob", "wso2carbon", "") }
 	w.assertLoginSucceeds("bob", "wso2carbon", "")
 
-	for name, p := range map[string]identity.Profile{"a password": {Password: testPassword}, "a hash": {PasswordHash: oldSlow}} {
+	const otherHash = "$pbkdf2-sha256$i=10000$cTh2SjBzVHpLcDJnTjV5WHcxYUJjQT09$AAAAcHkQvyzOFsVuVIcpZWJ+u1xg+xw0TM56oakA8Pw"
+	for name, p := range map[string]identity.Profile{"a password": {Password: testPassword}, "a hash": {PasswordHash: otherHash}} {
 		_, err := w.users.Update(t.Context(), w.view(), tenant, id, &identity.Profile{Username: "bob", PasswordHash: oldDigest}, 0)
 		require.NoError(t, err)
 		w.AdvanceClock(time.Second)
