@@ -10,7 +10,7 @@ LDFLAGS  := -s -w -X main.buildVersion=$(VERSION)
 GOTEST   = KEYRAFT_BIN="$(CURDIR)/bin/keyraft" $(GO) test -vet=off
 
 .DEFAULT_GOAL := help
-.PHONY: help build run cluster bench performance scale test cluster-test race fuzz lint loadtest integrations proxy-latency conformance portal proto admin-client translations release-check clean
+.PHONY: help build run cluster bench performance regions scale test cluster-test race fuzz lint loadtest integrations proxy-latency conformance portal proto admin-client translations release-check clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*##/\t/' | expand -t 15
@@ -61,6 +61,9 @@ endif
 performance: build ## measure what the performance page and the README show, and write both; needs Node.js, Maven and OpenSSL 3
 	$(GO) test -c -o bin/ ./sdk/gateway
 	KEYRAFT_REQUIRE=all $(RUNBENCH) -page -peers all -for 1500ms $(BENCH)
+
+regions: build ## measure a cluster with 150 ms between two regions, and an outage of ten minutes; BASE=binary adds another build (Linux)
+	$(RUNBENCH) -regions build/regions.json -for 5s $(if $(BASE),-base $(BASE)) $(BENCH)
 
 scale: bin/bench ## measure rate, latency and memory with growing numbers of clients, tokens, revocations, gateways, connections
 	$(RUNBENCH) -scale build/scale.json $(BENCH)

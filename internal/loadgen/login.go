@@ -53,7 +53,7 @@ func (l Login) NewWorkers(ctx context.Context, connections int) ([]Worker, error
 	if l.Timeout <= 0 {
 		l.Timeout = 10 * time.Second
 	}
-	cookies, err := l.signIn(ctx)
+	cookies, _, err := l.signIn(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("sign %s in: %w", l.Username, err)
 	}
@@ -64,9 +64,7 @@ func (l Login) NewWorkers(ctx context.Context, connections int) ([]Worker, error
 		exchange:  newEndpoint(servers, "/oauth2/token", "Basic "+basic),
 		redirect:  l.Redirect + "?",
 		refresh:   l.Refresh,
-		redeem: []byte(url.Values{
-			"grant_type": {"authorization_code"}, "redirect_uri": {l.Redirect}, "code_verifier": {benchVerifier},
-		}.Encode() + "&code="),
+		redeem:    []byte(l.formWithoutCode().Encode() + "&code="),
 	}
 	workers := make([]Worker, connections)
 	for i := range workers {
@@ -90,11 +88,27 @@ func (l Login) authorizePath() string {
 
 var flowField = regexp.MustCompile(`name="flow" value="([^"]+)"`)
 
-// signIn submits the login page and returns the session cookies.
-func (l Login) signIn(ctx context.Context) (cookies string, err error) {
+// NewCodeForm signs the user in with a new browser, and returns the token request that redeems the code.
+func (l Login) NewCodeForm(ctx context.Context) (url.Values, error) {
+	_, query, err := l.signIn(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("sign %s in: %w", l.Username, err)
+	}
+	answer, err := url.ParseQuery(query)
+	form := l.formWithoutCode()
+	form.Set("code", answer.Get("code"))
+	return form, err
+}
+
+func (l Login) formWithoutCode() url.Values {
+	return url.Values{"grant_type": {"authorization_code"}, "redirect_uri": {l.Redirect}, "code_verifier": {benchVerifier}}
+}
+
+// signIn submits the login page and returns the session cookies, and the query of the redirect to the client.
+func (l Login) signIn(ctx context.Context) (cookies, query string, err error) {
 	jar, err := cookiejar.New(nil)
 	if err != nil {
-		return "", err
+		return "", "", err
 	}
 	browser := &http.Client{Jar: jar, Timeout: l.Timeout, CheckRedirect: func(req *http.Request, _ []*http.Request) error {
 		if strings.HasPrefix(req.URL.String(), l.Redirect) {
@@ -105,29 +119,30 @@ func (l Login) signIn(ctx context.Context) (cookies string, err error) {
 	defer browser.CloseIdleConnections()
 	page, _, err := fetchPage(ctx, browser, http.MethodGet, l.Server+l.authorizePath(), nil)
 	if err != nil {
-		return "", err
+		return "", "", err
 	}
 	flow := flowField.FindSubmatch(page)
 	if flow == nil {
-		return "", errors.New("the response is not a login page")
+		return "", "", errors.New("the response is not a login page")
 	}
 	form := url.Values{"flow": {html.UnescapeString(string(flow[1]))}, "username": {l.Username}, "password": {l.Password}}
 	_, to, err := fetchPage(ctx, browser, http.MethodPost, l.Server+"/login", form)
 	if err != nil {
-		return "", err
+		return "", "", err
 	}
-	if !strings.HasPrefix(to, l.Redirect+"?") {
-		return "", errors.New("the login did not redirect to the client; check whether it asks for consent")
+	query, found := strings.CutPrefix(to, l.Redirect+"?")
+	if !found {
+		return "", "", errors.New("the login did not redirect to the client; check whether it asks for consent")
 	}
 	at, err := url.Parse(l.Server)
 	if err != nil {
-		return "", err
+		return "", "", err
 	}
 	var pairs []string
 	for _, c := range jar.Cookies(at) {
 		pairs = append(pairs, c.Name+"="+c.Value)
 	}
-	return strings.Join(pairs, "; "), nil
+	return strings.Join(pairs, "; "), query, nil
 }
 
 // fetchPage sends a browser request and returns the response body and Location header.

@@ -39,10 +39,12 @@ type options struct {
 	connections   int
 	only          *regexp.Regexp
 	strict, small bool
-	peers         string // none, some, all
-	scale         string // file for the scale curves
-	page          bool   // measure and write the performance page
-	from          string // results to write the page from
+	peers         string        // none, some, all
+	scale         string        // file for the scale curves
+	regions       string        // file for the results with two regions
+	outage        time.Duration // how long a region is cut off
+	page          bool          // measure and write the performance page
+	from          string        // results to write the page from
 }
 
 func run() int {
@@ -63,6 +65,8 @@ func run() int {
 	flag.BoolVar(&o.small, "small", false, "smoke test with short warm-ups and small data sets; the results are not meaningful")
 	flag.StringVar(&o.peers, "peers", "some", "other servers to measure (docs/internals/benchmarks.md): none, some (all but Keycloak, which takes minutes) or all")
 	flag.StringVar(&o.scale, "scale", "", "measure the scale curves (about ten minutes) into this file instead of the table")
+	flag.StringVar(&o.regions, "regions", "", "measure a cluster in two regions into this file instead of the table; also with -base")
+	flag.DurationVar(&o.outage, "outage", 10*time.Minute, "with -regions: how long a region is cut off, not counting its restarts")
 	flag.BoolVar(&o.page, "page", false, "measure only what the performance page and the README show, and write both")
 	flag.StringVar(&o.from, "from", "", "write the page and the README from this file, such as "+resultsFile+", without measuring")
 	flag.BoolVar(&o.strict, "strict", false, "exit with 1 if a result is below its floor")
@@ -86,6 +90,9 @@ func run() int {
 	if o.page {
 		return exitCode(measurePage(ctx, o))
 	}
+	if o.regions != "" {
+		return exitCode(measureRegions(ctx, o))
+	}
 	if o.scale != "" {
 		return exitCode(measureScale(ctx, o))
 	}
@@ -103,6 +110,8 @@ func (o options) neededPrograms() []string {
 	switch {
 	case o.base != "":
 		return []string{o.bin, o.base}
+	case o.regions != "":
+		return []string{o.bin}
 	case o.page:
 		return []string{o.bin, o.testBinary("gateway")}
 	}
@@ -110,7 +119,7 @@ func (o options) neededPrograms() []string {
 }
 
 func (o options) isValid() bool {
-	validTimes := min(o.long, o.turn) >= 50*time.Millisecond && o.warmup >= 0
+	validTimes := min(o.long, o.turn, o.outage) >= 50*time.Millisecond && o.warmup >= 0
 	validCounts := o.rounds >= 1 && o.connections >= 1
 	return validTimes && validCounts && slices.Contains([]string{"none", "some", "all"}, o.peers)
 }

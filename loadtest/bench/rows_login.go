@@ -10,7 +10,6 @@ import (
 
 const (
 	benchRedirect = "https://app.example/cb"
-	benchUser     = "bench"
 	benchPassword = "a long phrase of the benchmark"
 )
 
@@ -40,30 +39,12 @@ func (s *testbed) loginSetups() []rowSetup {
 // It uses a separate node, so that the stored refresh tokens do not affect other benchmarks.
 func (s *testbed) prepareLogin(client string, refresh bool) func(context.Context) (runner, error) {
 	return func(ctx context.Context) (runner, error) {
-		known := s.servers["keyraft-login"] != nil
 		v, err := s.namedNode(ctx, "keyraft-login")
 		if err != nil {
 			return nil, err
 		}
-		api := proc.API{Base: v.ready.URL, Token: v.ready.AdminToken, HTTP: proc.NewHTTP()}
-		defer api.HTTP.CloseIdleConnections()
-		bound, cancel := context.WithTimeout(ctx, readyTimeout)
-		defer cancel()
-		if !known {
-			user := admin.UserProfile{Username: benchUser, Password: benchPassword}
-			if err := api.WriteAdmin(bound, admin.CreateUser(user), nil); err != nil {
-				return nil, err
-			}
-		}
-		c, err := api.CreateClient(bound, map[string]any{
-			"client_id": client, "grant_types": []string{"authorization_code", "refresh_token"}, "response_types": []string{"code"},
-			"redirect_uris": []string{benchRedirect}, "scope": "openid", "skip_consent": true,
-			"id_token_signed_response_alg": "ES256", "access_token_signed_response_alg": "ES256",
-		})
-		login := loadgen.Login{
-			Server: v.ready.URL, Client: loadgen.Credentials{ID: c.ID, Secret: c.Secret}, Redirect: benchRedirect, Scope: "openid",
-			Username: benchUser, Password: benchPassword, Refresh: refresh,
-		}
+		login, err := newLogin(ctx, v.api, client)
+		login.Refresh = refresh
 		return func(ctx context.Context) (loadgen.Metrics, error) {
 			workers, err := login.NewWorkers(ctx, s.o.connections)
 			if err != nil {
@@ -78,4 +59,22 @@ func (s *testbed) prepareLogin(client string, refresh bool) func(context.Context
 			return r.ToMetrics(), nil
 		}, err
 	}
+}
+
+// newLogin creates a user and a confidential client of that user.
+func newLogin(ctx context.Context, api proc.API, name string) (loadgen.Login, error) {
+	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
+	defer cancel()
+	if err := api.WriteAdmin(ctx, admin.CreateUser(admin.UserProfile{Username: name, Password: benchPassword}), nil); err != nil {
+		return loadgen.Login{}, err
+	}
+	c, err := api.CreateClient(ctx, map[string]any{
+		"client_id": name + "-app", "grant_types": []string{"authorization_code", "refresh_token"}, "response_types": []string{"code"},
+		"redirect_uris": []string{benchRedirect}, "scope": "openid", "skip_consent": true,
+		"id_token_signed_response_alg": "ES256", "access_token_signed_response_alg": "ES256",
+	})
+	return loadgen.Login{
+		Server: api.Base, Client: loadgen.Credentials{ID: c.ID, Secret: c.Secret}, Redirect: benchRedirect, Scope: "openid",
+		Username: name, Password: benchPassword,
+	}, err
 }

@@ -172,7 +172,10 @@ func (a API) postForm(ctx context.Context, path string, c Client, form url.Value
 	if err != nil {
 		return err
 	}
-	req.SetBasicAuth(url.QueryEscape(c.ID), url.QueryEscape(c.Secret))
+	req.Header.Del("Authorization") // the admin token
+	if c.ID != "" {
+		req.SetBasicAuth(url.QueryEscape(c.ID), url.QueryEscape(c.Secret))
+	}
 	return a.do(req, into)
 }
 
@@ -187,14 +190,23 @@ func (a API) IssueToken(ctx context.Context, c Client, scope string) (string, er
 
 // RequestToken posts form to the token endpoint and returns the access token.
 func (a API) RequestToken(ctx context.Context, c Client, form url.Values) (string, error) {
-	var answer struct {
-		AccessToken string `json:"access_token"`
-	}
-	err := a.postForm(ctx, "/oauth2/token", c, form, &answer)
-	if err == nil && answer.AccessToken == "" {
+	got, err := a.RequestTokens(ctx, c, form)
+	return got.Access, err
+}
+
+// Tokens holds the tokens of a response from the token endpoint.
+type Tokens struct {
+	Access  string `json:"access_token"`
+	Refresh string `json:"refresh_token"`
+}
+
+// RequestTokens posts form to the token endpoint. Leave c empty if the form authenticates the client.
+func (a API) RequestTokens(ctx context.Context, c Client, form url.Values) (got Tokens, err error) {
+	err = a.postForm(ctx, "/oauth2/token", c, form, &got)
+	if err == nil && got.Access == "" {
 		err = errors.New("the response contains no access token")
 	}
-	return answer.AccessToken, err
+	return got, err
 }
 
 // IsActive introspects a token and reports whether it is active (RFC 7662).

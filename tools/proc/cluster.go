@@ -42,7 +42,8 @@ func (c *Cluster) String() string { return fmt.Sprintf("%d nodes in %s", len(c.N
 type Node struct {
 	API
 	Name  string
-	Port  int // API port; 0 before the first start if the preferred port is taken
+	Port  int      // API port; 0 before the first start if the preferred port is taken
+	Flags []string // added to every start of this node
 	Proc  *Process
 	Ready Ready
 }
@@ -125,7 +126,7 @@ func (c *Cluster) ExpectExit(p *Process) {
 // LaunchNode starts a node's process with the extra flags. It does not wait until the node is ready.
 func (c *Cluster) LaunchNode(n *Node, extra ...string) error {
 	common := []string{"server", "--dev", "--node-id", n.Name, "--data-dir", filepath.Join(c.Dir, n.Name), "--api-addr", LoopbackAddr(n.Port)}
-	args := slices.Concat(common, c.Flags, extra)
+	args := slices.Concat(common, c.Flags, n.Flags, extra)
 	var err error
 	n.Proc, err = c.Start(n.Name, args...)
 	return err
