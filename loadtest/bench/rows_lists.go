@@ -4,9 +4,11 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"time"
 
 	"github.com/keyraft/keyraft/internal/loadgen"
 	"github.com/keyraft/keyraft/sdk/admin"
+	"github.com/keyraft/keyraft/tools/proc"
 )
 
 // Creating these clients and users also writes 60,000 audit rows.
@@ -40,10 +42,26 @@ func (s *testbed) listNode(ctx context.Context) (*runningServer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return v, s.createMany(ctx, v, admin.ListUsers(nil).Path, s.o.sized(listedUsers), func(n uint64) (string, string) {
+	err = s.createMany(ctx, v, admin.ListUsers(nil).Path, s.o.sized(listedUsers), func(n uint64) (string, string) {
 		id := listedUser(n)
 		return id, fmt.Sprintf(`{"username":%q,"email":"mail%d@example.com","name":"Alex Doe %d"}`, id, n, n)
 	})
+	if err != nil {
+		return nil, err
+	}
+	return v, v.awaitIdle(ctx)
+}
+
+// awaitIdle waits until the node has finished its background work, such as compacting and indexing.
+func (v *runningServer) awaitIdle(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, 4*readyTimeout)
+	defer cancel()
+	for {
+		cpu, elapsed, err := measureCPU(func() error { return sleepContext(ctx, 1500*time.Millisecond) }, v)
+		if err != nil || cpu < elapsed/20 {
+			return err
+		}
+	}
 }
 
 // prepareSearch returns the setup for one administrator, who looks for another of count names each time.
@@ -53,25 +71,32 @@ func (s *testbed) prepareSearch(query string, count uint64, nameOf func(uint64) 
 		if err != nil {
 			return nil, err
 		}
-		header := jsonHeader(v.ready.AdminToken)
-		t := s.newTraffic(v, func(n uint64) loadgen.Request {
+		var done uint64
+		searchFor := func(ctx context.Context, d time.Duration) error {
 			const stride = 7919 // a prime, which spreads a few searches over all rows
-			name := nameOf(n * stride % s.o.sized(count))
-			return loadgen.Request{Path: query + name, Header: header, Check: func(page []byte) bool { return listsOnly(page, name) }}
-		})
-		t.connections = 1
-		return t.measure, nil
+			for end := time.Now().Add(d); ; {
+				done++
+				if err := findOnly(ctx, v.api, query, nameOf(done*stride%s.o.sized(count))); err != nil || time.Now().After(end) {
+					return err
+				}
+			}
+		}
+		return func(ctx context.Context) (loadgen.Metrics, error) {
+			before := done
+			cpu, _, err := measureCPU(func() error { return searchFor(ctx, s.o.long) }, v)
+			return loadgen.Metrics{"cpu_us": float64(cpu.Microseconds()) / float64(done-before)}, err
+		}, searchFor(ctx, s.o.warmup)
 	}
 }
 
-// listsOnly reports whether a page is the whole list, and has one item, with the given name.
-func listsOnly(page []byte, name string) bool {
-	var list struct {
-		Items []json.RawMessage `json:"items"`
-		Next  string            `json:"next_cursor"`
+// findOnly reads all pages of a search for name. It fails unless they hold that one item.
+func findOnly(ctx context.Context, api proc.API, query, name string) error {
+	items, err := proc.List[json.RawMessage](ctx, api, query+name)
+	if err != nil {
+		return err
 	}
-	if json.Unmarshal(page, &list) != nil || list.Next != "" {
-		return false
+	if len(items) != 1 || !containing(`"`+name+`"`)(items[0]) {
+		return fmt.Errorf("%s%s: the %d items found are not just that one", query, name, len(items))
 	}
-	return len(list.Items) == 1 && containing(`"`+name+`"`)(list.Items[0])
+	return nil
 }

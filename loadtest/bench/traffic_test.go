@@ -46,14 +46,18 @@ func TestJWTCheckerAcceptsOnlyFreshTokensOfTheNode(t *testing.T) {
 
 func TestSearchMustFindExactlyItsRow(t *testing.T) {
 	t.Parallel()
-	for page, want := range map[string]bool{
-		`{"items":[{"id":"a"}]}`:                   true,
-		`{"items":[]}`:                             false,
-		`{"items":[{"id":"ab"}]}`:                  false,
-		`{"items":[{"id":"a"},{"id":"b"}]}`:        false,
-		`{"items":[{"id":"a"}],"next_cursor":"x"}`: false,
-	} {
-		assert.Equal(t, want, listsOnly([]byte(page), "a"), page)
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		io.WriteString(w, map[string]string{
+			"q=late": `{"items":[],"next_cursor":"2"}`, "q=late&cursor=2": `{"items":["late"]}`,
+			"q=twice": `{"items":["twice"],"next_cursor":"2"}`, "q=twice&cursor=2": `{"items":["twice"]}`,
+			"q=none": `{"items":[]}`, "q=other": `{"items":["others"]}`,
+		}[r.URL.RawQuery])
+	}))
+	defer node.Close()
+	api := proc.API{Base: node.URL, HTTP: node.Client()}
+	assert.NoError(t, findOnly(t.Context(), api, "/?q=", "late"))
+	for _, name := range []string{"twice", "none", "other"} {
+		assert.ErrorContains(t, findOnly(t.Context(), api, "/?q=", name), "not just that one")
 	}
 }
 

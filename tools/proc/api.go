@@ -279,12 +279,12 @@ type Member struct {
 
 // ListMembers lists the nodes of the cluster.
 func (a API) ListMembers(ctx context.Context) ([]Member, error) {
-	return list[Member](ctx, a, admin.ListMembers(nil).Path)
+	return List[Member](ctx, a, admin.ListMembers(nil).Path)
 }
 
 // ListGateways lists the gateways that the cluster knows.
 func (a API) ListGateways(ctx context.Context) ([]GatewayState, error) {
-	return list[GatewayState](ctx, a, admin.ListGateways(nil).Path)
+	return List[GatewayState](ctx, a, admin.ListGateways(nil).Path)
 }
 
 // GatewayState holds the number of the latest event that a gateway has received, and when it was last seen.
@@ -295,13 +295,17 @@ type GatewayState struct {
 	LastSeen int64  `json:"last_seen_ms"`
 }
 
-// list fetches all items of a list endpoint, which returns a bare array or pages of {items, next_cursor}.
-func list[T any](ctx context.Context, a API, path string) ([]T, error) {
+// List fetches all items of a list endpoint, which returns a bare array or pages of {items, next_cursor}.
+func List[T any](ctx context.Context, a API, path string) ([]T, error) {
 	var all []T
+	separator := "?"
+	if strings.Contains(path, "?") {
+		separator = "&"
+	}
 	for cursor := ""; ; {
 		at := path
 		if cursor != "" {
-			at += "?cursor=" + url.QueryEscape(cursor)
+			at += separator + "cursor=" + url.QueryEscape(cursor)
 		}
 		var raw json.RawMessage
 		if err := a.Call(ctx, http.MethodGet, at, nil, &raw); err != nil {
@@ -328,7 +332,7 @@ func list[T any](ctx context.Context, a API, path string) ([]T, error) {
 
 // ClientIDs lists the ids of all clients.
 func (a API) ClientIDs(ctx context.Context) (map[string]bool, error) {
-	all, err := list[Client](ctx, a, admin.ListClients(nil).Path)
+	all, err := List[Client](ctx, a, admin.ListClients(nil).Path)
 	ids := map[string]bool{}
 	for _, c := range all {
 		ids[c.ID] = true
