@@ -138,6 +138,9 @@ func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, _ *raft.AppendE
 	if target, err := t.routeTo(p.id, p.configured); err != nil || target != p.target {
 		return nil, raft.ErrPipelineShutdown // the node has moved, or may no longer get entries
 	}
+	if t.distances.roundTrip(p.id) < farRoundTrip {
+		return nil, raft.ErrPipelineShutdown // the node only seemed far, because it was busy at its start
+	}
 	f := t.notices.beginAppend(p.id, req.Term)
 	for _, part := range splitAppend(req) {
 		if last, err = p.send(part); err != nil {
