@@ -11,6 +11,7 @@ import (
 	"github.com/keyraft/keyraft/cluster/logstore"
 	"github.com/keyraft/keyraft/fsm"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
+	"github.com/keyraft/keyraft/internal/limit/tick"
 	"github.com/keyraft/keyraft/storage"
 )
 
@@ -54,7 +55,8 @@ func (e *env) withTimeout(ctx context.Context, limit time.Duration) (context.Con
 	return ctx, func() { stop(); cancel() }
 }
 
-// restFor waits for d, and reports whether ctx is still active.
+// restFor waits for d, and reports whether ctx is still active. A multiple of tick.Grid ends up to one Grid
+// early, so that the loops of an idle node wake together.
 func restFor(ctx context.Context, d time.Duration) bool { return restUntil(ctx, nil, d) }
 
 // restUntil is like restFor, but a signal ends the wait early.
@@ -62,7 +64,7 @@ func restUntil(ctx context.Context, signal <-chan struct{}, d time.Duration) boo
 	select {
 	case <-ctx.Done():
 	case <-signal:
-	case <-time.After(d):
+	case <-tick.After(d):
 	}
 	return ctx.Err() == nil
 }

@@ -171,7 +171,12 @@ func (p *pools) forEach(do func(*gossip.Pool)) {
 
 func (p *pools) announceAll() { p.forEach((*gossip.Pool).AnnounceInfo) }
 
-func (p *pools) leaveAll() { p.forEach(func(g *gossip.Pool) { _ = g.Leave(2 * time.Second) }) }
+// leaveAll leaves both pools at once, because each takes several rounds of gossip.
+func (p *pools) leaveAll() {
+	var leaving sync.WaitGroup
+	p.forEach(func(g *gossip.Pool) { leaving.Go(func() { _ = g.Leave(2 * time.Second) }) })
+	leaving.Wait()
+}
 
 func (p *pools) close() { p.forEach(func(g *gossip.Pool) { _ = g.Close() }) }
 

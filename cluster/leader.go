@@ -185,7 +185,7 @@ func (n *Node) leaderJobs() []Job {
 	return append([]Job{
 		n.timekeeper.newClockJob(),
 		{Name: "expire", Every: 10 * time.Second, Run: n.leader.expireJob},
-		{Name: "promote", Every: 100 * time.Millisecond, Run: n.membership.promoteJob},
+		{Name: "promote", Every: 250 * time.Millisecond, Run: n.membership.promoteJob},
 		{Name: "settle", Every: 2 * time.Second, Run: n.membership.finishRemovalsJob},
 		{Name: "feature-level", Every: time.Second, Run: n.leader.raiseFeatureLevel},
 		{Name: "gossip-keys", Every: time.Second, Run: n.gossiper.gossipKeyJob},

@@ -14,6 +14,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/limit/tick"
 	"github.com/keyraft/keyraft/internal/net/member"
 )
 
@@ -147,7 +148,7 @@ func (g *Guard) Run(ctx context.Context, self string, voters func() []string) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(spaceEvery):
+		case <-tick.After(spaceEvery):
 		}
 	}
 }

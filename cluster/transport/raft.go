@@ -86,6 +86,7 @@ type RaftTransport struct {
 
 	contacts  contacts
 	distances distances
+	repeats   repeats
 
 	route      Route
 	ballot     Ballot

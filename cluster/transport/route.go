@@ -48,10 +48,16 @@ func (t *RaftTransport) AppendEntries(
 	if err != nil {
 		return err
 	}
+	if answer, ok := t.repeats.recall(id, at, req, t.heartbeatGap()); ok {
+		*resp = answer
+		return nil
+	}
 	sent := time.Now()
 	if err := t.appendAndTrack(id, at, req, resp); err != nil {
+		t.repeats.note(id, at, req, nil)
 		return err
 	}
+	t.repeats.note(id, at, req, resp)
 	t.distances.note(id, at, time.Since(sent))
 	t.contacts.note(string(id))
 	return nil

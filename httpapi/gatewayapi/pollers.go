@@ -12,6 +12,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/limit/tick"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/validation"
 )
@@ -265,7 +266,7 @@ func (p *Pollers) Run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(pruneInterval):
+		case <-tick.After(pruneInterval):
 		}
 	}
 }

@@ -115,6 +115,7 @@ var allowedImports = map[string][]string{
 	"internal/net/listen":        {},
 	"internal/crypto/peerproof":  {"internal/crypto/seal"},
 	"internal/crypto/tickets":    {},
+	"internal/limit/tick":        {},
 	"internal/limit/window":      {},
 	"internal/limit/bounded":     {},
 	"server/config":              {"internal/oauth", "internal/crypto/signers", "internal/net/outbound", "internal/net/member"},
@@ -173,8 +174,10 @@ var allowedImports = map[string][]string{
 	"loadtest/ceiling": {"internal/crypto/seal"},
 }
 
-// forEveryPackage lists the helpers for messages, errors and caches, which need no rule.
-var forEveryPackage = []string{"internal/l10n", "internal/validation", "internal/limit/bounded", "internal/net/retryafter"}
+// forEveryPackage lists the helpers for messages, errors, caches and timers, which need no rule.
+var forEveryPackage = []string{
+	"internal/limit/tick", "internal/l10n", "internal/validation", "internal/limit/bounded", "internal/net/retryafter",
+}
 
 // libraryOwners maps each restricted library to the packages that may import it.
 var libraryOwners = map[string][]string{

@@ -183,13 +183,11 @@ func (p *Pool) memberlistConfig() (*memberlist.Config, error) {
 	}
 	c.TCPTimeout = 5 * time.Second
 	c.DeadNodeReclaimTime = 30 * time.Second
-	if ip.IsLoopback() {
-		c = memberlist.DefaultLocalConfig()
-		p.intervals = intervals{announce: 20 * time.Millisecond, heads: 50 * time.Millisecond, rejoin: time.Second, rejoinMore: time.Second}
+	if ip.IsLoopback() { // failures can be judged sooner, but faster gossip would keep an idle node awake
+		p.intervals.rejoin, p.intervals.rejoinMore = 2*time.Second, 2*time.Second
 		c.TCPTimeout = 2 * time.Second
-		c.GossipInterval, c.PushPullInterval = 20*time.Millisecond, 2*time.Second
-		c.RetransmitMult = 4 // with the local default of 2, one of four members often misses a message
-		c.ProbeInterval, c.ProbeTimeout = 500*time.Millisecond, 250*time.Millisecond
+		c.SuspicionMult = 2
+		c.PushPullInterval = 15 * time.Second
 		c.DeadNodeReclaimTime = time.Second
 	}
 	c.Name = p.cfg.Name
