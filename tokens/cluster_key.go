@@ -3,12 +3,12 @@ package tokens
 import (
 	"fmt"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
+	"github.com/keyraft/keyraft/internal/limit/bounded"
 )
 
 // Names of the secret keys that all nodes share for hashing and encryption.
@@ -43,8 +43,7 @@ func NewClusterKey(ring *seal.Keyring, name string, version uint32, now time.Tim
 // once, and again after the cluster is restored from a backup.
 type ClusterKeys struct {
 	ring *seal.Keyring
-	mu   sync.Mutex // held while adding a key
-	keys atomic.Pointer[map[clusterKeyName]*seal.Key]
+	keys bounded.Map[clusterKeyName, *seal.Key]
 
 	// recent holds the versions of each key in SharedKeys for one view, because every request needs them. The
 	// map itself never changes.
@@ -67,7 +66,6 @@ type clusterKeyName struct {
 // NewClusterKeys returns an empty cache for the keys that all nodes share. ring decrypts the stored keys.
 func NewClusterKeys(ring *seal.Keyring) *ClusterKeys {
 	k := &ClusterKeys{ring: ring, recent: map[string]*atomic.Pointer[keyVersions]{}}
-	k.keys.Store(&map[clusterKeyName]*seal.Key{})
 	for _, name := range SharedKeys() {
 		k.recent[name] = new(atomic.Pointer[keyVersions])
 	}
@@ -122,7 +120,7 @@ func (k *ClusterKeys) openVersion(versions *keyVersions, i int) (*seal.Key, erro
 // KeyByVersion returns the given version of a key, regardless of its status. It does not allocate after the
 // first call.
 func (k *ClusterKeys) KeyByVersion(v *state.View, name string, version uint32) (*seal.Key, error) {
-	if key := (*k.keys.Load())[clusterKeyName{v.Epoch(), name, version}]; key != nil {
+	if key, ok := k.keys.Load(clusterKeyName{v.Epoch(), name, version}); ok {
 		return key, nil
 	}
 	for _, row := range v.ClusterKeys(name) {
@@ -160,7 +158,7 @@ func (k *ClusterKeys) forEachVersion(v *state.View, name string, retired bool, f
 
 func (k *ClusterKeys) open(epoch uint64, row *state.ClusterKey) (*seal.Key, error) {
 	at := clusterKeyName{epoch, row.GetName(), row.GetVersion()}
-	if key := (*k.keys.Load())[at]; key != nil {
+	if key, ok := k.keys.Load(at); ok {
 		return key, nil
 	}
 	plain, err := k.ring.Open(SealLabel(at.name, at.version), row.GetSealed())
@@ -171,16 +169,8 @@ func (k *ClusterKeys) open(epoch uint64, row *state.ClusterKey) (*seal.Key, erro
 		return nil, fmt.Errorf("version %d of cluster key %q has %d bytes, want %d: the state is damaged", at.version, at.name, len(plain), len(seal.Key{}))
 	}
 	key := seal.Key(plain)
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	next := make(map[clusterKeyName]*seal.Key)
-	for name, have := range *k.keys.Load() {
-		if name.epoch+1 >= epoch { // drop the keys of old epochs
-			next[name] = have
-		}
-	}
-	next[at] = &key
-	k.keys.Store(&next)
+	k.keys.Store(at, &key)
+	k.keys.Sweep(func(name clusterKeyName) bool { return name.epoch+1 >= epoch })
 	return &key, nil
 }
 

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -253,7 +255,7 @@ func (i *Introspector) recognizeToken(v *state.View, token string) (h *ownToken,
 	}
 	now := nowUnix(i.cfg.Now, v)
 	digest := i.seen.digestOf(token)
-	if g := i.seen.findEntry(&digest); g != nil {
+	if g, ok := i.seen.Load(digest); ok {
 		holds, err := i.isEntryCurrent(v, g)
 		switch {
 		case err != nil:
@@ -264,7 +266,7 @@ func (i *Introspector) recognizeToken(v *state.View, token string) (h *ownToken,
 			return &g.token, true, nil
 		}
 	}
-	g := &cacheEntry{digest: digest, epoch: v.Epoch()}
+	g := &cacheEntry{epoch: v.Epoch()}
 	var ok bool
 	if IsOpaque(token) {
 		isOwn, ok, err = i.findOpaque(v, token, now, g)
@@ -277,14 +279,15 @@ func (i *Introspector) recognizeToken(v *state.View, token string) (h *ownToken,
 	if g.token.claims.More {
 		g.token.login = loginOf(g.token.claims.Raw)
 	}
-	i.seen.storeEntry(g)
+	g.left = g.token.claims.Expires - now
+	i.seen.Store(digest, g)
 	return &g.token, true, nil
 }
 
 // findToRevoke is findToken for a token that is about to be revoked. It does not cache a JWT, and it leaves out
 // the JWT's login claims.
 func (i *Introspector) findToRevoke(v *state.View, token string) (*ownToken, error) {
-	if digest := i.seen.digestOf(token); IsOpaque(token) || i.seen.findEntry(&digest) != nil {
+	if _, isCached := i.seen.Load(i.seen.digestOf(token)); isCached || IsOpaque(token) {
 		return i.findToken(v, token)
 	}
 	g := &cacheEntry{}
@@ -324,7 +327,7 @@ func (i *Introspector) findJWT(v *state.View, token string, now int64, g *cacheE
 	if t.Check(verify.Expect{Type: oauth.TypAccessToken, Own: true, Now: now}) != nil || now >= t.Claims.Expires {
 		return true, false, nil
 	}
-	g.token = ownToken{tenant: tenant, claims: t.Claims}
+	g.token, g.size = ownToken{tenant: tenant, claims: t.Claims}, len(t.Claims.Raw)
 	return true, true, nil
 }
 
@@ -349,6 +352,7 @@ func (i *Introspector) findOpaque(v *state.View, token string, now int64, g *cac
 	case failed != nil || row == nil || now >= row.GetExpiresAt():
 		return true, false, nil
 	}
+	g.size = proto.Size(row)
 	g.token = ownToken{row.GetTenant(), verify.Claims{
 		Issuer: row.GetIssuer(), Subject: row.GetSubject(), ClientID: row.GetClientId(), JTI: row.GetId(),
 		Audience: row.GetAudience(), Scope: row.GetScope(), IssuedAt: row.GetIssuedAt(), Expires: row.GetExpiresAt(),

@@ -5,13 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"sync"
 	"sync/atomic"
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/crypto/signers"
+	"github.com/keyraft/keyraft/internal/limit/bounded"
 	"github.com/keyraft/keyraft/internal/limit/fairshare"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/verify"
@@ -29,15 +29,13 @@ type SigningKeys struct {
 	// Signers holds the node's external signers. Set it before first use.
 	Signers signers.Set
 
-	mu   sync.Mutex // held while replacing an entry
-	sets atomic.Pointer[map[string]*keySet]
+	mu   sync.Mutex                   // held while replacing an entry
+	sets bounded.Map[string, *keySet] // by tenant
 }
 
 // NewSigningKeys returns an empty signing key cache. ring decrypts the stored private keys.
 func NewSigningKeys(ring *seal.Keyring) *SigningKeys {
-	s := &SigningKeys{ring: ring, rsaQueue: newRSAQueue(), issued: new(issuedTokens)}
-	s.sets.Store(&map[string]*keySet{})
-	return s
+	return &SigningKeys{ring: ring, rsaQueue: newRSAQueue(), issued: new(issuedTokens)}
 }
 
 // RSALoad returns the number of RSA signatures in progress or queued on this node, and the total number
@@ -67,7 +65,7 @@ func (s *SigningKeys) keySetOf(v *state.View, tenant string) (*keySet, error) {
 	if !ok {
 		return nil, oauth.TemporarilyUnavailable.With("the cluster is not bootstrapped yet; try again shortly").WithRetryAfter(1)
 	}
-	have := (*s.sets.Load())[tenant]
+	have, _ := s.sets.Load(tenant)
 	fits := have != nil && have.epoch == v.Epoch() && have.cluster == cluster
 	if fits && have.currentAt.Load() == v.Index() {
 		return have, nil
@@ -125,9 +123,7 @@ func newKeySet(v *state.View, tenant string, cluster *state.Cluster, generation 
 func (s *SigningKeys) cacheKeySet(tenant string, newSet *keySet) *keySet {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	all := *s.sets.Load()
-	have := all[tenant]
-	if have != nil {
+	if have, ok := s.sets.Load(tenant); ok {
 		for i := range newSet.active {
 			if newSet.active[i] == nil || have.active[i] == nil || newSet.active[i].GetId() != have.active[i].GetId() {
 				continue
@@ -140,10 +136,7 @@ func (s *SigningKeys) cacheKeySet(tenant string, newSet *keySet) *keySet {
 			return newSet // older than the cached set; use it for this request only
 		}
 	}
-	next := make(map[string]*keySet, len(all)+1)
-	maps.Copy(next, all)
-	next[tenant] = newSet
-	s.sets.Store(&next)
+	s.sets.Store(tenant, newSet)
 	return newSet
 }
 

@@ -7,6 +7,8 @@ import (
 	"net/netip"
 	"sync"
 	"time"
+
+	"github.com/keyraft/keyraft/internal/limit/bounded"
 )
 
 const (
@@ -27,7 +29,7 @@ type names struct {
 	stop   context.CancelFunc
 
 	mu    sync.Mutex
-	hosts map[string]*hostName
+	hosts bounded.Map[string, *hostName]
 }
 
 // hostName holds what is known about one name. names.mu guards its fields.
@@ -39,21 +41,14 @@ type hostName struct {
 
 func newNames(lookup func(ctx context.Context, host string) ([]string, error)) *names {
 	ctx, stop := context.WithCancel(context.Background())
-	return &names{lookup: lookup, ctx: ctx, stop: stop, hosts: map[string]*hostName{}}
+	return &names{lookup: lookup, ctx: ctx, stop: stop, hosts: bounded.Map[string, *hostName]{Max: maxNames}}
 }
 
 // startLookup starts a lookup of host unless one is running. The channel is closed when that lookup ends.
 func (s *names) startLookup(host string) (*hostName, <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	h := s.hosts[host]
-	if h == nil {
-		if len(s.hosts) >= maxNames {
-			clear(s.hosts)
-		}
-		h = &hostName{}
-		s.hosts[host] = h
-	}
+	h, _ := s.hosts.LoadOrStore(host, &hostName{})
 	if h.running != nil {
 		return h, h.running
 	}

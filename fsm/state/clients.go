@@ -2,21 +2,24 @@ package state
 
 import (
 	"fmt"
-	"sync/atomic"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/internal/limit/bounded"
 )
 
-// clientSlots is the maximum number of decoded client records in the cache. Each takes about 1 KiB.
-const clientSlots = 32768
+// maxDecodedClients is the maximum number of decoded client records in the cache. Each takes about 2 KiB.
+const maxDecodedClients = 32768
 
-// clientCache is a fixed-size cache of decoded client records. It is never stale, because a hit requires the
-// encoded bytes to match exactly. It is safe for concurrent use.
+// clientCache caches decoded client records. It is never stale, because a hit requires the encoded bytes to
+// match exactly. It is safe for concurrent use.
 type clientCache struct {
-	slots    [clientSlots]atomic.Pointer[decodedClient]
+	clients  bounded.Map[string, *decodedClient]  // by the row's key
 	patterns bounded.Map[string, *tenantPatterns] // by tenant
+}
+
+func newClientCache() *clientCache {
+	return &clientCache{clients: bounded.Map[string, *decodedClient]{Max: maxDecodedClients}}
 }
 
 type decodedClient struct {
@@ -26,23 +29,13 @@ type decodedClient struct {
 
 // getOrDecode returns the decoded client for an encoded row, from the cache if possible.
 func (c *clientCache) getOrDecode(row string) *Client {
-	slot := &c.slots[slotOf(rowKey(row))]
-	if d := slot.Load(); d != nil && d.row == row { // usually the same pointer, so no bytes are compared
+	if d, ok := c.clients.Load(rowKey(row)); ok && d.row == row { // usually the same pointer, so no bytes are compared
 		return &d.client
 	}
 	d := &decodedClient{row: row}
 	decodeInto(&d.client, row)
-	slot.Store(d)
+	c.clients.Store(rowKey(row), d)
 	return &d.client
-}
-
-// slotOf maps a key to a cache slot with FNV-1a.
-func slotOf(key string) uint32 {
-	h := uint32(2166136261)
-	for i := range len(key) {
-		h = (h ^ uint32(key[i])) * 16777619
-	}
-	return h % clientSlots
 }
 
 func decodeClient(row string) *Client {

@@ -215,24 +215,13 @@ func TestLookingUpARowAllocatesNothing(t *testing.T) {
 	assert.Zero(t, testing.AllocsPerRun(100, func() { tree.get(key) }))
 }
 
-// TestClientsThatShareASlotTakeTurns checks that a view gets its own row's client even if another client uses
-// the same cache slot.
-func TestClientsThatShareASlotTakeTurns(t *testing.T) {
+func TestEachViewGetsItsOwnVersionOfAClient(t *testing.T) {
 	t.Parallel()
-	cache := &clientCache{}
-	byslot := map[uint32]string{}
-	var a, b string
-	for i := 0; b == ""; i++ {
-		key := fmt.Sprint("client ", i)
-		if other, ok := byslot[slotOf(key)]; ok {
-			a, b = other, key
-		}
-		byslot[slotOf(key)] = key
-	}
+	cache := newClientCache()
 	rowOf := func(key string, generation uint64) string {
 		return makeRow([]byte(key), encode(&Client{Id: key, Generation: generation}))
 	}
-	old, now, other := rowOf(a, 1), rowOf(a, 2), rowOf(b, 3)
+	old, now, other := rowOf("a", 1), rowOf("a", 2), rowOf("b", 3)
 	for range 3 {
 		for row, want := range map[string]uint64{old: 1, now: 2, other: 3} {
 			c := cache.getOrDecode(row)

@@ -70,7 +70,7 @@ func (v *View) HostIssuer(tenant string) string {
 
 // Load builds the first View from a newly opened store. An empty store gives a View at index 0.
 func Load(db *storage.DB) (*View, error) {
-	v := &View{db: db, decoded: &clientCache{}}
+	v := &View{db: db, decoded: newClientCache()}
 	raw, err := db.Get(keyApplied)
 	switch {
 	case errors.Is(err, storage.ErrNotFound):

@@ -1,7 +1,6 @@
 package pending
 
 import (
-	"fmt"
 	"math"
 	"strings"
 	"testing"
@@ -83,24 +82,4 @@ func TestUserCodesAreHardToGuess(t *testing.T) {
 	guesses := 2 * maxWrongOfTenant
 	assert.LessOrEqual(t, float64(guesses), math.Pow(20, userCodeLength)/math.Pow(2, 32),
 		"%d guesses are too many for %d letters", guesses, userCodeLength)
-}
-
-// TestPollsAreBounded checks that a node tracks a limited number of polls and falls back to the replicated
-// state for the rest.
-func TestPollsAreBounded(t *testing.T) {
-	t.Parallel()
-	var p polls
-	now := time.Unix(1_700_000_000, 0)
-	for i := range maxRemembered {
-		p.recordPoll(fmt.Sprint(i), now, now.Add(time.Duration(i%2)*time.Minute))
-	}
-	p.recordPoll("one more", now.Add(time.Second), now.Add(time.Minute))
-	n := len(p.last)
-	assert.Equal(t, maxRemembered/2+1, n, "%d are remembered after those that were over had to go", n)
-	_, known := p.recordPoll("1", now, now)
-	assert.True(t, known, "one that still waits was forgotten")
-	for i := range maxRemembered {
-		p.recordPoll(fmt.Sprint("more", i), now, now.Add(time.Hour))
-	}
-	assert.LessOrEqual(t, len(p.last), maxRemembered)
 }

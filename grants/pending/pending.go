@@ -24,6 +24,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
+	"github.com/keyraft/keyraft/internal/limit/bounded"
 	"github.com/keyraft/keyraft/internal/limit/window"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/tokens"
@@ -63,7 +64,7 @@ type Config struct {
 // Requests stores and finds device and CIBA requests, and records the user's approval or denial.
 type Requests struct {
 	cfg        Config
-	polls      polls
+	polls      *bounded.Map[string, time.Time]
 	starts     window.Window // new requests per address
 	wrongCodes window.Window // wrong user codes per address
 }
@@ -76,6 +77,7 @@ func New(cfg Config) (*Requests, error) {
 		return nil, errors.New("pending: every field of Config is required")
 	}
 	return &Requests{
+		polls:      newPolls(),
 		cfg:        cfg,
 		starts:     window.Window{Duration: time.Minute},
 		wrongCodes: window.Window{Duration: attemptWindow},

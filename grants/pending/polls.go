@@ -3,15 +3,12 @@ package pending
 import (
 	"context"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/internal/limit/bounded"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
-
-// maxRemembered limits the number of requests whose last poll a node tracks in memory.
-const maxRemembered = 1 << 16
 
 // maxInterval is the longest polling interval, in seconds. Once a request has reached it, an early poll gets
 // slow_down but no longer increases the stored interval.
@@ -20,44 +17,22 @@ const maxInterval = 60
 // pollSlack is how early a poll may arrive, to allow for network jitter.
 const pollSlack = time.Second
 
-// polls records when a client last polled this node for each pending device or CIBA request.
-type polls struct {
-	mu   sync.Mutex
-	last map[string]poll
-}
+// pollMemory is how long a node remembers a poll. If it has forgotten one, the next poll costs a write.
+const pollMemory = 10 * maxInterval * time.Second
 
-type poll struct{ at, ends time.Time }
-
-// recordPoll records a poll of the request with this key and returns the time since the previous poll. ends
-// is the request's expiry. known is false if this node has seen no earlier poll.
-func (p *polls) recordPoll(key string, now, ends time.Time) (since time.Duration, known bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	before, known := p.last[key]
-	if !known && len(p.last) >= maxRemembered {
-		for k, v := range p.last {
-			if !v.ends.After(now) {
-				delete(p.last, k)
-			}
-		}
-		if len(p.last) >= maxRemembered {
-			clear(p.last) // the next poll of each request then costs a write
-		}
-	}
-	if p.last == nil {
-		p.last = make(map[string]poll)
-	}
-	p.last[key] = poll{now, ends}
-	return now.Sub(before.at), known
+// newPolls returns the record of when a client last polled this node for each pending device or CIBA request.
+func newPolls() *bounded.Map[string, time.Time] {
+	return &bounded.Map[string, time.Time]{Lifetime: func(time.Time) time.Duration { return pollMemory }}
 }
 
 // handlePoll answers a client's poll of a pending device or CIBA request with authorization_pending,
 // slow_down or expired_token. Only one node measures the time between a request's polls. The command from
 // newPoll makes this node that one or, if quick is set, records that the poll came too early.
 func (r *Requests) handlePoll(ctx context.Context, req Request, hash []byte, newPoll func(quick bool) command.Command) error {
-	since, known := r.polls.recordPoll(string(hash), r.cfg.Now(), time.Unix(req.GetExpiresAt(), 0))
+	now := r.cfg.Now()
+	before, known := r.polls.Swap(string(hash), now)
 	known = known && req.GetPolledBy() == r.cfg.Node
-	isEarly := known && since < time.Duration(req.GetInterval())*time.Second-pollSlack
+	isEarly := known && now.Sub(before) < time.Duration(req.GetInterval())*time.Second-pollSlack
 	switch {
 	case known && !isEarly:
 		return errPending()

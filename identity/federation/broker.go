@@ -96,7 +96,7 @@ func New(cfg Config) (*Broker, error) {
 	}
 	l := &Broker{cfg: cfg}
 	l.documents.now = cfg.Now
-	l.documents.byURL.MaxEntries = maxDocuments
+	l.documents.byURL.Max = maxDocuments
 	l.keySets = verify.RemoteSets{Fetch: cfg.Outbound.Get, Now: cfg.Now, Failed: cfg.Failed, Skipped: cfg.KeySkipped}
 	return l, nil
 }

@@ -1,26 +1,32 @@
 package verify
 
 import (
-	"maps"
-	"sync/atomic"
+	"sync"
+
+	"github.com/keyraft/keyraft/internal/limit/bounded"
 )
 
-// maxKeySets limits the number of parsed sets that KeySets caches.
-const maxKeySets = 1024
+// maxKeySetBytes limits the memory of KeySets. It is enough for about 50,000 sets with one EC key.
+const maxKeySetBytes = 64 << 20
+
+// estimateSetBytes returns about how much memory a JWK set takes in a cache, with its text of this length.
+func estimateSetBytes(length int) int { return 1024 + 2*length }
 
 // KeySets caches parsed JWK sets by their JSON text, because parsing is slow. The zero value is ready to use
 // and safe for concurrent use.
 type KeySets struct {
-	cache atomic.Pointer[map[string]*KeySet]
+	setup sync.Once
+	cache bounded.Map[string, *KeySet]
 }
 
 // ParseCached returns the parsed JWK set, from the cache if possible. Errors wrap ErrKey.
 func (k *KeySets) ParseCached(jwks []byte) (*KeySet, error) {
-	var cache map[string]*KeySet
-	if p := k.cache.Load(); p != nil {
-		cache = *p
-	}
-	if set := cache[string(jwks)]; set != nil {
+	k.setup.Do(func() {
+		k.cache.Max = maxKeySetBytes
+		k.cache.Weigh = func(text string, _ *KeySet) int { return estimateSetBytes(len(text)) }
+	})
+	text := string(jwks)
+	if set, ok := k.cache.Load(text); ok {
 		return set, nil
 	}
 	keys, err := ParseJWKS(jwks)
@@ -31,11 +37,6 @@ func (k *KeySets) ParseCached(jwks []byte) (*KeySet, error) {
 	if err != nil {
 		return nil, err
 	}
-	next := make(map[string]*KeySet, len(cache)+1)
-	if len(cache) < maxKeySets {
-		maps.Copy(next, cache)
-	}
-	next[string(jwks)] = set
-	k.cache.Store(&next) // a concurrent addition may be lost; it is parsed again later
+	k.cache.Store(text, set)
 	return set, nil
 }

@@ -19,8 +19,8 @@ const (
 	staleKeys = time.Hour
 	// coolDown is the minimum time between two fetches of one key set.
 	coolDown = 30 * time.Second
-	// maxFetched limits the number of cached sets.
-	maxFetched = 1024
+	// maxFetchedBytes limits the memory of the cached sets. It is enough for about 100,000 sets with one EC key.
+	maxFetchedBytes = 128 << 20
 	// MaxRemoteSet limits the bytes of one fetched set.
 	MaxRemoteSet = 64 << 10
 	// maxTenantFetches limits one tenant's concurrent fetches, and maxWaitingFetches the queue of all tenants.
@@ -130,7 +130,8 @@ func (r *RemoteSets) findOrFetch(ctx context.Context, source Source, verifies bo
 		return fetchedSet{}, ErrNoSet
 	}
 	r.setup.Do(func() {
-		r.sets.MaxEntries = maxFetched
+		r.sets.Max = maxFetchedBytes
+		r.sets.Weigh = func(key fetchcache.Key, s fetchedSet) int { return len(key.URL) + estimateSetBytes(len(s.document)) }
 		r.queue = fairshare.New(maxTenantFetches, maxWaitingFetches)
 	})
 	var now time.Time

@@ -190,6 +190,7 @@ var libraryOwners = map[string][]string{
 	"github.com/valyala/fasthttp": {"httpapi", "httpapi/access", "httpapi/wso2", "httpapi/devapi", "httpapi/oauthapi",
 		"httpapi/adminapi", "httpapi/gatewayapi", "httpapi/opsapi", "httpapi/pages", "httpapi/portal",
 		"server/forwardauth", "internal/loadgen", "loadtest/ceiling"},
+	"github.com/maypok86/otter":    {"internal/limit/bounded"},
 	"github.com/spf13/cobra":       {"cmd/keyraft/internal/cli"},
 	"github.com/ebitengine/purego": {"internal/crypto/signers/native"},
 	"github.com/HdrHistogram":      {"internal/loadgen"},

@@ -16,17 +16,27 @@ type Key struct{ Tenant, URL string }
 // Cache maps keys to fetched values. A missing entry reads as the zero V. The zero Cache is empty and has no
 // limit. It is safe for concurrent use.
 type Cache[V any] struct {
-	// MaxEntries limits the number of entries, unless it is 0. Set it before the first use.
-	MaxEntries int
+	// Max limits the total weight of the entries, unless it is 0. Set it and Weigh before the first use.
+	Max int
+	// Weigh returns the positive weight of an entry, such as its bytes. If it is nil, each entry weighs 1.
+	Weigh func(Key, V) int
 
 	mu      sync.Mutex
-	entries map[Key]entry[V]
+	shares  map[string]share[V] // by tenant
+	weight  int
 	flights map[Key]*Flight[V]
 	stores  uint64 // counts the stored values, to order them by age
 }
 
+// share holds the entries of one tenant.
+type share[V any] struct {
+	entries map[string]entry[V] // by URL
+	weight  int
+}
+
 type entry[V any] struct {
 	value  V
+	weight int
 	serial uint64
 }
 
@@ -68,13 +78,13 @@ func (c *Cache[V]) Get(ctx context.Context, key Key, isCurrent func(V) bool, fet
 func (c *Cache[V]) Begin(key Key, wantsFetch func(old V, isRunning bool) bool) (old V, flight *Flight[V], isOwner bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	old = c.entries[key].value
+	old = c.shares[key.Tenant].entries[key.URL].value
 	flight, isRunning := c.flights[key]
 	if !wantsFetch(old, isRunning) {
 		return old, nil, false
 	}
 	if c.flights == nil {
-		c.entries, c.flights = map[Key]entry[V]{}, map[Key]*Flight[V]{}
+		c.shares, c.flights = map[string]share[V]{}, map[Key]*Flight[V]{}
 	}
 	if !isRunning {
 		flight = &Flight[V]{Done: make(chan struct{})}
@@ -88,11 +98,7 @@ func (c *Cache[V]) Finish(key Key, value V, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if err == nil {
-		if _, ok := c.entries[key]; !ok && c.MaxEntries > 0 && len(c.entries) >= c.MaxEntries {
-			c.evict()
-		}
-		c.stores++
-		c.entries[key] = entry[V]{value, c.stores}
+		c.store(key, value)
 	}
 	flight := c.flights[key]
 	delete(c.flights, key)
@@ -104,35 +110,76 @@ func (c *Cache[V]) Finish(key Key, value V, err error) {
 func (c *Cache[V]) Delete(key Key) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	delete(c.entries, key)
+	c.remove(key)
 }
 
 // Sweep removes the entries that keep rejects. keep may change the value, and runs under the cache's lock.
 func (c *Cache[V]) Sweep(keep func(Key, *V) bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for key, e := range c.entries {
-		if keep(key, &e.value) {
-			c.entries[key] = e
-		} else {
-			delete(c.entries, key)
+	for tenant, s := range c.shares {
+		for url, e := range s.entries {
+			if key := (Key{tenant, url}); keep(key, &e.value) {
+				s.entries[url] = e
+			} else {
+				c.remove(key)
+			}
 		}
 	}
 }
 
-// evict removes the oldest entry of the tenant that has the most entries. The caller must hold c.mu.
+// store makes room for value and stores it. The caller must hold c.mu, as for remove and evict.
+func (c *Cache[V]) store(key Key, value V) {
+	weight := 1
+	if c.Weigh != nil {
+		weight = c.Weigh(key, value)
+	}
+	c.remove(key)
+	for c.Max > 0 && c.weight > 0 && c.weight+weight > c.Max {
+		c.evict()
+	}
+	s := c.shares[key.Tenant]
+	if s.entries == nil {
+		s.entries = map[string]entry[V]{}
+	}
+	c.stores++
+	s.entries[key.URL] = entry[V]{value, weight, c.stores}
+	s.weight += weight
+	c.weight += weight
+	c.shares[key.Tenant] = s
+}
+
+func (c *Cache[V]) remove(key Key) {
+	s := c.shares[key.Tenant]
+	weight := s.entries[key.URL].weight
+	delete(s.entries, key.URL)
+	s.weight -= weight
+	c.weight -= weight
+	if len(s.entries) == 0 {
+		delete(c.shares, key.Tenant)
+	} else {
+		c.shares[key.Tenant] = s
+	}
+}
+
+// evict removes the older of two random entries of the tenant that takes the most room. If it always took the
+// oldest, URLs that are asked for in turns would all miss as soon as there is one too many.
 func (c *Cache[V]) evict() {
-	counts, largest := map[string]int{}, ""
-	for key := range c.entries {
-		if counts[key.Tenant]++; counts[key.Tenant] > counts[largest] {
-			largest = key.Tenant
+	var victim Key
+	var largest share[V]
+	for tenant, s := range c.shares {
+		if s.weight > largest.weight {
+			victim.Tenant, largest = tenant, s
 		}
 	}
-	victim, oldest := Key{}, c.stores
-	for key, e := range c.entries {
-		if key.Tenant == largest && e.serial <= oldest {
-			victim, oldest = key, e.serial
+	oldest, seen := c.stores, 0
+	for url, e := range largest.entries {
+		if e.serial <= oldest {
+			victim.URL, oldest = url, e.serial
+		}
+		if seen++; seen == 2 {
+			break
 		}
 	}
-	delete(c.entries, victim)
+	c.remove(victim)
 }

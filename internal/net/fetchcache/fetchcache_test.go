@@ -2,8 +2,7 @@ package fetchcache
 
 import (
 	"context"
-	"maps"
-	"slices"
+	"strconv"
 	"testing"
 	"testing/synctest"
 
@@ -17,14 +16,27 @@ func isSet(n int) bool             { return n != 0 }
 func never(int) bool               { return false }
 func increment(n int) (int, error) { return n + 1, nil }
 
-func TestFullCacheEvictsOldestEntryOfLargestTenant(t *testing.T) {
-	c := Cache[int]{MaxEntries: 3}
+func TestFullCacheEvictsFromLargestTenant(t *testing.T) {
+	c := Cache[int]{Max: 3}
 	for _, key := range []Key{{"quiet", "a"}, {"loud", "a"}, {"loud", "b"}, {"loud", "a"}, {"loud", "c"}} {
 		_, err := c.Get(t.Context(), key, never, increment)
 		require.NoError(t, err)
 	}
-	assert.ElementsMatch(t, []Key{{"quiet", "a"}, {"loud", "a"}, {"loud", "c"}}, slices.Collect(maps.Keys(c.entries)))
+	var kept []Key
+	c.Sweep(func(key Key, _ *int) bool { kept = append(kept, key); return true })
+	assert.ElementsMatch(t, []Key{{"quiet", "a"}, {"loud", "a"}, {"loud", "c"}}, kept)
 	assert.Empty(t, c.flights)
+}
+
+func TestAFewURLsTooManyCostFewFetches(t *testing.T) {
+	c := Cache[int]{Max: 10_000, Weigh: func(Key, int) int { return 10 }}
+	const urls, rounds = 1020, 10
+	for i := range urls * rounds {
+		_, err := c.Get(t.Context(), Key{URL: strconv.Itoa(i % urls)}, isSet, increment)
+		require.NoError(t, err)
+	}
+	assert.Less(t, int(c.stores), urls*rounds/3)
+	assert.Len(t, c.shares[""].entries, 1000)
 }
 
 func TestFailedFetchKeepsCachedValue(t *testing.T) {
@@ -35,7 +47,7 @@ func TestFailedFetchKeepsCachedValue(t *testing.T) {
 	assert.ErrorIs(t, err, assert.AnError)
 	assert.Equal(t, 1, got)
 	assert.Panics(t, func() { c.Get(t.Context(), Key{}, never, func(int) (int, error) { panic("fetch") }) })
-	assert.Equal(t, 1, c.entries[Key{}].value)
+	assert.Equal(t, 1, c.shares[""].entries[""].value)
 	assert.Empty(t, c.flights)
 }
 

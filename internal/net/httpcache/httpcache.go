@@ -104,7 +104,7 @@ type entry struct {
 // New returns an empty Cache. validate decides whether a fetched body may be used and cached.
 func New(fetch Fetch, validate func(url string, body []byte) error, now func() time.Time) *Cache {
 	c := &Cache{fetch: fetch, validate: validate, now: now}
-	c.entries.MaxEntries = maxEntries
+	c.entries.Max = maxEntries
 	c.perAddress.Duration = rateWindow
 	c.perTenant.Duration = rateWindow
 	for _, l := range []*limits{&c.known, &c.unknown} {

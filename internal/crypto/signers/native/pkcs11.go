@@ -22,6 +22,7 @@ import (
 	"unsafe"
 
 	"github.com/keyraft/keyraft/internal/crypto/signers/wire"
+	"github.com/keyraft/keyraft/internal/limit/bounded"
 )
 
 const (
@@ -76,7 +77,7 @@ func loadPKCS11(setup wire.Setup) (_ *library, err error) {
 		if err := m.call(cOpenSession, slot, ckfSerialSession|ckfRWSession, 0, 0, uintptr(unsafe.Pointer(&handle))); err != nil {
 			return nil, fmt.Errorf("open %d sessions: %w", setup.Sessions, err)
 		}
-		lib.sessions = append(lib.sessions, &deviceSession{module: m, slot: slot, handle: handle, keys: map[string]uintptr{}})
+		lib.sessions = append(lib.sessions, &deviceSession{module: m, slot: slot, handle: handle, keys: bounded.Map[string, uintptr]{Max: maxHandles}})
 	}
 	if err := m.logIn(handle, setup.PINFile); err != nil { // one login covers all sessions
 		return nil, err
@@ -165,7 +166,7 @@ func isAny(err error, values ...returnValue) bool {
 type deviceSession struct {
 	*module
 	slot, handle uintptr
-	keys         map[string]uintptr // handles of private keys, by label and ID
+	keys         bounded.Map[string, uintptr] // handles of private keys, by label and ID
 }
 
 func (s *deviceSession) answer(req *wire.Request) (reply wire.Reply, err error) {
@@ -215,12 +216,12 @@ func (s *deviceSession) sign(req *wire.Request) ([]byte, error) {
 		return nil, errors.New("the request to sign is incomplete")
 	}
 	name := req.Label + "\x00" + string(req.Key)
-	if key, ok := s.keys[name]; ok {
+	if key, ok := s.keys.Load(name); ok {
 		signature, err := s.signWith(key, alg, req.Data)
 		if err == nil {
 			return signature, nil
 		}
-		delete(s.keys, name)
+		s.keys.Delete(name)
 		if !isAny(err, ckrKeyHandleInvalid, ckrObjectHandleInvalid) {
 			return nil, err
 		}
@@ -232,10 +233,7 @@ func (s *deviceSession) sign(req *wire.Request) ([]byte, error) {
 	if len(found) == 0 {
 		return nil, fmt.Errorf("the device has no key with the ID %x and the label %s", req.Key, req.Label)
 	}
-	if len(s.keys) >= maxHandles {
-		clear(s.keys)
-	}
-	s.keys[name] = found[0]
+	s.keys.Store(name, found[0])
 	return s.signWith(found[0], alg, req.Data)
 }
 
