@@ -193,6 +193,15 @@ func (a *Authenticator) Reauthenticate(ctx context.Context, v *state.View, r *Re
 	return nil
 }
 
+// CatchUp calls Reauthenticate if latest has an event, such as a revocation, or a change of the client or its tenant
+// that p.View lacks. Other writes are no reason to check a signature or a slow hash again.
+func (a *Authenticator) CatchUp(ctx context.Context, latest *state.View, r *Request, p *Authenticated) error {
+	if latest.Head() == p.View.Head() && !recordsDiffer(p.View, latest, r.Tenant, p.Client.GetId(), p.Client, true) {
+		return nil
+	}
+	return a.Reauthenticate(ctx, latest, r, p)
+}
+
 // ConsumeAssertion marks the client assertion in p, if any, as used on all nodes. Call it after all other
 // checks and before acting on the request. After a success, further calls with p do nothing. It returns
 // invalid_client for a replayed assertion, or the error of the Raft write.

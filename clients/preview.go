@@ -77,6 +77,9 @@ func (r *Registration) collectWarnings() []*validation.FieldError {
 	if r.AccessTokenTyp == oauth.TypJWT {
 		w = append(w, metadataError("access_token_typ", PlainTypWarning()))
 	}
+	if r.TokenReuse && r.GrantTypes != nil && !r.hasGrant(oauth.GrantClientCredentials) {
+		w = append(w, metadataError("token_reuse", l10n.New("token_reuse: only the client credentials grant reuses tokens; add it to grant_types, or turn this off")))
+	}
 	if r.AudienceIsEndpoint {
 		w = append(w, metadataError("assertion_audience_token_endpoint", l10n.New("assertion_audience_token_endpoint: assertions with the token endpoint as audience are accepted and audited; have the client use the issuer as aud, then turn this off (RFC 7523 as revised)")))
 	}

@@ -42,6 +42,11 @@ func (n *Node) chooseView(ctx context.Context, f state.Freshness) (*state.View, 
 	switch since, monotonic := f.MinHead(); {
 	case f.IsStale():
 		return n.fsm.View(), nil
+	case f.IsPrompt():
+		if !n.reader.confirmPromptly() {
+			return nil, command.ErrUnavailable
+		}
+		return n.localView()
 	case f.IsLinearizable():
 		if err := n.reader.confirmFresh(ctx); err != nil {
 			return nil, err
@@ -165,6 +170,30 @@ func (r *reader) confirmFast() bool {
 	}
 	r.markFresh(asked.readResult)
 	return true
+}
+
+// promptTimeout is about how long a read with state.LinearizablePromptly waits. It allows for a leader in another
+// region.
+const promptTimeout = 500 * time.Millisecond
+
+// confirmPromptly asks once for Raft's read index, and reports whether this node has applied it in time.
+func (r *reader) confirmPromptly() bool {
+	asked, err := r.joinRound()
+	if err != nil {
+		return false
+	}
+	for range promptTimeout / fastPathTimeout {
+		if _, isDone := receiveBriefly(&r.timers, asked.done); !isDone {
+			continue
+		}
+		if asked.err != nil {
+			return false
+		}
+		if r.progress.waitBriefly(&r.timers, asked.index) {
+			return true
+		}
+	}
+	return false
 }
 
 // markFresh records that this node's state was up to date at got.sent, the time when the node asked the

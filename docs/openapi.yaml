@@ -12104,6 +12104,7 @@ components:
           backchannel_authentication_request_signing_alg: {type: string, enum: [ES256, ES384, ES512, EdDSA, Ed25519, PS256, PS384, PS512, RS256, RS384, RS512], description: 'If set, the client must sign its CIBA requests with this algorithm'}
           require_pkce: {type: boolean, description: Always true for public clients}
           pkce_plain_allowed: {type: boolean, description: Allows the `code_challenge_method` `plain` if the tenant has `wso2_compatibility`}
+          token_reuse: {type: boolean, description: A node answers a repeated client credentials request with the same token while more than half of its life is left}
           access_token_profile: {type: string, enum: [wso2, keycloak], description: "Adds WSO2's claims, such as `aut`, or Keycloak's, such as `realm_access`"}
           require_pushed_authorization_requests: {type: boolean}
           require_signed_request_object: {type: boolean}

@@ -29,6 +29,7 @@ const maxSubject = 255
 // assertions validates JWTs from trusted issuers. It is safe for concurrent use.
 type assertions struct {
 	keys         *issuerKeys
+	signatures   *verify.SignatureCache // a workload presents the same JWT until it expires
 	now          func() time.Time
 	tokenPath    string
 	ownIssuer    func(v *state.View, tenant string) (string, error)
@@ -41,6 +42,7 @@ func newAssertions(cfg *Config) *assertions {
 	return &assertions{
 		keys: &issuerKeys{access: cfg.IssuerAccess, remote: verify.RemoteSets{Failed: cfg.KeysFailed, Skipped: cfg.KeySkipped, Now: cfg.Now}},
 		now:  cfg.Now, tokenPath: cfg.TokenPath, ownIssuer: cfg.Keys.Issuer, onOpenIssuer: cfg.OnOpenIssuer, isRevoked: cfg.IsRevokedExternal,
+		signatures: verify.NewSignatureCache(),
 	}
 }
 
@@ -52,6 +54,9 @@ type assertion struct {
 	issuedAt int64                      // Unix seconds; 0 if unknown
 	expires  int64                      // Unix seconds
 	use      OneTime                    // zero if the assertion may be used again
+
+	candidates []*state.TrustedIssuer // the records among which issuer was found
+	text       string                 // the JWT, if it has named the request's client
 
 	// resolveSubject fills in the following fields.
 	subject      string      // as its issuer names it
@@ -101,18 +106,29 @@ type jwtUse struct {
 
 // read validates a JWT assertion for the request's client, and resolves its subject.
 func (a *assertions) read(ctx context.Context, in *Input, text string, use jwtUse) (*assertion, error) {
+	x, err := a.verifyOnce(ctx, in, text, use)
+	if err != nil {
+		return nil, err
+	}
+	if err := checkPossession(x.claims.Bound, x.claims.JKT, x.claims.X5T, in, use.code); err != nil {
+		return nil, err
+	}
+	return x, a.resolveSubject(in, x, use.code)
+}
+
+// verifyOnce parses a JWT and calls verifyJWT, unless the request has done so against the same records to find
+// its client.
+func (a *assertions) verifyOnce(ctx context.Context, in *Input, text string, use jwtUse) (*assertion, error) {
+	if x := in.namedBy; x != nil && x.text == text {
+		if records, err := findJWTIssuers(in.View, in.Tenant.GetId(), x.claims, use); err == nil && slices.Equal(records, x.candidates) {
+			return new(*x), nil // the same JWT may be both subject and actor
+		}
+	}
 	t, err := verify.Parse(text)
 	if err != nil {
 		return nil, use.code.With("it is not a signed JWT in compact form: " + err.Error())
 	}
-	x, err := a.verifyJWT(ctx, in.View, in.Tenant.GetId(), t, use)
-	if err != nil {
-		return nil, err
-	}
-	if err := checkPossession(t.Claims.Bound, t.Claims.JKT, t.Claims.X5T, in, use.code); err != nil {
-		return nil, err
-	}
-	return x, a.resolveSubject(in, x, use.code)
+	return a.verifyJWT(ctx, in.View, in.Tenant.GetId(), t, use)
 }
 
 // issuerOf returns the identifier under which the issuer of a JWT is trusted. A SPIFFE JWT-SVID needs no iss;
@@ -135,6 +151,7 @@ func (a *assertions) verifyJWT(ctx context.Context, v *state.View, tenant string
 		return nil, err
 	}
 	now := max(a.now().Unix(), v.Clock()/1000)
+	t.UseCache(a.signatures)
 	issuer, err := a.keys.findSigner(ctx, v, records, t, now, use.code)
 	if expected, ok := errors.AsType[otherAlgError](err); ok {
 		return nil, use.code.Withf("it is signed with %s, but its issuer's key is registered for %s; sign with that, or give the issuer a key set in which the key has the other alg", t.Header.Alg, string(expected))
@@ -159,7 +176,7 @@ func (a *assertions) verifyJWT(ctx context.Context, v *state.View, tenant string
 	if a.isRevoked != nil && a.isRevoked(v, tenant, &t.Claims) {
 		return nil, use.code.With("it was revoked; get a new token from its issuer")
 	}
-	x := &assertion{issuer: issuer, claims: &t.Claims, issuedAt: t.Claims.IssuedAt, expires: t.Claims.Expires}
+	x := &assertion{issuer: issuer, candidates: records, claims: &t.Claims, issuedAt: t.Claims.IssuedAt, expires: t.Claims.Expires}
 	if err := json.Unmarshal([]byte(t.Claims.Raw), &x.fields); err != nil {
 		return nil, use.code.With("its payload is not a JSON object")
 	}

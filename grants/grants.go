@@ -63,6 +63,7 @@ type Input struct {
 	assertedUser  *state.User       // the subject of a trusted issuer's assertion, with its roles
 	workload      *clients.Workload // set if a workload's JWT authenticated the client
 	withoutClient bool              // the client was not authenticated, but derived from the grant's assertion
+	namedBy       *assertion        // that assertion, as verified on View
 
 	assertions []*assertion // the third parties' tokens that the grant has accepted
 }

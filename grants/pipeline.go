@@ -22,6 +22,7 @@ type Pipeline struct {
 	pool   *sync.Pool // *tokenRequest
 	linked linkedIssuers
 
+	reusable    *tokens.Reusable
 	unconfirmed chan *command.ConfirmRefresh // see SendConfirmations
 }
 
@@ -37,6 +38,8 @@ type tokenRequest struct {
 	defaultAudience [1]string            // backs out.Audience without an allocation
 	auth            clients.Authenticated
 	withoutClient   bool                  // auth.Client was derived from the grant's assertion
+	namedBy         *assertion            // that assertion
+	mayReuse        bool                  // see prepareReuse
 	dpopProof       tokens.PresentedProof // JKT is empty until the proof has been verified
 	proofConsumed   bool                  // so that a retry does not take dpopProof for a replay
 	basis           command.Decided       // the state that out relies on; a write fails if it has changed
@@ -55,7 +58,7 @@ func New(cfg Config) (*Pipeline, error) {
 		cfg.Grants = DefaultGrants(&cfg)
 	}
 	cfg.Clients.AcceptWorkloads(cfg.trustedIssuers())
-	p := &Pipeline{cfg: cfg, grants: make(map[string]Grant, len(cfg.Grants))}
+	p := &Pipeline{cfg: cfg, grants: make(map[string]Grant, len(cfg.Grants)), reusable: tokens.NewReusable(cfg.Opaque)}
 	for _, g := range cfg.Grants {
 		if g.Type() == "" || p.grants[string(g.Type())] != nil {
 			return nil, fmt.Errorf("grants: the grant type %q is empty or listed twice", g.Type())
@@ -117,6 +120,9 @@ func (p *Pipeline) serve(ctx context.Context, v *state.View, grant Grant, req *R
 			return err
 		}
 		freshness = state.Linearizable
+	}
+	if err := p.prepareReuse(ctx, grant, req, x); err != nil {
+		return err
 	}
 	client, v := x.auth.Client, x.auth.View
 	tenant, _ := v.Tenant(client.GetTenant())
@@ -203,7 +209,7 @@ func (p *Pipeline) authorize(
 		return err
 	}
 	x.in = Input{View: v, Tenant: tenant, Client: client, Issuer: issuer, Scope: req.Scope, Audience: audience, Form: req.Form}
-	x.in.workload, x.in.withoutClient = x.auth.Workload, x.withoutClient
+	x.in.workload, x.in.withoutClient, x.in.namedBy = x.auth.Workload, x.withoutClient, x.namedBy
 	if x.in.Binding, err = p.tokenBinding(v, tenant, client, issuer, req, x); err != nil {
 		return err
 	}
@@ -322,16 +328,7 @@ func (p *Pipeline) mintTokens(
 	}
 	out.Details = d.Details
 	out.Resources = d.reportedResources()
-	switch {
-	case d.Only == FrontID:
-		out.Token = out.Token[:0]
-	case client.GetAccessTokenFormat() == formatOpaque:
-		out.Token, err = p.cfg.Opaque.AppendToken(ctx, out.Token[:0], v, tenant, client, &x.claims)
-	case client.GetAccessTokenEncryptedAlg() != "":
-		err = p.mintEncrypted(ctx, v, client, x, out)
-	default:
-		out.Token, err = p.cfg.Minter.AppendJWT(ctx, out.Token[:0], v, &x.claims)
-	}
+	err = p.reuseOrMint(ctx, x, out)
 	if err == nil && d.Authorization != nil && d.Only != FrontToken {
 		err = p.mintIDToken(ctx, v, tenant, client, x, out)
 	}
@@ -345,6 +342,22 @@ func (p *Pipeline) mintTokens(
 	out.ExpiresIn, out.Scope = x.claims.Expires-x.claims.IssuedAt, d.Scope
 	out.DPoP, out.IssuedTokenType = x.claims.JKT != "", d.IssuedTokenType
 	return nil
+}
+
+// mintAccessToken writes a new access token for x.claims to out, if the decision asks for one.
+func (p *Pipeline) mintAccessToken(ctx context.Context, x *tokenRequest, out *Response) (err error) {
+	v, client := x.in.View, x.in.Client
+	switch {
+	case x.out.Only == FrontID:
+		out.Token = out.Token[:0]
+	case client.GetAccessTokenFormat() == formatOpaque:
+		out.Token, err = p.cfg.Opaque.AppendToken(ctx, out.Token[:0], v, x.in.Tenant, client, &x.claims)
+	case client.GetAccessTokenEncryptedAlg() != "":
+		err = p.mintEncrypted(ctx, v, client, x, out)
+	default:
+		out.Token, err = p.cfg.Minter.AppendJWT(ctx, out.Token[:0], v, &x.claims)
+	}
+	return err
 }
 
 const formatOpaque = "opaque"

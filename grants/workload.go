@@ -56,7 +56,7 @@ func findClientOfAssertion(ctx context.Context, v *state.View, grant Grant, req 
 		return errNotOwned
 	}
 	x.auth = clients.Authenticated{Client: client, View: v}
-	x.withoutClient = true
+	x.withoutClient, x.namedBy = true, verified
 	return nil
 }
 
@@ -74,7 +74,12 @@ func (a *assertions) verifyIfClientNamed(ctx context.Context, v *state.View, ten
 	if !slices.ContainsFunc(v.TrustedIssuersOf(tenant, name), func(i *state.TrustedIssuer) bool { return namesClient(v, i) }) {
 		return nil, nil
 	}
-	return a.verifyJWT(ctx, v, tenant, t, use)
+	x, err := a.verifyJWT(ctx, v, tenant, t, use)
+	if err != nil {
+		return nil, err
+	}
+	x.text = text
+	return x, nil
 }
 
 // namesClient reports whether an assertion from the trusted issuer i can identify the OAuth client when the

@@ -3,6 +3,7 @@ package grants_test
 import (
 	"net/url"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -17,7 +18,7 @@ import (
 )
 
 // newWorkloadEnv trusts an issuer of workloads. Its tokens belong to the client "jobs", which has no secret.
-func newWorkloadEnv(t *testing.T) *testEnv {
+func newWorkloadEnv(t testing.TB) *testEnv {
 	w := newTestEnv(t)
 	w.createWorkloadClient("jobs")
 	w.putTrustedIssuer(func(i *state.TrustedIssuer) { i.MapToUser, i.ClientId = false, "jobs" })
@@ -284,4 +285,22 @@ func TestAnIssuerMayNameOnlyItsOwnClient(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestARememberedSignatureNeedsItsKey(t *testing.T) {
+	t.Parallel()
+	forEachWay(t, func(t *testing.T, w *testEnv, way workloadWay) {
+		jwt, other := w.signAssertion("sub", "job"), w.signAssertion("sub", "boss")
+		w.expectClaims(way.send(w, jwt))
+		dot, otherDot := strings.LastIndex(jwt, "."), strings.LastIndex(other, ".")
+		for range 2 {
+			_, err := way.send(w, jwt[:dot]+other[otherDot:])
+			assert.ErrorIs(t, err, way.refused, "another signature")
+			_, err = way.send(w, other[:otherDot]+jwt[dot:])
+			assert.ErrorIs(t, err, way.refused, "other claims")
+		}
+		w.putTrustedIssuer(func(i *state.TrustedIssuer) { i.Jwks = newIDP(t, w.idp.issuer).jwks() })
+		_, err := way.send(w, jwt)
+		assert.ErrorIs(t, err, way.refused, "another key with the same kid")
+	})
 }

@@ -23,6 +23,9 @@ func (s *Server) registerMetrics() {
 		certificateMetrics{"node": s.node.CertificateExpires, "api": listenerExpires(s.tls)},
 		tlsMetrics{s.tickets, s.certFiles},
 		mailMetrics{svc.Mail},
+		prometheus.NewCounterFunc(
+			prometheus.CounterOpts{Name: "keyraft_tokens_reused_total", Help: "Token requests that got an earlier token instead of a new one."},
+			func() float64 { return float64(svc.Pipeline.ReusedTokens()) }),
 		admissionMetrics(s.http.AdmissionLoad),
 		&nodeMetrics{
 			dir: s.cfg.Data, connections: s.http.ConnectionCounts, rsaQueue: svc.SigningKeys.RSALoad, passwords: svc.Passwords.Load,

@@ -127,22 +127,29 @@ func (m *Minter) appendPayload(dst []byte, issuer string, v *state.View, c *Clai
 	if c.IssuedID != nil {
 		*c.IssuedID = string(m.appendID(nil, n))
 	}
+	return m.appendStamped(dst, issuer, stamp{n, v.Epoch(), v.Head()}, c)
+}
+
+// stamp holds the counter in a token's ID, and the position in the event log at which the token was granted.
+type stamp struct{ number, epoch, head uint64 }
+
+func (m *Minter) appendStamped(dst []byte, issuer string, s stamp, c *Claims) []byte {
 	dst = appendString(append(dst, `{"iss":`...), issuer)
 	dst = appendString(append(dst, `,"sub":`...), c.Subject)
 	dst = appendAudience(append(dst, `,"aud":`...), c.Audience)
 	dst = appendString(append(dst, `,"client_id":`...), c.ClientID)
 	dst = strconv.AppendInt(append(dst, `,"exp":`...), c.Expires, 10)
 	dst = strconv.AppendInt(append(dst, `,"iat":`...), c.IssuedAt, 10)
-	dst = m.appendIDString(append(dst, `,"jti":`...), n)
+	dst = m.appendIDString(append(dst, `,"jti":`...), s.number)
 	if c.Scope != "" {
 		dst = appendString(append(dst, `,"scope":`...), c.Scope)
 	}
-	dst = appendEvent(append(dst, `,"ev":"`...), v.Epoch(), v.Head())
+	dst = appendEvent(append(dst, `,"ev":"`...), s.epoch, s.head)
 	dst = append(dst, `","gid":`...)
 	if c.Grant != "" {
 		dst = appendString(dst, c.Grant)
 	} else {
-		dst = m.appendIDString(dst, n)
+		dst = m.appendIDString(dst, s.number)
 	}
 	if c.PlainTyp { // ID tokens have the same header, so a claim must state the kind (RFC 8725 §3.12)
 		dst = append(dst, `,"token_use":"access"`...)

@@ -14,6 +14,7 @@ type Freshness struct {
 	level    freshness
 	since    uint64
 	anyClock bool
+	prompt   bool
 }
 
 type freshness uint8
@@ -33,6 +34,9 @@ var (
 	Stale = Freshness{level: stale}
 	// Linearizable requires every write that was acknowledged before the read began.
 	Linearizable = Freshness{level: linearizable}
+	// LinearizablePromptly is Linearizable for a reader that can do without. It fails instead of waiting for an
+	// election or a slow leader.
+	LinearizablePromptly = Freshness{level: linearizable, prompt: true}
 	// LinearizableAnyClock is Linearizable, but also works while the node's clock or the cluster time is
 	// wrong. Only the request that corrects the cluster time uses it.
 	LinearizableAnyClock = Freshness{level: linearizable, anyClock: true}
@@ -44,6 +48,9 @@ func Monotonic(since uint64) Freshness { return Freshness{level: monotonic, sinc
 
 // IsLinearizable reports whether f requires a linearizable read.
 func (f Freshness) IsLinearizable() bool { return f.level == linearizable }
+
+// IsPrompt reports whether f is LinearizablePromptly.
+func (f Freshness) IsPrompt() bool { return f.prompt }
 
 // IsStale reports whether f accepts state of any age.
 func (f Freshness) IsStale() bool { return f.level == stale }

@@ -1205,6 +1205,7 @@ type Client struct {
 	SharedWith                        []string               `protobuf:"bytes,111,rep,name=shared_with,json=sharedWith,proto3" json:"shared_with,omitempty"`                                           // tenants that have a copy
 	Agent                             *Agent                 `protobuf:"bytes,530,opt,name=agent,proto3" json:"agent,omitempty"`                                                                       // set if the client is an agent; level 2
 	AccessTokenProfile                string                 `protobuf:"bytes,120,opt,name=access_token_profile,json=accessTokenProfile,proto3" json:"access_token_profile,omitempty"`                 // claims in addition to RFC 9068: "", wso2 or keycloak
+	TokenReuse                        bool                   `protobuf:"varint,1010,opt,name=token_reuse,json=tokenReuse,proto3" json:"token_reuse,omitempty"`                                         // repeated client credentials requests get the same token; level 5
 	PkcePlainAllowed                  bool                   `protobuf:"varint,121,opt,name=pkce_plain_allowed,json=pkcePlainAllowed,proto3" json:"pkce_plain_allowed,omitempty"`                      // it may send its code_verifier as the code_challenge
 	SecretPostAllowed                 bool                   `protobuf:"varint,130,opt,name=secret_post_allowed,json=secretPostAllowed,proto3" json:"secret_post_allowed,omitempty"`                   // with client_secret_basic: also accept the secret in the form
 	SecretTwiceAllowed                bool                   `protobuf:"varint,930,opt,name=secret_twice_allowed,json=secretTwiceAllowed,proto3" json:"secret_twice_allowed,omitempty"`                // one request may have the secret in both header and form
@@ -1954,6 +1955,13 @@ func (x *Client) GetAccessTokenProfile() string {
 		return x.AccessTokenProfile
 	}
 	return ""
+}
+
+func (x *Client) GetTokenReuse() bool {
+	if x != nil {
+		return x.TokenReuse
+	}
+	return false
 }
 
 func (x *Client) GetPkcePlainAllowed() bool {
@@ -3369,7 +3377,7 @@ const file_fsm_state_records_proto_rawDesc = "" +
 	"created_at\x18\x05 \x01(\x03R\tcreatedAt\x12\x1d\n" +
 	"\n" +
 	"expires_at\x18\x06 \x01(\x03R\texpiresAt\x12\x16\n" +
-	"\x06sealed\x18\a \x01(\fR\x06sealed\"\xff*\n" +
+	"\x06sealed\x18\a \x01(\fR\x06sealed\"\xa7+\n" +
 	"\x06Client\x12\x1c\n" +
 	"\x06tenant\x18\x01 \x01(\tB\x04\x90\xb5\x18\x01R\x06tenant\x12\x14\n" +
 	"\x02id\x18\x02 \x01(\tB\x04\x90\xb5\x18\x01R\x02id\x12\x18\n" +
@@ -3489,7 +3497,9 @@ const file_fsm_state_records_proto_rawDesc = "" +
 	"\vshared_with\x18o \x03(\tB\x04\x90\xb5\x18\x01R\n" +
 	"sharedWith\x124\n" +
 	"\x05agent\x18\x92\x04 \x01(\v2\x17.keyraft.state.v1.AgentB\x04\x90\xb5\x18\x01R\x05agent\x126\n" +
-	"\x14access_token_profile\x18x \x01(\tB\x04\x90\xb5\x18\x02R\x12accessTokenProfile\x122\n" +
+	"\x14access_token_profile\x18x \x01(\tB\x04\x90\xb5\x18\x02R\x12accessTokenProfile\x12&\n" +
+	"\vtoken_reuse\x18\xf2\a \x01(\bB\x04\x90\xb5\x18\x02R\n" +
+	"tokenReuse\x122\n" +
 	"\x12pkce_plain_allowed\x18y \x01(\bB\x04\x90\xb5\x18\x02R\x10pkcePlainAllowed\x125\n" +
 	"\x13secret_post_allowed\x18\x82\x01 \x01(\bB\x04\x90\xb5\x18\x02R\x11secretPostAllowed\x127\n" +
 	"\x14secret_twice_allowed\x18\xa2\a \x01(\bB\x04\x90\xb5\x18\x02R\x12secretTwiceAllowed\x12.\n" +

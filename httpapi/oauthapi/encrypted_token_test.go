@@ -172,3 +172,20 @@ func TestEncryptionNeedsARecipientKey(t *testing.T) {
 		}
 	}
 }
+
+func TestANewKeyOfTheResourceServerEndsTokenReuse(t *testing.T) {
+	t.Parallel()
+	p := newUserEnv(t, func(*clients.Registration) {})
+	_, jwks := encryptionKey(t)
+	p.createClient(t, clients.Registration{ClientID: "api", JWKS: jwks})
+	secret := p.createClient(t, clients.Registration{
+		ClientID: "app", TokenReuse: true, AccessTokenEncryptedAlg: "ECDH-ES+A128KW", AccessTokenEncryptedEnc: "A256GCM",
+		AccessTokenEncryptedFor: "api",
+	})
+	first := p.token(t, "app", secret, "")
+	assert.Equal(t, first, p.token(t, "app", secret, ""))
+	key, jwks := encryptionKey(t)
+	_, err := p.svc.Clients.Update(t.Context(), p.view(), "default", "api", &clients.Registration{ClientID: "api", JWKS: jwks}, 0)
+	require.NoError(t, err)
+	mustDecrypt(t, p.token(t, "app", secret, ""), key)
+}

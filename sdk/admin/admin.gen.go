@@ -464,7 +464,10 @@ type Agent struct {
 
 	// TokenExchangeSubjects Audiences whose tokens the client can exchange, in addition to its own tokens and tokens that name its client_id
 	TokenExchangeSubjects []string `json:"token_exchange_subjects,omitzero"`
-	TosURI                string   `json:"tos_uri,omitzero"`
+
+	// TokenReuse A node answers a repeated client credentials request with the same token while more than half of its life is left
+	TokenReuse *bool  `json:"token_reuse,omitzero"`
+	TosURI     string `json:"tos_uri,omitzero"`
 
 	// UnknownScopes Scopes of the client that no token gets until the tenant registers them
 	UnknownScopes []string `json:"unknown_scopes,omitzero"`
@@ -717,7 +720,10 @@ type AgentRequest struct {
 
 	// TokenExchangeSubjects Audiences whose tokens the client can exchange, in addition to its own tokens and tokens that name its client_id
 	TokenExchangeSubjects []string `json:"token_exchange_subjects,omitzero"`
-	TosURI                string   `json:"tos_uri,omitzero"`
+
+	// TokenReuse A node answers a repeated client credentials request with the same token while more than half of its life is left
+	TokenReuse *bool  `json:"token_reuse,omitzero"`
+	TosURI     string `json:"tos_uri,omitzero"`
 
 	// UserAccessTokenLifetime A Lifetime, or -1 for no expiry. -1 requires that a cluster operator has set `allow_never_expires` for the tenant
 	UserAccessTokenLifetime      EndlessLifetime `json:"user_access_token_lifetime,omitzero"`
@@ -1131,7 +1137,10 @@ type Client struct {
 
 	// TokenExchangeSubjects Audiences whose tokens the client can exchange, in addition to its own tokens and tokens that name its client_id
 	TokenExchangeSubjects []string `json:"token_exchange_subjects,omitzero"`
-	TosURI                string   `json:"tos_uri,omitzero"`
+
+	// TokenReuse A node answers a repeated client credentials request with the same token while more than half of its life is left
+	TokenReuse *bool  `json:"token_reuse,omitzero"`
+	TosURI     string `json:"tos_uri,omitzero"`
 
 	// UnknownScopes Scopes of the client that no token gets until the tenant registers them
 	UnknownScopes []string `json:"unknown_scopes,omitzero"`
@@ -1398,7 +1407,10 @@ type ClientRegistration struct {
 
 	// TokenExchangeSubjects Audiences whose tokens the client can exchange, in addition to its own tokens and tokens that name its client_id
 	TokenExchangeSubjects []string `json:"token_exchange_subjects,omitzero"`
-	TosURI                string   `json:"tos_uri,omitzero"`
+
+	// TokenReuse A node answers a repeated client credentials request with the same token while more than half of its life is left
+	TokenReuse *bool  `json:"token_reuse,omitzero"`
+	TosURI     string `json:"tos_uri,omitzero"`
 
 	// UnknownScopes Read-only. An update may repeat the value that a GET returns
 	UnknownScopes any `json:"unknown_scopes,omitzero"`
@@ -1644,7 +1656,10 @@ type ClientWithSecret struct {
 
 	// TokenExchangeSubjects Audiences whose tokens the client can exchange, in addition to its own tokens and tokens that name its client_id
 	TokenExchangeSubjects []string `json:"token_exchange_subjects,omitzero"`
-	TosURI                string   `json:"tos_uri,omitzero"`
+
+	// TokenReuse A node answers a repeated client credentials request with the same token while more than half of its life is left
+	TokenReuse *bool  `json:"token_reuse,omitzero"`
+	TosURI     string `json:"tos_uri,omitzero"`
 
 	// UnknownScopes Scopes of the client that no token gets until the tenant registers them
 	UnknownScopes []string `json:"unknown_scopes,omitzero"`

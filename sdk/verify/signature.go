@@ -33,7 +33,7 @@ func (t *Token) Verify(k Key) error {
 	if err := k.checkAlg(); err != nil {
 		return err
 	}
-	if !t.verify(k) {
+	if !t.cache.verify(t, k) {
 		return fmt.Errorf("%w", ErrSignature)
 	}
 	t.Claims.KeyID = cmp.Or(t.Claims.KeyID, k.ID)

@@ -53,6 +53,7 @@ type Token struct {
 
 	signed    string // header "." payload, as sent: what the signature covers
 	signature []byte
+	cache     *SignatureCache // nil: every check computes
 }
 
 // Header holds the JOSE header fields that this package uses. Other fields are checked for syntax and

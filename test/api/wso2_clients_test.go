@@ -150,7 +150,8 @@ func wso2ClientRows() []wso2Row {
 						Get("error"), "invalid_request")
 			},
 			on: func(m *wso2Fixture) {
-				_, key := m.createKey("JWT", `{"pkceMandatory":"true","pkceSupportPlain":true}`)
+				_, key := m.createKey("JWT", `{"pkceMandatory":"true","pkceSupportPlain":true,"token_reuse":true}`)
+				m.expectEqual("token_reuse", m.getClient(key)["token_reuse"], true)
 				m.expectEqual("require_pkce", m.getClient(key)["require_pkce"], true)
 				m.expectEqual("pkce_plain_allowed", m.getClient(key)["pkce_plain_allowed"], true)
 				s, b := m.fixture, m.fixture.newBrowser()

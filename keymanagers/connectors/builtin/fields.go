@@ -29,6 +29,7 @@ const (
 	jwksURI      = "jwks_uri"
 	jwks         = "jwks"
 	format       = "access_token_format"
+	reuse        = "token_reuse"
 	afterLogout  = "post_logout_redirect_uris"
 	requestedAud = "resources"
 )
@@ -54,6 +55,7 @@ func applicationFields() []keymanagers.Field {
 		{Name: jwksURI, Label: "Key set URL", Kind: keymanagers.KindURL, Help: "The application's public keys, for private_key_jwt"},
 		{Name: jwks, Label: "Key set", Kind: keymanagers.KindText, Help: "The public keys as JSON, for applications without a key set URL"},
 		{Name: format, Label: "Access token format", Kind: keymanagers.KindSelect, Values: []string{"jwt", "opaque"}},
+		flag(reuse, "Reuse tokens", "For applications that ask for a token at every call: client credentials requests get the same token for half of its life"),
 		{Name: afterLogout, Label: "Post-logout redirect URIs", Kind: keymanagers.KindURL, Multiple: true},
 		{
 			Name: requestedAud, Label: "APIs that tokens may be for", Kind: keymanagers.KindURL, Multiple: true,
@@ -78,6 +80,7 @@ func (cfg Config) defaultSettings(v *state.View, tenant string, input keymanager
 		RefreshTokenLifetime: life(refreshLife), IdTokenLifetime: life(idTokenLife)})
 	out := keymanagers.Settings{
 		requirePKCE: {"false"}, plainPKCE: {"false"}, public: {"false"}, method: {string(oauth.AuthSecretBasic)}, format: {"jwt"},
+		reuse: {"false"},
 	}
 	if input.Get(public) == "true" {
 		out[method] = []string{string(oauth.AuthNone)}
@@ -120,6 +123,7 @@ func describe(reg *clients.Registration, c keymanagers.Client) error {
 	reg.JWKSURI = s.Get(jwksURI)
 	reg.JWKS = nil
 	reg.AccessTokenFormat = s.Get(format)
+	reg.TokenReuse = s.Get(reuse) == "true"
 	if text := s.Get(jwks); text != "" {
 		if !json.Valid([]byte(text)) {
 			return validation.Errorf("additional_properties."+jwks, "a JWK set is expected (RFC 7517 §5)")
@@ -178,6 +182,9 @@ func settingsOf(reg *clients.Registration) keymanagers.Settings {
 	}
 	if reg.PlainPKCE {
 		put(plainPKCE, "true")
+	}
+	if reg.TokenReuse {
+		put(reuse, "true")
 	}
 	put(method, reg.AuthMethod)
 	put(jwksURI, reg.JWKSURI)

@@ -77,7 +77,9 @@ func loadPKCS11(setup wire.Setup) (_ *library, err error) {
 		if err := m.call(cOpenSession, slot, ckfSerialSession|ckfRWSession, 0, 0, uintptr(unsafe.Pointer(&handle))); err != nil {
 			return nil, fmt.Errorf("open %d sessions: %w", setup.Sessions, err)
 		}
-		lib.sessions = append(lib.sessions, &deviceSession{module: m, slot: slot, handle: handle, keys: bounded.Map[string, uintptr]{Max: maxHandles}})
+		lib.sessions = append(lib.sessions, &deviceSession{
+			module: m, slot: slot, handle: handle, keys: bounded.Map[string, uintptr]{Max: maxHandles},
+		})
 	}
 	if err := m.logIn(handle, setup.PINFile); err != nil { // one login covers all sessions
 		return nil, err

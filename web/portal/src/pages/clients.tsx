@@ -151,13 +151,13 @@ const settingsOf = (c: Client) => ({
   client_name: c.client_name ?? '', redirect_uris: c.redirect_uris ?? [], allowed_origins: c.allowed_origins ?? [], scope: c.scope ?? '', only_roles: c.only_roles ?? [],
   default_audience: c.default_audience ?? '', access_token_typ: (c.access_token_typ ?? '') as Typ, id_token_claims: (c.id_token_claims ?? []).join(' '),
   access_token_format: c.access_token_format ?? 'jwt', access_token_lifetime: c.access_token_lifetime ? String(c.access_token_lifetime) : '',
-  default_scopes: (c.default_scopes ?? []).join(' '),
+  default_scopes: (c.default_scopes ?? []).join(' '), token_reuse: c.token_reuse ?? false,
   offline_token_lifetime: String(c.offline_token_lifetime ?? ''), offline_token_idle_lifetime: String(c.offline_token_idle_lifetime ?? ''),
 })
 const patch = (v: ReturnType<typeof settingsOf>) => ({
   client_name: v.client_name || null, redirect_uris: written(v.redirect_uris), allowed_origins: v.allowed_origins.length ? v.allowed_origins : null, scope: v.scope.trim() || null, access_token_format: v.access_token_format,
   default_audience: v.default_audience.trim() || null, access_token_typ: v.access_token_typ || null, id_token_claims: words(v.id_token_claims),
-  access_token_lifetime: v.access_token_lifetime ? numberOf(v.access_token_lifetime) : null, only_roles: v.only_roles,
+  access_token_lifetime: v.access_token_lifetime ? numberOf(v.access_token_lifetime) : null, only_roles: v.only_roles, token_reuse: v.token_reuse,
   default_scopes: words(v.default_scopes), offline_token_lifetime: v.offline_token_lifetime ? numberOf(v.offline_token_lifetime) : null,
   offline_token_idle_lifetime: v.offline_token_idle_lifetime ? numberOf(v.offline_token_idle_lifetime) : null,
 })
@@ -186,6 +186,9 @@ const Settings = ({ id, now }: { id: string; now: Client }) => {
             <TypSelect value={v.access_token_typ} onChange={(typ) => form.set('access_token_typ', typ)} error={form.errorOf('access_token_typ')} />
             <TextInput label={t('clients.id_token_claims')} description={t('clients.id_token_claims_help')} {...form.text('id_token_claims')} />
           </SimpleGrid>
+          {(now.token_reuse || now.grant_types?.includes('client_credentials')) && (
+            <Switch label={t('clients.reuse')} description={t('clients.reuse_help')} checked={v.token_reuse} onChange={(e) => form.set('token_reuse', e.currentTarget.checked)} />
+          )}
           <Callbacks value={v.redirect_uris} onChange={(x) => form.set('redirect_uris', x)} form={form} />
           <NamesInput of="roles" label={t('clients.only_roles')} placeholder={v.only_roles.length ? '' : t('access.everyone')} {...form.pick('only_roles')} />
           <TagsInput label={t('clients.origins')} description={t('clients.origins_help')} {...form.pick('allowed_origins')} />

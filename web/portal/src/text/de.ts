@@ -154,6 +154,8 @@ export const de: Record<string, string> = {
   'secret.keep_none': 'Nein, sofort beenden',
   'clients.method': 'Authentifizierung',
   'clients.grants': 'Grant-Types',
+  'clients.reuse': 'Tokens wiederverwenden',
+  'clients.reuse_help': 'Für Anwendungen, die bei jedem Aufruf ein Token anfordern: Anfragen mit Client Credentials erhalten für die Hälfte seiner Lebensdauer dasselbe Token.',
   'clients.format': 'Access-Tokens',
   'clients.offline_lifetime': 'Offline-Tokens enden nach (Sekunden)',
   'clients.offline_idle': 'Unbenutzte Offline-Tokens enden nach (Sekunden)',

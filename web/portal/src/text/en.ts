@@ -156,6 +156,8 @@ export const en = {
   'secret.keep_none': 'No, end it now',
   'clients.method': 'Authentication',
   'clients.grants': 'Grant types',
+  'clients.reuse': 'Reuse tokens',
+  'clients.reuse_help': 'For applications that ask for a token at every call: client credentials requests get the same token for half of its life.',
   'clients.format': 'Access tokens',
   'clients.offline_lifetime': 'Offline tokens end after (seconds)',
   'clients.offline_idle': 'Unused offline tokens end after (seconds)',

@@ -110,6 +110,9 @@ func (w *Converter) convertClient(t *importer.Table) *importer.Row {
 		w.convertGrants(r, strings.Fields(t.Get("GRANT_TYPES")), w.convertCallbacks(r, t.Get("CALLBACK_URL")))
 	}
 	kept, _ := r.Body["grant_types"].([]string)
+	if r.Body["access_token_format"] == "opaque" && slices.Contains(kept, string(oauth.GrantClientCredentials)) {
+		r.Body["token_reuse"] = true // WSO2 returns the active token, so such clients may ask at every call
+	}
 	isOpen := r.Body["refresh_token_lifetime"] == nil && !strings.HasPrefix(t.Get("REFRESH_TOKEN_EXPIRE_TIME"), "-")
 	if isOpen && slices.Contains(kept, string(oauth.GrantRefreshToken)) {
 		r.Body["refresh_token_lifetime"] = defaultRefreshLifetime
