@@ -125,6 +125,7 @@ nav:
       - operate/audit.md
       - operate/back-up.md
       - operate/upgrade.md
+      - operate/regions.md
       - operate/rotate.md
       - operate/signers.md
       - operate/troubleshoot.md

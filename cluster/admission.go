@@ -113,10 +113,14 @@ func (ad *admission) handleJoin(ctx context.Context, req joinRequest) (*joinResp
 	if req.WantSealKeys && ad.cfg.ShareSealKeys == "" {
 		return nil, errors.New("this cluster's sealing key comes from its operator: configure the same one (seal.key_file, seal.key_env or seal.key_exec) at the joining node, then start it with the same token")
 	}
-	r, err := ad.proposeJoin(ctx, &command.Join{Hash: hash[:], Node: &state.Node{
+	join := &command.Join{Hash: hash[:], Node: &state.Node{
 		Id: req.NodeID, ApiAddr: req.APIAddr, NonVoter: nonVoter, Generation: cluster.GetGeneration(),
 		PublicKey: public[:], Serial: cert.serial, FeatureLevel: req.FeatureLevel, Version: req.Version,
-	}})
+	}}
+	if v.Counters().Level >= placementLevel {
+		join.CaVersion = newestActiveKey(v.ClusterKeys(keyCA)).GetVersion()
+	}
+	r, err := ad.proposeJoin(ctx, join)
 	if err != nil {
 		return nil, err
 	}
@@ -127,6 +131,10 @@ func (ad *admission) handleJoin(ctx context.Context, req joinRequest) (*joinResp
 		ClusterID: cluster.GetId(), Generation: cluster.GetGeneration(), CA: authority.CertDER(), Cert: cert.Raw,
 		NonVoter: nonVoter, SealCheck: cluster.GetSealCheck(), Index: r.Index,
 		NodeID: ad.id.NodeID, Addr: ad.group.ownAddr(),
+	}
+	if _, reused := v.Node(req.NodeID); reused && req.FeatureLevel >= placementLevel { // older releases refuse the field
+		applied := ad.fsm.View().Applied()
+		resp.VoteFrom = &logPosition{Term: applied.Term, Index: applied.Index}
 	}
 	if req.WantSealKeys {
 		resp.SealKeys = ad.cfg.ShareSealKeys
@@ -179,6 +187,8 @@ func joinRefusal(r command.Reject, node string) error {
 		return errors.New("the join token was used already: create a new one with keyraft operator join-token")
 	case command.Exists:
 		return fmt.Errorf("node id %q is taken by a member: choose another --node-id, or remove that member first", node)
+	case command.Stale:
+		return errors.New("a rotation of the cluster CA has ended the join token: create a new one with keyraft operator join-token")
 	case command.Conflict:
 		return errors.New("the join token is for a non-voter: start with --non-voter, or create a token for a voter")
 	default:

@@ -81,6 +81,9 @@ func (e *env) publishedRegion() string {
 	return e.cfg.Region
 }
 
+// HasPublishedRegion reports whether this node's record has its current region, as far as the feature level allows.
+func (n *Node) HasPublishedRegion() bool { return n.regionOf(n.id.NodeID) == n.publishedRegion() }
+
 // enterCluster asks the leader to add this node to the raft configuration. A new or moved node knows no
 // leader, so it sends the request through any other member.
 func (m *membership) enterCluster(ctx context.Context, addr string) error {

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"time"
 
 	"github.com/keyraft/keyraft/internal/net/member"
@@ -62,13 +63,25 @@ func (n *Node) ReadQuorum(ctx context.Context) *member.Quorum {
 	if ages == nil {
 		return nil
 	}
+	isSilent := func(id string) bool {
+		age, ok := ages[id]
+		return id != leader && (!ok || age > 2*n.cfg.HeartbeatTimeout.Milliseconds())
+	}
+	placed := n.group.readPlacement()
 	q := &member.Quorum{Voters: len(voters)}
 	for _, v := range voters {
-		id := string(v.ID)
-		if age, ok := ages[id]; id != leader && (!ok || age > 2*n.cfg.HeartbeatTimeout.Milliseconds()) {
-			q.Missing = append(q.Missing, id)
+		if isSilent(string(v.ID)) {
+			q.Missing = append(q.Missing, string(v.ID))
 		}
 	}
 	q.Spare = q.Voters - len(q.Missing) - (q.Voters/2 + 1)
+	q.CriticalRegions, q.Advice = placed.criticalRegions(q.Missing...), placed.listAdvice(n.cfg.LeaderRegions, q.Missing)
+	for _, row := range n.fsm.View().Nodes() {
+		shouldVote := !row.GetRemoved() && !row.GetNonVoter() && row.GetClusterAddr() != "" // a joining node has no address yet
+		if _, votes := placed[row.GetId()]; shouldVote && !votes && isSilent(row.GetId()) {
+			q.Dead = append(q.Dead, row.GetId())
+			q.Advice = append(q.Advice, fmt.Sprintf("node %s is silent and has lost its vote; start it, or run keyraft operator remove %[1]s", row.GetId()))
+		}
+	}
 	return q
 }

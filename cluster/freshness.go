@@ -28,6 +28,9 @@ var ErrBehind = errors.New("this node is behind the caller")
 // View returns a read-only view of the state that is as up to date as f requires. It may wait for the leader
 // until ctx ends. Errors wrap ErrStale, ErrBehind or command.ErrUnavailable.
 func (n *Node) View(ctx context.Context, f state.Freshness) (*state.View, error) {
+	if err := n.cfg.Fence(); err != nil && !f.IsStale() {
+		return nil, err
+	}
 	v, err := n.chooseView(ctx, f)
 	if err != nil || f.IsStale() {
 		return v, err

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -37,6 +38,8 @@ type leaderHealth struct {
 	askedTerm  uint64    // the term of the failed read index requests
 	firstError time.Time // zero if the last request succeeded
 	lastError  time.Time
+
+	resignedAt atomic.Pointer[time.Time] // see handover.resign
 }
 
 // observeDisk records the duration of a log store operation.
@@ -119,10 +122,10 @@ func (h *handover) handOverJob(ctx context.Context) error {
 	switch majority := len(voters)/2 + 1; {
 	case len(cutOff) >= majority:
 		h.log.Warn("a majority of the voters cannot connect to this leader, so it hands over; check its cluster port and the firewall", "voters", cutOff)
-		err = h.transferTo(ctx, cutOff[0])
+		err = h.resign(ctx, cutOff[0])
 	case len(quicker) >= majority && successor != "":
 		h.log.Warn("this leader's disk is far slower than the disks of the other voters, so it hands over; check the disk", "log_write", own.Round(time.Millisecond).String())
-		err = h.transferTo(ctx, successor)
+		err = h.resign(ctx, successor)
 	}
 	if err != nil { // each attempt interrupts writes
 		restFor(ctx, handOverPause)
@@ -174,7 +177,7 @@ func (h *handover) handOverToReady(ctx context.Context) error {
 	return errors.New("this leader's clock is wrong, and no other voter is ready to lead")
 }
 
-// transferTo transfers leadership to the node with ID `to`, or to the healthy voter with the longest log if
+// transferTo transfers leadership to the node with ID `to`, or to the first of listSuccessors if
 // the ID is empty. A failed transfer can block all writes permanently (hashicorp/raft #696), so after a
 // failure the node checks that it can still write.
 func (h *handover) transferTo(ctx context.Context, to string) error {
@@ -197,31 +200,33 @@ func (h *handover) transferTo(ctx context.Context, to string) error {
 	return fmt.Errorf("hand leadership to %s: %w", target.ID, err)
 }
 
-// transferTarget selects a healthy voter as the next leader. It uses node id, or the voter with the
-// longest log if id is empty.
+// transferTarget selects a healthy voter as the next leader. It uses node id, or the best one if id is empty.
 func (h *handover) transferTarget(ctx context.Context, id string) (*raft.Server, error) {
-	voters, err := h.group.voters()
+	found, err := h.listSuccessors(ctx, func(voter string) bool { return id == "" || voter == id })
 	if err != nil {
 		return nil, err
 	}
-	var best *raft.Server
-	var longest uint64
-	for _, v := range voters {
-		if string(v.ID) == h.id.NodeID || id != "" && string(v.ID) != id {
-			continue
-		}
-		s, err := h.group.queryStatus(ctx, string(v.ID))
-		if err == nil && s.GetLastIndex()+maxTrailing >= h.group.raft.CommitIndex() && s.GetLastIndex() >= longest {
-			best, longest = &v, s.GetLastIndex()
+	for _, s := range found {
+		if target, err := h.group.serverOf(s.GetNodeId()); target != nil || err != nil {
+			return target, err
 		}
 	}
-	if best == nil {
-		if id != "" {
-			return nil, member.Refuse(member.Conflict, "no_target", "%s can't lead: it must be another voter that answers and has caught up", id)
-		}
-		return nil, member.Refuse(member.Conflict, "no_target", "there is no other healthy voter to lead")
+	if id != "" {
+		return nil, member.Refuse(member.Conflict, "no_target", "%s can't lead: it must be another voter that answers and has caught up", id)
 	}
-	return best, nil
+	return nil, member.Refuse(member.Conflict, "no_target", "there is no other healthy voter to lead")
+}
+
+// resign is transferTo for a leader with a fault that may show only while it leads. Its region does not bring the
+// leadership back for resignedFor.
+func (h *handover) resign(ctx context.Context, to string) error {
+	h.health.resignedAt.Store(new(time.Now()))
+	return h.transferTo(ctx, to)
+}
+
+func (h *leaderHealth) hasResigned() bool {
+	at := h.resignedAt.Load()
+	return at != nil && time.Since(*at) < resignedFor
 }
 
 // errTransferStuck means that a leadership transfer raced with a step-down and never finished. Raft then

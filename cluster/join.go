@@ -52,6 +52,8 @@ type joinResponse struct {
 	Index      uint64 `json:"index,omitempty"`   // log index of the Join command
 	NodeID     string `json:"node_id,omitempty"` // the responding member
 	Addr       string `json:"addr,omitempty"`
+	// VoteFrom is set if another node had this ID before. It is a committed entry after that node's removal.
+	VoteFrom *logPosition `json:"vote_from,omitempty"`
 
 	Check *joinCheckResult `json:"check,omitempty"` // answers a joinCheck
 }
@@ -91,8 +93,9 @@ func readMessage(r io.Reader, into any) error {
 type joinResult struct {
 	id       *identity
 	keys     *seal.Keyring
-	sealText string // the cluster's sealing keys, if this node had none
-	index    uint64 // log index of the Join command
+	sealText string       // the cluster's sealing keys, if this node had none
+	index    uint64       // log index of the Join command
+	voteFrom *logPosition // see joinResponse
 }
 
 // joinTries is the number of join attempts. A used join token accepts a retry with the same key pair, so a
@@ -194,5 +197,5 @@ func acceptJoin(cfg *Config, resp joinResponse, key []byte) (*joinResult, error)
 		ClusterID: resp.ClusterID, NodeID: cfg.NodeID, Generation: resp.Generation, NonVoter: resp.NonVoter,
 		CA: resp.CA, Cert: resp.Cert, SealedKey: sealed, IntroducerID: resp.NodeID, IntroducerAddr: resp.Addr,
 	}
-	return &joinResult{id: id, keys: keys, sealText: text, index: resp.Index}, id.open(keys)
+	return &joinResult{id: id, keys: keys, sealText: text, index: resp.Index, voteFrom: resp.VoteFrom}, id.open(keys)
 }

@@ -175,7 +175,7 @@ func (l *leader) stepDown(ctx context.Context) {
 		l.cfg.Fatal(errors.New("this node was elected twice and could not commit either time: check its disk; another node takes over"))
 		return
 	}
-	if err := l.handover.transferTo(ctx, ""); err != nil {
+	if err := l.handover.resign(ctx, ""); err != nil {
 		l.log.Warn("leadership could not be handed over", "error", err)
 	}
 }
@@ -193,6 +193,8 @@ func (n *Node) leaderJobs() []Job {
 		{Name: "renew-snapshot", Every: time.Second, Run: n.snapshotter.renewSnapshotJob},
 		{Name: "disk-space", Every: time.Second, Run: n.handover.diskSpaceJob},
 		{Name: "hand-over", Every: time.Second, Run: n.handover.handOverJob},
+		n.handover.newRegionJob(),
+		{Name: "dead-voters", Every: time.Second, Run: n.membership.demoteDeadJob},
 	}, n.cfg.Jobs...)
 }
 

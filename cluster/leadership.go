@@ -3,17 +3,19 @@ package cluster
 import (
 	"context"
 	"sync"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
 
 // leadership tracks the current leader and signals leader changes.
 type leadership struct {
-	mu      sync.Mutex
-	id      string
-	addr    string
-	started uint64        // term whose TermStart this node committed as leader
-	signal  chan struct{} // closed at the next change
+	mu        sync.Mutex
+	id        string
+	addr      string
+	started   uint64        // term whose TermStart this node committed as leader
+	startedAt time.Time     // of that term
+	signal    chan struct{} // closed at the next change
 }
 
 func newLeadership() *leadership { return &leadership{signal: make(chan struct{})} }
@@ -39,7 +41,7 @@ func (l *leadership) set(id, addr string) {
 func (l *leadership) start(term uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.started = term
+	l.started, l.startedAt = term, time.Now()
 	l.notifyChange()
 }
 
@@ -47,6 +49,13 @@ func (l *leadership) startedTerm() uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.started
+}
+
+// termAge returns the time since this node last started a term.
+func (l *leadership) termAge() time.Duration {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return time.Since(l.startedAt)
 }
 
 func (l *leadership) notifyChange() {

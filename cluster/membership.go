@@ -130,6 +130,8 @@ func (m *membership) changeAsLeader(ctx context.Context, req *peer.ChangeRequest
 		return m.addServer(req)
 	case changeRemove:
 		return m.removeAsLeader(ctx, req.GetNodeId(), req.GetForce())
+	case changeLost:
+		return m.removeLostAsLeader(ctx, req.GetNodeId())
 	case changePromote:
 		return m.promoteAsLeader(ctx, req.GetNodeId())
 	case changeTransfer:
@@ -446,8 +448,8 @@ func (m *membership) finishRemovalsJob(context.Context) error {
 	return nil
 }
 
-// TransferLeader hands Raft leadership to the node with this id. If id is empty, it picks the healthy voter
-// with the longest log.
+// TransferLeader hands Raft leadership to the node with this id. If id is empty, it picks a healthy voter, in a
+// preferred region if it can.
 func (n *Node) TransferLeader(ctx context.Context, id string) error {
 	return n.membership.requestChange(ctx, &peer.ChangeRequest{Kind: changeTransfer, NodeId: id})
 }

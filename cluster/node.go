@@ -73,6 +73,13 @@ type Config struct {
 	WriteTimeout     time.Duration // for one proposal, including retries; 0: 5 s
 	WAN              bool          // the nodes are far apart, so reads and writes do not wait for earlier ones to finish
 
+	LeaderRegions    []string      // the regions that should hold the leader, the best first
+	LeaderHold       time.Duration // how long a voter in a better region must be healthy before it leads; 0: 10 s
+	DeadVoterTimeout time.Duration // how long a voter may be silent before it loses its vote; 0: for ever
+	// Fence, if set, keeps the node from serving while it returns an error, which must wrap ErrStale. Raft goes on.
+	// Every request calls it.
+	Fence func() error
+
 	Storage    storage.Options
 	Reserve    space.Reserve // needs Disk
 	ScrubEvery time.Duration // how often all stored data is verified; 0: 12 h
@@ -228,6 +235,10 @@ func (c *Config) applyDefaults() error {
 	set(&c.StalenessBound, 5*time.Second)
 	set(&c.WriteTimeout, 5*time.Second)
 	set(&c.ScrubEvery, 12*time.Hour)
+	set(&c.LeaderHold, 10*time.Second)
+	if c.Fence == nil {
+		c.Fence = func() error { return nil }
+	}
 	if c.Now == nil {
 		c.Now = time.Now
 	}
@@ -297,6 +308,9 @@ func (n *Node) electSingleVoter() {
 func (n *Node) CheckReady() error {
 	if n.removal.removed.Load() {
 		return ErrRemoved
+	}
+	if err := n.cfg.Fence(); err != nil {
+		return err
 	}
 	if err := n.folder.latch.Err(); err != nil {
 		return err

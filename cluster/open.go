@@ -103,7 +103,14 @@ func (n *Node) initIdentity(ctx context.Context) error {
 		}
 		n.id, n.keys = got.id, got.keys
 		n.joinedAt.Store(got.index)
-		return n.id.save(n.cfg.DataDir)
+		if err := n.id.save(n.cfg.DataDir); err != nil || got.voteFrom == nil {
+			return err
+		}
+		// Old entries and lagging members still count this ID as a voter, whose promises this node does not know.
+		// After a crash at this point, checkLogFile makes the plan.
+		plan := rejoinPlan{Reason: "it replaces a node with the same ID", Moved: true, LogEnd: *got.voteFrom}
+		plan.Vote.Term = got.voteFrom.Term
+		return plan.save(n.cfg.DataDir)
 	default:
 		return errors.New("the data folder is empty: create a cluster with --bootstrap, or join one with --join ADDR --join-token TOKEN")
 	}

@@ -190,7 +190,11 @@ func (in *integrity) resumeRejoin() error {
 		return err
 	}
 	in.rejoining.Store(plan)
-	in.log.Warn("this node fetches its data from the other nodes", "reason", plan.Reason, "old_data", filepath.Join(in.cfg.DataDir, setAsideDir, plan.Folder))
+	log := in.log
+	if plan.Folder != "" {
+		log = log.With("old_data", filepath.Join(in.cfg.DataDir, setAsideDir, plan.Folder))
+	}
+	log.Warn("this node fetches its data from the other nodes", "reason", plan.Reason)
 	return nil
 }
 
@@ -268,7 +272,7 @@ func (n *Node) checkOwnData() error {
 		return fmt.Errorf("%w: %s", ErrStale, refusal.Reason)
 	}
 	if n.integrity.rejoining.Load() != nil {
-		return fmt.Errorf("%w: it has set its old data aside and fetches the data from the leader (applied index %d)", ErrStale, n.fsm.View().Index())
+		return fmt.Errorf("%w: it fetches all its data from the leader (applied index %d)", ErrStale, n.fsm.View().Index())
 	}
 	return nil
 }

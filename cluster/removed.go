@@ -96,6 +96,6 @@ func askRemoved(conn net.Conn, node, serial string) bool {
 
 // handleRemovalQuery responds with whether the node with the given certificate serial number was removed.
 func (r *removal) handleRemovalQuery(req joinRequest) *joinResponse {
-	row, ok := r.fsm.View().Node(req.NodeID)
-	return &joinResponse{Removed: ok && row.GetRemoved() && hasSerial(row, req.MemberSerial)}
+	row, _ := r.fsm.View().Node(req.NodeID)
+	return &joinResponse{Removed: row.GetRemoved() && hasSerial(row, req.MemberSerial) || isPredecessor(row, req.MemberSerial)}
 }

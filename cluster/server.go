@@ -56,6 +56,9 @@ func (n *Node) checkPeer(id ca.Identity) error {
 		return nil
 	}
 	row, ok := v.Node(id.NodeID)
+	if isPredecessor(row, id.Serial) { // even without a leader, or two processes could vote under one ID
+		return errors.New("it was removed from this cluster, and another node has its ID now")
+	}
 	known := bytes.Equal(row.GetPublicKey(), id.KeyHash[:])
 	if !known && (v.Index() < n.joinedAt.Load() || n.reader.checkConfirmed() != nil) {
 		return nil // the peer may have joined recently, and may be the leader
@@ -76,6 +79,11 @@ func hasSerial(row *state.Node, serial string) bool {
 	return serial != "" && (row.GetSerial() == serial || row.GetPreviousSerial() == serial)
 }
 
+// isPredecessor reports whether serial belongs to the removed node that had the member's ID before.
+func isPredecessor(row *state.Node, serial string) bool {
+	return serial != "" && row.GetPredecessorSerial() == serial
+}
+
 // topicHandler returns the handler for the named kind of node-to-node query, or nil if there is none.
 func (n *Node) topicHandler(name string) Topic {
 	switch name {
@@ -91,6 +99,8 @@ func (n *Node) topicHandler(name string) Topic {
 		return n.locator.answerHello
 	case topicContacts:
 		return n.group.answerContacts
+	case topicCandidacy:
+		return n.handover.answerCandidacy
 	case topicCopy:
 		return n.locator.answerCopy
 	}

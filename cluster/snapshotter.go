@@ -105,7 +105,7 @@ func (s *snapshotter) renewSnapshotJob(ctx context.Context) error {
 		err = s.folder.checkNewestSnapshot(true)
 	}
 	if err != nil && ctx.Err() == nil {
-		return errors.Join(fmt.Errorf("replace a damaged snapshot: %w; check this node's disk", err), s.handover.transferTo(ctx, ""))
+		return errors.Join(fmt.Errorf("replace a damaged snapshot: %w; check this node's disk", err), s.handover.resign(ctx, ""))
 	}
 	return nil
 }

@@ -28,7 +28,7 @@ func (n *Node) Status() member.Status {
 		Head: v.Head(), Epoch: v.Epoch(), FeatureLevel: v.Counters().Level, ClusterID: n.id.ClusterID,
 		Version: n.cfg.Version, Queued: n.batcher.queue.queuedCommands() + n.forwarder.queue.queuedCommands(),
 		ClockMillis: n.cfg.Now().UnixMilli(), LastContact: n.group.lastContact(),
-		Chain: fmt.Sprintf("%x", v.Applied().Chain), Region: n.cfg.Region,
+		Chain: fmt.Sprintf("%x", v.Applied().Chain), Region: n.cfg.Region, LeaderRegions: n.cfg.LeaderRegions,
 	}
 	err := n.CheckReady()
 	s.Healthy = err == nil

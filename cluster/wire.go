@@ -14,6 +14,7 @@ const (
 	changeRemove    = "remove"
 	changePromote   = "promote"
 	changeTransfer  = "transfer"
+	changeLost      = "lost"
 )
 
 // refusalNumbers holds the number that stands for each kind of refusal between nodes. These never change either.

@@ -227,6 +227,12 @@ func (s step) joinNode(c *command.Join) (command.Result, error) {
 	n.Removed = false
 	n.RemovedAt = 0
 	n.JoinedAt = s.now
+	if c.GetCaVersion() != 0 { // older entries leave no predecessor
+		n.PredecessorSerial = old.GetPredecessorSerial()
+		if old.GetRemoved() {
+			n.PredecessorSerial = old.GetSerial()
+		}
+	}
 	s.PutNode(n)
 	return command.Result{Generation: s.index}, nil
 }

@@ -163,3 +163,14 @@ func TestTenantsAndSharedKeysCanBeUpdated(t *testing.T) {
 	n.mustReject(&command.PutAdminToken{Hash: digest("x"), Token: &state.AdminToken{}}, command.Invalid)
 	n.mustReject(&command.PutGateway{Gateway: &state.Gateway{Id: "g"}}, command.Invalid)
 }
+
+func TestAJoinThatACARotationOvertakesIsRefused(t *testing.T) {
+	t.Parallel()
+	n := newBootedNode(t)
+	n.must(&command.PutJoinToken{Hash: digest("token"), Token: &state.JoinToken{ExpiresAt: t0 + 600_000}})
+	n.must(&command.PutClusterKey{NewVersion: true, Key: &state.ClusterKey{Name: "ca", Version: 2, Status: state.ClusterKeyNext}})
+	join := &command.Join{Hash: digest("token"), Node: &state.Node{Id: "n2", PublicKey: digest("key")}, CaVersion: 1}
+	n.mustReject(join, command.Stale)
+	join.CaVersion = 2
+	n.must(join)
+}

@@ -247,13 +247,7 @@ func testPods(t *testing.T, older, newer dist) {
 	pods[0].awaitOutput(t, "waits for its peers")
 	k.startPod(1)
 	k.startPod(2)
-	pods[0].awaitOutput(t, "remove that member first")
-	eventually(t, func() error {
-		_, err := k.exec(1, "operator remove --yes "+k.podName(0))
-		return err
-	})
-	pods[0].stop()
-	k.startPod(0)
+	k.awaitProbes(0) // it replaces its dead self
 	k.awaitVoters(newer.version)
 	token, err := k.exec(1, "token issue --client-id orders --client-secret-file /tmp/orders.secret")
 	check(t, err)

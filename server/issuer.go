@@ -16,6 +16,7 @@ func (s *Server) checkIssuer() error {
 func (s *Server) listWarnings() []string {
 	warnings := append(s.ids.ListWarnings(), s.settings.ListWarnings()...)
 	warnings = append(warnings, s.listSignerWarnings()...)
+	warnings = append(warnings, s.rivals.ListWarnings()...)
 	if err := s.checkIssuer(); err != nil {
 		warnings = append(warnings, err.Error())
 	}

@@ -92,7 +92,7 @@ func (c *Config) askPeers(ctx context.Context, scheme string, sealing *seal.Keyr
 	if err != nil {
 		return err
 	}
-	peers := peerClient{scheme: scheme, keys: keys, self: c.APIAdvertise, ticket: c.peerTicket}
+	peers := peerClient{scheme: scheme, keys: keys, self: c.APIAdvertise, ticket: c.peerTicket, nodeID: c.NodeID}
 	var obstacles []error
 	for _, peer := range c.Peers {
 		if peer == c.APIAdvertise {
@@ -225,15 +225,26 @@ type peerClient struct {
 	keys   peerproof.Keys
 	self   string // this node's api_advertise_addr
 	ticket string
+	nodeID string
 }
 
 // ask sends one question. With a challenge, it asks for a join token. It returns an error unless the answer is
 // new, comes from that very peer, and is no refusal.
 func (p peerClient) ask(ctx context.Context, peer, challenge string) (peerproof.Answer, error) {
-	q := peerproof.Question{Nonce: rand.Text(), Challenge: challenge, Node: p.self}
+	q := peerproof.Question{Challenge: challenge}
 	if challenge != "" {
-		q.Ticket = p.ticket
+		q.Ticket, q.NodeID = p.ticket, p.nodeID
 	}
+	a, err := p.exchange(ctx, peer, q)
+	if a.Refusal != "" {
+		return peerproof.Answer{}, errors.New(a.Refusal)
+	}
+	return a, err
+}
+
+// exchange is like ask, but sends any question and accepts a refusal.
+func (p peerClient) exchange(ctx context.Context, peer string, q peerproof.Question) (peerproof.Answer, error) {
+	q.Nonce, q.Node = rand.Text(), p.self
 	sealed, err := p.keys.SealQuestion(q)
 	if err != nil {
 		return peerproof.Answer{}, err
@@ -247,8 +258,6 @@ func (p peerClient) ask(ctx context.Context, peer, challenge string) (peerproof.
 		return peerproof.Answer{}, fmt.Errorf("%w; check which program answers at that address", err)
 	case a.Addr != peer: // an old DNS record or a relay leads to another node, which says nothing about this peer
 		return peerproof.Answer{}, fmt.Errorf("a node with the api_advertise_addr %.300q answers there; wait for DNS, or write that address in peers", a.Addr)
-	case a.Refusal != "":
-		return peerproof.Answer{}, errors.New(a.Refusal)
 	}
 	return a, nil
 }

@@ -60,9 +60,12 @@ func (p *peerAnswerer) answer(ctx context.Context, from audit.Origin, sealed pee
 	if err != nil {
 		return peerproof.Envelope{}, err
 	}
-	a := peerproof.Answer{Addr: s.apiAddr()}
+	if q.ClusterID != "" && q.ClusterID != s.node.ClusterID() && s.mayAskBack(q.Node) {
+		s.comparePeer(ctx, keys, q.Node, peerproof.Question{}) // the question alone could be a recording
+	}
+	a := peerproof.Answer{Addr: s.apiAddr(), Cluster: s.describeCluster()}
 	switch {
-	case s.node.CheckReady() != nil:
+	case s.checkState() != nil:
 		a.Refusal = "it is not ready"
 	case q.Challenge == "":
 		a.Challenge = p.readChallenge()
@@ -72,7 +75,7 @@ func (p *peerAnswerer) answer(ctx context.Context, from audit.Origin, sealed pee
 		if err := p.checkPeer(ctx, keys, q); err != nil {
 			s.services.Events.Count(audit.Event{Action: "refuse", Kind: kindJoinToken, Target: q.Node, Address: from.Address})
 			a.Refusal = err.Error()
-		} else if a.JoinToken, err = p.createJoinToken(ctx, from, joinSecret, q.Node); err != nil {
+		} else if a.JoinToken, err = p.createJoinToken(ctx, from, joinSecret, q); err != nil {
 			a.Refusal = err.Error()
 		}
 	}
@@ -120,8 +123,8 @@ func (p *peerAnswerer) checkPeer(ctx context.Context, keys peerproof.Keys, q pee
 }
 
 // createJoinToken creates a join token for a peer. It refuses a join secret that is also an admin token.
-func (p *peerAnswerer) createJoinToken(ctx context.Context, from audit.Origin, joinSecret, node string) (string, error) {
-	s := p.server
+func (p *peerAnswerer) createJoinToken(ctx context.Context, from audit.Origin, joinSecret string, q peerproof.Question) (string, error) {
+	s, node := p.server, q.Node
 	v, err := s.services.View(ctx, state.Linearizable)
 	if err != nil {
 		return "", err
@@ -135,14 +138,38 @@ func (p *peerAnswerer) createJoinToken(ctx context.Context, from audit.Origin, j
 		s.services.Events.Count(audit.Event{Action: "refuse", Kind: kindJoinToken, Target: node, Address: from.Address})
 		return "", errors.New("join_secret_file holds an admin token; put a new random secret into that file on every node")
 	}
+	from.Actor = "peer " + node
+	ctx = authz.AsServer(ctx)
+	if err := p.removeFormerSelf(ctx, v, from, q); err != nil {
+		return "", err
+	}
 	if p.issued.Add(s.cfg.Now(), "", "") > maxPeerTokens {
 		return "", errors.New("it has given too many join tokens in this minute")
 	}
-	from.Actor = "peer " + node
-	ctx = authz.AsServer(ctx)
 	if err := audit.RecordAction(audit.WithOrigin(ctx, from), s.services.Propose, "create", kindJoinToken, node); err != nil {
 		return "", err
 	}
 	token, _, err := s.node.JoinToken(ctx, peerTokenTTL, false)
 	return token, err
+}
+
+// removeFormerSelf removes the member that the asking node was before it lost its data (ADR 134). The evidence is that
+// an empty process answers at that member's API address, which checkPeer has established.
+func (p *peerAnswerer) removeFormerSelf(ctx context.Context, v *state.View, from audit.Origin, q peerproof.Question) error {
+	s := p.server
+	for _, row := range v.Nodes() {
+		id, sameAddr := row.GetId(), row.GetApiAddr() == q.Node
+		switch {
+		case row.GetRemoved():
+		case id == q.NodeID && !sameAddr:
+			return fmt.Errorf("node id %q is taken by the member at %s: choose another node_id, or remove that member first", id, row.GetApiAddr())
+		case sameAddr && (id == q.NodeID || q.NodeID == ""): // a generated ID was lost with the data
+			if err := s.node.RemoveLost(ctx, id); err != nil {
+				return err
+			}
+			s.log.Warn("removed a member that has lost its data; the empty node at its address replaces it", "node", id, "addr", q.Node)
+			return audit.RecordAction(audit.WithOrigin(ctx, from), s.services.Propose, "replace", "node", id)
+		}
+	}
+	return nil
 }

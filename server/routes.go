@@ -161,7 +161,7 @@ func (s *Services) newCallerFinder() access.Authenticator {
 func (s *Server) opsDeps() opsapi.Deps {
 	return opsapi.Deps{
 		Checks: []opsapi.Check{
-			{Name: "state", Err: s.node.CheckReady, Needed: true},
+			{Name: "state", Err: s.checkState, Needed: true},
 			{Name: "signing_key", Err: s.checkSigningKey, Needed: true},
 			{Name: "shared_ids", Err: s.ids.Err},
 			{Name: "issuer", Err: s.checkIssuer},
@@ -178,6 +178,14 @@ func (s *Server) opsDeps() opsapi.Deps {
 		Removed: cluster.ErrRemoved, Metrics: s.reg, IsClusterCA: s.node.MatchesCA, ClusterID: s.node.ClusterID(),
 		ClusterAddr: s.node.ClusterAddr,
 	}
+}
+
+// checkState returns an error unless this node may serve its data.
+func (s *Server) checkState() error {
+	if err := s.checkPeersAsked(); err != nil {
+		return err
+	}
+	return s.node.CheckReady()
 }
 
 // checkSigningKey returns an error if this node cannot sign tokens for the default tenant.

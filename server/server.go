@@ -77,6 +77,7 @@ type Server struct {
 	rows      *tableRows
 	ids       *sharedIDs
 	settings  *settingsCheck
+	rivals    *rivals
 }
 
 // New opens the data folder and the ports, starts or joins the cluster node, and assembles
@@ -106,6 +107,9 @@ func New(ctx context.Context, cfg Config) (_ *Server, err error) {
 		return nil, err
 	}
 	if err := s.startSigners(ctx); err != nil {
+		return nil, err
+	}
+	if s.rivals, err = loadRivals(s.cfg.Data, s.log); err != nil {
 		return nil, err
 	}
 	if err := s.startNode(ctx); err != nil {
@@ -252,6 +256,7 @@ func (s *Server) startNode(ctx context.Context) error {
 		Keyring: s.keys, ShareSealKeys: s.share, NonVoter: s.cfg.NonVoter,
 		HeartbeatTimeout: s.cfg.Raft.HeartbeatTimeout, ElectionTimeout: s.cfg.Raft.ElectionTimeout, WAN: s.cfg.IsWAN(),
 		StalenessBound: s.cfg.StalenessBound, WriteTimeout: s.cfg.WriteTimeout,
+		LeaderRegions: s.cfg.LeaderRegions, DeadVoterTimeout: s.cfg.Raft.DeadVoterTimeout, Fence: s.rivals.Err,
 		Storage:     storage.Options{CacheBytes: int64(s.cfg.Storage.Cache), Stall: s.cfg.Storage.StallLimit},
 		SnapshotLog: int64(s.cfg.Raft.SnapshotLog), TrailingLogs: uint64(s.cfg.Raft.TrailingLogs),
 		Jobs: s.leaderJobs(), Topics: s.topicHandlers(), ReportedHead: s.reportedHead, Version: s.cfg.Version,
@@ -387,6 +392,7 @@ func (s *Server) Run(ctx context.Context) error {
 	background.Go(func() { s.services.Pipeline.SendConfirmations(opsCtx) })
 	background.Go(func() { s.rows.Run(opsCtx) })
 	background.Go(func() { s.settings.Run(opsCtx) })
+	background.Go(func() { s.watchPeers(opsCtx) })
 	background.Go(func() {
 		if s.node.AwaitReady(opsCtx) == nil {
 			s.ids.Run(opsCtx)
@@ -505,7 +511,8 @@ func (s *Server) awaitMembership(ctx context.Context) {
 		nodes, gateways := s.node.GossipAddrs()
 		nodePoolReady := s.cfg.GossipAddr == "" || nodes != ""
 		gatewayPoolReady := s.cfg.GatewayGossipAddr == "" || gateways != ""
-		if isVoter == shouldVote && nodePoolReady && gatewayPoolReady {
+		isPlaced := isVoter == shouldVote && s.node.HasPublishedRegion()
+		if isPlaced && nodePoolReady && gatewayPoolReady {
 			return
 		}
 		select {
@@ -522,7 +529,7 @@ func (s *Server) awaitReady(ctx context.Context) error {
 		return err
 	}
 	for {
-		err := s.checkSigningKey()
+		err := cmp.Or(s.checkPeersAsked(), s.rivals.Err(), s.checkSigningKey())
 		if err == nil {
 			return nil
 		}

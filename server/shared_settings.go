@@ -30,18 +30,20 @@ const (
 // result depends on the node that answers or leads. None of them is a secret.
 func sharedSettings(c *config.Config) map[string]string {
 	return map[string]string{
-		"audit_retention":        c.AuditRetention.String(),
-		"staleness_bound":        c.StalenessBound.String(),
-		"tokens.signing_alg":     c.Tokens.SigningAlg,
-		"keys.rotation_period":   c.Keys.RotationPeriod.String(),
-		"keys.publication_lead":  c.Keys.PublicationLead.String(),
-		"keys.jwks_max_age":      c.Keys.JWKSMaxAge.String(),
-		"keys.default_signer":    cmp.Or(c.Keys.DefaultSigner, signers.BuiltIn),
-		"raft.heartbeat_timeout": c.Raft.HeartbeatTimeout.String(),
-		"raft.election_timeout":  c.Raft.ElectionTimeout.String(),
-		"smtp":                   describeSMTP(c.SMTP),
-		"issuer_token_files":     "[" + strings.Join(slices.Sorted(slices.Values(c.IssuerTokenFiles)), ", ") + "]",
-		"outbound_allow":         "[" + strings.Join(slices.Sorted(slices.Values(c.OutboundAllow)), " ") + "]",
+		"audit_retention":         c.AuditRetention.String(),
+		"staleness_bound":         c.StalenessBound.String(),
+		"tokens.signing_alg":      c.Tokens.SigningAlg,
+		"keys.rotation_period":    c.Keys.RotationPeriod.String(),
+		"keys.publication_lead":   c.Keys.PublicationLead.String(),
+		"keys.jwks_max_age":       c.Keys.JWKSMaxAge.String(),
+		"keys.default_signer":     cmp.Or(c.Keys.DefaultSigner, signers.BuiltIn),
+		"raft.heartbeat_timeout":  c.Raft.HeartbeatTimeout.String(),
+		"raft.election_timeout":   c.Raft.ElectionTimeout.String(),
+		"raft.dead_voter_timeout": c.Raft.DeadVoterTimeout.String(),
+		"leader_regions":          "[" + strings.Join(c.LeaderRegions, " ") + "]",
+		"smtp":                    describeSMTP(c.SMTP),
+		"issuer_token_files":      "[" + strings.Join(slices.Sorted(slices.Values(c.IssuerTokenFiles)), ", ") + "]",
+		"outbound_allow":          "[" + strings.Join(slices.Sorted(slices.Values(c.OutboundAllow)), " ") + "]",
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 	"github.com/keyraft/keyraft/tenants/authz"
 )
 
-// AnswerPeer answers the question of a node without data. from describes the request for the audit log. The
+// AnswerPeer answers the question of a peer. from describes the request for the audit log. The
 // error is peerproof.ErrNoProof if the sender is no peer.
 type AnswerPeer func(ctx context.Context, from audit.Origin, question peerproof.Envelope) (peerproof.Envelope, error)
 

@@ -33,7 +33,8 @@ type Config struct {
 	Peers          []string `key:"peers" help:"API addresses (host:port) of nodes that form a cluster by themselves, instead of bootstrap and join. A node with an empty data folder asks a ready peer for a join token. The first peer creates the cluster, but only when all other peers report an empty data folder. Give every node the same list, the same sealing key and the same join_secret_file. A member admits only nodes that answer at a listed address. It reads the list from its configuration file again for each new node."`
 	JoinSecretFile string   `key:"join_secret_file" help:"File with a random secret of at least 22 characters, which all peers share. It lets a listed peer join, and can do nothing else. To replace it, change the file on every node; no restart is needed."`
 
-	Region string `key:"region" help:"Region of this node, such as eu-west: 1 to 63 lowercase letters, digits or hyphens. Nodes that can fail or be cut off together share a region. See docs/operate/regions.md."`
+	Region        string   `key:"region" help:"Region of this node, such as eu-west: 1 to 63 lowercase letters, digits or hyphens. Nodes that can fail or be cut off together share a region. See docs/operate/regions.md."`
+	LeaderRegions []string `key:"leader_regions" help:"Regions that should hold the leader, the best first. A leader hands over to a voter in a better region once that voter has been healthy for ten seconds. Give every node the same list."`
 
 	APIAddr          string `key:"api_addr" default:"127.0.0.1:9763" help:"Address of the HTTP API. Port 0 picks a free port. With TLS, the default API address is 127.0.0.1:9443."`
 	APIAdvertise     string `key:"api_advertise_addr" help:"host:port at which other nodes and gateways reach the API. The default is the value of api_addr. Port 0 stands for the port that the process listens on."`
@@ -173,6 +174,7 @@ type Storage struct {
 type Raft struct {
 	HeartbeatTimeout time.Duration `key:"heartbeat_timeout" default:"1s" min:"50ms" max:"1m" help:"How long a follower waits without contact from the leader before it starts an election. With timing set to lan, the default is 200ms, and with wan 2s."`
 	ElectionTimeout  time.Duration `key:"election_timeout" default:"1s" min:"50ms" max:"1m" help:"How long a node waits for votes in an election. election_timeout must be at least heartbeat_timeout. With timing set to lan, the default is 200ms, and with wan 2s."`
+	DeadVoterTimeout time.Duration `key:"dead_voter_timeout" default:"5m" help:"How long a voter may be silent before the leader removes it from the quorum. The node stays a member, and votes again when it returns. Three voters always remain. The timeout is at least 5s; the value 0 lets dead voters keep their votes."`
 	SnapshotLog      Bytes         `key:"snapshot_log" default:"64MiB" min:"1MiB" max:"1TiB" help:"Amount of new Raft log data that triggers a snapshot. If the database is more than twice as large as snapshot_log, the log may grow to half the database's size instead."`
 	TrailingLogs     int           `key:"trailing_logs" default:"4096" min:"0" max:"100000000" help:"Number of log entries kept after a snapshot, so that a slow follower can catch up without the snapshot."`
 }

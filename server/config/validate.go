@@ -97,7 +97,7 @@ func (c Config) Validate() error {
 	c.validateIssuer(k)
 	c.validateStart(k)
 	c.validatePeers(k)
-	k.checkRegion("region", c.Region)
+	c.validatePlacement(k)
 	c.validateAddresses(k)
 	k.checkTLS(TLS{c.TLS.CertFile, c.TLS.KeyFile})
 	c.validateProxy(k)

@@ -1,6 +1,6 @@
 // Package peerproof protects the messages between nodes that have the setting peers (ADR 103).
 //
-// A node without data sends a Question, and a peer returns an Answer. Both are encrypted and authenticated
+// A node sends a Question, and a peer returns an Answer. Both are encrypted and authenticated
 // twice: with a key derived from the join secret, and then with the sealing key. So only a node that has both
 // secrets can read or write a message. The package is safe for concurrent use.
 package peerproof
@@ -45,6 +45,10 @@ type Question struct {
 	// Ticket is a random value of the asking process. It comes with Challenge, and proves that this very
 	// process answers at Node.
 	Ticket string `json:"ticket,omitempty"`
+	// NodeID is the setting node_id of an empty node, if it has one.
+	NodeID string `json:"node_id,omitempty"`
+	// ClusterID is set by a node with data. A peer of another cluster asks back before it answers.
+	ClusterID string `json:"cluster_id,omitempty"`
 }
 
 // Answer is a peer's reply to one Question.
@@ -58,6 +62,17 @@ type Answer struct {
 	Challenge string `json:"challenge,omitempty"` // a ready member gives one join token for this value
 	JoinToken string `json:"join_token,omitempty"`
 	Refusal   string `json:"refusal,omitempty"` // why a member gives neither
+
+	Cluster Cluster `json:"cluster,omitzero"` // zero if the peer is empty, or of an older release
+}
+
+// Cluster describes the cluster to which a peer belongs.
+type Cluster struct {
+	ID        string `json:"id"`
+	CreatedAt int64  `json:"created_at,omitempty"` // Unix milliseconds; 0 until the peer has loaded its state
+	SourceID  string `json:"source_id,omitempty"`  // the cluster whose backup it continues
+	HasLeader bool   `json:"has_leader,omitempty"`
+	Yielded   bool   `json:"yielded,omitempty"` // the peer has stopped serving in favour of another cluster
 }
 
 // Keys seals and opens messages. Create it with NewKeys.

@@ -14,7 +14,7 @@ type Quorum struct {
 	Dead []string `json:"dead_voters,omitempty"`
 	// CriticalRegions lists each region whose loss would end the quorum now. It is nil if no voter has a region.
 	CriticalRegions []string `json:"critical_regions,omitzero"`
-	// Advice holds warnings about the placement of the voters.
+	// Advice holds warnings about regions and dead voters.
 	Advice []string `json:"-"`
 }
 

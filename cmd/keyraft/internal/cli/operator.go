@@ -52,6 +52,7 @@ func newMembersCommand(dial dialer) *cobra.Command {
 			{"ID", "id", nil}, {"ROLE", "role", nil}, {"SUFFRAGE", "suffrage", nil}, {"STATE", "state", nil}, {"API", "api_addr", nil},
 			{"CLUSTER", "cluster_addr", nil}, {"APPLIED", "applied_index", nil}, {"LAST CONTACT", "last_contact_ms", formatMillis},
 			{"DISK FREE", "disk_free_bytes", formatGiB}, {"LEVEL", "feature_level", nil}, {"CLOCK OFFSET (MS)", "clock_offset_ms", nil},
+			{"REGION", "region", nil},
 		}, "no members"),
 	}
 }

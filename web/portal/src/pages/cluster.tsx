@@ -7,7 +7,7 @@ import type { components } from '../api/schema'
 import { AdminTokens } from '../parts/admin-tokens'
 import { Copyable, Danger, Dialog, Failure, Loading, Page, Rows, Section, Submit, useAct } from '../parts/parts'
 import { Plot, type Line } from '../parts/plot'
-import { QuorumWarning } from '../parts/quorum'
+import { QuorumWarning, RegionNotes } from '../parts/quorum'
 import { Rotation } from '../parts/rotation'
 import { useWork } from '../parts/work'
 import { count, moment, span, useText } from '../text/text'
@@ -78,6 +78,7 @@ const Cluster = () => {
     <Page title={t('cluster.title')} intro={t('cluster.intro')} actions={<Button onClick={() => setJoining(true)}>{t('cluster.join')}</Button>}>
       {from !== 'here' && <Lost teller={from === 'elsewhere' ? s.node_id : undefined} nodes={nodes.filter((n) => n.state !== 'unreachable').map((n) => n.api_addr)} />}
       <QuorumWarning status={s} />
+      <RegionNotes status={s} />
       <SimpleGrid cols={{ base: 2, md: 4 }}>
         <Figure name={t('cluster.leader')} value={s.leader_id || t('cluster.none')} />
         <Figure name={t('cluster.term')} value={count(t, s.term)} />
@@ -87,9 +88,9 @@ const Cluster = () => {
       <Live all={figures} />
       <Failure error={promote.error ?? transfer.error} />
       <Rows rows={nodes} rowKey={(n) => n.id} columns={[
-        { head: t('cluster.node'), cell: (n) => <><Text size="sm" fw={n.role === 'leader' ? 700 : 400}>{n.id}</Text><Text size="xs" c="dimmed">{n.api_addr}</Text></> },
+        { head: t('cluster.node'), cell: (n) => <><Text size="sm" fw={n.role === 'leader' ? 700 : 400}>{n.id}</Text><Text size="xs" c="dimmed">{[n.region, n.api_addr].filter(Boolean).join(' · ')}</Text></> },
         { head: t('common.status'), cell: (n) => <Badge variant="light" color={colours[n.state]} title={n.reason}>{t(`cluster.state.${n.state}`)}</Badge> },
-        { head: t('cluster.votes'), cell: (n) => (n.suffrage === 'voter' ? t('common.yes') : t('common.no')) },
+        { head: t('cluster.votes'), cell: (n) => (n.suffrage === 'voter' ? t('common.yes') : t(s.dead_voters?.includes(n.id) ? 'quorum.dead' : 'common.no')) },
         { head: t('cluster.lag'), end: true, cell: (n) => (n.role === 'unknown' ? '–' : count(t, Math.max(0, s.commit_index - n.applied_index))) },
         { head: t('cluster.contact'), end: true, cell: (n) => (n.last_contact_ms < 0 ? t('cluster.contact_unknown') : span(t, n.last_contact_ms)) },
         { head: t('cluster.disk'), end: true, cell: (n) => (n.disk_size_bytes ? <Text size="sm" fw={scarce(n) ? 700 : 400} c={scarce(n) ? 'var(--mantine-color-red-light-color)' : undefined}>{t('cluster.disk_free', { free: gibibytes(t.language, n.disk_free_bytes ?? 0), whole: gibibytes(t.language, n.disk_size_bytes) })}</Text> : '') },

@@ -17,3 +17,16 @@ export const QuorumWarning = ({ status, link }: { status?: components['schemas']
     </Alert>
   )
 }
+
+/** RegionNotes says which region's loss ends the quorum, and where the leader belongs. It shows nothing without regions. */
+export const RegionNotes = ({ status }: { status: components['schemas']['Status'] }) => {
+  const t = useText()
+  const { critical_regions: critical, leader_regions: preferred } = status
+  if (!critical) return null
+  const regions = new Intl.ListFormat(t.language, { type: 'disjunction' }).format(critical)
+  return (
+    <Alert color={critical.length ? 'yellow' : 'green'} variant="light" role="note">
+      {critical.length ? t('quorum.critical', { regions }) : t('quorum.spread')} {preferred && t('quorum.preferred', { regions: preferred.join(', ') })}
+    </Alert>
+  )
+}
