@@ -2705,11 +2705,10 @@ type Node struct {
 	GatewayGossipAddr string                 `protobuf:"bytes,14,opt,name=gateway_gossip_addr,json=gatewayGossipAddr,proto3" json:"gateway_gossip_addr,omitempty"`
 	PreviousSerial    string                 `protobuf:"bytes,15,opt,name=previous_serial,json=previousSerial,proto3" json:"previous_serial,omitempty"` // serial number before the last renewal
 	Region            string                 `protobuf:"bytes,1060,opt,name=region,proto3" json:"region,omitempty"`                                     // "": none. Level 5
-	// The removed node that had this ID before, and may still run where nobody hears it. Level 5.
-	PredecessorSerial    string `protobuf:"bytes,1061,opt,name=predecessor_serial,json=predecessorSerial,proto3" json:"predecessor_serial,omitempty"`
-	PredecessorRemovedAt int64  `protobuf:"varint,1062,opt,name=predecessor_removed_at,json=predecessorRemovedAt,proto3" json:"predecessor_removed_at,omitempty"`
-	unknownFields        protoimpl.UnknownFields
-	sizeCache            protoimpl.SizeCache
+	// Of the removed node that had this ID before, and may still run where nobody hears it. Level 5.
+	PredecessorSerial string `protobuf:"bytes,1061,opt,name=predecessor_serial,json=predecessorSerial,proto3" json:"predecessor_serial,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *Node) Reset() {
@@ -2859,13 +2858,6 @@ func (x *Node) GetPredecessorSerial() string {
 		return x.PredecessorSerial
 	}
 	return ""
-}
-
-func (x *Node) GetPredecessorRemovedAt() int64 {
-	if x != nil {
-		return x.PredecessorRemovedAt
-	}
-	return 0
 }
 
 // JoinToken lets one node join the cluster. Its key is the hash of its secret. Level 1.
@@ -3591,7 +3583,7 @@ const file_fsm_state_records_proto_rawDesc = "" +
 	"publicPart\x12\x16\n" +
 	"\x06status\x18\x05 \x01(\tR\x06status\x12\x1d\n" +
 	"\n" +
-	"created_at\x18\x06 \x01(\x03R\tcreatedAt\"\xd7\x04\n" +
+	"created_at\x18\x06 \x01(\x03R\tcreatedAt\"\xa0\x04\n" +
 	"\x04Node\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x19\n" +
 	"\bapi_addr\x18\x02 \x01(\tR\aapiAddr\x12!\n" +
@@ -3615,8 +3607,7 @@ const file_fsm_state_records_proto_rawDesc = "" +
 	"\x13gateway_gossip_addr\x18\x0e \x01(\tR\x11gatewayGossipAddr\x12'\n" +
 	"\x0fprevious_serial\x18\x0f \x01(\tR\x0epreviousSerial\x12\x17\n" +
 	"\x06region\x18\xa4\b \x01(\tR\x06region\x12.\n" +
-	"\x12predecessor_serial\x18\xa5\b \x01(\tR\x11predecessorSerial\x125\n" +
-	"\x16predecessor_removed_at\x18\xa6\b \x01(\x03R\x14predecessorRemovedAt\"\x9e\x01\n" +
+	"\x12predecessor_serial\x18\xa5\b \x01(\tR\x11predecessorSerial\"\x9e\x01\n" +
 	"\tJoinToken\x12\x1d\n" +
 	"\n" +
 	"expires_at\x18\x01 \x01(\x03R\texpiresAt\x12\x1b\n" +

@@ -19,6 +19,7 @@ type fault struct {
 	alone        bool // no second fault may strike in the same history
 	needsExact   bool // needs the seeded runtime, because a goroutine may sleep while it holds a mutex
 	needsPatient bool // needs a voter with long timeouts
+	needsRegions bool
 }
 
 func listFaults() []fault {
@@ -51,6 +52,9 @@ func listFaults() []fault {
 		{name: "late-heartbeat", weight: 12, inject: (*history).delayHeartbeat, needsPatient: true},
 		{name: "long-isolation", weight: 4, inject: (*history).isolateForLong},
 		{name: "restore", weight: 6, inject: (*history).restoreBackup, needsExact: true},
+		{name: "cut-region", weight: 8, inject: (*history).cutRegion, needsRegions: true, alone: true},
+		{name: "dead-voter", weight: 2, inject: (*history).outwaitVoter, alone: true},
+		{name: "lose-volume", weight: 3, inject: (*history).loseVolume, needsExact: true, alone: true},
 		{name: "replace-node", weight: 2, inject: (*history).replaceNode, needsExact: true, alone: true},
 		{name: "outage", weight: 3, inject: (*history).stopForAnHour, alone: true},
 	}
@@ -440,13 +444,8 @@ func (h *history) replaceNode() {
 	})
 	p.crash("removed", false)
 	<-p.buried
-	h.await("a join token", func() bool {
-		token, _, err := other.running().JoinToken(context.Background(), time.Hour, !n.voter)
-		n.joinToken = token
-		return err == nil
-	})
 	n.name = h.newName("m") // also names a new data folder
-	n.start()
+	h.startJoining(n, other)
 	h.awaitJoin(n)
 }
 

@@ -72,8 +72,10 @@ func (h *history) chooseFaults() []fault {
 	possible := slices.DeleteFunc(listFaults(), func(f fault) bool {
 		lacksExact := f.needsExact && !h.plan.Exact
 		lacksPatient := f.needsPatient && h.patientNode() == nil
+		lacksRegions := f.needsRegions && !h.hasRegions()
+		isImpossible := lacksExact || lacksPatient || lacksRegions
 		isExcluded := len(h.plan.Faults) > 0 && !slices.Contains(h.plan.Faults, f.name)
-		return lacksExact || lacksPatient || isExcluded
+		return isImpossible || isExcluded
 	})
 	if len(possible) == 0 {
 		return []fault{{name: "none", inject: (*history).injectNothing}}

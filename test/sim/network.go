@@ -31,8 +31,9 @@ type network struct {
 	listeners map[string]*listener
 	conns     []*conn // open ends, oldest first
 	held      map[link]int
-	healed    chan struct{} // closed when links are released
-	latency   time.Duration // the longest delay of a packet
+	healed    chan struct{}          // closed when links are released
+	latency   time.Duration          // the longest delay of a packet
+	distances map[link]time.Duration // added to each delay between regions; fixed before the first packet
 	cuts      map[string]int
 	trace     uint64
 }
@@ -42,7 +43,7 @@ const normalLatency = time.Millisecond
 func newNetwork(d *dice) *network {
 	return &network{
 		dice: d, listeners: map[string]*listener{}, held: map[link]int{}, cuts: map[string]int{},
-		healed: make(chan struct{}), latency: normalLatency,
+		healed: make(chan struct{}), latency: normalLatency, distances: map[link]time.Duration{},
 	}
 }
 
@@ -365,7 +366,7 @@ func (c *conn) send(data []byte) {
 	if to.err != nil {
 		return
 	}
-	due := time.Now().Add(n.dice.between(50*time.Microsecond, n.latency))
+	due := time.Now().Add(n.distances[link{c.owner.host, to.owner.host}] + n.dice.between(50*time.Microsecond, n.latency))
 	n.trace = (n.trace ^ uint64(due.UnixNano()) ^ uint64(len(data))<<40) * 0x100000001b3
 	to.inbox = append(to.inbox, packet{data: data, due: due, number: to.received})
 	to.received++

@@ -36,6 +36,7 @@ type node struct {
 	world     *world
 	name      string
 	host      string
+	region    string // "" in a cluster without regions
 	voter     bool
 	timeout   time.Duration
 	joinToken string       // empty for the first node
@@ -146,6 +147,8 @@ func (p *process) configure() server.Config {
 	c.NodeID = n.name
 	c.APIAddr = n.apiAddr()
 	c.NonVoter = !n.voter
+	c.Region = n.region
+	c.Raft.DeadVoterTimeout = deadVoterTimeout
 	c.RSAKeys = testkey.GenerateRSA
 	c.PasswordCost = testkey.PasswordCost
 	c.Raft.HeartbeatTimeout = n.timeout
@@ -160,6 +163,7 @@ func (p *process) configureNode(c *cluster.Config) {
 	c.BindAddr = p.node.host + ":9764"
 	c.Listen = p.net.listen
 	c.Dial = p.net.dial
+	c.LeaderHold = leaderHold
 	c.Curves = []tls.CurveID{tls.CurveP256} // the cheapest; nodes connect again after most faults
 	c.VerifyChain = p.node.world.verifyOnce
 	c.Disk = nil // the free space of the real disk must not change a history

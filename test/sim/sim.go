@@ -1,5 +1,5 @@
 // Package sim runs whole nodes and gateways in one thread, over a simulated network, disk and clock. It
-// injects faults, sends requests, and checks the invariants I1 to I9 of docs/internals/architecture.md.
+// injects faults, sends requests, and checks the invariants of docs/internals/architecture.md.
 //
 // A seed creates one cluster and runs many short histories on it. A history injects one or two faults while
 // clients send requests, then heals everything, waits until the nodes agree, and checks them. ADR 83 says
@@ -89,7 +89,7 @@ func Run(t *testing.T, plan seed.Plan, beforeExit func()) {
 	})
 }
 
-// createCluster starts three or five voters, sometimes a non-voter, and the gateways.
+// createCluster starts three or five voters, sometimes a non-voter, and the gateways. Every third seed has regions.
 func (w *world) createCluster(d *dice) {
 	w.loadSettings()
 	voters := pick(d, []int{3, 3, 3, 3, 3, 3, 3, 5})
@@ -101,6 +101,9 @@ func (w *world) createCluster(d *dice) {
 	}
 	if d.chance(40) { // as during a rolling change of the timeouts
 		w.nodes[voters-1].timeout = patientTimeout
+	}
+	if w.plan.Seed%3 == 0 {
+		w.placeInRegions(d)
 	}
 	first := w.nodes[0]
 	first.start()
@@ -271,6 +274,8 @@ func stamp(t time.Time) string { return t.UTC().Format("15:04:05.000000") }
 // loggedEffects maps messages of nodes and gateways to the effects that they prove.
 var loggedEffects = [][2]string{
 	{"moves its raft log", "log moved into the other store"},
+	{"hands over to a preferred region", "leader moved to its region"},
+	{"removed a dead voter", "dead voter lost its vote"},
 	{"msg=leading", "new leader"},
 	{"nstalled remote snapshot", "snapshot installed on a follower"},
 	{"was restored from it", "snapshot restored at a start"},
