@@ -72,9 +72,18 @@ func (k *issuerKeys) findSigner(
 func (k *issuerKeys) listSigners(
 	ctx context.Context, v *state.View, records []*state.TrustedIssuer, t *verify.Token, now int64,
 ) (signers []*state.TrustedIssuer, failure error) {
+	if len(records) == 1 { // the usual case needs no channel, and no ctx.Done, which starts a timer
+		if signed, err := k.load(ctx, v, records[0], t.Header.KeyID).hasSigned(t, now); !signed {
+			if ctx.Err() != nil {
+				return nil, errFetch
+			}
+			return nil, err
+		}
+		return records, nil
+	}
 	results := make(chan loadedKeys, len(records))
 	for _, i := range records {
-		if len(records) == 1 || i.GetJwksUri() == "" {
+		if i.GetJwksUri() == "" {
 			results <- k.load(ctx, v, i, t.Header.KeyID)
 			continue
 		}

@@ -10,10 +10,10 @@ import (
 	"github.com/keyraft/keyraft/storage"
 )
 
-// CachedTables returns the tables on disk whose rows a sign-in or a refresh reads more than once. The store
+// CachedTables returns the tables on disk whose rows sign-ins and token requests read again and again. The store
 // keeps the recently used rows of these tables in memory (ADR 90).
 func CachedTables() []byte {
-	return []byte{tableUsers, tableSessions, tableConsents, tableFamilies, tableCredentials, tableOutsideSubjects}
+	return []byte{tableUsers, tableSessions, tableConsents, tableFamilies, tableCredentials, tableOutsideSubjects, tablePairwise}
 }
 
 // Credential returns one credential of a user, such as a passkey or TOTP secret.
