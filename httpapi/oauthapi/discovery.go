@@ -11,6 +11,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/internal/limit/bounded"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/verify"
 	"github.com/keyraft/keyraft/tokens"
@@ -25,6 +26,13 @@ type discovery struct {
 	registers bool // clients may register themselves
 	certs     bool // certificates of clients reach this server
 	pages     PagesMetadata
+	documents bounded.Map[string, *encodedMetadata] // by issuer
+}
+
+// encodedMetadata is the discovery document for one version of a tenant.
+type encodedMetadata struct {
+	of   *state.Tenant // records are immutable, so the pointer identifies the version
+	body []byte
 }
 
 func newDiscovery(d *Deps) *discovery {
@@ -108,6 +116,21 @@ func (p *discovery) handleMetadata(c *fasthttp.RequestCtx, v *state.View) error 
 	if err != nil {
 		return err
 	}
+	t, _ := v.Tenant(tenant)
+	c.Response.Header.Set(fasthttp.HeaderCacheControl, p.cache)
+	if kept, ok := p.documents.Load(issuer); ok && kept.of == t {
+		c.Success("application/json", kept.body)
+		return nil
+	}
+	if err := httpapi.WriteJSON(c, fasthttp.StatusOK, p.describe(t, issuer)); err != nil {
+		return err
+	}
+	p.documents.Store(issuer, &encodedMetadata{of: t, body: slices.Clone(c.Response.Body())})
+	return nil
+}
+
+// describe builds a discovery document. It gets no view, because the result is kept until t or issuer changes.
+func (p *discovery) describe(t *state.Tenant, issuer string) *metadata {
 	methods := clients.AuthMethods()
 	if !p.certs {
 		methods = slices.DeleteFunc(methods, func(m string) bool { return m == string(oauth.AuthTLS) || m == string(oauth.AuthSelfSignedTLS) })
@@ -119,15 +142,13 @@ func (p *discovery) handleMetadata(c *fasthttp.RequestCtx, v *state.View) error 
 			proved = append(proved, m)
 		}
 	}
-	t, _ := v.Tenant(tenant)
 	isForbidden := func(g oauth.GrantType) bool { return !grants.TenantAllows(t, g) }
 	allowed := slices.DeleteFunc(append(slices.Clone(p.grants), oauth.GrantImplicit), isForbidden)
 	registration := ""
 	if p.registers {
 		registration = oauth.EndpointURL(issuer, RegisterPath)
 	}
-	c.Response.Header.Set(fasthttp.HeaderCacheControl, p.cache)
-	return httpapi.WriteJSON(c, fasthttp.StatusOK, &metadata{
+	return &metadata{
 		Registration: registration, Issuer: issuer, Token: oauth.EndpointURL(issuer, TokenPath),
 		Introspect: oauth.EndpointURL(issuer, IntrospectPath),
 		Revoke:     oauth.EndpointURL(issuer, RevokePath), JWKS: oauth.EndpointURL(issuer, JWKSPath),
@@ -141,5 +162,5 @@ func (p *discovery) handleMetadata(c *fasthttp.RequestCtx, v *state.View) error 
 		idJAGMetadata:     newIDJAGMetadata(allowed),
 		authorizeMetadata: newAuthorizeMetadata(issuer, t, p.pages),
 		decoupledMetadata: newDecoupledMetadata(issuer),
-	})
+	}
 }
