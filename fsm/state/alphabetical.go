@@ -6,44 +6,128 @@ import (
 	"math"
 	"slices"
 
+	"google.golang.org/protobuf/encoding/protowire"
+
 	"github.com/keyraft/keyraft/storage"
 )
 
-// UsersInNameOrder returns up to limit users of a tenant, sorted by their normalized name (User.Key), starting
-// after the given normalized name. more is true if further users may follow.
-func (v *View) UsersInNameOrder(tenant, after string, limit int) (users []*User, more bool, err error) {
-	return rowsInNameOrder(v, tableUsersByName, tenant, after, limit, func(key string) (*User, error) {
-		u, err := v.UserByName(tenant, key)
-		if err == nil && u.GetKey() != key { // renamed during the read
-			return nil, ErrNotFound
+// nameOrder describes a table whose rows can be read in the byte order of a unique name.
+type nameOrder struct {
+	table byte
+	index byte // its keys are the names and its values the IDs; the table itself if the names are the IDs
+	field protowire.Number
+}
+
+// nameBatch is how many rows in name order a search reads at a time.
+const nameBatch = 128
+
+// findInNameOrder is findRows in name order. Following the names costs a lookup for each row, which pays only while
+// matches are frequent. So after a batch without one, it scans the table instead.
+func findInNameOrder[T any, P recordPointer[T]](v *View, o nameOrder, tenant string, q Query, test rowTest) ([]P, string, error) {
+	first := firstRows[[]byte]{limit: q.Limit}
+	batch := nameBatch
+	if test == nil {
+		batch = q.Limit + 1
+	}
+	for after := q.After; !first.hasMore; {
+		names, err := sortedNames(v.db.Scan, storage.Key(o.index, tenant), after, batch)
+		if err != nil {
+			return nil, "", err
 		}
-		return u, err
+		before := len(first.rows)
+		for _, after = range names {
+			record, err := o.read(v, tenant, after)
+			if err != nil && !errors.Is(err, ErrNotFound) {
+				return nil, "", err
+			}
+			if err == nil && test.accepts(record) && first.admits(after) {
+				first.add(after, record)
+			}
+		}
+		if len(names) < batch {
+			break
+		}
+		if len(first.rows) == before && !first.hasMore {
+			if err := o.scan(v, tenant, after, test, &first); err != nil {
+				return nil, "", err
+			}
+			break
+		}
+	}
+	found := make([]P, len(first.rows))
+	for i, record := range first.rows {
+		var err error
+		if found[i], err = decodeRow[T, P](o.table, record); err != nil {
+			return nil, "", err
+		}
+	}
+	return found, first.next(), nil
+}
+
+// read returns the encoded record with this name, or ErrNotFound if it was deleted or renamed meanwhile.
+func (o nameOrder) read(v *View, tenant, name string) ([]byte, error) {
+	value, err := v.db.Get(storage.Key(o.index, tenant, name))
+	if err != nil || o.index == o.table {
+		return value, err
+	}
+	record, err := v.db.Get(storage.Key(o.table, tenant, string(value)))
+	if current, _ := cutField(record, o.field); err == nil && string(current) != name {
+		return nil, ErrNotFound
+	}
+	return record, err
+}
+
+// scan offers first all records that pass the test and whose names follow after.
+func (o nameOrder) scan(v *View, tenant, after string, test rowTest, first *firstRows[[]byte]) error {
+	prefix := storage.Key(o.table, tenant)
+	return v.db.Scan(prefix, storage.PrefixEnd(prefix), func(_, record []byte) error {
+		if !test.accepts(record) {
+			return nil
+		}
+		if name, _ := cutField(record, o.field); string(name) > after && first.admits(string(name)) {
+			first.add(string(name), slices.Clone(record))
+		}
+		return nil
 	})
 }
 
-// APIsInNameOrder returns up to limit APIs of a tenant, sorted by name, starting after the given name. more is
-// true if further APIs may follow.
-func (v *View) APIsInNameOrder(tenant, after string, limit int) (apis []*API, more bool, err error) {
-	return rowsInNameOrder(v, tableAPIs, tenant, after, limit, func(name string) (*API, error) { return v.API(tenant, name) })
-}
-
-// rowsInNameOrder reads the rows for the next names of a table. It leaves out rows that were deleted meanwhile.
-func rowsInNameOrder[R any](
-	v *View, table byte, tenant, after string, limit int, read func(name string) (R, error),
-) (rows []R, more bool, err error) {
-	names, err := sortedNames(v.db.Scan, storage.Key(table, tenant), after, limit)
-	if err != nil {
-		return nil, false, err
-	}
-	for _, name := range names {
-		row, err := read(name)
-		if err == nil {
-			rows = append(rows, row)
-		} else if !errors.Is(err, ErrNotFound) {
-			return nil, false, err
+// FirstByName returns the limit rows whose names follow after in byte order, without sorting the others. Its result
+// next is as for a Query.
+func FirstByName[R any](all []R, nameOf func(R) string, after string, limit int) (found []R, next string) {
+	first := firstRows[R]{limit: limit}
+	for _, row := range all {
+		if name := nameOf(row); (after == "" || name > after) && first.admits(name) {
+			first.add(name, row)
 		}
 	}
-	return rows, len(names) == limit, nil
+	return first.rows, first.next()
+}
+
+// firstRows keeps the rows with the lowest names, sorted. limit must be positive.
+type firstRows[R any] struct {
+	limit   int
+	names   []string
+	rows    []R
+	hasMore bool // it was offered more than limit rows
+}
+
+// admits offers a row, and reports whether the caller should add it.
+func (f *firstRows[R]) admits(name string) bool {
+	f.hasMore = len(f.names) == f.limit
+	return !f.hasMore || name < f.names[f.limit-1]
+}
+
+func (f *firstRows[R]) add(name string, row R) {
+	kept := min(len(f.names), f.limit-1)
+	at, _ := slices.BinarySearch(f.names[:kept], name)
+	f.names, f.rows = slices.Insert(f.names[:kept], at, name), slices.Insert(f.rows[:kept], at, row)
+}
+
+func (f *firstRows[R]) next() string {
+	if !f.hasMore {
+		return ""
+	}
+	return f.names[f.limit-1]
 }
 
 // sortedNames returns the first limit key parts below prefix that are greater than after, in byte order.

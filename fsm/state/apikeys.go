@@ -32,11 +32,6 @@ func (v *View) APIKey(tenant, id string) (*APIKey, error) {
 	return rowAt(v, &APIKey{}, tableAPIKeys, tenant, id)
 }
 
-// ListAPIKeys returns up to limit API keys of a tenant, starting after the given ID.
-func (v *View) ListAPIKeys(tenant, after string, limit int) ([]*APIKey, error) {
-	return rowsAfter[APIKey](v, tableAPIKeys, tenant, after, limit)
-}
-
 // APIKeysOf returns all API keys of an application, ordered by ID.
 func (v *View) APIKeysOf(tenant, application string) ([]*APIKey, error) {
 	ids, err := v.lastParts(tableAPIKeysByHolder, "", MaxAPIKeysOfApplication, tenant, HeldByApplication(application))

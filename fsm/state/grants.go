@@ -95,27 +95,9 @@ func (v *View) RefreshFamilies(tenant, after string, limit int) ([]*RefreshFamil
 }
 
 // rowsAfter returns up to limit records of a tenant, starting after the given ID.
-func rowsAfter[T any, P interface {
-	*T
-	proto.Message
-	GetId() string
-}](v *View, table byte, tenant, after string, limit int) ([]P, error) {
-	prefix := storage.Key(table, tenant)
-	var out []P
-	err := v.db.Scan(storage.AppendString(append([]byte(nil), prefix...), after), storage.PrefixEnd(prefix), func(_, value []byte) error {
-		if len(out) == limit {
-			return storage.ErrStop
-		}
-		row := P(new(T))
-		if err := proto.Unmarshal(value, row); err != nil {
-			return fmt.Errorf("row of table %#x: %w: the store is damaged", table, err)
-		}
-		if after == "" || row.GetId() != after {
-			out = append(out, row)
-		}
-		return nil
-	})
-	return out, err
+func rowsAfter[T any, P recordPointer[T]](v *View, table byte, tenant, after string, limit int) ([]P, error) {
+	found, _, err := findRows[T, P](v, table, tenant, Query{After: after, Limit: limit}, nil)
+	return found, err
 }
 
 // lastParts lists one page of IDs from a database index whose keys have the form (table, parts..., ID). It

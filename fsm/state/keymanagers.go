@@ -202,19 +202,7 @@ func (v *View) API(tenant, name string) (*API, error) {
 
 // ListAPIs returns up to limit APIs of a tenant, shortest name first, starting after the given name.
 func (v *View) ListAPIs(tenant, after string, limit int) ([]*API, error) {
-	names, err := v.lastParts(tableAPIs, after, limit, tenant)
-	if err != nil {
-		return nil, err
-	}
-	out := make([]*API, 0, len(names))
-	for _, name := range names {
-		a, err := v.API(tenant, name)
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, a)
-	}
-	return out, nil
+	return rowsAfter[API](v, tableAPIs, tenant, after, limit)
 }
 
 // API returns an API by name, or nil if it does not exist. It sees the batch's own writes.

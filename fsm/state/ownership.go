@@ -17,22 +17,6 @@ func (v *View) Ownership(tenant, name string) (*Ownership, error) {
 	return rowAt(v, &Ownership{}, tableOwnerships, tenant, name)
 }
 
-// ListOwnerships returns up to limit ownership records of a tenant, starting after the given name. Shorter
-// names come first. It reads from disk.
-func (v *View) ListOwnerships(tenant, after string, limit int) ([]*Ownership, error) {
-	names, err := v.lastParts(tableOwnerships, after, limit, tenant)
-	if err != nil {
-		return nil, err
-	}
-	out := make([]*Ownership, len(names))
-	for i, name := range names {
-		if out[i], err = v.Ownership(tenant, name); err != nil {
-			return nil, err
-		}
-	}
-	return out, nil
-}
-
 // Ownership returns one ownership record, or nil if there is none.
 func (b *Batch) Ownership(tenant, name string) (*Ownership, error) {
 	o := &Ownership{}

@@ -156,21 +156,27 @@ func measureField(data string) int {
 // clientName reads the ID and the name in a client's row, without decoding the other fields.
 func clientName(row string) ClientName {
 	_, id := splitClientKey(rowKey(row))
-	c := ClientName{ID: strings.Clone(id)} // a part of the row would keep its whole leaf in memory
+	// A part of the row would keep its whole leaf in memory.
+	return ClientName{ID: strings.Clone(id), Name: strings.Clone(packedName(row))}
+}
+
+// packedName returns the part of a client's row that holds its name.
+func packedName(row string) string {
+	const nameTag = byte(fieldClientName)<<3 | byte(protowire.BytesType)
 	for rest := rowValue(row); rest != ""; {
-		if rest[0]&codeMask == codeMask {
+		switch tag := rest[0]; {
+		case tag&codeMask == codeMask:
 			rest = rest[1:]
-			continue
+		case tag > nameTag: // fields are in order
+			return ""
+		case tag < nameTag:
+			rest = rest[measureField(rest):]
+		case rest[1] < 0x80: // the length takes one byte
+			return rest[2 : 2+rest[1]]
+		default:
+			name, _ := protowire.ConsumeString([]byte(rest[1:measureField(rest)]))
+			return name
 		}
-		number := protowire.Number(rest[0] >> 3)
-		if number > fieldClientName { // fields are in order
-			break
-		}
-		size := measureField(rest)
-		if number == fieldClientName {
-			c.Name, _ = protowire.ConsumeString([]byte(rest[1:size]))
-		}
-		rest = rest[size:]
 	}
-	return c
+	return ""
 }

@@ -15,7 +15,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"strings"
 
 	iradix "github.com/hashicorp/go-immutable-radix/v2"
 	"google.golang.org/protobuf/proto"
@@ -216,28 +215,15 @@ func (v *View) Client(tenant, id string) (*Client, bool) {
 
 // ListClients returns up to limit clients of a tenant, starting after the given ID.
 func (v *View) ListClients(tenant, after string, limit int) []*Client {
-	return clientRows(v, tenant, after, limit, decodeClient, (*Client).GetId)
+	found, _ := v.FindClients(tenant, Query{After: after, Limit: limit})
+	return found
 }
 
 // ClientNames returns the IDs and names of up to limit clients of a tenant, starting after the given ID. It
 // is much faster than loading whole clients.
 func (v *View) ClientNames(tenant, after string, limit int) []ClientName {
-	return clientRows(v, tenant, after, limit, clientName, func(c ClientName) string { return c.ID })
-}
-
-func clientRows[T any](v *View, tenant, after string, limit int, read func(row string) T, id func(T) string) []T {
-	prefix := storage.Key(tableClients, tenant)
-	var out []T
-	v.largeTables.scanFrom(storage.AppendString(bytes.Clone(prefix), after), func(row string) bool {
-		if len(out) == limit || !strings.HasPrefix(row, string(prefix)) {
-			return false
-		}
-		if c := read(row); after == "" || id(c) != after {
-			out = append(out, c)
-		}
-		return true
-	})
-	return out
+	found, _ := clientRows(v, tenant, Query{After: after, Limit: limit}, clientName)
+	return found
 }
 
 // ClientsSince calls fn for each client of a tenant that was added or changed since an older view. It may

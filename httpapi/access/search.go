@@ -1,8 +1,7 @@
 package access
 
 import (
-	"slices"
-	"sort"
+	"cmp"
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
@@ -10,64 +9,48 @@ import (
 )
 
 const (
-	// maxSearchRows limits the rows that one search request scans. At the limit it returns a short or empty
-	// page with a cursor.
-	maxSearchRows   = 20_000
-	searchBatchSize = 1000 // rows read at a time
+	// filterBatch is how many rows are read at a time once a filter has dropped some.
+	filterBatch = 1000
+	// beforeFirst is a cursor that precedes every row.
+	beforeFirst = "\x00"
 )
 
-// Search is a case-insensitive substring filter from the search query parameter. The empty Search matches
-// everything.
-type Search string
-
-// SearchOf turns text into a search term by trimming spaces and converting it to lower case.
-func SearchOf(text string) Search { return Search(strings.ToLower(strings.TrimSpace(text))) }
-
-// MatchesAny reports whether any of the names contains the search text.
-func (s Search) MatchesAny(names ...string) bool {
-	return s == "" || slices.ContainsFunc(names, func(name string) bool { return strings.Contains(strings.ToLower(name), string(s)) })
-}
+// Reader returns the rows of a list that follow q.After, and the cursor with which to continue, or "" at the end.
+type Reader[R any] func(q state.Query) (rows []R, next string, err error)
 
 // Listing describes how to page through and search an ordered list of rows.
 type Listing[R any] struct {
-	// Read returns up to n rows after a cursor, and whether there may be more.
-	Read   func(after string, n int) (rows []R, hasMore bool, err error)
-	Cursor func(R) string   // returns the position of a row in the list
-	Names  func(R) []string // returns the names that a search matches
+	Read   Reader[R]
+	Cursor func(R) string // returns the position of a row in the list
+	// Names returns the names that a search matches. It is nil if Read returns only matches, as the Find methods of
+	// state.View do. A list that can grow large needs one of those.
+	Names func(R) []string
 	// Lookup, if set, finds the row that matches the search text exactly. That row is listed first.
 	Lookup func(text string) (row R, ok bool, err error)
 	Filter func(R) bool // selects the visible rows; nil selects all
 }
 
-// SliceReader returns a function that pages through `all`, sorted by cursor, for use as Listing.Read. That
-// function returns up to n rows after the given cursor, and whether more follow. `all` is not modified.
-func SliceReader[R any](all []R, cursor func(R) string) func(after string, n int) ([]R, bool, error) {
-	sorted := slices.SortedFunc(slices.Values(all), func(x, y R) int { return strings.Compare(cursor(x), cursor(y)) })
-	return func(after string, n int) ([]R, bool, error) {
-		from := 0
-		if after != "" {
-			from = sort.Search(len(sorted), func(i int) bool { return cursor(sorted[i]) > after })
-		}
-		return sorted[from:min(from+n, len(sorted))], from+n < len(sorted), nil
+// SliceReader returns a Reader that pages through all in the order of cursor. It does not search.
+func SliceReader[R any](all []R, cursor func(R) string) Reader[R] {
+	return func(q state.Query) ([]R, string, error) {
+		rows, next := state.FirstByName(all, cursor, q.After, q.Limit)
+		return rows, next, nil
 	}
 }
 
 // ReadPage returns up to limit rows that match search, starting after the given cursor. The result's Next
-// field is the next page's cursor, not yet encrypted, or "" at the end.
+// field is the next page's cursor, not yet encrypted, or "" at the end. After about state.MaxSkippedRows rows that
+// do not match, it returns a short or empty page with a cursor.
 func (l *Listing[R]) ReadPage(after string, limit int, search string) (Page[R], error) {
 	found := []R{}
-	text := SearchOf(search)
-	once := limit + 1
+	q := state.Query{After: after, Limit: limit, Search: state.NewSearch(search)}
 	first := ""
-	if text != "" || l.Filter != nil {
-		once = searchBatchSize
-	}
-	if text != "" && l.Lookup != nil {
+	if q.Search != nil && l.Lookup != nil {
 		row, ok, err := l.Lookup(strings.TrimSpace(search))
 		if err != nil {
 			return Page[R]{}, err
 		}
-		ok = ok && (l.Filter == nil || l.Filter(row))
+		ok = ok && l.shows(row, nil)
 		if ok {
 			first = l.Cursor(row)
 		}
@@ -76,27 +59,31 @@ func (l *Listing[R]) ReadPage(after string, limit int, search string) (Page[R], 
 		}
 	}
 	for looked := 0; ; {
-		rows, hasMore, err := l.Read(after, once)
+		rows, next, err := l.Read(q)
 		if err != nil {
 			return Page[R]{}, err
 		}
 		for _, row := range rows {
-			if len(found) == limit {
-				return Page[R]{Items: found, Next: after}, nil
+			isListed := first != "" && l.Cursor(row) == first
+			if len(found) == limit && !isListed {
+				return Page[R]{Items: found, Next: cmp.Or(after, beforeFirst)}, nil
 			}
-			after = l.Cursor(row)
-			matches := text.MatchesAny(l.Names(row)...) && (l.Filter == nil || l.Filter(row))
-			if matches && (first == "" || after != first) {
+			if after = l.Cursor(row); !isListed && l.shows(row, q.Search) {
 				found = append(found, row)
 			}
 		}
-		if !hasMore || len(rows) == 0 {
-			return Page[R]{Items: found}, nil
+		looked += len(rows)
+		isSpent := len(rows) < q.Limit || looked >= state.MaxSkippedRows
+		if next == "" || len(found) == limit || isSpent {
+			return Page[R]{Items: found, Next: next}, nil
 		}
-		if looked += len(rows); looked >= maxSearchRows {
-			return Page[R]{Items: found, Next: after}, nil
-		}
+		q.After, q.Limit = next, filterBatch
 	}
+}
+
+func (l *Listing[R]) shows(row R, search *state.Search) bool {
+	matches := search == nil || l.Names == nil || search.MatchesAny(l.Names(row)...)
+	return matches && (l.Filter == nil || l.Filter(row))
 }
 
 // QueryPage returns the page that the limit, cursor and search parameters select, with an encrypted cursor

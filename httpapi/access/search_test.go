@@ -9,14 +9,17 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/fsm/state"
 )
 
 // TestListingPagesWithCursors pages through a list of numbers with cursors.
 func TestListingPagesWithCursors(t *testing.T) {
 	t.Parallel()
-	const rows = 2*maxSearchRows + 500
+	const rows = 2*state.MaxSkippedRows + 500
 	list := Listing[int]{
-		Read: func(after string, n int) (out []int, hasMore bool, err error) {
+		Read: func(q state.Query) (out []int, next string, err error) {
+			after, n := q.After, q.Limit
 			first := 0
 			if after != "" {
 				_, _ = fmt.Sscan(strings.TrimLeft(after, "0")+" ", &first) // a value from Cursor
@@ -25,7 +28,10 @@ func TestListingPagesWithCursors(t *testing.T) {
 			for i := first; i < rows && len(out) < n; i++ {
 				out = append(out, i)
 			}
-			return out, len(out) == n, nil
+			if len(out) == n {
+				next = fmt.Sprintf("%06d", out[n-1])
+			}
+			return out, next, nil
 		},
 		Cursor: func(i int) string { return fmt.Sprintf("%06d", i) },
 		Names:  func(i int) []string { return []string{fmt.Sprint("Row ", i)} },

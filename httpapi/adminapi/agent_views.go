@@ -139,22 +139,15 @@ func (a *api) listAgents(r *request) error {
 		}
 		owner = cmp.Or(user.GetId(), owner[:min(len(owner), maxID)]) // a deleted user still owns agents
 	}
-	ids, err := readPage(a, r, "agents", access.Listing[string]{
-		Read: func(after string, n int) ([]string, bool, error) {
-			ids, err := r.view.AgentIDs(r.tenant, owner, after, n)
-			return ids, len(ids) == n, err
-		},
-		Cursor: func(id string) string { return id },
-		Names: func(id string) []string {
-			c, _ := r.view.Client(r.tenant, id)
-			return []string{id, c.GetName(), c.GetAgent().GetPurpose()}
-		},
+	found, err := readPage(a, r, "agents", access.Listing[*state.Client]{
+		Read:   func(q state.Query) ([]*state.Client, string, error) { return r.view.FindAgents(r.tenant, owner, q) },
+		Cursor: (*state.Client).GetId,
 	})
 	if err != nil {
 		return err
 	}
-	views, _, _ := a.describeAgents(r, r.view.Agents(r.tenant, ids.Items), false)
-	return r.writeJSON(fasthttp.StatusOK, page[*agentView]{Items: views, Next: ids.Next})
+	views, _, _ := a.describeAgents(r, found.Items, false)
+	return r.writeJSON(fasthttp.StatusOK, page[*agentView]{Items: views, Next: found.Next})
 }
 
 // agentTree is an agent with its descendants and their latest tokens.

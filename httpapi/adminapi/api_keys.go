@@ -30,19 +30,13 @@ func (a *api) apiKeyEndpoints() []endpoint {
 
 // listAPIKeys handles GET /admin/v1/api-keys, which lists the API keys of all of a tenant's applications.
 func (a *api) listAPIKeys(r *request) error {
+	api, application := r.query.Get("api"), r.query.Get("application")
+	application = application[:min(len(application), maxID)] // it becomes part of a key
 	list := access.Listing[*state.APIKey]{
-		Read: func(after string, n int) ([]*state.APIKey, bool, error) {
-			rows, err := r.view.ListAPIKeys(r.tenant, after, n)
-			return rows, len(rows) == n, err
+		Read: func(q state.Query) ([]*state.APIKey, string, error) {
+			return r.view.FindAPIKeys(r.tenant, api, application, q)
 		},
 		Cursor: (*state.APIKey).GetId,
-		Names:  func(k *state.APIKey) []string { return []string{k.GetId(), k.GetName()} },
-	}
-	if api, application := r.query.Get("api"), r.query.Get("application"); api != "" || application != "" {
-		list.Filter = func(k *state.APIKey) bool {
-			return (api == "" || k.GetApi() == api) &&
-				(application == "" || k.GetApplication() == application)
-		}
 	}
 	describe := func(k *state.APIKey) applications.APIKeyInfo { return applications.DescribeAPIKey(r.view, k, a.Now()) }
 	return writeListPage(a, r, "api-keys", list, describe)

@@ -106,12 +106,8 @@ func (a *api) apiEndpoints() []endpoint {
 
 func (a *api) listAPIs(r *request) error {
 	return writeListPage(a, r, "apis", access.Listing[*state.API]{
-		Read: func(after string, n int) ([]*state.API, bool, error) {
-			rows, err := r.view.ListAPIs(r.tenant, after, n)
-			return rows, len(rows) == n, err
-		},
+		Read:   func(q state.Query) ([]*state.API, string, error) { return r.view.FindAPIs(r.tenant, q) },
 		Cursor: (*state.API).GetName,
-		Names:  func(s *state.API) []string { return []string{s.GetName(), s.GetContext()} },
 	}, apiRow)
 }
 

@@ -89,21 +89,17 @@ func (r *request) showWaiting(c *clients.Registered) {
 }
 
 func (a *api) listClients(r *request) error {
-	return writeListPage(a, r, "clients", access.Listing[state.ClientName]{
-		Read: func(after string, n int) ([]state.ClientName, bool, error) {
-			rows := r.view.ClientNames(r.tenant, after, n)
-			return rows, len(rows) == n, nil
+	return writeListPage(a, r, "clients", access.Listing[*state.Client]{
+		Read: func(q state.Query) ([]*state.Client, string, error) {
+			rows, next := r.view.FindClients(r.tenant, q)
+			return rows, next, nil
 		},
-		Cursor: func(c state.ClientName) string { return c.ID },
-		Names:  func(c state.ClientName) []string { return []string{c.ID, c.Name} },
-		Lookup: func(id string) (state.ClientName, bool, error) {
-			_, ok := r.view.Client(r.tenant, id)
-			return state.ClientName{ID: id}, ok, nil
+		Cursor: (*state.Client).GetId,
+		Lookup: func(id string) (*state.Client, bool, error) {
+			c, ok := r.view.Client(r.tenant, id)
+			return c, ok, nil
 		},
-	}, func(found state.ClientName) *clients.Registered {
-		c, _ := r.view.Client(r.tenant, found.ID) // exists, because the view is the same
-		return clients.Describe(r.view, c, r.now())
-	})
+	}, func(c *state.Client) *clients.Registered { return clients.Describe(r.view, c, r.now()) })
 }
 
 // pathClientID returns the client ID in the named path segment. An ID that is a URL is sent as "~" followed

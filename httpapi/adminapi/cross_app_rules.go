@@ -7,6 +7,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants"
+	"github.com/keyraft/keyraft/httpapi/access"
 )
 
 // crossAppBody is the JSON form of a cross-app rule, which lets a client get ID-JAGs for another server.
@@ -46,10 +47,11 @@ func (a *api) crossAppEndpoints() []endpoint {
 func crossAppCollection(readErr *error) *collection[crossAppBody] {
 	return &collection[crossAppBody]{
 		path: "/admin/v1/cross-app-rules", list: "cross-app rules", noun: "cross-app rule",
-		rows: func(v *state.View, tenant string) []row[crossAppBody] {
+		rows: func(v *state.View, tenant string) access.Reader[row[crossAppBody]] {
 			rules, err := v.CrossAppRules(tenant)
 			*readErr = cmp.Or(*readErr, err)
-			return rowsOf(rules, crossAppRowOf)
+			title := func(rule *state.CrossAppRule) string { return rule.GetClientId() + " " + rule.GetAudience() }
+			return rowsOf(rules, crossAppRowOf, (*state.CrossAppRule).GetName, title)
 		},
 		row: func(v *state.View, tenant, name string) (row[crossAppBody], bool) {
 			if len(name) > maxNameLength {
@@ -61,7 +63,6 @@ func crossAppCollection(readErr *error) *collection[crossAppBody] {
 			}
 			return crossAppRowOf(rule), err == nil
 		},
-		title: func(in *crossAppBody) string { return in.ClientID + " " + in.Audience },
 		check: checkCrossAppRule,
 		put: func(tenant string, in *row[crossAppBody], expect uint64) command.Command {
 			return &command.PutCrossAppRule{Rule: in.Body.toRecord(tenant, in.Name), Expect: expect}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/identity/federation"
 	"github.com/keyraft/keyraft/identity/saml"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
@@ -48,9 +49,8 @@ func (a *api) providerEndpoints() []endpoint {
 	}
 	g := &collection[providerBody]{
 		path: path, list: "identity providers", noun: "identity provider",
-		title: func(in *providerBody) string { return in.DisplayName },
-		rows: func(v *state.View, tenant string) []row[providerBody] {
-			return rowsOf(v.IdentityProviders(tenant), line)
+		rows: func(v *state.View, tenant string) access.Reader[row[providerBody]] {
+			return rowsOf(v.IdentityProviders(tenant), line, (*state.IdentityProvider).GetName, (*state.IdentityProvider).GetDisplayName)
 		},
 		row: func(v *state.View, tenant, name string) (row[providerBody], bool) {
 			p, ok := v.IdentityProvider(tenant, name)

@@ -13,6 +13,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/identity/saml"
 	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/validation"
@@ -87,14 +88,15 @@ func (a *api) issuerEndpoints() []endpoint {
 	}
 	g := &collection[issuerBody]{
 		path: "/admin/v1/trusted-issuers", list: "trusted issuers", noun: "trusted issuer", defaultKey: "issuer",
-		title: func(in *issuerBody) string { return in.Issuer },
 		renameFields: func(_ *request, members map[string]json.RawMessage) error {
 			if string(members["bearer_token"]) == "null" { // a merge patch would drop it, and so keep the token
 				members["bearer_token"] = json.RawMessage(`""`)
 			}
 			return nil
 		},
-		rows: func(v *state.View, tenant string) []row[issuerBody] { return rowsOf(v.TrustedIssuers(tenant), line) },
+		rows: func(v *state.View, tenant string) access.Reader[row[issuerBody]] {
+			return rowsOf(v.TrustedIssuers(tenant), line, (*state.TrustedIssuer).RecordName, (*state.TrustedIssuer).GetIssuer)
+		},
 		row: func(v *state.View, tenant, issuer string) (row[issuerBody], bool) {
 			i, ok := v.TrustedIssuer(tenant, issuer)
 			return line(i), ok

@@ -38,10 +38,10 @@ func (a *api) keyManagers(path string) *collection[keyManagerBody] {
 	}
 	return &collection[keyManagerBody]{
 		path: path, list: "key managers", noun: "key manager", apiScope: path == keyManagersPath,
-		title: func(in *keyManagerBody) string { return in.DisplayName }, deleteQuery: []string{"force"},
+		deleteQuery: []string{"force"},
 		updateQuery: []string{confirmLockout}, renameFields: a.renameKeyManager,
-		rows: func(v *state.View, tenant string) []row[keyManagerBody] {
-			return rowsOf(a.KeyManagers.List(v, tenant), line)
+		rows: func(v *state.View, tenant string) access.Reader[row[keyManagerBody]] {
+			return rowsOf(a.KeyManagers.List(v, tenant), line, (*state.KeyManager).GetName, (*state.KeyManager).GetDisplayName)
 		},
 		row: func(v *state.View, tenant, name string) (row[keyManagerBody], bool) {
 			m, ok := a.KeyManagers.Get(v, tenant, name)

@@ -84,13 +84,9 @@ func ownershipCollection(isVisible func(name string) bool, readErr *error) *coll
 
 func (a *api) listOwnerships(r *request) error {
 	return writeListPage(a, r, "ownerships", access.Listing[*state.Ownership]{
-		Read: func(after string, n int) ([]*state.Ownership, bool, error) {
-			rows, err := r.view.ListOwnerships(r.tenant, after, n)
-			return rows, len(rows) == n, err
-		},
+		Read:   func(q state.Query) ([]*state.Ownership, string, error) { return r.view.FindOwnerships(r.tenant, q) },
 		Filter: func(o *state.Ownership) bool { return r.maySeeOwnership(o.GetName()) },
 		Cursor: (*state.Ownership).GetName,
-		Names:  func(o *state.Ownership) []string { return []string{o.GetName(), o.GetOwner()} },
 	}, ownershipRowOf)
 }
 

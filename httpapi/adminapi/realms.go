@@ -9,6 +9,7 @@ import (
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/httpapi/access"
 )
 
 const realmsPath = "/admin/v1/kerberos-realms"
@@ -41,7 +42,9 @@ func (a *api) realmEndpoints() []endpoint {
 	}
 	g := &collection[realmBody]{
 		path: realmsPath, list: "kerberos realms", noun: "Kerberos realm",
-		rows: func(v *state.View, tenant string) []row[realmBody] { return rowsOf(v.KerberosRealms(tenant), line) },
+		rows: func(v *state.View, tenant string) access.Reader[row[realmBody]] {
+			return rowsOf(v.KerberosRealms(tenant), line, (*state.KerberosRealm).GetName)
+		},
 		row: func(v *state.View, tenant, name string) (row[realmBody], bool) {
 			s, ok := v.KerberosRealm(tenant, name)
 			return line(s), ok

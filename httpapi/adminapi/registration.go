@@ -14,6 +14,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
@@ -85,15 +86,11 @@ func (a *api) createInitialToken(r *request) error {
 }
 
 func (a *api) listInitialTokens(r *request) error {
-	var lines []initialTokenLine
-	for _, t := range r.view.InitialAccessTokens(r.tenant) {
-		lines = append(lines, initialTokenOf(t))
-	}
-	p, err := pageOf(a, r, "initial-access-tokens", lines, func(l *initialTokenLine) string { return l.ID })
-	if err != nil {
-		return err
-	}
-	return r.writeJSON(fasthttp.StatusOK, p)
+	id := (*state.InitialAccessToken).GetId
+	return writeListPage(a, r, "initial-access-tokens", access.Listing[*state.InitialAccessToken]{
+		Read: access.SliceReader(r.view.InitialAccessTokens(r.tenant), id), Cursor: id,
+		Names: func(t *state.InitialAccessToken) []string { return []string{id(t)} },
+	}, initialTokenOf)
 }
 
 func (a *api) deleteInitialToken(r *request) error {

@@ -28,8 +28,7 @@ type collection[T any] struct {
 	updateQuery      []string                                     // query parameters of PUT and PATCH
 	apiScope         bool                                         // oauth.ScopeAPIs is sufficient for listing
 	renameFields     func(r *request, sent access.Document) error // resolves field aliases; optional
-	rows             func(v *state.View, tenant string) []row[T]
-	title            func(in *T) string // display name, which searches also match; optional
+	rows             func(v *state.View, tenant string) access.Reader[row[T]]
 	row              func(v *state.View, tenant, name string) (row[T], bool)
 	check            func(r *request, name string, in *T) error
 	put              func(tenant string, in *row[T], expect uint64) command.Command
@@ -210,17 +209,25 @@ func (g *collection[T]) decodeFields(r *request, members map[string]json.RawMess
 	return in, g.check(r, name, in)
 }
 
-func (g *collection[T]) handleList(a *api, r *request) error {
-	place := func(l row[T]) string { return l.Name }
-	names := func(l row[T]) []string {
-		if g.title == nil {
-			return []string{l.Name}
+// rowsOf returns the reader of a collection. It searches the records' names and titles, and converts only those that
+// it returns.
+func rowsOf[R, T any](all []R, line func(R) row[T], name func(R) string, titles ...func(R) string) access.Reader[row[T]] {
+	texts := append(titles, name)
+	return func(q state.Query) ([]row[T], string, error) {
+		matches := slices.DeleteFunc(slices.Clone(all), func(record R) bool {
+			return !slices.ContainsFunc(texts, func(text func(R) string) bool { return q.Search.MatchesAny(text(record)) })
+		})
+		records, next := state.FirstByName(matches, name, q.After, q.Limit)
+		rows := make([]row[T], len(records))
+		for i, record := range records {
+			rows[i] = line(record)
 		}
-		return []string{l.Name, g.title(&l.Body)}
+		return rows, next, nil
 	}
-	p, err := readPage(a, r, g.list, access.Listing[row[T]]{
-		Read: access.SliceReader(g.rows(r.view, r.tenant), place), Cursor: place, Names: names,
-	})
+}
+
+func (g *collection[T]) handleList(a *api, r *request) error {
+	p, err := readPage(a, r, g.list, access.Listing[row[T]]{Read: g.rows(r.view, r.tenant), Cursor: func(l row[T]) string { return l.Name }})
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
@@ -51,23 +52,16 @@ func (a *api) registryEndpoints() []endpoint {
 	return slices.Concat(scopeCollection().buildEndpoints(a), roleCollection().buildEndpoints(a), a.groupCollection().buildEndpoints(a))
 }
 
-func rowsOf[R, T any](all []R, line func(R) row[T]) []row[T] {
-	out := make([]row[T], len(all))
-	for i, r := range all {
-		out[i] = line(r)
-	}
-	return out
-}
-
 func scopeCollection() *collection[scopeBody] {
 	line := func(s *state.Scope) row[scopeBody] {
 		return row[scopeBody]{s.GetName(), scopeBodyOf(s), toSeconds(s.GetCreatedAt()), s.GetGeneration(), ""}
 	}
 	return &collection[scopeBody]{
 		path: "/admin/v1/scopes", list: "scopes", noun: "scope", apiScope: true,
-		title: func(in *scopeBody) string { return in.DisplayName },
-		uses:  usesOfScope,
-		rows:  func(v *state.View, tenant string) []row[scopeBody] { return rowsOf(v.Scopes(tenant), line) },
+		uses: usesOfScope,
+		rows: func(v *state.View, tenant string) access.Reader[row[scopeBody]] {
+			return rowsOf(v.Scopes(tenant), line, (*state.Scope).GetName, (*state.Scope).GetDisplayName)
+		},
 		row: func(v *state.View, tenant, name string) (row[scopeBody], bool) {
 			s, ok := v.Scope(tenant, name)
 			return line(s), ok
@@ -90,7 +84,9 @@ func roleCollection() *collection[roleBody] {
 	}
 	return &collection[roleBody]{
 		path: "/admin/v1/roles", list: "roles", noun: "role", deleteQuery: []string{"force"},
-		rows: func(v *state.View, tenant string) []row[roleBody] { return rowsOf(v.Roles(tenant), line) },
+		rows: func(v *state.View, tenant string) access.Reader[row[roleBody]] {
+			return rowsOf(v.Roles(tenant), line, (*state.Role).GetName)
+		},
 		row: func(v *state.View, tenant, name string) (row[roleBody], bool) {
 			s, ok := v.Role(tenant, name)
 			return line(s), ok
@@ -121,7 +117,9 @@ func (a *api) groupCollection() *collection[groupBody] {
 	}
 	return &collection[groupBody]{
 		path: "/admin/v1/groups", list: "groups", noun: "group", deleteQuery: []string{confirmLockout}, updateQuery: []string{confirmLockout},
-		rows: func(v *state.View, tenant string) []row[groupBody] { return rowsOf(v.Groups(tenant), line) },
+		rows: func(v *state.View, tenant string) access.Reader[row[groupBody]] {
+			return rowsOf(v.Groups(tenant), line, (*state.Group).GetName)
+		},
 		row: func(v *state.View, tenant, name string) (row[groupBody], bool) {
 			s, ok := v.Group(tenant, name)
 			return line(s), ok

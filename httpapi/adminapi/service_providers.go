@@ -5,6 +5,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/identity/federation"
 	"github.com/keyraft/keyraft/identity/saml"
 )
@@ -38,9 +39,8 @@ func (a *api) applicationEndpoints() []endpoint {
 	}
 	g := &collection[applicationBody]{
 		path: "/admin/v1/service-providers", list: "service providers", noun: "service provider", key: "entity_id",
-		title: func(in *applicationBody) string { return in.DisplayName },
-		rows: func(v *state.View, tenant string) []row[applicationBody] {
-			return rowsOf(v.ServiceProviders(tenant), line)
+		rows: func(v *state.View, tenant string) access.Reader[row[applicationBody]] {
+			return rowsOf(v.ServiceProviders(tenant), line, (*state.ServiceProvider).GetEntityId, (*state.ServiceProvider).GetDisplayName)
 		},
 		row: func(v *state.View, tenant, entity string) (row[applicationBody], bool) {
 			p, ok := v.ServiceProvider(tenant, entity)

@@ -109,9 +109,12 @@ func tenantOf(v *state.View, t *state.Tenant) tenantLine {
 
 func (a *api) listTenants(r *request) error {
 	return writeListPage(a, r, "tenants", access.Listing[*state.Tenant]{
-		Read: func(after string, n int) ([]*state.Tenant, bool, error) {
-			rows := r.view.TenantsAfter(after, n)
-			return rows, len(rows) == n, nil
+		Read: func(q state.Query) ([]*state.Tenant, string, error) {
+			rows := r.view.TenantsAfter(q.After, q.Limit+1)
+			if len(rows) <= q.Limit {
+				return rows, "", nil
+			}
+			return rows[:q.Limit], rows[q.Limit-1].GetId(), nil
 		},
 		Cursor: (*state.Tenant).GetId,
 		Names: func(t *state.Tenant) []string {

@@ -11,6 +11,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/httpapi/access"
 )
 
 const userStoresPath = "/admin/v1/user-stores"
@@ -58,7 +59,9 @@ func (a *api) userStoreEndpoints() []endpoint {
 	}
 	g := &collection[storeBody]{
 		path: userStoresPath, list: "user stores", noun: "user store",
-		rows: func(v *state.View, tenant string) []row[storeBody] { return rowsOf(v.UserStores(tenant), line) },
+		rows: func(v *state.View, tenant string) access.Reader[row[storeBody]] {
+			return rowsOf(v.UserStores(tenant), line, (*state.UserStore).GetName)
+		},
 		row: func(v *state.View, tenant, name string) (row[storeBody], bool) {
 			s, ok := v.UserStore(tenant, name)
 			return line(s), ok

@@ -129,16 +129,13 @@ func (a *api) listUsers(r *request) error {
 	if err != nil {
 		return err
 	}
+	var query state.UserQuery
 	list := access.Listing[*state.User]{
-		Read: func(after string, n int) ([]*state.User, bool, error) {
-			rows, err := r.view.ListUsers(r.tenant, after, n)
-			return rows, len(rows) == n, err
+		Read: func(q state.Query) ([]*state.User, string, error) {
+			query.Query = q
+			return r.view.FindUsers(r.tenant, query)
 		},
 		Cursor: (*state.User).GetId,
-		Names: func(u *state.User) []string {
-			p := identity.ProfileOf(u)
-			return []string{u.GetId(), p.Username, p.Name, p.Email}
-		},
 		Lookup: func(name string) (*state.User, bool, error) {
 			u, err := a.userByName(r, name)
 			return u, u != nil, err
@@ -150,14 +147,13 @@ func (a *api) listUsers(r *request) error {
 	case "name":
 		label = "users by name" // a cursor of one order is not valid in the other
 		list.Cursor = (*state.User).GetKey
-		list.Read = func(after string, n int) ([]*state.User, bool, error) {
-			return r.view.UsersInNameOrder(r.tenant, after, n)
-		}
+		query.InNameOrder = true
 	default:
 		return invalidField("order", "must be id or name")
 	}
 	if old {
 		list.Filter = a.Users.HasOldHash
+		query.Password = func(hash []byte) bool { return a.Users.HasOldHash(&state.User{Password: string(hash)}) }
 	}
 	if locked {
 		all, err := a.Users.AllLocked(r.view, r.tenant, maxLocked)
@@ -165,6 +161,7 @@ func (a *api) listUsers(r *request) error {
 			return err
 		}
 		list.Read, list.Lookup = access.SliceReader(all, list.Cursor), nil
+		list.Names = func(u *state.User) []string { return []string{u.GetId(), u.GetUsername(), u.GetName(), u.GetEmail()} }
 	}
 	return writeListPage(a, r, label, list, func(u *state.User) *user {
 		line := a.userOf(r, u)

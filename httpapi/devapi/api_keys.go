@@ -58,10 +58,7 @@ func (a *api) listAPIs(r *request) error {
 		return err
 	}
 	list := access.Listing[*state.API]{
-		Read: func(after string, n int) ([]*state.API, bool, error) {
-			rows, err := r.view.ListAPIs(r.developer.Tenant, after, n)
-			return rows, len(rows) == n, err
-		},
+		Read:   func(q state.Query) ([]*state.API, string, error) { return r.view.FindAPIs(r.developer.Tenant, q) },
 		Cursor: (*state.API).GetName,
 		Names:  func(row *state.API) []string { return []string{row.GetName()} },
 		Filter: func(row *state.API) bool { return applicant.CheckAPI(row) == nil },

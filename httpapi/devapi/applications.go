@@ -196,9 +196,9 @@ func (a *api) createApplication(r *request) error {
 
 func (a *api) listApplications(r *request) error {
 	list := access.Listing[*state.Application]{
-		Read: func(after string, n int) ([]*state.Application, bool, error) {
-			rows, next, err := a.Applications.List(r.view, r.developer, after, n)
-			return rows, next != "", err
+		Read: func(q state.Query) ([]*state.Application, string, error) {
+			q.Limit++ // List gives every full page a cursor, even the last
+			return a.Applications.List(r.view, r.developer, q)
 		},
 		Cursor: r.developer.CursorOf,
 		Names:  func(app *state.Application) []string { return []string{app.GetId(), app.GetName()} },

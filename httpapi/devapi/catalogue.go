@@ -26,9 +26,8 @@ func (a *api) listCatalogue(r *request) error {
 	}
 	tenant := r.developer.Tenant
 	list := access.Listing[*state.API]{
-		Read:   func(after string, n int) ([]*state.API, bool, error) { return r.view.APIsInNameOrder(tenant, after, n) },
+		Read:   func(q state.Query) ([]*state.API, string, error) { return r.view.FindAPIsInNameOrder(tenant, q) },
 		Cursor: (*state.API).GetName,
-		Names:  func(row *state.API) []string { return []string{row.GetName(), row.GetContext()} },
 		Filter: catalogue.Shows,
 		Lookup: func(name string) (*state.API, bool, error) {
 			if len(name) > maxSearchedName {

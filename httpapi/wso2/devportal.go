@@ -136,7 +136,7 @@ func ListApplications(r *DeveloperRequest) error {
 	after := ""
 	skip := offset
 	for len(lines) < limit {
-		page, next, err := r.Applications.List(r.View, r.Developer, after, min(skip+limit-len(lines), 1000))
+		page, next, err := r.Applications.List(r.View, r.Developer, state.Query{After: after, Limit: min(skip+limit-len(lines), 1000)})
 		if err != nil {
 			return err
 		}

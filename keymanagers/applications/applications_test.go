@@ -450,7 +450,7 @@ func BenchmarkList(b *testing.B) {
 			b.Run(name+"/after "+after, func(b *testing.B) {
 				b.ReportAllocs()
 				for b.Loop() {
-					if found, _, err := s.apps.List(v, dev, after, page); err != nil || len(found) != page {
+					if found, _, err := s.apps.List(v, dev, state.Query{After: after, Limit: page}); err != nil || len(found) != page {
 						b.Fatal(len(found), err)
 					}
 				}

@@ -11,14 +11,16 @@ import (
 // List returns up to limit applications visible to the developer. Administrators see the tenant's
 // applications, then applications shared with the tenant. Other users see their own and their groups'
 // applications. `next` is the cursor to pass as `after` for the following page, or "" on the last page.
-func (s *Service) List(v *state.View, dev *Developer, after string, limit int) (page []*state.Application, next string, err error) {
+// q.Search only saves work: the page may hold applications that do not match.
+func (s *Service) List(v *state.View, dev *Developer, q state.Query) (page []*state.Application, next string, err error) {
+	after, limit := q.After, q.Limit
 	if !dev.Admin {
 		return s.listAccessible(v, dev, after, limit)
 	}
 	shared, isShared := strings.CutPrefix(after, "/") // no ID starts with "/"
 	if !isShared {
-		if page, err = v.ListApplications(dev.Tenant, after, limit); err != nil {
-			return nil, "", err
+		if page, next, err = v.FindApplications(dev.Tenant, q); err != nil || next != "" {
+			return page, next, err
 		}
 		if len(page) == limit {
 			return page, page[limit-1].GetId(), nil
