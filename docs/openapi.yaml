@@ -8194,7 +8194,7 @@ paths:
       summary: List audit log entries, newest first
       description: |-
         Under `/t/{tenant}`, returns the log of that tenant. At the root, returns the log of the cluster and of the
-        tenant `default`. One request scans at most 20,000 rows, so a page may be short or empty. Continue with
+        tenant `default`. One request reads about 20,000 rows at most, so a page may be short or empty. Continue with
         `next_cursor`.
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
@@ -8258,6 +8258,57 @@ paths:
         '429': {$ref: '#/components/responses/P429'}
         '500': {$ref: '#/components/responses/P500'}
         '503': {$ref: '#/components/responses/P503'}
+  /admin/v1/audit/feed:
+    get:
+      operationId: readAuditFeed
+      tags: [Audit]
+      summary: Follow a tenant's audit log from a position, oldest first
+      description: Send each response's `position` as the next `after`, to any node.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters: &audit-feed-parameters
+        - {name: after, in: query, description: '`start` (the default), `now`, or a position from this feed', schema: {type: string}}
+        - {name: wait, in: query, description: 'How long to wait if there is no row yet, such as `30s`. The default is 0, and a node waits a minute at most', schema: {type: string}}
+        - $ref: '#/components/parameters/Limit'
+        - {name: since, in: query, description: 'Earliest time, in seconds since 1970 or in RFC 3339 format', schema: {type: string}}
+        - {name: until, in: query, description: 'Latest time, in the same format as `since`', schema: {type: string}}
+        - {name: actor, in: query, description: Any part of the actor's name, schema: {type: string}}
+        - {name: hide_logins, in: query, description: Leaves out accepted and refused sign-ins, schema: {type: boolean}}
+        - {name: action, in: query, schema: {type: string}}
+        - {name: kind, in: query, schema: {type: string}}
+        - {name: target, in: query, schema: {type: string}}
+      responses: &audit-feed-responses
+        '200':
+          description: The rows after the position, if any
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/AuditFeed'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '410':
+          description: '`position_expired`: rows after the position are past their retention. `position_unknown`: it belongs to another log'
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+          content:
+            application/problem+json:
+              schema: {$ref: '#/components/schemas/Problem'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
+  /admin/v1/cluster/audit/feed:
+    get:
+      operationId: readClusterAuditFeed
+      tags: [Audit]
+      summary: Follow the audit logs of all tenants from a position, oldest first
+      description: Works like `/admin/v1/audit/feed`, with positions of its own.
+      security: [{adminToken: []}]
+      parameters: *audit-feed-parameters
+      responses: *audit-feed-responses
   /admin/v1/admin-tokens:
     post:
       operationId: createOperatorToken
@@ -14482,6 +14533,21 @@ components:
       properties:
         items: {type: array, items: {$ref: '#/components/schemas/TenantToken'}}
         next_cursor: {type: string}
+    AuditFeed:
+      type: object
+      required: [items, position, more, missed]
+      properties:
+        items: {type: array, items: {$ref: '#/components/schemas/AuditEntry'}}
+        position: {type: string, description: The `after` of the next request}
+        more: {type: boolean, description: The end has not been reached yet}
+        missed: {type: integer, description: 'Rows up to `position` that were deleted with their tenant, or expired, before they were read'}
+    AuditEntry:
+      type: object
+      required: [position, tenant, row]
+      properties:
+        position: {type: string, description: The `after` with which to continue after this row}
+        tenant: {type: string, description: The tenant whose log holds the row}
+        row: {$ref: '#/components/schemas/AuditRow'}
     AuditList:
       type: object
       required: [items]

@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -66,13 +68,12 @@ func (s step) writeAuditRow(tenant string, row []byte) error {
 	if err != nil {
 		return err
 	}
-	s.chainAuditRow(tenant, head, row)
-	return nil
+	return s.chainAuditRow(tenant, head, row)
 }
 
 // chainAuditRow appends a row to the tenant's hash-chained audit log, and updates head to point to that row.
 // It builds the JSON by hand, so that all nodes produce the same bytes.
-func (s step) chainAuditRow(tenant string, head *state.AuditHead, row []byte) {
+func (s step) chainAuditRow(tenant string, head *state.AuditHead, row []byte) error {
 	head.Seq++
 	line := fmt.Appendf(nil, `{"seq":%d,"time":%d.%03d,"prev":"%x",`, head.GetSeq(), s.now/1000, s.now%1000, head.GetHash())
 	line = append(line, row[1:]...)
@@ -81,6 +82,7 @@ func (s step) chainAuditRow(tenant string, head *state.AuditHead, row []byte) {
 	line = append(line[:len(line)-1], `,"hash":"`...)
 	line = hex.AppendEncode(line, sum[:])
 	s.PutAudit(tenant, head, append(line, `"}`...))
+	return s.FeedAudit(&state.AuditSpan{Tenant: tenant, LastSeq: head.GetSeq(), Count: 1, AddedAt: s.now})
 }
 
 // hashSuffixLen is the length of the hex hash and the closing characters at the end of an audit line.
@@ -93,6 +95,9 @@ func (s step) trimAudit(c *command.TrimAudit) (command.Result, error) {
 	if err != nil {
 		return command.Result{}, err
 	}
+	if c.GetTenant() == state.AuditFeed {
+		return s.trimAuditFeed(head, c.GetUpTo())
+	}
 	if c.GetUpTo() <= head.GetTrimmed() || c.GetUpTo() >= head.GetSeq() || !fitsKey(c.GetTenant()) {
 		return reject(command.Invalid)
 	}
@@ -104,7 +109,67 @@ func (s step) trimAudit(c *command.TrimAudit) (command.Result, error) {
 	row := fmt.Appendf(nil, `{"actor":"keyraft","action":"trim","kind":"audit","target":%q,"after":{"last_seq":%d,"last_hash":"%s"}}`,
 		strconv.FormatUint(c.GetUpTo(), 10), c.GetUpTo(), hash)
 	s.TrimAudit(c.GetTenant(), head.GetTrimmed()+1, c.GetUpTo())
+	if head.GetIndexed() > head.GetTrimmed() {
+		s.TrimAuditIndex(c.GetTenant(), head.GetTrimmed()+1, c.GetUpTo())
+	}
 	head.Trimmed = c.GetUpTo()
-	s.chainAuditRow(c.GetTenant(), head, row)
+	return command.Result{}, s.chainAuditRow(c.GetTenant(), head, row)
+}
+
+func (s step) trimAuditFeed(head *state.AuditHead, last uint64) (command.Result, error) {
+	if last <= head.GetTrimmed() || last > head.GetSeq() {
+		return reject(command.Invalid)
+	}
+	s.TrimAuditFeed(head, last)
 	return command.Result{}, nil
+}
+
+// indexAudit stores terms that the leader has worked out, so that Apply never depends on a JSON decoder.
+func (s step) indexAudit(c *command.IndexAudit) (command.Result, error) {
+	isOutside := func(row uint32) bool { return row >= state.AuditBlockRows }
+	isUnfit := func(t *state.AuditTerm) bool {
+		return len(t.GetTerm()) > maxPart || slices.ContainsFunc(t.GetRows(), isOutside)
+	}
+	if !validIDs(c.GetTenant()) || slices.ContainsFunc(c.GetTerms(), isUnfit) {
+		return reject(command.Invalid)
+	}
+	head, errHead := s.AuditHead(c.GetTenant())
+	last, errLast := s.AuditLine(c.GetTenant(), c.GetUpTo())
+	if err := errors.Join(errHead, errLast); err != nil {
+		return command.Result{}, err
+	}
+	if c.GetUpTo() != head.NextBlockEnd() || !bytes.HasSuffix(last, []byte(`"`+c.GetLastHash()+`"}`)) {
+		return reject(command.Stale)
+	}
+	head.Indexed = c.GetUpTo()
+	s.IndexAudit(c.GetTenant(), head, c.GetTerms())
+	return command.Result{}, nil
+}
+
+// startAuditFeed puts the existing logs into the feed one after the other. It does nothing a second time.
+func (s step) startAuditFeed() error {
+	if isStarted, err := s.HasAuditFeed(); err != nil || isStarted {
+		return err
+	}
+	s.StartAuditFeed()
+	for _, t := range s.Tenants() {
+		head, err := s.AuditHead(t.GetId())
+		if err == nil && t.GetDeletion() == nil {
+			err = s.FeedAudit(&state.AuditSpan{Tenant: t.GetId(), LastSeq: head.GetSeq(), Count: head.GetSeq() - head.GetTrimmed(), AddedAt: s.now})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// pruneAuditFeed takes the logs that a restore removes or replaces out of the running cluster's feed. Their positions
+// would otherwise lead to other rows with the same numbers.
+func (r *rewrite) pruneAuditFeed() error {
+	ends := func(tenant string) bool { return !r.continues(tenant) }
+	if !r.isRelated || !slices.ContainsFunc(r.running.Tenants(), func(t *state.Tenant) bool { return ends(t.GetId()) }) {
+		return nil
+	}
+	return r.DropFromAuditFeed(ends)
 }

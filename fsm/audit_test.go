@@ -1,7 +1,9 @@
 package fsm
 
 import (
+	"encoding/hex"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -69,4 +71,43 @@ func TestTrimmedAuditVouchesForWhatIsGone(t *testing.T) {
 	require.Len(t, lines, 2)
 	assert.True(t, strings.HasPrefix(lines[0], `{"seq":3,`), "%q", lines)
 	assert.Contains(t, lines[1], `"last_seq":2,"last_hash":"`+second[len(second)-66:len(second)-2])
+}
+
+func (n *testNode) appendAuditRows(tenant string, count int) {
+	for rows := range slices.Chunk(slices.Repeat([][]byte{[]byte(`{"actor":"a"}`)}, count), maxAuditRows) {
+		n.must(&command.AppendAudit{Tenant: tenant, Rows: rows})
+	}
+}
+
+// fillAuditBlock completes the next block of a log, and returns the command that indexes it.
+func (n *testNode) fillAuditBlock(t *testing.T, tenant string) *command.IndexAudit {
+	t.Helper()
+	head, err := n.View().AuditHead(tenant)
+	require.NoError(t, err)
+	n.appendAuditRows(tenant, int(head.NextBlockEnd()-head.GetSeq()))
+	head, err = n.View().AuditHead(tenant)
+	require.NoError(t, err)
+	terms := []*state.AuditTerm{{Term: []byte("o"), Rows: []uint32{7}}}
+	return &command.IndexAudit{Tenant: tenant, UpTo: head.GetSeq(), LastHash: hex.EncodeToString(head.GetHash()), Terms: terms}
+}
+
+func TestTheAuditIndexTakesOnlyTheNextBlockOfTheSameLog(t *testing.T) {
+	t.Parallel()
+	n := newLatestLevelNode(t)
+	c := n.fillAuditBlock(t, "default")
+	n.mustReject(&command.IndexAudit{Tenant: "default", UpTo: c.GetUpTo(), LastHash: "00"}, command.Stale)
+	n.must(c)
+	n.mustReject(c, command.Stale)
+}
+
+func TestTrimmingRemovesTheIndexOfItsBlocks(t *testing.T) {
+	t.Parallel()
+	n := newLatestLevelNode(t)
+	for range 3 {
+		n.must(n.fillAuditBlock(t, "default"))
+	}
+	n.must(&command.TrimAudit{Tenant: "default", UpTo: state.AuditBlockRows})
+	assert.Equal(t, 2, strings.Count(n.dump(), "audit index"))
+	n.must(&command.TrimAudit{Tenant: "default", UpTo: state.AuditBlockRows + 1})
+	assert.Equal(t, 1, strings.Count(n.dump(), "audit index"))
 }

@@ -195,7 +195,13 @@ func (d commandGen) issuer(tenant string) command.Command {
 // audit draws a command that writes to the audit log.
 func (d commandGen) audit(tenant string) command.Command {
 	row := []byte(d.pick("row", `{"actor":"a"}`, `{"actor":"b"}`, "{}", ""))
-	switch rapid.IntRange(0, 3).Draw(d.T, "audit command") {
+	switch rapid.IntRange(0, 6).Draw(d.T, "audit command") {
+	case 4:
+		return &command.StartAuditFeed{}
+	case 5:
+		return &command.IndexAudit{Tenant: tenant, UpTo: rapid.Uint64Range(0, 4).Draw(d.T, "up to")}
+	case 6:
+		return &command.TrimAudit{Tenant: state.AuditFeed, UpTo: rapid.Uint64Range(0, 4).Draw(d.T, "up to")}
 	case 0:
 		return &command.TrimAudit{Tenant: tenant, UpTo: rapid.Uint64Range(0, 4).Draw(d.T, "up to")}
 	case 1:

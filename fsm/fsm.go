@@ -412,6 +412,10 @@ func (s step) run(c command.Command) (command.Result, error) {
 		return s.appendAudit(c)
 	case *command.TrimAudit:
 		return s.trimAudit(c)
+	case *command.IndexAudit:
+		return s.indexAudit(c)
+	case *command.StartAuditFeed:
+		return command.Result{}, s.startAuditFeed()
 	case *command.PutKeyManager:
 		return s.putKeyManager(c)
 	case *command.DeleteKeyManager:

@@ -364,6 +364,11 @@ func goldenCases() []goldenCase {
 			},
 		},
 		{name: "trim_audit", after: "bootstrap audited append_audit", make: &command.TrimAudit{Tenant: "default", UpTo: 1}},
+		{name: "start_audit_feed", after: "bootstrap audited append_audit", make: &command.StartAuditFeed{}},
+		{name: "trim_audit_feed", after: "bootstrap audited start_audit_feed append_audit", make: &command.TrimAudit{UpTo: 1}},
+		{name: "index_audit_too_early", after: "bootstrap audited", make: &command.IndexAudit{
+			Tenant: "default", UpTo: 1024, LastHash: "00", Terms: []*state.AuditTerm{{Term: []byte("o"), Rows: []uint32{0, 1023}}},
+		}},
 		{name: "put_errand", after: "bootstrap put_key_manager put_application put_application_key delete_application_key", make: &command.PutPendingChange{Expect: 5,
 			Errand: &state.PendingChange{
 				Tenant: "default", Application: "a1", KeyId: "k1", Attempts: 1, NextAt: t0 + 5000, Error: "okta: unreachable",

@@ -150,7 +150,7 @@ func (r *rewrite) run() error {
 	if err := r.keepRevocations(r.backup, r.running); err != nil {
 		return err
 	}
-	if err := r.keepInstances(); err != nil {
+	if err := errors.Join(r.keepInstances(), r.pruneAuditFeed()); err != nil {
 		return err
 	}
 	if r.isRelated {

@@ -61,6 +61,7 @@ type Services struct {
 	outbound     *outbound.Client
 	issuerAccess *grants.IssuerAccess
 	trimmer      *audit.Trimmer
+	indexer      *audit.Indexer
 	metrics      *requestMetrics
 	writes       writeMetrics
 
@@ -130,6 +131,7 @@ func Assemble(node Node, cfg Config) (*Services, error) {
 		Allow: networks, Loopback: cfg.Dev, RootCAs: cfg.OutboundCAs, Proxy: proxy, ProxyHosts: cfg.OutboundProxyHosts,
 	})
 	s.Events = audit.NewEvents(s.Propose, s.log)
+	s.indexer = &audit.Indexer{View: s.View, Propose: s.Propose}
 	s.trimmer = &audit.Trimmer{View: s.View, Propose: s.Propose, Keep: cfg.AuditRetention}
 	// Each step uses services that earlier steps have created.
 	steps := []func() error{

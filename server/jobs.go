@@ -38,6 +38,7 @@ func (s *Server) leaderJobs() []cluster.Job {
 			}
 			return s.services.DeviceSweeper.Run(ctx, time.Now())
 		}),
+		job("audit-index", time.Second, func(ctx context.Context) error { return s.services.indexer.Run(ctx) }),
 		job("audit-retention", 10*time.Minute, func(ctx context.Context) error { return s.services.trimmer.Run(ctx) }),
 		job("key-manager-keys", time.Second, func(ctx context.Context) error { return s.services.managerKeys.Run(ctx) }),
 		job("deleted-tenants", time.Second, func(ctx context.Context) error {

@@ -9,6 +9,7 @@
 package command
 
 import (
+	state "github.com/keyraft/keyraft/fsm/state"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
@@ -154,7 +155,7 @@ func (x *AppendAudit) GetRows() [][]byte {
 }
 
 // TrimAudit deletes a tenant's audit rows up to a sequence number. It appends a row that records
-// the deletion.
+// the deletion. Without a tenant, it deletes the feed up to a position instead.
 type TrimAudit struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -207,11 +208,117 @@ func (x *TrimAudit) GetUpTo() uint64 {
 	return 0
 }
 
+// IndexAudit adds the next block of a tenant's audit log to the index. Level 5.
+type IndexAudit struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	UpTo          uint64                 `protobuf:"varint,2,opt,name=up_to,json=upTo,proto3" json:"up_to,omitempty"`            // the block's last row
+	LastHash      string                 `protobuf:"bytes,3,opt,name=last_hash,json=lastHash,proto3" json:"last_hash,omitempty"` // of that row, in hex, so that the terms cannot reach another log
+	Terms         []*state.AuditTerm     `protobuf:"bytes,4,rep,name=terms,proto3" json:"terms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *IndexAudit) Reset() {
+	*x = IndexAudit{}
+	mi := &file_fsm_command_audit_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *IndexAudit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*IndexAudit) ProtoMessage() {}
+
+func (x *IndexAudit) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_command_audit_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use IndexAudit.ProtoReflect.Descriptor instead.
+func (*IndexAudit) Descriptor() ([]byte, []int) {
+	return file_fsm_command_audit_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *IndexAudit) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *IndexAudit) GetUpTo() uint64 {
+	if x != nil {
+		return x.UpTo
+	}
+	return 0
+}
+
+func (x *IndexAudit) GetLastHash() string {
+	if x != nil {
+		return x.LastHash
+	}
+	return ""
+}
+
+func (x *IndexAudit) GetTerms() []*state.AuditTerm {
+	if x != nil {
+		return x.Terms
+	}
+	return nil
+}
+
+// StartAuditFeed starts the feed of all tenants with the rows that their logs already have. Level 5.
+type StartAuditFeed struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StartAuditFeed) Reset() {
+	*x = StartAuditFeed{}
+	mi := &file_fsm_command_audit_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StartAuditFeed) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StartAuditFeed) ProtoMessage() {}
+
+func (x *StartAuditFeed) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_command_audit_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StartAuditFeed.ProtoReflect.Descriptor instead.
+func (*StartAuditFeed) Descriptor() ([]byte, []int) {
+	return file_fsm_command_audit_proto_rawDescGZIP(), []int{4}
+}
+
 var File_fsm_command_audit_proto protoreflect.FileDescriptor
 
 const file_fsm_command_audit_proto_rawDesc = "" +
 	"\n" +
-	"\x17fsm/command/audit.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\"}\n" +
+	"\x17fsm/command/audit.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x15fsm/state/audit.proto\"}\n" +
 	"\aAudited\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x10\n" +
 	"\x03row\x18\x02 \x01(\fR\x03row\x12\x0e\n" +
@@ -223,7 +330,14 @@ const file_fsm_command_audit_proto_rawDesc = "" +
 	"\x04rows\x18\x02 \x03(\fR\x04rows:\x04\x88\xb5\x18[\">\n" +
 	"\tTrimAudit\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x13\n" +
-	"\x05up_to\x18\x02 \x01(\x04R\x04upTo:\x04\x88\xb5\x18\\B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
+	"\x05up_to\x18\x02 \x01(\x04R\x04upTo:\x04\x88\xb5\x18\\\"\x90\x01\n" +
+	"\n" +
+	"IndexAudit\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x13\n" +
+	"\x05up_to\x18\x02 \x01(\x04R\x04upTo\x12\x1b\n" +
+	"\tlast_hash\x18\x03 \x01(\tR\blastHash\x121\n" +
+	"\x05terms\x18\x04 \x03(\v2\x1b.keyraft.state.v1.AuditTermR\x05terms:\x05\x88\xb5\x18\xe0\x01\"\x17\n" +
+	"\x0eStartAuditFeed:\x05\x88\xb5\x18\xe1\x01B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
 
 var (
 	file_fsm_command_audit_proto_rawDescOnce sync.Once
@@ -237,18 +351,22 @@ func file_fsm_command_audit_proto_rawDescGZIP() []byte {
 	return file_fsm_command_audit_proto_rawDescData
 }
 
-var file_fsm_command_audit_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
+var file_fsm_command_audit_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_fsm_command_audit_proto_goTypes = []any{
-	(*Audited)(nil),     // 0: keyraft.command.v1.Audited
-	(*AppendAudit)(nil), // 1: keyraft.command.v1.AppendAudit
-	(*TrimAudit)(nil),   // 2: keyraft.command.v1.TrimAudit
+	(*Audited)(nil),         // 0: keyraft.command.v1.Audited
+	(*AppendAudit)(nil),     // 1: keyraft.command.v1.AppendAudit
+	(*TrimAudit)(nil),       // 2: keyraft.command.v1.TrimAudit
+	(*IndexAudit)(nil),      // 3: keyraft.command.v1.IndexAudit
+	(*StartAuditFeed)(nil),  // 4: keyraft.command.v1.StartAuditFeed
+	(*state.AuditTerm)(nil), // 5: keyraft.state.v1.AuditTerm
 }
 var file_fsm_command_audit_proto_depIdxs = []int32{
-	0, // [0:0] is the sub-list for method output_type
-	0, // [0:0] is the sub-list for method input_type
-	0, // [0:0] is the sub-list for extension type_name
-	0, // [0:0] is the sub-list for extension extendee
-	0, // [0:0] is the sub-list for field type_name
+	5, // 0: keyraft.command.v1.IndexAudit.terms:type_name -> keyraft.state.v1.AuditTerm
+	1, // [1:1] is the sub-list for method output_type
+	1, // [1:1] is the sub-list for method input_type
+	1, // [1:1] is the sub-list for extension type_name
+	1, // [1:1] is the sub-list for extension extendee
+	0, // [0:1] is the sub-list for field type_name
 }
 
 func init() { file_fsm_command_audit_proto_init() }
@@ -263,7 +381,7 @@ func file_fsm_command_audit_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_command_audit_proto_rawDesc), len(file_fsm_command_audit_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   3,
+			NumMessages:   5,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -103,6 +103,8 @@ const (
 	KindPutGatewayInstance       Kind = 220
 	KindWriteOffGatewayInstance  Kind = 221
 	KindReportLostHistory        Kind = 222
+	KindIndexAudit               Kind = 224
+	KindStartAuditFeed           Kind = 225
 	KindReplaceKeys              Kind = 240
 	KindAssignSubject            Kind = 250
 	KindConfirmRefresh           Kind = 251
@@ -207,6 +209,8 @@ func (*ClaimSubject) Kind() Kind             { return KindClaimSubject }
 func (*PutGatewayInstance) Kind() Kind       { return KindPutGatewayInstance }
 func (*WriteOffGatewayInstance) Kind() Kind  { return KindWriteOffGatewayInstance }
 func (*ReportLostHistory) Kind() Kind        { return KindReportLostHistory }
+func (*IndexAudit) Kind() Kind               { return KindIndexAudit }
+func (*StartAuditFeed) Kind() Kind           { return KindStartAuditFeed }
 func (*ReplaceKeys) Kind() Kind              { return KindReplaceKeys }
 func (*AssignSubject) Kind() Kind            { return KindAssignSubject }
 func (*ConfirmRefresh) Kind() Kind           { return KindConfirmRefresh }
@@ -412,6 +416,10 @@ func newPayload(k Kind) Command {
 		return &WriteOffGatewayInstance{}
 	case KindReportLostHistory:
 		return &ReportLostHistory{}
+	case KindIndexAudit:
+		return &IndexAudit{}
+	case KindStartAuditFeed:
+		return &StartAuditFeed{}
 	case KindReplaceKeys:
 		return &ReplaceKeys{}
 	case KindAssignSubject:

@@ -1,11 +1,7 @@
 package state
 
 import (
-	"encoding/binary"
 	"errors"
-	"fmt"
-
-	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/storage"
 )
@@ -25,18 +21,9 @@ func (v *View) AuditHead(tenant string) (*AuditHead, error) {
 }
 
 // AuditRows calls fn for each line of a tenant's audit log with from <= seq <= to, in order, until fn returns
-// false.
+// false. fn must not keep line.
 func (v *View) AuditRows(tenant string, from, to uint64, fn func(seq uint64, line []byte) bool) error {
-	return v.db.Scan(auditKey(tenant, from), append(auditKey(tenant, to), 0), func(key, value []byte) error {
-		row := &AuditRow{}
-		if err := proto.Unmarshal(value, row); err != nil {
-			return fmt.Errorf("row of the audit log: %w: the store is damaged", err)
-		}
-		if !fn(binary.BigEndian.Uint64(key[len(key)-8:]), row.GetLine()) {
-			return storage.ErrStop
-		}
-		return nil
-	})
+	return eachAuditRow(v.db.Scan, tenant, from, to, fn)
 }
 
 // AuditHead returns the last sequence number and hash of a tenant's audit log, including the batch's own
@@ -62,6 +49,10 @@ func (b *Batch) AuditLine(tenant string, seq uint64) ([]byte, error) {
 // PutAudit appends a line to a tenant's audit log. head holds the new line's sequence number and hash.
 func (b *Batch) PutAudit(tenant string, head *AuditHead, line []byte) {
 	b.set(auditKey(tenant, head.GetSeq()), encode(&AuditRow{Line: line}), nil)
+	b.putAuditHead(tenant, head)
+}
+
+func (b *Batch) putAuditHead(tenant string, head *AuditHead) {
 	b.set(storage.Key(tableAuditHeads, tenant), encode(head), nil)
 }
 

@@ -71,9 +71,10 @@ func (x *AuditRow) GetLine() []byte {
 // AuditHead marks the start and the end of a tenant's audit log. Level 1.
 type AuditHead struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Seq           uint64                 `protobuf:"varint,1,opt,name=seq,proto3" json:"seq,omitempty"`         // sequence number of the last row
-	Hash          []byte                 `protobuf:"bytes,2,opt,name=hash,proto3" json:"hash,omitempty"`        // hash of the last row
-	Trimmed       uint64                 `protobuf:"varint,3,opt,name=trimmed,proto3" json:"trimmed,omitempty"` // sequence number of the last trimmed row
+	Seq           uint64                 `protobuf:"varint,1,opt,name=seq,proto3" json:"seq,omitempty"`            // sequence number of the last row
+	Hash          []byte                 `protobuf:"bytes,2,opt,name=hash,proto3" json:"hash,omitempty"`           // hash of the last row
+	Trimmed       uint64                 `protobuf:"varint,3,opt,name=trimmed,proto3" json:"trimmed,omitempty"`    // sequence number of the last trimmed row
+	Indexed       uint64                 `protobuf:"varint,1020,opt,name=indexed,proto3" json:"indexed,omitempty"` // sequence number of the last indexed row; level 5
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -129,17 +130,155 @@ func (x *AuditHead) GetTrimmed() uint64 {
 	return 0
 }
 
+func (x *AuditHead) GetIndexed() uint64 {
+	if x != nil {
+		return x.Indexed
+	}
+	return 0
+}
+
+// AuditTerm lists the rows of one block of a log that have something in common. Level 5.
+type AuditTerm struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Term          []byte                 `protobuf:"bytes,1,opt,name=term,proto3" json:"term,omitempty"`         // package audit gives it its meaning; the store has it only in the key
+	Rows          []uint32               `protobuf:"varint,2,rep,packed,name=rows,proto3" json:"rows,omitempty"` // counted from the start of the block
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AuditTerm) Reset() {
+	*x = AuditTerm{}
+	mi := &file_fsm_state_audit_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AuditTerm) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AuditTerm) ProtoMessage() {}
+
+func (x *AuditTerm) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_state_audit_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AuditTerm.ProtoReflect.Descriptor instead.
+func (*AuditTerm) Descriptor() ([]byte, []int) {
+	return file_fsm_state_audit_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *AuditTerm) GetTerm() []byte {
+	if x != nil {
+		return x.Term
+	}
+	return nil
+}
+
+func (x *AuditTerm) GetRows() []uint32 {
+	if x != nil {
+		return x.Rows
+	}
+	return nil
+}
+
+// AuditSpan puts consecutive rows of one log into the feed of all logs. Level 5.
+type AuditSpan struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	LastSeq       uint64                 `protobuf:"varint,2,opt,name=last_seq,json=lastSeq,proto3" json:"last_seq,omitempty"`
+	Count         uint64                 `protobuf:"varint,3,opt,name=count,proto3" json:"count,omitempty"`
+	AddedAt       int64                  `protobuf:"varint,4,opt,name=added_at,json=addedAt,proto3" json:"added_at,omitempty"` // Unix milliseconds
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AuditSpan) Reset() {
+	*x = AuditSpan{}
+	mi := &file_fsm_state_audit_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AuditSpan) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AuditSpan) ProtoMessage() {}
+
+func (x *AuditSpan) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_state_audit_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AuditSpan.ProtoReflect.Descriptor instead.
+func (*AuditSpan) Descriptor() ([]byte, []int) {
+	return file_fsm_state_audit_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *AuditSpan) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *AuditSpan) GetLastSeq() uint64 {
+	if x != nil {
+		return x.LastSeq
+	}
+	return 0
+}
+
+func (x *AuditSpan) GetCount() uint64 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *AuditSpan) GetAddedAt() int64 {
+	if x != nil {
+		return x.AddedAt
+	}
+	return 0
+}
+
 var File_fsm_state_audit_proto protoreflect.FileDescriptor
 
 const file_fsm_state_audit_proto_rawDesc = "" +
 	"\n" +
 	"\x15fsm/state/audit.proto\x12\x10keyraft.state.v1\"\x1e\n" +
 	"\bAuditRow\x12\x12\n" +
-	"\x04line\x18\x01 \x01(\fR\x04line\"K\n" +
+	"\x04line\x18\x01 \x01(\fR\x04line\"f\n" +
 	"\tAuditHead\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\x12\n" +
 	"\x04hash\x18\x02 \x01(\fR\x04hash\x12\x18\n" +
-	"\atrimmed\x18\x03 \x01(\x04R\atrimmedB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
+	"\atrimmed\x18\x03 \x01(\x04R\atrimmed\x12\x19\n" +
+	"\aindexed\x18\xfc\a \x01(\x04R\aindexed\"3\n" +
+	"\tAuditTerm\x12\x12\n" +
+	"\x04term\x18\x01 \x01(\fR\x04term\x12\x12\n" +
+	"\x04rows\x18\x02 \x03(\rR\x04rows\"o\n" +
+	"\tAuditSpan\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x19\n" +
+	"\blast_seq\x18\x02 \x01(\x04R\alastSeq\x12\x14\n" +
+	"\x05count\x18\x03 \x01(\x04R\x05count\x12\x19\n" +
+	"\badded_at\x18\x04 \x01(\x03R\aaddedAtB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
 
 var (
 	file_fsm_state_audit_proto_rawDescOnce sync.Once
@@ -153,10 +292,12 @@ func file_fsm_state_audit_proto_rawDescGZIP() []byte {
 	return file_fsm_state_audit_proto_rawDescData
 }
 
-var file_fsm_state_audit_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
+var file_fsm_state_audit_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
 var file_fsm_state_audit_proto_goTypes = []any{
 	(*AuditRow)(nil),  // 0: keyraft.state.v1.AuditRow
 	(*AuditHead)(nil), // 1: keyraft.state.v1.AuditHead
+	(*AuditTerm)(nil), // 2: keyraft.state.v1.AuditTerm
+	(*AuditSpan)(nil), // 3: keyraft.state.v1.AuditSpan
 }
 var file_fsm_state_audit_proto_depIdxs = []int32{
 	0, // [0:0] is the sub-list for method output_type
@@ -177,7 +318,7 @@ func file_fsm_state_audit_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_state_audit_proto_rawDesc), len(file_fsm_state_audit_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   2,
+			NumMessages:   4,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

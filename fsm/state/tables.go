@@ -71,7 +71,9 @@ const (
 	tableSubscribers          byte = 0x3a
 	tableUsersByAddress       byte = 0x3b
 	tableSubscriberFilters    byte = 0x3c
+	tableAuditIndex           byte = 0x3d
 	tableOwnerships           byte = 0x3e
+	tableAuditFeed            byte = 0x3f
 	tableScopes               byte = 0x40
 	tableRoles                byte = 0x41
 	tableGroups               byte = 0x42
@@ -255,6 +257,8 @@ var tables = []Table{
 		Restore: RestoreCustom, content: holdsConfig, owner: perTenant},
 	{Number: tableAudit, Name: "audit row", Key: "tenant|seq:uint", Record: &AuditRow{},
 		Restore: RestoreRunning, content: holdsHistory, owner: perTenant},
+	{Number: tableAuditIndex, Name: "audit index", Key: "tenant|first seq of block:uint|term:raw", Record: &AuditTerm{},
+		Restore: RestoreRunning, content: holdsIndex, owner: perTenant},
 	{Number: tableAuditHeads, Name: "end of audit log", Key: "tenant", Record: &AuditHead{},
 		Restore: RestoreRunning, content: holdsHistory, owner: perTenant},
 	{Number: tableAudienceRules, Name: "audience rule", Key: "tenant|api or application|audience of api|name", Record: &AudienceRule{},
@@ -290,6 +294,8 @@ var tables = []Table{
 		Restore: RestoreDerived, content: holdsIndex, owner: sharedTable},
 	{Number: tableConsumerKeys, Name: "consumer key", Key: "key manager id|tenant if built-in|consumer key",
 		Restore: RestoreDerived, content: holdsIndex, owner: sharedTable},
+	{Number: tableAuditFeed, Name: "audit feed", Key: "last position:uint", Record: &AuditSpan{},
+		Restore: RestoreRunning, content: holdsIndex, owner: sharedTable},
 
 	{Number: tableMeta, Name: "meta", Key: "name",
 		Restore: RestoreCustom, content: holdsHistory, owner: clusterWide},

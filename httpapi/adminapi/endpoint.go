@@ -26,6 +26,7 @@ type endpoint struct {
 	offersStale  bool // accepts ?consistency=stale
 	anyClock     bool // also works while the cluster time is wrong
 	stream       bool
+	poll         bool          // see httpapi.Route.Poll
 	maxBody      int           // see httpapi.Route.MaxBody
 	timeout      time.Duration // for the whole request; 0 uses the write timeout
 	query        []string      // allowed query parameters
@@ -56,7 +57,7 @@ func (a *api) buildRoute(e endpoint) httpapi.Route {
 	return httpapi.Route{
 		Method: e.method, Path: e.path, Tenanted: e.tenanted, Class: httpapi.Admin, Timeout: timeout,
 		NoView: true, // serve obtains the view, with its own timeout
-		Stream: e.stream, Revokes: e.revokes, MaxBody: e.maxBody,
+		Stream: e.stream, Poll: e.poll, Revokes: e.revokes, MaxBody: e.maxBody,
 		Serve: func(c *fasthttp.RequestCtx, _ *state.View) error {
 			return access.MapError(a.serve(&e, &request{RequestCtx: c, ctx: httpapi.Context(c), tenant: httpapi.TenantID(c), now: a.Now}))
 		},

@@ -535,3 +535,16 @@ func TestAdvertisedValuesCanBeRegistered(t *testing.T) {
 		}
 	}
 }
+
+func TestDiscoveryShowsAChangeAtOnce(t *testing.T) {
+	t.Parallel()
+	p := newUserEnv(t, nil)
+	first, again := p.do(t, "GET", oauthapi.OpenIDPath, ""), p.do(t, "GET", oauthapi.OpenIDPath, "")
+	assert.Equal(t, first.json, again.json)
+	assert.Equal(t, first.header.Get("Content-Type"), again.header.Get("Content-Type"))
+	assert.Equal(t, first.header.Get("Cache-Control"), again.header.Get("Cache-Control"))
+	tenant, _ := p.view().Tenant("default")
+	changed := &state.Tenant{Id: "default", Settings: &state.TenantSettings{RequirePar: true}}
+	p.MustPropose(t, &command.PutTenant{Tenant: changed, Expect: tenant.GetGeneration()})
+	assert.Equal(t, true, p.do(t, "GET", oauthapi.OpenIDPath, "").json["require_pushed_authorization_requests"])
+}

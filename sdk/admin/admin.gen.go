@@ -776,6 +776,30 @@ type AgentTree struct {
 // AudienceAccess Who may get tokens for the audience: every client (`all`, the default), only clients with the audience in their `resources` (`listed`), or roles and applications. APIs from older releases have `unset`, with which gateways admit every client
 type AudienceAccess = any
 
+// AuditEntry defines model for AuditEntry.
+type AuditEntry struct {
+	// Position The `after` with which to continue after this row
+	Position string   `json:"position"`
+	Row      AuditRow `json:"row"`
+
+	// Tenant The tenant whose log holds the row
+	Tenant string `json:"tenant"`
+}
+
+// AuditFeed defines model for AuditFeed.
+type AuditFeed struct {
+	Items []AuditEntry `json:"items"`
+
+	// Missed Rows up to `position` that were deleted with their tenant, or expired, before they were read
+	Missed int `json:"missed"`
+
+	// More The end has not been reached yet
+	More bool `json:"more"`
+
+	// Position The `after` of the next request
+	Position string `json:"position"`
+}
+
 // AuditList defines model for AuditList.
 type AuditList struct {
 	Items      []AuditRow `json:"items"`
@@ -4672,6 +4696,33 @@ type ExportAuditParams struct {
 	Target     string `form:"target,omitempty" json:"target,omitzero"`
 }
 
+// ReadAuditFeedParams defines parameters for ReadAuditFeed.
+type ReadAuditFeedParams struct {
+	// After `start` (the default), `now`, or a position from this feed
+	After string `form:"after,omitempty" json:"after,omitzero"`
+
+	// Wait How long to wait if there is no row yet, such as `30s`. The default is 0, and a node waits a minute at most
+	Wait string `form:"wait,omitempty" json:"wait,omitzero"`
+
+	// Limit Number of items per page. Defaults to 100. Values are clamped to the range 1 to 1000
+	Limit Limit `form:"limit,omitempty" json:"limit,omitzero"`
+
+	// Since Earliest time, in seconds since 1970 or in RFC 3339 format
+	Since string `form:"since,omitempty" json:"since,omitzero"`
+
+	// Until Latest time, in the same format as `since`
+	Until string `form:"until,omitempty" json:"until,omitzero"`
+
+	// Actor Any part of the actor's name
+	Actor string `form:"actor,omitempty" json:"actor,omitzero"`
+
+	// HideLogins Leaves out accepted and refused sign-ins
+	HideLogins bool   `form:"hide_logins,omitempty" json:"hide_logins,omitzero"`
+	Action     string `form:"action,omitempty" json:"action,omitzero"`
+	Kind       string `form:"kind,omitempty" json:"kind,omitzero"`
+	Target     string `form:"target,omitempty" json:"target,omitzero"`
+}
+
 // ListClientsParams defines parameters for ListClients.
 type ListClientsParams struct {
 	// Limit Number of items per page. Defaults to 100. Values are clamped to the range 1 to 1000
@@ -4682,6 +4733,33 @@ type ListClientsParams struct {
 
 	// Search Return only items whose ID or name contains this text, ignoring case. One request scans a few thousand rows, so a page may be short or empty. Continue with `next_cursor`
 	Search Search `form:"search,omitempty" json:"search,omitzero"`
+}
+
+// ReadClusterAuditFeedParams defines parameters for ReadClusterAuditFeed.
+type ReadClusterAuditFeedParams struct {
+	// After `start` (the default), `now`, or a position from this feed
+	After string `form:"after,omitempty" json:"after,omitzero"`
+
+	// Wait How long to wait if there is no row yet, such as `30s`. The default is 0, and a node waits a minute at most
+	Wait string `form:"wait,omitempty" json:"wait,omitzero"`
+
+	// Limit Number of items per page. Defaults to 100. Values are clamped to the range 1 to 1000
+	Limit Limit `form:"limit,omitempty" json:"limit,omitzero"`
+
+	// Since Earliest time, in seconds since 1970 or in RFC 3339 format
+	Since string `form:"since,omitempty" json:"since,omitzero"`
+
+	// Until Latest time, in the same format as `since`
+	Until string `form:"until,omitempty" json:"until,omitzero"`
+
+	// Actor Any part of the actor's name
+	Actor string `form:"actor,omitempty" json:"actor,omitzero"`
+
+	// HideLogins Leaves out accepted and refused sign-ins
+	HideLogins bool   `form:"hide_logins,omitempty" json:"hide_logins,omitzero"`
+	Action     string `form:"action,omitempty" json:"action,omitzero"`
+	Kind       string `form:"kind,omitempty" json:"kind,omitzero"`
+	Target     string `form:"target,omitempty" json:"target,omitzero"`
 }
 
 // ListClusterKeysParams defines parameters for ListClusterKeys.
@@ -5323,6 +5401,24 @@ func ExportAudit(params *ExportAuditParams) Call[struct{}] {
 	return Call[struct{}]{req}
 }
 
+// ReadAuditFeed is GET /admin/v1/audit/feed: Follow a tenant's audit log from a position, oldest first.
+func ReadAuditFeed(params *ReadAuditFeedParams) Call[AuditFeed] {
+	req := Request{Method: "GET", Path: "/admin/v1/audit/feed"}
+	if params != nil {
+		setQuery(&req, "after", params.After)
+		setQuery(&req, "wait", params.Wait)
+		setQuery(&req, "limit", params.Limit)
+		setQuery(&req, "since", params.Since)
+		setQuery(&req, "until", params.Until)
+		setQuery(&req, "actor", params.Actor)
+		setQuery(&req, "hide_logins", params.HideLogins)
+		setQuery(&req, "action", params.Action)
+		setQuery(&req, "kind", params.Kind)
+		setQuery(&req, "target", params.Target)
+	}
+	return Call[AuditFeed]{req}
+}
+
 // PreviewClaims is POST /admin/v1/claims/preview: Preview how a key manager's rules map a token's claims.
 func PreviewClaims(body ClaimsPreviewRequest) Call[ClaimsPreview] {
 	req := Request{Method: "POST", Path: "/admin/v1/claims/preview", Body: body}
@@ -5393,6 +5489,24 @@ func PreviewTokens(id string, body TokenPreviewRequest) Call[TokenPreview] {
 	segment0 := escapeClientID(id)
 	req := Request{Method: "POST", Path: "/admin/v1/clients/" + segment0 + "/token-preview", Body: body}
 	return Call[TokenPreview]{req}
+}
+
+// ReadClusterAuditFeed is GET /admin/v1/cluster/audit/feed: Follow the audit logs of all tenants from a position, oldest first.
+func ReadClusterAuditFeed(params *ReadClusterAuditFeedParams) Call[AuditFeed] {
+	req := Request{Method: "GET", Path: "/admin/v1/cluster/audit/feed"}
+	if params != nil {
+		setQuery(&req, "after", params.After)
+		setQuery(&req, "wait", params.Wait)
+		setQuery(&req, "limit", params.Limit)
+		setQuery(&req, "since", params.Since)
+		setQuery(&req, "until", params.Until)
+		setQuery(&req, "actor", params.Actor)
+		setQuery(&req, "hide_logins", params.HideLogins)
+		setQuery(&req, "action", params.Action)
+		setQuery(&req, "kind", params.Kind)
+		setQuery(&req, "target", params.Target)
+	}
+	return Call[AuditFeed]{req}
 }
 
 // GetChecksum is GET /admin/v1/cluster/checksum: Get the checksum of all tables on this node.

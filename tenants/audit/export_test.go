@@ -2,3 +2,9 @@ package audit
 
 // SetBatch sets the number of rows that one command deletes.
 func (t *Trimmer) SetBatch(rows uint64) { t.batch = rows }
+
+// Reads returns how many rows and blocks the page has cost.
+func (p Page) Reads() int { return p.reads }
+
+// Matches applies the filter without any shortcut.
+func (f Filter) Matches(line []byte) bool { return f.matches(factsOf(line)) }

@@ -35,12 +35,36 @@ func (t *Trimmer) Run(ctx context.Context) error {
 	}
 	before := float64(v.Clock()-t.Keep.Milliseconds()) / 1000
 	due := before - min(t.Keep/10, 24*time.Hour).Seconds()
+	// The feed comes first, so that a reader who is too late gets an error and no holes.
+	if err := t.trimFeed(ctx, v); err != nil {
+		return err
+	}
 	for _, tenant := range v.Tenants() {
 		if err := t.trimTenant(ctx, v, tenant.GetId(), before, due); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// trimFeed deletes the feed's positions that are older than t.Keep.
+func (t *Trimmer) trimFeed(ctx context.Context, v *state.View) error {
+	logs, err := v.OpenAuditLogs()
+	if err != nil {
+		return err
+	}
+	old := uint64(0)
+	err = logs.EachSpan(0, func(last uint64, span *state.AuditSpan) bool {
+		if span.GetAddedAt() < v.Clock()-t.Keep.Milliseconds() {
+			old = last
+		}
+		return old == last && ctx.Err() == nil
+	})
+	logs.Close()
+	if err != nil || old == 0 {
+		return err
+	}
+	return t.Propose.Commit(ctx, &command.TrimAudit{Tenant: state.AuditFeed, UpTo: old})
 }
 
 // trimTenant deletes a tenant's rows that are older than before, if its oldest row is older than due. Both

@@ -397,7 +397,7 @@ func clusterChange(view func() *state.View, c command.Command) change {
 		*command.SetIssuer, *command.SetFeatureLevel,
 		*command.ResetClock:
 		return change{"", Members}
-	case *command.TermStart, *command.ClockAdvance, *command.Expire, *command.TrimAudit:
+	case *command.TermStart, *command.ClockAdvance, *command.Expire, *command.TrimAudit, *command.IndexAudit, *command.StartAuditFeed:
 		return change{"", Upkeep}
 	}
 	return change{}

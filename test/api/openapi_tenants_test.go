@@ -56,4 +56,10 @@ func (h *openAPISuite) checkAudit() {
 	assert.GreaterOrEqual(h.t, v.Rows, 50)
 	h.checkAdmin("GET", "audit/export?since=1&until=4000000000&actor=token&action=create&kind=client&target=orders", nil, 200)
 	h.checkAdmin("GET", "audit/export?since=yesterday", nil, 400)
+	for _, feed := range []string{"audit/feed", "cluster/audit/feed"} {
+		page := h.checkAdmin("GET", feed+"?limit=2", nil, 200)
+		h.checkAdmin("GET", feed+"?wait=1s&kind=client&after="+page.Field("position"), nil, 200)
+		h.checkAdmin("GET", feed+"?after=yesterday", nil, 400)
+		h.checkAdmin("GET", feed+"?after=1-0123456789abcdef0123", nil, 410)
+	}
 }

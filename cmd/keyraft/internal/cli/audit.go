@@ -13,10 +13,10 @@ import (
 	"github.com/keyraft/keyraft/tenants/audit"
 )
 
-// newAuditCommand builds "keyraft audit", which lists, exports and verifies the audit log.
+// newAuditCommand builds "keyraft audit", which lists, exports, follows and verifies the audit log.
 func newAuditCommand(c console, dial dialer) *cobra.Command {
-	cmd := newParentCommand("audit", "Read, export and verify the audit log", "  keyraft audit list --kind client --since 2026-12-01T00:00:00Z",
-		newAuditListCommand(dial), newAuditExportCommand(c, dial), newAuditVerifyCommand(c, dial))
+	cmd := newParentCommand("audit", "Read, follow and verify the audit log", "  keyraft audit list --kind client --since 2026-12-01T00:00:00Z",
+		newAuditListCommand(dial), newAuditExportCommand(c, dial), newAuditFeedCommand(c), newAuditVerifyCommand(c, dial))
 	addClientFlags(cmd)
 	return cmd
 }

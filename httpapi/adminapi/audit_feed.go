@@ -1,0 +1,116 @@
+package adminapi
+
+import (
+	"cmp"
+	"errors"
+	"time"
+
+	"github.com/valyala/fasthttp"
+
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/httpapi/access"
+	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/tenants/audit"
+)
+
+const (
+	maxFeedWait = time.Minute
+	// feedInterval is how often a waiting request looks at this node's end of the log. It also gathers the rows of a
+	// busy cluster into fewer responses.
+	feedInterval = 100 * time.Millisecond
+)
+
+// auditFeedEndpoint returns the feed of one tenant if tenanted is set, and otherwise that of all.
+func (a *api) auditFeedEndpoint(path string, tenanted bool) endpoint {
+	e := endpoint{
+		method: "GET", path: path, tenanted: tenanted, poll: true, timeout: maxFeedWait + 3*a.WriteTimeout,
+		query: append([]string{"after", "wait", "limit"}, auditFilters...),
+	}
+	e.serve = func(r *request) error { return explainFeedError(a.serveAuditFeed(&e, r)) }
+	return e
+}
+
+func (a *api) serveAuditFeed(e *endpoint, r *request) (err error) {
+	q := audit.FeedQuery{Log: state.AuditFeed, After: cmp.Or(r.query.Get("after"), audit.Start)}
+	if e.tenanted {
+		q.Log = r.tenant
+	}
+	if q.Limit, err = r.pageLimit(); err != nil {
+		return err
+	}
+	if q.Filter, err = r.auditFilter(); err != nil {
+		return err
+	}
+	wait, err := parseDuration("wait", cmp.Or(r.query.Get("wait"), "0"))
+	if err != nil {
+		return err
+	}
+	deadline := time.Now().Add(min(wait, maxFeedWait))
+	for {
+		p, err := audit.ReadFeed(r.view, q)
+		if err != nil {
+			return err
+		}
+		hasNews := len(p.Items) > 0 || p.More || p.Missed > 0
+		if hasNews || !a.awaitAuditRows(r, q.Log, p.Number, deadline) {
+			return r.writeJSON(fasthttp.StatusOK, p)
+		}
+		if err := a.recheckAccess(e, r); err != nil {
+			return err
+		}
+		q.After = p.Position
+	}
+}
+
+// awaitAuditRows reports whether the log's end moves before the deadline, and before the node stops.
+func (a *api) awaitAuditRows(r *request, log string, end uint64, deadline time.Time) bool {
+	for time.Now().Before(deadline) {
+		select {
+		case <-r.ctx.Done():
+			return false
+		case <-time.After(feedInterval):
+		}
+		// A restore closes the view's store, so an error is a reason to look again too.
+		if head, err := r.view.AuditHead(log); err != nil || head.GetSeq() != end {
+			return true
+		}
+	}
+	return false
+}
+
+// recheckAccess gives a request that has waited a new view, if its caller may still call the endpoint.
+func (a *api) recheckAccess(e *endpoint, r *request) error {
+	if err := a.refreshView(r); err != nil {
+		return err
+	}
+	presented, err := access.PresentedToken(r.RequestCtx)
+	if err != nil {
+		return err
+	}
+	callers := a.newAuthenticator()
+	if r.caller, err = callers.RecheckCaller(r.view, presented, e.acceptedScopes()...); err != nil {
+		return err
+	}
+	if r.caller == nil {
+		return errToken
+	}
+	return r.checkTenantAccess(e)
+}
+
+func explainFeedError(err error) error {
+	switch {
+	case errors.Is(err, audit.ErrBadPosition):
+		return invalidField("after", "must be start, now or a position from this feed")
+	case errors.Is(err, audit.ErrExpired):
+		return httpapi.NewProblem(fasthttp.StatusGone, "position_expired", "after",
+			"rows after this position were older than audit_retention and are gone; continue from the position start")
+	case errors.Is(err, audit.ErrOtherHistory):
+		return httpapi.NewProblem(fasthttp.StatusGone, "position_unknown", "after",
+			"this position is from another feed, or was lost in a restore or with a deleted tenant; continue from the position start or now")
+	case errors.Is(err, audit.ErrNoFeed):
+		return oauth.TemporarilyUnavailable.
+			With("the feed of all tenants starts once every node runs this release; finish the upgrade, and try again").WithRetryAfter(1)
+	}
+	return err
+}

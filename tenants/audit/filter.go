@@ -1,0 +1,78 @@
+package audit
+
+import (
+	"bytes"
+	"encoding/json"
+	"math"
+	"strings"
+)
+
+// Filter selects audit rows. A zero field selects all.
+type Filter struct {
+	Since, Until int64  // Unix milliseconds, both inclusive
+	Actor        string // any part of the name, or the whole ID or client
+	Action, Kind string
+	Target       string // or the user whom the target belongs to
+	HideLogins   bool
+}
+
+// facts holds the fields of a row that filters look at.
+type facts struct {
+	Time                                      float64
+	Actor, Action, Kind, Target, Client, User string
+	ActorID                                   string `json:"actor_id"`
+}
+
+func factsOf(line []byte) (f facts) {
+	_ = json.Unmarshal(line, &f) // a damaged row has no facts, and Verify reports it
+	return f
+}
+
+func (f *facts) millis() int64 { return int64(math.Round(f.Time * 1000)) }
+
+func (f *facts) isLogin() bool { return strings.HasPrefix(f.Kind, KindLogin) }
+
+// matcher returns the function that applies f to a stored line.
+func (f Filter) matcher() func(line []byte) bool {
+	if f == (Filter{}) {
+		return func([]byte) bool { return true }
+	}
+	// Decoding is the expensive part, and a line that lacks one of these texts needs none.
+	var needed [][]byte
+	for _, text := range []string{f.Target, f.Kind, f.Action} {
+		if isNeverEscaped(text) {
+			needed = append(needed, []byte(text+`"`))
+		}
+	}
+	if isNeverEscaped(f.Actor) {
+		needed = append(needed, []byte(f.Actor))
+	}
+	return func(line []byte) bool {
+		for _, text := range needed {
+			if !bytes.Contains(line, text) {
+				return false
+			}
+		}
+		return f.matches(factsOf(line))
+	}
+}
+
+func isNeverEscaped(text string) bool {
+	isSpecial := func(c rune) bool { return c < ' ' || c > '~' || strings.ContainsRune(`"\<>&`, c) }
+	return text != "" && !strings.ContainsFunc(text, isSpecial)
+}
+
+func (f Filter) matches(row facts) bool {
+	if !f.overlaps(row.millis(), row.millis()) || f.HideLogins && row.isLogin() {
+		return false
+	}
+	is := func(want, have string) bool { return want == "" || want == have }
+	byActor := strings.Contains(row.Actor, f.Actor) || f.Actor == row.ActorID || f.Actor == row.Client
+	byAction := is(f.Action, row.Action) && is(f.Kind, row.Kind)
+	byTarget := is(f.Target, row.Target) || f.Target == row.User
+	return byActor && byAction && byTarget
+}
+
+func (f Filter) overlaps(earliest, latest int64) bool {
+	return latest >= f.Since && (f.Until == 0 || earliest <= f.Until)
+}

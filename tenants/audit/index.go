@@ -1,0 +1,151 @@
+package audit
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"maps"
+	"math"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+)
+
+// A term of the index begins with one of these letters (ADR 129). They are part of the stored format.
+const (
+	termAction  = "a" // followed by a hash, like the next three
+	termKind    = "k"
+	termTarget  = "t" // the target or its user
+	termActorID = "i" // the actor's ID or client
+	termActor   = "n" // followed by the name, because a filter may give any part of it; without one: any name
+	termNoLogin = "o"
+	termTimes   = "w" // followed by the block's earliest and latest time in milliseconds; it lists no rows
+)
+
+// hashedTerm returns a term of fixed length. A collision costs only a read, as each row is checked again.
+func hashedTerm(letter, value string) string {
+	sum := sha256.Sum256([]byte(value))
+	return letter + string(sum[:6])
+}
+
+// Indexer is a job on the leader that indexes each full block of rows, whatever its age, and starts the feed. It is
+// not safe for concurrent use.
+type Indexer struct {
+	View    state.ViewFunc
+	Propose command.Propose
+
+	epoch, position uint64 // the feed's end at the last complete run
+}
+
+// Run brings the index of all tenants up to date.
+func (x *Indexer) Run(ctx context.Context) error {
+	v, err := x.View(ctx, state.Stale)
+	if err != nil || v.Counters().Level < state.AuditIndexLevel {
+		return err
+	}
+	logs, err := v.OpenAuditLogs()
+	if err != nil {
+		return err
+	}
+	feed, err := logs.Head(state.AuditFeed)
+	logs.Close()
+	switch {
+	case err != nil:
+		return err
+	case feed == nil:
+		if err := x.Propose.Commit(ctx, &command.StartAuditFeed{}); err != nil {
+			return err
+		}
+	case v.Epoch() == x.epoch && feed.GetSeq() == x.position:
+		return nil
+	}
+	for _, tenant := range v.Tenants() {
+		if tenant.GetDeletion() != nil {
+			continue
+		}
+		if err := x.indexTenant(ctx, v, tenant.GetId()); err != nil {
+			return err
+		}
+	}
+	x.epoch, x.position = v.Epoch(), feed.GetSeq()
+	return nil
+}
+
+func (x *Indexer) indexTenant(ctx context.Context, v *state.View, tenant string) error {
+	head, err := v.AuditHead(tenant)
+	if err != nil {
+		return err
+	}
+	for ; head.NextBlockEnd() <= head.GetSeq(); head.Indexed = head.NextBlockEnd() {
+		c, err := indexBlock(v, tenant, head.NextBlockEnd())
+		if err != nil {
+			return err
+		}
+		if err := x.Propose.Commit(ctx, c); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// postings holds the rows of each term, counted from the start of their block.
+type postings map[string][]uint32
+
+func (p postings) addHashed(row uint32, letter string, values ...string) {
+	for _, value := range slices.Compact(values) {
+		if value != "" {
+			term := hashedTerm(letter, value)
+			p[term] = append(p[term], row)
+		}
+	}
+}
+
+// indexBlock returns the command that indexes the block that ends with row last.
+func indexBlock(v *state.View, tenant string, last uint64) (*command.IndexAudit, error) {
+	c := &command.IndexAudit{Tenant: tenant, UpTo: last}
+	terms, actors := postings{}, postings{}
+	first := state.AuditBlockStart(last)
+	earliest, latest := int64(math.MaxInt64), int64(0)
+	err := v.AuditRows(tenant, first, last, func(seq uint64, line []byte) bool {
+		f, row := factsOf(line), uint32(seq-first)
+		terms.addHashed(row, termAction, f.Action)
+		terms.addHashed(row, termKind, f.Kind)
+		terms.addHashed(row, termTarget, f.Target, f.User)
+		terms.addHashed(row, termActorID, f.ActorID, f.Client)
+		actors[f.Actor] = append(actors[f.Actor], row)
+		if !f.isLogin() {
+			terms[termNoLogin] = append(terms[termNoLogin], row)
+		}
+		earliest, latest = min(earliest, f.millis()), max(latest, f.millis())
+		if seq == last {
+			_, c.LastHash = cutHash(line)
+		}
+		return true
+	})
+	times := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64([]byte(termTimes), uint64(earliest)), uint64(latest))
+	terms[string(times)] = nil
+	for _, term := range slices.Sorted(maps.Keys(terms)) {
+		c.Terms = append(c.Terms, &state.AuditTerm{Term: []byte(term), Rows: terms[term]})
+	}
+	addActors(c, actors)
+	return c, err
+}
+
+// addActors adds the actors' names while they fit into the command. The hashed terms take at most 100 KiB.
+func addActors(c *command.IndexAudit, actors postings) {
+	const reserve, framing = 8 << 10, 3
+	room := command.MaxCommand - reserve - proto.Size(c)
+	anyName := &state.AuditTerm{Term: []byte(termActor)}
+	for _, name := range slices.Sorted(maps.Keys(actors)) {
+		term := &state.AuditTerm{Term: []byte(termActor + name), Rows: actors[name]}
+		if room -= proto.Size(term) + framing; room < 0 || name == "" || len(name) > maxValue {
+			anyName.Rows = append(anyName.Rows, term.GetRows()...)
+		} else {
+			c.Terms = append(c.Terms, term)
+		}
+	}
+	c.Terms = append(c.Terms, anyName)
+}
