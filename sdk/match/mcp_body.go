@@ -5,9 +5,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"mime"
-	"slices"
 	"strings"
-	"unicode"
 	"unicode/utf8"
 )
 
@@ -83,69 +81,84 @@ func isPlainJSON(contentType, contentEncoding string) bool {
 }
 
 func (b *mcpBody) readMessages(body []byte) (problem string) {
-	if !utf8.Valid(body) || !json.Valid(body) {
+	if !utf8.Valid(body) {
 		return notJSONRPC
 	}
-	if b.batch = bytes.TrimSpace(body)[0] == '['; !b.batch {
-		return b.readMessage(body)
+	s := newMCPScanner(body)
+	if b.batch = s.PeekKind() == '['; b.batch {
+		problem = b.readBatch(s)
+	} else {
+		problem = b.readMessage(s)
 	}
-	d := json.NewDecoder(bytes.NewReader(body))
-	if _, err := d.Token(); err != nil || !d.More() {
+	if problem == "" && len(bytes.TrimLeft(body[s.InputOffset():], " \t\r\n")) > 0 {
 		return notJSONRPC
 	}
-	for count := 1; d.More(); count++ {
-		var message json.RawMessage
-		if count > maxBatch || d.Decode(&message) != nil {
-			return notJSONRPC
-		}
-		if problem := b.readMessage(message); problem != "" {
+	return problem
+}
+
+func (b *mcpBody) readBatch(s mcpScanner) (problem string) {
+	if _, err := s.ReadToken(); err != nil {
+		return notJSONRPC
+	}
+	for range maxBatch {
+		if problem := b.readMessage(s); problem != "" {
 			return problem
 		}
+		if s.PeekKind() == ']' {
+			break
+		}
+	}
+	if end, err := s.ReadToken(); err != nil || end.Kind() != ']' {
+		return notJSONRPC
 	}
 	return ""
 }
 
-func (b *mcpBody) readMessage(message []byte) (problem string) {
-	members, problem := readMembers(message, "method", "params", "id", "result", "error")
-	switch {
-	case problem != "":
+func (b *mcpBody) readMessage(s mcpScanner) (problem string) {
+	message, err := s.scanMessage()
+	if err != nil {
+		return notJSONRPC
+	}
+	if problem := message.checkMembers("method", "params", "id", "result", "error"); problem != "" {
 		return problem
-	case members["method"] == nil && (members["result"] != nil || members["error"] != nil):
+	}
+	isAnswer := message.member("result").raw != nil || message.member("error").raw != nil
+	if isAnswer && message.member("method").raw == nil {
 		return "" // an older client answers a request of the server
 	}
-	var call mcpCall
-	if json.Unmarshal(members["method"], &call.method) != nil || !isWord(call.method) {
+	call := mcpCall{method: unquote(message.member("method").raw)}
+	if !isWord(call.method) {
 		return "the member method must hold one method in plain ASCII"
 	}
+	params := message.member("params")
 	if member := nameMember(call.method); member != "" {
-		params, problem := readMembers(members["params"], member)
-		if problem != "" {
+		if problem := params.checkMembers(member); problem != "" {
 			return problem
 		}
-		if json.Unmarshal(params[member], &call.name) != nil || !isClearName(call.name) {
+		if call.name = unquote(params.member(member).raw); !isClearName(call.name) {
 			return "params." + member + " must be a string without control characters"
 		}
 	}
-	if members["id"] != nil {
-		b.requests = append(b.requests, members["id"])
-	}
-	if members["id"] != nil && call.method != "initialize" {
-		b.ids = append(b.ids, members["id"])
+	if id := bytes.Clone(message.member("id").raw); id != nil { // the caller may reuse the body
+		b.requests = append(b.requests, id)
+		if call.method != "initialize" {
+			b.ids = append(b.ids, id)
+		}
 	}
 	b.calls = append(b.calls, call)
 	switch method := strings.ToLower(call.method); {
 	case method == subscription:
-		return b.readSubscriptions(members["params"])
+		return b.readSubscriptions(params)
 	case method == completion:
-		return cmp.Or(b.readTarget(promptsGet, members["params"], "ref", "name"), b.readTarget(resourcesRead, members["params"], "ref", "uri"))
+		return cmp.Or(b.readTarget(promptsGet, params, "ref", "name"), b.readTarget(resourcesRead, params, "ref", "uri"))
 	case actsOnResource(method):
-		return b.readTarget(resourcesRead, members["params"], "uri")
+		return b.readTarget(resourcesRead, params, "uri")
 	}
 	return ""
 }
 
-func (b *mcpBody) readSubscriptions(params json.RawMessage) (problem string) {
-	list, problem := findMember(params, "notifications", "resourceSubscriptions")
+func (b *mcpBody) readSubscriptions(params mcpValue) (problem string) {
+	list, problem := params.find("notifications", "resourceSubscriptions")
 	if list == nil {
 		return problem
 	}
@@ -154,20 +167,20 @@ func (b *mcpBody) readSubscriptions(params json.RawMessage) (problem string) {
 		return "resourceSubscriptions must be a list of at most 1000 URIs"
 	}
 	for _, uri := range uris {
-		problem = cmp.Or(problem, b.readTarget(resourcesRead, uri))
+		problem = cmp.Or(problem, b.readTarget(resourcesRead, mcpValue{raw: []byte(uri)}))
 	}
 	return problem
 }
 
 // readTarget records the resource or prompt that a nested member names, if there is one, as a call of method.
 // A URI template stands for every resource that begins like it.
-func (b *mcpBody) readTarget(method string, object json.RawMessage, path ...string) (problem string) {
-	value, problem := findMember(object, path...)
+func (b *mcpBody) readTarget(method string, object mcpValue, path ...string) (problem string) {
+	value, problem := object.find(path...)
 	if value == nil {
 		return problem
 	}
-	call := mcpCall{method: method}
-	if json.Unmarshal(value, &call.name) != nil || !isClearName(call.name) {
+	call := mcpCall{method: method, name: unquote(value)}
+	if !isClearName(call.name) {
 		return "name a resource or a prompt by a string without control characters"
 	}
 	if prefix, _, isTemplate := strings.Cut(call.name, "{"); isTemplate && method == resourcesRead {
@@ -175,55 +188,4 @@ func (b *mcpBody) readTarget(method string, object json.RawMessage, path ...stri
 	}
 	b.calls = append(b.calls, call)
 	return ""
-}
-
-// findMember follows a path through nested objects. value is nil if a member is missing or null.
-func findMember(object json.RawMessage, path ...string) (value json.RawMessage, problem string) {
-	if object == nil || string(object) == "null" {
-		return nil, ""
-	}
-	if len(path) == 0 {
-		return object, ""
-	}
-	members, problem := readMembers(object, path[0])
-	if problem != "" {
-		return nil, problem
-	}
-	return findMember(members[path[0]], path[1:]...)
-}
-
-// readMembers returns the wanted members of a JSON object. It refuses an object in which one of them appears
-// twice or in another spelling, because parsers disagree on which one counts.
-func readMembers(object []byte, wanted ...string) (members map[string]json.RawMessage, problem string) {
-	d := json.NewDecoder(bytes.NewReader(object))
-	if start, err := d.Token(); err != nil || start != json.Delim('{') {
-		return nil, "a JSON-RPC message and its params must be objects"
-	}
-	members = make(map[string]json.RawMessage, len(wanted))
-	for d.More() {
-		token, err := d.Token()
-		var value json.RawMessage
-		if err != nil || d.Decode(&value) != nil {
-			return nil, notJSONRPC
-		}
-		key, _ := token.(string)
-		bare := strings.Map(dropSeparator, key)
-		resembles := slices.ContainsFunc(wanted, func(name string) bool { return strings.EqualFold(name, bare) })
-		isAmbiguous := resembles && (members[key] != nil || !slices.Contains(wanted, key))
-		if strings.ContainsFunc(key, unicode.IsControl) || key == "__proto__" || isAmbiguous {
-			return nil, "a member of the message appears twice or in an unusual spelling; send each once, in lower case"
-		}
-		if resembles {
-			members[key] = value
-		}
-	}
-	return members, ""
-}
-
-// dropSeparator removes the characters that some parsers ignore in the name of a member.
-func dropSeparator(c rune) rune {
-	if c == '_' || c == '-' {
-		return -1
-	}
-	return c
 }

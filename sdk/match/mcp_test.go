@@ -115,6 +115,16 @@ func TestMCPBodiesSelectTheRule(t *testing.T) {
 		{"", `{"method":"ping"}` + deleteBody, "refused"},
 		{"", `[[` + deleteBody + `]]`, "refused"},
 		{"", `[` + strings.Repeat(`{"method":"ping"},`, maxBatch) + deleteBody + `]`, "refused"},
+		{"", `[` + strings.Repeat(`{"method":"ping"},`, maxBatch-1) + deleteBody + `] `, "use admin audit"},
+		{"", `{"params":{"arguments":{"a":"\ud83d","a":1},"URI":1,"name":"delete"},"method":"tools/call"}`, "use admin audit"},
+		{"", `{"params":{"NAME":"delete","name":"search"},"method":"tools/call"}`, "refused"},
+		{"", `{"method":"tools/call","params":{"name":"search","na_me":"delete"}}`, "refused"},
+		{"", `{"method":"tools/call","params":{"name":"search","__proto__":{}}}`, "refused"},
+		{"", `{"method":"tools/call","params":{"name":"delete\ud83d"}}`, "refused"},
+		{"", `{"method":"ping","params":{"a":"` + "\xc0" + `"}}`, "refused"},
+		{"", `{"method":"ping","params":{"a":[1,]}}`, "refused"},
+		{"", `[{"method":"ping"}`, "refused"},
+		{"", `[{"method":"ping"},]`, "refused"},
 		{"", `[]`, "refused"},
 		{"", ` `, "refused"},
 	} {
@@ -224,10 +234,13 @@ func FuzzMCPBody(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
+		sent := string(body)
 		m := withHeaders("").WithBody(body, "application/json", "")
+		require.Equal(t, sent, string(body), "the scan has changed the body")
 		if m.body == nil || m.problem != "" || m.body.batch {
 			return
 		}
+		require.True(t, json.Valid(body), "%s passes", body)
 		var other struct {
 			Method string
 			Params struct{ Name string }
