@@ -160,6 +160,7 @@ func (g *Gateway) installSnapshot(at snapshotInfo, set *revset, newWindows []ver
 // The gateway then rejects all tokens that expired before the cutoff, so setting the system clock back cannot
 // make a revoked token valid.
 func (g *Gateway) sweepExpired() {
+	g.cache.sweep()
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	cutoff := g.sweepCutoff()

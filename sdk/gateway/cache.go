@@ -31,6 +31,7 @@ type entry struct {
 	until        int64         // expiry of a cached introspection result; 0: only exp applies
 	gen          atomic.Uint64 // generation of the view that it was last checked against
 	used         atomic.Bool
+	idleSweeps   atomic.Int32            // sweeps in a row that found it unused
 	finalRefusal atomic.Pointer[Refusal] // set once the token is permanently rejected
 }
 
@@ -143,6 +144,25 @@ func (c *cache) removeEntry(e *entry) {
 		if b[i].CompareAndSwap(e, nil) {
 			c.count(e, nil)
 			return
+		}
+	}
+}
+
+// maxIdleSweeps is the number of sweeps, one a minute, after which an unused token leaves the cache.
+const maxIdleSweeps = 5
+
+// sweep removes the tokens that nobody presents any more. Otherwise even a quiet gateway would fill the cache
+// up to its limit, mostly with expired tokens.
+func (c *cache) sweep() {
+	for i := range c.buckets {
+		for way := range ways {
+			switch e := c.buckets[i][way].Load(); {
+			case e == nil:
+			case e.used.Swap(false):
+				e.idleSweeps.Store(0)
+			case e.idleSweeps.Add(1) >= maxIdleSweeps:
+				c.removeEntry(e)
+			}
 		}
 	}
 }
