@@ -48,8 +48,6 @@ type Config struct {
 	// LibraryMetrics, if set, is exported with the node's metrics. Raft and memberlist report to one sink for
 	// the whole process, so only the program can collect their series.
 	LibraryMetrics prometheus.Collector
-	// OnStart, if set, runs in the background once the node has loaded its data. It must return when ctx is done.
-	OnStart func(ctx context.Context)
 	// OnFatal, if set, is called after an error that the node cannot survive. Run then returns that error, unless
 	// it hangs too, for example on a dead disk. OnFatal must not block.
 	OnFatal func()
@@ -73,6 +71,8 @@ type Process struct {
 	Environ []string  // "NAME=value"; unknown KEYRAFT_ variables cause a warning
 	// Terminal means that a person reads Stdout, which then gets plain lines instead of the ready line.
 	Terminal bool
+	// OnStart, if set, runs in the background once the data is loaded. It must return when ctx is done.
+	OnStart func(ctx context.Context)
 }
 
 // LoadConfig returns a validated Config. The keys of flags are the flag names of

@@ -76,6 +76,9 @@ func RunGateway(ctx context.Context, cfg config.Gateway, process Process) error 
 	// The sync outlives ctx, because the requests that are being drained need current revocations.
 	run, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
+	if process.OnStart != nil {
+		go process.OnStart(run)
+	}
 	synced := make(chan error, 1) // receives when the SDK has saved its cache and ended
 	go func() {
 		err := g.Run(run)

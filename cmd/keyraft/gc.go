@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Bounds for tuning GOGC. The node picks a percentage between minGCPercent and maxGCPercent that lets the
+// Bounds for tuning GOGC. The program picks a percentage between minGCPercent and maxGCPercent that lets the
 // heap grow by about minGCHeadroom between collections. Go's default of 100% collects a small heap too often
 // and doubles a large one.
 const (

@@ -27,16 +27,14 @@ func start() int {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, stop) // restore default signal handling
-	return cli.Main(ctx, buildVersion, prepareNode)
+	return cli.Main(ctx, buildVersion, tuneGC, prepareNode)
 }
 
-// prepareNode lets a node take over the process: the garbage collector, the global metrics sink, and the exit
-// after a fatal error.
+// prepareNode lets a node take over the process: the global metrics sink, and the exit after a fatal error.
 func prepareNode(node *server.Config) (err error) {
 	if node.LibraryMetrics, err = collectLibraryMetrics(); err != nil {
 		return err
 	}
-	node.OnStart = tuneGC
 	node.OnFatal = func() { time.AfterFunc(fatalGrace, func() { os.Exit(1) }) }
 	return injectFaults(node)
 }

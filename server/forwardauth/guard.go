@@ -40,6 +40,7 @@ type guard struct {
 	client   *http.ResponseController
 	request  gateway.Request
 	release  func()
+	cuts     []func() bool         // each undoes a call of cutAfter
 	call     *http.Request         // to an MCP server that does not notice a closed connection; else nil
 	done     chan struct{}         // closed when the request has ended at both peers
 	stopped  chan *gateway.Refusal // gets the reason from stop
@@ -71,8 +72,7 @@ func (p *proxy) startGuard(w http.ResponseWriter, r *http.Request, backend upstr
 
 // cutAfter interrupts the request when a phase of the gateway's life ends.
 func (g *guard) cutAfter(phase context.Context) {
-	release := context.AfterFunc(phase, func() { g.interrupt(newShutdownRefusal()) })
-	context.AfterFunc(g.ctx, func() { release() })
+	g.cuts = append(g.cuts, context.AfterFunc(phase, func() { g.interrupt(newShutdownRefusal()) }))
 }
 
 func (g *guard) isMCP() bool { return g.upstream.route.API.MCP != nil }
@@ -128,6 +128,9 @@ func (g *guard) finish() {
 	g.mu.Unlock()
 	cause := context.Cause(g.ctx) // nil if the response is complete
 	g.cancel(nil)
+	for _, undo := range g.cuts {
+		undo()
+	}
 	finish := func() {
 		g.release()
 		g.proxy.open.Add(-1)
@@ -202,7 +205,7 @@ func (g *guard) recheck() error {
 func (g *guard) watchRequest(out *http.Request) {
 	switch {
 	case g.isMCP() && len(g.request.MCP.IDsToCancel()) > 0:
-		g.call = out.Clone(g.ctx)
+		g.call = out
 	case !g.isMCP() && out.Body != nil: // the proxy has already read the body for an MCP server
 		g.setReading(true)
 		g.upload.Store(true)

@@ -27,7 +27,9 @@ import (
 
 const (
 	// smallBody is the size in bytes up to which the proxy reads a body before it has checked the token.
-	smallBody   = 64 << 10
+	smallBody = 64 << 10
+	// maxReserved is the most memory in bytes that a body gets before it has arrived.
+	maxReserved = 256 << 10
 	bodyTimeout = time.Minute // for reading the body of a request to an MCP server
 	maxIdle     = 256         // idle connections to each upstream
 
@@ -60,6 +62,7 @@ type proxy struct {
 	removed   []string // headers that no backend gets
 	http      *http.Server
 	transport *http.Transport
+	buffers   copyBuffers
 	endpoints sseEndpoints
 	abandoned atomic.Int64    // bytes of the calls that are watched without a client
 	open      atomic.Int64    // guarded requests; http.Server forgets those with an upgrade
@@ -73,7 +76,7 @@ func newProxy(s *Server, cfg ProxyConfig) (*proxy, error) {
 		return nil, errors.New("forwardauth: the proxy needs a gateway, and either one upstream or a name for each")
 	}
 	cfg.MaxBody = cmp.Or(cfg.MaxBody, 4<<20)
-	p := &proxy{ProxyConfig: cfg, server: s}
+	p := &proxy{ProxyConfig: cfg, server: s, buffers: newCopyBuffers()}
 	p.serving, p.cutAll = context.WithCancel(context.Background())
 	if cfg.Upstreams[""] == nil {
 		p.names = slices.Sorted(maps.Keys(cfg.Upstreams))
@@ -204,13 +207,19 @@ func (p *proxy) readRequest(r *http.Request, origin string) *inputs {
 func (p *proxy) readBody(w http.ResponseWriter, r *http.Request, in *inputs) bool {
 	limited := http.MaxBytesReader(w, r.Body, p.MaxBody)
 	var body bytes.Buffer
-	_, err := body.ReadFrom(io.LimitReader(limited, smallBody))
-	if err == nil && body.Len() == smallBody {
+	var err error
+	size := int(min(r.ContentLength, maxReserved)) // -1 if unknown
+	if size < smallBody {
+		body.Grow(size + bytes.MinRead)
+		_, err = body.ReadFrom(io.LimitReader(limited, smallBody))
+	}
+	if err == nil && max(size, body.Len()) >= smallBody {
 		if refused := p.checkToken(r.Context(), in); refused != nil {
 			p.server.logRequest(in, nil, refused)
 			p.writeRefusal(w, r, refused)
 			return false
 		}
+		body.Grow(size + bytes.MinRead)
 		_, err = body.ReadFrom(limited)
 	}
 	if err != nil {
@@ -274,7 +283,7 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route gateway.Ro
 		}
 	}()
 	reverse := httputil.ReverseProxy{
-		Transport: guard.upstream, ErrorLog: p.http.ErrorLog,
+		Transport: guard.upstream, ErrorLog: p.http.ErrorLog, BufferPool: p.buffers,
 		ModifyResponse: func(response *http.Response) error {
 			p.endpoints.watch(response, route, who)
 			return guard.watchResponse(response)
@@ -284,6 +293,10 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route gateway.Ro
 			target.RawQuery = pr.Out.URL.RawQuery
 			pr.Out.URL = cmp.Or(endpoint, target)
 			pr.Out.Host = "" // local MCP servers accept only their own host, as a defense against DNS rebinding
+			if pr.Out.Body != nil && pr.Out.GetBody != nil {
+				// ReverseProxy hides that the body is in memory. The transport would send the headers in a packet of their own.
+				pr.Out.Body, _ = pr.Out.GetBody() // from setBody
+			}
 			p.replaceHeaders(pr.Out, route, who)
 			pr.SetXForwarded()
 			pr.Out.Header.Set("X-Forwarded-Proto", in.values[inProto])
@@ -345,18 +358,17 @@ func resetConnection(client *http.ResponseController) {
 
 // replaceHeaders removes the client's credentials and every header that a backend might trust, and adds the identity.
 func (p *proxy) replaceHeaders(out *http.Request, route gateway.Route, who *gateway.Identity) {
-	removed := slices.Concat(p.removed, p.Gateway.APIKeyHeaders("", route.API.Name))
-	if credential := p.findCredential(route); credential != nil {
-		removed = append(removed, credential.header)
-	}
+	keyHeaders := p.Gateway.APIKeyHeaders("", route.API.Name)
+	credential := p.findCredential(route)
 	// Some clients repeat their key in a vendor's header.
 	holdsKey := func(value string) bool { return match.LooksLikeAPIKey(strings.TrimPrefix(value, "Bearer ")) }
 	for name, values := range out.Header {
-		plain := strings.ToLower(strings.ReplaceAll(name, "_", "-"))
-		isRemoved := slices.ContainsFunc(removed, func(known string) bool {
-			return strings.EqualFold(known, plain) || strings.EqualFold(known, name)
-		})
-		isTrusted := strings.HasPrefix(plain, "x-keyraft-") || strings.HasPrefix(plain, "x-forwarded-")
+		plain := strings.ReplaceAll(name, "_", "-")
+		is := func(known string) bool { return equalName(plain, known) || equalName(name, known) }
+		begins := func(prefix string) bool { return equalName(plain[:min(len(plain), len(prefix))], prefix) }
+		isRemoved := slices.ContainsFunc(p.removed, is) || slices.ContainsFunc(keyHeaders, is)
+		isBackendKey := credential != nil && is(credential.header)
+		isTrusted := begins("X-Keyraft-") || begins("X-Forwarded-") || isBackendKey
 		// The backend must see the MCP headers that selected the rule.
 		isKey := slices.ContainsFunc(values, holdsKey) && !match.IsMCPHeader(name)
 		if isRemoved || isTrusted || isKey {

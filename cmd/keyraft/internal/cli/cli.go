@@ -27,7 +27,8 @@ import (
 
 // Main runs the command in os.Args with the standard streams, and returns the exit code. version may be empty.
 // prepareNode adds the process-wide settings to a node before it starts.
-func Main(ctx context.Context, version string, prepareNode func(*server.Config) error) int {
+// onStart runs in the background of a node or a gateway.
+func Main(ctx context.Context, version string, onStart func(context.Context), prepareNode func(*server.Config) error) int {
 	return run(ctx, os.Args[1:], console{
 		In:           os.Stdin,
 		Out:          os.Stdout,
@@ -40,7 +41,7 @@ func Main(ctx context.Context, version string, prepareNode func(*server.Config) 
 		Progress:     progress.DefaultPace(),
 		RetryTimeout: 10 * time.Second,
 		Version:      version,
-	}, defaultDeps(prepareNode))
+	}, defaultDeps(onStart, prepareNode))
 }
 
 // console gives commands access to the standard streams and the environment of the process.

@@ -16,13 +16,16 @@ import (
 
 // defaultDeps returns the real functions that the CLI commands call to run a server or gateway and to inspect
 // or rescue a snapshot.
-func defaultDeps(prepareNode func(*server.Config) error) deps {
+func defaultDeps(onStart func(context.Context), prepareNode func(*server.Config) error) deps {
 	runServer := func(ctx context.Context, cfg config.Config, settings config.Settings, io console) error {
-		node := server.Config{Config: cfg, Origins: settings, Process: newProcess(io)}
+		node := server.Config{Config: cfg, Origins: settings, Process: newProcess(io, onStart)}
 		if err := prepareNode(&node); err != nil {
 			return err
 		}
 		return server.RunNode(ctx, node)
+	}
+	runGateway := func(ctx context.Context, cfg config.Gateway, _ config.Settings, io console) error {
+		return server.RunGateway(ctx, cfg, newProcess(io, onStart))
 	}
 	return deps{
 		RunServer: runServer, RunGateway: runGateway,
@@ -30,13 +33,10 @@ func defaultDeps(prepareNode func(*server.Config) error) deps {
 	}
 }
 
-// runGateway runs the reference gateway until ctx is canceled.
-func runGateway(ctx context.Context, cfg config.Gateway, _ config.Settings, io console) error {
-	return server.RunGateway(ctx, cfg, newProcess(io))
-}
-
-func newProcess(io console) server.Process {
-	return server.Process{Version: io.readVersion().Version, Stdout: io.Out, Stderr: io.Err, Environ: io.Environ, Terminal: io.Terminal}
+func newProcess(io console, onStart func(context.Context)) server.Process {
+	return server.Process{
+		Version: io.readVersion().Version, Stdout: io.Out, Stderr: io.Err, Environ: io.Environ, Terminal: io.Terminal, OnStart: onStart,
+	}
 }
 
 // inspectSnapshot verifies a snapshot stream and returns its header and row count.
