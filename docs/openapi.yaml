@@ -11729,6 +11729,7 @@ components:
       required: [cluster, items]
       properties:
         cluster: {type: string}
+        region: {type: string, description: The region of the node that answers}
         items:
           type: array
           items:

@@ -68,6 +68,8 @@ type Deps struct {
 	// ClientCAs returns the CAs for gateway certificates. It is called for each request. nil disables
 	// certificate authentication.
 	ClientCAs func() *x509.CertPool
+	// Region is the region of this node. The default is none.
+	Region string
 	// Operators lets an admin token of the whole cluster poll (--dev).
 	Operators bool
 	// MaxPolls limits the concurrent long-polls per credential. The default is 1024.

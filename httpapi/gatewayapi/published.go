@@ -102,8 +102,9 @@ func (a *api) handleMembers(c *fasthttp.RequestCtx, v *state.View, _ *caller) er
 	cluster, _ := v.Cluster()
 	answer := struct {
 		Cluster string `json:"cluster"`
+		Region  string `json:"region,omitempty"` // of this node
 		Items   []node `json:"items"`
-	}{cluster.GetId(), []node{}}
+	}{cluster.GetId(), a.Region, []node{}}
 	for _, n := range v.Nodes() {
 		if !n.GetRemoved() {
 			answer.Items = append(answer.Items, node{n.GetId(), n.GetApiAddr(), n.GetGatewayGossipAddr(), !n.GetNonVoter(), n.GetRegion()})

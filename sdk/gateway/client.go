@@ -35,6 +35,7 @@ var errUpstream = errors.New("the key manager's server does not respond; see the
 // response's size and duration.
 type client struct {
 	http         *http.Client
+	transport    *http.Transport
 	credential   *credential
 	instance     string
 	process      *process
@@ -52,18 +53,24 @@ func newClient(cfg *Config, process *process) (*client, error) {
 	if cfg.TLS != nil {
 		tlsConfig = cfg.TLS.Clone()
 	}
+	transport := &http.Transport{
+		Proxy:                  cfg.Proxy,
+		DialContext:            cfg.Dial,
+		TLSClientConfig:        tlsConfig,
+		TLSHandshakeTimeout:    2 * dialTimeout,
+		DisableCompression:     true,
+		MaxIdleConnsPerHost:    8,
+		IdleConnTimeout:        90 * time.Second,
+		MaxResponseHeaderBytes: 16 << 10,
+	}
+	var wrapped http.RoundTripper = transport
+	if cfg.WrapTransport != nil {
+		wrapped = cfg.WrapTransport(transport)
+	}
 	return &client{
+		transport: transport,
 		http: &http.Client{
-			Transport: &http.Transport{
-				Proxy:                  cfg.Proxy,
-				DialContext:            cfg.Dial,
-				TLSClientConfig:        tlsConfig,
-				TLSHandshakeTimeout:    2 * dialTimeout,
-				DisableCompression:     true,
-				MaxIdleConnsPerHost:    8,
-				IdleConnTimeout:        90 * time.Second,
-				MaxResponseHeaderBytes: 16 << 10,
-			},
+			Transport:     wrapped,
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		},
 		credential: cred, instance: cfg.Instance, process: process, probeLimit: cfg.pace.limit,

@@ -33,8 +33,11 @@ const (
 // Config configures local token validation and its synchronization with the cluster. Nodes and a credential
 // are required. All other fields have a usable zero value.
 type Config struct {
-	// Nodes are base URLs of nodes' APIs, tried in a random order.
+	// Nodes are base URLs of nodes' APIs. The gateway begins at a random one, and learns of the others.
 	Nodes []string
+	// Region is where the gateway runs. Among the nodes with recent data, it prefers those of this region, and then
+	// those with a clearly shorter round trip.
+	Region string
 	// Credential returns the gateway's credential, and is called again when a node rejects it. CredentialFile
 	// names a file that contains the credential. Set one of the two, or a client certificate in TLS.
 	Credential     func(context.Context) (string, error)
@@ -97,6 +100,9 @@ type Config struct {
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	// Proxy, if set, chooses the forward proxy for a request to a node, as http.ProxyFromEnvironment does.
 	Proxy func(*http.Request) (*url.URL, error)
+	// WrapTransport, if set, wraps the transport to the nodes, for example to trace it. A request that Validate
+	// causes has the values of its context, and polls have those of Run's.
+	WrapTransport func(http.RoundTripper) http.RoundTripper
 	// Gossip, if set, speeds up the delivery of changes and discovers more nodes. See the subpackage gossip.
 	Gossip Gossip
 

@@ -64,7 +64,7 @@ func (g *Gateway) Deregister(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, deregisterLimit)
 	defer cancel()
-	defer g.client.http.CloseIdleConnections()
+	defer g.client.transport.CloseIdleConnections()
 	defer g.process.unlock()
 	if g.process.isResumable() {
 		if err := g.callAnyNode(ctx, g.checkLeader); err != nil {

@@ -94,7 +94,8 @@ func New(cfg Config) (*Gateway, error) {
 		return nil, err
 	}
 	g := &Gateway{
-		cfg: cfg, skew: int64(cfg.Skew.Seconds()), nodes: newNodes(cfg.Nodes, cfg.Clock), proofs: verify.NewReplayCache(cfg.MaxProofs),
+		cfg: cfg, skew: int64(cfg.Skew.Seconds()), nodes: newNodes(cfg.Nodes, cfg.Region, cfg.Clock),
+		proofs: verify.NewReplayCache(cfg.MaxProofs),
 	}
 	g.firstContact, g.endFirstContact = context.WithCancel(context.Background())
 	g.anonymous = &entry{identity: Identity{Anonymous: true}}

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -17,21 +18,26 @@ import (
 const membersEvery = 30 * time.Second
 
 // startMembers starts a goroutine that fetches the cluster's member list from each node URL received on the
-// channel. The returned function ends the goroutine and waits for it.
+// channel, and looks for nearer nodes. The returned function ends the goroutine and waits for it.
 func (g *Gateway) startMembers(ctx context.Context, ask <-chan string) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
+		tick := time.NewTicker(surveyEvery)
+		defer tick.Stop()
 		for {
 			select {
 			case <-ctx.Done():
 				return
+			case <-tick.C:
 			case node := <-ask:
 				if err := g.refreshMembers(ctx, node); err != nil && ctx.Err() == nil {
 					g.cfg.Logger.Debug("cannot fetch the member list from a node", "node", node, "error", err)
 				}
 			}
+			g.survey(ctx)
+			tick.Reset(surveyEvery)
 		}
 	}()
 	return func() {
@@ -49,13 +55,10 @@ func (s *syncer) askMembers(node string) {
 }
 
 // refreshMembers fetches a node's member list and updates the known node URLs and gossip seeds.
-func (g *Gateway) refreshMembers(ctx context.Context, node string) error {
-	m, err := g.client.fetchMembers(ctx, g.cfg.Clock, node)
+func (g *Gateway) refreshMembers(ctx context.Context, from string) error {
+	m, err := g.measure(ctx, from)
 	if err != nil {
 		return err
-	}
-	if m.Cluster != "" && m.Cluster != g.clusterID() {
-		return fmt.Errorf("members: %w: it lists the nodes of another cluster", errInconsistent)
 	}
 	var urls, seeds []string
 	for _, n := range m.Items {
@@ -68,6 +71,9 @@ func (g *Gateway) refreshMembers(ctx context.Context, node string) error {
 	}
 	if len(urls) > 0 {
 		g.nodes.setDiscovered(byMembers, urls)
+	}
+	for _, n := range m.Items {
+		g.nodes.update(g.nodeURL(n.APIAddr), func(x *node) { x.region = cmp.Or(n.Region, x.region) })
 	}
 	slices.Sort(seeds)
 	if old := g.seeds.Load(); len(seeds) > 0 && (old == nil || !slices.Equal(*old, seeds)) {
@@ -109,15 +115,19 @@ func isDialable(address string) bool {
 }
 
 // fetchMembers requests the cluster's member list from a node.
-func (c *client) fetchMembers(ctx context.Context, clock Clock, node string) (*wire.Members, error) {
+func (g *Gateway) fetchMembers(ctx context.Context, node string) (*wire.Members, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	a, err := c.get(ctx, clock, node+"/gateway/v1/members", wire.TypeJSON, wire.MaxMembersDoc)
+	a, err := g.client.get(ctx, g.cfg.Clock, node+"/gateway/v1/members", wire.TypeJSON, wire.MaxMembersDoc)
 	if err != nil {
 		return nil, err
 	}
 	if a.refused != nil {
 		return nil, refusalError(a.refused)
 	}
-	return wire.ParseMembers(a.body)
+	m, err := wire.ParseMembers(a.body)
+	if err == nil && m.Cluster != "" && m.Cluster != g.clusterID() {
+		return nil, fmt.Errorf("members: %w: it lists the nodes of another cluster", errInconsistent)
+	}
+	return m, err
 }

@@ -172,6 +172,8 @@ func sign(t testing.TB, k *signingKey, typ string, claims map[string]any) string
 type fakeNode struct {
 	c              *fakeCluster
 	srv            *httptest.Server
+	region         string // guarded by c.mu, like roundTrip
+	roundTrip      time.Duration
 	limit          atomic.Uint64 // events above it are not here yet
 	page           atomic.Int64  // items in one delta; 0: all
 	polls          atomic.Int64
@@ -231,8 +233,9 @@ func (n *fakeNode) serve(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	n.c.mu.Lock()
-	credential := n.c.credential
+	credential, roundTrip := n.c.credential, n.roundTrip
 	n.c.mu.Unlock()
+	time.Sleep(roundTrip)
 	if r.Header.Get("Authorization") != "Bearer "+credential {
 		w.WriteHeader(http.StatusUnauthorized)
 		return
@@ -263,6 +266,7 @@ func (n *fakeNode) serve(w http.ResponseWriter, r *http.Request) {
 	case "/gateway/v1/members":
 		n.c.mu.Lock()
 		m := n.c.members
+		m.Region = n.region
 		n.c.mu.Unlock()
 		w.Header().Set("Content-Type", wire.TypeJSON)
 		_, _ = w.Write(m.AppendJSON(nil))

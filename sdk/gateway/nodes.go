@@ -8,17 +8,21 @@ import (
 	"time"
 )
 
-// nodes selects the node to contact. It prefers nodes with few failures and backs off from failed nodes. The
-// initial order is random, to spread the load.
+// nodes selects the node to contact. It prefers nodes with few failures, then near ones, and backs off from failed
+// nodes. The initial order is random, to spread the load.
 type nodes struct {
 	mu      sync.Mutex
 	clock   Clock
 	list    []*node
 	current string
-	turn    int // of nextOther
+	turn    int      // of nextOther
+	region  string   // of the gateway
+	next    string   // see prefer
+	nearer  []string // see takeNearer
 }
 
 type node struct {
+	distance
 	url     string
 	sources source // discovery sources that list this node
 	listed  bool   // in the configuration
@@ -41,8 +45,8 @@ const (
 	maxNodes   = 64
 )
 
-func newNodes(urls []string, clock Clock) *nodes {
-	n := &nodes{clock: clock}
+func newNodes(urls []string, region string, clock Clock) *nodes {
+	n := &nodes{clock: clock, region: region}
 	for _, u := range urls {
 		n.list = append(n.list, &node{url: strings.TrimRight(u, "/"), listed: true})
 	}
@@ -55,10 +59,13 @@ func newNodes(urls []string, clock Clock) *nodes {
 func (n *nodes) pickNode() (url string, wait time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	if url, n.next = n.next, ""; n.find(url) != nil {
+		return url, 0
+	}
 	now := n.clock.Boot()
 	wait = maxPause
 	var best *node
-	for _, x := range n.list {
+	for _, x := range n.listByDistance() {
 		if x.until > now {
 			wait = min(wait, x.until-now)
 			continue
@@ -91,8 +98,25 @@ func (n *nodes) prefer(url string) {
 	n.markHealthy(url)
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if i := slices.IndexFunc(n.list, func(x *node) bool { return x.url == url }); i > 0 {
-		n.list[0], n.list[i] = n.list[i], n.list[0]
+	n.next = url
+}
+
+// find returns the node with a URL, or nil. The caller must hold n.mu.
+func (n *nodes) find(url string) *node {
+	if i := slices.IndexFunc(n.list, func(x *node) bool { return x.url == url }); i >= 0 {
+		return n.list[i]
+	}
+	return nil
+}
+
+// update changes the node with a URL, if it is still known.
+func (n *nodes) update(url string, change func(*node)) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, x := range n.list {
+		if x.url == url {
+			change(x)
+		}
 	}
 }
 
@@ -102,47 +126,35 @@ func (n *nodes) setCurrent(url string) (changed bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	changed = url != "" && url != n.current
-	n.current = url
+	n.current, n.nearer = url, nil
 	return changed
 }
 
 // markHealthy clears a node's failure count and backoff.
 func (n *nodes) markHealthy(url string) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	for _, x := range n.list {
-		if x.url == url {
-			x.fails = 0
-			x.until = 0
-			x.why = ""
-		}
-	}
+	n.update(url, func(x *node) {
+		x.fails = 0
+		x.until = 0
+		x.why = ""
+	})
 }
 
 // markFailed records a node's failure and starts an exponential backoff from 50 ms to 5 s. Jitter shortens it
 // by up to half.
 func (n *nodes) markFailed(url, problem string) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	for _, x := range n.list {
-		if x.url == url {
-			pause := min(firstPause<<min(x.fails, 10), maxPause)
-			x.fails++
-			x.until = n.clock.Boot() + pause - rand.N(pause/2)
-			x.why = problem
-		}
-	}
+	n.update(url, func(x *node) {
+		pause := min(firstPause<<min(x.fails, 10), maxPause)
+		x.fails++
+		x.until = n.clock.Boot() + pause - rand.N(pause/2)
+		x.why = problem
+	})
 }
 
 // extendBackoff makes a node's backoff last for at least the given time from now.
 func (n *nodes) extendBackoff(url string, pause time.Duration) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	for _, x := range n.list {
-		if x.url == url {
-			x.until = max(x.until, n.clock.Boot()+pause)
-		}
-	}
+	n.update(url, func(x *node) {
+		x.until = max(x.until, n.clock.Boot()+pause)
+	})
 }
 
 // preferredURLs returns up to limit nodes to try for one request, starting with the current node.
@@ -153,8 +165,9 @@ func (n *nodes) preferredURLs(limit int) []string {
 	if n.current != "" {
 		urls = append(urls, n.current)
 	}
+	sorted := n.listByDistance()
 	for fails := 0; fails < 2 && len(urls) < limit; fails++ { // healthy ones first
-		for _, x := range n.list {
+		for _, x := range sorted {
 			if len(urls) < limit && x.url != n.current && (x.fails > 0) == (fails > 0) {
 				urls = append(urls, x.url)
 			}
@@ -198,6 +211,7 @@ func (n *nodes) listStatus() (current string, all []NodeStatus) {
 	for _, x := range n.list {
 		all = append(all, NodeStatus{
 			URL: x.url, Following: x.url == n.current, Failures: x.fails, Problem: x.why,
+			Region: x.region, RoundTripMS: float64(x.roundTrip.Microseconds()) / 1000,
 			FromGossip: !x.listed && x.sources&byGossip != 0, FromMembers: !x.listed && x.sources&byMembers != 0,
 		})
 	}

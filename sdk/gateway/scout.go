@@ -21,16 +21,48 @@ func (e *newerNodeError) Error() string {
 
 func (g *Gateway) oldDataAge() time.Duration { return min(oldData, g.cfg.MaxStaleness/2) }
 
-// startScout sends one short poll to the next of the other nodes, unless such a poll is running. The gateway
-// stays with its node meanwhile, which may be the only one that answers.
-func (p *polls) startScout(ctx context.Context) {
+// nearerNodeError ends the sync from a node that works, because a nearer one is as good.
+type nearerNodeError struct{ node string }
+
+func (e *nearerNodeError) Error() string { return e.node + " is nearer" }
+
+// startScout sends one short poll to another node, unless such a poll is running. It asks the nearer nodes that
+// a survey has found, and all in turn while the current node's data is old. The gateway stays with its node
+// meanwhile, which may be the only one that answers.
+func (p *polls) startScout(ctx context.Context, age time.Duration) {
 	if p.scouting {
 		return
 	}
-	if other := p.s.g.nodes.nextOther(p.node); other != "" {
-		p.scouting = true
-		p.send(ctx, pollResult{scouted: other}, other, 0)
+	r := pollResult{scouted: p.s.g.nodes.takeNearer()}
+	if r.isNearer = r.scouted != ""; !r.isNearer && age > p.s.g.oldDataAge() {
+		r.scouted = p.s.g.nodes.nextOther(p.node)
 	}
+	if r.scouted != "" {
+		p.scouting = true
+		p.send(ctx, r, r.scouted, 0)
+	}
+}
+
+// judgeNearer returns a *nearerNodeError if the nearer node's data is recent, or about as old as the gateway's.
+// Its limits are half of those for leaving a node, so the gateway does not move back and forth.
+func (s *syncer) judgeNearer(r pollResult) error {
+	if r.err == nil && r.response.refused == nil && s.hasUsableDelta(r) {
+		if old := s.g.oldDataAge(); r.response.age <= old/2 || s.isNewerBy(r, -old/4) {
+			return &nearerNodeError{r.scouted}
+		}
+	}
+	return nil
+}
+
+func (s *syncer) hasUsableDelta(r pollResult) bool {
+	d, err := parseDelta(r.response)
+	return err == nil && s.checkDelta(d, r) == nil
+}
+
+// isNewerBy reports whether the data behind a response is newer than the gateway's by at least margin.
+func (s *syncer) isNewerBy(r pollResult, margin time.Duration) bool {
+	own := s.g.freshAt.Load()
+	return own == nil || r.response.sent.boot-r.response.age >= own.boot+margin
 }
 
 // judgeScout returns a *newerNodeError if the other node's data is clearly newer than the gateway's. Nodes
@@ -50,11 +82,7 @@ func (s *syncer) judgeScout(r pollResult) error {
 		}
 		return nil
 	}
-	if d, err := parseDelta(r.response); err != nil || s.checkDelta(d, r) != nil {
-		return nil
-	}
-	own := s.g.freshAt.Load()
-	if own != nil && r.response.sent.boot-r.response.age < own.boot+s.g.oldDataAge()/2 {
+	if !s.hasUsableDelta(r) || !s.isNewerBy(r, s.g.oldDataAge()/2) {
 		return nil
 	}
 	return &newerNodeError{r.scouted}

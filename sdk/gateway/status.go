@@ -9,6 +9,7 @@ import (
 type Status struct {
 	Cluster  string   `json:"cluster"` // empty before the first contact
 	Instance string   `json:"instance"`
+	Region   string   `json:"region,omitempty"`
 	State    State    `json:"state"`
 	FailMode FailMode `json:"fail_mode"`
 	// Refusing is true while the gateway rejects all tokens, because it fails closed or the cluster has no record of it.
@@ -41,12 +42,14 @@ const (
 
 // NodeStatus is one node as this gateway sees it.
 type NodeStatus struct {
-	URL         string `json:"url"`
-	Following   bool   `json:"following"`
-	FromGossip  bool   `json:"from_gossip,omitempty"`
-	FromMembers bool   `json:"from_members,omitempty"` // discovered through a node's member list
-	Failures    int    `json:"failures"`               // consecutive failures
-	Problem     string `json:"problem,omitempty"`
+	URL         string  `json:"url"`
+	Region      string  `json:"region,omitempty"`
+	RoundTripMS float64 `json:"round_trip_ms,omitempty"` // 0: not measured
+	Following   bool    `json:"following"`
+	FromGossip  bool    `json:"from_gossip,omitempty"`
+	FromMembers bool    `json:"from_members,omitempty"` // discovered through a node's member list
+	Failures    int     `json:"failures"`               // consecutive failures
+	Problem     string  `json:"problem,omitempty"`
 }
 
 // Counts holds a gateway's metrics. The uint64 counters are totals since the start, and the other fields are
@@ -78,7 +81,7 @@ func (g *Gateway) Status() Status {
 	freshAt := g.freshAt.Load()
 	now := g.cfg.Clock.Now()
 	s := Status{
-		Cluster: g.clusterID(), Instance: g.cfg.Instance, State: Starting, FailMode: g.cfg.FailMode,
+		Cluster: g.clusterID(), Instance: g.cfg.Instance, State: Starting, FailMode: g.cfg.FailMode, Region: g.cfg.Region,
 		Epoch: v.epoch, Head: v.head, HeadAgeMS: -1, MaxStalenessMS: g.cfg.MaxStaleness.Milliseconds(),
 		BoundTokens:   "checked",
 		FromCacheFile: g.cached.Load() && !g.confirmed.Load(),

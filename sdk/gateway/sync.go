@@ -77,9 +77,9 @@ func (g *Gateway) Run(ctx context.Context) error {
 	s.confirmer, stopConfirmer = g.startConfirmer(ctx)
 	stop := g.startGossip(ctx, s)
 	defer stop()
+	defer g.client.transport.CloseIdleConnections()
 	stopMembers := g.startMembers(ctx, s.ask)
 	defer stopMembers()
-	defer g.client.http.CloseIdleConnections()
 	for ctx.Err() == nil {
 		s.confirmer.wake()
 		url, wait := g.nodes.pickNode()
@@ -94,6 +94,11 @@ func (g *Gateway) Run(ctx context.Context) error {
 		err := s.followNode(ctx, url)
 		if ctx.Err() != nil {
 			break
+		}
+		if nearer, ok := errors.AsType[*nearerNodeError](err); ok {
+			g.cfg.Logger.Info("moving to a nearer node", "from", url, "node", nearer.node)
+			g.nodes.prefer(nearer.node)
+			continue
 		}
 		g.nodes.markFailed(url, err.Error())
 		left := g.freshTimeLeft()
@@ -137,6 +142,7 @@ func sleepFor(ctx context.Context, wait time.Duration) {
 type pollResult struct {
 	probe    bool
 	scouted  string // the other node that was asked; see startScout
+	isNearer bool   // that node is nearer than the current one
 	position        // as requested
 	sender   *processID
 	response *nodeResponse
@@ -194,6 +200,9 @@ func (p *polls) finishPoll(ctx context.Context, r pollResult) error {
 	p.running--
 	if r.scouted != "" {
 		p.scouting = false
+		if r.isNearer {
+			return p.s.judgeNearer(r)
+		}
 		return p.s.judgeScout(r)
 	}
 	if r.probe {
@@ -216,8 +225,8 @@ func (p *polls) finishPoll(ctx context.Context, r pollResult) error {
 	}
 	if more {
 		p.start(ctx, true)
-	} else if r.probe && r.response.age > p.s.g.oldDataAge() {
-		p.startScout(ctx)
+	} else if r.probe {
+		p.startScout(ctx, r.response.age)
 	}
 	return nil
 }

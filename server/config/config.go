@@ -187,6 +187,7 @@ type Gateway struct {
 	ClientKeyFile  string   `key:"client_key_file" help:"PEM file with the private key of the certificate in client_cert_file."`
 	CACert         string   `key:"cacert" help:"PEM file with the CAs that signed the nodes' certificates. By default, the gateway trusts the system's CAs."`
 	Name           string   `key:"name" help:"Name of this gateway process, as shown in gateway lists and in confirmations of a revocation. The default is the host name with a random suffix."`
+	Region         string   `key:"region" help:"Region of this gateway, such as eu-west. Among the nodes with recent data, the gateway prefers those with the same region, and then those with a clearly shorter round trip."`
 	Listen         string   `key:"listen" default:"127.0.0.1:9768" help:"Address on which the gateway serves /validate and /status."`
 	TLS            TLS      `key:"tls" help:"The TLS certificate that the gateway presents on the addresses listen, ext_authz_listen, ext_authz_grpc_listen and proxy_listen. Without a certificate, the gateway's listeners do not use TLS."`
 

@@ -270,6 +270,7 @@ func (c Config) validateTimes(k *checker) {
 func (g Gateway) Validate() error {
 	k := &checker{}
 	k.checkForwardProxy(g.OutboundProxy)
+	k.checkRegion("region", g.Region)
 	if len(g.Nodes) == 0 {
 		k.addError("nodes", "is missing", "give the URL of one or more nodes, such as --nodes http://127.0.0.1:9763")
 	}

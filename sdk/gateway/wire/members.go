@@ -9,6 +9,7 @@ import (
 // Members is the response of GET /gateway/v1/members. It lists the nodes that a gateway can poll.
 type Members struct {
 	Cluster string // empty if the response is a bare array
+	Region  string // of the node that answers, which a gateway may know by another address
 	Items   []Member
 }
 
@@ -25,6 +26,7 @@ type Member struct {
 func (m *Members) AppendJSON(dst []byte) []byte {
 	dst = append(dst, `{"cluster":`...)
 	dst = appendString(dst, m.Cluster)
+	dst = appendField(dst, "region", m.Region)
 	dst = append(dst, `,"items":[`...)
 	for i, n := range m.Items {
 		if i > 0 {
@@ -48,7 +50,7 @@ func ParseMembers(data []byte) (*Members, error) {
 	m := &Members{}
 	document := list(&m.Items, MaxMembers, memberDecoder)
 	if jsontext.Value(data).Kind() != '[' {
-		document = object(fields{"cluster": text(&m.Cluster, MaxName), "items": document}, "items")
+		document = object(fields{"cluster": text(&m.Cluster, MaxName), "region": text(&m.Region, MaxName), "items": document}, "items")
 	}
 	if err := decode(data, MaxMembersDoc, document); err != nil {
 		return nil, err
