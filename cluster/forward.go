@@ -130,6 +130,9 @@ func (s *forwardStream) buildBatch(units []*unit, epoch uint64) *peer.Batch {
 		if u.epoch != 0 {
 			b.Epoch = epoch
 		}
+		if u.span.IsRecording() {
+			b.Traceparents = append(b.Traceparents, u.span.Traceparent())
+		}
 		b.Count += uint32(u.count)
 		b.Envelopes = append(b.Envelopes, u.envelopes...)
 	}
@@ -259,7 +262,9 @@ func (b *batcher) proposeForwarded(ctx context.Context, from string, batch *peer
 	}
 	u := newUnit("node/"+from, batch.GetEpoch(), int(batch.GetCount()), batch.GetEnvelopes())
 	u.caller = callerFollower
+	spans := b.startSharedSpans("leader commit", batch.GetTraceparents())
 	out := b.submitUnit(ctx, u)
+	spans.end(out.err)
 	switch {
 	case out.err == nil:
 		b.group.transport.AnnounceCommit(raft.ServerID(from), lastResultIndex(out)) // the sender answers after it has applied

@@ -123,7 +123,11 @@ func (n *Node) monotonicView(since uint64) (*state.View, error) {
 
 // confirmFresh waits until this node has applied everything that the leader has committed. It retries briefly
 // during a leader change. Errors wrap command.ErrUnavailable.
-func (r *reader) confirmFresh(ctx context.Context) error {
+func (r *reader) confirmFresh(ctx context.Context) (err error) {
+	if r.cfg.Tracer != nil {
+		span := r.startReadSpan(ctx)
+		defer func() { endSpan(span, err) }()
+	}
 	begun := time.Now()
 	if r.confirmFast() {
 		return nil

@@ -37,6 +37,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
+	"github.com/keyraft/keyraft/internal/tracing"
 	"github.com/keyraft/keyraft/storage"
 )
 
@@ -90,6 +91,8 @@ type Config struct {
 	Registerer prometheus.Registerer // nil: metrics are not exported
 	Fatal      func(error)           // called when the node must stop at once; should exit the process
 	Removed    func()                // called once when this node has applied its own removal
+	// Tracer, if set, continues the traces of other nodes.
+	Tracer *tracing.Tracer
 	// ReportedHead returns the highest head that a gateway has reported to any node. It may be nil.
 	ReportedHead func(ctx context.Context) uint64
 	// Disk returns the total and free bytes of the file system that contains dir. It may be nil.

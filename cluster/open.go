@@ -182,7 +182,7 @@ func (n *Node) openPort() error {
 // servePeers starts serving gRPC and join requests from other nodes. Raft must be running.
 func (n *Node) servePeers() {
 	listener, creds := n.group.mux.ListenerForGRPC()
-	n.grpc = grpc.NewServer(append(transport.ServerOptions(), grpc.Creds(creds))...)
+	n.grpc = grpc.NewServer(append(transport.ServerOptions(), grpc.Creds(creds), transport.ContinueTraces(n.cfg.Tracer))...)
 	peer.RegisterPeerServer(n.grpc, &server{node: n})
 	n.wg.Go(func() { _ = n.grpc.Serve(listener) })
 	n.wg.Go(func() { n.admission.acceptJoins(n.group.mux.JoinListener()) })

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -12,6 +13,7 @@ import (
 	"github.com/keyraft/keyraft/cluster/space"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/internal/net/member"
+	"github.com/keyraft/keyraft/internal/tracing"
 )
 
 // retryPause is the delay before a proposal is retried. A leader change ends the delay early.
@@ -32,7 +34,13 @@ type writer struct {
 // can read its own write. It retries with the same idempotency key until ctx ends or the write times out. See
 // command.Propose for the errors.
 func (n *Node) Propose(ctx context.Context, c command.Command) (command.Result, error) {
-	return n.writer.propose(ctx, c)
+	ctx, span := tracing.Start(ctx, "raft write")
+	if span.IsRecording() {
+		span.SetText("keyraft.command", strings.TrimPrefix(fmt.Sprintf("%T", c), "*command."))
+	}
+	result, err := n.writer.propose(ctx, c)
+	endSpan(span, err)
+	return result, err
 }
 
 func (w *writer) propose(ctx context.Context, c command.Command) (command.Result, error) {
@@ -143,7 +151,7 @@ func (w *writer) commitWithRetry(ctx context.Context, tenant, caller string, cou
 	}
 	changed := w.group.leadership.nextChange()
 	u := w.units.get(tenant, epoch, count, envelopes)
-	u.caller = caller
+	u.caller, u.span = caller, tracing.SpanOf(ctx)
 	out, ended, isLeader := w.submitProposal(u)
 	if ended && isLeader && out.err == nil {
 		w.units.put(u)
@@ -179,7 +187,7 @@ func (w *writer) commitWithRetry(ctx context.Context, tenant, caller string, cou
 		}
 		changed = w.group.leadership.nextChange()
 		u = newUnit(tenant, epoch, count, envelopes)
-		u.caller = caller
+		u.caller, u.span = caller, tracing.SpanOf(ctx)
 		out, ended, _ = w.submitProposal(u)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/internal/tracing"
 )
 
 // Limits of a node's proposal queue. The queue rejects further proposals immediately.
@@ -40,6 +41,7 @@ type unit struct {
 	at        time.Time
 	done      chan outcome // capacity 1
 	state     atomic.Int32
+	span      tracing.Span // of the request
 }
 
 const (

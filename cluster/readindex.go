@@ -30,6 +30,7 @@ type reader struct {
 	health    *leaderHealth
 	group     *group
 	integrity *integrity
+	traced    tracedReads
 
 	nonce          atomic.Uint64
 	committedEpoch atomic.Uint64 // no view up to this epoch waits in awaitRestoreCommit
@@ -147,6 +148,7 @@ func (r *reader) runRound(shared *round, readIndex func(context.Context) (uint64
 
 // askLeader returns the log index that a linearizable read at a follower must wait for.
 func (r *reader) askLeader(ctx context.Context) (uint64, error) {
+	traceparents := r.traced.take()
 	client, id, err := r.group.leaderClient()
 	if err != nil {
 		return 0, err
@@ -155,7 +157,9 @@ func (r *reader) askLeader(ctx context.Context) (uint64, error) {
 	defer cancel()
 	before := r.fsm.View()
 	sent := r.clock.Monotonic()
-	got, err := client.ReadIndex(ctx, &peer.ReadIndexRequest{AppliedIndex: before.Index(), AppliedTerm: before.Applied().Term})
+	got, err := client.ReadIndex(ctx, &peer.ReadIndexRequest{
+		AppliedIndex: before.Index(), AppliedTerm: before.Applied().Term, Traceparents: traceparents,
+	})
 	r.health.noteAnswer(r.group.raft.CurrentTerm(), err)
 	if err != nil {
 		return 0, fmt.Errorf("ask the leader %s for a read index: %w", id, err)
@@ -259,7 +263,9 @@ func (s *server) ReadIndex(ctx context.Context, req *peer.ReadIndexRequest) (*pe
 	if !s.node.group.isLeader() {
 		return nil, status.Error(codes.FailedPrecondition, "not the leader")
 	}
+	spans := s.node.startSharedSpans("leader read index", req.GetTraceparents())
 	got, err := s.node.reader.awaitIndex(ctx)
+	spans.end(err)
 	if err != nil {
 		return nil, status.Error(codes.Unavailable, err.Error())
 	}

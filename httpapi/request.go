@@ -15,6 +15,7 @@ import (
 	"github.com/keyraft/keyraft/internal/limit/admission"
 	"github.com/keyraft/keyraft/internal/limit/fairshare"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/tracing"
 	"github.com/keyraft/keyraft/tenants/authz"
 )
 
@@ -25,6 +26,7 @@ type request struct {
 	needsFreshState bool // see callHandler
 
 	server   *Server
+	span     tracing.Span
 	proxies  Proxies
 	session  func(*fasthttp.RequestCtx) string
 	headers  headerInfo

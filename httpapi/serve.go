@@ -38,6 +38,13 @@ func (s *Server) serve(c *fasthttp.RequestCtx, r *request) {
 	v := s.admitRequest(&c.Request.Header, r)
 	r.setID(s.ids)
 	c.Response.Header.SetBytesV("X-Request-Id", r.id[:r.idLen])
+	r.deadline.base = s.base
+	if v.status == 0 && r.match.route.Poll {
+		r.deadline.base = s.polls
+	}
+	if s.cfg.Tracer != nil {
+		s.startSpan(c, r)
+	}
 	if v.status != 0 {
 		s.rejectRequest(c, r, v)
 		return
@@ -46,10 +53,7 @@ func (s *Server) serve(c *fasthttp.RequestCtx, r *request) {
 		c.SetConnectionClose() // see bypassChunkDecoder
 	}
 	route := r.match.route
-	r.deadline.base, r.deadline.httpRequest = s.base, c
-	if route.Poll {
-		r.deadline.base = s.polls
-	}
+	r.deadline.httpRequest = c
 	timeout := route.Timeout
 	if timeout == 0 {
 		timeout = s.limits.RequestTimeout
@@ -338,6 +342,7 @@ func (s *Server) finishRequest(c *fasthttp.RequestCtx, r *request) {
 		s.writeInternal(c, r)
 	}
 	s.observeResponse(c, r, c.Response.StatusCode(), cause != nil, c.Time())
+	r.endSpan(c)
 	c.RemoveUserValue(requestKey{})
 	c.Request.ResetBody()
 	if cause != nil || !r.deadline.endRequest() {

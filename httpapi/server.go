@@ -18,6 +18,7 @@ import (
 	"github.com/keyraft/keyraft/internal/crypto/clientcert"
 	"github.com/keyraft/keyraft/internal/limit/admission"
 	"github.com/keyraft/keyraft/internal/net/listen"
+	"github.com/keyraft/keyraft/internal/tracing"
 )
 
 // DefaultTarget is the default maximum length of an HTTP request target (path and query), in bytes. URLs that
@@ -90,6 +91,8 @@ type Config struct {
 	Admission admission.Config
 	// HasTenant, if set, reports whether a tenant exists. It is called only while the node is overloaded.
 	HasTenant func(id string) bool
+	// Tracer, if set, records a span for each request.
+	Tracer *tracing.Tracer
 	// TLS, if set, enables TLS 1.2 or later. HTTP/2 is not offered.
 	TLS *tls.Config
 	// Proxies are trusted to report their clients' addresses and certificates.

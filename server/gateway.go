@@ -19,6 +19,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/keyraft/keyraft/internal/net/listen"
+	"github.com/keyraft/keyraft/internal/tracing"
+	"github.com/keyraft/keyraft/internal/tracing/export"
 	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/sdk/gateway/gossip"
 	"github.com/keyraft/keyraft/server/config"
@@ -41,7 +43,10 @@ type gatewayListener struct {
 func RunGateway(ctx context.Context, cfg config.Gateway, process Process) error {
 	process.setDefaults()
 	log := newLogger(cfg.LogFormat, cfg.LogLevel, process.Stderr)
-	g, err := NewGateway(cfg, log)
+	service := export.Service{Name: "keyraft-gateway", Version: process.Version, Instance: cfg.Name, Region: cfg.Region}
+	tracer, stopTracing := export.Start(service, log)
+	defer stopTracing()
+	g, err := newGateway(cfg, log, tracer)
 	if err != nil {
 		return err
 	}
@@ -60,7 +65,7 @@ func RunGateway(ctx context.Context, cfg config.Gateway, process Process) error 
 		ClientCertHeader: cfg.ClientCertHeader, TenantHeader: cfg.TenantHeader, ErrorProfile: cfg.ErrorProfile,
 		APIKeyHeaders: g.APIKeyHeaders, ClientAddressHeader: cfg.ClientAddressHeader, TrustedHops: cfg.TrustedHops,
 		CheckPreflights: cfg.Preflights == "check", ExtAuthzPrefix: cfg.ExtAuthzPrefix, GRPCTLS: serverConfig,
-		Metadata: g.BuildMetadata, Proxy: proxy,
+		Metadata: g.BuildMetadata, Proxy: proxy, Tracer: tracer,
 		Collectors: []prometheus.Collector{newBuildInfo(process.Version), certificateMetrics{"api": listenerExpires(serverConfig)}},
 	})
 	if err != nil {
@@ -178,6 +183,10 @@ func startGatewayListeners(listeners []gatewayListener, failed chan<- error, pro
 
 // NewGateway creates a gateway.Gateway from the settings of "keyraft gateway". log may be nil.
 func NewGateway(cfg config.Gateway, log *slog.Logger) (*gateway.Gateway, error) {
+	return newGateway(cfg, log, nil)
+}
+
+func newGateway(cfg config.Gateway, log *slog.Logger, tracer *tracing.Tracer) (*gateway.Gateway, error) {
 	var certs *certFiles
 	if cfg.ClientCertFile != "" {
 		var err error
@@ -191,7 +200,7 @@ func NewGateway(cfg config.Gateway, log *slog.Logger) (*gateway.Gateway, error) 
 		CredentialFile: cfg.CredentialFile, Instance: cfg.Name, CacheFile: cfg.CacheFile, Tenant: cfg.Tenant,
 		ForeignTTL: cfg.ForeignTTL, FailMode: gateway.FailMode(cfg.FailMode),
 		MaxStaleness: cfg.MaxStaleness, CacheBytes: int64(cfg.DecisionCache), ContextRemoved: cfg.ContextRemoved,
-		Audience: cfg.Audience, Skew: cfg.ClockSkew, Logger: log,
+		Audience: cfg.Audience, Skew: cfg.ClockSkew, Logger: log, Region: cfg.Region, WrapTransport: tracer.WrapTransport,
 	}
 	forwardProxy, err := cfg.ForwardProxy()
 	if err != nil {

@@ -71,8 +71,8 @@ func (s *Server) buildHTTP() error {
 	s.http, err = httpapi.New(httpapi.Config{
 		Routes: s.routes, Session: web.Token, View: svc.View, Fresh: s.node.CheckFresh, Translate: translateError,
 		Host:   func(host []byte) *state.TenantHost { return tokens.TenantHostOf(s.node.LocalView(), host) },
-		Issuer: s.clusterIssuer,
-		TLS:    s.tls, Proxies: trusted, ClientCerts: clientCerts(&s.cfg.Config),
+		Issuer: s.clusterIssuer, Tracer: s.tracer,
+		TLS: s.tls, Proxies: trusted, ClientCerts: clientCerts(&s.cfg.Config),
 		Logger: s.log, Observe: svc.metrics.observeRequest, Access: s.logAccess, ShouldLog: s.shouldLogAccess,
 		Admission: admission.Config{QueueTime: s.cfg.Limits.QueueTime, Probe: s.cfg.Hooks.Probe}, HasTenant: s.hasTenant,
 		Limits: httpapi.Limits{
@@ -148,7 +148,7 @@ func (s *Services) developerDeps() devapi.Deps {
 func (s *Services) gatewayDeps() gatewayapi.Deps {
 	return gatewayapi.Deps{
 		View: s.View, Propose: s.Propose, Now: s.cfg.Now, Log: s.log, HeadMoved: s.node.HeadMoved, Pollers: s.pollers, Operators: s.cfg.Dev,
-		Shared: s.ClusterKeys, Signing: s.SigningKeys, TokensEnd: s.Revoker.TokensEnd, ClientCAs: s.clientCAs.get,
+		Shared: s.ClusterKeys, Signing: s.SigningKeys, TokensEnd: s.Revoker.TokensEnd, ClientCAs: s.clientCAs.get, Region: s.cfg.Region,
 		Claims: s.managers.ClaimsOf, Introspect: s.managers.IntrospectToken, Refresh: s.managerKeys.RequestRefresh,
 	}
 }

@@ -32,6 +32,8 @@ import (
 	"github.com/keyraft/keyraft/internal/crypto/signers"
 	"github.com/keyraft/keyraft/internal/crypto/tickets"
 	"github.com/keyraft/keyraft/internal/net/listen"
+	"github.com/keyraft/keyraft/internal/tracing"
+	"github.com/keyraft/keyraft/internal/tracing/export"
 	"github.com/keyraft/keyraft/keymanagers/connectors"
 	"github.com/keyraft/keyraft/keymanagers/connectors/plugin"
 	"github.com/keyraft/keyraft/server/config"
@@ -70,6 +72,9 @@ type Server struct {
 	tickets   *tickets.Keyring // nil without TLS
 	certFiles *certFiles       // nil without certificate files
 
+	tracer      *tracing.Tracer // nil while tracing is off
+	stopTracing func()
+
 	services  *Services
 	assembled chan struct{} // closed when services is set
 	routes    []httpapi.Route
@@ -86,7 +91,7 @@ type Server struct {
 func New(ctx context.Context, cfg Config) (_ *Server, err error) {
 	cfg.setDefaults()
 	s := &Server{
-		cfg: cfg, log: cfg.log, reg: prometheus.NewRegistry(), plugins: new(plugin.Host),
+		cfg: cfg, log: cfg.log, reg: prometheus.NewRegistry(), plugins: new(plugin.Host), stopTracing: func() {},
 		fatal: make(chan error, 1), removed: make(chan struct{}), assembled: make(chan struct{}),
 	}
 	defer func() {
@@ -103,6 +108,8 @@ func New(ctx context.Context, cfg Config) (_ *Server, err error) {
 	for _, w := range append(s.cfg.Warnings(), config.UnknownEnv(cfg.Environ)...) { // s.cfg has the addresses that a join has chosen
 		s.log.Warn(w)
 	}
+	service := export.Service{Name: "keyraft", Version: cfg.Version, Instance: s.cfg.NodeID, Region: cfg.Region}
+	s.tracer, s.stopTracing = export.Start(service, s.log)
 	if err := s.startPlugins(ctx); err != nil {
 		return nil, err
 	}
@@ -214,8 +221,9 @@ func (s *Server) openResources(ctx context.Context) error {
 	return nil
 }
 
-// releaseResources stops the plug-ins and signers, and closes the listeners.
+// releaseResources stops the plug-ins and signers, closes the listeners, and exports the last spans.
 func (s *Server) releaseResources() {
+	defer s.stopTracing()
 	s.plugins.Close()
 	for _, h := range s.helpers {
 		h.Close()
@@ -260,7 +268,7 @@ func (s *Server) startNode(ctx context.Context) error {
 		Storage:     storage.Options{CacheBytes: int64(s.cfg.Storage.Cache), Stall: s.cfg.Storage.StallLimit},
 		SnapshotLog: int64(s.cfg.Raft.SnapshotLog), TrailingLogs: uint64(s.cfg.Raft.TrailingLogs),
 		Jobs: s.leaderJobs(), Topics: s.topicHandlers(), ReportedHead: s.reportedHead, Version: s.cfg.Version,
-		Logger: s.log, Registerer: s.reg, Disk: diskSpace,
+		Logger: s.log, Registerer: s.reg, Tracer: s.tracer, Disk: diskSpace,
 		Now: s.cfg.Now, Reserve: reserveOf(s.cfg.Storage), ScrubEvery: s.cfg.Storage.ScrubInterval,
 		Fatal: func(err error) {
 			if s.requestRejoin(err) {

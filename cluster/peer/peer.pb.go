@@ -28,7 +28,8 @@ type Batch struct {
 	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
 	Count         uint32                 `protobuf:"varint,2,opt,name=count,proto3" json:"count,omitempty"`
 	Envelopes     []byte                 `protobuf:"bytes,3,opt,name=envelopes,proto3" json:"envelopes,omitempty"`
-	Epoch         uint64                 `protobuf:"varint,5,opt,name=epoch,proto3" json:"epoch,omitempty"` // epoch of the state that the commands are based on; 0: unknown
+	Epoch         uint64                 `protobuf:"varint,5,opt,name=epoch,proto3" json:"epoch,omitempty"`                 // epoch of the state that the commands are based on; 0: unknown
+	Traceparents  []string               `protobuf:"bytes,1000,rep,name=traceparents,proto3" json:"traceparents,omitempty"` // spans of the traced requests in the batch (W3C Trace Context)
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -89,6 +90,13 @@ func (x *Batch) GetEpoch() uint64 {
 		return x.Epoch
 	}
 	return 0
+}
+
+func (x *Batch) GetTraceparents() []string {
+	if x != nil {
+		return x.Traceparents
+	}
+	return nil
 }
 
 // Outcome is the response to a Batch. Code 0: results holds one result per command. Code 1: the
@@ -166,6 +174,7 @@ type ReadIndexRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	AppliedIndex  uint64                 `protobuf:"varint,480,opt,name=applied_index,json=appliedIndex,proto3" json:"applied_index,omitempty"` // the last entry that the caller has applied
 	AppliedTerm   uint64                 `protobuf:"varint,481,opt,name=applied_term,json=appliedTerm,proto3" json:"applied_term,omitempty"`
+	Traceparents  []string               `protobuf:"bytes,1000,rep,name=traceparents,proto3" json:"traceparents,omitempty"` // spans of the traced requests that wait for the answer
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -212,6 +221,13 @@ func (x *ReadIndexRequest) GetAppliedTerm() uint64 {
 		return x.AppliedTerm
 	}
 	return 0
+}
+
+func (x *ReadIndexRequest) GetTraceparents() []string {
+	if x != nil {
+		return x.Traceparents
+	}
+	return nil
 }
 
 type ReadIndexAnswer struct {
@@ -1094,20 +1110,22 @@ var File_cluster_peer_peer_proto protoreflect.FileDescriptor
 
 const file_cluster_peer_peer_proto_rawDesc = "" +
 	"\n" +
-	"\x17cluster/peer/peer.proto\x12\x0fkeyraft.peer.v1\"g\n" +
+	"\x17cluster/peer/peer.proto\x12\x0fkeyraft.peer.v1\"\x8c\x01\n" +
 	"\x05Batch\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\rR\x05count\x12\x1c\n" +
 	"\tenvelopes\x18\x03 \x01(\fR\tenvelopes\x12\x14\n" +
-	"\x05epoch\x18\x05 \x01(\x04R\x05epochJ\x04\b\x04\x10\x05\"_\n" +
+	"\x05epoch\x18\x05 \x01(\x04R\x05epoch\x12#\n" +
+	"\ftraceparents\x18\xe8\a \x03(\tR\ftraceparentsJ\x04\b\x04\x10\x05\"_\n" +
 	"\aOutcome\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04code\x18\x02 \x01(\rR\x04code\x12\x18\n" +
 	"\aresults\x18\x03 \x01(\fR\aresults\x12\x16\n" +
-	"\x06reason\x18\x04 \x01(\tR\x06reason\"\\\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\"\x81\x01\n" +
 	"\x10ReadIndexRequest\x12$\n" +
 	"\rapplied_index\x18\xe0\x03 \x01(\x04R\fappliedIndex\x12\"\n" +
-	"\fapplied_term\x18\xe1\x03 \x01(\x04R\vappliedTerm\"\xde\x01\n" +
+	"\fapplied_term\x18\xe1\x03 \x01(\x04R\vappliedTerm\x12#\n" +
+	"\ftraceparents\x18\xe8\a \x03(\tR\ftraceparents\"\xde\x01\n" +
 	"\x0fReadIndexAnswer\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x14\n" +

@@ -88,6 +88,7 @@ func (m *Mux) DialGRPC(addr, nodeID string) (*grpc.ClientConn, error) {
 		grpc.WithAuthority(ca.DNSName(nodeID)),
 		grpc.WithStaticStreamWindowSize(streamWindow),
 		grpc.WithStaticConnWindowSize(connWindow),
+		grpc.WithUnaryInterceptor(traceCall),
 		grpc.WithNoProxy(),
 		grpc.WithDisableRetry(),
 		grpc.WithDisableServiceConfig(),

@@ -1,6 +1,7 @@
 package forwardauth
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -9,6 +10,7 @@ import (
 // lazyDeadline is a context with a deadline. It starts its timer only when somebody waits for it. Most
 // validations never wait, and a timer for each of them was a large part of the handler's cost.
 type lazyDeadline struct {
+	parent   context.Context // may be nil
 	deadline time.Time
 	once     sync.Once
 	started  context.Context
@@ -16,7 +18,7 @@ type lazyDeadline struct {
 }
 
 func (d *lazyDeadline) start() context.Context {
-	d.once.Do(func() { d.started, d.cancel = context.WithDeadline(context.Background(), d.deadline) })
+	d.once.Do(func() { d.started, d.cancel = context.WithDeadline(cmp.Or(d.parent, context.Background()), d.deadline) })
 	return d.started
 }
 

@@ -62,6 +62,7 @@ func newShutdownRefusal() *gateway.Refusal {
 func (s *Server) decide(in *inputs) (*gateway.Identity, *gateway.Refusal) {
 	start := time.Now()
 	who, refused := s.validateSafely(in, start)
+	in.traceDecision(who, refused)
 	s.logRequest(in, who, refused)
 	if refused != nil {
 		s.metrics.observeRefusal(refused.Reason, time.Since(start))
@@ -84,7 +85,7 @@ func (s *Server) validateSafely(in *inputs, start time.Time) (who *gateway.Ident
 	if problem != "" {
 		return nil, newBadRequest(problem)
 	}
-	ctx := &lazyDeadline{deadline: start.Add(validateLimit)}
+	ctx := &lazyDeadline{parent: in.trace, deadline: start.Add(validateLimit)}
 	defer ctx.release()
 	who, err := s.cfg.Validate(ctx, r)
 	if err != nil || who == nil {

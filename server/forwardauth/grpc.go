@@ -60,6 +60,7 @@ func (s *Server) newGRPCServer() *grpc.Server {
 // error.
 func (a *authorizationService) Check(ctx context.Context, check *authv3.CheckRequest) (*authv3.CheckResponse, error) {
 	var in inputs
+	defer a.server.startGRPCSpan(ctx, check.GetAttributes().GetRequest().GetHttp(), &in).End()
 	if proxy, ok := peer.FromContext(ctx); ok {
 		in.proxy = proxy.Addr
 	}

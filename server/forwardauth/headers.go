@@ -1,6 +1,7 @@
 package forwardauth
 
 import (
+	"context"
 	"fmt"
 	"net"
 	"net/netip"
@@ -64,6 +65,8 @@ type inputs struct {
 
 	keys    keyHeaders
 	address netip.Addr // of the client; read only for a request with an API key
+
+	trace context.Context // holds the span, and never ends; nil while tracing is off
 }
 
 // readHeader copies a request header's value to `in` if the gateway needs it to allow or deny the request. It

@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/internal/net/listen"
+	"github.com/keyraft/keyraft/internal/tracing"
 	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/sdk/match"
 )
@@ -92,7 +93,7 @@ func newProxy(s *Server, cfg ProxyConfig) (*proxy, error) {
 		IdleConnTimeout: 4 * time.Second, // Node.js and uvicorn close idle connections after five seconds
 	}
 	p.http = &http.Server{
-		Handler: p, ReadHeaderTimeout: readTimeout, IdleTimeout: idleTimeout, MaxHeaderBytes: maxHeader,
+		Handler: traceRequests(s.cfg.Tracer, p), ReadHeaderTimeout: readTimeout, IdleTimeout: idleTimeout, MaxHeaderBytes: maxHeader,
 		ErrorLog: slog.NewLogLogger(s.cfg.Logger.Handler(), slog.LevelDebug),
 	}
 	return p, nil
@@ -153,6 +154,10 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	in.values[inAPI] = route.API.Name
+	if p.server.cfg.Tracer != nil {
+		in.trace = context.WithoutCancel(r.Context())
+		tracing.SpanOf(in.trace).SetRequest(r.Method, route.API.Context)
+	}
 	isMCP := route.API.MCP != nil
 	if isMCP && !p.readBody(w, r, in) {
 		return
@@ -266,9 +271,9 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route gateway.Ro
 		p.writeRefusal(w, r, refused)
 		return
 	}
-	backend := upstream{p.transport, route}
+	backend := upstream{p.server.cfg.Tracer.WrapTransport(p.transport), route}
 	if credential := p.findCredential(route); credential != nil && mayCarryCredential(&request, who) {
-		backend.transport = credentialTransport{p.transport, credential}
+		backend.transport = credentialTransport{backend.transport, credential}
 	}
 	guard, err := p.startGuard(w, r, backend, request)
 	if err != nil {

@@ -53,6 +53,7 @@ import (
 
 	"github.com/keyraft/keyraft/internal/crypto/clientcert"
 	"github.com/keyraft/keyraft/internal/net/listen"
+	"github.com/keyraft/keyraft/internal/tracing"
 	"github.com/keyraft/keyraft/sdk/gateway"
 )
 
@@ -99,6 +100,8 @@ type Config struct {
 	Metadata func(gateway.MetadataRequest) gateway.MetadataResponse
 	// Proxy is needed only for ServeProxy.
 	Proxy *ProxyConfig
+	// Tracer, if set, records a span for each check and each proxied request.
+	Tracer *tracing.Tracer
 }
 
 // Server handles the requests in which a proxy asks whether a client's request may pass.

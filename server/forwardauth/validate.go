@@ -63,6 +63,11 @@ func readAPIParameter(c *fasthttp.RequestCtx, in *inputs) {
 
 // respond decides about a request and writes the response. accepted is the status for an accepted request.
 func (s *Server) respond(c *fasthttp.RequestCtx, in *inputs, accepted int) {
+	span := s.startCheckSpan(c, in)
+	defer func() {
+		span.SetStatus(c.Response.StatusCode())
+		span.End()
+	}()
 	if metadata := s.findMetadata(in); metadata != nil {
 		writeMetadata(c, metadata, accepted)
 		return

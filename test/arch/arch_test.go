@@ -112,6 +112,7 @@ var allowedImports = map[string][]string{
 	"internal/net/httpcache":     {"internal/net/fetchcache", "internal/net/outbound", "internal/limit/fairshare", "internal/limit/window"},
 	"internal/net/fetchcache":    {},
 	"internal/net/retryafter":    {},
+	"internal/tracing/...":       {},
 	"internal/net/listen":        {},
 	"internal/crypto/peerproof":  {"internal/crypto/seal"},
 	"internal/crypto/tickets":    {},
@@ -174,9 +175,9 @@ var allowedImports = map[string][]string{
 	"loadtest/ceiling": {"internal/crypto/seal"},
 }
 
-// forEveryPackage lists the helpers for messages, errors, caches and timers, which need no rule.
+// forEveryPackage lists the helpers for messages, errors, caches, timers and traces, which need no rule.
 var forEveryPackage = []string{
-	"internal/limit/tick", "internal/l10n", "internal/validation", "internal/limit/bounded", "internal/net/retryafter",
+	"internal/limit/tick", "internal/l10n", "internal/validation", "internal/limit/bounded", "internal/net/retryafter", "internal/tracing",
 }
 
 // libraryOwners maps each restricted library to the packages that may import it.
@@ -196,6 +197,7 @@ var libraryOwners = map[string][]string{
 	"github.com/HdrHistogram":      {"internal/loadgen"},
 	"google.golang.org/grpc": {"cluster", "cluster/transport", "cluster/peer", "sdk/plugin",
 		"keymanagers/connectors/plugin", "examples/hydra", "server/forwardauth"},
+	"go.opentelemetry.io":             {"internal/tracing", "internal/tracing/export"},
 	"github.com/envoyproxy":           {"server/forwardauth"},
 	"github.com/hashicorp/go-plugin":  {"sdk/plugin", "keymanagers/connectors/plugin"},
 	"github.com/go-webauthn/webauthn": {"identity"},
@@ -417,7 +419,7 @@ func TestGatewayLinksLittle(t *testing.T) {
 			for _, heavy := range []string{
 				"github.com/cockroachdb/pebble", "github.com/hashicorp/raft", "go.etcd.io/bbolt",
 				"github.com/valyala/fasthttp", "google.golang.org/grpc", "github.com/envoyproxy",
-				"github.com/hashicorp/memberlist", "github.com/hashicorp/go-metrics", "github.com/miekg/dns",
+				"github.com/hashicorp/memberlist", "github.com/hashicorp/go-metrics", "github.com/miekg/dns", "go.opentelemetry.io",
 			} {
 				assert.False(t, strings.HasPrefix(dep, heavy), "%s links %s", pkg, dep)
 			}

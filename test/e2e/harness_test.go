@@ -29,7 +29,8 @@ type testEnv struct {
 	bin  string
 	dir  string
 	http *http.Client
-	dev  bool // nodes run with --dev
+	dev  bool     // nodes run with --dev
+	env  []string // further variables of every process
 
 	mu    sync.Mutex
 	all   []*proc.Process
@@ -92,7 +93,7 @@ func (w *testEnv) start(name string, args ...string) *proc.Process {
 	p, err := proc.Start(proc.Spec{
 		Bin: w.bin, Args: args, Log: filepath.Join(w.dir, "log", name+".log"),
 		// Keep the developer's environment from affecting the program under test.
-		Env: []string{"KEYRAFT_ADDR=", "KEYRAFT_TOKEN="},
+		Env: append([]string{"KEYRAFT_ADDR=", "KEYRAFT_TOKEN="}, w.env...),
 	})
 	require.NoError(w.t, err)
 	w.mu.Lock()

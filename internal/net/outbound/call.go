@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"net/http"
 	"time"
+
+	"github.com/keyraft/keyraft/internal/tracing"
 )
 
 // callTimeout limits the duration of one HTTP request sent with Client.Call.
@@ -54,7 +56,7 @@ func (c *Client) Call(ctx context.Context, r Request) (*Response, error) {
 	if r.Repeatable {
 		client = c.pooled
 	}
-	resp, err := client.RoundTrip(req) // bypass http.Client: no redirects, no cookies
+	resp, err := tracing.Send(req, client.RoundTrip) // bypass http.Client: no redirects, no cookies
 	if err != nil {
 		return nil, classifyError(ctx, err)
 	}

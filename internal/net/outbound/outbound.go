@@ -24,6 +24,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/internal/l10n"
+	"github.com/keyraft/keyraft/internal/tracing"
 )
 
 // Errors returned by Get, PostForm, Call and Check.
@@ -234,7 +235,7 @@ func (c *Client) do(ctx context.Context, method, raw string, form url.Values, ac
 		transport.TLSClientConfig.RootCAs = access.RootCAs
 		client.Transport = transport
 	}
-	resp, err := client.Do(req)
+	resp, err := tracing.Send(req, client.Do)
 	if err != nil {
 		return nil, classifyFailure(err)
 	}
