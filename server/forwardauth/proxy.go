@@ -17,6 +17,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -64,6 +65,7 @@ type proxy struct {
 	http      *http.Server
 	transport *http.Transport
 	buffers   copyBuffers
+	bodies    *sync.Pool // of *bytes.Buffer, for largeBody
 	endpoints sseEndpoints
 	abandoned atomic.Int64    // bytes of the calls that are watched without a client
 	open      atomic.Int64    // guarded requests; http.Server forgets those with an upgrade
@@ -77,7 +79,7 @@ func newProxy(s *Server, cfg ProxyConfig) (*proxy, error) {
 		return nil, errors.New("forwardauth: the proxy needs a gateway, and either one upstream or a name for each")
 	}
 	cfg.MaxBody = cmp.Or(cfg.MaxBody, 4<<20)
-	p := &proxy{ProxyConfig: cfg, server: s, buffers: newCopyBuffers()}
+	p := &proxy{ProxyConfig: cfg, server: s, buffers: newCopyBuffers(), bodies: &sync.Pool{New: func() any { return new(bytes.Buffer) }}}
 	p.serving, p.cutAll = context.WithCancel(context.Background())
 	if cfg.Upstreams[""] == nil {
 		p.names = slices.Sorted(maps.Keys(cfg.Upstreams))
@@ -88,7 +90,7 @@ func newProxy(s *Server, cfg ProxyConfig) (*proxy, error) {
 		"X-Original-URL", "X-Rewrite-URL", // some frameworks route by them
 	})
 	p.transport = &http.Transport{
-		DialContext: (&net.Dialer{Timeout: readTimeout}).DialContext, TLSHandshakeTimeout: readTimeout, ForceAttemptHTTP2: true,
+		DialContext: p.buffers.dial, TLSHandshakeTimeout: readTimeout, ForceAttemptHTTP2: true,
 		MaxIdleConnsPerHost: maxIdle, DisableCompression: true, Proxy: cfg.ForwardProxy,
 		IdleConnTimeout: 4 * time.Second, // Node.js and uvicorn close idle connections after five seconds
 	}
@@ -138,9 +140,11 @@ func (p *proxy) drain(ctx context.Context) {
 
 // ServeHTTP checks one request of a client and passes it on.
 func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	// net/http reads the rest of a body before it sends a refusal, so every request needs this limit.
+	// net/http reads the rest of a body before it sends a refusal, so every body needs this limit.
 	control := http.NewResponseController(w)
-	_ = control.SetReadDeadline(time.Now().Add(bodyTimeout)) // fails only on a closed connection
+	if r.Body != http.NoBody {
+		_ = control.SetReadDeadline(time.Now().Add(bodyTimeout)) // fails only on a closed connection
+	}
 	path := r.URL.EscapedPath()
 	if gateway.IsMetadataPath(path) {
 		p.Gateway.MetadataHandler(p.names...).ServeHTTP(w, r)
@@ -159,7 +163,9 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		tracing.SpanOf(in.trace).SetRequest(r.Method, route.API.Context)
 	}
 	isMCP := route.API.MCP != nil
-	if isMCP && !p.readBody(w, r, in) {
+	var large largeBody
+	defer large.returnTo(p.bodies)
+	if isMCP && !p.readBody(w, r, in, &large) {
 		return
 	}
 	who, refused := p.server.decide(in)
@@ -209,9 +215,9 @@ func (p *proxy) readRequest(r *http.Request, origin string) *inputs {
 
 // readBody reads the body of a request to an MCP server into `in`, and keeps it for the upstream. If it returns
 // false, it has sent the response.
-func (p *proxy) readBody(w http.ResponseWriter, r *http.Request, in *inputs) bool {
+func (p *proxy) readBody(w http.ResponseWriter, r *http.Request, in *inputs, large *largeBody) bool {
 	limited := http.MaxBytesReader(w, r.Body, p.MaxBody)
-	var body bytes.Buffer
+	body := new(bytes.Buffer)
 	var err error
 	size := int(min(r.ContentLength, maxReserved)) // -1 if unknown
 	if size < smallBody {
@@ -224,8 +230,10 @@ func (p *proxy) readBody(w http.ResponseWriter, r *http.Request, in *inputs) boo
 			p.writeRefusal(w, r, refused)
 			return false
 		}
-		body.Grow(size + bytes.MinRead)
-		_, err = body.ReadFrom(limited)
+		large.buffer = p.bodies.Get().(*bytes.Buffer)
+		large.buffer.Grow(size + bytes.MinRead)
+		_, err = large.buffer.ReadFrom(io.MultiReader(body, limited))
+		body = large.buffer
 	}
 	if err != nil {
 		p.server.logRequest(in, nil, newBadRequest("the body is unreadable"))
@@ -240,7 +248,11 @@ func (p *proxy) readBody(w http.ResponseWriter, r *http.Request, in *inputs) boo
 	}
 	contentType := strings.Join(r.Header.Values("Content-Type"), ",")
 	in.mcp = in.mcp.WithBody(body.Bytes(), contentType, strings.Join(r.Header.Values("Content-Encoding"), ","))
-	setBody(r, body.Bytes())
+	if large.buffer != nil {
+		large.attach(r)
+	} else {
+		setBody(r, body.Bytes())
+	}
 	return true
 }
 

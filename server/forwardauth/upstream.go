@@ -61,8 +61,12 @@ func cloneWithoutSlash(r *http.Request) *http.Request {
 
 // setBody gives a request a body that can be sent more than once.
 func setBody(r *http.Request, body []byte) {
-	r.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(body)), nil }
+	setBodySource(r, int64(len(body)), func() io.Reader { return bytes.NewReader(body) })
+}
+
+func setBodySource(r *http.Request, size int64, open func() io.Reader) {
+	r.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(open()), nil }
 	r.Body, _ = r.GetBody()
-	r.ContentLength = int64(len(body))
+	r.ContentLength = size
 	r.TransferEncoding = nil
 }
