@@ -153,6 +153,7 @@ nav:
           - operate/runbooks/KeyraftNodeBehind.md
           - operate/runbooks/KeyraftNodeDown.md
           - operate/runbooks/KeyraftNodeNotReady.md
+          - operate/runbooks/KeyraftOutageMode.md
           - operate/runbooks/KeyraftRestarts.md
           - operate/runbooks/KeyraftSignerDown.md
           - operate/runbooks/KeyraftSigningKeyOverdue.md

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/keyraft/keyraft/cluster/logstore"
 )
 
 // raftStopGrace is how long a stopping node waits for raft before it closes the connections to other nodes.
@@ -38,6 +40,7 @@ func (n *Node) prepareStop(ctx context.Context) {
 			n.log.Warn("leadership could not be handed over before the stop", "error", err)
 		}
 	}
+	_ = n.last.save(func(_, _ logstore.Confirmation) bool { return false }) // closing the store reports a failure
 	n.gossiper.pools.leaveAll()
 }
 

@@ -97,7 +97,7 @@ func (r *reader) checkConfirmed() error {
 	}
 	at := r.progress.confirmedAt.Load()
 	if at == 0 {
-		return fmt.Errorf("%w: it has not heard from a leader since it started", ErrStale)
+		return errUnconfirmed
 	}
 	if age := r.progress.sinceStart() - time.Duration(at); age > r.cfg.StalenessBound {
 		return fmt.Errorf("%w: the leader last confirmed it %s ago, and the limit is %s", ErrStale, age.Round(time.Millisecond), r.cfg.StalenessBound)

@@ -16,6 +16,8 @@ type leadership struct {
 	started   uint64        // term whose TermStart this node committed as leader
 	startedAt time.Time     // of that term
 	signal    chan struct{} // closed at the next change
+
+	askers askers
 }
 
 func newLeadership() *leadership { return &leadership{signal: make(chan struct{})} }
@@ -39,6 +41,7 @@ func (l *leadership) set(id, addr string) {
 }
 
 func (l *leadership) start(term uint64) {
+	l.askers.reset()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.started, l.startedAt = term, time.Now()

@@ -249,6 +249,7 @@ func (m *membership) removeAsLeader(ctx context.Context, id string, force bool) 
 		return member.Refuse(member.NotFound, "not_found", "there is no node %q", id)
 	}
 	m.awaitRemovalApplied(ctx, id, r.Index)
+	m.releaseFromReceipts(ctx, id)
 	err = m.group.raft.RemoveServer(raft.ServerID(id), 0, changeTimeout).Error()
 	m.group.peers.closePeer(id)
 	m.group.mux.RecheckPeers()

@@ -150,6 +150,7 @@ type Node struct {
 	gossiper     *gossiper
 	certificates *certificates
 	removal      *removal
+	last         *lastConfirmation
 	locator      *locator
 	membership   *membership
 	admission    *admission
@@ -201,6 +202,10 @@ func newNode(cfg Config) *Node {
 	n.gossiper = &gossiper{env: e, group: n.group, reader: n.reader, writer: n.writer}
 	n.certificates = &certificates{env: e, clock: n.clock, group: n.group, reader: n.reader, writer: n.writer}
 	n.removal = &removal{env: e, group: n.group}
+	n.last = &lastConfirmation{
+		env: e, clock: n.clock, group: n.group, folder: n.folder, integrity: n.integrity, reader: n.reader, removal: n.removal,
+		saving: make(chan struct{}, 1),
+	}
 	n.locator = &locator{env: e, group: n.group, integrity: n.integrity, reader: n.reader, removal: n.removal}
 	n.membership = &membership{
 		env: e, group: n.group, writer: n.writer, handover: n.handover, gossiper: n.gossiper, removal: n.removal, locator: n.locator,
@@ -279,7 +284,7 @@ func (n *Node) run() {
 		n.group.watchLeader, n.leader.leaderLoop, n.batcher.run, n.forwarder.run, n.reader.freshnessLoop,
 		n.snapshotter.snapshotLoop, n.membership.announceLoop, n.gossiper.gossipLoop, n.gossiper.gossipKeyLoop,
 		n.removal.watchRemoved, n.certificates.renewLoop, n.timekeeper.clockLoop, n.integrity.compareLoop,
-		n.folder.noteAppliedLoop, n.integrity.finishRejoin, n.locator.searchLoop, n.reader.runGatherer,
+		n.folder.noteAppliedLoop, n.integrity.finishRejoin, n.locator.searchLoop, n.reader.runGatherer, n.last.saveLoop,
 	} {
 		n.wg.Go(func() { loop(n.ctx) })
 	}

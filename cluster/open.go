@@ -54,6 +54,7 @@ func (n *Node) open(ctx context.Context) error {
 	n.reader.committedEpoch.Store(max(n.fsm.View().Epoch(), 1)) // a leader confirms this state before it is served
 	n.integrity.chains.forget()                                 // a snapshot may have replaced the state
 	n.integrity.chains.record(pointOf(n.fsm.View()))
+	n.last.resume()
 	if err := n.integrity.prepareRejoin(config); err != nil {
 		return err
 	}

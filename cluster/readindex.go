@@ -263,15 +263,18 @@ func (s *server) ReadIndex(ctx context.Context, req *peer.ReadIndexRequest) (*pe
 	if !s.node.group.isLeader() {
 		return nil, status.Error(codes.FailedPrecondition, "not the leader")
 	}
+	from, err := transport.PeerIdentity(ctx)
+	if err != nil {
+		return nil, status.Error(codes.Unauthenticated, err.Error())
+	}
+	s.node.group.leadership.askers.note(from.NodeID)
 	spans := s.node.startSharedSpans("leader read index", req.GetTraceparents())
 	got, err := s.node.reader.awaitIndex(ctx)
 	spans.end(err)
 	if err != nil {
 		return nil, status.Error(codes.Unavailable, err.Error())
 	}
-	if from, err := transport.PeerIdentity(ctx); err == nil {
-		s.node.group.transport.AnnounceCommit(raft.ServerID(from.NodeID), got.index)
-	}
+	s.node.group.transport.AnnounceCommit(raft.ServerID(from.NodeID), got.index)
 	if s.node.backups.installingBackup.Load() { // this leader's epoch and log are no measure for the caller now
 		return &peer.ReadIndexAnswer{Index: got.index, Clock: s.node.cfg.Now().UnixMilli()}, nil
 	}

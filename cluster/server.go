@@ -101,6 +101,8 @@ func (n *Node) topicHandler(name string) Topic {
 		return n.group.answerContacts
 	case topicCandidacy:
 		return n.handover.answerCandidacy
+	case topicLeft:
+		return n.answerLeft
 	case topicCopy:
 		return n.locator.answerCopy
 	}

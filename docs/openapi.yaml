@@ -3327,6 +3327,7 @@ paths:
       security: []
       parameters:
         - $ref: '#/components/parameters/Require'
+        - {name: allow, in: query, description: 'With `outage`, a node that has lost its leader counts as ready while it still serves public keys or a tenant in outage mode', schema: {type: string, enum: [outage]}}
         - $ref: '#/components/parameters/Verbose'
       responses:
         '200':
@@ -11535,6 +11536,7 @@ components:
       required: [active]
       properties:
         active: {type: boolean}
+        outage: {type: boolean, description: The token was issued in outage mode}
         scope: {type: string}
         client_id: {type: string}
         sub: {type: string}
@@ -11722,6 +11724,7 @@ components:
               tenant: {type: string}
               issuer: {type: string}
               former_issuers: {type: array, items: {type: string}, description: 'Earlier names of the issuer, which use the same keys'}
+              outage_bound: {type: integer, format: int64, minimum: 0, description: In seconds. Omitted if outage mode is off}
               default_audience: {type: string, description: "The tenant's audience for tokens whose client names none. If omitted, such tokens have the issuer as their audience"}
               jwks: {$ref: '#/components/schemas/JWKSet'}
     GatewayMembers:
@@ -12066,7 +12069,7 @@ components:
       type: object
       required: [status]
       properties:
-        status: {type: string, enum: [live, ready, not_ready, removed]}
+        status: {type: string, enum: [live, ready, outage, not_ready, removed]}
         reason: {type: string}
         checks:
           type: array
@@ -12886,13 +12889,14 @@ components:
       type: object
       required: [gateway, head, ms, ok, fail_mode]
       properties:
+        node: {type: string, description: 'With the reason `cut_off`: a node that may serve the tenant in outage mode until `closes_at`. `gateway` is then empty'}
         gateway: {type: string}
         instance: {type: string}
         head: {type: integer, format: int64}
         ms: {type: integer, nullable: true, description: Milliseconds from the revocation to the gateway's acknowledgement}
         ok: {type: boolean}
         fail_mode: {type: string, enum: [closed, open]}
-        reason: {type: string, enum: [unconfirmed, unsupported_kind, unknown_processes], description: Why `ok` is false}
+        reason: {type: string, enum: [unconfirmed, unsupported_kind, unknown_processes, cut_off], description: Why `ok` is false}
         closes_at: {type: integer, format: int64, description: 'When a missing gateway stops accepting tokens if it stays silent, in Unix seconds. Omitted if it never does'}
     Found:
       type: object
@@ -14253,6 +14257,7 @@ components:
         user_access_token_lifetime: {nullable: true, description: 'Lifetime of access tokens that a user authorized, in seconds or as a duration such as `24h`. null selects access_token_lifetime. -1 means no expiry and requires `allow_never_expires`'}
         refresh_token_lifetime: {nullable: true, description: 'Seconds, or a duration such as `24h`. null selects the default. -1 means no expiry and requires `allow_never_expires`'}
         refresh_idle_lifetime: {nullable: true, description: 'Seconds, or a duration such as `24h`. null selects the default'}
+        outage_bound: {nullable: true, description: 'How long nodes and gateways that are cut off keep serving the tenant, in seconds or as a duration of at most `24h`. null turns outage mode off'}
         id_token_lifetime: {nullable: true, description: 'Seconds, or a duration such as `24h`. null selects the default'}
         refresh_grace: {nullable: true, description: 'Seconds, or a duration such as `24h`. null selects the default'}
         narrow_scopes: {type: boolean, nullable: true, description: 'Drops scopes that the client or user cannot have, instead of rejecting the request'}
@@ -14301,6 +14306,7 @@ components:
         user_access_token_lifetime: {nullable: true, description: 'Lifetime of access tokens that a user authorized, in seconds or as a duration such as `24h`. null selects access_token_lifetime. -1 means no expiry and requires `allow_never_expires`'}
         refresh_token_lifetime: {nullable: true, description: 'Seconds, or a duration such as `24h`. null selects the default. -1 means no expiry and requires `allow_never_expires`'}
         refresh_idle_lifetime: {nullable: true, description: 'Seconds, or a duration such as `24h`. null selects the default'}
+        outage_bound: {nullable: true, description: 'How long nodes and gateways that are cut off keep serving the tenant, in seconds or as a duration of at most `24h`. null turns outage mode off'}
         id_token_lifetime: {nullable: true, description: 'Seconds, or a duration such as `24h`. null selects the default'}
         refresh_grace: {nullable: true, description: 'Seconds, or a duration such as `24h`. null selects the default'}
         narrow_scopes: {type: boolean, nullable: true, description: 'Drops scopes that the client or user cannot have, instead of rejecting the request'}
@@ -14356,6 +14362,7 @@ components:
         user_access_token_lifetime: {nullable: true, description: 'Lifetime of access tokens that a user authorized, in seconds or as a duration such as `24h`. null selects access_token_lifetime. -1 means no expiry and requires `allow_never_expires`'}
         refresh_token_lifetime: {nullable: true, description: 'Seconds, or a duration such as `24h`. null selects the default. -1 means no expiry and requires `allow_never_expires`'}
         refresh_idle_lifetime: {nullable: true, description: 'Seconds, or a duration such as `24h`. null selects the default'}
+        outage_bound: {nullable: true, description: 'How long nodes and gateways that are cut off keep serving the tenant, in seconds or as a duration of at most `24h`. null turns outage mode off'}
         id_token_lifetime: {nullable: true, description: 'Seconds, or a duration such as `24h`. null selects the default'}
         refresh_grace: {nullable: true, description: 'Seconds, or a duration such as `24h`. null selects the default'}
         narrow_scopes: {type: boolean, nullable: true, description: 'Drops scopes that the client or user cannot have, instead of rejecting the request'}
@@ -14396,6 +14403,7 @@ components:
         user_access_token_lifetime: {type: integer, format: int64, minimum: -1, description: In seconds. Omitted if the default applies. -1 means no expiry}
         refresh_token_lifetime: {type: integer, format: int64, minimum: -1, description: In seconds. Omitted if the default applies. -1 means no expiry}
         refresh_idle_lifetime: {type: integer, format: int64, minimum: 0, description: In seconds. Omitted if the default applies}
+        outage_bound: {type: integer, format: int64, minimum: 0, description: In seconds. Omitted if outage mode is off}
         id_token_lifetime: {type: integer, format: int64, minimum: 0, description: In seconds. Omitted if the default applies}
         refresh_grace: {type: integer, format: int64, minimum: 0, description: In seconds. Omitted if the default applies}
         narrow_scopes: {type: boolean}
@@ -14472,6 +14480,7 @@ components:
         user_access_token_lifetime: {type: integer, format: int64, minimum: -1, description: In seconds. Omitted if the default applies. -1 means no expiry}
         refresh_token_lifetime: {type: integer, format: int64, minimum: -1, description: In seconds. Omitted if the default applies. -1 means no expiry}
         refresh_idle_lifetime: {type: integer, format: int64, minimum: 0, description: In seconds. Omitted if the default applies}
+        outage_bound: {type: integer, format: int64, minimum: 0, description: In seconds. Omitted if outage mode is off}
         id_token_lifetime: {type: integer, format: int64, minimum: 0, description: In seconds. Omitted if the default applies}
         refresh_grace: {type: integer, format: int64, minimum: 0, description: In seconds. Omitted if the default applies}
         narrow_scopes: {type: boolean}

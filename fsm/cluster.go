@@ -268,9 +268,13 @@ func (s step) removeNode(c *command.RemoveNode) (command.Result, error) {
 	if !ok {
 		return reject(command.NotFound)
 	}
-	if old.GetRemoved() {
+	if old.GetRemoved() && c.GetHasStopped() {
+		s.forgetDeparture(old)
+	}
+	if old.GetRemoved() || c.GetHasStopped() {
 		return command.Result{}, nil
 	}
+	s.noteDeparture(c.GetId())
 	s.forgetOldRemovals()
 	n := cloneOf(old)
 	n.Removed, n.RemovedAt = true, s.now

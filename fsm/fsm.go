@@ -160,6 +160,12 @@ func (f *FSM) Apply(index, term uint64, entry []byte) []command.Result {
 	return results
 }
 
+// Replay applies a committed entry before raft has started. Apply skips that entry when raft delivers it again.
+func (f *FSM) Replay(index, term uint64, entry []byte) {
+	f.Apply(index, term, entry)
+	f.replayed = f.View().Index()
+}
+
 // step is the context for applying one command: the write batch, the log index, the cluster time and the
 // idempotency key.
 type step struct {

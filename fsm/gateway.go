@@ -33,6 +33,9 @@ func (s step) putGatewayInstance(c *command.PutGatewayInstance) (command.Result,
 	if !next.MayAccept() {
 		next.ExpiresAt = s.now + endedInstanceTTL
 	}
+	if next.GetSilentSince() != 0 {
+		next.ExpiresAt += state.MaxOutageBound * 1000
+	}
 	if next.GetStatus() == state.InstanceActive {
 		s.DeleteGatewayInstance(state.UnknownInstanceID(next.GetGateway()))
 	}

@@ -63,6 +63,7 @@ func (s step) revokeTarget(c *command.Revoke) (command.Result, error) {
 // its sequence number. If a single token is already revoked for long enough, it returns the existing number.
 func (s step) recordRevocation(e *state.Event) (seq uint64) {
 	if e.GetIssuer() == "" && e.GetKind() != "token" && e.GetKind() != revokedAPIKey { // no ID-JAG comes from these
+		s.outlastOutage(e) // nor does a token of outage mode
 		s.revokeAtReceivers(e.GetTenant(), e.GetKind(), e.GetTarget())
 	}
 	return s.mergeRevocation(e)

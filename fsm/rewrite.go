@@ -224,6 +224,7 @@ func (r *rewrite) keepInstances() error {
 // finishTenant revokes the tokens that a tenant issued after the backup, and ends what its restored records no
 // longer allow.
 func (r *rewrite) finishTenant(tenant string) error {
+	r.keepOutageBound(tenant)
 	lifetime := max(r.backup.LongestTenantLifetime(tenant), r.running.LongestTenantLifetime(tenant))
 	end := state.RevocationExpiry(r.now/1000, lifetime)
 	if r.isRelated {

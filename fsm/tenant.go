@@ -28,7 +28,8 @@ func (s step) putTenant(c *command.PutTenant) (command.Result, error) {
 	validTimes := validLifetimes(t.GetLongestLifetime(), set.GetAccessTokenLifetime(), set.GetUserAccessTokenLifetime(),
 		set.GetRefreshTokenLifetime(), set.GetRefreshIdleLifetime(), set.GetIdTokenLifetime(), set.GetRefreshGrace())
 	isWellFormed := validIDs(t.GetId()) && validTimes && len(t.GetHosts()) <= maxHosts
-	if !isWellFormed || t.GetDeletion() != nil {
+	validBound := set.GetOutageBound() >= 0 && set.GetOutageBound() <= state.MaxOutageBound
+	if !isWellFormed || !validBound || t.GetDeletion() != nil {
 		return reject(command.Invalid)
 	}
 	old, ok := s.Tenant(t.GetId())
@@ -57,6 +58,7 @@ func (s step) putTenant(c *command.PutTenant) (command.Result, error) {
 	if s.atLevel(state.OriginLevel) { // an ID token can be exchanged, so revocations must outlast it
 		t.LongestLifetime = max(t.GetLongestLifetime(), set.GetIdTokenLifetime(), old.GetSettings().GetIdTokenLifetime())
 	}
+	s.trackOutageBound(old, t)
 	s.PutTenant(t)
 	if t.GetDisabled() && !old.GetDisabled() {
 		s.revokeAtReceivers(t.GetId(), "keymanager", state.ResidentKeyManager)
@@ -66,10 +68,12 @@ func (s step) putTenant(c *command.PutTenant) (command.Result, error) {
 		s.PutHosts(old, t)
 	}
 	r := command.Result{Generation: s.index}
+	was := old.GetSettings()
+	concernsGateways := set.GetDefaultAudience() != was.GetDefaultAudience() || set.GetOutageBound() != was.GetOutageBound()
 	if moved || t.GetDisabled() != old.GetDisabled() {
 		r.Seq = s.tenantChanged(t.GetId())
-	} else if ok && set.GetDefaultAudience() != old.GetSettings().GetDefaultAudience() && s.atLevel(2) {
-		r.Seq = s.keysChanged(t.GetId()) // gateways receive the default audience together with the keys
+	} else if ok && concernsGateways && s.atLevel(2) {
+		r.Seq = s.keysChanged(t.GetId()) // gateways receive these settings together with the keys
 	}
 	revoked, err := s.revokeDisallowedDocuments(old, t)
 	r.Seq = max(r.Seq, revoked)

@@ -40,8 +40,10 @@ type assertions struct {
 
 func newAssertions(cfg *Config) *assertions {
 	return &assertions{
-		keys: &issuerKeys{access: cfg.IssuerAccess, remote: verify.RemoteSets{Failed: cfg.KeysFailed, Skipped: cfg.KeySkipped, Now: cfg.Now}},
-		now:  cfg.Now, tokenPath: cfg.TokenPath, ownIssuer: cfg.Keys.Issuer, onOpenIssuer: cfg.OnOpenIssuer, isRevoked: cfg.IsRevokedExternal,
+		keys: &issuerKeys{access: cfg.IssuerAccess, remote: verify.RemoteSets{
+			Failed: cfg.KeysFailed, Skipped: cfg.KeySkipped, Now: cfg.Now, Archive: cfg.KeyArchive,
+		}},
+		now: cfg.Now, tokenPath: cfg.TokenPath, ownIssuer: cfg.Keys.Issuer, onOpenIssuer: cfg.OnOpenIssuer, isRevoked: cfg.IsRevokedExternal,
 		signatures: verify.NewSignatureCache(),
 	}
 }

@@ -211,7 +211,7 @@ func (w *testEnv) requestToken(client, grant string, pairs ...string) (*grants.R
 		f.Add(pairs[i], pairs[i+1])
 	}
 	out := new(grants.Response)
-	err := w.svc.Pipeline.Token(context.Background(), w.FSM.View(), &grants.Request{
+	err := w.svc.Pipeline.Token(w.requestContext(), w.FSM.View(), &grants.Request{
 		Credentials: clients.Request{Tenant: "default", Authorization: basicAuth(client, w.secrets[client])},
 		GrantType:   grant, Scope: f.Get("scope"), Form: form(f), Proof: w.proof,
 	}, out)

@@ -64,6 +64,7 @@ type Input struct {
 	workload      *clients.Workload // set if a workload's JWT authenticated the client
 	withoutClient bool              // the client was not authenticated, but derived from the grant's assertion
 	namedBy       *assertion        // that assertion, as verified on View
+	inOutage      bool              // the request is decided in outage mode
 
 	assertions []*assertion // the third parties' tokens that the grant has accepted
 }
@@ -228,6 +229,8 @@ type Config struct {
 	// KeysFailed, if set, receives the reason why fetching keys failed, for logging. The client does not see
 	// the reason.
 	KeysFailed func(url string, err error)
+	// KeyArchive, if set, stands in for the servers of trusted issuers during an outage.
+	KeyArchive verify.SetArchive
 	// KeySkipped, if set, is told once about each key of a trusted issuer that cannot be used, for logging.
 	KeySkipped func(url string, key verify.SkippedKey)
 	// Observe is called for each request with the grant type ("" if unknown) and "ok" or the error code. It

@@ -88,7 +88,8 @@ func bindsSubject(i *state.TrustedIssuer, subject string) bool {
 // claimSubject records that the sub of a new token, or of its actor, belongs to the issuer of x. Only its first
 // token costs a write. It returns command.Stale if another issuer was quicker.
 func (p *Pipeline) claimSubject(ctx context.Context, in *Input, x *assertion) error {
-	if x.user != nil || x.ownsSub {
+	canWait := in.inOutage && x.isUncontested(in.View)
+	if x.user != nil || x.ownsSub || canWait {
 		return nil
 	}
 	tenant := in.Tenant.GetId()

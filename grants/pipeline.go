@@ -12,6 +12,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/verify"
+	"github.com/keyraft/keyraft/tenants/outage"
 	"github.com/keyraft/keyraft/tokens"
 )
 
@@ -100,6 +101,9 @@ func (p *Pipeline) findGrant(name string) (Grant, error) {
 // serve authenticates the client and processes its token request. It retries once with up-to-date state after
 // a concurrent change, or if outdated state may have caused a rejection.
 func (p *Pipeline) serve(ctx context.Context, v *state.View, grant Grant, req *Request, x *tokenRequest, out *Response) error {
+	if err := confineGrant(ctx, grant); err != nil {
+		return err
+	}
 	freshness := grant.Freshness()
 	if freshness != state.Local {
 		fresh, err := p.cfg.View(ctx, freshness)
@@ -126,7 +130,7 @@ func (p *Pipeline) serve(ctx context.Context, v *state.View, grant Grant, req *R
 	}
 	client, v := x.auth.Client, x.auth.View
 	tenant, _ := v.Tenant(client.GetTenant())
-	err = p.authorizeAndMint(ctx, v, tenant, client, grant, req, x, out)
+	err = p.decide(ctx, v, tenant, client, grant, req, x, out)
 	changed := isStaleDecision(err)
 	mayBeOutdated := err != nil && dependsOnRecord(err) && !freshness.IsLinearizable()
 	if !changed && !mayBeOutdated {
@@ -151,7 +155,7 @@ func (p *Pipeline) serve(ctx context.Context, v *state.View, grant Grant, req *R
 	if err != nil {
 		return err
 	}
-	err = p.authorizeAndMint(ctx, fresh, freshTenant, x.auth.Client, grant, req, x, out)
+	err = p.decide(ctx, fresh, freshTenant, x.auth.Client, grant, req, x, out)
 	if isStaleDecision(err) {
 		return oauth.TemporarilyUnavailable.With("the client is being changed at the same time; try again").WithRetryAfter(1)
 	}
@@ -210,11 +214,15 @@ func (p *Pipeline) authorize(
 	}
 	x.in = Input{View: v, Tenant: tenant, Client: client, Issuer: issuer, Scope: req.Scope, Audience: audience, Form: req.Form}
 	x.in.workload, x.in.withoutClient, x.in.namedBy = x.auth.Workload, x.withoutClient, x.namedBy
+	x.in.inOutage = outage.IsActive(ctx)
 	if x.in.Binding, err = p.tokenBinding(v, tenant, client, issuer, req, x); err != nil {
 		return err
 	}
 	x.out = Decision{Audience: audience, head: v.Head()}
 	if err := grant.Authorize(ctx, &x.in, &x.out); err != nil {
+		return err
+	}
+	if err := p.confineDecision(ctx, x); err != nil {
 		return err
 	}
 	// Both steps run, because each may ask for the request's only retry.
@@ -307,6 +315,7 @@ func (p *Pipeline) fillClaims(tenant *state.Tenant, client *state.Client, x *tok
 		x.claims.Act = a.GetAct()
 	}
 	x.claims.Details = d.Details
+	x.claims.Outage = x.in.inOutage
 	x.claims.Extra, x.claims.Userinfo = x.customClaims, x.userinfoClaims
 	if d.agent != nil {
 		x.claims.IssuedID = &x.issuedID

@@ -88,6 +88,9 @@ func (p *Pipeline) commitGrant(ctx context.Context, x *tokenRequest, out *Respon
 	if d.Authorization == nil {
 		return nil
 	}
+	if x.in.inOutage {
+		return p.commitInOutage(ctx, x, out)
+	}
 	if d.Rotated != nil {
 		return p.useRefreshToken(ctx, x, out)
 	}

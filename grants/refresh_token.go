@@ -44,7 +44,7 @@ func (g refreshToken) Authorize(_ context.Context, in *Input, out *Decision) err
 	}
 	family, err := in.View.RefreshFamily(in.Tenant.GetId(), id)
 	if errors.Is(err, state.ErrNotFound) {
-		return errRefresh
+		return refuseUnknownFamily(in, id)
 	}
 	if err != nil {
 		return err

@@ -28,7 +28,7 @@ func (p *Pipeline) prepareReuse(ctx context.Context, grant Grant, req *Request, 
 // reuseOrMint writes the access token for x.claims to out, and sets x.claims.Expires to its end.
 func (p *Pipeline) reuseOrMint(ctx context.Context, x *tokenRequest, out *Response) error {
 	in := &x.in
-	if !x.mayReuse || !in.Client.GetTokenReuse() {
+	if !x.mayReuse || in.inOutage || !in.Client.GetTokenReuse() {
 		return p.mintAccessToken(ctx, x, out)
 	}
 	granted := tokens.Granted{

@@ -13,6 +13,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/tenants/outage"
 	"github.com/keyraft/keyraft/tokens"
 )
 
@@ -53,7 +54,7 @@ func (p *Pipeline) rotateEarly(ctx context.Context, grant Grant, req *Request, x
 		if err := p.useCredentials(ctx, x); err != nil {
 			return err
 		}
-		if _, written, err = p.rotate(ctx, x); err != nil {
+		if _, written, err = p.rotate(ctx, x); err != nil && !outage.IsActive(ctx) {
 			return refreshError(written, err)
 		}
 	}
@@ -85,6 +86,8 @@ func (p *Pipeline) checkRefreshToken(ctx context.Context, v *state.View, x *toke
 		return nil
 	case r.family.GetFixed():
 		return errRefresh
+	case x.in.inOutage && tokens.RefreshNumber(r.token) > r.family.GetNumber():
+		return nil // its tag shows that the cluster has issued it, in a rotation that this node has missed
 	}
 	sealed, graceUntil, err := v.RefreshSuccessor(r.family, tokens.RefreshNumber(r.token))
 	if err != nil {
@@ -93,6 +96,9 @@ func (p *Pipeline) checkRefreshToken(ctx context.Context, v *state.View, x *toke
 	isInGrace := sealed != nil && x.arrivedAt < graceUntil
 	isUnanswered := r.family.GetUnconfirmed() && bytes.Equal(r.hash[:], r.family.GetPrevious())
 	if !isInGrace && !isUnanswered {
+		if x.in.inOutage {
+			return errRefresh
+		}
 		if err := p.reportReuse(ctx, r); err != nil {
 			return err
 		}

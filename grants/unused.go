@@ -18,7 +18,7 @@ const leaseMargin = 10
 // notes refresh tokens only for clients that were marked.
 func (p *Pipeline) markClientUsed(ctx context.Context, in *Input, d *Decision) error {
 	client := in.Client
-	if client.GetUnusedUntil() == 0 {
+	if client.GetUnusedUntil() == 0 || in.inOutage && d.Until <= client.GetUnusedUntil() {
 		return nil
 	}
 	span := max(clients.UnusedLifetime(in.Tenant), longestIssued(in, d)) + leaseMargin

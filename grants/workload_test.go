@@ -39,8 +39,8 @@ func (w *testEnv) requestWithoutSecret(grant string, pairs ...string) (*grants.R
 		Tenant: "default", ID: f.Get("client_id"), Assertion: f.Get("client_assertion"), AssertionType: f.Get("client_assertion_type"),
 	}
 	out := new(grants.Response)
-	return out, w.svc.Pipeline.Token(w.t.Context(), w.FSM.View(),
-		&grants.Request{Credentials: credentials, GrantType: grant, Scope: f.Get("scope"), Form: form(f)}, out)
+	return out, w.svc.Pipeline.Token(w.requestContext(), w.FSM.View(),
+		&grants.Request{Credentials: credentials, GrantType: grant, Scope: f.Get("scope"), Form: form(f), Proof: w.proof}, out)
 }
 
 // workloadWay is one way for a workload to present its JWT.

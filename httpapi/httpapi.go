@@ -29,6 +29,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/tenants/authz"
+	"github.com/keyraft/keyraft/tenants/outage"
 )
 
 // WWW-Authenticate challenges for oauth.Error.WithChallenge. A 401 error without a challenge gets a default
@@ -100,6 +101,10 @@ type Route struct {
 	ReadFrom func(c *fasthttp.RequestCtx) (state.Freshness, error)
 	// NoView routes get a nil view, so that they work even when the state is unavailable.
 	NoView bool
+	// Outage says whether Serve may get an older view than Read asks for while the node is cut off.
+	Outage outage.Rule
+	// OutageTenant, if set, returns the tenant whose bound applies instead of TenantID, or "" if none does.
+	OutageTenant func(c *fasthttp.RequestCtx, v *state.View) string
 
 	// Timeout is the deadline of Context; 0 is the server's RequestTimeout.
 	Timeout time.Duration

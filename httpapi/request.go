@@ -17,6 +17,7 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/tracing"
 	"github.com/keyraft/keyraft/tenants/authz"
+	"github.com/keyraft/keyraft/tenants/outage"
 )
 
 // request holds the server's own state for one HTTP request. Values are pooled. A value is not reused if Done
@@ -251,6 +252,7 @@ type requestContext struct {
 	base       context.Context // the server's context
 	deadline   time.Time
 	tenantHost *state.TenantHost
+	outage     *outage.Request
 
 	mu          sync.Mutex
 	httpRequest *fasthttp.RequestCtx // nil once the handler has returned
@@ -294,6 +296,9 @@ func (x *requestContext) Value(key any) any {
 	if _, ok := key.(tenantHostKey); ok {
 		return x.tenantHost
 	}
+	if _, ok := key.(outage.Key); ok {
+		return x.outage
+	}
 	if _, ok := key.(requestKey); ok {
 		return x
 	}
@@ -335,5 +340,6 @@ func (x *requestContext) endRequest() (reusable bool) {
 		return false
 	}
 	x.base, x.tenantHost = nil, nil
+	x.outage = nil
 	return true
 }

@@ -146,6 +146,7 @@ func (s *Server) admitRequest(h *fasthttp.RequestHeader, r *request) rejection {
 // callHandler calls the route's handler with a view of the state. If the route reads local state, that state
 // must still be recent when the handler returns. Otherwise the response is discarded.
 func (s *Server) callHandler(c *fasthttp.RequestCtx, r *request, route *Route) error {
+	r.deadline.outage = s.cfg.Outage.Begin(route.Outage, func(v *state.View) string { return route.outageTenant(c, v) })
 	var view *state.View
 	local := false
 	if !route.NoView {
@@ -167,12 +168,26 @@ func (s *Server) callHandler(c *fasthttp.RequestCtx, r *request, route *Route) e
 		return err
 	}
 	if r.needsFreshState && s.cfg.Fresh != nil {
-		if err := s.cfg.Fresh(); err != nil {
+		err := s.cfg.Fresh()
+		if err != nil && r.deadline.outage != nil {
+			_, err = s.cfg.View(&r.deadline, state.Local)
+		}
+		if err != nil {
 			c.Response.ResetBody()
 			return &viewError{err}
 		}
 	}
 	return nil
+}
+
+func (route *Route) outageTenant(c *fasthttp.RequestCtx, v *state.View) string {
+	switch {
+	case route.OutageTenant != nil:
+		return route.OutageTenant(c, v)
+	case route.Tenanted:
+		return TenantID(c)
+	}
+	return ""
 }
 
 // KeepResponse sends the response even if the node's state is stale by the time the handler returns. It is for a

@@ -19,6 +19,7 @@ import (
 	"github.com/keyraft/keyraft/internal/limit/admission"
 	"github.com/keyraft/keyraft/internal/net/listen"
 	"github.com/keyraft/keyraft/internal/tracing"
+	"github.com/keyraft/keyraft/tenants/outage"
 )
 
 // DefaultTarget is the default maximum length of an HTTP request target (path and query), in bytes. URLs that
@@ -78,6 +79,8 @@ type Config struct {
 	// Fresh, if set, returns an error when a Local view is no longer fresh enough. It is called after Serve
 	// and before the response is sent.
 	Fresh func() error
+	// Outage, if set, is the gate behind View. Without it, no request is served in outage mode.
+	Outage *outage.Gate
 	// Host, if set, maps the whole Host header to a tenant's own host, or to nil if no tenant owns it. It
 	// must not retain the slice.
 	Host func(host []byte) *state.TenantHost

@@ -33,6 +33,7 @@ import (
 	"github.com/keyraft/keyraft/sdk/verify"
 	"github.com/keyraft/keyraft/tenants/audit"
 	"github.com/keyraft/keyraft/tenants/authz"
+	"github.com/keyraft/keyraft/tenants/outage"
 	"github.com/keyraft/keyraft/tokens"
 	"github.com/keyraft/keyraft/tokens/destination"
 )
@@ -49,6 +50,10 @@ type Node interface {
 	HeadMoved() <-chan struct{}
 	Propose(ctx context.Context, c command.Command) (command.Result, error)
 	Ask(ctx context.Context, id, topic string, body []byte) ([]byte, error)
+	IsCutOff() bool
+	AgedView(ctx context.Context) (*state.View, time.Duration, error)
+	PersistEvents() error
+	LastConfirmed() map[string]time.Time
 }
 
 // Services holds the business logic (tokens, clients, users) that HTTP handlers call. It is safe for concurrent use.
@@ -57,6 +62,7 @@ type Services struct {
 	Backups      adminapi.Backups
 	cfg          Config
 	node         Node
+	Outage       *outage.Gate // the services read and write through it
 	log          *slog.Logger
 	outbound     *outbound.Client
 	issuerAccess *grants.IssuerAccess
@@ -130,6 +136,7 @@ func Assemble(node Node, cfg Config) (*Services, error) {
 	s.outbound = outbound.New(outbound.Config{
 		Allow: networks, Loopback: cfg.Dev, RootCAs: cfg.OutboundCAs, Proxy: proxy, ProxyHosts: cfg.OutboundProxyHosts,
 	})
+	s.Outage = s.newOutageGate()
 	s.Events = audit.NewEvents(s.Propose, s.log)
 	s.indexer = &audit.Indexer{View: s.View, Propose: s.Propose}
 	s.trimmer = &audit.Trimmer{View: s.View, Propose: s.Propose, Keep: cfg.AuditRetention}
@@ -153,14 +160,14 @@ func (s *Services) Propose(ctx context.Context, c command.Command) (command.Resu
 	}
 	s.writes.count(c)
 	if login, ok := c.(*command.PutSession); ok {
-		return s.Events.ProposeSession(ctx, s.node.LocalView(), login, s.node.Propose)
+		return s.Events.ProposeSession(ctx, s.node.LocalView(), login, s.Outage.Propose)
 	}
 	audited, err := audit.WrapCommand(ctx, s.node.LocalView, c)
 	if err != nil {
 		return command.Result{}, err
 	}
 	alert := s.Mail.PrepareAlert(s.node, c)
-	result, err := s.node.Propose(ctx, audited)
+	result, err := s.Outage.Propose(ctx, audited)
 	if err == nil {
 		s.Mail.SendAlert(ctx, alert, result)
 		s.Events.ObserveCommand(ctx, s.node.LocalView(), c, result, httpapi.ClientIPFrom)
@@ -186,7 +193,7 @@ func (s *Services) explainRejection(ctx context.Context, c command.Command, reas
 // View returns a read-only view of the replicated state that is as up to date as f requires. If the HTTP
 // request in ctx was sent to a tenant's custom host name, the view records that name.
 func (s *Services) View(ctx context.Context, f state.Freshness) (*state.View, error) {
-	v, err := s.node.View(ctx, f)
+	v, err := s.Outage.View(ctx, f)
 	return v.ForHost(httpapi.TenantHost(ctx)), err
 }
 
@@ -264,7 +271,7 @@ func (s *Services) buildClients() (err error) {
 		Seal: s.storageSealer.Seal, Open: s.storageSealer.Open,
 	}
 	remote := &verify.RemoteSets{
-		Fetch: s.chooseFetch(s.outbound.Get), Now: s.cfg.Now, Skipped: s.logSkippedKey,
+		Fetch: s.chooseFetch(s.outbound.Get), Now: s.cfg.Now, Skipped: s.logSkippedKey, Archive: s.Outage,
 		Failed: func(url string, err error) {
 			s.log.Warn("cannot fetch the keys of a client or software statement issuer; its signatures are rejected once the cached keys are an hour old", "url", url, "err", err)
 		},
@@ -338,6 +345,7 @@ func (s *Services) buildGrants() error {
 			}
 		},
 		KeySkipped: s.logSkippedKey,
+		KeyArchive: s.Outage,
 		KeysFailed: func(url string, err error) {
 			s.log.Warn("cannot fetch the keys of a trusted issuer; its tokens are refused once the cached keys are an hour old", "url", url, "err", err)
 		},
@@ -361,6 +369,7 @@ func (s *Services) buildPollers() (err error) {
 	s.gatewayDelay = newGatewayDelay()
 	s.pollers, err = gatewayapi.NewPollers(gatewayapi.PollersConfig{
 		View: s.View, Nodes: s.node.NodeIDs, Ask: s.node.Ask, Propose: s.Propose, HeadMoved: s.node.HeadMoved,
+		PersistEvents: s.node.PersistEvents, LastConfirmed: s.node.LastConfirmed,
 		Reached: func(d time.Duration) { s.gatewayDelay.Observe(d.Seconds()) },
 	})
 	return err

@@ -69,7 +69,7 @@ func (s *Server) buildHTTP() error {
 		s.log.Info("the limit of open files allows fewer connections than limits.concurrency; raise it with ulimit -n", "connections", connections)
 	}
 	s.http, err = httpapi.New(httpapi.Config{
-		Routes: s.routes, Session: web.Token, View: svc.View, Fresh: s.node.CheckFresh, Translate: translateError,
+		Routes: s.routes, Session: web.Token, View: svc.View, Fresh: s.node.CheckFresh, Outage: svc.Outage, Translate: translateError,
 		Host:   func(host []byte) *state.TenantHost { return tokens.TenantHostOf(s.node.LocalView(), host) },
 		Issuer: s.clusterIssuer, Tracer: s.tracer,
 		TLS: s.tls, Proxies: trusted, ClientCerts: clientCerts(&s.cfg.Config),
@@ -176,7 +176,7 @@ func (s *Server) opsDeps() opsapi.Deps {
 			return errors.New("no leader is reachable: writes would be refused")
 		},
 		Removed: cluster.ErrRemoved, Metrics: s.reg, IsClusterCA: s.node.MatchesCA, ClusterID: s.node.ClusterID(),
-		ClusterAddr: s.node.ClusterAddr,
+		ClusterAddr: s.node.ClusterAddr, ServesCutOff: s.servesCutOff,
 	}
 }
 

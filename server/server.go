@@ -150,6 +150,7 @@ func (s *Server) buildServices() (err error) {
 	s.ids = &sharedIDs{view: s.node.LocalView, log: s.log}
 	s.settings = &settingsCheck{own: sharedSettings(&s.cfg.Config), nodes: s.node, log: s.log}
 	s.reg.MustRegister(s.settings.newCollector(), s.newHistoryCollector())
+	s.reg.MustRegister(s.newOutageCollectors()...)
 	s.rows = newTableRows(s.node.LocalView)
 	if err := s.buildHTTP(); err != nil {
 		return err
@@ -401,6 +402,7 @@ func (s *Server) Run(ctx context.Context) error {
 	background.Go(func() { s.rows.Run(opsCtx) })
 	background.Go(func() { s.settings.Run(opsCtx) })
 	background.Go(func() { s.watchPeers(opsCtx) })
+	background.Go(func() { s.logOutages(opsCtx) })
 	background.Go(func() {
 		if s.node.AwaitReady(opsCtx) == nil {
 			s.ids.Run(opsCtx)
@@ -497,7 +499,7 @@ func (s *Server) becomeReady(ctx context.Context) error {
 	if err := s.updateIssuer(ctx); err != nil {
 		return err
 	}
-	if s.cfg.Dev && s.creds.AdminToken != "" {
+	if s.cfg.Dev && s.creds.AdminToken != "" && !s.node.IsStranded() {
 		if err := s.seedDev(ctx); err != nil {
 			return err
 		}
@@ -520,7 +522,8 @@ func (s *Server) awaitMembership(ctx context.Context) {
 		nodePoolReady := s.cfg.GossipAddr == "" || nodes != ""
 		gatewayPoolReady := s.cfg.GatewayGossipAddr == "" || gateways != ""
 		isPlaced := isVoter == shouldVote && s.node.HasPublishedRegion()
-		if isPlaced && nodePoolReady && gatewayPoolReady {
+		isSettled := isPlaced && nodePoolReady && gatewayPoolReady
+		if isSettled || s.node.IsStranded() {
 			return
 		}
 		select {
@@ -533,12 +536,12 @@ func (s *Server) awaitMembership(ctx context.Context) {
 }
 
 func (s *Server) awaitReady(ctx context.Context) error {
-	if err := s.node.AwaitReady(ctx); err != nil {
-		return err
-	}
 	for {
-		err := cmp.Or(s.checkPeersAsked(), s.rivals.Err(), s.checkSigningKey())
+		err := s.node.CheckReady()
 		if err == nil {
+			err = cmp.Or(s.checkPeersAsked(), s.checkSigningKey())
+		}
+		if err == nil || s.issuesCutOff() {
 			return nil
 		}
 		select {

@@ -170,6 +170,27 @@ func (i *Introspector) Introspect(v *state.View, caller *Caller, token string) (
 	return a, nil
 }
 
+// ClaimedTenant returns the only tenant for which Introspect can find token active, or fallback if there is none. It
+// checks no signature. It returns "" for an opaque token that v lacks, and that a newer state may have.
+func (i *Introspector) ClaimedTenant(v *state.View, token, fallback string) string {
+	if !IsOpaque(token) {
+		if t, err := verify.Parse(token); err == nil {
+			if tenant, ok := TenantOf(v, t.Claims.Issuer); ok {
+				return tenant
+			}
+		}
+		return fallback
+	}
+	if h, err := i.findToken(v, token); err == nil && h != nil {
+		return h.tenant
+	}
+	minute, isOwn, err := opaqueMinute(i.cfg.Shared, v, token)
+	if err != nil || isOwn && uint64(max(nowUnix(i.cfg.Now, v), 0)) < minute*60 {
+		return ""
+	}
+	return fallback
+}
+
 // describe returns what every caller learns of an active token, except the username.
 func (h *ownToken) describe(v *state.View) Introspection {
 	c := &h.claims

@@ -20,6 +20,7 @@ type Login struct {
 
 	userinfo []string
 	custom   []byte // custom claims as a JSON object
+	outage   bool   // see Claims.Outage
 }
 
 // CustomClaims returns the custom claims as a JSON object, or nothing. The caller must not change it.
@@ -43,6 +44,9 @@ func (l *Login) appendFields(dst []byte) []byte {
 	if len(l.Details) != 0 {
 		dst = append(append(dst, `,"authorization_details":`...), l.Details...)
 	}
+	if l.outage {
+		dst = append(dst, outageClaim...)
+	}
 	if len(l.custom) > len(`{}`) {
 		dst = append(append(dst, ','), l.custom[1:len(l.custom)-1]...)
 	}
@@ -58,11 +62,12 @@ func loginOf(payload string) Login {
 		Act      json.RawMessage `json:"act"`
 		Details  json.RawMessage `json:"authorization_details"`
 		Userinfo []string        `json:"userinfo_claims"`
+		Outage   any             `json:"outage"` // an earlier release let a custom claim have this name
 	}
 	if json.Unmarshal([]byte(payload), &m) != nil {
 		return Login{} // local tokens never use other types for these claims
 	}
-	return Login{m.AuthTime, m.ACR, m.AMR, m.Act, m.Details, m.Userinfo, customOf(payload)}
+	return Login{m.AuthTime, m.ACR, m.AMR, m.Act, m.Details, m.Userinfo, customOf(payload), m.Outage == true}
 }
 
 // customOf returns the payload's custom claims as a JSON object sorted by name, or nil if there are

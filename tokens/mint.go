@@ -35,6 +35,7 @@ type Claims struct {
 	Userinfo     []string // claims that userinfo returns in addition to those of the scope
 	Extra        []Claim
 	WSO2         bool // add WSO2's extra claims
+	Outage       bool // the node is in outage mode
 
 	IssuedID *string // if set, it receives the jti of the new token
 }
@@ -42,6 +43,9 @@ type Claims struct {
 // userinfoClaims is a private claim. It lists the claims that the client requested with the claims parameter
 // and may get from userinfo (OpenID Connect Core §5.5).
 const userinfoClaims = "userinfo_claims"
+
+// outageClaim marks a token that was issued from state which no leader had confirmed.
+const outageClaim = `,"outage":true`
 
 // Minter builds and signs JWTs, such as access tokens and ID tokens.
 type Minter struct {
@@ -153,6 +157,9 @@ func (m *Minter) appendStamped(dst []byte, issuer string, s stamp, c *Claims) []
 	}
 	if c.PlainTyp { // ID tokens have the same header, so a claim must state the kind (RFC 8725 §3.12)
 		dst = append(dst, `,"token_use":"access"`...)
+	}
+	if c.Outage {
+		dst = append(dst, outageClaim...)
 	}
 	if c.Root != "" {
 		dst = appendString(append(dst, `,"root":`...), c.Root)

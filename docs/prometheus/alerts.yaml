@@ -186,6 +186,15 @@ groups:
           description: "The disks that a commit needs are at watermark {{ $value }} of 2. Logins fail, and at watermark 2 revocations fail too."
           runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftDiskReserve.md
 
+      - alert: KeyraftOutageMode
+        expr: keyraft_outage_tenants > 0 or keyraft_gateway_outage_tenants > 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} serves in outage mode"
+          description: "It is cut off and learns of no revocation. It stops when the tenants' bounds end."
+          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftOutageMode.md
+
       - alert: KeyraftHistoryLost
         expr: max by (cluster, job) (keyraft_history_lost) > 0
         labels: {severity: critical}

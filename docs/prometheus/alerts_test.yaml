@@ -347,6 +347,19 @@ tests:
           - {labels: '{alertname="KeyraftSignerDown", instance="down"}', value: 1}
           - {labels: '{alertname="KeyraftSignerDown", instance="lost"}', value: 1}
 
+  - name: outage mode lasts longer than an election
+    interval: 5s
+    input_series:
+      - {series: 'keyraft_outage_tenants{job="keyraft", instance="far"}', values: '0x12 2x24'}
+      - {series: 'keyraft_outage_tenants{job="keyraft", instance="electing"}', values: '0x22 2x1 0x12'}
+      - {series: 'keyraft_gateway_outage_tenants{job="keyraft-gateway", instance="edge"}', values: '0x12 1x24'}
+    promql_expr_test:
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 2m
+        exp_samples:
+          - {labels: '{alertname="KeyraftOutageMode", instance="far"}', value: 1}
+          - {labels: '{alertname="KeyraftOutageMode", instance="edge"}', value: 1}
+
   - name: gateways receive no updates
     interval: 5s
     input_series:

@@ -1212,6 +1212,7 @@ func (x *PutNode) GetNode() *state.Node {
 type RemoveNode struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	HasStopped    bool                   `protobuf:"varint,1074,opt,name=has_stopped,json=hasStopped,proto3" json:"has_stopped,omitempty"` // it is removed already, and has promised never to serve again. Level 5
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1251,6 +1252,13 @@ func (x *RemoveNode) GetId() string {
 		return x.Id
 	}
 	return ""
+}
+
+func (x *RemoveNode) GetHasStopped() bool {
+	if x != nil {
+		return x.HasStopped
+	}
+	return false
 }
 
 type PutGateway struct {
@@ -1540,10 +1548,12 @@ const file_fsm_command_commands_proto_rawDesc = "" +
 	"\n" +
 	"ca_version\x18\xa4\b \x01(\rR\tcaVersion:\x04\x88\xb5\x18\x11\";\n" +
 	"\aPutNode\x12*\n" +
-	"\x04node\x18\x01 \x01(\v2\x16.keyraft.state.v1.NodeR\x04node:\x04\x88\xb5\x18\x12\"\"\n" +
+	"\x04node\x18\x01 \x01(\v2\x16.keyraft.state.v1.NodeR\x04node:\x04\x88\xb5\x18\x12\"D\n" +
 	"\n" +
 	"RemoveNode\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id:\x04\x88\xb5\x18\x13\"G\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12 \n" +
+	"\vhas_stopped\x18\xb2\b \x01(\bR\n" +
+	"hasStopped:\x04\x88\xb5\x18\x13\"G\n" +
 	"\n" +
 	"PutGateway\x123\n" +
 	"\agateway\x18\x01 \x01(\v2\x19.keyraft.state.v1.GatewayR\agateway:\x04\x88\xb5\x18\x14\"%\n" +

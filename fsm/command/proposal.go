@@ -35,3 +35,10 @@ func storesResultBriefly(c Command) bool {
 	}
 	return false
 }
+
+// Use returns the part of c that uses up its one-time value.
+func (c *Redeem) Use() *Consume {
+	return &Consume{
+		Tenant: c.GetAuthorization().GetTenant(), ValueKind: c.GetValueKind(), Id: c.GetValueId(), ExpiresAt: c.GetValueExpiresAt(),
+	}
+}

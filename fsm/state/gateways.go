@@ -30,6 +30,9 @@ func (i *GatewayInstance) MayAccept() bool {
 	return i != nil && i.GetStatus() != InstanceClosed && i.GetStatus() != InstanceSignedOff
 }
 
+// MayAcceptInOutage is MayAccept for the tokens of tenants in outage mode, which a closed process may still take.
+func (i *GatewayInstance) MayAcceptInOutage() bool { return i.MayAccept() || i.GetSilentSince() != 0 }
+
 // WithStatus returns a copy of the record with that status.
 func (i *GatewayInstance) WithStatus(status string) *GatewayInstance {
 	next := proto.CloneOf(i)

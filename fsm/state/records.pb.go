@@ -31,21 +31,23 @@ const (
 
 // Cluster is the single record that identifies the cluster. Level 1.
 type Cluster struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Generation    uint64                 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"`               // recovery generation
-	SealCheck     []byte                 `protobuf:"bytes,3,opt,name=seal_check,json=sealCheck,proto3" json:"seal_check,omitempty"` // key check value of the sealing key
-	CreatedAt     int64                  `protobuf:"varint,4,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
-	Issuer        string                 `protobuf:"bytes,5,opt,name=issuer,proto3" json:"issuer,omitempty"` // base issuer; tenant t adds /t/{t}
-	FormerIssuers []string               `protobuf:"bytes,6,rep,name=former_issuers,json=formerIssuers,proto3" json:"former_issuers,omitempty"`
-	IssuerFixed   bool                   `protobuf:"varint,7,opt,name=issuer_fixed,json=issuerFixed,proto3" json:"issuer_fixed,omitempty"`   // an operator set the issuer, so a restart does not change it
-	RestoredAt    int64                  `protobuf:"varint,8,opt,name=restored_at,json=restoredAt,proto3" json:"restored_at,omitempty"`      // 0 when never restored
-	RefreshKept   bool                   `protobuf:"varint,9,opt,name=refresh_kept,json=refreshKept,proto3" json:"refresh_kept,omitempty"`   // offline refresh tokens from before that restore stay valid
-	LostHistory   *LostHistory           `protobuf:"bytes,800,opt,name=lost_history,json=lostHistory,proto3" json:"lost_history,omitempty"`  // the latest one; level 5
-	SourceId      string                 `protobuf:"bytes,820,opt,name=source_id,json=sourceId,proto3" json:"source_id,omitempty"`           // the cluster whose backup this state continues; "": none. Level 5
-	SourceIndex   uint64                 `protobuf:"varint,821,opt,name=source_index,json=sourceIndex,proto3" json:"source_index,omitempty"` // the index of that backup. Level 5
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Id             string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Generation     uint64                 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"`               // recovery generation
+	SealCheck      []byte                 `protobuf:"bytes,3,opt,name=seal_check,json=sealCheck,proto3" json:"seal_check,omitempty"` // key check value of the sealing key
+	CreatedAt      int64                  `protobuf:"varint,4,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
+	Issuer         string                 `protobuf:"bytes,5,opt,name=issuer,proto3" json:"issuer,omitempty"` // base issuer; tenant t adds /t/{t}
+	FormerIssuers  []string               `protobuf:"bytes,6,rep,name=former_issuers,json=formerIssuers,proto3" json:"former_issuers,omitempty"`
+	IssuerFixed    bool                   `protobuf:"varint,7,opt,name=issuer_fixed,json=issuerFixed,proto3" json:"issuer_fixed,omitempty"`               // an operator set the issuer, so a restart does not change it
+	RestoredAt     int64                  `protobuf:"varint,8,opt,name=restored_at,json=restoredAt,proto3" json:"restored_at,omitempty"`                  // 0 when never restored
+	RefreshKept    bool                   `protobuf:"varint,9,opt,name=refresh_kept,json=refreshKept,proto3" json:"refresh_kept,omitempty"`               // offline refresh tokens from before that restore stay valid
+	LostHistory    *LostHistory           `protobuf:"bytes,800,opt,name=lost_history,json=lostHistory,proto3" json:"lost_history,omitempty"`              // the latest one; level 5
+	SourceId       string                 `protobuf:"bytes,820,opt,name=source_id,json=sourceId,proto3" json:"source_id,omitempty"`                       // the cluster whose backup this state continues; "": none. Level 5
+	SourceIndex    uint64                 `protobuf:"varint,821,opt,name=source_index,json=sourceIndex,proto3" json:"source_index,omitempty"`             // the index of that backup. Level 5
+	UsesOutageMode bool                   `protobuf:"varint,1070,opt,name=uses_outage_mode,json=usesOutageMode,proto3" json:"uses_outage_mode,omitempty"` // some tenant has, or once had, an outage bound. Level 5
+	Departures     []*Departure           `protobuf:"bytes,1071,rep,name=departures,proto3" json:"departures,omitempty"`                                  // of the last day; only with uses_outage_mode. Level 5
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Cluster) Reset() {
@@ -162,6 +164,20 @@ func (x *Cluster) GetSourceIndex() uint64 {
 	return 0
 }
 
+func (x *Cluster) GetUsesOutageMode() bool {
+	if x != nil {
+		return x.UsesOutageMode
+	}
+	return false
+}
+
+func (x *Cluster) GetDepartures() []*Departure {
+	if x != nil {
+		return x.Departures
+	}
+	return nil
+}
+
 // LostHistory says that a gateway knew events that the cluster lacks. Level 5.
 type LostHistory struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -246,6 +262,7 @@ type Tenant struct {
 	Deletion        *TenantDeletion        `protobuf:"bytes,10,opt,name=deletion,proto3" json:"deletion,omitempty"`                                  // set while the tenant is being deleted; it is then disabled
 	SessionsAfter   int64                  `protobuf:"varint,200,opt,name=sessions_after,json=sessionsAfter,proto3" json:"sessions_after,omitempty"` // milliseconds: sessions created up to this time are invalid; level 2
 	SessionsHead    uint64                 `protobuf:"varint,861,opt,name=sessions_head,json=sessionsHead,proto3" json:"sessions_head,omitempty"`    // sessions and approvals with a lower head are invalid; level 5
+	FormerOutage    *FormerOutage          `protobuf:"bytes,1072,opt,name=former_outage,json=formerOutage,proto3" json:"former_outage,omitempty"`    // level 5
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -362,6 +379,13 @@ func (x *Tenant) GetSessionsHead() uint64 {
 		return x.SessionsHead
 	}
 	return 0
+}
+
+func (x *Tenant) GetFormerOutage() *FormerOutage {
+	if x != nil {
+		return x.FormerOutage
+	}
+	return nil
 }
 
 // RegistrationPolicy limits dynamic client registration (RFC 7591). Level 1.
@@ -648,6 +672,7 @@ type TenantSettings struct {
 	PasswordHelpUrl         string                 `protobuf:"bytes,600,opt,name=password_help_url,json=passwordHelpUrl,proto3" json:"password_help_url,omitempty"`                    // page that helps with a forgotten password. Level 3
 	PasswordHelpText        string                 `protobuf:"bytes,601,opt,name=password_help_text,json=passwordHelpText,proto3" json:"password_help_text,omitempty"`                 // text that helps with a forgotten password. Level 3
 	DisableForgotPassword   bool                   `protobuf:"varint,602,opt,name=disable_forgot_password,json=disableForgotPassword,proto3" json:"disable_forgot_password,omitempty"` // users cannot ask for a password reset mail themselves. Level 3
+	OutageBound             int64                  `protobuf:"varint,1073,opt,name=outage_bound,json=outageBound,proto3" json:"outage_bound,omitempty"`                                // seconds for which cut-off nodes and gateways go on; 0: off. Level 5
 	unknownFields           protoimpl.UnknownFields
 	sizeCache               protoimpl.SizeCache
 }
@@ -918,6 +943,13 @@ func (x *TenantSettings) GetDisableForgotPassword() bool {
 		return x.DisableForgotPassword
 	}
 	return false
+}
+
+func (x *TenantSettings) GetOutageBound() int64 {
+	if x != nil {
+		return x.OutageBound
+	}
+	return 0
 }
 
 // PasswordPolicy holds the password rules and the lockout limits. A value of 0 selects the
@@ -3237,11 +3269,117 @@ func (x *Answered) GetExpiresAt() int64 {
 	return 0
 }
 
+// FormerOutage covers a tenant's outage bounds that were lowered, and that a cut-off node may still follow. Level 5.
+type FormerOutage struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Bound         int64                  `protobuf:"varint,1,opt,name=bound,proto3" json:"bound,omitempty"` // the longest, in seconds
+	Until         int64                  `protobuf:"varint,2,opt,name=until,proto3" json:"until,omitempty"` // milliseconds: when the last of them has run out
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FormerOutage) Reset() {
+	*x = FormerOutage{}
+	mi := &file_fsm_state_records_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FormerOutage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FormerOutage) ProtoMessage() {}
+
+func (x *FormerOutage) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_state_records_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FormerOutage.ProtoReflect.Descriptor instead.
+func (*FormerOutage) Descriptor() ([]byte, []int) {
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *FormerOutage) GetBound() int64 {
+	if x != nil {
+		return x.Bound
+	}
+	return 0
+}
+
+func (x *FormerOutage) GetUntil() int64 {
+	if x != nil {
+		return x.Until
+	}
+	return 0
+}
+
+// Departure is a removed node that may not know of its removal. Level 5.
+type Departure struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	LeftBy        int64                  `protobuf:"varint,2,opt,name=left_by,json=leftBy,proto3" json:"left_by,omitempty"` // milliseconds: no leader has confirmed its state since
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Departure) Reset() {
+	*x = Departure{}
+	mi := &file_fsm_state_records_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Departure) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Departure) ProtoMessage() {}
+
+func (x *Departure) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_state_records_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Departure.ProtoReflect.Descriptor instead.
+func (*Departure) Descriptor() ([]byte, []int) {
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *Departure) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *Departure) GetLeftBy() int64 {
+	if x != nil {
+		return x.LeftBy
+	}
+	return 0
+}
+
 var File_fsm_state_records_proto protoreflect.FileDescriptor
 
 const file_fsm_state_records_proto_rawDesc = "" +
 	"\n" +
-	"\x17fsm/state/records.proto\x12\x10keyraft.state.v1\x1a\x19fsm/state/documents.proto\x1a\x16fsm/state/agents.proto\x1a\x18fsm/state/identity.proto\x1a\x17fsm/state/options.proto\x1a\x17fsm/state/tenants.proto\"\xa2\x03\n" +
+	"\x17fsm/state/records.proto\x12\x10keyraft.state.v1\x1a\x19fsm/state/documents.proto\x1a\x16fsm/state/agents.proto\x1a\x18fsm/state/identity.proto\x1a\x17fsm/state/options.proto\x1a\x17fsm/state/tenants.proto\"\x8b\x04\n" +
 	"\aCluster\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
 	"\n" +
@@ -3259,14 +3397,18 @@ const file_fsm_state_records_proto_rawDesc = "" +
 	"\frefresh_kept\x18\t \x01(\bR\vrefreshKept\x12A\n" +
 	"\flost_history\x18\xa0\x06 \x01(\v2\x1d.keyraft.state.v1.LostHistoryR\vlostHistory\x12\x1c\n" +
 	"\tsource_id\x18\xb4\x06 \x01(\tR\bsourceId\x12\"\n" +
-	"\fsource_index\x18\xb5\x06 \x01(\x04R\vsourceIndex\"w\n" +
+	"\fsource_index\x18\xb5\x06 \x01(\x04R\vsourceIndex\x12)\n" +
+	"\x10uses_outage_mode\x18\xae\b \x01(\bR\x0eusesOutageMode\x12<\n" +
+	"\n" +
+	"departures\x18\xaf\b \x03(\v2\x1b.keyraft.state.v1.DepartureR\n" +
+	"departures\"w\n" +
 	"\vLostHistory\x12\x1d\n" +
 	"\n" +
 	"noticed_at\x18\x01 \x01(\x03R\tnoticedAt\x12\x18\n" +
 	"\agateway\x18\x02 \x01(\tR\agateway\x12\x10\n" +
 	"\x03seq\x18\x03 \x01(\x04R\x03seq\x12\x1d\n" +
 	"\n" +
-	"resumed_at\x18\x04 \x01(\x04R\tresumedAt\"\xd9\x03\n" +
+	"resumed_at\x18\x04 \x01(\x04R\tresumedAt\"\x9f\x04\n" +
 	"\x06Tenant\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12!\n" +
 	"\fdisplay_name\x18\x02 \x01(\tR\vdisplayName\x12\x1a\n" +
@@ -3283,7 +3425,8 @@ const file_fsm_state_records_proto_rawDesc = "" +
 	"\bdeletion\x18\n" +
 	" \x01(\v2 .keyraft.state.v1.TenantDeletionR\bdeletion\x12&\n" +
 	"\x0esessions_after\x18\xc8\x01 \x01(\x03R\rsessionsAfter\x12$\n" +
-	"\rsessions_head\x18\xdd\x06 \x01(\x04R\fsessionsHead\"\xc5\x03\n" +
+	"\rsessions_head\x18\xdd\x06 \x01(\x04R\fsessionsHead\x12D\n" +
+	"\rformer_outage\x18\xb0\b \x01(\v2\x1e.keyraft.state.v1.FormerOutageR\fformerOutage\"\xc5\x03\n" +
 	"\x12RegistrationPolicy\x12\x1f\n" +
 	"\vgrant_types\x18\x01 \x03(\tR\n" +
 	"grantTypes\x12\x16\n" +
@@ -3305,7 +3448,7 @@ const file_fsm_state_records_proto_rawDesc = "" +
 	"\bjwks_uri\x18\x03 \x01(\tR\ajwksUri\x12\x10\n" +
 	"\x03alg\x18\x04 \x01(\tR\x03alg\x12!\n" +
 	"\fsoftware_ids\x18\x05 \x03(\tR\vsoftwareIds\x12@\n" +
-	"\fbound_claims\x18\xf0\x01 \x03(\v2\x1c.keyraft.state.v1.BoundClaimR\vboundClaims\"\x86\r\n" +
+	"\fbound_claims\x18\xf0\x01 \x03(\v2\x1c.keyraft.state.v1.BoundClaimR\vboundClaims\"\xaa\r\n" +
 	"\x0eTenantSettings\x12\x1f\n" +
 	"\vsigning_alg\x18\x01 \x01(\tR\n" +
 	"signingAlg\x122\n" +
@@ -3346,7 +3489,8 @@ const file_fsm_state_records_proto_rawDesc = "" +
 	"\x12session_management\x18\x90\x03 \x01(\bR\x11sessionManagement\x12+\n" +
 	"\x11password_help_url\x18\xd8\x04 \x01(\tR\x0fpasswordHelpUrl\x12-\n" +
 	"\x12password_help_text\x18\xd9\x04 \x01(\tR\x10passwordHelpText\x127\n" +
-	"\x17disable_forgot_password\x18\xda\x04 \x01(\bR\x15disableForgotPasswordB\x10\n" +
+	"\x17disable_forgot_password\x18\xda\x04 \x01(\bR\x15disableForgotPassword\x12\"\n" +
+	"\foutage_bound\x18\xb1\b \x01(\x03R\voutageBoundB\x10\n" +
 	"\x0e_refresh_graceB\x13\n" +
 	"\x11_refresh_rotation\"\xb0\x01\n" +
 	"\x0ePasswordPolicy\x12\x1d\n" +
@@ -3650,7 +3794,13 @@ const file_fsm_state_records_proto_rawDesc = "" +
 	"\x04body\x18\x01 \x01(\fR\x04body\x12\x16\n" +
 	"\x06result\x18\x02 \x01(\fR\x06result\x12\x1d\n" +
 	"\n" +
-	"expires_at\x18\x03 \x01(\x03R\texpiresAtB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
+	"expires_at\x18\x03 \x01(\x03R\texpiresAt\":\n" +
+	"\fFormerOutage\x12\x14\n" +
+	"\x05bound\x18\x01 \x01(\x03R\x05bound\x12\x14\n" +
+	"\x05until\x18\x02 \x01(\x03R\x05until\"8\n" +
+	"\tDeparture\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x17\n" +
+	"\aleft_by\x18\x02 \x01(\x03R\x06leftByB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
 
 var (
 	file_fsm_state_records_proto_rawDescOnce sync.Once
@@ -3664,7 +3814,7 @@ func file_fsm_state_records_proto_rawDescGZIP() []byte {
 	return file_fsm_state_records_proto_rawDescData
 }
 
-var file_fsm_state_records_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_fsm_state_records_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_fsm_state_records_proto_goTypes = []any{
 	(*Cluster)(nil),            // 0: keyraft.state.v1.Cluster
 	(*LostHistory)(nil),        // 1: keyraft.state.v1.LostHistory
@@ -3687,38 +3837,42 @@ var file_fsm_state_records_proto_goTypes = []any{
 	(*AdminToken)(nil),         // 18: keyraft.state.v1.AdminToken
 	(*Consumed)(nil),           // 19: keyraft.state.v1.Consumed
 	(*Answered)(nil),           // 20: keyraft.state.v1.Answered
-	(*Branding)(nil),           // 21: keyraft.state.v1.Branding
-	(*TenantDeletion)(nil),     // 22: keyraft.state.v1.TenantDeletion
-	(*BoundClaim)(nil),         // 23: keyraft.state.v1.BoundClaim
-	(*ClaimRule)(nil),          // 24: keyraft.state.v1.ClaimRule
-	(*ClientDocument)(nil),     // 25: keyraft.state.v1.ClientDocument
-	(*Attribute)(nil),          // 26: keyraft.state.v1.Attribute
-	(*Agent)(nil),              // 27: keyraft.state.v1.Agent
+	(*FormerOutage)(nil),       // 21: keyraft.state.v1.FormerOutage
+	(*Departure)(nil),          // 22: keyraft.state.v1.Departure
+	(*Branding)(nil),           // 23: keyraft.state.v1.Branding
+	(*TenantDeletion)(nil),     // 24: keyraft.state.v1.TenantDeletion
+	(*BoundClaim)(nil),         // 25: keyraft.state.v1.BoundClaim
+	(*ClaimRule)(nil),          // 26: keyraft.state.v1.ClaimRule
+	(*ClientDocument)(nil),     // 27: keyraft.state.v1.ClientDocument
+	(*Attribute)(nil),          // 28: keyraft.state.v1.Attribute
+	(*Agent)(nil),              // 29: keyraft.state.v1.Agent
 }
 var file_fsm_state_records_proto_depIdxs = []int32{
 	1,  // 0: keyraft.state.v1.Cluster.lost_history:type_name -> keyraft.state.v1.LostHistory
-	6,  // 1: keyraft.state.v1.Tenant.settings:type_name -> keyraft.state.v1.TenantSettings
-	21, // 2: keyraft.state.v1.Tenant.branding:type_name -> keyraft.state.v1.Branding
-	22, // 3: keyraft.state.v1.Tenant.deletion:type_name -> keyraft.state.v1.TenantDeletion
-	5,  // 4: keyraft.state.v1.RegistrationPolicy.statement_issuers:type_name -> keyraft.state.v1.StatementIssuer
-	23, // 5: keyraft.state.v1.StatementIssuer.bound_claims:type_name -> keyraft.state.v1.BoundClaim
-	24, // 6: keyraft.state.v1.TenantSettings.access_token_claims:type_name -> keyraft.state.v1.ClaimRule
-	24, // 7: keyraft.state.v1.TenantSettings.claim_rules:type_name -> keyraft.state.v1.ClaimRule
-	3,  // 8: keyraft.state.v1.TenantSettings.registration:type_name -> keyraft.state.v1.RegistrationPolicy
-	7,  // 9: keyraft.state.v1.TenantSettings.passwords:type_name -> keyraft.state.v1.PasswordPolicy
-	8,  // 10: keyraft.state.v1.Client.secrets:type_name -> keyraft.state.v1.SecretHash
-	25, // 11: keyraft.state.v1.Client.document:type_name -> keyraft.state.v1.ClientDocument
-	24, // 12: keyraft.state.v1.Client.access_token_claims:type_name -> keyraft.state.v1.ClaimRule
-	24, // 13: keyraft.state.v1.Client.claim_rules:type_name -> keyraft.state.v1.ClaimRule
-	26, // 14: keyraft.state.v1.Client.attributes:type_name -> keyraft.state.v1.Attribute
-	4,  // 15: keyraft.state.v1.Client.lease:type_name -> keyraft.state.v1.ClientLease
-	27, // 16: keyraft.state.v1.Client.agent:type_name -> keyraft.state.v1.Agent
-	10, // 17: keyraft.state.v1.Client.vetting:type_name -> keyraft.state.v1.Vetting
-	18, // [18:18] is the sub-list for method output_type
-	18, // [18:18] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	22, // 1: keyraft.state.v1.Cluster.departures:type_name -> keyraft.state.v1.Departure
+	6,  // 2: keyraft.state.v1.Tenant.settings:type_name -> keyraft.state.v1.TenantSettings
+	23, // 3: keyraft.state.v1.Tenant.branding:type_name -> keyraft.state.v1.Branding
+	24, // 4: keyraft.state.v1.Tenant.deletion:type_name -> keyraft.state.v1.TenantDeletion
+	21, // 5: keyraft.state.v1.Tenant.former_outage:type_name -> keyraft.state.v1.FormerOutage
+	5,  // 6: keyraft.state.v1.RegistrationPolicy.statement_issuers:type_name -> keyraft.state.v1.StatementIssuer
+	25, // 7: keyraft.state.v1.StatementIssuer.bound_claims:type_name -> keyraft.state.v1.BoundClaim
+	26, // 8: keyraft.state.v1.TenantSettings.access_token_claims:type_name -> keyraft.state.v1.ClaimRule
+	26, // 9: keyraft.state.v1.TenantSettings.claim_rules:type_name -> keyraft.state.v1.ClaimRule
+	3,  // 10: keyraft.state.v1.TenantSettings.registration:type_name -> keyraft.state.v1.RegistrationPolicy
+	7,  // 11: keyraft.state.v1.TenantSettings.passwords:type_name -> keyraft.state.v1.PasswordPolicy
+	8,  // 12: keyraft.state.v1.Client.secrets:type_name -> keyraft.state.v1.SecretHash
+	27, // 13: keyraft.state.v1.Client.document:type_name -> keyraft.state.v1.ClientDocument
+	26, // 14: keyraft.state.v1.Client.access_token_claims:type_name -> keyraft.state.v1.ClaimRule
+	26, // 15: keyraft.state.v1.Client.claim_rules:type_name -> keyraft.state.v1.ClaimRule
+	28, // 16: keyraft.state.v1.Client.attributes:type_name -> keyraft.state.v1.Attribute
+	4,  // 17: keyraft.state.v1.Client.lease:type_name -> keyraft.state.v1.ClientLease
+	29, // 18: keyraft.state.v1.Client.agent:type_name -> keyraft.state.v1.Agent
+	10, // 19: keyraft.state.v1.Client.vetting:type_name -> keyraft.state.v1.Vetting
+	20, // [20:20] is the sub-list for method output_type
+	20, // [20:20] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_fsm_state_records_proto_init() }
@@ -3739,7 +3893,7 @@ func file_fsm_state_records_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_state_records_proto_rawDesc), len(file_fsm_state_records_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   21,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -47,6 +47,7 @@ func settingSetters() map[string]setter {
 		"refresh_idle_lifetime": durationSetter(func(s *state.TenantSettings, n *int64) { s.RefreshIdleLifetime = valueOrZero(n) }, 1),
 		"id_token_lifetime":     durationSetter(func(s *state.TenantSettings, n *int64) { s.IdTokenLifetime = valueOrZero(n) }, 1),
 		"refresh_grace":         durationSetter(func(s *state.TenantSettings, n *int64) { s.RefreshGrace = n }, 0),
+		"outage_bound":          setOutageBound,
 		"narrow_scopes":         valueSetter(func(s *state.TenantSettings, on bool) error { s.NarrowScopes = on; return nil }),
 		"max_applications":      valueSetter(func(s *state.TenantSettings, n uint32) error { s.MaxApplications = n; return nil }),
 		"max_application_keys": valueSetter(func(s *state.TenantSettings, n uint32) error {
@@ -91,6 +92,14 @@ func settingSetters() map[string]setter {
 			return checkGrantTypes(types)
 		}),
 	}
+}
+
+func setOutageBound(s *state.TenantSettings, field string, raw json.RawMessage) error {
+	err := durationSetter(func(s *state.TenantSettings, n *int64) { s.OutageBound = valueOrZero(n) }, 0)(s, field, raw)
+	if err == nil && s.GetOutageBound() > state.MaxOutageBound {
+		return invalidField(field, "at most 24h; null turns outage mode off")
+	}
+	return err
 }
 
 // rulesSetter is valueSetter for claim rules, in which it rejects unknown fields.
@@ -259,6 +268,7 @@ type settingsLine struct {
 	RefreshIdleLifetime  int64    `json:"refresh_idle_lifetime,omitempty"`
 	IDTokenLifetime      int64    `json:"id_token_lifetime,omitempty"`
 	RefreshGrace         *int64   `json:"refresh_grace,omitempty"`
+	OutageBound          int64    `json:"outage_bound,omitempty"`
 	NarrowScopes         bool     `json:"narrow_scopes"`
 	RefuseUnknownScopes  bool     `json:"refuse_unknown_scopes"`
 	AllowNeverExpires    bool     `json:"allow_never_expires"`
@@ -303,6 +313,7 @@ func settingsOf(s *state.TenantSettings) settingsLine {
 	line.passwordHelpLine = passwordHelpOf(s)
 	line.ClientDocuments = clients.DescribeDocumentPolicy(s.GetDocumentHosts())
 	line.RedirectSchemes = s.GetRedirectSchemes()
+	line.OutageBound = s.GetOutageBound()
 	if s != nil {
 		line.RefreshGrace, line.RefreshRotation = s.RefreshGrace, s.RefreshRotation
 	}

@@ -35,7 +35,8 @@ type statusQuery struct {
 	Seq    uint64 `json:"seq,omitempty"`
 	Hash   []byte `json:"hash,omitempty"` // of the event span at Seq
 	WaitMS int64  `json:"wait_ms,omitempty"`
-	For    string `json:"for,omitempty"` // a node that the sender cannot reach; the receiver passes the query on
+	For    string `json:"for,omitempty"`    // a node that the sender cannot reach; the receiver passes the query on
+	Outage bool   `json:"outage,omitempty"` // the event concerns a tenant in outage mode
 }
 
 // report is a node's answer to a statusQuery. Times are ages in milliseconds, so that nodes need not compare
@@ -49,6 +50,10 @@ type report struct {
 	KnownMS int64 `json:"known_ms,omitempty"`
 	// Relayed tells the answer to statusQuery.For from that of an older release, which ignores the field.
 	Relayed bool `json:"relayed,omitempty"`
+	// Persisted answers statusQuery.Outage: the node never serves without the event again, even after a crash.
+	Persisted bool `json:"persisted,omitempty"`
+	// SilentMS is a leader's answer to it: the ages of PollersConfig.LastConfirmed.
+	SilentMS map[string]int64 `json:"silent_ms,omitempty"`
 
 	arrived time.Time
 }
@@ -133,6 +138,9 @@ func (p *Pollers) HandleQuery(ctx context.Context, _ string, body []byte) ([]byt
 		r, moved := p.localReport()
 		r.Lacks = lacks
 		if hold.Err() != nil || !slices.ContainsFunc(r.Items, func(s instanceStatus) bool { return s.mustAck(q) && !s.hasAcked(q) }) {
+			if q.Outage && !lacks {
+				p.addOutageFacts(r)
+			}
 			return json.Marshal(r)
 		}
 		select {

@@ -86,7 +86,7 @@ func (a *api) admitPoll(ctx context.Context, who *caller, q *pollRequest, addr s
 	}
 	record := q.describe(who, addr)
 	stored, err := v.GatewayInstance(record.GetId())
-	if stored.MayAccept() { // it may still hold the keys that an earlier credential gave it
+	if stored.MayAcceptInOutage() { // it may still hold the keys that an earlier credential gave it
 		record.Tenants = uniteTenants(stored.GetTenants(), record.GetTenants())
 	}
 	switch {
@@ -178,7 +178,7 @@ func (a *api) signOff(ctx context.Context, record *state.GatewayInstance, refusa
 			return err
 		}
 		if refusal != nil {
-			if !stored.MayAccept() {
+			if !stored.MayAcceptInOutage() {
 				return refusal
 			}
 			record.Gateway = stored.GetGateway()
@@ -211,10 +211,12 @@ func (p *Pollers) forget(record *state.GatewayInstance) {
 // closeMargin covers the half second in which a stale gateway notices that its streams must stop.
 const closeMargin = time.Second
 
-// closingTime returns how long after its last fresh data a fail-closed process has certainly closed. It allows
-// for a clock that is slow by a thousandth.
-func closingTime(record *state.GatewayInstance) time.Duration {
-	bound := time.Duration(record.GetBound()) * time.Millisecond
+// closingTime returns how long after its last fresh data a fail-closed process has certainly closed.
+func closingTime(record *state.GatewayInstance) time.Duration { return withMargin(record.GetBound()) }
+
+// withMargin returns the time in which a bound has certainly ended. It allows for a clock that is slow by a thousandth.
+func withMargin(millis int64) time.Duration {
+	bound := time.Duration(millis) * time.Millisecond
 	return bound + bound/1000 + closeMargin
 }
 
@@ -252,7 +254,7 @@ func (p *Pollers) CloseSilent(ctx context.Context) error {
 		switch {
 		case now.Sub(firstSeen[version]) < closingTime(record):
 		case record.GetStatus() == state.InstanceClosing:
-			changes = append(changes, record.WithStatus(state.InstanceClosed))
+			changes = append(changes, closedRecord(v, record, firstSeen[version]))
 		case now.Sub(polls[record.GetId()].seenAt) > max(closingTime(record), defaultBound):
 			changes = append(changes, record.WithStatus(state.InstanceClosing))
 		}

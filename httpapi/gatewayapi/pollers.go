@@ -39,6 +39,9 @@ type PollersConfig struct {
 	// event on this node to a gateway's acknowledgement. Both are optional.
 	HeadMoved func() <-chan struct{}
 	Reached   func(time.Duration)
+	// PersistEvents and LastConfirmed are the methods of cluster.Node. A node that is never cut off needs neither.
+	PersistEvents func() error
+	LastConfirmed func() map[string]time.Time
 }
 
 // Pollers tracks the gateway instances that poll this node and collects the same data from the other nodes.

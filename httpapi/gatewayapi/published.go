@@ -22,6 +22,7 @@ type issuer struct {
 	JWKS          json.RawMessage `json:"jwks"`
 	// DefaultAudience is the tenant's audience for tokens whose client names none; empty: the issuer.
 	DefaultAudience string `json:"default_audience,omitempty"`
+	OutageBound     int64  `json:"outage_bound,omitempty"` // seconds
 }
 
 // handleJWKS handles GET /gateway/v1/jwks. It returns the issuer and public keys of each tenant that the
@@ -66,8 +67,8 @@ func (a *api) tenantIssuer(v *state.View, t *state.Tenant) (*issuer, error) {
 		return nil, err
 	}
 	cluster, _ := v.Cluster()
-	audience := t.GetSettings().GetDefaultAudience()
-	return &issuer{t.GetId(), tokens.IssuerOf(cluster, t.GetId()), tokens.OtherIssuers(cluster, t), set, audience}, nil
+	audience, bound := t.GetSettings().GetDefaultAudience(), t.GetSettings().GetOutageBound()
+	return &issuer{t.GetId(), tokens.IssuerOf(cluster, t.GetId()), tokens.OtherIssuers(cluster, t), set, audience, bound}, nil
 }
 
 // fillKeys adds the tenant's issuer and public keys to a signing key event, so that gateways need not reload

@@ -29,7 +29,7 @@ func (p *Pollers) AllInstances(ctx context.Context) (all []Instance, err error) 
 	records, err := listRecords(v, polls)
 	for _, record := range records {
 		_, registered := v.Gateway(record.GetGateway())
-		if record.MayAccept() || registered && record.GetStatus() == state.InstanceClosed {
+		if record.MayAcceptInOutage() || registered && record.GetStatus() == state.InstanceClosed {
 			all = append(all, describeInstance(record, polls))
 		}
 	}
@@ -89,9 +89,9 @@ const (
 )
 
 // AwaitReceipt waits up to timeout for the gateways to enforce a committed revocation. complete is true if every
-// recorded process has confirmed it, has signed off or has provably closed. The receipt lists those that have
-// confirmed and those that are missing, and it returns early if none of the missing ones can be expected. The
-// optional progress callback receives the partial lists.
+// recorded process has confirmed it, has signed off or has provably closed, and if no node can serve without it in
+// outage mode. The receipt lists the processes that have confirmed and whatever is missing, and it returns early if
+// none of the missing ones can be expected. The optional progress callback receives the partial lists.
 func (p *Pollers) AwaitReceipt(
 	ctx context.Context, r Revocation, timeout time.Duration, progress func([]Confirmation),
 ) (receipt []Confirmation, complete bool) {
@@ -116,11 +116,13 @@ type receiptBuilder struct {
 	revocation Revocation
 
 	// These fields describe one attempt of collect.
-	view      *state.View
-	committed time.Time // the revocation was committed before this time
-	query     statusQuery
-	events    []*state.Event // what the revocation has written: one event for each tenant, issuer and kind
-	reports   []*report      // by node; nil until it has answered
+	view         *state.View
+	committed    time.Time // the revocation was committed before this time
+	query        statusQuery
+	events       []*state.Event // what the revocation has written: one event for each tenant, issuer and kind
+	nodes        []string
+	reports      []*report       // by node; nil until it has answered
+	inOutageMode []*state.Tenant // those that the revocation concerns
 
 	lines    []Confirmation
 	complete bool
@@ -142,6 +144,12 @@ func (b *receiptBuilder) collect(ctx context.Context, progress func([]Confirmati
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	nodes := b.pollers.listNodes()
+	b.nodes = nodes
+	b.inOutageMode = outageTenants(b.view, func(tenant string) bool {
+		concerned, _ := b.concerns(&state.GatewayInstance{Tenants: []string{tenant}})
+		return concerned
+	})
+	b.query.Outage = b.inOutageMode != nil
 	b.reports = make([]*report, len(nodes))
 	for i, node := range nodes {
 		askers.Go(func() {
@@ -266,17 +274,18 @@ func (b *receiptBuilder) judge(ctx context.Context) (settled bool, err error) {
 	now := b.pollers.cfg.Clock()
 	blindUntil := b.blindUntil()
 	settled = v.Counters().Level >= state.InstanceLevel || !slices.Contains(b.reports, nil)
+	b.lines = append([]Confirmation{}, b.cutOffNodes(v, now)...)
+	settled = settled && len(b.lines) == 0
 	b.complete = settled
-	b.lines = []Confirmation{}
 	for _, record := range records {
 		concerned, understood := b.concerns(record)
-		if !concerned || !record.MayAccept() {
+		if !concerned || !record.MayAcceptInOutage() {
 			continue
 		}
 		poll, polled := polls[record.GetId()]
 		line := b.newLine(record, &poll, understood)
 		if line.Reason == wire.Unconfirmed && !line.FailOpen {
-			line.ClosesAt = later(poll.seenAt, blindUntil).Add(closingTime(record))
+			line.ClosesAt = b.closesAt(record, later(poll.seenAt, blindUntil))
 			if now.After(line.ClosesAt) {
 				continue
 			}
@@ -336,7 +345,7 @@ func (b *receiptBuilder) newLine(record *state.GatewayInstance, poll *instanceSt
 	switch {
 	case record.GetStatus() == state.InstanceUnknown:
 		line.Reason = wire.UnknownProcesses
-	case !understood:
+	case !understood && record.MayAccept():
 		line.Reason = wire.UnsupportedKind
 	case poll.Generation != record.GetGeneration() || !poll.hasAcked(&b.query):
 		line.Reason = wire.Unconfirmed

@@ -14,6 +14,7 @@ import (
 	"github.com/keyraft/keyraft/internal/limit/bounded"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/verify"
+	"github.com/keyraft/keyraft/tenants/outage"
 	"github.com/keyraft/keyraft/tokens"
 )
 
@@ -59,6 +60,14 @@ func (p *discovery) viewWithTenant(c *fasthttp.RequestCtx, v *state.View, id str
 	return v, nil
 }
 
+// cacheControl keeps the documents of a cut-off node out of caches for long. They may lack a new signing key.
+func (p *discovery) cacheControl(c *fasthttp.RequestCtx) string {
+	if outage.IsActive(httpapi.Context(c)) {
+		return "public, max-age=10"
+	}
+	return p.cache
+}
+
 // handleJWKS handles GET /oauth2/jwks (RFC 7517 §5).
 func (p *discovery) handleJWKS(c *fasthttp.RequestCtx, v *state.View) error {
 	tenant := httpapi.TenantID(c)
@@ -72,7 +81,7 @@ func (p *discovery) handleJWKS(c *fasthttp.RequestCtx, v *state.View) error {
 	}
 	c.SetStatusCode(fasthttp.StatusOK)
 	c.SetContentType("application/jwk-set+json")
-	c.Response.Header.Set(fasthttp.HeaderCacheControl, p.cache)
+	c.Response.Header.Set(fasthttp.HeaderCacheControl, p.cacheControl(c))
 	c.SetBody(set)
 	return nil
 }
@@ -117,7 +126,7 @@ func (p *discovery) handleMetadata(c *fasthttp.RequestCtx, v *state.View) error 
 		return err
 	}
 	t, _ := v.Tenant(tenant)
-	c.Response.Header.Set(fasthttp.HeaderCacheControl, p.cache)
+	c.Response.Header.Set(fasthttp.HeaderCacheControl, p.cacheControl(c))
 	if kept, ok := p.documents.Load(issuer); ok && kept.of == t {
 		c.Success("application/json", kept.body)
 		return nil

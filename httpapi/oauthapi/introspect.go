@@ -12,11 +12,12 @@ import (
 	"github.com/keyraft/keyraft/grants/claims"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/tenants/outage"
 	"github.com/keyraft/keyraft/tokens"
 )
 
 // introspect handles POST /oauth2/introspect (RFC 7662). Its view is linearizable, so a token that was
-// revoked before the request began is never active (I2).
+// revoked before the request began is never active (I2). The exception is outage mode.
 type introspect struct {
 	clients       *clients.Authenticator
 	tokens        *tokens.Introspector
@@ -55,6 +56,9 @@ func (h *introspect) serve(c *fasthttp.RequestCtx, v *state.View) error {
 	if err != nil {
 		return err
 	}
+	if outage.IsActive(httpapi.Context(c)) && caller.Client != nil && h.findTenant(c, v) != caller.Client.GetTenant() {
+		return outage.ErrNeedsLeader // another tenant's bound says nothing about this client's credentials
+	}
 	if result.Foreign && caller.Client != nil {
 		key := caller.Client.GetTenant() + "\x00" + caller.Client.GetId()
 		if err := h.guesses.countRequest(key, "", "tokens that this server never issued were introspected by this client"); err != nil {
@@ -69,6 +73,15 @@ func (h *introspect) serve(c *fasthttp.RequestCtx, v *state.View) error {
 	var buf [1024]byte // large enough for most responses
 	c.SetBody(result.AppendJSON(buf[:0]))
 	return nil
+}
+
+// findTenant returns the tenant of the request's token, because gateways and operators may ask at any tenant's path.
+func (h *introspect) findTenant(c *fasthttp.RequestCtx, v *state.View) string {
+	form, err := httpapi.ParseForm(c)
+	if err != nil {
+		return httpapi.TenantID(c)
+	}
+	return h.tokens.ClaimedTenant(v, form.Get("token"), httpapi.TenantID(c))
 }
 
 // withBothChallenges adds the Basic and Bearer challenges to an invalid_client error. It returns other errors

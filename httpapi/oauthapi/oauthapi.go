@@ -29,6 +29,7 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/tenants/authz"
+	"github.com/keyraft/keyraft/tenants/outage"
 	"github.com/keyraft/keyraft/tokens"
 )
 
@@ -99,17 +100,20 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 	}
 	routes = append(routes, (&decoupledHandler{d.Pipeline}).routes()...)
 	revoked := &revoke{d.Clients, d.Revoker}
+	inspect := &introspect{d.Clients, d.Introspector, d.Bearer, d.Certified, signed, newRateLimiter(d.Limits.Guesses, defaultGuesses, d.Now)}
 	return httpapi.SetDefaultPower(authz.Protocol, enableCORS(d.View, append(routes, []httpapi.Route{
 		// A grant requests a fresher view if it needs one (grants.Grant.Freshness).
-		{Method: "POST", Path: TokenPath, Tenanted: true, Class: httpapi.OAuth, Read: state.Local, Serve: token.serve, Unavailable: keepPolling},
 		{
-			Method: "POST", Path: wso2TokenPath, Tenanted: true, Class: httpapi.OAuth, Read: state.Local,
-			Serve: requireWSO2(token.serve), Unavailable: keepPolling,
+			Method: "POST", Path: TokenPath, Tenanted: true, Class: httpapi.OAuth, Read: state.Local,
+			Serve: token.serve, Unavailable: keepPolling, Outage: outage.Serve,
 		},
 		{
-			Method: "POST", Path: IntrospectPath, Tenanted: true, Class: httpapi.OAuth, Read: state.Linearizable, Serve: (&introspect{
-				d.Clients, d.Introspector, d.Bearer, d.Certified, signed, newRateLimiter(d.Limits.Guesses, defaultGuesses, d.Now),
-			}).serve,
+			Method: "POST", Path: wso2TokenPath, Tenanted: true, Class: httpapi.OAuth, Read: state.Local,
+			Serve: requireWSO2(token.serve), Unavailable: keepPolling, Outage: outage.Serve,
+		},
+		{
+			Method: "POST", Path: IntrospectPath, Tenanted: true, Class: httpapi.OAuth, Read: state.Linearizable,
+			Serve: inspect.serve, Outage: outage.Serve, OutageTenant: inspect.findTenant,
 		},
 		// Linearizable, so that a token just issued by another node is known here.
 		{Method: "POST", Path: RevokePath, Tenanted: true, Class: httpapi.OAuth, Read: state.Linearizable, Revokes: true, Serve: revoked.serve},
@@ -122,21 +126,39 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 				d.Clients, d.Engine, d.Proofs, d.Keys, d.Pages.AuthorizePath, newRateLimiter(d.Limits.Pushed, defaultPushed, d.Now),
 			}).serve,
 		},
-		{Method: "GET", Path: UserinfoPath, Tenanted: true, Class: httpapi.OAuth, Read: state.Linearizable, Serve: info.serve},
-		{Method: "POST", Path: UserinfoPath, Tenanted: true, Class: httpapi.OAuth, Read: state.Linearizable, Serve: info.serve},
-		{Method: "GET", Path: JWKSPath, Tenanted: true, Class: httpapi.OAuth, Read: state.Local, Serve: published.handleJWKS},
-		{Method: "GET", Path: guessedJWKSPath, Tenanted: true, Class: httpapi.OAuth, Read: state.Local, Serve: published.handleJWKS},
+		{
+			Method: "GET", Path: UserinfoPath, Tenanted: true, Class: httpapi.OAuth, Read: state.Linearizable,
+			Serve: info.serve, Outage: outage.Serve,
+		},
+		{
+			Method: "POST", Path: UserinfoPath, Tenanted: true, Class: httpapi.OAuth, Read: state.Linearizable,
+			Serve: info.serve, Outage: outage.Serve,
+		},
+		{
+			Method: "GET", Path: JWKSPath, Tenanted: true, Class: httpapi.OAuth, Read: state.Local,
+			Serve: published.handleJWKS, Outage: outage.Publish,
+		},
+		{
+			Method: "GET", Path: guessedJWKSPath, Tenanted: true, Class: httpapi.OAuth, Read: state.Local,
+			Serve: published.handleJWKS, Outage: outage.Publish,
+		},
 		// RFC 8414 §3.1, §5 puts the well-known part before the issuer's path; OpenID Connect
 		// Discovery §4 behind it.
 		{
 			Method: "GET", Path: OpenIDPath, Aliases: []string{OpenIDPath + "/t/{tenant}"}, Tenanted: true,
-			Class: httpapi.OAuth, Read: state.Local, Serve: published.handleMetadata,
+			Class: httpapi.OAuth, Read: state.Local, Serve: published.handleMetadata, Outage: outage.Publish,
 		},
-		{Method: "GET", Path: wso2TokenOpenIDPath, Tenanted: true, Class: httpapi.OAuth, Read: state.Local, Serve: published.handleMetadata},
-		{Method: "GET", Path: wso2OpenIDPath, Tenanted: true, Class: httpapi.OAuth, Read: state.Local, Serve: published.handleMetadata},
+		{
+			Method: "GET", Path: wso2TokenOpenIDPath, Tenanted: true, Class: httpapi.OAuth, Read: state.Local,
+			Serve: published.handleMetadata, Outage: outage.Publish,
+		},
+		{
+			Method: "GET", Path: wso2OpenIDPath, Tenanted: true, Class: httpapi.OAuth, Read: state.Local,
+			Serve: published.handleMetadata, Outage: outage.Publish,
+		},
 		{
 			Method: "GET", Path: MetadataPath, Aliases: []string{MetadataPath + "/t/{tenant}"}, Tenanted: true,
-			Class: httpapi.OAuth, Read: state.Local, Serve: published.handleMetadata,
+			Class: httpapi.OAuth, Read: state.Local, Serve: published.handleMetadata, Outage: outage.Publish,
 		},
 	}...))), nil
 }

@@ -34,6 +34,8 @@ type Deps struct {
 	Checks []Check
 	// Leader returns an error if there is no leader to accept writes (?require=leader).
 	Leader func() error
+	// ServesCutOff, if set, reports whether the node has lost its leader but still serves something (?allow=outage).
+	ServesCutOff func() bool
 	// Removed is the error that a check wraps when the node has been removed from the cluster.
 	Removed error
 	Metrics prometheus.Gatherer
@@ -45,7 +47,7 @@ type Deps struct {
 }
 
 type report struct {
-	Status string         `json:"status"` // live, ready, not_ready, removed
+	Status string         `json:"status"` // live, ready, outage, not_ready, removed
 	Reason string         `json:"reason,omitempty"`
 	Checks []checkOutcome `json:"checks,omitempty"`
 }
@@ -56,7 +58,7 @@ type checkOutcome struct {
 	Reason string `json:"reason,omitempty"`
 }
 
-func (d *Deps) checkReadiness(requireLeader, verbose bool) (int, report) {
+func (d *Deps) checkReadiness(requireLeader, allowOutage, verbose bool) (int, report) {
 	r := report{Status: "ready"}
 	for _, c := range append(d.Checks, Check{Name: "leader", Err: d.Leader, Needed: requireLeader}) {
 		err := c.Err()
@@ -75,6 +77,11 @@ func (d *Deps) checkReadiness(requireLeader, verbose bool) (int, report) {
 			r.Status = "removed"
 		}
 	}
+	mayBeCutOff := r.Status == "not_ready" && allowOutage && !requireLeader
+	if mayBeCutOff && d.ServesCutOff != nil && d.ServesCutOff() {
+		r.Status = "outage"
+		return http.StatusOK, r
+	}
 	if r.Status != "ready" {
 		return http.StatusServiceUnavailable, r
 	}
@@ -91,7 +98,7 @@ func Routes(d Deps, metrics bool) []httpapi.Route {
 		{Method: "GET", Path: "/readyz", AnyHost: true, Class: httpapi.Ops, NoView: true,
 			Serve: func(c *fasthttp.RequestCtx, _ *state.View) error {
 				q := c.QueryArgs()
-				status, r := d.checkReadiness(string(q.Peek("require")) == "leader", q.Has("verbose"))
+				status, r := d.checkReadiness(string(q.Peek("require")) == "leader", string(q.Peek("allow")) == "outage", q.Has("verbose"))
 				if status != http.StatusOK {
 					c.Response.Header.Set("Retry-After", "1")
 				}
@@ -133,7 +140,7 @@ func Handler(d Deps) http.Handler {
 	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { answer(w, http.StatusOK, report{Status: "live"}) })
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {
 		q := r.URL.Query()
-		status, body := d.checkReadiness(q.Get("require") == "leader", q.Has("verbose"))
+		status, body := d.checkReadiness(q.Get("require") == "leader", q.Get("allow") == "outage", q.Has("verbose"))
 		answer(w, status, body)
 	})
 	mux.Handle("GET /metrics", promhttp.HandlerFor(d.Metrics, promhttp.HandlerOpts{}))

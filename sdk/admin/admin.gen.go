@@ -1738,7 +1738,10 @@ type Confirmation struct {
 
 	// Ms Milliseconds from the revocation to the gateway's acknowledgement
 	Ms *int `json:"ms"`
-	OK bool `json:"ok"`
+
+	// Node With the reason `cut_off`: a node that may serve the tenant in outage mode until `closes_at`. `gateway` is then empty
+	Node string `json:"node,omitzero"`
+	OK   bool   `json:"ok"`
 
 	// Reason Why `ok` is false
 	Reason string `json:"reason,omitzero"`
@@ -3458,6 +3461,9 @@ type Tenant struct {
 	NarrowScopes    *bool `json:"narrow_scopes,omitzero"`
 	OperatesCluster *bool `json:"operates_cluster,omitzero"`
 
+	// OutageBound In seconds. Omitted if outage mode is off
+	OutageBound *int64 `json:"outage_bound,omitzero"`
+
 	// PasswordHelpText A text that helps users with a forgotten password
 	PasswordHelpText string `json:"password_help_text,omitzero"`
 
@@ -3580,6 +3586,9 @@ type TenantChange struct {
 
 	// OperatesCluster Lets the tenant's administrators operate the whole cluster with the scope `keyraft:cluster`. Applies only to the default tenant. Only operators can change it
 	OperatesCluster *bool `json:"operates_cluster,omitzero"`
+
+	// OutageBound How long nodes and gateways that are cut off keep serving the tenant, in seconds or as a duration of at most `24h`. null turns outage mode off
+	OutageBound any `json:"outage_bound,omitzero"`
 
 	// PasswordHelpText A text that helps users with a forgotten password
 	PasswordHelpText string `json:"password_help_text,omitzero"`
@@ -3711,6 +3720,9 @@ type TenantCreation struct {
 	// OperatesCluster Lets the tenant's administrators operate the whole cluster with the scope `keyraft:cluster`. Applies only to the default tenant. Only operators can change it
 	OperatesCluster *bool `json:"operates_cluster,omitzero"`
 
+	// OutageBound How long nodes and gateways that are cut off keep serving the tenant, in seconds or as a duration of at most `24h`. null turns outage mode off
+	OutageBound any `json:"outage_bound,omitzero"`
+
 	// PasswordHelpText A text that helps users with a forgotten password
 	PasswordHelpText string `json:"password_help_text,omitzero"`
 
@@ -3829,6 +3841,9 @@ type TenantSettings struct {
 	// OperatesCluster Lets the tenant's administrators operate the whole cluster with the scope `keyraft:cluster`. Applies only to the default tenant. Only operators can change it
 	OperatesCluster *bool `json:"operates_cluster,omitzero"`
 
+	// OutageBound How long nodes and gateways that are cut off keep serving the tenant, in seconds or as a duration of at most `24h`. null turns outage mode off
+	OutageBound any `json:"outage_bound,omitzero"`
+
 	// PasswordHelpText A text that helps users with a forgotten password
 	PasswordHelpText string `json:"password_help_text,omitzero"`
 
@@ -3928,6 +3943,9 @@ type TenantSettingsNow struct {
 	MaxApplications *int  `json:"max_applications,omitzero"`
 	NarrowScopes    *bool `json:"narrow_scopes,omitzero"`
 	OperatesCluster *bool `json:"operates_cluster,omitzero"`
+
+	// OutageBound In seconds. Omitted if outage mode is off
+	OutageBound *int64 `json:"outage_bound,omitzero"`
 
 	// PasswordHelpText A text that helps users with a forgotten password
 	PasswordHelpText string `json:"password_help_text,omitzero"`

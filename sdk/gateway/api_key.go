@@ -56,7 +56,7 @@ func (r *Request) usesAPIKey() bool { return r.APIKey != "" && checkTokenPresent
 // contacts a node and caches nothing, so invalid keys use up no resources.
 func (g *Gateway) decideAPIKey(r *Request) (*entry, *Refusal) {
 	u := resolvedRequest{Request: *r, now: g.cfg.Clock.Now()}
-	if outdated := g.checkFreshness(u.now, true); outdated != "" {
+	if outdated := g.checkTenantFreshness(r.Tenant, u.now, true); outdated != "" {
 		return nil, newRefusal(outdated)
 	}
 	v := g.view.Load() // loaded after the freshness check, so that the view is at least as new as the check

@@ -263,6 +263,8 @@ func (g *Gateway) markFresh(sender *processID, sent instant) {
 	if old := g.freshAt.Load(); old == nil || sent.boot > old.boot {
 		g.freshAt.Store(&sent)
 	}
+	g.renewLease()
+	g.cutOffNode.Store(nil)
 }
 
 func (g *Gateway) notifySync() {

@@ -17,8 +17,13 @@ type busyError struct{ retryAfter time.Duration }
 
 func (*busyError) Error() string { return "the node answered 429" }
 
+var errUnavailable = errors.New("the node answered 503")
+
 // statusError returns the error for a response with an unexpected status.
 func statusError(resp *http.Response) error {
+	if resp.StatusCode == http.StatusServiceUnavailable {
+		return errUnavailable
+	}
 	if resp.StatusCode != http.StatusTooManyRequests {
 		return fmt.Errorf("the node answered %d", resp.StatusCode)
 	}

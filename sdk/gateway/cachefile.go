@@ -63,6 +63,7 @@ func (g *Gateway) loadCacheFile(first *view, key *hasher) *view {
 				*key = c.hash
 				g.cluster.Store(&c.keys.Cluster)
 				g.cached.Store(true)
+				g.resumeLease(v, c.keys)
 				return v
 			}
 		}
@@ -313,7 +314,11 @@ func (c *cacheFile) readRecords(s *checksumReader, limit int) error {
 
 // encodeCache returns the cache file for v up to its checksum. The caller must hold g.mu.
 func (g *Gateway) encodeCache(v *view) []byte {
-	doc := v.keys.keyDocument(g.clusterID(), v.epoch, v.head).AppendJSON(nil)
+	keys := v.keys.keyDocument(g.clusterID(), v.epoch, v.head)
+	for i, s := range keys.Issuers {
+		keys.Issuers[i].OutageBound = uint64(g.lease.Load().allBounds()[s.Tenant].Seconds())
+	}
+	doc := keys.AppendJSON(nil)
 	b := appendMark([]byte(cacheMagic), 0)
 	b = binary.BigEndian.AppendUint64(b, uint64(max(g.cfg.Clock.Now().Unix(), v.swept, v.made)))
 	b = binary.BigEndian.AppendUint64(b, v.epoch)

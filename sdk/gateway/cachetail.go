@@ -99,9 +99,17 @@ func (w *cacheWriter) save() (*view, error) {
 	return v, nil
 }
 
-// saveResumable is like save, and then lets a fail-open restart continue from the file. id is Gateway.recordedAs.
+// saveResumable is like save, and then lets a restart continue from the file. id is Gateway.recordedAs.
 func (w *cacheWriter) saveResumable(id *processID) (*view, error) {
+	start, lease := w.g.process.current.Load(), w.g.lease.Load() // first, so that the file is at least as recent
 	v, err := w.save()
+	if err == nil && w.g.cfg.FailMode == FailClosed {
+		var head uint64
+		if v != nil {
+			head = v.head
+		}
+		err = w.g.process.noteLease(start, head, w.g.timesOf(lease))
+	}
 	if v != nil && id != nil && w.g.cfg.FailMode == FailOpen {
 		err = w.g.process.allowResume(id, v.head)
 	}

@@ -25,6 +25,7 @@ type confirmer struct {
 	work      chan struct{}
 	progress  chan struct{} // settled has changed
 	late      bool          // a wait has timed out, and the work is not done yet; only for the sync loop
+	noted     time.Duration // when the outage lease was last due, on the boot clock; only for the sync loop
 }
 
 // startConfirmer starts the confirmer's goroutine. stop ends it, and writes what the cache file still lacks.
@@ -87,6 +88,10 @@ func signal(c chan<- struct{}) {
 
 // wake starts the work for the current view, if there is any.
 func (c *confirmer) wake() {
+	if len(c.g.lease.Load().allBounds()) > 0 && c.g.cfg.CacheFile != "" && c.g.cfg.Clock.Boot()-c.noted >= noteEvery {
+		c.noted = c.g.cfg.Clock.Boot()
+		signal(c.work)
+	}
 	if c.settled.Load() != c.g.view.Load() || c.settledAs.Load() != c.g.recordedAs.Load() {
 		signal(c.work)
 	}

@@ -30,6 +30,9 @@ const (
 var errSignedOff = errors.New("the cluster has ended the record of this process, so it is recorded anew")
 
 func (g *Gateway) setAdmission(next int32) {
+	if next != admitted {
+		g.lease.Store(nil)
+	}
 	if old := g.admission.Load(); old != deregistered {
 		g.admission.CompareAndSwap(old, next)
 	}
@@ -51,7 +54,8 @@ func (g *Gateway) awaitFirstContact() {
 //
 // Deregister first stops the streams under Watch, and then takes at most three seconds. It returns an error if
 // the cluster could not be told, which then treats the process as crashed. A FailOpen gateway with a cache file
-// keeps its record during an outage, so that it can accept tokens again after a restart.
+// keeps its record during an outage, so that it can accept tokens again after a restart. So does one that
+// serves a tenant in outage mode.
 func (g *Gateway) Deregister(ctx context.Context) error {
 	g.admission.Store(deregistered) // first, because the cluster relies on the refusals
 	select {

@@ -48,6 +48,9 @@ type Gateway struct {
 	firstContact    context.Context           // see awaitFirstContact
 	endFirstContact context.CancelFunc
 
+	lease      atomic.Pointer[outageLease] // nil unless the gateway is admitted or resuming
+	cutOffNode atomic.Pointer[string]      // the last node that answered, but could not serve a poll; nil while in sync
+
 	seeds   atomic.Pointer[[]string] // gossip addresses reported by the nodes
 	refresh refresher
 	flights flights
@@ -112,7 +115,7 @@ func New(cfg Config) (*Gateway, error) {
 		}
 	}
 	holdsAll := g.cached.Load() && first.head >= g.process.stored.Head
-	if cfg.FailMode == FailOpen && holdsAll && g.process.isResumable() {
+	if cfg.FailMode == FailOpen && holdsAll && g.process.stored.Resumable {
 		g.admission.Store(resuming)
 	}
 	g.view.Store(first)

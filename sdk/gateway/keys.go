@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
+	"time"
 
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/sdk/match"
@@ -33,6 +35,8 @@ type verifier struct {
 	keys    *verify.KeySet // nil if there is no usable key
 	jwks    []byte
 	listed  bool // comes from the key document
+
+	outageBound time.Duration // see wire.Issuer
 
 	// Only for third-party key managers.
 	reading        *verify.ClaimMapping
@@ -233,10 +237,12 @@ func (k *keyring) verifierForIssuer(s *wire.Issuer, issuers []string) (old, next
 	m := &match.Manager{Tenant: s.Tenant, Name: name, Issuers: issuers, Own: name == match.Resident, DefaultAudience: s.DefaultAudience}
 	m.Disabled = m.Own && k.off[m.Tenant]
 	old = k.findVerifier([2]string{s.Tenant, name})
-	if old != nil && old.listed && old.isUnchanged(m, s.JWKS) {
+	bound := time.Duration(min(s.OutageBound, math.MaxInt32)) * time.Second
+	isSame := old != nil && old.listed && old.isUnchanged(m, s.JWKS)
+	if isSame && old.outageBound == bound {
 		return old, old, nil
 	}
-	next = &verifier{manager: m, jwks: s.JWKS, listed: true}
+	next = &verifier{manager: m, jwks: s.JWKS, listed: true, outageBound: bound}
 	if !m.Own {
 		next.reading = &verify.ClaimMapping{ClientID: "client_id"}
 	}

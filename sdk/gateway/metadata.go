@@ -82,7 +82,7 @@ func (g *Gateway) BuildMetadata(r MetadataRequest) MetadataResponse {
 		out.Body = []byte(text + "\n")
 		return out
 	}
-	if outdated := g.checkFreshness(g.cfg.Clock.Now(), false); outdated != "" {
+	if outdated := g.checkTenantFreshness(r.Tenant, g.cfg.Clock.Now(), false); outdated != "" {
 		out.Header["Retry-After"] = "1"
 		return fail(http.StatusServiceUnavailable, newRefusal(outdated).Message)
 	}

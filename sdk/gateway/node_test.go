@@ -48,7 +48,8 @@ type fakeCluster struct {
 	members     wire.Members  // returned by every node
 	former      []string      // former issuer URLs
 	others      []wire.Issuer // issuers of other tenants
-	only        string        // tenant that the credential is for
+	outageBound uint64
+	only        string // tenant that the credential is for
 	covers      string
 	wake        chan struct{} // closed and renewed at each event
 }
@@ -253,7 +254,9 @@ func (n *fakeNode) serve(w http.ResponseWriter, r *http.Request) {
 		n.c.mu.Lock()
 		k := wire.Keys{
 			Cluster: n.c.id, Tenant: n.c.only, Covers: n.c.covers, Epoch: n.c.epoch, Head: n.headLocked(),
-			Issuers: append([]wire.Issuer{{Tenant: "default", Issuer: issuer, FormerIssuers: n.c.former, JWKS: n.c.jwks()}}, n.c.others...),
+			Issuers: append([]wire.Issuer{
+				{Tenant: "default", Issuer: issuer, FormerIssuers: n.c.former, JWKS: n.c.jwks(), OutageBound: n.c.outageBound},
+			}, n.c.others...),
 		}
 		n.c.mu.Unlock()
 		w.Header().Set("Content-Type", wire.TypeJSON)

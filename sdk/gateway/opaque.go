@@ -149,7 +149,7 @@ func (g *Gateway) queryNodes(ctx context.Context, u *resolvedRequest, m *match.M
 		path = "/t/" + u.tenant + path
 	}
 	err = errors.New("no node")
-	for _, n := range g.nodes.preferredURLs(3) {
+	for _, n := range g.introspectionNodes() {
 		if answer, err = g.client.introspectToken(ctx, n, path, form); err == nil || errors.Is(err, errInactive) {
 			return answer, err
 		}

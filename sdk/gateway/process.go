@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/json"
 	"errors"
@@ -35,7 +36,12 @@ type processFile struct {
 	Resumable bool `json:"resumable"`
 	// Head is an event number that the cache file has reached. A file below it is an older copy.
 	Head uint64 `json:"head"`
+	// These times say the same as Resumable of a fail-closed record, for the tenants in outage mode.
+	outageTimes
 }
+
+// canResume reports whether the next process may accept any token before it reaches a node.
+func (f *processFile) canResume() bool { return f.Resumable || f.FreshAt != 0 }
 
 // process keeps the ID under which the cluster knows this gateway. A restart takes over the record of its
 // predecessor, so that a crash leaves nothing behind for receipts to wait for. That is safe only if the predecessor
@@ -94,9 +100,9 @@ func (p *process) unlock() {
 
 // write stores the ID durably. It fails if another process has used the file since this one last saw it. The
 // caller must hold mu.
-func (p *process) write(id processID, resumable bool, head uint64) error {
+func (p *process) write(next processFile) error {
 	if p.path == "" {
-		p.stored.processID = id
+		p.stored.processID = next.processID
 		return nil
 	}
 	if p.file == nil {
@@ -110,13 +116,15 @@ func (p *process) write(id processID, resumable bool, head uint64) error {
 			return err
 		}
 	}
-	next := processFile{processID: id, File: p.number, Host: p.host, Resumable: resumable, Head: head}
+	next.File, next.Host = p.number, p.host
 	text, err := json.Marshal(next)
 	if err != nil {
 		return err
 	}
-	onlyHead := p.stored.processID == id && p.stored.Resumable == resumable // it may be late, so it needs no fsync
-	p.stored.Resumable = p.stored.Resumable || resumable                    // a write that fails may still reach the disk
+	// The head and the times may be late, so they need no fsync.
+	onlyHead := p.stored.processID == next.processID && p.stored.Resumable == next.Resumable && p.stored.canResume() == next.canResume()
+	p.stored.Resumable = p.stored.Resumable || next.Resumable // a write that fails may still reach the disk
+	p.stored.FreshAt = cmp.Or(p.stored.FreshAt, next.FreshAt)
 	if _, err = p.file.WriteAt(fmt.Appendf(nil, "%-511s\n", text), 0); err == nil && !onlyHead {
 		err = p.file.Sync()
 	}
@@ -134,7 +142,11 @@ func (p *process) begin(renew, resumable bool) error {
 	if renew || next.ID == "" {
 		next = processID{rand.Text(), 1}
 	}
-	err := p.write(next, resumable, p.stored.Head)
+	content := processFile{processID: next, Head: p.stored.Head}
+	if resumable {
+		content.Resumable, content.outageTimes = p.stored.Resumable, p.stored.outageTimes
+	}
+	err := p.write(content)
 	if err != nil {
 		next = processID{rand.Text(), 1}
 	}
@@ -149,7 +161,18 @@ func (p *process) allowResume(id *processID, head uint64) error {
 	if id != p.current.Load() {
 		return nil
 	}
-	return p.write(*id, true, head)
+	return p.write(processFile{processID: *id, Resumable: true, Head: head})
+}
+
+// noteLease is allowResume for a fail-closed process. Zero times forbid resuming.
+func (p *process) noteLease(id *processID, head uint64, times outageTimes) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	isCurrent := id != nil && id == p.current.Load() && *id == p.stored.processID
+	if !isCurrent || times == p.stored.outageTimes {
+		return nil
+	}
+	return p.write(processFile{processID: *id, Head: cmp.Or(head, p.stored.Head), outageTimes: times})
 }
 
 // suspend forbids resuming until a later poll has been answered. The start keeps its number, but gets a new pointer,
@@ -160,16 +183,16 @@ func (p *process) suspend() error {
 	if id := p.current.Load(); id != nil {
 		p.current.Store(new(*id))
 	}
-	if !p.stored.Resumable {
+	if !p.stored.canResume() {
 		return nil
 	}
-	return p.write(p.stored.processID, false, p.stored.Head)
+	return p.write(processFile{processID: p.stored.processID, Head: p.stored.Head})
 }
 
 func (p *process) isResumable() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.stored.Resumable
+	return p.stored.canResume()
 }
 
 // end closes the current start and returns its ID. It fails if a restart could still accept tokens under that ID,

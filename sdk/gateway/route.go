@@ -45,7 +45,7 @@ func (g *Gateway) FindRoute(upstreams map[string]*url.URL, host, path string) (R
 		}
 		return Route{}, refusal
 	}
-	if outdated := g.checkFreshness(g.cfg.Clock.Now(), false); outdated != "" {
+	if outdated := g.checkTenantFreshness("", g.cfg.Clock.Now(), false); outdated != "" {
 		return Route{}, newRefusal(outdated)
 	}
 	refusal := newRefusal(UnknownAPI)

@@ -13,9 +13,11 @@ type Status struct {
 	State    State    `json:"state"`
 	FailMode FailMode `json:"fail_mode"`
 	// Refusing is true while the gateway rejects all tokens, because it fails closed or the cluster has no record of it.
-	Refusing bool   `json:"refusing"`
-	Epoch    uint64 `json:"epoch"`
-	Head     uint64 `json:"head"`
+	Refusing bool `json:"refusing"`
+	// OutageTenants is the number of tenants that it serves in outage mode although Refusing is true.
+	OutageTenants int    `json:"outage_tenants,omitempty"`
+	Epoch         uint64 `json:"epoch"`
+	Head          uint64 `json:"head"`
 	// HeadAgeMS is the time since a node last confirmed the head, or -1 if none has. MaxStalenessMS is its
 	// limit.
 	HeadAgeMS      int64 `json:"head_age_ms"`
@@ -97,6 +99,9 @@ func (g *Gateway) Status() Status {
 	admission := g.admission.Load()
 	hasRecord := admission == admitted || admission == resuming
 	s.Refusing = s.State != Synced && g.cfg.FailMode == FailClosed || !hasRecord
+	if s.Refusing {
+		s.OutageTenants = g.countOutageTenants(now)
+	}
 	s.Node, s.Nodes = g.nodes.listStatus()
 	if p := cmp.Or(g.problem.Load(), g.saveProblem.Load()); p != nil {
 		s.Problem = *p

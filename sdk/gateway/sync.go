@@ -103,6 +103,9 @@ func (g *Gateway) Run(ctx context.Context) error {
 		g.nodes.markFailed(url, err.Error())
 		left := g.freshTimeLeft()
 		busy := busyPause(err)
+		if errors.Is(err, errUnavailable) || errors.Is(err, errBehind) {
+			g.cutOffNode.Store(&url)
+		}
 		if left > 0 {
 			busy = min(busy, left/2) // obeying a node must not make the data too old
 		}

@@ -69,6 +69,9 @@ func (g *Gateway) decideRequest(ctx context.Context, r *Request) (*entry, *Refus
 	if r.API != "" {
 		u.api = v.keys.table.API(u.tenant, r.API)
 	}
+	if outdated != "" && g.decidesInOutage(&u, v) {
+		outdated = ""
+	}
 	unknownAPI := r.API != "" && u.api == nil
 	refusal := checkTokenPresent(r)
 	needsFreshData := refusal == nil || unknownAPI // an unknown API may be new, and may have public resources

@@ -44,10 +44,21 @@ type RemoteSets struct {
 	Failed func(url string, err error)
 	// Skipped, if set, is told once about each key of a fetched set that cannot be used, for logging.
 	Skipped func(url string, key SkippedKey)
+	// Archive, if set, gets each fetched set, and is asked for one that can be neither fetched nor found in the cache.
+	Archive SetArchive
 
-	setup sync.Once
-	sets  fetchcache.Cache[fetchedSet]
-	queue *fairshare.Queue
+	setup    sync.Once
+	sets     fetchcache.Cache[fetchedSet]
+	queue    *fairshare.Queue
+	archived KeySets
+}
+
+// SetArchive keeps key sets for longer than RemoteSets does. It must be safe for concurrent use.
+type SetArchive interface {
+	// SaveSet receives the document that has just been fetched from source.
+	SaveSet(source Source, document []byte)
+	// LoadSet returns the last document of source if that may be trusted now, and otherwise nil.
+	LoadSet(source Source) []byte
 }
 
 // fetchedSet is the cache entry for one URL.
@@ -155,8 +166,19 @@ func (r *RemoteSets) findOrFetch(ctx context.Context, source Source, verifies bo
 		return fetchedSet{}, l10n.Errorf("wait for a key set: %w", err)
 	}
 	if !s.isYounger(staleKeys, now) {
-		return fetchedSet{}, ErrNoSet
+		return r.findInArchive(source)
 	}
+	return s, nil
+}
+
+func (r *RemoteSets) findInArchive(source Source) (s fetchedSet, err error) {
+	if r.Archive != nil {
+		s.document = r.Archive.LoadSet(source)
+	}
+	if s.document == nil {
+		return s, ErrNoSet
+	}
+	s.set, _ = r.archived.ParseCached(s.document) // it may have no signature key
 	return s, nil
 }
 
@@ -185,6 +207,9 @@ func (r *RemoteSets) fetchSet(ctx context.Context, source Source, s fetchedSet, 
 		for _, key := range s.skips.FindNew(parsed.Skipped) {
 			r.Skipped(source.URL, key)
 		}
+	}
+	if r.Archive != nil {
+		r.Archive.SaveSet(source, body)
 	}
 	s.document, s.set, s.fetchedAt = body, set, r.Now()
 	return s

@@ -92,6 +92,7 @@ func statusMetrics(s *gateway.Status) []prometheus.Metric {
 		metric("nodes", "Nodes that this gateway knows.", gauge, float64(len(s.Nodes))),
 		metric("nodes_failing", "Known nodes whose last request failed.", gauge, countFailing(s)),
 		metric("refusing", "1 while every token is refused (failing closed).", gauge, boolToFloat(s.Refusing)),
+		metric("outage_tenants", "Tenants that are served in outage mode while all others are refused.", gauge, float64(s.OutageTenants)),
 		metric("synced", "1 while the age of the head is within the staleness limit.", gauge, boolToFloat(s.State == gateway.Synced)),
 		metric("revocations", "Live revocations.", gauge, float64(s.Counts.Revocations)),
 		metric("keys", "Verification keys.", gauge, float64(s.Counts.Keys)),

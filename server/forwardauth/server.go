@@ -277,6 +277,8 @@ func (s *Server) handleStatus(c *fasthttp.RequestCtx) {
 func (s *Server) handleReady(c *fasthttp.RequestCtx) {
 	st := s.cfg.Status()
 	switch {
+	case st.OutageTenants > 0 && string(c.QueryArgs().Peek("allow")) == "outage":
+		writeText(c, fasthttp.StatusOK, "ready for the tenants in outage mode\n")
 	case st.State == gateway.Starting:
 		writeText(c, fasthttp.StatusServiceUnavailable, "not ready: no contact with the cluster yet\n")
 	case st.Refusing && st.HeadAgeMS <= st.MaxStalenessMS, st.Refusing && st.FailMode == gateway.FailOpen:

@@ -51,6 +51,9 @@ func listFaults() []fault {
 		{name: "deposed-leader", weight: 12, inject: (*history).deposeLeader},
 		{name: "late-heartbeat", weight: 12, inject: (*history).delayHeartbeat, needsPatient: true},
 		{name: "long-isolation", weight: 4, inject: (*history).isolateForLong},
+		{name: "bridge-outage", weight: 2, inject: (*history).bridgeOutage, alone: true},
+		{name: "outlast-outage", weight: 1, inject: (*history).outlastOutage, alone: true},
+		{name: "crash-after-receipt", weight: 1, inject: (*history).crashAfterReceipt, alone: true},
 		{name: "restore", weight: 6, inject: (*history).restoreBackup, needsExact: true},
 		{name: "cut-region", weight: 8, inject: (*history).cutRegion, needsRegions: true, alone: true},
 		{name: "dead-voter", weight: 2, inject: (*history).outwaitVoter, alone: true},
@@ -434,14 +437,22 @@ func (w *world) hasBrokenDisk() bool {
 // replaceNode removes a member. A node with a new ID and an empty folder then joins from the same address.
 func (h *history) replaceNode() {
 	n := h.victim()
-	p := n.current()
-	p.leaving.Store(true)
 	other := pick(h.dice, h.without(n))
+	h.removeNode(n, other)
+	h.replaceRemoved(n, other)
+}
+
+func (h *history) removeNode(n, other *node) {
+	n.current().leaving.Store(true)
 	h.await(n.name+" to be removed", func() bool {
 		_ = other.running().Remove(context.Background(), n.name, false) // the state tells the outcome
 		row, _ := other.running().LocalView().Node(n.name)
 		return row.GetRemoved()
 	})
+}
+
+func (h *history) replaceRemoved(n, other *node) {
+	p := n.current()
 	p.crash("removed", false)
 	<-p.buried
 	n.name = h.newName("m") // also names a new data folder

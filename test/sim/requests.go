@@ -3,6 +3,7 @@ package sim
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/hmac"
 	"crypto/sha256"
@@ -34,6 +35,8 @@ type request struct {
 	body   string
 	auth   string // the Authorization header
 	key    string // the Idempotency-Key header
+
+	timeout time.Duration // 0: requestTimeout
 }
 
 // response has status 0 if no complete response arrived.
@@ -70,7 +73,7 @@ func (w *world) exchange(n *node, q request, r *response) error {
 		return err
 	}
 	defer func() { _ = c.Close() }()
-	_ = c.SetDeadline(time.Now().Add(requestTimeout))
+	_ = c.SetDeadline(time.Now().Add(cmp.Or(q.timeout, requestTimeout)))
 	text := fmt.Appendf(nil, "%s %s HTTP/1.1\r\nHost: keyraft.test\r\nContent-Length: %d\r\n", q.method, q.path, len(q.body))
 	for _, h := range [][2]string{{"Content-Type", q.media}, {"Authorization", q.auth}, {"Idempotency-Key", q.key}} {
 		if h[1] != "" {
@@ -105,20 +108,24 @@ func clientRequest(about string, c *client, path, form string) request {
 
 // answer holds the members of all JSON responses that the simulation reads.
 type answer struct {
-	ID         string `json:"id"`
-	Complete   bool   `json:"complete"`
-	Credential string `json:"credential"`
-	Secret     string `json:"client_secret"`
-	Token      string `json:"access_token"`
-	Refresh    string `json:"refresh_token"`
-	ExpiresIn  int    `json:"expires_in"`
-	Active     bool   `json:"active"`
-	Enabled    bool   `json:"enabled"`
-	Seq        uint64 `json:"seq"`
-	Receipt    []struct {
-		Instance string `json:"instance"`
-		OK       bool   `json:"ok"`
-	} `json:"receipt"`
+	ID         string        `json:"id"`
+	Complete   bool          `json:"complete"`
+	Credential string        `json:"credential"`
+	Secret     string        `json:"client_secret"`
+	Token      string        `json:"access_token"`
+	Refresh    string        `json:"refresh_token"`
+	ExpiresIn  int           `json:"expires_in"`
+	Active     bool          `json:"active"`
+	Enabled    bool          `json:"enabled"`
+	Seq        uint64        `json:"seq"`
+	Receipt    []receiptLine `json:"receipt"`
+}
+
+type receiptLine struct {
+	Node     string `json:"node"`
+	Instance string `json:"instance"`
+	OK       bool   `json:"ok"`
+	ClosesAt int64  `json:"closes_at"`
 }
 
 func (w *world) decode(r response) (a answer) {
@@ -357,7 +364,12 @@ func (h *history) validate(e *edge, t *token) {
 
 // newAssertion signs a client assertion (RFC 7523). The client's clock is wrong by up to 20 seconds.
 func (h *history) newAssertion() *assertion {
-	c := h.model.signer
+	a := h.signAssertion(h.model.signer, issuer)
+	h.model.change(func() { h.model.assertions = append(h.model.assertions, a) })
+	return a
+}
+
+func (h *history) signAssertion(c *client, issuer string) *assertion {
 	a := &assertion{jti: h.newName("assertion-")}
 	now := time.Now().Unix() + int64(h.dice.below(41)) - 20
 	encode := base64.RawURLEncoding.EncodeToString
@@ -366,18 +378,21 @@ func (h *history) newAssertion() *assertion {
 	mac := hmac.New(sha256.New, []byte(c.secret))
 	mac.Write([]byte(signed))
 	a.text = signed + "." + encode(mac.Sum(nil))
-	h.model.change(func() { h.model.assertions = append(h.model.assertions, a) })
 	return a
+}
+
+func (a *assertion) request() request {
+	form := url.Values{
+		"grant_type": {"client_credentials"}, "client_assertion": {a.text},
+		"client_assertion_type": {"urn:ietf:params:oauth:client-assertion-type:jwt-bearer"},
+	}
+	return request{about: "use " + a.jti, method: "POST", path: "/oauth2/token", media: typeForm, body: form.Encode()}
 }
 
 // useAssertion checks that a one-time value is accepted at most once.
 func (h *history) useAssertion(n *node, a *assertion) {
 	h.model.change(func() { a.sent++ })
-	form := url.Values{
-		"grant_type": {"client_credentials"}, "client_assertion": {a.text},
-		"client_assertion_type": {"urn:ietf:params:oauth:client-assertion-type:jwt-bearer"},
-	}
-	r := h.send(n, request{about: "use " + a.jti, method: "POST", path: "/oauth2/token", media: typeForm, body: form.Encode()})
+	r := h.send(n, a.request())
 	var seen assertion
 	h.model.change(func() {
 		if r.ok() {

@@ -29,6 +29,8 @@ type Issuer struct {
 	JWKS          []byte
 	// DefaultAudience is the tenant's audience for tokens whose client names none; empty: the issuer.
 	DefaultAudience string
+	// OutageBound is the age in seconds up to which a gateway may use its data for this tenant; 0: only its own limit.
+	OutageBound uint64
 }
 
 const maxFormer = 256 // other names of one issuer
@@ -66,6 +68,9 @@ func (k *Keys) AppendJSON(dst []byte) []byte {
 		}
 		if s.DefaultAudience != "" {
 			dst = appendField(dst, "default_audience", s.DefaultAudience)
+		}
+		if s.OutageBound != 0 {
+			dst = strconv.AppendUint(append(dst, `,"outage_bound":`...), s.OutageBound, 10)
 		}
 		dst = append(dst, `,"jwks":`...)
 		dst = append(dst, s.JWKS...)
@@ -120,6 +125,7 @@ func issuerDecoder(s *Issuer) decoder {
 		"key_manager":      text(&s.KeyManager, MaxName),
 		"issuer":           text(&s.Issuer, MaxText),
 		"default_audience": text(&s.DefaultAudience, MaxData),
+		"outage_bound":     scalar(&s.OutageBound),
 		"former_issuers":   list(&s.FormerIssuers, maxFormer, func(url *string) decoder { return text(url, MaxText) }),
 		"jwks":             raw(&s.JWKS, MaxData),
 	}, "tenant", "issuer", "jwks")

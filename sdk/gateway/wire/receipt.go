@@ -29,15 +29,17 @@ type Revocation struct {
 	At         time.Time // when the revocation was requested
 }
 
-// Confirmation reports whether one gateway instance has applied a revocation.
+// Confirmation reports whether one gateway instance has applied a revocation. With the reason CutOff, it stands
+// for a node instead.
 type Confirmation struct {
+	Node     string // set only for a node
 	Gateway  string
 	Instance string
 	Head     uint64 // that it has reported
 	MS       int64  // time from Revocation.At to the acknowledgement; -1 if unacknowledged
 	OK       bool
 	FailOpen bool
-	Reason   string // why OK is false: Unconfirmed, UnsupportedKind or UnknownProcesses
+	Reason   string // why OK is false: Unconfirmed, UnsupportedKind, UnknownProcesses or CutOff
 	// ClosesAt is when an instance that has not confirmed stops accepting the token, if it stays silent. It is
 	// zero if there is no such time.
 	ClosesAt time.Time
@@ -48,6 +50,7 @@ const (
 	Unconfirmed      = "unconfirmed"
 	UnsupportedKind  = "unsupported_kind"  // it does not understand this kind of revocation
 	UnknownProcesses = "unknown_processes" // the gateway may have processes that the cluster has no record of
+	CutOff           = "cut_off"           // a node may serve the tenant in outage mode
 )
 
 // FailModeName returns "open" or "closed".
@@ -62,6 +65,7 @@ func FailModeName(open bool) string {
 func (c Confirmation) MarshalJSON() ([]byte, error) {
 	line := struct {
 		Gateway  string `json:"gateway"`
+		Node     string `json:"node,omitempty"`
 		Instance string `json:"instance,omitempty"`
 		Head     uint64 `json:"head"`
 		MS       *int64 `json:"ms"`
@@ -70,8 +74,8 @@ func (c Confirmation) MarshalJSON() ([]byte, error) {
 		Reason   string `json:"reason,omitempty"`
 		ClosesAt int64  `json:"closes_at,omitempty"`
 	}{
-		Gateway:  cmp.Or(c.Gateway, c.Instance), // a gateway with an admin token in --dev has only an instance name
-		Instance: c.Instance, Head: c.Head, OK: c.OK, FailMode: FailModeName(c.FailOpen), Reason: c.Reason,
+		Gateway: cmp.Or(c.Gateway, c.Instance), // a gateway with an admin token in --dev has only an instance name
+		Node:    c.Node, Instance: c.Instance, Head: c.Head, OK: c.OK, FailMode: FailModeName(c.FailOpen), Reason: c.Reason,
 	}
 	if c.OK {
 		line.MS = &c.MS

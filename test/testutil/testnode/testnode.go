@@ -216,6 +216,21 @@ func (n *Node) View(_ context.Context, f state.Freshness) (*state.View, error) {
 	return n.FSM.View(), nil
 }
 
+// IsCutOff reports whether both n.NoLeader and n.Unproven are set.
+func (n *Node) IsCutOff() bool { return n.NoLeader.Load() && n.Unproven.Load() }
+
+// AgedView returns the current state, and the time since the last command as its age.
+func (n *Node) AgedView(context.Context) (*state.View, time.Duration, error) {
+	v := n.FSM.View()
+	return v, n.Now().Sub(time.UnixMilli(v.Clock())), nil
+}
+
+// PersistEvents does nothing, because a test node never restarts.
+func (n *Node) PersistEvents() error { return nil }
+
+// LastConfirmed returns nil, because there are no other nodes.
+func (n *Node) LastConfirmed() map[string]time.Time { return nil }
+
 // ID returns the test node's fixed ID, "n1".
 func (n *Node) ID() string { return "n1" }
 

@@ -307,7 +307,7 @@ func printReceipt(out printer, answer json.RawMessage, waited bool, note string)
 			return err
 		}
 		if waited {
-			if err := out.printTable(revocation.Receipt, []column{
+			if err := out.printTable(slices.DeleteFunc(slices.Clone(revocation.Receipt), isNodeLine), []column{
 				{"GATEWAY", "gateway", nil}, {"INSTANCE", "instance", nil}, {"CONFIRMED", "ok", nil}, {"HEAD", "head", nil},
 				{"AFTER", "ms", formatMillis},
 			}, "no gateway can accept tokens"); err != nil {
@@ -318,10 +318,18 @@ func printReceipt(out printer, answer json.RawMessage, waited bool, note string)
 			}
 		}
 	}
+	if slices.ContainsFunc(revocation.Receipt, isNodeLine) {
+		return errors.New("revoked, but not every node has confirmed in time; 'keyraft operator members' shows their status")
+	}
 	if waited && (revocation.Complete == nil || !*revocation.Complete) {
 		return errors.New("revoked, but not every gateway has confirmed in time; 'keyraft gateway list' shows their status")
 	}
 	return nil
+}
+
+func isNodeLine(raw json.RawMessage) bool {
+	var line admin.Confirmation
+	return json.Unmarshal(raw, &line) == nil && line.Node != ""
 }
 
 // explainMissing returns a line for each gateway that a receipt misses, which says what will happen or what to do.
@@ -334,6 +342,9 @@ func explainMissing(receipt []json.RawMessage) string {
 		}
 		name := oneLine(line.Gateway + " " + line.Instance)
 		switch {
+		case line.Reason == wire.CutOff && line.ClosesAt != nil:
+			fmt.Fprintf(&text, "node %s is cut off, and may serve in outage mode without this revocation until %s\n",
+				oneLine(line.Node), time.Unix(*line.ClosesAt, 0).UTC().Format(time.RFC3339))
 		case line.ClosesAt != nil && *line.ClosesAt != 0:
 			fmt.Fprintf(&text, "%s closes at %s, unless it reaches a node\n", name, time.Unix(*line.ClosesAt, 0).UTC().Format(time.RFC3339))
 		case line.Reason == wire.UnsupportedKind:

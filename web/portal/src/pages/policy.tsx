@@ -44,7 +44,7 @@ const Form = ({ now }: { now: Tenant }) => {
   const flags = (names: readonly (keyof Tenant)[]) => Object.fromEntries(names.map((n) => [n, Boolean(now[n])]))
   const allowed = now.client_id_metadata_documents ?? 'off'
   const [documents, setDocuments] = useState<'off' | 'listed' | 'all'>(Array.isArray(allowed) ? 'listed' : allowed)
-  const form = useForm<Record<string, string | boolean>>({ client_id_metadata_documents: Array.isArray(allowed) ? allowed.join('\n') : '', redirect_schemes: (now.redirect_schemes ?? []).join(' '), ...text([...times, ...numbers, ...texts]), ...flags([...demands, ...scopes, ...others, 'disable_forgot_password']) })
+  const form = useForm<Record<string, string | boolean>>({ client_id_metadata_documents: Array.isArray(allowed) ? allowed.join('\n') : '', redirect_schemes: (now.redirect_schemes ?? []).join(' '), ...text([...times, ...numbers, ...texts, 'outage_bound']), ...flags([...demands, ...scopes, ...others, 'disable_forgot_password']) })
   const rules = useForm({ claim_rules: rulesText(now.claim_rules), access_token_claims: rulesText(now.access_token_claims) })
   const save = useAct(async () => {
     const body = Object.fromEntries(Object.entries(form.values).map(([name, v]) => [name, typeof v === 'boolean' ? v : v === '' ? null : (texts as readonly string[]).includes(name) ? v.trim() : numberOf(v)]))
@@ -66,6 +66,7 @@ const Form = ({ now }: { now: Tenant }) => {
     <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: (error) => { form.setProblem(error); rules.setProblem(error) } }) }}>
       <Stack>
         <Section title={t('policy.lifetimes')}><SimpleGrid cols={{ base: 1, sm: 2 }}>{times.map(field)}</SimpleGrid></Section>
+        <Section title={t('policy.outage')} intro={t('policy.outage_help')}><TextInput label={t('policy.outage_bound')} description={t('policy.outage_bound_help')} {...form.text('outage_bound')} /></Section>
         <Section title={t('policy.demands')}><Stack gap="sm">{demands.map(box)}</Stack></Section>
         <Section title={t('policy.scopes')}><Stack gap="sm">{scopes.map(box)}<TextInput label={t('audience.default')} description={t('audience.default_help')} placeholder={now.issuer} {...form.text('default_audience')} /></Stack></Section>
         <Section title={t('rules.title')}>

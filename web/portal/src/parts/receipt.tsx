@@ -8,19 +8,22 @@ type Revocation = components['schemas']['Revocation']
 /** Receipt shows each gateway as it confirms the revocation. */
 export const Receipt = ({ of, waiting }: { of: Revocation; waiting: boolean }) => {
   const t = useText()
-  const gateways = of.receipt ?? []
+  const gateways = (of.receipt ?? []).filter((g) => !g.node)
+  const nodes = (of.receipt ?? []).filter((g) => g.node)
+  const timeOf = (seconds = 0) => new Date(seconds * 1000).toLocaleString(document.documentElement.lang)
   const confirmed = gateways.filter((g) => g.ok).length
   const outlook = (g: (typeof gateways)[number]) => {
-    if (g.closes_at) return t('revoke.closes', { time: new Date(g.closes_at * 1000).toLocaleString(document.documentElement.lang) })
+    if (g.closes_at) return t('revoke.closes', { time: timeOf(g.closes_at) })
     return g.reason ? t(`revoke.reason.${g.reason}`) : ''
   }
   const [colour, text] = of.complete
     ? ['green', t(gateways.length ? 'revoke.complete' : 'revoke.no_gateway')]
-    : waiting ? ['blue', t('revoke.so_far', { confirmed, all: gateways.length })] : ['yellow', t('revoke.incomplete')]
+    : waiting ? ['blue', t('revoke.so_far', { confirmed, all: gateways.length })] : ['yellow', t(nodes.length ? 'revoke.reason.cut_off' : 'revoke.incomplete')]
   return (
     <Section title={t('revoke.done', { seq: of.seq })}>
       <Stack>
         <Alert role="status" color={colour} variant="light">{text}</Alert>
+        {!waiting && nodes.map((n, i) => <Text size="sm" key={i}>{t('revoke.node_closes', { node: n.node ?? '', time: timeOf(n.closes_at) })}</Text>)}
         {of.found && <Text size="sm">{t('revoke.found', { users: of.found.users, clients: of.found.clients, sessions: of.found.sessions, grants: of.found.grants })}{!of.found.complete && ` ${t('revoke.perhaps_more')}`}</Text>}
         {gateways.length > 0 && (
           <Rows rows={gateways} rowKey={(g) => `${g.gateway} ${g.instance}`} columns={[

@@ -1,0 +1,88 @@
+package fsm
+
+import (
+	"slices"
+
+	"github.com/keyraft/keyraft/fsm/state"
+)
+
+// A node in outage mode goes on with the state that it had. The rules in this file make the rest of the cluster
+// allow for that (ADR 135). None of them changes anything until a tenant sets an outage bound.
+
+// latestTime returns the Unix millisecond by which the current entry is taken to be committed. The cluster time can lag.
+func (s step) latestTime() int64 { return s.now + state.RevocationGrace*1000 }
+
+// trackOutageBound updates what follows from the outage bound of next, which replaces old. old may be nil.
+func (s step) trackOutageBound(old, next *state.Tenant) {
+	was, is := old.GetSettings().GetOutageBound(), next.GetSettings().GetOutageBound()
+	former := old.GetFormerOutage()
+	if former.GetUntil() < s.now {
+		former = nil
+	}
+	if is < was {
+		former = &state.FormerOutage{Bound: max(was, former.GetBound()), Until: max(s.latestTime()+was*1000, former.GetUntil())}
+	}
+	next.FormerOutage = former
+	longest := max(is, former.GetBound())
+	if longest == 0 {
+		return
+	}
+	// A retired signing key must stay published for the last token that a cut-off node can sign with it.
+	next.LongestLifetime = max(next.GetLongestLifetime(), longest+state.OutageLifetime)
+	if cluster, ok := s.Cluster(); ok && !cluster.GetUsesOutageMode() {
+		cluster = cloneOf(cluster)
+		cluster.UsesOutageMode = true
+		s.PutCluster(cluster)
+	}
+}
+
+// outlastOutage makes the revocation e last until the tokens have expired that a cut-off node may still issue.
+func (s step) outlastOutage(e *state.Event) {
+	t, _ := s.Tenant(e.GetTenant())
+	if reach := t.OutageReach(s.now); reach > 0 && e.GetExpiresAt() != 0 {
+		e.ExpiresAt = max(e.GetExpiresAt(), state.RevocationExpiry((s.now+reach)/1000, state.OutageLifetime))
+	}
+}
+
+// noteDeparture keeps a removed node on receipts, since it may not know of its removal. Its own record cannot do
+// that, because a new node may take its ID.
+func (s step) noteDeparture(id string) {
+	s.changeDepartures(func(all []*state.Departure) []*state.Departure {
+		return append(all, &state.Departure{Node: id, LeftBy: s.latestTime()})
+	})
+}
+
+// forgetDeparture undoes noteDeparture for a removed node that has stopped serving.
+func (s step) forgetDeparture(n *state.Node) {
+	s.changeDepartures(func(all []*state.Departure) []*state.Departure {
+		return slices.DeleteFunc(all, func(d *state.Departure) bool {
+			return d.GetNode() == n.GetId() && d.GetLeftBy() == n.GetRemovedAt()+state.RevocationGrace*1000
+		})
+	})
+}
+
+func (s step) changeDepartures(change func([]*state.Departure) []*state.Departure) {
+	cluster, _ := s.Cluster()
+	if !cluster.GetUsesOutageMode() {
+		return
+	}
+	cluster = cloneOf(cluster)
+	cluster.Departures = slices.DeleteFunc(change(cluster.GetDepartures()), func(d *state.Departure) bool {
+		return d.GetLeftBy()+state.MaxOutageBound*1000 < s.now
+	})
+	s.PutCluster(cluster)
+}
+
+// keepOutageBound treats a restore like any other change of a tenant's outage bound.
+func (r *rewrite) keepOutageBound(tenant string) {
+	restored, _ := r.Tenant(tenant)
+	old, ok := r.running.Tenant(tenant)
+	if !ok {
+		old = restored
+	}
+	if old.OutageReach(r.now) > 0 || restored.OutageReach(r.now) > 0 {
+		next := cloneOf(restored)
+		r.trackOutageBound(old, next)
+		r.PutTenant(next)
+	}
+}

@@ -1,0 +1,56 @@
+package fsm
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+)
+
+func (n *testNode) setOutageBound(bound int64) *state.Tenant {
+	old, _ := n.View().Tenant("default")
+	next := &state.Tenant{Id: "default", Settings: &state.TenantSettings{OutageBound: bound}}
+	n.must(&command.PutTenant{Tenant: next, Expect: old.GetGeneration()})
+	t, _ := n.View().Tenant("default")
+	return t
+}
+
+func TestALoweredOutageBoundCountsUntilItHasRunOut(t *testing.T) {
+	t.Parallel()
+	n := newLatestLevelNode(t)
+	n.setOutageBound(7200)
+	n.setOutageBound(60)
+	tenant := n.setOutageBound(0)
+	assert.EqualValues(t, 7_200_000, tenant.OutageReach(n.now))
+	assert.Zero(t, tenant.OutageReach(n.now+(7200+state.RevocationGrace)*1000))
+}
+
+func TestRevocationsAndKeysOutlastTheTokensOfAnOutage(t *testing.T) {
+	t.Parallel()
+	n := newLatestLevelNode(t)
+	n.setOutageBound(7200)
+	tenant := n.setOutageBound(0)
+	assert.EqualValues(t, 7200+state.OutageLifetime, state.LongestLifetime(tenant, nil), "how long a retired key stays published")
+	for kind, want := range map[string]int64{"subject": seconds(7200 + state.OutageLifetime + state.RevocationGrace), "token": seconds(600)} {
+		n.must(&command.Revoke{Tenant: "default", TargetKind: kind, Target: "x", ExpiresAt: seconds(600)})
+		row, _ := n.View().Revocation("default", "", kind, "x", 0)
+		assert.Equal(t, want, row.ExpiresAt, kind)
+	}
+}
+
+func TestADepartureOutlivesASuccessorWithTheSameID(t *testing.T) {
+	t.Parallel()
+	n := newLatestLevelNode(t)
+	n.setOutageBound(60)
+	for _, machine := range []string{"cut off", "successor"} {
+		n.now++
+		n.must(&command.PutJoinToken{Hash: digest(machine), Token: &state.JoinToken{ExpiresAt: t0 + 60_000}})
+		n.must(&command.Join{Hash: digest(machine), Node: &state.Node{Id: "n2", PublicKey: digest(machine)}})
+		n.must(&command.RemoveNode{Id: "n2"})
+	}
+	n.must(&command.RemoveNode{Id: "n2", HasStopped: true})
+	cluster, _ := n.View().Cluster()
+	assert.Len(t, cluster.GetDepartures(), 1)
+}

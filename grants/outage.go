@@ -1,0 +1,101 @@
+package grants
+
+import (
+	"context"
+	"slices"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/sdk/verify"
+	"github.com/keyraft/keyraft/tenants/outage"
+)
+
+// This file says which token requests can do without their writes in outage mode (ADR 135). Package outage decides
+// whether a request is in that mode.
+
+// confineGrant keeps logins out of outage mode. A new grant stays out until it is listed here.
+func confineGrant(ctx context.Context, grant Grant) error {
+	switch grant.Type() {
+	case oauth.GrantClientCredentials, oauth.GrantJWTBearer, oauth.GrantRefreshToken, oauth.GrantTokenExchange:
+		return nil
+	}
+	return outage.Forgo(ctx)
+}
+
+// confineDecision shortens the tokens of a request in outage mode. It keeps a request out of that mode if only a
+// write can make it safe.
+func (p *Pipeline) confineDecision(ctx context.Context, x *tokenRequest) error {
+	d, client := &x.out, x.in.Client
+	isBound := d.Authorization.GetJkt() != "" || d.Authorization.GetX5T() != ""
+	needsRotation := d.Rotated != nil && client.GetAuthMethod() == string(oauth.AuthNone) && !isBound // RFC 9700 §4.14.2
+	// An ID-JAG may come from another tenant, whose receipts do not wait for this tenant's bound.
+	hasIDJAG := slices.ContainsFunc(x.in.assertions, func(a *assertion) bool { return a.claims != nil && a.claims.IsIDJAG() })
+	// Of the exchanges, only that of a trusted issuer's token is left, which is how many workloads sign in.
+	hasOwnSource := len(d.parents) > 0 || d.IssuedTokenType != "" && d.AssertedBy == nil
+	isDelegation := hasOwnSource || hasIDJAG || d.IssuedTokenType == oauth.TypeIDJAG
+	if needsRotation || isDelegation || client.GetAccessTokenFormat() == formatOpaque {
+		return outage.Forgo(ctx)
+	}
+	if x.in.inOutage {
+		d.Until = d.limitExpiry(p.cfg.Now().Unix() + state.OutageLifetime)
+	}
+	return nil
+}
+
+// decide calls authorizeAndMint. If the request enters outage mode on the way, it starts over, so that every token
+// of that mode follows its rules.
+func (p *Pipeline) decide(
+	ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, grant Grant, req *Request, x *tokenRequest, out *Response,
+) error {
+	wasActive := outage.IsActive(ctx)
+	err := p.authorizeAndMint(ctx, v, tenant, client, grant, req, x, out)
+	hasRotated := err == nil && len(out.Refresh) > 0 // the cluster may count on the client having that token
+	if !wasActive && outage.IsActive(ctx) && !hasRotated {
+		return p.authorizeAndMint(ctx, v, tenant, client, grant, req, x, out)
+	}
+	return err
+}
+
+// commitInOutage is what remains of commitGrant in outage mode: a one-time assertion is used up on this node, and
+// the client keeps its refresh token (RFC 6749 §6), unless it repeats a rotation from before the outage.
+func (p *Pipeline) commitInOutage(ctx context.Context, x *tokenRequest, out *Response) error {
+	if r := x.out.Rotated; r != nil {
+		out.Refresh = append(out.Refresh[:0], r.current...)
+	}
+	if x.out.Use.Kind == "" {
+		return nil
+	}
+	result, err := p.cfg.Propose(ctx, x.newRedeem().Use())
+	if err != nil {
+		return err
+	}
+	if result.Reject == command.AlreadyUsed {
+		return p.refuseUsedValue(ctx, x)
+	}
+	return redeemError(result.Reject)
+}
+
+// refuseUnknownFamily returns the error for a genuine refresh token without a record. In outage mode it may come from
+// a login beyond the cut, which invalid_grant would end.
+func refuseUnknownFamily(in *Input, id string) error {
+	if _, isRevoked := in.View.IsRevoked(in.Tenant.GetId(), "", verify.KindGrant, id, 0, 0); in.inOutage && !isRevoked {
+		return outage.ErrNeedsLeader
+	}
+	return errRefresh
+}
+
+// isUncontested reports whether no other issuer can get the sub of x, so that recording its owner can wait.
+func (x *assertion) isUncontested(v *state.View) bool {
+	if x.sub != x.subject { // it is qualified by the issuer's name
+		return true
+	}
+	tenant, isReserved := x.issuer.GetTenant(), bindsSubject(x.issuer, x.subject)
+	if !isReserved && slices.ContainsFunc(v.KeyManagers(tenant), (*state.KeyManager).AllowsExchange) {
+		return false
+	}
+	return !slices.ContainsFunc(v.TrustedIssuers(tenant), func(other *state.TrustedIssuer) bool {
+		isRival := !other.GetMapToUser() && !v.ShareSubjects(tenant, other.RecordName(), x.issuer.RecordName())
+		return isRival && (!isReserved || bindsSubject(other, x.subject))
+	})
+}
