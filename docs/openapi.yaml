@@ -8316,7 +8316,7 @@ paths:
       tags: [Tenants]
       summary: Create a cluster admin token
       description: |-
-        The token allows every operation in every tenant.
+        The token allows every operation in every tenant, unless it is `backup_only`.
       security: [{adminToken: []}]
       parameters:
         - $ref: '#/components/parameters/IdempotencyKey'
@@ -9188,6 +9188,141 @@ paths:
           content:
             application/json:
               schema: {$ref: '#/components/schemas/RotatedGossip'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '409': {$ref: '#/components/responses/P409'}
+        '413': {$ref: '#/components/responses/P413'}
+        '415': {$ref: '#/components/responses/P415'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
+  /admin/v1/expiring:
+    get:
+      operationId: listExpiring
+      tags: [Keys]
+      summary: List what expires soon in the tenant, or has expired in the last week
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - {name: within, in: query, description: 'How far to look ahead, such as 90d or 12h. The default is 30 days', schema: {type: string}}
+        - $ref: '#/components/parameters/Limit'
+        - $ref: '#/components/parameters/Cursor'
+        - $ref: '#/components/parameters/Consistency'
+      responses:
+        '200':
+          description: One page of the list
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/ExpiringList'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
+  /admin/v1/cluster/expiring:
+    get:
+      operationId: listAllExpiring
+      tags: [Cluster]
+      summary: List what expires soon in all tenants and at all nodes
+      security: [{adminToken: []}]
+      parameters:
+        - {name: within, in: query, description: 'How far to look ahead, such as 90d or 12h. The default is 30 days', schema: {type: string}}
+        - $ref: '#/components/parameters/Limit'
+        - $ref: '#/components/parameters/Cursor'
+        - $ref: '#/components/parameters/Consistency'
+      responses:
+        '200':
+          description: One page of the list
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/ExpiringList'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
+  /admin/v1/cluster/log-level:
+    get:
+      operationId: getLogLevel
+      tags: [Cluster]
+      summary: Get the log level of each node
+      security: [{adminToken: []}]
+      responses:
+        '200':
+          description: The levels
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/LogLevels'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
+    put:
+      operationId: setLogLevel
+      tags: [Cluster]
+      summary: Change the log level of all nodes for a while
+      description: The default for `ttl` is one hour. The levels `debug` and `info` need no quorum.
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/LogLevelRequest'}
+      responses:
+        '200':
+          description: The levels
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/LogLevels'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '413': {$ref: '#/components/responses/P413'}
+        '415': {$ref: '#/components/responses/P415'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
+  /admin/v1/cluster/backups:
+    post:
+      operationId: confirmBackup
+      tags: [Cluster]
+      summary: Record that a snapshot was stored and verified
+      description: Only then does a downloaded snapshot count as a backup. A backup-only token is enough.
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/BackupConfirmation'}
+      responses:
+        '204':
+          description: Recorded
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
         '400': {$ref: '#/components/responses/P400'}
         '401': {$ref: '#/components/responses/P401'}
         '403': {$ref: '#/components/responses/P403'}
@@ -14514,12 +14649,73 @@ components:
         password_help_text: {type: string, maxLength: 500, description: A text that helps users with a forgotten password}
         disable_forgot_password: {type: boolean, description: Stops users from asking for a password reset mail themselves}
         access_token_signed_response_alg: {type: string}
+    Expiring:
+      type: object
+      required: [kind, id, expires_at, expired, automatic]
+      properties:
+        kind:
+          type: string
+          enum: [client_secret, client_certificate, agent, api_key, application_key, admin_token, initial_access_token,
+            signing_key, saml_key, trusted_issuer, user_store, key_manager, identity_provider, service_provider,
+            cluster_ca, node_certificate, tls_certificate, client_ca, smtp_ca]
+        tenant: {type: string}
+        id: {type: string, description: The record or the node that holds it}
+        detail: {type: string, description: 'A name, the ID of a secret, or the subject of a certificate'}
+        expires_at: {type: integer, format: int64}
+        expired: {type: boolean}
+        automatic: {type: boolean, description: Keyraft replaces it by itself}
+    ExpiringList:
+      type: object
+      required: [items]
+      properties:
+        items: {type: array, items: {$ref: '#/components/schemas/Expiring'}}
+        next_cursor: {type: string}
+        missing_nodes: {type: array, items: {type: string}, description: The nodes that did not answer}
+    LogLevelRequest:
+      type: object
+      additionalProperties: false
+      required: [level]
+      properties:
+        level: {type: string, enum: [debug, info, warn, error]}
+        ttl: {$ref: '#/components/schemas/Duration'}
+    LogLevels:
+      type: object
+      required: [nodes]
+      properties:
+        nodes:
+          type: array
+          items:
+            type: object
+            required: [node_id, level]
+            properties:
+              node_id: {type: string}
+              level: {type: string}
+              until: {type: integer, format: int64, description: When the setting log_level applies again}
+        missing_nodes: {type: array, items: {type: string}, description: The nodes that did not answer}
+    BackupConfirmation:
+      type: object
+      additionalProperties: false
+      required: [cluster_id, taken_at]
+      properties:
+        cluster_id: {type: string}
+        taken_at: {type: integer, format: int64}
+        location: {type: string, maxLength: 2048}
+        bytes: {type: integer, format: int64, minimum: 0}
+    StoredBackup:
+      type: object
+      required: [taken_at, location, bytes]
+      properties:
+        taken_at: {type: integer, format: int64}
+        location: {type: string}
+        bytes: {type: integer, format: int64}
+        node_id: {type: string, description: The leader that stored it by schedule}
     TenantTokenRequest:
       type: object
       additionalProperties: false
       properties:
         name: {type: string, maxLength: 100, description: A name that describes the token's purpose}
         ttl: {$ref: '#/components/schemas/Duration'}
+        backup_only: {type: boolean, description: The token may only take backups. Not for the tokens of a tenant}
     TenantToken:
       type: object
       required: [id, name, created_at]
@@ -14528,6 +14724,7 @@ components:
         name: {type: string}
         created_at: {type: integer, format: int64}
         expires_at: {type: integer, format: int64, description: Omitted if the token never expires}
+        backup_only: {type: boolean, description: The token may only take backups. Not for the tokens of a tenant}
     TenantTokenMade:
       type: object
       required: [id, name, token, created_at]
@@ -14537,6 +14734,7 @@ components:
         token: {type: string, format: password}
         created_at: {type: integer, format: int64}
         expires_at: {type: integer, format: int64, description: Omitted if the token never expires}
+        backup_only: {type: boolean, description: The token may only take backups. Not for the tokens of a tenant}
     TenantTokenList:
       type: object
       required: [items]
@@ -14617,6 +14815,7 @@ components:
         critical_regions: {type: array, items: {type: string}, description: 'Each region whose loss would end the quorum, given the voters that answer now. Omitted if no voter has a region, or if the leader does not answer'}
         cluster_id: {type: string}
         version: {type: string}
+        last_backup: {$ref: '#/components/schemas/StoredBackup'}
         queued_writes: {type: integer}
         clock_ms: {type: integer, format: int64}
         last_contact_ms: {type: integer, format: int64, description: 'Milliseconds since the last contact with the leader. 0 on the leader, -1 if there was no contact yet'}

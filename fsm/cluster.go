@@ -325,6 +325,25 @@ func (s step) putAdminToken(c *command.PutAdminToken) (command.Result, error) {
 	return command.Result{}, nil
 }
 
+// recordBackup notes a stored backup. An older one replaces the newest only if that lies in the future, as it
+// does after the clock was set back.
+func (s step) recordBackup(c *command.RecordBackup) (command.Result, error) {
+	old, ok := s.Cluster()
+	b := c.GetBackup()
+	if !ok || b.GetTakenAt() <= 0 {
+		return reject(command.Invalid)
+	}
+	next := cloneOf(old)
+	if newest := old.GetLastBackup().GetTakenAt(); b.GetTakenAt()/1000 >= newest/1000 || newest > s.now { // callers give seconds
+		next.LastBackup = b
+	}
+	if b.GetNode() != "" {
+		next.LastScheduledBackup = b
+	}
+	s.PutCluster(next)
+	return command.Result{}, nil
+}
+
 // expireLimit limits the rows that one Expire command processes, so that it does not stall Apply.
 const expireLimit = 4096
 

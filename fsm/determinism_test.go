@@ -116,7 +116,10 @@ func (d commandGen) command() command.Command {
 	case 21:
 		return d.gateway(id)
 	case 22:
-		return &command.PutAdminToken{Hash: digest(id), Token: &state.AdminToken{Id: id}}
+		if d.flag("backup") {
+			return &command.RecordBackup{Backup: &state.StoredBackup{TakenAt: 1000 * int64(d.smallNumber()), Node: d.pick("node", "", id)}}
+		}
+		return &command.PutAdminToken{Hash: digest(id), Token: &state.AdminToken{Id: id, BackupOnly: d.flag("backup only")}}
 	case 33, 34, 35, 36:
 		return d.login(tenant)
 	case 24, 25, 26:

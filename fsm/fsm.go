@@ -330,6 +330,8 @@ func (s step) run(c command.Command) (command.Result, error) {
 		return s.reportLostHistory(c)
 	case *command.PutAdminToken:
 		return s.putAdminToken(c)
+	case *command.RecordBackup:
+		return s.recordBackup(c)
 	case *command.Expire:
 		return s.expireRows(c)
 	case *command.PutUser:

@@ -118,6 +118,8 @@ func goldenCases() []goldenCase {
 		{name: "delete_gateway", after: "bootstrap put_gateway", make: &command.DeleteGateway{Id: "edge-1"}},
 		{name: "put_admin_token", after: "bootstrap", make: &command.PutAdminToken{Hash: digest("operator"),
 			Token: &state.AdminToken{Id: "op", Tenant: "default", CreatedAt: t0, ExpiresAt: t0 + 1}}},
+		{name: "record_backup", after: "bootstrap put_shared_gateway level_for_instances",
+			make: &command.RecordBackup{Backup: &state.StoredBackup{TakenAt: t0, Location: "/backups/a.snap", Bytes: 7, Node: "n1"}}},
 		{name: "put_user", after: "bootstrap", make: &command.PutUser{User: testUser("u1", "alice")}},
 		{name: "disable_user", after: "bootstrap put_client put_user redeem", make: &command.PutUser{Expect: 3, RevokeUntil: seconds(7200),
 			User: &state.User{Tenant: "default", Id: "u1", Username: "Alice", Key: "alicia", Disabled: true}}},

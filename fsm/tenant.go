@@ -323,7 +323,7 @@ func (s step) deleteOperatorToken(id string) (command.Result, error) {
 		case t.GetTenant() != "":
 		case t.GetId() == id:
 			hash, found = h, true
-		case t.GetExpiresAt() == 0:
+		case t.GetExpiresAt() == 0 && !t.GetBackupOnly():
 			others++
 		}
 	})

@@ -52,9 +52,10 @@ type Config struct {
 	// it hangs too, for example on a dead disk. OnFatal must not block.
 	OnFatal func()
 
-	log     *slog.Logger
-	heldLog *heldLog    // nil unless the log waits for the welcome lines
-	signers signers.Set // started by New
+	log      *slog.Logger
+	logLevel *logLevel
+	heldLog  *heldLog    // nil unless the log waits for the welcome lines
+	signers  signers.Set // started by New
 	// admitPasswordCheck refuses logins while the disk is full. It is nil without a real node.
 	admitPasswordCheck func() error
 	peerTicket         string // see peerproof.Question.Ticket
@@ -73,6 +74,8 @@ type Process struct {
 	Terminal bool
 	// OnStart, if set, runs in the background once the data is loaded. It must return when ctx is done.
 	OnStart func(ctx context.Context)
+	// Reload applies to RunNode and RunGateway.
+	Reload Reload
 }
 
 // LoadConfig returns a validated Config. The keys of flags are the flag names of
@@ -91,7 +94,8 @@ func (c *Config) setDefaults() {
 		c.RSAKeys = tokens.GenerateRSAKey
 	}
 	if c.log == nil {
-		c.log = newLogger(c.LogFormat, c.LogLevel, c.Stderr)
+		c.logLevel = newLogLevel(c.LogLevel)
+		c.log = newLogger(c.LogFormat, c.logLevel, c.Stderr)
 	}
 }
 

@@ -42,7 +42,9 @@ type gatewayListener struct {
 // cluster.
 func RunGateway(ctx context.Context, cfg config.Gateway, process Process) error {
 	process.setDefaults()
-	log := newLogger(cfg.LogFormat, cfg.LogLevel, process.Stderr)
+	level := newLogLevel(cfg.LogLevel)
+	log := newLogger(cfg.LogFormat, level, process.Stderr)
+	defer process.Reload.watch(level, log)()
 	service := export.Service{Name: "keyraft-gateway", Version: process.Version, Instance: cfg.Name, Region: cfg.Region}
 	tracer, stopTracing := export.Start(service, log)
 	defer stopTracing()

@@ -20,7 +20,7 @@ func (s *Server) listWarnings() []string {
 	if err := s.checkIssuer(); err != nil {
 		warnings = append(warnings, err.Error())
 	}
-	for _, err := range []error{s.node.CheckSpace(), s.checkSealFile(), s.checkHistory(), s.checkOutage()} {
+	for _, err := range []error{s.node.CheckSpace(), s.checkSealFile(), s.checkHistory(), s.checkOutage(), s.checkBackups()} {
 		if err != nil {
 			warnings = append(warnings, err.Error())
 		}

@@ -39,6 +39,7 @@ func (s *Server) leaderJobs() []cluster.Job {
 			return s.services.DeviceSweeper.Run(ctx, time.Now())
 		}),
 		job("audit-index", time.Second, func(ctx context.Context) error { return s.services.indexer.Run(ctx) }),
+		job("backup", s.backupCheckInterval(), s.runBackups),
 		job("audit-retention", 10*time.Minute, func(ctx context.Context) error { return s.services.trimmer.Run(ctx) }),
 		job("key-manager-keys", time.Second, func(ctx context.Context) error { return s.services.managerKeys.Run(ctx) }),
 		job("deleted-tenants", time.Second, func(ctx context.Context) error {
@@ -65,6 +66,8 @@ func (s *Server) topicHandlers() map[string]cluster.Topic {
 	}
 	topics := map[string]cluster.Topic{
 		topicSettings:           s.answerSettings,
+		topicLogLevel:           s.answerLogLevel,
+		topicCertificates:       lazy(func() cluster.Topic { return s.answerCertificates }),
 		topicMetrics:            lazy(func() cluster.Topic { return s.localCounters }),
 		topicActivity:           lazy(func() cluster.Topic { return s.services.answerActivity }),
 		gatewayapi.TopicPollers: lazy(func() cluster.Topic { return s.services.pollers.HandleQuery }),

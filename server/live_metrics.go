@@ -77,15 +77,20 @@ func histogramTimes(h *dto.Histogram) adminapi.Histogram {
 
 // collectCounters returns the counters of all nodes by node id. It omits nodes that do not respond in time.
 func (s *Server) collectCounters(ctx context.Context) map[string]adminapi.NodeMetrics {
-	ctx, cancel := context.WithTimeout(ctx, countersTimeout)
+	return askEveryNode[adminapi.NodeMetrics](ctx, s.node, countersTimeout, topicMetrics, nil)
+}
+
+// askEveryNode returns the JSON answers of all nodes by node id. It omits nodes that do not respond in time.
+func askEveryNode[T any](ctx context.Context, nodes askedNodes, timeout time.Duration, topic string, question []byte) map[string]T {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	all := map[string]adminapi.NodeMetrics{}
+	all := map[string]T{}
 	var mu sync.Mutex
 	var wg sync.WaitGroup
-	for _, id := range s.node.NodeIDs() {
+	for _, id := range nodes.NodeIDs() {
 		wg.Go(func() {
-			body, err := s.node.Ask(ctx, id, topicMetrics, nil)
-			var c adminapi.NodeMetrics
+			body, err := nodes.Ask(ctx, id, topic, question)
+			var c T
 			if err != nil || json.Unmarshal(body, &c) != nil {
 				return
 			}

@@ -8,10 +8,8 @@ import (
 
 // newLogger returns a text or JSON logger that redacts attributes with known secret names, such as
 // "password".
-func newLogger(format, level string, to io.Writer) *slog.Logger {
-	var at slog.Level
-	_ = at.UnmarshalText([]byte(level)) // validated when the configuration was loaded
-	o := &slog.HandlerOptions{Level: at, ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
+func newLogger(format string, level slog.Leveler, to io.Writer) *slog.Logger {
+	o := &slog.HandlerOptions{Level: level, ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
 		switch strings.ToLower(a.Key) {
 		case "authorization", "client_secret", "password", "code", "assertion", "client_assertion", "token", "access_token",
 			"refresh_token", "admin_token", "join_token", "credential", "cookie", "secret", "seal_key", "gossip_key":

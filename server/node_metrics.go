@@ -65,18 +65,22 @@ func (c certificateMetrics) Collect(to chan<- prometheus.Metric) {
 	}
 }
 
+// servedCertificate returns a listener's current certificate, or nil.
+func servedCertificate(conf *tls.Config) (cert *tls.Certificate) {
+	switch {
+	case conf == nil:
+	case conf.GetCertificate != nil:
+		cert, _ = conf.GetCertificate(nil) // nil on error
+	case len(conf.Certificates) > 0:
+		cert = &conf.Certificates[0]
+	}
+	return cert
+}
+
 // listenerExpires returns a function that reports the expiry time of the listener's current certificate.
 func listenerExpires(conf *tls.Config) func() time.Time {
 	return func() time.Time {
-		if conf == nil {
-			return time.Time{}
-		}
-		var cert *tls.Certificate
-		if conf.GetCertificate != nil {
-			cert, _ = conf.GetCertificate(nil) // nil on error
-		} else if len(conf.Certificates) > 0 {
-			cert = &conf.Certificates[0]
-		}
+		cert := servedCertificate(conf)
 		if cert == nil || len(cert.Certificate) == 0 {
 			return time.Time{}
 		}

@@ -16,13 +16,15 @@ func RunNode(ctx context.Context, cfg Config) error {
 	if runtime.GOOS == "windows" { // Windows cannot sync a folder, so a power failure could lose a vote
 		return errors.New("a node does not run on Windows; run it on Linux or macOS, or in WSL. The gateway and all other commands work here")
 	}
+	defer cfg.holdLog()()
+	cfg.setDefaults()
+	defer cfg.Reload.watch(cfg.logLevel, cfg.log)()
 	if err := cfg.chooseFirstStart(ctx); err != nil {
 		if ctx.Err() != nil {
 			return nil // stopped while it waited for its peers
 		}
 		return err
 	}
-	defer cfg.holdLog()()
 	for {
 		s, err := New(ctx, cfg)
 		if err != nil {

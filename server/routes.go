@@ -197,7 +197,8 @@ func (s *Server) checkSigningKey() error {
 func (s *Server) clusterOperations() adminapi.Cluster {
 	n := s.node
 	return adminapi.Cluster{
-		Status: n.Status, Warnings: s.listWarnings, Members: n.ListMembers, Remove: n.Remove, Promote: n.PromoteNode, Transfer: n.TransferLeader,
+		Status: s.statusWithBackup, Certificates: s.collectCertificates, LogLevels: s.exchangeLogLevels,
+		Warnings: s.listWarnings, Members: n.ListMembers, Remove: n.Remove, Promote: n.PromoteNode, Transfer: n.TransferLeader,
 		JoinToken: n.JoinToken, Checksum: n.FSM().Checksum, Restore: n.Restore, GatewayGossipKey: n.GatewayGossipKey,
 		Backup: func(ctx context.Context, w io.Writer) error {
 			_, err := n.Backup(ctx, w)

@@ -24,6 +24,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/keyraft/keyraft/cluster"
+	"github.com/keyraft/keyraft/cluster/backup"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
@@ -80,6 +81,7 @@ type Server struct {
 	routes    []httpapi.Route
 	http      *httpapi.Server
 	rows      *tableRows
+	backups   *backup.Schedule // nil without backup.to
 	ids       *sharedIDs
 	settings  *settingsCheck
 	rivals    *rivals
@@ -146,6 +148,7 @@ func (s *Server) buildServices() (err error) {
 	if s.services, err = Assemble(s.node, s.cfg); err != nil {
 		return err
 	}
+	s.buildBackups()
 	close(s.assembled)
 	s.ids = &sharedIDs{view: s.node.LocalView, log: s.log}
 	s.settings = &settingsCheck{own: sharedSettings(&s.cfg.Config), nodes: s.node, log: s.log}

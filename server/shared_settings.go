@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -44,6 +45,9 @@ func sharedSettings(c *config.Config) map[string]string {
 		"smtp":                    describeSMTP(c.SMTP),
 		"issuer_token_files":      "[" + strings.Join(slices.Sorted(slices.Values(c.IssuerTokenFiles)), ", ") + "]",
 		"outbound_allow":          "[" + strings.Join(slices.Sorted(slices.Values(c.OutboundAllow)), " ") + "]",
+		"backup.to":               cmp.Or(c.Backup.To, "unset"),
+		"backup.every":            c.Backup.Every.String(),
+		"backup.keep":             strconv.Itoa(c.Backup.Keep),
 	}
 }
 

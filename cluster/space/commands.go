@@ -21,6 +21,8 @@ func worstLevelFor(c command.Command) Level {
 		return Full
 	case *command.AppendAudit: // a backup and a membership change begin with an audit row
 		return Full
+	case *command.RecordBackup: // without it, the schedule would repeat the backup
+		return Full
 	case *command.Consume: // a client with private_key_jwt needs this write to revoke a token or to get a JWT
 		return lowIf(c.GetValueKind() == clientAssertionKind)
 	case *command.UseClient: // a self-registered client needs this write now and then to get a JWT

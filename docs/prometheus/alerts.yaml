@@ -256,15 +256,12 @@ groups:
           runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftCertificateExpires.md
 
       - alert: KeyraftNoBackup
-        # The alert applies only to clusters with at least 50 hours of data.
-        expr: |
-          sum by (cluster, job) (increase(keyraft_backups_total{result="ok"}[50h])) == 0
-            and count by (cluster, job) (keyraft_backups_total offset 50h)
-        for: 1h
+        expr: min by (cluster, job) (keyraft_backup_age_seconds) > 2 * max by (cluster, job) (keyraft_backup_interval_seconds)
+        for: 30m
         labels: {severity: warning}
         annotations:
-          summary: "Keyraft cluster {{ $labels.cluster }} has not been backed up for two days"
-          description: "No node has completed a backup in the last 50 hours."
+          summary: "Keyraft cluster {{ $labels.cluster }} has no recent backup"
+          description: "No backup was stored and verified for {{ $value | humanizeDuration }}."
           runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftNoBackup.md
 
   - name: keyraft-gateways

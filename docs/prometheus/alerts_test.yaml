@@ -35,7 +35,8 @@ tests:
       - {series: 'keyraft_log_since_snapshot_bytes{job="keyraft", instance="n1"}', values: '60e6x240'}
       - {series: 'keyraft_store_disk_bytes{job="keyraft", instance="n1"}', values: '1e9x240'}
       - {series: 'keyraft_certificate_expiry_timestamp_seconds{job="keyraft", instance="n1", certificate="node"}', values: '5184000x240'}
-      - {series: 'keyraft_backups_total{job="keyraft", instance="n1", result="ok"}', values: '0x240'}
+      - {series: 'keyraft_backup_age_seconds{job="keyraft", instance="n1"}', values: '0+15x240'}
+      - {series: 'keyraft_backup_interval_seconds{job="keyraft", instance="n1"}', values: '86400x240'}
       - {series: 'process_start_time_seconds{job="keyraft", instance="n1"}', values: '100x120 1900x119'}
       - {series: 'keyraft_gateway_refusing{job="keyraft-gateway", instance="g1"}', values: '0x240'}
       - {series: 'keyraft_gateway_head_age_seconds{job="keyraft-gateway", instance="g1"}', values: '0.3x240'}

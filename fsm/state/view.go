@@ -286,8 +286,17 @@ func (v *View) GatewayByCredential(hash [32]byte) (*Gateway, bool) {
 	return v.Gateway(id)
 }
 
-// AdminToken returns the operator's token with that hash.
+// AdminToken returns the operator's token with that hash. It hides backup-only tokens, so that no caller can
+// mistake one for an operator's.
 func (v *View) AdminToken(hash [32]byte) (*AdminToken, bool) {
+	if t, ok := v.AdminOrBackupToken(hash); ok && !t.GetBackupOnly() {
+		return t, true
+	}
+	return nil, false
+}
+
+// AdminOrBackupToken is like AdminToken, but also finds a token that may only take backups.
+func (v *View) AdminOrBackupToken(hash [32]byte) (*AdminToken, bool) {
 	return getRecord[*AdminToken](v, storage.Key(tableAdminTokens, string(hash[:])))
 }
 

@@ -36,6 +36,8 @@ type Caller struct {
 	Operator bool            // true for an admin token
 	Token    *tokens.Subject // the access token's subject; nil for an admin token
 	User     *state.User     // the user that the access token was issued for, or nil
+
+	backupOnly bool
 }
 
 // HasScope reports whether the caller's access token has scope and the client is still allowed it. Only
@@ -46,6 +48,9 @@ func (c *Caller) HasScope(scope string) bool {
 
 // toPrincipal converts the caller to the principal that package authz checks.
 func (c *Caller) toPrincipal(now time.Time) authz.Principal {
+	if c.backupOnly {
+		return authz.Principal{Power: authz.Backup}
+	}
 	p := authz.Principal{Power: authz.Read, Tenant: c.Tenant}
 	if c.Operator || c.HasScope(oauth.ScopeAdmin) || c.HasScope(oauth.ScopeCluster) {
 		p.Power |= authz.Applications | authz.Tenant
@@ -87,19 +92,28 @@ func (f *Authenticator) WithCaller(ctx context.Context, c *fasthttp.RequestCtx, 
 	return audit.WithOrigin(ctx, origin)
 }
 
-// Authenticator identifies the callers of the management APIs. All fields are required.
+// Authenticator identifies the callers of the management APIs. All fields but the last are required.
 type Authenticator struct {
 	Shared       *tokens.ClusterKeys
 	Introspector *tokens.Introspector
 	Proofs       *tokens.DPoPVerifier
 	Now          func() time.Time
+	// AdmitBackupTokens also accepts the tokens that may only take backups.
+	AdmitBackupTokens bool
 }
 
-// LookupAdminToken returns the stored record of an admin token, or nil if the token is unknown or expired.
+// LookupAdminToken returns the stored record of an admin token, or nil if the token is unknown, expired or
+// only for backups.
 func (f *Authenticator) LookupAdminToken(v *state.View, token string) (*state.AdminToken, error) {
+	return f.lookupToken(v, token, v.AdminToken)
+}
+
+func (f *Authenticator) lookupToken(
+	v *state.View, token string, byHash func([32]byte) (*state.AdminToken, bool),
+) (*state.AdminToken, error) {
 	var found *state.AdminToken
 	err := f.Shared.ForEachVersion(v, tokens.KeyHash, func(_ uint32, key *seal.Key) bool {
-		t, ok := v.AdminToken(seal.Hash(key, []byte(token)))
+		t, ok := byHash(seal.Hash(key, []byte(token)))
 		if ok && (t.GetExpiresAt() == 0 || max(f.Now().UnixMilli(), v.Clock()) < t.GetExpiresAt()) {
 			found = t
 		}
@@ -139,12 +153,18 @@ func (f *Authenticator) RecheckCaller(v *state.View, presented *tokens.Presented
 func (f *Authenticator) resolveCaller(
 	v *state.View, presented *tokens.Presented, prove func(*tokens.Subject) error, scopes ...string,
 ) (*Caller, error) {
-	t, err := f.LookupAdminToken(v, presented.Token)
+	t, err := f.lookupToken(v, presented.Token, v.AdminOrBackupToken)
 	if err != nil {
 		return nil, err
 	}
 	if t != nil && !strings.EqualFold(presented.Scheme, "DPoP") { // admin tokens are never DPoP-bound
-		return &Caller{Kind: verify.PrincipalOperator, ID: "token " + t.GetId(), Tenant: t.GetTenant(), Operator: true}, nil
+		limited := t.GetBackupOnly()
+		if limited && !f.AdmitBackupTokens {
+			return nil, oauth.InsufficientScope.With("this token may only take backups; use another admin token")
+		}
+		return &Caller{
+			Kind: verify.PrincipalOperator, ID: "token " + t.GetId(), Tenant: t.GetTenant(), Operator: !limited, backupOnly: limited,
+		}, nil
 	}
 	s, err := f.Introspector.SubjectOf(v, presented.Token)
 	if err != nil || s == nil {

@@ -117,6 +117,10 @@ type Cluster struct {
 	Restore func(ctx context.Context, r io.Reader, how member.RestoreOptions) (member.RestoreResult, error)
 	// Metrics returns each node's counters by node ID. It omits nodes that do not respond.
 	Metrics func(ctx context.Context) map[string]NodeMetrics
+	// Certificates returns the certificates that each node holds, in the same way.
+	Certificates func(ctx context.Context) map[string][]Expiring
+	// LogLevels sends change to each node, and returns the resulting levels in the same way.
+	LogLevels func(ctx context.Context, change LogLevelChange) map[string]LogLevel
 	// RotateGossipKey gives a pool ("nodes" or "gateways") a new key.
 	RotateGossipKey  func(ctx context.Context, pool string) error
 	GatewayGossipKey func() ([]byte, error)
@@ -160,7 +164,7 @@ func (d *Deps) check() error {
 		return errors.New("adminapi: WriteTimeout is negative; leave it 0 for its default")
 	}
 	c := &d.Cluster
-	if validation.AnyNil(c.Status, c.Members, c.Remove, c.Promote, c.Transfer, c.JoinToken, c.Checksum,
+	if validation.AnyNil(c.Status, c.Members, c.Remove, c.Promote, c.Transfer, c.JoinToken, c.Checksum, c.Certificates, c.LogLevels,
 		c.Backup, c.Restore, c.RotateGossipKey, c.Metrics, c.GatewayGossipKey, c.ResetClock, c.RotateCA) {
 		return errors.New("adminapi: every field of Deps.Cluster is required")
 	}
@@ -201,6 +205,7 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 		a.pendingChangeEndpoints(), a.realmEndpoints(), a.providerEndpoints(), a.applicationEndpoints(), a.samlKeyEndpoints(),
 		a.crossAppEndpoints(),
 		a.ownershipEndpoints(),
+		a.expiringEndpoints(),
 		a.mailEndpoints(),
 		a.clusterEndpoints(), a.clusterKeyEndpoints(), a.snapshotEndpoints(),
 		a.agentEndpoints(),

@@ -66,7 +66,7 @@ func GuardCluster(c Cluster, propose command.Propose) Cluster {
 		return c.RotateCA(ctx)
 	}
 	out.Backup = func(ctx context.Context, w io.Writer) error {
-		if err := begin(ctx, authz.Snapshots); err != nil {
+		if err := begin(ctx, authz.Backups); err != nil {
 			return err
 		}
 		return c.Backup(ctx, w)

@@ -33,6 +33,7 @@ type endpoint struct {
 	idempotent   bool          // its commands use the request's Idempotency-Key
 	password     bool          // also accepts the token as a Basic auth password
 	apiScope     bool          // the scope oauth.ScopeAPIs is sufficient
+	backupToken  bool          // a backup-only token is sufficient
 	revokes      bool          // see httpapi.Route.Revokes
 	serve        func(r *request) error
 }
@@ -93,7 +94,7 @@ func (a *api) serve(e *endpoint, r *request) error {
 	if r.view, err = access.AwaitView(r.ctx, a.View, freshness); err != nil {
 		return err
 	}
-	if r.caller, err = a.authenticateCaller(r, presented, freshness.IsLinearizable(), e.acceptedScopes()...); err != nil {
+	if r.caller, err = a.authenticateCaller(r, presented, freshness.IsLinearizable(), e); err != nil {
 		return err
 	}
 	callers := a.newAuthenticator()

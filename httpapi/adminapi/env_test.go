@@ -117,6 +117,9 @@ func (w *testEnv) recordClusterCall(call string) error {
 // fakeCluster returns a single-node cluster that records its calls.
 func (w *testEnv) fakeCluster() adminapi.Cluster {
 	return adminapi.Cluster{
+		Certificates: func(context.Context) map[string][]adminapi.Expiring { return nil },
+		LogLevels:    func(context.Context, adminapi.LogLevelChange) map[string]adminapi.LogLevel { return nil },
+
 		Status: w.Status,
 		Members: func(context.Context) ([]member.Node, error) {
 			return []member.Node{

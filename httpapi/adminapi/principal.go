@@ -15,8 +15,10 @@ func (a *api) newAuthenticator() access.Authenticator {
 
 // authenticateCaller identifies the caller from the presented token. If the token is unknown, it retries with
 // the cluster's latest state. Set fresh to skip the retry when r.view is already up to date.
-func (a *api) authenticateCaller(r *request, presented *tokens.Presented, fresh bool, scopes ...string) (*access.Caller, error) {
+func (a *api) authenticateCaller(r *request, presented *tokens.Presented, fresh bool, e *endpoint) (*access.Caller, error) {
+	scopes := e.acceptedScopes()
 	callers := a.newAuthenticator()
+	callers.AdmitBackupTokens = e.backupToken
 	caller, err := callers.AuthenticateCaller(r.ctx, r.RequestCtx, r.view, presented, scopes...)
 	if caller != nil || err != nil {
 		return caller, err

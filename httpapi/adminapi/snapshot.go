@@ -10,6 +10,8 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/net/member"
@@ -29,7 +31,8 @@ const (
 
 func (a *api) snapshotEndpoints() []endpoint {
 	return []endpoint{
-		{method: "GET", path: clusterPath + "/snapshot", stream: true, timeout: snapshotTimeout, serve: a.saveSnapshot},
+		{method: "GET", path: clusterPath + "/snapshot", stream: true, timeout: snapshotTimeout, backupToken: true, serve: a.saveSnapshot},
+		{method: "POST", path: clusterPath + "/backups", backupToken: true, serve: a.confirmBackup},
 		{
 			method: "POST", path: clusterPath + "/snapshot", stream: true, timeout: snapshotTimeout,
 			query: []string{"foreign", "keep_refresh", "exact", "dry_run"}, serve: a.restoreSnapshot,
@@ -45,7 +48,7 @@ func (a *api) saveSnapshot(r *request) error {
 	if r.IsHead() {
 		return nil
 	}
-	if err := authz.CheckEffects(r.ctx, authz.Snapshots); err != nil { // check first, so that a denial is not listed as a failed backup
+	if err := authz.CheckEffects(r.ctx, authz.Backups); err != nil { // check first, so that a denial is not listed as a failed backup
 		return err
 	}
 	saving := a.Backups.beginTransfer("save", 0, a.Now())
@@ -64,6 +67,34 @@ func (a *api) saveSnapshot(r *request) error {
 		saving.recordResult(err, 0, a.Now())
 		return err
 	})
+}
+
+// confirmBackup records that the caller has stored and verified a snapshot. A download alone proves neither.
+func (a *api) confirmBackup(r *request) error {
+	var in struct {
+		Cluster  string `json:"cluster_id"`
+		TakenAt  int64  `json:"taken_at"`
+		Location string `json:"location"`
+		Bytes    int64  `json:"bytes"`
+	}
+	if err := httpapi.DecodeJSON(r.RequestCtx, &in); err != nil {
+		return err
+	}
+	if err := authz.CheckEffects(r.ctx, authz.Backups); err != nil {
+		return err
+	}
+	switch cluster, _ := r.view.Cluster(); {
+	case in.TakenAt <= 0 || in.TakenAt > a.Now().Add(time.Minute).Unix():
+		return invalidField("taken_at", "must be the time of the snapshot in Unix seconds, and not in the future")
+	case len(in.Location) > 2048:
+		return invalidField("location", "may have at most 2048 bytes")
+	case in.Bytes < 0:
+		return invalidField("bytes", "must not be negative")
+	case in.Cluster != cluster.GetId():
+		return conflictError("other_cluster", "cluster_id", "the snapshot belongs to another cluster; confirm it there")
+	}
+	stored := &state.StoredBackup{TakenAt: in.TakenAt * 1000, Location: in.Location, Bytes: in.Bytes}
+	return httpapi.NoContentOr(r.RequestCtx, a.Propose.Commit(r.ctx, &command.RecordBackup{Backup: stored}))
 }
 
 var errEmptyStream = l10n.NewError("there is nothing to write")

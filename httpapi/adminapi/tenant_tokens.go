@@ -17,15 +17,19 @@ import (
 
 // tenantTokenLine is the JSON form of an admin token. Token is set only in the create response.
 type tenantTokenLine struct {
-	ID        string `json:"id"`
-	Name      string `json:"name"`
-	Token     string `json:"token,omitempty"`
-	CreatedAt int64  `json:"created_at"`
-	ExpiresAt int64  `json:"expires_at,omitempty"` // omitted if the token never expires
+	ID         string `json:"id"`
+	Name       string `json:"name"`
+	Token      string `json:"token,omitempty"`
+	CreatedAt  int64  `json:"created_at"`
+	ExpiresAt  int64  `json:"expires_at,omitempty"` // omitted if the token never expires
+	BackupOnly bool   `json:"backup_only,omitempty"`
 }
 
 func tenantTokenOf(t *state.AdminToken) tenantTokenLine {
-	return tenantTokenLine{ID: t.GetId(), Name: t.GetName(), CreatedAt: toSeconds(t.GetCreatedAt()), ExpiresAt: toSeconds(t.GetExpiresAt())}
+	return tenantTokenLine{
+		ID: t.GetId(), Name: t.GetName(), CreatedAt: toSeconds(t.GetCreatedAt()), ExpiresAt: toSeconds(t.GetExpiresAt()),
+		BackupOnly: t.GetBackupOnly(),
+	}
 }
 
 // pathTenant returns the tenant in the {id} path segment. It fails if the tenant does not exist or is being
@@ -45,8 +49,9 @@ func (r *request) pathTenant() (*state.Tenant, error) {
 // Only its keyed hash is stored.
 func (a *api) createTenantToken(r *request) error {
 	var in struct {
-		Name string          `json:"name"`
-		TTL  json.RawMessage `json:"ttl"` // if omitted, the token never expires
+		Name       string          `json:"name"`
+		TTL        json.RawMessage `json:"ttl"` // if omitted, the token never expires
+		BackupOnly bool            `json:"backup_only"`
 	}
 	if err := r.decodeOptional(&in); err != nil {
 		return err
@@ -65,12 +70,16 @@ func (a *api) createTenantToken(r *request) error {
 	if err != nil {
 		return err
 	}
+	if in.BackupOnly && tenant != "" {
+		return invalidField("backup_only", "a backup holds all tenants; create a token of the cluster instead")
+	}
 	token, err := a.deriveSecret(r.ctx, r.view, "admin token of "+tenant)
 	if err != nil {
 		return err
 	}
 	now := a.Now()
 	row := &state.AdminToken{Id: hex.EncodeToString(token.hash[:6]), Tenant: tenant, Name: in.Name, CreatedAt: now.UnixMilli()}
+	row.BackupOnly = in.BackupOnly
 	if ttl > 0 {
 		row.ExpiresAt = now.Add(ttl).UnixMilli()
 	}
@@ -88,7 +97,7 @@ func (a *api) createTenantToken(r *request) error {
 	if err := a.refreshView(r); err != nil { // return only a token that is actually stored
 		return err
 	}
-	stored, ok := r.view.AdminToken(token.hash)
+	stored, ok := r.view.AdminOrBackupToken(token.hash)
 	if !ok {
 		return conflictError("gone", "Idempotency-Key", "the admin token created with this key no longer exists; create one with a new key")
 	}

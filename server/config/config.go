@@ -50,7 +50,7 @@ type Config struct {
 	AdminTokenFile string `key:"admin_token_file" help:"File with the cluster's first admin token. If the file does not exist, the node generates an admin token and writes it there (mode 0600). Without admin_token_file, the first node prints the admin token once."`
 
 	LogFormat string `key:"log_format" default:"text" oneof:"text json" help:"Format of the log on standard error."`
-	LogLevel  string `key:"log_level" default:"info" oneof:"debug info warn error" help:"Minimum level of logged messages."`
+	LogLevel  string `key:"log_level" default:"info" oneof:"debug info warn error" help:"Minimum level of logged messages. A change in the configuration file needs no restart."`
 
 	AuditRetention  time.Duration `key:"audit_retention" default:"9600h" help:"How long audit log entries are kept. The value 0 keeps audit log entries forever."`
 	StalenessBound  time.Duration `key:"staleness_bound" default:"5s" min:"1s" max:"24h" help:"How long this node may keep issuing tokens after the leader last confirmed that the node's data is current."`
@@ -72,6 +72,7 @@ type Config struct {
 	TLS     ServerTLS `key:"tls" help:"These settings configure the API's TLS certificate and the use of client certificates."`
 	Proxy   Proxy     `key:"proxy" help:"These settings describe the proxies that terminate TLS in front of Keyraft's API."`
 	Seal    Seal      `key:"seal" help:"Source of the sealing key, which encrypts keys and secrets at rest. Set at most one of key_file, key_env and key_exec. By default, the first node generates a sealing key in its data folder, and joining nodes get the key from the cluster."`
+	Backup  Backup    `key:"backup" help:"Backups by schedule. The leader stores them, so give every node the same settings. See docs/operate/back-up.md."`
 	NTLM    NTLM      `key:"ntlm" help:"NTLM logins (grant_type=iwa:ntlm). NTLM is weak and off by default; prefer Kerberos."`
 	SMTP    SMTP      `key:"smtp" help:"The mail server for password resets, invitations, address verification and alerts. Give every node the same settings. See docs/guides/users/mail.md."`
 	Tokens  Tokens    `key:"tokens" help:"These token settings apply to every client that does not have its own."`
@@ -233,6 +234,6 @@ type Gateway struct {
 	TrustedHops         int      `key:"trusted_hops" default:"1" min:"1" max:"16" help:"Number of your proxies that each add an address to client_address_header. The gateway counts this many entries from the right."`
 
 	LogFormat       string        `key:"log_format" default:"text" oneof:"text json" help:"Format of the log on standard error."`
-	LogLevel        string        `key:"log_level" default:"info" oneof:"debug info warn error" help:"Minimum level of logged messages."`
+	LogLevel        string        `key:"log_level" default:"info" oneof:"debug info warn error" help:"Minimum level of logged messages. A change in the configuration file needs no restart."`
 	ShutdownTimeout time.Duration `key:"shutdown_timeout" default:"15s" min:"1s" max:"10m" help:"Time that the gateway has after SIGTERM to finish its requests. The reverse proxy then ends open responses with an error."`
 }

@@ -103,6 +103,7 @@ func (c Config) Validate() error {
 	c.validateProxy(k)
 	c.validateNTLM(k)
 	c.SMTP.validate(k)
+	c.Backup.validate(k)
 	c.validateSeal(k)
 	c.validateTimes(k)
 	if c.Storage.FullSpace > c.Storage.LowSpace {

@@ -46,6 +46,8 @@ const (
 	Keys
 	// Notify lets a key manager's server report the tokens that it has revoked.
 	Notify
+	// Backup allows taking backups, and nothing else.
+	Backup
 )
 
 // RecentLogin is how long after a login a user may make sensitive changes, in seconds.
@@ -149,7 +151,7 @@ func (p Principal) checkEffects(effects Effect, tenant string) error {
 		rule := rules[effect]
 		switch {
 		case rule.power&p.Power != 0:
-		case rule.power == Cluster:
+		case rule.power&^Backup == Cluster:
 			denied = errCluster
 		default:
 			denied = errPower

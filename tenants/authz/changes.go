@@ -391,6 +391,8 @@ func clusterChange(view func() *state.View, c command.Command) change {
 		return change{"", Tenants}
 	case *command.PutAdminToken, *command.PutTenantToken, *command.DeleteTenantToken:
 		return change{"", AdminTokens}
+	case *command.RecordBackup:
+		return change{"", Backups}
 	case *command.PutGateway, *command.DeleteGateway, *command.WriteOffGatewayInstance:
 		return change{"", Gateways}
 	case *command.PutJoinToken, *command.Join, *command.PutNode, *command.RemoveNode, *command.Bootstrap,

@@ -51,8 +51,10 @@ const (
 	ClusterKeys
 	// Members changes the members of the cluster, their leader, or who may join.
 	Members
-	// Snapshots saves or restores the whole state, with all its secrets.
+	// Snapshots restores the whole state.
 	Snapshots
+	// Backups saves the whole state with its sealed secrets, or records that it was stored.
+	Backups
 
 	afterLast
 )
@@ -66,7 +68,7 @@ type rule struct {
 const (
 	administrators = Tenant | Cluster
 	developers     = Applications | administrators
-	everybody      = Read | Protocol | Notify | Keys | APIs | developers
+	everybody      = Read | Protocol | Notify | Backup | Keys | APIs | developers
 )
 
 // rules says which privileges a caller needs for each kind of change. Nobody may make one that has no rule.
@@ -94,4 +96,5 @@ var rules = map[Effect]rule{
 	ClusterKeys:     {power: Cluster, login: true},
 	Members:         {power: Cluster, login: true},
 	Snapshots:       {power: Cluster, login: true},
+	Backups:         {power: Cluster | Backup, login: true},
 }

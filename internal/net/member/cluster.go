@@ -23,10 +23,19 @@ type Status struct {
 	LastContact int64    `json:"last_contact_ms"`
 	Chain       string   `json:"chain"` // hex hash; equal on all nodes at the same applied index (I4)
 
-	Region        string   `json:"region,omitempty"`
-	LeaderRegions []string `json:"leader_regions,omitempty"`
+	Region        string        `json:"region,omitempty"`
+	LeaderRegions []string      `json:"leader_regions,omitempty"`
+	LastBackup    *StoredBackup `json:"last_backup,omitempty"` // set only for the admin API
 
 	*Quorum // set only by the admin API, and only if the leader answers
+}
+
+// StoredBackup describes a backup that was stored and verified.
+type StoredBackup struct {
+	TakenAt  int64  `json:"taken_at"` // Unix seconds
+	Location string `json:"location"`
+	Bytes    int64  `json:"bytes"`
+	Node     string `json:"node_id,omitempty"` // the leader that stored it by schedule
 }
 
 // Node describes one cluster member in the member list.

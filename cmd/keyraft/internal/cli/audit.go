@@ -10,6 +10,7 @@ import (
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
 	"github.com/keyraft/keyraft/sdk/admin"
+	"github.com/keyraft/keyraft/storage"
 	"github.com/keyraft/keyraft/tenants/audit"
 )
 
@@ -81,7 +82,7 @@ func newAuditExportCommand(c console, dial dialer) *cobra.Command {
 			if len(args) == 0 {
 				return fill(c.Out)
 			}
-			return writeFileAtomic(args[0], func(f *os.File) error { return fill(f) })
+			return storage.FillFile(args[0], func(f *os.File) error { return fill(f) })
 		}),
 	}
 	addAuditFilters(cmd)

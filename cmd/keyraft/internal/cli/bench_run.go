@@ -12,6 +12,7 @@ import (
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
 	"github.com/keyraft/keyraft/internal/loadgen"
+	"github.com/keyraft/keyraft/storage"
 )
 
 // run runs the benchmark, prints the results and writes the optional report.
@@ -31,7 +32,7 @@ func (r *benchRun) run(ctx context.Context) error {
 		return err
 	}
 	if r.report != "" {
-		err := writeFileAtomic(r.report, func(f *os.File) error {
+		err := storage.FillFile(r.report, func(f *os.File) error {
 			return errors.Join(r.buildReport(result, begun).Write(f), f.Chmod(0o644)) // the page contains no secret
 		})
 		if err != nil {

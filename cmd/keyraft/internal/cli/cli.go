@@ -57,6 +57,7 @@ type console struct {
 	Progress     progress.Pace // when the progress line is printed; the zero value means never
 	RetryTimeout time.Duration // how long to retry while the cluster returns 503
 	Version      string        // from the linker; if empty, the version of the module applies
+	Reload       server.Reload // set by the commands that run a node or a gateway
 }
 
 func (c console) startProgress(what string, total int64) *progress.Line {

@@ -395,6 +395,7 @@ func (a *api) list(ctx context.Context, op admin.Operation, limit int) ([]json.R
 			return items[:limit], nil
 		}
 		if next == "" {
+			a.warnOfMissingNodes(answer)
 			return items, nil
 		}
 		if seen[next] {

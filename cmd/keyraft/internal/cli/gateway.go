@@ -22,7 +22,7 @@ func newGatewayCommand(io console, dial dialer, d deps) *cobra.Command {
 is itself the reverse proxy of an API or an MCP server. It receives revocations automatically.
 
 Every setting is available as a flag, a KEYRAFT_GATEWAY_... variable and a key in the YAML
-file.`,
+file. SIGHUP reloads log_level.`,
 		Example: `  keyraft gateway register edge1 --credential-out edge1.credential
   keyraft gateway --nodes http://127.0.0.1:9763 --credential-file edge1.credential --listen 127.0.0.1:9768
   keyraft gateway --nodes http://127.0.0.1:9763 --credential-file edge1.credential --proxy-listen 127.0.0.1:8080 --upstream orders=http://127.0.0.1:3000`,
@@ -40,6 +40,7 @@ file.`,
 		if d.RunGateway == nil {
 			return errors.New("this build has no gateway; use a released binary")
 		}
+		io.Reload = reloadOnHangup(settings.configSources(io), origins, config.LoadGateway)
 		return origins.Locate(d.RunGateway(cmd.Context(), cfg, origins, io))
 	}
 	children := []*cobra.Command{

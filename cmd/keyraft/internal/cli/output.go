@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/sdk/admin"
 )
 
 // addOutput adds the --output flag to a command and its subcommands.
@@ -80,6 +81,11 @@ func (p printer) printObject(answer json.RawMessage) error {
 	var b strings.Builder
 	t := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	for _, m := range members {
+		var last admin.StoredBackup
+		if m.name == "last_backup" && json.Unmarshal(m.value, &last) == nil {
+			_, _ = fmt.Fprintf(t, "last_backup\t%s  %s\n", formatUnixTime(fmt.Append(nil, last.TakenAt)), oneLine(last.Location+" "+last.NodeID))
+			continue
+		}
 		var warnings []json.RawMessage
 		if m.name == "warnings" && json.Unmarshal(m.value, &warnings) == nil && len(warnings) > 0 {
 			for _, w := range warnings { // sentences need a line each

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/storage"
 )
 
 // newSnapshotRescueCommand builds the command that creates a snapshot from one node's data folder after a
@@ -58,7 +59,7 @@ func rescueInto(c console, d deps, dir, path string) (found any, err error) {
 		return nil, fmt.Errorf("create a folder next to %s: %w", path, err)
 	}
 	defer func() { _ = os.RemoveAll(scratch) }() // a copy
-	err = writeFileAtomic(path, func(f *os.File) error {
+	err = storage.FillFile(path, func(f *os.File) error {
 		pr := c.startProgress("reading "+dir, 0)
 		found, err = d.RescueSnapshot(dir, scratch, f)
 		pr.Stop()

@@ -3,10 +3,14 @@ package cli
 import (
 	"context"
 	"errors"
+	"os"
+	"os/signal"
 	"strings"
+	"syscall"
 
 	"github.com/spf13/cobra"
 
+	"github.com/keyraft/keyraft/server"
 	"github.com/keyraft/keyraft/server/config"
 )
 
@@ -34,7 +38,7 @@ func addSettings(cmd *cobra.Command, fields []config.Field, configEnv string) *s
 			flag.NoOptDefVal = "true"
 		}
 		switch f.Section() {
-		case "", "tls", "seal":
+		case "", "tls", "seal", "backup":
 		default:
 			flag.Hidden = true
 		}
@@ -49,6 +53,18 @@ func (s *settingFlags) configSources(io console) config.Sources {
 		file, _ = io.Env(s.env)
 	}
 	return config.Sources{File: file, Env: io.Env, Flags: s.given}
+}
+
+// reloadOnHangup makes SIGHUP reload the settings. From now on, that signal no longer ends the process.
+func reloadOnHangup[C any](
+	from config.Sources, started config.Settings, load func(config.Sources) (C, config.Settings, error),
+) server.Reload {
+	hangup := make(chan os.Signal, 1)
+	signal.Notify(hangup, syscall.SIGHUP)
+	return server.Reload{Signal: hangup, File: from.File, Started: started, Load: func() (config.Settings, error) {
+		_, settings, err := load(from)
+		return settings, err
+	}}
 }
 
 // settingFlag is the command-line flag (a pflag.Value) for one configuration setting.
@@ -87,7 +103,7 @@ func newServerCommand(io console, runServer func(context.Context, config.Config,
 		Use:   "server",
 		Short: "Run a node",
 		Long: `Run a cluster node. On SIGTERM or SIGINT, the node drains requests, transfers leadership and
-exits with code 0. A second signal stops it immediately.
+exits with code 0. A second signal stops it immediately. SIGHUP reloads log_level.
 
 Every setting is available as a flag, a KEYRAFT_... variable and a key in the YAML file, in
 this order of precedence. Rarely used flags (tokens, keys, limits, storage, raft) are not
@@ -106,6 +122,7 @@ listed here: see 'keyraft config example' or docs/reference/configuration.md.`,
 		if runServer == nil {
 			return errors.New("this build has no server; use a released binary")
 		}
+		io.Reload = reloadOnHangup(settings.configSources(io), origins, config.Load)
 		return origins.Locate(runServer(cmd.Context(), cfg, origins, io))
 	}
 	return cmd

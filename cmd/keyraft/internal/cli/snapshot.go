@@ -8,17 +8,12 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/keyraft/keyraft/cmd/keyraft/internal/progress"
-	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
 	"github.com/keyraft/keyraft/internal/net/member"
 	"github.com/keyraft/keyraft/sdk/admin"
-	"github.com/keyraft/keyraft/storage"
 )
 
 // snapshotInspector is the type of deps.InspectSnapshot.
@@ -26,82 +21,6 @@ type snapshotInspector = func(io.Reader) (any, error)
 
 // errNoInspect is returned if this build cannot read snapshots.
 var errNoInspect = errors.New("this build can't read snapshots; use a released binary")
-
-func newSnapshotSaveCommand(dial dialer, inspect snapshotInspector) *cobra.Command {
-	return &cobra.Command{
-		Use:   "save FILE",
-		Short: "Save a verified snapshot of the cluster to a file",
-		Long: `Save a snapshot of the cluster to a file with mode 0600. The file appears only after the
-snapshot has been verified, so it is always complete. The keys in a snapshot are sealed: you
-need the cluster's sealing key to restore it.`,
-		Example: "  keyraft operator snapshot save cluster-$(date +%F).snap",
-		Args:    requireArgs("FILE"),
-		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
-			size, err := api.saveSnapshot(cmd.Context(), args[0], inspect)
-			if err != nil {
-				return err
-			}
-			if api.out.json {
-				return api.out.value(map[string]any{"file": args[0], "bytes": size})
-			}
-			return api.out.write(fmt.Sprintf("saved %s (%s)\nA restore on other machines also needs the cluster's sealing key (seal.key_file, or seal.key in the data folder).\nThe file does not contain that key. Keep a copy of the key in a separate place.\n", args[0], progress.FormatBytes(size)))
-		}),
-	}
-}
-
-// saveSnapshot downloads a snapshot to a temporary file, verifies it with inspect, and renames it to path.
-func (a *api) saveSnapshot(ctx context.Context, path string, inspect snapshotInspector) (size int64, err error) {
-	if inspect == nil {
-		return 0, errNoInspect
-	}
-	resp, err := a.openStream(ctx, admin.SaveSnapshot(), nil, -1)
-	if err != nil {
-		return 0, err
-	}
-	defer resp.release()
-	pr := a.io.startProgress("saving "+path, resp.ContentLength)
-	err = writeFileAtomic(path, func(f *os.File) error {
-		size, err = io.Copy(f, pr.WrapReader(resp.Body, resp.alive))
-		pr.Stop()
-		if err != nil {
-			return fmt.Errorf("save %s: the stream was interrupted after %s (%w); nothing was kept, try again", path, progress.FormatBytes(size), err)
-		}
-		if _, err := f.Seek(0, io.SeekStart); err != nil {
-			return fmt.Errorf("read %s again: %w", path, err)
-		}
-		if err := verifySnapshot(a.io, f, path, size, inspect); err != nil {
-			return fmt.Errorf("%s sent an incomplete or invalid snapshot (%w); nothing was kept, try again", a.node, err)
-		}
-		return nil
-	})
-	return size, err
-}
-
-// writeFileAtomic creates a file with mode 0600. fill writes a temporary file, which is renamed to path on
-// success.
-func writeFileAtomic(path string, fill func(f *os.File) error) error {
-	f, err := os.CreateTemp(filepath.Dir(path), ".keyraft-snapshot-*")
-	if err != nil {
-		return fmt.Errorf("create a file next to %s: %w", path, err)
-	}
-	defer func() {
-		_ = f.Close()           // already closed on success
-		_ = os.Remove(f.Name()) // already renamed on success
-	}()
-	if err := fill(f); err != nil {
-		return err
-	}
-	if err := f.Sync(); err != nil {
-		return fmt.Errorf("write %s: %w", path, err)
-	}
-	if err := f.Close(); err != nil {
-		return fmt.Errorf("write %s: %w", path, err)
-	}
-	if err := os.Rename(f.Name(), path); err != nil {
-		return fmt.Errorf("write %s: %w", path, err)
-	}
-	return storage.SyncDir(filepath.Dir(path))
-}
 
 // verifySnapshot validates the snapshot in r by passing it to inspect, and shows a progress indicator. path
 // and size are the file name and byte count for that indicator.
@@ -120,6 +39,7 @@ func newSnapshotRestoreCommand(dial dialer, inspect snapshotInspector) *cobra.Co
 		Short: "Restore the cluster from a snapshot",
 		Long: `Restore the cluster from a snapshot. The file is verified locally and again by the node, and
 then all nodes apply it atomically. The leader first saves a safety backup in its data folder.
+FILE may also be s3://BUCKET/PATH/NAME.snap, or - for standard input.
 
 What was created since the snapshot is lost, but what was withdrawn stays withdrawn: newer
 secrets, passwords and restrictions are kept, and deleted users, clients and issuers come back
@@ -146,16 +66,12 @@ func (a *api) restoreSnapshot(
 	if inspect == nil {
 		return errNoInspect
 	}
-	f, err := os.Open(path)
+	f, release, err := openSnapshotFile(ctx, a.io, path)
 	if err != nil {
-		return usage.Errorf("%v; name a snapshot file", err)
+		return err
 	}
-	defer func() { _ = f.Close() }() // only read
-	info, err := f.Stat()
-	if err != nil {
-		return fmt.Errorf("read %s: %w", path, err)
-	}
-	size := info.Size()
+	defer release()
+	size := f.Size()
 	if err := verifySnapshot(a.io, f, path, size, inspect); err != nil {
 		return fmt.Errorf("%s can't be restored: %w; nothing was sent, use another file", path, err)
 	}
@@ -310,9 +226,9 @@ func newSnapshotInspectCommand(c console, inspect snapshotInspector) *cobra.Comm
 			if inspect == nil {
 				return errNoInspect
 			}
-			f, err := os.Open(args[0])
+			f, err := openSnapshot(cmd.Context(), c, args[0])
 			if err != nil {
-				return usage.Errorf("%v; name a snapshot file", err)
+				return err
 			}
 			defer func() { _ = f.Close() }() // only read
 			pr := c.startProgress("reading "+args[0], 0)

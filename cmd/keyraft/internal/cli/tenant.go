@@ -266,7 +266,7 @@ func newTenantTokenCommand(c console, dial dialer) *cobra.Command {
 // newOperatorTokenCommand builds "keyraft operator admin-token", which manages cluster-wide admin tokens.
 func newOperatorTokenCommand(c console, dial dialer) *cobra.Command {
 	return adminTokens{
-		use: "admin-token", path: "operator admin-token", short: "Manage admin tokens with full access to the cluster",
+		use: "admin-token", path: "operator admin-token", short: "Manage the admin tokens of the whole cluster",
 	}.buildCommand(c, dial)
 }
 
@@ -284,11 +284,15 @@ func (t adminTokens) buildCommand(c console, dial dialer) *cobra.Command {
 
 func (t adminTokens) create(dial dialer, example string) *cobra.Command {
 	var name, ttl string
+	var backupOnly bool
 	cmd := &cobra.Command{
 		Use: strings.Join(append([]string{"create"}, t.tenantArg...), " "), Short: "Create an admin token; it is shown only once",
 		Example: example + " create" + t.example + " --name CI --ttl 720h", Args: requireArgs(t.tenantArg...),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			body := admin.TenantTokenRequest{Name: name}
+			if backupOnly {
+				body.BackupOnly = &backupOnly
+			}
 			if ttl != "" {
 				body.TTL = ttl
 			}
@@ -301,10 +305,19 @@ func (t adminTokens) create(dial dialer, example string) *cobra.Command {
 	}
 	cmd.Flags().StringVar(&name, "name", "", "name that describes the token's purpose (name)")
 	cmd.Flags().StringVar(&ttl, "ttl", "", "lifetime, such as 720h; by default the token never expires (ttl)")
+	if t.tenantArg == nil {
+		cmd.Flags().BoolVar(&backupOnly, "backup-only", false, "let the token take backups and do nothing else (backup_only)")
+	}
 	return cmd
 }
 
 func (t adminTokens) list(dial dialer, example string) *cobra.Command {
+	columns := []column{
+		{"ID", "id", nil}, {"NAME", "name", nil}, {"CREATED", "created_at", formatUnixTime}, {"EXPIRES", "expires_at", formatUnixTime},
+	}
+	if t.tenantArg == nil {
+		columns = append(columns, column{"BACKUP ONLY", "backup_only", nil})
+	}
 	return &cobra.Command{
 		Use:     strings.Join(append([]string{"list"}, t.tenantArg...), " "),
 		Short:   "List admin tokens, without the tokens themselves",
@@ -315,9 +328,7 @@ func (t adminTokens) list(dial dialer, example string) *cobra.Command {
 				return admin.ListTenantTokens(args[0], nil)
 			}
 			return admin.ListOperatorTokens(nil)
-		}, []column{
-			{"ID", "id", nil}, {"NAME", "name", nil}, {"CREATED", "created_at", formatUnixTime}, {"EXPIRES", "expires_at", formatUnixTime},
-		}, "no admin tokens"),
+		}, columns, "no admin tokens"),
 	}
 }
 

@@ -36,6 +36,7 @@ func defaultDeps(onStart func(context.Context), prepareNode func(*server.Config)
 func newProcess(io console, onStart func(context.Context)) server.Process {
 	return server.Process{
 		Version: io.readVersion().Version, Stdout: io.Out, Stderr: io.Err, Environ: io.Environ, Terminal: io.Terminal, OnStart: onStart,
+		Reload: io.Reload,
 	}
 }
 

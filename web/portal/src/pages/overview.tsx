@@ -2,6 +2,7 @@ import { Card, Group, SimpleGrid, Text, Title } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import { Link } from 'wouter'
 import { call } from '../api/client'
+import { Expiring } from '../parts/expiring'
 import { Page, State } from '../parts/parts'
 import { QuorumWarning } from '../parts/quorum'
 import { useRights } from '../parts/session'
@@ -38,6 +39,7 @@ const Overview = () => {
   return (
     <Page title={t('overview.title')} intro={t(first.length ? 'overview.intro' : 'overview.nothing')}>
       <QuorumWarning status={status.data} link />
+      {rights.admin && <Expiring cluster={rights.cluster} />}
       {first.length > 0 && <Title order={2} size="h4">{t('overview.first')}</Title>}
       <SimpleGrid cols={{ base: 1, sm: 2 }}>{first.map((s, i) => <One key={s.to} of={s} number={i + 1} />)}</SimpleGrid>
       {later.length > 0 && <Title order={2} size="h4">{t('overview.later')}</Title>}

@@ -1,4 +1,4 @@
-import { Button, NativeSelect, Stack, Switch, TextInput } from '@mantine/core'
+import { Button, NativeSelect, Stack, Switch, Text, TextInput } from '@mantine/core'
 import { useQuery, useQueryClient } from '@tanstack/react-query'
 import { useContext, useState } from 'react'
 import { useLocation } from 'wouter'
@@ -10,7 +10,7 @@ import { SessionContext } from './session'
 
 // list fetches a tenant's admin tokens, or the cluster's admin tokens if id is undefined.
 const list = (id: string | undefined, query: { cursor?: string }, signal: AbortSignal) => (id ? call('get', '/admin/v1/tenants/{id}/admin-tokens', { path: { id }, query, signal }) : call('get', '/admin/v1/admin-tokens', { query, signal }))
-const make = (id: string | undefined, body: { name: string; ttl?: number }) => (id ? call('post', '/admin/v1/tenants/{id}/admin-tokens', { path: { id }, body }) : call('post', '/admin/v1/admin-tokens', { body }))
+const make = (id: string | undefined, body: { name: string; ttl?: number; backup_only?: boolean }) => (id ? call('post', '/admin/v1/tenants/{id}/admin-tokens', { path: { id }, body }) : call('post', '/admin/v1/admin-tokens', { body }))
 const remove = (id: string | undefined, token: string) => (id ? call('delete', '/admin/v1/tenants/{id}/admin-tokens/{token}', { path: { id, token } }) : call('delete', '/admin/v1/admin-tokens/{token}', { path: { token } }))
 
 const lists = ['admin-tokens'] as const
@@ -24,7 +24,7 @@ export const AdminTokens = ({ tenant }: { tenant?: string }) => {
   return (
     <Section title={t('tokens.title')} intro={t(tenant ? 'tokens.help' : 'tokens.cluster_help')} actions={<Button size="xs" variant="light" onClick={() => setMaking(true)}>{t('tokens.new')}</Button>}>
       <Listing of={[...lists, tenant]} ask={({ cursor }, signal) => list(tenant, { cursor }, signal)} rowKey={(x) => x.id} empty={t('tokens.empty')} columns={[
-        { head: t('common.name'), cell: (x) => x.name || x.id },
+        { head: t('common.name'), cell: (x) => <>{x.name || x.id}{x.backup_only && <Text size="xs" c="dimmed">{t('tokens.backup_only')}</Text>}</> },
         { head: t('common.created'), cell: (x) => moment(t, x.created_at) },
         { head: t('registration.ends'), cell: (x) => (x.expires_at ? moment(t, x.expires_at) : t('common.never')) },
         { head: `!${t('common.actions')}`, end: true, cell: (x) => <Danger subtle label={t('common.delete')} title={x.name || x.id} text={t('tokens.delete_help')} act={() => remove(tenant, x.id)} changes={lists} /> },
@@ -59,9 +59,9 @@ const ByAccount = () => {
 
 const New = ({ tenant, onClose, done }: { tenant?: string; onClose: () => void; done: (token: string) => void }) => {
   const t = useText()
-  const form = useForm({ name: '', days: '365' })
+  const form = useForm({ name: '', days: '365', backup_only: false })
   const v = form.values
-  const create = useAct(() => make(tenant, { name: v.name, ttl: Number(v.days) * 86_400 || undefined }), lists, (x) => {
+  const create = useAct(() => make(tenant, { name: v.name, ttl: Number(v.days) * 86_400 || undefined, backup_only: v.backup_only || undefined }), lists, (x) => {
     onClose()
     done(x.token)
   })
@@ -72,6 +72,7 @@ const New = ({ tenant, onClose, done }: { tenant?: string; onClose: () => void; 
         <Stack>
           <TextInput label={t('tokens.for')} description={t('tokens.for_help')} required data-autofocus {...form.text('name')} />
           <NativeSelect label={t('registration.ttl')} data={[...lives.map((n) => ({ value: String(n), label: days.format(n) })), { value: '0', label: t('tokens.for_ever') }]} value={v.days} onChange={(e) => form.set('days', e.currentTarget.value)} />
+          {!tenant && <Switch label={t('tokens.backup_only')} checked={v.backup_only} onChange={(e) => form.set('backup_only', e.currentTarget.checked)} />}
           <Submit error={form.rest} busy={create.isPending} label={t('common.create')} />
         </Stack>
       </form>
