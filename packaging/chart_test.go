@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 
@@ -63,6 +65,9 @@ func TestChart(t *testing.T) {
 	const chart = "helm/keyraft"
 	schemas := loadKubernetesSchema(t)
 	validate := func(object map[string]any) error {
+		if object["kind"] == "ServiceMonitor" { // not in Kubernetes' schema; see TestChartSelectsEachKindOfPod
+			return nil
+		}
 		version := strings.NewReplacer("networking.k8s.io", "networking", "/", ".").Replace(object["apiVersion"].(string))
 		if version == "v1" {
 			version = "core.v1"
@@ -101,6 +106,15 @@ func TestChart(t *testing.T) {
 
 	wantText(t, plain, "items: [{ key: join-secret, path: join-secret }]", "join_secret_file: /etc/keyraft/secret/join-secret")
 
+	wantText(t, plain, `"/readyz?allow=outage"`, "key: seal-key")
+	external := mustRender("--set", "seal.keyFile=/vault/key,backup.to=/backups,backup.existingClaim=nfs")
+	wantText(t, external, "key_file: /vault/key", `claimName: "nfs"`, `mountPath: "/backups"`)
+	if strings.Contains(external, "SEALING_KEY") {
+		t.Error("with external sealing, the pods still need the key in the Secret")
+	}
+	wantText(t, mustRender("--values", "testdata/all-values.yaml"), "keep: 0", "timing: wan", "region: eu", `value: "us"`,
+		`secretRef: { name: "aws" }`, "port: 9770", "- login-keyraft-nonvoter-1.login-keyraft-nodes.", "replacement: keyraft-gateway }")
+
 	podTemplate := func(manifests string) string {
 		_, template, _ := strings.Cut(manifests, "\n  template:")
 		return template
@@ -108,7 +122,10 @@ func TestChart(t *testing.T) {
 	if podTemplate(mustRender("--set", "replicas=5")) != podTemplate(plain) {
 		t.Error("adding nodes restarts the existing pods")
 	}
-	if podTemplate(mustRender("--set", "config.log_level=debug")) == podTemplate(plain) {
+	if podTemplate(mustRender("--set", "config.log_level=debug")) != podTemplate(plain) {
+		t.Error("a changed log level restarts the pods")
+	}
+	if podTemplate(mustRender("--set", "config.write_timeout=9s")) == podTemplate(plain) {
 		t.Error("a changed setting does not restart the pods")
 	}
 	for value, want := range map[string]string{
@@ -118,9 +135,62 @@ func TestChart(t *testing.T) {
 		"replica=5":             "replica",
 		"replicas=0":            "replicas",
 		"config.bootstrap=true": "remove config.bootstrap",
+		"timing=fast":           "timing",
+		"backup.to=/backups":    "set backup.existingClaim",
+		"gateways.enabled=true": "set gateways.existingSecret",
+
+		"seal.keyFile=/a,seal.keyExec={/b}": "set only one",
 	} {
 		if _, err := render(chart, "--set", value); err == nil || !strings.Contains(strings.SplitN(err.Error(), "\n", 2)[1], want) {
 			t.Errorf("--set %s: got %v, want an error with %q", value, err, want)
 		}
+	}
+}
+
+func TestChartSelectsEachKindOfPod(t *testing.T) {
+	needPrograms(t, "helm")
+	manifests, err := render("helm/keyraft", "--values", "testdata/all-values.yaml", "--set", "fullnameOverride=k")
+	check(t, err)
+	type metadata struct {
+		Name   string
+		Labels map[string]any
+	}
+	objects := decodeAll[struct {
+		Kind     string
+		Metadata metadata
+		Spec     struct {
+			Selector  map[string]any
+			Template  struct{ Metadata metadata }
+			Ports     []struct{ Name string }
+			Endpoints []struct{ Port string }
+		}
+	}](t, manifests)
+	got := map[string]string{}
+	for _, from := range objects {
+		selector := from.Spec.Selector
+		if inner, ok := selector["matchLabels"].(map[string]any); ok {
+			selector = inner
+		}
+		for _, to := range objects {
+			labels, matches := to.Spec.Template.Metadata.Labels, len(selector) > 0
+			if from.Kind == "ServiceMonitor" {
+				labels, matches = to.Metadata.Labels, slices.Contains(to.Spec.Ports, struct{ Name string }{from.Spec.Endpoints[0].Port})
+			}
+			for name, value := range selector {
+				matches = matches && labels[name] == value
+			}
+			if key := from.Kind + " " + from.Metadata.Name; matches {
+				got[key] = strings.TrimSpace(got[key] + " " + to.Metadata.Name)
+			}
+		}
+	}
+	want := map[string]string{
+		"Service k": "k k-nonvoter", "Service k-nodes": "k k-nonvoter", "Service k-gateway": "k-gateway",
+		"StatefulSet k": "k", "StatefulSet k-nonvoter": "k-nonvoter", "Deployment k-gateway": "k-gateway",
+		"PodDisruptionBudget k": "k", "PodDisruptionBudget k-nonvoter": "k-nonvoter", "PodDisruptionBudget k-gateway": "k-gateway",
+		"ServiceMonitor k": "k-nodes", "ServiceMonitor k-gateway": "k-gateway",
+	}
+	if !maps.Equal(got, want) {
+		t.Errorf("the objects select %q, want %q", got, want)
 	}
 }

@@ -139,6 +139,12 @@ func testDeb(t *testing.T, older, newer dist) {
 	wantText(t, first.run("cat /proc/$(systemctl show --value -p MainPID keyraft)/status"),
 		"Uid:\t"+first.run("id -u keyraft")+"\t", "CapBnd:\t0000000000000000", "NoNewPrivs:\t1", "Seccomp:\t2")
 
+	first.run("systemctl reload keyraft")
+	eventually(t, func() error {
+		_, err := first.try("journalctl -u keyraft | grep 'the settings were reloaded'")
+		return err
+	})
+
 	first.run(`keyraft client create --id orders --name Orders --scope read --create-missing --secret-out /root/orders.secret
 		keyraft gateway register edge1 --credential-out /etc/keyraft/gateway.credential
 		chown keyraft-gateway /etc/keyraft/gateway.credential

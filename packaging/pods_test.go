@@ -13,13 +13,14 @@ import (
 	"testing"
 )
 
-// manifest has the fields of a ConfigMap and a StatefulSet that the test acts on.
+// manifest has the fields of a ConfigMap, a StatefulSet and a Deployment that the test acts on.
 type manifest struct {
 	Kind     string
 	Metadata struct{ Name, Namespace string }
 	Data     map[string]string
 	Spec     struct {
 		ServiceName string `yaml:"serviceName"`
+		Replicas    int
 		Template    struct {
 			Spec struct {
 				SecurityContext struct {
@@ -49,8 +50,9 @@ type container struct {
 		Number int `yaml:"containerPort"`
 	}
 	Mounts []struct {
-		Name string
-		Path string `yaml:"mountPath"`
+		Name     string
+		Path     string `yaml:"mountPath"`
+		ReadOnly bool   `yaml:"readOnly"`
 	} `yaml:"volumeMounts"`
 	Startup   probe `yaml:"startupProbe"`
 	Liveness  probe `yaml:"livenessProbe"`
@@ -79,8 +81,8 @@ type kubelet struct {
 	files    map[string]map[string]string // the keys of each Secret and ConfigMap
 	image    string                       // a tar archive with the image's files
 	command  []string                     // the image's entry point
-	set      manifest
-	token    string // the operator's admin token
+	pods     []manifest                   // the owner of each pod, with the name of the pod
+	token    string                       // the operator's admin token
 }
 
 // apply loads a release's image and chart, like "helm upgrade --install". It restarts no pod.
@@ -109,29 +111,44 @@ func (k *kubelet) apply(d dist) {
 	manifests, err := render(filepath.Join(d.dir, "keyraft-"+d.version+".tgz"), "--set", "tls.existingSecret=certificate,config.storage.ballast=0")
 	check(t, err)
 	wantText(t, manifests, "/keyraft:"+d.version+`"`)
-	for _, m := range decodeAll[manifest](t, manifests) {
+	k.load(manifests)
+}
+
+// load takes the files and the pods from a rendered chart. The pods are sorted by name.
+func (k *kubelet) load(manifests string) {
+	k.pods = nil
+	for _, m := range decodeAll[manifest](k.t, manifests) {
 		switch m.Kind {
 		case "ConfigMap":
 			k.files[m.Metadata.Name] = m.Data
-		case "StatefulSet":
-			k.set = m
+		case "StatefulSet", "Deployment":
+			for i := range m.Spec.Replicas {
+				pod := m
+				pod.Metadata.Name += fmt.Sprint("-", i)
+				k.pods = append(k.pods, pod)
+			}
 		}
 	}
+	slices.SortFunc(k.pods, func(a, b manifest) int { return strings.Compare(a.Metadata.Name, b.Metadata.Name) })
 }
 
-func (k *kubelet) podName(i int) string { return fmt.Sprint(k.set.Metadata.Name, "-", i) }
+func (k *kubelet) podName(i int) string { return k.pods[i].Metadata.Name }
 
 // startPod starts pod i. Its data volume keeps what an earlier pod has written.
 func (k *kubelet) startPod(i int) *process {
-	t, root, spec := k.t, k.roots[i], k.set.Spec.Template.Spec
+	t, root, spec := k.t, k.roots[i], k.pods[i].Spec.Template.Spec
 	check(t, os.Chmod(root, 0o755))
 	run(t, "tar", "--numeric-owner", "-xf", k.image, "-C", root)
 	hosts := "127.0.0.1 login.example.com\n"
-	for pod := range k.roots {
-		hosts += fmt.Sprintf("10.0.0.%d %s.%s.%s.svc.cluster.local\n", pod+1, k.podName(pod), k.set.Spec.ServiceName, k.set.Metadata.Namespace)
+	for n, pod := range k.pods {
+		hosts += fmt.Sprintf("10.0.0.%d %s.%s.%s.svc.cluster.local\n", n+1, pod.Metadata.Name, pod.Spec.ServiceName, pod.Metadata.Namespace)
 	}
 	putFile(t, root+"/etc/hosts", hosts)
 	for _, mount := range spec.Containers[0].Mounts {
+		check(t, os.MkdirAll(root+mount.Path, 0o755))
+		if !mount.ReadOnly {
+			check(t, os.Chown(root+mount.Path, spec.SecurityContext.User, spec.SecurityContext.Group))
+		}
 		at := slices.IndexFunc(spec.Volumes, func(v volume) bool { return v.Name == mount.Name })
 		if at < 0 { // the claim
 			continue
@@ -157,7 +174,7 @@ func (k *kubelet) startPod(i int) *process {
 
 // commandIn returns the command line that runs the image's program in pod i.
 func (k *kubelet) commandIn(i int, env, args []string) []string {
-	user := k.set.Spec.Template.Spec.SecurityContext
+	user := k.pods[i].Spec.Template.Spec.SecurityContext
 	chroot := []string{"/usr/sbin/chroot", fmt.Sprintf("--userspec=%d:%d", user.User, user.Group), k.roots[i]}
 	return slices.Concat([]string{"nsenter", "--net=/run/netns/" + k.networks[i], "env", "-i"}, env, chroot, k.command, args)
 }
@@ -183,12 +200,15 @@ func (k *kubelet) replaceAdminToken() {
 
 // awaitProbes waits until all probes of pod i succeed.
 func (k *kubelet) awaitProbes(i int) {
-	c := k.set.Spec.Template.Spec.Containers[0]
+	c := k.pods[i].Spec.Template.Spec.Containers[0]
 	ports := map[string]int{}
 	for _, port := range c.Ports {
 		ports[port.Name] = port.Number
 	}
 	for _, p := range []probe{c.Startup, c.Liveness, c.Readiness} {
+		if p.Get.Path == "" {
+			continue
+		}
 		eventually(k.t, func() error {
 			_, err := try("nsenter", "--net=/run/netns/"+k.networks[i], "curl", "-fsS", "--noproxy", "*",
 				fmt.Sprintf("http://10.0.0.%d:%d%s", i+1, ports[p.Get.Port], p.Get.Path))
@@ -203,6 +223,60 @@ func (k *kubelet) awaitVoters(version string) {
 		list, err := k.exec(0, "operator members --output json")
 		return errors.Join(err, checkVoters(list, 3, version))
 	})
+}
+
+// TestPodsOfOptionalParts runs a voter, a non-voter and a gateway, with external sealing and backups. It needs no
+// release: the image holds only the program, which KEYRAFT_BIN may name.
+func TestPodsOfOptionalParts(t *testing.T) {
+	need(t, os.Geteuid() == 0, "root")
+	needPrograms(t, "helm", "ip", "openssl", "curl")
+	program := os.Getenv("KEYRAFT_BIN")
+	if program == "" {
+		program = filepath.Join(t.TempDir(), "keyraft")
+		run(t, "env", "CGO_ENABLED=0", "go", "-C", "..", "build", "-o", program, "./cmd/keyraft")
+	}
+	folder := newCertificate(t, "login.example.com", "*.login-keyraft-nodes.auth.svc.cluster.local")
+	certificate := readFile(t, folder+"/tls.crt")
+	k := &kubelet{
+		t: t, networks: newNetwork(t, "parts", 3), roots: []string{t.TempDir(), t.TempDir(), t.TempDir()},
+		image: filepath.Join(t.TempDir(), "files.tar"), command: []string{"/" + filepath.Base(program)},
+		files: map[string]map[string]string{
+			"keys":        {"join-secret": run(t, "openssl", "rand", "-hex", "32")},
+			"vault":       {"key": run(t, "openssl", "rand", "-base64", "32")},
+			"certificate": {"tls.crt": certificate, "ca.crt": certificate, "tls.key": readFile(t, folder+"/tls.key")},
+		},
+	}
+	run(t, "tar", "-cf", k.image, "-C", filepath.Dir(program), filepath.Base(program))
+	manifests, err := render("helm/keyraft", "--values", "testdata/parts-values.yaml")
+	check(t, err)
+	k.load(manifests)
+	const voter, gateway, nonVoter = 0, 1, 2
+	leader := k.startPod(voter)
+	k.startPod(nonVoter)
+	k.replaceAdminToken()
+	k.awaitProbes(nonVoter)
+	members, err := k.exec(nonVoter, "operator members --output json")
+	check(t, err)
+	wantText(t, members, `"nonvoter"`, `"eu"`, `"us"`)
+	leader.awaitOutput(t, `"location":"/backups/keyraft-`)
+
+	_, err = k.exec(voter, "gateway register edge --credential-out /tmp/credential")
+	check(t, err)
+	k.files["edge"] = map[string]string{"credential": readFile(t, k.roots[voter]+"/tmp/credential")}
+	k.startPod(gateway)
+	k.awaitProbes(gateway)
+
+	// Without a quorum, the remaining node stays in the Service and serves the keys.
+	leader.stop()
+	get := []string{"nsenter", "--net=/run/netns/" + k.networks[nonVoter], "curl", "-fsSk", "--noproxy", "*"}
+	eventually(t, func() error {
+		if _, err := try(append(get, "http://127.0.0.1:9767/readyz")...); err == nil {
+			return errors.New("the node has not noticed the outage")
+		}
+		return nil
+	})
+	k.awaitProbes(nonVoter)
+	wantText(t, run(t, append(get, "https://127.0.0.1:9443/oauth2/jwks")...), `"kid"`)
 }
 
 // testPods installs the chart, upgrades it, and replaces the disk of the first pod.

@@ -105,6 +105,7 @@ const (
 	KindReportLostHistory        Kind = 222
 	KindIndexAudit               Kind = 224
 	KindStartAuditFeed           Kind = 225
+	KindRecordBackup             Kind = 228
 	KindReplaceKeys              Kind = 240
 	KindAssignSubject            Kind = 250
 	KindConfirmRefresh           Kind = 251
@@ -211,6 +212,7 @@ func (*WriteOffGatewayInstance) Kind() Kind  { return KindWriteOffGatewayInstanc
 func (*ReportLostHistory) Kind() Kind        { return KindReportLostHistory }
 func (*IndexAudit) Kind() Kind               { return KindIndexAudit }
 func (*StartAuditFeed) Kind() Kind           { return KindStartAuditFeed }
+func (*RecordBackup) Kind() Kind             { return KindRecordBackup }
 func (*ReplaceKeys) Kind() Kind              { return KindReplaceKeys }
 func (*AssignSubject) Kind() Kind            { return KindAssignSubject }
 func (*ConfirmRefresh) Kind() Kind           { return KindConfirmRefresh }
@@ -420,6 +422,8 @@ func newPayload(k Kind) Command {
 		return &IndexAudit{}
 	case KindStartAuditFeed:
 		return &StartAuditFeed{}
+	case KindRecordBackup:
+		return &RecordBackup{}
 	case KindReplaceKeys:
 		return &ReplaceKeys{}
 	case KindAssignSubject:

@@ -1,5 +1,5 @@
 # Settings of keyraft-gateway.service. "keyraft config example --gateway" prints all settings.
-# After a change, run: systemctl restart keyraft-gateway
+# After a change, run: systemctl restart keyraft-gateway (for log_level, reload is enough)
 
 nodes: [http://127.0.0.1:9763]
 listen: 127.0.0.1:9768

@@ -1,5 +1,5 @@
 # Settings of keyraft.service. "keyraft config example" prints all settings, and "man keyraft-server" the flags.
-# After a change, run: systemctl restart keyraft
+# After a change, run: systemctl restart keyraft (for log_level, reload is enough)
 # To send mail, add the section smtp. The user keyraft must be able to read every file that a setting names.
 
 data_dir: /var/lib/keyraft
@@ -7,6 +7,9 @@ ops_addr: 127.0.0.1:9767
 
 # The first node of a cluster writes its admin token into this file.
 admin_token_file: /var/lib/keyraft/admin.token
+
+# Daily backups. Put the credentials for S3 into /etc/keyraft/keyraft.env.
+# backup: {to: "s3://backups/keyraft"}
 
 # Choose one of the two before the first start. Only the first node creates the cluster.
 #bootstrap: true

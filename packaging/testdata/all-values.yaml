@@ -26,3 +26,20 @@ topologySpreadConstraints: [{ maxSkew: 1, topologyKey: topology.kubernetes.io/zo
 extraEnv: [{ name: SSL_CERT_DIR, value: /ca }]
 extraVolumes: [{ name: ca, configMap: { name: ca } }]
 extraVolumeMounts: [{ name: ca, mountPath: /ca }]
+region: eu
+timing: wan
+seal: { keyExec: [/tools/unseal, keyraft] }
+initContainers: [{ name: tools, image: example.com/unseal }]
+nonVoters: { replicas: 2, region: us, nodeSelector: { far: away } }
+backup: { to: "s3://backups/keyraft?region=eu-west-1", every: 6h, keep: 0, existingSecret: aws }
+gateways:
+  enabled: true
+  existingSecret: edge
+  caSecret: certificate
+  config: { ext_authz_grpc_listen: ":9770", tls: { cert_file: /tls/tls.crt, key_file: /tls/tls.key } }
+  podAnnotations: { a: b }
+  topologySpreadConstraints: [{ maxSkew: 1, topologyKey: topology.kubernetes.io/zone, whenUnsatisfiable: DoNotSchedule }]
+  extraEnv: [{ name: a, value: b }]
+  extraVolumes: [{ name: tls, secret: { secretName: edge-tls } }]
+  extraVolumeMounts: [{ name: tls, mountPath: /tls }]
+serviceMonitor: { enabled: true, labels: { release: prometheus }, gatewayTLSConfig: { serverName: edge.example.com } }

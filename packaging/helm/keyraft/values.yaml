@@ -5,13 +5,75 @@ issuer: ""
 
 # Required. The name of a Secret with two keys:
 #   join-secret  At least 22 random characters. They let a pod of this release join, and can do nothing else.
-#   seal-key     The sealing key. Keep a copy: a backup is useless without it.
+#   seal-key     The sealing key, unless "seal" names another source. Keep a copy: a backup is useless without it.
 # A new pod gets its join token by proving that it has both. It never sends them. Give each cluster its own.
 # The chart does not generate these, because a second rendering would replace them.
 existingSecret: ""
 
-# Number of nodes. All of them vote. Three survive one failure, and five survive two.
+# Takes the sealing key from outside Kubernetes. Set at most one.
+seal:
+  keyFile: "" # a file that a CSI driver, an agent or an init container provides
+  keyExec: [] # a static program and its arguments; it prints the key
+
+# Number of voters. Three survive one failure, and five survive two.
 replicas: 3
+
+# The node settings of the same names.
+region: ""
+timing: "" # safe (the default), lan or wan
+
+# Further nodes that serve requests but do not vote. Empty values are those of the voters.
+nonVoters:
+  replicas: 0
+  region: ""
+  resources: {}
+  nodeSelector: {}
+  tolerations: []
+  affinity: {}
+  topologySpreadConstraints: []
+
+# Keeps pods in their Service while they have no leader but still serve keys, discovery or a tenant in outage mode.
+readyInOutage: true
+
+# The leader stores verified backups. See docs/operate/back-up.md.
+backup:
+  to: "" # s3://BUCKET/PATH, or a folder such as /backups
+  every: 24h
+  keep: 14
+  existingSecret: "" # for S3: variables such as AWS_ACCESS_KEY_ID; not needed if serviceAccountName has a role
+  existingClaim: "" # for a folder: a ReadWriteMany claim, which is mounted there
+
+gateways:
+  enabled: false
+  replicas: 2
+  existingSecret: "" # its key "credential" comes from "keyraft gateway register"
+  caSecret: "" # its key "ca.crt" verifies the nodes, if a private CA has signed their certificate
+  region: "" # the default is that of the voters
+  # Further gateway settings. A listener, such as 'proxy_listen: ":8080"', also becomes a port of the Service.
+  config:
+    log_format: json
+  resources:
+    requests:
+      cpu: 100m
+      memory: 128Mi
+  serviceAccountName: ""
+  priorityClassName: ""
+  podAnnotations: {}
+  podLabels: {}
+  nodeSelector: {}
+  tolerations: []
+  affinity: {}
+  topologySpreadConstraints: []
+  extraEnv: []
+  extraVolumes: []
+  extraVolumeMounts: []
+
+serviceMonitor:
+  enabled: false # needs the Prometheus Operator
+  interval: 15s
+  labels: {} # those by which your Prometheus selects ServiceMonitors
+  cluster: "" # the label "cluster" of all series; the default is NAMESPACE/RELEASE
+  gatewayTLSConfig: {} # how Prometheus verifies gateways that have a certificate
 
 image:
   repository: ghcr.io/keyraft/keyraft
@@ -85,6 +147,8 @@ securityContext:
 clusterDomain: cluster.local
 fullnameOverride: ""
 serviceAccountName: ""
+automountServiceAccountToken: false # an agent that fetches the sealing key may need it
+initContainers: []
 priorityClassName: ""
 podAnnotations: {}
 podLabels: {}

@@ -10,6 +10,11 @@ app.kubernetes.io/name: keyraft
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 
+{{- define "keyraft.gatewaySelector" -}}
+app.kubernetes.io/name: keyraft-gateway
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end }}
+
 {{- define "keyraft.labels" -}}
 {{ include "keyraft.selector" . }}
 app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
@@ -30,7 +35,7 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{ if .Values.tls.existingSecret }}https{{ else }}http{{ end }}
 {{- end }}
 
-{{/* The settings that all pods share, without the peers. A change restarts the pods. */}}
+{{/* The settings that all nodes share, without the peers. */}}
 {{- define "keyraft.settings" -}}
 {{- $own := dict
   "issuer" (required "set issuer to the URL at which clients reach Keyraft, such as https://login.example.com" .Values.issuer)
@@ -44,11 +49,39 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
   "ops_addr" ":9767"
   "shutdown_timeout" (printf "%ds" (int .Values.drain.timeoutSeconds))
   "seal" (dict "key_env" "SEALING_KEY") -}}
-{{- range concat (keys $own) (list "peers" "bootstrap" "join" "dev" "node_id") -}}
+{{- with .Values.seal -}}
+{{- if and .keyFile .keyExec }}{{ fail "set only one of seal.keyFile and seal.keyExec" }}{{ end -}}
+{{- with .keyFile }}{{ $_ := set $own "seal" (dict "key_file" .) }}{{ end -}}
+{{- with .keyExec }}{{ $_ := set $own "seal" (dict "key_exec" .) }}{{ end -}}
+{{- end -}}
+{{- range $key, $value := pick .Values "region" "timing" }}{{ if $value }}{{ $_ := set $own $key $value }}{{ end }}{{ end -}}
+{{- with .Values.backup -}}
+{{- if and .existingClaim (not (hasPrefix "/" .to)) }}{{ fail "set backup.to to the folder at which backup.existingClaim is mounted, such as /backups" }}{{ end -}}
+{{- if and (hasPrefix "/" .to) (not (or .existingClaim $.Values.extraVolumeMounts)) }}{{ fail "set backup.existingClaim, because a folder needs a volume" }}{{ end -}}
+{{- if and .existingSecret (not .to) }}{{ fail "set backup.to, such as s3://BUCKET/PATH" }}{{ end -}}
+{{- $_ := set $own "backup" (pick . "to" "every" "keep") -}}
+{{- end -}}
+{{- range concat (keys $own) (list "peers" "bootstrap" "join" "dev" "node_id" "non_voter") -}}
 {{- if hasKey $.Values.config . }}{{ fail (printf "remove config.%s, because the chart decides this setting" .) }}{{ end -}}
 {{- end -}}
 {{- if .Values.tls.existingSecret -}}
 {{- $_ := set $own "tls" (dict "cert_file" "/etc/keyraft/tls/tls.crt" "key_file" "/etc/keyraft/tls/tls.key") -}}
 {{- end -}}
 {{- mergeOverwrite (deepCopy .Values.config) $own | toYaml -}}
+{{- end }}
+
+{{/* The settings of the gateways, without the nodes. */}}
+{{- define "keyraft.gatewaySettings" -}}
+{{- $g := .Values.gateways -}}
+{{- $own := dict
+  "listen" ":9768"
+  "credential_file" "/etc/keyraft/secret/credential"
+  "cache_file" "/var/lib/keyraft/cache"
+  "shutdown_timeout" (printf "%ds" (int .Values.drain.timeoutSeconds)) -}}
+{{- if $g.caSecret }}{{ $_ := set $own "cacert" "/etc/keyraft/ca/ca.crt" }}{{ end -}}
+{{- with $g.region | default .Values.region }}{{ $_ := set $own "region" . }}{{ end -}}
+{{- range concat (keys $own) (list "nodes" "name") -}}
+{{- if hasKey $g.config . }}{{ fail (printf "remove gateways.config.%s, because the chart decides this setting" .) }}{{ end -}}
+{{- end -}}
+{{- mergeOverwrite (deepCopy $g.config) $own | toYaml -}}
 {{- end }}

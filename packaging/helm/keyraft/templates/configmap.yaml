@@ -9,6 +9,4 @@ data:
   keyraft.yaml: |
     {{- include "keyraft.settings" . | nindent 4 }}
     peers:
-    {{- range until (int .Values.replicas) }}
-    - {{ include "keyraft.name" $ }}-{{ . }}.{{ include "keyraft.podDomain" $ }}:{{ include "keyraft.apiPort" $ }}
-    {{- end }}
+    {{- include "keyraft.peers" . | trim | nindent 4 }}

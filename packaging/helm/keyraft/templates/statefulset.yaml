@@ -1,14 +1,17 @@
-{{- $secret := required "set existingSecret to the name of a Secret with the keys join-secret and seal-key" .Values.existingSecret -}}
+{{- $secret := required "set existingSecret to the name of a Secret with the keys join-secret and seal-key" .Values.existingSecret }}
+{{- range $group := include "keyraft.nodeGroups" . | fromYamlArray }}
+{{- with $ }}
+---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ include "keyraft.name" . }}
+  name: {{ $group.name }}
   namespace: {{ .Release.Namespace | quote }}
   labels:
     {{- include "keyraft.labels" . | nindent 4 }}
 spec:
   serviceName: {{ include "keyraft.name" . }}-nodes
-  replicas: {{ .Values.replicas }}
+  replicas: {{ $group.pod.replicas }}
   # No pod is ready without a majority, so the pods must not wait for each other. Updates still go one by one.
   podManagementPolicy: Parallel
   updateStrategy:
@@ -16,67 +19,44 @@ spec:
   minReadySeconds: 10
   selector:
     matchLabels:
-      {{- include "keyraft.selector" . | nindent 6 }}
+      {{- toYaml $group.selector | nindent 6 }}
   template:
     metadata:
       labels:
-        {{- include "keyraft.labels" . | nindent 8 }}
-        {{- with .Values.podLabels }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
+        {{- merge (dict) $group.selector (include "keyraft.labels" . | fromYaml) .Values.podLabels | toYaml | nindent 8 }}
       annotations:
-        checksum/settings: {{ include "keyraft.settings" . | sha256sum | quote }}
+        checksum/settings: {{ include "keyraft.settings" . | fromYaml | include "keyraft.checksum" }}
         {{- with .Values.podAnnotations }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
     spec:
-      automountServiceAccountToken: false
-      # Service links would add variables such as KEYRAFT_PORT, which look like settings.
-      enableServiceLinks: false
-      terminationGracePeriodSeconds: {{ add .Values.drain.delaySeconds .Values.drain.timeoutSeconds 10 }}
-      securityContext:
-        {{- toYaml .Values.podSecurityContext | nindent 8 }}
-      {{- range $key := list "serviceAccountName" "priorityClassName" "imagePullSecrets" "nodeSelector" "tolerations" }}
-      {{- with get $.Values $key }}
-      {{- dict $key . | toYaml | nindent 6 }}
+      automountServiceAccountToken: {{ .Values.automountServiceAccountToken }}
+      {{- include "keyraft.podSpec" (dict "Values" .Values "pod" $group.pod "selector" $group.selector) | nindent 6 }}
+      {{- with .Values.initContainers }}
+      initContainers:
+        {{- toYaml . | nindent 8 }}
       {{- end }}
-      {{- end }}
-      {{- with .Values.topologySpreadConstraints }}
-      # A constraint without a labelSelector would match no pod, and spread nothing.
-      topologySpreadConstraints:
-        {{- $own := dict "labelSelector" (dict "matchLabels" (include "keyraft.selector" $ | fromYaml)) }}
-        {{- range . }}
-        {{- list (ternary . (merge (deepCopy .) $own) (hasKey . "labelSelector")) | toYaml | nindent 8 }}
-        {{- end }}
-      {{- end }}
-      affinity:
-        {{- if .Values.affinity }}
-        {{- toYaml .Values.affinity | nindent 8 }}
-        {{- else }}
-        {{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" (include "keyraft.selector" . | fromYaml)) }}
-        podAntiAffinity:
-          {{- if eq .Values.antiAffinity "required" }}
-          requiredDuringSchedulingIgnoredDuringExecution:
-            {{- list $term | toYaml | nindent 12 }}
-          {{- else }}
-          preferredDuringSchedulingIgnoredDuringExecution:
-            {{- list (dict "weight" 100 "podAffinityTerm" $term) | toYaml | nindent 12 }}
-          {{- end }}
-        {{- end }}
       containers:
         - name: keyraft
-          {{- with .Values.image }}
-          image: "{{ .repository }}{{ if .digest }}@{{ .digest }}{{ else }}:{{ .tag | default $.Chart.AppVersion }}{{ end }}"
-          imagePullPolicy: {{ .pullPolicy }}
-          {{- end }}
+          {{- include "keyraft.container" . | nindent 10 }}
           args: [server, --config, /etc/keyraft/config/keyraft.yaml]
           env:
             - name: POD_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
             - name: POD_IP
               valueFrom: { fieldRef: { fieldPath: status.podIP } }
+            {{- if not (or .Values.seal.keyFile .Values.seal.keyExec) }}
             - name: SEALING_KEY
               valueFrom: { secretKeyRef: { name: {{ $secret | quote }}, key: seal-key } }
+            {{- end }}
+            {{- if $group.nonVoter }}
+            - name: KEYRAFT_NON_VOTER
+              value: "true"
+            {{- with .Values.nonVoters.region }}
+            - name: KEYRAFT_REGION
+              value: {{ . | quote }}
+            {{- end }}
+            {{- end }}
             - name: KEYRAFT_NODE_ID
               value: $(POD_NAME)
             - name: KEYRAFT_API_ADVERTISE_ADDR
@@ -91,6 +71,12 @@ spec:
             {{- with .Values.extraEnv }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
+          {{- /* A non-voter never leads, so it gets no access to the backups. */}}
+          {{- $backup := ternary (dict) .Values.backup $group.nonVoter }}
+          {{- with $backup.existingSecret }}
+          envFrom:
+            - secretRef: { name: {{ . | quote }} }
+          {{- end }}
           ports:
             - { name: api, containerPort: {{ include "keyraft.apiPort" . }} }
             - { name: cluster, containerPort: 9764 }
@@ -109,18 +95,12 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 6
           readinessProbe:
-            httpGet: { path: /readyz, port: ops }
+            httpGet: { path: {{ include "keyraft.readyPath" . }}, port: ops }
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 2
-          lifecycle:
-            preStop:
-              sleep: { seconds: {{ .Values.drain.delaySeconds }} }
-          terminationMessagePolicy: FallbackToLogsOnError
-          securityContext:
-            {{- toYaml .Values.securityContext | nindent 12 }}
           resources:
-            {{- toYaml .Values.resources | nindent 12 }}
+            {{- toYaml $group.pod.resources | nindent 12 }}
           volumeMounts:
             - { name: data, mountPath: /var/lib/keyraft }
             - { name: tmp, mountPath: /tmp }
@@ -128,6 +108,9 @@ spec:
             - { name: secret, mountPath: /etc/keyraft/secret, readOnly: true }
             {{- if .Values.tls.existingSecret }}
             - { name: tls, mountPath: /etc/keyraft/tls, readOnly: true }
+            {{- end }}
+            {{- if $backup.existingClaim }}
+            - { name: backups, mountPath: {{ $backup.to | quote }} }
             {{- end }}
             {{- with .Values.extraVolumeMounts }}
             {{- toYaml . | nindent 12 }}
@@ -146,6 +129,10 @@ spec:
         - name: tls
           secret: { secretName: {{ . | quote }}, defaultMode: 288 }
         {{- end }}
+        {{- with $backup.existingClaim }}
+        - name: backups
+          persistentVolumeClaim: { claimName: {{ . | quote }} }
+        {{- end }}
         {{- with .Values.extraVolumes }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
@@ -160,3 +147,5 @@ spec:
         resources:
           requests:
             storage: {{ .Values.persistence.size | quote }}
+{{- end }}
+{{- end }}
