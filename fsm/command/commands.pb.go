@@ -1401,6 +1401,51 @@ func (x *PutAdminToken) GetToken() *state.AdminToken {
 	return nil
 }
 
+// RecordBackup notes a stored backup, for the schedule and for the alert on its age.
+type RecordBackup struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Backup        *state.StoredBackup    `protobuf:"bytes,1,opt,name=backup,proto3" json:"backup,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecordBackup) Reset() {
+	*x = RecordBackup{}
+	mi := &file_fsm_command_commands_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecordBackup) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecordBackup) ProtoMessage() {}
+
+func (x *RecordBackup) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_command_commands_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecordBackup.ProtoReflect.Descriptor instead.
+func (*RecordBackup) Descriptor() ([]byte, []int) {
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *RecordBackup) GetBackup() *state.StoredBackup {
+	if x != nil {
+		return x.Backup
+	}
+	return nil
+}
+
 // Expire deletes rows that expired up to the given time, at most limit rows per table.
 type Expire struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1412,7 +1457,7 @@ type Expire struct {
 
 func (x *Expire) Reset() {
 	*x = Expire{}
-	mi := &file_fsm_command_commands_proto_msgTypes[23]
+	mi := &file_fsm_command_commands_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1424,7 +1469,7 @@ func (x *Expire) String() string {
 func (*Expire) ProtoMessage() {}
 
 func (x *Expire) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[23]
+	mi := &file_fsm_command_commands_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1437,7 +1482,7 @@ func (x *Expire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Expire.ProtoReflect.Descriptor instead.
 func (*Expire) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{23}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Expire) GetUpTo() int64 {
@@ -1561,7 +1606,9 @@ const file_fsm_command_commands_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\tR\x02id:\x04\x88\xb5\x18\x15\"]\n" +
 	"\rPutAdminToken\x12\x12\n" +
 	"\x04hash\x18\x01 \x01(\fR\x04hash\x122\n" +
-	"\x05token\x18\x02 \x01(\v2\x1c.keyraft.state.v1.AdminTokenR\x05token:\x04\x88\xb5\x18\x16\"9\n" +
+	"\x05token\x18\x02 \x01(\v2\x1c.keyraft.state.v1.AdminTokenR\x05token:\x04\x88\xb5\x18\x16\"M\n" +
+	"\fRecordBackup\x126\n" +
+	"\x06backup\x18\x01 \x01(\v2\x1e.keyraft.state.v1.StoredBackupR\x06backup:\x05\x88\xb5\x18\xe4\x01\"9\n" +
 	"\x06Expire\x12\x13\n" +
 	"\x05up_to\x18\x01 \x01(\x03R\x04upTo\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit:\x04\x88\xb5\x18\x17B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
@@ -1578,65 +1625,68 @@ func file_fsm_command_commands_proto_rawDescGZIP() []byte {
 	return file_fsm_command_commands_proto_rawDescData
 }
 
-var file_fsm_command_commands_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
+var file_fsm_command_commands_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
 var file_fsm_command_commands_proto_goTypes = []any{
-	(*Bootstrap)(nil),         // 0: keyraft.command.v1.Bootstrap
-	(*TermStart)(nil),         // 1: keyraft.command.v1.TermStart
-	(*ClockAdvance)(nil),      // 2: keyraft.command.v1.ClockAdvance
-	(*SetFeatureLevel)(nil),   // 3: keyraft.command.v1.SetFeatureLevel
-	(*SetIssuer)(nil),         // 4: keyraft.command.v1.SetIssuer
-	(*PutTenant)(nil),         // 5: keyraft.command.v1.PutTenant
-	(*PutClient)(nil),         // 6: keyraft.command.v1.PutClient
-	(*DeleteClient)(nil),      // 7: keyraft.command.v1.DeleteClient
-	(*IssueOpaque)(nil),       // 8: keyraft.command.v1.IssueOpaque
-	(*Revoke)(nil),            // 9: keyraft.command.v1.Revoke
-	(*Consume)(nil),           // 10: keyraft.command.v1.Consume
-	(*PutSigningKey)(nil),     // 11: keyraft.command.v1.PutSigningKey
-	(*ReplaceKeys)(nil),       // 12: keyraft.command.v1.ReplaceKeys
-	(*RotateSigningKey)(nil),  // 13: keyraft.command.v1.RotateSigningKey
-	(*DropSigningKey)(nil),    // 14: keyraft.command.v1.DropSigningKey
-	(*PutClusterKey)(nil),     // 15: keyraft.command.v1.PutClusterKey
-	(*PutJoinToken)(nil),      // 16: keyraft.command.v1.PutJoinToken
-	(*Join)(nil),              // 17: keyraft.command.v1.Join
-	(*PutNode)(nil),           // 18: keyraft.command.v1.PutNode
-	(*RemoveNode)(nil),        // 19: keyraft.command.v1.RemoveNode
-	(*PutGateway)(nil),        // 20: keyraft.command.v1.PutGateway
-	(*DeleteGateway)(nil),     // 21: keyraft.command.v1.DeleteGateway
-	(*PutAdminToken)(nil),     // 22: keyraft.command.v1.PutAdminToken
-	(*Expire)(nil),            // 23: keyraft.command.v1.Expire
-	(*state.Cluster)(nil),     // 24: keyraft.state.v1.Cluster
-	(*state.Tenant)(nil),      // 25: keyraft.state.v1.Tenant
-	(*state.ClusterKey)(nil),  // 26: keyraft.state.v1.ClusterKey
-	(*state.Node)(nil),        // 27: keyraft.state.v1.Node
-	(*state.Client)(nil),      // 28: keyraft.state.v1.Client
-	(*state.OpaqueToken)(nil), // 29: keyraft.state.v1.OpaqueToken
-	(*state.SigningKey)(nil),  // 30: keyraft.state.v1.SigningKey
-	(*state.JoinToken)(nil),   // 31: keyraft.state.v1.JoinToken
-	(*state.Gateway)(nil),     // 32: keyraft.state.v1.Gateway
-	(*state.AdminToken)(nil),  // 33: keyraft.state.v1.AdminToken
+	(*Bootstrap)(nil),          // 0: keyraft.command.v1.Bootstrap
+	(*TermStart)(nil),          // 1: keyraft.command.v1.TermStart
+	(*ClockAdvance)(nil),       // 2: keyraft.command.v1.ClockAdvance
+	(*SetFeatureLevel)(nil),    // 3: keyraft.command.v1.SetFeatureLevel
+	(*SetIssuer)(nil),          // 4: keyraft.command.v1.SetIssuer
+	(*PutTenant)(nil),          // 5: keyraft.command.v1.PutTenant
+	(*PutClient)(nil),          // 6: keyraft.command.v1.PutClient
+	(*DeleteClient)(nil),       // 7: keyraft.command.v1.DeleteClient
+	(*IssueOpaque)(nil),        // 8: keyraft.command.v1.IssueOpaque
+	(*Revoke)(nil),             // 9: keyraft.command.v1.Revoke
+	(*Consume)(nil),            // 10: keyraft.command.v1.Consume
+	(*PutSigningKey)(nil),      // 11: keyraft.command.v1.PutSigningKey
+	(*ReplaceKeys)(nil),        // 12: keyraft.command.v1.ReplaceKeys
+	(*RotateSigningKey)(nil),   // 13: keyraft.command.v1.RotateSigningKey
+	(*DropSigningKey)(nil),     // 14: keyraft.command.v1.DropSigningKey
+	(*PutClusterKey)(nil),      // 15: keyraft.command.v1.PutClusterKey
+	(*PutJoinToken)(nil),       // 16: keyraft.command.v1.PutJoinToken
+	(*Join)(nil),               // 17: keyraft.command.v1.Join
+	(*PutNode)(nil),            // 18: keyraft.command.v1.PutNode
+	(*RemoveNode)(nil),         // 19: keyraft.command.v1.RemoveNode
+	(*PutGateway)(nil),         // 20: keyraft.command.v1.PutGateway
+	(*DeleteGateway)(nil),      // 21: keyraft.command.v1.DeleteGateway
+	(*PutAdminToken)(nil),      // 22: keyraft.command.v1.PutAdminToken
+	(*RecordBackup)(nil),       // 23: keyraft.command.v1.RecordBackup
+	(*Expire)(nil),             // 24: keyraft.command.v1.Expire
+	(*state.Cluster)(nil),      // 25: keyraft.state.v1.Cluster
+	(*state.Tenant)(nil),       // 26: keyraft.state.v1.Tenant
+	(*state.ClusterKey)(nil),   // 27: keyraft.state.v1.ClusterKey
+	(*state.Node)(nil),         // 28: keyraft.state.v1.Node
+	(*state.Client)(nil),       // 29: keyraft.state.v1.Client
+	(*state.OpaqueToken)(nil),  // 30: keyraft.state.v1.OpaqueToken
+	(*state.SigningKey)(nil),   // 31: keyraft.state.v1.SigningKey
+	(*state.JoinToken)(nil),    // 32: keyraft.state.v1.JoinToken
+	(*state.Gateway)(nil),      // 33: keyraft.state.v1.Gateway
+	(*state.AdminToken)(nil),   // 34: keyraft.state.v1.AdminToken
+	(*state.StoredBackup)(nil), // 35: keyraft.state.v1.StoredBackup
 }
 var file_fsm_command_commands_proto_depIdxs = []int32{
-	24, // 0: keyraft.command.v1.Bootstrap.cluster:type_name -> keyraft.state.v1.Cluster
-	25, // 1: keyraft.command.v1.Bootstrap.tenant:type_name -> keyraft.state.v1.Tenant
-	26, // 2: keyraft.command.v1.Bootstrap.keys:type_name -> keyraft.state.v1.ClusterKey
-	27, // 3: keyraft.command.v1.Bootstrap.node:type_name -> keyraft.state.v1.Node
-	25, // 4: keyraft.command.v1.PutTenant.tenant:type_name -> keyraft.state.v1.Tenant
-	28, // 5: keyraft.command.v1.PutClient.client:type_name -> keyraft.state.v1.Client
-	29, // 6: keyraft.command.v1.IssueOpaque.token:type_name -> keyraft.state.v1.OpaqueToken
-	30, // 7: keyraft.command.v1.PutSigningKey.key:type_name -> keyraft.state.v1.SigningKey
-	30, // 8: keyraft.command.v1.ReplaceKeys.keys:type_name -> keyraft.state.v1.SigningKey
-	26, // 9: keyraft.command.v1.ReplaceKeys.saml_key:type_name -> keyraft.state.v1.ClusterKey
-	26, // 10: keyraft.command.v1.PutClusterKey.key:type_name -> keyraft.state.v1.ClusterKey
-	31, // 11: keyraft.command.v1.PutJoinToken.token:type_name -> keyraft.state.v1.JoinToken
-	27, // 12: keyraft.command.v1.Join.node:type_name -> keyraft.state.v1.Node
-	27, // 13: keyraft.command.v1.PutNode.node:type_name -> keyraft.state.v1.Node
-	32, // 14: keyraft.command.v1.PutGateway.gateway:type_name -> keyraft.state.v1.Gateway
-	33, // 15: keyraft.command.v1.PutAdminToken.token:type_name -> keyraft.state.v1.AdminToken
-	16, // [16:16] is the sub-list for method output_type
-	16, // [16:16] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	25, // 0: keyraft.command.v1.Bootstrap.cluster:type_name -> keyraft.state.v1.Cluster
+	26, // 1: keyraft.command.v1.Bootstrap.tenant:type_name -> keyraft.state.v1.Tenant
+	27, // 2: keyraft.command.v1.Bootstrap.keys:type_name -> keyraft.state.v1.ClusterKey
+	28, // 3: keyraft.command.v1.Bootstrap.node:type_name -> keyraft.state.v1.Node
+	26, // 4: keyraft.command.v1.PutTenant.tenant:type_name -> keyraft.state.v1.Tenant
+	29, // 5: keyraft.command.v1.PutClient.client:type_name -> keyraft.state.v1.Client
+	30, // 6: keyraft.command.v1.IssueOpaque.token:type_name -> keyraft.state.v1.OpaqueToken
+	31, // 7: keyraft.command.v1.PutSigningKey.key:type_name -> keyraft.state.v1.SigningKey
+	31, // 8: keyraft.command.v1.ReplaceKeys.keys:type_name -> keyraft.state.v1.SigningKey
+	27, // 9: keyraft.command.v1.ReplaceKeys.saml_key:type_name -> keyraft.state.v1.ClusterKey
+	27, // 10: keyraft.command.v1.PutClusterKey.key:type_name -> keyraft.state.v1.ClusterKey
+	32, // 11: keyraft.command.v1.PutJoinToken.token:type_name -> keyraft.state.v1.JoinToken
+	28, // 12: keyraft.command.v1.Join.node:type_name -> keyraft.state.v1.Node
+	28, // 13: keyraft.command.v1.PutNode.node:type_name -> keyraft.state.v1.Node
+	33, // 14: keyraft.command.v1.PutGateway.gateway:type_name -> keyraft.state.v1.Gateway
+	34, // 15: keyraft.command.v1.PutAdminToken.token:type_name -> keyraft.state.v1.AdminToken
+	35, // 16: keyraft.command.v1.RecordBackup.backup:type_name -> keyraft.state.v1.StoredBackup
+	17, // [17:17] is the sub-list for method output_type
+	17, // [17:17] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_fsm_command_commands_proto_init() }
@@ -1651,7 +1701,7 @@ func file_fsm_command_commands_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_command_commands_proto_rawDesc), len(file_fsm_command_commands_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   24,
+			NumMessages:   25,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -31,23 +31,25 @@ const (
 
 // Cluster is the single record that identifies the cluster. Level 1.
 type Cluster struct {
-	state          protoimpl.MessageState `protogen:"open.v1"`
-	Id             string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Generation     uint64                 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"`               // recovery generation
-	SealCheck      []byte                 `protobuf:"bytes,3,opt,name=seal_check,json=sealCheck,proto3" json:"seal_check,omitempty"` // key check value of the sealing key
-	CreatedAt      int64                  `protobuf:"varint,4,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
-	Issuer         string                 `protobuf:"bytes,5,opt,name=issuer,proto3" json:"issuer,omitempty"` // base issuer; tenant t adds /t/{t}
-	FormerIssuers  []string               `protobuf:"bytes,6,rep,name=former_issuers,json=formerIssuers,proto3" json:"former_issuers,omitempty"`
-	IssuerFixed    bool                   `protobuf:"varint,7,opt,name=issuer_fixed,json=issuerFixed,proto3" json:"issuer_fixed,omitempty"`               // an operator set the issuer, so a restart does not change it
-	RestoredAt     int64                  `protobuf:"varint,8,opt,name=restored_at,json=restoredAt,proto3" json:"restored_at,omitempty"`                  // 0 when never restored
-	RefreshKept    bool                   `protobuf:"varint,9,opt,name=refresh_kept,json=refreshKept,proto3" json:"refresh_kept,omitempty"`               // offline refresh tokens from before that restore stay valid
-	LostHistory    *LostHistory           `protobuf:"bytes,800,opt,name=lost_history,json=lostHistory,proto3" json:"lost_history,omitempty"`              // the latest one; level 5
-	SourceId       string                 `protobuf:"bytes,820,opt,name=source_id,json=sourceId,proto3" json:"source_id,omitempty"`                       // the cluster whose backup this state continues; "": none. Level 5
-	SourceIndex    uint64                 `protobuf:"varint,821,opt,name=source_index,json=sourceIndex,proto3" json:"source_index,omitempty"`             // the index of that backup. Level 5
-	UsesOutageMode bool                   `protobuf:"varint,1070,opt,name=uses_outage_mode,json=usesOutageMode,proto3" json:"uses_outage_mode,omitempty"` // some tenant has, or once had, an outage bound. Level 5
-	Departures     []*Departure           `protobuf:"bytes,1071,rep,name=departures,proto3" json:"departures,omitempty"`                                  // of the last day; only with uses_outage_mode. Level 5
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	state               protoimpl.MessageState `protogen:"open.v1"`
+	Id                  string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Generation          uint64                 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"`               // recovery generation
+	SealCheck           []byte                 `protobuf:"bytes,3,opt,name=seal_check,json=sealCheck,proto3" json:"seal_check,omitempty"` // key check value of the sealing key
+	CreatedAt           int64                  `protobuf:"varint,4,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
+	Issuer              string                 `protobuf:"bytes,5,opt,name=issuer,proto3" json:"issuer,omitempty"` // base issuer; tenant t adds /t/{t}
+	FormerIssuers       []string               `protobuf:"bytes,6,rep,name=former_issuers,json=formerIssuers,proto3" json:"former_issuers,omitempty"`
+	IssuerFixed         bool                   `protobuf:"varint,7,opt,name=issuer_fixed,json=issuerFixed,proto3" json:"issuer_fixed,omitempty"`                             // an operator set the issuer, so a restart does not change it
+	RestoredAt          int64                  `protobuf:"varint,8,opt,name=restored_at,json=restoredAt,proto3" json:"restored_at,omitempty"`                                // 0 when never restored
+	RefreshKept         bool                   `protobuf:"varint,9,opt,name=refresh_kept,json=refreshKept,proto3" json:"refresh_kept,omitempty"`                             // offline refresh tokens from before that restore stay valid
+	LostHistory         *LostHistory           `protobuf:"bytes,800,opt,name=lost_history,json=lostHistory,proto3" json:"lost_history,omitempty"`                            // the latest one; level 5
+	LastBackup          *StoredBackup          `protobuf:"bytes,1050,opt,name=last_backup,json=lastBackup,proto3" json:"last_backup,omitempty"`                              // the newest, whoever stored it. Level 5
+	LastScheduledBackup *StoredBackup          `protobuf:"bytes,1051,opt,name=last_scheduled_backup,json=lastScheduledBackup,proto3" json:"last_scheduled_backup,omitempty"` // Level 5
+	SourceId            string                 `protobuf:"bytes,820,opt,name=source_id,json=sourceId,proto3" json:"source_id,omitempty"`                                     // the cluster whose backup this state continues; "": none. Level 5
+	SourceIndex         uint64                 `protobuf:"varint,821,opt,name=source_index,json=sourceIndex,proto3" json:"source_index,omitempty"`                           // the index of that backup. Level 5
+	UsesOutageMode      bool                   `protobuf:"varint,1070,opt,name=uses_outage_mode,json=usesOutageMode,proto3" json:"uses_outage_mode,omitempty"`               // some tenant has, or once had, an outage bound. Level 5
+	Departures          []*Departure           `protobuf:"bytes,1071,rep,name=departures,proto3" json:"departures,omitempty"`                                                // of the last day; only with uses_outage_mode. Level 5
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *Cluster) Reset() {
@@ -146,6 +148,20 @@ func (x *Cluster) GetRefreshKept() bool {
 func (x *Cluster) GetLostHistory() *LostHistory {
 	if x != nil {
 		return x.LostHistory
+	}
+	return nil
+}
+
+func (x *Cluster) GetLastBackup() *StoredBackup {
+	if x != nil {
+		return x.LastBackup
+	}
+	return nil
+}
+
+func (x *Cluster) GetLastScheduledBackup() *StoredBackup {
+	if x != nil {
+		return x.LastScheduledBackup
 	}
 	return nil
 }
@@ -3068,8 +3084,9 @@ type AdminToken struct {
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Tenant        string                 `protobuf:"bytes,2,opt,name=tenant,proto3" json:"tenant,omitempty"` // "": the whole cluster
 	CreatedAt     int64                  `protobuf:"varint,3,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
-	ExpiresAt     int64                  `protobuf:"varint,4,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"` // 0: never
-	Name          string                 `protobuf:"bytes,5,opt,name=name,proto3" json:"name,omitempty"`                             // describes its purpose
+	ExpiresAt     int64                  `protobuf:"varint,4,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`       // 0: never
+	Name          string                 `protobuf:"bytes,5,opt,name=name,proto3" json:"name,omitempty"`                                   // describes its purpose
+	BackupOnly    bool                   `protobuf:"varint,1050,opt,name=backup_only,json=backupOnly,proto3" json:"backup_only,omitempty"` // it may only take backups. Level 5
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3139,6 +3156,82 @@ func (x *AdminToken) GetName() string {
 	return ""
 }
 
+func (x *AdminToken) GetBackupOnly() bool {
+	if x != nil {
+		return x.BackupOnly
+	}
+	return false
+}
+
+// StoredBackup describes a backup that was read back from its location and verified.
+type StoredBackup struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	TakenAt       int64                  `protobuf:"varint,1,opt,name=taken_at,json=takenAt,proto3" json:"taken_at,omitempty"`
+	Location      string                 `protobuf:"bytes,2,opt,name=location,proto3" json:"location,omitempty"`
+	Bytes         int64                  `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	Node          string                 `protobuf:"bytes,4,opt,name=node,proto3" json:"node,omitempty"` // the leader that stored it by schedule; "": a caller did
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StoredBackup) Reset() {
+	*x = StoredBackup{}
+	mi := &file_fsm_state_records_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StoredBackup) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StoredBackup) ProtoMessage() {}
+
+func (x *StoredBackup) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_state_records_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StoredBackup.ProtoReflect.Descriptor instead.
+func (*StoredBackup) Descriptor() ([]byte, []int) {
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *StoredBackup) GetTakenAt() int64 {
+	if x != nil {
+		return x.TakenAt
+	}
+	return 0
+}
+
+func (x *StoredBackup) GetLocation() string {
+	if x != nil {
+		return x.Location
+	}
+	return ""
+}
+
+func (x *StoredBackup) GetBytes() int64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *StoredBackup) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
 // Consumed marks a one-time value as used, for example an assertion's jti or a code. Level 1.
 type Consumed struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3152,7 +3245,7 @@ type Consumed struct {
 
 func (x *Consumed) Reset() {
 	*x = Consumed{}
-	mi := &file_fsm_state_records_proto_msgTypes[19]
+	mi := &file_fsm_state_records_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3164,7 +3257,7 @@ func (x *Consumed) String() string {
 func (*Consumed) ProtoMessage() {}
 
 func (x *Consumed) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[19]
+	mi := &file_fsm_state_records_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3177,7 +3270,7 @@ func (x *Consumed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Consumed.ProtoReflect.Descriptor instead.
 func (*Consumed) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{19}
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Consumed) GetExpiresAt() int64 {
@@ -3220,7 +3313,7 @@ type Answered struct {
 
 func (x *Answered) Reset() {
 	*x = Answered{}
-	mi := &file_fsm_state_records_proto_msgTypes[20]
+	mi := &file_fsm_state_records_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3232,7 +3325,7 @@ func (x *Answered) String() string {
 func (*Answered) ProtoMessage() {}
 
 func (x *Answered) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[20]
+	mi := &file_fsm_state_records_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3245,7 +3338,7 @@ func (x *Answered) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answered.ProtoReflect.Descriptor instead.
 func (*Answered) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{20}
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Answered) GetBody() []byte {
@@ -3280,7 +3373,7 @@ type FormerOutage struct {
 
 func (x *FormerOutage) Reset() {
 	*x = FormerOutage{}
-	mi := &file_fsm_state_records_proto_msgTypes[21]
+	mi := &file_fsm_state_records_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3292,7 +3385,7 @@ func (x *FormerOutage) String() string {
 func (*FormerOutage) ProtoMessage() {}
 
 func (x *FormerOutage) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[21]
+	mi := &file_fsm_state_records_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3305,7 +3398,7 @@ func (x *FormerOutage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerOutage.ProtoReflect.Descriptor instead.
 func (*FormerOutage) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{21}
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *FormerOutage) GetBound() int64 {
@@ -3333,7 +3426,7 @@ type Departure struct {
 
 func (x *Departure) Reset() {
 	*x = Departure{}
-	mi := &file_fsm_state_records_proto_msgTypes[22]
+	mi := &file_fsm_state_records_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3345,7 +3438,7 @@ func (x *Departure) String() string {
 func (*Departure) ProtoMessage() {}
 
 func (x *Departure) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_records_proto_msgTypes[22]
+	mi := &file_fsm_state_records_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3358,7 +3451,7 @@ func (x *Departure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Departure.ProtoReflect.Descriptor instead.
 func (*Departure) Descriptor() ([]byte, []int) {
-	return file_fsm_state_records_proto_rawDescGZIP(), []int{22}
+	return file_fsm_state_records_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Departure) GetNode() string {
@@ -3379,7 +3472,7 @@ var File_fsm_state_records_proto protoreflect.FileDescriptor
 
 const file_fsm_state_records_proto_rawDesc = "" +
 	"\n" +
-	"\x17fsm/state/records.proto\x12\x10keyraft.state.v1\x1a\x19fsm/state/documents.proto\x1a\x16fsm/state/agents.proto\x1a\x18fsm/state/identity.proto\x1a\x17fsm/state/options.proto\x1a\x17fsm/state/tenants.proto\"\x8b\x04\n" +
+	"\x17fsm/state/records.proto\x12\x10keyraft.state.v1\x1a\x19fsm/state/documents.proto\x1a\x16fsm/state/agents.proto\x1a\x18fsm/state/identity.proto\x1a\x17fsm/state/options.proto\x1a\x17fsm/state/tenants.proto\"\xa2\x05\n" +
 	"\aCluster\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
 	"\n" +
@@ -3395,7 +3488,10 @@ const file_fsm_state_records_proto_rawDesc = "" +
 	"\vrestored_at\x18\b \x01(\x03R\n" +
 	"restoredAt\x12!\n" +
 	"\frefresh_kept\x18\t \x01(\bR\vrefreshKept\x12A\n" +
-	"\flost_history\x18\xa0\x06 \x01(\v2\x1d.keyraft.state.v1.LostHistoryR\vlostHistory\x12\x1c\n" +
+	"\flost_history\x18\xa0\x06 \x01(\v2\x1d.keyraft.state.v1.LostHistoryR\vlostHistory\x12@\n" +
+	"\vlast_backup\x18\x9a\b \x01(\v2\x1e.keyraft.state.v1.StoredBackupR\n" +
+	"lastBackup\x12S\n" +
+	"\x15last_scheduled_backup\x18\x9b\b \x01(\v2\x1e.keyraft.state.v1.StoredBackupR\x13lastScheduledBackup\x12\x1c\n" +
 	"\tsource_id\x18\xb4\x06 \x01(\tR\bsourceId\x12\"\n" +
 	"\fsource_index\x18\xb5\x06 \x01(\x04R\vsourceIndex\x12)\n" +
 	"\x10uses_outage_mode\x18\xae\b \x01(\bR\x0eusesOutageMode\x12<\n" +
@@ -3773,7 +3869,7 @@ const file_fsm_state_records_proto_rawDesc = "" +
 	"\n" +
 	"generation\x18\x06 \x01(\x04R\n" +
 	"generation\x12)\n" +
-	"\x10certificate_name\x18\a \x01(\tR\x0fcertificateName\"\x86\x01\n" +
+	"\x10certificate_name\x18\a \x01(\tR\x0fcertificateName\"\xa8\x01\n" +
 	"\n" +
 	"AdminToken\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
@@ -3782,7 +3878,14 @@ const file_fsm_state_records_proto_rawDesc = "" +
 	"created_at\x18\x03 \x01(\x03R\tcreatedAt\x12\x1d\n" +
 	"\n" +
 	"expires_at\x18\x04 \x01(\x03R\texpiresAt\x12\x12\n" +
-	"\x04name\x18\x05 \x01(\tR\x04name\"\x86\x01\n" +
+	"\x04name\x18\x05 \x01(\tR\x04name\x12 \n" +
+	"\vbackup_only\x18\x9a\b \x01(\bR\n" +
+	"backupOnly\"o\n" +
+	"\fStoredBackup\x12\x19\n" +
+	"\btaken_at\x18\x01 \x01(\x03R\atakenAt\x12\x1a\n" +
+	"\blocation\x18\x02 \x01(\tR\blocation\x12\x14\n" +
+	"\x05bytes\x18\x03 \x01(\x03R\x05bytes\x12\x12\n" +
+	"\x04node\x18\x04 \x01(\tR\x04node\"\x86\x01\n" +
 	"\bConsumed\x12\x1d\n" +
 	"\n" +
 	"expires_at\x18\x01 \x01(\x03R\texpiresAt\x12\x1a\n" +
@@ -3814,7 +3917,7 @@ func file_fsm_state_records_proto_rawDescGZIP() []byte {
 	return file_fsm_state_records_proto_rawDescData
 }
 
-var file_fsm_state_records_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_fsm_state_records_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_fsm_state_records_proto_goTypes = []any{
 	(*Cluster)(nil),            // 0: keyraft.state.v1.Cluster
 	(*LostHistory)(nil),        // 1: keyraft.state.v1.LostHistory
@@ -3835,44 +3938,47 @@ var file_fsm_state_records_proto_goTypes = []any{
 	(*JoinToken)(nil),          // 16: keyraft.state.v1.JoinToken
 	(*Gateway)(nil),            // 17: keyraft.state.v1.Gateway
 	(*AdminToken)(nil),         // 18: keyraft.state.v1.AdminToken
-	(*Consumed)(nil),           // 19: keyraft.state.v1.Consumed
-	(*Answered)(nil),           // 20: keyraft.state.v1.Answered
-	(*FormerOutage)(nil),       // 21: keyraft.state.v1.FormerOutage
-	(*Departure)(nil),          // 22: keyraft.state.v1.Departure
-	(*Branding)(nil),           // 23: keyraft.state.v1.Branding
-	(*TenantDeletion)(nil),     // 24: keyraft.state.v1.TenantDeletion
-	(*BoundClaim)(nil),         // 25: keyraft.state.v1.BoundClaim
-	(*ClaimRule)(nil),          // 26: keyraft.state.v1.ClaimRule
-	(*ClientDocument)(nil),     // 27: keyraft.state.v1.ClientDocument
-	(*Attribute)(nil),          // 28: keyraft.state.v1.Attribute
-	(*Agent)(nil),              // 29: keyraft.state.v1.Agent
+	(*StoredBackup)(nil),       // 19: keyraft.state.v1.StoredBackup
+	(*Consumed)(nil),           // 20: keyraft.state.v1.Consumed
+	(*Answered)(nil),           // 21: keyraft.state.v1.Answered
+	(*FormerOutage)(nil),       // 22: keyraft.state.v1.FormerOutage
+	(*Departure)(nil),          // 23: keyraft.state.v1.Departure
+	(*Branding)(nil),           // 24: keyraft.state.v1.Branding
+	(*TenantDeletion)(nil),     // 25: keyraft.state.v1.TenantDeletion
+	(*BoundClaim)(nil),         // 26: keyraft.state.v1.BoundClaim
+	(*ClaimRule)(nil),          // 27: keyraft.state.v1.ClaimRule
+	(*ClientDocument)(nil),     // 28: keyraft.state.v1.ClientDocument
+	(*Attribute)(nil),          // 29: keyraft.state.v1.Attribute
+	(*Agent)(nil),              // 30: keyraft.state.v1.Agent
 }
 var file_fsm_state_records_proto_depIdxs = []int32{
 	1,  // 0: keyraft.state.v1.Cluster.lost_history:type_name -> keyraft.state.v1.LostHistory
-	22, // 1: keyraft.state.v1.Cluster.departures:type_name -> keyraft.state.v1.Departure
-	6,  // 2: keyraft.state.v1.Tenant.settings:type_name -> keyraft.state.v1.TenantSettings
-	23, // 3: keyraft.state.v1.Tenant.branding:type_name -> keyraft.state.v1.Branding
-	24, // 4: keyraft.state.v1.Tenant.deletion:type_name -> keyraft.state.v1.TenantDeletion
-	21, // 5: keyraft.state.v1.Tenant.former_outage:type_name -> keyraft.state.v1.FormerOutage
-	5,  // 6: keyraft.state.v1.RegistrationPolicy.statement_issuers:type_name -> keyraft.state.v1.StatementIssuer
-	25, // 7: keyraft.state.v1.StatementIssuer.bound_claims:type_name -> keyraft.state.v1.BoundClaim
-	26, // 8: keyraft.state.v1.TenantSettings.access_token_claims:type_name -> keyraft.state.v1.ClaimRule
-	26, // 9: keyraft.state.v1.TenantSettings.claim_rules:type_name -> keyraft.state.v1.ClaimRule
-	3,  // 10: keyraft.state.v1.TenantSettings.registration:type_name -> keyraft.state.v1.RegistrationPolicy
-	7,  // 11: keyraft.state.v1.TenantSettings.passwords:type_name -> keyraft.state.v1.PasswordPolicy
-	8,  // 12: keyraft.state.v1.Client.secrets:type_name -> keyraft.state.v1.SecretHash
-	27, // 13: keyraft.state.v1.Client.document:type_name -> keyraft.state.v1.ClientDocument
-	26, // 14: keyraft.state.v1.Client.access_token_claims:type_name -> keyraft.state.v1.ClaimRule
-	26, // 15: keyraft.state.v1.Client.claim_rules:type_name -> keyraft.state.v1.ClaimRule
-	28, // 16: keyraft.state.v1.Client.attributes:type_name -> keyraft.state.v1.Attribute
-	4,  // 17: keyraft.state.v1.Client.lease:type_name -> keyraft.state.v1.ClientLease
-	29, // 18: keyraft.state.v1.Client.agent:type_name -> keyraft.state.v1.Agent
-	10, // 19: keyraft.state.v1.Client.vetting:type_name -> keyraft.state.v1.Vetting
-	20, // [20:20] is the sub-list for method output_type
-	20, // [20:20] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	19, // 1: keyraft.state.v1.Cluster.last_backup:type_name -> keyraft.state.v1.StoredBackup
+	19, // 2: keyraft.state.v1.Cluster.last_scheduled_backup:type_name -> keyraft.state.v1.StoredBackup
+	23, // 3: keyraft.state.v1.Cluster.departures:type_name -> keyraft.state.v1.Departure
+	6,  // 4: keyraft.state.v1.Tenant.settings:type_name -> keyraft.state.v1.TenantSettings
+	24, // 5: keyraft.state.v1.Tenant.branding:type_name -> keyraft.state.v1.Branding
+	25, // 6: keyraft.state.v1.Tenant.deletion:type_name -> keyraft.state.v1.TenantDeletion
+	22, // 7: keyraft.state.v1.Tenant.former_outage:type_name -> keyraft.state.v1.FormerOutage
+	5,  // 8: keyraft.state.v1.RegistrationPolicy.statement_issuers:type_name -> keyraft.state.v1.StatementIssuer
+	26, // 9: keyraft.state.v1.StatementIssuer.bound_claims:type_name -> keyraft.state.v1.BoundClaim
+	27, // 10: keyraft.state.v1.TenantSettings.access_token_claims:type_name -> keyraft.state.v1.ClaimRule
+	27, // 11: keyraft.state.v1.TenantSettings.claim_rules:type_name -> keyraft.state.v1.ClaimRule
+	3,  // 12: keyraft.state.v1.TenantSettings.registration:type_name -> keyraft.state.v1.RegistrationPolicy
+	7,  // 13: keyraft.state.v1.TenantSettings.passwords:type_name -> keyraft.state.v1.PasswordPolicy
+	8,  // 14: keyraft.state.v1.Client.secrets:type_name -> keyraft.state.v1.SecretHash
+	28, // 15: keyraft.state.v1.Client.document:type_name -> keyraft.state.v1.ClientDocument
+	27, // 16: keyraft.state.v1.Client.access_token_claims:type_name -> keyraft.state.v1.ClaimRule
+	27, // 17: keyraft.state.v1.Client.claim_rules:type_name -> keyraft.state.v1.ClaimRule
+	29, // 18: keyraft.state.v1.Client.attributes:type_name -> keyraft.state.v1.Attribute
+	4,  // 19: keyraft.state.v1.Client.lease:type_name -> keyraft.state.v1.ClientLease
+	30, // 20: keyraft.state.v1.Client.agent:type_name -> keyraft.state.v1.Agent
+	10, // 21: keyraft.state.v1.Client.vetting:type_name -> keyraft.state.v1.Vetting
+	22, // [22:22] is the sub-list for method output_type
+	22, // [22:22] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_fsm_state_records_proto_init() }
@@ -3893,7 +3999,7 @@ func file_fsm_state_records_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_state_records_proto_rawDesc), len(file_fsm_state_records_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   23,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -170,9 +170,13 @@ func (s *expirySearch) addTenant(ctx context.Context, tenant string) error {
 	listClients := func(tenant, after string, limit int) ([]*state.Client, error) {
 		return s.view.ListClients(tenant, after, limit), nil
 	}
+	listAPIKeys := func(tenant, after string, limit int) ([]*state.APIKey, error) {
+		keys, _, err := s.view.FindAPIKeys(tenant, "", "", state.Query{After: after, Limit: limit})
+		return keys, err
+	}
 	return errors.Join(
 		visitRows(ctx, tenant, listClients, s.addClient),
-		visitRows(ctx, tenant, s.view.ListAPIKeys, s.addAPIKey),
+		visitRows(ctx, tenant, listAPIKeys, s.addAPIKey),
 		visitRows(ctx, tenant, s.view.ListApplications, s.addApplication),
 	)
 }

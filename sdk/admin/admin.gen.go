@@ -853,6 +853,14 @@ type AuditRow struct {
 	User string `json:"user,omitzero"`
 }
 
+// BackupConfirmation defines model for BackupConfirmation.
+type BackupConfirmation struct {
+	Bytes     *int64 `json:"bytes,omitzero"`
+	ClusterID string `json:"cluster_id"`
+	Location  string `json:"location,omitzero"`
+	TakenAt   int64  `json:"taken_at"`
+}
+
 // BoundClaims Conditions on the claims of the issuer's tokens. Each listed claim must match one of its listed values. In a
 // value, `*` matches any text without `/` or `:`. If `*` is the whole last segment, as in `acme/*`, it matches all
 // remaining text. A name that starts with `/` is the path to a nested claim, such as `/kubernetes.io/namespace`.
@@ -1999,6 +2007,31 @@ type Empty = map[string]any
 // EndlessLifetime A Lifetime, or -1 for no expiry. -1 requires that a cluster operator has set `allow_never_expires` for the tenant
 type EndlessLifetime = any
 
+// Expiring defines model for Expiring.
+type Expiring struct {
+	// Automatic Keyraft replaces it by itself
+	Automatic bool `json:"automatic"`
+
+	// Detail A name, the ID of a secret, or the subject of a certificate
+	Detail    string `json:"detail,omitzero"`
+	Expired   bool   `json:"expired"`
+	ExpiresAt int64  `json:"expires_at"`
+
+	// ID The record or the node that holds it
+	ID     string `json:"id"`
+	Kind   string `json:"kind"`
+	Tenant string `json:"tenant,omitzero"`
+}
+
+// ExpiringList defines model for ExpiringList.
+type ExpiringList struct {
+	Items []Expiring `json:"items"`
+
+	// MissingNodes The nodes that did not answer
+	MissingNodes []string `json:"missing_nodes,omitzero"`
+	NextCursor   string   `json:"next_cursor,omitzero"`
+}
+
 // ExplainRequest defines model for ExplainRequest.
 type ExplainRequest struct {
 	// Address The client's IP address, if `token` is an API key that is limited to networks
@@ -2666,6 +2699,27 @@ type KeyManagerMembers struct {
 // Lifetime Whole seconds (at least 1), or a Go duration such as `"10m"`. Responses use seconds.
 type Lifetime = any
 
+// LogLevelRequest defines model for LogLevelRequest.
+type LogLevelRequest struct {
+	Level string `json:"level"`
+
+	// TTL Seconds, or a Go duration such as `"10m"`
+	TTL Duration `json:"ttl,omitzero"`
+}
+
+// LogLevels defines model for LogLevels.
+type LogLevels struct {
+	// MissingNodes The nodes that did not answer
+	MissingNodes []string `json:"missing_nodes,omitzero"`
+	Nodes        []struct {
+		Level  string `json:"level"`
+		NodeID string `json:"node_id"`
+
+		// Until When the setting log_level applies again
+		Until *int64 `json:"until,omitzero"`
+	} `json:"nodes"`
+}
+
 // MailStatus defines model for MailStatus.
 type MailStatus struct {
 	// AwaitsUpgrade Mail is set up, but stays off until all nodes are upgraded.
@@ -3327,10 +3381,11 @@ type Status struct {
 	CriticalRegions []string `json:"critical_regions,omitzero"`
 
 	// DeadVoters Silent members that have no vote until they return
-	DeadVoters   []string `json:"dead_voters,omitzero"`
-	Epoch        int64    `json:"epoch"`
-	FeatureLevel int      `json:"feature_level"`
-	Healthy      bool     `json:"healthy"`
+	DeadVoters   []string     `json:"dead_voters,omitzero"`
+	Epoch        int64        `json:"epoch"`
+	FeatureLevel int          `json:"feature_level"`
+	Healthy      bool         `json:"healthy"`
+	LastBackup   StoredBackup `json:"last_backup,omitzero"`
 
 	// LastContactMs Milliseconds since the last contact with the leader. 0 on the leader, -1 if there was no contact yet
 	LastContactMs *int64 `json:"last_contact_ms,omitzero"`
@@ -3373,6 +3428,16 @@ type StopRequest struct {
 
 	// User A user's ID, name or verified address, or the subject of a person at another issuer. Stops the person's agents, and revokes all tokens and sessions of the person
 	User string `json:"user,omitzero"`
+}
+
+// StoredBackup defines model for StoredBackup.
+type StoredBackup struct {
+	Bytes    int64  `json:"bytes"`
+	Location string `json:"location"`
+
+	// NodeID The leader that stored it by schedule
+	NodeID  string `json:"node_id,omitzero"`
+	TakenAt int64  `json:"taken_at"`
 }
 
 // Tenant defines model for Tenant.
@@ -3984,7 +4049,9 @@ type TenantSettingsNow struct {
 
 // TenantToken defines model for TenantToken.
 type TenantToken struct {
-	CreatedAt int64 `json:"created_at"`
+	// BackupOnly The token may only take backups. Not for the tokens of a tenant
+	BackupOnly *bool `json:"backup_only,omitzero"`
+	CreatedAt  int64 `json:"created_at"`
 
 	// ExpiresAt Omitted if the token never expires
 	ExpiresAt *int64 `json:"expires_at,omitzero"`
@@ -4000,7 +4067,9 @@ type TenantTokenList struct {
 
 // TenantTokenMade defines model for TenantTokenMade.
 type TenantTokenMade struct {
-	CreatedAt int64 `json:"created_at"`
+	// BackupOnly The token may only take backups. Not for the tokens of a tenant
+	BackupOnly *bool `json:"backup_only,omitzero"`
+	CreatedAt  int64 `json:"created_at"`
 
 	// ExpiresAt Omitted if the token never expires
 	ExpiresAt *int64 `json:"expires_at,omitzero"`
@@ -4011,6 +4080,9 @@ type TenantTokenMade struct {
 
 // TenantTokenRequest defines model for TenantTokenRequest.
 type TenantTokenRequest struct {
+	// BackupOnly The token may only take backups. Not for the tokens of a tenant
+	BackupOnly *bool `json:"backup_only,omitzero"`
+
 	// Name A name that describes the token's purpose
 	Name string `json:"name,omitzero"`
 
@@ -4780,6 +4852,18 @@ type ReadClusterAuditFeedParams struct {
 	Target     string `form:"target,omitempty" json:"target,omitzero"`
 }
 
+// ListAllExpiringParams defines parameters for ListAllExpiring.
+type ListAllExpiringParams struct {
+	// Within How far to look ahead, such as 90d or 12h. The default is 30 days
+	Within string `form:"within,omitempty" json:"within,omitzero"`
+
+	// Limit Number of items per page. Defaults to 100. Values are clamped to the range 1 to 1000
+	Limit Limit `form:"limit,omitempty" json:"limit,omitzero"`
+
+	// Cursor `next_cursor` from the previous page. It is valid for one hour
+	Cursor Cursor `form:"cursor,omitempty" json:"cursor,omitzero"`
+}
+
 // ListClusterKeysParams defines parameters for ListClusterKeys.
 type ListClusterKeysParams struct {
 	// Limit Number of items per page. Defaults to 100. Values are clamped to the range 1 to 1000
@@ -4826,6 +4910,18 @@ type ListCrossAppRulesParams struct {
 
 	// Search Return only items whose ID or name contains this text, ignoring case. One request scans a few thousand rows, so a page may be short or empty. Continue with `next_cursor`
 	Search Search `form:"search,omitempty" json:"search,omitzero"`
+}
+
+// ListExpiringParams defines parameters for ListExpiring.
+type ListExpiringParams struct {
+	// Within How far to look ahead, such as 90d or 12h. The default is 30 days
+	Within string `form:"within,omitempty" json:"within,omitzero"`
+
+	// Limit Number of items per page. Defaults to 100. Values are clamped to the range 1 to 1000
+	Limit Limit `form:"limit,omitempty" json:"limit,omitzero"`
+
+	// Cursor `next_cursor` from the previous page. It is valid for one hour
+	Cursor Cursor `form:"cursor,omitempty" json:"cursor,omitzero"`
 }
 
 // ListGatewaysParams defines parameters for ListGateways.
@@ -5527,10 +5623,27 @@ func ReadClusterAuditFeed(params *ReadClusterAuditFeedParams) Call[AuditFeed] {
 	return Call[AuditFeed]{req}
 }
 
+// ConfirmBackup is POST /admin/v1/cluster/backups: Record that a snapshot was stored and verified.
+func ConfirmBackup(body BackupConfirmation) Call[struct{}] {
+	req := Request{Method: "POST", Path: "/admin/v1/cluster/backups", Body: body}
+	return Call[struct{}]{req}
+}
+
 // GetChecksum is GET /admin/v1/cluster/checksum: Get the checksum of all tables on this node.
 func GetChecksum() Call[Checksum] {
 	req := Request{Method: "GET", Path: "/admin/v1/cluster/checksum"}
 	return Call[Checksum]{req}
+}
+
+// ListAllExpiring is GET /admin/v1/cluster/expiring: List what expires soon in all tenants and at all nodes.
+func ListAllExpiring(params *ListAllExpiringParams) Call[ExpiringList] {
+	req := Request{Method: "GET", Path: "/admin/v1/cluster/expiring"}
+	if params != nil {
+		setQuery(&req, "within", params.Within)
+		setQuery(&req, "limit", params.Limit)
+		setQuery(&req, "cursor", params.Cursor)
+	}
+	return Call[ExpiringList]{req}
 }
 
 // RotateGossipKeys is POST /admin/v1/cluster/gossip-keys/rotate: Rotate the key of a gossip pool.
@@ -5560,6 +5673,18 @@ func RotateClusterKey(name string, body RotateClusterKeyJSONBody) Call[ClusterKe
 	segment0 := url.PathEscape(name)
 	req := Request{Method: "POST", Path: "/admin/v1/cluster/keys/" + segment0 + "/rotate", Body: body}
 	return Call[ClusterKey]{req}
+}
+
+// GetLogLevel is GET /admin/v1/cluster/log-level: Get the log level of each node.
+func GetLogLevel() Call[LogLevels] {
+	req := Request{Method: "GET", Path: "/admin/v1/cluster/log-level"}
+	return Call[LogLevels]{req}
+}
+
+// SetLogLevel is PUT /admin/v1/cluster/log-level: Change the log level of all nodes for a while.
+func SetLogLevel(body LogLevelRequest) Call[LogLevels] {
+	req := Request{Method: "PUT", Path: "/admin/v1/cluster/log-level", Body: body}
+	return Call[LogLevels]{req}
 }
 
 // ListMembers is GET /admin/v1/cluster/members: List the nodes of the cluster.
@@ -5686,6 +5811,17 @@ func ReplaceCrossAppRule(id string, body CrossAppRuleMembers) Call[CrossAppRule]
 	segment0 := EscapeName(id)
 	req := Request{Method: "PUT", Path: "/admin/v1/cross-app-rules/" + segment0, Body: body}
 	return Call[CrossAppRule]{req}
+}
+
+// ListExpiring is GET /admin/v1/expiring: List what expires soon in the tenant, or has expired in the last week.
+func ListExpiring(params *ListExpiringParams) Call[ExpiringList] {
+	req := Request{Method: "GET", Path: "/admin/v1/expiring"}
+	if params != nil {
+		setQuery(&req, "within", params.Within)
+		setQuery(&req, "limit", params.Limit)
+		setQuery(&req, "cursor", params.Cursor)
+	}
+	return Call[ExpiringList]{req}
 }
 
 // Explain is POST /admin/v1/explain: Explain why a gateway would accept or reject a token now.

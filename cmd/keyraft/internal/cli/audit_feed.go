@@ -16,6 +16,7 @@ import (
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
 	"github.com/keyraft/keyraft/sdk/admin"
+	"github.com/keyraft/keyraft/storage"
 	"github.com/keyraft/keyraft/tenants/audit"
 )
 
@@ -197,7 +198,7 @@ func (f *feedReader) deliver(page *feedPage) error {
 	if out, ok := f.io.Out.(*os.File); ok {
 		_ = out.Sync() // a pipe or a terminal cannot be synced
 	}
-	return writeFileAtomic(f.file, func(to *os.File) error {
+	return storage.FillFile(f.file, func(to *os.File) error {
 		_, err := fmt.Fprintln(to, f.position)
 		return err
 	})
