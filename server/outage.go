@@ -26,7 +26,8 @@ func (s *Server) outageStatus() outage.Status {
 // servesCutOff reports whether this node is of use although it has lost its leader.
 func (s *Server) servesCutOff() bool {
 	status := s.outageStatus()
-	return s.node.IsStranded() && (status.Publishes || status.Tenants > 0)
+	isOfUse := status.Publishes || status.Tenants > 0
+	return isOfUse && s.node.IsStranded() && s.checkPeersAsked() == nil
 }
 
 // issuesCutOff reports whether this node issues tokens although it has lost its leader.

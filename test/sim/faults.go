@@ -454,6 +454,7 @@ func (h *history) removeNode(n, other *node) {
 func (h *history) replaceRemoved(n, other *node) {
 	p := n.current()
 	p.crash("removed", false)
+	h.net.heal()
 	<-p.buried
 	n.name = h.newName("m") // also names a new data folder
 	h.startJoining(n, other)
