@@ -43,7 +43,7 @@ func (r *Request) HasCredential() bool {
 func (r Request) String() string { return "credentials of client " + r.ID + " " + hiddenSecret }
 
 // AuthenticatorConfig configures OAuth client authentication. Only ClientCAs, Remote, OnEndpointAudience, Proven,
-// Refused and VerifySlowHash are optional.
+// Used, Refused and VerifySlowHash are optional.
 type AuthenticatorConfig struct {
 	Propose command.Propose
 	View    state.ViewFunc
@@ -65,6 +65,8 @@ type AuthenticatorConfig struct {
 	OnEndpointAudience func(ctx context.Context, client *state.Client)
 	// Proven, if set, is called for each client that has presented a valid secret or assertion.
 	Proven func(ctx context.Context, client *state.Client, bySecret bool)
+	// Used, if set, is called for each client that has proved its identity. secretID is "" unless a secret did that.
+	Used func(client *state.Client, secretID string)
 	// Refused, if set, is called when a stored client is refused although it has proved its secret or key.
 	Refused func(ctx context.Context, client *state.Client, cause string)
 	// VerifySlowHash checks a secret against an imported bcrypt or PBKDF2 hash. If nil, no such hash matches.
@@ -111,6 +113,10 @@ type credentials struct {
 	assertion *verify.Token
 	sentTwice bool // the secret is in both header and form
 	malformed bool // the method is known, but the credential is malformed
+
+	// The verification sets these.
+	secretID string // of the secret that matched
+	fault    string // what is wrong with the credential, for administrators only
 }
 
 // Authenticated is the result of client authentication. A client assertion is single-use, so the result is
@@ -141,7 +147,7 @@ func (a *Authenticator) Authenticate(ctx context.Context, v *state.View, r *Requ
 		}
 	}
 	if claimed.malformed || len(claimed.id) > maxURLID {
-		return Authenticated{}, errRefused // invalid in any state
+		return Authenticated{}, explainMalformed(&claimed) // invalid in any state
 	}
 	client, known := v.Client(r.Tenant, claimed.id)
 	if (!known || client.HasDocument()) && a.mayHaveDocument(&claimed) {
@@ -279,38 +285,53 @@ func (a *Authenticator) verifyCredentials(ctx context.Context, v *state.View, r 
 	case c.assertion != nil:
 		err = a.verifyAssertion(ctx, v, client, c)
 	default:
-		err = a.verifyNamedClient(ctx, v, r, client)
+		err = a.verifyNamedClient(ctx, v, r, client, c)
+	}
+	if errors.Is(err, errRefused) {
+		return explainRefusal(v, r.Tenant, client, c)
 	}
 	if err != nil {
 		a.reportCause(ctx, client, err)
+		return err
 	}
-	return err
+	a.reportUse(client, c.secretID)
+	return nil
+}
+
+func (a *Authenticator) reportUse(client *state.Client, secretID string) {
+	if a.cfg.Used != nil && client.GetAuthMethod() != string(oauth.AuthNone) { // anybody can name a public client
+		a.cfg.Used(client, secretID)
+	}
 }
 
 // reportCause passes on the cause of a refusal, because many programs show their user only the status.
 func (a *Authenticator) reportCause(ctx context.Context, client *state.Client, err error) {
 	refusal, ok := errors.AsType[*oauth.Error](err)
-	namesCause := ok && refusal.Code() == oauth.InvalidClient && refusal != errRefused
+	namesCause := ok && refusal.Code() == oauth.InvalidClient
 	if namesCause && a.cfg.Refused != nil && client.GetGeneration() != 0 {
 		a.cfg.Refused(ctx, client, refusal.Description())
 	}
 }
 
 // verifyNamedClient checks a request that has only the client's ID, and perhaps a certificate.
-func (a *Authenticator) verifyNamedClient(ctx context.Context, v *state.View, r *Request, client *state.Client) (err error) {
+func (a *Authenticator) verifyNamedClient(
+	ctx context.Context, v *state.View, r *Request, client *state.Client, c *credentials,
+) (err error) {
 	method := oauth.AuthMethod(client.GetAuthMethod())
 	ok := method == oauth.AuthNone
 	// A certificate is ignored unless the client uses an mTLS method.
-	if r.Certificate != nil && (method == oauth.AuthTLS || method == oauth.AuthSelfSignedTLS) {
-		if ok, err = a.verifyCertificate(ctx, v, client, r); err != nil {
+	if method == oauth.AuthTLS || method == oauth.AuthSelfSignedTLS {
+		if c.fault, err = a.findCertificateFault(ctx, v, client, r); err != nil {
 			return err
 		}
+		ok = c.fault == ""
 	}
 	if !ok || !mayLearnCause(v, client) {
 		return errRefused
 	}
 	err = a.checkAgentRuns(v, client)
 	if err != nil && method == oauth.AuthNone { // anybody can name a public client
+		c.fault = "the agent has ended"
 		return errRefused
 	}
 	return err

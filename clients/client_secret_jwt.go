@@ -6,7 +6,6 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/sdk/verify"
 )
 
 // secretLabel returns the context string used to encrypt client secret s. It contains the tenant, client and
@@ -50,7 +49,7 @@ func normalizeSecrets(c *state.Client) bool {
 }
 
 // verifyMAC verifies a client_secret_jwt assertion with the client's secrets. An expired one gets invalid_client.
-func (a *Authenticator) verifyMAC(_ context.Context, v *state.View, client *state.Client, t *verify.Token) (bool, error) {
+func (a *Authenticator) verifyMAC(_ context.Context, v *state.View, client *state.Client, c *credentials) (bool, error) {
 	now := max(a.cfg.Now().UnixMilli(), v.Clock())
 	for _, s := range client.GetSecrets() {
 		if len(s.GetSealed()) == 0 || a.cfg.Keys.Open == nil {
@@ -60,13 +59,15 @@ func (a *Authenticator) verifyMAC(_ context.Context, v *state.View, client *stat
 		if err != nil {
 			return false, err
 		}
-		if secret == nil || !t.VerifyMAC(secret) {
+		if secret == nil || !c.assertion.VerifyMAC(secret) {
 			continue
 		}
 		if hasExpired(s, now) {
 			return false, errSecretExpired
 		}
+		c.secretID = s.GetId()
 		return true, nil
 	}
+	c.fault = "the signature of the client assertion was made with a wrong secret"
 	return false, nil
 }

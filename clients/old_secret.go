@@ -62,6 +62,7 @@ func (a *Authenticator) verifySlowHash(ctx context.Context, v *state.View, clien
 				return false, err
 			}
 			if isCorrect {
+				c.secretID = s.GetId()
 				a.replaceSlowHash(ctx, v, client, i, secret)
 				return true, nil
 			}

@@ -66,7 +66,7 @@ func (a *Authenticator) verifyAssertion(ctx context.Context, v *state.View, clie
 	if c.method == oauth.AuthSecretJWT {
 		verifies = a.verifyMAC
 	}
-	ok, err := verifies(ctx, v, client, c.assertion)
+	ok, err := verifies(ctx, v, client, c)
 	errCode := oauth.InvalidClient
 	switch alg := client.GetAssertionAlg(); {
 	case errors.Is(err, errCode) && !mayLearnCause(v, client):
@@ -144,19 +144,25 @@ func IssuedBeforeRestore(v *state.View, issuedAt, life int64) bool {
 	return restored != 0 && issuedAt <= restored/1000 && v.Clock() < restored+(life+2*assertionSkew)*1000
 }
 
-// verifySignature reports whether the private_key_jwt assertion t is signed with one of the client's keys. It
+// verifySignature reports whether the private_key_jwt assertion is signed with one of the client's keys. It
 // returns false without an error if the client's JWKS cannot be fetched, and invalid_client if the right key has
 // signed with the wrong algorithm.
-func (a *Authenticator) verifySignature(ctx context.Context, _ *state.View, client *state.Client, t *verify.Token) (bool, error) {
+func (a *Authenticator) verifySignature(ctx context.Context, _ *state.View, client *state.Client, c *credentials) (bool, error) {
+	t := c.assertion
 	set, err := a.KeySet(ctx, client, t.Header.KeyID)
 	if errors.Is(err, verify.ErrNoSet) {
-		return false, nil // the cause is in the server log
+		c.fault = "the client's keys cannot be fetched from its jwks_uri"
+		return false, nil
 	}
 	if err != nil {
 		return false, err
 	}
 	if _, err = set.Verify(t, client.GetAssertionAlg()); err == nil {
 		return true, nil
+	}
+	c.fault = "the signature of the client assertion matches no key of the client"
+	if errors.Is(err, verify.ErrUnknownKey) {
+		c.fault = "the client assertion is signed with an unknown key: the client has none with its kid"
 	}
 	if expected := set.ExpectedAlg(t, client.GetAssertionAlg()); expected != "" {
 		return false, oauth.InvalidClient.Withf("the client assertion is signed with %s, but its key is registered for %s; sign with that, or change the key's alg, which defaults to token_endpoint_auth_signing_alg", t.Header.Alg, expected)

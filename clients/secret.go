@@ -15,6 +15,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/refusals"
 )
 
 // maxSecrets is the maximum number of valid secrets per client.
@@ -111,7 +112,7 @@ func (m generator) newSecret(now time.Time) (string, *state.SecretHash) {
 
 // minSecret is the minimum length of an imported secret. Secrets are stored with a fast hash, so a short one
 // could be found by brute force. WSO2 secrets have 28 characters.
-const minSecret = 20
+const minSecret = refusals.MinSecret
 
 func checkImported(v *state.View, method string, imported Secret) error {
 	if imported.SlowHash != "" {
@@ -176,25 +177,25 @@ func hasExpired(s *state.SecretHash, now int64) bool {
 
 // check reports whether secret is an unexpired secret of c.
 func (k Keys) check(v *state.View, c *state.Client, secret string, now int64) (bool, error) {
-	isLive, _, err := k.match(v, c, secret, now)
-	return isLive, err
+	found, _, err := k.match(v, c, secret, now)
+	return found != nil, err
 }
 
-// match reports whether secret is an unexpired secret of c, and whether it is one of its secrets at all. To prevent
+// match returns the unexpired secret of c that equals secret, or nil, and whether any of its secrets does. To prevent
 // timing attacks, it does the same work even if c is nil or has no secrets. It does not allocate.
-func (k Keys) match(v *state.View, c *state.Client, secret string, now int64) (isLive, isKnown bool, err error) {
+func (k Keys) match(v *state.View, c *state.Client, secret string, now int64) (found *state.SecretHash, isKnown bool, err error) {
 	if secret == "" || len(secret) > maxSecret {
-		return false, false, nil
+		return nil, false, nil
 	}
 	newest, _, err := k.Newest(v)
 	if err != nil {
-		return false, false, err
+		return nil, false, err
 	}
 	var buf [maxSecret]byte
 	given := buf[:copy(buf[:], secret)]
 	digest := sha256.Sum256(given)
 	var none [32]byte
-	liveMatch, anyMatch := 0, 0
+	liveIndex, anyMatch := -1, 0
 	for i := range maxSecrets {
 		key := newest
 		stored := none[:]
@@ -202,7 +203,7 @@ func (k Keys) match(v *state.View, c *state.Client, secret string, now int64) (i
 		if secrets := c.GetSecrets(); i < len(secrets) && len(secrets[i].GetHash()) == len(none) {
 			s := secrets[i]
 			if key, err = k.Version(v, s.GetKeyVersion()); err != nil {
-				return false, false, fmt.Errorf("check a client secret: %w", err)
+				return nil, false, fmt.Errorf("check a client secret: %w", err)
 			}
 			stored = s.GetHash()
 			if !hasExpired(s, now) {
@@ -211,10 +212,13 @@ func (k Keys) match(v *state.View, c *state.Client, secret string, now int64) (i
 		}
 		hash := seal.HashDigest(key, &digest)
 		equal := subtle.ConstantTimeCompare(hash[:], stored)
-		liveMatch |= equal & live
+		liveIndex = subtle.ConstantTimeSelect(equal&live, i, liveIndex)
 		anyMatch |= equal
 	}
-	return liveMatch == 1, anyMatch == 1, nil
+	if liveIndex >= 0 {
+		found = c.GetSecrets()[liveIndex]
+	}
+	return found, anyMatch == 1, nil
 }
 
 // maxSecret is the maximum length of a presented secret. Generated secrets have 43 bytes.

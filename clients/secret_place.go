@@ -54,6 +54,7 @@ func (a *Authenticator) verifySecret(ctx context.Context, v *state.View, client 
 	case c.sentTwice && (!isProved || !client.GetSecretTwiceAllowed()):
 		return errSeveralMethods
 	case !isProved:
+		c.fault = "wrong client secret"
 		return errRefused
 	case !isLive:
 		return errSecretExpired
@@ -70,10 +71,11 @@ func (a *Authenticator) matchSecret(
 	ctx context.Context, v *state.View, client *state.Client, c *credentials,
 ) (isLive, isKnown bool, err error) {
 	now := max(a.cfg.Now().UnixMilli(), v.Clock())
-	isLive, isKnown, err = a.cfg.Keys.match(v, client, c.secret, now)
+	found, isKnown, err := a.cfg.Keys.match(v, client, c.secret, now)
 	if err == nil && !isKnown && c.rawSecret != "" { // only a chosen secret can contain + or %
-		isLive, isKnown, err = a.cfg.Keys.match(v, client, c.rawSecret, now)
+		found, isKnown, err = a.cfg.Keys.match(v, client, c.rawSecret, now)
 	}
+	isLive, c.secretID = found != nil, found.GetId()
 	if err == nil && !isLive && hasSlowHash(client) {
 		isLive, err = a.verifySlowHash(ctx, v, client, c, now)
 	}

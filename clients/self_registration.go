@@ -166,7 +166,7 @@ func (r *Registry) Register(
 	switch result.Reject {
 	case command.Accepted:
 	case command.AlreadyUsed, command.AlreadyExpired, command.Disabled:
-		return nil, errToken
+		return nil, errToken.Because("the initial access token cannot be used: " + result.Reject.Error())
 	case command.NotReady:
 		return nil, ErrFull
 	default:
@@ -208,7 +208,7 @@ func (r *Registry) initialToken(v *state.View, tenant, token string) (*state.Ini
 	row, ok := v.InitialAccessToken(tenant, id)
 	isWellFormed := found && len(token) <= maxSecret && strings.HasPrefix(token, initialPrefix)
 	if !isWellFormed || !ok {
-		return nil, errToken
+		return nil, errToken.Because("the initial access token is not stored; it is deleted once it is used up or has expired")
 	}
 	key, err := r.cfg.Keys.Version(v, row.GetHashKey())
 	if err != nil {
@@ -217,8 +217,13 @@ func (r *Registry) initialToken(v *state.View, tenant, token string) (*state.Ini
 	hash := seal.Hash(key, []byte(token))
 	t, _ := v.Tenant(tenant)
 	isExpired := row.GetExpiresAt() <= max(r.cfg.Now().Unix(), v.Clock()/1000)
-	if subtle.ConstantTimeCompare(hash[:], row.GetHash()) != 1 || isExpired || t.GetDisabled() {
-		return nil, errToken
+	switch {
+	case subtle.ConstantTimeCompare(hash[:], row.GetHash()) != 1:
+		return nil, errToken.Because("wrong initial access token")
+	case isExpired:
+		return nil, errToken.Because("the initial access token has expired")
+	case t.GetDisabled():
+		return nil, errToken.Because("the tenant is suspended")
 	}
 	return row, nil
 }
@@ -255,7 +260,7 @@ func (r *Registry) clientByToken(v *state.View, tenant, id, token string) (*stat
 	hash := seal.Hash(key, []byte(token))
 	t, _ := v.Tenant(tenant)
 	if subtle.ConstantTimeCompare(hash[:], stored) != 1 || c.GetDisabled() || t.GetDisabled() {
-		return nil, errRegistration
+		return nil, errRegistration.Because(cmp.Or(findObstacle(t, c), "wrong registration access token"))
 	}
 	return c, nil
 }
@@ -379,7 +384,7 @@ func (r *Registry) selfClient(
 ) (*state.Client, error) {
 	t, ok := v.Tenant(tenant)
 	if !ok {
-		return nil, errToken
+		return nil, errToken.Because("unknown tenant")
 	}
 	statement, members, err := r.applyStatement(ctx, v, t, old, members)
 	if err != nil {

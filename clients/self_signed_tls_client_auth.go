@@ -7,19 +7,15 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
-// isCertRegistered reports whether cert is currently valid and listed in the client's jwks or at its jwks_uri
+// isCertRegistered reports whether cert is listed in the client's jwks or at its jwks_uri
 // (RFC 8705 §2.2). A different certificate for the same key does not match.
-func (a *Authenticator) isCertRegistered(ctx context.Context, c *state.Client, cert *x509.Certificate, now time.Time) (bool, error) {
-	if now.Before(cert.NotBefore) || now.After(cert.NotAfter) {
-		return false, nil
-	}
+func (a *Authenticator) isCertRegistered(ctx context.Context, c *state.Client, cert *x509.Certificate) (bool, error) {
 	if c.GetJwksUri() == "" {
 		found, err := jwksHasCert(c.GetJwks(), cert)
 		if err != nil {

@@ -21,20 +21,28 @@ func CertThumbprint(cert *x509.Certificate) string {
 	return clientcert.Thumbprint(cert.Raw)
 }
 
-// verifyCertificate reports whether the request's TLS certificate authenticates the client. It also returns
-// false if the client is not registered for an mTLS authentication method.
-func (a *Authenticator) verifyCertificate(ctx context.Context, v *state.View, client *state.Client, r *Request) (bool, error) {
+// findCertificateFault says why the request's TLS certificate does not authenticate a client with an mTLS method.
+// It returns "" if it does.
+func (a *Authenticator) findCertificateFault(ctx context.Context, v *state.View, client *state.Client, r *Request) (string, error) {
 	now := a.cfg.Now()
 	if clock := time.UnixMilli(v.Clock()); clock.After(now) {
 		now = clock
 	}
-	switch oauth.AuthMethod(client.GetAuthMethod()) {
-	case oauth.AuthTLS:
-		return a.hasTrustedChain(r, now) && certMatchesClient(client, r.Certificate), nil
-	case oauth.AuthSelfSignedTLS:
-		return a.isCertRegistered(ctx, client, r.Certificate, now)
+	switch {
+	case r.Certificate == nil:
+		return "no client certificate has reached this node", nil
+	case now.Before(r.Certificate.NotBefore) || now.After(r.Certificate.NotAfter):
+		return "the client certificate has expired, or is not valid yet", nil
+	case client.GetAuthMethod() == string(oauth.AuthSelfSignedTLS):
+		if ok, err := a.isCertRegistered(ctx, client, r.Certificate); !ok {
+			return "the client certificate is not among the client's keys", err
+		}
+	case !a.hasTrustedChain(r, now):
+		return "no trusted CA has issued the client certificate for client authentication", nil
+	case !certMatchesClient(client, r.Certificate):
+		return "the client certificate lacks the registered subject or SAN", nil
 	}
-	return false, nil
+	return "", nil
 }
 
 // hasTrustedChain reports whether the request's certificate chains to a currently trusted CA.

@@ -6,6 +6,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/refusals"
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
@@ -64,12 +65,14 @@ func (a *Authenticator) verifyWorkload(ctx context.Context, v *state.View, r *Re
 	if err != nil {
 		return Authenticated{}, err
 	}
+	refusals.NotesOf(ctx).Client = w.Client.GetId()
 	if !isEnabled(v, w.Client) && !isStoppedAgent(v, w.Client) {
-		return Authenticated{}, errRefused
+		return Authenticated{}, explainRefusal(v, r.Tenant, w.Client, &credentials{method: oauth.AuthWorkloadJWT})
 	}
 	if err := a.checkAgentRuns(v, w.Client); err != nil {
 		return Authenticated{}, err
 	}
+	a.reportUse(w.Client, "")
 	return Authenticated{Client: w.Client, View: v, Workload: w, tenant: r.Tenant}, nil
 }
 

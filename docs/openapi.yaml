@@ -3142,6 +3142,30 @@ paths:
         '500': {$ref: '#/components/responses/P500'}
         '502': {$ref: '#/components/responses/P502'}
         '503': {$ref: '#/components/responses/P503'}
+  /gateway/v1/usage:
+    post:
+      operationId: gatewayReportUsage
+      tags: [Gateway]
+      summary: Report when API keys were last accepted
+      description: Unknown keys, and keys of tenants that the gateway does not serve, are skipped.
+      security: [{gatewayCredential: []}]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/GatewayUsage'}
+      responses:
+        '204':
+          description: Noted
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '413': {$ref: '#/components/responses/P413'}
+        '415': {$ref: '#/components/responses/P415'}
+        '429': {$ref: '#/components/responses/P429'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
   /gateway/v1/key-managers/refresh:
     post:
       operationId: gatewayRefreshKeys
@@ -4157,6 +4181,91 @@ paths:
         '404': {$ref: '#/components/responses/P404'}
         '413': {$ref: '#/components/responses/P413'}
         '415': {$ref: '#/components/responses/P415'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
+  /admin/v1/refusals:
+    get:
+      operationId: listRefusals
+      tags: [Clients]
+      summary: List recently refused requests with their true causes
+      description: |-
+        Each node remembers its latest refusals until it stops, and the node that is called asks the others. For a
+        cluster operator, `request_id` without a tenant in the path searches all tenants.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/Limit'
+        - {name: client_id, in: query, schema: {type: string}}
+        - {name: request_id, in: query, description: The X-Request-Id header of the refusal, schema: {type: string}}
+        - {name: all_tenants, in: query, description: Also list other tenants and requests without a tenant. Only for cluster operators, schema: {type: boolean}}
+        - $ref: '#/components/parameters/Consistency'
+      responses:
+        '200':
+          description: The refusals, newest first
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/RefusedRequestList'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
+  /admin/v1/traffic:
+    get:
+      operationId: getTraffic
+      tags: [Tenants]
+      summary: Count a tenant's tokens and refusals of the last 24 hours
+      description: |-
+        The counts of all nodes, in intervals of five minutes. A node forgets its counts when it stops.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+      responses:
+        '200':
+          description: The counts
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Traffic'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
+  /admin/v1/clients/{id}/usage:
+    get:
+      operationId: getClientUsage
+      tags: [Clients]
+      summary: Show how much a client is used, and when each secret was last used
+      description: |-
+        The counts cover the last 24 hours at all nodes, and a node forgets its own when it stops. The times of last use
+        survive restarts.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/ClientIdOrUrl'
+        - $ref: '#/components/parameters/Consistency'
+      responses:
+        '200':
+          description: The use of the client
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/ClientUsage'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
         '500': {$ref: '#/components/responses/P500'}
         '503': {$ref: '#/components/responses/P503'}
   /admin/v1/clients/{id}/secret:
@@ -12915,6 +13024,78 @@ components:
         networks: {type: array, items: {type: string}}
         created_at: {type: integer, format: int64}
         expires_at: {type: integer, format: int64, description: Absent if the key never expires}
+        last_used_at: {type: integer, format: int64, description: When a gateway last accepted the key. Absent if none has reported that}
+    GatewayUsage:
+      type: object
+      properties:
+        api_keys:
+          type: array
+          maxItems: 250
+          items:
+            type: object
+            properties:
+              tenant: {type: string}
+              id: {type: string}
+              age_ms: {type: integer, format: int64, minimum: 0, description: The time since the latest use}
+      additionalProperties: false
+    RefusedRequest:
+      type: object
+      required: [at_ms, request_id, node, method, status, cause]
+      properties:
+        at_ms: {type: integer, format: int64, description: Unix milliseconds}
+        request_id: {type: string}
+        node: {type: string}
+        tenant: {type: string}
+        client_id: {type: string, description: As the request claims. An unknown ID that may be a secret is left out}
+        grant_type: {type: string}
+        user: {type: string, description: Only the name of an existing user}
+        caller: {type: string, description: The authenticated administrator or gateway}
+        method: {type: string}
+        route: {type: string}
+        status: {type: integer, description: Below 400 if the refusal was a redirect or a login page}
+        error: {type: string, description: The error code}
+        cause: {type: string, description: 'The true cause in English, which the caller may not have been told'}
+        detail: {type: string, description: The internal error behind a 5xx. Only for cluster operators}
+        remote: {type: string, description: The caller's address}
+    RefusedRequestList:
+      type: object
+      required: [items, complete]
+      properties:
+        items: {type: array, items: {$ref: '#/components/schemas/RefusedRequest'}}
+        complete: {type: boolean, description: False if a node did not answer}
+    TrafficInterval:
+      type: object
+      required: [start, tokens, refused]
+      properties:
+        start: {type: integer, format: int64}
+        tokens: {type: integer, format: int64}
+        refused: {type: integer, format: int64}
+    Traffic:
+      type: object
+      required: [tokens, refused, interval_seconds, intervals, complete]
+      properties: &traffic-fields
+        tokens: {type: integer, format: int64, description: Successful token requests}
+        refused: {type: integer, format: int64, description: Refused requests at any endpoint}
+        interval_seconds: {type: integer, format: int64}
+        intervals: {type: array, items: {$ref: '#/components/schemas/TrafficInterval'}, description: Oldest first and without gaps}
+        complete: {type: boolean, description: False if a node did not answer}
+    ClientUsage:
+      type: object
+      required: [secrets, refusals, tokens, refused, interval_seconds, intervals, complete]
+      properties:
+        <<: *traffic-fields
+        refusals: {type: array, items: {$ref: '#/components/schemas/RefusedRequest'}, description: The ten latest}
+        last_used_at: {type: integer, format: int64, description: When the client last authenticated or got a token. Absent if no use is known}
+        secrets:
+          type: array
+          items:
+            type: object
+            required: [state, created_at]
+            properties:
+              state: {type: string, description: '`current`, `previous` or `expired`'}
+              created_at: {type: integer, format: int64}
+              expires_at: {type: integer, format: int64}
+              last_used_at: {type: integer, format: int64}
     NewAPIKey:
       type: object
       required: [id, application, api, state, scopes, networks, created_at, key, header]

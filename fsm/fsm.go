@@ -412,6 +412,8 @@ func (s step) run(c command.Command) (command.Result, error) {
 		return s.deleteInitialAccessToken(c)
 	case *command.PutDocumentClient:
 		return s.putDocumentClient(c)
+	case *command.RecordUses:
+		return s.recordUses(c)
 	case *command.UseClient:
 		return s.useClient(c)
 	case *command.Audited:

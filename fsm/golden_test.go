@@ -260,6 +260,7 @@ func goldenCases() []goldenCase {
 		{name: "allow_documents", after: "bootstrap revoke_level", make: documentTenant(0, "a.example")},
 		{name: "put_document_client", after: "bootstrap revoke_level allow_documents", make: documentCommand("https://a.example/c", 0)},
 		{name: "disallow_documents", after: "bootstrap revoke_level allow_documents put_document_client", make: documentTenant(3)},
+		{name: "record_uses", after: "bootstrap put_client", make: useOf("app", t0, "s1", t0)},
 		{name: "use_client", after: "bootstrap open_registration register_without_token", make: &command.UseClient{Tenant: "default", Id: "own"}},
 		{name: "expire_unused", after: "bootstrap open_registration register_without_token clock_far", make: &command.Expire{UpTo: t0 + 86_400_000, Limit: 100}},
 		{

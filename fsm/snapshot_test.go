@@ -76,6 +76,7 @@ func fillTables(n *testNode) {
 	n.must(&command.PutIdentityProvider{Provider: identityProvider("corp")})
 	n.must(&command.PutServiceProvider{Provider: serviceProvider("urn:wiki")})
 	n.must(&command.PutCrossAppRule{Rule: crossAppRule("chat", "app")})
+	n.must(useOf("app", app.GetCreatedAt(), "", t0))
 	n.must(&command.PutOwnership{Ownership: ownership("Client/app")})
 	n.must(&command.PutKerberosRealm{Realm: kerberosRealm("EXAMPLE.COM")})
 	n.must(&command.PutApplication{Application: testApplication("a1")})

@@ -61,16 +61,19 @@ func (g authorizationCode) Authorize(_ context.Context, in *Input, out *Decision
 	}
 	code := &state.AuthorizationCode{}
 	if plain == nil || proto.Unmarshal(plain, code) != nil {
-		return errCode
+		return errCode.Because("unknown code: this tenant did not issue it")
 	}
 	a := code.GetAuthorization()
 	// A restore (new epoch) may have lost the used codes. A recreated client with the same id is a
 	// different client.
-	if a.GetClientId() != in.Client.GetId() || code.GetClientCreatedAt() != in.Client.GetCreatedAt() || code.GetEpoch() != in.View.Epoch() {
-		return errCode
+	if a.GetClientId() != in.Client.GetId() || code.GetClientCreatedAt() != in.Client.GetCreatedAt() {
+		return errCode.Because("the code was issued to another client")
+	}
+	if code.GetEpoch() != in.View.Epoch() {
+		return errCode.Because("the code is older than the last restore")
 	}
 	if tokens.ClientRevokedSince(in.View, in.Client, code.GetHead(), code.GetExpiresAt()-CodeLifetime) {
-		return errCode
+		return errCode.Because("the client's tokens were revoked after the code was issued")
 	}
 	if code.GetRedirectUri() != in.Form.Get("redirect_uri") {
 		return oauth.InvalidGrant.With("redirect_uri must exactly match the authorization request, and must be omitted if that request had none")

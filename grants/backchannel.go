@@ -121,13 +121,13 @@ func (p *Pipeline) resolveUserHint(v *state.View, client *state.Client, form For
 	}
 	user, err := p.userOfHint(v, client, name, token)
 	if errors.Is(err, state.ErrNotFound) {
-		return "", errHint
+		return "", errHint.Because("unknown user")
 	}
 	if err != nil {
 		return "", err
 	}
 	if user.GetDisabled() {
-		return "", errHint
+		return "", errHint.Because("the user is disabled")
 	}
 	return user.GetId(), nil
 }
@@ -136,7 +136,7 @@ func (p *Pipeline) userOfHint(v *state.View, client *state.Client, name, token s
 	if name != "" {
 		key, err := identity.FoldName(strings.TrimSpace(name))
 		if err != nil {
-			return nil, errHint
+			return nil, errHint.Because("unknown user")
 		}
 		return v.UserByName(client.GetTenant(), key)
 	}
@@ -174,8 +174,11 @@ func (g backchannel) Authorize(ctx context.Context, in *Input, out *Decision) er
 	if err != nil {
 		return err
 	}
-	if b == nil || b.GetClientId() != in.Client.GetId() || in.Client.GetCreatedAt() > b.GetCreatedAt() {
-		return errBackchannel
+	if b == nil {
+		return errBackchannel.Because("unknown auth_req_id")
+	}
+	if b.GetClientId() != in.Client.GetId() || in.Client.GetCreatedAt() > b.GetCreatedAt() {
+		return errBackchannel.Because("the auth_req_id was issued to another client")
 	}
 	w := polledRequest{b, backchannelKind, hash, b.GetStatus(), b.GetExpiresAt(), b.GetDecidedAt(), b.GetAuthorization(), b.GetResources()}
 	return w.authorizePoll(in, out, g.cfg, errBackchannel, func() error { return g.cfg.Pending.PollBackchannel(ctx, b, hash) })

@@ -143,8 +143,11 @@ func (g deviceCode) Authorize(ctx context.Context, in *Input, out *Decision) err
 	// may have been created by the approval of this request.
 	storedLater := d.GetUnstoredClient() != nil && in.Client.HasDocument()
 	isRecreated := in.Client.GetCreatedAt() > d.GetCreatedAt() && !storedLater
-	if d == nil || d.GetClientId() != in.Client.GetId() || isRecreated {
-		return errDevice
+	if d == nil {
+		return errDevice.Because("unknown device_code")
+	}
+	if d.GetClientId() != in.Client.GetId() || isRecreated {
+		return errDevice.Because("the device_code was issued to another client")
 	}
 	if d.GetJkt() != "" && d.GetJkt() != in.Binding.JKT {
 		return oauth.InvalidDPoPProof.With("the device_code is bound to another DPoP key (dpop_jkt); send a proof for that key")
@@ -185,7 +188,7 @@ func (w *polledRequest) authorizePoll(in *Input, out *Decision, cfg *Config, use
 		return err
 	}
 	if redeemed {
-		return used
+		return used.Because("the approved request was used before")
 	}
 	if err := w.checkApprover(in, cfg); err != nil {
 		return err
@@ -220,14 +223,14 @@ func (w *polledRequest) checkApprover(in *Input, cfg *Config) error {
 	user, err := in.View.User(in.Tenant.GetId(), w.allowed.GetUser())
 	ended := err == nil && (w.decidedAt <= in.View.SessionsAfter(user) || in.View.HaveLoginsEnded(user, w.approvalHead()))
 	if ended || errors.Is(err, state.ErrNotFound) {
-		return errUserDenied
+		return errUserDenied.Because("the user's logins were ended after the approval")
 	}
 	if err != nil || cfg.Locked == nil {
 		return err
 	}
 	locked, err := cfg.Locked(in.View, in.Tenant.GetId(), user.GetId())
 	if err == nil && locked {
-		return errUserDenied
+		return errUserDenied.Because("the user is locked after too many failed logins")
 	}
 	return err
 }

@@ -27,6 +27,9 @@ func (p *Pipeline) IssueImplicit(
 	tenant, _ := v.Tenant(a.GetTenant())
 	client, _ := v.Client(a.GetTenant(), a.GetClientId())
 	err := p.issueImplicit(ctx, v, tenant, client, a, tokenKinds, code, clientState, out)
+	if err == nil && p.cfg.Issued != nil {
+		p.cfg.Issued(tenant, client, false)
+	}
 	if p.cfg.Observe != nil {
 		p.cfg.Observe(oauth.GrantImplicit, resultOf(err))
 	}

@@ -233,6 +233,9 @@ type Config struct {
 	KeyArchive verify.SetArchive
 	// KeySkipped, if set, is told once about each key of a trusted issuer that cannot be used, for logging.
 	KeySkipped func(url string, key verify.SkippedKey)
+	// Issued, if set, is called for each successful request. isProven means that the client has proved its identity in
+	// this request. It must not block.
+	Issued func(tenant *state.Tenant, client *state.Client, isProven bool)
 	// Observe is called for each request with the grant type ("" if unknown) and "ok" or the error code. It
 	// must not block.
 	Observe func(grant oauth.GrantType, result string)

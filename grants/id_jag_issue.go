@@ -67,7 +67,7 @@ func (g idJAGExchange) readIDToken(in *Input, text string, out *Decision) error 
 		return err
 	}
 	if found == nil || found.ClientID != in.Client.GetId() {
-		return errNotExchangeable("subject")
+		return errNotExchangeable("subject", "is no active ID token of this client")
 	}
 	user, _, err := tokenExchange{}.resolvePrincipal(in, &presentedToken{subject: found.Subject, local: found, isIDToken: true}, "subject")
 	if err != nil {
@@ -108,7 +108,7 @@ func (g idJAGExchange) readRefreshToken(ctx context.Context, in *Input, text str
 	refresh.Scope = ""
 	err := refreshToken{g.cfg.Refresh}.Authorize(ctx, &refresh, out)
 	if errors.Is(err, oauth.InvalidGrant) {
-		return errNotExchangeable("subject")
+		return errNotExchangeable("subject", "is no active refresh token of this client")
 	}
 	if err != nil {
 		return err
@@ -116,7 +116,7 @@ func (g idJAGExchange) readRefreshToken(ctx context.Context, in *Input, text str
 	// The refresh grant leaves these two checks to its write.
 	f := out.Rotated.family
 	if string(out.Rotated.hash[:]) != string(f.GetHash()) || g.cfg.nowUnix(in.View) >= f.GetExpiresAt() {
-		return errNotExchangeable("subject")
+		return errNotExchangeable("subject", "was replaced or has expired")
 	}
 	if out.Authorization.GetUser() == "" || !hasScope(out.Scope, "openid") {
 		return oauth.InvalidRequest.With("the refresh token is not from a login with the scope openid; sign the user in with that scope")
@@ -196,7 +196,7 @@ func (p *Pipeline) buildIDJAGClaims(in *Input, d *Decision, access *crossAppAcce
 		Login: tokens.Login{AuthTime: a.GetAuthTime(), ACR: a.GetAcr(), AMR: a.GetAmr(), Act: a.GetAct(), Details: access.details},
 	}
 	if c.Expires <= now {
-		return nil, errNotExchangeable("subject")
+		return nil, errNotExchangeable("subject", "has expired")
 	}
 	if access.includeEmail {
 		c.Email = identity.FieldJSON(in.View, d.user, "email") // nil unless it is verified

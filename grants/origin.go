@@ -39,7 +39,7 @@ func recordOrigin(in *Input, d *Decision) error {
 		return err
 	}
 	if in.View.HasEnded(in.Tenant.GetId(), &origin, d.head) {
-		return errUserDenied
+		return errUserDenied.Because("the session, consent or issuer from which the grant comes has ended")
 	}
 	origin.Links = d.links
 	next := verify.Claims{

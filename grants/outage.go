@@ -79,10 +79,13 @@ func (p *Pipeline) commitInOutage(ctx context.Context, x *tokenRequest, out *Res
 // refuseUnknownFamily returns the error for a genuine refresh token without a record. In outage mode it may come from
 // a login beyond the cut, which invalid_grant would end.
 func refuseUnknownFamily(in *Input, id string) error {
-	if _, isRevoked := in.View.IsRevoked(in.Tenant.GetId(), "", verify.KindGrant, id, 0, 0); in.inOutage && !isRevoked {
+	if _, isRevoked := in.View.IsRevoked(in.Tenant.GetId(), "", verify.KindGrant, id, 0, 0); isRevoked {
+		return errRefresh.Because("the refresh token was revoked")
+	}
+	if in.inOutage {
 		return outage.ErrNeedsLeader
 	}
-	return errRefresh
+	return errRefresh.Because("the refresh token's grant is not stored in this tenant; it has expired or was ended earlier")
 }
 
 // isUncontested reports whether no other issuer can get the sub of x, so that recording its owner can wait.

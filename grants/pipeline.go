@@ -78,6 +78,9 @@ func (p *Pipeline) Token(ctx context.Context, v *state.View, req *Request, out *
 	if err == nil {
 		x := p.pool.Get().(*tokenRequest)
 		err = p.serve(ctx, v, grant, req, x, out)
+		if err == nil && p.cfg.Issued != nil {
+			p.cfg.Issued(x.in.Tenant, x.auth.Client, !x.withoutClient && x.auth.Client.GetAuthMethod() != string(oauth.AuthNone))
+		}
 		*x = tokenRequest{}
 		p.pool.Put(x)
 	}

@@ -40,7 +40,7 @@ func (g refreshToken) Authorize(_ context.Context, in *Input, out *Decision) err
 		return err
 	}
 	if id == "" {
-		return errRefresh
+		return errRefresh.Because("unknown refresh token: this cluster did not issue it")
 	}
 	family, err := in.View.RefreshFamily(in.Tenant.GetId(), id)
 	if errors.Is(err, state.ErrNotFound) {
@@ -52,18 +52,22 @@ func (g refreshToken) Authorize(_ context.Context, in *Input, out *Decision) err
 	// A restored snapshot does not know about later rotations, so a replaced token would be valid again.
 	// The operator can choose to accept that risk.
 	if in.View.FamilyPredatesRestore(family) {
-		return errRefresh
+		return errRefresh.Because("the refresh token is older than the last restore")
 	}
 	auth := family.GetAuthorization()
 	// A recreated client with the same id is a different client.
 	isOtherClient := auth.GetClientId() != in.Client.GetId() || in.Client.GetCreatedAt() > family.GetCreatedAt()
 	isOtherKey := auth.GetJkt() != "" && auth.GetJkt() != in.Binding.JKT
 	isOtherCert := auth.GetX5T() != "" && auth.GetX5T() != in.Binding.X5T
-	if isOtherClient || isOtherKey || isOtherCert {
-		return errRefresh
-	}
-	if isFamilyRevoked(in, family) {
-		return errRefresh
+	switch {
+	case isOtherClient:
+		return errRefresh.Because("the refresh token was issued to another client")
+	case isOtherKey:
+		return errRefresh.Because("the refresh token is bound to another DPoP key")
+	case isOtherCert:
+		return errRefresh.Because("the refresh token is bound to another certificate")
+	case isFamilyRevoked(in, family):
+		return errRefresh.Because("the refresh token was revoked")
 	}
 	// The hash is compared in checkRefreshToken, and the log decides between concurrent uses.
 	hash, err := g.tokens.Hash(in.View, family, token)

@@ -81,11 +81,11 @@ func (p *Pipeline) checkRefreshToken(ctx context.Context, v *state.View, x *toke
 	r := x.out.Rotated
 	switch {
 	case x.arrivedAt/1000 >= r.family.GetExpiresAt():
-		return errRefresh
+		return errRefresh.Because("the refresh token has expired")
 	case bytes.Equal(r.hash[:], r.family.GetHash()):
 		return nil
 	case r.family.GetFixed():
-		return errRefresh
+		return errRefresh.Because("the refresh token is not its grant's current one")
 	case x.in.inOutage && tokens.RefreshNumber(r.token) > r.family.GetNumber():
 		return nil // its tag shows that the cluster has issued it, in a rotation that this node has missed
 	}
@@ -97,7 +97,7 @@ func (p *Pipeline) checkRefreshToken(ctx context.Context, v *state.View, x *toke
 	isUnanswered := r.family.GetUnconfirmed() && bytes.Equal(r.hash[:], r.family.GetPrevious())
 	if !isInGrace && !isUnanswered {
 		if x.in.inOutage {
-			return errRefresh
+			return errRefresh.Because("the refresh token was reused after its rotation")
 		}
 		if err := p.reportReuse(ctx, r); err != nil {
 			return err
@@ -115,8 +115,10 @@ func (p *Pipeline) reportReuse(ctx context.Context, r *rotation) error {
 	if err == nil && result.Reject == command.InGrace {
 		return nil
 	}
-	return cmp.Or[error](refreshError(result, err), errRefresh)
+	return cmp.Or[error](refreshError(result, err), errRefreshReused)
 }
+
+var errRefreshReused = errRefresh.Because("the refresh token was reused after its rotation, so its grant is now revoked")
 
 var errOvertaken = oauth.InvalidGrant.With("the refresh token has been replaced several times; use the newest one, which stays valid")
 
@@ -201,7 +203,7 @@ func (p *Pipeline) followWinner(ctx context.Context, x *tokenRequest, out *Respo
 	case v.Epoch() != x.in.View.Epoch():
 		return command.EpochChanged
 	case errors.Is(err, state.ErrNotFound):
-		return errRefresh
+		return errRefresh.Because("the grant was ended during the refresh")
 	case err != nil:
 		return err
 	}
@@ -300,8 +302,12 @@ func refreshError(result command.Result, err error) error {
 	switch result.Reject {
 	case command.Accepted:
 		return nil
-	case command.AlreadyUsed, command.AlreadyExpired, command.NotFound, command.Disabled:
-		return errRefresh
+	case command.AlreadyUsed:
+		return errRefreshReused
+	case command.AlreadyExpired:
+		return errRefresh.Because("the refresh token has expired")
+	case command.NotFound, command.Disabled:
+		return errRefresh.Because("the grant was ended during the refresh")
 	}
 	return fmt.Errorf("refresh a grant: %w", result.Reject)
 }

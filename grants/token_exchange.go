@@ -174,7 +174,7 @@ func (g tokenExchange) readPresented(ctx context.Context, in *Input, role string
 		canExchange := s.local.Tenant == in.Tenant.GetId() &&
 			(mayExchange(in.Client, s) || role == "subject" && isHandedToAgent(in, s))
 		if !canExchange {
-			return nil, errNotExchangeable(role)
+			return nil, errNotExchangeable(role, "is active, but not meant for this client or tenant")
 		}
 		if err := checkPossession(s.local.Bound, s.local.JKT, s.local.X5T, in, oauth.InvalidRequest); err != nil {
 			return nil, err
@@ -185,9 +185,10 @@ func (g tokenExchange) readPresented(ctx context.Context, in *Input, role string
 
 // errNotExchangeable returns the error for a token that this client cannot exchange. The error is the same
 // whether the token is forged, expired, revoked, from another tenant, of the wrong type or not permitted.
-// role is "subject" or "actor".
-func errNotExchangeable(role string) error {
-	return oauth.InvalidRequest.Withf("%s_token is not active, not of that %s_token_type, or not one that this client may exchange", role, role)
+// role is "subject" or "actor", and fault tells administrators what is wrong with the token.
+func errNotExchangeable(role, fault string) error {
+	return oauth.InvalidRequest.Withf("%s_token is not active, not of that %s_token_type, or not one that this client may exchange", role, role).
+		Because(role + "_token " + fault)
 }
 
 func (g tokenExchange) read(ctx context.Context, in *Input, role, text string, kind oauth.TokenType) (*presentedToken, error) {
@@ -200,7 +201,7 @@ func (g tokenExchange) read(ctx context.Context, in *Input, role, text string, k
 	case oauth.TypeIDToken, oauth.TypeJWT:
 		t, err := verify.Parse(text)
 		if err != nil {
-			return nil, errNotExchangeable(role)
+			return nil, errNotExchangeable(role, "is not a JWT")
 		}
 		isOwn = g.tokens.IsOwnIssuer(in.View, t.Claims.Issuer)
 	default:
@@ -220,7 +221,7 @@ func (g tokenExchange) read(ctx context.Context, in *Input, role, text string, k
 		return nil, err
 	}
 	if found == nil {
-		return nil, errNotExchangeable(role)
+		return nil, errNotExchangeable(role, "is not active, or not of the stated type; keyraft token explain says more")
 	}
 	return &presentedToken{
 		subject: found.Subject, client: found.ClientID, raw: found.Raw, act: found.Act, expires: found.Expires, local: found, isIDToken: login,
@@ -242,7 +243,7 @@ func (g tokenExchange) readExternal(ctx context.Context, in *Input, role, text s
 	}
 	act, err := jsonField(x.claims.Raw, "act")
 	if err != nil {
-		return nil, errNotExchangeable(role)
+		return nil, errNotExchangeable(role, "has a malformed act claim")
 	}
 	return &presentedToken{
 		subject: x.subject, issuer: x.issuer.RecordName(), raw: x.claims.Raw, act: act, expires: x.claims.Expires, external: x,
@@ -299,7 +300,7 @@ func (g tokenExchange) checkActor(in *Input, actor *presentedToken) error {
 	if actor.external != nil {
 		user := actor.external.user
 		if user.GetDisabled() || in.View.HasEnded(in.Tenant.GetId(), &state.Origin{Store: user.GetStore()}, in.View.Head()) {
-			return errNotExchangeable("actor")
+			return errNotExchangeable("actor", "belongs to a disabled user")
 		}
 		return nil
 	}
@@ -314,7 +315,7 @@ func (g tokenExchange) resolvePrincipal(in *Input, s *presentedToken, role strin
 	if !s.isIDToken && s.local.Principal() == verify.PrincipalClient {
 		subjectClient, ok := in.View.Client(in.Tenant.GetId(), s.subject)
 		if !ok || subjectClient.GetDisabled() {
-			return nil, "", errNotExchangeable(role)
+			return nil, "", errNotExchangeable(role, "belongs to a disabled or deleted client")
 		}
 		return nil, subjectClient.GetId(), nil
 	}
@@ -322,18 +323,18 @@ func (g tokenExchange) resolvePrincipal(in *Input, s *presentedToken, role strin
 		if role == "subject" && continuesDelegation(in.Client, s) {
 			return nil, "", nil
 		}
-		return nil, "", errNotExchangeable(role)
+		return nil, "", errNotExchangeable(role, "belongs to a workload")
 	}
 	user, err = in.View.UserBySubject(in.Tenant.GetId(), s.subject)
 	switch {
 	case errors.Is(err, state.ErrNotFound):
-		return nil, "", errNotExchangeable(role)
+		return nil, "", errNotExchangeable(role, "belongs to a deleted user")
 	case err != nil:
 		return nil, "", err
 	case user.GetDisabled():
-		return nil, "", errNotExchangeable(role)
+		return nil, "", errNotExchangeable(role, "belongs to a disabled user")
 	case s.isIDToken && in.View.SessionsAfter(user)/1000 > s.local.IssuedAt: // within a second, the event numbers decide
-		return nil, "", errNotExchangeable(role)
+		return nil, "", errNotExchangeable(role, "is older than the end of the user's logins")
 	}
 	return user, "", nil
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/refusals"
 )
 
 // checkAuthorization checks that a grant's user, session, consent and assertion issuer still allow new tokens. It
@@ -41,7 +42,7 @@ func (p *Pipeline) checkAuthorization(
 	}
 	user, err := v.User(tenant.GetId(), a.GetUser())
 	if errors.Is(err, state.ErrNotFound) {
-		return errUserDenied
+		return errUserDenied.Because("the user was deleted")
 	}
 	if err != nil {
 		return err
@@ -53,8 +54,9 @@ func (p *Pipeline) checkAuthorization(
 	}
 	seen.User = user.GetGeneration()
 	d.user = user
+	refusals.NotesOf(ctx).User = user.GetUsername()
 	if user.GetDisabled() {
-		return errUserDenied
+		return errUserDenied.Because("the user is disabled")
 	}
 	// A password lockout does not affect grants for which the user has already authenticated, wherever the
 	// wrong passwords were entered.
@@ -64,7 +66,7 @@ func (p *Pipeline) checkAuthorization(
 			return err
 		}
 		if locked {
-			return errUserDenied
+			return errUserDenied.Because("the user is locked after too many failed logins")
 		}
 	}
 	if err := checkSecondFactor(v, user, d); err != nil {
@@ -74,7 +76,7 @@ func (p *Pipeline) checkAuthorization(
 		return err
 	}
 	if d.Rotated != nil && d.Rotated.family.GetCreatedAt() <= v.SessionsAfter(user) {
-		return errUserDenied
+		return errUserDenied.Because("the user's logins were ended, for example by a new password")
 	}
 	if err := downgradeOffline(v, tenant, client, user, d); err != nil {
 		return err
@@ -167,7 +169,7 @@ func (p *Pipeline) checkSession(v *state.View, user *state.User, a *state.Author
 	hasEnded := err == nil && (v.HasSessionEnded(session, user) || v.PredatesRestore(session.GetCreatedAt()) ||
 		session.GetExpiresAt() <= max(p.cfg.Now().Unix(), v.Clock()/1000))
 	if hasEnded || errors.Is(err, state.ErrNotFound) {
-		return errUserDenied
+		return errUserDenied.Because("the login session has ended")
 	}
 	if a.GetProvider() == "" { // an ID token names only the session
 		a.SetProvider(v, session.GetIdentityProvider())

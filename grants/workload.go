@@ -9,6 +9,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/refusals"
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
@@ -57,6 +58,7 @@ func findClientOfAssertion(ctx context.Context, v *state.View, grant Grant, req 
 	}
 	x.auth = clients.Authenticated{Client: client, View: v}
 	x.withoutClient, x.namedBy = true, verified
+	refusals.NotesOf(ctx).Client = client.GetId()
 	return nil
 }
 

@@ -107,7 +107,7 @@ func NoteCaller(ctx context.Context, tenant, name string, bySecret bool) {
 		return
 	}
 	x.mu.Lock()
-	x.caller = name
+	x.caller, x.callerTenant = name, tenant
 	c := x.httpRequest
 	x.mu.Unlock()
 	if c != nil && bySecret {

@@ -15,6 +15,7 @@ import (
 	"github.com/keyraft/keyraft/internal/limit/admission"
 	"github.com/keyraft/keyraft/internal/limit/fairshare"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/refusals"
 	"github.com/keyraft/keyraft/internal/tracing"
 	"github.com/keyraft/keyraft/tenants/authz"
 	"github.com/keyraft/keyraft/tenants/outage"
@@ -224,7 +225,7 @@ func newIDGenerator() *idGenerator {
 
 // setID uses the client's request ID if it is valid, and otherwise generates one.
 func (r *request) setID(from *idGenerator) {
-	if n := len(r.headers.requestID); n >= 1 && n <= len(r.id) && isValidRequestID(r.headers.requestID) {
+	if refusals.IsRequestID(r.headers.requestID) {
 		r.idLen = copy(r.id[:], r.headers.requestID)
 		return
 	}
@@ -237,15 +238,6 @@ func (r *request) setID(from *idGenerator) {
 	}
 }
 
-func isValidRequestID(b []byte) bool {
-	for _, c := range b {
-		if c != '-' && !isDigit(c) && !isLetter(c) {
-			return false
-		}
-	}
-	return true
-}
-
 // requestContext is the context.Context of a request. It creates its channel and timer on the first call to
 // Done, so that the hot path does not allocate.
 type requestContext struct {
@@ -253,12 +245,14 @@ type requestContext struct {
 	deadline   time.Time
 	tenantHost *state.TenantHost
 	outage     *outage.Request
+	notes      refusals.Notes
 
-	mu          sync.Mutex
-	httpRequest *fasthttp.RequestCtx // nil once the handler has returned
-	caller      string               // see NoteCaller
-	inner       context.Context      // created by the first call to Done
-	cancel      context.CancelFunc
+	mu           sync.Mutex
+	httpRequest  *fasthttp.RequestCtx // nil once the handler has returned
+	caller       string               // see NoteCaller
+	callerTenant string
+	inner        context.Context // created by the first call to Done
+	cancel       context.CancelFunc
 }
 
 // Deadline returns the time at which the request times out. The bool is always true.
@@ -304,6 +298,9 @@ func (x *requestContext) Value(key any) any {
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
+	if _, ok := key.(refusals.NotesKey); ok && x.httpRequest != nil {
+		return &x.notes
+	}
 	if _, ok := key.(fairshare.CallerKey); ok {
 		return x.callerName()
 	}
@@ -335,6 +332,7 @@ func (x *requestContext) endRequest() (reusable bool) {
 	defer x.mu.Unlock()
 	x.httpRequest = nil
 	x.caller = ""
+	x.notes = refusals.Notes{}
 	if x.cancel != nil {
 		x.cancel()
 		return false

@@ -106,9 +106,10 @@ func forbidCaching(c *fasthttp.RequestCtx, class Class) {
 func (s *Server) handleError(c *fasthttp.RequestCtx, r *request, err error) {
 	if s.cfg.Translate != nil {
 		if translated := s.cfg.Translate(err); translated != nil {
-			err = translated
+			err = errors.Join(translated, errors.New(err.Error())) // only the text, for the log
 		}
 	}
+	r.deadline.notes.Err = err
 	c.Response.ResetBody()
 	if c.Request.IsBodyStream() { // a Stream route that did not read to the end
 		c.SetConnectionClose()
@@ -123,14 +124,19 @@ func (s *Server) handleError(c *fasthttp.RequestCtx, r *request, err error) {
 	case errors.As(err, &refusal):
 		s.writeProtocolError(c, r, refusal)
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
-		s.writeProtocolError(c, r, oauth.TemporarilyUnavailable.With("the request could not be completed in time; try again").WithRetryAfter(1))
+		s.writeUnavailable(c, r, oauth.TemporarilyUnavailable.With("the request could not be completed in time; try again"))
 	case errors.As(err, &view):
-		s.log.Warn("no view for a request", "request_id", string(r.id[:r.idLen]), "route", r.routePattern(), "error", view.err)
-		s.writeProtocolError(c, r, oauth.TemporarilyUnavailable.With("this node cannot confirm that its state is up to date; try again or use another node").WithRetryAfter(1))
+		s.writeUnavailable(c, r, oauth.TemporarilyUnavailable.With("this node cannot confirm that its state is up to date; try again or use another node"))
 	default:
 		s.log.Error("internal error", "request_id", string(r.id[:r.idLen]), "route", r.routePattern(), "error", err)
 		s.writeInternal(c, r)
 	}
+}
+
+// writeUnavailable sends e in place of an error that is not fit for the caller.
+func (s *Server) writeUnavailable(c *fasthttp.RequestCtx, r *request, e *oauth.Error) {
+	r.deadline.notes.Err = errors.Join(e, r.deadline.notes.Err)
+	s.writeProtocolError(c, r, e.WithRetryAfter(1))
 }
 
 // writeRefusal writes p in the error format of the route's class: OAuth JSON, HTML or a problem document.
@@ -197,6 +203,7 @@ func challengeOf(r *request, e *oauth.Error) string {
 // writeInternal sends a 500 response that reveals only the request ID to search for in the server log.
 func (s *Server) writeInternal(c *fasthttp.RequestCtx, r *request) {
 	e := oauth.ServerError.With("internal error; look for the request id in this node's log")
+	r.deadline.notes.Err = errors.Join(e, r.deadline.notes.Err)
 	switch r.match.class {
 	case OAuth:
 		s.writeOAuth(c, r, e, true)

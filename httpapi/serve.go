@@ -246,6 +246,7 @@ func (s *Server) readBody(c *fasthttp.RequestCtx, r *request) rejection {
 // rejectRequest sends the error response for a request that did not reach a handler. It closes the connection
 // if the framing is ambiguous or the body is unread.
 func (s *Server) rejectRequest(c *fasthttp.RequestCtx, r *request, v rejection) {
+	r.deadline.notes.Err = v.toProblem()
 	unread := c.Request.IsBodyStream()
 	hidden := r.isBodyHidden(&c.Request.Header)
 	if unread || hidden || !v.keepAlive {
@@ -273,7 +274,11 @@ func (s *Server) rejectRequest(c *fasthttp.RequestCtx, r *request, v rejection) 
 		writePage(c, r, v.status, l10n.New(v.detail))
 		return
 	}
-	writeProblem(c, r, &problem{status: v.status, code: cmp.Or(string(v.code), refusalCode(v.status)), detail: l10n.New(v.detail)})
+	writeProblem(c, r, v.toProblem())
+}
+
+func (v rejection) toProblem() *problem {
+	return &problem{status: v.status, code: cmp.Or(string(v.code), refusalCode(v.status)), detail: l10n.New(v.detail)}
 }
 
 func refusalCode(status int) string {
@@ -336,6 +341,9 @@ func (s *Server) handleParseError(c *fasthttp.RequestCtx, err error) {
 	if path := c.Request.Header.RequestURI(); len(path) > 1 {
 		s.rejectRequest(c, &r, v)
 	} else {
+		if v.status != fasthttp.StatusRequestTimeout { // a silent connection has made no request
+			r.deadline.notes.Err = v.toProblem()
+		}
 		writeProblem(c, &r, &problem{status: v.status, code: refusalCode(v.status), detail: l10n.New(v.detail), extensions: map[string]any{
 			"error": oauth.InvalidRequest, "error_description": v.detail,
 		}})
@@ -388,6 +396,9 @@ func (r *request) routePattern() string {
 // observeResponse reports a response to the metrics and access log hooks. The start time is a parameter
 // because, until a handler runs, c.Time belongs to the connection's previous request.
 func (s *Server) observeResponse(c *fasthttp.RequestCtx, r *request, status int, panicked bool, start time.Time) {
+	if r.deadline.notes.Err != nil && s.cfg.Refused != nil {
+		s.reportRefusal(c, r, status)
+	}
 	if s.cfg.Observe == nil && s.cfg.Access == nil {
 		return
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/keyraft/keyraft/internal/crypto/clientcert"
 	"github.com/keyraft/keyraft/internal/limit/admission"
 	"github.com/keyraft/keyraft/internal/net/listen"
+	"github.com/keyraft/keyraft/internal/refusals"
 	"github.com/keyraft/keyraft/internal/tracing"
 	"github.com/keyraft/keyraft/tenants/outage"
 )
@@ -113,6 +114,11 @@ type Config struct {
 	Access func(Access)
 	// ShouldLog reports whether to build an entry and call Access for a status. nil logs all responses.
 	ShouldLog func(status int) bool
+	// Refused, if set, gets the record of each refused request, not yet cleaned. byOutsider means that the caller has
+	// authenticated, but not in the record's tenant. It must not block.
+	Refused func(record *refusals.Record, byOutsider bool)
+	// NameClient, if set, adds the client and grant that a refused OAuth or page request names to its record.
+	NameClient func(c *fasthttp.RequestCtx, record *refusals.Record)
 }
 
 // Observation describes one response for metrics. Its label values come from small fixed sets.

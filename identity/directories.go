@@ -238,13 +238,13 @@ func (u *Users) RefreshUser(ctx context.Context, v *state.View, user *state.User
 	}
 	s, ok := v.UserStoreByID(user.GetTenant(), user.GetStore())
 	if !ok || u.cfg.Directories == nil {
-		return nil, errUserDenied
+		return nil, errUserDenied.Because("the user's store was removed")
 	}
 	byID := func(d *directory.Directory) (*directory.Entry, error) { return d.ByID(ctx, user.GetStoreUser()) }
 	now, err := (&directoryStore{u, s}).queryUser(ctx, v, byID)
 	switch {
 	case errors.Is(err, errUnknownUser) || errors.Is(err, errBadCredentials):
-		return nil, errUserDenied
+		return nil, errUserDenied.Because("the directory no longer lets the user sign in")
 	case errors.Is(err, ErrTooManyGroups):
 		return nil, err
 	case err != nil:

@@ -10,6 +10,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/refusals"
 )
 
 // AMRFactors is the amr value of a multi-factor login (RFC 8176).
@@ -163,14 +164,15 @@ var errFactor = oauth.InvalidGrant.With("the code is wrong or was used before, o
 // locked is true, the account is already locked. The failure is then counted against a dummy account, so that
 // the lock is not extended.
 func (f *Factors) recordFailure(ctx context.Context, v *state.View, user *state.User, locked bool) error {
-	account := user.GetId()
+	refusals.NotesOf(ctx).User = user.GetUsername()
+	account, cause := user.GetId(), "wrong or used code for the second factor"
 	if locked {
-		account = lockedAccount
+		account, cause = lockedAccount, "the second factor is locked after too many wrong codes"
 	}
 	if err := f.cfg.Users.RecordAttempt(ctx, v, user.GetTenant(), account, classFactor, false); err != nil {
 		return err
 	}
-	return errFactor
+	return errFactor.Because(cause)
 }
 
 // useCredential marks a second factor code or passkey assertion as used. If it was already used or is no
@@ -184,7 +186,7 @@ func (f *Factors) useCredential(ctx context.Context, c *command.UseCredential) e
 	case command.Accepted:
 		return nil
 	case command.AlreadyUsed, command.AlreadyExpired, command.NotFound, command.NotReady, command.Disabled:
-		return errFactor
+		return errFactor.Because("the second factor cannot be used: " + result.Reject.Error())
 	}
 	return fmt.Errorf("use a second factor: %w", result.Reject)
 }

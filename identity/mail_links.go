@@ -101,7 +101,7 @@ func (s *Resets) NewMailLink(v *state.View, user *state.User, kind LinkKind, add
 func (s *Resets) openMailLink(v *state.View, tenant, token string) (*mailLink, *state.User, error) {
 	sealed, ok := strings.CutPrefix(token, mailLinkPrefix)
 	if !ok || len(token) > maxMailLink {
-		return nil, nil, errReset
+		return nil, nil, errReset.Because("the link is malformed")
 	}
 	plain, err := s.Open(v, mailLinkLabel+tenant, sealed)
 	if err != nil {
@@ -109,11 +109,11 @@ func (s *Resets) openMailLink(v *state.View, tenant, token string) (*mailLink, *
 	}
 	link := &mailLink{}
 	if json.Unmarshal(plain, link) != nil {
-		return nil, nil, errReset
+		return nil, nil, errReset.Because("this tenant did not issue the link")
 	}
 	user, err := v.User(tenant, link.User)
 	if errors.Is(err, state.ErrNotFound) {
-		return nil, nil, errReset
+		return nil, nil, errReset.Because("the user was deleted")
 	}
 	if err != nil {
 		return nil, nil, err
@@ -121,10 +121,10 @@ func (s *Resets) openMailLink(v *state.View, tenant, token string) (*mailLink, *
 	expired := link.Issued/1000+link.Kind.lifetime() <= s.nowSeconds(v)
 	// A restore brings back the state from before a link was used.
 	if expired || v.PredatesRestore(link.Issued) {
-		return nil, nil, errReset
+		return nil, nil, errReset.Because("the link has expired")
 	}
 	if user.GetDisabled() || user.GetStore() != "" || string(link.State) != string(linkState(v, user)) {
-		return nil, nil, errReset
+		return nil, nil, errReset.Because("the link was used, or the account has changed since")
 	}
 	return link, user, nil
 }
@@ -137,7 +137,7 @@ func (s *Resets) userForMailLink(v *state.View, tenant, token string) (*state.Us
 		return nil, err
 	}
 	if link.Kind != LinkPasswordReset && link.Kind != LinkInvitation {
-		return nil, errReset
+		return nil, errReset.Because("the link has another purpose")
 	}
 	user = proto.CloneOf(user)
 	user.EmailVerified = true
@@ -156,7 +156,7 @@ func (s *Resets) AddressForLink(v *state.View, signedIn *state.User, token strin
 	case err != nil:
 		return "", err
 	case link.Kind != LinkVerification:
-		return "", errReset
+		return "", errReset.Because("the link has another purpose")
 	case user.GetId() != signedIn.GetId():
 		return "", errOtherAccount
 	}

@@ -75,11 +75,10 @@ func (n *NTLM) Accept(ctx context.Context, v *state.View, client *state.Client, 
 		n.Log.Warn("the Windows domain is unavailable for NTLM logins; run 'keyraft user-store check' for details", "err", err)
 		return nil, errDirectory
 	case errors.As(err, &refusal):
-		n.Log.Info("an NTLM login was refused", "tenant", client.GetTenant(), "client", client.GetId(), "user", name, "why", refusal.Why)
 		if err := n.Audit(ctx, client, name, false); err != nil {
 			return nil, err
 		}
-		return nil, errNTLM
+		return nil, errNTLM.Because("the NTLM login was refused: " + refusal.Why.String())
 	case err != nil:
 		return nil, err
 	}

@@ -167,15 +167,15 @@ func (f *Factors) Register(ctx context.Context, v *state.View, user *state.User,
 		return err
 	}
 	if party == nil || len(response) > maxCeremony {
-		return errPasskey
+		return errPasskey.Because("the passkey's response is too long, or the issuer allows no passkeys")
 	}
 	parsed, err := protocol.ParseCredentialCreationResponseBytes([]byte(response))
 	if err != nil {
-		return errPasskey
+		return errPasskey.Because("the passkey's response is malformed")
 	}
 	key, err := party.CreateCredential(h, c.Data, parsed)
 	if err != nil {
-		return errPasskey
+		return errPasskey.Because("the passkey does not verify: " + err.Error())
 	}
 	key.Attestation = webauthn.CredentialAttestation{} // attestation was not requested
 	public, err := json.Marshal(key)
@@ -191,7 +191,7 @@ func (f *Factors) Register(ctx context.Context, v *state.View, user *state.User,
 	})
 	for _, reject := range []command.Reject{command.Conflict, command.Exists, command.AlreadyUsed, command.AlreadyExpired} {
 		if errors.Is(err, reject) {
-			return errPasskey
+			return errPasskey.Because("the passkey cannot be stored: " + reject.Error())
 		}
 	}
 	return err
@@ -246,11 +246,11 @@ func (f *Factors) FinishLogin(ctx context.Context, v *state.View, tenant, browse
 		return nil, internalErr
 	}
 	if err != nil {
-		return nil, errPasskey
+		return nil, errPasskey.Because("the passkey does not verify: " + err.Error())
 	}
 	user := found.(*webAuthnUser).user
 	if NeedsExternalLogin(v, user) {
-		return nil, errPasskey
+		return nil, errPasskey.Because("the user must sign in at the identity provider")
 	}
 	return user, f.usePasskey(ctx, user, key, c)
 }
@@ -281,11 +281,11 @@ func (f *Factors) passkeyOwner(v *state.View, tenant string, rawID []byte) (*web
 // WebAuthn relying party, is nil.
 func parseAssertion(party *webauthn.WebAuthn, response string) (*protocol.ParsedCredentialAssertionData, error) {
 	if party == nil || len(response) > maxCeremony {
-		return nil, errPasskey
+		return nil, errPasskey.Because("the passkey's response is too long, or the issuer allows no passkeys")
 	}
 	parsed, err := protocol.ParseCredentialRequestResponseBytes([]byte(response))
 	if err != nil {
-		return nil, errPasskey
+		return nil, errPasskey.Because("the passkey's response is malformed")
 	}
 	return parsed, nil
 }
@@ -330,7 +330,7 @@ func (f *Factors) CheckPasskey(ctx context.Context, v *state.View, user *state.U
 	}
 	key, err := party.ValidateLogin(h, c.Data, parsed)
 	if err != nil {
-		return errPasskey
+		return errPasskey.Because("the passkey does not verify: " + err.Error())
 	}
 	return f.usePasskey(ctx, user, key, c)
 }
@@ -339,7 +339,7 @@ func (f *Factors) CheckPasskey(ctx context.Context, v *state.View, user *state.U
 // backwards, which indicates a cloned key (WebAuthn L2 §7.2 step 21).
 func (f *Factors) usePasskey(ctx context.Context, user *state.User, key *webauthn.Credential, c *ceremony) error {
 	if key.Authenticator.CloneWarning {
-		return errPasskey
+		return errPasskey.Because("the passkey's counter went backwards, so it may be a clone")
 	}
 	public, err := json.Marshal(key)
 	if err != nil {
@@ -350,7 +350,7 @@ func (f *Factors) usePasskey(ctx context.Context, user *state.User, key *webauth
 		Public: public, Challenge: c.Data.Challenge, ChallengeEndsAt: c.Ends + 1,
 	})
 	if errors.Is(err, oauth.InvalidGrant) {
-		return errPasskey
+		return errPasskey.Because("the passkey's challenge was used before or has expired")
 	}
 	return err
 }

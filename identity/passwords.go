@@ -13,6 +13,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/refusals"
 )
 
 // sameName reports whether password, normalized like a user name, equals key, a normalized user name.
@@ -53,11 +54,11 @@ func (u *Users) Check(ctx context.Context, v *state.View, tenant, username, pass
 	class := classOf(browser)
 	username = strings.TrimSpace(username) // phones add a space after a completed word
 	stores, name := u.storesFor(v, tenant, username)
-	checked, _ := u.FindByName(v, tenant, username) // lockoutKey reports the error
-	account, err := u.lockoutKey(v, tenant, username)
+	account, named, err := u.lockoutKey(v, tenant, username)
 	if err != nil {
 		return nil, err
 	}
+	refusals.NotesOf(ctx).User = named.GetUsername()
 	result := passwordResult{}
 	// Do not forward attempts on a locked account to a directory. It counts failures too, and would lock the
 	// account for all its services.
@@ -75,7 +76,7 @@ func (u *Users) Check(ctx context.Context, v *state.View, tenant, username, pass
 	if v, err = u.cfg.View(ctx, state.Linearizable); err != nil {
 		return nil, err
 	}
-	if !hadDirectories && u.wasOutdated(checked, v, tenant, username) {
+	if !hadDirectories && u.wasOutdated(named, v, tenant, username) {
 		return u.Check(ctx, v, tenant, username, password, browser)
 	}
 	lock, err := u.lockStatus(v, tenant, account, class)
@@ -107,8 +108,20 @@ func (u *Users) Check(ctx context.Context, v *state.View, tenant, username, pass
 		return user, nil
 	case result.storeErr != nil:
 		return nil, errDirectory
+	case named == nil && result.user == nil && !result.isRejected:
+		return nil, errCheck.Because("unknown user")
+	case named.GetDisabled():
+		return nil, errCheck.Because("the user is disabled")
+	case lock.locked:
+		return nil, errCheck.Because("the user is locked after too many failed logins")
+	case result.user != nil:
+		return nil, errCheck.Because("the user was changed during the login")
+	case named == nil || named.GetStore() != "":
+		return nil, errCheck.Because("wrong password, or the user's directory does not let the user sign in")
+	case named.GetPassword() == "":
+		return nil, errCheck.Because("the user has no password")
 	}
-	return nil, errCheck
+	return nil, errCheck.Because("wrong password")
 }
 
 // wasOutdated reports whether a password check of the built-in user checked, who may be nil, could end differently
@@ -155,17 +168,17 @@ func (u *Users) recheckUser(v *state.View, checked *state.User) (*state.User, er
 }
 
 // lockoutKey returns the key under which failed logins for username are counted. It is the user ID, or for an
-// unknown name a digest that keeps the name out of the state.
-func (u *Users) lockoutKey(v *state.View, tenant, username string) (string, error) {
+// unknown name a digest that keeps the name out of the state. It also returns the user, or nil.
+func (u *Users) lockoutKey(v *state.View, tenant, username string) (string, *state.User, error) {
 	user, err := u.FindByName(v, tenant, username)
 	if err == nil {
-		return user.GetId(), nil
+		return user.GetId(), user, nil
 	}
 	if !errors.Is(err, state.ErrNotFound) {
-		return "", err
+		return "", nil, err
 	}
 	_, name := domainOf(v, tenant, username) // the same counter with or without the domain prefix
-	return nameLockoutKey(name), nil
+	return nameLockoutKey(name), nil, nil
 }
 
 // nameLockoutKey returns the key under which failed logins are counted for a name that no user record has.

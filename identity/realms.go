@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 	"strings"
 	"time"
@@ -27,7 +26,6 @@ type Realms struct {
 	Propose command.Propose
 	Seal    func(v *state.View, label string, plain []byte) (string, error)
 	Open    state.OpenFunc
-	Log     *slog.Logger
 
 	keys bounded.Map[string, *openedKeytab] // by the realm's id
 }
@@ -99,8 +97,7 @@ func (r *Realms) Accept(ctx context.Context, v *state.View, tenant, realm string
 			AuthTime: max(min(ticket.AuthTime.Unix(), now.Unix()), 0),
 		}, nil
 	}
-	r.Log.Info("a Kerberos ticket was refused", "tenant", tenant, "realm", realm, "why", refusal)
-	return nil, errTicket
+	return nil, errTicket.Because(fmt.Sprint("a Kerberos ticket was refused: ", refusal))
 }
 
 // clusterNow returns the later of this node's local time and the time recorded in the replicated state.
@@ -174,7 +171,7 @@ func (r *Realms) userForTicket(ctx context.Context, v *state.View, row *state.Ke
 	}
 	s, ok := v.UserStore(row.GetTenant(), row.GetUserStore())
 	if !ok {
-		return nil, errTicket
+		return nil, errTicket.Because("the realm's user store was removed")
 	}
 	sid := ""
 	if t.PAC != nil {
@@ -183,8 +180,7 @@ func (r *Realms) userForTicket(ctx context.Context, v *state.View, row *state.Ke
 	user, err := r.Users.lookupDomainUser(ctx, v, s, t.Name, sid)
 	switch {
 	case errors.Is(err, errUnknownUser) || errors.Is(err, errBadCredentials):
-		r.Log.Info("the user store rejects the user of a Kerberos ticket", "tenant", row.GetTenant(), "realm", row.GetName(), "store", s.GetName())
-		return nil, errTicket
+		return nil, errTicket.Because("the user store rejects the user of a Kerberos ticket")
 	case errors.Is(err, ErrTooManyGroups):
 		return nil, err
 	case err != nil:
@@ -236,8 +232,7 @@ func (r *Realms) ConsumeLogin(ctx context.Context, tenant string, a *TicketLogin
 	case command.Accepted:
 		return nil
 	case command.AlreadyUsed, command.AlreadyExpired, command.EpochChanged: // a restore may have forgotten its use
-		r.Log.Warn("a Kerberos authenticator was shown twice", "tenant", tenant)
-		return errTicket
+		return errTicket.Because("a Kerberos authenticator was shown twice")
 	}
 	return fmt.Errorf("use up a Kerberos authenticator: %w", result.Reject)
 }

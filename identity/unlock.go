@@ -36,7 +36,7 @@ func (u *Users) LockoutKeysByName(ctx context.Context, v *state.View, tenant, us
 	if !errors.Is(err, state.ErrNotFound) {
 		return nil, err
 	}
-	typed, err := u.lockoutKey(v, tenant, username)
+	typed, _, err := u.lockoutKey(v, tenant, username)
 	if err != nil {
 		return nil, err
 	}

@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"encoding/json"
-	"sync"
 
 	"github.com/keyraft/keyraft/grants"
 )
@@ -24,34 +23,9 @@ func (s *Services) answerActivity(_ context.Context, _ string, body []byte) ([]b
 // in time.
 func (s *Services) collectActivity(ctx context.Context, q *grants.ActivityQuery) (all grants.ActivityReport, complete bool) {
 	all.Merge(s.activity.Report(q))
-	body, err := json.Marshal(q)
-	if err != nil {
-		return all, false
+	others, complete := askOthers[grants.ActivityReport](ctx, s.node, topicActivity, q)
+	for _, report := range others {
+		all.Merge(report)
 	}
-	ctx, cancel := context.WithTimeout(ctx, countersTimeout)
-	defer cancel()
-	complete = true
-	var mu sync.Mutex
-	var wg sync.WaitGroup
-	for _, id := range s.node.NodeIDs() {
-		if id == s.node.ID() {
-			continue
-		}
-		wg.Go(func() {
-			var report grants.ActivityReport
-			answer, err := s.node.Ask(ctx, id, topicActivity, body)
-			if err == nil {
-				err = json.Unmarshal(answer, &report)
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			if err != nil {
-				complete = false
-				return
-			}
-			all.Merge(&report)
-		})
-	}
-	wg.Wait()
 	return all, complete
 }

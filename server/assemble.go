@@ -28,12 +28,14 @@ import (
 	"github.com/keyraft/keyraft/internal/limit/fairshare"
 	"github.com/keyraft/keyraft/internal/net/member"
 	"github.com/keyraft/keyraft/internal/net/outbound"
+	"github.com/keyraft/keyraft/internal/refusals"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/applications"
 	"github.com/keyraft/keyraft/sdk/verify"
 	"github.com/keyraft/keyraft/tenants/audit"
 	"github.com/keyraft/keyraft/tenants/authz"
 	"github.com/keyraft/keyraft/tenants/outage"
+	"github.com/keyraft/keyraft/tenants/traffic"
 	"github.com/keyraft/keyraft/tokens"
 	"github.com/keyraft/keyraft/tokens/destination"
 )
@@ -66,6 +68,8 @@ type Services struct {
 	log          *slog.Logger
 	outbound     *outbound.Client
 	issuerAccess *grants.IssuerAccess
+	Traffic      *traffic.Tracker
+	refusalLog   *refusals.Log
 	trimmer      *audit.Trimmer
 	indexer      *audit.Indexer
 	metrics      *requestMetrics
@@ -140,6 +144,7 @@ func Assemble(node Node, cfg Config) (*Services, error) {
 	s.Events = audit.NewEvents(s.Propose, s.log)
 	s.indexer = &audit.Indexer{View: s.View, Propose: s.Propose}
 	s.trimmer = &audit.Trimmer{View: s.View, Propose: s.Propose, Keep: cfg.AuditRetention}
+	s.buildTraffic()
 	// Each step uses services that earlier steps have created.
 	steps := []func() error{
 		s.buildKeys, s.buildTokens, s.buildClients, s.buildUsers, s.buildLogins, s.buildMail, s.buildGrants, s.buildKeyManagers, s.buildPollers,
@@ -282,7 +287,7 @@ func (s *Services) buildClients() (err error) {
 		Proven: func(ctx context.Context, client *state.Client, bySecret bool) {
 			httpapi.NoteCaller(ctx, client.GetTenant(), client.GetId(), bySecret)
 		},
-		Refused: s.newRefusalReporter(),
+		Used: s.Traffic.NoteClient, Refused: s.newRefusalReporter(),
 		VerifySlowHash: func(ctx context.Context, tenant, stored, secret string) (bool, error) {
 			return s.Passwords.VerifySecret(ctx, tenant, stored, secret) // a later step builds the pool
 		},
@@ -338,7 +343,7 @@ func (s *Services) buildGrants() error {
 		ReadExternal: func(m *state.KeyManager, claims *verify.Claims) (string, verify.Claims) {
 			return s.managers.ReadTargets(m, claims)
 		},
-		Activity: &s.activity,
+		Activity: &s.activity, Issued: s.Traffic.CountToken,
 		OnOpenIssuer: func(tenant, issuer string) {
 			if _, logged := openIssuers.LoadOrStore(tenant+" "+issuer, true); !logged {
 				s.log.Warn("a trusted issuer signs tokens for all of its customers, and its record accepts all of them; add bound_claims", "tenant", tenant, "issuer", issuer)

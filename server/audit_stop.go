@@ -1,8 +1,11 @@
 package server
 
-import "context"
+import (
+	"context"
+	"sync"
+)
 
-// finishAudit writes the sign-ins and refusals that this node has only counted so far. It returns after a tenth of
+// finishAudit writes the sign-ins, refusals and uses that this node has only counted so far. It returns after a tenth of
 // the shutdown timeout at the latest, because a cluster without a leader accepts no write. Call wait after the node
 // has closed.
 func (s *Server) finishAudit(ctx context.Context) (wait func()) {
@@ -11,7 +14,10 @@ func (s *Server) finishAudit(ctx context.Context) (wait func()) {
 	done := make(chan struct{})
 	go func() { // Flush first waits for a periodic write, which ignores ctx
 		defer close(done)
+		var both sync.WaitGroup
+		both.Go(func() { s.services.Traffic.Flush(ctx) })
 		s.services.Events.Flush(ctx)
+		both.Wait()
 	}()
 	select {
 	case <-done:

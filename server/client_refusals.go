@@ -10,7 +10,7 @@ import (
 	"github.com/keyraft/keyraft/tenants/audit"
 )
 
-// newRefusalReporter returns a function that writes to the log and the audit log why a client with the right secret
+// newRefusalReporter returns a function that writes to the audit log why a client with the right secret
 // or key was refused. Such a client tends to retry for ever, so each cause is reported once an hour.
 func (s *Services) newRefusalReporter() func(context.Context, *state.Client, string) {
 	reports := &window.Window{Duration: time.Hour}
@@ -18,7 +18,6 @@ func (s *Services) newRefusalReporter() func(context.Context, *state.Client, str
 		if reports.Add(s.cfg.Now(), client.GetTenant(), client.GetId()+" "+cause) != 1 {
 			return
 		}
-		s.log.Info("a client with the right credentials was refused", "tenant", client.GetTenant(), "client", client.GetId(), "cause", cause)
 		s.Events.Count(audit.Event{
 			Tenant: client.GetTenant(), Actor: "client " + client.GetId(), Action: "refuse",
 			Kind: "client authentication", Target: cause, Address: httpapi.ClientIPFrom(ctx),

@@ -36,7 +36,7 @@ func (s *Services) buildUsers() (err error) {
 	if err != nil {
 		return err
 	}
-	s.realms = &identity.Realms{Users: s.Users, Propose: s.Propose, Seal: s.storageSealer.Seal, Open: s.storageSealer.Open, Log: s.log}
+	s.realms = &identity.Realms{Users: s.Users, Propose: s.Propose, Seal: s.storageSealer.Seal, Open: s.storageSealer.Open}
 	s.ntlm = s.newNTLM()
 	return nil
 }

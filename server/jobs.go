@@ -69,6 +69,7 @@ func (s *Server) topicHandlers() map[string]cluster.Topic {
 		topicLogLevel:           s.answerLogLevel,
 		topicCertificates:       lazy(func() cluster.Topic { return s.answerCertificates }),
 		topicMetrics:            lazy(func() cluster.Topic { return s.localCounters }),
+		topicTraffic:            lazy(func() cluster.Topic { return s.services.answerTraffic }),
 		topicActivity:           lazy(func() cluster.Topic { return s.services.answerActivity }),
 		gatewayapi.TopicPollers: lazy(func() cluster.Topic { return s.services.pollers.HandleQuery }),
 		keymanagers.TopicKeys:   lazy(func() cluster.Topic { return s.services.managerKeys.HandleRefresh }),

@@ -74,6 +74,7 @@ func (s *Server) buildHTTP() error {
 		Issuer: s.clusterIssuer, Tracer: s.tracer,
 		TLS: s.tls, Proxies: trusted, ClientCerts: clientCerts(&s.cfg.Config),
 		Logger: s.log, Observe: svc.metrics.observeRequest, Access: s.logAccess, ShouldLog: s.shouldLogAccess,
+		Refused: svc.recordRefusal, NameClient: oauthapi.NewClientNamer(s.node.LocalView),
 		Admission: admission.Config{QueueTime: s.cfg.Limits.QueueTime, Probe: s.cfg.Hooks.Probe}, HasTenant: s.hasTenant,
 		Limits: httpapi.Limits{
 			Body: int(s.cfg.Limits.Body), Headers: int(s.cfg.Limits.Header), ReadTimeout: s.cfg.Limits.ReadTimeout,
@@ -119,7 +120,7 @@ func (s *Services) AdminDeps(operations adminapi.Cluster, origins func(*state.Vi
 		Clients: s.Clients, Revoker: s.Revoker, Introspector: s.Introspector, Signing: s.SigningKeys,
 		Shared: s.ClusterKeys, Proofs: s.DPoP, Rotation: s.rotationConfig(),
 		Users: s.Users, Sessions: s.Sessions, Consents: s.Consents, Factors: s.Factors, Resets: s.resets,
-		ResetPath: pages.ResetPath, Mail: s.Mail,
+		ResetPath: pages.ResetPath, Mail: s.Mail, Traffic: s.Traffic,
 		AgentActivity: s.collectActivity, Federation: s.broker, Directories: s.directories, Realms: s.realms, NTLM: s.ntlm,
 		OutboundURL: s.outbound.Check, IssuerAccess: s.issuerAccess, KeyManagers: s.managers,
 		Applications: s.apps, RefreshKeys: s.managerKeys.RequestRefresh,
@@ -141,7 +142,7 @@ func (s *Services) developerDeps() devapi.Deps {
 	return devapi.Deps{
 		View: s.View, Applications: s.apps, Registry: s.managers, WriteTimeout: s.cfg.WriteTimeout,
 		Callers: s.newCallerFinder(), Cursors: access.Cursors{Shared: s.ClusterKeys, Now: s.cfg.Now},
-		APIKeys: s.apiKeys, Receipt: s.pollers.AwaitReceipt, NewAPIKeys: s.cfg.Limits.NewAPIKeys,
+		APIKeys: s.apiKeys, Receipt: s.pollers.AwaitReceipt, NewAPIKeys: s.cfg.Limits.NewAPIKeys, Traffic: s.Traffic,
 	}
 }
 
@@ -150,6 +151,7 @@ func (s *Services) gatewayDeps() gatewayapi.Deps {
 		View: s.View, Propose: s.Propose, Now: s.cfg.Now, Log: s.log, HeadMoved: s.node.HeadMoved, Pollers: s.pollers, Operators: s.cfg.Dev,
 		Shared: s.ClusterKeys, Signing: s.SigningKeys, TokensEnd: s.Revoker.TokensEnd, ClientCAs: s.clientCAs.get, Region: s.cfg.Region,
 		Claims: s.managers.ClaimsOf, Introspect: s.managers.IntrospectToken, Refresh: s.managerKeys.RequestRefresh,
+		KeyUsed: s.Traffic.NoteAPIKey,
 	}
 }
 

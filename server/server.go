@@ -390,6 +390,7 @@ func (s *Server) buildBootstrap() (*command.Bootstrap, error) {
 // cluster. Call it only once.
 func (s *Server) Run(ctx context.Context) error {
 	defer s.releaseResources()
+	defer s.services.refusalLog.Flush()
 	failed := make(chan error, 1)
 	go func() { failed <- s.http.Serve(listen.Retrying(s.api, s.log)) }()
 	opsCtx, stopOps := context.WithCancel(context.Background())
@@ -400,6 +401,7 @@ func (s *Server) Run(ctx context.Context) error {
 	background.Go(func() { s.services.logouts.Run(opsCtx) })
 	background.Go(func() { s.services.Mail.Run(opsCtx) })
 	background.Go(func() { s.services.apps.Run(opsCtx) })
+	background.Go(func() { s.services.Traffic.Run(opsCtx) })
 	background.Go(func() { s.services.Events.Run(opsCtx) })
 	background.Go(func() { s.services.Pipeline.SendConfirmations(opsCtx) })
 	background.Go(func() { s.rows.Run(opsCtx) })

@@ -12,6 +12,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/refusals"
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
@@ -243,9 +244,17 @@ func (i *Introspector) UserOf(v *state.View, s *Subject) (*state.User, error) {
 // SubjectOf returns the subject of an active local access token, or nil. If the token is bound to a key,
 // the caller must verify possession.
 func (i *Introspector) SubjectOf(v *state.View, token string) (*Subject, error) {
-	h, err := i.findToken(v, token)
-	if err != nil || h == nil || !i.isActive(v, h) {
+	return i.SubjectOfBearer(v, token, new(refusals.Notes))
+}
+
+// SubjectOfBearer is SubjectOf for the token that authenticates a request. It notes why the token is not active.
+func (i *Introspector) SubjectOfBearer(v *state.View, token string, notes *refusals.Notes) (*Subject, error) {
+	h, isOwn, err := i.recognizeToken(v, token)
+	if err != nil {
 		return nil, err
+	}
+	if notes.Token = explainInactive(v, h, isOwn); notes.Token != "" {
+		return nil, nil
 	}
 	c := &h.claims
 	return &Subject{
@@ -390,15 +399,27 @@ func (i *Introspector) findOpaque(v *state.View, token string, now int64, g *cac
 
 // isActive reports whether the token's tenant and client are enabled and no revocation covers the token.
 func (i *Introspector) isActive(v *state.View, h *ownToken) bool {
-	t, ok := v.Tenant(h.tenant)
-	if !ok || t.GetDisabled() {
-		return false
+	return explainInactive(v, h, true) == ""
+}
+
+// explainInactive says why a result of recognizeToken is not active. It returns "" for an active token.
+func explainInactive(v *state.View, h *ownToken, isOwn bool) string {
+	switch {
+	case h == nil && isOwn:
+		return "the token has expired, or is not an access token"
+	case h == nil:
+		return "unknown token"
 	}
-	client, ok := v.Client(h.tenant, h.claims.ClientID)
-	if !ok || client.GetDisabled() {
-		return false
+	if t, ok := v.Tenant(h.tenant); !ok || t.GetDisabled() {
+		return "the token's tenant is suspended or deleted"
 	}
-	return !IsRevoked(v, h.tenant, &h.claims)
+	if client, ok := v.Client(h.tenant, h.claims.ClientID); !ok || client.GetDisabled() {
+		return "the token's client is disabled or deleted"
+	}
+	if IsRevoked(v, h.tenant, &h.claims) {
+		return "the token was revoked"
+	}
+	return ""
 }
 
 // IsRevoked reports whether a token issued by this cluster is revoked. For a revoked signing key, it ignores

@@ -28,7 +28,7 @@ func KindStoresResult(k Kind) bool {
 		KindPutGatewayInstance, KindReportLostHistory, KindConfirmRefresh,
 		KindPutSession, KindEndSession, KindDeleteConsent, KindRedeem, KindRotateRefresh, KindEndGrant, KindRecordAttempt,
 		KindStartDevice, KindDecideDevice, KindPollDevice, KindStartBackchannel, KindDecideBackchannel,
-		KindPollBackchannel, KindUseClient, KindClaimSubject:
+		KindPollBackchannel, KindUseClient, KindRecordUses, KindClaimSubject:
 		return false
 	}
 	return true

@@ -105,6 +105,7 @@ const (
 	KindReportLostHistory        Kind = 222
 	KindIndexAudit               Kind = 224
 	KindStartAuditFeed           Kind = 225
+	KindRecordUses               Kind = 226
 	KindRecordBackup             Kind = 228
 	KindReplaceKeys              Kind = 240
 	KindAssignSubject            Kind = 250
@@ -212,6 +213,7 @@ func (*WriteOffGatewayInstance) Kind() Kind  { return KindWriteOffGatewayInstanc
 func (*ReportLostHistory) Kind() Kind        { return KindReportLostHistory }
 func (*IndexAudit) Kind() Kind               { return KindIndexAudit }
 func (*StartAuditFeed) Kind() Kind           { return KindStartAuditFeed }
+func (*RecordUses) Kind() Kind               { return KindRecordUses }
 func (*RecordBackup) Kind() Kind             { return KindRecordBackup }
 func (*ReplaceKeys) Kind() Kind              { return KindReplaceKeys }
 func (*AssignSubject) Kind() Kind            { return KindAssignSubject }
@@ -422,6 +424,8 @@ func newPayload(k Kind) Command {
 		return &IndexAudit{}
 	case KindStartAuditFeed:
 		return &StartAuditFeed{}
+	case KindRecordUses:
+		return &RecordUses{}
 	case KindRecordBackup:
 		return &RecordBackup{}
 	case KindReplaceKeys:

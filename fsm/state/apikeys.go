@@ -167,6 +167,7 @@ func (b *Batch) DeleteAPIKey(k *APIKey) error {
 	key := storage.Key(tableAPIKeys, k.GetTenant(), k.GetId())
 	b.unlistAPIKey(k)
 	b.delete(key)
+	b.deleteLastUse(k.GetTenant(), UseOfAPIKey, k.GetId())
 	if k.GetExpiresAt() != 0 { // the entry would otherwise stay in the queue for years
 		b.delete(expiryKey(ExpiryMinute(apiKeyExpiry(k)), key))
 	}

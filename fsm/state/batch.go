@@ -169,6 +169,7 @@ func (b *Batch) DeleteClient(tenant, id string) {
 	b.indexAgent(old, nil)
 	b.noteClient(old)
 	b.delete(storage.Key(tableClients, tenant, id))
+	b.deleteLastUse(tenant, UseOfClient, id)
 }
 
 // PutSigningKey writes one signing key.

@@ -90,9 +90,10 @@ const (
 	tableIdentityProviders    byte = 0x4d
 	tableServiceProviders     byte = 0x4e
 	tableAudienceRules        byte = 0x4f
+	tableLastUses             byte = 0x50
 
 	// lastTable is the highest table number.
-	lastTable = lastInMemory2
+	lastTable = tableLastUses
 )
 
 // Bounds of the two ranges of table numbers whose rows are held in memory as well as on disk.
@@ -273,6 +274,8 @@ var tables = []Table{
 		Restore: RestoreMerged, content: holdsConfig, owner: perTenant},
 	{Number: tableCrossAppByClient, Name: "cross-app rule by client", Key: "tenant|client id|name",
 		Restore: RestoreDerived, content: holdsIndex, owner: perTenant},
+	{Number: tableLastUses, Name: "last use", Key: "tenant|kind|id", Record: &LastUse{},
+		Restore: RestoreRunning, content: holdsHistory, owner: perTenant},
 	{Number: tableOwnerships, Name: "ownership", Key: "tenant|kind/name", Record: &Ownership{},
 		Restore: RestoreBackup, content: holdsConfig, owner: perTenant},
 	// Revocations are the last per-tenant table, so that gateways learn of all other deletions.

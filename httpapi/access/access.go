@@ -20,6 +20,7 @@ import (
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/refusals"
 	"github.com/keyraft/keyraft/sdk/verify"
 	"github.com/keyraft/keyraft/tenants/audit"
 	"github.com/keyraft/keyraft/tenants/authz"
@@ -105,21 +106,23 @@ type Authenticator struct {
 // LookupAdminToken returns the stored record of an admin token, or nil if the token is unknown, expired or
 // only for backups.
 func (f *Authenticator) LookupAdminToken(v *state.View, token string) (*state.AdminToken, error) {
-	return f.lookupToken(v, token, v.AdminToken)
+	found, _, err := f.lookupToken(v, token, v.AdminToken)
+	return found, err
 }
 
+// lookupToken returns the record of an unexpired token, and whether the token is stored at all.
 func (f *Authenticator) lookupToken(
 	v *state.View, token string, byHash func([32]byte) (*state.AdminToken, bool),
-) (*state.AdminToken, error) {
-	var found *state.AdminToken
-	err := f.Shared.ForEachVersion(v, tokens.KeyHash, func(_ uint32, key *seal.Key) bool {
+) (found *state.AdminToken, isStored bool, err error) {
+	err = f.Shared.ForEachVersion(v, tokens.KeyHash, func(_ uint32, key *seal.Key) bool {
 		t, ok := byHash(seal.Hash(key, []byte(token)))
 		if ok && (t.GetExpiresAt() == 0 || max(f.Now().UnixMilli(), v.Clock()) < t.GetExpiresAt()) {
 			found = t
 		}
+		isStored = ok
 		return !ok
 	})
-	return found, err
+	return found, isStored, err
 }
 
 // PresentedToken returns the request's access token with its scheme and DPoP proof.
@@ -137,7 +140,13 @@ func PresentedToken(c *fasthttp.RequestCtx) (*tokens.Presented, error) {
 func (f *Authenticator) AuthenticateCaller(
 	ctx context.Context, c *fasthttp.RequestCtx, v *state.View, presented *tokens.Presented, scopes ...string,
 ) (*Caller, error) {
-	caller, err := f.resolveCaller(v, presented, func(s *tokens.Subject) error { return f.verifyBinding(ctx, c, v, s, presented) }, scopes...)
+	notes := refusals.NotesOf(ctx)
+	caller, err := f.resolveCaller(v, presented, notes, func(s *tokens.Subject) error {
+		if s.Tenant == httpapi.TenantID(c) {
+			notes.Client = s.ClientID
+		}
+		return f.verifyBinding(ctx, c, v, s, presented)
+	}, scopes...)
 	if caller != nil {
 		httpapi.NoteCaller(ctx, caller.Tenant, caller.ID, true)
 	}
@@ -147,13 +156,13 @@ func (f *Authenticator) AuthenticateCaller(
 // RecheckCaller checks that the caller's token is still valid during a streaming response. It skips the DPoP
 // or certificate check, which was done when the request began. A DPoP proof can be used only once.
 func (f *Authenticator) RecheckCaller(v *state.View, presented *tokens.Presented, scopes ...string) (*Caller, error) {
-	return f.resolveCaller(v, presented, func(*tokens.Subject) error { return nil }, scopes...)
+	return f.resolveCaller(v, presented, new(refusals.Notes), func(*tokens.Subject) error { return nil }, scopes...)
 }
 
 func (f *Authenticator) resolveCaller(
-	v *state.View, presented *tokens.Presented, prove func(*tokens.Subject) error, scopes ...string,
+	v *state.View, presented *tokens.Presented, notes *refusals.Notes, prove func(*tokens.Subject) error, scopes ...string,
 ) (*Caller, error) {
-	t, err := f.lookupToken(v, presented.Token, v.AdminOrBackupToken)
+	t, isStored, err := f.lookupToken(v, presented.Token, v.AdminOrBackupToken)
 	if err != nil {
 		return nil, err
 	}
@@ -166,7 +175,10 @@ func (f *Authenticator) resolveCaller(
 			Kind: verify.PrincipalOperator, ID: "token " + t.GetId(), Tenant: t.GetTenant(), Operator: !limited, backupOnly: limited,
 		}, nil
 	}
-	s, err := f.Introspector.SubjectOf(v, presented.Token)
+	s, err := f.Introspector.SubjectOfBearer(v, presented.Token, notes)
+	if isStored && t == nil {
+		notes.Token = "the admin token has expired"
+	}
 	if err != nil || s == nil {
 		return nil, err
 	}
@@ -191,6 +203,7 @@ func (f *Authenticator) resolveCaller(
 	}
 	ofUser := s.Principal == verify.PrincipalUser
 	if ofUser && (user == nil || user.GetDisabled()) {
+		notes.Token = "the token's user is disabled or deleted"
 		return nil, nil
 	}
 	tokenScopes = slices.DeleteFunc(tokenScopes, func(scope string) bool {

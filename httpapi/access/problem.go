@@ -3,6 +3,7 @@ package access
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/valyala/fasthttp"
@@ -149,7 +150,8 @@ func AwaitView(ctx context.Context, view state.ViewFunc, f state.Freshness) (*st
 	defer cancel()
 	v, err := view(ctx, f)
 	if err != nil && ResponseError(err) == nil { // the cause goes only to this node's log and metrics
-		return nil, oauth.TemporarilyUnavailable.With("this node cannot confirm that its state is up to date: no leader is reachable; try again shortly or use another node").WithRetryAfter(1)
+		refusal := oauth.TemporarilyUnavailable.With("this node cannot confirm that its state is up to date: no leader is reachable; try again shortly or use another node").WithRetryAfter(1)
+		return nil, fmt.Errorf("%w: %v", refusal, err)
 	}
 	return v, err
 }

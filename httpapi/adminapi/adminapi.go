@@ -40,6 +40,7 @@ import (
 	"github.com/keyraft/keyraft/keymanagers/applications"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/tenants/authz"
+	"github.com/keyraft/keyraft/tenants/traffic"
 	"github.com/keyraft/keyraft/tokens"
 )
 
@@ -85,6 +86,9 @@ type Deps struct {
 	// AgentActivity, if set, asks all nodes which tokens they have issued to agents. complete is false if a node
 	// did not answer.
 	AgentActivity func(ctx context.Context, q *grants.ActivityQuery) (seen grants.ActivityReport, complete bool)
+
+	// Traffic knows the refusals and the use of clients and API keys at all nodes.
+	Traffic *traffic.Tracker
 
 	// Backups tracks this node's backups and restores, which Cluster.Metrics reports.
 	Backups *Backups
@@ -154,8 +158,8 @@ func (d *Deps) check() error {
 		return errors.New("adminapi: Deps needs View, Propose, Clients, Revoker, Introspector, Signing, Shared, Proofs, Now, Users, Sessions, Consents, Factors, Resets and ResetPath")
 	case validation.AnyNil(d.OutboundURL, d.IssuerAccess, d.KeyManagers, d.Applications, d.Directories, d.Federation, d.Realms, d.NTLM):
 		return errors.New("adminapi: Deps needs OutboundURL, IssuerAccess, KeyManagers, Applications, Directories, Outside, Realms and NTLM")
-	case d.Mail == nil:
-		return errors.New("adminapi: Deps needs Mail")
+	case d.Mail == nil || d.Traffic == nil:
+		return errors.New("adminapi: Deps needs Mail and Traffic")
 	case d.Backups == nil || d.Origins == nil:
 		return errors.New("adminapi: Deps needs Backups and Origins")
 	case d.Gateways.Instances == nil || d.Gateways.Receipt == nil:
@@ -208,7 +212,7 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 		a.expiringEndpoints(),
 		a.mailEndpoints(),
 		a.clusterEndpoints(), a.clusterKeyEndpoints(), a.snapshotEndpoints(),
-		a.agentEndpoints(),
+		a.agentEndpoints(), a.trafficEndpoints(),
 		a.userStoreEndpoints(), a.wso2Endpoints(), a.wso2KeyManagerEndpoints(),
 		a.apiKeyEndpoints(),
 	} {

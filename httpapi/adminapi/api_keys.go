@@ -38,8 +38,15 @@ func (a *api) listAPIKeys(r *request) error {
 		},
 		Cursor: (*state.APIKey).GetId,
 	}
-	describe := func(k *state.APIKey) applications.APIKeyInfo { return applications.DescribeAPIKey(r.view, k, a.Now()) }
-	return writeListPage(a, r, "api-keys", list, describe)
+	rows, err := readPage(a, r, "api-keys", list)
+	if err != nil {
+		return err
+	}
+	keys, err := access.DescribeAPIKeys(r.ctx, a.Traffic, r.view, a.Now(), rows.Items...)
+	if err != nil {
+		return err
+	}
+	return r.writeJSON(fasthttp.StatusOK, page[applications.APIKeyInfo]{Items: keys, Next: rows.Next})
 }
 
 // apiKeySettings holds the fields of an API that concern API keys.

@@ -83,11 +83,11 @@ func (a *api) listAPIKeys(r *request) error {
 	if err != nil {
 		return err
 	}
-	p := access.Page[applications.APIKeyInfo]{Items: []applications.APIKeyInfo{}}
-	for _, k := range keys {
-		p.Items = append(p.Items, applications.DescribeAPIKey(r.view, k, a.Callers.Now()))
+	infos, err := access.DescribeAPIKeys(r.ctx, a.Traffic, r.view, a.Callers.Now(), keys...)
+	if err != nil {
+		return err
 	}
-	return r.writeJSON(fasthttp.StatusOK, p)
+	return r.writeJSON(fasthttp.StatusOK, access.Page[applications.APIKeyInfo]{Items: infos})
 }
 
 func (a *api) getAPIKey(r *request) error {
@@ -95,7 +95,11 @@ func (a *api) getAPIKey(r *request) error {
 	if err != nil {
 		return err
 	}
-	return r.writeJSON(fasthttp.StatusOK, applications.DescribeAPIKey(r.view, k, a.Callers.Now()))
+	infos, err := access.DescribeAPIKeys(r.ctx, a.Traffic, r.view, a.Callers.Now(), k)
+	if err != nil {
+		return err
+	}
+	return r.writeJSON(fasthttp.StatusOK, infos[0])
 }
 
 func (a *api) createAPIKey(r *request) error {

@@ -31,6 +31,7 @@ import (
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/sdk/verify"
 	"github.com/keyraft/keyraft/tenants/authz"
+	"github.com/keyraft/keyraft/tenants/traffic"
 )
 
 // Deps holds the services that the developer API calls. A field is required unless it documents a default.
@@ -41,6 +42,7 @@ type Deps struct {
 	Callers      access.Authenticator
 	Cursors      access.Cursors
 	APIKeys      *applications.APIKeys
+	Traffic      *traffic.Tracker
 	// Receipt waits until the tenant's gateways have confirmed an event, as in the admin API.
 	Receipt func(ctx context.Context, r wire.Revocation, timeout time.Duration, progress func([]wire.Confirmation)) ([]wire.Confirmation, bool)
 	// WriteTimeout limits requests that call no key manager. The default is 5 s.
@@ -80,8 +82,8 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 	if validation.AnyNil(d.View, d.Applications, d.Registry, d.Callers.Shared, d.Cursors.Shared) {
 		return nil, errors.New("devapi: Deps needs View, Applications, Registry, Callers and Cursors")
 	}
-	if d.APIKeys == nil || d.Receipt == nil {
-		return nil, errors.New("devapi: Deps needs APIKeys and Receipt")
+	if d.APIKeys == nil || d.Traffic == nil || d.Receipt == nil {
+		return nil, errors.New("devapi: Deps needs APIKeys, Traffic and Receipt")
 	}
 	d.WriteTimeout = cmp.Or(d.WriteTimeout, 5*time.Second)
 	a := &api{Deps: d, newKeys: window.Window{Duration: time.Hour}}

@@ -1,10 +1,16 @@
 package gatewayapi
 
 import (
+	"errors"
+	"math"
 	"slices"
 	"strings"
+	"time"
+
+	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/keymanagers/applications"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 )
@@ -39,5 +45,31 @@ func fillAPIKey(l *state.Log, item *wire.Event) error {
 	if data, ok := wire.EncodeData(applications.PublishedAPIKey(row)); ok {
 		item.Data = data
 	}
+	return nil
+}
+
+// handleUsage handles POST /gateway/v1/usage. It skips the keys that are gone or not the gateway's business.
+func (a *api) handleUsage(c *fasthttp.RequestCtx, v *state.View, gw *caller) error {
+	var usage wire.Usage
+	if err := httpapi.DecodeJSON(c, &usage); err != nil {
+		return err
+	}
+	const maxNames, maxAgeMS = 256, math.MaxInt64 / int64(time.Millisecond)
+	isInvalid := func(u wire.KeyUse) bool {
+		return u.AgeMS < 0 || u.AgeMS > maxAgeMS || len(u.Tenant)+len(u.ID) > maxNames
+	}
+	if len(usage.APIKeys) > wire.MaxKeyUses || slices.ContainsFunc(usage.APIKeys, isInvalid) {
+		return badRequest("api_keys", "send at most 250 keys, each with its tenant, its id and an age_ms that is not negative")
+	}
+	for _, use := range usage.APIKeys {
+		key, err := v.APIKey(use.Tenant, use.ID)
+		if err != nil && !errors.Is(err, state.ErrNotFound) {
+			return err
+		}
+		if err == nil && gw.servesTenant(use.Tenant) && a.KeyUsed != nil {
+			a.KeyUsed(key, time.Duration(use.AgeMS)*time.Millisecond)
+		}
+	}
+	c.SetStatusCode(fasthttp.StatusNoContent)
 	return nil
 }

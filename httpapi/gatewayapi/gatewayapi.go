@@ -65,6 +65,9 @@ type Deps struct {
 	TokensEnd func(v *state.View, tenant string) int64
 	Log       *slog.Logger // nil discards
 
+	// KeyUsed, if set, is told how long ago a gateway has accepted an API key.
+	KeyUsed func(key *state.APIKey, ago time.Duration)
+
 	// ClientCAs returns the CAs for gateway certificates. It is called for each request. nil disables
 	// certificate authentication.
 	ClientCAs func() *x509.CertPool
@@ -125,6 +128,7 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 			Method: "GET", Path: "/gateway/v1/revocations/snapshot", Class: httpapi.Gateway, NoView: true,
 			Stream: true, Timeout: snapshotTimeout, Serve: a.withCaller(a.handleSnapshot),
 		},
+		{Method: "POST", Path: "/gateway/v1/usage", Class: httpapi.Gateway, NoView: true, Serve: a.withCaller(a.handleUsage)},
 		{Method: "DELETE", Path: "/gateway/v1/instances", Class: httpapi.Gateway, NoView: true, Serve: a.handleDeregister},
 		{Method: "GET", Path: "/gateway/v1/jwks", Class: httpapi.Gateway, NoView: true, Serve: a.withCaller(a.handleJWKS)},
 		{Method: "GET", Path: "/gateway/v1/members", Class: httpapi.Gateway, NoView: true, Serve: a.withCaller(a.handleMembers)},

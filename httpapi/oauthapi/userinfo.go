@@ -13,6 +13,7 @@ import (
 	"github.com/keyraft/keyraft/grants/claims"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/refusals"
 	"github.com/keyraft/keyraft/tokens"
 )
 
@@ -33,13 +34,18 @@ func (h *userinfo) serve(c *fasthttp.RequestCtx, v *state.View) error {
 	if err != nil {
 		return err
 	}
-	s, err := h.tokens.SubjectOf(v, auth.Token)
+	notes := refusals.NotesOf(httpapi.Context(c))
+	s, err := h.tokens.SubjectOfBearer(v, auth.Token, notes)
 	if err != nil {
 		return err
 	}
-	if s == nil || s.Tenant != httpapi.TenantID(c) {
+	if s == nil {
 		return errToken
 	}
+	if s.Tenant != httpapi.TenantID(c) {
+		return errToken.Because("the token belongs to another tenant")
+	}
+	notes.Client = s.ClientID
 	c.SetUserValue(tokenClientKey{}, s.ClientID)
 	if err := h.verifyBinding(c, v, s, auth); err != nil {
 		return err
@@ -50,7 +56,7 @@ func (h *userinfo) serve(c *fasthttp.RequestCtx, v *state.View) error {
 	}
 	client, ok := v.Client(s.Tenant, s.ClientID)
 	if !ok {
-		return errToken
+		return errToken.Because("the token's client was deleted")
 	}
 	user, err := h.findUser(v, client, s)
 	if err != nil {
@@ -125,14 +131,14 @@ func (h *userinfo) findUser(v *state.View, client *state.Client, s *tokens.Subje
 		return nil, err
 	}
 	if user == nil { // the user was deleted, or the token has no user
-		return nil, errToken
+		return nil, errToken.Because("the token has no user, or the user was deleted")
 	}
 	subject, err := h.subjects.ForClient(v, client, user.GetId())
 	if err != nil {
 		return nil, err
 	}
 	if user.GetDisabled() || subject.Subject != s.Subject {
-		return nil, errToken
+		return nil, errToken.Because("the token's user is disabled, or has another subject by now")
 	}
 	return user, nil
 }

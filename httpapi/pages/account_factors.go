@@ -75,6 +75,7 @@ func (p *pages) addAuthenticator(x *pageRequest, login authorize.CurrentLogin) e
 	err := p.Factors.ConfirmTOTP(x.ctx, x.view, login.User, x.browserID(), value, x.form.Get("code"), false)
 	switch {
 	case errors.Is(err, oauth.InvalidGrant):
+		x.noteRefusal(err)
 		e, err := p.Factors.ResumeTOTP(x.view, login.User, x.browserID(), value)
 		if err != nil {
 			return err
@@ -128,6 +129,7 @@ func (p *pages) addPasskey(x *pageRequest, login authorize.CurrentLogin) error {
 	case errors.As(err, &field):
 		return x.offerPasskey(login, "add_passkey.name_wrong")
 	case isAuthFailure(err):
+		x.noteRefusal(err)
 		return x.offerPasskey(login, "passkey.wrong")
 	case errors.Is(err, command.NotReady):
 		return x.offerPasskey(login, "add_passkey.many")
@@ -254,6 +256,7 @@ func (p *pages) changePassword(x *pageRequest, login authorize.CurrentLogin) err
 		}
 		if user, err = p.Users.Check(x.ctx, x.view, x.tenant, user.GetUsername(), x.form.Get("current"), browser); err != nil {
 			if errors.Is(err, oauth.InvalidGrant) {
+				x.noteRefusal(err)
 				return x.renderPassword(login, "password.wrong")
 			}
 			return err

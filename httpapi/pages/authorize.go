@@ -194,6 +194,7 @@ func (x *pageRequest) openFlow() (*state.AuthorizationRequest, error) {
 	}
 	r, err := x.p.Engine.OpenFlow(x.view, x.tenant, x.form.Get("flow"), browserOf(cookie))
 	if err == nil {
+		x.noteClient(r)
 		x.lang = i18n.Language(r.GetUiLocales(), string(x.Request.Header.Peek(fasthttp.HeaderAcceptLanguage)))
 	}
 	return r, err
@@ -229,6 +230,7 @@ func (p *pages) handleLogin(x *pageRequest) error {
 	if err := x.renewView(); err != nil {
 		return err
 	}
+	x.noteRefusal(err)
 	if errors.Is(err, oauth.InvalidGrant) {
 		r.LoginHint = truncateString(username, 256)
 		return x.showRefusedLogin(r, err)

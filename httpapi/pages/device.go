@@ -51,8 +51,10 @@ func (x *pageRequest) lookUpDevice(r *state.AuthorizationRequest, login authoriz
 	d, hash, err := x.p.Pending.DeviceByUserCode(x.ctx, x.tenant, r.GetUserCode(), login.User.GetId(), httpapi.ClientIP(x.RequestCtx))
 	switch {
 	case errors.Is(err, pending.ErrUnknown):
+		x.noteRefusal(err)
 		return x.deviceForm(r.GetUserCode(), "unknown")
 	case errors.Is(err, pending.ErrTooMany):
+		x.noteRefusal(err)
 		return x.deviceForm("", "many")
 	case err != nil:
 		return err

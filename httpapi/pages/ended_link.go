@@ -20,6 +20,7 @@ func withEndedLink(serve func(*pageRequest) error) func(*pageRequest) error {
 		if !errors.Is(err, oauth.InvalidGrant) {
 			return err
 		}
+		x.noteRefusal(err)
 		m := &endedLinkPage{Account: x.tenantPath(AccountPath)}
 		if x.relativePath() == ResetPath {
 			m.Forgot = x.forgotURL("", url.Values{})

@@ -96,6 +96,7 @@ func (p *pages) handleProviderLogin(x *pageRequest) error {
 		Fresh: slices.Contains(r.GetPrompt(), "login") || r.GetMaxAge() == 0 || pageLimitsAge,
 	})
 	if errors.Is(err, oauth.TemporarilyUnavailable) {
+		x.noteRefusal(err)
 		return x.showNextStep(r, authorize.CurrentLogin{}, "outside.unavailable")
 	}
 	if err != nil {
@@ -149,6 +150,7 @@ func (x *pageRequest) finishExternalLogin(cookie string, a *federation.ExternalL
 	if err != nil && !denied {
 		return err
 	}
+	x.noteRefusal(err)
 	x.setCookie(cookie, "") // the state is single-use
 	switch {
 	case a.Link != "" && denied:
@@ -162,11 +164,13 @@ func (x *pageRequest) finishExternalLogin(cookie string, a *federation.ExternalL
 		return err
 	}
 	x.lang = i18n.Language(r.GetUiLocales(), string(x.Request.Header.Peek(fasthttp.HeaderAcceptLanguage)))
+	x.noteClient(r)
 	if denied {
 		return x.showNextStep(r, authorize.CurrentLogin{}, "outside.denied")
 	}
 	user, err := x.p.Federation.ResolveUser(x.ctx, x.view, a)
 	if errors.Is(err, federation.ErrUnknown) {
+		x.noteRefusal(err)
 		return x.showNextStep(r, authorize.CurrentLogin{}, "outside.unknown")
 	}
 	if err != nil {

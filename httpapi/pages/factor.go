@@ -183,6 +183,7 @@ func (p *pages) secondFactor(x *pageRequest) error {
 		err = p.Factors.CheckCode(x.ctx, x.view, user, x.form.Get("code"))
 	}
 	if isAuthFailure(err) {
+		x.noteRefusal(err)
 		return x.renderFactor(r, user, errKey)
 	}
 	if err != nil {
@@ -226,6 +227,7 @@ func (p *pages) setUp(x *pageRequest) error {
 	if answer := x.form.Get("answer"); answer != "" {
 		method = amrPasskey
 		if err = p.Factors.Register(x.ctx, x.view, user, x.browserID(), x.form.Get("ceremony"), answer, "", true); isAuthFailure(err) {
+			x.noteRefusal(err)
 			return x.renderFactor(r, user, "passkey.wrong")
 		}
 	} else {
@@ -233,6 +235,7 @@ func (p *pages) setUp(x *pageRequest) error {
 	}
 	switch {
 	case errors.Is(err, oauth.InvalidGrant):
+		x.noteRefusal(err)
 		e, err := p.Factors.ResumeTOTP(x.view, user, x.browserID(), value)
 		if err != nil {
 			return err
@@ -258,6 +261,7 @@ func (p *pages) passkeyLogin(x *pageRequest) error {
 	}
 	user, err := p.Factors.FinishLogin(x.ctx, x.view, x.tenant, x.browserID(), x.form.Get("ceremony"), x.form.Get("answer"))
 	if isAuthFailure(err) {
+		x.noteRefusal(err)
 		return x.showNextStep(r, authorize.CurrentLogin{}, "passkey.wrong")
 	}
 	if err != nil {

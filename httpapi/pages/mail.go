@@ -102,6 +102,7 @@ func (p *pages) requestReset(x *pageRequest) error {
 	case errors.Is(err, accountmail.ErrOff):
 		return x.renderForgot("")
 	case errors.Is(err, accountmail.ErrLimit):
+		x.noteRefusal(err)
 		return x.renderForgot("forgot.many")
 	case err != nil:
 		return err
@@ -145,6 +146,7 @@ func (p *pages) requestVerification(x *pageRequest, login authorize.CurrentLogin
 	case errors.Is(err, accountmail.ErrAddress):
 		return x.renderEmail(login, address, "email.wrong")
 	case errors.Is(err, accountmail.ErrLimit):
+		x.noteRefusal(err)
 		return x.renderEmail(login, address, "email.many")
 	case err != nil:
 		return err

@@ -1,6 +1,7 @@
 package pages
 
 import (
+	"cmp"
 	"encoding/base64"
 	"errors"
 	"net/url"
@@ -85,6 +86,7 @@ func (p *pages) handleNegotiate(x *pageRequest) error {
 	}
 	isDisabled := err == nil && login.User.GetDisabled()
 	if errors.Is(err, oauth.InvalidGrant) || errors.Is(err, oauth.TemporarilyUnavailable) || isDisabled {
+		x.noteRefusal(cmp.Or(err, errors.New("the user is disabled")))
 		x.setCookie(negotiatedCookie, "no")
 		return x.renderLogin(r, "login.ticket")
 	}

@@ -241,10 +241,13 @@ var errResponded = errors.New("pages: the response is already written")
 func (x *pageRequest) handleError(err error) error {
 	var failure *authorize.Failure
 	var refusal *oauth.Error
-	switch {
-	case err == nil, errors.Is(err, errResponded):
+	if err == nil || errors.Is(err, errResponded) {
 		return nil
+	}
+	x.noteRefusal(err)
+	switch {
 	case errors.As(err, &failure) && failure.Request != nil && failure.Request.GetWaiting() == "":
+		x.noteClient(failure.Request)
 		answer, err := x.p.Engine.ErrorResponse(x.ctx, x.view, failure.Request, failure.Err)
 		if err != nil {
 			return err

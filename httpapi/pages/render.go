@@ -148,6 +148,8 @@ type frame struct {
 	Page  any
 	Brand *brand
 	Base  string // the issuer's path, which precedes the path of an asset
+
+	RequestID string // by which an administrator finds the cause of an error
 }
 
 // T returns the localized message for key, or key itself if there is none. A test detects missing keys.
@@ -175,6 +177,7 @@ func (f *frame) With(part any) *frame {
 func (x *pageRequest) renderPage(status int, name, to string, model any) error {
 	var b bytes.Buffer
 	f := &frame{Lang: x.lang, Words: x.p.render.catalogues[x.lang], Page: model, Brand: x.tenantBrand(), Base: httpapi.BasePath(x.RequestCtx)}
+	f.RequestID = httpapi.RequestID(x.RequestCtx)
 	if err := x.p.render.pages.ExecuteTemplate(&b, name+".html", f); err != nil {
 		return fmt.Errorf("render the page %s: %w", name, err)
 	}

@@ -1,6 +1,7 @@
 package portal
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -20,6 +21,7 @@ import (
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/refusals"
 )
 
 // authorizePath is the authorization endpoint, relative to a tenant's issuer.
@@ -106,6 +108,7 @@ func (p *Portal) handleCallback(c *fasthttp.RequestCtx, v *state.View) error {
 	}
 	setCookie(c, flowCookie, "", issuer)
 	fail := func(word string) error {
+		refusals.NotesOf(httpapi.Context(c)).Err = cmp.Or(err, errors.New("the login to the portal ended with "+word))
 		httpapi.SeeOther(c, oauth.EndpointURL(issuer, Path)+"?"+url.Values{"error": {word}}.Encode())
 		return nil
 	}

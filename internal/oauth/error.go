@@ -1,6 +1,7 @@
 package oauth
 
 import (
+	"errors"
 	"strings"
 
 	"github.com/keyraft/keyraft/internal/l10n"
@@ -18,6 +19,8 @@ type Error struct {
 	field       string
 	status      int
 	retryAfter  int
+	cause       string
+	general     *Error // the error on which Because was called
 }
 
 // Error returns the code and description, for logs.
@@ -65,6 +68,20 @@ func (e *Error) Challenge() string { return e.challenge }
 // Field returns the name of the invalid field or parameter, if any. It appears in problem documents, but not
 // in RFC 6749 responses.
 func (e *Error) Field() string { return e.field }
+
+// Because returns a copy with the true cause of a refusal whose description must stay vague. Only administrators
+// see the cause, which must not contain a secret. errors.Is matches the copy against e.
+func (e *Error) Because(cause string) *Error {
+	c := *e
+	c.cause, c.general = cause, e
+	return &c
+}
+
+// Cause returns the text given to Because, or "". Never send it to the caller.
+func (e *Error) Cause() string { return e.cause }
+
+// Is reports whether Because has made e from target.
+func (e *Error) Is(target error) bool { return e.general != nil && errors.Is(e.general, target) }
 
 // WithField returns a copy that names the invalid field or parameter. The name must not come from client
 // input.

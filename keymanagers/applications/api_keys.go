@@ -257,6 +257,7 @@ type APIKeyInfo struct {
 	Networks    []string `json:"networks"`
 	CreatedAt   int64    `json:"created_at"`
 	ExpiresAt   int64    `json:"expires_at,omitempty"`
+	LastUsedAt  int64    `json:"last_used_at,omitempty"` // DescribeAPIKey leaves it to the caller
 }
 
 // DescribeAPIKey returns the JSON form of k at the given time. The key is suspended while its API refuses it.

@@ -124,10 +124,13 @@ type APIKey struct {
 	ExpiresAt *int64 `json:"expires_at,omitzero"`
 
 	// ID The first 24 hexadecimal digits of the key's SHA-256
-	ID       string   `json:"id"`
-	Name     string   `json:"name,omitzero"`
-	Networks []string `json:"networks"`
-	Scopes   []string `json:"scopes"`
+	ID string `json:"id"`
+
+	// LastUsedAt When a gateway last accepted the key. Absent if none has reported that
+	LastUsedAt *int64   `json:"last_used_at,omitzero"`
+	Name       string   `json:"name,omitzero"`
+	Networks   []string `json:"networks"`
+	Scopes     []string `json:"scopes"`
 
 	// State A key is suspended while its API refuses it
 	State string `json:"state"`
@@ -1482,6 +1485,36 @@ type ClientRule struct {
 	// Required if many customers share the issuer, as with GitHub Actions.
 	BoundClaims BoundClaims `json:"bound_claims"`
 	ClientID    string      `json:"client_id"`
+}
+
+// ClientUsage defines model for ClientUsage.
+type ClientUsage struct {
+	// Complete False if a node did not answer
+	Complete        bool  `json:"complete"`
+	IntervalSeconds int64 `json:"interval_seconds"`
+
+	// Intervals Oldest first and without gaps
+	Intervals []TrafficInterval `json:"intervals"`
+
+	// LastUsedAt When the client last authenticated or got a token. Absent if no use is known
+	LastUsedAt *int64 `json:"last_used_at,omitzero"`
+
+	// Refusals The ten latest
+	Refusals []RefusedRequest `json:"refusals"`
+
+	// Refused Refused requests at any endpoint
+	Refused int64 `json:"refused"`
+	Secrets []struct {
+		CreatedAt  int64  `json:"created_at"`
+		ExpiresAt  *int64 `json:"expires_at,omitzero"`
+		LastUsedAt *int64 `json:"last_used_at,omitzero"`
+
+		// State `current`, `previous` or `expired`
+		State string `json:"state"`
+	} `json:"secrets"`
+
+	// Tokens Successful token requests
+	Tokens int64 `json:"tokens"`
 }
 
 // ClientWithSecret defines model for ClientWithSecret.
@@ -2908,6 +2941,49 @@ type Problem struct {
 	} `json:"used_by,omitzero"`
 }
 
+// RefusedRequest defines model for RefusedRequest.
+type RefusedRequest struct {
+	// AtMs Unix milliseconds
+	AtMs int64 `json:"at_ms"`
+
+	// Caller The authenticated administrator or gateway
+	Caller string `json:"caller,omitzero"`
+
+	// Cause The true cause in English, which the caller may not have been told
+	Cause string `json:"cause"`
+
+	// ClientID As the request claims. An unknown ID that may be a secret is left out
+	ClientID string `json:"client_id,omitzero"`
+
+	// Detail The internal error behind a 5xx. Only for cluster operators
+	Detail string `json:"detail,omitzero"`
+
+	// Error The error code
+	Error     string `json:"error,omitzero"`
+	GrantType string `json:"grant_type,omitzero"`
+	Method    string `json:"method"`
+	Node      string `json:"node"`
+
+	// Remote The caller's address
+	Remote    string `json:"remote,omitzero"`
+	RequestID string `json:"request_id"`
+	Route     string `json:"route,omitzero"`
+
+	// Status Below 400 if the refusal was a redirect or a login page
+	Status int    `json:"status"`
+	Tenant string `json:"tenant,omitzero"`
+
+	// User Only the name of an existing user
+	User string `json:"user,omitzero"`
+}
+
+// RefusedRequestList defines model for RefusedRequestList.
+type RefusedRequestList struct {
+	// Complete False if a node did not answer
+	Complete bool             `json:"complete"`
+	Items    []RefusedRequest `json:"items"`
+}
+
 // RegistrationPolicy defines model for RegistrationPolicy.
 type RegistrationPolicy struct {
 	AllowedOrigins                 []string          `json:"allowed_origins"`
@@ -4111,6 +4187,29 @@ type TokenPreviewRequest struct {
 	User string `json:"user,omitzero"`
 }
 
+// Traffic defines model for Traffic.
+type Traffic struct {
+	// Complete False if a node did not answer
+	Complete        bool  `json:"complete"`
+	IntervalSeconds int64 `json:"interval_seconds"`
+
+	// Intervals Oldest first and without gaps
+	Intervals []TrafficInterval `json:"intervals"`
+
+	// Refused Refused requests at any endpoint
+	Refused int64 `json:"refused"`
+
+	// Tokens Successful token requests
+	Tokens int64 `json:"tokens"`
+}
+
+// TrafficInterval defines model for TrafficInterval.
+type TrafficInterval struct {
+	Refused int64 `json:"refused"`
+	Start   int64 `json:"start"`
+	Tokens  int64 `json:"tokens"`
+}
+
 // TransferRequest defines model for TransferRequest.
 type TransferRequest struct {
 	// ID The voter that becomes the leader. Defaults to the most up-to-date voter
@@ -5077,6 +5176,19 @@ type ListPendingChangesParams struct {
 	Cursor Cursor `form:"cursor,omitempty" json:"cursor,omitzero"`
 }
 
+// ListRefusalsParams defines parameters for ListRefusals.
+type ListRefusalsParams struct {
+	// Limit Number of items per page. Defaults to 100. Values are clamped to the range 1 to 1000
+	Limit    Limit  `form:"limit,omitempty" json:"limit,omitzero"`
+	ClientID string `form:"client_id,omitempty" json:"client_id,omitzero"`
+
+	// RequestID The X-Request-Id header of the refusal
+	RequestID string `form:"request_id,omitempty" json:"request_id,omitzero"`
+
+	// AllTenants Also list other tenants and requests without a tenant. Only for cluster operators
+	AllTenants bool `form:"all_tenants,omitempty" json:"all_tenants,omitzero"`
+}
+
 // CreateRevocationParams defines parameters for CreateRevocation.
 type CreateRevocationParams struct {
 	// Wait With `gateways`, the server waits for gateway acknowledgements and returns a receipt
@@ -5603,6 +5715,13 @@ func PreviewTokens(id string, body TokenPreviewRequest) Call[TokenPreview] {
 	segment0 := escapeClientID(id)
 	req := Request{Method: "POST", Path: "/admin/v1/clients/" + segment0 + "/token-preview", Body: body}
 	return Call[TokenPreview]{req}
+}
+
+// GetClientUsage is GET /admin/v1/clients/{id}/usage: Show how much a client is used, and when each secret was last used.
+func GetClientUsage(id string) Call[ClientUsage] {
+	segment0 := escapeClientID(id)
+	req := Request{Method: "GET", Path: "/admin/v1/clients/" + segment0 + "/usage"}
+	return Call[ClientUsage]{req}
 }
 
 // ReadClusterAuditFeed is GET /admin/v1/cluster/audit/feed: Follow the audit logs of all tenants from a position, oldest first.
@@ -6256,6 +6375,18 @@ func RetryPendingChange(id string, key string) Call[PendingChange] {
 	return Call[PendingChange]{req}
 }
 
+// ListRefusals is GET /admin/v1/refusals: List recently refused requests with their true causes.
+func ListRefusals(params *ListRefusalsParams) Call[RefusedRequestList] {
+	req := Request{Method: "GET", Path: "/admin/v1/refusals"}
+	if params != nil {
+		setQuery(&req, "limit", params.Limit)
+		setQuery(&req, "client_id", params.ClientID)
+		setQuery(&req, "request_id", params.RequestID)
+		setQuery(&req, "all_tenants", params.AllTenants)
+	}
+	return Call[RefusedRequestList]{req}
+}
+
 // GetRegistrationPolicy is GET /admin/v1/registration-policy: Get the policy for dynamic client registration.
 func GetRegistrationPolicy() Call[RegistrationPolicy] {
 	req := Request{Method: "GET", Path: "/admin/v1/registration-policy"}
@@ -6605,6 +6736,12 @@ func SuspendTenant(id string, params *SuspendTenantParams) Call[Tenant] {
 		setQuery(&req, "confirm_lockout", params.ConfirmLockout)
 	}
 	return Call[Tenant]{req}
+}
+
+// GetTraffic is GET /admin/v1/traffic: Count a tenant's tokens and refusals of the last 24 hours.
+func GetTraffic() Call[Traffic] {
+	req := Request{Method: "GET", Path: "/admin/v1/traffic"}
+	return Call[Traffic]{req}
 }
 
 // ListTrustedIssuers is GET /admin/v1/trusted-issuers: List trusted issuers by name.

@@ -79,7 +79,7 @@ func (g *Gateway) checkAPIKey(u *resolvedRequest, v *view) (*entry, *Refusal) {
 	k := v.keys.apiKeys.find(hash.ID())
 	if !k.Matches(u.tenant, hash) {
 		if g.knowsRevokedAPIKey(v, u.tenant, hash.ID()) {
-			return nil, newAPIKeyRefusal(Revoked)
+			return nil, newAPIKeyRefusal(Revoked).withClient(u.tenant, hash.ID())
 		}
 		return nil, newAPIKeyRefusal(UnknownAPIKey)
 	}
@@ -87,7 +87,7 @@ func (g *Gateway) checkAPIKey(u *resolvedRequest, v *view) (*entry, *Refusal) {
 		API: u.api, Request: g.apiRequest(u), Address: u.ClientAddress, Audience: g.cfg.Audience, Now: u.now.Unix(),
 	})
 	if verdict != match.Allowed {
-		refusal := newAPIKeyRefusal(Reason(verdict))
+		refusal := newAPIKeyRefusal(Reason(verdict)).withClient(u.tenant, hash.ID())
 		refusal.Scope = strings.Join(needs, " ")
 		return nil, refusal
 	}
@@ -96,7 +96,7 @@ func (g *Gateway) checkAPIKey(u *resolvedRequest, v *view) (*entry, *Refusal) {
 	claims := verify.Claims{Own: true, Head: k.Head, IssuedAt: k.CreatedAt, Application: k.Application}
 	e := g.newEntry(digest{}, &resolvedRequest{tenant: k.Tenant}, claims, from)
 	if v.set.isRevoked(e) {
-		return nil, newAPIKeyRefusal(Revoked)
+		return nil, newAPIKeyRefusal(Revoked).withClient(u.tenant, hash.ID())
 	}
 	e.identity = Identity{
 		Tenant: k.Tenant, KeyManager: match.Resident, Issuer: from.manager.Issuers[0], Principal: PrincipalAPIKey,

@@ -54,6 +54,8 @@ type Gateway struct {
 	seeds   atomic.Pointer[[]string] // gossip addresses reported by the nodes
 	refresh refresher
 	flights flights
+
+	keyUsage keyUsage
 }
 
 // view is the gateway's copy of the revocations and signing keys at one position in the cluster's event log.
@@ -126,6 +128,7 @@ func New(cfg Config) (*Gateway, error) {
 	}
 	g.counts.init()
 	g.flights.init()
+	g.keyUsage.wake = make(chan struct{}, 1)
 	return g, nil
 }
 

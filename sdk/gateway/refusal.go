@@ -53,6 +53,9 @@ type Refusal struct {
 	Message string // advice for the caller; never quotes the token
 
 	KeyManager string // the token's key manager, if known
+	// Tenant and ClientID are for the operator's log. ClientID names the client of an authentic token, or a known
+	// API key. Otherwise it is empty.
+	Tenant, ClientID string
 	// ResourceMetadata is the URL of an MCP server's metadata (RFC 9728 §5.1), or empty.
 	ResourceMetadata string
 }
@@ -62,6 +65,12 @@ func (r *Refusal) withManager(m *match.Manager) *Refusal {
 	if m != nil {
 		r.KeyManager = m.Name
 	}
+	return r
+}
+
+// withClient sets the client of an authentic token, and returns r.
+func (r *Refusal) withClient(tenant, id string) *Refusal {
+	r.Tenant, r.ClientID = tenant, id
 	return r
 }
 

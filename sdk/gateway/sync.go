@@ -80,6 +80,7 @@ func (g *Gateway) Run(ctx context.Context) error {
 	defer g.client.transport.CloseIdleConnections()
 	stopMembers := g.startMembers(ctx, s.ask)
 	defer stopMembers()
+	defer g.startKeyReports(ctx)()
 	for ctx.Err() == nil {
 		s.confirmer.wake()
 		url, wait := g.nodes.pickNode()

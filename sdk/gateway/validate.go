@@ -28,10 +28,28 @@ func (g *Gateway) Validate(ctx context.Context, r Request) (who *Identity, err e
 	e, refusal := g.decideSafely(ctx, &r)
 	if refusal != nil {
 		g.counts.countDecision(refusal)
-		return nil, g.addMCPChallenge(refusal, &r)
+		return nil, g.addMCPChallenge(g.addCaller(refusal, e, &r), &r)
 	}
 	g.counts.countDecision(nil)
+	if e.identity.Principal == PrincipalAPIKey {
+		g.keyUsage.note(usedKey{e.identity.Tenant, e.identity.ClientID}, g.cfg.Clock.Now())
+	}
 	return &e.identity, nil
+}
+
+// addCaller returns the refusal with its tenant and client. e is the token's entry, or nil.
+func (g *Gateway) addCaller(refusal *Refusal, e *entry, r *Request) *Refusal {
+	if refusal.Tenant != "" {
+		return refusal
+	}
+	out := *refusal // it may be shared
+	if e != nil {
+		out.Tenant, out.ClientID = e.identity.Tenant, e.identity.ClientID
+	}
+	if out.Tenant == "" {
+		out.Tenant, _ = g.resolveTenant(g.view.Load().keys, r.Tenant)
+	}
+	return &out
 }
 
 // resolvedRequest is a Request with its tenant and API resolved. api is nil if the request names no API.
@@ -216,7 +234,7 @@ func (g *Gateway) recheckEntry(e *entry, v *view, u *resolvedRequest) (refusal *
 		return nil, false
 	}
 	if v.isRevoked(e) {
-		refusal := newRefusal(Revoked)
+		refusal := newRefusal(Revoked).withClient(e.identity.Tenant, e.identity.ClientID)
 		e.finalRefusal.Store(refusal)
 		return refusal, true
 	}
@@ -291,16 +309,17 @@ func (g *Gateway) verify(ctx context.Context, id digest, u *resolvedRequest, v *
 	}
 	subject, err := from.check(t, u.now.Unix(), g.skew)
 	if err != nil {
-		return nil, nil, newRefusal(reasonOfCheck(err)).withManager(m)
+		return nil, nil, newRefusal(reasonOfCheck(err)).withManager(m).withClient(m.Tenant, c.ClientID)
 	}
 	if v.mayLackRevocations(c.Expires) {
-		return nil, nil, newRefusal(Expired).withManager(m)
+		return nil, nil, newRefusal(Expired).withManager(m).withClient(m.Tenant, c.ClientID)
 	}
 	e := g.newEntry(id, u, *c, from)
 	e.identity.Subject, e.claims.key = subject, key
 	e.gen.Store(v.gen)
 	if v.isRevoked(e) {
-		e.finalRefusal.Store(newRefusal(Revoked)) // cached, so that rejecting it again is cheap
+		// Cached, so that rejecting it again is cheap.
+		e.finalRefusal.Store(newRefusal(Revoked).withClient(m.Tenant, c.ClientID))
 	}
 	g.cache.put(e)
 	return e, v, e.finalRefusal.Load()

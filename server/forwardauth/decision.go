@@ -63,11 +63,12 @@ func (s *Server) decide(in *inputs) (*gateway.Identity, *gateway.Refusal) {
 	start := time.Now()
 	who, refused := s.validateSafely(in, start)
 	in.traceDecision(who, refused)
-	s.logRequest(in, who, refused)
 	if refused != nil {
 		s.metrics.observeRefusal(refused.Reason, time.Since(start))
 		return nil, refused
 	}
+	in.who = who
+	s.logAcceptance(in, who)
 	s.metrics.observeAcceptance(time.Since(start))
 	return who, nil
 }
@@ -124,12 +125,13 @@ type refusalResponse struct {
 	body    []byte
 }
 
-// buildRefusal returns the response for a refusal. fromBrowser is true if the request had an Origin header.
-func (s *Server) buildRefusal(r *gateway.Refusal, fromBrowser bool) refusalResponse {
+// buildRefusal logs a refusal and returns its response.
+func (s *Server) buildRefusal(in *inputs, r *gateway.Refusal) refusalResponse {
 	out := refusalResponse{
 		status:  r.Status,
 		headers: []header{{"Cache-Control", "no-store"}, {headerReason, string(r.Reason)}, {"WWW-Authenticate", r.Challenge()}},
 	}
+	out.headers = append(out.headers, header{headerRequestID, s.logRefusal(in, r)})
 	switch r.Status {
 	case http.StatusUnauthorized:
 	case http.StatusServiceUnavailable:
@@ -137,11 +139,11 @@ func (s *Server) buildRefusal(r *gateway.Refusal, fromBrowser bool) refusalRespo
 	default:
 		out.status = http.StatusForbidden // a proxy could take any other status for a permission
 	}
-	if fromBrowser && !s.cfg.CheckPreflights {
+	if in.values[inOrigin] != "" && !s.cfg.CheckPreflights {
 		// A refusal holds no data. Without these headers, a page cannot see that it must renew its token.
 		out.headers = append(out.headers,
 			header{"Access-Control-Allow-Origin", "*"},
-			header{"Access-Control-Expose-Headers", "WWW-Authenticate, Retry-After, " + headerReason})
+			header{"Access-Control-Expose-Headers", "WWW-Authenticate, Retry-After, X-Request-Id, " + headerReason})
 	}
 	s.addBody(&out, r)
 	return out

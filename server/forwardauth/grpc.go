@@ -70,7 +70,7 @@ func (a *authorizationService) Check(ctx context.Context, check *authv3.CheckReq
 	}
 	who, refused := a.server.decide(&in)
 	if refused != nil {
-		return buildDenied(a.server.buildRefusal(refused, in.values[inOrigin] != "")), nil
+		return buildDenied(a.server.buildRefusal(&in, refused)), nil
 	}
 	return buildOK(who), nil
 }

@@ -63,6 +63,12 @@ type inputs struct {
 	problem  string // why the request is ambiguous; empty if it is not
 	mcp      *gateway.MCPRequest
 
+	// For the log of refusals.
+	requestID string
+	peer      string            // the address of the reverse proxy's client
+	who       *gateway.Identity // once the request is accepted
+	isLogged  bool
+
 	keys    keyHeaders
 	address netip.Addr // of the client; read only for a request with an API key
 
@@ -82,6 +88,9 @@ func readHeader[Text string | []byte](s *Server, in *inputs, name, value Text) {
 		in.seen[i] = true
 		in.values[i] = string(value)
 		return
+	}
+	if equalName(name, headerRequestID) {
+		in.requestID = string(value)
 	}
 	if match.IsMCPHeader(name) {
 		in.mcp = in.mcp.WithHeader(string(name), string(value))

@@ -153,8 +153,7 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	route, err := p.Gateway.FindRoute(p.Upstreams, r.Host, path)
 	in := p.readRequest(r, route.Origin)
 	if err != nil {
-		p.server.logRequest(in, nil, asRefusal(err))
-		p.writeRefusal(w, r, asRefusal(err))
+		p.writeRefusal(w, in, asRefusal(err))
 		return
 	}
 	in.values[inAPI] = route.API.Name
@@ -175,7 +174,7 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		refused = newBadRequest("a request with a body needs an access token")
 	}
 	if refused != nil {
-		p.writeRefusal(w, r, refused)
+		p.writeRefusal(w, in, refused)
 		return
 	}
 	_ = control.SetReadDeadline(time.Time{})
@@ -187,7 +186,7 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // readRequest collects what the decision depends on. The peer is a client, so no header may name the API, the
 // URL, the tenant or a certificate. origin is the registered one, or empty.
 func (p *proxy) readRequest(r *http.Request, origin string) *inputs {
-	in := &inputs{}
+	in := &inputs{peer: r.RemoteAddr}
 	for name, values := range r.Header {
 		for _, value := range values {
 			readHeader(p.server, in, name, value)
@@ -226,8 +225,7 @@ func (p *proxy) readBody(w http.ResponseWriter, r *http.Request, in *inputs, lar
 	}
 	if err == nil && max(size, body.Len()) >= smallBody {
 		if refused := p.checkToken(r.Context(), in); refused != nil {
-			p.server.logRequest(in, nil, refused)
-			p.writeRefusal(w, r, refused)
+			p.writeRefusal(w, in, refused)
 			return false
 		}
 		large.buffer = p.bodies.Get().(*bytes.Buffer)
@@ -235,10 +233,16 @@ func (p *proxy) readBody(w http.ResponseWriter, r *http.Request, in *inputs, lar
 		_, err = large.buffer.ReadFrom(io.MultiReader(body, limited))
 		body = large.buffer
 	}
+	_, tooLarge := errors.AsType[*http.MaxBytesError](err)
 	if err != nil {
-		p.server.logRequest(in, nil, newBadRequest("the body is unreadable"))
+		refused := newBadRequest("the body did not arrive completely")
+		refused.Status = http.StatusBadRequest
+		if tooLarge {
+			refused.Status, refused.Message = http.StatusRequestEntityTooLarge, "the body is larger than proxy_max_body"
+		}
+		w.Header().Set(headerRequestID, p.server.logRefusal(in, refused))
 	}
-	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
+	if tooLarge {
 		writeRPCError(w, http.StatusRequestEntityTooLarge, codeInvalidRequest, fmt.Sprintf("the body is larger than %d bytes; send less, or raise the gateway's proxy_max_body", p.MaxBody))
 		return false
 	}
@@ -280,7 +284,7 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route gateway.Ro
 	}
 	endpoint, refused := p.endpoints.find(r, route, who)
 	if refused != nil {
-		p.writeRefusal(w, r, refused)
+		p.writeRefusal(w, in, refused)
 		return
 	}
 	backend := upstream{p.server.cfg.Tracer.WrapTransport(p.transport), route}
@@ -289,12 +293,15 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route gateway.Ro
 	}
 	guard, err := p.startGuard(w, r, backend, request)
 	if err != nil {
-		p.writeRefusal(w, r, asRefusal(err))
+		p.writeRefusal(w, in, asRefusal(err))
 		return
 	}
 	defer guard.finish()
 	aborted := true // ReverseProxy panics to abort a response
 	defer func() {
+		if cut, ok := errors.AsType[*gateway.Refusal](context.Cause(guard.ctx)); ok {
+			p.server.logRefusal(in, cut)
+		}
 		if aborted && !r.ProtoAtLeast(1, 1) {
 			resetConnection(guard.client)
 		}
@@ -325,10 +332,10 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route gateway.Ro
 				w.Header().Set("Connection", "close") // a part of the body may be unread
 			}
 			if refused, ok := errors.AsType[*gateway.Refusal](context.Cause(guard.ctx)); ok {
-				p.writeRefusal(w, r, refused)
+				p.writeRefusal(w, in, refused)
 				return
 			}
-			p.writeUpstreamError(w, r, route, err)
+			p.writeUpstreamError(w, r, in, route, err)
 		},
 	}
 	reverse.ServeHTTP(w, r.WithContext(guard.ctx))
@@ -344,7 +351,7 @@ func (p *proxy) findCredential(route gateway.Route) *Credential {
 	return p.Credentials[route.API.Name]
 }
 
-func (p *proxy) writeUpstreamError(w http.ResponseWriter, r *http.Request, route gateway.Route, err error) {
+func (p *proxy) writeUpstreamError(w http.ResponseWriter, r *http.Request, in *inputs, route gateway.Route, err error) {
 	failure := &gateway.Refusal{Reason: UpstreamDown, Status: http.StatusBadGateway, Message: "the API's server does not answer; try again later"}
 	switch {
 	case errors.Is(err, errCredentialRefused):
@@ -353,8 +360,10 @@ func (p *proxy) writeUpstreamError(w http.ResponseWriter, r *http.Request, route
 		p.server.cfg.Logger.Warn("an upstream refuses its credential", "api", route.API.Name, "error", err)
 	case r.Context().Err() == nil:
 		p.server.cfg.Logger.Warn("an upstream does not answer", "api", route.API.Name, "error", err)
+	default:
+		in.isLogged = true // the client has gone, and nobody has refused it
 	}
-	p.writeRefusal(w, r, failure)
+	p.writeRefusal(w, in, failure)
 }
 
 // resetConnection aborts a response in HTTP/1.0, where an orderly close means that the body is complete. nginx
@@ -413,11 +422,11 @@ func asRefusal(err error) *gateway.Refusal {
 }
 
 // writeRefusal sends a refusal to the client. No other proxy reads the status, so it can be 400, 404 or 502 too.
-func (p *proxy) writeRefusal(w http.ResponseWriter, r *http.Request, refused *gateway.Refusal) {
+func (p *proxy) writeRefusal(w http.ResponseWriter, in *inputs, refused *gateway.Refusal) {
 	if refused.Reason == gateway.UnknownAPI {
 		refused = &gateway.Refusal{Reason: refused.Reason, Status: http.StatusNotFound, Message: refused.Message}
 	}
-	response := p.server.buildRefusal(refused, r.Header.Get("Origin") != "")
+	response := p.server.buildRefusal(in, refused)
 	for _, h := range response.headers {
 		w.Header().Set(h.name, h.value)
 	}

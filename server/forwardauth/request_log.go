@@ -2,10 +2,14 @@ package forwardauth
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
+	"math/rand/v2"
+	"net"
 	"regexp"
 	"strings"
 
+	"github.com/keyraft/keyraft/internal/refusals"
 	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/sdk/match"
 )
@@ -13,23 +17,65 @@ import (
 // secretInPath matches an API key, an opaque token or a JWT, which a confused client may put into a path.
 var secretInPath = regexp.MustCompile(`(?:kr[a-z]?1(?:_|%5[Ff])|eyJ)[^/]{20,}`)
 
-// logRequest writes one line for a decision at debug level. Exactly one of who and refused is nil. The query is
-// left out, because it may hold secrets.
-func (s *Server) logRequest(in *inputs, who *gateway.Identity, refused *gateway.Refusal) {
+// headerRequestID carries the ID under which a refusal is logged. The gateway adopts the ID of a proxy or client.
+const headerRequestID = "X-Request-Id"
+
+// logRefusal logs a request's first refusal, and returns the request's ID.
+func (s *Server) logRefusal(in *inputs, refused *gateway.Refusal) string {
+	if in.isLogged {
+		return in.requestID
+	}
+	in.isLogged = true
+	if !refusals.IsRequestID(in.requestID) {
+		in.requestID = fmt.Sprintf("%016x", rand.Uint64())
+	}
+	r := refusals.Record{
+		RequestID: in.requestID, Tenant: refused.Tenant, Client: refused.ClientID, APIKey: in.findKeyID(),
+		API: in.values[inAPI], Method: in.values[inMethod], Path: in.pathForLog(), Remote: in.remoteHost(),
+		Status: refused.Status, Error: refused.Code, Reason: string(refused.Reason), Cause: refused.Message,
+	}
+	if in.who != nil {
+		r.Tenant, r.Client = in.who.Tenant, in.who.ClientID
+	}
+	r.IsRegistered = r.Client != ""
+	if r.Client == r.APIKey {
+		r.Client = ""
+	} else if r.IsRegistered {
+		r.APIKey = "" // the token has decided, and invented keys beside it must not earn more lines
+	}
+	r.Clean()
+	s.refusals.Add(&r)
+	return in.requestID
+}
+
+// remoteHost returns the client's address if the decision has needed it, and otherwise that of the peer.
+func (in *inputs) remoteHost() string {
+	if in.address.IsValid() {
+		return in.address.String()
+	}
+	peer := in.peer
+	if in.proxy != nil {
+		peer = in.proxy.String()
+	}
+	host, _, _ := net.SplitHostPort(peer)
+	return host
+}
+
+// pathForLog leaves out the query, because it may hold secrets.
+func (in *inputs) pathForLog() string {
+	const maxPath = 256
+	path, _, _ := strings.Cut(in.values[inURI], "?")
+	path = secretInPath.ReplaceAllString(path[:min(len(path), 2*maxPath)], "REDACTED")
+	return path[:min(len(path), maxPath)]
+}
+
+// logAcceptance writes one line at debug level.
+func (s *Server) logAcceptance(in *inputs, who *gateway.Identity) {
 	if !s.cfg.Logger.Enabled(context.Background(), slog.LevelDebug) {
 		return
 	}
-	const maxPath = 256
-	path, _, _ := strings.Cut(in.values[inURI], "?")
-	path = secretInPath.ReplaceAllString(path, "REDACTED")
-	fields := []any{"api", in.values[inAPI], "method", in.values[inMethod], "path", path[:min(len(path), maxPath)]}
+	fields := []any{"api", in.values[inAPI], "method", in.values[inMethod], "path", in.pathForLog()}
 	switch {
-	case refused != nil:
-		if id := in.findKeyID(); id != "" {
-			fields = append(fields, "api_key_id", id)
-		}
-		s.cfg.Logger.Debug("request refused", append(fields, "reason", string(refused.Reason))...)
-		return
 	case who.Principal == gateway.PrincipalAPIKey:
 		fields = append(fields, "api_key_id", who.ClientID, "application", who.Application)
 	case !who.Anonymous:

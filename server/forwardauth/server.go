@@ -53,6 +53,7 @@ import (
 
 	"github.com/keyraft/keyraft/internal/crypto/clientcert"
 	"github.com/keyraft/keyraft/internal/net/listen"
+	"github.com/keyraft/keyraft/internal/refusals"
 	"github.com/keyraft/keyraft/internal/tracing"
 	"github.com/keyraft/keyraft/sdk/gateway"
 )
@@ -113,6 +114,7 @@ type Server struct {
 	grpc     *grpc.Server
 	proxy    *proxy // nil without Config.Proxy
 	metrics  *metrics
+	refusals *refusals.Log
 	running  context.Context // ends when Shutdown is called
 	stop     context.CancelFunc
 
@@ -133,7 +135,7 @@ func New(cfg Config) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{cfg: cfg, names: inputNames(&cfg), metrics: m}
+	s := &Server{cfg: cfg, names: inputNames(&cfg), metrics: m, refusals: refusals.NewLog(cfg.Logger)}
 	if cfg.Proxy != nil {
 		if s.proxy, err = newProxy(s, *cfg.Proxy); err != nil {
 			return nil, err
@@ -153,7 +155,7 @@ func (s *Server) newHTTPServer(handle fasthttp.RequestHandler) *fasthttp.Server 
 			if p := recover(); p != nil {
 				s.logPanic(p)
 				c.Response.Reset()
-				s.writeRefusal(c, newInternalRefusal(), false)
+				s.writeRefusal(c, &inputs{proxy: c.RemoteAddr()}, newInternalRefusal())
 			}
 		}()
 		handle(c)
@@ -203,6 +205,7 @@ func (s *Server) ServeGRPC(ln net.Listener) error {
 // three more seconds to tell clients and MCP servers about the responses that it cuts.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.stop()
+	defer s.refusals.Flush()
 	var validateErr, extAuthzErr, proxyErr error
 	var wg sync.WaitGroup
 	wg.Go(func() { validateErr = s.http.ShutdownWithContext(ctx) })
@@ -258,7 +261,7 @@ func (s *Server) handleReadError(c *fasthttp.RequestCtx, err error) {
 		writeText(c, fasthttp.StatusRequestTimeout, "no request arrived in time\n")
 		return
 	}
-	s.writeRefusal(c, newBadRequest("the request is not well-formed HTTP, or too large"), false)
+	s.writeRefusal(c, &inputs{proxy: c.RemoteAddr()}, newBadRequest("the request is not well-formed HTTP, or too large"))
 }
 
 func (s *Server) handleStatus(c *fasthttp.RequestCtx) {

@@ -74,7 +74,7 @@ func (s *Server) respond(c *fasthttp.RequestCtx, in *inputs, accepted int) {
 	}
 	who, refused := s.decide(in)
 	if refused != nil {
-		s.writeRefusal(c, refused, in.values[inOrigin] != "")
+		s.writeRefusal(c, in, refused)
 		return
 	}
 	c.Response.Header.DisableNormalizing() // the names below are already canonical
@@ -91,8 +91,8 @@ func setIdentityHeaders(c *fasthttp.RequestCtx, who *gateway.Identity) {
 }
 
 // writeRefusal writes the status, reason and WWW-Authenticate challenge of a rejection.
-func (s *Server) writeRefusal(c *fasthttp.RequestCtx, r *gateway.Refusal, fromBrowser bool) {
-	response := s.buildRefusal(r, fromBrowser)
+func (s *Server) writeRefusal(c *fasthttp.RequestCtx, in *inputs, r *gateway.Refusal) {
+	response := s.buildRefusal(in, r)
 	setIdentityHeaders(c, &gateway.Identity{})
 	for _, h := range response.headers {
 		c.Response.Header.Set(h.name, h.value)

@@ -28,7 +28,8 @@ func changeOf(view func() *state.View, c command.Command) change {
 		*command.StartDevice, *command.DecideDevice, *command.PollDevice,
 		*command.StartBackchannel, *command.DecideBackchannel, *command.PollBackchannel:
 		return change{"", Step}
-	case *command.UseClient, *command.AppendAudit, *command.PutKeyManagerKeys, *command.PutGatewayInstance, *command.ReportLostHistory:
+	case *command.UseClient, *command.RecordUses,
+		*command.AppendAudit, *command.PutKeyManagerKeys, *command.PutGatewayInstance, *command.ReportLostHistory:
 		return change{"", Upkeep}
 	case *command.Revoke:
 		if c.GetTargetKind() == "key" && c.GetIssuer() == "" {

@@ -33,6 +33,9 @@ type isolationSuite struct {
 	ours   map[string]string
 }
 
+// refusalsPath lists the probes themselves, with the names that they have sent.
+const refusalsPath = "/admin/v1/refusals"
+
 // TestNoTenantSeesAnother calls every route with every kind of credential of one tenant. No call may read or
 // change another tenant's data, or reveal that it exists.
 func TestNoTenantSeesAnother(t *testing.T) {
@@ -61,7 +64,8 @@ func TestNoTenantSeesAnother(t *testing.T) {
 // probe sends a request. It appends the Location header to the body, so that leak checks see both.
 func (w *isolationSuite) probe(method, path, body, auth string) Response {
 	w.t.Helper()
-	header := []string{portal.Header, "1"} // portal routes reject requests without it
+	header := []string{portal.Header, "1"}           // portal routes reject requests without it
+	header = append(header, "X-Request-Id", "probe") // error pages show it
 	if body == "" {
 		header = append(header, "Content-Type", apitest.FormType)
 	}
@@ -127,7 +131,7 @@ func (w *isolationSuite) populateTenant(tenant, word string) {
 // collectIDs reads the second tenant's IDs from every list route.
 func (w *isolationSuite) collectIDs() {
 	for _, r := range w.node.Routes {
-		isList := r.Method == "GET" && !strings.Contains(r.Path, "{")
+		isList := r.Method == "GET" && !strings.Contains(r.Path, "{") && r.Path != refusalsPath
 		if !isList || !r.Tenanted || r.Class != httpapi.Admin {
 			continue
 		}
@@ -287,6 +291,10 @@ func (w *isolationSuite) checkOwnTenant(r httpapi.Route, path, name, auth string
 	hasBody := r.Method != "GET" && r.Method != "DELETE"
 	if real == none && !strings.Contains(path, "{") && !hasBody {
 		a := w.probe(r.Method, real, "", auth)
+		if path == refusalsPath {
+			assert.NotContains(w.t, a.Body, `"tenant":"globex"`, "the refusals, with the %s", name)
+			return
+		}
 		assert.NotContains(w.t, a.Body, marker, "%s %s with the %s tells of another tenant", r.Method, real, name)
 		return
 	}

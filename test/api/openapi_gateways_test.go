@@ -57,6 +57,10 @@ func (h *openAPISuite) checkExternalTokens(credential string) {
 	p := testpeer.NewIssuer(h.t, "acme", "acme_.+")
 	h.checkAdmin("POST", "key-managers", p.KeyManager(map[string]any{"order": 1, "kind": "reference", "value": "acme_"}), 201)
 	auth := "Bearer " + credential
+	for age, status := range map[int]int{5: 204, -5: 400} {
+		uses := []object{{"tenant": "default", "id": "gone", "age_ms": age}}
+		h.check(apiCall{method: "POST", path: "/gateway/v1/usage", body: object{"api_keys": uses}, auth: auth, status: status})
+	}
 	const introspect, refresh = "/gateway/v1/introspect", "/gateway/v1/key-managers/refresh"
 	for token, active := range map[string]bool{"acme_1": true, "x": false} {
 		a := h.check(apiCall{method: "POST", path: introspect, body: "tenant=default&key_manager=acme&token=" + token, auth: auth, status: 200})

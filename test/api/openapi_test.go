@@ -313,6 +313,10 @@ func (h *openAPISuite) checkOAuth() {
 }
 
 func (h *openAPISuite) checkClients() {
+	for _, path := range []string{"refusals", "traffic", "clients/" + h.node.Ready["client_id"] + "/usage"} {
+		h.checkAdmin("GET", path+"?consistency=x", nil, 400)
+		h.checkAdmin("GET", path, nil, 200)
+	}
 	client := h.checkAdmin("POST", "clients", map[string]any{
 		"client_id": "orders", "client_name": "Orders", "scope": "read write", "resources": []string{"https://api.example"},
 	}, 201)

@@ -49,17 +49,26 @@ func TestEveryListenerTakesABearerKeyAndLogsItsID(t *testing.T) {
 	f.revoke(t, key)
 	expectStreamEnd(t, stream)
 	const want = `{"type":"error","error":{"type":"authentication_error","code":"revoked","message":"the API key was revoked; create a new one"}}`
-	for i, response := range askAll() {
+	refused := askAll()
+	for i, response := range refused {
 		expectChallenge(t, "a revoked key", response, 401, "resource_metadata")
 		assert.Equal(t, "application/json", response.Header.Get("Content-Type"), "listener %d", i)
 		assert.JSONEq(t, want, response.Body, "listener %d", i)
 	}
 	assert.Contains(t, f.at(t, "proxy_listen").Expect(404, "GET", "/nowhere", nil, header...).Body, `"not_found_error"`)
 
+	header = append(header, "X-Request-Id", "of-the-proxy")
+	assert.Equal(t, "of-the-proxy", f.at(t, "listen").Send("GET", "/validate", nil, header...).Header.Get("X-Request-Id"))
+	testwait.Until(t, "the log has five refusals of the key and the cut stream", func() bool {
+		return strings.Count(f.readLog(t), "reason=revoked") == 6 && strings.Contains(f.readLog(t), "of-the-proxy")
+	})
 	log, id := f.readLog(t), "api_key_id="+path.Base(at)
 	assert.Equal(t, 5, strings.Count(log, id+" application="), log)
-	assert.Equal(t, 4, strings.Count(log, id+" reason=revoked"), log)
-	assert.Contains(t, log, "path=/nowhere "+id+" reason=unknown_api")
+	for _, response := range refused {
+		requestID := response.Header.Get("X-Request-Id")
+		assert.Contains(t, log, `INFO msg="request refused" request_id=`+requestID+" tenant=acme "+id+` cause="the API key was revoked`)
+	}
+	assert.Regexp(t, id+".* reason=unknown_api .*path=/nowhere", log)
 	assert.NotContains(t, log, key)
 	assert.NotContains(t, log, "hidden")
 }

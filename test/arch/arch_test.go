@@ -82,8 +82,11 @@ var allowedImports = map[string][]string{
 
 	"tenants/outage": {"fsm/state", "fsm/command", "sdk/verify", "storage"},
 
-	"internal/i18n": {},
-	"httpapi/...": {"tenants/outage", "tenants/audit", "tenants/authz", "httpapi", "httpapi/access", "httpapi/wso2", "grants/claims",
+	"internal/i18n":     {},
+	"internal/refusals": {},
+	"tenants/traffic":   {"fsm/state", "fsm/command"},
+	"httpapi/...": {"tenants/traffic",
+		"tenants/outage", "tenants/audit", "tenants/authz", "httpapi", "httpapi/access", "httpapi/wso2", "grants/claims",
 		"internal/i18n", "keymanagers", "keymanagers/applications", "tenants", "grants", "grants/authorize", "grants/pending", "clients",
 		"identity", "identity/accountmail", "identity/federation", "identity/saml", "sdk/match", "tokens", "keymanagers/apiimport",
 		"sdk/verify", "fsm/state", "fsm/command", "sdk/gateway", "sdk/gateway/wire", "internal/net/member",
@@ -183,6 +186,7 @@ var allowedImports = map[string][]string{
 // forEveryPackage lists the helpers for messages, errors, caches, timers and traces, which need no rule.
 var forEveryPackage = []string{
 	"internal/limit/tick", "internal/l10n", "internal/validation", "internal/limit/bounded", "internal/net/retryafter", "internal/tracing",
+	"internal/refusals",
 }
 
 // libraryOwners maps each restricted library to the packages that may import it.

@@ -132,6 +132,12 @@ const jobs = {
     await by.button('Close')
     await window.getByRole('dialog').waitFor({ state: 'detached' })
   },
+  async Refusals(by, window) {
+    const answer = await fetch(`${address}/oauth2/token`, { method: 'POST', body: new URLSearchParams({ grant_type: 'client_credentials', client_id: 'mistyped' }) })
+    const id = answer.headers.get('x-request-id')
+    await by.write({ 'Request ID': id })
+    await window.locator('tr', { hasText: id }).getByText('unknown client').waitFor()
+  },
   async 'Audit log'(by, window) {
     await by.write({ Action: 'create', 'Resource type': 'signing key' })
     await by.button('Search')

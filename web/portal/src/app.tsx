@@ -55,6 +55,7 @@ const sections: { label: Key; entries: Entry[] }[] = [
       { path: '/policy', label: 'policy.title', may: admin, page: lazy(() => import('./pages/policy')) },
       { path: '/keys', label: 'keys.title', may: admin, page: lazy(() => import('./pages/keys')) },
       { path: '/revoke', label: 'revoke.title', may: admin, page: lazy(() => import('./pages/revoke')) },
+      { path: '/refusals', label: 'refusals.title', may: admin, page: lazy(() => import('./pages/refusals')) },
       { path: '/audit', label: 'audit.title', may: admin, page: lazy(() => import('./pages/audit')) },
       { path: '/tenants', label: 'tenants.title', may: cluster, page: lazy(() => import('./pages/tenants')) },
     ],

@@ -80,7 +80,7 @@ func newAPIKeyListCommand(dial dialer) *cobra.Command {
 			return admin.ListAPIKeys(&admin.ListAPIKeysParams{API: api, Application: args[0]})
 		}, []column{
 			{"ID", "id", nil}, {"NAME", "name", nil}, {"APPLICATION", "application", nil}, {"API", "api", nil}, {"STATE", "state", nil},
-			{"NETWORKS", "networks", nil}, {"EXPIRES", "expires_at", formatUnixTime},
+			{"NETWORKS", "networks", nil}, {"EXPIRES", "expires_at", formatUnixTime}, {"LAST USED", "last_used_at", formatUnixTime},
 		}, "no API keys; create one with 'keyraft api-key create'"),
 	}
 	cmd.Flags().StringVar(&api, "api", "", "show only the keys of this API; administrators only")

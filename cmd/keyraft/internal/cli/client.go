@@ -21,7 +21,7 @@ func newClientCommand(c console, dial dialer) *cobra.Command {
 	cmd := newParentCommand("client", "Register and manage OAuth clients", "  keyraft client list",
 		newClientCreateCommand(c, dial), newClientListCommand(dial), newClientGetCommand(dial), newClientUpdateCommand(c, dial),
 		newClientVetCommand(dial), newClientDeleteCommand(c, dial), newClientRotateSecretCommand(c, dial),
-		newRegistrationTokenCommand(c, dial), newRegistrationPolicyCommand(c, dial))
+		newClientUsageCommand(dial), newRegistrationTokenCommand(c, dial), newRegistrationPolicyCommand(c, dial))
 	addClientFlags(cmd)
 	return cmd
 }

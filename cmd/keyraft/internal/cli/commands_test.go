@@ -190,6 +190,20 @@ func TestCommandsSendRequestsAndPrintResponses(t *testing.T) {
 			stdin: `{"client_name":"a","scope":"write"}`, method: "POST", target: "/admin/v1/clients",
 			sends: `{"client_name":"a","scope":"read"}`, status: 201, answer: clientResponse, shows: []string{"orders"}},
 		{
+			name: "client usage", args: "client usage orders", method: "GET", target: "/admin/v1/clients/orders/usage",
+			answer: `{"tokens":7,"secrets":[{"state":"previous","last_used_at":86400}],"refusals":[{"cause":"wrong client secret"}]}`,
+			shows:  []string{"7 issued", "1970-01-02T00:00:00Z", "wrong client secret", "A node did not answer"},
+		},
+		{
+			name: "refusals of a client", args: "refusals --client orders", method: "GET",
+			target: "/admin/v1/refusals?client_id=orders&consistency=stale&limit=50",
+			answer: `{"items":[{"at_ms":86400000,"cause":"unknown client"}]}`, shows: []string{"1970-01-02T00:00:00Z", "unknown client"},
+		},
+		{
+			name: "one refusal", args: "refusals r-1", method: "GET", target: "/admin/v1/refusals?consistency=stale&limit=50&request_id=r-1",
+			answer: `{"items":[{"at_ms":86400000,"node":"n2"}],"complete":true}`, shows: []string{"1970-01-02T00:00:00Z", "n2"},
+		},
+		{
 			name: "client get", args: "client get orders", method: "GET", target: "/admin/v1/clients/orders",
 			answer: clientResponse, shows: []string{"grant_types    client_credentials"},
 		},

@@ -12,6 +12,7 @@ import { MissingScopes } from '../parts/missing'
 import { NamesInput } from '../parts/names'
 import { Copyable, Danger, Dialog, Failure, Listing, Loading, Once, Page, RevokeThese, Section, State, Submit, useAct, Warnings } from '../parts/parts'
 import { TypSelect, type Typ } from '../parts/typ'
+import { ClientUsage } from '../parts/usage'
 import { moment, useText } from '../text/text'
 
 const lists = ['clients'] as const
@@ -125,6 +126,7 @@ const One = ({ id }: { id: string }) => {
           <Warnings of={c.warnings} />
         </Stack>
       </Section>
+      <ClientUsage id={id} generation={c.generation} />
       {hasSecret && <ClientSecret client={c} />}
       <Settings id={id} now={c} key={c.generation} />
       {!c.client_id_metadata_document && <ClientClaims now={c} key={`claims ${c.generation}`} />}

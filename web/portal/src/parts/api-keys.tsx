@@ -41,6 +41,7 @@ export const APIKeys = ({ id }: { id: string }) => {
             { head: t('apis.scopes'), cell: (k) => k.scopes.join(' ') || '–' },
             { head: t('api_keys.networks'), cell: (k) => k.networks.join(', ') || t('api_keys.anywhere') },
             { head: t('api_keys.expires'), cell: (k) => (k.expires_at ? moment(t, k.expires_at) : t('common.never')) },
+            { head: t('usage.last'), cell: (k) => (k.last_used_at ? moment(t, k.last_used_at) : t('usage.none')) },
             { head: t('common.status'), cell: (k) => <State on={k.state === 'active'} yes={t('api_keys.active')} no={t(`api_keys.${k.state}`)} /> },
             { head: `!${t('common.actions')}`, end: true, cell: (k) => (
               <Group gap={4} display="inline-flex" justify="flex-end">

@@ -7,6 +7,7 @@ import { operations } from './de-operations'
 import { firstSteps } from './de-first-steps'
 import { identity } from './de-identity'
 import { mail } from './de-mail'
+import { refusals } from './de-refusals'
 import { mcp } from './de-mcp'
 
 export const de: Record<string, string> = {
@@ -18,6 +19,7 @@ export const de: Record<string, string> = {
   ...firstSteps,
   ...identity,
   ...mail,
+  ...refusals,
   ...mcp,
   ...claimRules,
 

@@ -7,6 +7,7 @@ import { operations } from './en-operations'
 import { firstSteps } from './en-first-steps'
 import { identity } from './en-identity'
 import { mail } from './en-mail'
+import { refusals } from './en-refusals'
 import { mcp } from './en-mcp'
 
 // Every text of the portal. {name} is filled in. A text without a translation stays in English;
@@ -20,6 +21,7 @@ export const en = {
   ...firstSteps,
   ...identity,
   ...mail,
+  ...refusals,
   ...mcp,
   ...claimRules,
 

@@ -1,0 +1,116 @@
+package clients
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/refusals"
+)
+
+// IDForLog returns the client ID that the request claims, or "" if it may be a secret in the wrong place. That is
+// so if no client has the ID, and it is long enough for a secret or the request's secret is the ID of a client.
+func (r *Request) IDForLog(v *state.View) string {
+	id, secret := r.ID, r.Secret
+	if basic, ok := ParseBasic(r.Authorization); ok {
+		id, secret = basic.ID, basic.Secret
+	} else if id == "" && r.Assertion != "" {
+		signed := Request{Assertion: r.Assertion, AssertionType: oauth.ClientAssertionJWT}
+		claimed, _ := signed.assertionCredentials() // an unreadable assertion names nobody
+		id = claimed.id
+	}
+	if len(id) > maxURLID {
+		return ""
+	}
+	_, isKnown := v.Client(r.Tenant, id)
+	_, isSwapped := v.Client(r.Tenant, secret[:min(len(secret), maxURLID)])
+	isHarmless := len(id) < refusals.MinSecret && !isSwapped && id != secret
+	isDocument := IsURLID(id) && !strings.ContainsAny(id, "@?")
+	if isKnown || isHarmless || isDocument {
+		return id
+	}
+	return ""
+}
+
+// explainRefusal returns errRefused with its true cause. client is nil if it is unknown. All causes are at hand
+// already, so that each takes the same time.
+func explainRefusal(v *state.View, tenantID string, client *state.Client, c *credentials) error {
+	tenant, _ := v.Tenant(tenantID)
+	cause := findObstacle(tenant, client)
+	registered, sent := client.GetAuthMethod(), credentialOf(c.method)
+	switch {
+	case cause == unknownClient && c.assertion != nil && c.assertion.Claims.Issuer != c.id:
+		cause = "unknown client: the assertion's sub is no client, and its iss is no trusted issuer of workloads"
+	case cause == "" && credentialOf(oauth.AuthMethod(registered)) != sent:
+		cause = wrongMethodCauses[[2]string{registered, sent}]
+	}
+	return errRefused.Because(cmp.Or(cause, c.fault))
+}
+
+const unknownClient = "unknown client"
+
+// findObstacle says why no credential would help the client, or returns "". Either record may be nil.
+func findObstacle(tenant *state.Tenant, client *state.Client) string {
+	switch {
+	case tenant == nil:
+		return "unknown tenant"
+	case tenant.GetDisabled():
+		return "the tenant is suspended"
+	case client == nil:
+		return unknownClient
+	case client.GetDisabled():
+		return "the client is disabled"
+	case client.HasDocument() && !tenant.AllowsDocument(client.GetId()):
+		return "the tenant no longer accepts the client's metadata document"
+	}
+	return ""
+}
+
+// credentialOf says what a request with this method carries.
+func credentialOf(method oauth.AuthMethod) string {
+	switch method {
+	case oauth.AuthSecretBasic, oauth.AuthSecretPost:
+		return "a secret"
+	case oauth.AuthSecretJWT:
+		return "an assertion with an HMAC"
+	case oauth.AuthPrivateKeyJWT:
+		return "an assertion signed with a key"
+	case oauth.AuthWorkloadJWT:
+		return "the JWT of a trusted issuer"
+	}
+	return "no secret or assertion"
+}
+
+// wrongMethodCauses holds a text for each registered method and each result of credentialOf.
+var wrongMethodCauses = func() map[[2]string]string {
+	methods := []oauth.AuthMethod{
+		oauth.AuthSecretBasic, oauth.AuthSecretPost, oauth.AuthSecretJWT, oauth.AuthPrivateKeyJWT,
+		oauth.AuthWorkloadJWT, oauth.AuthTLS, oauth.AuthSelfSignedTLS, oauth.AuthNone,
+	}
+	causes := map[[2]string]string{}
+	for _, registered := range methods {
+		for _, used := range methods {
+			key := [2]string{string(registered), credentialOf(used)}
+			causes[key] = "wrong authentication method: the client is registered for " + key[0] + ", but sent " + key[1]
+		}
+	}
+	return causes
+}()
+
+// explainMalformed returns errRefused with the reason why the credentials can belong to no client.
+func explainMalformed(c *credentials) error {
+	switch {
+	case !c.malformed:
+		return errRefused.Because(unknownClient)
+	case c.method == oauth.AuthSecretBasic:
+		return errRefused.Because("the Authorization header is not Basic with the base64 of id:secret")
+	case c.method == oauth.AuthSecretPost, c.method == oauth.AuthNone:
+		return errRefused.Because("the request has no client_id")
+	case c.assertion == nil:
+		return errRefused.Because("the client assertion is malformed, or its algorithm is not supported")
+	case c.id == "":
+		return errRefused.Because("the client assertion has no sub")
+	}
+	return errRefused.Because("iss of the client assertion is no trusted issuer of workloads")
+}

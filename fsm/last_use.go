@@ -1,0 +1,64 @@
+package fsm
+
+import (
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+)
+
+func (s step) recordUses(c *command.RecordUses) (command.Result, error) {
+	for _, use := range c.GetUses() {
+		at := min(use.GetUsedAt(), s.now) // a time in the future would hide all later uses
+		if at <= 0 || len(use.GetTenant())+len(use.GetClient())+len(use.GetCredential()) > maxUseNames {
+			continue
+		}
+		record := s.recordClientUse
+		if use.GetClient() == "" {
+			record = s.recordAPIKeyUse
+		}
+		if err := record(use, at); err != nil {
+			return command.Result{}, err
+		}
+	}
+	return command.Result{}, nil
+}
+
+// maxUseNames is more bytes than the names of any existing credential have, and fewer than a key may have.
+const maxUseNames = 4096
+
+func (s step) recordClientUse(use *command.CredentialUse, at int64) error {
+	client, found := s.Client(use.GetTenant(), use.GetClient())
+	if !found || client.GetCreatedAt() != use.GetClientCreatedAt() {
+		return nil
+	}
+	old, err := s.LastUse(use.GetTenant(), state.UseOfClient, use.GetClient())
+	if err != nil {
+		return err
+	}
+	if old.GetCreatedAt() != client.GetCreatedAt() { // a restore has left the row of another client
+		old = nil
+	}
+	next := &state.LastUse{CreatedAt: client.GetCreatedAt(), UsedAt: max(old.GetUsedAt(), at)}
+	for _, secret := range client.GetSecrets() {
+		usedAt := old.OfSecret(secret.GetId())
+		if secret.GetId() == use.GetCredential() {
+			usedAt = max(usedAt, at)
+		}
+		if usedAt != 0 {
+			next.Secrets = append(next.Secrets, &state.SecretUse{Id: secret.GetId(), UsedAt: usedAt})
+		}
+	}
+	s.PutLastUse(use.GetTenant(), state.UseOfClient, use.GetClient(), next)
+	return nil
+}
+
+func (s step) recordAPIKeyUse(use *command.CredentialUse, at int64) error {
+	key, err := s.APIKey(use.GetTenant(), use.GetCredential())
+	if key == nil || err != nil {
+		return err
+	}
+	old, err := s.LastUse(key.GetTenant(), state.UseOfAPIKey, key.GetId())
+	if err == nil && at > old.GetUsedAt() {
+		s.PutLastUse(key.GetTenant(), state.UseOfAPIKey, key.GetId(), &state.LastUse{UsedAt: at})
+	}
+	return err
+}

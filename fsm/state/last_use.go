@@ -1,0 +1,47 @@
+package state
+
+import (
+	"errors"
+
+	"github.com/keyraft/keyraft/storage"
+)
+
+// The kinds of objects whose last use is stored.
+const (
+	UseOfClient = "client"
+	UseOfAPIKey = "api key"
+)
+
+// LastUse returns the saved last use of a client or API key, or nil if there is none. It reads from disk.
+func (v *View) LastUse(tenant, kind, id string) (*LastUse, error) {
+	return nilIfNotFound(rowAt(v, &LastUse{}, tableLastUses, tenant, kind, id))
+}
+
+// LastUse returns the saved last use of a client or API key, or nil if there is none.
+func (b *Batch) LastUse(tenant, kind, id string) (*LastUse, error) {
+	u := &LastUse{}
+	return nilIfNotFound(u, b.read(storage.Key(tableLastUses, tenant, kind, id), u))
+}
+
+// PutLastUse writes the last use of a client or API key. The row is deleted with its object.
+func (b *Batch) PutLastUse(tenant, kind, id string, u *LastUse) {
+	b.set(storage.Key(tableLastUses, tenant, kind, id), encode(u), nil)
+}
+
+// deleteLastUse looks first, because even the deletion of a missing row would change the running hash of old logs.
+func (b *Batch) deleteLastUse(tenant, kind, id string) {
+	key := storage.Key(tableLastUses, tenant, kind, id)
+	if _, err := b.w.Get(key); !errors.Is(err, storage.ErrNotFound) {
+		b.delete(key)
+	}
+}
+
+// OfSecret returns when the secret with this ID was last used, in Unix milliseconds, or 0. u may be nil.
+func (u *LastUse) OfSecret(id string) int64 {
+	for _, s := range u.GetSecrets() {
+		if s.GetId() == id {
+			return s.GetUsedAt()
+		}
+	}
+	return 0
+}

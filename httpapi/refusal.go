@@ -1,0 +1,58 @@
+package httpapi
+
+import (
+	"cmp"
+	"errors"
+	"strings"
+
+	"github.com/valyala/fasthttp"
+
+	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/refusals"
+)
+
+// reportRefusal passes a refused request to Config.Refused. All refusals come through here.
+func (s *Server) reportRefusal(c *fasthttp.RequestCtx, r *request, status int) {
+	x, route := &r.deadline, r.match.route
+	isProbe := route != nil && route.Class == Ops && status == fasthttp.StatusServiceUnavailable
+	// These two errors are ordinary steps of their protocols.
+	if isProbe || errors.Is(x.notes.Err, oauth.AuthorizationPending) || errors.Is(x.notes.Err, oauth.UseDPoPNonce) {
+		return
+	}
+	record := &refusals.Record{
+		RequestID: string(r.id[:r.idLen]), Client: x.notes.Client, User: x.notes.User,
+		Method: methodName(c.Request.Header.Method()), Route: r.routePattern(), Status: status, Remote: ClientIP(c),
+	}
+	if r.match.tenant != nil || route != nil && route.Tenanted {
+		record.Tenant = cmp.Or(string(r.match.tenant), defaultTenant)
+	}
+	describeError(record, x.notes.Err)
+	if record.Error == string(oauth.InvalidToken) {
+		record.Cause = cmp.Or(x.notes.Token, record.Cause)
+	}
+	mayNameClient := route != nil && (route.Class == OAuth || route.Class == Page)
+	if mayNameClient && s.cfg.NameClient != nil && requestOf(c) != nil {
+		s.cfg.NameClient(c, record)
+	}
+	if x.caller != record.Client {
+		record.Caller = x.caller
+	}
+	s.cfg.Refused(record, x.caller != "" && x.callerTenant != record.Tenant)
+}
+
+// describeError fills in the error code, the cause and the detail of a record.
+func describeError(record *refusals.Record, err error) {
+	var answer error
+	if p, ok := errors.AsType[*problem](err); ok {
+		record.Error, record.Cause, answer = p.code, p.detailWithField().String(), p
+	} else if e, ok := errors.AsType[*oauth.Error](err); ok {
+		record.Error, record.Cause, answer = string(e.Code()), cmp.Or(e.Cause(), e.Description(), string(e.Code())), e
+	} else {
+		record.Cause = err.Error()
+		return
+	}
+	if record.Status >= fasthttp.StatusInternalServerError || errors.Is(answer, oauth.TemporarilyUnavailable) {
+		// What is left without the answer is the error that has led to it.
+		record.Detail = strings.Trim(strings.ReplaceAll(err.Error(), answer.Error(), ""), ": \n")
+	}
+}

@@ -1,0 +1,146 @@
+// Package refusals tells operators why requests were refused (ADR 131). Nodes and gateways describe each refusal
+// in a Record and give it to a Log. Nodes also keep it in Recent, for the admin API.
+//
+// Both limit each source by itself, so that a flood from one hides nobody else. A source is a registered client, or
+// for any other caller its address and the route.
+package refusals
+
+import (
+	"log/slog"
+	"slices"
+	"strings"
+)
+
+// Record describes one refused request. Fields that do not apply are empty.
+type Record struct {
+	At        int64  `json:"at_ms"` // Unix milliseconds
+	RequestID string `json:"request_id"`
+	Node      string `json:"node"`
+	Tenant    string `json:"tenant,omitempty"`
+	Client    string `json:"client_id,omitempty"` // as the request claims
+	Grant     string `json:"grant_type,omitempty"`
+	User      string `json:"user,omitempty"`   // only the name of an existing user
+	Caller    string `json:"caller,omitempty"` // an authenticated administrator or gateway
+	Method    string `json:"method"`
+	Route     string `json:"route,omitempty"` // the pattern, without any value from the request
+	Status    int    `json:"status"`
+	Error     string `json:"error,omitempty"` // the code that the caller got
+	Cause     string `json:"cause"`
+	Detail    string `json:"detail,omitempty"` // the internal error behind a 5xx; only for the cluster's operators
+	Remote    string `json:"remote,omitempty"`
+
+	// Only gateways set these.
+	API    string `json:"-"`
+	Path   string `json:"-"`
+	APIKey string `json:"-"` // its ID
+	Reason string `json:"-"`
+
+	// IsRegistered means that the client or API key exists, so that a caller cannot invent more of them.
+	IsRegistered bool `json:"-"`
+	// Owner is the tenant whose administrators may see the record. If it is zero, only the cluster's operators may.
+	Owner Tenant `json:"-"`
+}
+
+// Tenant identifies a tenant. The time tells it from a deleted tenant of the same name.
+type Tenant struct {
+	ID        string
+	CreatedAt int64
+}
+
+// source is whom a refusal is charged to.
+type source struct{ tenant, client, apiKey, remote, route string }
+
+func (r *Record) source() source {
+	if r.IsRegistered {
+		return source{tenant: r.Tenant, client: r.Client, apiKey: r.APIKey}
+	}
+	return source{tenant: r.Owner.ID, remote: r.Remote, route: r.Route}
+}
+
+// kind is equal for refusals of one source that tell the same story.
+type kind struct{ client, user, cause string }
+
+func (r *Record) kind() kind { return kind{r.Client, r.User, r.Cause} }
+
+// Clean shortens the fields that may quote the request, hides what looks like a secret in them, and detaches them
+// from the request's memory. Call it before the record is logged or kept.
+func (r *Record) Clean() {
+	const maxName, maxText = 100, 400
+	for _, field := range [...]*string{&r.Cause, &r.Detail, &r.Path} {
+		*field = redact(*field, maxText)
+	}
+	for _, field := range [...]*string{&r.Grant, &r.Method, &r.API} {
+		*field = redact(*field, maxName)
+	}
+	if !r.IsRegistered && r.Owner.ID == "" {
+		r.Tenant = redact(r.Tenant, maxName)
+	}
+	if client := redact(r.Client, maxName); r.IsRegistered { // for all, so that the time does not tell who is registered
+		r.Client = strings.Clone(r.Client)
+	} else {
+		r.Client = client
+	}
+}
+
+func (r *Record) attrs() []slog.Attr {
+	return withoutEmpty(
+		slog.String("request_id", r.RequestID), slog.String("tenant", r.Tenant), slog.String("client", r.Client),
+		slog.String("api_key_id", r.APIKey), slog.String("grant", r.Grant), slog.String("user", r.User), slog.String("caller", r.Caller),
+		slog.String("cause", r.Cause), slog.String("detail", r.Detail), slog.String("reason", r.Reason), slog.String("error", r.Error),
+		slog.Int("status", r.Status), slog.String("api", r.API), slog.String("method", r.Method), slog.String("route", r.Route),
+		slog.String("path", r.Path), slog.String("remote", r.Remote))
+}
+
+func withoutEmpty(attrs ...slog.Attr) []slog.Attr {
+	return slices.DeleteFunc(attrs, func(a slog.Attr) bool { return a.Value.String() == "" })
+}
+
+// MinSecret is the length of the shortest secret that Keyraft generates or lets an administrator choose.
+const MinSecret = 20
+
+// redact returns a copy of the first limit bytes of text, without the words that look like a secret, key or token.
+func redact(text string, limit int) string {
+	var out strings.Builder
+	out.Grow(min(len(text), limit))
+	for text != "" && out.Len() < limit {
+		length, isRandom := measureWord(text)
+		if isRandom {
+			out.WriteString("REDACTED")
+		} else {
+			out.WriteString(text[:min(length, limit-out.Len())])
+		}
+		text = text[length:]
+	}
+	return strings.ToValidUTF8(out.String(), "")
+}
+
+// measureWord returns the length of the base64url word with which text begins, or 1 if there is none. Random text
+// has many more capitals and digits than the long names of settings and headers.
+func measureWord(text string) (length int, isRandom bool) {
+	unusual := 0
+	for ; length < len(text); length++ {
+		c := text[length]
+		isCapital, isDigit := 'A' <= c && c <= 'Z', '0' <= c && c <= '9'
+		isSmall := 'a' <= c && c <= 'z'
+		if isCapital || isDigit {
+			unusual++
+		} else if !isSmall && c != '-' && c != '_' {
+			break
+		}
+	}
+	const surelyNoName = 32
+	isMixed := unusual*5 >= length || unusual > 0 && length >= surelyNoName
+	return max(length, 1), length >= MinSecret && isMixed
+}
+
+// IsRequestID reports whether a caller's X-Request-Id can be adopted: 1 to 64 letters, digits and dashes.
+func IsRequestID[Text string | []byte](id Text) bool {
+	for i := range len(id) {
+		isLetter := 'a' <= id[i]|0x20 && id[i]|0x20 <= 'z'
+		isDigit := '0' <= id[i] && id[i] <= '9'
+		if !isLetter && !isDigit && id[i] != '-' {
+			return false
+		}
+	}
+	return len(id) >= 1 && len(id) <= 64
+}

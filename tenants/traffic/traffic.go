@@ -1,0 +1,100 @@
+// Package traffic knows how clients and API keys are used, and which requests were refused (ADR 131). Each node
+// counts in its own memory, and a query asks all nodes. Only the times of last use are replicated, in batches.
+//
+// Times are Unix milliseconds, except in the results for the admin API, where they are seconds.
+package traffic
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/limit/bounded"
+	"github.com/keyraft/keyraft/internal/refusals"
+)
+
+// Config holds what a Tracker needs of its node. All fields are required.
+type Config struct {
+	View    func() *state.View
+	Propose command.Propose
+	Now     func() time.Time
+	// AskOthers has every other node answer q with Tracker.Report. complete is false if one did not answer.
+	AskOthers func(ctx context.Context, q *Query) (reports []*Report, complete bool)
+}
+
+// Tracker counts the traffic of one node. It is safe for concurrent use.
+type Tracker struct {
+	cfg     Config
+	recent  refusals.Recent
+	tenants bounded.Map[refusals.Tenant, *series]
+	clients bounded.Map[Credential, *series]
+
+	mu      sync.Mutex
+	uses    map[Credential]lastUse
+	wasUsed bool          // since the last batch
+	wake    chan struct{} // for Run
+}
+
+// Credential identifies a client, one of its secrets, or an API key.
+type Credential struct {
+	Tenant    string
+	Client    string // "" for an API key
+	CreatedAt int64  // of the client, so that it inherits nothing from a deleted one
+	ID        string // of the secret or API key; "" for the client itself
+}
+
+func credentialOf(c *state.Client, secretID string) Credential {
+	return Credential{c.GetTenant(), c.GetId(), c.GetCreatedAt(), secretID}
+}
+
+// KeyOfTenant returns what identifies t in records and queries. It is zero if t is nil.
+func KeyOfTenant(t *state.Tenant) refusals.Tenant {
+	return refusals.Tenant{ID: t.GetId(), CreatedAt: t.GetCreatedAt()}
+}
+
+// New returns a Tracker. Call Run to have the times of last use saved.
+func New(cfg Config) *Tracker { return &Tracker{cfg: cfg, wake: make(chan struct{}, 1)} }
+
+// CountToken counts a successful token request. isNoted means that NoteClient was called for it.
+func (t *Tracker) CountToken(tenant *state.Tenant, client *state.Client, isNoted bool) {
+	if !isNoted {
+		t.NoteClient(client, "")
+	}
+	t.count(KeyOfTenant(tenant), client, Counts{Tokens: 1})
+}
+
+// AddRefusal completes and cleans a record, counts it and keeps it. The caller must not change it afterwards.
+// byOutsider hides it from the tenant's administrators, because the cause may speak of other tenants.
+func (t *Tracker) AddRefusal(r *refusals.Record, byOutsider bool) {
+	v := t.cfg.View()
+	tenant, _ := v.Tenant(r.Tenant)
+	var client *state.Client
+	if !byOutsider {
+		r.Owner = KeyOfTenant(tenant)
+		client, r.IsRegistered = v.Client(r.Tenant, r.Client)
+	}
+	r.At = t.cfg.Now().UnixMilli()
+	r.Clean()
+	t.recent.Add(r)
+	if r.Owner.ID != "" {
+		t.count(r.Owner, client, Counts{Refused: 1})
+	}
+}
+
+// count adds to the series of a tenant and a client. Unknown clients share one that nobody reads, so that they
+// take as long as known ones.
+func (t *Tracker) count(tenant refusals.Tenant, client *state.Client, c Counts) {
+	now := t.cfg.Now().UnixMilli()
+	seriesOf(&t.tenants, tenant).add(now, tenantStep, c)
+	seriesOf(&t.clients, credentialOf(client, "")).add(now, clientStep, c)
+}
+
+func seriesOf[K comparable](all *bounded.Map[K, *series], key K) *series {
+	s, found := all.Load(key)
+	if !found {
+		s, _ = all.LoadOrStore(key, new(series))
+	}
+	return s
+}

@@ -1,0 +1,31 @@
+import { SimpleGrid, TextInput } from '@mantine/core'
+import { useDebouncedValue } from '@mantine/hooks'
+import { keepPreviousData, useQuery } from '@tanstack/react-query'
+import { useState } from 'react'
+import { useSearch } from 'wouter'
+import { call } from '../api/client'
+import { Failure, Loading, Page } from '../parts/parts'
+import { RefusalRows } from '../parts/usage'
+import { useText } from '../text/text'
+
+/** Refusals lists the tenant's recently refused requests. ?request_id and ?client_id fill in the filters. */
+const Refusals = () => {
+  const t = useText()
+  const given = new URLSearchParams(useSearch())
+  const [typed, setTyped] = useState({ request: given.get('request_id') ?? '', client: given.get('client_id') ?? '' })
+  const [asked] = useDebouncedValue(typed, 300)
+  const query = { request_id: asked.request.trim() || undefined, client_id: asked.client.trim() || undefined, consistency: 'stale' as const }
+  const found = useQuery({ queryKey: ['refusals', query], queryFn: ({ signal }) => call('get', '/admin/v1/refusals', { query, signal }), placeholderData: keepPreviousData, refetchInterval: 10_000 })
+  return (
+    <Page title={t('refusals.title')} intro={t('refusals.intro')}>
+      <SimpleGrid cols={{ base: 1, sm: 2 }}>
+        <TextInput label={t('refusals.request_id')} value={typed.request} onChange={(e) => setTyped({ ...typed, request: e.currentTarget.value })} />
+        <TextInput label={t('refusals.client_id')} value={typed.client} onChange={(e) => setTyped({ ...typed, client: e.currentTarget.value })} />
+      </SimpleGrid>
+      <Failure error={found.error} />
+      {found.isPending && <Loading />}
+      {found.data && <RefusalRows rows={found.data.items} complete={found.data.complete} />}
+    </Page>
+  )
+}
+export default Refusals

@@ -1,0 +1,51 @@
+import { Button, Stack, Text } from '@mantine/core'
+import { useQuery } from '@tanstack/react-query'
+import { Link } from 'wouter'
+import { call } from '../api/client'
+import { count, moment, useText } from '../text/text'
+import { Failure, Rows, Section } from './parts'
+
+const readUsage = (id: string, signal: AbortSignal) => call('get', '/admin/v1/clients/{id}/usage', { path: { id }, signal })
+type Refused = Awaited<ReturnType<typeof readUsage>>['refusals'][number]
+
+const Small = ({ of }: { of: (string | undefined)[] }) => <Text size="xs" c="dimmed">{of.filter(Boolean).join(' · ')}</Text>
+
+/** RefusalRows lists refused requests. complete is false if a node did not answer. */
+export const RefusalRows = ({ rows, complete }: { rows: Refused[]; complete: boolean }) => {
+  const t = useText()
+  return (
+    <>
+      {!complete && <Text size="sm" fw={600}>{t('refusals.incomplete')}</Text>}
+      {rows.length === 0 ? <Text size="sm" c="dimmed">{t('refusals.empty')}</Text> : <Rows rows={rows} rowKey={(r) => String(rows.indexOf(r))} columns={[
+        { head: t('audit.time'), cell: (r) => <>{new Date(r.at_ms).toLocaleString(t.language)}<Small of={[r.request_id, r.node]} /></> },
+        { head: t('audit.actor'), cell: (r) => <>{r.client_id ?? r.caller ?? '–'}<Small of={[r.tenant, r.user, r.remote]} /></> },
+        { head: t('refusals.request'), cell: (r) => <>{r.method} {r.route}<Small of={[r.grant_type]} /></> },
+        { head: t('refusals.cause'), cell: (r) => <div lang="en">{r.cause}<Small of={[r.error, r.detail]} /></div> },
+      ]} />}
+    </>
+  )
+}
+
+/** ClientUsage shows how much a client is used, when each secret was last used, and the latest refusals. */
+export const ClientUsage = ({ id, generation }: { id: string; generation: number }) => {
+  const t = useText()
+  const { data: use, error } = useQuery({ queryKey: ['usage', id, generation], queryFn: ({ signal }) => readUsage(id, signal), refetchInterval: 10_000 })
+  const when = (at?: number) => (at ? moment(t, at) : t('usage.none'))
+  const all = <Button component={Link} href={`/refusals?${new URLSearchParams({ client_id: id })}`} variant="default">{t('usage.all')}</Button>
+  return (
+    <Section title={t('usage.title')} actions={all}>
+      <Failure error={error} />
+      {use && (
+        <Stack>
+          <Text size="sm">{t('usage.summary', { when: when(use.last_used_at), tokens: count(t, use.tokens), refused: count(t, use.refused) })}</Text>
+          {use.secrets.length > 0 && <Rows rows={use.secrets} rowKey={(s) => String(use.secrets.indexOf(s))} columns={[
+            { head: t('usage.secret'), cell: (s) => t(`usage.${s.state as 'current' | 'previous' | 'expired'}`) },
+            { head: t('usage.created'), cell: (s) => moment(t, s.created_at) },
+            { head: t('usage.last'), cell: (s) => when(s.last_used_at) },
+          ]} />}
+          <RefusalRows rows={use.refusals} complete={use.complete} />
+        </Stack>
+      )}
+    </Section>
+  )
+}

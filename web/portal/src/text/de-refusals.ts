@@ -1,0 +1,21 @@
+// Texts for refused requests and the use of credentials.
+export const refusals = {
+  'refusals.title': 'Ablehnungen',
+  'refusals.intro': 'Kürzlich abgelehnte Anfragen an allen Knoten, mit ihrer wahren Ursache. Jede Antwort nennt ihre Anfrage-ID im Header X-Request-Id.',
+  'refusals.empty': 'Keine neueren Ablehnungen. Ältere und die der Gateways stehen in den Logs.',
+  'refusals.incomplete': 'Ein Knoten hat nicht geantwortet. Seine Angaben fehlen.',
+  'refusals.request': 'Anfrage',
+  'refusals.request_id': 'Anfrage-ID',
+  'refusals.client_id': 'Client-ID',
+  'refusals.cause': 'Ursache',
+  'usage.title': 'Nutzung und letzte Fehler',
+  'usage.all': 'Alle Ablehnungen',
+  'usage.summary': 'Zuletzt benutzt: {when}. In den letzten 24 Stunden: {tokens} ausgestellt, {refused} abgelehnt.',
+  'usage.none': 'noch nicht',
+  'usage.secret': 'Geheimnis',
+  'usage.current': 'Aktuell',
+  'usage.previous': 'Vorherig',
+  'usage.expired': 'Abgelaufen',
+  'usage.created': 'Erstellt',
+  'usage.last': 'Zuletzt benutzt',
+}
