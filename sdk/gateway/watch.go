@@ -46,7 +46,6 @@ func (g *Gateway) recheck(ctx context.Context, r Request) (*entry, *Refusal) {
 // If the request is already refused, Watch returns a *Refusal and never calls stop. ctx applies only to this
 // first check. The strings in r must stay valid until release. Watch is safe for concurrent use.
 func (g *Gateway) Watch(ctx context.Context, r Request, stop func(*Refusal)) (release func(), err error) {
-	rounds := g.streams.rounds.Load()
 	e, refusal := g.recheck(ctx, r)
 	if refusal != nil {
 		return nil, refusal
@@ -54,10 +53,7 @@ func (g *Gateway) Watch(ctx context.Context, r Request, stop func(*Refusal)) (re
 	s := &stream{g: g, request: r, stop: stop, ended: make(chan struct{})}
 	s.entry.Store(e)
 	g.streams.add(s)
-	if g.streams.rounds.Load() == rounds {
-		return s.release, nil
-	}
-	if refusal := s.checkLocally(); refusal != nil { // an event has arrived before the stream was listed
+	if refusal := s.checkLocally(); refusal != nil { // an event may have arrived before the stream was listed
 		go s.end(refusal)
 	}
 	return s.release, nil
@@ -75,9 +71,8 @@ type stream struct {
 
 // streams lists the requests under Watch, each with the timer of its next check.
 type streams struct {
-	mu     sync.Mutex
-	open   map[*stream]*time.Timer
-	rounds atomic.Uint64 // calls of stopRefusedStreams; raised under mu
+	mu   sync.Mutex
+	open map[*stream]*time.Timer
 }
 
 func (l *streams) add(s *stream) {
@@ -142,7 +137,6 @@ func (s *stream) end(refusal *Refusal) {
 // have stopped.
 func (g *Gateway) stopRefusedStreams() <-chan struct{} {
 	g.streams.mu.Lock()
-	g.streams.rounds.Add(1)
 	open := slices.Collect(maps.Keys(g.streams.open))
 	g.streams.mu.Unlock()
 	stopped := make(chan struct{})
