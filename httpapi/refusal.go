@@ -27,6 +27,7 @@ func (s *Server) reportRefusal(c *fasthttp.RequestCtx, r *request, status int) {
 		record.Tenant = cmp.Or(string(r.match.tenant), defaultTenant)
 	}
 	describeError(record, x.notes.Err)
+	r.span.SetText("keyraft.reason", record.Error)
 	if record.Error == string(oauth.InvalidToken) {
 		record.Cause = cmp.Or(x.notes.Token, record.Cause)
 	}

@@ -62,12 +62,12 @@ func newShutdownRefusal() *gateway.Refusal {
 func (s *Server) decide(in *inputs) (*gateway.Identity, *gateway.Refusal) {
 	start := time.Now()
 	who, refused := s.validateSafely(in, start)
-	in.traceDecision(who, refused)
 	if refused != nil {
 		s.metrics.observeRefusal(refused.Reason, time.Since(start))
 		return nil, refused
 	}
 	in.who = who
+	in.traceCaller(who)
 	s.logAcceptance(in, who)
 	s.metrics.observeAcceptance(time.Since(start))
 	return who, nil

@@ -157,8 +157,7 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	in.values[inAPI] = route.API.Name
-	if p.server.cfg.Tracer != nil {
-		in.trace = context.WithoutCancel(r.Context())
+	if in.trace != nil {
 		tracing.SpanOf(in.trace).SetRequest(r.Method, route.API.Context)
 	}
 	isMCP := route.API.MCP != nil
@@ -187,6 +186,9 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // URL, the tenant or a certificate. origin is the registered one, or empty.
 func (p *proxy) readRequest(r *http.Request, origin string) *inputs {
 	in := &inputs{peer: r.RemoteAddr}
+	if p.server.cfg.Tracer != nil {
+		in.trace = context.WithoutCancel(r.Context())
+	}
 	for name, values := range r.Header {
 		for _, value := range values {
 			readHeader(p.server, in, name, value)

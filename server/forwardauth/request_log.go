@@ -44,6 +44,7 @@ func (s *Server) logRefusal(in *inputs, refused *gateway.Refusal) string {
 		r.APIKey = "" // the token has decided, and invented keys beside it must not earn more lines
 	}
 	r.Clean()
+	in.traceRefusal(&r)
 	s.refusals.Add(&r)
 	return in.requestID
 }

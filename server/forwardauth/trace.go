@@ -9,6 +9,7 @@ import (
 	"github.com/valyala/fasthttp"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/keyraft/keyraft/internal/refusals"
 	"github.com/keyraft/keyraft/internal/tracing"
 	"github.com/keyraft/keyraft/sdk/gateway"
 )
@@ -41,21 +42,27 @@ func (s *Server) startGRPCSpan(call context.Context, request *authv3.AttributeCo
 	return span
 }
 
-// traceDecision adds a decision to the request's span. Exactly one of who and refused is nil.
-func (in *inputs) traceDecision(who *gateway.Identity, refused *gateway.Refusal) {
+// traceCaller adds an accepted caller to the request's span.
+func (in *inputs) traceCaller(who *gateway.Identity) {
+	if in.trace != nil {
+		span := tracing.SpanOf(in.trace)
+		span.SetText("keyraft.api", in.values[inAPI])
+		span.SetText("keyraft.tenant", who.Tenant)
+		span.SetText("keyraft.client_id", who.ClientID)
+	}
+}
+
+// traceRefusal adds a refusal, after its Clean, to the request's span.
+func (in *inputs) traceRefusal(r *refusals.Record) {
 	if in.trace == nil {
 		return
 	}
 	span := tracing.SpanOf(in.trace)
-	span.SetText("keyraft.api", in.values[inAPI])
-	if refused == nil {
-		span.SetText("keyraft.tenant", who.Tenant)
-		span.SetText("keyraft.client_id", who.ClientID)
-		return
-	}
-	span.SetText("keyraft.reason", string(refused.Reason))
-	if refused.Status >= http.StatusInternalServerError {
-		span.Fail(string(refused.Reason))
+	span.SetText("keyraft.api", r.API)
+	span.SetText("keyraft.reason", r.Reason)
+	span.SetText("keyraft.request_id", r.RequestID)
+	if r.Status >= http.StatusInternalServerError {
+		span.Fail(r.Reason)
 	}
 }
 
@@ -79,7 +86,6 @@ type tracedResponse struct {
 
 func (w tracedResponse) WriteHeader(status int) {
 	w.span.SetStatus(status)
-	w.span.SetText("keyraft.reason", w.Header().Get(headerReason))
 	w.ResponseWriter.WriteHeader(status)
 }
 
