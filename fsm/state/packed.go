@@ -157,13 +157,13 @@ func measureField(data string) int {
 func clientName(row string) ClientName {
 	_, id := splitClientKey(rowKey(row))
 	// A part of the row would keep its whole leaf in memory.
-	return ClientName{ID: strings.Clone(id), Name: strings.Clone(packedName(row))}
+	return ClientName{ID: strings.Clone(id), Name: strings.Clone(packedName(rowValue(row)))}
 }
 
-// packedName returns the part of a client's row that holds its name.
-func packedName(row string) string {
+// packedName returns the part of a client's packed record that holds its name.
+func packedName(record string) string {
 	const nameTag = byte(fieldClientName)<<3 | byte(protowire.BytesType)
-	for rest := rowValue(row); rest != ""; {
+	for rest := record; rest != ""; {
 		switch tag := rest[0]; {
 		case tag&codeMask == codeMask:
 			rest = rest[1:]

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
@@ -156,21 +155,26 @@ func (v *View) FindClients(tenant string, q Query) (found []*Client, next string
 }
 
 func clientRows[T any](v *View, tenant string, q Query, read func(row string) T) (found []T, next string) {
-	prefix := string(storage.Key(tableClients, tenant))
+	prefix := storage.Key(tableClients, tenant)
 	id, skipped := "", 0
-	v.largeTables.scanFrom(keyAfter([]byte(prefix), q.After), func(row string) bool {
-		if !strings.HasPrefix(row, prefix) {
-			return false
+	v.largeTables.scanRange(keyAfter(prefix, q.After), storage.PrefixEnd(prefix), func(rows []string) bool {
+		// The rows lie all over the heap. In a loop this short, the processor waits for many of them at once.
+		var keyEnds [fanout]int
+		start := len(prefix) + 2 // after the ID's length
+		for i, row := range rows {
+			keyEnds[i] = start + int(row[start-2])<<8 + int(row[start-1])
 		}
-		if len(found) == q.Limit || skipped == MaxSkippedRows {
-			next = id
-			return false
-		}
-		_, id = splitClientKey(rowKey(row))
-		if isFoundIn(q.Search, id) || isFoundIn(q.Search, packedName(row)) {
-			found = append(found, read(row))
-		} else {
-			skipped++
+		for i, row := range rows {
+			if len(found) == q.Limit || skipped == MaxSkippedRows {
+				next = id
+				return false
+			}
+			id = row[start:keyEnds[i]]
+			if isFoundIn(q.Search, id) || isFoundIn(q.Search, packedName(row[keyEnds[i]:len(row)-2])) {
+				found = append(found, read(row))
+			} else {
+				skipped++
+			}
 		}
 		return true
 	})

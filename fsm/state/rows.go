@@ -93,6 +93,34 @@ func (t rows) scanFrom(key []byte, fn func(row string) bool) {
 	}
 }
 
+// scanRange calls fn with the rows of each leaf that have lower <= key < upper, in order, until fn returns false.
+// fn must not keep the slice.
+func (t rows) scanRange(lower, upper []byte, fn func(rows []string) bool) {
+	first, start, _ := t.findLeaf(lower)
+	last, end, _ := t.findLeaf(upper)
+	part := make([]string, 0, fanout)
+	var walk func(n *node) bool
+	walk = func(n *node) bool {
+		if n.children != nil {
+			return !slices.ContainsFunc(n.children[n.childIndex(lower):], func(kid *node) bool { return !walk(kid) })
+		}
+		from, to := 0, n.size()
+		if n == first {
+			from = start
+		}
+		if n == last {
+			to = end
+		}
+		for part = part[:0]; from < to; from++ {
+			part = append(part, n.row(from))
+		}
+		return fn(part) && n != last
+	}
+	if t.root != nil {
+		walk(t.root)
+	}
+}
+
 // scanPrefix calls fn for each row whose key has that prefix, in order.
 func (t rows) scanPrefix(prefix []byte, fn func(row string) bool) {
 	t.scanFrom(prefix, func(row string) bool {

@@ -1,11 +1,14 @@
 package state
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"pgregory.net/rapid"
+
+	"github.com/keyraft/keyraft/storage"
 )
 
 func TestSearchComparesInLowerCase(t *testing.T) {
@@ -32,4 +35,25 @@ func FuzzCutField(f *testing.F) {
 		assert.Equal(t, name, string(got))
 		assert.NotPanics(t, func() { cutField(damaged, field) })
 	})
+}
+
+func TestASearchOfClientsContinuesWhereItEnded(t *testing.T) {
+	t.Parallel()
+	v, change := &View{}, &owner{}
+	for tenant, count := range map[string]int{"a": 100, "b": MaxSkippedRows + 100, "c": 100} {
+		for i := range count {
+			c := &Client{Tenant: tenant, Id: fmt.Sprintf("%05d.", i)}
+			key := storage.Key(tableClients, tenant, c.GetId())
+			v.largeTables = v.largeTables.put(change, key, makeRow(key, encode(c)))
+		}
+	}
+	q := Query{Limit: 10, Search: NewSearch("0002.")}
+	var found []*Client
+	found, q.After = v.FindClients("b", q)
+	assert.Len(t, found, 2)
+	assert.Equal(t, "20001.", q.After)
+	found, q.After = v.FindClients("b", q)
+	assert.Len(t, found, 1)
+	assert.Empty(t, q.After)
+	assert.Len(t, v.ListClients("c", "00009.", 1000), 90)
 }
