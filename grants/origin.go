@@ -178,6 +178,12 @@ func (p *Pipeline) recordLinkedIssuers(ctx context.Context, in *Input, issuers [
 		id, expires := state.LinkedIssuerRecord(issuer, p.nowUnix(in.View))
 		key := linkedIssuer{in.Tenant.GetId(), id, in.Tenant.GetCreatedAt(), in.View.Epoch()}
 		index, known := p.linked.Load(key)
+		if !known && in.inOutage { // revocations wait anyway, and the record will make them cover the token
+			var err error
+			if known, err = in.View.IsConsumed(key.tenant, state.LinkedIssuerKind, id); err != nil {
+				return err
+			}
+		}
 		if !known {
 			result, err := p.cfg.Propose(ctx, &command.Consume{Tenant: key.tenant, ValueKind: state.LinkedIssuerKind, Id: id, ExpiresAt: expires})
 			if err == nil && result.Reject != command.AlreadyUsed {

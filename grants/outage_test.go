@@ -142,6 +142,21 @@ func TestOutageModeRefreshesAPublicClientOnlyWithItsKey(t *testing.T) {
 	}
 }
 
+func TestARefreshTokenDoesNotBecomeIdleDuringAnOutage(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	w.createClient("app", func(*clients.Registration) {})
+	w.updateTenant(func(t *state.Tenant) { t.Settings = &state.TenantSettings{OutageBound: 3600, RefreshIdleLifetime: 20} })
+	idle := string(w.login("app", "offline_access read").Refresh)
+	w.AdvanceClock(30 * time.Second)
+	inUse := string(w.login("app", "offline_access read").Refresh)
+	w.setCutOff(true)
+	w.AdvanceClock(10 * time.Minute)
+	w.mustRefresh(inUse)
+	_, err := w.tryRefresh(idle)
+	assert.ErrorIs(t, err, oauth.InvalidGrant)
+}
+
 // lossyNode commits the commands of one kind, but loses the answer.
 type lossyNode struct {
 	*testnode.Node

@@ -79,8 +79,12 @@ func (x *tokenRequest) mayRotateEarly() bool {
 // retry, it finds the current one. For any other replaced token, it revokes the family.
 func (p *Pipeline) checkRefreshToken(ctx context.Context, v *state.View, x *tokenRequest) error {
 	r := x.out.Rotated
+	end := r.family.GetExpiresAt()
+	if x.in.inOutage && outage.ConfirmedAt(ctx)/1000 < end { // no use can be recorded, so the token does not count as idle
+		end = r.family.GetEndsAt()
+	}
 	switch {
-	case x.arrivedAt/1000 >= r.family.GetExpiresAt():
+	case x.arrivedAt/1000 >= end:
 		return errRefresh.Because("the refresh token has expired")
 	case bytes.Equal(r.hash[:], r.family.GetHash()):
 		return nil

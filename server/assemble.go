@@ -276,7 +276,7 @@ func (s *Services) buildClients() (err error) {
 		Seal: s.storageSealer.Seal, Open: s.storageSealer.Open,
 	}
 	remote := &verify.RemoteSets{
-		Fetch: s.chooseFetch(s.outbound.Get), Now: s.cfg.Now, Skipped: s.logSkippedKey, Archive: s.Outage,
+		Fetch: s.chooseFetch(s.outbound.Get), Now: s.cfg.Now, Skipped: s.logSkippedKey, Archive: s.Outage.Archive("clients"),
 		Failed: func(url string, err error) {
 			s.log.Warn("cannot fetch the keys of a client or software statement issuer; its signatures are rejected once the cached keys are an hour old", "url", url, "err", err)
 		},
@@ -350,7 +350,7 @@ func (s *Services) buildGrants() error {
 			}
 		},
 		KeySkipped: s.logSkippedKey,
-		KeyArchive: s.Outage,
+		KeyArchive: s.Outage.Archive("issuers"),
 		KeysFailed: func(url string, err error) {
 			s.log.Warn("cannot fetch the keys of a trusted issuer; its tokens are refused once the cached keys are an hour old", "url", url, "err", err)
 		},

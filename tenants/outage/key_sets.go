@@ -13,11 +13,11 @@ import (
 	"github.com/keyraft/keyraft/storage"
 )
 
-// The server of a client's or an issuer's keys may lie beyond the same broken line as the leader. So a Gate is also
-// a verify.SetArchive, for the tenants that use outage mode.
+// The server of a client's or an issuer's keys may lie beyond the same broken line as the leader. So a node keeps
+// the sets that it fetches for the tenants that use outage mode.
 
 const (
-	// maxKeySets limits the files of one tenant.
+	// maxKeySets limits the files of one tenant in one archive.
 	maxKeySets = 256
 	// refetchTime is how long the archive still stands in after an outage, since failed fetches are repeated slowly.
 	refetchTime = time.Minute
@@ -27,18 +27,26 @@ const (
 	keySetLife = state.MaxOutageBound*time.Second + staleKeys
 )
 
+type archive struct {
+	*Gate
+	name string
+}
+
+// Archive returns the archive of that name. Each has its own room, so that clients cannot crowd out issuers.
+func (g *Gate) Archive(name string) verify.SetArchive { return archive{g, name} }
+
 // keySetFile returns the file for a source and its tenant's bound, which is 0 if the set is not to be kept.
-func (g *Gate) keySetFile(s verify.Source) (path string, bound time.Duration) {
+func (g archive) keySetFile(s verify.Source) (path string, bound time.Duration) {
 	if g.cfg.Dir == "" {
 		return "", 0
 	}
 	tenant, name := sha256.Sum256([]byte(s.Tenant)), sha256.Sum256([]byte(s.URL+" "+s.Variant))
-	path = filepath.Join(g.cfg.Dir, fmt.Sprintf("keys-%x", tenant[:idSize]), fmt.Sprintf("%x", name[:idSize]))
+	path = filepath.Join(g.cfg.Dir, fmt.Sprintf("%s-%x", g.name, tenant[:idSize]), fmt.Sprintf("%x", name[:idSize]))
 	return path, g.bound(g.cfg.Node.LocalView(), s.Tenant, Serve)
 }
 
 // SaveSet stores a key set that has just been fetched.
-func (g *Gate) SaveSet(s verify.Source, document []byte) {
+func (g archive) SaveSet(s verify.Source, document []byte) {
 	if !g.cfg.Node.LocalView().UsesOutageMode() || g.cfg.Dir == "" {
 		return
 	}
@@ -59,7 +67,7 @@ func (g *Gate) SaveSet(s verify.Source, document []byte) {
 
 // LoadSet returns a stored key set during an outage, and nil at other times. The tenant's bound adds to the time for
 // which an unreachable server's keys are always trusted.
-func (g *Gate) LoadSet(s verify.Source) []byte {
+func (g archive) LoadSet(s verify.Source) []byte {
 	path, bound := g.keySetFile(s)
 	now := g.cfg.Now()
 	if bound == 0 || !g.cfg.Node.IsCutOff() && now.Sub(time.UnixMilli(g.lastEntry.Load())) > refetchTime {

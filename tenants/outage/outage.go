@@ -72,10 +72,11 @@ const (
 
 // Request is one request's standing with the Gate. A nil Request never enters outage mode.
 type Request struct {
-	tenant  string
-	rule    Rule
-	forgone atomic.Bool
-	active  atomic.Bool
+	tenant      string
+	rule        Rule
+	forgone     atomic.Bool
+	active      atomic.Bool
+	confirmedAt atomic.Int64 // see ConfirmedAt
 }
 
 // Key is the key of the *Request in a request's context.
@@ -109,6 +110,9 @@ func IsActive(ctx context.Context) bool {
 	r := requestOf(ctx)
 	return r != nil && r.active.Load()
 }
+
+// ConfirmedAt returns the Unix millisecond at which a leader last confirmed the state. IsActive must be true.
+func ConfirmedAt(ctx context.Context) int64 { return requestOf(ctx).confirmedAt.Load() }
 
 // Forgo keeps a request out of outage mode, although its route allows it. It returns ErrNeedsLeader if it is too late.
 func Forgo(ctx context.Context) error {
@@ -149,6 +153,7 @@ func (g *Gate) enter(ctx context.Context, r *Request) *state.View {
 	if err != nil || !r.mayEnter() || age >= g.bound(v, r.tenant, r.rule) {
 		return nil
 	}
+	r.confirmedAt.Store(g.cfg.Now().Add(-age).UnixMilli())
 	if !r.active.Swap(true) && r.rule == Serve {
 		g.entered.Add(1)
 		g.lastEntry.Store(g.cfg.Now().UnixMilli())

@@ -27,7 +27,10 @@ const (
 	recordSize = idSize + 8
 )
 
+// valueID is a hash of a one-time value. It begins with a tenantHash.
 type valueID [idSize]byte
+
+type tenantHash [4]byte
 
 // oneTimeValueOf returns the value that c uses up, or nil.
 func oneTimeValueOf(c command.Command) *command.Consume {
@@ -48,7 +51,8 @@ func oneTimeValueOf(c command.Command) *command.Consume {
 // uses fall into an outage.
 func (g *Gate) consume(ctx context.Context, r *Request, c command.Command, use *command.Consume) (command.Result, error) {
 	sum := sha256.Sum256([]byte(use.GetTenant() + "\x00" + use.GetValueKind() + "\x00" + use.GetId()))
-	id := valueID(sum[:])
+	id, tenant := valueID(sum[:]), sha256.Sum256([]byte(use.GetTenant()))
+	copy(id[:], tenant[:len(tenantHash{})])
 	now := g.cfg.Now().Unix()
 	isUsed, err := g.used.lock(ctx, id, now)
 	if err != nil {
@@ -84,6 +88,7 @@ type usedValues struct {
 	mu      sync.Mutex
 	expiry  map[valueID]int64         // Unix seconds; nil until the file is read
 	locked  map[valueID]chan struct{} // closed by unlock
+	counts  map[tenantHash]int        // of expiry; set by sweep
 	records int                       // in the file
 	sweptAt int64
 }
@@ -136,12 +141,16 @@ func (u *usedValues) load() error {
 
 // sweep forgets the expired values, and writes the file anew if they make up most of it.
 func (u *usedValues) sweep(now int64) {
-	if now < u.sweptAt+sweepEvery {
+	if u.counts != nil && now < u.sweptAt+sweepEvery {
 		return
 	}
 	u.sweptAt = now
 	// The delay allows for requests that are under way, and for a clock that steps back a little.
 	maps.DeleteFunc(u.expiry, func(_ valueID, expiry int64) bool { return expiry < now-sweepEvery })
+	u.counts = make(map[tenantHash]int)
+	for id := range u.expiry {
+		u.counts[tenantHash(id[:])]++
+	}
 	if u.records <= 2*len(u.expiry) {
 		return
 	}
@@ -163,7 +172,7 @@ func appendRecord(dst []byte, id valueID, expiry int64) []byte {
 func (u *usedValues) add(id valueID, expiry int64) error {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if len(u.expiry) >= maxUsed {
+	if u.counts[tenantHash(id[:])] >= 3*(maxUsed-len(u.expiry)) { // a tenant leaves a quarter of the room to the others
 		return errors.New("the replay cache is full")
 	}
 	if u.path != "" {
@@ -181,5 +190,6 @@ func (u *usedValues) add(id valueID, expiry int64) error {
 		u.records++
 	}
 	u.expiry[id] = expiry
+	u.counts[tenantHash(id[:])]++
 	return nil
 }

@@ -68,6 +68,7 @@ func (o *outage) addClient(id, fields string) *client {
 }
 
 func (h *history) prepareOutage() *outage {
+	collectGarbage() // these histories are long
 	o := &outage{history: h, tenant: h.newName("tenant-"), edge: h.edges[0], side: []*node{h.victim()}}
 	if h.hasRegions() {
 		o.side = h.nodesIn(o.side[0].region)
@@ -241,7 +242,11 @@ func (h *history) outlastOutage() {
 		}
 		serves = byGateway || byNode
 	}
-	h.await("a complete receipt after the bound", func() bool { return o.revokeVictim().Complete })
+	collectGarbage()
+	h.await("a complete receipt after the bound", func() bool {
+		time.Sleep(3 * time.Second)
+		return o.revokeVictim().Complete
+	})
 	n.offset.Store(int64(-outageBound))
 	o.restart(n)
 	if o.isActive(n, o.doomed) {

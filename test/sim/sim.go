@@ -33,6 +33,8 @@ const (
 	clientHost = "10.0.2.1"
 	// collectEvery is the number of histories between two garbage collections.
 	collectEvery = 25
+	// longHistory is the duration from which a history leaves enough garbage for a collection of its own.
+	longHistory = 7 * time.Second
 	// compareEvery is the number of histories between two comparisons of whole stores. A comparison reads every
 	// row. A difference goes unseen only if a restart or a snapshot removes it before the next comparison.
 	compareEvery = 3
@@ -77,16 +79,21 @@ func Run(t *testing.T, plan seed.Plan, beforeExit func()) {
 		w.model.numbers = map[uint64]bool{}
 		w.createCluster(newDice(plan.Seed, 1))
 		for number := 1; number <= plan.Histories; number++ {
+			began := time.Now()
 			w.runHistory(number)
-			if number%collectEvery == 0 {
-				awaitQuiet()
-				runtime.GC()
-				awaitQuiet()
+			if number%collectEvery == 0 || time.Since(began) > longHistory {
+				collectGarbage()
 			}
 		}
 		w.checkEnd()
 		w.exit(nil)
 	})
+}
+
+func collectGarbage() {
+	awaitQuiet()
+	runtime.GC()
+	awaitQuiet()
 }
 
 // createCluster starts three or five voters, sometimes a non-voter, and the gateways. Every third seed has regions.
