@@ -181,12 +181,13 @@ func (p *Pool) memberlistConfig() (*memberlist.Config, error) {
 	p.intervals = intervals{
 		announce: 100 * time.Millisecond, heads: 50 * time.Millisecond, rejoin: 10 * time.Second, rejoinMore: 20 * time.Second,
 	}
+	c.ProbeInterval = 3 * time.Second // no failover waits for a probe: Raft and the gateways have their own timeouts
 	c.TCPTimeout = 5 * time.Second
 	c.DeadNodeReclaimTime = 30 * time.Second
 	if ip.IsLoopback() { // failures can be judged sooner, but faster gossip would keep an idle node awake
 		p.intervals.rejoin, p.intervals.rejoinMore = 2*time.Second, 2*time.Second
 		c.TCPTimeout = 2 * time.Second
-		c.SuspicionMult = 2
+		c.SuspicionMult = 1
 		c.PushPullInterval = 15 * time.Second
 		c.DeadNodeReclaimTime = time.Second
 	}
