@@ -162,7 +162,7 @@ func (s *testbed) prepareIdleCluster(ctx context.Context) (runner, error) {
 	rest := func(ctx context.Context) error { return sleepContext(ctx, s.o.idleTime()/2) }
 	return func(ctx context.Context) (loadgen.Metrics, error) {
 		return t.retryOnElection(ctx, atLeader, func(nodes []*proc.Node) (loadgen.Metrics, error) {
-			cpu, elapsed, err := measureCPU(func() error { return rest(ctx) }, t.serversOf(nodes...)...)
+			cpu, elapsed, err := measureCPU(func() error { return rest(ctx) }, nodes[0].Proc.PID(), nodes[1].Proc.PID(), nodes[2].Proc.PID())
 			return loadgen.Metrics{"core_percent": 100 * cpu.Seconds() / elapsed.Seconds()}, err
 		})
 	}, rest(ctx)

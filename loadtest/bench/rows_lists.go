@@ -57,7 +57,7 @@ func (v *runningServer) awaitIdle(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 4*readyTimeout)
 	defer cancel()
 	for {
-		cpu, elapsed, err := measureCPU(func() error { return sleepContext(ctx, 1500*time.Millisecond) }, v)
+		cpu, elapsed, err := measureCPU(func() error { return sleepContext(ctx, 1500*time.Millisecond) }, v.proc.PID())
 		if err != nil || cpu < elapsed/20 {
 			return err
 		}
@@ -83,7 +83,7 @@ func (s *testbed) prepareSearch(query string, count uint64, nameOf func(uint64) 
 		}
 		return func(ctx context.Context) (loadgen.Metrics, error) {
 			before := done
-			cpu, _, err := measureCPU(func() error { return searchFor(ctx, s.o.long) }, v)
+			cpu, _, err := measureCPU(func() error { return searchFor(ctx, s.o.long) }, v.proc.PID())
 			return loadgen.Metrics{"cpu_us": float64(cpu.Microseconds()) / float64(done-before)}, err
 		}, searchFor(ctx, s.o.warmup)
 	}

@@ -191,14 +191,10 @@ func (p *peerServer) runLoad(ctx context.Context, c peerWorkload, warmup, long t
 	if c.workload == peers.Introspect {
 		check = loadgen.IsActive
 	}
-	workers, err := loadgen.Script{Server: p.running.URL, Request: func(uint64) loadgen.Request {
+	script := loadgen.Script{Server: p.running.URL, Request: func(uint64) loadgen.Request {
 		r := next()
 		return loadgen.Request{Path: strings.TrimPrefix(r.URL, p.running.URL), Header: r.Header, Body: r.Body, Check: check}
-	}}.NewWorkers(ctx, connections)
-	if err != nil {
-		return nil, err
-	}
-	return resultsOf(loadgen.Run(ctx, loadgen.Load{
-		Ops: loadgen.OpNames("issue"), Workers: workers, Warmup: warmup, Duration: long, Server: &loadgen.Process{PID: p.running.PID()},
-	}))
+	}}
+	t := &traffic{Script: script, o: options{warmup: warmup, long: long}, pid: p.running.PID(), connections: connections}
+	return t.measure(ctx)
 }

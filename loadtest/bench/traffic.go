@@ -53,13 +53,13 @@ func (o options) sized(full uint64) uint64 {
 type traffic struct {
 	loadgen.Script
 	o           options
-	server      *runningServer
+	pid         int // of the server
 	connections int
 	sent        atomic.Uint64
 }
 
 func (s *testbed) newTraffic(v *runningServer, request func(n uint64) loadgen.Request) *traffic {
-	return &traffic{Script: loadgen.Script{Server: v.ready.URL, Request: request}, o: s.o, server: v, connections: s.o.connections}
+	return &traffic{Script: loadgen.Script{Server: v.ready.URL, Request: request}, o: s.o, pid: v.proc.PID(), connections: s.o.connections}
 }
 
 // send sends the next count requests without measuring them.
@@ -109,16 +109,16 @@ func (t *traffic) measure(ctx context.Context) (loadgen.Metrics, error) {
 		return nil, err
 	}
 	first := t.sent.Load()
-	cpu, elapsed, err := measureCPU(func() error { return sendFor(t.o.long) }, t.server)
+	cpu, elapsed, err := measureCPU(func() error { return sendFor(t.o.long) }, t.pid)
 	count := float64(t.sent.Load() - first)
 	return loadgen.Metrics{"cpu_us": float64(cpu.Microseconds()) / count, "rate": count / elapsed.Seconds()}, err
 }
 
-// measureCPU returns the CPU time that the servers use while work runs, and how long it ran.
-func measureCPU(work func() error, servers ...*runningServer) (cpu, elapsed time.Duration, err error) {
+// measureCPU returns the CPU time that the processes use while work runs, and how long it ran.
+func measureCPU(work func() error, pids ...int) (cpu, elapsed time.Duration, err error) {
 	read := func() (sum time.Duration) {
-		for _, v := range servers {
-			used, readErr := (&loadgen.Process{PID: v.proc.PID()}).CPUTime()
+		for _, pid := range pids {
+			used, readErr := (&loadgen.Process{PID: pid}).CPUTime()
 			sum += used
 			err = cmp.Or(err, readErr)
 		}

@@ -21,10 +21,10 @@ func TestTrafficGoesOnWhereItStoppedUntilAnAnswerIsWrong(t *testing.T) {
 	t.Parallel()
 	echo := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { io.WriteString(w, r.URL.Path) }))
 	defer echo.Close()
-	s := &testbed{o: options{connections: 4}}
-	load := s.newTraffic(&runningServer{ready: proc.Ready{URL: echo.URL}}, func(n uint64) loadgen.Request {
+	load := &traffic{Script: loadgen.Script{Server: echo.URL}, connections: 4}
+	load.Request = func(n uint64) loadgen.Request {
 		return loadgen.Request{Path: "/" + strconv.FormatUint(n, 10), Check: func(body []byte) bool { return string(body) != "/10" }}
-	})
+	}
 	require.NoError(t, load.send(t.Context(), 10))
 	assert.EqualError(t, load.send(t.Context(), 10), "request 10 to /10: wrong answer")
 }
