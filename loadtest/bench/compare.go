@@ -94,6 +94,11 @@ func compareBuilds(ctx context.Context, o options) (err error) {
 		err = errors.Join(err, compareRows(ctx, o, group, table, d.LeftOut))
 		fmt.Fprintf(os.Stderr, "%s took %s\n", strings.Join(group, ", "), time.Since(begun).Round(time.Second))
 		d.Results = compareRounds(table, allComparisons())
+		for _, row := range group {
+			if !slices.ContainsFunc(d.Results, func(r comparisonResult) bool { return r.Name == row }) {
+				d.LeftOut[row] = cmp.Or(d.LeftOut[row], "no round has a result of both builds")
+			}
+		}
 		err = errors.Join(err, save(o.out, d))
 	}
 	return errors.Join(err, ctx.Err(), d.printTable(os.Stdout))
@@ -140,6 +145,7 @@ func cutIntoTurns(o options, row string) (each options, turns int) {
 func compareRows(ctx context.Context, o options, rows []string, table *loadgen.Table, leftOut map[string]string) (err error) {
 	o, turns := cutIntoTurns(o, rows[0])
 	prepared := map[string][]loadgen.Row{}
+	var servers []*runningServer
 	for _, build := range []options{o, o.forBase()} {
 		s, setupErr := newTestbed(build)
 		if setupErr != nil {
@@ -161,6 +167,10 @@ func compareRows(ctx context.Context, o options, rows []string, table *loadgen.T
 			}
 			prepared[setup.row] = append(prepared[setup.row], loadgen.Row{Name: name, Run: run})
 		}
+		servers = slices.AppendSeq(servers, maps.Values(s.servers))
+	}
+	if err := awaitIdle(ctx, 300*time.Millisecond, servers...); err != nil {
+		return fmt.Errorf("%s: %w", rows[0], err)
 	}
 	for n := 0; n < o.rounds && ctx.Err() == nil; n++ {
 		for _, row := range rows {

@@ -50,7 +50,7 @@ func (r *twoRegions) measureOutage(ctx context.Context) (figures []regionFigure,
 		return nil, err
 	}
 	// A node stores its confirmations in the background, so it cannot outlive an outage in its first seconds.
-	if err := errors.Join(askOnce(ctx, callers), sleepContext(ctx, 3*time.Second)); err != nil {
+	if err := errors.Join(awaitTokens(ctx, callers), sleepContext(ctx, 3*time.Second)); err != nil {
 		return nil, fmt.Errorf("before the outage: %w", err)
 	}
 	repair := r.wan.cut()
@@ -85,13 +85,16 @@ func (r *twoRegions) measureOutage(ctx context.Context) (figures []regionFigure,
 	if err := r.awaitEqualData(ctx); err != nil {
 		return figures, err
 	}
-	return figures, askOnce(ctx, callers)
+	return figures, awaitTokens(ctx, callers)
 }
 
-func askOnce(ctx context.Context, callers []*outageCaller) error {
+// awaitTokens waits until each caller has got a token. A node that has caught up needs a moment to learn that.
+func awaitTokens(ctx context.Context, callers []*outageCaller) error {
+	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
+	defer cancel()
 	for _, c := range callers {
-		if err := c.ask(ctx); err != nil {
-			return fmt.Errorf("%s: %w", c.name, err)
+		if err := proc.RetryUntil(ctx, c.name, c.ask); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -49,19 +49,7 @@ func (s *testbed) listNode(ctx context.Context) (*runningServer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return v, v.awaitIdle(ctx)
-}
-
-// awaitIdle waits until the node has finished its background work, such as compacting and indexing.
-func (v *runningServer) awaitIdle(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, 4*readyTimeout)
-	defer cancel()
-	for {
-		cpu, elapsed, err := measureCPU(func() error { return sleepContext(ctx, 1500*time.Millisecond) }, v.proc.PID())
-		if err != nil || cpu < elapsed/20 {
-			return err
-		}
-	}
+	return v, awaitIdle(ctx, 1500*time.Millisecond, v) // the job that indexes the audit log runs every second
 }
 
 // prepareSearch returns the setup for one administrator, who looks for another of count names each time.

@@ -130,6 +130,26 @@ func measureCPU(work func() error, pids ...int) (cpu, elapsed time.Duration, err
 	return cpu, time.Since(begun), cmp.Or(workErr, err)
 }
 
+// awaitIdle waits until the servers have done next to nothing for the time quiet. After a set-up, they may still
+// generate keys, compact or index, which would count as the cost of the first requests.
+func awaitIdle(ctx context.Context, quiet time.Duration, servers ...*runningServer) error {
+	ctx, cancel := context.WithTimeout(ctx, 4*readyTimeout)
+	defer cancel()
+	var pids []int
+	for _, v := range servers {
+		pids = append(pids, v.proc.PID())
+	}
+	for {
+		cpu, elapsed, err := measureCPU(func() error { return sleepContext(ctx, quiet) }, pids...)
+		if err != nil {
+			return fmt.Errorf("wait until the servers are idle: %w", err)
+		}
+		if cpu.Seconds()/elapsed.Seconds() <= 0.06*float64(len(pids)) {
+			return nil
+		}
+	}
+}
+
 func closeWorkers(workers []loadgen.Worker) {
 	for _, w := range workers {
 		w.Close()
