@@ -250,6 +250,9 @@ func (m *membership) removeAsLeader(ctx context.Context, id string, force bool) 
 	}
 	m.awaitRemovalApplied(ctx, id, r.Index)
 	m.releaseFromReceipts(ctx, id)
+	if row, ok := m.fsm.View().Node(id); ok && !row.GetRemoved() {
+		return nil // a new node has joined under this ID meanwhile, and takes the place without a vote
+	}
 	err = m.group.raft.RemoveServer(raft.ServerID(id), 0, changeTimeout).Error()
 	m.group.peers.closePeer(id)
 	m.group.mux.RecheckPeers()
