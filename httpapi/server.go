@@ -203,6 +203,7 @@ func (s *Server) newHTTPServer() *fasthttp.Server {
 		StreamRequestBody:            true,
 		MaxRequestBodySize:           s.limits.Body,
 		ReadBufferSize:               s.limits.Headers,
+		WriteBufferSize:              6 << 10, // the discovery document fits, and so takes one system call
 		ReadTimeout:                  s.limits.ReadTimeout,
 		WriteTimeout:                 s.limits.WriteTimeout,
 		IdleTimeout:                  s.limits.IdleTimeout,
