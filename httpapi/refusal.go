@@ -54,6 +54,8 @@ func describeError(record *refusals.Record, err error) {
 	}
 	if record.Status >= fasthttp.StatusInternalServerError || errors.Is(answer, oauth.TemporarilyUnavailable) {
 		// What is left without the answer is the error that has led to it.
-		record.Detail = strings.Trim(strings.ReplaceAll(err.Error(), answer.Error(), ""), ": \n")
+		if rest := strings.Trim(strings.ReplaceAll(err.Error(), answer.Error(), ""), ": \n"); !strings.Contains(record.Cause, rest) {
+			record.Detail = rest
+		}
 	}
 }
