@@ -47,9 +47,6 @@ func (t *Tracker) NoteAPIKey(key *state.APIKey, ago time.Duration) {
 func (t *Tracker) note(c Credential, at int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.uses == nil {
-		t.uses = map[Credential]lastUse{}
-	}
 	if use, found := t.uses[c]; at > use.at && (found || len(t.uses) < maxUses) {
 		t.uses[c] = lastUse{at, use.saved}
 	}

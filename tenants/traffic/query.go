@@ -30,14 +30,14 @@ func (t *Tracker) Report(q *Query) *Report {
 	if q.Refusals != nil {
 		r.Refusals = t.recent.Find(*q.Refusals)
 	}
-	if s, found := t.tenants.Load(q.Tenant); found {
-		r.Intervals, r.LastToken = s.read(tenantStep)
-	}
-	if s, found := t.clients.Load(q.Client); found && q.Client.Client != "" {
-		r.Intervals, r.LastToken = s.read(clientStep)
-	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if s, found := t.tenants[q.Tenant]; found {
+		r.Intervals, r.LastToken = s.read(tenantStep)
+	}
+	if s, found := t.clients[q.Client]; found && q.Client.Client != "" {
+		r.Intervals, r.LastToken = s.read(clientStep)
+	}
 	for _, c := range q.Uses {
 		r.UsedAt = append(r.UsedAt, t.uses[c].at)
 	}

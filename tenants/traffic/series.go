@@ -2,7 +2,6 @@ package traffic
 
 import (
 	"slices"
-	"sync"
 )
 
 // How far back the counts reach, and the lengths of their intervals, in seconds.
@@ -31,7 +30,6 @@ type Interval struct {
 
 // series holds only the intervals in which something happened, so that a rarely used client costs little.
 type series struct {
-	mu        sync.Mutex
 	buckets   []bucket // oldest first
 	lastToken int64
 }
@@ -41,8 +39,6 @@ type bucket struct{ number, tokens, refused uint32 }
 
 func (s *series) add(now, step int64, c Counts) {
 	number := uint32(now / 1000 / step)
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	if n := len(s.buckets); n == 0 || s.buckets[n-1].number-number > 1 { // a request may arrive just after its interval
 		// The difference wraps for buckets from the future, which remain when a clock is set back.
 		s.buckets = slices.DeleteFunc(s.buckets, func(b bucket) bool { return number-b.number >= uint32(span/step) })
@@ -57,8 +53,6 @@ func (s *series) add(now, step int64, c Counts) {
 }
 
 func (s *series) read(step int64) (intervals []Interval, lastToken int64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	for _, b := range s.buckets {
 		intervals = append(intervals, Interval{int64(b.number) * step, Counts{uint64(b.tokens), uint64(b.refused)}})
 	}

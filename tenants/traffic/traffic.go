@@ -5,13 +5,14 @@
 package traffic
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/limit/bounded"
 	"github.com/keyraft/keyraft/internal/refusals"
 )
 
@@ -26,12 +27,12 @@ type Config struct {
 
 // Tracker counts the traffic of one node. It is safe for concurrent use.
 type Tracker struct {
-	cfg     Config
-	recent  refusals.Recent
-	tenants bounded.Map[refusals.Tenant, *series]
-	clients bounded.Map[Credential, *series]
+	cfg    Config
+	recent refusals.Recent
 
 	mu      sync.Mutex
+	tenants map[refusals.Tenant]*series
+	clients map[Credential]*series
 	uses    map[Credential]lastUse
 	wasUsed bool          // since the last batch
 	wake    chan struct{} // for Run
@@ -55,7 +56,12 @@ func KeyOfTenant(t *state.Tenant) refusals.Tenant {
 }
 
 // New returns a Tracker. Call Run to have the times of last use saved.
-func New(cfg Config) *Tracker { return &Tracker{cfg: cfg, wake: make(chan struct{}, 1)} }
+func New(cfg Config) *Tracker {
+	return &Tracker{
+		cfg: cfg, wake: make(chan struct{}, 1),
+		tenants: map[refusals.Tenant]*series{}, clients: map[Credential]*series{}, uses: map[Credential]lastUse{},
+	}
+}
 
 // CountToken counts a successful token request. isNoted means that NoteClient was called for it.
 func (t *Tracker) CountToken(tenant *state.Tenant, client *state.Client, isNoted bool) {
@@ -87,14 +93,30 @@ func (t *Tracker) AddRefusal(r *refusals.Record, byOutsider bool) {
 // take as long as known ones.
 func (t *Tracker) count(tenant refusals.Tenant, client *state.Client, c Counts) {
 	now := t.cfg.Now().UnixMilli()
-	seriesOf(&t.tenants, tenant).add(now, tenantStep, c)
-	seriesOf(&t.clients, credentialOf(client, "")).add(now, clientStep, c)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	seriesOf(t.tenants, tenant).add(now, tenantStep, c)
+	seriesOf(t.clients, credentialOf(client, "")).add(now, clientStep, c)
 }
 
-func seriesOf[K comparable](all *bounded.Map[K, *series], key K) *series {
-	s, found := all.Load(key)
-	if !found {
-		s, _ = all.LoadOrStore(key, new(series))
+// maxSeries limits the clients, and the tenants, that have counts.
+const maxSeries = 110_000
+
+// seriesOf returns the series for key. A full map loses the longest idle of a few. A bounded.Map would choose better,
+// but its upkeep adds two percent to the cost of a JWT.
+func seriesOf[K comparable](all map[K]*series, key K) *series {
+	if s := all[key]; s != nil {
+		return s
 	}
-	return s
+	if len(all) >= maxSeries {
+		var sample []K
+		for other := range all {
+			if sample = append(sample, other); len(sample) == 8 {
+				break
+			}
+		}
+		delete(all, slices.MinFunc(sample, func(a, b K) int { return cmp.Compare(all[a].lastToken, all[b].lastToken) }))
+	}
+	all[key] = new(series)
+	return all[key]
 }

@@ -76,11 +76,13 @@ func TestCountsCoverOneDay(t *testing.T) {
 	assert.EqualValues(t, 20, f.DescribeTenant(t.Context(), f.tenant).Tokens)
 }
 
-func TestUnsavedUsesAreBounded(t *testing.T) {
+func TestMemoryIsBounded(t *testing.T) {
 	tracker := New(Config{})
 	for i := range int64(maxUses + 10) {
 		tracker.note(Credential{CreatedAt: i}, 1)
+		seriesOf(tracker.clients, Credential{CreatedAt: i})
 	}
+	assert.Equal(t, maxSeries, len(tracker.clients))
 	assert.Equal(t, maxUses, len(tracker.uses))
 }
 
