@@ -103,7 +103,8 @@ func (s *testbed) prepareProxied(path string, body []byte) func(context.Context)
 		if err != nil {
 			return nil, err
 		}
-		token, err := node.api.RequestToken(ctx, client, url.Values{"grant_type": {"client_credentials"}, "scope": {"notes"}, "resource": resource})
+		form := url.Values{"grant_type": {"client_credentials"}, "scope": {"notes"}, "resource": resource}
+		token, err := node.api.RequestToken(ctx, client, form)
 		request := loadgen.Request{
 			Path: path, Header: jsonHeader(token), Body: body, Check: containing(backendAnswer(client.ID, crc32.ChecksumIEEE(body))),
 		}
