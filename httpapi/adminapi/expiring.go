@@ -253,12 +253,15 @@ func (s *expirySearch) addKeys(tenant string) {
 // addPartners adds the stored certificates of other servers.
 func (s *expirySearch) addPartners(tenant string) {
 	for _, p := range onlyEnabled(s.view.TrustedIssuers(tenant)) {
-		s.add(tenant, DescribeCertificates("trusted_issuer", p.GetName(), slices.Concat(p.GetCertificates(), p.GetCaCertificates())...)...)
+		s.add(tenant, DescribeCertificates("trusted_issuer", p.RecordName(), slices.Concat(p.GetCertificates(), p.GetCaCertificates())...)...)
 	}
 	for _, p := range onlyEnabled(s.view.UserStores(tenant)) {
 		s.add(tenant, DescribeCertificates("user_store", p.GetName(), p.GetAuthorities()...)...)
 	}
 	for _, p := range onlyEnabled(s.view.KeyManagers(tenant)) {
+		if p.GetTenant() != tenant { // only its owner can renew a shared one
+			continue
+		}
 		certificates, _ := verify.ParsePEM(p.GetCertificates()) // it may be the URL of a key set
 		s.add(tenant, DescribeCertificates("key_manager", p.GetName(), certificates...)...)
 	}
