@@ -62,10 +62,15 @@ func (in *inputs) remoteHost() string {
 	return host
 }
 
-// pathForLog leaves out the query, because it may hold secrets.
+// pathForLog leaves out the query, the fragment and the authority of a whole URL, because they may hold secrets.
 func (in *inputs) pathForLog() string {
 	const maxPath = 256
 	path, _, _ := strings.Cut(in.values[inURI], "?")
+	path, _, _ = strings.Cut(path, "#")
+	if scheme, rest, found := strings.Cut(path, "://"); found && !strings.Contains(scheme, "/") {
+		_, path, _ = strings.Cut(rest, "/")
+		path = "/" + path
+	}
 	path = secretInPath.ReplaceAllString(path[:min(len(path), 2*maxPath)], "REDACTED")
 	return path[:min(len(path), maxPath)]
 }
