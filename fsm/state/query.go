@@ -12,8 +12,8 @@ import (
 	"github.com/keyraft/keyraft/storage"
 )
 
-// MaxSkippedRows is how many rows a Query passes over before it ends early.
-const MaxSkippedRows = 20_000
+// maxSkippedRows is how many rows a Query passes over before it ends early.
+const maxSkippedRows = 100_000
 
 // Query selects a part of a list. The Find methods test it on the encoded rows, and decode only those that they
 // return. Their result next is the After with which to continue, or "" at the end; they may return fewer rows than
@@ -114,7 +114,7 @@ func (v *View) scanQuery(prefix []byte, q Query, take func(id, value []byte) (bo
 		} else {
 			skipped++
 		}
-		if isOver = taken == q.Limit || skipped == MaxSkippedRows; isOver {
+		if isOver = taken == q.Limit || skipped == maxSkippedRows; isOver {
 			last = string(id)
 		}
 		return err
@@ -165,7 +165,7 @@ func clientRows[T any](v *View, tenant string, q Query, read func(row string) T)
 			keyEnds[i] = start + int(row[start-2])<<8 + int(row[start-1])
 		}
 		for i, row := range rows {
-			if len(found) == q.Limit || skipped == MaxSkippedRows {
+			if len(found) == q.Limit || skipped == maxSkippedRows {
 				next = id
 				return false
 			}

@@ -40,20 +40,20 @@ func FuzzCutField(f *testing.F) {
 func TestASearchOfClientsContinuesWhereItEnded(t *testing.T) {
 	t.Parallel()
 	v, change := &View{}, &owner{}
-	for tenant, count := range map[string]int{"a": 100, "b": MaxSkippedRows + 100, "c": 100} {
+	for tenant, count := range map[string]int{"a": 100, "b": maxSkippedRows + 100, "c": 100} {
 		for i := range count {
-			c := &Client{Tenant: tenant, Id: fmt.Sprintf("%05d.", i)}
+			c := &Client{Tenant: tenant, Id: fmt.Sprintf("%06d.", i)}
 			key := storage.Key(tableClients, tenant, c.GetId())
 			v.largeTables = v.largeTables.put(change, key, makeRow(key, encode(c)))
 		}
 	}
-	q := Query{Limit: 10, Search: NewSearch("0002.")}
+	q := Query{Limit: 10, Search: NewSearch("00002.")}
 	var found []*Client
 	found, q.After = v.FindClients("b", q)
-	assert.Len(t, found, 2)
-	assert.Equal(t, "20001.", q.After)
+	assert.Len(t, found, 1)
+	assert.Equal(t, "100000.", q.After)
 	found, q.After = v.FindClients("b", q)
 	assert.Len(t, found, 1)
 	assert.Empty(t, q.After)
-	assert.Len(t, v.ListClients("c", "00009.", 1000), 90)
+	assert.Len(t, v.ListClients("c", "000009.", 1000), 90)
 }

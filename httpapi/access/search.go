@@ -9,6 +9,8 @@ import (
 )
 
 const (
+	// maxFilteredRows limits the decoded rows that one request looks at.
+	maxFilteredRows = 20_000
 	// filterBatch is how many rows are read at a time once a filter has dropped some.
 	filterBatch = 1000
 	// beforeFirst is a cursor that precedes every row.
@@ -39,7 +41,7 @@ func SliceReader[R any](all []R, cursor func(R) string) Reader[R] {
 }
 
 // ReadPage returns up to limit rows that match search, starting after the given cursor. The result's Next
-// field is the next page's cursor, not yet encrypted, or "" at the end. After about state.MaxSkippedRows rows that
+// field is the next page's cursor, not yet encrypted, or "" at the end. After many rows that
 // do not match, it returns a short or empty page with a cursor.
 func (l *Listing[R]) ReadPage(after string, limit int, search string) (Page[R], error) {
 	found := []R{}
@@ -73,7 +75,7 @@ func (l *Listing[R]) ReadPage(after string, limit int, search string) (Page[R], 
 			}
 		}
 		looked += len(rows)
-		isSpent := len(rows) < q.Limit || looked >= state.MaxSkippedRows
+		isSpent := len(rows) < q.Limit || looked >= maxFilteredRows
 		if next == "" || len(found) == limit || isSpent {
 			return Page[R]{Items: found, Next: next}, nil
 		}

@@ -16,7 +16,7 @@ import (
 // TestListingPagesWithCursors pages through a list of numbers with cursors.
 func TestListingPagesWithCursors(t *testing.T) {
 	t.Parallel()
-	const rows = 2*state.MaxSkippedRows + 500
+	const rows = 2*maxFilteredRows + 500
 	list := Listing[int]{
 		Read: func(q state.Query) (out []int, next string, err error) {
 			after, n := q.After, q.Limit
