@@ -37,7 +37,7 @@ func (r *Request) IDForLog(v *state.View) string {
 // already, so that each takes the same time.
 func explainRefusal(v *state.View, tenantID string, client *state.Client, c *credentials) error {
 	tenant, _ := v.Tenant(tenantID)
-	cause := findObstacle(tenant, client)
+	cause := FindObstacle(tenant, client)
 	registered, sent := client.GetAuthMethod(), credentialOf(c.method)
 	switch {
 	case cause == unknownClient && c.assertion != nil && c.assertion.Claims.Issuer != c.id:
@@ -50,8 +50,9 @@ func explainRefusal(v *state.View, tenantID string, client *state.Client, c *cre
 
 const unknownClient = "unknown client"
 
-// findObstacle says why no credential would help the client, or returns "". Either record may be nil.
-func findObstacle(tenant *state.Tenant, client *state.Client) string {
+// FindObstacle says why no credential would help the client, or returns "". Either record may be nil.
+// The text is for oauth.Error.Because, not for the caller.
+func FindObstacle(tenant *state.Tenant, client *state.Client) string {
 	switch {
 	case tenant == nil:
 		return "unknown tenant"

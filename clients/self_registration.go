@@ -260,7 +260,7 @@ func (r *Registry) clientByToken(v *state.View, tenant, id, token string) (*stat
 	hash := seal.Hash(key, []byte(token))
 	t, _ := v.Tenant(tenant)
 	if subtle.ConstantTimeCompare(hash[:], stored) != 1 || c.GetDisabled() || t.GetDisabled() {
-		return nil, errRegistration.Because(cmp.Or(findObstacle(t, c), "wrong registration access token"))
+		return nil, errRegistration.Because(cmp.Or(FindObstacle(t, c), "wrong registration access token"))
 	}
 	return c, nil
 }

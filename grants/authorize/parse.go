@@ -1,6 +1,7 @@
 package authorize
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/base64"
@@ -82,7 +83,8 @@ func (e *Engine) Parse(ctx context.Context, v *state.View, tenant string, form F
 	t, _ := v.Tenant(tenant)
 	isClientGone := client == nil || client.GetDisabled() || client.GetAgent().HasEnded(e.nowUnix(v))
 	if isClientGone || t == nil || t.GetDisabled() {
-		return nil, &Failure{Err: oauth.InvalidRequest.With("there is no such client here, or it is disabled")}
+		cause := cmp.Or(clients.FindObstacle(t, client), "the agent has ended")
+		return nil, &Failure{Err: oauth.InvalidRequest.With("there is no such client here, or it is disabled").Because(cause)}
 	}
 	if uri := form.Get("request_uri"); uri != "" {
 		if form.Get("request") != "" {

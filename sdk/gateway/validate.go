@@ -39,7 +39,7 @@ func (g *Gateway) Validate(ctx context.Context, r Request) (who *Identity, err e
 
 // addCaller returns the refusal with its tenant and client. e is the token's entry, or nil.
 func (g *Gateway) addCaller(refusal *Refusal, e *entry, r *Request) *Refusal {
-	if refusal.Tenant != "" {
+	if refusal.Tenant != "" || refusal.Reason == Internal { // what has caused one panic could cause another
 		return refusal
 	}
 	out := *refusal // it may be shared

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -249,7 +250,7 @@ func TestForgedHostAndSchemeAreIgnored(t *testing.T) {
 				text = text[:from] + text[from+strings.IndexByte(text[from:], '"'):]
 			}
 		}
-		return text
+		return regexp.MustCompile(`Request ID: .*`).ReplaceAllString(text, "")
 	}
 	paths := []string{
 		"/.well-known/openid-configuration", "/.well-known/oauth-authorization-server", authorizePath(),
