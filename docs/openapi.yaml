@@ -9383,7 +9383,7 @@ paths:
         '404': {$ref: '#/components/responses/P404'}
         '500': {$ref: '#/components/responses/P500'}
         '503': {$ref: '#/components/responses/P503'}
-    put:
+    post:
       operationId: setLogLevel
       tags: [Cluster]
       summary: Change the log level of all nodes for a while

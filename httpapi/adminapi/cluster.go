@@ -36,7 +36,7 @@ func (a *api) clusterEndpoints() []endpoint {
 		{method: "POST", path: clusterPath + "/reset-clock", anyClock: true, timeout: membershipTimeout, serve: a.resetClock},
 		{method: "POST", path: clusterPath + "/join-tokens", idempotent: true, serve: a.createJoinToken},
 		{method: "GET", path: clusterPath + "/log-level", stale: true, serve: a.getLogLevel},
-		{method: "PUT", path: clusterPath + "/log-level", stale: true, timeout: a.WriteTimeout + 5*time.Second, serve: a.setLogLevel},
+		{method: "POST", path: clusterPath + "/log-level", stale: true, timeout: a.WriteTimeout + 5*time.Second, serve: a.setLogLevel},
 		{method: "GET", path: clusterPath + "/checksum", stale: true, timeout: time.Minute, serve: a.getChecksum},
 		{method: "POST", path: clusterPath + "/gossip-keys/rotate", timeout: membershipTimeout, serve: a.rotateGossipKeys},
 	}

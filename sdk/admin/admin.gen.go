@@ -5800,9 +5800,9 @@ func GetLogLevel() Call[LogLevels] {
 	return Call[LogLevels]{req}
 }
 
-// SetLogLevel is PUT /admin/v1/cluster/log-level: Change the log level of all nodes for a while.
+// SetLogLevel is POST /admin/v1/cluster/log-level: Change the log level of all nodes for a while.
 func SetLogLevel(body LogLevelRequest) Call[LogLevels] {
-	req := Request{Method: "PUT", Path: "/admin/v1/cluster/log-level", Body: body}
+	req := Request{Method: "POST", Path: "/admin/v1/cluster/log-level", Body: body}
 	return Call[LogLevels]{req}
 }
 

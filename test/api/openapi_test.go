@@ -514,8 +514,8 @@ func (h *openAPISuite) checkCluster() {
 		h.checkAdmin("GET", path+"?within=4000d", nil, 200)
 		h.checkAdmin("GET", path+"?within=soon", nil, 400)
 	}
-	h.checkAdmin("PUT", "cluster/log-level", map[string]any{"level": "error", "ttl": "1m"}, 200)
-	h.checkAdmin("PUT", "cluster/log-level", map[string]any{"level": "loud"}, 400)
+	h.checkAdmin("POST", "cluster/log-level", map[string]any{"level": "error", "ttl": "1m"}, 200)
+	h.checkAdmin("POST", "cluster/log-level", map[string]any{"level": "loud"}, 400)
 	h.checkAdmin("GET", "cluster/log-level", nil, 200)
 	h.checkAdmin("GET", "cluster/log-level?x=1", nil, 400)
 	clusterID := h.checkAdmin("GET", "cluster/status", nil, 200).Field("cluster_id")

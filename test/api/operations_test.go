@@ -102,7 +102,7 @@ func TestOneListShowsWhatExpires(t *testing.T) {
 func TestLogLevelChangesAtEveryNode(t *testing.T) {
 	t.Parallel()
 	nodes := apitest.StartCluster(t)
-	nodes[2].Expect(200, "PUT", "/admin/v1/cluster/log-level", `{"level":"warn"}`)
+	nodes[2].Expect(200, "POST", "/admin/v1/cluster/log-level", `{"level":"warn"}`)
 	assert.Equal(t, 3, strings.Count(nodes[0].Expect(200, "GET", "/admin/v1/cluster/log-level", nil).Body, `"level":"warn"`))
 	assert.Contains(t, nodes[0].Expect(200, "GET", "/admin/v1/audit", nil).Body, "log level")
 }

@@ -38,7 +38,7 @@ func TestCommandsSendRequestsAndPrintResponses(t *testing.T) {
 			answer: `{"items":[{"kind":"client_secret","id":"shop"}]}`, shows: []string{"client_secret", "shop"}},
 		{name: "expiring in a tenant", args: "operator expiring --tenant acme --within 7d", method: "GET",
 			target: "/t/acme/admin/v1/expiring?limit=1000&within=7d", answer: `{"items":[]}`, shows: []string{"nothing expires within 7d"}},
-		{name: "log level", args: "operator log-level debug", method: "PUT", target: "/admin/v1/cluster/log-level",
+		{name: "log level", args: "operator log-level debug", method: "POST", target: "/admin/v1/cluster/log-level",
 			sends: `{"level":"debug","ttl":"1h"}`, answer: `{"nodes":[{"node_id":"n1","level":"debug"}]}`, shows: []string{"n1", "debug"}},
 		{name: "checksum", args: "operator checksum", method: "GET", target: "/admin/v1/cluster/checksum",
 			answer: `{"applied_index":42,"checksum":"abcd"}`, shows: []string{"checksum       abcd"}},
