@@ -45,6 +45,9 @@ func (r *rotation) tenant() string { return r.family.GetAuthorization().GetTenan
 func (p *Pipeline) rotateEarly(ctx context.Context, grant Grant, req *Request, x *tokenRequest) error {
 	v, client := x.auth.View, x.auth.Client
 	x.arrivedAt = max(p.cfg.Now().UnixMilli(), v.Clock())
+	if client.HasDocument() { // it was authenticated on a linearizable view, and may have no record
+		return nil
+	}
 	tenant, _ := v.Tenant(client.GetTenant())
 	var written command.Result
 	switch err := p.authorize(ctx, v, tenant, client, grant, req, x); {
