@@ -4,12 +4,11 @@ package bounded
 
 import (
 	"cmp"
+	"hash/maphash"
 	"iter"
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/maypok86/otter/v2"
 )
 
 // defaultMax is the most entries of a Map that sets no Max.
@@ -29,56 +28,82 @@ type Map[K comparable, V any] struct {
 	Lifetime func(V) time.Duration
 
 	setup   sync.Once
-	entries *otter.Cache[K, V]
+	seed    maphash.Seed
+	entries store // of *entry[K, V]; keys with the same hash evict each other
 	sweepAt atomic.Int64
 }
 
-func (m *Map[K, V]) cache() *otter.Cache[K, V] {
+type entry[K comparable, V any] struct {
+	key   K
+	value V
+}
+
+func (m *Map[K, V]) cache() store {
 	m.setup.Do(m.create)
 	return m.entries
 }
 
+func (m *Map[K, V]) hash(key K) uint64 {
+	m.setup.Do(m.create)
+	return maphash.Comparable(m.seed, key)
+}
+
 func (m *Map[K, V]) create() {
-	options := otter.Options[K, V]{Executor: func(maintain func()) { maintain() }}
-	if limit := cmp.Or(m.Max, defaultMax); m.Weigh == nil {
-		options.MaximumSize = limit
-	} else {
-		options.MaximumWeight = uint64(limit)
-		options.Weigher = func(key K, value V) uint32 { return uint32(m.Weigh(key, value)) }
+	var weigh func(any) int
+	if m.Weigh != nil {
+		weigh = func(e any) int { return m.Weigh(e.(*entry[K, V]).key, e.(*entry[K, V]).value) }
 	}
+	var lifetime func(any) time.Duration
 	if m.Lifetime != nil {
-		options.ExpiryCalculator = otter.ExpiryWritingFunc(func(e otter.Entry[K, V]) time.Duration { return m.Lifetime(e.Value) })
+		lifetime = func(e any) time.Duration { return m.Lifetime(e.(*entry[K, V]).value) }
 	}
-	m.entries = otter.Must(&options)
-	m.entries.StopAllGoroutines() // reads and writes remove expired entries too
+	m.seed, m.entries = maphash.MakeSeed(), newStore(cmp.Or(m.Max, defaultMax), weigh, lifetime)
 }
 
 // Load returns the value for key, and whether there is one.
-func (m *Map[K, V]) Load(key K) (V, bool) { return m.cache().GetIfPresent(key) }
+func (m *Map[K, V]) Load(key K) (value V, ok bool) {
+	stored, _ := m.cache().GetIfPresent(m.hash(key))
+	if e, ok := stored.(*entry[K, V]); ok && e.key == key {
+		return e.value, true
+	}
+	return value, false
+}
 
 // Store sets the value for key.
-func (m *Map[K, V]) Store(key K, value V) { m.cache().Set(key, value) }
+func (m *Map[K, V]) Store(key K, value V) { m.Swap(key, value) }
 
 // Swap sets the value for key. It returns the previous value and true, or value and false if there was none.
-func (m *Map[K, V]) Swap(key K, value V) (V, bool) {
-	previous, isNew := m.cache().Set(key, value)
-	return previous, !isNew
-}
+func (m *Map[K, V]) Swap(key K, value V) (V, bool) { return m.put(key, value, store.Set) }
 
 // LoadOrStore returns the value for key and true. If there is none, it stores and returns value, and false.
 func (m *Map[K, V]) LoadOrStore(key K, value V) (V, bool) {
 	if old, ok := m.Load(key); ok { // takes no lock
 		return old, true
 	}
-	stored, isNew := m.cache().SetIfAbsent(key, value)
-	return stored, !isNew
+	return m.put(key, value, store.SetIfAbsent)
+}
+
+func (m *Map[K, V]) put(key K, value V, set func(store, uint64, any) (any, bool)) (V, bool) {
+	previous, isNew := set(m.cache(), m.hash(key), &entry[K, V]{key, value})
+	if e, ok := previous.(*entry[K, V]); ok && !isNew && e.key == key {
+		return e.value, true
+	}
+	return value, false
 }
 
 // Delete removes the entry for key.
-func (m *Map[K, V]) Delete(key K) { m.cache().Invalidate(key) }
+func (m *Map[K, V]) Delete(key K) { m.cache().Invalidate(m.hash(key)) }
 
 // All returns the entries in no particular order. The map may be changed meanwhile.
-func (m *Map[K, V]) All() iter.Seq2[K, V] { return m.cache().All() }
+func (m *Map[K, V]) All() iter.Seq2[K, V] {
+	return func(yield func(K, V) bool) {
+		for stored := range m.cache().Values() {
+			if e := stored.(*entry[K, V]); !yield(e.key, e.value) {
+				return
+			}
+		}
+	}
+}
 
 // Sweep deletes the entries for which keep returns false. It does nothing until the map has doubled since the
 // last sweep, so it is cheap enough to call after each new key.
