@@ -66,7 +66,7 @@ func (s *SigningKeys) keySetOf(v *state.View, tenant string) (*keySet, error) {
 		return nil, oauth.TemporarilyUnavailable.With("the cluster is not bootstrapped yet; try again shortly").WithRetryAfter(1)
 	}
 	have, _ := s.sets.Load(tenant)
-	fits := have != nil && have.epoch == v.Epoch() && have.cluster == cluster
+	fits := have != nil && have.epoch == v.Epoch() && have.cluster.GetIssuer() == cluster.GetIssuer()
 	if fits && have.currentAt.Load() == v.Index() {
 		return have, nil
 	}
