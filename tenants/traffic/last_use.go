@@ -16,8 +16,8 @@ const (
 	batchPause = 30 * time.Second
 	// resaveAfter is how many milliseconds a credential in steady use goes without a write.
 	resaveAfter = 10 * 60 * 1000
-	// usesPerCommand keeps a command from holding up the writes behind it.
-	usesPerCommand = 500
+	// usesPerCommand keeps a command within its size limit, even with the longest client IDs.
+	usesPerCommand = 150
 	// Beyond manyUses, a batch saves and forgets everything. Beyond maxUses, as in a long outage, new ones are lost.
 	manyUses, maxUses = 150_000, 200_000
 )
