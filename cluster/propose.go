@@ -63,7 +63,7 @@ func (w *writer) propose(ctx context.Context, c command.Command) (command.Result
 		return command.Result{}, err
 	}
 	results, err := w.commitWithRetry(ctx, tenantOf(c), callerOf(c), 1, envelope)
-	if errors.Is(err, errNotApplied) && results[0].Reject == command.Accepted && isAnsweredByResult(c) {
+	if errors.Is(err, errNotApplied) && isAnsweredByResult(c, results[0].Reject) {
 		return results[0], nil
 	}
 	if errors.Is(err, errNotApplied) {
@@ -97,10 +97,12 @@ var errNotApplied = errors.New("committed, but not applied here")
 
 // isAnsweredByResult reports whether the callers that propose c need only its result. All other callers read
 // their write from this node's state, and would answer with the old data if this node has not applied it.
-func isAnsweredByResult(c command.Command) bool {
+func isAnsweredByResult(c command.Command, verdict command.Reject) bool {
 	switch c.Kind() {
-	case command.KindIssueOpaque, command.KindConsume, command.KindRedeem, command.KindRotateRefresh, command.KindConfirmRefresh:
-		return true
+	case command.KindConsume, command.KindRedeem: // outage mode must not take a known replay for an unknown outcome
+		return verdict == command.Accepted || verdict == command.AlreadyUsed
+	case command.KindIssueOpaque, command.KindRotateRefresh, command.KindConfirmRefresh:
+		return verdict == command.Accepted
 	}
 	return false
 }

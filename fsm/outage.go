@@ -73,6 +73,23 @@ func (s step) changeDepartures(change func([]*state.Departure) []*state.Departur
 	s.PutCluster(cluster)
 }
 
+// departuresOfBackup returns the nodes of another cluster whose backup is restored. Some may only be cut off, and
+// still serve with the same keys.
+func (r *rewrite) departuresOfBackup() []*state.Departure {
+	backed, _ := r.backup.Cluster()
+	running, _ := r.running.Cluster()
+	if !backed.GetUsesOutageMode() || backed.GetId() == running.GetId() {
+		return nil
+	}
+	all := slices.Clone(backed.GetDepartures())
+	for _, n := range r.backup.Nodes() {
+		if !n.GetRemoved() {
+			all = append(all, &state.Departure{Node: n.GetId(), LeftBy: r.now})
+		}
+	}
+	return all
+}
+
 // keepOutageBound treats a restore like any other change of a tenant's outage bound.
 func (r *rewrite) keepOutageBound(tenant string) {
 	restored, _ := r.Tenant(tenant)

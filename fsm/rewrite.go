@@ -300,6 +300,7 @@ func (r *rewrite) keepCluster() error {
 			c.SourceIndex = backed.GetSourceIndex()
 		}
 	}
+	c.Departures = append(c.Departures, r.departuresOfBackup()...)
 	r.PutCluster(c)
 	for _, name := range []string{"ca", "gossip", "gateway-gossip"} {
 		for _, k := range r.ClusterKeys(name) {

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/clients"
+	"github.com/keyraft/keyraft/cluster/space"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -183,4 +184,34 @@ func TestARefreshThatTheCutInterruptsKeepsItsLogin(t *testing.T) {
 		w.AdvanceClock(time.Hour)
 		assert.NotEmpty(t, w.mustRefresh(token), kind)
 	}
+}
+
+func TestAHealthyNodeDoesNotEnterOutageMode(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		timeLeft time.Duration
+		err      error
+	}{
+		"for a request that has used up its time": {0, command.ErrOutcomeUnknown},
+		"for lack of disk space":                  {time.Hour, new(space.Guard).RefuseWrite()},
+	} {
+		w := newTestEnv(t)
+		w.allowOutages()
+		w.svc = must(testserver.Assemble(failingNode{w.Node, tt.err}, testserver.Config{Now: w.Now, PasswordCost: testkey.PasswordCost}))(t)
+		ctx, cancel := context.WithTimeout(w.requestContext(), tt.timeLeft)
+		_, err := w.svc.Outage.Propose(ctx, &command.Consume{Tenant: "default", ValueKind: "jti", Id: "1", ExpiresAt: w.Now().Unix() + 60})
+		cancel()
+		assert.ErrorIs(t, err, tt.err, name)
+		assert.False(t, outage.IsActive(ctx), name)
+	}
+}
+
+// failingNode answers every write with err.
+type failingNode struct {
+	*testnode.Node
+	err error
+}
+
+func (n failingNode) Propose(context.Context, command.Command) (command.Result, error) {
+	return command.Result{}, n.err
 }

@@ -88,6 +88,9 @@ func (g *Gateway) decideRequest(ctx context.Context, r *Request) (*entry, *Refus
 		u.api = v.keys.table.API(u.tenant, r.API)
 	}
 	if outdated != "" && g.decidesInOutage(&u, v) {
+		if g.view.Load() != v { // the lease that allows this may belong to the newer view
+			return g.decideRequest(ctx, r)
+		}
 		outdated = ""
 	}
 	unknownAPI := r.API != "" && u.api == nil

@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/keyraft/keyraft/cluster/space"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 )
@@ -149,6 +150,9 @@ func (g *Gate) bound(v *state.View, tenant string, rule Rule) (bound time.Durati
 
 // enter is the only way into outage mode. It returns nil unless the request may be served from local state now.
 func (g *Gate) enter(ctx context.Context, r *Request) *state.View {
+	if ctx.Err() != nil && !IsActive(ctx) && !g.cfg.Node.IsCutOff() {
+		return nil // the caller has used up the request's time, which says nothing about the cluster
+	}
 	v, age, err := g.cfg.Node.AgedView(ctx)
 	if err != nil || !r.mayEnter() || age >= g.bound(v, r.tenant, r.rule) {
 		return nil
@@ -222,7 +226,9 @@ func (g *Gate) proposeOrEnter(ctx context.Context, r *Request, c command.Command
 		defer cancel()
 		result, err = node.Propose(brief, c)
 	}
-	if errors.Is(err, command.ErrUnavailable) || errors.Is(err, command.ErrOutcomeUnknown) {
+	hasFailed := errors.Is(err, command.ErrUnavailable) || errors.Is(err, command.ErrOutcomeUnknown)
+	// The leader keeps confirming a node that only lacks disk space, so no bound would ever end.
+	if hasFailed && !errors.Is(err, space.ErrNoSpace) {
 		g.enter(ctx, r)
 	}
 	return result, err

@@ -80,7 +80,7 @@ var allowedImports = map[string][]string{
 	"tenants/audit": {"fsm/state", "fsm/command"},
 	"tenants/authz": {"fsm/state", "fsm/command", "internal/oauth"},
 
-	"tenants/outage": {"fsm/state", "fsm/command", "sdk/verify", "storage"},
+	"tenants/outage": {"cluster/space", "fsm/state", "fsm/command", "sdk/verify", "storage"},
 
 	"internal/i18n":     {},
 	"internal/refusals": {},
