@@ -70,3 +70,11 @@ func (s *Server) exchangeLogLevels(ctx context.Context, change adminapi.LogLevel
 	body, _ := json.Marshal(change) // numbers and strings always encode
 	return askEveryNode[adminapi.LogLevel](ctx, s.node, askSettingsTimeout, topicLogLevel, body)
 }
+
+func (s *Server) collectLogLevels(ctx context.Context) map[string]adminapi.LogLevel {
+	return s.exchangeLogLevels(ctx, adminapi.LogLevelChange{})
+}
+
+func (s *Server) setLogLevels(ctx context.Context, change adminapi.LogLevelChange) (map[string]adminapi.LogLevel, error) {
+	return s.exchangeLogLevels(ctx, change), nil
+}

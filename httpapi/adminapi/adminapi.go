@@ -123,8 +123,9 @@ type Cluster struct {
 	Metrics func(ctx context.Context) map[string]NodeMetrics
 	// Certificates returns the certificates that each node holds, in the same way.
 	Certificates func(ctx context.Context) map[string][]Expiring
-	// LogLevels sends change to each node, and returns the resulting levels in the same way.
-	LogLevels func(ctx context.Context, change LogLevelChange) map[string]LogLevel
+	// LogLevels returns each node's log level, in the same way. SetLogLevel changes them first.
+	LogLevels   func(ctx context.Context) map[string]LogLevel
+	SetLogLevel func(ctx context.Context, change LogLevelChange) (map[string]LogLevel, error)
 	// RotateGossipKey gives a pool ("nodes" or "gateways") a new key.
 	RotateGossipKey  func(ctx context.Context, pool string) error
 	GatewayGossipKey func() ([]byte, error)
@@ -169,7 +170,7 @@ func (d *Deps) check() error {
 	}
 	c := &d.Cluster
 	if validation.AnyNil(c.Status, c.Members, c.Remove, c.Promote, c.Transfer, c.JoinToken, c.Checksum, c.Certificates, c.LogLevels,
-		c.Backup, c.Restore, c.RotateGossipKey, c.Metrics, c.GatewayGossipKey, c.ResetClock, c.RotateCA) {
+		c.Backup, c.Restore, c.RotateGossipKey, c.Metrics, c.GatewayGossipKey, c.ResetClock, c.RotateCA, c.SetLogLevel) {
 		return errors.New("adminapi: every field of Deps.Cluster is required")
 	}
 	d.WriteTimeout = cmp.Or(d.WriteTimeout, 5*time.Second)

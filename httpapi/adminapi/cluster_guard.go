@@ -47,6 +47,12 @@ func GuardCluster(c Cluster, propose command.Propose) Cluster {
 		}
 		return c.ResetClock(ctx)
 	}
+	out.SetLogLevel = func(ctx context.Context, change LogLevelChange) (map[string]LogLevel, error) {
+		if err := authz.CheckEffects(ctx, authz.Members); err != nil { // without a quorum, it needs no audit row
+			return nil, err
+		}
+		return c.SetLogLevel(ctx, change)
+	}
 	out.JoinToken = func(ctx context.Context, ttl time.Duration, nonVoter bool) (string, time.Time, error) {
 		if err := begin(ctx, authz.Members); err != nil {
 			return "", time.Time{}, err

@@ -118,7 +118,8 @@ func (w *testEnv) recordClusterCall(call string) error {
 func (w *testEnv) fakeCluster() adminapi.Cluster {
 	return adminapi.Cluster{
 		Certificates: func(context.Context) map[string][]adminapi.Expiring { return nil },
-		LogLevels:    func(context.Context, adminapi.LogLevelChange) map[string]adminapi.LogLevel { return nil },
+		LogLevels:    func(context.Context) map[string]adminapi.LogLevel { return nil },
+		SetLogLevel:  func(context.Context, adminapi.LogLevelChange) (map[string]adminapi.LogLevel, error) { return nil, nil },
 
 		Status: w.Status,
 		Members: func(context.Context) ([]member.Node, error) {

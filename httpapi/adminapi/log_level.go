@@ -38,7 +38,7 @@ type LogLevel struct {
 	Until int64  `json:"until,omitempty"` // Unix seconds; then the setting log_level applies again
 }
 
-func (a *api) getLogLevel(r *request) error { return a.writeLogLevels(r, LogLevelChange{}) }
+func (a *api) getLogLevel(r *request) error { return a.writeLogLevels(r, a.Cluster.LogLevels(r.ctx)) }
 
 func (a *api) setLogLevel(r *request) error {
 	var in struct {
@@ -59,7 +59,7 @@ func (a *api) setLogLevel(r *request) error {
 	if ttl < time.Second || ttl > maxLogLevelTTL {
 		return invalidField("ttl", "from a second to a week; for longer, change the setting log_level")
 	}
-	if err := authz.CheckEffects(r.ctx, authz.Members); err != nil {
+	if err := authz.CheckEffects(r.ctx, authz.Members); err != nil { // before the audit log says that it happened
 		return err
 	}
 	ctx, cancel := context.WithTimeout(r.ctx, a.WriteTimeout)
@@ -68,11 +68,14 @@ func (a *api) setLogLevel(r *request) error {
 	if err := audit.RecordAction(ctx, a.Propose, "set", "log level", in.Level); err != nil && level > slog.LevelInfo {
 		return err
 	}
-	return a.writeLogLevels(r, LogLevelChange{Level: level, For: ttl, By: audit.ActorOf(r.ctx)})
+	byNode, err := a.Cluster.SetLogLevel(r.ctx, LogLevelChange{Level: level, For: ttl, By: audit.ActorOf(r.ctx)})
+	if err != nil {
+		return err
+	}
+	return a.writeLogLevels(r, byNode)
 }
 
-func (a *api) writeLogLevels(r *request, change LogLevelChange) error {
-	byNode := a.Cluster.LogLevels(r.ctx, change)
+func (a *api) writeLogLevels(r *request, byNode map[string]LogLevel) error {
 	levels := []LogLevel{}
 	for _, id := range slices.Sorted(maps.Keys(byNode)) {
 		level := byNode[id]
