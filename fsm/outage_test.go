@@ -54,3 +54,15 @@ func TestADepartureOutlivesASuccessorWithTheSameID(t *testing.T) {
 	cluster, _ := n.View().Cluster()
 	assert.Len(t, cluster.GetDepartures(), 1)
 }
+
+func TestARebuiltClusterKeepsTheOldNodesOnReceipts(t *testing.T) {
+	t.Parallel()
+	old, rebuilt := newLatestLevelNode(t), newEmptyNode(t)
+	old.setOutageBound(60)
+	first := bootstrap()
+	first.Cluster.Id, first.FeatureLevel = "c2", command.Level
+	rebuilt.must(first)
+	rebuilt.restoreWith(t, old.snapshot(), func(p *RestorePlan) { p.Foreign = true })
+	cluster, _ := rebuilt.View().Cluster()
+	assert.Len(t, cluster.GetDepartures(), 1)
+}

@@ -157,7 +157,7 @@ func runUntilDone[T any](ctx context.Context, work func() (T, error)) (T, error)
 	case <-ctx.Done():
 	}
 	select {
-	case <-done:
+	case <-done: //nolint:errcheck // the error of ctx says why it ended
 	case <-time.After(time.Second):
 	}
 	return none, ctx.Err()
