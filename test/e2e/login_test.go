@@ -136,8 +136,8 @@ func (v *loginClient) countWrites(t *testing.T) map[string]int {
 		for _, m := range regexp.MustCompile(`(?m)^keyraft_writes_total\{kind="(\w+)"\} (\d+)$`).FindAllStringSubmatch(string(text), -1) {
 			count, err := strconv.Atoi(m[2])
 			require.NoError(t, err)
-			// Background jobs write these: audit rows for many logins at once, and a new cluster's signing keys.
-			if m[1] != "AppendAudit" && m[1] != "PutSigningKey" {
+			// Background jobs write these, for many logins at once or for a new cluster.
+			if !slices.Contains([]string{"AppendAudit", "PutSigningKey", "RecordUses", "StartAuditFeed"}, m[1]) {
 				all[m[1]] += count
 			}
 		}
