@@ -101,7 +101,9 @@ func TestTheClusterIsChangedByOperatorsAlone(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	guarded := adminapi.GuardCluster(w.fakeCluster(), w.Propose)
-	reads := []string{"Status", "Warnings", "Quorum", "Setup", "Members", "Checksum", "Metrics", "GatewayGossipKey", "Certificates", "LogLevels"}
+	reads := []string{
+		"Status", "Warnings", "Quorum", "Setup", "Members", "Checksum", "Metrics", "GatewayGossipKey", "Certificates", "LogLevels",
+	}
 	ctx := authz.WithPrincipal(t.Context(), authz.Principal{Power: authz.Tenant, Tenant: "acme"})
 	all := reflect.ValueOf(guarded)
 	for i := range all.NumField() {
