@@ -85,10 +85,13 @@ func (w *testEnv) readAllPages(request, field string) (values []string, last str
 
 // It counts allocations, so it cannot run in parallel.
 func TestListsDecodeOnlyTheirPage(t *testing.T) {
+	if raceEnabled {
+		t.Skip("under the race detector, Pebble lets random iterators copy every row")
+	}
 	const rows = 3000
 	w, requests := newEnvWithLists(t, len(largeLists), rows)
 	for _, request := range requests {
-		allocations := testing.AllocsPerRun(1, func() { w.expectJSON(200, "GET", "/admin/v1/"+request+"&limit=2", "") })
+		allocations := testing.AllocsPerRun(5, func() { w.expectJSON(200, "GET", "/admin/v1/"+request+"&limit=2", "") })
 		assert.Less(t, allocations, float64(rows), request)
 		if strings.Contains(request, "search") || strings.Contains(request, rowID(7)) {
 			found, _ := w.readAllPages(request, "id")
