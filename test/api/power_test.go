@@ -322,7 +322,7 @@ func (w *powerEnv) runAdminStep(step, tenant, client, user, scope string) {
 	case "revoke all":
 		if scope == "read" {
 			w.mustSend("POST", path+"revocations", `{"client_id":"`+w.clientID(client)+`"}`, "")
-			w.revokeMatching(func(t *powerToken) bool { return t.tenant == tenant && t.client == client })
+			w.revokeMatching(func(t *powerToken) bool { return t.client == client && (t.tenant == tenant || client == sharedClient) })
 			return
 		}
 		subject := w.ids[tenant+"/"+user]

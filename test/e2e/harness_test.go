@@ -152,7 +152,13 @@ func (n *node) args() []string {
 }
 
 // launch starts the process and does not wait.
-func (n *node) launch() { n.w.t.Helper(); n.proc = n.w.start(n.name, n.args()...) }
+func (n *node) launch() {
+	n.w.t.Helper()
+	started := n.w.start(n.name, n.args()...)
+	n.w.mu.Lock() // the proxies look for the process
+	defer n.w.mu.Unlock()
+	n.proc = started
+}
 
 // run starts the process and waits until it serves.
 func (n *node) run() *node {

@@ -155,7 +155,10 @@ func (k *proxyNetwork) sender(conn net.Conn) string {
 	nodes := k.nodes()
 	k.mu.Unlock()
 	for _, n := range nodes {
-		if n.proc != nil && proc.OwnsSocket(n.proc.PID(), inode) {
+		n.w.mu.Lock()
+		running := n.proc
+		n.w.mu.Unlock()
+		if running != nil && proc.OwnsSocket(running.PID(), inode) {
 			return n.name
 		}
 	}

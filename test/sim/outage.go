@@ -120,7 +120,8 @@ func (o *outage) cut() {
 
 // useEverything sends each kind of request that outage mode serves, all at once. It returns a used assertion.
 func (o *outage) useEverything() request {
-	n, used := o.side[0], o.signAssertion(o.signer, issuer+"/t/"+o.tenant).request()
+	// The clock is right, because an assertion that is dated before the last restore must be refused.
+	n, used := o.side[0], o.signAssertion(o.signer, issuer+"/t/"+o.tenant, time.Now().Unix()).request()
 	var all sync.WaitGroup
 	defer all.Wait()
 	for _, q := range []request{used, issueRequest(o.app), {about: "get the keys", method: "GET", path: "/oauth2/jwks"}} {
@@ -243,10 +244,14 @@ func (h *history) outlastOutage() {
 		serves = byGateway || byNode
 	}
 	collectGarbage()
-	h.await("a complete receipt after the bound", func() bool {
+	// A node that an earlier history has replaced stays on receipts for the grace beyond its bound.
+	isComplete := waitUpTo(recoveryLimit+state.RevocationGrace*time.Second, func() bool {
 		time.Sleep(3 * time.Second)
 		return o.revokeVictim().Complete
 	})
+	if !isComplete {
+		h.fail("progress", "no receipt is complete after the bound: %+v", o.revokeVictim().Receipt)
+	}
 	n.offset.Store(int64(-outageBound))
 	o.restart(n)
 	if o.isActive(n, o.doomed) {

@@ -364,14 +364,13 @@ func (h *history) validate(e *edge, t *token) {
 
 // newAssertion signs a client assertion (RFC 7523). The client's clock is wrong by up to 20 seconds.
 func (h *history) newAssertion() *assertion {
-	a := h.signAssertion(h.model.signer, issuer)
+	a := h.signAssertion(h.model.signer, issuer, time.Now().Unix()+int64(h.dice.below(41))-20)
 	h.model.change(func() { h.model.assertions = append(h.model.assertions, a) })
 	return a
 }
 
-func (h *history) signAssertion(c *client, issuer string) *assertion {
+func (h *history) signAssertion(c *client, issuer string, now int64) *assertion {
 	a := &assertion{jti: h.newName("assertion-")}
-	now := time.Now().Unix() + int64(h.dice.below(41)) - 20
 	encode := base64.RawURLEncoding.EncodeToString
 	claims := fmt.Appendf(nil, `{"iss":%q,"sub":%q,"aud":%q,"jti":%q,"iat":%d,"exp":%d}`, c.id, c.id, issuer, a.jti, now, now+120)
 	signed := encode([]byte(`{"alg":"HS256"}`)) + "." + encode(claims)
