@@ -219,6 +219,11 @@ func (s *Server) mayAskBack(addr string) bool {
 
 // watchPeers compares this node's cluster with that of each peer, until ctx is done.
 func (s *Server) watchPeers(ctx context.Context) {
+	// A node that has created its cluster without asking anybody first lets the nodes that list it find it.
+	var foundBy time.Time
+	if s.cfg.Bootstrap && len(s.cfg.Peers) == 1 {
+		foundBy = time.Now().Add(2 * comparePeersEvery)
+	}
 	for len(s.cfg.Peers) > 0 && ctx.Err() == nil {
 		if keys, err := s.cfg.loadPeerKeys(s.keys); err == nil { // an operator may delete the join secret
 			addrs := append(s.listOtherPeers(), s.rivals.listAddrs()...)
@@ -229,7 +234,7 @@ func (s *Server) watchPeers(ctx context.Context) {
 			}
 			round.Wait()
 		}
-		s.rivals.asked.Store(true)
+		s.rivals.asked.Store(!time.Now().Before(foundBy))
 		select {
 		case <-ctx.Done():
 		case <-time.After(comparePeersEvery):
