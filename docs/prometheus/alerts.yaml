@@ -187,12 +187,15 @@ groups:
           runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftDiskReserve.md
 
       - alert: KeyraftOutageMode
-        expr: keyraft_outage_tenants > 0 or keyraft_gateway_outage_tenants > 0
+        # The last part finds a node whose leader answers, but too slowly for its requests.
+        expr: >-
+          keyraft_outage_tenants > 0 or keyraft_gateway_outage_tenants > 0
+          or (increase(keyraft_outage_requests_total[1m]) > 0 and increase(keyraft_outage_requests_total[1m] offset 1m) > 0)
         for: 30s
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} serves in outage mode"
-          description: "It is cut off and learns of no revocation. It stops when the tenants' bounds end."
+          description: "It reaches no leader in time, and can miss revocations. It stops when the tenants' bounds end."
           runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftOutageMode.md
 
       - alert: KeyraftHistoryLost

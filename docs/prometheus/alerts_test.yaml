@@ -361,6 +361,17 @@ tests:
           - {labels: '{alertname="KeyraftOutageMode", instance="far"}', value: 1}
           - {labels: '{alertname="KeyraftOutageMode", instance="edge"}', value: 1}
 
+  - name: a slow leader keeps sending requests into outage mode
+    interval: 5s
+    input_series:
+      - {series: 'keyraft_outage_requests_total{job="keyraft", instance="waiting"}', values: '0+3x36'}
+      - {series: 'keyraft_outage_requests_total{job="keyraft", instance="electing"}', values: '0x22 9x14'}
+    promql_expr_test:
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 150s
+        exp_samples:
+          - {labels: '{alertname="KeyraftOutageMode", instance="waiting"}', value: 1}
+
   - name: gateways receive no updates
     interval: 5s
     input_series:
