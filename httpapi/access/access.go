@@ -169,7 +169,7 @@ func (f *Authenticator) resolveCaller(
 	if t != nil && !strings.EqualFold(presented.Scheme, "DPoP") { // admin tokens are never DPoP-bound
 		limited := t.GetBackupOnly()
 		if limited && !f.AdmitBackupTokens {
-			return nil, oauth.InsufficientScope.With("this token may only take backups; use another admin token")
+			return nil, oauth.InsufficientScope.With("this token may only take backups")
 		}
 		return &Caller{
 			Kind: verify.PrincipalOperator, ID: "token " + t.GetId(), Tenant: t.GetTenant(), Operator: !limited, backupOnly: limited,
