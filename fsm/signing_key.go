@@ -55,6 +55,9 @@ func (s step) putSigningKey(c *command.PutSigningKey) (command.Result, error) {
 		return reject(command.Exists) // the key is older than the answer to a leak
 	}
 	next, active := s.keyWith(k.GetTenant(), k.GetAlg(), statusNext), s.keyWith(k.GetTenant(), k.GetAlg(), statusActive)
+	if c.GetFirst() && active != nil {
+		return reject(command.Exists) // as the next key, it would start a rotation
+	}
 	// A new key inherits its signer. After a change of the signer, an outdated proposal must not undo that.
 	mustFollow := next != nil || c.GetFollows() != "" || active.GetSigner() != ""
 	if mustFollow && c.GetFollows() != cmp.Or(next, active).GetId() {

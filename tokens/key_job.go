@@ -277,6 +277,7 @@ func (j *KeyJob) add(ctx context.Context, v *state.View, tenant, alg, signer str
 	}
 	if v.Counters().Level >= command.KindLevel(command.KindReplaceKeys) {
 		put.ReadIndex = v.Index()
+		put.First = newest == nil
 	}
 	result, err := j.cfg.Propose(ctx, put)
 	if err != nil {

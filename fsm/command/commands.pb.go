@@ -730,7 +730,9 @@ type PutSigningKey struct {
 	Follows string `protobuf:"bytes,3,opt,name=follows,proto3" json:"follows,omitempty"`
 	// Log index that the proposer had read before it generated the key. If it is set, a new key is rejected
 	// when a key of the tenant has been revoked since. Level 5.
-	ReadIndex     uint64 `protobuf:"varint,840,opt,name=read_index,json=readIndex,proto3" json:"read_index,omitempty"`
+	ReadIndex uint64 `protobuf:"varint,840,opt,name=read_index,json=readIndex,proto3" json:"read_index,omitempty"`
+	// The proposer saw no key of this algorithm, so the command is rejected if there is one by now. Level 5.
+	First         bool `protobuf:"varint,1161,opt,name=first,proto3" json:"first,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -791,6 +793,13 @@ func (x *PutSigningKey) GetReadIndex() uint64 {
 		return x.ReadIndex
 	}
 	return 0
+}
+
+func (x *PutSigningKey) GetFirst() bool {
+	if x != nil {
+		return x.First
+	}
+	return false
 }
 
 // ReplaceKeys is an emergency rotation. It revokes every signing key and SAML key that the tenant has when
@@ -1556,13 +1565,14 @@ const file_fsm_command_commands_proto_rawDesc = "" +
 	"value_kind\x18\x02 \x01(\tR\tvalueKind\x12\x0e\n" +
 	"\x02id\x18\x03 \x01(\tR\x02id\x12\x1d\n" +
 	"\n" +
-	"expires_at\x18\x04 \x01(\x03R\texpiresAt:\x04\x88\xb5\x18\v\"\x97\x01\n" +
+	"expires_at\x18\x04 \x01(\x03R\texpiresAt:\x04\x88\xb5\x18\v\"\xae\x01\n" +
 	"\rPutSigningKey\x12.\n" +
 	"\x03key\x18\x01 \x01(\v2\x1c.keyraft.state.v1.SigningKeyR\x03key\x12\x16\n" +
 	"\x06expect\x18\x02 \x01(\x04R\x06expect\x12\x18\n" +
 	"\afollows\x18\x03 \x01(\tR\afollows\x12\x1e\n" +
 	"\n" +
-	"read_index\x18\xc8\x06 \x01(\x04R\treadIndex:\x04\x88\xb5\x18\f\"\xe1\x01\n" +
+	"read_index\x18\xc8\x06 \x01(\x04R\treadIndex\x12\x15\n" +
+	"\x05first\x18\x89\t \x01(\bR\x05first:\x04\x88\xb5\x18\f\"\xe1\x01\n" +
 	"\vReplaceKeys\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x120\n" +
 	"\x04keys\x18\x02 \x03(\v2\x1c.keyraft.state.v1.SigningKeyR\x04keys\x127\n" +
