@@ -8694,9 +8694,19 @@ paths:
         - $ref: '#/components/parameters/IdempotencyKey'
         - {name: force, in: query, schema: {type: boolean}, description: Also delete all data in the tenant}
         - {name: abandon, in: query, schema: {type: boolean}, description: Leave clients at third-party key managers that do not respond}
+        - $ref: '#/components/parameters/WaitGateways'
+        - $ref: '#/components/parameters/Timeout'
       responses:
+        '200':
+          description: With `wait`, deletion has started, and the receipt says who may still accept the tenant's tokens
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Revocation'}
         '202':
-          description: Deletion has started. The tenant's tokens are now rejected
+          description: Deletion has started, and the tenant's tokens are revoked
           headers:
             X-Request-Id: {$ref: '#/components/headers/RequestId'}
             Cache-Control: {$ref: '#/components/headers/NoStore'}

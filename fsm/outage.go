@@ -36,6 +36,21 @@ func (s step) trackOutageBound(old, next *state.Tenant) {
 	}
 }
 
+// noteRemovedTenant keeps the outage bound of t for receipts, since a cut-off node does not learn that t is gone.
+func (s step) noteRemovedTenant(t *state.Tenant) {
+	if t.OutageReach(s.now) <= 0 {
+		return
+	}
+	removed := &state.Tenant{Id: t.GetId()}
+	s.trackOutageBound(t, removed)
+	cluster, _ := s.Cluster()
+	cluster = cloneOf(cluster)
+	cluster.RemovedTenants = slices.DeleteFunc(append(cluster.RemovedTenants, removed), func(t *state.Tenant) bool {
+		return t.OutageReach(s.now) <= 0
+	})
+	s.PutCluster(cluster)
+}
+
 // outlastOutage makes the revocation e last until the tokens have expired that a cut-off node may still issue.
 func (s step) outlastOutage(e *state.Event) {
 	t, _ := s.Tenant(e.GetTenant())
@@ -101,5 +116,19 @@ func (r *rewrite) keepOutageBound(tenant string) {
 		next := cloneOf(restored)
 		r.trackOutageBound(old, next)
 		r.PutTenant(next)
+	}
+}
+
+// keepRemovedTenants notes the tenants that a restore removes, and those that the backup's cluster had just deleted.
+func (r *rewrite) keepRemovedTenants() {
+	for _, t := range r.running.Tenants() {
+		if !r.HasTenant(t.GetId()) {
+			r.noteRemovedTenant(t)
+		}
+	}
+	if backed, _ := r.backup.Cluster(); !r.isOwnPast {
+		for _, t := range backed.GetRemovedTenants() {
+			r.noteRemovedTenant(t)
+		}
 	}
 }

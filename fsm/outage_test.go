@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -65,4 +66,15 @@ func TestARebuiltClusterKeepsTheOldNodesOnReceipts(t *testing.T) {
 	rebuilt.restoreWith(t, old.snapshot(), func(p *RestorePlan) { p.Foreign = true })
 	cluster, _ := rebuilt.View().Cluster()
 	assert.Len(t, cluster.GetDepartures(), 1)
+}
+
+func TestATenantThatARestoreRemovesKeepsItsOutageBound(t *testing.T) {
+	t.Parallel()
+	n := newLatestLevelNode(t)
+	backup := n.snapshot()
+	n.must(&command.PutTenant{Tenant: &state.Tenant{Id: "acme", Settings: &state.TenantSettings{OutageBound: 60}}})
+	n.restoreWith(t, backup, func(*RestorePlan) {})
+	cluster, _ := n.View().Cluster()
+	require.Len(t, cluster.GetRemovedTenants(), 1)
+	assert.EqualValues(t, 60_000, cluster.GetRemovedTenants()[0].OutageReach(n.now))
 }

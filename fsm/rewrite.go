@@ -302,6 +302,7 @@ func (r *rewrite) keepCluster() error {
 	}
 	c.Departures = append(c.Departures, r.departuresOfBackup()...)
 	r.PutCluster(c)
+	r.keepRemovedTenants()
 	for _, name := range []string{"ca", "gossip", "gateway-gossip"} {
 		for _, k := range r.ClusterKeys(name) {
 			r.DeleteClusterKey(name, k.GetVersion())

@@ -110,6 +110,9 @@ func (s step) deleteTenant(c *command.DeleteTenant) (command.Result, error) {
 			return command.Result{Reject: command.Conflict}, err
 		}
 	}
+	if c.GetKeepOutageBound() {
+		s.noteRemovedTenant(old)
+	}
 	next := cloneOf(old)
 	next.Disabled, next.Generation = true, s.index
 	s.revokeAtReceivers(c.GetId(), "keymanager", state.ResidentKeyManager)

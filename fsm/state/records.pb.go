@@ -48,6 +48,7 @@ type Cluster struct {
 	SourceIndex         uint64                 `protobuf:"varint,821,opt,name=source_index,json=sourceIndex,proto3" json:"source_index,omitempty"`                           // the index of that backup. Level 5
 	UsesOutageMode      bool                   `protobuf:"varint,1070,opt,name=uses_outage_mode,json=usesOutageMode,proto3" json:"uses_outage_mode,omitempty"`               // some tenant has, or once had, an outage bound. Level 5
 	Departures          []*Departure           `protobuf:"bytes,1071,rep,name=departures,proto3" json:"departures,omitempty"`                                                // of the last day; only with uses_outage_mode. Level 5
+	RemovedTenants      []*Tenant              `protobuf:"bytes,1160,rep,name=removed_tenants,json=removedTenants,proto3" json:"removed_tenants,omitempty"`                  // those that a cut-off node may still serve, with their former_outage. Level 5
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
@@ -190,6 +191,13 @@ func (x *Cluster) GetUsesOutageMode() bool {
 func (x *Cluster) GetDepartures() []*Departure {
 	if x != nil {
 		return x.Departures
+	}
+	return nil
+}
+
+func (x *Cluster) GetRemovedTenants() []*Tenant {
+	if x != nil {
+		return x.RemovedTenants
 	}
 	return nil
 }
@@ -3472,7 +3480,7 @@ var File_fsm_state_records_proto protoreflect.FileDescriptor
 
 const file_fsm_state_records_proto_rawDesc = "" +
 	"\n" +
-	"\x17fsm/state/records.proto\x12\x10keyraft.state.v1\x1a\x19fsm/state/documents.proto\x1a\x16fsm/state/agents.proto\x1a\x18fsm/state/identity.proto\x1a\x17fsm/state/options.proto\x1a\x17fsm/state/tenants.proto\"\xa2\x05\n" +
+	"\x17fsm/state/records.proto\x12\x10keyraft.state.v1\x1a\x19fsm/state/documents.proto\x1a\x16fsm/state/agents.proto\x1a\x18fsm/state/identity.proto\x1a\x17fsm/state/options.proto\x1a\x17fsm/state/tenants.proto\"\xe6\x05\n" +
 	"\aCluster\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
 	"\n" +
@@ -3497,7 +3505,8 @@ const file_fsm_state_records_proto_rawDesc = "" +
 	"\x10uses_outage_mode\x18\xae\b \x01(\bR\x0eusesOutageMode\x12<\n" +
 	"\n" +
 	"departures\x18\xaf\b \x03(\v2\x1b.keyraft.state.v1.DepartureR\n" +
-	"departures\"w\n" +
+	"departures\x12B\n" +
+	"\x0fremoved_tenants\x18\x88\t \x03(\v2\x18.keyraft.state.v1.TenantR\x0eremovedTenants\"w\n" +
 	"\vLostHistory\x12\x1d\n" +
 	"\n" +
 	"noticed_at\x18\x01 \x01(\x03R\tnoticedAt\x12\x18\n" +
@@ -3956,29 +3965,30 @@ var file_fsm_state_records_proto_depIdxs = []int32{
 	19, // 1: keyraft.state.v1.Cluster.last_backup:type_name -> keyraft.state.v1.StoredBackup
 	19, // 2: keyraft.state.v1.Cluster.last_scheduled_backup:type_name -> keyraft.state.v1.StoredBackup
 	23, // 3: keyraft.state.v1.Cluster.departures:type_name -> keyraft.state.v1.Departure
-	6,  // 4: keyraft.state.v1.Tenant.settings:type_name -> keyraft.state.v1.TenantSettings
-	24, // 5: keyraft.state.v1.Tenant.branding:type_name -> keyraft.state.v1.Branding
-	25, // 6: keyraft.state.v1.Tenant.deletion:type_name -> keyraft.state.v1.TenantDeletion
-	22, // 7: keyraft.state.v1.Tenant.former_outage:type_name -> keyraft.state.v1.FormerOutage
-	5,  // 8: keyraft.state.v1.RegistrationPolicy.statement_issuers:type_name -> keyraft.state.v1.StatementIssuer
-	26, // 9: keyraft.state.v1.StatementIssuer.bound_claims:type_name -> keyraft.state.v1.BoundClaim
-	27, // 10: keyraft.state.v1.TenantSettings.access_token_claims:type_name -> keyraft.state.v1.ClaimRule
-	27, // 11: keyraft.state.v1.TenantSettings.claim_rules:type_name -> keyraft.state.v1.ClaimRule
-	3,  // 12: keyraft.state.v1.TenantSettings.registration:type_name -> keyraft.state.v1.RegistrationPolicy
-	7,  // 13: keyraft.state.v1.TenantSettings.passwords:type_name -> keyraft.state.v1.PasswordPolicy
-	8,  // 14: keyraft.state.v1.Client.secrets:type_name -> keyraft.state.v1.SecretHash
-	28, // 15: keyraft.state.v1.Client.document:type_name -> keyraft.state.v1.ClientDocument
-	27, // 16: keyraft.state.v1.Client.access_token_claims:type_name -> keyraft.state.v1.ClaimRule
-	27, // 17: keyraft.state.v1.Client.claim_rules:type_name -> keyraft.state.v1.ClaimRule
-	29, // 18: keyraft.state.v1.Client.attributes:type_name -> keyraft.state.v1.Attribute
-	4,  // 19: keyraft.state.v1.Client.lease:type_name -> keyraft.state.v1.ClientLease
-	30, // 20: keyraft.state.v1.Client.agent:type_name -> keyraft.state.v1.Agent
-	10, // 21: keyraft.state.v1.Client.vetting:type_name -> keyraft.state.v1.Vetting
-	22, // [22:22] is the sub-list for method output_type
-	22, // [22:22] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	2,  // 4: keyraft.state.v1.Cluster.removed_tenants:type_name -> keyraft.state.v1.Tenant
+	6,  // 5: keyraft.state.v1.Tenant.settings:type_name -> keyraft.state.v1.TenantSettings
+	24, // 6: keyraft.state.v1.Tenant.branding:type_name -> keyraft.state.v1.Branding
+	25, // 7: keyraft.state.v1.Tenant.deletion:type_name -> keyraft.state.v1.TenantDeletion
+	22, // 8: keyraft.state.v1.Tenant.former_outage:type_name -> keyraft.state.v1.FormerOutage
+	5,  // 9: keyraft.state.v1.RegistrationPolicy.statement_issuers:type_name -> keyraft.state.v1.StatementIssuer
+	26, // 10: keyraft.state.v1.StatementIssuer.bound_claims:type_name -> keyraft.state.v1.BoundClaim
+	27, // 11: keyraft.state.v1.TenantSettings.access_token_claims:type_name -> keyraft.state.v1.ClaimRule
+	27, // 12: keyraft.state.v1.TenantSettings.claim_rules:type_name -> keyraft.state.v1.ClaimRule
+	3,  // 13: keyraft.state.v1.TenantSettings.registration:type_name -> keyraft.state.v1.RegistrationPolicy
+	7,  // 14: keyraft.state.v1.TenantSettings.passwords:type_name -> keyraft.state.v1.PasswordPolicy
+	8,  // 15: keyraft.state.v1.Client.secrets:type_name -> keyraft.state.v1.SecretHash
+	28, // 16: keyraft.state.v1.Client.document:type_name -> keyraft.state.v1.ClientDocument
+	27, // 17: keyraft.state.v1.Client.access_token_claims:type_name -> keyraft.state.v1.ClaimRule
+	27, // 18: keyraft.state.v1.Client.claim_rules:type_name -> keyraft.state.v1.ClaimRule
+	29, // 19: keyraft.state.v1.Client.attributes:type_name -> keyraft.state.v1.Attribute
+	4,  // 20: keyraft.state.v1.Client.lease:type_name -> keyraft.state.v1.ClientLease
+	30, // 21: keyraft.state.v1.Client.agent:type_name -> keyraft.state.v1.Agent
+	10, // 22: keyraft.state.v1.Client.vetting:type_name -> keyraft.state.v1.Vetting
+	23, // [23:23] is the sub-list for method output_type
+	23, // [23:23] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_fsm_state_records_proto_init() }

@@ -1,6 +1,7 @@
 package adminapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -42,6 +43,8 @@ type revokeResponse struct {
 	Found    *revocationCounts `json:"found,omitempty"` // omitted for external tokens, whose holders are unknown
 	Receipt  *[]Confirmation   `json:"receipt,omitempty"`
 	Complete *bool             `json:"complete,omitempty"`
+
+	tenant string // whose tokens have ended, if not those of the request's tenant
 }
 
 // handleRevoke handles POST /admin/v1/revocations. It responds once the revocation is committed and applied
@@ -84,7 +87,7 @@ func (a *api) writeReceipt(r *request, done revokeResponse, start time.Time, tim
 	if timeout == 0 {
 		return r.writeJSON(fasthttp.StatusOK, done)
 	}
-	revocation := Revocation{Tenant: r.tenant, Epoch: done.Epoch, Seq: done.Seq, At: start}
+	revocation := Revocation{Tenant: cmp.Or(done.tenant, r.tenant), Epoch: done.Epoch, Seq: done.Seq, At: start}
 	if httpapi.AcceptWeight(r.RequestCtx, eventStream) > 0 {
 		return a.streamReceipt(r, done, revocation, timeout)
 	}

@@ -2,10 +2,12 @@ package adminapi
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/valyala/fasthttp"
 	"google.golang.org/protobuf/proto"
@@ -37,7 +39,10 @@ func (a *api) tenantEndpoints() []endpoint {
 			method: "PATCH", path: itemPath, tenanted: true, ownTenant: true, idempotent: true,
 			query: []string{confirmLockout}, serve: a.patchTenant,
 		},
-		{method: "DELETE", path: itemPath, idempotent: true, query: []string{"force", "abandon"}, serve: a.deleteTenant},
+		{
+			method: "DELETE", path: itemPath, idempotent: true, query: []string{"force", "abandon", "wait", "timeout"},
+			timeout: a.WriteTimeout + maxReceiptTimeout + 2*time.Second, serve: a.deleteTenant,
+		},
 		{method: "POST", path: itemPath + "/suspend", idempotent: true, query: []string{confirmLockout}, serve: a.enableTenant(false)},
 		{method: "POST", path: itemPath + "/resume", idempotent: true, serve: a.enableTenant(true)},
 		{method: "POST", path: itemPath + "/admin-tokens", idempotent: true, serve: a.createTenantToken},
@@ -291,10 +296,14 @@ func (a *api) changeTenant(r *request, change func(t *state.Tenant) error) error
 
 var errDeleting = conflictError("deleting", "", "the tenant is being deleted; this cannot be undone")
 
-// deleteTenant starts the deletion of a tenant, whose tokens are rejected at once. The leader then removes
-// the tenant's data, and GET shows the progress. Repeating the request with ?abandon=true stops the attempts
-// to delete the tenant's clients at unreachable key managers.
+// deleteTenant starts the deletion of a tenant, which ends its tokens; with ?wait=gateways, the response is the
+// receipt for that. The leader then removes the tenant's data, and GET shows the progress. Repeating the request
+// with ?abandon=true stops the attempts to delete the tenant's clients at unreachable key managers.
 func (a *api) deleteTenant(r *request) error {
+	timeout, err := r.receiptTimeout()
+	if err != nil {
+		return err
+	}
 	force, err := r.boolParam("force")
 	if err != nil {
 		return err
@@ -316,8 +325,11 @@ func (a *api) deleteTenant(r *request) error {
 		return err
 	}
 	tokensEnd := a.Revoker.TokensEnd(r.view, id)
-	err = a.Propose.Commit(r.ctx, &command.DeleteTenant{
+	ctx, cancel := context.WithDeadline(r.ctx, r.Time().Add(a.WriteTimeout)) // leave the remaining time for the receipt
+	defer cancel()
+	err = a.Propose.Commit(ctx, &command.DeleteTenant{
 		Id: id, Expect: cond.NamedGeneration(), Force: force, Abandon: abandon, TokensEnd: tokensEnd,
+		KeepOutageBound: r.view.UsesOutageMode(),
 	})
 	switch {
 	case errors.Is(err, command.Stale):
@@ -329,6 +341,10 @@ func (a *api) deleteTenant(r *request) error {
 	}
 	if err := a.refreshView(r); err != nil {
 		return err
+	}
+	if timeout != 0 {
+		position := tokens.Revoked{Epoch: r.view.Epoch(), Seq: r.view.Head(), Head: r.view.Head()}
+		return a.writeReceipt(r, revokeResponse{Revoked: position, tenant: id}, r.Time(), timeout)
 	}
 	if t, ok = r.view.Tenant(id); !ok { // gone already
 		r.SetStatusCode(fasthttp.StatusNoContent)

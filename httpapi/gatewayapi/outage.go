@@ -19,7 +19,8 @@ func outageTenants(v *state.View, include func(tenant string) bool) (tenants []*
 	if !v.UsesOutageMode() {
 		return nil
 	}
-	for _, t := range v.Tenants() {
+	cluster, _ := v.Cluster()
+	for _, t := range slices.Concat(v.Tenants(), cluster.GetRemovedTenants()) {
 		if t.OutageReach(v.Clock()) > 0 && include(t.GetId()) {
 			tenants = append(tenants, t)
 		}

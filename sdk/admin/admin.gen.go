@@ -5301,6 +5301,12 @@ type DeleteTenantParams struct {
 
 	// Abandon Leave clients at third-party key managers that do not respond
 	Abandon bool `form:"abandon,omitempty" json:"abandon,omitzero"`
+
+	// Wait With `gateways`, the server waits for gateway acknowledgements and returns a receipt
+	Wait WaitGateways `form:"wait,omitempty" json:"wait,omitzero"`
+
+	// Timeout How long to wait for the receipt. Defaults to 5 s. The maximum is 60 s
+	Timeout Timeout `form:"timeout,omitempty" json:"timeout,omitzero"`
 }
 
 // PatchTenantParams defines parameters for PatchTenant.
@@ -6664,6 +6670,8 @@ func DeleteTenant(id string, params *DeleteTenantParams) Call[Tenant] {
 	if params != nil {
 		setQuery(&req, "force", params.Force)
 		setQuery(&req, "abandon", params.Abandon)
+		setQuery(&req, "wait", params.Wait)
+		setQuery(&req, "timeout", params.Timeout)
 	}
 	return Call[Tenant]{req}
 }

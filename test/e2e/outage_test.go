@@ -83,3 +83,23 @@ func TestOutageModeSurvivesARestartWithoutTheWorkloadsIssuer(t *testing.T) {
 	assert.NotZero(t, receipt.code)
 	assert.False(t, must(home.IsActive(w.stepContext(), jobs, token))(t))
 }
+
+func TestReceiptsNameANodeThatStillServesADeletedTenant(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	home := w.bootstrapNode("n1")
+	far := w.prepareJoin(home, "n2", "nonvoter").run()
+	require.Zero(t, w.cli(far, "", "tenant", "create", "acme").code)
+	require.Zero(t, w.cli(far, "", "tenant", "set", "acme", "outage_bound=1h").code)
+	far.kill()
+
+	receipt := w.cli(home, "", "tenant", "delete", "acme", "--force", "--yes", "--wait", "gateways", "--timeout", "1s")
+	assert.Contains(t, receipt.out, "node n2 is cut off")
+	assert.NotZero(t, receipt.code)
+
+	w.await("the tenant's name to be free", func(ctx context.Context) error {
+		return home.Call(ctx, http.MethodPost, "/admin/v1/tenants", map[string]any{"id": "acme"}, nil)
+	})
+	receipt = w.cli(home, "", "token", "revoke", "--all", "--tenant", "acme", "--yes", "--wait", "gateways", "--timeout", "1s")
+	assert.Contains(t, receipt.out, "node n2 is cut off", "a new tenant of that name")
+}

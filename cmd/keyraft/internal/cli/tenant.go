@@ -178,11 +178,13 @@ func newTenantDeleteCommand(c console, dial dialer) *cobra.Command {
 	var prompt confirmation
 	var params admin.DeleteTenantParams
 	var noWait bool
+	var wait, timeout string
 	cmd := &cobra.Command{
 		Use: "delete ID", Short: "Delete a tenant and all its data",
 		Long: `Delete a tenant and all its data: users, clients, keys, applications and audit log. Its
-tokens are refused immediately. The data is removed in the background, and this command
-shows the progress. Interrupting the command does not stop the deletion.
+tokens are revoked, and --wait gateways shows who may still accept them, such as a node
+in outage mode. The data is removed in the background, and this command shows the
+progress. Interrupting the command does not stop the deletion.
 
 The clients of its applications at third-party key managers are deleted first. An
 unreachable key manager is retried for seven days. --abandon leaves those clients in place
@@ -190,8 +192,17 @@ and records each in the audit log; you can also pass it later.`,
 		Example: "  keyraft tenant delete acme --force\n  keyraft tenant delete acme --abandon\n  keyraft tenant delete acme --force --yes --no-wait",
 		Args:    requireArgs("ID"),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			limit, err := parseWaitFlags(wait, timeout)
+			if err != nil {
+				return err
+			}
+			params.Wait, params.Timeout = wait, limit
 			if err := prompt.confirm(c, "Deleting "+oneLine(args[0])+" and all its data. This cannot be undone; 'keyraft tenant suspend' is reversible."); err != nil {
 				return err
+			}
+			begun := args[0] + " is being deleted; 'keyraft tenant get " + args[0] + "' shows the progress"
+			if wait != "" {
+				return dial.run(cmd, admin.DeleteTenant(args[0], &params), asReceipt(true, begun+"\n"))
 			}
 			api, err := dial(cmd)
 			if err != nil {
@@ -202,7 +213,7 @@ and records each in the audit log; you can also pass it later.`,
 				return err
 			}
 			if noWait {
-				return api.printSummary(answer, args[0]+" is being deleted; 'keyraft tenant get "+args[0]+"' shows the progress")
+				return api.printSummary(answer, begun)
 			}
 			if err := api.awaitDeletion(cmd.Context(), args[0]); err != nil {
 				return err
@@ -214,6 +225,8 @@ and records each in the audit log; you can also pass it later.`,
 	cmd.Flags().BoolVar(&params.Force, "force", false, "delete the tenant even if it has users, clients or other data")
 	cmd.Flags().BoolVar(&params.Abandon, "abandon", false, "leave clients in place at unreachable key managers")
 	cmd.Flags().BoolVar(&noWait, "no-wait", false, "do not wait for the deletion to finish")
+	cmd.Flags().StringVar(&wait, "wait", "", "set to gateways to show the receipt instead of the progress")
+	cmd.Flags().StringVar(&timeout, "timeout", "5s", "how long to wait for the gateways")
 	return cmd
 }
 
