@@ -168,6 +168,7 @@ nav:
       - reference/permissions.md
       - reference/metrics.md
       - reference/limits.md
+      - reference/revocation-feed.md
       - reference/gateway-protocol.md
   - Security:
       - security/model.md
