@@ -73,6 +73,9 @@ var ErrTooMany = l10n.NewError("too many clients were registered from this addre
 // tenant.
 var errToken = oauth.InvalidToken.With("the initial access token is invalid or expired; ask the operator for a new one")
 
+// errClosed is the error for a registration without a token where one is required.
+var errClosed = oauth.InvalidToken.With("registration is closed to clients without an initial access token; ask the operator for a token or a client ID, or to run: keyraft client registration-policy set open=true")
+
 // errRegistration rejects a registration access token without revealing why. The token may be invalid or
 // belong to another client, or the client may be deleted or disabled.
 var errRegistration = oauth.InvalidToken.With("the registration access token is not valid for this client; ask the operator")
@@ -193,10 +196,13 @@ func (r *Registry) AdmitRegistration(v *state.View, tenant, initial, address str
 // authorizeRegistration verifies the initial access token and returns its record. If registration is open and
 // no token was sent, it succeeds with a nil record.
 func (r *Registry) authorizeRegistration(v *state.View, tenant, initial string) (*state.InitialAccessToken, error) {
-	if t, _ := v.Tenant(tenant); initial == "" && t.GetSettings().GetRegistration().GetOpen() && !t.GetDisabled() {
-		return nil, nil
+	if initial != "" {
+		return r.initialToken(v, tenant, initial)
 	}
-	return r.initialToken(v, tenant, initial)
+	if t, _ := v.Tenant(tenant); !t.GetSettings().GetRegistration().GetOpen() || t.GetDisabled() {
+		return nil, errClosed
+	}
+	return nil, nil
 }
 
 // IsInitialToken reports whether text has the prefix of an initial access token.

@@ -94,6 +94,13 @@ func TestAClientRegistersItself(t *testing.T) {
 		"discovery does not name the endpoint")
 }
 
+func TestAClientWithoutATokenLearnsThatRegistrationIsClosed(t *testing.T) {
+	t.Parallel()
+	n := start(t)
+	assert.Contains(t, n.sendMetadata(t, "POST", oauthapi.RegisterPath, "", webApp).text, "registration is closed")
+	assert.Contains(t, n.sendMetadata(t, "POST", oauthapi.RegisterPath, "kri_x.y", webApp).text, "invalid or expired")
+}
+
 func TestUnauthorizedRegistrationsAreRefused(t *testing.T) {
 	t.Parallel()
 	n := start(t)
