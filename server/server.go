@@ -425,6 +425,7 @@ func (s *Server) Run(ctx context.Context) error {
 	ready := make(chan error, 1)
 	starting, giveUp := context.WithCancel(ctx)
 	defer giveUp()
+	background.Go(func() { s.explainWait(starting) })
 	background.Go(func() { ready <- s.becomeReady(starting) })
 	for {
 		select {

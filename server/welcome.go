@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"net"
@@ -20,11 +21,7 @@ func (s *Server) formatWelcome(issuer, adminToken string) string {
 	var b strings.Builder
 	line := func(label, text string) { fmt.Fprintf(&b, "%-13s %s\n", label+":", text) }
 	api := s.dialableURL()
-	base := api + oauth.BasePath(issuer)
-	if !s.cfg.Dev {
-		base = oauth.EndpointURL(issuer, "") // the portal's cookie needs the issuer's scheme
-	}
-	line("Portal", base+portal.Path+" (sign in with the admin token)")
+	line("Portal", s.portalURL(issuer)+" (sign in with the admin token)")
 	switch {
 	case adminToken != "" && s.cfg.Dev:
 		line("Admin token", adminToken)
@@ -51,6 +48,72 @@ func (s *Server) formatWelcome(issuer, adminToken string) string {
 	line("This node", node)
 	line("Guide", manualURL+"operate/deploy.md")
 	return b.String()
+}
+
+func (s *Server) portalURL(issuer string) string {
+	if s.cfg.Dev || issuer == "" {
+		return s.dialableURL() + oauth.BasePath(issuer) + portal.Path
+	}
+	return oauth.EndpointURL(issuer, portal.Path) // the portal's cookie needs the issuer's scheme
+}
+
+// explainWaitAfter is how long a starting node looks for a leader before it says for whom it waits.
+const explainWaitAfter = 2 * time.Second
+
+// explainWait names the voters that a starting node lacks for a majority, and again whenever they change. It
+// returns when the node knows a leader, or ctx ends.
+func (s *Server) explainWait(ctx context.Context) {
+	for told := ""; ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(explainWaitAfter):
+		}
+		if s.node.HasLeader() {
+			return
+		}
+		missing, needed := s.findMissingVoters(ctx)
+		if needed <= 0 || missing == told || ctx.Err() != nil {
+			continue
+		}
+		told = missing
+		address := s.portalURL(s.clusterIssuer())
+		if s.cfg.Terminal {
+			_, _ = fmt.Fprintf(s.cfg.Stdout, waitingText, missing, needed, address, manualURL) // the log says it too
+		}
+		s.log.Warn("waiting for a majority of the voters; start the missing nodes", "missing", missing, "needed", needed, "portal", address)
+	}
+}
+
+const waitingText = `
+Waiting for:  %s
+              Start at least %d more: the cluster needs a majority of its voters.
+Portal:       %s (once there is a majority)
+Lost nodes:   %soperate/repair.md
+
+`
+
+// findMissingVoters lists the voters that do not answer, and returns how many of them a majority needs.
+func (s *Server) findMissingVoters(ctx context.Context) (list string, needed int) {
+	members, err := s.node.ListMembers(ctx)
+	if err != nil {
+		return "", 0
+	}
+	var missing []string
+	voters := 0
+	for _, m := range members {
+		if m.Suffrage != "voter" {
+			continue
+		}
+		voters++
+		if m.State == "unreachable" {
+			missing = append(missing, m.ID+" at "+m.ClusterAddr)
+		}
+	}
+	if len(missing) == 0 {
+		return "", 0
+	}
+	return strings.Join(missing, ", "), voters/2 + 1 - (voters - len(missing))
 }
 
 // dialableURL returns the URL of the API. It replaces a host such as 0.0.0.0, which browsers refuse.

@@ -4,8 +4,11 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
 // TestMonitoringNeedsNoQuorum freezes two of three voters, so that every request to them hangs.
@@ -36,4 +39,28 @@ func TestMonitoringNeedsNoQuorum(t *testing.T) {
 	expect("/livez", 200, "live")
 	expect("/metrics", 200, `keyraft_admission_refused_total{class="oauth"} 0`)
 	expect("/admin/v1/cluster/status", 200, `"healthy":false`)
+}
+
+func TestANodeThatRestartsAloneSaysForWhomItWaits(t *testing.T) {
+	t.Parallel()
+	w, nodes := startCluster(t)
+	for _, n := range nodes {
+		n.kill()
+	}
+	nodes[0].launch()
+	var line string
+	w.await("the hint", func(context.Context) error {
+		if line = regexp.MustCompile(`waiting for a majority.*\n`).FindString(nodes[0].proc.ReadLog()); line == "" {
+			return fmt.Errorf("the log ends with %s", nodes[0].proc.LogTail(1))
+		}
+		return nil
+	})
+	for _, n := range nodes[1:] {
+		assert.Contains(t, line, n.ready.NodeID+" at ")
+	}
+	assert.NotContains(t, line, nodes[0].ready.NodeID+" at ")
+	assert.Regexp(t, `needed\W+1\b`, line)
+	assert.Contains(t, line, nodes[0].Base+"/portal")
+	nodes[1].run()
+	nodes[0].awaitReady()
 }
