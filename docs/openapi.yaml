@@ -1291,6 +1291,7 @@ paths:
                 username: {type: string}
                 password: {type: string, format: password}
                 cancel: {type: string}
+                retry: {type: string, description: Set by the page after a failure; the next message then mentions the lockout}
       responses:
         '200':
           description: The same page with an error message
@@ -1923,6 +1924,7 @@ paths:
         - {name: done, in: query, schema: {type: string}}
         - {name: sessions_after, in: query, schema: {type: string}, description: 'Cursor for the list of sessions, taken from a link on the page'}
         - {name: consents_after, in: query, schema: {type: string}, description: Cursor for the list of applications}
+        - {name: agents_after, in: query, schema: {type: string}, description: Cursor for the list of agents}
       responses:
         '200':
           description: The requested page, or the login page if the user must sign in or authenticate again
@@ -2421,6 +2423,7 @@ paths:
               properties:
                 token: {type: string, description: Binds the form to the session and browser that displayed it}
                 current: {type: string, format: password}
+                retry: {type: string, description: Set by the page after a failure; the next message then mentions the lockout}
                 new: {type: string, format: password}
                 again: {type: string, format: password}
       responses:

@@ -90,7 +90,7 @@ var errorPages = map[int]struct {
 }
 
 const errorPageHTML = `<!doctype html><html lang="%s"><head><meta charset="utf-8">` +
-	`<meta name="viewport" content="width=device-width, initial-scale=1"><title>%d %s</title></head>` +
+	`<meta name="viewport" content="width=device-width, initial-scale=1"><title>%d %s</title>%[9]s</head>` +
 	`<body><main><h1>%[2]d %[3]s</h1>%[4]s<p lang="%[5]s">%[6]s</p><p>%[7]s %[8]s</p></main></body></html>`
 
 // writePage sends a generic HTML error page. Page handlers render their own specific errors.
@@ -109,5 +109,9 @@ func writePage(c *fasthttp.RequestCtx, r *request, status int, detail l10n.Text)
 	text, textLang := i18n.Translate(lang, detail)
 	label, _ := i18n.Translate(lang, l10n.New("Request"))
 	id := html.EscapeString(string(r.id[:r.idLen]))
-	c.SetBodyString(fmt.Sprintf(errorPageHTML, lang, status, title, advice, textLang, html.EscapeString(text), label, id))
+	var style string
+	if r.server != nil && r.server.cfg.PageStyle != "" {
+		style = `<link rel="stylesheet" href="` + html.EscapeString(BasePath(c)+r.server.cfg.PageStyle) + `">`
+	}
+	c.SetBodyString(fmt.Sprintf(errorPageHTML, lang, status, title, advice, textLang, html.EscapeString(text), label, id, style))
 }

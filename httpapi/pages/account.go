@@ -8,7 +8,6 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/valyala/fasthttp"
 
@@ -41,30 +40,35 @@ const (
 	stepUpFormAge = 900 // to submit its form
 )
 
-// pageSize is the number of entries per list on the account page.
-const pageSize = 100
-
 // Template data for the account page.
 type (
 	sessionLine struct {
-		ID, Agent, Address, Since string
-		Here                      bool
+		ID, Agent, Address string
+		Since              instant
+		Here               bool
 	}
 	consentLine struct {
-		ID, Name, Since string
-		Scopes, Claims  []scope
-		Resources       []string
+		ID, Name       string
+		Since          instant
+		Scopes, Claims []scope
+		Resources      []string
 	}
-	factorLine  struct{ ID, Name, Added, Used string }
+	factorLine struct {
+		ID, Name    string
+		Added, Used instant
+	}
 	accountPage struct {
 		Base, Token, User string
+		Name              string // the full name, if known
+		Logout            string
 		Portal            string // link to the portal, if the tenant has one
 		Done              string // selects the confirmation message
 		HasPassword       bool
+		PasswordChanged   instant
 		Email             emailLine
-		Sessions          []sessionLine
-		Consents          []consentLine
-		Agents            []agentLine
+		Sessions          accountList[sessionLine]
+		Consents          accountList[consentLine]
+		Agents            accountList[agentLine]
 		Authenticator     *factorLine
 		Passkeys          []factorLine
 		CanPasskey        bool
@@ -72,9 +76,6 @@ type (
 		Elsewhere         []linkedAccount
 		Providers         []providerLink
 		Codes             int
-		// Cursors of the next pages, or "" at the end. Later is true after the first page.
-		SessionsNext, ConsentsNext string
-		Later                      bool
 	}
 )
 
@@ -181,19 +182,13 @@ func (x *pageRequest) csrfToken(s *state.Session) string {
 	return base64.RawURLEncoding.EncodeToString(sum[:])
 }
 
-// formatTime formats Unix milliseconds for display, in UTC. It returns "" for 0.
-func formatTime(millis int64) string {
-	if millis == 0 {
-		return ""
-	}
-	return time.UnixMilli(millis).UTC().Format("2006-01-02 15:04 UTC")
-}
-
-// handleAccount handles GET /account, which shows the user's sessions, consents and sign-in methods.
+// handleAccount handles GET /account, which shows the user's profile, sign-in methods, sessions, consents and agents.
 func (p *pages) handleAccount(x *pageRequest, login authorize.CurrentLogin) error {
 	m := &accountPage{
 		Base: x.tenantPath(AccountPath), Token: x.csrfToken(login.Session), User: login.User.GetUsername(), Done: x.form.Get("done"),
-		HasPassword: login.User.GetPassword() != "", Email: x.describeEmail(login.User),
+		HasPassword: login.User.GetPassword() != "", PasswordChanged: instant(login.User.GetPasswordChangedAt()),
+		Name:  cmp.Or(login.User.GetName(), strings.TrimSpace(login.User.GetGivenName()+" "+login.User.GetFamilyName())),
+		Email: x.describeEmail(login.User), Logout: x.tenantPath(LogoutPath),
 	}
 	if c, ok := x.view.Client(x.tenant, oauth.PortalClient); ok && !c.GetDisabled() {
 		m.Portal = x.tenantPath("/portal")
@@ -212,19 +207,19 @@ func (x *pageRequest) listSessions(m *accountPage, login authorize.CurrentLogin)
 	if err != nil {
 		return err
 	}
-	rows := page.Sessions
 	isCurrent := func(s *state.Session) bool { return s.GetId() == login.Session.GetId() }
-	if after == "" && !slices.ContainsFunc(rows, isCurrent) {
-		rows = append(rows, login.Session)
-	}
+	rows := slices.DeleteFunc(page.Sessions, isCurrent)
 	slices.SortStableFunc(rows, func(a, b *state.Session) int { return cmp.Compare(b.GetAuthTime(), a.GetAuthTime()) })
+	if after == "" {
+		rows = slices.Insert(rows, 0, login.Session)
+	}
 	for _, s := range rows {
-		m.Sessions = append(m.Sessions, sessionLine{
+		m.Sessions.Rows = append(m.Sessions.Rows, sessionLine{
 			ID: s.GetId(), Agent: agentName(s.GetUserAgent()), Address: s.GetAddress(),
-			Since: formatTime(cmp.Or(s.GetAuthTime()*1000, s.GetCreatedAt())), Here: isCurrent(s),
+			Since: instant(cmp.Or(s.GetAuthTime()*1000, s.GetCreatedAt())), Here: isCurrent(s),
 		})
 	}
-	m.SessionsNext, m.Later = page.Next, m.Later || after != ""
+	m.Sessions.pageLinks = x.linkPages("sessions", "sessions_after", page.Next)
 	return nil
 }
 
@@ -234,11 +229,12 @@ func (x *pageRequest) listConsents(m *accountPage, user *state.User) error {
 	if err != nil {
 		return err
 	}
+	var next string
 	if len(ids) > pageSize {
 		ids = ids[:pageSize]
-		m.ConsentsNext = ids[pageSize-1]
+		next = ids[pageSize-1]
 	}
-	m.Later = m.Later || after != ""
+	m.Consents.pageLinks = x.linkPages("applications", "consents_after", next)
 	for _, id := range ids {
 		c, err := x.view.Consent(x.tenant, user.GetId(), id)
 		if err != nil {
@@ -248,11 +244,12 @@ func (x *pageRequest) listConsents(m *accountPage, user *state.User) error {
 		if client, ok := x.view.Client(x.tenant, id); ok {
 			name = clientLabel(client)
 		}
-		m.Consents = append(m.Consents, consentLine{
-			ID: id, Name: name, Since: formatTime(c.GetGrantedAt()), Scopes: x.describeScopes(strings.Join(c.GetScopes(), " ")),
+		m.Consents.Rows = append(m.Consents.Rows, consentLine{
+			ID: id, Name: name, Since: instant(c.GetGrantedAt()), Scopes: x.describeScopes(strings.Join(c.GetScopes(), " ")),
 			Claims: x.describeClaims(c.GetClaims()), Resources: c.GetResources(),
 		})
 	}
+	slices.SortStableFunc(m.Consents.Rows, func(a, b consentLine) int { return cmp.Compare(b.Since, a.Since) })
 	return nil
 }
 
@@ -262,7 +259,7 @@ func (x *pageRequest) listFactors(m *accountPage, user *state.User) error {
 		return err
 	}
 	line := func(c *state.Credential) factorLine {
-		return factorLine{ID: c.GetId(), Name: c.GetName(), Added: formatTime(c.GetCreatedAt()), Used: formatTime(c.GetUsedAt())}
+		return factorLine{ID: c.GetId(), Name: c.GetName(), Added: instant(c.GetCreatedAt()), Used: instant(c.GetUsedAt())}
 	}
 	if factors.TOTP != nil {
 		m.Authenticator = new(line(factors.TOTP))

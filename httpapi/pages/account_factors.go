@@ -257,7 +257,7 @@ func (p *pages) changePassword(x *pageRequest, login authorize.CurrentLogin) err
 		if user, err = p.Users.Check(x.ctx, x.view, x.tenant, user.GetUsername(), x.form.Get("current"), browser); err != nil {
 			if errors.Is(err, oauth.InvalidGrant) {
 				x.noteRefusal(err)
-				return x.renderPassword(login, "password.wrong")
+				return x.renderPassword(login, x.wrongPasswordKey("password.wrong", "password.wrong_again"))
 			}
 			return err
 		}

@@ -248,7 +248,7 @@ func (p *pages) handleLogin(x *pageRequest) error {
 // showRefusedLogin shows the login page again after a password login failed with err. Only a user who gave
 // the right password learns the reason.
 func (x *pageRequest) showRefusedLogin(r *state.AuthorizationRequest, err error) error {
-	errKey := "login.wrong"
+	errKey := x.wrongPasswordKey("login.wrong", "login.wrong_again")
 	var change *identity.PasswordChangeError
 	switch {
 	case errors.As(err, &change):
@@ -258,6 +258,15 @@ func (x *pageRequest) showRefusedLogin(r *state.AuthorizationRequest, err error)
 		errKey = "login.groups"
 	}
 	return x.showNextStep(r, authorize.CurrentLogin{}, errKey)
+}
+
+// wrongPasswordKey returns the message key first for a form's first failure, and again, which mentions the lockout,
+// for later ones. It does not look at the account, because that would tell a stranger which names exist.
+func (x *pageRequest) wrongPasswordKey(first, again string) string {
+	if x.form.Get("retry") != "" {
+		return again
+	}
+	return first
 }
 
 // continueLogin continues a flow after the user has authenticated with the methods in amr. It starts a

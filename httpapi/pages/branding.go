@@ -11,23 +11,27 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/tenants"
+	"github.com/keyraft/keyraft/tokens"
 )
 
 // brandingPath is the path of a tenant's style sheet, relative to its issuer.
 const brandingPath = "/branding.css"
 
-// brand holds the name, logo URL and style sheet URL of a tenant with custom branding.
+// brand holds the name, logo URL and style sheet URL of a tenant. The URLs may be "".
 type brand struct{ Name, Logo, Style string }
 
-// tenantBrand returns the tenant's branding for templates, or nil for the default design.
+// tenantBrand returns what the pages show of the tenant. One without branding gets Keyraft's logo.
 func (x *pageRequest) tenantBrand() *brand {
 	t, _ := x.view.Tenant(x.tenant)
+	name := cmp.Or(t.GetDisplayName(), t.GetId(), tokens.DefaultTenant)
+	if strings.EqualFold(name, tokens.DefaultTenant) { // nobody chose this name, and it means nothing to a user
+		name = "Keyraft"
+	}
 	b := t.GetBranding()
 	if b == nil {
-		return nil
+		return &brand{Name: name, Logo: httpapi.BasePath(x.RequestCtx) + x.p.render.assetPath("icon.svg")}
 	}
-	out := &brand{Name: b.GetName(), Logo: b.GetLogoUri()}
-	out.Name = cmp.Or(out.Name, t.GetDisplayName())
+	out := &brand{Name: cmp.Or(b.GetName(), name), Logo: b.GetLogoUri()}
 	if style := styleOf(b); style != "" {
 		out.Style = x.tenantPath(brandingPath) + "?v=" + styleVersion(style)
 	}
@@ -35,12 +39,12 @@ func (x *pageRequest) tenantBrand() *brand {
 }
 
 // styleOf returns the tenant's colours as CSS. The colours were validated when they were saved. Text on the
-// accent colour is black or white, for contrast. Links keep their colour, because the accent may be
+// accent colour is black or white, for contrast. Links take the text's colour, because the accent may be
 // unreadable on their background.
 func styleOf(b *state.Branding) string {
 	var s strings.Builder
 	if c := b.GetAccent(); c != "" {
-		s.WriteString("button.first, form[data-passkey]:first-of-type button { background: " + c + "; border-color: " + c + "; color: " + tenants.TextColourOn(c) + "; }\n")
+		s.WriteString(":root { --accent: " + c + "; --on-accent: " + tenants.TextColourOn(c) + "; --link: var(--ink); }\n")
 	}
 	if c := b.GetBackground(); c != "" {
 		s.WriteString("body { background: " + c + "; }\n")

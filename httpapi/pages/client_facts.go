@@ -23,9 +23,10 @@ type clientFacts struct {
 
 // agentFacts is what a consent page says about an agent. An administrator has chosen these values.
 type agentFacts struct {
-	Purpose, Until string
-	OfOther        bool // another user owns it
-	StartsAgents   bool // its children get the user's tokens without another consent
+	Purpose      string
+	Until        instant
+	OfOther      bool // another user owns it
+	StartsAgents bool // its children get the user's tokens without another consent
 }
 
 func (x *pageRequest) clientFactsOf(r *state.AuthorizationRequest, user *state.User) clientFacts {
@@ -37,7 +38,7 @@ func (x *pageRequest) clientFactsOf(r *state.AuthorizationRequest, user *state.U
 	}
 	if a := client.GetAgent(); a != nil {
 		facts.Agent = &agentFacts{
-			Purpose: a.GetPurpose(), Until: formatTime(a.GetExpiresAt() * 1000),
+			Purpose: a.GetPurpose(), Until: instant(a.GetExpiresAt() * 1000),
 			OfOther: a.GetOwner() != user.GetId(), StartsAgents: client.MayStartAgents(),
 		}
 	}

@@ -19,8 +19,11 @@ const connectPath = "/account/connect"
 
 // Template data for linked external accounts.
 type (
-	linkedAccount struct{ ID, Name, Added string }
-	connectPage   struct{ Back, Name, Go string }
+	linkedAccount struct {
+		ID, Name string
+		Added    instant
+	}
+	connectPage struct{ Back, Name, Go string }
 )
 
 // listLinkedAccounts adds the user's linked external accounts, and the providers available for linking, to m.
@@ -34,7 +37,7 @@ func (x *pageRequest) listLinkedAccounts(m *accountPage, user *state.User) error
 		if p, ok := x.view.IdentityProvider(x.tenant, name); ok {
 			name = providerName(p)
 		}
-		m.Elsewhere = append(m.Elsewhere, linkedAccount{c.GetId(), name, formatTime(c.GetCreatedAt())})
+		m.Elsewhere = append(m.Elsewhere, linkedAccount{c.GetId(), name, instant(c.GetCreatedAt())})
 	}
 	if identity.NeedsExternalLogin(x.view, user) {
 		return nil

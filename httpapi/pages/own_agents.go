@@ -12,24 +12,30 @@ import (
 // agentLine is the template data for one of the user's agents.
 type agentLine struct {
 	ID, Name, Purpose string
-	Until, Stopped    string // Stopped is "" while the agent runs
+	Until, Stopped    instant // Stopped is 0 while the agent runs
 	Scopes            []scope
 }
 
 // listAgents lists the user's top-level agents that have not ended. Stopping one also stops its descendants.
 func (x *pageRequest) listAgents(m *accountPage, user *state.User) error {
-	ids, err := x.view.AgentIDs(x.tenant, user.GetId(), "", state.MaxAgentsOfOwner)
+	ids, err := x.view.AgentIDs(x.tenant, user.GetId(), x.form.Get("agents_after"), state.MaxAgentsOfOwner)
+	var next string
 	for _, c := range x.view.Agents(x.tenant, ids) {
 		a := c.GetAgent()
 		if a.Parent() != "" || a.HasEnded(x.Time().Unix()) {
 			continue
 		}
-		m.Agents = append(m.Agents, agentLine{
+		if len(m.Agents.Rows) == pageSize {
+			next = m.Agents.Rows[pageSize-1].ID
+			break
+		}
+		m.Agents.Rows = append(m.Agents.Rows, agentLine{
 			ID: c.GetId(), Name: clientName(c), Purpose: a.GetPurpose(),
-			Until: formatTime(a.GetExpiresAt() * 1000), Stopped: formatTime(a.GetStoppedAt()),
+			Until: instant(a.GetExpiresAt() * 1000), Stopped: instant(a.GetStoppedAt()),
 			Scopes: x.describeScopes(strings.Join(c.GetScopes(), " ")),
 		})
 	}
+	m.Agents.pageLinks = x.linkPages("agents", "agents_after", next)
 	return err
 }
 

@@ -113,10 +113,8 @@ func newRenderer() (*renderer, error) {
 		if err != nil {
 			return err
 		}
-		sum := sha256.Sum256(data)
-		ext := path.Ext(at)
-		name := strings.TrimSuffix(path.Base(at), ext) + "-" + hex.EncodeToString(sum[:8]) + ext
-		kind, ok := kinds[ext]
+		name := hashedName(at, data)
+		kind, ok := kinds[path.Ext(at)]
 		if !ok {
 			return fmt.Errorf("asset %s: no media type is known for it", at)
 		}
@@ -126,11 +124,24 @@ func newRenderer() (*renderer, error) {
 	if err != nil {
 		return nil, err
 	}
-	r.pages, err = template.New("").Funcs(template.FuncMap{
-		"asset": func(file string) string { return "/assets/" + r.names[file] },
-	}).ParseFS(files, "templates/*.html")
+	r.pages, err = template.New("").Funcs(template.FuncMap{"asset": r.assetPath}).ParseFS(files, "templates/*.html")
 	return r, err
 }
+
+// hashedName returns the name under which a file is served. It changes with the content.
+func hashedName(file string, data []byte) string {
+	sum := sha256.Sum256(data)
+	ext := path.Ext(file)
+	return strings.TrimSuffix(path.Base(file), ext) + "-" + hex.EncodeToString(sum[:8]) + ext
+}
+
+func (r *renderer) assetPath(file string) string { return "/assets/" + r.names[file] }
+
+//go:embed assets/style.css
+var styleSheet []byte
+
+// StylePath returns the path of the pages' style sheet, for httpapi.Config.PageStyle.
+func StylePath() string { return "/assets/" + hashedName("style.css", styleSheet) }
 
 // withFallback returns a text for every English key: its translation, or else the English text.
 func withFallback(translated, english map[string]string) map[string]string {

@@ -27,7 +27,8 @@ func testPageModels() map[string]any {
 	if err != nil {
 		panic(err)
 	}
-	line := factorLine{ID: hostile, Name: hostile, Added: hostile, Used: hostile}
+	line := factorLine{ID: hostile, Name: hostile, Added: 1, Used: 1}
+	links := pageLinks{First: "/account", Next: "/account?" + hostile}
 	return map[string]any{
 		"factor": &factorPage{
 			Action: "/factor", Flow: hostile, Client: hostile, User: hostile, Wrong: "factor.wrong", Code: true, Recovery: true, Passkey: form,
@@ -59,14 +60,15 @@ func testPageModels() map[string]any {
 		"account": &accountPage{
 			Base: "/account", Token: hostile, User: hostile, Done: "yes", HasPassword: true, CanPasskey: true,
 			Factors: true, Codes: 3, Authenticator: &line, Passkeys: []factorLine{line},
-			Sessions: []sessionLine{{ID: hostile, Agent: hostile, Address: hostile, Since: hostile, Here: true}},
-			Consents: []consentLine{
+			Sessions: accountList[sessionLine]{[]sessionLine{{ID: hostile, Agent: hostile, Address: hostile, Since: 1, Here: true}}, links},
+			Consents: accountList[consentLine]{[]consentLine{
 				{
-					ID: hostile, Name: hostile, Since: hostile, Scopes: []scope{{hostile, hostile}},
+					ID: hostile, Name: hostile, Since: 1, Scopes: []scope{{hostile, hostile}},
 					Claims: []scope{{hostile, ""}, {hostile, hostile}}, Resources: []string{hostile},
 				},
-			},
-			SessionsNext: hostile, ConsentsNext: hostile, Later: true,
+			}, links},
+			Agents: accountList[agentLine]{[]agentLine{{ID: hostile, Name: hostile, Purpose: hostile, Until: 1}, {Stopped: 1}}, links},
+			Name:   hostile, Elsewhere: []linkedAccount{{hostile, hostile, 1}},
 		},
 		"login": &loginPage{
 			Action: "/login", Flow: "f", About: clientLinks{"https://app.example/?" + hostile, "https://app.example/tos"},
@@ -260,4 +262,13 @@ func TestCrossOriginPostsAreDetected(t *testing.T) {
 		}
 		assert.NotEqual(t, tt.refused, sameOrigin(&pageRequest{RequestCtx: c}, "https://sts.example/t/acme"), tt.name)
 	}
+}
+
+func TestLogoIsThePortals(t *testing.T) {
+	t.Parallel()
+	want, err := os.ReadFile("../../web/portal/src/icon.svg")
+	require.NoError(t, err)
+	got, err := files.ReadFile("assets/icon.svg")
+	require.NoError(t, err)
+	assert.Equal(t, string(want), string(got))
 }

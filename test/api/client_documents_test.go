@@ -289,7 +289,7 @@ func checkDocumentDevice(t *testing.T, w *documentWorld) {
 	got := w.post(400, "token", id, poll...)
 	assert.Equal(t, "authorization_pending", got.Field("error"), got.Body)
 	p := w.SubmitForm(t, w.Open(t, "/device"), "user_code", started.Field("user_code"))
-	expectTexts(t, p, "description comes from", "not verified")
+	expectTexts(t, p, "Published by", "not verified")
 	w.Expect(404, "GET", urlClientPath(id), nil)
 	expectTexts(t, w.SubmitForm(t, p, "decision", "allow"), "Access allowed")
 	w.expectActive(w.post(200, "token", id, poll...), true)

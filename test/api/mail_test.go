@@ -202,7 +202,7 @@ func checkInvitation(t *testing.T, s *mailFixture) {
 	b.SubmitTo(t, p, "/reset", "new", phrase, "again", phrase)
 	expectDeadLink(t, b, "the used invitation", link)
 	_, p = s.signInAs("new@example.com", phrase)
-	expectTexts(t, expectAccountPage(t, p), "(verified)")
+	expectTexts(t, expectAccountPage(t, p), ">verified<")
 	log := s.Expect(200, "GET", "/admin/v1/audit/export", nil).Body
 	assert.Contains(t, log, `"invitation mail"`, "the audit log lacks the invitation or its use")
 	assert.Contains(t, log, `"password reset link"`, "the audit log lacks the invitation or its use")

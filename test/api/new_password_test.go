@@ -301,7 +301,7 @@ func TestAccountPagePaginatesLongLists(t *testing.T) {
 	assert.Equal(t, 3, count(rest, "client"), "%q", apps)
 	assert.NotContains(t, rest.Text, "consents_after")
 	rest = expectAccountPage(t, s.Open(t, logins))
-	assert.Equal(t, 4, count(rest, "end"), "%q", logins)
+	assert.Equal(t, 104, count(p, "end")+count(rest, "end"), "%q", logins)
 	assert.NotContains(t, rest.Text, "sessions_after")
 	last := regexp.MustCompile(`name="end" value="([^"]+)"`).FindAllStringSubmatch(rest.Text, -1)
 	expectAccountPage(t, s.SubmitTo(t, rest, "/account/sessions", "end", last[len(last)-1][1]))

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -83,7 +84,7 @@ func TestNoPageIsAnOpenRedirect(t *testing.T) {
 	names := []string{
 		"return_to", "returnTo", "next", "continue", "url", "redirect", "redirect_to",
 		"target", "page", "flow", "back", "id", "token", "done", "user_code",
-		"sessions_after", "consents_after", "post_logout_redirect_uri", "redirect_uri", "target_link_uri",
+		"sessions_after", "consents_after", "agents_after", "post_logout_redirect_uri", "redirect_uri", "target_link_uri",
 	}
 	ours := func(p *testbrowser.Page, name string) {
 		t.Helper()
@@ -175,4 +176,34 @@ func TestSessionFixationFails(t *testing.T) {
 	}
 	assert.Contains(t, []int{400, 431}, crowd.Open(t, "/account").Status, "400 cookies")
 	expectAccountPage(t, victim.Open(t, "/account"))
+}
+
+func TestPagesShowTheTenantsName(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.Await(201, "POST", "/admin/v1/tenants", object{"id": "plain"})
+	s.Await(201, "POST", "/admin/v1/tenants", object{"id": "named", "display_name": "Named Ltd"})
+	s.Await(201, "POST", "/admin/v1/tenants", object{"id": "branded", "display_name": "Customer 7", "branding": object{"name": "Brand"}})
+	for prefix, name := range map[string]string{"": "Keyraft", "/t/plain": "plain", "/t/named": "Named Ltd", "/t/branded": "Brand"} {
+		expectTexts(t, s.Open(t, prefix+"/account"), "<bdi>"+name+"</bdi>", " · "+name+"</title>")
+	}
+}
+
+func TestOnlyARepeatedFailureMentionsTheLockout(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	for _, name := range []string{"alice", "nobody"} {
+		p := s.SubmitForm(t, s.Open(t, "/account"), "username", name, "password", "a guess")
+		assert.Contains(t, p.Text, ">The user name or the password is wrong.<", name)
+		assert.Contains(t, s.SubmitForm(t, p, "username", name, "password", "another guess").Text, "too many attempts", name)
+	}
+}
+
+func TestGenericErrorPagesHaveTheStyleSheet(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	p := s.Open(t, "/login")
+	require.Equal(t, 405, p.Status)
+	style := regexp.MustCompile(`/assets/style[^"]+`).FindString(p.Text)
+	assert.Contains(t, s.Open(t, style).Header.Get("Content-Type"), "text/css")
 }

@@ -3,7 +3,7 @@
 
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
-import { newUser } from '../lib/keyraft.mjs'
+import { admin, newUser } from '../lib/keyraft.mjs'
 import { startApp } from './app.mjs'
 import { enter, heading, launch, press, quit, refusedWith, signIn, told, visit, withoutScript } from './browser.mjs'
 import { openAccount } from './factors.mjs'
@@ -46,7 +46,7 @@ for (const { way, ...options } of withoutScript) {
       const desk = await windowOf(t, 'Desk/1', user)
       await account(desk.window)
       const lines = desk.window.getByRole('listitem')
-      assert.match(await lines.filter({ hasText: 'Desk/1' }).innerText(), /this browser, 127\.0\.0\.1, since 20/)
+      assert.match(await lines.filter({ hasText: 'Desk/1' }).innerText(), /this browser\s+127\.0\.0\.1, since 20/)
       await press(desk.window, desk.window.getByRole('button', { name: /^Sign out: Phone\/1/ }))
       await desk.window.getByText('Your changes are saved.').waitFor()
       assert.equal(await lines.filter({ hasText: 'Phone/1' }).count(), 0)
@@ -143,4 +143,31 @@ test('nobody sees the account of who signed out, not by the way back either', as
   await window.goBack()
   await heading(window, 'Sign in')
   assert.ok(!(await window.locator('body').innerText()).includes(user.username))
+})
+
+test('the account has five sections, and times in the zone of the browser', async (t) => {
+  const timeZone = 'Asia/Kathmandu'
+  const window = await visit(t, { timezoneId: timeZone })
+  await openAccount(window, await newUser())
+  const time = window.locator('#sessions time[title$=UTC]')
+  const local = new Date(await time.getAttribute('datetime')).toLocaleTimeString('en-GB', { timeZone, timeStyle: 'short' })
+  assert.match(await time.innerText(), new RegExp(` 0?${local.replace(/^0/, '')}$`))
+  const sections = await window.getByRole('heading', { level: 2 }).allInnerTexts()
+  assert.deepEqual(sections, ['Profile', 'Security', 'Sessions', 'Applications', 'Agents'])
+})
+
+test('a long list is folded and has pages, without script', async (t) => {
+  const user = await newUser()
+  const expires_at = new Date(Date.now() + 86_400_000).toISOString()
+  for (let n = 0; n < 107; n++) await admin('POST', '/agents', { name: `agent-${n}`, owner: user.username, purpose: 'Counts', expires_at })
+  const window = await visit(t, { javaScriptEnabled: false })
+  await openAccount(window, user)
+  await window.waitForLoadState()
+  const stops = window.getByRole('button', { name: /^Stop: / })
+  assert.equal(await stops.count(), 5)
+  await window.getByText('Show more').click()
+  assert.equal(await stops.count(), 100)
+  await window.getByRole('link', { name: 'Next page' }).click()
+  await window.getByRole('link', { name: 'First page' }).waitFor()
+  assert.equal(await stops.count(), 7)
 })

@@ -10,7 +10,7 @@ let app
 before(async () => { await launch(); app = await startApp({ skip_consent: true }) })
 after(async () => { await quit(); await app.close() })
 
-const wrong = 'The user name or the password is wrong, or there were too many attempts. Wait a few minutes and try again.'
+const wrong = 'The user name or the password is wrong.'
 
 for (const { way, ...options } of withoutScript) {
   describe(way, () => {

@@ -165,6 +165,8 @@ test('the whole login by keyboard', async (t) => {
   await window.keyboard.press('Tab')
   await window.keyboard.type(user.password)
   await window.keyboard.press('Tab')
+  assert.equal(await window.evaluate(() => document.activeElement.textContent), 'Show password')
+  await window.keyboard.press('Tab')
   assert.equal(await window.evaluate(() => document.activeElement.textContent), 'Sign in')
   await window.keyboard.press('Enter')
   await heading(window, 'Allow access?')
@@ -172,4 +174,21 @@ test('the whole login by keyboard', async (t) => {
   assert.equal(await window.evaluate(() => document.activeElement.textContent), 'Allow')
   await window.keyboard.press('Space')
   await heading(window, 'Signed in')
+})
+
+test('a password can be shown, and is hidden again before it is sent', async (t) => {
+  const window = await visit(t)
+  await window.goto(app.start())
+  const field = window.getByLabel('Password')
+  for (const type of ['text', 'password', 'text']) {
+    await window.getByRole('button', { name: 'Show password', pressed: type === 'password' }).click()
+    assert.equal(await field.getAttribute('type'), type)
+  }
+  await field.evaluate((input) => input.form.addEventListener('submit', (event) => event.preventDefault()))
+  await field.press('Enter')
+  assert.equal(await field.getAttribute('type'), 'password')
+
+  const plain = await visit(t, { javaScriptEnabled: false })
+  await plain.goto(app.start())
+  assert.deepEqual(await plain.getByRole('button').allInnerTexts(), ['Sign in', 'Cancel'])
 })

@@ -27,6 +27,7 @@ const manual = process.env.KEYRAFT_SCREENSHOTS
 // already where a page says so.
 let app, stranger, tv, bank, user, careful
 const signedIn = {}
+const mcp = { resource: 'https://notes.example/mcp', scope: 'notes:read notes:write', redirect_uri: 'http://localhost:33418/callback' }
 const named = isIP(new URL(address).hostname) === 0 // where there are passkeys
 
 before(async () => {
@@ -34,12 +35,16 @@ before(async () => {
   mkdirSync(folder, { recursive: true })
   app = await startApp({ client_name: 'Weather', resources: ['https://api.weather.example'], redirect_uris: ['https://weather.example/cb'] })
   stranger = await startApp({ client_name: 'A very long name of an application that nobody has thought short: Donaudampfschifffahrtsgesellschaftskapitän' })
-  const { token } = await admin('POST', '/initial-access-tokens', {})
-  const registered = await (await fetch(stranger.metadata.registration_endpoint, {
-    method: 'POST', headers: { authorization: `Bearer ${token}`, 'content-type': 'application/json' },
-    body: JSON.stringify({ client_name: stranger.client.client_name, redirect_uris: stranger.client.redirect_uris, scope: 'openid profile email phone address offline_access' }),
-  })).json()
-  Object.assign(stranger.client, registered)
+  const { client_name, redirect_uris } = stranger.client
+  Object.assign(stranger.client, await register({ client_name, redirect_uris, scope: 'openid profile email phone address offline_access' }))
+  await admin('POST', '/scopes', { name: 'notes:read', display_name: 'Read your notes' })
+  await admin('POST', '/scopes', { name: 'notes:write', display_name: 'Change your notes' })
+  await admin('POST', '/apis', {
+    name: 'Notes', kind: 'mcp', audience: mcp.resource, audience_access: 'all',
+    resources: [{ tool: 'search', scopes: ['notes:read'] }, { tool: 'edit', scopes: ['notes:write'] }],
+  })
+  const assistant = await register({ client_name: 'Assistant', redirect_uris: [mcp.redirect_uri], token_endpoint_auth_method: 'none', scope: mcp.scope })
+  mcp.client_id = assistant.client_id
   ;[tv, bank] = [await newDevice(), await newBank()]
   user = await newUser(manual ? { username: 'ada' } : {}) // a fresh server, for the manual
   careful = await newUser(manual ? { username: 'grace' } : {})
@@ -63,6 +68,16 @@ before(async () => {
   })
 })
 after(async () => { await quit(); await app.close(); await stranger.close() })
+
+// register lets a client register itself.
+async function register(metadata) {
+  const { token } = await admin('POST', '/initial-access-tokens', {})
+  const answer = await fetch(app.metadata.registration_endpoint, {
+    method: 'POST', headers: { authorization: `Bearer ${token}`, 'content-type': 'application/json' }, body: JSON.stringify(metadata),
+  })
+  assert.equal(answer.status, 201, await answer.clone().text())
+  return answer.json()
+}
 
 // state is what a browser keeps that has signed in and done something.
 async function state(who, something) {
@@ -96,6 +111,7 @@ const pages = [
   { name: 'login-wrong', go: async (w) => { await w.goto(app.start()); await login(w, user, 'wrong'); await w.locator('#wrong').waitFor() } },
   { name: 'consent', shown: true, as: 'user', go: (w) => w.goto(app.start({ scope: 'openid profile email offline_access', resource: 'https://api.weather.example', redirect_uri: 'https://weather.example/cb' })) },
   { name: 'consent-self-registered', as: 'user', go: (w) => w.goto(stranger.start({ scope: 'openid profile email phone address offline_access' })) },
+  { name: 'consent-mcp', shown: true, as: 'user', go: (w) => w.goto(app.start(mcp)) },
   { name: 'consent-claims', as: 'user', go: (w) => w.goto(app.start({ claims: JSON.stringify({ userinfo: { phone_number: null, email: null } }), scope: 'openid' })) },
   { name: 'form-post', go: async (w) => { await w.route('**/assets/submit*', (r) => r.fulfill({ contentType: 'text/javascript', body: '' })); await w.goto(app.start({ response_mode: 'form_post', prompt: 'none' })) } }, // held where it is
   { name: 'second-step', shown: true, go: async (w) => { await w.goto(app.start()); await login(w, careful) } },
@@ -120,6 +136,8 @@ const pages = [
   { name: 'logout', shown: true, as: 'user', go: (w) => w.goto(app.metadata.end_session_endpoint) },
   { name: 'logged-out', go: (w) => w.goto(app.metadata.end_session_endpoint) },
   { name: 'error', go: (w) => w.goto(app.start({ redirect_uri: 'https://attacker.example/cb' })) },
+  { name: 'error-generic', go: (w) => w.goto(`${address}/login`) },
+  { name: 'forgot', go: (w) => w.goto(`${address}/forgot`) },
   { name: 'passkey-login', named: true, go: (w) => w.goto(app.start()) },
   { name: 'passkey-failed', named: true, go: async (w) => { await plugPasskeys(w); await w.goto(app.start()); await w.locator('form[data-passkey] button').click(); await w.locator('[data-failed]').waitFor() } },
   { name: 'passkey-second-step', named: true, go: async (w) => { await w.goto(app.start()); await login(w, careful) } },
@@ -131,7 +149,7 @@ const pages = [
 for (const { name, go, shown, as } of pages.filter((p) => Boolean(p.named) === named)) {
   for (const locale of ['en', 'de']) {
     test(`${name} in ${locale}`, async (t) => {
-      const window = await visit(t, { locale, allowed: /status of 400/, storageState: signedIn[as] })
+      const window = await visit(t, { locale, allowed: /status of 40[05]/, storageState: signedIn[as] })
       await go(window)
       await window.locator('h1').waitFor()
       assert.equal(await window.locator('html').getAttribute('lang'), locale)
@@ -144,6 +162,20 @@ for (const { name, go, shown, as } of pages.filter((p) => Boolean(p.named) === n
       await twice(window, name)
     })
   }
+}
+
+for (const locale of ['en', 'de']) {
+  test(`an MCP consent in ${locale} is calm, and Allow is in sight on a phone however long the request is`, async (t) => {
+    const viewport = { width: 390, height: 664 } // what Safari leaves of an iPhone's screen
+    const window = await visit(t, { locale, viewport, javaScriptEnabled: false, storageState: signedIn.user })
+    for (const url of [app.start(mcp), stranger.start({ scope: 'openid profile email phone address offline_access' })]) {
+      await window.goto(url)
+      assert.equal(await window.locator('.wrong, .warning').count(), 0)
+      const [note, allow] = [await window.locator('.note').boundingBox(), await window.locator('[value=allow]').boundingBox()]
+      assert.ok(allow.y + allow.height <= viewport.height, 'Allow is below the fold')
+      assert.ok(note.y + note.height <= allow.y, 'the buttons hide what is known of the client')
+    }
+  })
 }
 
 async function look(window, name) {
@@ -171,7 +203,7 @@ async function twice(window, name) {
 // keep takes the picture of the manual: a window of a small screen, light and dark.
 async function keep(window, name) {
   mkdirSync(manual, { recursive: true })
-  await window.setViewportSize({ width: 560, height: 480 })
+  await window.setViewportSize({ width: name === 'account' ? 1040 : 560, height: 480 })
   for (const colorScheme of schemes) {
     await window.emulateMedia({ colorScheme })
     await window.screenshot({ path: join(manual, `${name}-${colorScheme}.png`), fullPage: true })

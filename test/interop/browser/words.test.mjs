@@ -15,7 +15,7 @@ after(async () => { await quit(); await app.close() })
 const german = async (window, title) => {
   await heading(window, title)
   assert.equal(await window.locator('html').getAttribute('lang'), 'de')
-  assert.equal(await window.title(), title)
+  assert.equal(await window.title(), `${title} · Keyraft`)
 }
 const sign = async (window, user) => {
   await german(window, 'Anmelden')
