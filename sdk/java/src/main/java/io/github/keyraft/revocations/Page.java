@@ -1,0 +1,50 @@
+package io.github.keyraft.revocations;
+
+import static java.util.Objects.requireNonNull;
+
+import com.fasterxml.jackson.databind.DeserializationFeature;
+import com.fasterxml.jackson.databind.ObjectMapper;
+import com.fasterxml.jackson.databind.PropertyNamingStrategies;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+
+/** One response of the feed. The constructors refuse an incomplete one, so that it is never applied in part. */
+record Page(String cursor, List<Revocation> revocations, Map<String, Issuer> issuers, Long minExp, Long freshMs) {
+    static final int MAX_BYTES = 16 << 20;
+    static final ObjectMapper JSON = new ObjectMapper()
+            .setPropertyNamingStrategy(PropertyNamingStrategies.SNAKE_CASE)
+            .disable(DeserializationFeature.FAIL_ON_UNKNOWN_PROPERTIES)
+            .enable(DeserializationFeature.FAIL_ON_TRAILING_TOKENS);
+
+    Page {
+        requireNonNull(cursor, "cursor");
+        revocations = List.copyOf(revocations);
+        issuers = issuers == null ? null : Map.copyOf(issuers);
+    }
+
+    record Issuer(String tenant, Set<String> keys) {
+        Issuer {
+            requireNonNull(tenant, "tenant");
+            keys = Set.copyOf(keys);
+        }
+    }
+
+    /** Times are Unix seconds, and 0 if absent. */
+    record Revocation(
+            Long seq, String tenant, String kind, String target, long issuedBefore, long issuedAfter, long decidedAfter, long expiresAt) {
+        Revocation {
+            requireNonNull(seq, "seq");
+            requireNonNull(tenant, "tenant");
+            requireNonNull(kind, "kind");
+            requireNonNull(target, "target");
+        }
+
+        boolean covers(long event, long issuedAt) {
+            boolean followsToken = seq > event || kind.equals("key"); // the thief of a key can write any event number
+            boolean isOldEnough = issuedBefore == 0 || issuedAt <= issuedBefore;
+            boolean isNewEnough = issuedAfter == 0 || issuedAt > issuedAfter || event > decidedAfter;
+            return followsToken && isOldEnough && isNewEnough;
+        }
+    }
+}

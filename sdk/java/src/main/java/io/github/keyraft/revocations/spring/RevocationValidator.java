@@ -1,0 +1,47 @@
+package io.github.keyraft.revocations.spring;
+
+import io.github.keyraft.revocations.Follower;
+import io.github.keyraft.revocations.Verdict;
+import org.springframework.http.HttpStatus;
+import org.springframework.security.oauth2.core.OAuth2Error;
+import org.springframework.security.oauth2.core.OAuth2ErrorCodes;
+import org.springframework.security.oauth2.core.OAuth2TokenValidator;
+import org.springframework.security.oauth2.core.OAuth2TokenValidatorResult;
+import org.springframework.security.oauth2.jwt.Jwt;
+import org.springframework.web.context.request.RequestContextHolder;
+import org.springframework.web.server.ResponseStatusException;
+
+/** Makes a JWT decoder of Spring Security refuse revoked tokens. It is safe for concurrent use, and never blocks. */
+public final class RevocationValidator implements OAuth2TokenValidator<Jwt> {
+    /** Thrown while the follower is stale. A validation error would become a 401, and make clients discard good tokens. */
+    public static final class StaleException extends ResponseStatusException {
+        StaleException() {
+            super(HttpStatus.SERVICE_UNAVAILABLE, Verdict.STALE.message());
+        }
+    }
+
+    private final Follower follower;
+
+    /** Creates a validator. The caller closes the follower. */
+    public RevocationValidator(Follower follower) {
+        this.follower = follower;
+    }
+
+    @Override
+    public OAuth2TokenValidatorResult validate(Jwt jwt) {
+        // Spring verifies DPoP proofs and client certificates only in servlet requests.
+        if (jwt.hasClaim("cnf") && RequestContextHolder.getRequestAttributes() == null) {
+            return refuse("this service cannot verify a proof of possession; send a bearer token");
+        }
+        Verdict verdict = follower.check(jwt.getHeaders(), jwt.getClaims());
+        return switch (verdict) {
+            case OK -> OAuth2TokenValidatorResult.success();
+            case STALE -> throw new StaleException();
+            default -> refuse(verdict.message());
+        };
+    }
+
+    private static OAuth2TokenValidatorResult refuse(String description) {
+        return OAuth2TokenValidatorResult.failure(new OAuth2Error(OAuth2ErrorCodes.INVALID_TOKEN, description, null));
+    }
+}

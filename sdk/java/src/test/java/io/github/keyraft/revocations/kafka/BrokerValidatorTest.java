@@ -1,0 +1,90 @@
+package io.github.keyraft.revocations.kafka;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import com.nimbusds.jose.JWSAlgorithm;
+import com.nimbusds.jose.jwk.Curve;
+import com.nimbusds.jose.jwk.JWK;
+import com.nimbusds.jose.jwk.JWKSet;
+import com.nimbusds.jose.jwk.gen.ECKeyGenerator;
+import io.github.keyraft.revocations.ScriptedNode;
+import io.github.keyraft.revocations.Tokens;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Map;
+import javax.security.auth.login.AppConfigurationEntry;
+import javax.security.auth.login.AppConfigurationEntry.LoginModuleControlFlag;
+import org.apache.kafka.common.config.ConfigDef;
+import org.apache.kafka.common.security.oauthbearer.JwtValidator;
+import org.apache.kafka.common.security.oauthbearer.JwtValidatorException;
+import org.junit.jupiter.api.AutoClose;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+
+class BrokerValidatorTest {
+    @AutoClose final ScriptedNode node = new ScriptedNode();
+    JWK key;
+    Map<String, Object> configs;
+
+    static JWK generateKey() throws Exception {
+        return new ECKeyGenerator(Curve.P_256).keyID("k1").algorithm(JWSAlgorithm.ES256).generate();
+    }
+
+    static Map<String, Object> buildConfigs(ScriptedNode node, JWK key, Path folder) throws Exception {
+        String keys = "file:" + Files.writeString(folder.resolve("keys.json"), new JWKSet(key).toString());
+        System.setProperty("org.apache.kafka.sasl.oauthbearer.allowed.urls", keys);
+        var configs = new ConfigDef().withClientSaslSupport()
+                .parse(Map.of("sasl.oauthbearer.jwks.endpoint.url", keys, "sasl.oauthbearer.expected.audience", "orders"));
+        configs.putAll(Map.of("keyraft.nodes", node.url(), "keyraft.credential.file", node.credentialFile.toString()));
+        return configs;
+    }
+
+    static <V extends JwtValidator> V configure(V validator, Map<String, ?> configs) {
+        validator.configure(configs, "OAUTHBEARER", List.of(new AppConfigurationEntry("login", LoginModuleControlFlag.REQUIRED, Map.of())));
+        return validator;
+    }
+
+    @BeforeEach
+    void setUp(@TempDir Path folder) throws Exception {
+        key = generateKey();
+        configs = buildConfigs(node, key, folder);
+    }
+
+    @Test
+    void refusesRevokedForgedAndBoundTokens() throws Exception {
+        try (var validator = configure(new BrokerValidator(), configs)) {
+            var claims = Tokens.claims("kept");
+            assertEquals("ann", validator.validate(Tokens.sign(key, claims)).principalName());
+            assertThrows(JwtValidatorException.class, () -> validator.validate(Tokens.sign(key, Tokens.claims("gone"))));
+            assertThrows(JwtValidatorException.class, () -> validator.validate(Tokens.sign(generateKey(), claims)));
+            claims.put("cnf", Map.of("jkt", "thumbprint"));
+            assertThrows(JwtValidatorException.class, () -> validator.validate(Tokens.sign(key, claims)));
+        }
+    }
+
+    @Test
+    void theLastValidatorSignsOffForAll() throws Exception {
+        var first = configure(new BrokerValidator(), configs);
+        var second = configure(new BrokerValidator(), configs);
+        first.close();
+        first.close();
+        assertEquals(List.of(), node.signOffs);
+        second.close();
+        assertEquals(1, node.signOffs.size());
+    }
+
+    @ParameterizedTest
+    @CsvSource({"0,,unbounded", "5000,,5000", "5000,9000,9000", "5000,0,unbounded", "-1,,unbounded", "9223372036854775807,,unbounded"})
+    void declaresTheSessionLimitThatKafkaApplies(long ofListener, Long ofMechanism, String linger) throws Exception {
+        configs.put("connections.max.reauth.ms", ofListener);
+        configs.put("oauthbearer.connections.max.reauth.ms", ofMechanism);
+        configure(new BrokerValidator(), configs).close();
+        assertTrue(node.signOffs.get(0).endsWith("&linger_ms=" + linger), node.signOffs.get(0));
+    }
+}

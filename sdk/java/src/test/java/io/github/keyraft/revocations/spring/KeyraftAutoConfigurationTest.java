@@ -1,0 +1,84 @@
+package io.github.keyraft.revocations.spring;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.github.keyraft.revocations.ScriptedNode;
+import io.github.keyraft.revocations.Tokens;
+import java.util.HashMap;
+import java.util.Map;
+import org.junit.jupiter.api.AutoClose;
+import org.junit.jupiter.api.Test;
+import org.springframework.beans.factory.BeanCreationException;
+import org.springframework.context.annotation.AnnotationConfigApplicationContext;
+import org.springframework.context.annotation.Bean;
+import org.springframework.core.env.MapPropertySource;
+import org.springframework.security.oauth2.jwt.Jwt;
+import org.springframework.security.oauth2.jwt.JwtDecoder;
+import org.springframework.security.oauth2.jwt.JwtTypeValidator;
+import org.springframework.security.oauth2.jwt.JwtValidators;
+import org.springframework.security.oauth2.jwt.NimbusJwtDecoder;
+
+class KeyraftAutoConfigurationTest {
+    @AutoClose final ScriptedNode node = new ScriptedNode();
+    final Map<String, Object> properties = new HashMap<>(
+            Map.of("keyraft.nodes[0]", node.url(), "keyraft.credential-file", node.credentialFile.toString()));
+
+    static class ForgetfulDecoder {
+        @Bean
+        JwtDecoder decoder() {
+            return NimbusJwtDecoder.withJwkSetUri(Tokens.ISSUER).build();
+        }
+    }
+
+    static class CheckingDecoder {
+        @Bean
+        JwtDecoder decoder(RevocationValidator revocations, JwtTypeValidator type) {
+            var decoder = NimbusJwtDecoder.withJwkSetUri(Tokens.ISSUER).build();
+            decoder.setJwtValidator(JwtValidators.createDefaultWithValidators(revocations, type));
+            return decoder;
+        }
+    }
+
+    AnnotationConfigApplicationContext start(Class<?> application) {
+        var context = new AnnotationConfigApplicationContext();
+        context.getEnvironment().getPropertySources().addFirst(new MapPropertySource("test", properties));
+        context.register(application, KeyraftAutoConfiguration.class);
+        context.refresh();
+        return context;
+    }
+
+    @Test
+    void doesNotStartWithADecoderThatIgnoresRevocations() {
+        var error = assertThrows(IllegalStateException.class, () -> start(ForgetfulDecoder.class));
+        assertTrue(error.getMessage().contains("RevocationValidator"), error.getMessage());
+        assertEquals(1, node.signOffs.size());
+    }
+
+    @Test
+    void doesNotStartWithoutSettings() {
+        properties.clear();
+        var error = assertThrows(BeanCreationException.class, () -> start(CheckingDecoder.class));
+        assertEquals("keyraft: set nodes to the URLs of Keyraft's nodes", error.getRootCause().getMessage());
+    }
+
+    @Test
+    void declaresItsProperties() {
+        properties.putAll(Map.of("keyraft.bound", "1m", "keyraft.linger", "1h"));
+        start(CheckingDecoder.class).close();
+        assertTrue(node.signOffs.get(0).endsWith("&bound_ms=60000&linger_ms=3600000"), node.signOffs.get(0));
+    }
+
+    @Test
+    void refusesABoundTokenOutsideAServletRequest() {
+        try (var context = start(CheckingDecoder.class)) {
+            var validator = context.getBean(RevocationValidator.class);
+            var claims = Tokens.claims("kept");
+            assertFalse(validator.validate(new Jwt("token", null, null, Tokens.HEADER, claims)).hasErrors());
+            claims.put("cnf", Map.of("jkt", "thumbprint"));
+            assertTrue(validator.validate(new Jwt("token", null, null, Tokens.HEADER, claims)).hasErrors());
+        }
+    }
+}
