@@ -142,6 +142,7 @@ var allowedImports = map[string][]string{
 	"test/testutil/testfactor":   {},
 	"test/testutil/testpeer":     {"test/testutil/testwait", "test/testutil/testsuite"},
 	"test/testutil/testsuite":    {},
+	"test/testutil/testjava":     {"test/testutil/testsuite"},
 	"test/testutil/testkey":      {"internal/crypto/seal"},
 	"test/testutil/testokta":     {"keymanagers/contract", "internal/crypto/seal"},
 	"test/e2e":                   {"*"},

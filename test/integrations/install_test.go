@@ -1,14 +1,9 @@
 package integrations
 
 import (
-	"crypto/sha256"
-	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
-
-	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
@@ -59,24 +54,9 @@ func (g *guide) installConda(name, version string) string {
 	return dir
 }
 
-// installOnce runs an installation script in an empty cache folder, unless the same script has succeeded
-// before. It returns the folder. The script must pin its versions. tool is the package manager that it needs.
+// installOnce is testsuite.InstallOnce for a script that needs the package manager tool.
 func (g *guide) installOnce(tool, script string) string {
 	g.t.Helper()
-	cache, err := os.UserCacheDir()
-	require.NoError(g.t, err)
-	dir := filepath.Join(cache, "keyraft", "neighbours", fmt.Sprintf("%.8x", sha256.Sum256([]byte(script))))
-	done := filepath.Join(dir, ".installed")
-	if _, err := os.Stat(done); err == nil {
-		return dir
-	}
 	g.requireProgram(tool)
-	require.NoError(g.t, os.RemoveAll(dir))
-	require.NoError(g.t, os.MkdirAll(dir, 0o755))
-	cmd := exec.CommandContext(g.t.Context(), "bash", "-eo", "pipefail", "-c", script)
-	cmd.Dir = dir
-	out, err := cmd.CombinedOutput()
-	require.NoError(g.t, err, "%s: %s", script, out)
-	require.NoError(g.t, os.WriteFile(done, nil, 0o644))
-	return dir
+	return testsuite.InstallOnce(g.t, script)
 }

@@ -1,13 +1,10 @@
 package integrations
 
 import (
-	"crypto/sha256"
 	"fmt"
 	"io"
-	"io/fs"
 	"net/http"
 	"net/http/cookiejar"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -17,17 +14,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
+	"github.com/keyraft/keyraft/test/testutil/testjava"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
-const (
-	// copyJars is the Maven goal that puts a project's libraries into the folder lib.
-	copyJars = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies -DoutputDirectory=lib"
-	// quickJVM makes a JVM that lives for a minute need less CPU.
-	quickJVM = "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC"
-
-	alicePhrase = "a long phrase of mine"
-)
+const alicePhrase = "a long phrase of mine"
 
 // buildMaven runs Maven goals on a copy of testdata/PROJECT and returns the copy's folder. The project's
 // pom.xml takes the program's version from the property program.version.
@@ -35,20 +27,22 @@ func (g *guide) buildMaven(project, version, goals string) string {
 	g.t.Helper()
 	g.requireProgram("javac")
 	g.setVersion(version)
-	g.setenv("JAVA_TOOL_OPTIONS", quickJVM)
+	g.setenv("JAVA_TOOL_OPTIONS", testjava.QuickJVM)
 	source, err := filepath.Abs(filepath.Join("testdata", project))
 	require.NoError(g.t, err)
 	g.t.Setenv("PROJECT", source)
-	sum := sha256.New() // a changed source file needs a new build
-	require.NoError(g.t, filepath.WalkDir(source, func(path string, entry fs.DirEntry, err error) error {
-		if err != nil || entry.IsDir() {
-			return err
-		}
-		text, err := os.ReadFile(path)
-		sum.Write(text)
-		return err
-	}))
-	return g.installOnce("mvn", fmt.Sprintf(`cp -r "$PROJECT"/. . && MAVEN_OPTS=%q mvn -q -B -Dprogram.version=%s %s # %x`, quickJVM, version, goals, sum.Sum(nil)))
+	script := fmt.Sprintf(`cp -r "$PROJECT"/. . && MAVEN_OPTS=%q mvn -q -B -Dprogram.version=%s %s`, testjava.QuickJVM, version, goals)
+	return g.installOnce("mvn", script+" # "+testjava.HashSources(g.t, source)) // a changed source file needs a new build
+}
+
+// installJava is testjava.Install for a page about the given version of Spring Boot or Kafka.
+func (g *guide) installJava(version string) string {
+	g.t.Helper()
+	g.requireProgram("mvn")
+	g.requireProgram("javac")
+	g.setVersion(version)
+	g.setenv("JAVA_TOOL_OPTIONS", testjava.QuickJVM)
+	return testjava.Install(g.t)
 }
 
 // createAlice creates the user alice. flags are further options of "keyraft user create".
@@ -102,14 +96,14 @@ func (g *guide) issueByPage() string {
 func TestGuideSpring(t *testing.T) {
 	testsuite.Join(t, "guides")
 	g := openGuide(t, "spring", 8080, 8081)
-	project := g.buildMaven("spring", "4.2.0", copyJars)
+	project := g.installJava(testjava.SpringVersion) + "/spring"
 	g.startKeyraft()
 	g.run("Set up Keyraft")
 	g.createAlice("")
 	// Each application gets only the starter that the page names.
 	g.runScript(`mkdir api/lib web/lib plain
-		ln -s ` + project + `/lib/* api/lib; rm api/lib/*oauth2-client*
-		ln -s ` + project + `/lib/* web/lib; rm web/lib/*oauth2-resource-server*
+		ln -s ` + project + `/lib/* api/lib; rm api/lib/{*oauth2-client*,keyraft-*}
+		ln -s ` + project + `/lib/* web/lib; rm web/lib/{*oauth2-resource-server*,keyraft-*}
 		javac -proc:none -cp "` + project + `/lib/*" -d classes ` + project + `/*.java AccessTokenType.java
 		grep issuer-uri api/application.properties >plain/application.properties; ln -s ../api/lib plain/lib`)
 	startAPI := func(folder, flags string) (stop func()) {
@@ -149,7 +143,7 @@ func TestGuideSpring(t *testing.T) {
 	})
 	stop()
 
-	startAPI("api", "")
+	stop = startAPI("api", "")
 	g.check("ID token refused", func(t *testing.T) {
 		g.run("Get a token")
 		out := g.run("Call the API")
@@ -157,7 +151,22 @@ func TestGuideSpring(t *testing.T) {
 		assert.True(t, accepts(t, userToken))
 		assert.False(t, accepts(t, idToken))
 	})
-	g.checkTokens(tokenChecks{clientID: "shop", issue: g.issueByPage, accepts: accepts, ignoresRevocation: true})
+	stop()
+
+	g.run("Refuse revoked tokens")
+	g.runScript("ln -s " + project + "/lib/keyraft-* api/lib")
+	startAPI("api", "")
+	g.check("both types accepted with the library", func(t *testing.T) {
+		testwait.Until(t, "at+jwt is accepted", func() bool { return accepts(t, standard) })
+		assert.True(t, accepts(t, userToken))
+	})
+	g.checkTokens(tokenChecks{clientID: "shop", issue: g.issueByPage, accepts: accepts})
+	g.check("503 without fresh revocations", func(t *testing.T) {
+		g.runScript("keyraft gateway delete orders --yes")
+		testwait.Within(t, patience, "the API answers 503", func() bool {
+			return send(t, "GET", "http://"+g.addr(8080)+"/orders", standard).status == http.StatusServiceUnavailable
+		})
+	})
 }
 
 func TestGuideQuarkus(t *testing.T) {
@@ -205,7 +214,7 @@ func TestGuideQuarkus(t *testing.T) {
 func TestGuideNimbus(t *testing.T) {
 	testsuite.Join(t, "guides")
 	g := openGuide(t, "nimbus")
-	project := g.buildMaven("nimbus", "11.39", copyJars)
+	project := g.buildMaven("nimbus", "11.39", testjava.CopyJars)
 	g.startKeyraft()
 	g.run("Set up Keyraft")
 	g.runScript(`ln -s ` + project + `/lib lib; javac -proc:none -cp "lib/*" -d . ` + project + `/Checks.java`)

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/loadtest/peers"
+	"github.com/keyraft/keyraft/test/testutil/testjava"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
@@ -38,7 +39,7 @@ func (g *guide) startKeycloak() string {
 		}
 	})
 	g.addToPath(filepath.Join(folders.Cache, "keycloak", "keycloak-"+peer.Version, "bin"))
-	g.setenv("KC_OPTS", quickJVM+" -Duser.home="+g.dir) // kcadm.sh keeps its login in the home folder
+	g.setenv("KC_OPTS", testjava.QuickJVM+" -Duser.home="+g.dir) // kcadm.sh keeps its login in the home folder
 	g.runScript("kcadm.sh config credentials --realm master --user admin --password admin --server " + keycloak.URL + `
 		kcadm.sh create realms -s realm=corp -s enabled=true`)
 	return keycloak.URL

@@ -12,5 +12,6 @@
     <dependency><groupId>org.springframework.boot</groupId><artifactId>spring-boot-starter-webmvc</artifactId></dependency>
     <dependency><groupId>org.springframework.boot</groupId><artifactId>spring-boot-starter-security-oauth2-resource-server</artifactId></dependency>
     <dependency><groupId>org.springframework.boot</groupId><artifactId>spring-boot-starter-security-oauth2-client</artifactId></dependency>
+    <dependency><groupId>io.github.keyraft</groupId><artifactId>keyraft-revocations</artifactId><version>0.1.0</version></dependency>
   </dependencies>
 </project>
