@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"os"
 	"slices"
@@ -86,6 +87,9 @@ func RunGateway(ctx context.Context, cfg config.Gateway, process Process) error 
 	if process.OnStart != nil {
 		go process.OnStart(run)
 	}
+	if proxy != nil {
+		go warnOfUnknownUpstreams(run, g, slices.Sorted(maps.Keys(proxy.Upstreams)), log)
+	}
 	synced := make(chan error, 1) // receives when the SDK has saved its cache and ended
 	go func() {
 		err := g.Run(run)
@@ -120,6 +124,32 @@ func RunGateway(ctx context.Context, cfg config.Gateway, process Process) error 
 		return err
 	}
 	return errors.Join(err, shutdownErr)
+}
+
+// warnOfUnknownUpstreams logs each time that an upstream turns out to have no API, until ctx ends.
+func warnOfUnknownUpstreams(ctx context.Context, g *gateway.Gateway, names []string, log *slog.Logger) {
+	isReported := map[string]bool{}
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(250 * time.Millisecond):
+		}
+		if !g.IsFresh() {
+			continue
+		}
+		for _, name := range names {
+			isUnknown := !g.HasAPI(name)
+			switch {
+			case !isUnknown || isReported[name]:
+			case name == "":
+				log.Warn("an upstream without a name needs a tenant with exactly one MCP server; create it, or write --upstream NAME=URL")
+			default:
+				log.Warn("an upstream names an API that does not exist, and gets no requests; create the API, or correct --upstream", "api", name)
+			}
+			isReported[name] = isUnknown
+		}
+	}
 }
 
 func newProxyConfig(cfg config.Gateway, g *gateway.Gateway, log *slog.Logger) (*forwardauth.ProxyConfig, error) {

@@ -52,3 +52,14 @@ func (g *Gateway) FindRoute(upstreams map[string]*url.URL, host, path string) (R
 	refusal.Message = "the gateway has no API for this host and path, or several; APIs with the same path need different hosts and upstreams"
 	return Route{}, refusal
 }
+
+// HasAPI reports whether the gateway knows an API of this name in its tenant. As in FindRoute, "" stands for the
+// tenant's only MCP server. It is safe for concurrent use.
+func (g *Gateway) HasAPI(name string) bool {
+	keys := g.view.Load().keys
+	tenant, _ := g.resolveTenant(keys, "")
+	if name == "" {
+		return len(keys.table.MCPServers(tenant)) == 1
+	}
+	return keys.table.API(tenant, name) != nil
+}
