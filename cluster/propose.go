@@ -55,7 +55,7 @@ func (w *writer) propose(ctx context.Context, c command.Command) (command.Result
 		}
 	}
 	level := view.Counters().Level
-	if err := checkCommandLevel(c, level); err != nil {
+	if err := CheckCommandLevel(c, level); err != nil {
 		return command.Result{}, err
 	}
 	envelope, err := command.EncodeProposal(c, idem, ok, level)
@@ -76,9 +76,9 @@ func (w *writer) propose(ctx context.Context, c command.Command) (command.Result
 	return results[0], nil
 }
 
-// checkCommandLevel refuses a command with a kind or a field that a member may not know yet. An older
+// CheckCommandLevel refuses a command with a kind or a field that a member may not know yet. An older
 // follower would halt on it, and an older leader would break the stream of all writes.
-func checkCommandLevel(c command.Command, level uint64) error {
+func CheckCommandLevel(c command.Command, level uint64) error {
 	if first, ok := c.(*command.Bootstrap); ok && level == 0 { // it sets the level, and there is no other member yet
 		level = uint64(first.GetFeatureLevel())
 	}

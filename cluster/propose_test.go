@@ -45,8 +45,8 @@ func TestCommandsOfLevel3Wait(t *testing.T) {
 		&command.PutUser{User: &state.User{LinkVersion: 1}},
 		&command.PutTenant{Tenant: &state.Tenant{Settings: &state.TenantSettings{DisableForgotPassword: true}}},
 	} {
-		require.Error(t, checkCommandLevel(c, 2), "%T %v does not need exactly level 3", c, c)
-		assert.NoError(t, checkCommandLevel(c, 3), "%T %v does not need exactly level 3", c, c)
+		require.Error(t, CheckCommandLevel(c, 2), "%T %v does not need exactly level 3", c, c)
+		assert.NoError(t, CheckCommandLevel(c, 3), "%T %v does not need exactly level 3", c, c)
 	}
-	require.NoError(t, checkCommandLevel(&command.PutUser{User: &state.User{Email: "a@example.com", EmailVerified: true}}, 2))
+	require.NoError(t, CheckCommandLevel(&command.PutUser{User: &state.User{Email: "a@example.com", EmailVerified: true}}, 2))
 }

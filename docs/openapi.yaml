@@ -4047,6 +4047,55 @@ paths:
         '422': {$ref: '#/components/responses/P422'}
         '500': {$ref: '#/components/responses/P500'}
         '503': {$ref: '#/components/responses/P503'}
+  /admin/v1/dry-runs:
+    post:
+      operationId: createDryRun
+      tags: [Configuration files]
+      summary: Start a dry run
+      description: |-
+        The node makes a private copy of the state. Your requests to this node with `?dry_run_id=ID` read and change
+        that copy, and pass the same checks as real ones. This works for users, for new application keys, and for all
+        that `keyraft apply` manages; other calls refuse the parameter. A dry run ends after two minutes without a
+        request, or after an hour. Its requests then get 410 `dry_run_unknown`. When the node has no more memory for
+        dry runs, they get 429 `dry_run_too_large`.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      responses:
+        '201':
+          description: The dry run has started
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          content:
+            application/json:
+              schema: {type: object, required: [id], properties: {id: {type: string}}}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
+  /admin/v1/dry-runs/{id}:
+    delete:
+      operationId: deleteDryRun
+      tags: [Configuration files]
+      summary: End a dry run and discard its changes
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - {$ref: '#/components/parameters/Id'}
+      responses:
+        '204':
+          description: The dry run has ended
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
   /admin/v1/rules/preview:
     post:
       operationId: previewRule
@@ -4054,7 +4103,7 @@ paths:
       summary: Validate an API or a deletion without applying it
       description: |-
         Send either `api` or `delete`. An invalid API gets the same 400 as when it is saved, but its scopes and roles
-        need not exist yet. `keyraft apply` uses this to check a plan.
+        need not exist yet.
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
       requestBody:

@@ -55,6 +55,7 @@ type Config struct {
 	log      *slog.Logger
 	logLevel *logLevel
 	heldLog  *heldLog    // nil unless the log waits for the welcome lines
+	forkOf   *Services   // in a dry run, the real services
 	signers  signers.Set // started by New
 	// admitPasswordCheck refuses logins while the disk is full. It is nil without a real node.
 	admitPasswordCheck func() error

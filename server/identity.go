@@ -17,7 +17,9 @@ import (
 
 // buildUsers creates the user store and the services that check credentials against it.
 func (s *Services) buildUsers() (err error) {
-	if s.Passwords, err = seal.NewPasswords(max(1, runtime.GOMAXPROCS(0)/2), 256, s.cfg.PasswordCost); err != nil {
+	if s.cfg.forkOf != nil { // one pool limits the memory of all hashes
+		s.Passwords = s.cfg.forkOf.Passwords
+	} else if s.Passwords, err = seal.NewPasswords(max(1, runtime.GOMAXPROCS(0)/2), 256, s.cfg.PasswordCost); err != nil {
 		return err
 	}
 	s.logouts, err = logout.New(logout.Config{

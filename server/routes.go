@@ -50,7 +50,8 @@ func (s *Server) buildHTTP() error {
 	}
 	oauthRoutes, err1 := oauthapi.Routes(svc.OAuthDeps())
 	pageRoutes, err2 := pages.Routes(svc.pageDeps())
-	adminRoutes, err3 := adminapi.Routes(svc.AdminDeps(s.clusterOperations(), s.nodeOrigins))
+	adminDeps := svc.AdminDeps(s.clusterOperations(), s.nodeOrigins)
+	adminRoutes, err3 := adminapi.Routes(adminDeps)
 	devRoutes, err4 := devapi.Routes(svc.developerDeps())
 	gatewayDeps := svc.gatewayDeps()
 	gatewayDeps.StateAge = s.node.StateAge
@@ -61,6 +62,8 @@ func (s *Server) buildHTTP() error {
 	s.routes = slices.Concat(oauthRoutes, web.Routes(), pageRoutes, adminRoutes, devRoutes, gatewayRoutes,
 		opsapi.Routes(s.opsDeps(), s.cfg.Dev))
 	s.routes = append(s.routes, opsapi.PeerRoutes(s.newPeerAnswerer())...)
+	s.dryRuns = adminDeps.DryRuns
+	s.dryRuns.Divert(s.routes)
 	connections := s.cfg.Limits.Concurrency
 	if s.cfg.Hooks.Listen == nil { // simulated connections need no files
 		connections = listen.FitConnections(connections) // the node exits if its store cannot open a file
@@ -114,7 +117,12 @@ func (s *Services) OAuthDeps() oauthapi.Deps {
 // AdminDeps returns the dependencies of the admin API. The caller supplies the cluster
 // operations and a function that lists the web origins of all nodes.
 func (s *Services) AdminDeps(operations adminapi.Cluster, origins func(*state.View) []string) adminapi.Deps {
+	fork := func(ctx context.Context, admit func() error) (*adminapi.Fork, error) {
+		return s.fork(ctx, operations, origins, admit)
+	}
 	return adminapi.Deps{
+		DryRuns: &adminapi.DryRuns{Fork: fork, View: s.View, Callers: s.newCallerFinder()},
+
 		View: s.View, Propose: s.Propose, Now: s.cfg.Now, WriteTimeout: s.cfg.WriteTimeout, Cluster: operations,
 		Origins: origins, Backups: &s.Backups, Pipeline: s.Pipeline,
 		Clients: s.Clients, Revoker: s.Revoker, Introspector: s.Introspector, Signing: s.SigningKeys,

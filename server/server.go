@@ -28,6 +28,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/httpapi/adminapi"
 	"github.com/keyraft/keyraft/httpapi/opsapi"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/crypto/signers"
@@ -79,6 +80,7 @@ type Server struct {
 	services  *Services
 	assembled chan struct{} // closed when services is set
 	routes    []httpapi.Route
+	dryRuns   *adminapi.DryRuns
 	http      *httpapi.Server
 	rows      *tableRows
 	backups   *backup.Schedule // nil without backup.to
@@ -401,6 +403,7 @@ func (s *Server) Run(ctx context.Context) error {
 	background.Go(func() { s.services.logouts.Run(opsCtx) })
 	background.Go(func() { s.services.Mail.Run(opsCtx) })
 	background.Go(func() { s.services.apps.Run(opsCtx) })
+	background.Go(func() { s.dryRuns.Run(opsCtx) })
 	background.Go(func() { s.services.Traffic.Run(opsCtx) })
 	background.Go(func() { s.services.Events.Run(opsCtx) })
 	background.Go(func() { s.services.Pipeline.SendConfirmations(opsCtx) })

@@ -13,7 +13,8 @@ import (
 type Batch struct {
 	db     *DB
 	pebble *pebble.Batch
-	err    error // the first error, or errBatchDone
+	forked *forkRows // set instead of pebble in a fork
+	err    error     // the first error, or errBatchDone
 
 	indexed bool // the index is built on the first read
 	cached  cacheChanges
@@ -27,6 +28,9 @@ var (
 
 // NewBatch returns an empty batch.
 func (d *DB) NewBatch() *Batch {
+	if d.fork != nil {
+		return &Batch{db: d, forked: d.fork.rows.Load().Clone()}
+	}
 	if err := d.beginCall(); err != nil {
 		return &Batch{db: d, err: err}
 	}
@@ -57,6 +61,9 @@ func (b *Batch) ensureIndexed() error {
 
 // Get returns a copy of the value of key, or ErrNotFound. It sees the batch's uncommitted changes.
 func (b *Batch) Get(key []byte) ([]byte, error) {
+	if b.forked != nil {
+		return b.db.fork.get(b.forked, key)
+	}
 	if err := b.beginCall(); err != nil {
 		return nil, err
 	}
@@ -76,6 +83,9 @@ func (b *Batch) Get(key []byte) ([]byte, error) {
 // Scan calls fn for each row with lower <= key < upper, in key order. It sees the batch's earlier writes, but
 // not writes made by fn.
 func (b *Batch) Scan(lower, upper []byte, fn func(key, value []byte) error) error {
+	if b.forked != nil {
+		return b.db.fork.scan(b.forked.Clone(), lower, upper, fn)
+	}
 	if err := b.beginCall(); err != nil {
 		return err
 	}
@@ -88,6 +98,10 @@ func (b *Batch) Scan(lower, upper []byte, fn func(key, value []byte) error) erro
 
 // Set adds a write of key and value to the batch. Any error is reported later, by Commit.
 func (b *Batch) Set(key, value []byte) {
+	if b.forked != nil {
+		b.db.fork.put(b.forked, key, value, false)
+		return
+	}
 	if len(key) == 0 && b.err == nil {
 		b.err = errEmptyKey
 	}
@@ -101,6 +115,10 @@ func (b *Batch) Set(key, value []byte) {
 
 // Delete removes a row if it exists.
 func (b *Batch) Delete(key []byte) {
+	if b.forked != nil {
+		b.db.fork.put(b.forked, key, nil, true)
+		return
+	}
 	if b.err == nil && len(key) > 0 {
 		b.err = b.pebble.Delete(key, nil)
 	}
@@ -116,6 +134,11 @@ func (b *Batch) DeleteRange(lower, upper []byte) {
 	case b.err != nil:
 	case len(upper) == 0:
 		b.err = errNoUpper
+	case b.forked != nil:
+		b.err = b.Scan(lower, upper, func(key, _ []byte) error {
+			b.Delete(key)
+			return nil
+		})
 	case bytes.Compare(lower, upper) < 0:
 		b.err = b.pebble.DeleteRange(lower, upper, nil)
 		b.cached.wipes = b.cached.wipes || b.db.cache.overlaps(lower, upper)
@@ -133,6 +156,10 @@ func (b *Batch) Commit() error {
 	}
 	defer b.db.guard.endCall()
 	b.err = errBatchDone
+	if b.forked != nil {
+		b.db.fork.rows.Store(b.forked.Clone())
+		return nil
+	}
 	return b.db.checkResult("commit", b.db.cache.commit(&b.cached, func() error { return commitBatch(b.pebble) }))
 }
 
@@ -162,6 +189,9 @@ type Snapshot struct {
 
 // Snapshot returns a snapshot of the current state. The caller must close it.
 func (d *DB) Snapshot() (*Snapshot, error) {
+	if d.fork != nil {
+		return nil, errForked
+	}
 	if err := d.beginCall(); err != nil {
 		return nil, err
 	}

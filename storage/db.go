@@ -84,6 +84,7 @@ type DB struct {
 	guard    *guard
 	cache    *rowCache
 	release  func()
+	fork     *fork // set instead of pebble; see Snapshot.Fork
 
 	readerOptions sstable.ReaderOptions // for Scrub
 	blockCache    *pebble.Cache         // for ScanOnce
@@ -184,6 +185,9 @@ func (d *DB) checkResult(what string, err error) error {
 
 // Get returns a copy of the value of key. Errors: ErrNotFound, ErrClosed, ErrBroken.
 func (d *DB) Get(key []byte) ([]byte, error) {
+	if d.fork != nil {
+		return d.fork.get(d.fork.rows.Load(), key)
+	}
 	if err := d.beginCall(); err != nil {
 		return nil, err
 	}
@@ -241,6 +245,9 @@ func readRow(r pebble.Reader, key []byte, into *[]byte) (found bool, err error) 
 // bound means unbounded. It returns the first error from fn, or nil for ErrStop. fn may read from the store
 // but must not close it. A concurrent Close ends the scan with ErrClosed.
 func (d *DB) Scan(lower, upper []byte, fn func(key, value []byte) error) error {
+	if d.fork != nil {
+		return d.fork.scan(d.fork.rows.Load(), lower, upper, fn)
+	}
 	if err := d.beginCall(); err != nil {
 		return err
 	}
@@ -251,6 +258,9 @@ func (d *DB) Scan(lower, upper []byte, fn func(key, value []byte) error) error {
 // ScanPrefix is Scan for the rows whose keys begin with prefix. In a cached table, it remembers a prefix that
 // has no rows.
 func (d *DB) ScanPrefix(prefix []byte, fn func(key, value []byte) error) error {
+	if d.fork != nil {
+		return d.Scan(prefix, PrefixEnd(prefix), fn)
+	}
 	if err := d.beginCall(); err != nil {
 		return err
 	}

@@ -92,6 +92,7 @@ type Deps struct {
 
 	// Backups tracks this node's backups and restores, which Cluster.Metrics reports.
 	Backups *Backups
+	DryRuns *DryRuns
 	// Origins returns the origins of the members' API addresses and of the issuer. Pages from these origins
 	// may watch the cluster through this node when their own node is down.
 	Origins func(v *state.View) []string
@@ -161,8 +162,8 @@ func (d *Deps) check() error {
 		return errors.New("adminapi: Deps needs OutboundURL, IssuerAccess, KeyManagers, Applications, Directories, Outside, Realms and NTLM")
 	case d.Mail == nil || d.Traffic == nil:
 		return errors.New("adminapi: Deps needs Mail and Traffic")
-	case d.Backups == nil || d.Origins == nil:
-		return errors.New("adminapi: Deps needs Backups and Origins")
+	case d.Backups == nil || d.DryRuns == nil || d.Origins == nil:
+		return errors.New("adminapi: Deps needs Backups, DryRuns and Origins")
 	case d.Gateways.Instances == nil || d.Gateways.Receipt == nil:
 		return errors.New("adminapi: Deps.Gateways needs Instances and Receipt")
 	case d.WriteTimeout < 0:
@@ -209,7 +210,7 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 		a.registrationEndpoints(), a.issuerEndpoints(), a.keyManagerEndpoints(), a.auditEndpoints(), a.apiEndpoints(),
 		a.pendingChangeEndpoints(), a.realmEndpoints(), a.providerEndpoints(), a.applicationEndpoints(), a.samlKeyEndpoints(),
 		a.crossAppEndpoints(),
-		a.ownershipEndpoints(),
+		a.ownershipEndpoints(), a.dryRunEndpoints(),
 		a.expiringEndpoints(),
 		a.mailEndpoints(),
 		a.clusterEndpoints(), a.clusterKeyEndpoints(), a.snapshotEndpoints(),

@@ -96,8 +96,11 @@ func (a *api) commitImport(x *apiImport) error {
 	if len(x.put.GetNewScopes()) > 0 && errors.Is(authz.CheckEffectsIn(x.ctx, x.tenant, authz.Roles), oauth.InsufficientScope) {
 		return oauth.InsufficientScope.Withf("the document has new scopes, such as %s; ask an administrator to import it or to create them", x.put.GetNewScopes()[0].GetName())
 	}
-	if x.in.DryRun || x.report.Result == "unchanged" {
+	if x.report.Result == "unchanged" {
 		return nil
+	}
+	if x.in.DryRun {
+		return a.tryCommand(x.request, x.put)
 	}
 	ctx, cancel := context.WithTimeout(x.ctx, a.WriteTimeout)
 	defer cancel()

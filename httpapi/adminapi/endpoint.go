@@ -33,6 +33,7 @@ type endpoint struct {
 	idempotent   bool          // its commands use the request's Idempotency-Key
 	password     bool          // also accepts the token as a Basic auth password
 	apiScope     bool          // the scope oauth.ScopeAPIs is sufficient
+	anyScope     bool          // any of managementScopes is sufficient
 	backupToken  bool          // a backup-only token is sufficient
 	revokes      bool          // see httpapi.Route.Revokes
 	serve        func(r *request) error
@@ -67,6 +68,9 @@ func (a *api) buildRoute(e endpoint) httpapi.Route {
 
 // acceptedScopes returns the scopes that give access to the endpoint. Any one of them is enough.
 func (e *endpoint) acceptedScopes() []string {
+	if e.anyScope {
+		return managementScopes
+	}
 	if e.apiScope {
 		return []string{oauth.ScopeAdmin, oauth.ScopeCluster, oauth.ScopeAPIs}
 	}

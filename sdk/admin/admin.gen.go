@@ -5938,6 +5938,23 @@ func ReplaceCrossAppRule(id string, body CrossAppRuleMembers) Call[CrossAppRule]
 	return Call[CrossAppRule]{req}
 }
 
+// CreateDryRun is POST /admin/v1/dry-runs: Start a dry run.
+func CreateDryRun() Call[struct {
+	ID string `json:"id"`
+}] {
+	req := Request{Method: "POST", Path: "/admin/v1/dry-runs"}
+	return Call[struct {
+		ID string `json:"id"`
+	}]{req}
+}
+
+// DeleteDryRun is DELETE /admin/v1/dry-runs/{id}: End a dry run and discard its changes.
+func DeleteDryRun(id string) Call[struct{}] {
+	segment0 := url.PathEscape(id)
+	req := Request{Method: "DELETE", Path: "/admin/v1/dry-runs/" + segment0}
+	return Call[struct{}]{req}
+}
+
 // ListExpiring is GET /admin/v1/expiring: List what expires soon in the tenant, or has expired in the last week.
 func ListExpiring(params *ListExpiringParams) Call[ExpiringList] {
 	req := Request{Method: "GET", Path: "/admin/v1/expiring"}

@@ -32,6 +32,9 @@ func (h *openAPISuite) checkKeyManagers() {
 	h.checkAdmin("GET", path+"/partner/usage", nil, 200)
 	h.checkAdmin("GET", path+"/none/usage", nil, 404)
 	h.checkAdmin("POST", "claims/preview", map[string]any{"type": "oidc", "claims": map[string]any{"sub": "x"}}, 200)
+	dryRun := "dry-runs/" + h.checkAdmin("POST", "dry-runs", nil, 201).Field("id")
+	h.checkAdmin("DELETE", dryRun, nil, 204)
+	h.checkAdmin("DELETE", dryRun, nil, 404)
 	h.checkAdmin("POST", "rules/preview",
 		map[string]any{"api": map[string]any{"name": "a", "kind": "mcp", "audience": "https://a.example/mcp"}}, 200)
 	h.checkAdmin("POST", "rules/preview", map[string]any{}, 400)

@@ -1,0 +1,277 @@
+package adminapi
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/valyala/fasthttp"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/httpapi/access"
+	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/tenants/audit"
+)
+
+const (
+	dryRunsPath = "/admin/v1/dry-runs"
+	// dryRunParam is no header, because a route or an older node that does not know it must refuse the request.
+	dryRunParam = "dry_run_id"
+
+	dryRunIdleTime = 2 * time.Minute
+	dryRunLifetime = time.Hour
+
+	maxDryRuns         = 48 // on a node; the cluster's operators may exceed it
+	maxDryRunsOfGroup  = 16
+	maxDryRunBytes     = 128 << 20 // written by all dry runs of a node
+	assuredDryRunBytes = 256 << 10 // each may write this much, whatever the others do
+)
+
+// dryRunPaths lists the collections that a dry run can reach, with their items. A handler that acts on the cluster
+// or on the outside world must not be among them.
+var dryRunPaths = []string{
+	"/admin/v1/agents", "/admin/v1/apis", "/admin/v1/clients", "/admin/v1/connectors", "/admin/v1/cross-app-rules", "/admin/v1/groups",
+	"/admin/v1/identity-providers", "/admin/v1/kerberos-realms", "/admin/v1/key-managers", "/admin/v1/ownerships",
+	"/admin/v1/registration-policy", "/admin/v1/registrations/preview", "/admin/v1/roles", "/admin/v1/scopes",
+	"/admin/v1/service-providers", "/admin/v1/tenants", "/admin/v1/trusted-issuers", "/admin/v1/user-stores", "/admin/v1/users",
+	"/devportal/v1/applications", "/devportal/v1/applications/{id}/keys",
+}
+
+// managementScopes lists the scopes with which a caller can change anything.
+var managementScopes = []string{oauth.ScopeAdmin, oauth.ScopeCluster, oauth.ScopeAPIs, oauth.ScopeApplications}
+
+var (
+	errNoDryRun = httpapi.NewProblem(fasthttp.StatusGone, "dry_run_unknown", "",
+		"this node has no such dry run of yours; start a new one, and send all its requests to the same node")
+	errDryRunTooLarge = httpapi.NewProblem(fasthttp.StatusTooManyRequests, "dry_run_too_large", "",
+		"the dry runs on this node have used up their memory; split the work into smaller parts")
+	errTooManyDryRuns = oauth.TemporarilyUnavailable.With("too many dry runs are open on this node; end one, or try again shortly").
+				WithRetryAfter(1)
+)
+
+// Fork is a second set of handlers, whose writes stay in a private copy of the state.
+type Fork struct {
+	Routes  []httpapi.Route
+	Propose command.Propose
+	View    func() *state.View
+	Close   func()
+}
+
+// DryRuns holds the open dry runs of a node (ADR 140). All fields are required. It is safe for concurrent use.
+type DryRuns struct {
+	// Fork copies the node's current state. The copy calls admit before each write.
+	Fork    func(ctx context.Context, admit func() error) (*Fork, error)
+	View    state.ViewFunc
+	Callers access.Authenticator
+
+	mu   sync.Mutex
+	open []*dryRun
+}
+
+type dryRun struct {
+	*Fork
+	id, tenant    string
+	owner         dryRunOwner
+	group         dryRunGroup
+	started, used time.Time
+}
+
+// dryRunOwner includes the scope, so that a caller who loses rights cannot go on with those that the fork remembers.
+type dryRunOwner struct{ id, tenant, scope string }
+
+// dryRunGroup names the callers who share a limit.
+type dryRunGroup struct {
+	tenant  string
+	isAdmin bool
+}
+
+func dryRunOwnerOf(c *access.Caller) dryRunOwner {
+	owner := dryRunOwner{id: c.ID, tenant: c.Tenant}
+	if c.Token != nil {
+		owner.scope = c.Token.Scope
+	}
+	return owner
+}
+
+func (a *api) dryRunEndpoints() []endpoint {
+	return []endpoint{
+		{method: "POST", path: dryRunsPath, tenanted: true, anyScope: true, serve: a.createDryRun},
+		{method: "DELETE", path: dryRunsPath + "/{id}", tenanted: true, anyScope: true, serve: a.deleteDryRun},
+	}
+}
+
+func (a *api) createDryRun(r *request) error {
+	if err := r.decodeOptional(&struct{}{}); err != nil {
+		return err
+	}
+	run, err := a.startDryRun(r)
+	if err != nil {
+		return err
+	}
+	return r.writeJSON(fasthttp.StatusCreated, map[string]string{"id": run.id})
+}
+
+func (a *api) deleteDryRun(r *request) error {
+	if !a.DryRuns.end(r.tenant, httpapi.PathParam(r.RequestCtx, "id")) {
+		return notFound("this node has no such dry run")
+	}
+	return httpapi.NoContentOr(r.RequestCtx, nil)
+}
+
+func (a *api) startDryRun(r *request) (*dryRun, error) {
+	run, err := a.DryRuns.start(r)
+	if err != nil {
+		return nil, err
+	}
+	if err := audit.RecordAction(r.ctx, a.Propose, "start", "dry run", ""); err != nil {
+		a.DryRuns.end(run.tenant, run.id)
+		return nil, err
+	}
+	return run, nil
+}
+
+// tryCommand returns the error that committing c would cause.
+func (a *api) tryCommand(r *request, c command.Command) error {
+	run, err := a.startDryRun(r)
+	if err != nil {
+		return err
+	}
+	defer a.DryRuns.end(run.tenant, run.id)
+	return run.Propose.Commit(r.ctx, c)
+}
+
+func (d *DryRuns) start(r *request) (_ *dryRun, err error) {
+	isAdmin := r.caller.Operator || r.caller.HasScope(oauth.ScopeAdmin) || r.caller.HasScope(oauth.ScopeCluster)
+	run := &dryRun{
+		id: rand.Text(), tenant: r.tenant, owner: dryRunOwnerOf(r.caller), group: dryRunGroup{r.caller.Tenant, isAdmin},
+		started: r.now(), used: r.now(),
+	}
+	d.endIf(d.isOver)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	ofGroup := slices.DeleteFunc(slices.Clone(d.open), func(other *dryRun) bool { return other.group != run.group })
+	if len(ofGroup) >= maxDryRunsOfGroup || len(d.open) >= maxDryRuns && r.caller.Tenant != "" {
+		return nil, errTooManyDryRuns
+	}
+	if run.Fork, err = d.Fork(r.ctx, func() error { return d.admitWrite(run) }); err != nil {
+		return nil, err
+	}
+	d.open = append(d.open, run)
+	return run, nil
+}
+
+func (d *DryRuns) admitWrite(run *dryRun) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	var total int64
+	for _, other := range d.open {
+		total += other.View().ForkedBytes()
+	}
+	if total > maxDryRunBytes && run.View().ForkedBytes() > assuredDryRunBytes {
+		return errDryRunTooLarge
+	}
+	return nil
+}
+
+func (d *DryRuns) isOver(run *dryRun) bool {
+	now := d.Callers.Now()
+	return now.Sub(run.used) > dryRunIdleTime || now.Sub(run.started) > dryRunLifetime
+}
+
+func (d *DryRuns) end(tenant, id string) bool {
+	return d.endIf(func(run *dryRun) bool { return run.id == id && run.tenant == tenant })
+}
+
+func (d *DryRuns) endIf(shouldEnd func(*dryRun) bool) (found bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.open = slices.DeleteFunc(d.open, func(run *dryRun) bool {
+		if !shouldEnd(run) {
+			return false
+		}
+		run.Close()
+		found = true
+		return true
+	})
+	return found
+}
+
+// Run frees abandoned dry runs until ctx ends, and then all others.
+func (d *DryRuns) Run(ctx context.Context) {
+	for {
+		select {
+		case <-time.After(dryRunIdleTime):
+			d.endIf(d.isOver)
+		case <-ctx.Done():
+			d.endIf(func(*dryRun) bool { return true })
+			return
+		}
+	}
+}
+
+// Divert changes the routes that a dry run can reach, so that a request which names one goes to its handlers.
+func (d *DryRuns) Divert(routes []httpapi.Route) {
+	for i, route := range routes {
+		if !slices.Contains(dryRunPaths, strings.TrimSuffix(route.Path, "/{id}")) {
+			continue
+		}
+		routes[i].Serve = func(c *fasthttp.RequestCtx, v *state.View) error {
+			if !c.QueryArgs().Has(dryRunParam) {
+				return route.Serve(c, v)
+			}
+			return access.MapError(d.serve(c, &route))
+		}
+	}
+}
+
+// serve checks the token against the real state, where it may have been revoked since the fork. The fork's handler
+// then authenticates the caller as usual, with the proof of possession.
+func (d *DryRuns) serve(c *fasthttp.RequestCtx, route *httpapi.Route) error {
+	presented, err := access.PresentedToken(c)
+	if err != nil {
+		return err
+	}
+	v, err := access.AwaitView(httpapi.Context(c), d.View, state.Linearizable)
+	if err != nil {
+		return err
+	}
+	caller, err := d.Callers.RecheckCaller(v, presented, managementScopes...)
+	if err != nil {
+		return err
+	}
+	if caller == nil {
+		return errToken
+	}
+	if home, _ := v.Tenant(caller.Tenant); home.GetDisabled() {
+		return access.ErrSuspended
+	}
+	run := d.find(string(c.QueryArgs().Peek(dryRunParam)), caller)
+	if run == nil || run.View().Epoch() != v.Epoch() {
+		c.SetConnectionClose() // a load balancer may lead the next connection to the right node
+		return errNoDryRun
+	}
+	c.QueryArgs().Del(dryRunParam)
+	i := slices.IndexFunc(run.Routes, func(r httpapi.Route) bool { return r.Method == route.Method && r.Path == route.Path })
+	if err = run.Routes[i].Serve(c, nil); errors.Is(err, state.ErrClosed) {
+		return errNoDryRun
+	}
+	return err
+}
+
+func (d *DryRuns) find(id string, caller *access.Caller) *dryRun {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, run := range d.open {
+		if run.id == id && run.owner == dryRunOwnerOf(caller) && !d.isOver(run) {
+			run.used = d.Callers.Now()
+			return run
+		}
+	}
+	return nil
+}
