@@ -1,0 +1,72 @@
+/** @import * as api from '../index.js' */
+/** @import { IncomingMessage, ServerResponse } from 'node:http' */
+import { STATUS_CODES } from 'node:http'
+import { TokenRefusedError } from './follower.js'
+
+const ALGORITHMS = ['ES256', 'EdDSA', 'PS256', 'RS256']
+const CLOCK_TOLERANCE_SECONDS = 5
+
+/** @type {typeof api.requireToken} */
+export function requireToken(follower, { jwtVerify, issuer, audience, scopes = [], metadata = false }) {
+  const [resource] = [audience].flat()
+  if (!jwtVerify || !issuer || !resource) throw new TypeError("requireToken needs jose's jwtVerify, an issuer and an audience")
+  const keys = follower.keys(issuer)
+  const metadataUrl = metadata ? new URL(resource) : undefined
+  if (metadataUrl) metadataUrl.pathname = `/.well-known/oauth-protected-resource${metadataUrl.pathname.replace(/^\/$/, '')}`
+  const hints = { scope: scopes.join(' '), resource_metadata: metadataUrl }
+
+  /** @param {number} status @param {string} [error] @param {string} [error_description] */
+  function refuse(status, error, error_description) {
+    const parameters = Object.entries({ error, error_description, ...hints }).filter(([, value]) => value)
+    const challenge = `Bearer ${parameters.map(([name, value]) => `${name}="${value}"`).join(', ')}`.trim()
+    const headers = status === 503 ? { 'retry-after': '1' } : { 'www-authenticate': challenge }
+    return { status, headers: { ...headers, 'content-type': 'application/json' }, body: JSON.stringify({ error, error_description }) }
+  }
+
+  /**
+   * Returns a refusal, or else watches the token until the exchange closes.
+   * @param {IncomingMessage & { auth?: api.Auth }} req @param {NodeJS.EventEmitter} exchange
+   */
+  async function admit(req, exchange) {
+    const { socket } = req
+    const token = /^Bearer +(.+)$/i.exec(req.headers.authorization ?? '')?.[1]
+    if (!token) return refuse(401)
+    try {
+      const verified = await jwtVerify(token, keys, { issuer, audience, algorithms: ALGORITHMS, clockTolerance: CLOCK_TOLERANCE_SECONDS })
+      follower.check(verified)
+      const claims = { ...verified.payload }
+      const granted = claims.scope ? claims.scope.split(' ') : []
+      if (!scopes.every((scope) => granted.includes(scope))) return refuse(403, 'insufficient_scope', 'get a token with more scopes')
+      req.auth = { token, clientId: claims.client_id, scopes: granted, expiresAt: claims.exp, claims, extra: claims }
+      if (!socket.destroyed) exchange.once('close', follower.watch(verified, () => socket.destroy()))
+    } catch (/** @type {any} */ error) {
+      const reason = error.code === 'ERR_JWT_EXPIRED' ? 'expired' : 'invalid'
+      const { status, message } = error instanceof TokenRefusedError ? error : new TokenRefusedError(reason)
+      return refuse(status, status === 503 ? 'temporarily_unavailable' : 'invalid_token', message)
+    }
+  }
+
+  /** @param {IncomingMessage} req @param {ServerResponse} res @param {() => void} next */
+  async function middleware(req, res, next) {
+    if (metadataUrl && req.url === metadataUrl.pathname) {
+      res.writeHead(200, { 'content-type': 'application/json', 'access-control-allow-origin': '*', 'access-control-allow-headers': '*' })
+      res.end(JSON.stringify({ resource, authorization_servers: [issuer], scopes_supported: scopes.length ? scopes : undefined }))
+      return
+    }
+    const refusal = await admit(req, res)
+    if (!refusal) return next()
+    res.writeHead(refusal.status, refusal.headers)
+    res.end(refusal.body)
+  }
+
+  /** @type {api.TokenMiddleware['upgrade']} */
+  const upgrade = async (req, socket, next) => {
+    socket.on('error', () => {}) // Node has removed its own listener, so a reset would end the process
+    const refusal = await admit(req, socket)
+    if (!refusal) return next()
+    const { status, headers, body } = refusal
+    const lines = Object.entries({ ...headers, connection: 'close' }).map(([name, value]) => `${name}: ${value}\r\n`)
+    socket.end(`HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\n${lines.join('')}\r\n${body}`, () => socket.destroy())
+  }
+  return Object.assign(middleware, { upgrade })
+}

@@ -1,0 +1,118 @@
+import asyncio
+from collections.abc import Sequence
+from contextlib import suppress
+from contextvars import ContextVar
+from functools import partial
+from typing import Any
+
+from starlette.datastructures import Headers
+from starlette.responses import JSONResponse
+from starlette.types import ASGIApp, Message, Receive, Scope, Send
+
+from ._follower import Follower, Token, TokenRefusedError, log
+
+_current: ContextVar["_Exchange"] = ContextVar("keyraft")
+
+
+class FollowerMiddleware:
+    """Runs a follower as long as the application, and ends a response or WebSocket when its token is refused.
+
+    It demands no token by itself: routes do that, with require_token. The token's `aud` must contain an audience exactly.
+    """
+
+    def __init__(self, app: ASGIApp, follower: Follower, *, issuer: str, audience: str | Sequence[str]) -> None:
+        self.app, self.follower = app, follower
+        self.verify = partial(follower.verify, issuer=issuer, audience=audience)
+
+    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        if scope["type"] != "lifespan":
+            return await _Exchange(self, scope, receive, send).run()
+
+        async def close_and_send(message: Message) -> None:
+            if message["type"] != "lifespan.startup.complete":
+                await asyncio.to_thread(self.follower.close)
+            await send(message)
+
+        await asyncio.to_thread(self.follower.start)
+        await self.app(scope, receive, close_and_send)
+
+
+async def authenticate(token: str) -> dict[str, Any]:
+    """Returns the claims of the current request's token, and ties the rest of the request to it."""
+    exchange = _current.get(None)
+    if exchange is None:
+        raise RuntimeError("add keyraft's FollowerMiddleware to the application")
+    return await exchange.authenticate(token)
+
+
+class _Exchange:
+    """Checks the token at every message of one request. To the application, a refusal looks as if the client had left."""
+
+    def __init__(self, middleware: FollowerMiddleware, scope: Scope, receive: Receive, send: Send) -> None:
+        self._middleware, self._scope, self._receive, self._send = middleware, scope, receive, send
+        self._token: Token | None = None
+        self._watcher: asyncio.Task[None] | None = None
+        self._headers: Headers | None = None  # of the HTTP response, once it has begun
+        self._refused = self._finished = False
+
+    async def run(self) -> None:
+        previous = _current.set(self)
+        try:
+            await self._middleware.app(self._scope, self._receive_checked, self._send_checked)
+        except TokenRefusedError as refusal:
+            await self._refuse(refusal)
+        except Exception:
+            if not (self._refused and self._finished):
+                raise
+            log.debug("a request has ended with its token", exc_info=True)
+        finally:
+            _current.reset(previous)
+            if self._watcher:
+                self._watcher.cancel()
+
+    async def authenticate(self, token: str) -> dict[str, Any]:
+        verify = self._middleware.verify
+        # A follower that is not fresh may wait for its first data.
+        self._token = verify(token) if self._middleware.follower.fresh else await asyncio.to_thread(verify, token)
+        self._watcher = self._watcher or asyncio.create_task(self._close_when_refused())
+        return dict(self._token.claims)
+
+    async def _close_when_refused(self) -> None:
+        while await self._is_allowed():
+            await asyncio.sleep(1)
+
+    async def _receive_checked(self) -> Message:
+        if not self._refused:
+            message = await self._receive()
+            if await self._is_allowed():
+                return message
+        return {"type": f"{self._scope['type']}.disconnect", "code": 1008}
+
+    async def _send_checked(self, message: Message) -> None:
+        if not await self._is_allowed():
+            raise ConnectionAbortedError("the token of this request is no longer accepted")
+        if message["type"] == "http.response.start":
+            self._headers = Headers(raw=list(message.get("headers", ())))
+        elif message["type"] in ("http.response.body", "websocket.http.response.body", "websocket.close"):
+            self._finished = not message.get("more_body")
+        await self._send(message)
+
+    async def _is_allowed(self) -> bool:
+        if self._token and not self._refused and not self._finished:
+            try:
+                self._middleware.follower.check(*self._token)
+            except TokenRefusedError as refusal:
+                await self._refuse(refusal)
+        return not self._refused
+
+    async def _refuse(self, refusal: TokenRefusedError) -> None:
+        self._refused = True
+        # A download must not look complete. Its next write fails instead, and the server drops the connection.
+        self._finished = self._headers is None or self._headers.get("content-type", "").startswith("text/event-stream")
+        with suppress(OSError, RuntimeError):  # the client may have left already
+            if self._scope["type"] == "websocket":
+                await self._send({"type": "websocket.close", "code": 1013 if refusal.status == 503 else 1008, "reason": str(refusal)})
+            elif self._headers is None:
+                await JSONResponse({"detail": str(refusal)}, refusal.status, refusal.headers)(self._scope, self._receive, self._send)
+            elif self._finished:
+                await self._send({"type": "http.response.body", "body": b""})

@@ -1,0 +1,43 @@
+"""Keyraft's tokens in FastMCP."""
+
+from typing import Any
+from urllib.parse import urljoin
+
+from fastmcp.server.auth import AccessToken, RemoteAuthProvider, TokenVerifier
+from starlette.middleware import Middleware
+
+from ._asgi import FollowerMiddleware, authenticate
+from ._follower import Follower, TokenRefusedError
+
+__all__ = ["KeyraftAuth"]
+
+
+class KeyraftAuth(RemoteAuthProvider):
+    """The `auth` of a FastMCP server. It refuses revoked tokens, ends their streams, and serves RFC 9728 metadata.
+
+    The audience is the public URL of the MCP endpoint, and every token needs all the scopes. Other options are those of
+    RemoteAuthProvider, such as base_url for a server that is mounted below a path.
+    """
+
+    def __init__(self, follower: Follower, *, issuer: str, audience: str, scopes: list[str] | None = None, **options: Any) -> None:
+        options.setdefault("base_url", urljoin(audience, "/"))
+        servers: list[Any] = [issuer]  # AnyHttpUrl would add a slash, and clients compare issuers exactly
+        super().__init__(_Verifier(required_scopes=scopes), servers, **options)
+        self._guard = Middleware(FollowerMiddleware, follower, issuer=issuer, audience=audience)
+
+    def get_middleware(self) -> list[Middleware]:
+        return [self._guard, *super().get_middleware()]
+
+
+class _Verifier(TokenVerifier):
+    async def verify_token(self, token: str) -> AccessToken | None:
+        try:
+            claims = await authenticate(token)
+        except TokenRefusedError as refusal:
+            if refusal.reason == "stale":
+                raise  # the middleware answers 503, whereas a 401 would send the user to sign in again
+            return None
+        return AccessToken(
+            token=token, client_id=claims["client_id"], scopes=claims.get("scope", "").split(),
+            expires_at=claims["exp"], subject=claims.get("sub"), claims=claims,
+        )
