@@ -1,0 +1,124 @@
+import assert from 'node:assert/strict'
+import { on, once } from 'node:events'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { createServer } from 'node:http'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { Follower, requireToken } from '../index.js'
+import { readClocks, State } from '../src/state.js'
+
+const vectors = JSON.parse(readFileSync(new URL('../../testdata/revocation-feed.json', import.meta.url), 'utf8'))
+for (const { name, steps } of vectors.cases) {
+  test(`vectors: ${name}`, () => {
+    const state = new State()
+    for (const { response, checks = [] } of steps) {
+      if (response) state.apply(response, readClocks())
+      state.prune()
+      for (const { name, header, claims, verdict } of checks) {
+        assert.equal(state.judge({ protectedHeader: header, payload: claims }), verdict, name)
+      }
+    }
+  })
+}
+
+const token = { protectedHeader: { typ: 'at+jwt', kid: 'k' }, payload: { iss: 'sts', sub: 'ann', exp: 2e9, ev: '1.1' } }
+const page = { cursor: 'first', revocations: [], issuers: { sts: { tenant: 'default', keys: ['k'] } }, fresh_ms: 600_000 }
+const revocation = { seq: 2, tenant: 'default', kind: 'subject', target: 'ann' }
+
+/** Starts a fresh follower of the nodes /a and /b. `answer` ends the waiting poll, and returns the next one. */
+async function start(t, options) {
+  const folder = mkdtempSync(join(tmpdir(), 'keyraft-'))
+  const credentialFile = join(folder, 'credential')
+  writeFileSync(credentialFile, 'old\n')
+  const server = createServer((req, res) => req.method === 'DELETE' && res.writeHead(204).end()).listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  const requests = on(server, 'request')
+  const base = `http://127.0.0.1:${server.address().port}`
+  const follower = new Follower({ nodes: [`${base}/a`, `${base}/b`], credentialFile, log() {}, ...options })
+  t.after(async () => {
+    await follower.close()
+    server.close().closeAllConnections()
+    rmSync(folder, { recursive: true })
+  })
+  let [req, res] = (await requests.next()).value
+  async function answer(body, status = 200) {
+    if (body !== undefined) res.writeHead(status, { location: '/elsewhere' }).end(JSON.stringify(body))
+    ;[req, res] = (await requests.next()).value
+    return req
+  }
+  await answer(page)
+  return { follower, answer, credentialFile }
+}
+
+for (const [name, body, status] of [
+  ['silence', undefined],
+  ['a redirect', { ...page, cursor: 'bad' }, 307],
+  ['null', null],
+  ['a page without revocations', { cursor: 'bad' }],
+  ['a revocation without a target', { cursor: 'bad', revocations: [{ ...revocation, target: undefined }] }],
+]) {
+  test(`${name} leads to the next node with the same cursor`, async (t) => {
+    const { follower, answer } = await start(t)
+    assert.match((await answer(body, status)).url, /^\/b\/.*cursor=first/)
+    follower.check(token)
+  })
+}
+
+test('a 401 closes at once, and a replaced credential opens again', async (t) => {
+  const { follower, answer, credentialFile } = await start(t)
+  writeFileSync(credentialFile, 'new')
+  assert.equal((await answer({}, 401)).headers.authorization, 'Bearer new')
+  assert.throws(() => follower.check(token), { status: 503 })
+  await answer(page)
+  follower.check(token)
+})
+
+test('connections end before their revocation is confirmed', async (t) => {
+  const { follower, answer } = await start(t)
+  const ended = []
+  follower.watch(token, () => assert.fail('a callback that throws must not spare the others'))
+  follower.watch(token, ({ reason }) => ended.push(reason))
+  follower.watch(token, () => ended.push('no longer watched'))()
+  assert.match((await answer({ cursor: 'second', revocations: [revocation] })).url, /cursor=second/)
+  assert.deepEqual(ended, ['revoked'])
+})
+
+test('connections end when the data goes stale', async (t) => {
+  const { follower, answer } = await start(t)
+  const ended = new Promise((resolve) => follower.watch(token, resolve))
+  await answer({ ...page, fresh_ms: 200 })
+  assert.equal((await ended).reason, 'stale')
+})
+
+test('data goes stale while the machine sleeps', () => {
+  const state = new State()
+  state.apply(page, { ...readClocks(), wall: Date.now() - page.fresh_ms })
+  assert.equal(state.judge(token), 'stale')
+})
+
+test('a bound token needs its proof', async (t) => {
+  const { follower } = await start(t)
+  const bound = { ...token, payload: { ...token.payload, cnf: { jkt: 'x' } } }
+  assert.throws(() => follower.check(bound), { reason: 'bound', status: 401 })
+  follower.check(bound, { possessionProven: true })
+})
+
+test('lingering connections are declared', async (t) => {
+  const { answer } = await start(t, { lingerMs: Infinity })
+  assert.match((await answer(page)).url, /linger_ms=unbounded/)
+})
+
+test('close refuses tokens before it signs off', async (t) => {
+  const { follower, answer } = await start(t)
+  follower.close()
+  assert.throws(() => follower.check(token), { reason: 'stale' })
+  assert.equal((await answer()).method, 'DELETE')
+})
+
+test('wrong options are refused at the start', () => {
+  assert.throws(() => new Follower({ nodes: 'https://sts' }), /list of URLs/)
+  assert.throws(() => new Follower({ nodes: ['https://sts'], boundMs: 30 }), /boundMs/)
+  assert.throws(() => new Follower({ nodes: ['https://sts'] }), /credentialFile/)
+  assert.throws(() => requireToken(null, { jwtVerify() {}, issuer: 'sts' }), /audience/)
+})

@@ -1,0 +1,208 @@
+import json
+import math
+import os
+import queue
+import threading
+import time
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+
+import jwt
+import pytest
+from cryptography.hazmat.primitives.asymmetric import ec
+from fastapi import FastAPI, Security, WebSocket, WebSocketDisconnect
+from fastapi.responses import StreamingResponse
+from fastapi.testclient import TestClient
+
+from keyraft import Follower, TokenRefusedError
+from keyraft._state import State
+from keyraft.fastapi import FollowerMiddleware, require_token
+
+VECTORS = json.loads((Path(__file__).parents[2] / "testdata/revocation-feed.json").read_bytes())
+KEY = ec.generate_private_key(ec.SECP256R1())
+JWK = {**jwt.algorithms.ECAlgorithm.to_jwk(KEY.public_key(), as_dict=True), "kid": "k", "alg": "ES256"}
+HEADER = {"typ": "at+jwt", "kid": "k"}
+CLAIMS = {"iss": "sts", "aud": "orders", "sub": "ann", "exp": 4_000_000_000, "ev": "1.1"}
+ISSUERS = {"sts": {"tenant": "default", "keys": ["k"], "jwks": {"keys": [JWK]}}}
+PAGE = {"cursor": "first", "revocations": [], "issuers": ISSUERS, "fresh_ms": 600_000}
+REVOKED = {"cursor": "second", "revocations": [{"seq": 2, "tenant": "default", "kind": "subject", "target": "ann"}]}
+
+
+def sign(header=HEADER, **claims):
+    return jwt.encode(CLAIMS | claims, KEY, "ES256", header)
+
+
+class Poll(BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.answers = queue.Queue()
+        self.server.polls.put(self)
+        body, status = self.answers.get() if "cursor=" in self.path else (PAGE, 200)
+        self.send_response(status)
+        self.end_headers()
+        self.wfile.write(json.dumps(body).encode())
+
+    def do_DELETE(self):
+        self.send_response(204)
+        self.end_headers()
+
+
+class Nodes(ThreadingHTTPServer):
+    """The nodes /a and /b with their follower. They send the first page by themselves, and then wait for the test."""
+
+    def __init__(self, credential):
+        super().__init__(("127.0.0.1", 0), Poll)
+        self.polls, self.credential = queue.Queue(), credential
+        credential.write_text("old\n")
+        threading.Thread(target=self.serve_forever, args=[0.01]).start()
+        self.follower = Follower([f"http://127.0.0.1:{self.server_port}/{name}" for name in "ab"], credential, linger=math.inf)
+        self.follower.start()
+        self.first, self.waiting = self.polls.get(timeout=60), self.polls.get(timeout=60)
+
+    def answer(self, body, status=200):
+        """Ends the waiting poll, unless status is None, and returns the next one."""
+        if status:
+            self.waiting.answers.put((body, status))
+        self.waiting = self.polls.get(timeout=60)
+        return self.waiting
+
+
+@pytest.fixture
+def nodes(tmp_path):
+    with Nodes(tmp_path / "credential") as nodes:
+        yield nodes
+        nodes.follower.close()
+        nodes.shutdown()
+
+
+@pytest.fixture
+def client(nodes):
+    app = FastAPI(dependencies=[Security(require_token)])
+    app.add_middleware(FollowerMiddleware, nodes.follower, issuer="sts", audience="orders")
+    return TestClient(app, headers={"Authorization": f"Bearer {sign()}"})
+
+
+@pytest.mark.parametrize("case", VECTORS["cases"], ids=lambda case: case["name"])
+def test_vectors(case):
+    state = State()
+    for step in case["steps"]:
+        if "response" in step:
+            state.apply(step["response"], (time.monotonic(), time.time()))
+        state.prune()
+        for check in step.get("checks", ()):
+            assert state.judge(check["header"], check["claims"]) == check["verdict"], check["name"]
+
+
+@pytest.mark.parametrize("reason, token", [
+    ("malformed", sign({"typ": "JWT", "kid": "k"})),
+    ("bound", sign(cnf={"jkt": "x"})),
+    ("expired", sign(exp=1)),
+    ("untrusted", sign({"typ": "at+jwt", "kid": "other"})),
+    ("invalid", sign(aud="other")),
+    ("invalid", sign(iss="st")),
+    ("invalid", jwt.encode(CLAIMS, None, "none", HEADER)),
+    ("invalid", jwt.encode(CLAIMS, json.dumps(JWK["x"]), "HS256", HEADER)),
+    ("invalid", "\ud800"),
+])
+def test_verify_refuses(nodes, reason, token):
+    with pytest.raises(TokenRefusedError) as refusal:
+        nodes.follower.verify(token, issuer="sts", audience="orders")
+    assert refusal.value.reason == reason
+
+
+@pytest.mark.parametrize("body, status", [
+    (None, None), (REVOKED, 307), (None, 200), ({"cursor": "bad"}, 200), ({"cursor": "bad", "revocations": [{"seq": 2}]}, 200),
+])
+def test_silence_or_a_bad_answer_leads_to_the_next_node_with_the_same_cursor(nodes, body, status):
+    assert nodes.answer(body, status).path == nodes.first.path.replace("/a/", "/b/") + "&cursor=first"
+    nodes.follower.check(HEADER, CLAIMS)
+
+
+def test_a_401_closes_at_once_and_a_replaced_credential_opens_again(nodes):
+    nodes.credential.write_text("new")
+    assert nodes.answer({}, 401).headers["Authorization"] == "Bearer new"
+    assert not nodes.follower.fresh
+    nodes.answer(PAGE)
+    assert nodes.follower.fresh
+
+
+def test_data_goes_stale_while_the_machine_sleeps():
+    state = State()
+    state.apply(PAGE, (time.monotonic(), time.time() - 601))
+    assert state.judge(HEADER, CLAIMS) == "stale"
+
+
+def test_lingering_connections_are_declared(nodes):
+    assert "linger_ms=unbounded" in nodes.first.path
+
+
+def test_a_closed_follower_refuses_until_it_is_started_again(nodes):
+    nodes.follower.close()
+    with pytest.raises(TokenRefusedError):
+        nodes.follower.check(HEADER, CLAIMS)
+    nodes.follower.start()
+    nodes.follower.check(HEADER, CLAIMS)
+
+
+def test_a_forked_child_follows_by_itself(nodes):
+    child = os.fork()
+    if child == 0:
+        try:
+            nodes.follower.check(HEADER, CLAIMS)
+            os._exit(0)
+        finally:
+            os._exit(1)
+    assert os.waitpid(child, 0)[1] == 0
+    assert nodes.first.path.partition("process=")[2] not in nodes.polls.get(timeout=60).path
+
+
+def test_a_bad_credential_is_not_shown(tmp_path):
+    (tmp_path / "credential").write_text("top\nsecret")
+    with pytest.raises(ValueError) as error:
+        Follower(["https://sts"], tmp_path / "credential")
+    assert "secret" not in str(error.value)
+
+
+def add_stream(client, nodes, media_type):
+    def chunks():
+        yield "before"
+        nodes.answer(REVOKED)
+        yield "after"
+
+    client.app.get("/")(lambda: StreamingResponse(chunks(), media_type=media_type))
+
+
+def test_no_event_follows_a_revocation(client, nodes):
+    add_stream(client, nodes, "text/event-stream")
+    assert client.get("/").text == "before"
+
+
+def test_a_cut_download_does_not_look_complete(client, nodes):
+    add_stream(client, nodes, "text/csv")
+    with pytest.raises(ConnectionAbortedError):
+        client.get("/")
+
+
+def test_a_slow_answer_is_withheld(client, nodes):
+    client.app.get("/")(lambda: nodes.answer(REVOKED).path)
+    assert client.get("/").status_code == 401
+
+
+def test_a_websocket_takes_no_message_after_a_revocation(client, nodes):
+    received = []
+
+    @client.app.websocket("/")
+    async def echo(socket: WebSocket):
+        await socket.accept()
+        async for text in socket.iter_text():
+            received.append(text)
+            await socket.send_text(text)
+
+    with client.websocket_connect("/") as socket:
+        socket.send_text("before")
+        socket.receive_text()
+        nodes.answer(REVOKED)
+        socket.send_text("after")
+        with pytest.raises(WebSocketDisconnect) as closed:
+            socket.receive_text()
+    assert closed.value.code == 1008
+    assert received == ["before"]
