@@ -83,6 +83,8 @@ nav:
       - integrations/caddy.md
       - integrations/dovecot.md
       - integrations/envoy.md
+      - integrations/express.md
+      - integrations/fastapi.md
       - integrations/google-auth.md
       - integrations/fastmcp.md
       - integrations/haproxy.md

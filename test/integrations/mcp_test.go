@@ -63,8 +63,16 @@ func TestGuideFastMCP(t *testing.T) {
 	g.check("registered client with a secret", func(*testing.T) {
 		g.startMCPClient("Use a registered client").expectRenewal("refresh_token")
 	})
+	gateway.Terminate(patience)
+	g.check("server follows revocations", func(t *testing.T) {
+		g.exportClone()
+		g.runScript(`python3 -m pip install -q --no-deps --target . "$CLONE/sdk/python"`)
+		g.start("Follow revocations in the server", 8080)
+		client := g.startMCPClient("Sign in as a person")
+		require.Equal(t, "tea", client.call("list_orders"))
+		client.expectLoginAfterRevocation()
+	})
 	g.check("server introspects", func(*testing.T) {
-		gateway.Terminate(patience)
 		g.start("Check tokens in the server", 8080)
 		client := g.startMCPClient("Sign in as a person")
 		client.expectRenewal("refresh_token")
