@@ -128,8 +128,8 @@ func (r *rig) issueBound() string {
 	require.NoError(r.t, err)
 	req.SetBasicAuth(r.client.ID, r.client.Secret)
 	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-	proof := object{"jti": "a-proof-that-is-used-once", "htm": "POST", "htu": endpoint, "iat": time.Now().Unix()}
-	req.Header.Set("DPoP", testproof.NewKey(r.t).SignProof(r.t, proof))
+	proof := testproof.NewClaims("POST", endpoint, time.Now().Unix())
+	req.Header.Set("DPoP", testproof.New(r.t).SignProof(r.t, proof))
 	resp, err := http.DefaultClient.Do(req)
 	require.NoError(r.t, err)
 	defer resp.Body.Close()
@@ -161,14 +161,19 @@ func TestCostOfNodeAndPythonChecks(t *testing.T) {
 	r := startRig(t)
 	credential, file := filepath.Join(t.TempDir(), "credential"), filepath.Join(t.TempDir(), "tokens")
 	r.cli("gateway", "register", "cost", "--revocations-only", "--credential-out", credential)
-	tokens := make([]string, 500)
-	for i := range tokens {
-		tokens[i] = r.issue()
-	}
-	require.NoError(t, os.WriteFile(file, []byte(strings.Join(tokens, "\n")), 0o600))
 	s := settings{Issuer: r.Nodes[0].Ready.Issuer, Audience: audience, Nodes: []string{startCrowdedFeed(t, r.Nodes[0].Base)}, Bound: time.Hour}
 	env := append(s.env(), "KEYRAFT_CREDENTIAL_FILE="+credential, "TOKENS="+file)
-	fmt.Print(npm.run(t, `node cost.mjs "$TOKENS"`, env...), pip.run(t, `bin/python cost.py "$TOKENS"`, env...))
+	for _, alg := range []string{"ES256", "RS256"} {
+		var err error
+		r.client, err = r.Nodes[0].CreateClient(r.step(), object{"default_audience": audience, "access_token_signed_response_alg": alg})
+		require.NoError(t, err)
+		tokens := make([]string, 500)
+		for i := range tokens {
+			tokens[i] = r.issue()
+		}
+		require.NoError(t, os.WriteFile(file, []byte(strings.Join(tokens, "\n")), 0o600))
+		fmt.Print(npm.run(t, `node cost.mjs "$TOKENS"`, env...), pip.run(t, `bin/python cost.py "$TOKENS"`, env...))
+	}
 }
 
 // startCrowdedFeed returns the address of a proxy that puts 100,000 live revocations into a node's snapshot.

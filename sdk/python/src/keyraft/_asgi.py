@@ -37,12 +37,12 @@ class FollowerMiddleware:
         await self.app(scope, receive, close_and_send)
 
 
-async def authenticate(token: str) -> dict[str, Any]:
+async def authenticate(token: str, **expected: str) -> dict[str, Any]:
     """Returns the claims of the current request's token, and ties the rest of the request to it."""
     exchange = _current.get(None)
     if exchange is None:
         raise RuntimeError("add keyraft's FollowerMiddleware to the application")
-    return await exchange.authenticate(token)
+    return await exchange.authenticate(token, **expected)
 
 
 class _Exchange:
@@ -70,8 +70,8 @@ class _Exchange:
             if self._watcher:
                 self._watcher.cancel()
 
-    async def authenticate(self, token: str) -> dict[str, Any]:
-        verify = self._middleware.verify
+    async def authenticate(self, token: str, **expected: str) -> dict[str, Any]:
+        verify = partial(self._middleware.verify, **expected)
         # A follower that is not fresh may wait for its first data.
         self._token = verify(token) if self._middleware.follower.fresh else await asyncio.to_thread(verify, token)
         self._watcher = self._watcher or asyncio.create_task(self._close_when_refused())

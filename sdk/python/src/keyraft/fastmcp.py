@@ -22,7 +22,7 @@ class KeyraftAuth(RemoteAuthProvider):
     def __init__(self, follower: Follower, *, issuer: str, audience: str, scopes: list[str] | None = None, **options: Any) -> None:
         options.setdefault("base_url", urljoin(audience, "/"))
         servers: list[Any] = [issuer]  # AnyHttpUrl would add a slash, and clients compare issuers exactly
-        super().__init__(_Verifier(required_scopes=scopes), servers, **options)
+        super().__init__(_Verifier(scopes, issuer=issuer, audience=audience), servers, **options)
         self._guard = Middleware(FollowerMiddleware, follower, issuer=issuer, audience=audience)
 
     def get_middleware(self) -> list[Middleware]:
@@ -30,9 +30,13 @@ class KeyraftAuth(RemoteAuthProvider):
 
 
 class _Verifier(TokenVerifier):
+    def __init__(self, scopes: list[str] | None, **expected: str) -> None:
+        super().__init__(required_scopes=scopes)
+        self._expected = expected  # within MultiAuth, the middleware is that of an outer application with its own audience
+
     async def verify_token(self, token: str) -> AccessToken | None:
         try:
-            claims = await authenticate(token)
+            claims = await authenticate(token, **self._expected)
         except TokenRefusedError as refusal:
             if refusal.reason == "stale":
                 raise  # the middleware answers 503, whereas a 401 would send the user to sign in again
