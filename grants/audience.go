@@ -116,6 +116,9 @@ func narrowAudience(in *Input, allowed []string) ([]string, error) {
 // applies the default audience, and checks each audience against the current rules of the APIs.
 func (x *tokenRequest) decideAudience() error {
 	d := &x.out
+	if d.fromAPIKey { // its API has admitted the key's application, whichever client exchanges it
+		return nil
+	}
 	policy := x.in.audiencePolicy()
 	tokenHolder := holder{user: d.user}
 	if tokenHolder.user == nil {

@@ -20,6 +20,7 @@ type tokenExchange struct {
 	assertions *assertions
 	tokens     *tokens.Introspector
 	subject    SubjectFunc
+	now        func(*state.View) int64
 }
 
 func (tokenExchange) Type() oauth.GrantType { return oauth.GrantTokenExchange }
@@ -50,6 +51,10 @@ func (g tokenExchange) Authorize(ctx context.Context, in *Input, out *Decision) 
 	issued, err := requestedType(in)
 	if err != nil {
 		return err
+	}
+	if in.Form.Get("subject_token_type") == typeAPIKey {
+		out.IssuedTokenType = issued
+		return exchangeAPIKey(in, g.now(in.View), out)
 	}
 	s, err := g.readPresented(ctx, in, "subject")
 	if err != nil {

@@ -18,7 +18,7 @@ const (
 	KindKeyManager  = "keymanager"  // name of the issuer's key manager
 	KindKey         = "key"         // kid
 	KindSession     = "session"     // only in derived_from
-	KindAPIKey      = "apikey"      // id of an API key; never matches a JWT
+	KindAPIKey      = "apikey"      // id of an API key; in a JWT, only in derived_from
 )
 
 // resident is the name of the built-in key manager of every tenant.
@@ -84,7 +84,7 @@ const MaxDerivedFrom = 64
 func (c *Claims) InheritTargets(source *Claims) {
 	ForEachTarget(source, func(kind, target string) bool {
 		switch kind {
-		case KindToken, KindGrant, KindClient, KindSubject, KindApplication, KindSession, KindKey:
+		case KindToken, KindGrant, KindClient, KindSubject, KindApplication, KindSession, KindKey, KindAPIKey:
 			c.AddTarget(kind, target)
 		}
 		return true

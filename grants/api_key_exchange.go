@@ -1,0 +1,97 @@
+package grants
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"crypto/subtle"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/sdk/match"
+	"github.com/keyraft/keyraft/sdk/verify"
+	"github.com/keyraft/keyraft/tokens"
+)
+
+const (
+	typeAPIKey = "urn:keyraft:params:oauth:token-type:api-key"
+	// apiKeySubject and the application's ID make the sub. No other issuer's subject may look like that.
+	apiKeySubject = "apikey:"
+	// apiKeyTokenLife is short, in seconds, because a key that is only suspended or loses a scope revokes nothing.
+	apiKeyTokenLife = 300
+)
+
+// exchangeAPIKey decides the exchange of an API key for an access token, with which a service can take keys although
+// it verifies only JWTs. The token is for the key's API, has at most its scopes, and is revoked with it.
+func exchangeAPIKey(in *Input, now int64, out *Decision) error {
+	if in.Form.Get("actor_token") != "" || in.Form.Get("actor_token_type") != "" || in.Client.GetAgent() != nil {
+		return oauth.InvalidRequest.With("an API key cannot be exchanged by an agent, or with an actor_token")
+	}
+	key, api, err := findActiveAPIKey(in, now)
+	if err != nil {
+		return err
+	}
+	parent := &tokens.TokenInfo{}
+	parent.Audience, parent.Scope = api.GetAudience(), strings.Join(key.GrantedScopes(), " ")
+	parent.Application, parent.DerivedFrom = key.GetApplication(), []string{verify.KindAPIKey + ":" + key.GetId()}
+	s := &presentedToken{local: parent}
+	switch {
+	case !mayExchange(in.Client, s):
+		return errNotExchangeable("subject", "is a key for an API whose audience is not among the client's token_exchange_subjects")
+	case len(key.GetNetworks()) > 0:
+		return oauth.InvalidRequest.With("this API key is limited to networks, which only a gateway can check")
+	case slices.ContainsFunc(in.Audience, func(a string) bool { return !oauth.HasAudience(parent.Audience, a) }):
+		return oauth.InvalidTarget.With("an API key gives a token only for its own API; leave out resource and audience")
+	}
+	out.Subject = apiKeySubject + key.GetApplication()
+	if err := checkNotLocal(in.View, in.Tenant.GetId(), out.Subject, oauth.InvalidRequest); err != nil {
+		return err
+	}
+	out.Authorization = &state.Authorization{Subject: out.Subject}
+	out.Until = min(now+apiKeyTokenLife, cmp.Or(key.GetExpiresAt(), now+apiKeyTokenLife))
+	out.parents = []*verify.Claims{&parent.Claims}
+	out.skipsConsent, out.fromAPIKey = true, true
+	if out.Audience, err = exchangedAudience(in, s); err != nil {
+		return err
+	}
+	if out.Details, err = narrowDetails(in, nil); err != nil {
+		return err
+	}
+	out.Scope, err = exchangedScope(in, s, nil)
+	return err
+}
+
+// findActiveAPIKey returns the key in subject_token and its API, if a gateway would accept it there.
+func findActiveAPIKey(in *Input, now int64) (*state.APIKey, *state.API, error) {
+	tenant, text := in.Tenant.GetId(), in.Form.Get("subject_token")
+	inactive := errNotExchangeable("subject", "is not an active API key; keyraft token explain says more")
+	hash, ok := match.HashAPIKey(text)
+	if !ok {
+		return nil, nil, inactive
+	}
+	var api *state.API
+	key, err := in.View.APIKey(tenant, hash.ID())
+	if err == nil {
+		api, err = in.View.API(tenant, key.GetApi())
+	}
+	if err != nil && !errors.Is(err, state.ErrNotFound) {
+		return nil, nil, err
+	}
+	if sum := sha256.Sum256([]byte(text)); err != nil || subtle.ConstantTimeCompare(sum[:], key.GetHash()) != 1 {
+		return nil, nil, inactive
+	}
+	isRevokedWith := func(kind, target string) bool { // such keys are deleted only in batches
+		_, revoked := in.View.IsRevoked(tenant, "", kind, target, key.GetHead(), key.GetCreatedAt()/1000)
+		return revoked
+	}
+	hasExpired := key.GetExpiresAt() != 0 && key.GetExpiresAt() <= now
+	isRevoked := isRevokedWith(verify.KindApplication, key.GetApplication()) || isRevokedWith(verify.KindKeyManager, match.Resident)
+	takesKeys := !api.GetDisabled() && !api.GetKeysOff() && api.AcceptsOwnTokens()
+	isAdmitted := takesKeys && api.GetKeyBinding() == key.GetBinding() && !key.GetSuspended()
+	if hasExpired || isRevoked || !isAdmitted {
+		return nil, nil, inactive
+	}
+	return key, api, nil
+}
