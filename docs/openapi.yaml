@@ -2895,6 +2895,55 @@ paths:
         '404': {$ref: '#/components/responses/O404'}
         '500': {$ref: '#/components/responses/O500'}
         '503': {$ref: '#/components/responses/O503'}
+  /gateway/v1/feed:
+    get:
+      operationId: followFeed
+      tags: [Gateway]
+      summary: Follow the revocations of Keyraft's own JWTs
+      description: |-
+        A service that verifies signatures by itself repeats this request. docs/reference/revocation-feed.md has the rules.
+      security: [{gatewayCredential: []}]
+      parameters:
+        - {name: instance, in: query, required: true, description: The follower's name on receipts, schema: {type: string, pattern: '^[A-Za-z0-9_.-]{1,64}$'}}
+        - {name: process, in: query, required: true, description: A random ID for this copy of the data, schema: {type: string, pattern: '^[A-Za-z0-9_.-]{16,64}$'}}
+        - {name: kinds, in: query, required: true, description: 'The kinds of revocation that it enforces, separated by commas', schema: {type: string}}
+        - {name: bound_ms, in: query, required: true, description: The age of its data at which it refuses all tokens, schema: {type: integer, minimum: 1000, maximum: 86400000}}
+        - {name: linger_ms, in: query, description: 'For how many milliseconds an open connection outlives its check, or `unbounded`', schema: {type: string}}
+        - {name: cursor, in: query, description: 'That of the last response, which it confirms. Without it, the snapshot begins', schema: {type: string}}
+      responses:
+        '200':
+          description: The next page
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/FeedPage'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '409': {$ref: '#/components/responses/P409'}
+        '429': {$ref: '#/components/responses/P429'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
+    delete:
+      operationId: leaveFeed
+      tags: [Gateway]
+      summary: Tell the cluster that a follower has stopped accepting tokens
+      security: [{gatewayCredential: []}]
+      parameters:
+        - {name: instance, in: query, required: true, description: The follower's name on receipts, schema: {type: string, pattern: '^[A-Za-z0-9_.-]{1,64}$'}}
+        - {name: process, in: query, required: true, description: A random ID for this copy of the data, schema: {type: string, pattern: '^[A-Za-z0-9_.-]{16,64}$'}}
+      responses:
+        '204':
+          description: The process has signed off
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '429': {$ref: '#/components/responses/P429'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
   /gateway/v1/revocations:
     get:
       operationId: pollRevocations
@@ -2936,6 +2985,7 @@ paths:
               schema: {type: string, format: binary, description: The Delta message from sdk/gateway/wire/delta.proto}
         '400': {$ref: '#/components/responses/P400'}
         '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
         '409': {$ref: '#/components/responses/P409'}
         '410': {$ref: '#/components/responses/P410'}
         '429': {$ref: '#/components/responses/P429'}
@@ -2975,6 +3025,7 @@ paths:
               schema: {type: string, format: binary, description: The Delta message from sdk/gateway/wire/delta.proto}
         '400': {$ref: '#/components/responses/P400'}
         '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
         '409': {$ref: '#/components/responses/P409'}
         '410': {$ref: '#/components/responses/P410'}
         '429': {$ref: '#/components/responses/P429'}
@@ -2987,7 +3038,7 @@ paths:
       summary: Download all active revocations as one stream
       description: |-
         The stream is one zstd frame, sorted by seq, and ends with a count and a SHA-256 checksum.
-        `sdk/gateway/wire/snapshot.go` describes the format.
+        `sdk/gateway/wire/snapshot.go` describes the format. With `Accept: application/json`, it is one poll response.
       security: [{gatewayCredential: []}]
       parameters:
         - $ref: '#/components/parameters/Also'
@@ -3000,10 +3051,13 @@ paths:
             X-Keyraft-Clock: {$ref: '#/components/headers/Clock'}
             X-Keyraft-Hash: {description: The hash of the snapshot's position, schema: {type: string}}
           content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Delta'}
             application/vnd.keyraft.revocations:
               schema: {type: string, format: binary}
         '400': {$ref: '#/components/responses/P400'}
         '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
         '429': {$ref: '#/components/responses/P429'}
         '500': {$ref: '#/components/responses/P500'}
         '503': {$ref: '#/components/responses/P503'}
@@ -3087,6 +3141,7 @@ paths:
               schema: {$ref: '#/components/schemas/GatewayKeyManagers'}
         '400': {$ref: '#/components/responses/P400'}
         '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
         '500': {$ref: '#/components/responses/P500'}
         '503': {$ref: '#/components/responses/P503'}
   /gateway/v1/apis:
@@ -3110,6 +3165,7 @@ paths:
               schema: {$ref: '#/components/schemas/GatewayAPIs'}
         '400': {$ref: '#/components/responses/P400'}
         '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
         '500': {$ref: '#/components/responses/P500'}
         '503': {$ref: '#/components/responses/P503'}
   /gateway/v1/introspect:
@@ -3138,6 +3194,7 @@ paths:
               schema: {$ref: '#/components/schemas/ForeignToken'}
         '400': {$ref: '#/components/responses/P400'}
         '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
         '404': {$ref: '#/components/responses/P404'}
         '413': {$ref: '#/components/responses/P413'}
         '415': {$ref: '#/components/responses/P415'}
@@ -3164,6 +3221,7 @@ paths:
             X-Request-Id: {$ref: '#/components/headers/RequestId'}
         '400': {$ref: '#/components/responses/P400'}
         '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
         '413': {$ref: '#/components/responses/P413'}
         '415': {$ref: '#/components/responses/P415'}
         '429': {$ref: '#/components/responses/P429'}
@@ -3193,6 +3251,7 @@ paths:
               schema: {$ref: '#/components/schemas/Delta'}
         '400': {$ref: '#/components/responses/P400'}
         '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
         '404': {$ref: '#/components/responses/P404'}
         '413': {$ref: '#/components/responses/P413'}
         '415': {$ref: '#/components/responses/P415'}
@@ -3218,6 +3277,7 @@ paths:
               schema: {$ref: '#/components/schemas/WSO2KeyManagers'}
         '400': {$ref: '#/components/responses/P400'}
         '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
         '404': {$ref: '#/components/responses/P404'}
         '429': {$ref: '#/components/responses/P429'}
         '500': {$ref: '#/components/responses/P500'}
@@ -3242,6 +3302,7 @@ paths:
               schema: {$ref: '#/components/schemas/WSO2Revoked'}
         '400': {$ref: '#/components/responses/P400'}
         '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
         '404': {$ref: '#/components/responses/P404'}
         '429': {$ref: '#/components/responses/P429'}
         '500': {$ref: '#/components/responses/P500'}
@@ -3265,6 +3326,7 @@ paths:
               schema: {$ref: '#/components/schemas/WSO2APIs'}
         '400': {$ref: '#/components/responses/P400'}
         '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
         '404': {$ref: '#/components/responses/P404'}
         '429': {$ref: '#/components/responses/P429'}
         '500': {$ref: '#/components/responses/P500'}
@@ -3288,6 +3350,7 @@ paths:
               schema: {$ref: '#/components/schemas/WSO2Scopes'}
         '400': {$ref: '#/components/responses/P400'}
         '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
         '404': {$ref: '#/components/responses/P404'}
         '429': {$ref: '#/components/responses/P429'}
         '500': {$ref: '#/components/responses/P500'}
@@ -5381,6 +5444,32 @@ paths:
         '422': {$ref: '#/components/responses/P422'}
         '500': {$ref: '#/components/responses/P500'}
         '503': {$ref: '#/components/responses/P503'}
+  /admin/v1/receipt:
+    get:
+      operationId: getReceipt
+      tags: [Tokens]
+      summary: Wait for the gateways to confirm all of the tenant's revocations so far
+      description: |-
+        This gives a receipt for a change that came without one, such as a deactivation by SCIM, a logout or a restore.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/Timeout'
+      responses:
+        '200':
+          description: The receipt, which may be incomplete
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Revocation'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
   /admin/v1/revocations/preview:
     post:
       operationId: previewRevocation
@@ -5507,6 +5596,68 @@ paths:
         '500': {$ref: '#/components/responses/P500'}
         '503': {$ref: '#/components/responses/P503'}
   /admin/v1/gateways/{id}:
+    get:
+      operationId: getGateway
+      tags: [Gateways]
+      summary: Read a gateway's registration, by its ID or name
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/Id'
+      responses:
+        '200':
+          description: The gateway, without its secrets
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+            ETag: {$ref: '#/components/headers/ETag'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/GatewayCredential'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
+    patch:
+      operationId: patchGateway
+      tags: [Gateways]
+      summary: Replace a gateway's credential
+      description: |-
+        The old one stops working at once. To avoid an interruption, register a second gateway instead.
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/Id'
+        - $ref: '#/components/parameters/IfMatch'
+        - $ref: '#/components/parameters/IdempotencyKey'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/GatewayPatch'}
+          application/merge-patch+json:
+            schema: {$ref: '#/components/schemas/GatewayPatch'}
+      responses:
+        '200':
+          description: Replaced
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+            ETag: {$ref: '#/components/headers/ETag'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/GatewayCredential'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '409': {$ref: '#/components/responses/P409'}
+        '412': {$ref: '#/components/responses/P412'}
+        '413': {$ref: '#/components/responses/P413'}
+        '415': {$ref: '#/components/responses/P415'}
+        '422': {$ref: '#/components/responses/P422'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
     delete:
       operationId: deleteGateway
       tags: [Gateways]
@@ -11617,7 +11768,7 @@ components:
     Id: {name: id, in: path, required: true, schema: {type: string, minLength: 1}}
     ClientIdOrUrl: {name: id, in: path, required: true, description: 'The client ID. If it is a URL, send `~` followed by the URL in unpadded base64url', schema: {type: string, minLength: 1}}
     RegistryName: {name: id, in: path, required: true, description: 'The name. If it cannot appear in a path, send `~` followed by the name in unpadded base64url. Examples are names with a slash, a percent sign or a leading `~`', schema: {type: string, minLength: 1}}
-    Since: {name: since, in: query, required: true, description: Position up to which the gateway has all events. Send 0 in the first poll, schema: {type: integer, format: int64, minimum: 0}}
+    Since: {name: since, in: query, required: true, description: Position up to which the gateway has all events. Begin with the head of the snapshot, schema: {type: integer, format: int64, minimum: 0}}
     Epoch: {name: epoch, in: query, description: The epoch that `since` belongs to. Send it as soon as it is known, schema: {type: integer, format: int64, minimum: 0}}
     Wait: {name: wait, in: query, description: 'How long to wait for new events, in seconds or as a duration such as `30s`. The maximum is one minute', schema: {type: string}}
     Instance: {name: instance, in: query, description: Name of this gateway process in receipts, schema: {type: string, pattern: '^[A-Za-z0-9_.-]{0,64}$'}}
@@ -11801,7 +11952,7 @@ components:
         kerberos_token: {type: string, format: password, description: 'A single-use GSS-API token for this service in base64, for the kerberos grant'}
         windows_token: {type: string, format: password, description: 'An NTLM message in base64, for the iwa:ntlm grant. The response to the first message has a challenge in WWW-Authenticate'}
         subject_token: {type: string, format: password, description: 'The token to exchange, for the token-exchange grant (RFC 8693). That grant also uses `actor_token` and the `*_token_type` fields'}
-        subject_token_type: {type: string, enum: ['urn:ietf:params:oauth:token-type:refresh_token', 'urn:ietf:params:oauth:token-type:access_token', 'urn:ietf:params:oauth:token-type:id_token', 'urn:ietf:params:oauth:token-type:jwt']}
+        subject_token_type: {type: string, enum: ['urn:keyraft:params:oauth:token-type:api-key', 'urn:ietf:params:oauth:token-type:refresh_token', 'urn:ietf:params:oauth:token-type:access_token', 'urn:ietf:params:oauth:token-type:id_token', 'urn:ietf:params:oauth:token-type:jwt']}
         actor_token: {type: string, format: password, description: Token of the party that acts for the subject}
         actor_token_type: {type: string, enum: ['urn:ietf:params:oauth:token-type:access_token', 'urn:ietf:params:oauth:token-type:id_token', 'urn:ietf:params:oauth:token-type:jwt']}
         requested_token_type: {type: string, enum: ['urn:ietf:params:oauth:token-type:id-jag', 'urn:ietf:params:oauth:token-type:access_token', 'urn:ietf:params:oauth:token-type:jwt']}
@@ -11994,14 +12145,14 @@ components:
       properties:
         seq: {type: integer, format: int64, minimum: 1}
         tenant: {type: string}
-        issuer: {type: string, description: The current name of the issuer. The event also applies to the names in former_issuers of GatewayKeys}
-        kind: {type: string, enum: [token, grant, root, client, subject, session, application, apikey, keymanager, key, keys, manager, api, apikey_hash, subscriber]}
+        issuer: {type: string, description: 'An external key manager''s issuer, or the tenant''s own with its former_issuers. Snapshots leave the tenant''s own empty'}
+        kind: {type: string, enum: [token, grant, root, client, subject, session, application, apikey, keymanager, key, keys, tenant, manager, api, apikey_hash, subscriber]}
         target: {type: string}
         issued_before: {type: integer, format: int64, description: '0 means not set'}
         expires_at: {type: integer, format: int64, description: '0 means that the event applies until it is replaced'}
         issued_after: {type: integer, format: int64, description: 'Set by a restore. The event covers only tokens issued after this time, or issued at a head above decided_after'}
         decided_after: {type: integer, format: int64}
-        data: {nullable: true, description: 'For `manager` and `api` events, the current object as in GatewayKeyManagers or GatewayAPIs. It is null if the object was deleted'}
+        data: {nullable: true, description: 'For `keys`, `manager` and `api` events, the current entry of GatewayKeys, GatewayKeyManagers or GatewayAPIs. It is null if that is gone'}
     Delta:
       type: object
       required: [epoch, head, truncated, cluster, items]
@@ -12012,6 +12163,37 @@ components:
         hash: {type: string, description: Send it with the next poll}
         cluster: {type: string}
         items: {type: array, items: {$ref: '#/components/schemas/Event'}}
+    FeedPage:
+      type: object
+      required: [cursor, revocations]
+      properties:
+        cursor: {type: string}
+        revocations:
+          type: array
+          items:
+            type: object
+            required: [seq, tenant, kind, target]
+            properties:
+              seq: {type: integer, format: int64}
+              tenant: {type: string}
+              kind: {type: string}
+              target: {type: string}
+              issued_before: {type: integer, format: int64}
+              issued_after: {type: integer, format: int64}
+              decided_after: {type: integer, format: int64}
+              expires_at: {type: integer, format: int64}
+        issuers:
+          type: object
+          description: All trusted issuers, by their `iss`. Omitted if they have not changed
+          additionalProperties:
+            type: object
+            required: [tenant, keys, jwks]
+            properties:
+              tenant: {type: string}
+              keys: {type: array, items: {type: string}, description: The IDs of the keys}
+              jwks: {$ref: '#/components/schemas/JWKSet'}
+        min_exp: {type: integer, format: int64, description: Tokens with a lower `exp` must be refused}
+        fresh_ms: {type: integer, format: int64, description: For how long after the request was sent the data is fresh. Omitted if more pages follow}
     GatewayKeys:
       type: object
       required: [cluster, epoch, head, issuers]
@@ -12030,6 +12212,7 @@ components:
               tenant: {type: string}
               issuer: {type: string}
               former_issuers: {type: array, items: {type: string}, description: 'Earlier names of the issuer, which use the same keys'}
+              disabled: {type: boolean, description: 'The built-in key manager is disabled, so its tokens must be refused'}
               outage_bound: {type: integer, format: int64, minimum: 0, description: In seconds. Omitted if outage mode is off}
               default_audience: {type: string, description: "The tenant's audience for tokens whose client names none. If omitted, such tokens have the issuer as their audience"}
               jwks: {$ref: '#/components/schemas/JWKSet'}
@@ -13269,12 +13452,15 @@ components:
       properties:
         node: {type: string, description: 'With the reason `cut_off`: a node that may serve the tenant in outage mode until `closes_at`. `gateway` is then empty'}
         gateway: {type: string}
+        name: {type: string, description: The name under which the gateway is registered}
         instance: {type: string}
         head: {type: integer, format: int64}
         ms: {type: integer, nullable: true, description: Milliseconds from the revocation to the gateway's acknowledgement}
         ok: {type: boolean}
         fail_mode: {type: string, enum: [closed, open]}
-        reason: {type: string, enum: [unconfirmed, unsupported_kind, unknown_processes, cut_off], description: Why `ok` is false}
+        reason: {type: string, enum: [unconfirmed, unsupported_kind, unknown_processes, cut_off, closed], description: 'Why `ok` is false. Only `closed` goes with true: the process is silent and refuses all tokens, but may have open connections'}
+        linger_ms: {type: integer, format: int64, description: 'For how long its open connections outlive the check of their token; -1 for no limit'}
+        lingers_until: {type: integer, format: int64, description: 'When the last open connection with a revoked token ends, in Unix seconds, if that is known'}
         closes_at: {type: integer, format: int64, description: 'When a missing gateway stops accepting tokens if it stays silent, in Unix seconds. Omitted if it never does'}
     Found:
       type: object
@@ -13354,14 +13540,25 @@ components:
         name: {type: string, minLength: 1, maxLength: 55}
         tenants: {type: array, items: {type: string}, description: Tenants that the gateway serves. Defaults to all}
         certificate_name: {type: string, maxLength: 255, description: Host name or URI in the gateway's client certificate. The gateway then authenticates with the certificate instead of a credential}
+        revocations_only: {type: boolean, description: 'It may read only revocations, public keys and the list of nodes, and gets no gossip key'}
+        credential: {type: string, format: password, description: 'A credential of your own, with 32 to 200 random characters. By default, the server generates one'}
+      additionalProperties: false
+    GatewayPatch:
+      type: object
+      required: [credential]
+      properties:
+        credential: {type: string, format: password, description: 32 to 200 random characters}
       additionalProperties: false
     GatewayCredential:
       type: object
-      required: [id, name, gossip_key]
+      required: [id, name]
       properties:
+        tenants: {type: array, items: {type: string}}
+        revocations_only: {type: boolean}
+        created_at: {type: integer, format: int64}
         id: {type: string}
         name: {type: string}
-        credential: {type: string, format: password, description: Omitted for a gateway that uses a certificate}
+        credential: {type: string, format: password, description: Only in the response in which the server has generated it}
         certificate_name: {type: string}
         gossip_key: {type: string, format: password, description: Encoded in base64}
     GatewayList:
@@ -13388,6 +13585,8 @@ components:
               fail_mode: {type: string, enum: [closed, open]}
               bound_ms: {type: integer, format: int64, description: The age of its data at which the fail mode applies}
               kinds: {type: array, items: {type: string}, description: The kinds of revocation that it enforces}
+              revocations_only: {type: boolean}
+              linger_ms: {type: integer, format: int64, description: 'For how long its open connections outlive the check of their token; -1 for no limit'}
               deleted: {type: boolean, description: 'The gateway was deleted, but this process has not signed off'}
               created_at: {type: integer, format: int64}
         next_cursor: {type: string}

@@ -288,6 +288,9 @@ func (s step) putGateway(c *command.PutGateway) (command.Result, error) {
 		return reject(command.Invalid)
 	}
 	old, _ := s.Gateway(g.GetId())
+	if c.GetExpect() != 0 && c.GetExpect() != old.GetGeneration() {
+		return reject(command.Stale)
+	}
 	if other, ok := s.GatewayByCredential([32]byte(g.GetCredential())); ok && other.GetId() != g.GetId() {
 		return reject(command.Conflict)
 	}

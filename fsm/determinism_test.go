@@ -112,7 +112,8 @@ func (d commandGen) command() command.Command {
 	case 19:
 		return d.member(id)
 	case 20:
-		return &command.PutGateway{Gateway: &state.Gateway{Id: id, Credential: digest(d.pick("credential", "1", "2"))}}
+		gateway := &state.Gateway{Id: id, Credential: digest(d.pick("credential", "1", "2"))}
+		return &command.PutGateway{Gateway: gateway, Expect: d.generation() % 3}
 	case 21:
 		return d.gateway(id)
 	case 22:

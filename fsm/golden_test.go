@@ -115,6 +115,9 @@ func goldenCases() []goldenCase {
 			make: &command.WriteOffGatewayInstance{Gateway: "edge-1", Name: "web", Records: []string{"i1"}}},
 		{name: "report_lost_history", after: "bootstrap put_shared_gateway level_for_instances revoke",
 			make: &command.ReportLostHistory{Gateway: "edge-1", Seq: 7, Hash: digest("lost")[:state.SpanHashSize], WrittenAt: 1}},
+		{name: "replace_gateway_credential", after: "bootstrap put_shared_gateway level_for_instances", make: &command.PutGateway{
+			Gateway: &state.Gateway{Id: "edge-1", Credential: digest("next"), RevocationsOnly: true}, Expect: 2,
+		}},
 		{name: "delete_gateway", after: "bootstrap put_gateway", make: &command.DeleteGateway{Id: "edge-1"}},
 		{name: "put_admin_token", after: "bootstrap", make: &command.PutAdminToken{Hash: digest("operator"),
 			Token: &state.AdminToken{Id: "op", Tenant: "default", CreatedAt: t0, ExpiresAt: t0 + 1}}},

@@ -322,6 +322,7 @@ func TestEveryIndexHasItsRow(t *testing.T) {
 	assert.Equal(t, "g1", g.GetId(), "the new credential doesn't work")
 	n.must(put("g2", "a"))
 	n.must(&command.DeleteGateway{Id: "g1"})
+	n.mustReject(&command.PutGateway{Gateway: &state.Gateway{Id: "g1", Credential: digest("late")}, Expect: 2}, command.Stale)
 	_, ok = n.View().GatewayByCredential(digest32("b"))
 	assert.False(t, ok, "a deleted gateway's credential works")
 	n.mustReject(&command.DeleteGateway{Id: "g1"}, command.NotFound)

@@ -247,7 +247,7 @@ func (s *Services) authenticateBearer(v *state.View, token string) (tokens.Calle
 	err := s.ClusterKeys.ForEachVersion(v, tokens.KeyHash, func(_ uint32, key *seal.Key) bool {
 		hash := seal.Hash(key, []byte(token))
 		if g, ok := v.GatewayByCredential(hash); ok {
-			caller.Tenants, found = g.GetTenants(), true
+			caller.Tenants, found = g.GetTenants(), !g.GetRevocationsOnly()
 		} else if a, ok := v.AdminToken(hash); ok {
 			found = a.GetExpiresAt() == 0 || a.GetExpiresAt() > max(v.Clock(), s.cfg.Now().UnixMilli())
 			if a.GetTenant() != "" {
@@ -268,5 +268,5 @@ func (s *Services) authenticateBearer(v *state.View, token string) (tokens.Calle
 // authenticateCertificate identifies a gateway by its certificate and intermediates, or returns false.
 func (s *Services) authenticateCertificate(v *state.View, cert *x509.Certificate, intermediates []*x509.Certificate) (tokens.Caller, bool) {
 	g := access.GatewayByCertificate(v, cert, intermediates, s.clientCAs.get(), s.cfg.Now())
-	return tokens.Caller{Tenants: g.GetTenants()}, g != nil
+	return tokens.Caller{Tenants: g.GetTenants()}, g != nil && !g.GetRevocationsOnly()
 }

@@ -1273,6 +1273,7 @@ func (x *RemoveNode) GetHasStopped() bool {
 type PutGateway struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Gateway       *state.Gateway         `protobuf:"bytes,1,opt,name=gateway,proto3" json:"gateway,omitempty"`
+	Expect        uint64                 `protobuf:"varint,1100,opt,name=expect,proto3" json:"expect,omitempty"` // the generation that it replaces; 0: any or none. Level 5
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1312,6 +1313,13 @@ func (x *PutGateway) GetGateway() *state.Gateway {
 		return x.Gateway
 	}
 	return nil
+}
+
+func (x *PutGateway) GetExpect() uint64 {
+	if x != nil {
+		return x.Expect
+	}
+	return 0
 }
 
 type DeleteGateway struct {
@@ -1608,10 +1616,11 @@ const file_fsm_command_commands_proto_rawDesc = "" +
 	"RemoveNode\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12 \n" +
 	"\vhas_stopped\x18\xb2\b \x01(\bR\n" +
-	"hasStopped:\x04\x88\xb5\x18\x13\"G\n" +
+	"hasStopped:\x04\x88\xb5\x18\x13\"`\n" +
 	"\n" +
 	"PutGateway\x123\n" +
-	"\agateway\x18\x01 \x01(\v2\x19.keyraft.state.v1.GatewayR\agateway:\x04\x88\xb5\x18\x14\"%\n" +
+	"\agateway\x18\x01 \x01(\v2\x19.keyraft.state.v1.GatewayR\agateway\x12\x17\n" +
+	"\x06expect\x18\xcc\b \x01(\x04R\x06expect:\x04\x88\xb5\x18\x14\"%\n" +
 	"\rDeleteGateway\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id:\x04\x88\xb5\x18\x15\"]\n" +
 	"\rPutAdminToken\x12\x12\n" +

@@ -52,7 +52,7 @@ func (i *GatewayInstance) Supersedes(next *GatewayInstance) bool {
 func (i *GatewayInstance) Matches(next *GatewayInstance) bool {
 	sameProcess := i.GetGateway() == next.GetGateway() && i.GetName() == next.GetName() && i.GetStart() == next.GetStart()
 	sameRules := i.GetFailOpen() == next.GetFailOpen() && i.GetBound() == next.GetBound() && i.GetKinds() == next.GetKinds()
-	sameDuty := i.GetStatus() == next.GetStatus() && slices.Equal(i.GetTenants(), next.GetTenants())
+	sameDuty := i.GetStatus() == next.GetStatus() && slices.Equal(i.GetTenants(), next.GetTenants()) && i.GetLinger() == next.GetLinger()
 	return sameProcess && sameRules && sameDuty
 }
 

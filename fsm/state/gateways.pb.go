@@ -41,6 +41,7 @@ type GatewayInstance struct {
 	ExpiresAt     int64                  `protobuf:"varint,12,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`           // milliseconds; 0 while it may accept tokens
 	Generation    uint64                 `protobuf:"varint,13,opt,name=generation,proto3" json:"generation,omitempty"`
 	SilentSince   int64                  `protobuf:"varint,14,opt,name=silent_since,json=silentSince,proto3" json:"silent_since,omitempty"` // milliseconds; set if it is closed, but may go on for tenants in outage mode
+	Linger        int64                  `protobuf:"varint,1100,opt,name=linger,proto3" json:"linger,omitempty"`                            // milliseconds for which an open connection outlives its check; -1: without end
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -173,6 +174,13 @@ func (x *GatewayInstance) GetSilentSince() int64 {
 	return 0
 }
 
+func (x *GatewayInstance) GetLinger() int64 {
+	if x != nil {
+		return x.Linger
+	}
+	return 0
+}
+
 // EventSpan describes consecutive events that one Raft entry has written. Level 5.
 type EventSpan struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -254,7 +262,7 @@ var File_fsm_state_gateways_proto protoreflect.FileDescriptor
 
 const file_fsm_state_gateways_proto_rawDesc = "" +
 	"\n" +
-	"\x18fsm/state/gateways.proto\x12\x10keyraft.state.v1\"\xfc\x02\n" +
+	"\x18fsm/state/gateways.proto\x12\x10keyraft.state.v1\"\x95\x03\n" +
 	"\x0fGatewayInstance\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\agateway\x18\x02 \x01(\tR\agateway\x12\x12\n" +
@@ -273,7 +281,8 @@ const file_fsm_state_gateways_proto_rawDesc = "" +
 	"\n" +
 	"generation\x18\r \x01(\x04R\n" +
 	"generation\x12!\n" +
-	"\fsilent_since\x18\x0e \x01(\x03R\vsilentSince\"\x89\x01\n" +
+	"\fsilent_since\x18\x0e \x01(\x03R\vsilentSince\x12\x17\n" +
+	"\x06linger\x18\xcc\b \x01(\x03R\x06linger\"\x89\x01\n" +
 	"\tEventSpan\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\x04R\x04last\x12\x12\n" +

@@ -3002,7 +3002,8 @@ type Gateway struct {
 	Credential      []byte                 `protobuf:"bytes,4,opt,name=credential,proto3" json:"credential,omitempty"` // keyed hash of a secret, or digest of certificate_name
 	CreatedAt       int64                  `protobuf:"varint,5,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
 	Generation      uint64                 `protobuf:"varint,6,opt,name=generation,proto3" json:"generation,omitempty"`
-	CertificateName string                 `protobuf:"bytes,7,opt,name=certificate_name,json=certificateName,proto3" json:"certificate_name,omitempty"` // name in its client certificate; "": it authenticates with a secret
+	CertificateName string                 `protobuf:"bytes,7,opt,name=certificate_name,json=certificateName,proto3" json:"certificate_name,omitempty"`     // name in its client certificate; "": it authenticates with a secret
+	RevocationsOnly bool                   `protobuf:"varint,1100,opt,name=revocations_only,json=revocationsOnly,proto3" json:"revocations_only,omitempty"` // it may read only revocations, public keys and the nodes. Level 5
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -3084,6 +3085,13 @@ func (x *Gateway) GetCertificateName() string {
 		return x.CertificateName
 	}
 	return ""
+}
+
+func (x *Gateway) GetRevocationsOnly() bool {
+	if x != nil {
+		return x.RevocationsOnly
+	}
+	return false
 }
 
 // AdminToken is an operator's bearer token; its key is its keyed hash. Level 1.
@@ -3865,7 +3873,7 @@ const file_fsm_state_records_proto_rawDesc = "" +
 	"\n" +
 	"public_key\x18\x04 \x01(\fR\tpublicKey\x12\x1d\n" +
 	"\n" +
-	"created_at\x18\x05 \x01(\x03R\tcreatedAt\"\xd1\x01\n" +
+	"created_at\x18\x05 \x01(\x03R\tcreatedAt\"\xfd\x01\n" +
 	"\aGateway\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -3878,7 +3886,8 @@ const file_fsm_state_records_proto_rawDesc = "" +
 	"\n" +
 	"generation\x18\x06 \x01(\x04R\n" +
 	"generation\x12)\n" +
-	"\x10certificate_name\x18\a \x01(\tR\x0fcertificateName\"\xa8\x01\n" +
+	"\x10certificate_name\x18\a \x01(\tR\x0fcertificateName\x12*\n" +
+	"\x10revocations_only\x18\xcc\b \x01(\bR\x0frevocationsOnly\"\xa8\x01\n" +
 	"\n" +
 	"AdminToken\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +

@@ -5,16 +5,22 @@ import (
 	"cmp"
 	"encoding/base64"
 	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/valyala/fasthttp"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
+	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
+	"github.com/keyraft/keyraft/tokens"
 )
 
 const gatewaysPath = "/admin/v1/gateways"
@@ -23,6 +29,8 @@ func (a *api) gatewayEndpoints() []endpoint {
 	return []endpoint{
 		{method: "POST", path: gatewaysPath, idempotent: true, serve: a.createGateway},
 		{method: "GET", path: gatewaysPath, offersStale: true, query: []string{"limit", "cursor"}, serve: a.listGateways},
+		{method: "GET", path: gatewaysPath + "/{id}", serve: a.getGateway},
+		{method: "PATCH", path: gatewaysPath + "/{id}", idempotent: true, serve: a.replaceCredential},
 		{method: "DELETE", path: gatewaysPath + "/{id}", idempotent: true, serve: a.deleteGateway},
 		{method: "DELETE", path: gatewaysPath + "/{id}/instances/{instance}", idempotent: true, serve: a.writeOffInstance},
 	}
@@ -33,14 +41,35 @@ const (
 	maxGatewayTenants = 1000
 )
 
+// chosenCredential matches a credential that the caller brings. It must fit a bearer token (RFC 6750 §2.1).
+var chosenCredential = regexp.MustCompile(`^[A-Za-z0-9._~+/-]{32,200}={0,2}$`)
+
+// gatewayMembers is what a caller says about a gateway.
+type gatewayMembers struct {
+	Name            string   `json:"name"`
+	Tenants         []string `json:"tenants,omitempty"`
+	Certificate     string   `json:"certificate_name,omitempty"`
+	RevocationsOnly bool     `json:"revocations_only,omitempty"`
+	Credential      string   `json:"credential,omitempty"`
+}
+
+type gatewayResponse struct {
+	ID string `json:"id"`
+	gatewayMembers
+	GossipKey string `json:"gossip_key,omitempty"`
+	CreatedAt int64  `json:"created_at"`
+}
+
+func describeGateway(g *state.Gateway) gatewayResponse {
+	return gatewayResponse{ID: g.GetId(), CreatedAt: toSeconds(g.GetCreatedAt()), gatewayMembers: gatewayMembers{
+		Name: g.GetName(), Tenants: g.GetTenants(), Certificate: g.GetCertificateName(), RevocationsOnly: g.GetRevocationsOnly(),
+	}}
+}
+
 // createGateway registers a gateway. It returns the credential once and stores only its keyed hash. A gateway
 // that authenticates by certificate gets no credential.
 func (a *api) createGateway(r *request) error {
-	var in struct {
-		Name        string   `json:"name"`
-		Tenants     []string `json:"tenants"`
-		Certificate string   `json:"certificate_name"`
-	}
+	var in gatewayMembers
 	if err := httpapi.DecodeJSON(r.RequestCtx, &in); err != nil {
 		return err
 	}
@@ -61,16 +90,9 @@ func (a *api) createGateway(r *request) error {
 			return conflictError("exists", "name", "a gateway of this name is registered as %s; choose another name, or delete that gateway", g.GetId())
 		}
 	}
-	credential, err := a.deriveSecret(r.ctx, r.view, "gateway credential")
+	shown, hash, err := a.makeCredential(r, id, &in)
 	if err != nil {
 		return err
-	}
-	shown, hash := credential.Reveal(), credential.hash
-	if in.Certificate != "" {
-		shown, hash = "", access.CertificateNameHash(in.Certificate)
-		if g, ok := r.view.GatewayByCredential(hash); ok && g.GetId() != id {
-			return conflictError("exists", "certificate_name", "this certificate name already belongs to the gateway %s", g.GetId())
-		}
 	}
 	gossip, err := a.Cluster.GatewayGossipKey()
 	if err != nil {
@@ -78,6 +100,7 @@ func (a *api) createGateway(r *request) error {
 	}
 	err = a.Propose.Commit(r.ctx, &command.PutGateway{Gateway: &state.Gateway{
 		Id: id, Name: in.Name, Tenants: in.Tenants, Credential: hash[:], CreatedAt: a.Now().UnixMilli(), CertificateName: in.Certificate,
+		RevocationsOnly: in.RevocationsOnly,
 	}})
 	if err != nil {
 		return err
@@ -92,13 +115,107 @@ func (a *api) createGateway(r *request) error {
 	if err := a.ensureUniqueName(r, row); err != nil {
 		return err
 	}
-	return r.writeCreated(r.tenantURLPath(gatewaysPath+"/"+id), struct {
-		ID          string `json:"id"`
-		Name        string `json:"name"`
-		Credential  string `json:"credential,omitempty"`
-		Certificate string `json:"certificate_name,omitempty"`
-		GossipKey   string `json:"gossip_key"`
-	}{id, in.Name, shown, in.Certificate, base64.StdEncoding.EncodeToString(gossip)})
+	created := describeGateway(row)
+	created.Credential = shown
+	if !in.RevocationsOnly {
+		created.GossipKey = base64.StdEncoding.EncodeToString(gossip)
+	}
+	return r.writeCreated(r.tenantURLPath(gatewaysPath+"/"+id), created)
+}
+
+// makeCredential returns the hash by which the gateway id is recognized, and the credential if the server chose it.
+func (a *api) makeCredential(r *request, id string, in *gatewayMembers) (shown string, hash [32]byte, err error) {
+	switch {
+	case in.Certificate != "" && in.Credential != "":
+		return "", hash, invalidField("credential", "a gateway with a certificate_name has no credential; leave it out")
+	case in.Certificate != "":
+		hash = access.CertificateNameHash(in.Certificate)
+		if g, ok := r.view.GatewayByCredential(hash); ok && g.GetId() != id {
+			err = conflictError("exists", "certificate_name", "this certificate name already belongs to the gateway %s", g.GetId())
+		}
+		return "", hash, err
+	case in.Credential == "":
+		credential, err := a.deriveSecret(r.ctx, r.view, "gateway credential")
+		return credential.Reveal(), credential.hash, err
+	case !chosenCredential.MatchString(in.Credential):
+		return "", hash, invalidField("credential", "32 to 200 random characters are needed, as from 'openssl rand -hex 32'")
+	}
+	isTaken := false
+	err = a.Shared.ForEachVersion(r.view, tokens.KeyHash, func(_ uint32, key *seal.Key) bool {
+		hash := seal.Hash(key, []byte(in.Credential))
+		g, isGateway := r.view.GatewayByCredential(hash)
+		_, isAdmin := r.view.AdminToken(hash)
+		isTaken = isAdmin || isGateway && g.GetId() != id
+		return !isTaken
+	})
+	if err != nil || isTaken {
+		return "", hash, cmp.Or(err, conflictError("conflict", "credential", "this credential is in use already; choose another"))
+	}
+	key, err := a.Shared.NewestKey(r.view, tokens.KeyHash)
+	if err != nil {
+		return "", hash, err
+	}
+	return "", seal.Hash(key, []byte(in.Credential)), nil
+}
+
+// pathGateway returns the gateway whose ID or name is in the path.
+func (r *request) pathGateway() (*state.Gateway, error) {
+	id := httpapi.PathParam(r.RequestCtx, "id")
+	if g, ok := r.view.Gateway(id); ok {
+		return g, nil
+	}
+	for _, g := range r.view.Gateways() {
+		if g.GetName() == id {
+			return g, nil
+		}
+	}
+	return nil, notFound("there is no such gateway")
+}
+
+func (a *api) getGateway(r *request) error {
+	g, err := r.pathGateway()
+	if err != nil {
+		return err
+	}
+	r.Response.Header.Set(fasthttp.HeaderETag, entityTag(g.GetGeneration()))
+	return r.writeJSON(fasthttp.StatusOK, describeGateway(g))
+}
+
+// replaceCredential handles PATCH. Nothing else can change: a running process would lack the revocations of a new tenant.
+func (a *api) replaceCredential(r *request) error {
+	g, err := r.pathGateway()
+	if err != nil {
+		return err
+	}
+	sent := map[string]json.RawMessage{}
+	if err := httpapi.DecodeJSON(r.RequestCtx, &sent); err != nil {
+		return err
+	}
+	in := gatewayMembers{Certificate: g.GetCertificateName()}
+	if len(sent) != 1 || json.Unmarshal(sent["credential"], &in.Credential) != nil || in.Credential == "" {
+		return invalidField("", "only a gateway's credential can be replaced; for any other change, register one under a new name")
+	}
+	cond, err := r.ifMatch(g.GetGeneration())
+	if err != nil {
+		return err
+	}
+	_, hash, err := a.makeCredential(r, g.GetId(), &in)
+	if err != nil {
+		return err
+	}
+	next := proto.CloneOf(g)
+	next.Credential = hash[:]
+	err = a.Propose.Commit(r.ctx, &command.PutGateway{Gateway: next, Expect: cond.Expect})
+	if errors.Is(err, command.Stale) {
+		return errChanged
+	}
+	if err != nil {
+		return err
+	}
+	if err := a.refreshView(r); err != nil {
+		return err
+	}
+	return a.getGateway(r)
 }
 
 // ensureUniqueName deletes the new gateway g and fails if a concurrent request registered the same name
@@ -157,6 +274,9 @@ type gatewayLine struct {
 	Deleted    bool     `json:"deleted,omitempty"` // the credential is gone, but the process has not signed off
 	CreatedAt  int64    `json:"created_at,omitempty"`
 
+	RevocationsOnly bool  `json:"revocations_only,omitempty"`
+	LingerMS        int64 `json:"linger_ms,omitempty"`
+
 	record string // tells processes with the same name apart
 }
 
@@ -172,6 +292,7 @@ func (a *api) listGateways(r *request) error {
 		line := gatewayLine{
 			ID: g.GetId(), Name: g.GetName(), Tenants: append([]string{}, g.GetTenants()...),
 			HeadAgeMS: -1, LastSeenMS: -1, CreatedAt: toSeconds(g.GetCreatedAt()), CertName: g.GetCertificateName(),
+			RevocationsOnly: g.GetRevocationsOnly(),
 		}
 		before := len(lines)
 		for _, s := range seen {
@@ -205,6 +326,7 @@ func (l gatewayLine) withInstance(v *state.View, s *Instance) gatewayLine {
 	l.Live = s.Live
 	l.FailMode = wire.FailModeName(s.FailOpen)
 	l.BoundMS = s.BoundMS
+	l.LingerMS = s.LingerMS
 	l.record = s.ID
 	if s.Kinds != "" {
 		l.Kinds = strings.Split(s.Kinds, ",")
@@ -220,13 +342,8 @@ func (l gatewayLine) withInstance(v *state.View, s *Instance) gatewayLine {
 // when they next reach a node. Until then, receipts wait for them.
 func (a *api) deleteGateway(r *request) error {
 	id := httpapi.PathParam(r.RequestCtx, "id")
-	if _, ok := r.view.Gateway(id); !ok {
-		for _, g := range r.view.Gateways() {
-			if g.GetName() == id {
-				id = g.GetId()
-				break // names are unique
-			}
-		}
+	if g, err := r.pathGateway(); err == nil {
+		id = g.GetId()
 	}
 	return httpapi.NoContentOr(r.RequestCtx, a.Propose.Commit(r.ctx, &command.DeleteGateway{Id: id}))
 }

@@ -32,6 +32,10 @@ func (a *api) revocationEndpoints() []endpoint {
 			method: "POST", path: "/admin/v1/revocations", tenanted: true, idempotent: true, revokes: true,
 			query: []string{"wait", "timeout", "force"}, timeout: a.WriteTimeout + maxReceiptTimeout + 2*time.Second, serve: a.handleRevoke,
 		},
+		{
+			method: "GET", path: "/admin/v1/receipt", tenanted: true,
+			query: []string{"timeout"}, timeout: a.WriteTimeout + maxReceiptTimeout + 2*time.Second, serve: a.handleReceipt,
+		},
 		{method: "POST", path: "/admin/v1/explain", tenanted: true, apiScope: true, serve: a.handleExplain},
 	}
 }
@@ -79,6 +83,17 @@ func (a *api) handleRevoke(r *request) error {
 		return err
 	}
 	return a.writeReceipt(r, done, start, timeout)
+}
+
+// handleReceipt handles GET /admin/v1/receipt, the receipt for everything that has ended the tenant's tokens so far.
+func (a *api) handleReceipt(r *request) error {
+	timeout, err := r.timeoutParam()
+	if err != nil {
+		return err
+	}
+	position := tokens.Revoked{Epoch: r.view.Epoch(), Seq: r.view.Head(), Head: r.view.Head()}
+	lines, complete := a.Gateways.Receipt(r.ctx, Revocation{Tenant: r.tenant, Epoch: position.Epoch}, timeout, nil)
+	return r.writeJSON(fasthttp.StatusOK, withReceipt(revokeResponse{Revoked: position}, lines, complete))
 }
 
 // writeReceipt sends the response to a revocation that was requested at the time start. It first waits up to
@@ -237,9 +252,12 @@ func (r *request) receiptTimeout() (timeout time.Duration, err error) {
 	case "":
 		return 0, nil
 	case "gateways":
-	default:
-		return 0, invalidField("wait", "gateways, or leave it out")
+		return r.timeoutParam()
 	}
+	return 0, invalidField("wait", "gateways, or leave it out")
+}
+
+func (r *request) timeoutParam() (timeout time.Duration, err error) {
 	timeout = defaultReceiptTimeout
 	if text := r.query.Get("timeout"); text != "" {
 		if timeout, err = parseDuration("timeout", text); err != nil {

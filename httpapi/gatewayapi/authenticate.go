@@ -49,11 +49,16 @@ func (g *authenticator) readCredentials(c *fasthttp.RequestCtx) (p credentials, 
 // errCredential is returned alike for unknown, deleted and expired credentials.
 var errCredential = oauth.InvalidToken.With("the gateway's credential or certificate is not known; register it with POST /admin/v1/gateways")
 
+var errRevocationsOnly = httpapi.NewProblem(fasthttp.StatusForbidden, "forbidden", "",
+	"this credential reads only revocations; register a gateway without revocations_only")
+
 // caller is an authenticated gateway, or an operator in --dev mode. It is immutable.
 type caller struct {
 	gateway    string // id; "" for an operator
 	credential []byte // the stored hash
 	tenants    []string
+
+	revocationsOnly bool
 }
 
 // servesTenant reports whether the caller may read the tenant's data.
@@ -77,7 +82,7 @@ func (w *caller) recheckIn(v *state.View) (*caller, error) {
 	if slices.Equal(row.GetTenants(), w.tenants) {
 		return w, nil
 	}
-	return &caller{w.gateway, w.credential, row.GetTenants()}, nil
+	return &caller{w.gateway, w.credential, row.GetTenants(), row.GetRevocationsOnly()}, nil
 }
 
 // findGateway returns the registered gateway that p authenticates, or nil if there is none.
@@ -118,7 +123,7 @@ func (g *authenticator) findCaller(v *state.View, p credentials) (*caller, error
 		return nil, err
 	}
 	if row != nil {
-		return &caller{row.GetId(), row.GetCredential(), row.GetTenants()}, nil
+		return &caller{row.GetId(), row.GetCredential(), row.GetTenants(), row.GetRevocationsOnly()}, nil
 	}
 	if !g.operators || p.cert != nil {
 		return nil, nil

@@ -126,8 +126,12 @@ func (a *api) collectEvents(v *state.View, gw *caller, q *pollRequest) (*wire.De
 		return nil, compactedError(v)
 	}
 	size := 0
+	lacksManagers := q.kinds != "" && !wire.HasKind(q.kinds, wire.KindManager)
 	var unreadable error
 	err = l.EachAfter(q.since, func(e *state.Event) bool {
+		if lacksManagers && e.GetKind() == wire.KindManager && e.GetTarget() == state.ResidentKeyManager {
+			e.Kind, e.Target = keysKind, e.GetTenant() // the issuer says whether it is disabled
+		}
 		if !gw.canSeeEvent(v, e) || q.kinds != "" && !strings.Contains(","+q.kinds+",", ","+e.GetKind()+",") {
 			return true
 		}

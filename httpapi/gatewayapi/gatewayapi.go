@@ -126,12 +126,14 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 		},
 		{
 			Method: "GET", Path: "/gateway/v1/revocations/snapshot", Class: httpapi.Gateway, NoView: true,
-			Stream: true, Timeout: snapshotTimeout, Serve: a.withCaller(a.handleSnapshot),
+			Stream: true, Timeout: snapshotTimeout, Serve: a.withAnyCaller(a.handleSnapshot),
 		},
+		{Method: "GET", Path: feedPath, Class: httpapi.Gateway, NoView: true, Poll: true, Timeout: maxWait, Serve: a.handleFeed},
+		{Method: "DELETE", Path: feedPath, Class: httpapi.Gateway, NoView: true, Serve: a.handleLeaveFeed},
 		{Method: "POST", Path: "/gateway/v1/usage", Class: httpapi.Gateway, NoView: true, Serve: a.withCaller(a.handleUsage)},
 		{Method: "DELETE", Path: "/gateway/v1/instances", Class: httpapi.Gateway, NoView: true, Serve: a.handleDeregister},
-		{Method: "GET", Path: "/gateway/v1/jwks", Class: httpapi.Gateway, NoView: true, Serve: a.withCaller(a.handleJWKS)},
-		{Method: "GET", Path: "/gateway/v1/members", Class: httpapi.Gateway, NoView: true, Serve: a.withCaller(a.handleMembers)},
+		{Method: "GET", Path: "/gateway/v1/jwks", Class: httpapi.Gateway, NoView: true, Serve: a.withAnyCaller(a.handleJWKS)},
+		{Method: "GET", Path: "/gateway/v1/members", Class: httpapi.Gateway, NoView: true, Serve: a.withAnyCaller(a.handleMembers)},
 		{Method: "GET", Path: "/gateway/v1/key-managers", Class: httpapi.Gateway, NoView: true, Serve: a.withCaller(a.handleKeyManagers)},
 		{Method: "GET", Path: "/gateway/v1/apis", Class: httpapi.Gateway, NoView: true, Serve: a.withCaller(a.handleAPIs)},
 		{
@@ -200,9 +202,19 @@ func (a *api) authenticateRequest(c *fasthttp.RequestCtx) (*caller, error) {
 // routeHandler is the type of httpapi.Route.Serve.
 type routeHandler = func(*fasthttp.RequestCtx, *state.View) error
 
-// withCaller returns a handler for requests other than polls. It authenticates the request, then calls serve
-// with a sufficiently fresh view and the caller.
+// withCaller is withAnyCaller for what a credential for revocations only must not do.
 func (a *api) withCaller(serve func(*fasthttp.RequestCtx, *state.View, *caller) error) routeHandler {
+	return a.withAnyCaller(func(c *fasthttp.RequestCtx, v *state.View, gw *caller) error {
+		if gw.revocationsOnly {
+			return errRevocationsOnly
+		}
+		return serve(c, v, gw)
+	})
+}
+
+// withAnyCaller returns a handler for requests other than polls. It authenticates the request, then calls serve
+// with a sufficiently fresh view and the caller.
+func (a *api) withAnyCaller(serve func(*fasthttp.RequestCtx, *state.View, *caller) error) routeHandler {
 	return func(c *fasthttp.RequestCtx, _ *state.View) error {
 		gw, err := a.authenticateRequest(c)
 		if err != nil {

@@ -160,3 +160,15 @@ func TestOnlyACrowdWaitsForABurst(t *testing.T) {
 	last.release()
 	assert.Nil(t, p.joinBurst(), "the wait goes on after the crowd has become smaller")
 }
+
+func FuzzFeedCursor(f *testing.F) {
+	f.Add("eyJjIjoiYzEiLCJoIjo3LCJ3Ijp0cnVlfQ")
+	f.Add("e30")
+	f.Fuzz(func(t *testing.T, text string) {
+		cursor, _ := parseFeedCursor(text)
+		q := pollRequest{bound: time.Hour}
+		q.continueFrom(&cursor, time.Now())
+		assert.LessOrEqual(t, q.wait, maxFeedWait)
+		assert.LessOrEqual(t, cursor.After, q.since)
+	})
+}

@@ -68,6 +68,7 @@ func (q *pollRequest) describe(who *caller, addr string) *state.GatewayInstance 
 	record.FailOpen = q.failOpen
 	record.Bound = q.bound.Milliseconds()
 	record.Kinds = q.enforced
+	record.Linger = q.linger
 	record.Addr = addr
 	if q.instance == "" && !q.declared { // such as a person with curl, who counts only while the polls go on
 		record.FailOpen = false
@@ -246,7 +247,7 @@ func (p *Pollers) CloseSilent(ctx context.Context) error {
 	firstSeen := make(map[recordVersion]time.Time)
 	var changes []*state.GatewayInstance
 	for _, record := range records {
-		if record.GetFailOpen() || !record.MayAccept() {
+		if record.GetFailOpen() || !record.MayAccept() || record.GetLinger() == wire.Unbounded {
 			continue
 		}
 		version := recordVersion{record.GetId(), record.GetGeneration()}
@@ -254,7 +255,9 @@ func (p *Pollers) CloseSilent(ctx context.Context) error {
 		switch {
 		case now.Sub(firstSeen[version]) < closingTime(record):
 		case record.GetStatus() == state.InstanceClosing:
-			changes = append(changes, closedRecord(v, record, firstSeen[version]))
+			if now.Sub(firstSeen[version]) >= withMargin(record.GetBound()+record.GetLinger()) { // its connections have ended too
+				changes = append(changes, closedRecord(v, record, firstSeen[version]))
+			}
 		case now.Sub(polls[record.GetId()].seenAt) > max(closingTime(record), defaultBound):
 			changes = append(changes, record.WithStatus(state.InstanceClosing))
 		}

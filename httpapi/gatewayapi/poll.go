@@ -2,7 +2,9 @@ package gatewayapi
 
 import (
 	"context"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/valyala/fasthttp"
@@ -42,6 +44,9 @@ func (a *api) servePoll(c *fasthttp.RequestCtx, kinds string, acknowledges bool)
 	if q.extraKinds != "" && q.kinds != "" {
 		q.kinds = addRegistryKinds(q.kinds, q.extraKinds)
 		c.Response.Header.Set(wire.HeaderAlso, q.extraKinds)
+	}
+	if gw.revocationsOnly && (q.kinds == "" || slices.ContainsFunc(strings.Split(q.kinds, ","), isRegistryKind)) {
+		return errRevocationsOnly
 	}
 	var age time.Duration
 	if a.StateAge != nil { // first, so that the events and the sender's record are at least this recent
@@ -234,8 +239,14 @@ func positionError(v *state.View, status int, code, detail string) error {
 		field = "epoch"
 	}
 	members := map[string]any{"epoch": v.Epoch(), "head": v.Head()}
-	if code != wire.Behind && code != wire.SignedOff {
-		members["snapshot"] = snapshotPath
+	if code == wire.Behind || code == wire.SignedOff {
+		return httpapi.NewProblemWith(status, code, field, l10n.New(detail), members)
 	}
-	return httpapi.NewProblemWith(status, code, field, l10n.New(detail), members)
+	members["snapshot"] = snapshotPath
+	return needsSnapshotError{httpapi.NewProblemWith(status, code, field, l10n.New(detail), members)}
 }
+
+// needsSnapshotError marks the refusal of a position from which the log cannot go on.
+type needsSnapshotError struct{ error }
+
+func (e needsSnapshotError) Unwrap() error { return e.error }

@@ -23,6 +23,7 @@ type issuer struct {
 	// DefaultAudience is the tenant's audience for tokens whose client names none; empty: the issuer.
 	DefaultAudience string `json:"default_audience,omitempty"`
 	OutageBound     int64  `json:"outage_bound,omitempty"` // seconds
+	Disabled        bool   `json:"disabled,omitempty"`     // the built-in key manager is, so its tokens are refused
 }
 
 // handleJWKS handles GET /gateway/v1/jwks. It returns the issuer and public keys of each tenant that the
@@ -36,24 +37,33 @@ func (a *api) handleJWKS(c *fasthttp.RequestCtx, v *state.View, gw *caller) erro
 		Tenant  string   `json:"tenant,omitempty"` // set if the credential is limited to one tenant
 		Covers  string   `json:"covers"`
 		Issuers []issuer `json:"issuers"`
-	}{Cluster: cluster.GetId(), Epoch: v.Epoch(), Head: v.Head(), Issuers: []issuer{}}
+	}{Cluster: cluster.GetId(), Epoch: v.Epoch(), Head: v.Head()}
 	answer.Covers = cmp.Or(strings.Join(gw.tenants, " "), wire.AllTenants)
 	if len(gw.tenants) == 1 {
 		answer.Tenant = gw.tenants[0]
 	}
+	var err error
+	if answer.Issuers, err = a.listIssuers(v, gw); err != nil {
+		return err
+	}
+	return httpapi.WriteJSON(c, fasthttp.StatusOK, answer)
+}
+
+func (a *api) listIssuers(v *state.View, gw *caller) ([]issuer, error) {
+	all := []issuer{}
 	for _, t := range v.Tenants() {
 		if !gw.servesTenant(t.GetId()) {
 			continue
 		}
 		iss, err := a.tenantIssuer(v, t)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if iss != nil {
-			answer.Issuers = append(answer.Issuers, *iss)
+			all = append(all, *iss)
 		}
 	}
-	return httpapi.WriteJSON(c, fasthttp.StatusOK, answer)
+	return all, nil
 }
 
 // tenantIssuer returns a tenant's issuer and public keys for gateways. It returns nil if the tenant is
@@ -68,7 +78,8 @@ func (a *api) tenantIssuer(v *state.View, t *state.Tenant) (*issuer, error) {
 	}
 	cluster, _ := v.Cluster()
 	audience, bound := t.GetSettings().GetDefaultAudience(), t.GetSettings().GetOutageBound()
-	return &issuer{t.GetId(), tokens.IssuerOf(cluster, t.GetId()), tokens.OtherIssuers(cluster, t), set, audience, bound}, nil
+	own, _ := v.KeyManager(t.GetId(), state.ResidentKeyManager)
+	return &issuer{t.GetId(), tokens.IssuerOf(cluster, t.GetId()), tokens.OtherIssuers(cluster, t), set, audience, bound, own.GetDisabled()}, nil
 }
 
 // fillKeys adds the tenant's issuer and public keys to a signing key event, so that gateways need not reload

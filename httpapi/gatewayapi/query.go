@@ -29,6 +29,7 @@ type pollRequest struct {
 	failOpen   bool
 	declared   bool // the gateway declared its fail mode
 	bound      time.Duration
+	linger     int64 // see wire.Confirmation.LingerMS
 }
 
 // revocationKinds lists the event kinds that are revocations. keysKind is the kind for key changes.

@@ -49,7 +49,7 @@ func (p *Pollers) LocalInstances() (all []Instance) {
 func describeInstance(record *state.GatewayInstance, polls map[string]instanceStatus) Instance {
 	instance := Instance{
 		ID: record.GetId(), Gateway: record.GetGateway(), Instance: record.GetName(), Addr: record.GetAddr(),
-		FailOpen: record.GetFailOpen(), BoundMS: record.GetBound(), Kinds: record.GetKinds(), HeadMS: -1, SeenMS: -1,
+		FailOpen: record.GetFailOpen(), BoundMS: record.GetBound(), Kinds: record.GetKinds(), LingerMS: record.GetLinger(), HeadMS: -1, SeenMS: -1,
 	}
 	if poll, ok := polls[record.GetId()]; ok {
 		instance.Addr = poll.Addr
@@ -286,7 +286,9 @@ func (b *receiptBuilder) judge(ctx context.Context) (settled bool, err error) {
 		line := b.newLine(record, &poll, understood)
 		if line.Reason == wire.Unconfirmed && !line.FailOpen {
 			line.ClosesAt = b.closesAt(record, later(poll.seenAt, blindUntil))
+			line.LingersUntil = lingersUntil(record, line.ClosesAt)
 			if now.After(line.ClosesAt) {
+				b.addLingering(line, now)
 				continue
 			}
 		}
@@ -298,6 +300,23 @@ func (b *receiptBuilder) judge(ctx context.Context) (settled bool, err error) {
 		b.lines = append(b.lines, line)
 	}
 	return settled, nil
+}
+
+// addLingering keeps the line of a process that has closed, for as long as it may have open connections.
+func (b *receiptBuilder) addLingering(line Confirmation, now time.Time) {
+	if line.LingerMS == wire.Unbounded || now.Before(line.LingersUntil) {
+		line.OK, line.Reason = true, wire.Closed
+		b.lines = append(b.lines, line)
+	}
+}
+
+// lingersUntil returns when the connections that a process has accepted up to lastAccepted end. It returns the zero
+// time if they end at once, or never.
+func lingersUntil(record *state.GatewayInstance, lastAccepted time.Time) time.Time {
+	if record.GetLinger() <= 0 {
+		return time.Time{}
+	}
+	return lastAccepted.Add(withMargin(record.GetLinger()))
 }
 
 var errRenumbered = errors.New("the events have new numbers")
@@ -342,6 +361,9 @@ func (b *receiptBuilder) concerns(record *state.GatewayInstance) (concerned, und
 
 func (b *receiptBuilder) newLine(record *state.GatewayInstance, poll *instanceStatus, understood bool) Confirmation {
 	line := Confirmation{Gateway: record.GetGateway(), Instance: record.GetName(), FailOpen: record.GetFailOpen(), Head: poll.Head, MS: -1}
+	gateway, _ := b.view.Gateway(record.GetGateway())
+	line.Name = gateway.GetName()
+	line.LingerMS = record.GetLinger()
 	switch {
 	case record.GetStatus() == state.InstanceUnknown:
 		line.Reason = wire.UnknownProcesses
@@ -354,6 +376,7 @@ func (b *receiptBuilder) newLine(record *state.GatewayInstance, poll *instanceSt
 			b.delays[record.GetId()] = max(poll.headAt.Sub(cmp.Or(b.revocation.At, b.committed)).Milliseconds(), 0)
 		}
 		line.OK = true
+		line.LingersUntil = lingersUntil(record, poll.headAt)
 		line.MS = b.delays[record.GetId()]
 	}
 	return line

@@ -27,10 +27,17 @@ func (a *api) handleSnapshot(c *fasthttp.RequestCtx, v *state.View, gw *caller) 
 	}
 	extraKinds := selectRegistryKinds(values.Get(wire.ParamAlso))
 	if extraKinds != "" {
+		if gw.revocationsOnly {
+			return errRevocationsOnly
+		}
 		c.Response.Header.Set(wire.HeaderAlso, extraKinds)
 	}
 	c.SetStatusCode(fasthttp.StatusOK)
 	c.SetContentType(wire.TypeSnapshot)
+	asJSON := httpapi.AcceptWeight(c, wire.TypeJSON) > max(httpapi.AcceptWeight(c, wire.TypeSnapshot), 0)
+	if asJSON {
+		c.SetContentType(wire.TypeJSON)
+	}
 	if c.IsHead() {
 		return nil
 	}
@@ -54,7 +61,12 @@ func (a *api) handleSnapshot(c *fasthttp.RequestCtx, v *state.View, gw *caller) 
 	cluster, _ := v.Cluster()
 	a.streamSnapshot(c, owner, func(to io.Writer) error {
 		defer log.Close()
-		return wire.EncodeSnapshot(to, cluster.GetId(), log.Epoch, log.Head, a.snapshotEvents(v, log, gw, extraKinds))
+		events := a.snapshotEvents(v, log, gw, extraKinds)
+		if asJSON {
+			position := wire.Delta{Cluster: cluster.GetId(), Epoch: log.Epoch, Head: log.Head, Hash: hash}
+			return position.WriteJSON(to, events)
+		}
+		return wire.EncodeSnapshot(to, cluster.GetId(), log.Epoch, log.Head, events)
 	})
 	return nil
 }

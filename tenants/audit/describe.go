@@ -158,6 +158,8 @@ func storedRecord(v *state.View, kind, tenant, id string, c protoreflect.Message
 		}
 	case "tenant":
 		return messageIfFound(v.Tenant(id))
+	case "gateway":
+		return messageIfFound(v.Gateway(id))
 	case "role":
 		return messageIfFound(v.Role(tenant, id))
 	case "group":

@@ -44,6 +44,18 @@ func (h *openAPISuite) checkGateways() {
 		gateway(path, 400, "Content_Length", "1")
 	}
 	h.checkExternalTokens(edge.Field("credential"))
+	for _, method := range []string{"GET", "DELETE"} {
+		auth := "Bearer " + edge.Field("credential")
+		h.check(apiCall{method: method, path: feedRequest, auth: auth, status: map[string]int{"GET": 200, "DELETE": 204}[method]})
+		h.check(apiCall{method: method, path: "/gateway/v1/feed", auth: auth, status: 400})
+	}
+	gateway("revocations/snapshot", 200, "Accept", "application/json")
+	h.checkAdmin("GET", "receipt?timeout=10ms", nil, 200)
+	h.checkAdmin("GET", "receipt?timeout=soon", nil, 400)
+	for name, status := range map[string]int{"edge": 200, "nobody": 404} {
+		h.checkAdmin("GET", "gateways/"+name, nil, status)
+		h.checkAdmin("PATCH", "gateways/"+name, object{"credential": "0123456789abcdef0123456789abcdef"}, status)
+	}
 	h.checkAdmin("GET", "gateways", nil, 200)
 	h.checkAdmin("GET", "gateways?consistency=perhaps", nil, 400)
 	h.checkAdmin("DELETE", "gateways/"+edge.Field("id"), nil, 204)

@@ -1,7 +1,10 @@
 package wire
 
 import (
+	"bytes"
 	"encoding/json"
+	"io"
+	"iter"
 	"strconv"
 )
 
@@ -28,6 +31,27 @@ func (d *Delta) AppendJSON(dst []byte) []byte {
 		dst = d.Items[i].appendJSON(dst)
 	}
 	return append(dst, `]}`...)
+}
+
+// WriteJSON writes d as AppendJSON does, but with the given events, which may be too many to hold in memory.
+func (d *Delta) WriteJSON(to io.Writer, events iter.Seq2[Event, error]) error {
+	const end, chunk = `]}`, 32 << 10
+	empty := *d
+	empty.Items = nil
+	text, separator := bytes.TrimSuffix(empty.AppendJSON(nil), []byte(end)), ""
+	for e, err := range events {
+		if err != nil {
+			return err
+		}
+		if text, separator = e.appendJSON(append(text, separator...)), ","; len(text) >= chunk {
+			if _, err := to.Write(text); err != nil {
+				return err
+			}
+			text = text[:0]
+		}
+	}
+	_, err := to.Write(append(text, end...))
+	return err
 }
 
 func (e *Event) appendJSON(dst []byte) []byte {

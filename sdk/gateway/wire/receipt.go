@@ -19,13 +19,14 @@ type Instance struct {
 	FailOpen bool
 	BoundMS  int64
 	Kinds    string // the kinds of revocation that it enforces, separated by commas
+	LingerMS int64  // see Confirmation
 	Live     bool   // it has polled within its staleness limit
 }
 
 // Revocation identifies a revocation, for checking which gateways have applied it.
 type Revocation struct {
 	Tenant     string
-	Epoch, Seq uint64
+	Epoch, Seq uint64    // a Seq of 0 stands for all of the tenant's revocations so far
 	At         time.Time // when the revocation was requested
 }
 
@@ -34,16 +35,27 @@ type Revocation struct {
 type Confirmation struct {
 	Node     string // set only for a node
 	Gateway  string
+	Name     string // under which the gateway is registered; empty if it is not
 	Instance string
 	Head     uint64 // that it has reported
 	MS       int64  // time from Revocation.At to the acknowledgement; -1 if unacknowledged
 	OK       bool
 	FailOpen bool
-	Reason   string // why OK is false: Unconfirmed, UnsupportedKind, UnknownProcesses or CutOff
+	Reason   string // why OK is false: Unconfirmed, UnsupportedKind, UnknownProcesses or CutOff; Closed goes with OK
 	// ClosesAt is when an instance that has not confirmed stops accepting the token, if it stays silent. It is
 	// zero if there is no such time.
 	ClosesAt time.Time
+	// LingerMS is for how long the instance's open connections outlive the check of their token, or Unbounded.
+	// LingersUntil is when the last one with a revoked token ends, or zero if that is not known.
+	LingerMS     int64
+	LingersUntil time.Time
 }
+
+// Unbounded is the LingerMS of an instance that never checks an open connection again.
+const Unbounded = -1
+
+// Closed is the reason on the line of an instance that refuses all tokens, but may still have open connections.
+const Closed = "closed"
 
 // The reasons why a receipt misses a gateway instance.
 const (
@@ -64,20 +76,27 @@ func FailModeName(open bool) string {
 // MarshalJSON returns the line of a receipt, as the admin and developer APIs send it.
 func (c Confirmation) MarshalJSON() ([]byte, error) {
 	line := struct {
-		Gateway  string `json:"gateway"`
-		Node     string `json:"node,omitempty"`
-		Instance string `json:"instance,omitempty"`
-		Head     uint64 `json:"head"`
-		MS       *int64 `json:"ms"`
-		OK       bool   `json:"ok"`
-		FailMode string `json:"fail_mode"`
-		Reason   string `json:"reason,omitempty"`
-		ClosesAt int64  `json:"closes_at,omitempty"`
+		Gateway      string `json:"gateway"`
+		Name         string `json:"name,omitempty"`
+		Node         string `json:"node,omitempty"`
+		Instance     string `json:"instance,omitempty"`
+		Head         uint64 `json:"head"`
+		MS           *int64 `json:"ms"`
+		OK           bool   `json:"ok"`
+		FailMode     string `json:"fail_mode"`
+		Reason       string `json:"reason,omitempty"`
+		ClosesAt     int64  `json:"closes_at,omitempty"`
+		LingerMS     int64  `json:"linger_ms,omitempty"`
+		LingersUntil int64  `json:"lingers_until,omitempty"`
 	}{
 		Gateway: cmp.Or(c.Gateway, c.Instance), // a gateway with an admin token in --dev has only an instance name
 		Node:    c.Node, Instance: c.Instance, Head: c.Head, OK: c.OK, FailMode: FailModeName(c.FailOpen), Reason: c.Reason,
+		Name: c.Name, LingerMS: c.LingerMS,
 	}
-	if c.OK {
+	if !c.LingersUntil.IsZero() {
+		line.LingersUntil = c.LingersUntil.Unix() + 1
+	}
+	if c.OK && c.Reason != Closed {
 		line.MS = &c.MS
 	}
 	if !c.ClosesAt.IsZero() {

@@ -111,17 +111,24 @@ func (e *Export) listTenants(ctx context.Context, only string) ([]string, error)
 
 // readAll returns the responses for all objects of a kind in a tenant, sorted by name.
 func (e *Export) readAll(ctx context.Context, k *kind, tenant string) ([]object, error) {
+	if k.name == kindGateway {
+		return e.readGateways(ctx, tenant)
+	}
 	at := tenantPrefix(tenant) + k.path
 	if k.name == kindTenant {
 		at += "/" + tenant
 	} else if k.key != "" {
 		all, err := listAll[object](ctx, e.cluster, at)
-		slices.SortFunc(all, func(a, b object) int { return strings.Compare(fmt.Sprint(a[k.key]), fmt.Sprint(b[k.key])) })
+		slices.SortFunc(all, k.compareNames)
 		return all, err
 	}
 	var one object
 	err := e.cluster.get(ctx, at, &one)
 	return []object{one}, err
+}
+
+func (k *kind) compareNames(a, b object) int {
+	return strings.Compare(fmt.Sprint(a[k.key]), fmt.Sprint(b[k.key]))
 }
 
 // addTenant adds a tenant's objects of the named kinds, or of all kinds if only is empty.

@@ -276,6 +276,8 @@ func (f *Folder) addDocument(d *document, kindName, name, tenant string) {
 		f.problems.add(at, "tenant: a tenant's ID is its name; leave tenant out")
 	case d.kind.name == kindTenant:
 		d.tenant = name
+	case d.kind.name == kindGateway && d.tenant != defaultTenant:
+		f.problems.add(at, "tenant: a gateway belongs to the cluster; write 'tenant: default', and list its tenants in spec")
 	}
 	if !tenantID.MatchString(d.tenant) {
 		f.problems.add(at, "%v", errTenantID)

@@ -40,6 +40,7 @@ const (
 	kindAgent       = "Agent"
 	kindRealm       = "KerberosRealm"
 	kindIssuer      = "TrustedIssuer"
+	kindGateway     = "Gateway"
 	kindUser        = "User" // only the target of a reference
 )
 
@@ -164,6 +165,11 @@ var kinds = []*kind{
 	{
 		name: "CrossAppRule", noun: "cross-app rule", path: "/admin/v1/cross-app-rules", schema: "CrossAppRuleMembers", key: "name",
 		references: []reference{{"client_id", kindClient}, {"sso_client_id", kindClient}, {"roles", kindRole}, {"groups", kindGroup}},
+	},
+	{
+		name: kindGateway, noun: "gateway", path: "/admin/v1/gateways", schema: "GatewayRequest", key: "name",
+		references:   []reference{{"tenants", kindTenant}},
+		storedSecret: func(response object) string { return secretIf(response["certificate_name"] == nil, "credential") },
 	},
 }
 

@@ -178,6 +178,7 @@ func (p *Plan) planDocuments(ctx context.Context, f *Folder) error {
 		}
 		p.planChanges(s)
 		p.checkOwner(s)
+		p.checkGateway(s)
 		p.described[d.identify()] = s
 		p.Steps = append(p.Steps, s)
 	}

@@ -167,6 +167,8 @@ func reasonToSkip(t target, raw object, all []object) string {
 		return "agents that are stopped, have ended, or were started by an agent"
 	case raw["self_registered"] == true || raw["client_id_metadata_document"] == true:
 		return "clients that registered themselves"
+	case t.kind.name == kindGateway && raw["revocations_only"] != true:
+		return "gateways that read more than revocations"
 	case raw["shared_by"] != nil:
 		return "clients that another tenant shares"
 	}

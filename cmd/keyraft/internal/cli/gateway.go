@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
 	"github.com/keyraft/keyraft/sdk/admin"
 	"github.com/keyraft/keyraft/server/config"
 )
@@ -57,15 +58,20 @@ file. SIGHUP reloads log_level.`,
 func newGatewayRegisterCommand(dial dialer) *cobra.Command {
 	var body admin.GatewayRequest
 	var credential, gossipKey secretFile
+	var revocationsOnly bool
 	cmd := &cobra.Command{
 		Use:   "register NAME",
 		Short: "Register a gateway; its credential is shown only once",
 		Example: "  keyraft gateway register edge1 --credential-out edge1.credential --gossip-key-out gossip.key\n" +
 			"  keyraft gateway register edge2 --tenants default,acme --output json\n" +
+			"  keyraft gateway register orders --revocations-only --credential-out orders.credential\n" +
 			"  keyraft gateway register edge3 --certificate-name edge3.example.com --gossip-key-out gossip.key",
 		Args: requireArgs("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			body.Name = args[0]
+			body.Name, body.RevocationsOnly = args[0], optional(revocationsOnly)
+			if revocationsOnly && cmd.Flags().Changed("gossip-key-out") {
+				return usage.Errorf("--revocations-only gives no gossip key; leave out --gossip-key-out")
+			}
 			return dial.run(cmd, admin.CreateGateway(body), func(api *api, answer json.RawMessage) error {
 				rest, err := credential.extractSecret(answer, "credential")
 				if err != nil {
@@ -77,6 +83,7 @@ func newGatewayRegisterCommand(dial dialer) *cobra.Command {
 	}
 	cmd.Flags().StringSliceVar(&body.Tenants, "tenants", nil, "tenants whose tokens the gateway may validate (default: all)")
 	cmd.Flags().StringVar(&body.CertificateName, "certificate-name", "", "host name or URI in the client certificate that the gateway uses instead of a credential; requires tls.client_ca_file on the nodes")
+	cmd.Flags().BoolVar(&revocationsOnly, "revocations-only", false, "let the credential read only revocations, as the libraries for Java, Node and Python need")
 	credential.add(cmd, "credential-out", "credential")
 	gossipKey.add(cmd, "gossip-key-out", "gossip key")
 	return cmd

@@ -24,7 +24,7 @@ import (
 func newTokenCommand(c console, dial dialer) *cobra.Command {
 	cmd := newParentCommand("token", "Issue, inspect and revoke tokens", "  keyraft token inspect \"$TOKEN\"",
 		newTokenIssueCommand(c, dial), newTokenIntrospectCommand(c, dial), newTokenRevokeCommand(c, dial),
-		newTokenInspectCommand(c, dial), newTokenExplainCommand(c, dial), newTokenPreviewCommand(dial))
+		newTokenInspectCommand(c, dial), newTokenExplainCommand(c, dial), newTokenPreviewCommand(dial), newTokenReceiptCommand(dial))
 	addClientFlags(cmd)
 	return cmd
 }
@@ -253,6 +253,29 @@ still applies.`,
 	return cmd
 }
 
+func newTokenReceiptCommand(dial dialer) *cobra.Command {
+	var timeout string
+	cmd := &cobra.Command{
+		Use:   "receipt",
+		Short: "Show whether all gateways enforce every revocation so far",
+		Long: `Show the receipt for everything that has ended the tenant's tokens so far, such as a user's
+deactivation by SCIM, a logout or a restore. It revokes nothing. If a gateway or a service that
+follows the feed does not confirm in time, the exit code is 1.`,
+		Example: "  keyraft token receipt\n  keyraft token receipt --timeout 40s --output json",
+		Args:    requireArgs(),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			timeout, err := parseWaitFlags("gateways", timeout)
+			if err != nil {
+				return err
+			}
+			note := "this receipt covers all earlier revocations too\n"
+			return dial.run(cmd, admin.GetReceipt(&admin.GetReceiptParams{Timeout: timeout}), asReceipt(true, note))
+		},
+	}
+	cmd.Flags().StringVar(&timeout, "timeout", "5s", "how long to wait for the gateways")
+	return cmd
+}
+
 // parseTimestamp parses an RFC 3339 time or Unix seconds and returns Unix seconds. It returns 0 for "".
 func parseTimestamp(text string) (int64, error) {
 	if text == "" {
@@ -313,7 +336,7 @@ func printReceipt(out printer, answer json.RawMessage, waited bool, note string)
 			}, "no gateway can accept tokens"); err != nil {
 				return err
 			}
-			if err := out.write(explainMissing(revocation.Receipt)); err != nil {
+			if err := out.write(explainMissing(revocation.Receipt) + explainLingering(revocation.Receipt)); err != nil {
 				return err
 			}
 		}
@@ -353,6 +376,29 @@ func explainMissing(receipt []json.RawMessage) string {
 			fmt.Fprintf(&text, "%s may have processes without a record; if none runs: keyraft gateway write-off %s\n", oneLine(line.Gateway), name)
 		default:
 			fmt.Fprintf(&text, "%s fails open and never closes; if it is dead: keyraft gateway write-off %s\n", name, name)
+		}
+	}
+	return text.String()
+}
+
+// explainLingering returns a line for each service whose open connections outlive the check of their token.
+func explainLingering(receipt []json.RawMessage) string {
+	var text strings.Builder
+	for _, raw := range receipt {
+		var line admin.Confirmation
+		if json.Unmarshal(raw, &line) != nil || line.LingerMs == nil {
+			continue
+		}
+		name, end := oneLine(line.Gateway+" "+line.Instance), "without a time limit"
+		if *line.LingerMs != wire.Unbounded {
+			end = "for up to " + (time.Duration(*line.LingerMs) * time.Millisecond).String()
+		}
+		if line.LingersUntil != nil {
+			end += ", until " + time.Unix(*line.LingersUntil, 0).UTC().Format(time.RFC3339)
+		}
+		fmt.Fprintf(&text, "%s: connections that are already open keep their access %s\n", name, end)
+		if line.Reason == wire.Closed {
+			fmt.Fprintf(&text, "%s is silent and refuses new ones; if it is dead: keyraft gateway write-off %s\n", name, name)
 		}
 	}
 	return text.String()

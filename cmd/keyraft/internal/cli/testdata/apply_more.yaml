@@ -120,3 +120,7 @@ spec:
 kind: CrossAppRule
 name: chat
 spec: {client_id: editor, audience: "https://auth.chat.example", all_users: true}
+---
+kind: Gateway
+name: orders
+spec: {revocations_only: true, tenants: [shop], certificate_name: orders.example.com}

@@ -1,0 +1,207 @@
+package gatewayapi_test
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"fmt"
+	"net/url"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/httpapi/gatewayapi"
+	"github.com/keyraft/keyraft/sdk/gateway/wire"
+	"github.com/keyraft/keyraft/test/testutil/faketime"
+)
+
+type follower struct {
+	*testServer
+	credential string
+	query      url.Values
+}
+
+type feedPage struct {
+	Cursor      string
+	Revocations []struct{ Target string }
+	Issuers     map[string]any
+	FreshMS     *int64 `json:"fresh_ms"`
+}
+
+func (p feedPage) targets() (all []string) {
+	for _, r := range p.Revocations {
+		all = append(all, r.Target)
+	}
+	return all
+}
+
+// newFollower returns a process named web. pairs override its parameters.
+func (n *testServer) newFollower(pairs ...string) follower {
+	query := url.Values{"instance": {"web"}, "process": {rand.Text()}, "kinds": {wire.RevocationKinds}, "bound_ms": {"30000"}}
+	for i := 0; i < len(pairs); i += 2 {
+		query.Set(pairs[i], pairs[i+1])
+	}
+	return follower{n, n.mustCreateGateway("g1", "default"), query}
+}
+
+func (f follower) ask() testResponse {
+	return f.get(f.credential, "/gateway/v1/feed?"+f.query.Encode())
+}
+
+func (f follower) next() (page feedPage) {
+	f.t.Helper()
+	resp := f.ask()
+	require.Equal(f.t, 200, resp.status, "%s", resp.body)
+	require.NoError(f.t, json.Unmarshal(resp.body, &page))
+	f.query.Set("cursor", page.Cursor)
+	return page
+}
+
+func TestFeedIsFreshAndConfirmedOnlyAfterItsLastPage(t *testing.T) {
+	t.Parallel()
+	faketime.Run(t, func(t *testing.T) {
+		n := startServer(newTestEnv(t), options{deps: func(d *gatewayapi.Deps) {
+			d.PageItems = 2
+			d.StateAge = func(context.Context, bool) time.Duration { return 4 * time.Second }
+		}})
+		n.mustCreateTenant("acme")
+		n.mustRevokeClient("acme", "hidden")
+		n.must(&command.Revoke{Tenant: "default", Issuer: "https://other", TargetKind: "token", Target: "t", ExpiresAt: time.Now().Unix() + 99})
+		n.mustRevokeClient("default", "a")
+		n.mustRevokeClient("default", "b")
+		seq := n.mustRevokeClient("default", "c")
+		f := n.newFollower()
+
+		first, last := f.next(), f.next()
+		assert.Equal(t, []string{"a", "b"}, first.targets())
+		assert.Nil(t, first.FreshMS)
+		assert.Nil(t, first.Issuers)
+		assert.Equal(t, []string{"c"}, last.targets())
+		assert.Equal(t, new(int64(26_000)), last.FreshMS)
+		assert.NotNil(t, last.Issuers)
+		n.assertMissing(seq, "web unconfirmed")
+		idle := f.next()
+		assert.Empty(t, idle.Revocations)
+		assert.Nil(t, idle.Issuers)
+		n.assertMissing(seq)
+	})
+}
+
+func TestFeedBeginsAgainWhenACursorCannotGoOn(t *testing.T) {
+	t.Parallel()
+	faketime.Run(t, func(t *testing.T) {
+		var ahead atomic.Int64
+		n := startServer(newTestEnv(t), options{deps: func(d *gatewayapi.Deps) {
+			d.Now = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
+		}})
+		f := n.newFollower()
+		backup := n.Backup(t)
+		n.mustRevokeClient("default", "a")
+		f.next()
+		f.next()
+
+		n.Restore(t, backup)
+		assert.Subset(t, f.next().targets(), []string{"a", "resident"}, "after a restore")
+		n.assertMissing(0, "web unconfirmed")
+
+		ahead.Store(int64(24 * time.Hour))
+		assert.Empty(t, f.next().targets())
+		n.assertMissing(0)
+		ahead.Store(0)
+		assert.Contains(t, f.next().targets(), "a", "after the clock was set back")
+
+		f.query.Set("process", rand.Text())
+		assert.Contains(t, f.next().targets(), "a", "for a process that has inherited the cursor")
+		n.assertMissing(0, "web unconfirmed")
+	})
+}
+
+func TestFeedIsRefusedByANodeBehindTheCursor(t *testing.T) {
+	t.Parallel()
+	n := startServer(newTestEnv(t), options{})
+	f := n.newFollower()
+	f.next()
+	old := n.fsm.View()
+	n.mustRevokeClient("default", "a")
+	f.next()
+	n.lagging.Store(old)
+	n.noLeader.Store(true)
+	assert.Equal(t, wire.Behind, f.ask().object(t)["code"])
+}
+
+func TestReceiptForEverythingNeedsEveryKindSoFar(t *testing.T) {
+	t.Parallel()
+	faketime.Run(t, func(t *testing.T) {
+		n := startServer(newTestEnv(t), options{})
+		n.mustRevokeClient("default", "a")
+		last := n.must(&command.Revoke{Tenant: "default", TargetKind: "token", Target: "t", ExpiresAt: time.Now().Unix() + 99}).Seq
+		f := n.newFollower("kinds", "token,future")
+		f.next()
+		f.next()
+		n.assertMissing(last)
+		n.assertMissing(0, "web unsupported_kind")
+	})
+}
+
+func TestReceiptsShowOpenConnectionsUntilTheyEnd(t *testing.T) {
+	t.Parallel()
+	faketime.Run(t, func(t *testing.T) {
+		n := startServer(newTestEnv(t), options{})
+		seq, began := n.mustRevokeClient("default", "a"), time.Now()
+		for _, linger := range []string{"300000", "unbounded"} {
+			f := n.newFollower("instance", linger, "linger_ms", linger)
+			f.next()
+			f.next()
+		}
+		lines := n.assertMissing(seq)
+		require.Len(t, lines, 2)
+		assert.WithinRange(t, lines[0].LingersUntil, began.Add(300*time.Second), began.Add(305*time.Second))
+		assert.EqualValues(t, wire.Unbounded, lines[1].LingerMS)
+		assert.Zero(t, lines[1].LingersUntil)
+
+		for _, want := range [][]string{{"300000 closed", "unbounded closed"}, {"unbounded closed"}} {
+			for range 20 {
+				time.Sleep(12 * time.Second)
+				require.NoError(t, n.pollers.CloseSilent(t.Context()))
+			}
+			var got []string
+			for _, line := range n.assertMissing(n.mustRevokeClient("default", "b")) {
+				got = append(got, line.Instance+" "+line.Reason)
+			}
+			assert.Equal(t, want, got)
+		}
+	})
+}
+
+func TestFeedRecordsNobodyWithBadParameters(t *testing.T) {
+	t.Parallel()
+	n := startServer(newTestEnv(t), options{})
+	for name, values := range map[string][]string{
+		"instance": {"", "a/b"}, "process": {"", "short"}, "kinds": {"", " ", "colour"}, "cursor": {"!", "e30", "bnVsbA"},
+		"bound_ms": {"", "999", "-1", "86400001", "30s"}, "linger_ms": {"-1", "forever", "9223372036854775807"},
+	} {
+		for _, value := range values {
+			resp := n.newFollower(name, value).ask()
+			assert.Equal(t, 400, resp.status, "%s=%s", name, value)
+			assert.Contains(t, string(resp.body), name)
+		}
+	}
+	assert.Empty(t, n.instances())
+}
+
+func TestSnapshotAsJSONIsAPollResponse(t *testing.T) {
+	t.Parallel()
+	n := startServer(newTestEnv(t), options{})
+	credential := n.mustCreateGateway("g1")
+	for i := range 100 { // more than one chunk
+		n.mustRevokeClient("default", fmt.Sprintf("%0250d", i))
+	}
+	d, err := wire.ParseJSON(n.get(credential, pollPath+"/snapshot", "Accept", wire.TypeJSON).body)
+	require.NoError(t, err)
+	assert.Len(t, d.Items, 100)
+	n.pollHead(credential, "hash="+d.Hash)
+}
