@@ -1777,14 +1777,23 @@ type Confirmation struct {
 	Head     int64  `json:"head"`
 	Instance string `json:"instance,omitzero"`
 
+	// LingerMs For how long its open connections outlive the check of their token; -1 for no limit
+	LingerMs *int64 `json:"linger_ms,omitzero"`
+
+	// LingersUntil When the last open connection with a revoked token ends, in Unix seconds, if that is known
+	LingersUntil *int64 `json:"lingers_until,omitzero"`
+
 	// Ms Milliseconds from the revocation to the gateway's acknowledgement
 	Ms *int `json:"ms"`
+
+	// Name The name under which the gateway is registered
+	Name string `json:"name,omitzero"`
 
 	// Node With the reason `cut_off`: a node that may serve the tenant in outage mode until `closes_at`. `gateway` is then empty
 	Node string `json:"node,omitzero"`
 	OK   bool   `json:"ok"`
 
-	// Reason Why `ok` is false
+	// Reason Why `ok` is false. Only `closed` goes with true: the process is silent and refuses all tokens, but may have open connections
 	Reason string `json:"reason,omitzero"`
 }
 
@@ -2155,14 +2164,17 @@ type Found struct {
 // GatewayCredential defines model for GatewayCredential.
 type GatewayCredential struct {
 	CertificateName string `json:"certificate_name,omitzero"`
+	CreatedAt       *int64 `json:"created_at,omitzero"`
 
-	// Credential Omitted for a gateway that uses a certificate
+	// Credential Only in the response in which the server has generated it
 	Credential string `json:"credential,omitzero"`
 
 	// GossipKey Encoded in base64
-	GossipKey string `json:"gossip_key"`
-	ID        string `json:"id"`
-	Name      string `json:"name"`
+	GossipKey       string   `json:"gossip_key,omitzero"`
+	ID              string   `json:"id"`
+	Name            string   `json:"name"`
+	RevocationsOnly *bool    `json:"revocations_only,omitzero"`
+	Tenants         []string `json:"tenants,omitzero"`
 }
 
 // GatewayList defines model for GatewayList.
@@ -2187,18 +2199,34 @@ type GatewayList struct {
 		// Kinds The kinds of revocation that it enforces
 		Kinds      []string `json:"kinds,omitzero"`
 		LastSeenMs int64    `json:"last_seen_ms"`
-		Live       bool     `json:"live"`
-		Name       string   `json:"name"`
-		Tenants    []string `json:"tenants"`
+
+		// LingerMs For how long its open connections outlive the check of their token; -1 for no limit
+		LingerMs        *int64   `json:"linger_ms,omitzero"`
+		Live            bool     `json:"live"`
+		Name            string   `json:"name"`
+		RevocationsOnly *bool    `json:"revocations_only,omitzero"`
+		Tenants         []string `json:"tenants"`
 	} `json:"items"`
 	NextCursor string `json:"next_cursor,omitzero"`
+}
+
+// GatewayPatch defines model for GatewayPatch.
+type GatewayPatch struct {
+	// Credential 32 to 200 random characters
+	Credential string `json:"credential"`
 }
 
 // GatewayRequest defines model for GatewayRequest.
 type GatewayRequest struct {
 	// CertificateName Host name or URI in the gateway's client certificate. The gateway then authenticates with the certificate instead of a credential
 	CertificateName string `json:"certificate_name,omitzero"`
-	Name            string `json:"name"`
+
+	// Credential A credential of your own, with 32 to 200 random characters. By default, the server generates one
+	Credential string `json:"credential,omitzero"`
+	Name       string `json:"name"`
+
+	// RevocationsOnly It may read only revocations, public keys and the list of nodes, and gets no gossip key
+	RevocationsOnly *bool `json:"revocations_only,omitzero"`
 
 	// Tenants Tenants that the gateway serves. Defaults to all
 	Tenants []string `json:"tenants,omitzero"`
@@ -5176,6 +5204,12 @@ type ListPendingChangesParams struct {
 	Cursor Cursor `form:"cursor,omitempty" json:"cursor,omitzero"`
 }
 
+// GetReceiptParams defines parameters for GetReceipt.
+type GetReceiptParams struct {
+	// Timeout How long to wait for the receipt. Defaults to 5 s. The maximum is 60 s
+	Timeout Timeout `form:"timeout,omitempty" json:"timeout,omitzero"`
+}
+
 // ListRefusalsParams defines parameters for ListRefusals.
 type ListRefusalsParams struct {
 	// Limit Number of items per page. Defaults to 100. Values are clamped to the range 1 to 1000
@@ -5995,6 +6029,20 @@ func DeleteGateway(id string) Call[struct{}] {
 	return Call[struct{}]{req}
 }
 
+// GetGateway is GET /admin/v1/gateways/{id}: Read a gateway's registration, by its ID or name.
+func GetGateway(id string) Call[GatewayCredential] {
+	segment0 := url.PathEscape(id)
+	req := Request{Method: "GET", Path: "/admin/v1/gateways/" + segment0}
+	return Call[GatewayCredential]{req}
+}
+
+// PatchGateway is PATCH /admin/v1/gateways/{id}: Replace a gateway's credential.
+func PatchGateway(id string, body GatewayPatch) Call[GatewayCredential] {
+	segment0 := url.PathEscape(id)
+	req := Request{Method: "PATCH", Path: "/admin/v1/gateways/" + segment0, Body: body}
+	return Call[GatewayCredential]{req}
+}
+
 // WriteOffGatewayInstance is DELETE /admin/v1/gateways/{id}/instances/{instance}: Write off a dead gateway process.
 func WriteOffGatewayInstance(id string, instance string) Call[struct{}] {
 	segment0 := url.PathEscape(id)
@@ -6396,6 +6444,15 @@ func RetryPendingChange(id string, key string) Call[PendingChange] {
 	segment1 := url.PathEscape(key)
 	req := Request{Method: "POST", Path: "/admin/v1/pending-changes/" + segment0 + "/" + segment1 + "/retry"}
 	return Call[PendingChange]{req}
+}
+
+// GetReceipt is GET /admin/v1/receipt: Wait for the gateways to confirm all of the tenant's revocations so far.
+func GetReceipt(params *GetReceiptParams) Call[Revocation] {
+	req := Request{Method: "GET", Path: "/admin/v1/receipt"}
+	if params != nil {
+		setQuery(&req, "timeout", params.Timeout)
+	}
+	return Call[Revocation]{req}
 }
 
 // ListRefusals is GET /admin/v1/refusals: List recently refused requests with their true causes.

@@ -90,8 +90,8 @@ func TestTokenForAnAPIKeyIsLimitedByItAndEndsWithIt(t *testing.T) {
 		return agentExchangeForm(key, append(pairs, "subject_token_type", "urn:keyraft:params:oauth:token-type:api-key")...)
 	}
 	service, f := newClient(stock), agentFixture{b.gatewayFixture}
-	id, key := b.newKey(b.Client, b.app, object{"api": "stock"})
-	_, local := b.newKey(b.Client, b.app, object{"api": "stock", "networks": []string{"192.0.2.0/24"}})
+	id, key := b.newKey(&b.Client, b.app, object{"api": "stock"})
+	_, local := b.newKey(&b.Client, b.app, object{"api": "stock", "networks": []string{"192.0.2.0/24"}})
 
 	got := service.Await(200, "POST", "/oauth2/token", form(key.APIKey))
 	token := got.Field("access_token")
