@@ -132,7 +132,8 @@ func callerOf(c command.Command) string {
 		kind = command.Kind(c.GetOf())
 	}
 	switch kind {
-	case command.KindRevoke, command.KindEndGrant, command.KindEndSession, command.KindDeleteConsent:
+	case command.KindRevoke, command.KindEndGrant, command.KindEndSession, command.KindDeleteConsent,
+		command.KindEndProviderLogin, command.KindSwitchProviderAccount:
 		return callerRevocations
 	}
 	return ""

@@ -986,14 +986,99 @@ paths:
         '200':
           description: The sessions that came from the external login have ended
           headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '413': {$ref: '#/components/responses/H413'}
-        '415': {$ref: '#/components/responses/H415'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+        '400': {$ref: '#/components/responses/O400'}
+        '404': {$ref: '#/components/responses/O404'}
+        '405': {$ref: '#/components/responses/O405'}
+        '413': {$ref: '#/components/responses/O413'}
+        '415': {$ref: '#/components/responses/O415'}
+        '500': {$ref: '#/components/responses/O500'}
+        '503': {$ref: '#/components/responses/O503'}
+  /signals/key-managers/{name}/logout:
+    post:
+      operationId: receiveKeyManagerLogout
+      tags: [Login]
+      summary: Receive a logout request from a key manager (Back-Channel Logout §2.5)
+      x-keyraft-tenanted: true
+      security: []
+      parameters:
+        - {name: name, in: path, required: true, schema: {type: string}}
+      requestBody:
+        required: true
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              type: object
+              properties:
+                logout_token: {type: string}
+      responses:
+        '200':
+          description: The tokens of the session or user are revoked
+          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}}
+        '400': {$ref: '#/components/responses/O400'}
+        '404': {$ref: '#/components/responses/O404'}
+        '405': {$ref: '#/components/responses/O405'}
+        '413': {$ref: '#/components/responses/O413'}
+        '415': {$ref: '#/components/responses/O415'}
+        '500': {$ref: '#/components/responses/O500'}
+        '503': {$ref: '#/components/responses/O503'}
+  /signals/key-managers/{name}/events:
+    post:
+      operationId: receiveKeyManagerEvent
+      tags: [Login]
+      summary: Receive a Shared Signals event from a key manager (RFC 8935)
+      x-keyraft-tenanted: true
+      security: []
+      parameters:
+        - {name: name, in: path, required: true, schema: {type: string}}
+      requestBody:
+        required: true
+        content:
+          application/secevent+jwt:
+            schema: {type: string}
+      responses:
+        '202':
+          description: The event has taken effect
+          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}}
+        '400':
+          description: The event is refused for good. After a 503, send it again
+          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/SignalRefusal'}
+        '404': {$ref: '#/components/responses/O404'}
+        '405': {$ref: '#/components/responses/O405'}
+        '413': {$ref: '#/components/responses/O413'}
+        '500': {$ref: '#/components/responses/O500'}
+        '503': {$ref: '#/components/responses/O503'}
+  /signals/identity-providers/{name}/events:
+    post:
+      operationId: receiveIdentityProviderEvent
+      tags: [Login]
+      summary: Receive a Shared Signals event from an identity provider (RFC 8935)
+      x-keyraft-tenanted: true
+      security: []
+      parameters:
+        - {name: name, in: path, required: true, schema: {type: string}}
+      requestBody:
+        required: true
+        content:
+          application/secevent+jwt:
+            schema: {type: string}
+      responses:
+        '202':
+          description: The event has taken effect
+          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}}
+        '400':
+          description: The event is refused for good. After a 503, send it again
+          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/SignalRefusal'}
+        '404': {$ref: '#/components/responses/O404'}
+        '405': {$ref: '#/components/responses/O405'}
+        '413': {$ref: '#/components/responses/O413'}
+        '500': {$ref: '#/components/responses/O500'}
+        '503': {$ref: '#/components/responses/O503'}
   /login/left:
     get:
       operationId: returnFromLogout
@@ -6413,6 +6498,30 @@ paths:
         '422': {$ref: '#/components/responses/P422'}
         '500': {$ref: '#/components/responses/P500'}
         '503': {$ref: '#/components/responses/P503'}
+  /admin/v1/key-managers/{id}/signals:
+    get:
+      operationId: getKeyManagerSignals
+      tags: [Key managers]
+      summary: Show where a key manager sends logouts and events, and how its stream is doing
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/RegistryName'
+      responses:
+        '200':
+          description: The status
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/SignalStatus'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
   /admin/v1/key-managers/{id}/check:
     post:
       operationId: checkKeyManager
@@ -6991,6 +7100,30 @@ paths:
         '409': {$ref: '#/components/responses/P409'}
         '412': {$ref: '#/components/responses/P412'}
         '422': {$ref: '#/components/responses/P422'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
+  /admin/v1/identity-providers/{id}/signals:
+    get:
+      operationId: getIdentityProviderSignals
+      tags: [Identity providers]
+      summary: Show where an identity provider sends logouts and events, and how its stream is doing
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/RegistryName'
+      responses:
+        '200':
+          description: The status
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/SignalStatus'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
         '500': {$ref: '#/components/responses/P500'}
         '503': {$ref: '#/components/responses/P503'}
   /admin/v1/identity-providers/{id}/check:
@@ -13804,6 +13937,7 @@ components:
         enabled: {type: boolean, description: 'If false, all tokens of the key manager are rejected'}
         issuer: {type: string, maxLength: 512, description: The exact iss value of the key manager's tokens. Must be unique among the tenant's key managers}
         further_issuers: {type: array, maxItems: 10, items: {type: string}, description: Additional iss values of the key manager's tokens}
+        signals: {$ref: '#/components/schemas/Signals'}
         alias: {type: string, maxLength: 512, description: The aud value that the key manager's tokens need for token exchange}
         well_known_url: {type: string, description: URL of the discovery document}
         endpoints: {$ref: '#/components/schemas/KeyManagerEndpoints'}
@@ -13858,6 +13992,7 @@ components:
         enabled: {type: boolean, description: 'If false, all tokens of the key manager are rejected'}
         issuer: {type: string, maxLength: 512, description: The exact iss value of the key manager's tokens. Must be unique among the tenant's key managers}
         further_issuers: {type: array, maxItems: 10, items: {type: string}, description: Additional iss values of the key manager's tokens}
+        signals: {$ref: '#/components/schemas/Signals'}
         alias: {type: string, maxLength: 512, description: The aud value that the key manager's tokens need for token exchange}
         well_known_url: {type: string, description: URL of the discovery document}
         endpoints: {$ref: '#/components/schemas/KeyManagerEndpoints'}
@@ -13912,6 +14047,7 @@ components:
         enabled: {type: boolean, description: 'If false, all tokens of the key manager are rejected'}
         issuer: {type: string, maxLength: 512, description: The exact iss value of the key manager's tokens. Must be unique among the tenant's key managers}
         further_issuers: {type: array, maxItems: 10, items: {type: string}, description: Additional iss values of the key manager's tokens}
+        signals: {$ref: '#/components/schemas/Signals'}
         alias: {type: string, maxLength: 512, description: The aud value that the key manager's tokens need for token exchange}
         well_known_url: {type: string, description: URL of the discovery document}
         endpoints: {$ref: '#/components/schemas/KeyManagerEndpoints'}
@@ -14473,6 +14609,37 @@ components:
       required: [items]
       properties:
         items: {type: array, items: {type: object, required: [id, created_at], properties: {id: {type: string}, created_at: {type: integer, format: int64}, expires_at: {type: integer, format: int64}}}}
+    Signals:
+      type: object
+      additionalProperties: false
+      description: How a key manager or an OpenID Connect provider ends access here
+      properties:
+        delivery: {type: string, description: '`poll` (RFC 8936) or `push` (RFC 8935). Without it, there is no Shared Signals stream'}
+        client_id: {type: string, maxLength: 512, description: A client there that may manage and read streams}
+        client_secret: {format: password, description: 'Its secret. Responses show `{"set": true}`. If omitted, the stored secret is kept'}
+        scope: {type: string, maxLength: 512, description: Defaults to `ssf.read ssf.manage`}
+        bearer_token: {format: password, description: A token to use instead of a client. It is shown and kept like `client_secret`}
+        audience: {type: string, maxLength: 512, description: 'The `aud` of a stream that was created by hand. Without it, Keyraft creates the stream'}
+        poll_url: {type: string, maxLength: 2048, description: The poll endpoint of a stream that was created by hand}
+        logout_audiences: {type: array, maxItems: 100, items: {type: string}, description: 'Key managers only. The clients whose logout tokens count, or `*` for all'}
+    SignalStatus:
+      type: object
+      required: [logout_url, push_url, state]
+      properties:
+        logout_url: {type: string, description: The back-channel logout URI to register there}
+        push_url: {type: string, description: Where pushed events arrive}
+        state: {type: string, description: '`off`, `starting`, `enabled` or `failing`, or `paused` or `disabled` by the transmitter'}
+        error: {type: string, description: Why the stream is failing}
+        stream_id: {type: string}
+        events_delivered: {type: array, items: {type: string}}
+        verified_at: {type: integer, format: int64, description: When a verification event last arrived}
+        last_event_at: {type: integer, format: int64}
+        last_refusal: {type: string, description: Why a polled event was last refused}
+    SignalRefusal:
+      type: object
+      properties:
+        err: {type: string, description: An error code of RFC 8935 §2.4}
+        description: {type: string}
     IdentityProviderMembers:
       type: object
       additionalProperties: false
@@ -14493,6 +14660,9 @@ components:
         link_email: {type: boolean, description: 'Links a login to the account whose user name is the email address, if both the provider and Keyraft have verified the address'}
         trust_email: {type: boolean, description: "Treats the provider's email addresses as verified, even if the provider does not mark them as verified"}
         trust_auth_time: {type: boolean, description: 'Uses the current time as the authentication time if the provider sends none (`auth_time`, AuthnInstant)'}
+        signals: {$ref: '#/components/schemas/Signals'}
+        recheck_after: {description: 'A duration, in seconds or such as `15m`, after which a refresh asks the provider again. 0 or omitted means never'}
+        recheck_disables: {type: boolean, description: 'Disables a user whom the provider refuses without a known cause, until she signs in there again'}
         keep_accounts: {type: boolean, writeOnly: true, description: 'When issuer, kind or subject_claim changes, confirms that the users are the same and keep their accounts'}
         subject_claim: {type: string, maxLength: 512, description: The claim that permanently identifies a user at the provider. Defaults to `sub` or the NameID}
         username_claim: {type: string, maxLength: 512}
@@ -14519,6 +14689,9 @@ components:
         link_email: {type: boolean, description: 'Links a login to the account whose user name is the email address, if both the provider and Keyraft have verified the address'}
         trust_email: {type: boolean, description: "Treats the provider's email addresses as verified, even if the provider does not mark them as verified"}
         trust_auth_time: {type: boolean, description: 'Uses the current time as the authentication time if the provider sends none (`auth_time`, AuthnInstant)'}
+        signals: {$ref: '#/components/schemas/Signals'}
+        recheck_after: {type: integer, format: int64, description: Seconds after which a refresh asks the provider again}
+        recheck_disables: {type: boolean, description: 'Disables a user whom the provider refuses without a known cause, until she signs in there again'}
         subject_claim: {type: string, maxLength: 512, description: The claim that permanently identifies a user at the provider. Defaults to `sub` or the NameID}
         username_claim: {type: string, maxLength: 512}
         roles_claim: {type: string, maxLength: 512}

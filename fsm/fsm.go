@@ -466,6 +466,18 @@ func (s step) run(c command.Command) (command.Result, error) {
 		return s.putIdentityProvider(c)
 	case *command.DeleteIdentityProvider:
 		return deleteProvider(s, c.GetTenant(), c.GetName(), c.GetExpect(), s.IdentityProvider, s.DeleteIdentityProvider)
+	case *command.PutProviderLogin:
+		return s.putProviderLogin(c)
+	case *command.EndProviderLogin:
+		return s.endProviderLogin(c)
+	case *command.RecheckProviderLogin:
+		return s.recheckProviderLogin(c)
+	case *command.SwitchProviderAccount:
+		return s.switchProviderAccount(c)
+	case *command.PutSignalStream:
+		return s.putSignalStream(c)
+	case *command.RecordSignal:
+		return s.recordSignal(c)
 	case *command.PutServiceProvider:
 		return s.putServiceProvider(c)
 	case *command.DeleteServiceProvider:

@@ -71,7 +71,7 @@ func (s step) addSessionClient(a *state.Authorization) error {
 // keys.
 func validAuthorization(a *state.Authorization) bool {
 	return a.GetTenant() != "" && a.GetClientId() != "" && a.GetGrant() != "" &&
-		fitsKey(a.GetTenant(), a.GetClientId(), a.GetUser(), a.GetSession(), a.GetGrant(), a.GetSector(), a.GetSubject())
+		fitsKey(a.GetTenant(), a.GetClientId(), a.GetUser(), a.GetSession(), a.GetGrant(), a.GetSector(), a.GetSubject(), a.GetProviderLogin())
 }
 
 // redeemGrant atomically consumes a one-time value, such as an authorization code, and stores the grant (I3).
@@ -110,6 +110,9 @@ func (s step) redeemGrant(c *command.Redeem) (command.Result, error) {
 	}
 	if taken, err := s.isNewSubjectOfClient(a); err != nil || taken {
 		return command.Result{Reject: command.Conflict}, err
+	}
+	if live, err := s.extendProviderLogin(a, f); err != nil || !live {
+		return command.Result{Reject: command.Stale}, err
 	}
 	if c.GetValueKind() != "" {
 		s.PutConsumed(a.GetTenant(), c.GetValueKind(), c.GetValueId(), &state.Consumed{

@@ -172,7 +172,7 @@ const unknownClient = "*"
 // exchanged from them. It returns the highest sequence number.
 func (s step) revokeExternal(e *state.Event) (seq uint64, err error) {
 	switch e.GetKind() {
-	case "token", "client", "subject":
+	case "token", "client", "subject", state.SessionKind:
 		// An exchanged token is newer than its source, so issued_before cannot apply to it.
 		m, _ := s.KeyManagerOf(e.GetTenant(), e.GetIssuer())
 		targets := []string{e.GetTarget()}

@@ -17,8 +17,9 @@ func isRevocationKind(kind string) bool {
 // revokeTarget records a revocation with the next sequence number (I5). A repeated revocation of a target
 // extends the earlier one and also covers tokens issued in between.
 func (s step) revokeTarget(c *command.Revoke) (command.Result, error) {
-	// A session ends by EndSession, which also deletes its row.
-	validKind := isRevocationKind(c.GetTargetKind()) && c.GetTargetKind() != state.SessionKind
+	isSignalled := c.GetSignalled() && c.GetIssuer() != ""
+	// A session of ours ends by EndSession, which also deletes its row.
+	validKind := isRevocationKind(c.GetTargetKind()) && (isSignalled || c.GetTargetKind() != state.SessionKind)
 	validTarget := validIDs(c.GetTenant(), c.GetTarget()) && fitsKey(c.GetIssuer())
 	if !validKind || !validTarget || c.GetIssuedBefore() < 0 {
 		return reject(command.Invalid)
@@ -27,7 +28,9 @@ func (s step) revokeTarget(c *command.Revoke) (command.Result, error) {
 		return reject(command.AlreadyExpired)
 	}
 	before := c.GetIssuedBefore()
-	if before != 0 {
+	if isSignalled {
+		before = min(before, s.now/1000+signalSkew)
+	} else if before != 0 {
 		before = min(before, max(s.now/1000, 1)) // never in the future, and never 0, which means all
 	}
 	if c.GetTargetKind() == "key" && c.GetIssuer() == "" { // another issuer's kid does not refer to a local key

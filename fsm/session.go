@@ -24,7 +24,7 @@ func validSession(m *state.Session) bool {
 	}
 	texts := append([]string{
 		m.GetAcr(), m.GetUserAgent(), m.GetAddress(), m.GetIdentityProvider(), m.GetProviderSubject(),
-		m.GetProviderSession(), m.GetProviderName(),
+		m.GetProviderSession(), m.GetProviderName(), m.GetProviderLogin(),
 	}, m.GetAmr()...)
 	return !slices.ContainsFunc(texts, func(text string) bool { return len(text) > maxSessionText })
 }
@@ -66,6 +66,9 @@ func (s step) putSession(c *command.PutSession) (command.Result, error) {
 	case old == nil: // a new session
 	case old.GetGeneration() != c.GetExpect() || s.HasSessionEnded(old, user) || s.hasExpired(old.GetExpiresAt()):
 		return reject(command.Stale)
+	}
+	if live, err := s.joinProviderLogin(next); err != nil || !live {
+		return command.Result{Reject: command.Stale}, err
 	}
 	next.CreatedAt, next.Generation = max(s.now, s.SessionsAfter(user)+1), s.index
 	if s.atLevel(state.OriginLevel) {

@@ -97,6 +97,9 @@ func (s step) deleteUser(c *command.DeleteUser) (command.Result, error) {
 		return command.Result{}, err
 	}
 	s.DeleteUser(old, subjects[1:])
+	if err := s.DeleteProviderRecords(c.GetTenant(), c.GetId()); err != nil {
+		return command.Result{}, err
+	}
 	if err := s.DeleteCredentialsAndConsents(c.GetTenant(), c.GetId()); err != nil {
 		return command.Result{}, err
 	}

@@ -210,6 +210,8 @@ type Config struct {
 	NTLM func(ctx context.Context, v *state.View, client *state.Client, issuer string, message []byte) (*identity.TicketLogin, error)
 	// RefreshUser reloads a user from their directory. It fails if the user may no longer sign in there.
 	RefreshUser func(ctx context.Context, v *state.View, user *state.User) (*state.User, error)
+	// Recheck asks a user's identity provider about the login behind a refresh, if that is due.
+	Recheck func(ctx context.Context, v *state.View, a *state.Authorization) error
 	// Subject returns a user's subject identifier and its sector for a client. If nil, the user id is used.
 	Subject SubjectFunc
 	// Introspector validates this server's tokens for token exchange.
@@ -265,8 +267,9 @@ func (c *Config) check() error {
 		return errors.New("grants: Config needs Propose, Refresh, Boxes, Proofs, Pending and TokenPath")
 	}
 	canAuthenticate := c.Check != nil && c.Ticket != nil && c.NTLM != nil
-	if !canAuthenticate || c.RefreshUser == nil || c.Introspector == nil {
-		return errors.New("grants: Config needs Check, RefreshUser, Ticket, NTLM and Introspector")
+	canRecheck := c.RefreshUser != nil && c.Recheck != nil
+	if !canAuthenticate || !canRecheck || c.Introspector == nil {
+		return errors.New("grants: Config needs Check, RefreshUser, Recheck, Ticket, NTLM and Introspector")
 	}
 	return nil
 }

@@ -72,6 +72,11 @@ func findOrigin(in *Input, d *Decision) (origin state.Origin, err error) {
 		return origin, nil
 	}
 	origin.Store, origin.Provider = d.user.GetStore(), a.GetProvider()
+	if origin.Login = a.GetProviderLogin(); origin.Login != "" { // its revocation lasts only as long as access tokens
+		if login, err := in.View.ProviderLogin(in.Tenant.GetId(), a.GetUser(), origin.Login); login == nil {
+			return origin, cmp.Or[error](err, errUserDenied.Because("the identity provider has ended the login"))
+		}
+	}
 	// offline_access lets a grant outlive its session, but only a refresh token makes such a grant.
 	if !d.Offline || !slices.Contains(in.Client.GetGrantTypes(), string(oauth.GrantRefreshToken)) {
 		origin.Session = a.GetSession()
@@ -134,7 +139,8 @@ func (p *Pipeline) buildLinks(in *Input, x *assertion) (issuer string, links []s
 		issuer, read = p.cfg.ReadExternal(m, x.claims)
 	}
 	verify.ForEachTarget(&read, func(kind, target string) bool {
-		if kind == verify.KindToken || kind == verify.KindClient || kind == verify.KindSubject {
+		switch kind {
+		case verify.KindToken, verify.KindClient, verify.KindSubject, verify.KindSession:
 			links = append(links, state.SourceLink(issuer, kind, target))
 		}
 		return true

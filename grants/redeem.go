@@ -58,7 +58,11 @@ func (p *Pipeline) prepareGrant(ctx context.Context, x *tokenRequest, out *Respo
 		}
 	}
 	if d.Rotated != nil {
-		return p.checkRefreshToken(ctx, x.in.View, x)
+		// In outage mode, the provider's next refresh token could not be stored.
+		if err := p.checkRefreshToken(ctx, x.in.View, x); err != nil || x.in.inOutage || d.Authorization.GetProvider() == "" {
+			return err
+		}
+		return p.cfg.Recheck(ctx, x.in.View, d.Authorization)
 	}
 	if d.Grant == "" && d.SubjectClient == "" { // a client's own token has its jti as gid
 		d.Grant = tokens.NewGrantID()

@@ -58,6 +58,7 @@ type Authentication struct {
 	Issuer             string // the tenant's issuer at which the user signed in, if it has several
 	// For an external login: the provider's ID, its subject and session ID, and the subject's name format.
 	Provider, ProviderSubject, ProviderSession, ProviderName string
+	ProviderLogin                                            string // ID of the state.ProviderLogin
 }
 
 // authTime returns when the user authenticated, never later than now.
@@ -76,6 +77,7 @@ func (a *Authentication) recordProvider(row *state.Session) {
 		row.ProviderSubject = a.ProviderSubject
 		row.ProviderSession = a.ProviderSession
 		row.ProviderName = a.ProviderName
+		row.ProviderLogin = a.ProviderLogin
 	}
 }
 

@@ -146,7 +146,7 @@ func (r *Registry) checkKeySet(
 	ctx context.Context, out *report, m *state.KeyManager, seen *outbound.Response, now time.Time,
 ) *outbound.Response {
 	const step = "keys"
-	url := keysURL(m)
+	url := KeysURL(m)
 	if url == "" {
 		if m.GetCertificatesKind() == CertificatesPEM {
 			checkCertificate(out, m, now)

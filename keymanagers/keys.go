@@ -81,8 +81,8 @@ func NewKeys(cfg KeysConfig) *Keys {
 	return &Keys{cfg: cfg, queue: fairshare.New(fetches, waitingFetches), dueAt: map[string]time.Time{}}
 }
 
-// keysURL returns a key manager's JWKS URL, or "" if it uses a PEM certificate or has no keys.
-func keysURL(m *state.KeyManager) string {
+// KeysURL returns a key manager's JWKS URL, or "" if it uses a PEM certificate or has no keys.
+func KeysURL(m *state.KeyManager) string {
 	if m.GetCertificatesKind() == CertificatesPEM {
 		return ""
 	}
@@ -99,7 +99,7 @@ func (k *Keys) Run(ctx context.Context) error {
 	used := map[string]bool{}
 	k.mu.Lock()
 	v.EachKeyManager(func(m *state.KeyManager) bool {
-		url := keysURL(m)
+		url := KeysURL(m)
 		used[url] = true
 		stored, _ := v.KeyManagerKeys(m.GetTenant(), m.GetName())
 		if m.GetName() != match.Resident && (stored.GetId() != m.GetId() || k.isDue(url, now)) {
@@ -302,5 +302,5 @@ func (k *Keys) HandleRefresh(ctx context.Context, _ string, body []byte) ([]byte
 		return nil, err
 	}
 	defer leave()
-	return nil, k.syncKeySet(ctx, v, keysURL(m), []*state.KeyManager{m}, true)
+	return nil, k.syncKeySet(ctx, v, KeysURL(m), []*state.KeyManager{m}, true)
 }

@@ -31,6 +31,7 @@ import (
 	"github.com/keyraft/keyraft/internal/refusals"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/applications"
+	"github.com/keyraft/keyraft/keymanagers/signals"
 	"github.com/keyraft/keyraft/sdk/verify"
 	"github.com/keyraft/keyraft/tenants/audit"
 	"github.com/keyraft/keyraft/tenants/authz"
@@ -108,6 +109,10 @@ type Services struct {
 	ntlm        *identity.NTLM
 	broker      *federation.Broker
 	logouts     *logout.Notifier
+
+	// Set by buildSignals.
+	providerLogins *federation.Logins
+	signals        *signals.Receiver
 
 	// Set by buildGrants.
 	Pipeline *grants.Pipeline
@@ -336,7 +341,7 @@ func (s *Services) buildGrants() error {
 		Clients: s.authenticator, Keys: s.SigningKeys, Minter: s.Minter, Opaque: opaque, Refresh: tokens.NewRefreshTokens(s.ClusterKeys),
 		Sealer: s.Sealer, Proofs: s.DPoP, Pending: s.Pending, Subject: s.subjects.ForClient, Introspector: s.Introspector,
 		Locked: s.Users.IsLocked, Check: s.checkPassword, RefreshUser: s.Users.RefreshUser, Ticket: s.acceptTicket, NTLM: s.ntlm.Accept,
-		IssuerAccess: s.issuerAccess, SAMLKeys: s.samlKeys.DecryptionKeys,
+		IssuerAccess: s.issuerAccess, SAMLKeys: s.samlKeys.DecryptionKeys, Recheck: s.providerLogins.Recheck,
 		IsRevokedExternal: func(v *state.View, tenant string, claims *verify.Claims) bool {
 			return s.managers.IsRevoked(v, tenant, claims) // buildKeyManagers runs later
 		},

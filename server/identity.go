@@ -65,6 +65,7 @@ func (s *Services) buildLogins() error {
 			s.log.Warn("a login at an identity provider failed; run keyraft identity-provider check for details", "provider", provider, "err", err)
 		},
 	})
+	s.buildSignals()
 	return errors.Join(errs[:]...)
 }
 

@@ -22,6 +22,7 @@ import (
 	"github.com/keyraft/keyraft/httpapi/opsapi"
 	"github.com/keyraft/keyraft/httpapi/pages"
 	"github.com/keyraft/keyraft/httpapi/portal"
+	"github.com/keyraft/keyraft/httpapi/signalapi"
 	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/i18n"
@@ -64,6 +65,7 @@ func (s *Server) buildHTTP() error {
 	s.routes = append(s.routes, opsapi.PeerRoutes(s.newPeerAnswerer())...)
 	s.dryRuns = adminDeps.DryRuns
 	s.dryRuns.Divert(s.routes)
+	s.routes = append(s.routes, signalapi.Routes(svc.signals)...)
 	connections := s.cfg.Limits.Concurrency
 	if s.cfg.Hooks.Listen == nil { // simulated connections need no files
 		connections = listen.FitConnections(connections) // the node exits if its store cannot open a file
@@ -131,7 +133,7 @@ func (s *Services) AdminDeps(operations adminapi.Cluster, origins func(*state.Vi
 		ResetPath: pages.ResetPath, Mail: s.Mail, Traffic: s.Traffic,
 		AgentActivity: s.collectActivity, Federation: s.broker, Directories: s.directories, Realms: s.realms, NTLM: s.ntlm,
 		OutboundURL: s.outbound.Check, IssuerAccess: s.issuerAccess, KeyManagers: s.managers,
-		Applications: s.apps, RefreshKeys: s.managerKeys.RequestRefresh,
+		Applications: s.apps, RefreshKeys: s.managerKeys.RequestRefresh, Signals: s.signals,
 		Gateways: adminapi.Gateways{Instances: s.pollers.AllInstances, Receipt: s.pollers.AwaitReceipt},
 	}
 }
@@ -141,7 +143,7 @@ func (s *Services) pageDeps() pages.Deps {
 		Clients: s.Clients, Engine: s.Engine, View: s.View, Keys: s.SigningKeys, Users: s.Users,
 		Sessions: s.Sessions, Consents: s.Consents, Factors: s.Factors,
 		Browsers: &identity.Browsers{Seal: s.Sealer.Seal, Open: s.Sealer.Open}, Resets: s.resets,
-		Pending: s.Pending, Federation: s.broker, Realms: s.realms,
+		Pending: s.Pending, Federation: s.providerLogins, Realms: s.realms,
 		Mail: s.Mail, LogoutTickets: &identity.LogoutTickets{Seal: s.Sealer.Seal, Open: s.Sealer.Open, Now: s.cfg.Now},
 	}
 }

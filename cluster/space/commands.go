@@ -75,6 +75,7 @@ func isEssential(k command.Kind) bool {
 	case command.KindExpire, command.KindTrimAudit, command.KindEraseTenant, command.KindResetClock:
 		return true // expiry
 	case command.KindRevoke, command.KindEndSession, command.KindEndGrant, command.KindStopAgent, command.KindStopUserAgents,
+		command.KindEndProviderLogin, command.KindSwitchProviderAccount, command.KindRecordSignal,
 		command.KindDeleteClient, command.KindDeleteGateway, command.KindDeleteUser, command.KindDeleteRole,
 		command.KindDeleteGroup, command.KindDeleteScope, command.KindDeleteConsent, command.KindDeleteCredential,
 		command.KindDeleteCrossAppRule, command.KindDeleteOwnership, command.KindAssignSubject, command.KindWriteOffGatewayInstance,

@@ -576,6 +576,7 @@ type Revoke struct {
 	Target        string                 `protobuf:"bytes,4,opt,name=target,proto3" json:"target,omitempty"`
 	IssuedBefore  int64                  `protobuf:"varint,5,opt,name=issued_before,json=issuedBefore,proto3" json:"issued_before,omitempty"` // seconds; 0: all tokens granted before this revocation
 	ExpiresAt     int64                  `protobuf:"varint,6,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`          // seconds
+	Signalled     bool                   `protobuf:"varint,1140,opt,name=signalled,proto3" json:"signalled,omitempty"`                        // the issuer has sent it: it may name a session, and issued_before is by that clock; level 5
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -650,6 +651,13 @@ func (x *Revoke) GetExpiresAt() int64 {
 		return x.ExpiresAt
 	}
 	return 0
+}
+
+func (x *Revoke) GetSignalled() bool {
+	if x != nil {
+		return x.Signalled
+	}
+	return false
 }
 
 // Consume marks a one-time value as used. A second use is rejected.
@@ -1556,7 +1564,7 @@ const file_fsm_command_commands_proto_rawDesc = "" +
 	"\x04hash\x18\x01 \x01(\fR\x04hash\x123\n" +
 	"\x05token\x18\x02 \x01(\v2\x1d.keyraft.state.v1.OpaqueTokenR\x05token\x12+\n" +
 	"\x11client_generation\x18\x03 \x01(\x04R\x10clientGeneration\x12+\n" +
-	"\x11tenant_generation\x18\x04 \x01(\x04R\x10tenantGeneration:\x04\x88\xb5\x18\t\"\xbb\x01\n" +
+	"\x11tenant_generation\x18\x04 \x01(\x04R\x10tenantGeneration:\x04\x88\xb5\x18\t\"\xda\x01\n" +
 	"\x06Revoke\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x16\n" +
 	"\x06issuer\x18\x02 \x01(\tR\x06issuer\x12\x1f\n" +
@@ -1565,7 +1573,8 @@ const file_fsm_command_commands_proto_rawDesc = "" +
 	"\x06target\x18\x04 \x01(\tR\x06target\x12#\n" +
 	"\rissued_before\x18\x05 \x01(\x03R\fissuedBefore\x12\x1d\n" +
 	"\n" +
-	"expires_at\x18\x06 \x01(\x03R\texpiresAt:\x04\x88\xb5\x18\n" +
+	"expires_at\x18\x06 \x01(\x03R\texpiresAt\x12\x1d\n" +
+	"\tsignalled\x18\xf4\b \x01(\bR\tsignalled:\x04\x88\xb5\x18\n" +
 	"\"u\n" +
 	"\aConsume\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1d\n" +

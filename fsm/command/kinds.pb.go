@@ -110,6 +110,12 @@ const (
 	KindReplaceKeys              Kind = 240
 	KindAssignSubject            Kind = 250
 	KindConfirmRefresh           Kind = 251
+	KindPutProviderLogin         Kind = 270
+	KindEndProviderLogin         Kind = 271
+	KindRecheckProviderLogin     Kind = 272
+	KindSwitchProviderAccount    Kind = 273
+	KindPutSignalStream          Kind = 274
+	KindRecordSignal             Kind = 275
 )
 
 func (*Bootstrap) Kind() Kind                { return KindBootstrap }
@@ -218,6 +224,12 @@ func (*RecordBackup) Kind() Kind             { return KindRecordBackup }
 func (*ReplaceKeys) Kind() Kind              { return KindReplaceKeys }
 func (*AssignSubject) Kind() Kind            { return KindAssignSubject }
 func (*ConfirmRefresh) Kind() Kind           { return KindConfirmRefresh }
+func (*PutProviderLogin) Kind() Kind         { return KindPutProviderLogin }
+func (*EndProviderLogin) Kind() Kind         { return KindEndProviderLogin }
+func (*RecheckProviderLogin) Kind() Kind     { return KindRecheckProviderLogin }
+func (*SwitchProviderAccount) Kind() Kind    { return KindSwitchProviderAccount }
+func (*PutSignalStream) Kind() Kind          { return KindPutSignalStream }
+func (*RecordSignal) Kind() Kind             { return KindRecordSignal }
 
 // newPayload returns an empty command of kind k, or nil if k is unknown.
 func newPayload(k Kind) Command {
@@ -434,6 +446,18 @@ func newPayload(k Kind) Command {
 		return &AssignSubject{}
 	case KindConfirmRefresh:
 		return &ConfirmRefresh{}
+	case KindPutProviderLogin:
+		return &PutProviderLogin{}
+	case KindEndProviderLogin:
+		return &EndProviderLogin{}
+	case KindRecheckProviderLogin:
+		return &RecheckProviderLogin{}
+	case KindSwitchProviderAccount:
+		return &SwitchProviderAccount{}
+	case KindPutSignalStream:
+		return &PutSignalStream{}
+	case KindRecordSignal:
+		return &RecordSignal{}
 	}
 	return nil
 }

@@ -30,7 +30,8 @@ func storesResultBriefly(c Command) bool {
 		kind = Kind(a.GetOf())
 	}
 	switch kind {
-	case KindRecordAttempt, KindPollDevice, KindPollBackchannel, KindEndSession, KindDeleteConsent:
+	case KindRecordAttempt, KindPollDevice, KindPollBackchannel, KindEndSession, KindDeleteConsent,
+		KindPutProviderLogin, KindRecheckProviderLogin:
 		return true
 	}
 	return false

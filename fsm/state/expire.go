@@ -66,6 +66,8 @@ func (b *Batch) expireRow(key []byte, now int64) error {
 		return b.DeleteAPIKey(r)
 	case *Session:
 		b.DeleteSession(r)
+	case *ProviderLogin:
+		b.DeleteProviderLogin(r)
 	case *Client:
 		return b.expireClient(key, r, now)
 	case *DeviceRequest:

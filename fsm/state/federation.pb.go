@@ -26,35 +26,38 @@ const (
 
 // IdentityProvider is an external server at which a tenant's users may sign in. Level 1.
 type IdentityProvider struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"` // used in URLs and in the names of its users
-	Id            string                 `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"`     // random, so a recreated provider with the same name is a different provider
-	Kind          string                 `protobuf:"bytes,4,opt,name=kind,proto3" json:"kind,omitempty"` // oidc, saml
-	DisplayName   string                 `protobuf:"bytes,5,opt,name=display_name,json=displayName,proto3" json:"display_name,omitempty"`
-	Disabled      bool                   `protobuf:"varint,6,opt,name=disabled,proto3" json:"disabled,omitempty"`
-	Order         int32                  `protobuf:"varint,7,opt,name=order,proto3" json:"order,omitempty"`                                   // position on the login page
-	Issuer        string                 `protobuf:"bytes,8,opt,name=issuer,proto3" json:"issuer,omitempty"`                                  // iss of its ID tokens, or its SAML entity id
-	ClientId      string                 `protobuf:"bytes,9,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`              // Keyraft's client id at the provider
-	ClientSecret  string                 `protobuf:"bytes,10,opt,name=client_secret,json=clientSecret,proto3" json:"client_secret,omitempty"` // sealed
-	Scope         string                 `protobuf:"bytes,11,opt,name=scope,proto3" json:"scope,omitempty"`
-	MetadataUri   string                 `protobuf:"bytes,12,opt,name=metadata_uri,json=metadataUri,proto3" json:"metadata_uri,omitempty"`       // SAML: URL of its metadata
-	Metadata      []byte                 `protobuf:"bytes,13,opt,name=metadata,proto3" json:"metadata,omitempty"`                                // SAML: the metadata itself, instead of metadata_uri
-	Clients       []string               `protobuf:"bytes,14,rep,name=clients,proto3" json:"clients,omitempty"`                                  // clients whose login page offers it; empty: all
-	Provision     bool                   `protobuf:"varint,15,opt,name=provision,proto3" json:"provision,omitempty"`                             // create an account for an unknown user
-	LinkEmail     bool                   `protobuf:"varint,16,opt,name=link_email,json=linkEmail,proto3" json:"link_email,omitempty"`            // link to the account whose name is the verified email address
-	TrustEmail    bool                   `protobuf:"varint,17,opt,name=trust_email,json=trustEmail,proto3" json:"trust_email,omitempty"`         // treat its email addresses as verified
-	SubjectClaim  string                 `protobuf:"bytes,18,opt,name=subject_claim,json=subjectClaim,proto3" json:"subject_claim,omitempty"`    // "" is sub
-	UsernameClaim string                 `protobuf:"bytes,19,opt,name=username_claim,json=usernameClaim,proto3" json:"username_claim,omitempty"` // "": preferred_username, email or the subject
-	RolesClaim    string                 `protobuf:"bytes,20,opt,name=roles_claim,json=rolesClaim,proto3" json:"roles_claim,omitempty"`
-	RoleMapping   []*ClaimMapping        `protobuf:"bytes,21,rep,name=role_mapping,json=roleMapping,proto3" json:"role_mapping,omitempty"`
-	ClaimMapping  []*ClaimMapping        `protobuf:"bytes,22,rep,name=claim_mapping,json=claimMapping,proto3" json:"claim_mapping,omitempty"`
-	CreatedAt     int64                  `protobuf:"varint,23,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"` // milliseconds, like updated_at
-	UpdatedAt     int64                  `protobuf:"varint,24,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
-	Generation    uint64                 `protobuf:"varint,25,opt,name=generation,proto3" json:"generation,omitempty"`
-	TrustAuthTime bool                   `protobuf:"varint,220,opt,name=trust_auth_time,json=trustAuthTime,proto3" json:"trust_auth_time,omitempty"` // if the provider sends no authentication time, use the current time; level 2
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Tenant          string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Name            string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"` // used in URLs and in the names of its users
+	Id              string                 `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"`     // random, so a recreated provider with the same name is a different provider
+	Kind            string                 `protobuf:"bytes,4,opt,name=kind,proto3" json:"kind,omitempty"` // oidc, saml
+	DisplayName     string                 `protobuf:"bytes,5,opt,name=display_name,json=displayName,proto3" json:"display_name,omitempty"`
+	Disabled        bool                   `protobuf:"varint,6,opt,name=disabled,proto3" json:"disabled,omitempty"`
+	Order           int32                  `protobuf:"varint,7,opt,name=order,proto3" json:"order,omitempty"`                                   // position on the login page
+	Issuer          string                 `protobuf:"bytes,8,opt,name=issuer,proto3" json:"issuer,omitempty"`                                  // iss of its ID tokens, or its SAML entity id
+	ClientId        string                 `protobuf:"bytes,9,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`              // Keyraft's client id at the provider
+	ClientSecret    string                 `protobuf:"bytes,10,opt,name=client_secret,json=clientSecret,proto3" json:"client_secret,omitempty"` // sealed
+	Scope           string                 `protobuf:"bytes,11,opt,name=scope,proto3" json:"scope,omitempty"`
+	MetadataUri     string                 `protobuf:"bytes,12,opt,name=metadata_uri,json=metadataUri,proto3" json:"metadata_uri,omitempty"`       // SAML: URL of its metadata
+	Metadata        []byte                 `protobuf:"bytes,13,opt,name=metadata,proto3" json:"metadata,omitempty"`                                // SAML: the metadata itself, instead of metadata_uri
+	Clients         []string               `protobuf:"bytes,14,rep,name=clients,proto3" json:"clients,omitempty"`                                  // clients whose login page offers it; empty: all
+	Provision       bool                   `protobuf:"varint,15,opt,name=provision,proto3" json:"provision,omitempty"`                             // create an account for an unknown user
+	LinkEmail       bool                   `protobuf:"varint,16,opt,name=link_email,json=linkEmail,proto3" json:"link_email,omitempty"`            // link to the account whose name is the verified email address
+	TrustEmail      bool                   `protobuf:"varint,17,opt,name=trust_email,json=trustEmail,proto3" json:"trust_email,omitempty"`         // treat its email addresses as verified
+	SubjectClaim    string                 `protobuf:"bytes,18,opt,name=subject_claim,json=subjectClaim,proto3" json:"subject_claim,omitempty"`    // "" is sub
+	UsernameClaim   string                 `protobuf:"bytes,19,opt,name=username_claim,json=usernameClaim,proto3" json:"username_claim,omitempty"` // "": preferred_username, email or the subject
+	RolesClaim      string                 `protobuf:"bytes,20,opt,name=roles_claim,json=rolesClaim,proto3" json:"roles_claim,omitempty"`
+	RoleMapping     []*ClaimMapping        `protobuf:"bytes,21,rep,name=role_mapping,json=roleMapping,proto3" json:"role_mapping,omitempty"`
+	ClaimMapping    []*ClaimMapping        `protobuf:"bytes,22,rep,name=claim_mapping,json=claimMapping,proto3" json:"claim_mapping,omitempty"`
+	CreatedAt       int64                  `protobuf:"varint,23,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"` // milliseconds, like updated_at
+	UpdatedAt       int64                  `protobuf:"varint,24,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
+	Generation      uint64                 `protobuf:"varint,25,opt,name=generation,proto3" json:"generation,omitempty"`
+	TrustAuthTime   bool                   `protobuf:"varint,220,opt,name=trust_auth_time,json=trustAuthTime,proto3" json:"trust_auth_time,omitempty"`      // if the provider sends no authentication time, use the current time; level 2
+	Signals         *Signals               `protobuf:"bytes,1140,opt,name=signals,proto3" json:"signals,omitempty"`                                         // level 5
+	RecheckAfter    int64                  `protobuf:"varint,1141,opt,name=recheck_after,json=recheckAfter,proto3" json:"recheck_after,omitempty"`          // seconds after which a refresh asks the provider again; 0: never; level 5
+	RecheckDisables bool                   `protobuf:"varint,1142,opt,name=recheck_disables,json=recheckDisables,proto3" json:"recheck_disables,omitempty"` // a refusal without a known cause disables the user; level 5
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *IdentityProvider) Reset() {
@@ -269,6 +272,27 @@ func (x *IdentityProvider) GetTrustAuthTime() bool {
 	return false
 }
 
+func (x *IdentityProvider) GetSignals() *Signals {
+	if x != nil {
+		return x.Signals
+	}
+	return nil
+}
+
+func (x *IdentityProvider) GetRecheckAfter() int64 {
+	if x != nil {
+		return x.RecheckAfter
+	}
+	return 0
+}
+
+func (x *IdentityProvider) GetRecheckDisables() bool {
+	if x != nil {
+		return x.RecheckDisables
+	}
+	return false
+}
+
 // ServiceProvider is an application whose users sign in at Keyraft with SAML. Level 1.
 type ServiceProvider struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
@@ -414,7 +438,7 @@ var File_fsm_state_federation_proto protoreflect.FileDescriptor
 
 const file_fsm_state_federation_proto_rawDesc = "" +
 	"\n" +
-	"\x1afsm/state/federation.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\"\xda\x06\n" +
+	"\x1afsm/state/federation.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/signals.proto\"\xe2\a\n" +
 	"\x10IdentityProvider\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x0e\n" +
@@ -449,7 +473,10 @@ const file_fsm_state_federation_proto_rawDesc = "" +
 	"\n" +
 	"generation\x18\x19 \x01(\x04R\n" +
 	"generation\x12'\n" +
-	"\x0ftrust_auth_time\x18\xdc\x01 \x01(\bR\rtrustAuthTime\"\xbe\x03\n" +
+	"\x0ftrust_auth_time\x18\xdc\x01 \x01(\bR\rtrustAuthTime\x124\n" +
+	"\asignals\x18\xf4\b \x01(\v2\x19.keyraft.state.v1.SignalsR\asignals\x12$\n" +
+	"\rrecheck_after\x18\xf5\b \x01(\x03R\frecheckAfter\x12*\n" +
+	"\x10recheck_disables\x18\xf6\b \x01(\bR\x0frecheckDisables\"\xbe\x03\n" +
 	"\x0fServiceProvider\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1b\n" +
 	"\tentity_id\x18\x02 \x01(\tR\bentityId\x12!\n" +
@@ -488,16 +515,18 @@ var file_fsm_state_federation_proto_goTypes = []any{
 	(*IdentityProvider)(nil), // 0: keyraft.state.v1.IdentityProvider
 	(*ServiceProvider)(nil),  // 1: keyraft.state.v1.ServiceProvider
 	(*ClaimMapping)(nil),     // 2: keyraft.state.v1.ClaimMapping
+	(*Signals)(nil),          // 3: keyraft.state.v1.Signals
 }
 var file_fsm_state_federation_proto_depIdxs = []int32{
 	2, // 0: keyraft.state.v1.IdentityProvider.role_mapping:type_name -> keyraft.state.v1.ClaimMapping
 	2, // 1: keyraft.state.v1.IdentityProvider.claim_mapping:type_name -> keyraft.state.v1.ClaimMapping
-	2, // 2: keyraft.state.v1.ServiceProvider.claim_mapping:type_name -> keyraft.state.v1.ClaimMapping
-	3, // [3:3] is the sub-list for method output_type
-	3, // [3:3] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	3, // 2: keyraft.state.v1.IdentityProvider.signals:type_name -> keyraft.state.v1.Signals
+	2, // 3: keyraft.state.v1.ServiceProvider.claim_mapping:type_name -> keyraft.state.v1.ClaimMapping
+	4, // [4:4] is the sub-list for method output_type
+	4, // [4:4] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_fsm_state_federation_proto_init() }
@@ -506,6 +535,7 @@ func file_fsm_state_federation_proto_init() {
 		return
 	}
 	file_fsm_state_grants_proto_init()
+	file_fsm_state_signals_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -39,20 +39,21 @@ type Authorization struct {
 	Scope         string                 `protobuf:"bytes,9,opt,name=scope,proto3" json:"scope,omitempty"`
 	Resources     []string               `protobuf:"bytes,10,rep,name=resources,proto3" json:"resources,omitempty"`
 	Nonce         string                 `protobuf:"bytes,11,opt,name=nonce,proto3" json:"nonce,omitempty"`
-	Claims        []byte                 `protobuf:"bytes,12,opt,name=claims,proto3" json:"claims,omitempty"`                               // the claims parameter, JSON
-	Details       []byte                 `protobuf:"bytes,13,opt,name=details,proto3" json:"details,omitempty"`                             // authorization_details, JSON
-	Jkt           string                 `protobuf:"bytes,14,opt,name=jkt,proto3" json:"jkt,omitempty"`                                     // DPoP key (RFC 9449 §6.1)
-	X5T           string                 `protobuf:"bytes,15,opt,name=x5t,proto3" json:"x5t,omitempty"`                                     // certificate, x5t#S256 (RFC 8705 §3.1)
-	Root          string                 `protobuf:"bytes,16,opt,name=root,proto3" json:"root,omitempty"`                                   // root of the delegation tree
-	Act           []byte                 `protobuf:"bytes,17,opt,name=act,proto3" json:"act,omitempty"`                                     // actor chain, JSON (RFC 8693 §4.1)
-	Issuer        string                 `protobuf:"bytes,18,opt,name=issuer,proto3" json:"issuer,omitempty"`                               // trusted issuer that asserted the subject
-	Sector        string                 `protobuf:"bytes,19,opt,name=sector,proto3" json:"sector,omitempty"`                               // sector of a pairwise subject
-	Grant         string                 `protobuf:"bytes,20,opt,name=grant,proto3" json:"grant,omitempty"`                                 // gid; also the id of the refresh token family, if there is one
-	Attributes    []*Attribute           `protobuf:"bytes,21,rep,name=attributes,proto3" json:"attributes,omitempty"`                       // claims from a trusted issuer
-	AtBrowser     bool                   `protobuf:"varint,22,opt,name=at_browser,json=atBrowser,proto3" json:"at_browser,omitempty"`       // granted in a browser session, which may have ended since
-	Provider      string                 `protobuf:"bytes,720,opt,name=provider,proto3" json:"provider,omitempty"`                          // id of the identity provider or realm that the user signed in with; level 4
-	Head          uint64                 `protobuf:"varint,862,opt,name=head,proto3" json:"head,omitempty"`                                 // latest event number when a device or CIBA request was approved; level 5
-	LoginIssuer   string                 `protobuf:"bytes,940,opt,name=login_issuer,json=loginIssuer,proto3" json:"login_issuer,omitempty"` // iss of its ID tokens, if the tenant has several issuers; level 5
+	Claims        []byte                 `protobuf:"bytes,12,opt,name=claims,proto3" json:"claims,omitempty"`                                      // the claims parameter, JSON
+	Details       []byte                 `protobuf:"bytes,13,opt,name=details,proto3" json:"details,omitempty"`                                    // authorization_details, JSON
+	Jkt           string                 `protobuf:"bytes,14,opt,name=jkt,proto3" json:"jkt,omitempty"`                                            // DPoP key (RFC 9449 §6.1)
+	X5T           string                 `protobuf:"bytes,15,opt,name=x5t,proto3" json:"x5t,omitempty"`                                            // certificate, x5t#S256 (RFC 8705 §3.1)
+	Root          string                 `protobuf:"bytes,16,opt,name=root,proto3" json:"root,omitempty"`                                          // root of the delegation tree
+	Act           []byte                 `protobuf:"bytes,17,opt,name=act,proto3" json:"act,omitempty"`                                            // actor chain, JSON (RFC 8693 §4.1)
+	Issuer        string                 `protobuf:"bytes,18,opt,name=issuer,proto3" json:"issuer,omitempty"`                                      // trusted issuer that asserted the subject
+	Sector        string                 `protobuf:"bytes,19,opt,name=sector,proto3" json:"sector,omitempty"`                                      // sector of a pairwise subject
+	Grant         string                 `protobuf:"bytes,20,opt,name=grant,proto3" json:"grant,omitempty"`                                        // gid; also the id of the refresh token family, if there is one
+	Attributes    []*Attribute           `protobuf:"bytes,21,rep,name=attributes,proto3" json:"attributes,omitempty"`                              // claims from a trusted issuer
+	AtBrowser     bool                   `protobuf:"varint,22,opt,name=at_browser,json=atBrowser,proto3" json:"at_browser,omitempty"`              // granted in a browser session, which may have ended since
+	Provider      string                 `protobuf:"bytes,720,opt,name=provider,proto3" json:"provider,omitempty"`                                 // id of the identity provider or realm that the user signed in with; level 4
+	Head          uint64                 `protobuf:"varint,862,opt,name=head,proto3" json:"head,omitempty"`                                        // latest event number when a device or CIBA request was approved; level 5
+	LoginIssuer   string                 `protobuf:"bytes,940,opt,name=login_issuer,json=loginIssuer,proto3" json:"login_issuer,omitempty"`        // iss of its ID tokens, if the tenant has several issuers; level 5
+	ProviderLogin string                 `protobuf:"bytes,1140,opt,name=provider_login,json=providerLogin,proto3" json:"provider_login,omitempty"` // id of the ProviderLogin; level 5
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -258,6 +259,13 @@ func (x *Authorization) GetHead() uint64 {
 func (x *Authorization) GetLoginIssuer() string {
 	if x != nil {
 		return x.LoginIssuer
+	}
+	return ""
+}
+
+func (x *Authorization) GetProviderLogin() string {
+	if x != nil {
+		return x.ProviderLogin
 	}
 	return ""
 }
@@ -1460,6 +1468,7 @@ type AuthorizationRequest struct {
 	Vouched          bool                   `protobuf:"varint,221,opt,name=vouched,proto3" json:"vouched,omitempty"`                                    // an external provider or a ticket supplied the first factor, at proved_at; level 2
 	ProvedAt         int64                  `protobuf:"varint,222,opt,name=proved_at,json=provedAt,proto3" json:"proved_at,omitempty"`                  // seconds; 0: unknown; level 2
 	Head             uint64                 `protobuf:"varint,200,opt,name=head,proto3" json:"head,omitempty"`                                          // head of the event log when the client sent the request
+	ProviderLogin    string                 `protobuf:"bytes,1140,opt,name=provider_login,json=providerLogin,proto3" json:"provider_login,omitempty"`   // id of the ProviderLogin; level 5
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -1809,6 +1818,13 @@ func (x *AuthorizationRequest) GetHead() uint64 {
 	return 0
 }
 
+func (x *AuthorizationRequest) GetProviderLogin() string {
+	if x != nil {
+		return x.ProviderLogin
+	}
+	return ""
+}
+
 // AuthorizationCode is the content of a sealed authorization code.
 type AuthorizationCode struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
@@ -1930,7 +1946,7 @@ var File_fsm_state_grants_proto protoreflect.FileDescriptor
 
 const file_fsm_state_grants_proto_rawDesc = "" +
 	"\n" +
-	"\x16fsm/state/grants.proto\x12\x10keyraft.state.v1\x1a\x18fsm/state/identity.proto\x1a\x17fsm/state/records.proto\x1a\x17fsm/state/tenants.proto\"\x8b\x05\n" +
+	"\x16fsm/state/grants.proto\x12\x10keyraft.state.v1\x1a\x18fsm/state/identity.proto\x1a\x17fsm/state/records.proto\x1a\x17fsm/state/tenants.proto\"\xb3\x05\n" +
 	"\rAuthorization\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1b\n" +
 	"\tclient_id\x18\x02 \x01(\tR\bclientId\x12\x12\n" +
@@ -1960,7 +1976,8 @@ const file_fsm_state_grants_proto_rawDesc = "" +
 	"at_browser\x18\x16 \x01(\bR\tatBrowser\x12\x1b\n" +
 	"\bprovider\x18\xd0\x05 \x01(\tR\bprovider\x12\x13\n" +
 	"\x04head\x18\xde\x06 \x01(\x04R\x04head\x12\"\n" +
-	"\flogin_issuer\x18\xac\a \x01(\tR\vloginIssuer\"\x83\x04\n" +
+	"\flogin_issuer\x18\xac\a \x01(\tR\vloginIssuer\x12&\n" +
+	"\x0eprovider_login\x18\xf4\b \x01(\tR\rproviderLogin\"\x83\x04\n" +
 	"\rRefreshFamily\x12E\n" +
 	"\rauthorization\x18\x01 \x01(\v2\x1f.keyraft.state.v1.AuthorizationR\rauthorization\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x16\n" +
@@ -2106,8 +2123,7 @@ const file_fsm_state_grants_proto_rawDesc = "" +
 	"created_at\x18\x05 \x01(\x03R\tcreatedAt\x12\x1c\n" +
 	"\tunlimited\x18\x06 \x01(\bR\tunlimited\x12\x12\n" +
 	"\x04hash\x18\a \x01(\fR\x04hash\x12\x19\n" +
-	"\bhash_key\x18\b \x01(\rR\ahashKey\"\xd9\n" +
-	"\n" +
+	"\bhash_key\x18\b \x01(\rR\ahashKey\"\x81\v\n" +
 	"\x14AuthorizationRequest\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1b\n" +
 	"\tclient_id\x18\x02 \x01(\tR\bclientId\x12*\n" +
@@ -2159,7 +2175,8 @@ const file_fsm_state_grants_proto_rawDesc = "" +
 	"\x05login\x18\xdc\x01 \x01(\x04R\x05login\x12\x19\n" +
 	"\avouched\x18\xdd\x01 \x01(\bR\avouched\x12\x1c\n" +
 	"\tproved_at\x18\xde\x01 \x01(\x03R\bprovedAt\x12\x13\n" +
-	"\x04head\x18\xc8\x01 \x01(\x04R\x04head\"\xe8\x02\n" +
+	"\x04head\x18\xc8\x01 \x01(\x04R\x04head\x12&\n" +
+	"\x0eprovider_login\x18\xf4\b \x01(\tR\rproviderLogin\"\xe8\x02\n" +
 	"\x11AuthorizationCode\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12E\n" +
 	"\rauthorization\x18\x02 \x01(\v2\x1f.keyraft.state.v1.AuthorizationR\rauthorization\x12!\n" +

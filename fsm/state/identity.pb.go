@@ -681,6 +681,7 @@ type Session struct {
 	Applications     []*SessionApplication  `protobuf:"bytes,17,rep,name=applications,proto3" json:"applications,omitempty"`                                 // SAML service providers that the session signed in to, newest last; level 1
 	Head             uint64                 `protobuf:"varint,720,opt,name=head,proto3" json:"head,omitempty"`                                               // head of the event log at the start; a revocation with a later seq applies; level 4
 	LoginIssuer      string                 `protobuf:"bytes,940,opt,name=login_issuer,json=loginIssuer,proto3" json:"login_issuer,omitempty"`               // iss of its logout tokens, if the tenant has several issuers; level 5
+	ProviderLogin    string                 `protobuf:"bytes,1140,opt,name=provider_login,json=providerLogin,proto3" json:"provider_login,omitempty"`        // id of the ProviderLogin; level 5
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -844,6 +845,13 @@ func (x *Session) GetHead() uint64 {
 func (x *Session) GetLoginIssuer() string {
 	if x != nil {
 		return x.LoginIssuer
+	}
+	return ""
+}
+
+func (x *Session) GetProviderLogin() string {
+	if x != nil {
+		return x.ProviderLogin
 	}
 	return ""
 }
@@ -1547,7 +1555,7 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"\tconfirmed\x18\v \x01(\bR\tconfirmed\x12\x1e\n" +
 	"\n" +
 	"generation\x18\f \x01(\x04R\n" +
-	"generation\"\xe0\x04\n" +
+	"generation\"\x88\x05\n" +
 	"\aSession\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x12\n" +
@@ -1573,7 +1581,8 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"\rprovider_name\x18\x10 \x01(\tR\fproviderName\x12H\n" +
 	"\fapplications\x18\x11 \x03(\v2$.keyraft.state.v1.SessionApplicationR\fapplications\x12\x13\n" +
 	"\x04head\x18\xd0\x05 \x01(\x04R\x04head\x12\"\n" +
-	"\flogin_issuer\x18\xac\a \x01(\tR\vloginIssuer\"]\n" +
+	"\flogin_issuer\x18\xac\a \x01(\tR\vloginIssuer\x12&\n" +
+	"\x0eprovider_login\x18\xf4\b \x01(\tR\rproviderLogin\"]\n" +
 	"\x12SessionApplication\x12\x1b\n" +
 	"\tentity_id\x18\x01 \x01(\tR\bentityId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +

@@ -61,6 +61,7 @@ type KeyManager struct {
 	Generation       uint64                 `protobuf:"varint,31,opt,name=generation,proto3" json:"generation,omitempty"`
 	FurtherIssuers   []string               `protobuf:"bytes,32,rep,name=further_issuers,json=furtherIssuers,proto3" json:"further_issuers,omitempty"`        // additional iss values of its tokens
 	NotifyCredential []byte                 `protobuf:"bytes,180,opt,name=notify_credential,json=notifyCredential,proto3" json:"notify_credential,omitempty"` // keyed hash of the secret that its server uses to report revocations; level 2
+	Signals          *Signals               `protobuf:"bytes,1140,opt,name=signals,proto3" json:"signals,omitempty"`                                          // level 5
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -322,6 +323,13 @@ func (x *KeyManager) GetFurtherIssuers() []string {
 func (x *KeyManager) GetNotifyCredential() []byte {
 	if x != nil {
 		return x.NotifyCredential
+	}
+	return nil
+}
+
+func (x *KeyManager) GetSignals() *Signals {
+	if x != nil {
+		return x.Signals
 	}
 	return nil
 }
@@ -1537,7 +1545,8 @@ var File_fsm_state_keymanagers_proto protoreflect.FileDescriptor
 
 const file_fsm_state_keymanagers_proto_rawDesc = "" +
 	"\n" +
-	"\x1bfsm/state/keymanagers.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\"\xe2\t\n" +
+	"\x1bfsm/state/keymanagers.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/signals.proto\"\x98\n" +
+	"\n" +
 	"\n" +
 	"KeyManager\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
@@ -1585,7 +1594,8 @@ const file_fsm_state_keymanagers_proto_rawDesc = "" +
 	"generation\x18\x1f \x01(\x04R\n" +
 	"generation\x12'\n" +
 	"\x0ffurther_issuers\x18  \x03(\tR\x0efurtherIssuers\x12,\n" +
-	"\x11notify_credential\x18\xb4\x01 \x01(\fR\x10notifyCredential\"\xb1\x02\n" +
+	"\x11notify_credential\x18\xb4\x01 \x01(\fR\x10notifyCredential\x124\n" +
+	"\asignals\x18\xf4\b \x01(\v2\x19.keyraft.state.v1.SignalsR\asignals\"\xb1\x02\n" +
 	"\x13KeyManagerEndpoints\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\x12\x1c\n" +
 	"\tauthorize\x18\x02 \x01(\tR\tauthorize\x12\x1e\n" +
@@ -1731,6 +1741,7 @@ var file_fsm_state_keymanagers_proto_goTypes = []any{
 	(*KeyManagerRef)(nil),       // 14: keyraft.state.v1.KeyManagerRef
 	(*APIResource)(nil),         // 15: keyraft.state.v1.APIResource
 	(*ClaimMapping)(nil),        // 16: keyraft.state.v1.ClaimMapping
+	(*Signals)(nil),             // 17: keyraft.state.v1.Signals
 }
 var file_fsm_state_keymanagers_proto_depIdxs = []int32{
 	1,  // 0: keyraft.state.v1.KeyManager.endpoints:type_name -> keyraft.state.v1.KeyManagerEndpoints
@@ -1738,19 +1749,20 @@ var file_fsm_state_keymanagers_proto_depIdxs = []int32{
 	2,  // 2: keyraft.state.v1.KeyManager.token_handling:type_name -> keyraft.state.v1.TokenHandling
 	3,  // 3: keyraft.state.v1.KeyManager.connection:type_name -> keyraft.state.v1.ConnectorSetting
 	4,  // 4: keyraft.state.v1.KeyManager.constraints:type_name -> keyraft.state.v1.FieldConstraint
-	14, // 5: keyraft.state.v1.API.key_managers:type_name -> keyraft.state.v1.KeyManagerRef
-	15, // 6: keyraft.state.v1.API.resources:type_name -> keyraft.state.v1.APIResource
-	11, // 7: keyraft.state.v1.API.audience_access:type_name -> keyraft.state.v1.AudienceAccess
-	7,  // 8: keyraft.state.v1.API.last_import:type_name -> keyraft.state.v1.APIImport
-	16, // 9: keyraft.state.v1.APIImport.schemes:type_name -> keyraft.state.v1.ClaimMapping
-	11, // 10: keyraft.state.v1.AudienceRule.access:type_name -> keyraft.state.v1.AudienceAccess
-	13, // 11: keyraft.state.v1.AudienceRule.mcp:type_name -> keyraft.state.v1.MCPScopes
-	8,  // 12: keyraft.state.v1.APIResource.scope_sets:type_name -> keyraft.state.v1.ScopeSet
-	13, // [13:13] is the sub-list for method output_type
-	13, // [13:13] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	17, // 5: keyraft.state.v1.KeyManager.signals:type_name -> keyraft.state.v1.Signals
+	14, // 6: keyraft.state.v1.API.key_managers:type_name -> keyraft.state.v1.KeyManagerRef
+	15, // 7: keyraft.state.v1.API.resources:type_name -> keyraft.state.v1.APIResource
+	11, // 8: keyraft.state.v1.API.audience_access:type_name -> keyraft.state.v1.AudienceAccess
+	7,  // 9: keyraft.state.v1.API.last_import:type_name -> keyraft.state.v1.APIImport
+	16, // 10: keyraft.state.v1.APIImport.schemes:type_name -> keyraft.state.v1.ClaimMapping
+	11, // 11: keyraft.state.v1.AudienceRule.access:type_name -> keyraft.state.v1.AudienceAccess
+	13, // 12: keyraft.state.v1.AudienceRule.mcp:type_name -> keyraft.state.v1.MCPScopes
+	8,  // 13: keyraft.state.v1.APIResource.scope_sets:type_name -> keyraft.state.v1.ScopeSet
+	14, // [14:14] is the sub-list for method output_type
+	14, // [14:14] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_fsm_state_keymanagers_proto_init() }
@@ -1759,6 +1771,7 @@ func file_fsm_state_keymanagers_proto_init() {
 		return
 	}
 	file_fsm_state_grants_proto_init()
+	file_fsm_state_signals_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

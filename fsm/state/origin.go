@@ -19,6 +19,7 @@ const OriginLevel = 4
 type Origin struct {
 	Store    string   // ID of the directory, realm or identity provider that the user's account comes from
 	Provider string   // ID of the identity provider or realm that the user signed in with
+	Login    string   // ID of the ProviderLogin
 	Session  string   // sid
 	Consent  string   // see ConsentLink
 	Links    []string // to the tokens of other issuers that the credential was issued for
@@ -37,6 +38,9 @@ func (o *Origin) Targets(yield func(kind, target string) bool) {
 		if id != "" && !yield(LinkKind, ProviderLink(id)) {
 			return
 		}
+	}
+	if o.Login != "" && !yield(LinkKind, LoginLink(o.Login)) {
+		return
 	}
 	if o.Session != "" && !yield(SessionKind, o.Session) {
 		return
@@ -114,8 +118,8 @@ func ProviderLink(id string) string { return SourceLink("", "provider", id) }
 // link tells a pairwise client nothing new.
 func ConsentLink(subject, client string) string { return SourceLink("", "consent of "+subject, client) }
 
-// SourceLink returns the link for a revocation target of another issuer. kind is "token", "client" or
-// "subject". The link is a hash, so it reveals none of the issuer's names.
+// SourceLink returns the link for a revocation target of another issuer. kind is "token", "client",
+// "subject" or "session". The link is a hash, so it reveals none of the issuer's names.
 func SourceLink(issuer, kind, target string) string {
 	sum := sha256.Sum256(storage.Key(0, issuer, kind, target))
 	return "x." + base64.RawURLEncoding.EncodeToString(sum[:16])

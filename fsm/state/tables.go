@@ -91,9 +91,13 @@ const (
 	tableServiceProviders     byte = 0x4e
 	tableAudienceRules        byte = 0x4f
 	tableLastUses             byte = 0x50
+	tableProviderLogins       byte = 0x54
+	tableProviderAccounts     byte = 0x55
+	tableUsersAtProvider      byte = 0x56
+	tableSignalStreams        byte = 0x58
 
 	// lastTable is the highest table number.
-	lastTable = tableLastUses
+	lastTable = tableSignalStreams
 )
 
 // Bounds of the two ranges of table numbers whose rows are held in memory as well as on disk.
@@ -274,6 +278,14 @@ var tables = []Table{
 		Restore: RestoreMerged, content: holdsConfig, owner: perTenant},
 	{Number: tableCrossAppByClient, Name: "cross-app rule by client", Key: "tenant|client id|name",
 		Restore: RestoreDerived, content: holdsIndex, owner: perTenant},
+	{Number: tableProviderLogins, Name: "provider login", Key: "tenant|user id|id", Record: &ProviderLogin{},
+		Restore: RestoreRunning, content: holdsHistory, owner: perTenant, expiry: expiryInSeconds},
+	{Number: tableProviderAccounts, Name: "provider account", Key: "tenant|user id|provider id|subject", Record: &ProviderAccount{},
+		Restore: RestoreRunning, content: holdsHistory, owner: perTenant},
+	{Number: tableUsersAtProvider, Name: "user at provider", Key: "tenant|hash of name|user id|subject or login id",
+		Restore: RestoreRunning, content: holdsIndex, owner: perTenant},
+	{Number: tableSignalStreams, Name: "signal stream", Key: "tenant|source", Record: &SignalStream{},
+		Restore: RestoreRunning, content: holdsHistory, owner: perTenant},
 	{Number: tableLastUses, Name: "last use", Key: "tenant|kind|id", Record: &LastUse{},
 		Restore: RestoreRunning, content: holdsHistory, owner: perTenant},
 	{Number: tableOwnerships, Name: "ownership", Key: "tenant|kind/name", Record: &Ownership{},

@@ -109,5 +109,6 @@ func (e *Engine) newAuthorization(
 		Scope: r.GetScope(), Resources: r.GetResources(), Nonce: r.GetNonce(), Claims: r.GetClaims(), Details: r.GetDetails(), Jkt: r.GetJkt(),
 	}
 	a.SetProvider(v, login.Session.GetIdentityProvider())
+	a.ProviderLogin = login.Session.GetProviderLogin()
 	return a, nil
 }

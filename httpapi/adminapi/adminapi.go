@@ -38,6 +38,7 @@ import (
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/applications"
+	"github.com/keyraft/keyraft/keymanagers/signals"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/tenants/authz"
 	"github.com/keyraft/keyraft/tenants/traffic"
@@ -66,6 +67,7 @@ type Deps struct {
 	Factors    *identity.Factors
 	Resets     *identity.Resets
 	Federation *federation.Broker
+	Signals    *signals.Receiver
 	Mail       *accountmail.Service
 	// IssuerAccess downloads the documents of trusted issuers.
 	IssuerAccess *grants.IssuerAccess
@@ -158,7 +160,8 @@ func (d *Deps) check() error {
 	case validation.AnyNil(d.View, d.Propose, d.Clients, d.Revoker, d.Introspector, d.Signing, d.Shared,
 		d.Proofs, d.Now, d.Users, d.Sessions, d.Consents, d.Factors, d.Resets) || d.ResetPath == "":
 		return errors.New("adminapi: Deps needs View, Propose, Clients, Revoker, Introspector, Signing, Shared, Proofs, Now, Users, Sessions, Consents, Factors, Resets and ResetPath")
-	case validation.AnyNil(d.OutboundURL, d.IssuerAccess, d.KeyManagers, d.Applications, d.Directories, d.Federation, d.Realms, d.NTLM):
+	case validation.AnyNil(d.OutboundURL, d.IssuerAccess, d.KeyManagers, d.Applications, d.Directories, d.Federation, d.Realms, d.NTLM,
+		d.Signals):
 		return errors.New("adminapi: Deps needs OutboundURL, IssuerAccess, KeyManagers, Applications, Directories, Outside, Realms and NTLM")
 	case d.Mail == nil || d.Traffic == nil:
 		return errors.New("adminapi: Deps needs Mail and Traffic")

@@ -2,7 +2,10 @@ package adminapi
 
 import (
 	"cmp"
+	"encoding/json"
+	"strconv"
 	"strings"
+	"time"
 
 	"github.com/valyala/fasthttp"
 
@@ -12,6 +15,7 @@ import (
 	"github.com/keyraft/keyraft/identity/federation"
 	"github.com/keyraft/keyraft/identity/saml"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
+	"github.com/keyraft/keyraft/keymanagers/signals"
 )
 
 // providerBody is the JSON form of an external identity provider.
@@ -37,6 +41,10 @@ type providerBody struct {
 	ClaimMapping  []claimMapping `json:"claim_mapping,omitempty"`
 	TrustAuthTime bool           `json:"trust_auth_time,omitempty"`
 	KeepAccounts  bool           `json:"keep_accounts,omitempty"` // write-only
+
+	Signals         *signals.Settings `json:"signals,omitempty"`
+	RecheckAfter    json.RawMessage   `json:"recheck_after,omitempty"`
+	RecheckDisables bool              `json:"recheck_disables,omitempty"`
 
 	record *state.IdentityProvider // built from the fields during validation
 }
@@ -64,7 +72,7 @@ func (a *api) providerEndpoints() []endpoint {
 			return &command.DeleteIdentityProvider{Tenant: r.tenant, Name: name, Expect: expect}, nil
 		},
 	}
-	return append(g.buildEndpoints(a),
+	return append(g.buildEndpoints(a), a.signalsEndpoint(signals.IdentityProviders),
 		endpoint{method: "POST", path: path + "/{id}/check", tenanted: true, timeout: checkTimeout, serve: func(r *request) error {
 			name, err := r.pathName()
 			if err != nil {
@@ -125,7 +133,19 @@ func (a *api) checkProvider(r *request, name string, in *providerBody) error {
 	}
 	old, _ := r.view.IdentityProvider(r.tenant, name)
 	in.record = p
-	if err := a.Federation.CheckProvider(p, own); err != nil || p.Kind != federation.KindOIDC {
+	recheck, err := decodeDuration("recheck_after", in.RecheckAfter, 0)
+	if err != nil {
+		return err
+	}
+	if recheck%time.Second != 0 || recheck > maxSeconds*time.Second {
+		return invalidField("recheck_after", durationForm)
+	}
+	p.RecheckAfter, p.RecheckDisables = int64(recheck/time.Second), in.RecheckDisables
+	if err := a.Federation.CheckProvider(p, own); err != nil {
+		return err
+	}
+	p.Signals, err = a.Signals.Prepare(r.view, signals.OfProvider(p), in.Signals, old.GetSignals())
+	if err != nil || p.Kind != federation.KindOIDC {
 		return err
 	}
 	return a.Federation.SetClientSecret(r.ctx, r.view, old, p, in.ClientSecret)
@@ -139,6 +159,10 @@ func providerBodyOf(p *state.IdentityProvider) providerBody {
 		Provision: p.GetProvision(), LinkEmail: p.GetLinkEmail(), TrustEmail: p.GetTrustEmail(), SubjectClaim: p.GetSubjectClaim(),
 		UsernameClaim: p.GetUsernameClaim(), RolesClaim: p.GetRolesClaim(), RoleMapping: mappingsOf(p.GetRoleMapping()),
 		ClaimMapping: mappingsOf(p.GetClaimMapping()), TrustAuthTime: p.GetTrustAuthTime(), Confidential: p.GetClientSecret() != "",
+		Signals: signals.SettingsOf(p.GetSignals()), RecheckDisables: p.GetRecheckDisables(),
+	}
+	if p.GetRecheckAfter() != 0 {
+		b.RecheckAfter = strconv.AppendInt(nil, p.GetRecheckAfter(), 10)
 	}
 	if len(p.GetMetadata()) > 0 {
 		b.Metadata = string(p.GetMetadata())

@@ -11,6 +11,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/keymanagers/signals"
 )
 
 // keyManagerBody is the JSON form of a key manager.
@@ -39,6 +40,7 @@ type keyManagerBody struct {
 	Connection       map[string]json.RawMessage `json:"connection,omitempty"`
 	Constraints      map[string]constraint      `json:"constraints,omitempty"`
 	Global           bool                       `json:"global"`
+	Signals          *signals.Settings          `json:"signals,omitempty"`
 
 	record *state.KeyManager // built during validation
 }
@@ -192,6 +194,7 @@ func (a *api) keyManagerBodyOf(m *state.KeyManager) keyManagerBody {
 		TokenType:   cmp.Or(m.GetTokenType(), keymanagers.TokensDirect),
 		Permissions: &permissions{cmp.Or(m.GetPermission(), keymanagers.PermissionPublic), m.GetRoles()},
 		Global:      m.GetGlobal(),
+		Signals:     signals.SettingsOf(m.GetSignals()),
 	}
 	if m.GetCertificatesKind() != "" {
 		b.Certificates = &keySource{m.GetCertificatesKind(), m.GetCertificates()}

@@ -14,6 +14,7 @@ import (
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/httpapi/wso2"
 	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/keymanagers/signals"
 	"github.com/keyraft/keyraft/sdk/match"
 )
 
@@ -28,6 +29,7 @@ func (a *api) keyManagerEndpoints() []endpoint {
 		{method: "POST", path: itemPath + "/check", tenanted: true, timeout: checkTimeout, serve: a.checkKeyManagerServer},
 		{method: "POST", path: itemPath + "/permissions/preview", tenanted: true, timeout: checkTimeout, serve: a.previewPermissions},
 		{method: "POST", path: itemPath + "/notify-credential", tenanted: true, idempotent: true, serve: a.createNotifyCredential},
+		a.signalsEndpoint(signals.KeyManagers),
 		{method: "GET", path: "/admin/v1/connectors", tenanted: true, stale: true, serve: a.listConnectors},
 	})
 }
@@ -97,6 +99,9 @@ func (a *api) checkKeyManager(r *request, name string, in *keyManagerBody) error
 		return err
 	}
 	if err := a.KeyManagers.PrepareRecord(r.view, old, m); err != nil {
+		return err
+	}
+	if m.Signals, err = a.Signals.Prepare(r.view, signals.OfKeyManager(m), in.Signals, old.GetSignals()); err != nil {
 		return err
 	}
 	in.record = m

@@ -16,6 +16,7 @@ import (
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/httpapi/wso2"
 	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/keymanagers/signals"
 )
 
 // The paths that WSO2 API Manager's WSO2-IS connector calls for clients, scopes and user claims. They let
@@ -117,6 +118,12 @@ const wso2KeyManagersPath = "/api/am/admin/v4/key-managers"
 func (a *api) wso2KeyManagerEndpoints() []endpoint {
 	g := a.keyManagers(wso2KeyManagersPath)
 	g.form = func(line row[keyManagerBody]) any { return wso2KeyManagerOf(&line) }
+	g.check = func(r *request, name string, in *keyManagerBody) error {
+		if old, _ := r.view.KeyManager(r.tenant, name); in.Signals == nil && old.GetTenant() == r.tenant { // WSO2's format lacks them
+			in.Signals = signals.SettingsOf(old.GetSignals())
+		}
+		return a.checkKeyManager(r, name, in)
+	}
 	discover := endpoint{method: "POST", path: wso2KeyManagersPath + "/discover", tenanted: true, timeout: checkTimeout, serve: a.wso2Discover}
 	all := append(g.buildEndpoints(a), discover)
 	all = slices.DeleteFunc(all, func(e endpoint) bool { return e.method == "PATCH" })

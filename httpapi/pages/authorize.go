@@ -294,6 +294,7 @@ func (x *pageRequest) continueLogin(r *state.AuthorizationRequest, user *state.U
 		how.ProviderSubject = r.GetProviderSubject()
 		how.ProviderSession = r.GetProviderSession()
 		how.ProviderName = r.GetProviderName()
+		how.ProviderLogin = r.GetProviderLogin()
 	}
 	s, err := x.signIn(user, how)
 	if err != nil {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants/authorize"
-	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/identity/federation"
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -97,17 +96,6 @@ func (p *pages) handleDisconnect(x *pageRequest, login authorize.CurrentLogin) e
 		return err
 	}
 	return x.redirectToAccount()
-}
-
-// handleBackchannelLogout handles POST /login/ended/{provider}, where an OpenID Connect provider sends a
-// logout token (Back-Channel Logout §2.5). It ends the matching sessions.
-func (p *pages) handleBackchannelLogout(x *pageRequest) error {
-	provider := httpapi.PathParam(x.RequestCtx, "provider")
-	logout, err := p.Federation.ParseLogoutToken(x.ctx, x.view, x.tenant, provider, x.form.Get("logout_token"))
-	if err != nil || logout.User == nil {
-		return err
-	}
-	return p.Sessions.EndMatching(x.ctx, x.view, logout.User, logout.Matches)
 }
 
 // handleLogoutCallback handles GET /login/left, where the browser returns after logout at an OpenID Connect

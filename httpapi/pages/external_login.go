@@ -57,7 +57,6 @@ func (p *pages) federationRoutes(
 	return []httpapi.Route{
 		route("GET", providerLoginPath, state.Linearizable, p.handleProviderLogin),
 		route("GET", federation.CallbackPath+"{provider}", state.Linearizable, p.handleCallback),
-		route("POST", federation.BackchannelLogoutPath+"{provider}", state.Linearizable, p.handleBackchannelLogout),
 		route("GET", federation.PostLogoutPath, state.Linearizable, p.handleLogoutCallback),
 		route("GET", connectPath, state.Linearizable, p.handleConnect),
 		route("POST", connectPath, state.Linearizable, withUserForm(AccountPath, stepUpFormAge, p.handleDisconnect)),
@@ -168,7 +167,7 @@ func (x *pageRequest) finishExternalLogin(cookie string, a *federation.ExternalL
 	if denied {
 		return x.showNextStep(r, authorize.CurrentLogin{}, "outside.denied")
 	}
-	user, err := x.p.Federation.ResolveUser(x.ctx, x.view, a)
+	user, login, err := x.p.Federation.Admit(x.ctx, x.view, a)
 	if errors.Is(err, federation.ErrUnknown) {
 		x.noteRefusal(err)
 		return x.showNextStep(r, authorize.CurrentLogin{}, "outside.unknown")
@@ -190,6 +189,7 @@ func (x *pageRequest) finishExternalLogin(cookie string, a *federation.ExternalL
 	r.ProviderSubject = a.Subject
 	r.ProviderSession = a.Session
 	r.ProviderName = a.Name
+	r.ProviderLogin = login
 	if a.AuthTime == 0 && !x.p.Engine.AcceptsAuthTime(x.view, r, 0, false) {
 		x.p.Federation.ReportMissingAuthTime(a)
 	}

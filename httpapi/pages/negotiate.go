@@ -94,5 +94,6 @@ func (p *pages) handleNegotiate(x *pageRequest) error {
 		return err
 	}
 	r.Provider, r.ProviderSubject, r.ProviderSession, r.ProviderName = login.Realm, "", "", ""
+	r.ProviderLogin = ""
 	return x.acceptExternalLogin(r, login.User, identity.AMRWindows, login.AuthTime, false)
 }

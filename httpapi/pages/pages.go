@@ -68,7 +68,7 @@ type Deps struct {
 	Factors    *identity.Factors
 	Resets     *identity.Resets
 	Pending    *pending.Requests
-	Federation *federation.Broker
+	Federation *federation.Logins
 	Realms     *identity.Realms
 	Mail       *accountmail.Service
 

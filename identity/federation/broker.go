@@ -14,6 +14,7 @@ import (
 	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/limit/bounded"
+	"github.com/keyraft/keyraft/internal/limit/fairshare"
 	"github.com/keyraft/keyraft/internal/net/outbound"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/verify"
@@ -70,6 +71,7 @@ type Broker struct {
 	cfg       Config
 	documents documentCache
 	keySets   verify.RemoteSets
+	rechecks  *fairshare.Queue              // by provider ID
 	failures  bounded.Map[string, *failure] // of the last login, by provider ID
 }
 
@@ -94,7 +96,7 @@ func New(cfg Config) (*Broker, error) {
 	if !isComplete {
 		return nil, errors.New("federation: all fields of Config except KeySkipped are required")
 	}
-	l := &Broker{cfg: cfg}
+	l := &Broker{cfg: cfg, rechecks: fairshare.New(maxRechecks, 16*maxRechecks)}
 	l.documents.now = cfg.Now
 	l.documents.byURL.Max = maxDocuments
 	l.keySets = verify.RemoteSets{Fetch: cfg.Outbound.Get, Now: cfg.Now, Failed: cfg.Failed, Skipped: cfg.KeySkipped}
@@ -232,7 +234,9 @@ type ExternalLogin struct {
 
 	externalID string // permanent ID: Subject, or the value of subject_claim
 	claims     map[string]json.RawMessage
-	verified   bool // the provider has verified the email claim
+	verified   bool           // the provider has verified the email claim
+	issued     *tokenResponse // of an OpenID provider
+	issuedAt   int64          // iat of its ID token
 }
 
 // ErrDenied means that the user returned from the provider without signing in.

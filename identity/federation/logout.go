@@ -6,7 +6,6 @@ import (
 	"crypto/rsa"
 	"crypto/x509"
 	"encoding/base64"
-	"encoding/json"
 	"slices"
 	"strings"
 
@@ -37,7 +36,7 @@ func hasSignature(query string) bool {
 	return strings.HasPrefix(query, "Signature=") || strings.Contains(query, "&Signature=")
 }
 
-// LogoutRequest is a verified SAML logout request or logout token, resolved to the local sessions that it ends.
+// LogoutRequest is a verified SAML logout request, resolved to the local sessions that it ends.
 type LogoutRequest struct {
 	By     string      // the sender's entity ID
 	Answer *SSORequest // where to respond afterwards; nil for no response
@@ -170,44 +169,14 @@ func (l *Broker) userBySubject(v *state.View, p *state.IdentityProvider, subject
 	if p.GetSubjectClaim() != "" { // users are identified by another claim
 		return nil, nil
 	}
+	return l.userByExternalID(v, p, subject)
+}
+
+// userByExternalID is userBySubject for the value of the provider's subject_claim.
+func (l *Broker) userByExternalID(v *state.View, p *state.IdentityProvider, subject string) (*state.User, error) {
 	user, err := l.linkedUser(v, p, subject)
 	if err == nil && user == nil {
 		user, err = l.cfg.Users.FindProvisioned(v, p.GetTenant(), p.GetId(), subject)
 	}
 	return user, err
-}
-
-// logoutEvent is the event that identifies a logout token (OpenID Connect Back-Channel Logout §2.4).
-const logoutEvent = "http://schemas.openid.net/event/backchannel-logout"
-
-// ParseLogoutToken verifies a provider's back-channel logout token and returns which sessions to end. The
-// result's User is nil for an unknown user. Sessions that began after the token was issued do not match,
-// apart from an allowance for clock skew.
-func (l *Broker) ParseLogoutToken(ctx context.Context, v *state.View, tenant, provider, token string) (*LogoutRequest, error) {
-	p, ok := v.IdentityProvider(tenant, provider)
-	if !ok || p.GetKind() != KindOIDC || p.GetDisabled() {
-		return nil, oauth.InvalidRequest.With("there is no such OpenID Connect provider")
-	}
-	d, err := l.loadDiscovery(ctx, p)
-	if err != nil {
-		return nil, l.unavailableError(p, err)
-	}
-	t, err := l.verifyToken(ctx, p, d, token, l.nowSeconds(v))
-	if err != nil {
-		return nil, oauth.InvalidRequest.Withf("logout_token is not accepted: %s", err)
-	}
-	events := map[string]json.RawMessage{}
-	_ = json.Unmarshal(t.fields["events"], &events) // on error the map stays empty
-	sub, sid := textOf(t.fields["sub"]), textOf(t.fields["sid"])
-	switch {
-	case events[logoutEvent] == nil || t.fields["nonce"] != nil:
-		return nil, oauth.InvalidRequest.With("logout_token is another kind of token: it needs the event of a logout, and no nonce")
-	case sub == "" || p.GetSubjectClaim() != "":
-		return nil, oauth.InvalidRequest.With("logout_token does not identify a user: it needs the sub by which the user is known here")
-	}
-	user, err := l.userBySubject(v, p, sub)
-	return &LogoutRequest{User: user, Matches: func(s *state.Session) bool {
-		return s.GetIdentityProvider() == p.GetId() && s.GetProviderSubject() == sub &&
-			(sid == "" || s.GetProviderSession() == sid) && s.GetAuthTime() <= t.Claims.IssuedAt+providerClockSkew
-	}}, err
 }

@@ -187,6 +187,7 @@ func (l *Broker) FinishOIDCLogin(ctx context.Context, v *state.View, tenant, val
 	}
 	out.setAuthTime(k, l.nowSeconds(v), secondsOf(claims["auth_time"]), secondsOf(claims["iat"]))
 	out.Session = textOf(claims["sid"])
+	out.issued, out.issuedAt = issued, secondsOf(claims["iat"])
 	if out.Hint, err = l.cfg.Seal(v, hintLabel(p), []byte(issued.ID)); err != nil {
 		return nil, err
 	}
@@ -198,10 +199,16 @@ type tokenResponse struct {
 	ID     string `json:"id_token"`
 	Access string `json:"access_token"`
 	Error  string `json:"error"`
+
+	Refresh         string          `json:"refresh_token"`
+	RefreshLifetime json.RawMessage `json:"refresh_expires_in"` // Keycloak's extension
+	Description     json.RawMessage `json:"error_description"`
+
+	endpoint string
+	status   int
 }
 
-// redeemCode exchanges an authorization code at the provider's token endpoint, with a client authentication
-// method that the provider supports.
+// redeemCode exchanges an authorization code at the provider's token endpoint.
 func (l *Broker) redeemCode(
 	ctx context.Context, v *state.View, p *state.IdentityProvider, d *discovery, k *loginState, code string,
 ) (*tokenResponse, error) {
@@ -210,6 +217,18 @@ func (l *Broker) redeemCode(
 		return nil, err
 	}
 	form := url.Values{"grant_type": {"authorization_code"}, "code": {code}, "redirect_uri": {callback}, "code_verifier": {k.Verifier}}
+	got, err := l.requestTokens(ctx, v, p, d, form)
+	if err == nil && (got.status != http.StatusOK || got.ID == "") {
+		err = fmt.Errorf("its token endpoint answers %d %.60q and no ID token; compare client_id, secret and redirect URI", got.status, got.Error)
+	}
+	return got, err
+}
+
+// requestTokens posts a grant to the provider's token endpoint, with a client authentication method that the provider
+// supports. It returns the response whatever its status.
+func (l *Broker) requestTokens(
+	ctx context.Context, v *state.View, p *state.IdentityProvider, d *discovery, form url.Values,
+) (*tokenResponse, error) {
 	header := http.Header{"Content-Type": {"application/x-www-form-urlencoded"}, "Accept": {"application/json"}}
 	switch sealed := p.GetClientSecret(); {
 	case sealed == "":
@@ -230,12 +249,10 @@ func (l *Broker) redeemCode(
 	req := outbound.Request{Method: http.MethodPost, URL: d.Token, Header: header, Body: []byte(form.Encode()), Limit: maxResponse}
 	resp, err := l.cfg.Outbound.Call(ctx, req)
 	if err != nil {
-		return nil, fmt.Errorf("redeem the code: %w", err)
+		return nil, fmt.Errorf("call its token endpoint: %w", err)
 	}
-	var got tokenResponse
-	if json.Unmarshal(resp.Body, &got) != nil || resp.Status != http.StatusOK || got.ID == "" {
-		return nil, fmt.Errorf("its token endpoint answers %d %.60q and no ID token; compare client_id, secret and redirect URI", resp.Status, got.Error)
-	}
+	got := tokenResponse{endpoint: d.Token, status: resp.Status}
+	_ = json.Unmarshal(resp.Body, &got) // the caller misses what it needs
 	return &got, nil
 }
 
@@ -314,7 +331,8 @@ func (l *Broker) mergeUserinfo(ctx context.Context, d *discovery, access string,
 	if textOf(info["sub"]) != textOf(claims["sub"]) {
 		return errors.New("its userinfo describes another user")
 	}
-	delete(info, "auth_time") // trusted only from the ID token
+	delete(info, "auth_time") // trusted only from the ID token, like iat
+	delete(info, "iat")
 	// email_verified applies only to the email address in the same document.
 	if email, ok := claims["email"]; !ok {
 		delete(claims, "email_verified")

@@ -34,6 +34,8 @@ func (l *Broker) CheckProvider(p *state.IdentityProvider, ownIssuer string) erro
 		return validation.Errorf("issuer", "must be the issuer of its ID tokens, or its SAML entity id")
 	case p.GetIssuer() == ownIssuer:
 		return validation.Errorf("issuer", "it is this server")
+	case p.GetRecheckAfter() != 0 && p.GetKind() != KindOIDC:
+		return validation.Errorf("recheck_after", "only an OpenID Connect provider can be asked again")
 	case len(p.GetDisplayName()) > maxName:
 		return validation.Errorf("display_name", "at most %d bytes", maxName)
 	}

@@ -2015,6 +2015,9 @@ type DiscoveredKeyManager struct {
 	// SelfValidateJWT If false, Keyraft calls the key manager to validate each JWT
 	SelfValidateJWT *bool `json:"self_validate_jwt,omitzero"`
 
+	// Signals How a key manager or an OpenID Connect provider ends access here
+	Signals Signals `json:"signals,omitzero"`
+
 	// TokenGeneration Lets developers get test tokens
 	TokenGeneration *bool `json:"token_generation,omitzero"`
 
@@ -2298,12 +2301,21 @@ type IdentityProvider struct {
 	// Provision Creates an account for each new user at the first login
 	Provision *bool `json:"provision,omitzero"`
 
+	// RecheckAfter Seconds after which a refresh asks the provider again
+	RecheckAfter *int64 `json:"recheck_after,omitzero"`
+
+	// RecheckDisables Disables a user whom the provider refuses without a known cause, until she signs in there again
+	RecheckDisables *bool `json:"recheck_disables,omitzero"`
+
 	// RoleMapping Maps the provider's roles to Keyraft roles. If omitted, all roles except admin are matched by name, and they grant no scopes that start with `keyraft:`
 	RoleMapping []ClaimMapping `json:"role_mapping,omitzero"`
 	RolesClaim  string         `json:"roles_claim,omitzero"`
 
 	// Scope Defaults to `openid profile email`
 	Scope string `json:"scope,omitzero"`
+
+	// Signals How a key manager or an OpenID Connect provider ends access here
+	Signals Signals `json:"signals,omitzero"`
 
 	// SubjectClaim The claim that permanently identifies a user at the provider. Defaults to `sub` or the NameID
 	SubjectClaim string `json:"subject_claim,omitzero"`
@@ -2369,12 +2381,21 @@ type IdentityProviderMembers struct {
 	// Provision Creates an account for each new user at the first login
 	Provision *bool `json:"provision,omitzero"`
 
+	// RecheckAfter A duration, in seconds or such as `15m`, after which a refresh asks the provider again. 0 or omitted means never
+	RecheckAfter any `json:"recheck_after,omitzero"`
+
+	// RecheckDisables Disables a user whom the provider refuses without a known cause, until she signs in there again
+	RecheckDisables *bool `json:"recheck_disables,omitzero"`
+
 	// RoleMapping Maps the provider's roles to Keyraft roles. If omitted, all roles except admin are matched by name, and they grant no scopes that start with `keyraft:`
 	RoleMapping []ClaimMapping `json:"role_mapping,omitzero"`
 	RolesClaim  string         `json:"roles_claim,omitzero"`
 
 	// Scope Defaults to `openid profile email`
 	Scope string `json:"scope,omitzero"`
+
+	// Signals How a key manager or an OpenID Connect provider ends access here
+	Signals Signals `json:"signals,omitzero"`
 
 	// SubjectClaim The claim that permanently identifies a user at the provider. Defaults to `sub` or the NameID
 	SubjectClaim string `json:"subject_claim,omitzero"`
@@ -2621,6 +2642,9 @@ type KeyManager struct {
 	// SelfValidateJWT If false, Keyraft calls the key manager to validate each JWT
 	SelfValidateJWT *bool `json:"self_validate_jwt,omitzero"`
 
+	// Signals How a key manager or an OpenID Connect provider ends access here
+	Signals Signals `json:"signals,omitzero"`
+
 	// TokenGeneration Lets developers get test tokens
 	TokenGeneration *bool `json:"token_generation,omitzero"`
 
@@ -2734,6 +2758,9 @@ type KeyManagerMembers struct {
 
 	// SelfValidateJWT If false, Keyraft calls the key manager to validate each JWT
 	SelfValidateJWT *bool `json:"self_validate_jwt,omitzero"`
+
+	// Signals How a key manager or an OpenID Connect provider ends access here
+	Signals Signals `json:"signals,omitzero"`
 
 	// TokenGeneration Lets developers get test tokens
 	TokenGeneration *bool `json:"token_generation,omitzero"`
@@ -3431,6 +3458,57 @@ type SetPasswordRequest struct {
 	// MustChangePassword The user must choose a new password at the next password login
 	MustChangePassword *bool  `json:"must_change_password,omitzero"`
 	Password           string `json:"password"`
+}
+
+// SignalStatus defines model for SignalStatus.
+type SignalStatus struct {
+	// Error Why the stream is failing
+	Error           string   `json:"error,omitzero"`
+	EventsDelivered []string `json:"events_delivered,omitzero"`
+	LastEventAt     *int64   `json:"last_event_at,omitzero"`
+
+	// LastRefusal Why a polled event was last refused
+	LastRefusal string `json:"last_refusal,omitzero"`
+
+	// LogoutURL The back-channel logout URI to register there
+	LogoutURL string `json:"logout_url"`
+
+	// PushURL Where pushed events arrive
+	PushURL string `json:"push_url"`
+
+	// State `off`, `starting`, `enabled` or `failing`, or `paused` or `disabled` by the transmitter
+	State    string `json:"state"`
+	StreamID string `json:"stream_id,omitzero"`
+
+	// VerifiedAt When a verification event last arrived
+	VerifiedAt *int64 `json:"verified_at,omitzero"`
+}
+
+// Signals How a key manager or an OpenID Connect provider ends access here
+type Signals struct {
+	// Audience The `aud` of a stream that was created by hand. Without it, Keyraft creates the stream
+	Audience string `json:"audience,omitzero"`
+
+	// BearerToken A token to use instead of a client. It is shown and kept like `client_secret`
+	BearerToken any `json:"bearer_token,omitzero"`
+
+	// ClientID A client there that may manage and read streams
+	ClientID string `json:"client_id,omitzero"`
+
+	// ClientSecret Its secret. Responses show `{"set": true}`. If omitted, the stored secret is kept
+	ClientSecret any `json:"client_secret,omitzero"`
+
+	// Delivery `poll` (RFC 8936) or `push` (RFC 8935). Without it, there is no Shared Signals stream
+	Delivery string `json:"delivery,omitzero"`
+
+	// LogoutAudiences Key managers only. The clients whose logout tokens count, or `*` for all
+	LogoutAudiences []string `json:"logout_audiences,omitzero"`
+
+	// PollURL The poll endpoint of a stream that was created by hand
+	PollURL string `json:"poll_url,omitzero"`
+
+	// Scope Defaults to `ssf.read ssf.manage`
+	Scope string `json:"scope,omitzero"`
 }
 
 // SignerList defines model for SignerList.
@@ -6157,6 +6235,13 @@ func CheckIdentityProvider(id string) Call[[]CheckStep] {
 	return Call[[]CheckStep]{req}
 }
 
+// GetIdentityProviderSignals is GET /admin/v1/identity-providers/{id}/signals: Show where an identity provider sends logouts and events, and how its stream is doing.
+func GetIdentityProviderSignals(id string) Call[SignalStatus] {
+	segment0 := EscapeName(id)
+	req := Request{Method: "GET", Path: "/admin/v1/identity-providers/" + segment0 + "/signals"}
+	return Call[SignalStatus]{req}
+}
+
 // ListInitialAccessTokens is GET /admin/v1/initial-access-tokens: List initial access tokens.
 func ListInitialAccessTokens(params *ListInitialAccessTokensParams) Call[InitialAccessTokenPage] {
 	req := Request{Method: "GET", Path: "/admin/v1/initial-access-tokens"}
@@ -6340,6 +6425,13 @@ func PutScopesAtKeyManager(id string) Call[ScopesThere] {
 	segment0 := EscapeName(id)
 	req := Request{Method: "POST", Path: "/admin/v1/key-managers/" + segment0 + "/scopes"}
 	return Call[ScopesThere]{req}
+}
+
+// GetKeyManagerSignals is GET /admin/v1/key-managers/{id}/signals: Show where a key manager sends logouts and events, and how its stream is doing.
+func GetKeyManagerSignals(id string) Call[SignalStatus] {
+	segment0 := EscapeName(id)
+	req := Request{Method: "GET", Path: "/admin/v1/key-managers/" + segment0 + "/signals"}
+	return Call[SignalStatus]{req}
 }
 
 // KeyManagerUsage is GET /admin/v1/key-managers/{id}/usage: List the objects that use a key manager.

@@ -99,7 +99,7 @@ func (r *ClaimMapping) readClientID(all map[string]json.RawMessage) (id string, 
 	return id, nil
 }
 
-// addNames makes all names of the token's client and subject targets of revocations.
+// addNames makes all names of the token's client, subject and session targets of revocations.
 func (r *ClaimMapping) addNames(c *Claims, all map[string]json.RawMessage) {
 	add := func(kind string, claims []string) (found bool) {
 		for _, name := range claims {
@@ -112,6 +112,7 @@ func (r *ClaimMapping) addNames(c *Claims, all map[string]json.RawMessage) {
 		return found
 	}
 	add(KindSubject, r.Further.Subject)
+	add(KindSession, []string{"sid"})
 	if add(KindClient, append(r.clientClaims(), "azp")) {
 		return
 	}

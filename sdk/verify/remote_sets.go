@@ -19,6 +19,8 @@ const (
 	staleKeys = time.Hour
 	// coolDown is the minimum time between two fetches of one key set.
 	coolDown = 30 * time.Second
+	// urgentCoolDown replaces coolDown in GetKeySetSince.
+	urgentCoolDown = time.Second
 	// maxFetchedBytes limits the memory of the cached sets. It is enough for about 100,000 sets with one EC key.
 	maxFetchedBytes = 128 << 20
 	// MaxRemoteSet limits the bytes of one fetched set.
@@ -117,6 +119,25 @@ func (r *RemoteSets) GetKeySetFrom(ctx context.Context, source Source, kid strin
 	return s.set, nil
 }
 
+// GetKeySetSince returns the key set as the source has published it at since or later, or else ErrNoSet. It is for a
+// token that must not be refused because of an outdated copy. It waits so that the source is asked once a second at most.
+func (r *RemoteSets) GetKeySetSince(ctx context.Context, source Source, since time.Time) (*KeySet, error) {
+	r.setup.Do(r.initialize)
+	isCurrent := func(s fetchedSet) bool { return !s.triedAt.Before(since) }
+	s, err := r.sets.Get(ctx, source.cacheKey(), isCurrent, func(s fetchedSet) (fetchedSet, error) {
+		select {
+		case <-ctx.Done():
+			return s, ctx.Err()
+		case <-time.After(min(urgentCoolDown, urgentCoolDown-r.Now().Sub(s.triedAt))):
+			return r.fetchSet(ctx, source, s, true), nil
+		}
+	})
+	if err != nil || s.set == nil || s.fetchedAt.Before(s.triedAt) {
+		return nil, ErrNoSet
+	}
+	return s.set, nil
+}
+
 // GetDocument returns the raw JWKS at url. The JWKS need not contain a signature key. holds reports whether a
 // cached copy has the key that the caller needs. If it does not, or the copy is old, GetDocument fetches the
 // JWKS again, subject to a rate limit.
@@ -140,11 +161,7 @@ func (r *RemoteSets) findOrFetch(ctx context.Context, source Source, verifies bo
 	if source.Fetch == nil {
 		return fetchedSet{}, ErrNoSet
 	}
-	r.setup.Do(func() {
-		r.sets.Max = maxFetchedBytes
-		r.sets.Weigh = func(key fetchcache.Key, s fetchedSet) int { return len(key.URL) + estimateSetBytes(len(s.document)) }
-		r.queue = fairshare.New(maxTenantFetches, maxWaitingFetches)
-	})
+	r.setup.Do(r.initialize)
 	var now time.Time
 	isCurrent := func(s fetchedSet) bool {
 		now = r.Now()
@@ -169,6 +186,12 @@ func (r *RemoteSets) findOrFetch(ctx context.Context, source Source, verifies bo
 		return r.findInArchive(source)
 	}
 	return s, nil
+}
+
+func (r *RemoteSets) initialize() {
+	r.sets.Max = maxFetchedBytes
+	r.sets.Weigh = func(key fetchcache.Key, s fetchedSet) int { return len(key.URL) + estimateSetBytes(len(s.document)) }
+	r.queue = fairshare.New(maxTenantFetches, maxWaitingFetches)
 }
 
 func (r *RemoteSets) findInArchive(source Source) (s fetchedSet, err error) {

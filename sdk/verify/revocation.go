@@ -17,8 +17,8 @@ const (
 	KindApplication = "application" // app
 	KindKeyManager  = "keymanager"  // name of the issuer's key manager
 	KindKey         = "key"         // kid
-	KindSession     = "session"     // only in derived_from
 	KindAPIKey      = "apikey"      // id of an API key; in a JWT, only in derived_from
+	KindSession     = "session"     // only in derived_from; in another issuer's token, sid
 )
 
 // resident is the name of the built-in key manager of every tenant.

@@ -26,9 +26,10 @@ func changeOf(view func() *state.View, c command.Command) change {
 	case *command.IssueOpaque, *command.Consume, *command.ClaimSubject, *command.Redeem, *command.RotateRefresh, *command.RecordAttempt,
 		*command.PutSession, *command.JoinSession, *command.PutConsent, *command.UseCredential, *command.ConfirmRefresh,
 		*command.StartDevice, *command.DecideDevice, *command.PollDevice,
+		*command.PutProviderLogin, *command.RecheckProviderLogin,
 		*command.StartBackchannel, *command.DecideBackchannel, *command.PollBackchannel:
 		return change{"", Step}
-	case *command.UseClient, *command.RecordUses,
+	case *command.UseClient, *command.RecordUses, *command.PutSignalStream, *command.RecordSignal,
 		*command.AppendAudit, *command.PutKeyManagerKeys, *command.PutGatewayInstance, *command.ReportLostHistory:
 		return change{"", Upkeep}
 	case *command.Revoke:
@@ -43,6 +44,8 @@ func changeOf(view func() *state.View, c command.Command) change {
 	case *command.StopUserAgents:
 		return change{c.GetTenant(), Withdraw}
 	case *command.EndSession:
+		return change{c.GetTenant(), Withdraw}
+	case *command.EndProviderLogin:
 		return change{c.GetTenant(), Withdraw}
 	case *command.DeleteConsent:
 		return change{c.GetTenant(), Withdraw}
@@ -69,6 +72,8 @@ func identityChange(view func() *state.View, c command.Command) change {
 		old, _ := view().User(next.GetTenant(), next.GetId())
 		return change{next.GetTenant(), userEffects(old, next, c.GetExpect())}
 	case *command.DeleteUser:
+		return change{c.GetTenant(), Accounts}
+	case *command.SwitchProviderAccount:
 		return change{c.GetTenant(), Accounts}
 	case *command.PutCredential:
 		return change{c.GetCredential().GetTenant(), Factors}

@@ -29,6 +29,15 @@ func (h *openAPISuite) checkFederation() {
 	h.checkAdmin("PATCH", one, map[string]any{"kind": "ldap"}, 400)
 	h.checkAdmin("POST", one+"/check", nil, 200)
 	h.checkAdmin("POST", idp+"/none/check", nil, 404)
+	h.checkAdmin("GET", one+"/signals", nil, 200)
+	h.checkAdmin("GET", idp+"/none/signals", nil, 404)
+	h.checkAdmin("POST", "key-managers", map[string]any{
+		"name": "sender", "type": "oidc", "issuer": "https://sender.example", "endpoints": map[string]any{"jwks": "https://127.0.0.1:1"},
+		"registration": false, "signals": map[string]any{"client_id": "x", "client_secret": "y", "logout_audiences": []string{"*"}},
+	}, 201)
+	h.checkAdmin("GET", "key-managers/sender/signals", nil, 200)
+	h.checkAdmin("GET", "key-managers/resident/signals", nil, 404)
+	h.checkAdmin("DELETE", "key-managers/sender", nil, 204)
 	h.checkAdmin("DELETE", one, nil, 204)
 	h.checkAdmin("DELETE", one, nil, 404)
 	h.checkAdmin("GET", one, nil, 404)
@@ -69,6 +78,9 @@ func (h *openAPISuite) checkFederation() {
 		h.check(apiCall{method: "GET", path: path, status: 400})
 	}
 	h.check(apiCall{method: "POST", path: "/login/ended/corp", body: "logout_token=x", status: 400})
+	for _, path := range []string{"key-managers/x/logout", "key-managers/x/events", "identity-providers/x/events"} {
+		h.check(apiCall{method: "POST", path: "/signals/" + path, body: "logout_token=x", status: 400})
+	}
 	h.check(apiCall{method: "POST", path: "/account/connect", body: "remove=x", header: []string{"Sec-Fetch-Site", "cross-site"}, status: 403})
 	for _, path := range []string{"/saml/acs", "/saml/sso", "/saml/slo"} {
 		h.check(apiCall{method: "POST", path: path, body: "SAMLRequest=x&again=yes", status: 400})
@@ -77,10 +89,11 @@ func (h *openAPISuite) checkFederation() {
 }
 
 // needsExternalLogin reports whether an operation succeeds only during an external login.
-// federation_test.go covers these operations.
+// federation_test.go and signals_test.go cover these operations.
 func needsExternalLogin(id string) bool {
 	return slices.Contains([]string{
 		"leaveForProvider", "returnFromProvider", "loginEndedElsewhere", "returnFromLogout", "connectAccount",
 		"disconnectAccount", "samlLogin", "samlVouch", "samlLogout",
+		"receiveKeyManagerLogout", "receiveKeyManagerEvent", "receiveIdentityProviderEvent",
 	}, id)
 }

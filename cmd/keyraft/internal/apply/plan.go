@@ -229,9 +229,10 @@ func (p *Plan) owns(s *Step) bool { return s.record != nil && s.record.Owner == 
 func (p *Plan) chooseSecrets(s *Step) {
 	for _, secret := range s.doc.secrets {
 		isWanted := p.options.UpdateSecrets || p.owns(s) && !s.hasMark(secret.mark())
-		connection, _ := s.live.members["connection"].(object)
-		isMissing := secret.path[0] == "connection" && connection[secret.path[len(secret.path)-1]] == nil
-		isMissing = isMissing || s.kind.storedSecret != nil && s.live.secret == ""
+		isMissing := s.kind.storedSecret != nil && s.live.secret == ""
+		if secret.path[0] == "connection" || secret.path[0] == "signals" { // these show a placeholder
+			isMissing = valueAt(s.live.members, secret.member()) == nil
+		}
 		switch {
 		case isWanted || isMissing:
 			s.send = append(s.send, secret)

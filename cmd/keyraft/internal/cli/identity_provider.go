@@ -25,6 +25,7 @@ func newIdentityProviderCommand(c console, dial dialer) *cobra.Command {
 			{"subject-claim", "subject_claim", "claim that permanently identifies a user; defaults to sub or the NameID", false},
 			{"username-claim", "username_claim", "claim that provides the local user name", false},
 			{"roles-claim", "roles_claim", "claim or attribute with the roles of its users", false},
+			{"recheck-after", "recheck_after", "time after which a refresh asks the provider again, such as 15m; 0 is never", false},
 		},
 		columns: []column{
 			{"NAME", "name", nil}, {"KIND", "kind", nil}, {"ENABLED", "enabled", nil}, {"ISSUER", "issuer", nil},
@@ -44,21 +45,26 @@ func newIdentityProviderCommand(c console, dial dialer) *cobra.Command {
 			f.String("metadata", "", "SAML metadata: its https address, or a file (metadata)")
 			f.StringArray("claim", nil, "REMOTE=LOCAL (claim_mapping)")
 			f.StringArray("role", nil, "REMOTE=ROLE (role_mapping)")
+			f.Bool("recheck-disables", false, "disable a user whom the provider refuses without a known cause (recheck_disables)")
+			addSignalFlags(cmd)
 		},
 		more: func(cmd *cobra.Command, members map[string]any) error {
 			entity, _ := members["issuer"].(string)
 			if err := setMetadataField(cmd, entity, members); err != nil {
 				return err
 			}
+			if err := setSignalFields(cmd, members); err != nil {
+				return err
+			}
 			return setTypedFields(cmd, members, map[string]string{
 				"order": "order", "provision": "provision", "link-email": "link_email", "trust-email": "trust_email",
 				"trust-auth-time": "trust_auth_time", "keep-accounts": "keep_accounts", "enabled": "enabled",
-				"client-secret-file": "client_secret", "claim": "claim_mapping", "role": "role_mapping",
+				"client-secret-file": "client_secret", "claim": "claim_mapping", "role": "role_mapping", "recheck-disables": "recheck_disables",
 			})
 		},
 	}
 	cmd := g.buildCommand(c, dial)
-	cmd.AddCommand(newCheckCommand(dial, g, "corp"))
+	cmd.AddCommand(newCheckCommand(dial, g, "corp"), newSignalsCommand(dial, g))
 	return cmd
 }
 

@@ -29,6 +29,8 @@ func keyManagers() resourceKind {
 		warning: "Its tokens are no longer accepted, and application keys at this key manager stop working.",
 		flags: func(cmd *cobra.Command) {
 			cmd.Flags().Bool("enabled", true, "set to false to reject the key manager's tokens (enabled)")
+			cmd.Flags().StringSlice("logout-audience", nil, "clients whose logout tokens count, or * for all (signals.logout_audiences)")
+			addSignalFlags(cmd)
 			cmd.Flags().StringArray("connection", nil, connectionHelp)
 			cmd.Flags().StringArray("set", nil, "any other field, as FIELD=JSON; see docs/guides/apis/add-a-key-manager.md")
 		},
@@ -36,8 +38,11 @@ func keyManagers() resourceKind {
 	}
 }
 
-// setKeyManagerFields copies --enabled, --set and --connection into the request body.
+// setKeyManagerFields copies --enabled, --set, --connection and the flags for signals into the request body.
 func setKeyManagerFields(cmd *cobra.Command, members map[string]any) error {
+	if err := setSignalFields(cmd, members); err != nil {
+		return err
+	}
 	if err := setTypedFields(cmd, members, map[string]string{"enabled": "enabled"}); err != nil {
 		return err
 	}
@@ -63,7 +68,7 @@ func newKeyManagerCommand(c console, dial dialer) *cobra.Command {
 	cmd := keyManagers().buildCommand(c, dial)
 	cmd.AddCommand(newKeyManagerAddCommand(dial), newKeyManagerCheckCommand(dial), newKeyManagerScopesCommand(dial),
 		newKeyManagerTypesCommand(dial), newKeyManagerPermitCommand(c, dial), newKeyManagerSwitchCommand(c, dial, "enable"),
-		newKeyManagerSwitchCommand(c, dial, "disable"), newNotifyCredentialCommand(dial))
+		newKeyManagerSwitchCommand(c, dial, "disable"), newNotifyCredentialCommand(dial), newSignalsCommand(dial, keyManagers()))
 	cmd.Long = `Manage the key managers of a tenant. A key manager is an authorization server whose tokens
 the tenant accepts and where developers get keys. The built-in key manager is called
 resident.

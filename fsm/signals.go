@@ -1,0 +1,207 @@
+package fsm
+
+import (
+	"cmp"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+)
+
+// This file holds the rules by which key managers and identity providers end access (ADR 139).
+
+const (
+	// loginLifetime is how long a provider login is kept at least, in seconds. It outlasts the session that begins with it.
+	loginLifetime = 2 * state.SessionLifetime
+	// claimTime is how long a node has a provider's refresh token to itself, in milliseconds.
+	claimTime = 30_000
+	// signalSkew is how far the clock of an issuer that revokes its own tokens may be ahead, in seconds.
+	signalSkew       = 60
+	maxLoginSessions = 16
+	maxSignalRecord  = 64 << 10 // bytes
+)
+
+func (s step) putProviderLogin(c *command.PutProviderLogin) (command.Result, error) {
+	l := c.GetLogin()
+	if !validIDs(l.GetTenant(), l.GetUser(), l.GetId(), l.GetProvider(), l.GetSubject()) || proto.Size(c) > maxSignalRecord {
+		return reject(command.Invalid)
+	}
+	user, errUser := s.User(l.GetTenant(), l.GetUser())
+	existing, errLogin := s.ProviderLogin(l.GetTenant(), l.GetUser(), l.GetId())
+	old, errAccount := s.ProviderAccount(l.GetTenant(), l.GetUser(), l.GetProvider(), l.GetSubject())
+	switch err := cmp.Or(errUser, errLogin, errAccount); {
+	case err != nil:
+		return command.Result{}, err
+	case user == nil || user.GetDisabled():
+		return reject(command.Disabled)
+	case existing != nil:
+		return reject(command.Exists)
+	}
+	s.ReplaceProviderAccount(old, &state.ProviderAccount{
+		Tenant: l.GetTenant(), User: l.GetUser(), Provider: l.GetProvider(), Subject: l.GetSubject(),
+		ExternalId: c.GetExternalId(), Email: c.GetEmail(), KnownAt: max(old.GetKnownAt(), l.GetIssuedAt()),
+	})
+	l.Sessions, l.Clients = nil, nil
+	l.CheckedAt, l.ExpiresAt = s.now, s.now/1000+loginLifetime
+	s.PutProviderLogin(l)
+	return command.Result{}, nil
+}
+
+// joinProviderLogin adds a session to the login that it comes from, if any. It reports false if that has ended.
+func (s step) joinProviderLogin(session *state.Session) (bool, error) {
+	if session.GetProviderLogin() == "" {
+		return true, nil
+	}
+	l, err := s.ProviderLogin(session.GetTenant(), session.GetUser(), session.GetProviderLogin())
+	if l == nil || l.GetSignedOut() || len(l.GetSessions()) >= maxLoginSessions {
+		return false, err
+	}
+	if !slices.Contains(l.GetSessions(), session.GetId()) {
+		l.Sessions = append(l.Sessions, session.GetId())
+		s.PutProviderLogin(l)
+	}
+	return true, nil
+}
+
+// extendProviderLogin keeps the login that a new grant comes from, if any, until the grant's last token has expired.
+// f may be nil. It reports false if the login has ended.
+func (s step) extendProviderLogin(a *state.Authorization, f *state.RefreshFamily) (bool, error) {
+	if a.GetProviderLogin() == "" {
+		return true, nil
+	}
+	l, err := s.ProviderLogin(a.GetTenant(), a.GetUser(), a.GetProviderLogin())
+	if l == nil {
+		return false, err
+	}
+	refreshesFor := int64(state.SessionLifetime)
+	if f != nil && (f.GetOffline() || a.GetSession() == "") {
+		refreshesFor = min(cmp.Or(f.GetEndsAt(), maxClock), maxClock/1000) - s.now/1000
+	}
+	l.ExpiresAt = max(l.GetExpiresAt(), s.accessEnd(a.GetTenant(), a.GetClientId())+refreshesFor)
+	if !slices.Contains(l.GetClients(), a.GetClientId()) {
+		l.Clients = append(l.Clients, a.GetClientId())
+	}
+	s.PutProviderLogin(l)
+	return true, nil
+}
+
+// endProviderLogin deletes no refresh tokens: they fail at their next use, because their login is gone.
+func (s step) endProviderLogin(c *command.EndProviderLogin) (r command.Result, err error) {
+	if !validIDs(c.GetTenant(), c.GetUser(), c.GetId()) {
+		return reject(command.Invalid)
+	}
+	l, err := s.ProviderLogin(c.GetTenant(), c.GetUser(), c.GetId())
+	switch {
+	case l == nil:
+		return r, err
+	case len(l.GetSessions()) > int(c.GetEndedSessions()):
+		return reject(command.Stale)
+	case !c.GetOffline():
+		l.SignedOut = true
+		s.PutProviderLogin(l)
+		return r, nil
+	}
+	s.DeleteProviderLogin(l)
+	if len(l.GetClients()) > 0 {
+		r.Seq = s.recordRevocation(&state.Event{
+			Tenant: l.GetTenant(), Kind: state.LinkKind, Target: state.LoginLink(l.GetId()),
+			ExpiresAt: s.accessEnd(l.GetTenant(), l.GetClients()...),
+		})
+	}
+	return r, nil
+}
+
+// recheckProviderLogin returns command.Conflict for a claim while another node has one.
+func (s step) recheckProviderLogin(c *command.RecheckProviderLogin) (command.Result, error) {
+	if !validIDs(c.GetTenant(), c.GetUser(), c.GetId()) || proto.Size(c) > maxSignalRecord {
+		return reject(command.Invalid)
+	}
+	l, err := s.ProviderLogin(c.GetTenant(), c.GetUser(), c.GetId())
+	switch {
+	case l == nil:
+		return command.Result{Reject: command.NotFound}, err
+	case l.GetRound() != c.GetRound():
+		return reject(command.Stale)
+	case c.GetClaim() && s.now < l.GetClaimedUntil():
+		return reject(command.Conflict)
+	case c.GetClaim():
+		l.ClaimedUntil = s.now + claimTime
+	case c.GetConfirm():
+		l.CheckedAt, l.ClaimedUntil = s.now, 0
+		l.RefreshToken, l.RefreshUntil = cmp.Or(c.GetRefreshToken(), l.GetRefreshToken()), c.GetRefreshUntil()
+	default:
+		l.ClaimedUntil = s.now
+	}
+	l.Round++
+	s.PutProviderLogin(l)
+	return command.Result{}, nil
+}
+
+// switchProviderAccount changes the user by PutUser, so that all of hers ends as it does when an administrator or
+// SCIM disables her. A provider can undo only its own change, and only if nobody has written the user since.
+func (s step) switchProviderAccount(c *command.SwitchProviderAccount) (r command.Result, err error) {
+	if !validIDs(c.GetTenant(), c.GetUser(), c.GetProvider(), c.GetSubject()) {
+		return reject(command.Invalid)
+	}
+	user, errUser := s.User(c.GetTenant(), c.GetUser())
+	old, errAccount := s.ProviderAccount(c.GetTenant(), c.GetUser(), c.GetProvider(), c.GetSubject())
+	if err := cmp.Or(errUser, errAccount); err != nil || user == nil || c.GetAt() < old.GetKnownAt() {
+		return r, err
+	}
+	isOwn := user.GetDisabled() && old.GetDisabledGeneration() == user.GetGeneration()
+	if c.GetUntilLogin() && user.GetDisabled() && !old.GetUntilLogin() {
+		return r, nil // only an event undoes an event
+	}
+	account := &state.ProviderAccount{
+		Tenant: c.GetTenant(), User: c.GetUser(), Provider: c.GetProvider(), Subject: c.GetSubject(),
+		ExternalId: cmp.Or(old.GetExternalId(), c.GetSubject()), Email: old.GetEmail(), KnownAt: c.GetAt(),
+	}
+	// A user who is disabled already is written too, so that whoever has disabled her can no longer undo it.
+	if c.GetDisabled() || isOwn {
+		next := cloneOf(user)
+		next.Disabled = c.GetDisabled()
+		r, err = s.runAndReview(&command.PutUser{User: next, Expect: user.GetGeneration(), RevokeUntil: c.GetRevokeUntil()})
+		if err != nil || r.Reject != command.Accepted {
+			return r, err
+		}
+	}
+	if c.GetDisabled() && (isOwn || !user.GetDisabled()) {
+		account.DisabledGeneration, account.UntilLogin = r.Generation, c.GetUntilLogin()
+	}
+	s.ReplaceProviderAccount(old, account)
+	return r, nil
+}
+
+func (s step) putSignalStream(c *command.PutSignalStream) (command.Result, error) {
+	next := c.GetStream()
+	if !validIDs(next.GetTenant(), next.GetSource()) || proto.Size(next) > maxSignalRecord {
+		return reject(command.Invalid)
+	}
+	old, err := s.SignalStream(next.GetTenant(), next.GetSource())
+	next.VerifiedAt, next.LastEventAt = old.GetVerifiedAt(), old.GetLastEventAt()
+	if old.GetId() != next.GetId() {
+		next.VerifiedAt = 0
+	}
+	s.PutSignalStream(next)
+	return command.Result{}, err
+}
+
+func (s step) recordSignal(c *command.RecordSignal) (command.Result, error) {
+	if !validIDs(c.GetTenant(), c.GetId()) || !fitsKey(c.GetSource()) || !validEnd(c.GetExpiresAt()) {
+		return reject(command.Invalid)
+	}
+	s.PutConsumed(c.GetTenant(), state.SignalKind, c.GetId(), &state.Consumed{ExpiresAt: c.GetExpiresAt()})
+	stream, err := s.SignalStream(c.GetTenant(), c.GetSource())
+	switch {
+	case stream == nil:
+		return command.Result{}, err
+	case c.GetVerifies():
+		stream.VerifiedAt = s.now / 1000
+	default:
+		stream.LastEventAt = s.now / 1000
+	}
+	s.PutSignalStream(stream)
+	return command.Result{}, nil
+}

@@ -1,0 +1,165 @@
+package state
+
+import (
+	"math"
+
+	"github.com/keyraft/keyraft/storage"
+)
+
+const (
+	// SignalLevel is the feature level from which logins at providers are recorded, and events are received.
+	SignalLevel = 5
+	// SignalKind marks the one-time values that stand for received events and logout tokens.
+	SignalKind = "signal"
+)
+
+// The kinds of names by which a provider refers to a user.
+const (
+	NameSubject = "sub"
+	NameEmail   = "email"
+	NameSession = "sid"
+)
+
+// LoginLink returns the link to a ProviderLogin.
+func LoginLink(id string) string { return SourceLink("", "login", id) }
+
+// EachIdentityProvider calls fn for the identity providers of all tenants, until it returns false.
+func (v *View) EachIdentityProvider(fn func(*IdentityProvider) bool) {
+	eachRecord(v, storage.Key(tableIdentityProviders), fn)
+}
+
+// scanRecords decodes all rows whose keys begin with parts.
+func scanRecords[T any, P recordPointer[T]](scan scanner, table byte, parts ...string) (rows []P, err error) {
+	prefix := storage.Key(table, parts...)
+	err = scan(prefix, storage.PrefixEnd(prefix), func(_, value []byte) error {
+		row, err := decodeRow[T, P](table, value)
+		rows = append(rows, row)
+		return err
+	})
+	return rows, err
+}
+
+// UsersAtProvider returns the IDs of the users whom a provider knows by a name. An ID may be listed twice.
+func (v *View) UsersAtProvider(tenant, provider, kind, name string) ([]string, error) {
+	return v.lastParts(tableUsersAtProvider, "", math.MaxInt, tenant, SourceLink(provider, kind, name))
+}
+
+// ProviderLogin returns a login, or nil if it has ended.
+func (v *View) ProviderLogin(tenant, user, id string) (*ProviderLogin, error) {
+	return nilIfNotFound(rowAt(v, &ProviderLogin{}, tableProviderLogins, tenant, user, id))
+}
+
+// ProviderLogins returns a user's logins at all providers.
+func (v *View) ProviderLogins(tenant, user string) ([]*ProviderLogin, error) {
+	return scanRecords[ProviderLogin](v.db.Scan, tableProviderLogins, tenant, user)
+}
+
+// ProviderLogin is View.ProviderLogin, and sees the batch's own writes.
+func (b *Batch) ProviderLogin(tenant, user, id string) (*ProviderLogin, error) {
+	l := &ProviderLogin{}
+	return nilIfNotFound(l, b.read(storage.Key(tableProviderLogins, tenant, user, id), l))
+}
+
+func (l *ProviderLogin) keys() (row, index []byte) {
+	name := SourceLink(l.GetProvider(), NameSession, l.GetProviderSession())
+	return storage.Key(tableProviderLogins, l.GetTenant(), l.GetUser(), l.GetId()),
+		storage.Key(tableUsersAtProvider, l.GetTenant(), name, l.GetUser(), l.GetId())
+}
+
+// PutProviderLogin writes a login, indexes it and schedules its expiry.
+func (b *Batch) PutProviderLogin(l *ProviderLogin) {
+	row, index := l.keys()
+	b.set(row, encode(l), nil)
+	b.queueExpiry(l.GetExpiresAt(), row)
+	if l.GetProviderSession() != "" {
+		b.set(index, nil, nil)
+	}
+}
+
+// DeleteProviderLogin removes a login and its index row.
+func (b *Batch) DeleteProviderLogin(l *ProviderLogin) {
+	row, index := l.keys()
+	b.delete(row)
+	b.delete(index)
+}
+
+// ProviderAccounts returns a user's accounts at one provider.
+func (v *View) ProviderAccounts(tenant, user, provider string) ([]*ProviderAccount, error) {
+	return scanRecords[ProviderAccount](v.db.Scan, tableProviderAccounts, tenant, user, provider)
+}
+
+// ProviderAccount returns an account, or nil.
+func (b *Batch) ProviderAccount(tenant, user, provider, subject string) (*ProviderAccount, error) {
+	a := &ProviderAccount{}
+	return nilIfNotFound(a, b.read(storage.Key(tableProviderAccounts, tenant, user, provider, subject), a))
+}
+
+// keys returns the key of the account's row, and then those of its index rows.
+func (a *ProviderAccount) keys() [][]byte {
+	keys := [][]byte{storage.Key(tableProviderAccounts, a.GetTenant(), a.GetUser(), a.GetProvider(), a.GetSubject())}
+	for _, name := range [...][2]string{{NameSubject, a.GetSubject()}, {NameEmail, a.GetEmail()}} {
+		if name[1] != "" {
+			hash := SourceLink(a.GetProvider(), name[0], name[1])
+			keys = append(keys, storage.Key(tableUsersAtProvider, a.GetTenant(), hash, a.GetUser(), a.GetSubject()))
+		}
+	}
+	return keys
+}
+
+// ReplaceProviderAccount writes next in place of old, with their index rows. Either may be nil.
+func (b *Batch) ReplaceProviderAccount(old, next *ProviderAccount) {
+	if old != nil {
+		for _, key := range old.keys() {
+			b.delete(key)
+		}
+	}
+	if next != nil {
+		keys := next.keys()
+		b.set(keys[0], encode(next), nil)
+		for _, key := range keys[1:] {
+			b.set(key, nil, nil)
+		}
+	}
+}
+
+// DeleteProviderRecords removes a user's logins and accounts at all providers.
+func (b *Batch) DeleteProviderRecords(tenant, user string) error {
+	logins, err := scanRecords[ProviderLogin](b.w.Scan, tableProviderLogins, tenant, user)
+	if err != nil {
+		return err
+	}
+	for _, l := range logins {
+		b.DeleteProviderLogin(l)
+	}
+	accounts, err := scanRecords[ProviderAccount](b.w.Scan, tableProviderAccounts, tenant, user)
+	for _, a := range accounts {
+		b.ReplaceProviderAccount(a, nil)
+	}
+	return err
+}
+
+// SignalStream returns the stream of a source, or nil.
+func (v *View) SignalStream(tenant, source string) (*SignalStream, error) {
+	return nilIfNotFound(rowAt(v, &SignalStream{}, tableSignalStreams, tenant, source))
+}
+
+// SignalStreams returns the streams of all tenants.
+func (v *View) SignalStreams() ([]*SignalStream, error) {
+	return scanRecords[SignalStream](v.db.Scan, tableSignalStreams)
+}
+
+// SignalStream is View.SignalStream, and sees the batch's own writes.
+func (b *Batch) SignalStream(tenant, source string) (*SignalStream, error) {
+	s := &SignalStream{}
+	return nilIfNotFound(s, b.read(storage.Key(tableSignalStreams, tenant, source), s))
+}
+
+// PutSignalStream writes a stream, or deletes it if it has no settings.
+func (b *Batch) PutSignalStream(s *SignalStream) {
+	key := storage.Key(tableSignalStreams, s.GetTenant(), s.GetSource())
+	if s.GetSettings() == nil {
+		b.delete(key)
+		return
+	}
+	b.set(key, encode(s), nil)
+}

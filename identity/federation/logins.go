@@ -1,0 +1,255 @@
+package federation
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/identity"
+	"github.com/keyraft/keyraft/internal/oauth"
+)
+
+// Logins records the logins at OpenID providers, and ends them when a provider says so (ADR 139). All fields are
+// required. It is safe for concurrent use.
+type Logins struct {
+	*Broker
+	Sessions *identity.Sessions
+	// TokensEnd returns when the tenant's present tokens have all expired, in Unix seconds.
+	TokensEnd func(v *state.View, tenant string) int64
+	// AsProvider returns a context in which the audit log names p as the actor.
+	AsProvider func(ctx context.Context, p *state.IdentityProvider) context.Context
+}
+
+// Effect is what a signal asks for. Each of the first three includes those before it.
+type Effect int
+
+// The effects of signals.
+const (
+	EndSessions    Effect = iota + 1 // offline grants go on (Back-Channel Logout §2.7)
+	EndLogins                        // offline grants end too
+	DisableAccount                   // so do agents and API keys
+	EnableAccount
+)
+
+// Signal is what a verified logout token or security event says. At least one of its names is set.
+type Signal struct {
+	Effect                  Effect
+	Subject, Email, Session string // as the sender knows them
+	At                      int64  // Unix seconds by the sender's clock; later logins are not affected
+}
+
+// Admit returns the local user of an external login, as ResolveUser does. Unless she is disabled, it records a login
+// at an OpenID provider and returns its ID too.
+func (l *Logins) Admit(ctx context.Context, v *state.View, a *ExternalLogin) (user *state.User, id string, err error) {
+	p := a.Provider
+	if p.GetKind() != KindOIDC || v.Counters().Level < state.SignalLevel {
+		user, err = l.ResolveUser(ctx, v, a)
+		return user, "", err
+	}
+	if max(len(a.Subject), len(a.Session)) > maxSubject {
+		return nil, "", l.rejectResponse(p, fmt.Errorf("its sub or sid is longer than %d bytes", maxSubject))
+	}
+	if v, err = l.welcomeBack(ctx, v, a); err != nil {
+		return nil, "", err
+	}
+	if user, err = l.ResolveUser(ctx, v, a); err != nil || user.GetDisabled() {
+		return user, "", err
+	}
+	login := &state.ProviderLogin{
+		Tenant: p.GetTenant(), User: user.GetId(), Id: randomToken(), Provider: p.GetId(),
+		Subject: a.Subject, ProviderSession: a.Session, IssuedAt: a.issuedAt,
+	}
+	if p.GetRecheckAfter() > 0 {
+		if login.RefreshToken, err = l.sealRefreshToken(v, p, login, a.issued); err != nil {
+			return nil, "", err
+		}
+		if login.RefreshUntil = a.issued.refreshUntil(l.nowSeconds(v)); login.GetRefreshToken() == "" {
+			l.reportFailure(p, errNoRefreshToken)
+		}
+	}
+	c := &command.PutProviderLogin{Login: login, ExternalId: a.externalID}
+	if email := l.mapUser(a).Email; len(email) <= maxSubject {
+		c.Email = strings.ToLower(email)
+	}
+	if err = l.cfg.Propose.Commit(ctx, c); errors.Is(err, command.Disabled) {
+		err = oauth.InvalidGrant.With("the user was changed during the login; sign in again")
+	}
+	return user, login.GetId(), err
+}
+
+// welcomeBack enables a user whom a recheck has disabled, since her provider vouches for her again. It returns a view
+// that shows the change.
+func (l *Logins) welcomeBack(ctx context.Context, v *state.View, a *ExternalLogin) (*state.View, error) {
+	accounts, err := l.findAccounts(v, a.Provider, Signal{Subject: a.Subject})
+	i := slices.IndexFunc(accounts, (*state.ProviderAccount).GetUntilLogin)
+	if err != nil || i < 0 {
+		return v, err
+	}
+	back := &command.SwitchProviderAccount{At: a.issuedAt, UntilLogin: true}
+	if err := l.switchAccount(l.AsProvider(ctx, a.Provider), v, accounts[i], back); err != nil {
+		return nil, err
+	}
+	return l.cfg.View(ctx, state.Linearizable)
+}
+
+// Apply carries out a signal of the provider p. One that names nobody here is no error. After a failure, a second
+// call does the rest. v must be linearizable.
+func (l *Logins) Apply(ctx context.Context, v *state.View, p *state.IdentityProvider, s Signal) error {
+	accounts, err := l.findAccounts(v, p, s)
+	if err != nil {
+		return err
+	}
+	for _, account := range accounts {
+		if s.Effect == DisableAccount || s.Effect == EnableAccount {
+			err = l.switchAccount(ctx, v, account, &command.SwitchProviderAccount{Disabled: s.Effect == DisableAccount, At: s.At})
+		}
+		// A user who has signed in since stays enabled, but loses her earlier logins.
+		if err == nil && s.Effect != EnableAccount {
+			err = l.endLoginsOf(ctx, v, account, s)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// findAccounts returns the accounts at p that s may be about.
+func (l *Logins) findAccounts(v *state.View, p *state.IdentityProvider, s Signal) (found []*state.ProviderAccount, err error) {
+	kind, name := state.NameSubject, s.Subject
+	switch {
+	case name != "":
+	case s.Session != "":
+		kind, name = state.NameSession, s.Session
+	default:
+		kind, name = state.NameEmail, strings.ToLower(s.Email)
+	}
+	users, err := v.UsersAtProvider(p.GetTenant(), p.GetId(), kind, name)
+	if err != nil {
+		return nil, err
+	}
+	for _, user := range slices.Compact(users) {
+		accounts, err := v.ProviderAccounts(p.GetTenant(), user, p.GetId())
+		if err != nil {
+			return nil, err
+		}
+		found = append(found, slices.DeleteFunc(accounts, func(a *state.ProviderAccount) bool {
+			return kind != state.NameSession && a.GetSubject() != name && a.GetEmail() != name
+		})...)
+	}
+	// A user who was imported or linked has no record until she signs in.
+	isExternalID := p.GetSubjectClaim() == kind || p.GetSubjectClaim() == "" && kind == state.NameSubject
+	if !isExternalID {
+		return found, nil
+	}
+	user, err := l.userByExternalID(v, p, name)
+	if user != nil && !slices.ContainsFunc(found, func(a *state.ProviderAccount) bool { return a.GetUser() == user.GetId() }) {
+		found = append(found, &state.ProviderAccount{
+			Tenant: p.GetTenant(), User: user.GetId(), Provider: p.GetId(), Subject: name, ExternalId: name,
+		})
+	}
+	return found, err
+}
+
+// switchAccount completes c and proposes it, unless the user has unlinked the account.
+func (l *Logins) switchAccount(ctx context.Context, v *state.View, a *state.ProviderAccount, c *command.SwitchProviderAccount) error {
+	user, err := v.User(a.GetTenant(), a.GetUser())
+	if err == nil && user.GetStore() != a.GetProvider() {
+		_, err = v.Credential(a.GetTenant(), a.GetUser(), linkID(a.GetProvider(), a.GetExternalId()))
+	}
+	if err != nil {
+		return ignoreMissing(err)
+	}
+	c.Tenant, c.User = a.GetTenant(), a.GetUser()
+	c.Provider, c.Subject = a.GetProvider(), a.GetSubject()
+	c.RevokeUntil = l.TokensEnd(v, a.GetTenant())
+	if err := l.cfg.Propose.Commit(ctx, c); err != nil {
+		return fmt.Errorf("change a user for her provider: %w", err)
+	}
+	return l.cfg.Users.NotifyEndedSessions(ctx, user)
+}
+
+func ignoreMissing(err error) error {
+	if errors.Is(err, state.ErrNotFound) {
+		return nil
+	}
+	return err
+}
+
+// covers reports whether s is about a login of its user. session and at are the login's sid and time at the provider.
+func (s Signal) covers(session string, at int64) bool {
+	switch {
+	case s.Session == "":
+		return at <= s.At
+	case session == "": // it may be the one
+		return s.Subject != "" && at <= s.At
+	}
+	return session == s.Session && at <= s.At+providerClockSkew
+}
+
+func (l *Logins) endLoginsOf(ctx context.Context, v *state.View, a *state.ProviderAccount, s Signal) error {
+	logins, err := v.ProviderLogins(a.GetTenant(), a.GetUser())
+	if err != nil {
+		return err
+	}
+	for _, login := range logins {
+		isOwn := login.GetProvider() == a.GetProvider() && login.GetSubject() == a.GetSubject()
+		if isOwn && s.covers(login.GetProviderSession(), login.GetIssuedAt()) {
+			if err := l.endLogin(ctx, login, s.Effect != EndSessions); err != nil {
+				return err
+			}
+		}
+	}
+	user, err := v.User(a.GetTenant(), a.GetUser())
+	if err != nil {
+		return ignoreMissing(err)
+	}
+	// Sessions from below state.SignalLevel have no record of their login.
+	return l.Sessions.EndMatching(ctx, v, user, func(session *state.Session) bool {
+		isOwn := session.GetIdentityProvider() == a.GetProvider() && session.GetProviderSubject() == a.GetSubject()
+		return isOwn && session.GetProviderLogin() == "" && s.covers(session.GetProviderSession(), session.GetAuthTime()-providerClockSkew)
+	})
+}
+
+// endLogin ends the sessions of a login first, because nothing leads to them once its record is gone.
+func (l *Logins) endLogin(ctx context.Context, login *state.ProviderLogin, offline bool) error {
+	for login != nil && (offline || !login.GetSignedOut()) {
+		for _, sid := range login.GetSessions() {
+			if err := l.Sessions.EndSession(ctx, login.GetTenant(), sid); err != nil {
+				return err
+			}
+		}
+		err := l.cfg.Propose.Commit(ctx, &command.EndProviderLogin{
+			Tenant: login.GetTenant(), User: login.GetUser(), Id: login.GetId(), Offline: offline, EndedSessions: uint32(len(login.GetSessions())),
+		})
+		if !errors.Is(err, command.Stale) {
+			return err
+		}
+		if login, err = l.readLogin(ctx, login); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readLogin returns the latest version of a login, or nil if it has ended.
+func (l *Logins) readLogin(ctx context.Context, login *state.ProviderLogin) (*state.ProviderLogin, error) {
+	v, err := l.cfg.View(ctx, state.Linearizable)
+	if err != nil {
+		return nil, err
+	}
+	return v.ProviderLogin(login.GetTenant(), login.GetUser(), login.GetId())
+}
+
+// KeysURL returns the jwks_uri of an OpenID provider, from the cache if possible.
+func (l *Broker) KeysURL(ctx context.Context, p *state.IdentityProvider) (string, error) {
+	d, err := l.loadDiscovery(ctx, p)
+	if err != nil {
+		return "", err
+	}
+	return d.JWKS, nil
+}

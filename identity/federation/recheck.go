@@ -1,0 +1,229 @@
+package federation
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/tokens/destination"
+)
+
+const (
+	// askTimeout limits the request to a provider, and storeTimeout the write of its answer. Together they are shorter
+	// than a claim.
+	askTimeout   = 8 * time.Second
+	storeTimeout = 15 * time.Second
+	claimPause   = 50 * time.Millisecond
+
+	maxRefreshToken = 16 << 10 // bytes
+	maxRechecks     = 64       // of one provider at a time
+)
+
+var (
+	errNoRefreshToken = errors.New("it sends no refresh token, so its users must sign in again after recheck_after; add offline_access to scope")
+	errLoginEnded     = oauth.InvalidGrant.With("the user's identity provider no longer confirms this login; take the user through the login again")
+	errNotAsked       = oauth.TemporarilyUnavailable.With("the user's identity provider must confirm this login, and cannot be asked now; try again with the same refresh token").WithRetryAfter(5)
+)
+
+// goneMarks are the parts of an error_description, in lower case, by which Keycloak, Entra ID, Google and Auth0 say
+// that an account is disabled or deleted. Any other invalid_grant may only mean that a session has ended.
+var goneMarks = []string{"user disabled", "unknown user", "aadsts50057:", "aadsts50034:", "account has been deleted", "user is blocked"}
+
+// Recheck asks the provider whether the login behind a grant still holds, if it has not said so within recheck_after.
+// If it refuses, Recheck ends the login and returns invalid_grant. If it does not answer, the error is
+// temporarily_unavailable.
+func (l *Logins) Recheck(ctx context.Context, v *state.View, a *state.Authorization) error {
+	p, _ := v.IdentityProviderByID(a.GetTenant(), a.GetProvider())
+	if p.GetRecheckAfter() == 0 {
+		return nil
+	}
+	login, err := v.ProviderLogin(a.GetTenant(), a.GetUser(), a.GetProviderLogin())
+	switch {
+	case err != nil:
+		return err
+	case login == nil:
+		return errLoginEnded.Because("the login at the provider is not on record")
+	case max(l.cfg.Now().UnixMilli(), v.Clock()) < login.GetCheckedAt()+1000*p.GetRecheckAfter():
+		return nil
+	}
+	wait, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	leave, err := l.rechecks.AcquireSlot(wait, p.GetId(), 1)
+	if err != nil {
+		return errNotAsked.Because("too many refreshes wait for this provider")
+	}
+	defer leave()
+	d, err := l.loadDiscovery(wait, p)
+	if err != nil {
+		return l.notAsked(p, err)
+	}
+	claim := nextStep(login, 0)
+	claim.Claim = true
+	switch err := l.cfg.Propose.Commit(ctx, claim); {
+	case errors.Is(err, command.Stale), errors.Is(err, command.Conflict), errors.Is(err, command.NotFound):
+		return l.awaitRecheck(ctx, wait.Done(), login)
+	case err != nil:
+		return err
+	}
+	// The provider may replace the token, so its answer must be stored even if the request ends or enters outage mode.
+	detached, stop := context.WithTimeout(context.Background(), askTimeout+storeTimeout)
+	defer stop()
+	return l.askProvider(detached, v, p, d, login) //nolint:contextcheck // see above
+}
+
+// nextStep returns the command for a recheck of login, of which this node has done some steps already.
+func nextStep(login *state.ProviderLogin, done uint64) *command.RecheckProviderLogin {
+	return &command.RecheckProviderLogin{Tenant: login.GetTenant(), User: login.GetUser(), Id: login.GetId(), Round: login.GetRound() + done}
+}
+
+func (l *Logins) notAsked(p *state.IdentityProvider, err error) error {
+	l.reportFailure(p, fmt.Errorf("recheck a login: %w", err))
+	return errNotAsked.Because("the recheck has failed; run keyraft identity-provider check")
+}
+
+// awaitRecheck returns the outcome of the recheck that another request has begun.
+func (l *Logins) awaitRecheck(ctx context.Context, timeout <-chan struct{}, seen *state.ProviderLogin) error {
+	for {
+		login, err := l.readLogin(ctx, seen)
+		switch {
+		case err != nil:
+			return err
+		case login == nil:
+			return errLoginEnded
+		case login.GetClaimedUntil() == 0:
+			return nil
+		case login.GetClaimedUntil() <= l.cfg.Now().UnixMilli():
+			return errNotAsked
+		}
+		select {
+		case <-timeout:
+			return errNotAsked
+		case <-time.After(claimPause):
+		}
+	}
+}
+
+// askProvider uses the refresh token of a login that this node has claimed (RFC 6749 §6).
+func (l *Logins) askProvider(ctx context.Context, v *state.View, p *state.IdentityProvider, d *discovery, login *state.ProviderLogin) error {
+	if login.GetRefreshToken() == "" {
+		return l.endRefused(ctx, p, login, nil)
+	}
+	token, err := l.boundSecrets().Open(v, refreshLabel(p, login), secretDestination(p, d.Token), login.GetRefreshToken())
+	if errors.Is(err, destination.ErrMoved) || errors.Is(err, destination.ErrKeys) {
+		return l.endRefused(ctx, p, login, nil)
+	}
+	var got *tokenResponse
+	if err == nil {
+		brief, cancel := context.WithTimeout(ctx, askTimeout)
+		defer cancel()
+		got, err = l.requestTokens(brief, v, p, d, url.Values{"grant_type": {"refresh_token"}, "refresh_token": {string(token)}})
+	}
+	outcome := nextStep(login, 1)
+	switch {
+	case err != nil:
+	case got.status == http.StatusOK && got.Access != "":
+		outcome.RefreshToken, err = l.sealRefreshToken(v, p, login, got)
+		outcome.Confirm, outcome.RefreshUntil = err == nil, got.refreshUntil(l.nowSeconds(v))
+	case got.status < http.StatusTooManyRequests && got.Error == string(oauth.InvalidGrant):
+		return l.endRefused(ctx, p, login, got)
+	default: // a wrong client secret must not sign everybody out
+		err = fmt.Errorf("its token endpoint answers %d %.60q", got.status, got.Error)
+	}
+	storeErr := insist(ctx, func() error { return l.cfg.Propose.Commit(ctx, outcome) })
+	switch {
+	case errors.Is(storeErr, command.NotFound):
+		return errLoginEnded
+	case err != nil:
+		return l.notAsked(p, err)
+	case errors.Is(storeErr, command.Stale): // an earlier attempt was committed after all
+		return nil
+	}
+	return storeErr
+}
+
+// insist repeats a write until the cluster has answered or ctx ends.
+func insist(ctx context.Context, write func() error) error {
+	for {
+		err := write()
+		if !errors.Is(err, command.ErrUnavailable) && !errors.Is(err, command.ErrOutcomeUnknown) {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return err
+		case <-time.After(claimPause):
+		}
+	}
+}
+
+// endRefused ends a login that its provider has refused, and returns invalid_grant. refusal is nil if there was no
+// token to ask with.
+func (l *Logins) endRefused(ctx context.Context, p *state.IdentityProvider, login *state.ProviderLogin, refusal *tokenResponse) error {
+	ctx = l.AsProvider(ctx, p)
+	err := insist(ctx, func() error {
+		if err := l.disableIfGone(ctx, p, login, refusal); err != nil {
+			return err
+		}
+		return l.endLogin(ctx, login, true)
+	})
+	switch {
+	case err != nil:
+		return err // the client tries again, and so do we
+	case refusal == nil:
+		return errLoginEnded.Because("no usable refresh token of the provider is stored for this login")
+	}
+	return errLoginEnded.Because("the provider has refused its refresh token")
+}
+
+func (l *Logins) disableIfGone(ctx context.Context, p *state.IdentityProvider, login *state.ProviderLogin, refusal *tokenResponse) error {
+	v, err := l.cfg.View(ctx, state.Linearizable)
+	if err != nil || refusal == nil {
+		return err
+	}
+	accounts, err := v.ProviderAccounts(login.GetTenant(), login.GetUser(), p.GetId())
+	i := slices.IndexFunc(accounts, func(a *state.ProviderAccount) bool { return a.GetSubject() == login.GetSubject() })
+	if err != nil || i < 0 {
+		return err
+	}
+	account, now, text := accounts[i], l.nowSeconds(v), strings.ToLower(textOf(refusal.Description))
+	saysGone := slices.ContainsFunc(goneMarks, func(mark string) bool { return strings.Contains(text, mark) })
+	if !saysGone && (!p.GetRecheckDisables() || hasHarmlessCause(login, account, now)) {
+		return nil
+	}
+	return l.switchAccount(ctx, v, account, &command.SwitchProviderAccount{Disabled: true, UntilLogin: true, At: max(now, account.GetKnownAt())})
+}
+
+// hasHarmlessCause reports whether a provider would refuse the login even if its user were still there.
+func hasHarmlessCause(login *state.ProviderLogin, account *state.ProviderAccount, now int64) bool {
+	hasExpired := login.GetRefreshUntil() != 0 && now >= login.GetRefreshUntil()-providerClockSkew
+	mayBeReplaced := login.GetClaimedUntil() != 0 || account.GetKnownAt() > max(login.GetIssuedAt(), login.GetCheckedAt()/1000)
+	return login.GetSignedOut() || hasExpired || mayBeReplaced
+}
+
+func refreshLabel(p *state.IdentityProvider, login *state.ProviderLogin) string {
+	return secretLabel(p) + "/refresh token/" + login.GetId() + "/" + p.GetClientId()
+}
+
+// sealRefreshToken returns the refresh token of a response for storage, or "" if it has none.
+func (l *Logins) sealRefreshToken(v *state.View, p *state.IdentityProvider, login *state.ProviderLogin, got *tokenResponse) (string, error) {
+	if got.Refresh == "" || len(got.Refresh) > maxRefreshToken {
+		return "", nil
+	}
+	return l.boundSecrets().Seal(v, refreshLabel(p, login), secretDestination(p, got.endpoint), []byte(got.Refresh))
+}
+
+// refreshUntil returns when the refresh token expires, in Unix seconds, or 0 if the provider does not say.
+func (r *tokenResponse) refreshUntil(now int64) int64 {
+	if lifetime := secondsOf(r.RefreshLifetime); lifetime > 0 {
+		return now + lifetime
+	}
+	return 0
+}

@@ -1,0 +1,252 @@
+package signals
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/identity/federation"
+	"github.com/keyraft/keyraft/internal/net/fetchcache"
+	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/sdk/verify"
+	"github.com/keyraft/keyraft/tenants/audit"
+)
+
+const (
+	// maxAge is how late a signal may arrive, in seconds.
+	maxAge = int64(keymanagers.LongestTokens / time.Second)
+	// anyAudience in logout_audiences stands for all clients of a key manager.
+	anyAudience = "*"
+)
+
+// RefusedError means that a token will never be accepted. After any other error, its sender should try again.
+type RefusedError struct {
+	Code   string // of RFC 8935 §2.4
+	Reason error  // an invalid_request
+}
+
+// Error returns the reason.
+func (e *RefusedError) Error() string { return e.Reason.Error() }
+
+// Unwrap returns the reason as an OAuth error.
+func (e *RefusedError) Unwrap() error { return e.Reason }
+
+// Body returns the refusal in the form of RFC 8935 §2.3.
+func (e *RefusedError) Body() map[string]string {
+	text := e.Error()
+	if reason, ok := errors.AsType[*oauth.Error](e.Reason); ok {
+		text = reason.Description()
+	}
+	return map[string]string{"err": e.Code, "description": text}
+}
+
+func refuse(reason error) error { return &RefusedError{"invalid_request", reason} }
+
+var (
+	errNoKeys    = oauth.TemporarilyUnavailable.With("the sender's keys cannot be fetched now; send the token again later").WithRetryAfter(5)
+	errNoStream  = oauth.TemporarilyUnavailable.With("the stream is not set up yet; send the token again later").WithRetryAfter(5)
+	errSignature = &RefusedError{"invalid_key", oauth.InvalidRequest.With("the token is not signed with any key that its issuer publishes")}
+)
+
+// ReceiveLogout verifies a logout token of s, which may be nil, and returns once its effect is committed. A replay
+// succeeds and changes nothing. v must be linearizable. See RefusedError.
+func (r *Receiver) ReceiveLogout(ctx context.Context, v *state.View, s *Source, token string) error {
+	if !s.isHeard() || s.manager != nil && len(s.settings.GetLogoutAudiences()) == 0 {
+		return refuse(oauth.InvalidRequest.With("no logout tokens are expected here; compare the name, and for a key manager set signals.logout_audiences"))
+	}
+	want := expectation{source: s, audiences: s.settings.GetLogoutAudiences(), arrivedAt: r.Now()}
+	if s.provider != nil {
+		want.audiences = []string{s.provider.GetClientId()}
+	}
+	want.takesAny = slices.Contains(s.settings.GetLogoutAudiences(), anyAudience)
+	claims, err := r.verifyToken(ctx, v, want, token)
+	if err != nil {
+		return err
+	}
+	m, err := readLogout(claims)
+	if err != nil {
+		return refuse(err)
+	}
+	return r.apply(ctx, s, m)
+}
+
+// ReceivePushed is ReceiveLogout for a security event token (RFC 8935).
+func (r *Receiver) ReceivePushed(ctx context.Context, v *state.View, s *Source, token string) error {
+	if !s.isHeard() || s.settings.GetDelivery() != Push {
+		return &RefusedError{"access_denied", oauth.InvalidRequest.With("no events are expected here; compare the name, and set signals.delivery to push")}
+	}
+	m, err := r.verifyEvents(ctx, v, s, token, r.Now())
+	if err != nil {
+		return err
+	}
+	return r.apply(ctx, s, m)
+}
+
+func (r *Receiver) verifyEvents(ctx context.Context, v *state.View, s *Source, token string, arrivedAt time.Time) (*message, error) {
+	stream, err := s.currentStream(v)
+	if err != nil {
+		return nil, err
+	}
+	want := expectation{source: s, audiences: stream.GetAudiences(), keysURL: stream.GetJwksUri(), arrivedAt: arrivedAt}
+	if given := s.settings.GetAudience(); given != "" {
+		want.audiences = []string{given}
+	}
+	if len(want.audiences) == 0 {
+		return nil, errNoStream
+	}
+	claims, err := r.verifyToken(ctx, v, want, token)
+	if errors.Is(err, errSignature) { // the transmitter may have keys elsewhere than the leader last saw
+		at, fetchErr := r.refetchKeysURL(ctx, s, arrivedAt)
+		if fetchErr != nil {
+			return nil, errNoKeys
+		}
+		if at != want.keysURL {
+			want.keysURL = at
+			claims, err = r.verifyToken(ctx, v, want, token)
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	m, err := readEvents(claims, s.issuers)
+	if err != nil {
+		return nil, refuse(err)
+	}
+	m.stream = s.id
+	return m, nil
+}
+
+// keysLocation is the outcome of one look at a transmitter's metadata.
+type keysLocation struct {
+	url     string
+	err     error
+	triedAt time.Time
+}
+
+// refetchKeysURL returns the jwks_uri in a transmitter's metadata, or "". It fetches at most once a second.
+func (r *Receiver) refetchKeysURL(ctx context.Context, s *Source, since time.Time) (string, error) {
+	isCurrent := func(l keysLocation) bool { return since.Sub(l.triedAt) < time.Second }
+	l, err := r.locations.Get(ctx, fetchcache.Key{Tenant: s.tenant, URL: s.issuers[0]}, isCurrent, func(keysLocation) (keysLocation, error) {
+		found, err := r.fetchMetadata(ctx, s.issuers[0])
+		return keysLocation{found.JWKS, err, r.Now()}, nil
+	})
+	return l.url, cmp.Or(err, l.err)
+}
+
+// expectation says from whom and for whom a token must be.
+type expectation struct {
+	source    *Source
+	audiences []string
+	takesAny  bool   // audience
+	keysURL   string // "": the keys of the source's other tokens
+	arrivedAt time.Time
+}
+
+func (r *Receiver) verifyToken(ctx context.Context, v *state.View, want expectation, text string) (*verify.Claims, error) {
+	t, err := verify.Parse(text)
+	if err != nil {
+		return nil, refuse(oauth.InvalidRequest.Withf("the token is not accepted: %s", err))
+	}
+	claims := t.Claims
+	if !slices.Contains(want.source.issuers, claims.Issuer) {
+		return nil, &RefusedError{"invalid_issuer", oauth.InvalidRequest.With("the token's iss is not the issuer that is registered under this name")}
+	}
+	if !slices.ContainsFunc(claims.Audience, func(aud string) bool { return want.takesAny || slices.Contains(want.audiences, aud) }) {
+		return nil, &RefusedError{"invalid_audience", oauth.InvalidRequest.With("the token's aud names no client or stream that is registered under this name")}
+	}
+	if err := r.verifySignature(ctx, v, want, t); err != nil {
+		return nil, err
+	}
+	if claims.IssuedAt == 0 {
+		return nil, refuse(oauth.InvalidRequest.With("the token needs iat"))
+	}
+	end := claims.IssuedAt + maxAge // an event has no exp
+	t.Claims.Expires = min(cmp.Or(claims.Expires, end), end)
+	if err := t.Check(verify.Expect{Now: max(r.Now().Unix(), v.Clock()/1000)}); err != nil {
+		return nil, refuse(oauth.InvalidRequest.Withf("the token is not accepted: %s", err))
+	}
+	return &claims, nil
+}
+
+// verifySignature returns errSignature only for pinned keys, or for keys that were fetched after the token arrived.
+func (r *Receiver) verifySignature(ctx context.Context, v *state.View, want expectation, t *verify.Token) (err error) {
+	s := want.source
+	from := verify.Source{Tenant: s.tenant, URL: want.keysURL, Fetch: r.Keys.Fetch}
+	if s.manager != nil {
+		stored, _ := v.KeyManagerKeys(s.tenant, s.manager.GetName())
+		published := keymanagers.PublishedManager(s.manager, stored, nil)
+		set, _ := verify.ReadJWKS(published.JWKS) // there may be none yet
+		if slices.ContainsFunc(set.Keys, func(k verify.Key) bool { return (published.Pinned || k.ID == t.Header.KeyID) && t.Verify(k) == nil }) {
+			return nil
+		}
+		if from.URL = cmp.Or(from.URL, keymanagers.KeysURL(s.manager)); from.URL == "" || published.Pinned {
+			return errSignature
+		}
+	} else if from.URL == "" {
+		if from.URL, err = r.Logins.KeysURL(ctx, s.provider); err != nil {
+			return errNoKeys.Because("the provider's discovery document is unavailable")
+		}
+	}
+	if set, err := r.Keys.GetKeySetFrom(ctx, from, t.Header.KeyID); err == nil {
+		if _, err := set.Verify(t, ""); err == nil {
+			return nil
+		}
+	}
+	set, err := r.Keys.GetKeySetSince(ctx, from, want.arrivedAt)
+	if err != nil {
+		return errNoKeys
+	}
+	if _, err := set.Verify(t, ""); err != nil {
+		return errSignature
+	}
+	return nil
+}
+
+// apply commits the effects of a message, and only then records it as received. So a failure loses nothing.
+func (r *Receiver) apply(ctx context.Context, s *Source, m *message) error {
+	v, err := r.View(ctx, state.Linearizable)
+	if err != nil {
+		return err
+	}
+	id := state.SourceLink(s.issuers[0], s.id+" "+m.stream, m.id)
+	if isReplay, err := v.IsConsumed(s.tenant, state.SignalKind, id); isReplay || err != nil {
+		return err
+	}
+	for _, signal := range m.signals {
+		if s.provider != nil {
+			err = r.Logins.Apply(r.Logins.AsProvider(ctx, s.provider), v, s.provider, signal)
+		} else {
+			err = r.revokeTokens(ctx, s.manager, signal)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if v.Counters().Level < state.SignalLevel {
+		return nil
+	}
+	return r.Propose.Commit(ctx, &command.RecordSignal{
+		Tenant: s.tenant, Id: id, ExpiresAt: m.keepUntil + state.RevocationGrace, Source: m.stream, Verifies: m.verifies,
+	})
+}
+
+// revokeTokens revokes a key manager's tokens from up to the time of its signal, and those exchanged from them.
+func (r *Receiver) revokeTokens(ctx context.Context, m *state.KeyManager, s federation.Signal) error {
+	if s.Effect == federation.EnableAccount {
+		return nil
+	}
+	c := &command.Revoke{
+		Tenant: m.GetTenant(), Issuer: m.GetIssuer(), TargetKind: verify.KindSubject, Target: cmp.Or(s.Session, s.Subject, s.Email),
+		IssuedBefore: s.At, ExpiresAt: r.Now().Add(keymanagers.LongestTokens).Unix(), Signalled: true,
+	}
+	if s.Session != "" {
+		c.TargetKind = verify.KindSession
+	}
+	ctx = audit.WithOrigin(ctx, audit.Origin{Tenant: m.GetTenant(), Actor: "key manager " + m.GetName(), Counted: s.Session != ""})
+	return r.Propose.Commit(ctx, c)
+}

@@ -1,0 +1,31 @@
+package server
+
+import (
+	"context"
+
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/identity/federation"
+	"github.com/keyraft/keyraft/keymanagers/signals"
+	"github.com/keyraft/keyraft/sdk/verify"
+	"github.com/keyraft/keyraft/tenants/audit"
+	"github.com/keyraft/keyraft/tokens/destination"
+)
+
+// buildSignals creates the services by which key managers and identity providers end access here.
+func (s *Services) buildSignals() {
+	s.providerLogins = &federation.Logins{
+		Broker: s.broker, Sessions: s.Sessions, TokensEnd: s.Revoker.TokensEnd,
+		AsProvider: func(ctx context.Context, p *state.IdentityProvider) context.Context {
+			origin := audit.Origin{Tenant: p.GetTenant(), Actor: "identity provider " + p.GetName(), Address: httpapi.ClientIPFrom(ctx)}
+			return audit.WithOrigin(ctx, origin)
+		},
+	}
+	s.signals = &signals.Receiver{
+		View: s.View, Propose: s.Propose, Now: s.cfg.Now, Issuer: s.SigningKeys.Issuer, Logins: s.providerLogins, Log: s.log,
+		Outbound: s.outbound, Secrets: destination.Secrets{Sealer: s.storageSealer.Seal, Opener: s.storageSealer.Open},
+		Keys: &verify.RemoteSets{Fetch: s.chooseFetch(s.outbound.Get), Now: s.cfg.Now, Failed: func(url string, err error) {
+			s.log.Warn("cannot fetch the keys for a logout token or a security event; its sender must try again", "url", url, "err", err)
+		}},
+	}
+}
