@@ -14,7 +14,7 @@ if (!location.pathname.startsWith(`${root}/`)) location.replace(root + location.
 setNonce(nonce)
 
 // A dropdown covers what is below its field. So the error is above the input.
-const withDropdown = { defaultProps: { inputWrapperOrder: ['label', 'description', 'error', 'input'] } }
+const withDropdown = { defaultProps: { inputWrapperOrder: ['label', 'error', 'input', 'description'] } }
 
 const theme = createTheme({
   primaryColor: 'teal',
@@ -24,7 +24,12 @@ const theme = createTheme({
   fontFamily: 'system-ui, -apple-system, "Segoe UI", Roboto, "Noto Sans", sans-serif',
   fontFamilyMonospace: 'ui-monospace, SFMono-Regular, Menlo, Consolas, monospace',
   respectReducedMotion: true,
+  headings: { fontWeight: '600' },
   components: {
+    // With the help below the input, neighbouring fields stay in line.
+    InputWrapper: { defaultProps: { inputWrapperOrder: ['label', 'input', 'error', 'description'] } },
+    Badge: { defaultProps: { tt: 'none', fw: 600, fz: 'xs', lts: 0, radius: 'sm' } },
+    ModalTitle: { defaultProps: { fw: 600, fz: 'lg' } },
     ModalHeader: { defaultProps: { role: 'none' } }, // otherwise screen readers report a second page banner
     TagsInput: withDropdown, MultiSelect: withDropdown, Select: withDropdown, Autocomplete: withDropdown,
   },

@@ -65,8 +65,14 @@ export const send = async (path: string, init: RequestInit = {}, below = base): 
     if (answer.status === 401 && !tooLongAgo(answer)) ended()
     throw await refused(answer)
   }
+  const isChange = (init.method ?? 'GET') !== 'GET'
+  if (isChange && answer.headers.get('Content-Type')?.includes('/json')) answered(await answer.clone().json().catch(() => undefined))
   return answer
 }
+
+let answered: (body: unknown) => void = () => {}
+/** onAnswer registers a callback that gets the JSON body of the answer to every change. */
+export const onAnswer = (tell: typeof answered) => (answered = tell)
 
 /** tooLongAgo reports whether the session is valid but the request requires a recent login (RFC 9470). */
 const tooLongAgo = (answer: Response) => (answer.headers.get('WWW-Authenticate') ?? '').includes('insufficient_user_authentication')
@@ -101,6 +107,18 @@ export const call = async <P extends keyof paths, M extends Method>(method: M, p
   if (method === 'post') headers['Idempotency-Key'] = crypto.randomUUID()
   const answer = await send(at, { method: method.toUpperCase(), headers, body: o.body === undefined ? undefined : JSON.stringify(o.body), signal: o.signal })
   return (answer.status === 204 || !answer.headers.get('Content-Type')?.includes('json') ? undefined : await answer.json()) as Answer<Operation<P, M>>
+}
+
+/** collect reads a list until it ends or has given enough items. The server searches in parts, so a page may be empty. */
+export const collect = async <T>(ask: (cursor?: string) => Promise<{ items: T[]; next_cursor?: string }>, enough = Infinity) => {
+  const items: T[] = []
+  let cursor: string | undefined
+  do {
+    const page = await ask(cursor)
+    items.push(...page.items)
+    cursor = page.next_cursor
+  } while (cursor && items.length < enough)
+  return items
 }
 
 /** told passes each server-sent event in a response to tell, and returns when the response ends. */

@@ -10,7 +10,7 @@ import { idOf } from '../parts/mapping'
 import { MissingNames, replaceWord } from '../parts/missing'
 import { NamesInput, RolesInput } from '../parts/names'
 import { NextStep } from '../parts/next-step'
-import { Danger, Failure, Listing, Loading, Page, Section, State, Submit, useAct, Warnings } from '../parts/parts'
+import { Danger, Failure, Listing, Loading, Page, Section, State, Submit, useAct } from '../parts/parts'
 import { useRights } from '../parts/session'
 import { TypSelect, type Typ } from '../parts/typ'
 import { useText } from '../text/text'
@@ -117,9 +117,8 @@ const Edit = ({ now, exists }: { now: Pick<API, 'name' | 'key_managers' | 'enabl
     form.set('name', name)
   }
   return (
-    <Page title={exists ? now.name : t('apis.new')} intro={t('apis.intro')} actions={<>{exists && <Button component={Link} href={`/apis/new/import?${new URLSearchParams({ name: now.name })}`} variant="light">{t('import.title')}</Button>}{exists && <Button component={Link} href={`/explain?${new URLSearchParams({ api: now.name })}`} variant="light">{t('apis.try')}</Button>}<Button component={Link} href="/apis" variant="default">{t('common.back')}</Button></>}>
+    <Page title={exists ? now.name : t('apis.new')} actions={<>{exists && <Button component={Link} href={`/apis/new/import?${new URLSearchParams({ name: now.name })}`} variant="light">{t('import.title')}</Button>}{exists && <Button component={Link} href={`/explain?${new URLSearchParams({ api: now.name })}`} variant="light">{t('apis.try')}</Button>}<Button component={Link} href="/apis" variant="default">{t('common.back')}</Button></>}>
       {exists && now.enabled && developer && <NextStep text={t('next.key')} label={t('catalogue.get_key')} to={`${entryPage(now.name)}&key`} />}
-      {now.warnings && <Warnings of={now.warnings} />}
       <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
         <Stack>
           <Section title={t('managers.about')}>
@@ -127,8 +126,10 @@ const Edit = ({ now, exists }: { now: Pick<API, 'name' | 'key_managers' | 'enabl
               <SimpleGrid cols={{ base: 1, sm: 2 }}>
                 <TextInput label={t('common.name')} description={t('apis.name_help')} required disabled={exists} autoFocus={!exists} data-autofocus {...form.text('name')} onChange={(e) => rename(e.currentTarget.value)} />
                 <TextInput label={t('apis.context')} description={t('apis.context_help')} placeholder="/orders/{version}" {...form.text('context')} />
+                <TextInput label={t('apis.address')} description={t('apis.for_developers')} placeholder="https://api.example.com/orders" {...form.text('address')} />
+                <TextInput label={t('cluster.version')} {...form.text('version')} />
               </SimpleGrid>
-              <TextInput label={t('cluster.version')} {...form.text('version')} />
+              <Textarea label={t('common.description')} description={t('apis.for_developers')} autosize maxRows={8} {...form.text('description')} />
               <Switch label={t('common.enabled')} description={t('apis.enabled_help')} {...form.flag('enabled')} />
             </Stack>
           </Section>
@@ -165,12 +166,6 @@ const Edit = ({ now, exists }: { now: Pick<API, 'name' | 'key_managers' | 'enabl
             <Stack>
               <Switch label={t('api_keys.accept')} description={t('api_keys.accept_help')} {...form.flag('api_keys')} />
               {v.api_keys && <TextInput label={t('api_keys.header')} description={t('api_keys.header_help')} {...form.text('api_key_header')} />}
-            </Stack>
-          </Section>
-          <Section title={t('apis.for_developers')}>
-            <Stack>
-              <Textarea label={t('common.description')} rows={4} {...form.text('description')} />
-              <TextInput label={t('apis.address')} placeholder="https://api.example.com/orders" {...form.text('address')} />
             </Stack>
           </Section>
           <Submit error={form.rest} busy={save.isPending} />

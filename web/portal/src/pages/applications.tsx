@@ -12,12 +12,13 @@ import { useCatalogueScopes, useEntry, type Entry } from '../parts/catalogue'
 import { Addresses, Examples, firstRequest, useOwnServer } from '../parts/examples'
 import { FewFields, type Values } from '../parts/fields'
 import { useForm } from '../parts/form'
-import { ConnectGatewayNext } from '../parts/next-step'
-import { Copyable, Danger, Dialog, Empty, Failure, Listing, Loading, Once, Page, RevokeThese, Rows, Section, Submit, useAct, Warnings } from '../parts/parts'
+import { ConnectGatewayNext, useGatewayStep } from '../parts/next-step'
+import { Copyable, Danger, Dialog, Empty, Failure, Listing, Loading, Once, Page, RevokeThese, Rows, Section, Submit, useAct } from '../parts/parts'
 import { useRights } from '../parts/session'
 import type { Client, Server } from '../parts/snippets'
-import { useWork } from '../parts/work'
-import { moment, useText } from '../text/text'
+import { Warnings } from '../parts/warnings'
+import { keyWork, useWork } from '../parts/work'
+import { duration, moment, units, useText } from '../text/text'
 
 const lists = ['applications'] as const
 
@@ -119,7 +120,7 @@ const Ours = ({ a }: { a: Application }) => {
   const api = useEntry(forAPI)
   const [dialog, setDialog] = useState<'key' | 'map' | undefined>(forAPI ? 'key' : undefined)
   useOwnServer() // the dialog with the secret needs it at once
-  const making = useWork(`key of ${id}`, async (k: KeyBody, tell: (made: Made) => void) => tell(await register(id, k)), lists)
+  const making = useWork(keyWork(id), async (k: KeyBody, tell: (made: Made) => void) => tell(await register(id, k)), lists)
   const keys = useKeys(id)
   const managers = useManagers(id)
   const made = making.told
@@ -152,7 +153,7 @@ const Ours = ({ a }: { a: Application }) => {
       <Group><Danger label={t('common.delete')} title={a.name} text={t('apps.delete_help')} word={a.name} act={() => call('delete', '/devportal/v1/applications/{id}', { path: { id } })} changes={lists} done={() => go('/applications')} /></Group>
       {dialog === 'key' && managers.data && !api.isLoading && <NewKey id={id} api={api.data ?? undefined} first={managers.data.items} onClose={shut} making={making} />}
       {dialog === 'map' && managers.data && <MapKey id={id} first={managers.data.items} onClose={shut} />}
-      {made?.consumer_secret && !dialog && <Secret made={made} managers={managers.data?.items} onClose={() => { making.forget(); go(at(id, made.id)) }} />}
+      {made?.consumer_secret && !dialog && !managers.isPending && <Secret made={made} managers={managers.data?.items} onClose={() => { making.forget(); go(at(id, made.id)) }} />}
     </Page>
   )
 }
@@ -229,9 +230,10 @@ const forExamples = (k: ApplicationKey, m?: Manager): Client => {
 const Secret = ({ made, managers, onClose }: { made: Made; managers?: Manager[]; onClose: () => void }) => {
   const t = useText()
   const manager = managers?.find((m) => m.name === made.key_manager)
+  const next = useGatewayStep()
   const secret = made.consumer_secret ?? ''
   const request = firstRequest(t, useServer(manager), forExamples(made, manager), secret)
-  return <Once title={t('apps.consumer_secret')} values={[{ label: t('apps.consumer_key'), value: made.consumer_key ?? '' }, { label: t('apps.consumer_secret'), value: secret }, ...request]} onClose={onClose} />
+  return <Once title={t('apps.consumer_secret')} values={[{ label: t('apps.consumer_key'), value: made.consumer_key ?? '' }, { label: t('apps.consumer_secret'), value: secret }, ...request]} next={next} onClose={onClose} />
 }
 
 const types = ['PRODUCTION', 'SANDBOX'] as const
@@ -286,7 +288,7 @@ const KeyFields = ({ form, manager }: { form: ReturnType<typeof useKeyForm>; man
   return (
     <>
       <TagsInput label={t('clients.grants')} data={manager.grant_types?.length ? manager.grant_types : ['client_credentials', 'authorization_code', 'refresh_token']} {...form.pick('grant_types')} />
-      <Warnings of={form.warningsAt('grant_types')} />
+      <Warnings of={form.warnings} />
       {byBrowser(v) && <Callbacks value={v.redirect_uris} onChange={(x) => form.set('redirect_uris', x)} form={form} required />}
       <TagsInput label={t('clients.scope')} data={useCatalogueScopes()} limit={20} {...form.pick('scopes')} />
       <FewFields key={manager.name} fields={manager.application} values={v.additional_properties} onChange={(x) => form.set('additional_properties', x)} errorOf={(name) => form.errorAt(`additional_properties.${name}`)} />
@@ -362,7 +364,7 @@ const OneKey = ({ id, keyId }: { id: string; keyId: string }) => {
   if (key.isError) return <Page title={keyId} actions={back}><Failure error={key.error} /></Page>
   const k = key.data
   return (
-    <Page title={manager?.display_name || k.key_manager} intro={`${t('apps.for')}: ${t(`apps.type.${k.key_type}`)}`} actions={back}>
+    <Page title={manager?.display_name || k.key_manager} intro={`${t('apps.keys')} · ${t(`apps.type.${k.key_type}`)}`} actions={back}>
       <Failure error={asking ? undefined : renewing.error} />
       {k.state === 'created' && <ConnectGatewayNext />}
       {k.state !== 'created' && (
@@ -434,13 +436,12 @@ const NewSecret = ({ path, several, renewing, onClose }: { path: KeyPath; severa
   const v = form.values
   const ask = () => (v.before === 'stays' ? call('post', '/devportal/v1/applications/{id}/keys/{key}/secrets', { path, body: { expires_in: Number(v.expires_in) * 86_400 } }) : call('post', '/devportal/v1/applications/{id}/keys/{key}/regenerate-secret', { path }))
   const make = useAct(() => renewing.run(ask), [], onClose)
-  const days = new Intl.NumberFormat(t.language, { style: 'unit', unit: 'day', unitDisplay: 'long' })
   return (
     <Dialog opened title={t('clients.rotate')} onClose={onClose}>
       <form onSubmit={(e) => { e.preventDefault(); make.mutate(undefined, { onError: form.setProblem }) }}>
         <Stack>
           {several ? <NativeSelect label={t('apps.before')} data={(['stays', 'ends'] as const).map((value) => ({ value, label: t(`apps.before.${value}`) }))} value={v.before} onChange={(e) => form.set('before', e.currentTarget.value)} data-autofocus /> : <Text>{t('apps.before_help')}</Text>}
-          {v.before === 'stays' && <NativeSelect label={t('apps.new_lasts')} data={[{ value: '0', label: t('apps.for_ever') }, ...lives.map((n) => ({ value: String(n), label: days.format(n) }))]} value={v.expires_in} onChange={(e) => form.set('expires_in', e.currentTarget.value)} error={form.errorOf('expires_in')} />}
+          {v.before === 'stays' && <NativeSelect label={t('apps.new_lasts')} data={[{ value: '0', label: t('apps.for_ever') }, ...lives.map((n) => ({ value: String(n), label: duration(t, n * units.day) }))]} value={v.expires_in} onChange={(e) => form.set('expires_in', e.currentTarget.value)} error={form.errorOf('expires_in')} />}
           <Submit error={form.rest} busy={renewing.running} label={t('common.create')} />
         </Stack>
       </form>

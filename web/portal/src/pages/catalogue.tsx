@@ -1,4 +1,5 @@
-import { Alert, Anchor, Button, Group, SimpleGrid, Stack, Text, TextInput } from '@mantine/core'
+import { Alert, Anchor, Button, Checkbox, Group, SimpleGrid, Stack, Text, TextInput } from '@mantine/core'
+import { useQueryClient } from '@tanstack/react-query'
 import { useState } from 'react'
 import { Link, useLocation, useSearch } from 'wouter'
 import { call } from '../api/client'
@@ -6,6 +7,7 @@ import { alternativesOf, entryPage, useEntry, type Entry } from '../parts/catalo
 import { useForm } from '../parts/form'
 import { Copyable, Dialog, Empty, Failure, Listing, Loading, Page, Rows, Section, Submit, useAct } from '../parts/parts'
 import { useRights } from '../parts/session'
+import { handOver, keyWork } from '../parts/work'
 import { useText } from '../text/text'
 
 const mostScopes = 8 // in a row of the list
@@ -27,7 +29,7 @@ const All = () => {
       <Listing of={['apis', 'catalogue', 'list']} ask={(page, signal) => call('get', '/devportal/v1/apis', { query: page, signal })} search={t('common.search_names')} rowKey={(a) => a.name} empty={empty} columns={[
         { head: t('common.name'), cell: (a) => <div><Anchor component={Link} href={entryPage(a.name)}>{a.name}</Anchor>{a.description && <Text size="sm" c="dimmed" lineClamp={2} maw={480}>{a.description}</Text>}</div> },
         { head: t('cluster.version'), cell: (a) => a.version ?? '' },
-        { head: t('apis.context'), cell: (a) => (a.kind === 'mcp' ? `${t('mcp.server')}: ${a.audience?.[0]}` : (a.context ?? '')) },
+        { head: t('apis.address'), cell: (a) => a.address ?? (a.kind === 'mcp' ? `${t('mcp.server')}: ${a.audience?.[0]}` : (a.context ?? '–')) },
         { head: t('apis.scopes'), cell: (a) => a.scopes.slice(0, mostScopes).map((s) => s.name).join(', ') + (a.scopes.length > mostScopes ? ' …' : '') },
       ]} />
     </Page>
@@ -79,18 +81,36 @@ const One = ({ name, wantsKey }: { name: string; wantsKey: boolean }) => {
   )
 }
 
+/** createUsualKey gets credentials for a program that calls the API in its own name. */
+const createUsualKey = (id: string, api: Entry) => {
+  const scopes = api.scopes.filter((s) => !s.restricted).map((s) => s.name)
+  return call('post', '/devportal/v1/applications/{id}/keys', {
+    path: { id }, body: { key_manager: 'resident', key_type: 'PRODUCTION', grant_types: ['client_credentials'], scopes },
+  })
+}
+
 /** NewApplication creates an application whose tokens are for the API, and continues with its first key. */
 const NewApplication = ({ api, onClose }: { api: Entry; onClose: () => void }) => {
   const t = useText()
   const [, go] = useLocation()
-  const form = useForm({ name: '' })
-  const create = useAct(() => call('post', '/devportal/v1/applications', { body: { name: form.values.name, default_audience: api.audience?.[0] } }), ['applications'],
-    (a) => go(`/applications/${encodeURIComponent(a.id)}?${new URLSearchParams({ api: api.name })}`))
+  const queries = useQueryClient()
+  const hasBuiltIn = api.key_managers.includes('resident')
+  const form = useForm({ name: '', custom: !hasBuiltIn })
+  const create = useAct(async () => {
+    const { id } = await call('post', '/devportal/v1/applications', { body: { name: form.values.name, default_audience: api.audience?.[0] } })
+    const page = `/applications/${encodeURIComponent(id)}`
+    // If the usual key is refused, the full form says why, and offers the other choices.
+    const key = !form.values.custom && await createUsualKey(id, api).catch(() => undefined)
+    if (!key) return `${page}?${new URLSearchParams({ api: api.name })}`
+    handOver(queries, keyWork(id), key)
+    return page
+  }, ['applications'], (page) => go(page))
   return (
     <Dialog opened title={t('apps.new')} onClose={onClose}>
       <form onSubmit={(e) => { e.preventDefault(); create.mutate(undefined, { onError: form.setProblem }) }}>
         <Stack>
           <TextInput label={t('common.name')} description={t('catalogue.application_help', { api: api.name })} required data-autofocus {...form.text('name')} />
+          {hasBuiltIn && <Checkbox label={t('catalogue.custom')} description={t('catalogue.custom_help')} {...form.flag('custom')} />}
           <Group gap={6}><Text size="sm" c="dimmed">{t('catalogue.existing')}</Text><Anchor component={Link} href="/applications" size="sm">{t('catalogue.your_applications')}</Anchor></Group>
           <Submit error={form.rest} busy={create.isPending} label={t('common.create')} />
         </Stack>

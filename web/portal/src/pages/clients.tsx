@@ -6,13 +6,15 @@ import { call, segmentOf } from '../api/client'
 import { Callbacks, written } from '../parts/callbacks'
 import { ClientSecret } from '../parts/client-secret'
 import { ClientClaims, TokenPreview } from '../parts/claim-rules'
+import { DurationInput } from '../parts/duration'
 import { Addresses, Examples, firstRequest, useOwnServer } from '../parts/examples'
 import { numberOf, useForm, words } from '../parts/form'
 import { MissingScopes } from '../parts/missing'
 import { NamesInput } from '../parts/names'
-import { Copyable, Danger, Dialog, Failure, Listing, Loading, Once, Page, RevokeThese, Section, State, Submit, useAct, Warnings } from '../parts/parts'
+import { Copyable, Danger, Dialog, Failure, Listing, Loading, Once, Page, RevokeThese, Section, State, Submit, useAct } from '../parts/parts'
 import { TypSelect, type Typ } from '../parts/typ'
 import { ClientUsage } from '../parts/usage'
+import { Warnings } from '../parts/warnings'
 import { moment, useText } from '../text/text'
 
 const lists = ['clients'] as const
@@ -91,6 +93,7 @@ const New = ({ opened, onClose }: { opened: boolean; onClose: () => void }) => {
               <TextInput label={t('clients.scope')} description={t('clients.scope_help')} {...form.text('scope')} />
               <MissingScopes text={form.values.scope} set={(text) => form.set('scope', text)} />
             </div>
+            <Warnings of={form.warnings} />
             <Submit error={form.rest} busy={create.isPending} label={t('common.create')} />
           </Stack>
         </form>
@@ -123,7 +126,6 @@ const One = ({ id }: { id: string }) => {
           {c.vetted_by && <Text size="sm" c="dimmed">{t('clients.vetted_by', { who: c.vetted_by, when: moment(t, c.vetted_at) })}</Text>}
           {c.waiting && <><Text size="sm">{t('clients.waiting', { tenant: c.shared_by ?? '' })}</Text><Copyable label="JSON" value={JSON.stringify(c.waiting, null, 2)} /></>}
           <Failure error={change.error ?? vet.error} />
-          <Warnings of={c.warnings} />
         </Stack>
       </Section>
       <ClientUsage id={id} generation={c.generation} />
@@ -133,7 +135,7 @@ const One = ({ id }: { id: string }) => {
       <TokenPreview id={id} key={`preview ${c.generation}`} />
       {server && <Addresses server={server} client={forExamples(c)} />}
       {server && !c.client_id_metadata_document && <Examples server={server} client={forExamples(c)} />}
-      <Section title={t('clients.raw')}><Copyable label="JSON" value={JSON.stringify(c, null, 2)} /></Section>
+      <details className="fold"><summary>{t('clients.raw')}</summary><Copyable label="JSON" value={JSON.stringify(c, null, 2)} /></details>
       <Group><Danger label={t('common.delete')} title={c.client_id} text={t('clients.delete_help')} word={c.client_id} act={() => call('delete', '/admin/v1/clients/{id}', { path: { id } })} changes={lists} done={() => go('/clients')} /></Group>
     </Page>
   )
@@ -180,9 +182,9 @@ const Settings = ({ id, now }: { id: string; now: Client }) => {
               <MissingScopes text={form.values.scope} set={(text) => form.set('scope', text)} />
             </div>
             <NativeSelect label={t('clients.format')} data={['jwt', 'opaque']} value={v.access_token_format} onChange={(e) => form.set('access_token_format', e.currentTarget.value as 'jwt')} />
-            <TextInput label={t('clients.lifetime')} inputMode="numeric" placeholder={t('common.default')} {...form.text('access_token_lifetime')} />
-            <TextInput label={t('clients.offline_lifetime')} inputMode="numeric" placeholder={t('common.default')} {...form.text('offline_token_lifetime')} />
-            <TextInput label={t('clients.offline_idle')} inputMode="numeric" placeholder={t('common.default')} {...form.text('offline_token_idle_lifetime')} />
+            <DurationInput label={t('clients.lifetime')} {...form.pick('access_token_lifetime')} />
+            <DurationInput label={t('clients.offline_lifetime')} unit="day" {...form.pick('offline_token_lifetime')} />
+            <DurationInput label={t('clients.offline_idle')} unit="day" {...form.pick('offline_token_idle_lifetime')} />
             <TextInput label={t('clients.default_scopes')} description={t('clients.default_scopes_help')} {...form.text('default_scopes')} />
             <TextInput label={t('audience.default')} description={t('audience.default_help')} {...form.text('default_audience')} />
             <TypSelect value={v.access_token_typ} onChange={(typ) => form.set('access_token_typ', typ)} error={form.errorOf('access_token_typ')} />
@@ -194,6 +196,7 @@ const Settings = ({ id, now }: { id: string; now: Client }) => {
           <Callbacks value={v.redirect_uris} onChange={(x) => form.set('redirect_uris', x)} form={form} />
           <NamesInput of="roles" label={t('clients.only_roles')} placeholder={v.only_roles.length ? '' : t('access.everyone')} {...form.pick('only_roles')} />
           <TagsInput label={t('clients.origins')} description={t('clients.origins_help')} {...form.pick('allowed_origins')} />
+          <Warnings of={form.warnings.filter((text) => !now.warnings?.some((saved) => saved.includes(text)))} />
           <Submit error={form.rest} busy={save.isPending} />
         </Stack>
       </form>

@@ -5,7 +5,7 @@ import { Link } from 'wouter'
 import { call, Problem, saveLarge, send, stamp, watch } from '../api/client'
 import type { components } from '../api/schema'
 import { AdminTokens } from '../parts/admin-tokens'
-import { Copyable, Danger, Dialog, Failure, Loading, Page, Rows, Section, Submit, useAct } from '../parts/parts'
+import { Copyable, Danger, Dialog, Failure, Figure, Loading, Page, Rows, Section, Submit, useAct } from '../parts/parts'
 import { Plot, type Line } from '../parts/plot'
 import { QuorumWarning, RegionNotes } from '../parts/quorum'
 import { Rotation } from '../parts/rotation'
@@ -109,7 +109,7 @@ const Cluster = () => {
         },
       ]} />
       <Followers />
-      <Backups all={figures.at(-1)?.backups ?? []} />
+      <Backups last={s.last_backup} all={figures.at(-1)?.backups ?? []} />
       <Keys />
       <AdminTokens />
       <Join opened={joining} onClose={() => setJoining(false)} />
@@ -117,13 +117,6 @@ const Cluster = () => {
   )
 }
 export default Cluster
-
-const Figure = ({ name, value }: { name: string; value: string }) => (
-  <div>
-    <Text size="sm" c="dimmed">{name}</Text>
-    <Text size="xl" fw={600} style={{ fontVariantNumeric: 'tabular-nums' }}>{value}</Text>
-  </div>
-)
 
 const gibibytes = (language: string, bytes: number) => (bytes / 2 ** 30).toLocaleString(language, { maximumFractionDigits: bytes < 2 ** 34 ? 1 : 0 })
 /** scarce reports whether less than a tenth of a node's disk is free. */
@@ -138,7 +131,7 @@ const Followers = () => {
   return (
     <Section title={t('gateways.title')} actions={<Anchor component={Link} href="/gateways" size="sm">{t('cluster.all_gateways', { n: count(t, seen.length) })}</Anchor>}>
       <Rows rows={seen.sort((a, b) => b.head_age_ms - a.head_age_ms).slice(0, 5)} rowKey={(g) => `${g.id} ${g.instance}`} columns={[
-        { head: t('common.name'), cell: (g) => g.instance },
+        { head: t('common.name'), cell: (g) => <>{g.name || g.id}<Text size="xs" c="dimmed">{g.instance}</Text></> },
         { head: t('gateways.head'), end: true, cell: (g) => count(t, g.head) },
         { head: t('gateways.age'), end: true, cell: (g) => span(t, g.head_age_ms) },
         { head: t('gateways.seen'), end: true, cell: (g) => t('common.ago', { time: span(t, g.last_seen_ms) }) },
@@ -161,7 +154,6 @@ const Join = ({ opened, onClose }: { opened: boolean; onClose: () => void }) => 
         <Stack>
           <Text>{t('cluster.join_help')}</Text>
           <Copyable label={t('cluster.join')} value={make.data.command} />
-          {make.data.warnings?.map((warning) => <Alert key={warning} color="yellow" variant="light" role="note">{warning[0].toUpperCase() + warning.slice(1)}</Alert>)}
         </Stack>
       ) : (
         <form onSubmit={(e) => { e.preventDefault(); make.mutate() }}>
@@ -215,7 +207,6 @@ const RestoreReport = ({ result }: { result: Restored }) => {
   const lines = result.changes?.map((c) => `${[c.tenant, c.kind, c.name ?? c.id].join(' ').trim()}: ${c.outcome} ${c.fields?.join(', ') ?? ''}`)
   return (
     <>
-      {result.warnings?.map((warning) => <Alert key={warning} color="yellow">{warning}</Alert>)}
       {result.safety_backup && <Text size="sm">{t('cluster.restore_safety', { file: result.safety_backup.file, node: result.safety_backup.node_id })}</Text>}
       {lines && <Text component="pre" size="sm" mah={320} tabIndex={0} style={{ overflow: 'auto' }}>{lines.join('\n')}</Text>}
     </>
@@ -223,7 +214,7 @@ const RestoreReport = ({ result }: { result: Restored }) => {
 }
 
 /** Backups shows the progress of backups. They run on the nodes, so they continue when the user leaves the page. */
-const Backups = ({ all }: { all: Backup[] }) => {
+const Backups = ({ all, last }: { all: Backup[]; last?: components['schemas']['StoredBackup'] }) => {
   const t = useText()
   const [file, setFile] = useState<File | null>(null)
   const [foreign, setForeign] = useState(false)
@@ -243,6 +234,9 @@ const Backups = ({ all }: { all: Backup[] }) => {
   return (
     <Section title={t('cluster.snapshot')} intro={t('cluster.snapshot_help')}>
       <Stack>
+        <Text size="sm" fw={600}>
+          {last ? t('cluster.last_backup', { time: moment(t, last.taken_at), size: size(last.bytes), place: last.location }) : t('cluster.no_backup')}
+        </Text>
         <Text size="sm">{t('cluster.snapshot_key')}</Text>
         <Group>
           <Button variant="light" loading={download.isPending} onClick={() => download.mutate()}>{t('cluster.download')}</Button>

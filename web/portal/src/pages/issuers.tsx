@@ -4,6 +4,7 @@ import { Link, Route, Switch as Routes, useLocation } from 'wouter'
 import { call } from '../api/client'
 import type { components } from '../api/schema'
 import { Check } from '../parts/check'
+import { DurationInput } from '../parts/duration'
 import { useForm } from '../parts/form'
 import { boundOf, boundToText, clientRulesOf, clientRulesToText, idOf, pairsOf, pairsToText } from '../parts/mapping'
 import { extractEntity } from '../parts/metadata'
@@ -115,7 +116,7 @@ const Edit = ({ now, exists }: { now: Partial<Issuer>; exists?: boolean }) => {
               <TagsInput label={t('issuers.clients')} placeholder={v.clients.length ? '' : t('managers.all_grants')} {...form.pick('clients')} />
               <Textarea label={t('issuers.bound')} description={t('issuers.bound_help')} placeholder="repository = acme/web" autosize minRows={2} {...form.text('bound_claims')} />
               <TagsInput label={t('issuers.audiences')} description={t('issuers.audiences_help')} {...form.pick('audiences')} />
-              <TextInput label={t('issuers.lifetime')} inputMode="numeric" placeholder={t('common.default')} {...form.text('max_lifetime')} />
+              <DurationInput label={t('issuers.lifetime')} {...form.pick('max_lifetime')} />
             </Stack>
           </Section>
           <Section title={t('issuers.workloads')} intro={t('issuers.workloads_help')}>

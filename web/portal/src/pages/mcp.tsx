@@ -1,4 +1,4 @@
-import { ActionIcon, Alert, Anchor, Autocomplete, Button, Checkbox, Group, NativeSelect, Stack, Switch, TagsInput, Text, TextInput } from '@mantine/core'
+import { ActionIcon, Alert, Anchor, Autocomplete, Button, Checkbox, Group, NativeSelect, Stack, Switch, TagsInput, Text, Textarea, TextInput } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import { useContext, useState } from 'react'
 import { Link, useLocation } from 'wouter'
@@ -8,9 +8,10 @@ import { useForm, words } from '../parts/form'
 import { idOf } from '../parts/mapping'
 import { findMissing, MissingNames, replaceWord } from '../parts/missing'
 import { RolesInput } from '../parts/names'
-import { Copyable, Danger, Page, Section, Submit, useAct, Warnings } from '../parts/parts'
+import { Copyable, Danger, Page, Section, Submit, useAct } from '../parts/parts'
 import { SessionContext, useRights } from '../parts/session'
 import { quote } from '../parts/snippets'
+import { Warnings } from '../parts/warnings'
 import { useText } from '../text/text'
 
 type API = components['schemas']['API']
@@ -42,11 +43,12 @@ export const MCPServer = ({ now }: { now?: API }) => {
   const paths = (now?.resources ?? []).filter((r) => r.path)
   const form = useForm({
     name: now?.name ?? '', audience: now?.audience?.[0] ?? '', scopes: (now?.scopes ?? []).join(' '), enabled: now?.enabled ?? true, open: false, documents: false,
+    description: now?.description ?? '',
     audience_access: typeof access === 'string' ? access : ('some' as const), roles: admitted.roles ?? [], applications: admitted.applications ?? [],
     resources: (now?.resources ?? []).filter((r) => !r.path).map((r): Rule => ({ method: r.mcp_method ?? toolsCall, name: r.tool ?? r.mcp_name ?? '', scopes: (r.scopes ?? []).join(' ') })),
   })
   const v = form.values
-  const policy = useQuery({ queryKey: ['registration'], enabled: admin, queryFn: ({ signal }) => call('get', '/admin/v1/registration-policy', { signal }) })
+  const policy = useQuery({ queryKey: ['registration'], queryFn: ({ signal }) => call('get', '/admin/v1/registration-policy', { signal }) })
   const path = { id: useContext(SessionContext).tenant }
   const tenant = useQuery({ queryKey: ['tenants', path.id], enabled: admin, queryFn: ({ signal }) => call('get', '/admin/v1/tenants/{id}', { path, signal }) })
   const change = (i: number, part: Partial<Rule>) => form.set('resources', v.resources.with(i, { ...v.resources[i], ...part }))
@@ -57,6 +59,7 @@ export const MCPServer = ({ now }: { now?: API }) => {
       const rules = v.resources.map(resourceOf)
       const body = {
         name: v.name, kind: 'mcp' as const, audience: [v.audience.trim(), ...(now?.audience ?? []).slice(1)], scopes: words(v.scopes), enabled: v.enabled, resources: [...rules, ...paths],
+        description: v.description || undefined,
         audience_access: v.audience_access === 'some' ? { roles: v.roles, applications: v.applications } : v.audience_access,
       }
       // A likely typing mistake is not created, so the server refuses it.
@@ -73,19 +76,19 @@ export const MCPServer = ({ now }: { now?: API }) => {
   )
   return (
     <Page title={now?.name ?? t('mcp.new')} intro={t('mcp.intro')} actions={<>{now && <Button component={Link} href={`/explain?${new URLSearchParams({ api: now.name })}`} variant="light">{t('apis.try')}</Button>}<Button component={Link} href="/apis" variant="default">{t('common.back')}</Button></>}>
-      {now?.warnings && <Warnings of={now.warnings} />}
-      {now && <Setup api={now} />}
+      {now && <Setup api={now} isClosed={policy.data?.open === false} />}
       <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
         <Stack>
           <Section title={t('mcp.server')}>
             <Stack>
               <TextInput label={t('common.name')} description={t('apis.name_help')} required disabled={stored} {...form.text('name')} />
               <TextInput label={t('mcp.address')} description={t('mcp.address_help')} placeholder="https://mcp.example.com/mcp" type="url" required {...form.text('audience')} />
+              <Textarea label={t('common.description')} description={t('apis.for_developers')} autosize maxRows={8} {...form.text('description')} />
               <NativeSelect label={t('mcp.who')} data={[{ value: 'all', label: t('mcp.who_all') }, { value: 'some', label: t('apis.access_some') }, { value: 'listed', label: t('apis.access_listed') }, ...(access === 'unset' ? [{ value: access, label: t('apis.access_unset') }] : [])]} value={v.audience_access} onChange={(e) => form.set('audience_access', e.currentTarget.value as 'all')} error={form.errorOf('audience_access')} />
               {v.audience_access === 'some' && <RolesInput label={t('apis.access_roles')} {...form.pick('roles')} />}
               {v.audience_access === 'some' && <TagsInput label={t('apis.access_applications')} {...form.pick('applications')} />}
               {tenant.data?.client_id_metadata_documents === 'off' && <Checkbox label={t('mcp.documents')} description={t('mcp.documents_help')} {...form.flag('documents')} />}
-              {policy.data?.open === false && <Checkbox label={t('mcp.open')} description={t('mcp.open_help')} {...form.flag('open')} />}
+              {admin && policy.data?.open === false && <Checkbox label={t('mcp.open')} description={t('mcp.open_help')} {...form.flag('open')} />}
               {now && <Switch label={t('common.enabled')} description={t('apis.enabled_help')} {...form.flag('enabled')} />}
             </Stack>
           </Section>
@@ -118,7 +121,8 @@ export const MCPServer = ({ now }: { now?: API }) => {
 }
 
 /** Setup shows what to paste into the proxy and into a client. */
-const Setup = ({ api }: { api: API }) => {
+const Setup = ({ api, isClosed }: { api: API; isClosed: boolean }) => {
+  const { admin } = useRights()
   const t = useText()
   const address = api.audience?.[0] ?? ''
   const tenant = base.slice(root.length).replace('/t/', '') || 'default'
@@ -130,6 +134,7 @@ const Setup = ({ api }: { api: API }) => {
   return (
     <Section title={t('mcp.setup')} intro={t('mcp.setup_help', { address })}>
       <Stack>
+        {isClosed && <Warnings of={[`${t('mcp.closed')} ${t(admin ? 'mcp.closed_admin' : 'mcp.closed_ask')}`]} />}
         <Copyable label={t('mcp.gateway')} value={gateway} />
         <Copyable label={t('mcp.client')} value={JSON.stringify({ mcpServers: { [api.name]: { type: 'http', url: address } } }, null, 2)} />
         <Alert color="blue" variant="light" role="note">{t('mcp.own_proxy')}</Alert>

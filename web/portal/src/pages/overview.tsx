@@ -1,26 +1,33 @@
-import { Card, Group, SimpleGrid, Text, Title } from '@mantine/core'
-import { useQuery } from '@tanstack/react-query'
+import { Button, Card, Group, SimpleGrid, Text, Title } from '@mantine/core'
+import { useLocalStorage } from '@mantine/hooks'
+import { useQueries } from '@tanstack/react-query'
 import { Link } from 'wouter'
-import { call } from '../api/client'
-import { Expiring } from '../parts/expiring'
+import { base, call } from '../api/client'
 import { Page, State } from '../parts/parts'
-import { QuorumWarning } from '../parts/quorum'
-import { useRights } from '../parts/session'
+import { QuorumWarning, useStatus } from '../parts/quorum'
+import { useRights, type Right } from '../parts/session'
 import type { Key } from '../text/en'
 import { useText } from '../text/text'
+import { Dashboard } from './dashboard'
 
 /** Step is a task. `to` leads to where it starts, and `then` to its list once the task is done. */
-type Step = { to: string; then?: string; title: Key; help: Key; who: 'admin' | 'apis' | 'developer' | 'cluster'; done?: () => Promise<boolean> }
+type Step = { to: string; then?: string; title: Key; help: Key; who: Right; done?: () => Promise<boolean> }
 
 const some = async (list: Promise<{ items: unknown[] }>, atLeast = 1) => (await list).items.length >= atLeast
 const query = { limit: 2 }
+
+/** hasRevoked looks for a revocation in the audit log. A sign-out is none, and a log too long to search is no beginner's. */
+const hasRevoked = async () => {
+  const { items, next_cursor } = await call('get', '/admin/v1/audit', { query: { action: 'revoke' } })
+  return Boolean(next_cursor) || items.some((row) => row.kind !== 'grant' && row.kind !== 'session')
+}
 
 // firstSteps lead from an empty cluster to a gateway that refuses a revoked token. Each step's page links to the next.
 const firstSteps: Step[] = [
   { to: '/apis/new', then: '/apis', title: 'overview.step.api', help: 'overview.step.api_help', who: 'apis', done: () => some(call('get', '/admin/v1/apis', { query })) },
   { to: '/catalogue', title: 'overview.step.key', help: 'overview.step.key_help', who: 'developer', done: () => some(call('get', '/devportal/v1/applications', { query })) },
-  { to: '/gateways?new', then: '/gateways', title: 'overview.step.gateway', help: 'overview.step.gateway_help', who: 'cluster', done: async () => (await call('get', '/admin/v1/gateways')).items.some((g) => g.live) },
-  { to: '/revoke', title: 'overview.step.revoke', help: 'overview.step.revoke_help', who: 'admin' },
+  { to: '/gateways?new', then: '/gateways', title: 'overview.step.gateway', help: 'overview.step.gateway_help', who: 'cluster', done: async () => (await call('get', '/admin/v1/gateways')).items.some((g) => g.instance) },
+  { to: '/revoke', title: 'overview.step.revoke', help: 'overview.step.revoke_help', who: 'admin', done: hasRevoked },
 ]
 
 const laterSteps: Step[] = [
@@ -30,32 +37,57 @@ const laterSteps: Step[] = [
   { to: '/applications', title: 'overview.step.application', help: 'overview.step.application_help', who: 'developer' },
 ]
 
+/** useSteps returns the steps that the user may take, and whether each is done. */
+const useSteps = (all: Step[]) => {
+  const rights = useRights()
+  const steps = all.filter((step) => rights[step.who])
+  const checks = useQueries({
+    queries: steps.map((step) => ({ queryKey: ['done', step.to], queryFn: () => step.done?.() ?? false, staleTime: 0, retry: false })),
+  })
+  return steps.map((step, i) => ({ ...step, isDone: checks[i].data, isKnown: checks[i].isSuccess }))
+}
+
+/** Overview begins with the first steps. Once they are done or hidden, they move below the dashboard. */
 const Overview = () => {
   const t = useText()
-  const rights = useRights()
-  const status = useQuery({ queryKey: ['cluster', 'status'], enabled: rights.cluster, refetchInterval: 5000, queryFn: ({ signal }) => call('get', '/admin/v1/cluster/status', { signal }) })
-  const first = firstSteps.filter((s) => rights[s.who])
-  const later = laterSteps.filter((s) => rights[s.who])
+  const { admin } = useRights()
+  const [first, later] = [useSteps(firstSteps), useSteps(laterSteps)]
+  const [hidden, setHidden] = useLocalStorage({ key: `keyraft-steps-hidden${base}`, defaultValue: false, getInitialValueInEffect: false })
+  const leads = !admin || (!hidden && first.some((step) => step.isKnown && !step.isDone))
+  const status = useStatus()
+  if (!first.length) return <Page title={t('overview.title')} intro={t('overview.nothing')}>{null}</Page>
+  const progress = t('overview.progress', { n: first.filter((step) => step.isDone).length, all: first.length })
+  const hide = admin && leads && <Button variant="subtle" size="compact-sm" onClick={() => setHidden(true)}>{t('overview.hide')}</Button>
+  const steps = (
+    <>
+      <Group gap="xs"><Title order={2} size="h5">{t('overview.first')}</Title><Text size="sm" c="dimmed" mr="auto">{progress}</Text>{hide}</Group>
+      <Cards of={first} numbered />
+    </>
+  )
   return (
-    <Page title={t('overview.title')} intro={t(first.length ? 'overview.intro' : 'overview.nothing')}>
+    <Page title={t('overview.title')}>
       <QuorumWarning status={status.data} link />
-      {rights.admin && <Expiring cluster={rights.cluster} />}
-      {first.length > 0 && <Title order={2} size="h4">{t('overview.first')}</Title>}
-      <SimpleGrid cols={{ base: 1, sm: 2 }}>{first.map((s, i) => <One key={s.to} of={s} number={i + 1} />)}</SimpleGrid>
-      {later.length > 0 && <Title order={2} size="h4">{t('overview.later')}</Title>}
-      <SimpleGrid cols={{ base: 1, sm: 2 }}>{later.map((s) => <One key={s.to} of={s} />)}</SimpleGrid>
+      {leads && steps}
+      {admin && <Dashboard />}
+      {!leads && steps}
+      {later.length > 0 && <><Title order={2} size="h5">{t('overview.later')}</Title><Cards of={later} /></>}
     </Page>
   )
 }
 export default Overview
 
-const One = ({ of, number }: { of: Step; number?: number }) => {
+const Cards = ({ of, numbered }: { of: ReturnType<typeof useSteps>; numbered?: boolean }) => {
   const t = useText()
-  const done = useQuery({ queryKey: ['done', of.to], queryFn: () => of.done?.() ?? false, staleTime: 0 }).data
+  const next = numbered && of.find((step) => !step.isDone)
   return (
-    <Card component={Link} href={(done && of.then) || of.to} withBorder padding="lg" c="inherit">
-      <Group justify="space-between" wrap="nowrap" align="flex-start"><Text fw={600}>{number && `${number}. `}{t(of.title)}</Text>{done && <State on yes={t('overview.done')} />}</Group>
-      <Text size="sm" c="dimmed" mt={4}>{t(of.help)}</Text>
-    </Card>
+    <SimpleGrid cols={{ base: 1, xs: 2, lg: Math.max(2, of.length) }}>
+      {of.map((step, i) => (
+        <Card key={step.to} component={Link} href={(step.isDone && step.then) || step.to} withBorder c="inherit" mod={{ next: step === next }}>
+          <Text size="sm" fw={600}>{numbered && `${i + 1}. `}{t(step.title)}</Text>
+          <Text size="sm" c="dimmed" mt={4} mb="auto">{t(step.help)}</Text>
+          {step.isDone && <Group mt="xs"><State on yes={t('overview.done')} /></Group>}
+        </Card>
+      ))}
+    </SimpleGrid>
   )
 }

@@ -3,11 +3,12 @@ import { useQuery } from '@tanstack/react-query'
 import { useContext, useState } from 'react'
 import { call } from '../api/client'
 import { RulesInput, rulesOf, rulesText } from '../parts/claim-rules'
+import { DurationInput } from '../parts/duration'
 import { numberOf, useForm, words } from '../parts/form'
 import { Failure, Loading, Page, Section, Submit, useAct } from '../parts/parts'
 import { SessionContext } from '../parts/session'
 import type { Key } from '../text/en'
-import { useText, type Text } from '../text/text'
+import { useText } from '../text/text'
 
 const times = ['access_token_lifetime', 'user_access_token_lifetime', 'refresh_token_lifetime', 'refresh_idle_lifetime', 'id_token_lifetime'] as const
 const numbers = ['password_min_length', 'lockout_failures'] as const
@@ -15,12 +16,6 @@ const demands = ['require_pkce', 'require_pushed_authorization_requests', 'requi
 const scopes = ['narrow_scopes', 'refuse_unknown_scopes'] as const
 const texts = ['default_audience', 'password_help_url', 'password_help_text'] as const
 const others = ['wso2_compatibility', 'session_management'] as const
-
-/** written formats a number of seconds in the largest unit that fits. */
-const written = (t: Text, seconds: number) => {
-  const [unit, size] = ([['day', 86_400], ['hour', 3600], ['minute', 60]] as const).find(([, size]) => seconds % size === 0) ?? ['second', 1]
-  return new Intl.NumberFormat(t.language, { style: 'unit', unit, unitDisplay: 'long' }).format(seconds / size)
-}
 
 const lists = ['tenants'] as const
 const read = (id: string) => call('get', '/admin/v1/tenants/{id}', { path: { id } })
@@ -52,21 +47,22 @@ const Form = ({ now }: { now: Tenant }) => {
     const claims = Object.fromEntries(Object.entries(rules.values).map(([name, v]) => [name, rulesOf(t, v, name)]))
     return call('patch', '/admin/v1/tenants/{id}', { path: { id: now.id }, body: { ...body, ...claims, redirect_schemes: words(String(form.values.redirect_schemes)), client_id_metadata_documents: documents === 'listed' ? hosts : documents } })
   }, lists)
-  const preset = (name: string) => {
-    if (name === 'refresh_idle_lifetime') return t('policy.default_idle')
-    const defaults: Record<string, number> = now.defaults ?? {}
-    const clients = Number(form.values.access_token_lifetime) // user tokens default to this lifetime
-    const n = name === 'user_access_token_lifetime' ? (clients > 0 ? clients : defaults.access_token_lifetime) : defaults[name]
-    if (!n) return undefined // an older node does not report this default
-    return (times as readonly string[]).includes(name) ? t('policy.default_time', { n, time: written(t, n) }) : t('policy.default', { n })
+  const defaults: Record<string, number | undefined> = {
+    ...now.defaults, user_access_token_lifetime: Math.max(0, Number(form.values.access_token_lifetime)) || now.defaults?.access_token_lifetime,
   }
-  const field = (name: string) => <TextInput key={name} label={t(`policy.${name}` as Key)} description={preset(name)} inputMode="numeric" {...form.text(name)} />
+  const lifetime = (name: (typeof times)[number]) => {
+    const preset = name === 'refresh_idle_lifetime' ? { placeholder: t('policy.default_idle'), unit: 'day' as const } : { preset: defaults[name] }
+    return <DurationInput key={name} label={t(`policy.${name}`)} {...preset} {...form.pick(name)} />
+  }
+  const field = (name: (typeof numbers)[number]) => (
+    <TextInput key={name} label={t(`policy.${name}`)} placeholder={t('policy.default', { n: defaults[name] ?? '–' })} inputMode="numeric" {...form.text(name)} />
+  )
   const box = (name: string) => <Checkbox key={name} label={t(`policy.${name}` as Key)} description={t(`policy.${name}_help` as Key)} {...form.flag(name)} />
   return (
     <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: (error) => { form.setProblem(error); rules.setProblem(error) } }) }}>
       <Stack>
-        <Section title={t('policy.lifetimes')}><SimpleGrid cols={{ base: 1, sm: 2 }}>{times.map(field)}</SimpleGrid></Section>
-        <Section title={t('policy.outage')} intro={t('policy.outage_help')}><TextInput label={t('policy.outage_bound')} description={t('policy.outage_bound_help')} {...form.text('outage_bound')} /></Section>
+        <Section title={t('policy.lifetimes')}><SimpleGrid cols={{ base: 1, sm: 2 }}>{times.map(lifetime)}</SimpleGrid></Section>
+        <Section title={t('policy.outage')} intro={t('policy.outage_help')}><DurationInput maw={480} placeholder={t('common.disabled')} label={t('policy.outage_bound')} description={t('policy.outage_bound_help')} {...form.pick('outage_bound')} /></Section>
         <Section title={t('policy.demands')}><Stack gap="sm">{demands.map(box)}</Stack></Section>
         <Section title={t('policy.scopes')}><Stack gap="sm">{scopes.map(box)}<TextInput label={t('audience.default')} description={t('audience.default_help')} placeholder={now.issuer} {...form.text('default_audience')} /></Stack></Section>
         <Section title={t('rules.title')}>

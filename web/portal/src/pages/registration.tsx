@@ -3,10 +3,11 @@ import { useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
 import { call } from '../api/client'
 import type { components } from '../api/schema'
+import { DurationInput } from '../parts/duration'
 import { numberOf, useForm } from '../parts/form'
 import { NamesInput } from '../parts/names'
 import { Danger, Dialog, Failure, Listing, Loading, Once, Page, Section, Submit, useAct } from '../parts/parts'
-import { count, moment, useText } from '../text/text'
+import { count, duration, moment, useText } from '../text/text'
 
 const lists = ['registration'] as const
 type Policy = components['schemas']['RegistrationPolicy']
@@ -51,7 +52,7 @@ const New = ({ onClose, done }: { onClose: () => void; done: (token: string) => 
       <form onSubmit={(e) => { e.preventDefault(); make.mutate(undefined, { onError: form.setProblem }) }}>
         <Stack>
           <TextInput label={t('registration.uses')} description={t('registration.uses_help')} type="number" min={0} required data-autofocus {...form.text('uses')} />
-          <NativeSelect label={t('registration.ttl')} data={[1, 7, 30].map((days) => ({ value: String(days * day), label: new Intl.NumberFormat(t.language, { style: 'unit', unit: 'day', unitDisplay: 'long' }).format(days) }))} value={v.ttl} onChange={(e) => form.set('ttl', e.currentTarget.value)} error={form.errorOf('ttl')} />
+          <NativeSelect label={t('registration.ttl')} data={[1, 7, 30].map((days) => ({ value: String(days * day), label: duration(t, days * day) }))} value={v.ttl} onChange={(e) => form.set('ttl', e.currentTarget.value)} error={form.errorOf('ttl')} />
           <Submit error={form.rest} busy={make.isPending} label={t('common.create')} />
         </Stack>
       </form>
@@ -95,7 +96,8 @@ const Issuers = ({ value, onChange, error }: { value: Written[]; onChange: (v: W
   )
 }
 
-const numbers = ['max_clients', 'max_per_address', 'unused_lifetime'] as const
+const limits = ['max_clients', 'max_per_address'] as const
+const numbers = [...limits, 'unused_lifetime'] as const
 
 const Rules = ({ now }: { now: Policy }) => {
   const t = useText()
@@ -114,7 +116,8 @@ const Rules = ({ now }: { now: Policy }) => {
           <TagsInput label={t('clients.origins')} description={t('registration.origins_help')} {...form.pick('allowed_origins')} />
           <NamesInput of="scopes" label={t('clients.scope')} description={t('registration.scopes_help')} {...form.pick('scopes')} />
           <SimpleGrid cols={{ base: 1, sm: 3 }}>
-            {numbers.map((name) => <TextInput key={name} label={t(`registration.${name}`)} inputMode="numeric" placeholder={t('common.default')} {...form.text(name)} />)}
+            {limits.map((name) => <TextInput key={name} label={t(`registration.${name}`)} inputMode="numeric" placeholder={t('common.default')} {...form.text(name)} />)}
+            <DurationInput label={t('registration.unused_lifetime')} unit="day" {...form.pick('unused_lifetime')} />
           </SimpleGrid>
           <Submit error={form.rest} busy={save.isPending} />
         </Stack>

@@ -37,7 +37,7 @@ const Revoke = () => {
         <form onSubmit={(e) => { e.preventDefault(); remember(now); void revoke.begin(target) }}>
           <Stack>
             <NativeSelect label={t('revoke.what')} data={kinds.map((value) => ({ value, label: t(`revoke.kind.${value}`) }))} value={v.kind} onChange={(e) => form.set('kind', e.currentTarget.value as Kind)} />
-            <Textarea label={t(`revoke.value.${v.kind}`)} required autosize minRows={1} maxRows={8} spellCheck={false} {...form.text('value')} />
+            <Textarea label={t(`revoke.value.${v.kind}`)} required autoFocus data-autofocus autosize minRows={1} maxRows={8} spellCheck={false} {...form.text('value')} />
             {foreign.includes(v.kind) && <NamesInput of="key-managers" maxTags={1} label={t('explain.key_manager')} description={t('revoke.key_manager_help')} placeholder={v.key_manager ? '' : t('revoke.ours')} value={v.key_manager ? [v.key_manager] : []} onChange={([name]) => form.set('key_manager', name ?? '')} />}
             {v.value.trim() && (now !== last || (Boolean(revoke.error) && !revoke.told)) && <Affected target={target} />}
             <Submit error={revoke.error} busy={revoke.running} label={t('revoke.do')} />

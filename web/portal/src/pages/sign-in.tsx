@@ -19,7 +19,7 @@ export const SignIn = ({ language }: { language: (l: Language) => void }) => {
   return (
     <Center component="main" mih="100vh" p="md">
       <Stack w="100%" maw={420}>
-        <Group justify="flex-end" gap="xs"><LanguageChoice choose={language} /><Theme /></Group>
+        <Group gap="xs"><Text className="brand" mr="auto">{t('app.name')}</Text><LanguageChoice choose={language} /><Theme /></Group>
         <Paper withBorder p="xl" shadow="sm">
           <Stack>
             <Title order={1} size="h3">{t('sign_in.title')}</Title>
@@ -54,7 +54,7 @@ export const TokenForm = ({ help }: { help?: string }) => {
   return (
     <form onSubmit={withToken}>
       <Stack>
-        <PasswordInput label={t('sign_in.token_label')} description={help} autoComplete="off" required withAsterisk={false} {...form.text('token')} />
+        <PasswordInput label={t('sign_in.token_label')} description={help} autoComplete="off" autoFocus={Boolean(help)} required withAsterisk={false} {...form.text('token')} />
         <Failure error={form.rest} />
         <Button type="submit" variant="default" loading={busy}>{t('sign_in.token')}</Button>
       </Stack>

@@ -5,7 +5,7 @@ import { Link, Route, Switch as Routes, useLocation } from 'wouter'
 import { call } from '../api/client'
 import { sure, useForm } from '../parts/form'
 import { NamesInput } from '../parts/names'
-import { Danger, Dialog, Failure, Listing, Loading, Once, Page, RevokeThese, Rows, Section, State, Submit, useAct, Warnings } from '../parts/parts'
+import { Danger, Dialog, Failure, Listing, Loading, Once, Page, RevokeThese, Rows, Section, State, Submit, useAct } from '../parts/parts'
 import { UserMail } from '../parts/user-mail'
 import type { Key } from '../text/en'
 import { moment, useText } from '../text/text'
@@ -140,7 +140,6 @@ const One = ({ id }: { id: string }) => {
             </Group>
           </Group>
           {u.locked_until && <Alert color="yellow" variant="light" role="status">{t('users.is_locked', { time: moment(t, u.locked_until) })}</Alert>}
-          <Warnings of={u.warnings} />
           <Failure error={change.error ?? unlock.error ?? reset.error} />
           {sure(change.error).confirm_lockout && <Group><Button color="red" onClick={() => change.mutate({ enabled: false, ...sure(change.error) })}>{t('common.confirm_lockout')}</Button></Group>}
         </Stack>

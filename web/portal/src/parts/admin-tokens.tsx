@@ -3,7 +3,7 @@ import { useQuery, useQueryClient } from '@tanstack/react-query'
 import { useContext, useState } from 'react'
 import { useLocation } from 'wouter'
 import { base, call } from '../api/client'
-import { moment, useText } from '../text/text'
+import { duration, moment, units, useText } from '../text/text'
 import { sure, useForm } from './form'
 import { Danger, Dialog, Failure, Listing, Once, Section, Submit, useAct } from './parts'
 import { SessionContext } from './session'
@@ -65,13 +65,12 @@ const New = ({ tenant, onClose, done }: { tenant?: string; onClose: () => void; 
     onClose()
     done(x.token)
   })
-  const days = new Intl.NumberFormat(t.language, { style: 'unit', unit: 'day', unitDisplay: 'long' })
   return (
     <Dialog opened title={t('tokens.new')} onClose={onClose}>
       <form onSubmit={(e) => { e.preventDefault(); create.mutate(undefined, { onError: form.setProblem }) }}>
         <Stack>
           <TextInput label={t('tokens.for')} description={t('tokens.for_help')} required data-autofocus {...form.text('name')} />
-          <NativeSelect label={t('registration.ttl')} data={[...lives.map((n) => ({ value: String(n), label: days.format(n) })), { value: '0', label: t('tokens.for_ever') }]} value={v.days} onChange={(e) => form.set('days', e.currentTarget.value)} />
+          <NativeSelect label={t('registration.ttl')} data={[...lives.map((n) => ({ value: String(n), label: duration(t, n * units.day) })), { value: '0', label: t('tokens.for_ever') }]} value={v.days} onChange={(e) => form.set('days', e.currentTarget.value)} />
           {!tenant && <Switch label={t('tokens.backup_only')} checked={v.backup_only} onChange={(e) => form.set('backup_only', e.currentTarget.checked)} />}
           <Submit error={form.rest} busy={create.isPending} label={t('common.create')} />
         </Stack>

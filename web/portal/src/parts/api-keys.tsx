@@ -5,9 +5,11 @@ import { useState } from 'react'
 import { call } from '../api/client'
 import type { components } from '../api/schema'
 import { moment, useText } from '../text/text'
+import { useEntry } from './catalogue'
 import { useForm } from './form'
 import { Danger, Dialog, Empty, Failure, Once, Rows, Section, State, Submit, useAct } from './parts'
 import { Receipt } from './receipt'
+import { quote } from './snippets'
 
 type NewKey = components['schemas']['NewAPIKey']
 type Revocation = components['schemas']['Revocation']
@@ -97,6 +99,7 @@ const Shown = ({ made, onClose }: { made: NewKey; onClose: () => void }) => {
   const t = useText()
   const context = useAPIs(made.application, made.api).data?.items.find((a) => a.name === made.api)?.context ?? '/'
   const value = made.header.toLowerCase() === 'authorization' ? `Bearer ${made.key}` : made.key
-  const curl = `curl -H '${made.header}: ${value}' 'https://api.example.com${context.replaceAll("'", '%27')}'`
-  return <Once title={t('api_keys.key')} values={[{ label: t('api_keys.key'), value: made.key }, { label: t('api_keys.curl'), value: curl }]} onClose={onClose} />
+  const address = useEntry(made.api).data?.address
+  const curl = `curl -H '${made.header}: ${value}' ${quote(address ?? `https://api.example.com${context}`)}`
+  return <Once title={t('api_keys.key')} values={[{ label: t('api_keys.key'), value: made.key }, { label: t(address ? 'gateways.request' : 'api_keys.curl'), value: curl }]} onClose={onClose} />
 }

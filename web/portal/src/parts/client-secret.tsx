@@ -1,7 +1,7 @@
 import { Button, Group, NativeSelect, PasswordInput, Stack, Text, TextInput } from '@mantine/core'
 import { useState } from 'react'
 import { call } from '../api/client'
-import { moment, span, useText } from '../text/text'
+import { duration, moment, useText } from '../text/text'
 import { useForm } from './form'
 import { Dialog, Failure, Once, Section, Submit, useAct } from './parts'
 import { localTime, secondsOf } from './time'
@@ -46,7 +46,7 @@ const Rotate = ({ client, done }: { client: Client; done: (generated?: string) =
   const rotate = useAct(() => call('post', '/admin/v1/clients/{id}/secret', { path: { id: client.client_id }, body }), lists, (c) => done(c.client_secret))
   const overlaps = [
     { value: '', label: t('secret.keep_endless') },
-    ...[604_800, 86_400, 3600].map((seconds) => ({ value: String(seconds), label: span(t, seconds * 1000) })),
+    ...[604_800, 86_400, 3600].map((seconds) => ({ value: String(seconds), label: duration(t, seconds) })),
     { value: '0', label: t('secret.keep_none') },
   ]
   return (

@@ -1,7 +1,8 @@
-import { Checkbox, MultiSelect, NativeSelect, PasswordInput, Stack, TagsInput, Text, TextInput } from '@mantine/core'
+import { Button, Checkbox, MultiSelect, NativeSelect, PasswordInput, Stack, TagsInput, Text, TextInput } from '@mantine/core'
 import { useEffect, useState } from 'react'
 import type { components } from '../api/schema'
 import { useText } from '../text/text'
+import { DurationInput } from './duration'
 
 export type Field = components['schemas']['ConnectorField']
 /** Values holds a connector's field values. A secret that the server has stored appears as { set: true }. */
@@ -43,7 +44,15 @@ export const Fields = ({ fields, values, onChange, errorOf, exists }: { fields: 
     const common = { key: f.name, label: f.label, description: f.help, required: f.required && !(f.secret && kept), disabled: exists && f.fixed_after_creation, error: errorOf?.(f.name) }
     const value = kept ? '' : list(values[f.name] ?? f.default)[0] ?? ''
     const text = { ...common, value, onChange: (e: { currentTarget: { value: string } }) => set(f.name, e.currentTarget.value) }
-    if (f.secret) return <PasswordInput {...text} key={f.name} autoComplete="off" placeholder={kept ? t('managers.secret_kept') : ''} />
+    if (f.secret) {
+      return (
+        <div key={f.name}>
+          <PasswordInput {...text} key={f.name} autoComplete="off" placeholder={kept ? t('managers.secret_kept') : ''} />
+          {kept && !f.required && <Button variant="subtle" size="compact-sm" onClick={() => set(f.name, '')}>{t('managers.secret_remove')}</Button>}
+        </div>
+      )
+    }
+    if (f.unit === 'seconds') return <DurationInput {...common} key={f.name} value={value} onChange={(seconds) => set(f.name, seconds)} />
     if (f.kind === 'flag') return <Checkbox {...common} key={f.name} checked={value === 'true'} onChange={(e) => set(f.name, String(e.currentTarget.checked))} />
     if (f.multiple && f.values?.length) return <MultiSelect {...common} key={f.name} data={f.values} value={list(values[f.name] ?? f.default)} onChange={(v) => set(f.name, v)} />
     if (f.multiple) return <TagsInput {...common} key={f.name} value={list(values[f.name] ?? f.default)} onChange={(v) => set(f.name, v)} />

@@ -44,6 +44,8 @@ export const useForm = <T extends object>(initial: T, look?: (values: T, signal:
     errorOf,
     errorAt,
     warningsAt,
+    /** warnings holds all warnings but those that Callbacks shows at a redirect URI */
+    warnings: (found.data?.warnings ?? []).filter((w) => !w.field.startsWith('redirect_uris[')).map((w) => w.detail),
     rest: problem instanceof Problem && member(problem.field) in values ? undefined : problem,
     /** text binds a text field */
     text: (name: keyof T) => ({ value: (values[name] ?? '') as string, onChange: (e: Event) => set(name, e.currentTarget.value as T[keyof T]), error: errorOf(name), wrapperProps: told }),

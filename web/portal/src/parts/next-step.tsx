@@ -15,10 +15,16 @@ export const NextStep = ({ text, label, to }: { text: string; label: string; to:
   </Paper>
 )
 
-/** ConnectGatewayNext leads an operator to the first gateway. It shows nothing once a gateway is connected. */
-export const ConnectGatewayNext = () => {
+/** useGatewayStep returns the step that leads an operator to the first gateway, until one is connected. */
+export const useGatewayStep = () => {
   const t = useText()
   const { cluster } = useRights()
   const gateways = useQuery({ queryKey: ['gateways', 'live'], enabled: cluster, queryFn: ({ signal }) => call('get', '/admin/v1/gateways', { signal }) })
-  return gateways.data?.items.some((g) => g.live) === false && <NextStep text={t('next.gateway')} label={t('overview.step.gateway')} to="/gateways?new" />
+  return gateways.data?.items.some((g) => g.live) === false ? { label: t('overview.step.gateway'), to: '/gateways?new' } : undefined
+}
+
+export const ConnectGatewayNext = () => {
+  const t = useText()
+  const step = useGatewayStep()
+  return step && <NextStep text={t('next.gateway')} {...step} />
 }

@@ -2,12 +2,14 @@ import { ActionIcon, Alert, Anchor, Badge, Box, Button, Code, CopyButton, Group,
 import { useDebouncedValue } from '@mantine/hooks'
 import { keepPreviousData, useInfiniteQuery, useMutation, useQueryClient } from '@tanstack/react-query'
 import { useEffect, useState, type ReactNode } from 'react'
-import { Link } from 'wouter'
+import { Link, useLocation, useSearch } from 'wouter'
 import { base, Problem } from '../api/client'
 import type { Key } from '../text/en'
 import { useText } from '../text/text'
 import { sure, useExplain } from './form'
+import { Lens } from './icons'
 import { announce } from './notice'
+import { changeWarnings, DialogWarnings, PageWarnings, RowWarnings } from './warnings'
 
 /** Page is the layout of every page: a single h1, an introduction and action buttons. */
 export const Page = ({ title, intro, actions, children }: { title: string; intro?: string; actions?: ReactNode; children: ReactNode }) => {
@@ -16,14 +18,15 @@ export const Page = ({ title, intro, actions, children }: { title: string; intro
     document.title = `${title} · ${t('app.name')}`
   }, [title, t])
   return (
-    <Stack gap="lg" maw={1100}>
+    <Stack>
       <Group justify="space-between" align="flex-start" wrap="wrap">
-        <Box>
+        <Box flex="1 1 16rem">
           <Title order={1} size="h2">{title}</Title>
-          {intro && <Text c="dimmed" mt={4}>{intro}</Text>}
+          {intro && <Text size="sm" c="dimmed" mt={4}>{intro}</Text>}
         </Box>
-        {actions && <Group>{actions}</Group>}
+        {actions && <Group gap="xs">{actions}</Group>}
       </Group>
+      <PageWarnings />
       {children}
     </Stack>
   )
@@ -43,18 +46,22 @@ export const Failure = ({ error }: { error: unknown }) => {
   )
 }
 
-/** Warnings shows messages about settings that are allowed but not recommended. */
-export const Warnings = ({ of = [] }: { of?: string[] }) => (
-  <div role="status">{of.map((w) => <Text key={w} className="warning" size="xs" c="var(--mantine-color-orange-light-color)">{w}</Text>)}</div>
+/** Figure shows one important value. `tone` colours it. */
+export const Figure = ({ name, value, note, tone }: { name: string; value: string; note?: string; tone?: string }) => (
+  <Paper withBorder p="md">
+    <Text size="sm" c="dimmed">{name}</Text>
+    <Text fz={{ base: 20, md: 24 }} fw={600} c={tone && `var(--${tone})`}>{value}</Text>
+    {note && <Text size="xs" c="dimmed">{note}</Text>}
+  </Paper>
 )
 
 /** Section renders a part of a page with an optional title. */
 export const Section = ({ title, intro, actions, children }: { title?: string; intro?: string; actions?: ReactNode; children: ReactNode }) => (
-  <Paper withBorder p="lg" component="section">
+  <Paper withBorder p={{ base: 'md', sm: 'lg' }} component="section">
     {title && (
-      <Group justify="space-between" mb="sm" align="flex-start">
-        <Box>
-          <Title order={2} size="h4">{title}</Title>
+      <Group justify="space-between" className="section-head" align="flex-start" gap="xs">
+        <Box flex={intro ? '1 1 16rem' : undefined}>
+          <Title order={2} size="h5">{title}</Title>
           {intro && <Text size="sm" c="dimmed">{intro}</Text>}
         </Box>
         {actions}
@@ -73,12 +80,15 @@ export type Asked = { cursor?: string; search?: string }
 const enough = 20
 
 /**
- * Listing shows a paginated list, or guidance if the list is empty. Setting `search` enables server-side search.
+ * Listing shows a paginated list, or guidance if the list is empty. Setting `search` enables server-side search, which ?search fills in.
  * `refresh` reloads the list at that interval, in milliseconds.
  */
 export const Listing = <T,>({ of, ask, columns, empty, rowKey, search, refresh }: { of: readonly unknown[]; ask: (page: Asked, signal: AbortSignal) => Promise<Items<T>>; columns: Column<T>[]; empty: ReactNode; rowKey: (row: T) => string; search?: string; refresh?: number }) => {
   const t = useText()
-  const [typed, setTyped] = useState('')
+  const query = useSearch()
+  const given = (search && new URLSearchParams(query).get('search')) ?? ''
+  const [typed, setTyped] = useState(given)
+  useEffect(() => setTyped(given), [given])
   const [wanted] = useDebouncedValue(typed.trim(), 250)
   const list = useInfiniteQuery({
     queryKey: wanted ? [...of, 'search', wanted] : of, initialPageParam: undefined as string | undefined, placeholderData: keepPreviousData, refetchInterval: refresh,
@@ -96,7 +106,7 @@ export const Listing = <T,>({ of, ask, columns, empty, rowKey, search, refresh }
   const looking = Boolean(wanted) && (goOn || list.isFetching)
   return (
     <Stack>
-      {search && (typed || list.hasNextPage || rows.length > 10) && <TextInput type="search" label={search} value={typed} onChange={(e) => setTyped(e.currentTarget.value)} maw={420} rightSection={looking ? <Loader size="xs" /> : undefined} />}
+      {search && (typed || list.hasNextPage || rows.length > 10) && <TextInput type="search" aria-label={search} placeholder={search} leftSection={<Lens />} value={typed} onChange={(e) => setTyped(e.currentTarget.value)} maw={420} rightSection={looking ? <Loader size="xs" /> : undefined} />}
       {rows.length > 0 ? <Rows columns={columns} rows={rows} rowKey={rowKey} /> : <Text role="status" c="dimmed">{looking ? t('common.looking') : t('common.none_found', { text: wanted })}</Text>}
       {list.isError && <Failure error={list.error} />}
       {list.hasNextPage && !goOn && <Button variant="default" onClick={() => list.fetchNextPage()} loading={list.isFetchingNextPage} style={{ alignSelf: 'center' }}>{t('common.more')}</Button>}
@@ -110,13 +120,13 @@ export const Rows = <T,>({ columns, rows, rowKey }: { columns: Column<T>[]; rows
   const headOf = (c: Column<T>) => c.head.startsWith('!') ? <VisuallyHidden>{c.head.slice(1)}</VisuallyHidden> : c.head
   return ( // explicit ARIA roles, because the phone layout removes the table's implicit roles
     <Table.ScrollContainer minWidth={480} type="native" tabIndex={0} role="group" aria-label={t('common.table')} className="rows">
-      <Table highlightOnHover verticalSpacing="sm" role="table">
+      <Table highlightOnHover verticalSpacing="xs" horizontalSpacing="sm" role="table">
         <Table.Thead role="rowgroup">
           <Table.Tr role="row">{columns.map((c, i) => <Table.Th key={i} role="columnheader" pos="relative" ta={c.end ? 'right' : undefined}>{headOf(c)}</Table.Th>)}</Table.Tr>
         </Table.Thead>
         <Table.Tbody role="rowgroup">
           {rows.map((row) => (
-            <Table.Tr key={rowKey(row)} role="row">{columns.map((c, i) => <Table.Td key={i} role="cell" data-head={c.head.startsWith('!') ? undefined : c.head} data-end={c.end || undefined}><div>{c.cell(row)}</div></Table.Td>)}</Table.Tr>
+            <Table.Tr key={rowKey(row)} role="row">{columns.map((c, i) => <Table.Td key={i} role="cell" data-head={c.head.startsWith('!') ? undefined : c.head} data-end={c.end || undefined}><div>{c.cell(row)}{i === 0 && <RowWarnings row={row} />}</div></Table.Td>)}</Table.Tr>
           ))}
         </Table.Tbody>
       </Table>
@@ -125,7 +135,7 @@ export const Rows = <T,>({ columns, rows, rowKey }: { columns: Column<T>[]; rows
 }
 
 export const Empty = ({ children }: { children: ReactNode }) => (
-  <Paper withBorder p="xl" ta="center"><Text c="dimmed">{children}</Text></Paper>
+  <Paper withBorder className="empty"><Text size="sm" c="dimmed">{children}</Text></Paper>
 )
 
 export const Loading = () => {
@@ -153,16 +163,31 @@ export const Copyable = ({ value, label, block }: { value: string; label: string
   )
 }
 
+type OnceProps = {
+  title: string
+  values: { label: string; value: string }[]
+  onClose: () => void
+  /** the step that usually follows */
+  next?: { label: string; to: string }
+  children?: ReactNode
+}
+
 /** Once shows values that the server returns only once, such as secrets. */
-export const Once = ({ title, values, onClose }: { title: string; values: { label: string; value: string }[]; onClose: () => void }) => {
+export const Once = ({ title, values, onClose, next, children }: OnceProps) => {
+  const [, go] = useLocation()
   const t = useText()
   useReturn()
   return (
     <Modal opened onClose={onClose} title={title} closeButtonProps={{ 'aria-label': t('common.close') }} closeOnClickOutside={false} size="lg">
       <Stack>
-        <Alert color="yellow" variant="light">{t('common.once')}</Alert>
+        <Alert color="blue" p="sm">{t('common.once')}</Alert>
         {values.map((v) => <Copyable key={v.label} {...v} />)}
-        <Button onClick={onClose}>{t('common.close')}</Button>
+        {children}
+        <DialogWarnings />
+        <Group justify="flex-end" gap="xs">
+          <Button variant={next ? 'default' : 'filled'} onClick={onClose}>{t('common.close')}</Button>
+          {next && <Button onClick={() => { onClose(); go(next.to) }}>{t('common.next', { step: next.label })}</Button>}
+        </Group>
       </Stack>
     </Modal>
   )
@@ -184,13 +209,14 @@ const closeDropdown = () => {
 
 /**
  * stay restores the focus after an action, because busy buttons and re-rendered forms lose it. If the request was
- * rejected, stay focuses the invalid field.
+ * rejected, stay focuses the invalid field, and if the server has warned, the warnings.
  */
 const stay = (at: Element | null) => setTimeout(() => {
   if (!(at instanceof HTMLElement) || ![document.body, at].includes(document.activeElement as HTMLElement)) return // after a fast response, the focus may not have moved
   const wrong = at.closest('form')?.querySelector<HTMLElement>('[aria-invalid=true]')
   const again = at.closest('[role=dialog]') ? opener?.isConnected && opener : [...document.querySelectorAll(at.tagName)].find((e) => e.textContent === at.textContent)
-  const back = (at.isConnected ? wrong ?? at : again) || document.getElementById('content')
+  const warned = !document.querySelector('[role=dialog]') && changeWarnings.findBox()
+  const back = warned || (at.isConnected ? wrong ?? at : again) || document.getElementById('content')
   if (back instanceof HTMLElement) back.focus()
   setTimeout(closeDropdown) // the focus opens it
 }, 300) // long enough for a dialog to close
@@ -215,6 +241,7 @@ export const useAct = <A, R>(act: (argument: A) => Promise<R>, changes: readonly
     mutationFn: act,
     onMutate: () => {
       announce() // an earlier confirmation must not stand beside an error
+      changeWarnings.clear()
       return here()
     },
     onError: closeDropdown,
@@ -223,6 +250,7 @@ export const useAct = <A, R>(act: (argument: A) => Promise<R>, changes: readonly
       if (said) announce(said)
       await (changes.includes('everything') ? client.invalidateQueries() : Promise.all(changes.map((name) => client.invalidateQueries({ queryKey: [name] }))))
       done?.(result, argument)
+      changeWarnings.follow()
     },
   })
 }
@@ -267,7 +295,10 @@ export const Danger = ({ label, title, text, word, act, changes, done, subtle, f
 export const Dialog = ({ title, opened, onClose, children }: { title: string; opened: boolean; onClose: () => void; children: ReactNode }) => {
   const t = useText()
   useReturn(opened)
-  return <Modal opened={opened} onClose={onClose} title={title} size="lg" closeOnClickOutside={false} closeButtonProps={{ 'aria-label': t('common.close') }}>{children}</Modal>
+  useEffect(() => {
+    if (opened) changeWarnings.clear()
+  }, [opened])
+  return <Modal opened={opened} onClose={onClose} title={title} size="lg" closeOnClickOutside={false} closeButtonProps={{ 'aria-label': t('common.close') }}><Stack>{children}<DialogWarnings /></Stack></Modal>
 }
 
 /** Submit renders a form's error message and its submit button. */

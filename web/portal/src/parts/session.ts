@@ -1,5 +1,5 @@
 import { createContext, useContext } from 'react'
-import { send } from '../api/client'
+import { base, send } from '../api/client'
 
 /** Session describes the current user, as returned by GET /portal/session. */
 export type Session = {
@@ -22,5 +22,10 @@ export const SessionContext = createContext<Session>({ signed_in: false, tenant:
 export const useRights = () => {
   const s = useContext(SessionContext)
   const has = (scope: string) => s.operator || (s.scopes ?? []).includes(scope)
-  return { admin: has('keyraft:admin'), apis: has('keyraft:admin') || has('keyraft:apis'), developer: has('keyraft:admin') || has('keyraft:applications'), cluster: s.cluster }
+  const admin = has('keyraft:admin')
+  return { anyone: true, admin, apis: admin || has('keyraft:apis'), developer: admin || has('keyraft:applications'), cluster: s.cluster }
 }
+export type Right = keyof ReturnType<typeof useRights>
+
+/** linkTo returns the link to a page. That of the root is absolute, because the router would add a slash that is not served. */
+export const linkTo = (path: string) => (path === '/' ? `~${base}/portal` : path)

@@ -66,6 +66,13 @@ const curl = (url: string, c: Client, form: Form, more: string[] = [], indent = 
   ...more,
 ].join(` \\\n${indent}`)
 
+/** settingToken runs a request in a shell, keeps the access token in TOKEN, and prints it below the response. */
+const settingToken = (request: string, indent = '') => [
+  `response=$(${request})`,
+  `export TOKEN="$(printf %s "$response" | sed -n 's/.*"access_token" *: *"\\([^"]*\\)".*/\\1/p')"`,
+  `printf '%s\\n\\n' "$response" "$TOKEN"`,
+].map((line) => indent + line).join('\n')
+
 const jsFields = (form: Form, indent: string, env = 'process.env') => fields(form, (name, value) => `${indent}${name}: ${written(value, (n) => `${env}.${n}`)},`)
 
 const javascript = ({ server, client: c }: Target, form: Form): Snippet => ({
@@ -138,12 +145,12 @@ const direct = (to: Target, grant: Grant, parameters: Form): Snippet[] => {
   const request = grant === 'client_credentials' ? `clientCredentialsGrant(config, ${given})`
     : grant === 'refresh_token' ? 'refreshTokenGrant(config, process.env.REFRESH_TOKEN)' : `genericGrantRequest(config, ${text(grantTypes[grant])}, ${given})`
   return [
-    { tool: 'curl', code: curl(to.server.token, to.client, form) }, javascript(to, form), ...openidClient(to, `const tokens = await client.${request}`), python(to, form),
+    { tool: 'curl', code: settingToken(curl(to.server.token, to.client, form)) }, javascript(to, form), ...openidClient(to, `const tokens = await client.${request}`), python(to, form),
     ...(grant === 'client_credentials' ? [go(to, form), k6(to, form)] : []),
   ]
 }
 
-// The shell snippets below are in parentheses, so that the shell reads all lines before `read` asks for input.
+// The shell snippets below are in braces, so that the shell reads all lines before `read` asks for input.
 
 /** byCode returns the snippets for the authorization code grant with PKCE (RFC 7636). They need no web server. */
 const byCode = (to: Target): Snippet[] => {
@@ -153,17 +160,18 @@ const byCode = (to: Target): Snippet[] => {
   const start = `${authorize}${authorize.includes('?') ? '&' : '?'}${new URLSearchParams({ response_type: 'code', client_id: c.id, ...asked, code_challenge_method: 'S256' })}`
   const form = { grant_type: grantTypes.authorization_code, redirect_uri: c.redirect }
   const shell = lines(
-    '(',
+    '{',
     '  state=$(openssl rand -hex 16)',
     '  verifier=$(openssl rand -hex 32)',
     `  challenge=$(printf %s "$verifier" | openssl dgst -sha256 -binary | openssl base64 -A | tr '+/' '-_' | tr -d '=')`,
     `  echo '${signInHint}'`,
     `  echo ${quote(start)}"&code_challenge=$challenge&state=$state"`,
     '  read -r url',
-    `  case $url in *state=$state*) ;; *) echo '${otherSignIn}'; exit 1 ;; esac`,
-    `  code=$(printf %s "$url" | sed 's/.*[?&]code=\\([^&#]*\\).*/\\1/')`,
-    `  ${curl(token, c, form, ['-d "code=$code" -d "code_verifier=$verifier"'], '    ')}`,
-    ')',
+    '  case $url in *state=$state*)',
+    `    code=$(printf %s "$url" | sed 's/.*[?&]code=\\([^&#]*\\).*/\\1/')`,
+    settingToken(curl(token, c, form, ['-d "code=$code" -d "code_verifier=$verifier"'], '      '), '    '),
+    `  ;; *) echo '${otherSignIn}' ;; esac`,
+    '}',
   )
   const library = lines(
     'const state = client.randomState()',
@@ -195,14 +203,14 @@ const byDevice = (to: Target): Snippet[] => {
   const { server: { device, token }, client: c, scope } = to
   if (!device) return []
   const shell = lines(
-    '(',
+    '{',
     `  started=$(${curl(device, c, { client_id: c.id, ...scopeField(scope) }, [], '    ')})`,
     `  printf '%s\\n' "$started"`,
     `  echo 'Open verification_uri, enter user_code and allow the access. Then press Enter here.'`,
     '  read -r line',
     `  code=$(printf %s "$started" | sed 's/.*"device_code":"\\([^"]*\\)".*/\\1/')`,
-    `  ${curl(token, c, { grant_type: grantTypes.device_code }, ['--data-urlencode "device_code=$code"'], '    ')}`,
-    ')',
+    settingToken(curl(token, c, { grant_type: grantTypes.device_code }, ['--data-urlencode "device_code=$code"'], '    '), '  '),
+    '}',
   )
   const library = lines(
     `const started = await client.initiateDeviceAuthorization(config, ${scope ? `{ scope: ${text(scope)} }` : '{}'})`,

@@ -3,7 +3,8 @@ import { useQuery } from '@tanstack/react-query'
 import { Link } from 'wouter'
 import { call } from '../api/client'
 import { count, moment, useText } from '../text/text'
-import { Failure, Rows, Section } from './parts'
+import { Empty, Failure, Rows, Section } from './parts'
+import { TrafficChart } from './traffic'
 
 const readUsage = (id: string, signal: AbortSignal) => call('get', '/admin/v1/clients/{id}/usage', { path: { id }, signal })
 type Refused = Awaited<ReturnType<typeof readUsage>>['refusals'][number]
@@ -16,7 +17,7 @@ export const RefusalRows = ({ rows, complete }: { rows: Refused[]; complete: boo
   return (
     <>
       {!complete && <Text size="sm" fw={600}>{t('refusals.incomplete')}</Text>}
-      {rows.length === 0 ? <Text size="sm" c="dimmed">{t('refusals.empty')}</Text> : <Rows rows={rows} rowKey={(r) => String(rows.indexOf(r))} columns={[
+      {rows.length === 0 ? <Empty>{t('refusals.empty')}</Empty> : <Rows rows={rows} rowKey={(r) => String(rows.indexOf(r))} columns={[
         { head: t('audit.time'), cell: (r) => <>{new Date(r.at_ms).toLocaleString(t.language)}<Small of={[r.request_id, r.node]} /></> },
         { head: t('audit.actor'), cell: (r) => <>{r.client_id ?? r.caller ?? '–'}<Small of={[r.tenant, r.user, r.remote]} /></> },
         { head: t('refusals.request'), cell: (r) => <>{r.method} {r.route}<Small of={[r.grant_type]} /></> },
@@ -38,6 +39,7 @@ export const ClientUsage = ({ id, generation }: { id: string; generation: number
       {use && (
         <Stack>
           <Text size="sm">{t('usage.summary', { when: when(use.last_used_at), tokens: count(t, use.tokens), refused: count(t, use.refused) })}</Text>
+          {use.tokens + use.refused > 0 && <TrafficChart of={use} />}
           {use.secrets.length > 0 && <Rows rows={use.secrets} rowKey={(s) => String(use.secrets.indexOf(s))} columns={[
             { head: t('usage.secret'), cell: (s) => t(`usage.${s.state as 'current' | 'previous' | 'expired'}`) },
             { head: t('usage.created'), cell: (s) => moment(t, s.created_at) },

@@ -1,4 +1,4 @@
-import { skipToken, useQuery, useQueryClient } from '@tanstack/react-query'
+import { skipToken, useQuery, useQueryClient, type QueryClient } from '@tanstack/react-query'
 
 type Work<T> = { running: boolean; told?: T; error?: unknown }
 
@@ -29,3 +29,9 @@ export const useWork = <A, T>(name: string, work: (argument: A, tell: (soFar: T)
   const forget = () => put({ told: undefined, error: undefined })
   return { ...now, begin, run, forget }
 }
+
+/** keyWork names the task that creates an application's key. */
+export const keyWork = (application: string) => `key of ${application}`
+
+/** handOver leaves a result for the page that shows the task of this name. */
+export const handOver = <T>(queries: QueryClient, name: string, told: T) => queries.setQueryData<Work<T>>(['work', name], { running: false, told })

@@ -1,7 +1,7 @@
 // Texts for API keys.
 export const apiKeys = {
   'api_keys.title': 'API-Schlüssel',
-  'api_keys.intro': 'Mit einem API-Schlüssel ruft diese Anwendung eine API auf, ohne Tokens anzufordern.',
+  'api_keys.intro': 'Ein API-Schlüssel ist ein langlebiger Wert für eine API. Die Anwendung sendet ihn bei jedem Aufruf und braucht keine Tokens.',
   'api_keys.empty': 'Noch kein API-Schlüssel.',
   'api_keys.new': 'Neuer API-Schlüssel',
   'api_keys.key': 'API-Schlüssel',

@@ -19,4 +19,32 @@ export const operations = {
   'access.built_in': 'eingebaut',
   'access.tokens_stay': 'Bereits ausgestellte Access-Tokens bleiben bis zu ihrem Ablauf gültig.',
   'check.notes': 'Kein Schritt ist fehlgeschlagen, aber die Schritte mit ! sind ungeprüft oder brauchen Ihre Aufmerksamkeit.',
+
+  'search.label': 'Alles durchsuchen',
+  'search.hint': 'APIs, Anwendungen, Clients, Benutzer suchen',
+  'search.pages': 'Seiten',
+  'search.matches': 'Treffer',
+  'search.all': 'Alle Treffer zeigen …',
+
+  'unit.label': 'Einheit',
+  'unit.second': 'Sekunden',
+  'unit.minute': 'Minuten',
+  'unit.hour': 'Stunden',
+  'unit.day': 'Tage',
+
+  'traffic.title': 'Verkehr',
+  'traffic.none': 'Keine Tokens oder Ablehnungen in den letzten 24 Stunden.',
+  'traffic.sum': '{tokens} ausgestellt, {refused} abgelehnt',
+  'traffic.issued': 'ausgestellt',
+  'traffic.day': 'in den letzten 24 Stunden',
+
+  'health.title': 'Zustand',
+  'health.green': 'Gesund',
+  'health.yellow': 'Geschwächt',
+  'health.red': 'Gestört',
+  'health.silent': 'dieser Knoten antwortet nicht',
+  'health.no_leader': 'kein Leader antwortet',
+  'health.voters': '{answering} von {voters} Stimmen erreichbar',
+  'health.ready': 'dieser Knoten ist bereit',
+  'health.not_ready': 'dieser Knoten ist nicht bereit',
 }

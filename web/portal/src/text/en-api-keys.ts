@@ -1,7 +1,7 @@
 // Texts for API keys.
 export const apiKeys = {
   'api_keys.title': 'API keys',
-  'api_keys.intro': 'An API key lets this application call one API without asking for tokens.',
+  'api_keys.intro': 'An API key is one long-lived value for one API. The application sends it with each call, and needs no tokens.',
   'api_keys.empty': 'No API keys yet.',
   'api_keys.new': 'New API key',
   'api_keys.key': 'API key',

@@ -19,4 +19,32 @@ export const operations = {
   'access.built_in': 'built-in',
   'access.tokens_stay': 'Access tokens that they already have stay valid until they expire.',
   'check.notes': 'No step has failed, but the steps marked ! are untested or need your attention.',
+
+  'search.label': 'Search everything',
+  'search.hint': 'Search APIs, applications, clients, users',
+  'search.pages': 'Pages',
+  'search.matches': 'Matches',
+  'search.all': 'Show all matches …',
+
+  'unit.label': 'Unit',
+  'unit.second': 'seconds',
+  'unit.minute': 'minutes',
+  'unit.hour': 'hours',
+  'unit.day': 'days',
+
+  'traffic.title': 'Traffic',
+  'traffic.none': 'No tokens or refusals in the last 24 hours.',
+  'traffic.sum': '{tokens} issued, {refused} refused',
+  'traffic.issued': 'issued',
+  'traffic.day': 'in the last 24 hours',
+
+  'health.title': 'Health',
+  'health.green': 'Healthy',
+  'health.yellow': 'Degraded',
+  'health.red': 'Unhealthy',
+  'health.silent': 'this node does not answer',
+  'health.no_leader': 'no leader answers',
+  'health.voters': '{answering} of {voters} voters reachable',
+  'health.ready': 'this node is ready',
+  'health.not_ready': 'this node is not ready',
 }

@@ -39,3 +39,14 @@ export const span = (t: Text, ms: number) => {
   const [unit, size] = units.find(([, size]) => Math.abs(ms) >= size) ?? units[4]
   return new Intl.NumberFormat(t.language, { style: 'unit', unit, unitDisplay: 'short', maximumFractionDigits: 0 }).format(ms / size)
 }
+
+/** units holds the units of durations, with their length in seconds. */
+export const units = { second: 1, minute: 60, hour: 3600, day: 86_400 }
+export type Unit = keyof typeof units
+
+/** unitOf returns the largest unit in which the duration is a whole number. */
+export const unitOf = (seconds: number) => (Object.keys(units) as Unit[]).findLast((unit) => seconds % units[unit] === 0) ?? 'second'
+
+/** duration writes a setting exactly, such as "90 minutes", where span would round. */
+export const duration = (t: Text, seconds: number) =>
+  (seconds / units[unitOf(seconds)]).toLocaleString(t.language, { style: 'unit', unit: unitOf(seconds), unitDisplay: 'long' })

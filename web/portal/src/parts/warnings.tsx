@@ -1,0 +1,70 @@
+import { Alert } from '@mantine/core'
+import { notifyManager, useQueryClient } from '@tanstack/react-query'
+import { useCallback, useSyncExternalStore } from 'react'
+import { onAnswer } from '../api/client'
+import { useText } from '../text/text'
+import { Caution } from './icons'
+
+// Any answer of the server may have a member `warnings`. No page has to know that: Page shows those of the records that it
+// has loaded, Rows those of each row, and pages and dialogs those of the latest change.
+
+const warningsOf = (answer: unknown) => {
+  const warnings = (answer as { warnings?: unknown } | undefined)?.warnings
+  return Array.isArray(warnings) ? warnings.filter((w) => typeof w === 'string') : [] // those of a preview belong to useForm
+}
+
+let latest = { texts: [] as string[], path: '' }
+const listeners = new Set<() => void>()
+const subscribe = (listener: () => void) => {
+  listeners.add(listener)
+  return () => void listeners.delete(listener)
+}
+const setLatest = (texts: string[]) => {
+  latest = { texts, path: location.pathname }
+  listeners.forEach((listener) => listener())
+}
+const useLatest = () => useSyncExternalStore(subscribe, () => latest.texts)
+
+onAnswer((answer) => {
+  const texts = warningsOf(answer)
+  if (texts.length) setLatest([...latest.texts, ...texts])
+})
+
+/** changeWarnings decides how long the warnings of a change stay: until the next change, or until the user leaves. */
+export const changeWarnings = {
+  clear: () => setLatest([]),
+  /** follow takes them along to the page that the change itself has opened. */
+  follow: () => setLatest(latest.texts),
+  clearIfLeft: () => latest.path !== location.pathname && setLatest([]),
+  /** findBox returns the element that shows them on the page. */
+  findBox: () => (latest.texts.length ? document.querySelector<HTMLElement>('main .warnings') : null),
+}
+
+const Texts = ({ of }: { of: string[] }) => [...new Set(of)].map((text) => <div key={text} className="warning">{text}</div>)
+
+/** Warnings shows messages about things that are allowed, but probably not meant. */
+export const Warnings = ({ of = [] }: { of?: string[] }) => (
+  <div aria-live="polite" className="warnings" tabIndex={-1}>
+    {of.length > 0 && <Alert color="yellow" role="note" icon={<Caution />} p="sm"><Texts of={of} /></Alert>}
+  </div>
+)
+
+export const PageWarnings = () => {
+  const cache = useQueryClient().getQueryCache()
+  const watch = useCallback((listener: () => void) => cache.subscribe(notifyManager.batchCalls(listener)), [cache])
+  const read = () => JSON.stringify(cache.findAll({ type: 'active' }).flatMap((query) => warningsOf(query.state.data)))
+  return <Warnings of={[...(JSON.parse(useSyncExternalStore(watch, read)) as string[]), ...useLatest()]} />
+}
+
+export const DialogWarnings = () => <Warnings of={useLatest()} />
+
+export const RowWarnings = ({ row }: { row: unknown }) => {
+  const t = useText()
+  const texts = warningsOf(row)
+  return texts.length > 0 && (
+    <details className="row-warnings">
+      <summary>{t(texts.length > 1 ? 'common.warnings' : 'common.warning', { n: texts.length })}</summary>
+      <Texts of={texts} />
+    </details>
+  )
+}
