@@ -1,8 +1,9 @@
-import { Button, NativeSelect, Stack, Text, TextInput } from '@mantine/core'
+import { Button, Checkbox, NativeSelect, Stack, TagsInput, Text, TextInput } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
 import { useSearch } from 'wouter'
 import { call, root } from '../api/client'
+import type { components } from '../api/schema'
 import { useForm } from '../parts/form'
 import { NextStep } from '../parts/next-step'
 import { Copyable, Danger, Dialog, Listing, Once, Page, Section, State, Submit, useAct } from '../parts/parts'
@@ -15,16 +16,18 @@ const lists = ['gateways'] as const
 const Gateways = () => {
   const t = useText()
   const [making, setMaking] = useState(new URLSearchParams(useSearch()).has('new'))
-  const form = useForm({ name: '', certificate_name: '' })
-  const create = useAct(() => call('post', '/admin/v1/gateways', { body: { name: form.values.name, certificate_name: form.values.certificate_name || undefined } }), lists, () => setMaking(false))
-  const made = create.data
-  const start = `keyraft gateway --nodes ${quote(location.origin + root)}`
-  const how = t(made?.credential ? 'gateways.command' : 'gateways.certified')
-  const command = made?.credential ? `(umask 077; echo ${quote(made.credential)} > gateway.credential)\n${start} --credential-file gateway.credential` : `${start} --client-cert-file cert.pem --client-key-file key.pem`
+  const form = useForm({ name: '', certificate_name: '', tenants: [] as string[], revocations_only: false })
+  const v = form.values
+  const body = { ...v, certificate_name: v.certificate_name || undefined, revocations_only: v.revocations_only || undefined }
+  const create = useAct(() => call('post', '/admin/v1/gateways', { body }), lists, () => setMaking(false))
   return (
     <Page title={t('gateways.title')} intro={t('gateways.intro')} actions={<Button onClick={() => setMaking(true)}>{t('gateways.new')}</Button>}>
       <Listing of={['gateways']} refresh={3000} ask={(page, signal) => call('get', '/admin/v1/gateways', { query: page, signal })} rowKey={(g) => `${g.id} ${g.instance}`} empty={t('gateways.empty')} columns={[
-        { head: t('common.name'), cell: (g) => <>{g.name || g.id}{g.instance !== g.name && <Text size="xs" c="dimmed">{g.instance}</Text>}</> },
+        { head: t('common.name'), cell: (g) => <>
+          {g.name || g.id}
+          {g.instance !== g.name && <Text size="xs" c="dimmed">{g.instance}</Text>}
+          {g.revocations_only && <Text size="xs" c="dimmed">{t('gateways.revocations_only')}</Text>}
+        </> },
         { head: t('common.status'), cell: (g) => <State on={g.live} yes={t('gateways.connected')} no={t('gateways.disconnected')} /> },
         { head: t('gateways.head'), end: true, cell: (g) => count(t, g.head) },
         { head: t('gateways.age'), end: true, cell: (g) => (g.head_age_ms >= 0 ? span(t, g.head_age_ms) : '–') },
@@ -41,37 +44,69 @@ const Gateways = () => {
           <Stack>
             <TextInput label={t('common.name')} required data-autofocus {...form.text('name')} />
             <TextInput label={t('gateways.certificate')} description={t('gateways.certificate_help')} {...form.text('certificate_name')} />
+            <TagsInput label={t('tenants.title')} placeholder={v.tenants.length ? '' : t('managers.all_grants')} {...form.pick('tenants')} />
+            <Checkbox label={t('gateways.revocations_only')} description={t('gateways.revocations_only_help')} {...form.flag('revocations_only')} />
             <Submit error={form.rest} busy={create.isPending} label={t('common.create')} />
           </Stack>
         </form>
       </Dialog>
-      {made && <Once title={made.name} onClose={() => create.reset()} values={[...(made.credential ? [{ label: t('gateways.credential'), value: made.credential }] : []), { label: t('gateways.gossip'), value: made.gossip_key }, { label: how, value: command }]} />}
+      {create.data && <Registered made={create.data} forLibrary={v.revocations_only} onClose={() => create.reset()} />}
     </Page>
   )
 }
 export default Gateways
 
-/** Try shows a request that asks a gateway about a token, for the first operation of an API that needs one. */
-const Try = () => {
-  const t = useText()
-  const [name, setName] = useState<string>()
-  const apis = useQuery({ queryKey: ['apis', 'first', 'page'], queryFn: ({ signal }) => call('get', '/admin/v1/apis', { signal }) }).data?.items
-  if (!apis) return null
-  if (!apis.length) return <NextStep text={t('next.api')} label={t('overview.step.api')} to="/apis/new" />
-  const usable = apis.filter((a) => a.enabled && a.kind !== 'mcp')
-  const api = usable.find((a) => a.name === name) ?? usable.at(0)
-  if (!api) return null
-  const operation = api.resources?.find((r) => !r.public)
+type API = components['schemas']['API']
+
+const useAPIs = () => useQuery({ queryKey: ['apis', 'first', 'page'], queryFn: ({ signal }) => call('get', '/admin/v1/apis', { signal }) }).data?.items
+const canTry = (api: API) => api.enabled && api.kind !== 'mcp'
+
+/** requestFor returns a command that asks a gateway about $TOKEN, for the API's first operation that needs a token. */
+const requestFor = (api: API) => {
+  const operation = api.resources?.find((r) => !r.public && !r.closed)
   const path = (api.context ?? '').replaceAll('{version}', api.version ?? '').replace(/\/$/, '') + (operation?.path ?? '/').replace(/\{[^}]*\}|\*/g, '1')
-  const request = [
+  return [
     `curl -sSi ${quote(`http://127.0.0.1:9768/validate?api=${encodeURIComponent(api.name)}`)}`, '-H "Authorization: Bearer ${TOKEN:?}"',
     `-H ${quote(`X-Forwarded-Method: ${operation?.method || 'GET'}`)} -H ${quote(`X-Forwarded-Uri: ${path}`)}`,
   ].join(' \\\n  ')
+}
+
+type RegisteredProps = { made: components['schemas']['GatewayCredential']; forLibrary: boolean; onClose: () => void }
+
+/** Registered shows a new gateway's secrets, and the commands that start it and try it. */
+const Registered = ({ made, forLibrary, onClose }: RegisteredProps) => {
+  const t = useText()
+  const api = useAPIs()?.find(canTry)
+  const nodes = location.origin + root
+  const secrets = [{ label: t('gateways.credential'), value: made.credential ?? '' }, { label: t('gateways.gossip'), value: made.gossip_key ?? '' }]
+  const shown = { title: made.name, values: secrets.filter(({ value }) => value), onClose }
+  if (forLibrary) return <Once {...shown}><Copyable label={t('gateways.node')} value={nodes} /></Once>
+  const start = `keyraft gateway --nodes ${quote(nodes)}`
+  const command = made.credential
+    ? `(umask 077; echo ${quote(made.credential)} > gateway.credential)\n${start} --credential-file gateway.credential`
+    : `${start} --client-cert-file cert.pem --client-key-file key.pem`
+  return (
+    <Once {...shown} next={api && { label: t('overview.step.revoke'), to: '/revoke' }}>
+      <Copyable label={t(made.credential ? 'gateways.command' : 'gateways.certified')} value={command} />
+      {api && <Copyable label={t('gateways.first_request')} value={requestFor(api)} />}
+    </Once>
+  )
+}
+
+const Try = () => {
+  const t = useText()
+  const [name, setName] = useState<string>()
+  const apis = useAPIs()
+  if (!apis) return null
+  if (!apis.length) return <NextStep text={t('next.api')} label={t('overview.step.api')} to="/apis/new" />
+  const usable = apis.filter(canTry)
+  const api = usable.find((a) => a.name === name) ?? usable.at(0)
+  if (!api) return null
   return (
     <Section title={t('gateways.try')} intro={t('gateways.try_help')}>
       <Stack>
         {usable.length > 1 && <NativeSelect label={t('explain.api')} maw={420} data={usable.map((a) => a.name)} value={api.name} onChange={(e) => setName(e.currentTarget.value)} />}
-        <Copyable label={t('gateways.request')} value={request} />
+        <Copyable label={t('gateways.request')} value={requestFor(api)} />
         <NextStep text={t('next.revoke')} label={t('overview.step.revoke')} to="/revoke" />
       </Stack>
     </Section>

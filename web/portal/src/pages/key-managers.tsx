@@ -1,20 +1,18 @@
-import { Alert, Anchor, Badge, Button, Checkbox, Group, List, NativeSelect, SimpleGrid, Stack, Switch, TagsInput, Text, Textarea, TextInput } from '@mantine/core'
+import { Alert, Anchor, Badge, Button, Group, NativeSelect, Stack, Text, TextInput } from '@mantine/core'
 import { keepPreviousData, useQuery } from '@tanstack/react-query'
-import { useState } from 'react'
-import { Link, Route, Switch as Routes, useLocation } from 'wouter'
-import { call, Problem } from '../api/client'
+import { useContext, useState } from 'react'
+import { Link, Route, Switch as Routes, useLocation, useSearch } from 'wouter'
+import { call, root } from '../api/client'
 import type { components } from '../api/schema'
 import { Check } from '../parts/check'
-import { ClaimsTrial } from '../parts/claims'
-import { Fields, type Values } from '../parts/fields'
 import { useForm } from '../parts/form'
-import { idOf, pairsOf, pairsToText } from '../parts/mapping'
-import { NamesInput } from '../parts/names'
-import { Danger, Failure, Listing, Loading, Once, Page, Rows, Section, State, Submit, useAct } from '../parts/parts'
-import { useRights } from '../parts/session'
+import { idOf } from '../parts/mapping'
+import { Danger, Failure, Listing, Loading, Once, Page, Rows, Section, State, useAct } from '../parts/parts'
+import { SessionContext } from '../parts/session'
 import { Uses } from '../parts/uses'
 import { useWork } from '../parts/work'
 import { moment, useText } from '../text/text'
+import { ManagerForm } from './key-manager-form'
 
 const lists = ['managers'] as const
 type Manager = components['schemas']['KeyManager']
@@ -31,16 +29,16 @@ export default KeyManagers
 
 const All = () => {
   const t = useText()
-  const { admin } = useRights()
+  const products = useConnectors().data
   return (
     <Page title={t('managers.title')} intro={t('managers.intro')} actions={<Button component={Link} href="/key-managers/new">{t('managers.new')}</Button>}>
       <Listing of={['managers']} ask={(page, signal) => call('get', '/admin/v1/key-managers', { query: page, signal })} search={t('common.search_names')} rowKey={(m) => m.name} empty="" columns={[
         { head: t('common.name'), cell: (m) => <Anchor component={Link} href={`/key-managers/${idOf(m.name)}`}>{m.display_name || m.name}</Anchor> },
-        { head: t('managers.type'), cell: (m) => (m.type === 'resident' ? t('managers.built_in') : m.type) },
+        { head: t('managers.type'), cell: (m) => (m.type === 'resident' ? t('managers.built_in') : (products?.find((c) => c.type === m.type)?.display_name ?? m.type)) },
         { head: t('issuers.issuer'), cell: (m) => m.issuer ?? '' },
         { head: t('common.status'), cell: (m) => <Group gap={4}><State on={m.enabled} />{m.global && <Badge variant="light">{t('managers.global')}</Badge>}</Group> },
       ]} />
-      {admin && <PendingChanges />}
+      <PendingChanges />
     </Page>
   )
 }
@@ -84,24 +82,43 @@ const Settle = ({ of: e }: { of: components['schemas']['PendingChange'] }) => {
   )
 }
 
-/** New adds a key manager. It first asks for a URL, from which the server discovers values for the form. */
+const Back = () => <Button component={Link} href="/key-managers" variant="default">{useText()('common.back')}</Button>
+
+/** New adds a key manager. It first asks for a URL, from which the server discovers values for the form. ?name suggests a name. */
 const New = () => {
   const t = useText()
-  const [found, setFound] = useState<{ manager: Partial<Manager>; recognised?: string; warnings?: string[] }>()
+  const name = new URLSearchParams(useSearch()).get('name') ?? ''
+  const [found, setFound] = useState<Partial<Manager> & { recognised?: string }>()
   const connectors = useConnectors()
   const form = useForm({ url: '', type: 'oidc' })
-  const discover = useAct(() => call('post', '/admin/v1/key-managers/discover', { body: form.values }), [], ({ recognised, warnings, ...manager }) => setFound({ manager: { ...manager, display_name: '' }, recognised, warnings })) // the product name is not a useful display name
-  if (found) return <Edit now={{ type: form.values.type, enabled: true, ...found.manager }} recognised={found.recognised} warnings={found.warnings} />
+  const discover = useAct((type: string) => call('post', '/admin/v1/key-managers/discover', { body: { url: form.values.url, type } }), [], setFound)
+  if (found) {
+    const [connector, better] = [found.type, found.recognised].map((type) => connectors.data?.find((c) => c.type === type))
+    return (
+      <Page title={t('managers.new')} intro={connector?.display_name} actions={<Back />}>
+        {better && better !== connector && (
+          <Alert color="blue" role="note">
+            <Group justify="space-between">
+              {t('managers.recognised', { type: better.display_name })}
+              <Button size="xs" loading={discover.isPending} onClick={() => discover.mutate(better.type)}>{t('managers.switch')}</Button>
+            </Group>
+          </Alert>
+        )}
+        <Failure error={discover.error} />
+        <ManagerForm key={found.type} now={{ ...found, name, display_name: '' }} connector={connector} />
+      </Page>
+    )
+  }
   return (
-    <Page title={t('managers.new')} intro={t('managers.url_intro')} actions={<Button component={Link} href="/key-managers" variant="default">{t('common.back')}</Button>}>
+    <Page title={t('managers.new')} intro={t('managers.url_intro')} actions={<Back />}>
       <Section title={t('managers.where')}>
-        <form onSubmit={(e) => { e.preventDefault(); discover.mutate(undefined, { onError: form.setProblem }) }}>
+        <form onSubmit={(e) => { e.preventDefault(); discover.mutate(form.values.type, { onError: form.setProblem }) }}>
           <Stack>
-            <TextInput label={t('managers.url')} description={t('managers.url_help')} type="url" required data-autofocus {...form.text('url')} />
+            <TextInput label={t('managers.url')} description={t('managers.url_help')} type="url" required autoFocus data-autofocus {...form.text('url')} />
             <NativeSelect label={t('managers.type')} data={(connectors.data ?? []).filter((c) => c.type !== 'resident').map((c) => ({ value: c.type, label: c.display_name }))} value={form.values.type} onChange={(e) => form.set('type', e.currentTarget.value)} />
             <Failure error={form.rest} />
             <Group justify="flex-end">
-              <Button variant="default" onClick={() => setFound({ manager: {} })}>{t('managers.by_hand')}</Button>
+              <Button variant="default" onClick={() => { discover.reset(); setFound({ type: form.values.type }) }}>{t('managers.by_hand')}</Button>
               <Button type="submit" loading={discover.isPending}>{t('managers.read')}</Button>
             </Group>
           </Stack>
@@ -113,103 +130,73 @@ const New = () => {
 
 const One = ({ id }: { id: string }) => {
   const t = useText()
-  const manager = useQuery({ queryKey: ['managers', id], queryFn: ({ signal }) => call('get', '/admin/v1/key-managers/{id}', { path: { id }, signal }) })
-  if (manager.isPending) return <Loading />
-  if (manager.isError) return <Page title={id}><Failure error={manager.error} /><Link href="/key-managers">{t('common.back')}</Link></Page>
-  return <Edit now={manager.data} exists key={JSON.stringify(manager.data)} />
+  const [, go] = useLocation()
+  const { cluster, tenant } = useContext(SessionContext)
+  const path = { id }
+  const connectors = useConnectors()
+  const manager = useQuery({ queryKey: ['managers', id], queryFn: ({ signal }) => call('get', '/admin/v1/key-managers/{id}', { path, signal }) })
+  if (manager.isPending || connectors.isPending) return <Loading />
+  if (manager.isError) return <Page title={id} actions={<Back />}><Failure error={manager.error} /></Page>
+  const m = manager.data
+  const connector = connectors.data?.find((c) => c.type === m.type)
+  const external = m.type !== 'resident'
+  const mayChange = !m.global || (cluster && tenant === 'default')
+  const uses = <Uses of={['managers', id]} ask={(signal) => call('get', '/admin/v1/key-managers/{id}/usage', { path, signal })} />
+  return (
+    <Page title={m.display_name || m.name} intro={external ? connector?.display_name : t('managers.built_in')} actions={<Back />}>
+      <Failure error={connectors.error} />
+      {!mayChange && <Shared name={m.name} />}
+      {uses}
+      <Check intro={t('managers.check_help')} act={() => call('post', '/admin/v1/key-managers/{id}/check', { path })} />
+      <ManagerForm key={JSON.stringify(m)} now={m} connector={connector} exists readOnly={!mayChange} />
+      {mayChange && <NotifyCredential id={id} />}
+      {external && connector?.abilities.includes('scopes') && <RemoteScopes id={id} mayCopy={mayChange} />}
+      {external && <Compare id={id} />}
+      {external && mayChange && (
+        <Group>
+          <Danger label={t('common.delete')} title={m.name} word={m.name} force={t('managers.delete_used')}
+            text={<>{t('managers.delete_help')} {m.global && t('managers.delete_global')}{uses}</>} changes={lists}
+            act={({ force }) => call('delete', '/admin/v1/key-managers/{id}', { path, query: { force } })} done={() => go('/key-managers')} />
+        </Group>
+      )}
+    </Page>
+  )
 }
 
-const endpoints = ['token', 'authorize', 'introspect', 'revoke', 'userinfo', 'register', 'scopes', 'jwks'] as const
-
-const Edit = ({ now, exists, recognised, warnings }: { now: Partial<Manager>; exists?: boolean; recognised?: string; warnings?: string[] }) => {
+/** Shared tells a user who cannot change a global key manager what they can do instead. */
+const Shared = ({ name }: { name: string }) => {
   const t = useText()
-  const [, go] = useLocation()
-  const connectors = useConnectors()
-  const connector = connectors.data?.find((c) => c.type === now.type)
-  const resident = now.type === 'resident'
-  const form = useForm({
-    name: now.name ?? '', display_name: now.display_name ?? '', enabled: now.enabled ?? true, issuer: now.issuer ?? '', endpoints: now.endpoints ?? {}, connection: (now.connection ?? {}) as Values,
-    grant_types: now.grant_types ?? [], registration: now.registration ?? true, token_generation: now.token_generation ?? true, out_of_band: now.out_of_band ?? true, self_validate_jwt: now.self_validate_jwt ?? true,
-    kind: now.permissions?.kind ?? 'public', roles: now.permissions?.roles ?? [], prefix: String(now.token_handling?.find((h) => h.kind === 'reference')?.value ?? ''),
-    consumer_key_claim: now.consumer_key_claim ?? '', scopes_claim: now.scopes_claim ?? '', claim_mappings: pairsToText(now.claim_mappings),
-  })
-  const v = form.values
-  // Values that equal the connector's defaults are sent empty, so the defaults continue to apply.
-  const rules = {
-    consumer_key_claim: v.consumer_key_claim === connector?.consumer_key_claim ? '' : v.consumer_key_claim, scopes_claim: v.scopes_claim === connector?.scopes_claim ? '' : v.scopes_claim,
-    claim_mappings: pairsOf(v.claim_mappings),
-  }
-  const body = () => {
-    const handling = (now.token_handling ?? []).filter((h) => h.kind !== 'reference')
-    const common = { display_name: v.display_name, enabled: v.enabled, grant_types: v.grant_types, permissions: { kind: v.kind, roles: v.kind === 'public' ? [] : v.roles } }
-    if (resident) return common
-    return {
-      ...common, ...rules, issuer: v.issuer || undefined, endpoints: v.endpoints, registration: v.registration, token_generation: v.token_generation, out_of_band: v.out_of_band, self_validate_jwt: v.self_validate_jwt,
-      connection: Object.fromEntries(Object.entries(v.connection).filter(([, value]) => typeof value !== 'object' || Array.isArray(value))), token_handling: v.prefix ? [{ kind: 'reference' as const, value: v.prefix }, ...handling] : handling,
-    }
-  }
-  const path = { id: idOf(v.name) }
-  const save = useAct((confirm: boolean) => (exists ? call('patch', '/admin/v1/key-managers/{id}', { path, query: confirm ? { confirm_lockout: true } : {}, body: body() }) : call('post', '/admin/v1/key-managers', { body: { ...now, ...body(), name: v.name } as never })), lists, () => go(`/key-managers/${idOf(v.name)}`))
-  const preview = useAct(() => call('post', '/admin/v1/key-managers/{id}/permissions/preview', { path, body: { kind: v.kind, roles: v.roles } }), [])
-  const lockedOut = save.error instanceof Problem && save.error.code === 'locks_you_out'
-  const change = (name: keyof typeof v) => <Checkbox key={name} label={t(`managers.${name}` as 'managers.registration')} {...form.flag(name)} />
+  const { tenant } = useContext(SessionContext)
   return (
-    <Page title={exists ? v.display_name || v.name : t('managers.new')} intro={connector?.display_name} actions={<Button component={Link} href="/key-managers" variant="default">{t('common.back')}</Button>}>
-      {recognised && recognised !== now.type && <Alert color="yellow" variant="light">{t('managers.recognised', { type: recognised })}</Alert>}
-      {Boolean(warnings?.length) && <Alert color="yellow" variant="light"><List size="sm">{warnings!.map((w) => <List.Item key={w}>{w}</List.Item>)}</List></Alert>}
-      {exists && <Check intro={t('managers.check_help')} act={() => call('post', '/admin/v1/key-managers/{id}/check', { path })} />}
-      <form onSubmit={(e) => { e.preventDefault(); save.mutate(lockedOut, { onError: form.setProblem }) }}>
-        <Stack>
-          <Section title={t('managers.about')}>
-            <SimpleGrid cols={{ base: 1, sm: 2 }}>
-              <TextInput label={t('common.name')} description={t('managers.name_help')} required disabled={exists} {...form.text('name')} />
-              <TextInput label={t('access.display')} {...form.text('display_name')} />
-              {!resident && <TextInput label={t('issuers.issuer')} description={t('issuers.issuer_help')} {...form.text('issuer')} />}
-              {!resident && <TextInput label={t('managers.prefix')} description={t('managers.prefix_help')} {...form.text('prefix')} />}
-            </SimpleGrid>
-            <Switch mt="md" label={t('common.enabled')} description={t('managers.enabled_help')} {...form.flag('enabled')} />
-          </Section>
-          {Boolean(connector?.connection.length) && (
-            <Section title={t('managers.connection')} intro={t('managers.connection_help')}>
-              <Stack><Fields fields={connector!.connection} values={v.connection} onChange={(c) => form.set('connection', c)} errorOf={() => form.errorOf('connection')} exists={exists} /></Stack>
-            </Section>
-          )}
-          {!resident && (
-            <Section title={t('managers.endpoints')}>
-              <SimpleGrid cols={{ base: 1, sm: 2 }}>{endpoints.map((name) => <TextInput key={name} label={name} type="url" value={v.endpoints[name] ?? ''} onChange={(e) => form.set('endpoints', { ...v.endpoints, [name]: e.currentTarget.value })} />)}</SimpleGrid>
-            </Section>
-          )}
-          {!resident && (
-            <Section title={t('managers.claims')} intro={t('managers.claims_help')}>
-              <Stack>
-                <SimpleGrid cols={{ base: 1, sm: 2 }}>
-                  <TextInput label={t('managers.consumer_key_claim')} placeholder={connector?.consumer_key_claim} {...form.text('consumer_key_claim')} />
-                  <TextInput label={t('managers.scopes_claim')} placeholder={connector?.scopes_claim} {...form.text('scopes_claim')} />
-                </SimpleGrid>
-                <Textarea label={t('managers.claim_mappings')} description={t('stores.mapping_help')} placeholder="upn = sub" autosize minRows={2} {...form.text('claim_mappings')} />
-                <ClaimsTrial rules={{ type: now.type, ...rules }} />
-              </Stack>
-            </Section>
-          )}
-          <Section title={t('managers.developers')} intro={t('managers.developers_help')}>
-            <Stack>
-              {!resident && <Group>{(['registration', 'token_generation', 'out_of_band', 'self_validate_jwt'] as const).map(change)}</Group>}
-              <TagsInput label={t('clients.grants')} placeholder={v.grant_types.length ? '' : t('managers.all_grants')} {...form.pick('grant_types')} />
-              <NativeSelect label={t('managers.permissions')} data={(['public', 'allow', 'deny'] as const).map((value) => ({ value, label: t(`managers.permission.${value}`) }))} value={v.kind} onChange={(e) => form.set('kind', e.currentTarget.value as 'public')} />
-              {v.kind !== 'public' && <NamesInput of="roles" label={t('users.roles')} {...form.pick('roles')} />}
-              {exists && v.kind !== 'public' && <Group><Button variant="default" loading={preview.isPending} onClick={() => preview.mutate()}>{t('managers.preview')}</Button></Group>}
-              {preview.data && <Text size="sm" role="status">{preview.data.loses_access.length ? t('managers.loses', { users: preview.data.loses_access.join(', ') }) : t('managers.loses_none')}</Text>}
-              <Failure error={preview.error} />
-            </Stack>
-          </Section>
-          <Submit error={form.rest} busy={save.isPending} label={lockedOut ? t('managers.confirm') : undefined} />
-        </Stack>
-      </form>
-      {exists && <NotifyCredential id={path.id} />}
-      {exists && !resident && <Compare id={path.id} />}
-      {exists && !resident && <Group><Danger label={t('common.delete')} title={v.name} word={v.name} force={t('managers.delete_used')} act={({ force }) => call('delete', '/admin/v1/key-managers/{id}', { path, query: { force } })}
-        text={<>{t('managers.delete_help')}<Uses of={['managers', path.id]} ask={(signal) => call('get', '/admin/v1/key-managers/{id}/usage', { path, signal })} /></>} changes={lists} done={() => go('/key-managers')} /></Group>}
-    </Page>
+    <Alert color="blue" role="note">
+      {t('managers.shared')}
+      {tenant !== 'default' && (
+        <Group gap="xs" mt="xs">
+          <Button size="xs" variant="default" component={Link} href={`/key-managers/new?${new URLSearchParams({ name })}`}>{t('managers.override')}</Button>
+          <Button size="xs" variant="default" component="a" href={`${root}/portal/key-managers/${idOf(name)}`}>{t('managers.open_global')}</Button>
+        </Group>
+      )}
+    </Alert>
+  )
+}
+
+/** RemoteScopes shows which of the tenant's scopes exist at the key manager, and copies them there. */
+const RemoteScopes = ({ id, mayCopy }: { id: string; mayCopy: boolean }) => {
+  const t = useText()
+  const sync = useAct((method: 'get' | 'post') => call(method, '/admin/v1/key-managers/{id}/scopes', { path: { id } }), [])
+  const button = (method: 'get' | 'post') => (
+    <Button variant="light" loading={sync.isPending && sync.variables === method} onClick={() => sync.mutate(method)}>{t(`managers.scopes_${method}`)}</Button>
+  )
+  return (
+    <Section title={t('managers.scopes')} intro={t('managers.scopes_help')} actions={<Group gap="xs">{button('get')}{mayCopy && button('post')}</Group>}>
+      <Failure error={sync.error} />
+      {sync.data && (
+        <Rows rows={sync.data.items} rowKey={(s) => s.name} columns={[
+          { head: t('common.name'), cell: (s) => s.name },
+          { head: t('common.status'), cell: (s) => s.error ?? <State on={s.there} yes={t('managers.scope_there')} no={t('managers.scope_missing')} /> },
+        ]} />
+      )}
+    </Section>
   )
 }
 

@@ -7,6 +7,7 @@ import type { components } from '../api/schema'
 import { AdminTokens } from '../parts/admin-tokens'
 import { lines, useForm } from '../parts/form'
 import { Danger, Dialog, Failure, Listing, Loading, Page, Section, State, Submit, useAct } from '../parts/parts'
+import { Receipt } from '../parts/receipt'
 import type { Key } from '../text/en'
 import { count, moment, useText, type Text as Texts } from '../text/text'
 
@@ -71,13 +72,14 @@ const One = ({ id }: { id: string }) => {
     refetchInterval: (q) => (q.state.data?.state === 'deleting' && !q.state.error ? 1000 : false),
   })
   const resume = useAct(() => call('post', '/admin/v1/tenants/{id}/resume', { path: { id } }), lists)
-  const remove = useAct((sure: { force?: true }) => call('delete', '/admin/v1/tenants/{id}', { path: { id }, query: sure }), lists, undefined, false) // the page shows the progress
+  const remove = useAct((sure: { force?: true }) => call('delete', '/admin/v1/tenants/{id}', { path: { id }, query: { ...sure, wait: 'gateways' } }), lists, undefined, false) // the page shows the progress
+  const receipt = remove.data && <Receipt of={remove.data} waiting={false} />
   const holds = remove.error instanceof Problem && (remove.error.members.holds as Record<string, number> | undefined)
   const back = <Button component={Link} href="/tenants" variant="default">{t('common.back')}</Button>
   if (tenant.isPending) return <Loading />
-  if (tenant.isError) return <Page title={id} actions={back}>{tenant.data ? <Alert>{t('tenants.gone')}</Alert> : <Failure error={tenant.error} />}</Page>
+  if (tenant.isError) return <Page title={id} actions={back}>{tenant.data ? <Alert>{t('tenants.gone')}</Alert> : <Failure error={tenant.error} />}{receipt}</Page>
   const x = tenant.data
-  if (x.deletion) return <Page title={x.display_name} intro={t('tenants.state.deleting')} actions={back}><Deleting now={x} /></Page>
+  if (x.deletion) return <Page title={x.display_name} intro={t('tenants.state.deleting')} actions={back}><Deleting now={x} />{receipt}</Page>
   const active = x.state === 'active'
   return (
     <Page title={x.display_name} intro={x.issuer} actions={back}>

@@ -5,7 +5,7 @@ import { Problem } from '../api/client'
 import type { components } from '../api/schema'
 import { useText } from '../text/text'
 
-type Event = ChangeEvent<HTMLInputElement | HTMLTextAreaElement>
+type Event = ChangeEvent<HTMLInputElement | HTMLTextAreaElement | HTMLSelectElement>
 
 /** Preview is the server's validation result for the current form values. */
 type Preview = components['schemas']['RegistrationPreview']

@@ -1,7 +1,8 @@
 import { Alert, Stack, Text } from '@mantine/core'
 import type { components } from '../api/schema'
-import { span, useText } from '../text/text'
+import { duration, span, useText } from '../text/text'
 import { Rows, Section, State } from './parts'
+import { Warnings } from './warnings'
 
 type Revocation = components['schemas']['Revocation']
 
@@ -16,6 +17,11 @@ export const Receipt = ({ of, waiting }: { of: Revocation; waiting: boolean }) =
     if (g.closes_at) return t('revoke.closes', { time: timeOf(g.closes_at) })
     return g.reason ? t(`revoke.reason.${g.reason}`) : ''
   }
+  const lingering = gateways.filter((g) => g.linger_ms).map((g) => {
+    const values = { name: g.name || g.gateway, time: timeOf(g.lingers_until), span: duration(t, Math.ceil(g.linger_ms! / 1000)) }
+    if (g.linger_ms! < 0) return t('revoke.lingers', values)
+    return t(g.lingers_until ? 'revoke.lingers_until' : 'revoke.lingers_for', values)
+  })
   const [colour, text] = of.complete
     ? ['green', t(gateways.length ? 'revoke.complete' : 'revoke.no_gateway')]
     : waiting ? ['blue', t('revoke.so_far', { confirmed, all: gateways.length })] : ['yellow', t(nodes.length ? 'revoke.reason.cut_off' : 'revoke.incomplete')]
@@ -23,13 +29,14 @@ export const Receipt = ({ of, waiting }: { of: Revocation; waiting: boolean }) =
     <Section title={t('revoke.done', { seq: of.seq })}>
       <Stack>
         <Alert role="status" color={colour} variant="light">{text}</Alert>
+        <Warnings of={lingering} />
         {!waiting && nodes.map((n, i) => <Text size="sm" key={i}>{t('revoke.node_closes', { node: n.node ?? '', time: timeOf(n.closes_at) })}</Text>)}
         {of.found && <Text size="sm">{t('revoke.found', { users: of.found.users, clients: of.found.clients, sessions: of.found.sessions, grants: of.found.grants })}{!of.found.complete && ` ${t('revoke.perhaps_more')}`}</Text>}
         {gateways.length > 0 && (
           <Rows rows={gateways} rowKey={(g) => `${g.gateway} ${g.instance}`} columns={[
-            { head: t('revoke.gateway'), cell: (g) => g.instance || g.gateway },
+            { head: t('revoke.gateway'), cell: (g) => <>{g.name || g.gateway}{g.instance !== g.name && <Text size="xs" c="dimmed">{g.instance}</Text>}</> },
             { head: t('revoke.after'), cell: (g) => (g.ms === null ? '–' : span(t, g.ms)) },
-            { head: t('common.status'), cell: (g) => <State on={g.ok} yes={t('revoke.confirmed')} no={t('revoke.waiting')} /> },
+            { head: t('common.status'), cell: (g) => <State on={g.ok} yes={t(g.reason === 'closed' ? 'revoke.closed' : 'revoke.confirmed')} no={t('revoke.waiting')} /> },
             ...(waiting || of.complete ? [] : [{ head: t('revoke.outlook'), cell: outlook }]),
           ]} />
         )}

@@ -21,6 +21,11 @@ export const firstSteps = {
   'examples.run': 'Speichern Sie den Code als {file}, und starten Sie ihn:',
   'examples.first': 'Jetzt ein Token holen: in eine Shell einfügen. Das setzt $TOKEN.',
   'examples.none': 'Für die Grant-Types und die Authentifizierung dieses Clients gibt es kein Beispiel. Richten Sie Ihre OAuth-Bibliothek mit dem Aussteller und den Endpunkten ein.',
+  'examples.address.introspect': 'Introspection-Endpunkt',
+  'examples.address.register': 'Registrierungs-Endpunkt',
+  'examples.address.scopes': 'Endpunkt der Scope-Verwaltung',
+  'examples.address.display_token': 'Token-URL für Entwickler',
+  'examples.address.display_revoke': 'Widerrufs-URL für Entwickler',
 
   'catalogue.title': 'API-Katalog',
   'catalogue.intro': 'Diese APIs dürfen Sie benutzen. Öffnen Sie eine, um ihre Scopes zu sehen und Zugangsdaten zu holen.',
@@ -95,7 +100,7 @@ export const firstSteps = {
   'gateways.connected': 'verbunden',
   'gateways.disconnected': 'nicht verbunden',
   'gateways.try': 'Ein Gateway ausprobieren',
-  'gateways.try_help': 'Setzen Sie die Umgebungsvariable TOKEN auf ein Access-Token. Führen Sie dann diesen Befehl auf der Maschine des Gateways aus. Der Status 204 heißt, dass das Token angenommen wird.',
+  'gateways.try_help': 'Das curl-Beispiel eines Clients oder einer Anwendung setzt $TOKEN. Führen Sie dies in derselben Shell aus, auf dem Rechner des Gateways. Der Status 204 heißt, dass das Token angenommen wird.',
   'gateways.request': 'Testanfrage',
 
   'no_access.menu': 'braucht ein Admin-Token',

@@ -21,6 +21,11 @@ export const firstSteps = {
   'examples.run': 'Save the code as {file}, then run:',
   'examples.first': 'Get a token now: paste this into a shell. It sets $TOKEN.',
   'examples.none': 'There is no example for this client’s grant types and authentication method. Configure your OAuth library with the issuer and the endpoints.',
+  'examples.address.introspect': 'Introspection endpoint',
+  'examples.address.register': 'Registration endpoint',
+  'examples.address.scopes': 'Scope management endpoint',
+  'examples.address.display_token': 'Token URL shown to developers',
+  'examples.address.display_revoke': 'Revocation URL shown to developers',
 
   'catalogue.title': 'API catalogue',
   'catalogue.intro': 'These are the APIs that you may use. Open one to see its scopes and to get credentials.',
@@ -95,7 +100,7 @@ export const firstSteps = {
   'gateways.connected': 'connected',
   'gateways.disconnected': 'not connected',
   'gateways.try': 'Try a gateway',
-  'gateways.try_help': 'Put an access token into the environment variable TOKEN. Then run this command on the gateway’s machine. The status 204 means that the token is accepted.',
+  'gateways.try_help': 'The curl example of a client or an application sets $TOKEN. Run this in the same shell, on the gateway’s machine. The status 204 means that the token is accepted.',
   'gateways.request': 'Test request',
 
   'no_access.menu': 'needs an admin token',
