@@ -14128,6 +14128,7 @@ components:
         name: {type: string}
         label: {type: string}
         kind: {type: string, enum: [text, url, select, multiple, flag, number]}
+        unit: {type: string, description: '`seconds` for a number that is a duration'}
         help: {type: string}
         default: {type: array, items: {type: string}}
         required: {type: boolean}

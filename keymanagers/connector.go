@@ -49,7 +49,8 @@ type Vendor struct {
 type Field struct {
 	Name     string   `json:"name"`
 	Label    string   `json:"label" l10n:"text"`
-	Kind     string   `json:"kind"` // text, url, select, multiple, flag, number
+	Kind     string   `json:"kind"`           // text, url, select, multiple, flag, number
+	Unit     string   `json:"unit,omitempty"` // "seconds" for a number that is a duration
 	Help     string   `json:"help,omitempty" l10n:"text"`
 	Default  []string `json:"default,omitempty"`
 	Required bool     `json:"required"`

@@ -33,7 +33,7 @@ func (a *api) registrationEndpoints() []endpoint {
 			query: []string{"limit", "cursor", "search"}, serve: a.listInitialTokens,
 		},
 		{method: "DELETE", path: initialTokensPath + "/{id}", tenanted: true, idempotent: true, serve: a.deleteInitialToken},
-		{method: "GET", path: registrationPolicyPath, tenanted: true, offersStale: true, serve: a.getRegistrationPolicy},
+		{method: "GET", path: registrationPolicyPath, tenanted: true, offersStale: true, apiScope: true, serve: a.getRegistrationPolicy},
 		{method: "PUT", path: registrationPolicyPath, tenanted: true, idempotent: true, serve: a.putRegistrationPolicy},
 	}
 }

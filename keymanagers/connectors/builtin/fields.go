@@ -36,7 +36,9 @@ const (
 
 func applicationFields() []keymanagers.Field {
 	life := func(name, alias, label string) keymanagers.Field {
-		return keymanagers.Field{Name: name, Also: alias, Label: label, Kind: keymanagers.KindNumber, Help: "In seconds; default: the tenant's setting"}
+		return keymanagers.Field{
+			Name: name, Also: alias, Label: label, Kind: keymanagers.KindNumber, Unit: "seconds", Help: "If empty, the tenant's setting applies",
+		}
 	}
 	flag := func(name, label, help string) keymanagers.Field {
 		return keymanagers.Field{Name: name, Label: label, Kind: keymanagers.KindFlag, Help: help}

@@ -45,9 +45,9 @@ func applicationFields() []keymanagers.Field {
 			Name: "application_type", Label: "Application type", Kind: "select", Default: []string{"web"},
 			Values: []string{"web", "native"}, Fixed: true,
 		},
-		{Name: "access_token_lifetime", Label: "Access tokens, seconds", Kind: "number", Help: "0: the server's default"},
-		{Name: "refresh_token_lifetime", Label: "Refresh tokens, seconds", Kind: "number", Help: "0: the server's default"},
-		{Name: "authorization_code_lifetime", Label: "Codes, seconds", Kind: "number", Help: "0: the server's default"},
+		{Name: "access_token_lifetime", Label: "Access tokens", Kind: "number", Unit: "seconds", Help: "0: the server's default"},
+		{Name: "refresh_token_lifetime", Label: "Refresh tokens", Kind: "number", Unit: "seconds", Help: "0: the server's default"},
+		{Name: "authorization_code_lifetime", Label: "Codes", Kind: "number", Unit: "seconds", Help: "0: the server's default"},
 		{Name: "default_scopes", Label: "Default scopes", Kind: "multiple", Multiple: true, Scopes: true, Help: "Granted when a request names no scopes"},
 	}
 }

@@ -18,10 +18,10 @@ import (
 // applicationFields returns the settings of a client. The versions differ in the names of the three flags.
 func applicationFields(pkce, plainPKCE, public string) []keymanagers.Field {
 	return []keymanagers.Field{
-		{Name: "ext_application_token_lifetime", Label: "Access tokens without a user, seconds", Kind: "number"},
-		{Name: "ext_user_token_lifetime", Label: "Access tokens of users, seconds", Kind: "number"},
-		{Name: "ext_refresh_token_lifetime", Label: "Refresh tokens, seconds", Kind: "number"},
-		{Name: "ext_id_token_lifetime", Label: "ID tokens, seconds", Kind: "number"},
+		{Name: "ext_application_token_lifetime", Label: "Access tokens without a user", Kind: "number", Unit: "seconds"},
+		{Name: "ext_user_token_lifetime", Label: "Access tokens of users", Kind: "number", Unit: "seconds"},
+		{Name: "ext_refresh_token_lifetime", Label: "Refresh tokens", Kind: "number", Unit: "seconds"},
+		{Name: "ext_id_token_lifetime", Label: "ID tokens", Kind: "number", Unit: "seconds"},
 		{Name: pkce, Label: "Require PKCE", Kind: "flag", Default: []string{"false"}},
 		{Name: plainPKCE, Label: "Allow plain PKCE", Kind: "flag", Default: []string{"false"}},
 		{Name: public, Label: "Public client, without a secret", Kind: "flag", Default: []string{"false"}},
