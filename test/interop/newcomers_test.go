@@ -6,16 +6,21 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
 
-// TestNewcomers walks through the portal of an empty cluster as four kinds of newcomers, on a desk and on a phone.
+// TestNewcomers walks through the portal of an empty cluster as four kinds of newcomers, and counts the clicks up
+// to a revoked token that a gateway refuses.
 func TestNewcomers(t *testing.T) {
+	testsuite.Join(t, "story")
+	walkAsNewcomers(t, "1280")
+}
+
+func TestNewcomersOnAPhone(t *testing.T) {
 	testsuite.Join(t, "browser")
+	walkAsNewcomers(t, "390")
+}
+
+func walkAsNewcomers(t *testing.T, width string) {
+	t.Helper()
 	requirePrograms(t, "node", chromium(), "curl")
 	requireNodeModules(t, "browser")
-	bin := testsuite.Keyraft(t)
-	for _, width := range []string{"1280", "390"} {
-		t.Run(width, func(t *testing.T) {
-			t.Parallel()
-			runNode(t, "browser", append(start(t).env(), "KEYRAFT_BIN="+bin, "KEYRAFT_WIDTH="+width), "newcomers.mjs")
-		})
-	}
+	runNode(t, "browser", append(start(t).env(), "KEYRAFT_BIN="+testsuite.Keyraft(t), "KEYRAFT_WIDTH="+width), "newcomers.mjs")
 }

@@ -125,7 +125,7 @@ test('markup in every name field runs nowhere, breaks no page, and meets no comp
   await gather()
   for (const path of pages) { // grows meanwhile
     const menu = window.locator(`nav a[href="${path}"]`)
-    if (await menu.count()) await menu.click()
+    if (await menu.count()) await menu.first().click()
     else await window.goto(address + path)
     await harmless(window, path)
     await gather()

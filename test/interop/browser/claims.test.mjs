@@ -29,6 +29,7 @@ test('an administrator gives a client claims, and sees them in the preview', asy
   await press('Insert an attribute')
   await window.getByLabel('Attributes of the client itself').fill('{"office": 7}')
   await press('Update claims')
+  await window.getByText('All fields').click()
   await window.getByText('"claim_rules"').waitFor()
   assert.deepEqual((await admin('GET', `/clients/${id}`)).attributes, { office: 7 })
 

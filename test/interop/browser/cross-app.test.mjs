@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { address, admin } from '../lib/keyraft.mjs'
 import { heading, launch, quit, visit } from './browser.mjs'
+import { open } from './menu.mjs'
 
 before(launch)
 after(quit)
@@ -22,7 +23,7 @@ test('an administrator creates, changes and deletes a cross-app rule', async (t)
   await window.getByLabel('Admin token', { exact: true }).fill(process.env.KEYRAFT_TOKEN)
   await window.getByRole('button', { name: 'Use an admin token' }).click()
   await heading(window, 'Welcome')
-  await window.getByRole('navigation').getByRole('link', { name: 'Cross-app access' }).click()
+  await open(window, 'Cross-app access')
   await window.getByRole('link', { name: 'New rule' }).click()
   await heading(window, 'New rule')
   await field('Name').fill(name)

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { address, admin } from '../lib/keyraft.mjs'
 import { heading, launch, quit, visit } from './browser.mjs'
+import { open } from './menu.mjs'
 
 before(launch)
 after(quit)
@@ -23,7 +24,7 @@ test('an administrator lists the hosts of client documents, and opens a client w
   await window.getByRole('button', { name: 'Use an admin token' }).click()
   await heading(window, 'Welcome')
 
-  await window.getByRole('link', { name: 'Token policy', exact: true }).click()
+  await open(window, 'Token policy')
   await window.getByLabel('Accept client documents from').selectOption('listed')
   const hosts = window.getByLabel('Hosts', { exact: true })
   await hosts.fill('https://app.example')

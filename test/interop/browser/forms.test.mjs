@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { address, admin } from '../lib/keyraft.mjs'
 import { heading, launch, quit, visit } from './browser.mjs'
+import { open } from './menu.mjs'
 
 before(launch)
 after(quit)
@@ -16,19 +17,15 @@ test('forms', async (t) => {
   const dialog = window.getByRole('dialog')
   const button = (name) => window.getByRole('button', { name, exact: true })
   const says = (text) => window.getByRole('status').getByText(text, { exact: true })
-  const open = async (page) => {
-    await window.getByRole('navigation').getByRole('link', { name: page, exact: true }).click()
-    await heading(window, page)
-  }
   await window.goto(`${address}/t/${tenant}/portal`)
   await window.getByLabel('Admin token', { exact: true }).fill(process.env.KEYRAFT_TOKEN)
   await button('Use an admin token').click()
 
   await t.test('saving says so, in a live region that was there before; a refusal does not', async () => {
-    await open('Token policy')
+    await open(window, 'Token policy')
     const region = await window.locator('.notice[role=status]:empty').elementHandle()
     const firstField = await window.getByLabel('ID tokens').elementHandle()
-    await firstField.fill('600')
+    await firstField.fill('2')
     await button('Save').click()
     await says('Saved.').waitFor()
     assert.equal(await region.textContent(), 'Saved.')
@@ -41,7 +38,7 @@ test('forms', async (t) => {
 
   await t.test('no dropdown hides an error, and a missing role is created inside the dialog', async () => {
     for (const name of ['cook', 'driver', 'guard']) await ask('POST', '/roles', { name })
-    await open('Scopes and roles')
+    await open(window, 'Scopes and roles')
     await button('New scope').click()
     await dialog.getByLabel(/^Name/).fill('orders:read')
     const roles = dialog.getByRole('combobox', { name: 'Required role (any of these)' })
@@ -73,7 +70,7 @@ test('forms', async (t) => {
 
   await t.test('a mistyped scope at an API is not saved, and a new one can be registered', async () => {
     const stored = async () => (await ask('GET', '/apis')).items.flatMap((api) => api.resources[0].scopes)
-    await open('APIs')
+    await open(window, 'APIs')
     await window.getByRole('link', { name: 'Add an API' }).click()
     await window.getByLabel(/^Name/).fill('orders')
     await button('Add operation').click()
@@ -99,7 +96,7 @@ test('forms', async (t) => {
   await t.test('users are sorted by name', async () => {
     const names = ['adalbert', 'bo', 'carla', 'di', 'eve', 'ferdinand']
     for (const username of names.toReversed()) await ask('POST', '/users', { username })
-    await open('Users')
+    await open(window, 'Users')
     await window.getByRole('link', { name: 'eve', exact: true }).waitFor()
     assert.deepEqual(await window.getByRole('table').getByRole('link').allInnerTexts(), names)
   })

@@ -3,7 +3,7 @@
 // from, or isn't seen.
 
 import assert from 'node:assert/strict'
-import { heading } from './browser.mjs'
+import { open } from './menu.mjs'
 
 const far = 200 // steps: more than any page has
 
@@ -74,10 +74,7 @@ export function hands(window) {
     button: async (name) => press((await within()).getByRole('button', { name, exact: true }).first()),
     link: (name) => press(window.getByRole('link', { name, exact: typeof name === 'string' }).first()),
     // open goes to a page of the menu.
-    async open(page) {
-      await press(window.getByRole('navigation').getByRole('link', { name: page, exact: true }))
-      await heading(window, page)
-    },
+    open: (page) => open(window, page, press),
     // write replaces what stands in fields; long texts are pasted.
     async write(fields) {
       for (const [label, text] of Object.entries(fields)) {

@@ -6,6 +6,7 @@ import { after, before, test } from 'node:test'
 import { address, admin, newClient, newUser, registerScopes } from '../lib/keyraft.mjs'
 import { heading, launch, quit, visit } from './browser.mjs'
 import { hands } from './keyboard.mjs'
+import { listPages } from './menu.mjs'
 
 const own = (word) => `${word}-${Date.now()}`
 const inStory = ['Users', 'Gateways', 'Key managers', 'Scopes and roles', 'APIs', 'Applications', 'Would this token pass?', 'Revoke tokens']
@@ -29,11 +30,9 @@ const jobs = {
     await admin('POST', '/apis', { name, resources: [{ path: '/*', scopes: ['sing'] }] })
     await window.reload()
     await by.link(name)
-    await by.button('Get a key for this API')
+    await by.button('Get credentials for this API')
     await by.write({ Name: own('watcher') })
     await by.button('Create')
-    await window.getByRole('dialog', { name: 'Get a key' }).waitFor()
-    await by.button('Get a key')
     await closeSecret(by, window)
     await window.getByRole('heading', { name: 'Issuer and endpoints' }).waitFor()
   },
@@ -119,7 +118,7 @@ const jobs = {
     await saved
   },
   async 'Token policy'(by, window) {
-    await by.write({ 'Access tokens of clients': '1800' })
+    await by.write({ 'Access tokens of clients': '30' })
     const saved = window.waitForResponse((r) => r.request().method() === 'PATCH' && r.ok())
     await by.button('Save')
     await saved
@@ -186,12 +185,12 @@ test('each page’s main job by keyboard alone', async (t) => {
   await by.write({ 'Admin token': process.env.KEYRAFT_TOKEN })
   await by.button('Use an admin token')
   await heading(window, 'Welcome')
-  const pages = await window.getByRole('navigation').getByRole('link').allInnerTexts()
+  const pages = await listPages(window)
   assert.deepEqual(pages.filter((p) => !inStory.includes(p)).sort(), Object.keys(jobs).sort(), 'a page has no job here')
   for (const page of pages.filter((p) => jobs[p])) {
     await t.test(page, async () => {
       await window.keyboard.press('Escape') // whatever a job before left open
-      await (page === 'Overview' ? by.link(page) : by.open(page))
+      await by.open(page)
       await jobs[page](by, window)
     })
   }

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { address, admin, newUser } from '../lib/keyraft.mjs'
 import { enter, heading, launch, quit, visit } from './browser.mjs'
+import { open } from './menu.mjs'
 
 before(launch)
 after(quit)
@@ -27,8 +28,7 @@ test('an administrator signs in to the portal, opens its pages and the account, 
   await enter(window, user)
   await heading(window, 'Welcome')
   for (const name of ['Users', 'OAuth clients', 'APIs']) { // each page loads its own script
-    await window.getByRole('link', { name, exact: true }).click()
-    await heading(window, name)
+    await open(window, name)
   }
   await window.reload()
   await heading(window, 'APIs')
@@ -51,8 +51,7 @@ test("an operator watches the cluster and opens a tenant's portal", async (t) =>
   await window.getByLabel('Admin token', { exact: true }).fill(process.env.KEYRAFT_TOKEN)
   await window.getByRole('button', { name: 'Use an admin token' }).click()
   for (const name of ['Cluster', 'Tenants']) {
-    await window.getByRole('link', { name, exact: true }).click()
-    await heading(window, name)
+    await open(window, name)
   }
   await window.locator(`a[href$="/t/${id}/portal"]`).click()
   await window.getByRole('link', { name: 'Sign in' }).click()

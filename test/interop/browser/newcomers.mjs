@@ -10,10 +10,11 @@ import { after, before, test } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
 import { address, admin, newDeveloper, newUser } from '../lib/keyraft.mjs'
 import { enter, heading, launch, press, quit, visit } from './browser.mjs'
+import { menu } from './menu.mjs'
 import { clipboard, copy, paste, tokensIn } from './terminal.mjs'
 
 const width = Number(process.env.KEYRAFT_WIDTH ?? 1280)
-const mostClicks = 20
+const mostClicks = 15
 const patience = 20_000 // ms; a bound for a busy machine, not an expectation
 const pictures = new URL('../../../build/browser/', import.meta.url).pathname
 const axe = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8')
@@ -36,7 +37,7 @@ async function newcomer(t) {
     link: (name) => window.getByRole('main').getByRole('link', { name }).click(),
     async menu(name) {
       if (width < 768) await window.getByRole('button', { name: 'Menu' }).click()
-      await window.getByRole('navigation').getByRole('link', { name }).click()
+      await menu(window).getByRole('link', { name }).click()
     },
     // type writes into a field that has the focus by itself.
     async type(label, text) {
@@ -85,7 +86,7 @@ test(`an administrator gets from an empty cluster to a revoked token that a gate
   const ada = await newcomer(t)
   const { window } = ada
   await window.goto(`${address}/portal`)
-  await ada.clickAndType('Admin token', process.env.KEYRAFT_TOKEN)
+  await ada.type('Admin token', process.env.KEYRAFT_TOKEN)
   await ada.button('Use an admin token')
   await heading(window, 'Welcome')
   await ada.look('overview')
@@ -102,22 +103,22 @@ test(`an administrator gets from an empty cluster to a revoked token that a gate
   await heading(window, 'orders')
   await ada.look('api')
 
-  await ada.link('Get a key for this API')
+  await ada.link('Get credentials for this API')
   await window.getByRole('dialog', { name: 'New application' }).waitFor()
   await ada.type('Name', 'Shop')
   await ada.button('Create')
-  await window.getByRole('dialog', { name: 'Get a key' }).waitFor()
-  await ada.look('new-key')
-  await ada.button('Get a key')
   await window.getByRole('dialog', { name: 'Client secret' }).waitFor()
-  const { access_token: token, scope } = tokensIn(await paste(t, await ada.copy('Get a token now')).output)
-  assert.equal(scope, 'orders:read')
+  const shell = paste(t, 'sh') // it stays open, and only the copied commands put the token into it
+  let commands = 0
+  const run = async (command) => {
+    shell.type(`echo begin ${++commands}\n${command}\necho end ${commands}`)
+    return (await shell.prints(new RegExp(`begin ${commands}\n([^]*)end ${commands}\n`)))[1]
+  }
+  const printed = await run(await ada.copy('Get a token now'))
+  assert.equal(tokensIn(printed).scope, 'orders:read')
   await ada.look('secret')
-  await ada.button('Close')
-  await window.getByRole('heading', { name: 'Issuer and endpoints' }).waitFor()
-  await ada.look('key', true)
 
-  await ada.link('Connect a gateway')
+  await ada.button('Next: Connect a gateway')
   await window.getByRole('dialog', { name: 'Register a gateway' }).waitFor()
   await ada.type('Name', 'edge')
   await ada.button('Create')
@@ -126,24 +127,27 @@ test(`an administrator gets from an empty cluster to a revoked token that a gate
   const gateway = paste(t, await ada.copy('Start the gateway'), { env: { KEYRAFT_GATEWAY_LISTEN: '127.0.0.1:0' } })
   const [, listen] = await gateway.prints(/"listen":"([^"]+)"/)
   await ada.look('gateway-command')
-  await ada.button('Close')
-  await window.getByRole('dialog').waitFor({ state: 'detached' })
-  await window.getByRole('row').filter({ hasText: 'edge' }).getByText('connected', { exact: true }).waitFor()
   await awaitReady(listen)
-  const request = await ada.copy('Test request')
-  const askGateway = () => paste(t, request, { env: { TOKEN: token }, files: { '.curlrc': `connect-to = 127.0.0.1:9768:${listen}\n` } }).output
-  assert.match(await askGateway(), /^HTTP\/1.1 204/)
-  await ada.look('gateways', true)
+  await run(`echo connect-to = 127.0.0.1:9768:${listen} > .curlrc`)
+  const request = await ada.copy('Test it')
+  assert.match(await run(request), /^HTTP\/1.1 204/)
 
-  await ada.link('Revoke a token')
-  await ada.clickAndType('The token', token)
+  await ada.button('Next: Revoke a token')
+  ada.clicks++ // to select the terminal's last line, which is the token
+  await ada.type('The token', printed.trim().split('\n').at(-1))
   await window.getByText('Who is affected').waitFor()
   await ada.button('Revoke')
   await window.getByText('Every gateway has confirmed.').waitFor()
-  assert.match(await askGateway(), /^HTTP\/1.1 401[^]*X-Keyraft-Reason: revoked/i)
-  await ada.look('revoked')
+  assert.match(await run(request), /^HTTP\/1.1 401[^]*X-Keyraft-Reason: revoked/i)
+  await window.getByRole('cell', { name: /^edge/ }).waitFor()
+  await ada.look('revoked', true)
   t.diagnostic(`${ada.clicks} clicks at ${width} pixels`)
   assert.ok(ada.clicks > 10 && ada.clicks <= mostClicks, `${ada.clicks} clicks`)
+
+  await ada.menu('Overview')
+  await window.getByText('4 of 4 done').waitFor()
+  await window.getByText('Every gateway is up to date.').waitFor()
+  await ada.look('dashboard', true)
 })
 
 test('a developer finds an API and gets a key for it; an end user signs in to the developer’s program, and takes that back', async (t) => {
@@ -158,22 +162,23 @@ test('a developer finds an API and gets a key for it; an end user signs in to th
 
   const bob = await signedIn(t, await newDeveloper())
   const { window } = bob
-  await bob.link('1. Find an API and get a key')
+  await bob.link('1. Get credentials')
   await window.getByRole('link', { name: 'bills' }).waitFor()
   assert.equal(await window.getByText('salaries').count(), 0)
   await bob.look('catalogue')
   await bob.link('bills')
   await window.getByRole('row').filter({ hasText: 'Pay your bills' }).getByText('needs a role').waitFor()
   await bob.look('catalogue-api', true)
-  await bob.button('Get a key for this API')
+  await bob.button('Get credentials for this API')
   await bob.type('Name', 'Budget')
+  await window.getByLabel('Choose the grant types').check()
   await bob.button('Create')
-  await window.getByRole('dialog', { name: 'Get a key' }).waitFor()
+  await window.getByRole('dialog', { name: 'Get credentials' }).waitFor()
   await bob.clickAndType('Grant types', 'authorization')
   await window.getByRole('option', { name: 'authorization_code' }).click()
-  await window.getByRole('heading', { name: 'Get a key' }).click() // closes the dropdown
+  await window.getByRole('heading', { name: 'Get credentials' }).click() // closes the dropdown
   await bob.clickAndType('Redirect URI 1', `http://127.0.0.1:${site.address().port}/callback`)
-  await bob.button('Get a key')
+  await bob.button('Get credentials')
   await window.getByRole('dialog', { name: 'Client secret' }).waitFor()
   const claimsOf = async (program) => JSON.parse(Buffer.from(tokensIn(await program.output).access_token.split('.')[1], 'base64url'))
   const own = await claimsOf(paste(t, await bob.copy('Get a token now')))
@@ -183,7 +188,7 @@ test('a developer finds an API and gets a key for it; an end user signs in to th
   await window.getByLabel('Example for').selectOption({ label: 'A user signs in with a browser' })
   await window.getByRole('tab', { name: 'openid-client' }).click()
   const program = paste(t, 'node example.mjs', { env: { CLIENT_SECRET: secret }, files: { 'example.mjs': await bob.copy('openid-client') } })
-  await bob.look('developer-key')
+  await bob.look('developer-key', true)
 
   const user = await newUser()
   const eve = await newcomer(t)

@@ -13,6 +13,7 @@ import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { address, admin, newClient, newUser } from '../lib/keyraft.mjs'
 import { heading, launch, quit, visit } from './browser.mjs'
+import { open } from './menu.mjs'
 
 const pictures = new URL('../../../build/browser/', import.meta.url).pathname
 
@@ -20,10 +21,6 @@ before(launch)
 after(quit)
 
 const token = process.env.KEYRAFT_TOKEN
-const open = async (window, page) => {
-  await window.getByRole('link', { name: page, exact: true }).click()
-  await heading(window, page)
-}
 // A page of the cluster asks another node when its own is silent, as in the moment of a restore.
 const allowed = /Failed to (load|fetch)|ERR_|NetworkError|fetched http:[/][/][\d.:]+[/]admin[/]v1[/]cluster[/]watch$/
 const toCluster = async (t, at = address) => {

@@ -12,6 +12,7 @@ import { after, before, test } from 'node:test'
 import { address, admin, newDeveloper, newUser, registerScopes } from '../lib/keyraft.mjs'
 import { enter, heading, launch, quit, visit } from './browser.mjs'
 import { hands } from './keyboard.mjs'
+import { listPages, open } from './menu.mjs'
 
 const portal = `${address}/portal`
 const token = process.env.KEYRAFT_TOKEN
@@ -55,10 +56,6 @@ const byAccount = async (t, user, options) => {
   await enter(window, user)
   await heading(window, 'Welcome')
   return window
-}
-const open = async (window, page, title = page) => {
-  await window.getByRole('link', { name: page, exact: true }).click()
-  await heading(window, title)
 }
 
 test('a new cluster: an admin token makes the first administrator, who signs in without one', async (t) => {
@@ -155,7 +152,7 @@ test('a developer hears what a grant needs before a key is asked for', async (t)
   await window.getByRole('button', { name: 'New application' }).click()
   await window.getByRole('dialog').getByLabel('Name').fill(`Shop ${Date.now()}`)
   await window.getByRole('button', { name: 'Create' }).click()
-  await window.getByRole('button', { name: 'Get a key' }).click()
+  await window.getByRole('button', { name: 'Get credentials' }).click()
   const grants = window.getByRole('dialog').locator('input').and(window.getByLabel('Grant types'))
   const add = async (name) => {
     await grants.fill(name)
@@ -179,10 +176,10 @@ test('what few applications need waits behind a line, of a new key and of one th
   await window.getByRole('button', { name: 'New application' }).click()
   await window.getByRole('dialog').getByLabel('Name').fill(`Few ${Date.now()}`)
   await window.getByRole('button', { name: 'Create' }).click()
-  await window.getByRole('button', { name: 'Get a key' }).click()
+  await window.getByRole('button', { name: 'Get credentials' }).click()
   await window.getByRole('dialog').getByLabel('Key manager').selectOption('resident')
   assert.equal(await window.getByLabel('Public client').isVisible(), false)
-  await window.getByRole('dialog').getByRole('button', { name: 'Get a key' }).click()
+  await window.getByRole('dialog').getByRole('button', { name: 'Get credentials' }).click()
   await window.getByRole('dialog').getByText('This value is shown only once.').waitFor()
   await window.getByRole('dialog').getByRole('button', { name: 'Close' }).last().click()
   await window.getByText('More settings').click()
@@ -252,7 +249,7 @@ test('a token that was decoded is held against an API, and stands in no address'
   const window = await byAccount(t, boss)
   await open(window, 'Token decoder')
   await window.getByLabel('Token').fill(access_token)
-  await window.getByRole('main').getByRole('link', { name: 'Would this token pass?' }).click()
+  await window.getByRole('link', { name: 'Would this token pass?' }).last().click()
   await heading(window, 'Would this token pass?')
   assert.equal(await window.getByLabel(/^Token/).inputValue(), access_token)
   assert.ok(!window.url().includes('eyJ'))
@@ -291,12 +288,12 @@ test('who leaves while a slow key manager makes a key finds its secret; and so t
   const window = await byToken(t, {}, at)
   await open(window, 'Applications')
   await window.getByRole('link', { name: 'Shop' }).click()
-  await window.getByRole('button', { name: 'Get a key' }).click()
+  await window.getByRole('button', { name: 'Get credentials' }).click()
   assert.equal(await window.getByRole('dialog').getByLabel('Key manager').inputValue(), 'resident') // though it isn't the first
   await window.getByRole('dialog').getByLabel('Key manager').selectOption('slow')
   const asked = new Promise((done) => (slow.asked = done))
   slow.hold()
-  await window.getByRole('dialog').getByRole('button', { name: 'Get a key' }).click()
+  await window.getByRole('dialog').getByRole('button', { name: 'Get credentials' }).click()
   await asked
   await window.keyboard.press('Escape')
   await open(window, 'Users')
@@ -313,7 +310,7 @@ test('who leaves while a slow key manager makes a key finds its secret; and so t
   await heading(window, 'slow')
   await open(window, 'Applications')
   await window.getByRole('link', { name: 'Shop' }).click()
-  await window.getByRole('button', { name: 'Get a key' }).waitFor()
+  await window.getByRole('button', { name: 'Get credentials' }).waitFor()
   assert.equal(await window.getByText('their secret').count(), 0) // it is shown once
 
   const operator = await byToken(t, { allowed: /404|409/ })
@@ -328,6 +325,7 @@ test('who leaves while a slow key manager makes a key finds its secret; and so t
   assert.equal((await admin('GET', `/tenants/${id}`)).state, 'active')
   await operator.getByRole('button', { name: 'Delete the tenant and all its data' }).click()
   await told
+  await operator.getByRole('heading', { name: /^Revoked/ }).waitFor()
   await open(operator, 'Users')
   await open(operator, 'Tenants')
   await operator.getByRole('link', { name: id, exact: true }).click()
@@ -342,9 +340,9 @@ test('an application changes over to a new secret in peace, and the old one is e
   await window.getByRole('button', { name: 'New application' }).click()
   await window.getByRole('dialog').getByLabel('Name').fill(`Secrets ${Date.now()}`)
   await window.getByRole('button', { name: 'Create' }).click()
-  await window.getByRole('button', { name: 'Get a key' }).click()
+  await window.getByRole('button', { name: 'Get credentials' }).click()
   await window.getByRole('dialog').getByLabel('Key manager').selectOption('resident')
-  await window.getByRole('dialog').getByRole('button', { name: 'Get a key' }).click()
+  await window.getByRole('dialog').getByRole('button', { name: 'Get credentials' }).click()
   const shown = async () => {
     await window.getByRole('dialog').getByText('This value is shown only once.').waitFor()
     const both = await window.getByRole('dialog').locator('pre').allInnerTexts()
@@ -414,9 +412,9 @@ test('a client that is there becomes a key, with its own secret alone; what a ke
   await window.getByText(there.client_id, { exact: true }).first().waitFor()
   await window.getByRole('link', { name: 'Back' }).click()
 
-  await window.getByRole('button', { name: 'Get a key' }).click()
+  await window.getByRole('button', { name: 'Get credentials' }).click()
   await dialog.getByLabel('Key manager').selectOption(name)
-  await dialog.getByRole('button', { name: 'Get a key' }).click()
+  await dialog.getByRole('button', { name: 'Get credentials' }).click()
   await dialog.getByText(name).last().waitFor() // it is named in what went wrong
   await dialog.getByRole('alert').waitFor()
   await dialog.getByRole('button', { name: 'Close' }).click()
@@ -652,7 +650,7 @@ test('a lifetime may be written as 8h, and what is no lifetime does not become t
   const life = window.getByLabel('ID tokens')
   await life.fill('8h')
   await window.getByRole('button', { name: 'Save' }).click()
-  await window.waitForFunction(() => [...document.querySelectorAll('input')].some((e) => e.value === '28800'))
+  await window.waitForFunction(() => [...document.querySelectorAll('input')].some((e) => e.value === '8'))
   await life.fill('long')
   await window.getByRole('button', { name: 'Save' }).click()
   await window.getByText('a duration is needed', { exact: false }).waitFor()
@@ -668,9 +666,9 @@ test('what counts where the token policy says nothing is what the server says', 
   const { defaults } = await admin('GET', `/tenants/${id}`)
   const window = await byToken(t, {}, at)
   await open(window, 'Token policy')
-  for (const [label, name] of [['Access tokens of clients', 'access_token_lifetime'], ['Refresh tokens', 'refresh_token_lifetime'], ['Minimum length', 'password_min_length']]) {
-    await window.getByLabel(label, { exact: true }).and(window.getByRole('textbox', { description: new RegExp(`^Default: ${defaults[name]}\\b`) })).waitFor()
-  }
+  const hint = (label) => window.getByLabel(label, { exact: true }).getAttribute('placeholder')
+  assert.match(await hint('Refresh tokens'), new RegExp(`^Default: ${defaults.refresh_token_lifetime / 86_400} day`))
+  assert.equal(await hint('Minimum length'), `Default: ${defaults.password_min_length}`)
 })
 
 test('issuers of software statements are trusted by the address of their keys or by the keys, and no more', async (t) => {
@@ -769,33 +767,36 @@ test('what the server says is German, too: a refusal, a live check, the chapters
   assert.equal(await window.getByRole('button', { name: /password/ }).count(), 0)
   await window.getByRole('button', { name: 'Admin-Token benutzen' }).click()
   await heading(window, 'Willkommen')
-  await open(window, 'Vertrauenswürdige Aussteller')
+  await window.goto(`${portal}/issuers`)
   await window.getByRole('link', { name: 'Einem Aussteller vertrauen' }).click()
   await window.getByLabel(/^Aussteller/).fill('https://partner.example')
   await window.getByLabel('JWKS-URL').fill('https://partner.example/jwks')
-  await window.getByLabel('Längste Lebensdauer seiner Tokens in Sekunden').fill('86401')
+  await window.getByLabel('Längste Lebensdauer seiner Tokens').fill('1441')
   await window.getByRole('button', { name: 'Speichern' }).click()
   await window.getByText('0 bis 86400 Sekunden').waitFor()
 
-  await open(window, 'Kerberos')
+  await window.goto(`${portal}/kerberos`)
   await window.getByRole('link', { name }).click()
   await window.getByRole('button', { name: 'Prüfen' }).click()
   await window.getByText('Der Realm hat keine Dienste').waitFor()
 
-  await open(window, 'API-Explorer')
+  await window.goto(`${portal}/explorer`)
   await window.locator('summary').getByText('Schlüssel', { exact: true }).waitFor()
   assert.equal(await window.locator('summary').getByText('Keys', { exact: true }).count(), 0)
 })
 
 test('every page is accessible and fits: light and dark, on a desk and on a telephone', async (t) => {
-  const window = await byToken(t, { bypassCSP: true })
-  const pages = await window.locator('nav a').evaluateAll((links) => links.map((a) => a.getAttribute('href')))
-  assert.ok(pages.length > 10)
-  for (const page of pages) {
-    await window.goto(address + page)
-    await window.getByRole('heading', { level: 1 }).waitFor({ timeout: 60_000 }).catch(() => assert.fail(`${page} has no heading`))
+  const window = await byToken(t, { bypassCSP: true, reducedMotion: 'reduce' })
+  const pages = await listPages(window)
+  assert.ok(pages.length > 25)
+  await window.addScriptTag({ content: axe })
+  const forms = ['/apis/new', '/key-managers/resident', '/clients/demo']
+  for (const page of [...pages, ...forms]) {
+    await window.setViewportSize({ width: 1280, height: 900 })
+    if (forms.includes(page)) await window.evaluate((to) => history.pushState(null, '', to), portal + page)
+    else await open(window, page)
+    await window.getByRole('heading', { level: 1 }).waitFor()
     await window.getByRole('status', { name: 'Loading' }).first().waitFor({ state: 'detached' }) // the cluster's page is never idle
-    await window.addScriptTag({ content: axe })
     for (const width of [1280, 360]) {
       await window.setViewportSize({ width, height: 900 })
       for (const colorScheme of ['light', 'dark']) {
@@ -807,7 +808,7 @@ test('every page is accessible and fits: light and dark, on a desk and on a tele
           assert.deepEqual(found.violations.map((v) => `${where}: ${v.id}: ${v.nodes.map((n) => n.target).join(', ')}`), [])
         }
         assert.ok(await window.evaluate(() => document.documentElement.scrollWidth <= innerWidth), `${where}: scrolls sideways`)
-        await window.screenshot({ path: join(folder, `portal-${page.split('/').pop()}-${colorScheme}-${width}.png`) })
+        if (process.env.KEYRAFT_PICTURES) await window.screenshot({ path: join(folder, `portal-${window.url().split('/').pop()}-${colorScheme}-${width}.png`) })
       }
     }
   }

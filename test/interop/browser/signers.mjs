@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { address } from '../lib/keyraft.mjs'
 import { heading, launch, quit, visit } from './browser.mjs'
+import { open } from './menu.mjs'
 
 before(launch)
 after(quit)
@@ -14,7 +15,7 @@ test('a rotation gives the next key to a signer that supports its algorithm', as
   await window.getByLabel('Admin token', { exact: true }).fill(process.env.KEYRAFT_TOKEN)
   await window.getByRole('button', { name: 'Use an admin token' }).click()
   await heading(window, 'Welcome')
-  await window.getByRole('link', { name: 'Signing keys', exact: true }).click()
+  await open(window, 'Signing keys')
   await window.getByRole('button', { name: 'Rotate now', exact: true }).click()
   const dialog = window.getByRole('dialog')
   await dialog.getByLabel('Algorithm').selectOption('RS256')

@@ -150,7 +150,7 @@ test('from an empty cluster to a gateway that lets a token pass, and refuses it 
   await open(ada, 'Users') // it goes on meanwhile
   await open(ada, 'Key managers')
   await ada.getByRole('link', { name: 'partner' }).click()
-  await ada.getByText(/^(Both sides have the same clients|Each key has its client)/).waitFor()
+  await ada.getByText(/^(Both sides have the same clients|No client is missing)/).waitFor()
   await picture(ada, 'key-manager')
 
   await open(ada, 'Scopes and roles')
@@ -198,11 +198,11 @@ test('from an empty cluster to a gateway that lets a token pass, and refuses it 
   await dev.button('Create')
   await heading(bob, 'Shop')
   await closed(bob)
-  await dev.button('Get a key')
+  await dev.button('Get credentials')
   await dev.choose('Key manager', 'partner')
   await dev.pick('Scopes', 'orders:read')
   await picture(bob, 'new-key')
-  await dev.button('Get a key')
+  await dev.button('Get credentials')
   const [client] = await shown(bob, dev)
   await dev.button('Get a test token')
   const token = await bob.locator('pre', { hasText: /^eyJ/ }).innerText()

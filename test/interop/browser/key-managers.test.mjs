@@ -1,0 +1,92 @@
+// Every setting of a key manager in the portal, and a global key manager as its operator and another tenant see it.
+
+import assert from 'node:assert/strict'
+import { generateKeyPairSync } from 'node:crypto'
+import { after, before, test } from 'node:test'
+import { address, admin } from '../lib/keyraft.mjs'
+import { heading, launch, quit, visit } from './browser.mjs'
+
+before(launch)
+after(quit)
+
+test('key managers', async (t) => {
+  const window = await visit(t, { allowed: /status of 40[04]/ })
+  const field = (label) => window.locator('input, select, textarea').and(window.getByLabel(new RegExp(`^${label}( \\*)?$`))).last()
+  const button = (name) => window.getByRole('button', { name, exact: true })
+  const signIn = async (path) => {
+    await window.context().clearCookies()
+    await window.goto(address + path)
+    await field('Admin token').fill(process.env.KEYRAFT_TOKEN)
+    await button('Use an admin token').click()
+  }
+  const save = async () => {
+    await button('Save').click()
+    await window.getByText('Saved.').waitFor()
+  }
+  const describe = async (issuer) => {
+    await button('Enter settings manually').click()
+    await field('Issuer').fill(issuer)
+    for (const offer of ['Create clients automatically', 'Get test tokens', 'Use existing clients']) await field(offer).uncheck()
+  }
+
+  await t.test('an operator adds a global one', async () => {
+    const pem = generateKeyPairSync('ec', { namedCurve: 'P-256' }).publicKey.export({ type: 'spki', format: 'pem' })
+    await signIn('/portal/key-managers/new')
+    await describe('https://corp.example')
+    await field('Name').fill('corp')
+    await field('Global: available to all tenants').check({ force: true })
+    await field('Other public key').fill(pem)
+    await field('Further issuers').fill('https://old.corp.example')
+    await field('Its tokens are').selectOption('both')
+    await field('Audience required for an exchange').fill('keyraft')
+    await button('Add a rule').click()
+    await field('The token').selectOption('jwt')
+    await field('Value').fill('{"realm": "corp"}')
+    await field('Introspection endpoint').fill('ftp://corp.example')
+    await button('Save').click()
+    await field('Introspection endpoint').and(window.locator('[aria-invalid=true]')).waitFor()
+    await field('Introspection endpoint').fill('https://corp.example/introspect')
+    await save()
+    await heading(window, 'corp')
+    const { global, certificates, further_issuers, token_type, alias, token_handling } = await admin('GET', '/key-managers/corp')
+    assert.deepEqual({ global, certificates, further_issuers, token_type, alias, token_handling }, {
+      global: true, certificates: { kind: 'pem', value: pem }, further_issuers: ['https://old.corp.example'], token_type: 'both',
+      alias: 'keyraft', token_handling: [{ order: 1, kind: 'jwt', value: { realm: 'corp' } }],
+    })
+  })
+
+  await t.test('saving an untouched form changes nothing', async () => {
+    const stored = await admin('PATCH', '/key-managers/corp', {
+      connection: { client_id: 'us', client_secret: 'our secret' },
+      token_handling: [{ order: 4, kind: 'reference', value: 'one_' }, { order: 9, kind: 'reference', value: 'two_' }],
+    })
+    await window.reload()
+    await save()
+    assert.deepEqual(await admin('GET', '/key-managers/corp'), stored)
+  })
+
+  await t.test('a limit for developers is set and removed', async () => {
+    await window.goto(`${address}/portal/key-managers/resident`)
+    await button('Add a limit').click()
+    await field('Limit').fill('30')
+    await save()
+    assert.deepEqual(Object.values((await admin('GET', '/key-managers/resident')).constraints), [{ kind: 'max', values: ['1800'] }])
+    await window.reload()
+    await button('Remove row 1').click()
+    await save()
+    assert.equal((await admin('GET', '/key-managers/resident')).constraints, undefined)
+  })
+
+  await t.test('another tenant cannot change the global one, but can replace it', async () => {
+    await admin('POST', '/tenants', { id: 'guest' })
+    await signIn('/t/guest/portal/key-managers/corp')
+    assert.ok(await field('Issuer').isDisabled())
+    assert.equal(await button('Save').or(button('Delete')).count(), 0)
+    await window.getByRole('link', { name: 'Replace it for this tenant' }).click()
+    await describe('https://guest.example')
+    await field('JWKS URL').fill('https://guest.example/jwks')
+    await save()
+    assert.equal((await admin('GET', '/key-managers/corp', undefined, 'guest')).issuer, 'https://guest.example')
+    assert.equal((await admin('GET', '/key-managers/corp')).issuer, 'https://corp.example')
+  })
+})

@@ -1,0 +1,37 @@
+// The portal's menu. Some of its entries hold several pages, as tabs.
+
+import { heading } from './browser.mjs'
+
+const tabsByEntry = {
+  Activity: ['Refusals', 'Audit log'],
+  APIs: ['API catalogue'],
+  'OAuth clients': ['Self-registration', 'Cross-app access'],
+  'Key managers': ['Trusted issuers'],
+  'Identity sources': ['Identity providers', 'User stores', 'Kerberos', 'SCIM provisioning'],
+  Cluster: ['Tenants'],
+  Settings: ['Token policy', 'Signing keys'],
+  Tools: ['Token decoder', 'Would this token pass?', 'API explorer'],
+}
+
+export const menu = (window) => window.getByRole('navigation', { name: 'Menu' })
+const tabs = (window) => window.getByRole('navigation', { name: 'Related pages' })
+
+// open goes to a page through the menu. use works a link, by default with the mouse.
+export async function open(window, page, use = (link) => link.click()) {
+  const entry = Object.keys(tabsByEntry).find((name) => tabsByEntry[name].includes(page))
+  await use(menu(window).getByRole('link', { name: entry ?? page, exact: true }))
+  if (entry) await use(tabs(window).getByRole('link', { name: page, exact: true }))
+  await heading(window, page === 'Overview' ? 'Welcome' : page)
+}
+
+// listPages opens each entry, and returns the names of all pages.
+export async function listPages(window) {
+  const pages = []
+  for (const entry of await menu(window).getByRole('link').all()) {
+    await entry.click()
+    await entry.and(window.locator('[aria-current]')).waitFor()
+    const names = await tabs(window).getByRole('link').allInnerTexts()
+    pages.push(...(names.length ? names : [await entry.innerText()]))
+  }
+  return pages
+}
