@@ -1822,6 +1822,9 @@ type ConnectorField struct {
 	// Secret Whether the field is write-only
 	Secret bool `json:"secret"`
 
+	// Unit `seconds` for a number that is a duration
+	Unit string `json:"unit,omitzero"`
+
 	// Values The allowed values
 	Values []string `json:"values,omitzero"`
 }
