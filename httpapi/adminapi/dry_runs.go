@@ -1,6 +1,7 @@
 package adminapi
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -29,14 +30,15 @@ const (
 
 	maxDryRuns         = 48 // on a node; the cluster's operators may exceed it
 	maxDryRunsOfGroup  = 16
-	maxDryRunBytes     = 128 << 20 // written by all dry runs of a node
+	maxDryRunBytes     = 128 << 20
 	assuredDryRunBytes = 256 << 10 // each may write this much, whatever the others do
 )
 
 // dryRunPaths lists the collections that a dry run can reach, with their items. A handler that acts on the cluster
 // or on the outside world must not be among them.
 var dryRunPaths = []string{
-	"/admin/v1/agents", "/admin/v1/apis", "/admin/v1/clients", "/admin/v1/connectors", "/admin/v1/cross-app-rules", "/admin/v1/groups",
+	"/admin/v1/agents", "/admin/v1/apis", "/admin/v1/clients", "/admin/v1/connectors", "/admin/v1/cross-app-rules",
+	"/admin/v1/gateways", "/admin/v1/groups",
 	"/admin/v1/identity-providers", "/admin/v1/kerberos-realms", "/admin/v1/key-managers", "/admin/v1/ownerships",
 	"/admin/v1/registration-policy", "/admin/v1/registrations/preview", "/admin/v1/roles", "/admin/v1/scopes",
 	"/admin/v1/service-providers", "/admin/v1/tenants", "/admin/v1/trusted-issuers", "/admin/v1/user-stores", "/admin/v1/users",
@@ -63,12 +65,15 @@ type Fork struct {
 	Close   func()
 }
 
-// DryRuns holds the open dry runs of a node (ADR 140). All fields are required. It is safe for concurrent use.
+// DryRuns holds the open dry runs of a node (ADR 140). All fields but MaxBytes are required.
+// It is safe for concurrent use.
 type DryRuns struct {
 	// Fork copies the node's current state. The copy calls admit before each write.
 	Fork    func(ctx context.Context, admit func() error) (*Fork, error)
 	View    state.ViewFunc
 	Callers access.Authenticator
+	// MaxBytes limits what all dry runs write together. The default is 128 MiB.
+	MaxBytes int64
 
 	mu   sync.Mutex
 	open []*dryRun
@@ -173,7 +178,7 @@ func (d *DryRuns) admitWrite(run *dryRun) error {
 	for _, other := range d.open {
 		total += other.View().ForkedBytes()
 	}
-	if total > maxDryRunBytes && run.View().ForkedBytes() > assuredDryRunBytes {
+	if total > cmp.Or(d.MaxBytes, maxDryRunBytes) && run.View().ForkedBytes() > assuredDryRunBytes {
 		return errDryRunTooLarge
 	}
 	return nil

@@ -63,6 +63,7 @@ type testEnv struct {
 	gateways    []adminapi.Instance
 	receipt     func(adminapi.Revocation, time.Duration) ([]adminapi.Confirmation, bool)
 	routes      []httpapi.Route
+	dryRuns     *adminapi.DryRuns
 }
 
 func newTestEnv(t testing.TB) *testEnv {
@@ -212,6 +213,10 @@ func (w *testEnv) serve() {
 	}
 	w.routes, err = adminapi.Routes(deps)
 	require.NoError(w.t, err)
+	w.dryRuns = deps.DryRuns
+	w.dryRuns.Callers.Now = deps.Now
+	w.dryRuns.Divert(w.routes)
+	w.t.Cleanup(func() { deps.DryRuns.Run(w.t.Context()) }) // the context has ended by then
 	ln := fasthttputil.NewInmemoryListener()
 	w.http = testnode.Serve(w.t, ln, ln.Dial, httpapi.Config{Routes: w.routes, View: w.View})
 }

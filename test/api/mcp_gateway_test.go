@@ -446,3 +446,12 @@ func (f *mcpFixture) checkStreams(t *testing.T) {
 	f.stop()
 	expectStreamEnd(t, stream)
 }
+
+func TestMistypedUpstreamIsLogged(t *testing.T) {
+	t.Parallel()
+	f := newMCPFixture(t, "log-level", "warn", "upstream", "shop=BACKEND/shop,ohter=http://127.0.0.1:1/other")
+	testwait.Until(t, "the warning", func() bool {
+		log, err := os.ReadFile(f.logFile)
+		return err == nil && strings.Contains(string(log), "ohter")
+	})
+}

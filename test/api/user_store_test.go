@@ -46,7 +46,7 @@ func TestDirectoryUserSignsInUntilRemoved(t *testing.T) {
 	assert.Contains(t, out, "employees")
 	assert.NotContains(t, out, "WRONG")
 	// Check the message for each configuration error.
-	cli(0, "user-store", "update", "CORP", "--url", corp.TLSURL, "--bind-password-file", file)
+	cli(0, "user-store", "update", "CORP", "--replace-url", corp.TLSURL, "--bind-password-file", file)
 	assert.Regexp(t, regexp.QuoteMeta("not for 127.0.0.1 but for "+testpeer.LDAPName)+"|authority", cli(1, "user-store", "check", "CORP"))
 	cli(0, "user-store", "update", "CORP", "--server-name", testpeer.LDAPName, "--certificates-file", ca, "--bind-password-file", file)
 	assert.NotContains(t, cli(0, "user-store", "check", "CORP"), "WRONG", "with name and authority")
@@ -81,7 +81,7 @@ func TestDirectoryUserSignsInUntilRemoved(t *testing.T) {
 
 	corp.ReplaceCertificate(t, time.Now().Add(-time.Minute))
 	assert.Contains(t, cli(1, "user-store", "check", "CORP"), "renew the certificate", "an expired certificate")
-	cli(0, "user-store", "update", "CORP", "--url", corp.URL, "--bind-password-file", file)
+	cli(0, "user-store", "update", "CORP", "--replace-url", corp.URL, "--bind-password-file", file)
 
 	// An unavailable server affects only its own users.
 	corp.Kill()

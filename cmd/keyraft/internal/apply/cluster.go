@@ -84,7 +84,7 @@ func connect(ctx context.Context, call Caller) (*cluster, error) {
 		return nil, fmt.Errorf("read the description of the API: %w", err)
 	}
 	c.schemas = doc.Components.Schemas
-	if c.schemas["Ownership"] == nil || slices.ContainsFunc(kinds, func(k *kind) bool { return c.schemas[k.schema] == nil }) {
+	if c.schemas["Ownership"] == nil {
 		return nil, errors.New("the server is older than this program; upgrade it, or use the program of its version")
 	}
 	return c, nil
@@ -124,6 +124,7 @@ type stored struct {
 	createdAt int64  // Unix seconds; 0 for permanent objects
 	path      string
 	etag      string
+	warnings  []string
 	secret    string // the member of a secret that is stored, but not shown; "" for none
 	newSecret bool   // the response carried a client secret
 
@@ -170,6 +171,7 @@ func (c *cluster) decodeStored(ctx context.Context, t target, answer Response) (
 	}
 	found := &stored{name: t.name, etag: answer.ETag, secret: t.kind.findSecret(raw), newSecret: raw["client_secret"] != nil}
 	found.hasEndlessOverlap = raw["previous_secret_valid"] == true && raw["previous_secret_expires_at"] == nil
+	found.warnings = collectTexts(raw["warnings"], nil)
 	found.admitted = slices.Clone(admittedApplications(t, raw))
 	if name, ok := raw[t.kind.key].(string); ok {
 		found.name = name

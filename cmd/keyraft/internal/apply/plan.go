@@ -51,6 +51,8 @@ type Step struct {
 	record *ownership // nil if no folder owns the object
 	send   []*secretRef
 
+	warnings []string // of the server, once the step has run
+
 	postponed string // a member that a second step sets, because it names an object that is created later
 	first     *Step  // of such a second step: the step that has left the member out
 }
@@ -109,6 +111,10 @@ func NewPlan(ctx context.Context, call Caller, f *Folder, o Options) (*Plan, err
 
 func (p *Plan) checkDocuments(ctx context.Context, f *Folder) error {
 	for _, d := range f.documents {
+		if p.cluster.schemas[d.kind.schema] == nil {
+			p.problems.add(d.locate(""), "the server does not know the kind %s yet; upgrade it", d.kind.name)
+			continue
+		}
 		s, err := p.cluster.schemaOf(ctx, d, &p.problems)
 		if err != nil {
 			return err

@@ -121,18 +121,13 @@ func (s *Step) finalMembers() object {
 	return mergePatch(members, s.doc.spec)
 }
 
-// checkSteps finds, before anything is written, the requests that the server would refuse.
+// checkSteps finds the mistakes that only the files as a whole reveal. Rehearse leaves the rest to the server.
 func (p *Plan) checkSteps(ctx context.Context, _ *Folder) error {
 	deleted := map[identity]bool{}
 	for _, s := range p.Steps {
 		deleted[s.identify()] = s.Action == Delete
 	}
-	for i, s := range p.Steps {
-		if s.Action == Delete {
-			if err := p.previewDeletion(ctx, s, p.Steps[:i]); err != nil {
-				return fmt.Errorf("check the deletion of %s: %w", s.target, err)
-			}
-		}
+	for _, s := range p.Steps {
 		if s.doc == nil || s.first != nil {
 			continue
 		}
@@ -234,10 +229,6 @@ func (p *Plan) checkChange(ctx context.Context, s *Step) error {
 		}
 	}
 	switch {
-	case s.kind.name == kindClient:
-		return p.previewClient(ctx, s)
-	case s.kind.name == kindAPI:
-		return p.previewAPI(ctx, s)
 	case s.kind.name == kindApplication && s.live == nil && p.options.HasAccessToken:
 		p.problems.add(s.doc.locate(""), "an application that an access token creates gets an owner, so the next run would not find it; use an admin token")
 	case s.kind.name == kindAgent && s.live == nil:
@@ -248,69 +239,6 @@ func (p *Plan) checkChange(ctx context.Context, s *Step) error {
 		return err
 	}
 	return nil
-}
-
-// previewClient asks the server to check a client without storing it. It skips a client whose validity may depend
-// on an earlier step.
-func (p *Plan) previewClient(ctx context.Context, s *Step) error {
-	if tenant := p.described[identity{s.tenant, kindTenant + "/" + s.tenant}]; tenant != nil && tenant.Action == Create {
-		return nil
-	}
-	r := Request{Method: http.MethodPost, Path: tenantPrefix(s.tenant) + "/admin/v1/registrations/preview", Body: s.buildCreation(nil)}
-	if s.live != nil {
-		r = Request{Method: http.MethodPost, Path: s.live.path + "/preview", Body: s.buildPatch(s.Changes, nil)}
-	}
-	answer, err := p.cluster.call(ctx, r)
-	if err != nil {
-		return err
-	}
-	var found struct {
-		Problems, Warnings []struct{ Field, Detail string }
-	}
-	if err := decodeJSON(answer.Body, &found); err != nil {
-		return err
-	}
-	for _, problem := range found.Problems {
-		if !p.dependsOnEarlierStep(s, problem.Field) {
-			p.problems.add(s.doc.locate(problem.Field), "%s: %s", formatPath(problem.Field), problem.Detail)
-		}
-	}
-	for _, warning := range found.Warnings {
-		s.addNote("%s: %s", warning.Field, strings.TrimPrefix(warning.Detail, warning.Field+": "))
-	}
-	return nil
-}
-
-// dependsOnEarlierStep reports whether the plan may make a client's member valid before it writes the client.
-func (p *Plan) dependsOnEarlierStep(s *Step, member string) bool {
-	needed := kindTenant + "/" + s.tenant
-	members := s.finalMembers()
-	member, _, _ = strings.Cut(member, "[")
-	switch seconds, _ := parseSeconds(members[member]); {
-	case member == "roles":
-		return p.createsAny(s.tenant, kindRole, members[member])
-	case member == "groups":
-		return p.createsAny(s.tenant, kindGroup, members[member])
-	case strings.HasSuffix(member, "redirect_uris"):
-		tenant := p.described[identity{s.tenant, needed}]
-		return tenant != nil && slices.ContainsFunc(tenant.Changes, func(c Change) bool { return c.Member == "redirect_schemes" })
-	case member == "access_token_encrypted_for":
-		recipient, _ := members[member].(string)
-		needed = kindClient + "/" + recipient
-	case seconds != -1: // -1 needs the tenant's allow_never_expires
-		return false
-	}
-	other := p.described[identity{s.tenant, needed}]
-	return other != nil && other.IsChange()
-}
-
-// createsAny reports whether the plan creates an object of the kind with one of the names in a list.
-func (p *Plan) createsAny(tenant, kind string, list any) bool {
-	names, _ := list.([]any)
-	return slices.ContainsFunc(names, func(name any) bool {
-		step := p.described[identity{tenant, fmt.Sprintf("%s/%v", kind, name)}]
-		return step != nil && step.Action == Create
-	})
 }
 
 // canPostpone reports whether the document sets the member, and no other member is postponed yet.

@@ -62,6 +62,7 @@ func (p *Plan) runStep(ctx context.Context, s *Step) error {
 	if err != nil {
 		return err
 	}
+	s.warnings = result.warnings
 	if result.newSecret && len(s.send) == 0 {
 		s.addNote("the server has generated a secret, which is not shown; 'keyraft client rotate-secret' prints a new one")
 	}

@@ -32,11 +32,11 @@ func newAgentCommand(c console, dial dialer) *cobra.Command {
 	kind := agentKind()
 	list := kind.newListCommand(dial)
 	get := kind.newGetCommand(dial)
-	get.Use = "get ID"
-	get.Args = requireArgs("ID")
+	get.Use = "get AGENT"
+	get.Args = requireArgs("AGENT")
 	remove := kind.newDeleteCommand(c, dial)
-	remove.Use = "delete ID"
-	remove.Args = requireArgs("ID")
+	remove.Use = "delete AGENT"
+	remove.Args = requireArgs("AGENT")
 	cmd := newParentCommand("agent", "Create, watch and stop agents", "  keyraft agent list",
 		newAgentCreateCommand(c, dial), list, get, newAgentUpdateCommand(c, dial), newAgentTreeCommand(dial),
 		newAgentStopCommand(c, dial), newAgentResumeCommand(dial), remove)
@@ -126,10 +126,10 @@ func newAgentCreateCommand(c console, dial dialer) *cobra.Command {
 func newAgentUpdateCommand(c console, dial dialer) *cobra.Command {
 	var f agentFlags
 	cmd := &cobra.Command{
-		Use:     "update ID",
+		Use:     "update AGENT",
 		Short:   "Update the given fields of an agent",
 		Example: "  keyraft agent update planner --expires 24h\n  keyraft agent update planner --scope \"trips:read trips:book\"",
-		Args:    requireArgs("ID"),
+		Args:    requireArgs("AGENT"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			members, err := f.requestFields(cmd, c)
 			if err != nil {
@@ -148,11 +148,11 @@ func newAgentUpdateCommand(c console, dial dialer) *cobra.Command {
 func newAgentStopCommand(c console, dial dialer) *cobra.Command {
 	var user, root, token, wait, timeout string
 	cmd := &cobra.Command{
-		Use:   "stop [ID]",
+		Use:   "stop [AGENT]",
 		Short: "Stop an agent, everything that a user started, or a tree of tokens",
 		Long: `Stop an agent, everything that a user started, or a tree of tokens. Each stop is one write.
 
-With ID, the agent and the agents below it get no more tokens until you resume them. Their
+With AGENT, the agent and the agents below it get no more tokens until you resume them. Their
 tokens are revoked, and so is every token that was exchanged from those.
 
 With --user, all agents of that user stop. Every token and session of the user ends too. The
@@ -164,7 +164,7 @@ keep running.
 The command waits for the gateways and prints their receipt. If a gateway does not confirm in
 time, the exit code is 1, but the stop still applies.`,
 		Example: "  keyraft agent stop planner\n  keyraft agent stop --user alice\n  keyraft agent stop --tree-of \"$ACCESS_TOKEN\"",
-		Args:    requireArgs("[ID]"),
+		Args:    requireArgs("[AGENT]"),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if token != "" {
 				if token, err = tokenArgument(c, []string{token}); err != nil {
@@ -172,7 +172,7 @@ time, the exit code is 1, but the stop still applies.`,
 				}
 			}
 			if n := len(args) + countNonEmpty(user, root, token); n != 1 {
-				return usage.Errorf("name one of ID, --user, --tree and --tree-of, not %d", n)
+				return usage.Errorf("name one of AGENT, --user, --tree and --tree-of, not %d", n)
 			}
 			if wait == "none" {
 				wait = ""
@@ -200,26 +200,26 @@ time, the exit code is 1, but the stop still applies.`,
 
 func newAgentResumeCommand(dial dialer) *cobra.Command {
 	return &cobra.Command{
-		Use:     "resume ID",
+		Use:     "resume AGENT",
 		Short:   "Let a stopped agent get tokens again; the agents below it stay stopped",
 		Example: "  keyraft agent resume planner",
-		Args:    requireArgs("ID"),
+		Args:    requireArgs("AGENT"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
-			return api.run(cmd.Context(), admin.ResumeAgent(args[0]).WithBody(admin.Empty{}), asSummary("resumed "+args[0]))
+			return api.run(cmd.Context(), admin.ResumeAgent(args[0]).WithBody(admin.Empty{}), asSummary("resumed "+typedArg(cmd, 0)))
 		}),
 	}
 }
 
 func newAgentTreeCommand(dial dialer) *cobra.Command {
 	return &cobra.Command{
-		Use:   "tree ID",
+		Use:   "tree AGENT",
 		Short: "Show an agent, the agents below it, and their latest tokens",
 		Long: `Show an agent, the agents below it, and their latest tokens.
 
 The agents are complete. The tokens are not: JWTs are not stored, and a node remembers only
 the latest ones until it restarts. A stop also covers the tokens that are not shown.`,
 		Example: "  keyraft agent tree planner",
-		Args:    requireArgs("ID"),
+		Args:    requireArgs("AGENT"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
 			answer, err := api.send(cmd.Context(), admin.GetAgentTree(args[0]))
 			if err != nil {

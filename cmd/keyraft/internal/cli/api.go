@@ -40,9 +40,9 @@ func addAPIFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringSlice("key-manager", nil, "key managers whose tokens the API accepts; the default is all (key_managers)")
 	f.StringArray("resource", nil, `"METHOD PATH=SCOPE,SCOPE": a resource that requires one of the scopes, where "A + B" requires both; PATH is relative to the context; * matches any method; may be repeated (resources)`)
-	f.StringArray("public", nil, `"METHOD PATH": a resource that needs no token; may be repeated; --public, --closed and --resource together replace all resources (resources)`)
+	f.StringArray("public", nil, `"METHOD PATH": a resource that needs no token; may be repeated (resources)`)
 	f.StringArray("closed", nil, `"METHOD PATH": a resource that refuses every request; may be repeated (resources)`)
-	f.StringSlice("audience-access", nil, "who may get tokens for the audience: all (the default), listed, or a list of role:NAME and application:ID (audience_access)")
+	f.StringSlice("audience-access", nil, "who may get tokens for the audience: all (the default), listed, or a list of role:NAME and application:NAME (audience_access)")
 	f.StringSlice("api-key-header", nil, "headers that may hold an API key; by default, Authorization, ApiKey and X-API-Key (api_key_header)")
 	f.Bool("api-keys", true, "set to false to refuse API keys for this API (api_keys)")
 	f.Bool("enabled", true, "set to false to refuse every token for this API (enabled)")
@@ -137,7 +137,7 @@ func parseAudienceAccess(values []string) (any, error) {
 	for _, item := range values {
 		kind, name, _ := strings.Cut(item, ":")
 		if lists[kind+"s"] == nil || name == "" {
-			return nil, usage.Errorf("--audience-access %q is not all, listed, role:NAME or application:ID", item)
+			return nil, usage.Errorf("--audience-access %q is not all, listed, role:NAME or application:NAME", item)
 		}
 		lists[kind+"s"] = append(lists[kind+"s"], name)
 	}

@@ -34,6 +34,14 @@ func (e *apiError) Error() string { return e.text }
 // Unwrap lets admin.StatusOf find the status.
 func (e *apiError) Unwrap() error { return &admin.Error{StatusCode: e.status} }
 
+// codeOf returns the code of the server's refusal, or "" for any other error.
+func codeOf(err error) string {
+	if refusal, ok := errors.AsType[*apiError](err); ok {
+		return refusal.code
+	}
+	return ""
+}
+
 // parseError converts an RFC 9457 problem document or an OAuth error (RFC 6749 §5.2) to an apiError.
 func (a *api) parseError(r request, resp *http.Response, answer []byte) error {
 	e := &apiError{status: resp.StatusCode, retryAfter: retryAfter(resp)}

@@ -15,7 +15,7 @@ import (
 
 // newAPIKeyCommand builds "keyraft api-key", which manages the API keys of applications.
 func newAPIKeyCommand(c console, dial dialer) *cobra.Command {
-	cmd := newParentCommand("api-key", "Manage the keys with which applications call one API", "  keyraft api-key create APPLICATION --api orders",
+	cmd := newParentCommand("api-key", "Manage the keys with which applications call one API", "  keyraft api-key create Shop --api orders",
 		newAPIKeyCreateCommand(dial), newAPIKeyListCommand(dial), newAPIKeyRegenerateCommand(c, dial), newAPIKeyRevokeCommand(c, dial))
 	cmd.Long = `Manage the keys with which applications call one API.
 
@@ -40,8 +40,8 @@ func newAPIKeyCreateCommand(dial dialer) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "create APPLICATION",
 		Short: "Create an API key; it is shown only once",
-		Example: "  keyraft api-key create APPLICATION --api orders --key-out orders.key\n" +
-			"  keyraft api-key create APPLICATION --api orders --scope read --ttl 2160h --network 192.0.2.0/24",
+		Example: "  keyraft api-key create Shop --api orders --key-out orders.key\n" +
+			"  keyraft api-key create Shop --api orders --scope read --ttl 2160h --network 192.0.2.0/24",
 		Args: requireArgs("APPLICATION"),
 	}
 	printNewAPIKey(cmd, dial, func(cmd *cobra.Command, args []string) (admin.Operation, error) {
@@ -68,7 +68,7 @@ func newAPIKeyListCommand(dial dialer) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "list [APPLICATION]",
 		Short:   "List the API keys of an application, or as an administrator of the whole tenant",
-		Example: "  keyraft api-key list APPLICATION\n  keyraft api-key list --api orders",
+		Example: "  keyraft api-key list Shop\n  keyraft api-key list --api orders",
 		Args:    requireArgs("[APPLICATION]"),
 		RunE: runListFor(dial, func(args []string) admin.Operation {
 			switch {
@@ -90,10 +90,10 @@ func newAPIKeyListCommand(dial dialer) *cobra.Command {
 func newAPIKeyRegenerateCommand(c console, dial dialer) *cobra.Command {
 	var prompt confirmation
 	cmd := &cobra.Command{
-		Use:     "regenerate APPLICATION ID",
+		Use:     "regenerate APPLICATION API-KEY",
 		Short:   "Revoke an API key and create another with the same settings",
-		Example: "  keyraft api-key regenerate APPLICATION ID --key-out orders.key",
-		Args:    requireArgs("APPLICATION", "ID"),
+		Example: "  keyraft api-key regenerate Shop nightly --key-out orders.key",
+		Args:    requireArgs("APPLICATION", "API-KEY"),
 	}
 	printNewAPIKey(cmd, dial, func(_ *cobra.Command, args []string) (admin.Operation, error) {
 		id, err := parseAPIKeyID(args[1])
@@ -110,10 +110,10 @@ func newAPIKeyRevokeCommand(c console, dial dialer) *cobra.Command {
 	var prompt confirmation
 	var wait, timeout string
 	cmd := &cobra.Command{
-		Use:     "revoke APPLICATION ID",
+		Use:     "revoke APPLICATION API-KEY",
 		Short:   "Revoke an API key",
-		Example: "  keyraft api-key revoke APPLICATION ID --wait gateways",
-		Args:    requireArgs("APPLICATION", "ID"),
+		Example: "  keyraft api-key revoke Shop nightly --wait gateways",
+		Args:    requireArgs("APPLICATION", "API-KEY"),
 		RunE: runRequest(dial, func(_ *cobra.Command, args []string) (admin.Operation, error) {
 			id, err := parseAPIKeyID(args[1])
 			if err != nil {

@@ -10,7 +10,7 @@ import (
 
 func addMCPFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.StringArray("tool", nil, `"NAME=SCOPE,SCOPE": a tool of an MCP server that requires all of the scopes; NAME may end in *; may be repeated; replaces all resources (resources)`)
+	f.StringArray("tool", nil, `"NAME=SCOPE,SCOPE": a tool of an MCP server that requires all of the scopes; NAME may end in *; may be repeated (resources)`)
 	f.StringArray("mcp-rule", nil, `"METHOD=SCOPE,SCOPE" or "METHOD NAME=SCOPE,SCOPE": like --tool, for any MCP method, such as resources/read (resources)`)
 }
 

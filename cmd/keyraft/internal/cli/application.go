@@ -68,7 +68,7 @@ type applicationFlags struct {
 func (f *applicationFlags) add(cmd *cobra.Command) {
 	fl := cmd.Flags()
 	fl.StringVar(&f.description, "description", "", "description of the application (description)")
-	fl.StringVar(&f.owner, "owner", "", "user id of the new owner; administrators only (owner)")
+	fl.StringVar(&f.owner, "owner", "", "name or ID of the new owner; administrators only (owner)")
 	fl.StringSliceVar(&f.groups, "group", nil, "groups whose members have the same rights as the owner (groups)")
 	fl.StringSliceVar(&f.tenants, "share-with", nil, "other tenants that also issue tokens for the application's clients; each must accept the share unless the cluster operator creates it (tenants)")
 	fl.StringArrayVar(&f.labels, "attribute", nil, "custom attribute as NAME=VALUE (attributes)")
@@ -118,7 +118,7 @@ func newApplicationListCommand(dial dialer) *cobra.Command {
 }
 
 func newApplicationGetCommand(dial dialer) *cobra.Command {
-	return newCallCommand(dial, "get ID", "Show one application", "get ID", asResult(""),
+	return newCallCommand(dial, "get APPLICATION", "Show one application", "get Orders", asResult(""),
 		func(_ *cobra.Command, args []string) (admin.Operation, error) {
 			return applicationRequest("GET", nil, args[0]), nil
 		})
@@ -126,7 +126,7 @@ func newApplicationGetCommand(dial dialer) *cobra.Command {
 
 func newApplicationUpdateCommand(dial dialer) *cobra.Command {
 	var f applicationFlags
-	cmd := newCallCommand(dial, "update ID", "Update the given fields of an application", "update ID --description \"Sells more\"", asResult(""),
+	cmd := newCallCommand(dial, "update APPLICATION", "Update the given fields of an application", "update Orders --description \"Sells more\"", asResult(""),
 		func(cmd *cobra.Command, args []string) (admin.Operation, error) {
 			m, err := f.requestFields(cmd)
 			if err == nil && len(m) == 0 {
@@ -140,7 +140,7 @@ func newApplicationUpdateCommand(dial dialer) *cobra.Command {
 }
 
 func newApplicationAcceptCommand(dial dialer) *cobra.Command {
-	return newCallCommand(dial, "accept ID", "Accept an application that another tenant shares with this one", "accept ID --tenant acme", asResult(""),
+	return newCallCommand(dial, "accept APPLICATION", "Accept an application that another tenant shares with this one", "accept Orders --tenant acme", asResult(""),
 		func(_ *cobra.Command, args []string) (admin.Operation, error) {
 			return applicationRequest("POST", nil, args[0], "accept"), nil
 		})
@@ -162,7 +162,7 @@ func withConfirmation(c console, cmd *cobra.Command, what string) *cobra.Command
 }
 
 func newApplicationDeleteCommand(c console, dial dialer) *cobra.Command {
-	return withConfirmation(c, newCallCommand(dial, "delete ID", "Delete an application and its keys, or stop sharing it with this tenant", "delete ID", asResult("deleted"),
+	return withConfirmation(c, newCallCommand(dial, "delete APPLICATION", "Delete an application and its keys, or stop sharing it with this tenant", "delete Orders", asResult("deleted"),
 		func(_ *cobra.Command, args []string) (admin.Operation, error) {
 			return applicationRequest("DELETE", nil, args[0]), nil
 		}), "Deleting the application immediately invalidates its clients and their tokens, here and at every key manager.")
@@ -170,10 +170,10 @@ func newApplicationDeleteCommand(c console, dial dialer) *cobra.Command {
 
 func newApplicationManagersCommand(dial dialer) *cobra.Command {
 	return &cobra.Command{
-		Use:     "key-managers ID",
+		Use:     "key-managers APPLICATION",
 		Short:   "List the key managers where you may get keys",
-		Example: "  keyraft application key-managers ID",
-		Args:    requireArgs("ID"),
+		Example: "  keyraft application key-managers Orders",
+		Args:    requireArgs("APPLICATION"),
 		RunE: runListFor(dial, func(args []string) admin.Operation { return applicationRequest("GET", nil, args[0], "key-managers") }, []column{
 			{"NAME", "name", nil}, {"TYPE", "type", nil}, {"ISSUER", "issuer", nil}, {"GRANTS", "grant_types", nil},
 			{"CAN", "abilities", nil},

@@ -18,22 +18,22 @@ func newApplicationKeyCommand(c console, dial dialer) *cobra.Command {
 		}
 	}
 	remove := newCallCommand(dial, "delete APPLICATION KEY", "Delete a key and its client",
-		"key delete APPLICATION KEY", asResult("deleted, here and at the key manager"), onKey("DELETE"))
-	return newParentCommand("key", "Get and manage the keys of an application", "  keyraft application key list APPLICATION",
+		"key delete Shop production", asResult("deleted, here and at the key manager"), onKey("DELETE"))
+	return newParentCommand("key", "Get and manage the keys of an application", "  keyraft application key list Shop",
 		newApplicationKeyListCommand(dial), newKeyCreateCommand(dial), newKeyMapCommand(dial),
-		newCallCommand(dial, "get APPLICATION KEY", "Show one key", "key get APPLICATION KEY", asResult(""), onKey("GET")),
+		newCallCommand(dial, "get APPLICATION KEY", "Show one key", "key get Shop production", asResult(""), onKey("GET")),
 		newKeyUpdateCommand(dial), newKeySecretCommand(dial), newKeyTokenCommand(dial),
 		withConfirmation(c, remove,
 			"Deleting the key immediately invalidates its client and its tokens."),
 		newCallCommand(dial, "clean-up APPLICATION KEY", "Remove the leftovers of a key whose creation did not finish",
-			"key clean-up APPLICATION KEY", asResult("nothing is left"), onKey("POST", "clean-up")))
+			"key clean-up Shop production", asResult("nothing is left"), onKey("POST", "clean-up")))
 }
 
 func newApplicationKeyListCommand(dial dialer) *cobra.Command {
 	return &cobra.Command{
 		Use:     "list APPLICATION",
 		Short:   "List the keys of an application",
-		Example: "  keyraft application key list APPLICATION",
+		Example: "  keyraft application key list Shop",
 		Args:    requireArgs("APPLICATION"),
 		RunE: runListFor(dial, func(args []string) admin.Operation { return applicationRequest("GET", nil, args[0], "keys") }, []column{
 			{"ID", "id", nil}, {"KEY MANAGER", "key_manager", nil}, {"TYPE", "key_type", nil}, {"STATE", "state", nil},
@@ -87,29 +87,30 @@ func newSecretCallCommand(dial dialer, use, short, example string, build request
 
 func newKeyCreateCommand(dial dialer) *cobra.Command {
 	var f keyFlags
-	cmd := newSecretCallCommand(dial, "create APPLICATION", "Create a key (an OAuth client) at a key manager", "key create APPLICATION --grant client_credentials --scope read",
-		func(_ *cobra.Command, args []string) (admin.Operation, error) {
-			m, err := f.requestFields()
-			return applicationRequest("POST", m, args[0], "keys"), err
-		})
+	build := func(_ *cobra.Command, args []string) (admin.Operation, error) {
+		m, err := f.requestFields()
+		return applicationRequest("POST", m, args[0], "keys"), err
+	}
+	cmd := newSecretCallCommand(dial, "create APPLICATION", "Create a key (an OAuth client) at a key manager", "key create Shop --grant client_credentials --scope read",
+		build)
 	cmd.Long = `Create a key (an OAuth client) at a key manager. An application can have one key per key
 manager and key type. The secret is shown only once. If the command fails or is interrupted,
 run it again to resume.`
 	f.addTargetFlags(cmd)
 	f.add(cmd)
-	return withPreview(cmd, dial, func(_ *cobra.Command, args []string) (admin.Operation, error) {
-		m, err := f.requestFields()
-		return applicationRequest("POST", m, args[0], "keys", "preview"), err
-	})
+	return withPreview(cmd, dial, build)
 }
 
 func newKeyUpdateCommand(dial dialer) *cobra.Command {
 	var f keyFlags
-	cmd := newCallCommand(dial, "update APPLICATION KEY", "Update a key, here and at its key manager", "key update APPLICATION KEY --grant client_credentials --scope read", asResult(""),
-		func(_ *cobra.Command, args []string) (admin.Operation, error) {
+	cmd := newCallCommand(dial, "update APPLICATION KEY", "Update a key, here and at its key manager", "key update Shop production --grant client_credentials --scope read", asResult(""),
+		func(cmd *cobra.Command, args []string) (admin.Operation, error) {
 			m, err := f.requestFields()
-			if len(f.set) == 0 {
-				delete(m, "additional_properties") // keep the properties of a mapped client
+			if len(listEditsOf(cmd)) == 0 {
+				return nil, usage.Errorf("nothing to change; set at least one field; see --help")
+			}
+			if !cmd.Flags().Changed("set") {
+				delete(m, "additional_properties")
 			}
 			return applicationRequest("PUT", m, args[0], "keys", args[1]), err
 		})
@@ -121,7 +122,7 @@ func newKeyMapCommand(dial dialer) *cobra.Command {
 	var f keyFlags
 	var file string
 	managed := false
-	cmd := newCallCommand(dial, "map APPLICATION CLIENT-ID", "Use an existing client at a key manager as a key", "key map APPLICATION CLIENT-ID --key-manager keycloak --secret-file secret.txt", asResult(""),
+	cmd := newCallCommand(dial, "map APPLICATION CLIENT", "Use an existing client at a key manager as a key", "key map Shop CLIENT --key-manager keycloak --secret-file secret.txt", asResult(""),
 		func(_ *cobra.Command, args []string) (admin.Operation, error) {
 			m := map[string]any{"key_type": f.kind, "consumer_key": args[1]}
 			if f.manager != "" {
@@ -148,7 +149,7 @@ func newKeyMapCommand(dial dialer) *cobra.Command {
 func newKeySecretCommand(dial dialer) *cobra.Command {
 	var keep bool
 	var life time.Duration
-	cmd := newSecretCallCommand(dial, "new-secret APPLICATION KEY", "Give a key a new secret", "key new-secret APPLICATION KEY --keep",
+	cmd := newSecretCallCommand(dial, "new-secret APPLICATION KEY", "Give a key a new secret", "key new-secret Shop production --keep",
 		func(_ *cobra.Command, args []string) (admin.Operation, error) {
 			r := applicationRequest("POST", nil, args[0], "keys", args[1], "regenerate-secret")
 			switch {
@@ -169,7 +170,7 @@ func newKeySecretCommand(dial dialer) *cobra.Command {
 
 func newKeyTokenCommand(dial dialer) *cobra.Command {
 	var scopes []string
-	cmd := newCallCommand(dial, "token APPLICATION KEY", "Get an access token to test a key", "key token APPLICATION KEY --scope read", asResult(""),
+	cmd := newCallCommand(dial, "token APPLICATION KEY", "Get an access token to test a key", "key token Shop production --scope read", asResult(""),
 		func(_ *cobra.Command, args []string) (admin.Operation, error) {
 			return applicationRequest("POST", map[string]any{"scopes": scopes}, args[0], "keys", args[1], "token"), nil
 		})

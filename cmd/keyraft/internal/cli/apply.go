@@ -4,12 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
+	"net/url"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/apply"
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/sdk/admin"
 )
 
 // exitDrift is the exit code of "keyraft apply --dry-run" if the cluster differs from the files.
@@ -29,9 +32,10 @@ func newApplyCommand(c console, dial dialer) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "apply -f PATH",
 		Short: "Make the configuration match a folder of YAML files",
-		Long: `Make the configuration match a folder of YAML files. The command checks all files, shows
-what it will change, and then makes the changes. Members that a file does not name stay as
-they are, and null clears a member. 'keyraft export' writes such files from a cluster.
+		Long: `Make the configuration match a folder of YAML files. The command checks all files, tries
+the changes in a dry run on the server, shows them, and then makes them.
+Members that a file does not name stay as they are, and null clears a member.
+'keyraft export' writes such files from a cluster.
 
 Kinds: ` + strings.Join(apply.Kinds(), ", ") + `.
 
@@ -47,7 +51,7 @@ finds differences. docs/operate/apply.md explains owners and secrets.`,
 	flags.add(cmd)
 	f := cmd.Flags()
 	f.StringArrayVarP(&flags.paths, "file", "f", nil, "a folder, a file, or - for standard input; may be repeated")
-	f.BoolVar(&flags.dryRun, "dry-run", false, "only show the plan; the exit code is 3 if it has changes")
+	f.BoolVar(&flags.dryRun, "dry-run", false, "only check and show the plan; the exit code is 3 if it has changes")
 	f.BoolVar(&flags.Prune, "prune", false, "delete the objects that this folder owns and no longer describes")
 	f.BoolVar(&flags.TakeOver, "take-over", false, "become the owner of described objects that another folder owns")
 	f.BoolVar(&flags.UpdateSecrets, "update-secrets", false, "send all secrets, even those whose reference has not changed")
@@ -68,6 +72,9 @@ func (flags *applyFlags) run(cmd *cobra.Command, c console, api *api) error {
 	if err == nil && !flags.dryRun {
 		err = plan.ReadSecrets(c.Env)
 	}
+	if err == nil && plan.WillWrite() {
+		err = flags.rehearse(cmd, *api, plan)
+	}
 	if err == nil && !api.out.json {
 		err = api.out.write(plan.Describe())
 	}
@@ -85,6 +92,23 @@ func (flags *applyFlags) run(cmd *cobra.Command, c console, api *api) error {
 		}
 	}
 	return err
+}
+
+// rehearse tries the plan in a dry run. A real run does without if the node has no room for one.
+func (flags *applyFlags) rehearse(cmd *cobra.Command, a api, plan *apply.Plan) error {
+	if tenant := plan.ExistingTenant(); tenant != "default" {
+		a.base = a.node + "/t/" + url.PathEscape(tenant)
+	}
+	dry, end, err := a.startDryRun(cmd.Context())
+	if errors.Is(err, errNoDryRuns) || !flags.dryRun && admin.StatusOf(err) == http.StatusServiceUnavailable {
+		cmd.PrintErrln("warning: the server has not checked this plan: " + err.Error())
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer end()
+	return plan.Rehearse(cmd.Context(), dry.asCaller(), a.io.Env)
 }
 
 // runPlan asks for confirmation, makes the changes and prints each one. After an error, it lists what is left.

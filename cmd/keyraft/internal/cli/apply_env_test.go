@@ -29,6 +29,8 @@ type watchedNode struct {
 	proxy   *httptest.Server
 	schemas []byte // if set, it replaces the node's OpenAPI document
 
+	lacksDryRuns bool
+
 	mu     sync.Mutex
 	writes []string                         // "METHOD path body"
 	before func(request string) (drop bool) // runs before each request is passed on
@@ -44,11 +46,16 @@ func startWatchedNode(t *testing.T) *watchedNode {
 		request := r.Method + " " + r.URL.Path
 		body, _ := io.ReadAll(r.Body) // the node refuses a body that is cut short
 		r.Body = io.NopCloser(bytes.NewReader(body))
+		isDry := strings.Contains(request, "/dry-runs") || r.URL.Query().Has("dry_run_id")
+		if isDry && w.lacksDryRuns {
+			out.WriteHeader(http.StatusNotFound)
+			return
+		}
 		w.mu.Lock()
-		if r.Method != http.MethodGet && !strings.HasSuffix(request, "/preview") {
+		if !isDry && r.Method != http.MethodGet && !strings.HasSuffix(request, "/preview") {
 			w.writes = append(w.writes, request+" "+string(body))
 		}
-		drop := w.before != nil && w.before(request)
+		drop := !isDry && w.before != nil && w.before(request)
 		w.mu.Unlock()
 		if drop {
 			out.WriteHeader(http.StatusBadGateway)

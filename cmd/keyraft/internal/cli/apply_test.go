@@ -110,7 +110,7 @@ func checkApplyMistakes(e *applyEnv) {
 		"{kind: API, name: a, spec: {version: 1.0}}":                                                 "version: the value must be a text",
 		"{kind: Role, name: a, spec: {created_at: 1}}":                                               "created_at: only the server sets",
 		"{kind: Client, name: a, spec: {access_token_lifetime: ten minutes}}":                        "access_token_lifetime: a number of seconds or a duration",
-		"{kind: Client, name: a, spec: {grant_types: [telepathy]}}":                                  "a.yaml:3: grant_types",
+		"{kind: Client, name: a, spec: {grant_types: [telepathy]}}":                                  ": grant_types",
 		"{kind: Client, name: a, spec: {client_secret: " + secretMark + "}}":                         "client_secret: a secret must not be in a file",
 		"{kind: Client, name: a, spec: {client_secret_hash: " + secretMark + "}}":                    "client_secret_hash: a secret must not be in a file",
 		"{kind: Client, name: a, spec: {client_secret: {env: KEYRAFT_TOKEN}}}":                       "variables that start with KEYRAFT_",
@@ -278,7 +278,7 @@ func checkApplySecrets(e *applyEnv) {
 	e.apply(0, strings.Replace(open, "type:", "bind_dn: 'cn=a', bind_password: {env: LDAP_PASSWORD}, type:", 1)).says("set the secret bind_password")
 
 	// The server keeps a password only for the directory that it was given for.
-	e.apply(1, files("b.example", "1", "Two")).says("a.yaml:3:", "raise its version")
+	e.apply(2, files("b.example", "1", "Two")).says("a.yaml:3:", "raise its version")
 	without.apply(2, files("b.example", "2", "Two")).says("LDAP_PASSWORD is missing").wroteNothing()
 	e.with("SHOP_BACKEND_SECRET", secretMark+"-another-long-secret").apply(0, files("b.example", "2", "Two")).
 		says("the previous secret stays valid", "Applied 2 of 2")
@@ -347,7 +347,7 @@ func checkApplyHalfway(e *applyEnv) {
 		e.Expect(404, "GET", "roles/r", nil)
 		e.apply(0, ownerA, "--prune").wroteNothing()
 	}
-	e.apply(1, "{kind: Role, name: r}\n---\nkind: Scope\nname: a\nspec:\n  roles: [r, r]").says(`done: create role "r"`, "a.yaml:6: cannot create scope")
+	e.apply(2, "{kind: Role, name: r}\n---\nkind: Scope\nname: a\nspec:\n  roles: [r, r]").says("a.yaml:6: cannot create scope").wroteNothing()
 }
 
 func checkApplyPermissions(e *applyEnv) {

@@ -82,7 +82,10 @@ func newAuditExportCommand(c console, dial dialer) *cobra.Command {
 			if len(args) == 0 {
 				return fill(c.Out)
 			}
-			return storage.FillFile(args[0], func(f *os.File) error { return fill(f) })
+			if err := storage.FillFile(args[0], func(f *os.File) error { return fill(f) }); err != nil || !api.out.json {
+				return err
+			}
+			return api.out.value(map[string]string{"file": args[0]})
 		}),
 	}
 	addAuditFilters(cmd)
@@ -109,13 +112,17 @@ reports the first such row and exits with code 1. Store the last hash in another
 long as that row has the same hash, the log is unchanged up to that row.`,
 		Example: "  keyraft audit verify\n  keyraft audit verify audit-2026-12-19.ndjson", Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			out, err := newPrinter(cmd, c.Out)
+			if err != nil {
+				return err
+			}
 			if len(args) == 1 {
 				f, err := os.Open(args[0])
 				if err != nil {
 					return usage.Errorf("%v", err)
 				}
 				defer func() { _ = f.Close() }() // only read
-				return verifyAuditLog(c.Out, f)
+				return verifyAuditLog(out, f)
 			}
 			api, err := dial(cmd)
 			if err != nil {
@@ -124,20 +131,20 @@ long as that row has the same hash, the log is unchanged up to that row.`,
 			from, to := io.Pipe()
 			go func() { _ = to.CloseWithError(api.exportAuditLog(cmd, to)) }() // ends with the reader
 			defer func() { _ = from.Close() }()
-			return verifyAuditLog(c.Out, from)
+			return verifyAuditLog(out, from)
 		},
 	}
 }
 
-func verifyAuditLog(out io.Writer, in io.Reader) error {
+func verifyAuditLog(out printer, in io.Reader) error {
 	v, err := audit.Verify(in)
-	if err != nil {
+	switch {
+	case err != nil:
 		return err
+	case out.json:
+		return out.value(map[string]any{"rows": v.Rows, "first": v.First, "last": v.Last, "hash": v.Hash})
+	case v.Rows == 0:
+		return out.write("the log is empty\n")
 	}
-	if v.Rows == 0 {
-		_, err = fmt.Fprintln(out, "the log is empty")
-		return err
-	}
-	_, err = fmt.Fprintf(out, "%d rows verified, %d to %d\nlast hash: %s\n", v.Rows, v.First, v.Last, v.Hash)
-	return err
+	return out.write(fmt.Sprintf("%d rows verified, %d to %d\nlast hash: %s\n", v.Rows, v.First, v.Last, v.Hash))
 }

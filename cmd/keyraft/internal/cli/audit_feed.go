@@ -61,6 +61,7 @@ several nodes with commas, and the command turns to the next when one fails.`,
 	}
 	addAuditFilters(cmd)
 	flags := cmd.Flags()
+	flags.Var(new(commaList), "addr", "URLs of nodes (KEYRAFT_ADDR; default "+defaultAddr+")")
 	flags.BoolVarP(&f.follow, "follow", "f", false, "wait for new rows instead of stopping at the end")
 	flags.BoolVar(&f.allTenants, "all-tenants", false, "read the logs of all tenants; needs a cluster admin token")
 	flags.StringVar(&f.position, "after", audit.Start, "start, now, or the position of the last row that you have")

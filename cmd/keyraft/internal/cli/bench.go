@@ -30,12 +30,12 @@ const (
 
 // benchFlags holds the unvalidated flags of "keyraft bench".
 type benchFlags struct {
-	auth                                 clientAuth
-	rate                                 float64
-	duration, warmup, timeout            string
-	connections, tokens                  int
-	mix, report, scope, audience, giveUp string
-	resources                            []string
+	auth                      clientAuth
+	rate                      float64
+	duration, warmup, timeout string
+	connections, tokens       int
+	mix, report, giveUp       string
+	wanted                    tokenFlags
 }
 
 // newBenchCommand builds "keyraft bench", which measures a cluster's throughput and latency under load.
@@ -87,9 +87,10 @@ refuses the client before the run.`,
 		},
 	}
 	fl := cmd.Flags()
-	fl.String("addr", "", "URL of the server, or several separated by commas (KEYRAFT_ADDR; default "+defaultAddr+")")
+	fl.Var(new(commaList), "addr", "URL of the server, or several separated by commas (KEYRAFT_ADDR; default "+defaultAddr+")")
 	fl.String("cacert", "", "PEM file with the CAs that verify the server's certificate (KEYRAFT_CACERT)")
 	fl.String("tenant", "", "tenant, when it is not the default one (KEYRAFT_TENANT)")
+	fl.String("token-file", "", "file with an admin token, needed only to find a client by its name (KEYRAFT_TOKEN)")
 	f.auth.addSecret(cmd)
 	fl.Float64Var(&f.rate, "rate", 0, "operations per second across all connections (0: unlimited)")
 	fl.StringVar(&f.duration, "duration", "30s", "duration of the measurement")
@@ -98,12 +99,9 @@ refuses the client before the run.`,
 	fl.StringVar(&f.timeout, "timeout", "10s", "timeout of one request")
 	fl.StringVar(&f.giveUp, "give-up", "5s", "end the run if the server does not respond for this long")
 	fl.IntVar(&f.tokens, "tokens", -1, "number of tokens to issue in advance for introspection and revocation (default: automatic)")
-	fl.StringVar(&f.mix, "mix", "", "shares for mixed (default issue=20,introspect=75,revoke=5)")
-	fl.StringVar(&f.scope, "scope", "", "scopes of the tokens, separated by spaces (default: all of the client's scopes)")
-	fl.StringVar(&f.audience, "audience", "", "API that the tokens are for, by name")
-	fl.StringArrayVar(&f.resources, "resource", nil, "API that the tokens are for, by URI (RFC 8707); may be repeated")
+	fl.Var((*commaList)(&f.mix), "mix", "shares for mixed (default issue=20,introspect=75,revoke=5)")
+	f.wanted.add(cmd)
 	fl.StringVar(&f.report, "report", "", "file for an HTML report with plots, such as bench.html")
-	addOutput(cmd)
 	return cmd
 }
 
@@ -173,15 +171,7 @@ func (f *benchFlags) configureClient(cmd *cobra.Command, c console, r *benchRun)
 	}
 	r.auth = func(q *request) error { return f.auth.apply(cmd, c, nil, q) }
 	r.Target.Client = loadgen.Credentials{ID: id, Secret: secret, Form: f.auth.method == "post"}
-	r.Target.Form = url.Values{}
-	for name, value := range map[string]string{"scope": f.scope, "audience": f.audience} {
-		if value != "" {
-			r.Target.Form.Set(name, value)
-		}
-	}
-	if len(f.resources) > 0 {
-		r.Target.Form["resource"] = f.resources
-	}
+	r.Target.Form = f.wanted.buildForm()
 	return nil
 }
 

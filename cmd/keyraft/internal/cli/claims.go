@@ -10,10 +10,10 @@ import (
 	"github.com/keyraft/keyraft/sdk/admin"
 )
 
-// addClaimFlags adds the flags that setClaims reads. field names the list that they replace.
+// addClaimFlags adds the flags that setClaims reads. field names the list that they write to.
 func addClaimFlags(cmd *cobra.Command, field string) {
-	cmd.Flags().StringArray("token-claim", nil, "claim for access tokens, as claim=source (roles=roles, office=attribute:office); replaces the whole existing list ("+field+")")
-	cmd.Flags().StringArray("fixed-claim", nil, "claim for access tokens, as claim=value, in JSON or else as text; replaces the same list ("+field+")")
+	cmd.Flags().StringArray("token-claim", nil, "claim for access tokens, as claim=source (roles=roles, office=attribute:office) ("+field+")")
+	cmd.Flags().StringArray("fixed-claim", nil, "claim for access tokens, as claim=value, in JSON or else as text ("+field+")")
 }
 
 // setClaims stores the rules of --token-claim and --fixed-claim, if there are any, in body[field].
@@ -39,7 +39,7 @@ func setClaims(cmd *cobra.Command, body map[string]any, field string) error {
 		}
 		rules = append(rules, rule)
 	}
-	if rules != nil {
+	if cmd.Flags().Changed("token-claim") || cmd.Flags().Changed("fixed-claim") {
 		body[field] = rules
 	}
 	return nil
@@ -48,16 +48,18 @@ func setClaims(cmd *cobra.Command, body map[string]any, field string) error {
 // newTokenPreviewCommand builds "keyraft token preview", which shows the effect of claim rules.
 func newTokenPreviewCommand(dial dialer) *cobra.Command {
 	var body admin.TokenPreviewRequest
+	var scopes []string
 	cmd := &cobra.Command{
 		Use:     "preview CLIENT",
 		Short:   "Show the claims that a client would get, without issuing a token",
-		Example: "  keyraft token preview orders\n  keyraft token preview wiki --user @alice --scope \"openid profile\"",
+		Example: "  keyraft token preview orders\n  keyraft token preview wiki --user alice --scope \"openid profile\"",
 		Args:    requireArgs("CLIENT"),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			body.Scope = strings.Join(scopes, " ")
 			return dial.run(cmd, admin.PreviewTokens(args[0], body), func(a *api, answer json.RawMessage) error { return a.out.printJSON(answer) })
 		},
 	}
-	cmd.Flags().StringVar(&body.User, "user", "", "ID or @NAME of the user who signs in; if omitted, the client acts for itself")
-	cmd.Flags().StringVar(&body.Scope, "scope", "", "scopes that the client requests, separated by spaces")
+	cmd.Flags().StringVar(&body.User, "user", "", "name or ID of the user who signs in; if omitted, the client acts for itself")
+	cmd.Flags().StringSliceVar(&scopes, "scope", nil, "scopes that the client requests")
 	return cmd
 }

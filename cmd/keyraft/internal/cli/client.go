@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"reflect"
 	"strings"
 	"time"
 
@@ -28,9 +30,10 @@ func newClientCommand(c console, dial dialer) *cobra.Command {
 
 // clientFlags holds the flags that set the fields of a client. Other fields are set with --set or --file.
 type clientFlags struct {
-	file, name, scope, authMethod, jwksFile  string
+	file, name, authMethod, jwksFile         string
 	tokenFormat, tokenLifetime, tokenAlg     string
 	introspection, tokenTyp, defaultAudience string
+	scopes                                   []string
 	grants, redirects, resources, set        []string
 	idTokenClaims, onlyRoles, roles, groups  []string
 	profile                                  string
@@ -42,7 +45,7 @@ func (f *clientFlags) add(cmd *cobra.Command) {
 	fl := cmd.Flags()
 	fl.StringVar(&f.file, "file", "", "JSON file with the client's fields (- for standard input); flags override the file")
 	fl.StringVar(&f.name, "name", "", "display name (client_name)")
-	fl.StringVar(&f.scope, "scope", "", "scopes that the client may request, separated by spaces")
+	fl.StringSliceVar(&f.scopes, "scope", nil, "scopes that the client may request (scope)")
 	fl.StringVar(&f.authMethod, "auth-method", "", "client_secret_basic, client_secret_post, client_secret_jwt, private_key_jwt, tls_client_auth, self_signed_tls_client_auth, workload_jwt or none; default: a secret in header or form (token_endpoint_auth_method)")
 	fl.StringVar(&f.jwksFile, "jwks-file", "", "file with its public keys, for private_key_jwt (jwks)")
 	fl.StringVar(&f.tokenFormat, "token-format", "", "jwt or opaque (access_token_format)")
@@ -79,7 +82,8 @@ func (f *clientFlags) requestFields(cmd *cobra.Command, c console) (map[string]a
 		}
 	}
 	setChangedFields(cmd, m, []flagField{
-		{"name", "client_name", f.name}, {"scope", "scope", f.scope}, {"auth-method", "token_endpoint_auth_method", f.authMethod},
+		{"name", "client_name", f.name}, {"scope", "scope", strings.Join(f.scopes, " ")},
+		{"auth-method", "token_endpoint_auth_method", f.authMethod},
 		{"token-format", "access_token_format", f.tokenFormat}, {"introspection", "introspection", f.introspection},
 		{"token-alg", "access_token_signed_response_alg", f.tokenAlg}, {"grant", "grant_types", f.grants},
 		{"token-typ", "access_token_typ", f.tokenTyp}, {"default-audience", "default_audience", f.defaultAudience},
@@ -134,18 +138,49 @@ func setChangedFields(cmd *cobra.Command, body map[string]any, fields []flagFiel
 
 // setFields parses field=JSON pairs into m. Error messages show example as a valid pair.
 func setFields(m map[string]any, pairs []string, example string) error {
+	given := map[string]any{}
 	for _, pair := range pairs {
-		name, value, ok := strings.Cut(pair, "=")
+		name, text, ok := strings.Cut(pair, "=")
 		if !ok || name == "" {
 			return usage.Errorf("%q is not field=JSON; write %s", pair, example)
 		}
-		if json.Valid([]byte(value)) {
-			m[name] = json.RawMessage(value)
-		} else {
-			m[name] = value // a bare word needs no quotes
+		var value any = text // a bare word needs no quotes
+		if json.Valid([]byte(text)) {
+			value = json.RawMessage(text)
 		}
+		if earlier, isRepeated := given[name]; isRepeated {
+			if value, ok = joinValues(earlier, value); !ok {
+				return usage.Errorf("%s is given twice with different values; keep one", name)
+			}
+		}
+		given[name] = value
 	}
+	maps.Copy(m, given)
 	return nil
+}
+
+// joinValues adds up two JSON lists or objects. Other values must be equal.
+func joinValues(a, b any) (joined any, ok bool) {
+	if reflect.DeepEqual(a, b) {
+		return a, true
+	}
+	var lists [2][]any
+	if convertJSON([]any{a, b}, &lists) == nil && lists[0] != nil && lists[1] != nil {
+		return append(lists[0], lists[1]...), true
+	}
+	var objects [2]map[string]any
+	if convertJSON([]any{a, b}, &objects) != nil || objects[0] == nil || objects[1] == nil {
+		return nil, false
+	}
+	for name, value := range objects[1] {
+		if earlier, isRepeated := objects[0][name]; isRepeated {
+			if value, ok = joinValues(earlier, value); !ok {
+				return nil, false
+			}
+		}
+		objects[0][name] = value
+	}
+	return objects[0], true
 }
 
 func (f *clientFlags) read(c console, path string) ([]byte, error) {
@@ -167,12 +202,12 @@ func newClientCreateCommand(c console, dial dialer) *cobra.Command {
 	var f clientFlags
 	var id string
 	var out secretFile
-	registration := func(cmd *cobra.Command) (map[string]any, error) {
+	build := func(cmd *cobra.Command, _ []string) (admin.Operation, error) {
 		members, err := f.requestFields(cmd, c)
 		if err == nil && id != "" {
 			members["client_id"] = id
 		}
-		return members, err
+		return admin.CreateClient(admin.ClientRegistration{}).WithBody(members), err
 	}
 	cmd := &cobra.Command{
 		Use:   "create",
@@ -181,22 +216,15 @@ func newClientCreateCommand(c console, dial dialer) *cobra.Command {
 			"  keyraft client create --file client.json --secret-out orders.secret\n" +
 			"  keyraft client create --grant authorization_code --redirect-uri https://shop.example/cb --preview",
 		Args: requireArgs(),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			members, err := registration(cmd)
-			if err != nil {
-				return err
-			}
-			return dial.run(cmd, admin.CreateClient(admin.ClientRegistration{}).WithBody(members), f.secret.chooseView(&out))
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return runRequest(dial, build, f.secret.chooseView(&out))(cmd, args)
 		},
 	}
 	f.add(cmd)
 	cmd.Flags().StringVar(&id, "id", "", "client_id (default: generated by the server)")
 	out.add(cmd, "secret-out", "client secret")
 	cmd.MarkFlagsMutuallyExclusive("secret-file", "secret-out")
-	return withPreview(cmd, dial, func(cmd *cobra.Command, _ []string) (admin.Operation, error) {
-		members, err := registration(cmd)
-		return admin.PreviewClient(admin.ClientRegistration{}).WithBody(members), err
-	})
+	return withPreview(cmd, dial, build)
 }
 
 func newClientListCommand(dial dialer) *cobra.Command {
@@ -208,10 +236,10 @@ func newClientListCommand(dial dialer) *cobra.Command {
 
 func newClientGetCommand(dial dialer) *cobra.Command {
 	return &cobra.Command{
-		Use:     "get ID",
+		Use:     "get CLIENT",
 		Short:   "Show one client",
 		Example: "  keyraft client get orders",
-		Args:    requireArgs("ID"),
+		Args:    requireArgs("CLIENT"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
 			return api.run(cmd.Context(), admin.GetClient(args[0]), asObject)
 		}),
@@ -221,44 +249,35 @@ func newClientGetCommand(dial dialer) *cobra.Command {
 func newClientUpdateCommand(c console, dial dialer) *cobra.Command {
 	var f clientFlags
 	var replace bool
+	build := func(cmd *cobra.Command, args []string) (admin.Operation, error) {
+		members, err := f.requestFields(cmd, c)
+		if err == nil && len(members) == 0 {
+			err = usage.Errorf("nothing to change; set a field such as --scope, or use --file")
+		}
+		if replace {
+			return admin.ReplaceClient(args[0], admin.ClientRegistration{}).WithBody(members), err
+		}
+		return admin.PatchClient(args[0], members), err
+	}
 	cmd := &cobra.Command{
-		Use:   "update ID",
+		Use:   "update CLIENT",
 		Short: "Update the given fields of a client",
-		Example: "  keyraft client update orders --scope \"read\"\n  keyraft client update orders --enabled=false\n" +
+		Example: "  keyraft client update orders --scope read --remove-scope write\n  keyraft client update orders --enabled=false\n" +
 			"  keyraft client update orders --replace --file client.json",
-		Args: requireArgs("ID"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			members, err := f.requestFields(cmd, c)
-			if err != nil {
-				return err
-			}
-			if len(members) == 0 {
-				return usage.Errorf("nothing to change; set a field such as --scope, or use --file")
-			}
-			call := admin.PatchClient(args[0], members)
-			if replace {
-				call = admin.ReplaceClient(args[0], admin.ClientRegistration{}).WithBody(members)
-			}
-			return dial.run(cmd, call, asResult("updated "+args[0]))
-		},
+		Args: requireArgs("CLIENT"),
+		RunE: runRequest(dial, build, asResult("updated")),
 	}
 	f.add(cmd)
 	f.secret.addKeep(cmd)
 	cmd.Flags().BoolVar(&replace, "replace", false, "replace the whole client: omitted fields are reset to their defaults")
-	return withPreview(cmd, dial, func(cmd *cobra.Command, args []string) (admin.Operation, error) {
-		if replace {
-			return nil, usage.Errorf("--preview works only for partial updates; leave --replace out")
-		}
-		members, err := f.requestFields(cmd, c)
-		return admin.PreviewClientChange(args[0], members), err
-	})
+	return withPreview(cmd, dial, build)
 }
 
 func newClientVetCommand(dial dialer) *cobra.Command {
 	undo := false
 	var generation uint64
 	cmd := &cobra.Command{
-		Use:   "vet ID",
+		Use:   "vet CLIENT",
 		Short: "Approve a client that was not created by an administrator",
 		Long: `Approve a client that a developer created, that registered itself, or that another tenant
 shares with this one. Review its redirect URIs and scopes first. After approval, users see
@@ -266,7 +285,7 @@ no warning, and skip_consent, introspection, token_exchange_* and its claim rule
 effect. The approval is withdrawn if the developer extends the client's access, or changes
 its name, logo or links. With --generation, you approve only the version that you reviewed.`,
 		Example: "  keyraft client vet orders\n  keyraft client vet orders --undo",
-		Args:    requireArgs("ID"),
+		Args:    requireArgs("CLIENT"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
 			approval := admin.PatchClient(args[0], admin.ClientPatch{"vetted": !undo})
 			if cmd.Flags().Changed("generation") {
@@ -287,15 +306,15 @@ its name, logo or links. With --generation, you approve only the version that yo
 func newClientDeleteCommand(c console, dial dialer) *cobra.Command {
 	var prompt confirmation
 	cmd := &cobra.Command{
-		Use:     "delete ID",
+		Use:     "delete CLIENT",
 		Short:   "Delete a client",
 		Example: "  keyraft client delete orders\n  keyraft client delete orders --yes",
-		Args:    requireArgs("ID"),
+		Args:    requireArgs("CLIENT"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
-			if err := prompt.confirm(c, "Deleting "+oneLine(args[0])+" revokes its secrets and all its tokens. This cannot be undone."); err != nil {
+			if err := prompt.confirm(c, "Deleting "+typedArg(cmd, 0)+" revokes its secrets and all its tokens. This cannot be undone."); err != nil {
 				return err
 			}
-			return api.run(cmd.Context(), admin.DeleteClient(args[0]), asResult("deleted "+args[0]))
+			return api.run(cmd.Context(), admin.DeleteClient(args[0]), asResult("deleted "+typedArg(cmd, 0)))
 		}),
 	}
 	prompt.add(cmd)

@@ -37,7 +37,7 @@ func (a *clientAuth) add(cmd *cobra.Command) {
 // addSecret adds the flags for authentication with a client secret.
 func (a *clientAuth) addSecret(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.StringVar(&a.id, "client-id", "", "client id (KEYRAFT_CLIENT_ID)")
+	f.StringVar(&a.id, "client-id", "", "ID of the client, or with an admin token also its name (KEYRAFT_CLIENT_ID)")
 	f.StringVar(&a.secret, "client-secret", "", "client secret (KEYRAFT_CLIENT_SECRET is safer: flags show in the process list)")
 	f.StringVar(&a.secretFile, "client-secret-file", "", "file with the client secret on one line")
 	f.StringVar(&a.method, "auth-method", "basic", "how to send the secret: basic (header) or post (form)")

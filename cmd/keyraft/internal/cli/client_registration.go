@@ -141,7 +141,9 @@ their own registration.
 			if err != nil {
 				return err
 			}
-			current, err := api.send(cmd.Context(), admin.GetRegistrationPolicy())
+			read, write := requestOf(admin.GetRegistrationPolicy()), admin.PutRegistrationPolicy(admin.RegistrationPolicyRequest{})
+			read.etag = &write.IfMatch
+			current, err := api.call(cmd.Context(), read)
 			if err != nil {
 				return err
 			}
@@ -155,7 +157,7 @@ their own registration.
 					delete(policy, name)
 				}
 			}
-			return api.run(cmd.Context(), admin.PutRegistrationPolicy(admin.RegistrationPolicyRequest{}).WithBody(policy), asObject)
+			return api.run(cmd.Context(), write.WithBody(policy), asObject)
 		},
 	}
 	cmd.Flags().StringVar(&file, "file", "", "JSON file with policy fields (- for standard input); arguments override the file")

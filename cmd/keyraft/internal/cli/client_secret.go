@@ -65,7 +65,7 @@ func newClientRotateSecretCommand(c console, dial dialer) *cobra.Command {
 	var out secretFile
 	var f secretFlags
 	cmd := &cobra.Command{
-		Use:   "rotate-secret ID",
+		Use:   "rotate-secret CLIENT",
 		Short: "Give a client a new secret; the previous secret stays valid",
 		Long: `Give a client a new secret. Both the new and the previous secret are then valid. Roll out
 the new secret, then revoke the old one with 'client update ID --keep 0', or limit its lifetime
@@ -75,7 +75,7 @@ With --secret-file, the secret comes from your secret store. If it is the curren
 already, nothing is rotated, so the command is safe to repeat.`,
 		Example: "  keyraft client rotate-secret orders\n  keyraft client rotate-secret orders --secret-out orders.secret --keep 1h\n" +
 			"  keyraft client rotate-secret orders --secret-file orders.secret --keep 1h --secret-expires 720h",
-		Args: requireArgs("ID"),
+		Args: requireArgs("CLIENT"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
 			body := map[string]any{}
 			if err := f.setFields(c, body, "keep"); err != nil {

@@ -219,8 +219,8 @@ func TestCommandsSendRequestsAndPrintResponses(t *testing.T) {
 			sends: `{"access_token_claims":[{"claim":"a","value":false},{"claim":"b","value":"text"}],"roles":["clerk"]}`,
 		},
 		{
-			name: "token preview", args: "token preview orders --user @alice", method: "POST", target: "/admin/v1/clients/orders/token-preview",
-			sends: `{"user":"@alice"}`, answer: `{"access_token":{"policy":"readonly"},"introspection":{}}`, shows: []string{"readonly"},
+			name: "token preview", args: "token preview orders --user u1", method: "POST", target: "/admin/v1/clients/orders/token-preview",
+			sends: `{"user":"u1"}`, answer: `{"access_token":{"policy":"readonly"},"introspection":{}}`, shows: []string{"readonly"},
 		},
 		{
 			name: "client replace", args: "client update orders --replace --file -", stdin: `{"client_name":"x"}`,
@@ -470,9 +470,6 @@ func TestCommandsSendRequestsAndPrintResponses(t *testing.T) {
 			name: "key manager disable", args: "key-manager disable kc --yes", method: "PATCH",
 			target: "/admin/v1/key-managers/~a2M", sends: `{"enabled":false}`, answer: `{"name":"kc"}`, shows: []string{"disabled kc"},
 		},
-		{name: "key manager permissions, looked at", args: "key-manager permit kc --allow a,b --preview",
-			method: "POST", target: "/admin/v1/key-managers/~a2M/permissions/preview", sends: `{"kind":"allow","roles":["a","b"]}`,
-			answer: `{"loses_access":["ann"],"count":1,"admin_locked_out":false}`, shows: []string{"loses_access      ann"}},
 		{
 			name: "key manager notify credential", args: "key-manager notify-credential kc", method: "POST",
 			target: "/admin/v1/key-managers/~a2M/notify-credential", answer: `{"credential":"krn1_x.y"}`, shows: []string{"krn1_x.y"},
@@ -523,15 +520,6 @@ func TestCommandsSendRequestsAndPrintResponses(t *testing.T) {
 			name: "audit list", args: "audit list --kind client --since 2026-01-01T00:00:00Z --limit 5", method: "GET",
 			target: "/admin/v1/audit?kind=client&limit=5&since=2026-01-01T00%3A00%3A00Z", answer: `{"items":[{"seq":7,"time":1700000000.5,"actor":"token ops","action":"update","kind":"client","target":"web"}]}`, shows: []string{"token ops", "web", "2023-11-14"},
 		},
-		{name: "a client, looked at", args: "client create --id web --redirect-uri http://a.example --preview",
-			method: "POST", target: "/admin/v1/registrations/preview", sends: `{"client_id":"web","redirect_uris":["http://a.example"]}`,
-			answer: `{"problems":[{"field":"redirect_uris[0]","detail":"write https://"}],"warnings":[{"field":"grant_types","detail":"old"}]}`, shows: []string{"redirect_uris[0]: write https://\n", "warning: grant_types: old"}, code: 1},
-		{
-			name: "a change of a client, looked at", args: "client update web --scope read --preview", method: "POST",
-			target: "/admin/v1/clients/web/preview", sends: `{"scope":"read"}`, answer: `{"problems":[],"warnings":[]}`, shows: []string{"ok"},
-		},
-		{name: "an application's key, looked at", args: "application key create a1 --grant password --preview", method: "POST", target: "/devportal/v1/applications/a1/keys/preview",
-			sends: `{"key_type":"PRODUCTION","grant_types":["password"],"redirect_uris":null,"scopes":null,"additional_properties":{}}`, answer: `{"problems":[],"warnings":[]}`, shows: []string{"ok"}},
 		{
 			name: "client of a tenant", args: "client get orders --tenant acme", method: "GET",
 			target: "/t/acme/admin/v1/clients/orders", answer: clientResponse, shows: []string{"orders"},
@@ -677,7 +665,7 @@ func TestCommandsSendRequestsAndPrintResponses(t *testing.T) {
 // checkRequest checks that the node received only the expected request.
 func checkRequest(t *testing.T, n *fakeNode, method, target, sends string) {
 	t.Helper()
-	all := n.requests()
+	all := n.requestsAfterLookups()
 	require.Len(t, all, 1)
 	r := all[0]
 	assert.Equal(t, method, r.Method)

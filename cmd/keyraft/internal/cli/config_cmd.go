@@ -17,7 +17,6 @@ import (
 func newConfigCommand(io console) *cobra.Command {
 	cmd := newParentCommand("config", "Check, show and explain settings", "  keyraft config check keyraft.yaml",
 		newConfigCheckCommand(io), newConfigExampleCommand(io), newConfigShowCommand(io), newConfigReferenceCommand(io))
-	addOutput(cmd)
 	return cmd
 }
 

@@ -10,12 +10,14 @@ import (
 	"github.com/spf13/cobra"
 )
 
+const yesHelp = "ask no questions (there are none without a terminal)"
+
 // confirmation prompts before an irreversible command, unless --yes is given or there is no terminal. It is
 // only a convenience: the server itself rejects requests that would break the cluster.
 type confirmation struct{ yes bool }
 
 func (prompt *confirmation) add(cmd *cobra.Command) {
-	cmd.Flags().BoolVarP(&prompt.yes, "yes", "y", false, "skip the confirmation prompt (there is no prompt without a terminal)")
+	cmd.Flags().BoolVarP(&prompt.yes, "yes", "y", false, yesHelp)
 }
 
 // isNeeded is false with --yes or without a terminal.

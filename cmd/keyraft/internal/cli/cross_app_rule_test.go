@@ -17,7 +17,7 @@ func TestCrossAppRuleCommand(t *testing.T) {
 	} {
 		n := newFakeNode(t, map[string][]fakeResponse{tt.route: {{200, `{"name":"chat"}`, nil}}})
 		got := n.runCLI(t, cliCall{args: strings.Fields("cross-app-rule " + tt.args)})
-		requests := n.requests()
+		requests := n.requestsAfterLookups()
 		assert.Zero(t, got.code, "%s: %s", tt.args, got.err)
 		require.Len(t, requests, 1, tt.args)
 		assert.Equal(t, tt.sends, strings.TrimSpace(requests[0].Body), tt.args)

@@ -61,7 +61,9 @@ type api struct {
 	out   printer
 	io    console
 
-	createMissing *bool // the value of --create-missing; nil if the command has no such flag
+	createMissing *bool      // the value of --create-missing; nil if the command has no such flag
+	edits         []listEdit // how the command's update changes stored lists
+	dryRun        string     // if set, all requests go to the dry run with this ID
 }
 
 // secret holds a credential and keeps it out of formatted output. The text is behind a pointer, so printing
@@ -93,7 +95,6 @@ func addClientFlags(cmd *cobra.Command) {
 	f.String("token-file", "", "file with the admin token on one line")
 	f.String("cacert", "", "PEM file with the CAs that verify the node's certificate (KEYRAFT_CACERT)")
 	f.String("tenant", "", "tenant, when it is not the default one (KEYRAFT_TENANT)")
-	addOutput(cmd)
 }
 
 // newDialer returns a dialer that connects to the node at --addr with the admin token.
@@ -114,7 +115,10 @@ func newAPI(cmd *cobra.Command, io console, addr string) (*api, error) {
 	if err != nil {
 		return nil, err
 	}
-	a := &api{out: out, io: io}
+	a := &api{out: out, io: io, edits: listEditsOf(cmd)}
+	if yes, _ := cmd.Flags().GetBool("yes"); yes {
+		a.io.Interactive = false
+	}
 	if a.node, err = nodeURL(addr); err != nil {
 		return nil, err
 	}
@@ -261,6 +265,14 @@ func (a *api) send(ctx context.Context, op admin.Operation) (json.RawMessage, er
 	return a.call(ctx, requestOf(op))
 }
 
+// call sends a request and returns the JSON body of a 2xx response, or nil if the body is empty.
+func (a *api) call(ctx context.Context, r request) (json.RawMessage, error) {
+	if len(a.edits) > 0 && (r.method == http.MethodPatch || r.method == http.MethodPut) {
+		return a.callWithStoredLists(ctx, r)
+	}
+	return a.callCreatingMissing(ctx, r)
+}
+
 // callPatiently retries a 503 with Retry-After for a limited time, to outlast a leader election. Retries use the
 // same Idempotency-Key.
 func (a *api) callPatiently(ctx context.Context, r request) (json.RawMessage, error) {
@@ -269,7 +281,7 @@ func (a *api) callPatiently(ctx context.Context, r request) (json.RawMessage, er
 	key := newRandomID()
 	deadline := time.Now().Add(a.io.RetryTimeout)
 	for {
-		answer, err := a.callOnce(ctx, r, key)
+		answer, err := a.callAtRightNode(ctx, r, key)
 		var refusal *apiError
 		if !errors.As(err, &refusal) || refusal.status != http.StatusServiceUnavailable || refusal.retryAfter < 0 {
 			return answer, err
@@ -350,6 +362,9 @@ func (a *api) newRequest(ctx context.Context, r request, body io.Reader) (*http.
 	if err != nil {
 		return nil, usage.Errorf("cannot build a request for the address %s: %v", a.base, err)
 	}
+	if a.dryRun != "" {
+		req.URL.RawQuery = strings.TrimPrefix(req.URL.RawQuery+"&dry_run_id="+url.QueryEscape(a.dryRun), "&")
+	}
 	req.Header.Set("Accept", "application/json, application/problem+json")
 	req.Header.Set("User-Agent", "keyraft/"+a.io.readVersion().Version)
 	switch {
@@ -370,6 +385,16 @@ func newRandomID() string {
 // list fetches all pages of a list, up to limit items. A bare JSON array counts as a single page.
 func (a *api) list(ctx context.Context, op admin.Operation, limit int) ([]json.RawMessage, error) {
 	var items []json.RawMessage
+	err := a.eachItem(ctx, op, limit, func(item json.RawMessage) bool {
+		items = append(items, item)
+		return true
+	})
+	return items, err
+}
+
+// eachItem is like list, but passes the items to visit until that returns false.
+func (a *api) eachItem(ctx context.Context, op admin.Operation, limit int, visit func(json.RawMessage) bool) error {
+	count := 0
 	cursor, seen := "", map[string]bool{}
 	req := op.Untyped()
 	query := url.Values{}
@@ -377,29 +402,30 @@ func (a *api) list(ctx context.Context, op admin.Operation, limit int) ([]json.R
 	req.Query = query
 	for {
 		if limit > 0 {
-			query.Set("limit", strconv.Itoa(min(limit-len(items), 1000)))
+			query.Set("limit", strconv.Itoa(min(limit-count, 1000)))
 		}
 		if cursor != "" {
 			query.Set("cursor", cursor)
 		}
 		answer, err := a.send(ctx, req)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		page, next, err := readPage(answer)
 		if err != nil {
-			return nil, err
+			return err
 		}
-		items = append(items, page...)
-		if limit > 0 && len(items) >= limit {
-			return items[:limit], nil
+		for _, item := range page {
+			if count++; !visit(item) || count == limit {
+				return nil
+			}
 		}
 		if next == "" {
 			a.warnOfMissingNodes(answer)
-			return items, nil
+			return nil
 		}
 		if seen[next] {
-			return nil, fmt.Errorf("%s gave the same page twice; try again", a.node)
+			return fmt.Errorf("%s gave the same page twice; try again", a.node)
 		}
 		cursor, seen[next] = next, true
 	}

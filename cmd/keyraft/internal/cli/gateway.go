@@ -41,6 +41,7 @@ file. SIGHUP reloads log_level.`,
 		if d.RunGateway == nil {
 			return errors.New("this build has no gateway; use a released binary")
 		}
+		io.Terminal = io.Terminal && cmd.Flag("output").Value.String() != "json"
 		io.Reload = reloadOnHangup(settings.configSources(io), origins, config.LoadGateway)
 		return origins.Locate(d.RunGateway(cmd.Context(), cfg, origins, io))
 	}
@@ -105,15 +106,15 @@ func newGatewayListCommand(dial dialer) *cobra.Command {
 func newGatewayDeleteCommand(io console, dial dialer) *cobra.Command {
 	var prompt confirmation
 	cmd := &cobra.Command{
-		Use:     "delete ID",
+		Use:     "delete GATEWAY",
 		Short:   "Delete a gateway and revoke its credential",
 		Example: "  keyraft gateway delete edge1\n  keyraft gateway delete edge1 --yes",
-		Args:    requireArgs("ID"),
+		Args:    requireArgs("GATEWAY"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
-			if err := prompt.confirm(io, "Deleting "+oneLine(args[0])+" revokes its credential. Its instances refuse all tokens as soon as they reach a node. Receipts still wait for those that are cut off."); err != nil {
+			if err := prompt.confirm(io, "Deleting "+typedArg(cmd, 0)+" revokes its credential. Its instances refuse all tokens as soon as they reach a node. Receipts still wait for those that are cut off."); err != nil {
 				return err
 			}
-			return api.run(cmd.Context(), admin.DeleteGateway(args[0]), asResult("deleted "+args[0]))
+			return api.run(cmd.Context(), admin.DeleteGateway(args[0]), asResult("deleted "+typedArg(cmd, 0)))
 		}),
 	}
 	prompt.add(cmd)
@@ -134,7 +135,7 @@ writes off all processes of the gateway.`,
 		Example: "  keyraft gateway list\n  keyraft gateway write-off edge1 web-3 --yes",
 		Args:    requireArgs("GATEWAY", "INSTANCE"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
-			warning := "If " + oneLine(args[1]) + " is only cut off, or starts again from its cache file, it accepts revoked tokens although their receipts are complete."
+			warning := "If " + typedArg(cmd, 1) + " is only cut off, or starts again from its cache file, it accepts revoked tokens although their receipts are complete."
 			if err := prompt.confirm(io, warning); err != nil {
 				return err
 			}

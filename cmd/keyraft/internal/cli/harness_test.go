@@ -56,6 +56,10 @@ func (n *fakeNode) serve(w http.ResponseWriter, r *http.Request) {
 	n.received = append(n.received, recordedRequest{r.Method, r.RequestURI, string(body), r.Header.Clone()})
 	key := r.Method + " " + r.RequestURI
 	list := n.responses[key]
+	isUpdated := n.responses["PATCH "+r.RequestURI] != nil || n.responses["PUT "+r.RequestURI] != nil
+	if list == nil && r.Method == http.MethodGet && isUpdated {
+		list = []fakeResponse{{status: http.StatusOK, body: "{}"}}
+	}
 	if len(list) > 1 {
 		n.responses[key] = list[1:]
 	}
@@ -79,6 +83,15 @@ func (n *fakeNode) requests() []recordedRequest {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return append([]recordedRequest(nil), n.received...)
+}
+
+// requestsAfterLookups leaves out the reads with which a command finds IDs and stored lists.
+func (n *fakeNode) requestsAfterLookups() []recordedRequest {
+	all := n.requests()
+	for len(all) > 1 && all[0].Method == http.MethodGet {
+		all = all[1:]
+	}
+	return all
 }
 
 // cliCall describes one run of the program.

@@ -20,7 +20,7 @@ func newIdentityProviderCommand(c console, dial dialer) *cobra.Command {
 			{"display-name", "display_name", "label of the provider's button on the login page", false},
 			{"issuer", "issuer", "issuer of the provider's ID tokens, or its SAML entity id", false},
 			{"client-id", "client_id", "client id of this server at the provider", false},
-			{"scopes", "scope", `scopes to request; defaults to "openid profile email"`, false},
+			{"scopes", "scope", `scopes to request; defaults to "openid profile email"`, true},
 			{"only-client", "clients", "clients whose login page offers the provider; defaults to all", true},
 			{"subject-claim", "subject_claim", "claim that permanently identifies a user; defaults to sub or the NameID", false},
 			{"username-claim", "username_claim", "claim that provides the local user name", false},
@@ -49,6 +49,9 @@ func newIdentityProviderCommand(c console, dial dialer) *cobra.Command {
 			addSignalFlags(cmd)
 		},
 		more: func(cmd *cobra.Command, members map[string]any) error {
+			if scopes, ok := members["scope"].([]string); ok {
+				members["scope"] = strings.Join(scopes, " ")
+			}
 			entity, _ := members["issuer"].(string)
 			if err := setMetadataField(cmd, entity, members); err != nil {
 				return err

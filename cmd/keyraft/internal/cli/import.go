@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -25,6 +26,7 @@ func newImportCommand(dial dialer) *cobra.Command {
 func newImportWSO2Command(dial dialer) *cobra.Command {
 	var converter wso2.Converter
 	var clients, users string
+	var scopes []string
 	var dryRun bool
 	cmd := &cobra.Command{
 		Use:   "wso2",
@@ -44,6 +46,7 @@ is 1 if a row differs or was refused.`,
 			if clients == "" && users == "" {
 				return usage.Errorf("nothing to import; name a file with --clients or --users")
 			}
+			converter.Scope = strings.Join(scopes, " ")
 			if err := converter.Check(); err != nil {
 				return err
 			}
@@ -51,7 +54,11 @@ is 1 if a row differs or was refused.`,
 			if err != nil {
 				return err
 			}
-			run := newImporter(api, dryRun)
+			run, end, err := newImporter(cmd.Context(), api, dryRun)
+			if err != nil {
+				return err
+			}
+			defer end()
 			if clients != "" {
 				err = run.ImportFile(cmd.Context(), clients, importer.KindClient, converter.ReadClients, wso2.HarmlessColumns())
 			}
@@ -64,7 +71,7 @@ is 1 if a row differs or was refused.`,
 	f := cmd.Flags()
 	f.StringVar(&clients, "clients", "", "CSV file with the rows of IDN_OAUTH_CONSUMER_APPS")
 	f.StringVar(&users, "users", "", "CSV file with the rows of UM_USER")
-	f.StringVar(&converter.Scope, "scope", "", "scopes that the clients may request, separated by spaces (default: the OpenID Connect scopes)")
+	f.StringSliceVar(&scopes, "scope", nil, "scopes that the clients may request (default: the OpenID Connect scopes)")
 	f.StringVar(&converter.Hash, "password-hash", "sha256", "hash format of UM_USER_PASSWORD: sha256, sha512, or pbkdf2-sha256,i=ITERATIONS (or pbkdf2-sha512)")
 	f.BoolVar(&converter.SkipConsent, "skip-consent", false, "treat the clients as first-party: do not ask users for consent")
 	f.BoolVar(&dryRun, "dry-run", false, "report the adjustments without importing anything")
@@ -143,7 +150,12 @@ func (f *migrationFlags) run(cmd *cobra.Command, dial dialer, work func(context.
 	if err != nil {
 		return err
 	}
-	m := importer.NewMigration(newImporter(api, f.dry), f.newSecrets)
+	base, end, err := newImporter(cmd.Context(), api, f.dry)
+	if err != nil {
+		return err
+	}
+	defer end()
+	m := importer.NewMigration(base, f.newSecrets)
 	err = work(cmd.Context(), m)
 	report := m.Report()
 	if err != nil && report.Count == nil {
@@ -152,8 +164,14 @@ func (f *migrationFlags) run(cmd *cobra.Command, dial dialer, work func(context.
 	return cmp.Or(err, printReport(api.out, report, printGaps))
 }
 
-func newImporter(a *api, dryRun bool) *importer.Importer {
+func newImporter(ctx context.Context, a *api, dryRun bool) (_ *importer.Importer, end func(), err error) {
+	end = func() {}
+	if dryRun {
+		if a, end, err = a.startDryRun(ctx); err != nil {
+			return nil, nil, err
+		}
+	}
 	quietAPI := *a
 	quietAPI.io.Err = io.Discard // one line of progress is enough
-	return &importer.Importer{Send: quietAPI.send, StartProgress: a.io.startProgress, DryRun: dryRun}
+	return &importer.Importer{Send: quietAPI.send, StartProgress: a.io.startProgress, DryRun: dryRun}, end, nil
 }

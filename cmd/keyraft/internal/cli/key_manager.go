@@ -53,7 +53,7 @@ func setKeyManagerFields(cmd *cobra.Command, members map[string]any) error {
 	if err := setFields(members, pairs, `registration=false`); err != nil {
 		return err
 	}
-	if pairs, err = cmd.Flags().GetStringArray("connection"); err != nil || len(pairs) == 0 {
+	if pairs, err = cmd.Flags().GetStringArray("connection"); err != nil || !cmd.Flags().Changed("connection") {
 		return err
 	}
 	fields := map[string]any{}

@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"strings"
@@ -38,12 +40,15 @@ Existing keys stay valid.`,
 			if err != nil {
 				return err
 			}
-			answer, err := api.send(cmd.Context(), admin.PreviewPermissions(args[0], permissions))
+			// The confirmation below also covers a lockout.
+			params := &admin.PatchKeyManagerParams{ConfirmLockout: true}
+			call := admin.PatchKeyManager(args[0], params, admin.RegistryPatch{"permissions": permissions})
+			answer, err := api.previewPermissions(cmd.Context(), args[0], requestOf(call))
 			if err != nil {
 				return err
 			}
 			if preview {
-				return api.out.printObject(answer)
+				return cmp.Or(api.out.printObject(answer), api.tryRequest(cmd.Context(), requestOf(call)))
 			}
 			var effect admin.PermissionPreview
 			if err := json.Unmarshal(answer, &effect); err != nil {
@@ -52,9 +57,6 @@ Existing keys stay valid.`,
 			if err := prompt.confirm(c, describeLostAccess(effect)); err != nil {
 				return err
 			}
-			// The confirmation above also covers a lockout.
-			params := &admin.PatchKeyManagerParams{ConfirmLockout: true}
-			call := admin.PatchKeyManager(args[0], params, admin.RegistryPatch{"permissions": permissions})
 			return api.run(cmd.Context(), call, asSummary("changed "+args[0]+". "+describeLostAccess(effect)))
 		},
 	}
@@ -64,6 +66,16 @@ Existing keys stay valid.`,
 	cmd.Flags().BoolVar(&preview, "preview", false, "only show who would lose access")
 	prompt.add(cmd)
 	return cmd
+}
+
+// previewPermissions asks who would lose access by a patch of the key manager.
+func (a *api) previewPermissions(ctx context.Context, name string, patch request) (json.RawMessage, error) {
+	merged, err := a.mergeWithStored(ctx, patch)
+	var body struct{ Permissions admin.Permissions }
+	if err := cmp.Or(err, convertJSON(merged.body, &body)); err != nil {
+		return nil, err
+	}
+	return a.callPatiently(ctx, requestOf(admin.PreviewPermissions(name, body.Permissions)))
 }
 
 // newNotifyCredentialCommand builds "keyraft key-manager notify-credential", which creates the credential

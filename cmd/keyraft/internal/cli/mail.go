@@ -11,12 +11,12 @@ import (
 
 func newUserInviteCommand(dial dialer) *cobra.Command {
 	return withToFlag(&cobra.Command{
-		Use:   "invite ID|@NAME",
+		Use:   "invite USER",
 		Short: "Send an invitation to a user who has no password yet",
 		Long: `Send a mail with a link that lets the user choose a first password. The link also verifies the
 address. It works once, for three days. A new invitation ends the earlier one.`,
-		Example: "  keyraft user create alice --email alice@example.com --no-password\n  keyraft user invite @alice",
-		Args:    requireArgs("ID|@NAME"),
+		Example: "  keyraft user create alice --email alice@example.com --no-password\n  keyraft user invite alice",
+		Args:    requireArgs("USER"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return sendUserMail(cmd, dial, args[0], "invitation", "an invitation")
 		},
@@ -25,11 +25,11 @@ address. It works once, for three days. A new invitation ends the earlier one.`,
 
 func newUserVerifyEmailCommand(dial dialer) *cobra.Command {
 	return withToFlag(&cobra.Command{
-		Use:     "verify-email ID|@NAME",
+		Use:     "verify-email USER",
 		Short:   "Send a link that verifies a user's email address",
 		Long:    "Send a link that verifies a user's email address. The user must open it within a day, and sign in.",
-		Example: "  keyraft user verify-email @alice",
-		Args:    requireArgs("ID|@NAME"),
+		Example: "  keyraft user verify-email alice",
+		Args:    requireArgs("USER"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return sendUserMail(cmd, dial, args[0], "verification", "a verification link")
 		},
@@ -45,10 +45,8 @@ func withToFlag(cmd *cobra.Command) *cobra.Command {
 // sendUserMail lets the server send a mail of this kind to the user. what names the mail in the output.
 func sendUserMail(cmd *cobra.Command, dial dialer, user, kind, what string) error {
 	address, _ := cmd.Flags().GetString("to")
-	mail := func(id string) admin.Operation {
-		return admin.SendUserMail(id, admin.UserMailRequest{Kind: kind, To: address})
-	}
-	return dial.runForUser(cmd, user, mail, func(api *api, answer json.RawMessage) error {
+	mail := admin.SendUserMail(user, admin.UserMailRequest{Kind: kind, To: address})
+	return dial.run(cmd, mail, func(api *api, answer json.RawMessage) error {
 		var sent admin.SentMail
 		if err := json.Unmarshal(answer, &sent); err != nil {
 			return fmt.Errorf("read the server's answer: %w", err)

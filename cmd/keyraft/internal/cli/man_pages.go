@@ -32,7 +32,6 @@ func newManPagesCommand(io console) *cobra.Command {
 			return out.write("wrote the manual pages into " + args[0] + "\n")
 		},
 	}
-	addOutput(cmd)
 	return cmd
 }
 

@@ -35,9 +35,9 @@ func addCreateMissing(root *cobra.Command) {
 	}
 }
 
-// call sends a request and returns the JSON body of a 2xx response, or nil if the body is empty. In a command with
-// --create-missing, it offers to create what the request names and the tenant lacks.
-func (a *api) call(ctx context.Context, r request) (json.RawMessage, error) {
+// callCreatingMissing sends a request. In a command with --create-missing, it offers to create what the request names
+// and the tenant lacks.
+func (a *api) callCreatingMissing(ctx context.Context, r request) (json.RawMessage, error) {
 	answer, err := a.callPatiently(ctx, r)
 	if a.createMissing == nil || r.method == http.MethodGet {
 		return answer, err
@@ -95,7 +95,7 @@ func (a *api) completeClient(ctx context.Context, answer json.RawMessage) json.R
 
 // mayCreate reports whether the flag or the user allows creating the records.
 func (a *api) mayCreate(missing []missingRecord) bool {
-	if *a.createMissing || !a.io.Interactive {
+	if *a.createMissing || !a.io.Interactive || a.dryRun != "" {
 		return *a.createMissing
 	}
 	question := "These do not exist and will be created, so check their spelling:"
@@ -113,7 +113,11 @@ func (a *api) createRecords(ctx context.Context, missing []missingRecord) error 
 		if _, err := a.callPatiently(ctx, requestOf(importer.NewCreation(m.Kind, map[string]any{"name": m.Name}))); err != nil {
 			return fmt.Errorf("create the %s: %w", title, err)
 		}
-		_, _ = fmt.Fprintln(a.io.Err, "created", title)
+		verb := "created"
+		if a.dryRun != "" {
+			verb = "would create"
+		}
+		_, _ = fmt.Fprintln(a.io.Err, verb, title)
 	}
 	return nil
 }

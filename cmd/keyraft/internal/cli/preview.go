@@ -1,7 +1,11 @@
 package cli
 
 import (
+	"context"
 	"encoding/json"
+	"errors"
+	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -9,8 +13,7 @@ import (
 	"github.com/keyraft/keyraft/sdk/admin"
 )
 
-// withPreview adds --preview to cmd. With that flag, the server validates the request without applying it.
-// build returns the preview request.
+// withPreview adds --preview to cmd, which sends the request of build to a dry run instead.
 func withPreview(cmd *cobra.Command, dial dialer, build requestBuilder) *cobra.Command {
 	onlyPreview := cmd.Flags().Bool("preview", false, "only report problems and warnings; change nothing")
 	run := cmd.RunE
@@ -18,20 +21,66 @@ func withPreview(cmd *cobra.Command, dial dialer, build requestBuilder) *cobra.C
 		if !*onlyPreview {
 			return run(cmd, args)
 		}
-		return runRequest(dial, build, (*api).printPreview)(cmd, args)
+		op, err := build(cmd, args)
+		if err != nil {
+			return err
+		}
+		a, err := dial(cmd)
+		if err != nil {
+			return err
+		}
+		preview, err := a.preview(cmd.Context(), requestOf(op))
+		if err != nil {
+			return err
+		}
+		return a.printPreview(preview)
 	}
 	return cmd
 }
 
-// printPreview prints the problems and warnings of a preview, one per line. Any problem causes exit code 1.
-func (a *api) printPreview(answer json.RawMessage) error {
-	var preview admin.RegistrationPreview
-	if err := json.Unmarshal(answer, &preview); err != nil {
+// preview lets a dry run decide on r. Since that stops at the first problem, the checks for forms add the others, and
+// the warnings.
+func (a *api) preview(ctx context.Context, r request) (admin.RegistrationPreview, error) {
+	found := admin.RegistrationPreview{Warnings: []admin.FieldRemark{}}
+	err := a.tryRequest(ctx, r)
+	refusal, isRefused := errors.AsType[*apiError](err)
+	if err != nil && !slices.Contains([]int{http.StatusBadRequest, http.StatusConflict, http.StatusUnprocessableEntity}, admin.StatusOf(err)) {
+		return found, err
+	}
+	if form, err := a.mergeWithStored(ctx, r); err == nil && r.method != http.MethodPut {
+		path := r.path + "/preview"
+		if r.path == admin.CreateClient(admin.ClientRegistration{}).Path {
+			path = admin.PreviewClient(admin.ClientRegistration{}).Path
+		}
+		answer, _ := a.callPatiently(ctx, request{method: http.MethodPost, path: path, body: form.body})
+		_ = json.Unmarshal(answer, &found) // the verdict does not depend on it
+	}
+	switch {
+	case !isRefused:
+		found.Problems = []admin.FieldRemark{}
+	case !slices.ContainsFunc(found.Problems, func(p admin.FieldRemark) bool { return p.Field == refusal.field }):
+		detail := strings.TrimPrefix(err.Error(), refusal.field+": ")
+		found.Problems = slices.Insert(found.Problems, 0, admin.FieldRemark{Field: refusal.field, Detail: detail})
+	}
+	return found, nil
+}
+
+// tryRequest returns the error that r would cause, and changes nothing.
+func (a *api) tryRequest(ctx context.Context, r request) error {
+	dry, end, err := a.startDryRun(ctx)
+	if err != nil {
 		return err
 	}
+	defer end()
+	_, err = dry.call(ctx, r)
+	return err
+}
+
+// printPreview prints the problems and warnings of a preview, one per line. Any problem causes exit code 1.
+func (a *api) printPreview(preview admin.RegistrationPreview) error {
 	var text strings.Builder
 	for _, r := range preview.Problems {
-		text.WriteString(oneLine(r.Field+": "+r.Detail) + "\n")
+		text.WriteString(oneLine(strings.TrimPrefix(r.Field+": "+r.Detail, ": ")) + "\n")
 	}
 	for _, r := range preview.Warnings {
 		text.WriteString("warning: " + oneLine(r.Field+": "+r.Detail) + "\n")
@@ -41,7 +90,7 @@ func (a *api) printPreview(answer json.RawMessage) error {
 	}
 	show := func() error { return a.out.write(text.String()) }
 	if a.out.json {
-		show = func() error { return a.out.printJSON(answer) }
+		show = func() error { return a.out.value(preview) }
 	}
 	if err := show(); err != nil || len(preview.Problems) == 0 {
 		return err

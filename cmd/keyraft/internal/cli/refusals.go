@@ -107,10 +107,10 @@ func formatUnixMillis(value json.RawMessage) string {
 
 func newClientUsageCommand(dial dialer) *cobra.Command {
 	return &cobra.Command{
-		Use:     "usage ID",
+		Use:     "usage CLIENT",
 		Short:   "Show a client's use, when each secret was last used, and its recent failures",
 		Example: "  keyraft client usage orders",
-		Args:    requireArgs("ID"),
+		Args:    requireArgs("CLIENT"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
 			return api.run(cmd.Context(), admin.GetClientUsage(args[0]), printClientUsage)
 		}),

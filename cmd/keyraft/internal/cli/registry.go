@@ -214,14 +214,14 @@ func (g resourceKind) newDeleteCommand(c console, dial dialer) *cobra.Command {
 		Example: "  keyraft " + g.commandName() + " delete " + name + " --yes",
 		Args:    requireArgs("NAME"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
-			if err := prompt.confirm(c, "Deleting "+oneLine(args[0])+": "+g.warning); err != nil {
+			if err := prompt.confirm(c, "Deleting "+typedArg(cmd, 0)+": "+g.warning); err != nil {
 				return err
 			}
 			req := admin.Request{Method: "DELETE", Path: g.itemPath(args[0])}
 			if force {
 				req.Query = url.Values{"force": {"true"}}
 			}
-			return api.run(cmd.Context(), req, asResult("deleted "+args[0]))
+			return api.run(cmd.Context(), req, asResult("deleted "+typedArg(cmd, 0)))
 		}),
 	}
 	prompt.add(cmd)

@@ -17,7 +17,8 @@ func newRootCommand(io console, d deps) *cobra.Command {
 every gateway refuses a revoked token a moment later.
 
 Start with 'keyraft server --dev'. Commands that talk to a cluster accept --addr, --token
-and --cacert, or KEYRAFT_ADDR, KEYRAFT_TOKEN and KEYRAFT_CACERT.`,
+and --cacert, or KEYRAFT_ADDR, KEYRAFT_TOKEN and KEYRAFT_CACERT. Wherever a command
+takes the ID of a client, a user or another record, its name works too.`,
 		Example:                    "  keyraft server --dev\n  keyraft operator status --output json",
 		SilenceErrors:              true,
 		SilenceUsage:               true,
@@ -65,6 +66,7 @@ and --cacert, or KEYRAFT_ADDR, KEYRAFT_TOKEN and KEYRAFT_CACERT.`,
 	root.InitDefaultHelpCmd()
 	root.InitDefaultCompletionCmd()
 	adjustBuiltinCommands(root)
+	applyGrammar(root, io)
 	return root
 }
 

@@ -18,16 +18,7 @@ import (
 	"github.com/keyraft/keyraft/server/config"
 )
 
-// walkCommands visits every command that can be run.
-func walkCommands(cmd *cobra.Command, visit func(*cobra.Command)) {
-	visit(cmd)
-	for _, child := range cmd.Commands() {
-		walkCommands(child, visit)
-	}
-}
-
 // TestEveryCommandHelps checks that each command has a summary and an example that starts with its path.
-// Commands that print a result must have --output.
 func TestEveryCommandHelps(t *testing.T) {
 	t.Parallel()
 	n := 0
@@ -39,11 +30,6 @@ func TestEveryCommandHelps(t *testing.T) {
 		assert.Contains(t, cmd.Example, path)
 		for _, line := range strings.Split(cmd.Example, "\n") {
 			assert.True(t, strings.HasPrefix(line, "  "), "%s: the example line %q is not indented by two", path, line)
-		}
-		switch top, _, _ := strings.Cut(strings.TrimPrefix(path, "keyraft "), " "); {
-		case path == "keyraft", top == "completion", top == "help", top == "server", path == "keyraft gateway":
-		case cmd.Flag("output") == nil:
-			t.Errorf("%s has no --output", path)
 		}
 		got := cliCall{args: append(strings.Fields(path)[1:], "--help")}.run(t)
 		assert.Zero(t, got.code, "%s --help: %q", path, got.err)

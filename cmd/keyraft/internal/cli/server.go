@@ -122,6 +122,7 @@ listed here: see 'keyraft config example' or docs/reference/configuration.md.`,
 		if runServer == nil {
 			return errors.New("this build has no server; use a released binary")
 		}
+		io.Terminal = io.Terminal && cmd.Flag("output").Value.String() != "json"
 		io.Reload = reloadOnHangup(settings.configSources(io), origins, config.Load)
 		return origins.Locate(runServer(cmd.Context(), cfg, origins, io))
 	}

@@ -38,7 +38,7 @@ type tenantFlags struct {
 func (f *tenantFlags) add(cmd *cobra.Command) {
 	fl := cmd.Flags()
 	fl.String("display-name", "", "display name (display_name)")
-	fl.StringSliceVar(&f.hosts, "host", nil, "complete list of the tenant's host names; --host '' removes all (hosts)")
+	fl.StringSliceVar(&f.hosts, "host", nil, "host names of the tenant (hosts)")
 	f.branding = map[string]*string{
 		"name":       fl.String("brand", "", "name on its pages (branding.name)"),
 		"logo_uri":   fl.String("logo", "", "https URL of the logo on its pages (branding.logo_uri)"),
@@ -97,10 +97,10 @@ func newTenantListCommand(dial dialer) *cobra.Command {
 
 func newTenantGetCommand(dial dialer) *cobra.Command {
 	return &cobra.Command{
-		Use: "get ID", Aliases: []string{"show"},
+		Use: "get TENANT", Aliases: []string{"show"},
 		Short:   "Show one tenant and its settings",
 		Example: "  keyraft tenant get default",
-		Args:    requireArgs("ID"),
+		Args:    requireArgs("TENANT"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
 			return api.run(cmd.Context(), admin.GetTenant(args[0]), asObject)
 		}),
@@ -110,9 +110,9 @@ func newTenantGetCommand(dial dialer) *cobra.Command {
 func newTenantUpdateCommand(dial dialer) *cobra.Command {
 	var flags tenantFlags
 	cmd := &cobra.Command{
-		Use: "update ID", Short: "Update a tenant's display name, hosts or branding",
+		Use: "update TENANT", Short: "Update a tenant's display name, hosts or branding",
 		Example: "  keyraft tenant update acme --host login.acme.example --host id.acme.example\n  keyraft tenant update acme --logo https://acme.example/logo.svg --accent '#0a7d32'",
-		Args:    requireArgs("ID"),
+		Args:    requireArgs("TENANT"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			members := flags.requestFields(cmd)
 			if len(members) == 0 {
@@ -127,7 +127,7 @@ func newTenantUpdateCommand(dial dialer) *cobra.Command {
 
 func newTenantSetCommand(dial dialer) *cobra.Command {
 	return &cobra.Command{
-		Use: "set ID FIELD=JSON...", Short: "Change settings of a tenant; null resets a setting to its default",
+		Use: "set TENANT FIELD=JSON...", Short: "Change settings of a tenant; null resets a setting to its default",
 		Long: `Change settings of a tenant. A single word needs no quotes; null resets a setting to its
 default. The settings are described in docs/reference/tenant-settings.md and docs/openapi.yaml.`,
 		Example: "  keyraft tenant set default refresh_token_lifetime=24h narrow_scopes=true\n" +
@@ -153,7 +153,7 @@ func newTenantSwitchCommand(c console, dial dialer, verb string) *cobra.Command 
 		short = "Resume a suspended tenant; its existing tokens become valid again"
 	}
 	cmd := &cobra.Command{
-		Use: verb + " ID", Short: short, Example: "  keyraft tenant " + verb + " acme", Args: requireArgs("ID"),
+		Use: verb + " TENANT", Short: short, Example: "  keyraft tenant " + verb + " acme", Args: requireArgs("TENANT"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			call := admin.ResumeTenant(args[0])
 			if verb == "suspend" {
@@ -180,7 +180,7 @@ func newTenantDeleteCommand(c console, dial dialer) *cobra.Command {
 	var noWait bool
 	var wait, timeout string
 	cmd := &cobra.Command{
-		Use: "delete ID", Short: "Delete a tenant and all its data",
+		Use: "delete TENANT", Short: "Delete a tenant and all its data",
 		Long: `Delete a tenant and all its data: users, clients, keys, applications and audit log. Its
 tokens are revoked, and --wait gateways shows who may still accept them, such as a node
 in outage mode. The data is removed in the background, and this command shows the
@@ -190,7 +190,7 @@ The clients of its applications at third-party key managers are deleted first. A
 unreachable key manager is retried for seven days. --abandon leaves those clients in place
 and records each in the audit log; you can also pass it later.`,
 		Example: "  keyraft tenant delete acme --force\n  keyraft tenant delete acme --abandon\n  keyraft tenant delete acme --force --yes --no-wait",
-		Args:    requireArgs("ID"),
+		Args:    requireArgs("TENANT"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			limit, err := parseWaitFlags(wait, timeout)
 			if err != nil {
@@ -272,7 +272,7 @@ func (a *api) awaitDeletion(ctx context.Context, id string) error {
 // newTenantTokenCommand builds "keyraft tenant token", which manages admin tokens limited to one tenant.
 func newTenantTokenCommand(c console, dial dialer) *cobra.Command {
 	return adminTokens{
-		use: "token", path: "tenant token", tenantArg: []string{"ID"}, example: " acme", short: "Manage admin tokens that are limited to one tenant",
+		use: "token", path: "tenant token", tenantArg: []string{"TENANT"}, example: " acme", short: "Manage admin tokens that are limited to one tenant",
 	}.buildCommand(c, dial)
 }
 
@@ -347,11 +347,11 @@ func (t adminTokens) list(dial dialer, example string) *cobra.Command {
 
 func (t adminTokens) delete(c console, dial dialer, example string) *cobra.Command {
 	var prompt confirmation
-	names := append(append([]string{}, t.tenantArg...), "TOKEN-ID")
+	names := append(append([]string{}, t.tenantArg...), "ADMIN-TOKEN")
 	cmd := &cobra.Command{
 		Use:     strings.Join(append([]string{"delete"}, names...), " "),
 		Short:   "Revoke an admin token",
-		Example: example + " delete" + t.example + " 3f0a9c1d2e4b",
+		Example: example + " delete" + t.example + " CI",
 		Args:    requireArgs(names...),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := prompt.confirm(c, "Every node will refuse this token from now on."); err != nil {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/url"
 	"slices"
 	"strconv"
@@ -29,10 +30,24 @@ func newTokenCommand(c console, dial dialer) *cobra.Command {
 	return cmd
 }
 
+// tokenFlags holds the flags that say what a token is for.
+type tokenFlags struct{ scopes, audiences, resources []string }
+
+func (f *tokenFlags) add(cmd *cobra.Command) {
+	cmd.Flags().StringSliceVar(&f.scopes, "scope", nil, "scopes to request (default: all of the client's scopes)")
+	cmd.Flags().StringArrayVar(&f.audiences, "audience", nil, "API that a token is for, by name; may be repeated")
+	cmd.Flags().StringArrayVar(&f.resources, "resource", nil, "API that a token is for, by URI (RFC 8707); may be repeated")
+}
+
+func (f *tokenFlags) buildForm() url.Values {
+	form := url.Values{"scope": {strings.Join(f.scopes, " ")}, "audience": f.audiences, "resource": f.resources}
+	maps.DeleteFunc(form, func(_ string, values []string) bool { return strings.Join(values, "") == "" })
+	return form
+}
+
 func newTokenIssueCommand(c console, dial dialer) *cobra.Command {
 	var auth clientAuth
-	var scope, audience string
-	var resources []string
+	var wanted tokenFlags
 	cmd := &cobra.Command{
 		Use:   "issue",
 		Short: "Get an access token with the client credentials grant",
@@ -42,16 +57,8 @@ standard output. Its type, lifetime and scope go to standard error.`,
 			"  keyraft token issue --client-id orders --private-key orders.pem --key-id k1 --output json",
 		Args: requireArgs(),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, _ []string) error {
-			form := url.Values{"grant_type": {"client_credentials"}}
-			if scope != "" {
-				form.Set("scope", scope)
-			}
-			if audience != "" {
-				form.Set("audience", audience)
-			}
-			for _, r := range resources {
-				form.Add("resource", r)
-			}
+			form := wanted.buildForm()
+			form.Set("grant_type", "client_credentials")
 			r := request{method: "POST", path: "/oauth2/token", form: form}
 			if err := auth.apply(cmd, c, api, &r); err != nil {
 				return err
@@ -64,9 +71,7 @@ standard output. Its type, lifetime and scope go to standard error.`,
 		}),
 	}
 	auth.add(cmd)
-	cmd.Flags().StringVar(&scope, "scope", "", "scopes, separated by spaces (default: all of the client's scopes)")
-	cmd.Flags().StringVar(&audience, "audience", "", "API that the token is for, by name")
-	cmd.Flags().StringArrayVar(&resources, "resource", nil, "API that the token is for, by URI (RFC 8707); may be repeated")
+	wanted.add(cmd)
 	return cmd
 }
 
@@ -239,7 +244,7 @@ still applies.`,
 	f.StringVar(&target.ClientID, "client-id", "", "revoke all tokens of this client")
 	f.StringVar(&target.Subject, "subject", "", "revoke all tokens of this user, given by id, name or the subject of any of their tokens")
 	f.StringVar(&target.Application, "application", "", "revoke all tokens of this application's clients")
-	f.StringVar(&target.APIKey, "api-key", "", "revoke the API key with this ID; a leaked key can also be given as TOKEN")
+	f.StringVar(&target.APIKey, "api-key", "", "revoke the API key with this ID or name; a leaked key can also be given as TOKEN")
 	f.StringVar(&target.KeyID, "key-id", "", "revoke every token that this signing key signed")
 	f.StringVar(&target.Session, "session", "", "end a login session by its sid, and revoke the tokens that came from it")
 	f.StringVar(&target.Root, "root", "", "revoke a delegation tree, by its root")

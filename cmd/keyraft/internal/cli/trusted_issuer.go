@@ -69,7 +69,7 @@ func addIssuerFlags(cmd *cobra.Command) {
 	f.Bool("map-to-user", false, "treat subjects as user names in the tenant (map_to_user)")
 	f.Bool("token-exchange", false, "accept the issuer's tokens for token exchange (token_exchange)")
 	f.Bool("one-time", false, "accept each JWT only once; a JWT then needs a jti (one_time)")
-	f.StringArray("client-rule", nil, "CLIENT:NAME=VALUE: tokens with this claim value belong to CLIENT; all conditions for one CLIENT must hold; replaces all rules, and an empty value removes them (client_mapping)")
+	f.StringArray("client-rule", nil, "CLIENT:NAME=VALUE: tokens with this claim value belong to CLIENT; all conditions for one CLIENT must hold (client_mapping)")
 	f.Bool("enabled", true, "set to false to reject the issuer's tokens (enabled)")
 }
 

@@ -55,7 +55,7 @@ func TestTrustedIssuerFlagsSetFields(t *testing.T) {
 			"--client-rule", "c:team=1", "--client-rule", "a:b:ref=main",
 		}, 0, "POST /admin/v1/trusted-issuers",
 			`{"name":"https://idp.example","client_id":"jobs","one_time":true,"client_mapping":[{"client_id":"a:b","bound_claims":{"sub":["repo:x"],"ref":["main"]}},{"client_id":"c","bound_claims":{"team":["1"]}}]}`, ""},
-		{"no rules", []string{"update", "https://idp.example", "--client-rule", ""}, 0, "PATCH " + at, `{"client_mapping":[]}`, ""},
+		{"no rules", []string{"update", "https://idp.example", "--replace-client-rule", ""}, 0, "PATCH " + at, `{"client_mapping":[]}`, ""},
 		{"a rule without a client", []string{"create", "https://idp.example", "--client-rule", "sub=x"}, 2, "", "", "CLIENT:NAME=VALUE"},
 		{"half a condition", []string{"create", "https://idp.example", "--bound-claim", "sub"}, 2, "", "", "NAME=VALUE"},
 		{"two ways", []string{"create", "https://idp.example", "--jwks-file", jwks, "--pem-file", pem}, 2, "", "", "one of --jwks-uri"},
@@ -77,7 +77,7 @@ func TestTrustedIssuerFlagsSetFields(t *testing.T) {
 			got := n.runCLI(t, cliCall{args: append([]string{"trusted-issuer"}, tt.args...)})
 			require.Equal(t, tt.code, got.code, "exit code %d, want %d with %q:\n%s", got.code, tt.code, tt.says, got.err)
 			require.Contains(t, got.err, tt.says, "exit code %d, want %d with %q", got.code, tt.code, tt.says)
-			requests := n.requests()
+			requests := n.requestsAfterLookups()
 			if tt.asked == "" {
 				assert.Empty(t, requests)
 				return

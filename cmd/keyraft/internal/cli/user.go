@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -69,20 +70,10 @@ func (f *userFlags) requestFields(cmd *cobra.Command, c console) (map[string]any
 		{"enabled", "enabled", f.enabled}, {"second-factor", "second_factor", f.secondFactor},
 		{"must-change-password", "must_change_password", f.mustChange},
 	})
-	for _, pair := range f.set {
-		name, value, ok := strings.Cut(pair, "=")
-		switch {
-		case !ok || name == "":
-			return nil, usage.Errorf("--set %q is not field=JSON; write locale=de", pair)
-		case name == "password":
-			return nil, usage.Errorf("do not pass a password as an argument, because other users of this machine can see it; use --password-file, or --password-file - for standard input")
-		case json.Valid([]byte(value)):
-			m[name] = json.RawMessage(value)
-		default:
-			m[name] = value // a bare word needs no quotes
-		}
+	if slices.ContainsFunc(f.set, func(pair string) bool { return strings.HasPrefix(pair, "password=") }) {
+		return nil, usage.Errorf("do not pass a password as an argument, because other users of this machine can see it; use --password-file, or --password-file - for standard input")
 	}
-	return m, nil
+	return m, setFields(m, f.set, "locale=de")
 }
 
 // readPassword reads a password from the file at path, or from standard input for "-", and strips one
@@ -185,34 +176,14 @@ func newUserListCommand(dial dialer) *cobra.Command {
 		listFilter{"old-password-hash", "show only users with an imported password hash who have not signed in since the import"})
 }
 
-// findUserID returns the ID of a user given by id or as @NAME. It looks up a name at the server.
-func findUserID(cmd *cobra.Command, api *api, user string) (string, error) {
-	name, named := strings.CutPrefix(user, "@")
-	if !named {
-		return user, nil
-	}
-	answer, err := api.send(cmd.Context(), admin.ListUsers(&admin.ListUsersParams{Username: &name}))
-	if err != nil {
-		return "", err
-	}
-	var found admin.UserList
-	if err := json.Unmarshal(answer, &found); err != nil {
-		return "", fmt.Errorf("the list of users: %w", err)
-	}
-	if len(found.Items) != 1 {
-		return "", fmt.Errorf("there is no user named %q; see 'keyraft user list'", oneLine(name))
-	}
-	return found.Items[0].ID, nil
-}
-
 func newUserGetCommand(dial dialer) *cobra.Command {
 	return &cobra.Command{
-		Use:     "get ID|@NAME",
+		Use:     "get USER",
 		Short:   "Show one user",
-		Example: "  keyraft user get @alice",
-		Args:    requireArgs("ID|@NAME"),
+		Example: "  keyraft user get alice",
+		Args:    requireArgs("USER"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return dial.runForUser(cmd, args[0], func(id string) admin.Operation { return admin.GetUser(id) }, asObject)
+			return dial.run(cmd, admin.GetUser(args[0]), asObject)
 		},
 	}
 }

@@ -53,7 +53,7 @@ func userParts() []userPart {
 func newUserParts(c console, dial dialer) []*cobra.Command {
 	var out []*cobra.Command
 	for _, p := range userParts() {
-		out = append(out, newParentCommand(p.use, p.short, "  keyraft user "+p.use+" list @alice",
+		out = append(out, newParentCommand(p.use, p.short, "  keyraft user "+p.use+" list alice",
 			newUserPartListCommand(p, dial), newUserPartRemoveCommand(p, c, dial)))
 	}
 	return out
@@ -61,14 +61,10 @@ func newUserParts(c console, dial dialer) []*cobra.Command {
 
 func newUserPartListCommand(p userPart, dial dialer) *cobra.Command {
 	return &cobra.Command{
-		Use: "list ID|@NAME", Short: "List the " + p.what + " of a user", Example: "  keyraft user " + p.use + " list @alice",
-		Args: requireArgs("ID|@NAME"),
+		Use: "list USER", Short: "List the " + p.what + " of a user", Example: "  keyraft user " + p.use + " list alice",
+		Args: requireArgs("USER"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
-			id, err := findUserID(cmd, api, args[0])
-			if err != nil {
-				return err
-			}
-			return api.printList(cmd.Context(), p.list(id), 0, p.columns, p.none)
+			return api.printList(cmd.Context(), p.list(args[0]), 0, p.columns, p.none)
 		}),
 	}
 }
@@ -76,14 +72,14 @@ func newUserPartListCommand(p userPart, dial dialer) *cobra.Command {
 func newUserPartRemoveCommand(p userPart, c console, dial dialer) *cobra.Command {
 	var prompt confirmation
 	cmd := &cobra.Command{
-		Use: p.removeVerb + " ID|@NAME " + p.arg, Short: p.about, Example: "  keyraft user " + p.use + " " + p.removeVerb + " @alice " + p.arg,
-		Args: requireArgs("ID|@NAME", p.arg),
+		Use: p.removeVerb + " USER " + p.arg, Short: p.about, Example: "  keyraft user " + p.use + " " + p.removeVerb + " alice " + p.arg,
+		Args: requireArgs("USER", p.arg),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := prompt.confirm(c, p.about+": "+oneLine(args[1])+" of "+oneLine(args[0])+". This cannot be undone."); err != nil {
+			if err := prompt.confirm(c, p.about+": "+typedArg(cmd, 1)+" of "+typedArg(cmd, 0)+". This cannot be undone."); err != nil {
 				return err
 			}
-			operation := func(id string) admin.Operation { return p.remove(id, args[1]) }
-			return dial.runForUser(cmd, args[0], operation, asResult(oneLine(args[1])+" "+p.removedText))
+			call := p.remove(args[0], args[1])
+			return dial.run(cmd, call, asResult(typedArg(cmd, 1)+" "+p.removedText))
 		},
 	}
 	prompt.add(cmd)

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -25,7 +26,7 @@ func TestUserIsFoundByName(t *testing.T) {
 	assert.Zero(t, got.code, got.err)
 	got = n.runCLI(t, cliCall{args: []string{"user", "end-logins", "@nobody"}})
 	assert.Equal(t, 1, got.code, got.err)
-	assert.Contains(t, got.err, "keyraft user list")
+	assert.Contains(t, got.err, `no user named "nobody"`)
 	assert.Len(t, n.requests(), 3)
 }
 
@@ -56,7 +57,7 @@ func TestUserPassword(t *testing.T) {
 			assert.Equal(t, tt.code, got.code, "exit code %d, want %d with %q:\n%s", got.code, tt.code, tt.says, got.err)
 			assert.Contains(t, got.err, tt.says, "exit code %d, want %d with %q", got.code, tt.code, tt.says)
 			assert.NotContains(t, got.err, "secret-of-alice", "exit code %d, want %d with %q", got.code, tt.code, tt.says)
-			assert.Equal(t, tt.code == 0, len(n.requests()) > 0, "something was sent")
+			assert.Equal(t, tt.code == 0, strings.Contains(fmt.Sprint(n.requests()), "POST"), "something was sent")
 		})
 	}
 }

@@ -31,7 +31,6 @@ func newVersionCommand(io console) *cobra.Command {
 			return out.write(line + ", " + v.Go + " " + v.Platform + "\n")
 		},
 	}
-	addOutput(cmd)
 	return cmd
 }
 

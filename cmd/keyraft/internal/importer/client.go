@@ -171,10 +171,6 @@ const fixClientID = "give it another ID in the export and in the application"
 // previewClient asks the server for the problems of the row's client.
 func (m *Importer) previewClient(ctx context.Context, r *Row, exists bool) ([]admin.FieldRemark, error) {
 	body := maps.Clone(r.Body)
-	if m.DryRun { // it has not created them
-		delete(body, "roles")
-		delete(body, "groups")
-	}
 	if exists {
 		delete(body, "client_id") // its only problem would be that it exists
 	}

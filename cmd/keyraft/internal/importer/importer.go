@@ -64,7 +64,7 @@ type Importer struct {
 	// Send returns the body of a 2xx response. For any other status, its error wraps an *admin.Error.
 	Send          func(context.Context, admin.Operation) (json.RawMessage, error)
 	StartProgress func(what string, totalBytes int64) *progress.Line
-	DryRun        bool
+	DryRun        bool // only for the report: Send decides where the records go
 
 	migration       *Migration // if set, it stores the rows
 	done            atomic.Int64
@@ -168,7 +168,7 @@ func (m *Importer) send(ctx context.Context, r *Row) error {
 	case r.Result != "":
 	case m.migration != nil:
 		err = m.migration.storeRow(ctx, r)
-	case !m.DryRun:
+	default:
 		err = m.createRecord(ctx, r)
 	}
 	if err != nil {

@@ -77,8 +77,7 @@ func (r *Row) IsUsable() bool {
 // FixSource is the advice for a record that the server refuses.
 const FixSource = "correct it in the export and import again, or create it by hand"
 
-// Migration imports the JSON export of Keycloak or Hydra. Its dry run reads the tenant, and so predicts the
-// real run.
+// Migration imports the JSON export of Keycloak or Hydra.
 type Migration struct {
 	*Importer
 	newSecrets bool         // a client whose secret cannot come along gets a new one
@@ -125,7 +124,7 @@ func (m *Migration) ImportRows(ctx context.Context, kind string, rows []*Row) er
 	return m.sendRows(ctx, pr, slices.Values(rows), func(r *Row) string { return fmt.Sprintf("the %s %q", kind, r.Name) })
 }
 
-// storeRow creates the row's record, unless it exists or this is a dry run. It returns only errors that would
+// storeRow creates the row's record, unless it exists. It returns only errors that would
 // affect the following rows too.
 func (m *Migration) storeRow(ctx context.Context, r *Row) error {
 	existing, err := m.findRecord(ctx, r)
@@ -141,7 +140,7 @@ func (m *Migration) storeRow(ctx context.Context, r *Row) error {
 			r.Result = ResultDiffers
 			r.Gaps = []Gap{{describeDifferences(differs), "change it here by hand, or delete it here and import again"}}
 		}
-	case !m.DryRun:
+	default:
 		_, err = m.Send(ctx, NewCreation(r.Kind, r.Body))
 	}
 	if isRowError(err) {

@@ -9,7 +9,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"unicode"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/importer"
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -26,9 +25,7 @@ const openIDConnect = "openid-connect"
 
 // Limits of the admin API for roles, groups and scopes.
 const (
-	maxRecordName  = 255  // bytes
-	maxRecordRoles = 100  // of a group or scope
-	maxRecordText  = 1500 // bytes of an imported description
+	maxRecordText = 1500 // bytes of an imported description
 )
 
 // converter converts a realm. Each step uses the rows of the earlier steps to refer only to usable records.
@@ -306,7 +303,6 @@ func (k *converter) convertRoles(ctx context.Context) (rows []*importer.Row, err
 			r.Refuse("the slash in its name would make it the role of another client in tokens", "rename it in Keycloak")
 		}
 		r.AccountFor(k.definitions[ref].Rest, "the member", harmlessInRole)
-		checkNameAndRoles(r, nil)
 		k.roles[ref] = r
 		rows = append(rows, r)
 	}
@@ -319,16 +315,6 @@ func cleanDescription(text string) string {
 		return ""
 	}
 	return strings.ToValidUTF8(text[:min(len(text), maxRecordText)], "")
-}
-
-// checkNameAndRoles refuses a role, group or scope that the server would refuse, so that a dry run shows it.
-func checkNameAndRoles(r *importer.Row, roles []string) {
-	if len(r.Name) > maxRecordName || strings.ContainsFunc(r.Name, unicode.IsControl) {
-		r.Refuse("its name is longer than 255 bytes or has control characters", importer.FixSource)
-	}
-	if len(roles) > maxRecordRoles {
-		r.Refuse("it has more than 100 roles, with those of composite roles", importer.FixSource)
-	}
 }
 
 // collectGroups records the roles of groups and of their subgroups. inherited holds the parent's roles.
@@ -352,7 +338,6 @@ func (k *converter) convertGroups() (rows []*importer.Row) {
 		r := &importer.Row{Name: strings.TrimPrefix(path, "/")}
 		roles := k.nameRoles(k.groupRoles[path])
 		r.Body = map[string]any{"name": r.Name, "roles": roles}
-		checkNameAndRoles(r, roles)
 		r.AccountFor(k.lineages[path][0].Rest, "the member", harmlessInGroup)
 		k.groups[path] = r
 		rows = append(rows, r)
@@ -452,7 +437,6 @@ func (k *converter) convertScopes() (rows []*importer.Row) {
 		case s.Name == offlineAccess:
 			r.NoteGap("some users lack the role offline_access, so the scope requires this role in the whole tenant", "give the role to the tenant's other users, or delete the scope's definition")
 		}
-		checkNameAndRoles(r, roles)
 		k.scopes[s.Name] = r
 		rows = append(rows, r)
 	}
@@ -526,7 +510,7 @@ func (k *converter) convertProvider(p realmProvider) *importer.Row {
 // providerName matches the names that the server accepts for an identity provider.
 var providerName = regexp.MustCompile(`^[\w.-]{1,64}$`)
 
-// checkProviderNames refuses a provider whose name or address the server would refuse, so that a dry run shows it.
+// checkProviderNames refuses a provider whose name or address the server would refuse, with advice in Keycloak's terms.
 func checkProviderNames(r *importer.Row) {
 	if !providerName.MatchString(r.Name) {
 		r.Refuse("its alias is not 1 to 64 letters, digits, dots, hyphens and underscores", "change the alias everywhere in the export, also in the users' links")

@@ -1,0 +1,109 @@
+package apply
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"net/http"
+	"path/filepath"
+	"slices"
+)
+
+// ExistingTenant returns a tenant of the plan that exists already, or else the default one.
+func (p *Plan) ExistingTenant() string {
+	for _, s := range p.Steps {
+		if !p.newTenants[s.tenant] {
+			return s.tenant
+		}
+	}
+	return defaultTenant
+}
+
+// WillWrite reports whether Run would change an object or its owner.
+func (p *Plan) WillWrite() bool {
+	return slices.ContainsFunc(p.Steps, func(s *Step) bool { return s.Action != Keep || p.Owner != "" && !p.owns(s) })
+}
+
+// Rehearse runs the plan through call, which must lead to a dry run of the server, and adds the server's warnings to the
+// steps. A secret that cannot be read gets a stand-in and a note.
+//
+// The error is of type Problems if the server refuses what the files describe.
+func (p *Plan) Rehearse(ctx context.Context, call Caller, lookupEnv func(name string) (string, bool)) error {
+	trial := *p
+	trial.cluster = &cluster{call: call, schemas: p.cluster.schemas, connectors: p.cluster.connectors, applications: map[string][]object{}}
+	copies := map[*Step]*Step{}
+	failed := map[identity]bool{}
+	var problems Problems
+	for _, s := range p.Steps {
+		step := *s
+		step.Notes, step.first, copies[s] = nil, copies[s.first], &step
+		if s.needsAny(failed) {
+			failed[s.identify()] = true
+			s.addNote("the server has not checked it, because it needs an object that could not be checked")
+			continue
+		}
+		doubtful, restore := s.provideSecrets(lookupEnv)
+		err := trial.runStep(ctx, &step)
+		failed[s.identify()] = err != nil
+		refusal, _ := errors.AsType[*Refusal](err)
+		switch {
+		case err == nil:
+			for _, warning := range step.warnings {
+				s.addNote("%s", hideSecrets(warning, s.send))
+			}
+		case !hasStatus(err, http.StatusBadRequest, http.StatusConflict, http.StatusRequestEntityTooLarge, http.StatusUnprocessableEntity):
+			err = step.explain(err)
+			restore()
+			return err
+		case slices.Contains(doubtful, refusal.Field):
+			s.addNote("the server could not check it without the real secret")
+		default:
+			problems = append(problems, step.explain(err).Error())
+		}
+		restore()
+	}
+	return problems.orNil()
+}
+
+// needsAny reports whether the step builds on one of the objects.
+func (s *Step) needsAny(objects map[identity]bool) bool {
+	if objects[s.identify()] || objects[identity{s.tenant, kindTenant + "/" + s.tenant}] {
+		return true
+	}
+	return slices.ContainsFunc(s.kind.references, func(r reference) bool {
+		return slices.ContainsFunc(r.namesIn(s.finalMembers()), func(name string) bool { return objects[r.identify(s.tenant, name)] })
+	})
+}
+
+// provideSecrets gives each secret of the step a value until restore is called. doubtful lists the members that the
+// server may refuse only because of a stand-in.
+func (s *Step) provideSecrets(lookupEnv func(string) (string, bool)) (doubtful []string, restore func()) {
+	before := map[*secretRef]*string{}
+	for _, secret := range s.send {
+		before[secret] = secret.value
+		switch {
+		case s.kind.name == kindIssuer && !s.namesKeysURL(): // discovery would carry the token to an address of unreviewed files
+			doubtful = append(doubtful, "issuer", "jwks_uri")
+		case secret.value != nil:
+			continue
+		default:
+			err := secret.read(filepath.Dir(s.doc.file), lookupEnv)
+			if err == nil {
+				continue
+			}
+			s.addNote("%s is not checked, and the real run needs it: %v", secret.member(), err)
+			doubtful = append(doubtful, secret.member())
+		}
+		secret.value = new(rand.Text() + rand.Text())
+	}
+	return doubtful, func() {
+		for secret, value := range before {
+			secret.value = value
+		}
+	}
+}
+
+func (s *Step) namesKeysURL() bool {
+	address, _ := s.doc.spec["jwks_uri"].(string)
+	return address != ""
+}

@@ -1,0 +1,56 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/keyraft/keyraft/sdk/admin"
+)
+
+// maxDryRunMisses limits how often a request is repeated because a load balancer has led it to another node.
+const maxDryRunMisses = 100
+
+var errNoDryRuns = errors.New("the server is too old for dry runs; upgrade it")
+
+// startDryRun returns a client whose changes stay in a private copy of the node's state, and a function that
+// discards that copy.
+func (a *api) startDryRun(ctx context.Context) (dry *api, end func(), err error) {
+	live := *a
+	answer, err := live.callPatiently(ctx, requestOf(admin.CreateDryRun()))
+	if admin.StatusOf(err) == http.StatusNotFound && !strings.Contains(err.Error(), "no such tenant") {
+		return nil, nil, errNoDryRuns
+	}
+	var run struct{ ID string }
+	if err != nil {
+		return nil, nil, err
+	}
+	if json.Unmarshal(answer, &run) != nil || run.ID == "" {
+		return nil, nil, fmt.Errorf("%s did not start a dry run; is it a Keyraft node?", a.node)
+	}
+	dry = new(live)
+	dry.dryRun = run.ID
+	return dry, func() {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
+		defer cancel()
+		for range maxDryRunMisses {
+			if _, err := live.callOnce(ctx, requestOf(admin.DeleteDryRun(run.ID)), ""); admin.StatusOf(err) != http.StatusNotFound {
+				return // after any other failure, the node frees it by itself
+			}
+		}
+	}, nil
+}
+
+// callAtRightNode is callOnce, repeated until it reaches the node that holds the dry run.
+func (a *api) callAtRightNode(ctx context.Context, r request, key string) (json.RawMessage, error) {
+	for misses := 0; ; misses++ {
+		answer, err := a.callOnce(ctx, r, key)
+		if codeOf(err) != "dry_run_unknown" || misses == maxDryRunMisses {
+			return answer, err
+		}
+	}
+}
