@@ -9,6 +9,9 @@ import (
 	"slices"
 )
 
+// ErrTooLarge means that the node has no room for the dry run of a plan.
+var ErrTooLarge = errors.New("the node has no room for this dry run; try it later, or with fewer files")
+
 // ExistingTenant returns a tenant of the plan that exists already, or else the default one.
 func (p *Plan) ExistingTenant() string {
 	for _, s := range p.Steps {
@@ -51,6 +54,9 @@ func (p *Plan) Rehearse(ctx context.Context, call Caller, lookupEnv func(name st
 			for _, warning := range step.warnings {
 				s.addNote("%s", hideSecrets(warning, s.send))
 			}
+		case hasStatus(err, http.StatusTooManyRequests):
+			restore()
+			return ErrTooLarge
 		case !hasStatus(err, http.StatusBadRequest, http.StatusConflict, http.StatusRequestEntityTooLarge, http.StatusUnprocessableEntity):
 			err = step.explain(err)
 			restore()

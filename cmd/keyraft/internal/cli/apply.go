@@ -100,15 +100,16 @@ func (flags *applyFlags) rehearse(cmd *cobra.Command, a api, plan *apply.Plan) e
 		a.base = a.node + "/t/" + url.PathEscape(tenant)
 	}
 	dry, end, err := a.startDryRun(cmd.Context())
-	if errors.Is(err, errNoDryRuns) || !flags.dryRun && admin.StatusOf(err) == http.StatusServiceUnavailable {
+	if err == nil {
+		defer end()
+		err = plan.Rehearse(cmd.Context(), dry.asCaller(), a.io.Env)
+	}
+	lacksRoom := admin.StatusOf(err) == http.StatusServiceUnavailable || errors.Is(err, apply.ErrTooLarge)
+	if errors.Is(err, errNoDryRuns) || lacksRoom && !flags.dryRun {
 		cmd.PrintErrln("warning: the server has not checked this plan: " + err.Error())
 		return nil
 	}
-	if err != nil {
-		return err
-	}
-	defer end()
-	return plan.Rehearse(cmd.Context(), dry.asCaller(), a.io.Env)
+	return err
 }
 
 // runPlan asks for confirmation, makes the changes and prints each one. After an error, it lists what is left.

@@ -35,7 +35,7 @@ func applyGrammar(root *cobra.Command, c console) {
 			if value, ok := f.Value.(*singleValue); ok && len(value.given) > 1 {
 				return usage.Errorf("--%s takes one value, but got %d; keep one", f.Name, len(value.given))
 			}
-			if name := baseFlagName(f); name == "scope" || name == "scopes" {
+			if name := baseFlagName(f); strings.HasSuffix(name, "scope") || name == "scopes" {
 				splitAtSpaces(f)
 			}
 		}

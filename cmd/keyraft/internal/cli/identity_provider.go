@@ -49,9 +49,6 @@ func newIdentityProviderCommand(c console, dial dialer) *cobra.Command {
 			addSignalFlags(cmd)
 		},
 		more: func(cmd *cobra.Command, members map[string]any) error {
-			if scopes, ok := members["scope"].([]string); ok {
-				members["scope"] = strings.Join(scopes, " ")
-			}
 			entity, _ := members["issuer"].(string)
 			if err := setMetadataField(cmd, entity, members); err != nil {
 				return err

@@ -30,7 +30,7 @@ const (
 
 var (
 	// fieldInHelp finds the JSON field with which the help of a flag ends.
-	fieldInHelp = regexp.MustCompile(`\((\w+)\)$`)
+	fieldInHelp = regexp.MustCompile(`\(([\w.]+)\)$`)
 	// emptinessInHelp finds what the help of a flag says about an empty list, which often allows more than any other.
 	emptinessInHelp = regexp.MustCompile(`(if empty|by default|the default is|defaults to)[^;(]*[^;( ]`)
 )
@@ -158,7 +158,13 @@ func (a *api) mergeWithStored(ctx context.Context, r request) (request, error) {
 		body[properties] = stored[properties]
 	}
 	for _, field := range slices.Sorted(maps.Keys(byField)) {
-		if body[field], err = mergeField(stored[field], body[field], byField[field], r.method == http.MethodPatch); err != nil {
+		from, into, name := stored, body, field
+		if outer, inner, isNested := strings.Cut(field, "."); isNested {
+			from, _ = stored[outer].(map[string]any)
+			into, _ = body[outer].(map[string]any)
+			name = inner
+		}
+		if into[name], err = mergeField(from[name], into[name], byField[field], r.method == http.MethodPatch); err != nil {
 			return r, err
 		}
 	}
@@ -183,7 +189,7 @@ func mergeField(stored, given any, edits []listEdit, isPatch bool) (any, error) 
 	members, isObject := given.(map[string]any)
 	_, isWord := given.(string)
 	switch field := edits[0].field; {
-	case field == "scope":
+	case field == "scope", strings.HasSuffix(field, ".scope"):
 		return mergeText(stored, given, " ", edits)
 	case field == "api_key_header":
 		return mergeText(stored, given, ",", edits)

@@ -44,7 +44,8 @@ func (a *api) preview(ctx context.Context, r request) (admin.RegistrationPreview
 	found := admin.RegistrationPreview{Warnings: []admin.FieldRemark{}}
 	err := a.tryRequest(ctx, r)
 	refusal, isRefused := errors.AsType[*apiError](err)
-	if err != nil && !slices.Contains([]int{http.StatusBadRequest, http.StatusConflict, http.StatusUnprocessableEntity}, admin.StatusOf(err)) {
+	verdicts := []int{http.StatusBadRequest, http.StatusConflict, http.StatusUnprocessableEntity}
+	if err != nil && !slices.Contains(verdicts, admin.StatusOf(err)) {
 		return found, err
 	}
 	if form, err := a.mergeWithStored(ctx, r); err == nil && r.method != http.MethodPut {

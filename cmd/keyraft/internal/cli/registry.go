@@ -34,6 +34,14 @@ type resourceFlag struct {
 	list              bool
 }
 
+func (f resourceFlag) add(cmd *cobra.Command) {
+	if f.list {
+		cmd.Flags().StringSlice(f.flag, nil, f.help+" ("+f.field+")")
+	} else {
+		cmd.Flags().String(f.flag, "", f.help+" ("+f.field+")")
+	}
+}
+
 // newScopeCommand builds "keyraft scope", which manages a tenant's OAuth scopes.
 func newScopeCommand(c console, dial dialer) *cobra.Command {
 	return resourceKind{
@@ -125,11 +133,7 @@ func (g resourceKind) newWriteCommand(dial dialer, verb string) *cobra.Command {
 	}
 	cmd := &cobra.Command{Use: verb + " NAME", Short: short, Example: example, Args: requireArgs("NAME")}
 	for _, m := range g.fields {
-		if m.list {
-			cmd.Flags().StringSlice(m.flag, nil, m.help+" ("+m.field+")")
-		} else {
-			cmd.Flags().String(m.flag, "", m.help+" ("+m.field+")")
-		}
+		m.add(cmd)
 	}
 	if g.flags != nil {
 		g.flags(cmd)
@@ -163,9 +167,12 @@ func (g resourceKind) requestFields(cmd *cobra.Command) (map[string]any, error) 
 			continue
 		}
 		var err error
-		if m.list {
+		switch {
+		case m.field == "scope": // one text, as in RFC 6749 §3.3
+			out[m.field] = strings.Join(valuesOf(cmd.Flag(m.flag)), " ")
+		case m.list:
 			out[m.field], err = cmd.Flags().GetStringSlice(m.flag)
-		} else {
+		default:
 			out[m.field], err = cmd.Flags().GetString(m.flag)
 		}
 		if err != nil {

@@ -10,14 +10,15 @@ import (
 var signalFlags = []resourceFlag{
 	{"signals", "delivery", "how its Shared Signals events arrive: poll, push or off", false},
 	{"signals-client-id", "client_id", "client there that manages the stream", false},
-	{"signals-scope", "scope", `scope of that client's tokens; defaults to "ssf.read ssf.manage"`, false},
+	{"signals-scope", "scope", `scope of that client's tokens; defaults to "ssf.read ssf.manage"`, true},
 	{"signals-audience", "audience", "aud of a stream that you have created there yourself", false},
 	{"signals-poll-url", "poll_url", "poll endpoint of such a stream", false},
 }
 
 func addSignalFlags(cmd *cobra.Command) {
 	for _, f := range signalFlags {
-		cmd.Flags().String(f.flag, "", f.help+" (signals."+f.field+")")
+		f.field = "signals." + f.field
+		f.add(cmd)
 	}
 	cmd.Flags().String("signals-secret-file", "", "file with the secret of --signals-client-id (signals.client_secret)")
 	cmd.Flags().String("signals-token-file", "", "file with a token for the stream, instead of a client (signals.bearer_token)")
@@ -35,6 +36,13 @@ func setSignalFields(cmd *cobra.Command, members map[string]any) error {
 	}
 	err = setTypedFields(cmd, fields, map[string]string{"signals-secret-file": "client_secret", "signals-token-file": "bearer_token"})
 	if len(fields) > 0 {
+		var all map[string]any
+		_ = convertJSON(members["signals"], &all) // from --set; the flags override it
+		for name, value := range all {
+			if _, isGiven := fields[name]; !isGiven {
+				fields[name] = value
+			}
+		}
 		members["signals"] = fields
 	}
 	return err
