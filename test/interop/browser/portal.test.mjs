@@ -307,7 +307,7 @@ test('who leaves while a slow key manager makes a key finds its secret; and so t
   await window.getByRole('link', { name: 'Shop' }).click()
   await window.getByRole('dialog').getByText('their secret', { exact: true }).waitFor()
   await window.getByRole('dialog').getByRole('button', { name: 'Close' }).last().click()
-  await heading(window, 'slow')
+  await heading(window, 'Credentials of Shop')
   await open(window, 'Applications')
   await window.getByRole('link', { name: 'Shop' }).click()
   await window.getByRole('button', { name: 'Get credentials' }).waitFor()

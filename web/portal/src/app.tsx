@@ -93,7 +93,7 @@ const Shell = ({ who, language }: { who: Session; language: (l: Language) => voi
     </>
   )
   return (
-    <AppShell header={{ height: 56 }} navbar={{ width: 232, breakpoint: 'sm', collapsed: { mobile: !open } }} padding={{ base: 'md', sm: 'lg' }}>
+    <AppShell transitionDuration={0} header={{ height: 56 }} navbar={{ width: 232, breakpoint: 'sm', collapsed: { mobile: !open } }} padding={{ base: 'md', sm: 'lg' }}>
       <a className="skip" href="#content">{t('app.skip')}</a>
       <AppShell.Header px="md">
         <Group h="100%" gap="xs" wrap="nowrap">

@@ -202,7 +202,7 @@ const One = ({ id }: { id: string }) => {
       </Section>
       <Section title={t('agents.tokens')} intro={t('agents.tokens_help')}>
         {!all_nodes_answered && <Alert color="yellow" variant="light" role="status" mb="sm">{t('agents.node_missing')}</Alert>}
-        {tokens.length === 0 ? <Text c="dimmed">{t('agents.nothing_seen')}</Text> : (
+        {tokens.length === 0 ? <Text size="sm" c="dimmed">{t('agents.nothing_seen')}</Text> : (
           <Rows rows={nest(tokens)} rowKey={(token) => token.id} columns={[
             { head: t('agents.holder'), cell: (token) => <Indent depth={token.depth}>{names.get(token.client_id) ?? token.client_id}</Indent> },
             { head: t('agents.for'), cell: (token) => token.subject_name ?? names.get(token.subject) ?? token.subject },

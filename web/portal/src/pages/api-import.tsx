@@ -38,7 +38,7 @@ export const APIImport = () => {
       <Section>
         <form onSubmit={(e) => { e.preventDefault(); if (file) preview.mutate(file) }}>
           <Stack>
-            <FileInput label={t('import.file')} accept=".json,.yaml,.yml" required value={file} onChange={(chosen) => { setFile(chosen); if (chosen) preview.mutate(chosen) }} />
+            <FileInput label={t('import.file')} placeholder={t('common.choose_file')} accept=".json,.yaml,.yml" required value={file} onChange={(chosen) => { setFile(chosen); if (chosen) preview.mutate(chosen) }} />
             <SimpleGrid cols={{ base: 1, sm: 2 }}>
               <TextInput label={t('common.name')} placeholder={t('import.from_document')} {...form.text('name')} />
               <TextInput label={t('apis.context')} placeholder={t('import.from_document')} {...form.text('context')} />

@@ -1,4 +1,4 @@
-import { ActionIcon, Anchor, Button, Checkbox, Group, NativeSelect, SimpleGrid, Stack, Switch, TagsInput, Text, Textarea, TextInput } from '@mantine/core'
+import { Anchor, Button, Checkbox, CloseButton, Group, NativeSelect, SimpleGrid, Stack, Switch, TagsInput, Text, Textarea, TextInput } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
 import { Link, Route, Switch as Routes, useLocation } from 'wouter'
@@ -143,7 +143,7 @@ const Edit = ({ now, exists }: { now: Pick<API, 'name' | 'key_managers' | 'enabl
                   <TextInput label={t('apis.scopes')} placeholder="orders:read" autoFocus={i === added && i === 0} disabled={r.public || r.closed} value={r.public || r.closed ? '' : r.scopes} onChange={(e) => resource(i, { scopes: e.currentTarget.value })} style={{ flex: 1, minWidth: 160 }} />
                   <Checkbox label={t('apis.public')} checked={r.public} onChange={(e) => resource(i, { public: e.currentTarget.checked, closed: false })} pb={8} />
                   <Checkbox label={t('apis.closed')} checked={r.closed} onChange={(e) => resource(i, { closed: e.currentTarget.checked, public: false })} pb={8} />
-                  <ActionIcon variant="subtle" color="red" size="lg" aria-label={`${t('common.delete')}: ${r.method} ${r.path}`} onClick={() => form.set('resources', v.resources.filter((_, at) => at !== i))}>×</ActionIcon>
+                  <CloseButton size="lg" aria-label={`${t('common.delete')}: ${r.method} ${r.path}`} onClick={() => form.set('resources', v.resources.filter((_, at) => at !== i))} />
                 </Group>
               ))}
               <MissingNames of="scopes" names={scopes} replace={replaceScope} />

@@ -78,8 +78,10 @@ const useManagers = (id: string, search = '') => useQuery({
 type Manager = NonNullable<ReturnType<typeof useManagers>['data']>['items'][number]
 const useKeys = (id: string) => useQuery({ queryKey: ['applications', id, 'keys'], queryFn: async ({ signal }) => (await call('get', '/devportal/v1/applications/{id}/keys', { path: { id }, signal })).items })
 
+const useApplication = (id: string) => useQuery({ queryKey: ['applications', id], queryFn: ({ signal }) => read(id, signal) })
+
 const One = ({ id }: { id: string }) => {
-  const application = useQuery({ queryKey: ['applications', id], queryFn: ({ signal }) => read(id, signal) })
+  const application = useApplication(id)
   if (application.isPending) return <Loading />
   if (application.isError) return <Page title={id}><Failure error={application.error} /></Page>
   return application.data.owner_tenant ? <Theirs a={application.data} /> : <Ours a={application.data} />
@@ -351,6 +353,7 @@ const OneKey = ({ id, keyId }: { id: string; keyId: string }) => {
   const rights = useRights()
   const [, go] = useLocation()
   const path = { id, key: keyId }
+  const application = useApplication(id).data
   const [asking, setAsking] = useState(false)
   const renewing = useWork(`secret of ${id} ${keyId}`, async (ask: () => Promise<Made>, tell: (made: Made) => void) => tell(await ask()), lists)
   const key = useQuery({ queryKey: ['applications', id, 'keys', keyId], queryFn: ({ signal }) => call('get', '/devportal/v1/applications/{id}/keys/{key}', { path, signal }) })
@@ -364,7 +367,7 @@ const OneKey = ({ id, keyId }: { id: string; keyId: string }) => {
   if (key.isError) return <Page title={keyId} actions={back}><Failure error={key.error} /></Page>
   const k = key.data
   return (
-    <Page title={manager?.display_name || k.key_manager} intro={`${t('apps.keys')} · ${t(`apps.type.${k.key_type}`)}`} actions={back}>
+    <Page title={t('apps.keys_of', { name: application?.name ?? '…' })} intro={`${manager?.display_name || k.key_manager} · ${t(`apps.type.${k.key_type}`)}`} actions={back}>
       <Failure error={asking ? undefined : renewing.error} />
       {k.state === 'created' && <ConnectGatewayNext />}
       {k.state !== 'created' && (
@@ -379,7 +382,7 @@ const OneKey = ({ id, keyId }: { id: string; keyId: string }) => {
         </Alert>
       )}
       {k.consumer_key && (
-        <Section title={t('apps.consumer_key')} actions={<Group><Button variant="light" loading={renewing.running && !asking} onClick={() => setAsking(true)}>{t('clients.rotate')}</Button>{rights.admin && <RevokeThese of={{ client_id: k.consumer_key, key_manager: k.key_manager }} />}</Group>}>
+        <Section title={t('apps.keys')} actions={<Group><Button variant="light" loading={renewing.running && !asking} onClick={() => setAsking(true)}>{t('clients.rotate')}</Button>{rights.admin && <RevokeThese of={{ client_id: k.consumer_key, key_manager: k.key_manager }} />}</Group>}>
           <Stack>
             <Copyable label={t('apps.consumer_key')} value={k.consumer_key} />
             {k.state === 'created' && keepsSecrets(manager) && <Secrets path={path} />}

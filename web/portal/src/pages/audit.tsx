@@ -49,7 +49,8 @@ const read = () => call('get', '/admin/v1/audit')
 /** What summarises an audit row in one line, and shows the changed fields on request. */
 const What = ({ row }: { row: Row }) => {
   const t = useText()
-  const known = row.user || (row.kind === 'application' && (row.after?.name ?? row.before?.name)) // the target is a random ID
+  const name = row.after?.name ?? row.before?.name
+  const known = row.user || (name !== row.target && name) // many targets are random IDs
   const what = row.action === 'accept' && row.kind === 'login' ? [t('audit.signed_in')] : [row.action, row.kind, row.target, typeof known === 'string' && `(${known})`]
   const line = [...what, row.count && `× ${row.count}`].filter(Boolean).join(' ')
   const names = [...new Set([...Object.keys(row.before ?? {}), ...Object.keys(row.after ?? {})])]

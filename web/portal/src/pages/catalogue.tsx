@@ -59,7 +59,7 @@ const One = ({ name, wantsKey }: { name: string; wantsKey: boolean }) => {
         </Section>
       )}
       <Section title={t('apis.scopes')}>
-        {api.scopes.length === 0 ? <Text c="dimmed">{t('catalogue.no_scopes')}</Text> : (
+        {api.scopes.length === 0 ? <Text size="sm" c="dimmed">{t('catalogue.no_scopes')}</Text> : (
           <Rows rows={api.scopes} rowKey={(s) => s.name} columns={[
             { head: t('common.name'), cell: (s) => s.name },
             { head: t('common.description'), cell: (s) => (s.display_name || s.description) && <>{s.display_name}{s.description && <Text size="sm" c="dimmed">{s.description}</Text>}</> },

@@ -172,7 +172,7 @@ const Settings = ({ id, now }: { id: string; now: Client }) => {
   const v = form.values
   const save = useAct(() => call('patch', '/admin/v1/clients/{id}', { path: { id }, match: `"${now.generation}"`, body: patch(v) }), lists)
   return (
-    <Section title={t('common.advanced')}>
+    <Section title={t('nav.settings')}>
       <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
         <Stack>
           <SimpleGrid cols={{ base: 1, sm: 2 }}>

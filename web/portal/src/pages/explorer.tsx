@@ -1,4 +1,4 @@
-import { Badge, Box, Button, Group, NavLink, Stack, Text, Textarea, TextInput, Title } from '@mantine/core'
+import { Badge, Box, Button, Group, NavLink, Paper, Stack, Text, Textarea, TextInput, Title } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
 import { Problem, send } from '../api/client'
@@ -20,20 +20,22 @@ const Explorer = () => {
       <TextInput label={t('common.search')} type="search" value={filter} onChange={(e) => setFilter(e.currentTarget.value)} />
       {all.isPending && <Loading />}
       <Failure error={all.error} />
-      {[...new Set(found.map((o) => o.tag))].map((tag) => (
-        <Box component="details" key={tag} open={Boolean(filter) || undefined}>
-          <Box component="summary" py="xs" style={{ cursor: 'pointer' }}><Title order={2} size="h5" display="inline">{tag}</Title> <Text span size="sm" c="dimmed">{count(t, found.filter((o) => o.tag === tag).length)}</Text></Box>
-          {found.filter((o) => o.tag === tag).map((o) => {
-            const id = idOf(o)
-            return (
-              <NavLink key={id} component="button" type="button" aria-expanded={chosen === id} opened={chosen === id} onClick={() => setChosen(chosen === id ? undefined : id)}
-                leftSection={<Badge w={70} color={colours[o.method]} variant="light">{o.method}</Badge>} label={<Text size="sm" ff="monospace">{o.path}</Text>} description={o.summary} childrenOffset={0}>
-                {chosen === id && <Try of={o} />}
-              </NavLink>
-            )
-          })}
-        </Box>
-      ))}
+      <Paper withBorder px="md" py="xs" hidden={!found.length}>
+        {[...new Set(found.map((o) => o.tag))].map((tag) => (
+          <Box component="details" key={tag} open={Boolean(filter) || undefined}>
+            <Box component="summary" py="xs" style={{ cursor: 'pointer' }}><Title order={2} size="h6" display="inline">{tag}</Title> <Text span size="sm" c="dimmed">{count(t, found.filter((o) => o.tag === tag).length)}</Text></Box>
+            {found.filter((o) => o.tag === tag).map((o) => {
+              const id = idOf(o)
+              return (
+                <NavLink key={id} component="button" type="button" aria-expanded={chosen === id} opened={chosen === id} onClick={() => setChosen(chosen === id ? undefined : id)}
+                  leftSection={<Badge w={70} color={colours[o.method]} variant="light">{o.method}</Badge>} label={<Text size="sm" ff="monospace">{o.path}</Text>} description={o.summary} childrenOffset={0}>
+                  {chosen === id && <Try of={o} />}
+                </NavLink>
+              )
+            })}
+          </Box>
+        ))}
+      </Paper>
     </Page>
   )
 }

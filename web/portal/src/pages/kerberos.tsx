@@ -61,7 +61,7 @@ const Edit = ({ now, exists }: { now: Partial<Realm>; exists?: boolean }) => {
           <Stack>
             <TextInput label={t('kerberos.realm')} description={t('kerberos.realm_help')} required disabled={exists} {...form.text('name')} />
             <TagsInput label={t('kerberos.services')} description={t('kerberos.services_help')} {...form.pick('services')} />
-            <FileInput label={t('kerberos.keytab')} description={t('kerberos.keytab_help')} required={!exists && v.services.length > 0} placeholder={exists ? t('managers.secret_kept') : ''} value={keytab} onChange={setKeytab} />
+            <FileInput label={t('kerberos.keytab')} description={t('kerberos.keytab_help')} required={!exists && v.services.length > 0} placeholder={exists ? t('managers.secret_kept') : t('common.choose_file')} value={keytab} onChange={setKeytab} />
             {now.keys && <List size="sm">{now.keys.map((k) => <List.Item key={k}><Text size="sm">{k}</Text></List.Item>)}</List>}
             <TagsInput label={t('kerberos.trusted')} description={t('kerberos.trusted_help')} {...form.pick('trusted_realms')} />
             <TextInput label={t('kerberos.user_store')} {...form.text('user_store')} />

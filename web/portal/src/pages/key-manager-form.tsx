@@ -79,6 +79,8 @@ export const ManagerForm = ({ now, connector, exists, readOnly }: Props) => {
       ? call('patch', '/admin/v1/key-managers/{id}', { path, query, body })
       : call('post', '/admin/v1/key-managers', { body: { ...body, name: v.name, type: now.type } as never })
   }, ['managers'], () => go(`/key-managers/${path.id}`))
+  // A key manager that only validates tokens needs no credentials.
+  const connection = connector?.connection.map((f) => ({ ...f, required: f.required && offers.some((offer) => v[offer]) })) ?? []
   const again = sure(save.error)
   return (
     <form onSubmit={(e) => { e.preventDefault(); save.mutate(again, { onError: form.setProblem }) }}>
@@ -97,10 +99,10 @@ export const ManagerForm = ({ now, connector, exists, readOnly }: Props) => {
               )}
             </Stack>
           </Section>
-          {connector && connector.connection.length > 0 && (
+          {connection.length > 0 && (
             <Section title={t('managers.connection')} intro={t('managers.connection_help')}>
               <SimpleGrid cols={columns}>
-                <Fields fields={connector.connection} values={v.connection} onChange={(values) => form.set('connection', values)}
+                <Fields fields={connection} values={v.connection} onChange={(values) => form.set('connection', values)}
                   errorOf={(name) => form.errorAt(`connection.${name}`)} exists={exists} />
               </SimpleGrid>
             </Section>

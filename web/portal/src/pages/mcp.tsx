@@ -1,4 +1,4 @@
-import { ActionIcon, Alert, Anchor, Autocomplete, Button, Checkbox, Group, NativeSelect, Stack, Switch, TagsInput, Text, Textarea, TextInput } from '@mantine/core'
+import { Anchor, Autocomplete, Button, Checkbox, CloseButton, Group, NativeSelect, Stack, Switch, TagsInput, Text, Textarea, TextInput } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import { useContext, useState } from 'react'
 import { Link, useLocation } from 'wouter'
@@ -100,7 +100,7 @@ export const MCPServer = ({ now }: { now?: API }) => {
                   <Autocomplete label={t('mcp.method')} required data={[toolsCall, 'resources/read', 'prompts/get']} filter={({ options }) => options} value={r.method} onChange={(method) => change(i, { method })} style={wide} />
                   <TextInput label={t(r.method === toolsCall ? 'mcp.tool' : 'mcp.target')} placeholder={t('mcp.any')} value={r.name} onChange={(e) => change(i, { name: e.currentTarget.value })} style={wide} />
                   <TextInput label={t('mcp.further')} placeholder="orders:admin" value={r.scopes} onChange={(e) => change(i, { scopes: e.currentTarget.value })} style={wide} />
-                  <ActionIcon variant="subtle" color="red" size="lg" aria-label={`${t('common.delete')}: ${r.method} ${r.name}`} onClick={() => form.set('resources', v.resources.toSpliced(i, 1))}>×</ActionIcon>
+                  <CloseButton size="lg" aria-label={`${t('common.delete')}: ${r.method} ${r.name}`} onClick={() => form.set('resources', v.resources.toSpliced(i, 1))} />
                 </Group>
               ))}
               <MissingNames of="scopes" onlyTypos={admin} names={[v.scopes, ...v.resources.map((r) => r.scopes)].flatMap(words)}
@@ -137,7 +137,7 @@ const Setup = ({ api, isClosed }: { api: API; isClosed: boolean }) => {
         {isClosed && <Warnings of={[`${t('mcp.closed')} ${t(admin ? 'mcp.closed_admin' : 'mcp.closed_ask')}`]} />}
         <Copyable label={t('mcp.gateway')} value={gateway} />
         <Copyable label={t('mcp.client')} value={JSON.stringify({ mcpServers: { [api.name]: { type: 'http', url: address } } }, null, 2)} />
-        <Alert color="blue" variant="light" role="note">{t('mcp.own_proxy')}</Alert>
+        <Text size="sm" c="dimmed">{t('mcp.own_proxy')}</Text>
       </Stack>
     </Section>
   )

@@ -51,7 +51,8 @@ const useSteps = (all: Step[]) => {
 const Overview = () => {
   const t = useText()
   const { admin } = useRights()
-  const [first, later] = [useSteps(firstSteps), useSteps(laterSteps)]
+  const first = useSteps(firstSteps)
+  const later = useSteps(laterSteps).filter((step) => step.isKnown && !step.isDone)
   const [hidden, setHidden] = useLocalStorage({ key: `keyraft-steps-hidden${base}`, defaultValue: false, getInitialValueInEffect: false })
   const leads = !admin || (!hidden && first.some((step) => step.isKnown && !step.isDone))
   const status = useStatus()

@@ -62,7 +62,7 @@ const Form = ({ now }: { now: Tenant }) => {
     <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: (error) => { form.setProblem(error); rules.setProblem(error) } }) }}>
       <Stack>
         <Section title={t('policy.lifetimes')}><SimpleGrid cols={{ base: 1, sm: 2 }}>{times.map(lifetime)}</SimpleGrid></Section>
-        <Section title={t('policy.outage')} intro={t('policy.outage_help')}><DurationInput maw={480} placeholder={t('common.disabled')} label={t('policy.outage_bound')} description={t('policy.outage_bound_help')} {...form.pick('outage_bound')} /></Section>
+        <Section title={t('policy.outage')} intro={t('policy.outage_help')}><DurationInput placeholder={t('common.disabled')} label={t('policy.outage_bound')} description={t('policy.outage_bound_help')} {...form.pick('outage_bound')} /></Section>
         <Section title={t('policy.demands')}><Stack gap="sm">{demands.map(box)}</Stack></Section>
         <Section title={t('policy.scopes')}><Stack gap="sm">{scopes.map(box)}<TextInput label={t('audience.default')} description={t('audience.default_help')} placeholder={now.issuer} {...form.text('default_audience')} /></Stack></Section>
         <Section title={t('rules.title')}>

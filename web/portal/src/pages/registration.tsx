@@ -1,4 +1,4 @@
-import { ActionIcon, Button, Checkbox, Group, Input, NativeSelect, SimpleGrid, Stack, TagsInput, TextInput } from '@mantine/core'
+import { Button, Checkbox, CloseButton, Group, Input, NativeSelect, SimpleGrid, Stack, TagsInput, TextInput } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
 import { call } from '../api/client'
@@ -87,7 +87,7 @@ const Issuers = ({ value, onChange, error }: { value: Written[]; onChange: (v: W
             <TextInput label={t('registration.issuer_keys')} required value={x.keys} onChange={(e) => put(i, { keys: e.currentTarget.value })} style={wide} />
             <TagsInput label={t('registration.software')} placeholder={x.software_ids.length ? '' : t('managers.all_grants')} value={x.software_ids} onChange={(software_ids) => put(i, { software_ids })} style={wide} />
             <TextInput label={t('keys.alg')} placeholder={t('common.default')} value={x.alg} onChange={(e) => put(i, { alg: e.currentTarget.value })} w={110} />
-            <ActionIcon variant="subtle" color="red" size="lg" aria-label={`${t('common.delete')}: ${x.issuer}`} onClick={() => onChange(value.toSpliced(i, 1))}>×</ActionIcon>
+            <CloseButton size="lg" aria-label={`${t('common.delete')}: ${x.issuer}`} onClick={() => onChange(value.toSpliced(i, 1))} />
           </Group>
         ))}
         <Group><Button variant="default" onClick={() => onChange([...value, issuerTo({ issuer: '' })])}>{t('issuers.new')}</Button></Group>

@@ -25,6 +25,7 @@ const All = () => {
   const [making, setMaking] = useState(false)
   return (
     <Page title={t('users.title')} intro={t('users.intro')} actions={<Button onClick={() => setMaking(true)}>{t('users.new')}</Button>}>
+      <Locked />
       <Listing
         of={['users']}
         ask={(page, signal) => call('get', '/admin/v1/users', { query: { ...page, order: 'name' }, signal })} search={t('users.search')}
@@ -38,7 +39,6 @@ const All = () => {
           { head: t('common.status'), cell: (u) => <State on={u.enabled} /> },
         ]}
       />
-      <Locked />
       <New opened={making} onClose={() => setMaking(false)} />
     </Page>
   )
@@ -148,7 +148,7 @@ const One = ({ id }: { id: string }) => {
       <Profile id={id} now={u} key={u.generation} />
       <Section title={t('users.sessions')} actions={<Danger subtle label={t('users.end_sessions')} title={u.username} text={t('users.end_sessions_help')} act={() => call('delete', '/admin/v1/users/{id}/logins', { path })} changes={lists} />}>
         <Failure error={sessions.error} />
-        {sessions.data?.items.length === 0 ? <Text c="dimmed">{t('users.no_sessions')}</Text> : (
+        {sessions.data?.items.length === 0 ? <Text size="sm" c="dimmed">{t('users.no_sessions')}</Text> : (
           <Rows rows={(sessions.data?.items ?? []).toSorted((a, b) => b.created_at - a.created_at)} rowKey={(s) => s.id} columns={[
             { head: t('common.created'), cell: (s) => moment(t, s.created_at) },
             { head: t('cluster.address'), cell: (s) => s.address ?? '' },
@@ -193,7 +193,7 @@ const Profile = ({ id, now }: { id: string; now: Awaited<ReturnType<typeof read>
     form.set('email_verified', email === now.email && Boolean(now.email_verified)) // nobody has verified a new address
   }
   return (
-    <Section title={t('common.advanced')}>
+    <Section title={t('nav.settings')}>
       <form onSubmit={(e) => { e.preventDefault(); save.mutate(sure(save.error), { onError: form.setProblem }) }}>
         <Stack>
           <SimpleGrid cols={{ base: 1, sm: 2 }}>

@@ -35,7 +35,7 @@ export const ApplicationSettings = ({ now }: { now: Application }) => {
     if (!admin && a.owner !== sub && !a.groups?.some((g) => mine.includes(g))) go('/applications') // the user has lost access to the application
   })
   return (
-    <Section title={t('common.advanced')}>
+    <Section title={t('nav.settings')}>
       <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
         <Stack>
           <SimpleGrid cols={{ base: 1, sm: 2 }}>

@@ -44,7 +44,7 @@ export const DurationInput = ({ value, onChange, preset, unit: usual = preset ? 
   )
   return (
     <TextInput
-      id={id} inputMode="decimal" autoComplete="off" rightSection={choice} rightSectionWidth={112} rightSectionPointerEvents="all"
+      id={id} maw={580} inputMode="decimal" autoComplete="off" rightSection={choice} rightSectionWidth={112} rightSectionPointerEvents="all"
       placeholder={preset ? t('policy.default', { n: duration(t, preset) }) : t('common.default')}
       value={amount} onChange={(e) => change(e.currentTarget.value, unit)} {...rest}
     />

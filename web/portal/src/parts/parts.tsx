@@ -1,7 +1,7 @@
 import { ActionIcon, Alert, Anchor, Badge, Box, Button, Code, CopyButton, Group, Loader, Modal, Paper, Skeleton, Stack, Table, Text, TextInput, Title, VisuallyHidden } from '@mantine/core'
 import { useDebouncedValue } from '@mantine/hooks'
 import { keepPreviousData, useInfiniteQuery, useMutation, useQueryClient } from '@tanstack/react-query'
-import { useEffect, useState, type ReactNode } from 'react'
+import { useEffect, useRef, useState, type ReactNode } from 'react'
 import { Link, useLocation, useSearch } from 'wouter'
 import { base, Problem } from '../api/client'
 import type { Key } from '../text/en'
@@ -301,14 +301,21 @@ export const Dialog = ({ title, opened, onClose, children }: { title: string; op
   return <Modal opened={opened} onClose={onClose} title={title} size="lg" closeOnClickOutside={false} closeButtonProps={{ 'aria-label': t('common.close') }}><Stack>{children}<DialogWarnings /></Stack></Modal>
 }
 
-/** Submit renders a form's error message and its submit button. */
+/** Submit renders a form's error message and its submit button. In a page-long form, they stay in sight once it is edited. */
 export const Submit = ({ error, busy, label }: { error: unknown; busy: boolean; label?: string }) => {
   const t = useText()
+  const button = useRef<HTMLButtonElement>(null)
+  const [edited, setEdited] = useState(false)
+  useEffect(() => {
+    const note = (e: Event) => button.current?.form?.contains(e.target as Node) && setEdited(true)
+    document.addEventListener('input', note)
+    return () => document.removeEventListener('input', note)
+  }, [])
   return (
-    <>
+    <Stack className="submit" mod={{ edited }}>
       <Failure error={error} />
-      <Group justify="flex-end"><Button type="submit" loading={busy}>{label ?? t('common.save')}</Button></Group>
-    </>
+      <Group justify="flex-end"><Button ref={button} type="submit" loading={busy}>{label ?? t('common.save')}</Button></Group>
+    </Stack>
   )
 }
 

@@ -27,7 +27,7 @@ export const Plot = ({ x, lines, show, label, height = 150 }: { x: number[]; lin
     const axis = { stroke: colour('--mantine-color-dimmed'), grid: { stroke: colour('--mantine-color-default-border'), width: 1 } }
     plot.current = new uPlot({
       width: at.clientWidth, height, cursor: { show: false }, legend: { show: false },
-      scales: { x: { range: (_, min, max) => [Math.min(min, max - 10), max] }, y: { range: (_, __, max) => [0, max > 0 ? max * 1.1 : 1] } },
+      scales: { x: { range: (_, min, max) => (max ? [Math.min(min, max - 10), max] : [null, null]) }, y: { range: (_, __, max) => [0, max > 0 ? max * 1.1 : 1] } },
       axes: [{ ...axis, space: 90, values: (_, ticks) => ticks.map((s) => new Date(s * 1000).toLocaleTimeString(document.documentElement.lang)) }, { ...axis, size: 70, values: (_, ticks) => ticks.map(show) }],
       series: [{}, ...names.split('\n').map((_, i) => ({ stroke: colour(colours[i % colours.length]), width: 2, spanGaps: true, points: { show: true, size: 5, filter: alone } }))],
     }, [[], ...names.split('\n').map(() => [])], at)
@@ -46,7 +46,7 @@ export const Plot = ({ x, lines, show, label, height = 150 }: { x: number[]; lin
   return (
     <figure style={{ margin: 0 }} aria-label={label}>
       <div ref={box} aria-hidden style={{ minHeight: height }} />
-      <Group component="figcaption" gap="md">
+      <Group component="figcaption" gap="0 1rem">
         {lines.map((l, i) => (
           <Text key={l.name} size="xs"><span aria-hidden style={{ color: `var(${colours[i % colours.length]})` }}>■</span> {l.name} {last(l.values)}</Text>
         ))}

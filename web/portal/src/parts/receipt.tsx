@@ -12,6 +12,7 @@ export const Receipt = ({ of, waiting }: { of: Revocation; waiting: boolean }) =
   const gateways = (of.receipt ?? []).filter((g) => !g.node)
   const nodes = (of.receipt ?? []).filter((g) => g.node)
   const timeOf = (seconds = 0) => new Date(seconds * 1000).toLocaleString(document.documentElement.lang)
+  const hasTwin = (g: (typeof gateways)[number]) => gateways.some((other) => other !== g && other.gateway === g.gateway)
   const confirmed = gateways.filter((g) => g.ok).length
   const outlook = (g: (typeof gateways)[number]) => {
     if (g.closes_at) return t('revoke.closes', { time: timeOf(g.closes_at) })
@@ -34,7 +35,7 @@ export const Receipt = ({ of, waiting }: { of: Revocation; waiting: boolean }) =
         {of.found && <Text size="sm">{t('revoke.found', { users: of.found.users, clients: of.found.clients, sessions: of.found.sessions, grants: of.found.grants })}{!of.found.complete && ` ${t('revoke.perhaps_more')}`}</Text>}
         {gateways.length > 0 && (
           <Rows rows={gateways} rowKey={(g) => `${g.gateway} ${g.instance}`} columns={[
-            { head: t('revoke.gateway'), cell: (g) => <>{g.name || g.gateway}{g.instance !== g.name && <Text size="xs" c="dimmed">{g.instance}</Text>}</> },
+            { head: t('revoke.gateway'), cell: (g) => <>{g.name || g.gateway}{(!g.ok || hasTwin(g)) && <Text size="xs" c="dimmed">{g.instance}</Text>}</> },
             { head: t('revoke.after'), cell: (g) => (g.ms === null ? '–' : span(t, g.ms)) },
             { head: t('common.status'), cell: (g) => <State on={g.ok} yes={t(g.reason === 'closed' ? 'revoke.closed' : 'revoke.confirmed')} no={t('revoke.waiting')} /> },
             ...(waiting || of.complete ? [] : [{ head: t('revoke.outlook'), cell: outlook }]),

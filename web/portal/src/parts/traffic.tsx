@@ -4,11 +4,13 @@ import { count, useText } from '../text/text'
 
 type Traffic = components['schemas']['Traffic']
 
-const barSeconds = 1800
+const fewestBars = 12
+const mostBars = 48
 
-/** mergeIntervals adds neighbouring intervals up, so that the bars of a day fit a phone. */
-const mergeIntervals = ({ intervals, interval_seconds }: Traffic) => {
-  const size = Math.ceil(barSeconds / interval_seconds)
+/** mergeIntervals leaves out the time before the first request, and adds neighbouring intervals up until they fit a phone. */
+const mergeIntervals = ({ intervals: all }: Traffic) => {
+  const intervals = all.slice(-Math.max(fewestBars, all.length - all.findIndex((i) => i.tokens + i.refused > 0)))
+  const size = Math.ceil(intervals.length / mostBars)
   return Array.from({ length: Math.ceil(intervals.length / size) }, (_, i) => intervals.slice(i * size, (i + 1) * size)
     .reduce((sum, next) => ({ start: sum.start, tokens: sum.tokens + next.tokens, refused: sum.refused + next.refused })))
 }

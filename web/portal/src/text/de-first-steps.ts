@@ -89,6 +89,7 @@ export const firstSteps = {
   'expiring.client_ca': 'CA für Client-Zertifikate',
   'expiring.smtp_ca': 'CA des Mailservers',
   'expiring.none': 'In den nächsten 30 Tagen muss nichts erneuert werden.',
+  'expiring.in': 'in {time}',
   'tokens.backup_only': 'Darf nur Backups erstellen',
   'overview.first': 'Erste Schritte',
   'overview.later': 'Weitere Aufgaben',

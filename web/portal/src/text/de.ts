@@ -105,6 +105,7 @@ export const de: Record<string, string> = {
   'common.next': 'Weiter: {step}',
   'common.of': '{n} von {all}',
   'common.remove_row': 'Zeile {n} entfernen',
+  'common.choose_file': 'Datei wählen …',
 
   'overview.title': 'Willkommen',
   'overview.nothing': 'Ihr Konto darf hier noch nichts. Bitten Sie einen Administrator um eine Rolle. Die Werkzeuge im Menü sind für alle da.',
@@ -178,7 +179,7 @@ export const de: Record<string, string> = {
   'clients.default_scopes': 'Ohne Anfrage gewährt',
   'clients.default_scopes_help': 'Stehen hier Scopes, muss der Client seine übrigen anfordern.',
   'clients.lifetime': 'Lebensdauer der Access-Tokens',
-  'clients.disable_help': 'Alle seine Tokens werden sofort abgelehnt.',
+  'clients.disable_help': 'Das Ausschalten widerruft alle Tokens des Clients.',
   'clients.delete_help': 'Der Client und alle seine Tokens sind sofort weg. Das lässt sich nicht rückgängig machen.',
   'clients.vetted': 'Von einem Administrator freigegeben',
   'clients.vetted_help': 'Prüfen Sie zuerst Redirect-URIs und Scopes. Benutzer eines Clients ohne Freigabe werden gewarnt und immer gefragt.',
@@ -439,6 +440,7 @@ export const de: Record<string, string> = {
   'apps.end_share': 'Teilen beenden',
   'apps.end_shares': 'Alles Teilen beenden',
   'apps.end_share_help': 'Die Anwendung bekommt dort keine Tokens mehr, und ihre vorhandenen werden sofort abgelehnt.',
+  'apps.keys_of': 'Zugangsdaten von {name}',
 
   'policy.title': 'Token-Regeln',
   'policy.intro': 'Wie lange Tokens leben und was jeder Client tun muss. Für leere Felder gilt die Vorgabe.',
@@ -573,7 +575,7 @@ export const de: Record<string, string> = {
   'cluster.contact': 'Letzter Kontakt',
   'cluster.disk': 'Platte',
   'cluster.disk_free': '{free} von {whole} GiB frei',
-  'cluster.all_gateways': 'alle {n}',
+  'cluster.all_gateways': 'Alle Gateways ({n})',
   'cluster.version': 'Version',
   'cluster.address': 'Adresse',
   'cluster.join': 'Knoten hinzufügen',

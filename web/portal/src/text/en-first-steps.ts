@@ -89,6 +89,7 @@ export const firstSteps = {
   'expiring.client_ca': 'CA for client certificates',
   'expiring.smtp_ca': 'CA of the mail server',
   'expiring.none': 'Nothing needs renewing in the next 30 days.',
+  'expiring.in': 'in {time}',
   'tokens.backup_only': 'May only take backups',
   'overview.first': 'First steps',
   'overview.later': 'More tasks',

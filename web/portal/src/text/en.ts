@@ -107,6 +107,7 @@ export const en = {
   'common.next': 'Next: {step}',
   'common.of': '{n} of {all}',
   'common.remove_row': 'Remove row {n}',
+  'common.choose_file': 'Choose a file …',
 
   'overview.title': 'Welcome',
   'overview.nothing': 'Your account has no permissions here yet. Ask an administrator for a role. Everybody can use the tools in the menu.',
@@ -180,7 +181,7 @@ export const en = {
   'clients.default_scopes': 'Granted without a request',
   'clients.default_scopes_help': 'If you list scopes here, the client must ask for its other ones.',
   'clients.lifetime': 'Access token lifetime',
-  'clients.disable_help': 'All tokens of this client are revoked immediately.',
+  'clients.disable_help': 'Turning this off revokes all tokens of the client.',
   'clients.delete_help': 'This deletes the client and revokes all its tokens. This can’t be undone.',
   'clients.vetted': 'Approved by an administrator',
   'clients.vetted_help': 'Review the redirect URIs and scopes first. Without approval, users see a warning and are always asked for consent.',
@@ -441,6 +442,7 @@ export const en = {
   'apps.end_share': 'Stop sharing',
   'apps.end_shares': 'Stop all sharing',
   'apps.end_share_help': 'The application gets no more tokens from that tenant. Its existing tokens there are revoked.',
+  'apps.keys_of': 'Credentials of {name}',
 
   'policy.title': 'Token policy',
   'policy.intro': 'Set token lifetimes and the requirements for all clients. An empty field uses the default.',
@@ -575,7 +577,7 @@ export const en = {
   'cluster.contact': 'Last contact',
   'cluster.disk': 'Disk',
   'cluster.disk_free': '{free} of {whole} GiB free',
-  'cluster.all_gateways': 'all {n}',
+  'cluster.all_gateways': 'All gateways ({n})',
   'cluster.version': 'Version',
   'cluster.address': 'Address',
   'cluster.join': 'Add a node',
