@@ -347,7 +347,13 @@ func (s step) run(c command.Command) (command.Result, error) {
 	case *command.PutGroup:
 		return s.putGroup(c)
 	case *command.DeleteGroup:
-		return deleteRecord(c.GetTenant(), c.GetName(), c.GetExpect(), s.Group, s.DeleteGroup)
+		return s.deleteGroup(c)
+	case *command.PutScimSource:
+		return s.putScimSource(c)
+	case *command.DeleteScimSource:
+		return s.deleteScimSource(c)
+	case *command.PutScimGroup:
+		return s.putScimGroup(c)
 	case *command.PutScope:
 		return s.putScope(c)
 	case *command.DeleteScope:

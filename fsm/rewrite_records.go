@@ -351,6 +351,7 @@ func (r *rewrite) mergeUser(backup, running *state.User) *state.User {
 		}
 	case running == nil:
 		u.SessionsAfter = r.sessionsEnd(u.GetSessionsAfter(), 0)
+		u.Scim, u.DeactivatedWith = nil, "" // her source may have given her userName to somebody else
 		if r.keepsUser(lookUp(r, u.GetTenant(), u.GetKey(), r.running.UserByName)) {
 			suffix := fmt.Sprintf(".restored-%d", r.index)
 			u.Username += suffix

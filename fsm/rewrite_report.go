@@ -85,7 +85,8 @@ func createdAt(record proto.Message) int64 {
 // listCredentials reports what has become of the keys and tokens in a table without a merger.
 func (r *rewrite) listCredentials(table *state.Table) error {
 	switch table.Record.(type) {
-	case *state.SigningKey, *state.ClusterKey, *state.Gateway, *state.AdminToken, *state.APIKey, *state.InitialAccessToken, *state.JoinToken:
+	case *state.SigningKey, *state.ClusterKey, *state.Gateway, *state.AdminToken, *state.APIKey, *state.InitialAccessToken, *state.JoinToken,
+		*state.ScimSource:
 	default:
 		return nil
 	}

@@ -155,6 +155,7 @@ func (s step) putGroup(c *command.PutGroup) (command.Result, error) {
 		return reject(command.NotReady)
 	}
 	next.Generation, next.CreatedAt = s.index, s.creationTime(old, ok)
+	next.Scim = old.GetScim()
 	s.PutGroup(next)
 	return command.Result{Generation: s.index}, nil
 }

@@ -37,6 +37,9 @@ func (s step) putUser(c *command.PutUser) (command.Result, error) {
 	if isNameTaken || old == nil && s.isClient(next.GetTenant(), next.GetId()) {
 		return reject(command.Conflict)
 	}
+	if verdict, err := s.checkScimUser(next); err != nil || verdict != command.Accepted {
+		return command.Result{Reject: verdict}, err
+	}
 	subjects, err := s.subjectsOf(next.GetTenant(), next.GetId())
 	if err != nil {
 		return command.Result{}, err
@@ -65,6 +68,12 @@ func (s step) putUser(c *command.PutUser) (command.Result, error) {
 		next.SessionsAfter = s.sessionsEnd(old.GetSessionsAfter(), 0)
 		next.SessionsHead = s.sessionsHead(old.GetSessionsHead(), 0)
 		r.Seq = s.revokeSubjects(next.GetTenant(), subjects, c.GetRevokeUntil())
+	}
+	if next.GetDisabled() {
+		s.MarkScimLeaver(next)
+	} else {
+		next.DeactivatedWith = ""
+		s.UnmarkScimLeaver(next)
 	}
 	s.PutUser(old, next)
 	return r, nil
@@ -96,6 +105,7 @@ func (s step) deleteUser(c *command.DeleteUser) (command.Result, error) {
 	if err := s.revokeIDJAGTokens(c.GetTenant(), c.GetId()); err != nil {
 		return command.Result{}, err
 	}
+	s.MarkScimLeaver(old)
 	s.DeleteUser(old, subjects[1:])
 	if err := s.DeleteProviderRecords(c.GetTenant(), c.GetId()); err != nil {
 		return command.Result{}, err

@@ -16,7 +16,7 @@ func laneOf(route *Route) admission.Lane {
 	switch {
 	case route.Revokes:
 		return admission.Revocation
-	case route.Class == Admin:
+	case route.Class == Admin, route.Class == SCIM:
 		return admission.Admin
 	case route.Class == Gateway:
 		return admission.Gateway

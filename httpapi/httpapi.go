@@ -49,6 +49,7 @@ const (
 	Gateway              // RFC 9457 problem documents, no-store
 	Ops                  // RFC 9457 problem documents, no caching rule of its own
 	Page                 // HTML for a browser, no-store
+	SCIM                 // RFC 7644 §3.12 JSON, no-store
 )
 
 // String returns the name of the route class, such as "oauth" or "admin", for use as a metric label.
@@ -60,6 +61,8 @@ func (c Class) String() string {
 		return "admin"
 	case Gateway:
 		return "gateway"
+	case SCIM:
+		return "scim"
 	case Page:
 		return "page"
 	default:

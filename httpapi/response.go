@@ -227,7 +227,30 @@ func (s *Server) writeOAuth(c *fasthttp.RequestCtx, r *request, e *oauth.Error, 
 	c.Response.Header.Set(fasthttp.HeaderPragma, "no-cache")
 }
 
+// SCIMContentType is the media type of SCIM messages (RFC 7644 §8.1).
+const SCIMContentType = "application/scim+json"
+
+func writeSCIMError(c *fasthttp.RequestCtx, p *problem) {
+	doc := map[string]any{
+		"schemas": []string{"urn:ietf:params:scim:api:messages:2.0:Error"},
+		"status":  strconv.Itoa(p.status), "detail": p.detailWithField().String(),
+	}
+	switch p.code {
+	case "invalidFilter", "invalidPath", "invalidSyntax", "mutability", "noTarget", "tooMany", "uniqueness":
+		doc["scimType"] = p.code
+	default:
+		if p.status == fasthttp.StatusBadRequest {
+			doc["scimType"] = "invalidValue"
+		}
+	}
+	writeError(c, p.status, SCIMContentType, doc)
+}
+
 func writeProblem(c *fasthttp.RequestCtx, r *request, p *problem) {
+	if r.match.class == SCIM {
+		writeSCIMError(c, p)
+		return
+	}
 	doc := make(map[string]any, 8+len(p.extensions))
 	maps.Copy(doc, p.extensions)
 	doc["type"] = "about:blank"

@@ -35,6 +35,10 @@ func worstLevelFor(c command.Command) Level {
 		return lowIf(c.GetRevoke())
 	case *command.PutUser:
 		return lowIf(c.GetUser().GetDisabled() || c.GetEndLogins())
+	case *command.PutScimGroup:
+		return lowIf(len(c.GetRemove()) > 0 || c.GetRelease())
+	case *command.PutScimSource: // it replaces or disables a token
+		return lowIf(c.GetExpect() != 0)
 	case *command.ReviewAPIKeys: // it finishes revocations
 		return Low
 	case *command.PutTenant:
@@ -82,7 +86,7 @@ func isEssential(k command.Kind) bool {
 		command.KindDeleteTrustedIssuer, command.KindDeleteInitialAccessToken, command.KindDeleteKeyManager,
 		command.KindDeleteAPI, command.KindDeleteTenant, command.KindDeleteTenantToken, command.KindDeleteApplication,
 		command.KindDeleteApplicationKey, command.KindDeleteUserStore, command.KindDeleteKerberosRealm,
-		command.KindDeleteIdentityProvider, command.KindDeleteServiceProvider,
+		command.KindDeleteIdentityProvider, command.KindDeleteServiceProvider, command.KindDeleteScimSource,
 		command.KindPutErrand, command.KindDeleteErrand: // the deletion of a client at another server is queued
 		return true // revocation
 	case command.KindBootstrap, command.KindPutJoinToken, command.KindJoin, command.KindPutNode, command.KindRemoveNode:

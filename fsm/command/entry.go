@@ -97,7 +97,7 @@ func Encode(c Command, key Key, body [8]byte, remember bool) ([]byte, error) {
 
 // maxPayload returns the size limit of a command in bytes, with its audit row.
 func maxPayload(k Kind) int {
-	if k == KindPutAPI || k == KindAudited {
+	if k == KindPutAPI || k == KindPutScimGroup || k == KindAudited {
 		return MaxLargeAPI + MaxCommand
 	}
 	return MaxCommand

@@ -110,6 +110,9 @@ const (
 	KindReplaceKeys              Kind = 240
 	KindAssignSubject            Kind = 250
 	KindConfirmRefresh           Kind = 251
+	KindPutScimSource            Kind = 260
+	KindDeleteScimSource         Kind = 261
+	KindPutScimGroup             Kind = 262
 	KindPutProviderLogin         Kind = 270
 	KindEndProviderLogin         Kind = 271
 	KindRecheckProviderLogin     Kind = 272
@@ -224,6 +227,9 @@ func (*RecordBackup) Kind() Kind             { return KindRecordBackup }
 func (*ReplaceKeys) Kind() Kind              { return KindReplaceKeys }
 func (*AssignSubject) Kind() Kind            { return KindAssignSubject }
 func (*ConfirmRefresh) Kind() Kind           { return KindConfirmRefresh }
+func (*PutScimSource) Kind() Kind            { return KindPutScimSource }
+func (*DeleteScimSource) Kind() Kind         { return KindDeleteScimSource }
+func (*PutScimGroup) Kind() Kind             { return KindPutScimGroup }
 func (*PutProviderLogin) Kind() Kind         { return KindPutProviderLogin }
 func (*EndProviderLogin) Kind() Kind         { return KindEndProviderLogin }
 func (*RecheckProviderLogin) Kind() Kind     { return KindRecheckProviderLogin }
@@ -446,6 +452,12 @@ func newPayload(k Kind) Command {
 		return &AssignSubject{}
 	case KindConfirmRefresh:
 		return &ConfirmRefresh{}
+	case KindPutScimSource:
+		return &PutScimSource{}
+	case KindDeleteScimSource:
+		return &DeleteScimSource{}
+	case KindPutScimGroup:
+		return &PutScimGroup{}
 	case KindPutProviderLogin:
 		return &PutProviderLogin{}
 	case KindEndProviderLogin:

@@ -107,16 +107,18 @@ type User struct {
 	PhoneNumberVerified bool                   `protobuf:"varint,23,opt,name=phone_number_verified,json=phoneNumberVerified,proto3" json:"phone_number_verified,omitempty"`
 	Locale              string                 `protobuf:"bytes,24,opt,name=locale,proto3" json:"locale,omitempty"`
 	Entitlements        []string               `protobuf:"bytes,25,rep,name=entitlements,proto3" json:"entitlements,omitempty"`
-	ResetHash           []byte                 `protobuf:"bytes,26,opt,name=reset_hash,json=resetHash,proto3" json:"reset_hash,omitempty"`         // keyed hash of the password reset link; level 1
-	ResetUntil          int64                  `protobuf:"varint,27,opt,name=reset_until,json=resetUntil,proto3" json:"reset_until,omitempty"`     // seconds: when the reset link expires; level 1
-	Store               string                 `protobuf:"bytes,28,opt,name=store,proto3" json:"store,omitempty"`                                  // id of the user's store or realm; "": built-in; level 1
-	StoreUser           string                 `protobuf:"bytes,29,opt,name=store_user,json=storeUser,proto3" json:"store_user,omitempty"`         // the user's immutable id in that store; level 1
-	StoreRoles          []string               `protobuf:"bytes,30,rep,name=store_roles,json=storeRoles,proto3" json:"store_roles,omitempty"`      // subset of roles that comes from that store
-	StoreGroups         []string               `protobuf:"bytes,31,rep,name=store_groups,json=storeGroups,proto3" json:"store_groups,omitempty"`   // subset of groups that comes from that store
-	MappedRoles         []string               `protobuf:"bytes,220,rep,name=mapped_roles,json=mappedRoles,proto3" json:"mapped_roles,omitempty"`  // subset of store_roles that an administrator's role_mapping assigns; level 2
-	MappedBy            []*MappingRule         `protobuf:"bytes,420,rep,name=mapped_by,json=mappedBy,proto3" json:"mapped_by,omitempty"`           // the rules of role_mapping that matched at the last login; level 2
-	EmailKey            string                 `protobuf:"bytes,600,opt,name=email_key,json=emailKey,proto3" json:"email_key,omitempty"`           // the verified address in lower case, if the user can sign in with it; level 3
-	LinkVersion         uint64                 `protobuf:"varint,601,opt,name=link_version,json=linkVersion,proto3" json:"link_version,omitempty"` // grows when the links in earlier mails must stop working; level 3
+	ResetHash           []byte                 `protobuf:"bytes,26,opt,name=reset_hash,json=resetHash,proto3" json:"reset_hash,omitempty"`                     // keyed hash of the password reset link; level 1
+	ResetUntil          int64                  `protobuf:"varint,27,opt,name=reset_until,json=resetUntil,proto3" json:"reset_until,omitempty"`                 // seconds: when the reset link expires; level 1
+	Store               string                 `protobuf:"bytes,28,opt,name=store,proto3" json:"store,omitempty"`                                              // id of the user's store or realm; "": built-in; level 1
+	StoreUser           string                 `protobuf:"bytes,29,opt,name=store_user,json=storeUser,proto3" json:"store_user,omitempty"`                     // the user's immutable id in that store; level 1
+	StoreRoles          []string               `protobuf:"bytes,30,rep,name=store_roles,json=storeRoles,proto3" json:"store_roles,omitempty"`                  // subset of roles that comes from that store
+	StoreGroups         []string               `protobuf:"bytes,31,rep,name=store_groups,json=storeGroups,proto3" json:"store_groups,omitempty"`               // subset of groups that comes from that store
+	MappedRoles         []string               `protobuf:"bytes,220,rep,name=mapped_roles,json=mappedRoles,proto3" json:"mapped_roles,omitempty"`              // subset of store_roles that an administrator's role_mapping assigns; level 2
+	MappedBy            []*MappingRule         `protobuf:"bytes,420,rep,name=mapped_by,json=mappedBy,proto3" json:"mapped_by,omitempty"`                       // the rules of role_mapping that matched at the last login; level 2
+	EmailKey            string                 `protobuf:"bytes,600,opt,name=email_key,json=emailKey,proto3" json:"email_key,omitempty"`                       // the verified address in lower case, if the user can sign in with it; level 3
+	LinkVersion         uint64                 `protobuf:"varint,601,opt,name=link_version,json=linkVersion,proto3" json:"link_version,omitempty"`             // grows when the links in earlier mails must stop working; level 3
+	Scim                *ScimUser              `protobuf:"bytes,1120,opt,name=scim,proto3" json:"scim,omitempty"`                                              // set if a SCIM source manages the user; level 5
+	DeactivatedWith     string                 `protobuf:"bytes,1121,opt,name=deactivated_with,json=deactivatedWith,proto3" json:"deactivated_with,omitempty"` // id of the SCIM user whose deactivation disabled this account, and may be undone; level 5
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
@@ -401,6 +403,20 @@ func (x *User) GetLinkVersion() uint64 {
 		return x.LinkVersion
 	}
 	return 0
+}
+
+func (x *User) GetScim() *ScimUser {
+	if x != nil {
+		return x.Scim
+	}
+	return nil
+}
+
+func (x *User) GetDeactivatedWith() string {
+	if x != nil {
+		return x.DeactivatedWith
+	}
+	return ""
 }
 
 // MappingRule is a rule of a role_mapping that gave a role to a user.
@@ -1121,6 +1137,7 @@ type Group struct {
 	Roles         []string               `protobuf:"bytes,4,rep,name=roles,proto3" json:"roles,omitempty"`
 	CreatedAt     int64                  `protobuf:"varint,5,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
 	Generation    uint64                 `protobuf:"varint,6,opt,name=generation,proto3" json:"generation,omitempty"`
+	Scim          *ScimGroup             `protobuf:"bytes,1120,opt,name=scim,proto3" json:"scim,omitempty"` // set if a SCIM source manages the group; level 5
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1195,6 +1212,13 @@ func (x *Group) GetGeneration() uint64 {
 		return x.Generation
 	}
 	return 0
+}
+
+func (x *Group) GetScim() *ScimGroup {
+	if x != nil {
+		return x.Scim
+	}
+	return nil
 }
 
 // Scope is a registered scope of a tenant. Level 1.
@@ -1475,10 +1499,11 @@ var File_fsm_state_identity_proto protoreflect.FileDescriptor
 
 const file_fsm_state_identity_proto_rawDesc = "" +
 	"\n" +
-	"\x18fsm/state/identity.proto\x12\x10keyraft.state.v1\"3\n" +
+	"\x18fsm/state/identity.proto\x12\x10keyraft.state.v1\x1a\x14fsm/state/scim.proto\"3\n" +
 	"\tAttribute\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
-	"\x04json\x18\x02 \x01(\fR\x04json\"\xb1\t\n" +
+	"\x04json\x18\x02 \x01(\fR\x04json\"\x8e\n" +
+	"\n" +
 	"\x04User\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1a\n" +
@@ -1528,7 +1553,9 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"\fmapped_roles\x18\xdc\x01 \x03(\tR\vmappedRoles\x12;\n" +
 	"\tmapped_by\x18\xa4\x03 \x03(\v2\x1d.keyraft.state.v1.MappingRuleR\bmappedBy\x12\x1c\n" +
 	"\temail_key\x18\xd8\x04 \x01(\tR\bemailKey\x12\"\n" +
-	"\flink_version\x18\xd9\x04 \x01(\x04R\vlinkVersion\"9\n" +
+	"\flink_version\x18\xd9\x04 \x01(\x04R\vlinkVersion\x12/\n" +
+	"\x04scim\x18\xe0\b \x01(\v2\x1a.keyraft.state.v1.ScimUserR\x04scim\x12*\n" +
+	"\x10deactivated_with\x18\xe1\b \x01(\tR\x0fdeactivatedWith\"9\n" +
 	"\vMappingRule\x12\x16\n" +
 	"\x06remote\x18\x01 \x01(\tR\x06remote\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\"\x8a\x01\n" +
@@ -1609,7 +1636,7 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"\n" +
 	"generation\x18\x05 \x01(\x04R\n" +
 	"generation\x12$\n" +
-	"\rkeycloak_name\x18\x84\a \x01(\tR\fkeycloakName\"\xaa\x01\n" +
+	"\rkeycloak_name\x18\x84\a \x01(\tR\fkeycloakName\"\xdc\x01\n" +
 	"\x05Group\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12 \n" +
@@ -1619,7 +1646,8 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"created_at\x18\x05 \x01(\x03R\tcreatedAt\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x06 \x01(\x04R\n" +
-	"generation\"\x85\x03\n" +
+	"generation\x120\n" +
+	"\x04scim\x18\xe0\b \x01(\v2\x1b.keyraft.state.v1.ScimGroupR\x04scim\"\x85\x03\n" +
 	"\x05Scope\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12!\n" +
@@ -1679,17 +1707,21 @@ var file_fsm_state_identity_proto_goTypes = []any{
 	(*Group)(nil),              // 9: keyraft.state.v1.Group
 	(*Scope)(nil),              // 10: keyraft.state.v1.Scope
 	(*ClaimRule)(nil),          // 11: keyraft.state.v1.ClaimRule
+	(*ScimUser)(nil),           // 12: keyraft.state.v1.ScimUser
+	(*ScimGroup)(nil),          // 13: keyraft.state.v1.ScimGroup
 }
 var file_fsm_state_identity_proto_depIdxs = []int32{
 	0,  // 0: keyraft.state.v1.User.attributes:type_name -> keyraft.state.v1.Attribute
 	2,  // 1: keyraft.state.v1.User.mapped_by:type_name -> keyraft.state.v1.MappingRule
-	6,  // 2: keyraft.state.v1.Session.applications:type_name -> keyraft.state.v1.SessionApplication
-	11, // 3: keyraft.state.v1.Scope.claim_rules:type_name -> keyraft.state.v1.ClaimRule
-	4,  // [4:4] is the sub-list for method output_type
-	4,  // [4:4] is the sub-list for method input_type
-	4,  // [4:4] is the sub-list for extension type_name
-	4,  // [4:4] is the sub-list for extension extendee
-	0,  // [0:4] is the sub-list for field type_name
+	12, // 2: keyraft.state.v1.User.scim:type_name -> keyraft.state.v1.ScimUser
+	6,  // 3: keyraft.state.v1.Session.applications:type_name -> keyraft.state.v1.SessionApplication
+	13, // 4: keyraft.state.v1.Group.scim:type_name -> keyraft.state.v1.ScimGroup
+	11, // 5: keyraft.state.v1.Scope.claim_rules:type_name -> keyraft.state.v1.ClaimRule
+	6,  // [6:6] is the sub-list for method output_type
+	6,  // [6:6] is the sub-list for method input_type
+	6,  // [6:6] is the sub-list for extension type_name
+	6,  // [6:6] is the sub-list for extension extendee
+	0,  // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_fsm_state_identity_proto_init() }
@@ -1697,6 +1729,7 @@ func file_fsm_state_identity_proto_init() {
 	if File_fsm_state_identity_proto != nil {
 		return
 	}
+	file_fsm_state_scim_proto_init()
 	file_fsm_state_identity_proto_msgTypes[11].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

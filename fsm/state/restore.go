@@ -156,4 +156,5 @@ func (b *Batch) CopyRow(t *Table, key, value []byte) (err error) {
 func (b *Batch) UnindexUser(u *User) {
 	b.delete(storage.Key(tableUsersByName, u.GetTenant(), u.GetKey()))
 	b.indexAddress(u, nil)
+	b.indexScimUser(u, nil)
 }

@@ -101,7 +101,7 @@ func (v *View) hasRole(tenant string, user *User, roles []string, own func(role 
 		}
 		return own(role) || slices.ContainsFunc(user.GetGroups(), func(name string) bool {
 			group, ok := v.Group(tenant, name)
-			return ok && slices.Contains(group.GetRoles(), role)
+			return ok && slices.Contains(v.RolesGivenBy(group), role)
 		})
 	})
 }
@@ -222,7 +222,7 @@ func (v *View) RolesOf(u *User) []string {
 	all := slices.DeleteFunc(slices.Clone(u.GetRoles()), func(role string) bool { return !v.HoldsRole(u, role) })
 	for _, name := range u.GetGroups() {
 		if g, ok := v.Group(u.GetTenant(), name); ok {
-			all = append(all, g.GetRoles()...)
+			all = append(all, v.RolesGivenBy(g)...)
 		}
 	}
 	return all

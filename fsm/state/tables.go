@@ -91,6 +91,9 @@ const (
 	tableServiceProviders     byte = 0x4e
 	tableAudienceRules        byte = 0x4f
 	tableLastUses             byte = 0x50
+	tableScimSources          byte = 0x51
+	tableScimUsers            byte = 0x52
+	tableScimLeavers          byte = 0x53
 	tableProviderLogins       byte = 0x54
 	tableProviderAccounts     byte = 0x55
 	tableUsersAtProvider      byte = 0x56
@@ -287,6 +290,12 @@ var tables = []Table{
 	{Number: tableSignalStreams, Name: "signal stream", Key: "tenant|source", Record: &SignalStream{},
 		Restore: RestoreRunning, content: holdsHistory, owner: perTenant},
 	{Number: tableLastUses, Name: "last use", Key: "tenant|kind|id", Record: &LastUse{},
+		Restore: RestoreRunning, content: holdsHistory, owner: perTenant},
+	{Number: tableScimSources, Name: "scim source", Key: "tenant|name", Record: &ScimSource{},
+		Restore: RestoreRunning, content: holdsIdentity, owner: perTenant},
+	{Number: tableScimUsers, Name: "user by scim source", Key: "tenant|source|term|user id",
+		Restore: RestoreDerived, content: holdsIndex, owner: perTenant},
+	{Number: tableScimLeavers, Name: "scim leaver", Key: "tenant|source|hash", Record: &ScimLeaver{},
 		Restore: RestoreRunning, content: holdsHistory, owner: perTenant},
 	{Number: tableOwnerships, Name: "ownership", Key: "tenant|kind/name", Record: &Ownership{},
 		Restore: RestoreBackup, content: holdsConfig, owner: perTenant},

@@ -9,7 +9,7 @@ import (
 	"github.com/keyraft/keyraft/storage"
 )
 
-// PutUser writes a user and updates the name and address indexes. old is the previous record, or nil.
+// PutUser writes a user and updates the indexes. old is the previous record, or nil.
 func (b *Batch) PutUser(old, u *User) {
 	if old != nil && old.GetKey() != u.GetKey() {
 		b.delete(storage.Key(tableUsersByName, old.GetTenant(), old.GetKey()))
@@ -19,6 +19,7 @@ func (b *Batch) PutUser(old, u *User) {
 		b.set(storage.Key(tableUsersByName, u.GetTenant(), u.GetKey()), []byte(u.GetId()), nil)
 	}
 	b.indexAddress(old, u)
+	b.indexScimUser(old, u)
 }
 
 // indexAddress updates the address index when a user changes from old to next. Either may be nil.
@@ -48,6 +49,7 @@ func (b *Batch) DeleteUser(u *User, subjects []string) {
 	b.delete(storage.Key(tableUsers, u.GetTenant(), u.GetId()))
 	b.delete(storage.Key(tableUsersByName, u.GetTenant(), u.GetKey()))
 	b.indexAddress(u, nil)
+	b.indexScimUser(u, nil)
 	prefix := storage.Key(tableSectors, u.GetTenant(), u.GetId())
 	b.deleteRange(prefix, storage.PrefixEnd(prefix))
 }

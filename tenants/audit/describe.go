@@ -29,7 +29,7 @@ func describeCommand(v *state.View, c command.Command) row {
 	}
 	r := row{Action: action, Kind: kind}
 	record := recordOf(m)
-	if record == nil || c.Kind() == command.KindReplaceKeys { // it carries several records
+	if record == nil || c.Kind() == command.KindReplaceKeys || c.Kind() == command.KindPutScimGroup { // they change several records
 		record = m
 	}
 	r.Tenant = stringField(record, "tenant")
@@ -162,6 +162,11 @@ func storedRecord(v *state.View, kind, tenant, id string, c protoreflect.Message
 		return messageIfFound(v.Gateway(id))
 	case "role":
 		return messageIfFound(v.Role(tenant, id))
+	case "scim source":
+		return messageIfNoError(v.ScimSource(tenant, id))
+	case "scim group":
+		group, ok := v.Group(tenant, id)
+		return messageIfFound(&command.PutScimGroup{Name: id, Scim: group.GetScim()}, ok)
 	case "group":
 		return messageIfFound(v.Group(tenant, id))
 	case "scope":
@@ -212,6 +217,7 @@ func messageIfNoError[M proto.Message](m M, err error) proto.Message {
 // omittedFields lists the record fields that audit rows leave out, because they are redundant or internal.
 var omittedFields = map[protoreflect.Name]bool{
 	"tenant": true, "generation": true, "created_at": true, "updated_at": true, "expect": true, "key_binding": true, "sessions_head": true,
+	"known_as": true,
 }
 
 // redactedFields converts a record to a map for JSON encoding, with secrets redacted.

@@ -60,6 +60,8 @@ type Principal struct {
 	// Issuer identifies the key manager whose tokens a principal with the Notify power may revoke. "" means
 	// the tenant's built-in key manager.
 	Issuer string
+	// ScimSource names the SCIM source whose users and groups the principal may change, whatever its Power.
+	ScimSource string
 	// Person means that a user is behind the request, and not a program with credentials of its
 	// own. A person needs a recent login for sensitive changes.
 	Person bool
@@ -113,6 +115,9 @@ func Check(ctx context.Context, view func() *state.View, c command.Command) erro
 		return nil
 	}
 	change := changeOf(view, c)
+	if p.ScimSource != "" && change.tenant == p.Tenant && mayProvision(view(), p.ScimSource, c) {
+		return nil
+	}
 	if change.effects&Withdraw != 0 && p.Power == Notify {
 		r, isRevocation := c.(*command.Revoke)
 		if !isRevocation || r.GetIssuer() != p.Issuer {

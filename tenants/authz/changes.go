@@ -91,6 +91,12 @@ func identityChange(view func() *state.View, c command.Command) change {
 		return change{next.GetTenant(), effectIfChanged(old, next, c.GetExpect(), Roles)}
 	case *command.DeleteGroup:
 		return change{c.GetTenant(), Roles}
+	case *command.PutScimGroup:
+		return change{c.GetTenant(), Roles}
+	case *command.PutScimSource:
+		return change{c.GetSource().GetTenant(), Trust}
+	case *command.DeleteScimSource:
+		return change{c.GetTenant(), Trust}
 	case *command.PutScope:
 		next := c.GetScope()
 		old, exists := view().Scope(next.GetTenant(), next.GetName())

@@ -1,0 +1,166 @@
+package fsm
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+)
+
+func (s step) putScimSource(c *command.PutScimSource) (command.Result, error) {
+	next := c.GetSource()
+	if r := s.checkCommonFields(next.GetTenant(), next.GetName(), next.GetDescription(), next.GetIdentityProvider()); r != command.Accepted {
+		return reject(r)
+	}
+	old, errOld := s.ScimSource(next.GetTenant(), next.GetName())
+	count, errCount := s.CountScimSources(next.GetTenant())
+	if err := errors.Join(errOld, errCount); err != nil {
+		return command.Result{}, err
+	}
+	if r := checkGeneration(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
+		return reject(r)
+	}
+	if old == nil && count >= state.MaxScimSources {
+		return reject(command.NotReady)
+	}
+	next.Generation, next.CreatedAt = s.index, s.creationTime(old, old != nil)
+	s.PutScimSource(next)
+	return command.Result{Generation: s.index}, nil
+}
+
+func (s step) deleteScimSource(c *command.DeleteScimSource) (command.Result, error) {
+	if !fitsKey(c.GetTenant(), c.GetName()) {
+		return reject(command.Invalid)
+	}
+	old, err := s.ScimSource(c.GetTenant(), c.GetName())
+	if err != nil {
+		return command.Result{}, err
+	}
+	if r := checkRemovable(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
+		return reject(r)
+	}
+	s.DeleteScimSource(c.GetTenant(), c.GetName())
+	return command.Result{}, nil
+}
+
+// checkScimUser returns Conflict if another user of the same source has u's userName.
+func (s step) checkScimUser(u *state.User) (command.Reject, error) {
+	scim := u.GetScim()
+	if scim == nil {
+		return command.Accepted, nil
+	}
+	if !validIDs(scim.GetSource(), scim.GetKey()) || !validNames(scim.GetKnownAs()) || !fitsKey(u.GetGroups()...) {
+		return command.Invalid, nil
+	}
+	owners, err := s.ScimUserIDs(u.GetTenant(), scim.GetSource(), state.ScimNamed(scim.GetKey()))
+	if len(owners) > 0 && !slices.Contains(owners, u.GetId()) {
+		return command.Conflict, err
+	}
+	return command.Accepted, err
+}
+
+// putScimGroup returns Conflict if a name is taken, and NotReady if the tenant or a user would have too many groups.
+func (s step) putScimGroup(c *command.PutScimGroup) (command.Result, error) {
+	tenant, source, name := c.GetTenant(), c.GetScim().GetSource(), cmp.Or(c.GetNewName(), c.GetName())
+	if r := s.checkScimGroup(c); r != command.Accepted {
+		return reject(r)
+	}
+	leaving, joining := c.GetRemove(), c.GetAdd()
+	if name != c.GetName() || c.GetRelease() {
+		members, err := s.ScimUserIDs(tenant, source, state.ScimMemberOf(c.GetName()))
+		if err != nil {
+			return command.Result{}, err
+		}
+		removed := slices.Sorted(slices.Values(leaving))
+		isRemoved := func(id string) bool { _, found := slices.BinarySearch(removed, id); return found || c.GetRelease() }
+		leaving, joining = members, slices.DeleteFunc(slices.Concat(members, joining), isRemoved)
+	}
+	for _, id := range c.GetAdd() {
+		u, err := s.User(tenant, id)
+		if err != nil {
+			return command.Result{}, err
+		}
+		if u.GetScim().GetSource() == source && len(u.GetGroups())-len(u.GetStoreGroups()) >= state.MaxScimGroups {
+			return reject(command.NotReady)
+		}
+	}
+	next := &state.Group{Tenant: tenant, CreatedAt: s.now}
+	if old, ok := s.Group(tenant, c.GetName()); ok {
+		next = cloneOf(old)
+		s.DeleteGroup(tenant, c.GetName())
+	}
+	next.Name = name
+	next.Generation = s.index
+	next.Scim = c.GetScim()
+	next.Scim.UpdatedAt = s.now
+	if c.GetRelease() {
+		next.Scim = nil
+	}
+	s.PutGroup(next)
+	err := errors.Join(s.setMembership(tenant, source, c.GetName(), leaving, false), s.setMembership(tenant, source, name, joining, true))
+	return command.Result{Generation: s.index}, err
+}
+
+func (s step) checkScimGroup(c *command.PutScimGroup) command.Reject {
+	tenant, scim := c.GetTenant(), c.GetScim()
+	if r := s.checkCommonFields(tenant, c.GetName(), scim.GetDisplayName(), scim.GetExternalId()); r != command.Accepted {
+		return r
+	}
+	if !validIDs(scim.GetSource(), scim.GetId()) || !fitsKey(c.GetNewName()) || !fitsKey(slices.Concat(c.GetAdd(), c.GetRemove())...) {
+		return command.Invalid
+	}
+	old, exists := s.Group(tenant, c.GetName())
+	if r := checkGeneration(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
+		return r
+	}
+	_, isTaken := s.Group(tenant, c.GetNewName())
+	switch {
+	case isTaken, old.GetScim() != nil && old.GetScim().GetSource() != scim.GetSource():
+		return command.Conflict
+	case !exists && len(s.Groups(tenant)) >= maxRegistered:
+		return command.NotReady
+	}
+	return command.Accepted
+}
+
+// setMembership adds users of a source to a group, or removes them.
+func (s step) setMembership(tenant, source, group string, ids []string, isMember bool) error {
+	for _, id := range ids {
+		old, err := s.User(tenant, id)
+		if err != nil {
+			return err
+		}
+		if old.GetScim().GetSource() != source || slices.Contains(old.GetGroups(), group) == isMember {
+			continue
+		}
+		next := cloneOf(old)
+		next.Groups = slices.DeleteFunc(next.Groups, func(name string) bool { return name == group })
+		if isMember {
+			next.Groups = append(next.Groups, group)
+		}
+		next.Generation, next.UpdatedAt = s.index, s.now
+		s.PutUser(old, next)
+		if err := errors.Join(s.publishOwners(tenant, id), s.reviewKeysOf(tenant, state.HeldByOwner(id))); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// deleteGroup removes a group. The members that a SCIM source chose leave it, or they would get the roles of the next
+// group with this name.
+func (s step) deleteGroup(c *command.DeleteGroup) (command.Result, error) {
+	if !fitsKey(c.GetTenant(), c.GetName()) {
+		return reject(command.Invalid)
+	}
+	old, _ := s.Group(c.GetTenant(), c.GetName())
+	r, err := deleteRecord(c.GetTenant(), c.GetName(), c.GetExpect(), s.Group, s.DeleteGroup)
+	if err != nil || r.Reject != command.Accepted || old.GetScim() == nil {
+		return r, err
+	}
+	source := old.GetScim().GetSource()
+	members, err := s.ScimUserIDs(c.GetTenant(), source, state.ScimMemberOf(c.GetName()))
+	return r, errors.Join(err, s.setMembership(c.GetTenant(), source, c.GetName(), members, false))
+}

@@ -1,0 +1,54 @@
+package authz
+
+import (
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+)
+
+// The fields of a user that a SCIM source may change.
+var (
+	scimStatusFields  = newFieldSet("disabled", "deactivated_with", "email_key")
+	scimProfileFields = newFieldSet("scim", "name", "given_name", "family_name", "locale")
+	scimSignInFields  = newFieldSet(
+		"tenant", "id", "username", "key", "email", "email_verified", "phone_number", "phone_number_verified",
+		"password", "password_changed_at", "reset_hash", "reset_until", "link_version",
+	)
+)
+
+// mayProvision reports whether c stays within what the SCIM source of this name may do (ADR 138).
+func mayProvision(v *state.View, source string, c command.Command) bool {
+	switch c := c.(type) {
+	case *command.PutUser:
+		old, _ := v.User(c.GetUser().GetTenant(), c.GetUser().GetId())
+		isGone := old == nil && c.GetExpect() != 0
+		return isGone || isStale(old, c.GetExpect()) || mayProvisionUser(v, source, old, c.GetUser())
+	case *command.DeleteUser:
+		old, _ := v.User(c.GetTenant(), c.GetId())
+		return old == nil || old.GetScim().GetSource() == source
+	case *command.PutScimGroup:
+		return c.GetScim().GetSource() == source
+	case *command.DeleteGroup:
+		old, exists := v.Group(c.GetTenant(), c.GetName())
+		return !exists || old.GetScim().GetSource() == source
+	}
+	return false
+}
+
+func mayProvisionUser(v *state.View, source string, old, next *state.User) bool {
+	isAdmin := v.IsAdministrator(old)
+	enables := old.GetDisabled() && !next.GetDisabled()
+	if enables && (isAdmin || old.GetDeactivatedWith() == "") {
+		return false
+	}
+	isOwn := next.GetScim().GetSource() == source && (old.GetScim() == nil || old.GetScim().GetSource() == source)
+	ownsSignIn := isOwn && !isAdmin && !next.GetScim().GetAdopted()
+	for _, name := range changedFields(old, next) {
+		switch {
+		case scimStatusFields[name], isOwn && scimProfileFields[name]:
+		case ownsSignIn && scimSignInFields[name]:
+		default:
+			return false
+		}
+	}
+	return true
+}
