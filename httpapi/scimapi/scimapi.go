@@ -1,0 +1,248 @@
+// Package scimapi serves SCIM 2.0 (RFC 7644) for each tenant. Callers present the token of a SCIM source, which is
+// good for nothing else. Reads are linearizable, and handlers are safe for concurrent use.
+package scimapi
+
+import (
+	"context"
+	"crypto/hmac"
+	"time"
+
+	"github.com/valyala/fasthttp"
+
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/httpapi/access"
+	"github.com/keyraft/keyraft/identity/scim"
+	"github.com/keyraft/keyraft/internal/crypto/seal"
+	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/sdk/gateway/wire"
+	"github.com/keyraft/keyraft/tenants/audit"
+	"github.com/keyraft/keyraft/tenants/authz"
+	"github.com/keyraft/keyraft/tokens"
+)
+
+const (
+	maxGroupBody = 4 << 20 // bytes; Okta sends all members at once
+	workTimeout  = 30 * time.Second
+	receiptURN   = "urn:keyraft:scim:Receipt"
+)
+
+// Deps holds the services that the endpoints call. All fields are required.
+type Deps struct {
+	View    state.ViewFunc
+	Service *scim.Service
+	Shared  *tokens.ClusterKeys
+	Issuer  func(v *state.View, tenant string) (string, error)
+	// Receipt waits up to timeout for every gateway to confirm a revocation.
+	Receipt func(ctx context.Context, r wire.Revocation, timeout time.Duration, progress func([]wire.Confirmation)) ([]wire.Confirmation, bool)
+}
+
+// call is a request of an authenticated source.
+type call struct {
+	scim.Request
+	deps *Deps
+	http *fasthttp.RequestCtx
+	ctx  context.Context
+	id   string
+	body scim.Object
+	wait time.Duration // for the receipt; 0: none
+}
+
+// Routes returns the SCIM endpoints.
+func Routes(d Deps) []httpapi.Route {
+	routes := []httpapi.Route{
+		d.route("GET", "/ServiceProviderConfig", func(x *call) error { return x.write(fasthttp.StatusOK, scim.ServiceProviderConfig(x.BaseURL)) }),
+		d.route("GET", "/ResourceTypes", discover(scim.ResourceTypes)),
+		d.route("GET", "/ResourceTypes/{id}", discover(scim.ResourceTypes)),
+		d.route("GET", "/Schemas", discover(scim.Schemas)),
+		d.route("GET", "/Schemas/{id}", discover(scim.Schemas)),
+		d.route("POST", "/.search", search(scim.Users, scim.Groups)),
+	}
+	for _, k := range []*scim.Kind{scim.Users, scim.Groups} {
+		item := k.Endpoint + "/{id}"
+		routes = append(routes,
+			d.route("GET", k.Endpoint, search(k)),
+			d.route("POST", k.Endpoint+"/.search", search(k)),
+			d.route("GET", item, func(x *call) error { return x.respond(x.Get(k, x.id)) }),
+			d.route("DELETE", item, func(x *call) error { return x.respondDeleted(x.Delete(x.ctx, k, x.id)) }),
+		)
+		for _, write := range []httpapi.Route{
+			d.route("POST", k.Endpoint, func(x *call) error { return x.respond(x.Create(x.ctx, k, x.body)) }),
+			d.route("PUT", item, func(x *call) error { return x.respond(x.Replace(x.ctx, k, x.id, x.body)) }),
+			d.route("PATCH", item, func(x *call) error { return x.respond(x.Patch(x.ctx, k, x.id, x.body)) }),
+		} {
+			if k == scim.Groups {
+				write.MaxBody = maxGroupBody
+			}
+			routes = append(routes, write)
+		}
+	}
+	return routes
+}
+
+func (d *Deps) route(method, path string, serve func(*call) error) httpapi.Route {
+	return httpapi.Route{
+		Method: method, Path: scim.BasePath + path, Tenanted: true, Class: httpapi.SCIM, Power: authz.Read, NoView: true,
+		Timeout: workTimeout + access.MaxReceiptTimeout,
+		Serve: func(c *fasthttp.RequestCtx, _ *state.View) error {
+			ctx, cancel := context.WithTimeout(httpapi.Context(c), workTimeout)
+			defer cancel()
+			x := &call{Request: scim.Request{Service: d.Service}, deps: d, http: c, ctx: ctx, id: httpapi.PathParam(c, "id")}
+			for _, step := range []func(*call) error{(*call).authenticate, (*call).parse, serve} {
+				if err := step(x); err != nil {
+					return access.MapError(err)
+				}
+			}
+			return nil
+		},
+	}
+}
+
+func (x *call) authenticate() error {
+	token, err := httpapi.BearerToken(x.http)
+	if err != nil {
+		return err
+	}
+	if x.View, err = access.AwaitView(x.ctx, x.deps.View, state.Linearizable); err != nil {
+		return err
+	}
+	id := httpapi.TenantID(x.http)
+	sources, err := x.View.ScimSources(id)
+	if err != nil {
+		return err
+	}
+	err = x.deps.Shared.ForEachVersion(x.View, tokens.KeyHash, func(_ uint32, key *seal.Key) bool {
+		hash := seal.Hash(key, []byte(token))
+		for _, source := range sources {
+			if hmac.Equal(hash[:], source.GetTokenHash()) && !source.GetDisabled() {
+				x.Source = source
+			}
+		}
+		return x.Source == nil
+	})
+	switch tenant, _ := x.View.Tenant(id); {
+	case err != nil:
+		return err
+	case x.Source == nil || tenant.GetDeletion() != nil:
+		return oauth.InvalidToken.With("this is not the token of an enabled SCIM source of this tenant; get one with 'keyraft scim-source token'")
+	case tenant.GetDisabled():
+		return access.ErrSuspended
+	}
+	actor := "scim " + x.Source.GetName()
+	httpapi.NoteCaller(x.ctx, id, actor, true)
+	x.ctx = authz.WithPrincipal(x.ctx, authz.Principal{Power: authz.Read, Tenant: id, ScimSource: x.Source.GetName()})
+	x.ctx = audit.WithOrigin(x.ctx, audit.Origin{
+		Tenant: id, Actor: actor, Address: httpapi.ClientIP(x.http), Request: httpapi.RequestID(x.http),
+	})
+	issuer, err := x.deps.Issuer(x.View, id)
+	x.BaseURL = oauth.EndpointURL(issuer, scim.BasePath)
+	return err
+}
+
+func (x *call) parse() error {
+	query, err := httpapi.ParseQuery(x.http)
+	if err != nil {
+		return err
+	}
+	parameters := scim.Object{}
+	for name := range x.http.QueryArgs().All() {
+		if value := query.Get(string(name)); value != "" {
+			parameters[string(name)] = value
+		}
+	}
+	x.IfMatch = string(x.http.Request.Header.Peek(fasthttp.HeaderIfMatch))
+	if x.Query, err = scim.ParseQuery(parameters); err != nil || x.isRead() {
+		return err
+	}
+	if x.wait, err = access.ReceiptTimeout(query); err != nil || x.http.IsDelete() {
+		return err
+	}
+	if err := httpapi.ReadLargeBody(x.http); err != nil {
+		return err
+	}
+	x.body, err = scim.Decode(x.http.PostBody())
+	return err
+}
+
+func (x *call) isRead() bool { return x.http.IsGet() || x.http.IsHead() }
+
+// discover serves the documents that describe the server (RFC 7644 §4).
+func discover(documents func(baseURL string) []scim.Object) func(*call) error {
+	return func(x *call) error {
+		all := documents(x.BaseURL)
+		switch {
+		case x.http.QueryArgs().Has("filter"):
+			return oauth.AccessDenied.With("this list cannot be filtered; read all of it").WithStatus(fasthttp.StatusForbidden)
+		case x.id == "":
+			return x.write(fasthttp.StatusOK, scim.ListResponse(all, 1, len(all)))
+		}
+		for _, doc := range all {
+			if doc["id"] == x.id {
+				return x.write(fasthttp.StatusOK, doc)
+			}
+		}
+		return access.NotFound("there is no such schema or resource type")
+	}
+}
+
+func search(kinds ...*scim.Kind) func(*call) error {
+	return func(x *call) (err error) {
+		if x.body != nil {
+			if x.Query, err = scim.ParseQuery(x.body); err != nil {
+				return err
+			}
+		}
+		page, err := x.Search(x.ctx, kinds...)
+		if err != nil {
+			return err
+		}
+		return x.write(fasthttp.StatusOK, page)
+	}
+}
+
+func (x *call) respond(result scim.Result, err error) error {
+	if err != nil {
+		return err
+	}
+	x.http.Response.Header.Set(fasthttp.HeaderETag, result.Version)
+	x.http.Response.Header.Set(fasthttp.HeaderLocation, result.Location)
+	switch {
+	case x.http.IsPost():
+		return x.writeWithReceipt(fasthttp.StatusCreated, result.Body)
+	case x.isRead() && scim.MatchesVersion(string(x.http.Request.Header.Peek(fasthttp.HeaderIfNoneMatch)), result.Version):
+		x.http.SetStatusCode(fasthttp.StatusNotModified)
+		return nil
+	}
+	return x.writeWithReceipt(fasthttp.StatusOK, result.Body)
+}
+
+func (x *call) respondDeleted(err error) error {
+	if err != nil || x.wait == 0 {
+		return httpapi.NoContentOr(x.http, err)
+	}
+	return x.writeWithReceipt(fasthttp.StatusOK, scim.Object{})
+}
+
+// writeWithReceipt adds the receipt if the request asks for one. It is for all events so far, so that it covers every
+// write of this request and of an earlier attempt.
+func (x *call) writeWithReceipt(status int, body scim.Object) error {
+	if x.wait == 0 {
+		return x.write(status, body)
+	}
+	v, err := access.AwaitView(x.ctx, x.deps.View, state.Linearizable)
+	if err != nil {
+		return err
+	}
+	revocation := wire.Revocation{Tenant: x.Source.GetTenant(), Epoch: v.Epoch(), Seq: v.Head(), At: x.http.Time()}
+	lines, complete := x.deps.Receipt(httpapi.Context(x.http), revocation, x.wait, nil)
+	schemas, _ := body["schemas"].([]any)
+	body["schemas"] = append(schemas, receiptURN)
+	body[receiptURN] = scim.Object{"epoch": v.Epoch(), "seq": v.Head(), "complete": complete, "receipt": access.NonNil(lines)}
+	return x.write(status, body)
+}
+
+func (x *call) write(status int, body scim.Object) error {
+	err := httpapi.WriteJSON(x.http, status, body)
+	x.http.SetContentType(httpapi.SCIMContentType)
+	return err
+}

@@ -1,0 +1,102 @@
+package federation
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/identity"
+)
+
+var errLeft = fmt.Errorf("%w: the user of a SCIM source with this subject, name or address is disabled or deleted", ErrUnknown)
+
+// resolveWithSCIM is ResolveUser for a provider whose users the sources provision (ADR 138).
+func (l *Broker) resolveWithSCIM(ctx context.Context, a *ExternalLogin, sources []*state.ScimSource) (*state.User, error) {
+	person := l.mapUser(a)
+	v, err := l.refuseLeaver(ctx, person, sources)
+	if err != nil {
+		return nil, err
+	}
+	accounts, err := l.AccountsOf(v, a.Provider, a.externalID)
+	var user *state.User
+	for _, source := range sources {
+		if err == nil && len(accounts) == 0 && user == nil {
+			user, err = l.findSCIMUser(v, source, person)
+		}
+	}
+	switch {
+	case err != nil:
+	case user != nil:
+		err = l.storeLink(ctx, user, a)
+	default:
+		isAdopted := slices.ContainsFunc(accounts, func(u *state.User) bool { return u.GetScim() != nil })
+		user, err = l.resolveAccount(ctx, v, a, isAdopted || a.Provider.GetProvision())
+	}
+	if err == nil && len(accounts) == 0 { // a deactivation in the meantime could not see the new account
+		_, err = l.refuseLeaver(ctx, person, sources)
+	}
+	return user, err
+}
+
+// refuseLeaver returns the latest state, or errLeft if one of the sources no longer has the person.
+func (l *Broker) refuseLeaver(ctx context.Context, person *identity.ExternalUser, sources []*state.ScimSource) (*state.View, error) {
+	v, err := l.cfg.View(ctx, state.Linearizable)
+	if err != nil {
+		return nil, err
+	}
+	for _, source := range sources {
+		if left, err := identity.HasLeft(v, source, person.KnownAs()); err != nil || left {
+			return nil, cmp.Or(err, errLeft)
+		}
+	}
+	return v, nil
+}
+
+// findSCIMUser returns the source's user to whom the person's first login may be linked, or nil.
+func (l *Broker) findSCIMUser(v *state.View, source *state.ScimSource, person *identity.ExternalUser) (*state.User, error) {
+	users, err := identity.FindSCIMUsers(v, source, identity.KnownBySubject(person.ID))
+	users = slices.DeleteFunc(users, func(u *state.User) bool { return u.GetScim().GetExternalId() != person.ID || u.GetDisabled() })
+	if err == nil && len(users) == 0 && source.GetLinkUsername() {
+		_, name, _ := strings.Cut(person.Username, "/")
+		users, err = identity.FindSCIMUsers(v, source, state.ScimNamed(identity.SCIMKey(name)))
+	}
+	if err != nil || len(users) != 1 {
+		return nil, err
+	}
+	user := users[0]
+	// The source has chosen the externalId of an adopted administrator after she became one.
+	isAdoptedAdmin := user.GetScim().GetAdopted() && v.IsAdministrator(user)
+	subjects, err := l.SubjectsAt(v, user, person.Store)
+	isTaken := user.GetStore() != "" || len(subjects) > 0 || user.GetDisabled()
+	if err != nil || isTaken || isAdoptedAdmin {
+		return nil, err
+	}
+	return user, nil
+}
+
+// AccountsOf returns the accounts of a provider's subject: the linked one, and then the one that a login created.
+func (l *Broker) AccountsOf(v *state.View, p *state.IdentityProvider, subject string) ([]*state.User, error) {
+	linked, errLinked := l.linkedUser(v, p, subject)
+	created, errCreated := l.cfg.Users.FindProvisioned(v, p.GetTenant(), p.GetId(), subject)
+	return slices.DeleteFunc([]*state.User{linked, created}, func(u *state.User) bool { return u == nil }), errors.Join(errLinked, errCreated)
+}
+
+// SubjectsAt returns the subjects with which a user signs in at the provider with this ID.
+func (l *Broker) SubjectsAt(v *state.View, user *state.User, provider string) (subjects []string, err error) {
+	if user.GetStore() == provider && provider != "" {
+		subjects = append(subjects, user.GetStoreUser())
+	}
+	links, err := l.LinkedAccounts(v, user)
+	for _, c := range links {
+		var link linkedAccount
+		if json.Unmarshal(c.GetPublic(), &link) == nil && link.Provider == provider {
+			subjects = append(subjects, link.Subject)
+		}
+	}
+	return subjects, err
+}

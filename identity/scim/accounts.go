@@ -1,0 +1,164 @@
+package scim
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/identity"
+)
+
+// This file ties a source's users to the accounts that existed before them, or that logins create. Giving access
+// needs a sure match, while a likely one is enough to end it.
+
+// maxKnownAs is the state machine's limit for ScimUser.KnownAs.
+const maxKnownAs = 100
+
+// provider returns the identity provider at which the source's users sign in, or nil.
+func (s userStore) provider() *state.IdentityProvider {
+	p, _ := s.View.IdentityProvider(s.Source.GetTenant(), s.Source.GetIdentityProvider())
+	return p
+}
+
+// findByName returns the account with this name, or nil. If the read fails, the write that follows finds the name taken.
+func (s userStore) findByName(name string) *state.User {
+	u, _ := s.View.UserByName(s.Source.GetTenant(), identity.SCIMKey(name))
+	return u
+}
+
+// findAtProvider returns the account that a login under this name has created, or nil.
+func (s userStore) findAtProvider(name string) *state.User {
+	if p := s.provider(); p != nil {
+		if u := s.findByName(p.GetName() + "/" + name); u.GetStore() == p.GetId() {
+			return u
+		}
+	}
+	return nil
+}
+
+// findAdoptable returns the account that a new user of the source already has, or nil.
+func (s userStore) findAdoptable(doc Object) (_ *state.User, err error) {
+	var accounts []*state.User
+	name, subject := textOf(doc["userName"]), textOf(doc["externalId"])
+	if p := s.provider(); p != nil && subject != "" {
+		accounts, err = s.cfg.Broker.AccountsOf(s.View, p, subject)
+	}
+	if s.Source.GetLinkUsername() {
+		accounts = append(accounts, s.findAtProvider(name))
+	}
+	if u := s.findByName(name); s.Source.GetAdoptExisting() && u.GetStore() == "" {
+		accounts = append(accounts, u)
+	}
+	for _, u := range accounts {
+		if u != nil && u.GetScim() == nil {
+			return u, err
+		}
+	}
+	return nil, err
+}
+
+// needsOtherName reports whether the account u cannot have its userName as its name, although the source must be able
+// to provision the person. Otherwise it could never end her access.
+func (s userStore) needsOtherName(u *state.User, name string) bool {
+	_, err := identity.FoldName(name)
+	owner := s.findByName(name)
+	isTaken := owner != nil && owner.GetId() != u.GetId()
+	return err != nil || isTaken && s.findAtProvider(name) != nil
+}
+
+// knownAs returns the hashes by which a login or an account can be recognised as this person's.
+func (s userStore) knownAs(old *state.User, doc Object) ([]string, error) {
+	name := textOf(doc["userName"])
+	subjects, err := s.cfg.Broker.SubjectsAt(s.View, old, s.provider().GetId())
+	all := []string{identity.KnownByName(name)}
+	for _, subject := range append(subjects, name, textOf(doc["externalId"])) {
+		if subject != "" {
+			all = append(all, identity.KnownBySubject(subject))
+		}
+	}
+	for _, email := range listOf(doc["emails"]) {
+		all = append(all, identity.KnownByAddress(textOf(objectOf(email)["value"])))
+	}
+	if doc["active"] == false { // Entra renames a user as it deactivates her
+		all = append(all, old.GetScim().GetKnownAs()...)
+	}
+	var distinct []string
+	for _, hash := range all {
+		if len(distinct) < maxKnownAs && !slices.Contains(distinct, hash) {
+			distinct = append(distinct, hash)
+		}
+	}
+	return distinct, err
+}
+
+// takesHeldIdentity reports whether a user gets the userName or externalId of one whom an administrator has disabled.
+// old may be nil.
+func (s userStore) takesHeldIdentity(old, next *state.ScimUser) (bool, error) {
+	for _, hash := range []string{identity.KnownByName(next.GetUserName()), identity.KnownBySubject(next.GetExternalId())} {
+		mark, err := s.View.ScimLeaver(s.Source.GetTenant(), s.Source.GetName(), hash)
+		if err != nil || mark.GetHeld() && !slices.Contains(old.GetKnownAs(), hash) {
+			return true, err
+		}
+	}
+	return false, nil
+}
+
+// updateOtherAccounts disables the person's other accounts together with u, or enables those again. It runs after u is
+// written: a login that it misses then finds that she has left.
+func (s userStore) updateOtherAccounts(ctx context.Context, u *state.User) error {
+	accounts, err := s.findOtherAccounts(u)
+	for _, account := range accounts {
+		switch {
+		case err != nil || account.GetScim() != nil:
+		case u.GetDisabled() && !account.GetDisabled():
+			err = s.cfg.Users.DeactivateWith(ctx, account, u.GetId())
+		case !u.GetDisabled() && account.GetDeactivatedWith() == u.GetId() && !s.View.IsAdministrator(account):
+			err = s.cfg.Users.DeactivateWith(ctx, account, "")
+		}
+	}
+	if errors.Is(err, command.NotFound) {
+		return command.Stale
+	}
+	return err
+}
+
+// findOtherAccounts returns the accounts to which the person's logins at the provider lead, or have led.
+func (s userStore) findOtherAccounts(u *state.User) (accounts []*state.User, err error) {
+	p := s.provider()
+	if p == nil {
+		return nil, nil
+	}
+	subjects := []string{u.GetScim().GetExternalId(), u.GetScim().GetUserName()}
+	err = s.View.EachUserOfStore(u.GetTenant(), p.GetId(), func(account *state.User) error {
+		knownAs := identity.AccountKnownAs(account)
+		isHers := account.GetDeactivatedWith() == u.GetId()
+		if !isHers && !slices.ContainsFunc(knownAs, func(hash string) bool { return slices.Contains(u.GetScim().GetKnownAs(), hash) }) {
+			return nil
+		}
+		accounts = append(accounts, account)
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	for _, account := range accounts {
+		left, err := identity.HasLeft(s.View, s.Source, identity.AccountKnownAs(account))
+		if err != nil {
+			return nil, err
+		}
+		if left || !u.GetDisabled() {
+			subjects = append(subjects, account.GetStoreUser())
+		}
+	}
+	accounts = nil
+	for _, subject := range slices.Compact(slices.Sorted(slices.Values(subjects))) {
+		found, err := s.cfg.Broker.AccountsOf(s.View, p, subject)
+		if err != nil {
+			return nil, err
+		}
+		accounts = append(accounts, found...)
+	}
+	return accounts, nil
+}

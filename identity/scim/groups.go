@@ -1,0 +1,217 @@
+package scim
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+)
+
+// maxMemberChanges limits the members that one request adds and removes, so that its command fits the log.
+const maxMemberChanges = 20_000
+
+var errGroupTaken = uniqueness.With("the tenant already uses this name for a group; choose another displayName, or let an administrator set adopt_existing").WithStatus(http.StatusConflict)
+
+type groupStore struct {
+	*Request
+	byID map[string]*state.Group
+}
+
+func newGroupStore(r *Request) groupStore {
+	s := groupStore{r, map[string]*state.Group{}}
+	for _, g := range r.View.Groups(r.Source.GetTenant()) {
+		if g.GetScim().GetSource() == r.Source.GetName() {
+			s.byID[g.GetScim().GetId()] = g
+		}
+	}
+	return s
+}
+
+func (s groupStore) candidates(f *condition) ([]string, error) {
+	differs := func(path, value string) bool { return f.required(path) != "" && !strings.EqualFold(f.required(path), value) }
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.byID)), func(id string) bool {
+		g := s.byID[id].GetScim()
+		return differs("id", id) || differs("displayName", g.GetDisplayName()) || differs("externalId", g.GetExternalId())
+	}), nil
+}
+
+func (s groupStore) membersOf(name string) ([]string, error) {
+	return s.View.ScimUserIDs(s.Source.GetTenant(), s.Source.GetName(), state.ScimMemberOf(name))
+}
+
+func (s groupStore) read(id string, withMembers bool) (Object, error) {
+	g := s.byID[id]
+	if g == nil {
+		return nil, errNotFound
+	}
+	doc := Object{"displayName": g.GetScim().GetDisplayName()}
+	if external := g.GetScim().GetExternalId(); external != "" {
+		doc["externalId"] = external
+	}
+	if withMembers {
+		ids, err := s.membersOf(g.GetName())
+		if err != nil {
+			return nil, err
+		}
+		members := make([]any, len(ids))
+		for i, user := range ids {
+			members[i] = Object{"value": user, "type": "User", "$ref": s.locationOf(Users, user)}
+		}
+		doc["members"] = members
+	}
+	return s.addMeta(Groups, doc, id, g.GetCreatedAt(), g.GetScim().GetUpdatedAt(), g.GetGeneration()), nil
+}
+
+func (s groupStore) create(ctx context.Context, doc Object) (string, error) {
+	id, name := rand.Text(), textOf(doc["displayName"])
+	old, _ := s.View.Group(s.Source.GetTenant(), name)
+	administers := s.View.IsAdministrator(&state.User{Tenant: s.Source.GetTenant(), Groups: []string{name}})
+	if !s.Source.GetAdoptExisting() || old.GetScim() != nil || administers {
+		if err := s.checkUnused(name); err != nil {
+			return "", err
+		}
+	}
+	return id, s.write(ctx, id, doc, &command.PutScimGroup{Name: name, Expect: old.GetGeneration()})
+}
+
+func (s groupStore) update(ctx context.Context, id string, change edit) error {
+	old := s.byID[id]
+	doc, err := s.read(id, true)
+	if err == nil {
+		err = s.checkVersion(old.GetGeneration())
+	}
+	if err == nil {
+		doc, err = change(doc)
+	}
+	if err != nil {
+		return err
+	}
+	c := &command.PutScimGroup{Name: old.GetName(), Expect: old.GetGeneration()}
+	if name := textOf(doc["displayName"]); name != old.GetScim().GetDisplayName() && name != old.GetName() {
+		isNamed, err := s.isNamed(old.GetName())
+		if err := errors.Join(err, s.checkUnused(name)); err != nil {
+			return err
+		}
+		if !isNamed && len(old.GetRoles()) == 0 { // what an administrator has built on the name must go on working
+			c.NewName = name
+		}
+	}
+	return s.write(ctx, id, doc, c)
+}
+
+// isNamed reports whether a rule or an application names a group, which need not exist.
+func (s groupStore) isNamed(name string) (bool, error) {
+	rules, errRules := s.View.Rules(s.Source.GetTenant()).UsersOf(state.Ref{Kind: state.RefGroup, Name: name})
+	apps, errApps := s.View.ApplicationsHeldBy(s.Source.GetTenant(), state.HeldByGroup(name), "", 1)
+	return len(rules)+len(apps) > 0, errors.Join(errRules, errApps)
+}
+
+// checkUnused keeps a source from gaining access by its choice of a name.
+func (s groupStore) checkUnused(name string) error {
+	isNamed, err := s.isNamed(name)
+	if _, exists := s.View.Group(s.Source.GetTenant(), name); exists || isNamed {
+		return errGroupTaken
+	}
+	return err
+}
+
+// write completes c from doc, and proposes it unless it would change nothing.
+func (s groupStore) write(ctx context.Context, id string, doc Object, c *command.PutScimGroup) (err error) {
+	c.Tenant = s.Source.GetTenant()
+	c.Scim = &state.ScimGroup{Source: s.Source.GetName(), Id: id}
+	c.Scim.DisplayName, c.Scim.ExternalId = textOf(doc["displayName"]), textOf(doc["externalId"])
+	old := s.byID[id].GetScim()
+	isRenamed := old.GetDisplayName() != c.GetScim().GetDisplayName()
+	for other, g := range s.byID {
+		if isRenamed && other != id && strings.EqualFold(g.GetScim().GetDisplayName(), c.GetScim().GetDisplayName()) {
+			return errGroupTaken
+		}
+	}
+	if c.Add, c.Remove, err = s.compareMembers(c.GetName(), listOf(doc["members"])); err != nil {
+		return err
+	}
+	switch changes := len(c.GetAdd()) + len(c.GetRemove()); {
+	case changes > maxMemberChanges:
+		return tooMany.Withf("one request may add and remove at most %d members; send several", maxMemberChanges)
+	case changes == 0 && !isRenamed && old.GetExternalId() == c.GetScim().GetExternalId():
+		return s.checkUnchanged(ctx, c)
+	}
+	return s.commit(ctx, c)
+}
+
+// checkUnchanged returns command.Stale if the members on disk may be newer than the group in memory.
+func (s groupStore) checkUnchanged(ctx context.Context, c *command.PutScimGroup) error {
+	v, err := s.cfg.View(ctx, state.Linearizable)
+	if err != nil {
+		return err
+	}
+	if g, _ := v.Group(c.GetTenant(), c.GetName()); g.GetGeneration() != c.GetExpect() {
+		return command.Stale
+	}
+	return nil
+}
+
+// compareMembers returns the users who must join and leave a group. It skips members that are not the source's users,
+// so that one who was just deleted does not hold up the removals in the same request.
+func (s groupStore) compareMembers(group string, members []any) (add, remove []string, err error) {
+	wanted := map[string]bool{}
+	for _, member := range members {
+		wanted[textOf(objectOf(member)["value"])] = true
+	}
+	if wanted[""] {
+		return nil, nil, invalidValue.With("each member needs the id of a user as its value")
+	}
+	current, err := s.membersOf(group)
+	for _, id := range current {
+		if !wanted[id] {
+			remove = append(remove, id)
+		}
+		delete(wanted, id)
+	}
+	for _, id := range slices.Sorted(maps.Keys(wanted)) {
+		switch _, err := s.findUser(id); {
+		case err == nil:
+			add = append(add, id)
+		case !errors.Is(err, errNotFound):
+			return nil, nil, err
+		}
+	}
+	return add, remove, err
+}
+
+func (s groupStore) remove(ctx context.Context, id string) error {
+	g := s.byID[id]
+	if g == nil {
+		return errNotFound
+	}
+	if err := s.checkVersion(g.GetGeneration()); err != nil {
+		return err
+	}
+	err := s.commit(ctx, &command.DeleteGroup{Tenant: g.GetTenant(), Name: g.GetName(), Expect: g.GetGeneration()})
+	if !errors.As(err, new(*state.InUseError)) {
+		return err
+	}
+	// A rule needs the group, but its members must lose their access.
+	return s.commit(ctx, &command.PutScimGroup{
+		Tenant: g.GetTenant(), Name: g.GetName(), Expect: g.GetGeneration(), Scim: g.GetScim(), Release: true,
+	})
+}
+
+func (s groupStore) commit(ctx context.Context, c command.Command) error {
+	switch err := s.cfg.Propose.Commit(ctx, c); {
+	case errors.Is(err, command.NotFound): // it may only have been renamed
+		return command.Stale
+	case errors.Is(err, command.Conflict):
+		return errGroupTaken
+	case errors.Is(err, command.NotReady):
+		return invalidValue.Withf("the tenant has no room for another group, or a member is already in %d groups; provision fewer", state.MaxScimGroups)
+	default:
+		return err
+	}
+}

@@ -1,0 +1,224 @@
+// Package scim provisions users and groups by SCIM 2.0 (RFC 7643, RFC 7644). Each source sees and changes only its own
+// (ADR 138). Package scimapi serves it over HTTP.
+//
+// A resource is handled as decoded JSON, spelled as in its schema. A change is worked out on a copy and then written
+// with one command, so a refused request changes nothing. Errors for the caller are *oauth.Error, with the scimType of
+// RFC 7644 §3.12 as their code.
+package scim
+
+import (
+	"context"
+	"errors"
+	"hash/crc32"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/identity"
+	"github.com/keyraft/keyraft/identity/federation"
+	"github.com/keyraft/keyraft/internal/oauth"
+)
+
+// Object is a decoded JSON object.
+type Object = map[string]any
+
+const (
+	invalidFilter oauth.Code = "invalidFilter"
+	invalidPath   oauth.Code = "invalidPath"
+	invalidSyntax oauth.Code = "invalidSyntax"
+	invalidValue  oauth.Code = "invalidValue"
+	mutability    oauth.Code = "mutability"
+	noTarget      oauth.Code = "noTarget"
+	tooMany       oauth.Code = "tooMany"
+	uniqueness    oauth.Code = "uniqueness"
+)
+
+var (
+	errNotFound = oauth.Code("not_found").With("this source has provisioned no resource with this id").WithStatus(http.StatusNotFound)
+	errChanged  = oauth.Code("precondition_failed").With("the resource has changed since it was read; read it again and repeat the change").WithStatus(http.StatusPreconditionFailed)
+)
+
+// Config holds what a Service calls. All fields are required.
+type Config struct {
+	View    state.ViewFunc
+	Propose command.Propose
+	Users   *identity.Users
+	Broker  *federation.Broker
+}
+
+// Service holds what the requests of all sources share. It is safe for concurrent use.
+type Service struct {
+	cfg Config
+	// turns makes a node's writes to one resource wait for each other, so that only other nodes cause retries.
+	turns [256]chan struct{}
+}
+
+// New returns a Service.
+func New(cfg Config) *Service {
+	s := &Service{cfg: cfg}
+	for i := range s.turns {
+		s.turns[i] = make(chan struct{}, 1)
+	}
+	return s
+}
+
+// Request is one request of an authenticated source. It is not safe for concurrent use.
+type Request struct {
+	*Service
+	View    *state.View // after a write, it includes that write
+	Source  *state.ScimSource
+	BaseURL string // ends with /scim/v2
+	IfMatch string // the header, or ""
+	Query   Query
+}
+
+// edit returns a resource's new attributes. It may modify the current ones.
+type edit func(current Object) (Object, error)
+
+// store keeps the resources of one kind.
+type store interface {
+	// candidates returns the IDs of the resources that may match, in a stable order. f may be nil.
+	candidates(f *condition) ([]string, error)
+	read(id string, withMembers bool) (Object, error)
+	create(ctx context.Context, doc Object) (id string, err error)
+	update(ctx context.Context, id string, change edit) error
+	remove(ctx context.Context, id string) error
+}
+
+func (r *Request) storeOf(k *Kind) store {
+	if k == Users {
+		return userStore{r}
+	}
+	return newGroupStore(r)
+}
+
+// Result is a resource with the attributes that the request asks for.
+type Result struct {
+	Body              Object
+	Location, Version string
+}
+
+// Get returns a resource (RFC 7644 §3.4.1).
+func (r *Request) Get(k *Kind, id string) (Result, error) {
+	wanted := k.selectionOf(r.Query)
+	doc, err := r.storeOf(k).read(id, wanted.hasMembers())
+	if err != nil {
+		return Result{}, err
+	}
+	version := textOf(objectOf(doc["meta"])["version"])
+	return Result{wanted.apply(doc), r.locationOf(k, id), version}, nil
+}
+
+// Create creates a resource (RFC 7644 §3.3).
+func (r *Request) Create(ctx context.Context, k *Kind, body Object) (Result, error) {
+	var id string
+	err := r.retry(ctx, func() error {
+		doc, err := k.parseResource(body)
+		if err == nil {
+			id, err = r.storeOf(k).create(ctx, doc)
+		}
+		return err
+	})
+	if err != nil {
+		return Result{}, err
+	}
+	return r.Get(k, id)
+}
+
+// Replace replaces the attributes of a resource (RFC 7644 §3.5.1). A user stays active or inactive if body says neither.
+func (r *Request) Replace(ctx context.Context, k *Kind, id string, body Object) (Result, error) {
+	return r.change(ctx, k, id, func(current Object) (Object, error) {
+		doc, err := k.parseResource(body)
+		if err == nil && doc["active"] == nil {
+			assign(doc, "active", current["active"])
+		}
+		return doc, err
+	})
+}
+
+// Patch applies all operations of a PatchOp message, or none (RFC 7644 §3.5.2).
+func (r *Request) Patch(ctx context.Context, k *Kind, id string, body Object) (Result, error) {
+	return r.change(ctx, k, id, func(current Object) (Object, error) { return k.patch(ctx, id, current, body) })
+}
+
+// Delete deletes a resource (RFC 7644 §3.6).
+func (r *Request) Delete(ctx context.Context, k *Kind, id string) error {
+	return r.inTurn(ctx, id, func() error { return r.storeOf(k).remove(ctx, id) })
+}
+
+func (r *Request) change(ctx context.Context, k *Kind, id string, change edit) (Result, error) {
+	if err := r.inTurn(ctx, id, func() error { return r.storeOf(k).update(ctx, id, change) }); err != nil {
+		return Result{}, err
+	}
+	return r.Get(k, id)
+}
+
+func (r *Request) inTurn(ctx context.Context, id string, write func() error) (err error) {
+	turn := r.turns[byte(crc32.ChecksumIEEE([]byte(id)))]
+	select {
+	case turn <- struct{}{}:
+		defer func() { <-turn }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if r.View, err = r.cfg.View(ctx, state.Stale); err != nil {
+		return err
+	}
+	return r.retry(ctx, write)
+}
+
+// retry repeats write until no concurrent change has overtaken it.
+func (r *Request) retry(ctx context.Context, write func() error) error {
+	for ctx.Err() == nil {
+		err := write()
+		isOvertaken := errors.Is(err, command.Stale) || errors.Is(err, command.Exists)
+		if err != nil && !isOvertaken {
+			return err
+		}
+		// This node has applied the command, and so all that came before it.
+		if r.View, err = r.cfg.View(ctx, state.Stale); err != nil || !isOvertaken {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+func versionOf(generation uint64) string { return `W/"` + strconv.FormatUint(generation, 10) + `"` }
+
+// MatchesVersion reports whether an If-Match or If-None-Match header names a version. SCIM compares weakly in both
+// (RFC 7644 §3.14).
+func MatchesVersion(header, version string) bool {
+	for tag := range strings.SplitSeq(header, ",") {
+		if tag = strings.TrimSpace(tag); tag == "*" || tag == version || "W/"+tag == version {
+			return true
+		}
+	}
+	return false
+}
+
+func (r *Request) checkVersion(generation uint64) error {
+	if r.IfMatch != "" && !MatchesVersion(r.IfMatch, versionOf(generation)) {
+		return errChanged
+	}
+	return nil
+}
+
+func (r *Request) locationOf(k *Kind, id string) string { return r.BaseURL + k.Endpoint + "/" + id }
+
+// addMeta adds the attributes that the server sets. Times are Unix milliseconds.
+func (r *Request) addMeta(k *Kind, doc Object, id string, created, updated int64, generation uint64) Object {
+	format := func(t int64) string { return time.UnixMilli(t).UTC().Format(time.RFC3339Nano) }
+	schemas := []any{k.core.ID}
+	if doc[enterpriseURN] != nil {
+		schemas = append(schemas, enterpriseURN)
+	}
+	doc["schemas"], doc["id"] = schemas, id
+	doc["meta"] = Object{
+		"resourceType": k.name, "created": format(created), "lastModified": format(updated),
+		"location": r.locationOf(k, id), "version": versionOf(generation),
+	}
+	return doc
+}

@@ -1,0 +1,264 @@
+package scim
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/identity"
+	"github.com/keyraft/keyraft/internal/oauth"
+)
+
+// Limits of a user.
+const (
+	maxDocument = 16 << 10 // bytes of JSON
+	maxEmails   = 20
+)
+
+var (
+	errUserTaken = uniqueness.With("the tenant already has a user with this userName; choose another, or let an administrator set adopt_existing if it is the same person").WithStatus(http.StatusConflict)
+	errAdmin     = oauth.AccessDenied.With("SCIM cannot enable an administrator, or change her userName, externalId, email address or password; use the admin API").WithStatus(http.StatusForbidden)
+	errAdopted   = mutability.With("this source did not create the account, so it cannot set its password")
+)
+
+type userStore struct{ *Request }
+
+func (r *Request) findUser(id string) (*state.User, error) {
+	if len(id) > maxName {
+		return nil, errNotFound
+	}
+	u, err := r.View.User(r.Source.GetTenant(), id)
+	if errors.Is(err, state.ErrNotFound) || err == nil && u.GetScim().GetSource() != r.Source.GetName() {
+		return nil, errNotFound
+	}
+	return u, err
+}
+
+// documentOf returns the attributes that the source last sent. They are empty for a user whom no source manages.
+func documentOf(u *state.User) (Object, error) {
+	doc := Object{}
+	if u.GetScim() == nil {
+		return doc, nil
+	}
+	if err := json.Unmarshal(u.GetScim().GetDocument(), &doc); err != nil {
+		return nil, fmt.Errorf("read the SCIM attributes of user %q: %w", u.GetId(), err)
+	}
+	return doc, nil
+}
+
+func (s userStore) candidates(f *condition) ([]string, error) {
+	term := state.ScimEverybody
+	switch {
+	case f.required("id") != "":
+		return []string{f.required("id")}, nil
+	case f.required("userName") != "":
+		term = identity.KnownByName(f.required("userName"))
+	case f.required("externalId") != "":
+		term = identity.KnownBySubject(f.required("externalId"))
+	case f.required("emails.value") != "":
+		term = identity.KnownByAddress(f.required("emails.value"))
+	}
+	return s.View.ScimUserIDs(s.Source.GetTenant(), s.Source.GetName(), term)
+}
+
+func (s userStore) read(id string, _ bool) (Object, error) {
+	u, err := s.findUser(id)
+	if err != nil {
+		return nil, err
+	}
+	doc, err := documentOf(u)
+	if err != nil {
+		return nil, err
+	}
+	if doc["active"] != nil { // an administrator may have overruled the source
+		doc["active"] = !u.GetDisabled()
+	}
+	var groups []any
+	for _, name := range u.GetGroups() {
+		if g, _ := s.View.Group(u.GetTenant(), name); g.GetScim().GetSource() == s.Source.GetName() {
+			group := g.GetScim()
+			groups = append(groups, Object{"value": group.GetId(), "display": group.GetDisplayName(), "$ref": s.locationOf(Groups, group.GetId())})
+		}
+	}
+	assign(doc, "groups", orNil(groups))
+	return s.addMeta(Users, doc, id, u.GetCreatedAt(), u.GetUpdatedAt(), u.GetGeneration()), nil
+}
+
+func (s userStore) create(ctx context.Context, doc Object) (string, error) {
+	if doc["active"] == nil {
+		doc["active"] = true
+	}
+	account, err := s.findAdoptable(doc)
+	if err != nil {
+		return "", err
+	}
+	if account != nil {
+		delete(doc, "password") // Okta sends a random one with every new user
+	}
+	u, err := s.write(ctx, cmp.Or(account, &state.User{Tenant: s.Source.GetTenant()}), doc)
+	return u.GetId(), err
+}
+
+func (s userStore) update(ctx context.Context, id string, change edit) error {
+	old, err := s.findUser(id)
+	if err != nil {
+		return err
+	}
+	doc, err := documentOf(old)
+	if err := cmp.Or(err, s.checkVersion(old.GetGeneration())); err != nil {
+		return err
+	}
+	if doc, err = change(doc); err == nil {
+		_, err = s.write(ctx, old, doc)
+	}
+	return err
+}
+
+// remove deactivates the user first. Her other accounts thus end while the request can still be repeated.
+func (s userStore) remove(ctx context.Context, id string) error {
+	err := s.update(ctx, id, func(doc Object) (Object, error) {
+		doc["active"] = false
+		return doc, nil
+	})
+	if err != nil {
+		return err
+	}
+	return s.cfg.Users.Delete(ctx, s.View, s.Source.GetTenant(), id, 0)
+}
+
+// write gives the account old, which has no ID if it is new, the attributes in doc.
+func (s userStore) write(ctx context.Context, old *state.User, doc Object) (*state.User, error) {
+	before, err := documentOf(old)
+	if err == nil {
+		err = s.protectSignIn(old, before, doc)
+	}
+	if err != nil {
+		return nil, err
+	}
+	password := textOf(doc["password"])
+	delete(doc, "password")
+	next := proto.CloneOf(old)
+	if next.Scim, err = s.describe(old, doc); err != nil {
+		return nil, err
+	}
+	if isHeld, err := s.takesHeldIdentity(old.GetScim(), next.GetScim()); err != nil {
+		return nil, err
+	} else if isHeld {
+		next.Disabled, next.DeactivatedWith = true, ""
+	}
+	profile := s.profileOf(next, before, doc)
+	profile.Password = password
+	if !proto.Equal(old, next) || password != "" || *profile.Enabled == old.GetDisabled() {
+		next, err = s.cfg.Users.StoreFromSCIM(ctx, s.View, next, profile)
+	}
+	switch {
+	case errors.Is(err, command.Conflict):
+		return nil, errUserTaken
+	case err != nil:
+		return nil, err
+	case doc["active"] == false, before["active"] == false && !next.GetDisabled():
+		err = s.retry(ctx, func() error { return s.updateOtherAccounts(ctx, next) })
+	}
+	return next, err
+}
+
+// protectSignIn refuses the changes with which a source could take over an account. A deactivation must succeed, so
+// there it takes them out of doc.
+func (s userStore) protectSignIn(old *state.User, before, doc Object) error {
+	if old.GetScim() == nil {
+		return nil
+	}
+	deactivates, isAdmin := doc["active"] == false, s.View.IsAdministrator(old)
+	if deactivates || old.GetStore() != "" {
+		delete(doc, "password")
+	}
+	keepsNames := doc["userName"] == before["userName"] && doc["externalId"] == before["externalId"]
+	keepsSignIn := keepsNames && primaryOf(doc["emails"]) == primaryOf(before["emails"]) && doc["password"] == nil
+	enables := old.GetDisabled() && doc["active"] == true
+	switch {
+	case isAdmin && deactivates:
+		for _, name := range []string{"userName", "externalId", "emails"} {
+			assign(doc, name, before[name])
+		}
+	case isAdmin && (enables || !keepsSignIn):
+		return errAdmin
+	case old.GetScim().GetAdopted() && doc["password"] != nil:
+		return errAdopted
+	}
+	return nil
+}
+
+// describe returns the stored form of doc.
+func (s userStore) describe(old *state.User, doc Object) (*state.ScimUser, error) {
+	document, err := json.Marshal(doc)
+	if err != nil {
+		return nil, err
+	}
+	limit := maxDocument
+	if doc["active"] == false { // there is always room for a deactivation
+		limit += len(`"active":false,`)
+	}
+	if len(document) > limit || len(listOf(doc["emails"])) > maxEmails {
+		return nil, invalidValue.Withf("a user may have at most %d bytes of attributes and %d email addresses", maxDocument, maxEmails)
+	}
+	name := textOf(doc["userName"])
+	u := &state.ScimUser{
+		Source: s.Source.GetName(), UserName: name, Key: identity.SCIMKey(name), ExternalId: textOf(doc["externalId"]), Document: document,
+		Adopted: old.GetScim().GetAdopted() || old.GetId() != "" && old.GetScim() == nil,
+	}
+	u.KnownAs, err = s.knownAs(old, doc)
+	return u, err
+}
+
+// profileOf returns the account's profile with what has changed from before to doc. The rest stays as the user or an
+// administrator has set it.
+func (s userStore) profileOf(u *state.User, before, doc Object) *identity.Profile {
+	p, isAdmin := identity.ProfileOf(u), s.View.IsAdministrator(u)
+	follow := func(field *string, read func(Object) string) bool {
+		changes := read(doc) != read(before) && read(doc) != *field
+		if changes {
+			*field = read(doc)
+		}
+		return changes
+	}
+	follow(&p.Name, func(d Object) string { return cmp.Or(textOf(d["displayName"]), textOf(objectOf(d["name"])["formatted"])) })
+	follow(&p.GivenName, func(d Object) string { return textOf(objectOf(d["name"])["givenName"]) })
+	follow(&p.FamilyName, func(d Object) string { return textOf(objectOf(d["name"])["familyName"]) })
+	follow(&p.Locale, func(d Object) string { return cmp.Or(textOf(d["locale"]), textOf(d["preferredLanguage"])) })
+	mayEnable := u.GetDeactivatedWith() == u.GetId() && u.GetId() != "" && !isAdmin
+	if active, ok := doc["active"].(bool); ok && (!active || mayEnable) {
+		p.Enabled = &active
+	}
+	if isAdmin || u.GetScim().GetAdopted() {
+		return p
+	}
+	if follow(&p.Username, func(d Object) string { return textOf(d["userName"]) }) && s.needsOtherName(u, p.Username) {
+		p.Username = "scim-" + strings.ToLower(rand.Text())
+	}
+	if follow(&p.Email, func(d Object) string { return primaryOf(d["emails"]) }) {
+		p.EmailVerified = s.Source.GetTrustEmail() && p.Email != ""
+	}
+	if follow(&p.PhoneNumber, func(d Object) string { return primaryOf(d["phoneNumbers"]) }) {
+		p.PhoneVerified = false
+	}
+	return p
+}
+
+// primaryOf returns the value of a list's primary item, or else of its first.
+func primaryOf(list any) string {
+	items := listOf(list)
+	if len(items) == 0 {
+		return ""
+	}
+	return textOf(objectOf(items[max(slices.IndexFunc(items, isPrimary), 0)])["value"])
+}

@@ -1,0 +1,129 @@
+package identity
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/base64"
+	"errors"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/keyraft/keyraft/fsm/state"
+)
+
+// SCIMKey returns the canonical form of a SCIM userName, which need not be a valid name of an account.
+func SCIMKey(userName string) string {
+	if key, err := FoldName(userName); err == nil {
+		return key
+	}
+	return strings.ToLower(userName)
+}
+
+// KnownBySubject returns the entry of ScimUser.KnownAs for a subject at an identity provider. The entries are hashes,
+// because they outlast the user.
+func KnownBySubject(subject string) string { return hashAlias("subject " + subject) }
+
+// KnownByName returns the entry of ScimUser.KnownAs for a user name.
+func KnownByName(name string) string { return hashAlias("name " + SCIMKey(name)) }
+
+// KnownByAddress returns the entry of ScimUser.KnownAs for an email address.
+func KnownByAddress(address string) string { return hashAlias("address " + strings.ToLower(address)) }
+
+func hashAlias(text string) string {
+	sum := sha256.Sum256([]byte(text))
+	return base64.RawURLEncoding.EncodeToString(sum[:16])
+}
+
+// KnownAs returns the entries of ScimUser.KnownAs that a provider's user could have, the most reliable first.
+func (p *ExternalUser) KnownAs() []string {
+	_, name, _ := strings.Cut(p.Username, "/")
+	all := []string{KnownBySubject(p.ID), KnownByName(name)}
+	if p.Email != "" {
+		all = append(all, KnownByName(p.Email), KnownByAddress(p.Email))
+	}
+	return all
+}
+
+// AccountKnownAs is ExternalUser.KnownAs for the account that a login has created.
+func AccountKnownAs(u *state.User) []string {
+	p := &ExternalUser{ID: u.GetStoreUser(), Username: u.GetUsername(), Email: u.GetEmail()}
+	if dash := strings.LastIndexByte(p.Username, '-'); dash > 0 {
+		for n := 1; n < maxFreeNames; n++ {
+			if plain := u.GetUsername()[:dash]; numberedName(plain, u.GetId(), n) == u.GetUsername() {
+				p.Username = plain
+			}
+		}
+	}
+	return p.KnownAs()
+}
+
+// FindSCIMUsers returns the users of a source that have an index term. See state.ScimEverybody.
+func FindSCIMUsers(v *state.View, source *state.ScimSource, term string) (users []*state.User, err error) {
+	ids, err := v.ScimUserIDs(source.GetTenant(), source.GetName(), term)
+	for _, id := range ids {
+		switch user, err := v.User(source.GetTenant(), id); {
+		case err == nil:
+			users = append(users, user)
+		case !errors.Is(err, state.ErrNotFound):
+			return nil, err
+		}
+	}
+	return users, err
+}
+
+// HasLeft reports whether a person is a disabled or deleted user of the source. The first entry of knownAs that the
+// source knows decides, so that a leaver takes no colleague along who has the same address.
+func HasLeft(v *state.View, source *state.ScimSource, knownAs []string) (bool, error) {
+	for _, hash := range knownAs {
+		users, err := FindSCIMUsers(v, source, hash)
+		if err != nil || len(users) > 0 {
+			return !slices.ContainsFunc(users, func(u *state.User) bool { return !u.GetDisabled() }), err
+		}
+		if mark, err := v.ScimLeaver(source.GetTenant(), source.GetName(), hash); err != nil || mark != nil {
+			return true, err
+		}
+	}
+	return false, nil
+}
+
+// StoreFromSCIM writes base with the profile p. base is a stored user with her new SCIM fields, or a new user without a
+// generation. It returns a *validation.FieldError for a bad value, command.Conflict if the name is taken, and
+// command.Stale after a concurrent change.
+func (u *Users) StoreFromSCIM(ctx context.Context, v *state.View, base *state.User, p *Profile) (*state.User, error) {
+	row, err := p.toRecord(base)
+	if err != nil {
+		return nil, err
+	}
+	if row.GetId() == "" {
+		row.Id = randomID()
+	}
+	if row.GetDisabled() && !base.GetDisabled() {
+		row.DeactivatedWith = row.GetId()
+	}
+	if row.GetEmail() != base.GetEmail() {
+		endLinks(v, row)
+	}
+	isSame := p.Password == ""
+	if folded, err := foldPassword(p.Password); err == nil && base.GetPassword() != "" { // some clients repeat it in every PUT
+		if isSame, _, err = u.cfg.Passwords.Verify(ctx, base.GetTenant(), base.GetPassword(), folded); err != nil {
+			return nil, err
+		}
+	}
+	if !isSame {
+		if err := u.setPassword(ctx, v, base.GetTenant(), row, p.Password); err != nil {
+			return nil, err
+		}
+	}
+	return u.put(ctx, row, base.GetGeneration(), !isSame)
+}
+
+// DeactivateWith disables an account together with the SCIM user whose ID is given, or enables it if that is "". It
+// returns command.Stale after a concurrent change.
+func (u *Users) DeactivateWith(ctx context.Context, account *state.User, id string) error {
+	row := proto.CloneOf(account)
+	row.Disabled, row.DeactivatedWith = id != "", id
+	_, err := u.put(ctx, row, account.GetGeneration(), false)
+	return err
+}
