@@ -65,6 +65,7 @@ nav:
       - guides/users/mail.md
       - guides/users/external-login.md
       - guides/users/directories.md
+      - guides/users/scim.md
       - guides/users/saml.md
       - guides/users/saml-grant.md
       - guides/users/kerberos.md
