@@ -45,6 +45,10 @@ tags:
   - name: Users
   - name: Directories
     description: LDAP directories and Kerberos realms that provide users for a tenant.
+  - name: SCIM sources
+    description: Systems that provision users and groups, and their tokens.
+  - name: SCIM
+    description: SCIM 2.0 (RFC 7644). `/scim/v2/Schemas` describes the attributes.
   - name: Tokens
   - name: Gateways
   - name: Keys
@@ -7889,6 +7893,526 @@ paths:
         '422': {$ref: '#/components/responses/P422'}
         '500': {$ref: '#/components/responses/P500'}
         '503': {$ref: '#/components/responses/P503'}
+  /admin/v1/scim-sources:
+    post:
+      operationId: createSCIMSource
+      tags: [SCIM sources]
+      summary: Add a SCIM source
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/SCIMSourceMembers'}
+      responses:
+        '201':
+          description: Added
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+            ETag: {$ref: '#/components/headers/ETag'}
+            Location: {$ref: '#/components/headers/Location'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/SCIMSource'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '409': {$ref: '#/components/responses/P409'}
+        '413': {$ref: '#/components/responses/P413'}
+        '415': {$ref: '#/components/responses/P415'}
+        '422': {$ref: '#/components/responses/P422'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
+    get:
+      operationId: listSCIMSources
+      tags: [SCIM sources]
+      summary: List SCIM sources by name
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/Limit'
+        - $ref: '#/components/parameters/Cursor'
+        - $ref: '#/components/parameters/Search'
+        - $ref: '#/components/parameters/Consistency'
+      responses:
+        '200':
+          description: One page of the list
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/SCIMSourceList'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
+  /admin/v1/scim-sources/{id}:
+    get:
+      operationId: getSCIMSource
+      tags: [SCIM sources]
+      summary: Get a SCIM source
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/RegistryName'
+        - $ref: '#/components/parameters/Consistency'
+      responses:
+        '200':
+          description: The SCIM source
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+            ETag: {$ref: '#/components/headers/ETag'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/SCIMSource'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
+    put:
+      operationId: replaceSCIMSource
+      tags: [SCIM sources]
+      summary: Replace a SCIM source
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/RegistryName'
+        - $ref: '#/components/parameters/IfMatch'
+        - $ref: '#/components/parameters/IdempotencyKey'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/SCIMSourceMembers'}
+      responses:
+        '200':
+          description: Updated
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+            ETag: {$ref: '#/components/headers/ETag'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/SCIMSource'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '409': {$ref: '#/components/responses/P409'}
+        '412': {$ref: '#/components/responses/P412'}
+        '413': {$ref: '#/components/responses/P413'}
+        '415': {$ref: '#/components/responses/P415'}
+        '422': {$ref: '#/components/responses/P422'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
+    patch:
+      operationId: patchSCIMSource
+      tags: [SCIM sources]
+      summary: Update fields of a SCIM source (RFC 7396)
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/RegistryName'
+        - $ref: '#/components/parameters/IfMatch'
+        - $ref: '#/components/parameters/IdempotencyKey'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/RegistryPatch'}
+          application/merge-patch+json:
+            schema: {$ref: '#/components/schemas/RegistryPatch'}
+      responses:
+        '200':
+          description: Updated
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+            ETag: {$ref: '#/components/headers/ETag'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/SCIMSource'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '409': {$ref: '#/components/responses/P409'}
+        '412': {$ref: '#/components/responses/P412'}
+        '413': {$ref: '#/components/responses/P413'}
+        '415': {$ref: '#/components/responses/P415'}
+        '422': {$ref: '#/components/responses/P422'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
+    delete:
+      operationId: deleteSCIMSource
+      tags: [SCIM sources]
+      summary: Delete a SCIM source
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/RegistryName'
+        - $ref: '#/components/parameters/IfMatch'
+        - $ref: '#/components/parameters/IdempotencyKey'
+      responses:
+        '204':
+          description: Deleted
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '409': {$ref: '#/components/responses/P409'}
+        '412': {$ref: '#/components/responses/P412'}
+        '422': {$ref: '#/components/responses/P422'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
+  /admin/v1/scim-sources/{id}/token:
+    post:
+      operationId: createSCIMToken
+      tags: [SCIM sources]
+      summary: Create a source's token, which is shown once and replaces its last one
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/RegistryName'
+        - $ref: '#/components/parameters/IdempotencyKey'
+      responses:
+        '201':
+          description: The credential
+          headers:
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/SCIMToken'}
+        '400': {$ref: '#/components/responses/P400'}
+        '401': {$ref: '#/components/responses/P401'}
+        '403': {$ref: '#/components/responses/P403'}
+        '404': {$ref: '#/components/responses/P404'}
+        '409': {$ref: '#/components/responses/P409'}
+        '413': {$ref: '#/components/responses/P413'}
+        '415': {$ref: '#/components/responses/P415'}
+        '422': {$ref: '#/components/responses/P422'}
+        '500': {$ref: '#/components/responses/P500'}
+        '503': {$ref: '#/components/responses/P503'}
+  /scim/v2/ServiceProviderConfig:
+    get:
+      operationId: scimGetConfig
+      tags: [SCIM]
+      summary: Get the supported features
+      x-keyraft-tenanted: true
+      security: [{scimToken: []}]
+      responses:
+        '200': {$ref: '#/components/responses/SCIMMessage'}
+        default: {$ref: '#/components/responses/SCIMError'}
+  /scim/v2/ResourceTypes:
+    get:
+      operationId: scimListResourceTypes
+      tags: [SCIM]
+      summary: List the resource types
+      x-keyraft-tenanted: true
+      security: [{scimToken: []}]
+      responses:
+        '200': {$ref: '#/components/responses/SCIMMessage'}
+        default: {$ref: '#/components/responses/SCIMError'}
+  /scim/v2/ResourceTypes/{id}:
+    get:
+      operationId: scimGetResourceType
+      tags: [SCIM]
+      summary: Get a resource type
+      x-keyraft-tenanted: true
+      security: [{scimToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/SCIMId'
+      responses:
+        '200': {$ref: '#/components/responses/SCIMMessage'}
+        default: {$ref: '#/components/responses/SCIMError'}
+  /scim/v2/Schemas:
+    get:
+      operationId: scimListSchemas
+      tags: [SCIM]
+      summary: List the schemas
+      x-keyraft-tenanted: true
+      security: [{scimToken: []}]
+      responses:
+        '200': {$ref: '#/components/responses/SCIMMessage'}
+        default: {$ref: '#/components/responses/SCIMError'}
+  /scim/v2/Schemas/{id}:
+    get:
+      operationId: scimGetSchema
+      tags: [SCIM]
+      summary: Get a schema
+      x-keyraft-tenanted: true
+      security: [{scimToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/SCIMId'
+      responses:
+        '200': {$ref: '#/components/responses/SCIMMessage'}
+        default: {$ref: '#/components/responses/SCIMError'}
+  /scim/v2/.search:
+    post:
+      operationId: scimSearch
+      tags: [SCIM]
+      summary: Search users and groups
+      x-keyraft-tenanted: true
+      security: [{scimToken: []}]
+      requestBody:
+        required: true
+        content:
+          application/scim+json: {schema: {type: object}}
+          application/json: {schema: {type: object}}
+      responses:
+        '200': {$ref: '#/components/responses/SCIMMessage'}
+        default: {$ref: '#/components/responses/SCIMError'}
+  /scim/v2/Users:
+    get:
+      operationId: scimListUsers
+      tags: [SCIM]
+      summary: List the source's users
+      x-keyraft-tenanted: true
+      security: [{scimToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/SCIMFilter'
+        - $ref: '#/components/parameters/SCIMStartIndex'
+        - $ref: '#/components/parameters/SCIMCount'
+        - $ref: '#/components/parameters/SCIMAttributes'
+        - $ref: '#/components/parameters/SCIMExcludedAttributes'
+      responses:
+        '200': {$ref: '#/components/responses/SCIMMessage'}
+        default: {$ref: '#/components/responses/SCIMError'}
+    post:
+      operationId: scimCreateUser
+      tags: [SCIM]
+      summary: Create a user
+      x-keyraft-tenanted: true
+      security: [{scimToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/SCIMAttributes'
+        - $ref: '#/components/parameters/SCIMExcludedAttributes'
+      requestBody:
+        required: true
+        content:
+          application/scim+json: {schema: {type: object}}
+          application/json: {schema: {type: object}}
+      responses:
+        '201': {$ref: '#/components/responses/SCIMMessage'}
+        default: {$ref: '#/components/responses/SCIMError'}
+  /scim/v2/Users/.search:
+    post:
+      operationId: scimSearchUsers
+      tags: [SCIM]
+      summary: Search the source's users
+      x-keyraft-tenanted: true
+      security: [{scimToken: []}]
+      requestBody:
+        required: true
+        content:
+          application/scim+json: {schema: {type: object}}
+          application/json: {schema: {type: object}}
+      responses:
+        '200': {$ref: '#/components/responses/SCIMMessage'}
+        default: {$ref: '#/components/responses/SCIMError'}
+  /scim/v2/Users/{id}:
+    get:
+      operationId: scimGetUser
+      tags: [SCIM]
+      summary: Get a user
+      x-keyraft-tenanted: true
+      security: [{scimToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/SCIMId'
+        - $ref: '#/components/parameters/SCIMAttributes'
+        - $ref: '#/components/parameters/SCIMExcludedAttributes'
+      responses:
+        '200': {$ref: '#/components/responses/SCIMMessage'}
+        '304': {description: It has the version in If-None-Match}
+        default: {$ref: '#/components/responses/SCIMError'}
+    put:
+      operationId: scimReplaceUser
+      tags: [SCIM]
+      summary: Replace a user
+      x-keyraft-tenanted: true
+      security: [{scimToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/SCIMId'
+        - $ref: '#/components/parameters/SCIMAttributes'
+        - $ref: '#/components/parameters/SCIMExcludedAttributes'
+        - $ref: '#/components/parameters/SCIMWait'
+        - $ref: '#/components/parameters/SCIMTimeout'
+      requestBody:
+        required: true
+        content:
+          application/scim+json: {schema: {type: object}}
+          application/json: {schema: {type: object}}
+      responses:
+        '200': {$ref: '#/components/responses/SCIMMessage'}
+        default: {$ref: '#/components/responses/SCIMError'}
+    patch:
+      operationId: scimPatchUser
+      tags: [SCIM]
+      summary: Change a user
+      x-keyraft-tenanted: true
+      security: [{scimToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/SCIMId'
+        - $ref: '#/components/parameters/SCIMAttributes'
+        - $ref: '#/components/parameters/SCIMExcludedAttributes'
+        - $ref: '#/components/parameters/SCIMWait'
+        - $ref: '#/components/parameters/SCIMTimeout'
+      requestBody:
+        required: true
+        content:
+          application/scim+json: {schema: {type: object}}
+          application/json: {schema: {type: object}}
+      responses:
+        '200': {$ref: '#/components/responses/SCIMMessage'}
+        default: {$ref: '#/components/responses/SCIMError'}
+    delete:
+      operationId: scimDeleteUser
+      tags: [SCIM]
+      summary: Delete a user
+      x-keyraft-tenanted: true
+      security: [{scimToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/SCIMId'
+        - $ref: '#/components/parameters/SCIMWait'
+        - $ref: '#/components/parameters/SCIMTimeout'
+      responses:
+        '200': {$ref: '#/components/responses/SCIMMessage'}
+        '204': {description: Deleted}
+        default: {$ref: '#/components/responses/SCIMError'}
+  /scim/v2/Groups:
+    get:
+      operationId: scimListGroups
+      tags: [SCIM]
+      summary: List the source's groups
+      x-keyraft-tenanted: true
+      security: [{scimToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/SCIMFilter'
+        - $ref: '#/components/parameters/SCIMStartIndex'
+        - $ref: '#/components/parameters/SCIMCount'
+        - $ref: '#/components/parameters/SCIMAttributes'
+        - $ref: '#/components/parameters/SCIMExcludedAttributes'
+      responses:
+        '200': {$ref: '#/components/responses/SCIMMessage'}
+        default: {$ref: '#/components/responses/SCIMError'}
+    post:
+      operationId: scimCreateGroup
+      tags: [SCIM]
+      summary: Create a group
+      x-keyraft-tenanted: true
+      security: [{scimToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/SCIMAttributes'
+        - $ref: '#/components/parameters/SCIMExcludedAttributes'
+      requestBody:
+        required: true
+        content:
+          application/scim+json: {schema: {type: object}}
+          application/json: {schema: {type: object}}
+      responses:
+        '201': {$ref: '#/components/responses/SCIMMessage'}
+        default: {$ref: '#/components/responses/SCIMError'}
+  /scim/v2/Groups/.search:
+    post:
+      operationId: scimSearchGroups
+      tags: [SCIM]
+      summary: Search the source's groups
+      x-keyraft-tenanted: true
+      security: [{scimToken: []}]
+      requestBody:
+        required: true
+        content:
+          application/scim+json: {schema: {type: object}}
+          application/json: {schema: {type: object}}
+      responses:
+        '200': {$ref: '#/components/responses/SCIMMessage'}
+        default: {$ref: '#/components/responses/SCIMError'}
+  /scim/v2/Groups/{id}:
+    get:
+      operationId: scimGetGroup
+      tags: [SCIM]
+      summary: Get a group
+      x-keyraft-tenanted: true
+      security: [{scimToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/SCIMId'
+        - $ref: '#/components/parameters/SCIMAttributes'
+        - $ref: '#/components/parameters/SCIMExcludedAttributes'
+      responses:
+        '200': {$ref: '#/components/responses/SCIMMessage'}
+        '304': {description: It has the version in If-None-Match}
+        default: {$ref: '#/components/responses/SCIMError'}
+    put:
+      operationId: scimReplaceGroup
+      tags: [SCIM]
+      summary: Replace a group
+      x-keyraft-tenanted: true
+      security: [{scimToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/SCIMId'
+        - $ref: '#/components/parameters/SCIMAttributes'
+        - $ref: '#/components/parameters/SCIMExcludedAttributes'
+        - $ref: '#/components/parameters/SCIMWait'
+        - $ref: '#/components/parameters/SCIMTimeout'
+      requestBody:
+        required: true
+        content:
+          application/scim+json: {schema: {type: object}}
+          application/json: {schema: {type: object}}
+      responses:
+        '200': {$ref: '#/components/responses/SCIMMessage'}
+        default: {$ref: '#/components/responses/SCIMError'}
+    patch:
+      operationId: scimPatchGroup
+      tags: [SCIM]
+      summary: Change a group
+      x-keyraft-tenanted: true
+      security: [{scimToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/SCIMId'
+        - $ref: '#/components/parameters/SCIMAttributes'
+        - $ref: '#/components/parameters/SCIMExcludedAttributes'
+        - $ref: '#/components/parameters/SCIMWait'
+        - $ref: '#/components/parameters/SCIMTimeout'
+      requestBody:
+        required: true
+        content:
+          application/scim+json: {schema: {type: object}}
+          application/json: {schema: {type: object}}
+      responses:
+        '200': {$ref: '#/components/responses/SCIMMessage'}
+        default: {$ref: '#/components/responses/SCIMError'}
+    delete:
+      operationId: scimDeleteGroup
+      tags: [SCIM]
+      summary: Delete a group
+      x-keyraft-tenanted: true
+      security: [{scimToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/SCIMId'
+        - $ref: '#/components/parameters/SCIMWait'
+        - $ref: '#/components/parameters/SCIMTimeout'
+      responses:
+        '200': {$ref: '#/components/responses/SCIMMessage'}
+        '204': {description: Deleted}
+        default: {$ref: '#/components/responses/SCIMError'}
   /admin/v1/cross-app-rules:
     post:
       operationId: createCrossAppRule
@@ -11847,6 +12371,10 @@ components:
       type: http
       scheme: basic
       description: client_secret_basic. Form-encode the client ID and secret first (RFC 6749 §2.3.1).
+    scimToken:
+      type: http
+      scheme: bearer
+      description: The token from `POST /admin/v1/scim-sources/{id}/token`.
     initialAccessToken:
       type: http
       scheme: bearer
@@ -11892,6 +12420,14 @@ components:
       scheme: bearer
       description: An admin token, or an access token with the scope `keyraft:admin` and this server as its audience. Such an access token is valid only for its own tenant's paths. A bound token also requires its DPoP proof or client certificate. The scope `keyraft:apis` is enough for paths under `/admin/v1/apis`, for `/admin/v1/explain`, and for listing scopes and key managers. In the admin API, the scope `keyraft:cluster` gives the same rights as a cluster admin token. To make changes with that scope, the user must have signed in within the last 15 minutes.
   parameters:
+    SCIMId: {name: id, in: path, required: true, schema: {type: string}}
+    SCIMFilter: {name: filter, in: query, schema: {type: string}, description: RFC 7644 §3.4.2.2}
+    SCIMStartIndex: {name: startIndex, in: query, schema: {type: integer, default: 1}}
+    SCIMCount: {name: count, in: query, schema: {type: integer, default: 100}, description: A page has at most 1000 resources}
+    SCIMAttributes: {name: attributes, in: query, schema: {type: string}}
+    SCIMExcludedAttributes: {name: excludedAttributes, in: query, schema: {type: string}}
+    SCIMWait: {name: wait, in: query, schema: {type: string, enum: [gateways]}, description: 'Adds a receipt as the member `urn:keyraft:scim:Receipt`'}
+    SCIMTimeout: {name: timeout, in: query, schema: {type: string, default: 5s}, description: 'How long to wait for the receipt, up to 60s'}
     WSO2Tenant: {name: xWSO2Tenant, in: header, description: 'A tenant ID, or ALL. An empty value or carbon.super selects the default tenant', schema: {type: string}}
     WSO2Domain: {name: tenantDomain, in: query, description: 'Same as xWSO2Tenant, and takes precedence over it', schema: {type: string}}
     Tenant: {name: tenant, in: path, required: true, schema: {type: string, pattern: '^[a-z0-9]([a-z0-9.-]{0,61}[a-z0-9])?$'}}
@@ -11947,6 +12483,22 @@ components:
     Challenge: {required: true, schema: {type: string}}
     ClientChallenge: {required: true, description: 'Basic for a rejected client, Bearer for a rejected token. Introspection accepts and lists both schemes', schema: {type: string}}
   responses:
+    SCIMMessage:
+      description: A resource or a ListResponse
+      content:
+        application/scim+json: {schema: {type: object, required: [schemas]}}
+    SCIMError:
+      description: An error (RFC 7644 §3.12)
+      content:
+        application/scim+json:
+          schema:
+            type: object
+            required: [schemas, status, detail]
+            properties:
+              schemas: {type: array, items: {type: string}}
+              status: {type: string}
+              scimType: {type: string}
+              detail: {type: string}
     WSO2Refused:
       description: The request was rejected. The body has both WSO2's error fields and the RFC 9457 fields
       content:
@@ -13155,6 +13707,7 @@ components:
         has_password: {description: 'Read-only. An update may repeat the value that a GET returns'}
         old_password_hash: {description: 'Read-only. An update may repeat the value that a GET returns'}
         user_store: {description: 'Read-only. An update may repeat the value that a GET returns'}
+        scim_source: {description: 'Read-only. An update may repeat the value that a GET returns'}
         provider_roles: {description: 'Read-only. An update may repeat the value that a GET returns'}
         locked_until: {description: 'Read-only. An update may repeat the value that a GET returns'}
         created_at: {description: 'Read-only. An update may repeat the value that a GET returns'}
@@ -13265,6 +13818,7 @@ components:
         old_password_hash: {type: boolean, description: The password hash was imported from another server. It is replaced when the user signs in}
         warnings: {type: array, items: {type: string}, description: 'Data that applications will reject or never see, such as an unverified email address or an unregistered group'}
         user_store: {type: string, description: The user's directory or realm. Omitted for users in the built-in store}
+        scim_source: {type: string, description: The SCIM source that manages the user}
         provider_roles:
           type: array
           items: {type: string}
@@ -14797,6 +15351,47 @@ components:
       properties:
         client_id: {type: string, minLength: 1, maxLength: 120}
         bound_claims: {$ref: '#/components/schemas/BoundClaims'}
+    SCIMSourceMembers:
+      type: object
+      additionalProperties: false
+      properties:
+        name: {type: string, minLength: 1, maxLength: 255}
+        description: {type: string, maxLength: 2000}
+        enabled: {type: boolean}
+        identity_provider: {type: string, description: The name of the provider at which the source's users sign in}
+        link_username: {type: boolean, description: 'Links a login by `userName` too, and not only by `externalId`. Set it only if people cannot choose their name at the provider'}
+        adopt_existing: {type: boolean, description: Lets the source take over built-in users and groups by creating one of the same name}
+        trust_email: {type: boolean, description: Treats the source's email addresses as verified}
+        has_token: {description: 'Read-only. An update may repeat the value that a GET returns'}
+        url: {description: 'Read-only. An update may repeat the value that a GET returns'}
+        created_at: {description: 'Read-only. An update may repeat the value that a GET returns'}
+    SCIMSource:
+      type: object
+      required: [name, enabled, has_token, url, created_at]
+      properties:
+        name: {type: string, minLength: 1, maxLength: 255}
+        description: {type: string, maxLength: 2000}
+        enabled: {type: boolean}
+        identity_provider: {type: string, description: The name of the provider at which the source's users sign in}
+        link_username: {type: boolean, description: 'Links a login by `userName` too, and not only by `externalId`. Set it only if people cannot choose their name at the provider'}
+        adopt_existing: {type: boolean, description: Lets the source take over built-in users and groups by creating one of the same name}
+        trust_email: {type: boolean, description: Treats the source's email addresses as verified}
+        warnings: {type: array, items: {type: string}}
+        has_token: {type: boolean}
+        url: {type: string, description: The base URL of the tenant's SCIM endpoints}
+        created_at: {type: integer, format: int64}
+    SCIMSourceList:
+      type: object
+      required: [items]
+      properties:
+        items: {type: array, items: {$ref: '#/components/schemas/SCIMSource'}}
+        next_cursor: {type: string}
+    SCIMToken:
+      type: object
+      required: [token, url]
+      properties:
+        token: {type: string}
+        url: {type: string, description: The base URL of the tenant's SCIM endpoints}
     CrossAppRuleMembers:
       type: object
       additionalProperties: false
@@ -14980,6 +15575,7 @@ components:
       type: object
       required: [name, created_at]
       properties:
+        warnings: {type: array, items: {type: string}}
         name: {type: string, minLength: 1, maxLength: 255}
         description: {type: string, maxLength: 2000}
         roles: {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 255}, description: Roles that the group's members get}

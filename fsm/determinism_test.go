@@ -304,6 +304,9 @@ func (d commandGen) application(tenant, manager string, managerID uint64) comman
 // provider draws a command that changes identity providers, service providers, cross-app access or ownership.
 func (d commandGen) provider(tenant string) command.Command {
 	name := d.pick("provider", "corp", "lab")
+	if d.flag("scim") {
+		return d.scim(tenant, name)
+	}
 	switch rapid.IntRange(0, 10).Draw(d.T, "provider command") {
 	case 10:
 		return useOf(d.pick("used client", "a", "b", ""), t0, d.pick("used credential", "s1", "k1"), d.expiry())

@@ -75,6 +75,8 @@ func fillTables(n *testNode) {
 	n.must(&command.PutUserStore{Store: userStore("CORP")})
 	n.must(&command.PutIdentityProvider{Provider: identityProvider("corp")})
 	n.must(&command.PutServiceProvider{Provider: serviceProvider("urn:wiki")})
+	n.must(&command.PutScimSource{Source: scimSource("hr")})
+	n.must(&command.PutUser{User: scimUser("leaver", "leaver", true)})
 	n.must(&command.PutCrossAppRule{Rule: crossAppRule("chat", "app")})
 	n.must(useOf("app", app.GetCreatedAt(), "", t0))
 	n.must(&command.PutOwnership{Ownership: ownership("Client/app")})

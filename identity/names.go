@@ -40,8 +40,9 @@ func FoldName(name string) (string, error) {
 	if strings.HasPrefix(folded, ".") || strings.HasSuffix(folded, ".") {
 		return "", validation.Errorf("username", "a name must not begin or end with a dot, which is easy to overlook")
 	}
-	// The part before a slash is a directory's domain, which may use another script.
-	if slices.ContainsFunc(strings.Split(folded, "/"), func(part string) bool { return !oneScript(part) }) {
+	// The part before a slash or after an at sign is a domain, which may use another script.
+	parts := strings.FieldsFunc(folded, func(r rune) bool { return r == '/' || r == '@' })
+	if slices.ContainsFunc(parts, func(part string) bool { return !oneScript(part) }) {
 		return "", validation.Errorf("username", "the letters of a name must be of one script, to prevent look-alike names (Unicode UTS 39)")
 	}
 	return folded, nil

@@ -18,6 +18,7 @@ func TestFoldName(t *testing.T) {
 		{"half-width katakana folds to the wide form", "ｶﾅ", "カナ"},
 		{"a composed letter and its parts are one name", "re\u0301my", "rémy"},
 		{"full width admin is admin", "ａdmin", "admin"},
+		{"its domain may have another script", "Иван@corp.com", "иван@corp.com"},
 		{"a mail address is a name", "Bob@Example.com", "bob@example.com"},
 		{"a domain prefix is another name, not the same one", `DOM\bob`, `dom\bob`},
 		{"a name of one other script is good", "Алиса", "алиса"},

@@ -302,6 +302,9 @@ func (u *Users) Update(ctx context.Context, v *state.View, tenant, id string, p 
 	if row.GetEmail() != old.GetEmail() || row.GetEmailVerified() != old.GetEmailVerified() {
 		endLinks(v, row)
 	}
+	if proto.Equal(row, old) { // disabling a user whom SCIM has deactivated means that it may not enable her again
+		row.DeactivatedWith = ""
+	}
 	expect = cmp.Or(expect, old.GetGeneration())
 	return u.put(ctx, row, expect, given)
 }

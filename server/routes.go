@@ -22,8 +22,10 @@ import (
 	"github.com/keyraft/keyraft/httpapi/opsapi"
 	"github.com/keyraft/keyraft/httpapi/pages"
 	"github.com/keyraft/keyraft/httpapi/portal"
+	"github.com/keyraft/keyraft/httpapi/scimapi"
 	"github.com/keyraft/keyraft/httpapi/signalapi"
 	"github.com/keyraft/keyraft/identity"
+	"github.com/keyraft/keyraft/identity/scim"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/i18n"
 	"github.com/keyraft/keyraft/internal/limit/admission"
@@ -62,6 +64,7 @@ func (s *Server) buildHTTP() error {
 	}
 	s.routes = slices.Concat(oauthRoutes, web.Routes(), pageRoutes, adminRoutes, devRoutes, gatewayRoutes,
 		opsapi.Routes(s.opsDeps(), s.cfg.Dev))
+	s.routes = append(s.routes, scimapi.Routes(svc.scimDeps())...)
 	s.routes = append(s.routes, opsapi.PeerRoutes(s.newPeerAnswerer())...)
 	s.dryRuns = adminDeps.DryRuns
 	s.dryRuns.Divert(s.routes)
@@ -153,6 +156,13 @@ func (s *Services) developerDeps() devapi.Deps {
 		View: s.View, Applications: s.apps, Registry: s.managers, WriteTimeout: s.cfg.WriteTimeout,
 		Callers: s.newCallerFinder(), Cursors: access.Cursors{Shared: s.ClusterKeys, Now: s.cfg.Now},
 		APIKeys: s.apiKeys, Receipt: s.pollers.AwaitReceipt, NewAPIKeys: s.cfg.Limits.NewAPIKeys, Traffic: s.Traffic,
+	}
+}
+
+func (s *Services) scimDeps() scimapi.Deps {
+	return scimapi.Deps{
+		View: s.View, Shared: s.ClusterKeys, Issuer: s.SigningKeys.Issuer, Receipt: s.pollers.AwaitReceipt,
+		Service: scim.New(scim.Config{View: s.View, Propose: s.Propose, Users: s.Users, Broker: s.broker}),
 	}
 }
 

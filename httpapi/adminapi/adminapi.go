@@ -212,7 +212,7 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 		a.previewEndpoints(), a.gatewayEndpoints(), a.keyEndpoints(), a.tenantEndpoints(), a.registryEndpoints(),
 		a.registrationEndpoints(), a.issuerEndpoints(), a.keyManagerEndpoints(), a.auditEndpoints(), a.apiEndpoints(),
 		a.pendingChangeEndpoints(), a.realmEndpoints(), a.providerEndpoints(), a.applicationEndpoints(), a.samlKeyEndpoints(),
-		a.crossAppEndpoints(),
+		a.crossAppEndpoints(), a.scimEndpoints(),
 		a.ownershipEndpoints(), a.dryRunEndpoints(),
 		a.expiringEndpoints(),
 		a.mailEndpoints(),

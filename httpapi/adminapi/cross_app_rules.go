@@ -28,20 +28,7 @@ type crossAppBody struct {
 }
 
 // crossAppEndpoints returns the endpoints that manage a tenant's cross-app rules.
-//
-// A collection expects rows in memory, whose reads cannot fail. These rows are on disk. So each request gets
-// its own collection, and a failed read replaces the request's result.
-func (a *api) crossAppEndpoints() []endpoint {
-	all := crossAppCollection(new(error)).buildEndpoints(a)
-	for i := range all {
-		all[i].serve = func(r *request) error {
-			var readErr error
-			err := crossAppCollection(&readErr).buildEndpoints(a)[i].serve(r)
-			return cmp.Or(readErr, err)
-		}
-	}
-	return all
-}
+func (a *api) crossAppEndpoints() []endpoint { return diskEndpoints(a, crossAppCollection) }
 
 // crossAppCollection returns the collection of cross-app rules. It stores the error of a failed read in *readErr.
 func crossAppCollection(readErr *error) *collection[crossAppBody] {

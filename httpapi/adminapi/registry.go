@@ -104,6 +104,20 @@ func (g *collection[T]) buildEndpoints(a *api) []endpoint {
 	return all
 }
 
+// diskEndpoints returns the endpoints of a collection whose rows are on disk. A collection expects reads that cannot
+// fail, so each request gets its own, and an error that it stores in *readErr replaces the request's result.
+func diskEndpoints[T any](a *api, build func(readErr *error) *collection[T]) []endpoint {
+	all := build(new(error)).buildEndpoints(a)
+	for i := range all {
+		all[i].serve = func(r *request) error {
+			var readErr error
+			err := build(&readErr).buildEndpoints(a)[i].serve(r)
+			return cmp.Or(readErr, err)
+		}
+	}
+	return all
+}
+
 // pathName returns the resource name from the {id} path segment. Names that cannot appear in a path, or that
 // start with "~", are sent as "~" followed by base64url.
 func (r *request) pathName() (string, error) {

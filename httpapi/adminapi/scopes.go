@@ -131,6 +131,7 @@ func (a *api) groupCollection() *collection[groupBody] {
 			if err := checkList("roles", in.Roles); err != nil {
 				return err
 			}
+			r.warnOfSCIMGroup(name, in.Roles)
 			return a.checkGroupLockout(r, name, in.Roles)
 		},
 		put: func(tenant string, in *row[groupBody], expect uint64) command.Command {

@@ -50,6 +50,7 @@ type user struct {
 	HasPassword bool   `json:"has_password"`
 	OldHash     bool   `json:"old_password_hash,omitempty"` // the hash was imported, and the user has not signed in since
 	UserStore   string `json:"user_store,omitempty"`        // the directory or realm that the user comes from
+	SCIMSource  string `json:"scim_source,omitempty"`
 	// ProviderRoles are the user's roles that come only from an identity provider.
 	ProviderRoles []string `json:"provider_roles,omitempty"`
 	// Warnings describes data that applications will reject or never see.
@@ -73,7 +74,7 @@ func (a *api) userOf(r *request, u *state.User) *user {
 	return &user{
 		Warnings: warnings,
 		ID:       u.GetId(), Profile: *identity.ProfileOf(u), HasPassword: u.GetPassword() != "",
-		OldHash: a.Users.HasOldHash(u), UserStore: store,
+		OldHash: a.Users.HasOldHash(u), UserStore: store, SCIMSource: u.GetScim().GetSource(),
 		ProviderRoles: slices.DeleteFunc(slices.Clone(u.GetStoreRoles()),
 			func(role string) bool { return slices.Contains(u.GetMappedRoles(), role) }),
 		CreatedAt: u.GetCreatedAt() / 1000, UpdatedAt: u.GetUpdatedAt() / 1000, Generation: u.GetGeneration(),

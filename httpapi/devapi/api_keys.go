@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"strconv"
 	"time"
 
 	"github.com/valyala/fasthttp"
@@ -25,13 +24,8 @@ const (
 	apiKeyPath  = apiKeysPath + "/{key}"
 )
 
-// How long a request waits for gateways.
-const (
-	// deliveryTimeout applies to a new key. A developer expects that the key works as soon as it is shown.
-	deliveryTimeout       = 2 * time.Second
-	defaultReceiptTimeout = 5 * time.Second
-	maxReceiptTimeout     = 60 * time.Second
-)
+// deliveryTimeout is how long a new key waits for gateways. A developer expects that it works as soon as it is shown.
+const deliveryTimeout = 2 * time.Second
 
 func (a *api) apiKeyEndpoints() []endpoint {
 	wait := []string{"wait", "timeout"}
@@ -116,7 +110,7 @@ func (a *api) createAPIKey(r *request) error {
 	in := &applications.APIKeyInput{API: body.API, Name: body.Name, Scopes: body.Scopes, Networks: body.Networks}
 	if text := string(body.ExpiresIn); text != "" && text != "null" {
 		_ = json.Unmarshal(body.ExpiresIn, &text) // a number stays as it is
-		lifetime, err := parseDuration("expires_in", text)
+		lifetime, err := access.ParseDuration("expires_in", text)
 		if err != nil {
 			return err
 		}
@@ -156,7 +150,7 @@ func (a *api) countNewKey(dev *applications.Developer) error {
 
 // issueAPIKey creates a key, waits until the gateways have it, and sends it.
 func (a *api) issueAPIKey(r *request, status int, create func(context.Context) (*applications.NewAPIKey, error)) error {
-	timeout, err := r.receiptTimeout()
+	timeout, err := access.ReceiptTimeout(r.query)
 	if err != nil {
 		return err
 	}
@@ -185,7 +179,7 @@ func (a *api) issueAPIKey(r *request, status int, create func(context.Context) (
 }
 
 func (a *api) revokeAPIKey(r *request) error {
-	timeout, err := r.receiptTimeout()
+	timeout, err := access.ReceiptTimeout(r.query)
 	if err != nil {
 		return err
 	}
@@ -211,33 +205,4 @@ func (a *api) awaitReceipt(r *request, result command.Result, start time.Time, t
 	revocation := wire.Revocation{Tenant: r.developer.Tenant, Epoch: result.Epoch, Seq: result.Seq, At: start}
 	lines, complete := a.Receipt(r.ctx, revocation, timeout, nil)
 	return &receipt{Seq: result.Seq, Head: result.Head, Gateways: append([]wire.Confirmation{}, lines...), Complete: complete}
-}
-
-// receiptTimeout returns how long to wait for a receipt. It returns 0 unless the query has wait=gateways.
-func (r *request) receiptTimeout() (time.Duration, error) {
-	switch r.query.Get("wait") {
-	case "":
-		return 0, nil
-	case "gateways":
-	default:
-		return 0, access.InvalidField("wait", "gateways, or leave it out")
-	}
-	text := r.query.Get("timeout")
-	if text == "" {
-		return defaultReceiptTimeout, nil
-	}
-	timeout, err := parseDuration("timeout", text)
-	return min(max(timeout, time.Millisecond), maxReceiptTimeout), err
-}
-
-// parseDuration parses seconds or a Go duration, up to a hundred years.
-func parseDuration(field, text string) (time.Duration, error) {
-	if _, err := strconv.ParseUint(text, 10, 64); err == nil {
-		text += "s"
-	}
-	d, err := time.ParseDuration(text)
-	if err != nil || d < 0 || d > time.Duration(state.Never)*time.Second {
-		return 0, access.InvalidField(field, `a duration of at most a hundred years is needed, in seconds or such as "720h"`)
-	}
-	return d, nil
 }

@@ -95,7 +95,7 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 			timeout = keyManagerTimeout
 		}
 		if e.waitsForGateways {
-			timeout += maxReceiptTimeout + 2*time.Second
+			timeout += access.MaxReceiptTimeout + 2*time.Second
 		}
 		routes = append(routes, httpapi.Route{
 			Method: e.method, Path: e.path, Tenanted: true, Class: httpapi.Admin, Timeout: timeout, NoView: true,

@@ -233,7 +233,7 @@ func (x *call) writeWithReceipt(status int, body scim.Object) error {
 	if err != nil {
 		return err
 	}
-	revocation := wire.Revocation{Tenant: x.Source.GetTenant(), Epoch: v.Epoch(), Seq: v.Head(), At: x.http.Time()}
+	revocation := wire.Revocation{Tenant: x.Source.GetTenant(), Epoch: v.Epoch(), At: x.http.Time()}
 	lines, complete := x.deps.Receipt(httpapi.Context(x.http), revocation, x.wait, nil)
 	schemas, _ := body["schemas"].([]any)
 	body["schemas"] = append(schemas, receiptURN)

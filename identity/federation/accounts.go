@@ -23,8 +23,20 @@ var ErrUnknown = errors.New("the provider authenticated a user who has no accoun
 
 // ResolveUser returns the local account for an external login: a linked account, or else a provisioned
 // account. It links by email only if both sides verified the address, to prevent account takeover. It returns
-// ErrUnknown if there is no account and provisioning is off.
+// ErrUnknown if there is no account and provisioning is off, or if a SCIM source says that the person has left.
 func (l *Broker) ResolveUser(ctx context.Context, v *state.View, a *ExternalLogin) (*state.User, error) {
+	sources, err := v.ScimSources(a.Provider.GetTenant())
+	if err != nil {
+		return nil, err
+	}
+	sources = slices.DeleteFunc(sources, func(s *state.ScimSource) bool { return s.GetIdentityProvider() != a.Provider.GetName() })
+	if len(sources) > 0 {
+		return l.resolveWithSCIM(ctx, a, sources)
+	}
+	return l.resolveAccount(ctx, v, a, a.Provider.GetProvision())
+}
+
+func (l *Broker) resolveAccount(ctx context.Context, v *state.View, a *ExternalLogin, provision bool) (*state.User, error) {
 	p := a.Provider
 	if user, err := l.linkedUser(v, p, a.externalID); err != nil || user != nil && !identity.NeedsExternalLogin(v, user) {
 		return user, err
@@ -36,7 +48,7 @@ func (l *Broker) ResolveUser(ctx context.Context, v *state.View, a *ExternalLogi
 		}
 		return user, err
 	}
-	if !p.GetProvision() {
+	if !provision {
 		return nil, ErrUnknown
 	}
 	user, err := l.cfg.Users.ProvisionUser(ctx, v, person)

@@ -131,13 +131,11 @@ func (s userStore) findOtherAccounts(u *state.User) (accounts []*state.User, err
 		return nil, nil
 	}
 	subjects := []string{u.GetScim().GetExternalId(), u.GetScim().GetUserName()}
+	isHers := func(hash string) bool { return slices.Contains(u.GetScim().GetKnownAs(), hash) }
 	err = s.View.EachUserOfStore(u.GetTenant(), p.GetId(), func(account *state.User) error {
-		knownAs := identity.AccountKnownAs(account)
-		isHers := account.GetDeactivatedWith() == u.GetId()
-		if !isHers && !slices.ContainsFunc(knownAs, func(hash string) bool { return slices.Contains(u.GetScim().GetKnownAs(), hash) }) {
-			return nil
+		if account.GetDeactivatedWith() == u.GetId() || slices.ContainsFunc(identity.AccountKnownAs(account), isHers) {
+			accounts = append(accounts, account)
 		}
-		accounts = append(accounts, account)
 		return nil
 	})
 	if err != nil {

@@ -34,7 +34,9 @@ func newGroupStore(r *Request) groupStore {
 }
 
 func (s groupStore) candidates(f *condition) ([]string, error) {
-	differs := func(path, value string) bool { return f.required(path) != "" && !strings.EqualFold(f.required(path), value) }
+	differs := func(path, value string) bool {
+		return f.required(path) != "" && !strings.EqualFold(f.required(path), value)
+	}
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.byID)), func(id string) bool {
 		g := s.byID[id].GetScim()
 		return differs("id", id) || differs("displayName", g.GetDisplayName()) || differs("externalId", g.GetExternalId())

@@ -22,6 +22,9 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
+// BasePath is the path of the SCIM endpoints below a tenant's issuer.
+const BasePath = "/scim/v2"
+
 // Object is a decoded JSON object.
 type Object = map[string]any
 
@@ -181,6 +184,9 @@ func (r *Request) retry(ctx context.Context, write func() error) error {
 		// This node has applied the command, and so all that came before it.
 		if r.View, err = r.cfg.View(ctx, state.Stale); err != nil || !isOvertaken {
 			return err
+		}
+		if tenant, ok := r.View.Tenant(r.Source.GetTenant()); !ok || tenant.GetDeletion() != nil {
+			return errNotFound
 		}
 	}
 	return ctx.Err()

@@ -140,7 +140,9 @@ func (s selection) has(path string) bool {
 	if path == "id" || path == "schemas" {
 		return true
 	}
-	isRelated := func(named string) bool { return strings.HasPrefix(path+".", named+".") || strings.HasPrefix(named, path+".") }
+	isRelated := func(named string) bool {
+		return strings.HasPrefix(path+".", named+".") || strings.HasPrefix(named, path+".")
+	}
 	return !slices.Contains(s.without, path) && (s.only == nil || slices.ContainsFunc(s.only, isRelated))
 }
 

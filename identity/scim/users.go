@@ -231,7 +231,9 @@ func (s userStore) profileOf(u *state.User, before, doc Object) *identity.Profil
 		}
 		return changes
 	}
-	follow(&p.Name, func(d Object) string { return cmp.Or(textOf(d["displayName"]), textOf(objectOf(d["name"])["formatted"])) })
+	follow(&p.Name, func(d Object) string {
+		return cmp.Or(textOf(d["displayName"]), textOf(objectOf(d["name"])["formatted"]))
+	})
 	follow(&p.GivenName, func(d Object) string { return textOf(objectOf(d["name"])["givenName"]) })
 	follow(&p.FamilyName, func(d Object) string { return textOf(objectOf(d["name"])["familyName"]) })
 	follow(&p.Locale, func(d Object) string { return cmp.Or(textOf(d["locale"]), textOf(d["preferredLanguage"])) })

@@ -2245,7 +2245,8 @@ type Group struct {
 	Name        string `json:"name"`
 
 	// Roles Roles that the group's members get
-	Roles []string `json:"roles,omitzero"`
+	Roles    []string `json:"roles,omitzero"`
+	Warnings []string `json:"warnings,omitzero"`
 }
 
 // GroupList defines model for GroupList.
@@ -3278,6 +3279,71 @@ type RotatedKey struct {
 	Receipt   []Confirmation `json:"receipt,omitzero"`
 	Seq       *int64         `json:"seq,omitzero"`
 	SignsFrom int64          `json:"signs_from"`
+}
+
+// SCIMSource defines model for SCIMSource.
+type SCIMSource struct {
+	// AdoptExisting Lets the source take over built-in users and groups by creating one of the same name
+	AdoptExisting *bool  `json:"adopt_existing,omitzero"`
+	CreatedAt     int64  `json:"created_at"`
+	Description   string `json:"description,omitzero"`
+	Enabled       bool   `json:"enabled"`
+	HasToken      bool   `json:"has_token"`
+
+	// IdentityProvider The name of the provider at which the source's users sign in
+	IdentityProvider string `json:"identity_provider,omitzero"`
+
+	// LinkUsername Links a login by `userName` too, and not only by `externalId`. Set it only if people cannot choose their name at the provider
+	LinkUsername *bool  `json:"link_username,omitzero"`
+	Name         string `json:"name"`
+
+	// TrustEmail Treats the source's email addresses as verified
+	TrustEmail *bool `json:"trust_email,omitzero"`
+
+	// URL The base URL of the tenant's SCIM endpoints
+	URL      string   `json:"url"`
+	Warnings []string `json:"warnings,omitzero"`
+}
+
+// SCIMSourceList defines model for SCIMSourceList.
+type SCIMSourceList struct {
+	Items      []SCIMSource `json:"items"`
+	NextCursor string       `json:"next_cursor,omitzero"`
+}
+
+// SCIMSourceMembers defines model for SCIMSourceMembers.
+type SCIMSourceMembers struct {
+	// AdoptExisting Lets the source take over built-in users and groups by creating one of the same name
+	AdoptExisting *bool `json:"adopt_existing,omitzero"`
+
+	// CreatedAt Read-only. An update may repeat the value that a GET returns
+	CreatedAt   any    `json:"created_at,omitzero"`
+	Description string `json:"description,omitzero"`
+	Enabled     *bool  `json:"enabled,omitzero"`
+
+	// HasToken Read-only. An update may repeat the value that a GET returns
+	HasToken any `json:"has_token,omitzero"`
+
+	// IdentityProvider The name of the provider at which the source's users sign in
+	IdentityProvider string `json:"identity_provider,omitzero"`
+
+	// LinkUsername Links a login by `userName` too, and not only by `externalId`. Set it only if people cannot choose their name at the provider
+	LinkUsername *bool  `json:"link_username,omitzero"`
+	Name         string `json:"name,omitzero"`
+
+	// TrustEmail Treats the source's email addresses as verified
+	TrustEmail *bool `json:"trust_email,omitzero"`
+
+	// URL Read-only. An update may repeat the value that a GET returns
+	URL any `json:"url,omitzero"`
+}
+
+// SCIMToken defines model for SCIMToken.
+type SCIMToken struct {
+	Token string `json:"token"`
+
+	// URL The base URL of the tenant's SCIM endpoints
+	URL string `json:"url"`
 }
 
 // SAMLKey defines model for SamlKey.
@@ -4558,6 +4624,9 @@ type User struct {
 	ProviderRoles []string `json:"provider_roles,omitzero"`
 	Roles         []string `json:"roles,omitzero"`
 
+	// SCIMSource The SCIM source that manages the user
+	SCIMSource string `json:"scim_source,omitzero"`
+
 	// SecondFactor Requires a second factor in addition to the password
 	SecondFactor *bool `json:"second_factor,omitzero"`
 	UpdatedAt    int64 `json:"updated_at"`
@@ -4648,6 +4717,9 @@ type UserProfile struct {
 	// ProviderRoles Read-only. An update may repeat the value that a GET returns
 	ProviderRoles any      `json:"provider_roles,omitzero"`
 	Roles         []string `json:"roles,omitzero"`
+
+	// SCIMSource Read-only. An update may repeat the value that a GET returns
+	SCIMSource any `json:"scim_source,omitzero"`
 
 	// SecondFactor Requires a second factor in addition to the password
 	SecondFactor *bool `json:"second_factor,omitzero"`
@@ -5353,6 +5425,18 @@ type ListSAMLKeysParams struct {
 // RotateSAMLKeyJSONBody defines body for RotateSAMLKey for application/json ContentType.
 type RotateSAMLKeyJSONBody struct {
 	Emergency bool `json:"emergency,omitzero"`
+}
+
+// ListSCIMSourcesParams defines parameters for ListSCIMSources.
+type ListSCIMSourcesParams struct {
+	// Limit Number of items per page. Defaults to 100. Values are clamped to the range 1 to 1000
+	Limit Limit `form:"limit,omitempty" json:"limit,omitzero"`
+
+	// Cursor `next_cursor` from the previous page. It is valid for one hour
+	Cursor Cursor `form:"cursor,omitempty" json:"cursor,omitzero"`
+
+	// Search Return only items whose ID or name contains this text, ignoring case. One request scans a few thousand rows, so a page may be short or empty. Continue with `next_cursor`
+	Search Search `form:"search,omitempty" json:"search,omitzero"`
 }
 
 // ListScopesParams defines parameters for ListScopes.
@@ -6689,6 +6773,58 @@ func ListSAMLKeys(params *ListSAMLKeysParams) Call[SAMLKeyList] {
 func RotateSAMLKey(body RotateSAMLKeyJSONBody) Call[SAMLKey] {
 	req := Request{Method: "POST", Path: "/admin/v1/saml-keys/rotate", Body: body}
 	return Call[SAMLKey]{req}
+}
+
+// ListSCIMSources is GET /admin/v1/scim-sources: List SCIM sources by name.
+func ListSCIMSources(params *ListSCIMSourcesParams) Call[SCIMSourceList] {
+	req := Request{Method: "GET", Path: "/admin/v1/scim-sources"}
+	if params != nil {
+		setQuery(&req, "limit", params.Limit)
+		setQuery(&req, "cursor", params.Cursor)
+		setQuery(&req, "search", params.Search)
+	}
+	return Call[SCIMSourceList]{req}
+}
+
+// CreateSCIMSource is POST /admin/v1/scim-sources: Add a SCIM source.
+func CreateSCIMSource(body SCIMSourceMembers) Call[SCIMSource] {
+	req := Request{Method: "POST", Path: "/admin/v1/scim-sources", Body: body}
+	return Call[SCIMSource]{req}
+}
+
+// DeleteSCIMSource is DELETE /admin/v1/scim-sources/{id}: Delete a SCIM source.
+func DeleteSCIMSource(id string) Call[struct{}] {
+	segment0 := EscapeName(id)
+	req := Request{Method: "DELETE", Path: "/admin/v1/scim-sources/" + segment0}
+	return Call[struct{}]{req}
+}
+
+// GetSCIMSource is GET /admin/v1/scim-sources/{id}: Get a SCIM source.
+func GetSCIMSource(id string) Call[SCIMSource] {
+	segment0 := EscapeName(id)
+	req := Request{Method: "GET", Path: "/admin/v1/scim-sources/" + segment0}
+	return Call[SCIMSource]{req}
+}
+
+// PatchSCIMSource is PATCH /admin/v1/scim-sources/{id}: Update fields of a SCIM source (RFC 7396).
+func PatchSCIMSource(id string, body RegistryPatch) Call[SCIMSource] {
+	segment0 := EscapeName(id)
+	req := Request{Method: "PATCH", Path: "/admin/v1/scim-sources/" + segment0, Body: body}
+	return Call[SCIMSource]{req}
+}
+
+// ReplaceSCIMSource is PUT /admin/v1/scim-sources/{id}: Replace a SCIM source.
+func ReplaceSCIMSource(id string, body SCIMSourceMembers) Call[SCIMSource] {
+	segment0 := EscapeName(id)
+	req := Request{Method: "PUT", Path: "/admin/v1/scim-sources/" + segment0, Body: body}
+	return Call[SCIMSource]{req}
+}
+
+// CreateSCIMToken is POST /admin/v1/scim-sources/{id}/token: Create a source's token, which is shown once and replaces its last one.
+func CreateSCIMToken(id string) Call[SCIMToken] {
+	segment0 := EscapeName(id)
+	req := Request{Method: "POST", Path: "/admin/v1/scim-sources/" + segment0 + "/token"}
+	return Call[SCIMToken]{req}
 }
 
 // ListScopes is GET /admin/v1/scopes: List scopes by name.

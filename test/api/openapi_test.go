@@ -40,6 +40,7 @@ func TestOpenAPI(t *testing.T) {
 	} {
 		openapi3filter.RegisterBodyDecoder(media, openapi3filter.PlainBodyDecoder)
 	}
+	openapi3filter.RegisterBodyDecoder(httpapi.SCIMContentType, openapi3filter.JSONBodyDecoder)
 	doc := loadDocument(t)
 	node := apitest.StartDev(t)
 	compareRoutes(t, doc, node.Routes)
@@ -66,6 +67,7 @@ func TestOpenAPI(t *testing.T) {
 	h.checkTrustedIssuers()
 	h.checkAgents()
 	h.checkCrossAppRuleRoutes()
+	h.checkSCIM()
 	h.checkOwnerships()
 	h.checkUserStores()
 	h.checkFederation()
@@ -191,7 +193,7 @@ func (h *openAPISuite) check(a apiCall) Response {
 	r := apitest.RetryUnavailable(a.status, func() Response { return client.Send(a.method, a.path, a.body, a.header...) })
 	code := r.Field("code") + r.Field("error")
 	require.Equal(h.t, a.status, r.Status, "%s %s: %s", a.method, a.path, r.Body)
-	if a.code != "" {
+	if a.code != "" && r.Header.Get("Content-Type") != httpapi.SCIMContentType {
 		require.Equal(h.t, a.code, code, "%s %s: %s", a.method, a.path, r.Body)
 	}
 	isForPeople := strings.HasPrefix(a.path, "/admin/") || strings.Contains(a.path, "portal/")

@@ -59,6 +59,7 @@ func createOneOfEachKind(t *testing.T, s *fixture) []string {
 	add("trusted-issuers", object{
 		"issuer": "https://ci.example", "jwks": jwks, "bound_claims": object{"repository": []string{"acme/*"}}, "max_lifetime": "10m",
 	})
+	add("scim-sources", object{"name": "hr", "trust_email": true})
 	add("cross-app-rules", object{
 		"name": "chat", "client_id": "web", "audience": "https://auth.chat.example", "groups": []string{"staff"}, "scopes": []string{"read"},
 	})

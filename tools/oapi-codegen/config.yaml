@@ -8,7 +8,7 @@ output-options:
   overlay:
     path: overlay.yaml
   name-normalizer: ToCamelCaseWithInitialisms
-  additional-initialisms: [JWKS, JWT, MCP, OK, PKCE, SAML]
+  additional-initialisms: [JWKS, JWT, MCP, OK, PKCE, SAML, SCIM]
   prefer-skip-optional-pointer: true
   struct-tags:
     tags:

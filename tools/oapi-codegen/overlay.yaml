@@ -4,7 +4,7 @@ info:
   version: '1'
 actions:
   # JSONPath cannot match the key /admin/v1/..., so the other operations are removed by tag and by ID.
-  - target: $.paths.*[?match(@.tags[0], '(OAuth|Login|Portal|Gateway|Operations|Applications)') && @.operationId != 'listAPIKeys']
+  - target: $.paths.*[?match(@.tags[0], '(OAuth|Login|Portal|Gateway|Operations|Applications|SCIM)') && @.operationId != 'listAPIKeys']
     remove: true
   - target: $.paths.*[?match(@.operationId, '(wso2.*|.*ChildAgent)')]
     remove: true

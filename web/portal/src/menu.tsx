@@ -42,6 +42,7 @@ const entries: Entry[] = [
     page('/identity-providers', 'providers.title', 'admin', () => import('./pages/identity-providers')),
     page('/user-stores', 'stores.title', 'admin', () => import('./pages/user-stores')),
     page('/kerberos', 'kerberos.title', 'admin', () => import('./pages/kerberos')),
+    page('/scim', 'scim.title', 'admin', () => import('./pages/scim')),
   ] },
   { Icon: icons.Servers, startsGroup: true, pages: [
     page('/cluster', 'cluster.title', 'cluster', () => import('./pages/cluster')),

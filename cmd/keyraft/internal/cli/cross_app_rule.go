@@ -1,6 +1,10 @@
 package cli
 
-import "github.com/spf13/cobra"
+import (
+	"strings"
+
+	"github.com/spf13/cobra"
+)
 
 // newCrossAppRuleCommand builds "keyraft cross-app-rule", which manages the list of who may get an ID-JAG for
 // which other authorization server.
@@ -31,19 +35,18 @@ func newCrossAppRuleCommand(c console, dial dialer) *cobra.Command {
 			f.Bool("include-email", false, "put the user's verified e-mail address into the ID-JAG (include_email)")
 			f.Bool("enabled", true, "set to false to turn the rule off (enabled)")
 		},
-		more: setCrossAppSwitches,
+		more: copySwitches("all-users", "include-email", "enabled"),
 	}.buildCommand(c, dial)
 }
 
-// setCrossAppSwitches copies the boolean flags of a cross-app rule into the request body.
-func setCrossAppSwitches(cmd *cobra.Command, members map[string]any) (err error) {
-	for flag, member := range map[string]string{"all-users": "all_users", "include-email": "include_email", "enabled": "enabled"} {
-		if !cmd.Flags().Changed(flag) {
-			continue
+// copySwitches returns a resourceKind.more that copies boolean flags to the members of the same names.
+func copySwitches(flags ...string) func(*cobra.Command, map[string]any) error {
+	return func(cmd *cobra.Command, members map[string]any) (err error) {
+		for _, flag := range flags {
+			if err == nil && cmd.Flags().Changed(flag) {
+				members[strings.ReplaceAll(flag, "-", "_")], err = cmd.Flags().GetBool(flag)
+			}
 		}
-		if members[member], err = cmd.Flags().GetBool(flag); err != nil {
-			return err
-		}
+		return err
 	}
-	return nil
 }

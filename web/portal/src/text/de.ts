@@ -1,6 +1,7 @@
 import { agents } from './de-agents'
 import { apiKeys } from './de-api-keys'
 import { claimRules } from './de-claim-rules'
+import { scim } from './de-scim'
 import { crossApp } from './de-cross-app'
 import { documents } from './de-documents'
 import { operations } from './de-operations'
@@ -14,6 +15,7 @@ export const de: Record<string, string> = {
   ...agents,
   ...apiKeys,
   ...crossApp,
+  ...scim,
   ...documents,
   ...operations,
   ...firstSteps,

@@ -1,6 +1,7 @@
 import { agents } from './en-agents'
 import { apiKeys } from './en-api-keys'
 import { claimRules } from './en-claim-rules'
+import { scim } from './en-scim'
 import { crossApp } from './en-cross-app'
 import { documents } from './en-documents'
 import { operations } from './en-operations'
@@ -16,6 +17,7 @@ export const en = {
   ...agents,
   ...apiKeys,
   ...crossApp,
+  ...scim,
   ...documents,
   ...operations,
   ...firstSteps,

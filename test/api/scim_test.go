@@ -1,0 +1,401 @@
+package api
+
+import (
+	"fmt"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/test/testutil/apitest"
+	"github.com/keyraft/keyraft/test/testutil/testsuite"
+)
+
+const (
+	scimEnterprise = "urn:ietf:params:scim:schemas:extension:enterprise:2.0:User"
+	scimDeactivate = `{"op":"replace","path":"active","value":false}`
+	scimActivate   = `{"op":"replace","path":"active","value":true}`
+	scimPassword   = `"password":"` + phrase + `"`
+)
+
+// scimClient sends the requests of a source. Its paths are relative to /scim/v2.
+type scimClient struct {
+	*Client
+	admin *Client
+}
+
+// newSCIMClient creates a source. settings are JSON members, like the attributes below.
+func newSCIMClient(admin *Client, name string, settings ...string) scimClient {
+	admin.Expect(201, "POST", "/admin/v1/scim-sources", "{"+strings.Join(append(settings, `"name":"`+name+`"`), ",")+"}")
+	token := admin.Expect(201, "POST", "/admin/v1/scim-sources/"+name+"/token", nil).Field("token")
+	return scimClient{NewClient(admin.t, admin.BaseURL+"/scim/v2", "Bearer "+token), admin}
+}
+
+func startSCIM(t *testing.T) scimClient { return newSCIMClient(adminOf(t, apitest.StartDev(t)), "hr") }
+
+func scimUser(name string, attributes ...string) string {
+	return `{"schemas":["urn:ietf:params:scim:schemas:core:2.0:User"],` + strings.Join(append(attributes, `"userName":"`+name+`"`), ",") + "}"
+}
+
+func scimGroup(name string, members ...string) string {
+	return `{"schemas":["urn:ietf:params:scim:schemas:core:2.0:Group"],"displayName":"` + name + `","members":` + scimMembers(members...) + "}"
+}
+
+func scimMembers(ids ...string) string {
+	members := []map[string]any{}
+	for _, id := range ids {
+		members = append(members, map[string]any{"value": id, "$ref": nil})
+	}
+	return apitest.ToJSON(members)
+}
+
+func scimPatch(operations ...string) string {
+	return `{"schemas":["urn:ietf:params:scim:api:messages:2.0:PatchOp"],"Operations":[` + strings.Join(operations, ",") + "]}"
+}
+
+func (s scimClient) addUser(name string, attributes ...string) string {
+	s.t.Helper()
+	return s.Expect(201, "POST", "/Users", scimUser(name, attributes...)).Field("id")
+}
+
+func (s scimClient) addGroup(name string, members ...string) (path string) {
+	s.t.Helper()
+	return "/Groups/" + s.Expect(201, "POST", "/Groups", scimGroup(name, members...)).Field("id")
+}
+
+func (s scimClient) change(status int, path string, operations ...string) Response {
+	s.t.Helper()
+	return s.Expect(status, "PATCH", path, scimPatch(operations...))
+}
+
+func (s scimClient) account(id string) map[string]any {
+	s.t.Helper()
+	return s.admin.Expect(200, "GET", "/admin/v1/users/"+id, nil).JSON
+}
+
+// collect returns one member of each item of a list in the resource at path.
+func (s scimClient) collect(path, list, member string) (all []string) {
+	s.t.Helper()
+	for _, item := range s.Expect(200, "GET", path, nil).JSON[list].([]any) {
+		all = append(all, item.(map[string]any)[member].(string))
+	}
+	return all
+}
+
+func (s scimClient) find(endpoint, filter string) []string {
+	s.t.Helper()
+	return s.collect(endpoint+"?filter="+url.QueryEscape(filter), "Resources", "id")
+}
+
+func TestSCIMPassesOutsideTesters(t *testing.T) {
+	testsuite.Join(t, "scim")
+	s, venv := startSCIM(t), t.TempDir()
+	run := func(program string, args ...string) string {
+		cmd := exec.CommandContext(t.Context(), program, args...)
+		cmd.Env = append(os.Environ(), "SCIM_CLI_HEADERS=Authorization: "+s.Auth)
+		out, err := cmd.CombinedOutput()
+		require.NoError(t, err, "%s", out)
+		return string(out)
+	}
+	run(testsuite.Program(t, "python3", "python3-venv"), "-m", "venv", venv)
+	run(filepath.Join(venv, "bin/pip"), "install", "--no-compile",
+		"scim2-cli==0.6.0", "scim2-tester==0.6.5", "scim2-client==0.14.1", "scim2-models==0.12.4", "scim-sanity==0.7.4")
+	report := run(filepath.Join(venv, "bin/scim2"), "--url", s.BaseURL, "test")
+	assert.Greater(t, strings.Count(report, "SUCCESS"), 300, report)
+	t.Logf("scim2 test: %d successes", strings.Count(report, "SUCCESS"))
+	token := strings.TrimPrefix(s.Auth, "Bearer ")
+	t.Log(run(filepath.Join(venv, "bin/scim-sanity"), "probe", s.BaseURL, "--token="+token, "--i-accept-side-effects"))
+}
+
+func TestSCIMTakesTheFormsOfEntraAndOkta(t *testing.T) {
+	testsuite.JoinInPart(t, "scim")
+	t.Parallel()
+	s := startSCIM(t)
+	ann, bob, cy := s.addUser("иван@corp.com"), s.addUser("Bob Lee"), s.addUser("cy")
+	for _, c := range [][3]string{
+		{`{"op":"Replace","path":"active","value":"False"}`, "active", `false`},
+		{`{"op":"replace","value":{"active":true}}`, "active", `true`},
+		{`{"op":"replace","value":{"name.givenName":"A","name.familyName":"L"}}`, "name", `{"givenName":"A","familyName":"L"}`},
+		{`{"op":"Add","path":"` + scimEnterprise + `:department","value":"D"}`, scimEnterprise, `{"department":"D"}`},
+		{`{"op":"Add","path":"` + scimEnterprise + `:manager","value":"m"}`, scimEnterprise, `{"department":"D","manager":{"value":"m"}}`},
+		{`{"op":"Add","path":"manager","value":[{"value":"n"}]}`, scimEnterprise, `{"department":"D","manager":{"value":"n"}}`},
+		{`{"op":"Replace","path":"externalId","value":"e1"}`, "externalId", `"e1"`},
+		{`{"op":"Add","path":"emails[type eq \"work\"].value","value":"a@x.org"}`, "emails", `[{"type":"work","value":"a@x.org"}]`},
+		{`{"op":"Replace","path":"emails[type eq \"work\"].value","value":"b@x.org"}`, "emails", `[{"type":"work","value":"b@x.org"}]`},
+	} {
+		assert.JSONEq(t, c[2], apitest.ToJSON(s.change(200, "/Users/"+ann+"?aadOptscim062020", c[0]).JSON[c[1]]), c[0])
+	}
+	assert.Subset(t, s.account(ann), map[string]any{"username": "иван@corp.com", "email": "b@x.org", "given_name": "A", "enabled": true})
+	for _, filter := range []string{`emails[type eq "work"].value eq "b@x.org"`, `userName eq "ИВАН@corp.com"`, `externalId eq "e1"`} {
+		assert.Equal(t, []string{ann}, s.find("/Users", filter), filter)
+	}
+	whole := s.Expect(200, "GET", "/Users/"+ann, nil).JSON
+	whole["active"] = false
+	s.Expect(200, "PUT", "/Users/"+ann, whole)
+	assert.Equal(t, false, s.account(ann)["enabled"])
+
+	group := s.addGroup("Sales")
+	id := strings.TrimPrefix(group, "/Groups/")
+	for _, c := range [][]string{
+		{`{"op":"Add","path":"members","value":` + scimMembers(ann, bob, cy, "nobody") + `}`, ann, bob, cy},
+		{`{"op":"Remove","path":"members","value":` + scimMembers(ann) + `}`, bob, cy},
+		{`{"op":"remove","path":"members[value eq \"` + bob + `\"]"}`, cy},
+		{`{"op":"replace","path":"members","value":` + scimMembers(ann, bob) + `}`, ann, bob},
+		{`{"op":"replace","value":{"id":"` + id + `","displayName":"Trade"}}`, ann, bob},
+	} {
+		s.change(200, group, c[0])
+		assert.ElementsMatch(t, c[1:], s.collect(group, "members", "value"), c[0])
+	}
+	assert.Equal(t, []any{"Trade"}, s.account(bob)["groups"])
+	assert.Equal(t, []string{id}, s.find("/Groups", `displayName eq "trade" and members eq "`+bob+`"`))
+	assert.NotContains(t, s.Expect(200, "GET", group+"?excludedAttributes=members", nil).JSON, "members")
+}
+
+func TestSCIMBadPatchChangesNothing(t *testing.T) {
+	t.Parallel()
+	s := startSCIM(t)
+	s.addUser("Bob Lee")
+	path := "/Users/" + s.addUser("ann")
+	before := s.Expect(200, "GET", path, nil)
+	for operation, want := range map[string]string{
+		`{"op":"move","path":"title","value":"x"}`:                      "400 invalidSyntax",
+		`{"op":"remove"}`:                                               "400 noTarget",
+		`{"op":"add","path":"title"}`:                                   "400 invalidValue",
+		`{"op":"add","path":"shoe","value":"x"}`:                        "400 invalidPath",
+		`{"op":"add","path":"emails[type eq","value":"x"}`:              "400 invalidPath",
+		`{"op":"replace","path":"id","value":"x"}`:                      "400 mutability",
+		`{"op":"remove","path":"userName"}`:                             "400 mutability",
+		`{"op":"replace","path":"active","value":"perhaps"}`:            "400 invalidValue",
+		`{"op":"replace","path":"emails[type pr].value","value":"a@b"}`: "400 noTarget",
+		`{"op":"add","path":"emails","value":[{"value":"no address"}]}`: "400 invalidValue",
+		`{"op":"replace","path":"userName","value":"bob lee"}`:          "409 uniqueness",
+	} {
+		got := s.Send("PATCH", path, scimPatch(scimDeactivate, operation))
+		assert.Equal(t, want, fmt.Sprint(got.Status, " ", got.Field("scimType")), operation)
+	}
+	s.Expect(412, "PATCH", path, scimPatch(scimDeactivate), "If-Match", `W/"1"`)
+	assert.Equal(t, before.Body, s.Expect(200, "GET", path, nil).Body)
+	s.Expect(204, "DELETE", path, nil, "If-Match", before.Header.Get("ETag"))
+}
+
+func TestSCIMLosesNoConcurrentWrite(t *testing.T) {
+	t.Parallel()
+	nodes := startCluster(t)
+	s := newSCIMClient(nodes[0], "hr")
+	group := s.addGroup("all")
+	var users, listed []string
+	for i := range 12 {
+		users = append(users, s.addUser(fmt.Sprint("user", i)))
+	}
+	var writers sync.WaitGroup
+	for i, id := range users {
+		node := nodes[i%len(nodes)].As(s.Auth)
+		writers.Go(func() {
+			node.Await(200, "PATCH", "/scim/v2"+group, scimPatch(`{"op":"add","path":"members","value":`+scimMembers(id)+`}`))
+		})
+		writers.Go(func() { node.Await(200, "PATCH", "/scim/v2/Users/"+id, scimPatch(scimDeactivate)) })
+	}
+	writers.Wait()
+	assert.ElementsMatch(t, users, s.collect(group, "members", "value"))
+	assert.ElementsMatch(t, users, s.find("/Users", "active eq false"))
+	for start := 1; start < 20; start += 5 {
+		listed = append(listed, s.collect(fmt.Sprint("/Users?count=5&startIndex=", start), "Resources", "id")...)
+	}
+	assert.ElementsMatch(t, users, listed, "all pages together")
+}
+
+func TestSCIMSourcesAreKeptApart(t *testing.T) {
+	t.Parallel()
+	s := startSCIM(t)
+	other := newSCIMClient(s.admin, "other", `"adopt_existing":true`)
+	ann := s.addUser("ann")
+	local := s.admin.Expect(201, "POST", "/admin/v1/users", `{"username":"local"}`).Field("id")
+	for _, path := range []string{"/Users/" + ann, "/Users/" + local, s.addGroup("Sales")} {
+		other.Expect(404, "GET", path, nil)
+		other.change(404, path, `{"op":"add","path":"externalId","value":"x"}`)
+		other.Expect(404, "DELETE", path, nil)
+	}
+	other.Expect(409, "POST", "/Users", scimUser("ann"))
+	other.Expect(409, "POST", "/Groups", scimGroup("Sales"))
+	other.addGroup("Theirs", ann)
+	assert.Nil(t, s.account(ann)["groups"])
+	s.Expect(409, "POST", "/Users", scimUser("local"))
+	assert.Equal(t, local, other.addUser("local", scimPassword))
+	other.Expect(400, "PUT", "/Users/"+local, scimUser("local", scimPassword))
+	assert.Equal(t, false, s.account(local)["has_password"])
+
+	s.admin.Expect(201, "POST", "/admin/v1/tenants", `{"id":"acme"}`)
+	newSCIMClient(s.admin.forTenant("acme"), "hr").As(s.Auth).Expect(401, "GET", "/Users", nil)
+	s.admin.As(s.Auth).Expect(401, "GET", "/admin/v1/users", nil)
+	s.admin.expectCLI(0, "scim-source", "update", "hr", "--trust-email")
+	s.Expect(200, "GET", "/Users", nil)
+	s.admin.expectCLI(0, "scim-source", "token", "hr")
+	s.Expect(401, "GET", "/Users", nil)
+	s.admin.expectCLI(0, "scim-source", "update", "other", "--enabled=false")
+	other.Expect(401, "GET", "/Users", nil)
+}
+
+func TestSCIMMakesNoAdministrator(t *testing.T) {
+	t.Parallel()
+	s := startSCIM(t)
+	s.admin.register("roles", "admin", "seller")
+	s.admin.Expect(201, "POST", "/admin/v1/scopes", `{"name":"sell","roles":["seller"]}`)
+	client := s.admin.Expect(201, "POST", "/admin/v1/clients", `{"client_id":"c","grant_types":["password"],"scope":"sell keyraft:admin"}`)
+	gets := func(scope string) bool {
+		form := newForm("grant_type", "password", "username", "eve", "password", phrase, "scope", scope)
+		return s.admin.AsClient("c", client.Field("client_secret")).Send("POST", "/oauth2/token", form).Status == 200
+	}
+	eve := s.addUser("eve", scimPassword, `"roles":[{"value":"admin"}]`)
+	s.addGroup("ops", eve)
+	assert.NotEmpty(t, s.admin.Expect(200, "PATCH", "/admin/v1/groups/ops", `{"roles":["admin","seller"]}`).JSON["warnings"])
+	assert.True(t, gets("sell"))
+	assert.False(t, gets("keyraft:admin"), "through a group of the source")
+
+	s.admin.Expect(204, "DELETE", "/admin/v1/groups/ops", nil)
+	s.admin.Expect(201, "POST", "/admin/v1/groups", `{"name":"ops","roles":["admin"]}`)
+	s.admin.Expect(200, "PATCH", "/admin/v1/scim-sources/hr", `{"adopt_existing":true}`)
+	s.Expect(409, "POST", "/Groups", scimGroup("ops", eve))
+	s.Expect(409, "PUT", s.addGroup("other", eve), scimGroup("ops", eve))
+	assert.False(t, gets("keyraft:admin"), "through the name of a group")
+
+	s.admin.Expect(200, "PATCH", "/admin/v1/users/"+eve, `{"groups":["ops"]}`)
+	assert.True(t, gets("keyraft:admin"))
+	const address = `"emails":[{"value":"m@evil.example"}]`
+	for _, attribute := range []string{`"password":"another long password"`, address, `"userName":"x"`, `"externalId":"x"`} {
+		s.change(403, "/Users/"+eve, `{"op":"replace","value":{`+attribute+`}}`)
+	}
+	s.Expect(200, "PUT", "/Users/"+eve, scimUser("gone", address, `"active":false`))
+	s.change(403, "/Users/"+eve, scimActivate)
+	assert.False(t, gets("keyraft:admin"), "after she has left")
+	assert.Nil(t, s.account(eve)["email"])
+}
+
+func TestSCIMCannotUndoAnAdministratorsDisabling(t *testing.T) {
+	t.Parallel()
+	s := startSCIM(t)
+	for name, active := range map[string]string{"ann": `"active":true`, "bob": `"active":false`} {
+		id := s.addUser(name, active)
+		s.admin.Expect(200, "PATCH", "/admin/v1/users/"+id, `{"enabled":false}`)
+		s.change(200, "/Users/"+id, scimDeactivate)
+		assert.Equal(t, false, s.change(200, "/Users/"+id, scimActivate).JSON["active"], name)
+		s.Expect(204, "DELETE", "/Users/"+id, nil)
+		id = s.addUser(name)
+		assert.Equal(t, false, s.account(id)["enabled"], name)
+		s.admin.Expect(200, "PATCH", "/admin/v1/users/"+id, `{"enabled":true}`)
+		s.Expect(204, "DELETE", "/Users/"+id, nil)
+		assert.Equal(t, true, s.account(s.addUser(name))["enabled"], name)
+	}
+}
+
+func TestSCIMEmptiesAGroupThatARuleNeeds(t *testing.T) {
+	t.Parallel()
+	s := startSCIM(t)
+	ann := s.addUser("ann")
+	group := s.addGroup("Sales", ann)
+	s.admin.Expect(201, "POST", "/admin/v1/clients", `{"client_id":"c"}`)
+	s.admin.Expect(201, "POST", "/admin/v1/cross-app-rules", `{"name":"r","client_id":"c","audience":"https://a.example","groups":["Sales"]}`)
+	s.Expect(200, "PUT", group, scimGroup("Trade", ann))
+	assert.Equal(t, []any{"Sales"}, s.account(ann)["groups"], "the rule still covers her after a rename")
+	s.Expect(204, "DELETE", group, nil)
+	s.Expect(404, "GET", group, nil)
+	assert.Nil(t, s.account(ann)["groups"])
+}
+
+func (p *fakeProvider) refuses(claims map[string]any) bool {
+	p.t.Helper()
+	p.Browser = p.newBrowser()
+	page, _ := p.followButton(p.Open(p.t, authorizePath()), claims)
+	return asksPassword(page)
+}
+
+func startSCIMWithProvider(t *testing.T) (scimClient, *fakeProvider) {
+	p := newFakeProvider(t, nil)
+	return newSCIMClient(p.fixture.Client, "hr", `"identity_provider":"corp"`), p
+}
+
+func TestSCIMUsersAndLoginsShareAnAccount(t *testing.T) {
+	t.Parallel()
+	s, p := startSCIMWithProvider(t)
+	login := func(sub, name string) any {
+		return p.login(map[string]any{"sub": sub, "preferred_username": name})["sub"]
+	}
+	assert.Equal(t, s.addUser("ann", `"externalId":"1"`), login("1", "a"), "SCIM first")
+	bob := login("2", "b")
+	assert.Equal(t, bob, s.addUser("bob", `"externalId":"2"`), "the login first")
+	assert.NotEqual(t, s.addUser("cy"), login("3", "cy"), "a name proves nothing")
+	p.patch("scim-sources/hr", 200, `{"link_username":true,"adopt_existing":true}`)
+	assert.Equal(t, s.addUser("di"), login("4", "di"))
+	p.create("users", map[string]any{"username": "boss", "roles": []string{"admin"}})
+	assert.NotEqual(t, s.addUser("boss", `"externalId":"5"`), login("5", "boss"), "an adopted administrator")
+	p.patch("identity-providers/corp", 200, `{"provision":false}`)
+	assert.Equal(t, bob, login("2", "b"))
+}
+
+func TestSCIMEndsEveryAccountOfALeaver(t *testing.T) {
+	t.Parallel()
+	s, p := startSCIMWithProvider(t)
+	backup := s.admin.Expect(200, "GET", "/admin/v1/cluster/snapshot", nil).Body
+	claimsOf := func(name string) map[string]any {
+		return map[string]any{"sub": "s" + name, "oid": "o" + name, "preferred_username": name, "email": "desk@x.org"}
+	}
+	const address = `"emails":[{"value":"desk@x.org"}]`
+	colleague := p.login(claimsOf("colleague"))["sub"].(string)
+	s.addUser("colleague", address)
+	endings := map[string]string{"PATCH": scimPatch(scimDeactivate), "PUT": scimUser("renamed", `"active":false`), "DELETE": ""}
+	for method, body := range endings {
+		p.Browser = p.newBrowser()
+		page, _ := p.followButton(p.Open(t, authorizePath()), claimsOf(method))
+		earlier := s.admin.As("Bearer " + p.redeem(200, p.obtainCode(page))["access_token"].(string))
+		p.create("users", map[string]any{"username": method})
+		path := "/Users/" + s.addUser(method, address)
+		earlier.Expect(200, "GET", "/oauth2/userinfo", nil)
+		assert.Contains(t, s.Expect(200, method, path+"?wait=gateways", body).Body, `"complete":true`)
+		earlier.Expect(401, "GET", "/oauth2/userinfo", nil)
+		assert.True(t, p.refuses(claimsOf(method)), method)
+		if method == "PATCH" {
+			s.change(200, path, scimActivate)
+			p.login(claimsOf(method))
+			earlier.Expect(401, "GET", "/oauth2/userinfo", nil)
+			s.change(200, path, scimDeactivate)
+		}
+	}
+	assert.Equal(t, colleague, p.login(claimsOf("colleague"))["sub"])
+	s.admin.restoreBackup(backup, "")
+	p.patch("identity-providers/corp", 200, `{"subject_claim":"oid"}`)
+	for method := range endings {
+		assert.True(t, p.refuses(claimsOf(method)), "%s, after a restore and with other subjects", method)
+	}
+	assert.False(t, p.refuses(map[string]any{"oid": "newcomer"}))
+}
+
+func (h *openAPISuite) checkSCIM() {
+	h.checkAdmin("POST", "scim-sources", `{"name":"hr","identity_provider":"none"}`, 400)
+	h.checkAdmin("POST", "scim-sources", `{"name":"hr"}`, 201)
+	auth := "Bearer " + h.checkAdmin("POST", "scim-sources/hr/token", nil, 201).Field("token")
+	h.checkAdmin("GET", "scim-sources", nil, 200)
+	h.checkAdmin("PUT", "scim-sources/hr", h.checkAdmin("GET", "scim-sources/hr", nil, 200).JSON, 200)
+	h.checkAdmin("PATCH", "scim-sources/hr", `{"trust_email":true}`, 200)
+	check := func(method, path string, body any, status int) Response {
+		return h.check(apiCall{method: method, path: "/scim/v2/" + path, body: body, auth: auth, status: status})
+	}
+	for _, path := range []string{"ServiceProviderConfig", "ResourceTypes", "ResourceTypes/User", "Schemas", "Schemas/" + scimEnterprise} {
+		check("GET", path, nil, 200)
+	}
+	check("POST", ".search", `{"filter":"userName pr"}`, 200)
+	for endpoint, body := range map[string]string{"Users": scimUser("provisioned"), "Groups": scimGroup("provisioned")} {
+		path := endpoint + "/" + check("POST", endpoint, body, 201).Field("id")
+		check("GET", endpoint, nil, 200)
+		check("POST", endpoint+"/.search", `{"count":1}`, 200)
+		check("GET", path, nil, 200)
+		check("PUT", path, body, 200)
+		check("PATCH", path, scimPatch(`{"op":"add","path":"externalId","value":"x"}`), 200)
+		check("DELETE", path, nil, 204)
+	}
+	h.checkAdmin("DELETE", "scim-sources/hr", nil, 204)
+}

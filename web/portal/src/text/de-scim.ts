@@ -1,0 +1,21 @@
+// Texts for SCIM sources.
+export const scim = {
+  'scim.title': 'SCIM-Provisionierung',
+  'scim.intro': 'Eine Quelle wie Entra oder Okta legt hier Benutzer und Gruppen an und beendet den Zugriff ausgeschiedener Personen.',
+  'scim.empty': 'Noch keine Quelle.',
+  'scim.new': 'Neue Quelle',
+  'scim.source': 'Quelle',
+  'scim.provider': 'Identitätsanbieter',
+  'scim.provider_help': 'Hier melden sich diese Personen an. Eine Deaktivierung beendet auch die Konten, die durch ihre Anmeldungen entstanden sind.',
+  'scim.link': 'Anmeldungen über den Benutzernamen verknüpfen',
+  'scim.link_help': 'Nur wenn niemand seinen Namen beim Anbieter wählen kann. Sonst muss externalId das Subject sein.',
+  'scim.adopt': 'Vorhandene Benutzer und Gruppen gleichen Namens übernehmen',
+  'scim.trust': 'E-Mail-Adressen als bestätigt behandeln',
+  'scim.connection': 'Verbindung',
+  'scim.url': 'SCIM-URL',
+  'scim.token': 'Token',
+  'scim.token_make': 'Token erstellen',
+  'scim.token_replace': 'Token ersetzen',
+  'scim.token_replace_help': 'Die Provisionierung ruht, bis die Quelle das neue Token hat.',
+  'scim.delete_help': 'Ihr Token wird ungültig, und von ihr gelöschte Personen können sich wieder über den Anbieter anmelden. Ihre Benutzer und Gruppen bleiben.',
+}

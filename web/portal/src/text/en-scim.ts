@@ -1,0 +1,21 @@
+// Texts for SCIM sources.
+export const scim = {
+  'scim.title': 'SCIM provisioning',
+  'scim.intro': 'A source, such as Entra or Okta, creates users and groups here and ends the access of people who leave.',
+  'scim.empty': 'No source yet.',
+  'scim.new': 'New source',
+  'scim.source': 'Source',
+  'scim.provider': 'Identity provider',
+  'scim.provider_help': 'Where these people sign in. A deactivation also ends the accounts that their logins there have created.',
+  'scim.link': 'Link logins by user name',
+  'scim.link_help': 'Only if people cannot choose their name at the provider. Otherwise externalId must be their subject.',
+  'scim.adopt': 'Take over existing users and groups of the same name',
+  'scim.trust': 'Treat email addresses as verified',
+  'scim.connection': 'Connection',
+  'scim.url': 'SCIM URL',
+  'scim.token': 'Token',
+  'scim.token_make': 'Create token',
+  'scim.token_replace': 'Replace token',
+  'scim.token_replace_help': 'Provisioning stops until the source has the new token.',
+  'scim.delete_help': 'Its token stops working, and people whom it has deleted can sign in at the provider again. Its users and groups stay.',
+}
