@@ -409,7 +409,10 @@ func goldenCases() []goldenCase {
 		{name: "delete_scim_user", after: "bootstrap put_scim_user", make: &command.DeleteUser{Tenant: "default", Id: "u1"}},
 		{name: "put_scim_group", after: "bootstrap put_scim_user", make: scimGroup("sales", "", 0, "u1", "nobody")},
 		{name: "rename_scim_group", after: "bootstrap put_scim_user put_scim_group", make: scimGroup("sales", "trade", 3)},
-		{name: "delete_scim_group", after: "bootstrap put_scim_user put_scim_group", make: &command.DeleteGroup{Tenant: "default", Name: "sales"}},
+		{
+			name: "delete_scim_group", after: "bootstrap put_scim_user put_scim_group",
+			make: &command.DeleteGroup{Tenant: "default", Name: "sales"},
+		},
 		{name: "put_cross_app_rule", after: "bootstrap", make: &command.PutCrossAppRule{Rule: crossAppRule("chat", "app")}, rem: true},
 		{
 			name: "delete_cross_app_rule", after: "bootstrap put_cross_app_rule",

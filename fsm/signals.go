@@ -161,7 +161,7 @@ func (s step) switchProviderAccount(c *command.SwitchProviderAccount) (r command
 	// A user who is disabled already is written too, so that whoever has disabled her can no longer undo it.
 	if c.GetDisabled() || isOwn {
 		next := cloneOf(user)
-		next.Disabled = c.GetDisabled()
+		next.Disabled, next.DeactivatedWith = c.GetDisabled(), ""
 		r, err = s.runAndReview(&command.PutUser{User: next, Expect: user.GetGeneration(), RevokeUntil: c.GetRevokeUntil()})
 		if err != nil || r.Reject != command.Accepted {
 			return r, err

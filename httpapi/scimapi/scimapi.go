@@ -51,7 +51,9 @@ type call struct {
 // Routes returns the SCIM endpoints.
 func Routes(d Deps) []httpapi.Route {
 	routes := []httpapi.Route{
-		d.route("GET", "/ServiceProviderConfig", func(x *call) error { return x.write(fasthttp.StatusOK, scim.ServiceProviderConfig(x.BaseURL)) }),
+		d.route("GET", "/ServiceProviderConfig", func(x *call) error {
+			return x.write(fasthttp.StatusOK, scim.ServiceProviderConfig(x.BaseURL))
+		}),
 		d.route("GET", "/ResourceTypes", discover(scim.ResourceTypes)),
 		d.route("GET", "/ResourceTypes/{id}", discover(scim.ResourceTypes)),
 		d.route("GET", "/Schemas", discover(scim.Schemas)),

@@ -16,7 +16,8 @@ import (
 // maxMemberChanges limits the members that one request adds and removes, so that its command fits the log.
 const maxMemberChanges = 20_000
 
-var errGroupTaken = uniqueness.With("the tenant already uses this name for a group; choose another displayName, or let an administrator set adopt_existing").WithStatus(http.StatusConflict)
+var errGroupTaken = uniqueness.With("the tenant already uses this name for a group; choose another displayName, or let an administrator set adopt_existing").
+	WithStatus(http.StatusConflict)
 
 type groupStore struct {
 	*Request

@@ -78,7 +78,8 @@ func (op verb) applyEach(parent *attribute, doc, values Object) error {
 
 func (op verb) applyAt(parent *attribute, doc Object, path string, value any) error {
 	// As in POST and PUT, a custom extension is ignored. It must not hold up a deactivation in the same request.
-	if lower := strings.ToLower(path); strings.HasPrefix(lower, extensionPrefix) && !strings.HasPrefix(lower, strings.ToLower(enterpriseURN)) {
+	lower := strings.ToLower(path)
+	if strings.HasPrefix(lower, extensionPrefix) && !strings.HasPrefix(lower, strings.ToLower(enterpriseURN)) {
 		return nil
 	}
 	chain, where, err := parent.parsePath(path)

@@ -40,8 +40,10 @@ const (
 )
 
 var (
-	errNotFound = oauth.Code("not_found").With("this source has provisioned no resource with this id").WithStatus(http.StatusNotFound)
-	errChanged  = oauth.Code("precondition_failed").With("the resource has changed since it was read; read it again and repeat the change").WithStatus(http.StatusPreconditionFailed)
+	errNotFound = oauth.Code("not_found").With("this source has provisioned no resource with this id").
+			WithStatus(http.StatusNotFound)
+	errChanged = oauth.Code("precondition_failed").With("the resource has changed since it was read; read it again and repeat the change").
+			WithStatus(http.StatusPreconditionFailed)
 )
 
 // Config holds what a Service calls. All fields are required.

@@ -26,9 +26,11 @@ const (
 )
 
 var (
-	errUserTaken = uniqueness.With("the tenant already has a user with this userName; choose another, or let an administrator set adopt_existing if it is the same person").WithStatus(http.StatusConflict)
-	errAdmin     = oauth.AccessDenied.With("SCIM cannot enable an administrator, or change her userName, externalId, email address or password; use the admin API").WithStatus(http.StatusForbidden)
-	errAdopted   = mutability.With("this source did not create the account, so it cannot set its password")
+	errUserTaken = uniqueness.With("the tenant already has a user with this userName; choose another, or let an administrator set adopt_existing if it is the same person").
+			WithStatus(http.StatusConflict)
+	errAdmin = oauth.AccessDenied.With("SCIM cannot enable an administrator, or change her userName, externalId, email address or password; use the admin API").
+			WithStatus(http.StatusForbidden)
+	errAdopted = mutability.With("this source did not create the account, so it cannot set its password")
 )
 
 type userStore struct{ *Request }

@@ -316,7 +316,7 @@ func (p *fakeProvider) refuses(claims map[string]any) bool {
 
 func startSCIMWithProvider(t *testing.T) (scimClient, *fakeProvider) {
 	p := newFakeProvider(t, nil)
-	return newSCIMClient(p.fixture.Client, "hr", `"identity_provider":"corp"`), p
+	return newSCIMClient(&p.fixture.Client, "hr", `"identity_provider":"corp"`), p
 }
 
 func TestSCIMUsersAndLoginsShareAnAccount(t *testing.T) {
