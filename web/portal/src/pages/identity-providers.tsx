@@ -8,6 +8,7 @@ import { useForm } from '../parts/form'
 import { idOf, pairsOf, pairsToText } from '../parts/mapping'
 import { extractEntity } from '../parts/metadata'
 import { Copyable, Danger, Failure, Listing, Loading, Page, Section, State, Submit, useAct } from '../parts/parts'
+import { Signals } from '../parts/signals'
 import { useText } from '../text/text'
 
 const lists = ['providers', 'services'] as const
@@ -110,6 +111,7 @@ const EditProvider = ({ now, exists }: { now: Partial<Provider>; exists?: boolea
           <Submit error={form.rest} busy={save.isPending} />
         </Stack>
       </form>
+      {exists && !saml && <Signals of="providers" id={path.id} now={now} />}
       {exists && <Group><Danger label={t('common.delete')} title={v.name} text={t('providers.delete_help')} word={v.name} act={() => call('delete', '/admin/v1/identity-providers/{id}', { path })} changes={lists} done={() => go(at)} /></Group>}
     </Page>
   )

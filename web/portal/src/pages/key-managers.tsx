@@ -8,6 +8,7 @@ import { Check } from '../parts/check'
 import { useForm } from '../parts/form'
 import { idOf } from '../parts/mapping'
 import { Danger, Failure, Listing, Loading, Once, Page, Rows, Section, State, useAct } from '../parts/parts'
+import { Signals } from '../parts/signals'
 import { SessionContext } from '../parts/session'
 import { Uses } from '../parts/uses'
 import { useWork } from '../parts/work'
@@ -149,6 +150,7 @@ const One = ({ id }: { id: string }) => {
       {uses}
       <Check intro={t('managers.check_help')} act={() => call('post', '/admin/v1/key-managers/{id}/check', { path })} />
       <ManagerForm key={JSON.stringify(m)} now={m} connector={connector} exists readOnly={!mayChange} />
+      {external && mayChange && m.issuer && <Signals of="managers" id={id} now={m} />}
       {mayChange && <NotifyCredential id={id} />}
       {external && connector?.abilities.includes('scopes') && <RemoteScopes id={id} mayCopy={mayChange} />}
       {external && <Compare id={id} />}

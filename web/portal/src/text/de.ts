@@ -9,6 +9,7 @@ import { firstSteps } from './de-first-steps'
 import { identity } from './de-identity'
 import { mail } from './de-mail'
 import { refusals } from './de-refusals'
+import { signals } from './de-signals'
 import { mcp } from './de-mcp'
 
 export const de: Record<string, string> = {
@@ -22,6 +23,7 @@ export const de: Record<string, string> = {
   ...identity,
   ...mail,
   ...refusals,
+  ...signals,
   ...mcp,
   ...claimRules,
 

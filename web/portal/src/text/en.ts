@@ -9,6 +9,7 @@ import { firstSteps } from './en-first-steps'
 import { identity } from './en-identity'
 import { mail } from './en-mail'
 import { refusals } from './en-refusals'
+import { signals } from './en-signals'
 import { mcp } from './en-mcp'
 
 // Every text of the portal. {name} is filled in. A text without a translation stays in English;
@@ -24,6 +25,7 @@ export const en = {
   ...identity,
   ...mail,
   ...refusals,
+  ...signals,
   ...mcp,
   ...claimRules,
 

@@ -1,0 +1,89 @@
+import { Alert, Checkbox, Group, NativeSelect, PasswordInput, SimpleGrid, Stack, TagsInput, Text, TextInput } from '@mantine/core'
+import { useQuery } from '@tanstack/react-query'
+import { call } from '../api/client'
+import type { components } from '../api/schema'
+import { moment, useText } from '../text/text'
+import { DurationInput } from './duration'
+import { numberOf, useForm } from './form'
+import { Copyable, Failure, Section, State, Submit, useAct } from './parts'
+
+type Props = {
+  /** the name of the record, as in a path */
+  id: string
+  of: 'providers' | 'managers'
+  now: Pick<components['schemas']['IdentityProvider'], 'signals' | 'recheck_after' | 'recheck_disables'>
+}
+
+/** Signals sets and shows how an identity provider or a key manager ends access here. */
+export const Signals = ({ id, of, now }: Props) => {
+  const t = useText()
+  const path = { id }
+  const isProvider = of === 'providers'
+  const s = now.signals ?? {}
+  const status = useQuery({
+    queryKey: [of, id, 'signals'], refetchInterval: s.delivery ? 3000 : false,
+    queryFn: ({ signal }) => (isProvider
+      ? call('get', '/admin/v1/identity-providers/{id}/signals', { path, signal })
+      : call('get', '/admin/v1/key-managers/{id}/signals', { path, signal })),
+  })
+  const form = useForm({
+    delivery: s.delivery ?? '', client_id: s.client_id ?? '', client_secret: '', scope: s.scope ?? '', bearer_token: '',
+    audience: s.audience ?? '', poll_url: s.poll_url ?? '', logout_audiences: s.logout_audiences ?? [],
+    recheck_after: String(now.recheck_after ?? ''), recheck_disables: now.recheck_disables ?? false,
+  })
+  const { recheck_after, recheck_disables, ...v } = form.values
+  const pollsByHand = v.delivery === 'poll' && v.audience !== ''
+  const signals = { ...v, ...(v.client_id ? { bearer_token: '' } : { client_secret: '' }), poll_url: pollsByHand ? v.poll_url : '' }
+  const save = useAct(async () => {
+    const body = { signals, recheck_after: numberOf(recheck_after), recheck_disables }
+    if (isProvider) await call('patch', '/admin/v1/identity-providers/{id}', { path, body })
+    else await call('patch', '/admin/v1/key-managers/{id}', { path, body: { signals } })
+  }, [of])
+  const secret = (name: 'client_secret' | 'bearer_token') => (
+    <PasswordInput label={t(`signals.${name}`)} autoComplete="off" placeholder={s[name] ? t('managers.secret_kept') : ''} {...form.text(name)} />
+  )
+  return (
+    <Section title={t('signals.title')} intro={t('signals.intro')}>
+      <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
+        <Stack>
+          <Failure error={status.error} />
+          {status.data && <Copyable label={t('signals.logout_url')} value={status.data.logout_url} />}
+          {isProvider
+            ? <DurationInput label={t('signals.recheck')} description={t('signals.recheck_help')} {...form.pick('recheck_after')} />
+            : <TagsInput label={t('signals.logout_audiences')} description={t('signals.logout_help')} {...form.pick('logout_audiences')} />}
+          {recheck_after && <Checkbox label={t('signals.disables')} description={t('signals.disables_help')} {...form.flag('recheck_disables')} />}
+          <NativeSelect label={t('signals.delivery')} {...form.text('delivery')} data={[
+            { value: '', label: t('signals.off') }, { value: 'poll', label: t('signals.poll') }, { value: 'push', label: t('signals.push') },
+          ]} />
+          {v.delivery && (
+            <SimpleGrid cols={{ base: 1, sm: 2 }}>
+              <TextInput label={t('signals.client_id')} {...form.text('client_id')} />
+              {secret(v.client_id ? 'client_secret' : 'bearer_token')}
+              {v.client_id && <TextInput label={t('signals.scope')} placeholder="ssf.read ssf.manage" {...form.text('scope')} />}
+              <TextInput label={t('signals.audience')} {...form.text('audience')} />
+              {pollsByHand && <TextInput label={t('signals.poll_url')} required {...form.text('poll_url')} />}
+            </SimpleGrid>
+          )}
+          {v.delivery === 'push' && status.data && <Copyable label={t('signals.push_url')} value={status.data.push_url} />}
+          {s.delivery && status.data && <Stream status={status.data} />}
+          <Submit error={form.rest} busy={save.isPending} label={t('signals.save')} />
+        </Stack>
+      </form>
+    </Section>
+  )
+}
+
+const Stream = ({ status }: { status: components['schemas']['SignalStatus'] }) => {
+  const t = useText()
+  const state = (['off', 'starting', 'failing'] as const).find((name) => name === status.state) ?? 'paused'
+  return (
+    <>
+      <Group>
+        <State on={status.state === 'enabled'} no={t(`signals.${state}`)} />
+        <Text size="sm">{t('signals.times', { verified: moment(t, status.verified_at), event: moment(t, status.last_event_at) })}</Text>
+      </Group>
+      {status.error && <Alert color="red">{status.error}</Alert>}
+      {status.last_refusal && <Alert color="yellow" title={t('signals.last_refusal')}>{status.last_refusal}</Alert>}
+    </>
+  )
+}
