@@ -64,6 +64,7 @@ nav:
       - guides/users/second-factors.md
       - guides/users/mail.md
       - guides/users/external-login.md
+      - guides/users/signals.md
       - guides/users/directories.md
       - guides/users/scim.md
       - guides/users/saml.md
