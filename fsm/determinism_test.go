@@ -419,7 +419,9 @@ func (d commandGen) pendingRequest(tenant, id string) command.Command {
 // login draws a command that changes sessions, consents or credentials.
 func (d commandGen) login(tenant string) command.Command {
 	id, owner := d.pick("login id", "l1", "l2"), d.pick("owner", "a", "b", "u")
-	switch rapid.IntRange(0, 7).Draw(d.T, "login command") {
+	switch rapid.IntRange(0, 10).Draw(d.T, "login command") {
+	case 8, 9, 10:
+		return d.signal(tenant, owner, id)
 	case 0:
 		m := testSession(id, d.pick("secret", "1", "2"))
 		m.Tenant, m.User, m.ExpiresAt = tenant, owner, d.expiry()

@@ -163,6 +163,22 @@ func goldenCases() []goldenCase {
 			make: &command.PutSession{Session: testSession("s1", "first"), UserGeneration: 3},
 		},
 		{name: "join_session", after: "bootstrap put_client put_user put_session", make: joinSession("s1", "urn:wiki")},
+		{name: "put_provider_login", after: "bootstrap put_user", make: providerLogin("default", "u1", "l1")},
+		{name: "recheck_provider_login", after: "bootstrap put_user put_provider_login", make: claimLogin(0)},
+		{name: "switch_provider_account", after: "bootstrap put_user put_provider_login", make: switchAccount("default", "u1", true, seconds(0))},
+		{
+			name: "end_provider_login", after: "bootstrap put_user put_provider_login",
+			make: &command.EndProviderLogin{Tenant: "default", User: "u1", Id: "l1", Offline: true},
+		},
+		{name: "put_signal_stream", after: "bootstrap", make: signalStream("default")},
+		{
+			name: "record_signal", after: "bootstrap put_signal_stream",
+			make: &command.RecordSignal{Tenant: "default", Id: "e1", ExpiresAt: seconds(600), Source: "key-managers/okta"},
+		},
+		{name: "revoke_signalled_session", after: "bootstrap", make: &command.Revoke{
+			Tenant: "default", Issuer: "https://idp.example", TargetKind: "session", Target: "sid", IssuedBefore: seconds(90),
+			ExpiresAt: seconds(600), Signalled: true,
+		}},
 		{name: "end_session", after: "bootstrap put_client put_user put_session redeem_by_session", make: &command.EndSession{Tenant: "default", Id: "s1"}},
 		{name: "put_consent", after: "bootstrap put_client put_user", make: &command.PutConsent{Consent: testConsent("read", "write")}},
 		{

@@ -79,6 +79,8 @@ func fillTables(n *testNode) {
 	n.must(&command.PutUser{User: scimUser("leaver", "leaver", true)})
 	n.must(&command.PutCrossAppRule{Rule: crossAppRule("chat", "app")})
 	n.must(useOf("app", app.GetCreatedAt(), "", t0))
+	n.must(providerLogin("default", "u1", "l1"))
+	n.must(signalStream("default"))
 	n.must(&command.PutOwnership{Ownership: ownership("Client/app")})
 	n.must(&command.PutKerberosRealm{Realm: kerberosRealm("EXAMPLE.COM")})
 	n.must(&command.PutApplication{Application: testApplication("a1")})

@@ -34,7 +34,7 @@ func NewKeycloak() *Peer {
 		issuerPath: "/realms/bench",
 		programs:   []string{"java", "mvn", "taskset"},
 		startLimit: 10 * time.Minute, // setup takes 40 s of CPU time, or minutes on a busy core
-		prepare:    prepareKeycloak,
+		prepare:    func(ctx context.Context, f Folders) error { return prepareKeycloak(ctx, f) },
 		command:    keycloakCommand,
 		ready:      keycloakReady,
 		issue: map[Workload]issue{
@@ -46,12 +46,31 @@ func NewKeycloak() *Peer {
 	}
 }
 
+// NewKeycloakTransmitter returns a Keycloak that sends Shared Signals events. It is installed apart, so that the
+// feature does not weigh on benchmarks.
+func NewKeycloakTransmitter() *Peer {
+	p := NewKeycloak()
+	p.prepare = func(ctx context.Context, f Folders) error {
+		f.Cache = filepath.Join(f.Cache, "ssf")
+		return prepareKeycloak(ctx, f, "--features=ssf")
+	}
+	p.command = func(f Folders, _ bool) (proc.Spec, error) {
+		f.Cache = filepath.Join(f.Cache, "ssf")
+		spec, err := keycloakCommand(f, false)
+		const option = "--spi-ssf-transmitter--default--"
+		spec.Args = slices.Concat([]string{"-XX:TieredStopAtLevel=1"}, spec.Args, // it starts sooner
+			[]string{option + "allow-insecure-push-targets=true", option + "outbox-drainer-interval=2s"})
+		return spec, err
+	}
+	return p
+}
+
 func keycloakHome(f Folders) (string, error) {
 	return filepath.Abs(filepath.Join(f.Cache, "keycloak", "keycloak-"+keycloakVersion))
 }
 
 // prepareKeycloak downloads Keycloak (about 170 MB) and runs its build step, which selects the database type.
-func prepareKeycloak(ctx context.Context, f Folders) error {
+func prepareKeycloak(ctx context.Context, f Folders, options ...string) error {
 	home, err := keycloakHome(f)
 	if err != nil {
 		return err
@@ -73,7 +92,7 @@ func prepareKeycloak(ctx context.Context, f Folders) error {
 			return err
 		}
 	}
-	build := []string{"build", "--db=dev-mem"}
+	build := append([]string{"build", "--db=dev-mem"}, options...)
 	return runOnce(filepath.Join(home, "installed"), fmt.Append(nil, keycloakVersion, build), func() error {
 		folder := filepath.Dir(home)
 		if err := run(ctx, folder, nil, "mvn", "--batch-mode", "--quiet", mavenCopy,

@@ -39,14 +39,20 @@ type Issuer struct {
 // matching string as an active token of the user "bob" and the client "shop".
 func NewIssuer(t testing.TB, name, opaque string) *Issuer {
 	t.Helper()
+	return newIssuer(t, name, opaque, func(p *Issuer) http.Handler {
+		mux := http.NewServeMux()
+		mux.HandleFunc("GET /jwks", p.handleJWKS)
+		mux.HandleFunc("POST /introspect", p.handleIntrospect)
+		return mux
+	})
+}
+
+func newIssuer(t testing.TB, name, opaque string, routes func(*Issuer) http.Handler) *Issuer {
 	p := &Issuer{
 		t: t, name: name, opaque: regexp.MustCompile(`^(?:` + opaque + `)$`), keys: map[string]*ecdsa.PrivateKey{}, end: make(chan struct{}),
 	}
 	p.AddKey("k1")
-	mux := http.NewServeMux()
-	mux.HandleFunc("GET /jwks", p.handleJWKS)
-	mux.HandleFunc("POST /introspect", p.handleIntrospect)
-	p.Server = httptest.NewServer(mux)
+	p.Server = httptest.NewServer(routes(p))
 	t.Cleanup(func() { close(p.end); p.Close() })
 	return p
 }

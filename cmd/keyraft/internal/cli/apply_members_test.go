@@ -62,6 +62,23 @@ func checkApplyAddresses(e *applyEnv) {
 	e.apply(2, "{kind: KeyManager, name: all, tenant: default, spec: {global: true, issuer: 'https://all.example'}}").says("endpoints.jwks", "all tenants would trust it").wroteNothing()
 }
 
+// checkApplySignals adds a stream to an existing provider, and changes one by flags.
+func checkApplySignals(e *applyEnv) {
+	const provider = "{kind: IdentityProvider, name: p, spec: {issuer: 'https://127.0.0.1:1', client_id: a, %s}}"
+	e.apply(0, fmt.Sprintf(provider, "recheck_after: 1h"))
+	files := fmt.Sprintf(provider, "recheck_after: 15m, signals: {delivery: poll, client_id: b, client_secret: {env: CORP_SECRET}}")
+	e.apply(0, files).says("set the secret signals.client_secret")
+	e.apply(0, files).says("No changes").wroteNothing()
+	e.run(0, "export").says("delivery: poll", "SIGNALS_CLIENT_SECRET")
+	e.run(0, "identity-provider", "update", "p", "--signals", "off")
+	e.run(0, "identity-provider", "signals", "p").says("off", "/login/ended/p")
+
+	e.Expect(201, "POST", "key-managers", `{"name":"m","type":"oidc","token_type":"exchanged","issuer":"https://127.0.0.1:1","endpoints":{"jwks":"https://127.0.0.1:1"}}`)
+	e.run(0, "key-manager", "update", "m", "--logout-audience", "a,b", "--signals", "push", "--signals-audience", "s")
+	e.run(0, "key-manager", "update", "m", "--logout-audience", "c", "--remove-logout-audience", "a")
+	assert.Contains(e.t, e.Expect(200, "GET", "key-managers/m", nil).Body, `"audience":"s","logout_audiences":["b","c"]`)
+}
+
 // checkApplyCircles creates objects that name each other.
 func checkApplyCircles(e *applyEnv) {
 	const key = "{keys: [{kty: EC, crv: P-256, use: enc, x: axfR8uEsQkf4vOblY6RA8ncDfYEt6zOg9KE5RdiYwpY, y: T-NC4v4af5uO5-tKfA-eFivOM1drMV7Oy7ZAaDe_UfU}]}"

@@ -23,7 +23,7 @@ func TestApply(t *testing.T) {
 		"rotation": checkApplyRotation, "method": checkApplyAuthMethod, "needs": checkApplyClientWithItsNeeds,
 		"prune": checkApplyPrune, "secrets": checkApplySecrets, "conflicts": checkApplyConflicts, "halfway": checkApplyHalfway,
 		"permissions": checkApplyPermissions, "agents": checkApplyAgents, "applications": checkApplyLateApplication,
-		"addresses": checkApplyAddresses, "circles": checkApplyCircles, "numbers": checkApplyNumbers,
+		"addresses": checkApplyAddresses, "circles": checkApplyCircles, "numbers": checkApplyNumbers, "signals": checkApplySignals,
 	} {
 		t.Run(name, func(t *testing.T) { check(node.inTenant(t, "for-"+name)) })
 	}

@@ -29,7 +29,7 @@ func keyManagers() resourceKind {
 		warning: "Its tokens are no longer accepted, and application keys at this key manager stop working.",
 		flags: func(cmd *cobra.Command) {
 			cmd.Flags().Bool("enabled", true, "set to false to reject the key manager's tokens (enabled)")
-			cmd.Flags().StringSlice("logout-audience", nil, "clients whose logout tokens count, or * for all (signals.logout_audiences)")
+			cmd.Flags().StringSlice("logout-audience", nil, "clients whose logout tokens count, or * for all (signals)")
 			addSignalFlags(cmd)
 			cmd.Flags().StringArray("connection", nil, connectionHelp)
 			cmd.Flags().StringArray("set", nil, "any other field, as FIELD=JSON; see docs/guides/apis/add-a-key-manager.md")

@@ -201,6 +201,10 @@ func mergeField(stored, given any, edits []listEdit, isPatch bool) (any, error) 
 			return nil, err
 		}
 		return parseAudienceAccess(textsOf(entries))
+	case field == "signals":
+		audiences, err := mergeList(old["logout_audiences"], members["logout_audiences"], edits)
+		members["logout_audiences"] = audiences
+		return members, err
 	case field == "permissions":
 		if old["kind"] != members["kind"] {
 			old = nil

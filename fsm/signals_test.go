@@ -1,0 +1,100 @@
+package fsm
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+)
+
+func providerLogin(tenant, user, id string) *command.PutProviderLogin {
+	return &command.PutProviderLogin{ExternalId: "7", Email: "alice@corp.example", Login: &state.ProviderLogin{
+		Tenant: tenant, User: user, Id: id, Provider: "corp", Subject: "a", ProviderSession: "sid", IssuedAt: seconds(0), RefreshToken: "sealed",
+	}}
+}
+
+func signalStream(tenant string) *command.PutSignalStream {
+	return &command.PutSignalStream{
+		Stream: &state.SignalStream{Tenant: tenant, Source: "key-managers/okta", Settings: &state.Signals{Delivery: "poll"}},
+	}
+}
+
+func switchAccount(tenant, user string, disabled bool, at int64) *command.SwitchProviderAccount {
+	return &command.SwitchProviderAccount{Tenant: tenant, User: user, Provider: "corp", Subject: "a", Disabled: disabled, At: at}
+}
+
+func claimLogin(round uint64) *command.RecheckProviderLogin {
+	return &command.RecheckProviderLogin{Tenant: "default", User: "u1", Id: "l1", Round: round, Claim: true}
+}
+
+// signal draws a command by which another server ends access.
+func (d commandGen) signal(tenant, user, id string) command.Command {
+	switch d.pick("signal", "login", "end", "recheck", "switch", "stream", "record") {
+	case "login":
+		return providerLogin(tenant, user, id)
+	case "end":
+		return &command.EndProviderLogin{Tenant: tenant, User: user, Id: id, Offline: d.flag("offline")}
+	case "recheck":
+		return &command.RecheckProviderLogin{
+			Tenant: tenant, User: user, Id: id, Round: d.smallNumber(), Claim: d.flag("claim"), Confirm: d.flag("confirm"),
+		}
+	case "switch":
+		return switchAccount(tenant, user, d.flag("disabled"), d.expiry())
+	case "stream":
+		return signalStream(tenant)
+	}
+	return &command.RecordSignal{Tenant: tenant, Id: id, ExpiresAt: d.expiry(), Source: "key-managers/okta", Verifies: d.flag("verifies")}
+}
+
+func TestOneNodeAtATimeHasAProvidersRefreshToken(t *testing.T) {
+	n, _ := newNodeWithUser(t)
+	n.must(providerLogin("default", "u1", "l1"))
+	n.must(claimLogin(0))
+	n.mustReject(claimLogin(0), command.Stale)
+	n.mustReject(claimLogin(1), command.Conflict)
+	n.applyAt(t0+2*claimTime, 2*claimTime, &command.TermStart{})
+	n.must(claimLogin(1))
+}
+
+func TestNoSessionEscapesTheEndOfItsProviderLogin(t *testing.T) {
+	n, generation := newNodeWithUser(t)
+	start := func(id string) command.Command {
+		session := testSession(id, id)
+		session.ProviderLogin = "l1"
+		return &command.PutSession{Session: session, UserGeneration: generation}
+	}
+	n.must(providerLogin("default", "u1", "l1"))
+	n.must(start("s1"))
+	n.mustReject(&command.EndProviderLogin{Tenant: "default", User: "u1", Id: "l1"}, command.Stale)
+	n.must(&command.EndProviderLogin{Tenant: "default", User: "u1", Id: "l1", EndedSessions: 1})
+	n.mustReject(start("s2"), command.Stale)
+}
+
+func TestRestoreBringsNoProviderLoginBack(t *testing.T) {
+	n, _ := newNodeWithUser(t)
+	n.must(providerLogin("default", "u1", "l1"))
+	backup := n.snapshot()
+	n.must(&command.EndProviderLogin{Tenant: "default", User: "u1", Id: "l1", Offline: true})
+	n.restoreWith(t, backup, func(p *RestorePlan) { p.KeepRefresh = true })
+	assert.NotContains(t, n.dump(), "provider login")
+}
+
+func TestProviderLoginLastsAsLongAsItsOfflineGrants(t *testing.T) {
+	n, _ := newNodeWithUser(t)
+	n.must(providerLogin("default", "u1", "l1"))
+	app, _ := n.View().Client("default", "app")
+	n.must(&command.Redeem{
+		Authorization: &state.Authorization{Tenant: "default", ClientId: "app", User: "u1", Grant: "g", ProviderLogin: "l1"},
+		Family:        &state.RefreshFamily{Id: "g", Hash: digest("g"), ExpiresAt: seconds(3600), EndsAt: seconds(9_000_000), Offline: true},
+		Decided:       &command.Decided{Client: app.GetGeneration(), Tenant: 1},
+	})
+	login, err := n.View().ProviderLogin("default", "u1", "l1")
+	require.NoError(t, err)
+	assert.Greater(t, login.GetExpiresAt(), seconds(9_000_000+state.DefaultLifetime))
+
+	n.must(&command.DeleteUser{Tenant: "default", Id: "u1"})
+	assert.NotRegexp(t, "provider (login|account)|user at provider", n.dump())
+}

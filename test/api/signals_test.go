@@ -1,0 +1,378 @@
+package api
+
+import (
+	"crypto/rand"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/sdk/gateway"
+	"github.com/keyraft/keyraft/test/testutil/apitest"
+	"github.com/keyraft/keyraft/test/testutil/testpeer"
+	"github.com/keyraft/keyraft/test/testutil/testproof"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
+)
+
+const (
+	logoutEvent     = "http://schemas.openid.net/event/backchannel-logout"
+	sessionRevoked  = "https://schemas.openid.net/secevent/caep/event-type/session-revoked"
+	accountDisabled = "https://schemas.openid.net/secevent/risc/event-type/account-disabled"
+	accountEnabled  = "https://schemas.openid.net/secevent/risc/event-type/account-enabled"
+	corpProvider    = "identity-providers/corp"
+)
+
+// signalFixture is a node with a gateway and the identity provider corp.
+type signalFixture struct {
+	*gatewayFixture
+	corp *testpeer.Provider
+}
+
+func newSignalFixture(t *testing.T, members object) *signalFixture {
+	t.Helper()
+	f := &signalFixture{&gatewayFixture{fixture: newFixture(t), file: filepath.Join(t.TempDir(), "cache")}, testpeer.NewProvider(t)}
+	f.create("identity-providers", testproof.WithChanges(object{
+		"name": "corp", "issuer": f.corp.URL, "client_id": "keyraft", "client_secret": "s3cret", "provision": true,
+		"signals": object{"delivery": "push", "audience": "stream"},
+	}, members))
+	f.create("apis", object{"name": "orders", "context": "/orders"})
+	f.credential = text(f.create("gateways", object{"name": "edge"}), "credential")
+	f.startGateway()
+	t.Cleanup(func() { f.close() })
+	f.awaitReason(gateway.Malformed, gateway.Request{Token: "a.b.c"})
+	return f
+}
+
+func streamBy(delivery string) object {
+	return object{"delivery": delivery, "client_id": "keyraft", "client_secret": "s3cret"}
+}
+
+// loginAtCorp signs in with a new browser, and returns the tokens of a grant that ends with the session, and of an offline one.
+func (f *signalFixture) loginAtCorp(claims object) (online, offline object) {
+	f.t.Helper()
+	f.Browser = f.newBrowser()
+	f.Open(f.t, f.corp.Authorize(f.Open(f.t, findLink(f.t, f.Open(f.t, authorizePath()), "provider=corp")).ExternalURL.Query(), claims))
+	grant := func(scope string) object {
+		page := f.SubmitForm(f.t, f.Open(f.t, authorizePath("scope", scope, "prompt", "consent")), "decision", "allow")
+		return f.redeem(200, callbackParams(f.t, page).Get("code"))
+	}
+	return grant("openid read"), grant("openid read offline_access")
+}
+
+func (f *signalFixture) accepts(r gateway.Request) bool {
+	testwait.Until(f.t, "the gateway has all events", func() bool { return f.g.Status().Head == f.node.LocalView().Head() })
+	return f.reason(r) == ""
+}
+
+// refreshStatus refreshes a grant, and keeps its next refresh token.
+func (f *signalFixture) refreshStatus(grant object) int {
+	got := f.AsClient("web", f.secret).Send("POST", "/oauth2/token", refreshForm(Response{JSON: grant}))
+	if got.Status == 200 {
+		grant["refresh_token"] = got.Field("refresh_token")
+	}
+	return got.Status
+}
+
+func (f *signalFixture) expectLive(want bool, grant object) {
+	f.t.Helper()
+	assert.Equal(f.t, want, f.accepts(gateway.Request{Token: text(grant, "access_token")}), "the access token works")
+	assert.Equal(f.t, want, f.refreshStatus(grant) == 200, "the refresh token works")
+}
+
+// equip gives the user of a grant an agent and an API key, and returns a function that checks whether they work.
+func (f *signalFixture) equip(grant object) (expectLive func(want bool)) {
+	user, name := subjectOf(f.t, grant), strings.ToLower(rand.Text()[:10])
+	agent := f.newAgent(name, user, nil)
+	key := f.Await(201, "POST", f.createApp(name, object{"owner": user})+"/api-keys", object{"api": "orders"}).Field("key")
+	return func(want bool) {
+		f.t.Helper()
+		assert.Equal(f.t, want, agent.Send("POST", "/oauth2/token", "grant_type=client_credentials").Status == 200, "the agent works")
+		request := gateway.Request{APIKey: key, API: "orders", Method: "GET", URL: "https://api.example/orders/1"}
+		assert.Equal(f.t, want, f.accepts(request), "the API key works")
+	}
+}
+
+func (f *signalFixture) sign(kid string, claims, changes object) string {
+	maps.Copy(claims, changes)
+	return f.corp.Token(kid, claims)
+}
+
+func (f *signalFixture) logoutToken(kid string, changes object) string {
+	return f.sign(kid, object{"typ": "logout+jwt", "aud": "keyraft", "sub": nil, "events": object{logoutEvent: object{}}}, changes)
+}
+
+func (f *signalFixture) sendLogout(status int, token string) Response {
+	f.t.Helper()
+	return f.As("").Expect(status, "POST", "/login/ended/corp", newForm("logout_token", token))
+}
+
+// event returns an event about the user bob.
+func (f *signalFixture) event(kid, name string, changes object) string {
+	return f.sign(kid, object{
+		"typ": "secevent+jwt", "aud": "stream", "sub": nil, "exp": nil, "events": object{name: object{}},
+		"sub_id": object{"format": "iss_sub", "iss": f.corp.URL, "sub": "bob"},
+	}, changes)
+}
+
+func (f *signalFixture) pushEvent(status int, token string) Response {
+	f.t.Helper()
+	return f.As("").Expect(status, "POST", "/signals/"+corpProvider+"/events", token, "Content-Type", "application/secevent+jwt")
+}
+
+func (f *signalFixture) awaitStream(source, state string) (status Response) {
+	f.t.Helper()
+	testwait.Until(f.t, "the stream is "+state, func() bool {
+		status = f.Await(200, "GET", "/admin/v1/"+source+"/signals", nil)
+		return status.Field("state") == state
+	})
+	return status
+}
+
+func (f *signalFixture) setDown(path string) {
+	f.corp.Change(func(s *testpeer.ProviderState) { s.Down = path })
+}
+
+func TestLogoutTokenWithSidAloneEndsThatSession(t *testing.T) {
+	t.Parallel()
+	f := newSignalFixture(t, object{"subject_claim": "oid"})
+	other, _ := f.loginAtCorp(object{"oid": "7", "sid": "s2"})
+	online, offline := f.loginAtCorp(object{"oid": "7", "sid": "s1"})
+	f.sendLogout(200, f.logoutToken("k1", object{"sid": "s1", "sub": "eve"}))
+	f.expectLive(true, online)
+	f.sendLogout(200, f.logoutToken("k1", object{"sid": "s1"}))
+	f.expectLive(false, online)
+	f.expectLive(true, offline)
+	assert.Equal(t, "login_required", callbackParams(t, f.Open(t, authorizePath("prompt", "none"))).Get("error"))
+
+	f.sendLogout(200, f.logoutToken("k1", object{"sid": "s1", "events": object{logoutEvent: object{}, "revoke_offline_access": true}}))
+	f.expectLive(false, offline)
+	f.expectLive(true, other)
+}
+
+func TestReplayedAndLateSignalsSpareLaterLogins(t *testing.T) {
+	t.Parallel()
+	f, now := newSignalFixture(t, nil), time.Now().Unix()
+	logout, event := f.logoutToken("k1", object{"sub": "bob"}), f.event("k1", accountDisabled, nil)
+	f.sendLogout(200, logout)
+	f.pushEvent(202, event)
+	_, earlier := f.loginAtCorp(object{"iat": now - 100})
+	later, _ := f.loginAtCorp(object{"iat": now})
+	f.sendLogout(200, logout)
+	f.pushEvent(202, event)
+	f.expectLive(true, earlier)
+	f.pushEvent(202, f.event("k1", "", object{"events": object{accountDisabled: object{"event_timestamp": now - 50}}}))
+	f.expectLive(false, earlier)
+	f.expectLive(true, later)
+}
+
+func TestForgedSignalsAreRefused(t *testing.T) {
+	t.Parallel()
+	f := newSignalFixture(t, nil)
+	online, _ := f.loginAtCorp(nil)
+	for code, all := range map[string][]object{
+		"invalid_issuer":   {{"iss": "https://other.example"}},
+		"invalid_audience": {{"aud": "other"}, {"aud": nil}},
+		"invalid_request": {
+			{"typ": "at+jwt"}, {"iat": nil}, {"iat": 1}, {"iat": time.Now().Unix() + 3600}, {"exp": 1}, {"events": "x"},
+			{"sub": nil, "sub_id": object{"format": "iss_sub", "iss": "https://other.example", "sub": "bob"}},
+		},
+	} {
+		for _, changes := range all {
+			assert.Equal(t, code, f.pushEvent(400, f.event("k1", sessionRevoked, changes)).Field("err"), changes)
+			logout := object{"sub": "bob"}
+			maps.Copy(logout, changes)
+			assert.Equal(t, "invalid_request", f.sendLogout(400, f.logoutToken("k1", logout)).Field("error"), changes)
+		}
+	}
+	f.sendLogout(400, f.logoutToken("k1", object{"sub": "bob", "nonce": "n"}))
+	f.corp.AddKey("unpublished")
+	forged := f.event("unpublished", sessionRevoked, nil)
+	f.corp.DropKey("unpublished")
+	assert.Equal(t, "invalid_key", f.pushEvent(400, forged).Field("err"))
+	f.patch(corpProvider, 200, `{"signals":null}`)
+	assert.Equal(t, "access_denied", f.pushEvent(400, f.event("k1", sessionRevoked, nil)).Field("err"))
+	f.expectLive(true, online)
+}
+
+func TestSignalWithANewKeyIsNeverLost(t *testing.T) {
+	t.Parallel()
+	f := newSignalFixture(t, object{"signals": streamBy("push")})
+	f.awaitStream(corpProvider, "enabled")
+	online, offline := f.loginAtCorp(nil)
+	f.sendLogout(200, f.logoutToken("k1", object{"sub": "eve"}))
+	f.corp.AddKey("k2")
+	f.sendLogout(200, f.logoutToken("k2", object{"sub": "bob"}))
+	f.expectLive(false, online)
+
+	f.setDown("/jwks")
+	f.corp.AddKey("k3")
+	event := f.event("k3", sessionRevoked, nil)
+	f.sendLogout(503, f.logoutToken("k3", object{"sub": "bob"}))
+	f.pushEvent(503, event)
+	f.setDown("/.well-known/ssf-configuration")
+	f.pushEvent(202, event)
+	f.expectLive(false, offline)
+
+	f.corp.AddKey("moved")
+	event = f.event("moved", sessionRevoked, nil)
+	f.corp.DropKey("moved")
+	f.pushEvent(503, event) // the metadata might name another key set
+}
+
+func TestDisabledAccountLosesAgentsAndAPIKeys(t *testing.T) {
+	t.Parallel()
+	f := newSignalFixture(t, object{"subject_claim": "oid"})
+	for name, subject := range map[string]object{
+		"ada": {"format": "iss_sub", "iss": f.corp.URL, "sub": "ada"}, "bob": {"format": "email", "email": "Bob@corp.example"},
+	} {
+		_, offline := f.loginAtCorp(object{"sub": name, "oid": "id of " + name, "email": name + "@corp.example"})
+		expectBelongings, user := f.equip(offline), "users/"+subjectOf(t, offline)
+		send := func(event string) (isEnabled bool) {
+			f.pushEvent(202, f.event("k1", event, object{"sub_id": subject}))
+			return f.Await(200, "GET", "/admin/v1/"+user, nil).JSON["enabled"] == true
+		}
+		assert.True(t, send(sessionRevoked))
+		f.expectLive(false, offline)
+		expectBelongings(true)
+		assert.False(t, send(accountDisabled))
+		expectBelongings(false)
+		assert.True(t, send(accountEnabled))
+		expectBelongings(false)
+
+		f.patch(user, 200, `{"enabled":false}`)
+		send(accountDisabled)
+		assert.False(t, send(accountEnabled), "an administrator has disabled her")
+	}
+	assert.Contains(t, f.Await(200, "GET", "/admin/v1/audit", nil).Body, "identity provider corp")
+}
+
+func TestPolledEventIsAcknowledgedOnlyAfterItsEffect(t *testing.T) {
+	t.Parallel()
+	f := newSignalFixture(t, object{"signals": streamBy("poll")})
+	online, _ := f.loginAtCorp(nil)
+	first := f.awaitStream(corpProvider, "enabled").Field("stream_id")
+	f.setDown("/jwks")
+	f.corp.AddKey("k2")
+	event := f.event("k2", sessionRevoked, nil)
+	f.corp.Change(func(s *testpeer.ProviderState) { s.Queue["good"], s.Queue["bad"] = event, "x" })
+	testwait.Until(t, "the refusal", func() bool { return f.corp.State().Refused["bad"]["err"] == "invalid_request" })
+	assert.Contains(t, f.awaitStream(corpProvider, "failing").Field("error"), "keys")
+	require.Contains(t, f.corp.State().Queue, "good")
+	f.setDown("")
+	testwait.Until(t, "the acknowledgement", func() bool { return slices.Contains(f.corp.State().Acked, "good") })
+	f.expectLive(false, online)
+
+	f.corp.Change(func(s *testpeer.ProviderState) { s.Stream = nil })
+	testwait.Until(t, "a new stream", func() bool { return f.awaitStream(corpProvider, "enabled").Field("stream_id") != first })
+	f.Await(204, "DELETE", "/admin/v1/"+corpProvider, nil)
+	testwait.Until(t, "the stream's deletion", func() bool { return f.corp.State().Stream == nil })
+}
+
+func TestHangingTransmitterDelaysNoOther(t *testing.T) {
+	t.Parallel()
+	f, slow := newSignalFixture(t, object{"signals": streamBy("poll")}), testpeer.NewProvider(t)
+	slow.Change(func(s *testpeer.ProviderState) { s.Hanging = "/poll" })
+	f.create("identity-providers", object{"name": "a", "issuer": slow.URL, "client_id": "keyraft", "signals": streamBy("poll")})
+	testwait.Until(t, "a hanging poll", func() bool { return slow.State().Hung > 0 })
+	testwait.Until(t, "several polls while one hangs", func() bool {
+		hung, polls := slow.State().Hung, f.corp.State().Polls
+		return testwait.Poll(func() bool { return f.corp.State().Polls > polls+2 }) && slow.State().Hung == hung
+	})
+}
+
+func TestStreamSecretGoesOnlyWhereItWasMeantFor(t *testing.T) {
+	t.Parallel()
+	f := newSignalFixture(t, object{"signals": streamBy("poll")})
+	f.patch(corpProvider, 200, `{"display_name":"Corp"}`)
+	f.awaitStream(corpProvider, "enabled")
+	for _, path := range []string{corpProvider, corpProvider + "/signals", "audit"} {
+		assert.NotContains(t, f.Await(200, "GET", "/admin/v1/"+path, nil).Body, "s3cret")
+	}
+	for patch, field := range map[string]string{
+		`{"signals":{"audience":"a","poll_url":"https://thief.example"}}`: "signals.client_secret",
+		`{"issuer":"https://127.0.0.1:1","client_secret":"x"}`:            "signals.client_secret",
+		`{"signals":{"audience":"a","poll_url":"file:///etc/passwd"}}`:    "signals.poll_url",
+		`{"signals":{"client_secret":7}}`:                                 "signals.client_secret",
+		`{"signals":{"client_id":null}}`:                                  "signals.client_id",
+		`{"signals":{"delivery":"mail"}}`:                                 "signals.delivery",
+		`{"recheck_after":-1}`:                                            "recheck_after",
+	} {
+		assert.Equal(t, field, f.Expect(400, "PATCH", "/admin/v1/"+corpProvider, apitest.MergePatch(patch)).Field("field"), patch)
+	}
+	f.patch(corpProvider, 200, `{"signals":{"client_secret":"wrong"}}`)
+	assert.Contains(t, f.awaitStream(corpProvider, "failing").Field("error"), "check the credentials")
+}
+
+func TestKeyManagersLogoutEndsItsTokensAndThoseExchanged(t *testing.T) {
+	t.Parallel()
+	f, now := newSignalFixture(t, nil), time.Now().Unix()
+	f.create("key-managers", object{
+		"name": "corp", "type": "oidc", "issuer": f.corp.URL, "endpoints": object{"jwks": f.corp.URL + "/jwks"}, "token_type": "both",
+		"registration": false, "token_generation": false, "alias": "keyraft",
+	})
+	token := func(sid string, issuedAt int64) gateway.Request {
+		return gateway.Request{Token: f.corp.Token("k1", object{"sid": sid, "iat": issuedAt, "aud": "keyraft", "scope": "read"})}
+	}
+	logout := func(status int, claims object) {
+		f.As("").Expect(status, "POST", "/signals/key-managers/corp/logout", newForm("logout_token", f.logoutToken("k1", claims)))
+	}
+	f.awaitReason("", token("s1", now))
+	client := f.create("clients", object{"client_id": "gate", "grant_types": []oauth.GrantType{oauth.GrantTokenExchange}, "scope": "read"})
+	gate, form := f.AsClient("gate", text(client, "client_secret")), agentExchangeForm(token("s1", now).Token, "subject_token_type", agentJWT)
+	exchanged := gateway.Request{Token: gate.Await(200, "POST", "/oauth2/token", form).Field("access_token")}
+	logout(400, object{"sid": "s1", "aud": "shop"})
+	f.patch("key-managers/corp", 200, `{"signals":{"logout_audiences":["shop"]}}`)
+	logout(400, object{"sid": "s1", "aud": "other"})
+	assert.True(t, f.accepts(exchanged))
+
+	logout(200, object{"sid": "s1", "aud": "shop"})
+	assert.False(t, f.accepts(token("s1", now)))
+	assert.False(t, f.accepts(exchanged))
+	gate.Expect(400, "POST", "/oauth2/token", form)
+	assert.True(t, f.accepts(token("s2", now)))
+	logout(200, object{"sub": "bob", "aud": "shop", "iat": now + 30}) // its clock is ahead
+	assert.False(t, f.accepts(token("s2", now+30)))
+	assert.True(t, f.accepts(token("s3", now+31)))
+}
+
+func TestRefusedRecheckEndsThePersonOnlyIfSheIsGone(t *testing.T) {
+	t.Parallel()
+	f := newSignalFixture(t, object{"recheck_after": 1})
+	refuse := func(refusal map[string]string) {
+		f.corp.Change(func(s *testpeer.ProviderState) { s.Refusal = refusal })
+	}
+	for _, c := range []struct {
+		description                 string
+		disables, signedOut, isGone bool
+	}{
+		{description: "Session not active"},
+		{description: "User disabled", isGone: true},
+		{disables: true, isGone: true}, // her login shows that the last case could be undone
+		{disables: true, signedOut: true},
+	} {
+		f.patch(corpProvider, 200, apitest.ToJSON(object{"recheck_disables": c.disables}))
+		online, offline := f.loginAtCorp(nil)
+		expectBelongings := f.equip(offline)
+		if c.signedOut {
+			f.sendLogout(200, f.logoutToken("k1", object{"sub": "bob"}))
+		}
+		refuse(map[string]string{"error": "invalid_grant", "error_description": c.description})
+		testwait.Until(t, "a refusal", func() bool { return f.refreshStatus(offline) == 400 })
+		refuse(nil)
+		f.expectLive(false, online)
+		f.expectLive(false, offline)
+		expectBelongings(!c.isGone)
+	}
+
+	_, offline := f.loginAtCorp(nil)
+	refuse(map[string]string{"error": "invalid_client"})
+	testwait.Until(t, "a failure", func() bool { return f.refreshStatus(offline) == 503 })
+	refuse(nil)
+	f.expectLive(true, offline)
+}
