@@ -78,11 +78,15 @@ func FindSCIMUsers(v *state.View, source *state.ScimSource, term string) (users 
 func HasLeft(v *state.View, source *state.ScimSource, knownAs []string) (bool, error) {
 	for _, hash := range knownAs {
 		users, err := FindSCIMUsers(v, source, hash)
-		if err != nil || len(users) > 0 {
-			return !slices.ContainsFunc(users, func(u *state.User) bool { return !u.GetDisabled() }), err
+		var mark *state.ScimLeaver
+		if err == nil && len(users) == 0 {
+			mark, err = v.ScimLeaver(source.GetTenant(), source.GetName(), hash)
 		}
-		if mark, err := v.ScimLeaver(source.GetTenant(), source.GetName(), hash); err != nil || mark != nil {
-			return true, err
+		if mark != nil { // the source may have provisioned her again, without knowing this subject or name
+			users, err = FindSCIMUsers(v, source, mark.GetPerson())
+		}
+		if err != nil || len(users) > 0 || mark != nil {
+			return !slices.ContainsFunc(users, func(u *state.User) bool { return !u.GetDisabled() }), err
 		}
 	}
 	return false, nil

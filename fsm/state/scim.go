@@ -124,7 +124,7 @@ func (v *View) ScimLeaver(tenant, source, hash string) (*ScimLeaver, error) {
 // MarkScimLeaver marks all that a source's user is known as. It does nothing for other users.
 func (b *Batch) MarkScimLeaver(u *User) {
 	for _, hash := range u.GetScim().GetKnownAs() {
-		mark := &ScimLeaver{Held: u.GetDisabled() && u.GetDeactivatedWith() == "", LeftAt: b.Clock()}
+		mark := &ScimLeaver{Held: u.GetDisabled() && u.GetDeactivatedWith() == "", Person: u.GetScim().GetKnownAs()[0]}
 		b.set(storage.Key(tableScimLeavers, u.GetTenant(), u.GetScim().GetSource(), hash), encode(mark), nil)
 	}
 }

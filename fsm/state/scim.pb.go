@@ -156,7 +156,7 @@ type ScimUser struct {
 	Key           string                 `protobuf:"bytes,3,opt,name=key,proto3" json:"key,omitempty"` // user_name in canonical form; unique within the source
 	ExternalId    string                 `protobuf:"bytes,4,opt,name=external_id,json=externalId,proto3" json:"external_id,omitempty"`
 	Document      []byte                 `protobuf:"bytes,5,opt,name=document,proto3" json:"document,omitempty"`              // all attributes but the password, as JSON
-	KnownAs       []string               `protobuf:"bytes,6,rep,name=known_as,json=knownAs,proto3" json:"known_as,omitempty"` // hashes of the person's subjects, names and addresses
+	KnownAs       []string               `protobuf:"bytes,6,rep,name=known_as,json=knownAs,proto3" json:"known_as,omitempty"` // hashes of the person's subjects, names and addresses, the most lasting first
 	Adopted       bool                   `protobuf:"varint,7,opt,name=adopted,proto3" json:"adopted,omitempty"`               // the source did not create the account
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -321,8 +321,8 @@ func (x *ScimGroup) GetUpdatedAt() int64 {
 // ScimLeaver marks a hash of ScimUser.known_as whose user was disabled or deleted. Level 5.
 type ScimLeaver struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Held          bool                   `protobuf:"varint,1,opt,name=held,proto3" json:"held,omitempty"`                   // somebody other than the source disabled the user
-	LeftAt        int64                  `protobuf:"varint,2,opt,name=left_at,json=leftAt,proto3" json:"left_at,omitempty"` // milliseconds
+	Held          bool                   `protobuf:"varint,1,opt,name=held,proto3" json:"held,omitempty"`    // somebody other than the source disabled the user
+	Person        string                 `protobuf:"bytes,2,opt,name=person,proto3" json:"person,omitempty"` // her first hash; the mark is void while an enabled user has that
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -364,11 +364,11 @@ func (x *ScimLeaver) GetHeld() bool {
 	return false
 }
 
-func (x *ScimLeaver) GetLeftAt() int64 {
+func (x *ScimLeaver) GetPerson() string {
 	if x != nil {
-		return x.LeftAt
+		return x.Person
 	}
-	return 0
+	return ""
 }
 
 var File_fsm_state_scim_proto protoreflect.FileDescriptor
@@ -411,11 +411,11 @@ const file_fsm_state_scim_proto_rawDesc = "" +
 	"\vexternal_id\x18\x04 \x01(\tR\n" +
 	"externalId\x12\x1d\n" +
 	"\n" +
-	"updated_at\x18\x05 \x01(\x03R\tupdatedAt\"9\n" +
+	"updated_at\x18\x05 \x01(\x03R\tupdatedAt\"8\n" +
 	"\n" +
 	"ScimLeaver\x12\x12\n" +
-	"\x04held\x18\x01 \x01(\bR\x04held\x12\x17\n" +
-	"\aleft_at\x18\x02 \x01(\x03R\x06leftAtB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
+	"\x04held\x18\x01 \x01(\bR\x04held\x12\x16\n" +
+	"\x06person\x18\x02 \x01(\tR\x06personB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
 
 var (
 	file_fsm_state_scim_proto_rawDescOnce sync.Once

@@ -1,6 +1,7 @@
 package scim
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -72,11 +73,9 @@ func (s userStore) needsOtherName(u *state.User, name string) bool {
 func (s userStore) knownAs(old *state.User, doc Object) ([]string, error) {
 	name := textOf(doc["userName"])
 	subjects, err := s.cfg.Broker.SubjectsAt(s.View, old, s.provider().GetId())
-	all := []string{identity.KnownByName(name)}
-	for _, subject := range append(subjects, name, textOf(doc["externalId"])) {
-		if subject != "" {
-			all = append(all, identity.KnownBySubject(subject))
-		}
+	all := []string{identity.KnownBySubject(cmp.Or(textOf(doc["externalId"]), name)), identity.KnownByName(name)}
+	for _, subject := range append(subjects, name) {
+		all = append(all, identity.KnownBySubject(subject))
 	}
 	for _, email := range listOf(doc["emails"]) {
 		all = append(all, identity.KnownByAddress(textOf(objectOf(email)["value"])))

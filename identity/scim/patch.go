@@ -10,7 +10,10 @@ import (
 	parser "github.com/scim2/filter-parser/v2"
 )
 
-const maxOperations = 1000
+const (
+	maxOperations = 1000
+	maxPaths      = 200 // in the value of one operation
+)
 
 // verb is the op of a PATCH operation, in lower case.
 type verb string
@@ -65,6 +68,9 @@ func (k *Kind) applyOperation(id string, doc, operation Object) error {
 
 // applyEach applies the members of values to doc, which is a value of parent. Entra uses whole paths as their names.
 func (op verb) applyEach(parent *attribute, doc, values Object) error {
+	if len(values) > maxPaths {
+		return tooMany.Withf("one operation may name at most %d attributes; send several", maxPaths)
+	}
 	for _, path := range slices.Sorted(maps.Keys(values)) {
 		if a := parent.child(path); path == "schemas" || a != nil && a.isReadOnly() {
 			continue
