@@ -86,6 +86,16 @@ const jobs = {
     await by.button('Save')
     await heading(window, name)
   },
+  async 'SCIM provisioning'(by, window) {
+    await by.link('New source')
+    await by.write({ Name: own('entra') })
+    await by.button('Save')
+    await by.button('Create token')
+    await window.getByText('This value is shown only once.').waitFor()
+    const [url, token] = await window.getByRole('dialog').locator('pre').allInnerTexts()
+    assert.equal((await fetch(`${url}/Users`, { headers: { authorization: `Bearer ${token}` } })).status, 200)
+    await closeSecret(by, window)
+  },
   async 'Trusted issuers'(by, window) {
     const issuer = `https://${own('partner')}.example`
     await by.link('Trust an issuer')

@@ -42,7 +42,7 @@ const kinds: { list: string; label: Key; needs: Right; find: ReturnType<typeof f
     (c) => ({ to: `/clients/${segmentOf(c.client_id)}`, name: c.client_name || c.client_id, detail: c.client_name && c.client_id }),
   ) },
   { list: 'users', label: 'users.title', needs: 'admin', find: finder(
-    (request) => call('get', '/admin/v1/users', request),
+    ({ query, signal }) => call('get', '/admin/v1/users', { query: { ...query, order: 'name' }, signal }),
     (u) => ({ to: `/users/${encodeURIComponent(u.id)}`, name: u.username, detail: u.email ?? u.name }),
   ) },
 ]

@@ -3,7 +3,7 @@ import { useLocalStorage } from '@mantine/hooks'
 import { useQueries } from '@tanstack/react-query'
 import { Link } from 'wouter'
 import { base, call } from '../api/client'
-import { Page, State } from '../parts/parts'
+import { Loading, Page, State } from '../parts/parts'
 import { QuorumWarning, useStatus } from '../parts/quorum'
 import { useRights, type Right } from '../parts/session'
 import type { Key } from '../text/en'
@@ -44,7 +44,7 @@ const useSteps = (all: Step[]) => {
   const checks = useQueries({
     queries: steps.map((step) => ({ queryKey: ['done', step.to], queryFn: () => step.done?.() ?? false, staleTime: 0, retry: false })),
   })
-  return steps.map((step, i) => ({ ...step, isDone: checks[i].data, isKnown: checks[i].isSuccess }))
+  return steps.map((step, i) => ({ ...step, isDone: checks[i].data, isKnown: checks[i].isSuccess, isPending: checks[i].isPending }))
 }
 
 /** Overview begins with the first steps. Once they are done or hidden, they move below the dashboard. */
@@ -57,6 +57,8 @@ const Overview = () => {
   const leads = !admin || (!hidden && first.some((step) => step.isKnown && !step.isDone))
   const status = useStatus()
   if (!first.length) return <Page title={t('overview.title')} intro={t('overview.nothing')}>{null}</Page>
+  const quorum = <QuorumWarning status={status.data} link />
+  if (first.some((step) => step.isPending)) return <Page title={t('overview.title')}>{quorum}<Loading /></Page>
   const progress = t('overview.progress', { n: first.filter((step) => step.isDone).length, all: first.length })
   const hide = admin && leads && <Button variant="subtle" size="compact-sm" onClick={() => setHidden(true)}>{t('overview.hide')}</Button>
   const steps = (
@@ -67,7 +69,7 @@ const Overview = () => {
   )
   return (
     <Page title={t('overview.title')}>
-      <QuorumWarning status={status.data} link />
+      {quorum}
       {leads && steps}
       {admin && <Dashboard />}
       {!leads && steps}

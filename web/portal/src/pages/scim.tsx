@@ -6,7 +6,7 @@ import { call } from '../api/client'
 import type { components } from '../api/schema'
 import { useForm } from '../parts/form'
 import { idOf } from '../parts/mapping'
-import { Danger, Failure, Listing, Loading, Once, Page, Section, State, Submit, useAct } from '../parts/parts'
+import { Copyable, Danger, Failure, Listing, Loading, Once, Page, Section, State, Submit, useAct } from '../parts/parts'
 import { useText } from '../text/text'
 
 const lists = ['scim-sources'] as const
@@ -54,7 +54,7 @@ const Connection = ({ source }: { source: Source }) => {
     : <Button loading={first.isPending} onClick={() => first.mutate()}>{t('scim.token_make')}</Button>
   return (
     <Section title={t('scim.connection')} actions={action}>
-      <TextInput label={t('scim.url')} value={source.url} readOnly />
+      <Copyable label={t('scim.url')} value={source.url} />
       <Failure error={first.error} />
       {token && <Once title={t('scim.connection')} values={[{ label: t('scim.url'), value: source.url }, { label: t('scim.token'), value: token }]} onClose={() => setToken(undefined)} />}
     </Section>
@@ -64,7 +64,7 @@ const Connection = ({ source }: { source: Source }) => {
 const Edit = ({ now }: { now?: Source }) => {
   const t = useText()
   const [, go] = useLocation()
-  const providers = useQuery({ queryKey: ['identity-providers', 'for-scim'], queryFn: ({ signal }) => call('get', '/admin/v1/identity-providers', { query: { limit: 500 }, signal }) })
+  const providers = useQuery({ queryKey: ['providers', 'names', 'all'], queryFn: ({ signal }) => call('get', '/admin/v1/identity-providers', { query: { limit: 500 }, signal }) })
   const form = useForm({
     name: now?.name ?? '', description: now?.description ?? '', enabled: now?.enabled ?? true, identity_provider: now?.identity_provider ?? '',
     link_username: now?.link_username ?? false, adopt_existing: now?.adopt_existing ?? false, trust_email: now?.trust_email ?? false,
@@ -82,7 +82,7 @@ const Edit = ({ now }: { now?: Source }) => {
             <Stack>
               <TextInput label={t('common.name')} required disabled={!!now} {...form.text('name')} />
               <TextInput label={t('common.description')} {...form.text('description')} />
-              <NativeSelect label={t('scim.provider')} description={t('scim.provider_help')} data={[...names]} {...form.text('identity_provider')} />
+              <NativeSelect label={t('scim.provider')} description={t('scim.provider_help')} data={[...names].map((value) => ({ value, label: value || t('scim.no_provider') }))} {...form.text('identity_provider')} />
               <Checkbox label={t('scim.link')} description={t('scim.link_help')} disabled={!body.identity_provider} {...form.flag('link_username')} />
               <Checkbox label={t('scim.adopt')} {...form.flag('adopt_existing')} />
               <Checkbox label={t('scim.trust')} {...form.flag('trust_email')} />

@@ -139,6 +139,7 @@ const One = ({ id }: { id: string }) => {
               <RevokeThese of={{ subject: id }} />
             </Group>
           </Group>
+          {u.scim_source && <Text size="sm">{t('scim.managed', { source: u.scim_source })}</Text>}
           {u.locked_until && <Alert color="yellow" variant="light" role="status">{t('users.is_locked', { time: moment(t, u.locked_until) })}</Alert>}
           <Failure error={change.error ?? unlock.error ?? reset.error} />
           {sure(change.error).confirm_lockout && <Group><Button color="red" onClick={() => change.mutate({ enabled: false, ...sure(change.error) })}>{t('common.confirm_lockout')}</Button></Group>}

@@ -18,4 +18,6 @@ export const scim = {
   'scim.token_replace': 'Token ersetzen',
   'scim.token_replace_help': 'Die Provisionierung ruht, bis die Quelle das neue Token hat.',
   'scim.delete_help': 'Ihr Token wird ungültig, und von ihr gelöschte Personen können sich wieder über den Anbieter anmelden. Ihre Benutzer und Gruppen bleiben.',
+  'scim.no_provider': 'Keiner',
+  'scim.managed': 'Die SCIM-Quelle {source} verwaltet diesen Benutzer und kann Ihre Änderungen überschreiben.',
 }

@@ -18,4 +18,6 @@ export const scim = {
   'scim.token_replace': 'Replace token',
   'scim.token_replace_help': 'Provisioning stops until the source has the new token.',
   'scim.delete_help': 'Its token stops working, and people whom it has deleted can sign in at the provider again. Its users and groups stay.',
+  'scim.no_provider': 'None',
+  'scim.managed': 'The SCIM source {source} manages this user, and may overwrite your changes.',
 }
