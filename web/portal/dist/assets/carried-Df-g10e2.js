@@ -1,1 +1,0 @@
-import{A as e,Jt as t,k as n,kn as r,n as i,rt as a,wn as o}from"./index-Ch8QFvhk.js";var s=r(o(),1),c=t(),l=``,u=()=>{let[e]=s.useState(l);return s.useEffect(()=>{l=``},[]),e},d=({token:t})=>{let r=n();return i().apis&&c.jsx(a,{component:e,href:`/explain`,variant:`light`,onClick:()=>l=t,children:r(`explain.title`)})};export{u as n,d as t};
