@@ -12,6 +12,7 @@ import threading
 from collections import deque
 from collections.abc import Mapping, Sequence
 from contextlib import closing
+from functools import partial
 from http.client import HTTPConnection, HTTPSConnection
 from pathlib import Path
 from time import monotonic, sleep, time
@@ -89,7 +90,7 @@ class Follower:
         query = {"instance": instance or "", "kinds": KINDS, "bound_ms": str(math.ceil(bound * 1000))}
         if linger:
             query["linger_ms"] = "unbounded" if linger == math.inf else str(math.ceil(linger * 1000))
-        self._new_feed = lambda: _Feed(nodes, path, query, min(_PATIENCE_SECONDS, bound / 2), ssl_context)
+        self._new_feed = partial(_Feed, nodes, path, query, min(_PATIENCE_SECONDS, bound / 2), ssl_context)
         self._feeds: dict[int, _Feed] = {}  # by process ID, which also notices a fork that runs no Python hooks
         atexit.register(self.close)
 
