@@ -142,7 +142,8 @@ func (a *webApp) newRequest(t *testing.T, path, token string) *http.Request {
 	}
 	req, err := http.NewRequestWithContext(t.Context(), method, a.base+path, strings.NewReader(body))
 	require.NoError(t, err)
-	req.Header = http.Header{"Accept": {"application/json, text/event-stream"}, "Content-Type": {"application/json"}, "Connection": {"close"}}
+	req.Header = http.Header{"Accept": {"application/json, text/event-stream"}, "Content-Type": {"application/json"}}
+	req.Close = path != "/socket"
 	if path == "/socket" {
 		req.Header = http.Header{
 			"Connection": {"Upgrade"}, "Upgrade": {"websocket"}, "Sec-Websocket-Version": {"13"}, "Sec-Websocket-Key": {"dGhlIHNhbXBsZSBub25jZQ=="},

@@ -47,7 +47,7 @@ func TestNodeAndPythonServicesGuardTheirRequests(t *testing.T) {
 	r.launch(launchersOf(apps))
 	good, other := r.issue(), r.issue()
 	bad := map[string]string{
-		"no token": "", "no JWT": "a.b.c", "a bound token": r.issueBound(),
+		"no token": "", "no JWT": "a.b.c", "a bound token": r.issueBound(""),
 		"a forged token":   good[:len(good)-20] + other[len(other)-20:],
 		"another audience": r.issueToNewClient(object{"default_audience": "https://other.example.com"}),
 	}
@@ -121,18 +121,24 @@ func (r *rig) issueToNewClient(fields object) string {
 	return r.issue()
 }
 
-// issueBound returns a token that is bound to a DPoP key.
-func (r *rig) issueBound() string {
+// issueBound returns a token that is bound to a DPoP key. Without a nonce, it first asks for one.
+func (r *rig) issueBound(nonce string) string {
 	endpoint := r.Nodes[0].Ready.Issuer + "/oauth2/token"
 	req, err := http.NewRequestWithContext(r.step(), "POST", endpoint, strings.NewReader("grant_type=client_credentials"))
 	require.NoError(r.t, err)
 	req.SetBasicAuth(r.client.ID, r.client.Secret)
 	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	proof := testproof.NewClaims("POST", endpoint, time.Now().Unix())
+	if nonce != "" {
+		proof["nonce"] = nonce
+	}
 	req.Header.Set("DPoP", testproof.New(r.t).SignProof(r.t, proof))
 	resp, err := http.DefaultClient.Do(req)
 	require.NoError(r.t, err)
 	defer resp.Body.Close()
+	if next := resp.Header.Get("DPoP-Nonce"); nonce == "" && next != "" {
+		return r.issueBound(next)
+	}
 	var answer object
 	require.NoError(r.t, json.NewDecoder(resp.Body).Decode(&answer))
 	require.Equal(r.t, "DPoP", answer["token_type"], answer["error_description"])
