@@ -156,6 +156,9 @@ func (a *attribute) compileComparison(e *parser.AttributeExpression) (*condition
 	})
 	if e.Operator == parser.EQ {
 		c.equals[pathOf(chain)] = wanted
+		if a.name == "members" { // a PATCH may ask this for every pair of operation and member, and the library is slow to say no
+			c.matches = func(member Object) bool { return strings.EqualFold(textOf(member[leaf.name]), textOf(wanted)) }
+		}
 	}
 	if differs := c.matches; e.Operator == parser.NE {
 		c.matches = func(doc Object) bool { return differs(doc) || !present.matches(doc) }

@@ -182,7 +182,8 @@ func (op verb) applyToList(a *attribute, items []any, value any) (any, error) {
 // applyToItems returns the new value of a multi-valued attribute of which the path names some items, or the
 // sub-attribute in rest.
 func (op verb) applyToItems(a *attribute, items []any, rest []*attribute, where *condition, value any) (any, error) {
-	var chosen, others []any
+	var chosen []any
+	others := make([]any, 0, len(items))
 	for _, item := range items {
 		if where == nil || where.matches(objectOf(item)) {
 			chosen = append(chosen, item)

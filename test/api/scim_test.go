@@ -246,7 +246,9 @@ func TestSCIMMakesNoAdministrator(t *testing.T) {
 	s := startSCIM(t)
 	s.admin.register("roles", "admin", "seller")
 	s.admin.Expect(201, "POST", "/admin/v1/scopes", `{"name":"sell","roles":["seller"]}`)
-	client := s.admin.Expect(201, "POST", "/admin/v1/clients", `{"client_id":"c","grant_types":["password"],"scope":"sell keyraft:admin"}`)
+	s.admin.Expect(200, "PATCH", "/admin/v1/tenants/default", `{"grant_types":["password"]}`)
+	client := s.admin.Expect(201, "POST", "/admin/v1/clients",
+		`{"client_id":"c","skip_consent":true,"grant_types":["password"],"scope":"sell keyraft:admin"}`)
 	gets := func(scope string) bool {
 		form := newForm("grant_type", "password", "username", "eve", "password", phrase, "scope", scope)
 		return s.admin.AsClient("c", client.Field("client_secret")).Send("POST", "/oauth2/token", form).Status == 200
