@@ -101,7 +101,7 @@ func run(ctx context.Context, args []string, io console, d deps) int {
 		return 1
 	}
 	code := exitCode(err)
-	line := err.Error()
+	line := explainNotFound(cmd, err)
 	if code == 2 && !isConfigError(err) {
 		line += " (see '" + cmd.CommandPath() + " --help')"
 	}

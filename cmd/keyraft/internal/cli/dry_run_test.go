@@ -39,7 +39,7 @@ func TestDryRunsRefuseWhatTheRealRunWould(t *testing.T) {
 		e.line(1, create)
 	}
 	e.line(1, "client update web --only-role nobody --preview").says("nobody")
-	e.line(0, "client update web --only-role nobody --preview --create-missing").says("would create role nobody").wroteNothing()
+	e.line(0, "key-manager permit resident --allow nobody --preview --create-missing").says("would create role nobody").wroteNothing()
 	e.line(1, "client update web --redirect-uri http://a.example --token-format odd --preview").says("redirect_uris[0]", "token_format")
 	e.line(1, "key-manager permit resident --allow nobody --preview").wroteNothing()
 	e.line(0, "key-manager permit resident --allow admin --preview").says("loses_access").wroteNothing()

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/keyraft/keyraft/test/testutil/testpeer"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/assert"
@@ -108,10 +109,19 @@ func TestEveryUpdateKeepsWhatItDoesNotName(t *testing.T) {
 		}
 	}
 	e.line(0, "api create tools --kind mcp --audience https://mcp.example/mcp")
+	e.line(0, "cross-app-rule update chat --all-users=false --role own")
+	e.line(0, "identity-provider update public --roles-claim roles")
+	e.line(0, "trusted-issuer update east --roles-claim roles")
+	const keytabHeader = 2 // bytes
+	keytab := filepath.Join(dir, "two.keytab")
+	writeTestFile(t, keytab, string(testpeer.NewService(t, "HTTP/one").Keytab)+
+		string(testpeer.NewService(t, "HTTP/two").Keytab[keytabHeader:]))
+	e.line(0, "kerberos-realm update "+testpeer.Realm+" --replace-service HTTP/one --keytab-file "+keytab)
 	// The keys are a command with a flag, or either of them. # becomes "one" and "two".
 	targets := map[string]string{
 		"user": "alice", "agent": "Helper", "application key": "own production", "trusted-issuer": "east", "cross-app-rule": "chat",
 		"identity-provider": "public", "service-provider": "urn:wiki", "api tool": "tools", "api mcp-rule": "tools", "api scope": "tools",
+		"kerberos-realm": testpeer.Realm + " --keytab-file " + keytab,
 	}
 	samples := map[string]string{
 		"grant": "password refresh_token", "grant-type": "password refresh_token", "id-token-claim": "email name", "host": "#.test",
@@ -137,7 +147,7 @@ func TestEveryUpdateKeepsWhatItDoesNotName(t *testing.T) {
 			t.Run(key, func(t *testing.T) {
 				values := strings.Fields(cmp.Or(samples[key], samples[f.Name], "#"))
 				first, second := strings.ReplaceAll(values[0], "#", "one"), strings.ReplaceAll(values[len(values)-1], "#", "two")
-				checkListFlag(e.newEnv(t), noun+" %s "+cmp.Or(targets[key], targets[noun], "own"), f.Name, first, second)
+				checkListFlag(e.newEnv(t), noun+" update "+cmp.Or(targets[key], targets[noun], "own"), f.Name, first, second)
 			})
 		})
 	})
@@ -145,10 +155,7 @@ func TestEveryUpdateKeepsWhatItDoesNotName(t *testing.T) {
 
 // checkListFlag adds two entries and removes the second. Anything that was dropped on the way is missing at the end.
 func checkListFlag(e *applyEnv, command, flag, first, second string) {
-	update := func(flags string) map[string]any {
-		e.line(0, fmt.Sprintf(command, "update")+" "+flags)
-		return e.object(fmt.Sprintf(command, "get"))
-	}
+	update := func(flags string) map[string]any { return e.object(command + " " + flags) }
 	withFirst := update("--" + flag + " " + first)
 	withBoth := update("--" + flag + " " + second)
 	assert.NotEqual(e.t, withFirst, withBoth)
@@ -160,7 +167,8 @@ func checkListFlag(e *applyEnv, command, flag, first, second string) {
 func TestListsChangeOnlyAsNamed(t *testing.T) {
 	t.Parallel()
 	e := startWatchedNode(t).newEnv(t)
-	e.line(0, "client create --id web --scope a --scope b|c,d --only-role admin")
+	e.line(0, "role create staff")
+	e.line(0, "client create --id web --scope a --scope b|c,d --only-role staff")
 	e.interfere("PATCH /admin/v1/clients/web", func() bool {
 		e.Send("PATCH", "/admin/v1/clients/web", `{"scope":"a b c d meanwhile"}`)
 		return false
@@ -169,7 +177,7 @@ func TestListsChangeOnlyAsNamed(t *testing.T) {
 	assert.Equal(t, "x y", e.object("client update web --replace-scope x --replace-scope y")["scope"])
 	e.line(1, "client update web --remove-scope mistyped").wroteNothing()
 	e.line(2, "client update web --scope x --remove-scope x").wroteNothing()
-	e.line(1, "client update web --remove-only-role admin").says("all users are allowed").wroteNothing()
+	e.line(1, "client update web --remove-only-role staff").says("all users are allowed").wroteNothing()
 	assert.Nil(t, e.object("client update web --replace-only-role=")["only_roles"])
 
 	e.line(0, "api create shop --kind mcp --audience https://mcp.example/mcp --tool a=x --tool b=x --mcp-rule prompts/get=x")
@@ -197,6 +205,7 @@ func TestNamesStandForIDs(t *testing.T) {
 	assert.Equal(t, bob, shop["owner"])
 	e.line(0, "api create orders --audience urn:orders --audience-access application:Shop").says(shop["id"].(string))
 	e.line(0, "trusted-issuer create https://ci.example --jwks-uri https://ci.example/k --client-rule Orders:sub=a").says(client)
+	e.line(1, "api-key create Shpo --api orders").says(`no application with the name or ID "Shpo"`)
 	e.line(0, "audit list --kind client --target Orders").says(client)
 	for _, text := range []string{
 		"user get bob", "user get @bob", "user unlock bob", "user sessions list bob", "client get Orders", "refusals --client Orders",

@@ -21,13 +21,14 @@ func TestImportsReportEveryUnknownMember(t *testing.T) {
 		"keycloak": `{"realm":"r",@,"attributes":{@},"roles":{@,"realm":[{"name":"a",@,"composites":{@}}]},
 			"groups":[{"name":"g",@,"subGroups":[{"name":"h",@}]}],"scopeMappings":[{"client":"c",@}],
 			"clientScopes":[{"name":"s",@,"attributes":{@}},{"name":"email",@}],
-			"identityProviders":[{"alias":"p","providerId":"oidc",@,"config":{"issuer":"https://127.0.0.1:1",@}}],
+			"identityProviders":[{"alias":"p","providerId":"oidc",@,"config":{"issuer":"https://127.0.0.1:1","clientId":"k",@}}],
 			"clients":[{"clientId":"c","secret":"a-secret-of-enough-length","serviceAccountsEnabled":true,@,"attributes":{@},
 				"protocolMappers":[{"protocolMapper":"oidc-full-name-mapper",@,"config":{@}}]}],
 			"users":[{"username":"u",@,"credentials":[{"type":"password",@}]},{"username":"s","enabled":true,"serviceAccountClientId":"c",@}]}`,
-		"hydra":          `{@,"items":[{"client_id":"c","token_endpoint_auth_method":"none",@}]}`,
-		"wso2 --clients": "CONSUMER_KEY,CONSUMER_SECRET,GRANT_TYPES,CALLBACK_URL,@\nc,s,client_credentials,,\nd,s,client_credentials,,hunter2\n",
-		"wso2 --users":   "UM_USER_NAME,UM_USER_PASSWORD,UM_SALT_VALUE,@\nu,,,hunter2\n",
+		"hydra": `{@,"items":[{"client_id":"c","token_endpoint_auth_method":"none",@}]}`,
+		"wso2 --clients": "CONSUMER_KEY,CONSUMER_SECRET,GRANT_TYPES,CALLBACK_URL,@\n" +
+			"c,a-secret-of-enough-length,client_credentials,,\nd,a-secret-of-enough-length,client_credentials,,hunter2\n",
+		"wso2 --users": "UM_USER_NAME,UM_USER_PASSWORD,UM_SALT_VALUE,@\nu,,,hunter2\n",
 	} {
 		count, form := strings.Count(export, "@"), `"NEW%02d":"hunter2"`
 		if strings.HasPrefix(command, "wso2") {

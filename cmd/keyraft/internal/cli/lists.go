@@ -71,10 +71,10 @@ func addListFlags(cmd *cobra.Command) {
 		add(replacePrefix+f.Name, nil, "like --"+f.Name+", but remove all its other entries")
 	}
 	if len(lists) > 0 {
-		cmd.Long = cmp.Or(cmd.Long, cmd.Short+".") + fmt.Sprintf(`
+		cmd.Long = cmp.Or(cmd.Long, cmd.Short+".") + `
 
-What you do not name stays as it is. A flag for a list, such as --%[1]s, adds to that list.
---remove-%[1]s takes entries out, and --replace-%[1]s sets the whole list.`, lists[0].Name)
+What you do not name stays as it is. A flag for a list adds to that list. Its --remove- form
+takes entries out, and its --replace- form sets the whole list.`
 	}
 }
 
@@ -260,6 +260,8 @@ func mergeMembers(stored, given map[string]any, e listEdit, isPatch bool) (map[s
 	merged := map[string]any{}
 	for name, value := range stored {
 		switch isDropped := e.replaces || slices.Contains(e.removed, name); {
+		case isDropped && reflect.DeepEqual(value, map[string]any{"set": true}): // a secret, which null would keep
+			merged[name] = ""
 		case isDropped && isPatch:
 			merged[name] = nil
 		case !isDropped && !isPatch:

@@ -119,6 +119,17 @@ func (r namedRecord) String() string {
 	return r.ID
 }
 
+// unmatchedName is the annotation of a command that says which of its names fits no record.
+const unmatchedName = "unmatched name"
+
+// explainNotFound replaces the server's most general 404, which does not say what is missing.
+func explainNotFound(cmd *cobra.Command, err error) string {
+	if codeOf(err) == "not_found" && strings.HasPrefix(err.Error(), "the resource does not exist") {
+		return cmp.Or(cmd.Annotations[unmatchedName], err.Error())
+	}
+	return err.Error()
+}
+
 // resolver finds the IDs for the names in one command line.
 type resolver struct {
 	cmd *cobra.Command
@@ -228,6 +239,9 @@ func (r resolver) resolve(kind namedKind, parent, text string) (string, error) {
 	case len(found) == 0 && isExplicit:
 		return "", fmt.Errorf("there is no %s named %q", kind.noun(), name)
 	case len(found) == 0:
+		if kind != kindUser && r.cmd.Annotations[unmatchedName] == "" {
+			r.cmd.Annotations = map[string]string{unmatchedName: fmt.Sprintf("there is no %s with the name or ID %q", kind.noun(), text)}
+		}
 		return text, nil
 	}
 	if !isExplicit && !r.isOptional {

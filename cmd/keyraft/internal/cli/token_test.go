@@ -59,7 +59,7 @@ func TestTokenIssue(t *testing.T) {
 			require.Zero(t, got.code, "%q", got.err)
 			require.Equal(t, "t0k3n\n", got.out)
 			require.Equal(t, "Bearer, expires in 1h0m0s, scope read\n", got.err)
-			r := n.requests()[0]
+			r := n.requestsAfterLookups()[0]
 			// The request uses the client's credentials, so it must not include the admin token.
 			assert.Equal(t, tt.authorization, r.Header.Get("Authorization"))
 			assert.Equal(t, tt.form.Encode(), r.Body)
@@ -110,7 +110,7 @@ func TestTokenIssueSignsClientAssertion(t *testing.T) {
 			})
 			got := n.runCLI(t, cliCall{args: []string{"token", "issue", "--client-id", "orders", "--private-key", file, "--key-id", "k1"}})
 			require.Zero(t, got.code, got.err)
-			form, err := url.ParseQuery(n.requests()[1].Body)
+			form, err := url.ParseQuery(n.requestsAfterLookups()[0].Body)
 			require.NoError(t, err)
 			signed, err := jose.ParseSigned(form.Get("client_assertion"), []jose.SignatureAlgorithm{tt.alg})
 			require.NoError(t, err)
@@ -240,7 +240,7 @@ func TestIntrospectAsClient(t *testing.T) {
 	got := n.runCLI(t, cliCall{args: []string{"token", "introspect", "tok", "--client-id", "a", "--client-secret", "b"}})
 	require.Zero(t, got.code, got.err)
 	want := "Basic " + base64.StdEncoding.EncodeToString([]byte("a:b"))
-	assert.Equal(t, want, n.requests()[0].Header.Get("Authorization"))
+	assert.Equal(t, want, n.requestsAfterLookups()[0].Header.Get("Authorization"))
 }
 
 // FuzzInspect: no text makes the decoder panic, and nothing unsigned is verified.
