@@ -361,6 +361,13 @@ func (r *rewrite) mergeUser(backup, running *state.User) *state.User {
 		u.Roles = running.GetRoles()
 		u.Groups = running.GetGroups()
 	}
+	if u.GetDisabled() && running != nil && !running.GetDisabled() { // her source may reactivate her once more
+		u.DeactivatedWith = backup.GetDeactivatedWith()
+	}
+	if u.GetScim() != nil { // her source reads the newer values, so it would never send them again
+		u.Name, u.Locale = running.GetName(), running.GetLocale()
+		u.GivenName, u.FamilyName = running.GetGivenName(), running.GetFamilyName()
+	}
 	return u
 }
 

@@ -95,7 +95,8 @@ func (s userStore) knownAs(old *state.User, doc Object) ([]string, error) {
 // takesHeldIdentity reports whether a user gets the userName or externalId of one whom an administrator has disabled.
 // old may be nil.
 func (s userStore) takesHeldIdentity(old, next *state.ScimUser) (bool, error) {
-	for _, hash := range []string{identity.KnownByName(next.GetUserName()), identity.KnownBySubject(next.GetExternalId())} {
+	name, subject := next.GetUserName(), next.GetExternalId()
+	for _, hash := range []string{identity.KnownByName(name), identity.KnownBySubject(name), identity.KnownBySubject(subject)} {
 		mark, err := s.View.ScimLeaver(s.Source.GetTenant(), s.Source.GetName(), hash)
 		if err != nil || mark.GetHeld() && !slices.Contains(old.GetKnownAs(), hash) {
 			return true, err

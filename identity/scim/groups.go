@@ -167,9 +167,6 @@ func (s groupStore) compareMembers(group string, members []any) (add, remove []s
 	for _, member := range members {
 		wanted[textOf(objectOf(member)["value"])] = true
 	}
-	if wanted[""] {
-		return nil, nil, invalidValue.With("each member needs the id of a user as its value")
-	}
 	current, err := s.membersOf(group)
 	for _, id := range current {
 		if !wanted[id] {

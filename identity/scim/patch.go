@@ -89,13 +89,16 @@ func (op verb) applyAt(parent *attribute, doc Object, path string, value any) er
 		return nil
 	}
 	chain, where, err := parent.parsePath(path)
+	clears := op == opRemove || value == nil || value == ""
 	switch {
 	case err != nil:
 		return err
 	case slices.ContainsFunc(chain, (*attribute).isReadOnly):
 		return mutability.Withf("%s is read-only", pathOf(chain))
-	case op == opRemove && (chain[0].Required() || chain[0].name == "password"):
+	case op == opRemove && chain[0].Required(), clears && chain[0].name == "password":
 		return mutability.Withf("%s cannot be removed; replace it instead", chain[0].name)
+	case op != opRemove && clears && chain[0].name == "active": // the sender may take it for a deactivation
+		return invalidValue.Withf("%s needs a value of the type %s", "active", "boolean")
 	case chain[0].name == "members" && len(chain) > 1:
 		return mutability.With("a member cannot be changed; remove it and add another")
 	}

@@ -69,9 +69,14 @@ func (a *attribute) child(name string) *attribute {
 
 func (a *attribute) isReadOnly() bool { return a.Mutability() == "readOnly" }
 
+// trimURN returns a path in lower case, without the URN of the core schema.
+func (a *attribute) trimURN(path string) string {
+	return strings.TrimPrefix(strings.ToLower(path), strings.ToLower(corePrefix+a.name+":"))
+}
+
 // resolve returns the attributes from below a to the one that path names (RFC 7644 §3.10), or nil.
 func (a *attribute) resolve(path string) (chain []*attribute) {
-	path = strings.TrimPrefix(strings.ToLower(path), strings.ToLower(corePrefix+a.name+":"))
+	path = a.trimURN(path)
 	if c := a.child(path); c != nil {
 		return []*attribute{c}
 	}
@@ -101,6 +106,9 @@ func (a *attribute) normalize(value any) (any, error) {
 		if err != nil {
 			return nil, err
 		}
+		if a.name == "members" && textOf(objectOf(item)["value"]) == "" {
+			return nil, invalidValue.With("each member needs the id of a user as its value")
+		}
 		if item != nil {
 			items = append(items, item)
 		}
@@ -129,7 +137,7 @@ func (a *attribute) normalizeOne(value any) (any, error) {
 	}
 	out := Object{}
 	for name, value := range sent {
-		c := a.child(name)
+		c := a.child(a.trimURN(name))
 		if c == nil || c.isReadOnly() {
 			continue
 		}

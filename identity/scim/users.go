@@ -17,6 +17,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/validation"
 )
 
 // Limits of a user.
@@ -108,6 +109,10 @@ func (s userStore) create(ctx context.Context, doc Object) (string, error) {
 		delete(doc, "password") // Okta sends a random one with every new user
 	}
 	u, err := s.write(ctx, cmp.Or(account, &state.User{Tenant: s.Source.GetTenant()}), doc)
+	if bad, ok := errors.AsType[*validation.FieldError](err); ok && bad.Field == "password" && s.provider() != nil {
+		delete(doc, "password") // Okta's is too short, and she needs none
+		return s.create(ctx, doc)
+	}
 	return u.GetId(), err
 }
 
@@ -119,6 +124,9 @@ func (s userStore) update(ctx context.Context, id string, change edit) error {
 	doc, err := documentOf(old)
 	if err := cmp.Or(err, s.checkVersion(old.GetGeneration())); err != nil {
 		return err
+	}
+	if doc["active"] == false && !old.GetDisabled() { // an administrator has enabled her, and the source reads her as active
+		doc["active"] = true
 	}
 	if doc, err = change(doc); err == nil {
 		_, err = s.write(ctx, old, doc)
@@ -163,12 +171,13 @@ func (s userStore) write(ctx context.Context, old *state.User, doc Object) (*sta
 	if !proto.Equal(old, next) || password != "" || *profile.Enabled == old.GetDisabled() {
 		next, err = s.cfg.Users.StoreFromSCIM(ctx, s.View, next, profile)
 	}
+	wasInactive := before["active"] == false || old.GetDisabled()
 	switch {
 	case errors.Is(err, command.Conflict):
 		return nil, errUserTaken
 	case err != nil:
 		return nil, err
-	case doc["active"] == false, before["active"] == false && !next.GetDisabled():
+	case doc["active"] == false, wasInactive && !next.GetDisabled():
 		err = s.retry(ctx, func() error { return s.updateOtherAccounts(ctx, next) })
 	}
 	return next, err

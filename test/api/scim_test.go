@@ -170,6 +170,9 @@ func TestSCIMBadPatchChangesNothing(t *testing.T) {
 		`{"op":"add","path":"shoe","value":"x"}`:                        "400 invalidPath",
 		`{"op":"add","path":"emails[type eq","value":"x"}`:              "400 invalidPath",
 		`{"op":"replace","path":"id","value":"x"}`:                      "400 mutability",
+		`{"op":"replace","path":"active","value":null}`:                 "400 invalidValue",
+		`{"op":"replace","path":"password","value":null}`:               "400 mutability",
+		`{"op":"replace","value":{"password":""}}`:                      "400 mutability",
 		`{"op":"remove","path":"userName"}`:                             "400 mutability",
 		`{"op":"replace","path":"active","value":"perhaps"}`:            "400 invalidValue",
 		`{"op":"replace","path":"emails[type pr].value","value":"a@b"}`: "400 noTarget",
@@ -380,6 +383,62 @@ func TestSCIMEndsEveryAccountOfALeaver(t *testing.T) {
 		assert.True(t, p.refuses(claimsOf(method)), "%s, after a restore and with other subjects", method)
 	}
 	assert.False(t, p.refuses(map[string]any{"oid": "newcomer"}))
+}
+
+func TestSCIMRefusesAMemberWithoutAValue(t *testing.T) {
+	t.Parallel()
+	s := startSCIM(t)
+	ann := s.addUser("ann")
+	group := s.addGroup("Sales", ann)
+	for _, op := range []string{"add", "remove", "replace"} {
+		s.change(400, group, `{"op":"`+op+`","path":"members","value":[{"id":"`+ann+`"}]}`)
+	}
+	assert.Equal(t, []string{ann}, s.collect(group, "members", "value"))
+}
+
+func TestSCIMDropsAPlaceholderPasswordOnlyWithAProvider(t *testing.T) {
+	t.Parallel()
+	const placeholder = `"password":"1mz050nq"`
+	s, _ := startSCIMWithProvider(t)
+	ann := s.addUser("ann", placeholder)
+	assert.Equal(t, false, s.account(ann)["has_password"])
+	s.Expect(400, "PUT", "/Users/"+ann, scimUser("ann", placeholder))
+	newSCIMClient(s.admin, "other").Expect(400, "POST", "/Users", scimUser("bob", placeholder))
+}
+
+func TestSCIMDeactivatesOnlyWhenARequestSaysSo(t *testing.T) {
+	t.Parallel()
+	s := startSCIM(t)
+	ann := s.addUser("ann", `"active":false`)
+	s.admin.Expect(200, "PATCH", "/admin/v1/users/"+ann, `{"enabled":true}`)
+	s.change(200, "/Users/"+ann, `{"op":"add","path":"title","value":"x"}`)
+	assert.Equal(t, true, s.account(ann)["enabled"])
+	s.Expect(200, "PUT", "/Users/"+ann, scimUser("ann", `"urn:ietf:params:scim:schemas:core:2.0:User:active":false`))
+	assert.Equal(t, false, s.account(ann)["enabled"])
+}
+
+func TestSCIMCannotFreeADisabledSubjectByUsingItAsAName(t *testing.T) {
+	t.Parallel()
+	s, p := startSCIMWithProvider(t)
+	ann := s.addUser("ann", `"externalId":"00u1"`)
+	s.admin.Expect(200, "PATCH", "/admin/v1/users/"+ann, `{"enabled":false}`)
+	s.addUser("00u1")
+	assert.True(t, p.refuses(map[string]any{"sub": "00u1", "preferred_username": "ann"}))
+}
+
+func TestSCIMCatchesUpAfterARestore(t *testing.T) {
+	t.Parallel()
+	s, p := startSCIMWithProvider(t)
+	other := p.login(map[string]any{"sub": "1", "preferred_username": "ann"})["sub"].(string)
+	ann := s.addUser("ann", `"active":false`, `"displayName":"Ann Lee"`)
+	backup := s.admin.Expect(200, "GET", "/admin/v1/cluster/snapshot", nil).Body
+	returned := scimUser("ann", `"active":true`, `"displayName":"Ann Roe"`)
+	s.Expect(200, "PUT", "/Users/"+ann, returned)
+	s.admin.restoreBackup(backup, "")
+	assert.Equal(t, false, s.account(other)["enabled"])
+	s.Expect(200, "PUT", "/Users/"+ann, returned)
+	assert.Subset(t, s.account(ann), map[string]any{"enabled": true, "name": "Ann Roe"})
+	assert.Equal(t, true, s.account(other)["enabled"])
 }
 
 func (h *openAPISuite) checkSCIM() {
