@@ -218,7 +218,7 @@ func TestCommandLineWithoutACluster(t *testing.T) {
 		{name: "a configuration to begin with", args: []string{"config", "example"}, out: "api_addr"},
 		{name: "nothing listens", args: []string{"client", "list"}, code: 1, err: "keyraft server --dev"},
 		{name: "an unknown form of the output", args: []string{"client", "list", "--output", "xml"}, code: 2, err: "json"},
-		{name: "a missing argument", args: []string{"client", "get"}, code: 2, err: "ID is missing"},
+		{name: "a missing argument", args: []string{"client", "get"}, code: 2, err: "CLIENT is missing"},
 		{name: "a snapshot that is not there", args: []string{"operator", "snapshot", "inspect", w.dir + "/none"}, code: 2, err: "no such file"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -231,8 +231,9 @@ func (r resolver) resolve(kind namedKind, parent, text string) (string, error) {
 	defer a.http.CloseIdleConnections()
 	name, isExplicit := strings.CutPrefix(text, "@")
 	found, isID, err := r.findNamed(a, kind, parent, text)
+	canDoWithout := !isExplicit && (r.isOptional || isRefusedOrUnreachable(err))
 	switch {
-	case err != nil && !isExplicit && (r.isOptional || isRefusedOrUnreachable(err)):
+	case err != nil && canDoWithout:
 		return text, nil
 	case err != nil || isID:
 		return text, err
