@@ -100,6 +100,9 @@ func (l *Logins) welcomeBack(ctx context.Context, v *state.View, a *ExternalLogi
 // call does the rest. v must be linearizable.
 func (l *Logins) Apply(ctx context.Context, v *state.View, p *state.IdentityProvider, s Signal) error {
 	accounts, err := l.findAccounts(v, p, s)
+	if err == nil && len(accounts) == 0 && s.Email != "" { // its other names may be ones that no ID token has
+		accounts, err = l.findAccounts(v, p, Signal{Email: s.Email})
+	}
 	if err != nil {
 		return err
 	}
@@ -186,7 +189,7 @@ func (s Signal) covers(session string, at int64) bool {
 	case s.Session == "":
 		return at <= s.At
 	case session == "": // it may be the one
-		return s.Subject != "" && at <= s.At
+		return (s.Subject != "" || s.Email != "") && at <= s.At
 	}
 	return session == s.Session && at <= s.At+providerClockSkew
 }

@@ -116,6 +116,9 @@ func readEvents(c *verify.Claims, issuers []string) (*message, error) {
 		if err := m.add(s); err != nil {
 			return nil, err
 		}
+		if s.Session != "" && formatOf(subject) == "opaque" { // nothing tells whether the ID is a session's or a user's
+			m.signals = append(m.signals, federation.Signal{Effect: effects[name], Subject: s.Session, At: s.At})
+		}
 	}
 	return m, nil
 }
@@ -162,8 +165,8 @@ func readIdentifier(identifier members, issuers []string) (id, email string) {
 	for _, alias := range aliases {
 		switch formatOf(alias) {
 		case "iss_sub", "iss-sub":
-			if slices.Contains(issuers, get[string](alias, "iss")) {
-				id = get[string](alias, "sub")
+			if sub := get[string](alias, "sub"); sub != "" && slices.Contains(issuers, get[string](alias, "iss")) {
+				return sub, "" // it is exact, while somebody else may have had the address
 			}
 		case "opaque":
 			id = cmp.Or(id, get[string](alias, "id"))

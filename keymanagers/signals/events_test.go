@@ -25,10 +25,11 @@ func TestEventsAreReadInEveryKnownForm(t *testing.T) {
 		return `{"user":` + ada + `,"session":{"format":"opaque","id":"` + session + `"}}`
 	}
 	for claims, want := range map[*verify.Claims]signals{
-		claimsOf(sessionRevoked, in("s"), `{}`):                        {{Effect: federation.EndSessions, Subject: "ada", Session: "s", At: 2e9}},
-		claimsOf(sessionRevoked, `{"format":"opaque","id":"s"}`, `{}`): {{Effect: federation.EndSessions, Session: "s", At: 2e9}},
-		claimsOf(risc+"account-purged", in("s"), `{}`):                 {{Effect: federation.DisableAccount, Subject: "ada", At: 2e9}},
-		claimsOf(sessionRevoked, ada, `{"event_timestamp":1e12}`):      {{Effect: federation.EndLogins, Subject: "ada", At: 1e9}},
+		claimsOf(sessionRevoked, in("s"), `{}`):                   {{Effect: federation.EndSessions, Subject: "ada", Session: "s", At: 2e9}},
+		claimsOf(risc+"account-purged", in("s"), `{}`):            {{Effect: federation.DisableAccount, Subject: "ada", At: 2e9}},
+		claimsOf(sessionRevoked, ada, `{"event_timestamp":1e12}`): {{Effect: federation.EndLogins, Subject: "ada", At: 1e9}},
+
+		claimsOf(sessionRevoked, `{"format":"opaque","id":"ada"}`, `{}`): {{Effect: federation.EndSessions, Session: "ada", At: 2e9}, all[0]},
 
 		claimsOf(sessionRevoked, in("ALL"), `{}`):                                      all,
 		claimsOf(sessionRevoked, `null`, `{"subject":`+ada+`}`):                        all,

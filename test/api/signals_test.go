@@ -171,6 +171,24 @@ func TestReplayedAndLateSignalsSpareLaterLogins(t *testing.T) {
 	f.expectLive(true, later)
 }
 
+func TestEventFindsItsUserByWhicheverNameIsKnown(t *testing.T) {
+	t.Parallel()
+	f := newSignalFixture(t, nil)
+	address, unknown := object{"format": "email", "email": "bob@corp.example"}, object{"format": "opaque", "id": "7"}
+	stranger := object{"format": "aliases", "identifiers": []object{address, {"format": "iss_sub", "iss": f.corp.URL, "sub": "eve"}}}
+	for _, subject := range []object{
+		{"format": "opaque", "id": "bob"},
+		{"format": "aliases", "identifiers": []object{unknown, address}},
+		{"format": "complex", "user": address, "session": unknown},
+	} {
+		online, _ := f.loginAtCorp(object{"email": "bob@corp.example"})
+		f.pushEvent(202, f.event("k1", sessionRevoked, object{"sub_id": stranger}))
+		f.expectLive(true, online)
+		f.pushEvent(202, f.event("k1", sessionRevoked, object{"sub_id": subject}))
+		f.expectLive(false, online)
+	}
+}
+
 func TestForgedSignalsAreRefused(t *testing.T) {
 	t.Parallel()
 	f := newSignalFixture(t, nil)
