@@ -71,8 +71,7 @@ func AllowImages(h *fasthttp.ResponseHeader, origin string) {
 	}
 }
 
-// errorPages holds the title and advice of the error page for each HTTP status. Only translated pages show the
-// advice, because their detail may have no translation.
+// errorPages holds the title and advice of the error page for each HTTP status.
 var errorPages = map[int]struct {
 	title, advice string `l10n:"text"`
 }{
@@ -102,16 +101,18 @@ func writePage(c *fasthttp.RequestCtx, r *request, status int, detail l10n.Text)
 	page := errorPages[status]
 	title, lang := i18n.Translate(lang, l10n.New(cmp.Or(page.title, fasthttp.StatusMessage(status))))
 	var advice string
-	if lang != i18n.English {
+	if page.advice != "" {
 		advice, _ = i18n.Translate(lang, l10n.New(page.advice))
 		advice = "<p>" + advice + "</p>"
 	}
 	text, textLang := i18n.Translate(lang, detail)
 	label, _ := i18n.Translate(lang, l10n.New("Request"))
 	id := html.EscapeString(string(r.id[:r.idLen]))
-	var style string
+	var links string
 	if r.server != nil && r.server.cfg.PageStyle != "" {
-		style = `<link rel="stylesheet" href="` + html.EscapeString(BasePath(c)+r.server.cfg.PageStyle) + `">`
+		base := html.EscapeString(BasePath(c))
+		links = `<link rel="stylesheet" href="` + base + r.server.cfg.PageStyle + `">` +
+			`<link rel="icon" href="` + base + r.server.cfg.PageIcon + `">`
 	}
-	c.SetBodyString(fmt.Sprintf(errorPageHTML, lang, status, title, advice, textLang, html.EscapeString(text), label, id, style))
+	c.SetBodyString(fmt.Sprintf(errorPageHTML, lang, status, title, advice, textLang, html.EscapeString(text), label, id, links))
 }

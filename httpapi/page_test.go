@@ -12,7 +12,7 @@ import (
 func TestErrorPageUsesTheBrowsersLanguage(t *testing.T) {
 	t.Parallel()
 	for lang, want := range map[string]string{
-		"en": `<h1>403 Forbidden</h1><p lang="en">a &lt; b</p><p>Request </p></main>`,
+		"en": `<h1>403 Forbidden</h1><p>That is not allowed here.</p><p lang="en">a &lt; b</p><p>Request </p></main>`,
 		"de": `<h1>403 Nicht erlaubt</h1><p>Das ist hier nicht erlaubt.</p><p lang="en">a &lt; b</p><p>Anfrage </p></main>`,
 	} {
 		var c fasthttp.RequestCtx

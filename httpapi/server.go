@@ -87,8 +87,8 @@ type Config struct {
 	Host func(host []byte) *state.TenantHost
 	// Issuer, if set, returns the cluster's issuer. The issuer's path is the server's base path (see BasePath).
 	Issuer func() string
-	// PageStyle, if set, is the path of the style sheet for error pages, below the base path.
-	PageStyle string
+	// PageStyle and PageIcon, if set, are the paths of the style sheet and icon of error pages, below the base path.
+	PageStyle, PageIcon string
 	// Translate, if set, converts an error from a lower layer (no leader, outcome unknown) to an *oauth.Error
 	// or a problem. A nil result keeps the original error.
 	Translate func(err error) error

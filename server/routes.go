@@ -79,7 +79,7 @@ func (s *Server) buildHTTP() error {
 	s.http, err = httpapi.New(httpapi.Config{
 		Routes: s.routes, Session: web.Token, View: svc.View, Fresh: s.node.CheckFresh, Outage: svc.Outage, Translate: translateError,
 		Host:   func(host []byte) *state.TenantHost { return tokens.TenantHostOf(s.node.LocalView(), host) },
-		Issuer: s.clusterIssuer, Tracer: s.tracer, PageStyle: pages.StylePath(),
+		Issuer: s.clusterIssuer, Tracer: s.tracer, PageStyle: pages.AssetPath("style.css"), PageIcon: pages.AssetPath("icon.svg"),
 		TLS: s.tls, Proxies: trusted, ClientCerts: clientCerts(&s.cfg.Config),
 		Logger: s.log, Observe: svc.metrics.observeRequest, Access: s.logAccess, ShouldLog: s.shouldLogAccess,
 		Refused: svc.recordRefusal, NameClient: oauthapi.NewClientNamer(s.node.LocalView),

@@ -137,11 +137,14 @@ func hashedName(file string, data []byte) string {
 
 func (r *renderer) assetPath(file string) string { return "/assets/" + r.names[file] }
 
-//go:embed assets/style.css
-var styleSheet []byte
-
-// StylePath returns the path of the pages' style sheet, for httpapi.Config.PageStyle.
-func StylePath() string { return "/assets/" + hashedName("style.css", styleSheet) }
+// AssetPath returns the path at which a file such as style.css is served, or "" if there is no such file.
+func AssetPath(file string) string {
+	data, err := files.ReadFile("assets/" + file)
+	if err != nil {
+		return ""
+	}
+	return "/assets/" + hashedName(file, data)
+}
 
 // withFallback returns a text for every English key: its translation, or else the English text.
 func withFallback(translated, english map[string]string) map[string]string {

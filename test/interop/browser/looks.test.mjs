@@ -47,7 +47,7 @@ before(async () => {
   mcp.client_id = assistant.client_id
   ;[tv, bank] = [await newDevice(), await newBank()]
   user = await newUser(manual ? { username: 'ada' } : {}) // a fresh server, for the manual
-  careful = await newUser(manual ? { username: 'grace' } : {})
+  careful = await newUser(manual ? { username: 'grace', name: 'Grace Hopper', email: 'grace@example.com' } : {})
   signedIn.user = await state(user, async () => {})
   signedIn.careful = await state(careful, async (window) => {
     if (named) {
