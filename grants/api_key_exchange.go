@@ -6,7 +6,6 @@ import (
 	"crypto/subtle"
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -34,12 +33,16 @@ func exchangeAPIKey(in *Input, now int64, out *Decision) error {
 		return err
 	}
 	parent := &tokens.TokenInfo{}
-	parent.Audience, parent.Scope = api.GetAudience(), strings.Join(key.GrantedScopes(), " ")
+	parent.Audience = api.GetAudience()
 	parent.Application, parent.DerivedFrom = key.GetApplication(), []string{verify.KindAPIKey + ":" + key.GetId()}
 	s := &presentedToken{local: parent}
-	switch {
-	case !mayExchange(in.Client, s):
+	if !mayExchange(in.Client, s) {
 		return errNotExchangeable("subject", "is a key for an API whose audience is not among the client's token_exchange_subjects")
+	}
+	parent.Audience = slices.DeleteFunc(slices.Clone(parent.Audience), func(a string) bool { return isSharedAudience(in, a) })
+	switch {
+	case len(parent.Audience) == 0:
+		return oauth.InvalidTarget.With("a token for this key's API would be good at other APIs too; give the API an audience of its own")
 	case len(key.GetNetworks()) > 0:
 		return oauth.InvalidRequest.With("this API key is limited to networks, which only a gateway can check")
 	case slices.ContainsFunc(in.Audience, func(a string) bool { return !oauth.HasAudience(parent.Audience, a) }):
@@ -59,8 +62,26 @@ func exchangeAPIKey(in *Input, now int64, out *Decision) error {
 	if out.Details, err = narrowDetails(in, nil); err != nil {
 		return err
 	}
-	out.Scope, err = exchangedScope(in, s, nil)
+	if out.Scope, err = narrowWithoutUser(in); err != nil {
+		return err
+	}
+	granted := key.GrantedScopes() // as at a gateway, without the scopes that these include
+	drop := in.Scope == "" || in.Tenant.GetSettings().GetNarrowScopes()
+	out.Scope, err = limitScope(out.Scope, drop, func(item string) bool { return !isUserOnlyScope(item) && slices.Contains(granted, item) })
 	return err
+}
+
+// isSharedAudience reports whether more than one API may accept a token for the audience. Those without an audience
+// take the issuer and the tenant's default.
+func isSharedAudience(in *Input, audience string) bool {
+	apis := 0
+	in.View.EachAudienceRule(in.Tenant.GetId(), oauth.NormalizeAudience(audience), func(*state.AudienceRule) bool {
+		apis++
+		return true
+	})
+	cluster, _ := in.View.Cluster()
+	defaults := []string{tokens.IssuerOf(cluster, in.Tenant.GetId()), in.Tenant.GetSettings().GetDefaultAudience()}
+	return apis > 1 || oauth.HasAudience(slices.Concat(defaults, tokens.OtherIssuers(cluster, in.Tenant)), audience)
 }
 
 // findActiveAPIKey returns the key in subject_token and its API, if a gateway would accept it there.

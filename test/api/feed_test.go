@@ -114,3 +114,28 @@ func TestTokenForAnAPIKeyIsLimitedByItAndEndsWithIt(t *testing.T) {
 	f.expectTokens("revoked", token)
 	service.expectRefusal("invalid_request", "/oauth2/token", form(key.APIKey))
 }
+
+func TestTokenForAnAPIKeyOpensNoMoreThanTheKey(t *testing.T) {
+	t.Parallel()
+	b := newAPIKeyFixture(t)
+	b.create("scopes", object{"name": "audit"})
+	b.create("scopes", object{"name": "count", "includes": []string{"audit"}})
+	b.create("apis", object{
+		"name": "stock", "audience": []string{"urn:stock", "urn:payroll"}, "audience_access": "all",
+		"resources": []object{{"method": "GET", "path": "/*", "scopes": []string{"count"}}},
+	})
+	b.create("apis", object{"name": "payroll", "audience": "urn:payroll", "audience_access": "listed"})
+	service := b.asAgent(b.create("clients", object{
+		"grant_types": []string{agentExchange}, "scope": "count audit", "token_exchange_subjects": []string{"urn:stock"},
+	}))
+	_, key := b.newKey(&b.Client, b.app, object{"api": "stock"})
+	form := agentExchangeForm(key.APIKey, "subject_token_type", "urn:keyraft:params:oauth:token-type:api-key")
+
+	claims := agentFixture{b.gatewayFixture}.introspect(service.Await(200, "POST", "/oauth2/token", form).Field("access_token"))
+	assert.Equal(t, "count", claims["scope"])
+	assert.Contains(t, claims["aud"], "urn:stock")
+	assert.NotContains(t, claims["aud"], "urn:payroll")
+
+	b.Await(200, "PATCH", "/admin/v1/tenants/default", object{"default_audience": "urn:stock"})
+	service.expectRefusal("invalid_target", "/oauth2/token", form)
+}
