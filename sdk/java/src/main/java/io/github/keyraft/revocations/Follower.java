@@ -37,20 +37,19 @@ public final class Follower implements AutoCloseable {
     private final Thread thread = new Thread(this::follow, "keyraft-follower");
     private final CountDownLatch firstOutcome = new CountDownLatch(1);
     private final List<String> nodes;
-    private final String credential;
+    private final Path credentialFile;
     private final String pathAndQuery;
     private final long timeoutMillis;
     private volatile int current; // index in nodes
     private volatile boolean closed;
 
     private Follower(Options options) {
+        credentialFile = Path.of(options.credentialFile());
         try {
-            credential = Files.readString(Path.of(options.credentialFile())).strip();
+            readCredential();
         } catch (IOException e) {
             throw new UncheckedIOException("keyraft: cannot read the credential file", e);
         }
-        // HttpClient would quote a bad header in its exception.
-        Options.require(credential.matches("\\p{Graph}+"), "the credential file must hold the credential and nothing else");
         nodes = options.nodes();
         timeoutMillis = Math.min(5000, options.bound().toMillis() / 2);
         boolean isUnbounded = options.linger().compareTo(Duration.ofDays(365)) > 0;
@@ -105,7 +104,7 @@ public final class Follower implements AutoCloseable {
                 try {
                     send("DELETE", node + pathAndQuery);
                     return;
-                } catch (IOException e) {
+                } catch (IOException | IllegalArgumentException e) {
                     LOG.log(Level.WARNING, "cannot sign off at {0}: {1}", node, e.getMessage());
                 }
             }
@@ -155,7 +154,7 @@ public final class Follower implements AutoCloseable {
 
     private byte[] send(String method, String url) throws IOException, InterruptedException {
         var request = HttpRequest.newBuilder(URI.create(url)).method(method, HttpRequest.BodyPublishers.noBody())
-                .header("Authorization", "Bearer " + credential).build();
+                .header("Authorization", "Bearer " + readCredential()).build();
         var body = new ByteArrayOutputStream();
         var response = http.sendAsync(request, BodyHandlers.ofByteArrayConsumer(chunk -> {
             chunk.ifPresent(body::writeBytes);
@@ -179,6 +178,13 @@ public final class Follower implements AutoCloseable {
         } finally {
             response.cancel(true);
         }
+    }
+
+    private String readCredential() throws IOException {
+        String credential = Files.readString(credentialFile).strip();
+        // HttpClient would quote a bad header in its exception.
+        Options.require(credential.matches("\\p{Graph}+"), "the credential file must hold the credential and nothing else");
+        return credential;
     }
 
     private static String readDetail(byte[] problem) {

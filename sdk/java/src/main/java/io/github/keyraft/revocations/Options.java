@@ -12,7 +12,7 @@ import java.util.Objects;
  * The settings of a {@link Follower}. The constructor throws {@link IllegalArgumentException} for a bad value.
  *
  * @param nodes the URLs of Keyraft's nodes, in the order in which they are tried
- * @param credentialFile the file from {@code keyraft gateway register --revocations-only}
+ * @param credentialFile the file from {@code keyraft gateway register --revocations-only}, which may be replaced at any time
  * @param instance the name on receipts, or null for the host's
  * @param bound how old the data may become before all tokens are refused, or null for 30 seconds
  * @param linger for how long an open connection outlives the check of its token, or null for not at all

@@ -74,12 +74,13 @@ class FollowerTest {
     }
 
     @Test
-    void isStaleWhileItsCredentialIsRefused() throws Exception {
+    void isStaleUntilItsRefusedCredentialIsReplaced() throws Exception {
         try (var follower = start()) {
             await(follower::isFresh);
-            first.answer = second.answer = reply(401, "{}");
+            first.answer = second.answer = exchange ->
+                    reply("Bearer new".equals(exchange.getRequestHeaders().getFirst("Authorization")) ? 200 : 401, PAGE).handle(exchange);
             await(() -> !follower.isFresh());
-            second.answer = reply(200, PAGE);
+            Files.writeString(first.credentialFile, "new");
             await(follower::isFresh);
         }
     }
