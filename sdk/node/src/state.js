@@ -23,6 +23,7 @@ export class State {
   /** @type {Map<string, Map<string, Revocation[]>>} by kind and target */
   #revocations = new Map(KINDS.split(',').map((kind) => [kind, new Map()]))
   #minExp = 0
+  #dropBelow = 0 // 0 within a snapshot, whose last page may lower #minExp
   #freshUntil = { monotonic: 0, wall: 0 }
 
   get freshMs() {
@@ -44,11 +45,12 @@ export class State {
     }
     if (page.issuers) this.issuers = new Map(Object.entries(page.issuers))
     this.#minExp = page.min_exp ?? this.#minExp
+    this.#dropBelow = page.min_exp ?? 0
     if (page.fresh_ms !== undefined) this.#freshUntil = { monotonic: sent.monotonic + page.fresh_ms, wall: sent.wall + page.fresh_ms }
   }
 
   prune() {
-    const isLive = (/** @type {Revocation} */ revocation) => !revocation.expires_at || revocation.expires_at >= this.#minExp
+    const isLive = (/** @type {Revocation} */ revocation) => !revocation.expires_at || revocation.expires_at >= this.#dropBelow
     for (const targets of this.#revocations.values()) {
       for (const [target, known] of targets) {
         if (!known.some(isLive)) targets.delete(target)

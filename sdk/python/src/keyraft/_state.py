@@ -53,6 +53,7 @@ class State:
         # By two clocks, since the monotonic one stops while the machine sleeps and the other can be set back.
         self.fresh_until = (0.0, 0.0)
         self._min_exp = 0
+        self._drop_below = 0  # 0 within a snapshot, whose last page may lower _min_exp
         self._revocations: dict[str, dict[str, tuple[Revocation, ...]]] = {kind: {} for kind in KINDS.split(",")}
         self._by_claim = [(claim, self._revocations[kind]) for kind, claim in _CLAIMS]
 
@@ -73,13 +74,14 @@ class State:
         if "issuers" in page:
             self.issuers = {name: Issuer.parse(issuer) for name, issuer in page["issuers"].items()}
         self._min_exp = int(page.get("min_exp", self._min_exp))
+        self._drop_below = int(page.get("min_exp", 0))
         if "fresh_ms" in page:
             self.fresh_until = (sent[0] + page["fresh_ms"] / 1000, sent[1] + page["fresh_ms"] / 1000)
 
     def prune(self) -> None:
         for targets in self._revocations.values():
             for target in list(targets):
-                targets[target] = tuple(r for r in targets[target] if not 0 < r.expires_at < self._min_exp)
+                targets[target] = tuple(r for r in targets[target] if not 0 < r.expires_at < self._drop_below)
                 if not targets[target]:
                     del targets[target]
 

@@ -41,6 +41,7 @@ final class Revocations {
     private final Map<Target, List<Revocation>> byTarget = new ConcurrentHashMap<>();
     private volatile Map<String, Issuer> issuers = Map.of();
     private volatile long minExp;
+    private long dropBelow; // 0 within a snapshot, whose last page may lower minExp
     private volatile Moment freshUntil = Moment.now();
 
     void apply(Page page, Moment requested) {
@@ -50,13 +51,14 @@ final class Revocations {
         }
         issuers = Objects.requireNonNullElse(page.issuers(), issuers);
         minExp = Objects.requireNonNullElse(page.minExp(), minExp);
+        dropBelow = Objects.requireNonNullElse(page.minExp(), 0L);
         if (page.freshMs() != null) {
             freshUntil = requested.plusMillis(page.freshMs());
         }
     }
 
     void dropExpired() {
-        byTarget.replaceAll((target, known) -> known.stream().filter(r -> r.expiresAt() == 0 || r.expiresAt() >= minExp).toList());
+        byTarget.replaceAll((target, known) -> known.stream().filter(r -> r.expiresAt() == 0 || r.expiresAt() >= dropBelow).toList());
         byTarget.values().removeIf(List::isEmpty);
     }
 
