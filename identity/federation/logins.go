@@ -149,11 +149,13 @@ func (l *Logins) findAccounts(v *state.View, p *state.IdentityProvider, s Signal
 	if !isExternalID {
 		return found, nil
 	}
-	user, err := l.userByExternalID(v, p, name)
-	if user != nil && !slices.ContainsFunc(found, func(a *state.ProviderAccount) bool { return a.GetUser() == user.GetId() }) {
-		found = append(found, &state.ProviderAccount{
-			Tenant: p.GetTenant(), User: user.GetId(), Provider: p.GetId(), Subject: name, ExternalId: name,
-		})
+	others, err := l.AccountsOf(v, p, name)
+	for _, user := range others {
+		if !slices.Contains(users, user.GetId()) {
+			found = append(found, &state.ProviderAccount{
+				Tenant: p.GetTenant(), User: user.GetId(), Provider: p.GetId(), Subject: name, ExternalId: name,
+			})
+		}
 	}
 	return found, err
 }
@@ -166,6 +168,14 @@ func (l *Logins) switchAccount(ctx context.Context, v *state.View, a *state.Prov
 	}
 	if err != nil {
 		return ignoreMissing(err)
+	}
+	if !c.GetDisabled() { // SCIM may have deactivated her meanwhile, which leaves no trace on a disabled user
+		p, _ := v.IdentityProviderByID(a.GetTenant(), a.GetProvider())
+		sources, err := v.ScimSources(a.GetTenant())
+		isTied := slices.ContainsFunc(sources, func(s *state.ScimSource) bool { return s.GetIdentityProvider() == p.GetName() })
+		if err != nil || isTied || user.GetScim() != nil {
+			return err
+		}
 	}
 	c.Tenant, c.User = a.GetTenant(), a.GetUser()
 	c.Provider, c.Subject = a.GetProvider(), a.GetSubject()

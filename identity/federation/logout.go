@@ -169,11 +169,6 @@ func (l *Broker) userBySubject(v *state.View, p *state.IdentityProvider, subject
 	if p.GetSubjectClaim() != "" { // users are identified by another claim
 		return nil, nil
 	}
-	return l.userByExternalID(v, p, subject)
-}
-
-// userByExternalID is userBySubject for the value of the provider's subject_claim.
-func (l *Broker) userByExternalID(v *state.View, p *state.IdentityProvider, subject string) (*state.User, error) {
 	user, err := l.linkedUser(v, p, subject)
 	if err == nil && user == nil {
 		user, err = l.cfg.Users.FindProvisioned(v, p.GetTenant(), p.GetId(), subject)

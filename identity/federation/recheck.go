@@ -112,7 +112,9 @@ func (l *Logins) awaitRecheck(ctx context.Context, timeout <-chan struct{}, seen
 }
 
 // askProvider uses the refresh token of a login that this node has claimed (RFC 6749 §6).
-func (l *Logins) askProvider(ctx context.Context, v *state.View, p *state.IdentityProvider, d *discovery, login *state.ProviderLogin) error {
+func (l *Logins) askProvider(
+	ctx context.Context, v *state.View, p *state.IdentityProvider, d *discovery, login *state.ProviderLogin,
+) error {
 	if login.GetRefreshToken() == "" {
 		return l.endRefused(ctx, p, login, nil)
 	}
@@ -198,7 +200,8 @@ func (l *Logins) disableIfGone(ctx context.Context, p *state.IdentityProvider, l
 	if !saysGone && (!p.GetRecheckDisables() || hasHarmlessCause(login, account, now)) {
 		return nil
 	}
-	return l.switchAccount(ctx, v, account, &command.SwitchProviderAccount{Disabled: true, UntilLogin: true, At: max(now, account.GetKnownAt())})
+	disable := &command.SwitchProviderAccount{Disabled: true, UntilLogin: true, At: max(now, account.GetKnownAt())}
+	return l.switchAccount(ctx, v, account, disable)
 }
 
 // hasHarmlessCause reports whether a provider would refuse the login even if its user were still there.
@@ -213,7 +216,9 @@ func refreshLabel(p *state.IdentityProvider, login *state.ProviderLogin) string 
 }
 
 // sealRefreshToken returns the refresh token of a response for storage, or "" if it has none.
-func (l *Logins) sealRefreshToken(v *state.View, p *state.IdentityProvider, login *state.ProviderLogin, got *tokenResponse) (string, error) {
+func (l *Logins) sealRefreshToken(
+	v *state.View, p *state.IdentityProvider, login *state.ProviderLogin, got *tokenResponse,
+) (string, error) {
 	if got.Refresh == "" || len(got.Refresh) > maxRefreshToken {
 		return "", nil
 	}

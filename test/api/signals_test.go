@@ -270,6 +270,16 @@ func TestDisabledAccountLosesAgentsAndAPIKeys(t *testing.T) {
 	assert.Contains(t, f.Await(200, "GET", "/admin/v1/audit", nil).Body, "identity provider corp")
 }
 
+func TestProviderEnablesNobodyWhomSCIMMayHaveDeactivated(t *testing.T) {
+	t.Parallel()
+	f := newSignalFixture(t, nil)
+	f.create("scim-sources", object{"name": "hr", "identity_provider": "corp"})
+	online, _ := f.loginAtCorp(nil)
+	f.pushEvent(202, f.event("k1", accountDisabled, nil))
+	f.pushEvent(202, f.event("k1", accountEnabled, nil))
+	assert.Equal(t, false, f.Await(200, "GET", "/admin/v1/users/"+subjectOf(t, online), nil).JSON["enabled"])
+}
+
 func TestPolledEventIsAcknowledgedOnlyAfterItsEffect(t *testing.T) {
 	t.Parallel()
 	f := newSignalFixture(t, object{"signals": streamBy("poll")})
@@ -332,10 +342,10 @@ func TestKeyManagersLogoutEndsItsTokensAndThoseExchanged(t *testing.T) {
 	f, now := newSignalFixture(t, nil), time.Now().Unix()
 	f.create("key-managers", object{
 		"name": "corp", "type": "oidc", "issuer": f.corp.URL, "endpoints": object{"jwks": f.corp.URL + "/jwks"}, "token_type": "both",
-		"registration": false, "token_generation": false, "alias": "keyraft",
+		"registration": false, "token_generation": false, "alias": f.issuer,
 	})
 	token := func(sid string, issuedAt int64) gateway.Request {
-		return gateway.Request{Token: f.corp.Token("k1", object{"sid": sid, "iat": issuedAt, "aud": "keyraft", "scope": "read"})}
+		return gateway.Request{Token: f.corp.Token("k1", object{"sid": sid, "iat": issuedAt, "aud": f.issuer, "scope": "read"})}
 	}
 	logout := func(status int, claims object) {
 		f.As("").Expect(status, "POST", "/signals/key-managers/corp/logout", newForm("logout_token", f.logoutToken("k1", claims)))
