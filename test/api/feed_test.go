@@ -80,7 +80,8 @@ func TestTokenForAnAPIKeyIsLimitedByItAndEndsWithIt(t *testing.T) {
 	t.Parallel()
 	const stock = "https://stock.example"
 	b := newAPIKeyFixture(t)
-	b.create("apis", object{"name": "stock", "audience": stock, "scopes": []string{"read"}})
+	resources := []object{{"method": "GET", "path": "/*", "scopes": []string{"read"}}}
+	b.create("apis", object{"name": "stock", "audience": stock, "audience_access": "all", "resources": resources})
 	newClient := func(subjects ...string) testAgent {
 		return b.asAgent(b.create("clients", object{
 			"grant_types": []string{agentExchange}, "scope": "read write", "token_exchange_subjects": subjects, "resources": []string{"urn:other"},

@@ -273,7 +273,7 @@ follows the feed does not confirm in time, the exit code is 1.`,
 			if err != nil {
 				return err
 			}
-			note := "this receipt covers all earlier revocations too\n"
+			note := "nothing new was revoked; this receipt covers all changes up to that number\n"
 			return dial.run(cmd, admin.GetReceipt(&admin.GetReceiptParams{Timeout: timeout}), asReceipt(true, note))
 		},
 	}
