@@ -79,7 +79,8 @@ func (a *api) tenantIssuer(v *state.View, t *state.Tenant) (*issuer, error) {
 	cluster, _ := v.Cluster()
 	audience, bound := t.GetSettings().GetDefaultAudience(), t.GetSettings().GetOutageBound()
 	own, _ := v.KeyManager(t.GetId(), state.ResidentKeyManager)
-	return &issuer{t.GetId(), tokens.IssuerOf(cluster, t.GetId()), tokens.OtherIssuers(cluster, t), set, audience, bound, own.GetDisabled()}, nil
+	name, others := tokens.IssuerOf(cluster, t.GetId()), tokens.OtherIssuers(cluster, t)
+	return &issuer{t.GetId(), name, others, set, audience, bound, own.GetDisabled()}, nil
 }
 
 // fillKeys adds the tenant's issuer and public keys to a signing key event, so that gateways need not reload

@@ -49,7 +49,8 @@ func (p *Pollers) LocalInstances() (all []Instance) {
 func describeInstance(record *state.GatewayInstance, polls map[string]instanceStatus) Instance {
 	instance := Instance{
 		ID: record.GetId(), Gateway: record.GetGateway(), Instance: record.GetName(), Addr: record.GetAddr(),
-		FailOpen: record.GetFailOpen(), BoundMS: record.GetBound(), Kinds: record.GetKinds(), LingerMS: record.GetLinger(), HeadMS: -1, SeenMS: -1,
+		FailOpen: record.GetFailOpen(), BoundMS: record.GetBound(), Kinds: record.GetKinds(), LingerMS: record.GetLinger(),
+		HeadMS: -1, SeenMS: -1,
 	}
 	if poll, ok := polls[record.GetId()]; ok {
 		instance.Addr = poll.Addr

@@ -71,7 +71,7 @@ var allowedImports = map[string][]string{
 	"grants/pending": {"tokens", "fsm/state", "fsm/command", "internal/oauth", "internal/crypto/seal", "internal/limit/window"},
 	"grants/claims":  {"clients", "identity", "tokens", "sdk/verify", "fsm/state", "internal/oauth"},
 	"grants": {"tenants/outage", "grants/pending", "grants/claims", "clients", "identity", "identity/saml", "tokens",
-		"tokens/destination", "internal/net/outbound",
+		"tokens/destination", "internal/net/outbound", "sdk/match",
 		"sdk/verify", "fsm/state", "fsm/command", "internal/oauth", "internal/crypto/seal", "internal/limit/fairshare"},
 	"grants/logout": {"tokens", "fsm/state", "internal/limit/fairshare"},
 	"grants/authorize": {"grants", "grants/claims", "clients", "identity", "tokens", "sdk/verify", "fsm/state",
@@ -171,6 +171,7 @@ var allowedImports = map[string][]string{
 	"test/integrations":         {},
 	"test/conformance":          {},
 	"test/interop/clients/gorp": {},
+	"test/interop/followers":    {},
 	// The connector contract tests, which plug-in authors also run.
 	"keymanagers/contract": {"keymanagers", "sdk/plugin", "keymanagers/connectors/plugin", "internal/net/outbound", "internal/crypto/seal"},
 	// The plug-in SDK, which imports no other Keyraft package, and an example plug-in.

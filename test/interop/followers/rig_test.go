@@ -45,7 +45,8 @@ type settings struct {
 func (s settings) env() []string {
 	return []string{
 		"KEYRAFT_ISSUER=" + s.Issuer, "KEYRAFT_JWKS=" + s.JWKS, "KEYRAFT_AUDIENCE=" + s.Audience, "KEYRAFT_NODES=" + strings.Join(s.Nodes, ","),
-		"KEYRAFT_CREDENTIAL=" + s.Credential, "KEYRAFT_INSTANCE=" + s.Instance, "KEYRAFT_BOUND_MS=" + strconv.FormatInt(s.Bound.Milliseconds(), 10),
+		"KEYRAFT_CREDENTIAL=" + s.Credential, "KEYRAFT_INSTANCE=" + s.Instance,
+		"KEYRAFT_BOUND_MS=" + strconv.FormatInt(s.Bound.Milliseconds(), 10),
 	}
 }
 
