@@ -354,7 +354,7 @@ func TestCommandsSendRequestsAndPrintResponses(t *testing.T) {
 			target: "/admin/v1/scopes/~aHR0cHM6Ly9hL2I", answer: `{"name":"https://a/b"}`, shows: []string{"https://a/b"},
 		},
 		{
-			name: "scope update", args: "scope update x --role=", method: "PATCH", target: "/admin/v1/scopes/~eA",
+			name: "scope update", args: "scope update x --replace-role=", method: "PATCH", target: "/admin/v1/scopes/~eA",
 			sends: `{"roles":[]}`, answer: `{"name":"x"}`, shows: []string{"x"},
 		},
 		{

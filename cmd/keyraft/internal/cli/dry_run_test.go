@@ -38,6 +38,7 @@ func TestDryRunsRefuseWhatTheRealRunWould(t *testing.T) {
 		e.line(1, create+" --preview")
 		e.line(1, create)
 	}
+	e.line(0, "client update web --scope groups --preview").says("warning: scope: the scope groups releases no claim")
 	e.line(1, "client update web --only-role nobody --preview").says("nobody")
 	e.line(0, "key-manager permit resident --allow nobody --preview --create-missing").says("would create role nobody").wroteNothing()
 	e.line(1, "client update web --redirect-uri http://a.example --token-format odd --preview").says("redirect_uris[0]", "token_format")

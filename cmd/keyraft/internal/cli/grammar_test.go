@@ -195,6 +195,21 @@ func TestListsChangeOnlyAsNamed(t *testing.T) {
 	e.line(0, "key-manager get resident").says("guest", "intern")
 }
 
+func TestNoRestrictionIsLiftedByAccident(t *testing.T) {
+	t.Parallel()
+	e := startWatchedNode(t).newEnv(t)
+	e.line(0, "role create staff")
+	e.line(0, "client create --id web --only-role staff")
+	e.line(2, "client update web --only-role=").says("all users are allowed", "--replace-only-role").wroteNothing()
+
+	e.line(0, "scope create pay")
+	e.line(0, "api create shop --context /shop --resource GET|/a=pay --closed GET|/b")
+	e.line(1, "api update shop --remove-public GET|/b").says("has no entry").wroteNothing()
+	e.line(0, "api update shop --remove-closed GET|/b")
+	e.line(1, "api update shop --remove-resource GET|/a").says("every path").wroteNothing()
+	assert.Nil(t, e.object("api update shop --replace-resource=")["resources"])
+}
+
 func TestNamesStandForIDs(t *testing.T) {
 	t.Parallel()
 	e := startWatchedNode(t).newEnv(t)

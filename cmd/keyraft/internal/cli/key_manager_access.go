@@ -48,7 +48,8 @@ Existing keys stay valid.`,
 				return err
 			}
 			if preview {
-				return cmp.Or(api.out.printObject(answer), api.tryRequest(cmd.Context(), requestOf(call)))
+				_, err = api.tryRequest(cmd.Context(), requestOf(call))
+				return cmp.Or(api.out.printObject(answer), err)
 			}
 			var effect admin.PermissionPreview
 			if err := json.Unmarshal(answer, &effect); err != nil {

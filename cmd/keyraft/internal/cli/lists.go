@@ -94,6 +94,9 @@ func prepareListFlags(cmd *cobra.Command) error {
 		}
 		values := slices.DeleteFunc(slices.Concat(valuesOf(replace), valuesOf(f)), func(value string) bool { return value == "" })
 		if f.Changed && len(values) == 0 { // where commas separate the entries, '' is the empty list
+			if meaning := explainEmptyList(f); meaning != "" { // an unset shell variable must not lift a restriction
+				return usage.Errorf("--%s is empty (%s); if you mean that, use --%s ''", f.Name, meaning, replace.Name)
+			}
 			replace.Changed = true
 		}
 		if remove.Changed && (replace.Changed || replacesRecord(cmd)) {
@@ -102,6 +105,14 @@ func prepareListFlags(cmd *cobra.Command) error {
 		setValues(f, values)
 	}
 	return nil
+}
+
+// explainEmptyList returns what the list of a flag stands for while it is empty, or "" if that is simply nothing.
+func explainEmptyList(f *pflag.Flag) string {
+	if strings.HasPrefix(f.Usage, `"METHOD PATH`) { // these flags share one list
+		return "if empty, any valid token reaches every path"
+	}
+	return emptinessInHelp.FindString(f.Usage)
 }
 
 func replacesRecord(cmd *cobra.Command) bool {
@@ -113,7 +124,7 @@ func listEditsOf(cmd *cobra.Command) (edits []listEdit) {
 	for _, f := range listFlagsOf(cmd) {
 		if f.Changed && !replacesRecord(cmd) {
 			edits = append(edits, listEdit{
-				flag: f.Name, field: fieldInHelp.FindStringSubmatch(f.Usage)[1], ifEmpty: emptinessInHelp.FindString(f.Usage),
+				flag: f.Name, field: fieldInHelp.FindStringSubmatch(f.Usage)[1], ifEmpty: explainEmptyList(f),
 				removed: valuesOf(cmd.Flag(removePrefix + f.Name)), replaces: cmd.Flag(replacePrefix + f.Name).Changed,
 			})
 		}
@@ -281,9 +292,9 @@ func mergeList(stored, given any, edits []listEdit) ([]any, error) {
 			merged = slices.DeleteFunc(merged, func(entry any) bool { return cmp.Or(identifyEntry(entry).flag, e.flag) == e.flag })
 		}
 		for _, name := range e.removed {
-			isNamed := func(entry any) bool { return slices.Contains(identifyEntry(entry).names, name) }
+			isNamed := func(entry any) bool { return identifyEntry(entry).isRemovedBy(e.flag, name) }
 			if !slices.ContainsFunc(old, isNamed) {
-				return nil, fmt.Errorf("nothing was changed: %s has no entry %q to remove; 'get' shows the entries", e.field, name)
+				return nil, fmt.Errorf("nothing was changed: %s has no entry %q for --remove-%s; 'get' shows the entries", e.field, name, e.flag)
 			}
 			if merged = slices.DeleteFunc(merged, isNamed); len(merged)+len(added) == 0 && e.ifEmpty != "" {
 				return nil, fmt.Errorf("nothing was changed: %q is the last entry of %s (%s); if you mean that, use --replace-%s ''",
@@ -334,6 +345,13 @@ type entryID struct {
 	key   string   // an added entry replaces a stored one with the same key
 	names []string // what --remove-FLAG accepts
 	flag  string   // set if several flags write to the list
+}
+
+// isRemovedBy reports whether --remove-FLAG NAME means this entry. Somebody who wants to end public access must not
+// remove a rule that protects the path instead.
+func (id entryID) isRemovedBy(flag, name string) bool {
+	isForOneKind := flag == "public" || flag == "closed"
+	return slices.Contains(id.names, name) && (id.flag == flag || !isForOneKind)
 }
 
 func identifyEntry(entry any) entryID {

@@ -42,7 +42,7 @@ func withPreview(cmd *cobra.Command, dial dialer, build requestBuilder) *cobra.C
 // the warnings.
 func (a *api) preview(ctx context.Context, r request) (admin.RegistrationPreview, error) {
 	found := admin.RegistrationPreview{Warnings: []admin.FieldRemark{}}
-	err := a.tryRequest(ctx, r)
+	result, err := a.tryRequest(ctx, r)
 	refusal, isRefused := errors.AsType[*apiError](err)
 	verdicts := []int{http.StatusBadRequest, http.StatusConflict, http.StatusUnprocessableEntity}
 	if err != nil && !slices.Contains(verdicts, admin.StatusOf(err)) {
@@ -58,7 +58,7 @@ func (a *api) preview(ctx context.Context, r request) (admin.RegistrationPreview
 	}
 	switch {
 	case !isRefused:
-		found.Problems = []admin.FieldRemark{}
+		found.Problems, found.Warnings = []admin.FieldRemark{}, appendNewWarnings(found.Warnings, result)
 	case !slices.ContainsFunc(found.Problems, func(p admin.FieldRemark) bool { return p.Field == refusal.field }):
 		detail := strings.TrimPrefix(err.Error(), refusal.field+": ")
 		found.Problems = slices.Insert(found.Problems, 0, admin.FieldRemark{Field: refusal.field, Detail: detail})
@@ -66,15 +66,32 @@ func (a *api) preview(ctx context.Context, r request) (admin.RegistrationPreview
 	return found, nil
 }
 
-// tryRequest returns the error that r would cause, and changes nothing.
-func (a *api) tryRequest(ctx context.Context, r request) error {
+// appendNewWarnings adds the warnings of a record that are not yet known.
+func appendNewWarnings(known []admin.FieldRemark, record json.RawMessage) []admin.FieldRemark {
+	var parsed struct{ Warnings []string }
+	if json.Unmarshal(record, &parsed) != nil {
+		return known
+	}
+	for _, text := range parsed.Warnings {
+		field, detail, hasField := strings.Cut(text, ": ")
+		if !hasField || strings.Contains(field, " ") {
+			field, detail = "", text
+		}
+		if !slices.ContainsFunc(known, func(w admin.FieldRemark) bool { return strings.HasSuffix(w.Detail, detail) }) {
+			known = append(known, admin.FieldRemark{Field: field, Detail: detail})
+		}
+	}
+	return known
+}
+
+// tryRequest returns the answer that r would get, and changes nothing.
+func (a *api) tryRequest(ctx context.Context, r request) (json.RawMessage, error) {
 	dry, end, err := a.startDryRun(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer end()
-	_, err = dry.call(ctx, r)
-	return err
+	return dry.call(ctx, r)
 }
 
 // printPreview prints the problems and warnings of a preview, one per line. Any problem causes exit code 1.
@@ -84,7 +101,7 @@ func (a *api) printPreview(preview admin.RegistrationPreview) error {
 		text.WriteString(oneLine(strings.TrimPrefix(r.Field+": "+r.Detail, ": ")) + "\n")
 	}
 	for _, r := range preview.Warnings {
-		text.WriteString("warning: " + oneLine(r.Field+": "+r.Detail) + "\n")
+		text.WriteString("warning: " + oneLine(strings.TrimPrefix(r.Field+": "+r.Detail, ": ")) + "\n")
 	}
 	if len(preview.Problems) == 0 {
 		text.WriteString("ok: it would be accepted\n")
