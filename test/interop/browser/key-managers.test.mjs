@@ -2,6 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { generateKeyPairSync } from 'node:crypto'
+import { createServer } from 'node:http'
+import { text } from 'node:stream/consumers'
 import { after, before, test } from 'node:test'
 import { address, admin } from '../lib/keyraft.mjs'
 import { heading, launch, quit, visit } from './browser.mjs'
@@ -34,7 +36,7 @@ test('key managers', async (t) => {
     await signIn('/portal/key-managers/new')
     await describe('https://corp.example')
     await field('Name').fill('corp')
-    await field('Global: available to all tenants').check({ force: true })
+    await window.getByLabel('Global: available to all tenants').check({ force: true })
     await field('Other public key').fill(pem)
     await field('Further issuers').fill('https://old.corp.example')
     await field('Its tokens are').selectOption('both')
@@ -53,6 +55,15 @@ test('key managers', async (t) => {
       global: true, certificates: { kind: 'pem', value: pem }, further_issuers: ['https://old.corp.example'], token_type: 'both',
       alias: 'keyraft', token_handling: [{ order: 1, kind: 'jwt', value: { realm: 'corp' } }],
     })
+  })
+
+  await t.test('its logout tokens are accepted', async () => {
+    await window.reload()
+    await field('Accept logout tokens for').fill('shop')
+    await window.keyboard.press('Enter')
+    await button('Apply').click()
+    await window.getByText('Saved.').waitFor()
+    assert.deepEqual((await admin('GET', '/key-managers/corp')).signals.logout_audiences, ['shop'])
   })
 
   await t.test('saving an untouched form changes nothing', async () => {
@@ -75,6 +86,32 @@ test('key managers', async (t) => {
     await button('Remove row 1').click()
     await save()
     assert.equal((await admin('GET', '/key-managers/resident')).constraints, undefined)
+  })
+
+  await t.test('endpoints are loaded again', async () => {
+    await window.goto(`${address}/portal/key-managers/corp`)
+    await field('Discovery URL').fill(`${address}/.well-known/openid-configuration`)
+    await button('Reload endpoints').click()
+    await field('Token endpoint').and(window.locator(`[value="${address}/oauth2/token"]`)).waitFor()
+  })
+
+  await t.test('scopes are compared with those at the key manager, and copied there', async (t) => {
+    const scopes = []
+    const wso2 = createServer(async (request, response) => {
+      const body = await text(request)
+      if (request.method === 'PUT') scopes.push({ name: JSON.parse(body).displayName })
+      response.writeHead(200, { 'content-type': 'application/json' }).end(JSON.stringify(scopes))
+    })
+    await new Promise((done) => wso2.listen(0, '127.0.0.1', done))
+    t.after(() => wso2.close().closeAllConnections())
+    const issuer = `http://127.0.0.1:${wso2.address().port}`
+    const endpoints = Object.fromEntries(['token', 'register', 'scopes', 'jwks'].map((name) => [name, `${issuer}/${name}`]))
+    await admin('POST', '/key-managers', { name: 'wso2', type: 'wso2is', issuer, endpoints, connection: { Username: 'us', Password: 'ours' } })
+    await window.goto(`${address}/portal/key-managers/wso2`)
+    await button('Show scopes').click()
+    await window.getByRole('row', { name: 'write missing' }).waitFor()
+    await button('Copy scopes there').click()
+    await window.getByRole('row', { name: 'write present' }).waitFor()
   })
 
   await t.test('another tenant cannot change the global one, but can replace it', async () => {

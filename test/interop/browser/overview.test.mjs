@@ -102,6 +102,21 @@ test('an operator', async (t) => {
     await section('Expires soon').getByText('ending').waitFor()
     await section('Gateways that lag').getByText('sleepy').waitFor({ timeout: 60_000 })
   })
+
+  await t.test('registers a service, whose open connections appear on a receipt', async () => {
+    await window.goto(`${address}/portal/gateways?new`)
+    await window.getByLabel(/^Name/).fill('kafka')
+    await window.getByLabel('Reads only revocations').check()
+    await window.getByRole('button', { name: 'Create' }).click()
+    const credential = await window.getByRole('dialog', { name: 'kafka' }).locator('pre').first().innerText()
+    assert.ok((await admin('GET', '/gateways')).items.find((g) => g.name === 'kafka').revocations_only)
+    const query = new URLSearchParams({ instance: 'broker', process: crypto.randomUUID(), kinds: 'token', bound_ms: 600_000, linger_ms: 'unbounded' })
+    assert.equal((await fetch(`${address}/gateway/v1/feed?${query}`, { headers: { authorization: `Bearer ${credential}` } })).status, 200)
+    await admin('POST', '/revocations', { client_id: 'demo' })
+    await window.goto(`${address}/portal/revoke`)
+    await window.getByRole('button', { name: 'Check earlier revocations' }).click()
+    await window.getByText('Connections that are already open at kafka keep their access').waitFor()
+  })
 })
 
 test('a developer’s search leads to the catalogue, which has descriptions and addresses', async (t) => {

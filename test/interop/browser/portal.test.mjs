@@ -790,6 +790,7 @@ test('every page is accessible and fits: light and dark, on a desk and on a tele
   const pages = await listPages(window)
   assert.ok(pages.length > 25)
   await window.addScriptTag({ content: axe })
+  const faults = []
   const forms = ['/apis/new', '/key-managers/resident', '/clients/demo']
   for (const page of [...pages, ...forms]) {
     await window.setViewportSize({ width: 1280, height: 900 })
@@ -805,11 +806,12 @@ test('every page is accessible and fits: light and dark, on a desk and on a tele
         const where = `${page}, ${colorScheme}, ${width} wide`
         if (colorScheme === 'light' || width === 360) { // the fourth has the colours of one and the places of another
           const found = await window.evaluate((values) => globalThis.axe.run(document, { runOnly: { type: 'tag', values } }), tags)
-          assert.deepEqual(found.violations.map((v) => `${where}: ${v.id}: ${v.nodes.map((n) => n.target).join(', ')}`), [])
+          faults.push(...found.violations.map((v) => `${where}: ${v.id}: ${v.nodes.map((n) => n.target).join(', ')}`))
         }
-        assert.ok(await window.evaluate(() => document.documentElement.scrollWidth <= innerWidth), `${where}: scrolls sideways`)
+        if (await window.evaluate(() => document.documentElement.scrollWidth > innerWidth)) faults.push(`${where}: scrolls sideways`)
         if (process.env.KEYRAFT_PICTURES) await window.screenshot({ path: join(folder, `portal-${window.url().split('/').pop()}-${colorScheme}-${width}.png`) })
       }
     }
   }
+  assert.deepEqual(faults, [])
 })

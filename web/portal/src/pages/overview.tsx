@@ -1,6 +1,6 @@
 import { Button, Card, Group, SimpleGrid, Text, Title } from '@mantine/core'
-import { useLocalStorage } from '@mantine/hooks'
 import { useQueries } from '@tanstack/react-query'
+import { useState } from 'react'
 import { Link } from 'wouter'
 import { base, call } from '../api/client'
 import { Loading, Page, State } from '../parts/parts'
@@ -14,6 +14,7 @@ import { Dashboard } from './dashboard'
 type Step = { to: string; then?: string; title: Key; help: Key; who: Right; done?: () => Promise<boolean> }
 
 const some = async (list: Promise<{ items: unknown[] }>, atLeast = 1) => (await list).items.length >= atLeast
+const skipped = `keyraft-steps-skipped${base}`
 const query = { limit: 2 }
 
 /** hasRevoked looks for a revocation in the audit log. A sign-out is none, and a log too long to search is no beginner's. */
@@ -47,20 +48,24 @@ const useSteps = (all: Step[]) => {
   return steps.map((step, i) => ({ ...step, isDone: checks[i].data, isKnown: checks[i].isSuccess, isPending: checks[i].isPending }))
 }
 
-/** Overview begins with the first steps. Once they are done or hidden, they move below the dashboard. */
+/** Overview begins with the first steps. Once they are done or skipped, they move below the dashboard. */
 const Overview = () => {
   const t = useText()
   const { admin } = useRights()
   const first = useSteps(firstSteps)
   const later = useSteps(laterSteps).filter((step) => step.isKnown && !step.isDone)
-  const [hidden, setHidden] = useLocalStorage({ key: `keyraft-steps-hidden${base}`, defaultValue: false, getInitialValueInEffect: false })
+  const [hidden, setHidden] = useState(localStorage.getItem(skipped) !== null)
+  const skip = () => {
+    localStorage.setItem(skipped, 'true')
+    setHidden(true)
+  }
   const leads = !admin || (!hidden && first.some((step) => step.isKnown && !step.isDone))
   const status = useStatus()
   if (!first.length) return <Page title={t('overview.title')} intro={t('overview.nothing')}>{null}</Page>
   const quorum = <QuorumWarning status={status.data} link />
   if (first.some((step) => step.isPending)) return <Page title={t('overview.title')}>{quorum}<Loading /></Page>
   const progress = t('overview.progress', { n: first.filter((step) => step.isDone).length, all: first.length })
-  const hide = admin && leads && <Button variant="subtle" size="compact-sm" onClick={() => setHidden(true)}>{t('overview.hide')}</Button>
+  const hide = admin && leads && <Button variant="subtle" size="compact-sm" onClick={skip}>{t('overview.hide')}</Button>
   const steps = (
     <>
       <Group gap="xs"><Title order={2} size="h5">{t('overview.first')}</Title><Text size="sm" c="dimmed" mr="auto">{progress}</Text>{hide}</Group>

@@ -1,4 +1,4 @@
-import { Alert, NativeSelect, Stack, Text, Textarea } from '@mantine/core'
+import { Alert, Button, NativeSelect, Stack, Text, Textarea } from '@mantine/core'
 import { useDebouncedValue } from '@mantine/hooks'
 import { useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
@@ -7,7 +7,7 @@ import { call, stream } from '../api/client'
 import type { components } from '../api/schema'
 import { useExplain, useForm } from '../parts/form'
 import { NamesInput } from '../parts/names'
-import { Page, Section, Submit } from '../parts/parts'
+import { Failure, Page, Section, Submit, useAct } from '../parts/parts'
 import { Receipt } from '../parts/receipt'
 import { useWork } from '../parts/work'
 import { count, useText } from '../text/text'
@@ -31,10 +31,14 @@ const Revoke = () => {
   const [last, remember] = useState('') // the last revoked target, which needs no preview
   const revoke = useWork('revoke', (what: typeof target, tell: (r: Revocation) => void) =>
     stream('/admin/v1/revocations?wait=gateways&timeout=10s', tell, { method: 'POST', headers: { 'Content-Type': 'application/json', 'Idempotency-Key': crypto.randomUUID() }, body: JSON.stringify(what) }), ['gateways', 'affected'])
+  const check = useAct(() => call('get', '/admin/v1/receipt', { query: { timeout: '5s' } }), [])
+  const checkButton = <Button variant="default" loading={check.isPending} onClick={() => check.mutate()}>{t('revoke.check')}</Button>
   return (
-    <Page title={t('revoke.title')} intro={t('revoke.intro')}>
+    <Page title={t('revoke.title')} intro={t('revoke.intro')} actions={checkButton}>
+      <Failure error={check.error} />
+      {check.data && <Receipt of={check.data} waiting={false} title={t('revoke.checked', { seq: check.data.seq })} />}
       <Section>
-        <form onSubmit={(e) => { e.preventDefault(); remember(now); void revoke.begin(target) }}>
+        <form onSubmit={(e) => { e.preventDefault(); check.reset(); remember(now); void revoke.begin(target) }}>
           <Stack>
             <NativeSelect label={t('revoke.what')} data={kinds.map((value) => ({ value, label: t(`revoke.kind.${value}`) }))} value={v.kind} onChange={(e) => form.set('kind', e.currentTarget.value as Kind)} />
             <Textarea label={t(`revoke.value.${v.kind}`)} required autoFocus data-autofocus autosize minRows={1} maxRows={8} spellCheck={false} {...form.text('value')} />

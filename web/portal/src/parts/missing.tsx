@@ -1,6 +1,7 @@
 import { Alert, Button, Group, Stack, Text } from '@mantine/core'
 import { useDebouncedValue } from '@mantine/hooks'
 import { keepPreviousData, useQuery } from '@tanstack/react-query'
+import { useEffect, useRef } from 'react'
 import { call } from '../api/client'
 import { useText } from '../text/text'
 import { words } from './form'
@@ -61,8 +62,14 @@ export const MissingNames = ({ of, names, replace, onlyTypos }: Props) => {
   const found = useQuery({ queryKey: [of, 'missing', rested], placeholderData: keepPreviousData, queryFn: ({ signal }) => findMissing(of, JSON.parse(rested) as string[], signal) })
   const create = useAct((name: string) => call('post', `/admin/v1/${of}`, { body: { name } }), [of], (_, name) => replace(name, name), `missing.${of}.created`)
   const missing = (found.data ?? []).filter((m) => names.includes(m.name) && (m.similar || !onlyTypos))
+  const note = useRef<HTMLDivElement>(null)
+  useEffect(() => {
+    // The note appears below the field that is being edited, which may be at the window's edge.
+    const below = note.current!.getBoundingClientRect().top - (document.activeElement?.getBoundingClientRect().bottom ?? 0)
+    if (missing.length && below >= 0 && below < innerHeight / 3) note.current!.scrollIntoView({ block: 'nearest' })
+  }, [missing.length])
   return (
-    <div aria-live="polite">
+    <div aria-live="polite" ref={note}>
       {missing.length > 0 && (
         <Alert color="yellow" variant="light" role="note" mt="xs" p="sm">
           <Stack gap="xs">

@@ -218,6 +218,7 @@ const stay = (at: Element | null) => setTimeout(() => {
   const warned = !document.querySelector('[role=dialog]') && changeWarnings.findBox()
   const back = warned || (at.isConnected ? wrong ?? at : again) || document.getElementById('content')
   if (back instanceof HTMLElement) back.focus()
+  if (!wrong) at.closest('form')?.querySelector('p[role=alert]')?.scrollIntoView({ block: 'nearest' }) // the error of a whole list
   setTimeout(closeDropdown) // the focus opens it
 }, 300) // long enough for a dialog to close
 

@@ -6,8 +6,10 @@ import { Warnings } from './warnings'
 
 type Revocation = components['schemas']['Revocation']
 
+const reveal = (element: HTMLElement | null) => void element?.scrollIntoView({ block: 'nearest' })
+
 /** Receipt shows each gateway as it confirms the revocation. */
-export const Receipt = ({ of, waiting }: { of: Revocation; waiting: boolean }) => {
+export const Receipt = ({ of, waiting, title }: { of: Revocation; waiting: boolean; title?: string }) => {
   const t = useText()
   const gateways = (of.receipt ?? []).filter((g) => !g.node)
   const nodes = (of.receipt ?? []).filter((g) => g.node)
@@ -27,8 +29,8 @@ export const Receipt = ({ of, waiting }: { of: Revocation; waiting: boolean }) =
     ? ['green', t(gateways.length ? 'revoke.complete' : 'revoke.no_gateway')]
     : waiting ? ['blue', t('revoke.so_far', { confirmed, all: gateways.length })] : ['yellow', t(nodes.length ? 'revoke.reason.cut_off' : 'revoke.incomplete')]
   return (
-    <Section title={t('revoke.done', { seq: of.seq })}>
-      <Stack>
+    <Section title={title ?? t('revoke.done', { seq: of.seq })}>
+      <Stack ref={reveal}>
         <Alert role="status" color={colour} variant="light">{text}</Alert>
         <Warnings of={lingering} />
         {!waiting && nodes.map((n, i) => <Text size="sm" key={i}>{t('revoke.node_closes', { node: n.node ?? '', time: timeOf(n.closes_at) })}</Text>)}

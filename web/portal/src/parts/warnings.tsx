@@ -1,6 +1,6 @@
 import { Alert } from '@mantine/core'
 import { notifyManager, useQueryClient } from '@tanstack/react-query'
-import { useCallback, useSyncExternalStore } from 'react'
+import { useCallback, useEffect, useSyncExternalStore } from 'react'
 import { onAnswer } from '../api/client'
 import { useText } from '../text/text'
 import { Caution } from './icons'
@@ -14,14 +14,16 @@ const warningsOf = (answer: unknown) => {
 }
 
 let latest = { texts: [] as string[], path: '' }
+let openDialogs = 0
 const listeners = new Set<() => void>()
 const subscribe = (listener: () => void) => {
   listeners.add(listener)
   return () => void listeners.delete(listener)
 }
+const notify = () => listeners.forEach((listener) => listener())
 const setLatest = (texts: string[]) => {
   latest = { texts, path: location.pathname }
-  listeners.forEach((listener) => listener())
+  notify()
 }
 const useLatest = () => useSyncExternalStore(subscribe, () => latest.texts)
 
@@ -53,10 +55,23 @@ export const PageWarnings = () => {
   const cache = useQueryClient().getQueryCache()
   const watch = useCallback((listener: () => void) => cache.subscribe(notifyManager.batchCalls(listener)), [cache])
   const read = () => JSON.stringify(cache.findAll({ type: 'active' }).flatMap((query) => warningsOf(query.state.data)))
-  return <Warnings of={[...(JSON.parse(useSyncExternalStore(watch, read)) as string[]), ...useLatest()]} />
+  const ofRecords = JSON.parse(useSyncExternalStore(watch, read)) as string[]
+  const ofChange = useLatest()
+  const isCovered = useSyncExternalStore(subscribe, () => openDialogs > 0)
+  return <Warnings of={isCovered ? ofRecords : [...ofRecords, ...ofChange]} />
 }
 
-export const DialogWarnings = () => <Warnings of={useLatest()} />
+export const DialogWarnings = () => {
+  useEffect(() => {
+    openDialogs++
+    notify()
+    return () => {
+      openDialogs--
+      notify()
+    }
+  }, [])
+  return <Warnings of={useLatest()} />
+}
 
 export const RowWarnings = ({ row }: { row: unknown }) => {
   const t = useText()

@@ -564,6 +564,8 @@ export const de: Record<string, string> = {
   'revoke.lingers': 'Schon offene Verbindungen bei {name} behalten ihren Zugriff, bis sie enden.',
   'revoke.lingers_until': 'Schon offene Verbindungen bei {name} können ihren Zugriff bis {time} behalten.',
   'revoke.lingers_for': 'Schon offene Verbindungen bei {name} können ihren Zugriff nach der Bestätigung noch {span} behalten.',
+  'revoke.check': 'Frühere Widerrufe prüfen',
+  'revoke.checked': 'Alle Widerrufe bis zum Ereignis {seq}',
 
   'cluster.title': 'Cluster',
   'cluster.intro': 'Die Knoten, die sich einen Zustand teilen.',

@@ -566,6 +566,8 @@ export const en = {
   'revoke.lingers': 'Connections that are already open at {name} keep their access until they close.',
   'revoke.lingers_until': 'Connections that are already open at {name} may keep their access until {time}.',
   'revoke.lingers_for': 'Connections that are already open at {name} may keep their access for {span} after it confirms.',
+  'revoke.check': 'Check earlier revocations',
+  'revoke.checked': 'All revocations up to event {seq}',
 
   'cluster.title': 'Cluster',
   'cluster.intro': 'These nodes replicate the same data.',
