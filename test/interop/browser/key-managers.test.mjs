@@ -105,7 +105,7 @@ test('key managers', async (t) => {
     await new Promise((done) => wso2.listen(0, '127.0.0.1', done))
     t.after(() => wso2.close().closeAllConnections())
     const issuer = `http://127.0.0.1:${wso2.address().port}`
-    const endpoints = Object.fromEntries(['token', 'register', 'scopes', 'jwks'].map((name) => [name, `${issuer}/${name}`]))
+    const endpoints = { token: `${issuer}/token`, jwks: `${issuer}/jwks`, register: `${issuer}/keymanager-operations/dcr/register` }
     await admin('POST', '/key-managers', { name: 'wso2', type: 'wso2is', issuer, endpoints, connection: { Username: 'us', Password: 'ours' } })
     await window.goto(`${address}/portal/key-managers/wso2`)
     await button('Show scopes').click()

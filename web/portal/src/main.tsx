@@ -37,10 +37,11 @@ const theme = createTheme({
 
 // Mantine's dimmed text and its text on tinted backgrounds have too little contrast for WCAG 2.2 AA.
 const words = { teal: '#065f46', green: '#1a6b2d', blue: '#14528f', red: '#a61e1e', yellow: '#6f4400', orange: '#8a3a00', gray: '#3d444b' }
+const hover = { '--mantine-color-teal-filled-hover': '#066649' } // the default is too light for white text
 const contrast: CSSVariablesResolver = () => ({
-  variables: { '--mantine-color-teal-filled-hover': '#066649' }, // the default hover colour is too light for white text
-  light: { '--mantine-color-anchor': '#077352', '--mantine-color-teal-light': '#dff3ec', '--mantine-color-teal-light-hover': '#cdebe0', '--mantine-color-error': '#b3261e', '--mantine-color-dimmed': '#52606d', '--mantine-color-placeholder': '#66727e', ...Object.fromEntries(Object.entries(words).map(([name, colour]) => [`--mantine-color-${name}-light-color`, colour])) },
-  dark: { '--mantine-color-yellow-light': '#453510', '--mantine-color-error': '#ff8f8f', '--mantine-color-red-light-color': '#ffa8a8', '--mantine-color-dimmed': '#b0bac4', '--mantine-color-placeholder': '#a3aeb9' },
+  variables: {},
+  light: { ...hover, '--mantine-color-anchor': '#077352', '--mantine-color-teal-light': '#dff3ec', '--mantine-color-teal-light-hover': '#cdebe0', '--mantine-color-error': '#b3261e', '--mantine-color-dimmed': '#52606d', '--mantine-color-placeholder': '#66727e', ...Object.fromEntries(Object.entries(words).map(([name, colour]) => [`--mantine-color-${name}-light-color`, colour])) },
+  dark: { ...hover, '--mantine-color-yellow-light': '#453510', '--mantine-color-error': '#ff8f8f', '--mantine-color-red-light-color': '#ffa8a8', '--mantine-color-dimmed': '#b0bac4', '--mantine-color-placeholder': '#a3aeb9' },
 })
 
 // Retry only when a node is busy or unreachable. A rejected request would be rejected again.
