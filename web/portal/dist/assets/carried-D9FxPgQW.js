@@ -1,1 +1,0 @@
-import{$t as e,An as t,G as n,H as r,Tn as i,W as a,bt as o}from"./index-BjG6ofFs.js";var s=t(i(),1),c=e(),l=``,u=()=>{let[e]=s.useState(l);return s.useEffect(()=>{l=``},[]),e},d=({token:e})=>{let t=r();return a().apis&&c.jsx(o,{component:n,href:`/explain`,variant:`light`,onClick:()=>l=e,children:t(`explain.title`)})};export{u as n,d as t};
