@@ -296,6 +296,9 @@ func (h *history) installSnapshot() {
 // deposeLeader cuts off the leader with the non-voters, while a slow disk keeps the leader from noticing.
 // The other voters elect a leader and revoke a token. The old side must not call the token active.
 func (h *history) deposeLeader() {
+	if patient := h.patientNode(); patient != nil {
+		h.transferTo(patient) // as a follower, it would hold up the election
+	}
 	t := h.prepareToken(clientWithJWTs)
 	if t == nil {
 		return
@@ -307,13 +310,15 @@ func (h *history) deposeLeader() {
 			side = append(side, n)
 		}
 	}
-	old.stallDisk(h.dice.between(400*ms, 700*ms))
+	old.stallDisk(h.dice.between(600*ms, 900*ms))
 	h.spawn(func(h *history) { h.useAssertion(old, h.newAssertion()) })
 	h.pause(3*ms, 6*ms)
 	h.isolate(holdAll, side...)
 	if next := h.awaitLeader(h.without(side...)); next != nil && h.revokeToken(next, t) {
-		h.spawn(func(h *history) { h.introspect(pick(h.dice, side), t) })
-		h.pause(5*ms, 20*ms)
+		for _, n := range side {
+			h.spawn(func(h *history) { h.introspect(n, t) })
+		}
+		h.pause(40*ms, 80*ms) // the old leader first waits for its fastest voters, and only then asks everybody
 	}
 }
 
