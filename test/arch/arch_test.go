@@ -65,7 +65,7 @@ var allowedImports = map[string][]string{
 	"identity/kerberos":  {},
 	"identity/ntlm":      {"internal/limit/fairshare"},
 	"identity/saml":      {},
-	"identity/scim":      {"identity", "identity/federation", "fsm/state", "fsm/command"},
+	"identity/scim":      {"identity", "identity/federation", "fsm/state", "fsm/command", "internal/oauth"},
 	"identity/federation": {"internal/net/fetchcache", "tenants/authz", "identity", "identity/saml", "sdk/verify", "fsm/state",
 		"fsm/command", "tokens/destination", "internal/oauth", "internal/net/outbound", "internal/crypto/seal", "internal/limit/fairshare"},
 	"grants/pending": {"tokens", "fsm/state", "fsm/command", "internal/oauth", "internal/crypto/seal", "internal/limit/window"},

@@ -33,7 +33,7 @@ func KafkaAccepts(addr, token string) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	defer conn.Close()
+	defer func() { _ = conn.Close() }()
 	return SignInToKafka(conn, token)
 }
 
