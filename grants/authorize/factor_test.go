@@ -139,3 +139,17 @@ func TestFirstFactorIsValidForTenMinutes(t *testing.T) {
 	w.MustPropose(t, &command.PutUser{User: user, Expect: user.GetGeneration()})
 	assert.False(t, first(), "a disabled user goes on")
 }
+
+func TestAForcedLoginForAPageIsAskedForOnce(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	force := func() *state.AuthorizationRequest {
+		r := w.svc.Engine.NewPageRequest(w.FSM.View(), "default", "/account", 0)
+		r.Prompt = []string{"login"}
+		return r
+	}
+	answered := force()
+	w.Advance(2 * time.Second)
+	assert.Equal(t, authorize.Done, w.mustNextStep(answered, w.who))
+	assert.Equal(t, authorize.Login, w.mustNextStep(force(), w.who), "a request that is newer than the login")
+}

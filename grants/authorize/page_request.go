@@ -32,7 +32,11 @@ func (e *Engine) nextForPage(v *state.View, r *state.AuthorizationRequest, login
 	if needed {
 		return Factor, nil
 	}
-	if r.GetMaxAge() < 0 || e.nowUnix(v)-s.GetAuthTime() <= r.GetMaxAge() {
+	reference := e.nowUnix(v)
+	if slices.Contains(r.GetPrompt(), "login") { // a forced login must not grow too old while it is being stored
+		reference = r.GetStartedAt()
+	}
+	if r.GetMaxAge() < 0 || reference-s.GetAuthTime() <= r.GetMaxAge() {
 		if NeedsStepUp(r, s.GetAmr()) {
 			return Factor, nil
 		}
