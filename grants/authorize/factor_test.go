@@ -149,7 +149,7 @@ func TestAForcedLoginForAPageIsAskedForOnce(t *testing.T) {
 		return r
 	}
 	answered := force()
-	w.Advance(2 * time.Second)
+	w.AdvanceClock(2 * time.Second)
 	assert.Equal(t, authorize.Done, w.mustNextStep(answered, w.who))
 	assert.Equal(t, authorize.Login, w.mustNextStep(force(), w.who), "a request that is newer than the login")
 }
