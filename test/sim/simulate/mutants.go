@@ -80,6 +80,24 @@ func listMutants() []mutant {
 	}
 }
 
+// rareFaults names the one fault that exposes a mutant, where the ordinary mix takes minutes to get to it. Such a hunt
+// injects nothing else, and changes the seed often, because the shape of the cluster matters too.
+var rareFaults = map[string]string{
+	"K1": "late-heartbeat", "K2": "deposed-leader", "no-quorum": "deposed-leader",
+	"restore-forgets": "restore", "restore-replay": "restore", "restore-enables": "restore",
+	"renewed-bound": "outlast-outage", "lowered-bound": "outlast-outage", "forgotten-node": "outlast-outage",
+	"unsaved-event": "crash-after-receipt",
+}
+
+// aimAt returns the runner that hunts m. The flag -faults takes precedence over rareFaults.
+func (r *runner) aimAt(m mutant) *runner {
+	aimed := *r
+	if fault, ok := rareFaults[m.name]; ok && len(r.faults) == 0 {
+		aimed.faults, aimed.perSeed = []string{fault}, 10
+	}
+	return &aimed
+}
+
 // listMutantHelpers returns the functions that some mutants call.
 func listMutantHelpers() []edit {
 	return []edit{
@@ -122,7 +140,7 @@ func (o overlay) addMutants(root string) error {
 	return o.apply(root, edits)
 }
 
-// huntMutants runs the ordinary simulation on each chosen mutant until it finds a violation, and prints a
+// huntMutants runs the simulation on each chosen mutant until it finds a violation, and prints a
 // Markdown table. It returns an error if a mutant survives the limit of processor time.
 func (r *runner) huntMutants(out io.Writer) error {
 	chosen := slices.DeleteFunc(listMutants(), func(m mutant) bool {
@@ -134,7 +152,7 @@ func (r *runner) huntMutants(out io.Writer) error {
 	_, _ = fmt.Fprint(out, "| Mutant | Defect | Found as | Seed | Histories | CPU seconds |\n|---|---|---|--:|--:|--:|\n")
 	var survivors []string
 	for _, m := range chosen {
-		row, err := r.hunt(m)
+		row, err := r.aimAt(m).hunt(m)
 		if err != nil {
 			return err
 		}
