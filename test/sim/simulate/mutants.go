@@ -32,7 +32,7 @@ func listMutants() []mutant {
 		{"K9", "a restore returns an error after it has switched stores", edit{"fsm/restore.go",
 			`f.cfg.Logger.Warn("cannot remove the old store`, `if DEFECT { return err }; f.cfg.Logger.Warn("cannot remove the old store`}},
 		{"G11", "a client forgets that its tokens had a longer lifetime", edit{"fsm/client.go",
-			"next.UpdateLongestLifetime(tenant, old)", "next.UpdateLongestLifetime(tenant, old); if DEFECT { next.UpdateLongestLifetime(tenant, nil) }"}},
+			"next.UpdateLongestLifetime(tenant, old)", "if DEFECT { old = nil }; next.UpdateLongestLifetime(tenant, old)"}},
 		{"S11", "a restore keeps the old clients and revocations in memory", edit{"fsm/restore.go",
 			"f.replayed = 0", `if DEFECT && f.View().Index() > 0 { copyField(v, f.View(), "largeTables") }; f.replayed = 0`}},
 		{"no-quorum", "the leader confirms a read without asking the voters", edit{"cluster/readindex.go",
@@ -86,7 +86,7 @@ var rareFaults = map[string]string{
 	"K1": "late-heartbeat", "K2": "deposed-leader", "no-quorum": "deposed-leader",
 	"restore-forgets": "restore", "restore-replay": "restore", "restore-enables": "restore",
 	"renewed-bound": "outlast-outage", "lowered-bound": "outlast-outage", "forgotten-node": "outlast-outage",
-	"unsaved-event": "crash-after-receipt",
+	"unsaved-event": "crash-after-receipt", "G11": "outage", "never-stale": "long-isolation", "old-node": "long-isolation",
 }
 
 // aimAt returns the runner that hunts m. The flag -faults takes precedence over rareFaults.
