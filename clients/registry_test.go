@@ -228,7 +228,7 @@ func TestRefusalIsCheckedOnceMore(t *testing.T) {
 }
 
 // TestRefusalsCostTheSame checks that an unknown client causes as many allocations as a wrong secret.
-// Timings are compared in loadtest, on an idle machine.
+// TestTimingRevealsNoClientOrSecret compares their times, on an idle machine.
 func TestRefusalsCostTheSame(t *testing.T) {
 	k := newRegistryEnv(t)
 	k.create(t, post)

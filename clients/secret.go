@@ -187,7 +187,7 @@ func (k Keys) match(v *state.View, c *state.Client, secret string, now int64) (f
 	if secret == "" || len(secret) > maxSecret {
 		return nil, false, nil
 	}
-	newest, _, err := k.Newest(v)
+	_, newest, err := k.Newest(v)
 	if err != nil {
 		return nil, false, err
 	}
@@ -197,18 +197,16 @@ func (k Keys) match(v *state.View, c *state.Client, secret string, now int64) (f
 	var none [32]byte
 	liveIndex, anyMatch := -1, 0
 	for i := range maxSecrets {
-		key := newest
-		stored := none[:]
-		live := 0
+		version, stored, live := newest, none[:], 0
 		if secrets := c.GetSecrets(); i < len(secrets) && len(secrets[i].GetHash()) == len(none) {
-			s := secrets[i]
-			if key, err = k.Version(v, s.GetKeyVersion()); err != nil {
-				return nil, false, fmt.Errorf("check a client secret: %w", err)
-			}
-			stored = s.GetHash()
-			if !hasExpired(s, now) {
+			version, stored = secrets[i].GetKeyVersion(), secrets[i].GetHash()
+			if !hasExpired(secrets[i], now) {
 				live = 1
 			}
+		}
+		key, err := k.Version(v, version)
+		if err != nil {
+			return nil, false, fmt.Errorf("check a client secret: %w", err)
 		}
 		hash := seal.HashDigest(key, &digest)
 		equal := subtle.ConstantTimeCompare(hash[:], stored)

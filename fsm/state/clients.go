@@ -38,6 +38,9 @@ func (c *clientCache) getOrDecode(row string) *Client {
 	return &d.client
 }
 
+// readDecoy takes as long as getOrDecode for a cached client.
+func (c *clientCache) readDecoy() { c.clients.LoadOrStore("the key of no row", nil) }
+
 func decodeClient(row string) *Client {
 	c := &Client{}
 	decodeInto(c, row)

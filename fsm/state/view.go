@@ -203,11 +203,12 @@ func (v *View) TenantsAfter(after string, limit int) []*Tenant {
 	return out
 }
 
-// Client returns one client.
+// Client returns one client. A miss costs as much as a hit, so that timing does not tell which IDs exist.
 func (v *View) Client(tenant, id string) (*Client, bool) {
 	var buf [192]byte
 	row, ok := v.largeTables.get(appendKey(buf[:0], tableClients, tenant, id))
 	if !ok {
+		v.decoded.readDecoy()
 		return nil, false
 	}
 	return v.decoded.getOrDecode(row), true

@@ -3,6 +3,8 @@ package oauthapi_test
 import (
 	"cmp"
 	"context"
+	"io"
+	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -10,7 +12,9 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/oauthapi"
+	"github.com/keyraft/keyraft/internal/refusals"
 	"github.com/keyraft/keyraft/test/testutil/testnode"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
@@ -26,7 +30,7 @@ import (
 func TestTimingRevealsNoClientOrSecret(t *testing.T) {
 	testsuite.Join(t, "timing")
 	const samples, limit = 10_000, 0.025
-	n := start(t)
+	n := serveRecordingRefusals(t)
 	secret := n.createClient(t, orders)
 	flip := func(at int) string {
 		b := []byte(secret)
@@ -73,6 +77,21 @@ func TestTimingRevealsNoClientOrSecret(t *testing.T) {
 			assert.InDelta(t, 0.5, chance, limit, "%s and %s can be told apart", classes[i].name, classes[j].name)
 		}
 	}
+}
+
+// serveRecordingRefusals starts a node that names, counts and logs each refusal before it answers, as a real one does.
+func serveRecordingRefusals(t *testing.T) (n *node) {
+	t.Helper()
+	env := newTestEnv(t)
+	log := refusals.NewLog(slog.New(slog.NewTextHandler(io.Discard, nil)))
+	t.Cleanup(log.Flush)
+	return serve(t, env, func(cfg *httpapi.Config) {
+		cfg.NameClient = oauthapi.NewClientNamer(env.LocalView)
+		cfg.Refused = func(record *refusals.Record, byOutsider bool) {
+			n.svc.Traffic.AddRefusal(record, byOutsider)
+			log.Add(record)
+		}
+	})
 }
 
 // probabilitySlower returns the probability that a sample of a exceeds a sample of b, counting ties as half.
