@@ -50,6 +50,13 @@ public final class ScriptedNode implements AutoCloseable {
         };
     }
 
+    public void serve(String path, String json) {
+        server.createContext(path, exchange -> {
+            exchange.getResponseHeaders().set("Content-Type", "application/json");
+            reply(200, json).handle(exchange);
+        });
+    }
+
     public String url() {
         return "http://127.0.0.1:" + server.getAddress().getPort();
     }

@@ -24,7 +24,12 @@ public final class Tokens {
     }
 
     public static String sign(JWK key, Map<String, Object> claims) throws JOSEException, ParseException {
+        return sign(key, "at+jwt", claims);
+    }
+
+    public static String sign(JWK key, String type, Map<String, Object> claims) throws JOSEException, ParseException {
         var header = new HashMap<>(HEADER);
+        header.put("typ", type);
         header.put("alg", key.getAlgorithm().getName());
         var token = new JWSObject(JWSHeader.parse(header), new Payload(claims));
         token.sign(new DefaultJWSSignerFactory().createJWSSigner(key));

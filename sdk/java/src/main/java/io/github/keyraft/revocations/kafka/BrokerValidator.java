@@ -12,19 +12,23 @@ import java.util.Base64;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.regex.Pattern;
 import javax.security.auth.login.AppConfigurationEntry;
+import org.apache.kafka.common.config.ConfigException;
 import org.apache.kafka.common.config.types.Password;
 import org.apache.kafka.common.security.oauthbearer.BrokerJwtValidator;
 import org.apache.kafka.common.security.oauthbearer.JwtValidator;
 import org.apache.kafka.common.security.oauthbearer.JwtValidatorException;
 import org.apache.kafka.common.security.oauthbearer.OAuthBearerToken;
+import org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler;
 
 /**
- * Verifies a token as Kafka does, and then refuses it if it is revoked. Name this class in a broker's
+ * Verifies a token as Kafka does, and then refuses it if it is revoked. Name this class in each listener's
  * {@code sasl.oauthbearer.jwt.validator.class}, and set {@code keyraft.nodes} and {@code keyraft.credential.file}.
  */
 public final class BrokerValidator implements JwtValidator {
     private static final ObjectReader JSON = new ObjectMapper().readerForMapOf(Object.class);
+    private static final Pattern HANDLER = Pattern.compile("(listener\\.name\\..+)\\.oauthbearer\\.sasl\\.server\\.callback\\.handler\\.class");
     /** Kafka makes a validator for each network thread. Those with equal options share a follower. */
     private static final List<BrokerValidator> OPEN = new ArrayList<>();
 
@@ -35,6 +39,7 @@ public final class BrokerValidator implements JwtValidator {
 
     @Override
     public void configure(Map<String, ?> configs, String mechanism, List<AppConfigurationEntry> jaasEntries) {
+        requireCheckOnOtherListeners(configs);
         // A client can trade its login for a delegation token. We never see that token, and the controller decides its lifetime.
         hasDelegationTokens = configs.get("delegation.token.secret.key") instanceof Password key && !key.value().isEmpty();
         long sessionMillis = read(configs, "oauthbearer.connections.max.reauth.ms")
@@ -79,6 +84,27 @@ public final class BrokerValidator implements JwtValidator {
         Verdict verdict = follower.check(decode(parts[0]), claims);
         if (verdict != Verdict.OK) {
             throw new JwtValidatorException(verdict.message());
+        }
+    }
+
+    /**
+     * A receipt speaks for the whole broker. A listener needs a handler of its own to take signed tokens, and Kafka passes us the
+     * other listeners' settings with their prefixes. It merges those of our listener into the broker-wide ones, so we cannot tell
+     * whether another listener inherits this class, and each must name it.
+     */
+    private static void requireCheckOnOtherListeners(Map<String, ?> configs) {
+        for (String name : configs.keySet()) {
+            var handler = HANDLER.matcher(name);
+            if (handler.matches()) {
+                requireClass(configs, name, OAuthBearerValidatorCallbackHandler.class); // another handler may ignore the validator
+                requireClass(configs, handler.group(1) + ".sasl.oauthbearer.jwt.validator.class", BrokerValidator.class);
+            }
+        }
+    }
+
+    private static void requireClass(Map<String, ?> configs, String name, Class<?> type) {
+        if (!read(configs, name).orElse("").equals(type.getName())) {
+            throw new ConfigException("keyraft: a listener could accept revoked tokens; set " + name + "=" + type.getName());
         }
     }
 

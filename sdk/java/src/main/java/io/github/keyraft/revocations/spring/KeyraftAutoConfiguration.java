@@ -4,8 +4,6 @@ import io.github.keyraft.revocations.Follower;
 import io.github.keyraft.revocations.Options;
 import jakarta.servlet.Filter;
 import jakarta.servlet.http.HttpServletResponse;
-import java.util.stream.Stream;
-import org.springframework.beans.factory.SmartInitializingSingleton;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
@@ -19,14 +17,13 @@ import org.springframework.context.annotation.Configuration;
 import org.springframework.core.env.Environment;
 import org.springframework.security.oauth2.jwt.JwtDecoder;
 import org.springframework.security.oauth2.jwt.JwtTypeValidator;
-import org.springframework.security.oauth2.jwt.ReactiveJwtDecoder;
 
-/** Adds a {@link RevocationValidator} to Spring Boot's JWT decoder. The properties below {@code keyraft} are the {@link Options}. */
+/** Makes Spring Security refuse revoked tokens. The properties below {@code keyraft} are the {@link Options}. */
 @AutoConfiguration
 @ConditionalOnClass(JwtDecoder.class)
 @ConditionalOnProperty(name = "keyraft.enabled", matchIfMissing = true)
 public class KeyraftAutoConfiguration {
-    private static final String VALIDATOR = "keyraftRevocationValidator";
+    static final String VALIDATOR = "keyraftRevocationValidator";
 
     @Bean
     @ConditionalOnMissingBean
@@ -46,18 +43,9 @@ public class KeyraftAutoConfiguration {
         return new JwtTypeValidator("at+jwt", "JWT");
     }
 
-    /** Boot adds validators only to its own decoder. With another, the service would confirm revocations that it ignores. */
     @Bean
-    SmartInitializingSingleton keyraftDecoderCheck(ConfigurableListableBeanFactory beans) {
-        return () -> {
-            var factories = Stream.of(JwtDecoder.class, ReactiveJwtDecoder.class)
-                    .flatMap(type -> beans.getBeansOfType(type).keySet().stream())
-                    .map(name -> String.valueOf(beans.getBeanDefinition(name).getFactoryBeanName())).toList();
-            boolean isBootsDecoder = !factories.isEmpty() && factories.stream().allMatch(f -> f.startsWith("org.springframework.boot."));
-            if (!isBootsDecoder && beans.getDependentBeans(VALIDATOR).length == 0) {
-                throw new IllegalStateException("keyraft: nothing checks revocations; add the bean RevocationValidator to your JwtDecoder");
-            }
-        };
+    static Guard keyraftGuard(ConfigurableListableBeanFactory beans) {
+        return new Guard(beans);
     }
 
     @Configuration(proxyBeanMethods = false)

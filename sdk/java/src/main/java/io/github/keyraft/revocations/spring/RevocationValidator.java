@@ -1,12 +1,15 @@
 package io.github.keyraft.revocations.spring;
 
+import com.nimbusds.jwt.SignedJWT;
 import io.github.keyraft.revocations.Follower;
 import io.github.keyraft.revocations.Verdict;
+import java.text.ParseException;
 import org.springframework.http.HttpStatus;
 import org.springframework.security.oauth2.core.OAuth2Error;
 import org.springframework.security.oauth2.core.OAuth2ErrorCodes;
 import org.springframework.security.oauth2.core.OAuth2TokenValidator;
 import org.springframework.security.oauth2.core.OAuth2TokenValidatorResult;
+import org.springframework.security.oauth2.jwt.BadJwtException;
 import org.springframework.security.oauth2.jwt.Jwt;
 import org.springframework.web.context.request.RequestContextHolder;
 import org.springframework.web.server.ResponseStatusException;
@@ -39,6 +42,26 @@ public final class RevocationValidator implements OAuth2TokenValidator<Jwt> {
             case STALE -> throw new StaleException();
             default -> refuse(verdict.message());
         };
+    }
+
+    /**
+     * Checks a token that you have verified. It reads the claims anew, because a decoder or converter may change or drop them.
+     *
+     * @throws BadJwtException if the token is refused
+     * @throws StaleException while the follower is stale
+     */
+    public void check(String verifiedToken) {
+        Jwt jwt;
+        try {
+            var signed = SignedJWT.parse(verifiedToken);
+            jwt = new Jwt(verifiedToken, null, null, signed.getHeader().toJSONObject(), signed.getPayload().toJSONObject());
+        } catch (ParseException | IllegalArgumentException e) {
+            throw new BadJwtException(Verdict.MALFORMED.message());
+        }
+        var result = validate(jwt);
+        if (result.hasErrors()) {
+            throw new BadJwtException(result.getErrors().iterator().next().getDescription());
+        }
     }
 
     private static OAuth2TokenValidatorResult refuse(String description) {

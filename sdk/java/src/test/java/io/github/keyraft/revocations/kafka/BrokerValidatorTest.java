@@ -17,9 +17,19 @@ import java.util.List;
 import java.util.Map;
 import javax.security.auth.login.AppConfigurationEntry;
 import javax.security.auth.login.AppConfigurationEntry.LoginModuleControlFlag;
+import org.apache.kafka.common.KafkaException;
+import org.apache.kafka.common.config.AbstractConfig;
 import org.apache.kafka.common.config.ConfigDef;
+import org.apache.kafka.common.config.internals.BrokerSecurityConfigs;
+import org.apache.kafka.common.network.ChannelBuilders;
+import org.apache.kafka.common.network.ListenerName;
+import org.apache.kafka.common.security.auth.SecurityProtocol;
 import org.apache.kafka.common.security.oauthbearer.JwtValidator;
 import org.apache.kafka.common.security.oauthbearer.JwtValidatorException;
+import org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule;
+import org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler;
+import org.apache.kafka.common.utils.LogContext;
+import org.apache.kafka.common.utils.Time;
 import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -28,6 +38,9 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 class BrokerValidatorTest {
+    static final String VALIDATOR = "sasl.oauthbearer.jwt.validator.class";
+    static final String HANDLER = "oauthbearer.sasl.server.callback.handler.class";
+
     @AutoClose final ScriptedNode node = new ScriptedNode();
     JWK key;
     Map<String, Object> configs;
@@ -66,6 +79,56 @@ class BrokerValidatorTest {
             claims.put("cnf", Map.of("jkt", "thumbprint"));
             assertThrows(JwtValidatorException.class, () -> validator.validate(Tokens.sign(key, claims)));
         }
+    }
+
+    void addListener(String name) {
+        String prefix = new ListenerName(name).configPrefix();
+        configs.put(prefix + "sasl.enabled.mechanisms", "OAUTHBEARER");
+        configs.put(prefix + "oauthbearer.sasl.jaas.config", OAuthBearerLoginModule.class.getName() + " required;");
+        configs.put(prefix + HANDLER, OAuthBearerValidatorCallbackHandler.class.getName());
+        configs.put(prefix + VALIDATOR, BrokerValidator.class.getName());
+    }
+
+    /** Makes the broker's own call, so that Kafka decides which settings the validator sees. */
+    void openAndClose(String listener) {
+        var broker = new AbstractConfig(BrokerSecurityConfigs.CONFIG_DEF, configs, false);
+        ChannelBuilders.serverChannelBuilder(new ListenerName(listener), false, SecurityProtocol.SASL_PLAINTEXT, broker,
+                null, null, Time.SYSTEM, new LogContext(), version -> null).close();
+    }
+
+    @Test
+    void startsIfEveryListenerChecks() {
+        addListener("CLIENT");
+        addListener("OTHER");
+        configs.put("listener.name.internal.plain.sasl.server.callback.handler.class", "example.Passwords");
+        openAndClose("CLIENT");
+        openAndClose("OTHER");
+        assertEquals(2, node.signOffs.size());
+    }
+
+    @Test
+    void theBrokerWideSettingCoversAListenerThatIsAddedLater() {
+        addListener("CLIENT");
+        addListener("LATER");
+        configs.put(VALIDATOR, configs.remove("listener.name.later." + VALIDATOR));
+        openAndClose("LATER");
+        assertEquals(1, node.signOffs.size());
+    }
+
+    @ParameterizedTest
+    @CsvSource({VALIDATOR + ",", VALIDATOR + ",example.Validator", HANDLER + ",example.Handler"})
+    void doesNotStartIfAnotherListenerSkipsTheCheck(String setting, String value) {
+        addListener("CLIENT");
+        addListener("OTHER");
+        String name = "listener.name.other." + setting;
+        String advice = "set " + name + "=" + configs.get(name);
+        configs.compute(name, (same, old) -> value);
+        Throwable error = assertThrows(KafkaException.class, () -> openAndClose("CLIENT"));
+        while (error.getCause() != null) {
+            error = error.getCause();
+        }
+        assertTrue(error.getMessage().endsWith(advice), error.getMessage());
+        assertEquals(List.of(), node.polls);
     }
 
     @Test

@@ -26,11 +26,10 @@ class KeyraftAutoConfigurationTest {
     final Map<String, Object> properties = new HashMap<>(
             Map.of("keyraft.nodes[0]", node.url(), "keyraft.credential-file", node.credentialFile.toString()));
 
-    static class ForgetfulDecoder {
-        @Bean
-        JwtDecoder decoder() {
-            return NimbusJwtDecoder.withJwkSetUri(Tokens.ISSUER).build();
-        }
+    static class NoDecoder {}
+
+    static class OwnCheck {
+        OwnCheck(RevocationValidator revocations) {}
     }
 
     static class CheckingDecoder {
@@ -51,10 +50,11 @@ class KeyraftAutoConfigurationTest {
     }
 
     @Test
-    void doesNotStartWithADecoderThatIgnoresRevocations() {
-        var error = assertThrows(IllegalStateException.class, () -> start(ForgetfulDecoder.class));
+    void doesNotStartIfNothingChecksRevocations() {
+        var error = assertThrows(IllegalStateException.class, () -> start(NoDecoder.class));
         assertTrue(error.getMessage().contains("RevocationValidator"), error.getMessage());
         assertEquals(1, node.signOffs.size());
+        start(OwnCheck.class).close();
     }
 
     @Test

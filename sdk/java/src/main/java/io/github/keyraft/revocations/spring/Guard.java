@@ -1,0 +1,125 @@
+package io.github.keyraft.revocations.spring;
+
+import java.util.List;
+import java.util.function.Supplier;
+import java.util.function.UnaryOperator;
+import org.springframework.beans.DirectFieldAccessor;
+import org.springframework.beans.factory.SmartInitializingSingleton;
+import org.springframework.beans.factory.config.BeanPostProcessor;
+import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
+import org.springframework.security.authentication.AuthenticationManagerResolver;
+import org.springframework.security.authentication.ReactiveAuthenticationManagerResolver;
+import org.springframework.security.core.Authentication;
+import org.springframework.security.oauth2.jwt.BadJwtException;
+import org.springframework.security.oauth2.jwt.Jwt;
+import org.springframework.security.oauth2.jwt.JwtDecoder;
+import org.springframework.security.oauth2.jwt.ReactiveJwtDecoder;
+import org.springframework.security.oauth2.server.resource.InvalidBearerTokenException;
+import org.springframework.security.oauth2.server.resource.authentication.BearerTokenAuthenticationToken;
+import org.springframework.security.oauth2.server.resource.authentication.DPoPAuthenticationToken;
+import org.springframework.security.oauth2.server.resource.web.authentication.BearerTokenAuthenticationFilter;
+import org.springframework.security.oauth2.server.resource.web.server.authentication.ServerBearerTokenAuthenticationConverter;
+import org.springframework.security.web.SecurityFilterChain;
+import org.springframework.security.web.authentication.AuthenticationFilter;
+import org.springframework.security.web.server.SecurityWebFilterChain;
+import org.springframework.security.web.server.authentication.AuthenticationWebFilter;
+import org.springframework.util.function.SingletonSupplier;
+
+/**
+ * Adds the check to every decoder bean, and around the authentication managers of every filter chain. Each token of a chain
+ * passes there, wherever it was sent and whatever decodes or converts it. The check follows the verification, so that forged
+ * tokens cannot find out who is revoked.
+ */
+final class Guard implements BeanPostProcessor, SmartInitializingSingleton {
+    private final ConfigurableListableBeanFactory beans;
+    private final Supplier<RevocationValidator> validator;
+    private volatile boolean seesTokens;
+
+    Guard(ConfigurableListableBeanFactory beans) {
+        this.beans = beans;
+        validator = SingletonSupplier.of(() -> beans.getBean(KeyraftAutoConfiguration.VALIDATOR, RevocationValidator.class));
+    }
+
+    @Override
+    public Object postProcessAfterInitialization(Object bean, String name) {
+        if (bean instanceof JwtDecoder decoder) {
+            seesTokens = true;
+            return (JwtDecoder) token -> checkDecoded(decoder.decode(token));
+        }
+        if (bean instanceof ReactiveJwtDecoder decoder) {
+            seesTokens = true;
+            return new Reactive().wrap(decoder);
+        }
+        if (bean instanceof SecurityFilterChain chain) {
+            chain.getFilters().forEach(this::guardServletFilter);
+        } else if (bean instanceof SecurityWebFilterChain chain) {
+            new Reactive().guard(chain);
+        }
+        return bean;
+    }
+
+    /** A service that verifies all its tokens out of our sight would confirm revocations that it ignores. */
+    @Override
+    public void afterSingletonsInstantiated() {
+        // These beans may be lazy.
+        List.of(RevocationValidator.class, JwtDecoder.class, ReactiveJwtDecoder.class, SecurityFilterChain.class, SecurityWebFilterChain.class)
+                .forEach(beans::getBeansOfType);
+        if (!seesTokens && beans.getDependentBeans(KeyraftAutoConfiguration.VALIDATOR).length == 0) {
+            throw new IllegalStateException("keyraft: nothing checks revocations; add the bean RevocationValidator to your JwtDecoder");
+        }
+    }
+
+    private void guardServletFilter(Object filter) {
+        seesTokens |= filter instanceof BearerTokenAuthenticationFilter;
+        if (filter instanceof BearerTokenAuthenticationFilter || filter instanceof AuthenticationFilter) { // the second serves DPoP
+            Guard.<AuthenticationManagerResolver<Object>>replaceResolver(filter, resolver -> request -> attempt -> {
+                Authentication result = resolver.resolve(request).authenticate(attempt);
+                checkAttempt(attempt);
+                return result;
+            });
+        }
+    }
+
+    /** A class of its own, because a servlet application may lack Reactor. */
+    private final class Reactive {
+        ReactiveJwtDecoder wrap(ReactiveJwtDecoder decoder) {
+            return token -> decoder.decode(token).map(Guard.this::checkDecoded);
+        }
+
+        void guard(SecurityWebFilterChain chain) {
+            for (var filter : chain.getWebFilters().ofType(AuthenticationWebFilter.class).toIterable()) {
+                // Spring uses this filter for all its logins, and only the converter tells them apart.
+                Object converter = new DirectFieldAccessor(filter).getPropertyValue("authenticationConverter");
+                seesTokens |= converter instanceof ServerBearerTokenAuthenticationConverter
+                        || !converter.getClass().getName().startsWith("org.springframework.");
+                Guard.<ReactiveAuthenticationManagerResolver<Object>>replaceResolver(filter, resolver -> exchange -> resolver.resolve(exchange)
+                        .map(manager -> attempt -> manager.authenticate(attempt).doOnNext(result -> checkAttempt(attempt))));
+            }
+        }
+    }
+
+    /** Spring has no public hook here. If it renames the field, the application does not start. */
+    @SuppressWarnings("unchecked")
+    private static <R> void replaceResolver(Object filter, UnaryOperator<R> wrap) {
+        var fields = new DirectFieldAccessor(filter);
+        fields.setPropertyValue("authenticationManagerResolver", wrap.apply((R) fields.getPropertyValue("authenticationManagerResolver")));
+    }
+
+    private void checkAttempt(Authentication attempt) {
+        String token = attempt instanceof BearerTokenAuthenticationToken bearer ? bearer.getToken()
+                : attempt instanceof DPoPAuthenticationToken bound ? bound.getAccessToken() : "";
+        if (!token.contains(".")) { // another kind of login, or an opaque token, which only its issuer can have vouched for
+            return;
+        }
+        try {
+            validator.get().check(token);
+        } catch (BadJwtException e) {
+            throw new InvalidBearerTokenException(e.getMessage(), e);
+        }
+    }
+
+    private Jwt checkDecoded(Jwt jwt) {
+        validator.get().check(jwt.getTokenValue());
+        return jwt;
+    }
+}
