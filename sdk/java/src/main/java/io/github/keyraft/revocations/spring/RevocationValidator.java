@@ -1,9 +1,11 @@
 package io.github.keyraft.revocations.spring;
 
-import com.nimbusds.jwt.SignedJWT;
+import com.fasterxml.jackson.databind.ObjectMapper;
+import com.fasterxml.jackson.databind.ObjectReader;
 import io.github.keyraft.revocations.Follower;
 import io.github.keyraft.revocations.Verdict;
-import java.text.ParseException;
+import java.io.IOException;
+import java.util.Base64;
 import org.springframework.http.HttpStatus;
 import org.springframework.security.oauth2.core.OAuth2Error;
 import org.springframework.security.oauth2.core.OAuth2ErrorCodes;
@@ -23,6 +25,10 @@ public final class RevocationValidator implements OAuth2TokenValidator<Jwt> {
         }
     }
 
+    private static final ObjectReader JSON = new ObjectMapper().readerForMapOf(Object.class);
+
+    /** A token is checked at its decoder and again in the filter chain, and parsing is most of the cost. No verdict is kept. */
+    private final ThreadLocal<Jwt> lastParsed = new ThreadLocal<>();
     private final Follower follower;
 
     /** Creates a validator. The caller closes the follower. */
@@ -51,16 +57,27 @@ public final class RevocationValidator implements OAuth2TokenValidator<Jwt> {
      * @throws StaleException while the follower is stale
      */
     public void check(String verifiedToken) {
-        Jwt jwt;
-        try {
-            var signed = SignedJWT.parse(verifiedToken);
-            jwt = new Jwt(verifiedToken, null, null, signed.getHeader().toJSONObject(), signed.getPayload().toJSONObject());
-        } catch (ParseException | IllegalArgumentException e) {
-            throw new BadJwtException(Verdict.MALFORMED.message());
+        Jwt jwt = lastParsed.get();
+        if (jwt == null || !jwt.getTokenValue().equals(verifiedToken)) {
+            jwt = parse(verifiedToken);
+            lastParsed.set(jwt);
         }
         var result = validate(jwt);
         if (result.hasErrors()) {
             throw new BadJwtException(result.getErrors().iterator().next().getDescription());
+        }
+    }
+
+    private static Jwt parse(String token) {
+        String[] parts = token.split("\\.");
+        if (parts.length != 3) {
+            throw new BadJwtException(Verdict.MALFORMED.message());
+        }
+        try {
+            var base64 = Base64.getUrlDecoder();
+            return new Jwt(token, null, null, JSON.readValue(base64.decode(parts[0])), JSON.readValue(base64.decode(parts[1])));
+        } catch (IOException | IllegalArgumentException e) {
+            throw new BadJwtException(Verdict.MALFORMED.message());
         }
     }
 

@@ -67,7 +67,10 @@ class CheckBenchmark {
             var ours = new RevocationValidator(follower);
             assertTrue(ours.validate(decoder.decode(revoked)).hasErrors());
             double check = measure(tokens.stream().map(decoder::decode).toList(), jwt -> assertFalse(ours.validate(jwt).hasErrors()));
-            check += 2 * measure(tokens, ours::check); // with Boot's decoder, Guard checks at the bean and in the filter chain
+            check += measure(tokens, token -> {
+                ours.check(token); // at the decoder bean
+                ours.check(token); // in the filter chain
+            });
             print("Spring " + algorithm, check, measure(tokens, decoder::decode));
         }
     }
