@@ -1,7 +1,9 @@
 package cli
 
 import (
+	"cmp"
 	"context"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -35,6 +37,9 @@ func applyGrammar(root *cobra.Command, c console) {
 			if value, ok := f.Value.(*singleValue); ok && len(value.given) > 1 {
 				return usage.Errorf("--%s takes one value, but got %d; keep one", f.Name, len(value.given))
 			}
+			if field := fieldOfFlag(cmd, f); isSetByPair(cmd, args, field) {
+				return usage.Errorf("--%s and %s=… set the same field; keep one", f.Name, field)
+			}
 			if name := baseFlagName(f); strings.HasSuffix(name, "scope") || name == "scopes" {
 				splitAtSpaces(f)
 			}
@@ -45,6 +50,56 @@ func applyGrammar(root *cobra.Command, c console) {
 		}
 		return prepareListFlags(cmd)
 	}
+}
+
+// dashedID matches a base64url ID of 12 bytes or more that begins with a dash, as one in 64 does.
+var dashedID = regexp.MustCompile(`^-[\w-]{15,}$`)
+
+// protectDashedIDs moves such an ID, and the arguments that follow it, behind "--", so that it is not read as a flag.
+func protectDashedIDs(root *cobra.Command, words []string) []string {
+	cmd, _, err := root.Find(words)
+	if takesArgs := strings.Contains(cmd.Use, " "); err != nil || !takesArgs || slices.Contains(words, "--") {
+		return words
+	}
+	var kept, moved []string
+	for i := 0; i < len(words); i++ {
+		word := words[i]
+		name, isLong := strings.CutPrefix(word, "--")
+		isID := dashedID.MatchString(word) && word != strings.ToLower(word) // no flag has a capital
+		isPlain := word == "-" || !strings.HasPrefix(word, "-")
+		if isID || isPlain && moved != nil {
+			moved = append(moved, word)
+			continue
+		}
+		kept = append(kept, word)
+		if f := cmd.Flag(name); isLong && f != nil && f.NoOptDefVal == "" {
+			if i++; i == len(words) {
+				return words // the flag lacks its value
+			}
+			kept = append(kept, words[i])
+		}
+	}
+	if moved == nil {
+		return words
+	}
+	return slices.Concat(kept, []string{"--"}, moved)
+}
+
+// fieldOfFlag returns the JSON field that a flag sets: the one in its help, or else the one of the same name.
+func fieldOfFlag(cmd *cobra.Command, f *pflag.Flag) string {
+	if found := fieldInHelp.FindStringSubmatch(cmp.Or(cmd.Flag(baseFlagName(f)), f).Usage); found != nil {
+		return found[1]
+	}
+	return f.Name
+}
+
+// isSetByPair reports whether --set or an argument gives the field as FIELD=JSON.
+func isSetByPair(cmd *cobra.Command, args []string, field string) bool {
+	pairs := valuesOf(cmd.Flag("set"))
+	if strings.Contains(cmd.Use, "FIELD=JSON") {
+		pairs = append(pairs, args...)
+	}
+	return slices.ContainsFunc(pairs, func(pair string) bool { return strings.HasPrefix(pair, field+"=") })
 }
 
 type typedArgsKey struct{}

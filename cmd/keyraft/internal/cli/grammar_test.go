@@ -67,6 +67,21 @@ func TestNoFlagForgetsARepeatedValue(t *testing.T) {
 	assert.NotContains(t, got.err, "hunter")
 }
 
+func TestAFieldCannotBeGivenByBothFlagAndPair(t *testing.T) {
+	t.Parallel()
+	for _, line := range []string{
+		"client create --scope a --set scope=b",
+		"client update web --replace-only-role staff --set only_roles=[]",
+		"client update web --enabled=false --set enabled=true",
+		"user update bob --role staff --set roles=[]",
+		"tenant create acme --host login.example hosts=[]",
+	} {
+		got := cliCall{args: strings.Fields(line)}.run(t)
+		assert.Equal(t, 2, got.code, line)
+		assert.Contains(t, got.err, "set the same field", line)
+	}
+}
+
 func TestEveryIDHasAKindOrNoName(t *testing.T) {
 	t.Parallel()
 	// These are new, belong to another server, or identify something without a name.
@@ -235,6 +250,17 @@ func TestNamesStandForIDs(t *testing.T) {
 		"audit verify",
 	} {
 		e.object(text)
+	}
+}
+
+func TestAnIDMayBeginWithADash(t *testing.T) {
+	t.Parallel()
+	e := startWatchedNode(t).newEnv(t)
+	for _, id := range []string{"-yj0dP9j6J3iRWH3X4wYQA", "--j0dP9j6J3iRWH3X4wYQA"} {
+		e.line(1, "user get "+id).says("no such user")
+		e.line(0, "client create --name "+id)
+		assert.Equal(t, id+"2", e.object("client update --name " + id + "2 " + id + " --enabled")["client_name"])
+		e.line(2, "client delete "+id+"2 --a-long-mistyped-flag").says("unknown flag").wroteNothing()
 	}
 }
 
