@@ -5667,6 +5667,7 @@ paths:
       parameters:
         - $ref: '#/components/parameters/Limit'
         - $ref: '#/components/parameters/Cursor'
+        - $ref: '#/components/parameters/Search'
         - $ref: '#/components/parameters/Consistency'
       responses:
         '200':

@@ -28,7 +28,7 @@ const gatewaysPath = "/admin/v1/gateways"
 func (a *api) gatewayEndpoints() []endpoint {
 	return []endpoint{
 		{method: "POST", path: gatewaysPath, idempotent: true, serve: a.createGateway},
-		{method: "GET", path: gatewaysPath, offersStale: true, query: []string{"limit", "cursor"}, serve: a.listGateways},
+		{method: "GET", path: gatewaysPath, offersStale: true, query: []string{"limit", "cursor", "search"}, serve: a.listGateways},
 		{method: "GET", path: gatewaysPath + "/{id}", serve: a.getGateway},
 		{method: "PATCH", path: gatewaysPath + "/{id}", idempotent: true, serve: a.replaceCredential},
 		{method: "DELETE", path: gatewaysPath + "/{id}", idempotent: true, serve: a.deleteGateway},
@@ -309,6 +309,9 @@ func (a *api) listGateways(r *request) error {
 			line := gatewayLine{ID: cmp.Or(s.Gateway, s.Instance), Tenants: []string{}, Deleted: s.Gateway != ""}
 			lines = append(lines, line.withInstance(r.view, &s))
 		}
+	}
+	if search := state.NewSearch(r.query.Get("search")); search != nil {
+		lines = slices.DeleteFunc(lines, func(l gatewayLine) bool { return !search.MatchesAny(l.ID, l.Name, l.Instance) })
 	}
 	p, err := pageOf(a, r, "gateways", lines, (*gatewayLine).sortKey)
 	if err != nil {

@@ -20,6 +20,7 @@ func TestListsAreSearchedByIDAndName(t *testing.T) {
 	for path, resource := range map[string][2]string{
 		"clients":      {`{"client_id":"orders-7","client_name":"Shop"}`, `{"client_id":"invoices"}`},
 		"users":        {`{"username":"orders-7","name":"Shop keeper"}`, `{"username":"eve"}`},
+		"gateways":     {`{"name":"orders-7-shop"}`, `{"name":"eve"}`},
 		"roles":        {`{"name":"orders-7"}`, `{"name":"eve"}`},
 		"scopes":       {`{"name":"orders-7","display_name":"Shop"}`, `{"name":"eve"}`},
 		"apis":         {`{"name":"orders-7","context":"/shop"}`, `{"name":"eve"}`},

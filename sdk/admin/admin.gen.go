@@ -5211,6 +5211,9 @@ type ListGatewaysParams struct {
 
 	// Cursor `next_cursor` from the previous page. It is valid for one hour
 	Cursor Cursor `form:"cursor,omitempty" json:"cursor,omitzero"`
+
+	// Search Return only items whose ID or name contains this text, ignoring case. One request scans a few thousand rows, so a page may be short or empty. Continue with `next_cursor`
+	Search Search `form:"search,omitempty" json:"search,omitzero"`
 }
 
 // ListGroupsParams defines parameters for ListGroups.
@@ -6177,6 +6180,7 @@ func ListGateways(params *ListGatewaysParams) Call[GatewayList] {
 	if params != nil {
 		setQuery(&req, "limit", params.Limit)
 		setQuery(&req, "cursor", params.Cursor)
+		setQuery(&req, "search", params.Search)
 	}
 	return Call[GatewayList]{req}
 }

@@ -6,12 +6,11 @@ import { RulesInput, rulesOf, rulesText } from '../parts/claim-rules'
 import { sure, useForm } from '../parts/form'
 import { idOf } from '../parts/mapping'
 import { NamesInput } from '../parts/names'
-import { Danger, Dialog, Listing, Page, Section, Submit, useAct } from '../parts/parts'
+import { Danger, Dialog, fewRows, Listing, Page, Section, Submit, useAct } from '../parts/parts'
 import { Uses } from '../parts/uses'
 import { useText } from '../text/text'
 
 const lists = ['scopes', 'roles', 'groups'] as const
-const limit = 15 // rows at a time, so that one list does not bury the next
 type Schemas = components['schemas']
 type Chosen = { kind: 'scope'; now?: Schemas['Scope'] } | { kind: 'role'; now?: Schemas['Role'] } | { kind: 'group'; now?: Schemas['Group'] }
 
@@ -23,7 +22,7 @@ const Access = () => {
   return (
     <Page title={t('access.title')} intro={t('access.intro')}>
       <Section title={t('access.scopes')} actions={<Button size="xs" onClick={() => choose({ kind: 'scope' })}>{t('access.new_scope')}</Button>}>
-        <Listing of={['scopes']} ask={(page, signal) => call('get', '/admin/v1/scopes', { query: { ...page, limit }, signal })} search={t('common.search_names')} rowKey={(s) => s.name} empty={t('access.scopes_empty')} columns={[
+        <Listing of={['scopes']} ask={(page, signal) => call('get', '/admin/v1/scopes', { query: { ...page, limit: fewRows }, signal })} search={t('common.search_names')} rowKey={(s) => s.name} empty={t('access.scopes_empty')} columns={[
           { head: t('common.name'), cell: (now) => name({ kind: 'scope', now }) },
           { head: t('access.display'), cell: (s) => s.display_name ?? '' },
           { head: t('access.needs'), cell: (s) => (s.roles ?? []).join(', ') || t('access.everyone') },
@@ -36,14 +35,14 @@ const Access = () => {
         ]} />
       </Section>
       <Section title={t('access.roles')} actions={<Button size="xs" onClick={() => choose({ kind: 'role' })}>{t('access.new_role')}</Button>}>
-        <Listing of={['roles']} ask={(page, signal) => call('get', '/admin/v1/roles', { query: { ...page, limit }, signal })} search={t('common.search_names')} rowKey={(r) => r.name} empty={t('access.roles_empty')} columns={[
+        <Listing of={['roles']} ask={(page, signal) => call('get', '/admin/v1/roles', { query: { ...page, limit: fewRows }, signal })} search={t('common.search_names')} rowKey={(r) => r.name} empty={t('access.roles_empty')} columns={[
           { head: t('common.name'), cell: (now) => name({ kind: 'role', now }) },
           { head: t('common.description'), cell: (r) => r.description ?? '' },
           { head: `!${t('common.actions')}`, end: true, cell: (r) => r.name === 'admin' ? t('access.built_in') : <Danger subtle label={t('common.delete')} title={r.name} text={`${t('access.delete_role')} ${t('access.tokens_stay')}`} force={t('access.delete_role_used')} act={({ force }) => call('delete', '/admin/v1/roles/{id}', { path: { id: idOf(r.name) }, query: { force } })} changes={lists} /> },
         ]} />
       </Section>
       <Section title={t('access.groups')} actions={<Button size="xs" onClick={() => choose({ kind: 'group' })}>{t('access.new_group')}</Button>}>
-        <Listing of={['groups']} ask={(page, signal) => call('get', '/admin/v1/groups', { query: { ...page, limit }, signal })} search={t('common.search_names')} rowKey={(g) => g.name} empty={t('access.groups_empty')} columns={[
+        <Listing of={['groups']} ask={(page, signal) => call('get', '/admin/v1/groups', { query: { ...page, limit: fewRows }, signal })} search={t('common.search_names')} rowKey={(g) => g.name} empty={t('access.groups_empty')} columns={[
           { head: t('common.name'), cell: (now) => name({ kind: 'group', now }) },
           { head: t('access.gives'), cell: (g) => (g.roles ?? []).join(', ') },
           { head: `!${t('common.actions')}`, end: true, cell: (g) => <Danger subtle label={t('common.delete')} title={g.name} text={`${t('access.delete_group')} ${t('access.tokens_stay')}`} act={(query) => call('delete', '/admin/v1/groups/{id}', { path: { id: idOf(g.name) }, query })} changes={lists} /> },

@@ -7,7 +7,7 @@ import type { components } from '../api/schema'
 import { useForm } from '../parts/form'
 import { UserSelect } from '../parts/names'
 import { MissingScopes } from '../parts/missing'
-import { Danger, Dialog, Failure, Listing, Loading, Once, Page, Rows, Section, State, Submit, useAct } from '../parts/parts'
+import { Danger, Dialog, Failure, fewRows, Listing, Loading, Once, Page, Rows, Section, State, Submit, useAct } from '../parts/parts'
 import { Receipt } from '../parts/receipt'
 import { Warnings } from '../parts/warnings'
 import { useWork } from '../parts/work'
@@ -80,7 +80,7 @@ const All = () => {
   return (
     <Page title={t('agents.title')} intro={t('agents.intro')} actions={<Button onClick={() => setMaking(true)}>{t('agents.new')}</Button>}>
       {stop.outcome}
-      <Listing of={['agents']} ask={(page, signal) => call('get', '/admin/v1/agents', { query: page, signal })} rowKey={(a) => a.id} empty={t('agents.empty')} search={t('agents.search')} columns={[
+      <Listing of={['agents']} ask={(page, signal) => call('get', '/admin/v1/agents', { query: { ...page, limit: fewRows }, signal })} rowKey={(a) => a.id} sortBy={(a) => a.name ?? a.id} empty={t('agents.empty')} search={t('agents.search')} columns={[
         { head: t('common.name'), cell: (a) => <><Name of={a} /><Text size="xs" c="dimmed">{a.purpose}</Text>{a.parent && <Text size="xs" c="dimmed" fs="italic">{t('agents.child')}</Text>}</> },
         { head: t('agents.owner'), cell: (a) => a.owner_name ?? a.owner },
         { head: t('agents.may'), cell: (a) => a.scope || '–' },

@@ -39,7 +39,7 @@ const All = () => {
   const [making, setMaking] = useState(false)
   return (
     <Page title={t('apps.title')} intro={t('apps.intro')} actions={<Button onClick={() => setMaking(true)}>{t('apps.new')}</Button>}>
-      <Listing of={['applications']} ask={(page, signal) => call('get', '/devportal/v1/applications', { query: page, signal })} search={t('common.search_names')} rowKey={(a) => a.id} empty={t('apps.empty')} columns={[
+      <Listing of={['applications']} ask={(page, signal) => call('get', '/devportal/v1/applications', { query: page, signal })} search={t('common.search_names')} rowKey={(a) => a.id} sortBy={(a) => a.name} empty={t('apps.empty')} columns={[
         { head: t('common.name'), cell: (a) => <Anchor component={Link} href={at(a.id)}>{a.name}</Anchor> },
         { head: t('common.description'), cell: (a) => a.description ?? '' },
         { head: t('apps.owner'), cell: (a) => (a.owner_tenant ? t('app.tenant', { tenant: a.owner_tenant }) : a.owner_name ?? a.owner ?? '') },

@@ -22,7 +22,7 @@ const Gateways = () => {
   const create = useAct(() => call('post', '/admin/v1/gateways', { body }), lists, () => setMaking(false))
   return (
     <Page title={t('gateways.title')} intro={t('gateways.intro')} actions={<Button onClick={() => setMaking(true)}>{t('gateways.new')}</Button>}>
-      <Listing of={['gateways']} refresh={3000} ask={(page, signal) => call('get', '/admin/v1/gateways', { query: page, signal })} rowKey={(g) => `${g.id} ${g.instance}`} empty={t('gateways.empty')} columns={[
+      <Listing of={['gateways']} refresh={3000} ask={(page, signal) => call('get', '/admin/v1/gateways', { query: page, signal })} rowKey={(g) => `${g.id} ${g.instance}`} search={t('common.search_names')} empty={t('gateways.empty')} columns={[
         { head: t('common.name'), cell: (g) => <>
           {g.name || g.id}
           {g.instance !== g.name && <Text size="xs" c="dimmed">{g.instance}</Text>}

@@ -7,7 +7,7 @@ import { Check } from '../parts/check'
 import { useForm } from '../parts/form'
 import { idOf, pairsOf, pairsToText } from '../parts/mapping'
 import { extractEntity } from '../parts/metadata'
-import { Copyable, Danger, Failure, Listing, Loading, Page, Section, State, Submit, useAct } from '../parts/parts'
+import { Copyable, Danger, Failure, fewRows, Listing, Loading, Page, Section, State, Submit, useAct } from '../parts/parts'
 import { Signals } from '../parts/signals'
 import { useText } from '../text/text'
 
@@ -32,7 +32,7 @@ const All = () => {
   return (
     <Page title={t('providers.title')} intro={t('providers.intro')}>
       <Section title={t('providers.providers')} intro={t('providers.providers_help')} actions={<Button size="xs" component={Link} href={`${at}/new`}>{t('providers.new_provider')}</Button>}>
-        <Listing of={['providers']} ask={(page, signal) => call('get', '/admin/v1/identity-providers', { query: page, signal })} search={t('common.search_names')} rowKey={(p) => p.name} empty={t('providers.no_provider')} columns={[
+        <Listing of={['providers']} ask={(page, signal) => call('get', '/admin/v1/identity-providers', { query: { ...page, limit: fewRows }, signal })} search={t('common.search_names')} rowKey={(p) => p.name} empty={t('providers.no_provider')} columns={[
           { head: t('common.name'), cell: (p) => <Anchor component={Link} href={`${at}/provider/${idOf(p.name)}`}>{p.display_name || p.name}</Anchor> },
           { head: t('providers.kind'), cell: (p) => (p.kind === 'saml' ? 'SAML 2.0' : 'OpenID Connect') },
           { head: t('issuers.issuer'), cell: (p) => p.issuer ?? '' },
@@ -41,7 +41,7 @@ const All = () => {
       </Section>
       <Section title={t('providers.services')} intro={t('providers.services_help')} actions={<Button size="xs" component={Link} href={`${at}/new-application`}>{t('providers.new_service')}</Button>}>
         <Stack>
-          <Listing of={['services']} ask={(page, signal) => call('get', '/admin/v1/service-providers', { query: page, signal })} search={t('common.search_names')} rowKey={(s) => s.entity_id} empty={t('providers.no_service')} columns={[
+          <Listing of={['services']} ask={(page, signal) => call('get', '/admin/v1/service-providers', { query: { ...page, limit: fewRows }, signal })} search={t('common.search_names')} rowKey={(s) => s.entity_id} empty={t('providers.no_service')} columns={[
             { head: t('common.name'), cell: (s) => <Anchor component={Link} href={`${at}/application/${idOf(s.entity_id)}`}>{s.display_name || s.entity_id}</Anchor> },
             { head: t('providers.entity'), cell: (s) => s.entity_id },
             { head: t('common.status'), cell: (s) => <State on={s.enabled ?? true} /> },

@@ -6,7 +6,7 @@ import type { components } from '../api/schema'
 import { DurationInput } from '../parts/duration'
 import { numberOf, useForm } from '../parts/form'
 import { NamesInput } from '../parts/names'
-import { Danger, Dialog, Failure, Listing, Loading, Once, Page, Section, Submit, useAct } from '../parts/parts'
+import { Danger, Dialog, Failure, fewRows, Listing, Loading, Once, Page, Section, Submit, useAct } from '../parts/parts'
 import { count, duration, moment, useText } from '../text/text'
 
 const lists = ['registration'] as const
@@ -22,7 +22,7 @@ const Registration = () => {
   return (
     <Page title={t('registration.title')} intro={t('registration.intro')}>
       <Section title={t('registration.tokens')} intro={t('registration.tokens_help')} actions={<Button size="xs" onClick={() => setMaking(true)}>{t('registration.new')}</Button>}>
-        <Listing of={[...lists, 'tokens']} ask={(page, signal) => call('get', '/admin/v1/initial-access-tokens', { query: page, signal })} rowKey={(x) => x.id} empty={t('registration.empty')} columns={[
+        <Listing of={[...lists, 'tokens']} ask={(page, signal) => call('get', '/admin/v1/initial-access-tokens', { query: { ...page, limit: fewRows }, signal })} rowKey={(x) => x.id} empty={t('registration.empty')} columns={[
           { head: t('tenants.id'), cell: (x) => x.id },
           { head: t('registration.left'), cell: (x) => (x.uses_left === undefined ? t('registration.any') : count(t, x.uses_left)) },
           { head: t('registration.ends'), cell: (x) => moment(t, x.expires_at) },

@@ -23,7 +23,7 @@ export const AdminTokens = ({ tenant }: { tenant?: string }) => {
   const [token, setToken] = useState<string>()
   return (
     <Section title={t('tokens.title')} intro={t(tenant ? 'tokens.help' : 'tokens.cluster_help')} actions={<Button size="xs" variant="light" onClick={() => setMaking(true)}>{t('tokens.new')}</Button>}>
-      <Listing of={[...lists, tenant]} ask={({ cursor }, signal) => list(tenant, { cursor }, signal)} rowKey={(x) => x.id} empty={t('tokens.empty')} columns={[
+      <Listing of={[...lists, tenant]} ask={({ cursor }, signal) => list(tenant, { cursor }, signal)} rowKey={(x) => x.id} sortBy={(x) => x.name ?? ''} empty={t('tokens.empty')} columns={[
         { head: t('common.name'), cell: (x) => <>{x.name || x.id}{x.backup_only && <Text size="xs" c="dimmed">{t('tokens.backup_only')}</Text>}</> },
         { head: t('common.created'), cell: (x) => moment(t, x.created_at) },
         { head: t('registration.ends'), cell: (x) => (x.expires_at ? moment(t, x.expires_at) : t('common.never')) },

@@ -79,11 +79,15 @@ export type Asked = { cursor?: string; search?: string }
 // The server searches a long list in parts. The portal keeps requesting parts until it has this many rows.
 const enough = 20
 
+/** fewRows is the page size of a list that would otherwise bury the sections below it. */
+export const fewRows = 15
+
 /**
  * Listing shows a paginated list, or guidance if the list is empty. Setting `search` enables server-side search, which ?search fills in.
- * `refresh` reloads the list at that interval, in milliseconds.
+ * `refresh` reloads the list at that interval, in milliseconds. `sortBy` is for lists that the server orders by random IDs. It sorts
+ * each page by itself, so that no row moves when more are loaded.
  */
-export const Listing = <T,>({ of, ask, columns, empty, rowKey, search, refresh }: { of: readonly unknown[]; ask: (page: Asked, signal: AbortSignal) => Promise<Items<T>>; columns: Column<T>[]; empty: ReactNode; rowKey: (row: T) => string; search?: string; refresh?: number }) => {
+export const Listing = <T,>({ of, ask, columns, empty, rowKey, search, refresh, sortBy }: { of: readonly unknown[]; ask: (page: Asked, signal: AbortSignal) => Promise<Items<T>>; columns: Column<T>[]; empty: ReactNode; rowKey: (row: T) => string; search?: string; refresh?: number; sortBy?: (row: T) => string }) => {
   const t = useText()
   const query = useSearch()
   const given = (search && new URLSearchParams(query).get('search')) ?? ''
@@ -94,7 +98,8 @@ export const Listing = <T,>({ of, ask, columns, empty, rowKey, search, refresh }
     queryKey: wanted ? [...of, 'search', wanted] : of, initialPageParam: undefined as string | undefined, placeholderData: keepPreviousData, refetchInterval: refresh,
     queryFn: ({ pageParam, signal }) => ask({ cursor: pageParam, search: wanted || undefined }, signal), getNextPageParam: (last) => last.next_cursor || undefined,
   })
-  const rows = list.data?.pages.flatMap((p) => p.items) ?? []
+  const { compare } = new Intl.Collator(t.language, { numeric: true })
+  const rows = list.data?.pages.flatMap((p) => sortBy ? p.items.toSorted((a, b) => compare(sortBy(a), sortBy(b))) : p.items) ?? []
   const goOn = Boolean(wanted) && rows.length < enough && list.hasNextPage && !list.isFetching && !list.isError
   const { fetchNextPage } = list
   useEffect(() => {

@@ -18,7 +18,7 @@ export const RefusalRows = ({ rows, complete }: { rows: Refused[]; complete: boo
     <>
       {!complete && <Text size="sm" fw={600}>{t('refusals.incomplete')}</Text>}
       {rows.length === 0 ? <Empty>{t('refusals.empty')}</Empty> : <Rows rows={rows} rowKey={(r) => String(rows.indexOf(r))} columns={[
-        { head: t('audit.time'), cell: (r) => <>{new Date(r.at_ms).toLocaleString(t.language, { dateStyle: 'medium', timeStyle: 'medium' })}<Small of={[r.request_id, r.node]} /></> },
+        { head: t('audit.time'), cell: (r) => <div style={{ minWidth: '11rem' }}>{new Date(r.at_ms).toLocaleString(t.language, { dateStyle: 'medium', timeStyle: 'medium' })}<Small of={[r.request_id, r.node]} /></div> },
         { head: t('audit.actor'), cell: (r) => <>{r.client_id ?? r.caller ?? '–'}<Small of={[r.tenant, r.user, r.remote]} /></> },
         { head: t('refusals.request'), cell: (r) => <>{r.method} {r.route}<Small of={[r.grant_type]} /></> },
         { head: t('refusals.cause'), cell: (r) => <div lang="en">{r.cause}<Small of={[r.error, r.detail]} /></div> },
