@@ -3,11 +3,14 @@ package server
 import (
 	"log/slog"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/internal/crypto/peerproof"
+	"github.com/keyraft/keyraft/test/testutil/faketime"
 )
 
 func TestOnlyOneOfTwoClustersServes(t *testing.T) {
@@ -49,4 +52,27 @@ func TestANodeYieldsUntilTheOtherClusterIsGone(t *testing.T) {
 	r.noteAnswer("peer:1", own, peerproof.Cluster{})
 	assert.NoError(t, r.Err(), "once the peer is empty")
 	assert.NoError(t, start().Err(), "after another restart")
+}
+
+func TestANodeThatBootstrapsAloneWaitsToBeFound(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
+		// Without a join secret these nodes ask nobody, so only the wait can hold them back.
+		start := func(bootstrap bool, peers ...string) *Server {
+			s := &Server{rivals: &rivals{}}
+			s.cfg.Bootstrap, s.cfg.Peers = bootstrap, peers
+			go s.watchPeers(t.Context())
+			synctest.Wait()
+			return s
+		}
+		assert.NoError(t, start(false, "self:1").checkPeersAsked(), "without bootstrap")
+		assert.NoError(t, start(true, "self:1", "other:1").checkPeersAsked(), "with a peer to ask")
+
+		alone := start(true, "self:1")
+		time.Sleep(2*comparePeersEvery - time.Nanosecond)
+		synctest.Wait()
+		assert.Error(t, alone.checkPeersAsked(), "another node may need a timeout and a pause before it asks again")
+		time.Sleep(time.Nanosecond)
+		synctest.Wait()
+		assert.NoError(t, alone.checkPeersAsked(), "after the wait")
+	})
 }
