@@ -8180,6 +8180,62 @@ paths:
       responses:
         '200': {$ref: '#/components/responses/SCIMMessage'}
         default: {$ref: '#/components/responses/SCIMError'}
+  /scim/v2/Bulk:
+    post:
+      operationId: scimPostBulk
+      tags: [SCIM]
+      summary: Not supported
+      x-keyraft-tenanted: true
+      security: [{scimToken: []}]
+      responses:
+        '501': {$ref: '#/components/responses/SCIMError'}
+        default: {$ref: '#/components/responses/SCIMError'}
+  /scim/v2/Me:
+    get:
+      operationId: scimGetMe
+      tags: [SCIM]
+      summary: Not supported
+      x-keyraft-tenanted: true
+      security: [{scimToken: []}]
+      responses:
+        '501': {$ref: '#/components/responses/SCIMError'}
+        default: {$ref: '#/components/responses/SCIMError'}
+    post:
+      operationId: scimPostMe
+      tags: [SCIM]
+      summary: Not supported
+      x-keyraft-tenanted: true
+      security: [{scimToken: []}]
+      responses:
+        '501': {$ref: '#/components/responses/SCIMError'}
+        default: {$ref: '#/components/responses/SCIMError'}
+    put:
+      operationId: scimPutMe
+      tags: [SCIM]
+      summary: Not supported
+      x-keyraft-tenanted: true
+      security: [{scimToken: []}]
+      responses:
+        '501': {$ref: '#/components/responses/SCIMError'}
+        default: {$ref: '#/components/responses/SCIMError'}
+    patch:
+      operationId: scimPatchMe
+      tags: [SCIM]
+      summary: Not supported
+      x-keyraft-tenanted: true
+      security: [{scimToken: []}]
+      responses:
+        '501': {$ref: '#/components/responses/SCIMError'}
+        default: {$ref: '#/components/responses/SCIMError'}
+    delete:
+      operationId: scimDeleteMe
+      tags: [SCIM]
+      summary: Not supported
+      x-keyraft-tenanted: true
+      security: [{scimToken: []}]
+      responses:
+        '501': {$ref: '#/components/responses/SCIMError'}
+        default: {$ref: '#/components/responses/SCIMError'}
   /scim/v2/Users:
     get:
       operationId: scimListUsers

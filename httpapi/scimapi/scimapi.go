@@ -59,6 +59,10 @@ func Routes(d Deps) []httpapi.Route {
 		d.route("GET", "/Schemas", discover(scim.Schemas)),
 		d.route("GET", "/Schemas/{id}", discover(scim.Schemas)),
 		d.route("POST", "/.search", search(scim.Users, scim.Groups)),
+		d.routeOfSteps("POST", "/Bulk", refuseUnsupported),
+	}
+	for _, method := range []string{"GET", "POST", "PUT", "PATCH", "DELETE"} {
+		routes = append(routes, d.routeOfSteps(method, "/Me", refuseUnsupported))
 	}
 	for _, k := range []*scim.Kind{scim.Users, scim.Groups} {
 		item := k.Endpoint + "/{id}"
@@ -83,6 +87,12 @@ func Routes(d Deps) []httpapi.Route {
 }
 
 func (d *Deps) route(method, path string, serve func(*call) error) httpapi.Route {
+	return d.routeOfSteps(method, path, (*call).parse, serve)
+}
+
+// routeOfSteps returns a route that authenticates the source, and then takes the steps until one fails.
+func (d *Deps) routeOfSteps(method, path string, steps ...func(*call) error) httpapi.Route {
+	steps = append([]func(*call) error{(*call).authenticate}, steps...)
 	return httpapi.Route{
 		Method: method, Path: scim.BasePath + path, Tenanted: true, Class: httpapi.SCIM, Power: authz.Read, NoView: true,
 		Timeout: workTimeout + access.MaxReceiptTimeout,
@@ -90,7 +100,7 @@ func (d *Deps) route(method, path string, serve func(*call) error) httpapi.Route
 			ctx, cancel := context.WithTimeout(httpapi.Context(c), workTimeout)
 			defer cancel()
 			x := &call{Request: scim.Request{Service: d.Service}, deps: d, http: c, ctx: ctx, id: httpapi.PathParam(c, "id")}
-			for _, step := range []func(*call) error{(*call).authenticate, (*call).parse, serve} {
+			for _, step := range steps {
 				if err := step(x); err != nil {
 					return access.MapError(err)
 				}
@@ -167,6 +177,12 @@ func (x *call) parse() error {
 }
 
 func (x *call) isRead() bool { return x.http.IsGet() || x.http.IsHead() }
+
+// refuseUnsupported tells a client that a feature is missing, and not a resource (RFC 7644 §3.11 and §3.12).
+func refuseUnsupported(*call) error {
+	return oauth.InvalidRequest.With("/Bulk and /Me are not supported; send single requests to /Users or /Groups").
+		WithStatus(fasthttp.StatusNotImplemented)
+}
 
 // discover serves the documents that describe the server (RFC 7644 §4).
 func discover(documents func(baseURL string) []scim.Object) func(*call) error {

@@ -581,7 +581,8 @@ func (h *openAPISuite) checkSnapshots() {
 func (h *openAPISuite) checkCoverage() {
 	for path, item := range h.doc.Paths.Map() {
 		for method, op := range item.Operations() {
-			if !h.good[op.OperationID] && !needsExternalLogin(op.OperationID) {
+			isImplemented := op.Responses.Status(501) == nil
+			if isImplemented && !h.good[op.OperationID] && !needsExternalLogin(op.OperationID) {
 				h.t.Errorf("%s %s was never asked a good thing", method, path)
 			}
 			assert.True(h.t, h.bad[op.OperationID], "%s %s was never asked a bad thing", method, path)

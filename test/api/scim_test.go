@@ -441,6 +441,13 @@ func TestSCIMCatchesUpAfterARestore(t *testing.T) {
 	assert.Equal(t, true, s.account(other)["enabled"])
 }
 
+func TestSCIMSaysThatBulkAndMeAreNotImplemented(t *testing.T) {
+	t.Parallel()
+	s := startSCIM(t)
+	assert.Equal(t, "501", s.Send("POST", "/Bulk", `{"Operations":[]}`).JSON["status"])
+	assert.Equal(t, "501", s.Send("GET", "/Me", nil).JSON["status"])
+}
+
 func (h *openAPISuite) checkSCIM() {
 	h.checkAdmin("POST", "scim-sources", `{"name":"hr","identity_provider":"none"}`, 400)
 	h.checkAdmin("POST", "scim-sources", `{"name":"hr"}`, 201)
@@ -453,6 +460,10 @@ func (h *openAPISuite) checkSCIM() {
 	}
 	for _, path := range []string{"ServiceProviderConfig", "ResourceTypes", "ResourceTypes/User", "Schemas", "Schemas/" + scimEnterprise} {
 		check("GET", path, nil, 200)
+	}
+	check("POST", "Bulk", nil, 501)
+	for _, method := range []string{"GET", "POST", "PUT", "PATCH", "DELETE"} {
+		check(method, "Me", nil, 501)
 	}
 	check("POST", ".search", `{"filter":"userName pr"}`, 200)
 	for endpoint, body := range map[string]string{"Users": scimUser("provisioned"), "Groups": scimGroup("provisioned")} {
