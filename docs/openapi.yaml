@@ -5104,6 +5104,9 @@ paths:
         The same change ends all sessions of the user and revokes their tokens. The tenant's password policy applies
         (`password_min_length` and related settings). By default, a password needs at least 10 characters and must not
         be the user name or a very common password.
+
+        An administrator whose password a SCIM source has once set cannot administer until this is done. She then also
+        loses her second factors, passkeys and linked accounts, and her email address becomes unverified.
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
       parameters:

@@ -60,6 +60,11 @@ func (s step) putUser(c *command.PutUser) (command.Result, error) {
 			return command.Result{}, err
 		}
 	}
+	if old.GetExposedToScim() && !next.GetExposedToScim() { // the source may have added a passkey or linked an account
+		if err := s.DeleteCredentials(next.GetTenant(), next.GetId()); err != nil {
+			return command.Result{}, err
+		}
+	}
 	disables := next.GetDisabled() && !old.GetDisabled()
 	if old != nil && (c.GetEndLogins() || disables) {
 		if err := s.revokeIDJAGTokens(next.GetTenant(), next.GetId()); err != nil {

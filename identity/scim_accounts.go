@@ -109,6 +109,7 @@ func (u *Users) StoreFromSCIM(ctx context.Context, v *state.View, base *state.Us
 	if row.GetEmail() != base.GetEmail() {
 		endLinks(v, row)
 	}
+	row.ExposedToScim = base.GetExposedToScim() || p.Password != ""
 	isSame := p.Password == ""
 	if folded, err := foldPassword(p.Password); err == nil && base.GetPassword() != "" { // some clients repeat it in every PUT
 		if isSame, _, err = u.cfg.Passwords.Verify(ctx, base.GetTenant(), base.GetPassword(), folded); err != nil {
@@ -121,6 +122,18 @@ func (u *Users) StoreFromSCIM(ctx context.Context, v *state.View, base *state.Us
 		}
 	}
 	return u.put(ctx, row, base.GetGeneration(), !isSame)
+}
+
+// reclaimFromSCIM changes row, whose password an administrator is setting, so that her withheld roles work. The state
+// machine then removes her credentials. Other users stay marked, since a routine reset must not cost a second factor.
+func reclaimFromSCIM(v *state.View, old, row *state.User) {
+	if !v.HasWithheldRole(row) {
+		return
+	}
+	row.ExposedToScim = false
+	if FoldAddress(row.GetEmail()) == FoldAddress(old.GetEmail()) { // the source could ask for a reset link to its own address
+		row.EmailVerified = false
+	}
 }
 
 // DeactivateWith disables an account together with the SCIM user whose ID is given, or enables it if that is "". It

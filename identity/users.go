@@ -299,6 +299,9 @@ func (u *Users) Update(ctx context.Context, v *state.View, tenant, id string, p 
 	if err != nil {
 		return nil, err
 	}
+	if given {
+		reclaimFromSCIM(v, old, row)
+	}
 	if row.GetEmail() != old.GetEmail() || row.GetEmailVerified() != old.GetEmailVerified() {
 		endLinks(v, row)
 	}

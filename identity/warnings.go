@@ -12,8 +12,11 @@ import (
 const maxNamesInWarning = 5
 
 // UserWarnings returns warnings about user data that is valid but can make logins to applications fail. It
-// reports an unverified email address, and unregistered groups and roles, which tokens omit.
+// reports withheld roles, an unverified email address, and unregistered groups and roles, which tokens omit.
 func UserWarnings(v *state.View, u *state.User) (warnings []l10n.Text) {
+	if v.HasWithheldRole(u) {
+		warnings = append(warnings, l10n.New("roles: the user cannot administer, because a SCIM source has known a password of this account; run 'keyraft user set-password', which also removes its second factors, passkeys and linked accounts, and marks its email address as unverified"))
+	}
 	if u.GetEmail() != "" && !u.GetEmailVerified() {
 		warnings = append(warnings, l10n.New("email: the address is not verified, and applications such as oauth2-proxy refuse such users; set email_verified to true if the address belongs to the user"))
 	}

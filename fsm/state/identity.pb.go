@@ -119,6 +119,7 @@ type User struct {
 	LinkVersion         uint64                 `protobuf:"varint,601,opt,name=link_version,json=linkVersion,proto3" json:"link_version,omitempty"`             // grows when the links in earlier mails must stop working; level 3
 	Scim                *ScimUser              `protobuf:"bytes,1120,opt,name=scim,proto3" json:"scim,omitempty"`                                              // set if a SCIM source manages the user; level 5
 	DeactivatedWith     string                 `protobuf:"bytes,1121,opt,name=deactivated_with,json=deactivatedWith,proto3" json:"deactivated_with,omitempty"` // id of the SCIM user whose deactivation disabled this account, and may be undone; level 5
+	ExposedToScim       bool                   `protobuf:"varint,1180,opt,name=exposed_to_scim,json=exposedToScim,proto3" json:"exposed_to_scim,omitempty"`    // a SCIM source has known a password, and may still have a way to sign in; level 5
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
@@ -417,6 +418,13 @@ func (x *User) GetDeactivatedWith() string {
 		return x.DeactivatedWith
 	}
 	return ""
+}
+
+func (x *User) GetExposedToScim() bool {
+	if x != nil {
+		return x.ExposedToScim
+	}
+	return false
 }
 
 // MappingRule is a rule of a role_mapping that gave a role to a user.
@@ -1502,7 +1510,7 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"\x18fsm/state/identity.proto\x12\x10keyraft.state.v1\x1a\x14fsm/state/scim.proto\"3\n" +
 	"\tAttribute\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
-	"\x04json\x18\x02 \x01(\fR\x04json\"\x8e\n" +
+	"\x04json\x18\x02 \x01(\fR\x04json\"\xb7\n" +
 	"\n" +
 	"\x04User\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
@@ -1555,7 +1563,8 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"\temail_key\x18\xd8\x04 \x01(\tR\bemailKey\x12\"\n" +
 	"\flink_version\x18\xd9\x04 \x01(\x04R\vlinkVersion\x12/\n" +
 	"\x04scim\x18\xe0\b \x01(\v2\x1a.keyraft.state.v1.ScimUserR\x04scim\x12*\n" +
-	"\x10deactivated_with\x18\xe1\b \x01(\tR\x0fdeactivatedWith\"9\n" +
+	"\x10deactivated_with\x18\xe1\b \x01(\tR\x0fdeactivatedWith\x12'\n" +
+	"\x0fexposed_to_scim\x18\x9c\t \x01(\bR\rexposedToScim\"9\n" +
 	"\vMappingRule\x12\x16\n" +
 	"\x06remote\x18\x01 \x01(\tR\x06remote\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\"\x8a\x01\n" +

@@ -148,6 +148,14 @@ func (v *View) IsAdministrator(u *User) bool {
 	return slices.ContainsFunc(v.RolesOf(u), func(role string) bool { return v.IsAdminRole(u.GetTenant(), role) })
 }
 
+// isRoleWithheld reports whether a role would let a SCIM source administer by signing in as the user (ADR 138).
+func (v *View) isRoleWithheld(u *User, role string) bool {
+	return u.GetExposedToScim() && v.IsAdminRole(u.GetTenant(), role)
+}
+
+// HasWithheldRole reports whether a user is an administrator who may not act as one, because of User.ExposedToScim.
+func (v *View) HasWithheldRole(u *User) bool { return u.GetExposedToScim() && v.IsAdministrator(u) }
+
 // RolesGivenBy returns the roles that the members of a group have. A SCIM source chooses the members of its groups, so
 // those give no role that administers. The caller must not modify the result.
 func (v *View) RolesGivenBy(g *Group) []string {

@@ -44,15 +44,16 @@ func (v *View) HasRole(tenant string, user *User, roles ...string) bool {
 
 // HasGrantedRole reports whether an administrator gave the user any of the roles: directly, through a group,
 // or in an identity provider's role_mapping. Roles that only an external provider asserts do not count. Use
-// it to check administrative permissions.
+// it to check administrative permissions. It leaves out the roles that isRoleWithheld names.
 func (v *View) HasGrantedRole(tenant string, user *User, roles ...string) bool {
+	roles = slices.DeleteFunc(slices.Clone(roles), func(role string) bool { return v.isRoleWithheld(user, role) })
 	return v.hasRole(tenant, user, roles, func(role string) bool { return v.IsRoleGranted(user, role) })
 }
 
 // IsRoleGranted reports whether an administrator gave the user the role, directly or by a role mapping. A
 // role that only an external provider asserts does not count. The role need not be registered.
 func (v *View) IsRoleGranted(user *User, role string) bool {
-	if !v.HoldsRole(user, role) {
+	if !v.HoldsRole(user, role) || v.isRoleWithheld(user, role) {
 		return false
 	}
 	// Below feature level 2, records do not store which roles were mapped.

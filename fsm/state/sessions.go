@@ -180,14 +180,22 @@ func (b *Batch) DeleteCredential(c *Credential) {
 	}
 }
 
-// DeleteCredentialsAndConsents removes the credentials and the consents of a user.
-func (b *Batch) DeleteCredentialsAndConsents(tenant, user string) error {
+// DeleteCredentials removes all credentials of a user.
+func (b *Batch) DeleteCredentials(tenant, user string) error {
 	credentials, err := b.CredentialsOf(tenant, user)
 	if err != nil {
 		return err
 	}
 	for _, c := range credentials {
 		b.DeleteCredential(c)
+	}
+	return nil
+}
+
+// DeleteCredentialsAndConsents removes the credentials and the consents of a user.
+func (b *Batch) DeleteCredentialsAndConsents(tenant, user string) error {
+	if err := b.DeleteCredentials(tenant, user); err != nil {
+		return err
 	}
 	some, err := lastParts(b.w.Scan, tableConsents, "", 1, tenant, user)
 	if err != nil || len(some) == 0 {

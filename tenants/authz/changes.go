@@ -144,6 +144,9 @@ func userEffects(old, next *state.User, expect uint64) Effect {
 	directory := old.GetStore() != next.GetStore() || old.GetStoreUser() != next.GetStoreUser()
 	changesIdentity := email || phone || name
 	dropsFactor := old.GetSecondFactor() && !next.GetSecondFactor()
+	if old.GetExposedToScim() && !next.GetExposedToScim() { // her credentials go, and her withheld roles begin to work
+		effects |= Factors | Roles
+	}
 	if changesIdentity || directory || dropsFactor {
 		effects |= Factors
 	}

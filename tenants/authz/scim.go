@@ -11,7 +11,7 @@ var (
 	scimProfileFields = newFieldSet("scim", "name", "given_name", "family_name", "locale")
 	scimSignInFields  = newFieldSet(
 		"tenant", "id", "username", "key", "email", "email_verified", "phone_number", "phone_number_verified",
-		"password", "password_changed_at", "reset_hash", "reset_until", "link_version",
+		"password", "password_changed_at", "reset_hash", "reset_until", "link_version", "exposed_to_scim",
 	)
 )
 
@@ -38,6 +38,9 @@ func mayProvisionUser(v *state.View, source string, old, next *state.User) bool 
 	isAdmin := v.IsAdministrator(old)
 	enables := old.GetDisabled() && !next.GetDisabled()
 	if enables && (isAdmin || old.GetDeactivatedWith() == "") {
+		return false
+	}
+	if old.GetExposedToScim() && !next.GetExposedToScim() {
 		return false
 	}
 	isOwn := next.GetScim().GetSource() == source && (old.GetScim() == nil || old.GetScim().GetSource() == source)

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/apitest"
+	"github.com/keyraft/keyraft/test/testutil/testfactor"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
 
@@ -256,7 +257,8 @@ func TestSCIMMakesNoAdministrator(t *testing.T) {
 		form := newForm("grant_type", "password", "username", "eve", "password", phrase, "scope", scope)
 		return s.admin.AsClient("c", client.Field("client_secret")).Send("POST", "/oauth2/token", form).Status == 200
 	}
-	eve := s.addUser("eve", scimPassword, `"roles":[{"value":"admin"}]`)
+	eve := s.addUser("eve", `"roles":[{"value":"admin"}]`)
+	s.admin.Expect(200, "POST", "/admin/v1/users/"+eve+"/password", "{"+scimPassword+"}")
 	s.addGroup("ops", eve)
 	assert.NotEmpty(t, s.admin.Expect(200, "PATCH", "/admin/v1/groups/ops", `{"roles":["admin","seller"]}`).JSON["warnings"])
 	assert.True(t, gets("sell"))
@@ -279,6 +281,76 @@ func TestSCIMMakesNoAdministrator(t *testing.T) {
 	s.change(403, "/Users/"+eve, scimActivate)
 	assert.False(t, gets("keyraft:admin"), "after she has left")
 	assert.Nil(t, s.account(eve)["email"])
+}
+
+// newPasswordLogin registers a client, and returns it with a function that asks for a token by the password grant.
+func (s scimClient) newPasswordLogin() (*Client, func(name, password, scope string) Response) {
+	s.admin.Expect(200, "PATCH", "/admin/v1/tenants/default", `{"grant_types":["password","refresh_token"]}`)
+	created := s.admin.Expect(201, "POST", "/admin/v1/clients", `{"client_id":"c","skip_consent":true,
+		"grant_types":["password","refresh_token"],"scope":"profile offline_access keyraft:admin keyraft:apis"}`)
+	client := s.admin.AsClient("c", created.Field("client_secret"))
+	return client, func(name, password, scope string) Response {
+		return client.Send("POST", "/oauth2/token", newForm("grant_type", "password", "username", name, "password", password, "scope", scope))
+	}
+}
+
+func TestSCIMPasswordAdministersNothingAfterAPromotion(t *testing.T) {
+	t.Parallel()
+	s := startSCIM(t)
+	s.admin.register("roles", "admin", "author")
+	s.admin.Expect(201, "POST", "/admin/v1/groups", `{"name":"ops","roles":["admin"]}`)
+	client, login := s.newPasswordLogin()
+	for _, c := range []struct{ name, change, scope string }{
+		{"direct", `{"roles":["admin"]}`, "keyraft:admin"},
+		{"group", `{"groups":["ops"]}`, "keyraft:admin"},
+		{"later", `{"roles":["author"]}`, "keyraft:apis"},
+	} {
+		id := s.addUser(c.name, scimPassword)
+		assert.Empty(t, s.account(id)["warnings"], c.name)
+		refresh := login(c.name, phrase, "profile offline_access").Field("refresh_token")
+		require.NotEmpty(t, refresh, c.name)
+		s.admin.Expect(200, "PATCH", "/admin/v1/users/"+id, c.change)
+		if c.name == "later" {
+			s.admin.Expect(201, "POST", "/admin/v1/scopes", `{"name":"keyraft:apis","roles":["author"]}`)
+		}
+		s.change(200, "/Users/"+id, `{"op":"replace","path":"displayName","value":"Eve"}`)
+		assert.Equal(t, "invalid_scope", login(c.name, phrase, c.scope).JSON["error"], c.name)
+		assert.Equal(t, 200, login(c.name, phrase, "profile").Status, c.name)
+		assert.Contains(t, fmt.Sprint(s.account(id)["warnings"]), "keyraft user set-password", c.name)
+
+		reset := s.admin.Expect(200, "POST", "/admin/v1/users/"+id+"/password", `{"password":"one that only she knows"}`)
+		assert.Empty(t, reset.JSON["warnings"], c.name)
+		assert.Equal(t, 200, login(c.name, "one that only she knows", c.scope).Status, c.name)
+		client.Expect(400, "POST", "/oauth2/token", newForm("grant_type", "refresh_token", "refresh_token", refresh))
+	}
+}
+
+func TestSCIMPasswordLeavesNoWayIntoAnAdministratorsAccount(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, namedIssuer)
+	s := newSCIMClient(&f.Client, "hr", `"trust_email":true`)
+	_, login := s.newPasswordLogin()
+	eve := s.addUser("eve", `"emails":[{"value":"m@evil.example"}]`)
+	s.change(200, "/Users/"+eve, `{"op":"replace","value":{`+scimPassword+`}}`)
+	path := "/admin/v1/users/" + eve
+	const changed = "another phrase of the source"
+	f.SubmitForm(t, f.Open(t, "/account"), "username", "eve", "password", phrase)
+	page := f.Open(t, "/account/password")
+	expectAccountPage(t, f.SubmitTo(t, page, "/account/password", "current", phrase, "new", changed, "again", changed))
+	f.Expect(200, "PATCH", path, `{"roles":["admin"]}`)
+	assert.Equal(t, "invalid_scope", login("eve", changed, "keyraft:admin").JSON["error"], "after a change on the account page")
+
+	page, key := f.Open(t, "/account/passkey"), &testfactor.Authenticator{Origin: namedIssuer}
+	expectAccountPage(t, f.SubmitTo(t, page, "/account/passkey", "answer", key.Create(t, page.FormTo(t, "/account/passkey").Data["options"])))
+	credentials := func() any { return f.Expect(200, "GET", path+"/credentials", nil).JSON["items"] }
+	f.Expect(200, "PATCH", path, `{"roles":[],"password":"one from the help desk"}`)
+	assert.Len(t, credentials(), 1, "an ordinary user keeps her second factor")
+	assert.Equal(t, true, s.account(eve)["email_verified"], "and her address")
+
+	f.Expect(200, "PATCH", path, `{"roles":["admin"],"password":"one that only she knows"}`)
+	assert.Empty(t, credentials())
+	assert.Nil(t, s.account(eve)["email_verified"], "no reset link may go there")
+	assert.Equal(t, 200, login("eve", "one that only she knows", "keyraft:admin").Status)
 }
 
 func TestSCIMCannotUndoAnAdministratorsDisabling(t *testing.T) {
