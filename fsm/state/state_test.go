@@ -184,6 +184,9 @@ func FuzzLoad(f *testing.F) {
 	f.Add(keyApplied, []byte{})
 	db := open(f)
 	f.Fuzz(func(t *testing.T, key, value []byte) {
+		if len(key) == 0 {
+			t.Skip("the store takes no row without a key")
+		}
 		b := db.NewBatch()
 		b.DeleteRange([]byte{0}, []byte{0xff})
 		b.Set(key, value)
