@@ -1,6 +1,7 @@
 package oauth
 
 import (
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,7 +20,14 @@ const maxAudience = 2048
 // quotes and backslashes.
 func ValidAudience(s string) bool {
 	forbidden := func(r rune) bool { return !isQuotable(r) || r == ' ' || r == '#' }
-	return s != "" && len(s) <= maxAudience && !strings.ContainsFunc(s, forbidden)
+	return s != "" && len(s) <= maxAudience && !strings.ContainsFunc(s, forbidden) && !hasBrokenEscape(s)
+}
+
+// hasBrokenEscape reports whether s is a URL with a % that begins no escape. Such a URL has no single normal form,
+// because ".." can remove the broken part.
+func hasBrokenEscape(s string) bool {
+	_, err := url.PathUnescape(s)
+	return err != nil && strings.Contains(s, "://")
 }
 
 // SameAudience reports whether a and b name the same audience. Two URLs are the same if RFC 3986 §6.2.2 and
@@ -50,7 +58,7 @@ func ShareAudience(a, b []string) bool {
 // unchanged. The result is for comparisons and lookups only: a token carries the audience as the client wrote
 // it. NormalizeAudience does not allocate for a URL that is written in the usual way.
 //
-// Stored APIs hold the result (state.API.NormalAudience). After a change to this function, APIs must be saved again.
+// Stored APIs hold the result (state.API.NormalAudience). The state machine calls this function, so its results must not change.
 func NormalizeAudience(s string) string {
 	scheme, rest, isURL := strings.Cut(s, "://")
 	if !isURL || !isScheme(scheme) {

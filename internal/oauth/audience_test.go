@@ -53,6 +53,12 @@ func TestComparingUsualAudiencesDoesNotAllocate(t *testing.T) {
 	assert.Zero(t, testing.AllocsPerRun(10, func() { HasAudience(list, "https://api.example/") }))
 }
 
+func TestAURLWithABrokenEscapeIsNoAudience(t *testing.T) {
+	assert.False(t, ValidAudience("https://api.example/%/../%61"))
+	assert.True(t, ValidAudience("https://api.example/%61"))
+	assert.True(t, ValidAudience("100%"))
+}
+
 func FuzzNormalizeAudience(f *testing.F) {
 	for _, seed := range []string{"", "rabbitmq", "HTTPS://u@API.example:443/a/../%7e?%2f#x", "a://%", "a://[::1]:/.", "a://b/%%32e", "http://a:80:80"} {
 		f.Add(seed)
@@ -60,6 +66,8 @@ func FuzzNormalizeAudience(f *testing.F) {
 	f.Fuzz(func(t *testing.T, s string) {
 		once := NormalizeAudience(s)
 		assert.LessOrEqual(t, len(once), len(s), "%q grew to %q", s, once)
-		assert.Equal(t, once, NormalizeAudience(once), "%q", s)
+		if !hasBrokenEscape(s) { // ValidAudience refuses the others
+			assert.Equal(t, once, NormalizeAudience(once), "%q", s)
+		}
 	})
 }
