@@ -88,11 +88,7 @@ race: build ## run the tests with the race detector (needs a C compiler); PACKAG
 FUZZ ?= 10
 fuzz: PACKAGES = ./...
 fuzz: ## run every fuzz function for FUZZ seconds, and list those that fail; PACKAGES=./fsm chooses some
-	@list=$$($(GO) test -vet=off -list '^Fuzz' $(PACKAGES)) && echo "$$list" | \
-	awk '/^Fuzz/{f[n++]=$$1} /^ok/{for(i=0;i<n;i++) print $$2, f[i]; n=0}' | \
-	{ failed=; while read -r pkg name; do echo "$$pkg $$name"; \
-		$(GO) test -vet=off -run '^$$' -fuzz "^$$name$$" -fuzztime $(FUZZ)s -fuzzminimizetime 1x "$$pkg" || failed="$$failed $$pkg.$$name"; \
-	done; [ -z "$$failed" ] || { echo "failed:$$failed"; exit 1; }; }
+	@GO='$(GO)' tools/fuzz.sh $(FUZZ) $(PACKAGES)
 
 # Extra flags, such as SIM="-for 1h -record docs/internals/reliability/simulation.jsonl"; SIM=-help lists them.
 SIM ?=

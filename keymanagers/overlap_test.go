@@ -130,6 +130,7 @@ func FuzzDiscovery(f *testing.F) {
 func FuzzClaimMapping(f *testing.F) {
 	f.Add("dept", "department", "email", "sub", `{"iss":"a","sub":"s","aud":"b","exp":9,"scope":"x","dept":"d","email":"e"}`)
 	f.Add("x", "ISS", "iss", "x", `{"iss":"a","x":"b","exp":1}`)
+	f.Add("x", "y", "iss", "x", `{"iss":"a","x":"b","exp":1}`)
 	f.Add("aud", "groups", "groups", "aud", `{"aud":["b"],"groups":["c"],"exp":1}`)
 	f.Fuzz(func(t *testing.T, fromA, toA, fromB, toB, payload string) {
 		m := &state.KeyManager{
@@ -151,7 +152,7 @@ func FuzzClaimMapping(f *testing.F) {
 		assert.Equal(t, before.Issuer, after.Issuer)
 		assert.Empty(t, cmp.Diff(before.Audience, after.Audience, cmpopts.EquateEmpty()))
 		assert.Equal(t, before.Expires, after.Expires)
-		assert.Equal(t, before.JTI, after.JTI)
+		assert.Equal(t, before.TokenID(), after.TokenID())
 		assert.Equal(t, before.Scope, after.Scope)
 		assert.Equal(t, before.Subject, after.Subject)
 		assert.True(t, json.Valid([]byte(after.Raw)), "%q is no JSON", after.Raw)
