@@ -139,6 +139,8 @@ test('users of ours sign in there by SAML, and it hears when they sign out here'
   assert.equal(await window.locator('#email').inputValue(), user.email)
   await window.locator('#firstName').fill('Ada')
   await window.locator('#lastName').fill('Lovelace')
+  // Keycloak's account page would start a login of its own, and interrupt the sign-out.
+  await window.route(/\/resources\/[^/]+\/account\/.*\.js$/, (route) => route.fulfill({ contentType: 'text/javascript', body: '' }))
   await window.locator('#kc-idp-review-profile-form [type=submit]').click()
   await window.waitForURL(`${realm}/account/**`)
   const [there] = await manage('GET', `/users?email=${encodeURIComponent(user.email)}&exact=true`)
