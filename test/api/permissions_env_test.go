@@ -33,6 +33,7 @@ type principal struct {
 	cookie      string // session from a fresh login
 	client      string // client ID; "" for a user
 	userID      string
+	renewLogin  func() // keeps the login fresh, however long the test takes; users only
 }
 
 // permissionTenant is a tenant with its principals and the values for placeholders.
@@ -72,7 +73,7 @@ type permissionResult struct {
 // backgroundCommands are proposed by background jobs, or to count rejected requests. The audit log shows
 // whether a request caused such a change.
 var backgroundCommands = []command.Command{
-	&command.IndexAudit{}, &command.StartAuditFeed{}, &command.RecordUses{},
+	&command.IndexAudit{}, &command.StartAuditFeed{}, &command.RecordUses{}, &command.PutGatewayInstance{}, &command.PutSignalStream{},
 	&command.AppendAudit{}, &command.TrimAudit{}, &command.Expire{}, &command.ClockAdvance{}, &command.TermStart{}, &command.SetFeatureLevel{},
 	&command.PutSigningKey{}, &command.DropSigningKey{}, &command.PutClusterKey{}, &command.PutKeyManagerKeys{}, &command.EraseTenant{},
 	&command.PutPendingChange{}, &command.DeletePendingChange{}, &command.RecordAttempt{}, &command.ReviewAPIKeys{},
@@ -88,7 +89,7 @@ func newPermissionEnv(t *testing.T, rows []permission) *permissionEnv {
 	var err error
 	w.minter, err = tokens.NewMinter(w.node.SigningKeys, "permissions")
 	require.NoError(t, err)
-	for k := range command.Kind(256) {
+	for k := range command.Kind(1024) {
 		_, err := command.New(k, command.Version)
 		if err == nil && !slices.ContainsFunc(backgroundCommands, func(b command.Command) bool { return b.Kind() == k }) {
 			w.kinds = append(w.kinds, k)
@@ -212,13 +213,19 @@ func (w *permissionEnv) createUser(tenant, name, role, scope string) *principal 
 		roles = `["` + role + `"]`
 	}
 	id := w.mustSend("POST", path+"/admin/v1/users", `{"username":"`+name+`","roles":`+roles+`}`)["id"].(string)
-	now := time.Now().Unix()
 	token := func(login int64) string {
 		return w.mint(&tokens.Claims{Tenant: tenant, Subject: id, ClientID: "console", Scope: scope, AuthTime: login, Grant: tokens.NewGrantID()})
 	}
-	return &principal{
-		name: name, tenant: tenant, userID: id, bearer: token(now), staleBearer: token(now - 3600), cookie: w.createSession(tenant, id),
+	p := &principal{name: name, tenant: tenant, userID: id, staleBearer: token(time.Now().Unix() - 3600)}
+	var login time.Time
+	p.renewLogin = func() {
+		if time.Since(login) > time.Minute {
+			login = time.Now()
+			p.bearer, p.cookie = token(login.Unix()), w.createSession(tenant, id)
+		}
 	}
+	p.renewLogin()
+	return p
 }
 
 func (w *permissionEnv) tokenOfClient(tenant, client string) string {

@@ -176,6 +176,9 @@ func (w *permissionEnv) isPermitted(r *permissionRequest, a *permissionResult) b
 // tryCredentials sends the request with each credential of its principal until one is accepted.
 func (w *permissionEnv) tryCredentials(r *permissionRequest, good bool) (description string, answers []permissionResult) {
 	w.t.Helper()
+	if r.who.renewLogin != nil {
+		r.who.renewLogin()
+	}
 	maker := r.at.principals["operator"]
 	if r.own {
 		maker = r.who
