@@ -8,8 +8,8 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 )
 
-// maxKind limits the number of command kinds that have a counter. About seventy kinds exist.
-const maxKind = 256
+// maxKind exceeds the number of every kind of command. The numbers have gaps.
+const maxKind = 1024
 
 // writeMetrics counts the Raft commands that this node's services propose, by kind. The zero value is ready
 // to use.
