@@ -20,7 +20,8 @@ const maxAudience = 2048
 // quotes and backslashes.
 func ValidAudience(s string) bool {
 	forbidden := func(r rune) bool { return !isQuotable(r) || r == ' ' || r == '#' }
-	return s != "" && len(s) <= maxAudience && !strings.ContainsFunc(s, forbidden) && !hasBrokenEscape(s)
+	hasValidLength := s != "" && len(s) <= maxAudience
+	return hasValidLength && !strings.ContainsFunc(s, forbidden) && !hasBrokenEscape(s)
 }
 
 // hasBrokenEscape reports whether s is a URL with a % that begins no escape. Such a URL has no single normal form,
