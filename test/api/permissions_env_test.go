@@ -73,7 +73,7 @@ type permissionResult struct {
 // backgroundCommands are proposed by background jobs, or to count rejected requests. The audit log shows
 // whether a request caused such a change.
 var backgroundCommands = []command.Command{
-	&command.IndexAudit{}, &command.StartAuditFeed{}, &command.RecordUses{}, &command.PutGatewayInstance{}, &command.PutSignalStream{},
+	&command.IndexAudit{}, &command.StartAuditFeed{}, &command.RecordUses{}, &command.PutSignalStream{},
 	&command.AppendAudit{}, &command.TrimAudit{}, &command.Expire{}, &command.ClockAdvance{}, &command.TermStart{}, &command.SetFeatureLevel{},
 	&command.PutSigningKey{}, &command.DropSigningKey{}, &command.PutClusterKey{}, &command.PutKeyManagerKeys{}, &command.EraseTenant{},
 	&command.PutPendingChange{}, &command.DeletePendingChange{}, &command.RecordAttempt{}, &command.ReviewAPIKeys{},
@@ -96,6 +96,17 @@ func newPermissionEnv(t *testing.T, rows []permission) *permissionEnv {
 		}
 	}
 	return w
+}
+
+// writeOffGateways forgets the processes that have polled. The node would otherwise close them during some later
+// request, and that request would seem to have changed something.
+func (w *permissionEnv) writeOffGateways() {
+	w.t.Helper()
+	records, err := w.node.LocalView().GatewayInstances()
+	require.NoError(w.t, err)
+	for _, record := range records {
+		w.propose(&command.WriteOffGatewayInstance{Gateway: record.GetGateway(), Name: record.GetName(), Records: []string{record.GetId()}})
+	}
 }
 
 // countChanges counts the commands that requests have caused until now.

@@ -48,6 +48,7 @@ func TestPermissions(t *testing.T) {
 		for _, name := range principals {
 			w.checkRow(&permissionRequest{row: row, route: &w.node.Routes[route], at: acme, objects: acme}, name, globex)
 		}
+		w.writeOffGateways()
 	}
 	w.checkDeniedNotAudited("", acme.path, globex.path)
 }
