@@ -3,7 +3,7 @@
 //
 // Each vendor has a folder below connectors and a line in that package's list. A vendor declares the fields
 // that administrators and developers fill in. It implements only the optional interfaces that it supports, so
-// no method returns "not implemented".
+// its type tells callers what it can do.
 package keymanagers
 
 import (

@@ -17,7 +17,7 @@ const (
 const maxAudience = 2048
 
 // ValidAudience reports whether s is a name or a URI without fragment, in printable ASCII without spaces,
-// quotes and backslashes.
+// quotes and backslashes. In a URL, each % must begin an escape.
 func ValidAudience(s string) bool {
 	forbidden := func(r rune) bool { return !isQuotable(r) || r == ' ' || r == '#' }
 	hasValidLength := s != "" && len(s) <= maxAudience

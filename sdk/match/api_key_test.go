@@ -47,8 +47,8 @@ func FuzzParseNetwork(f *testing.F) {
 
 func TestAnAPIKeyExpiresWithoutLeeway(t *testing.T) {
 	k := &APIKey{ExpiresAt: 100}
-	for now, want := range map[int64]Verdict{99: WrongAPI, 100: APIKeyExpired} {
-		_, got := new(Table).CheckAPIKey(k, APIKeyUse{Now: now})
-		assert.Equal(t, want, got, "at %d", now)
+	for at, want := range map[int64]Verdict{99: WrongAPI, 100: APIKeyExpired} {
+		_, got := new(Table).CheckAPIKey(k, APIKeyUse{Now: at})
+		assert.Equal(t, want, got, "at %d", at)
 	}
 }
