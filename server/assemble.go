@@ -9,6 +9,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/keyraft/keyraft/apis/applications"
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -30,7 +31,6 @@ import (
 	"github.com/keyraft/keyraft/internal/net/outbound"
 	"github.com/keyraft/keyraft/internal/refusals"
 	"github.com/keyraft/keyraft/keymanagers"
-	"github.com/keyraft/keyraft/keymanagers/applications"
 	"github.com/keyraft/keyraft/keymanagers/signals"
 	"github.com/keyraft/keyraft/sdk/verify"
 	"github.com/keyraft/keyraft/tenants/audit"

@@ -5,11 +5,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/keyraft/keyraft/apis/applications"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/keymanagers"
-	"github.com/keyraft/keyraft/keymanagers/applications"
 	"github.com/keyraft/keyraft/keymanagers/connectors/builtin"
 	"github.com/keyraft/keyraft/tokens"
 )

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/keyraft/keyraft/apis/applications"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/keymanagers/applications"
 	"github.com/keyraft/keyraft/tenants/traffic"
 )
 

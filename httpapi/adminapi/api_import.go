@@ -13,12 +13,12 @@ import (
 	"github.com/valyala/fasthttp"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/keyraft/keyraft/apis/apiimport"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/keymanagers/apiimport"
 	"github.com/keyraft/keyraft/sdk/match"
 	"github.com/keyraft/keyraft/tenants/authz"
 )

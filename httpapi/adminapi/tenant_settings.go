@@ -9,12 +9,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/keyraft/keyraft/apis/applications"
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/keymanagers/applications"
 	"github.com/keyraft/keyraft/tokens"
 )
 

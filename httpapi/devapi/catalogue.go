@@ -5,9 +5,9 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/keyraft/keyraft/apis/applications"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi/access"
-	"github.com/keyraft/keyraft/keymanagers/applications"
 )
 
 // maxSearchedName limits the text that is looked up as a key of the store, in bytes. No API has a longer name.

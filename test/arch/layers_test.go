@@ -10,8 +10,8 @@ import (
 
 // layers lists the top-level folders from the highest to the lowest.
 var layers = []string{
-	"test", "loadtest", "tools", "packaging", "examples", "cmd", "server", "httpapi", "keymanagers", "grants", "identity",
-	"clients", "tokens", "tenants", "cluster", "fsm", "storage", "sdk", "internal", "web", "docs",
+	"test", "loadtest", "tools", "packaging", "examples", "cmd", "server", "httpapi", "apis", "keymanagers", "grants",
+	"identity", "clients", "tokens", "tenants", "cluster", "fsm", "storage", "sdk", "internal", "web", "docs",
 }
 
 func TestNoImportRunsUpwards(t *testing.T) {

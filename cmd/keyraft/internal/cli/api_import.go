@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/keyraft/keyraft/apis/apiimport"
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
-	"github.com/keyraft/keyraft/keymanagers/apiimport"
 	"github.com/keyraft/keyraft/sdk/admin"
 )
 

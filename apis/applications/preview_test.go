@@ -7,10 +7,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/apis/applications"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/validation"
-	"github.com/keyraft/keyraft/keymanagers/applications"
 )
 
 // TestPreviewReportsErrorsWithoutCallingTheServer checks that a preview reports a key manager's options and each

@@ -8,10 +8,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/apis/applications"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/keymanagers"
-	"github.com/keyraft/keyraft/keymanagers/applications"
 )
 
 // rotatingConnector replaces the registration access token on every read and update (RFC 7592 §2).
