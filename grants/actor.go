@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 
+	"github.com/keyraft/keyraft/identity/issuers"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
@@ -115,7 +116,7 @@ func parseActor(raw []byte, issuer string, depth int) (*actor, int, error) {
 	if a.Issuer == "" { // with an empty iss, another issuer could name an actor of this server
 		a.Issuer = issuer
 	}
-	isTooLong := len(a.Subject) > maxSubject || len(a.ClientID) > maxSubject || len(a.Issuer) > maxIssuer
+	isTooLong := len(a.Subject) > maxSubject || len(a.ClientID) > maxSubject || len(a.Issuer) > issuers.MaxNameBytes
 	if a.Subject == "" && a.ClientID == "" || isTooLong {
 		return nil, 0, errChain
 	}

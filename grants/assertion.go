@@ -3,9 +3,6 @@ package grants
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/base64"
-	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"slices"
@@ -16,6 +13,8 @@ import (
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
+	"github.com/keyraft/keyraft/identity/issuers"
+	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/verify"
 )
@@ -28,7 +27,7 @@ const maxSubject = 255
 
 // assertions validates JWTs from trusted issuers. It is safe for concurrent use.
 type assertions struct {
-	keys         *issuerKeys
+	keys         *issuers.Keys
 	signatures   *verify.SignatureCache // a workload presents the same JWT until it expires
 	now          func() time.Time
 	tokenPath    string
@@ -40,7 +39,7 @@ type assertions struct {
 
 func newAssertions(cfg *Config) *assertions {
 	return &assertions{
-		keys: &issuerKeys{access: cfg.IssuerAccess, remote: verify.RemoteSets{
+		keys: &issuers.Keys{Access: cfg.IssuerAccess, Remote: verify.RemoteSets{
 			Failed: cfg.KeysFailed, Skipped: cfg.KeySkipped, Now: cfg.Now, Archive: cfg.KeyArchive,
 		}},
 		now: cfg.Now, tokenPath: cfg.TokenPath, ownIssuer: cfg.Keys.Issuer, onOpenIssuer: cfg.OnOpenIssuer, isRevoked: cfg.IsRevokedExternal,
@@ -154,8 +153,8 @@ func (a *assertions) verifyJWT(ctx context.Context, v *state.View, tenant string
 	}
 	now := max(a.now().Unix(), v.Clock()/1000)
 	t.UseCache(a.signatures)
-	issuer, err := a.keys.findSigner(ctx, v, records, t, now, use.code)
-	if expected, ok := errors.AsType[otherAlgError](err); ok {
+	issuer, err := a.keys.FindSigner(ctx, v, records, t, now, use.code)
+	if expected, ok := errors.AsType[issuers.OtherAlgError](err); ok {
 		return nil, use.code.Withf("it is signed with %s, but its issuer's key is registered for %s; sign with that, or give the issuer a key set in which the key has the other alg", t.Header.Alg, string(expected))
 	}
 	if err != nil {
@@ -165,7 +164,7 @@ func (a *assertions) verifyJWT(ctx context.Context, v *state.View, tenant string
 	if err != nil {
 		return nil, err
 	}
-	life := firstPositive(issuer.GetMaxLife(), defaultAssertionLife)
+	life := firstPositive(issuer.GetMaxLife(), state.DefaultAssertionLifetime)
 	audiences := append([]string{ownIssuer, oauth.EndpointURL(ownIssuer, a.tokenPath)}, issuer.GetAudiences()...)
 	switch err := t.Check(verify.Expect{Audience: audiences, Now: now, Skew: assertionSkew, MaxLife: life}); {
 	case errors.Is(err, verify.ErrLifetime):
@@ -198,7 +197,7 @@ func findJWTIssuers(v *state.View, tenant string, c *verify.Claims, use jwtUse) 
 	if name == "" {
 		return nil, errNoIssuer(use.code)
 	}
-	records := slices.DeleteFunc(use.findIssuer(v, tenant, name), takesNoJWTs)
+	records := slices.DeleteFunc(use.findIssuer(v, tenant, name), issuers.TakesNoJWTs)
 	if len(records) == 0 {
 		return nil, use.code.With("its issuer is not trusted here; ask the tenant's administrator")
 	}
@@ -213,8 +212,6 @@ func findJWTIssuers(v *state.View, tenant string, c *verify.Claims, use jwtUse) 
 	}
 	return records, checkOutsideIssuer(v, name, use.code)
 }
-
-func takesNoJWTs(i *state.TrustedIssuer) bool { return i.GetDisabled() || i.GetKind() != KindJWT }
 
 func errNoIssuer(code oauth.Code) error {
 	return code.With("the JWT has no iss claim, so its issuer is unknown; configure the issuer to name itself (in Nomad, set oidc_issuer)")
@@ -233,7 +230,7 @@ func (x *assertion) limitToOneUse(v *state.View, life int64, code oauth.Code) er
 		return code.With("it may have been used before the last restore of this cluster; get a new one")
 	}
 	// By iss and not by record, so that a used JWT stays used when its issuer gets a record with another name.
-	x.use = OneTime{Kind: grantAssertion, ID: usedID(x.issuer.GetIssuer(), "jti", x.claims.JTI), ExpiresAt: x.expires + assertionSkew}
+	x.use = OneTime{Kind: grantAssertion, ID: seal.Fingerprint(x.issuer.GetIssuer(), "jti", x.claims.JTI), ExpiresAt: x.expires + assertionSkew}
 	return nil
 }
 
@@ -310,7 +307,7 @@ func (a *assertions) resolveSubject(in *Input, out *assertion, code oauth.Code) 
 // mapped attribute counts as verified by default.
 func isUnverifiedEmail(issuer *state.TrustedIssuer, claims map[string]json.RawMessage, claim string) bool {
 	flag, ok := claims["email_verified"]
-	if claim != "email" || !ok && issuer.GetKind() == KindSAML {
+	if claim != "email" || !ok && issuer.GetKind() == issuers.KindSAML {
 		return false
 	}
 	return string(flag) != "true" && string(flag) != `"true"`
@@ -331,7 +328,7 @@ func (a *assertions) checkClient(in *Input, x *assertion, code oauth.Code) error
 	if !x.allowsClient(in.Client.GetId()) {
 		return code.With("its issuer is not trusted for this client; ask the tenant's administrator")
 	}
-	if OpenIssuer(x.issuer) == nil {
+	if issuers.OpenIssuer(x.issuer) == nil {
 		return nil
 	}
 	if a.onOpenIssuer != nil {
@@ -354,18 +351,6 @@ func errUnknownSubject(code oauth.Code) error {
 func isValidSubject(s string) bool {
 	return s != "" && len(s) <= maxSubject && utf8.ValidString(s) &&
 		!strings.ContainsFunc(s, func(c rune) bool { return c < ' ' || c == 0x7f })
-}
-
-// usedID returns the ID under which a used assertion is recorded: a hash of the parts.
-func usedID(parts ...string) string {
-	h := sha256.New()
-	for _, part := range parts {
-		var size [8]byte
-		binary.BigEndian.PutUint64(size[:], uint64(len(part)))
-		h.Write(size[:])
-		h.Write([]byte(part))
-	}
-	return base64.RawURLEncoding.EncodeToString(h.Sum(nil))
 }
 
 // grantedScope narrows the requested scope to what the client, the user and the assertion's issuer allow. If

@@ -25,6 +25,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants/pending"
 	"github.com/keyraft/keyraft/identity"
+	"github.com/keyraft/keyraft/identity/issuers"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/verify"
 	"github.com/keyraft/keyraft/tokens"
@@ -223,7 +224,7 @@ type Config struct {
 	// Activity, if set, remembers the latest tokens of agents.
 	Activity *Activity
 	// IssuerAccess downloads the key sets and SAML metadata of trusted issuers. If nil, only stored keys work.
-	IssuerAccess *IssuerAccess
+	IssuerAccess *issuers.Access
 	// SAMLKeys returns a tenant's keys for decrypting SAML assertions.
 	SAMLKeys func(v *state.View, tenant string) ([]*rsa.PrivateKey, error)
 	// OnOpenIssuer, if set, is called on each use of a multi-customer issuer that is not restricted by

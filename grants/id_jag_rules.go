@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/identity/issuers"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/tokens"
@@ -215,7 +216,7 @@ func CheckCrossAppRule(v *state.View, r *state.CrossAppRule) error {
 			return validation.Errorf("scopes", "%.64q is not a valid scope", s)
 		}
 	}
-	err := cmp.Or(checkNames("scopes", r.GetScopes()), checkNames("authorization_details_types", r.GetDetailsTypes()))
+	err := cmp.Or(issuers.CheckNames("scopes", r.GetScopes()), issuers.CheckNames("authorization_details_types", r.GetDetailsTypes()))
 	if err != nil || r.GetDisabled() {
 		return err
 	}

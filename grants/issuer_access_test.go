@@ -1,14 +1,10 @@
 package grants_test
 
 import (
-	"net/http/httptest"
 	"testing"
-
-	"github.com/stretchr/testify/assert"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/grants"
 )
 
 func TestAHangingClusterDoesNotStopAnotherOfTheSameName(t *testing.T) {
@@ -23,16 +19,4 @@ func TestAHangingClusterDoesNotStopAnotherOfTheSameName(t *testing.T) {
 		return nil, t.Context().Err()
 	}
 	w.expectClaims(w.requestJWTBearer(w.signAssertion()))
-}
-
-func FuzzParseCAs(f *testing.F) {
-	server := httptest.NewTLSServer(nil)
-	server.Close()
-	f.Add(grants.FormatPEM([][]byte{server.Certificate().Raw}))
-	f.Add("-----BEGIN PRIVATE KEY-----\nAAAA\n-----END PRIVATE KEY-----\n")
-	f.Fuzz(func(t *testing.T, text string) {
-		if all, err := grants.ParseCAs(text); err == nil {
-			assert.Equal(t, all, must(grants.ParseCAs(grants.FormatPEM(all)))(t))
-		}
-	})
 }

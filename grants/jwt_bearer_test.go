@@ -21,6 +21,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants"
+	"github.com/keyraft/keyraft/identity/issuers"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/test/testutil/testnode"
@@ -193,7 +194,7 @@ func TestOurOwnJWTsAreNoAssertions(t *testing.T) {
 		_, err := w.requestJWTBearer(text)
 		w.expectError("our "+name, nil, err, oauth.InvalidGrant)
 	}
-	err := grants.CheckIssuer(&state.TrustedIssuer{Issuer: testnode.Issuer, Kind: "jwt", Jwks: w.idp.jwks()}, testnode.Issuer, nil)
+	err := issuers.Check(&state.TrustedIssuer{Issuer: testnode.Issuer, Kind: "jwt", Jwks: w.idp.jwks()}, testnode.Issuer, nil)
 	assert.Error(t, err, "we may be trusted as somebody else")
 }
 
@@ -333,8 +334,8 @@ func TestPEMCertificatesAreUsedOnlyWhileValid(t *testing.T) {
 	t.Parallel()
 	w := newAssertionEnv(t)
 	der := must(x509.MarshalPKIXPublicKey(w.idp.key.PublicKey()))(t)
-	text := grants.FormatPEM([][]byte{der})
-	got, err := grants.ParsePEM(text)
+	text := issuers.FormatPEM([][]byte{der})
+	got, err := issuers.ParsePEM(text)
 	require.NoError(t, err)
 	require.Equal(t, string(der), string(got[0]))
 	w.putTrustedIssuer(func(i *state.TrustedIssuer) { i.Jwks, i.Certificates = nil, [][]byte{der} })
@@ -346,7 +347,7 @@ func TestPEMCertificatesAreUsedOnlyWhileValid(t *testing.T) {
 		"nothing": "", "no PEM": "x", "a private key": "-----BEGIN PRIVATE KEY-----\n" + base64.StdEncoding.EncodeToString(der) +
 			"\n-----END PRIVATE KEY-----\n", "text behind it": text + "x",
 	} {
-		_, err := grants.ParsePEM(text)
+		_, err := issuers.ParsePEM(text)
 		assert.Error(t, err, "PEM of %s was taken", name)
 	}
 }
@@ -359,7 +360,7 @@ func TestCheckIssuer(t *testing.T) {
 	good := func() *state.TrustedIssuer {
 		return &state.TrustedIssuer{Tenant: "default", Issuer: "https://idp.example", Kind: "jwt", Jwks: keys}
 	}
-	assert.NoError(t, grants.CheckIssuer(good(), testnode.Issuer, url))
+	assert.NoError(t, issuers.Check(good(), testnode.Issuer, url))
 	for field, change := range map[string]func(i *state.TrustedIssuer){
 		"issuer":        func(i *state.TrustedIssuer) { i.Issuer = "https://idp example" },
 		"kind":          func(i *state.TrustedIssuer) { i.Kind = "none" },
@@ -378,13 +379,13 @@ func TestCheckIssuer(t *testing.T) {
 		i := good()
 		change(i)
 		var refusal *validation.FieldError
-		err := grants.CheckIssuer(i, testnode.Issuer, url)
+		err := issuers.Check(i, testnode.Issuer, url)
 		require.ErrorAs(t, err, &refusal, field)
 		assert.Equal(t, field, refusal.Field, field)
 	}
 	both := good()
 	both.JwksUri = "https://idp.example/jwks"
-	assert.Error(t, grants.CheckIssuer(both, testnode.Issuer, url), "keys by two ways were taken")
+	assert.Error(t, issuers.Check(both, testnode.Issuer, url), "keys by two ways were taken")
 }
 
 // FuzzAssertion checks that any input gives an OAuth error or a token, and that only assertions signed by the

@@ -164,7 +164,7 @@ func checkOutsideIssuer(v *state.View, issuer string, code oauth.Code) error {
 // subject after it was issued. Without this check, an agent could simply exchange the token again.
 func isStopped(in *Input, x *assertion, issuer string) bool {
 	// A token without iat may be as old as its issuer's longest lifetime.
-	issuedAt := cmp.Or(x.issuedAt, x.expires-firstPositive(x.issuer.GetMaxLife(), defaultAssertionLife))
+	issuedAt := cmp.Or(x.issuedAt, x.expires-firstPositive(x.issuer.GetMaxLife(), state.DefaultAssertionLifetime))
 	isRevoked := func(link string) bool {
 		_, revoked := in.View.IsRevoked(in.Tenant.GetId(), "", state.LinkKind, link, 0, issuedAt)
 		return revoked

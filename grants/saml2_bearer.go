@@ -9,16 +9,18 @@ import (
 
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/identity/issuers"
 	"github.com/keyraft/keyraft/identity/saml"
 	"github.com/keyraft/keyraft/internal/limit/fairshare"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/sdk/verify"
 )
 
 // samlBearer implements the SAML 2.0 bearer grant (RFC 7522 §2.1). It accepts each assertion of a trusted
 // identity provider once and issues no refresh token.
 type samlBearer struct {
 	*assertions
-	certificates *certificates
+	certificates *issuers.Certificates
 	cfg          *Config
 	queue        *fairshare.Queue // limits concurrent assertion processing
 }
@@ -31,7 +33,8 @@ const (
 )
 
 func newSAMLBearer(cfg *Config, trusted *assertions) samlBearer {
-	return samlBearer{trusted, newCertificates(cfg), cfg, fairshare.New(maxReading, waitingReading)}
+	certificates := &issuers.Certificates{Access: cfg.IssuerAccess, Remote: verify.RemoteSets{Now: cfg.Now, Failed: cfg.KeysFailed}}
+	return samlBearer{trusted, certificates, cfg, fairshare.New(maxReading, waitingReading)}
 }
 
 func (samlBearer) Type() oauth.GrantType { return oauth.GrantSAML2Bearer }
@@ -55,7 +58,7 @@ func (g samlBearer) Authorize(ctx context.Context, in *Input, out *Decision) err
 
 func (g samlBearer) verifyWithoutClient(ctx context.Context, v *state.View, tenant string, form Form) (*assertion, error) {
 	// Reading XML is costly. A caller without credentials may cause that work only where it can succeed.
-	isSAMLWithClient := func(i *state.TrustedIssuer) bool { return i.GetKind() == KindSAML && namesClient(v, i) }
+	isSAMLWithClient := func(i *state.TrustedIssuer) bool { return i.GetKind() == issuers.KindSAML && namesClient(v, i) }
 	if !slices.ContainsFunc(v.TrustedIssuers(tenant), isSAMLWithClient) {
 		return nil, nil
 	}
@@ -77,7 +80,7 @@ func (g samlBearer) verifyAssertion(ctx context.Context, v *state.View, tenant, 
 		return nil, err
 	}
 	now := max(g.now().Unix(), v.Clock()/1000)
-	life := firstPositive(x.issuer.GetMaxLife(), defaultAssertionLife)
+	life := firstPositive(x.issuer.GetMaxLife(), state.DefaultAssertionLifetime)
 	ownIssuer, err := g.ownIssuer(v, tenant)
 	if err != nil {
 		return nil, err
@@ -119,7 +122,7 @@ func (g samlBearer) open(ctx context.Context, v *state.View, tenant string, data
 		return nil, nil, oauth.InvalidGrant.With(err.Error())
 	}
 	issuer, ok := v.TrustedIssuer(tenant, m.Issuer)
-	if !ok || issuer.GetDisabled() || issuer.GetKind() != KindSAML {
+	if !ok || issuer.GetDisabled() || issuer.GetKind() != issuers.KindSAML {
 		return nil, nil, oauth.InvalidGrant.With("its issuer is not trusted here; ask the tenant's administrator")
 	}
 	if err := checkOutsideIssuer(v, strings.TrimSuffix(m.Issuer, saml.MetadataPath), oauth.InvalidGrant); err != nil {
@@ -133,7 +136,7 @@ func (g samlBearer) open(ctx context.Context, v *state.View, tenant string, data
 		}
 		decrypt = &saml.Decrypter{Keys: keys}
 	}
-	opened, err := g.certificates.verify(ctx, v, issuer, m, decrypt)
+	opened, err := g.certificates.Verify(ctx, v, issuer, m, decrypt)
 	if _, ok := errors.AsType[*oauth.Error](err); ok {
 		return nil, nil, err
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/identity/issuers"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/verify"
 	"github.com/keyraft/keyraft/tokens"
@@ -268,7 +269,7 @@ func findExchangeIssuer(v *state.View, tenant, issuer string) []*state.TrustedIs
 		return nil
 	}
 	out := &state.TrustedIssuer{
-		Tenant: tenant, Issuer: issuer, Kind: KindJWT, Disabled: m.GetDisabled(), TokenExchange: true, MaxLife: maxAssertionLife,
+		Tenant: tenant, Issuer: issuer, Kind: issuers.KindJWT, Disabled: m.GetDisabled(), TokenExchange: true, MaxLife: state.MaxAssertionLifetime,
 		ClaimMapping: m.GetClaimMappings(), Generation: m.GetGeneration(), JwksUri: m.GetEndpoints().GetJwks(),
 	}
 	if m.GetAlias() != "" {

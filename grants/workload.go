@@ -8,6 +8,7 @@ import (
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/identity/issuers"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/refusals"
 	"github.com/keyraft/keyraft/sdk/verify"
@@ -137,7 +138,7 @@ func (x *assertion) allowsClient(id string) bool {
 // client's own token (RFC 7521 §6.2). It may if it belongs to that client, since it could authenticate it too.
 func (x *assertion) mayNameClient(v *state.View, id string) bool {
 	isForUser := x.issuer.GetMapToUser() || x.claims != nil && x.claims.IsIDJAG()
-	if isForUser || OpenIssuer(x.issuer) != nil {
+	if isForUser || issuers.OpenIssuer(x.issuer) != nil {
 		return false
 	}
 	owner, err := x.findOwner(v, id)
@@ -201,7 +202,7 @@ func (a *assertions) VerifyWorkload(
 	switch {
 	case err != nil:
 		return nil, err
-	case OpenIssuer(x.issuer) != nil:
+	case issuers.OpenIssuer(x.issuer) != nil:
 		return nil, errOpenIssuer(code)
 	case x.issuer.GetMapToUser():
 		return nil, code.With("its issuer's tokens stand for users (map_to_user), and a user's token authenticates no client")

@@ -24,6 +24,7 @@ import (
 	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/identity/accountmail"
 	"github.com/keyraft/keyraft/identity/federation"
+	"github.com/keyraft/keyraft/identity/issuers"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/limit/bounded"
 	"github.com/keyraft/keyraft/internal/limit/fairshare"
@@ -68,7 +69,7 @@ type Services struct {
 	Outage       *outage.Gate // the services read and write through it
 	log          *slog.Logger
 	outbound     *outbound.Client
-	issuerAccess *grants.IssuerAccess
+	issuerAccess *issuers.Access
 	Traffic      *traffic.Tracker
 	refusalLog   *refusals.Log
 	trimmer      *audit.Trimmer
@@ -328,7 +329,7 @@ func (s *Services) buildGrants() error {
 	if err != nil {
 		return err
 	}
-	s.issuerAccess = &grants.IssuerAccess{
+	s.issuerAccess = &issuers.Access{
 		Outbound: s.outbound, Replacement: s.cfg.Fetch, Secrets: destination.Secrets{Sealer: s.storageSealer.Seal, Opener: s.storageSealer.Open},
 	}
 	if s.issuerAccess.TokenFiles, err = outbound.ParseTokenFiles(s.cfg.IssuerTokenFiles); err != nil {

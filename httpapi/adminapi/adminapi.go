@@ -35,6 +35,7 @@ import (
 	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/identity/accountmail"
 	"github.com/keyraft/keyraft/identity/federation"
+	"github.com/keyraft/keyraft/identity/issuers"
 	"github.com/keyraft/keyraft/internal/net/member"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
@@ -70,7 +71,7 @@ type Deps struct {
 	Signals    *signals.Receiver
 	Mail       *accountmail.Service
 	// IssuerAccess downloads the documents of trusted issuers.
-	IssuerAccess *grants.IssuerAccess
+	IssuerAccess *issuers.Access
 	// ResetPath is the path of password reset links, relative to a tenant's issuer.
 	ResetPath    string
 	Revoker      *tokens.Revoker

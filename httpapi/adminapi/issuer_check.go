@@ -5,8 +5,8 @@ import (
 	"sync"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/identity/federation"
+	"github.com/keyraft/keyraft/identity/issuers"
 	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/sdk/verify"
 )
@@ -22,7 +22,7 @@ func (a *api) tryIssuer(r *request) error {
 		return notFound("there is no such trusted issuer")
 	}
 	var findings []federation.Finding
-	if i.GetKind() == grants.KindSAML {
+	if i.GetKind() == issuers.KindSAML {
 		findings = append(a.Federation.CheckSAMLIssuer(r.ctx, r.view, i, a.IssuerAccess.FetchMetadata), boundClaimsFinding(i))
 	} else {
 		findings = append([]federation.Finding{boundClaimsFinding(i)}, a.tryIssuerKeys(r, i)...)
@@ -51,11 +51,11 @@ func (a *api) compareStoredKeys(r *request, i *state.TrustedIssuer, keys []verif
 		Step: l10n.New("keys"), OK: true, Detail: l10n.New("not verified: the keys are a stored copy, and the issuer may have changed its own"),
 		Fix: l10n.New("set jwks_uri, so that a change of keys is followed; a private server may need ca_certificates and bearer_token"),
 	}
-	if i.GetName() != "" || len(grants.Namesakes(r.view, i)) > 0 { // the issuer's URL may lead to another cluster
+	if i.GetName() != "" || len(issuers.Namesakes(r.view, i)) > 0 { // the issuer's URL may lead to another cluster
 		return f
 	}
 	published, err := a.IssuerAccess.LoadPublishedKeys(r.ctx, i.GetIssuer())
-	switch missing := len(published) - grants.CountCommonKeys(published, keys); {
+	switch missing := len(published) - issuers.CountCommonKeys(published, keys); {
 	case err != nil:
 	case missing > 0:
 		f.OK, f.Detail = false, l10n.Format("the stored copy lacks %d of the keys that the issuer publishes, so their tokens are refused", missing)
@@ -67,7 +67,7 @@ func (a *api) compareStoredKeys(r *request, i *state.TrustedIssuer, keys []verif
 
 // compareNamesakes reports for each other record with the iss of i whether it has one of these keys.
 func (a *api) compareNamesakes(r *request, i *state.TrustedIssuer, keys []verify.Key) []federation.Finding {
-	others := grants.Namesakes(r.view, i)
+	others := issuers.Namesakes(r.view, i)
 	findings := make([]federation.Finding, len(others))
 	var fetches sync.WaitGroup
 	for n, other := range others {
@@ -76,7 +76,7 @@ func (a *api) compareNamesakes(r *request, i *state.TrustedIssuer, keys []verify
 			switch set, err := a.IssuerAccess.LoadKeys(r.ctx, r.view, other, a.Now().Unix()); {
 			case err != nil:
 				f.Detail, f.Fix = l10n.New("not verified: its keys cannot be read for comparison"), l10n.New("check that issuer")
-			case grants.CountCommonKeys(keys, set.Keys) > 0:
+			case issuers.CountCommonKeys(keys, set.Keys) > 0:
 				f.OK, f.Detail = false, l10n.New("they have a key in common, whose tokens are refused")
 				f.Fix = l10n.New("give each its own signing key, or disable one")
 			}
@@ -110,7 +110,7 @@ func clientFindings(v *state.View, i *state.TrustedIssuer) (findings []federatio
 // issuer signs tokens for many customers and no condition limits which customers are accepted.
 func boundClaimsFinding(i *state.TrustedIssuer) federation.Finding {
 	f := federation.Finding{Step: l10n.New("conditions on claims"), OK: true, Detail: l10n.New("all tokens of this issuer are accepted")}
-	switch shared := grants.OpenIssuer(i); {
+	switch shared := issuers.OpenIssuer(i); {
 	case shared != nil:
 		f.OK = false
 		f.Detail = l10n.New("this issuer signs tokens for all of its customers, and all of them are accepted; public clients can't use them until there is a condition")

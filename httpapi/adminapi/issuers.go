@@ -11,9 +11,9 @@ import (
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
+	"github.com/keyraft/keyraft/identity/issuers"
 	"github.com/keyraft/keyraft/identity/saml"
 	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/validation"
@@ -180,21 +180,21 @@ func (a *api) checkIssuer(r *request, name string, in *issuerBody) error {
 // keys, it sets the jwks_uri from the issuer's discovery document. The error is a *validation.FieldError.
 func (a *api) checkIssuerRecord(r *request, i *state.TrustedIssuer, own string, token *string) error {
 	hasKeys := i.GetJwksUri() != "" || len(i.GetJwks()) > 0 || len(i.GetCertificates()) > 0
-	canDiscover := i.GetKind() == grants.KindJWT && strings.HasPrefix(i.GetIssuer(), "http")
+	canDiscover := i.GetKind() == issuers.KindJWT && strings.HasPrefix(i.GetIssuer(), "http")
 	discover := !hasKeys && canDiscover
 	if discover {
 		i.JwksUri = i.GetIssuer() // stands in for the address, so that nothing is fetched for an invalid record
 	}
-	if err := grants.CheckIssuer(i, own, a.OutboundURL); err != nil {
+	if err := issuers.Check(i, own, a.OutboundURL); err != nil {
 		return err
 	}
-	if err := cmp.Or(grants.CheckIssuerName(r.view, i), grants.CheckIssuerClients(r.view, i)); err != nil {
+	if err := cmp.Or(issuers.CheckName(r.view, i), issuers.CheckClients(r.view, i)); err != nil {
 		return err
 	}
 	if err := a.IssuerAccess.Prepare(r.ctx, r.view, i, token, discover); err != nil {
 		return err
 	}
-	return cmp.Or(grants.CheckIssuer(i, own, a.OutboundURL), grants.CheckNamesakes(r.view, i, a.Now().Unix()))
+	return cmp.Or(issuers.Check(i, own, a.OutboundURL), issuers.CheckNamesakes(r.view, i, a.Now().Unix()))
 }
 
 // checkBoundClaimsLevel rejects a request that sets a trusted issuer's bound_claims (required claim values)
@@ -210,7 +210,7 @@ func (r *request) checkBoundClaimsLevel(hasClaims bool) error {
 // The error is a *validation.FieldError.
 func (b *issuerBody) toRecord(tenant, issuer string, now int64) (*state.TrustedIssuer, error) {
 	i := &state.TrustedIssuer{
-		Tenant: tenant, Issuer: issuer, Kind: cmp.Or(b.Kind, grants.KindJWT), Disabled: b.Enabled != nil && !*b.Enabled,
+		Tenant: tenant, Issuer: issuer, Kind: cmp.Or(b.Kind, issuers.KindJWT), Disabled: b.Enabled != nil && !*b.Enabled,
 		JwksUri: b.JWKSURI, Audiences: b.Audiences, SubjectClaim: b.SubjectClaim, MapToUser: b.MapToUser,
 		Clients: b.Clients, Scopes: b.Scopes, MaxLife: int64(b.MaxLifetime), TokenExchange: b.TokenExchange,
 		RolesClaim: b.RolesClaim, ClaimMapping: mappingRecords(b.ClaimMapping), RoleMapping: mappingRecords(b.RoleMapping),
@@ -221,7 +221,7 @@ func (b *issuerBody) toRecord(tenant, issuer string, now int64) (*state.TrustedI
 	}
 	switch {
 	case b.OneTime == nil:
-	case i.GetKind() != grants.KindSAML:
+	case i.GetKind() != issuers.KindSAML:
 		i.OneTime = *b.OneTime
 	case !*b.OneTime:
 		return i, validation.Errorf("one_time", "a SAML assertion is always accepted only once; leave this field out")
@@ -238,21 +238,21 @@ func (b *issuerBody) toRecord(tenant, issuer string, now int64) (*state.TrustedI
 	}
 	var err error
 	if b.CACertificates != "" {
-		if i.CaCertificates, err = grants.ParseCAs(b.CACertificates); err != nil {
+		if i.CaCertificates, err = issuers.ParseCAs(b.CACertificates); err != nil {
 			return i, err
 		}
 	}
 	if text != "" {
-		if i.Certificates, err = grants.ParsePEM(text); err != nil {
+		if i.Certificates, err = issuers.ParsePEM(text); err != nil {
 			return i, err
 		}
 	}
 	switch {
 	case b.Metadata == "":
-	case len(i.Certificates) > 0 || i.GetKind() != grants.KindSAML:
+	case len(i.Certificates) > 0 || i.GetKind() != issuers.KindSAML:
 		err = &validation.FieldError{Field: "metadata", Detail: l10n.New("only an issuer of the kind saml can have metadata, and not together with certificates")}
 	case strings.HasPrefix(saml.MetadataText([]byte(b.Metadata)), "<"):
-		i.Certificates, err = grants.ParseMetadata(b.Metadata, issuer, now)
+		i.Certificates, err = issuers.ParseMetadata(b.Metadata, issuer, now)
 	default:
 		i.MetadataUri = b.Metadata
 	}
@@ -281,21 +281,21 @@ func issuerBodyOf(i *state.TrustedIssuer) issuerBody {
 		Audiences: i.GetAudiences(), SubjectClaim: i.GetSubjectClaim(), MapToUser: i.GetMapToUser(), Clients: i.GetClients(),
 		Scopes: i.GetScopes(), MaxLifetime: clients.Seconds(i.GetMaxLife()), TokenExchange: i.GetTokenExchange(),
 		BoundClaims: clients.BoundClaimsOf(i.GetBoundClaims()), ClientID: i.GetClientId(), SharesWith: i.GetSharesSubjectsWith(),
-		Issuer: i.GetIssuer(), CACertificates: grants.FormatPEM(i.GetCaCertificates()),
+		Issuer: i.GetIssuer(), CACertificates: issuers.FormatPEM(i.GetCaCertificates()),
 		HasBearerToken: i.GetBearerToken() != "", BearerTokenFile: i.GetBearerTokenFile(),
 	}
-	if i.GetKind() != grants.KindSAML {
+	if i.GetKind() != issuers.KindSAML {
 		b.OneTime = new(i.GetOneTime())
 	}
 	for _, rule := range i.GetClientMapping() {
 		b.ClientMapping = append(b.ClientMapping, clientRule{rule.GetClientId(), clients.BoundClaimsOf(rule.GetBoundClaims())})
 	}
-	if i.GetKind() != grants.KindSAML && len(i.GetCertificates()) > 0 {
-		b.PEM = grants.FormatPEM(i.GetCertificates())
+	if i.GetKind() != issuers.KindSAML && len(i.GetCertificates()) > 0 {
+		b.PEM = issuers.FormatPEM(i.GetCertificates())
 		return b
 	}
 	for _, der := range i.GetCertificates() {
-		b.Certificates = append(b.Certificates, grants.FormatPEM([][]byte{der}))
+		b.Certificates = append(b.Certificates, issuers.FormatPEM([][]byte{der}))
 	}
 	return b
 }

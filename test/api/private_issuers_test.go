@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/grants"
+	"github.com/keyraft/keyraft/identity/issuers"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/verify"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
@@ -51,7 +51,7 @@ func startPrivateIssuer(t *testing.T, key *testproof.Key) *privateIssuer {
 		}
 	}))
 	t.Cleanup(p.Close)
-	p.ca = grants.FormatPEM([][]byte{p.Certificate().Raw})
+	p.ca = issuers.FormatPEM([][]byte{p.Certificate().Raw})
 	return p
 }
 

@@ -1,4 +1,4 @@
-package grants
+package issuers
 
 import (
 	"cmp"
@@ -17,12 +17,12 @@ import (
 // Fetch downloads the document at url, up to limit bytes.
 type Fetch func(ctx context.Context, url string, limit int64) ([]byte, error)
 
-// issuerKeys provides the keys of trusted JWT issuers, from their records or from their JWKS URLs. It is safe
+// Keys provides the keys of trusted JWT issuers, from their records or from their JWKS URLs. It is safe
 // for concurrent use.
-type issuerKeys struct {
-	access *IssuerAccess
+type Keys struct {
+	Access *Access
 	known  verify.KeySets // cached by JWKS text
-	remote verify.RemoteSets
+	Remote verify.RemoteSets
 }
 
 var errFetch = oauth.TemporarilyUnavailable.With("the keys of the token's issuer can't be fetched now; try again in a minute").WithRetryAfter(30)
@@ -38,14 +38,14 @@ type loadedKeys struct {
 	err    error
 }
 
-// findSigner returns the one among the records of an iss whose key has signed the token. now is in Unix seconds.
+// FindSigner returns the one among the records of an iss whose key has signed the token. now is in Unix seconds.
 // If none or several have the key, the error has the given code (ADR 124).
-func (k *issuerKeys) findSigner(
+func (k *Keys) FindSigner(
 	ctx context.Context, v *state.View, records []*state.TrustedIssuer, t *verify.Token, now int64, code oauth.Code,
 ) (*state.TrustedIssuer, error) {
 	var likely, others []*state.TrustedIssuer // so that one cluster's tokens don't keep refetching the others' keys
 	for _, i := range records {
-		if len(records) > 1 && k.remote.Lacks(k.access.keySource(v, i), t.Header.KeyID) {
+		if len(records) > 1 && k.Remote.Lacks(k.Access.keySource(v, i), t.Header.KeyID) {
 			others = append(others, i)
 		} else {
 			likely = append(likely, i)
@@ -69,7 +69,7 @@ func (k *issuerKeys) findSigner(
 }
 
 // listSigners returns the records whose keys have signed the token, and the first error of the others.
-func (k *issuerKeys) listSigners(
+func (k *Keys) listSigners(
 	ctx context.Context, v *state.View, records []*state.TrustedIssuer, t *verify.Token, now int64,
 ) (signers []*state.TrustedIssuer, failure error) {
 	if len(records) == 1 { // the usual case needs no channel, and no ctx.Done, which starts a timer
@@ -111,14 +111,14 @@ func (k *issuerKeys) listSigners(
 	return signers, failure
 }
 
-func (k *issuerKeys) load(ctx context.Context, v *state.View, i *state.TrustedIssuer, kid string) loadedKeys {
+func (k *Keys) load(ctx context.Context, v *state.View, i *state.TrustedIssuer, kid string) loadedKeys {
 	keys := loadedKeys{record: i}
 	switch {
 	case len(i.GetCertificates()) > 0:
 	case len(i.GetJwks()) > 0:
 		keys.set, keys.err = k.known.ParseCached(i.GetJwks())
 	default:
-		if keys.set, keys.err = k.remote.GetKeySetFrom(ctx, k.access.keySource(v, i), kid); errors.Is(keys.err, verify.ErrNoSet) {
+		if keys.set, keys.err = k.Remote.GetKeySetFrom(ctx, k.Access.keySource(v, i), kid); errors.Is(keys.err, verify.ErrNoSet) {
 			keys.err = errFetch
 		}
 	}
@@ -126,7 +126,7 @@ func (k *issuerKeys) load(ctx context.Context, v *state.View, i *state.TrustedIs
 }
 
 // hasSigned reports whether one of the keys has signed the token. now is in Unix seconds. The error is an
-// otherAlgError if the key is right, but the algorithm is not.
+// OtherAlgError if the key is right, but the algorithm is not.
 func (l loadedKeys) hasSigned(t *verify.Token, now int64) (bool, error) {
 	if l.err != nil {
 		return false, l.err
@@ -138,7 +138,7 @@ func (l loadedKeys) hasSigned(t *verify.Token, now int64) (bool, error) {
 		}
 		for _, key := range keys {
 			if alg := key.ExpectedAlg(t); alg != "" {
-				return false, otherAlgError(alg)
+				return false, OtherAlgError(alg)
 			}
 		}
 		return false, err
@@ -147,15 +147,15 @@ func (l loadedKeys) hasSigned(t *verify.Token, now int64) (bool, error) {
 		return true, nil
 	}
 	if alg := l.set.ExpectedAlg(t, ""); alg != "" {
-		return false, otherAlgError(alg)
+		return false, OtherAlgError(alg)
 	}
 	return false, nil
 }
 
-// otherAlgError is the algorithm with which a key should have signed.
-type otherAlgError string
+// OtherAlgError is the algorithm with which a key should have signed.
+type OtherAlgError string
 
-func (e otherAlgError) Error() string { return "the key is registered for " + string(e) }
+func (e OtherAlgError) Error() string { return "the key is registered for " + string(e) }
 
 // namedKeys parses DER certificates and public keys, which have no key ids, and assigns kid to each. It skips
 // certificates that are not valid at the time now.

@@ -1,4 +1,4 @@
-package grants
+package issuers
 
 import (
 	"crypto"
@@ -16,8 +16,8 @@ const maxRecordsOfIssuer = 64
 // recordName cannot look like a URL, nor hold the # of a qualified subject.
 var recordName = regexp.MustCompile(`^[A-Za-z0-9][\w.-]{0,63}$`)
 
-// CheckIssuerName validates the name of a trusted issuer's record. The error is a *validation.FieldError.
-func CheckIssuerName(v *state.View, i *state.TrustedIssuer) error {
+// CheckName validates the name of a trusted issuer's record. The error is a *validation.FieldError.
+func CheckName(v *state.View, i *state.TrustedIssuer) error {
 	_, exists := v.TrustedIssuer(i.GetTenant(), i.RecordName())
 	_, isManaged := v.KeyManagerOf(i.GetTenant(), i.RecordName())
 	switch {
@@ -35,14 +35,14 @@ func CheckIssuerName(v *state.View, i *state.TrustedIssuer) error {
 // Namesakes returns the other enabled records for the JWTs with the iss of i.
 func Namesakes(v *state.View, i *state.TrustedIssuer) []*state.TrustedIssuer {
 	return slices.DeleteFunc(v.TrustedIssuersOf(i.GetTenant(), i.GetIssuer()), func(other *state.TrustedIssuer) bool {
-		return takesNoJWTs(other) || other.RecordName() == i.RecordName()
+		return TakesNoJWTs(other) || other.RecordName() == i.RecordName()
 	})
 }
 
 // CheckNamesakes refuses a record that visibly has the keys of another one with its iss, since the tokens of both
 // would then be refused. It fetches nothing. now is in Unix seconds. The error is a *validation.FieldError.
 func CheckNamesakes(v *state.View, i *state.TrustedIssuer, now int64) error {
-	if takesNoJWTs(i) {
+	if TakesNoJWTs(i) {
 		return nil
 	}
 	others := Namesakes(v, i)
@@ -69,3 +69,6 @@ func CountCommonKeys(keys, others []verify.Key) (count int) {
 	}
 	return count
 }
+
+// TakesNoJWTs reports whether the record is disabled or for SAML.
+func TakesNoJWTs(i *state.TrustedIssuer) bool { return i.GetDisabled() || i.GetKind() != KindJWT }

@@ -1,4 +1,4 @@
-package grants
+package issuers
 
 import (
 	"cmp"
@@ -10,6 +10,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity/saml"
+	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/net/outbound"
 	"github.com/keyraft/keyraft/internal/validation"
@@ -17,9 +18,9 @@ import (
 	"github.com/keyraft/keyraft/tokens/destination"
 )
 
-// IssuerAccess fetches the documents of trusted issuers, each with its own CAs and credential. Token requests and
+// Access fetches the documents of trusted issuers, each with its own CAs and credential. Token requests and
 // checks both go through it. It is safe for concurrent use.
-type IssuerAccess struct {
+type Access struct {
 	Outbound   *outbound.Client
 	Secrets    destination.Secrets
 	TokenFiles []outbound.TokenFile
@@ -41,7 +42,7 @@ func tokenLabel(i *state.TrustedIssuer) string {
 func tokenDestination(i *state.TrustedIssuer) destination.Set {
 	set := destination.Set{"GET " + destination.NormalizeURL(keysURL(i))}
 	for _, der := range i.GetCaCertificates() {
-		set = append(set, "CA "+usedID(string(der)))
+		set = append(set, "CA "+seal.Fingerprint(string(der)))
 	}
 	if len(i.GetCaCertificates()) == 0 {
 		set = append(set, "system CAs")
@@ -54,7 +55,7 @@ func accessVariant(i *state.TrustedIssuer) string {
 	if !hasPrivateAccess(i) {
 		return ""
 	}
-	return usedID(i.GetBearerToken(), i.GetBearerTokenFile(), string(slices.Concat(i.GetCaCertificates()...)))
+	return seal.Fingerprint(i.GetBearerToken(), i.GetBearerTokenFile(), string(slices.Concat(i.GetCaCertificates()...)))
 }
 
 func hasPrivateAccess(i *state.TrustedIssuer) bool {
@@ -86,7 +87,7 @@ func ParseCAs(text string) (all [][]byte, err error) {
 	return all, nil
 }
 
-func (a *IssuerAccess) findTokenFile(i *state.TrustedIssuer) (outbound.TokenFile, bool) {
+func (a *Access) findTokenFile(i *state.TrustedIssuer) (outbound.TokenFile, bool) {
 	for _, file := range a.TokenFiles {
 		if file.Tenant == i.GetTenant() && file.Path == i.GetBearerTokenFile() && file.URL == keysURL(i) {
 			return file, true
@@ -96,7 +97,7 @@ func (a *IssuerAccess) findTokenFile(i *state.TrustedIssuer) (outbound.TokenFile
 }
 
 // open returns the CAs and the token for the URL of the issuer's keys.
-func (a *IssuerAccess) open(v *state.View, i *state.TrustedIssuer) (outbound.Access, error) {
+func (a *Access) open(v *state.View, i *state.TrustedIssuer) (outbound.Access, error) {
 	access := outbound.Access{RootCAs: rootCAs(i)}
 	switch {
 	case i.GetBearerTokenFile() != "":
@@ -116,7 +117,7 @@ func (a *IssuerAccess) open(v *state.View, i *state.TrustedIssuer) (outbound.Acc
 }
 
 // get fetches a document. Its error is only for administrators and the log.
-func (a *IssuerAccess) get(
+func (a *Access) get(
 	ctx context.Context, format outbound.Format, url string, limit int64, access outbound.Access,
 ) (*outbound.Response, error) {
 	if a.Replacement != nil {
@@ -127,14 +128,14 @@ func (a *IssuerAccess) get(
 	return resp, outbound.Explain(url, err)
 }
 
-func (a *IssuerAccess) fetchWith(access outbound.Access) Fetch {
+func (a *Access) fetchWith(access outbound.Access) Fetch {
 	return func(ctx context.Context, url string, limit int64) ([]byte, error) {
 		return outbound.BodyOf(a.get(ctx, outbound.JSON, url, limit, access))
 	}
 }
 
 // keySource returns the source for the jwks_uri of i. If a is nil, the source has no keys.
-func (a *IssuerAccess) keySource(v *state.View, i *state.TrustedIssuer) verify.Source {
+func (a *Access) keySource(v *state.View, i *state.TrustedIssuer) verify.Source {
 	source := verify.Source{Tenant: i.GetTenant(), URL: i.GetJwksUri(), Variant: accessVariant(i)}
 	if a != nil {
 		source.Fetch = func(ctx context.Context, url string, limit int64) ([]byte, error) {
@@ -149,7 +150,7 @@ func (a *IssuerAccess) keySource(v *state.View, i *state.TrustedIssuer) verify.S
 }
 
 // FetchMetadata downloads the metadata of a SAML issuer, without the cache.
-func (a *IssuerAccess) FetchMetadata(ctx context.Context, v *state.View, i *state.TrustedIssuer) (*outbound.Response, error) {
+func (a *Access) FetchMetadata(ctx context.Context, v *state.View, i *state.TrustedIssuer) (*outbound.Response, error) {
 	access, err := a.open(v, i)
 	if err != nil {
 		return nil, err
@@ -158,7 +159,7 @@ func (a *IssuerAccess) FetchMetadata(ctx context.Context, v *state.View, i *stat
 }
 
 // LoadKeys returns the keys that verify a JWT issuer's tokens at now (Unix seconds), without the cache.
-func (a *IssuerAccess) LoadKeys(ctx context.Context, v *state.View, i *state.TrustedIssuer, now int64) (verify.JWKS, error) {
+func (a *Access) LoadKeys(ctx context.Context, v *state.View, i *state.TrustedIssuer, now int64) (verify.JWKS, error) {
 	if i.GetJwksUri() == "" {
 		return storedKeys(i, now)
 	}
@@ -177,7 +178,7 @@ func storedKeys(i *state.TrustedIssuer, now int64) (set verify.JWKS, err error) 
 }
 
 // LoadPublishedKeys returns the keys that an issuer shows to everybody through its discovery document.
-func (a *IssuerAccess) LoadPublishedKeys(ctx context.Context, issuer string) ([]verify.Key, error) {
+func (a *Access) LoadPublishedKeys(ctx context.Context, issuer string) ([]verify.Key, error) {
 	fetch := a.fetchWith(outbound.Access{})
 	url, err := discoverKeys(ctx, fetch, issuer)
 	if err != nil {
@@ -189,7 +190,7 @@ func (a *IssuerAccess) LoadPublishedKeys(ctx context.Context, issuer string) ([]
 
 // Prepare completes a record that is about to be saved: it seals the bearer token, and discovers jwks_uri if
 // discover is true. A nil token keeps the stored one, and "" removes it. Bad input gives a *validation.FieldError.
-func (a *IssuerAccess) Prepare(ctx context.Context, v *state.View, i *state.TrustedIssuer, token *string, discover bool) (err error) {
+func (a *Access) Prepare(ctx context.Context, v *state.View, i *state.TrustedIssuer, token *string, discover bool) (err error) {
 	old, _ := v.TrustedIssuer(i.GetTenant(), i.RecordName())
 	var newToken string
 	if token == nil {
@@ -214,7 +215,7 @@ func (a *IssuerAccess) Prepare(ctx context.Context, v *state.View, i *state.Trus
 }
 
 // discover sets the jwks_uri of i from its discovery document. token is a newly entered bearer token, or "".
-func (a *IssuerAccess) discover(ctx context.Context, i *state.TrustedIssuer, token string) (err error) {
+func (a *Access) discover(ctx context.Context, i *state.TrustedIssuer, token string) (err error) {
 	if i.GetBearerToken() != "" || i.GetBearerTokenFile() != "" {
 		return validation.Errorf("jwks_uri", "a stored token or a token file is not sent for discovery; give jwks_uri")
 	}
@@ -226,7 +227,7 @@ func (a *IssuerAccess) discover(ctx context.Context, i *state.TrustedIssuer, tok
 }
 
 // checkAccess validates how the CAs and credentials of i go together. old is the stored record, or nil.
-func (a *IssuerAccess) checkAccess(old, i *state.TrustedIssuer) error {
+func (a *Access) checkAccess(old, i *state.TrustedIssuer) error {
 	_, isAllowed := a.findTokenFile(i)
 	// A record must stay editable, above all to disable it, after the operator has withdrawn its file.
 	isUnchanged := old.GetBearerTokenFile() == i.GetBearerTokenFile() && keysURL(old) == keysURL(i)

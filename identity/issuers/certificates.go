@@ -1,4 +1,4 @@
-package grants
+package issuers
 
 import (
 	"context"
@@ -11,31 +11,28 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity/saml"
+	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
-// certificates provides the signing keys of trusted SAML issuers, from their records or from their metadata
+// Certificates provides the signing keys of trusted SAML issuers, from their records or from their metadata
 // URLs. It is safe for concurrent use.
-type certificates struct {
-	access *IssuerAccess
-	remote verify.RemoteSets
-}
-
-func newCertificates(cfg *Config) *certificates {
-	return &certificates{cfg.IssuerAccess, verify.RemoteSets{Now: cfg.Now, Failed: cfg.KeysFailed}}
+type Certificates struct {
+	Access *Access
+	Remote verify.RemoteSets
 }
 
 // metadataSource converts the fetched metadata of i to a JWK set, so the JWKS caching rules apply to it too.
-func (c *certificates) metadataSource(v *state.View, i *state.TrustedIssuer) verify.Source {
-	source := verify.Source{Tenant: i.GetTenant(), URL: i.GetMetadataUri(), Variant: usedID(i.GetIssuer(), accessVariant(i))}
-	if c.access != nil {
+func (c *Certificates) metadataSource(v *state.View, i *state.TrustedIssuer) verify.Source {
+	source := verify.Source{Tenant: i.GetTenant(), URL: i.GetMetadataUri(), Variant: seal.Fingerprint(i.GetIssuer(), accessVariant(i))}
+	if c.Access != nil {
 		source.Fetch = func(ctx context.Context, _ string, _ int64) ([]byte, error) {
-			resp, err := c.access.FetchMetadata(ctx, v, i)
+			resp, err := c.Access.FetchMetadata(ctx, v, i)
 			if err != nil {
 				return nil, err
 			}
-			return metadataToJWKS(resp.Body, i.GetIssuer(), c.remote.Now())
+			return metadataToJWKS(resp.Body, i.GetIssuer(), c.Remote.Now())
 		}
 	}
 	return source
@@ -63,9 +60,9 @@ func metadataToJWKS(metadata []byte, issuer string, now time.Time) ([]byte, erro
 	return verify.AppendJWKS(nil, keys), nil
 }
 
-// verify verifies and decrypts a SAML message with its issuer's keys. If the signature does not match, it
+// Verify verifies and decrypts a SAML message with its issuer's keys. If the signature does not match, it
 // refetches the metadata, subject to a rate limit, in case the certificate has changed.
-func (c *certificates) verify(
+func (c *Certificates) Verify(
 	ctx context.Context, v *state.View, i *state.TrustedIssuer, m *saml.Message, decrypt *saml.Decrypter,
 ) (*saml.Opened, error) {
 	if i.GetMetadataUri() == "" {
@@ -83,8 +80,8 @@ func (c *certificates) verify(
 	}
 }
 
-func (c *certificates) fetchKeys(ctx context.Context, source verify.Source, isRetry bool) ([]crypto.PublicKey, error) {
-	document, err := c.remote.GetDocumentFrom(ctx, source, func([]byte) bool { return !isRetry })
+func (c *Certificates) fetchKeys(ctx context.Context, source verify.Source, isRetry bool) ([]crypto.PublicKey, error) {
+	document, err := c.Remote.GetDocumentFrom(ctx, source, func([]byte) bool { return !isRetry })
 	if errors.Is(err, verify.ErrNoSet) {
 		return nil, errFetch
 	}

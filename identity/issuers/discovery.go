@@ -1,4 +1,4 @@
-package grants
+package issuers
 
 import (
 	"context"

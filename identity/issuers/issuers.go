@@ -1,4 +1,6 @@
-package grants
+// Package issuers checks the records of trusted issuers, whose JWTs and SAML assertions the grants accept, and
+// provides their keys.
+package issuers
 
 import (
 	"crypto/x509"
@@ -13,15 +15,12 @@ import (
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
-// Limits of a trusted issuer's record. Times are in seconds.
+// Limits of a trusted issuer's record.
 const (
-	maxIssuer      = 512 // bytes
+	MaxNameBytes   = 512 // of an issuer, an audience or a subject
 	maxIssuerItems = 100
 	maxMappings    = 30
 	maxIssuerPEM   = 10 // keys
-
-	defaultAssertionLife = state.DefaultAssertionLifetime
-	maxAssertionLife     = state.MaxAssertionLifetime
 )
 
 // Kinds of trusted issuers, by assertion format: JWT (RFC 7523) or SAML 2.0 (RFC 7522).
@@ -30,19 +29,19 @@ const (
 	KindSAML = "saml"
 )
 
-// CheckIssuer validates a trusted issuer's record. ownIssuer is the tenant's own issuer identifier, and url
+// Check validates a trusted issuer's record. ownIssuer is the tenant's own issuer identifier, and url
 // validates the URLs to fetch keys from. The error is a *validation.FieldError.
-func CheckIssuer(i *state.TrustedIssuer, ownIssuer string, url func(string) error) error {
+func Check(i *state.TrustedIssuer, ownIssuer string, url func(string) error) error {
 	iss := i.GetIssuer()
 	switch {
 	case !isValidIssuer(iss):
-		return validation.Errorf("issuer", "must exactly match the iss of its tokens: 1 to %d bytes of printable ASCII without spaces", maxIssuer)
+		return validation.Errorf("issuer", "must exactly match the iss of its tokens: 1 to %d bytes of printable ASCII without spaces", MaxNameBytes)
 	case iss == ownIssuer:
 		return validation.Errorf("issuer", "it is this server; its own tokens need no trust")
 	case i.GetKind() != KindJWT && i.GetKind() != KindSAML:
 		return validation.Errorf("kind", "%s or %s", KindJWT, KindSAML)
-	case i.GetMaxLife() < 0 || i.GetMaxLife() > maxAssertionLife:
-		return validation.Errorf("max_lifetime", "0 to %d seconds; 0 is %d", maxAssertionLife, defaultAssertionLife)
+	case i.GetMaxLife() < 0 || i.GetMaxLife() > state.MaxAssertionLifetime:
+		return validation.Errorf("max_lifetime", "0 to %d seconds; 0 is %d", state.MaxAssertionLifetime, state.DefaultAssertionLifetime)
 	case i.GetSubjectClaim() != "" && !isValidClaimName(i, i.GetSubjectClaim()):
 		return validation.Errorf("subject_claim", "the name of a claim or attribute, of at most 100 bytes")
 	case i.GetSharesSubjectsWith() != "" && (!isValidIssuer(i.GetSharesSubjectsWith()) || i.GetSharesSubjectsWith() == ownIssuer):
@@ -64,7 +63,7 @@ func CheckIssuer(i *state.TrustedIssuer, ownIssuer string, url func(string) erro
 		field string
 		list  []string
 	}{{"audiences", i.GetAudiences()}, {"clients", i.GetClients()}, {"scopes", i.GetScopes()}} {
-		if err := checkNames(m.field, m.list); err != nil {
+		if err := CheckNames(m.field, m.list); err != nil {
 			return err
 		}
 	}
@@ -83,7 +82,7 @@ func CheckIssuer(i *state.TrustedIssuer, ownIssuer string, url func(string) erro
 }
 
 func isValidIssuer(iss string) bool {
-	return iss != "" && len(iss) <= maxIssuer && !strings.ContainsFunc(iss, func(c rune) bool { return c <= ' ' || c >= 0x7f })
+	return iss != "" && len(iss) <= MaxNameBytes && !strings.ContainsFunc(iss, func(c rune) bool { return c <= ' ' || c >= 0x7f })
 }
 
 // checkClientMapping validates the rules that assign a trusted issuer's tokens to clients.
@@ -103,10 +102,10 @@ func checkClientMapping(i *state.TrustedIssuer) error {
 	return nil
 }
 
-// CheckIssuerClients validates the clients that trusted issuer i names in client_id and client_mapping. Each
+// CheckClients validates the clients that trusted issuer i names in client_id and client_mapping. Each
 // client must exist and be approved by an administrator, unless the stored issuer already names it. The error
 // is a *validation.FieldError.
-func CheckIssuerClients(v *state.View, i *state.TrustedIssuer) error {
+func CheckClients(v *state.View, i *state.TrustedIssuer) error {
 	old, _ := v.TrustedIssuer(i.GetTenant(), i.RecordName())
 	check := func(field, id string) error {
 		mapsToClient := func(r *state.ClientRule) bool { return r.GetClientId() == id }
@@ -163,7 +162,7 @@ func isValidClaimName(i *state.TrustedIssuer, name string) bool {
 	if i.GetKind() != KindSAML {
 		return clients.ValidClaimName(name)
 	}
-	return name != "" && len(name) <= maxIssuer && !strings.ContainsFunc(name, func(c rune) bool { return c < ' ' || c == 0x7f })
+	return name != "" && len(name) <= MaxNameBytes && !strings.ContainsFunc(name, func(c rune) bool { return c < ' ' || c == 0x7f })
 }
 
 // checkIssuerRoles validates roles_claim and role_mapping. They cannot be combined with map_to_user, which
@@ -182,21 +181,22 @@ func checkIssuerRoles(i *state.TrustedIssuer) error {
 		return validation.Errorf("role_mapping", "at most %d", maxIssuerItems)
 	}
 	for _, m := range i.GetRoleMapping() {
-		if m.GetRemote() == "" || m.GetLocal() == "" || max(len(m.GetRemote()), len(m.GetLocal())) > maxIssuer {
+		if m.GetRemote() == "" || m.GetLocal() == "" || max(len(m.GetRemote()), len(m.GetLocal())) > MaxNameBytes {
 			return validation.Errorf("role_mapping", "each names a remote and a local role")
 		}
 	}
 	return nil
 }
 
-func checkNames(field string, list []string) error {
+// CheckNames requires a short list of distinct names without spaces. The error is a *validation.FieldError for field.
+func CheckNames(field string, list []string) error {
 	if len(list) > maxIssuerItems {
 		return validation.Errorf(field, "at most %d", maxIssuerItems)
 	}
 	for n, s := range list {
-		isMalformed := s == "" || len(s) > maxIssuer || strings.ContainsFunc(s, func(c rune) bool { return c <= ' ' || c == 0x7f })
+		isMalformed := s == "" || len(s) > MaxNameBytes || strings.ContainsFunc(s, func(c rune) bool { return c <= ' ' || c == 0x7f })
 		if isMalformed || slices.Contains(list[:n], s) {
-			return validation.Errorf(field, "each entry must be unique and have 1 to %d bytes without spaces", maxIssuer)
+			return validation.Errorf(field, "each entry must be unique and have 1 to %d bytes without spaces", MaxNameBytes)
 		}
 	}
 	return nil
