@@ -1,10 +1,8 @@
 package server
 
 import (
-	"cmp"
 	"context"
 	"crypto/x509"
-	"io"
 	"log/slog"
 	"time"
 
@@ -16,13 +14,14 @@ import (
 	"github.com/keyraft/keyraft/internal/crypto/signers"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/server/config"
+	"github.com/keyraft/keyraft/server/process"
 	"github.com/keyraft/keyraft/tokens"
 )
 
 // Config configures New and Assemble. Only the node's settings (config.Config) are required.
 type Config struct {
 	config.Config // the settings of docs/reference/configuration.md
-	Process
+	process.Process
 	// Origins tells which settings have their default values. If it is nil, a joining node changes no address.
 	Origins config.Settings
 
@@ -53,7 +52,7 @@ type Config struct {
 	OnFatal func()
 
 	log      *slog.Logger
-	logLevel *logLevel
+	logLevel *process.LogLevel
 	heldLog  *heldLog    // nil unless the log waits for the welcome lines
 	forkOf   *Services   // in a dry run, the real services
 	signers  signers.Set // started by New
@@ -65,20 +64,6 @@ type Config struct {
 // FetchFunc downloads a document of at most limit bytes.
 type FetchFunc = func(ctx context.Context, url string, limit int64) ([]byte, error)
 
-// Process describes the program that runs a server or a gateway. A nil writer discards its output.
-type Process struct {
-	Version string    // reported in metrics and to other nodes
-	Stdout  io.Writer // receives the ready line
-	Stderr  io.Writer // receives the log
-	Environ []string  // "NAME=value"; unknown KEYRAFT_ variables cause a warning
-	// Terminal means that a person reads Stdout, which then gets plain lines instead of the ready line.
-	Terminal bool
-	// OnStart, if set, runs in the background once the data is loaded. It must return when ctx is done.
-	OnStart func(ctx context.Context)
-	// Reload applies to RunNode and RunGateway.
-	Reload Reload
-}
-
 // LoadConfig returns a validated Config. The keys of flags are the flag names of
 // "keyraft server", such as "data-dir". All other settings have their default values.
 func LoadConfig(flags map[string]string) (Config, error) {
@@ -87,7 +72,7 @@ func LoadConfig(flags map[string]string) (Config, error) {
 }
 
 func (c *Config) setDefaults() {
-	c.Process.setDefaults()
+	c.Process.SetDefaults()
 	if c.Now == nil {
 		c.Now = time.Now
 	}
@@ -95,12 +80,7 @@ func (c *Config) setDefaults() {
 		c.RSAKeys = tokens.GenerateRSAKey
 	}
 	if c.log == nil {
-		c.logLevel = newLogLevel(c.LogLevel)
-		c.log = newLogger(c.LogFormat, c.logLevel, c.Stderr)
+		c.logLevel = process.NewLogLevel(c.LogLevel)
+		c.log = process.NewLogger(c.LogFormat, c.logLevel, c.Stderr)
 	}
-}
-
-func (p *Process) setDefaults() {
-	p.Stdout = cmp.Or(p.Stdout, io.Discard)
-	p.Stderr = cmp.Or(p.Stderr, io.Discard)
 }

@@ -6,6 +6,7 @@ import (
 	"os"
 
 	"github.com/keyraft/keyraft/httpapi/adminapi"
+	"github.com/keyraft/keyraft/server/process"
 )
 
 const topicCertificates = "certificates"
@@ -14,7 +15,7 @@ const topicCertificates = "certificates"
 func (s *Server) answerCertificates(context.Context, string, []byte) ([]byte, error) {
 	id := s.node.ID()
 	all := []adminapi.Expiring{{Kind: "node_certificate", ID: id, ExpiresAt: s.node.CertificateExpires().Unix(), Automatic: true}}
-	if served := servedCertificate(s.tls); served != nil {
+	if served := process.ServedCertificate(s.tls); served != nil {
 		all = append(all, adminapi.DescribeCertificates("tls_certificate", id, served.Certificate...)...)
 	}
 	for kind, file := range map[string]string{"client_ca": s.cfg.TLS.ClientCAFile, "smtp_ca": s.cfg.SMTP.CAFile} {

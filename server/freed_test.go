@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/server/process"
 	"github.com/keyraft/keyraft/test/testutil/testkey"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
@@ -48,7 +49,7 @@ func serveOneTokenAndStop(t *testing.T) *Server {
 	defer stop()
 	out := make(firstLine, 1)
 	settings := nodeConfig(t, map[string]string{"data-dir": t.TempDir(), "dev": "true"})
-	s, err := New(ctx, Config{Config: settings, Process: Process{Stdout: out}, RSAKeys: testkey.GenerateRSA})
+	s, err := New(ctx, Config{Config: settings, Process: process.Process{Stdout: out}, RSAKeys: testkey.GenerateRSA})
 	require.NoError(t, err)
 	ended := make(chan error, 1)
 	go func() { ended <- s.Run(ctx) }()

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/server/process"
 )
 
 // gatherSeries returns a collector's values by metric name and label values, ordered by label name.
@@ -52,12 +53,12 @@ func TestMetricsShowCertificateExpiry(t *testing.T) {
 	require.NoError(t, err)
 	bare := &tls.Certificate{Certificate: cert.Certificate} // unparsed
 	end := time.Unix(2_000_000_000, 0)
-	got := gatherSeries(t, certificateMetrics{
+	got := gatherSeries(t, process.CertificateMetrics{
 		"node":  func() time.Time { return end },
-		"kept":  listenerExpires(&tls.Config{Certificates: []tls.Certificate{*bare}}),
-		"files": listenerExpires(&tls.Config{GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return bare, nil }}),
-		"plain": listenerExpires(nil),
-		"broken": listenerExpires(&tls.Config{
+		"kept":  process.ListenerExpires(&tls.Config{Certificates: []tls.Certificate{*bare}}),
+		"files": process.ListenerExpires(&tls.Config{GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return bare, nil }}),
+		"plain": process.ListenerExpires(nil),
+		"broken": process.ListenerExpires(&tls.Config{
 			GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return nil, tls.AlertError(0) },
 		}),
 	})["keyraft_certificate_expiry_timestamp_seconds"]

@@ -1,16 +1,12 @@
 package server
 
 import (
-	"crypto/tls"
-	"crypto/x509"
-	"runtime"
-	"time"
-
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"github.com/keyraft/keyraft/apis/applications"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/server/process"
 	"github.com/keyraft/keyraft/tokens"
 )
 
@@ -19,8 +15,8 @@ func (s *Server) registerMetrics() {
 	svc := s.services
 	s.reg.MustRegister(
 		s.rows, svc.metrics, svc.gatewayDelay, &svc.writes, logoutMetrics{svc.logouts.DeliveryCounts},
-		newBuildInfo(s.cfg.Version), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
-		certificateMetrics{"node": s.node.CertificateExpires, "api": listenerExpires(s.tls)},
+		process.NewBuildInfo(s.cfg.Version), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
+		process.CertificateMetrics{"node": s.node.CertificateExpires, "api": process.ListenerExpires(s.tls)},
 		tlsMetrics{s.tickets, s.certFiles},
 		mailMetrics{svc.Mail},
 		prometheus.NewCounterFunc(
@@ -34,65 +30,6 @@ func (s *Server) registerMetrics() {
 		tableBytes{s.node.LocalView}, signerMetrics{s},
 		&gatewayMetrics{pollers: svc.pollers, head: func() uint64 { return s.node.LocalView().Head() }},
 	)
-}
-
-// newBuildInfo returns a gauge that is always 1 and carries the binary's version in its labels.
-func newBuildInfo(version string) prometheus.Collector {
-	g := prometheus.NewGauge(prometheus.GaugeOpts{
-		Name: "keyraft_build_info", Help: "Always 1; the labels identify the build.",
-		ConstLabels: prometheus.Labels{"version": version, "go_version": runtime.Version()},
-	})
-	g.Set(1)
-	return g
-}
-
-// certificateMetrics exports certificate expiry times. It maps each certificate's name to a function that
-// returns the expiry, or the zero time if the certificate does not exist.
-type certificateMetrics map[string]func() time.Time
-
-var descExpiry = prometheus.NewDesc("keyraft_certificate_expiry_timestamp_seconds",
-	"Expiry time of a certificate: node (between nodes) or api (HTTP listener).", []string{"certificate"}, nil)
-
-// Describe sends the descriptor of the certificate expiry gauge to Prometheus.
-func (c certificateMetrics) Describe(to chan<- *prometheus.Desc) { to <- descExpiry }
-
-// Collect sends the expiry time of each existing certificate to Prometheus.
-func (c certificateMetrics) Collect(to chan<- prometheus.Metric) {
-	for name, expires := range c {
-		if at := expires(); !at.IsZero() {
-			to <- prometheus.MustNewConstMetric(descExpiry, prometheus.GaugeValue, float64(at.Unix()), name)
-		}
-	}
-}
-
-// servedCertificate returns a listener's current certificate, or nil.
-func servedCertificate(conf *tls.Config) (cert *tls.Certificate) {
-	switch {
-	case conf == nil:
-	case conf.GetCertificate != nil:
-		cert, _ = conf.GetCertificate(nil) // nil on error
-	case len(conf.Certificates) > 0:
-		cert = &conf.Certificates[0]
-	}
-	return cert
-}
-
-// listenerExpires returns a function that reports the expiry time of the listener's current certificate.
-func listenerExpires(conf *tls.Config) func() time.Time {
-	return func() time.Time {
-		cert := servedCertificate(conf)
-		if cert == nil || len(cert.Certificate) == 0 {
-			return time.Time{}
-		}
-		leaf := cert.Leaf
-		if leaf == nil {
-			var err error
-			if leaf, err = x509.ParseCertificate(cert.Certificate[0]); err != nil {
-				return time.Time{}
-			}
-		}
-		return leaf.NotAfter
-	}
 }
 
 // nodeMetrics reads metrics from a node's services at scrape time.

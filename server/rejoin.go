@@ -18,7 +18,7 @@ func RunNode(ctx context.Context, cfg Config) error {
 	}
 	defer cfg.holdLog()()
 	cfg.setDefaults()
-	defer cfg.Reload.watch(cfg.logLevel, cfg.log)()
+	defer cfg.Reload.Watch(cfg.logLevel, cfg.log)()
 	if err := cfg.chooseFirstStart(ctx); err != nil {
 		if ctx.Err() != nil {
 			return nil // stopped while it waited for its peers

@@ -39,6 +39,7 @@ import (
 	"github.com/keyraft/keyraft/keymanagers/connectors"
 	"github.com/keyraft/keyraft/keymanagers/connectors/plugin"
 	"github.com/keyraft/keyraft/server/config"
+	"github.com/keyraft/keyraft/server/process"
 	"github.com/keyraft/keyraft/storage"
 	"github.com/keyraft/keyraft/tokens"
 )
@@ -71,8 +72,8 @@ type Server struct {
 	helpers           []*signers.Helper
 	adminTokenUnshown bool // creds.AdminToken was generated and saved, but not printed yet
 
-	tickets   *tickets.Keyring // nil without TLS
-	certFiles *certFiles       // nil without certificate files
+	tickets   *tickets.Keyring   // nil without TLS
+	certFiles *process.CertFiles // nil without certificate files
 
 	tracer      *tracing.Tracer // nil while tracing is off
 	stopTracing func()

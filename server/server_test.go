@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/server/config"
+	"github.com/keyraft/keyraft/server/process"
 	"github.com/keyraft/keyraft/test/testutil/testkey"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
@@ -53,7 +54,7 @@ func nodeConfig(t *testing.T, flags map[string]string) config.Config {
 }
 
 func runServer(ctx context.Context, cfg config.Config, stdout io.Writer) error {
-	s, err := New(ctx, Config{Config: cfg, Process: Process{Stdout: stdout}, RSAKeys: testkey.GenerateRSA})
+	s, err := New(ctx, Config{Config: cfg, Process: process.Process{Stdout: stdout}, RSAKeys: testkey.GenerateRSA})
 	if err != nil {
 		return err
 	}
@@ -164,7 +165,7 @@ func TestCollectorsDescribeAllMetrics(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	s, err := New(ctx, Config{Config: nodeConfig(t, map[string]string{"data-dir": t.TempDir()}), Process: Process{Stdout: io.Discard}})
+	s, err := New(ctx, Config{Config: nodeConfig(t, map[string]string{"data-dir": t.TempDir()}), Process: process.Process{Stdout: io.Discard}})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = s.Run(ctx) }) // ctx is canceled, so Run only stops the node
 	s.reg = prometheus.NewPedanticRegistry()

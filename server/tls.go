@@ -18,6 +18,7 @@ import (
 
 	"github.com/keyraft/keyraft/internal/crypto/tickets"
 	"github.com/keyraft/keyraft/server/config"
+	"github.com/keyraft/keyraft/server/process"
 	"github.com/keyraft/keyraft/storage"
 )
 
@@ -40,31 +41,18 @@ func (s *Server) openTLS() (err error) {
 
 // serverTLS returns the TLS settings of a listener, or nil for plain HTTP. It also returns the files that the
 // certificate is reloaded from, or nil.
-func serverTLS(cfg *config.Config, log *slog.Logger) (*tls.Config, *certFiles, error) {
+func serverTLS(cfg *config.Config, log *slog.Logger) (*tls.Config, *process.CertFiles, error) {
 	switch {
 	case cfg.TLS.IsEnabled():
-		files, err := loadCertFiles(cfg.TLS.CertFile, cfg.TLS.KeyFile, log)
-		if err != nil {
-			return nil, nil, config.NewError("tls.cert_file", err.Error(), "give the PEM files of a certificate and of its private key")
-		}
-		return &tls.Config{MinVersion: tls.VersionTLS12, CipherSuites: tls12CipherSuites(), GetCertificate: files.get}, files, nil
+		return process.LoadListenerTLS(cfg.TLS.CertFile, cfg.TLS.KeyFile, log)
 	case cfg.DevTLS:
 		cert, err := loadDevCertificate(cfg)
 		if err != nil {
 			return nil, nil, fmt.Errorf("create a certificate for --dev-tls: %w", err)
 		}
-		return &tls.Config{MinVersion: tls.VersionTLS12, CipherSuites: tls12CipherSuites(), Certificates: []tls.Certificate{*cert}}, nil, nil
+		return &tls.Config{MinVersion: tls.VersionTLS12, CipherSuites: process.TLS12CipherSuites(), Certificates: []tls.Certificate{*cert}}, nil, nil
 	}
 	return nil, nil, nil
-}
-
-// tls12CipherSuites returns the TLS 1.2 cipher suites that RFC 9325 §4.2 recommends and FAPI 2.0 §5.2.2.1
-// requires. TLS 1.3 needs no restriction.
-func tls12CipherSuites() []uint16 {
-	return []uint16{
-		tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256, tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,
-		tls.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384, tls.TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384,
-	}
 }
 
 // Files that --dev-tls creates in the data folder. Clients trust the certificate through KEYRAFT_CACERT.

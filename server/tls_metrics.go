@@ -4,6 +4,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/keyraft/keyraft/internal/crypto/tickets"
+	"github.com/keyraft/keyraft/server/process"
 )
 
 var (
@@ -16,8 +17,8 @@ var (
 
 // tlsMetrics exports the state of the API's TLS. Without TLS, all values are 0.
 type tlsMetrics struct {
-	tickets *tickets.Keyring // nil without TLS
-	files   *certFiles       // nil without certificate files
+	tickets *tickets.Keyring   // nil without TLS
+	files   *process.CertFiles // nil without certificate files
 }
 
 // Describe sends the descriptors of the TLS metrics to Prometheus.
@@ -40,7 +41,7 @@ func (m tlsMetrics) Collect(to chan<- prometheus.Metric) {
 	count(descFailedExchanges, c.FailedExchanges)
 	to <- prometheus.MustNewConstMetric(descTicketKeys, prometheus.GaugeValue, float64(c.Keys))
 	refused := 0.0
-	if m.files != nil && m.files.refused.Load() {
+	if m.files != nil && m.files.IsRefused() {
 		refused = 1
 	}
 	to <- prometheus.MustNewConstMetric(descRefusedFiles, prometheus.GaugeValue, refused)

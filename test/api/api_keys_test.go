@@ -19,10 +19,10 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"github.com/keyraft/keyraft/sdk/gateway"
+	"github.com/keyraft/keyraft/gateway"
+	sdk "github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/sdk/match"
-	"github.com/keyraft/keyraft/server/forwardauth"
 	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
@@ -44,14 +44,14 @@ func newAPIKeyFixture(t *testing.T) *apiKeyFixture {
 	b.file = filepath.Join(t.TempDir(), "gateway.cache")
 	b.startGateway()
 	t.Cleanup(func() { b.close() })
-	b.awaitReason(gateway.UnknownAPIKey, gateway.Request{APIKey: match.FormatAPIKey([32]byte{})})
+	b.awaitReason(sdk.UnknownAPIKey, sdk.Request{APIKey: match.FormatAPIKey([32]byte{})})
 	return b
 }
 
 // listen starts the gateway's three listeners.
 func (b *apiKeyFixture) listen() {
-	s, err := forwardauth.New(forwardauth.Config{
-		Validate: b.g.Validate, Status: b.g.Status, APIKeyHeaders: b.g.APIKeyHeaders, ErrorProfile: forwardauth.ProfileWSO2,
+	s, err := gateway.New(gateway.Config{
+		Validate: b.g.Validate, Status: b.g.Status, APIKeyHeaders: b.g.APIKeyHeaders, ErrorProfile: gateway.ProfileWSO2,
 	})
 	require.NoError(b.t, err)
 	start := func(serve func(net.Listener) error) string {
@@ -69,17 +69,17 @@ func (b *apiKeyFixture) listen() {
 }
 
 // newKey creates a key as c, and waits for the gateway's confirmation.
-func (b *apiKeyFixture) newKey(c *Client, app string, body object) (id string, r gateway.Request) {
+func (b *apiKeyFixture) newKey(c *Client, app string, body object) (id string, r sdk.Request) {
 	b.t.Helper()
 	apiKey := c.expectJSON(201, "POST", app+"/api-keys?wait=gateways&timeout=30", body)
-	r = gateway.Request{
+	r = sdk.Request{
 		APIKey: text(apiKey, "key"), API: text(body, "api"), Method: "GET", URL: "https://api.example/" + text(body, "api") + "/1",
 	}
 	return text(apiKey, "id"), r
 }
 
 // checkKey checks the gateway's decision, and that a node explains the same.
-func (b *apiKeyFixture) checkKey(name string, r gateway.Request, want gateway.Reason) {
+func (b *apiKeyFixture) checkKey(name string, r sdk.Request, want sdk.Reason) {
 	b.t.Helper()
 	ask := object{"token": r.APIKey, "api": r.API, "method": r.Method, "url": r.URL}
 	if r.ClientAddress.IsValid() {
@@ -106,13 +106,13 @@ func TestAPIKeyFromCreationToRevocation(t *testing.T) {
 	assert.Equal(t, true, apiKey["complete"])
 	again := b.Send("POST", b.app+"/api-keys?wait=gateways&timeout=30", body, "Idempotency-Key", "once")
 	assert.Equal(t, key, again.Field("key"), "a retry got %s", again.Body)
-	r := gateway.Request{APIKey: key, API: "orders", Method: "GET", URL: "https://api.example/orders/1"}
+	r := sdk.Request{APIKey: key, API: "orders", Method: "GET", URL: "https://api.example/orders/1"}
 	b.checkKey("new", r, "")
-	b.checkKey("another API", gateway.Request{APIKey: key, API: "other", Method: "GET", URL: "https://api.example/other"}, gateway.WrongAPI)
-	b.checkKey("no API", gateway.Request{APIKey: key}, gateway.WrongAPI)
+	b.checkKey("another API", sdk.Request{APIKey: key, API: "other", Method: "GET", URL: "https://api.example/other"}, sdk.WrongAPI)
+	b.checkKey("no API", sdk.Request{APIKey: key}, sdk.WrongAPI)
 	got := b.AsClient("web", b.secret).Send("POST", "/oauth2/revoke", "token="+key)
 	assert.Equal(t, "unsupported_token_type", got.Field("error"), "RFC 7009 must not confirm a revocation that has no effect: %d %s", got.Status, got.Body)
-	b.checkKey("cut short", gateway.Request{APIKey: key[:50], API: "orders"}, gateway.Malformed)
+	b.checkKey("cut short", sdk.Request{APIKey: key[:50], API: "orders"}, sdk.Malformed)
 
 	b.close()
 	cached, _ := os.ReadFile(b.file)
@@ -128,19 +128,19 @@ func TestAPIKeyFromCreationToRevocation(t *testing.T) {
 	b.awaitReason("", r)
 
 	next := b.expectJSON(200, "POST", b.app+"/api-keys/"+id+"/regenerate", nil)
-	b.awaitReason(gateway.Revoked, r)
+	b.awaitReason(sdk.Revoked, r)
 	r.APIKey = text(next, "key")
 	b.awaitReason("", r)
 	receipt := b.expectJSON(200, "DELETE", b.app+"/api-keys/"+text(next, "id")+"?wait=gateways&timeout=30", nil)
 	assert.Equal(t, true, receipt["complete"], "receipt")
-	b.checkKey("revoked", r, gateway.Revoked)
+	b.checkKey("revoked", r, sdk.Revoked)
 
 	for _, member := range []string{"token", "api_key"} {
 		id, r = b.newKey(&b.Client, b.app, object{"api": "orders"})
 		got := b.Send("POST", "/admin/v1/revocations?wait=gateways&timeout=30s", object{member: map[string]string{"token": r.APIKey, "api_key": id}[member]})
 		assert.Less(t, got.Status, 300, "revocation by %s: %s", member, got.Body)
 		assert.NotContains(t, got.Body+b.Send("GET", "/admin/v1/audit", nil).Body, r.APIKey, "revocation by %s", member)
-		b.checkKey("revoked by "+member, r, gateway.Revoked)
+		b.checkKey("revoked by "+member, r, sdk.Revoked)
 	}
 }
 
@@ -159,15 +159,15 @@ func TestAPIKeyAtTheListeners(t *testing.T) {
 	for _, c := range []struct {
 		name, api string
 		header    []string
-		want      gateway.Reason
+		want      sdk.Reason
 	}{
 		{"WSO2's header", "orders", []string{"ApiKey", free.APIKey}, ""},
 		{"the usual header", "orders", []string{"X-API-Key", free.APIKey}, ""},
 		{"the API's header", "other", []string{"X-Shop-Key", own.APIKey}, ""},
 		{"the API's second header", "other", []string{"Api-Key", own.APIKey}, ""},
 		{"as Bearer", "orders", []string{"Authorization", "bearer " + free.APIKey}, ""},
-		{"as DPoP", "orders", []string{"Authorization", "DPoP " + free.APIKey}, gateway.WrongType},
-		{"as Bearer, which the API does not list", "other", []string{"Authorization", "Bearer " + own.APIKey}, gateway.WrongType},
+		{"as DPoP", "orders", []string{"Authorization", "DPoP " + free.APIKey}, sdk.WrongType},
+		{"as Bearer, which the API does not list", "other", []string{"Authorization", "Bearer " + own.APIKey}, sdk.WrongType},
 		{"repeated as Bearer", "other", []string{"Authorization", "Bearer " + own.APIKey, "Api-Key", own.APIKey}, ""},
 		{"as Bearer beside a backend's key", "orders", []string{"Authorization", "Bearer " + free.APIKey, "X-API-Key", "x"}, ""},
 		{"as Bearer beside another key", "orders", []string{"Authorization", "Bearer " + free.APIKey, "ApiKey", bound.APIKey}, "bad_request"},
@@ -175,11 +175,11 @@ func TestAPIKeyAtTheListeners(t *testing.T) {
 		{"not the API's header", "other", []string{"ApiKey", own.APIKey}, "no_token"},
 		{"in the query", "orders", []string{"X-Forwarded-Uri", "/orders/1?apikey=" + free.APIKey}, "no_token"},
 		{"two keys", "orders", []string{"ApiKey", free.APIKey, "X-API-Key", bound.APIKey}, "bad_request"},
-		{"a token counts, not the key", "orders", []string{"ApiKey", free.APIKey, "Authorization", "Bearer a.b.c"}, gateway.Malformed},
+		{"a token counts, not the key", "orders", []string{"ApiKey", free.APIKey, "Authorization", "Bearer a.b.c"}, sdk.Malformed},
 		{"inside the network", "orders", []string{"ApiKey", bound.APIKey, "X-Forwarded-For", "10.0.0.1, 192.0.2.7"}, ""},
 		{"IPv4-mapped", "orders", []string{"ApiKey", bound.APIKey, "X-Forwarded-For", "::ffff:192.0.2.7"}, ""},
-		{"forged address", "orders", []string{"ApiKey", bound.APIKey, "X-Forwarded-For", "192.0.2.7, 10.0.0.1"}, gateway.WrongNetwork},
-		{"unknown address", "orders", []string{"ApiKey", bound.APIKey}, gateway.WrongNetwork},
+		{"forged address", "orders", []string{"ApiKey", bound.APIKey, "X-Forwarded-For", "192.0.2.7, 10.0.0.1"}, sdk.WrongNetwork},
+		{"unknown address", "orders", []string{"ApiKey", bound.APIKey}, sdk.WrongNetwork},
 	} {
 		got := proxy.Send("GET", "/validate", nil, append([]string{"X-Keyraft-Api", c.api}, c.header...)...)
 		reason := got.Header.Get("X-Keyraft-Reason")
@@ -210,14 +210,14 @@ func TestAPIKeyAtTheListeners(t *testing.T) {
 		assert.Equal(t, want, got.GetOkResponse() != nil, "gRPC from %q: %v", source, got)
 	}
 	bound.ClientAddress = netip.MustParseAddr("198.51.100.1")
-	b.checkKey("outside the network", bound, gateway.WrongNetwork)
+	b.checkKey("outside the network", bound, sdk.WrongNetwork)
 }
 
 // checkWSO2Codes checks the error codes of the profile wso2. The keys free and bound belong to the API orders.
 func (b *apiKeyFixture) checkWSO2Codes(proxy *Client, free, bound, ofOther string) {
 	b.t.Helper()
 	b.Await(200, "PATCH", "/admin/v1/apis/other", object{"api_keys": false})
-	b.awaitReason(gateway.APIKeysOff, gateway.Request{APIKey: ofOther, API: "other"})
+	b.awaitReason(sdk.APIKeysOff, sdk.Request{APIKey: ofOther, API: "other"})
 	for _, c := range []struct {
 		name, api, header, key, code string
 		status                       int
@@ -269,11 +269,11 @@ func TestAPIKeyGivesNoMoreThanAToken(t *testing.T) {
 	_, r = b.newKey(&b.Client, b.app, object{"api": "closed"})
 	for _, c := range []struct {
 		change object
-		want   gateway.Reason
+		want   sdk.Reason
 	}{
-		{object{"audience_access": object{"applications": []string{path.Base(app)}}}, gateway.NotSubscribed},
+		{object{"audience_access": object{"applications": []string{path.Base(app)}}}, sdk.NotSubscribed},
 		{object{"audience_access": "all"}, ""},
-		{object{"api_keys": false}, gateway.APIKeysOff},
+		{object{"api_keys": false}, sdk.APIKeysOff},
 		{object{"api_keys": true}, ""},
 		{object{"enabled": false}, "api_disabled"},
 	} {
@@ -286,7 +286,7 @@ func TestAPIKeyGivesNoMoreThanAToken(t *testing.T) {
 func TestWhatEndsAnAPIKey(t *testing.T) {
 	t.Parallel()
 	b := newAPIKeyFixture(t)
-	ends := func(name string, r gateway.Request, change func()) {
+	ends := func(name string, r sdk.Request, change func()) {
 		t.Helper()
 		b.awaitReason("", r)
 		change()
@@ -296,7 +296,7 @@ func TestWhatEndsAnAPIKey(t *testing.T) {
 	ends("deleting the API", r, func() { b.Await(204, "DELETE", "/admin/v1/apis/other", nil) })
 	b.create("apis", object{"name": "other", "context": "/other"})
 	_, fresh := b.newKey(&b.Client, b.app, object{"api": "other"})
-	b.checkKey("an API with the same name", r, gateway.Revoked)
+	b.checkKey("an API with the same name", r, sdk.Revoked)
 	ends("revoking the application", fresh, func() { b.Send("POST", "/admin/v1/revocations", object{"application": path.Base(b.app)}) })
 	_, r = b.newKey(&b.Client, b.app, object{"api": "orders"})
 	ends("deleting the application", r, func() { b.Send("DELETE", b.app, nil) })
@@ -305,7 +305,7 @@ func TestWhatEndsAnAPIKey(t *testing.T) {
 	acme := b.forTenant("acme")
 	acme.Await(201, "POST", "/admin/v1/apis", object{"name": "orders"})
 	_, r = b.newKey(acme, acme.createApp("Shop"), object{"api": "orders"})
-	b.checkKey("another tenant's key", r, gateway.UnknownAPIKey)
+	b.checkKey("another tenant's key", r, sdk.UnknownAPIKey)
 	r.Tenant = "acme"
 	ends("suspending the tenant", r, func() { b.Await(200, "PATCH", "/admin/v1/tenants/acme", object{"enabled": false}) })
 
@@ -317,7 +317,7 @@ func TestWhatEndsAnAPIKey(t *testing.T) {
 	_, fresh = b.newKey(acme, acme.createApp("Shop"), object{"api": "orders"})
 	fresh.Tenant = "acme"
 	b.awaitReason("", fresh)
-	assert.Equal(t, gateway.UnknownAPIKey, b.reason(r), "the key of a deleted tenant, in a new tenant with the same ID")
+	assert.Equal(t, sdk.UnknownAPIKey, b.reason(r), "the key of a deleted tenant, in a new tenant with the same ID")
 }
 
 // TestWhoGetsTheHashesOfAPIKeys checks that neither an older gateway nor the gateway of another tenant gets them.

@@ -14,8 +14,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/sdk/gateway"
-	"github.com/keyraft/keyraft/server"
+	"github.com/keyraft/keyraft/gateway"
+	sdk "github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/server/config"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
@@ -59,7 +59,7 @@ func TestAGatewayWithACertificate(t *testing.T) {
 		MaxStaleness: 10 * time.Second, DecisionCache: 1 << 20, ForeignTTL: time.Second,
 	}
 	conf.ClientCertFile, conf.ClientKeyFile = ca.writeKeyPair(cert)
-	g, err := server.NewGateway(conf, nil)
+	g, err := gateway.NewValidator(conf, nil)
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
@@ -73,7 +73,7 @@ func TestAGatewayWithACertificate(t *testing.T) {
 		token, _ := s.AsClient(format, secret).Await(200, "POST", "/oauth2/token", "grant_type=client_credentials").
 			JSON["access_token"].(string)
 		accepts := func() bool {
-			_, err = g.Validate(ctx, gateway.Request{Token: token})
+			_, err = g.Validate(ctx, sdk.Request{Token: token})
 			return err == nil
 		}
 		assert.True(t, testwait.Poll(accepts), "%s: %v", format, err)

@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/sdk/gateway"
-	"github.com/keyraft/keyraft/server/forwardauth"
+	"github.com/keyraft/keyraft/gateway"
+	sdk "github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
@@ -50,17 +50,17 @@ func (f *mcpFixture) checkAPIKeys(t *testing.T) {
 // checkExpiry runs a second proxy, which has a load balancer in front and a clock that the test sets.
 func (f *mcpFixture) checkExpiry(t *testing.T) {
 	var ahead atomic.Int64
-	g, err := gateway.New(gateway.Config{
+	g, err := sdk.New(sdk.Config{
 		Nodes: []string{f.node}, CredentialFile: f.credential, Tenant: "acme",
-		FailMode: gateway.FailOpen, // otherwise the step of the clock would end the streams as out of date
-		Clock:    gateway.Clock{Now: func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }},
+		FailMode: sdk.FailOpen, // otherwise the step of the clock would end the streams as out of date
+		Clock:    sdk.Clock{Now: func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }},
 	})
 	require.NoError(t, err)
 	backend, err := url.Parse(f.backend)
 	require.NoError(t, err)
-	s, err := forwardauth.New(forwardauth.Config{
+	s, err := gateway.New(gateway.Config{
 		Validate: g.Validate, Status: g.Status, APIKeyHeaders: g.APIKeyHeaders, TrustedHops: 2,
-		Proxy: &forwardauth.ProxyConfig{Gateway: g, Upstreams: map[string]*url.URL{"shop": backend}},
+		Proxy: &gateway.ProxyConfig{Gateway: g, Upstreams: map[string]*url.URL{"shop": backend}},
 	})
 	require.NoError(t, err)
 	ln, err := net.Listen("tcp", "127.0.0.1:0")

@@ -13,7 +13,7 @@ import (
 )
 
 // protocolPackages lists the packages whose messages go to programs, not users, and need no translation.
-var protocolPackages = []string{"grants", "httpapi/oauthapi", "httpapi/gatewayapi", "server/forwardauth"}
+var protocolPackages = []string{"grants", "httpapi/oauthapi", "httpapi/gatewayapi", "gateway"}
 
 // extractor finds translatable messages in Go source. It starts at the string parameters of the functions in
 // package l10n, and at struct fields tagged l10n:"text". From there it follows arguments, assignments and

@@ -23,6 +23,7 @@ import (
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
 	"github.com/keyraft/keyraft/server"
 	"github.com/keyraft/keyraft/server/config"
+	"github.com/keyraft/keyraft/server/process"
 )
 
 // Main runs the command in os.Args with the standard streams, and returns the exit code. version may be empty.
@@ -50,14 +51,14 @@ type console struct {
 	Out          io.Writer
 	Err          io.Writer
 	Env          func(name string) (string, bool)
-	Environ      []string      // "NAME=value", for config check
-	Interactive  bool          // In is a terminal, so commands may prompt
-	Terminal     bool          // Out is a terminal, so a server prints lines for people instead of JSON
-	Redraw       bool          // Err is a terminal, so the progress line may be redrawn
-	Progress     progress.Pace // when the progress line is printed; the zero value means never
-	RetryTimeout time.Duration // how long to retry while the cluster returns 503
-	Version      string        // from the linker; if empty, the version of the module applies
-	Reload       server.Reload // set by the commands that run a node or a gateway
+	Environ      []string       // "NAME=value", for config check
+	Interactive  bool           // In is a terminal, so commands may prompt
+	Terminal     bool           // Out is a terminal, so a server prints lines for people instead of JSON
+	Redraw       bool           // Err is a terminal, so the progress line may be redrawn
+	Progress     progress.Pace  // when the progress line is printed; the zero value means never
+	RetryTimeout time.Duration  // how long to retry while the cluster returns 503
+	Version      string         // from the linker; if empty, the version of the module applies
+	Reload       process.Reload // set by the commands that run a node or a gateway
 }
 
 func (c console) startProgress(what string, total int64) *progress.Line {

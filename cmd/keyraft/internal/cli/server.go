@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/keyraft/keyraft/server"
 	"github.com/keyraft/keyraft/server/config"
+	"github.com/keyraft/keyraft/server/process"
 )
 
 // settingFlags holds the flags generated from a configuration struct. It stores their raw text for
@@ -58,10 +58,10 @@ func (s *settingFlags) configSources(io console) config.Sources {
 // reloadOnHangup makes SIGHUP reload the settings. From now on, that signal no longer ends the process.
 func reloadOnHangup[C any](
 	from config.Sources, started config.Settings, load func(config.Sources) (C, config.Settings, error),
-) server.Reload {
+) process.Reload {
 	hangup := make(chan os.Signal, 1)
 	signal.Notify(hangup, syscall.SIGHUP)
-	return server.Reload{Signal: hangup, File: from.File, Started: started, Load: func() (config.Settings, error) {
+	return process.Reload{Signal: hangup, File: from.File, Started: started, Load: func() (config.Settings, error) {
 		_, settings, err := load(from)
 		return settings, err
 	}}

@@ -9,8 +9,10 @@ import (
 	"github.com/keyraft/keyraft/cluster"
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
 	"github.com/keyraft/keyraft/fsm"
+	"github.com/keyraft/keyraft/gateway"
 	"github.com/keyraft/keyraft/server"
 	"github.com/keyraft/keyraft/server/config"
+	"github.com/keyraft/keyraft/server/process"
 	"github.com/keyraft/keyraft/storage"
 )
 
@@ -25,7 +27,7 @@ func defaultDeps(onStart func(context.Context), prepareNode func(*server.Config)
 		return server.RunNode(ctx, node)
 	}
 	runGateway := func(ctx context.Context, cfg config.Gateway, _ config.Settings, io console) error {
-		return server.RunGateway(ctx, cfg, newProcess(io, onStart))
+		return gateway.Run(ctx, cfg, newProcess(io, onStart))
 	}
 	return deps{
 		RunServer: runServer, RunGateway: runGateway,
@@ -33,8 +35,8 @@ func defaultDeps(onStart func(context.Context), prepareNode func(*server.Config)
 	}
 }
 
-func newProcess(io console, onStart func(context.Context)) server.Process {
-	return server.Process{
+func newProcess(io console, onStart func(context.Context)) process.Process {
+	return process.Process{
 		Version: io.readVersion().Version, Stdout: io.Out, Stderr: io.Err, Environ: io.Environ, Terminal: io.Terminal, OnStart: onStart,
 		Reload: io.Reload,
 	}

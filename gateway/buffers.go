@@ -1,0 +1,74 @@
+package gateway
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"net"
+	"net/http"
+	"sync"
+)
+
+const copyBufferSize = 32 << 10
+
+// copyBuffers lends the buffers through which bodies pass. It is an httputil.BufferPool.
+type copyBuffers struct{ pool *sync.Pool }
+
+func newCopyBuffers() copyBuffers {
+	return copyBuffers{&sync.Pool{New: func() any { return new([copyBufferSize]byte) }}}
+}
+
+func (b copyBuffers) Get() []byte       { return b.pool.Get().(*[copyBufferSize]byte)[:] }
+func (b copyBuffers) Put(buffer []byte) { b.pool.Put((*[copyBufferSize]byte)(buffer)) }
+
+// dial connects to an upstream. A plain connection would allocate a buffer for each body that it sends.
+func (b copyBuffers) dial(ctx context.Context, network, address string) (net.Conn, error) {
+	conn, err := (&net.Dialer{Timeout: readTimeout}).DialContext(ctx, network, address)
+	if tcp, ok := conn.(*net.TCPConn); ok {
+		return &upstreamConn{tcp, b}, nil
+	}
+	return conn, err
+}
+
+type upstreamConn struct {
+	*net.TCPConn
+	buffers copyBuffers
+}
+
+func (c *upstreamConn) ReadFrom(body io.Reader) (int64, error) {
+	buffer := c.buffers.Get()
+	defer c.buffers.Put(buffer)
+	return io.CopyBuffer(struct{ io.Writer }{c.TCPConn}, body, buffer)
+}
+
+// largeBody is the body of an MCP call in a borrowed buffer. A transport may go on reading it after the response,
+// and must then fail rather than send a part of somebody else's call.
+type largeBody struct {
+	mu     sync.Mutex
+	buffer *bytes.Buffer // nil before the loan and after it
+}
+
+// attach is like setBody.
+func (b *largeBody) attach(r *http.Request) {
+	size := int64(b.buffer.Len())
+	setBodySource(r, size, func() io.Reader { return io.NewSectionReader(b, 0, size) })
+}
+
+func (b *largeBody) ReadAt(into []byte, offset int64) (int, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.buffer == nil {
+		return 0, http.ErrBodyReadAfterClose
+	}
+	return bytes.NewReader(b.buffer.Bytes()).ReadAt(into, offset)
+}
+
+func (b *largeBody) returnTo(pool *sync.Pool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.buffer != nil && b.buffer.Cap() <= 2*maxReserved {
+		b.buffer.Reset()
+		pool.Put(b.buffer)
+	}
+	b.buffer = nil
+}

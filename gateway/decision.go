@@ -1,0 +1,160 @@
+package gateway
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"runtime/debug"
+	"time"
+
+	sdk "github.com/keyraft/keyraft/sdk/gateway"
+)
+
+// Names of the X-Keyraft headers. A response reports the token's identity or the reason for a denial in them.
+// A request names the API being called in headerAPI.
+const (
+	headerSubject = "X-Keyraft-Subject"
+	headerClient  = "X-Keyraft-Client"
+	headerScope   = "X-Keyraft-Scope"
+	headerIssuer  = "X-Keyraft-Issuer"    // a subject is unique only within its issuer (RFC 7519 §4.1.2)
+	headerKind    = "X-Keyraft-Principal" // user, client, workload or apikey; empty for other issuers' tokens
+	headerActors  = "X-Keyraft-Actors"    // see sdk.Identity.Actors
+	headerReason  = "X-Keyraft-Reason"
+	headerAPI     = "X-Keyraft-Api"
+)
+
+// BadRequest is the rejection reason for a malformed or ambiguous request.
+const BadRequest sdk.Reason = "bad_request"
+
+// ShuttingDown is the reason for a request that the reverse proxy ends because the gateway stops.
+const ShuttingDown sdk.Reason = "shutting_down"
+
+// The reasons for which the reverse proxy cannot serve a request that it has accepted.
+const (
+	UpstreamDown         sdk.Reason = "upstream_down"
+	UpstreamUnauthorized sdk.Reason = "upstream_unauthorized" // the backend refuses the gateway's Credential
+	UnknownSession       sdk.Reason = "unknown_session"       // of MCP's HTTP+SSE transport
+)
+
+// retryAfter is the Retry-After value of a 503, in seconds. A gateway polls more often than that.
+const retryAfter = "1"
+
+// header is one header of a response to a proxy.
+type header struct{ name, value string }
+
+func newBadRequest(message string) *sdk.Refusal {
+	return &sdk.Refusal{Reason: BadRequest, Status: http.StatusUnauthorized, Code: "invalid_request", Message: message}
+}
+
+func newInternalRefusal() *sdk.Refusal {
+	return &sdk.Refusal{
+		Reason: sdk.Internal, Status: http.StatusServiceUnavailable, Code: "temporarily_unavailable", Message: "internal gateway error; see the gateway's log",
+	}
+}
+
+func newShutdownRefusal() *sdk.Refusal {
+	return &sdk.Refusal{
+		Reason: ShuttingDown, Status: http.StatusServiceUnavailable, Code: "temporarily_unavailable", Message: "the gateway is shutting down; try again",
+	}
+}
+
+// decide checks one request from a proxy and records the duration. Exactly one of the results is nil.
+func (s *Server) decide(in *inputs) (*sdk.Identity, *sdk.Refusal) {
+	start := time.Now()
+	who, refused := s.validateSafely(in, start)
+	if refused != nil {
+		s.metrics.observeRefusal(refused.Reason, time.Since(start))
+		return nil, refused
+	}
+	in.who = who
+	in.traceCaller(who)
+	s.logAcceptance(in, who)
+	s.metrics.observeAcceptance(time.Since(start))
+	return who, nil
+}
+
+// validateSafely validates the request's token, and converts every error and panic into a refusal.
+func (s *Server) validateSafely(in *inputs, start time.Time) (who *sdk.Identity, refused *sdk.Refusal) {
+	defer func() {
+		if p := recover(); p != nil {
+			s.logPanic(p)
+			who = nil
+			refused = newInternalRefusal()
+		}
+	}()
+	r, problem := s.buildRequest(in)
+	if problem != "" {
+		return nil, newBadRequest(problem)
+	}
+	ctx := &lazyDeadline{parent: in.trace, deadline: start.Add(validateLimit)}
+	defer ctx.release()
+	who, err := s.cfg.Validate(ctx, r)
+	if err != nil || who == nil {
+		if known, ok := errors.AsType[*sdk.Refusal](err); ok {
+			return nil, known
+		}
+		return nil, newInternalRefusal()
+	}
+	for _, h := range identityHeaders(who) {
+		if !isHeaderSafe(h.value) {
+			return nil, &sdk.Refusal{
+				Reason: sdk.Malformed, Status: http.StatusUnauthorized, Code: "invalid_token", Message: "a claim in the token cannot be sent in a header",
+			}
+		}
+	}
+	return who, nil
+}
+
+// logPanic logs the type of a panic's value. The value itself may quote a request.
+func (s *Server) logPanic(p any) {
+	s.cfg.Logger.Error("internal error while handling a request; it was refused", "panic", fmt.Sprintf("%T", p), "stack", string(debug.Stack()))
+}
+
+// identityHeaders returns the headers that tell the backend who is calling. A value may be empty.
+func identityHeaders(who *sdk.Identity) [6]header {
+	return [...]header{
+		{headerSubject, who.Subject}, {headerClient, who.ClientID}, {headerScope, who.Scope},
+		{headerIssuer, who.Issuer}, {headerKind, who.Principal}, {headerActors, who.Actors},
+	}
+}
+
+// refusalResponse is the HTTP response that a client gets for a refused request.
+type refusalResponse struct {
+	status  int
+	headers []header
+	body    []byte
+}
+
+// buildRefusal logs a refusal and returns its response.
+func (s *Server) buildRefusal(in *inputs, r *sdk.Refusal) refusalResponse {
+	out := refusalResponse{
+		status:  r.Status,
+		headers: []header{{"Cache-Control", "no-store"}, {headerReason, string(r.Reason)}, {"WWW-Authenticate", r.Challenge()}},
+	}
+	out.headers = append(out.headers, header{headerRequestID, s.logRefusal(in, r)})
+	switch r.Status {
+	case http.StatusUnauthorized:
+	case http.StatusServiceUnavailable:
+		out.headers = append(out.headers, header{"Retry-After", retryAfter})
+	default:
+		out.status = http.StatusForbidden // a proxy could take any other status for a permission
+	}
+	if in.values[inOrigin] != "" && !s.cfg.CheckPreflights {
+		// A refusal holds no data. Without these headers, a page cannot see that it must renew its token.
+		out.headers = append(out.headers,
+			header{"Access-Control-Allow-Origin", "*"},
+			header{"Access-Control-Expose-Headers", "WWW-Authenticate, Retry-After, X-Request-Id, " + headerReason})
+	}
+	s.addBody(&out, r)
+	return out
+}
+
+// isHeaderSafe reports whether s contains no control characters.
+func isHeaderSafe(s string) bool {
+	for i := range len(s) {
+		if s[i] < ' ' || s[i] == 0x7f {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,141 @@
+package gateway
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"runtime"
+	"strings"
+	"time"
+
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	authv3 "github.com/envoyproxy/go-control-plane/envoy/service/auth/v3"
+	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/keepalive"
+	"google.golang.org/grpc/peer"
+	"google.golang.org/grpc/status"
+
+	sdk "github.com/keyraft/keyraft/sdk/gateway"
+)
+
+// Keys in the context_extensions of an Envoy route.
+const (
+	extensionAPI    = "api"
+	extensionTenant = "tenant"
+)
+
+const (
+	maxCheckBytes = 1 << 20 // a check holds all headers of the client, and the body if Envoy is told to add it
+	maxStreams    = 4096    // concurrent checks on one connection
+)
+
+// authorizationService implements Envoy's gRPC service envoy.service.auth.v3.Authorization.
+type authorizationService struct {
+	authv3.UnimplementedAuthorizationServer
+	server *Server
+}
+
+func (s *Server) newGRPCServer() *grpc.Server {
+	options := []grpc.ServerOption{
+		grpc.MaxRecvMsgSize(maxCheckBytes),
+		grpc.MaxConcurrentStreams(maxStreams),
+		grpc.ConnectionTimeout(readTimeout),
+		// Workers keep their stacks. A new goroutine would have to grow its stack for every check.
+		grpc.NumStreamWorkers(uint32(4 * runtime.GOMAXPROCS(0))),
+		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: time.Second, PermitWithoutStream: true}),
+	}
+	if s.cfg.GRPCTLS != nil {
+		options = append(options, grpc.Creds(credentials.NewTLS(s.cfg.GRPCTLS)))
+	}
+	server := grpc.NewServer(options...)
+	authv3.RegisterAuthorizationServer(server, &authorizationService{server: s})
+	return server
+}
+
+// Check handles Envoy's ext_authz call, which asks whether to allow one HTTP request. It reports a denial as
+// a normal response, never as an error. With failure_mode_allow, Envoy would let the request pass after an
+// error.
+func (a *authorizationService) Check(ctx context.Context, check *authv3.CheckRequest) (*authv3.CheckResponse, error) {
+	var in inputs
+	defer a.server.startGRPCSpan(ctx, check.GetAttributes().GetRequest().GetHttp(), &in).End()
+	if proxy, ok := peer.FromContext(ctx); ok {
+		in.proxy = proxy.Addr
+	}
+	a.server.readCheck(check.GetAttributes(), &in)
+	if metadata := a.server.findMetadata(&in); metadata != nil {
+		return buildDenied(asDirectResponse(metadata)), nil
+	}
+	who, refused := a.server.decide(&in)
+	if refused != nil {
+		return buildDenied(a.server.buildRefusal(&in, refused)), nil
+	}
+	return buildOK(who), nil
+}
+
+// readCheck copies the client's headers, method and URL, and the route's API name, from an Envoy ext_authz
+// gRPC request into `in`.
+func (s *Server) readCheck(attributes *authv3.AttributeContext, in *inputs) {
+	request := attributes.GetRequest().GetHttp()
+	for name, value := range request.GetHeaders() {
+		readHeader(s, in, name, value)
+	}
+	for _, h := range request.GetHeaderMap().GetHeaders() { // used instead of the map with encode_raw_headers
+		readHeader(s, in, h.GetKey(), cmp.Or(string(h.GetRawValue()), h.GetValue()))
+	}
+	s.readSourceAddress(attributes, in)
+	in.setTarget(request.GetMethod(), request.GetScheme(), request.GetHost(), request.GetPath())
+	// Envoy sends all headers of the client, so only the route's configuration may name the API.
+	extensions := attributes.GetContextExtensions()
+	api, named := extensions[extensionAPI]
+	if named && api == "" {
+		in.problem = "the context extension api is empty; name one API"
+	}
+	in.values[inAPI] = api
+	in.values[inTenant] = cmp.Or(extensions[extensionTenant], in.values[inTenant])
+	if s.cfg.ClientCertHeader == "" {
+		in.values[inCertificate] = attributes.GetSource().GetCertificate() // with include_peer_certificate
+	}
+}
+
+// buildOK returns the response that lets a request pass. Envoy overwrites or removes each identity header, so
+// that no value from the client remains.
+func buildOK(who *sdk.Identity) *authv3.CheckResponse {
+	all := identityHeaders(who)
+	allowed := &authv3.OkHttpResponse{Headers: make([]*corev3.HeaderValueOption, 0, len(all))}
+	for _, h := range all {
+		if h.value == "" {
+			allowed.HeadersToRemove = append(allowed.HeadersToRemove, strings.ToLower(h.name))
+			continue
+		}
+		allowed.Headers = append(allowed.Headers, buildHeaderOption(h))
+	}
+	return &authv3.CheckResponse{Status: status.New(codes.OK, "").Proto(), HttpResponse: &authv3.CheckResponse_OkResponse{OkResponse: allowed}}
+}
+
+// buildDenied returns the response that makes Envoy send a refusal to the client.
+func buildDenied(r refusalResponse) *authv3.CheckResponse {
+	denied := &authv3.DeniedHttpResponse{Status: &typev3.HttpStatus{Code: typev3.StatusCode(r.status)}, Body: string(r.body)}
+	for _, h := range r.headers {
+		denied.Headers = append(denied.Headers, buildHeaderOption(h))
+	}
+	code := codes.PermissionDenied
+	switch r.status {
+	case http.StatusUnauthorized:
+		code = codes.Unauthenticated
+	case http.StatusServiceUnavailable:
+		code = codes.Unavailable
+	}
+	return &authv3.CheckResponse{
+		Status: status.New(code, "").Proto(), HttpResponse: &authv3.CheckResponse_DeniedResponse{DeniedResponse: denied},
+	}
+}
+
+func buildHeaderOption(h header) *corev3.HeaderValueOption {
+	return &corev3.HeaderValueOption{
+		Header:       &corev3.HeaderValue{Key: h.name, Value: h.value},
+		AppendAction: corev3.HeaderValueOption_OVERWRITE_IF_EXISTS_OR_ADD,
+	}
+}

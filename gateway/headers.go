@@ -1,0 +1,195 @@
+package gateway
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/keyraft/keyraft/internal/crypto/clientcert"
+	sdk "github.com/keyraft/keyraft/sdk/gateway"
+	"github.com/keyraft/keyraft/sdk/match"
+)
+
+// input identifies a request header, such as Authorization, that is used to allow or deny a request. A
+// request may contain each such header at most once.
+type input int
+
+const (
+	inAuthorization input = iota
+	inDPoP
+	inAPI
+	inMethod
+	inURI
+	inProto
+	inHost
+	inOrigin
+	inRequestMethod
+	inTenant
+	inCertificate
+	inputCount
+)
+
+// inputNames returns the names of the request headers that are used to allow or deny a request. The names of
+// the tenant and client certificate headers come from cfg and are empty if not configured.
+func inputNames(cfg *Config) [inputCount]string {
+	return [inputCount]string{
+		inAuthorization: "Authorization",
+		inDPoP:          "DPoP",
+		inAPI:           headerAPI,
+		inMethod:        "X-Forwarded-Method",
+		inURI:           "X-Forwarded-Uri",
+		inProto:         "X-Forwarded-Proto",
+		inHost:          "X-Forwarded-Host",
+		inOrigin:        "Origin",
+		inRequestMethod: "Access-Control-Request-Method",
+		inTenant:        cfg.TenantHeader,
+		inCertificate:   cfg.ClientCertHeader,
+	}
+}
+
+// overrideHeaders are the headers that some frameworks use to override the HTTP method.
+var overrideHeaders = [...]string{"X-Http-Method-Override", "X-Http-Method", "X-Method-Override"}
+
+// inputs holds the header values of one request that a proxy asks the gateway to authorize. The forward-auth
+// listener and Envoy's HTTP and gRPC ext_authz listeners all use it.
+type inputs struct {
+	proxy    net.Addr // for log messages
+	values   [inputCount]string
+	seen     [inputCount]bool
+	override string // the method from a method override header
+	problem  string // why the request is ambiguous; empty if it is not
+	mcp      *sdk.MCPRequest
+
+	// For the log of refusals.
+	requestID string
+	peer      string        // the address of the reverse proxy's client
+	who       *sdk.Identity // once the request is accepted
+	isLogged  bool
+
+	keys    keyHeaders
+	address netip.Addr // of the client; read only for a request with an API key
+
+	trace context.Context // holds the span, and never ends; nil while tracing is off
+}
+
+// readHeader copies a request header's value to `in` if the gateway needs it to allow or deny the request. It
+// sets in.problem if such a header is repeated or ambiguous.
+func readHeader[Text string | []byte](s *Server, in *inputs, name, value Text) {
+	for i, known := range &s.names {
+		if known == "" || !equalName(name, known) {
+			continue
+		}
+		if in.seen[i] {
+			in.problem = "the " + known + " header appears more than once"
+		}
+		in.seen[i] = true
+		in.values[i] = string(value)
+		return
+	}
+	if equalName(name, headerRequestID) {
+		in.requestID = string(value)
+	}
+	if match.IsMCPHeader(name) {
+		in.mcp = in.mcp.WithHeader(string(name), string(value))
+		return
+	}
+	noteAPIKey(&in.keys, name, value)
+	if isOverrideHeader(name) && len(value) > 0 {
+		method := string(value)
+		if in.override != "" && !strings.EqualFold(in.override, method) || strings.Contains(method, ",") {
+			in.problem = "two headers ask for different methods; let the proxy drop X-HTTP-Method-Override"
+		}
+		in.override = method
+		return
+	}
+	for i := range len(name) {
+		if name[i] != '_' {
+			continue
+		}
+		if s.isUnderscoreAlias(string(name)) {
+			in.problem = "a header name uses an underscore instead of a hyphen; let the proxy drop it"
+		}
+		return
+	}
+}
+
+// equalName reports whether two header names are equal, ignoring case.
+func equalName[Text string | []byte](a Text, b string) bool {
+	return len(a) == len(b) && strings.EqualFold(string(a), b)
+}
+
+// isOverrideHeader reports whether name is an HTTP method override header.
+func isOverrideHeader[Text string | []byte](name Text) bool {
+	for _, known := range &overrideHeaders {
+		if equalName(name, known) {
+			return true
+		}
+	}
+	return false
+}
+
+// isUnderscoreAlias reports whether name equals a trusted header once underscores become hyphens. CGI-style
+// servers treat both spellings as the same header.
+func (s *Server) isUnderscoreAlias(name string) bool {
+	const prefix = "X-Keyraft-"
+	n := strings.ReplaceAll(name, "_", "-")
+	if len(n) > len(prefix) && strings.EqualFold(n[:len(prefix)], prefix) {
+		return true
+	}
+	return isOverrideHeader(n) || slices.ContainsFunc(s.names[:], func(known string) bool { return strings.EqualFold(n, known) })
+}
+
+// buildRequest converts the header values that a proxy sent into a sdk.Request. problem is "" for a valid
+// request. Otherwise it says what is wrong, such as two tokens in the Authorization header.
+func (s *Server) buildRequest(in *inputs) (r sdk.Request, problem string) {
+	if in.problem != "" {
+		return r, in.problem
+	}
+	v := &in.values
+	r = sdk.Request{DPoP: v[inDPoP], API: v[inAPI], Tenant: v[inTenant], Method: v[inMethod], URL: v[inURI], MethodOverride: in.override}
+	r.Scheme, r.Token, _ = strings.Cut(v[inAuthorization], " ")
+	r.Token = strings.TrimLeft(r.Token, " ")
+	if isTokenScheme(r.Scheme) && hasSeparator(r.Token) {
+		return r, "the Authorization header holds more than one token"
+	}
+	if problem = s.addAPIKey(in, &r); problem != "" {
+		return r, problem
+	}
+	if strings.HasPrefix(r.URL, "/") && v[inProto] != "" && v[inHost] != "" {
+		// The client chooses the host. A host with a delimiter would change the path that is checked.
+		if strings.ContainsAny(v[inProto], `/?#\:`) || strings.ContainsAny(v[inHost], `/?#\`) {
+			return r, "the host or the protocol of the request contains a character that belongs to a path"
+		}
+		r.URL = v[inProto] + "://" + v[inHost] + r.URL
+	}
+	r.MCP = in.mcp
+	r.Preflight = !s.cfg.CheckPreflights && r.Method == "OPTIONS" && in.hasPreflightHeaders()
+	certs, err := clientcert.ParseHeader(v[inCertificate])
+	if err != nil {
+		s.certWarnings.Log(s.cfg.Logger, s.cfg.ClientCertHeader, fmt.Sprint(in.proxy), err)
+		return r, "the client certificate is not readable: " + err.Error()
+	}
+	if len(certs) > 0 {
+		r.ClientCert = certs[0].Raw
+	}
+	return r, ""
+}
+
+// hasPreflightHeaders reports whether the request has the two headers that a browser sends with every CORS
+// preflight (Fetch Standard §3.2.2).
+func (in *inputs) hasPreflightHeaders() bool {
+	return in.values[inOrigin] != "" && in.values[inRequestMethod] != ""
+}
+
+func isTokenScheme(scheme string) bool {
+	return strings.EqualFold(scheme, "Bearer") || strings.EqualFold(scheme, "DPoP")
+}
+
+// hasSeparator reports whether token contains a space, a comma or a tab. Three vectorized searches are much
+// faster on a long token than strings.ContainsAny.
+func hasSeparator(token string) bool {
+	return strings.IndexByte(token, ' ') >= 0 || strings.IndexByte(token, ',') >= 0 || strings.IndexByte(token, '\t') >= 0
+}

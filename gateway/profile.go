@@ -1,0 +1,65 @@
+package gateway
+
+import (
+	"encoding/json"
+
+	sdk "github.com/keyraft/keyraft/sdk/gateway"
+)
+
+// The values of Config.ErrorProfile.
+const (
+	ProfileJSON = "json" // see sdk.Refusal.Body
+	ProfileWSO2 = "wso2" // WSO2's error code and body, for clients that depend on them
+	ProfileNone = "none" // no body
+)
+
+const headerCode = "X-Keyraft-Code"
+
+// wso2Fault is an error body in the format of WSO2's gateway.
+type wso2Fault struct {
+	Code        string `json:"code"`
+	Message     string `json:"message"`
+	Description string `json:"description"`
+}
+
+// wso2FaultOf maps a rejection reason to a WSO2 error (900900 to 900910). Many reasons map to "Invalid
+// Credentials". The X-Keyraft-Reason header has the exact reason.
+func wso2FaultOf(reason sdk.Reason) wso2Fault {
+	switch reason {
+	case sdk.NoToken:
+		return wso2Fault{"900902", "Missing Credentials", "Make sure your API invocation call has a header: 'Authorization : Bearer ACCESS_TOKEN'"}
+	case sdk.Expired:
+		return wso2Fault{"900903", "Access Token Expired", "Get a new access token and try again"}
+	case sdk.Inactive:
+		return wso2Fault{"900904", "Access Token Inactive", "Get a new access token and try again"}
+	case sdk.UnknownResource, sdk.AmbiguousPath:
+		return wso2Fault{"900906", "No matching resource found for given API Request", "Check the API's documentation for the method and the path"}
+	case sdk.APIDisabled:
+		return wso2Fault{"900907", "The requested API is temporarily blocked", "Try again later, or ask its publisher"}
+	case sdk.UnknownAPI:
+		return wso2Fault{"900908", "Resource forbidden", "The gateway knows no such API"}
+	case sdk.WrongAPI, sdk.APIKeysOff, sdk.NotSubscribed, sdk.WrongNetwork:
+		return wso2Fault{"900908", "Resource forbidden", "The API key may not be used for this API or from this address"}
+	case sdk.InsufficientScope:
+		return wso2Fault{"900910", "The access token does not allow you to access the requested resource", "Ask for a token with the scope that the resource needs"}
+	case sdk.NotSynced, sdk.Stale, sdk.Unreachable, sdk.Internal, sdk.ProofsFull, ShuttingDown,
+		UpstreamDown, UpstreamUnauthorized:
+		return wso2Fault{"900900", "Unclassified Authentication Failure", "Try again shortly"}
+	}
+	return wso2Fault{"900901", "Invalid Credentials", "Make sure you have provided the correct security credentials"}
+}
+
+// addBody gives a response the body of the configured error profile.
+func (s *Server) addBody(out *refusalResponse, refused *sdk.Refusal) {
+	switch s.cfg.ErrorProfile {
+	case ProfileNone:
+		return
+	case ProfileWSO2:
+		fault := wso2FaultOf(refused.Reason)
+		out.body, _ = json.Marshal(fault) // strings always marshal
+		out.headers = append(out.headers, header{headerCode, fault.Code})
+	default:
+		out.body = refused.Body()
+	}
+	out.headers = append(out.headers, header{"Content-Type", "application/json"})
+}

@@ -1,0 +1,452 @@
+package gateway
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"maps"
+	"net"
+	"net/http"
+	"net/http/httputil"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/keyraft/keyraft/internal/net/listen"
+	"github.com/keyraft/keyraft/internal/tracing"
+	sdk "github.com/keyraft/keyraft/sdk/gateway"
+	"github.com/keyraft/keyraft/sdk/match"
+)
+
+const (
+	// smallBody is the size in bytes up to which the proxy reads a body before it has checked the token.
+	smallBody = 64 << 10
+	// maxReserved is the most memory in bytes that a body gets before it has arrived.
+	maxReserved = 256 << 10
+	bodyTimeout = time.Minute // for reading the body of a request to an MCP server
+	maxIdle     = 256         // idle connections to each upstream
+
+	// JSON-RPC error codes.
+	codeHeaderMismatch = -32020 // MCP 2026-07-28, Streamable HTTP, "Server Validation"
+	codeInvalidRequest = -32600
+	codeInternalError  = -32603
+)
+
+// ProxyConfig configures the reverse proxy of ServeProxy.
+type ProxyConfig struct {
+	// Gateway finds the API of each request, and watches the tokens and API keys of open responses.
+	Gateway *sdk.Gateway
+	// Upstreams maps API names to the URLs of their backends. If the only name is "", the API is the tenant's
+	// only MCP server. A path in the URL replaces the API's context.
+	Upstreams map[string]*url.URL
+	// Credentials holds the keys of the backends that need one, under the names of Upstreams.
+	Credentials map[string]*Credential
+	// MaxBody limits the body of a request to an MCP server, in bytes. Default 4 MiB.
+	MaxBody int64
+	// ForwardProxy, if set, chooses the forward proxy for a request to a backend.
+	ForwardProxy func(*http.Request) (*url.URL, error)
+}
+
+// proxy checks the requests of clients and passes the accepted ones to a backend.
+type proxy struct {
+	ProxyConfig
+	server    *Server
+	names     []string // of the APIs; empty for the tenant's only MCP server
+	removed   []string // headers that no backend gets
+	http      *http.Server
+	transport *http.Transport
+	buffers   copyBuffers
+	bodies    *sync.Pool // of *bytes.Buffer, for largeBody
+	endpoints sseEndpoints
+	abandoned atomic.Int64    // bytes of the calls that are watched without a client
+	open      atomic.Int64    // guarded requests; http.Server forgets those with an upgrade
+	serving   context.Context // ends when the time for a drain is over
+	cutAll    context.CancelFunc
+}
+
+func newProxy(s *Server, cfg ProxyConfig) (*proxy, error) {
+	lacksName := len(cfg.Upstreams) > 1 && cfg.Upstreams[""] != nil
+	if cfg.Gateway == nil || len(cfg.Upstreams) == 0 || lacksName {
+		return nil, errors.New("gateway: the proxy needs a gateway, and either one upstream or a name for each")
+	}
+	cfg.MaxBody = cmp.Or(cfg.MaxBody, 4<<20)
+	p := &proxy{ProxyConfig: cfg, server: s, buffers: newCopyBuffers(), bodies: &sync.Pool{New: func() any { return new(bytes.Buffer) }}}
+	p.serving, p.cutAll = context.WithCancel(context.Background())
+	if cfg.Upstreams[""] == nil {
+		p.names = slices.Sorted(maps.Keys(cfg.Upstreams))
+	}
+	p.removed = slices.Concat(cfg.Gateway.APIKeyHeaders("", ""), []string{
+		s.names[inAuthorization], s.names[inDPoP], s.names[inTenant], s.names[inCertificate],
+		match.HeaderAPIKey, match.HeaderXAPIKey, s.addressHeader(), "X-Real-IP",
+		"X-Original-URL", "X-Rewrite-URL", // some frameworks route by them
+	})
+	p.transport = &http.Transport{
+		DialContext: p.buffers.dial, TLSHandshakeTimeout: readTimeout, ForceAttemptHTTP2: true,
+		MaxIdleConnsPerHost: maxIdle, DisableCompression: true, Proxy: cfg.ForwardProxy,
+		IdleConnTimeout: 4 * time.Second, // Node.js and uvicorn close idle connections after five seconds
+	}
+	p.http = &http.Server{
+		Handler: traceRequests(s.cfg.Tracer, p), ReadHeaderTimeout: readTimeout, IdleTimeout: idleTimeout, MaxHeaderBytes: maxHeader,
+		ErrorLog: slog.NewLogLogger(s.cfg.Logger.Handler(), slog.LevelDebug),
+	}
+	return p, nil
+}
+
+// ServeProxy serves clients on ln as a reverse proxy until Shutdown is called. It needs Config.Proxy.
+func (s *Server) ServeProxy(ln net.Listener) error {
+	if s.proxy == nil {
+		return errors.New("gateway: Config.Proxy is not set")
+	}
+	if err := s.proxy.http.Serve(listen.Until(s.running, ln)); !errors.Is(err, http.ErrServerClosed) && s.running.Err() == nil {
+		return fmt.Errorf("reverse proxy on %s: %w", ln.Addr(), err)
+	}
+	return nil
+}
+
+// shutdown waits for open requests until ctx ends, and then cuts them. p may be nil.
+func (p *proxy) shutdown(ctx context.Context) error {
+	if p == nil {
+		return nil
+	}
+	defer p.transport.CloseIdleConnections()
+	p.drain(ctx)
+	open := p.open.Load()
+	p.cutAll()
+	if open > 0 {
+		p.server.cfg.Logger.Warn("the gateway cuts responses that are still open; raise shutdown_timeout to let them finish", "count", open)
+		grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), clientGrace+cancelTimeout)
+		defer cancel()
+		p.drain(grace)
+	}
+	return p.http.Close()
+}
+
+// drain waits until no request is open, or ctx ends.
+func (p *proxy) drain(ctx context.Context) {
+	_ = p.http.Shutdown(ctx) // the error is that of ctx, or of a listener that is already closed
+	for p.open.Load() > 0 && ctx.Err() == nil {
+		time.Sleep(10 * time.Millisecond)
+	}
+}
+
+// ServeHTTP checks one request of a client and passes it on.
+func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	// net/http reads the rest of a body before it sends a refusal, so every body needs this limit.
+	control := http.NewResponseController(w)
+	if r.Body != http.NoBody {
+		_ = control.SetReadDeadline(time.Now().Add(bodyTimeout)) // fails only on a closed connection
+	}
+	path := r.URL.EscapedPath()
+	if sdk.IsMetadataPath(path) {
+		p.Gateway.MetadataHandler(p.names...).ServeHTTP(w, r)
+		return
+	}
+	route, err := p.Gateway.FindRoute(p.Upstreams, r.Host, path)
+	in := p.readRequest(r, route.Origin)
+	if err != nil {
+		p.writeRefusal(w, in, asRefusal(err))
+		return
+	}
+	in.values[inAPI] = route.API.Name
+	if in.trace != nil {
+		tracing.SpanOf(in.trace).SetRequest(r.Method, route.API.Context)
+	}
+	isMCP := route.API.MCP != nil
+	var large largeBody
+	defer large.returnTo(p.bodies)
+	if isMCP && !p.readBody(w, r, in, &large) {
+		return
+	}
+	who, refused := p.server.decide(in)
+	hasMCPBody := isMCP && r.ContentLength != 0
+	if refused == nil && who.Anonymous && hasMCPBody {
+		// A server that ignores the path or the method would run the call.
+		refused = newBadRequest("a request with a body needs an access token")
+	}
+	if refused != nil {
+		p.writeRefusal(w, in, refused)
+		return
+	}
+	_ = control.SetReadDeadline(time.Time{})
+	// Otherwise net/http discards the rest of the request's body when the response begins.
+	_ = control.EnableFullDuplex() // all its writers support it
+	p.forward(w, r, route, who, in)
+}
+
+// readRequest collects what the decision depends on. The peer is a client, so no header may name the API, the
+// URL, the tenant or a certificate. origin is the registered one, or empty.
+func (p *proxy) readRequest(r *http.Request, origin string) *inputs {
+	in := &inputs{peer: r.RemoteAddr}
+	if p.server.cfg.Tracer != nil {
+		in.trace = context.WithoutCancel(r.Context())
+	}
+	for name, values := range r.Header {
+		for _, value := range values {
+			readHeader(p.server, in, name, value)
+		}
+	}
+	scheme, host, registered := strings.Cut(origin, "://")
+	if !registered {
+		scheme = "http"
+		if r.TLS != nil {
+			scheme = "https"
+		}
+		host = strings.ToLower(r.Host)
+	}
+	in.setTarget(r.Method, scheme, host, r.URL.EscapedPath())
+	in.values[inAPI] = ""
+	in.values[inTenant] = ""
+	in.values[inCertificate] = ""
+	if in.mayHaveAPIKey() {
+		// This proxy is the last of the trusted hops. With one hop, no header of the client counts.
+		lines := append(slices.Clone(r.Header.Values(p.server.addressHeader())), r.RemoteAddr)
+		in.address = pickAddress(lines, p.server.trustedHops())
+	}
+	return in
+}
+
+// readBody reads the body of a request to an MCP server into `in`, and keeps it for the upstream. If it returns
+// false, it has sent the response.
+func (p *proxy) readBody(w http.ResponseWriter, r *http.Request, in *inputs, large *largeBody) bool {
+	limited := http.MaxBytesReader(w, r.Body, p.MaxBody)
+	body := new(bytes.Buffer)
+	var err error
+	size := int(min(r.ContentLength, maxReserved)) // -1 if unknown
+	if size < smallBody {
+		body.Grow(size + bytes.MinRead)
+		_, err = body.ReadFrom(io.LimitReader(limited, smallBody))
+	}
+	if err == nil && max(size, body.Len()) >= smallBody {
+		if refused := p.checkToken(r.Context(), in); refused != nil {
+			p.writeRefusal(w, in, refused)
+			return false
+		}
+		large.buffer = p.bodies.Get().(*bytes.Buffer)
+		large.buffer.Grow(size + bytes.MinRead)
+		_, err = large.buffer.ReadFrom(io.MultiReader(body, limited))
+		body = large.buffer
+	}
+	_, tooLarge := errors.AsType[*http.MaxBytesError](err)
+	if err != nil {
+		refused := newBadRequest("the body did not arrive completely")
+		refused.Status = http.StatusBadRequest
+		if tooLarge {
+			refused.Status, refused.Message = http.StatusRequestEntityTooLarge, "the body is larger than proxy_max_body"
+		}
+		w.Header().Set(headerRequestID, p.server.logRefusal(in, refused))
+	}
+	if tooLarge {
+		writeRPCError(w, http.StatusRequestEntityTooLarge, codeInvalidRequest, fmt.Sprintf("the body is larger than %d bytes; send less, or raise the gateway's proxy_max_body", p.MaxBody))
+		return false
+	}
+	if err != nil {
+		writeRPCError(w, http.StatusBadRequest, codeInvalidRequest, "the body did not arrive completely; send the request again")
+		return false
+	}
+	contentType := strings.Join(r.Header.Values("Content-Type"), ",")
+	in.mcp = in.mcp.WithBody(body.Bytes(), contentType, strings.Join(r.Header.Values("Content-Encoding"), ","))
+	if large.buffer != nil {
+		large.attach(r)
+	} else {
+		setBody(r, body.Bytes())
+	}
+	return true
+}
+
+// checkToken refuses a request without a valid token, so that strangers cannot fill the memory with large bodies.
+func (p *proxy) checkToken(ctx context.Context, in *inputs) *sdk.Refusal {
+	request, problem := p.server.buildRequest(in)
+	if problem != "" {
+		return newBadRequest(problem)
+	}
+	request.MCP = nil
+	request.Preflight = false
+	request.URL = "" // no public resource applies
+	if err := p.Gateway.Recheck(ctx, request); err != nil && sdk.ReasonOf(err) != sdk.InsufficientScope {
+		return asRefusal(err)
+	}
+	return nil // the challenge for missing scopes depends on the body
+}
+
+// forward sends an accepted request to its upstream, and streams the response for as long as the token is valid.
+func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route sdk.Route, who *sdk.Identity, in *inputs) {
+	request, _ := p.server.buildRequest(in) // decide has accepted it
+	if who.Anonymous {                      // the request has passed without its credentials, so their end must not stop it
+		request.Token = ""
+		request.APIKey = ""
+	}
+	endpoint, refused := p.endpoints.find(r, route, who)
+	if refused != nil {
+		p.writeRefusal(w, in, refused)
+		return
+	}
+	backend := upstream{p.server.cfg.Tracer.WrapTransport(p.transport), route}
+	if credential := p.findCredential(route); credential != nil && mayCarryCredential(&request, who) {
+		backend.transport = credentialTransport{backend.transport, credential}
+	}
+	guard, err := p.startGuard(w, r, backend, request)
+	if err != nil {
+		p.writeRefusal(w, in, asRefusal(err))
+		return
+	}
+	defer guard.finish()
+	aborted := true // ReverseProxy panics to abort a response
+	defer func() {
+		if cut, ok := errors.AsType[*sdk.Refusal](context.Cause(guard.ctx)); ok {
+			p.server.logRefusal(in, cut)
+		}
+		if aborted && !r.ProtoAtLeast(1, 1) {
+			resetConnection(guard.client)
+		}
+	}()
+	reverse := httputil.ReverseProxy{
+		Transport: guard.upstream, ErrorLog: p.http.ErrorLog, BufferPool: p.buffers,
+		ModifyResponse: func(response *http.Response) error {
+			p.endpoints.watch(response, route, who)
+			return guard.watchResponse(response)
+		},
+		Rewrite: func(pr *httputil.ProxyRequest) {
+			target := route.UpstreamURL()
+			target.RawQuery = pr.Out.URL.RawQuery
+			pr.Out.URL = cmp.Or(endpoint, target)
+			pr.Out.Host = "" // local MCP servers accept only their own host, as a defense against DNS rebinding
+			if pr.Out.Body != nil && pr.Out.GetBody != nil {
+				// ReverseProxy hides that the body is in memory. The transport would send the headers in a packet of their own.
+				pr.Out.Body, _ = pr.Out.GetBody() // from setBody
+			}
+			p.replaceHeaders(pr.Out, route, who)
+			pr.SetXForwarded()
+			pr.Out.Header.Set("X-Forwarded-Proto", in.values[inProto])
+			pr.Out.Header.Set("X-Forwarded-Host", in.values[inHost])
+			guard.watchRequest(pr.Out)
+		},
+		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
+			if r.ContentLength != 0 {
+				w.Header().Set("Connection", "close") // a part of the body may be unread
+			}
+			if refused, ok := errors.AsType[*sdk.Refusal](context.Cause(guard.ctx)); ok {
+				p.writeRefusal(w, in, refused)
+				return
+			}
+			p.writeUpstreamError(w, r, in, route, err)
+		},
+	}
+	reverse.ServeHTTP(w, r.WithContext(guard.ctx))
+	aborted = false
+	guard.endUpload(r.Body)
+}
+
+// findCredential returns the key of the route's backend, or nil.
+func (p *proxy) findCredential(route sdk.Route) *Credential {
+	if len(p.names) == 0 {
+		return p.Credentials[""]
+	}
+	return p.Credentials[route.API.Name]
+}
+
+func (p *proxy) writeUpstreamError(w http.ResponseWriter, r *http.Request, in *inputs, route sdk.Route, err error) {
+	failure := &sdk.Refusal{Reason: UpstreamDown, Status: http.StatusBadGateway, Message: "the API's server does not answer; try again later"}
+	switch {
+	case errors.Is(err, errCredentialRefused):
+		failure.Reason = UpstreamUnauthorized
+		failure.Message = "the API's server refuses the gateway's own credential; tell the gateway's operator"
+		p.server.cfg.Logger.Warn("an upstream refuses its credential", "api", route.API.Name, "error", err)
+	case r.Context().Err() == nil:
+		p.server.cfg.Logger.Warn("an upstream does not answer", "api", route.API.Name, "error", err)
+	default:
+		in.isLogged = true // the client has gone, and nobody has refused it
+	}
+	p.writeRefusal(w, in, failure)
+}
+
+// resetConnection aborts a response in HTTP/1.0, where an orderly close means that the body is complete. nginx
+// speaks that version to its upstreams by default.
+func resetConnection(client *http.ResponseController) {
+	conn, _, err := client.Hijack()
+	if err != nil {
+		return
+	}
+	if secured, ok := conn.(*tls.Conn); ok {
+		conn = secured.NetConn()
+	}
+	if tcp, ok := conn.(*net.TCPConn); ok {
+		_ = tcp.SetLinger(0) // fails only on a closed connection
+	}
+	_ = conn.Close()
+}
+
+// replaceHeaders removes the client's credentials and every header that a backend might trust, and adds the identity.
+func (p *proxy) replaceHeaders(out *http.Request, route sdk.Route, who *sdk.Identity) {
+	keyHeaders := p.Gateway.APIKeyHeaders("", route.API.Name)
+	credential := p.findCredential(route)
+	// Some clients repeat their key in a vendor's header.
+	holdsKey := func(value string) bool { return match.LooksLikeAPIKey(strings.TrimPrefix(value, "Bearer ")) }
+	for name, values := range out.Header {
+		plain := strings.ReplaceAll(name, "_", "-")
+		is := func(known string) bool { return equalName(plain, known) || equalName(name, known) }
+		begins := func(prefix string) bool { return equalName(plain[:min(len(plain), len(prefix))], prefix) }
+		isRemoved := slices.ContainsFunc(p.removed, is) || slices.ContainsFunc(keyHeaders, is)
+		isBackendKey := credential != nil && is(credential.header)
+		isTrusted := begins("X-Keyraft-") || begins("X-Forwarded-") || isBackendKey
+		// The backend must see the MCP headers that selected the rule.
+		isKey := slices.ContainsFunc(values, holdsKey) && !match.IsMCPHeader(name)
+		if isRemoved || isTrusted || isKey {
+			delete(out.Header, name)
+		}
+	}
+	out.Trailer = nil
+	// The proxy cannot check what a client sends on an upgraded connection, such as MCP calls or HTTP/2 requests.
+	if route.API.MCP != nil || !strings.EqualFold(out.Header.Get("Upgrade"), "websocket") {
+		out.Header.Del("Upgrade")
+		out.Header.Del("Connection")
+	}
+	for _, h := range identityHeaders(who) {
+		if h.value != "" {
+			out.Header.Set(h.name, h.value)
+		}
+	}
+}
+
+func asRefusal(err error) *sdk.Refusal {
+	if refused, ok := errors.AsType[*sdk.Refusal](err); ok {
+		return refused
+	}
+	return newInternalRefusal()
+}
+
+// writeRefusal sends a refusal to the client. No other proxy reads the status, so it can be 400, 404 or 502 too.
+func (p *proxy) writeRefusal(w http.ResponseWriter, in *inputs, refused *sdk.Refusal) {
+	if refused.Reason == sdk.UnknownAPI {
+		refused = &sdk.Refusal{Reason: refused.Reason, Status: http.StatusNotFound, Message: refused.Message}
+	}
+	response := p.server.buildRefusal(in, refused)
+	for _, h := range response.headers {
+		w.Header().Set(h.name, h.value)
+	}
+	if refused.Reason == sdk.BadMCPRequest {
+		writeRPCError(w, http.StatusBadRequest, codeHeaderMismatch, refused.Message)
+		return
+	}
+	if refused.Status == http.StatusNotFound || refused.Status == http.StatusBadGateway { // another token would not help
+		w.Header().Del("WWW-Authenticate")
+		response.status = refused.Status
+	}
+	w.WriteHeader(response.status)
+	_, _ = w.Write(response.body) // the client has gone
+}
+
+func writeRPCError(w http.ResponseWriter, status, code int, message string) {
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(status)
+	reply := map[string]any{"jsonrpc": "2.0", "error": map[string]any{"code": code, "message": message}}
+	_ = json.NewEncoder(w).Encode(reply) // the client has gone
+}

@@ -1,0 +1,298 @@
+package gateway
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"net"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/keyraft/keyraft/internal/net/listen"
+	"github.com/keyraft/keyraft/internal/tracing"
+	"github.com/keyraft/keyraft/internal/tracing/export"
+	sdk "github.com/keyraft/keyraft/sdk/gateway"
+	"github.com/keyraft/keyraft/sdk/gateway/gossip"
+	"github.com/keyraft/keyraft/server/config"
+	"github.com/keyraft/keyraft/server/process"
+)
+
+// minSyncStop is the least time that a stopping gateway gets to write its cache file.
+const minSyncStop = 10 * time.Second
+
+// listener is one address on which Keyraft's gateway serves token checks for reverse proxies.
+type listener struct {
+	key   string // the setting, and the member of the ready line
+	addr  string // empty: the listener is off
+	tls   *tls.Config
+	serve func(net.Listener) error
+}
+
+// Run runs the gateway until ctx ends. It then drains the requests and deregisters from the
+// cluster.
+func Run(ctx context.Context, cfg config.Gateway, p process.Process) error {
+	p.SetDefaults()
+	level := process.NewLogLevel(cfg.LogLevel)
+	log := process.NewLogger(cfg.LogFormat, level, p.Stderr)
+	defer p.Reload.Watch(level, log)()
+	service := export.Service{Name: "keyraft-gateway", Version: p.Version, Instance: cfg.Name, Region: cfg.Region}
+	tracer, stopTracing := export.Start(service, log)
+	defer stopTracing()
+	g, err := newValidator(cfg, log, tracer)
+	if err != nil {
+		return err
+	}
+	var serverConfig *tls.Config
+	if cfg.TLS.CertFile != "" || cfg.TLS.KeyFile != "" {
+		if serverConfig, _, err = process.LoadListenerTLS(cfg.TLS.CertFile, cfg.TLS.KeyFile, log); err != nil {
+			return err
+		}
+	}
+	var proxy *ProxyConfig
+	if cfg.ProxyListen != "" {
+		if proxy, err = newProxyConfig(cfg, g, log); err != nil {
+			return err
+		}
+	}
+	srv, err := New(Config{
+		Validate: g.Validate, Status: g.Status, Logger: log,
+		ClientCertHeader: cfg.ClientCertHeader, TenantHeader: cfg.TenantHeader, ErrorProfile: cfg.ErrorProfile,
+		APIKeyHeaders: g.APIKeyHeaders, ClientAddressHeader: cfg.ClientAddressHeader, TrustedHops: cfg.TrustedHops,
+		CheckPreflights: cfg.Preflights == "check", ExtAuthzPrefix: cfg.ExtAuthzPrefix, GRPCTLS: serverConfig,
+		Metadata: g.BuildMetadata, Proxy: proxy, Tracer: tracer,
+		Collectors: []prometheus.Collector{
+			process.NewBuildInfo(p.Version), process.CertificateMetrics{"api": process.ListenerExpires(serverConfig)},
+		},
+	})
+	if err != nil {
+		return err
+	}
+	listeners := []listener{
+		{"listen", cfg.Listen, serverConfig, srv.Serve},
+		{"ext_authz_listen", cfg.ExtAuthzListen, serverConfig, srv.ServeExtAuthz},
+		{"ext_authz_grpc_listen", cfg.ExtAuthzGRPCListen, nil, srv.ServeGRPC}, // gRPC does its own TLS handshake
+		{"proxy_listen", cfg.ProxyListen, serverConfig, srv.ServeProxy},
+	}
+	failed := make(chan error, len(listeners)+1)
+	// The sync outlives ctx, because the requests that are being drained need current revocations.
+	run, stop := context.WithCancel(context.WithoutCancel(ctx))
+	defer stop()
+	if p.OnStart != nil {
+		go p.OnStart(run)
+	}
+	if proxy != nil {
+		go warnOfUnknownUpstreams(run, g, slices.Sorted(maps.Keys(proxy.Upstreams)), log)
+	}
+	synced := make(chan error, 1) // receives when the SDK has saved its cache and ended
+	go func() {
+		err := g.Run(run)
+		if run.Err() == nil { // it could not start
+			failed <- err
+			err = nil
+		}
+		synced <- err
+	}()
+	if err = startListeners(listeners, failed, p, log); err == nil {
+		select {
+		case <-ctx.Done():
+		case err = <-failed:
+		}
+	}
+	drain, cancel := context.WithTimeout(context.Background(), cfg.ShutdownTimeout)
+	defer cancel()
+	shutdownErr := srv.Shutdown(drain)
+	stop()
+	select {
+	case unsaved := <-synced:
+		if unsaved != nil {
+			log.Error("the cache file can't be written; it lacks the latest events", "error", unsaved)
+		}
+	case <-time.After(max(cfg.ShutdownTimeout, minSyncStop)): // a long response may have used up the time of the drain
+		shutdownErr = errors.Join(shutdownErr, errors.New("the gateway did not stop in time; its cache file may lack the latest events"))
+	}
+	if deregisterErr := g.Deregister(context.Background()); deregisterErr != nil {
+		log.Warn("the gateway could not deregister; receipts treat it like a gateway that has crashed", "error", deregisterErr)
+	}
+	if shutdownErr == nil {
+		return err
+	}
+	return errors.Join(err, shutdownErr)
+}
+
+// warnOfUnknownUpstreams logs each time that an upstream turns out to have no API, until ctx ends.
+func warnOfUnknownUpstreams(ctx context.Context, g *sdk.Gateway, names []string, log *slog.Logger) {
+	isReported := map[string]bool{}
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(250 * time.Millisecond):
+		}
+		if !g.IsFresh() {
+			continue
+		}
+		for _, name := range names {
+			isUnknown := !g.HasAPI(name)
+			switch {
+			case !isUnknown || isReported[name]:
+			case name == "":
+				log.Warn("an upstream without a name needs a tenant with exactly one MCP server; create it, or write --upstream NAME=URL")
+			default:
+				log.Warn("an upstream names an API that does not exist, and gets no requests; create the API, or correct --upstream", "api", name)
+			}
+			isReported[name] = isUnknown
+		}
+	}
+}
+
+func newProxyConfig(cfg config.Gateway, g *sdk.Gateway, log *slog.Logger) (*ProxyConfig, error) {
+	upstreams, err := cfg.Upstreams()
+	if err != nil {
+		return nil, err
+	}
+	forwardProxy, err := cfg.ForwardProxy()
+	if err != nil {
+		return nil, err
+	}
+	credentials := map[string]*Credential{}
+	for name, source := range cfg.UpstreamCredentials() {
+		if credentials[name], err = LoadCredential(source.File, source.Header, log); err != nil {
+			problem := fmt.Sprintf("the file for %s is unusable: %v", cmp.Or(name, "the upstream"), err)
+			return nil, config.NewError("upstream_credential_file", problem, "name a readable file that holds only the backend's key")
+		}
+	}
+	return &ProxyConfig{
+		Gateway: g, Upstreams: upstreams, Credentials: credentials, MaxBody: int64(cfg.ProxyMaxBody), ForwardProxy: forwardProxy.ForRequest,
+	}, nil
+}
+
+// startListeners opens all configured addresses, serves them and prints the ready line. Each listener
+// sends its result to failed when it ends. If one address cannot be opened, no listener is served.
+func startListeners(listeners []listener, failed chan<- error, p process.Process, log *slog.Logger) error {
+	listeners = slices.DeleteFunc(slices.Clone(listeners), func(l listener) bool { return l.addr == "" })
+	ready := map[string]string{"msg": "ready"}
+	var opened []net.Listener
+	for _, l := range listeners {
+		ln, err := net.Listen("tcp", l.addr)
+		if err != nil {
+			for _, other := range opened {
+				_ = other.Close() // the error above is the one to report
+			}
+			return config.NewError(l.key, err.Error(), "stop the process that uses the address, or choose another address (port 0 picks a free one)")
+		}
+		ready[l.key] = ln.Addr().String()
+		ln = listen.Retrying(ln, log)
+		if l.tls != nil {
+			ln = tls.NewListener(ln, l.tls)
+		}
+		opened = append(opened, ln)
+	}
+	for i, l := range listeners {
+		go func() { failed <- l.serve(opened[i]) }()
+	}
+	var err error
+	if p.Terminal {
+		text := "The gateway is running."
+		for _, l := range listeners {
+			text += "\n  " + l.key + ": " + ready[l.key]
+		}
+		_, err = fmt.Fprintln(p.Stdout, text)
+	} else {
+		err = json.NewEncoder(p.Stdout).Encode(ready)
+	}
+	if err != nil {
+		return fmt.Errorf("print the ready line: %w", err)
+	}
+	return nil
+}
+
+// NewValidator creates the part that decides on tokens from the settings of "keyraft gateway". log may be nil.
+func NewValidator(cfg config.Gateway, log *slog.Logger) (*sdk.Gateway, error) {
+	return newValidator(cfg, log, nil)
+}
+
+func newValidator(cfg config.Gateway, log *slog.Logger, tracer *tracing.Tracer) (*sdk.Gateway, error) {
+	var certs *process.CertFiles
+	if cfg.ClientCertFile != "" {
+		var err error
+		if certs, err = process.LoadCertFiles(cfg.ClientCertFile, cfg.ClientKeyFile, log); err != nil {
+			return nil, config.NewError("client_cert_file", err.Error(), "give the PEM files of a client certificate and its private key")
+		}
+	} else if _, err := os.ReadFile(cfg.CredentialFile); err != nil {
+		return nil, config.NewError("credential_file", err.Error(), "name the file that contains the credential from 'keyraft gateway register'")
+	}
+	c := sdk.Config{
+		CredentialFile: cfg.CredentialFile, Instance: cfg.Name, CacheFile: cfg.CacheFile, Tenant: cfg.Tenant,
+		ForeignTTL: cfg.ForeignTTL, FailMode: sdk.FailMode(cfg.FailMode),
+		MaxStaleness: cfg.MaxStaleness, CacheBytes: int64(cfg.DecisionCache), ContextRemoved: cfg.ContextRemoved,
+		Audience: cfg.Audience, Skew: cfg.ClockSkew, Logger: log, Region: cfg.Region, WrapTransport: tracer.WrapTransport,
+	}
+	forwardProxy, err := cfg.ForwardProxy()
+	if err != nil {
+		return nil, err
+	}
+	c.Proxy = forwardProxy.ForRequest
+	c.TrustMCPHeaders = cfg.TrustMCPHeaders
+	c.APIKeyHeaders = cfg.APIKeyHeader
+	for _, n := range cfg.Nodes {
+		if !strings.Contains(n, "://") {
+			n = "http://" + n
+		}
+		c.Nodes = append(c.Nodes, strings.TrimSuffix(n, "/"))
+	}
+	if cfg.ClientCertFile != "" {
+		c.TLS = &tls.Config{
+			MinVersion:           tls.VersionTLS12,
+			GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return certs.Get(nil) },
+		}
+	}
+	if cfg.CACert != "" {
+		pem, err := os.ReadFile(cfg.CACert)
+		if err != nil {
+			return nil, config.NewError("cacert", err.Error(), "give a PEM file with the CAs that verify the nodes' certificates")
+		}
+		pool := x509.NewCertPool()
+		if !pool.AppendCertsFromPEM(pem) {
+			return nil, config.NewError("cacert", "holds no certificate", "give a PEM file with the CAs that verify the nodes' certificates")
+		}
+		if c.TLS == nil {
+			c.TLS = &tls.Config{MinVersion: tls.VersionTLS12}
+		}
+		c.TLS.RootCAs = pool
+	}
+	if cfg.GossipAddr != "" {
+		key, err := gossipKey(cfg.GossipKeyFile)
+		if err != nil {
+			return nil, err
+		}
+		c.Gossip, err = gossip.New(gossip.Config{BindAddr: cfg.GossipAddr, AdvertiseAddr: cfg.GossipAdvertise, Key: key})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return sdk.New(c)
+}
+
+func gossipKey(file string) ([]byte, error) {
+	const fix = "name the file with the gossip_key that came with the credential"
+	raw, err := os.ReadFile(file)
+	if err != nil {
+		return nil, config.NewError("gossip_key_file", err.Error(), fix)
+	}
+	key, err := base64.StdEncoding.DecodeString(strings.TrimSpace(string(raw)))
+	if err != nil || len(key) != 32 {
+		return nil, config.NewError("gossip_key_file", "holds no 32-byte key in base64", fix)
+	}
+	return key, nil
+}

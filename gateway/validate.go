@@ -1,0 +1,102 @@
+package gateway
+
+import (
+	"strings"
+
+	"github.com/valyala/fasthttp"
+
+	sdk "github.com/keyraft/keyraft/sdk/gateway"
+)
+
+// handleValidate handles /validate. The proxy describes the client's request in X-Forwarded-* headers.
+func (s *Server) handleValidate(c *fasthttp.RequestCtx) {
+	var in inputs
+	s.readHeaders(c, &in)
+	s.readClientAddress(c, &in)
+	readAPIParameter(c, &in)
+	if in.values[inMethod] == "" && c.IsOptions() && in.hasPreflightHeaders() {
+		in.values[inMethod] = fasthttp.MethodOptions // the proxy has kept the client's method
+	}
+	s.respond(c, &in, fasthttp.StatusNoContent)
+}
+
+func (s *Server) readHeaders(c *fasthttp.RequestCtx, in *inputs) {
+	in.proxy = c.RemoteAddr()
+	for name, value := range c.Request.Header.All() {
+		readHeader(s, in, name, value)
+	}
+}
+
+// readAPIParameter reads the name of the protected API from the URL that the proxy calls, as in
+// /validate?api=orders, and stores it in `in`.
+//
+// The X-Keyraft-Api header can also name the API. Depending on the proxy's configuration, a client can forge
+// either the header or the query. The request is therefore refused if the two differ.
+func readAPIParameter(c *fasthttp.RequestCtx, in *inputs) {
+	query := c.URI().QueryString()
+	if len(query) == 0 {
+		return
+	}
+	count := 0
+	name := ""
+	for key, value := range c.QueryArgs().All() {
+		if string(key) == "api" {
+			count++
+			name = string(value)
+		}
+	}
+	_, clientQuery, _ := strings.Cut(in.values[inURI], "?")
+	clientQuery, _, _ = strings.Cut(clientQuery, "#") // query ends there too
+	switch {
+	case count == 0:
+	case clientQuery == string(query):
+		// Caddy appends the client's query to an address that has none.
+		in.problem = "the client's query names the API; let the proxy write the whole address, such as /validate?api=orders"
+	case count > 1 || name == "":
+		in.problem = "the parameter api is empty or appears more than once; name one API"
+	case in.values[inAPI] != "" && in.values[inAPI] != name:
+		in.problem = "the parameter api and the " + headerAPI + " header name different APIs; send only one of them"
+	default:
+		in.values[inAPI] = name
+	}
+}
+
+// respond decides about a request and writes the response. accepted is the status for an accepted request.
+func (s *Server) respond(c *fasthttp.RequestCtx, in *inputs, accepted int) {
+	span := s.startCheckSpan(c, in)
+	defer func() {
+		span.SetStatus(c.Response.StatusCode())
+		span.End()
+	}()
+	if metadata := s.findMetadata(in); metadata != nil {
+		writeMetadata(c, metadata, accepted)
+		return
+	}
+	who, refused := s.decide(in)
+	if refused != nil {
+		s.writeRefusal(c, in, refused)
+		return
+	}
+	c.Response.Header.DisableNormalizing() // the names below are already canonical
+	setIdentityHeaders(c, who)
+	c.Response.Header.Set("Cache-Control", "no-store")
+	c.SetStatusCode(accepted)
+}
+
+// setIdentityHeaders sets all identity headers of the response, even if empty.
+func setIdentityHeaders(c *fasthttp.RequestCtx, who *sdk.Identity) {
+	for _, h := range identityHeaders(who) {
+		c.Response.Header.Set(h.name, h.value)
+	}
+}
+
+// writeRefusal writes the status, reason and WWW-Authenticate challenge of a rejection.
+func (s *Server) writeRefusal(c *fasthttp.RequestCtx, in *inputs, r *sdk.Refusal) {
+	response := s.buildRefusal(in, r)
+	setIdentityHeaders(c, &sdk.Identity{})
+	for _, h := range response.headers {
+		c.Response.Header.Set(h.name, h.value)
+	}
+	c.SetStatusCode(response.status)
+	c.SetBody(response.body)
+}
