@@ -4,20 +4,16 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-
-	"github.com/cockroachdb/pebble/v2"
 )
 
 // Batch is a set of changes that is committed atomically. Reads see the batch's own changes on top of the
 // current DB state. Use it from one goroutine and always close it.
 type Batch struct {
 	db     *DB
-	pebble *pebble.Batch
-	forked *forkRows // set instead of pebble in a fork
+	engine engineBatch
+	forked *forkRows // set instead of engine in a fork
 	err    error     // the first error, or errBatchDone
-
-	indexed bool // the index is built on the first read
-	cached  cacheChanges
+	cached cacheChanges
 }
 
 var (
@@ -35,7 +31,7 @@ func (d *DB) NewBatch() *Batch {
 		return &Batch{db: d, err: err}
 	}
 	defer d.guard.endCall()
-	return &Batch{db: d, pebble: d.pebble.NewBatch()}
+	return &Batch{db: d, engine: d.engine.newBatch()}
 }
 
 func (b *Batch) beginCall() error {
@@ -43,20 +39,6 @@ func (b *Batch) beginCall() error {
 		return b.err
 	}
 	return b.db.beginCall()
-}
-
-// ensureIndexed converts the batch to an indexed Pebble batch, which supports reads.
-func (b *Batch) ensureIndexed() error {
-	if b.indexed {
-		return nil
-	}
-	indexed := b.db.pebble.NewIndexedBatch()
-	if err := indexed.Apply(b.pebble, nil); err != nil {
-		return errors.Join(fmt.Errorf("index the batch: %w", err), indexed.Close())
-	}
-	old := b.pebble
-	b.pebble, b.indexed = indexed, true
-	return old.Close()
 }
 
 // Get returns a copy of the value of key, or ErrNotFound. It sees the batch's uncommitted changes.
@@ -74,10 +56,10 @@ func (b *Batch) Get(key []byte) ([]byte, error) {
 		}
 		return b.db.getCommitted(key)
 	}
-	if err := b.ensureIndexed(); err != nil {
+	if err := b.engine.index(); err != nil {
 		return nil, err
 	}
-	return b.db.get(b.pebble, key)
+	return b.db.get(b.engine, key)
 }
 
 // Scan calls fn for each row with lower <= key < upper, in key order. It sees the batch's earlier writes, but
@@ -90,10 +72,10 @@ func (b *Batch) Scan(lower, upper []byte, fn func(key, value []byte) error) erro
 		return err
 	}
 	defer b.db.guard.endCall()
-	if err := b.ensureIndexed(); err != nil {
+	if err := b.engine.index(); err != nil {
 		return err
 	}
-	return b.db.scan(b.pebble, lower, upper, fn)
+	return b.db.scan(b.engine, lower, upper, fn)
 }
 
 // Set adds a write of key and value to the batch. Any error is reported later, by Commit.
@@ -106,7 +88,7 @@ func (b *Batch) Set(key, value []byte) {
 		b.err = errEmptyKey
 	}
 	if b.err == nil {
-		b.err = b.pebble.Set(key, value, nil)
+		b.err = b.engine.set(key, value)
 	}
 	if b.db.cache.covers(key) {
 		b.cached.record(key, value, rowPresent)
@@ -120,7 +102,7 @@ func (b *Batch) Delete(key []byte) {
 		return
 	}
 	if b.err == nil && len(key) > 0 {
-		b.err = b.pebble.Delete(key, nil)
+		b.err = b.engine.delete(key)
 	}
 	if b.db.cache.covers(key) {
 		b.cached.record(key, nil, rowMissing)
@@ -140,13 +122,13 @@ func (b *Batch) DeleteRange(lower, upper []byte) {
 			return nil
 		})
 	case bytes.Compare(lower, upper) < 0:
-		b.err = b.pebble.DeleteRange(lower, upper, nil)
+		b.err = b.engine.deleteRange(lower, upper)
 		b.cached.wipes = b.cached.wipes || b.db.cache.overlaps(lower, upper)
 	}
 }
 
 // IsEmpty reports whether nothing was written to the batch.
-func (b *Batch) IsEmpty() bool { return b.pebble == nil || b.pebble.Empty() }
+func (b *Batch) IsEmpty() bool { return b.engine == nil || b.engine.isEmpty() }
 
 // Commit makes the changes visible. They are durable after the next Flush. Call it only once. After an error,
 // the changes may or may not be present.
@@ -160,19 +142,14 @@ func (b *Batch) Commit() error {
 		b.db.fork.rows.Store(b.forked.Clone())
 		return nil
 	}
-	return b.db.checkResult("commit", b.db.cache.commit(&b.cached, func() error { return commitBatch(b.pebble) }))
-}
-
-func commitBatch(p *pebble.Batch) (err error) {
-	defer recoverPanic(&err)
-	return p.Commit(pebble.NoSync)
+	return b.db.checkResult("commit", b.db.cache.commit(&b.cached, b.engine.commit))
 }
 
 // Close releases the batch and discards uncommitted changes. It may be called twice.
 func (b *Batch) Close() {
-	if b.pebble != nil {
-		_ = b.pebble.Close()
-		b.pebble = nil
+	if b.engine != nil {
+		_ = b.engine.close()
+		b.engine = nil
 	}
 	if b.err == nil {
 		b.err = errBatchDone
@@ -182,9 +159,9 @@ func (b *Batch) Close() {
 // Snapshot is a consistent, read-only view of the DB. It holds disk space until it is closed. It is safe for
 // concurrent use.
 type Snapshot struct {
-	db     *DB
-	pebble *pebble.Snapshot
-	guard  *guard
+	db    *DB
+	rows  rowReader
+	guard *guard
 }
 
 // Snapshot returns a snapshot of the current state. The caller must close it.
@@ -196,7 +173,7 @@ func (d *DB) Snapshot() (*Snapshot, error) {
 		return nil, err
 	}
 	defer d.guard.endCall()
-	s := &Snapshot{db: d, pebble: d.pebble.NewSnapshot(), guard: newGuard()}
+	s := &Snapshot{db: d, rows: d.engine.newSnapshot(), guard: newGuard()}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.snapshots[s] = struct{}{}
@@ -225,7 +202,7 @@ func (s *Snapshot) Get(key []byte) ([]byte, error) {
 		return nil, err
 	}
 	defer s.endCall()
-	return s.db.get(s.pebble, key)
+	return s.db.get(s.rows, key)
 }
 
 // Scan calls fn for each row of the snapshot with lower <= key < upper, in key order. See DB.Scan for errors.
@@ -234,7 +211,7 @@ func (s *Snapshot) Scan(lower, upper []byte, fn func(key, value []byte) error) e
 		return err
 	}
 	defer s.endCall()
-	return s.db.scan(s.pebble, lower, upper, fn)
+	return s.db.scan(s.rows, lower, upper, fn)
 }
 
 // Close waits for running reads and releases the snapshot. It may be called twice, and after the DB is
@@ -250,5 +227,5 @@ func (s *Snapshot) Close() error {
 		return nil // closing the DB already released it
 	}
 	delete(s.db.snapshots, s)
-	return s.pebble.Close()
+	return s.rows.close()
 }

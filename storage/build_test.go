@@ -44,7 +44,7 @@ func TestABuiltStoreHoldsItsRows(t *testing.T) {
 			})
 			assert.NoError(t, err)
 			assert.Equal(t, n, next)
-			if tables := db.pebble.Metrics().Levels[6].TablesCount; n > 1 && tables < 2 {
+			if tables := pebbleOf(db).Metrics().Levels[6].TablesCount; n > 1 && tables < 2 {
 				t.Errorf("%d tables at the bottom; a large store must be split", tables)
 			}
 			put(t, db, "more", "1") // it is a store like any other

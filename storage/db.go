@@ -26,8 +26,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
@@ -76,7 +74,7 @@ func (o Options) check() error {
 
 // DB is an open key-value store on disk, backed by Pebble. See the package comment for its guarantees.
 type DB struct {
-	pebble   *pebble.DB
+	engine   engine
 	dir      string
 	opts     Options
 	faults   *faultReporter
@@ -84,10 +82,7 @@ type DB struct {
 	guard    *guard
 	cache    *rowCache
 	release  func()
-	fork     *fork // set instead of pebble; see Snapshot.Fork
-
-	readerOptions sstable.ReaderOptions // for Scrub
-	blockCache    *pebble.Cache         // for ScanOnce
+	fork     *fork // set instead of engine; see Snapshot.Fork
 
 	mu        sync.Mutex
 	snapshots map[*Snapshot]struct{} // open ones, closed by Close
@@ -119,10 +114,8 @@ func Open(dir string, o Options) (*DB, error) {
 	db.faults.idle = db.guard.idle
 	opts, release := pebbleOptions(o, db.faults, db.counters)
 	db.release = release
-	db.readerOptions = opts.MakeReaderOptions()
-	db.blockCache = opts.Cache
 	err := db.faults.start.run(func() (err error) {
-		db.pebble, err = pebble.Open(dir, opts)
+		db.engine, err = openEngine(dir, opts)
 		return err
 	})
 	if err != nil {
@@ -198,13 +191,13 @@ func (d *DB) Get(key []byte) ([]byte, error) {
 // getCommitted returns the committed value of key, from the cache if possible.
 func (d *DB) getCommitted(key []byte) ([]byte, error) {
 	if !d.cache.covers(key) {
-		return d.get(d.pebble, key)
+		return d.get(d.engine, key)
 	}
 	if row := d.cache.findRow(key); row != nil {
 		return row.copyValue()
 	}
 	commits := d.cache.commits.Load()
-	value, err := d.get(d.pebble, key)
+	value, err := d.get(d.engine, key)
 	switch {
 	case err == nil:
 		d.cache.add(key, value, rowPresent, commits)
@@ -214,11 +207,11 @@ func (d *DB) getCommitted(key []byte) ([]byte, error) {
 	return value, err
 }
 
-func (d *DB) get(r pebble.Reader, key []byte) (value []byte, err error) {
+func (d *DB) get(r rowReader, key []byte) ([]byte, error) {
 	if len(key) == 0 {
 		return nil, ErrNotFound // there is no row without a key
 	}
-	found, err := readRow(r, key, &value)
+	value, found, err := r.get(key)
 	if err := d.checkResult("read", err); err != nil {
 		return nil, err
 	}
@@ -226,19 +219,6 @@ func (d *DB) get(r pebble.Reader, key []byte) (value []byte, err error) {
 		return nil, ErrNotFound
 	}
 	return value, nil
-}
-
-func readRow(r pebble.Reader, key []byte, into *[]byte) (found bool, err error) {
-	defer recoverPanic(&err)
-	v, closer, err := r.Get(key)
-	if errors.Is(err, pebble.ErrNotFound) {
-		return false, nil
-	}
-	if err != nil {
-		return false, err
-	}
-	*into = append(make([]byte, 0, len(v)), v...)
-	return true, closer.Close()
 }
 
 // Scan calls fn for each row with lower <= key < upper, in key order, on a consistent snapshot. An empty
@@ -252,7 +232,7 @@ func (d *DB) Scan(lower, upper []byte, fn func(key, value []byte) error) error {
 		return err
 	}
 	defer d.guard.endCall()
-	return d.scan(d.pebble, lower, upper, fn)
+	return d.scan(d.engine, lower, upper, fn)
 }
 
 // ScanPrefix is Scan for the rows whose keys begin with prefix. In a cached table, it remembers a prefix that
@@ -271,7 +251,7 @@ func (d *DB) ScanPrefix(prefix []byte, fn func(key, value []byte) error) error {
 	}
 	commits := d.cache.commits.Load()
 	found := false
-	err := d.scan(d.pebble, prefix, PrefixEnd(prefix), func(key, value []byte) error {
+	err := d.scan(d.engine, prefix, PrefixEnd(prefix), func(key, value []byte) error {
 		found = true
 		return fn(key, value)
 	})
@@ -281,7 +261,7 @@ func (d *DB) ScanPrefix(prefix []byte, fn func(key, value []byte) error) error {
 	return err
 }
 
-func (d *DB) scan(r pebble.Reader, lower, upper []byte, fn func(key, value []byte) error) error {
+func (d *DB) scan(r rowReader, lower, upper []byte, fn func(key, value []byte) error) error {
 	if len(lower) == 0 {
 		lower = nil
 	}
@@ -291,14 +271,13 @@ func (d *DB) scan(r pebble.Reader, lower, upper []byte, fn func(key, value []byt
 	if upper != nil && bytes.Compare(lower, upper) >= 0 {
 		return nil
 	}
-	it, err := r.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
-	if err != nil {
-		return d.checkResult("scan", err)
-	}
-	fnErr, err := d.iterateRows(it, fn)
-	if closeErr := it.Close(); err == nil {
-		err = closeErr
-	}
+	var fnErr error
+	err := r.scan(lower, upper, func(key, value []byte) bool {
+		if fnErr = ErrClosed; !d.guard.isClosed() {
+			fnErr = fn(key, value)
+		}
+		return fnErr == nil
+	})
 	if err := d.checkResult("scan", err); err != nil {
 		return err
 	}
@@ -308,23 +287,6 @@ func (d *DB) scan(r pebble.Reader, lower, upper []byte, fn func(key, value []byt
 	return fnErr
 }
 
-// iterateRows calls fn for each row of the iterator. It returns errors from fn and from the store separately.
-func (d *DB) iterateRows(it *pebble.Iterator, fn func(key, value []byte) error) (fnErr, err error) {
-	for ok := it.First(); ok; ok = it.Next() {
-		value, err := it.ValueAndErr()
-		if err != nil {
-			return nil, err
-		}
-		if d.guard.isClosed() {
-			return ErrClosed, nil
-		}
-		if fnErr := fn(it.Key(), value); fnErr != nil {
-			return fnErr, nil
-		}
-	}
-	return nil, it.Error()
-}
-
 // AsyncFlush starts flushing all committed changes and returns a channel that is closed on completion.
 // The channel stays open if the store breaks or is closed without a flush, so also wait on Done.
 func (d *DB) AsyncFlush() (<-chan struct{}, error) {
@@ -332,7 +294,7 @@ func (d *DB) AsyncFlush() (<-chan struct{}, error) {
 		return nil, err
 	}
 	defer d.guard.endCall()
-	flushed, err := d.pebble.AsyncFlush()
+	flushed, err := d.engine.asyncFlush()
 	return flushed, d.checkResult("flush", err)
 }
 
@@ -416,11 +378,12 @@ func (d *DB) finishClose(flush bool) (err error) {
 	}
 	d.mu.Lock()
 	for s := range d.snapshots {
-		_ = s.pebble.Close()
+		_ = s.rows.close()
 	}
 	d.snapshots = nil
 	d.mu.Unlock()
-	closeErr := d.closePebble()
+	closeErr := d.engine.close()
+	d.release()
 	if err == nil && closeErr != nil {
 		err = fmt.Errorf("close the store in %s: %w", d.dir, closeErr)
 	}
@@ -431,7 +394,7 @@ func (d *DB) finishClose(flush bool) (err error) {
 }
 
 func (d *DB) flushInside() error {
-	flushed, err := d.pebble.AsyncFlush()
+	flushed, err := d.engine.asyncFlush()
 	if err != nil {
 		return d.checkResult("flush", err)
 	}
@@ -441,10 +404,4 @@ func (d *DB) flushInside() error {
 	case <-d.faults.latch.Done():
 		return d.faults.latch.Err()
 	}
-}
-
-func (d *DB) closePebble() (err error) {
-	defer d.release()
-	defer recoverPanic(&err)
-	return d.pebble.Close()
 }

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -278,3 +279,5 @@ func TestOptionsAreChecked(t *testing.T) {
 		assert.Error(t, err, "%s: a negative value was taken", name)
 	}
 }
+
+func pebbleOf(db *DB) *pebble.DB { return db.engine.(*pebbleEngine).db }

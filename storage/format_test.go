@@ -17,7 +17,7 @@ func TestOpeningKeepsTheDiskFormat(t *testing.T) {
 	for _, folderKind := range []string{"a new folder", "an existing folder"} {
 		db := open(t, "db", Options{FS: fs})
 		put(t, db, "a", "1")
-		assert.EqualValues(t, firstFormat, db.pebble.FormatMajorVersion(), folderKind)
+		assert.EqualValues(t, firstFormat, pebbleOf(db).FormatMajorVersion(), folderKind)
 		require.NoError(t, db.Close())
 	}
 }

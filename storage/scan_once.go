@@ -11,7 +11,7 @@ func (d *DB) ScanOnce(lower, upper []byte, fn func(key, value []byte) error) err
 		return err
 	}
 	defer d.guard.endCall()
-	release := d.blockCache.Reserve(int(max(d.blockCache.MaxSize()-onceCacheBytes, 0)))
+	release := d.engine.shrinkCache(onceCacheBytes)
 	defer release()
-	return d.scan(d.pebble, lower, upper, fn)
+	return d.scan(d.engine, lower, upper, fn)
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/cockroachdb/errors/oserror"
 	"github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
@@ -38,13 +37,13 @@ func (d *DB) tableFiles() ([]string, error) {
 		return nil, err
 	}
 	defer d.guard.endCall()
-	levels, err := d.pebble.SSTables()
+	names, err := d.engine.tableNames()
 	if err != nil {
 		return nil, fmt.Errorf("list the tables: %w", err)
 	}
 	var paths []string
-	for _, table := range slices.Concat(levels...) {
-		paths = append(paths, d.opts.FS.PathJoin(d.dir, table.BackingSSTNum.String()+".sst"))
+	for _, name := range names {
+		paths = append(paths, d.opts.FS.PathJoin(d.dir, name))
 	}
 	slices.Sort(paths)
 	return slices.Compact(paths), nil
@@ -118,15 +117,7 @@ func (d *DB) Scrub(ctx context.Context, pace func(bytes int)) error {
 			return err
 		}
 		defer func() { _ = file.Close() }() // only read
-		source, err := sstable.NewSimpleReadable(pacedFile{file, ctx.Err, pace})
-		if err != nil {
-			return err
-		}
-		table, err := sstable.NewReader(ctx, source, d.readerOptions)
-		if err != nil {
-			return err
-		}
-		return errors.Join(table.ValidateBlockChecksums(), table.Close())
+		return d.engine.checkTable(ctx, pacedFile{file, ctx.Err, pace})
 	})
 }
 
@@ -154,5 +145,5 @@ func (d *DB) EstimateBytes(lower, upper []byte) (uint64, error) {
 		return 0, err
 	}
 	defer d.guard.endCall()
-	return d.pebble.EstimateDiskUsage(lower, upper)
+	return d.engine.estimateBytes(lower, upper)
 }

@@ -33,7 +33,7 @@ func openColdStore(t *testing.T) (*DB, string) {
 	t.Cleanup(func() { _ = db.CloseDirty() })
 	// Pebble reads a table's metadata in the background. Load it now, so that only the scrub meets the damage.
 	testwait.Until(t, "the statistics of the table", func() bool {
-		return db.pebble.Metrics().Table.InitialStatsCollectionComplete
+		return pebbleOf(db).Metrics().Table.InitialStatsCollectionComplete
 	})
 	tables, err := db.tableFiles()
 	require.NoError(t, err, "tables")
@@ -93,8 +93,8 @@ func TestAReplacedTableIsNoDamage(t *testing.T) {
 	checked := false
 	require.NoError(t, db.checkTables(t.Context(), func(path string) error {
 		checked = path == first
-		require.NoError(t, db.pebble.Set([]byte("key-0001"), nil, pebble.NoSync))
-		require.NoError(t, db.pebble.Compact(t.Context(), []byte("a"), []byte("z"), false))
+		require.NoError(t, pebbleOf(db).Set([]byte("key-0001"), nil, pebble.NoSync))
+		require.NoError(t, pebbleOf(db).Compact(t.Context(), []byte("a"), []byte("z"), false))
 		return os.ErrNotExist
 	}))
 	assert.True(t, checked, "the table was not checked")

@@ -22,19 +22,9 @@ func (d *DB) Stats() Stats {
 		return Stats{}
 	}
 	defer d.guard.endCall()
-	m := d.pebble.Metrics()
-	return Stats{
-		DiskBytes:        m.DiskSpaceUsage(),
-		MemTableBytes:    m.MemTable.Size,
-		CacheBytes:       m.BlockCache.Size,
-		CacheHits:        m.BlockCache.Hits,
-		CacheMisses:      m.BlockCache.Misses,
-		Level0Files:      m.Levels[0].TablesCount,
-		ReadAmp:          m.ReadAmp(),
-		CompactionDebt:   m.Compact.EstimatedDebt,
-		OpenSnapshots:    m.Snapshots.Count,
-		WriteStalls:      d.counters.writeStalls.Load(),
-		SlowDiskOps:      d.counters.diskSlow.Load(),
-		BackgroundErrors: d.counters.backgroundErrors.Load(),
-	}
+	stats := d.engine.stats()
+	stats.WriteStalls = d.counters.writeStalls.Load()
+	stats.SlowDiskOps = d.counters.diskSlow.Load()
+	stats.BackgroundErrors = d.counters.backgroundErrors.Load()
+	return stats
 }
