@@ -67,10 +67,10 @@ type Found struct {
 }
 
 var (
-	errDocumentHost = oauth.InvalidClient.With("there is no such client here, and the tenant does not accept client documents from this host; ask its administrator to set client_id_metadata_documents")
+	errDocumentHost = oauth.InvalidClient.With("there is no such client here, and the tenant does not accept client documents from this host; ask its administrator to set client_id_metadata_documents").ShownAs("refusal.client_unknown")
 	errDocumentBusy = oauth.TemporarilyUnavailable.With("too many requests of clients by document arrive here; try again in a minute").WithRetryAfter(60)
 	// errDocumentChanged protects a user who has seen another version of the document.
-	errDocumentChanged = oauth.InvalidRequest.With("the application's description has just changed; start again at the application")
+	errDocumentChanged = oauth.InvalidRequest.With("the application's description has just changed; start again at the application").ShownAs("refusal.client_changed")
 )
 
 // Find returns the client whose ID is the URL id, for an authorization request. If an administrator has
@@ -130,7 +130,7 @@ func (d *Documents) admitClient(v *state.View, tenant, id string) (Found, error)
 	case stored && !row.HasDocument():
 		return Found{row, v}, nil
 	case !ok || t.GetDisabled() || row.GetDisabled():
-		return Found{}, oauth.InvalidClient.With("there is no such client here, or it is disabled").Because(FindObstacle(t, row))
+		return Found{}, oauth.InvalidClient.With("there is no such client here, or it is disabled").ShownAs("refusal.client_unknown").Because(FindObstacle(t, row))
 	case !t.AllowsDocument(id):
 		return Found{}, errDocumentHost
 	}
@@ -232,7 +232,7 @@ func (d *Documents) putClient(ctx context.Context, c *command.PutDocumentClient)
 	case command.Stale, command.Exists, command.NotFound, command.Disabled, command.Conflict:
 		return command.Stale
 	case command.NotReady:
-		return oauth.AccessDenied.With("the tenant has reached its limit of clients by document; ask its administrator to delete some, or to raise max_clients of the registration policy").WithStatus(http.StatusForbidden)
+		return oauth.AccessDenied.With("the tenant has reached its limit of clients by document; ask its administrator to delete some, or to raise max_clients of the registration policy").ShownAs("refusal.client_limit").WithStatus(http.StatusForbidden)
 	}
 	return fmt.Errorf("store client %q: %w", c.GetClient().GetId(), result.Reject)
 }
@@ -253,7 +253,7 @@ func (d *Documents) StoreClient(ctx context.Context, v *state.View, shown *state
 		case found.Client.GetGeneration() != 0:
 			return nil
 		case d.created.Add(now, req.Tenant, user) > maxNewPerUser:
-			return oauth.TemporarilyUnavailable.With("you have allowed too many new applications; try again in an hour").WithStatus(http.StatusTooManyRequests)
+			return oauth.TemporarilyUnavailable.With("you have allowed too many new applications; try again in an hour").ShownAs("refusal.many_applications").WithStatus(http.StatusTooManyRequests)
 		}
 		tenant, _ := found.View.Tenant(req.Tenant)
 		found.Client.UnusedUntil = now.Add(unusedDocumentLifetime).Unix()

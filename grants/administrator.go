@@ -15,7 +15,7 @@ import (
 func (p *Pipeline) AuthenticateAdmin(ctx context.Context, v *state.View, tenant, username, password string) (*state.User, error) {
 	t, _ := v.Tenant(tenant)
 	if t == nil || t.GetDisabled() {
-		return nil, oauth.InsufficientScope.With("the tenant is suspended; ask the operators of this cluster")
+		return nil, oauth.InsufficientScope.With("the tenant is suspended; ask the operators of this cluster").ShownAs("refusal.suspended")
 	}
 	name, err := identity.TrimWSO2Name(v, tenant, username)
 	if err != nil {

@@ -142,7 +142,7 @@ func checkSubjectClient(v *state.View, tenant *state.Tenant, d *Decision) error 
 }
 
 // errUserDenied rejects a grant without revealing whether the user is unknown, disabled or locked.
-var errUserDenied = oauth.InvalidGrant.With("the user may not sign in now, or the login has ended; start again")
+var errUserDenied = oauth.InvalidGrant.With("the user may not sign in now, or the login has ended; start again").ShownAs("refusal.user_denied")
 
 // checkAssertingIssuer verifies that the tenant still trusts the external issuer whose assertion the grant is
 // based on, if any. It stores the version of that issuer's record in seen.Issuer, so that the Raft state

@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"fmt"
 	"html"
+	"strconv"
 	"strings"
 
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/internal/i18n"
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // SetPageHeaders sets the security headers for an HTML page. They forbid cross-origin resources, inline
@@ -71,48 +71,36 @@ func AllowImages(h *fasthttp.ResponseHeader, origin string) {
 	}
 }
 
-// errorPages holds the title and advice of the error page for each HTTP status.
-var errorPages = map[int]struct {
-	title, advice string `l10n:"text"`
-}{
-	fasthttp.StatusBadRequest:                  {"Bad Request", "The browser sent something that cannot be read. Start again at the application."},
-	fasthttp.StatusForbidden:                   {"Forbidden", "That is not allowed here."},
-	fasthttp.StatusNotFound:                    {"Not Found", "There is nothing at this address. Check the link, or start again at the application."},
-	fasthttp.StatusMethodNotAllowed:            {"Method Not Allowed", "This address cannot be opened directly. Start again at the application."},
-	fasthttp.StatusRequestTimeout:              {"Request Timeout", "The request did not arrive in time. Try again."},
-	fasthttp.StatusRequestEntityTooLarge:       {"Request Entity Too Large", "The browser sent more than is accepted here."},
-	fasthttp.StatusRequestURITooLong:           {"Request URI Too Long", "The address is longer than is accepted here."},
-	fasthttp.StatusTooManyRequests:             {"Too Many Requests", "Wait a minute and try again."},
-	fasthttp.StatusRequestHeaderFieldsTooLarge: {"Request Header Fields Too Large", "The browser sent too many headers. Delete this server's cookies and try again."},
-	fasthttp.StatusInternalServerError:         {"Internal Server Error", "The server made a mistake. Give the request's number to the administrator."},
-	fasthttp.StatusServiceUnavailable:          {"Service Unavailable", "The server cannot answer right now. Try again shortly."},
+// Catalogues holds the texts of the pages, by language and key.
+type Catalogues map[string]map[string]string
+
+// Advice returns what a user can do about a response with this HTTP status, or "" if the catalogue does not say.
+func (c Catalogues) Advice(lang string, status int) string {
+	return c[lang]["status."+strconv.Itoa(status)+".advice"]
 }
 
 const errorPageHTML = `<!doctype html><html lang="%s"><head><meta charset="utf-8">` +
-	`<meta name="viewport" content="width=device-width, initial-scale=1"><title>%d %s</title>%[9]s</head>` +
-	`<body><main><h1>%[2]d %[3]s</h1>%[4]s<p lang="%[5]s">%[6]s</p><p>%[7]s %[8]s</p></main></body></html>`
+	`<meta name="viewport" content="width=device-width, initial-scale=1"><title>%d %s</title>%s</head>` +
+	`<body><main><h1>%[2]d %[3]s</h1><p>%[5]s</p>` +
+	`<details><summary>%s</summary><p lang="en">%s</p></details><p>%s %s</p></main></body></html>`
 
-// writePage sends a generic HTML error page. Page handlers render their own specific errors.
-func writePage(c *fasthttp.RequestCtx, r *request, status int, detail l10n.Text) {
+// writePage sends a generic HTML error page. It shows the catalogue's text for key, or else its advice for the status.
+// detail is English, so it is folded away. Page handlers render their own specific errors.
+func (s *Server) writePage(c *fasthttp.RequestCtx, r *request, status int, key, detail string) {
 	SetPageHeaders(&c.Response.Header)
 	c.SetStatusCode(status)
 	c.SetContentType("text/html; charset=utf-8")
 	lang := i18n.Language(string(c.QueryArgs().Peek("ui_locales")), string(c.Request.Header.Peek(fasthttp.HeaderAcceptLanguage)))
-	page := errorPages[status]
-	title, lang := i18n.Translate(lang, l10n.New(cmp.Or(page.title, fasthttp.StatusMessage(status))))
-	var advice string
-	if page.advice != "" {
-		advice, _ = i18n.Translate(lang, l10n.New(page.advice))
-		advice = "<p>" + advice + "</p>"
-	}
-	text, textLang := i18n.Translate(lang, detail)
-	label, _ := i18n.Translate(lang, l10n.New("Request"))
-	id := html.EscapeString(string(r.id[:r.idLen]))
+	words := s.cfg.PageTexts[lang]
+	title := cmp.Or(words["status."+strconv.Itoa(status)+".title"], fasthttp.StatusMessage(status))
+	advice := cmp.Or(words[key], s.cfg.PageTexts.Advice(lang, status))
 	var links string
-	if r.server != nil && r.server.cfg.PageStyle != "" {
+	if r.server != nil && s.cfg.PageStyle != "" {
 		base := html.EscapeString(BasePath(c))
-		links = `<link rel="stylesheet" href="` + base + r.server.cfg.PageStyle + `">` +
-			`<link rel="icon" href="` + base + r.server.cfg.PageIcon + `">`
+		links = `<link rel="stylesheet" href="` + base + s.cfg.PageStyle + `">` +
+			`<link rel="icon" href="` + base + s.cfg.PageIcon + `">`
 	}
-	c.SetBodyString(fmt.Sprintf(errorPageHTML, lang, status, title, advice, textLang, html.EscapeString(text), label, id, links))
+	escape := html.EscapeString
+	c.SetBodyString(fmt.Sprintf(errorPageHTML, lang, status, escape(title), links, escape(advice),
+		escape(words["error.details"]), escape(detail), escape(words["error.request"]), escape(string(r.id[:r.idLen]))))
 }

@@ -142,7 +142,7 @@ func (s *Server) writeUnavailable(c *fasthttp.RequestCtx, r *request, e *oauth.E
 // writeRefusal writes p in the error format of the route's class: OAuth JSON, HTML or a problem document.
 func (s *Server) writeRefusal(c *fasthttp.RequestCtx, r *request, p *problem) {
 	if r.match.class == Page {
-		writePage(c, r, p.status, p.detail)
+		s.writePage(c, r, p.status, "", p.detail.String())
 		return
 	}
 	if r.match.class != OAuth {
@@ -171,7 +171,7 @@ func (s *Server) writeProtocolError(c *fasthttp.RequestCtx, r *request, e *oauth
 	case OAuth:
 		s.writeOAuth(c, r, e, false)
 	case Page:
-		writePage(c, r, e.Status(), e.Detail())
+		s.writePage(c, r, e.Status(), e.PageKey(), e.Description())
 	default:
 		writeProblem(c, r, &problem{status: e.Status(), code: string(e.Code()), field: e.Field(), detail: e.Detail()})
 	}
@@ -208,7 +208,7 @@ func (s *Server) writeInternal(c *fasthttp.RequestCtx, r *request) {
 	case OAuth:
 		s.writeOAuth(c, r, e, true)
 	case Page:
-		writePage(c, r, e.Status(), e.Detail())
+		s.writePage(c, r, e.Status(), e.PageKey(), e.Description())
 	default:
 		writeProblem(c, r, &problem{status: e.Status(), code: string(e.Code()), detail: e.Detail()})
 	}

@@ -271,7 +271,7 @@ func (s *Server) rejectRequest(c *fasthttp.RequestCtx, r *request, v rejection) 
 		return
 	}
 	if r.match.class == Page {
-		writePage(c, r, v.status, l10n.New(v.detail))
+		s.writePage(c, r, v.status, "", v.detail)
 		return
 	}
 	writeProblem(c, r, v.toProblem())

@@ -89,6 +89,8 @@ type Config struct {
 	Issuer func() string
 	// PageStyle and PageIcon, if set, are the paths of the style sheet and icon of error pages, below the base path.
 	PageStyle, PageIcon string
+	// PageTexts, if set, gives error pages their words in the user's language.
+	PageTexts Catalogues
 	// Translate, if set, converts an error from a lower layer (no leader, outcome unknown) to an *oauth.Error
 	// or a problem. A nil result keeps the original error.
 	Translate func(err error) error

@@ -221,7 +221,7 @@ func (e *PasswordChangeError) Unwrap() error {
 }
 
 // errUserDenied is the error for a user whose user store no longer allows them to sign in.
-var errUserDenied = oauth.InvalidGrant.With("the user may not sign in now, or the login has ended; start again")
+var errUserDenied = oauth.InvalidGrant.With("the user may not sign in now, or the login has ended; start again").ShownAs("refusal.user_denied")
 
 // RefreshUser returns the user with current data and roles from their user store. It returns invalid_grant if
 // the user is disabled or deleted there, and temporarily_unavailable if the store is down.

@@ -158,7 +158,7 @@ func (f *Factors) remove(ctx context.Context, user *state.User, id string) error
 const classFactor = "factor"
 
 // errFactor is the single error for a wrong code, a used code or a locked account.
-var errFactor = oauth.InvalidGrant.With("the code is wrong or was used before, or too many were tried; wait for the next code, or some minutes")
+var errFactor = oauth.InvalidGrant.With("the code is wrong or was used before, or too many were tried; wait for the next code, or some minutes").ShownAs("refusal.code")
 
 // recordFailure counts a wrong second factor code toward account lockout and returns the error to show. If
 // locked is true, the account is already locked. The failure is then counted against a dummy account, so that

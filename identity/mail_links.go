@@ -144,7 +144,7 @@ func (s *Resets) userForMailLink(v *state.View, tenant, token string) (*state.Us
 	return user, nil
 }
 
-var errOtherAccount = oauth.InvalidGrant.With("this link belongs to another account; sign out, and open the link again")
+var errOtherAccount = oauth.InvalidGrant.With("this link belongs to another account; sign out, and open the link again").ShownAs("refusal.other_account")
 
 // AddressForLink returns the address that a verification link proves for the signed-in user.
 //

@@ -26,10 +26,10 @@ const (
 )
 
 // errPasskey is the single error for a rejected passkey. It does not reveal the cause.
-var errPasskey = oauth.InvalidGrant.With("the passkey was not accepted; try again, or sign in another way")
+var errPasskey = oauth.InvalidGrant.With("the passkey was not accepted; try again, or sign in another way").ShownAs("refusal.passkey")
 
 // errCeremony is the error for a WebAuthn ceremony that expired or began in another browser.
-var errCeremony = oauth.InvalidRequest.With("this page belongs to another browser or has expired; open it again")
+var errCeremony = oauth.InvalidRequest.With("this page belongs to another browser or has expired; open it again").ShownAs("refusal.other_browser")
 
 // Ceremony holds the data that a page needs for one passkey registration or login.
 type Ceremony struct {

@@ -23,7 +23,7 @@ func sameName(password, key string) bool {
 }
 
 // errCheck is the single error for a wrong password or an unknown, disabled or locked user.
-var errCheck = oauth.InvalidGrant.With("the user name or the password is wrong, or too many were tried; wait some minutes and try again")
+var errCheck = oauth.InvalidGrant.With("the user name or the password is wrong, or too many were tried; wait some minutes and try again").ShownAs("refusal.password")
 
 // Names of a user's failed login counters. Each browser that the user has signed in with has its own counter,
 // and all other browsers share one. Counters expire, so a user has only a few.

@@ -49,7 +49,7 @@ const (
 
 // ErrTooManyGroups means that an external store gives a user more roles or groups than a user record holds.
 // The login fails, because a shortened list could lack a role that allows or denies access.
-var ErrTooManyGroups = oauth.InvalidGrant.With("the user has more groups or roles than this server can store; ask the administrator to map fewer of them")
+var ErrTooManyGroups = oauth.InvalidGrant.With("the user has more groups or roles than this server can store; ask the administrator to map fewer of them").ShownAs("refusal.groups")
 
 // maxProvisions is the maximum number of attempts to write a user record during concurrent logins.
 const maxProvisions = 5

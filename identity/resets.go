@@ -34,7 +34,7 @@ type Resets struct {
 const ResetLifetime = 3600
 
 // errReset is the single error for a used, expired or unknown reset link.
-var errReset = oauth.InvalidGrant.With("this link was already used, has expired or is invalid; ask for another one")
+var errReset = oauth.InvalidGrant.With("this link was already used, has expired or is invalid; ask for another one").ShownAs("refusal.link_ended")
 
 // hashToken hashes a password reset secret together with its tenant and user. It returns one keyed hash for
 // each version of the hash key.

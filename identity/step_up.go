@@ -46,7 +46,7 @@ func (s *Sessions) storeLogin(
 	switch result.Reject {
 	case command.Accepted:
 	case command.Stale, command.NotFound, command.Disabled:
-		return BrowserSession{}, oauth.InvalidGrant.With("the user was changed during the login; sign in again")
+		return BrowserSession{}, oauth.InvalidGrant.With("the user was changed during the login; sign in again").ShownAs("refusal.user_changed")
 	default:
 		return BrowserSession{}, fmt.Errorf("%s: %w", action, result.Reject)
 	}

@@ -27,7 +27,7 @@ var (
 )
 
 // errDirectory is the error when a directory that may contain the user is unavailable.
-var errDirectory = oauth.TemporarilyUnavailable.With("the directory that knows this user can't be reached now; try again shortly").WithRetryAfter(2)
+var errDirectory = oauth.TemporarilyUnavailable.With("the directory that knows this user can't be reached now; try again shortly").ShownAs("refusal.directory").WithRetryAfter(2)
 
 // domainOf splits a name such as CORP/alice into the tenant's user store and the bare name. A backslash also
 // works as separator. The store is nil if the name has no known domain.

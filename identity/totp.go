@@ -156,7 +156,7 @@ func (f *Factors) openEnrolment(v *state.View, user *state.User, browser, value 
 	e := &enrolment{}
 	hasSecret := json.Unmarshal(plain, e) == nil && len(e.Secret) == totpSecret
 	if !hasSecret || e.Browser != browser || e.Ends <= f.clusterNow(v).Unix() {
-		return nil, oauth.InvalidRequest.With("this page belongs to another browser or has expired; set the authenticator up again")
+		return nil, oauth.InvalidRequest.With("this page belongs to another browser or has expired; set the authenticator up again").ShownAs("refusal.other_browser_totp")
 	}
 	return e, nil
 }

@@ -76,10 +76,15 @@ func (s *Server) buildHTTP() error {
 	if connections < s.cfg.Limits.Concurrency {
 		s.log.Info("the limit of open files allows fewer connections than limits.concurrency; raise it with ulimit -n", "connections", connections)
 	}
+	pageTexts, err := pages.LoadCatalogues()
+	if err != nil {
+		return err
+	}
 	s.http, err = httpapi.New(httpapi.Config{
 		Routes: s.routes, Session: web.Token, View: svc.View, Fresh: s.node.CheckFresh, Outage: svc.Outage, Translate: translateError,
 		Host:   func(host []byte) *state.TenantHost { return tokens.TenantHostOf(s.node.LocalView(), host) },
-		Issuer: s.clusterIssuer, Tracer: s.tracer, PageStyle: pages.AssetPath("style.css"), PageIcon: pages.AssetPath("icon.svg"),
+		Issuer: s.clusterIssuer, Tracer: s.tracer,
+		PageStyle: pages.AssetPath("style.css"), PageIcon: pages.AssetPath("icon.svg"), PageTexts: pageTexts,
 		TLS: s.tls, Proxies: trusted, ClientCerts: clientCerts(&s.cfg.Config),
 		Logger: s.log, Observe: svc.metrics.observeRequest, Access: s.logAccess, ShouldLog: s.shouldLogAccess,
 		Refused: svc.recordRefusal, NameClient: oauthapi.NewClientNamer(s.node.LocalView),

@@ -64,7 +64,7 @@ func (e *Engine) Next(v *state.View, r *state.AuthorizationRequest, login Curren
 	client := v.ClientOf(r)
 	isExpired := r.GetEpoch() != v.Epoch() || e.nowUnix(v) >= r.GetStartedAt()+FlowLifetime
 	if !isClientOf(v, r, client) || client.GetAgent().HasEnded(e.nowUnix(v)) || isExpired {
-		return 0, &Failure{Err: oauth.InvalidRequest.With("this login has taken too long, or its client is gone; start again at the application")}
+		return 0, &Failure{Err: oauth.InvalidRequest.With("this login has taken too long, or its client is gone; start again at the application").ShownAs("refusal.login_expired")}
 	}
 	// The portal's client is exempt, because its redirect URI changes with the host that a user opens.
 	uri := r.GetRedirectUri()
@@ -300,7 +300,7 @@ func containsAll(have, want []string) bool {
 func (e *Engine) FinishRequest(ctx context.Context, v *state.View, r *state.AuthorizationRequest, login CurrentLogin) (*Response, error) {
 	client, ok := v.Client(r.GetTenant(), r.GetClientId())
 	if !ok || r.GetWaiting() != "" {
-		return nil, &Failure{Err: oauth.InvalidRequest.With("the client is gone; start again at the application")}
+		return nil, &Failure{Err: oauth.InvalidRequest.With("the client is gone; start again at the application").ShownAs("refusal.client_gone")}
 	}
 	if r.GetPushed() != "" {
 		if tokens.ClientRevokedSince(v, client, r.GetHead(), r.GetStartedAt()) {
@@ -423,7 +423,7 @@ func (e *Engine) OpenFlow(v *state.View, tenant, value, browser string) (*state.
 		return nil, err
 	}
 	if r == nil || r.GetBrowser() != browser || r.GetTenant() != tenant {
-		return nil, &Failure{Err: oauth.InvalidRequest.With("this page belongs to another login, or it has expired; start again at the application")}
+		return nil, &Failure{Err: oauth.InvalidRequest.With("this page belongs to another login, or it has expired; start again at the application").ShownAs("refusal.other_login")}
 	}
 	return r, nil
 }
@@ -446,9 +446,9 @@ const requestURIPrefix = "urn:ietf:params:oauth:request_uri:"
 // pushedKind marks pushed requests in the table of used one-time values.
 const pushedKind = "pushed request"
 
-var errPushedUsed = oauth.InvalidRequestURI.With("the request_uri was used before; push the request again")
+var errPushedUsed = oauth.InvalidRequestURI.With("the request_uri was used before; push the request again").ShownAs("refusal.request_used")
 
-var errPushedRevoked = oauth.InvalidRequestURI.With("the client's grants were revoked after it pushed the request; push it again")
+var errPushedRevoked = oauth.InvalidRequestURI.With("the client's grants were revoked after it pushed the request; push it again").ShownAs("refusal.request_used")
 
 // PushedLifetime is the lifetime of a pushed request's request_uri, in seconds.
 const PushedLifetime = 90
@@ -464,7 +464,7 @@ func (e *Engine) SealPushed(v *state.View, r *state.AuthorizationRequest) (strin
 
 // openPushed returns the pushed request for a request_uri. Other parameters from the browser are ignored.
 func (e *Engine) openPushed(v *state.View, client *state.Client, uri string) (*state.AuthorizationRequest, error) {
-	refusal := &Failure{Err: oauth.InvalidRequestURI.With("request_uri was not pushed by this client or has expired; push the request again")}
+	refusal := &Failure{Err: oauth.InvalidRequestURI.With("request_uri was not pushed by this client or has expired; push the request again").ShownAs("refusal.request_used")}
 	sealed, ok := strings.CutPrefix(uri, requestURIPrefix)
 	if !ok {
 		return nil, refusal

@@ -19,7 +19,7 @@ func (e *Engine) NewPageRequest(v *state.View, tenant, page string, maxAge int64
 // too old, the user must authenticate again. Users with a second factor must use it.
 func (e *Engine) nextForPage(v *state.View, r *state.AuthorizationRequest, login CurrentLogin) (Step, error) {
 	if r.GetEpoch() != v.Epoch() || e.nowUnix(v) >= r.GetStartedAt()+FlowLifetime {
-		return 0, &Failure{Err: oauth.InvalidRequest.With("this login has taken too long; open the page again")}
+		return 0, &Failure{Err: oauth.InvalidRequest.With("this login has taken too long; open the page again").ShownAs("refusal.page_expired")}
 	}
 	s := login.Session
 	if s == nil || identity.MustChange(login.User, s.GetAmr()) {

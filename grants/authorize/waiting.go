@@ -65,7 +65,7 @@ func (e *Engine) attachClient(v *state.View, r *state.AuthorizationRequest, logi
 	r.ClientId = id
 	client := v.ClientOf(r)
 	if client == nil || client.GetCreatedAt() > since && r.GetUnstoredClient() == nil {
-		return &Failure{Err: oauth.InvalidRequest.With("the client that asked is gone; start again at the device")}
+		return &Failure{Err: oauth.InvalidRequest.With("the client that asked is gone; start again at the device").ShownAs("refusal.device_client_gone")}
 	}
 	sub, err := e.cfg.Subjects.ForClient(v, client, login.User.GetId())
 	if err != nil {
@@ -87,7 +87,7 @@ func (e *Engine) attachClient(v *state.View, r *state.AuthorizationRequest, logi
 func (e *Engine) ApproveRequest(v *state.View, r *state.AuthorizationRequest, login CurrentLogin) (*state.Authorization, error) {
 	client, ok := v.Client(r.GetTenant(), r.GetClientId())
 	if !ok {
-		return nil, &Failure{Err: oauth.InvalidRequest.With("the client is gone; start again at the application")}
+		return nil, &Failure{Err: oauth.InvalidRequest.With("the client is gone; start again at the application").ShownAs("refusal.client_gone")}
 	}
 	a, err := e.newAuthorization(v, client, r, login)
 	if err == nil {

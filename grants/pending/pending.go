@@ -156,7 +156,7 @@ func startError(kind string, verdict command.Reject) error {
 	case command.Accepted:
 		return nil
 	case command.NotFound, command.Disabled:
-		return oauth.InvalidClient.With("the client or its tenant was disabled or deleted; ask its owner")
+		return oauth.InvalidClient.With("the client or its tenant was disabled or deleted; ask its owner").ShownAs("refusal.client_unknown")
 	case command.Stale:
 		return oauth.TemporarilyUnavailable.With("the client is being changed at the same time; try again").WithRetryAfter(1)
 	}
@@ -173,9 +173,9 @@ func (r *Requests) decide(ctx context.Context, kind string, decision command.Com
 	case command.Accepted:
 		return nil
 	case command.AlreadyUsed, command.AlreadyExpired, command.NotFound:
-		return oauth.AccessDenied.With("this request was already decided or has expired; start again at the device")
+		return oauth.AccessDenied.With("this request was already decided or has expired; start again at the device").ShownAs("refusal.decided")
 	case command.Stale:
-		return oauth.AccessDenied.With("your login has ended meanwhile; start again")
+		return oauth.AccessDenied.With("your login has ended meanwhile; start again").ShownAs("refusal.login_ended")
 	}
 	return fmt.Errorf("decide a %s request: %w", kind, result.Reject)
 }

@@ -31,7 +31,7 @@ func NotFound(format string, args ...any) error {
 
 // ErrSuspended is returned to callers from a suspended tenant. Only cluster operators can change such a
 // tenant.
-var ErrSuspended = oauth.AccessDenied.With("the tenant is suspended; ask the operators of this cluster").WithStatus(fasthttp.StatusForbidden)
+var ErrSuspended = oauth.AccessDenied.With("the tenant is suspended; ask the operators of this cluster").ShownAs("refusal.suspended").WithStatus(fasthttp.StatusForbidden)
 
 // ConflictError returns a 409 error for a request that the current state does not allow. code is a
 // machine-readable error code. field names the request field at fault, or is "".

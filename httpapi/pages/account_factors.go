@@ -113,7 +113,7 @@ func (x *pageRequest) offerPasskey(login authorize.CurrentLogin, errKey string) 
 		return err
 	}
 	if ceremony == nil {
-		return oauth.InvalidRequest.With("passkeys need a host name, but this server is reached by IP address; use an authenticator")
+		return oauth.InvalidRequest.With("passkeys need a host name, but this server is reached by IP address; use an authenticator").ShownAs("refusal.passkey_host")
 	}
 	form := x.newPasskeyForm(addPasskeyPath, "", ceremony)
 	form.Token = x.csrfToken(login.Session)

@@ -27,7 +27,7 @@ type approvalPage struct {
 // decidedPage is the template data for the page shown after a device or CIBA approval or denial.
 type decidedPage struct{ Allowed bool }
 
-var errNotPending = oauth.AccessDenied.With("this request was already decided or has expired; start again at the device")
+var errNotPending = oauth.AccessDenied.With("this request was already decided or has expired; start again at the device").ShownAs("refusal.decided")
 
 // showApproval shows the next page of a device or CIBA flow once the user is signed in.
 func (x *pageRequest) showApproval(r *state.AuthorizationRequest, login authorize.CurrentLogin, flow string) error {
@@ -43,7 +43,7 @@ func (x *pageRequest) showApproval(r *state.AuthorizationRequest, login authoriz
 	return x.renderBackchannel(r, login, flow)
 }
 
-var errOtherPage = oauth.InvalidRequest.With("this form belongs to another page; start again")
+var errOtherPage = oauth.InvalidRequest.With("this form belongs to another page; start again").ShownAs("refusal.other_page")
 
 func (x *pageRequest) renderDeviceApproval(r *state.AuthorizationRequest, login authorize.CurrentLogin, flow string) error {
 	hash, err := base64.RawURLEncoding.DecodeString(r.GetId())

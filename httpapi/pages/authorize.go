@@ -190,7 +190,7 @@ func clientName(c *state.Client) string {
 func (x *pageRequest) openFlow() (*state.AuthorizationRequest, error) {
 	cookie := x.readCookie(flowCookie)
 	if cookie == "" {
-		return nil, &authorize.Failure{Err: oauth.InvalidRequest.With("this browser blocks cookies for this server, or the login was started in another browser; allow cookies and start again at the application")}
+		return nil, &authorize.Failure{Err: oauth.InvalidRequest.With("this browser blocks cookies for this server, or the login was started in another browser; allow cookies and start again at the application").ShownAs("refusal.cookies")}
 	}
 	r, err := x.p.Engine.OpenFlow(x.view, x.tenant, x.form.Get("flow"), browserOf(cookie))
 	if err == nil {
@@ -219,7 +219,7 @@ func (p *pages) handleLogin(x *pageRequest) error {
 		return err
 	}
 	if x.form.Get("cancel") != "" {
-		return flowError(r, oauth.AccessDenied.With("the user did not sign in"))
+		return flowError(r, oauth.AccessDenied.With("the user did not sign in").ShownAs("refusal.not_signed_in"))
 	}
 	username := x.form.Get("username")
 	browser, err := p.Browsers.BrowserID(x.view, x.tenant, x.readCookie(knownCookie), username)
@@ -376,7 +376,7 @@ func (p *pages) handleConsent(x *pageRequest) error {
 		return errOtherPage
 	}
 	if x.form.Get("decision") != "allow" {
-		return flowError(r, oauth.AccessDenied.With("the user denied it"))
+		return flowError(r, oauth.AccessDenied.With("the user denied it").ShownAs("refusal.denied"))
 	}
 	step, err := p.Engine.Next(x.view, r, login)
 	if err != nil {

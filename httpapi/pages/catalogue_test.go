@@ -97,11 +97,3 @@ func TestStandardClaimsHaveTexts(t *testing.T) {
 		assert.Equal(t, "department", got[0].Name)
 	}
 }
-
-func TestMissingTranslationsFallBackToEnglish(t *testing.T) {
-	t.Parallel()
-	got := withFallback(map[string]string{"yes": "Ja", "stale": "Alt"}, map[string]string{"yes": "Yes", "no": "No"})
-	require.Len(t, got, 2)
-	assert.Equal(t, "Ja", got["yes"])
-	assert.Equal(t, "No", got["no"])
-}

@@ -82,7 +82,7 @@ func (x *pageRequest) finishConnect(a *federation.ExternalLogin) error {
 		return err
 	}
 	if login.Session == nil {
-		return oauth.InvalidRequest.With("you have signed out meanwhile; sign in, and connect the account again")
+		return oauth.InvalidRequest.With("you have signed out meanwhile; sign in, and connect the account again").ShownAs("refusal.signed_out_connect")
 	}
 	if err := x.p.Federation.LinkAccount(x.ctx, login.User, a); err != nil {
 		return err

@@ -107,7 +107,7 @@ func (p *pages) handleProviderLogin(x *pageRequest) error {
 // redirectToProvider stores the state of an external login in a cookie and sends the browser to the provider.
 func (x *pageRequest) redirectToProvider(redirect *federation.Redirect) error {
 	if len(redirect.Sealed) > maxCookie {
-		return oauth.InvalidRequest.With("the request of the application is too long for a login at a provider; it must ask for less")
+		return oauth.InvalidRequest.With("the request of the application is too long for a login at a provider; it must ask for less").ShownAs("refusal.provider_long_request")
 	}
 	x.setCookie(stateCookie(redirect.ID), redirect.Sealed)
 	return x.sendViaBrowser(redirect)

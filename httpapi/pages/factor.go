@@ -168,7 +168,7 @@ func (p *pages) secondFactor(x *pageRequest) error {
 		return err
 	}
 	if x.form.Get("cancel") != "" {
-		return flowError(r, oauth.AccessDenied.With("the user did not sign in"))
+		return flowError(r, oauth.AccessDenied.With("the user did not sign in").ShownAs("refusal.not_signed_in"))
 	}
 	login, err := x.requireFactorStep(r)
 	if err != nil {
@@ -205,7 +205,7 @@ func (p *pages) setUp(x *pageRequest) error {
 		return err
 	}
 	if x.form.Get("cancel") != "" {
-		return flowError(r, oauth.AccessDenied.With("the user did not set up a second factor"))
+		return flowError(r, oauth.AccessDenied.With("the user did not set up a second factor").ShownAs("refusal.no_factor"))
 	}
 	login, err := x.requireFactorStep(r)
 	if err != nil {

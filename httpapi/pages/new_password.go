@@ -75,7 +75,7 @@ func (p *pages) newPassword(x *pageRequest) error {
 		return err
 	}
 	if x.form.Get("cancel") != "" {
-		return flowError(r, oauth.AccessDenied.With("the user did not set a new password"))
+		return flowError(r, oauth.AccessDenied.With("the user did not set a new password").ShownAs("refusal.no_new_password"))
 	}
 	user, err := p.Engine.FirstFactorUser(x.view, r)
 	if err != nil {

@@ -217,7 +217,7 @@ func (x *pageRequest) parseRequest() (moved bool, err error) {
 // accept.
 const maxRedirectBytes = 6 << 10
 
-var errOrigin = oauth.AccessDenied.With("this form was not sent by a page of this server, or is too long for a cross-site request; open the application again").WithStatus(fasthttp.StatusForbidden)
+var errOrigin = oauth.AccessDenied.With("this form was not sent by a page of this server, or is too long for a cross-site request; open the application again").ShownAs("refusal.other_origin").WithStatus(fasthttp.StatusForbidden)
 
 // relativePath returns the request path without the tenant prefix.
 func (x *pageRequest) relativePath() string {
@@ -257,7 +257,7 @@ func (x *pageRequest) handleError(err error) error {
 		}
 		return x.respondToClient(answer)
 	case errors.As(err, &refusal):
-		return x.renderPage(refusal.Status(), "error", "", &errorPage{refusal: x.localizeError(refusal)})
+		return x.renderPage(refusal.Status(), "error", "", &errorPage{refusal: x.describeRefusal(refusal)})
 	}
 	return err
 }
@@ -298,7 +298,7 @@ func (x *pageRequest) allowsSilentError(client *state.Client) bool {
 // renderErrorLink shows an error page with a link or form back to the client, instead of redirecting
 // automatically.
 func (x *pageRequest) renderErrorLink(refusal *oauth.Error, resp *authorize.Response) error {
-	p := &errorPage{refusal: x.localizeError(refusal), Where: originOf(resp.URI)}
+	p := &errorPage{refusal: x.describeRefusal(refusal), Where: originOf(resp.URI)}
 	if resp.IsFormPost() {
 		p.Action, p.Params = resp.URI, resp.Params
 	} else {

@@ -1,19 +1,29 @@
 package pages
 
 import (
+	"github.com/valyala/fasthttp"
+
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/i18n"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/refusals"
 )
 
-// refusal is an error as shown on the error page: its description, the description's language and its code.
-type refusal struct{ Detail, Lang, Code string }
+// refusal is an error as shown on the error page.
+type refusal struct {
+	Text   string // in the user's language; empty if only the application's developer can mend the error
+	Detail string // the error's description, in English
+	Code   string
+}
 
-// localizeError translates e into the user's language. It falls back to English.
-func (x *pageRequest) localizeError(e *oauth.Error) refusal {
-	text, lang := i18n.Translate(x.lang, e.Detail())
-	return refusal{text, lang, string(e.Code())}
+// describeRefusal explains e in the user's language, by its key or as a passing failure of the server.
+func (x *pageRequest) describeRefusal(e *oauth.Error) refusal {
+	catalogues := x.p.render.catalogues
+	text := catalogues[x.lang][e.PageKey()]
+	isPassing := e.Status() == fasthttp.StatusTooManyRequests || e.Status() >= fasthttp.StatusInternalServerError
+	if text == "" && isPassing {
+		text = catalogues.Advice(x.lang, e.Status())
+	}
+	return refusal{Text: text, Detail: e.Description(), Code: string(e.Code())}
 }
 
 // noteRefusal has err logged as the request's refusal, although the answer is a page or a redirect. err may be nil.

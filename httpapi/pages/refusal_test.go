@@ -9,21 +9,25 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
-// TestTranslatedRefusalsKeepNamesAndNumbers checks that translated errors keep their names and numbers.
-// Untranslated errors are shown unchanged and marked as English.
-func TestTranslatedRefusalsKeepNamesAndNumbers(t *testing.T) {
+func TestRefusalsAreExplainedInTheUsersLanguage(t *testing.T) {
 	t.Parallel()
 	r, err := newRenderer()
 	require.NoError(t, err)
-	x := &pageRequest{p: &pages{render: r}, lang: "de"}
-	for english, want := range map[*oauth.Error]refusal{
-		oauth.InvalidRequest.Withf("the parameter %s is repeated", "*"):        {"Der Parameter * kommt mehrfach vor.", "de", "invalid_request"},
-		oauth.InvalidRequest.Withf("%s is longer than %d bytes", "nonce", 512): {"nonce ist länger als 512 Bytes.", "de", "invalid_request"},
-		oauth.InvalidRequest.With("something else"):                            {"something else", "en", "invalid_request"},
+	denied := oauth.AccessDenied.With("the user denied it").ShownAs("refusal.denied")
+	for _, tt := range []struct {
+		name, lang string
+		err        *oauth.Error
+		want       string
+	}{
+		{"with a key", "de", denied, "Der Zugriff wurde abgelehnt."},
+		{"with a key, in English", "en", denied, "You have denied access."},
+		{"with a key and a hidden cause", "de", denied.Because("a secret"), "Der Zugriff wurde abgelehnt."},
+		{"for the developer", "de", oauth.InvalidRequest.With("redirect_uri is missing"), ""},
+		{"of a busy server", "de", oauth.TemporarilyUnavailable.With("the queue is full"), r.catalogues["de"]["status.503.advice"]},
+		{"of a rate limit", "de", oauth.SlowDown.With("too many").WithStatus(429), r.catalogues["de"]["status.429.advice"]},
 	} {
-		assert.Equal(t, want, x.localizeError(english), "%q", english)
+		x := &pageRequest{p: &pages{render: r}, lang: tt.lang}
+		want := refusal{Text: tt.want, Detail: tt.err.Description(), Code: string(tt.err.Code())}
+		assert.Equal(t, want, x.describeRefusal(tt.err), "an error %s", tt.name)
 	}
-	x.lang = "en"
-	got := x.localizeError(oauth.AccessDenied.With("the user denied it"))
-	assert.Equal(t, refusal{"the user denied it", "en", "access_denied"}, got)
 }

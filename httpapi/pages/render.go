@@ -78,9 +78,9 @@ type (
 // renderer holds the embedded templates, translations and static files of the HTML pages.
 type renderer struct {
 	pages      *template.Template
-	catalogues map[string]map[string]string // language → key → text
-	assets     map[string]asset             // by hashed name
-	names      map[string]string            // file name → hashed name
+	catalogues httpapi.Catalogues
+	assets     map[string]asset  // by hashed name
+	names      map[string]string // file name → hashed name
 }
 
 type asset struct {
@@ -90,22 +90,12 @@ type asset struct {
 
 func newRenderer() (*renderer, error) {
 	kinds := map[string]string{".css": "text/css; charset=utf-8", ".js": "text/javascript; charset=utf-8", ".svg": "image/svg+xml"}
-	r := &renderer{catalogues: map[string]map[string]string{}, assets: map[string]asset{}, names: map[string]string{}}
-	for _, lang := range i18n.Languages() {
-		text, err := files.ReadFile("catalogue/" + lang + ".json")
-		if err != nil {
-			return nil, err
-		}
-		texts := map[string]string{}
-		if err := json.Unmarshal(text, &texts); err != nil {
-			return nil, fmt.Errorf("catalogue %s: %w", lang, err)
-		}
-		if lang != i18n.English {
-			texts = withFallback(texts, r.catalogues[i18n.English])
-		}
-		r.catalogues[lang] = texts
+	catalogues, err := LoadCatalogues()
+	if err != nil {
+		return nil, err
 	}
-	err := fs.WalkDir(files, "assets", func(at string, d fs.DirEntry, err error) error {
+	r := &renderer{catalogues: catalogues, assets: map[string]asset{}, names: map[string]string{}}
+	err = fs.WalkDir(files, "assets", func(at string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
 		}
@@ -146,13 +136,21 @@ func AssetPath(file string) string {
 	return "/assets/" + hashedName(file, data)
 }
 
-// withFallback returns a text for every English key: its translation, or else the English text.
-func withFallback(translated, english map[string]string) map[string]string {
-	texts := make(map[string]string, len(english))
-	for key, text := range english {
-		texts[key] = cmp.Or(translated[key], text)
+// LoadCatalogues returns the texts of the pages in every language.
+func LoadCatalogues() (httpapi.Catalogues, error) {
+	catalogues := httpapi.Catalogues{}
+	for _, lang := range i18n.Languages() {
+		data, err := files.ReadFile("catalogue/" + lang + ".json")
+		if err != nil {
+			return nil, err
+		}
+		texts := map[string]string{}
+		if err := json.Unmarshal(data, &texts); err != nil {
+			return nil, fmt.Errorf("catalogue %s: %w", lang, err)
+		}
+		catalogues[lang] = texts
 	}
-	return texts
+	return catalogues, nil
 }
 
 // frame is the top-level template data of every page.

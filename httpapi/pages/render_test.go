@@ -86,7 +86,7 @@ func testPageModels() map[string]any {
 			Label: "logged_out.back", Back: "https://app.example/?" + hostile, Frames: []string{"https://app.example/?" + hostile},
 		},
 		"error": &errorPage{
-			refusal: refusal{Detail: hostile, Code: "invalid_request", Lang: "en"}, Where: hostile,
+			refusal: refusal{Detail: hostile, Code: "invalid_request", Text: hostile}, Where: hostile,
 			Link: "https://app.example/cb?state=x", Action: "https://app.example/cb", Params: [][2]string{{"state", hostile}},
 		},
 		"device": &devicePage{Action: "/device", Code: hostile, Wrong: "unknown"},
@@ -178,7 +178,8 @@ func TestCataloguesHoldExactlyTheUsedKeys(t *testing.T) {
 		}
 		for key := range r.catalogues[lang] {
 			assert.NotEmpty(t, r.catalogues["en"][key], "%s has %q, but English does not", lang, key)
-			if !strings.HasPrefix(key, "scope.") && !strings.HasPrefix(key, "claim.") {
+			// These keys are built at run time, or used by other packages. test/arch checks those of refusals.
+			if group, _, _ := strings.Cut(key, "."); !slices.Contains([]string{"scope", "claim", "status", "refusal"}, group) {
 				assert.True(t, slices.Contains(used, key), "%s: no page uses %q", lang, key)
 			}
 		}

@@ -30,7 +30,7 @@ func (x *pageRequest) samlMessage() *federation.Message {
 // samlLogin handles GET and POST /saml/sso, which receives a SAML service provider's authentication request.
 func (p *pages) samlLogin(x *pageRequest) error {
 	if x.form.Get("SAMLRequest") == "" {
-		return oauth.InvalidRequest.With("SAMLRequest is missing; begin at the application")
+		return oauth.InvalidRequest.With("SAMLRequest is missing; begin at the application").ShownAs("refusal.saml_missing")
 	}
 	w, err := p.Federation.ParseSSORequest(x.view, x.tenant, x.samlMessage())
 	if err != nil {

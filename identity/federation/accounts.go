@@ -142,14 +142,14 @@ func (l *Broker) LinkAccount(ctx context.Context, user *state.User, a *ExternalL
 		if a.AuthTime == 0 {
 			l.ReportMissingAuthTime(a)
 		}
-		return oauth.AccessDenied.With("the provider did not ask you to sign in again, or did not confirm it; sign out there, and connect the account again")
+		return oauth.AccessDenied.With("the provider did not ask you to sign in again, or did not confirm it; sign out there, and connect the account again").ShownAs("refusal.provider_old_login")
 	}
 	err := l.storeLink(ctx, user, a)
 	switch {
 	case errors.Is(err, command.Conflict):
-		return oauth.InvalidRequest.With("that account is connected to another account here; remove it there first")
+		return oauth.InvalidRequest.With("that account is connected to another account here; remove it there first").ShownAs("refusal.connected_elsewhere")
 	case errors.Is(err, command.NotReady):
-		return oauth.InvalidRequest.With("your account has too many ways to sign in; remove one first")
+		return oauth.InvalidRequest.With("your account has too many ways to sign in; remove one first").ShownAs("refusal.many_connections")
 	}
 	return err
 }

@@ -158,7 +158,7 @@ const loginStateLabel = "login at a provider"
 func (l *Broker) BeginLogin(ctx context.Context, v *state.View, tenant, provider, flow string, opts LoginOptions) (*Redirect, error) {
 	p, ok := v.IdentityProvider(tenant, provider)
 	if !ok || !isOffered(p, opts.Client) {
-		return nil, oauth.InvalidRequest.With("this provider is not available for this login; choose another way to sign in")
+		return nil, oauth.InvalidRequest.With("this provider is not available for this login; choose another way to sign in").ShownAs("refusal.provider_not_offered")
 	}
 	k := &loginState{
 		Tenant: tenant, Provider: p.GetId(), ID: "_" + randomToken(), Flow: flow, Link: opts.Link, Ends: l.nowSeconds(v) + providerTimeout,
@@ -188,7 +188,7 @@ func randomToken() string {
 }
 
 // errLoginState is the single error for a provider callback that is forged, expired or from another browser.
-var errLoginState = oauth.InvalidRequest.With("this login was not begun in this browser, has been used, or has taken too long; start again at the application")
+var errLoginState = oauth.InvalidRequest.With("this login was not begun in this browser, has been used, or has taken too long; start again at the application").ShownAs("refusal.provider_state")
 
 // openState decrypts the state that the browser kept during a login or logout at a provider.
 func (l *Broker) openState(v *state.View, label, tenant, value, id string) (*loginState, error) {
@@ -300,11 +300,11 @@ func (l *Broker) ReportMissingAuthTime(a *ExternalLogin) {
 // user.
 func (l *Broker) unavailableError(p *state.IdentityProvider, err error) error {
 	l.reportFailure(p, err)
-	return oauth.TemporarilyUnavailable.With("the identity provider is unavailable; try again shortly, or choose another way to sign in").WithRetryAfter(30)
+	return oauth.TemporarilyUnavailable.With("the identity provider is unavailable; try again shortly, or choose another way to sign in").ShownAs("refusal.provider_unavailable").WithRetryAfter(30)
 }
 
 // rejectResponse reports an invalid provider response to the operator and returns access_denied.
 func (l *Broker) rejectResponse(p *state.IdentityProvider, err error) error {
 	l.reportFailure(p, err)
-	return oauth.AccessDenied.Withf("the provider's response is not accepted: %v", err)
+	return oauth.AccessDenied.Withf("the provider's response is not accepted: %v", err).ShownAs("refusal.provider_response")
 }

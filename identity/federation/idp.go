@@ -70,7 +70,7 @@ func (m *Message) verifyRequest(lookup func(issuer string) (*signingPolicy, erro
 	case r.IssuedAt > now+providerClockSkew,
 		r.IssuedAt != 0 && r.IssuedAt < now-ssoRequestLifetime,
 		r.Ends != 0 && r.Ends+providerClockSkew <= now:
-		return nil, oauth.InvalidRequest.With("the application's request is too old or dated in the future; start again there")
+		return nil, oauth.InvalidRequest.With("the application's request is too old or dated in the future; start again there").ShownAs("refusal.saml_old")
 	}
 	return r, nil
 }
@@ -99,7 +99,7 @@ type SSORequest struct {
 	Refusal string   `json:"n,omitempty"` // status of the response, if no login can satisfy the request
 }
 
-var errApplication = oauth.InvalidRequest.With("this application is not registered here, or disabled; ask the administrator")
+var errApplication = oauth.InvalidRequest.With("this application is not registered here, or disabled; ask the administrator").ShownAs("refusal.saml_unknown")
 
 // samlApplication is a registered SAML application and the service provider role from its metadata.
 type samlApplication struct {
@@ -194,7 +194,7 @@ func (l *Broker) OpenRequest(v *state.View, tenant, value string) (*SSORequest, 
 	}
 	w := new(SSORequest)
 	if json.Unmarshal(plain, w) != nil || w.Tenant != tenant || l.nowSeconds(v) >= w.At+ssoRequestLifetime {
-		return nil, oauth.InvalidRequest.With("this login has taken too long; start again at the application")
+		return nil, oauth.InvalidRequest.With("this login has taken too long; start again at the application").ShownAs("refusal.login_expired")
 	}
 	return w, nil
 }
@@ -233,7 +233,7 @@ func (l *Broker) AnswerSSO(
 		return nil, err
 	}
 	if len(p.GetRoles()) > 0 && !slices.ContainsFunc(p.GetRoles(), hasRole) {
-		return nil, oauth.AccessDenied.With("your account may not use this application; ask the administrator")
+		return nil, oauth.AccessDenied.With("your account may not use this application; ask the administrator").ShownAs("refusal.saml_not_allowed")
 	}
 	signer, err := l.cfg.Keys.EnsureSigner(ctx, v, w.Tenant)
 	if err != nil {
@@ -285,4 +285,4 @@ func sessionIndex(s *state.Session, entity string) string {
 }
 
 // errNoLogout is the error for a logout request that does not match this browser's session.
-var errNoLogout = oauth.InvalidRequest.With("this logout request matches no session of this browser; it must be signed and identify the user and the session")
+var errNoLogout = oauth.InvalidRequest.With("this logout request matches no session of this browser; it must be signed and identify the user and the session").ShownAs("refusal.saml_no_session")

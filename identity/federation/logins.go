@@ -76,7 +76,7 @@ func (l *Logins) Admit(ctx context.Context, v *state.View, a *ExternalLogin) (us
 		c.Email = strings.ToLower(email)
 	}
 	if err = l.cfg.Propose.Commit(ctx, c); errors.Is(err, command.Disabled) {
-		err = oauth.InvalidGrant.With("the user was changed during the login; sign in again")
+		err = oauth.InvalidGrant.With("the user was changed during the login; sign in again").ShownAs("refusal.user_changed")
 	}
 	return user, login.GetId(), err
 }

@@ -31,7 +31,7 @@ func (l *Broker) joinSession(ctx context.Context, s *state.Session, entity strin
 	case err != nil:
 		return fmt.Errorf("add an application to a session: %w", err)
 	case result.Reject == command.NotFound:
-		return oauth.InvalidRequest.With("you have signed out meanwhile; start again at the application")
+		return oauth.InvalidRequest.With("you have signed out meanwhile; start again at the application").ShownAs("refusal.signed_out")
 	case result.Reject != command.Accepted:
 		return fmt.Errorf("add an application to a session: %w", result.Reject)
 	}
@@ -85,7 +85,7 @@ func IsLogoutAnswer(relay string) bool { return !strings.HasPrefix(relay, "_") }
 // service providers.
 func (l *Broker) ConfirmLogout(v *state.View, tenant string, m *Message) error {
 	if err := verifyLogoutResponse(v, tenant, m, l.nowSeconds(v)); err != nil {
-		return oauth.InvalidRequest.Withf("the application has not confirmed the logout: %s", err)
+		return oauth.InvalidRequest.Withf("the application has not confirmed the logout: %s", err).ShownAs("refusal.saml_logout")
 	}
 	return nil
 }

@@ -54,7 +54,7 @@ func nameFor(p *samlApplication, asked string, s *state.Session, user *state.Use
 	case saml.NameEmail:
 		address := identity.VerifiedEmail(user)
 		if address == "" {
-			return saml.Name{}, oauth.AccessDenied.With("the application knows its users by their e-mail address, and your account has none that is verified; ask the administrator")
+			return saml.Name{}, oauth.AccessDenied.With("the application knows its users by their e-mail address, and your account has none that is verified; ask the administrator").ShownAs("refusal.saml_address")
 		}
 		return saml.Name{Value: address, Format: format}, nil
 	case saml.NameUnspecified:

@@ -20,6 +20,7 @@ type Error struct {
 	status      int
 	retryAfter  int
 	cause       string
+	pageKey     string
 	general     *Error // the error on which Because was called
 }
 
@@ -82,6 +83,17 @@ func (e *Error) Cause() string { return e.cause }
 
 // Is reports whether Because has made e from target.
 func (e *Error) Is(target error) bool { return e.general != nil && errors.Is(e.general, target) }
+
+// ShownAs returns a copy that an error page explains in the user's language. key names the text in
+// httpapi/pages/catalogue. An error that only the application's developer can mend needs none.
+func (e *Error) ShownAs(key string) *Error {
+	c := *e
+	c.pageKey = key
+	return &c
+}
+
+// PageKey returns the key given to ShownAs, or "".
+func (e *Error) PageKey() string { return e.pageKey }
 
 // WithField returns a copy that names the invalid field or parameter. The name must not come from client
 // input.

@@ -105,7 +105,7 @@ for (const { way, ...options } of withoutScript) {
       await heading(windows[0], 'Access denied')
       await press(windows[1], 'Allow')
       await heading(windows[1], 'This did not work')
-      await windows[1].getByText('already decided').waitFor()
+      await windows[1].getByText('This request was already decided or has expired.').waitFor()
       assert.equal((await asked.poll()).error, 'access_denied')
     })
 

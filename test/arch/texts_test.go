@@ -1,0 +1,65 @@
+package arch
+
+import (
+	"encoding/json"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/internal/i18n"
+)
+
+// TestShownErrorsHaveTexts compares the keys given to oauth.Error.ShownAs with those in the pages' catalogue.
+func TestShownErrorsHaveTexts(t *testing.T) {
+	shownAs := regexp.MustCompile(`\bShownAs\("([^"]*)"\)`)
+	used := map[string]bool{}
+	for _, f := range parse(t) {
+		if f.test {
+			continue
+		}
+		for _, match := range shownAs.FindAllSubmatch(f.text, -1) {
+			used[string(match[1])] = true
+		}
+	}
+	data, err := os.ReadFile("../../httpapi/pages/catalogue/en.json")
+	require.NoError(t, err)
+	var texts map[string]string
+	require.NoError(t, json.Unmarshal(data, &texts))
+	maps.DeleteFunc(texts, func(key, _ string) bool { return !strings.HasPrefix(key, "refusal.") })
+	require.NotEmpty(t, used)
+	assert.Empty(t, cmp.Diff(slices.Sorted(maps.Keys(used)), slices.Sorted(maps.Keys(texts))), "- only in the code, + only in en.json")
+}
+
+func TestPortalHasTheSameKeysAndPlaceholdersInEveryLanguage(t *testing.T) {
+	english := readPortalPlaceholders(t, i18n.English)
+	require.NotEmpty(t, english)
+	for _, lang := range i18n.Languages()[1:] {
+		assert.Empty(t, cmp.Diff(english, readPortalPlaceholders(t, lang)), "- in English, + in %s", lang)
+	}
+}
+
+// readPortalPlaceholders returns the sorted {names} in each of the portal's texts, by the text's key.
+func readPortalPlaceholders(t *testing.T, lang string) map[string][]string {
+	t.Helper()
+	entry := regexp.MustCompile(`(?m)^  '?([^\s']+)'?:\s+['"\x60](.*)['"\x60],`)
+	placeholder := regexp.MustCompile(`\{\w+\}`)
+	files, err := filepath.Glob("../../web/portal/src/text/" + lang + "*.ts")
+	require.NoError(t, err)
+	found := map[string][]string{}
+	for _, file := range files {
+		data, err := os.ReadFile(file)
+		require.NoError(t, err)
+		for _, match := range entry.FindAllStringSubmatch(string(data), -1) {
+			found[match[1]] = slices.Compact(slices.Sorted(slices.Values(placeholder.FindAllString(match[2], -1))))
+		}
+	}
+	return found
+}
