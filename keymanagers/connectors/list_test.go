@@ -1,16 +1,22 @@
 package connectors_test
 
 import (
+	"encoding/json"
+	"maps"
+	"os"
 	"reflect"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/internal/i18n"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/connectors"
+	"github.com/keyraft/keyraft/keymanagers/connectors/builtin"
 	"github.com/keyraft/keyraft/keymanagers/connectors/plugin"
 )
 
@@ -53,5 +59,27 @@ func TestConnectorFieldsAreDocumented(t *testing.T) {
 		"oidc", "keycloak", "wso2is", "wso2is7", "okta", "entra", "forgerock", "openam", "auth0", "pingfederate", "plugin",
 	} {
 		assert.True(t, types[want], "no vendor %q", want)
+	}
+}
+
+// TestPortalTranslatesTheTextsOfConnectors compares the portal's tables with the names, labels and help that connectors declare.
+func TestPortalTranslatesTheTextsOfConnectors(t *testing.T) {
+	t.Parallel()
+	declared := map[string]bool{}
+	for _, v := range append(connectors.List(&plugin.Host{}), builtin.Vendor(builtin.Config{})) {
+		declared[v.DisplayName] = true
+		for _, f := range slices.Concat(v.Connection, v.Application) {
+			declared[f.Label], declared[f.Help] = true, true
+		}
+	}
+	delete(declared, "")
+	for _, lang := range i18n.Languages()[1:] {
+		file := "web/portal/src/text/" + lang + "-connectors.json"
+		data, err := os.ReadFile("../../" + file)
+		require.NoError(t, err)
+		var translated map[string]string
+		require.NoError(t, json.Unmarshal(data, &translated))
+		diff := cmp.Diff(slices.Sorted(maps.Keys(declared)), slices.Sorted(maps.Keys(translated)))
+		assert.Empty(t, diff, "- only in the connectors, + only in %s", file)
 	}
 }

@@ -77,7 +77,7 @@ export const LimitsInput = ({ fields, ...bound }: Bound<Limit> & { fields: Field
     <EditableList<Limit> {...bound} add={t('managers.limit_add')} blank={free.length ? blankFor(free[0]) : undefined}>
       {(row, change) => <>
         <NativeSelect label={t('managers.limit_field')} flex="2 1 11rem" value={row.field} onChange={(e) => change(blankFor(e.currentTarget.value))}
-          data={[row.field, ...free].sort().map((value) => ({ value, label: fieldOf(value)?.label ?? value }))} />
+          data={[row.field, ...free].sort().map((value) => ({ value, label: t.connector(fieldOf(value)?.label) ?? value }))} />
         <NativeSelect label={t('managers.limit_kind')} data={kinds} value={row.kind}
           onChange={(e) => change({ kind: e.currentTarget.value as Limit['kind'], values: [] })} />
         <LimitValues limit={row} field={fieldOf(row.field)} onChange={(values) => change({ values })} />

@@ -35,7 +35,7 @@ const All = () => {
     <Page title={t('managers.title')} intro={t('managers.intro')} actions={<Button component={Link} href="/key-managers/new">{t('managers.new')}</Button>}>
       <Listing of={['managers']} ask={(page, signal) => call('get', '/admin/v1/key-managers', { query: page, signal })} search={t('common.search_names')} rowKey={(m) => m.name} empty="" columns={[
         { head: t('common.name'), cell: (m) => <Anchor component={Link} href={`/key-managers/${idOf(m.name)}`}>{m.display_name || m.name}</Anchor> },
-        { head: t('managers.type'), cell: (m) => (m.type === 'resident' ? t('managers.built_in') : (products?.find((c) => c.type === m.type)?.display_name ?? m.type)) },
+        { head: t('managers.type'), cell: (m) => (m.type === 'resident' ? t('managers.built_in') : (t.connector(products?.find((c) => c.type === m.type)?.display_name) ?? m.type)) },
         { head: t('issuers.issuer'), cell: (m) => m.issuer ?? '' },
         { head: t('common.status'), cell: (m) => <Group gap={4}><State on={m.enabled} />{m.global && <Badge variant="light">{t('managers.global')}</Badge>}</Group> },
       ]} />
@@ -96,11 +96,11 @@ const New = () => {
   if (found) {
     const [connector, better] = [found.type, found.recognised].map((type) => connectors.data?.find((c) => c.type === type))
     return (
-      <Page title={t('managers.new')} intro={connector?.display_name} actions={<Back />}>
+      <Page title={t('managers.new')} intro={t.connector(connector?.display_name)} actions={<Back />}>
         {better && better !== connector && (
           <Alert color="blue" role="note">
             <Group justify="space-between">
-              {t('managers.recognised', { type: better.display_name })}
+              {t('managers.recognised', { type: t.connector(better.display_name) ?? better.type })}
               <Button size="xs" loading={discover.isPending} onClick={() => discover.mutate(better.type)}>{t('managers.switch')}</Button>
             </Group>
           </Alert>
@@ -116,7 +116,7 @@ const New = () => {
         <form onSubmit={(e) => { e.preventDefault(); discover.mutate(form.values.type, { onError: form.setProblem }) }}>
           <Stack>
             <TextInput label={t('managers.url')} description={t('managers.url_help')} type="url" required autoFocus data-autofocus {...form.text('url')} />
-            <NativeSelect label={t('managers.type')} data={(connectors.data ?? []).filter((c) => c.type !== 'resident').map((c) => ({ value: c.type, label: c.display_name }))} value={form.values.type} onChange={(e) => form.set('type', e.currentTarget.value)} />
+            <NativeSelect label={t('managers.type')} data={(connectors.data ?? []).filter((c) => c.type !== 'resident').map((c) => ({ value: c.type, label: t.connector(c.display_name) ?? c.type }))} value={form.values.type} onChange={(e) => form.set('type', e.currentTarget.value)} />
             <Failure error={form.rest} />
             <Group justify="flex-end">
               <Button variant="default" onClick={() => { discover.reset(); setFound({ type: form.values.type }) }}>{t('managers.by_hand')}</Button>
@@ -144,7 +144,7 @@ const One = ({ id }: { id: string }) => {
   const mayChange = !m.global || (cluster && tenant === 'default')
   const uses = <Uses of={['managers', id]} ask={(signal) => call('get', '/admin/v1/key-managers/{id}/usage', { path, signal })} />
   return (
-    <Page title={m.display_name || m.name} intro={external ? connector?.display_name : t('managers.built_in')} actions={<Back />}>
+    <Page title={m.display_name || m.name} intro={external ? t.connector(connector?.display_name) : t('managers.built_in')} actions={<Back />}>
       <Failure error={connectors.error} />
       {!mayChange && <Shared name={m.name} />}
       {uses}

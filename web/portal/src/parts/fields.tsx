@@ -41,7 +41,7 @@ export const Fields = ({ fields, values, onChange, errorOf, exists }: { fields: 
   const set = (name: string, value: unknown) => onChange({ ...values, [name]: value })
   return fields.map((f) => {
     const kept = typeof values[f.name] === 'object' && !Array.isArray(values[f.name])
-    const common = { key: f.name, label: f.label, description: f.help, required: f.required && !(f.secret && kept), disabled: exists && f.fixed_after_creation, error: errorOf?.(f.name) }
+    const common = { key: f.name, label: t.connector(f.label), description: t.connector(f.help), required: f.required && !(f.secret && kept), disabled: exists && f.fixed_after_creation, error: errorOf?.(f.name) }
     const value = kept ? '' : list(values[f.name] ?? f.default)[0] ?? ''
     const text = { ...common, value, onChange: (e: { currentTarget: { value: string } }) => set(f.name, e.currentTarget.value) }
     if (f.secret) {

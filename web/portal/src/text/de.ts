@@ -12,6 +12,8 @@ import { refusals } from './de-refusals'
 import { signals } from './de-signals'
 import { mcp } from './de-mcp'
 
+export { default as connectors } from './de-connectors.json'
+
 export const de: Record<string, string> = {
   ...agents,
   ...apiKeys,

@@ -12,8 +12,7 @@ import { refusals } from './en-refusals'
 import { signals } from './en-signals'
 import { mcp } from './en-mcp'
 
-// Every text of the portal. {name} is filled in. A text without a translation stays in English;
-// `make translations` lists such texts.
+// Every text of the portal. {name} is filled in. test/arch checks that each language has all of them.
 export const en = {
   ...agents,
   ...apiKeys,

@@ -4,10 +4,17 @@ import { en, type Key } from './en'
 /** The supported languages. */
 export const languages = { en: 'English', de: 'Deutsch' } as const
 export type Language = keyof typeof languages
-export type Words = Record<Key, string>
+/** Words holds the portal's own texts by key, and those that connectors declare by their English text. */
+export type Words = { own: Record<Key, string>; connectors: Record<string, string> }
 
-/** load returns the texts of a language. A text without a translation stays in English. */
-export const load = async (language: Language): Promise<Words> => (language === 'de' ? { ...en, ...(await import('./de')).de } : en)
+const english: Words = { own: en, connectors: {} }
+
+/** load returns the texts of a language. */
+export const load = async (language: Language): Promise<Words> => {
+  if (language === 'en') return english
+  const { de, connectors } = await import('./de')
+  return { own: { ...en, ...de }, connectors }
+}
 
 /** preferred is the language that was chosen last, or the browser's first one that we have. */
 export const preferred = (): Language => {
@@ -20,12 +27,17 @@ export const preferred = (): Language => {
 export type Text = {
   (key: Key, values?: Record<string, string | number>): string
   language: Language
+  /** connector translates a connector's name, or a label or help of its fields. A plug-in's texts stay as they are. */
+  connector: (text?: string) => string | undefined
 }
 
 export const textOf = (words: Words, language: Language): Text =>
-  Object.assign((key: Key, values: Record<string, string | number> = {}) => words[key].replace(/\{(\w+)\}/g, (_, name: string) => String(values[name] ?? '')), { language })
+  Object.assign((key: Key, values: Record<string, string | number> = {}) => words.own[key].replace(/\{(\w+)\}/g, (_, name: string) => String(values[name] ?? '')), {
+    language,
+    connector: (text?: string) => (text && Object.hasOwn(words.connectors, text) ? words.connectors[text] : text),
+  })
 
-export const TextContext = createContext<Text>(textOf(en, 'en'))
+export const TextContext = createContext<Text>(textOf(english, 'en'))
 /** useText gives the texts of the present language. */
 export const useText = () => useContext(TextContext)
 
