@@ -10,7 +10,7 @@ LDFLAGS  := -s -w -X main.buildVersion=$(VERSION)
 GOTEST   = KEYRAFT_BIN="$(CURDIR)/bin/keyraft" $(GO) test -vet=off
 
 .DEFAULT_GOAL := help
-.PHONY: help build run cluster bench performance regions scale test cluster-test race fuzz lint loadtest integrations proxy-latency conformance portal proto admin-client translations release-check clean
+.PHONY: help build run cluster bench performance regions scale test cluster-test race fuzz lint loadtest integrations proxy-latency conformance portal proto admin-client clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*##/\t/' | expand -t 15
@@ -154,13 +154,6 @@ proto: ## regenerate the protobuf code (needs protoc, Debian: protobuf-compiler 
 admin-client: ## regenerate sdk/admin from docs/openapi.yaml
 	cd tools/oapi-codegen && $(GO) tool oapi-codegen -config config.yaml ../../docs/openapi.yaml
 
-translations: ## list missing and stale translations
-	@$(GO) run ./tools/translations
-
-release-check: ## fail if a translation is missing or stale; run it before a release
-	$(GO) run ./tools/translations -strict
-	KEYRAFT_RELEASE=1 $(GO) test -run '^TestOpenAPI$$' ./test/api
-
 # cosign's private key: a file outside the repository, or a KMS address. COSIGN_PASSWORD holds its password.
 RELEASE_KEY ?=
 # Builds only some platforms, such as PLATFORMS=linux/amd64.
@@ -169,7 +162,7 @@ RELEASE_TOOLS ?= $(CURDIR)/build/release-tools
 WITH_TOOLS = PATH="$(RELEASE_TOOLS)/bin:$$PATH"
 
 .PHONY: release release-tools release-test install-test
-release: release-check ## build and sign the release of the tag at HEAD into dist/; ".ci/run full" must have passed on that commit
+release: ## build and sign the release of the tag at HEAD into dist/; ".ci/run full" must have passed on that commit
 	cd packaging && $(GO) build -o ../bin/release .
 	$(WITH_TOOLS) bin/release -key "$(RELEASE_KEY)" -platforms "$(PLATFORMS)"
 

@@ -12,7 +12,6 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
@@ -101,7 +100,7 @@ func (r *Registry) PutAgent(
 		return nil, err
 	}
 	if len(c.GetScopes()) == 0 && len(old.GetScopes()) > 0 {
-		return nil, metadataError("scope", l10n.New("an agent without scopes may ask for all those of OpenID Connect; keep one scope, or stop the agent"))
+		return nil, metadataError("scope", "an agent without scopes may ask for all those of OpenID Connect; keep one scope, or stop the agent")
 	}
 	return r.store(ctx, &command.PutAgent{Client: c, Expect: old.GetGeneration()}, secret)
 }

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
@@ -35,8 +34,8 @@ func CheckTyp(typ string) error {
 
 // PlainTypWarning returns the warning for setting access_token_typ to "JWT". With that typ header, an API can
 // mistake an ID token for an access token (RFC 9068 §5, RFC 8725 §3.11).
-func PlainTypWarning() l10n.Text {
-	return l10n.New("access_token_typ: with JWT, the header no longer tells access tokens from ID tokens; an API that does not check aud also accepts the ID tokens of every client, so make the API check aud")
+func PlainTypWarning() string {
+	return "access_token_typ: with JWT, the header no longer tells access tokens from ID tokens; an API that does not check aud also accepts the ID tokens of every client, so make the API check aud"
 }
 
 func (r *Registration) checkDefaultAudience() error { return CheckDefaultAudience(r.DefaultAudience) }

@@ -17,7 +17,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/validation"
 )
@@ -95,8 +94,8 @@ func DescribeDocumentPolicy(hosts []string) any {
 
 // The errors for a document that is not about the requested client. They quote nothing from it.
 var (
-	errNoDocument  = metadataError("client_id", l10n.New("the URL does not lead to a JSON object with the member client_id"))
-	errOtherClient = metadataError("client_id", l10n.New("the value in the document must equal the document's URL exactly"))
+	errNoDocument  = metadataError("client_id", "the URL does not lead to a JSON object with the member client_id")
+	errOtherClient = metadataError("client_id", "the value in the document must equal the document's URL exactly")
 )
 
 // document holds the members of a Client ID Metadata Document, in the form of a dynamic registration request.

@@ -3,9 +3,9 @@ package clients
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"slices"
 
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/sdk/verify"
@@ -68,7 +68,7 @@ func (r *Registration) warnOfSkippedKeys() (warnings []*validation.FieldError) {
 		return nil // normalizeJWKS decides whether the client needs a signature key
 	}
 	for _, key := range set.Skipped {
-		warnings = append(warnings, metadataError("jwks", l10n.Format("jwks: %s", key.Message())))
+		warnings = append(warnings, metadataError("jwks", fmt.Sprintf("jwks: %s", key.Message())))
 	}
 	return warnings
 }

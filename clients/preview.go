@@ -3,12 +3,12 @@ package clients
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/validation"
 )
@@ -35,9 +35,9 @@ func (r *Registry) PreviewRegistration(
 	p := &Preview{Problems: []*validation.FieldError{}, Warnings: effective.collectWarnings()}
 	switch _, taken := v.Client(tenant, draft.ClientID); {
 	case old != nil && draft.ClientID != old.GetId():
-		p.Problems = append(p.Problems, metadataError("client_id", l10n.New("an id never changes; register a new client")))
+		p.Problems = append(p.Problems, metadataError("client_id", "an id never changes; register a new client"))
 	case old == nil && taken && reg.ClientID != "":
-		p.Problems = append(p.Problems, metadataError("client_id", l10n.New("a client with this id is already registered; choose another id")))
+		p.Problems = append(p.Problems, metadataError("client_id", "a client with this id is already registered; choose another id"))
 	}
 	rules := append(effective.rulesFor(old, r.cfg.Grants),
 		func() error { return draft.checkCopy(old) },
@@ -63,28 +63,28 @@ func (r *Registry) PreviewRegistration(
 func (r *Registration) collectWarnings() []*validation.FieldError {
 	w := []*validation.FieldError{}
 	for _, risk := range oauth.GrantRisks(r.GrantTypes) {
-		w = append(w, metadataError("grant_types", l10n.New(risk)))
+		w = append(w, metadataError("grant_types", risk))
 	}
 	for i, uri := range r.RedirectURIs[:min(len(r.RedirectURIs), maxItems)] {
 		if risk := oauth.RedirectRisk(uri); risk != "" {
-			w = append(w, metadataError(indexedField("redirect_uris", i), l10n.New(risk)))
+			w = append(w, metadataError(indexedField("redirect_uris", i), risk))
 		}
 	}
 	w = append(w, r.warnOfSkippedKeys()...)
 	if r.ExchangeImpersonation {
-		w = append(w, metadataError("token_exchange_impersonation", l10n.New("token_exchange_impersonation: exchanged tokens don't identify the actor; turn this off if an act claim is acceptable (RFC 8693 §1.1)")))
+		w = append(w, metadataError("token_exchange_impersonation", "token_exchange_impersonation: exchanged tokens don't identify the actor; turn this off if an act claim is acceptable (RFC 8693 §1.1)"))
 	}
 	if r.AccessTokenTyp == oauth.TypJWT {
 		w = append(w, metadataError("access_token_typ", PlainTypWarning()))
 	}
 	if r.TokenReuse && r.GrantTypes != nil && !r.hasGrant(oauth.GrantClientCredentials) {
-		w = append(w, metadataError("token_reuse", l10n.New("token_reuse: only the client credentials grant reuses tokens; add it to grant_types, or turn this off")))
+		w = append(w, metadataError("token_reuse", "token_reuse: only the client credentials grant reuses tokens; add it to grant_types, or turn this off"))
 	}
 	if r.AudienceIsEndpoint {
-		w = append(w, metadataError("assertion_audience_token_endpoint", l10n.New("assertion_audience_token_endpoint: assertions with the token endpoint as audience are accepted and audited; have the client use the issuer as aud, then turn this off (RFC 7523 as revised)")))
+		w = append(w, metadataError("assertion_audience_token_endpoint", "assertion_audience_token_endpoint: assertions with the token endpoint as audience are accepted and audited; have the client use the issuer as aud, then turn this off (RFC 7523 as revised)"))
 	}
 	if r.PlainPKCE {
-		w = append(w, metadataError("pkce_plain_allowed", l10n.New("pkce_plain_allowed: anyone who sees the authorization request can redeem its code; have the client send code_challenge_method=S256, then turn this off (RFC 7636 §7.2)")))
+		w = append(w, metadataError("pkce_plain_allowed", "pkce_plain_allowed: anyone who sees the authorization request can redeem its code; have the client send code_challenge_method=S256, then turn this off (RFC 7636 §7.2)"))
 	}
 	if names := r.privilegedFields(); len(names) > 0 && r.Vetted != nil && !*r.Vetted {
 		w = append(w, metadataError("vetted", unvettedWarning(strings.Join(names, ", "))))
@@ -92,8 +92,8 @@ func (r *Registration) collectWarnings() []*validation.FieldError {
 	return w
 }
 
-func unvettedWarning(setting string) l10n.Text {
-	return l10n.Format("vetted: no administrator has approved this client, so %s has no effect; look at its redirect URIs and scopes, then set vetted to true", setting)
+func unvettedWarning(setting string) string {
+	return fmt.Sprintf("vetted: no administrator has approved this client, so %s has no effect; look at its redirect URIs and scopes, then set vetted to true", setting)
 }
 
 // Describe converts a stored client to its API form, with what depends on the time and on the tenant's scopes.
@@ -101,8 +101,8 @@ func Describe(v *state.View, c *state.Client, now time.Time) *Registered {
 	out := FromClient(c)
 	out.describeSecrets(c, max(now.UnixMilli(), v.Clock()))
 	if hasSlowHash(c) {
-		w := l10n.New("client_secret: the secret still has the slow hash of another server; its first use replaces the hash, unless the secret has fewer than 20 characters")
-		out.Warnings = append(out.Warnings, w.String())
+		w := "client_secret: the secret still has the slow hash of another server; its first use replaces the hash, unless the secret has fewer than 20 characters"
+		out.Warnings = append(out.Warnings, w)
 	}
 	tenant, _ := v.Tenant(c.GetTenant())
 	for _, name := range c.GetScopes() {
@@ -110,16 +110,16 @@ func Describe(v *state.View, c *state.Client, now time.Time) *Registered {
 			out.UnknownScopes = append(out.UnknownScopes, name)
 		}
 		if !c.IsVetted() && isAssignedOnly(v, c.GetTenant(), name) {
-			out.Warnings = append(out.Warnings, unvettedWarning(name).String())
+			out.Warnings = append(out.Warnings, unvettedWarning(name))
 		}
 		if _, registered := v.Scope(c.GetTenant(), name); !registered && (name == "groups" || name == "roles") {
-			w := l10n.Format("scope: the scope %s releases no claim until the tenant defines it; run 'keyraft scope create %s --claim %s'", name, name, name)
-			out.Warnings = append(out.Warnings, w.String())
+			w := fmt.Sprintf("scope: the scope %s releases no claim until the tenant defines it; run 'keyraft scope create %s --claim %s'", name, name, name)
+			out.Warnings = append(out.Warnings, w)
 		}
 	}
 	if len(out.UnknownScopes) > 0 {
-		w := l10n.Format("unknown_scopes: no token gets %s, which the tenant has not registered; correct the name, or run 'keyraft scope create'", strings.Join(out.UnknownScopes, ", "))
-		out.Warnings = append(out.Warnings, w.String())
+		w := fmt.Sprintf("unknown_scopes: no token gets %s, which the tenant has not registered; correct the name, or run 'keyraft scope create'", strings.Join(out.UnknownScopes, ", "))
+		out.Warnings = append(out.Warnings, w)
 	}
 	return out
 }

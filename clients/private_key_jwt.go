@@ -8,7 +8,6 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/verify"
 )
@@ -183,7 +182,7 @@ func (a *Authenticator) consumeJTI(ctx context.Context, checked *state.View, c *
 		}
 	}
 	if err != nil {
-		return l10n.Errorf("use a client assertion: %w", err)
+		return fmt.Errorf("use a client assertion: %w", err)
 	}
 	switch result.Reject {
 	case command.Accepted:
@@ -193,7 +192,7 @@ func (a *Authenticator) consumeJTI(ctx context.Context, checked *state.View, c *
 	case command.AlreadyExpired:
 		return oauth.InvalidClient.Withf("the client assertion is not valid: %v", verify.ErrExpired)
 	}
-	return l10n.Errorf("use a client assertion: %w", result.Reject)
+	return fmt.Errorf("use a client assertion: %w", result.Reject)
 }
 
 // KeySet returns a client's signing keys from its jwks or jwks_uri. An unknown kid triggers a refetch. It

@@ -11,7 +11,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
@@ -248,7 +247,7 @@ func FromClient(c *state.Client) *Registered {
 		SecretExpiresAt: SecretExpiry(c),
 	}
 	for _, w := range r.collectWarnings() {
-		out.Warnings = append(out.Warnings, w.Detail.String())
+		out.Warnings = append(out.Warnings, w.Detail)
 	}
 	return out
 }
@@ -314,7 +313,7 @@ func (r *Registration) toClient(tenant string, old *state.Client, served []oauth
 	}
 	scopes, err := oauth.SplitScope(d.Scope)
 	if err != nil {
-		return nil, metadataError("scope", l10n.New("names of printable ASCII without quotes and backslashes, separated by single spaces, at most 256"))
+		return nil, metadataError("scope", "names of printable ASCII without quotes and backslashes, separated by single spaces, at most 256")
 	}
 	jwks, err := d.normalizeJWKS()
 	if err != nil {

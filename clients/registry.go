@@ -12,7 +12,6 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/limit/fairshare"
 	"github.com/keyraft/keyraft/internal/limit/window"
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -236,9 +235,9 @@ func (r *Registry) DropSecret(ctx context.Context, v *state.View, tenant, id, se
 	c.Secrets = slices.DeleteFunc(c.GetSecrets(), func(s *state.SecretHash) bool { return s.GetId() == secret })
 	switch {
 	case len(c.GetSecrets()) == len(old.GetSecrets()):
-		return l10n.Errorf("secret %q: %w", secret, command.NotFound)
+		return fmt.Errorf("secret %q: %w", secret, command.NotFound)
 	case len(c.GetSecrets()) == 0:
-		return l10n.Errorf("this is the last secret of the client; create another one first: %w", command.Conflict)
+		return fmt.Errorf("this is the last secret of the client; create another one first: %w", command.Conflict)
 	}
 	_, err = r.put(ctx, c, expect, "")
 	return err
@@ -283,7 +282,7 @@ func (r *Registry) Delete(ctx context.Context, tenant, id string, expect uint64)
 func clientForUpdate(v *state.View, tenant, id string, expect *uint64) (*state.Client, error) {
 	old, ok := v.Client(tenant, id)
 	if !ok {
-		return nil, l10n.Errorf("client %q: %w", id, command.NotFound)
+		return nil, fmt.Errorf("client %q: %w", id, command.NotFound)
 	}
 	if *expect == 0 {
 		*expect = old.GetGeneration()
@@ -323,7 +322,7 @@ func (r *Registry) store(ctx context.Context, write clientWrite, secret string) 
 	}
 	stored, ok := v.Client(c.GetTenant(), c.GetId())
 	if !ok {
-		return nil, l10n.Errorf("client %q was deleted meanwhile: %w", c.GetId(), command.NotFound)
+		return nil, fmt.Errorf("client %q was deleted meanwhile: %w", c.GetId(), command.NotFound)
 	}
 	if secret != "" {
 		held, err := r.cfg.Keys.containsSecret(v, stored, secret)
@@ -331,7 +330,7 @@ func (r *Registry) store(ctx context.Context, write clientWrite, secret string) 
 			return nil, err
 		}
 		if !held { // a late retry: the secret has since been replaced
-			return nil, l10n.Errorf("the secret created with this Idempotency-Key is no longer the client's; rotate with a new key: %w", command.Stale)
+			return nil, fmt.Errorf("the secret created with this Idempotency-Key is no longer the client's; rotate with a new key: %w", command.Stale)
 		}
 	}
 	out := Describe(v, stored, r.cfg.Now())

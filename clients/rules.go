@@ -2,6 +2,7 @@ package clients
 
 import (
 	"errors"
+	"fmt"
 	"net/url"
 	"slices"
 	"strings"
@@ -9,7 +10,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/sdk/verify"
@@ -112,7 +112,7 @@ func (r *Registration) allRules(served []oauth.GrantType) []func() error {
 }
 
 func fieldErrorf(field, format string, args ...any) error {
-	return metadataError(field, l10n.Format(format, args...))
+	return metadataError(field, fmt.Sprintf(format, args...))
 }
 
 // checkID restricts client IDs to characters that are safe in paths, logs and Basic headers. The admin API
@@ -314,6 +314,6 @@ func AssertionAlgs() []string {
 // RuleMetadata marks the field errors of a registration, which have their own error code (RFC 7591 §3.2.2).
 const RuleMetadata validation.Rule = "client_metadata"
 
-func metadataError(field string, detail l10n.Text) *validation.FieldError {
+func metadataError(field string, detail string) *validation.FieldError {
 	return &validation.FieldError{Field: field, Detail: detail, Rule: RuleMetadata}
 }

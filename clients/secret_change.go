@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // SecretChange describes the secrets that a client should have (ADR 121). Its zero value changes nothing. Unless it
@@ -119,7 +118,7 @@ func (r *Registered) describeSecrets(c *state.Client, now int64) {
 		r.PreviousSecretExpiresAt = secrets[1].GetExpiresAt() / 1000
 	}
 	if hasExpired(currentSecret(c), now) {
-		warning := l10n.New("client_secret: the secret has expired; rotate it, or change client_secret_expires_at")
-		r.Warnings = append(r.Warnings, warning.String())
+		warning := "client_secret: the secret has expired; rotate it, or change client_secret_expires_at"
+		r.Warnings = append(r.Warnings, warning)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"crypto/subtle"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -14,7 +15,6 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
@@ -64,10 +64,10 @@ func (s *SelfRegistered) Marshal(uri string) ([]byte, error) {
 }
 
 // ErrFull means that the tenant has reached its limit of self-registered clients.
-var ErrFull = l10n.NewError("the tenant has reached its limit of self-registered clients; delete some, or raise the tenant's registration.max_clients")
+var ErrFull = errors.New("the tenant has reached its limit of self-registered clients; delete some, or raise the tenant's registration.max_clients")
 
 // ErrTooMany means that an address has reached the tenant's registration rate limit.
-var ErrTooMany = l10n.NewError("too many clients were registered from this address; wait an hour, or raise the tenant's registration.max_per_address")
+var ErrTooMany = errors.New("too many clients were registered from this address; wait an hour, or raise the tenant's registration.max_per_address")
 
 // errToken is the single error for an initial access token that is unknown, used up, expired or from another
 // tenant.
@@ -116,7 +116,7 @@ func (r *Registry) NewInitialToken(ctx context.Context, v *state.View, tenant st
 	}
 	row, ok := fresh.InitialAccessToken(tenant, id)
 	if !ok || subtle.ConstantTimeCompare(row.GetHash(), hash[:]) != 1 { // a late retry
-		return nil, l10n.Errorf("the token created with this Idempotency-Key is used up or deleted; create one with a new key: %w", command.Stale)
+		return nil, fmt.Errorf("the token created with this Idempotency-Key is used up or deleted; create one with a new key: %w", command.Stale)
 	}
 	return &InitialToken{token, row}, nil
 }
@@ -363,7 +363,7 @@ func (r *Registry) ownResponse(ctx context.Context, c *state.Client, secret, tok
 	}
 	stored, ok := v.Client(c.GetTenant(), c.GetId())
 	if !ok {
-		return nil, l10n.Errorf("client %q was deleted meanwhile: %w", c.GetId(), command.NotFound)
+		return nil, fmt.Errorf("client %q was deleted meanwhile: %w", c.GetId(), command.NotFound)
 	}
 	out := redactApproval(stored)
 	out.secret = secret

@@ -5,11 +5,11 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/verify"
 )
@@ -89,9 +89,9 @@ func (r *Registry) statementKeys(in *StatementIssuer) ([]byte, error) {
 	byValue := len(in.JWKS) > 0 && string(in.JWKS) != "null"
 	switch {
 	case byValue == (in.JWKSURI != ""):
-		return nil, l10n.NewError("jwks or jwks_uri is needed, and not both")
+		return nil, errors.New("jwks or jwks_uri is needed, and not both")
 	case len(in.JWKS) > maxJWKS:
-		return nil, l10n.Errorf("jwks: at most %d bytes", maxJWKS)
+		return nil, fmt.Errorf("jwks: at most %d bytes", maxJWKS)
 	case byValue:
 		set, err := verify.ImportJWKS(in.JWKS)
 		if err != nil {
@@ -99,7 +99,7 @@ func (r *Registry) statementKeys(in *StatementIssuer) ([]byte, error) {
 		}
 		return verify.AppendJWKS(nil, set.Keys), nil
 	case r.cfg.OutboundURL == nil:
-		return nil, l10n.NewError("jwks_uri: this server does not fetch URLs")
+		return nil, errors.New("jwks_uri: this server does not fetch URLs")
 	}
 	return nil, r.cfg.OutboundURL(in.JWKSURI)
 }
@@ -242,7 +242,7 @@ func statementClaims(t *verify.Token) (map[string]json.RawMessage, error) {
 func parseStoredStatement(s string) (map[string]json.RawMessage, error) {
 	t, err := verify.Parse(s)
 	if err != nil {
-		return nil, l10n.Errorf("parse the stored software statement: %w", err)
+		return nil, fmt.Errorf("parse the stored software statement: %w", err)
 	}
 	return statementClaims(t)
 }

@@ -210,5 +210,5 @@ func refusalOf(err error) helloAnswer {
 	if !errors.As(err, &refused) {
 		return helloAnswer{}
 	}
-	return helloAnswer{Code: refused.Code, Reason: refused.Reason.String()}
+	return helloAnswer{Code: refused.Code, Reason: refused.Reason}
 }

@@ -161,7 +161,7 @@ func (s *server) Restore(stream peer.Peer_RestoreServer) error {
 	switch {
 	case errors.As(err, &refused):
 		return stream.SendAndClose(&peer.RestoreAnswer{
-			Code: refusalNumbers[refused.Kind], Reason: refused.Reason.String(), MachineCode: refused.Code,
+			Code: refusalNumbers[refused.Kind], Reason: refused.Reason, MachineCode: refused.Code,
 		})
 	case errors.Is(err, command.ErrUnavailable):
 		return status.Error(codes.FailedPrecondition, err.Error())

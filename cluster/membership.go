@@ -116,7 +116,7 @@ func (s *server) Change(ctx context.Context, req *peer.ChangeRequest) (*peer.Cha
 	case err == nil:
 		return &peer.ChangeAnswer{}, nil
 	case errors.As(err, &refused):
-		return &peer.ChangeAnswer{Code: refusalNumbers[refused.Kind], Reason: refused.Reason.String(), MachineCode: refused.Code}, nil
+		return &peer.ChangeAnswer{Code: refusalNumbers[refused.Kind], Reason: refused.Reason, MachineCode: refused.Code}, nil
 	case errors.Is(err, errProposed), errors.Is(err, command.ErrOutcomeUnknown):
 		return &peer.ChangeAnswer{Code: refusalNumbers[member.Unavailable], Reason: err.Error(), MachineCode: codeProposed}, nil
 	default:

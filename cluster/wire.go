@@ -3,7 +3,6 @@ package cluster
 import (
 	"slices"
 
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/net/member"
 )
 
@@ -33,5 +32,5 @@ func decodeRefusal(number uint32, code, reason string) error {
 	if i := slices.Index(refusalNumbers[:], number); i >= 0 {
 		kind = member.RefusalKind(i)
 	}
-	return &member.RefusedError{Kind: kind, Code: code, Reason: l10n.Stored(reason)}
+	return &member.RefusedError{Kind: kind, Code: code, Reason: reason}
 }

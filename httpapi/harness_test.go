@@ -22,7 +22,6 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/test/testutil/faketime"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
@@ -209,7 +208,7 @@ func serveNamedError(c *fasthttp.RequestCtx, _ *state.View) error {
 	case "panic":
 		panic("the secret canary 4711 is in this panic")
 	case "field":
-		return httpapi.NewProblemWith(409, "epoch", "since", l10n.New("start again from the snapshot"),
+		return httpapi.NewProblemWith(409, "epoch", "since", "start again from the snapshot",
 			map[string]any{"epoch": 3, "status": "ignored"})
 	}
 	return nil

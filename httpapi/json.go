@@ -17,8 +17,6 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 	"github.com/valyala/fasthttp"
-
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // DecodeJSON strictly decodes the request body into the given pointer (RFC 8259, RFC 7493). The body must be
@@ -47,7 +45,7 @@ func decodeJSON(body []byte, into any, maxMembers int) error {
 		return err
 	}
 	if string(bytes.Trim(body, " \t\r\n")) == "null" {
-		return badJSON("", "null is not allowed here; %s", l10n.New(describeExpectedType(reflect.TypeOf(into).Elem())))
+		return badJSON("", "null is not allowed here; %s", describeExpectedType(reflect.TypeOf(into).Elem()))
 	}
 	err := json.Unmarshal(body, into)
 	var kind *json.UnmarshalTypeError
@@ -57,7 +55,7 @@ func decodeJSON(body []byte, into any, maxMembers int) error {
 	case errors.As(err, &kind):
 		field := jsonFieldPath(reflect.TypeOf(into), kind.Field)
 		jsonType, _, _ := strings.Cut(kind.Value, " ") // "number 1e400" quotes what was sent
-		return badJSON(field, "the value has the type %s; %s", jsonType, l10n.New(describeExpectedType(kind.Type)))
+		return badJSON(field, "the value has the type %s; %s", jsonType, describeExpectedType(kind.Type))
 	default: // from a custom UnmarshalJSON, whose message may quote the value
 		if p, ok := errors.AsType[*problem](err); ok {
 			return p

@@ -99,7 +99,7 @@ func TestDecodeJSON(t *testing.T) {
 			require.ErrorAs(t, err, &p)
 			assert.Equal(t, 400, p.status, "%q", p.detail)
 			assert.Equal(t, tt.field, p.field)
-			assert.Contains(t, p.detail.String(), tt.detail)
+			assert.Contains(t, p.detail, tt.detail)
 		})
 	}
 }

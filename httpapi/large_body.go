@@ -3,7 +3,6 @@ package httpapi
 import (
 	"github.com/valyala/fasthttp"
 
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
@@ -27,7 +26,7 @@ func ReadLargeBody(c *fasthttp.RequestCtx) error {
 	}
 	_ = c.SetReadDeadline(r.deadline.deadline)
 	if v := r.server.readBody(c, r); v.status != 0 {
-		return &problem{status: v.status, code: refusalCode(v.status), detail: l10n.New(v.detail)}
+		return &problem{status: v.status, code: refusalCode(v.status), detail: v.detail}
 	}
 	return nil
 }

@@ -45,7 +45,7 @@ func (s *Server) reportRefusal(c *fasthttp.RequestCtx, r *request, status int) {
 func describeError(record *refusals.Record, err error) {
 	var answer error
 	if p, ok := errors.AsType[*problem](err); ok {
-		record.Error, record.Cause, answer = p.code, p.detailWithField().String(), p
+		record.Error, record.Cause, answer = p.code, p.detailWithField(), p
 	} else if e, ok := errors.AsType[*oauth.Error](err); ok {
 		record.Error, record.Cause, answer = string(e.Code()), cmp.Or(e.Cause(), e.Description(), string(e.Code())), e
 	} else {

@@ -12,8 +12,6 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"github.com/keyraft/keyraft/internal/i18n"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
@@ -25,30 +23,30 @@ type problem struct {
 	status     int
 	code       string
 	field      string
-	detail     l10n.Text
+	detail     string
 	extensions map[string]any
 }
 
 // Error formats the problem for logs.
-func (p *problem) Error() string { return p.code + ": " + p.detailWithField().String() }
+func (p *problem) Error() string { return p.code + ": " + p.detailWithField() }
 
-func (p *problem) detailWithField() l10n.Text {
+func (p *problem) detailWithField() string {
 	if p.field == "" {
 		return p.detail
 	}
-	return l10n.Format("%s: %s", p.field, p.detail)
+	return p.field + ": " + p.detail
 }
 
 // NewProblem returns an error that is sent as an RFC 9457 problem document with the given status. code is a
 // machine-readable error code. field names the invalid field or parameter, or is "". format and args build a
 // message that tells the caller what to do. No argument may contain a secret.
 func NewProblem(status int, code, field, format string, args ...any) error {
-	return &problem{status: status, code: code, field: field, detail: l10n.Format(format, args...)}
+	return &problem{status: status, code: code, field: field, detail: fmt.Sprintf(format, args...)}
 }
 
 // NewProblemWith returns an error that is sent as a problem document, with members as extension fields (RFC
 // 9457 §3.2). Extension fields cannot override the standard fields.
-func NewProblemWith(status int, code, field string, detail l10n.Text, members map[string]any) error {
+func NewProblemWith(status int, code, field string, detail string, members map[string]any) error {
 	return &problem{status: status, code: code, field: field, detail: detail, extensions: members}
 }
 
@@ -56,7 +54,7 @@ func NewProblemWith(status int, code, field string, detail l10n.Text, members ma
 type ProblemDetails struct {
 	Status int
 	Code   string
-	Detail l10n.Text // starts with the field name, if there is one
+	Detail string // starts with the field name, if there is one
 }
 
 // AsProblem returns the parts of an error created by NewProblem, for APIs that use another error format.
@@ -142,7 +140,7 @@ func (s *Server) writeUnavailable(c *fasthttp.RequestCtx, r *request, e *oauth.E
 // writeRefusal writes p in the error format of the route's class: OAuth JSON, HTML or a problem document.
 func (s *Server) writeRefusal(c *fasthttp.RequestCtx, r *request, p *problem) {
 	if r.match.class == Page {
-		s.writePage(c, r, p.status, "", p.detail.String())
+		s.writePage(c, r, p.status, "", p.detail)
 		return
 	}
 	if r.match.class != OAuth {
@@ -152,7 +150,7 @@ func (s *Server) writeRefusal(c *fasthttp.RequestCtx, r *request, p *problem) {
 		writeProblem(c, r, p)
 		return
 	}
-	s.writeOAuth(c, r, oauth.Code(p.code).With(p.detailWithField().String()).WithStatus(p.status), false)
+	s.writeOAuth(c, r, oauth.Code(p.code).With(p.detailWithField()).WithStatus(p.status), false)
 }
 
 // writeProtocolError writes e in the route's error format: OAuth JSON, HTML or a problem document.
@@ -173,7 +171,7 @@ func (s *Server) writeProtocolError(c *fasthttp.RequestCtx, r *request, e *oauth
 	case Page:
 		s.writePage(c, r, e.Status(), e.PageKey(), e.Description())
 	default:
-		writeProblem(c, r, &problem{status: e.Status(), code: string(e.Code()), field: e.Field(), detail: e.Detail()})
+		writeProblem(c, r, &problem{status: e.Status(), code: string(e.Code()), field: e.Field(), detail: e.Description()})
 	}
 }
 
@@ -210,7 +208,7 @@ func (s *Server) writeInternal(c *fasthttp.RequestCtx, r *request) {
 	case Page:
 		s.writePage(c, r, e.Status(), e.PageKey(), e.Description())
 	default:
-		writeProblem(c, r, &problem{status: e.Status(), code: string(e.Code()), detail: e.Detail()})
+		writeProblem(c, r, &problem{status: e.Status(), code: string(e.Code()), detail: e.Description()})
 	}
 }
 
@@ -233,7 +231,7 @@ const SCIMContentType = "application/scim+json"
 func writeSCIMError(c *fasthttp.RequestCtx, p *problem) {
 	doc := map[string]any{
 		"schemas": []string{"urn:ietf:params:scim:api:messages:2.0:Error"},
-		"status":  strconv.Itoa(p.status), "detail": p.detailWithField().String(),
+		"status":  strconv.Itoa(p.status), "detail": p.detailWithField(),
 	}
 	switch p.code {
 	case "invalidFilter", "invalidPath", "invalidSyntax", "mutability", "noTarget", "tooMany", "uniqueness":
@@ -261,10 +259,8 @@ func writeProblem(c *fasthttp.RequestCtx, r *request, p *problem) {
 	doc["title"] = fasthttp.StatusMessage(p.status)
 	doc["status"] = p.status
 	doc["request_id"] = string(r.id[:r.idLen])
-	if !p.detail.IsZero() {
-		detail, lang := i18n.Translate(preferredLanguage(c), p.detail)
-		c.Response.Header.Set(fasthttp.HeaderContentLanguage, lang)
-		doc["detail"] = detail
+	if p.detail != "" {
+		doc["detail"] = p.detail
 	}
 	if p.field != "" {
 		doc["field"] = p.field

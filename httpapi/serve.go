@@ -11,7 +11,6 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
@@ -278,7 +277,7 @@ func (s *Server) rejectRequest(c *fasthttp.RequestCtx, r *request, v rejection) 
 }
 
 func (v rejection) toProblem() *problem {
-	return &problem{status: v.status, code: cmp.Or(string(v.code), refusalCode(v.status)), detail: l10n.New(v.detail)}
+	return &problem{status: v.status, code: cmp.Or(string(v.code), refusalCode(v.status)), detail: v.detail}
 }
 
 func refusalCode(status int) string {
@@ -344,7 +343,7 @@ func (s *Server) handleParseError(c *fasthttp.RequestCtx, err error) {
 		if v.status != fasthttp.StatusRequestTimeout { // a silent connection has made no request
 			r.deadline.notes.Err = v.toProblem()
 		}
-		writeProblem(c, &r, &problem{status: v.status, code: refusalCode(v.status), detail: l10n.New(v.detail), extensions: map[string]any{
+		writeProblem(c, &r, &problem{status: v.status, code: refusalCode(v.status), detail: v.detail, extensions: map[string]any{
 			"error": oauth.InvalidRequest, "error_description": v.detail,
 		}})
 	}

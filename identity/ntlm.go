@@ -7,6 +7,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
@@ -15,7 +16,6 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity/directory"
 	"github.com/keyraft/keyraft/identity/ntlm"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
@@ -78,7 +78,7 @@ func (n *NTLM) Accept(ctx context.Context, v *state.View, client *state.Client, 
 		if err := n.Audit(ctx, client, name, false); err != nil {
 			return nil, err
 		}
-		return nil, errNTLM.Because("the NTLM login was refused: " + refusal.Why.String())
+		return nil, errNTLM.Because("the NTLM login was refused: " + refusal.Why)
 	case err != nil:
 		return nil, err
 	}
@@ -116,7 +116,7 @@ func (n *NTLM) verifyResponse(
 	ctx context.Context, v *state.View, client *state.Client, issuer string, a *ntlm.Response,
 ) (*TicketLogin, error) {
 	refuse := func(format string, args ...any) (*TicketLogin, error) {
-		return nil, &ntlm.Refusal{Why: l10n.Format(format, args...)}
+		return nil, &ntlm.Refusal{Why: fmt.Sprintf(format, args...)}
 	}
 	plain, err := n.Open(v, challengeLabel, a.State)
 	if err != nil {
@@ -166,10 +166,10 @@ func (n *NTLM) Check(ctx context.Context, s *state.UserStore) []directory.Step {
 	if n.Domain == nil || !slices.Contains(n.Tenants, s.GetTenant()) || !strings.EqualFold(s.GetName(), n.Name) {
 		return nil
 	}
-	step := directory.Step{Step: l10n.New("NTLM"), OK: true, Detail: l10n.New("the domain answers this node; NTLM is weak: let clients use Kerberos")}
+	step := directory.Step{Step: "NTLM", OK: true, Detail: "the domain answers this node; NTLM is weak: let clients use Kerberos"}
 	if err := n.Domain.Check(ctx, s.GetTenant(), n.Name); err != nil {
-		step.OK, step.Detail = false, l10n.FromError(err)
-		step.Fix = l10n.New("winbindd must run on this node as a member of the domain (wbinfo -t), and the server's user must be in the group winbindd_priv")
+		step.OK, step.Detail = false, err.Error()
+		step.Fix = "winbindd must run on this node as a member of the domain (wbinfo -t), and the server's user must be in the group winbindd_priv"
 	}
 	return []directory.Step{step}
 }

@@ -37,7 +37,7 @@ func TestWeakPasswordsAreRefused(t *testing.T) {
 			}
 			require.ErrorAs(t, err, &field)
 			assert.Equal(t, "password", field.Field)
-			assert.Contains(t, field.Detail.String(), tt.rule)
+			assert.Contains(t, field.Detail, tt.rule)
 			assert.NotContains(t, err.Error(), tt.password)
 		})
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	_ "embed"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -14,7 +15,6 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/validation"
 )
 
@@ -114,7 +114,7 @@ const (
 )
 
 func passwordRuleError(rule validation.Rule, format string, args ...any) error {
-	return &validation.FieldError{Field: "password", Detail: l10n.Format(format, args...), Rule: rule}
+	return &validation.FieldError{Field: "password", Detail: fmt.Sprintf(format, args...), Rule: rule}
 }
 
 // common lists the most common passwords, one per line, in lower case.

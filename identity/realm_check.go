@@ -3,6 +3,7 @@ package identity
 import (
 	"context"
 	"encoding/base64"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -10,7 +11,6 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity/directory"
 	"github.com/keyraft/keyraft/identity/kerberos"
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // CheckRealm tests the configuration of the Kerberos realm in row and returns the result of each check.
@@ -23,7 +23,7 @@ func (r *Realms) CheckRealm(
 	if row.GetKeytab() != "" {
 		service, err := r.buildService(v, row)
 		if err != nil {
-			return []directory.Step{{Step: l10n.New("keytab"), Detail: l10n.FromError(err), Fix: l10n.New("upload the keytab again")}}, nil
+			return []directory.Step{{Step: "keytab", Detail: err.Error(), Fix: "upload the keytab again"}}, nil
 		}
 		out = nil
 		for _, name := range row.GetServices() {
@@ -43,7 +43,7 @@ func (r *Realms) CheckRealm(
 	s, ok := v.UserStore(row.GetTenant(), row.GetUserStore())
 	if !ok {
 		return append(out, directory.Step{
-			Step: l10n.New("user store"), Detail: l10n.Format("%s is gone", row.GetUserStore()), Fix: l10n.New("set user_store"),
+			Step: "user store", Detail: fmt.Sprintf("%s is gone", row.GetUserStore()), Fix: "set user_store",
 		}), nil
 	}
 	storeSteps, err := r.Users.cfg.Directories.CheckStore(ctx, v, s, principal)
@@ -55,11 +55,11 @@ func (r *Realms) CheckRealm(
 func guestStep(v *state.View, row *state.KerberosRealm) directory.Step {
 	for _, other := range v.KerberosRealms(row.GetTenant()) {
 		if slices.Contains(other.GetTrustedRealms(), row.GetName()) && !other.GetDisabled() {
-			return directory.Step{Step: l10n.New("services"), OK: true, Detail: l10n.Format("its users sign in with tickets for the services of %s", other.GetName())}
+			return directory.Step{Step: "services", OK: true, Detail: fmt.Sprintf("its users sign in with tickets for the services of %s", other.GetName())}
 		}
 	}
 	return directory.Step{
-		Step: l10n.New("services"), Detail: l10n.New("it has none, and no realm with services trusts it"), Fix: l10n.New("add it to trusted_realms of another realm, or give it services and a keytab"),
+		Step: "services", Detail: "it has none, and no realm with services trusts it", Fix: "add it to trusted_realms of another realm, or give it services and a keytab",
 	}
 }
 
@@ -69,12 +69,12 @@ func trustStep(s *kerberos.Service, name string) directory.Step {
 	switch {
 	case !ok:
 		return directory.Step{
-			Step: l10n.Format("trust in %s", name), Detail: l10n.New("that realm is gone or disabled here"), Fix: l10n.New("create it again, or remove it from trusted_realms"),
+			Step: fmt.Sprintf("trust in %s", name), Detail: "that realm is gone or disabled here", Fix: "create it again, or remove it from trusted_realms",
 		}
 	case domain == "":
-		return directory.Step{Step: l10n.Format("trust in %s", name), OK: true, Detail: l10n.New("its users are accepted, except Active Directory users, because it has no domain_sid")}
+		return directory.Step{Step: fmt.Sprintf("trust in %s", name), OK: true, Detail: "its users are accepted, except Active Directory users, because it has no domain_sid"}
 	}
-	return directory.Step{Step: l10n.Format("trust in %s", name), OK: true, Detail: l10n.Format("users of its domain %s are accepted", domain)}
+	return directory.Step{Step: fmt.Sprintf("trust in %s", name), OK: true, Detail: fmt.Sprintf("users of its domain %s are accepted", domain)}
 }
 
 // keyStep checks that the keytab has a key for the named service.
@@ -82,13 +82,13 @@ func keyStep(s *kerberos.Service, name string) directory.Step {
 	var have []string
 	for _, k := range s.Keys {
 		if k.Realm == s.Realm && strings.EqualFold(k.Principal, name) {
-			return directory.Step{Step: l10n.Format("key of %s", name), OK: true, Detail: l10n.New(k.String())}
+			return directory.Step{Step: fmt.Sprintf("key of %s", name), OK: true, Detail: k.String()}
 		}
 		have = append(have, k.String())
 	}
 	return directory.Step{
-		Step: l10n.Format("key of %s", name), Detail: l10n.Format("the keytab has none; it holds %s", strings.Join(have, ", ")),
-		Fix: l10n.Format("register the name (Active Directory: setspn -S %s ACCOUNT; MIT: kadmin addprinc) and export the keytab anew", name),
+		Step: fmt.Sprintf("key of %s", name), Detail: fmt.Sprintf("the keytab has none; it holds %s", strings.Join(have, ", ")),
+		Fix: fmt.Sprintf("register the name (Active Directory: setspn -S %s ACCOUNT; MIT: kadmin addprinc) and export the keytab anew", name),
 	}
 }
 
@@ -97,11 +97,11 @@ func nameStep(s *kerberos.Service, issuer string) directory.Step {
 	const what = "name that browsers ask for"
 	wanted := "HTTP/" + hostOf(issuer)
 	if slices.ContainsFunc(s.Names, func(n string) bool { return strings.EqualFold(n, wanted) }) {
-		return directory.Step{Step: l10n.New(what), OK: true, Detail: l10n.Format("tickets for %s are accepted", wanted)}
+		return directory.Step{Step: what, OK: true, Detail: fmt.Sprintf("tickets for %s are accepted", wanted)}
 	}
 	return directory.Step{
-		Step: l10n.New(what), Detail: l10n.Format("browsers that open %s get tickets for %s, which is not listed in services", issuer, wanted),
-		Fix: l10n.New("add it to services, and its key to the keytab"),
+		Step: what, Detail: fmt.Sprintf("browsers that open %s get tickets for %s, which is not listed in services", issuer, wanted),
+		Fix: "add it to services, and its key to the keytab",
 	}
 }
 
@@ -112,12 +112,12 @@ func (r *Realms) clockStep(v *state.View) directory.Step {
 	behind := time.UnixMilli(v.Clock()).Sub(now)
 	if behind < kerberos.DefaultSkew {
 		return directory.Step{
-			Step: l10n.New("clock"), OK: true, Detail: l10n.Format("the time here is %s; tickets tolerate 5 minutes of clock skew", now.UTC().Format(time.RFC3339)),
+			Step: "clock", OK: true, Detail: fmt.Sprintf("the time here is %s; tickets tolerate 5 minutes of clock skew", now.UTC().Format(time.RFC3339)),
 		}
 	}
 	return directory.Step{
-		Step: l10n.New("clock"), Detail: l10n.Format("this node's clock is %s behind the cluster's", behind.Round(time.Second)),
-		Fix: l10n.New("synchronize it with a time server"),
+		Step: "clock", Detail: fmt.Sprintf("this node's clock is %s behind the cluster's", behind.Round(time.Second)),
+		Fix: "synchronize it with a time server",
 	}
 }
 
@@ -126,19 +126,19 @@ func (r *Realms) ticketStep(v *state.View, s *kerberos.Service, ticket string) d
 	raw, err := base64.StdEncoding.DecodeString(ticket)
 	if err != nil {
 		return directory.Step{
-			Step: l10n.New("ticket"), Detail: l10n.New("the ticket is not valid base64"), Fix: l10n.New("send the GSS-API token, as in Authorization: Negotiate"),
+			Step: "ticket", Detail: "the ticket is not valid base64", Fix: "send the GSS-API token, as in Authorization: Negotiate",
 		}
 	}
 	got, err := s.Accept(raw, r.Users.clusterNow(v))
 	if err != nil {
-		return directory.Step{Step: l10n.New("ticket"), Detail: l10n.FromError(err), Fix: l10n.New("see 'What is refused' in docs/guides/users/kerberos.md")}
+		return directory.Step{Step: "ticket", Detail: err.Error(), Fix: "see 'What is refused' in docs/guides/users/kerberos.md"}
 	}
-	groups := l10n.Format("no groups: %s", got.NoPAC)
+	groups := fmt.Sprintf("no groups: %s", got.NoPAC)
 	if got.PAC != nil {
-		groups = l10n.Format("groups %s", strings.Join(got.PAC.Groups, ", "))
+		groups = fmt.Sprintf("groups %s", strings.Join(got.PAC.Groups, ", "))
 	}
 	return directory.Step{
-		Step: l10n.New("ticket"), OK: true, Detail: l10n.Format("%s@%s for %s, %s", got.Name, got.Realm, got.Service, groups),
+		Step: "ticket", OK: true, Detail: fmt.Sprintf("%s@%s for %s, %s", got.Name, got.Realm, got.Service, groups),
 	}
 }
 

@@ -6,13 +6,13 @@ import (
 	"crypto/x509"
 	"encoding/hex"
 	"errors"
+	"fmt"
 	"net/url"
 	"slices"
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity/directory"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/tokens/destination"
 )
@@ -142,8 +142,8 @@ func (d *Directories) CheckStore(ctx context.Context, v *state.View, s *state.Us
 	for _, m := range s.GetClaimMapping() {
 		if directory.IsPhotoAttribute(m.GetRemote()) {
 			report = append(report, directory.Step{
-				Step: l10n.Format("claim %s", m.GetLocal()), OK: true, Detail: l10n.Format("%s becomes base64, and is left out if that is longer than %d bytes", m.GetRemote(), maxClaim),
-				Fix: l10n.New("most photos are larger; map an attribute that holds the photo's URL instead"),
+				Step: fmt.Sprintf("claim %s", m.GetLocal()), OK: true, Detail: fmt.Sprintf("%s becomes base64, and is left out if that is longer than %d bytes", m.GetRemote(), maxClaim),
+				Fix: "most photos are larger; map an attribute that holds the photo's URL instead",
 			})
 		}
 	}
@@ -158,22 +158,22 @@ func (d *Directories) CheckStore(ctx context.Context, v *state.View, s *state.Us
 
 // checkRecord reports the parts of a directory entry that do not fit into a user record.
 func checkRecord(v *state.View, s *state.UserStore, entry *directory.Entry) []directory.Step {
-	step := l10n.Format("record of %s", entry.Name)
+	step := fmt.Sprintf("record of %s", entry.Name)
 	person := userFromEntry(v, s, entry)
 	row, err := person.toRecord(nil, "", person.Username, v.Counters().Level)
 	switch {
 	case errors.Is(err, ErrTooManyGroups):
 		return []directory.Step{{
-			Step: step, Detail: l10n.Format("the user can't sign in with %d registered groups and %d roles; a record holds %d of each, in %d bytes", len(person.Groups), len(person.Roles), maxStoreNames, maxUserRecord),
-			Fix: l10n.New("narrow group_base or group_filter to the groups that give roles"),
+			Step: step, Detail: fmt.Sprintf("the user can't sign in with %d registered groups and %d roles; a record holds %d of each, in %d bytes", len(person.Groups), len(person.Roles), maxStoreNames, maxUserRecord),
+			Fix: "narrow group_base or group_filter to the groups that give roles",
 		}}
 	case err != nil:
-		return []directory.Step{{Step: step, Detail: l10n.FromError(err), Fix: l10n.New("put another attribute first in login_attributes")}}
+		return []directory.Step{{Step: step, Detail: err.Error(), Fix: "put another attribute first in login_attributes"}}
 	}
 	if dropped := person.droppedClaims(row); len(dropped) > 0 {
 		return []directory.Step{{
-			Step: step, Detail: l10n.Format("these claims are left out, because their values are too large or malformed: %s", strings.Join(dropped, ", ")),
-			Fix: l10n.Format("map other attributes; a claim holds %d bytes, and all claims of a user hold %d bytes", maxClaim, maxClaims),
+			Step: step, Detail: fmt.Sprintf("these claims are left out, because their values are too large or malformed: %s", strings.Join(dropped, ", ")),
+			Fix: fmt.Sprintf("map other attributes; a claim holds %d bytes, and all claims of a user hold %d bytes", maxClaim, maxClaims),
 		}}
 	}
 	return nil

@@ -1,11 +1,11 @@
 package identity
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // maxNamesInWarning limits the group or role names that one warning lists.
@@ -13,26 +13,26 @@ const maxNamesInWarning = 5
 
 // UserWarnings returns warnings about user data that is valid but can make logins to applications fail. It
 // reports withheld roles, an unverified email address, and unregistered groups and roles, which tokens omit.
-func UserWarnings(v *state.View, u *state.User) (warnings []l10n.Text) {
+func UserWarnings(v *state.View, u *state.User) (warnings []string) {
 	if v.HasWithheldRole(u) {
-		warnings = append(warnings, l10n.New("roles: the user cannot administer, because a SCIM source has known a password of this account; run 'keyraft user set-password', which also removes its second factors, passkeys and linked accounts, and marks its email address as unverified"))
+		warnings = append(warnings, "roles: the user cannot administer, because a SCIM source has known a password of this account; run 'keyraft user set-password', which also removes its second factors, passkeys and linked accounts, and marks its email address as unverified")
 	}
 	if u.GetEmail() != "" && !u.GetEmailVerified() {
-		warnings = append(warnings, l10n.New("email: the address is not verified, and applications such as oauth2-proxy refuse such users; set email_verified to true if the address belongs to the user"))
+		warnings = append(warnings, "email: the address is not verified, and applications such as oauth2-proxy refuse such users; set email_verified to true if the address belongs to the user")
 	}
 	groups := joinUnregistered(u.GetGroups(), func(name string) bool {
 		_, ok := v.Group(u.GetTenant(), name)
 		return ok
 	})
 	if groups != "" {
-		warnings = append(warnings, l10n.Format("groups: tokens omit groups that are not registered (%s); register each with 'keyraft group create'", groups))
+		warnings = append(warnings, fmt.Sprintf("groups: tokens omit groups that are not registered (%s); register each with 'keyraft group create'", groups))
 	}
 	roles := joinUnregistered(u.GetRoles(), func(name string) bool {
 		_, ok := v.Role(u.GetTenant(), name)
 		return ok || name == "admin" // the role admin works without registration
 	})
 	if roles != "" {
-		warnings = append(warnings, l10n.Format("roles: tokens omit roles that are not registered (%s); register each with 'keyraft role create'", roles))
+		warnings = append(warnings, fmt.Sprintf("roles: tokens omit roles that are not registered (%s); register each with 'keyraft role create'", roles))
 	}
 	return warnings
 }

@@ -1,6 +1,7 @@
 package keymanagers
 
 import (
+	"fmt"
 	"net/url"
 	"slices"
 	"strings"
@@ -9,7 +10,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/sdk/match"
@@ -44,27 +44,21 @@ const (
 // TakenError means that another key manager already has a value that must be unique.
 type TakenError struct {
 	Field  string
-	Detail l10n.Text
+	Detail string
 }
 
 // Error returns the English message that says which value is already in use.
-func (e *TakenError) Error() string { return e.Message().String() }
-
-// Message returns the error text in translatable form.
-func (e *TakenError) Message() l10n.Text { return l10n.Format("%s: %s", e.Field, e.Detail) }
+func (e *TakenError) Error() string { return e.Field + ": " + e.Detail }
 
 // TargetError means that a URL is unusable. Either this node may not call it (Refused), or the call failed.
 type TargetError struct {
 	Field   string
-	Detail  l10n.Text
+	Detail  string
 	Refused bool
 }
 
 // Error returns the English message that says why the URL is unusable.
-func (e *TargetError) Error() string { return e.Message().String() }
-
-// Message returns the error text in translatable form.
-func (e *TargetError) Message() l10n.Text { return l10n.Format("%s: %s", e.Field, e.Detail) }
+func (e *TargetError) Error() string { return e.Field + ": " + e.Detail }
 
 // PrepareRecord validates the key manager m, including its vendor-specific settings, and encrypts its secrets
 // for storage. Omitted secrets are copied from old, which is nil for a new key manager. An invalid field
@@ -152,7 +146,7 @@ func (r *Registry) checkNames(_ *state.View, old, m *state.KeyManager) error {
 	return CheckNameList("grant_types", m.GetGrantTypes(), maxURL)
 }
 
-func (r *Registry) typeHint(kind string) l10n.Text {
+func (r *Registry) typeHint(kind string) string {
 	var known []string
 	for _, v := range r.cfg.Vendors {
 		if v.Type != match.Resident {
@@ -160,9 +154,9 @@ func (r *Registry) typeHint(kind string) l10n.Text {
 		}
 	}
 	if kind == "" {
-		return l10n.Format("it is needed; one of %s", strings.Join(known, ", "))
+		return fmt.Sprintf("it is needed; one of %s", strings.Join(known, ", "))
 	}
-	return l10n.Format("one of %s", strings.Join(known, ", "))
+	return fmt.Sprintf("one of %s", strings.Join(known, ", "))
 }
 
 func isPlainText(s string) bool {
@@ -213,14 +207,14 @@ func (r *Registry) checkIssuers(v *state.View, _, m *state.KeyManager) error {
 		case slices.Contains(m.AllIssuers()[:i], issuer):
 			return validation.Errorf(field, "an issuer is listed twice")
 		case issuer == own || strings.HasPrefix(issuer, oauth.EndpointURL(own, "/t/")) || r.ownHost(v, m, issuer):
-			return &TakenError{field, l10n.Format("it is this server's own; its tokens belong to the key manager %s", match.Resident)}
+			return &TakenError{field, fmt.Sprintf("it is this server's own; its tokens belong to the key manager %s", match.Resident)}
 		}
 		trustsSignature := !m.GetIntrospect() || m.GetTokenType() != TokensDirect
 		if shared, ok := oauth.SharedIssuerOf(issuer); ok && trustsSignature && !m.GetDisabled() {
 			return validation.Errorf(field, "%s signs tokens for all of its customers, so a key manager would accept other customers' tokens; add it as a trusted issuer with bound_claims", shared.Name)
 		}
 		if name, ok := issuerOwner(v, m, issuer); ok {
-			return &TakenError{field, l10n.Format("%s has it; a token must belong to one key manager", name)}
+			return &TakenError{field, fmt.Sprintf("%s has it; a token must belong to one key manager", name)}
 		}
 	}
 	return nil
@@ -235,7 +229,7 @@ func (r *Registry) ownHost(v *state.View, m *state.KeyManager, issuer string) bo
 
 // issuerOwner looks for another key manager that has this issuer and serves a tenant that m also serves. name
 // describes that key manager for an error message.
-func issuerOwner(v *state.View, m *state.KeyManager, issuer string) (name l10n.Text, found bool) {
+func issuerOwner(v *state.View, m *state.KeyManager, issuer string) (name string, found bool) {
 	v.IssuerOwners(issuer, func(tenant, other string) bool {
 		name = describeManager(m, tenant, other)
 		switch {
@@ -254,14 +248,14 @@ func issuerOwner(v *state.View, m *state.KeyManager, issuer string) (name l10n.T
 
 // describeManager returns a phrase for error messages about a key manager that conflicts with m. `other` is
 // that key manager's name, which is hidden if it is private to a different tenant.
-func describeManager(m *state.KeyManager, tenant, other string) l10n.Text {
+func describeManager(m *state.KeyManager, tenant, other string) string {
 	switch {
 	case tenant == m.GetTenant():
-		return l10n.Format("the key manager %s", other)
+		return fmt.Sprintf("the key manager %s", other)
 	case m.GetGlobal():
-		return l10n.Format("a key manager of the tenant %s", tenant)
+		return fmt.Sprintf("a key manager of the tenant %s", tenant)
 	}
-	return l10n.Format("the global key manager %s", other)
+	return fmt.Sprintf("the global key manager %s", other)
 }
 
 // checkEndpoints validates the syntax of all endpoint URLs, and applies the outbound policy to the URLs that

@@ -3,12 +3,12 @@ package keymanagers
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"strings"
 	"time"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/net/outbound"
 	"github.com/keyraft/keyraft/sdk/match"
 	"github.com/keyraft/keyraft/sdk/verify"
@@ -27,21 +27,21 @@ const (
 // Finding is the readable result of one step in a key manager's connection test. Fix suggests a remedy.
 // A step with both OK and Fix has not failed, but is untested or needs attention.
 type Finding struct {
-	Step   l10n.Text `json:"step"`
-	OK     bool      `json:"ok"`
-	Detail l10n.Text `json:"detail"`
-	Fix    l10n.Text `json:"fix,omitzero"`
+	Step   string `json:"step"`
+	OK     bool   `json:"ok"`
+	Detail string `json:"detail"`
+	Fix    string `json:"fix,omitempty"`
 }
 
 // report collects the results of the steps of a key manager's connection test.
 type report []Finding
 
 func (r *report) addOK(step, format string, args ...any) {
-	*r = append(*r, Finding{Step: l10n.New(step), OK: true, Detail: l10n.Format(format, args...)})
+	*r = append(*r, Finding{Step: step, OK: true, Detail: fmt.Sprintf(format, args...)})
 }
 
 func (r *report) addProblem(step, fix, format string, args ...any) {
-	*r = append(*r, Finding{Step: l10n.New(step), Detail: l10n.Format(format, args...), Fix: l10n.New(fix)})
+	*r = append(*r, Finding{Step: step, Detail: fmt.Sprintf(format, args...), Fix: fix})
 }
 
 // Check tests the discovery document, signing keys, clock and credentials of the key manager (authorization

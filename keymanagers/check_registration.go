@@ -3,12 +3,11 @@ package keymanagers
 import (
 	"context"
 	"errors"
-
-	"github.com/keyraft/keyraft/internal/l10n"
+	"fmt"
 )
 
 // ErrNotTested is the result of a probe that has found no fault, but could not prove that the call works.
-var ErrNotTested = l10n.NewError("this cannot be tested without changing something")
+var ErrNotTested = errors.New("this cannot be tested without changing something")
 
 // RegistrationProber is a connector that can test whether the key manager lets it register clients.
 type RegistrationProber interface {
@@ -29,7 +28,7 @@ func (e *LeftClientError) Error() string { return e.Cause.Error() }
 // addNote adds a step that has not failed, but that the administrator should look at. Only such steps have
 // both OK and Fix.
 func (r *report) addNote(step, fix, format string, args ...any) {
-	*r = append(*r, Finding{Step: l10n.New(step), OK: true, Detail: l10n.Format(format, args...), Fix: l10n.New(fix)})
+	*r = append(*r, Finding{Step: step, OK: true, Detail: fmt.Sprintf(format, args...), Fix: fix})
 }
 
 // checkRegistration reports whether developers can get keys from the key manager. Valid credentials do not

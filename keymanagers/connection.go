@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/validation"
 )
 
@@ -108,11 +107,11 @@ func (f Field) displayLabel() string {
 	return cmp.Or(f.Label, f.Name)
 }
 
-func (f Field) requiredHint() l10n.Text {
+func (f Field) requiredHint() string {
 	if f.Help != "" {
-		return l10n.New(f.Help)
+		return f.Help
 	}
-	return l10n.New("the connector can't work without it")
+	return "the connector can't work without it"
 }
 
 // checkField validates values against the field definition f. `at` is the field's name in errors. Errors

@@ -8,17 +8,17 @@ package keymanagers
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // Vendor describes an authorization server product, such as Keycloak, and how to connect to it.
 type Vendor struct {
-	Type        string  // in the API: "keycloak"
-	DisplayName string  `l10n:"text"`
+	Type        string // in the API: "keycloak"
+	DisplayName string
 	Connection  []Field // fields that the administrator fills in
 	Application []Field // client fields that a developer may set
 	// Foreign means that a third-party program reads the connection settings, so any setting may be an
@@ -48,10 +48,10 @@ type Vendor struct {
 // Field declares a connector setting, with everything needed to render it in a form.
 type Field struct {
 	Name     string   `json:"name"`
-	Label    string   `json:"label" l10n:"text"`
+	Label    string   `json:"label"`
 	Kind     string   `json:"kind"`           // text, url, select, multiple, flag, number
 	Unit     string   `json:"unit,omitempty"` // "seconds" for a number that is a duration
-	Help     string   `json:"help,omitempty" l10n:"text"`
+	Help     string   `json:"help,omitempty"`
 	Default  []string `json:"default,omitempty"`
 	Required bool     `json:"required"`
 	Secret   bool     `json:"secret"` // write-only
@@ -218,10 +218,10 @@ type Introspection struct {
 // Errors of key manager calls. They are wrapped with the key manager's name and the operation, never with a
 // secret or a body.
 var (
-	ErrUnreachable = l10n.NewError("the key manager can't be reached or fails")
-	ErrBusy        = l10n.NewError("the key manager is too busy for the call now")
-	ErrRefused     = l10n.NewError("the key manager refuses it") // wrapped with the server's message
-	ErrCredentials = l10n.NewError("the key manager refuses our credentials")
-	ErrNoClient    = l10n.NewError("the key manager has no such client, or nothing at this address")
-	ErrBadResponse = l10n.NewError("the key manager's response can't be understood")
+	ErrUnreachable = errors.New("the key manager can't be reached or fails")
+	ErrBusy        = errors.New("the key manager is too busy for the call now")
+	ErrRefused     = errors.New("the key manager refuses it") // wrapped with the server's message
+	ErrCredentials = errors.New("the key manager refuses our credentials")
+	ErrNoClient    = errors.New("the key manager has no such client, or nothing at this address")
+	ErrBadResponse = errors.New("the key manager's response can't be understood")
 )

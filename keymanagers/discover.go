@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net/url"
 	"slices"
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/net/outbound"
 	"github.com/keyraft/keyraft/internal/validation"
 )
@@ -37,7 +37,7 @@ type metadata struct {
 type Discovered struct {
 	KeyManager *state.KeyManager // has no name; filled from the document
 	Recognised string            // vendor type detected from the URL, or ""
-	Warnings   []l10n.Text       // issues to review before saving
+	Warnings   []string          // issues to review before saving
 }
 
 // Discover builds a draft key manager from a discovery document. location is the document's URL or the
@@ -78,7 +78,7 @@ func (r *Registry) Discover(ctx context.Context, location, kind string) (*Discov
 }
 
 func (d *Discovered) addWarning(format string, args ...any) {
-	d.Warnings = append(d.Warnings, l10n.Format(format, args...))
+	d.Warnings = append(d.Warnings, fmt.Sprintf(format, args...))
 }
 
 // reviewMetadata adds warnings to d if the discovery document m has a wrong issuer or lacks features. place
@@ -121,9 +121,9 @@ func (r *Registry) detectVendor(place string) string {
 	return r.cfg.Vendors[i].Type
 }
 
-func (r *Registry) vendorHint(kind string) l10n.Text {
+func (r *Registry) vendorHint(kind string) string {
 	v, _ := r.Vendor(kind)
-	return l10n.Format("this is the URL of %s; its connector (type %s) can do more there", v.DisplayName, v.Type)
+	return fmt.Sprintf("this is the URL of %s; its connector (type %s) can do more there", v.DisplayName, v.Type)
 }
 
 // fetchMetadata fetches a discovery document and returns its URL and content. `place` is either the
@@ -145,7 +145,7 @@ func (r *Registry) fetchMetadata(ctx context.Context, place string) (at string, 
 		if all == nil {
 			all = outbound.Explain(at, err)
 		} else {
-			all = l10n.Errorf("%w. %v", all, outbound.Explain(at, err))
+			all = fmt.Errorf("%w. %v", all, outbound.Explain(at, err))
 		}
 		if !errors.Is(err, outbound.ErrResponse) {
 			break // another path of the same server would fail as well
@@ -176,5 +176,5 @@ func decodeMetadata(body []byte) (*metadata, error) {
 
 // newTargetError converts an outbound error to a *TargetError for field.
 func newTargetError(field string, err error) error {
-	return &TargetError{field, l10n.FromError(err), errors.Is(err, outbound.ErrAddress) || errors.Is(err, outbound.ErrURL)}
+	return &TargetError{field, err.Error(), errors.Is(err, outbound.ErrAddress) || errors.Is(err, outbound.ErrURL)}
 }

@@ -16,7 +16,6 @@ import (
 
 	"github.com/failsafe-go/failsafe-go/circuitbreaker"
 
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/limit/fairshare"
 	"github.com/keyraft/keyraft/internal/net/outbound"
 )
@@ -25,22 +24,19 @@ import (
 // it.
 type Error struct {
 	KeyManager string
-	Call       string    // method and URL, without its query
-	Status     int       // 0: no response
-	Detail     l10n.Text // the server's message, or a local description
-	Kind       error     // ErrRefused or another of this package's errors
+	Call       string // method and URL, without its query
+	Status     int    // 0: no response
+	Detail     string // the server's message, or a local description
+	Kind       error  // ErrRefused or another of this package's errors
 	RetryAfter time.Duration
 	cause      error
 }
 
-// Error returns an English message with the key manager's name, the cause and the call that failed.
-func (e *Error) Error() string { return e.Message().String() }
-
-// Message returns the error text in translatable form.
-func (e *Error) Message() l10n.Text {
-	text := l10n.Format("key manager %q: %v", e.KeyManager, e.Kind)
-	if !e.Detail.IsZero() {
-		text = l10n.Format("%s: %s", text, e.Detail)
+// Error returns a message with the key manager's name, the cause and the call that failed.
+func (e *Error) Error() string {
+	text := fmt.Sprintf("key manager %q: %v", e.KeyManager, e.Kind)
+	if e.Detail != "" {
+		text = fmt.Sprintf("%s: %s", text, e.Detail)
 	}
 	if e.Call == "" {
 		return text
@@ -52,7 +48,7 @@ func (e *Error) Message() l10n.Text {
 	if e.RetryAfter > 0 {
 		call += fmt.Sprintf(", it asks to wait %s", e.RetryAfter.Round(time.Second))
 	}
-	return l10n.Format("%s (%s)", text, call)
+	return fmt.Sprintf("%s (%s)", text, call)
 }
 
 // Unwrap returns Kind and the underlying outbound error, if any.
@@ -71,34 +67,34 @@ func HasStatus(err error, statuses ...int) bool {
 
 // BadResponse returns the error for a response that parses but is invalid.
 func (h *HTTP) BadResponse(detail string) error {
-	return &Error{KeyManager: h.name, Kind: ErrBadResponse, Detail: l10n.New(detail)}
+	return &Error{KeyManager: h.name, Kind: ErrBadResponse, Detail: detail}
 }
 
 // NoClient returns the error for a client that the server does not have.
 func (h *HTTP) NoClient(id string) error {
-	return &Error{KeyManager: h.name, Kind: ErrNoClient, Detail: l10n.Format("%s", id)}
+	return &Error{KeyManager: h.name, Kind: ErrNoClient, Detail: id}
 }
 
-func (h *HTTP) error(c *Call, status int, kind error, detail l10n.Text) *Error {
+func (h *HTTP) error(c *Call, status int, kind error, detail string) *Error {
 	at, _, _ := strings.Cut(c.URL, "?")
 	return &Error{KeyManager: h.name, Call: c.Method + " " + at, Status: status, Kind: kind, Detail: detail}
 }
 
 // transportError returns the *Error for a call that got no usable response.
 func (h *HTTP) transportError(c *Call, err error) error {
-	kind, detail := ErrUnreachable, l10n.FromError(err)
+	kind, detail := ErrUnreachable, err.Error()
 	var cause error
 	switch {
 	case errors.Is(err, fairshare.ErrFull):
-		kind, detail = ErrBusy, l10n.Format("%d calls to it are under way", maxConcurrentCalls)
+		kind, detail = ErrBusy, fmt.Sprintf("%d calls to it are under way", maxConcurrentCalls)
 	case errors.Is(err, circuitbreaker.ErrOpen):
-		detail = l10n.Format("its last calls failed; it is tried again in %s", h.breaker.RemainingDelay().Round(time.Second))
+		detail = fmt.Sprintf("its last calls failed; it is tried again in %s", h.breaker.RemainingDelay().Round(time.Second))
 	case errors.Is(err, outbound.ErrTooLarge), errors.Is(err, outbound.ErrResponse):
 		kind, cause = ErrBadResponse, err
 	case errors.Is(err, errSlow):
-		detail = l10n.Format("no answer within %s", h.attempt)
+		detail = fmt.Sprintf("no answer within %s", h.attempt)
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
-		detail, cause = l10n.New("no answer while the caller waited"), err
+		detail, cause = "no answer while the caller waited", err
 	default:
 		cause = err
 	}
@@ -123,7 +119,7 @@ func (h *HTTP) statusError(c *Call, r *outbound.Request, resp *outbound.Response
 	case resp.Status < http.StatusBadRequest:
 		kind, detail = ErrBadResponse, "it redirects, which is not followed; set the URL that it leads to"
 	}
-	e := h.error(c, resp.Status, kind, l10n.New(SanitizeMessage(detail, requestSecrets(r))))
+	e := h.error(c, resp.Status, kind, SanitizeMessage(detail, requestSecrets(r)))
 	e.RetryAfter = retryAfter(resp)
 	return e
 }

@@ -2,13 +2,13 @@ package keymanagers
 
 import (
 	"encoding/json"
+	"fmt"
 	"maps"
 	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/sdk/match"
 )
@@ -101,24 +101,24 @@ func newOption(h *state.TokenHandling) (option, error) {
 // findOverlap checks whether some token matches both token-matching rules, o and `with`. It returns an
 // example of such a token, or empty text if there is none. budget is the remaining work allowed for comparing
 // regular expressions.
-func (o option) findOverlap(with option, budget *int) (l10n.Text, error) {
+func (o option) findOverlap(with option, budget *int) (string, error) {
 	switch {
 	case o.program != nil && with.program != nil:
 		example, err := o.program.findOverlap(with.program, budget)
-		return l10n.Format("%s", example), err
+		return example, err
 	case o.claims != nil && with.claims != nil:
 		both := map[string]any{}
 		maps.Copy(both, with.claims)
 		for name, value := range o.claims {
 			if other, ok := both[name]; ok && other != value {
-				return l10n.Text{}, nil
+				return "", nil
 			}
 			both[name] = value
 		}
 		text, err := json.Marshal(both)
-		return l10n.Format("a JWT with the claims %s", string(text)), err
+		return fmt.Sprintf("a JWT with the claims %s", string(text)), err
 	}
-	return l10n.Text{}, nil // patterns apply only to tokens that are not JWTs
+	return "", nil // patterns apply only to tokens that are not JWTs
 }
 
 // checkOverlap returns an error if a token could be attributed both to m and to another key manager of a
@@ -133,19 +133,19 @@ func (r *Registry) checkOverlap(v *state.View, m *state.KeyManager, options []op
 	if err != nil {
 		return err
 	}
-	against := func(name l10n.Text, other option) error {
+	against := func(name string, other option) error {
 		for _, o := range options {
 			example, err := o.findOverlap(other, &budget)
 			if err != nil {
 				return validation.Errorf(at, "%v", err)
 			}
-			if !example.IsZero() {
-				return &TakenError{at, l10n.Format("%s matches such tokens too, for example %s; make one of the rules narrower", name, example)}
+			if example != "" {
+				return &TakenError{at, fmt.Sprintf("%s matches such tokens too, for example %s; make one of the rules narrower", name, example)}
 			}
 		}
 		return nil
 	}
-	if err := against(l10n.Format("the key manager %s", match.Resident), option{program: own}); err != nil {
+	if err := against(fmt.Sprintf("the key manager %s", match.Resident), option{program: own}); err != nil {
 		return err
 	}
 	tenants := []string{m.GetTenant()}

@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"net/http"
 	"net/url"
@@ -17,7 +18,6 @@ import (
 	"github.com/failsafe-go/failsafe-go/circuitbreaker"
 	"github.com/failsafe-go/failsafe-go/retrypolicy"
 
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/limit/fairshare"
 	"github.com/keyraft/keyraft/internal/net/outbound"
 	"github.com/keyraft/keyraft/internal/net/retryafter"
@@ -86,7 +86,7 @@ func isServerFailure(resp *outbound.Response, err error) bool {
 }
 
 // errSlow means that an attempt timed out.
-var errSlow = l10n.NewError("no answer in time")
+var errSlow = errors.New("no answer in time")
 
 // retryDelay returns the wait before the next attempt: the server's Retry-After or an exponential backoff,
 // with jitter.
@@ -158,7 +158,7 @@ func (h *HTTP) Do(ctx context.Context, c Call, out any) error {
 		return err
 	}
 	if err := json.Unmarshal(answer.Body, out); err != nil {
-		return h.error(&c, answer.Status, ErrBadResponse, l10n.New("the response is not the expected JSON"))
+		return h.error(&c, answer.Status, ErrBadResponse, "the response is not the expected JSON")
 	}
 	return nil
 }
@@ -175,7 +175,7 @@ func (h *HTTP) ReadPages(ctx context.Context, c Call, read func(body []byte) (ne
 		}
 		next, err := read(answer.Body)
 		if wrongJSON(err) {
-			return h.error(&c, answer.Status, ErrBadResponse, l10n.New("the page does not have the expected format"))
+			return h.error(&c, answer.Status, ErrBadResponse, "the page does not have the expected format")
 		}
 		if err != nil {
 			return err
@@ -187,11 +187,11 @@ func (h *HTTP) ReadPages(ctx context.Context, c Call, read func(body []byte) (ne
 		case next == "":
 			return nil
 		case next == c.URL || !SameOrigin(first, next):
-			return h.error(&c, answer.Status, ErrBadResponse, l10n.New("the next page link points to the same page or to another server"))
+			return h.error(&c, answer.Status, ErrBadResponse, "the next page link points to the same page or to another server")
 		}
 		c.URL = next
 	}
-	return h.error(&c, 0, ErrBadResponse, l10n.New("the list has too many pages"))
+	return h.error(&c, 0, ErrBadResponse, "the list has too many pages")
 }
 
 func wrongJSON(err error) bool {
@@ -268,7 +268,7 @@ func (h *HTTP) buildRequest(c *Call) (*outbound.Request, error) {
 	case c.JSON != nil:
 		body, err := json.Marshal(c.JSON)
 		if err != nil {
-			return nil, l10n.Errorf("key manager %q: encode a call: %w", h.name, err)
+			return nil, fmt.Errorf("key manager %q: encode a call: %w", h.name, err)
 		}
 		r.Header.Set("Content-Type", "application/json")
 		r.Body = body

@@ -207,7 +207,7 @@ func TestVendorErrorsBecomeOneLineWithoutSecrets(t *testing.T) {
 			err := h.Do(t.Context(), call, nil)
 			e := new(keymanagers.Error)
 			require.ErrorAs(t, err, &e, tt.body)
-			assert.Equal(t, tt.want, e.Detail.String(), tt.body)
+			assert.Equal(t, tt.want, e.Detail, tt.body)
 			assert.ErrorIs(t, err, tt.kind, tt.body)
 			text := err.Error()
 			assert.NotContains(t, text, hidden)

@@ -3,16 +3,16 @@ package keymanagers
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
 // ErrNoIntrospection means that Keyraft does not support token introspection for this type of key manager.
-var ErrNoIntrospection = l10n.NewError("the connector can't introspect tokens; choose another type, or let its JWTs be validated here")
+var ErrNoIntrospection = errors.New("the connector can't introspect tokens; choose another type, or let its JWTs be validated here")
 
 // IntrospectToken asks the key manager m about a token and applies m's claim rules to the response. active is
 // true only for an active access token. claims.JTI is the token's wire.TokenTarget. The claims have the

@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"log/slog"
 	"maps"
 	"math/rand/v2"
@@ -16,7 +17,6 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/limit/fairshare"
 	"github.com/keyraft/keyraft/internal/net/fetchcache"
 	"github.com/keyraft/keyraft/internal/net/outbound"
@@ -287,7 +287,7 @@ func (k *Keys) RequestRefresh(ctx context.Context, tenant, name string) error {
 func (k *Keys) HandleRefresh(ctx context.Context, _ string, body []byte) ([]byte, error) {
 	var asked [2]string
 	if err := json.Unmarshal(body, &asked); err != nil {
-		return nil, l10n.Errorf("decode a key refresh request: %w", err)
+		return nil, fmt.Errorf("decode a key refresh request: %w", err)
 	}
 	v, err := k.cfg.View(ctx, state.Stale)
 	if err != nil {

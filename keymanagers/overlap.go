@@ -2,10 +2,9 @@ package keymanagers
 
 import (
 	"errors"
+	"fmt"
 	"regexp/syntax"
 	"slices"
-
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // tokenCharacters lists the characters allowed in a bearer token (RFC 6750 §2.1).
@@ -21,12 +20,12 @@ const (
 
 // Errors for invalid token patterns.
 var (
-	errPattern   = l10n.NewError("the pattern is not a valid RE2 pattern (https://github.com/google/re2/wiki/Syntax); look-around and backreferences are not supported")
-	errLong      = l10n.Errorf("a pattern must have 1 to %d bytes, and counted repetitions of at most a few hundred characters", maxPattern)
-	errEmpty     = l10n.NewError("the pattern matches the empty text; a token is never empty")
-	errNothing   = l10n.NewError("the pattern matches no token: tokens consist of letters, digits and - _ . ~ + / =")
-	errAssertion = l10n.NewError("the whole token is always matched; use ^ and $ only at the ends, and don't use \\b")
-	errCompare   = l10n.NewError("the patterns are too large to be compared with those of the other key managers; make them simpler")
+	errPattern   = errors.New("the pattern is not a valid RE2 pattern (https://github.com/google/re2/wiki/Syntax); look-around and backreferences are not supported")
+	errLong      = fmt.Errorf("a pattern must have 1 to %d bytes, and counted repetitions of at most a few hundred characters", maxPattern)
+	errEmpty     = errors.New("the pattern matches the empty text; a token is never empty")
+	errNothing   = errors.New("the pattern matches no token: tokens consist of letters, digits and - _ . ~ + / =")
+	errAssertion = errors.New("the whole token is always matched; use ^ and $ only at the ends, and don't use \\b")
+	errCompare   = errors.New("the patterns are too large to be compared with those of the other key managers; make them simpler")
 )
 
 // program is a regular expression compiled to an automaton (NFA). It is used to find out whether two patterns

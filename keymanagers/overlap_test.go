@@ -47,11 +47,11 @@ func FuzzOverlap(f *testing.F) {
 		if err != nil {
 			return // too large to be compared: refused
 		}
-		if !example.IsZero() && !both(example.String()) {
+		if example != "" && !both(example) {
 			t.Errorf("%q and %q: %q is no token of both", a, b, example)
 		}
 		isToken := token != "" && strings.Trim(token, tokenCharacters) == ""
-		if example.IsZero() && isToken && both(token) {
+		if example == "" && isToken && both(token) {
 			t.Errorf("%q and %q both take %q, which was not found", a, b, token)
 		}
 	})

@@ -33,8 +33,7 @@ func TestRelease(t *testing.T) {
 	run(t, "cosign", "generate-key-pair", "--output-key-prefix", key)
 	repo := copyRepository(t)
 	release := func(repo, umask string) error {
-		// release-check is left out, because a translation may be missing between releases.
-		_, err := try("sh", "-c", `umask $0 && exec "$@"`, umask, "make", "-C", repo, "-o", "release-check",
+		_, err := try("sh", "-c", `umask $0 && exec "$@"`, umask, "make", "-C", repo,
 			"release", "PLATFORMS=linux/"+runtime.GOARCH, "RELEASE_KEY="+key+".key")
 		return err
 	}

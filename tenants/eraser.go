@@ -3,12 +3,12 @@ package tenants
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 const (
@@ -32,11 +32,11 @@ type Eraser struct {
 func (e *Eraser) Run(ctx context.Context) error {
 	v, err := e.View(ctx, state.Linearizable)
 	if err != nil {
-		return l10n.Errorf("look for deleted tenants: %w", err)
+		return fmt.Errorf("look for deleted tenants: %w", err)
 	}
 	for _, id := range v.DeletedTenants() {
 		if err := e.eraseTenant(ctx, v, id); err != nil {
-			return l10n.Errorf("remove the tenant %q: %w", id, err)
+			return fmt.Errorf("remove the tenant %q: %w", id, err)
 		}
 	}
 	return nil

@@ -4,11 +4,11 @@ package apiimport
 
 import (
 	"cmp"
+	"fmt"
 	"net/url"
 	"regexp"
 	"strings"
 
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/sdk/match"
 )
 
@@ -47,21 +47,19 @@ type Scope struct {
 
 // Note reports something that was not converted exactly. As an error, it says why a document is refused.
 type Note struct {
-	Line    int       `json:"line,omitempty"`
-	Place   string    `json:"place,omitempty"` // such as paths./orders.get.security[0]
-	Detail  l10n.Text `json:"detail"`
-	Further int       `json:"further,omitempty"` // how many more places have the same detail
+	Line    int    `json:"line,omitempty"`
+	Place   string `json:"place,omitempty"` // such as paths./orders.get.security[0]
+	Detail  string `json:"detail"`
+	Further int    `json:"further,omitempty"` // how many more places have the same detail
 }
 
-// Message returns the note with its place.
-func (n *Note) Message() l10n.Text {
+// Error returns the note with its place.
+func (n *Note) Error() string {
 	if n.Place == "" {
-		return l10n.Format("line %d: %s", n.Line, n.Detail)
+		return fmt.Sprintf("line %d: %s", n.Line, n.Detail)
 	}
-	return l10n.Format("line %d, %s: %s", n.Line, n.Place, n.Detail)
+	return fmt.Sprintf("line %d, %s: %s", n.Line, n.Place, n.Detail)
 }
-
-func (n *Note) Error() string { return n.Message().String() }
 
 // converter holds the state of one conversion.
 type converter struct {
@@ -87,7 +85,7 @@ func Convert(document string, standInsFor func(name string) map[string]string) (
 		c.standIns = standInsFor(root.get("data").get("name").text())
 		c.convertProject(root.get("data"))
 	default:
-		root.fail(l10n.New("this is neither an OpenAPI document nor an api.yaml of apictl 4; of an older project, import its swagger.yaml"))
+		root.fail("this is neither an OpenAPI document nor an api.yaml of apictl 4; of an older project, import its swagger.yaml")
 	}
 	c.combineOperations()
 	if c.err != nil {
@@ -112,7 +110,7 @@ func versionOf(v value) string { return notInVersion.ReplaceAllString(shorten(v.
 // descriptionOf shortens a description to what the catalogue holds.
 func descriptionOf(v value) string {
 	if len(v.text()) > maxText {
-		v.note(l10n.Format("the description is cut off after %d bytes", maxText))
+		v.note(fmt.Sprintf("the description is cut off after %d bytes", maxText))
 	}
 	return shorten(v.text(), maxText)
 }
@@ -138,7 +136,7 @@ func checkContext(at value, path string) string {
 	path = strings.TrimSuffix("/"+strings.TrimPrefix(path, "/"), "/")
 	sample := match.Resource{Path: cmp.Or(strings.ReplaceAll(path, "{version}", "v"), "/")}
 	if sample.Check() != nil || strings.ContainsAny(sample.Path, "{}*") {
-		at.fail(l10n.New("the base path must be a plain path, such as /orders/v1"))
+		at.fail("the base path must be a plain path, such as /orders/v1")
 	}
 	return path
 }

@@ -2,11 +2,11 @@ package apiimport
 
 import (
 	"cmp"
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
 
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/sdk/match"
 )
 
@@ -35,7 +35,7 @@ func (c *converter) convertOpenAPI() {
 		version, c.schemes = root.get("swagger"), root.get("securityDefinitions")
 	}
 	if !knownVersion.MatchString(version.text()) {
-		version.fail(l10n.New("the import reads the OpenAPI versions 2.0 and 3.0 to 3.2"))
+		version.fail("the import reads the OpenAPI versions 2.0 and 3.0 to 3.2")
 	}
 	for name, member := range root.members() {
 		c.isWSO2 = c.isWSO2 || strings.HasPrefix(name, "x-wso2-")
@@ -58,14 +58,14 @@ func (c *converter) convertOpenAPI() {
 		}
 	}
 	if len(c.operations) == 0 { // an API without resources allows every path
-		root.get("paths").fail(l10n.New("the document has no operations"))
+		root.get("paths").fail("the document has no operations")
 	}
 }
 
 // noteUnknown reports a member that may be a mistyped restriction, or one for another gateway.
 func noteUnknown(name string, member value, known []string) {
 	if !slices.Contains(known, name) && (!strings.HasPrefix(name, "x-") || accessExtension.MatchString(name)) {
-		member.note(l10n.Format("%.100s is not converted; if it limits access, set that limit yourself", name))
+		member.note(fmt.Sprintf("%.100s is not converted; if it limits access, set that limit yourself", name))
 	}
 }
 
@@ -82,7 +82,7 @@ func (c *converter) findServer() (address, base string) {
 		}
 	}
 	if address != "" && !IsAddress(address) {
-		at.note(l10n.New("this is no address for the catalogue; set one with --address"))
+		at.note("this is no address for the catalogue; set one with --address")
 		address = ""
 	}
 	return address, base
@@ -100,7 +100,7 @@ func readServers(list value) (address, base string) {
 		parts := serverURL.FindStringSubmatch(text)
 		if i > 0 {
 			if strings.Trim(parts[3], "/") != strings.Trim(base, "/") {
-				server.note(l10n.New("this server has another base path than the first, which is the one that counts"))
+				server.note("this server has another base path than the first, which is the one that counts")
 			}
 			continue
 		}
@@ -143,7 +143,7 @@ func (c *converter) addScope(at value, name string, scope Scope) {
 	scope.Description = cmp.Or(c.Scopes[name].Description, scope.Description)
 	scope.Roles = slices.Compact(slices.Sorted(slices.Values(append(scope.Roles, c.Scopes[name].Roles...))))
 	if c.Scopes[name] = scope; len(scope.Roles) > maxList {
-		at.fail(l10n.New("at most 100 names"))
+		at.fail("at most 100 names")
 	}
 }
 
@@ -167,7 +167,7 @@ func (c *converter) convertPathItem(item value, base string, path template) {
 		case match.IsBelow(ownBase, base):
 			o.path, o.meant = ownBase[len(base):]+o.path, ownBase[len(base):]+o.meant
 		default:
-			servers.note(l10n.New("this server lies outside the API's base path, so the operation is closed"))
+			servers.note("this server lies outside the API's base path, so the operation is closed")
 			o.rule = rule{}
 		}
 		c.addOperation(o)
@@ -185,7 +185,7 @@ func (c *converter) convertPathItem(item value, base string, path template) {
 		case strings.HasPrefix(name, "x-"), slices.Contains(pathMembers, name):
 			noteUnknown(name, member, pathMembers)
 		default:
-			member.fail(l10n.New("a path has no such member; write methods in lower case, and security inside each of them"))
+			member.fail("a path has no such member; write methods in lower case, and security inside each of them")
 		}
 	}
 }
@@ -201,7 +201,7 @@ func (c *converter) findRule(at value) (r rule) {
 	case c.root.has("security"):
 		r = c.convertSecurity(c.root.get("security"))
 	default: // OpenAPI reads this as public, but many documents just do not describe their security
-		at.note(l10n.New("the document names no security for this operation, so it needs a valid token"))
+		at.note("the document names no security for this operation, so it needs a valid token")
 		r = anyToken
 	}
 	if scope := at.get("x-scope"); !isExempt && scope.isList() {
@@ -244,7 +244,7 @@ func (c *converter) convertScheme(at value, name string) rule {
 		return c.requireStandIn(at, name)
 	}
 	if !c.schemes.has(name) {
-		at.fail(l10n.New("the document does not define this security scheme; define it, or say with --scheme which scope stands in for it"))
+		at.fail("the document does not define this security scheme; define it, or say with --scheme which scope stands in for it")
 	}
 	scheme, _ := c.schemes.get(name).resolve()
 	says := func(member, text string) bool { return strings.EqualFold(scheme.get(member).text(), text) }
@@ -253,7 +253,7 @@ func (c *converter) convertScheme(at value, name string) rule {
 		return anyToken
 	case says("x-amazon-apigateway-authtype", "awsSigv4"): // written as a key in Authorization, but IAM policies decide
 	case says("type", "apiKey") && says("in", "header") && says("name", "Authorization"): // version 2 has no other way to say it
-		scheme.note(l10n.New("a key in the Authorization header is taken to be an access token"))
+		scheme.note("a key in the Authorization header is taken to be an access token")
 		return anyToken
 	}
 	return c.requireStandIn(at, name)

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/match"
 )
@@ -27,7 +26,7 @@ var (
 func allOf(at value, scopes ...string) rule {
 	for _, scope := range scopes {
 		if !oauth.ValidScope(scope) || len(scope) > maxName {
-			at.note(l10n.Format("no token can have the scope %.100q, so this requirement admits nobody", scope))
+			at.note(fmt.Sprintf("no token can have the scope %.100q, so this requirement admits nobody", scope))
 			return rule{}
 		}
 	}
@@ -69,7 +68,7 @@ func simplify(at value, sets [][]string) (out rule) {
 			out.sets = append(out.sets, set)
 		}
 		if len(out.sets) > maxList || len(set) > maxList {
-			at.fail(l10n.Format("an operation can have at most %d alternatives, with as many scopes in each", maxList))
+			at.fail(fmt.Sprintf("an operation can have at most %d alternatives, with as many scopes in each", maxList))
 		}
 		if !at.spend(1 + len(set)) {
 			return rule{}
@@ -82,7 +81,7 @@ func simplify(at value, sets [][]string) (out rule) {
 func (c *converter) requireStandIn(at value, scheme string) rule {
 	scope, found := c.standIns[scheme]
 	if !found {
-		at.note(l10n.Format("gateways cannot check the scheme %.100s, so it admits nobody; to accept tokens and Keyraft's API keys in its place, import with --scheme %.100s=SCOPE", scheme, scheme))
+		at.note(fmt.Sprintf("gateways cannot check the scheme %.100s, so it admits nobody; to accept tokens and Keyraft's API keys in its place, import with --scheme %.100s=SCOPE", scheme, scheme))
 		return rule{}
 	}
 	return allOf(at, strings.Fields(scope)...)
@@ -123,7 +122,7 @@ var (
 
 func (c *converter) convertPath(at value, path string) (t template) {
 	if !strings.HasPrefix(path, "/") || len(path) > maxText {
-		at.fail(l10n.New("a path must begin with / and have at most 1000 bytes"))
+		at.fail("a path must begin with / and have at most 1000 bytes")
 		return t
 	}
 	path = strings.ReplaceAll(queryVariables.ReplaceAllString(path, ""), "{.", ".{")
@@ -139,7 +138,7 @@ func (c *converter) convertPath(at value, path string) (t template) {
 	}
 	t.meant = widenPath(path + rest)
 	path = oddVariable.ReplaceAllStringFunc(path, func(variable string) string {
-		at.note(l10n.New("this parameter matches any one segment, and no value with a slash"))
+		at.note("this parameter matches any one segment, and no value with a slash")
 		t.isNarrower = true
 		t.isConstrained = t.isConstrained || strings.ContainsAny(variable, ":=")
 		name, _, _ := strings.Cut(nameOf(variable), "-")
@@ -147,11 +146,11 @@ func (c *converter) convertPath(at value, path string) (t template) {
 	})
 	path, _, _ = strings.Cut(variableRun.ReplaceAllString(path, "$1"), "#") // clients send no fragment
 	if plain := slashes.ReplaceAllString(notRouted.ReplaceAllString(path, ""), "/"); plain != path {
-		at.note(l10n.New("rules cannot depend on a query, a semicolon or an empty segment, so this is closed unless the document has the plain path too"))
+		at.note("rules cannot depend on a query, a semicolon or an empty segment, so this is closed unless the document has the plain path too")
 		path, t.isWider = plain, true
 	}
 	path = foreignSyntax.ReplaceAllStringFunc(path, func(text string) string {
-		at.note(l10n.Format("%s matches only itself in OpenAPI; write a parameter as {id}, and the rest of a path as {path+}", text))
+		at.note(fmt.Sprintf("%s matches only itself in OpenAPI; write a parameter as {id}, and the rest of a path as {path+}", text))
 		t.isNarrower = true
 		return fmt.Sprintf("%s%%%X", text[:len(text)-1], text[len(text)-1])
 	})
@@ -161,13 +160,13 @@ func (c *converter) convertPath(at value, path string) (t template) {
 
 func (c *converter) addOperation(o operation) {
 	if err := (&match.Resource{Method: o.method, Path: o.path}).Check(); err != nil {
-		o.at.fail(l10n.FromError(err))
+		o.at.fail(err.Error())
 	}
 	if len(c.operations) == MaxOperations {
-		o.at.fail(l10n.Format("an API can have at most %d operations; split the document", MaxOperations))
+		o.at.fail(fmt.Sprintf("an API can have at most %d operations; split the document", MaxOperations))
 	}
 	if o.public {
-		o.at.note(l10n.New("the document makes this operation public, so it needs no token"))
+		o.at.note("the document makes this operation public, so it needs no token")
 	}
 	// Operations can share a rule, but each stores it.
 	if o.at.spend(len(fmt.Sprint(o.sets)) / 4) {
@@ -184,7 +183,7 @@ func (c *converter) combineOperations() {
 		if i, found := positions[key]; !found {
 			positions[key], distinct = len(distinct), append(distinct, o)
 		} else if c.err == nil {
-			o.at.note(l10n.New("this operation matches the same requests as an earlier one, so these must meet the requirements of both"))
+			o.at.note("this operation matches the same requests as an earlier one, so these must meet the requirements of both")
 			distinct[i].rule, distinct[i].isWider = distinct[i].and(o.at, o.rule), distinct[i].isWider && o.isWider
 			distinct[i].isConstrained = distinct[i].isConstrained || o.isConstrained
 		}
@@ -216,7 +215,7 @@ func (c *converter) closeBarePaths(known map[string]int) {
 		path := cmp.Or(strings.TrimSuffix(o.path, restSegments), "/")
 		_, hasMethod := known[keyOf(o.method, path)]
 		if _, hasAny := known[keyOf("", path)]; !hasMethod && !hasAny {
-			o.at.note(l10n.New("this path is closed without its last parameter; to open it, list it in the document"))
+			o.at.note("this path is closed without its last parameter; to open it, list it in the document")
 			known[keyOf(o.method, path)] = len(c.Resources)
 			c.Resources = append(c.Resources, match.Resource{Method: o.method, Path: path, Closed: true})
 		}
@@ -231,7 +230,7 @@ func (c *converter) tightenWildcard(wildcard operation) rule {
 			continue
 		}
 		if a, b := prefixOf(o.path), prefixOf(wildcard.path); strings.HasPrefix(a, b) || strings.HasPrefix(b, a) {
-			wildcard.at.note(l10n.New("this also gets requests for paths that were not converted exactly, so it has their requirements too"))
+			wildcard.at.note("this also gets requests for paths that were not converted exactly, so it has their requirements too")
 			wildcard.rule = wildcard.and(o.at, o.rule)
 		}
 	}

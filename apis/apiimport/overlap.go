@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/sdk/match"
 )
 
@@ -105,7 +104,7 @@ func (c *converter) tightenOverlap(o operation, meanings []pattern) rule {
 			continue
 		}
 		if both := o.and(o.at, other.rule); both.public != o.public || !slices.EqualFunc(both.sets, o.sets, slices.Equal) {
-			o.at.note(l10n.New("this also gets requests for paths that were not converted exactly, so it has their requirements too"))
+			o.at.note("this also gets requests for paths that were not converted exactly, so it has their requirements too")
 			o.rule = both
 		}
 	}

@@ -13,8 +13,6 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 	"go.yaml.in/yaml/v4"
-
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 const (
@@ -61,7 +59,7 @@ func newReader(document string) *reader {
 	}
 	switch {
 	case len(document) > MaxDocument || values > maxValues:
-		r.root.fail(l10n.New("the document is too large; remove its schemas and examples, which the import does not need"))
+		r.root.fail("the document is too large; remove its schemas and examples, which the import does not need")
 	case isJSON: // the YAML parser refuses some of JSON's escapes
 		r.root.node, r.err = parseJSON(document)
 	default:
@@ -96,12 +94,12 @@ func parseYAML(document string) (*yaml.Node, *Note) {
 		case errors.Is(err, io.EOF):
 			return root, nil
 		case isSyntax:
-			return nil, &Note{Line: max(syntax.Mark.Line, 1), Detail: l10n.Format("this is not valid YAML: %.200s", syntax.Message)}
+			return nil, &Note{Line: max(syntax.Mark.Line, 1), Detail: fmt.Sprintf("this is not valid YAML: %.200s", syntax.Message)}
 		case err != nil:
-			return nil, &Note{Line: 1, Detail: l10n.Format("this is not valid YAML: %.200s", err.Error())}
+			return nil, &Note{Line: 1, Detail: fmt.Sprintf("this is not valid YAML: %.200s", err.Error())}
 		case len(next.Content) == 0 || isNull(next.Content[0]):
 		case root != nil:
-			return nil, &Note{Line: next.Line, Detail: l10n.New("a second document begins here; import one at a time")}
+			return nil, &Note{Line: next.Line, Detail: "a second document begins here; import one at a time"}
 		default:
 			root = next.Content[0]
 		}
@@ -127,9 +125,9 @@ func parseJSON(document string) (*yaml.Node, *Note) {
 			return top.Content[0], nil
 		case err != nil:
 			place := shorten(string(decoder.StackPointer()), maxName) // the document may be a single line
-			return nil, &Note{Line: line, Place: place, Detail: l10n.Format("this is not valid JSON: %.200s", err.Error())}
+			return nil, &Note{Line: line, Place: place, Detail: fmt.Sprintf("this is not valid JSON: %.200s", err.Error())}
 		case isComplete:
-			return nil, &Note{Line: line, Detail: l10n.New("a second document begins here; import one at a time")}
+			return nil, &Note{Line: line, Detail: "a second document begins here; import one at a time"}
 		case token.Kind() == '}', token.Kind() == ']':
 			open = open[:len(open)-1]
 			continue
@@ -151,19 +149,19 @@ func parseJSON(document string) (*yaml.Node, *Note) {
 
 func isNull(n *yaml.Node) bool { return n.Kind == yaml.ScalarNode && n.ShortTag() == "!!null" }
 
-func (v value) fail(detail l10n.Text) {
+func (v value) fail(detail string) {
 	if v.err == nil {
 		v.err = &Note{Line: v.line, Place: v.place, Detail: detail}
 	}
 }
 
-func (v value) note(detail l10n.Text) {
-	switch i := slices.IndexFunc(v.notes, func(n Note) bool { return n.Detail.String() == detail.String() }); {
+func (v value) note(detail string) {
+	switch i := slices.IndexFunc(v.notes, func(n Note) bool { return n.Detail == detail }); {
 	case i >= 0 && v.notes[i].Place == v.place:
 	case i >= 0:
 		v.notes[i].Further++
 	case len(v.notes) == maxNotes: // to drop notes would hide what is lost
-		v.fail(l10n.Format("too much of the document cannot be converted, such as this: %s", detail))
+		v.fail(fmt.Sprintf("too much of the document cannot be converted, such as this: %s", detail))
 	default:
 		v.notes = append(v.notes, Note{Line: v.line, Place: v.place, Detail: detail})
 	}
@@ -172,7 +170,7 @@ func (v value) note(detail l10n.Text) {
 // spend counts work, and reports whether the conversion may go on.
 func (v value) spend(work int) bool {
 	if v.work += work; v.work > maxWork {
-		v.fail(l10n.New("the document expands to too many values; use fewer aliases and references"))
+		v.fail("the document expands to too many values; use fewer aliases and references")
 	}
 	return v.err == nil
 }
@@ -192,7 +190,7 @@ func (v value) child(node *yaml.Node, step string) value {
 }
 
 // is reports whether the value is of the given kind. It fails for another kind, but not for a missing value or null.
-func (v value) is(kind yaml.Kind, complaint l10n.Text) bool {
+func (v value) is(kind yaml.Kind, complaint string) bool {
 	if v.node == nil || isNull(v.node) {
 		return false
 	}
@@ -209,24 +207,24 @@ func (v value) isObject() bool { return v.node != nil && v.node.Kind == yaml.Map
 // required fails for null, which must not pass for an empty list or object where those mean "public".
 func (v value) required() value {
 	if v.node == nil || isNull(v.node) {
-		v.fail(l10n.New("a value is missing"))
+		v.fail("a value is missing")
 	}
 	return v
 }
 
 func (v value) text() string {
-	if !v.is(yaml.ScalarNode, l10n.New("this must be a string")) {
+	if !v.is(yaml.ScalarNode, "this must be a string") {
 		return ""
 	}
 	return strings.ReplaceAll(v.node.Value, "\x00", "\ufffd") // the admin API takes no NUL
 }
 
 func (v value) items() (items []value) {
-	if !v.is(yaml.SequenceNode, l10n.New("this must be a list")) {
+	if !v.is(yaml.SequenceNode, "this must be a list") {
 		return nil
 	}
 	if len(v.node.Content) > MaxOperations {
-		v.fail(l10n.Format("a list can have at most %d items", MaxOperations))
+		v.fail(fmt.Sprintf("a list can have at most %d items", MaxOperations))
 		return nil
 	}
 	for i, node := range v.node.Content {
@@ -243,14 +241,14 @@ func (v value) texts() (texts []string) {
 }
 
 func (v value) object(hops int) object {
-	if !v.is(yaml.MappingNode, l10n.New("this must be an object")) {
+	if !v.is(yaml.MappingNode, "this must be an object") {
 		return object{}
 	}
 	if known, ok := v.objects[v.node]; ok {
 		return known
 	}
 	if hops > maxHops {
-		v.fail(l10n.New("the references form a loop or too long a chain"))
+		v.fail("the references form a loop or too long a chain")
 		return object{}
 	}
 	out := object{values: map[string]*yaml.Node{}}
@@ -258,13 +256,13 @@ func (v value) object(hops int) object {
 	for pair := range slices.Chunk(v.node.Content, 2) {
 		switch key := pair[0]; {
 		case key.Kind != yaml.ScalarNode:
-			v.child(key, "").fail(l10n.New("this must be a string"))
+			v.child(key, "").fail("this must be a string")
 		case key.ShortTag() == "!!merge" && pair[1].Kind == yaml.SequenceNode:
 			merged = append(merged, v.child(pair[1], "").items()...)
 		case key.ShortTag() == "!!merge":
 			merged = append(merged, v.child(pair[1], ""))
 		case out.values[key.Value] != nil:
-			v.child(key, "."+key.Value).fail(l10n.New("the field appears twice"))
+			v.child(key, "."+key.Value).fail("the field appears twice")
 		default:
 			out.keys, out.values[key.Value] = append(out.keys, key), pair[1]
 		}
@@ -314,7 +312,7 @@ func (v value) resolve() (resolved value, isWhole bool) {
 		ref := v.get("$ref")
 		pointer, isLocal := strings.CutPrefix(ref.text(), "#/")
 		if !isLocal {
-			ref.note(l10n.New("other files are not read, so what depends on this reference is closed; bundle the document into one file"))
+			ref.note("other files are not read, so what depends on this reference is closed; bundle the document into one file")
 			return resolved, false
 		}
 		pointer, _ = url.PathUnescape(pointer) // "" is found nowhere
@@ -327,9 +325,9 @@ func (v value) resolve() (resolved value, isWhole bool) {
 			}
 		}
 		if !v.isObject() {
-			ref.fail(l10n.New("the document has no object at this reference"))
+			ref.fail("the document has no object at this reference")
 		}
 	}
-	resolved.fail(l10n.New("the references form a loop or too long a chain"))
+	resolved.fail("the references form a loop or too long a chain")
 	return resolved, false
 }

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/sdk/match"
 )
 
@@ -19,7 +18,7 @@ var projectMembers = strings.Fields(`name description context version type lifeC
 func (c *converter) convertProject(data value) {
 	c.isWSO2 = true
 	if !slices.Contains([]string{"", "HTTP", "SOAP", "SOAPTOREST"}, data.get("type").text()) {
-		data.get("type").fail(l10n.New("only an API with HTTP methods and paths can be imported"))
+		data.get("type").fail("only an API with HTTP methods and paths can be imported")
 	}
 	c.readProjectSettings(data)
 	if protocols := data.get("transport").texts(); len(protocols) > 0 && !slices.Contains(protocols, "http") {
@@ -37,7 +36,7 @@ func (c *converter) convertProject(data value) {
 		target := at.get("target")
 		o := operation{at: at, method: strings.ToUpper(at.get("verb").text()), template: c.convertPath(target, target.text()), rule: transport}
 		if !slices.Contains(methods, strings.ToLower(o.method)) {
-			at.get("verb").fail(l10n.New("this must be an HTTP method"))
+			at.get("verb").fail("this must be an HTTP method")
 		}
 		if !strings.EqualFold(at.get("authType").text(), "None") {
 			o.rule = o.and(at, credential).and(at, anyOf(at.get("scopes")))
@@ -47,9 +46,9 @@ func (c *converter) convertProject(data value) {
 		c.addOperation(o)
 	}
 	if len(c.operations) == 0 {
-		data.get("operations").fail(l10n.New("the file lists no operations; import the project's Definitions/swagger.yaml"))
+		data.get("operations").fail("the file lists no operations; import the project's Definitions/swagger.yaml")
 	}
-	data.note(l10n.New("WSO2 admits only subscribed applications, which the file does not list; limit them with audience and audience_access"))
+	data.note("WSO2 admits only subscribed applications, which the file does not list; limit them with audience and audience_access")
 	noteProjectMembers(data)
 }
 
@@ -66,7 +65,7 @@ func (c *converter) readProjectSettings(data value) {
 	switch status := data.get("lifeCycleStatus"); strings.ToUpper(status.text()) {
 	case "", "PUBLISHED":
 	case "CREATED", "PROTOTYPED", "DEPRECATED":
-		status.note(l10n.New("there is no such state here, so the API is treated as published"))
+		status.note("there is no such state here, so the API is treated as published")
 	default:
 		c.Settings["enabled"] = "false"
 	}
@@ -140,7 +139,7 @@ func rolesOf(v value) (roles []string) {
 
 func noteAuthType(v value) {
 	if !slices.Contains([]string{"", "none", "any", "application & application user"}, strings.ToLower(v.text())) {
-		v.note(l10n.New("rules do not tell the tokens of users from those of applications; require a scope that only one of them gets"))
+		v.note("rules do not tell the tokens of users from those of applications; require a scope that only one of them gets")
 	}
 }
 

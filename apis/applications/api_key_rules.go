@@ -2,11 +2,11 @@ package applications
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/sdk/match"
@@ -54,11 +54,11 @@ func (s *APIKeys) FindApplicant(v *state.View, dev *Developer, application strin
 	allowsGrant := len(grants) == 0 || slices.Contains(grants, string(oauth.GrantClientCredentials))
 	switch {
 	case v.Counters().Level < APIKeyLevel:
-		return nil, &Refused{CodeConflict, l10n.New("a member of this cluster still runs an older version; finish the upgrade, then create API keys")}
+		return nil, &Refused{CodeConflict, "a member of this cluster still runs an older version; finish the upgrade, then create API keys"}
 	case !tenant.AllowsAPIKeys():
-		return nil, &Refused{CodeForbidden, l10n.New("the tenant requires DPoP or does not allow client_credentials, so it has no API keys; use an OAuth client")}
+		return nil, &Refused{CodeForbidden, "the tenant requires DPoP or does not allow client_credentials, so it has no API keys; use an OAuth client"}
 	case !dev.Admin && (!m.GetRegistration() || !allowsGrant):
-		return nil, &Refused{CodeForbidden, l10n.New("developers may not create clients for client_credentials at the built-in key manager; ask an administrator for an API key")}
+		return nil, &Refused{CodeForbidden, "developers may not create clients for client_credentials at the built-in key manager; ask an administrator for an API key"}
 	}
 	owner, err := v.User(dev.Tenant, app.GetOwner())
 	if err != nil && !errors.Is(err, state.ErrNotFound) {
@@ -71,11 +71,11 @@ func (s *APIKeys) FindApplicant(v *state.View, dev *Developer, application strin
 func (p *KeyApplicant) CheckAPI(api *state.API) error {
 	switch {
 	case api.GetDisabled():
-		return &Refused{CodeConflict, l10n.Format("the API %q is disabled", api.GetName())}
+		return &Refused{CodeConflict, fmt.Sprintf("the API %q is disabled", api.GetName())}
 	case api.GetKeysOff() || !api.AcceptsOwnTokens():
-		return &Refused{CodeForbidden, l10n.Format("the API %q accepts no API keys; use an access token, or ask an administrator", api.GetName())}
+		return &Refused{CodeForbidden, fmt.Sprintf("the API %q accepts no API keys; use an access token, or ask an administrator", api.GetName())}
 	case !p.v.IsSubscribed(api, p.app.GetId(), p.owner):
-		return &Refused{CodeForbidden, l10n.Format("the API %q does not admit this application; ask an administrator to add the application to its audience_access", api.GetName())}
+		return &Refused{CodeForbidden, fmt.Sprintf("the API %q does not admit this application; ask an administrator to add the application to its audience_access", api.GetName())}
 	}
 	return nil
 }

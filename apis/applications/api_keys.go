@@ -15,7 +15,6 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/sdk/match"
 	"github.com/keyraft/keyraft/sdk/verify"
 )
@@ -106,16 +105,16 @@ func (s *APIKeys) store(ctx context.Context, v *state.View, k *state.APIKey) (*N
 	if key, err := s.findRetried(ctx, v, k.GetTenant(), k.GetApplication()); key != nil || err != nil {
 		return key, err
 	}
-	return nil, &Refused{CodeConflict, l10n.New("the API key of this request has been revoked; create another one, with a new Idempotency-Key")}
+	return nil, &Refused{CodeConflict, "the API key of this request has been revoked; create another one, with a new Idempotency-Key"}
 }
 
 func explainRejection(r command.Result) error {
 	switch r.Reject {
 	case command.NotReady:
-		return &Refused{CodeLimit, l10n.Format("an application has at most %d API keys, and a tenant at most %d; revoke keys that are unused or have expired",
+		return &Refused{CodeLimit, fmt.Sprintf("an application has at most %d API keys, and a tenant at most %d; revoke keys that are unused or have expired",
 			state.MaxAPIKeysOfApplication, state.MaxAPIKeysOfTenant)}
 	case command.Disabled:
-		return &Refused{CodeConflict, l10n.New("the application's owner is disabled, deleted or an agent, or the API's rules have just changed; ask an administrator")}
+		return &Refused{CodeConflict, "the application's owner is disabled, deleted or an agent, or the API's rules have just changed; ask an administrator"}
 	}
 	return r.Err()
 }

@@ -22,7 +22,6 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/limit/fairshare"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
@@ -156,7 +155,7 @@ func (d *Developer) SharedWith(app *state.Application) (tenants []string) {
 // Refused is the error for an operation that is not allowed or not possible. Code is machine-readable.
 type Refused struct {
 	Code   string
-	Detail l10n.Text
+	Detail string
 }
 
 // Machine-readable reasons for refusing an operation on a developer's application. They are the values of
@@ -171,10 +170,7 @@ const (
 )
 
 // Error returns the English message that says why the operation was refused.
-func (r *Refused) Error() string { return r.Detail.String() }
-
-// Message returns the error text in translatable form.
-func (r *Refused) Message() l10n.Text { return r.Detail }
+func (r *Refused) Error() string { return r.Detail }
 
 // Input holds the application fields that a developer can set.
 type Input struct {
@@ -281,7 +277,7 @@ func (s *Service) findShared(v *state.View, tenant, id string) (*state.Applicati
 func (s *Service) getForUpdate(v *state.View, dev *Developer, id string) (*state.Application, error) {
 	app, err := s.Get(v, dev, id)
 	if err == nil && app.GetTenant() != dev.Tenant {
-		return nil, &Refused{CodeForbidden, l10n.Format("the application belongs to the tenant %s, and only that tenant can change it; you may end its share here", app.GetTenant())}
+		return nil, &Refused{CodeForbidden, fmt.Sprintf("the application belongs to the tenant %s, and only that tenant can change it; you may end its share here", app.GetTenant())}
 	}
 	return app, err
 }
@@ -298,7 +294,7 @@ func (s *Service) Create(ctx context.Context, v *state.View, dev *Developer, in 
 	}
 	err := s.put(ctx, &command.PutApplication{Application: app, Limit: limit})
 	if errors.Is(err, command.NotReady) {
-		err = &Refused{CodeLimit, l10n.Format("a user of this tenant owns at most %d applications; delete one, or ask an administrator to raise the tenant's max_applications", limit)}
+		err = &Refused{CodeLimit, fmt.Sprintf("a user of this tenant owns at most %d applications; delete one, or ask an administrator to raise the tenant's max_applications", limit)}
 	}
 	return app.GetId(), err
 }
@@ -329,7 +325,7 @@ func MaxKeys(v *state.View, tenant string) uint32 {
 // keys (OAuth clients). keys holds the application's current keys.
 func checkKeyLimit(v *state.View, tenant string, keys []*state.ApplicationKey) error {
 	if limit := MaxKeys(v, tenant); len(keys) >= int(limit) {
-		return &Refused{CodeLimit, l10n.Format("an application of this tenant has at most %d keys; delete one, or ask an administrator to raise the tenant's max_application_keys", limit)}
+		return &Refused{CodeLimit, fmt.Sprintf("an application of this tenant has at most %d keys; delete one, or ask an administrator to raise the tenant's max_application_keys", limit)}
 	}
 	return nil
 }
@@ -355,7 +351,7 @@ func (s *Service) put(ctx context.Context, c *command.PutApplication) error {
 	case errors.Is(err, command.Invalid):
 		return validation.Errorf("tenants", "one of the tenants does not exist or is suspended")
 	case errors.Is(err, command.Conflict):
-		return &Refused{CodeConflict, l10n.New("one of the tenants has a client or a user of its own under a client ID of this application; regenerate that key first")}
+		return &Refused{CodeConflict, "one of the tenants has a client or a user of its own under a client ID of this application; regenerate that key first"}
 	case err != nil:
 		return fmt.Errorf("store application %q: %w", c.GetApplication().GetId(), err)
 	}
@@ -375,7 +371,7 @@ func (s *Service) applyInput(v *state.View, dev *Developer, old, app *state.Appl
 	}
 	if in.Owner != "" && in.Owner != app.GetOwner() {
 		if !dev.Admin {
-			return &Refused{CodeForbidden, l10n.New("only an administrator can change an application's owner")}
+			return &Refused{CodeForbidden, "only an administrator can change an application's owner"}
 		}
 		if _, err := v.User(dev.Tenant, in.Owner); err != nil {
 			if errors.Is(err, state.ErrNotFound) {
@@ -420,7 +416,7 @@ func setShares(v *state.View, dev *Developer, old, app *state.Application, tenan
 			continue
 		}
 		if !dev.Admin {
-			return &Refused{CodeForbidden, l10n.New("only an administrator of the tenant can share an application with other tenants")}
+			return &Refused{CodeForbidden, "only an administrator of the tenant can share an application with other tenants"}
 		}
 		if _, ok := v.Tenant(tenant); !ok || tenant == dev.Tenant {
 			return validation.Errorf("tenants", "each must be another tenant of this cluster")
@@ -457,15 +453,15 @@ func (s *Service) decideShare(ctx context.Context, v *state.View, dev *Developer
 		return err
 	}
 	if app.GetTenant() == dev.Tenant {
-		return &Refused{CodeConflict, l10n.New("the application belongs to your own tenant; there is no share to accept")}
+		return &Refused{CodeConflict, "the application belongs to your own tenant; there is no share to accept"}
 	}
 	decide := &command.DecideShare{Owner: app.GetTenant(), Application: id, Tenant: dev.Tenant, State: decision, Expect: expect}
 	err = s.cfg.Propose.Commit(ctx, decide)
 	if errors.Is(err, command.NotReady) {
-		return &Refused{CodeConflict, l10n.Format("this tenant has ended its share of the application; ask the tenant %s to share it again, then accept it", app.GetTenant())}
+		return &Refused{CodeConflict, fmt.Sprintf("this tenant has ended its share of the application; ask the tenant %s to share it again, then accept it", app.GetTenant())}
 	}
 	if errors.Is(err, command.Conflict) {
-		return &Refused{CodeConflict, l10n.New("a client or a user of this tenant has the application's client ID as its id; delete it first")}
+		return &Refused{CodeConflict, "a client or a user of this tenant has the application's client ID as its id; delete it first"}
 	}
 	return err
 }
@@ -496,4 +492,4 @@ func (s *Service) isRetriedDelete(ctx context.Context, v *state.View, dev *Devel
 	return command.HasKey(ctx) && errors.Is(err, state.ErrNotFound)
 }
 
-var errFull = &Refused{CodeConflict, l10n.New("too many changes are pending for key managers that can't be reached; see GET /admin/v1/pending-changes, then try again")}
+var errFull = &Refused{CodeConflict, "too many changes are pending for key managers that can't be reached; see GET /admin/v1/pending-changes, then try again"}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/hex"
 	"errors"
+	"fmt"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -11,7 +12,6 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/tenants/authz"
@@ -37,7 +37,7 @@ func (s *Service) connectorFor(v *state.View, k *state.ApplicationKey) (*state.K
 	return m, connector, err
 }
 
-var errNoManager = &Refused{CodeConflict, l10n.New("the key manager of this key no longer exists; delete the key")}
+var errNoManager = &Refused{CodeConflict, "the key manager of this key no longer exists; delete the key"}
 
 // loadReadyKey loads the record of an application's OAuth client (an application key), with its key manager
 // and connector. It fails if the client is not created yet or is being changed. It does not check the
@@ -55,9 +55,9 @@ func (s *Service) loadReadyKey(v *state.View, dev *Developer, application, id st
 	switch {
 	case err != nil:
 	case !hasClient(k):
-		err = &Refused{CodeInProgress, l10n.Format("the key is %s at the step %q; repeat the request that created it, or clean it up", k.GetState(), k.GetStep())}
+		err = &Refused{CodeInProgress, fmt.Sprintf("the key is %s at the step %q; repeat the request that created it, or clean it up", k.GetState(), k.GetStep())}
 	case s.cfg.Now().UnixMilli() < k.GetUntil():
-		err = &Refused{CodeInProgress, l10n.New("the key is being changed at this moment; look at it, then try again")}
+		err = &Refused{CodeInProgress, "the key is being changed at this moment; look at it, then try again"}
 	}
 	return readyKey{app, k, m, connector}, err
 }
@@ -80,7 +80,7 @@ func hasClient(k *state.ApplicationKey) bool {
 
 func (s *Service) unsupportedError(m *state.KeyManager, what string) error {
 	vendor, _ := s.cfg.Registry.Vendor(m.GetType())
-	return &Refused{CodeNotSupported, l10n.Format("%s (key manager %q) can't %s", vendor.DisplayName, m.GetName(), l10n.New(what))}
+	return &Refused{CodeNotSupported, fmt.Sprintf("%s (key manager %q) can't %s", vendor.DisplayName, m.GetName(), what)}
 }
 
 // UpdateKey updates an application key (an OAuth client) in Keyraft and at its key manager. It first stores
@@ -336,7 +336,7 @@ func (s *Service) Token(
 	}
 	if !r.manager.GetTokenGeneration() {
 		return keymanagers.Token{}, &Refused{
-			CodeNotSupported, l10n.Format("an administrator has disabled test tokens for the key manager %q; use its token endpoint %s", r.manager.GetName(), r.manager.GetEndpoints().GetToken()),
+			CodeNotSupported, fmt.Sprintf("an administrator has disabled test tokens for the key manager %q; use its token endpoint %s", r.manager.GetName(), r.manager.GetEndpoints().GetToken()),
 		}
 	}
 	issuer, ok := r.connector.(keymanagers.TokenIssuer)
@@ -348,7 +348,7 @@ func (s *Service) Token(
 		return keymanagers.Token{}, err
 	}
 	if r.key.GetKeyManagerId() != 0 && secrets.Secret == "" {
-		return keymanagers.Token{}, &Refused{CodeNotSupported, l10n.Format("the secret of this client is not known here, so no test token is available; use the token endpoint %s", r.manager.GetEndpoints().GetToken())}
+		return keymanagers.Token{}, &Refused{CodeNotSupported, fmt.Sprintf("the secret of this client is not known here, so no test token is available; use the token endpoint %s", r.manager.GetEndpoints().GetToken())}
 	}
 	token, err := issuer.Token(ctx, clientOf(r.app.GetName(), r.key, secrets), scopes)
 	if err != nil {
@@ -368,7 +368,7 @@ func (s *Service) MapKey(
 		return nil, err
 	}
 	if !m.GetOutOfBand() {
-		return nil, &Refused{CodeConflict, l10n.Format("the key manager %q does not allow mapping existing clients", m.GetName())}
+		return nil, &Refused{CodeConflict, fmt.Sprintf("the key manager %q does not allow mapping existing clients", m.GetName())}
 	}
 	if in.KeyType != Production && in.KeyType != Sandbox {
 		return nil, validation.Errorf("key_type", "%s or %s", Production, Sandbox)
@@ -399,7 +399,7 @@ func (s *Service) MapKey(
 		KeyManagerId: managerID(m), KeyType: in.KeyType, State: state.KeyCreated, Mapped: true, ConsumerKey: consumerKey}
 	if in.Managed {
 		if !isAdminOf(dev, m) {
-			return nil, &Refused{CodeForbidden, l10n.New("only an administrator can let developers change a mapped client; leave managed out")}
+			return nil, &Refused{CodeForbidden, "only an administrator can let developers change a mapped client; leave managed out"}
 		}
 		k.Managed = v.Counters().Level >= vettingLevel
 	}
@@ -472,7 +472,7 @@ func confirmClient(
 		}
 	}
 	if !allowUnverified {
-		return keymanagers.Client{}, l10n.Errorf("%w: the client's secret can't be verified; ask an administrator to map the client", keymanagers.ErrRefused)
+		return keymanagers.Client{}, fmt.Errorf("%w: the client's secret can't be verified; ask an administrator to map the client", keymanagers.ErrRefused)
 	}
 	found, err := connector.Read(ctx, c)
 	if missing, ok := errors.AsType[*validation.FieldError](err); ok && missing.Field == "endpoints.register" && c.Secret == "" {
@@ -510,7 +510,7 @@ func (s *Service) DeleteKey(
 		return nil, err
 	}
 	if k.GetState() == state.KeyPending && k.GetStep() == stepRegister {
-		return nil, &Refused{CodeInProgress, l10n.New("the key is being created; wait until that succeeds or fails")}
+		return nil, &Refused{CodeInProgress, "the key is being created; wait until that succeeds or fails"}
 	}
 	shortCtx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
@@ -519,7 +519,7 @@ func (s *Service) DeleteKey(
 	case errors.Is(err, command.NotReady):
 		return nil, errFull
 	case errors.Is(err, command.Stale):
-		return nil, &Refused{CodeInProgress, l10n.New("the key was changed at the same moment; look at it, then try again")}
+		return nil, &Refused{CodeInProgress, "the key was changed at the same moment; look at it, then try again"}
 	case err != nil:
 		return nil, err
 	}
@@ -541,7 +541,7 @@ func (s *Service) CleanUp(
 		return nil, err
 	}
 	if hasClient(k) {
-		return nil, &Refused{CodeConflict, l10n.New("the key has its client, so there is nothing to clean up; change it again, or delete it")}
+		return nil, &Refused{CodeConflict, "the key has its client, so there is nothing to clean up; change it again, or delete it"}
 	}
 	return s.DeleteKey(ctx, v, dev, application, id)
 }

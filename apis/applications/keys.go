@@ -16,7 +16,6 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
@@ -79,13 +78,10 @@ type KeyError struct {
 }
 
 // Error returns the cause's message, adding the key manager's name if the message does not contain it.
-func (e *KeyError) Error() string { return e.Message().String() }
-
-// Message returns the error text in translatable form.
-func (e *KeyError) Message() l10n.Text {
-	text := l10n.FromError(e.Err)
-	if !strings.Contains(text.String(), e.KeyManager) {
-		text = l10n.Format("key manager %q: %v", e.KeyManager, text)
+func (e *KeyError) Error() string {
+	text := e.Err.Error()
+	if !strings.Contains(text, e.KeyManager) {
+		text = fmt.Sprintf("key manager %q: %v", e.KeyManager, text)
 	}
 	return text
 }
@@ -112,9 +108,9 @@ func (s *Service) usableManager(v *state.View, dev *Developer, name string) (*st
 	case !ok:
 		return nil, validation.Errorf("key_manager", "there is no such key manager; GET …/key-managers lists those that you may use")
 	case !s.canUse(dev, m):
-		return nil, &Refused{CodeForbidden, l10n.Format("your roles don't allow keys of the key manager %q; ask an administrator", m.GetName())}
+		return nil, &Refused{CodeForbidden, fmt.Sprintf("your roles don't allow keys of the key manager %q; ask an administrator", m.GetName())}
 	case m.GetDisabled():
-		return nil, &Refused{CodeConflict, l10n.Format("the key manager %q is disabled", m.GetName())}
+		return nil, &Refused{CodeConflict, fmt.Sprintf("the key manager %q is disabled", m.GetName())}
 	}
 	return m, nil
 }
@@ -200,7 +196,7 @@ func (s *Service) GenerateKey(ctx context.Context, v *state.View, dev *Developer
 		return nil, err
 	}
 	if !m.GetRegistration() {
-		return nil, &Refused{CodeConflict, l10n.Format("creating clients at the key manager %q is disabled; map a client that exists there", m.GetName())}
+		return nil, &Refused{CodeConflict, fmt.Sprintf("creating clients at the key manager %q is disabled; map a client that exists there", m.GetName())}
 	}
 	settings, err := s.check(v, dev, app, m, in)
 	if err != nil {
@@ -246,7 +242,7 @@ func (s *Service) resolveExistingKey(
 	case s.markInterrupted(k).GetState() == state.KeyPending && !hasClient(k):
 		return &Key{ApplicationKey: k}, nil
 	case !hasClient(k) && k.GetMapped():
-		return nil, &Refused{CodeConflict, l10n.New("this key's client was mapped and can't be created from here; clean the key up, then map a client again")}
+		return nil, &Refused{CodeConflict, "this key's client was mapped and can't be created from here; clean the key up, then map a client again"}
 	case !hasClient(k):
 		return nil, nil
 	}
@@ -275,7 +271,7 @@ func (s *Service) resolveExistingKey(
 	case repeats, secrets.New != "" && !secrets.Shown:
 		return s.markSecretShown(ctx, v, &Key{k, seal.Secret(cmp.Or(secrets.New, secrets.Secret))})
 	}
-	return nil, &Refused{CodeExists, l10n.Format("the application already has a %s key at the key manager %q; regenerate its secret, or delete it first", k.GetKeyType(), k.GetKeyManager())}
+	return nil, &Refused{CodeExists, fmt.Sprintf("the application already has a %s key at the key manager %q; regenerate its secret, or delete it first", k.GetKeyType(), k.GetKeyManager())}
 }
 
 // markSecretShown records that the developer has seen the new secret of the OAuth client k. It erases the
@@ -407,7 +403,7 @@ func (s *Service) register(
 	stored, err := s.storeKey(ctx, next, k.GetGeneration(), false)
 	if errors.Is(err, command.NotFound) { // the application was deleted meanwhile, so delete the client too
 		if err := connector.Delete(ctx, client); err != nil && !errors.Is(err, keymanagers.ErrNoClient) {
-			return nil, &KeyError{m.GetName(), k, l10n.Errorf("the application was deleted meanwhile, and its client %q could not be deleted: %w", client.ID, err)}
+			return nil, &KeyError{m.GetName(), k, fmt.Errorf("the application was deleted meanwhile, and its client %q could not be deleted: %w", client.ID, err)}
 		}
 	}
 	if err != nil {
@@ -467,9 +463,9 @@ func (s *Service) storeKey(ctx context.Context, k *state.ApplicationKey, expect 
 	result, err := s.proposeWithNewKey(ctx, c)
 	switch {
 	case errors.Is(err, command.AlreadyUsed), errors.Is(err, command.Exists), errors.Is(err, command.Stale):
-		return nil, &Refused{CodeInProgress, l10n.New("another request is creating or changing the key; check the key, then try again")}
+		return nil, &Refused{CodeInProgress, "another request is creating or changing the key; check the key, then try again"}
 	case errors.Is(err, command.Conflict):
-		return nil, &Refused{CodeConflict, l10n.New("another application has this client of the key manager as its key, or a tenant that the application is shared with has a client or a user of this id")}
+		return nil, &Refused{CodeConflict, "another application has this client of the key manager as its key, or a tenant that the application is shared with has a client or a user of this id"}
 	case errors.Is(err, command.NotReady):
 		return nil, errFull
 	case err != nil:
@@ -549,7 +545,7 @@ func (s *Service) open(v *state.View, k *state.ApplicationKey) (*keySecrets, err
 		err = json.Unmarshal(plain, out)
 	}
 	if err != nil {
-		return nil, l10n.Errorf("unseal the secrets of key %q: %w", k.GetId(), err)
+		return nil, fmt.Errorf("unseal the secrets of key %q: %w", k.GetId(), err)
 	}
 	return out, nil
 }

@@ -17,7 +17,7 @@ func assertLimitError(t *testing.T, err error, setting string) {
 	var r *applications.Refused
 	require.ErrorAs(t, err, &r, "one more")
 	assert.Equal(t, applications.CodeLimit, r.Code, "one more")
-	assert.Contains(t, r.Detail.String(), setting, "one more")
+	assert.Contains(t, r.Detail, setting, "one more")
 }
 
 // TestApplicationsAndKeysAreLimited checks the limits on applications per owner and keys per application.

@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
@@ -94,7 +93,7 @@ func checkShareConflict(v *state.View, app *state.Application, m *state.KeyManag
 	}
 	for _, tenant := range app.ActiveShares() {
 		if c, ok := v.Client(tenant, keys[i].GetConsumerKey()); ok && c.GetSharedBy() != app.GetTenant() {
-			return &Refused{CodeConflict, l10n.Format("the tenant %s, which shares the application, has a client of its own under this client ID; end that share, or delete the key and get a new one", tenant)}
+			return &Refused{CodeConflict, fmt.Sprintf("the tenant %s, which shares the application, has a client of its own under this client ID; end that share, or delete the key and get a new one", tenant)}
 		}
 	}
 	return nil
@@ -139,11 +138,11 @@ func (s *Service) PreviewKey(ctx context.Context, v *state.View, dev *Developer,
 		return nil, err
 	}
 	for _, risk := range oauth.GrantRisks(in.GrantTypes) {
-		p.Warnings = append(p.Warnings, &validation.FieldError{Field: "grant_types", Detail: l10n.New(risk)})
+		p.Warnings = append(p.Warnings, &validation.FieldError{Field: "grant_types", Detail: risk})
 	}
 	for i, uri := range in.RedirectURIs[:min(len(in.RedirectURIs), keymanagers.MaxList)] {
 		if risk := oauth.RedirectRisk(uri); risk != "" {
-			p.Warnings = append(p.Warnings, &validation.FieldError{Field: fmt.Sprintf("redirect_uris[%d]", i), Detail: l10n.New(risk)})
+			p.Warnings = append(p.Warnings, &validation.FieldError{Field: fmt.Sprintf("redirect_uris[%d]", i), Detail: risk})
 		}
 	}
 	return p, nil

@@ -3,6 +3,7 @@ package applications
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math"
 	"slices"
 	"strings"
@@ -11,7 +12,6 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/tenants/authz"
 )
@@ -28,7 +28,7 @@ type Difference struct {
 	Only                    string
 	Application, Key        string // set for OnlyHere
 	ConsumerKey, ClientName string
-	Detail                  l10n.Text
+	Detail                  string
 	Repaired                bool
 }
 
@@ -100,7 +100,7 @@ func (s *Service) ReconcileKeys(
 func (d *Difference) recordRepair(err error) {
 	d.Repaired = err == nil || errors.Is(err, keymanagers.ErrNoClient)
 	if !d.Repaired {
-		d.Detail = l10n.FromError(err).Filter(truncateError)
+		d.Detail = truncateError(err.Error())
 	}
 }
 
@@ -151,7 +151,7 @@ func listClients(
 	err = lister.List(ctx, func(c keymanagers.Client) error {
 		ids[c.ID] = true
 		if len(ids) > maxCompared*10 {
-			return l10n.Errorf("%w: it has more than a million clients", keymanagers.ErrBadResponse)
+			return fmt.Errorf("%w: it has more than a million clients", keymanagers.ErrBadResponse)
 		}
 		if key, isOurs := keyIn(c.Name, marker); isOurs && keys[key] == nil {
 			strays = append(strays, c)

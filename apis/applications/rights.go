@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
@@ -41,7 +40,7 @@ func mayManage(dev *Developer, m *state.KeyManager, k *state.ApplicationKey) err
 	if !k.GetMapped() || k.GetManaged() || isAdminOf(dev, m) {
 		return nil
 	}
-	return &Refused{CodeForbidden, l10n.New("this key maps an existing client, so you can use the client but not change it; ask an administrator to change it, or to map it with managed")}
+	return &Refused{CodeForbidden, "this key maps an existing client, so you can use the client but not change it; ask an administrator to change it, or to map it with managed"}
 }
 
 // mayObtainCredentials returns an error if the caller may not get a test token or a new secret for k's OAuth
@@ -58,7 +57,7 @@ func mayObtainCredentials(ctx context.Context, v *state.View, dev *Developer, k 
 		return nil
 	}
 	if !dev.Admin {
-		return &Refused{CodeForbidden, l10n.New("this client has a scope of Keyraft's own APIs, so only an administrator can get a test token or a secret for it")}
+		return &Refused{CodeForbidden, "this client has a scope of Keyraft's own APIs, so only an administrator can get a test token or a secret for it"}
 	}
 	return authz.CheckEffectsIn(ctx, k.GetTenant(), authz.Secrets)
 }
@@ -78,11 +77,11 @@ func mayAdopt(
 		return nil
 	}
 	if app.GetDefaultAudience() != "" {
-		return &Refused{CodeForbidden, l10n.New("the application's default_audience would change the client's tokens; ask an administrator to map it")}
+		return &Refused{CodeForbidden, "the application's default_audience would change the client's tokens; ask an administrator to map it"}
 	}
 	err := checkScopes(v, dev, app, &KeyInput{GrantTypes: c.GrantTypes, Scopes: c.Scopes})
 	if _, ok := errors.AsType[*validation.FieldError](err); ok {
-		return &Refused{CodeForbidden, l10n.New("the client has scopes that you or the application's owner may not have, and would lose them; ask an administrator to map it")}
+		return &Refused{CodeForbidden, "the client has scopes that you or the application's owner may not have, and would lose them; ask an administrator to map it"}
 	}
 	return err
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/tenants/authz"
 )
@@ -16,7 +15,7 @@ import (
 type ScopeStatus struct {
 	Name   string
 	There  bool
-	Detail l10n.Text // why it could not be written
+	Detail string // why it could not be written
 }
 
 // SyncScopes reports which of a tenant's scopes exist at a key manager. If put is true, it also writes each
@@ -53,7 +52,7 @@ func (s *Service) SyncScopes(ctx context.Context, v *state.View, tenant, manager
 				return nil, &KeyError{m.GetName(), nil, err}
 			}
 			if err != nil {
-				status.Detail = l10n.FromError(err).Filter(truncateError)
+				status.Detail = truncateError(err.Error())
 			}
 			status.There = status.There || err == nil
 		}

@@ -1,14 +1,14 @@
 package command
 
-import "github.com/keyraft/keyraft/internal/l10n"
+import "errors"
 
 // Errors from submitting a command to the Raft log.
 var (
 	// ErrUnavailable means that the command was not applied, because no leader is reachable or the queue is
 	// full. The caller may retry later.
-	ErrUnavailable = l10n.NewError("no leader is reachable, nothing was changed; try again shortly")
+	ErrUnavailable = errors.New("no leader is reachable, nothing was changed; try again shortly")
 	// ErrOutcomeUnknown means that the proposal timed out and the command may or may not have been applied.
-	ErrOutcomeUnknown = l10n.NewError("the outcome is unknown; check the current state or retry with the same Idempotency-Key")
+	ErrOutcomeUnknown = errors.New("the outcome is unknown; check the current state or retry with the same Idempotency-Key")
 )
 
 // StoresResult reports whether the result of c is stored under its idempotency key. For an Audited command,

@@ -9,7 +9,6 @@ import (
 	"github.com/keyraft/keyraft/apis/applications"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/httpapi"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
@@ -57,7 +56,7 @@ func keyManagerProblem(e *applications.KeyError) error {
 	if wait := retryAfterOf(e.Err); wait > 0 {
 		members["retry_after"] = int64((wait + time.Second - 1) / time.Second)
 	}
-	return httpapi.NewProblemWith(status, code, name, l10n.FromError(e), members)
+	return httpapi.NewProblemWith(status, code, name, e.Error(), members)
 }
 
 func retryAfterOf(err error) time.Duration {

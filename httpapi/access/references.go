@@ -8,12 +8,11 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
 func missingProblem(e *state.MissingError) error {
-	detail := l10n.Format("there is no %s; correct the name, or create it first", listRefs(e.Missing))
+	detail := fmt.Sprintf("there is no %s; correct the name, or create it first", listRefs(e.Missing))
 	members := map[string]any{"missing": e.Missing}
 	return httpapi.NewProblemWith(fasthttp.StatusBadRequest, string(oauth.InvalidRequest), e.Field, detail, members)
 }
@@ -27,18 +26,18 @@ func inUseProblem(e *state.InUseError) error {
 }
 
 // ExplainUse says why a record cannot be deleted, and what to do.
-func ExplainUse(e *state.InUseError) l10n.Text {
+func ExplainUse(e *state.InUseError) string {
 	switch {
 	case len(e.UsedBy) == 0:
-		return l10n.New("this scope needs no registration, so deleting it would only lift its restriction; if you intend that, remove its roles and assigned_only first")
+		return "this scope needs no registration, so deleting it would only lift its restriction; if you intend that, remove its roles and assigned_only first"
 	case e.Kind == state.RefAPI:
-		return l10n.Format("without this API, its audience or its paths would be open through %s; disable the API instead, or first change the audience or context that they share", listRefs(e.UsedBy))
+		return fmt.Sprintf("without this API, its audience or its paths would be open through %s; disable the API instead, or first change the audience or context that they share", listRefs(e.UsedBy))
 	case e.Kind == state.RefIssuer:
-		return l10n.Format("without these rules, %s would exchange all tokens of the issuer; disable the issuer instead, or first set that token_type to direct", listRefs(e.UsedBy))
+		return fmt.Sprintf("without these rules, %s would exchange all tokens of the issuer; disable the issuer instead, or first set that token_type to direct", listRefs(e.UsedBy))
 	case e.Kind == state.RefRole:
-		return l10n.Format("the role is still used by %s; remove it there first, or delete it with ?force=true, which keeps those rules restricted", listRefs(e.UsedBy))
+		return fmt.Sprintf("the role is still used by %s; remove it there first, or delete it with ?force=true, which keeps those rules restricted", listRefs(e.UsedBy))
 	}
-	return l10n.Format("it is still used by %s; remove it there first", listRefs(e.UsedBy))
+	return fmt.Sprintf("it is still used by %s; remove it there first", listRefs(e.UsedBy))
 }
 
 // listRefs names the first records for a message.

@@ -14,7 +14,6 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/adminapi"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/net/member"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
 	"github.com/keyraft/keyraft/tokens"
@@ -189,7 +188,7 @@ func TestClusterErrorsBecomeProblems(t *testing.T) {
 		}
 	}
 	w.proposeErr.Store(nil)
-	refusal := error(&member.RefusedError{Kind: member.Conflict, Code: "quorum", Reason: l10n.New("removing it would leave no majority")})
+	refusal := error(&member.RefusedError{Kind: member.Conflict, Code: "quorum", Reason: "removing it would leave no majority"})
 	w.clusterErr.Store(&refusal)
 	for _, call := range [][2]string{
 		{"DELETE", "/admin/v1/cluster/members/n2"}, {"POST", "/admin/v1/cluster/members/n2/promote"}, {"POST", "/admin/v1/cluster/transfer-leader"},

@@ -127,7 +127,7 @@ func (b *apiBody) showAudienceRule(s *state.API) {
 	}
 	b.Typ = s.GetAccessTokenTyp()
 	if b.Typ == oauth.TypJWT {
-		b.Warnings = append(b.Warnings, clients.PlainTypWarning().String())
+		b.Warnings = append(b.Warnings, clients.PlainTypWarning())
 	}
 	if len(s.GetAudience()) == 0 && (b.Typ != "" || s.NeedsSubscription()) {
 		b.Warnings = append(b.Warnings, "audience: access_token_typ and audience_access apply to tokens for the API's audience, and this API has none; set audience")

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/sdk/match"
 )
 
@@ -108,11 +107,11 @@ func findMistyped(word, names string) string {
 // warnOfAPI returns the warnings about an API's rules that are valid, but probably not what was meant.
 func warnOfAPI(a *state.API) (warnings []string) {
 	if a.IsMCP() && len(a.GetScopes()) == 0 {
-		warnings = append(warnings, l10n.New("scopes: without a server-wide scope, many MCP clients ask users for every scope of the issuer, including phone and address; give the server a scope").String())
+		warnings = append(warnings, "scopes: without a server-wide scope, many MCP clients ask users for every scope of the issuer, including phone and address; give the server a scope")
 	}
 	for _, x := range a.GetResources() {
 		if suggestion := withoutContext(a, x); suggestion != "" {
-			return append(warnings, l10n.Format("resources: paths are relative to the context, so %s matches %s; you may mean %s", x.GetPath(), a.BasePath()+x.GetPath(), suggestion).String())
+			return append(warnings, fmt.Sprintf("resources: paths are relative to the context, so %s matches %s; you may mean %s", x.GetPath(), a.BasePath()+x.GetPath(), suggestion))
 		}
 	}
 	return warnings

@@ -17,7 +17,6 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/match"
 	"github.com/keyraft/keyraft/tenants/authz"
@@ -80,7 +79,7 @@ func (a *api) importAPI(r *request) error {
 		isOvertaken := errors.Is(err, command.Stale) || errors.Is(err, command.Exists)
 		switch {
 		case err == nil:
-			return r.writeTranslated(fasthttp.StatusOK, x.report, "detail")
+			return r.writeJSON(fasthttp.StatusOK, x.report)
 		case errors.Is(err, command.NotReady):
 			return conflictError("conflict", "", "the tenant has no room for the document's scopes and roles; delete some first")
 		case !isOvertaken || attempt == maxAttempts:
@@ -181,7 +180,7 @@ func (x *apiImport) planAPI() error {
 		}
 	}
 	for _, warning := range warnOfAPI(record) {
-		x.note(l10n.Stored(warning))
+		x.note(warning)
 	}
 	return nil
 }
@@ -199,7 +198,7 @@ func (x *apiImport) checkSameManagers(refs []*state.KeyManagerRef) error {
 	return nil
 }
 
-func (x *apiImport) note(detail l10n.Text) {
+func (x *apiImport) note(detail string) {
 	x.report.Notes = append(x.report.Notes, apiimport.Note{Detail: detail})
 }
 
@@ -207,7 +206,7 @@ func (x *apiImport) note(detail l10n.Text) {
 func (b *apiBody) nameOperation(err error) error {
 	problem, _ := httpapi.AsProblem(err)
 	var i int
-	if count, _ := fmt.Sscanf(problem.Detail.String(), "resources[%d]", &i); count == 0 || problem.Status != fasthttp.StatusBadRequest {
+	if count, _ := fmt.Sscanf(problem.Detail, "resources[%d]", &i); count == 0 || problem.Status != fasthttp.StatusBadRequest {
 		return err
 	}
 	return invalidField("document", "%s %s: %s", b.Resources[i].Method, b.Resources[i].Path, problem.Detail)
@@ -232,13 +231,13 @@ func (x *apiImport) planScopes() error {
 				return err
 			}
 		case len(wanted.Roles) > 0 && !slices.Equal(wanted.Roles, slices.Sorted(slices.Values(stored.GetRoles()))):
-			x.note(l10n.Format("the document limits the scope %s to the roles %s, but it exists with other rules, which stay", name, strings.Join(wanted.Roles, ", ")))
+			x.note(fmt.Sprintf("the document limits the scope %s to the roles %s, but it exists with other rules, which stay", name, strings.Join(wanted.Roles, ", ")))
 		case !wasUsed:
 			shared = append(shared, name)
 		}
 	}
 	if len(shared) > 0 {
-		x.note(l10n.Format("these scopes exist already; whoever has them can use them at this API, and its developers can ask for those without restrictions: %s", strings.Join(shared, ", ")))
+		x.note(fmt.Sprintf("these scopes exist already; whoever has them can use them at this API, and its developers can ask for those without restrictions: %s", strings.Join(shared, ", ")))
 	}
 	if len(x.put.GetNewScopes()) > 0 && x.old != nil {
 		x.report.Result = "updated"

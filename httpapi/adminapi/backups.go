@@ -106,7 +106,7 @@ func (p *backupTransfer) recordResult(err error, epoch uint64, now time.Time) {
 	p.backup.State = "failed"
 	var refusal *oauth.Error
 	if problem, ok := httpapi.AsProblem(access.MapError(err)); ok {
-		p.backup.Error = problem.Detail.String()
+		p.backup.Error = problem.Detail
 	} else if errors.As(access.MapError(err), &refusal) {
 		p.backup.Error = refusal.Description()
 	} else if errors.Is(err, io.ErrClosedPipe) {

@@ -241,7 +241,7 @@ func (a *api) writeClientPreview(r *request, old *state.Client, reg *clients.Reg
 	if err != nil {
 		return err
 	}
-	return r.writeTranslated(fasthttp.StatusOK, found, "detail")
+	return r.writeJSON(fasthttp.StatusOK, found)
 }
 
 // mergePatch applies a JSON merge patch (RFC 7396) to target.

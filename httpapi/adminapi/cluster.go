@@ -10,7 +10,6 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/httpapi"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/net/member"
 )
 
@@ -133,10 +132,10 @@ const (
 
 // joinToken is the response with a token and a command line that let a new node join the cluster.
 type joinToken struct {
-	Token     string      `json:"token"`
-	ExpiresAt int64       `json:"expires_at"`
-	Command   string      `json:"command"`
-	Warnings  []l10n.Text `json:"warnings,omitempty"`
+	Token     string   `json:"token"`
+	ExpiresAt int64    `json:"expires_at"`
+	Command   string   `json:"command"`
+	Warnings  []string `json:"warnings,omitempty"`
 }
 
 func (a *api) createJoinToken(r *request) error {
@@ -193,7 +192,7 @@ func (a *api) issueJoinToken(r *request, nodeID, suffrage string, rawTTL json.Ra
 	}
 	here, _ := r.view.Node(a.Cluster.Status().NodeID)
 	command := a.Cluster.Setup.formatCommand(here.GetApiAddr(), token, nodeID, suffrage == "nonvoter")
-	return r.writeTranslated(fasthttp.StatusCreated, joinToken{token, expires.Unix(), command, a.Cluster.Setup.listWarnings()}, "warnings")
+	return r.writeJSON(fasthttp.StatusCreated, joinToken{token, expires.Unix(), command, a.Cluster.Setup.listWarnings()})
 }
 
 func (a *api) rotateGossipKeys(r *request) error {

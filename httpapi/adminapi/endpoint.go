@@ -3,6 +3,7 @@ package adminapi
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,7 +14,6 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
@@ -49,7 +49,7 @@ type request struct {
 	query  httpapi.Values
 	now    func() time.Time
 
-	warnings []l10n.Text // about parts of the body that were ignored
+	warnings []string // about parts of the body that were ignored
 }
 
 const appliedIndex = "X-Keyraft-Applied-Index"
@@ -131,9 +131,9 @@ func (r *request) parseQuery(e *endpoint) error {
 			known = append([]string{"consistency"}, known...)
 		}
 		if !slices.Contains(known, string(name)) {
-			detail := l10n.New("this call takes no such query parameter")
+			detail := "this call takes no such query parameter"
 			if len(known) > 0 {
-				detail = l10n.Format("this call accepts only the query parameters %s", strings.Join(known, ", "))
+				detail = fmt.Sprintf("this call accepts only the query parameters %s", strings.Join(known, ", "))
 			}
 			return invalidField(access.SanitizeName(string(name)), "%s", detail)
 		}
@@ -179,11 +179,6 @@ func (a *api) refreshView(r *request) error {
 
 func (r *request) writeJSON(status int, v any) error {
 	return httpapi.WriteJSON(r.RequestCtx, status, v)
-}
-
-// writeTranslated sends v as JSON, with the named fields translated into the caller's language.
-func (r *request) writeTranslated(status int, v any, members ...string) error {
-	return httpapi.WriteTranslatedJSON(r.RequestCtx, status, v, members...)
 }
 
 // boolParam parses a boolean query parameter. A missing parameter is false.

@@ -2,6 +2,7 @@ package adminapi
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -10,7 +11,6 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
@@ -69,7 +69,7 @@ func (q *explainQuery) explainAcceptance() explanation {
 
 // withDetail returns e with detail appended to its message.
 func (e explanation) withDetail(format string, args ...any) explanation {
-	e.Detail = l10n.Format("%s: %s", e.Detail, l10n.Format(format, args...))
+	e.Detail = fmt.Sprintf("%s: %s", e.Detail, fmt.Sprintf(format, args...))
 	return e
 }
 
@@ -114,7 +114,7 @@ func (a *api) handleExplain(r *request) error {
 		answer = explanation{Explanation: gateway.ExplainAnonymous()}
 	}
 	answer.AppliedIndex = r.view.Index()
-	return r.writeTranslated(fasthttp.StatusOK, answer, "detail")
+	return r.writeJSON(fasthttp.StatusOK, answer)
 }
 
 // rulesFor builds the token validation rules that a gateway would use for the request's tenant and the API

@@ -18,7 +18,6 @@ import (
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/net/member"
 	"github.com/keyraft/keyraft/test/testutil/testnode"
 	"github.com/keyraft/keyraft/tokens"
@@ -59,7 +58,7 @@ func (k *idempotencyEnv) joinToken(ctx context.Context, ttl time.Duration, nonVo
 		return "", time.Time{}, err
 	case r.Reject == command.KeyReused:
 		return "", time.Time{}, &member.RefusedError{
-			Kind: member.Unusable, Code: access.KeyReused, Reason: l10n.New("the key was used for another request"),
+			Kind: member.Unusable, Code: access.KeyReused, Reason: "the key was used for another request",
 		}
 	}
 	return "krj1_" + hex.EncodeToString(hash[:]), expires, r.Err()

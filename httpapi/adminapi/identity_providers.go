@@ -91,7 +91,7 @@ func (r *request) writeFindings(all []federation.Finding, err error) error {
 	if err != nil {
 		return err
 	}
-	return r.writeTranslated(fasthttp.StatusOK, all, "step", "detail", "fix")
+	return r.writeJSON(fasthttp.StatusOK, all)
 }
 
 // checkProvider validates an identity provider's request body and sets its record field to the form to store.

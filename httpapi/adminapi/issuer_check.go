@@ -1,13 +1,13 @@
 package adminapi
 
 import (
+	"fmt"
 	"slices"
 	"sync"
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity/federation"
 	"github.com/keyraft/keyraft/identity/issuers"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
@@ -35,7 +35,7 @@ func (a *api) tryIssuerKeys(r *request, i *state.TrustedIssuer) []federation.Fin
 	findings := federation.DescribeKeySet(set, err)
 	switch {
 	case err != nil && i.GetJwksUri() != "":
-		findings[0].Fix = l10n.New("look at jwks_uri; a private server may also need ca_certificates, and bearer_token or bearer_token_file")
+		findings[0].Fix = "look at jwks_uri; a private server may also need ca_certificates, and bearer_token or bearer_token_file"
 	case err == nil && i.GetJwksUri() == "":
 		findings[0] = a.compareStoredKeys(r, i, set.Keys)
 	}
@@ -48,8 +48,8 @@ func (a *api) tryIssuerKeys(r *request, i *state.TrustedIssuer) []federation.Fin
 // compareStoredKeys reports whether uploaded keys are still those of their issuer, as far as that can be known.
 func (a *api) compareStoredKeys(r *request, i *state.TrustedIssuer, keys []verify.Key) federation.Finding {
 	f := federation.Finding{
-		Step: l10n.New("keys"), OK: true, Detail: l10n.New("not verified: the keys are a stored copy, and the issuer may have changed its own"),
-		Fix: l10n.New("set jwks_uri, so that a change of keys is followed; a private server may need ca_certificates and bearer_token"),
+		Step: "keys", OK: true, Detail: "not verified: the keys are a stored copy, and the issuer may have changed its own",
+		Fix: "set jwks_uri, so that a change of keys is followed; a private server may need ca_certificates and bearer_token",
 	}
 	if i.GetName() != "" || len(issuers.Namesakes(r.view, i)) > 0 { // the issuer's URL may lead to another cluster
 		return f
@@ -58,9 +58,9 @@ func (a *api) compareStoredKeys(r *request, i *state.TrustedIssuer, keys []verif
 	switch missing := len(published) - issuers.CountCommonKeys(published, keys); {
 	case err != nil:
 	case missing > 0:
-		f.OK, f.Detail = false, l10n.Format("the stored copy lacks %d of the keys that the issuer publishes, so their tokens are refused", missing)
+		f.OK, f.Detail = false, fmt.Sprintf("the stored copy lacks %d of the keys that the issuer publishes, so their tokens are refused", missing)
 	default:
-		f.Detail = l10n.New("the stored copy has all keys that the issuer publishes now")
+		f.Detail = "the stored copy has all keys that the issuer publishes now"
 	}
 	return f
 }
@@ -72,13 +72,13 @@ func (a *api) compareNamesakes(r *request, i *state.TrustedIssuer, keys []verify
 	var fetches sync.WaitGroup
 	for n, other := range others {
 		fetches.Go(func() {
-			f := federation.Finding{Step: l10n.Format("same issuer as %s", other.RecordName()), OK: true, Detail: l10n.New("their keys differ")}
+			f := federation.Finding{Step: fmt.Sprintf("same issuer as %s", other.RecordName()), OK: true, Detail: "their keys differ"}
 			switch set, err := a.IssuerAccess.LoadKeys(r.ctx, r.view, other, a.Now().Unix()); {
 			case err != nil:
-				f.Detail, f.Fix = l10n.New("not verified: its keys cannot be read for comparison"), l10n.New("check that issuer")
+				f.Detail, f.Fix = "not verified: its keys cannot be read for comparison", "check that issuer"
 			case issuers.CountCommonKeys(keys, set.Keys) > 0:
-				f.OK, f.Detail = false, l10n.New("they have a key in common, whose tokens are refused")
-				f.Fix = l10n.New("give each its own signing key, or disable one")
+				f.OK, f.Detail = false, "they have a key in common, whose tokens are refused"
+				f.Fix = "give each its own signing key, or disable one"
 			}
 			findings[n] = f
 		})
@@ -98,8 +98,8 @@ func clientFindings(v *state.View, i *state.TrustedIssuer) (findings []federatio
 		client, ok := v.Client(i.GetTenant(), id)
 		if isUsable := ok && client.IsVetted() && !client.GetDisabled(); id != "" && !isUsable {
 			findings = append(findings, federation.Finding{
-				Step: l10n.Format("client %s", id), Detail: l10n.New("it is deleted, disabled or not vetted, so its tokens are refused"),
-				Fix: l10n.New("look at the client, or change client_id and client_mapping"),
+				Step: fmt.Sprintf("client %s", id), Detail: "it is deleted, disabled or not vetted, so its tokens are refused",
+				Fix: "look at the client, or change client_id and client_mapping",
 			})
 		}
 	}
@@ -109,14 +109,14 @@ func clientFindings(v *state.View, i *state.TrustedIssuer) (findings []federatio
 // boundClaimsFinding returns the check result for a trusted issuer's bound_claims. The check fails if the
 // issuer signs tokens for many customers and no condition limits which customers are accepted.
 func boundClaimsFinding(i *state.TrustedIssuer) federation.Finding {
-	f := federation.Finding{Step: l10n.New("conditions on claims"), OK: true, Detail: l10n.New("all tokens of this issuer are accepted")}
+	f := federation.Finding{Step: "conditions on claims", OK: true, Detail: "all tokens of this issuer are accepted"}
 	switch shared := issuers.OpenIssuer(i); {
 	case shared != nil:
 		f.OK = false
-		f.Detail = l10n.New("this issuer signs tokens for all of its customers, and all of them are accepted; public clients can't use them until there is a condition")
-		f.Fix = l10n.Format("add a condition on one of these claims to bound_claims: %s, %s", shared.Owners[0].Name, shared.OtherOwners())
+		f.Detail = "this issuer signs tokens for all of its customers, and all of them are accepted; public clients can't use them until there is a condition"
+		f.Fix = fmt.Sprintf("add a condition on one of these claims to bound_claims: %s, %s", shared.Owners[0].Name, shared.OtherOwners())
 	case len(i.GetBoundClaims()) > 0:
-		f.Detail = l10n.New("only tokens that meet bound_claims are accepted")
+		f.Detail = "only tokens that meet bound_claims are accepted"
 	}
 	return f
 }

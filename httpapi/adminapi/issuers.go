@@ -15,7 +15,6 @@ import (
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/identity/issuers"
 	"github.com/keyraft/keyraft/identity/saml"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/tokens"
 )
@@ -250,7 +249,7 @@ func (b *issuerBody) toRecord(tenant, issuer string, now int64) (*state.TrustedI
 	switch {
 	case b.Metadata == "":
 	case len(i.Certificates) > 0 || i.GetKind() != issuers.KindSAML:
-		err = &validation.FieldError{Field: "metadata", Detail: l10n.New("only an issuer of the kind saml can have metadata, and not together with certificates")}
+		err = &validation.FieldError{Field: "metadata", Detail: "only an issuer of the kind saml can have metadata, and not together with certificates"}
 	case strings.HasPrefix(saml.MetadataText([]byte(b.Metadata)), "<"):
 		i.Certificates, err = issuers.ParseMetadata(b.Metadata, issuer, now)
 	default:

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // NodeSetup holds the settings of this node that a joining node must match.
@@ -61,15 +59,15 @@ func (s *NodeSetup) formatCommand(apiAddr, token, nodeID string, nonVoter bool) 
 }
 
 // listWarnings returns what the operator must know or add before running the join command.
-func (s *NodeSetup) listWarnings() (warnings []l10n.Text) {
+func (s *NodeSetup) listWarnings() (warnings []string) {
 	if s.isLocal() {
-		warnings = append(warnings, l10n.Format("this command works only on the machine of this node, because its cluster address is %s; to add another machine, restart this node with --api-addr IP:9763 --cluster-addr IP:9764 --gossip-addr IP:9765, where IP is its address on the network, and create a new command", s.ClusterAddr))
+		warnings = append(warnings, fmt.Sprintf("this command works only on the machine of this node, because its cluster address is %s; to add another machine, restart this node with --api-addr IP:9763 --cluster-addr IP:9764 --gossip-addr IP:9765, where IP is its address on the network, and create a new command", s.ClusterAddr))
 	}
 	if s.OwnSealKey {
-		warnings = append(warnings, l10n.New("the new node needs the cluster's sealing key: copy the key to its machine, and add --seal-key-file FILE"))
+		warnings = append(warnings, "the new node needs the cluster's sealing key: copy the key to its machine, and add --seal-key-file FILE")
 	}
 	if s.TLS {
-		warnings = append(warnings, l10n.New("the new node needs a TLS certificate to serve other machines: add --tls-cert-file FILE --tls-key-file FILE"))
+		warnings = append(warnings, "the new node needs a TLS certificate to serve other machines: add --tls-cert-file FILE --tls-key-file FILE")
 	}
 	return warnings
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 const (
@@ -135,7 +134,7 @@ func (r *request) requireConfirmation(field, consequence string) error {
 	if err != nil || isConfirmed {
 		return err
 	}
-	return conflictError("locks_you_out", field, "%s; repeat the request with ?%s=true to confirm", l10n.New(consequence), confirmLockout)
+	return conflictError("locks_you_out", field, "%s; repeat the request with ?%s=true to confirm", consequence, confirmLockout)
 }
 
 // checkKeyManagerServer handles POST …/key-managers/{id}/check, which tests the connection to the key
@@ -149,5 +148,5 @@ func (a *api) checkKeyManagerServer(r *request) error {
 	if !ok {
 		return notFound("there is no such key manager")
 	}
-	return r.writeTranslated(fasthttp.StatusOK, a.KeyManagers.Check(r.ctx, r.view, m, a.Now()), "step", "detail", "fix")
+	return r.writeJSON(fasthttp.StatusOK, a.KeyManagers.Check(r.ctx, r.view, m, a.Now()))
 }

@@ -155,7 +155,7 @@ func (a *api) listConnectors(r *request) error {
 			v.Type, v.DisplayName, access.NonNil(v.Connection), access.NonNil(v.Application), v.Abilities(), client, scopes,
 		})
 	}
-	return r.writeTranslated(fasthttp.StatusOK, lines, "display_name", "label", "help")
+	return r.writeJSON(fasthttp.StatusOK, lines)
 }
 
 // discoverKeyManager handles POST /admin/v1/key-managers/discover. It builds a key manager from a server's
@@ -191,5 +191,5 @@ func (a *api) discoverKeyManager(r *request) error {
 	if out["warnings"], err = json.Marshal(access.NonNil(append(found.Warnings, r.warnings...))); err != nil {
 		return err
 	}
-	return r.writeTranslated(fasthttp.StatusOK, out, "warnings")
+	return r.writeJSON(fasthttp.StatusOK, out)
 }

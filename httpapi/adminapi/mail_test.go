@@ -29,11 +29,9 @@ func TestMailOffNamesItsCause(t *testing.T) {
 	assert.Nil(t, got["awaits_upgrade"], "the status after the upgrade")
 }
 
-func TestUserWarningsAreTranslated(t *testing.T) {
+func TestUserWithUnverifiedAddressHasAWarning(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	path := "/admin/v1/users/" + w.expectJSON(201, "POST", "/admin/v1/users", `{"username":"alice","email":"alice@example.com"}`)["id"].(string)
-	for language, want := range map[string]string{"en": "is not verified", "de": "ist nicht bestätigt"} {
-		assert.Contains(t, string(w.call("GET", path, "", "Accept-Language", language).body), want, "in %s", language)
-	}
+	assert.Contains(t, string(w.call("GET", path, "").body), "is not verified")
 }

@@ -13,7 +13,6 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/net/member"
 )
 
@@ -158,7 +157,7 @@ func TestMetricsStreamReportsBackups(t *testing.T) {
 	w := newTestEnv(t)
 	require.Equal(t, 200, w.call("GET", "/admin/v1/cluster/snapshot", "").status)
 	w.expectJSON(200, "POST", "/admin/v1/cluster/snapshot", "12345", "Content-Type", "application/octet-stream")
-	var running error = &member.RefusedError{Kind: member.Conflict, Code: "restore_running", Reason: l10n.New("another restore is running; wait for it")}
+	var running error = &member.RefusedError{Kind: member.Conflict, Code: "restore_running", Reason: "another restore is running; wait for it"}
 	w.clusterErr.Store(&running)
 	w.expectJSON(409, "POST", "/admin/v1/cluster/snapshot", "123", "Content-Type", "application/octet-stream")
 	reports := w.svc.Backups.List()

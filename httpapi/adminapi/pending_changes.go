@@ -7,7 +7,6 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 const (
@@ -45,24 +44,24 @@ func (a *api) pendingChangeEndpoints() []endpoint {
 }
 
 type pendingChangeLine struct {
-	Application string    `json:"application"`
-	Key         string    `json:"key"`
-	KeyManager  string    `json:"key_manager"`
-	Action      string    `json:"action"` // delete, update
-	ClientName  string    `json:"client_name,omitempty"`
-	ConsumerKey string    `json:"consumer_key,omitempty"`
-	Attempts    uint32    `json:"attempts"`
-	NextAt      int64     `json:"next_at,omitempty"` // seconds
-	GivenUp     bool      `json:"given_up"`
-	Error       l10n.Text `json:"error,omitzero"`
-	CreatedAt   int64     `json:"created_at"`
+	Application string `json:"application"`
+	Key         string `json:"key"`
+	KeyManager  string `json:"key_manager"`
+	Action      string `json:"action"` // delete, update
+	ClientName  string `json:"client_name,omitempty"`
+	ConsumerKey string `json:"consumer_key,omitempty"`
+	Attempts    uint32 `json:"attempts"`
+	NextAt      int64  `json:"next_at,omitempty"` // seconds
+	GivenUp     bool   `json:"given_up"`
+	Error       string `json:"error,omitempty"`
+	CreatedAt   int64  `json:"created_at"`
 }
 
 func (a *api) pendingChangeLine(v *state.View, e *state.PendingChange) pendingChangeLine {
 	l := pendingChangeLine{
 		Application: e.GetApplication(), Key: e.GetKeyId(), KeyManager: a.Applications.ManagerName(v, e), Action: e.GetAction(),
 		ClientName: e.GetKey().GetClientName(), ConsumerKey: e.GetKey().GetConsumerKey(), Attempts: e.GetAttempts(),
-		GivenUp: e.GetGivenUp(), Error: l10n.Stored(e.GetError()), CreatedAt: toSeconds(e.GetCreatedAt()),
+		GivenUp: e.GetGivenUp(), Error: e.GetError(), CreatedAt: toSeconds(e.GetCreatedAt()),
 	}
 	if !l.GivenUp {
 		l.NextAt = toSeconds(e.GetNextAt())
@@ -79,7 +78,7 @@ func (a *api) listPendingChanges(r *request) error {
 	if err != nil {
 		return err
 	}
-	return r.writeTranslated(fasthttp.StatusOK, p, "error")
+	return r.writeJSON(fasthttp.StatusOK, p)
 }
 
 func (r *request) pendingChangeParams() (application, key string) {
@@ -98,7 +97,7 @@ func (a *api) retryPendingChange(r *request) error {
 		r.SetStatusCode(fasthttp.StatusNoContent)
 		return nil
 	}
-	return r.writeTranslated(fasthttp.StatusAccepted, a.pendingChangeLine(r.view, pending), "error")
+	return r.writeJSON(fasthttp.StatusAccepted, a.pendingChangeLine(r.view, pending))
 }
 
 func (a *api) dropPendingChange(r *request) error {
@@ -107,13 +106,13 @@ func (a *api) dropPendingChange(r *request) error {
 }
 
 type differenceLine struct {
-	Only        string    `json:"only"` // here, there
-	Application string    `json:"application,omitempty"`
-	Key         string    `json:"key,omitempty"`
-	ConsumerKey string    `json:"consumer_key,omitempty"`
-	ClientName  string    `json:"client_name,omitempty"`
-	Repaired    bool      `json:"repaired"`
-	Error       l10n.Text `json:"error,omitzero"`
+	Only        string `json:"only"` // here, there
+	Application string `json:"application,omitempty"`
+	Key         string `json:"key,omitempty"`
+	ConsumerKey string `json:"consumer_key,omitempty"`
+	ClientName  string `json:"client_name,omitempty"`
+	Repaired    bool   `json:"repaired"`
+	Error       string `json:"error,omitempty"`
 }
 
 func (a *api) reconcileClients(r *request, repair bool) error {
@@ -126,16 +125,16 @@ func (a *api) reconcileClients(r *request, repair bool) error {
 	for _, d := range found {
 		lines = append(lines, differenceLine{d.Only, d.Application, d.Key, d.ConsumerKey, d.ClientName, d.Repaired, d.Detail})
 	}
-	return r.writeTranslated(fasthttp.StatusOK, struct {
+	return r.writeJSON(fasthttp.StatusOK, struct {
 		Items []differenceLine `json:"items"`
 		Both  bool             `json:"both_sides"` // false if the key manager cannot list clients; then only keys without a client are found
-	}{lines, isComplete}, "error")
+	}{lines, isComplete})
 }
 
 type remoteScope struct {
-	Name  string    `json:"name"`
-	There bool      `json:"there"`
-	Error l10n.Text `json:"error,omitzero"`
+	Name  string `json:"name"`
+	There bool   `json:"there"`
+	Error string `json:"error,omitempty"`
 }
 
 // syncScopes responds with the tenant's scopes and whether each exists at the key manager named in the path.
@@ -162,7 +161,7 @@ func (a *api) syncScopes(r *request, put bool) error {
 	for _, s := range found {
 		lines = append(lines, remoteScope{s.Name, s.There, s.Detail})
 	}
-	return r.writeTranslated(fasthttp.StatusOK, struct {
+	return r.writeJSON(fasthttp.StatusOK, struct {
 		Items []remoteScope `json:"items"`
-	}{lines}, "error")
+	}{lines})
 }

@@ -347,7 +347,7 @@ func previewRule(r *request) error {
 	default:
 		err := r.view.Rules(r.tenant).CheckDeletion(*in.Delete)
 		if used, ok := errors.AsType[*state.InUseError](err); ok {
-			out.Refusal = access.ExplainUse(used).String()
+			out.Refusal = access.ExplainUse(used)
 			out.UsedBy = used.UsedBy
 		} else if err != nil {
 			return err

@@ -105,5 +105,5 @@ func (a *api) tryRealm(r *request) error {
 	if err != nil {
 		return err
 	}
-	return r.writeTranslated(fasthttp.StatusOK, report, "step", "detail", "fix")
+	return r.writeJSON(fasthttp.StatusOK, report)
 }

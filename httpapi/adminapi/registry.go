@@ -15,7 +15,6 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // collection implements the CRUD endpoints for one kind of named resource in a tenant, such as scopes or
@@ -153,7 +152,7 @@ func (g *collection[T]) handleCreate(a *api, r *request) error {
 		key = g.defaultKey
 	}
 	if err := json.Unmarshal(members[key], &name); err != nil || name == "" {
-		return invalidField(key, "the name of the %s is needed", l10n.New(g.noun))
+		return invalidField(key, "the name of the %s is needed", g.noun)
 	}
 	delete(members, keyOf(g.key))
 	in, err := g.decodeFields(r, members, name)
@@ -163,9 +162,9 @@ func (g *collection[T]) handleCreate(a *api, r *request) error {
 	err = a.Propose.Commit(r.ctx, g.put(r.tenant, &row[T]{Name: name, Body: *in}, 0))
 	switch {
 	case errors.Is(err, command.Exists) && key == g.defaultKey:
-		return conflictError("exists", key, "this %s already exists; change it with PUT or PATCH, or give the new one a name", l10n.New(g.noun))
+		return conflictError("exists", key, "this %s already exists; change it with PUT or PATCH, or give the new one a name", g.noun)
 	case errors.Is(err, command.Exists):
-		return conflictError("exists", key, "a %s with this name already exists; change it with PUT or PATCH", l10n.New(g.noun))
+		return conflictError("exists", key, "a %s with this name already exists; change it with PUT or PATCH", g.noun)
 	case errors.Is(err, command.NotReady):
 		return conflictError("conflict", "", "the tenant has reached its limit for this kind of resource; delete one first")
 	case err != nil:
@@ -205,7 +204,7 @@ func (g *collection[T]) writeRow(a *api, r *request, status int, name string) er
 	for name, value := range document {
 		response[name] = value
 	}
-	return r.writeTranslated(status, response, "warnings")
+	return r.writeJSON(status, response)
 }
 
 // decodeFields strictly decodes the JSON fields in members into a T and validates the result. name is the
@@ -255,7 +254,7 @@ func (g *collection[T]) pathRow(r *request) (row[T], error) {
 	}
 	line, ok := g.row(r.view, r.tenant, name)
 	if !ok {
-		return row[T]{Name: name}, notFound("there is no such %s", l10n.New(g.noun))
+		return row[T]{Name: name}, notFound("there is no such %s", g.noun)
 	}
 	return line, nil
 }
@@ -306,7 +305,7 @@ func (g *collection[T]) changeRow(
 		var name string
 		key := keyOf(g.key)
 		if raw, ok := sent[key]; ok && (json.Unmarshal(raw, &name) != nil || name != line.Name) {
-			return invalidField(key, "a %s cannot be renamed; create a new one", l10n.New(g.noun))
+			return invalidField(key, "a %s cannot be renamed; create a new one", g.noun)
 		}
 		delete(sent, key)
 		if string(sent["created_at"]) == "0" { // a built-in entry that was read before its first change
@@ -372,9 +371,9 @@ func (g *collection[T]) handleDelete(a *api, r *request) error {
 		if err != nil {
 			return err
 		}
-		return httpapi.NewProblemWith(fasthttp.StatusConflict, "in_use", "", l10n.New(g.inUse), map[string]any{"used_by": u.UsedBy})
+		return httpapi.NewProblemWith(fasthttp.StatusConflict, "in_use", "", g.inUse, map[string]any{"used_by": u.UsedBy})
 	case errors.Is(err, command.Conflict):
-		return conflictError("in_use", "", "%s", l10n.New(g.inUse))
+		return conflictError("in_use", "", "%s", g.inUse)
 	}
 	return httpapi.NoContentOr(r.RequestCtx, err)
 }

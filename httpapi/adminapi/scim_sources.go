@@ -12,7 +12,6 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/identity/scim"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
@@ -96,7 +95,7 @@ func checkSCIMSource(r *request, name string, in *scimSourceBody) error {
 	isNamed := func(p *state.IdentityProvider) bool { return p.GetName() == in.IdentityProvider }
 	switch {
 	case in.IdentityProvider == "" && len(providers) > 0:
-		r.warnings = []l10n.Text{l10n.New("this source names no identity_provider, so it does not end the accounts that logins at a provider create")}
+		r.warnings = []string{"this source names no identity_provider, so it does not end the accounts that logins at a provider create"}
 	case in.IdentityProvider != "" && in.IdentityProvider != old.GetIdentityProvider() && !slices.ContainsFunc(providers, isNamed):
 		return invalidField("identity_provider", "the tenant has no identity provider of this name; create it first")
 	}
@@ -115,7 +114,7 @@ func (a *api) createSCIMToken(r *request) error {
 	}
 	source, err := findSCIMSource(r.view, r.tenant, name)
 	if source == nil {
-		return cmp.Or(err, notFound("there is no such %s", l10n.New("SCIM source")))
+		return cmp.Or(err, notFound("there is no such %s", "SCIM source"))
 	}
 	source.TokenHash = token.hash[:]
 	if err := a.Propose.Commit(r.ctx, &command.PutScimSource{Source: source, Expect: source.GetGeneration()}); err != nil {
@@ -132,6 +131,6 @@ func (a *api) createSCIMToken(r *request) error {
 func (r *request) warnOfSCIMGroup(name string, roles []string) {
 	g, _ := r.view.Group(r.tenant, name)
 	if g.GetScim() != nil && slices.ContainsFunc(roles, func(role string) bool { return r.view.IsAdminRole(r.tenant, role) }) {
-		r.warnings = []l10n.Text{l10n.New("a SCIM source chooses the members of this group, so they do not get its roles that administer; give those to users, or to another group")}
+		r.warnings = []string{"a SCIM source chooses the members of this group, so they do not get its roles that administer; give those to users, or to another group"}
 	}
 }

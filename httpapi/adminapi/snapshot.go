@@ -13,7 +13,6 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/net/member"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/tenants/audit"
@@ -97,7 +96,7 @@ func (a *api) confirmBackup(r *request) error {
 	return httpapi.NoContentOr(r.RequestCtx, a.Propose.Commit(r.ctx, &command.RecordBackup{Backup: stored}))
 }
 
-var errEmptyStream = l10n.NewError("there is nothing to write")
+var errEmptyStream = errors.New("there is nothing to write")
 
 // streamResponse streams the output of write as the response body. It returns an error that occurs before the
 // first byte. A later error aborts the response.

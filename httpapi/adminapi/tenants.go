@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -17,7 +18,6 @@ import (
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/tokens"
 )
 
@@ -367,7 +367,7 @@ func (a *api) tenantNotEmptyError(r *request, id string) error {
 		names = append(names, strings.ReplaceAll(name, "_", " "))
 	}
 	slices.Sort(names)
-	detail := l10n.Format("the tenant is not empty; ?force=true permanently deletes its contents: %s", strings.Join(names, ", "))
+	detail := fmt.Sprintf("the tenant is not empty; ?force=true permanently deletes its contents: %s", strings.Join(names, ", "))
 	return httpapi.NewProblemWith(fasthttp.StatusConflict, "in_use", "", detail, map[string]any{"holds": counts})
 }
 

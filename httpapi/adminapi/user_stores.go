@@ -164,5 +164,5 @@ func (a *api) tryUserStore(r *request) error {
 	if err != nil {
 		return err
 	}
-	return r.writeTranslated(fasthttp.StatusOK, append(report, a.NTLM.Check(r.ctx, s)...), "step", "detail", "fix")
+	return r.writeJSON(fasthttp.StatusOK, append(report, a.NTLM.Check(r.ctx, s)...))
 }

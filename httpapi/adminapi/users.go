@@ -13,7 +13,6 @@ import (
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/identity"
-	"github.com/keyraft/keyraft/internal/i18n"
 	"github.com/keyraft/keyraft/tenants/audit"
 	"github.com/keyraft/keyraft/tenants/authz"
 )
@@ -66,13 +65,8 @@ func (a *api) userOf(r *request, u *state.User) *user {
 	if u.GetStore() != "" {
 		store, _, _ = strings.Cut(u.GetUsername(), "/")
 	}
-	var warnings []string
-	for _, w := range identity.UserWarnings(r.view, u) {
-		text, _ := i18n.Translate(i18n.Language("", string(r.Request.Header.Peek(fasthttp.HeaderAcceptLanguage))), w)
-		warnings = append(warnings, text)
-	}
 	return &user{
-		Warnings: warnings,
+		Warnings: identity.UserWarnings(r.view, u),
 		ID:       u.GetId(), Profile: *identity.ProfileOf(u), HasPassword: u.GetPassword() != "",
 		OldHash: a.Users.HasOldHash(u), UserStore: store, SCIMSource: u.GetScim().GetSource(),
 		ProviderRoles: slices.DeleteFunc(slices.Clone(u.GetStoreRoles()),

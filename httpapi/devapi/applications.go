@@ -415,5 +415,5 @@ func (a *api) listKeyManagers(r *request) error {
 		}
 		p.Items = append(p.Items, line)
 	}
-	return r.writeTranslated(fasthttp.StatusOK, p, "label", "help")
+	return r.writeJSON(fasthttp.StatusOK, p)
 }

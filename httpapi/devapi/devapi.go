@@ -184,11 +184,6 @@ func (r *request) writeJSON(status int, v any) error {
 	return httpapi.WriteJSON(r.RequestCtx, status, v)
 }
 
-// writeTranslated sends v as JSON, with the fields named in members translated to the caller's language.
-func (r *request) writeTranslated(status int, v any, members ...string) error {
-	return httpapi.WriteTranslatedJSON(r.RequestCtx, status, v, members...)
-}
-
 func (r *request) applicationID() string { return httpapi.PathParam(r.RequestCtx, "id") }
 
 // tenantURLPath prepends the issuer's path and the request's tenant prefix, such as /auth/t/acme, to path.

@@ -2,6 +2,7 @@ package devapi
 
 import (
 	"encoding/json"
+	"fmt"
 	"time"
 
 	"github.com/valyala/fasthttp"
@@ -12,7 +13,6 @@ import (
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 func (a *api) keyEndpoints() []endpoint {
@@ -58,7 +58,7 @@ type keyLine struct {
 	KeyType         string         `json:"key_type"`
 	State           string         `json:"state"`          // created, pending, failed
 	Step            string         `json:"step,omitempty"` // that is pending or has failed
-	Error           l10n.Text      `json:"error,omitzero"`
+	Error           string         `json:"error,omitempty"`
 	Mapped          bool           `json:"mapped"`            // the client existed before the key
 	Managed         bool           `json:"managed,omitempty"` // developers may change the mapped client
 	ConsumerKey     string         `json:"consumer_key,omitempty"`
@@ -81,7 +81,7 @@ func (r *request) lineOf(k *state.ApplicationKey) keyLine {
 	}
 	return keyLine{
 		ID: k.GetId(), KeyManager: k.GetKeyManager(), KeyType: k.GetKeyType(), State: k.GetState(), Step: k.GetStep(),
-		Error: l10n.Stored(k.GetError()), Mapped: k.GetMapped(), Managed: k.GetManaged(), SecretExpiresAt: expiry,
+		Error: k.GetError(), Mapped: k.GetMapped(), Managed: k.GetManaged(), SecretExpiresAt: expiry,
 		GrantTypes: access.NonNil(k.GetGrantTypes()), RedirectURIs: access.NonNil(k.GetRedirectUris()),
 		Scopes: access.NonNil(k.GetScopes()), Properties: access.PropertiesOf(k), ConsumerKey: access.ConsumerKeyOf(k),
 		CreatedAt: k.GetCreatedAt() / 1000, UpdatedAt: k.GetUpdatedAt() / 1000,
@@ -101,7 +101,7 @@ func (r *request) writeKey(status int, k *applications.Key) error {
 		status = fasthttp.StatusAccepted
 		r.Response.Header.Set(fasthttp.HeaderRetryAfter, "5")
 	}
-	return r.writeTranslated(status, l, "error")
+	return r.writeJSON(status, l)
 }
 
 func (a *api) listKeys(r *request) error {
@@ -113,7 +113,7 @@ func (a *api) listKeys(r *request) error {
 	for _, k := range found {
 		p.Items = append(p.Items, r.lineOf(k))
 	}
-	return r.writeTranslated(fasthttp.StatusOK, p, "error")
+	return r.writeJSON(fasthttp.StatusOK, p)
 }
 
 func (r *request) decodeKeyInput() (*applications.KeyInput, error) {
@@ -148,7 +148,7 @@ func (a *api) previewKey(r *request) error {
 	if err != nil {
 		return err
 	}
-	return r.writeTranslated(fasthttp.StatusOK, found, "detail")
+	return r.writeJSON(fasthttp.StatusOK, found)
 }
 
 func (a *api) mapKeys(r *request) error {
@@ -179,7 +179,7 @@ func (a *api) getKey(r *request) error {
 	if err != nil {
 		return err
 	}
-	return r.writeTranslated(fasthttp.StatusOK, r.lineOf(k), "error")
+	return r.writeJSON(fasthttp.StatusOK, r.lineOf(k))
 }
 
 func (a *api) putKey(r *request) error {
@@ -214,11 +214,11 @@ func (a *api) writeRemoved(r *request, pending *state.PendingChange) error {
 		return nil
 	}
 	manager := a.Applications.ManagerName(r.view, pending)
-	return r.writeTranslated(fasthttp.StatusAccepted, map[string]any{
+	return r.writeJSON(fasthttp.StatusAccepted, map[string]any{
 		"id": pending.GetKeyId(), "state": "pending", "step": pending.GetAction(), "key_manager": manager,
 		"client_name": pending.GetKey().GetClientName(), "consumer_key": pending.GetKey().GetConsumerKey(), "error": pending.GetError(),
-		"detail": l10n.Format("the key is deleted and its tokens are rejected; its client will be deleted at the key manager %q when it is reachable again", manager),
-	}, "error", "detail")
+		"detail": fmt.Sprintf("the key is deleted and its tokens are rejected; its client will be deleted at the key manager %q when it is reachable again", manager),
+	})
 }
 
 func (a *api) deleteKey(r *request) error {

@@ -11,7 +11,6 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 )
@@ -240,10 +239,10 @@ func positionError(v *state.View, status int, code, detail string) error {
 	}
 	members := map[string]any{"epoch": v.Epoch(), "head": v.Head()}
 	if code == wire.Behind || code == wire.SignedOff {
-		return httpapi.NewProblemWith(status, code, field, l10n.New(detail), members)
+		return httpapi.NewProblemWith(status, code, field, detail, members)
 	}
 	members["snapshot"] = snapshotPath
-	return needsSnapshotError{httpapi.NewProblemWith(status, code, field, l10n.New(detail), members)}
+	return needsSnapshotError{httpapi.NewProblemWith(status, code, field, detail, members)}
 }
 
 // needsSnapshotError marks the refusal of a position from which the log cannot go on.

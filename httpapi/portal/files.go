@@ -19,8 +19,6 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
-	"github.com/keyraft/keyraft/internal/i18n"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
@@ -124,25 +122,13 @@ func (p *Portal) handleAsset(c *fasthttp.RequestCtx, _ *state.View) error {
 
 // handleOpenAPI handles GET /openapi.json, the OpenAPI document for the API explorer and client generators.
 func (p *Portal) handleOpenAPI(c *fasthttp.RequestCtx, _ *state.View) error {
-	lang := i18n.Language("", string(c.Request.Header.Peek(fasthttp.HeaderAcceptLanguage)))
-	c.Response.Header.Set(fasthttp.HeaderContentLanguage, lang)
-	if err := p.api[lang].serveFile(c, "public, max-age=300"); err != nil { // short, because it changes when the node is upgraded
-		return err
-	}
-	c.Response.Header.Add(fasthttp.HeaderVary, fasthttp.HeaderAcceptLanguage)
-	return nil
+	return p.api.serveFile(c, "public, max-age=300") // short, because it changes when the node is upgraded
 }
 
-func asJSON(text []byte, lang string) ([]byte, error) {
+func asJSON(text []byte) ([]byte, error) {
 	var doc map[string]any
 	if err := yaml.Unmarshal(text, &doc); err != nil {
 		return nil, fmt.Errorf("parse the OpenAPI document: %w", err)
-	}
-	if lang != i18n.English {
-		i18n.TranslateOpenAPI(doc, func(text string) string {
-			text, _ = i18n.Translate(lang, l10n.New(text))
-			return text
-		})
 	}
 	return json.Marshal(doc)
 }

@@ -20,7 +20,6 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/httpapi"
-	"github.com/keyraft/keyraft/internal/i18n"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/tenants/authz"
 	"github.com/keyraft/keyraft/tokens"
@@ -54,7 +53,7 @@ type Deps struct {
 type Portal struct {
 	Deps
 	files *files
-	api   map[string]*file // the OpenAPI document, by language
+	api   *file // the OpenAPI document as JSON
 }
 
 // New validates d, loads the built assets and returns the Portal.
@@ -66,11 +65,8 @@ func New(d Deps) (*Portal, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &Portal{d, files, map[string]*file{}}
-	for _, lang := range i18n.Languages() {
-		p.api[lang] = &file{kind: "application/json", build: func() ([]byte, error) { return asJSON(d.OpenAPI, lang) }}
-	}
-	return p, nil
+	api := &file{kind: "application/json", build: func() ([]byte, error) { return asJSON(d.OpenAPI) }}
+	return &Portal{d, files, api}, nil
 }
 
 // Routes returns the portal's routes.

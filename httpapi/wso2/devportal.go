@@ -54,7 +54,7 @@ func AddErrorFields(err error) error {
 	}
 	return httpapi.NewProblemWith(p.Status, "", "", p.Detail, map[string]any{
 		"code": cmp.Or(errorCodes[p.Code], p.Status), "message": fasthttp.StatusMessage(p.Status),
-		"description": p.Detail.String(), "moreInfo": "", "error": []any{},
+		"description": p.Detail, "moreInfo": "", "error": []any{},
 	})
 }
 

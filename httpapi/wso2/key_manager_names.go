@@ -5,12 +5,12 @@ import (
 	"cmp"
 	"encoding/base64"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
 	"github.com/keyraft/keyraft/httpapi/access"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/keymanagers"
 )
 
@@ -66,13 +66,13 @@ type jsonObject = map[string]json.RawMessage
 // conversion turns one key manager document into our format.
 type conversion struct {
 	vendorOf func(kind string) (keymanagers.Vendor, bool)
-	warnings []l10n.Text
+	warnings []string
 }
 
 // RenameKeyManager converts the WSO2 field names and values in a key manager document to ours, in place. It
 // removes what has no meaning here, and returns a warning for each such part. vendorOf finds the connector of a
 // type, which is "" if the document names none.
-func RenameKeyManager(m jsonObject, vendorOf func(kind string) (keymanagers.Vendor, bool)) ([]l10n.Text, error) {
+func RenameKeyManager(m jsonObject, vendorOf func(kind string) (keymanagers.Vendor, bool)) ([]string, error) {
 	c := conversion{vendorOf: vendorOf}
 	for _, step := range []func(jsonObject) error{
 		renameMembers, c.renameType, renameEndpoints, renameCertificates, renamePermissions, renameMappings,
@@ -122,7 +122,7 @@ func (c *conversion) renameType(m jsonObject) error {
 	default:
 		m["type"] = access.QuoteJSON(ourType(kind))
 		if similarTypes[kind] != "" {
-			c.warnings = append(c.warnings, l10n.Format("type: there is no connector %s here, so %s is used", kind, ourType(kind)))
+			c.warnings = append(c.warnings, fmt.Sprintf("type: there is no connector %s here, so %s is used", kind, ourType(kind)))
 		}
 	}
 	return nil
@@ -275,7 +275,7 @@ func (c *conversion) renameHandling(m jsonObject) (err error) {
 				}
 			}
 			if isBlank(h["value"]) {
-				c.warnings = append(c.warnings, l10n.Format("tokenValidation[%d]: the rule is empty, so it is ignored; JWTs are recognised by their issuer", i))
+				c.warnings = append(c.warnings, fmt.Sprintf("tokenValidation[%d]: the rule is empty, so it is ignored; JWTs are recognised by their issuer", i))
 				continue
 			}
 			delete(h, "enable")
@@ -345,7 +345,7 @@ func (c *conversion) dropUnknownSettings(m, settings jsonObject) {
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		if ok && !slices.ContainsFunc(vendor.Connection, func(f keymanagers.Field) bool { return f.Name == name }) {
 			delete(settings, name)
-			warning := l10n.Format("additionalProperties.%s: the connector %s has no such setting, so it is ignored", access.SanitizeName(name), vendor.Type)
+			warning := fmt.Sprintf("additionalProperties.%s: the connector %s has no such setting, so it is ignored", access.SanitizeName(name), vendor.Type)
 			c.warnings = append(c.warnings, warning)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/x509"
 	"errors"
+	"fmt"
 	"net"
 	"os"
 	"slices"
@@ -12,16 +13,14 @@ import (
 	"time"
 
 	"github.com/go-ldap/ldap/v3"
-
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // Step is one entry in a check report: the test, its result and a suggested fix.
 type Step struct {
-	Step   l10n.Text `json:"step"`
-	OK     bool      `json:"ok"`
-	Detail l10n.Text `json:"detail"`
-	Fix    l10n.Text `json:"fix,omitzero"`
+	Step   string `json:"step"`
+	OK     bool   `json:"ok"`
+	Detail string `json:"detail"`
+	Fix    string `json:"fix,omitempty"`
 }
 
 const (
@@ -65,25 +64,25 @@ func (d *Directory) Check(ctx context.Context, name string) []Step {
 // checkServer tests the connection to one LDAP server and compares its clock with the node's clock. It
 // returns the test results and whether it could connect and bind.
 func (d *Directory) checkServer(ctx context.Context, s *server) ([]Step, bool) {
-	step := l10n.Format("connect to %s", s.url)
+	step := fmt.Sprintf("connect to %s", s.url)
 	c, err := d.openConn(ctx, s, search, time.Now().Add(d.cfg.Timeout))
 	if err != nil {
 		detail, fix := explainConnectError(err, s)
 		if _, ok := errors.AsType[*bindError](err); ok {
-			step = l10n.Format("bind at %s", s.url)
+			step = fmt.Sprintf("bind at %s", s.url)
 		}
 		return []Step{{step, false, detail, fix}}, false
 	}
 	defer func() { _ = c.Close() }()
-	transport := l10n.Format("over TLS, with a certificate for %s", s.name)
+	transport := fmt.Sprintf("over TLS, with a certificate for %s", s.name)
 	if !s.tls && !s.startTLS {
-		transport = l10n.New("in clear text, on this machine")
+		transport = "in clear text, on this machine"
 	}
-	account := l10n.Format("as %s", d.cfg.BindDN)
+	account := fmt.Sprintf("as %s", d.cfg.BindDN)
 	if d.cfg.BindDN == "" {
-		account = l10n.New("without an account")
+		account = "without an account"
 	}
-	out := []Step{{step, true, l10n.Format("%s, %s", transport, account), l10n.Text{}}}
+	out := []Step{{step, true, fmt.Sprintf("%s, %s", transport, account), ""}}
 	c.resetLimits(time.Now().Add(d.cfg.Timeout))
 	root, err := c.Search(&ldap.SearchRequest{Scope: ldap.ScopeBaseObject, Filter: "(objectClass=*)", Attributes: []string{"currentTime"}})
 	if err != nil || len(root.Entries) != 1 || root.Entries[0].GetAttributeValue("currentTime") == "" {
@@ -94,9 +93,9 @@ func (d *Directory) checkServer(ctx context.Context, s *server) ([]Step, bool) {
 		return out, true
 	}
 	skew := d.cfg.Now().Sub(serverTime).Round(time.Second)
-	clock := Step{l10n.Format("clock of %s", s.url), skew.Abs() < maxSkew, l10n.Format("this node's clock is %s ahead of it", skew), l10n.Text{}}
+	clock := Step{fmt.Sprintf("clock of %s", s.url), skew.Abs() < maxSkew, fmt.Sprintf("this node's clock is %s ahead of it", skew), ""}
 	if !clock.OK {
-		clock.Fix = l10n.New("synchronize both with one time server, or tickets and expiry dates are checked incorrectly")
+		clock.Fix = "synchronize both with one time server, or tickets and expiry dates are checked incorrectly"
 	}
 	return append(out, clock), true
 }
@@ -108,7 +107,7 @@ func (d *Directory) checkUsers(ctx context.Context) Step {
 		return step
 	}
 	if kind := d.detectType(ctx); kind != "" && kind != d.cfg.Type {
-		step.Fix = l10n.Format("%s; the server looks like the type %s, whose defaults may fit better", step.Fix, kind)
+		step.Fix = fmt.Sprintf("%s; the server looks like the type %s, whose defaults may fit better", step.Fix, kind)
 	}
 	return step
 }
@@ -124,8 +123,8 @@ func (d *Directory) checkGroups(ctx context.Context) Step {
 	err := d.searchPaged(ctx, d.cfg.GroupBase, filter, []string{"1.1"}, 1, func(*ldap.Entry) { withMembers++ })
 	if err == nil && withMembers == 0 {
 		step.OK = false
-		step.Detail = l10n.Format("%s, but none lists members in %s", step.Detail, strings.Join(d.members, ", "))
-		step.Fix = l10n.New("set member_attribute to the attribute that the groups use, or let the account read that attribute")
+		step.Detail = fmt.Sprintf("%s, but none lists members in %s", step.Detail, strings.Join(d.members, ", "))
+		step.Fix = "set member_attribute to the attribute that the groups use, or let the account read that attribute"
 	}
 	return step
 }
@@ -145,7 +144,7 @@ func (d *Directory) count(ctx context.Context, step, field, base, filter string,
 		return err
 	})
 	if ldap.IsErrorWithCode(err, ldap.LDAPResultNoSuchObject) {
-		return Step{l10n.New(step), false, l10n.Format("%s does not exist, or the account may not see it", base), l10n.Format("set %s to an existing DN; the directory's own base is often dc=example,dc=com", field)}
+		return Step{step, false, fmt.Sprintf("%s does not exist, or the account may not see it", base), fmt.Sprintf("set %s to an existing DN; the directory's own base is often dc=example,dc=com", field)}
 	}
 	if err == nil {
 		err = d.searchPaged(ctx, base, filter, slices.Concat(needed...), sampleSize, func(e *ldap.Entry) {
@@ -160,29 +159,29 @@ func (d *Directory) count(ctx context.Context, step, field, base, filter string,
 	}
 	switch {
 	case err != nil:
-		return Step{l10n.New(step), false, l10n.Format("the search failed: %s", resultOf(err)), l10n.Format("let %s read %s", d.cfg.BindDN, base)}
+		return Step{step, false, fmt.Sprintf("the search failed: %s", resultOf(err)), fmt.Sprintf("let %s read %s", d.cfg.BindDN, base)}
 	case n == 0:
-		return Step{l10n.New(step), false, l10n.Format("nothing below %s matches %s", base, filter), l10n.New("change the filter to match the entries, or let the account see them")}
+		return Step{step, false, fmt.Sprintf("nothing below %s matches %s", base, filter), "change the filter to match the entries, or let the account see them"}
 	case usableCount == 0:
 		return Step{
-			l10n.New(step), false, l10n.Format("%d entries were found, but none has %s", n, strings.Join(names, ", ")),
-			l10n.New("configure attributes that the entries have, or let the account read them"),
+			step, false, fmt.Sprintf("%d entries were found, but none has %s", n, strings.Join(names, ", ")),
+			"configure attributes that the entries have, or let the account read them",
 		}
 	case usableCount < n:
 		return Step{
-			l10n.New(step), true, l10n.Format("%d of %d entries below %s; the others lack one of %s", usableCount, n, base, strings.Join(names, ", ")),
-			l10n.New("configure attributes that the entries have, or let the account read them"),
+			step, true, fmt.Sprintf("%d of %d entries below %s; the others lack one of %s", usableCount, n, base, strings.Join(names, ", ")),
+			"configure attributes that the entries have, or let the account read them",
 		}
 	case n >= sampleSize:
-		return Step{l10n.New(step), true, l10n.Format("at least %d below %s", n, base), l10n.Text{}}
+		return Step{step, true, fmt.Sprintf("at least %d below %s", n, base), ""}
 	}
-	return Step{l10n.New(step), true, l10n.Format("%d below %s", n, base), l10n.Text{}}
+	return Step{step, true, fmt.Sprintf("%d below %s", n, base), ""}
 }
 
 // checkPerson looks up the named user as part of an LDAP connection test. The returned test results show any
 // problem that would block the user's login or omit some of their groups.
 func (d *Directory) checkPerson(ctx context.Context, name string) []Step {
-	step := l10n.Format("find %s", name)
+	step := fmt.Sprintf("find %s", name)
 	var e *Entry
 	found, err := d.findUser(ctx, d.nameFilter(name))
 	if err == nil {
@@ -191,60 +190,60 @@ func (d *Directory) checkPerson(ctx context.Context, name string) []Step {
 	switch {
 	case errors.Is(err, ErrUnknownUser):
 		return []Step{
-			{step, false, l10n.New("no user or more than one user has this name"), l10n.Format("look at user_base, user_filter and login_attributes (%s)", strings.Join(d.cfg.Login, ", "))},
+			{step, false, "no user or more than one user has this name", fmt.Sprintf("look at user_base, user_filter and login_attributes (%s)", strings.Join(d.cfg.Login, ", "))},
 		}
 	case errors.Is(err, ErrRefused):
-		return []Step{{step, false, l10n.FromError(err), l10n.New("enable the account in the directory")}}
+		return []Step{{step, false, err.Error(), "enable the account in the directory"}}
 	case errors.Is(err, ErrTooManyGroups):
-		return []Step{{step, false, l10n.Format("the user is in more than %d groups, and can't sign in", MaxGroups), l10n.New("narrow group_base or group_filter to the groups that give roles")}}
+		return []Step{{step, false, fmt.Sprintf("the user is in more than %d groups, and can't sign in", MaxGroups), "narrow group_base or group_filter to the groups that give roles"}}
 	case err != nil:
-		return []Step{{step, false, l10n.New("the directory did not answer"), l10n.New("try again")}}
+		return []Step{{step, false, "the directory did not answer", "try again"}}
 	}
 	names := make([]string, len(e.Groups))
 	for i, g := range e.Groups {
 		names[i] = g.Name
 	}
-	out := []Step{{step, true, l10n.Format("%s, in %d groups: %s", e.DN, len(names), strings.Join(names, ", ")), l10n.Text{}}}
+	out := []Step{{step, true, fmt.Sprintf("%s, in %d groups: %s", e.DN, len(names), strings.Join(names, ", ")), ""}}
 	if all, err := d.resolveGroups(ctx, found, maxNesting); err == nil && len(all) > len(e.Groups) && d.cfg.Nesting > 0 {
-		out[0].Fix = l10n.Format("%d more groups are nested deeper than %d levels and give no roles; raise group_nesting to include them", len(all)-len(e.Groups), d.cfg.Nesting)
+		out[0].Fix = fmt.Sprintf("%d more groups are nested deeper than %d levels and give no roles; raise group_nesting to include them", len(all)-len(e.Groups), d.cfg.Nesting)
 	}
-	step = l10n.Format("password of %s", name)
+	step = fmt.Sprintf("password of %s", name)
 	switch {
 	case d.isPasswordExpired(found):
-		out = append(out, Step{step, false, l10n.New("the password has expired or was reset, and must be changed before the next login"), l10n.New("let the user change it in the directory; password_change_url adds a link to the login page")})
+		out = append(out, Step{step, false, "the password has expired or was reset, and must be changed before the next login", "let the user change it in the directory; password_change_url adds a link to the login page"})
 	case d.isLockedOut(found):
-		out = append(out, Step{step, false, l10n.New("the directory has locked the account after wrong passwords"), l10n.New("unlock the account in the directory, or wait until its lockout ends")})
+		out = append(out, Step{step, false, "the directory has locked the account after wrong passwords", "unlock the account in the directory, or wait until its lockout ends"})
 	}
 	return out
 }
 
 // explainConnectError describes a connection error and suggests a fix.
-func explainConnectError(err error, s *server) (detail, fix l10n.Text) {
+func explainConnectError(err error, s *server) (detail, fix string) {
 	var name x509.HostnameError
 	var authority x509.UnknownAuthorityError
 	var invalid x509.CertificateInvalidError
 	var dns *net.DNSError
 	switch {
 	case errors.As(err, &name) && len(name.Certificate.DNSNames)+len(name.Certificate.IPAddresses) == 0:
-		return l10n.New("the certificate has no subjectAltName, so it fits no server name"),
-			l10n.Format("give the directory a certificate with the subjectAltName %s; in Samba, set tls certfile, tls keyfile and tls cafile in smb.conf", s.name)
+		return "the certificate has no subjectAltName, so it fits no server name",
+			fmt.Sprintf("give the directory a certificate with the subjectAltName %s; in Samba, set tls certfile, tls keyfile and tls cafile in smb.conf", s.name)
 	case errors.As(err, &name):
-		return l10n.Format("the certificate is not for %s but for %s", s.name, certNames(name.Certificate)), l10n.New("use that name in urls, or set server_name to a name in the certificate")
+		return fmt.Sprintf("the certificate is not for %s but for %s", s.name, certNames(name.Certificate)), "use that name in urls, or set server_name to a name in the certificate"
 	case strings.Contains(err.Error(), "x509: negative serial number"): // Samba's own certificate may have one; Go has no error type for it
-		return l10n.New("the certificate has a negative serial number, which RFC 5280 §4.1.2.2 forbids"),
-			l10n.Format("give the directory a certificate with the subjectAltName %s; in Samba, set tls certfile, tls keyfile and tls cafile in smb.conf", s.name)
+		return "the certificate has a negative serial number, which RFC 5280 §4.1.2.2 forbids",
+			fmt.Sprintf("give the directory a certificate with the subjectAltName %s; in Samba, set tls certfile, tls keyfile and tls cafile in smb.conf", s.name)
 	case errors.As(err, &authority):
-		return l10n.New("the certificate was issued by an authority that this server doesn't know"), l10n.New("put that authority's certificate into certificates, as PEM")
+		return "the certificate was issued by an authority that this server doesn't know", "put that authority's certificate into certificates, as PEM"
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
-		return l10n.Format("the certificate is valid from %s to %s, and the time here is %s",
+		return fmt.Sprintf("the certificate is valid from %s to %s, and the time here is %s",
 				invalid.Cert.NotBefore.Format(time.RFC3339), invalid.Cert.NotAfter.Format(time.RFC3339), time.Now().Format(time.RFC3339)),
-			l10n.New("renew the certificate, or set this node's clock")
+			"renew the certificate, or set this node's clock"
 	case errors.As(err, &dns):
-		return l10n.Format("the name %s does not resolve to an address", dns.Name), l10n.New("look at the name in urls, and at this node's DNS")
+		return fmt.Sprintf("the name %s does not resolve to an address", dns.Name), "look at the name in urls, and at this node's DNS"
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return l10n.Format("nothing listens at %s", s.address), l10n.New("start the directory, or set the port: 636 for ldaps://, 389 for ldap://")
+		return fmt.Sprintf("nothing listens at %s", s.address), "start the directory, or set the port: 636 for ldaps://, 389 for ldap://"
 	case errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded):
-		return l10n.Format("no answer in time from %s", s.address), l10n.New("look for a firewall between this node and the directory")
+		return fmt.Sprintf("no answer in time from %s", s.address), "look for a firewall between this node and the directory"
 	}
 	return explainRefusal(err)
 }
@@ -255,23 +254,23 @@ var adReasons = [...]struct{ code, text string }{
 	{"data 533", "the account is disabled"}, {"data 701", "the account has expired"}, {"data 775", "the account is locked"},
 }
 
-func explainRefusal(err error) (detail, fix l10n.Text) {
+func explainRefusal(err error) (detail, fix string) {
 	var bindErr *bindError
 	if !errors.As(err, &bindErr) {
-		return l10n.FromError(err), l10n.New("look at urls and start_tls: ldaps:// is TLS from the start, start_tls is for ldap://")
+		return err.Error(), "look at urls and start_tls: ldaps:// is TLS from the start, start_tls is for ldap://"
 	}
 	if errors.Is(err, ErrMustChange) {
-		return l10n.Format("the directory refuses bind_dn: %s", l10n.New("the account must change its password first")), l10n.New("give the account a password that does not expire, and set bind_password again")
+		return fmt.Sprintf("the directory refuses bind_dn: %s", "the account must change its password first"), "give the account a password that does not expire, and set bind_password again"
 	}
 	if ldap.IsErrorAnyOf(err, ldap.LDAPResultStrongAuthRequired, ldap.LDAPResultConfidentialityRequired) {
-		return l10n.New("the directory accepts passwords only over TLS"), l10n.New("use ldaps:// in urls, or set start_tls")
+		return "the directory accepts passwords only over TLS", "use ldaps:// in urls, or set start_tls"
 	}
 	for _, r := range adReasons {
 		if strings.Contains(bindErr.Error(), r.code) {
-			return l10n.Format("the directory refuses bind_dn: %s", l10n.New(r.text)), l10n.New("set bind_dn and bind_password to an account that may read the users")
+			return fmt.Sprintf("the directory refuses bind_dn: %s", r.text), "set bind_dn and bind_password to an account that may read the users"
 		}
 	}
-	return l10n.Format("the directory refuses bind_dn or its password: %s", resultOf(bindErr.error)), l10n.New("set bind_dn (a whole distinguished name) and bind_password again")
+	return fmt.Sprintf("the directory refuses bind_dn or its password: %s", resultOf(bindErr.error)), "set bind_dn (a whole distinguished name) and bind_password again"
 }
 
 func certNames(c *x509.Certificate) string {

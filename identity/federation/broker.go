@@ -12,7 +12,6 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/limit/bounded"
 	"github.com/keyraft/keyraft/internal/limit/fairshare"
 	"github.com/keyraft/keyraft/internal/net/outbound"
@@ -78,12 +77,12 @@ type Broker struct {
 // failure is an identity provider's last login error, kept in memory for the configuration check.
 type failure struct {
 	at     time.Time
-	reason l10n.Text
+	reason string
 }
 
 // reportFailure saves a provider's error for the configuration check and calls the Config.Failed hook.
 func (l *Broker) reportFailure(p *state.IdentityProvider, err error) {
-	l.failures.Store(p.GetId(), &failure{l.cfg.Now(), l10n.FromError(err)})
+	l.failures.Store(p.GetId(), &failure{l.cfg.Now(), err.Error()})
 	l.cfg.Failed(p.GetName(), err)
 }
 

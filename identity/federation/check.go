@@ -3,13 +3,13 @@ package federation
 import (
 	"context"
 	"crypto/x509"
+	"fmt"
 	"net/http"
 	"slices"
 	"time"
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity/saml"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/net/outbound"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/verify"
@@ -18,10 +18,10 @@ import (
 // Finding is the result of one step of a configuration check, written for an administrator. A step with both OK
 // and Fix has not failed, but is untested or needs attention.
 type Finding struct {
-	Step   l10n.Text `json:"step"`
-	OK     bool      `json:"ok"`
-	Detail l10n.Text `json:"detail"`
-	Fix    l10n.Text `json:"fix,omitzero"`
+	Step   string `json:"step"`
+	OK     bool   `json:"ok"`
+	Detail string `json:"detail"`
+	Fix    string `json:"fix,omitempty"`
 }
 
 // expiryWarning is how long before its expiry a check warns about a certificate.
@@ -38,16 +38,16 @@ func (l *Broker) Check(ctx context.Context, v *state.View, p *state.IdentityProv
 		out := slices.Concat(CheckEnabled(p.GetDisabled()), l.checkSAMLProvider(ctx, p), l.lastLogin(p))
 		metadataURL := oauth.EndpointURL(issuer, saml.MetadataPath)
 		return append(out, Finding{
-			l10n.New("registration"), true,
-			l10n.Format("the provider must know this server as %s, and send its responses to %s", metadataURL, oauth.EndpointURL(issuer, ConsumerPath)),
-			l10n.Format("give it the metadata at %s", metadataURL),
+			"registration", true,
+			fmt.Sprintf("the provider must know this server as %s, and send its responses to %s", metadataURL, oauth.EndpointURL(issuer, ConsumerPath)),
+			fmt.Sprintf("give it the metadata at %s", metadataURL),
 		}), nil
 	}
 	out := slices.Concat(CheckEnabled(p.GetDisabled()), l.checkOIDC(ctx, v, p), l.lastLogin(p))
 	return append(out, Finding{
-		l10n.New("registration"), true,
-		l10n.Format("the provider must have the client %q with the redirect URI %s", p.GetClientId(), oauth.EndpointURL(issuer, CallbackPath)+p.GetName()),
-		l10n.New("sign in through this provider once to test the client and its secret"),
+		"registration", true,
+		fmt.Sprintf("the provider must have the client %q with the redirect URI %s", p.GetClientId(), oauth.EndpointURL(issuer, CallbackPath)+p.GetName()),
+		"sign in through this provider once to test the client and its secret",
 	}), nil
 }
 
@@ -59,8 +59,8 @@ func (l *Broker) lastLogin(p *state.IdentityProvider) []Finding {
 		return nil
 	}
 	return []Finding{
-		{l10n.New("login"), false, l10n.Format("the last login through this node failed %s ago: %s", l.cfg.Now().Sub(f.at).Round(time.Second), f.reason),
-			l10n.New("fix the problem and sign in again; a successful login clears this finding")},
+		{"login", false, fmt.Sprintf("the last login through this node failed %s ago: %s", l.cfg.Now().Sub(f.at).Round(time.Second), f.reason),
+			"fix the problem and sign in again; a successful login clears this finding"},
 	}
 }
 
@@ -69,7 +69,7 @@ func CheckEnabled(isDisabled bool) []Finding {
 	if !isDisabled {
 		return nil
 	}
-	return []Finding{{l10n.New("enabled"), false, l10n.New("none of its tokens is accepted"), l10n.New("set enabled to true")}}
+	return []Finding{{"enabled", false, "none of its tokens is accepted", "set enabled to true"}}
 }
 
 func (l *Broker) checkOIDC(ctx context.Context, v *state.View, p *state.IdentityProvider) []Finding {
@@ -79,12 +79,12 @@ func (l *Broker) checkOIDC(ctx context.Context, v *state.View, p *state.Identity
 	}
 	d, err := readDiscovery(p, data)
 	if err != nil {
-		return append(out, Finding{l10n.New("discovery"), false, l10n.FromError(err), l10n.New("give the issuer of an OpenID provider")})
+		return append(out, Finding{"discovery", false, err.Error(), "give the issuer of an OpenID provider"})
 	}
-	out = append(out, Finding{l10n.New("discovery"), true, l10n.New("its issuer matches the registered issuer"), l10n.Text{}})
+	out = append(out, Finding{"discovery", true, "its issuer matches the registered issuer", ""})
 	for _, at := range []string{d.Authorization, d.Token, d.Userinfo} {
 		if err := l.cfg.Outbound.Check(at); at != "" && err != nil {
-			out = append(out, Finding{l10n.New("endpoints"), false, l10n.Format("%.200q: %v", at, err), l10n.New("ask its operator")})
+			out = append(out, Finding{"endpoints", false, fmt.Sprintf("%.200q: %v", at, err), "ask its operator"})
 		}
 	}
 	_, set, err := verify.Source{URL: d.JWKS, Fetch: l.keySets.Fetch}.Download(ctx)
@@ -95,11 +95,11 @@ func (l *Broker) checkOIDC(ctx context.Context, v *state.View, p *state.Identity
 // each key that is skipped.
 func DescribeKeySet(set verify.JWKS, err error) []Finding {
 	if err != nil {
-		return []Finding{{l10n.New("keys"), false, l10n.FromError(err), l10n.New("without keys no token can be checked; ask the issuer's operator")}}
+		return []Finding{{"keys", false, err.Error(), "without keys no token can be checked; ask the issuer's operator"}}
 	}
-	out := []Finding{{l10n.New("keys"), true, l10n.New("its keys can be read"), l10n.Text{}}}
+	out := []Finding{{"keys", true, "its keys can be read", ""}}
 	for _, key := range set.Skipped {
-		out = append(out, Finding{l10n.New("keys"), true, key.Message(), l10n.New("if the server signs tokens with this key, ask its administrator for another key")})
+		out = append(out, Finding{"keys", true, key.Message(), "if the server signs tokens with this key, ask its administrator for another key"})
 	}
 	return out
 }
@@ -111,9 +111,9 @@ func (l *Broker) checkSecret(v *state.View, p *state.IdentityProvider, tokenEndp
 		return nil
 	}
 	if _, err := l.openSecret(v, p, tokenEndpoint); err != nil {
-		return []Finding{{l10n.New("client secret"), false, l10n.FromError(err), l10n.New("ask the provider's operator whether the endpoint has moved, then send client_secret again")}}
+		return []Finding{{"client secret", false, err.Error(), "ask the provider's operator whether the endpoint has moved, then send client_secret again"}}
 	}
-	return []Finding{{l10n.New("client secret"), true, l10n.New("it was given for this token endpoint"), l10n.New("only a login shows whether the provider accepts it")}}
+	return []Finding{{"client secret", true, "it was given for this token endpoint", "only a login shows whether the provider accepts it"}}
 }
 
 // read calls fetch, which must be what fills the cache for real requests. It returns the body (nil on failure)
@@ -122,18 +122,18 @@ func (l *Broker) read(at string, fetch func() (*outbound.Response, error)) ([]by
 	began := l.cfg.Now()
 	resp, err := fetch()
 	if err != nil {
-		return nil, []Finding{{l10n.New("reach"), false, l10n.FromError(err), l10n.New("check the address and any firewalls; a private address must be in outbound_allow")}}
+		return nil, []Finding{{"reach", false, err.Error(), "check the address and any firewalls; a private address must be in outbound_allow"}}
 	}
-	out := []Finding{{l10n.New("reach"), true, l10n.Format("%s answers", at), l10n.Text{}}}
+	out := []Finding{{"reach", true, fmt.Sprintf("%s answers", at), ""}}
 	if date, err := http.ParseTime(resp.Header.Get("Date")); err == nil {
 		// The Date header has whole seconds and should lie between the request's start and now.
 		off := date.Sub(began)
 		if off < -providerClockSkew*time.Second || off > providerClockSkew*time.Second+l.cfg.Now().Sub(began) {
 			out = append(out, Finding{
-				l10n.New("clock"), false, l10n.Format("its clock differs from this node's by %s", off.Round(time.Second)), l10n.New("set both by NTP; logins fail beyond 60 seconds"),
+				"clock", false, fmt.Sprintf("its clock differs from this node's by %s", off.Round(time.Second)), "set both by NTP; logins fail beyond 60 seconds",
 			})
 		} else {
-			out = append(out, Finding{l10n.New("clock"), true, l10n.New("its clock is right"), l10n.Text{}})
+			out = append(out, Finding{"clock", true, "its clock is right", ""})
 		}
 	}
 	return resp.Body, out
@@ -148,7 +148,7 @@ func (l *Broker) checkSAMLProvider(ctx context.Context, p *state.IdentityProvide
 	}
 	e, err := l.readMetadata(p, metadata)
 	if err != nil {
-		return append(out, Finding{l10n.New("metadata"), false, l10n.FromError(err), l10n.New("give the metadata of the provider whose entity id is registered")})
+		return append(out, Finding{"metadata", false, err.Error(), "give the metadata of the provider whose entity id is registered"})
 	}
 	return slices.Concat(out, describeMetadata(p.GetMetadataUri()), l.checkCertificates(e.IDP.Signing, l.cfg.Now()))
 }
@@ -156,11 +156,11 @@ func (l *Broker) checkSAMLProvider(ctx context.Context, p *state.IdentityProvide
 // describeMetadata reports valid metadata that came from uri, or from the record if uri is "".
 func describeMetadata(uri string) []Finding {
 	if uri != "" {
-		return []Finding{{l10n.New("metadata"), true, l10n.New("the metadata matches the provider"), l10n.Text{}}}
+		return []Finding{{"metadata", true, "the metadata matches the provider", ""}}
 	}
 	return []Finding{{
-		l10n.New("metadata"), true, l10n.New("not verified: the keys are a stored copy, and the issuer may have changed its own"),
-		l10n.New("give the address of its metadata, so that a change of keys is followed"),
+		"metadata", true, "not verified: the keys are a stored copy, and the issuer may have changed its own",
+		"give the address of its metadata, so that a change of keys is followed",
 	}}
 }
 
@@ -179,10 +179,10 @@ func (l *Broker) CheckSAMLIssuer(
 		e, err := saml.ReadMetadata(metadata, i.GetIssuer(), now.Unix())
 		switch {
 		case err != nil:
-			return append(out, Finding{l10n.New("metadata"), false, l10n.FromError(err), l10n.New("give the metadata of the provider whose entity id is registered")})
+			return append(out, Finding{"metadata", false, err.Error(), "give the metadata of the provider whose entity id is registered"})
 		case e.IDP == nil:
 			return append(out, Finding{
-				l10n.New("metadata"), false, l10n.New("it describes no identity provider"), l10n.New("give the metadata of the provider's IdP role"),
+				"metadata", false, "it describes no identity provider", "give the metadata of the provider's IdP role",
 			})
 		}
 		certificates = e.IDP.Signing
@@ -201,32 +201,32 @@ func (l *Broker) CheckServiceProvider(v *state.View, p *state.ServiceProvider) (
 	e, err := saml.ReadMetadata(p.GetMetadata(), p.GetEntityId(), now.Unix())
 	if err != nil || e.SP == nil {
 		return []Finding{
-			{l10n.New("metadata"), false, l10n.Format("its metadata is no longer valid: %v", err), l10n.New("send its current metadata")},
+			{"metadata", false, fmt.Sprintf("its metadata is no longer valid: %v", err), "send its current metadata"},
 		}, nil
 	}
-	out := []Finding{{l10n.New("metadata"), true, l10n.New("the stored metadata is valid, but was not compared with the application"), l10n.New("send it again whenever the application changes its keys or addresses")}}
+	out := []Finding{{"metadata", true, "the stored metadata is valid, but was not compared with the application", "send it again whenever the application changes its keys or addresses"}}
 	if len(e.SP.Signing) == 0 {
 		out = append(out, Finding{
-			l10n.New("certificate"), !p.GetSignedRequests() && !e.SP.SignedRequests,
-			l10n.New("it has no signing certificate, so it can't request or confirm a logout"), l10n.New("turn on signing there, and send its new metadata"),
+			"certificate", !p.GetSignedRequests() && !e.SP.SignedRequests,
+			"it has no signing certificate, so it can't request or confirm a logout", "turn on signing there, and send its new metadata",
 		})
 	} else {
 		out = append(out, l.checkCertificates(e.SP.Signing, now)...)
 	}
 	if p.GetEncrypt() {
 		sealed := encryptionKey(e.SP.Encryption, now.Unix()) != nil
-		out = append(out, Finding{l10n.New("encryption"), sealed, l10n.New("responses to it are encrypted, which needs a certificate with an RSA key"), l10n.Text{}})
+		out = append(out, Finding{"encryption", sealed, "responses to it are encrypted, which needs a certificate with an RSA key", ""})
 	}
-	logout := Finding{l10n.New("logout"), true, l10n.New("it is notified when its users sign out"), l10n.Text{}}
+	logout := Finding{"logout", true, "it is notified when its users sign out", ""}
 	if _, ok := saml.FindEndpoint(e.SP.SLO, saml.BindingRedirect); !ok {
 		if _, ok := saml.FindEndpoint(e.SP.SLO, saml.BindingPost); !ok {
-			logout.Detail, logout.Fix = l10n.New("it accepts no logout requests by redirect or POST: users who sign out here stay signed in there"), l10n.New("turn single logout on there, and send its new metadata")
+			logout.Detail, logout.Fix = "it accepts no logout requests by redirect or POST: users who sign out here stay signed in there", "turn single logout on there, and send its new metadata"
 		}
 	}
 	return append(out, logout, Finding{
-		l10n.New("registration"), true,
-		l10n.Format("the application must know this server as %s, and send users to %s", issuer+saml.MetadataPath, issuer+SSOPath),
-		l10n.Format("give it the metadata at %s", issuer+saml.MetadataPath),
+		"registration", true,
+		fmt.Sprintf("the application must know this server as %s, and send users to %s", issuer+saml.MetadataPath, issuer+SSOPath),
+		fmt.Sprintf("give it the metadata at %s", issuer+saml.MetadataPath),
 	}), nil
 }
 
@@ -238,31 +238,31 @@ func (l *Broker) checkCertificates(all [][]byte, now time.Time) (out []Finding) 
 		if err != nil {
 			continue // it was validated before it was stored
 		}
-		name := l10n.Format("the certificate %.100q", c.Subject)
+		name := fmt.Sprintf("the certificate %.100q", c.Subject)
 		switch {
 		case now.After(c.NotAfter):
 			out = append(out, Finding{
-				l10n.New("certificate"), true, l10n.Format("%s has expired on %s", name, c.NotAfter.UTC().Format(time.DateOnly)),
-				l10n.New("its key is still accepted; ask the partner for a new certificate, and remove this one if the key is no longer used"),
+				"certificate", true, fmt.Sprintf("%s has expired on %s", name, c.NotAfter.UTC().Format(time.DateOnly)),
+				"its key is still accepted; ask the partner for a new certificate, and remove this one if the key is no longer used",
 			})
 		case now.Before(c.NotBefore):
 			out = append(out, Finding{
-				l10n.New("certificate"), true, l10n.Format("%s is valid from %s", name, c.NotBefore.UTC().Format(time.DateOnly)), l10n.Text{},
+				"certificate", true, fmt.Sprintf("%s is valid from %s", name, c.NotBefore.UTC().Format(time.DateOnly)), "",
 			})
 		case now.Add(expiryWarning).After(c.NotAfter):
 			out = append(out, Finding{
-				l10n.New("certificate"), true, l10n.Format("%s expires on %s", name, c.NotAfter.UTC().Format(time.DateOnly)),
-				l10n.New("ask the provider for its next one now"),
+				"certificate", true, fmt.Sprintf("%s expires on %s", name, c.NotAfter.UTC().Format(time.DateOnly)),
+				"ask the provider for its next one now",
 			})
 		default:
 			out = append(out, Finding{
-				l10n.New("certificate"), true, l10n.Format("%s is valid until %s", name, c.NotAfter.UTC().Format(time.DateOnly)), l10n.Text{},
+				"certificate", true, fmt.Sprintf("%s is valid until %s", name, c.NotAfter.UTC().Format(time.DateOnly)), "",
 			})
 		}
 	}
 	if len(out) == 0 {
 		out = append(out, Finding{
-			l10n.New("certificates"), false, l10n.New("it has no signing certificate, so all its signatures are rejected"), l10n.New("register the provider's new certificate, or its metadata by address"),
+			"certificates", false, "it has no signing certificate, so all its signatures are rejected", "register the provider's new certificate, or its metadata by address",
 		})
 	}
 	return out

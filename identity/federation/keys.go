@@ -23,7 +23,6 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity/saml"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/limit/bounded"
 	"github.com/keyraft/keyraft/internal/limit/fairshare"
 	"github.com/keyraft/keyraft/tenants/authz"
@@ -37,7 +36,7 @@ const (
 )
 
 // ErrNoKey means that a tenant has no SAML key yet. The first request for its metadata creates the key.
-var ErrNoKey = l10n.NewError("the tenant has no SAML key yet; open its SAML metadata once")
+var ErrNoKey = errors.New("the tenant has no SAML key yet; open its SAML metadata once")
 
 // Keys manages the tenants' SAML signing and decryption keys. Only an administrator rotates a key, because
 // other servers pin its certificate. Keys is safe for concurrent use.
@@ -127,12 +126,12 @@ func (k *Keys) open(tenant string, row *state.ClusterKey) (*saml.Signer, error) 
 	}
 	der, err := k.Ring.Open(keyLabel(tenant, row.GetVersion()), row.GetSealed())
 	if err != nil {
-		return nil, l10n.Errorf("open the SAML key of tenant %q: %w", tenant, err)
+		return nil, fmt.Errorf("open the SAML key of tenant %q: %w", tenant, err)
 	}
 	defer clear(der)
 	private, err := x509.ParsePKCS1PrivateKey(der)
 	if err != nil {
-		return nil, l10n.Errorf("the SAML key of tenant %q is damaged", tenant) // the library's error could quote the key
+		return nil, fmt.Errorf("the SAML key of tenant %q is damaged", tenant) // the library's error could quote the key
 	}
 	s := &saml.Signer{Key: private, Certificate: row.GetPublicPart()}
 	k.signers.Store(string(row.GetPublicPart()), s)
@@ -157,7 +156,7 @@ func (k *Keys) DecryptionKeys(v *state.View, tenant string) ([]*rsa.PrivateKey, 
 }
 
 // ErrRotationPending means that the tenant's next SAML key is already published.
-var ErrRotationPending = l10n.NewError("the next SAML key is already published and will become active automatically")
+var ErrRotationPending = errors.New("the next SAML key is already published and will become active automatically")
 
 // RotateKey publishes a new SAML key that starts signing in two weeks, or returns ErrRotationPending. With
 // emergency, the key signs immediately and all other SAML keys are revoked. Partners then reject signatures
@@ -187,7 +186,7 @@ func (k *Keys) RotateKey(ctx context.Context, v *state.View, tenant string, emer
 func (k *Keys) GenerateReplacement(ctx context.Context, v *state.View, tenant string) (*state.ClusterKey, error) {
 	release, err := k.Queue.AcquireSlot(ctx, tenant, 1)
 	if err != nil {
-		return nil, l10n.Errorf("create a SAML key for tenant %q: %w", tenant, err)
+		return nil, fmt.Errorf("create a SAML key for tenant %q: %w", tenant, err)
 	}
 	defer release()
 	return k.generateKey(tenant, nextVersion(v, tenant))
@@ -206,7 +205,7 @@ func nextVersion(v *state.View, tenant string) uint32 {
 func (k *Keys) add(ctx context.Context, v *state.View, tenant, status string, first bool) error {
 	release, err := k.Queue.AcquireSlot(ctx, tenant, 1)
 	if err != nil {
-		return l10n.Errorf("create a SAML key for tenant %q: %w", tenant, err)
+		return fmt.Errorf("create a SAML key for tenant %q: %w", tenant, err)
 	}
 	defer release()
 	if first {
@@ -232,7 +231,7 @@ func (k *Keys) add(ctx context.Context, v *state.View, tenant, status string, fi
 		err = result.Err()
 	}
 	if err != nil {
-		return l10n.Errorf("create a SAML key for tenant %q: %w", tenant, err)
+		return fmt.Errorf("create a SAML key for tenant %q: %w", tenant, err)
 	}
 	return nil
 }
@@ -255,7 +254,7 @@ func (k *Keys) EnsureSigner(ctx context.Context, v *state.View, tenant string) (
 func (k *Keys) generateKey(tenant string, version uint32) (*state.ClusterKey, error) {
 	private, err := k.RSAKeys(keyBits)
 	if err != nil {
-		return nil, l10n.Errorf("create a SAML key: %w", err)
+		return nil, fmt.Errorf("create a SAML key: %w", err)
 	}
 	now := k.Now()
 	c := &x509.Certificate{
@@ -265,13 +264,13 @@ func (k *Keys) generateKey(tenant string, version uint32) (*state.ClusterKey, er
 	}
 	certificate, err := x509.CreateCertificate(rand.Reader, c, c, &private.PublicKey, private)
 	if err != nil {
-		return nil, l10n.Errorf("create a SAML certificate: %w", err)
+		return nil, fmt.Errorf("create a SAML certificate: %w", err)
 	}
 	der := x509.MarshalPKCS1PrivateKey(private)
 	defer clear(der)
 	sealed, err := k.Ring.Seal(keyLabel(tenant, version), der)
 	if err != nil {
-		return nil, l10n.Errorf("seal the SAML key of tenant %q: %w", tenant, err)
+		return nil, fmt.Errorf("seal the SAML key of tenant %q: %w", tenant, err)
 	}
 	return &state.ClusterKey{Name: keyName(tenant), Version: version, Sealed: sealed, PublicPart: certificate, CreatedAt: now.UnixMilli()}, nil
 }

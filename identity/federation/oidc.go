@@ -16,7 +16,6 @@ import (
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/net/outbound"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/verify"
@@ -72,9 +71,9 @@ func readDiscovery(p *state.IdentityProvider, data []byte) (*discovery, error) {
 	}
 	switch {
 	case d.Issuer != p.GetIssuer():
-		return nil, l10n.Errorf("%s has the issuer %.200q, not %.200q; register the provider under the issuer that it publishes", at, d.Issuer, p.GetIssuer())
+		return nil, fmt.Errorf("%s has the issuer %.200q, not %.200q; register the provider under the issuer that it publishes", at, d.Issuer, p.GetIssuer())
 	case d.Authorization == "" || d.Token == "" || d.JWKS == "":
-		return nil, l10n.Errorf("%s lacks authorization_endpoint, token_endpoint or jwks_uri", at)
+		return nil, fmt.Errorf("%s lacks authorization_endpoint, token_endpoint or jwks_uri", at)
 	}
 	return d, nil
 }

@@ -5,13 +5,14 @@ import (
 	"context"
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity/saml"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/net/outbound"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/sdk/verify"
@@ -28,7 +29,7 @@ type Access struct {
 	Replacement Fetch
 }
 
-var errTokenFile = l10n.NewError("this node may not send that file to that URL; an operator must list the tenant, the file and the exact URL of the keys in issuer_token_files")
+var errTokenFile = errors.New("this node may not send that file to that URL; an operator must list the tenant, the file and the exact URL of the keys in issuer_token_files")
 
 // keysURL returns the URL of the issuer's key set or metadata, or "" if the record holds the keys.
 func keysURL(i *state.TrustedIssuer) string { return cmp.Or(i.GetJwksUri(), i.GetMetadataUri()) }
@@ -109,7 +110,7 @@ func (a *Access) open(v *state.View, i *state.TrustedIssuer) (outbound.Access, e
 	case i.GetBearerToken() != "":
 		token, err := a.Secrets.Open(v, tokenLabel(i), tokenDestination(i), i.GetBearerToken())
 		if err != nil {
-			return access, l10n.Errorf("send bearer_token again: %v", err)
+			return access, fmt.Errorf("send bearer_token again: %v", err)
 		}
 		access.BearerToken = string(token)
 	}
@@ -172,7 +173,7 @@ func storedKeys(i *state.TrustedIssuer, now int64) (set verify.JWKS, err error) 
 		return verify.ReadJWKS(i.GetJwks())
 	}
 	if set.Keys, err = namedKeys(i.GetCertificates(), "", now); err == nil && len(set.Keys) == 0 {
-		err = l10n.NewError("none of its certificates is valid now")
+		err = errors.New("none of its certificates is valid now")
 	}
 	return set, err
 }

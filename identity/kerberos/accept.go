@@ -12,8 +12,6 @@ import (
 	"github.com/jcmturner/gokrb5/v8/iana/flags"
 	"github.com/jcmturner/gokrb5/v8/messages"
 	"github.com/jcmturner/gokrb5/v8/types"
-
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // Only this file uses the Kerberos library, and only to decrypt and decode. All validation happens here, with
@@ -65,7 +63,7 @@ func (s *Service) open(message []byte, now time.Time) (t *Ticket, err error) {
 		Made: createdAt, AuthTime: part.AuthTime, Until: createdAt.Add(s.allowedSkew()),
 	}
 	if t.PAC, err = s.verifyPAC(part, key); err != nil {
-		t.NoPAC = l10n.FromError(err)
+		t.NoPAC = err.Error()
 	}
 	if err := s.checkForeignDomain(t); err != nil {
 		return nil, err

@@ -15,23 +15,19 @@
 package kerberos
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // Refusal is the reason why a ticket was rejected. It contains no secrets.
-type Refusal struct{ Why l10n.Text }
+type Refusal struct{ Why string }
 
 // Error returns the reason.
-func (r *Refusal) Error() string { return r.Why.String() }
+func (r *Refusal) Error() string { return r.Why }
 
-// Message returns the error text in translatable form.
-func (r *Refusal) Message() l10n.Text { return r.Why }
-
-func newRefusal(format string, args ...any) error { return &Refusal{l10n.Format(format, args...)} }
+func newRefusal(format string, args ...any) error { return &Refusal{fmt.Sprintf(format, args...)} }
 
 const (
 	// MaxToken is the maximum token size in bytes. It fits a PAC with a thousand groups.
@@ -62,7 +58,7 @@ type Ticket struct {
 	Made     time.Time // the authenticator's time, by the client's clock
 	AuthTime time.Time // when the user authenticated to the KDC
 	PAC      *PAC      // nil if missing or unverified
-	NoPAC    l10n.Text // why PAC is nil, for the operator's log
+	NoPAC    string    // why PAC is nil, for the operator's log
 }
 
 // Accept verifies a Kerberos or SPNEGO token at the given time and returns its ticket.

@@ -45,7 +45,7 @@ func TestTicketsOfMIT(t *testing.T) {
 	require.Equal(t, "HTTP/localhost", got.Service)
 	require.NotEmpty(t, got.ID)
 	assert.Nil(t, got.PAC)
-	assert.Equal(t, "its PAC names no groups", got.NoPAC.String())
+	assert.Equal(t, "its PAC names no groups", got.NoPAC)
 	next, err := s.Accept(mustDecodeToken(t, k.Token(t)), now)
 	require.NoError(t, err, "another authenticator")
 	assert.NotEqual(t, got.ID, next.ID, "another authenticator")
@@ -54,7 +54,7 @@ func TestTicketsOfMIT(t *testing.T) {
 		_, err := s.Accept(token, now)
 		var refusal *kerberos.Refusal
 		require.ErrorAs(t, err, &refusal, name)
-		assert.Contains(t, refusal.Why.String(), want, name)
+		assert.Contains(t, refusal.Why, want, name)
 	}
 	other := *s
 	other.Names = []string{"cifs/localhost"}

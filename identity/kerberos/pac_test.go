@@ -97,7 +97,7 @@ func testForgedPACs(t *testing.T, s *kerberos.Service, message []byte) {
 		got, err := s.Open(forgePAC(t, message, version, c.sign, c.change), time.Now())
 		require.NoError(t, err, c.name)
 		assert.Nil(t, got.PAC, c.name)
-		assert.Contains(t, got.NoPAC.String(), c.want, c.name)
+		assert.Contains(t, got.NoPAC, c.want, c.name)
 	}
 }
 

@@ -19,25 +19,21 @@ import (
 	"crypto/md5"
 	"crypto/rc4"
 	"encoding/binary"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
 	"unicode/utf16"
 	"unicode/utf8"
-
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // Refusal is the reason why an NTLM message was rejected.
-type Refusal struct{ Why l10n.Text }
+type Refusal struct{ Why string }
 
 // Error returns the reason.
-func (r *Refusal) Error() string { return r.Why.String() }
+func (r *Refusal) Error() string { return r.Why }
 
-// Message returns the error text in translatable form.
-func (r *Refusal) Message() l10n.Text { return r.Why }
-
-func newRefusal(format string, args ...any) error { return &Refusal{l10n.Format(format, args...)} }
+func newRefusal(format string, args ...any) error { return &Refusal{fmt.Sprintf(format, args...)} }
 
 const (
 	// MaxToken is the maximum size of a client message in bytes. maxFirst applies to the first message.

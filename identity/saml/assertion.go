@@ -2,12 +2,11 @@ package saml
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"time"
 
 	"github.com/beevik/etree"
-
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // Assertion is a parsed SAML assertion. Message.Open returns it only after verifying the signature.
@@ -57,21 +56,21 @@ const (
 // readAssertion parses an Assertion element whose signature was already verified.
 func readAssertion(e *etree.Element) (*Assertion, error) {
 	if !isElement(e, nsAssertion, "Assertion") || attr(e, "Version") != "2.0" {
-		return nil, l10n.NewError("it holds no SAML 2.0 assertion")
+		return nil, errors.New("it holds no SAML 2.0 assertion")
 	}
 	if err := checkElementOrder(e); err != nil {
 		return nil, err
 	}
 	a := &Assertion{ID: attr(e, "ID"), Issuer: trimmedText(findChild(e, nsAssertion, "Issuer"))}
 	if a.ID == "" || a.Issuer == "" {
-		return nil, l10n.NewError("the assertion lacks its ID or its Issuer")
+		return nil, errors.New("the assertion lacks its ID or its Issuer")
 	}
 	var err error
 	if a.IssuedAt, err = parseTime(e, "IssueInstant"); err != nil {
 		return nil, err
 	}
 	if a.IssuedAt == 0 {
-		return nil, l10n.NewError("the assertion lacks its IssueInstant")
+		return nil, errors.New("the assertion lacks its IssueInstant")
 	}
 	for _, read := range []func(*etree.Element) error{a.readSubject, a.readConditions, a.readLogin, a.readAttributes} {
 		if err := read(e); err != nil {
@@ -97,7 +96,7 @@ func checkElementOrder(e *etree.Element) error {
 		}
 		isRepeated := place == last && place != statement
 		if !isElement(c, space, c.Tag) || place < last || isRepeated {
-			return l10n.Errorf("the assertion has a misplaced %.40s element", c.Tag)
+			return fmt.Errorf("the assertion has a misplaced %.40s element", c.Tag)
 		}
 		last = place
 	}
@@ -109,7 +108,7 @@ func (a *Assertion) readSubject(e *etree.Element) error {
 	id := findChild(subject, nsAssertion, "NameID")
 	value, isPlain := elementText(id)
 	if !isPlain {
-		return l10n.NewError("the NameID of the assertion is not plain text")
+		return errors.New("the NameID of the assertion is not plain text")
 	}
 	a.Subject = Name{Value: value, Format: attr(id, "Format"), Qualifier: attr(id, "NameQualifier"), SPQualifier: attr(id, "SPNameQualifier")}
 	for _, c := range findChildren(subject, nsAssertion, "SubjectConfirmation") {
@@ -160,7 +159,7 @@ func (a *Assertion) readConditions(e *etree.Element) (err error) {
 			a.Audiences = append(a.Audiences, audiences)
 		case isElement(c, nsAssertion, "OneTimeUse"), isElement(c, nsAssertion, "ProxyRestriction"):
 		default:
-			return l10n.Errorf("the assertion has a condition that is unknown here: %.40s", c.Tag)
+			return fmt.Errorf("the assertion has a condition that is unknown here: %.40s", c.Tag)
 		}
 	}
 	return nil
@@ -189,7 +188,7 @@ func (a *Assertion) readAttributes(e *etree.Element) error {
 	values := 0
 	for _, s := range findChildren(e, nsAssertion, "AttributeStatement") {
 		if findChild(s, nsAssertion, "EncryptedAttribute") != nil {
-			return l10n.NewError("an attribute is encrypted by itself; encrypt the whole assertion instead")
+			return errors.New("an attribute is encrypted by itself; encrypt the whole assertion instead")
 		}
 		for _, c := range findChildren(s, nsAssertion, "Attribute") {
 			attribute := Attribute{Name: attr(c, "Name"), Friendly: attr(c, "FriendlyName")}
@@ -199,7 +198,7 @@ func (a *Assertion) readAttributes(e *etree.Element) error {
 				}
 				value, isPlain := elementText(v)
 				if values++; values > maxValues || len(value) > maxText {
-					return l10n.Errorf("it has more than %d attribute values, or one of more than %d bytes", maxValues, maxText)
+					return fmt.Errorf("it has more than %d attribute values, or one of more than %d bytes", maxValues, maxText)
 				}
 				if isPlain {
 					attribute.Values = append(attribute.Values, value)
@@ -222,7 +221,7 @@ func parseTime(e *etree.Element, key string) (int64, error) {
 	}
 	t, err := time.Parse(time.RFC3339Nano, value)
 	if err != nil || !strings.HasSuffix(value, "Z") || t.Unix() <= 0 {
-		return 0, l10n.Errorf("%s is not a time in UTC such as 2026-01-31T12:00:00Z", key)
+		return 0, fmt.Errorf("%s is not a time in UTC such as 2026-01-31T12:00:00Z", key)
 	}
 	return t.Unix(), nil
 }

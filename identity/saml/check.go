@@ -1,9 +1,9 @@
 package saml
 
 import (
+	"errors"
+	"fmt"
 	"slices"
-
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // Expect holds the requirements that an endpoint places on an assertion.
@@ -23,18 +23,18 @@ func (a *Assertion) Check(e Expect) (ends int64, err error) {
 	}
 	switch {
 	case a.IssuedAt > e.Now+e.Skew:
-		return 0, l10n.Errorf("IssueInstant lies %d seconds ahead; compare the clocks", a.IssuedAt-e.Now)
+		return 0, fmt.Errorf("IssueInstant lies %d seconds ahead; compare the clocks", a.IssuedAt-e.Now)
 	case a.NotBefore > e.Now+e.Skew:
-		return 0, l10n.Errorf("it becomes valid in %d seconds (NotBefore); compare the clocks", a.NotBefore-e.Now)
+		return 0, fmt.Errorf("it becomes valid in %d seconds (NotBefore); compare the clocks", a.NotBefore-e.Now)
 	case a.Ends != 0 && a.Ends <= max(a.NotBefore, 0):
-		return 0, l10n.NewError("its NotOnOrAfter is not after its NotBefore")
+		return 0, errors.New("its NotOnOrAfter is not after its NotBefore")
 	case a.Ends != 0 && e.Now >= a.Ends+e.Skew:
-		return 0, l10n.Errorf("it expired %d seconds ago (NotOnOrAfter); get a new one, or compare the clocks", e.Now-a.Ends)
+		return 0, fmt.Errorf("it expired %d seconds ago (NotOnOrAfter); get a new one, or compare the clocks", e.Now-a.Ends)
 	case a.Login.Ends != 0 && e.Now >= a.Login.Ends+e.Skew:
-		return 0, l10n.NewError("its session has ended (SessionNotOnOrAfter); sign in again")
+		return 0, errors.New("its session has ended (SessionNotOnOrAfter); sign in again")
 	}
 	if len(a.Confirmed) == 0 {
-		return 0, l10n.NewError("it has no SubjectConfirmation with the method bearer")
+		return 0, errors.New("it has no SubjectConfirmation with the method bearer")
 	}
 	var refusal error
 	for _, c := range a.Confirmed {
@@ -55,11 +55,11 @@ func (a *Assertion) checkAudience(e *Expect) error {
 		hint = ", or add its current audience to audiences"
 	}
 	if len(a.Audiences) == 0 {
-		return l10n.Errorf("it has no AudienceRestriction; set the issuer's audience to %.200s", accepted[0])
+		return fmt.Errorf("it has no AudienceRestriction; set the issuer's audience to %.200s", accepted[0])
 	}
 	for _, audiences := range a.Audiences {
 		if !slices.ContainsFunc(audiences, func(s string) bool { return slices.Contains(accepted, s) }) {
-			return l10n.Errorf("it is meant for the audience %.200q; set the issuer's audience to %.200s%s", audiences, accepted[0], hint)
+			return fmt.Errorf("it is meant for the audience %.200q; set the issuer's audience to %.200s%s", audiences, accepted[0], hint)
 		}
 	}
 	return nil
@@ -74,21 +74,21 @@ func (a *Assertion) checkConfirmation(c Confirmation, e Expect) (int64, error) {
 	}
 	switch {
 	case ends == 0:
-		return 0, l10n.NewError("it has no NotOnOrAfter, so it would never expire")
+		return 0, errors.New("it has no NotOnOrAfter, so it would never expire")
 	case !c.HasData && e.InResponseTo != "":
-		return 0, l10n.NewError("its SubjectConfirmation does not say which request it answers")
+		return 0, errors.New("its SubjectConfirmation does not say which request it answers")
 	case c.HasData && c.Recipient != e.Recipient:
-		return 0, l10n.Errorf("its Recipient is %.200q, not %.200s", c.Recipient, e.Recipient)
+		return 0, fmt.Errorf("its Recipient is %.200q, not %.200s", c.Recipient, e.Recipient)
 	case c.HasData && c.Ends == 0 && e.InResponseTo != "":
-		return 0, l10n.NewError("its SubjectConfirmationData has no NotOnOrAfter")
+		return 0, errors.New("its SubjectConfirmationData has no NotOnOrAfter")
 	case c.NotBefore > e.Now+e.Skew:
-		return 0, l10n.NewError("its SubjectConfirmation is not valid yet; compare the clocks")
+		return 0, errors.New("its SubjectConfirmation is not valid yet; compare the clocks")
 	case e.Now >= ends+e.Skew:
-		return 0, l10n.Errorf("it expired %d seconds ago; get a new one, or compare the clocks", e.Now-ends)
+		return 0, fmt.Errorf("it expired %d seconds ago; get a new one, or compare the clocks", e.Now-ends)
 	case e.InResponseTo != "" && c.InResponseTo != e.InResponseTo:
-		return 0, l10n.NewError("it answers another request than the one that this browser has begun")
+		return 0, errors.New("it answers another request than the one that this browser has begun")
 	case e.MaxLife > 0 && ends-e.Now > e.MaxLife+e.Skew:
-		return 0, l10n.Errorf("it is valid for more than %d seconds", e.MaxLife)
+		return 0, fmt.Errorf("it is valid for more than %d seconds", e.MaxLife)
 	}
 	return ends, nil
 }

@@ -4,9 +4,8 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"strconv"
-
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // ConsumedKind marks SAML assertions in the table of used one-time values. The token endpoint and browser
@@ -20,7 +19,7 @@ func (a *Assertion) UsedID() string {
 }
 
 // ErrNoSubject means that an assertion has no NameID, and no attribute is configured to replace the NameID.
-var ErrNoSubject = l10n.NewError("the assertion has no NameID; let the provider send one, or name an attribute in subject_claim")
+var ErrNoSubject = errors.New("the assertion has no NameID; let the provider send one, or name an attribute in subject_claim")
 
 // Claims converts the assertion to claims, with the NameID as sub. Each attribute appears under its name, and
 // under its friendly name if that is free. Multiple values become a list.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/xml"
 	"errors"
+	"fmt"
 	"io"
 	"regexp"
 	"slices"
@@ -11,8 +12,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/beevik/etree"
-
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // Limits for an XML document, enforced before its tree is built.
@@ -47,7 +46,7 @@ func parse(data []byte, k parseLimits) (*etree.Element, error) {
 	doc := etree.NewDocument()
 	doc.ReadSettings.PreserveDuplicateAttrs = true // already rejected, but never drop any silently
 	if err := doc.ReadFromBytes(data); err != nil {
-		return nil, l10n.Errorf("it is not well-formed XML: %w", err)
+		return nil, fmt.Errorf("it is not well-formed XML: %w", err)
 	}
 	return doc.Root(), nil
 }
@@ -66,11 +65,11 @@ type inspector struct {
 func inspectXML(data []byte, k parseLimits) error {
 	switch {
 	case len(data) > k.maxSize:
-		return l10n.Errorf("it has %d bytes, but at most %d are allowed", len(data), k.maxSize)
+		return fmt.Errorf("it has %d bytes, but at most %d are allowed", len(data), k.maxSize)
 	case !utf8.Valid(data):
-		return l10n.NewError("it is not UTF-8")
+		return errors.New("it is not UTF-8")
 	case bytes.HasPrefix(data, []byte(byteOrderMark)):
-		return l10n.NewError("it begins with a byte order mark; leave that out")
+		return errors.New("it begins with a byte order mark; leave that out")
 	}
 	d := xml.NewDecoder(bytes.NewReader(data))
 	x := &inspector{comments: k.comments, ids: map[string]bool{}}
@@ -81,14 +80,14 @@ func inspectXML(data []byte, k parseLimits) error {
 			break
 		}
 		if err != nil {
-			return l10n.Errorf("it is not well-formed XML: %w", err)
+			return fmt.Errorf("it is not well-formed XML: %w", err)
 		}
 		if err := x.checkToken(token, at); err != nil {
 			return err
 		}
 	}
 	if !x.rooted || len(x.open) > 0 {
-		return l10n.NewError("it is not a complete XML document")
+		return errors.New("it is not a complete XML document")
 	}
 	return nil
 }
@@ -96,25 +95,25 @@ func inspectXML(data []byte, k parseLimits) error {
 func (x *inspector) checkToken(token xml.Token, at int64) error {
 	switch t := token.(type) {
 	case xml.Directive:
-		return l10n.NewError("it has a document type declaration or another directive; leave that out")
+		return errors.New("it has a document type declaration or another directive; leave that out")
 	case xml.Comment:
 		if !x.comments {
-			return l10n.NewError("it holds a comment; leave that out")
+			return errors.New("it holds a comment; leave that out")
 		}
 	case xml.ProcInst:
 		if x.comments && t.Target == "xml-stylesheet" { // federations publish metadata with a style sheet
 			return nil
 		}
 		if at != 0 || t.Target != "xml" {
-			return l10n.NewError("it holds a processing instruction; leave that out")
+			return errors.New("it holds a processing instruction; leave that out")
 		}
 	case xml.CharData:
 		if len(x.open) == 0 && strings.Trim(string(t), " \t\r\n") != "" {
-			return l10n.NewError("it has text outside of its root element")
+			return errors.New("it has text outside of its root element")
 		}
 	case xml.EndElement:
 		if len(x.open) == 0 || x.open[len(x.open)-1] != t.Name {
-			return l10n.NewError("it closes an element that is not open")
+			return errors.New("it closes an element that is not open")
 		}
 		x.open = x.open[:len(x.open)-1]
 	case xml.StartElement:
@@ -125,21 +124,21 @@ func (x *inspector) checkToken(token xml.Token, at int64) error {
 
 func (x *inspector) checkElement(t xml.StartElement) error {
 	if len(x.open) == 0 && x.rooted {
-		return l10n.NewError("it has more than one root element")
+		return errors.New("it has more than one root element")
 	}
 	x.rooted = true
 	x.open = append(x.open, t.Name)
 	x.elements++
 	if len(x.open) > maxDepth || x.elements > maxElements || len(t.Attr) > maxAttributes {
-		return l10n.Errorf("it has more than %d levels, %d elements or %d attributes per element", maxDepth, maxElements, maxAttributes)
+		return fmt.Errorf("it has more than %d levels, %d elements or %d attributes per element", maxDepth, maxElements, maxAttributes)
 	}
 	if !isPlainName(t.Name) || t.Name.Space == "xmlns" {
-		return l10n.NewError("an element has a name that parsers may read differently")
+		return errors.New("an element has a name that parsers may read differently")
 	}
 	for n, a := range t.Attr {
 		for _, b := range t.Attr[:n] {
 			if a.Name == b.Name {
-				return l10n.Errorf("an element has the attribute %.40s twice", a.Name.Local)
+				return fmt.Errorf("an element has the attribute %.40s twice", a.Name.Local)
 			}
 		}
 		if err := x.checkAttribute(a); err != nil {
@@ -152,20 +151,20 @@ func (x *inspector) checkElement(t xml.StartElement) error {
 func (x *inspector) checkAttribute(a xml.Attr) error {
 	switch {
 	case !isPlainName(a.Name):
-		return l10n.NewError("an attribute has a name that parsers may read differently")
+		return errors.New("an attribute has a name that parsers may read differently")
 	case a.Name.Space == "xmlns" && (slices.Contains([]string{"xml", "xmlns"}, a.Name.Local) || a.Value == ""):
-		return l10n.NewError("it declares a namespace that can't be declared")
+		return errors.New("it declares a namespace that can't be declared")
 	case a.Name.Space == "xmlns", a.Name.Space == "" && a.Name.Local == "xmlns":
 		// Canonical forms of relative namespace URIs differ between libraries.
 		if a.Value != "" && !strings.Contains(a.Value, ":") {
-			return l10n.NewError("it declares a namespace by a relative URI")
+			return errors.New("it declares a namespace by a relative URI")
 		}
 	case strings.EqualFold(a.Name.Local, "id"):
 		if a.Name.Space != "" || !namePattern.MatchString(a.Value) {
-			return l10n.NewError("an ID has a prefix or is not a valid XML ID")
+			return errors.New("an ID has a prefix or is not a valid XML ID")
 		}
 		if x.ids[a.Value] {
-			return l10n.NewError("it uses an ID twice")
+			return errors.New("it uses an ID twice")
 		}
 		x.ids[a.Value] = true
 	}

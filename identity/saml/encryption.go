@@ -10,10 +10,10 @@ import (
 	_ "crypto/sha256"
 	_ "crypto/sha512"
 	"encoding/base64"
+	"errors"
+	"fmt"
 
 	"github.com/beevik/etree"
-
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // The supported XML encryption algorithms. CBC (padding oracles) and PKCS#1 v1.5 key transport are excluded.
@@ -30,7 +30,7 @@ const (
 )
 
 // errDecrypt is the single error for all decryption failures.
-var errDecrypt = l10n.NewError("the assertion can't be decrypted; give the issuer the certificate of this server's SAML metadata")
+var errDecrypt = errors.New("the assertion can't be decrypted; give the issuer the certificate of this server's SAML metadata")
 
 // Decrypter decrypts assertions that were encrypted to any of this server's keys.
 type Decrypter struct{ Keys []*rsa.PrivateKey }
@@ -38,12 +38,12 @@ type Decrypter struct{ Keys []*rsa.PrivateKey }
 // decryptAssertion decrypts an EncryptedAssertion and parses it as a separate, still untrusted document.
 func (d *Decrypter) decryptAssertion(e *etree.Element) (*etree.Element, error) {
 	if d == nil || len(d.Keys) == 0 {
-		return nil, l10n.NewError("it is encrypted, and this server has published no key for that; send it in clear over TLS")
+		return nil, errors.New("it is encrypted, and this server has published no key for that; send it in clear over TLS")
 	}
 	data := findChild(orEmpty(e), nsEncrypted, "EncryptedData")
 	keys := findAll(orEmpty(e), nsEncrypted, "EncryptedKey")
 	if data == nil || len(keys) != 1 {
-		return nil, l10n.NewError("an encrypted assertion needs one EncryptedData and one EncryptedKey")
+		return nil, errors.New("an encrypted assertion needs one EncryptedData and one EncryptedKey")
 	}
 	var size int
 	method := attr(findChild(data, nsEncrypted, "EncryptionMethod"), "Algorithm")
@@ -55,7 +55,7 @@ func (d *Decrypter) decryptAssertion(e *etree.Element) (*etree.Element, error) {
 	case encAES256GCM:
 		size = 32
 	default:
-		return nil, l10n.Errorf("it is encrypted by %.80q; set the issuer to AES-GCM", method)
+		return nil, fmt.Errorf("it is encrypted by %.80q; set the issuer to AES-GCM", method)
 	}
 	options, err := oaepOptions(findChild(keys[0], nsEncrypted, "EncryptionMethod"))
 	if err != nil {
@@ -89,7 +89,7 @@ func (d *Decrypter) decryptAssertion(e *etree.Element) (*etree.Element, error) {
 	}
 	if !isElement(root, nsAssertion, "Assertion") ||
 		len(findAll(root, nsAssertion, "Assertion"))+len(findAll(root, nsAssertion, "EncryptedAssertion")) != 1 {
-		return nil, l10n.NewError("the encrypted content is not exactly one assertion")
+		return nil, errors.New("the encrypted content is not exactly one assertion")
 	}
 	return root, checkSignatures(root)
 }
@@ -99,7 +99,7 @@ func oaepOptions(method *etree.Element) (*rsa.OAEPOptions, error) {
 	o := &rsa.OAEPOptions{Hash: crypto.SHA1, MGFHash: crypto.SHA1}
 	algorithm := attr(method, "Algorithm")
 	if algorithm != encOAEP && algorithm != encOAEP11 {
-		return nil, l10n.Errorf("its key is encrypted by %.80q; set the issuer to RSA-OAEP", algorithm)
+		return nil, fmt.Errorf("its key is encrypted by %.80q; set the issuer to RSA-OAEP", algorithm)
 	}
 	if digest := attr(findChild(method, nsSignature, "DigestMethod"), "Algorithm"); digest != "" {
 		o.Hash = hashesByURI()[digest]
@@ -108,7 +108,7 @@ func oaepOptions(method *etree.Element) (*rsa.OAEPOptions, error) {
 		o.MGFHash = hashesByURI()[mgf]
 	}
 	if o.Hash == 0 || o.MGFHash == 0 {
-		return nil, l10n.NewError("its key is encrypted with a digest that is unknown here; set the issuer to SHA-256")
+		return nil, errors.New("its key is encrypted with a digest that is unknown here; set the issuer to SHA-256")
 	}
 	return o, nil
 }

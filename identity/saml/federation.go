@@ -2,10 +2,10 @@ package saml
 
 import (
 	"encoding/xml"
+	"errors"
+	"fmt"
 	"slices"
 	"strings"
-
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // MaxFederation limits a federation's metadata that a node downloads for ExtractEntity, in bytes.
@@ -38,7 +38,7 @@ func ExtractEntity(data []byte, id string) (string, error) {
 				break
 			}
 			if entity != "" {
-				return "", l10n.NewError("it describes several providers; give an entity id that only one of them has")
+				return "", errors.New("it describes several providers; give an entity id that only one of them has")
 			}
 			entity = enclose(text[start:decoder.InputOffset()], groups)
 		case xml.EndElement:
@@ -46,12 +46,12 @@ func ExtractEntity(data []byte, id string) (string, error) {
 				continue
 			}
 			if entity == "" {
-				return "", l10n.Errorf("it describes no provider of the entity id %.200q", id)
+				return "", fmt.Errorf("it describes no provider of the entity id %.200q", id)
 			}
 			return entity, nil
 		}
 		if err != nil {
-			return "", l10n.Errorf("it is not well-formed XML: %w", err)
+			return "", fmt.Errorf("it is not well-formed XML: %w", err)
 		}
 	}
 }
@@ -66,7 +66,7 @@ func skipElement(decoder *xml.Decoder) error {
 		switch token.(type) {
 		case xml.StartElement:
 			if depth++; depth > maxDepth {
-				return l10n.NewError("it is nested too deeply")
+				return errors.New("it is nested too deeply")
 			}
 		case xml.EndElement:
 			depth--

@@ -6,11 +6,10 @@ import (
 	"crypto/rsa"
 	"encoding/base64"
 	"encoding/hex"
+	"fmt"
 	"regexp"
 
 	"github.com/beevik/etree"
-
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // Grant holds the data from which a SAML assertion and response for one service provider are built.
@@ -158,7 +157,7 @@ func encryptAssertion(a *etree.Element, to *rsa.PublicKey) (*etree.Element, erro
 	rand.Read(nonce)
 	sealedKey, err := rsa.EncryptOAEP(crypto.SHA1.New(), rand.Reader, to, key, nil)
 	if err != nil {
-		return nil, l10n.Errorf("encrypt an assertion: %w", err)
+		return nil, fmt.Errorf("encrypt an assertion: %w", err)
 	}
 	gcm, err := newGCM(key)
 	if err != nil {

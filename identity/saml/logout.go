@@ -2,10 +2,9 @@ package saml
 
 import (
 	"crypto"
+	"errors"
 
 	"github.com/beevik/etree"
-
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // LogoutRequest tells another server that a user's session has ended.
@@ -68,7 +67,7 @@ func ReadLogoutAnswer(data []byte) (*LogoutAnswer, error) {
 func readLogoutAnswer(root *etree.Element) (*LogoutAnswer, error) {
 	c := &LogoutAnswer{root: root, Issuer: trimmedText(findChild(root, nsAssertion, "Issuer"))}
 	if !isElement(root, nsProtocol, "LogoutResponse") || attr(root, "Version") != "2.0" || c.Issuer == "" {
-		return nil, l10n.NewError("it is not a SAML 2.0 LogoutResponse")
+		return nil, errors.New("it is not a SAML 2.0 LogoutResponse")
 	}
 	if status := findChild(root, nsProtocol, "Status"); status != nil {
 		code := findChild(status, nsProtocol, "StatusCode")

@@ -7,14 +7,14 @@ import (
 	"crypto/x509"
 	"encoding/base64"
 	"encoding/binary"
+	"errors"
+	"fmt"
 	"net/url"
 	"strconv"
 	"strings"
 	"unicode/utf16"
 
 	"github.com/beevik/etree"
-
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // Entity holds the parts of a SAML EntityDescriptor (metadata §2.3.2) that Keyraft uses.
@@ -87,7 +87,7 @@ func ReadMetadata(data []byte, id string, now int64) (*Entity, error) {
 		return nil, err
 	}
 	if !isElement(root, nsMetadata, "EntityDescriptor") && !isElement(root, nsMetadata, "EntitiesDescriptor") {
-		return nil, l10n.NewError("it is not SAML 2.0 metadata: its root is neither EntityDescriptor nor EntitiesDescriptor")
+		return nil, errors.New("it is not SAML 2.0 metadata: its root is neither EntityDescriptor nor EntitiesDescriptor")
 	}
 	var found []*etree.Element
 	for _, e := range findAll(root, nsMetadata, "EntityDescriptor") {
@@ -97,13 +97,13 @@ func ReadMetadata(data []byte, id string, now int64) (*Entity, error) {
 	}
 	switch {
 	case len(found) == 0 && id != "":
-		return nil, l10n.Errorf("it describes no provider of the entity id %.200q; its root is %.200q", id, attr(root, "entityID"))
+		return nil, fmt.Errorf("it describes no provider of the entity id %.200q; its root is %.200q", id, attr(root, "entityID"))
 	case len(found) != 1:
-		return nil, l10n.Errorf("it describes %d providers, not one", len(found))
+		return nil, fmt.Errorf("it describes %d providers, not one", len(found))
 	}
 	out := &Entity{ID: attr(found[0], "entityID")}
 	if out.ID == "" {
-		return nil, l10n.NewError("it has no entityID")
+		return nil, errors.New("it has no entityID")
 	}
 	for e := found[0]; e != nil; e = e.Parent() {
 		ends, err := parseTime(e, "validUntil")
@@ -115,7 +115,7 @@ func ReadMetadata(data []byte, id string, now int64) (*Entity, error) {
 		}
 	}
 	if out.Ends != 0 && now >= out.Ends {
-		return nil, l10n.Errorf("it expired %d seconds ago (validUntil); get a new one", now-out.Ends)
+		return nil, fmt.Errorf("it expired %d seconds ago (validUntil); get a new one", now-out.Ends)
 	}
 	if out.IDP, err = readRole(found[0], "IDPSSODescriptor"); err != nil {
 		return nil, err
@@ -138,18 +138,18 @@ func readRole(entity *etree.Element, tag string) (*Role, error) {
 		use := attr(k, "use")
 		for _, c := range findAll(k, nsSignature, "X509Certificate") {
 			if certificates++; certificates > maxCertificates {
-				return nil, l10n.Errorf("one of its roles has more than %d certificates; remove the unused ones", maxCertificates)
+				return nil, fmt.Errorf("one of its roles has more than %d certificates; remove the unused ones", maxCertificates)
 			}
 			der, err := base64.StdEncoding.DecodeString(removeSpaces(trimmedText(c)))
 			if err != nil {
-				return nil, l10n.NewError("one of its certificates can't be read")
+				return nil, errors.New("one of its certificates can't be read")
 			}
 			parsed, err := x509.ParseCertificate(der)
 			if err != nil {
-				return nil, l10n.NewError("one of its certificates can't be read")
+				return nil, errors.New("one of its certificates can't be read")
 			}
 			if key, ok := parsed.PublicKey.(*rsa.PublicKey); ok && key.N.BitLen() > maxRSA {
-				return nil, l10n.Errorf("one of its certificates has an RSA key of %d bits; at most %d are allowed", key.N.BitLen(), maxRSA)
+				return nil, fmt.Errorf("one of its certificates has an RSA key of %d bits; at most %d are allowed", key.N.BitLen(), maxRSA)
 			}
 			if use != "encryption" { // without a use it is for both (metadata §2.4.1.1)
 				r.Signing = append(r.Signing, der)

@@ -2,10 +2,10 @@ package saml
 
 import (
 	"crypto"
+	"errors"
+	"fmt"
 
 	"github.com/beevik/etree"
-
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // Message is a well-formed but unverified SAML response or assertion. Use its Issuer to find the keys for
@@ -26,7 +26,7 @@ func Read(data []byte) (*Message, error) {
 	}
 	m := &Message{root: root, Response: isElement(root, nsProtocol, "Response")}
 	if !m.Response && !isElement(root, nsAssertion, "Assertion") {
-		return nil, l10n.NewError("it is neither a SAML 2.0 response nor an assertion")
+		return nil, errors.New("it is neither a SAML 2.0 response nor an assertion")
 	}
 	if err := checkSignatures(root); err != nil {
 		return nil, err
@@ -38,20 +38,20 @@ func Read(data []byte) (*Message, error) {
 		}
 	}
 	if len(plain)+len(sealed) != 1 { // assertions in Advice or Extensions count too
-		return nil, l10n.Errorf("it holds %d assertions, not one", len(plain)+len(sealed))
+		return nil, fmt.Errorf("it holds %d assertions, not one", len(plain)+len(sealed))
 	}
 	m.Sealed = len(sealed) == 1
 	m.Issuer = trimmedText(findChild(root, nsAssertion, "Issuer"))
 	if !m.Sealed {
 		if plain[0] != root && plain[0].Parent() != root {
-			return nil, l10n.NewError("its assertion is misplaced")
+			return nil, errors.New("its assertion is misplaced")
 		}
 		m.Issuer = trimmedText(findChild(plain[0], nsAssertion, "Issuer"))
 	} else if sealed[0].Parent() != root {
-		return nil, l10n.NewError("its assertion is misplaced")
+		return nil, errors.New("its assertion is misplaced")
 	}
 	if m.Issuer == "" {
-		return nil, l10n.NewError("it does not say who issued it: the element Issuer is missing")
+		return nil, errors.New("it does not say who issued it: the element Issuer is missing")
 	}
 	return m, nil
 }
@@ -59,7 +59,7 @@ func Read(data []byte) (*Message, error) {
 // checkResponse checks that a Response element has only known children and the status Success.
 func checkResponse(root *etree.Element) error {
 	if attr(root, "Version") != "2.0" || attr(root, "ID") == "" {
-		return l10n.NewError("the response is not SAML 2.0, or has no ID")
+		return errors.New("the response is not SAML 2.0, or has no ID")
 	}
 	for _, c := range root.ChildElements() {
 		switch {
@@ -67,19 +67,19 @@ func checkResponse(root *etree.Element) error {
 			isElement(c, nsProtocol, "Extensions"), isElement(c, nsProtocol, "Status"),
 			isElement(c, nsAssertion, "Assertion"), isElement(c, nsAssertion, "EncryptedAssertion"):
 		default:
-			return l10n.Errorf("the response has a misplaced %.40s element", c.Tag)
+			return fmt.Errorf("the response has a misplaced %.40s element", c.Tag)
 		}
 	}
 	status := findChild(root, nsProtocol, "Status")
 	if status == nil {
-		return l10n.NewError("the response has no Status")
+		return errors.New("the response has no Status")
 	}
 	code := findChild(status, nsProtocol, "StatusCode")
 	if value := attr(code, "Value"); value != statusSuccess {
 		if inner := code; inner != nil && findChild(inner, nsProtocol, "StatusCode") != nil {
 			value = attr(findChild(inner, nsProtocol, "StatusCode"), "Value")
 		}
-		return l10n.Errorf("the identity provider answers with the status %.100q", value)
+		return fmt.Errorf("the identity provider answers with the status %.100q", value)
 	}
 	return nil
 }
@@ -124,7 +124,7 @@ func (m *Message) Open(keys []crypto.PublicKey, decrypt *Decrypter) (*Opened, er
 		signed = true
 	}
 	if !signed {
-		return nil, l10n.NewError("neither the assertion nor the response around it is signed")
+		return nil, errors.New("neither the assertion nor the response around it is signed")
 	}
 	var err error
 	if out.Assertion, err = readAssertion(assertion); err != nil {
@@ -132,7 +132,7 @@ func (m *Message) Open(keys []crypto.PublicKey, decrypt *Decrypter) (*Opened, er
 	}
 	// A key is valid only for the issuer that it is registered for.
 	if frame := trimmedText(findChild(m.root, nsAssertion, "Issuer")); out.Assertion.Issuer != m.Issuer || frame != "" && frame != m.Issuer {
-		return nil, l10n.NewError("the response and its assertion have different issuers")
+		return nil, errors.New("the response and its assertion have different issuers")
 	}
 	return out, nil
 }

@@ -9,13 +9,12 @@ import (
 	"crypto/rsa"
 	"encoding/base64"
 	"errors"
+	"fmt"
 	"io"
 	"net/url"
 	"strings"
 
 	dsig "github.com/russellhaering/goxmldsig"
-
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // RedirectURL returns a signed URL that sends m over the HTTP-Redirect binding (SAML bindings §3.4.4.1).
@@ -32,7 +31,7 @@ func (s *Signer) RedirectURL(location, parameter string, m Sendable, relay strin
 	}
 	_, err1 := w.Write(data)
 	if err := errors.Join(err1, w.Close()); err != nil {
-		return "", l10n.Errorf("pack a SAML message: %w", err)
+		return "", fmt.Errorf("pack a SAML message: %w", err)
 	}
 	query := parameter + "=" + url.QueryEscape(base64.StdEncoding.EncodeToString(packed.Bytes()))
 	if relay != "" {
@@ -41,7 +40,7 @@ func (s *Signer) RedirectURL(location, parameter string, m Sendable, relay strin
 	query += "&SigAlg=" + url.QueryEscape(dsig.RSASHA256SignatureMethod)
 	signature, err := rsa.SignPKCS1v15(rand.Reader, s.Key, crypto.SHA256, hashString(crypto.SHA256, query))
 	if err != nil {
-		return "", l10n.Errorf("sign a SAML message: %w", err)
+		return "", fmt.Errorf("sign a SAML message: %w", err)
 	}
 	query += "&Signature=" + url.QueryEscape(base64.StdEncoding.EncodeToString(signature))
 	if strings.Contains(location, "?") {
@@ -60,7 +59,7 @@ func hashString(h crypto.Hash, text string) []byte {
 func DecodePost(value string) ([]byte, error) {
 	data, err := base64.StdEncoding.DecodeString(removeSpaces(value))
 	if err != nil {
-		return nil, l10n.NewError("the message is not base64")
+		return nil, errors.New("the message is not base64")
 	}
 	return bytes.TrimPrefix(data, []byte(byteOrderMark)), nil
 }
@@ -70,11 +69,11 @@ func DecodePost(value string) ([]byte, error) {
 func DecodeRedirect(value string) ([]byte, error) {
 	packed, err := base64.StdEncoding.DecodeString(value)
 	if err != nil {
-		return nil, l10n.NewError("the message is not base64")
+		return nil, errors.New("the message is not base64")
 	}
 	data, err := io.ReadAll(io.LimitReader(flate.NewReader(bytes.NewReader(packed)), MaxMessage+1))
 	if err != nil || len(data) > MaxMessage {
-		return nil, l10n.Errorf("the message can't be unpacked into at most %d bytes", MaxMessage)
+		return nil, fmt.Errorf("the message can't be unpacked into at most %d bytes", MaxMessage)
 	}
 	return bytes.TrimPrefix(data, []byte(byteOrderMark)), nil
 }
@@ -86,7 +85,7 @@ func VerifyQuery(raw, parameter string, keys []crypto.PublicKey) error {
 	for part := range strings.SplitSeq(raw, "&") {
 		name, _, _ := strings.Cut(part, "=")
 		if _, isDuplicate := parts[name]; isDuplicate {
-			return l10n.NewError("a parameter of the message appears twice")
+			return errors.New("a parameter of the message appears twice")
 		}
 		parts[name] = part
 	}
@@ -105,7 +104,7 @@ func VerifyQuery(raw, parameter string, keys []crypto.PublicKey) error {
 	}
 	signature, err := base64.StdEncoding.DecodeString(value("Signature"))
 	if err != nil || len(signature) == 0 || parts[parameter] == "" {
-		return l10n.NewError("the message is not signed; set its sender to sign what it sends by redirect")
+		return errors.New("the message is not signed; set its sender to sign what it sends by redirect")
 	}
 	var h crypto.Hash
 	switch value("SigAlg") {
@@ -116,7 +115,7 @@ func VerifyQuery(raw, parameter string, keys []crypto.PublicKey) error {
 	case dsig.RSASHA512SignatureMethod, dsig.ECDSASHA512SignatureMethod:
 		h = crypto.SHA512
 	default:
-		return l10n.Errorf("the message is signed by %.80q; set its sender to RSA or ECDSA with SHA-256 or better", value("SigAlg"))
+		return fmt.Errorf("the message is signed by %.80q; set its sender to RSA or ECDSA with SHA-256 or better", value("SigAlg"))
 	}
 	sum := hashString(h, signed)
 	for _, key := range keys {

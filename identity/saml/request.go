@@ -3,12 +3,12 @@ package saml
 import (
 	"cmp"
 	"crypto"
+	"errors"
+	"fmt"
 	"slices"
 	"strconv"
 
 	"github.com/beevik/etree"
-
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // Request is an incoming AuthnRequest or LogoutRequest. ReadRequest returns it unverified.
@@ -63,10 +63,10 @@ func readRequest(root *etree.Element) (*Request, error) {
 		Issuer: trimmedText(findChild(root, nsAssertion, "Issuer")),
 	}
 	if !r.Logout && !isElement(root, nsProtocol, "AuthnRequest") || attr(root, "Version") != "2.0" {
-		return nil, l10n.NewError("it is neither an AuthnRequest nor a LogoutRequest of SAML 2.0")
+		return nil, errors.New("it is neither an AuthnRequest nor a LogoutRequest of SAML 2.0")
 	}
 	if r.ID == "" || r.Issuer == "" {
-		return nil, l10n.NewError("the request lacks its ID or its Issuer")
+		return nil, errors.New("the request lacks its ID or its Issuer")
 	}
 	var err error
 	if r.IssuedAt, err = parseTime(root, "IssueInstant"); err != nil {
@@ -79,7 +79,7 @@ func readRequest(root *etree.Element) (*Request, error) {
 	r.Force, r.Passive = isTrue(attr(root, "ForceAuthn")), isTrue(attr(root, "IsPassive"))
 	if index := attr(root, "AssertionConsumerServiceIndex"); index != "" {
 		if r.ConsumerIndex, err = strconv.Atoi(index); err != nil || r.ConsumerIndex < 0 {
-			return nil, l10n.NewError("AssertionConsumerServiceIndex is not a number")
+			return nil, errors.New("AssertionConsumerServiceIndex is not a number")
 		}
 	}
 	policy := findChild(root, nsProtocol, "NameIDPolicy")
@@ -98,7 +98,7 @@ func (r *Request) readContext(root *etree.Element) error {
 	}
 	r.Context = &RequestedContext{Comparison: cmp.Or(attr(all[0], "Comparison"), "exact")}
 	if len(all) > 1 || !slices.Contains([]string{"exact", "minimum", "better", "maximum"}, r.Context.Comparison) {
-		return l10n.NewError("the request may have one RequestedAuthnContext, with the Comparison exact, minimum, better or maximum")
+		return errors.New("the request may have one RequestedAuthnContext, with the Comparison exact, minimum, better or maximum")
 	}
 	for _, c := range findChildren(all[0], nsAssertion, "AuthnContextClassRef") {
 		r.Context.Classes = append(r.Context.Classes, trimmedText(c))
@@ -113,7 +113,7 @@ func (r *Request) readLogout(root *etree.Element) (err error) {
 	id := findChild(root, nsAssertion, "NameID")
 	value, isPlain := elementText(id)
 	if id == nil || !isPlain || value == "" {
-		return l10n.NewError("the LogoutRequest has no NameID")
+		return errors.New("the LogoutRequest has no NameID")
 	}
 	r.Subject = Name{Value: value, Format: attr(id, "Format"), Qualifier: attr(id, "NameQualifier"), SPQualifier: attr(id, "SPNameQualifier")}
 	for _, c := range findChildren(root, nsProtocol, "SessionIndex") {
@@ -175,7 +175,7 @@ func (s *Signer) ErrorResponse(issuer, destination, inResponseTo, status string,
 	code := addElement(addElement(r, "samlp:Status", ""), "samlp:StatusCode", "", "Value", "urn:oasis:names:tc:SAML:2.0:status:Responder")
 	addElement(code, "samlp:StatusCode", "", "Value", "urn:oasis:names:tc:SAML:2.0:status:"+status)
 	if err := s.sign(r); err != nil {
-		return nil, l10n.Errorf("sign a SAML error response: %w", err)
+		return nil, fmt.Errorf("sign a SAML error response: %w", err)
 	}
 	return write(r)
 }

@@ -14,7 +14,7 @@
 // xmldsig-core, xmlenc-core1; "On Breaking SAML: Be Whoever You Want to Be" (USENIX Security 2012).
 package saml
 
-import "github.com/keyraft/keyraft/internal/l10n"
+import "errors"
 
 // XML namespaces used in SAML documents.
 const (
@@ -55,4 +55,4 @@ const (
 const MetadataPath = "/saml/metadata"
 
 // ErrSignature means that none of the given keys verifies the message's signature.
-var ErrSignature = l10n.NewError("it is not signed by a key of its issuer; compare the issuer's certificates with the registered ones")
+var ErrSignature = errors.New("it is not signed by a key of its issuer; compare the issuer's certificates with the registered ones")

@@ -7,6 +7,8 @@ import (
 	"crypto/x509"
 	"encoding/asn1"
 	"encoding/base64"
+	"errors"
+	"fmt"
 	"math/big"
 	"slices"
 	"strings"
@@ -15,8 +17,6 @@ import (
 	"github.com/beevik/etree"
 	dsig "github.com/russellhaering/goxmldsig"
 	"github.com/russellhaering/goxmldsig/etreeutils"
-
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // minRSA and maxRSA limit the accepted RSA key sizes, in bits. Larger keys cost too much CPU.
@@ -49,9 +49,9 @@ func checkSignatures(root *etree.Element) error {
 		owner := s.Parent()
 		switch {
 		case slices.Contains(owners, owner):
-			return l10n.NewError("an element has two signatures")
+			return errors.New("an element has two signatures")
 		case owner != root && !isElement(owner, nsAssertion, "Assertion"):
-			return l10n.NewError("it has a misplaced signature")
+			return errors.New("it has a misplaced signature")
 		}
 		owners = append(owners, owner)
 		if err := checkSignature(s, attr(owner, "ID")); err != nil {
@@ -86,15 +86,15 @@ func checkSignature(s *etree.Element, id string) error {
 	method, digest := attr(parts["SignatureMethod"], "Algorithm"), attr(reference["DigestMethod"], "Algorithm")
 	switch {
 	case id == "" || attr(parts["Reference"], "URI") != "#"+id:
-		return l10n.NewError("a signature does not reference the element that contains it")
+		return errors.New("a signature does not reference the element that contains it")
 	case !slices.Equal(transforms, []string{enveloped, exclusive}):
-		return l10n.NewError("a signature uses transforms other than enveloped-signature and exclusive canonicalisation without comments")
+		return errors.New("a signature uses transforms other than enveloped-signature and exclusive canonicalisation without comments")
 	case attr(parts["CanonicalizationMethod"], "Algorithm") != exclusive:
-		return l10n.NewError("a signature is not made over exclusive canonical XML; set the issuer to xml-exc-c14n")
+		return errors.New("a signature is not made over exclusive canonical XML; set the issuer to xml-exc-c14n")
 	case !slices.Contains(signatureMethods(), method):
-		return l10n.Errorf("it is signed by %.80q; set the issuer to RSA or ECDSA with SHA-256 or better", method)
+		return fmt.Errorf("it is signed by %.80q; set the issuer to RSA or ECDSA with SHA-256 or better", method)
 	case !slices.Contains(digestMethods(), digest):
-		return l10n.Errorf("it is signed over a digest by %.80q; set the issuer to SHA-256 or better", digest)
+		return fmt.Errorf("it is signed over a digest by %.80q; set the issuer to SHA-256 or better", digest)
 	}
 	return nil
 }
@@ -104,11 +104,11 @@ func checkSignature(s *etree.Element, id string) error {
 func uniqueChildren(e *etree.Element, tags ...string) (map[string]*etree.Element, error) {
 	out := map[string]*etree.Element{}
 	if e == nil {
-		return nil, l10n.NewError("a signature lacks a part")
+		return nil, errors.New("a signature lacks a part")
 	}
 	for _, c := range e.ChildElements() {
 		if !isElement(c, nsSignature, c.Tag) || !slices.Contains(tags, c.Tag) || out[c.Tag] != nil {
-			return nil, l10n.Errorf("a signature has an unexpected or duplicate %.40s", c.Tag)
+			return nil, fmt.Errorf("a signature has an unexpected or duplicate %.40s", c.Tag)
 		}
 		out[c.Tag] = c
 	}
@@ -133,7 +133,7 @@ func verify(e *etree.Element, keys []crypto.PublicKey) (_ *etree.Element, err er
 	}
 	s := signatureOf(detached)
 	if s == nil {
-		return nil, l10n.NewError("it is not signed")
+		return nil, errors.New("it is not signed")
 	}
 	if info := findChild(s, nsSignature, "KeyInfo"); info != nil {
 		s.RemoveChild(info)
@@ -214,7 +214,7 @@ func (s *Signer) sign(e *etree.Element) error {
 	c.Canonicalizer = dsig.MakeC14N10ExclusiveCanonicalizerWithPrefixList("")
 	signature, err := c.ConstructSignature(e.Copy(), true) // canonicalization modifies its input
 	if err != nil {
-		return l10n.Errorf("sign a SAML message: %w", err)
+		return fmt.Errorf("sign a SAML message: %w", err)
 	}
 	at := 0
 	if issuer := findChild(e, nsAssertion, "Issuer"); issuer != nil {

@@ -1,9 +1,14 @@
+// Package i18n chooses the language of a page or a mail. Pages, mails and the portal each have their own catalogue;
+// the errors of the APIs are English.
 package i18n
 
 import (
 	"slices"
 	"strings"
 )
+
+// English is the default language.
+const English = "en"
 
 // Languages returns the supported languages, English first.
 func Languages() []string { return []string{English, "de"} }

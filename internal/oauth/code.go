@@ -1,9 +1,8 @@
 package oauth
 
 import (
+	"fmt"
 	"net/http"
-
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // Code is an OAuth error code. It implements error, so errors.Is(err, oauth.InvalidGrant) works.
@@ -63,12 +62,12 @@ func (c Code) Error() string { return string(c) }
 // With returns an Error with this code. description should say what to do; it is sent to the client and must
 // not contain secrets or tokens. Characters forbidden by RFC 6749 §5.2 are replaced.
 func (c Code) With(description string) *Error {
-	return &Error{code: c, description: l10n.New(description)}
+	return &Error{code: c, description: description}
 }
 
 // Withf returns an Error with this code and a formatted description, which must not contain secrets.
 func (c Code) Withf(format string, args ...any) *Error {
-	return &Error{code: c, description: l10n.Format(format, args...)}
+	return &Error{code: c, description: fmt.Sprintf(format, args...)}
 }
 
 // httpStatus returns the HTTP status that the code's RFC specifies, or 400 by default.

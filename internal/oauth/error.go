@@ -3,8 +3,6 @@ package oauth
 import (
 	"errors"
 	"strings"
-
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // maxDescription limits error_description, in bytes, because it may quote client input.
@@ -14,7 +12,7 @@ const maxDescription = 400
 // against its Code.
 type Error struct {
 	code        Code
-	description l10n.Text
+	description string
 	challenge   string
 	field       string
 	status      int
@@ -26,7 +24,7 @@ type Error struct {
 
 // Error returns the code and description, for logs.
 func (e *Error) Error() string {
-	if e.description.IsZero() {
+	if e.description == "" {
 		return string(e.code)
 	}
 	return string(e.code) + ": " + e.Description()
@@ -39,18 +37,7 @@ func (e *Error) Unwrap() error { return e.code }
 func (e *Error) Code() Code { return e.code }
 
 // Description returns the value of the "error_description" field, or "" to omit it.
-func (e *Error) Description() string { return sanitizeDescription(e.description.String()) }
-
-// Detail returns Description in translatable form.
-func (e *Error) Detail() l10n.Text { return e.description.Filter(sanitizeDescription) }
-
-// Message returns the error text in translatable form.
-func (e *Error) Message() l10n.Text {
-	if e.description.IsZero() {
-		return l10n.New(e.Error())
-	}
-	return l10n.Format("%s: %s", string(e.code), e.Detail())
-}
+func (e *Error) Description() string { return sanitizeDescription(e.description) }
 
 // Status returns the HTTP status set by WithStatus, or else the code's default status.
 func (e *Error) Status() int {

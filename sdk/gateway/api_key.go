@@ -1,11 +1,11 @@
 package gateway
 
 import (
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
 
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/sdk/match"
 	"github.com/keyraft/keyraft/sdk/verify"
 )
@@ -165,11 +165,11 @@ func ExplainAPIKey(reason Reason, scope string) Explanation {
 	}
 	switch {
 	case e.Accepted:
-		e.Detail = l10n.New("the API key is active, and all checks pass")
+		e.Detail = "the API key is active, and all checks pass"
 	case scope != "":
-		e.Detail = l10n.Format("the resource requires one of these scopes: %s", strings.ReplaceAll(scope, " ", ", "))
+		e.Detail = fmt.Sprintf("the resource requires one of these scopes: %s", strings.ReplaceAll(scope, " ", ", "))
 	default:
-		e.Detail = l10n.New(newAPIKeyRefusal(reason).Message)
+		e.Detail = newAPIKeyRefusal(reason).Message
 	}
 	return e
 }

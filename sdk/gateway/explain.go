@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/sdk/match"
 	"github.com/keyraft/keyraft/sdk/verify"
@@ -18,12 +17,12 @@ import (
 // Explanation describes which rule accepted or rejected a token. Nodes also use it for the response of POST
 // /admin/v1/explain.
 type Explanation struct {
-	Accepted   bool        `json:"accepted"`
-	Rule       string      `json:"rule"`        // the check that decided
-	KeyManager string      `json:"key_manager"` // the token's key manager, if known
-	Reason     Reason      `json:"reason"`      // empty when accepted
-	Detail     verify.Text `json:"detail"`
-	Scope      string      `json:"scope,omitempty"` // the required scopes, if the token lacks them
+	Accepted   bool   `json:"accepted"`
+	Rule       string `json:"rule"`        // the check that decided
+	KeyManager string `json:"key_manager"` // the token's key manager, if known
+	Reason     Reason `json:"reason"`      // empty when accepted
+	Detail     string `json:"detail"`
+	Scope      string `json:"scope,omitempty"` // the required scopes, if the token lacks them
 }
 
 // Explain runs the same checks as Validate and returns why the token is accepted or rejected. The result is
@@ -61,40 +60,40 @@ func ExplainAccepted(rules *match.Table, tenant, token string, m *match.Manager)
 	t, err := verify.Parse(token)
 	switch {
 	case err == nil && rules.ByIssuer(tenant, t.Claims.Issuer) != nil:
-		e.Rule, e.Detail = "issuer", l10n.Format("the token's issuer belongs to the key manager %s, and all checks pass", m.Name)
+		e.Rule, e.Detail = "issuer", fmt.Sprintf("the token's issuer belongs to the key manager %s, and all checks pass", m.Name)
 	case m.Own:
-		e.Rule, e.Detail = "introspection", l10n.New("the token was issued by Keyraft and is active, and all checks pass")
+		e.Rule, e.Detail = "introspection", "the token was issued by Keyraft and is active, and all checks pass"
 	default:
-		e.Rule, e.Detail = "token_handling", l10n.Format("the token matches a token handling rule of the key manager %s, and all checks pass", m.Name)
+		e.Rule, e.Detail = "token_handling", fmt.Sprintf("the token matches a token handling rule of the key manager %s, and all checks pass", m.Name)
 	}
 	return e
 }
 
 // ExplainAnonymous returns the Explanation for a request that is accepted without a valid token.
 func ExplainAnonymous() Explanation {
-	return Explanation{Accepted: true, Rule: "public", Detail: l10n.New("the request needs no token; it is accepted without an identity")}
+	return Explanation{Accepted: true, Rule: "public", Detail: "the request needs no token; it is accepted without an identity"}
 }
 
 // ExplainRefused returns the Explanation for a rejected token. scope lists the required scopes. api is the
 // requested API, or nil.
 func ExplainRefused(reason Reason, keyManager, scope string, api *match.API) Explanation {
-	e := Explanation{Rule: checks[reason], KeyManager: keyManager, Reason: reason, Detail: l10n.New(newRefusal(reason).Message), Scope: scope}
+	e := Explanation{Rule: checks[reason], KeyManager: keyManager, Reason: reason, Detail: newRefusal(reason).Message, Scope: scope}
 	switch {
 	case reason == WrongAudience && (api == nil || len(api.Audience) == 0):
-		e.Detail = l10n.New("the token is meant for another audience; to accept it, add its aud value to the audience of the API or of the gateway")
+		e.Detail = "the token is meant for another audience; to accept it, add its aud value to the audience of the API or of the gateway"
 	case api == nil:
 	case reason == KeyManagerNotAtAPI && slices.Contains(api.KeyManagers, keyManager):
-		e.Detail = l10n.Format("the API accepts an earlier key manager %s, which was deleted; save the API's key_managers again to use the current one", keyManager)
+		e.Detail = fmt.Sprintf("the API accepts an earlier key manager %s, which was deleted; save the API's key_managers again to use the current one", keyManager)
 	case reason == KeyManagerNotAtAPI:
-		e.Detail = l10n.Format("the API accepts only tokens from %s", strings.Join(api.KeyManagers, ", "))
+		e.Detail = fmt.Sprintf("the API accepts only tokens from %s", strings.Join(api.KeyManagers, ", "))
 	case reason == WrongAudience:
-		e.Detail = l10n.Format("the API requires a token with the audience %s", strings.Join(api.Audience, " or "))
+		e.Detail = fmt.Sprintf("the API requires a token with the audience %s", strings.Join(api.Audience, " or "))
 	case reason == InsufficientScope && api.MCP != nil:
-		e.Detail = l10n.Format("the client must ask for all of these scopes: %s", strings.ReplaceAll(scope, " ", ", "))
+		e.Detail = fmt.Sprintf("the client must ask for all of these scopes: %s", strings.ReplaceAll(scope, " ", ", "))
 	case reason == InsufficientScope && isScopeSet(api, scope):
-		e.Detail = l10n.Format("the resource accepts a token with all of these scopes: %s", strings.ReplaceAll(scope, " ", ", "))
+		e.Detail = fmt.Sprintf("the resource accepts a token with all of these scopes: %s", strings.ReplaceAll(scope, " ", ", "))
 	case reason == InsufficientScope && scope != "":
-		e.Detail = l10n.Format("the resource requires one of these scopes: %s", strings.ReplaceAll(scope, " ", ", "))
+		e.Detail = fmt.Sprintf("the resource requires one of these scopes: %s", strings.ReplaceAll(scope, " ", ", "))
 	}
 	return e
 }
@@ -112,7 +111,7 @@ func isScopeSet(api *match.API, scope string) bool {
 func (e Explanation) WithKeyScopes(api *match.API) Explanation {
 	needsAll := api != nil && (api.MCP != nil || isScopeSet(api, e.Scope))
 	if e.Reason == InsufficientScope && needsAll {
-		e.Detail = l10n.Format("the API key must have all of these scopes: %s", strings.ReplaceAll(e.Scope, " ", ", "))
+		e.Detail = fmt.Sprintf("the API key must have all of these scopes: %s", strings.ReplaceAll(e.Scope, " ", ", "))
 	}
 	return e
 }

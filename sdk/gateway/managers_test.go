@@ -62,7 +62,7 @@ func TestAnEarlierKeyManagerIsExplained(t *testing.T) {
 	api := &match.API{Name: "orders", KeyManagers: []string{"okta"}, IDs: []uint64{1}}
 	for manager, want := range map[string]string{"okta": "an earlier key manager okta", "other": "only tokens from okta"} {
 		e := ExplainRefused(KeyManagerNotAtAPI, manager, "", api)
-		assert.Contains(t, e.Detail.String(), want, "a token of %s", manager)
+		assert.Contains(t, e.Detail, want, "a token of %s", manager)
 	}
 }
 

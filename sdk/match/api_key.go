@@ -4,13 +4,12 @@ import (
 	"crypto/sha256"
 	"crypto/subtle"
 	"encoding/hex"
+	"fmt"
 	"hash/crc32"
 	"math/big"
 	"net/netip"
 	"slices"
 	"strings"
-
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // An API key is APIKeyPrefix, 43 random characters (256 bits) and a checksum of 6 characters. The checksum is
@@ -90,7 +89,7 @@ func ParseNetwork(text string) (netip.Prefix, error) {
 		network, err = address.Prefix(address.BitLen())
 	}
 	if err != nil {
-		return netip.Prefix{}, l10n.Errorf("%.60q is not an IP address or a network such as 192.0.2.0/24", text)
+		return netip.Prefix{}, fmt.Errorf("%.60q is not an IP address or a network such as 192.0.2.0/24", text)
 	}
 	const mappedBits = 96
 	if network = network.Masked(); network.Addr().Is4In6() {

@@ -3,12 +3,12 @@ package match
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"reflect"
 	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // Handling is a rule that assigns a token to a key manager when the token has no known issuer, as with opaque
@@ -63,31 +63,31 @@ func (h Handling) compileOption() (*option, error) {
 	case Reference:
 		o.prefix = h.Value
 		if o.prefix == "" || len(o.prefix) > maxPrefix || strings.ContainsFunc(o.prefix, func(c rune) bool { return c <= ' ' || c > '~' }) {
-			return nil, l10n.NewError("a reference needs the prefix of its tokens: 1 to 200 visible ASCII characters")
+			return nil, errors.New("a reference needs the prefix of its tokens: 1 to 200 visible ASCII characters")
 		}
 	case Custom:
 		if h.Value == "" || len(h.Value) > maxPattern {
-			return nil, l10n.NewError("a custom option needs a pattern of at most 1000 bytes")
+			return nil, errors.New("a custom option needs a pattern of at most 1000 bytes")
 		}
 		if _, err := regexp.Compile(h.Value); err != nil { // compiled alone first, so it cannot close the anchoring group
-			return nil, l10n.Errorf("the pattern is not valid RE2, which has no look-around and no back-references: %w", err)
+			return nil, fmt.Errorf("the pattern is not valid RE2, which has no look-around and no back-references: %w", err)
 		}
 		var err error
 		if o.pattern, err = regexp.Compile(`\A(?:` + h.Value + `)\z`); err != nil {
-			return nil, l10n.Errorf("the pattern is not valid RE2: %w", err)
+			return nil, fmt.Errorf("the pattern is not valid RE2: %w", err)
 		}
 		if o.pattern.MatchString("") {
-			return nil, l10n.NewError("the pattern matches an empty token; make it more specific")
+			return nil, errors.New("the pattern matches an empty token; make it more specific")
 		}
 	case JWT:
 		d := json.NewDecoder(strings.NewReader(h.Value))
 		d.UseNumber()
 		isOneObject := d.Decode(&o.claims) == nil && !d.More()
 		if !isOneObject || len(o.claims) == 0 || len(h.Value) > maxPattern {
-			return nil, l10n.NewError(`a jwt option needs a JSON object of claims, such as {"tid":"…"}`)
+			return nil, errors.New(`a jwt option needs a JSON object of claims, such as {"tid":"…"}`)
 		}
 	default:
-		return nil, l10n.NewError("the kind of token handling is reference, jwt or custom")
+		return nil, errors.New("the kind of token handling is reference, jwt or custom")
 	}
 	return o, nil
 }
@@ -97,7 +97,7 @@ func (m *Manager) compileOptions() ([]*option, error) {
 	for i, h := range m.Handling {
 		o, err := h.compileOption()
 		if err != nil {
-			return nil, l10n.Errorf("token handling %d: %w", i+1, err)
+			return nil, fmt.Errorf("token handling %d: %w", i+1, err)
 		}
 		o.manager = m
 		out = append(out, o)

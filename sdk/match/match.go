@@ -14,9 +14,8 @@ package match
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
-
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // Resident is the name of the built-in key manager of every tenant.
@@ -119,10 +118,10 @@ func New(managers []Manager, apis []API) (*Table, error) {
 	for i := range managers {
 		m := &managers[i]
 		if m.Tenant == "" || m.Name == "" || len(m.Issuers) == 0 {
-			return nil, l10n.Errorf("key manager %d: tenant, name and issuer must be set", i)
+			return nil, fmt.Errorf("key manager %d: tenant, name and issuer must be set", i)
 		}
 		if named[m.key()] {
-			return nil, l10n.Errorf("key manager %s/%s is listed twice: names must be unique", m.Tenant, m.Name)
+			return nil, fmt.Errorf("key manager %s/%s is listed twice: names must be unique", m.Tenant, m.Name)
 		}
 		named[m.key()] = true
 		for _, issuer := range m.Issuers {
@@ -131,7 +130,7 @@ func New(managers []Manager, apis []API) (*Table, error) {
 				k.tenant = ""
 			}
 			if other := seen[k]; other != "" {
-				return nil, l10n.Errorf("issuer %q belongs to two key managers, %s and %s/%s: give one of them another issuer", issuer, other, m.Tenant, m.Name)
+				return nil, fmt.Errorf("issuer %q belongs to two key managers, %s and %s/%s: give one of them another issuer", issuer, other, m.Tenant, m.Name)
 			}
 			seen[k] = m.Tenant + "/" + m.Name
 		}
@@ -140,10 +139,10 @@ func New(managers []Manager, apis []API) (*Table, error) {
 	for i := range apis {
 		a := &apis[i]
 		if a.Name == "" {
-			return nil, l10n.Errorf("API %d has no name", i)
+			return nil, fmt.Errorf("API %d has no name", i)
 		}
 		if k := (key{"api/" + a.Tenant, a.Name}); named[k] {
-			return nil, l10n.Errorf("API %q is listed twice: names must be unique", a.Name)
+			return nil, fmt.Errorf("API %q is listed twice: names must be unique", a.Name)
 		} else {
 			named[k] = true
 		}
@@ -219,7 +218,7 @@ func (t *Table) WithChange(c Change) (*Table, error) {
 	for _, m := range c.Managers {
 		added, err := m.compileOptions()
 		if err != nil {
-			return nil, l10n.Errorf("key manager %s/%s: %w", m.Tenant, m.Name, err)
+			return nil, fmt.Errorf("key manager %s/%s: %w", m.Tenant, m.Name, err)
 		}
 		managers.put(m.key(), m)
 		for _, issuer := range m.Issuers {

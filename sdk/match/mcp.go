@@ -1,11 +1,11 @@
 package match
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"sync"
 
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
@@ -29,15 +29,15 @@ type MCPRule struct {
 func (r *MCPRule) Check() error {
 	switch {
 	case !isWord(r.Method) || strings.Contains(r.Method, "*"):
-		return l10n.NewError("mcp_method must be one MCP method, such as tools/call")
+		return errors.New("mcp_method must be one MCP method, such as tools/call")
 	case r.Name == "" || r.Name == "*":
 		return nil
 	case nameMember(r.Method) == "":
-		return l10n.NewError("only tools/call, prompts/get and resources/read have a name; leave mcp_name out")
+		return errors.New("only tools/call, prompts/get and resources/read have a name; leave mcp_name out")
 	case !isNamePattern(r.Name):
-		return l10n.NewError("write the name as plain text of at most 1000 bytes; * may only be its last character")
+		return errors.New("write the name as plain text of at most 1000 bytes; * may only be its last character")
 	case r.namesResource() && !isURIPattern(r.Name):
-		return l10n.NewError("write the resource's URI in canonical form, such as file:///hr/pay, and a template as file:///hr/*")
+		return errors.New("write the resource's URI in canonical form, such as file:///hr/pay, and a template as file:///hr/*")
 	}
 	return nil
 }

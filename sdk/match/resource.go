@@ -1,11 +1,10 @@
 package match
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"sync"
-
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // Resource defines the scopes required for a method and path of an API.
@@ -30,11 +29,11 @@ const (
 // Check validates the resource's method and path. The error explains how to fix it.
 func (r *Resource) Check() error {
 	if r.Method != "*" && strings.Trim(r.Method, "ABCDEFGHIJKLMNOPQRSTUVWXYZ-") != "" || len(r.Method) > 20 {
-		return l10n.NewError("method must be an HTTP method in capital letters, or * for any")
+		return errors.New("method must be an HTTP method in capital letters, or * for any")
 	}
 	isTooLong := len(r.Path) > maxPath || strings.Count(r.Path, "/") > maxSegments
 	if _, ok := cleanPath(r.Path); !ok || isTooLong || strings.ContainsAny(r.Path, "?# ") {
-		return l10n.NewError("path must begin with / and have no query, no empty segment and no . or .. segment")
+		return errors.New("path must begin with / and have no query, no empty segment and no . or .. segment")
 	}
 	for rest := r.Path; rest != ""; {
 		var segment string
@@ -42,7 +41,7 @@ func (r *Resource) Check() error {
 			continue
 		}
 		if strings.Contains(segment, "}{") || strings.ContainsAny(parameter.ReplaceAllLiteralString(segment, ""), "{}*") {
-			return l10n.NewError("a path segment has text and parameters, as in {id} or {name}.{ext}, or is * (at the end: for all that follows)")
+			return errors.New("a path segment has text and parameters, as in {id} or {name}.{ext}, or is * (at the end: for all that follows)")
 		}
 	}
 	return nil

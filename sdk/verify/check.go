@@ -1,10 +1,10 @@
 package verify
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
@@ -29,19 +29,19 @@ func (t *Token) Check(e Expect) error {
 	c := &t.Claims
 	c.Own = false
 	if e.Type != "" && !sameType(c.Type, e.Type) && !e.acceptsPlainType(c) {
-		return l10n.Errorf("%w: typ must be %q", ErrType, e.Type)
+		return fmt.Errorf("%w: typ must be %q", ErrType, e.Type)
 	}
 	if e.Issuer != "" && c.Issuer != e.Issuer {
-		return l10n.Errorf("%w: iss must be %q", ErrIssuer, e.Issuer)
+		return fmt.Errorf("%w: iss must be %q", ErrIssuer, e.Issuer)
 	}
 	if len(e.Audience) > 0 && !slices.ContainsFunc(e.Audience, func(a string) bool { return slices.Contains(c.Audience, a) }) {
-		return l10n.Errorf("%w: ask for a token with aud %q", ErrAudience, e.Audience)
+		return fmt.Errorf("%w: ask for a token with aud %q", ErrAudience, e.Audience)
 	}
 	if err := c.checkTimes(e); err != nil {
 		return err
 	}
 	if e.Own && !c.hasEvent {
-		return l10n.Errorf("%w: a token of this issuer needs ev", ErrMalformed)
+		return fmt.Errorf("%w: a token of this issuer needs ev", ErrMalformed)
 	}
 	c.Own = e.Own && e.Issuer != "" // never mark a token as local without comparing its issuer
 	return nil
@@ -68,17 +68,17 @@ func (c *Claims) checkTimes(e Expect) error {
 	skew = max(skew, 0)
 	switch {
 	case c.Expires == 0:
-		return l10n.Errorf("%w: exp is missing", ErrMalformed)
+		return fmt.Errorf("%w: exp is missing", ErrMalformed)
 	case e.Now >= c.Expires+skew:
-		return l10n.Errorf("%w; get a new one", ErrExpired)
+		return fmt.Errorf("%w; get a new one", ErrExpired)
 	case c.NotBefore > e.Now+skew:
-		return l10n.Errorf("%w: nbf is in the future; compare the clocks", ErrNotYet)
+		return fmt.Errorf("%w: nbf is in the future; compare the clocks", ErrNotYet)
 	case c.IssuedAt > e.Now+skew:
-		return l10n.Errorf("%w: iat is in the future; compare the clocks", ErrNotYet)
+		return fmt.Errorf("%w: iat is in the future; compare the clocks", ErrNotYet)
 	}
 	livesLonger := c.Expires-e.Now > e.MaxLife+skew || c.IssuedAt != 0 && c.Expires-c.IssuedAt > e.MaxLife
 	if e.MaxLife > 0 && livesLonger {
-		return l10n.Errorf("%w: exp may be at most %d seconds ahead", ErrLifetime, e.MaxLife)
+		return fmt.Errorf("%w: exp may be at most %d seconds ahead", ErrLifetime, e.MaxLife)
 	}
 	return nil
 }

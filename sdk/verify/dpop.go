@@ -3,14 +3,13 @@ package verify
 import (
 	"crypto/sha256"
 	"crypto/subtle"
+	"errors"
 	"fmt"
 	"strings"
-
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // ErrProof is wrapped by every error for an invalid DPoP proof.
-var ErrProof = l10n.NewError("the DPoP proof is not valid")
+var ErrProof = errors.New("the DPoP proof is not valid")
 
 const (
 	// MaxProof limits the size of a DPoP proof, in bytes. A proof with an 8192-bit RSA key needs half of it.
@@ -42,7 +41,7 @@ type Proof struct {
 // wrap ErrProof and never quote the proof.
 func ParseProof(text string) (*Proof, error) {
 	if len(text) > MaxProof {
-		return nil, l10n.Errorf("%w: it is longer than %d bytes", ErrProof, MaxProof)
+		return nil, fmt.Errorf("%w: it is longer than %d bytes", ErrProof, MaxProof)
 	}
 	header, payload, t, err := decodeParts(text)
 	if err != nil {
@@ -52,23 +51,23 @@ func ParseProof(text string) (*Proof, error) {
 	var key jwk
 	s := scanner{text: header, names: names[:0]}
 	if !s.readDocument(func() bool { return s.proofHeader(&t.Header, &key) }) {
-		return nil, l10n.Errorf("%w: header: %s", ErrProof, s.why)
+		return nil, fmt.Errorf("%w: header: %s", ErrProof, s.why)
 	}
 	p := new(Proof)
 	s = scanner{text: payload, names: names[:0]}
 	if !s.readDocument(func() bool { return s.readProof(p) }) {
-		return nil, l10n.Errorf("%w: payload: %s", ErrProof, s.why)
+		return nil, fmt.Errorf("%w: payload: %s", ErrProof, s.why)
 	}
 	if key.alg != "" && key.alg != t.Header.Alg {
-		return nil, l10n.Errorf("%w: the alg of its jwk differs from the alg in its header", ErrProof)
+		return nil, fmt.Errorf("%w: the alg of its jwk differs from the alg in its header", ErrProof)
 	}
 	key.alg = t.Header.Alg
 	k, isSupported, err := key.key()
 	if err != nil {
-		return nil, l10n.Errorf("%w: jwk: %w", ErrProof, err)
+		return nil, fmt.Errorf("%w: jwk: %w", ErrProof, err)
 	}
 	if !isSupported || !t.verify(k) {
-		return nil, l10n.Errorf("%w: it is not signed by the key in it, which must be EC, Ed25519 or RSA and fit its alg", ErrProof)
+		return nil, fmt.Errorf("%w: it is not signed by the key in it, which must be EC, Ed25519 or RSA and fit its alg", ErrProof)
 	}
 	if p.Thumbprint, err = Thumbprint(k.Public); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrProof, err)
@@ -103,7 +102,7 @@ func (s *scanner) proofHeader(h *Header, key *jwk) bool {
 	case !sameType(h.Type, "dpop+jwt"):
 		return s.fail("typ must be dpop+jwt")
 	case !knownAlg(h.Alg):
-		return s.failWith(unacceptedAlg)
+		return s.fail(unacceptedAlg)
 	case !found:
 		return s.fail("jwk, the public key, is missing")
 	}
@@ -160,25 +159,25 @@ type ProofExpect struct {
 // checks neither replay nor the nonce.
 func (p *Proof) Check(e ProofExpect) error {
 	if p.Method != e.Method {
-		return l10n.Errorf("%w: htm must be %q", ErrProof, e.Method)
+		return fmt.Errorf("%w: htm must be %q", ErrProof, e.Method)
 	}
 	if !sameURL(p.URL, e.URL) {
-		return l10n.Errorf("%w: htu must be the URL that the request is for, as the issuer's metadata writes it, without query", ErrProof)
+		return fmt.Errorf("%w: htu must be the URL that the request is for, as the issuer's metadata writes it, without query", ErrProof)
 	}
 	switch {
 	case p.IssuedAt < e.Now-ProofAge:
-		return l10n.Errorf("%w: iat is more than %d seconds ago; make a new one for each request, and compare the clocks", ErrProof, ProofAge)
+		return fmt.Errorf("%w: iat is more than %d seconds ago; make a new one for each request, and compare the clocks", ErrProof, ProofAge)
 	case p.IssuedAt > e.Now+ProofAge || p.notBefore > e.Now+ProofAge:
-		return l10n.Errorf("%w: iat is more than %d seconds ahead; compare the clocks", ErrProof, ProofAge)
+		return fmt.Errorf("%w: iat is more than %d seconds ahead; compare the clocks", ErrProof, ProofAge)
 	case p.expires != 0 && e.Now >= p.expires+ProofAge:
-		return l10n.Errorf("%w: it has expired", ErrProof)
+		return fmt.Errorf("%w: it has expired", ErrProof)
 	}
 	if e.Token == "" {
 		return nil
 	}
 	sum := sha256.Sum256([]byte(e.Token))
 	if subtle.ConstantTimeCompare([]byte(encoding.EncodeToString(sum[:])), []byte(p.Token)) != 1 {
-		return l10n.Errorf("%w: ath must be the SHA-256 of the access token, as base64url", ErrProof)
+		return fmt.Errorf("%w: ath must be the SHA-256 of the access token, as base64url", ErrProof)
 	}
 	return nil
 }

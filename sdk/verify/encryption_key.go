@@ -3,9 +3,8 @@ package verify
 import (
 	"crypto"
 	"crypto/elliptic"
+	"fmt"
 	"strings"
-
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // EncryptionAlgs returns the supported JWE key management algorithms (RFC 7518 §4). RSA1_5 (RFC 8725 §3.2),
@@ -48,13 +47,13 @@ func FindEncryptionKey(jwks []byte, alg string) (EncryptionKey, error) {
 		case err == nil && public != nil:
 			return EncryptionKey{j.kid, public}, nil
 		case err != nil && skipped == nil:
-			skipped = l10n.Errorf("key %d of the set: %w", i+1, err)
+			skipped = fmt.Errorf("key %d of the set: %w", i+1, err)
 		}
 	}
 	if skipped != nil {
 		return EncryptionKey{}, skipped
 	}
-	return EncryptionKey{}, l10n.Errorf("%w: the set holds no key of use enc for %s", ErrKey, alg)
+	return EncryptionKey{}, fmt.Errorf("%w: the set holds no key of use enc for %s", ErrKey, alg)
 }
 
 // encryptionKey returns the public key for encryption with alg, or nil if the key type does not match.

@@ -7,8 +7,6 @@ import (
 	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
-
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 const (
@@ -25,7 +23,7 @@ type scanner struct {
 	at    int
 	depth int
 	names []string // members of all open objects, outermost first
-	why   l10n.Text
+	why   string
 }
 
 // IsReadableValue reports whether Parse accepts the JSON text as a value inside depth objects and arrays.
@@ -35,10 +33,8 @@ func IsReadableValue(text string, depth int) bool {
 }
 
 // fail records the first failure reason and returns false.
-func (s *scanner) fail(reason string) bool { return s.failWith(l10n.New(reason)) }
-
-func (s *scanner) failWith(reason l10n.Text) bool {
-	if s.why.IsZero() {
+func (s *scanner) fail(reason string) bool {
+	if s.why == "" {
 		s.why = reason
 	}
 	return false

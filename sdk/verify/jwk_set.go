@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 const (
@@ -24,9 +22,6 @@ type JWKS struct {
 	Skipped []SkippedKey // the keys that cannot be used; sound keys for other uses are in neither list
 }
 
-// Text is a message for people. Its method String returns it in English, and in JSON it is a string.
-type Text = l10n.Text
-
 // SkippedKey describes a key of a JWK set that cannot be used.
 type SkippedKey struct {
 	Position int    // in the set, counted from 1
@@ -35,8 +30,8 @@ type SkippedKey struct {
 }
 
 // Message says in one line which key was skipped and why.
-func (k SkippedKey) Message() Text {
-	return l10n.Format("key %d of the set (kid %.64q) is skipped: %v", k.Position, k.ID, k.Reason)
+func (k SkippedKey) Message() string {
+	return fmt.Sprintf("key %d of the set (kid %.64q) is skipped: %v", k.Position, k.ID, k.Reason)
 }
 
 // setEntry is one element of a JWK set. If err is set, the element is no well-formed JWK.
@@ -72,7 +67,7 @@ func ReadJWKS(data []byte) (JWKS, error) {
 	case len(set.Keys) > 0:
 		return set, nil
 	case len(set.Skipped) > 0:
-		return set, l10n.Errorf("%w: %w; %s", ErrKey, ErrNoKey, set.Skipped[0].Message())
+		return set, fmt.Errorf("%w: %w; %s", ErrKey, ErrNoKey, set.Skipped[0].Message())
 	}
 	return set, fmt.Errorf("%w: %w", ErrKey, ErrNoKey)
 }
@@ -90,12 +85,12 @@ func ImportJWKS(data []byte) (JWKS, error) {
 	set, err := ReadJWKS(data)
 	for _, k := range set.Skipped {
 		if k.Reason == errLeaked { //nolint:errorlint // ReadJWKS stores this value unwrapped
-			return JWKS{}, l10n.Errorf("key %d of the set: %w", k.Position, k.Reason)
+			return JWKS{}, fmt.Errorf("key %d of the set: %w", k.Position, k.Reason)
 		}
 	}
 	for i, k := range set.Keys {
 		if k.ID != "" && slices.ContainsFunc(set.Keys[:i], func(other Key) bool { return other.ID == k.ID && other.Alg == k.Alg }) {
-			return JWKS{}, l10n.Errorf("%w: two keys for %s have the kid %.64q; give each key its own kid", ErrKey, k.Alg, k.ID)
+			return JWKS{}, fmt.Errorf("%w: two keys for %s have the kid %.64q; give each key its own kid", ErrKey, k.Alg, k.ID)
 		}
 	}
 	return set, err
@@ -112,7 +107,7 @@ func (e *setEntry) signatureKey() (key Key, ok bool, err error) {
 	if ok || err != nil || hasOtherUse {
 		return key, ok, err
 	}
-	return Key{}, false, l10n.Errorf("%w: the combination of kty %.20q, crv %.20q and alg %.20q is not supported", ErrKey, e.kty, e.crv, e.alg)
+	return Key{}, false, fmt.Errorf("%w: the combination of kty %.20q, crv %.20q and alg %.20q is not supported", ErrKey, e.kty, e.crv, e.alg)
 }
 
 // isExposed reports whether another entry of the set publishes the private part of key.
@@ -132,7 +127,7 @@ func isExposed(key Key, entries []setEntry) bool {
 // readEntries parses a document of the form {"keys":[…]}. A malformed key does not affect the other keys.
 func readEntries(data []byte) ([]setEntry, error) {
 	if len(data) > maxJWKS {
-		return nil, l10n.Errorf("%w: the key set is larger than %d bytes", ErrKey, maxJWKS)
+		return nil, fmt.Errorf("%w: the key set is larger than %d bytes", ErrKey, maxJWKS)
 	}
 	s := scanner{text: string(bytes.TrimPrefix(data, []byte(byteOrderMark)))}
 	var entries []setEntry
@@ -156,7 +151,7 @@ func readEntries(data []byte) ([]setEntry, error) {
 		return s.readArray(readKey)
 	}
 	if !s.readDocument(func() bool { return s.readObject(readMember) && (seen || s.fail("the member keys is missing")) }) {
-		return nil, l10n.Errorf("%w: key set: %s", ErrKey, s.why)
+		return nil, fmt.Errorf("%w: key set: %s", ErrKey, s.why)
 	}
 	return entries, nil
 }
@@ -166,7 +161,7 @@ func parseEntry(text string) setEntry {
 	var e setEntry
 	s := scanner{text: text}
 	if !s.readJWK(&e.jwk) {
-		e.err = l10n.Errorf("%w: %s", ErrKey, s.why)
+		e.err = fmt.Errorf("%w: %s", ErrKey, s.why)
 		e.secret = hasSecretMember(text) // the secret may follow the member at which reading stopped
 	}
 	e.n = trimSignByte(e.n)

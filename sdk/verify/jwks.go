@@ -7,9 +7,8 @@ import (
 	"crypto/elliptic"
 	"crypto/rsa"
 	"encoding/base64"
+	"fmt"
 	"math/big"
-
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // jwk holds the JWK fields that this package uses (RFC 7517 §4, RFC 7518 §6, RFC 8037 §2).
@@ -82,7 +81,7 @@ func (s *scanner) keyOps(j *jwk) bool {
 	})
 }
 
-var errLeaked = l10n.Errorf("%w: a private or symmetric key is published; treat that key as leaked", ErrKey)
+var errLeaked = fmt.Errorf("%w: a private or symmetric key is published; treat that key as leaked", ErrKey)
 
 // isLeaked reports whether the JWK contains a private or symmetric key, which must never be published.
 func (j *jwk) isLeaked() bool { return j.secret || j.kty == "oct" }
@@ -100,7 +99,7 @@ func (j *jwk) key() (k Key, isSupported bool, err error) {
 		return k, false, errLeaked
 	}
 	if j.kty == "" {
-		return k, false, l10n.Errorf("%w: kty is missing", ErrKey)
+		return k, false, fmt.Errorf("%w: kty is missing", ErrKey)
 	}
 	if !j.isForSignatures() || j.alg != "" && !knownAlg(j.alg) {
 		return k, false, nil
@@ -150,7 +149,7 @@ func (j *jwk) parseEC(curve elliptic.Curve, alg *string, usual string) (*ecdsa.P
 	}
 	pub, err := ecdsa.ParseUncompressedPublicKey(curve, append(append([]byte{4}, x...), y...))
 	if err != nil {
-		return nil, l10n.Errorf("%w: its point is not on %s", ErrKey, curve.Params().Name)
+		return nil, fmt.Errorf("%w: its point is not on %s", ErrKey, curve.Params().Name)
 	}
 	return pub, nil
 }
@@ -166,11 +165,11 @@ func (j *jwk) parseRSA() (*rsa.PublicKey, error) {
 	}
 	isMinimal := func(number []byte) bool { return len(number) > 0 && number[0] != 0 }
 	if !isMinimal(n) || !isMinimal(e) {
-		return nil, l10n.Errorf("%w: n and e must be there, without leading zero bytes (RFC 7518 §6.3.1)", ErrKey)
+		return nil, fmt.Errorf("%w: n and e must be there, without leading zero bytes (RFC 7518 §6.3.1)", ErrKey)
 	}
 	exceeds31Bits := len(e) > 4 || len(e) == 4 && e[0] > 0x7f
 	if len(n) > maxRSABits/8 || exceeds31Bits {
-		return nil, l10n.Errorf("%w: n has at most %d bits and e at most 31", ErrKey, maxRSABits)
+		return nil, fmt.Errorf("%w: n has at most %d bits and e at most 31", ErrKey, maxRSABits)
 	}
 	exp := 0
 	for _, b := range e {
@@ -182,7 +181,7 @@ func (j *jwk) parseRSA() (*rsa.PublicKey, error) {
 func decodeFixed(text string, size int) ([]byte, error) {
 	b, err := bytesOf(text)
 	if err == nil && len(b) != size {
-		return nil, l10n.Errorf("%w: a coordinate must have %d bytes", ErrKey, size)
+		return nil, fmt.Errorf("%w: a coordinate must have %d bytes", ErrKey, size)
 	}
 	return b, err
 }
@@ -191,7 +190,7 @@ func decodeFixed(text string, size int) ([]byte, error) {
 func bytesOf(text string) ([]byte, error) {
 	b, err := encoding.DecodeString(text)
 	if err != nil {
-		return nil, l10n.Errorf("%w: a member is not base64url without padding", ErrKey)
+		return nil, fmt.Errorf("%w: a member is not base64url without padding", ErrKey)
 	}
 	return b, nil
 }

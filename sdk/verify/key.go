@@ -6,11 +6,10 @@ import (
 	"crypto/ed25519"
 	"crypto/elliptic"
 	"crypto/rsa"
+	"errors"
 	"fmt"
 	"slices"
 	"unicode/utf8"
-
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // Algorithms that tokens may be signed with (RFC 7518 §3.1, RFC 8037, RFC 9864).
@@ -30,12 +29,12 @@ const (
 )
 
 // ErrKey is wrapped by every error for an invalid key or key set.
-var ErrKey = l10n.NewError("the key is not usable")
+var ErrKey = errors.New("the key is not usable")
 
 // ErrNoKey means that a valid key set has no key for verifying signatures. Such errors also wrap ErrKey.
-var ErrNoKey = l10n.Errorf("the set holds no key that verifies %s", l10n.New(algNames))
+var ErrNoKey = errors.New("the set holds no key that verifies " + algNames)
 
-var unacceptedAlg = l10n.Format("its alg is missing or not accepted here; use %s", l10n.New(algNames))
+const unacceptedAlg = "its alg is missing or not accepted here; use " + algNames
 
 // algNames lists the supported algorithms for error messages.
 const algNames = "ES256, ES384, ES512, EdDSA, Ed25519, PS256, PS384, PS512, RS256, RS384 or RS512"
@@ -111,11 +110,11 @@ func (k Key) WithAlg(alg string) Key {
 // need 2048 to 8192 bits and an odd exponent of at least 65537.
 func (k Key) Check() error {
 	if len(k.ID) > maxKeyID || !utf8.ValidString(k.ID) {
-		return l10n.Errorf("%w: kid must be at most %d bytes of UTF-8", ErrKey, maxKeyID)
+		return fmt.Errorf("%w: kid must be at most %d bytes of UTF-8", ErrKey, maxKeyID)
 	}
 	for i := range len(k.ID) {
 		if k.ID[i] < 0x20 || k.ID[i] == 0x7f {
-			return l10n.Errorf("%w: kid holds a control character", ErrKey)
+			return fmt.Errorf("%w: kid holds a control character", ErrKey)
 		}
 	}
 	if err := k.checkAlg(); err != nil {
@@ -124,11 +123,11 @@ func (k Key) Check() error {
 	switch pub := k.Public.(type) {
 	case *ecdsa.PublicKey:
 		if _, err := pub.ECDH(); err != nil { // checks the point
-			return l10n.Errorf("%w: its point is not on %s", ErrKey, pub.Params().Name)
+			return fmt.Errorf("%w: its point is not on %s", ErrKey, pub.Params().Name)
 		}
 	case *rsa.PublicKey:
 		if pub.N.Bit(0) == 0 {
-			return l10n.Errorf("%w: the RSA modulus is even", ErrKey)
+			return fmt.Errorf("%w: the RSA modulus is even", ErrKey)
 		}
 	}
 	return nil
@@ -142,25 +141,25 @@ func (k Key) checkAlg() error {
 		if pub != nil && k.Alg != "" && k.Alg == algOfCurve(pub.Curve) {
 			return nil
 		}
-		return l10n.Errorf("%w: an EC key needs P-256 with ES256, P-384 with ES384 or P-521 with ES512", ErrKey)
+		return fmt.Errorf("%w: an EC key needs P-256 with ES256, P-384 with ES384 or P-521 with ES512", ErrKey)
 	case ed25519.PublicKey:
 		if len(pub) == ed25519.PublicKeySize && (k.Alg == EdDSA || k.Alg == Ed25519) {
 			return nil
 		}
-		return l10n.Errorf("%w: an Ed25519 key needs 32 bytes and EdDSA or Ed25519", ErrKey)
+		return fmt.Errorf("%w: an Ed25519 key needs 32 bytes and EdDSA or Ed25519", ErrKey)
 	case *rsa.PublicKey:
 		if pub == nil || pub.N == nil || !isRSAAlg(k.Alg) {
-			return l10n.Errorf("%w: an RSA key needs RS256, RS384, RS512, PS256, PS384 or PS512", ErrKey)
+			return fmt.Errorf("%w: an RSA key needs RS256, RS384, RS512, PS256, PS384 or PS512", ErrKey)
 		}
 		if n := pub.N.BitLen(); n < minRSABits || n > maxRSABits {
-			return l10n.Errorf("%w: an RSA modulus has %d to %d bits", ErrKey, minRSABits, maxRSABits)
+			return fmt.Errorf("%w: an RSA modulus has %d to %d bits", ErrKey, minRSABits, maxRSABits)
 		}
 		if pub.E < minRSAExp || pub.E&1 == 0 {
-			return l10n.Errorf("%w: an RSA exponent is odd and at least %d", ErrKey, minRSAExp)
+			return fmt.Errorf("%w: an RSA exponent is odd and at least %d", ErrKey, minRSAExp)
 		}
 		return nil
 	}
-	return l10n.Errorf("%w: only EC, Ed25519 and RSA public keys verify tokens", ErrKey)
+	return fmt.Errorf("%w: only EC, Ed25519 and RSA public keys verify tokens", ErrKey)
 }
 
 // KeySet holds the keys of one issuer. It is immutable; a new set replaces it.
@@ -174,7 +173,7 @@ func NewKeySet(keys []Key) (*KeySet, error) {
 	set := &KeySet{keys: slices.Clone(keys), byID: make(map[string][]Key, len(keys))}
 	for i, k := range set.keys {
 		if err := k.Check(); err != nil {
-			return nil, l10n.Errorf("key %d of the set: %w", i+1, err)
+			return nil, fmt.Errorf("key %d of the set: %w", i+1, err)
 		}
 		set.byID[k.ID] = append(set.byID[k.ID], k)
 	}

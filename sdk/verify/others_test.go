@@ -60,7 +60,7 @@ func TestUnusableKeysAreSkipped(t *testing.T) {
 		require.Len(t, set.Keys, 1, reason)
 		require.Len(t, set.Skipped, 1, reason)
 		assert.Equal(t, 1, set.Skipped[0].Position, reason)
-		assert.Contains(t, set.Skipped[0].Message().String(), reason, reason)
+		assert.Contains(t, set.Skipped[0].Message(), reason, reason)
 	}
 	// A key is no good if the set publishes its private part under another kid.
 	set, err := verify.ReadJWKS(jwksJSON(good, jwkOf(t, verify.ES256, map[string]any{"kid": "copy", "d": "AAAA"})))

@@ -6,15 +6,15 @@ import (
 	"crypto/rsa"
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
+	"fmt"
 	"strings"
-
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // Errors returned by ParsePEM.
 var (
-	errPEM        = l10n.NewError("blocks of CERTIFICATE or PUBLIC KEY are needed, and nothing else")
-	errPrivatePEM = l10n.NewError("it holds a private key; send certificates or public keys, and replace that key, because it is now exposed")
+	errPEM        = errors.New("blocks of CERTIFICATE or PUBLIC KEY are needed, and nothing else")
+	errPrivatePEM = errors.New("it holds a private key; send certificates or public keys, and replace that key, because it is now exposed")
 )
 
 // ParsePEM returns the DER bytes of the certificates and public keys in text. It rejects private keys, which
@@ -53,7 +53,7 @@ func KeyOf(der []byte) (DERKey, error) {
 	if err == nil {
 		public = c.PublicKey
 	} else if public, err = x509.ParsePKIXPublicKey(der); err != nil {
-		return DERKey{}, l10n.Errorf("%w: neither a certificate nor a public key (PKIX)", ErrKey)
+		return DERKey{}, fmt.Errorf("%w: neither a certificate nor a public key (PKIX)", ErrKey)
 	}
 	k := Key{Public: public}
 	switch p := public.(type) {
@@ -65,7 +65,7 @@ func KeyOf(der []byte) (DERKey, error) {
 		k.Alg = RS256
 	}
 	if k.Alg == "" {
-		return DERKey{}, l10n.Errorf("%w: its type must be P-256, P-384, P-521, Ed25519 or RSA", ErrKey)
+		return DERKey{}, fmt.Errorf("%w: its type must be P-256, P-384, P-521, Ed25519 or RSA", ErrKey)
 	}
 	return DERKey{k, c}, nil
 }

@@ -6,11 +6,10 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
-
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // ClaimMapping describes where an external issuer's tokens hold the client and the scopes, and which claims
@@ -45,7 +44,7 @@ var protected = []string{"iss", "aud", "exp", "nbf", "iat", "jti", "cnf", "clien
 func (r *ClaimMapping) Check() error {
 	for _, m := range r.Renamed {
 		if m.Remote == "" || m.Local == "" || slices.Contains(protected, m.Local) {
-			return l10n.Errorf("a claim mapping needs two names, and the second may be none of %s", strings.Join(protected, ", "))
+			return fmt.Errorf("a claim mapping needs two names, and the second may be none of %s", strings.Join(protected, ", "))
 		}
 	}
 	return nil
@@ -57,7 +56,7 @@ func (r *ClaimMapping) Check() error {
 func (r *ClaimMapping) Apply(c *Claims) (subject string, err error) {
 	var all map[string]json.RawMessage
 	if err := json.Unmarshal([]byte(c.Raw), &all); err != nil {
-		return "", l10n.Errorf("%w: payload: not an object", ErrMalformed)
+		return "", fmt.Errorf("%w: payload: not an object", ErrMalformed)
 	}
 	c.JTI = c.TokenID()
 	c.ClientID, err = r.readClientID(all)
@@ -73,7 +72,7 @@ func (r *ClaimMapping) Apply(c *Claims) (subject string, err error) {
 	// An ID token may list roles too. They must not make it look like an access token.
 	if (r.Further.NeedsClient || len(r.Further.Scope) > 0) && c.Kind() != IDToken {
 		if r.Further.NeedsClient && c.ClientID == "" {
-			return "", l10n.Errorf("%w: no claim names the client", ErrMalformed)
+			return "", fmt.Errorf("%w: no claim names the client", ErrMalformed)
 		}
 		for _, name := range r.Further.Scope {
 			more, _ := scopesOf(all[name]) // a claim of another form grants nothing
@@ -90,7 +89,7 @@ func (r *ClaimMapping) clientClaims() []string {
 func (r *ClaimMapping) readClientID(all map[string]json.RawMessage) (id string, err error) {
 	for _, name := range r.clientClaims() {
 		if raw, ok := all[name]; ok && json.Unmarshal(raw, &id) != nil {
-			return "", l10n.Errorf("%w: the claim that names the client is not a string", ErrMalformed)
+			return "", fmt.Errorf("%w: the claim that names the client is not a string", ErrMalformed)
 		}
 		if id != "" {
 			break
@@ -166,7 +165,7 @@ func scopesOf(raw json.RawMessage) (string, error) {
 	}
 	var names []string
 	if json.Unmarshal(raw, &names) != nil || slices.ContainsFunc(names, func(s string) bool { return s == "" || strings.Contains(s, " ") }) {
-		return "", l10n.Errorf("%w: the claim with the scopes is neither a string nor a list of names", ErrMalformed)
+		return "", fmt.Errorf("%w: the claim with the scopes is neither a string nor a list of names", ErrMalformed)
 	}
 	return strings.Join(names, " "), nil
 }
@@ -188,13 +187,13 @@ func (r *ClaimMapping) renameClaims(c *Claims, all map[string]json.RawMessage) (
 	maps.Copy(all, values)
 	subject = c.Subject // a mapping that gives sub another name must not leave the token without a subject
 	if raw, ok := all["sub"]; ok && json.Unmarshal(raw, &subject) != nil {
-		return "", l10n.Errorf("%w: the claim that is mapped to sub is not a string", ErrMalformed)
+		return "", fmt.Errorf("%w: the claim that is mapped to sub is not a string", ErrMalformed)
 	}
 	var b bytes.Buffer
 	e := json.NewEncoder(&b)
 	e.SetEscapeHTML(false)
 	if err := e.Encode(all); err != nil {
-		return "", l10n.Errorf("%w: payload: %w", ErrMalformed, err)
+		return "", fmt.Errorf("%w: payload: %w", ErrMalformed, err)
 	}
 	c.Raw = strings.TrimSpace(b.String())
 	return subject, nil
@@ -214,7 +213,7 @@ func ParseClaims(payload string) (*Claims, error) {
 	var names [32]string
 	s := scanner{text: payload, names: names[:0]}
 	if !s.readDocument(func() bool { return s.readClaims(c) }) {
-		return nil, l10n.Errorf("%w: %s", ErrMalformed, s.why)
+		return nil, fmt.Errorf("%w: %s", ErrMalformed, s.why)
 	}
 	c.Raw = payload
 	return c, nil

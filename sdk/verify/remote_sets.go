@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"time"
 
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/limit/fairshare"
 	"github.com/keyraft/keyraft/internal/net/fetchcache"
 )
@@ -33,7 +33,7 @@ const (
 )
 
 // ErrNoSet means that the key set at a URL is currently unavailable.
-var ErrNoSet = l10n.NewError("the key set can't be fetched now")
+var ErrNoSet = errors.New("the key set can't be fetched now")
 
 // RemoteSets fetches and caches JWK sets by URL. Concurrent callers share one fetch, and a new set replaces
 // the previous one. Each tenant gets a fair share of the fetches and of the cache (ADR 50). It is safe for
@@ -180,7 +180,7 @@ func (r *RemoteSets) findOrFetch(ctx context.Context, source Source, verifies bo
 		return r.fetchSet(context.WithoutCancel(ctx), source, s, verifies), nil // others wait for it; Fetch has its own timeout
 	})
 	if err != nil && !errors.Is(err, ErrNoSet) {
-		return fetchedSet{}, l10n.Errorf("wait for a key set: %w", err)
+		return fetchedSet{}, fmt.Errorf("wait for a key set: %w", err)
 	}
 	if !s.isYounger(staleKeys, now) {
 		return r.findInArchive(source)

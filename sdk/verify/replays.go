@@ -1,16 +1,16 @@
 package verify
 
 import (
+	"errors"
+	"fmt"
 	"sync"
-
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // Errors returned by the DPoP replay cache.
 var (
-	ErrReplayed = l10n.Errorf("%w: it was used before; make a new one for each request", ErrProof)
+	ErrReplayed = fmt.Errorf("%w: it was used before; make a new one for each request", ErrProof)
 	// ErrFull means that the replay cache is full. The sender may retry with the same proof.
-	ErrFull = l10n.NewError("the DPoP replay cache is full; try again shortly")
+	ErrFull = errors.New("the DPoP replay cache is full; try again shortly")
 )
 
 const (

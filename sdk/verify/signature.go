@@ -10,8 +10,6 @@ import (
 	"crypto/sha512"
 	"fmt"
 	"math/big"
-
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // Orders of the curves (FIPS 186-5), big-endian: r and s lie in [1, n−1].
@@ -25,10 +23,10 @@ const (
 // ErrKey.
 func (t *Token) Verify(k Key) error {
 	if !k.acceptsAlg(t.Header.Alg) {
-		return l10n.Errorf("%w: its alg is not the one that the key is registered for", ErrSignature)
+		return fmt.Errorf("%w: its alg is not the one that the key is registered for", ErrSignature)
 	}
 	if t.Header.KeyID != "" && k.ID != "" && t.Header.KeyID != k.ID {
-		return l10n.Errorf("%w: its kid is not that of the key", ErrUnknownKey)
+		return fmt.Errorf("%w: its kid is not that of the key", ErrUnknownKey)
 	}
 	if err := k.checkAlg(); err != nil {
 		return err

@@ -6,9 +6,8 @@ import (
 	"crypto/ed25519"
 	"crypto/rsa"
 	"crypto/sha256"
+	"fmt"
 	"math/big"
-
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // Thumbprint returns the SHA-256 JWK thumbprint of a public key in base64url (RFC 7638 §3, RFC 8037 App.
@@ -19,7 +18,7 @@ func Thumbprint(public crypto.PublicKey) (string, error) {
 	case *ecdsa.PublicKey:
 		point, err := k.Bytes()
 		if err != nil {
-			return "", l10n.Errorf("encode a public key: %w", err)
+			return "", fmt.Errorf("encode a public key: %w", err)
 		}
 		half := len(point) / 2
 		text = `{"crv":"` + k.Params().Name + `","kty":"EC","x":"` + encoding.EncodeToString(point[1:1+half]) +
@@ -30,7 +29,7 @@ func Thumbprint(public crypto.PublicKey) (string, error) {
 		exponent := big.NewInt(int64(k.E)).Bytes()
 		text = `{"e":"` + encoding.EncodeToString(exponent) + `","kty":"RSA","n":"` + encoding.EncodeToString(k.N.Bytes()) + `"}`
 	default:
-		return "", l10n.Errorf("a public key of type %T has no thumbprint", public)
+		return "", fmt.Errorf("a public key of type %T has no thumbprint", public)
 	}
 	sum := sha256.Sum256([]byte(text))
 	return encoding.EncodeToString(sum[:]), nil

@@ -19,22 +19,22 @@ package verify
 
 import (
 	"encoding/base64"
+	"errors"
+	"fmt"
 	"strings"
-
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // Reasons for rejecting a token. Callers map them to their endpoint's error codes.
 var (
-	ErrMalformed  = l10n.NewError("the token is malformed")
-	ErrSignature  = l10n.NewError("the token's signature does not verify")
-	ErrUnknownKey = l10n.NewError("the token's key is unknown")
-	ErrExpired    = l10n.NewError("the token has expired")
-	ErrNotYet     = l10n.NewError("the token is not valid yet")
-	ErrLifetime   = l10n.NewError("the token's lifetime is longer than allowed")
-	ErrIssuer     = l10n.NewError("the token is from another issuer")
-	ErrAudience   = l10n.NewError("the token is for another audience")
-	ErrType       = l10n.NewError("the token has the wrong type")
+	ErrMalformed  = errors.New("the token is malformed")
+	ErrSignature  = errors.New("the token's signature does not verify")
+	ErrUnknownKey = errors.New("the token's key is unknown")
+	ErrExpired    = errors.New("the token has expired")
+	ErrNotYet     = errors.New("the token is not valid yet")
+	ErrLifetime   = errors.New("the token's lifetime is longer than allowed")
+	ErrIssuer     = errors.New("the token is from another issuer")
+	ErrAudience   = errors.New("the token is for another audience")
+	ErrType       = errors.New("the token has the wrong type")
 )
 
 // MaxSize is the maximum length of a token in bytes. It is checked before decoding.
@@ -77,11 +77,11 @@ func parse(token string, accepts func(alg string) bool) (*Token, error) {
 	var names [32]string
 	s := scanner{text: header, names: names[:0]}
 	if !s.readDocument(func() bool { return s.readHeader(&t.Header, accepts) }) {
-		return nil, l10n.Errorf("%w: header: %s", ErrMalformed, s.why)
+		return nil, fmt.Errorf("%w: header: %s", ErrMalformed, s.why)
 	}
 	s = scanner{text: payload, names: names[:0]}
 	if !s.readDocument(func() bool { return s.readClaims(&t.Claims) }) {
-		return nil, l10n.Errorf("%w: payload: %s", ErrMalformed, s.why)
+		return nil, fmt.Errorf("%w: payload: %s", ErrMalformed, s.why)
 	}
 	t.Claims.Type = t.Header.Type
 	t.Claims.Alg = t.Header.Alg
@@ -101,7 +101,7 @@ func decodeParts(token string) (header, payload string, t *Token, err error) {
 	}
 	t = &Token{signed: token[:dot2], signature: make([]byte, encoding.DecodedLen(len(token)-dot2-1))}
 	if _, err := encoding.Decode(t.signature, []byte(token[dot2+1:])); err != nil {
-		return "", "", nil, l10n.Errorf("%w: the signature is not strict base64url", ErrMalformed)
+		return "", "", nil, fmt.Errorf("%w: the signature is not strict base64url", ErrMalformed)
 	}
 	return header, payload, t, nil
 }
@@ -119,27 +119,27 @@ var isBase64URL = func() (table [256]bool) {
 // base64url alphabet.
 func checkText(token string) (dot1, dot2 int, err error) {
 	if len(token) > MaxSize {
-		return 0, 0, l10n.Errorf("%w: it is longer than %d bytes", ErrMalformed, MaxSize)
+		return 0, 0, fmt.Errorf("%w: it is longer than %d bytes", ErrMalformed, MaxSize)
 	}
 	dot1, dot2 = -1, -1
 	for i := range len(token) {
 		switch c := token[i]; {
 		case isBase64URL[c]:
 		case c != '.':
-			return 0, 0, l10n.Errorf("%w: byte %d is not of the base64url alphabet; send the compact form without spaces", ErrMalformed, i)
+			return 0, 0, fmt.Errorf("%w: byte %d is not of the base64url alphabet; send the compact form without spaces", ErrMalformed, i)
 		case dot1 < 0:
 			dot1 = i
 		case dot2 < 0:
 			dot2 = i
 		default:
-			return 0, 0, l10n.Errorf("%w: it has more than three parts; send a signed token in compact form", ErrMalformed)
+			return 0, 0, fmt.Errorf("%w: it has more than three parts; send a signed token in compact form", ErrMalformed)
 		}
 	}
 	switch {
 	case dot2 < 0:
-		return 0, 0, l10n.Errorf("%w: it has fewer than three parts; send a signed token in compact form", ErrMalformed)
+		return 0, 0, fmt.Errorf("%w: it has fewer than three parts; send a signed token in compact form", ErrMalformed)
 	case dot1 == 0 || dot2 == dot1+1 || dot2 == len(token)-1:
-		return 0, 0, l10n.Errorf("%w: one of its three parts is empty; unsigned tokens are not accepted", ErrMalformed)
+		return 0, 0, fmt.Errorf("%w: one of its three parts is empty; unsigned tokens are not accepted", ErrMalformed)
 	}
 	return dot1, dot2, nil
 }
@@ -153,11 +153,11 @@ func decode(header, payload string) (string, string, error) {
 	}
 	buf, err := encoding.AppendDecode(buf, []byte(header))
 	if err != nil {
-		return "", "", l10n.Errorf("%w: the header is not strict base64url", ErrMalformed)
+		return "", "", fmt.Errorf("%w: the header is not strict base64url", ErrMalformed)
 	}
 	cut := len(buf)
 	if buf, err = encoding.AppendDecode(buf, []byte(payload)); err != nil {
-		return "", "", l10n.Errorf("%w: the payload is not strict base64url", ErrMalformed)
+		return "", "", fmt.Errorf("%w: the payload is not strict base64url", ErrMalformed)
 	}
 	all := string(buf)
 	return all[:cut], all[cut:], nil
@@ -187,7 +187,7 @@ func (s *scanner) readHeader(h *Header, accepts func(alg string) bool) bool {
 		}
 	})
 	if ok && !accepts(h.Alg) {
-		return s.failWith(unacceptedAlg)
+		return s.fail(unacceptedAlg)
 	}
 	return ok
 }

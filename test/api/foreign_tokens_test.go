@@ -87,7 +87,7 @@ func (b *gatewayFixture) checkDecision(name string, ask gateway.Request, want ga
 	assert.Equal(b.t, want, here.Reason, name)
 	assert.Equal(b.t, here.KeyManager, explanation["key_manager"], name)
 	assert.Equal(b.t, here.Rule, explanation["rule"], name)
-	assert.True(b.t, strings.HasPrefix(explanation["detail"].(string), here.Detail.String()),
+	assert.True(b.t, strings.HasPrefix(explanation["detail"].(string), here.Detail),
 		"%s: a node explains %v, the gateway %+v", name, explanation, here)
 }
 

@@ -72,7 +72,7 @@ func TestMCPServersAreValidated(t *testing.T) {
 	explanation := b.Await(200, "POST", "/admin/v1/explain", map[string]any{"token": token, "api": "shop", "tool": "delete_order"})
 	here := b.g.Explain(t.Context(), deletion)
 	assert.Equal(t, "orders:read orders:admin", explanation.Field("scope"), explanation.Body)
-	assert.Equal(t, here.Detail.String(), explanation.Field("detail"))
+	assert.Equal(t, here.Detail, explanation.Field("detail"))
 	explanation = b.Await(200, "POST", "/admin/v1/explain", map[string]any{"token": token, "api": "shop", "mcp_method": "tools/call"})
 	assert.Equal(t, "bad_mcp_request", explanation.Field("reason"), "a call without a name: %s", explanation.Body)
 	metadata := b.g.BuildMetadata(gateway.MetadataRequest{Method: "GET", Path: gateway.MetadataPath})

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"io"
 	"net/url"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -174,9 +173,6 @@ func (h *openAPISuite) check(a apiCall) Response {
 	if form, ok := a.body.(string); ok && form == "" {
 		a.body = url.Values{}
 	}
-	if a.status >= 400 {
-		a.header = append([]string{"Accept-Language", "de"}, a.header...)
-	}
 	req := client.NewRequest(a.method, a.path, a.body, a.header...)
 	route, params, err := h.router.FindRoute(req)
 	require.NoError(h.t, err, "%s %s is not in the document", a.method, a.path)
@@ -195,15 +191,6 @@ func (h *openAPISuite) check(a apiCall) Response {
 	require.Equal(h.t, a.status, r.Status, "%s %s: %s", a.method, a.path, r.Body)
 	if a.code != "" && r.Header.Get("Content-Type") != httpapi.SCIMContentType {
 		require.Equal(h.t, a.code, code, "%s %s: %s", a.method, a.path, r.Body)
-	}
-	isForPeople := strings.HasPrefix(a.path, "/admin/") || strings.Contains(a.path, "portal/")
-	isProblem := a.status >= 400 && r.Field("detail") != ""
-	if isForPeople && isProblem && r.Header.Get("Content-Language") != "de" {
-		report := h.t.Logf
-		if os.Getenv("KEYRAFT_RELEASE") != "" { // a missing translation fails only "make release-check"
-			report = h.t.Errorf
-		}
-		report("%s %s: httpapi/i18n has nothing for %q", a.method, a.path, r.Field("detail"))
 	}
 	err = openapi3filter.ValidateResponse(h.t.Context(), &openapi3filter.ResponseValidationInput{
 		RequestValidationInput: input, Status: r.Status, Header: r.Header,

@@ -49,7 +49,6 @@ var allowedImports = map[string][]string{
 	"fsm":                 {"fsm/state", "fsm/command", "storage"},
 	"fsm/command":         {"fsm/state"},
 	"fsm/state":           {"storage", "internal/oauth"},
-	"internal/l10n":       {},
 	"storage":             {},
 	"tokens": {"sdk/verify", "fsm/state", "fsm/command", "internal/oauth",
 		"internal/crypto/seal", "internal/crypto/signers", "internal/limit/fairshare"},
@@ -191,9 +190,9 @@ var allowedImports = map[string][]string{
 	"loadtest/ceiling": {"internal/crypto/seal"},
 }
 
-// forEveryPackage lists the helpers for messages, errors, caches, timers and traces, which need no rule.
+// forEveryPackage lists the helpers for errors, caches, timers and traces, which need no rule.
 var forEveryPackage = []string{
-	"internal/limit/tick", "internal/l10n", "internal/validation", "internal/limit/bounded", "internal/net/retryafter", "internal/tracing",
+	"internal/limit/tick", "internal/validation", "internal/limit/bounded", "internal/net/retryafter", "internal/tracing",
 	"internal/refusals",
 }
 

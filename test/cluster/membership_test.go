@@ -383,7 +383,7 @@ func TestLaggingNodeIsNotPromoted(t *testing.T) {
 		var refused *member.RefusedError
 		err := leader.PromoteNode(timeoutContext(t, 5*time.Second), x.Name)
 		require.ErrorAs(t, err, &refused, "promoting a node that is behind")
-		assert.Contains(t, refused.Reason.String(), "entries behind", "promoting a node that is behind")
+		assert.Contains(t, refused.Reason, "entries behind", "promoting a node that is behind")
 		disk.set("", nil)
 		close(hang)
 		assertRevokedAt(t, x, "m8-1099")

@@ -2,8 +2,7 @@ package member
 
 import (
 	"errors"
-
-	"github.com/keyraft/keyraft/internal/l10n"
+	"fmt"
 )
 
 // ErrStale means that a node cannot confirm that its state is recent enough (I7).
@@ -26,16 +25,13 @@ const (
 type RefusedError struct {
 	Kind   RefusalKind
 	Code   string // names the cause for programs, such as "quorum"
-	Reason l10n.Text
+	Reason string
 }
 
-// Refuse returns a *RefusedError with a translatable reason.
+// Refuse returns a *RefusedError with a formatted reason.
 func Refuse(kind RefusalKind, code, format string, args ...any) error {
-	return &RefusedError{Kind: kind, Code: code, Reason: l10n.Format(format, args...)}
+	return &RefusedError{Kind: kind, Code: code, Reason: fmt.Sprintf(format, args...)}
 }
 
 // Error returns the reason for the rejection.
-func (e *RefusedError) Error() string { return e.Reason.String() }
-
-// Message returns the error text in translatable form.
-func (e *RefusedError) Message() l10n.Text { return e.Reason }
+func (e *RefusedError) Error() string { return e.Reason }

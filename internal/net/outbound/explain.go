@@ -3,11 +3,10 @@ package outbound
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"mime"
 	"net/http"
 	"reflect"
-
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // responseError is an ErrResponse that also holds the response's status, media type and compression. Its
@@ -25,35 +24,33 @@ func newResponseError(resp *http.Response) error {
 	return &responseError{resp.StatusCode, media[:min(len(media), maxMedia)], resp.Header.Get("Content-Encoding") != ""}
 }
 
-func (e *responseError) Error() string      { return ErrResponse.Error() }
-func (e *responseError) Message() l10n.Text { return l10n.FromError(ErrResponse) }
-func (e *responseError) Unwrap() error      { return ErrResponse }
+func (e *responseError) Error() string { return ErrResponse.Error() }
+func (e *responseError) Unwrap() error { return ErrResponse }
 
-func (e *responseError) describe() l10n.Text {
+func (e *responseError) describe() string {
 	switch status := e.status; {
 	case status >= http.StatusInternalServerError || status == http.StatusTooManyRequests:
-		return l10n.Format("the server answered %d %s; try again later", status, http.StatusText(status))
+		return fmt.Sprintf("the server answered %d %s; try again later", status, http.StatusText(status))
 	case status >= http.StatusMultipleChoices && status < http.StatusBadRequest:
-		return l10n.Format("the server answered %d %s; redirects are not followed, so give the final address", status, http.StatusText(status))
+		return fmt.Sprintf("the server answered %d %s; redirects are not followed, so give the final address", status, http.StatusText(status))
 	case status == http.StatusUnauthorized || status == http.StatusForbidden:
-		return l10n.Format("the server answered %d %s; check the address, and whether it needs a valid credential", status, http.StatusText(status))
+		return fmt.Sprintf("the server answered %d %s; check the address, and whether it needs a valid credential", status, http.StatusText(status))
 	case status != http.StatusOK:
-		return l10n.Format("the server answered %d %s; check the address", status, http.StatusText(status))
+		return fmt.Sprintf("the server answered %d %s; check the address", status, http.StatusText(status))
 	case e.compressed:
-		return l10n.New("the server answered 200 with a compressed body, which was not requested")
+		return "the server answered 200 with a compressed body, which was not requested"
 	}
-	return l10n.Format("the server answered 200 with the unexpected type %s; check the address", e.media)
+	return fmt.Sprintf("the server answered 200 with the unexpected type %s; check the address", e.media)
 }
 
 // explained is an error with a more detailed text than the error that it wraps.
 type explained struct {
-	text l10n.Text
+	text string
 	err  error
 }
 
-func (e *explained) Error() string      { return e.text.String() }
-func (e *explained) Message() l10n.Text { return e.text }
-func (e *explained) Unwrap() error      { return e.err }
+func (e *explained) Error() string { return e.text }
+func (e *explained) Unwrap() error { return e.err }
 
 // Explain returns an error that names the URL that was fetched and what came back, such as the status. The
 // result wraps err, and is nil if err is nil. Show the result only to administrators.
@@ -61,11 +58,11 @@ func Explain(url string, err error) error {
 	if err == nil {
 		return nil
 	}
-	message := l10n.FromError(err)
+	message := err.Error()
 	if respErr := new(responseError); errors.As(err, &respErr) {
 		message = respErr.describe()
 	}
-	return &explained{l10n.Format("GET %s: %s", url, message), err}
+	return &explained{fmt.Sprintf("GET %s: %s", url, message), err}
 }
 
 // DecodeDocument decodes a fetched JSON object into the struct that "into" points to. The error wraps
@@ -76,24 +73,24 @@ func DecodeDocument(body []byte, into any) error {
 		return nil
 	}
 	if typeErr := new(json.UnmarshalTypeError); errors.As(err, &typeErr) && typeErr.Field != "" {
-		return &explained{l10n.Format("the member %s of the document has the wrong form: %s", typeErr.Field, describeType(typeErr.Type)), ErrResponse}
+		return &explained{fmt.Sprintf("the member %s of the document has the wrong form: %s", typeErr.Field, describeType(typeErr.Type)), ErrResponse}
 	}
-	return &explained{l10n.New("the document is not a JSON object"), ErrResponse}
+	return &explained{"the document is not a JSON object", ErrResponse}
 }
 
 // MissingMember returns the error for a fetched document that lacks a required member. It wraps ErrResponse.
 func MissingMember(name string) error {
-	return &explained{l10n.Format("the document lacks the member %s", name), ErrResponse}
+	return &explained{fmt.Sprintf("the document lacks the member %s", name), ErrResponse}
 }
 
-func describeType(t reflect.Type) l10n.Text {
+func describeType(t reflect.Type) string {
 	switch t.Kind() {
 	case reflect.String:
-		return l10n.New("a string is expected")
+		return "a string is expected"
 	case reflect.Bool:
-		return l10n.New("true or false is expected")
+		return "true or false is expected"
 	case reflect.Slice:
-		return l10n.New("an array is expected")
+		return "an array is expected"
 	}
-	return l10n.New("another type is expected")
+	return "another type is expected"
 }

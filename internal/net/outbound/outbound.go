@@ -14,6 +14,8 @@ import (
 	"bytes"
 	"context"
 	"crypto/x509"
+	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -23,18 +25,17 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/tracing"
 )
 
 // Errors returned by Get, PostForm, Call and Check.
 var (
-	ErrURL         = l10n.NewError("the URL must be https, with a host, without user, fragment or spaces, of at most 2048 bytes")
-	ErrAddress     = l10n.NewError("the URL leads to an address that this server may not call; an operator can allow its network by outbound_allow")
-	ErrUnreachable = l10n.NewError("the server could not be reached, or not over TLS with a certificate of a known authority")
-	ErrResponse    = l10n.NewError("the server's response is not 200 with a document of the expected type; redirects are not followed")
-	ErrNotAccepted = l10n.NewError("the server's response is neither 200 nor 204; redirects are not followed")
-	ErrTooLarge    = l10n.NewError("the document is too large")
+	ErrURL         = errors.New("the URL must be https, with a host, without user, fragment or spaces, of at most 2048 bytes")
+	ErrAddress     = errors.New("the URL leads to an address that this server may not call; an operator can allow its network by outbound_allow")
+	ErrUnreachable = errors.New("the server could not be reached, or not over TLS with a certificate of a known authority")
+	ErrResponse    = errors.New("the server's response is not 200 with a document of the expected type; redirects are not followed")
+	ErrNotAccepted = errors.New("the server's response is neither 200 nor 204; redirects are not followed")
+	ErrTooLarge    = errors.New("the document is too large")
 )
 
 const (
@@ -68,7 +69,7 @@ func ParseNetworks(list []string) ([]netip.Prefix, error) {
 	for _, s := range list {
 		p, err := netip.ParsePrefix(s)
 		if err != nil {
-			return nil, l10n.Errorf("outbound_allow: %q is not a network such as 10.0.0.0/8", s)
+			return nil, fmt.Errorf("outbound_allow: %q is not a network such as 10.0.0.0/8", s)
 		}
 		out = append(out, p.Masked())
 	}

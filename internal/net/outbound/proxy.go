@@ -7,6 +7,7 @@ import (
 	"crypto/tls"
 	"encoding/base64"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -17,8 +18,6 @@ import (
 	"time"
 
 	"golang.org/x/net/http/httpproxy"
-
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // briefLookup limits the lookup of a name that the proxy resolves. In a closed network it may never be answered.
@@ -103,7 +102,7 @@ func (c *Client) dialHTTP(ctx context.Context, _, target string) (net.Conn, erro
 	defer cancel()
 	addresses, err := c.lookup(lookup, "ip", host)
 	if err != nil {
-		return nil, unreachable(l10n.New("the name does not resolve here; if only the forward proxy can resolve it, an operator can list it in outbound_proxy_hosts"))
+		return nil, unreachable("the name does not resolve here; if only the forward proxy can resolve it, an operator can list it in outbound_proxy_hosts")
 	}
 	return c.dialFirst(ctx, slices.DeleteFunc(addresses, isForbidden), port)
 }
@@ -155,17 +154,17 @@ func (c *Client) openTunnel(ctx context.Context, target string) (net.Conn, error
 	}
 	conn, err := dial(ctx, "tcp", net.JoinHostPort(proxy.Hostname(), cmp.Or(proxy.Port(), defaultPort(proxy.Scheme))))
 	if err != nil {
-		return nil, unreachable(l10n.New("the forward proxy could not be reached; an operator must check outbound_proxy"))
+		return nil, unreachable("the forward proxy could not be reached; an operator must check outbound_proxy")
 	}
 	keep := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	status, err := sendConnect(conn, target, proxy.User)
 	switch {
 	case !keep() || err != nil:
-		err = unreachable(l10n.New("the forward proxy did not answer; try again later"))
+		err = unreachable("the forward proxy did not answer; try again later")
 	case status == http.StatusProxyAuthRequired:
-		err = unreachable(l10n.New("the forward proxy answered 407; an operator must put the right user and password into outbound_proxy"))
+		err = unreachable("the forward proxy answered 407; an operator must put the right user and password into outbound_proxy")
 	case status/100 != 2:
-		err = unreachable(l10n.Format("the forward proxy answered %d; if it admits servers by name, an operator must list this one in outbound_proxy_hosts", status))
+		err = unreachable(fmt.Sprintf("the forward proxy answered %d; if it admits servers by name, an operator must list this one in outbound_proxy_hosts", status))
 	default:
 		return conn, nil
 	}
@@ -192,4 +191,4 @@ func sendConnect(conn net.Conn, target string, user *url.Userinfo) (int, error) 
 	return resp.StatusCode, nil
 }
 
-func unreachable(text l10n.Text) error { return &explained{text, ErrUnreachable} }
+func unreachable(text string) error { return &explained{text, ErrUnreachable} }

@@ -3,12 +3,11 @@ package outbound
 import (
 	"crypto/x509"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"strings"
-
-	"github.com/keyraft/keyraft/internal/l10n"
 )
 
 // MaxBearerToken is the size limit of a bearer token, in bytes.
@@ -39,18 +38,18 @@ func ParseTokenFiles(list []string) (files []TokenFile, err error) {
 func (f TokenFile) Read() (Access, error) {
 	file, err := os.Open(f.Path)
 	if err != nil {
-		return Access{}, l10n.Errorf("this node cannot read the token file; ask its operator: %v", err)
+		return Access{}, fmt.Errorf("this node cannot read the token file; ask its operator: %v", err)
 	}
 	defer func() { _ = file.Close() }() // only read
 	text, err := io.ReadAll(io.LimitReader(file, 2*MaxBearerToken))
 	access := Access{BearerToken: strings.TrimSpace(string(text))}
 	if err != nil || !IsBearerToken(access.BearerToken) {
-		return Access{}, l10n.NewError("the token file does not hold a token on one line; ask the node's operator")
+		return Access{}, errors.New("the token file does not hold a token on one line; ask the node's operator")
 	}
 	if f.CAFile != "" {
 		access.RootCAs = x509.NewCertPool()
 		if text, err := os.ReadFile(f.CAFile); err != nil || !access.RootCAs.AppendCertsFromPEM(text) {
-			return Access{}, l10n.NewError("this node finds no certificate in the CA file of issuer_token_files; ask its operator")
+			return Access{}, errors.New("this node finds no certificate in the CA file of issuer_token_files; ask its operator")
 		}
 	}
 	return access, nil

@@ -17,7 +17,6 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
@@ -133,7 +132,7 @@ func (c *Connector) findClient(ctx context.Context, client keymanagers.Client) (
 		return nil, fmt.Errorf("%w: %q", keymanagers.ErrNoClient, client.ID)
 	}
 	if owner := current.GetApplication(); owner != "" && owner != client.Application {
-		return nil, l10n.Errorf("%w: the client %q belongs to another application", keymanagers.ErrRefused, client.ID)
+		return nil, fmt.Errorf("%w: the client %q belongs to another application", keymanagers.ErrRefused, client.ID)
 	}
 	return &storedClient{current, v}, nil
 }
@@ -148,7 +147,7 @@ func (c *Connector) findOwnedClient(ctx context.Context, client keymanagers.Clie
 	}
 	if current.GetApplication() == "" {
 		if ok, err := c.cfg.Clients.VerifySecret(current.view, current.Client, client.Secret.Reveal()); err != nil || !ok {
-			return nil, cmp.Or(err, l10n.Errorf("%w: the id %q now belongs to another client", keymanagers.ErrNoClient, client.ID))
+			return nil, cmp.Or(err, fmt.Errorf("%w: the id %q now belongs to another client", keymanagers.ErrNoClient, client.ID))
 		}
 	}
 	return current, nil
@@ -305,7 +304,7 @@ func (c *Connector) Token(ctx context.Context, client keymanagers.Client, scopes
 	}
 	if client.Mapped && client.Secret != "" { // a mapped key works only while its secret is valid
 		if ok, err := c.cfg.Clients.VerifySecret(current.view, current.Client, client.Secret.Reveal()); err != nil || !ok {
-			return keymanagers.Token{}, cmp.Or(err, l10n.Errorf("%w: the client has another secret by now; delete the key and map the client again with it", keymanagers.ErrRefused))
+			return keymanagers.Token{}, cmp.Or(err, fmt.Errorf("%w: the client has another secret by now; delete the key and map the client again with it", keymanagers.ErrRefused))
 		}
 	}
 	return c.cfg.Token(ctx, current.view, current.Client, strings.Join(scopes, " "))
@@ -319,11 +318,11 @@ func (c *Connector) Verify(ctx context.Context, client keymanagers.Client) error
 		return err
 	}
 	if current.GetSharedBy() != "" {
-		return l10n.Errorf("%w: the client belongs to another tenant, which shares it", keymanagers.ErrRefused)
+		return fmt.Errorf("%w: the client belongs to another tenant, which shares it", keymanagers.ErrRefused)
 	}
 	ok, err := c.cfg.Clients.VerifySecret(current.view, current.Client, client.Secret.Reveal())
 	if err == nil && !ok {
-		err = l10n.Errorf("%w: client ID and secret don't belong together", keymanagers.ErrCredentials)
+		err = fmt.Errorf("%w: client ID and secret don't belong together", keymanagers.ErrCredentials)
 	}
 	return err
 }

@@ -5,12 +5,12 @@ package plugin
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/keyraft/keyraft/internal/crypto/seal"
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
 	sdk "github.com/keyraft/keyraft/sdk/plugin"
@@ -66,7 +66,7 @@ func Load(ctx context.Context, programs []Program) (*Host, []error) {
 		l := &loaded{process: process{Program: program, limit: callLimit}}
 		declaration, err := callPlugin(ctx, &l.process, program.Name, nil, sdk.ConnectorClient.Describe, &sdk.DescribeRequest{})
 		if err != nil {
-			errs = append(errs, l10n.Errorf("connector plug-in %s: %w", program.Name, err))
+			errs = append(errs, fmt.Errorf("connector plug-in %s: %w", program.Name, err))
 			l.stop()
 			continue
 		}
@@ -266,7 +266,7 @@ func (a introspect) IntrospectToken(ctx context.Context, token string) (keymanag
 	}
 	out := keymanagers.Introspection{Active: true}
 	if json.Unmarshal(info.GetClaims(), &out.Claims) != nil {
-		detail := l10n.New("the claims of its introspection response are not a JSON object")
+		detail := "the claims of its introspection response are not a JSON object"
 		return keymanagers.Introspection{}, &keymanagers.Error{
 			KeyManager: a.c.connection.GetName(), Kind: keymanagers.ErrBadResponse, Detail: detail,
 		}

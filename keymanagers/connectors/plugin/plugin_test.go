@@ -159,5 +159,5 @@ func TestMissingPluginErrorExplainsTheSetup(t *testing.T) {
 	field := new(validation.FieldError)
 	_, err := h.Vendor().New(keymanagers.Config{Settings: keymanagers.Settings{pluginField: {"acme"}}})
 	require.ErrorAs(t, err, &field, "a plug-in that isn't there")
-	assert.Contains(t, field.Detail.String(), "connector_plugins", "a plug-in that isn't there")
+	assert.Contains(t, field.Detail, "connector_plugins", "a plug-in that isn't there")
 }

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
+	"fmt"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -19,7 +20,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/keyraft/keyraft/internal/l10n"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
 	sdk "github.com/keyraft/keyraft/sdk/plugin"
@@ -50,7 +50,7 @@ func ParsePrograms(list []string) ([]Program, error) {
 	for _, text := range list {
 		part := form.FindStringSubmatch(text)
 		if part == nil || filepath.Clean(part[2]) != part[2] {
-			return nil, l10n.Errorf("%q is not a program with its checksum (NAME=/PATH@sha256:HEX)", text)
+			return nil, fmt.Errorf("%q is not a program with its checksum (NAME=/PATH@sha256:HEX)", text)
 		}
 		sum, err := hex.DecodeString(part[3])
 		if err != nil {
@@ -89,7 +89,7 @@ func (p *process) acquireService() (sdk.ConnectorClient, error) {
 		return p.service, nil
 	}
 	if wait := time.Until(p.since.Add(p.pause)); p.client != nil && wait > 0 {
-		return nil, l10n.Errorf("it has exited; it is started again in %s", wait.Round(time.Second))
+		return nil, fmt.Errorf("it has exited; it is started again in %s", wait.Round(time.Second))
 	}
 	if p.pause = min(p.pause*2, longPause); p.pause == 0 || time.Since(p.since) > longPause {
 		p.pause = firstPause
@@ -109,14 +109,14 @@ func (p *process) acquireService() (sdk.ConnectorClient, error) {
 	if err != nil {
 		p.client.Kill()
 		if errors.Is(err, plugin.ErrChecksumsDoNotMatch) {
-			return nil, l10n.NewError("its file isn't the one that the operator allows: the checksum differs")
+			return nil, errors.New("its file isn't the one that the operator allows: the checksum differs")
 		}
-		return nil, l10n.Errorf("it doesn't start: %w", err)
+		return nil, fmt.Errorf("it doesn't start: %w", err)
 	}
 	service, err := rpc.Dispense(sdk.Name)
 	if err != nil {
 		p.client.Kill()
-		return nil, l10n.Errorf("it serves no connector: %w", err)
+		return nil, fmt.Errorf("it serves no connector: %w", err)
 	}
 	p.service = service.(sdk.ConnectorClient)
 	return p.service, nil
@@ -166,7 +166,7 @@ func callPlugin[In, Out any](
 	defer p.done()
 	service, err := p.acquireService()
 	if err != nil {
-		failure.Detail = l10n.FromError(err)
+		failure.Detail = err.Error()
 		return nil, failure
 	}
 	// Use a timer, not a deadline: gRPC would pass a deadline to the plug-in, where it could expire first.
@@ -179,15 +179,15 @@ func callPlugin[In, Out any](
 	}
 	if limited.Err() != nil && ctx.Err() == nil {
 		p.stop()
-		failure.Detail = l10n.Format("no answer within %s; it was ended", p.limit)
+		failure.Detail = fmt.Sprintf("no answer within %s; it was ended", p.limit)
 		return nil, failure
 	}
 	s := status.Convert(err)
-	failure.Detail = l10n.New(keymanagers.SanitizeMessage(s.Message(), secrets))
+	failure.Detail = keymanagers.SanitizeMessage(s.Message(), secrets)
 	switch s.Code() {
 	case codes.InvalidArgument:
-		if field, detail, ok := strings.Cut(failure.Detail.String(), ": "); ok {
-			return nil, &validation.FieldError{Field: field, Detail: l10n.New(detail)}
+		if field, detail, ok := strings.Cut(failure.Detail, ": "); ok {
+			return nil, &validation.FieldError{Field: field, Detail: detail}
 		}
 		failure.Kind = keymanagers.ErrRefused
 	case codes.NotFound:
