@@ -253,7 +253,8 @@ func (d *Documents) StoreClient(ctx context.Context, v *state.View, shown *state
 		case found.Client.GetGeneration() != 0:
 			return nil
 		case d.created.Add(now, req.Tenant, user) > maxNewPerUser:
-			return oauth.TemporarilyUnavailable.With("you have allowed too many new applications; try again in an hour").ShownAs("refusal.many_applications").WithStatus(http.StatusTooManyRequests)
+			return oauth.TemporarilyUnavailable.With("you have allowed too many new applications; try again in an hour").
+				ShownAs("refusal.many_applications").WithStatus(http.StatusTooManyRequests)
 		}
 		tenant, _ := found.View.Tenant(req.Tenant)
 		found.Client.UnusedUntil = now.Add(unusedDocumentLifetime).Unix()

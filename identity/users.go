@@ -354,7 +354,8 @@ var errGone = fmt.Errorf("there is no such user: %w", command.NotFound)
 
 // errClientHasID means that a new user's ID equals a client ID, which would make the sub claim ambiguous. New
 // clients cannot get IDs that look like user IDs, so only clients created before that rule cause this.
-var errClientHasID = oauth.AccessDenied.With("a client of this tenant has the id that the account would get; an administrator has to delete that client first").ShownAs("refusal.user_id_taken").WithStatus(http.StatusConflict)
+var errClientHasID = oauth.AccessDenied.With("a client of this tenant has the id that the account would get; an administrator has to delete that client first").
+	ShownAs("refusal.user_id_taken").WithStatus(http.StatusConflict)
 
 func (u *Users) put(ctx context.Context, row *state.User, expect uint64, endLogins bool) (*state.User, error) {
 	v, err := u.cfg.View(ctx, state.Local)

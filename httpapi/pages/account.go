@@ -158,7 +158,8 @@ func (x *pageRequest) requireUserForm(page string, maxAge int64) (authorize.Curr
 		return login, err
 	}
 	if subtle.ConstantTimeCompare([]byte(x.form.Get("token")), []byte(x.csrfToken(login.Session))) != 1 {
-		return login, oauth.AccessDenied.With("this form belongs to another login; open the page again").ShownAs("refusal.other_login_form").WithStatus(fasthttp.StatusForbidden)
+		return login, oauth.AccessDenied.With("this form belongs to another login; open the page again").
+			ShownAs("refusal.other_login_form").WithStatus(fasthttp.StatusForbidden)
 	}
 	origin := x.auditOrigin("user " + login.User.GetUsername())
 	origin.ActorID = login.User.GetId()

@@ -207,7 +207,8 @@ func (p *Portal) ensureClient(ctx context.Context, v *state.View, tenant, issuer
 	case !ok:
 		_, err = p.Clients.Create(ctx, v, tenant, reg)
 	case old.GetDisabled():
-		return oauth.AccessDenied.Withf("the portal is turned off here: its client %s is disabled", oauth.PortalClient).ShownAs("refusal.portal_off").WithStatus(fasthttp.StatusForbidden)
+		return oauth.AccessDenied.Withf("the portal is turned off here: its client %s is disabled", oauth.PortalClient).
+			ShownAs("refusal.portal_off").WithStatus(fasthttp.StatusForbidden)
 	default:
 		_, err = p.Clients.Update(ctx, v, tenant, oauth.PortalClient, reg, old.GetGeneration())
 	}
